@@ -127,19 +127,23 @@ static const char *const table_lists[] = {
                        "TABLE_SCHEMA = COALESCE(NULLIF(?, ''), DATABASE()) AND TABLE_TYPE IN "
                        "('BASE TABLE', 'SYSTEM VERSIONED') ORDER BY 1, 2",
     [DR_SQL_POSTGRES] =
-        "SELECT nspname::text, relname::text FROM pg_catalog.pg_class c JOIN "
-        "pg_catalog.pg_namespace n ON n.oid = relnamespace WHERE relkind IN ('r', 'p') AND NOT "
+        "SELECT nspname::text, relname::text, (relkind = 'm')::int, (NOT relispopulated)::int "
+        "FROM pg_catalog.pg_class c JOIN "
+        "pg_catalog.pg_namespace n ON n.oid = relnamespace WHERE relkind IN ('r', 'p', 'm') AND "
+        "NOT "
         "relispartition AND nspname !~ '^(pg_|information_schema$)' AND ?::text IN ('', nspname) "
         "ORDER BY 1, 2",
     [DR_SQL_SQLITE] = "SELECT schema, name FROM pragma_table_list WHERE schema = 'main' AND ? IN "
                       "('', schema) AND type = 'table' AND name NOT GLOB 'sqlite_*' ORDER BY 2",
 };
 
-static enum dr_code take_name(void *names, const struct dr_value *v, DR_UNUSED uint32_t count,
+static enum dr_code take_name(void *names, const struct dr_value *v, uint32_t count,
                               struct dr_err *err)
 {
     return dr_outline_add_table(names,
-                                json_pack("[s%s%]", v[0].data, v[0].len, v[1].data, v[1].len), err);
+                                json_pack("[s%s%bb]", v[0].data, v[0].len, v[1].data, v[1].len,
+                                          count > 2 && v[2].i != 0, count > 2 && v[3].i != 0),
+                                err);
 }
 
 struct sample {
@@ -254,11 +258,22 @@ static enum dr_code read_columns(struct dr_sqldb *db, const struct dr_sql_table 
         const bool is_time = strcmp(class_of(c), "time") == 0;
         struct sample s = {.name = c->name};
         rc = is_measured ? sample_column(db, t, i, &s, err) : DR_OK;
-        dr_json_push(columns,
-                     dr_outline_column(c->name, class_of(c), c->is_nullable, leads_an_index(t, i),
-                                       is_time && s.seen == 0 ? 1U << DR_TIME_DATE : s.seen));
+        json_t *column =
+            dr_outline_column(c->name, class_of(c), c->is_nullable, leads_an_index(t, i),
+                              is_time && s.seen == 0 ? 1U << DR_TIME_DATE : s.seen);
+        dr_json_put(&column, "is_list",
+                    json_boolean(t->dialect == DR_SQL_POSTGRES && c->base_type[0] == '_'));
+        dr_json_put(&column, "is_binary", json_boolean(c->logical == DR_LOGICAL_BINARY));
+        dr_json_push(columns, column);
     }
     return rc;
+}
+
+json_t *dr_outline_columns(const struct dr_sql_table *t)
+{
+    json_t *columns = json_array();
+    (void)read_columns(NULL, t, false, &columns, NULL);
+    return columns;
 }
 
 static json_t *names_of(const struct dr_sql_table *t, struct dr_sql_columns columns)
@@ -274,11 +289,11 @@ static void add_parents(const struct dr_sql_table *t, json_t **parents)
 {
     for (uint32_t i = 0; i < t->foreign_key_count; i++) {
         const struct dr_sql_foreign_key *k = &t->foreign_key[i];
-        json_t *parent =
-            json_pack("{s:o, s:s, s:s, s:b, s:b}", "columns", names_of(t, k->columns), "database",
-                      k->parent_schema, "table", k->parent_table, "is_cascade",
-                      k->on_delete == DR_SQL_CASCADE, "is_reset",
-                      k->on_delete == DR_SQL_SET_NULL || k->on_delete == DR_SQL_SET_DEFAULT);
+        json_t *parent = json_pack(
+            "{s:o, s:s?, s:s, s:s, s:b, s:b}", "columns", names_of(t, k->columns), "references",
+            k->columns.count == 1 ? k->parent_column[0] : NULL, "database", k->parent_schema,
+            "table", k->parent_table, "is_cascade", k->on_delete == DR_SQL_CASCADE, "is_reset",
+            k->on_delete == DR_SQL_SET_NULL || k->on_delete == DR_SQL_SET_DEFAULT);
         size_t n = 0;
         while (n < json_array_size(*parents) && !json_equal(json_array_get(*parents, n), parent)) {
             n++;
@@ -346,12 +361,14 @@ static enum dr_code add_sql_table(struct dr_sqldb *db, const json_t *name, bool 
         rc = read_columns(db, t, is_measured, &columns, err);
     }
     if (rc == DR_OK) {
-        rc = dr_outline_add_table(
-            tables,
-            json_pack("{s:s, s:s, s:I, s:I, s:o, s:O, s:O}", "database", size.schema, "name",
-                      size.table, "rows", (json_int_t)size.rows, "bytes", (json_int_t)size.bytes,
-                      "key", names_of(t, t->key), "columns", columns, "parents", parents),
-            err);
+        rc = dr_outline_add_table(tables,
+                                  json_pack("{s:s, s:s, s:I, s:I, s:o, s:O, s:O, s:O, s:O}",
+                                            "database", size.schema, "name", size.table, "rows",
+                                            (json_int_t)size.rows, "bytes", (json_int_t)size.bytes,
+                                            "key", names_of(t, t->key), "columns", columns,
+                                            "parents", parents, "is_view", json_array_get(name, 2),
+                                            "is_unfilled", json_array_get(name, 3)),
+                                  err);
     }
     json_decref(parents);
     json_decref(columns);
@@ -383,8 +400,10 @@ static enum dr_code read_sql(const char *url, const char *database, bool is_meas
                                 json_string_value(json_array_get(name, 1)));
     }
     for (size_t i = 0; rc == DR_OK && i < json_array_size(names); i++) {
-        rc = add_sql_table(db, json_array_get(names, i), is_measured,
-                           json_object_get(outline, "tables"), err);
+        const json_t *name = json_array_get(names, i);
+        if (!is_measured || json_is_false(json_array_get(name, 2))) {
+            rc = add_sql_table(db, name, is_measured, json_object_get(outline, "tables"), err);
+        }
     }
     dr_sqldb_catalog_end();
     json_decref(names);

@@ -4,12 +4,15 @@
  * {"engine": as dr_url_engine, "database": the default schema or database, "tables": [TABLE...]}
  *
  * TABLE: {"database", "name", "rows", "bytes", "key": [NAME...], "columns": [COLUMN...],
- * "parents": [{"columns": [NAME...], "database", "table", "is_cascade", "is_reset"}]}
+ * "parents": [{"columns": [NAME...], "references": the parent's column if it is one, "database",
+ * "table", "is_cascade", "is_reset"}]}
  *
  * COLUMN: {"name", "class": "text" | "number" | "id" | "time" | "flag" | "json" | "other",
  * "is_nullable", "is_indexed", "time": null or a "type" of older_than}
  *
- * "is_reset" means ON DELETE SET NULL or SET DEFAULT. Views and partitions are left out. A MongoDB
+ * "is_reset" means ON DELETE SET NULL or SET DEFAULT. A column may have "is_list" and "is_binary".
+ * Views and partitions are left out, but unless `is_measured`, a materialized view is a table with
+ * "is_view", and with "is_unfilled" if it cannot be read yet. A MongoDB
  * collection's columns are the dotted paths in its first and last documents. Redis is read only
  * if `is_measured`. Its tables are prefixes of keys with "rows", and with how many keys were
  * "asked" for their expiry and are "lasting". */
@@ -26,6 +29,10 @@ enum { DR_OUTLINE_TABLES_MAX = 20000, DR_OUTLINE_SAMPLE_ROWS = 100 };
  * sizes are 0 and times are known only by their type. DR_INPUT for a store that has no tables. */
 DR_MUST enum dr_code dr_outline_read(const char *url, const char *database, bool is_measured,
                                      json_t **out, struct dr_err *err);
+
+struct dr_sql_table;
+/* Its COLUMNs, unmeasured. NULL when memory is short. Pure. */
+json_t *dr_outline_columns(const struct dr_sql_table *t);
 
 /* Whether a name such as "billing.firstName" has one of `words`, which are separated by spaces and
  * written like "first_name". Pure. */

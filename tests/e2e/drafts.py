@@ -34,7 +34,8 @@ INSERT INTO orders VALUES (1, 1, 1500000000000, 5), (2, 2, 1500000000000, 7), (3
 INSERT INTO parcels VALUES (1, 1, 'a'), (2, 2, 'b');
 INSERT INTO articles VALUES (1, 1);
 """
-LEFT_BY_DRAFT = {("unmapped", "suppliers"), ("unmapped", "parcels"), ("review", "users"), ("review", "orders")}
+LEFT_BY_DRAFT = {("unmapped", "suppliers"), ("unmapped", "parcels"),
+                 *(("review", table) for table in ("users", "orders", "events", *ODD))}
 DOUBTFUL = {
     "gifts": "user_id int, guest_email text, FOREIGN KEY (user_id) REFERENCES users (id) ON DELETE CASCADE",
     "letters": "a int NOT NULL, b int NOT NULL, body text, FOREIGN KEY (a) REFERENCES users (id), "
@@ -185,7 +186,7 @@ def the_check_fails_on_each_doubt_until_the_map_settles_it(site):
         users = draft(site.home, "map.yaml", "subject", "map", "--url", "shop")["places"]["users"]
         assert all(f"{table}." in users["review"] for _, table in doubts), users
         assert decisions(users)["gifts"] == {"owners": ["user_id"], "action": "delete"}
-        assert findings(site.home, "--map", "map.yaml") == LEFT_BY_DRAFT | doubts | {("review", "letters")}
+        assert findings(site.home, "--map", "map.yaml") == LEFT_BY_DRAFT | doubts | {("review", "letters"), ("review", "gifts")}
     finally:
         site.sql("".join(f"DROP TABLE {name};" for name in DOUBTFUL))
 
@@ -250,6 +251,51 @@ def a_role_without_a_foreign_key_is_reviewed_and_owns_nothing(site):
     assert "author_user_id" in places["users"]["children"]["messages"]["review"]
 
 
+@case("sqlite")
+def a_table_that_joins_is_not_taken_for_the_people(site):
+    with contextlib.closing(sqlite3.connect(f"{site.home}/tracker.db")) as db:
+        db.executescript("""CREATE TABLE wp_users (id int PRIMARY KEY, lastname text);
+            CREATE TABLE groups_users (group_id int, user_id int); CREATE TABLE admin_users (id int PRIMARY KEY);
+            CREATE TABLE members (id int PRIMARY KEY, user_id int, project_id int);
+            CREATE TABLE email_addresses (id int PRIMARY KEY, user_id int NOT NULL, address text);
+            INSERT INTO wp_users VALUES (1, 'A'), (2, 'B'); INSERT INTO email_addresses VALUES (1, 1, 'ann@home');""")
+        places = draft(site.home, "map.yaml", "subject", "map", "--url", "sqlite:tracker.db")["places"]
+        assert "members.user_id " in places["members"]["review"]
+        drover(site.home, "subject", "erase", "--map", "map.yaml", "email=ann@home", "--yes")
+        assert db.execute("SELECT id FROM wp_users").fetchall() == [(2,)]
+
+
+@case("sqlite")
+def the_review_has_the_place_for_a_row_that_the_person_refers_to(site):
+    with contextlib.closing(sqlite3.connect(f"{site.home}/social.db")) as db:
+        db.executescript("""CREATE TABLE accounts (id int PRIMARY KEY, display_name text);
+            CREATE TABLE wp_users (id int PRIMARY KEY, email text,
+                                   account_id int REFERENCES accounts ON DELETE CASCADE);
+            INSERT INTO accounts VALUES (7, 'Ann'), (8, 'Bob');
+            INSERT INTO wp_users VALUES (1, 'a@x', 7), (2, 'b@x', 8);""")
+        values = draft(site.home, "map.yaml", "subject", "map", "--url", "sqlite:social.db")
+        assert list(values["places"]) == ["wp_users"]
+        review = values["places"]["wp_users"]["review"]
+        values["places"]["accounts"] = yaml.safe_load(review[review.index("{"):review.rindex("}") + 1])
+        drover(site.home, "subject", "erase", "--map", save(site.home, "m.json", values), "email=a@x", "--yes")
+        assert db.execute("SELECT id FROM accounts").fetchall() == [(8,)]
+
+
+@case("postgres")
+def materialized_views_and_arrays_are_named_but_get_no_place(site):
+    site.sql("""CREATE SCHEMA chat; SET search_path = chat; CREATE TABLE users (id int PRIMARY KEY, email text);
+        CREATE TABLE rooms (user_ids int[], customer_id int[], cc_email text[]);
+        CREATE MATERIALIZED VIEW top_users AS SELECT id AS user_id, email, now() AS at FROM users;""")
+    try:
+        places = draft(site.home, "map.yaml", "subject", "map", "--url", "shop", "--database", "chat")["places"]
+        assert list(places) == ["users"]
+        assert all(name in places["users"]["review"] for name in ("top_users", "rooms.user_ids", "rooms.customer_id"))
+        assert {("unmapped", "top_users"), ("unsearched", "rooms")} <= findings(site.home, "--map", "map.yaml")
+        assert "top_users" not in drover(site.home, "policy", "suggest", "--url", "shop", "--database", "chat")
+    finally:
+        site.sql("DROP SCHEMA chat CASCADE;")
+
+
 @case("postgres")
 def schemas_and_partitions_are_tables_of_their_own_name(site):
     site.sql("CREATE SCHEMA crm; CREATE TABLE crm.calls (at timestamptz, phone text) PARTITION BY RANGE (at);"
@@ -295,6 +341,7 @@ def on_mongodb(folder, servers):
     client.insert("app", "members", [{"_id": Oid(bytes.fromhex("5" * 24))}])
     client.insert("app", "logins", [{"_id": Oid(bytes.fromhex("5" * 24)), "local": {"passwordHash": "x"}}])
     client.insert("app", "werte", [{"_id": 1, "price": 1500000000, "wann": 1500000000}])
+    client.insert("app", "chats", [{"_id": 1, "members": [{"userId": 2}, {"userId": 3}]}])
     client.insert("app", "leads", [{"_id": n} for n in range(300)] + [{"_id": 300, "phone": "1"}])
     client.run("app", {"create": "all_users", "viewOn": "users", "pipeline": []})
     policies = draft(folder, "policies.yaml", "policy", "suggest", "--url", url)["policies"]
@@ -305,7 +352,8 @@ def on_mongodb(folder, servers):
     assert {name: place["find"] for name, place in places.items()} == {
         "users": [{"_id": "user_id"}, {"contact.eMail": {"from": "email", "ignore_case": True}}],
         "carts": [{"userId": "users._id"}]}
-    assert findings(folder, "--map", "map.yaml") == {("unmapped", "leads"), ("review", "users")}
+    assert findings(folder, "--map", "map.yaml") == {("unmapped", "leads"), ("review", "users"), ("review", "carts"),
+                                                     ("unmapped", "chats"), ("unsearched", "chats")}
     client.insert("app", "notes", [{"_id": 1, "": "unnamed", "text": "call Ann@example.org"}])
     answer = drover(folder, "subject", "erase", "--map", "map.yaml", "user_id=1", "--yes", "--quiet", "--json")
     assert [(row["table"], row["column"]) for row in json.loads(answer)["verdict"]["still_found"]] == [

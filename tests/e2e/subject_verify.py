@@ -4,7 +4,7 @@ import json
 
 from sql_cases import ALL, case
 
-BLOCKED, KILLED = 9, -9
+INPUT, BLOCKED, KILLED = 4, 9, -9
 
 
 def found(facts):
@@ -168,3 +168,87 @@ def an_id_is_found_under_the_name_of_a_role_and_after_its_row_is_gone(s):
     facts = s.erase_and_undo(["id=1", "id=2"], {"wp_usermeta": ""})
     s.sql("DROP TABLE wp_posts; DROP TABLE wp_usermeta;")
     assert {key for key in found(facts) if key[0].startswith("wp_")} == {("wp_posts", "post_author")}, facts
+
+
+@case("sqlite", "postgres", long=ALL)
+def a_personal_row_that_only_the_person_refers_to_is_listed(s):
+    s.sql("""CREATE TABLE personas (id int PRIMARY KEY, display_name text);
+        CREATE TABLE doors (id int PRIMARY KEY, street text); CREATE TABLE sizes (id int PRIMARY KEY, label text);
+        CREATE TABLE countries (id int PRIMARY KEY, phone_code text);
+        CREATE TABLE shippers (id int PRIMARY KEY, persona_id int, country_id int,
+            FOREIGN KEY (persona_id) REFERENCES personas (id), FOREIGN KEY (country_id) REFERENCES countries (id));
+        CREATE TABLE parcels (id int PRIMARY KEY, shipper_id int NOT NULL, door_id int, size_id int,
+            FOREIGN KEY (shipper_id) REFERENCES shippers (id), FOREIGN KEY (door_id) REFERENCES doors (id),
+            FOREIGN KEY (size_id) REFERENCES sizes (id));
+        INSERT INTO personas VALUES (1, 'Ann'); INSERT INTO doors VALUES (1, 'own'), (2, 'shared');
+        INSERT INTO sizes VALUES (1, 'S'); INSERT INTO countries VALUES (1, '+1');
+        INSERT INTO shippers VALUES (1, 1, 1), (2, NULL, NULL);
+        INSERT INTO parcels VALUES (1, 1, 1, 1), (2, 1, 1, NULL), (3, 1, 2, NULL), (4, 2, 2, NULL);""")
+    places = "\n  shippers: {store: db, find: {id: id}}"
+    s.write_map(places)
+    assert "parcels.door_id" in s.subject("erase", "id=1", "--dry-run")
+    facts = s.erase_and_undo(["id=1"], {"parcels": "4", "doors": "1 2", "personas": "1"})
+    assert (found(facts), facts["verified"]) == ({("personas", "id"): 1, ("doors", "id"): 1}, False), facts
+    s.write_map(places + "\n  personas: {store: db, find: {id: shippers.persona_id}}"
+                         "\nnot_personal: {db: {doors: lockers}}")
+    assert s.erase_and_undo(["id=1"], {"doors": "1 2", "personas": ""})["verified"]
+
+
+@case("sqlite", long=ALL)
+def an_earlier_address_in_an_own_row_is_searched_for_but_erases_nothing(s):
+    s.sql("""CREATE TABLE diarists (id int PRIMARY KEY, email varchar(60));
+        CREATE TABLE diary_comments (id int PRIMARY KEY, diarist_id int, author_email varchar(60),
+                                    recipient_email varchar(60), FOREIGN KEY (diarist_id) REFERENCES diarists (id));
+        CREATE TABLE invitations (id int PRIMARY KEY, diarist_id int, email varchar(60));
+        INSERT INTO diarists VALUES (1, 'ann@b.example'), (2, 'Bob@b.example');
+        INSERT INTO invitations VALUES (1, 1, 'eve@b.example');
+        INSERT INTO diary_comments VALUES (1, 1, 'Ann@old.example', 'eve@b.example'), (2, 1, 'bob@b.example', NULL),
+            (3, NULL, 'ann@old.example', NULL), (4, NULL, 'eve@b.example', NULL), (5, NULL, 'bob@b.example', NULL);""")
+    s.write_map("""
+      diarists: {store: db, find: [{email: email}, {id: id}]}
+      invitations: {store: db, find: {diarist_id: diarists.id}}""")
+    facts = s.erase_and_undo(["id=1"], {"diary_comments": "3 4 5"})
+    s.sql("DROP TABLE diary_comments; DROP TABLE invitations;")
+    assert found(facts) == {("diary_comments", "author_email"): 1}, facts
+
+
+@case("sqlite", long=ALL)
+def an_id_is_found_by_its_content_type_and_as_the_key_of_a_table_outside_the_map(s):
+    s.sql("""CREATE TABLE auth_member (id int PRIMARY KEY); CREATE TABLE groups_member (group_id int, member_id int);
+        CREATE TABLE django_content_type (id int PRIMARY KEY, app_label text, model text);
+        CREATE TABLE django_admin_log (content_type_id int, object_id text);
+        INSERT INTO auth_member VALUES (2), (22);
+        INSERT INTO django_content_type VALUES (4, 'auth', 'member'), (5, 'club', 'member');
+        INSERT INTO django_admin_log VALUES (4, '2'), (4, '22'), (5, '2');""")
+    for table, column, expected in (("auth_member", "id", ("django_admin_log", "object_id")),
+                                    ("groups_member", "member_id", ("auth_member", "id"))):
+        s.write_map(f"\n  {table}: {{store: db, find: {{{column}: member_id}}}}", "[member_id]")
+        assert found(s.erase_and_undo(["member_id=2"], {})) == {expected: 1}
+
+
+@case("sqlite", "postgres", "mariadb", long=ALL)
+def an_address_is_found_among_bytes(s):
+    kind, literal = ("bytea", "'\\x{}'") if s.kind == "postgres" else ("blob", "x'{}'")
+    values = [literal.format(data.hex()) for data in (b"Ann@y.example", b"\xff\0\x80ann@y.example\0", b"joann@y.example")]
+    s.sql(f"""CREATE TABLE readers (id int PRIMARY KEY, email text); INSERT INTO readers VALUES (1, 'ann@y.example');
+        CREATE TABLE spool (email {kind}, payload {kind});
+        INSERT INTO spool VALUES ({values[0]}, {values[1]}), ({values[2]}, {values[2]});""")
+    s.write_map("\n  readers: {store: db, find: {email: email}}")
+    facts = s.erase_and_undo(["email=ann@y.example"], {})
+    s.sql("DROP TABLE spool;")
+    assert found(facts) == {("spool", "email"): 1, ("spool", "payload"): 1}, facts
+
+
+@case("postgres")
+def materialized_views_and_arrays_are_searched(s):
+    s.sql("""CREATE SCHEMA viewed; SET search_path = viewed; CREATE TABLE users (id int PRIMARY KEY, email text);
+        CREATE TABLE chats (id int PRIMARY KEY, user_ids int[]); INSERT INTO chats VALUES (1, '{2,1}'), (2, '{11}');
+        INSERT INTO users VALUES (1, 'ann@m'); CREATE MATERIALIZED VIEW digest AS SELECT id AS user_id, email FROM users;
+        CREATE MATERIALIZED VIEW unfilled AS SELECT email FROM users WITH NO DATA;""")
+    places = "\n  users: {store: db, database: viewed, find: {email: email}}"
+    s.write_map(places)
+    facts = s.erase_and_undo(["email=ann@m"], {"viewed.users": ""})
+    assert (set(found(facts).items()), facts["not_searched"]) == (
+        {(("digest", "user_id"), 1), (("digest", "email"), 1), (("chats", "user_ids"), 1)}, []), facts
+    s.write_map(places + "\n  chats: {store: db, database: viewed, find: {user_ids: users.id}}")
+    assert "user_ids" in s.subject("find", "email=ann@m", code=INPUT)

@@ -106,7 +106,7 @@ static bool mark_lookups(struct check *c, const json_t *table, const struct dr_s
             json_t *column = draft_column(table, name);
             set_mark(c->text, t->is_constant ? NULL : column, "is_searched", true);
             is_total = is_total && !t->is_constant && draft_is_required(table, name) &&
-                       !dr_guess_is_email(column);
+                       !dr_guess_is_email(table, column);
         }
         is_owned = is_owned || is_total;
     }
@@ -210,7 +210,10 @@ static void judge(struct check *c, const struct site *s, const json_t *table)
                     json_incref(columns), NULL);
         dr_str_addf(c->text, "%s: ", s->name);
         draft_add_table(c->text, s->outline, table);
-        draft_add_names(c->text, " is in no map, but has ", columns);
+        draft_add_names(c->text,
+                        is_marked(table, "is_view") ? " is a materialized view, and has "
+                                                    : " is in no map, but has ",
+                        columns);
         dr_str_addc(c->text, '\n');
     }
     json_decref(columns);

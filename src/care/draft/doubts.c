@@ -15,8 +15,7 @@ static bool has_column_like(const json_t *table, const char *words)
 bool draft_is_polymorphic(const json_t *table, const json_t *column)
 {
     return dr_guess_type_column(table, column) != NULL ||
-           (dr_outline_has_word(name_of(column), "object_id object_pk") &&
-            dr_guess_link(table, column) == NULL && has_column_like(table, "content_type ctype"));
+           dr_guess_content_type_column(table, column) != NULL;
 }
 
 /* Such as "order_id" without a foreign key, where the map has orders. A table that looks personal
@@ -47,15 +46,19 @@ const struct draft_doubt *draft_doubt_about(const json_t *outline, const json_t 
         address = {"unsearched", "holds addresses, but no lookup searches it"},
         role = {"unsearched", "may refer to a person, but has no foreign key"},
         link = {"unsearched", "may refer to a person's row, but has no foreign key"},
+        list = {"unsearched", "is a list that may name a person among others"},
         key_value = {"key_value", "may hold addresses (key-value rows)"},
         json = {"json", "may hold addresses (JSON)"};
     const bool is_owned = is_marked(table, "is_owned");
     if (is_marked(column, "is_searched") || is_marked(column, "is_excused") ||
-        draft_is_ours(table)) {
+        draft_is_ours(table) || is_marked(table, "is_view")) {
         return NULL;
     }
     if (draft_is_polymorphic(table, column)) {
         return &polymorphic;
+    }
+    if (dr_guess_is_list(column) && dr_guess_names_a_person(column)) {
+        return &list;
     }
     if (dr_guess_is_loose_role(json_object_get(outline, "tables"), table, column)) {
         return &role;
@@ -64,7 +67,7 @@ const struct draft_doubt *draft_doubt_about(const json_t *outline, const json_t 
         is_loose_link(json_object_get(outline, "tables"), table, column)) {
         return &link;
     }
-    if (dr_guess_is_email(column)) { /* any other table is reported as a whole */
+    if (dr_guess_is_email(table, column)) { /* any other table is reported as a whole */
         return is_marked(table, "is_placed") && !is_owned ? &address : NULL;
     }
     if (!dr_guess_may_hide_values(name_of(table), column)) {

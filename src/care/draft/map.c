@@ -42,13 +42,20 @@ static const char records[] = "invoice bill order payment transaction receipt re
 
 /* ---- judging ---- */
 
+/* An SQL array cannot be compared with an address. */
+static bool is_findable_email(const json_t *table, const json_t *column)
+{
+    return dr_guess_is_email(table, column) &&
+           !(is_marked(column, "is_list") && dr_guess_has_class(column, "other"));
+}
+
 /* The column with a row's own address: "email" rather than "parent_email". Or NULL. */
 static const json_t *own_email(const json_t *table)
 {
     const json_t *best = NULL;
     for (size_t i = 0; i < json_array_size(columns_of(table)); i++) {
         const json_t *column = json_array_get(columns_of(table), i);
-        if (dr_guess_is_email(column) && !dr_guess_is_mention(name_of(column)) &&
+        if (is_findable_email(table, column) && !dr_guess_is_mention(name_of(column)) &&
             (best == NULL || strlen(name_of(column)) < strlen(name_of(best)))) {
             best = column;
         }
@@ -78,42 +85,69 @@ static bool is_address_book(const json_t *table)
     return has_user;
 }
 
+/* The table with the addresses of `people`, and in *key_out its column that refers to them. */
+static const json_t *find_addresses(const json_t *tables, const json_t *people,
+                                    const char **key_out)
+{
+    const bool needs_one =
+        json_array_size(json_object_get(people, "key")) == 1 && own_email(people) == NULL;
+    for (size_t i = 0; needs_one && i < json_array_size(tables); i++) {
+        const json_t *table = json_array_get(tables, i), *email = own_email(table);
+        for (size_t k = 0; email != NULL && k < json_array_size(columns_of(table)); k++) {
+            const json_t *column = json_array_get(columns_of(table), k);
+            if (dr_guess_is_further_address(name_of(table), name_of(email)) &&
+                !is_marked(table, "is_view") &&
+                dr_guess_is_plain_reference(table, column, name_of(people)) &&
+                !dr_guess_is_mention(name_of(column)) && !dr_guess_is_list(column)) {
+                *key_out = name_of(column);
+                return table;
+            }
+        }
+    }
+    return NULL;
+}
+
+/* Foreign keys to the table, and columns that are named like one. */
+static size_t count_references(const json_t *tables, const json_t *people)
+{
+    size_t count = json_array_size(json_object_get(people, "children"));
+    for (size_t i = 0; i < json_array_size(tables); i++) {
+        const json_t *table = json_array_get(tables, i);
+        for (size_t k = 0; k < json_array_size(columns_of(table)); k++) {
+            const json_t *column = json_array_get(columns_of(table), k);
+            count += dr_guess_link(table, column) == NULL &&
+                     dr_guess_is_id_of(name_of(column), name_of(people));
+        }
+    }
+    return count < DR_OUTLINE_TABLES_MAX ? count : DR_OUTLINE_TABLES_MAX - 1;
+}
+
+/* Of equals, "users" wins over "admin_users". */
 static json_t *choose_people(const json_t *tables)
 {
     json_t *best = NULL;
     size_t best_score = 0;
     for (size_t i = 0; i < json_array_size(tables); i++) {
         json_t *t = json_array_get(tables, i);
-        const bool has_email = own_email(t) != NULL;
-        const size_t signs = 2 * (size_t)dr_guess_holds_people(name_of(t)) + has_email +
+        const char *key = NULL;
+        const bool is_named = dr_guess_holds_people(name_of(t));
+        const bool has_email =
+            own_email(t) != NULL || (is_named && find_addresses(tables, t, &key) != NULL);
+        const size_t signs = 2 * (size_t)is_named + has_email +
                              (has_email && dr_outline_has_word(name_of(t), "account accounts"));
-        const size_t score = (2 * signs - is_staff(t)) * DR_OUTLINE_TABLES_MAX +
-                             json_array_size(json_object_get(t, "children"));
-        if (signs > 1 && score > best_score && !is_address_book(t) && !draft_is_ours(t)) {
+        if (signs < 2 || is_address_book(t) || draft_is_ours(t) || is_marked(t, "is_view") ||
+            dr_guess_is_membership(t)) {
+            continue;
+        }
+        const size_t score =
+            (2 * signs - is_staff(t)) * DR_OUTLINE_TABLES_MAX + count_references(tables, t);
+        if (score > best_score ||
+            (score == best_score && strlen(name_of(t)) < strlen(name_of(best)))) {
             best = t;
             best_score = score;
         }
     }
     return best;
-}
-
-static void choose_addresses(struct drafter *d, const json_t *tables)
-{
-    for (size_t i = 0;
-         d->people_key != NULL && own_email(d->people) == NULL && i < json_array_size(tables);
-         i++) {
-        const json_t *table = json_array_get(tables, i), *email = own_email(table);
-        for (size_t k = 0; email != NULL && k < json_array_size(columns_of(table)); k++) {
-            const char *name = name_of(json_array_get(columns_of(table), k));
-            if (d->addresses == NULL &&
-                dr_guess_is_further_address(name_of(table), name_of(email)) &&
-                dr_guess_is_plain_reference(table, draft_column(table, name), name_of(d->people)) &&
-                !dr_guess_is_mention(name)) {
-                d->addresses = table;
-                d->addresses_key = name;
-            }
-        }
-    }
 }
 
 /* Whether the table only joins others: it has several keys, and nothing else but times. */
@@ -192,7 +226,8 @@ static void add_review(struct dr_str *out, const char *indent, struct dr_str *re
     dr_str_fini(review);
 }
 
-/* Writes "NAME:" with a name that no other place has, and leaves it in `name`. */
+/* Writes "NAME:" with a name that no other place has, and leaves it in `name`. The table's first
+ * name becomes its "place". */
 static void add_place_name(struct drafter *d, const char *indent, const json_t *table,
                            char name[NAME_BYTES + NUMBER_BYTES])
 {
@@ -205,6 +240,8 @@ static void add_place_name(struct drafter *d, const char *indent, const json_t *
         (void)snprintf(name + length, NUMBER_BYTES, "_%u", n);
     }
     dr_json_put(&d->used, name, json_true());
+    d->places.is_short |= json_object_get(table, "place") == NULL &&
+                          json_object_set_new((json_t *)table, "place", json_string(name)) != 0;
     dr_str_add(&d->places, indent);
     draft_add_name(&d->places, name);
     dr_str_add(&d->places, ":\n");
@@ -218,11 +255,11 @@ static bool needs_role(const struct drafter *d, const json_t *link)
 }
 
 /* The roles of the keys to tables that have the person's rows, the action, and what is in doubt. */
-static void add_decisions(struct drafter *d, const char *indent, json_t *table, bool is_root,
+static void add_decisions(struct drafter *d, const char *indent, json_t *table, bool is_guess,
                           bool is_deleted, struct dr_str *review)
 {
     json_t *roles[2] = {json_array(), json_array()};
-    bool is_guess = is_root && table != d->people, is_direct = false;
+    bool is_direct = false;
     for (size_t i = 0; i < json_array_size(links_of(table)); i++) {
         json_t *link = json_array_get(links_of(table), i);
         const char *doubt = doubt_about_role(d, table, link);
@@ -320,8 +357,10 @@ static bool find_terms(struct drafter *d, const json_t *table, bool is_people, s
         if (dr_guess_is_mention(name) || draft_is_polymorphic(table, column)) {
             continue;
         }
-        if (is_people ? column == own_email(table) : dr_guess_is_email(column)) {
+        if (is_people ? column == own_email(table) : is_findable_email(table, column)) {
             d->has_email = true;
+        } else if (dr_guess_is_list(column)) {
+            continue;
         } else if (table == d->people
                        ? has_key && strcmp(name, d->people_key) == 0
                        : d->people == NULL && dr_guess_is_plain_reference(table, column, "user")) {
@@ -362,6 +401,18 @@ static void add_lead(struct drafter *d, const char *place, struct dr_str *review
     dr_free(source);
 }
 
+static void review_lookups(const struct drafter *d, const json_t *table, struct dr_str *review)
+{
+    for (size_t i = 0; i < json_array_size(columns_of(table)); i++) {
+        const json_t *column = json_array_get(columns_of(table), i);
+        if (is_marked(column, "is_searched")) {
+            add_doubt(d, review, table, name_of(column),
+                      "deletes rows without a foreign key; if they only name the person, as in a "
+                      "log or an assigned task, mask the column instead");
+        }
+    }
+}
+
 /* A child that also names a person in another way gets a second place. */
 static void add_place(struct drafter *d, json_t *table)
 {
@@ -388,7 +439,11 @@ static void add_place(struct drafter *d, json_t *table)
         if (table == d->addresses && d->people != NULL) {
             add_lead(d, name, &review);
         }
-        add_decisions(d, "    ", table, true, true, is_first ? &d->review : &review);
+        if (!is_people && table != d->addresses) {
+            review_lookups(d, table, is_first ? &d->review : &review);
+        }
+        add_decisions(d, "    ", table, is_people && table != d->people, true,
+                      is_first ? &d->review : &review);
         add_review(&d->places, "    ", &review);
         d->review_at = is_first ? d->places.len : d->review_at;
         add_children(d, tables);
@@ -398,6 +453,42 @@ static void add_place(struct drafter *d, json_t *table)
     }
     d->places.is_short |= terms.is_short;
     dr_str_fini(&terms);
+}
+
+/* For a table outside the map: the place that finds the rows which the person's rows refer to. */
+static void suggest_parent(struct drafter *d, const json_t *table)
+{
+    const json_t *children = json_object_get(table, "children");
+    size_t count = 0;
+    for (size_t i = 0; i < json_array_size(children) && !dr_guess_is_lookup(name_of(table)); i++) {
+        const json_t *child = draft_child(d->outline, json_array_get(children, i));
+        const json_t *link = json_object_get(json_array_get(children, i), "link");
+        const char *key = json_string_value(json_object_get(link, "references"));
+        if (key == NULL || !is_marked(child, "is_placed") ||
+            dr_guess_is_mention(draft_link_column(link))) {
+            continue;
+        }
+        if (count++ == 0) {
+            dr_str_addf(
+                &d->review,
+                "%sIf its rows belong to the rows that refer to them, add the place {store: ",
+                review_indent);
+            draft_add_name(&d->review, d->store);
+            dr_str_add(&d->review, ", table: ");
+            draft_add_table(&d->review, d->outline, table);
+            dr_str_add(&d->review, ", find: [");
+        }
+        char *source = dr_asprintf("%s.%s", json_string_value(json_object_get(child, "place")),
+                                   draft_link_column(link));
+        dr_str_add(&d->review, count > 1 ? ", {" : "{");
+        draft_add_name(&d->review, key);
+        dr_str_add(&d->review, ": ");
+        draft_add_name(&d->review, source != NULL ? source : "");
+        dr_str_addc(&d->review, '}');
+        d->review.is_short |= source == NULL;
+        dr_free(source);
+    }
+    dr_str_add(&d->review, count > 0 ? "]}; otherwise list it under not_personal.\n" : "");
 }
 
 /* A table that is not a place has no review of its own, so the first place's names it. */
@@ -421,8 +512,14 @@ static void review_tables(struct drafter *d, const json_t *tables)
         if (json_array_size(columns) > 0 && !is_marked(table, "is_placed")) {
             dr_str_add(&d->review, review_indent);
             draft_add_table(&d->review, d->outline, table);
-            draft_add_names(&d->review, " is not searched, but has ", columns);
+            draft_add_names(
+                &d->review,
+                is_marked(table, "is_view")
+                    ? " is a materialized view; refresh it after each erasure, because it has "
+                    : " is not searched, but has ",
+                columns);
             dr_str_add(&d->review, ".\n");
+            suggest_parent(d, table);
         }
         d->review.is_short |= columns == NULL;
         json_decref(columns);
@@ -454,14 +551,15 @@ static void add_places(struct drafter *d, const json_t *tables)
     d->people_key = json_array_size(key) == 1 ? json_string_value(json_array_get(key, 0)) : NULL;
     (void)snprintf(d->id_identity, sizeof d->id_identity, "%s_id",
                    d->people != NULL ? dr_guess_singular(name_of(d->people), word) : "user");
-    choose_addresses(d, tables);
+    d->addresses = find_addresses(tables, d->people, &d->addresses_key);
     if (d->people != NULL) {
         add_place(d, d->people);
     }
     d->people_key = d->people != NULL ? d->people_key : NULL;
     for (size_t i = 0; i < json_array_size(tables); i++) {
         json_t *table = json_array_get(tables, i);
-        if (table != d->people && !draft_is_ours(table) && !is_shared(table)) {
+        if (table != d->people && !draft_is_ours(table) && !is_shared(table) &&
+            !is_marked(table, "is_view")) {
             add_place(d, table);
         }
     }

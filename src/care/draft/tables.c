@@ -3,18 +3,6 @@
  * thread. */
 #include "care/draft/draft_private.h"
 
-/* Their columns hold text, or a type such as inet. */
-static const char personal_texts[] =
-    "email emails e_mail mail first_name firstname last_name lastname full_name fullname "
-    "given_name family_name middle_name maiden_name surname nickname username user_name "
-    "display_name customer_name contact_name billing_name shipping_name recipient address street "
-    "postcode postal_code zip zipcode ip ipaddress remote_addr user_agent avatar gender iban "
-    "cardholder";
-/* Their columns may also hold a number or a date. */
-static const char personal_values[] =
-    "phone telephone mobile msisdn fax birth birthday birthdate dob ssn social_security passport "
-    "tax_id national_id card_number salary";
-
 /* These say who a row is. */
 static const char identifying[] =
     "mail username user_name login nickname first_name firstname last_name lastname full_name "
@@ -164,34 +152,13 @@ json_t *draft_reach(struct dr_str *text, const json_t *outline, json_t *root, bo
     return mark_reached(text, outline, root, false);
 }
 
-static bool names_a_person(const json_t *column)
-{
-    char word[DR_GUESS_WORD_BYTES];
-    for (const char *at = DR_GUESS_PEOPLE; *at != '\0'; at += strspn(at, " ")) {
-        const size_t length = strcspn(at, " ");
-        dr_copy_text(word, length + 1, at);
-        if (dr_guess_refers_to(column, word)) {
-            return true;
-        }
-        at += length;
-    }
-    return false;
-}
-
 static bool looks_personal(const json_t *table, const json_t *column)
 {
-    const char *name = name_of(column);
     if (dr_guess_has_class(column, "flag") || is_marked(column, "is_excused")) {
         return false;
     }
-    if (names_a_person(column)) {
-        return !is_marked(dr_guess_link(table, column), "is_mention");
-    }
-    return (dr_guess_has_class(column, "text json other") &&
-            dr_outline_has_word(name, personal_texts) && !dr_guess_is_about_value(name)) ||
-           (dr_outline_has_word(name, personal_values) &&
-            !dr_outline_has_word(name, "is has type verified confirmed enabled")) ||
-           (strcasecmp(name, "name") == 0 && dr_guess_holds_people(name_of(table)));
+    return dr_guess_names_a_person(column) ? !is_marked(dr_guess_link(table, column), "is_mention")
+                                           : dr_guess_is_personal(name_of(table), column);
 }
 
 /* Logs and the like name people too. */
@@ -214,7 +181,8 @@ bool draft_holds_users(const json_t *table)
             holds ||
             (!dr_guess_has_class(column, "flag") &&
              (dr_outline_has_word(name, "password passwd passwort pwd pass pw passhash pwhash") ||
-              (!is_log && (dr_guess_is_email(column) || dr_outline_has_word(name, identifying)))));
+              (!is_log &&
+               (dr_guess_is_email(table, column) || dr_outline_has_word(name, identifying)))));
     }
     for (size_t i = 0; i < json_array_size(children); i++) {
         const json_t *link = json_object_get(json_array_get(children, i), "link");

@@ -16,6 +16,18 @@
     "creator editor approver reviewer assignee manager supervisor moderator referrer inviter "
 #define PEERS "poster actor follow follower followee followed following friend blocker blocked "
 
+/* Their columns hold text, or a type such as inet. */
+static const char personal_texts[] =
+    "email emails e_mail mail first_name firstname last_name lastname full_name fullname "
+    "given_name family_name middle_name maiden_name surname nickname username user_name "
+    "display_name customer_name contact_name billing_name shipping_name recipient address street "
+    "postcode postal_code zip zipcode ip ipaddress remote_addr user_agent avatar gender iban "
+    "cardholder";
+/* Their columns may also hold a number or a date. */
+static const char personal_values[] =
+    "phone telephone mobile msisdn fax birth birthday birthdate dob ssn social_security passport "
+    "tax_id national_id card_number salary";
+
 static const char *name_of(const json_t *column)
 {
     return json_string_value(json_object_get(column, "name"));
@@ -43,6 +55,16 @@ bool dr_guess_holds_people(const char *table)
 {
     char word[DR_GUESS_WORD_BYTES];
     return dr_outline_has_word(dr_guess_singular(table, word), DR_GUESS_PEOPLE);
+}
+
+bool dr_guess_is_lookup(const char *table)
+{
+    char word[DR_GUESS_WORD_BYTES];
+    return dr_outline_has_word(
+        dr_guess_singular(table, word),
+        "country countrie state province region city citie postcode zipcode currency currencie "
+        "language locale "
+        "product variant sku category categorie status statuse type role plan template");
 }
 
 bool dr_guess_is_id_of(const char *name, const char *table)
@@ -86,11 +108,37 @@ bool dr_guess_is_about_value(const char *name)
 
 bool dr_guess_is_further_address(const char *table, const char *name)
 {
-    return strcasecmp(name, "email") == 0 &&
-           (strcasecmp(table, "emails") == 0 || strcasecmp(table, "identities") == 0 ||
-            dr_outline_has_word(
-                table,
-                "emailaddress email_address email_addresses useremail user_email user_emails"));
+    const bool is_email = strcasecmp(name, "email") == 0 || strcasecmp(name, "email_address") == 0;
+    return strcasecmp(table, "identities") == 0
+               ? is_email
+               : (is_email || strcasecmp(name, "address") == 0) &&
+                     (strcasecmp(table, "emails") == 0 ||
+                      dr_outline_has_word(table, "emailaddress email_address email_addresses "
+                                                 "useremail user_email user_emails"));
+}
+
+bool dr_guess_is_own_address(const char *table, const char *name, bool is_people)
+{
+    char buf[DR_GUESS_WORD_BYTES], part[DR_GUESS_WORD_BYTES];
+    const char *word = dr_guess_singular(table, buf);
+    bool is_so = dr_outline_has_word(name, "email e_mail") &&
+                 (is_people || dr_outline_has_word(word, "comment review productreview post order "
+                                                         "profile account login session"));
+    for (const char *at = name; is_so && *at != '\0'; at += strspn(at, "_0123456789")) {
+        size_t length = 0;
+        do {
+            part[length] = (char)tolower((unsigned char)at[length]);
+        } while (++length + 1 < sizeof part && isalpha((unsigned char)at[length]) &&
+                 !(isupper((unsigned char)at[length]) && islower((unsigned char)at[length - 1])));
+        part[length] = '\0';
+        is_so =
+            strcasecmp(part, word) == 0 ||
+            dr_outline_has_word("email e mail address author user customer guest old previous new "
+                                "unconfirmed pending primary secondary alternate recovery",
+                                part);
+        at += length;
+    }
+    return is_so || (strcasecmp(table, "emails") != 0 && dr_guess_is_further_address(table, name));
 }
 
 bool dr_guess_has_class(const json_t *column, const char *classes)
@@ -98,10 +146,11 @@ bool dr_guess_has_class(const json_t *column, const char *classes)
     return dr_outline_has_word(json_string_value(json_object_get(column, "class")), classes);
 }
 
-bool dr_guess_is_email(const json_t *column)
+bool dr_guess_is_email(const json_t *table, const json_t *column)
 {
     return dr_guess_has_class(column, "text other") && !dr_guess_is_about_value(name_of(column)) &&
-           dr_outline_has_word(name_of(column), "email emails e_mail");
+           (dr_outline_has_word(name_of(column), "email emails e_mail") ||
+            dr_guess_is_further_address(name_of(table), name_of(column)));
 }
 
 bool dr_guess_may_hide_values(const char *table, const json_t *column)
@@ -121,6 +170,37 @@ bool dr_guess_refers_to(const json_t *column, const char *table)
     return dr_guess_is_id_of(name_of(column), table) ||
            (dr_guess_has_class(column, "id number") &&
             strcasecmp(name_of(column), dr_guess_singular(table, word)) == 0);
+}
+
+bool dr_guess_names_a_person(const json_t *column)
+{
+    char word[DR_GUESS_WORD_BYTES];
+    for (const char *at = DR_GUESS_PEOPLE; *at != '\0'; at += strspn(at, " ")) {
+        const size_t length = strcspn(at, " ");
+        dr_copy_text(word, length + 1, at);
+        if (dr_guess_refers_to(column, word)) {
+            return true;
+        }
+        at += length;
+    }
+    return false;
+}
+
+bool dr_guess_is_personal(const char *table, const json_t *column)
+{
+    const char *name = name_of(column);
+    return !dr_guess_has_class(column, "flag") &&
+           ((dr_guess_has_class(column, "text json other") &&
+             dr_outline_has_word(name, personal_texts) && !dr_guess_is_about_value(name)) ||
+            (dr_outline_has_word(name, personal_values) &&
+             !dr_outline_has_word(name, "is has type verified confirmed enabled")) ||
+            (strcasecmp(name, "name") == 0 && dr_guess_holds_people(table)));
+}
+
+bool dr_guess_is_list(const json_t *column)
+{
+    return json_is_true(json_object_get(column, "is_list")) ||
+           dr_outline_has_word(name_of(column), "ids");
 }
 
 json_t *dr_guess_link(const json_t *table, const json_t *column)
@@ -160,6 +240,37 @@ const char *dr_guess_type_column(const json_t *table, const json_t *column)
         }
     }
     return NULL;
+}
+
+const char *dr_guess_content_type_column(const json_t *table, const json_t *column)
+{
+    const json_t *columns = json_object_get(table, "columns");
+    const bool is_id = dr_outline_has_word(name_of(column), "object_id object_pk") &&
+                       dr_guess_link(table, column) == NULL;
+    for (size_t i = 0; is_id && i < json_array_size(columns); i++) {
+        if (dr_outline_has_word(name_of(json_array_get(columns, i)), "content_type ctype")) {
+            return name_of(json_array_get(columns, i));
+        }
+    }
+    return NULL;
+}
+
+bool dr_guess_is_membership(const json_t *table)
+{
+    const json_t *columns = json_object_get(table, "columns");
+    size_t references = 0, people = 0;
+    for (size_t i = 0; i < json_array_size(columns); i++) {
+        const json_t *column = json_array_get(columns, i);
+        if (dr_guess_is_personal(name_of(table), column)) {
+            return false;
+        }
+        if (dr_guess_link(table, column) != NULL ||
+            (is_loose(table, column) && dr_outline_has_word(name_of(column), "id"))) {
+            references++;
+            people += dr_guess_names_a_person(column);
+        }
+    }
+    return references > 1 && people > 0;
 }
 
 static bool is_id_of_role(const char *name)

@@ -15,6 +15,8 @@ enum { DR_GUESS_WORD_BYTES = 64 };
 /* "user" for "auth_users". */
 const char *dr_guess_singular(const char *table, char buf[DR_GUESS_WORD_BYTES]);
 bool dr_guess_holds_people(const char *table);
+/* Such as "countries" or "products", whose rows are nobody's, whatever their columns are called. */
+bool dr_guess_is_lookup(const char *table);
 /* Whether `name` is like "user_id" for the table "users". */
 bool dr_guess_is_id_of(const char *name, const char *table);
 /* Whether `name` is like "edited_by": a row that a person has only worked on is not theirs. */
@@ -29,9 +31,19 @@ bool dr_guess_is_weak_id(const char *name);
 bool dr_guess_is_about_value(const char *name);
 /* Such as "user_emails.email", where a person may have several. */
 bool dr_guess_is_further_address(const char *table, const char *name);
+/* Whether the address in a person's row is that person's, and not one they have written to. */
+bool dr_guess_is_own_address(const char *table, const char *name, bool is_people);
 
 bool dr_guess_has_class(const json_t *column, const char *classes);
-bool dr_guess_is_email(const json_t *column);
+bool dr_guess_is_email(const json_t *table, const json_t *column);
+/* A value such as a name, a street or a phone number. */
+bool dr_guess_is_personal(const char *table, const json_t *column);
+/* An id such as "user_id" or "customer_id". */
+bool dr_guess_names_a_person(const json_t *column);
+/* An array, or like "user_ids". */
+bool dr_guess_is_list(const json_t *column);
+/* Such as "groups_users": it joins people to something else, and has nothing personal itself. */
+bool dr_guess_is_membership(const json_t *table);
 /* A JSON column, or the value of a key-value table: an address may be anywhere in it. */
 bool dr_guess_may_hide_values(const char *table, const json_t *column);
 /* dr_guess_is_id_of, or a number that is called like "user". */
@@ -49,6 +61,8 @@ bool dr_guess_is_loose_reference(const json_t *tables, const json_t *table, cons
 json_t *dr_guess_link(const json_t *table, const json_t *column);
 /* "owner_type" for the column "owner_id", unless that is a primary or foreign key; or NULL. */
 const char *dr_guess_type_column(const json_t *table, const json_t *column);
+/* Django's "content_type_id" for the column "object_id"; or NULL. */
+const char *dr_guess_content_type_column(const json_t *table, const json_t *column);
 /* Such as 0, -1 or the nil UUID, which stand for nobody in particular. */
 bool dr_guess_is_placeholder(const char *text, size_t bytes);
 

@@ -144,6 +144,7 @@ static void add_certificate(struct dr_plan *p, struct subject_erasure *e, size_t
                   (json_int_t)(p->request->irreversible ? 0 : p->request->archive_days), "sites",
                   sites, "steps", steps);
     dr_json_put(&command, "searches", json_integer((json_int_t)searches));
+    dr_json_put(&command, "left_parents", json_incref(s->left_parents));
     dr_json_put(&command, "others", json_integer((json_int_t)s->others));
     dr_json_put(&command, "refused", json_incref(s->refused));
     add_own_step(p, SUBJECT_STAGE_CERTIFY, "drover", "write the certificate", command);

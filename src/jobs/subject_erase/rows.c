@@ -28,6 +28,7 @@ struct query {
     void *take_arg;
     const struct dr_sql_table *table;
     long lookup;
+    uint64_t rows_max; /* of each statement; 0: all */
     json_t *spellings; /* as keys of subject_combine: what a lookup that ignores case has found */
 
     uint32_t compared_count;
@@ -269,6 +270,10 @@ static void add_site_outputs(struct query *q, const struct subject_site *site)
     {
         add_path(q, path, true);
     }
+    json_object_foreach(site->traced, path, ignored)
+    {
+        add_path(q, path, false);
+    }
 }
 
 /* The key comes first. */
@@ -424,6 +429,9 @@ static void run_query(struct query *q, const json_t *tuples, size_t first)
         dr_str_clear(&sql);
         add_select(q, &sql);
         done += add_condition(q, tuples, done, &sql);
+        if (q->rows_max > 0) {
+            dr_str_addf(&sql, " LIMIT %" PRIu64, q->rows_max);
+        }
         if (subject_have(s, !sql.is_short) &&
             dr_sqldb_query(db, sql.data, NULL, 0, take_row, q, &err) != DR_OK) {
             subject_fail(s, err.code, "%s: reading %s: %s",
@@ -527,6 +535,16 @@ void subject_rows_each(struct subject_search *s, const struct dr_sql_table *t,
                    count, tuples);
 }
 
+void subject_rows_some(struct subject_search *s, const struct dr_sql_table *t,
+                       const struct dr_sql_foreign_key *k, const json_t *tuples, uint64_t rows_max,
+                       subject_take take, void *arg)
+{
+    run_by_columns(
+        (struct query){
+            .search = s, .table = t, .take = take, .take_arg = arg, .rows_max = rows_max},
+        k->child_column, k->columns.count, tuples);
+}
+
 /* Returns whether a link to children of this fate had new rows to follow. */
 static bool follow_links(struct subject_search *s, const struct subject_site *root,
                          bool takes_unlisted_kept)
@@ -587,6 +605,14 @@ void subject_rows_read(struct subject_search *s, struct subject_site *root)
         for (uint32_t k = 0; k < l->term_count; k++) {
             q.compared[k] = subject_column_of(root->table, l->term[k].field);
             q.is_sifted[k] = subject_rows_are_sifted(root, l->term[k].field);
+            if (!q.is_sifted[k] && !l->term[k].is_constant &&
+                is_array(root->table, q.compared[k])) {
+                subject_fail(
+                    s, DR_INPUT,
+                    "%s: the column %s is an array, and \"find\" cannot compare its entries; "
+                    "remove this lookup, and let the application take the person out of the array",
+                    l->term[k].where, q.compared[k]->name);
+            }
             q.has_sifted = q.has_sifted || q.is_sifted[k];
             q.is_lowered[k] = l->term[k].ignores_case && !q.compared[k]->ignores_case &&
                               is_text(root->table, q.compared[k]);

@@ -131,6 +131,7 @@ struct certifier {
     const json_t *sites;
     json_t *places;                      /* a row for each site */
     json_t *found, *unsearched, *partly; /* by the independent search */
+    size_t left_parents;                 /* so many rows of `found` come from the plan instead */
     json_int_t cleared, remaining, undecided;
     uint64_t older_archives;
     dr_wall_ms older_until;
@@ -347,9 +348,15 @@ static const char *doubt_of(const struct certifier *c, const json_t *facts)
         return "NOT VERIFIED. Some lines of the request were refused, because their identifiers "
                "lead to two people. Nothing was erased for those lines.";
     }
+    if (c->left_parents > 0) {
+        return "NOT VERIFIED. Rows stay that look personal, and that only the person's rows "
+               "referred to. Roll back, add their tables to the map or to \"not_personal\", and "
+               "erase again.";
+    }
     if (!is_all_kept) {
         return "NOT VERIFIED. A search afterwards still found the person's values. Unless those "
-               "items are somebody else's, add their columns to the map and erase again.";
+               "items are somebody else's, add their columns to the map, or refresh their "
+               "materialized view, and erase again.";
     }
     if (json_array_size(c->unsearched) > 0) {
         return "NOT VERIFIED EVERYWHERE. Some tables could not be searched afterwards.";
@@ -452,9 +459,12 @@ static enum dr_code certify(struct certifier *c, const json_t *command)
         dr_json_push(&c->places, row_json(json_string_value(json_object_get(site, "place")),
                                           json_string_value(json_object_get(site, "store"))));
     }
-    enum dr_code rc = c->places == NULL
-                          ? dr_fail_nomem(c->err)
-                          : dr_queue_erasure(c->queue, c->lease->op_id, &record, c->err);
+    json_t *parents = json_object_get(command, "left_parents");
+    c->left_parents = json_array_size(parents);
+    enum dr_code rc =
+        c->places == NULL || (parents != NULL && json_array_extend(c->found, parents) != 0)
+            ? dr_fail_nomem(c->err)
+            : dr_queue_erasure(c->queue, c->lease->op_id, &record, c->err);
     for (size_t i = 0; rc == DR_OK && i < json_array_size(steps); i++) {
         rc = add_step(c, json_array_get(steps, i), first + (int64_t)i);
     }

@@ -299,6 +299,7 @@ static void run_passes(struct subject_search *s)
     }
     if (s->is_erasing) {
         subject_links_check(s);
+        subject_traces_follow(s);
     }
 }
 
@@ -321,6 +322,7 @@ void subject_search_run(struct subject_search *s)
     subject_tables_describe(s);
     dr_sqldb_catalog_end();
     subject_links_follow(s);
+    subject_traces_choose(s);
     subject_people_resolve(s);
     s->lasting_warnings = json_array_size(s->warnings);
     run_passes(s);
@@ -348,6 +350,7 @@ void subject_search_fini(struct subject_search *s)
         struct subject_site *site = s->site[i];
         fini_items(site);
         json_decref(site->wanted);
+        json_decref(site->traced);
         json_decref(site->asked);
         json_decref(site->absent);
         dr_free(site->own);
@@ -359,6 +362,8 @@ void subject_search_fini(struct subject_search *s)
         json_decref(s->table[i].strangers);
     }
     json_decref(s->warnings);
+    json_decref(s->left_parents);
+    json_decref(s->other_addresses);
     json_decref(s->refused);
     json_decref(s->completed);
     json_decref(s->shared_values);

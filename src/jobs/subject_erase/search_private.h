@@ -48,6 +48,7 @@ struct subject_site {
     size_t *own;      /* a person's site: for each person, the number of their item from 1, or 0 */
     json_t *absent;   /* a person's site: {KEY: POSITION} of requested keys that no item has */
     json_t *wanted;   /* as keys: the paths that other places take values from */
+    json_t *traced;   /* as keys: the columns that traces.c needs; or NULL */
     json_t *seen;     /* the items that were read by their ids: the row, or else true */
     json_t *claimed;  /* as keys: the ids of rows that count as the people's before they are read */
     json_t *withheld; /* as keys: the ids of rows that all passes leave out */
@@ -143,6 +144,7 @@ struct subject_search {
     uint64_t others; /* other people whose items the request changes or shares */
     json_t *refused; /* positions from 1 of those whose identifiers lead to two people */
     json_t *warnings;
+    json_t *left_parents, *other_addresses; /* see traces.c; or NULL */
 
     size_t lasting_warnings; /* the first so many do not depend on a pass */
     json_t *completed;       /* what `people` points to, if it is not the caller's list */
@@ -332,6 +334,10 @@ void subject_rows_follow(struct subject_search *s, const struct subject_site *ro
 void subject_rows_each(struct subject_search *s, const struct dr_sql_table *t,
                        const char *const *column, uint32_t count, const json_t *tuples,
                        subject_take take, void *arg);
+/* The same by a foreign key of the table, with at most `rows_max` rows for each statement. */
+void subject_rows_some(struct subject_search *s, const struct dr_sql_table *t,
+                       const struct dr_sql_foreign_key *k, const json_t *tuples, uint64_t rows_max,
+                       subject_take take, void *arg);
 /* Whether an SQL job of subject_jobs selects no row now, which is much cheaper to ask than to plan
  * it. False for another job, and after any failure. */
 bool subject_rows_are_gone(const json_t *job);
@@ -340,6 +346,11 @@ void subject_links_check(struct subject_search *s);
 /* The different values of some columns in the rows that were read, from row `first` on. */
 json_t *subject_rows_tuples(struct subject_search *s, const struct subject_site *site, size_t first,
                             const char *const *column, uint32_t count);
+
+/* ---- traces.c: what an erasure's rows lead to outside the map ---- */
+
+void subject_traces_choose(struct subject_search *s); /* before the rows are read */
+void subject_traces_follow(struct subject_search *s); /* after the last pass */
 
 /* ---- items.c: the other stores ---- */
 

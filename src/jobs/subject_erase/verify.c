@@ -71,6 +71,21 @@ static bool holds_encoded(struct verifier *v, const json_t *probe, const char *d
     return is_found;
 }
 
+/* A list of ids, or bytes with text in them: tries each run of bytes between the separators. */
+static bool holds_entry(struct verifier *v, const json_t *probe, const char *data, size_t bytes)
+{
+    const bool is_id = json_is_true(of_kind(v, probe, "is_id"));
+    bool is_found = false;
+    for (size_t from = 0, upto = 0; !is_found && from < bytes; from = ++upto) {
+        while (upto < bytes && !iscntrl((unsigned char)data[upto]) &&
+               !(is_id && strchr("{}[]\", ", data[upto]) != NULL)) {
+            upto++;
+        }
+        is_found = upto > from && holds(v, probe, data + from, upto - from);
+    }
+    return is_found;
+}
+
 /* JSON may write any character as an escape. */
 static bool holds_escaped(struct verifier *v, const json_t *probe, const char *data, size_t bytes)
 {
@@ -151,18 +166,20 @@ static const char *fragment_of(struct verifier *v, const char *value)
 
 /* ---- SQL ---- */
 
-/* What stands around a column's name: to read it, to compare it in small letters, and to tell
- * text from bytes. */
+/* What stands around a column's name: to read it, to compare it in small letters, to do that
+ * with bytes, and to tell text from bytes. SQLite compares bytes only up to the first 0. */
 static const struct dialect {
-    const char *read[2], *lower[2], *is_text[2];
+    const char *read[2], *lower[2], *lower_bytes[2], *is_text[2];
 } dialects[] = {
     [DR_SQL_MARIADB] = {{"", ""},
                         {"LOWER(CONVERT(", " USING utf8mb4))"},
+                        {"LOWER(CONVERT(", " USING latin1))"},
                         {"CHARSET(", ") <> 'binary'"}},
     [DR_SQL_POSTGRES] = {{"", "::text"},
                          {"lower(", "::text COLLATE \"C\")"},
+                         {"lower(encode(", ", 'escape') COLLATE \"C\")"},
                          {"pg_typeof(", ") <> 'bytea'::regtype"}},
-    [DR_SQL_SQLITE] = {{"", ""}, {"lower(", ")"}, {"typeof(", ") = 'text'"}},
+    [DR_SQL_SQLITE] = {{"", ""}, {"lower(", ")"}, {NULL, NULL}, {"typeof(", ") = 'text'"}},
 };
 static const char *const as_it_is[] = {"", ""};
 
@@ -191,11 +208,13 @@ static void add_values(struct verifier *v, const json_t *probe, struct dr_str *s
 {
     const bool is_many = json_object_size(of_kind(v, probe, "set")) > NARROWED_VALUES_MAX;
     const char *value, *column = text_in(probe, "column");
+    const char *const *lower =
+        is_set(probe, "is_binary") ? dialect_of(v)->lower_bytes : dialect_of(v)->lower;
     json_t *ignored;
     json_object_foreach(of_kind(v, probe, "set"), value, ignored)
     {
         int64_t number = 0;
-        if (is_many || value[0] == '\\') { /* or bytes */
+        if (is_many || lower[0] == NULL || value[0] == '\\') { /* or bytes */
             add_column(" OR ", column, as_it_is, sql);
             dr_str_add(sql, " IS NOT NULL");
             return;
@@ -204,7 +223,7 @@ static void add_values(struct verifier *v, const json_t *probe, struct dr_str *s
             add_column(" OR ", column, as_it_is, sql);
             dr_str_addf(sql, " = %" PRId64, number);
         } else {
-            add_column(" OR ", column, dialect_of(v)->lower, sql);
+            add_column(" OR ", column, lower, sql);
             dr_str_addf(sql, " LIKE '%%%s%%'", fragment_of(v, value));
         }
     }
@@ -309,7 +328,10 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
         }
         if ((v->text.len > 0 && holds(v, probe, v->text.data, v->text.len)) ||
             ((cell->type == DR_V_TEXT || cell->type == DR_V_BLOB) &&
-             holds_escaped(v, probe, cell->data, cell->len))) {
+             (holds_escaped(v, probe, cell->data, cell->len) ||
+              ((json_is_true(of_kind(v, probe, "is_id")) ? is_set(probe, "is_list")
+                                                         : cell->type == DR_V_BLOB) &&
+               holds_entry(v, probe, cell->data, cell->len))))) {
             count_item(v, probe, v->current->conditions, v->id.data, v->id.len);
         }
     }
@@ -324,8 +346,9 @@ static enum dr_code read_rows(struct verifier *v, struct dr_err *err)
     json_t *ignored;
     struct dr_str sql = {0};
     for (size_t i = 0; i < json_array_size(t->probes); i++) {
-        add_column(i > 0 ? ", " : "SELECT ", text_in(json_array_get(t->probes, i), "column"),
-                   dialect_of(v)->read, &sql);
+        const json_t *probe = json_array_get(t->probes, i);
+        add_column(i > 0 ? ", " : "SELECT ", text_in(probe, "column"),
+                   is_set(probe, "is_binary") ? as_it_is : dialect_of(v)->read, &sql);
     }
     json_object_foreach(v->current->conditions, name, ignored)
     {
@@ -549,6 +572,40 @@ static enum dr_code search_targets(struct verifier *v, struct dr_err *err)
     return rc;
 }
 
+static enum dr_code take_content_type(void *arg, const struct dr_value *value,
+                                      DR_UNUSED uint32_t count, DR_UNUSED struct dr_err *err)
+{
+    struct verifier *v = arg;
+    dr_str_clear(&v->text);
+    dr_str_addf(&v->text, "%.*s_%.*s", (int)value[1].len, (const char *)value[1].data,
+                (int)value[2].len, (const char *)value[2].data);
+    for (size_t i = 0; subject_have(&v->memory, !v->text.is_short) && i < 2; i++) {
+        subject_put(&v->memory, v->content_types, v->text.data + i * (value[1].len + 1),
+                    json_sprintf("%" PRId64, value[0].i));
+    }
+    return DR_OK;
+}
+
+/* Django's generic references name their table by a row of this one. */
+static enum dr_code read_content_types(struct verifier *v, struct dr_err *err)
+{
+    (void)json_object_clear(v->content_types);
+    for (size_t i = 0; v->db != NULL && i < json_array_size(v->tables); i++) {
+        const struct target t = {.table = json_array_get(v->tables, i)};
+        if (strcmp(text_in(t.table, "name"), "django_content_type") == 0) {
+            struct dr_str sql = {0};
+            dr_str_add(&sql, "SELECT id, app_label, model FROM ");
+            add_table(&t, &sql);
+            const enum dr_code rc =
+                sql.is_short ? dr_fail_nomem(err)
+                             : dr_sqldb_query(v->db, sql.data, NULL, 0, take_content_type, v, err);
+            dr_str_fini(&sql);
+            return note_failure(v, t.table, rc, err);
+        }
+    }
+    return DR_OK;
+}
+
 /* The first round drops ids that a row has now: a held one, or that of a newcomer. */
 static enum dr_code search_database(struct verifier *v, const char *database, json_t *mapped,
                                     struct dr_err *err)
@@ -563,6 +620,10 @@ static enum dr_code search_database(struct verifier *v, const char *database, js
     verify_add_missing(v, tables, tables != NULL ? mapped : NULL, blank);
     const size_t count = json_array_size(tables);
     v->tables = tables;
+    v->mapped = mapped;
+    if (rc == DR_OK) {
+        rc = read_content_types(v, err);
+    }
     for (size_t i = 0; rc == DR_OK && i < 2 * count; i++) {
         const json_t *table = json_array_get(tables, i % count);
         v->is_excluding = i < count;
@@ -593,6 +654,7 @@ enum dr_code subject_verify(json_t *command, json_t **out, struct dr_err *err)
 {
     struct verifier v = {.command = command,
                          .kinds = json_object_get(command, "kinds"),
+                         .content_types = json_object(),
                          .result = json_pack("{s:[], s:[], s:[]}", "still_found", "not_searched",
                                              "partly_searched")};
     const bool is_sql = json_is_true(json_object_get(command, "is_sql"));
@@ -612,6 +674,7 @@ enum dr_code subject_verify(json_t *command, json_t **out, struct dr_err *err)
         rc = search_database(&v, name, member, err);
     }
     dr_sqldb_close(v.db);
+    json_decref(v.content_types);
     dr_str_fini(&v.text);
     dr_str_fini(&v.folded);
     dr_str_fini(&v.id);

@@ -6,6 +6,32 @@
 #include "jobs/subject_erase/verify_private.h"
 #include "store/outline.h"
 
+/* Whether the column is the key of "users", `identity` is like "user_id", and the map looks into no
+ * table of that kind. */
+static bool is_missed_key(const struct verifier *v, const json_t *table, const json_t *column,
+                          const char *identity)
+{
+    const json_t *key = json_object_get(table, "key"), *best = NULL;
+    if (json_array_size(key) != 1 ||
+        !json_equal(json_array_get(key, 0), json_object_get(column, "name")) ||
+        strchr(identity, '.') != NULL || !dr_guess_is_id_of(identity, text_in(table, "name"))) {
+        return false;
+    }
+    for (size_t i = 0; i < json_array_size(v->tables); i++) {
+        const json_t *other = json_array_get(v->tables, i);
+        const char *name = text_in(other, "name");
+        if (!dr_guess_is_id_of(identity, name) || !dr_guess_holds_people(name) ||
+            dr_guess_is_membership(other)) {
+            continue;
+        }
+        if (json_object_get(json_object_get(v->mapped, name), "columns") != NULL) {
+            return false;
+        }
+        best = best == NULL || strlen(name) < strlen(text_in(best, "name")) ? other : best;
+    }
+    return best == table;
+}
+
 static bool may_hold(const struct verifier *v, const struct target *t, const json_t *column,
                      const char *name, const json_t *kind)
 {
@@ -13,14 +39,15 @@ static bool may_hold(const struct verifier *v, const struct target *t, const jso
     const json_t *compared = json_object_get(json_object_get(t->mapped, "columns"), own);
     if (json_is_true(json_object_get(kind, "is_id"))) {
         return compared != NULL ? json_object_get(compared, name) != NULL
-                                : json_object_get(kind, "of") != NULL &&
-                                      dr_guess_is_loose_reference(v->tables, t->table, column,
-                                                                  text_in(kind, "of"));
+               : json_object_get(kind, "of") == NULL
+                   ? is_missed_key(v, t->table, column, name)
+                   : dr_guess_is_loose_reference(v->tables, t->table, column, text_in(kind, "of"));
     }
     return json_object_get(compared, name) != NULL ||
            (strcmp(name, SUBJECT_ADDRESSES) == 0
                 ? (dr_guess_has_class(column, "text other") &&
                    dr_outline_has_word(own, "email emails e_mail")) ||
+                      dr_guess_is_email(t->table, column) ||
                       dr_guess_may_hide_values(text_in(t->table, "name"), column)
                 : dr_outline_has_word(own, name) && !dr_guess_is_about_value(own) &&
                       dr_guess_has_class(column, "text number other"));
@@ -32,11 +59,18 @@ static json_t *guess_when(struct verifier *v, const struct target *t, const json
 {
     char word[DR_GUESS_WORD_BYTES];
     const char *type = people[0] != '\0' ? dr_guess_type_column(t->table, column) : NULL;
-    if (type == NULL) {
+    json_t *model = json_object_get(v->content_types, people);
+    if (model == NULL && strchr(people, '_') == NULL) { /* the model has named its table itself */
+        model = json_object_get(v->content_types, dr_guess_singular(people, word));
+    }
+    const char *generic = model != NULL ? dr_guess_content_type_column(t->table, column) : NULL;
+    if (type == NULL && generic == NULL) {
         return NULL;
     }
-    subject_put(&v->memory, t->conditions, type, json_null());
-    return json_pack("[{s:s}, {s:s}]", type, dr_guess_singular(people, word), type, people);
+    subject_put(&v->memory, t->conditions, generic != NULL ? generic : type, json_null());
+    return generic != NULL
+               ? json_pack("[{s:O}]", generic, model)
+               : json_pack("[{s:s}, {s:s}]", type, dr_guess_singular(people, word), type, people);
 }
 
 static void add_probe(struct verifier *v, const struct target *t, const json_t *column,
@@ -59,9 +93,10 @@ static void add_probe(struct verifier *v, const struct target *t, const json_t *
     }
     if (is_suggested || is_free || when != NULL) {
         subject_push(&v->memory, t->probes,
-                     json_pack("{s:s, s:s, s:s, s:o?, s:b, s:i, s:i}", "column", own, "class",
-                               text_in(column, "class"), "kind", name, "when", when, "is_free",
-                               is_free, "items", 0, "strays", 0));
+                     json_pack("{s:s, s:s, s:s, s:o?, s:b, s:b, s:b, s:i, s:i}", "column", own,
+                               "class", text_in(column, "class"), "kind", name, "when", when,
+                               "is_free", is_free, "is_list", dr_guess_is_list(column), "is_binary",
+                               !is_free && is_set(column, "is_binary"), "items", 0, "strays", 0));
     }
 }
 
@@ -103,7 +138,8 @@ void verify_add_target(struct verifier *v, const json_t *table, const json_t *ma
             }
         }
     }
-    if (json_array_size(t.probes) > 0 || (mapped != NULL && !v->is_excluding)) {
+    if (!is_set(table, "is_unfilled") &&
+        (json_array_size(t.probes) > 0 || (mapped != NULL && !v->is_excluding))) {
         v->target[v->target_count++] = t;
     } else {
         json_decref(t.probes);

@@ -102,6 +102,11 @@ static void add_kinds(struct planner *p)
     for (uint32_t i = 0; i < s->map->identity_count; i++) {
         (void)add_kind(p, NULL, s->map->identity[i]);
     }
+    json_object_foreach(s->other_addresses, path, ignored)
+    {
+        json_t *kind = member(s, p->kinds, SUBJECT_ADDRESSES);
+        subject_put(s, member(s, kind, "values"), path, json_true());
+    }
     for (size_t i = 0; i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
         json_object_foreach(site->is_person ? site->wanted : NULL, path, ignored)

@@ -10,8 +10,9 @@ enum { SAMPLE_ROWS = 10000, TABLES_PER_SAMPLE = 16 };
 /* A table or collection that is searched. */
 struct target {
     const json_t *table, *mapped; /* from the outline and from the command */
-    /* [{"column", "class", "kind", "when", "is_free", "items", "strays"}]. Neither the map nor its
-     * name suggests a free column. Strays are the items that the map does not keep. */
+    /* [{"column", "class", "kind", "when", "is_free", "is_list", "is_binary", "items", "strays"}].
+     * Neither the map nor its name suggests a free column. Strays are the items that the map does
+     * not keep. */
     json_t *probes;
     json_t *conditions; /* the SQL columns that a "when" needs, with their values in the last row */
     bool is_large, has_candidates, has_addresses, may_hide_rows; /* from the sample */
@@ -22,8 +23,10 @@ struct verifier {
     const json_t *command;
     json_t *kinds; /* each gets "set", whose keys are its folded values */
     json_t *result;
-    struct dr_sqldb *db;  /* NULL: MongoDB */
-    const json_t *tables; /* of the database that is being searched */
+    struct dr_sqldb *db;   /* NULL: MongoDB */
+    const json_t *tables;  /* of the database that is being searched */
+    const json_t *mapped;  /* what the command says about them */
+    json_t *content_types; /* Django's: {"APP_MODEL" or "MODEL": ID} */
     struct target target[TABLES_PER_SAMPLE];
     size_t target_count;
     const struct target *current; /* the one that is being read */

@@ -40,7 +40,8 @@ static unsigned times_of(const char *path, const bson_iter_t *it)
     return BSON_ITER_HOLDS_NULL(it) ? 0 : 1U << DR_TIME_UNKNOWN;
 }
 
-/* `fields` maps each path to [class, times seen]. A time inside a list is not the document's. */
+/* `fields` maps each path to [class, times seen, is in a list]. A time inside a list is not the
+ * document's. */
 static void note_values(bson_iter_t *it, const char *parent, unsigned depth, bool is_list,
                         bool is_in_list, json_t **fields)
 {
@@ -60,7 +61,9 @@ static void note_values(bson_iter_t *it, const char *parent, unsigned depth, boo
                    bson_utf8_validate(path, strlen(path), false)) {
             const json_int_t seen = json_integer_value(json_array_get(known, 1)) |
                                     (is_in_list ? 1U << DR_TIME_UNKNOWN : times_of(path, it));
-            dr_json_put(fields, path, json_pack("[sI]", class_of(it), seen));
+            dr_json_put(fields, path,
+                        json_pack("[sIb]", class_of(it), seen,
+                                  is_in_list || json_is_true(json_array_get(known, 2))));
         }
     }
 }
@@ -113,10 +116,11 @@ static json_t *columns_of(json_t *fields, const bson_t *indexes)
     json_t *columns = json_array();
     json_object_foreach(fields, path, field)
     {
-        dr_json_push(&columns,
-                     dr_outline_column(path, json_string_value(json_array_get(field, 0)), true,
-                                       leads_an_index(indexes, path),
-                                       (unsigned)json_integer_value(json_array_get(field, 1))));
+        json_t *column = dr_outline_column(path, json_string_value(json_array_get(field, 0)), true,
+                                           leads_an_index(indexes, path),
+                                           (unsigned)json_integer_value(json_array_get(field, 1)));
+        dr_json_put(&column, "is_list", json_incref(json_array_get(field, 2)));
+        dr_json_push(&columns, column);
     }
     return columns;
 }

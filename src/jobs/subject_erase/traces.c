@@ -1,0 +1,417 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Notes what only the people's rows can tell, before an erasure removes them: which personal rows
+ * outside the map they refer to (s->left_parents, as rows of "still_found"), and which further
+ * addresses they hold (the keys of s->other_addresses). Neither is ever erased. The search's
+ * thread. */
+#include <string.h>
+
+#include "base/unicode.h"
+#include "engine/subject/guess.h"
+#include "jobs/subject_erase/search_private.h"
+#include "store/connection/sqldb_catalog.h"
+#include "store/outline.h"
+#include "store/values/mask.h"
+
+enum { STRANGERS_PER_ROUND = 1000 };
+
+/* ---- choosing columns ---- */
+
+/* A child that is only listed for its mentions has no rows. */
+static bool has_own_rows(const struct subject_search *s, const struct subject_site *site)
+{
+    bool is_reached = site->root == site;
+    for (size_t i = 0; !is_reached && i < s->link_count; i++) {
+        is_reached = s->link[i]->child == site;
+    }
+    return site->table != NULL && !site->is_mention && is_reached;
+}
+
+static bool is_erased(const struct subject_search *s, const struct subject_site *site)
+{
+    return site->action != DR_SUBJECT_KEEP && has_own_rows(s, site);
+}
+
+static bool leads_to(const struct dr_sql_table *t, const struct dr_sql_foreign_key *k,
+                     const char *schema, const char *name)
+{
+    return k->columns.count > 0 && k->columns.count <= DR_KEY_PARTS_MAX &&
+           strcmp(k->parent_schema, schema) == 0 &&
+           (t->dialect == DR_SQL_SQLITE ? strcasecmp : strcmp)(k->parent_table, name) == 0;
+}
+
+static const char *last_column(const struct dr_sql_foreign_key *k)
+{
+    return k->child_column[k->columns.count - 1];
+}
+
+/* Whether "not_personal" has the key's parent, or with a `column` that column of it. */
+static bool is_excused(const struct subject_search *s, const struct subject_site *site,
+                       const struct dr_sql_foreign_key *k, const char *column)
+{
+    const json_t *reasons = json_object_get(s->map->not_personal, site->place->store);
+    const char *name = dr_arena_printf(s->arena, "%s.%s%s%s", k->parent_schema, k->parent_table,
+                                       column != NULL ? "." : "", column != NULL ? column : "");
+    return name != NULL && (json_object_get(reasons, name) != NULL ||
+                            json_object_get(reasons, name + strlen(k->parent_schema) + 1) != NULL);
+}
+
+static bool leaves_map(const struct subject_search *s, const struct subject_site *site,
+                       const struct dr_sql_foreign_key *k)
+{
+    bool does = leads_to(site->table, k, k->parent_schema, k->parent_table) &&
+                !dr_guess_is_mention(last_column(k)) && !dr_guess_is_lookup(k->parent_table);
+    for (size_t i = 0; does && i < s->site_count; i++) {
+        const struct subject_site *other = s->site[i];
+        does = other->db != site->db ||
+               !leads_to(site->table, k, other->table->schema, other->table->listed_name) ||
+               !has_own_rows(s, other);
+    }
+    return does && !is_excused(s, site, k, NULL);
+}
+
+/* The independent search reports the tables that the login may not read. */
+static bool has_personal_parent(struct subject_search *s, const struct subject_site *site,
+                                const struct dr_sql_foreign_key *k)
+{
+    struct dr_sql_table *t = NULL;
+    const enum dr_code rc =
+        dr_sql_table_read(site->db, k->parent_schema, k->parent_table, 0, &t, &s->err);
+    if (rc == DR_DENIED || rc == DR_NOT_FOUND || !subject_check(s, site, rc)) {
+        return false;
+    }
+    json_t *columns = dr_outline_columns(t);
+    bool is_so = false;
+    for (uint32_t i = 0; subject_have(s, columns != NULL) && i < json_array_size(columns); i++) {
+        is_so = is_so || (dr_guess_is_personal(t->listed_name, json_array_get(columns, i)) &&
+                          !is_excused(s, site, k, t->column[i].name));
+    }
+    json_decref(columns);
+    dr_sql_table_destroy(t);
+    return is_so;
+}
+
+// NOLINTNEXTLINE(misc-no-recursion)
+static void need_rows(const struct subject_search *s, struct subject_site *site)
+{
+    const bool was_read = site->is_read;
+    site->is_read = true;
+    for (size_t i = 0; !was_read && i < s->link_count; i++) {
+        if (s->link[i]->child == site) {
+            need_rows(s, s->link[i]->parent);
+        }
+    }
+}
+
+/* Takes `use`: true for an address, a foreign key's index for its last column, and else null. */
+static void trace(struct subject_search *s, struct subject_site *site, const char *column,
+                  json_t *use)
+{
+    site->traced = site->traced != NULL ? site->traced : json_object();
+    if (!json_is_null(use) || json_object_get(site->traced, column) == NULL) {
+        subject_put(s, site->traced, column, use);
+    }
+    need_rows(s, site);
+}
+
+static void choose_columns(struct subject_search *s, struct subject_site *site)
+{
+    const struct dr_sql_table *t = site->table;
+    for (uint32_t i = 0; i < t->column_count; i++) {
+        if (t->column[i].logical == DR_LOGICAL_TEXT &&
+            dr_guess_is_own_address(t->listed_name, t->column[i].name, site->is_person)) {
+            trace(s, site, t->column[i].name, json_true());
+        }
+    }
+    for (uint32_t i = 0; subject_ok(s) && i < t->foreign_key_count; i++) {
+        const struct dr_sql_foreign_key *k = &t->foreign_key[i];
+        const bool is_traced = leaves_map(s, site, k) && has_personal_parent(s, site, k);
+        for (uint32_t n = 0; is_traced && n < k->columns.count; n++) {
+            trace(s, site, k->child_column[n],
+                  n + 1 == k->columns.count ? json_integer(i) : json_null());
+        }
+    }
+}
+
+/* All parents are described by the same few statements. */
+void subject_traces_choose(struct subject_search *s)
+{
+    dr_sqldb_catalog_begin();
+    for (size_t i = 0; s->is_erasing && subject_ok(s) && i < s->site_count; i++) {
+        const struct subject_site *site = s->site[i];
+        const uint32_t count = is_erased(s, site) ? site->table->foreign_key_count : 0;
+        for (uint32_t n = 0; n < count; n++) {
+            const struct dr_sql_foreign_key *k = &site->table->foreign_key[n];
+            if (leaves_map(s, site, k)) {
+                dr_sqldb_catalog_expect(site->db, k->parent_schema, k->parent_table);
+            }
+        }
+    }
+    for (size_t i = 0; s->is_erasing && subject_ok(s) && i < s->site_count; i++) {
+        if (is_erased(s, s->site[i])) {
+            choose_columns(s, s->site[i]);
+        }
+    }
+    dr_sqldb_catalog_end();
+}
+
+/* ---- values that somebody else has too ---- */
+
+struct sieve {
+    struct subject_search *search;
+    const struct subject_site *site; /* whose table is read */
+    const char *const *column;
+    uint32_t count;
+    json_t *values; /* as subject_combine makes them; it loses those of other people's items */
+    bool is_folded;
+};
+
+static void drop_others(void *arg, json_t *row, const char *id, size_t bytes)
+{
+    const struct sieve *v = arg;
+    if (v->site->table != NULL ? subject_is_own(v->search, v->site->table, id, bytes)
+                               : json_object_getn(v->site->seen, id, bytes) != NULL) {
+        return;
+    }
+    json_t *theirs = json_object(), *ignored;
+    const char *text;
+    struct dr_str folded = {0};
+    subject_combine(v->search, row, v->column, v->count, theirs);
+    json_object_foreach(theirs, text, ignored)
+    {
+        dr_unicode_fold(text, strlen(text), &folded);
+        (void)json_object_del(v->values, v->is_folded ? dr_str_text(&folded) : text);
+    }
+    dr_str_fini(&folded);
+    json_decref(theirs);
+}
+
+/* ---- parents ---- */
+
+static const struct dr_sql_foreign_key *traced_key(const struct subject_site *site,
+                                                   const json_t *use)
+{
+    return json_is_integer(use) ? &site->table->foreign_key[json_integer_value(use)] : NULL;
+}
+
+/* A shop's address may have millions of orders, so each round reads only a few rows of others. If
+ * the server cannot tell in time, the parents count as the person's. */
+static void drop_shared(struct subject_search *s, const struct subject_site *site,
+                        const struct dr_sql_foreign_key *k, json_t *values)
+{
+    struct sieve v = {s, site, k->child_column, k->columns.count, values, false};
+    uint64_t rows_max = STRANGERS_PER_ROUND;
+    for (size_t i = 0; i < s->site_count; i++) {
+        rows_max += s->site[i]->table == site->table ? s->site[i]->count : 0;
+    }
+    for (size_t asked = 0; subject_ok(s) && asked != json_object_size(values);) {
+        json_t *tuples = json_array(), *tuple;
+        const char *id;
+        json_object_foreach(values, id, tuple)
+        {
+            subject_push(s, tuples, json_incref(tuple));
+        }
+        asked = json_object_size(values);
+        subject_rows_some(s, site->table, k, tuples, rows_max, drop_others, &v);
+        s->rc = s->rc == DR_BUSY || s->rc == DR_UNREACHABLE ? DR_OK : s->rc;
+        json_decref(tuples);
+    }
+}
+
+/* Returns the parents to which only the people's rows refer. Only the same table and those of
+ * people are asked: what else refers to an account may well be the person's own. */
+static json_t *find_parents(struct subject_search *s, const struct subject_site *site,
+                            const struct dr_sql_foreign_key *k)
+{
+    json_t *values = json_object(), *use;
+    const char *name;
+    for (size_t i = 0; i < s->site_count; i++) {
+        const json_t *rows = s->site[i]->table == site->table && s->site[i]->traced != NULL
+                                 ? s->site[i]->rows
+                                 : NULL;
+        if (json_array_size(rows) > 0 && i < site->index) {
+            return values; /* that site reports them */
+        }
+        for (size_t n = 0; n < json_array_size(rows); n++) {
+            subject_combine(s, json_array_get(rows, n), k->child_column, k->columns.count, values);
+        }
+    }
+    for (size_t i = 0; i < s->site_count; i++) {
+        const struct subject_site *asked = s->site[i];
+        const bool is_asked = asked == site || (asked->is_person && asked->db == site->db &&
+                                                asked->table != site->table);
+        json_object_foreach(is_asked ? asked->traced : NULL, name, use)
+        {
+            const struct dr_sql_foreign_key *other = traced_key(asked, use);
+            if (other != NULL && leads_to(asked->table, other, k->parent_schema, k->parent_table) &&
+                (other != k ||
+                 !subject_is_unique(site->table, k->child_column, k->columns.count))) {
+                drop_shared(s, asked, other, values);
+            }
+        }
+    }
+    return values;
+}
+
+static void note_parents(struct subject_search *s, const struct subject_site *site,
+                         const struct dr_sql_foreign_key *k)
+{
+    json_t *values = find_parents(s, site, k);
+    const char *name = site->table->listed_name;
+    if (json_object_size(values) > 0) {
+        subject_push(s, s->left_parents,
+                     json_pack("{s:s, s:s++, s:s, s:s++, s:I, s:b}", "store", site->place->store,
+                               "table", k->parent_schema, ".", k->parent_table, "column",
+                               k->parent_column[k->columns.count - 1], "holds", name, ".",
+                               last_column(k), "items", (json_int_t)json_object_size(values),
+                               "kept", false));
+        subject_push(s, s->warnings,
+                     json_sprintf("%s looks personal and is not in the map; rows that stay, "
+                                  "although only the person's %s.%s refers to them: %zu; add a "
+                                  "place for that table, or list it under \"not_personal\"",
+                                  k->parent_table, name, last_column(k), json_object_size(values)));
+    }
+    json_decref(values);
+}
+
+/* ---- addresses ---- */
+
+/* Adds the addresses of the rows whose `field` has a person's key. A guest's comment on the
+ * person's post has none. NULL: of all rows. */
+static void add_addresses(struct subject_search *s, const struct subject_site *site,
+                          const char *field, const json_t *keys)
+{
+    struct dr_str folded = {0};
+    const char *name;
+    json_t *use;
+    for (size_t i = 0; i < json_array_size(site->rows); i++) {
+        const json_t *row = json_array_get(site->rows, i);
+        const char *key = field != NULL ? json_string_value(json_object_get(row, field)) : NULL;
+        const bool is_own = field == NULL || (key != NULL && json_object_get(keys, key) != NULL);
+        json_object_foreach(is_own ? site->traced : NULL, name, use)
+        {
+            const char *text = json_string_value(json_object_get(row, name));
+            if (json_is_true(use) && text != NULL && strchr(text, '@') != NULL &&
+                !dr_mask_is_token(text, strlen(text))) {
+                dr_unicode_fold(text, strlen(text), &folded);
+                subject_put(s, s->other_addresses, dr_str_text(&folded),
+                            folded.is_short ? NULL : json_true());
+            }
+        }
+    }
+    dr_str_fini(&folded);
+}
+
+static void add_addresses_of(struct subject_search *s, const struct subject_site *people)
+{
+    const struct dr_sql_table *t = people->table;
+    const char *key = t == NULL ? "_id" : t->key.count == 1 ? t->column[t->key.at[0]].name : "";
+    json_t *keys = people->absent != NULL ? json_copy(people->absent) : json_object();
+    for (size_t i = 0; i < json_array_size(people->rows); i++) {
+        subject_combine(s, json_array_get(people->rows, i), &key, 1, keys);
+    }
+    add_addresses(s, people, NULL, NULL);
+    for (size_t i = 0; i < s->site_count; i++) {
+        const char *field =
+            s->site[i]->traced != NULL ? subject_account_field(s, s->site[i], people) : NULL;
+        if (field != NULL) {
+            add_addresses(s, s->site[i], field, keys);
+        }
+    }
+    for (size_t i = 0; i < s->link_count; i++) {
+        const struct subject_link *l = s->link[i];
+        if (l->parent == people && l->child != NULL &&
+            strcasecmp(l->key->parent_column[0], key) == 0 &&
+            !dr_guess_is_mention(last_column(l->key))) {
+            add_addresses(s, l->child, l->key->child_column[0], keys);
+        }
+    }
+    json_decref(keys);
+}
+
+/* Drops the addresses that other people's items of the site have in the field, in any case. */
+static void drop_taken_addresses(struct subject_search *s, const struct subject_site *site,
+                                 const char *field)
+{
+    struct dr_subject_term term = {.field = field,
+                                   .where = site->place->where,
+                                   .ignores_case = true,
+                                   .piece_count = 1,
+                                   .piece = {{"address", true}}};
+    struct dr_subject_lookup lookup = {.source = site->place, .term_count = 1, .term = &term};
+    struct dr_subject_place place = *site->place;
+    struct sieve v = {s, site, &field, 1, s->other_addresses, true};
+    json_t *items = json_array(), *ignored;
+    const char *text;
+    json_object_foreach(s->other_addresses, text, ignored)
+    {
+        subject_push(s, items, json_pack("{s:s}", "address", text));
+    }
+    place.lookup = &lookup;
+    place.lookup_count = 1;
+    if (json_array_size(items) > 0) {
+        subject_site_stand_in(s, site, &place, items, drop_others, &v);
+    }
+    json_decref(items);
+}
+
+/* The people's identities are searched for anyway. */
+static void drop_identities(struct subject_search *s)
+{
+    json_t *texts = json_array();
+    struct dr_str folded = {0};
+    for (uint32_t i = 0; i < s->map->identity_count; i++) {
+        subject_extract(s, s->people, s->map->identity[i], texts);
+    }
+    for (size_t i = 0; i < json_array_size(texts); i++) {
+        dr_unicode_fold(json_string_value(json_array_get(texts, i)),
+                        json_string_length(json_array_get(texts, i)), &folded);
+        (void)json_object_del(s->other_addresses, dr_str_text(&folded));
+    }
+    dr_str_fini(&folded);
+    json_decref(texts);
+}
+
+static void drop_accounts(struct subject_search *s, const struct subject_site *site)
+{
+    const struct dr_sql_table *t = site->table;
+    for (uint32_t i = 0; t != NULL && i < t->column_count; i++) {
+        const char *name = t->column[i].name;
+        if (site->traced != NULL && json_is_true(json_object_get(site->traced, name)) &&
+            (site->is_person || dr_guess_is_further_address(t->listed_name, name))) {
+            drop_taken_addresses(s, site, name);
+        }
+    }
+    for (uint32_t i = 0; site->is_person && i < site->place->lookup_count; i++) {
+        const struct dr_subject_term *term = subject_identity_term(&site->place->lookup[i]);
+        if (term != NULL && dr_outline_has_word(term->piece[0].text, "email mail") &&
+            !json_is_true(json_object_get(site->traced, term->field))) {
+            drop_taken_addresses(s, site, term->field);
+        }
+    }
+}
+
+void subject_traces_follow(struct subject_search *s)
+{
+    const char *name;
+    json_t *use;
+    json_decref(s->left_parents);
+    json_decref(s->other_addresses);
+    s->left_parents = json_array();
+    s->other_addresses = json_object();
+    for (size_t i = 0; subject_have(s, s->left_parents != NULL) && i < s->site_count; i++) {
+        const struct subject_site *site = s->site[i];
+        json_object_foreach(json_array_size(site->rows) > 0 ? site->traced : NULL, name, use)
+        {
+            if (traced_key(site, use) != NULL) {
+                note_parents(s, site, traced_key(site, use));
+            }
+        }
+        if (site->is_person) {
+            add_addresses_of(s, site);
+        }
+    }
+    drop_identities(s);
+    for (size_t i = 0; subject_ok(s) && i < s->site_count; i++) {
+        drop_accounts(s, s->site[i]);
+    }
+}
