@@ -186,7 +186,8 @@ def the_check_fails_on_each_doubt_until_the_map_settles_it(site):
         users = draft(site.home, "map.yaml", "subject", "map", "--url", "shop")["places"]["users"]
         assert all(f"{table}." in users["review"] for _, table in doubts), users
         assert decisions(users)["gifts"] == {"owners": ["user_id"], "action": "delete"}
-        assert findings(site.home, "--map", "map.yaml") == LEFT_BY_DRAFT | doubts | {("review", "letters"), ("review", "gifts")}
+        assert findings(site.home, "--map", "map.yaml") == LEFT_BY_DRAFT | doubts | {
+            ("review", "letters"), ("review", "gifts")}
     finally:
         site.sql("".join(f"DROP TABLE {name};" for name in DOUBTFUL))
 

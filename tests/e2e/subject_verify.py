@@ -229,7 +229,8 @@ def an_id_is_found_by_its_content_type_and_as_the_key_of_a_table_outside_the_map
 @case("sqlite", "postgres", "mariadb", long=ALL)
 def an_address_is_found_among_bytes(s):
     kind, literal = ("bytea", "'\\x{}'") if s.kind == "postgres" else ("blob", "x'{}'")
-    values = [literal.format(data.hex()) for data in (b"Ann@y.example", b"\xff\0\x80ann@y.example\0", b"joann@y.example")]
+    values = [literal.format(data.hex())
+              for data in (b"Ann@y.example", b"\xff\0\x80ann@y.example\0", b"joann@y.example")]
     s.sql(f"""CREATE TABLE readers (id int PRIMARY KEY, email text); INSERT INTO readers VALUES (1, 'ann@y.example');
         CREATE TABLE spool (email {kind}, payload {kind});
         INSERT INTO spool VALUES ({values[0]}, {values[1]}), ({values[2]}, {values[2]});""")
@@ -243,7 +244,8 @@ def an_address_is_found_among_bytes(s):
 def materialized_views_and_arrays_are_searched(s):
     s.sql("""CREATE SCHEMA viewed; SET search_path = viewed; CREATE TABLE users (id int PRIMARY KEY, email text);
         CREATE TABLE chats (id int PRIMARY KEY, user_ids int[]); INSERT INTO chats VALUES (1, '{2,1}'), (2, '{11}');
-        INSERT INTO users VALUES (1, 'ann@m'); CREATE MATERIALIZED VIEW digest AS SELECT id AS user_id, email FROM users;
+        INSERT INTO users VALUES (1, 'ann@m');
+        CREATE MATERIALIZED VIEW digest AS SELECT id AS user_id, email FROM users;
         CREATE MATERIALIZED VIEW unfilled AS SELECT email FROM users WITH NO DATA;""")
     places = "\n  users: {store: db, database: viewed, find: {email: email}}"
     s.write_map(places)

@@ -354,13 +354,12 @@ static bool find_terms(struct drafter *d, const json_t *table, bool is_people, s
     for (size_t i = 0; i < json_array_size(columns_of(table)) && !terms->is_short; i++) {
         json_t *column = json_array_get(columns_of(table), i);
         const char *name = name_of(column), *source = NULL;
-        if (dr_guess_is_mention(name) || draft_is_polymorphic(table, column)) {
+        if (dr_guess_is_mention(name) || draft_is_polymorphic(table, column) ||
+            (dr_guess_is_list(column) && !is_findable_email(table, column))) {
             continue;
         }
         if (is_people ? column == own_email(table) : is_findable_email(table, column)) {
             d->has_email = true;
-        } else if (dr_guess_is_list(column)) {
-            continue;
         } else if (table == d->people
                        ? has_key && strcmp(name, d->people_key) == 0
                        : d->people == NULL && dr_guess_is_plain_reference(table, column, "user")) {

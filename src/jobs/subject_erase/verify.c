@@ -628,7 +628,7 @@ static enum dr_code search_database(struct verifier *v, const char *database, js
         const json_t *table = json_array_get(tables, i % count);
         v->is_excluding = i < count;
         verify_add_target(v, table, json_object_get(mapped, text_in(table, "name")));
-        if (v->target_count == TABLES_PER_SAMPLE || (i + 1) % count == 0) {
+        if (v->target_count == TABLES_PER_SAMPLE || i + 1 == count || i + 1 == 2 * count) {
             rc = search_targets(v, err);
         }
     }
