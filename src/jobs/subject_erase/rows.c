@@ -274,6 +274,9 @@ static void add_site_outputs(struct query *q, const struct subject_site *site)
     {
         add_path(q, path, false);
     }
+    if (site->joined != NULL) {
+        add_path(q, site->joined, false);
+    }
 }
 
 /* The key comes first. */
