@@ -22,54 +22,10 @@
 #include "base/unicode.h"
 #include "engine/operation/sample.h"
 #include "engine/subject/guess.h"
-#include "jobs/subject_erase/kind_private.h"
+#include "jobs/subject_erase/verify_private.h"
 #include "store/outline.h"
 
-enum {
-    NARROWED_VALUES_MAX = 20,
-    SAMPLE_ROWS = 10000,
-    TABLES_PER_SAMPLE = 16,
-};
-
-/* A table or collection that is searched. */
-struct target {
-    const json_t *table, *mapped; /* from the outline and from the command */
-    /* [{"column", "class", "kind", "when", "is_free", "items", "strays"}]. Neither the map nor its
-     * name suggests a free column. Strays are the items that the map does not keep. */
-    json_t *probes;
-    json_t *conditions; /* the SQL columns that a "when" needs, with their values in the last row */
-    bool is_large, has_candidates, has_addresses, may_hide_rows; /* from the sample */
-};
-
-struct verifier {
-    struct subject_search memory; /* only remembers that memory was short */
-    const json_t *command;
-    json_t *kinds; /* each gets "set", whose keys are its folded values */
-    json_t *result;
-    struct dr_sqldb *db;  /* NULL: MongoDB */
-    const json_t *tables; /* of the database that is being searched */
-    struct target target[TABLES_PER_SAMPLE];
-    size_t target_count;
-    const struct target *current; /* the one that is being read */
-    bool is_excluding; /* a value that is found belongs to a row that exists, so it is dropped */
-    struct dr_str text, folded, id;
-};
-
-static const char *text_in(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-    return text != NULL ? text : "";
-}
-
-static bool is_set(const json_t *object, const char *key)
-{
-    return json_is_true(json_object_get(object, key));
-}
-
-static json_int_t number_in(const json_t *object, const char *key)
-{
-    return json_integer_value(json_object_get(object, key));
-}
+enum { NARROWED_VALUES_MAX = 20 };
 
 static json_t *of_kind(const struct verifier *v, const json_t *probe, const char *key)
 {
@@ -112,6 +68,21 @@ static bool holds_encoded(struct verifier *v, const json_t *probe, const char *d
     const bool is_found =
         subject_have(&v->memory, !plain.is_short) && holds(v, probe, plain.data, plain.len);
     dr_str_fini(&plain);
+    return is_found;
+}
+
+/* A list of ids, or bytes with text in them: tries each run of bytes between the separators. */
+static bool holds_entry(struct verifier *v, const json_t *probe, const char *data, size_t bytes)
+{
+    const bool is_id = json_is_true(of_kind(v, probe, "is_id"));
+    bool is_found = false;
+    for (size_t from = 0, upto = 0; !is_found && from < bytes; from = ++upto) {
+        while (upto < bytes && !iscntrl((unsigned char)data[upto]) &&
+               !(is_id && strchr("{}[]\", ", data[upto]) != NULL)) {
+            upto++;
+        }
+        is_found = upto > from && holds(v, probe, data + from, upto - from);
+    }
     return is_found;
 }
 
@@ -195,18 +166,20 @@ static const char *fragment_of(struct verifier *v, const char *value)
 
 /* ---- SQL ---- */
 
-/* What stands around a column's name: to read it, to compare it in small letters, and to tell
- * text from bytes. */
+/* What stands around a column's name: to read it, to compare it in small letters, to do that
+ * with bytes, and to tell text from bytes. SQLite compares bytes only up to the first 0. */
 static const struct dialect {
-    const char *read[2], *lower[2], *is_text[2];
+    const char *read[2], *lower[2], *lower_bytes[2], *is_text[2];
 } dialects[] = {
     [DR_SQL_MARIADB] = {{"", ""},
                         {"LOWER(CONVERT(", " USING utf8mb4))"},
+                        {"LOWER(CONVERT(", " USING latin1))"},
                         {"CHARSET(", ") <> 'binary'"}},
     [DR_SQL_POSTGRES] = {{"", "::text"},
                          {"lower(", "::text COLLATE \"C\")"},
+                         {"lower(encode(", ", 'escape') COLLATE \"C\")"},
                          {"pg_typeof(", ") <> 'bytea'::regtype"}},
-    [DR_SQL_SQLITE] = {{"", ""}, {"lower(", ")"}, {"typeof(", ") = 'text'"}},
+    [DR_SQL_SQLITE] = {{"", ""}, {"lower(", ")"}, {NULL, NULL}, {"typeof(", ") = 'text'"}},
 };
 static const char *const as_it_is[] = {"", ""};
 
@@ -235,11 +208,13 @@ static void add_values(struct verifier *v, const json_t *probe, struct dr_str *s
 {
     const bool is_many = json_object_size(of_kind(v, probe, "set")) > NARROWED_VALUES_MAX;
     const char *value, *column = text_in(probe, "column");
+    const char *const *lower =
+        is_set(probe, "is_binary") ? dialect_of(v)->lower_bytes : dialect_of(v)->lower;
     json_t *ignored;
     json_object_foreach(of_kind(v, probe, "set"), value, ignored)
     {
         int64_t number = 0;
-        if (is_many || value[0] == '\\') { /* or bytes */
+        if (is_many || lower[0] == NULL || value[0] == '\\') { /* or bytes */
             add_column(" OR ", column, as_it_is, sql);
             dr_str_add(sql, " IS NOT NULL");
             return;
@@ -248,7 +223,7 @@ static void add_values(struct verifier *v, const json_t *probe, struct dr_str *s
             add_column(" OR ", column, as_it_is, sql);
             dr_str_addf(sql, " = %" PRId64, number);
         } else {
-            add_column(" OR ", column, dialect_of(v)->lower, sql);
+            add_column(" OR ", column, lower, sql);
             dr_str_addf(sql, " LIKE '%%%s%%'", fragment_of(v, value));
         }
     }
@@ -353,7 +328,10 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
         }
         if ((v->text.len > 0 && holds(v, probe, v->text.data, v->text.len)) ||
             ((cell->type == DR_V_TEXT || cell->type == DR_V_BLOB) &&
-             holds_escaped(v, probe, cell->data, cell->len))) {
+             (holds_escaped(v, probe, cell->data, cell->len) ||
+              ((json_is_true(of_kind(v, probe, "is_id")) ? is_set(probe, "is_list")
+                                                         : cell->type == DR_V_BLOB) &&
+               holds_entry(v, probe, cell->data, cell->len))))) {
             count_item(v, probe, v->current->conditions, v->id.data, v->id.len);
         }
     }
@@ -368,8 +346,9 @@ static enum dr_code read_rows(struct verifier *v, struct dr_err *err)
     json_t *ignored;
     struct dr_str sql = {0};
     for (size_t i = 0; i < json_array_size(t->probes); i++) {
-        add_column(i > 0 ? ", " : "SELECT ", text_in(json_array_get(t->probes, i), "column"),
-                   dialect_of(v)->read, &sql);
+        const json_t *probe = json_array_get(t->probes, i);
+        add_column(i > 0 ? ", " : "SELECT ", text_in(probe, "column"),
+                   is_set(probe, "is_binary") ? as_it_is : dialect_of(v)->read, &sql);
     }
     json_object_foreach(v->current->conditions, name, ignored)
     {
@@ -476,115 +455,6 @@ static enum dr_code read_documents(struct verifier *v, struct dr_err *err)
     }
     dr_prepared_fini(&p);
     return rc;
-}
-
-/* ---- choosing columns ---- */
-
-static bool may_hold(const struct verifier *v, const struct target *t, const json_t *column,
-                     const char *name, const json_t *kind)
-{
-    const char *own = text_in(column, "name");
-    const json_t *compared = json_object_get(json_object_get(t->mapped, "columns"), own);
-    if (json_is_true(json_object_get(kind, "is_id"))) {
-        return compared != NULL ? json_object_get(compared, name) != NULL
-                                : json_object_get(kind, "of") != NULL &&
-                                      dr_guess_is_loose_reference(v->tables, t->table, column,
-                                                                  text_in(kind, "of"));
-    }
-    return json_object_get(compared, name) != NULL ||
-           (strcmp(name, SUBJECT_ADDRESSES) == 0
-                ? (dr_guess_has_class(column, "text other") &&
-                   dr_outline_has_word(own, "email emails e_mail")) ||
-                      dr_guess_may_hide_values(text_in(t->table, "name"), column)
-                : dr_outline_has_word(own, name) && !dr_guess_is_about_value(own) &&
-                      dr_guess_has_class(column, "text number other"));
-}
-
-/* The "when" of a polymorphic reference that the map lacks, such as owner_type = User; or NULL. */
-static json_t *guess_when(struct verifier *v, const struct target *t, const json_t *column,
-                          const char *people)
-{
-    char word[DR_GUESS_WORD_BYTES];
-    const char *type = people[0] != '\0' ? dr_guess_type_column(t->table, column) : NULL;
-    if (type == NULL) {
-        return NULL;
-    }
-    subject_put(&v->memory, t->conditions, type, json_null());
-    return json_pack("[{s:s}, {s:s}]", type, dr_guess_singular(people, word), type, people);
-}
-
-static void add_probe(struct verifier *v, const struct target *t, const json_t *column,
-                      const char *name, const json_t *kind)
-{
-    const char *own = text_in(column, "name");
-    const json_t *compared = json_object_get(json_object_get(t->mapped, "columns"), own);
-    json_t *when = NULL;
-    bool is_suggested = false, is_free = false;
-    if (v->is_excluding) {
-        is_suggested = strcmp(text_in(t->mapped, "key"), own) == 0 &&
-                       strcmp(text_in(t->mapped, "ids"), name) == 0;
-    } else if (!is_set(kind, "is_id") || number_in(t->mapped, "kept") == 0 ||
-               json_is_object(json_object_get(t->mapped, "kept_ids"))) {
-        is_suggested = may_hold(v, t, column, name, kind);
-        when = is_suggested || compared != NULL ? json_incref(json_object_get(compared, name))
-                                                : guess_when(v, t, column, text_in(kind, "of"));
-        is_free = !is_suggested && strcmp(name, SUBJECT_ADDRESSES) == 0 &&
-                  dr_guess_has_class(column, "text other");
-    }
-    if (is_suggested || is_free || when != NULL) {
-        subject_push(&v->memory, t->probes,
-                     json_pack("{s:s, s:s, s:s, s:o?, s:b, s:i, s:i}", "column", own, "class",
-                               text_in(column, "class"), "kind", name, "when", when, "is_free",
-                               is_free, "items", 0, "strays", 0));
-    }
-}
-
-/* Appends to a list of the outline what only the map names, as copies of `blank`, which it takes.
- * So what is gone or hidden fails to be read, instead of being skipped. */
-static void add_missing(struct verifier *v, json_t *list, json_t *mapped, json_t *blank)
-{
-    json_t *missing = json_copy(mapped), *ignored;
-    const char *name;
-    (void)subject_have(&v->memory, missing != NULL || mapped == NULL);
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        (void)json_object_del(missing, text_in(json_array_get(list, i), "name"));
-    }
-    json_object_foreach(missing, name, ignored)
-    {
-        subject_put(&v->memory, blank, "name", json_string(name));
-        subject_push(&v->memory, list, json_deep_copy(blank));
-    }
-    json_decref(missing);
-    json_decref(blank);
-}
-
-static void add_target(struct verifier *v, const json_t *table, const json_t *mapped)
-{
-    const struct target t = {.table = table,
-                             .mapped = mapped,
-                             .probes = json_array(),
-                             .conditions = json_object(),
-                             .is_large = number_in(table, "rows") > SAMPLE_ROWS,
-                             .has_candidates = true};
-    json_t *columns = json_object_get(table, "columns"), *kind;
-    const char *name;
-    (void)json_object_update(t.conditions, json_object_get(mapped, "conditions"));
-    add_missing(v, columns, json_object_get(mapped, "columns"),
-                json_pack("{s:s}", "class", "other"));
-    for (size_t i = 0; i < json_array_size(columns); i++) {
-        json_object_foreach(v->kinds, name, kind)
-        {
-            if (json_object_size(json_object_get(kind, "set")) > 0) {
-                add_probe(v, &t, json_array_get(columns, i), name, kind);
-            }
-        }
-    }
-    if (json_array_size(t.probes) > 0 || (mapped != NULL && !v->is_excluding)) {
-        v->target[v->target_count++] = t;
-    } else {
-        json_decref(t.probes);
-        json_decref(t.conditions);
-    }
 }
 
 /* ---- tables ---- */
@@ -702,6 +572,40 @@ static enum dr_code search_targets(struct verifier *v, struct dr_err *err)
     return rc;
 }
 
+static enum dr_code take_content_type(void *arg, const struct dr_value *value,
+                                      DR_UNUSED uint32_t count, DR_UNUSED struct dr_err *err)
+{
+    struct verifier *v = arg;
+    dr_str_clear(&v->text);
+    dr_str_addf(&v->text, "%.*s_%.*s", (int)value[1].len, (const char *)value[1].data,
+                (int)value[2].len, (const char *)value[2].data);
+    for (size_t i = 0; subject_have(&v->memory, !v->text.is_short) && i < 2; i++) {
+        subject_put(&v->memory, v->content_types, v->text.data + i * (value[1].len + 1),
+                    json_sprintf("%" PRId64, value[0].i));
+    }
+    return DR_OK;
+}
+
+/* Django's generic references name their table by a row of this one. */
+static enum dr_code read_content_types(struct verifier *v, struct dr_err *err)
+{
+    (void)json_object_clear(v->content_types);
+    for (size_t i = 0; v->db != NULL && i < json_array_size(v->tables); i++) {
+        const struct target t = {.table = json_array_get(v->tables, i)};
+        if (strcmp(text_in(t.table, "name"), "django_content_type") == 0) {
+            struct dr_str sql = {0};
+            dr_str_add(&sql, "SELECT id, app_label, model FROM ");
+            add_table(&t, &sql);
+            const enum dr_code rc =
+                sql.is_short ? dr_fail_nomem(err)
+                             : dr_sqldb_query(v->db, sql.data, NULL, 0, take_content_type, v, err);
+            dr_str_fini(&sql);
+            return note_failure(v, t.table, rc, err);
+        }
+    }
+    return DR_OK;
+}
+
 /* The first round drops ids that a row has now: a held one, or that of a newcomer. */
 static enum dr_code search_database(struct verifier *v, const char *database, json_t *mapped,
                                     struct dr_err *err)
@@ -713,14 +617,18 @@ static enum dr_code search_database(struct verifier *v, const char *database, js
                               database[0] != '\0' ? database : text_in(outline, "database"), "name",
                               "*", "columns", "is_missing", true);
     rc = note_failure(v, blank, rc, err);
-    add_missing(v, tables, tables != NULL ? mapped : NULL, blank);
+    verify_add_missing(v, tables, tables != NULL ? mapped : NULL, blank);
     const size_t count = json_array_size(tables);
     v->tables = tables;
+    v->mapped = mapped;
+    if (rc == DR_OK) {
+        rc = read_content_types(v, err);
+    }
     for (size_t i = 0; rc == DR_OK && i < 2 * count; i++) {
         const json_t *table = json_array_get(tables, i % count);
         v->is_excluding = i < count;
-        add_target(v, table, json_object_get(mapped, text_in(table, "name")));
-        if (v->target_count == TABLES_PER_SAMPLE || (i + 1) % count == 0) {
+        verify_add_target(v, table, json_object_get(mapped, text_in(table, "name")));
+        if (v->target_count == TABLES_PER_SAMPLE || i + 1 == count || i + 1 == 2 * count) {
             rc = search_targets(v, err);
         }
     }
@@ -746,6 +654,7 @@ enum dr_code subject_verify(json_t *command, json_t **out, struct dr_err *err)
 {
     struct verifier v = {.command = command,
                          .kinds = json_object_get(command, "kinds"),
+                         .content_types = json_object(),
                          .result = json_pack("{s:[], s:[], s:[]}", "still_found", "not_searched",
                                              "partly_searched")};
     const bool is_sql = json_is_true(json_object_get(command, "is_sql"));
@@ -765,6 +674,7 @@ enum dr_code subject_verify(json_t *command, json_t **out, struct dr_err *err)
         rc = search_database(&v, name, member, err);
     }
     dr_sqldb_close(v.db);
+    json_decref(v.content_types);
     dr_str_fini(&v.text);
     dr_str_fini(&v.folded);
     dr_str_fini(&v.id);
