@@ -27,11 +27,12 @@ bool dr_identity_shares_word(const char *a, const char *b)
 static bool read_facts(const char *words, const char *prefix, uint64_t fact_out[FACT_COUNT])
 {
     const char *at = strstr(words, prefix);
-    for (size_t i = 0; at != NULL && i < FACT_COUNT; i++) {
-        at = strchr(at + 1, ':');
+    const char *end = at != NULL ? at + 1 + strcspn(at + 1, " ") : NULL;
+    for (size_t i = 0; end != NULL && i < FACT_COUNT; i++) {
+        at = at != NULL ? memchr(at + 1, ':', (size_t)(end - at - 1)) : NULL;
         fact_out[i] = at != NULL ? strtoull(at + 1, NULL, 16) : 0;
     }
-    return at != NULL;
+    return end != NULL;
 }
 
 /* A server that already ran at the plan is not the planned one after a restart. */
@@ -67,6 +68,11 @@ bool dr_identity_is_other(const char *planned, dr_wall_ms planned_at, const char
     if (read_facts(planned, " " DR_IDENTITY_WAL, before) &&
         read_facts(found, " " DR_IDENTITY_WAL, now) && is_copy(before, now)) {
         return true;
+    }
+    /* Some servers report a bucket's last change, so only a time before the plan counts. */
+    if (read_facts(planned, " " DR_IDENTITY_BUCKET, before) &&
+        read_facts(found, " " DR_IDENTITY_BUCKET, now)) {
+        return now[0] != before[0] && now[0] < (uint64_t)(planned_at / DR_SECOND_MS);
     }
     bool is_other = read_facts(planned, " " DR_IDENTITY_SERVER, before) &&
                     read_facts(found, " " DR_IDENTITY_SERVER, now) &&

@@ -14,6 +14,8 @@
  * server is: "wal:DATABASE:STARTED:NOW:WRITABLE_SINCE:TIMELINE:POSITION", with microseconds of its
  * own clock. It differs on every call. */
 #define DR_IDENTITY_WAL "wal:"
+/* Two servers may have buckets of one name: "bucket:CREATED/NAME", see dr_s3_created_at. */
+#define DR_IDENTITY_BUCKET "bucket:"
 
 /* Whether two lists of words, separated by spaces, have one in common. Pure. */
 bool dr_identity_shares_word(const char *a, const char *b);

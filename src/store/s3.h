@@ -100,6 +100,9 @@ enum dr_s3_versioning {
 };
 DR_MUST enum dr_code dr_s3_versioning(struct dr_s3 *s3, enum dr_s3_versioning *out,
                                       struct dr_err *err);
+/* The second at which the bucket was created, by which two servers' buckets of one name differ. 0
+ * at Amazon, where names are unique. DR_NOT_FOUND if the server does not list it. */
+DR_MUST enum dr_code dr_s3_created_at(struct dr_s3 *s3, int64_t *seconds_out, struct dr_err *err);
 /* Appends the prefix of each lifecycle rule that removes objects or their versions. */
 DR_MUST enum dr_code dr_s3_expiring_prefixes(struct dr_s3 *s3, json_t *list, struct dr_err *err);
 

@@ -96,6 +96,11 @@ enum dr_code dr_s3_delete(struct dr_s3 *s3, struct dr_s3_version *versions, size
     return CALL(dr_s3_delete)(s3, versions, count, err);
 }
 
+enum dr_code dr_s3_created_at(struct dr_s3 *s3, int64_t *seconds_out, struct dr_err *err)
+{
+    return CALL(dr_s3_created_at)(s3, seconds_out, err);
+}
+
 enum dr_code dr_s3_versioning(struct dr_s3 *s3, enum dr_s3_versioning *out, struct dr_err *err)
 {
     return CALL(dr_s3_versioning)(s3, out, err);

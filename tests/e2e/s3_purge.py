@@ -236,6 +236,25 @@ def a_purge_does_not_continue_at_another_endpoint(s):
 
 
 @case
+def a_rollback_does_not_write_to_another_servers_bucket_of_that_name(s):
+    own, created = os.environ["AWS_ENDPOINT_URL"], int(time.time())
+    wait_until(lambda: time.time() >= created + 1)
+    settings = subprocess.check_output([SERVER, "start", s.data + "-s3", "files"], text=True)
+    try:
+        other, created = dict(line.split("=", 1) for line in settings.split()), int(time.time())
+        wait_until(lambda: time.time() >= created + 1)
+        s.put("file")
+        s.purge()
+        s.drover("rollback", "1", "--yes", code=BLOCKED, **other)
+        s.drover("restore", "1", "--key", s.top + "file", "--yes", code=REFUSED, **other)
+        s.drover("rollback", "1", "--yes", AWS_ENDPOINT_URL=own.replace("127.0.0.1", "localhost"))
+        assert set(s.objects()) == {"file"}
+        s.drover("rollback", "1", "--yes", "--url", "s3://files", "--same-database", **other)
+    finally:
+        subprocess.run([SERVER, "stop", s.data + "-s3"])
+
+
+@case
 def the_archives_in_the_bucket_are_spared(s):
     s.put("file", content_type="text/plain")
     s.variables = {"DROVER_ARCHIVE": f"s3://files/{s.top}archives"}

@@ -22,7 +22,8 @@ enum dr_code dr_address_read_plan(struct dr_queue *q, int64_t op_id, struct dr_a
     struct dr_op op = {0};
     enum dr_code rc = dr_queue_undo_facts(q, op_id, &facts, err);
     json_decref(facts.fit);
-    if (rc == DR_OK && strstr(facts.store.database, DR_IDENTITY_SERVER) != NULL) {
+    if (rc == DR_OK && (strstr(facts.store.database, DR_IDENTITY_SERVER) != NULL ||
+                        strstr(facts.store.database, DR_IDENTITY_BUCKET) != NULL)) {
         rc = dr_queue_op(q, op_id, &op, err);
     }
     *out = (struct dr_address_plan){op_id, op.created_at, facts.store};

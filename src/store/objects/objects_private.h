@@ -19,6 +19,7 @@ struct objects_store {
     char *spec;                       /* the last one, and what it selects */
     struct dr_arena *arena;
     struct dr_objects_selection selection;
+    bool is_unlisted; /* the server does not say when the bucket was created */
 };
 
 static inline bool objects_has_versions(const struct objects_store *s)

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The store's table of functions, and what its calls share. One thread per store, which starts
  * more for the time of a call. */
+#include <inttypes.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "store/identity.h"
 #include "store/objects/objects_private.h"
 
 enum { THREADS_MAX = 8 };
@@ -142,12 +144,17 @@ static enum dr_code read_health(DR_UNUSED void *impl, DR_UNUSED const char *node
     return DR_OK;
 }
 
-/* A bucket has no id but its name, which outlasts a change of the endpoint. */
+/* The name outlasts a change of the endpoint. Many logins may not list buckets. */
 static enum dr_code identify(void *impl, DR_UNUSED const char *node, struct dr_store_identity *out,
                              DR_UNUSED struct dr_err *err)
 {
-    const struct objects_store *s = impl;
-    (void)snprintf(out->database, sizeof out->database, "s3:%s", s->bucket);
+    struct objects_store *s = impl;
+    int64_t created = 0;
+    s->is_unlisted =
+        s->is_unlisted || dr_s3_created_at(s->s3, &created, &(struct dr_err){0}) != DR_OK;
+    (void)snprintf(out->database, sizeof out->database,
+                   s->is_unlisted ? "s3:%s" : "s3:%s " DR_IDENTITY_BUCKET "%" PRIx64 "/%s",
+                   s->bucket, (uint64_t)created, s->bucket);
     return DR_OK;
 }
 

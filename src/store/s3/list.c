@@ -7,7 +7,7 @@
 #include "base/instant.h"
 #include "store/s3/s3_private.h"
 
-enum { ONE_NAME_KEYS = 8 };
+enum { ONE_NAME_KEYS = 8, BUCKETS_LIMIT_MS = 3000 };
 
 struct walk {
     struct dr_s3 *s3;
@@ -168,4 +168,30 @@ enum dr_code dr_s3_list(struct dr_s3 *s3, const struct dr_s3_listing *listing, d
 {
     struct walk w = {.s3 = s3, .listing = listing, .visit = visit, .arg = arg};
     return walk(&w, err);
+}
+
+enum dr_code dr_s3_created_at(struct dr_s3 *s3, int64_t *seconds_out, struct dr_err *err)
+{
+    const struct s3_request request = {.action = "list the buckets beside",
+                                       .method = "GET",
+                                       .is_for_server = true,
+                                       .root = "ListAllMyBucketsResult",
+                                       .limit_ms = BUCKETS_LIMIT_MS};
+    struct s3_reply reply;
+    dr_wall_ms at = 0;
+    *seconds_out = 0;
+    if (s3->endpoint == NULL || strstr(s3->endpoint, ".amazonaws.") != NULL) {
+        return DR_OK;
+    }
+    enum dr_code rc = s3_send(s3, &request, &reply, err);
+    const struct s3_xml *b = s3_xml_child(s3_xml_child(reply.xml, "Buckets"), "Bucket");
+    while (b != NULL && strcmp(s3_xml_text(b, "Name"), s3->bucket) != 0) {
+        b = b->next;
+    }
+    if (rc == DR_OK && !(dr_parse_instant(s3_xml_text(b, "CreationDate"), &at) && at > 0)) {
+        rc = dr_fail(err, DR_NOT_FOUND, "the server does not list the bucket %s", s3->bucket);
+    }
+    *seconds_out = at / DR_SECOND_MS;
+    s3_reply_fini(&reply);
+    return rc;
 }

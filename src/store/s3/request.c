@@ -127,7 +127,11 @@ static enum dr_code send_signed(struct call *c, struct s3_reply *reply, struct d
     }
 
     struct dr_str url = {0};
-    s3_add_address(c->s3, c->region, r->name, &url);
+    if (r->is_for_server) {
+        dr_str_addf(&url, "%s/", c->s3->endpoint);
+    } else {
+        s3_add_address(c->s3, c->region, r->name, &url);
+    }
     if (r->query != NULL && r->query->len > 0) {
         dr_str_addf(&url, "?%s", r->query->data);
     }

@@ -131,7 +131,8 @@ struct s3_request {
     size_t answer_bytes; /* of an object's data */
     const char *root;    /* the XML element that a success must bring, or NULL */
     uint64_t limit_ms;
-    bool is_slow; /* the server may work for minutes before it answers */
+    bool is_for_server; /* at a configured endpoint, and for no bucket */
+    bool is_slow;       /* the server may work for minutes before it answers */
 };
 
 struct s3_reply {
