@@ -33,10 +33,10 @@ def count_statements(s, schema, places=()):
 @case("postgres", long=("mariadb", "mysql"))
 def one_user_of_a_wide_schema_takes_few_statements(s):
     count = count_statements(s, "wide")
-    assert count <= {"postgres": 750, "mariadb": 1000, "mysql": 1300}[s.kind], count
+    assert count <= {"postgres": 600, "mariadb": 950, "mysql": 1000}[s.kind], count
 
 
 @case(long=("postgres", "mariadb"))
 def further_places_of_a_wide_schema_take_few_statements(s):
     count = count_statements(s, "wider", wide_site.PLACES)
-    assert count <= {"postgres": 1450, "mariadb": 2700}[s.kind], count
+    assert count <= {"postgres": 1100, "mariadb": 2400}[s.kind], count
