@@ -106,6 +106,14 @@ static enum dr_code check_own_url(const struct dr_rollback *r,
     return rc == DR_OK && r->op.origin.op_id != 0 ? dr_address_check_login(&r->op, err) : rc;
 }
 
+static enum dr_code refuse_options(const struct dr_op *parent, struct dr_err *err)
+{
+    return dr_fail(err, DR_REFUSED,
+                   "operation %" PRId64 " takes no rollback options; roll it back without, then "
+                   "give them to the rollback of the part that needs them",
+                   parent->id);
+}
+
 static enum dr_code take_url(struct dr_rollback *r, const struct dr_rollback_request *request,
                              const struct dr_store_identity *planned, enum dr_place *place_out,
                              struct dr_err *err)
@@ -113,6 +121,9 @@ static enum dr_code take_url(struct dr_rollback *r, const struct dr_rollback_req
     if (request->url == NULL) {
         return request->is_same_database ? dr_fail(err, DR_INPUT, "same_database: needs a url")
                                          : check_own_url(r, planned, place_out, err);
+    }
+    if (r->op.has_children) {
+        return refuse_options(&r->op, err);
     }
     if (dr_runner_find(r->op.store_url, NULL) != NULL) {
         return dr_fail(err, DR_REFUSED,
@@ -280,11 +291,7 @@ enum dr_code dr_rollback_ask(const struct dr_rollback *r, const char *by, const 
     }
     if (r->op.has_children &&
         json_object_size(r->fit) > (json_object_get(r->fit, DR_LATER_OPTION) != NULL)) {
-        return dr_fail(err, DR_REFUSED,
-                       "operation %" PRId64
-                       " takes no rollback options; roll it back without, then "
-                       "give them to the rollback of the part that needs them",
-                       r->op.id);
+        return refuse_options(&r->op, err);
     }
     dr_custody_compare_mark(r->queue, true);
     enum dr_code rc = r->op.archive_until == 0 ? DR_OK : dr_erasure_check_none_lost(r->queue, err);
