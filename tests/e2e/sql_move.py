@@ -506,6 +506,22 @@ def a_new_history_table_gets_no_new_readers(db):
 
 
 @case("postgres")
+def a_new_ledger_is_open_only_to_readers_and_other_movers(db):
+    move = Move(db)
+    db.admin("DROP TABLE IF EXISTS drover_moves; CREATE ROLE stranger; CREATE ROLE movers; CREATE ROLE second IN ROLE movers;")
+    db.sql(f"ALTER TABLE {move.table} ENABLE ROW LEVEL SECURITY; ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO movers;"
+           "ALTER DEFAULT PRIVILEGES GRANT SELECT, DELETE ON TABLES TO stranger, PUBLIC;")
+    move.run()
+    db.sql("ALTER DEFAULT PRIVILEGES REVOKE ALL ON TABLES FROM stranger, movers, PUBLIC;")
+    assert db.admin("SELECT has_table_privilege('stranger', 'drover_moves', 'SELECT, DELETE'); SET ROLE second;"
+                    "WITH u AS (UPDATE drover_moves SET items = items RETURNING 1) SELECT count(*) > 0 FROM u;"
+                    "RESET ROLE; REVOKE movers FROM second;"
+                    "SELECT has_table_privilege('second', 'drover_moves', 'SELECT');").split() == ["f", "t", "f"]
+    move.roll_back()
+    move.check_back()
+
+
+@case("postgres")
 def no_table_is_created_that_a_subscriber_lacks(plain):
     with contextlib.closing(Site("postgres", plain.folder + "-logical", ("-c", "wal_level=logical"))) as db:
         move = Move(db, "twins")

@@ -114,8 +114,8 @@ static enum dr_code create_file(const char *path, struct dr_err *err)
     return rc;
 }
 
-/* `shape` and `from` are NULL for the ledger. Two purges may create the same table at once; IF
- * NOT EXISTS does not settle that on PostgreSQL. */
+/* `shape` is NULL for the ledger, and `from` has no URL unless it is PostgreSQL. Two purges may
+ * create the same table at once; IF NOT EXISTS does not settle that on PostgreSQL. */
 static enum dr_code create_table(const struct dr_dest *d, const struct dr_sql_shape *shape,
                                  const struct dr_dest_table *from, struct dr_arena *a,
                                  struct dr_err *err)
@@ -129,17 +129,17 @@ static enum dr_code create_table(const struct dr_dest *d, const struct dr_sql_sh
         dr_sql_table_destroy(table);
         return rc;
     }
-    const bool has_grants = shape != NULL && dr_sqldb_info(d->db)->dialect == DR_SQL_POSTGRES;
+    const bool has_grants = dr_sqldb_info(d->db)->dialect == DR_SQL_POSTGRES;
     rc = dr_dest_check_subscribers(d->db, d->to.schema, name, a, &(const char *){NULL}, err);
     if (rc == DR_OK) {
         rc = dest_add_create(d->db, d->to.schema, shape, &sql, err);
     }
-    if (rc == DR_OK && has_grants && shape->engine != NULL &&
-        strcmp(shape->engine, "postgresql") == 0) {
+    if (rc == DR_OK && has_grants && from->url != NULL) {
         rc = dr_sqldb_open(from->url, &source, err);
     }
     if (rc == DR_OK && has_grants) {
-        rc = dr_dest_restrict(source, from, d->db, &d->to, a, &sql, err);
+        const struct dr_dest_table to = {d->to.url, d->to.schema, name};
+        rc = dr_dest_restrict(source, from, d->db, &to, a, &sql, err);
     }
     if (rc == DR_OK) {
         rc = dr_sqldb_exec(d->db, dr_str_text(&sql), NULL, 0, NULL, err);
@@ -154,6 +154,7 @@ static enum dr_code create_tables(struct dr_dest *d, const char *source_url, con
 {
     struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
     struct dr_sql_shape shape;
+    struct dr_dest_table from = {0};
     json_t *schema = NULL;
     enum dr_code rc =
         a == NULL ? dr_fail_nomem(err)
@@ -162,12 +163,13 @@ static enum dr_code create_tables(struct dr_dest *d, const char *source_url, con
         rc = dest_read_shape(schema, a, &shape, err);
     }
     if (rc == DR_OK) {
-        const struct dr_dest_table from = {source_url, shape.schema, shape.table};
+        const bool is_postgres = shape.engine != NULL && strcmp(shape.engine, "postgresql") == 0;
+        from = (struct dr_dest_table){is_postgres ? source_url : NULL, shape.schema, shape.table};
         dest_aim_shape(&shape, &d->to);
         rc = create_table(d, &shape, &from, a, err);
     }
     if (rc == DR_OK) {
-        rc = create_table(d, NULL, NULL, a, err);
+        rc = create_table(d, NULL, &from, a, err);
     }
     json_decref(schema);
     dr_arena_destroy(a);
