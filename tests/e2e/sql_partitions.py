@@ -289,6 +289,28 @@ def a_partition_comes_back_with_all_that_was_its_own(db):
 
 
 @case("postgres")
+def a_partition_loses_what_its_table_has_lost(db):
+    db.admin("CREATE ROLE gone; CREATE ROLE kept; CREATE ROLE heir; GRANT heir TO drover; GRANT CREATE ON SCHEMA public TO heir;")
+    twin, m = Months(db, sub=True), Months(db, sub=True)
+
+    def on_both(whole, each):
+        for t in twin.table, m.table:
+            tree = db.sql(f"SELECT relid FROM pg_partition_tree('{t}');").split()
+            db.sql(whole.format(t) + "".join(each.format(part) for part in tree))
+
+    on_both("CREATE UNIQUE INDEX {0}u ON {0} (id, v, at); ALTER TABLE {0} ADD CONSTRAINT {0}c UNIQUE (at, id);"
+            "CREATE INDEX ON {0} (v); CREATE INDEX ON {0}p1 (at); GRANT DELETE ON {0}p1 TO gone;",
+            "GRANT SELECT, UPDATE (v) ON {0} TO gone, PUBLIC; GRANT SELECT ON {0} TO kept WITH GRANT OPTION;")
+    m.run()
+    on_both("DROP INDEX {0}u; ALTER TABLE {0} DROP CONSTRAINT {0}c;",
+            "REVOKE SELECT, UPDATE ON {0} FROM gone, PUBLIC; REVOKE GRANT OPTION FOR SELECT ON {0} FROM kept;"
+            "ALTER TABLE {0} OWNER TO heir;")
+    m.definition = sorted(line.replace(twin.table, m.table) for line in definition(db, twin.table))
+    m.roll_back()
+    assert "SELECT for gone" in db.drover("report", "1")
+
+
+@case("postgres")
 def what_a_drop_would_break_keeps_a_partition(db):
     m = Months(db)
     t = m.table

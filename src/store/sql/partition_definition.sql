@@ -25,12 +25,30 @@ con AS (
     WHERE k.contype IN ('p', 'u', 'x') OR (k.contype = 'f' AND k.conparentid = 0) OR (k.contype = 'c' AND NOT EXISTS (
         SELECT 1 FROM pg_catalog.pg_constraint p WHERE p.conrelid = top.parent_oid AND p.conname = k.conname))),
 acl AS (
-    SELECT name, '' AS columns, (aclexplode(relacl)).* FROM tree
-    UNION ALL SELECT name, format(' (%I)', attname), (aclexplode(attacl)).* FROM col)
+    SELECT name, '' AS columns, NULL AS attname, (aclexplode(relacl)).* FROM tree
+    UNION ALL SELECT name, format(' (%I)', attname), attname::text, (aclexplode(attacl)).* FROM col),
+-- For each privilege, another table on which the role has it: '' for the parent, or else the newest such sibling.
+shared AS (
+    SELECT concat(role, ' ', privilege, columns) AS key, (
+        SELECT CASE c.oid WHEN parent_oid THEN '' ELSE format('%s.%I', c.relnamespace::regnamespace, c.relname) END
+        FROM (SELECT o FROM unnest(parent_oid || ARRAY(SELECT inhrelid FROM pg_catalog.pg_inherits WHERE inhparent = parent_oid
+                                                       AND inhrelid <> top.oid ORDER BY 1 DESC)) o
+              WHERE COALESCE(has_column_privilege(role, o, attname, privilege), has_table_privilege(role, o, privilege)) LIMIT 1) f
+        JOIN pg_catalog.pg_class c ON c.oid = f.o) AS witness
+    FROM top, LATERAL (
+        SELECT DISTINCT CASE grantee WHEN 0 THEN 'public' ELSE pg_get_userbyid(grantee) END AS role, privilege, columns, attname
+        FROM acl, unnest(ARRAY[privilege_type, privilege_type || CASE WHEN is_grantable THEN ' WITH GRANT OPTION' END]) privilege
+        WHERE grantee <> top.relowner) a)
 SELECT member, line FROM (
     SELECT 0, 'schema', relnamespace::regnamespace::text FROM top
     UNION ALL SELECT 0, 'tables', jsonb_agg(name ORDER BY name)::text FROM tree
     UNION ALL SELECT 0, 'parent', parent FROM top
+    UNION ALL SELECT 0, 'inherited', jsonb_build_object( -- for partition_outdated.sql
+        'id', top.name, 'indexes', ARRAY(SELECT name FROM idx WHERE EXISTS (
+            SELECT FROM pg_partition_ancestors(indexrelid) a JOIN pg_catalog.pg_index i ON i.indexrelid = a.relid
+            WHERE i.indrelid = parent_oid) ORDER BY 1),
+        'privileges', (SELECT jsonb_object_agg(key, witness) FROM shared WHERE witness IS NOT NULL),
+        'owner', (SELECT pg_get_userbyid(relowner) FROM pg_catalog.pg_class WHERE oid = parent_oid))::text FROM top
     UNION ALL SELECT 0, 'bound', pg_get_expr(relpartbound, oid) FROM top
     UNION ALL SELECT 0, 'condition', pg_get_partition_constraintdef(oid) FROM top
     UNION ALL SELECT 1, 'create', format('CREATE %sTABLE %s (LIKE %s INCLUDING DEFAULTS INCLUDING CONSTRAINTS INCLUDING GENERATED INCLUDING STORAGE%s)%s',

@@ -6,6 +6,7 @@
 #include <text/store/sql/partition_definition.sql.h>
 #include <text/store/sql/partition_list.sql.h>
 #include <text/store/sql/partition_obstacles.sql.h>
+#include <text/store/sql/partition_outdated.sql.h>
 
 #include "base/json_build.h"
 #include "store/sql/partition_private.h"
@@ -213,6 +214,27 @@ static void revoke_defaults(struct dr_partition *p)
     }
 }
 
+/* Definitions of version 0.3.0 and earlier do not say what was inherited. */
+static void follow_parent(struct dr_partition *p, const char *parent, struct dr_err *difference)
+{
+    const char *inherited = member(p, "inherited");
+    const struct partition_rows rows =
+        partition_ask(p, partition_outdated_sql, parent, inherited[0] == '\0' ? "{}" : inherited);
+    const char *said = "like its table today, it is";
+    for (size_t i = 0; i < rows.count; i++) {
+        const char *words = partition_cell(&rows, i, 1);
+        partition_run(p, "%s", partition_cell(&rows, i, 0));
+        if (i == 0 || strcmp(words, partition_cell(&rows, i - 1, 1)) != 0) {
+            said = partition_text(p, "%s%s %s", said, i > 0 ? "," : "", words);
+        }
+    }
+    if (rows.count > 0) {
+        const bool has_failure = difference->code != DR_OK;
+        said = has_failure ? partition_text(p, "%s; %s", difference->msg, said) : said;
+        (void)dr_fail(difference, DR_CONFLICT, "%s", said);
+    }
+}
+
 /* A partition cannot be attached while the default partition has rows that belong in it. */
 static void take_from_default(struct dr_partition *p, const char *parent)
 {
@@ -236,6 +258,7 @@ static void remake(struct dr_partition *p, struct dr_err *difference)
     revoke_defaults(p);
     run_lines(p, &parent, "fit", &part);
     run_lines(p, &parent, "attach", NULL);
+    follow_parent(p, parent.name, &part);
     take_from_default(p, parent.name);
     partition_run(p, "ALTER TABLE %s ATTACH PARTITION %s %s", parent.name, member(p, "id"),
                   member(p, "bound"));

@@ -288,6 +288,9 @@ static void check_definition(struct dr_partition *p)
 {
     const char *obstacle = NULL;
     json_t *now = p->dialect->define(p, partition_member(p->definition, "id"), &obstacle);
+    /* That member describes other tables, and plans of earlier versions lack it. */
+    (void)json_object_del(now, "inherited");
+    (void)json_object_set(now, "inherited", json_object_get(p->definition, "inherited"));
     if (p->rc == DR_OK && (obstacle != NULL || !json_equal(now, p->definition))) {
         p->rc = dr_fail(p->err, DR_REFUSED, "%s",
                         obstacle != NULL ? obstacle : "its definition changed after planning");
