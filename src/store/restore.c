@@ -38,15 +38,16 @@ const char *dr_difference_name(enum dr_difference_kind kind)
     return names[kind];
 }
 
-enum dr_code dr_restore_differ(const struct dr_restore *restore, const struct dr_difference *d,
-                               struct dr_err *err)
+static enum dr_code add_difference(const struct dr_restore *restore, const char *kind,
+                                   const struct dr_difference *d, const char *warning,
+                                   struct dr_err *err)
 {
     if (restore == NULL || restore->differences == NULL) {
         return DR_OK;
     }
-    json_t *entry = json_pack("{s:s, s:s, s:s?, s:s?, s:s?, s:b}", "kind",
-                              dr_difference_name(d->kind), "table", d->table, "column", d->column,
-                              "from", d->from, "to", d->to, "settled", d->is_settled);
+    json_t *entry = json_pack("{s:s, s:s, s:s?, s:s?, s:s?, s:b, s:s*}", "kind", kind, "table",
+                              d->table, "column", d->column, "from", d->from, "to", d->to,
+                              "settled", d->is_settled, "warning", warning);
     for (size_t i = 0; i < json_array_size(restore->differences); i++) {
         if (json_equal(json_array_get(restore->differences, i), entry)) {
             json_decref(entry);
@@ -54,6 +55,19 @@ enum dr_code dr_restore_differ(const struct dr_restore *restore, const struct dr
         }
     }
     return json_array_append_new(restore->differences, entry) == 0 ? DR_OK : dr_fail_nomem(err);
+}
+
+enum dr_code dr_restore_differ(const struct dr_restore *restore, const struct dr_difference *d,
+                               struct dr_err *err)
+{
+    return add_difference(restore, dr_difference_name(d->kind), d, NULL, err);
+}
+
+enum dr_code dr_restore_warn(const struct dr_restore *restore, const char *table,
+                             const char *column, const char *text, struct dr_err *err)
+{
+    const struct dr_difference d = {.table = table, .column = column, .is_settled = true};
+    return add_difference(restore, "column_warning", &d, text, err);
 }
 
 /* ---- options ---- */

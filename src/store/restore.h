@@ -95,6 +95,10 @@ struct dr_difference {
 /* Adds it to restore->differences, unless it is there already. `restore` may be NULL. */
 DR_MUST enum dr_code dr_restore_differ(const struct dr_restore *restore,
                                        const struct dr_difference *d, struct dr_err *err);
+/* The same for values that are written although they may be wrong. `text` is shown before the
+ * confirmation, and becomes a note in the report. */
+DR_MUST enum dr_code dr_restore_warn(const struct dr_restore *restore, const char *table,
+                                     const char *column, const char *text, struct dr_err *err);
 
 /* What the operator allows:
  *   {"drop_column": [COLUMN], "convert_column": [COLUMN], "rename_column": {COLUMN: NEW},

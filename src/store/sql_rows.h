@@ -45,6 +45,8 @@ struct dr_sql_shape {
     /* As in the schema, or NULL. If the loader writes to another kind of database, it converts
      * character sets, instants and floats, and reads every row back. */
     const char *engine;
+    const char *identity; /* of the table that the rows came from, or NULL */
+    bool is_elsewhere; /* the caller has replaced the archived names with those of another table */
 };
 /* Reads one entry of a schema's "tables" into the arena. DR_CORRUPT if it is malformed. */
 DR_MUST enum dr_code dr_sql_shape_parse(const json_t *entry, struct dr_arena *a,

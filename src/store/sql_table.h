@@ -25,6 +25,8 @@ struct dr_sql_column {
     const char *type; /* as declared; NULL in a shape of format 1 */
     enum dr_logical_type logical;
     const char *charset; /* of the bytes that `read` gives; NULL: it gives UTF-8, or not text */
+    const char *labels;  /* of PostgreSQL's enum, or an array of one: JSON {label: oid}; or NULL */
+    int64_t number;      /* PostgreSQL's attnum; 0: not known */
     bool is_generated;
     bool is_rowid; /* SQLite's hidden one: kept if it is free, never compared */
 
@@ -152,6 +154,7 @@ struct dr_sql_table {
     const char *schema, *name; /* as asked for */
     const char *listed_name;   /* as the catalog spells it */
     const char *quoted;        /* "schema"."name" */
+    const char *identity;      /* PostgreSQL: survives migrations, but not a dump; else NULL */
     uint32_t column_count;
     struct dr_sql_column *column; /* in the table's order, then SQLite's hidden rowid */
     /* The primary key, or else a unique index on NOT NULL columns, or else empty. Never the hidden

@@ -13,6 +13,7 @@ import sys
 from sql_site import BLOCKED, DROVER, KILLED, REFUSED, Site, open_site, running, until
 from sql_cases import ALL, INNODB, SERVERS, case, run_cases
 import other_database  # noqa: F401 (it registers its cases)
+import rollback_migrations  # noqa: F401
 
 
 def password_words(db):

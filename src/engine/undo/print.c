@@ -39,6 +39,10 @@ static void describe_column(const json_t *d, const char *kind, bool is_settled, 
         dr_str_addf(line, "was %s and is %s now; a value that this would change needs ",
                     text_of(d, "from"), text_of(d, "to"));
         add_option(line, d, "--convert-column", "");
+    } else if (strcmp(kind, "column_added") == 0 && json_is_string(json_object_get(d, "from"))) {
+        dr_str_addf(line,
+                    "is new, and gets '%s', as the rows did that were there when it was added",
+                    text_of(d, "from"));
     } else if (strcmp(kind, "column_added") == 0 && is_settled) {
         dr_str_add(line, "is new, and gets its value from its default, a trigger or --fill-column");
     } else if (strcmp(kind, "column_added") == 0) {
@@ -47,7 +51,13 @@ static void describe_column(const json_t *d, const char *kind, bool is_settled, 
     } else if (is_settled) {
         dr_str_add(line, "is left out");
     } else {
-        dr_str_add(line, "is gone; the rows need ");
+        const char *to = text_of(d, "to"); /* its own name if a new column has that */
+        const bool is_replaced = strcmp(to, text_of(d, "column")) == 0;
+        dr_str_addf(line, "%s%s; the rows need ",
+                    is_replaced     ? "was replaced by a new column "
+                    : to[0] != '\0' ? "was renamed to "
+                                    : "is gone",
+                    to);
         add_option(line, d, "--drop-column", "");
         dr_str_add(line, " or ");
         add_option(line, d, "--rename-column", "=NEW");

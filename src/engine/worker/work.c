@@ -478,6 +478,22 @@ static enum dr_code run_in_store(struct worker *w, struct dr_lease *l, struct dr
     return rc;
 }
 
+/* Also after a failure, which may follow batches that were written. Returns `rc` then. */
+static enum dr_code note_warnings(struct dr_queue *q, int64_t op_id, const json_t *differences,
+                                  enum dr_code rc, struct dr_err *err)
+{
+    for (size_t i = 0; i < json_array_size(differences); i++) {
+        const json_t *text = json_object_get(json_array_get(differences, i), "warning");
+        struct dr_err why = {0};
+        if (text != NULL &&
+            dr_queue_note(q, op_id, DR_NOTE_PLAIN, json_string_value(text), &why) != DR_OK &&
+            rc == DR_OK) {
+            rc = dr_fail(err, why.code, "%s", why.msg);
+        }
+    }
+    return rc;
+}
+
 static enum dr_code run_with_options(struct worker *w, struct dr_lease *l, struct dr_err *err)
 {
     struct dr_queue *q = w->pool->config->queue;
@@ -487,6 +503,7 @@ static enum dr_code run_with_options(struct worker *w, struct dr_lease *l, struc
     dr_undo_init(&undo, dr_queue_data_dir(q), l);
     undo.shared = dr_queue_is_shared(q) ? q : NULL;
     undo.restore.fit = facts.fit;
+    undo.restore.differences = l->is_undo ? json_array() : NULL;
     undo.later = w->later;
     if (l->is_undo) {
         w->request_op = 0; /* a rollback may have given the job a new URL */
@@ -503,6 +520,8 @@ static enum dr_code run_with_options(struct worker *w, struct dr_lease *l, struc
         dr_sqldb_spare_use(false);
         dr_sqldb_set_fence(NULL);
     }
+    rc = note_warnings(q, l->op_id, undo.restore.differences, rc, err);
+    json_decref(undo.restore.differences);
     w->later = l->is_undo ? undo.later : NULL;
     undo.later = l->is_undo ? NULL : undo.later;
     dr_undo_fini(&undo);

@@ -8,6 +8,8 @@
  * A row belongs to a parent if a purge of that parent alone would have deleted it. Only hashes of
  * the chosen rows are kept. The rows of erased people are spread in the same way, and left out.
  * Worker threads, or the planning thread. */
+#include <string.h>
+
 #include "jobs/sql_family/run_private.h"
 
 #include "engine/erasure/sieve.h"
@@ -101,6 +103,7 @@ static void aim(const struct dr_aim *to, struct family_section *s)
 {
     s->shape.schema = to->schema != NULL ? to->schema : s->shape.schema;
     if (to->table != NULL) {
+        s->shape.is_elsewhere = strcmp(s->shape.table, to->table) != 0;
         s->shape.table = to->table;
         s->parents = s->children = NULL;
     }

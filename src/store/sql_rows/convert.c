@@ -64,6 +64,24 @@ static bool is_label_reused(struct sql_run *r, const struct sql_target *t, const
     return false;
 }
 
+/* Whether the value is such a label, or an array with one. */
+static bool has_reused_label(const struct sql_pair *p, const char *value)
+{
+    const bool is_array = p->to->base_type[0] == '_' && value[0] != '\0';
+    for (const struct sql_label *l = p->reused; l != NULL; l = l->next) {
+        const size_t bytes = strlen(l->name);
+        bool has = strcmp(value, l->name) == 0;
+        for (const char *at = value; is_array && !has && (at = strpbrk(at, "{,\"")) != NULL;) {
+            at++;
+            has = strncmp(at, l->name, bytes) == 0 && strspn(at + bytes, "},\"") > 0;
+        }
+        if (has) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Applies --rename-column COLUMN:OLD=NEW to the labels of an enum. */
 static void rename_labels(struct sql_run *r, struct sql_target *t, uint32_t pair)
 {
@@ -73,7 +91,7 @@ static void rename_labels(struct sql_run *r, struct sql_target *t, uint32_t pair
         p->to->logical == DR_LOGICAL_OTHER || strcmp(p->to->base_type, "enum") == 0;
     for (struct sql_item *item = t->item; is_enum && item < t->item + t->item_count; item++) {
         if (item->state != SQL_TODO || !sql_rows_has_bytes(&item->value[pair]) ||
-            item->value[pair].len > LABEL_BYTES_MAX) {
+            (item->value[pair].len > LABEL_BYTES_MAX && p->reused == NULL)) {
             continue;
         }
         struct dr_value v = item->value[pair];
@@ -82,6 +100,12 @@ static void rename_labels(struct sql_run *r, struct sql_target *t, uint32_t pair
         if (v.data != NULL) {
             v.len = strlen(v.data);
             sql_rows_set_value(r, item, pair, v);
+        } else if (has_reused_label(p, old)) {
+            sql_rows_reject(item, DR_REJECT_ALTERED,
+                            sql_rows_format(r,
+                                            "its label in column %s was renamed, and a new label "
+                                            "has that name; map it with --rename-column %s:OLD=NEW",
+                                            column, column));
         } else if (r->is_writing && is_label_reused(r, t, column, old)) {
             sql_rows_reject(item, DR_REJECT_ALTERED,
                             sql_rows_format(r,
@@ -96,8 +120,12 @@ static void rename_labels(struct sql_run *r, struct sql_target *t, uint32_t pair
 /* A look rejects nothing for a cast: the row may just be missing. */
 static void reject_altered(const struct conversion *c, struct sql_item *item)
 {
+    const struct sql_pair *p = &c->target->pair[c->pair];
     if (c->run->is_writing || c->old.type == NULL) {
-        sql_rows_reject_altered(c->run, item, &c->target->pair[c->pair]);
+        sql_rows_reject_altered(c->run, item, p);
+    }
+    if (p->zone_advice != NULL) { /* only known while writing */
+        item->reason = sql_rows_format(c->run, "%s. It %s", item->reason, p->zone_advice);
     }
 }
 
@@ -360,7 +388,7 @@ void sql_rows_convert(struct sql_run *r, struct sql_target *t)
         uint32_t pair = t->written.at[k];
         const struct sql_pair *p = &t->pair[pair];
         struct dr_sql_column old = *p->from;
-        if (json_object_get(t->place.fit, "rename_column") != NULL) {
+        if (p->reused != NULL || json_object_get(t->place.fit, "rename_column") != NULL) {
             rename_labels(r, t, pair);
         }
         if (p->is_retyped && !p->is_foreign && !r->load->is_history &&

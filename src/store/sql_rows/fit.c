@@ -23,6 +23,14 @@ static void differ(struct fitting *f, struct dr_difference d)
     }
 }
 
+/* Whether the rows are to be as if they had gone through the table's migrations. */
+static bool is_returning(const struct fitting *f)
+{
+    const struct dr_sql_load *load = f->run->load;
+    return f->run->is_writing && !f->target->is_quiet && load->restore != NULL &&
+           !load->is_history && !load->is_rehearsal;
+}
+
 static void obstruct(struct fitting *f, const char *reason)
 {
     const char *before = f->target->obstacle;
@@ -120,7 +128,7 @@ static const struct dr_sql_column *find_free(const struct fitting *f, const char
 }
 
 /* Columns without an option keep their namesakes, unless they are to be dropped. Renamed ones
- * take what is free then. What is left goes to its namesake. */
+ * take what is free then. What is left goes to its namesake, unless that is another column. */
 static void pair_columns(struct fitting *f)
 {
     enum { KEPT, RENAMED, LEFT, TURNS };
@@ -131,9 +139,12 @@ static void pair_columns(struct fitting *f)
             struct sql_pair *p = &t->pair[i];
             const char *name = p->from->name;
             const char *renamed = dr_fit_column_name(&f->place, name);
+            if (turn == KEPT) {
+                p->needs_option = !sql_rows_trace_column(f->run, t, p);
+            }
             if (p->from->is_rowid) {
                 p->to = last->is_rowid ? last : NULL;
-            } else if (p->to == NULL &&
+            } else if (p->to == NULL && (turn == RENAMED || !p->needs_option) &&
                        (turn != KEPT || (renamed == NULL && !dr_fit_drops(&f->place, name)))) {
                 p->to = find_free(f, turn == RENAMED ? renamed : name);
             }
@@ -190,19 +201,31 @@ static void compare_types(struct fitting *f, struct sql_pair *p)
     }
 }
 
-static void drop_column(struct fitting *f, const struct dr_sql_column *from)
+static void drop_column(struct fitting *f, const struct sql_pair *p)
 {
+    const struct dr_sql_column *from = p->from;
     bool is_settled = from->is_generated || dr_fit_drops(&f->place, from->name);
     differ(f, (struct dr_difference){.kind = DR_COLUMN_DROPPED,
                                      .column = from->name,
                                      .from = from->type,
+                                     .to = p->successor != NULL ? p->successor
+                                           : p->is_replaced     ? from->name
+                                                                : NULL,
                                      .is_settled = is_settled});
     f->target->has_dropped = f->target->has_dropped || !from->is_generated;
-    if (!is_settled) {
+    if (!is_settled && p->is_replaced) {
+        obstruct(f, sql_rows_format(f->run,
+                                    "the name %s belongs to another column now; leave the archived "
+                                    "one out with --drop-column %s, or say where it goes with "
+                                    "--rename-column %s=%s",
+                                    from->name, from->name, from->name,
+                                    p->successor != NULL ? p->successor : from->name));
+    } else if (!is_settled) {
         obstruct(f, sql_rows_format(f->run,
                                     "column %s no longer exists; leave it out with --drop-column "
-                                    "%s, or name its successor with --rename-column %s=NEW",
-                                    from->name, from->name, from->name));
+                                    "%s, or name its successor with --rename-column %s=%s",
+                                    from->name, from->name, from->name,
+                                    p->successor != NULL ? p->successor : "NEW"));
     }
 }
 
@@ -214,7 +237,7 @@ static void fit_pair(struct fitting *f, struct sql_pair *p)
         return;
     }
     if (p->to == NULL) {
-        drop_column(f, from);
+        drop_column(f, p);
         return;
     }
     if (p->to != dr_sql_table_column(f->target->table, from->name)) {
@@ -227,6 +250,9 @@ static void fit_pair(struct fitting *f, struct sql_pair *p)
     p->is_written = !p->to->is_generated;
     p->is_compared = p->is_written || (!from->is_generated && !dr_fit_drops(&f->place, from->name));
     compare_types(f, p);
+    if (p->is_written && is_returning(f)) {
+        sql_rows_study_pair(f->run, f->target, p);
+    }
 }
 
 bool sql_rows_is_open(const struct sql_target *t, const struct dr_sql_column *c)
@@ -256,15 +282,17 @@ static void fit_added(struct fitting *f, const struct dr_sql_column *c)
     const char *fill = dr_fit_fill(&f->place, c->name);
     const bool is_open = sql_rows_is_open(t, c);
     const bool is_filled = is_open && f->run->is_writing && !t->is_quiet && has_filler(f, c);
+    const bool is_studied =
+        fill == NULL && !is_filled && is_returning(f) && !f->shape->is_elsewhere;
+    const char *first = is_studied ? sql_rows_study_added(f->run, t, c) : NULL;
+    fill = fill != NULL ? fill : first;
     const bool is_settled = fill != NULL || is_filled || c->is_nullable || c->has_default;
     t->has_added |= is_open;
-    t->has_default |=
-        is_open && c->default_sql != NULL &&
-        (strchr(c->default_sql, '(') != NULL || strstr(c->default_sql, "TIME") != NULL ||
-         strstr(c->default_sql, "DATE") != NULL);
+    t->has_default |= is_open && first == NULL && sql_rows_has_computed_default(c);
     t->needs_triggers |= is_filled;
     differ(f, (struct dr_difference){.kind = DR_COLUMN_ADDED,
                                      .column = c->name,
+                                     .from = first,
                                      .to = c->type,
                                      .is_settled = is_settled});
     if (fill != NULL) {
@@ -382,6 +410,7 @@ void sql_rows_fit(struct sql_run *r, struct sql_target *t, bool must_lock)
             fit_added(&f, c);
         }
     }
+    t->known->is_sampled |= is_returning(&f) && restore != NULL && restore->differences != NULL;
     list_columns(&f);
     choose_key(&f);
     t->may_collide = may_collide(&f);

@@ -27,12 +27,19 @@ static json_t *column_json(const struct dr_sql_column *c)
     if (c->is_rowid) {
         dr_json_put(&j, "rowid", json_true());
     }
+    if (c->number > 0) {
+        dr_json_put(&j, "number", json_integer(c->number));
+    }
+    if (c->labels != NULL) {
+        dr_json_put(&j, "labels", json_loads(c->labels, 0, NULL));
+    }
     return j;
 }
 
 json_t *dr_sql_table_json(const struct dr_sql_table *t)
 {
-    json_t *entry = json_pack("{s:s, s:s}", "schema", t->schema, "table", t->name);
+    json_t *entry = json_pack("{s:s, s:s, s:s*}", "schema", t->schema, "table", t->name, "identity",
+                              t->identity);
     json_t *key = json_array();
     json_t *columns = json_array();
     bool has_key = true;
@@ -87,10 +94,17 @@ static struct dr_sql_column parse_column(struct parser *p, const json_t *j)
     struct dr_sql_column c = {.name = copy_field(p, j, "name", true),
                               .type = copy_field(p, j, "type", false),
                               .charset = copy_field(p, j, "charset", false),
+                              .number = json_integer_value(json_object_get(j, "number")),
                               .is_generated = json_is_true(json_object_get(j, "generated")),
                               .is_rowid = json_is_true(json_object_get(j, "rowid"))};
     for (size_t i = 0; logical != NULL && i < sizeof logical_names / sizeof logical_names[0]; i++) {
         c.logical = strcmp(logical, logical_names[i]) == 0 ? (enum dr_logical_type)i : c.logical;
+    }
+    if (json_is_object(json_object_get(j, "labels"))) {
+        char *labels = dr_json_text(json_object_get(j, "labels"));
+        c.labels = labels == NULL ? NULL : dr_arena_strdup(p->arena, labels);
+        p->is_short = p->is_short || c.labels == NULL;
+        dr_free(labels);
     }
     /* The name of a character set becomes part of statements. */
     p->is_malformed =
@@ -122,6 +136,7 @@ enum dr_code dr_sql_shape_parse(const json_t *entry, struct dr_arena *a, struct 
     *out = (struct dr_sql_shape){
         .schema = copy_field(&p, entry, "schema", true),
         .table = copy_field(&p, entry, "table", true),
+        .identity = copy_field(&p, entry, "identity", false),
         .column = dr_arena_alloc(a, (count + 1) * sizeof *out->column),
         .key.at = dr_arena_alloc(a, (json_array_size(key) + 1) * sizeof *out->key.at)};
     if (out->column == NULL || out->key.at == NULL) {

@@ -41,6 +41,12 @@ void sql_rows_add_hex(const struct dr_value *v, struct dr_str *out);
 
 /* ---- one call of the loader ---- */
 
+/* An enum label that was renamed, and whose name a new label has now. */
+struct sql_label {
+    const struct sql_label *next;
+    const char *name;
+};
+
 /* An archived column, and where it goes. */
 struct sql_pair {
     const struct dr_sql_column *from;
@@ -48,7 +54,12 @@ struct sql_pair {
     const char *charset;            /* of the values to write */
     const char *read;               /* gives today's value in the form of the archived one */
     const char *fill;               /* replaces NULL */
-    const char *feeds; /* a new column that stays wrong if this one is repaired, or NULL */
+    const char *feeds;       /* a new column that stays wrong if this one is repaired, or NULL */
+    const char *successor;   /* today's name of the column, if `to` is NULL and that is known */
+    const char *zone_advice; /* if its conversion depends on the time zone, or NULL */
+    const struct sql_label *reused;
+    bool is_replaced;  /* its name now belongs to another column */
+    bool needs_option; /* to go anywhere, because of that */
     bool is_written, is_compared;
     bool is_retyped;
     bool is_loose;      /* values are compared by their text, since the type may have changed */
@@ -279,6 +290,7 @@ struct sql_known {
     struct sql_triggers triggers;
     uint64_t stamp;
     uint64_t call;       /* in which the stamp was last compared */
+    bool is_sampled;     /* a load has compared its new columns with the oldest rows */
     bool has_rows_there; /* the last load met some, so the next one looks before it writes */
 };
 
@@ -310,6 +322,17 @@ const struct dr_sql_table *sql_rows_find_table(struct sql_run *r, const char *sc
 bool sql_rows_is_open(const struct sql_target *t, const struct dr_sql_column *c);
 /* The index of the pair that leads to the column, or -1. */
 int sql_rows_pair_of(const struct sql_target *t, const struct dr_sql_column *c);
+
+/* ---- migration.c ---- */
+
+/* Sets `successor` and `is_replaced`. False if the values need an option to go to the namesake. */
+bool sql_rows_trace_column(struct sql_run *r, const struct sql_target *t, struct sql_pair *p);
+/* Sets `zone_advice` and `reused`, and warns of what may go wrong with a pair that is written. */
+void sql_rows_study_pair(struct sql_run *r, const struct sql_target *t, struct sql_pair *p);
+/* The value for a new column that no option or trigger fills, or NULL to leave it to the server. */
+const char *sql_rows_study_added(struct sql_run *r, const struct sql_target *t,
+                                 const struct dr_sql_column *c);
+bool sql_rows_has_computed_default(const struct dr_sql_column *c);
 
 /* ---- compare.c ---- */
 

@@ -103,6 +103,10 @@ static void take_column(struct sql_reading *r, const struct dr_value *v)
             dr_fail(r->err, DR_CORRUPT, "the catalog has a column of %s without a type", t->quoted);
         return;
     }
+    if (t->dialect == DR_SQL_POSTGRES) {
+        c->number = v[14].i;
+        c->labels = sql_table_text(r, &v[15]);
+    }
     c->is_rowid = strcmp(c->base_type, "hidden rowid") == 0;
     c->logical = logical_of(t->dialect, c->base_type);
     c->charset = choose_charset(t, c, sql_table_text(r, &v[3]));

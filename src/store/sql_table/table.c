@@ -23,6 +23,7 @@ static void take_table(struct sql_reading *r, const struct dr_value *v)
     t->can_check_itself = sql_table_is_true(&v[12]);
     t->is_without_rowid = sql_table_is_true(&v[13]);
     t->sight = t->dialect == DR_SQL_POSTGRES ? (enum dr_sight)v[14].i : DR_SEES_ALL;
+    t->identity = t->dialect == DR_SQL_POSTGRES ? sql_table_text(r, &v[15]) : NULL;
 }
 
 static void read_facts(struct sql_reading *r, unsigned facts, bool needs_rows)

@@ -77,6 +77,8 @@ static enum dr_code decode_rows(struct dr_sql_batch *b, struct dr_err *err)
         }
         return DR_OK;
     }
+    shape.is_elsewhere =
+        strcmp(shape.schema, b->shape.schema) != 0 || strcmp(shape.table, b->shape.table) != 0;
     shape.schema = b->shape.schema; /* the range says where the rows go */
     shape.table = b->shape.table;
     shape.engine = json_string_value(json_object_get(b->schema, "engine"));

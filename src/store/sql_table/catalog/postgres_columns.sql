@@ -4,11 +4,14 @@ SELECT attname::text, format_type(atttypid, atttypmod), base.name, NULL, NOT att
        atthasdef OR attidentity <> '' OR y.typdefault IS NOT NULL,
        attgenerated <> '', attgenerated = 'v', false, y.typtype = 'd', format_type(atttypid, -1), attnotnull,
        COALESCE(pg_get_expr(adbin, adrelid), y.typdefault, CASE WHEN attidentity <> '' THEN 'DEFAULT' END),
-       base.name = 'citext'
+       base.name = 'citext', attnum::int,
+       CASE WHEN base.oid >= 16384 THEN ( -- Other encodings may have labels that the server cannot send.
+           SELECT json_object_agg(enumlabel, e.oid::int8 ORDER BY e.oid)::text FROM pg_enum e
+           WHERE enumtypid IN (base.oid, base.element) AND (getdatabaseencoding() = 'UTF8' OR enumlabel ~ '^[ -~]*$')) END
 FROM pg_attribute JOIN pg_type y ON y.oid = atttypid LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum, LATERAL (
-    WITH RECURSIVE chain(name, base) AS (
-        SELECT y.typname, y.typbasetype
-        UNION ALL SELECT next.* FROM chain, LATERAL (SELECT typname, typbasetype FROM pg_type WHERE oid = chain.base LIMIT 1) next)
-    SELECT name::text FROM chain WHERE base = 0) base
+    WITH RECURSIVE chain(name, base, oid, element) AS (
+        SELECT y.typname, y.typbasetype, y.oid, y.typelem
+        UNION ALL SELECT next.* FROM chain, LATERAL (SELECT typname, typbasetype, oid, typelem FROM pg_type WHERE oid = chain.base LIMIT 1) next)
+    SELECT name::text, oid, element FROM chain WHERE base = 0) base
 WHERE attrelid = (SELECT oid FROM t) AND attnum > 0 AND NOT attisdropped
 ORDER BY attnum

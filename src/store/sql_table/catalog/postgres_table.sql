@@ -41,5 +41,7 @@ SELECT c.relname::text, c.relkind IN ('v', 'm'), c.relkind NOT IN ('r', 'p', 'v'
             ELSE (SELECT CASE WHEN bool_or(polpermissive AND is_open) AND bool_and(polpermissive OR is_open) THEN 0
                               WHEN bool_or(polpermissive AND is_own) AND bool_and(polpermissive OR is_own) THEN 1
                               ELSE 2 END
-                  FROM policy WHERE polcmd <> 'd') END
+                  FROM policy WHERE polcmd <> 'd') END,
+       -- A restored dump may get the same oid, so add the transaction that created the table.
+       (SELECT concat(c.oid, '/', xmin) FROM pg_attribute WHERE attrelid = c.oid AND attnum = -1)
 FROM pg_class c WHERE c.oid = (SELECT oid FROM t)

@@ -1,0 +1,219 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds out what a migration did where names and types do not show it: from PostgreSQL's catalog,
+ * and from the oldest rows that stayed. A table that has not changed costs no statement, except
+ * for its enums. Runs on the thread of the connection. */
+#include <string.h>
+
+#include <text/store/sql_rows/postgres_first_value.sql.h>
+#include <text/store/sql_rows/postgres_reused_labels.sql.h>
+
+#include "store/sql_rows/sql_rows_private.h"
+
+enum { SAMPLE_ROWS = 100 };
+
+static void warn(struct sql_run *r, const struct sql_target *t, const char *column,
+                 const char *text)
+{
+    text = sql_rows_format(r, "%s: column %s %s", t->shown, column, text);
+    if (sql_rows_ok(r)) {
+        r->rc = dr_restore_warn(r->load->restore, t->shown, column, text, &r->err);
+    }
+}
+
+static bool is_same_table(const struct sql_target *t)
+{
+    const char *archived = t->part->shape->identity;
+    return archived != NULL && t->table->identity != NULL &&
+           strcmp(archived, t->table->identity) == 0;
+}
+
+/* ---- the rows that stayed ---- */
+
+/* Whether the table has rows, and none of the oldest meets the condition, which may be NULL. */
+static bool is_unseen(struct sql_run *r, const struct sql_target *t, const char *condition)
+{
+    const struct dr_sql_table *table = t->table;
+    if (condition == NULL) {
+        return false;
+    }
+    dr_str_addf(&r->text,
+                "SELECT CASE max(met) WHEN 0 THEN 'none' END FROM (SELECT CASE WHEN %s THEN 1 "
+                "ELSE 0 END AS met FROM %s",
+                condition, t->from);
+    for (uint32_t k = 0; k < table->key.count; k++) {
+        dr_str_addf(&r->text, "%s%s.%s", k == 0 ? " ORDER BY " : ", ", table->quoted,
+                    table->column[table->key.at[k]].quoted);
+    }
+    dr_str_addf(&r->text, " LIMIT %d) oldest", SAMPLE_ROWS);
+    return sql_rows_ask(r, "", SQL_TEXTS(NULL)) != NULL;
+}
+
+bool sql_rows_has_computed_default(const struct dr_sql_column *c)
+{
+    const char *sql = c->default_sql;
+    return sql != NULL &&
+           (strchr(sql, '(') != NULL || strstr(sql, "TIME") != NULL || strstr(sql, "DATE") != NULL);
+}
+
+/* The condition that a column has `first`, or else its default. NULL if that is not a constant. */
+static const char *match_value(struct sql_run *r, const struct sql_target *t,
+                               const struct dr_sql_column *c, const char *first)
+{
+    const char *value = c->default_sql;
+    if (first != NULL) {
+        struct dr_str literal = {0};
+        const struct dr_value v = {.type = DR_V_TEXT, .data = first, .len = strlen(first)};
+        sql_rows_add_literal(t->table, c, NULL, &v, &literal);
+        value = sql_rows_take(r, &literal);
+    } else if (value == NULL || strncmp(value, "NULL", 4) == 0) {
+        return sql_rows_format(r, "%s IS NULL", c->quoted);
+    } else if (sql_rows_has_computed_default(c) || strcmp(value, "DEFAULT") == 0) {
+        return NULL;
+    }
+    return r->dialect == DR_SQL_POSTGRES /* not every type has an operator for equality */
+               ? sql_rows_format(r, "%s::text = (%s)::%s::text", c->quoted, value, c->type)
+               : r->dialect == DR_SQL_MARIADB
+                     ? sql_rows_format(r, "%s = DEFAULT(%s)", c->quoted, c->quoted)
+                     : sql_rows_format(r, "%s = %s", c->quoted, value);
+}
+
+/* ---- new columns ---- */
+
+static const char *find_first_value(struct sql_run *r, const struct sql_target *t,
+                                    const struct dr_sql_column *c)
+{
+    const char *found =
+        r->dialect != DR_SQL_POSTGRES
+            ? NULL
+            : sql_rows_ask(r, postgres_first_value_sql, SQL_TEXTS(t->table->quoted, c->name));
+    return found == NULL ? NULL : found + 1;
+}
+
+const char *sql_rows_study_added(struct sql_run *r, const struct sql_target *t,
+                                 const struct dr_sql_column *c)
+{
+    const char *first = find_first_value(r, t, c);
+    if (!c->is_nullable && !c->has_default) { /* a placeholder may have been overwritten */
+        return first == NULL || is_unseen(r, t, match_value(r, t, c, first)) ? NULL : first;
+    }
+    if (!t->known->is_sampled && is_unseen(r, t, match_value(r, t, c, first))) {
+        warn(r, t, c->name,
+             sql_rows_format(r,
+                             "is new, and none of the oldest rows has the value that restored rows "
+                             "get; if a migration filled it, give --fill-column %s=VALUE or repeat "
+                             "that migration afterwards",
+                             c->name));
+    }
+    return first;
+}
+
+/* ---- names that were given away ---- */
+
+/* The catalog looks the same after "drop, add" and after "add, copy, drop, rename". The second
+ * usually changes the type, and leaves values in the rows that stayed. Where the old column is
+ * kept under another name, only a trigger can give both columns their values. */
+bool sql_rows_trace_column(struct sql_run *r, const struct sql_target *t, struct sql_pair *p)
+{
+    const struct dr_sql_table *table = t->table;
+    const struct dr_sql_column *namesake = dr_sql_table_column(table, p->from->name);
+    if (!is_same_table(t) || p->from->number == 0) {
+        return true;
+    }
+    for (uint32_t i = 0; i < table->column_count; i++) {
+        p->successor =
+            table->column[i].number == p->from->number ? table->column[i].name : p->successor;
+    }
+    p->is_replaced = namesake != NULL && namesake->number != p->from->number;
+    if (!p->is_replaced || namesake->is_generated || p->from->is_generated) {
+        return true;
+    }
+    if (dr_fit_drops(&t->place, p->from->name)) {
+        return false;
+    }
+    if (dr_fit_column_name(&t->place, p->from->name) != NULL) {
+        return strcmp(dr_fit_column_name(&t->place, p->from->name), p->from->name) == 0;
+    }
+    if (p->successor != NULL) {
+        return sql_rows_fills(&sql_rows_read_triggers(r, t->known)->insert, table->name,
+                              p->successor);
+    }
+    const char *is_unset = p->from->type == NULL || strcmp(p->from->type, namesake->type) != 0
+                               ? NULL
+                               : match_value(r, t, namesake, find_first_value(r, t, namesake));
+    return is_unset == NULL || !is_unseen(r, t, sql_rows_format(r, "(%s) IS NOT TRUE", is_unset));
+}
+
+struct labelling {
+    struct sql_run *run;
+    const struct sql_target *target;
+    struct sql_pair *pair;
+};
+
+static enum dr_code take_label(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+                               DR_UNUSED struct dr_err *err)
+{
+    const struct labelling *l = arg;
+    struct sql_run *r = l->run;
+    const char *column = l->pair->from->name;
+    const char *renamed = sql_rows_text(r, &v[1]);
+    struct sql_label *label = sql_rows_alloc(r, 1, sizeof *label);
+    if (label == NULL) {
+        return r->rc;
+    }
+    *label = (struct sql_label){l->pair->reused, sql_rows_text(r, &v[0])};
+    l->pair->reused = label;
+    const char *option = sql_rows_format(r, "%s:%s", column, label->name);
+    if (dr_fit_column_name(&l->target->place, option) == NULL) {
+        warn(r, l->target, column,
+             sql_rows_format(r,
+                             "has a new label %s, and the archived one is called %s now; its rows "
+                             "need --rename-column %s=%s",
+                             label->name, renamed, option, renamed));
+    }
+    return r->rc;
+}
+
+/* ---- time zones ---- */
+
+static bool has_zone(const struct dr_sql_column *c)
+{
+    return c->logical == DR_LOGICAL_TIMESTAMPTZ || strstr(c->type, " with time zone") != NULL;
+}
+
+static const char *advise_zone(struct sql_run *r)
+{
+    static const struct {
+        const char *query, *change;
+    } zones[] = {
+        [DR_SQL_POSTGRES] = {"SELECT reset_val FROM pg_settings WHERE name = 'TimeZone'",
+                             "give drover's login that zone with ALTER ROLE ... SET timezone"},
+        [DR_SQL_MARIADB] = {"SELECT IF(@@global.time_zone = 'SYSTEM', CONCAT('SYSTEM (', "
+                            "@@system_time_zone, ')'), @@global.time_zone)",
+                            "set the server's global time_zone to that"}};
+    const char *zone = sql_rows_ask(r, zones[r->dialect].query, SQL_TEXTS(NULL));
+    return sql_rows_format(r,
+                           "is converted in the time zone %s; if the migration ran in another, "
+                           "first %s",
+                           zone != NULL ? zone : "of the server", zones[r->dialect].change);
+}
+
+void sql_rows_study_pair(struct sql_run *r, const struct sql_target *t, struct sql_pair *p)
+{
+    const char *name = p->from->name;
+    if (p->is_replaced && !p->from->is_generated && dr_fit_column_name(&t->place, name) == NULL) {
+        warn(r, t, name,
+             sql_rows_format(r,
+                             "was replaced by a new column of that name, which gets the archived "
+                             "values; if the migration did not copy them, give --drop-column %s",
+                             name));
+    }
+    if (p->from->labels != NULL && p->to->labels != NULL && is_same_table(t)) {
+        sql_rows_bind(r, postgres_reused_labels_sql, SQL_TEXTS(p->from->labels));
+        (void)sql_rows_send(r, take_label, &(struct labelling){r, t, p});
+    }
+    if (p->is_retyped && !p->is_foreign && r->dialect != DR_SQL_SQLITE &&
+        has_zone(p->from) != has_zone(p->to)) {
+        p->zone_advice = advise_zone(r);
+        warn(r, t, name, p->zone_advice);
+    }
+}

@@ -1,0 +1,118 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Cases of sql_rollback.py: migrations that the names and types of columns do not show.
+
+Row 1 is purged. Row 2 has the same values and stays, so it is the twin."""
+import json
+
+from sql_site import BLOCKED
+from sql_cases import ALL, case
+
+
+def migrate(db, table, columns, values, migration):
+    db.fill(table, f"id int PRIMARY KEY, {columns}", f"n, {values}", 3)
+    db.purge(table, "id = 1")
+    db.sql(migration.replace("ALTER T ", f"ALTER TABLE {table} "))
+
+
+def row(db, table, number):
+    return [line[1:] for line in db.rows(table, f"id = {number}")]
+
+
+def comes_back(db, table, *options):
+    """Returns the warnings that were shown first, which the report must have too."""
+    said = db.drover("rollback", "1", "--yes", *options)
+    assert row(db, table, 1) == row(db, table, 2)
+    warnings = [line.removeprefix("warning: ") for line in said.splitlines() if line.startswith("warning: ")]
+    assert not warnings or set(warnings) <= set(json.loads(db.drover("--json", "report", "1"))["notes"])
+    return warnings
+
+
+def stays_out(db, table):
+    said = db.drover("rollback", "1", "--yes", code=BLOCKED)
+    assert not row(db, table, 1)
+    return said
+
+
+def warned(db):
+    said = db.drover("rollback", "1", "--dry-run", "--json")
+    return [d["column"] for d in json.JSONDecoder().raw_decode(said)[0]["differences"] if "warning" in d]
+
+
+@case("postgres")
+def a_new_column_gets_what_the_rows_that_stayed_got(db):
+    migrate(db, "grown", "v int", "7", """
+        ALTER T ADD a bool NOT NULL DEFAULT true, ADD b text NOT NULL DEFAULT '', ADD c timestamptz DEFAULT now(),
+            ADD d text[] DEFAULT '{"it''s ?",NULL}', ADD e json DEFAULT '{}', ADD f bytea DEFAULT '\\x00ff', ADD g int DEFAULT 4;
+        ALTER T ALTER a SET DEFAULT false, ALTER b DROP DEFAULT, ALTER d DROP DEFAULT, ALTER e DROP DEFAULT,
+            ALTER f DROP DEFAULT;""")
+    assert not comes_back(db, "grown")
+    db.sql("DELETE FROM grown WHERE id = 1; UPDATE grown SET b = 'backfilled';")
+    assert "--fill-column" in stays_out(db, "grown")
+    assert not comes_back(db, "grown", "--fill-column", "b=backfilled")
+
+    db.sql("CREATE TABLE split (id int PRIMARY KEY) PARTITION BY HASH (id); CREATE TABLE split0 PARTITION OF split"
+           " FOR VALUES WITH (MODULUS 1, REMAINDER 0); INSERT INTO split VALUES (1), (2);")
+    db.purge("split", "id = 1")
+    db.sql("ALTER TABLE split ADD a int DEFAULT 1; ALTER TABLE split ALTER a SET DEFAULT 2;")
+    assert not comes_back(db, "split")
+
+
+@case(*ALL)
+def a_default_that_the_oldest_rows_lack_is_warned_of(db):
+    migrate(db, "backfilled", "v int", "7", "ALTER T ADD a int; ALTER T ADD b varchar(9) DEFAULT 'x'; ALTER T ADD c int;"
+            " ALTER T ADD d float DEFAULT 0.1; ALTER T ADD e text DEFAULT NULL; UPDATE backfilled SET a = 1, b = 'y';")
+    assert warned(db) == ["a", "b"]
+    assert not comes_back(db, "backfilled", "--fill-column", "a=1", "--fill-column", "b=y")
+
+
+@case("postgres")
+def a_name_that_belongs_to_another_column_needs_an_option(db):
+    migrate(db, "renamed", "token text", "'secret'", "ALTER T RENAME token TO legacy; ALTER T ADD token text;")
+    assert "legacy" in stays_out(db, "renamed")
+    assert not comes_back(db, "renamed", "--rename-column", "token=legacy")
+    migrate(db, "emptied", "token text", "'secret'", "ALTER T DROP token; ALTER T ADD token text DEFAULT 'none';")
+    assert "--drop-column" in stays_out(db, "emptied")
+    assert not comes_back(db, "emptied", "--drop-column", "token")
+
+
+@case("postgres")
+def a_column_that_was_copied_into_its_namesake_comes_back(db):
+    for table, kind in ("widened", "bigint"), ("reordered", "int"):
+        migrate(db, table, "v int", "7", f"ALTER T ADD w {kind}; UPDATE {table} SET w = v; ALTER T DROP v; ALTER T RENAME w TO v;")
+        assert len(comes_back(db, table)) == 1
+    migrate(db, "swapped", "v int", "7", """
+        ALTER T ADD w bigint; UPDATE swapped SET w = v; ALTER T RENAME v TO old_v; ALTER T RENAME w TO v;
+        CREATE FUNCTION sync() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.old_v := NEW.v; RETURN NEW; END';
+        CREATE TRIGGER sync BEFORE INSERT ON swapped FOR EACH ROW EXECUTE FUNCTION sync();""")
+    assert len(comes_back(db, "swapped")) == 1
+    migrate(db, "cloned", "a int, b int", "7, 8", "CREATE TABLE copy AS SELECT id, b, a FROM cloned; DROP TABLE cloned;"
+            " ALTER TABLE copy RENAME TO cloned;")
+    assert not comes_back(db, "cloned")
+
+
+@case("postgres")
+def a_label_that_was_renamed_and_added_again_needs_an_option(db):
+    for table, kind, value, option in (("labelled", "", "closed", "s:closed=archived"),
+                                       ("tagged", "[]", "{open,closed}", "s:{open,closed}={open,archived}")):
+        db.sql(f"CREATE TYPE {table}_state AS ENUM ('open', 'closed');")
+        migrate(db, table, f"s {table}_state{kind}", f"'{value}'",
+                f"ALTER TYPE {table}_state RENAME VALUE 'closed' TO 'archived'; ALTER TYPE {table}_state ADD VALUE 'closed';")
+        assert "s:closed=archived" in stays_out(db, table)
+        comes_back(db, table, "--rename-column", option)
+
+
+@case("postgres", "mariadb")
+def the_zone_of_a_conversion_is_named(db):
+    is_pg = db.dialect == "postgres"
+    zone, change, undo = (("Europe/Berlin", "ALTER ROLE drover SET timezone = '{}';", "ALTER ROLE drover RESET timezone;")
+                          if is_pg else ("+05:00", "SET GLOBAL time_zone = '{}';", "SET GLOBAL time_zone = DEFAULT;"))
+    migrate(db, "zoned", "at timestamp" if is_pg else "at datetime", "'2023-07-01 12:00:00'",
+            "SET timezone = 'UTC'; ALTER T ALTER at TYPE timestamptz;" if is_pg else
+            "SET time_zone = '+00:00'; ALTER T MODIFY at timestamp NULL;")
+    db.admin(change.format(zone))
+    said = db.drover("rollback", "1", "--dry-run", "--json", code=BLOCKED)
+    preview = json.JSONDecoder().raw_decode(said)[0]
+    assert zone in preview["not_restored"][0]["reason"] and zone in json.dumps(preview["differences"])
+    db.admin(change.format("UTC" if is_pg else "+00:00"))
+    assert len(comes_back(db, "zoned", "--convert-column", "at")) == 1
+    db.admin(undo)
