@@ -40,8 +40,7 @@ static void describe_column(const json_t *d, const char *kind, bool is_settled, 
                     text_of(d, "from"), text_of(d, "to"));
         add_option(line, d, "--convert-column", "");
     } else if (strcmp(kind, "column_added") == 0 && json_is_string(json_object_get(d, "from"))) {
-        dr_str_addf(line,
-                    "is new, and gets '%s', as the rows did that were there when it was added",
+        dr_str_addf(line, "is new, and gets '%s' like the rows that were there when it was added",
                     text_of(d, "from"));
     } else if (strcmp(kind, "column_added") == 0 && is_settled) {
         dr_str_add(line, "is new, and gets its value from its default, a trigger or --fill-column");

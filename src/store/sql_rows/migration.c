@@ -96,7 +96,8 @@ const char *sql_rows_study_added(struct sql_run *r, const struct sql_target *t,
     if (!c->is_nullable && !c->has_default) { /* a placeholder may have been overwritten */
         return first == NULL || is_unseen(r, t, match_value(r, t, c, first)) ? NULL : first;
     }
-    if (!t->known->is_sampled && is_unseen(r, t, match_value(r, t, c, first))) {
+    if (t->obstacle == NULL && !t->known->is_sampled &&
+        is_unseen(r, t, match_value(r, t, c, first))) {
         warn(r, t, c->name,
              sql_rows_format(r,
                              "is new, and none of the oldest rows has the value that restored rows "
