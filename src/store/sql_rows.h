@@ -129,6 +129,8 @@ struct dr_sql_load {
      */
     json_t *earlier;
     bool had_triggers; /* DELETE triggers may have fired during the purge */
+    /* INSERT triggers do not fire just because they make up for DELETE triggers. */
+    bool skips_counterparts;
 };
 
 /* Gives every PENDING row an outcome, inside the caller's transaction, and reports differences.

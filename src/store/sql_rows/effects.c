@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Answers questions about what triggers may write. Pure. */
+/* Answers questions about what triggers may write. */
 #include <string.h>
 #include <strings.h>
 
@@ -61,16 +61,20 @@ static bool is_itself_or_parent(const struct dr_sql_table *t, const char *name)
     return is_so;
 }
 
-/* Deleting from a table and inserting into it again only rebuilds it. */
-bool sql_rows_only_adds(const struct sql_effects *e, const struct dr_sql_table *t,
-                        const char *child)
+/* Deleting from a table and inserting into it again only rebuilds it. A column that is computed
+ * from itself, and that the opposite event sets too, is a total. */
+bool sql_rows_only_adds(const struct sql_effects *e, const struct sql_effects *opposite,
+                        const struct dr_sql_table *t, const char *child)
 {
     bool is_so = !e->is_unclear;
     for (size_t i = 0; is_so && i < e->count; i++) {
         const struct sql_write *w = &e->at[i];
         const bool is_of_child = dr_sql_has_name(w->tables, child);
         if (w->verb == SQL_UPDATES) {
-            is_so = w->is_count || (!is_of_child && is_itself_or_parent(t, w->table));
+            is_so = w->is_count ||
+                    (dr_sql_has_name(w->value, w->column) &&
+                     sql_rows_sets(opposite, w->table, w->column) != SQL_LEAVES) ||
+                    (!is_of_child && is_itself_or_parent(t, w->table));
         } else if (w->verb == SQL_DELETES) {
             is_so = !is_of_child && sql_rows_does(e, SQL_INSERTS, w->table);
         }
@@ -78,21 +82,28 @@ bool sql_rows_only_adds(const struct sql_effects *e, const struct dr_sql_table *
     return is_so;
 }
 
-/* A deferred DELETE trigger runs after the parent has been archived. */
-bool sql_rows_only_counts(const struct sql_triggers *all, const struct sql_target *t)
+static bool makes_up_for(const struct sql_write *w, const struct sql_effects *purge)
 {
-    const struct sql_effects *e = &all->insert;
-    bool counts = false;
-    for (size_t i = 0; i < e->count; i++) {
-        const struct sql_write *w = &e->at[i];
-        const bool is_undone = sql_rows_sets(&all->delete, w->table, w->column) != SQL_LEAVES;
-        const bool is_repaired = w->verb == SQL_UPDATES && sql_rows_has_relative(t, w->table);
-        if (w->verb == SQL_INSERTS || w->verb == SQL_DELETES || !(is_undone || is_repaired)) {
-            return false;
-        }
-        counts |= is_undone && w->verb == SQL_UPDATES && !w->is_clock;
+    bool is_so = w->verb == SQL_UPDATES && sql_rows_sets(purge, w->table, w->column) != SQL_LEAVES;
+    for (size_t i = 0; i < purge->count; i++) {
+        const struct sql_write *p = &purge->at[i];
+        is_so |= p->verb != w->verb && p->verb != SQL_SETS_NEW && !p->is_clock &&
+                 dr_sql_has_name(p->tables, w->table) &&
+                 (p->verb != SQL_INSERTS || w->verb == SQL_DELETES);
     }
-    return counts && !e->signals && !e->is_unclear && !t->table->has_deferrable_trigger;
+    return is_so && w->verb != SQL_SETS_NEW && !w->is_clock;
+}
+
+/* A deferred DELETE trigger runs after the parent has been archived. */
+bool sql_rows_has_counterpart(const struct sql_triggers *all, const struct sql_target *t)
+{
+    bool has = false;
+    for (size_t i = 0; !has && i < all->insert.count; i++) {
+        const struct sql_write *w = &all->insert.at[i];
+        has = makes_up_for(w, &all->delete) &&
+              !(t->table->has_deferrable_trigger && sql_rows_has_relative(t, w->table));
+    }
+    return has;
 }
 
 static void add_writes(const struct sql_effects *e, const char *table, struct dr_str *out)
@@ -110,11 +121,21 @@ static void add_writes(const struct sql_effects *e, const char *table, struct dr
     dr_str_fini(&name);
 }
 
-void sql_rows_add_effects(const struct sql_triggers *all, const char *table, struct dr_str *out)
+void sql_rows_report_effects(struct sql_run *r, const struct sql_target *t,
+                             const struct sql_effects *purge, const struct sql_effects *undo,
+                             const char *table)
 {
-    add_writes(&all->insert, table, out);
-    add_writes(&all->delete, table, out);
-    if (all->insert.is_unclear || all->delete.is_unclear) {
-        dr_str_addf(out, "%stables that drover cannot tell", out->len > 0 ? ", " : "");
+    struct dr_str out = {0};
+    add_writes(undo, table, &out);
+    add_writes(purge, table, &out);
+    if (purge->is_unclear || undo->is_unclear) {
+        dr_str_addf(&out, "%stables that drover cannot tell", out.len > 0 ? ", " : "");
+    }
+    const struct dr_difference d = {.kind = DR_TABLE_EFFECTS,
+                                    .table = t->shown,
+                                    .to = sql_rows_take(r, &out),
+                                    .is_settled = true};
+    if (d.to[0] != '\0') {
+        r->rc = dr_restore_differ(r->load->restore, &d, &r->err);
     }
 }

@@ -28,20 +28,13 @@ static enum dr_restore_mode mode_of(const struct sql_run *r)
 
 /* ---- preparing ---- */
 
-static void study_triggers(struct sql_run *r, struct sql_target *t)
+/* Returns whether the INSERT triggers should fire, to make up for those of the purge. */
+static bool study_triggers(struct sql_run *r, struct sql_target *t)
 {
     const struct sql_triggers *all = sql_rows_read_triggers(r, t->known);
-    struct dr_str written = {0};
     sql_rows_find_relatives(r, t);
-    t->needs_triggers |= sql_rows_only_counts(all, t);
-    sql_rows_add_effects(all, t->table->name, &written);
-    const struct dr_difference d = {.kind = DR_TABLE_EFFECTS,
-                                    .table = t->shown,
-                                    .to = sql_rows_take(r, &written),
-                                    .is_settled = true};
-    if (d.to[0] != '\0') {
-        r->rc = dr_restore_differ(r->load->restore, &d, &r->err);
-    }
+    sql_rows_report_effects(r, t, &all->delete, &all->insert, t->table->name);
+    return !r->load->skips_counterparts && sql_rows_has_counterpart(all, t);
 }
 
 /* PostgreSQL has one switch for the triggers of all tables and for its own checks. */
@@ -49,17 +42,21 @@ static bool decide_triggers(struct sql_run *r)
 {
     bool has_triggers = false;
     bool may_mute = true;
+    bool has_counterpart = false;
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
         if (r->is_writing && !r->load->is_history && t->obstacle == NULL &&
             t->table->trigger_count > 0) {
-            study_triggers(r, t);
+            has_counterpart |= study_triggers(r, t);
         }
         has_triggers = has_triggers || (t->table != NULL && t->table->triggers != NULL);
         may_mute =
             may_mute && (t->table == NULL || (t->table->can_check_itself && !t->needs_triggers));
     }
     bool mutes = has_triggers && may_mute && !r->load->is_history && sql_rows_can_mute(r);
+    r->fires_by_choice = mutes && has_counterpart;
+    mutes = mutes && !has_counterpart;
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
+        t->needs_triggers |= has_counterpart; /* they run in the server's zone then */
         const char *firing = t->table == NULL ? NULL
                              : mutes          ? t->table->firm_triggers
                                               : t->table->triggers;
@@ -330,7 +327,15 @@ static const char *show_key(struct sql_run *r, const struct sql_item *item)
     return dr_sql_row_key(&shape, item->row->value, r->load->arena);
 }
 
-static void give_results(struct sql_run *r, const struct sql_target *t)
+/* Triggers that could be off must not keep a row out. */
+static bool deserves_muted_try(const struct sql_run *r, const struct sql_item *item)
+{
+    return r->fires_by_choice && item->row->outcome == DR_ROW_PENDING &&
+           item->state == SQL_REJECTED && item->cause != DR_REJECT_KEY_TAKEN;
+}
+
+/* Identical rows without a key are counted together, so all of them stay pending for a try. */
+static void give_results(struct sql_run *r, const struct sql_target *t, bool tries_again)
 {
     static const enum dr_sql_outcome outcomes[] = {
         [SQL_TODO] = DR_ROW_PENDING,     [SQL_HELD] = DR_ROW_PENDING,
@@ -340,7 +345,8 @@ static void give_results(struct sql_run *r, const struct sql_target *t)
     for (size_t i = 0; sql_rows_ok(r) && i < t->item_count; i++) {
         const struct sql_item *item = &t->item[i];
         struct dr_sql_row *row = item->row;
-        if (row->outcome != DR_ROW_PENDING) {
+        if (row->outcome != DR_ROW_PENDING ||
+            (tries_again && (item->is_keyless || deserves_muted_try(r, item)))) {
             continue;
         }
         row->outcome = outcomes[item->state];
@@ -426,6 +432,7 @@ static enum dr_code run_load(struct dr_sql_loader *loader, const struct dr_sql_l
         }
     }
     bool mutes = decide_triggers(r);
+    bool tries_again = false;
     if (has_rows) {
         prepare_items(r);
         if (purpose == TO_REMOVE) {
@@ -439,10 +446,18 @@ static enum dr_code run_load(struct dr_sql_loader *loader, const struct dr_sql_l
             write_all(r, mutes);
         }
         for (struct sql_target *t = r->target; is_target(r, t); t++) {
-            give_results(r, t);
+            for (size_t i = 0; i < t->item_count; i++) {
+                tries_again |= deserves_muted_try(r, &t->item[i]);
+            }
+        }
+        for (struct sql_target *t = r->target; is_target(r, t); t++) {
+            give_results(r, t, tries_again);
         }
     }
-    return sql_rows_run_fini(r, err);
+    struct dr_sql_load muted = *load;
+    muted.skips_counterparts = true;
+    const enum dr_code rc = sql_rows_run_fini(r, err);
+    return rc == DR_OK && tries_again ? run_load(loader, &muted, purpose, err) : rc;
 }
 
 enum dr_code dr_sql_load(struct dr_sql_loader *loader, const struct dr_sql_load *load,

@@ -175,7 +175,8 @@ static bool delete_branch(struct sql_run *r, const struct branch *b,
     dr_str_addf(&r->text, "DELETE FROM %s", b->rows);
     return sql_rows_attempt(r, NULL, NULL) == DR_OK && k != NULL &&
            ((changes >= 0 && read_changes(r) == changes + rows) ||
-            sql_rows_only_adds(&sql_rows_read_triggers(r, k)->delete, parent, b->table->name));
+            sql_rows_only_adds(&sql_rows_read_triggers(r, k)->delete, &k->triggers.insert, parent,
+                               b->table->name));
 }
 
 void sql_rows_delete_offspring(struct sql_run *r, struct sql_list items, int64_t changes)
@@ -190,7 +191,8 @@ void sql_rows_delete_offspring(struct sql_run *r, struct sql_list items, int64_t
     for (size_t i = 0; i < tree.count; i++) {
         const struct sql_effects *e = &sql_rows_read_triggers(r, t->known)->insert;
         const char *child = tree.at[i].table->name;
-        is_added &= sql_rows_does(e, SQL_INSERTS, child) && sql_rows_only_adds(e, t->table, child);
+        is_added &= sql_rows_does(e, SQL_INSERTS, child) &&
+                    sql_rows_only_adds(e, &t->known->triggers.delete, t->table, child);
     }
     if (tree.count == 0 || tree.is_doubtful ||
         !(is_added || (changes >= 0 && read_changes(r) == changes))) {

@@ -160,6 +160,7 @@ struct sql_run {
     bool checks_itself; /* the server does not check foreign keys, so reading back does */
     bool has_links, has_text_links, has_rings;
     bool is_feed_off;
+    bool fires_by_choice; /* triggers could be off, but make up for those of the purge */
     bool has_repaired;
     uint64_t rows_seen;   /* by the last scan */
     const char *locator;  /* an expression that scans read as well, or NULL */
@@ -234,7 +235,6 @@ struct sql_write {
 struct sql_effects {
     struct sql_write *at;
     size_t count, room;
-    bool signals;    /* raises an error, or notifies somebody */
     bool is_unclear; /* some code is hidden, or builds its statements */
     /* The code of BEFORE triggers, which have many ways to set a value. If unclear, all code. */
     const char *words;
@@ -263,13 +263,14 @@ bool sql_rows_fills(const struct sql_effects *e, const char *table, const char *
 bool sql_rows_derives_from_overwritten(const struct sql_effects *e, const char *table,
                                        const char *column, const char *source);
 /* Whether they cannot have moved the application's data into `child` for a new row of `t`. */
-bool sql_rows_only_adds(const struct sql_effects *e, const struct dr_sql_table *t,
-                        const char *child);
-/* Whether the INSERT triggers make up for the DELETE triggers, and otherwise only update relatives.
- */
-bool sql_rows_only_counts(const struct sql_triggers *all, const struct sql_target *t);
-/* Lists what the INSERT and DELETE triggers write beyond their own row. */
-void sql_rows_add_effects(const struct sql_triggers *all, const char *table, struct dr_str *out);
+bool sql_rows_only_adds(const struct sql_effects *e, const struct sql_effects *opposite,
+                        const struct dr_sql_table *t, const char *child);
+/* Whether the INSERT triggers write what the DELETE triggers delete or update, times aside. */
+bool sql_rows_has_counterpart(const struct sql_triggers *all, const struct sql_target *t);
+/* Reports what the triggers of a purge and of its undo write, but for the new row of `table`. */
+void sql_rows_report_effects(struct sql_run *r, const struct sql_target *t,
+                             const struct sql_effects *purge, const struct sql_effects *undo,
+                             const char *table);
 
 /* ---- loader.c ---- */
 

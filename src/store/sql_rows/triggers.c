@@ -186,7 +186,6 @@ static void read_piece(struct reader *x, struct piece *p, bool is_own)
     p->is_read = true;
     x->effects->is_unclear |=
         code[0] == '\0' || dr_sql_scan_has_word(dialect, code, "execute plpy");
-    x->effects->signals |= dr_sql_scan_has_word(dialect, code, "raise signal notify pg_notify");
     (void)reach(x, code, ON_CALL);
     read_code(x, p, code);
     for (; *code != '\0'; code++) {

@@ -134,7 +134,8 @@ static enum dr_code run_loader(struct dr_sql_batch *b, struct dr_sql_load load, 
     /* The table may refer to itself. */
     load.earlier =
         json_pack("{s:O*}", "itself", json_array_get(json_object_get(b->schema, "tables"), 0));
-    load.had_triggers = true;
+    load.had_triggers = b->range->partition == NULL;
+    load.skips_counterparts = !load.had_triggers;
     const enum dr_code rc =
         load.earlier == NULL ? dr_fail_nomem(err) : dr_sql_load(b->loader, &load, err);
     json_decref(load.earlier);
@@ -325,7 +326,10 @@ enum dr_code dr_sql_batch_rehearse(struct dr_sql_batch *b, struct dr_undo_check 
     enum dr_code rc = run_loader(b, (struct dr_sql_load){0}, false, err);
     for (uint64_t i = 0; i < batch->count; i++) {
         struct dr_sql_row *row = &b->row[i];
-        row->outcome = row->outcome == DR_ROW_RESTORED ? DR_ROW_PENDING : row->outcome;
+        const bool is_back =
+            row->outcome == DR_ROW_RESTORED ||
+            (row->outcome == DR_ROW_REJECTED && row->reject.cause == DR_REJECT_TRIGGERED);
+        row->outcome = is_back ? DR_ROW_PENDING : row->outcome;
         row->twins = 0;
     }
     if (rc == DR_OK) {
