@@ -450,6 +450,9 @@ enum dr_code dr_sql_mask_undo(struct dr_sql_batch *b, struct dr_err *err)
     if (masked.count > 0) {
         sql_mask_write(&m, masked);
     }
+    if (sql_rows_ok(&m.run) && m.target.fires) {
+        sql_mask_restore_stamps(&m, masked);
+    }
     for (uint64_t i = 0; sql_rows_ok(&m.run) && m.row != NULL && i < b->batch->count; i++) {
         struct masked_row *row = &m.row[i];
         if (row->overwritten != NULL && row->item.state != SQL_REJECTED) {

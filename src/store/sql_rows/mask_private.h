@@ -36,6 +36,8 @@ struct masked_row {
     struct masked_cell *cell;
     const char *overwritten; /* the first column that no longer holds its mask, or NULL */
     bool has_other_changes;  /* in columns without a mask */
+    /* With triggers: the row as it was last read for an undo, and before that was written. */
+    struct dr_value *now, *before;
 };
 
 struct masking {
@@ -59,6 +61,8 @@ static inline struct masked_row *sql_mask_row(struct sql_item *item)
     return (struct masked_row *)item;
 }
 
+/* Whether the pair has no mask, and can be compared with the archive. */
+bool sql_mask_is_other(const struct masking *m, uint32_t pair);
 /* Sets `found`, `now` and `has_no_value`. `is_for_undo` locks the rows, and compares their other
  * columns. */
 void sql_mask_read(struct masking *m, struct sql_list items, bool is_for_undo);
@@ -67,6 +71,11 @@ void sql_mask_read(struct masking *m, struct sql_list items, bool is_for_undo);
 void sql_mask_write(struct masking *m, struct sql_list items);
 /* Appends the UPDATE that writes `wanted`, up to its WHERE. */
 void sql_mask_add_update(struct masking *m, struct sql_list items);
+
+/* ---- mask_stamps.c ---- */
+
+/* After the undo of a table with triggers, which has written those items. */
+void sql_mask_restore_stamps(struct masking *m, struct sql_list written);
 
 /* ---- mask_keyless.c ---- */
 

@@ -29,7 +29,7 @@ static struct sql_item *find_key(struct reading *x, const struct dr_value *key,
     return sql_rows_index_find(&m->run, &x->index, item);
 }
 
-static bool is_other(const struct masking *m, uint32_t pair)
+bool sql_mask_is_other(const struct masking *m, uint32_t pair)
 {
     const struct sql_pair *p = &m->target.pair[pair];
     bool is_so = p->read != NULL && !p->to->is_generated && !p->is_retyped;
@@ -59,10 +59,18 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, DR_UNUSED uint
             (void)sql_rows_have(&m->run, c->now.data != NULL);
         }
     }
+    if (x->is_for_undo && m->target.fires) {
+        row->before = row->now;
+        row->now = sql_rows_alloc(&m->run, m->target.pair_count, sizeof *row->now);
+    }
     for (uint32_t i = 0; x->is_for_undo && i < m->target.pair_count; i++) {
-        if (is_other(m, i) &&
-            !sql_rows_is_equal(&m->run, &m->target.pair[i], &item->value[i], v++)) {
-            row->has_other_changes = true;
+        const struct dr_value *now = sql_mask_is_other(m, i) ? v++ : &item->value[i];
+        row->has_other_changes |=
+            now != &item->value[i] &&
+            !sql_rows_is_equal(&m->run, &m->target.pair[i], &item->value[i], now);
+        if (row->now != NULL) {
+            row->now[i] = *now;
+            row->now[i].data = sql_rows_has_bytes(now) ? sql_rows_text(&m->run, now) : now->data;
         }
     }
     return m->run.rc;
@@ -86,7 +94,7 @@ static void add_select(struct masking *m, bool is_for_undo)
         dr_str_add(sql, " THEN 1 ELSE 0 END");
     }
     for (uint32_t i = 0; is_for_undo && i < t->pair_count; i++) {
-        if (is_other(m, i)) {
+        if (sql_mask_is_other(m, i)) {
             dr_str_addf(sql, ", %s", t->pair[i].read);
         }
     }
