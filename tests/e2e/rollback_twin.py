@@ -15,6 +15,7 @@ import time
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "family"))
 from shop import Database, Site, SqlError, Sqlite  # noqa: E402
 from sql_cases import ALL, INNODB, IS_LONG, SERVERS, case, run_cases  # noqa: E402
+import rollback_triggers  # noqa: E402, F401
 
 ZONE = os.environ["TZ"] = "America/New_York"
 REFUSED, BLOCKED = 3, 9

@@ -354,6 +354,7 @@ bool family_reset(struct family_run *r, const struct family_link *l, const char 
         record(&what, rows.at[i] + t->key.count, (uint32_t)what.layout->columns.count);
     }
     const char *changed = family_by_key(db, &rows);
+    family_originals_read_reset(r, t, changed);
     update(&what, l, changed, rows.count);
     if (l->action == FAMILY_SET_DEFAULT) {
         check_default(db, l, changed, condition);

@@ -4,7 +4,7 @@
  *
  * A deleted row is mended only in the transaction that writes it, and only if all that belongs to
  * it is back, or its counters would be wrong. A row that the frame left is mended if it still has
- * the value from the purge, and this transaction has written the whole frame. */
+ * the value from the purge, and this transaction has written the whole frame, or its reference. */
 #include "jobs/sql_family/restore_private.h"
 
 #include "store/sql_text/sqltext.h"
@@ -18,7 +18,7 @@ struct family_patch {
     bool is_one_to_one;
 };
 
-enum { IS_WHOLE = 1, HAS_WHOLE_PARENTS = 2 };
+enum { IS_WHOLE = 1, HAS_WHOLE_PARENTS = 2, HAS_REFERENCE_BACK = 4 };
 
 static struct dr_sql_columns parse_positions(struct family_db *db, const json_t *list,
                                              uint32_t upto)
@@ -73,7 +73,7 @@ static struct dr_sql_row *find_item(const struct family_sections *all, uint64_t 
     return NULL;
 }
 
-static void call_loader(struct family_restorer *x, struct dr_sql_part *part, size_t count,
+void family_call_loader(struct family_restorer *x, struct dr_sql_part *part, size_t count,
                         bool is_mending)
 {
     const struct dr_restore quiet = {.mode = x->restore.mode, .fit = x->restore.fit};
@@ -154,7 +154,7 @@ static void look_at_patch(struct family_restorer *x, const struct family_patch *
 {
     const struct family_section *s = &p->section;
     struct dr_sql_part part = {&s->shape, p->item[0] == NULL ? p->left : s->row, s->count};
-    call_loader(x, &part, p->changed.count > 0, false);
+    family_call_loader(x, &part, p->changed.count > 0, false);
     for (size_t i = 0; i < s->count; i++) {
         if (p->item[i] != NULL && s->row[i].outcome == DR_ROW_SAME) {
             p->item[i]->outcome = DR_ROW_SAME;
@@ -209,6 +209,20 @@ static bool awaits(const struct family_restorer *x, const struct family_referenc
     return ref != NULL;
 }
 
+/* The counters of a family in several frames depend on all of them. */
+static void find_references(struct family_restorer *x, const struct family_sections *all,
+                            struct family_counts *flags)
+{
+    for (const struct family_section *s = all->at; s < all->at + all->count; s++) {
+        for (size_t i = 0; s->reset != NULL && !x->is_part && i < s->count; i++) {
+            if (s->row[i].outcome == DR_ROW_RESTORED) {
+                family_counts_set(x->db, flags, family_row_identity(s, &s->row[i]),
+                                  HAS_REFERENCE_BACK);
+            }
+        }
+    }
+}
+
 /* Notes the flags of the written rows. A gap spreads upwards, since children come first. */
 static void find_whole(struct family_restorer *x, const struct family_sections *all,
                        struct family_counts *flags)
@@ -240,7 +254,8 @@ static bool is_due(const struct family_restorer *x, const struct family_patch *p
 {
     const uint64_t identity = family_row_identity(&p->section, &p->section.row[i]);
     if (p->item[i] == NULL) {
-        return p->left[i].outcome == DR_ROW_SAME && x->awaited_rows == 0 &&
+        return p->left[i].outcome == DR_ROW_SAME &&
+               (x->awaited_rows == 0 || family_counts_get(flags, identity) == HAS_REFERENCE_BACK) &&
                family_counts_get(&x->lost, identity) == 0;
     }
     return (family_counts_get(flags, identity) &
@@ -269,6 +284,7 @@ void family_mend(struct family_restorer *x, const struct family_sections *all, c
     if (x->patch_count == 0 || !family_ok(x->db)) {
         return;
     }
+    find_references(x, all, &flags);
     find_whole(x, all, &flags);
     for (const struct family_patch *p = x->patch; p < x->patch + x->patch_count; p++) {
         const struct family_section *s = &p->section;
@@ -279,7 +295,7 @@ void family_mend(struct family_restorer *x, const struct family_sections *all, c
         part[p - x->patch] = (struct dr_sql_part){&s->shape, s->row, s->count};
     }
     family_counts_clear(&flags);
-    call_loader(x, part, x->patch_count, true);
+    family_call_loader(x, part, x->patch_count, true);
     for (const struct family_patch *p = x->patch; p < x->patch + x->patch_count; p++) {
         for (size_t i = 0; family_ok(x->db) && i < p->section.count; i++) {
             const struct dr_sql_row *row = &p->section.row[i];

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds out what triggers do to a family while it is being deleted, such as lowering a counter in a
  * parent. Rows that have children, or belong to their parent one to one, are read before anything
- * is deleted. The frame records the values that have changed since, for mend.c. */
+ * is deleted, and other children as far as there is room. So is a row before a trigger sees its
+ * reference reset. The frame records the values that have changed since, for mend.c. */
 #include "jobs/sql_family/run_private.h"
 
 #include <inttypes.h>
@@ -31,6 +32,11 @@ static const struct family_layout *whole(struct family_run *r, const struct fami
     return family_layout_of(r->model, r->model->table[t->number], NULL, true);
 }
 
+static const struct family_columns *handle_of(const struct family_table *t)
+{
+    return t->is_purged ? &t->handle : &t->key;
+}
+
 static uint64_t hash_key(struct family_run *r, const struct family_table *t,
                          const struct dr_value *value)
 {
@@ -51,7 +57,7 @@ static void take_original(void *arg, const struct dr_value *value, uint32_t coun
     struct family_db *db = &x->run->db;
     struct family_originals *o = &x->run->frame.originals;
     const struct family_table *t = x->rows->table;
-    const uint64_t hash = hash_key(x->run, t, value + t->handle.count);
+    const uint64_t hash = hash_key(x->run, t, value + handle_of(t)->count);
     if (family_counts_get(&o->by_key, hash) > 0) {
         return;
     }
@@ -67,7 +73,7 @@ static void take_original(void *arg, const struct dr_value *value, uint32_t coun
     if (family_have(db, DR_ARRAY_GROW_IN(db->arena, o->at, o->count, o->room)) && family_ok(db)) {
         struct dr_value *row = x->rows->at[x->rows->count - 1];
         o->at[o->count++] =
-            (struct family_original){.table = t, .handle = row, .was = row + t->handle.count};
+            (struct family_original){.table = t, .handle = row, .was = row + handle_of(t)->count};
         family_counts_set(db, &o->by_key, hash, o->count);
     }
 }
@@ -82,7 +88,7 @@ static struct family_rows **read_level(struct family_run *r, struct family_table
     }
     level->table = t;
     family_query(&r->db, take_original, &(struct reading){r, level},
-                 "SELECT %s, %s FROM %s WHERE %s LIMIT %" PRIu64 "%s", t->handle.text,
+                 "SELECT %s, %s FROM %s WHERE %s LIMIT %" PRIu64 "%s", handle_of(t)->text,
                  whole(r, t)->reads, t->quoted, condition, r->rows_max + 1, r->db.sql->lock);
     *end = level->count > 0 ? level : NULL;
     return level->count > 0 ? &level->next : end;
@@ -123,13 +129,17 @@ void family_originals_read(struct family_run *r, const struct family_rows *roots
         return;
     }
     struct family_rows **end = read_level(r, roots->table, family_by_key(&r->db, roots), &first);
-    for (const struct family_rows *level = first; level != NULL; level = level->next) {
-        for (const struct family_link *l = level->table->links; l != NULL; l = l->next) {
-            const bool has_room =
-                r->frame.originals.count < BATCHES_READ * r->rows_max + SPARE_ROWS;
-            if (l->action == FAMILY_DELETE && r->stop == FAMILY_GOING &&
-                (l->child->links != NULL ? has_room : is_one_to_one(l))) {
-                end = read_level(r, l->child, family_children_of(r, l, level, &buffer), end);
+    for (int pass = 0; pass < 2; pass++) { /* the second is for the other children */
+        for (const struct family_rows *level = first; level != NULL; level = level->next) {
+            for (const struct family_link *l = level->table->links; l != NULL; l = l->next) {
+                const bool has_room =
+                    r->frame.originals.count < BATCHES_READ * r->rows_max + SPARE_ROWS;
+                const bool is_single = l->child->links == NULL && is_one_to_one(l);
+                if (l->action == FAMILY_DELETE && r->stop == FAMILY_GOING &&
+                    (l->child->links != NULL || is_single) == (pass == 0) &&
+                    (has_room || is_single)) {
+                    end = read_level(r, l->child, family_children_of(r, l, level, &buffer), end);
+                }
             }
         }
     }
@@ -137,6 +147,15 @@ void family_originals_read(struct family_run *r, const struct family_rows *roots
 }
 
 /* ---- during and after it ---- */
+
+void family_originals_read_reset(struct family_run *r, struct family_table *t,
+                                 const char *condition)
+{
+    struct family_rows *rows = NULL;
+    if (r->with_archive && dr_sql_table_fires_users(t->described, DR_SQL_ON_UPDATE)) {
+        (void)read_level(r, t, condition, &rows);
+    }
+}
 
 static void note(struct family_run *r, const struct family_table *t, const struct dr_value *value,
                  bool is_deleted)
@@ -253,7 +272,7 @@ static void add_group(struct family_run *r, const struct family_table *t, size_t
     struct family_originals *o = &r->frame.originals;
     struct group g = {.column = column};
     const bool is_deleted = column == SIZE_MAX;
-    bool is_single = false;
+    bool is_single = t->links == NULL; /* a leaf, too, is mended together with its parents */
     for (size_t i = 0; i < o->count; i++) {
         if (o->at[i].table == t && o->at[i].is != NULL && o->at[i].is_deleted == is_deleted &&
             (is_deleted || dr_value_compare(&o->at[i].was[column], &o->at[i].is[column]) != 0) &&
@@ -289,8 +308,8 @@ void family_originals_complete(struct family_run *r)
         return;
     }
     o->groups = json_array();
-    for (size_t i = 0; family_ok(&r->db) && i < r->model->order_count; i++) {
-        struct family_table *t = r->model->order[i];
+    for (size_t i = 0; family_ok(&r->db) && i < r->model->table_count; i++) {
+        struct family_table *t = r->model->table[i];
         add_group(r, t, SIZE_MAX);
         for (size_t k = read_survivors(r, t) ? whole(r, t)->columns.count : 0; k-- > 0;) {
             add_group(r, t, k);

@@ -18,7 +18,7 @@ void family_restorer_fini(struct family_restorer *x)
 {
     struct family_counts *const sets[] = {&x->lost,         &x->present,    &x->missing,
                                           &x->assumed,      &x->reset_rows, &x->twins,
-                                          &x->family_twins, &x->awaited};
+                                          &x->family_twins, &x->awaited,    &x->studied};
     for (size_t i = 0; i < sizeof sets / sizeof sets[0]; i++) {
         family_counts_clear(sets[i]);
     }
@@ -140,6 +140,9 @@ static void prepare(struct family_restorer *x, struct family_section *s, bool ex
     family_resets_find_restored(x, s);
     for (size_t i = 0; i < s->count; i++) {
         struct dr_sql_row *row = &s->row[i];
+        if (s->before != NULL && row->outcome == DR_ROW_SAME && !x->has_written_root) {
+            s->before[i].outcome = DR_ROW_SAME; /* an earlier run has put it back and mended it */
+        }
         row->is_held = row->outcome == DR_ROW_PENDING &&
                        (family_is_orphan(x, s, row) || (x->is_void && is_doubtful(x, s, row)));
     }
@@ -266,6 +269,7 @@ static void restore_group(struct family_restorer *x, const struct family_section
     }
     family_set(x->db, is_ring ? "RELEASE SAVEPOINT ring" : NULL);
     for (size_t n = group->count; n-- > 0;) {
+        family_made_settle(x, &group->at[n]);
         count_rows(x, &group->at[n], expects_parents);
     }
 }
@@ -311,7 +315,10 @@ void family_restore(struct family_restorer *x, const struct family_sections *all
     for (size_t i = 0; i < all->count; i++) {
         has_resets |= all->at[i].reset != NULL;
     }
+    family_made_look(x, all);
     restore_deleted(x, all, is_dry || has_resets || x->follows_damage);
+    family_made_verify(x, all);
+    x->has_written_root = x->is_part ? x->has_written_root : x->written > 0;
     for (size_t i = all->count; family_ok(x->db) && i-- > 0;) {
         if (all->at[i].reset != NULL && (!x->is_void || x->written > 0)) {
             family_resets_undo(x, &all->at[i]);

@@ -28,6 +28,7 @@ struct family_section {
     /* Set by family_section_link. */
     struct family_reference identity; /* without columns if the table has no key */
     struct family_reference *parents, *children;
+    struct dr_sql_row *before; /* its rows as made.c found them, or NULL */
 };
 
 struct family_sections {
@@ -45,16 +46,20 @@ struct family_restorer {
     const char *schema;       /* replaces the archived ones, unless it is NULL */
     json_t *purged, *earlier; /* see dr_sql_load; NULL in a rehearsal */
     bool had_triggers;
+    bool has_triggers; /* for INSERT, in one of the `studied` tables */
+    struct family_counts studied;
     /* Is told each row that stays out. `marks`, if not NULL, has what the row added to `lost`. */
     void (*list)(void *arg, const struct family_section *s, const struct dr_reject *reject,
                  json_t *marks);
     void *arg;
     /* The frame at hand. */
     const json_t *links;
-    bool is_void;         /* its transaction seems not to have committed */
-    bool follows_damage;  /* its parents may have been in a damaged frame */
-    bool is_root_damaged; /* it is a part of a family whose last part is damaged */
-    bool checks_at_once;  /* deferred triggers do not wait for the rest of it */
+    bool is_void;          /* its transaction seems not to have committed */
+    bool follows_damage;   /* its parents may have been in a damaged frame */
+    bool is_root_damaged;  /* it is a part of a family whose last part is damaged */
+    bool is_part;          /* its family goes on in a later frame */
+    bool has_written_root; /* this run has written rows of that family's last frame */
+    bool checks_at_once;   /* deferred triggers do not wait for the rest of it */
     uint64_t undone, written;
     /* References, by their hashes. */
     struct family_counts lost;    /* rows that stayed out, with 1 + their dr_fate */
@@ -142,8 +147,18 @@ void family_resets_note(struct family_restorer *x, const struct family_section *
 /* Finds those deleted rows that are back, and have their references back as well. */
 void family_resets_find_restored(struct family_restorer *x, struct family_section *s);
 
+/* ---- made.c ---- */
+
+/* Before the deleted rows of a frame are loaded, after each section, and after all of them. */
+void family_made_look(struct family_restorer *x, const struct family_sections *all);
+void family_made_settle(struct family_restorer *x, const struct family_section *s);
+void family_made_verify(struct family_restorer *x, const struct family_sections *all);
+
 /* ---- mend.c ---- */
 
+/* Calls dr_sql_mend, or else dr_sql_look with all columns compared, unless `count` is 0. */
+void family_call_loader(struct family_restorer *x, struct dr_sql_part *part, size_t count,
+                        bool is_mending);
 /* Notes the rows that a frame has changed and left, as family_resets_note does. */
 void family_mend_note(struct family_restorer *x, const json_t *groups);
 /* Before family_restore, with all rows of the frame and its "originals", which may be NULL. */

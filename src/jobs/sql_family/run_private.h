@@ -173,6 +173,9 @@ bool family_witness_has_voided(const struct family_run *r, uint64_t n);
 bool family_fires_triggers(const struct family_model *m); /* during the purge */
 /* Call it with the locked chosen rows, before anything is deleted. */
 void family_originals_read(struct family_run *r, const struct family_rows *roots);
+/* Call it with locked rows, before their reference is reset. */
+void family_originals_read_reset(struct family_run *r, struct family_table *t,
+                                 const char *condition);
 /* Takes a deleted row that is about to become the frame's next item. */
 void family_originals_note(struct family_run *r, const struct family_table *t,
                            const struct dr_value *value);

@@ -363,6 +363,7 @@ static struct family_sections restore_chosen(struct family_run *r, const struct 
     struct family_sections all = family_frame_sections(r, e);
     const bool has_children = !is_copying(r) || r->env->undo->choice->aim.table == NULL;
     x->links = json_object_get(e->manifest, "links");
+    x->is_part = has_flag(e, "after", "begun");
     x->had_triggers = family_flag(r->job, "allow_triggers") &&
                       !json_is_false(json_object_get(e->manifest, "triggers"));
     family_mend_begin(x, has_children ? json_object_get(e->manifest, "originals") : NULL, &all);
