@@ -42,7 +42,8 @@ def warned(db):
 def a_new_column_gets_what_the_rows_that_stayed_got(db):
     migrate(db, "grown", "v int", "7", """
         ALTER T ADD a bool NOT NULL DEFAULT true, ADD b text NOT NULL DEFAULT '', ADD c timestamptz DEFAULT now(),
-            ADD d text[] DEFAULT '{"it''s ?",NULL}', ADD e json DEFAULT '{}', ADD f bytea DEFAULT '\\x00ff', ADD g int DEFAULT 4;
+            ADD d text[] DEFAULT '{"it''s ?",NULL}', ADD e json DEFAULT '{}',
+            ADD f bytea DEFAULT '\\x00ff', ADD g int DEFAULT 4;
         ALTER T ALTER a SET DEFAULT false, ALTER b DROP DEFAULT, ALTER d DROP DEFAULT, ALTER e DROP DEFAULT,
             ALTER f DROP DEFAULT;""")
     assert not comes_back(db, "grown")
@@ -59,7 +60,8 @@ def a_new_column_gets_what_the_rows_that_stayed_got(db):
 
 @case(*ALL)
 def a_default_that_the_oldest_rows_lack_is_warned_of(db):
-    migrate(db, "backfilled", "v int", "7", "ALTER T ADD a int; ALTER T ADD b varchar(9) DEFAULT 'x'; ALTER T ADD c int;"
+    migrate(db, "backfilled", "v int", "7",
+            "ALTER T ADD a int; ALTER T ADD b varchar(9) DEFAULT 'x'; ALTER T ADD c int;"
             " ALTER T ADD d float DEFAULT 0.1; ALTER T ADD e text DEFAULT NULL; UPDATE backfilled SET a = 1, b = 'y';")
     assert warned(db) == ["a", "b"]
     assert not comes_back(db, "backfilled", "--fill-column", "a=1", "--fill-column", "b=y")
@@ -78,7 +80,8 @@ def a_name_that_belongs_to_another_column_needs_an_option(db):
 @case("postgres")
 def a_column_that_was_copied_into_its_namesake_comes_back(db):
     for table, kind in ("widened", "bigint"), ("reordered", "int"):
-        migrate(db, table, "v int", "7", f"ALTER T ADD w {kind}; UPDATE {table} SET w = v; ALTER T DROP v; ALTER T RENAME w TO v;")
+        migrate(db, table, "v int", "7",
+                f"ALTER T ADD w {kind}; UPDATE {table} SET w = v; ALTER T DROP v; ALTER T RENAME w TO v;")
         assert len(comes_back(db, table)) == 1
     migrate(db, "swapped", "v int", "7", """
         ALTER T ADD w bigint; UPDATE swapped SET w = v; ALTER T RENAME v TO old_v; ALTER T RENAME w TO v;
@@ -96,7 +99,8 @@ def a_label_that_was_renamed_and_added_again_needs_an_option(db):
                                        ("tagged", "[]", "{open,closed}", "s:{open,closed}={open,archived}")):
         db.sql(f"CREATE TYPE {table}_state AS ENUM ('open', 'closed');")
         migrate(db, table, f"s {table}_state{kind}", f"'{value}'",
-                f"ALTER TYPE {table}_state RENAME VALUE 'closed' TO 'archived'; ALTER TYPE {table}_state ADD VALUE 'closed';")
+                f"ALTER TYPE {table}_state RENAME VALUE 'closed' TO 'archived';"
+                f"ALTER TYPE {table}_state ADD VALUE 'closed';")
         assert "s:closed=archived" in stays_out(db, table)
         comes_back(db, table, "--rename-column", option)
 
@@ -104,8 +108,9 @@ def a_label_that_was_renamed_and_added_again_needs_an_option(db):
 @case("postgres", "mariadb")
 def the_zone_of_a_conversion_is_named(db):
     is_pg = db.dialect == "postgres"
-    zone, change, undo = (("Europe/Berlin", "ALTER ROLE drover SET timezone = '{}';", "ALTER ROLE drover RESET timezone;")
-                          if is_pg else ("+05:00", "SET GLOBAL time_zone = '{}';", "SET GLOBAL time_zone = DEFAULT;"))
+    zone, change, undo = (
+        ("Europe/Berlin", "ALTER ROLE drover SET timezone = '{}';", "ALTER ROLE drover RESET timezone;")
+        if is_pg else ("+05:00", "SET GLOBAL time_zone = '{}';", "SET GLOBAL time_zone = DEFAULT;"))
     migrate(db, "zoned", "at timestamp" if is_pg else "at datetime", "'2023-07-01 12:00:00'",
             "SET timezone = 'UTC'; ALTER T ALTER at TYPE timestamptz;" if is_pg else
             "SET time_zone = '+00:00'; ALTER T MODIFY at timestamp NULL;")

@@ -508,8 +508,10 @@ def a_new_history_table_gets_no_new_readers(db):
 @case("postgres")
 def a_new_ledger_is_open_only_to_readers_and_other_movers(db):
     move = Move(db)
-    db.admin("DROP TABLE IF EXISTS drover_moves; CREATE ROLE stranger; CREATE ROLE movers; CREATE ROLE second IN ROLE movers;")
-    db.sql(f"ALTER TABLE {move.table} ENABLE ROW LEVEL SECURITY; ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO movers;"
+    db.admin("DROP TABLE IF EXISTS drover_moves; CREATE ROLE stranger; CREATE ROLE movers;"
+             "CREATE ROLE second IN ROLE movers;")
+    db.sql(f"ALTER TABLE {move.table} ENABLE ROW LEVEL SECURITY;"
+           "ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO movers;"
            "ALTER DEFAULT PRIVILEGES GRANT SELECT, DELETE ON TABLES TO stranger, PUBLIC;")
     move.run()
     db.sql("ALTER DEFAULT PRIVILEGES REVOKE ALL ON TABLES FROM stranger, movers, PUBLIC;")

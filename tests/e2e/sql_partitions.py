@@ -290,7 +290,8 @@ def a_partition_comes_back_with_all_that_was_its_own(db):
 
 @case("postgres")
 def a_partition_loses_what_its_table_has_lost(db):
-    db.admin("CREATE ROLE gone; CREATE ROLE kept; CREATE ROLE heir; GRANT heir TO drover; GRANT CREATE ON SCHEMA public TO heir;")
+    db.admin("CREATE ROLE gone; CREATE ROLE kept; CREATE ROLE heir; GRANT heir TO drover;"
+             "GRANT CREATE ON SCHEMA public TO heir;")
     twin, m = Months(db, sub=True), Months(db, sub=True)
 
     def on_both(whole, each):
