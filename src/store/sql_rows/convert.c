@@ -286,8 +286,6 @@ static bool prepare_mariadb_cast(struct sql_run *r, const struct sql_pair *p,
                                  struct dr_sql_column *old)
 {
     static const char form[] = "^([a-z0-9]+)(\\(([0-9,]|'[^'\\]*')+\\))?( unsigned)?( zerofill)?";
-    static const char zone[] = "SELECT 'local' FROM DUAL WHERE IF(@@global.time_zone = 'SYSTEM', "
-                               "@@system_time_zone, @@global.time_zone) NOT IN ('UTC', '+00:00')";
     regex_t pattern;
     regmatch_t match[2];
     if (!sql_rows_have(r, regcomp(&pattern, form, REG_EXTENDED) == 0)) {
@@ -306,7 +304,7 @@ static bool prepare_mariadb_cast(struct sql_run *r, const struct sql_pair *p,
         (int)match[0].rm_eo, old->type, old->charset == NULL ? "utf8mb4" : old->charset);
     return sql_rows_attempt(r, NULL, NULL) == DR_OK ||
            ((old->logical == DR_LOGICAL_TIMESTAMPTZ || p->to->logical == DR_LOGICAL_TIMESTAMPTZ) &&
-            sql_rows_ask(r, zone, SQL_TEXTS(NULL)) != NULL);
+            dr_sqldb_info(r->db)->zone[0] != '\0');
 }
 
 static void convert_column(struct sql_run *r, struct sql_target *t, uint32_t pair,

@@ -56,7 +56,6 @@ static bool decide_triggers(struct sql_run *r)
     r->fires_by_choice = mutes && has_counterpart;
     mutes = mutes && !has_counterpart;
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
-        t->needs_triggers |= has_counterpart; /* they run in the server's zone then */
         const char *firing = t->table == NULL ? NULL
                              : mutes          ? t->table->firm_triggers
                                               : t->table->triggers;
