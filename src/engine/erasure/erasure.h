@@ -29,7 +29,8 @@
  * - database_id: dr_store_identity.database; optional. It finds archives made through another URL.
  * - table: a table or collection, with or without its schema; none for keys and objects.
  * - action: delete, mask, keep, or clear: the row is somebody else's, and only gets NULL in the
- *   columns that are the keys of `clears`.
+ *   columns that are the keys of `clears`. A number there says that the subdocument is cleared
+ * whose path, with its dot, has so many bytes.
  * - agrees: {COLUMN: IDENTITY}, where a person's row is matched by its key; optional. If the row
  *   has such values and the record has too, one must be the same. Otherwise the row is somebody
  *   else's. Also for an identity that two people may have, such as a phone number.

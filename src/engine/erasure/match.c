@@ -513,25 +513,29 @@ bool erasure_item_names_other(struct erasure_item *item, const struct erasure_ma
     return is_so;
 }
 
-/* item->text is the way to `value`, with a dot before each name. */
+/* item->text is the way to `value`, with a dot before each name. What is cleared ends where `path`
+ * reaches `end`, which may be NULL; the way had `cut` bytes then. */
 // NOLINTNEXTLINE(misc-no-recursion)
-static void locate(struct attempt *a, const json_t *value, const char *path, json_t *paths)
+static void locate(struct attempt *a, const json_t *value, const char *path, const char *end,
+                   size_t cut, json_t *paths)
 {
     char name[NAME_BYTES];
     struct dr_str *way = &a->item->text;
     const size_t bytes = way->len;
+    cut = cut == 0 && path == end ? bytes : cut;
     for (size_t i = 0; i < json_array_size(value); i++) {
         way->len = bytes;
         dr_str_addf(way, ".%zu", i);
-        locate(a, json_array_get(value, i), path, paths);
+        locate(a, json_array_get(value, i), path, end, cut, paths);
     }
     if (json_is_object(value) && path[0] != '\0') {
         const char *rest = split_path(path, name);
         dr_str_addf(way, ".%s", name);
-        locate(a, json_object_get(value, name), rest, paths);
+        locate(a, json_object_get(value, name), rest, end, cut, paths);
     } else if (path[0] == '\0' && bytes > 0 && erasure_json_value(value, take_attempt, a)) {
         a->item->is_short |=
-            json_array_append_new(paths, json_stringn(way->data + 1, bytes - 1)) != 0;
+            json_array_append_new(paths,
+                                  json_stringn(way->data + 1, (cut != 0 ? cut : bytes) - 1)) != 0;
     }
 }
 
@@ -544,8 +548,11 @@ void erasure_item_locate(struct erasure_item *item, const struct erasure_marks *
     {
         struct attempt a = {.item = item, .marks = marks, .template = json_string_value(template)};
         item->text.len = 0;
-        if (json_object_get(json_object_get(place, "clears"), path) != NULL) {
-            locate(&a, item->document, path, paths);
+        const json_t *cleared = json_object_get(json_object_get(place, "clears"), path);
+        const size_t end = (size_t)json_integer_value(cleared);
+        if (cleared != NULL) {
+            locate(&a, item->document, path, end > 0 && end < strlen(path) ? path + end : NULL, 0,
+                   paths);
         }
     }
 }

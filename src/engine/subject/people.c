@@ -58,11 +58,22 @@ static const char *doubt_about(const char *value)
     return strstr(value, "\xef\xbf\xbd") != NULL ? "is not UTF-8; save it as \"CSV UTF-8\"" : NULL;
 }
 
+/* Mail programs write an address as "Bob <bob@example.com>". */
+static json_t *value_json(const char *identity, const char *value)
+{
+    const char *open = strchr(value, '<');
+    const size_t bytes = open != NULL ? strcspn(open + 1, "<> ") : 0;
+    return open != NULL && strcmp(open + 1 + bytes, ">") == 0 && memchr(open, '@', bytes) != NULL &&
+                   strcasestr(identity, "mail") != NULL
+               ? json_stringn(open + 1, bytes)
+               : json_string(value);
+}
+
 static enum dr_code set_value(const struct people *p, size_t number, json_t *person,
                               const char *identity, const char *value)
 {
     const char *doubt = value == NULL ? "must be a text or a whole number" : doubt_about(value);
-    if (doubt == NULL && json_object_set_new(person, identity, json_string(value)) != 0) {
+    if (doubt == NULL && json_object_set_new(person, identity, value_json(identity, value)) != 0) {
         doubt = "is not UTF-8; save it as \"CSV UTF-8\"";
     }
     return doubt == NULL

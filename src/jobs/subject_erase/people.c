@@ -466,18 +466,19 @@ static void check_given(struct resolver *r, const struct subject_site *site)
 
 /* ---- further identities ---- */
 
-static bool has_value(const json_t *values, const char *value, bool ignores_case)
+static bool has_value(const json_t *values, const char *value)
 {
     bool is_there = false;
     for (size_t i = 0; !is_there && i < json_array_size(values) + json_is_string(values); i++) {
         const char *own =
             json_string_value(json_is_string(values) ? values : json_array_get(values, i));
-        is_there = (ignores_case ? strcasecmp : strcmp)(own, value) == 0;
+        is_there = strcmp(own, value) == 0;
     }
     return is_there;
 }
 
-/* An empty list says that the person has no such identity. Returns whether a value is new. */
+/* An empty list says that the person has no such identity. Returns whether a value is new. Another
+ * spelling counts, since keys and objects are named by it. */
 static bool learn_term(struct subject_search *s, const struct dr_subject_term *t, const json_t *row,
                        json_t *person)
 {
@@ -495,7 +496,7 @@ static bool learn_term(struct subject_search *s, const struct dr_subject_term *t
         dr_str_add(&form, json_string_value(json_array_get(texts, i)));
         json_t *value = subject_convert(t->type, &form) ? json_string(dr_str_text(&form)) : NULL;
         if (subject_have(s, !form.is_short) && value != NULL &&
-            !has_value(values, dr_str_text(&form), t->ignores_case)) {
+            !has_value(values, dr_str_text(&form))) {
             is_new = true;
             if (json_array_size(values) > 0) {
                 subject_push(s, values, json_incref(value));

@@ -172,7 +172,7 @@ static void add_together(struct recorder *r, const json_t *items, json_t **place
 /* The compared columns that a mask names, or else those that can be NULL. */
 static json_t *clears_json(const struct subject_site *site, json_t *match)
 {
-    const char *name;
+    const char *name, *masked;
     json_t *ignored;
     json_t *clears = json_object();
     json_object_foreach(match, name, ignored)
@@ -182,6 +182,13 @@ static json_t *clears_json(const struct subject_site *site, json_t *match)
         if ((site->table == NULL || (c != NULL && c->is_nullable)) &&
             (site->root != site || json_object_get(site->place->mask, name) != NULL)) {
             dr_json_put(&clears, name, json_true());
+        }
+        json_object_foreach(site->table == NULL ? (json_t *)site->place->mask : NULL, masked,
+                            ignored)
+        {
+            if (strcmp(name, masked) != 0 && subject_is_within(name, masked)) {
+                dr_json_put(&clears, name, json_integer((json_int_t)strlen(masked) + 1));
+            }
         }
     }
     return clears;
@@ -312,6 +319,21 @@ static void add_identities(struct recorder *r, const struct subject_site *site,
     json_decref(others);
 }
 
+/* An archived row of the table of addresses gives the person's further ones, by a second place. */
+static void add_further(struct recorder *r, const struct subject_site *site, json_t *place)
+{
+    json_t *second = json_copy(place), *gives = json_object();
+    for (uint32_t i = 0; i < site->place->lookup_count; i++) {
+        const struct dr_subject_term *t = subject_identity_term(&site->place->lookup[i]);
+        if (t != NULL) {
+            dr_json_put(&gives, t->field, json_string(t->piece[0].text));
+        }
+    }
+    dr_json_put(&second, "action", json_string("keep"));
+    dr_json_put(&second, "gives", gives);
+    subject_push(r->search, r->places, second);
+}
+
 static void add_lookup(struct recorder *r, const struct subject_site *site,
                        const struct dr_subject_lookup *l)
 {
@@ -348,6 +370,9 @@ static void add_lookup(struct recorder *r, const struct subject_site *site,
     }
     if (place != NULL && site->is_person && subject_identity_term(l) != NULL) {
         add_identities(r, site, l, place);
+    }
+    if (place != NULL && source != NULL && source->is_person && subject_is_lead(r->search, site)) {
+        add_further(r, site, place);
     }
 }
 

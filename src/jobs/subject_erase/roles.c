@@ -298,10 +298,20 @@ static bool has_text(const json_t *list, const char *text)
     return false;
 }
 
-static bool has_field(const struct dr_subject_lookup *l, const char *name)
+bool subject_is_within(const char *field, const char *name)
 {
+    const size_t bytes = strlen(name);
+    return strncmp(field, name, bytes) == 0 && (field[bytes] == '\0' || field[bytes] == '.');
+}
+
+/* In a document, "editedBy" stands for "editedBy._id". */
+static bool has_field(const struct subject_site *site, const struct dr_subject_lookup *l,
+                      const char *name)
+{
+    const bool may_enclose = site->table == NULL && dr_guess_is_mention(name);
     for (uint32_t i = 0; i < l->term_count; i++) {
-        if (!l->term[i].is_constant && strcmp(l->term[i].field, name) == 0) {
+        if (!l->term[i].is_constant && (may_enclose ? subject_is_within(l->term[i].field, name)
+                                                    : strcmp(l->term[i].field, name) == 0)) {
             return true;
         }
     }
@@ -317,7 +327,7 @@ static bool is_mentioning_field(const struct subject_search *s, const struct sub
     const bool is_called_so = has_text(p->mentions, name) || dr_guess_is_mention(name);
     bool is_found = false;
     for (uint32_t i = 0; i < p->lookup_count; i++) {
-        is_found = is_found || (has_field(&p->lookup[i], name) &&
+        is_found = is_found || (has_field(site, &p->lookup[i], name) &&
                                 (is_called_so || p->lookup[i].source != NULL));
     }
     for (size_t i = 0; site->root != site && i < s->reference_count; i++) {
@@ -344,7 +354,7 @@ bool subject_site_only_mentions(const struct subject_search *s, const struct sub
         is_so = false;
         json_object_foreach((json_t *)p->mask, name, mask)
         {
-            is_so = is_so || has_field(&p->lookup[i], name);
+            is_so = is_so || has_field(site, &p->lookup[i], name);
         }
     }
     return is_so;

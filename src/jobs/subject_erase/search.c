@@ -164,6 +164,18 @@ bool subject_site_starts_at_identity(const struct subject_site *site)
     return false;
 }
 
+bool subject_is_lead(const struct subject_search *s, const struct subject_site *site)
+{
+    bool is_lead = false;
+    for (size_t i = 0; i < site->index && i < s->map->place_count; i++) {
+        const struct dr_subject_place *p = s->map->place[i];
+        for (uint32_t k = 0; k < p->lead_count; k++) {
+            is_lead |= p->lookup[p->lookup_count + k].source == site->place;
+        }
+    }
+    return is_lead;
+}
+
 static void want_values(struct subject_search *s, const struct dr_subject_lookup *l)
 {
     for (uint32_t t = 0; l->source != NULL && t < l->term_count; t++) {

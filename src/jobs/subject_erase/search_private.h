@@ -197,6 +197,8 @@ void subject_site_clear(struct subject_search *s, struct subject_site *site);
 /* Reads the items of a root's lookups, without its children. */
 void subject_site_read(struct subject_search *s, struct subject_site *site);
 bool subject_site_starts_at_identity(const struct subject_site *site);
+/* Whether its items lead to the people's own, as those of a table of addresses do. */
+bool subject_is_lead(const struct subject_search *s, const struct subject_site *site);
 /* Whether a site of the table, which may be NULL, deletes the row. */
 bool subject_is_deleted(const struct subject_search *s, const struct dr_sql_table *t,
                         const char *id, size_t bytes);
@@ -320,6 +322,7 @@ bool subject_names_guests(const struct subject_search *s, const struct subject_s
                           const struct dr_subject_lookup *l);
 bool subject_site_only_mentions(const struct subject_search *s, const struct subject_site *site);
 bool subject_key_is_nullable(const struct dr_sql_table *t, const struct dr_sql_foreign_key *k);
+bool subject_is_within(const char *field, const char *name); /* it is that path, or lies below */
 bool subject_key_resets(const struct dr_sql_foreign_key *k);
 bool subject_mask_releases(const struct subject_site *site, const struct dr_sql_foreign_key *k);
 

@@ -206,7 +206,8 @@ static void drop_taken_identity(struct subject_search *s, const char *identity, 
 {
     for (size_t i = 0; i < s->map->place_count; i++) {
         const struct subject_site *site = s->site[i];
-        for (uint32_t k = 0; site->is_person && k < site->place->lookup_count; k++) {
+        const bool names_people = site->is_person || subject_is_lead(s, site);
+        for (uint32_t k = 0; names_people && k < site->place->lookup_count; k++) {
             const struct dr_subject_term *t = subject_identity_term(&site->place->lookup[k]);
             if (t != NULL && strcmp(t->piece[0].text, identity) == 0) {
                 subject_drop_taken(s, site, t->field, values);

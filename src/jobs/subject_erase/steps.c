@@ -127,15 +127,8 @@ static bool gives_values(const struct subject_search *s, const struct subject_si
 /* A row that the identity leads to goes last, so that a stopped erasure can be asked for again. */
 static bool holds_identity(const struct subject_search *s, const struct subject_site *site)
 {
-    bool is_lead = false;
-    for (size_t i = 0; i < site->index && i < s->map->place_count; i++) {
-        const struct dr_subject_place *p = s->map->place[i];
-        for (uint32_t k = 0; k < p->lead_count; k++) {
-            is_lead |= p->lookup[p->lookup_count + k].source == site->place;
-        }
-    }
     return subject_site_starts_at_identity(site) && !site->is_releasing &&
-           (site->index == 0 || is_lead || gives_values(s, site));
+           (site->index == 0 || subject_is_lead(s, site) || gives_values(s, site));
 }
 
 /* Whether rows of `other` refer to rows of the site's family, and must be gone before them. */
