@@ -227,8 +227,10 @@ void dr_sql_table_destroy(struct dr_sql_table *t); /* accepts NULL */
 struct dr_sql_column *dr_sql_table_column(const struct dr_sql_table *t, const char *name);
 /* Whether an enabled trigger or rule runs for one of the events. */
 bool dr_sql_table_fires(const struct dr_sql_table *t, unsigned events);
-/* The time zone in which to change rows, so that triggers and MariaDB's generated columns see the
- * application's time. NULL if UTC will do. */
+/* Whether such a change runs triggers or MariaDB's generated columns, which see the session's zone.
+ */
+bool dr_sql_table_reads_zone(const struct dr_sql_table *t, unsigned events);
+/* The server's time zone, if the change must run in it. NULL if UTC will do. */
 const char *dr_sql_table_zone(const struct dr_sqldb *db, const struct dr_sql_table *t,
                               unsigned events);
 /* The same for a statement with this text. MariaDB would take an instant in it for local time. */

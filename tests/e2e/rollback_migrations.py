@@ -68,6 +68,16 @@ def a_default_that_the_oldest_rows_lack_is_warned_of(db):
 
 
 @case("postgres")
+def a_placeholder_that_a_migration_has_overwritten_is_not_used(db):
+    db.fill("tokened", "id int PRIMARY KEY", "n", 5)
+    db.purge("tokened", "id <= 3", batch=2)
+    db.sql("ALTER TABLE tokened ADD token text NOT NULL DEFAULT ''; UPDATE tokened SET token = id;"
+           "ALTER TABLE tokened ALTER token SET DEFAULT md5(random()::text), ADD UNIQUE (token);")
+    db.drover("rollback", "1", "--yes")
+    assert len(db.rows("tokened", "token <> ''")) == 5
+
+
+@case("postgres")
 def a_name_that_belongs_to_another_column_needs_an_option(db):
     migrate(db, "renamed", "token text", "'secret'", "ALTER T RENAME token TO legacy; ALTER T ADD token text;")
     assert "legacy" in stays_out(db, "renamed")

@@ -612,7 +612,7 @@ def make_daily_counts(site):
 
 
 @case(*SERVERS)
-def test_triggers_and_generated_columns_see_the_zone_of_the_application(site):
+def test_triggers_and_generated_columns_see_the_zone_of_the_server(site):
     def look(columns="*", tables=("t", "c", "days")):
         return [sorted(map(tuple, site.db.query(f"SELECT {columns} FROM {table}")), key=str) for table in tables]
 
@@ -630,8 +630,11 @@ def test_triggers_and_generated_columns_see_the_zone_of_the_application(site):
     check(site.purge, "u", "--with-children", counts=[2, 1, 2])
     check(functools.partial(mask, site), "t", "--mask", "ip=null", counts=[3, 1, 2])
     check(functools.partial(mask, site), "c", "--mask", "at=null", counts=[3, 1, 2], derives=False)
-    site.sql("DROP TRIGGER c_day ON c" if site.kind == "postgres" else "ALTER TABLE c MODIFY day date")
-    check(site.purge, "c", "--where-timezone", "UTC", counts=[3, 0, 2])
+    check(site.purge, "t", "--where-timezone", "+09:00", counts=[2, 1, 0])
+    check(functools.partial(mask, site), "t", "--mask", "ip=null", "--where-timezone", "+09:00", counts=[3, 1, 2])
+    site.sql("ALTER TABLE c ADD next int; ALTER TABLE c ADD FOREIGN KEY (next) REFERENCES c (id);"
+             "UPDATE c SET next = 3 - id")
+    check(site.purge, "u", "--with-children", counts=[1, 1, 2])
 
 
 @case("postgres")

@@ -139,6 +139,22 @@ def find_and_export_show_one_person(shop):
 
 
 @case
+def a_subdocument_that_mentions_the_person_is_cleared_whole_and_not_exported(shop):
+    shop.documents.insert("shop", "chats", [
+        {"_id": n, "editedBy": {"id": 4, "name": "ann"}, "text": "secret"} for n in (1, 2)])
+    write_map(shop, """
+      users: {store: shop, find: {id: id}, action: keep, reason: test}
+      chats: {store: docs, database: shop, find: {editedBy.id: users.id}, mask: {editedBy: null}}""")
+    shop.run("mongodb", "purge", "--url", "docs", "--database", "shop", "--collection", "chats", "--filter",
+             '{"_id": 1}', "--yes")
+    assert "secret" not in shop.run("subject", "export", "id=4")
+    shop.run("subject", "erase", "id=4", "--yes")
+    shop.run("rollback", "1", "--yes")
+    assert sorted(shop.documents.find("shop", "chats"), key=lambda chat: chat["_id"]) == [
+        {"_id": n, "editedBy": None, "text": "secret"} for n in (1, 2)]
+
+
+@case
 def older_archives_give_documents_back_without_the_mention(shop):
     shop.documents.insert("shop", "pages", [
         {"_id": n, "last": {"edited_by": by}, "seen_by": [4, 14], "text": "x"} for n, by in enumerate((4, 14, 4))])

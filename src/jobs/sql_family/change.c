@@ -164,9 +164,10 @@ static uint64_t send_delete(struct family_db *db, const struct family_table *t,
 static void delete_recorded(struct family_db *db, const struct family_table *t,
                             const char *condition, uint64_t count)
 {
-    if (count > 0 && send_delete(db, t, condition) != count) {
-        bool is_by_trigger =
-            db->sql->engine != DR_SQL_MARIADB && dr_sql_table_fires(t->described, DR_SQL_ON_DELETE);
+    const uint64_t deleted = count > 0 ? send_delete(db, t, condition) : 0;
+    if (deleted != count) { /* more: the application has added one */
+        bool is_by_trigger = deleted < count && db->sql->engine != DR_SQL_MARIADB &&
+                             dr_sql_table_fires(t->described, DR_SQL_ON_DELETE);
         family_fail(db, is_by_trigger ? DR_REFUSED : DR_BUSY,
                     is_by_trigger ? "a trigger of %s changes which rows a DELETE removes"
                                   : "rows of %s changed while they were being archived",
@@ -288,6 +289,7 @@ void family_delete_together(struct family_run *r, const struct family_rows *grou
     struct dr_str sum = {0};
     uint64_t recorded = 0;
     uint64_t deleted = 0;
+    const char *zone = NULL;
     family_set(db, db->sql->checks_off);
     for (const struct family_rows *g = groups; g != NULL; g = g->next) {
         struct family_table *t = g->table;
@@ -297,6 +299,8 @@ void family_delete_together(struct family_run *r, const struct family_rows *grou
         add_section(&what, count, recorded > 0, NULL);
         recorded += count;
         if (db->sql->engine == DR_SQL_POSTGRES) {
+            zone =
+                zone != NULL ? zone : dr_sql_table_zone(db->server, t->described, DR_SQL_ON_DELETE);
             dr_str_addf(&deletes, "%s d%zu AS (DELETE FROM %s WHERE %s RETURNING 1)",
                         g == groups ? "WITH" : ",", t->number, t->quoted, condition);
             dr_str_addf(&sum, " + (SELECT count(*) FROM d%zu)", t->number);
@@ -305,8 +309,10 @@ void family_delete_together(struct family_run *r, const struct family_rows *grou
         }
     }
     if (db->sql->engine == DR_SQL_POSTGRES) {
+        family_enter_zone(db, zone);
         deleted =
             family_number(db, "%s SELECT 0%s", family_take(db, &deletes), family_take(db, &sum));
+        family_leave_zone(db, zone);
     }
     family_set(db, db->sql->checks_on);
     if (deleted != recorded || deleted == 0) {

@@ -63,10 +63,6 @@ static void begin_step(struct family_run *r, const struct dr_step_env *env, stru
     if (family_ok(db)) {
         db->rc = dr_json_parse("step", l->query, strlen(l->query), &r->command, &db->err);
     }
-    if (family_ok(db) && family_string(r->job, "where_timezone") != NULL) {
-        dr_sqldb_name_zone(db->server,
-                           family_string(json_object_get(r->job, "moment"), "timezone"));
-    }
     r->with_archive = !family_flag(r->job, "irreversible");
     if (family_ok(db) && l->is_undo) {
         family_undo_open(r);

@@ -33,7 +33,6 @@ struct dr_sqldb {
     char *database; /* copied once, so that info's pointers stay valid */
     char *schema;
     struct dr_sqldb_info info;
-    char named_zone[DR_SQLDB_ZONE_BYTES];
     enum tx_state tx;
     enum dr_code gone_code;
     dr_sqldb_watch_fn watch;
@@ -340,17 +339,6 @@ const struct dr_sqldb_info *dr_sqldb_info(const struct dr_sqldb *db)
 bool dr_sqldb_is_utc(const char *zone)
 {
     return strcmp(zone, "UTC") == 0 || strcmp(zone, "Etc/UTC") == 0 || strcmp(zone, "+00:00") == 0;
-}
-
-const char *dr_sqldb_zone(const struct dr_sqldb *db)
-{
-    const char *zone = db->named_zone[0] != '\0' ? db->named_zone : db->info.zone;
-    return zone[0] == '\0' || dr_sqldb_is_utc(zone) ? NULL : zone;
-}
-
-void dr_sqldb_name_zone(struct dr_sqldb *db, const char *zone)
-{
-    dr_copy_text(db->named_zone, sizeof db->named_zone, zone != NULL ? zone : "");
 }
 
 bool dr_sqldb_is_alive(const struct dr_sqldb *db)

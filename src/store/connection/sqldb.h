@@ -49,10 +49,6 @@ DR_MUST enum dr_code dr_sqldb_open_file(const char *path, struct dr_sqldb **out,
 DR_MUST enum dr_code dr_sqldb_complete_url(const char *url, char **out, struct dr_err *err);
 void dr_sqldb_close(struct dr_sqldb *db); /* accepts NULL */
 const struct dr_sqldb_info *dr_sqldb_info(const struct dr_sqldb *db);
-/* The time zone of the application's sessions, or NULL for UTC. It is the server's, unless the job
- * has named one. drover's own sessions are in UTC. */
-const char *dr_sqldb_zone(const struct dr_sqldb *db);
-void dr_sqldb_name_zone(struct dr_sqldb *db, const char *zone); /* NULL: the server's again */
 bool dr_sqldb_is_utc(const char *zone);
 
 /* Parameters are ? in both dialects (outside of quotes and comments). Values: NULL, INT, REAL,

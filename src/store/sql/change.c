@@ -135,7 +135,6 @@ enum dr_code sql_store_change_init(struct sql_store_change *c, void *impl, const
     }
     c->table = c->walk.table;
     if (rc == DR_OK) {
-        sql_store_name_zone(c->store, &c->walk.spec);
         rc = decode_keys(c, err);
     }
     return rc;

@@ -74,6 +74,15 @@ static const char *zone_of_triggers(const struct sql_store_change *c)
     return dr_sql_table_zone(c->store->db, c->table->described, DR_SQL_ON_DELETE);
 }
 
+/* An index on a virtual column makes a DELETE compute it too. */
+bool sql_store_may_delete_by_expression(const struct sql_store_change *c)
+{
+    const char *zone = c->walk.spec.zone;
+    return zone_of_triggers(c) == NULL &&
+           (zone == NULL || strcmp(zone, c->store->info->zone) == 0 ||
+            !dr_sql_table_reads_zone(c->table->described, DR_SQL_ON_DELETE | DR_SQL_ON_UPDATE));
+}
+
 /* ---- a range of the key ---- */
 
 /* Whether the batch can be expressed as one range of the key. */
@@ -83,7 +92,7 @@ static bool is_span(const struct sql_store_change *c)
     uint64_t count = c->batch->count;
     bool is_plain = c->range->access == DR_BY_SCAN && c->walk.is_by_key && count > 1 &&
                     t->is_transactional && !c->walk.checks_references && c->range->mask == NULL &&
-                    zone_of_triggers(c) == NULL;
+                    sql_store_may_delete_by_expression(c);
     for (uint64_t i = 0; is_plain && i < count; i++) {
         is_plain = !c->is_double[i];
     }

@@ -88,7 +88,6 @@ enum dr_code sql_store_batch_init(struct dr_sql_batch *b, struct sql_store *s,
 {
     const char *schema = NULL;
     const char *table = NULL;
-    struct dr_purge_spec spec;
     s->loader = s->loader != NULL ? s->loader : dr_sql_loader_create(s->db);
     *b = (struct dr_sql_batch){
         .loader = s->loader, .range = range, .batch = batch, .arena = dr_arena_create(BLOCK_BYTES)};
@@ -98,10 +97,6 @@ enum dr_code sql_store_batch_init(struct dr_sql_batch *b, struct sql_store *s,
         rc = sql_store_split_name(range->collection, b->arena, &schema, &table, err);
     }
     if (rc == DR_OK) {
-        rc = dr_purge_spec_parse(range->spec, schema, s->info->dialect, b->arena, &spec, err);
-    }
-    if (rc == DR_OK) {
-        sql_store_name_zone(s, &spec);
         rc = dr_sql_batch_decode(b, schema, table, err);
     }
     return rc == DR_OK && batch->schema == NULL ? decode_format_1(b, err) : rc;

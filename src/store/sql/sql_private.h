@@ -210,7 +210,6 @@ bool sql_store_is_shifted(const struct sql_store_query *q, const struct sql_stor
 void sql_store_add_read(struct sql_store_query *q, const struct sql_store_column *c);
 void sql_store_add_shifted_compare(struct sql_store_query *q, const struct sql_store_column *c,
                                    const char *sign, const struct dr_value *v);
-void sql_store_name_zone(struct sql_store *s, const struct dr_purge_spec *spec); /* for writes */
 enum dr_code sql_store_run_in_zone(struct sql_store *s, const struct sql_store_query *q,
                                    uint64_t *affected, dr_sqldb_row_fn row, void *arg,
                                    struct dr_err *err);
@@ -391,6 +390,8 @@ enum dr_code sql_store_take(void *impl, const struct dr_range *r, struct dr_take
                             struct dr_err *err);
 /* Whether DELETE returns its rows and can be rolled back, so that they may be examined afterwards.
  */
+/* Whether a DELETE may hold the expression, and so run in its time zone. */
+bool sql_store_may_delete_by_expression(const struct sql_store_change *c);
 bool sql_store_can_delete_first(const struct sql_store *s, const struct sql_store_table *t);
 /* Together these make a DELETE fail with DR_BUSY rather than wait for a row. */
 enum dr_code sql_store_limit_lock_waits(struct sql_store *s, struct dr_err *err);

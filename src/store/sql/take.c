@@ -44,6 +44,7 @@ static bool is_plain(const struct sql_store_change *c)
     return c->walk.is_by_key && has_integer_key(t) && sql_store_can_delete_first(c->store, t) &&
            t->epoch == c->range->epoch && !dr_sql_table_fires(t->described, DR_SQL_ON_DELETE) &&
            !t->described->has_hidden_cascade && t->child_count == 0 && !c->walk.spec.is_slice &&
+           sql_store_may_delete_by_expression(c) &&
            (where == NULL || !dr_sql_has_name(where, "select")) &&
            (t->legal.held == NULL || !sql_store_has_subquery(&c->walk));
 }

@@ -120,13 +120,6 @@ enum dr_code sql_store_run_in_zone(struct sql_store *s, const struct sql_store_q
     return rc;
 }
 
-void sql_store_name_zone(struct sql_store *s, const struct dr_purge_spec *spec)
-{
-    dr_sqldb_name_zone(s->db, spec->named_zone == NULL ? NULL
-                              : spec->zone != NULL     ? spec->zone
-                                                       : "UTC");
-}
-
 /* ---- the moment of a survey ---- */
 
 enum dr_code sql_store_fix_moment(struct sql_store *s, struct sql_store_walk *w, struct dr_arena *a,

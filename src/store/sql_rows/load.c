@@ -333,6 +333,24 @@ static bool deserves_muted_try(const struct sql_run *r, const struct sql_item *i
            item->state == SQL_REJECTED && item->cause != DR_REJECT_KEY_TAKEN;
 }
 
+static bool needs_muted_try(struct sql_run *r, const struct sql_target *t)
+{
+    bool needs = false;
+    for (size_t i = 0; i < t->item_count; i++) {
+        needs |= deserves_muted_try(r, &t->item[i]);
+    }
+    if (needs && sql_rows_ok(r)) {
+        r->rc =
+            dr_restore_warn(r->load->restore, t->shown, NULL,
+                            sql_rows_format(r,
+                                            "%s: rows that were refused are tried again without "
+                                            "triggers, so counters and copies may lack them",
+                                            t->shown),
+                            &r->err);
+    }
+    return needs;
+}
+
 /* Identical rows without a key are counted together, so all of them stay pending for a try. */
 static void give_results(struct sql_run *r, const struct sql_target *t, bool tries_again)
 {
@@ -445,9 +463,7 @@ static enum dr_code run_load(struct dr_sql_loader *loader, const struct dr_sql_l
             write_all(r, mutes);
         }
         for (struct sql_target *t = r->target; is_target(r, t); t++) {
-            for (size_t i = 0; i < t->item_count; i++) {
-                tries_again |= deserves_muted_try(r, &t->item[i]);
-            }
+            tries_again |= needs_muted_try(r, t);
         }
         for (struct sql_target *t = r->target; is_target(r, t); t++) {
             give_results(r, t, tries_again);

@@ -33,9 +33,11 @@ static const struct dr_value *choose_values(struct masking *m, struct masked_row
     const struct dr_value *archived = row->item.value;
     const struct dr_value *before = row->before != NULL ? row->before : row->now;
     const char *doubtful = NULL;
-    bool is_edited = row->overwritten != NULL;
+    bool is_edited =
+        row->overwritten != NULL || m->target.has_added; /* it may be, in a new column */
     bool has_work = false;
     for (uint32_t i = 0; i < m->target.pair_count; i++) {
+        is_edited |= m->target.pair[i].is_retyped;
         if (differs(m, i, archived, before) && !differs(m, i, before, row->now)) {
             is_edited |= setting_of(m, i) != SQL_STAMPS;
             doubtful = m->target.pair[i].to->name;

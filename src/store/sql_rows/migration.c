@@ -93,11 +93,11 @@ const char *sql_rows_study_added(struct sql_run *r, const struct sql_target *t,
                                  const struct dr_sql_column *c)
 {
     const char *first = find_first_value(r, t, c);
-    if (!c->is_nullable && !c->has_default) { /* a placeholder may have been overwritten */
-        return first == NULL || is_unseen(r, t, match_value(r, t, c, first)) ? NULL : first;
+    if (first != NULL && !is_unseen(r, t, match_value(r, t, c, first))) {
+        return first; /* otherwise it was a placeholder, and has been overwritten */
     }
-    if (t->obstacle == NULL && !t->known->is_sampled &&
-        is_unseen(r, t, match_value(r, t, c, first))) {
+    if ((c->is_nullable || c->has_default) && t->obstacle == NULL && !t->known->is_sampled &&
+        is_unseen(r, t, match_value(r, t, c, NULL))) {
         warn(r, t, c->name,
              sql_rows_format(r,
                              "is new, and none of the oldest rows has the value that restored rows "
@@ -105,7 +105,7 @@ const char *sql_rows_study_added(struct sql_run *r, const struct sql_target *t,
                              "that migration afterwards",
                              c->name));
     }
-    return first;
+    return NULL;
 }
 
 /* ---- names that were given away ---- */

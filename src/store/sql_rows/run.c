@@ -144,10 +144,9 @@ static bool choose_setting(struct sql_run *r, struct dr_sqldb_setting *out)
     if (r->dialect != DR_SQL_MARIADB || !(r->is_lenient || r->checks_itself || r->is_local)) {
         return false;
     }
-    const char *zone = r->zone != NULL ? sql_rows_format(r, "'%s'", r->zone) : "@@global.time_zone";
     out->enter = sql_rows_format(r, "SET %s foreign_key_checks = %d, time_zone = %s",
                                  r->is_lenient ? LENIENT : "", !r->checks_itself,
-                                 r->is_local ? zone : "'+00:00'");
+                                 r->is_local ? "@@global.time_zone" : "'+00:00'");
     out->leave = r->is_lenient ? "SET sql_mode = @drover_mode, " USUAL : "SET " USUAL;
     return true;
 }
@@ -273,20 +272,12 @@ const char *sql_rows_ask(struct sql_run *r, const char *sql, const char *const *
     return text[0] == '\0' ? NULL : text;
 }
 
-static void set_zone(struct sql_run *r, bool is_local, const char *zone)
-{
-    if (r->dialect == DR_SQL_POSTGRES && r->is_local != is_local && sql_rows_ok(r)) {
-        sql_rows_exec(r, zone != NULL ? sql_rows_format(r, "SET LOCAL TimeZone = '%s'", zone)
-                         : is_local   ? "SET LOCAL TimeZone = DEFAULT"
-                                      : "SET LOCAL TimeZone = 'UTC'");
-    }
-    r->is_local = is_local;
-    r->zone = zone;
-}
-
 void sql_rows_use_zone(struct sql_run *r, bool is_local)
 {
-    set_zone(r, is_local, NULL);
+    if (r->dialect == DR_SQL_POSTGRES && r->is_local != is_local && sql_rows_ok(r)) {
+        sql_rows_exec(r, is_local ? "SET LOCAL TimeZone = DEFAULT" : "SET LOCAL TimeZone = 'UTC'");
+    }
+    r->is_local = is_local;
 }
 
 /* A character for each of the first items: 1 if local time names its instants exactly. NULL if they
@@ -330,7 +321,7 @@ size_t sql_rows_enter_zone(struct sql_run *r, const char *zone, struct sql_list 
     }
     const char *marks = may_repeat ? ask_exactness(r, zone, items, pairs) : NULL;
     const bool is_exact = marks == NULL || marks[0] != '0';
-    set_zone(r, zone != NULL && is_exact, is_exact ? zone : NULL);
+    sql_rows_use_zone(r, zone != NULL && is_exact);
     return marks != NULL && marks[0] != '\0'            ? strspn(marks, is_exact ? "1" : "0")
            : may_repeat && items.count > ZONE_ITEMS_MAX ? ZONE_ITEMS_MAX
                                                         : items.count;

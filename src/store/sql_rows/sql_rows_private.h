@@ -162,8 +162,7 @@ struct sql_run {
     struct dr_value *param;
     size_t param_count, param_room, param_bytes;
     bool is_lenient; /* MariaDB runs it without strict mode */
-    bool is_local;   /* statements run in `zone`, or if that is NULL, in the server's */
-    const char *zone;
+    bool is_local;   /* statements run in the server's time zone */
     bool is_writing;
 
     struct sql_target *target; /* one for each part */
@@ -220,8 +219,9 @@ void sql_rows_bind(struct sql_run *r, const char *sql, const char *const *texts)
 const char *sql_rows_ask(struct sql_run *r, const char *sql, const char *const *texts);
 /* Enters the server's time zone, or returns to UTC. On PostgreSQL only inside a try. */
 void sql_rows_use_zone(struct sql_run *r, bool is_local); /* the server's, or UTC again */
-/* Enters the zone, which may be NULL, to write the first so many items. MariaDB then takes instants
- * as local times, so an item stays in UTC if one of `pairs` lies in the hour that occurs twice. */
+/* Enters the server's zone, unless `zone` is NULL, to write the first so many items. MariaDB then
+ * takes instants as local times, so an item stays in UTC if one of `pairs` lies in the hour that
+ * occurs twice. */
 size_t sql_rows_enter_zone(struct sql_run *r, const char *zone, struct sql_list items,
                            const struct dr_sql_columns *pairs);
 void sql_rows_try(struct sql_run *r);

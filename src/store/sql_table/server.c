@@ -112,13 +112,18 @@ static bool may_derive_times(const struct dr_sql_table *t)
     return has_generated;
 }
 
+bool dr_sql_table_reads_zone(const struct dr_sql_table *t, unsigned events)
+{
+    return dr_sql_table_fires_users(t, events) ||
+           (events != DR_SQL_ON_DELETE && may_derive_times(t));
+}
+
 /* A row without a key is found by the text of all its values, which needs UTC. */
 const char *dr_sql_table_zone(const struct dr_sqldb *db, const struct dr_sql_table *t,
                               unsigned events)
 {
-    const bool may_read =
-        dr_sql_table_fires_users(t, events) || (events != DR_SQL_ON_DELETE && may_derive_times(t));
-    return may_read && t->key.count > 0 && t->dialect != DR_SQL_SQLITE ? dr_sqldb_zone(db) : NULL;
+    const char *zone = dr_sqldb_info(db)->zone;
+    return zone[0] != '\0' && t->key.count > 0 && dr_sql_table_reads_zone(t, events) ? zone : NULL;
 }
 
 const char *dr_sql_table_zone_for(const struct dr_sqldb *db, const struct dr_sql_table *t,
