@@ -22,18 +22,20 @@ bool draft_is_polymorphic(const json_t *table, const json_t *column)
  * and is in no map is reported as a whole. */
 static bool is_loose_link(const json_t *tables, const json_t *table, const json_t *column)
 {
+    const bool is_id = strcasestr(name_of(column), "id") != NULL;
     bool is_so = false;
-    if (strcasestr(name_of(column), "id") == NULL || dr_guess_link(table, column) != NULL) {
+    if (dr_guess_link(table, column) != NULL) {
         return false;
     }
     for (size_t i = 0; !is_so && i < json_array_size(tables); i++) {
         const json_t *other = json_array_get(tables, i);
-        is_so = is_marked(other, "is_placed") && dr_guess_is_id_of(name_of(column), name_of(other));
+        is_so = is_marked(other, "is_placed") &&
+                ((is_id && dr_guess_refers_to(column, name_of(other))) ||
+                 (dr_guess_has_key_name(tables, table, column, other) && draft_holds_users(other)));
     }
     json_t *personal =
         is_so && !is_marked(table, "is_placed") ? draft_personal_columns(table) : NULL;
-    is_so = is_so && json_array_size(personal) == 0 &&
-            !dr_guess_is_id_of(name_of(column), name_of(table));
+    is_so = is_so && json_array_size(personal) == 0 && !dr_guess_refers_to(column, name_of(table));
     json_decref(personal);
     return is_so;
 }

@@ -115,8 +115,8 @@ static size_t count_references(const json_t *tables, const json_t *people)
         const json_t *table = json_array_get(tables, i);
         for (size_t k = 0; k < json_array_size(columns_of(table)); k++) {
             const json_t *column = json_array_get(columns_of(table), k);
-            count += dr_guess_link(table, column) == NULL &&
-                     dr_guess_is_id_of(name_of(column), name_of(people));
+            count +=
+                dr_guess_link(table, column) == NULL && dr_guess_refers_to(column, name_of(people));
         }
     }
     return count < DR_OUTLINE_TABLES_MAX ? count : DR_OUTLINE_TABLES_MAX - 1;
@@ -173,7 +173,9 @@ static bool is_mention(const struct drafter *d, const json_t *table, const json_
     const char *column = draft_link_column(link);
     const json_t *parent = draft_parent(d->outline, link);
     const bool is_required = draft_is_required(table, column);
-    if (table == d->people || is_shared(table) || is_marked(link, "is_reset") ||
+    const bool is_own = parent != NULL && parent == d->people && is_marked(link, "is_cascade") &&
+                        dr_guess_is_id_of(column, name_of(parent)) && !dr_guess_is_mention(column);
+    if (table == d->people || (is_shared(table) && !is_own) || is_marked(link, "is_reset") ||
         (parent == table && !is_required)) {
         return true;
     }
@@ -193,7 +195,10 @@ static const char *doubt_about_role(const struct drafter *d, const json_t *table
 {
     const char *column = draft_link_column(link);
     if (!is_marked(link, "is_mention")) {
-        return dr_guess_is_mention(column) ? "cascades, but its name suggests a mention" : NULL;
+        return dr_guess_is_mention(column) ? "cascades, but its name suggests a mention"
+               : is_shared(table)
+                   ? "cascades, so the rows are deleted; make it a mention if other people use them"
+                   : NULL;
     }
     if (draft_is_required(table, column)) {
         return "is taken as a mention but cannot be NULL, so reassign such rows first or make it "
@@ -294,6 +299,13 @@ static void add_decisions(struct drafter *d, const char *indent, json_t *table, 
         dr_str_addf(&d->places, "%saction: delete\n", indent);
         set_mark(review, is_guess ? table : NULL, "is_guess", true);
     }
+    const char *email = name_of(own_email(table)); /* anybody can enter another's address */
+    if (is_deleted && d->people != NULL && table != d->people && table != d->addresses &&
+        email != NULL && dr_guess_is_further_address(name_of(table), email)) {
+        add_doubt(d, review, table, email,
+                  "may hold further addresses of the person, which do not lead to the account; if "
+                  "they are confirmed, find the account from this table too (docs/erasure.md)");
+    }
     if (is_deleted &&
         (is_called(table, records) || dr_outline_has_word(name_of(table), "audit ledger"))) {
         dr_str_addf(review, "%sThe law may require these records; consider mask or keep.\n",
@@ -314,13 +326,6 @@ static void add_child(struct drafter *d, const json_t *root, json_t *child, bool
         draft_add_key(&d->places, indent, "table", name_of(child));
     }
     add_decisions(d, indent, child, false, is_deleted, &review);
-    const char *email = name_of(own_email(child));
-    if (is_deleted && root == d->people && child != d->addresses && email != NULL &&
-        dr_guess_is_further_address(name_of(child), email)) {
-        add_doubt(d, &review, child, email,
-                  "may hold further addresses of the person, which do not lead to the account; if "
-                  "they are confirmed, find the account from this table too (docs/erasure.md)");
-    }
     add_review(&d->places, indent, &review);
 }
 
@@ -342,6 +347,17 @@ static void add_children(struct drafter *d, json_t *tables)
             add_child(d, json_array_get(tables, 0), table, i < owned_count);
         }
     }
+}
+
+/* Outside a table of addresses, a "uid" is often the id that another system gave. */
+static bool is_account_id(const struct drafter *d, const json_t *table, const json_t *column)
+{
+    const json_t *tables = json_object_get(d->outline, "tables");
+    return dr_guess_is_plain_reference(table, column, name_of(d->people)) ||
+           dr_guess_has_key_name(tables, table, column, d->people) ||
+           (strcasecmp(name_of(column), "uid") == 0 &&
+            dr_guess_is_loose_role(tables, table, column) &&
+            dr_outline_has_word(name_of(table), "email_address email_addresses user_emails"));
 }
 
 /* Writes the columns by which a person is found. Returns whether every row has such a person. */
@@ -367,7 +383,7 @@ static bool find_terms(struct drafter *d, const json_t *table, bool is_people, s
             d->has_id = true;
         } else if (!is_people && has_key &&
                    (dr_guess_link(table, column) == NULL || name == d->addresses_key) &&
-                   dr_guess_is_plain_reference(table, column, name_of(d->people))) {
+                   is_account_id(d, table, column)) {
             source = by_key;
         } else {
             continue;

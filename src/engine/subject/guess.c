@@ -164,10 +164,18 @@ bool dr_guess_may_hide_values(const char *table, const json_t *column)
             dr_outline_has_word(table, "meta usermeta attributes properties settings preferences"));
 }
 
+/* Like "id_user" for the table "users", but not "id_user_group". */
+static bool is_id_first(const char *name, const char *table)
+{
+    char word[DR_GUESS_WORD_BYTES];
+    return strncasecmp(name, "id", 2) == 0 && name[2] != '\0' &&
+           strcasecmp(name + 2 + (name[2] == '_'), dr_guess_singular(table, word)) == 0;
+}
+
 bool dr_guess_refers_to(const json_t *column, const char *table)
 {
     char word[DR_GUESS_WORD_BYTES];
-    return dr_guess_is_id_of(name_of(column), table) ||
+    return dr_guess_is_id_of(name_of(column), table) || is_id_first(name_of(column), table) ||
            (dr_guess_has_class(column, "id number") &&
             strcasecmp(name_of(column), dr_guess_singular(table, word)) == 0);
 }
@@ -217,13 +225,50 @@ json_t *dr_guess_link(const json_t *table, const json_t *column)
     return NULL;
 }
 
+bool dr_guess_is_key(const json_t *table, const char *name)
+{
+    const json_t *key = json_object_get(table, "key");
+    return json_array_size(key) == 1 &&
+           strcasecmp(json_string_value(json_array_get(key, 0)), name) == 0;
+}
+
 /* Neither a foreign key nor the table's own key. */
 static bool is_loose(const json_t *table, const json_t *column)
 {
-    const json_t *key = json_object_get(table, "key");
-    return dr_guess_link(table, column) == NULL &&
-           !(json_array_size(key) == 1 &&
-             json_equal(json_array_get(key, 0), json_object_get(column, "name")));
+    return dr_guess_link(table, column) == NULL && !dr_guess_is_key(table, name_of(column));
+}
+
+bool dr_guess_has_key_name(const json_t *tables, const json_t *table, const json_t *column,
+                           const json_t *people)
+{
+    char word[DR_GUESS_WORD_BYTES];
+    const char *name = name_of(column) + (name_of(column)[0] == '_');
+    const bool is_so =
+        dr_guess_is_key(people, name_of(column)) && is_loose(table, column) &&
+        !(strcasecmp(name, dr_guess_singular(name, word)) == 0 &&
+          dr_outline_has_word(name,
+                              "id pk key uuid guid oid rowid code name no nr num number ref slug"));
+    size_t keys = 0;
+    for (size_t i = 0; is_so && i < json_array_size(tables); i++) {
+        const json_t *other = json_array_get(tables, i);
+        keys += other != people && dr_guess_is_key(other, name_of(column)) &&
+                dr_guess_link(other, column) == NULL;
+    }
+    return is_so && keys < 2;
+}
+
+static bool has_text_ids(const json_t *tables)
+{
+    bool has = false;
+    for (size_t i = 0; !has && i < json_array_size(tables); i++) {
+        const json_t *t = json_array_get(tables, i), *columns = json_object_get(t, "columns");
+        for (size_t k = 0; k < json_array_size(columns); k++) {
+            const json_t *c = json_array_get(columns, k);
+            has |= dr_guess_is_key(t, name_of(c)) && dr_guess_has_class(c, "text id") &&
+                   dr_guess_holds_people(name_of(t));
+        }
+    }
+    return has;
 }
 
 const char *dr_guess_type_column(const json_t *table, const json_t *column)
@@ -279,7 +324,8 @@ static bool is_id_of_role(const char *name)
     bool is_so = false;
     for (const char *role = OWNERS HELPERS PEERS "by "; !is_so && *role != '\0';
          role = strchr(role, ' ') + 1) {
-        (void)snprintf(form, sizeof form, "%.*s_id", (int)strcspn(role, " "), role);
+        const int length = (int)strcspn(role, " ");
+        (void)snprintf(form, sizeof form, "%.*s_id %.*sid", length, role, length, role);
         is_so = dr_outline_has_word(name, form);
     }
     return is_so;
@@ -297,7 +343,9 @@ bool dr_guess_is_loose_role(const json_t *tables, const json_t *table, const jso
         (dr_outline_has_word(dr_guess_singular(name, last), "author owner poster creator user") &&
          dr_outline_has_word(name, last) && !dr_outline_has_word(name, "is has show notify per")) ||
         (dr_guess_is_mention(name) && dr_guess_is_id_of(name, "user"));
-    is_role = is_role && dr_guess_has_class(column, "id number") && is_loose(table, column) &&
+    is_role = is_role && is_loose(table, column) &&
+              (dr_guess_has_class(column, "id number") ||
+               (dr_guess_has_class(column, "text") && has_text_ids(tables))) &&
               dr_guess_type_column(table, column) == NULL;
     for (size_t i = 0; is_role && i < json_array_size(tables); i++) { /* such as "authors" */
         const char *other = name_of(json_array_get(tables, i));
@@ -314,7 +362,7 @@ bool dr_guess_is_plain_reference(const json_t *table, const json_t *column, cons
     const char *name = dot != NULL && dr_guess_is_id_of(dot, people) ? dot + 1 : name_of(column),
                *word = dr_guess_singular(people, buf);
     return dr_guess_refers_to(column, people) &&
-           (strncasecmp(name, word, strlen(word)) == 0 ||
+           (is_id_first(name, people) || strncasecmp(name, word, strlen(word)) == 0 ||
             strncasecmp(name, people, strlen(people) - 1) == 0 ||
             dr_outline_has_word(name, OWNERS "from to fk") ||
             dr_outline_has_word(name, dr_guess_singular(name_of(table), own)));
@@ -324,6 +372,13 @@ bool dr_guess_is_loose_reference(const json_t *tables, const json_t *table, cons
                                  const char *people)
 {
     char buf[DR_GUESS_WORD_BYTES];
+    for (size_t i = 0; i < json_array_size(tables); i++) {
+        const json_t *other = json_array_get(tables, i);
+        if (strcmp(name_of(other), people) == 0 &&
+            dr_guess_has_key_name(tables, table, column, other)) {
+            return true;
+        }
+    }
     return (strcmp(dr_guess_singular(people, buf), "user") == 0 &&
             dr_guess_is_loose_role(tables, table, column)) ||
            (dr_guess_link(table, column) == NULL &&

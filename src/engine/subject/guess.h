@@ -46,10 +46,15 @@ bool dr_guess_is_list(const json_t *column);
 bool dr_guess_is_membership(const json_t *table);
 /* A JSON column, or the value of a key-value table: an address may be anywhere in it. */
 bool dr_guess_may_hide_values(const char *table, const json_t *column);
-/* dr_guess_is_id_of, or a number that is called like "user". */
+/* dr_guess_is_id_of, a name like "id_user", or a number that is called like "user". */
 bool dr_guess_refers_to(const json_t *column, const char *table);
+bool dr_guess_is_key(const json_t *table, const char *name); /* that column alone */
+/* Whether the column has no foreign key, and is named as the key of `people` is, such as "custno".
+ * A name like "id", or one that several other `tables` use for their own key, says nothing. */
+bool dr_guess_has_key_name(const json_t *tables, const json_t *table, const json_t *column,
+                           const json_t *people);
 /* A number such as "post_author" or "created_by" without a foreign key, unless one of the `tables`
- * has the role's name. */
+ * has the role's name. It may be a text if the people's key is a text or a UUID. */
 bool dr_guess_is_loose_role(const json_t *tables, const json_t *table, const json_t *column);
 /* dr_guess_refers_to, unless a further word leaves open whose id it is: "github_user_id" may be of
  * another system, and "act_user_id" of somebody who does not own the row. */
