@@ -252,6 +252,62 @@ def a_role_without_a_foreign_key_is_reviewed_and_owns_nothing(site):
     assert "author_user_id" in places["users"]["children"]["messages"]["review"]
 
 
+def draft_of(site, name, script):
+    """Makes a database, and returns it with the values of its drafted map."""
+    db = sqlite3.connect(f"{site.home}/{name}.db")
+    db.executescript(script)
+    return db, draft(site.home, "map.yaml", "subject", "map", "--url", f"sqlite:{name}.db")
+
+
+def verdict(site, values, person):
+    return json.loads(drover(site.home, "subject", "erase", "--map", save(site.home, "m.json", values), person,
+                             "--yes", "--quiet", "--json"))["verdict"]
+
+
+@case("sqlite")
+def a_column_with_the_name_of_the_key_refers_to_the_people(site):
+    for key, column in ("id", "id_customer"), ("custno", "custno"):
+        _, values = draft_of(site, column, f"""CREATE TABLE ps_customer ({key} int PRIMARY KEY, email text);
+            CREATE TABLE carts (cart int PRIMARY KEY, {column} int, id_customer_thread int);
+            CREATE TABLE lines (id int, n int); INSERT INTO lines VALUES (1, 1);
+            INSERT INTO ps_customer VALUES (1, 'ann@home'); INSERT INTO carts VALUES (1, 1, 1);""")
+        assert values["places"].pop("carts")["find"] == [{column: f"ps_customer.{key}"}]
+        assert list(values["places"]) == ["ps_customer"]
+        assert "carts" in {table for _, table in findings(site.home, "--map", save(site.home, "m.json", values))}
+        assert [row["column"] for row in verdict(site, values, "email=ann@home")["still_found"]] == [column]
+
+
+@case("sqlite")
+def a_role_may_be_a_text_if_the_key_is_one(site):
+    for kind in "text", "int":
+        _, values = draft_of(site, kind, f"""CREATE TABLE users (id {kind} PRIMARY KEY, email text);
+            CREATE TABLE files (id int PRIMARY KEY, creatorid text, created_by text);""")
+        review = values["places"]["users"].get("review", "")
+        assert ("creatorid" in review, "created_by" in review) == (kind == "text",) * 2
+
+
+@case("sqlite")
+def a_further_address_of_an_account_that_stays_is_not_verified(site):
+    db, values = draft_of(site, "forge", """CREATE TABLE user (id int PRIMARY KEY, email text);
+        CREATE TABLE email_address (id int PRIMARY KEY, uid int NOT NULL, email text);
+        INSERT INTO user VALUES (9, 'eve@work'); INSERT INTO email_address VALUES (1, 9, 'eve@home');""")
+    assert not verdict(site, values, "email=eve@home")["verified"]
+    assert db.execute("SELECT count(*) FROM user, email_address").fetchall() == [(1,)]
+    values["places"]["user"]["find"].append({"id": "email_address.uid"})  # as the review suggests
+    assert verdict(site, values, "email=eve@home")["verified"]
+    assert db.execute("SELECT id FROM user UNION SELECT id FROM email_address").fetchall() == []
+
+
+@case("sqlite")
+def a_user_id_that_cascades_is_an_owner_in_any_table(site):
+    _, values = draft_of(site, "feeds", """CREATE TABLE users (id int PRIMARY KEY);
+        CREATE TABLE categories (id int PRIMARY KEY, user_id int NOT NULL REFERENCES users ON DELETE CASCADE);
+        CREATE TABLE teams (id int PRIMARY KEY, owner_id int NOT NULL REFERENCES users ON DELETE CASCADE);""")
+    assert decisions(values["places"]["users"]) == {
+        "categories": {"owners": ["user_id"], "action": "delete", "review": True},
+        "teams": {"mentions": ["owner_id"], "review": True}}
+
+
 @case("sqlite")
 def a_table_that_joins_is_not_taken_for_the_people(site):
     with contextlib.closing(sqlite3.connect(f"{site.home}/tracker.db")) as db:
@@ -359,6 +415,14 @@ def on_mongodb(folder, servers):
     answer = drover(folder, "subject", "erase", "--map", "map.yaml", "user_id=1", "--yes", "--quiet", "--json")
     assert [(row["table"], row["column"]) for row in json.loads(answer)["verdict"]["still_found"]] == [
         ("app.notes", "text")], answer
+    for name, key in ("texts", "X7kq0z3c9xw21bAnn"), ("oids", Oid(bytes.fromhex("5a" * 12))):
+        client.insert(name, "users", [{"_id": key, "email": "ann@example.org"}])
+        client.insert(name, "messages", [{"_id": 1, "u": {"_id": key}}, {"_id": 2, "u": {"_id": "bob"}}])
+        draft(folder, "map.yaml", "subject", "map", "--url", url, "--database", name)
+        answer = drover(folder, "subject", "erase", "--map", "map.yaml", "email=ann@example.org", "--yes", "--quiet",
+                        "--json")
+        assert [(row["column"], row["items"]) for row in json.loads(answer)["verdict"]["still_found"]] == [
+            ("u._id", 1)], answer
 
 
 def main():

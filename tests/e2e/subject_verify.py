@@ -103,6 +103,46 @@ def an_address_is_found_in_any_text(s):
 
 
 @case("sqlite", "postgres", "mariadb", long=ALL)
+def an_id_that_cannot_occur_by_chance_is_found_under_any_name(s):
+    ann, bob = "6f1c2a9e-0b7d-4c55-9a31-d2e8f4b6a701", "0d4e7b12-93af-4e60-8c27-5b1a9f3c6e02"
+    key = "uuid" if s.kind == "postgres" else "varchar(36)"
+    s.sql(f"""CREATE TABLE pilots (id {key} PRIMARY KEY); INSERT INTO pilots VALUES ('{ann}'), ('{bob}');
+        CREATE TABLE flights (id int PRIMARY KEY, wer {key}, path text, crew json);
+        CREATE TABLE fees (id int PRIMARY KEY, payer {key}, copy text); CREATE TABLE tens (n int);
+        CREATE TABLE big_legs (id int, wer {key}); CREATE TABLE big_keys (id varchar(36) PRIMARY KEY, line text);
+        INSERT INTO flights VALUES (1, '{ann}', '/files/{ann.upper()}.pdf', '["{ann}"]'),
+                                   (2, '{bob}', 'a{ann} {ann}0', '["{bob}"]');
+        INSERT INTO fees VALUES (1, '{ann}', '{ann}');
+        INSERT INTO tens VALUES {", ".join(f"({n})" for n in range(101))};
+        INSERT INTO big_legs SELECT 100000 + 101 * a.n + b.n, '{bob}' FROM tens a, tens b;
+        INSERT INTO big_keys SELECT replace('{bob[:30]}#', '#', tail), 'text' FROM
+            (SELECT CAST(id AS char(6)) AS tail FROM big_legs) ids;
+        INSERT INTO big_legs VALUES (1, '{ann}');""")
+    s.write_map("""
+      pilots: {store: db, find: {id: id}}
+      fees: {store: db, find: {payer: pilots.id}, action: keep, reason: tax}""")
+    facts = s.erase_and_undo([f"id={ann}"], {"pilots": bob})
+    s.sql("".join(f"DROP TABLE {name};" for name in ("flights", "fees", "tens", "big_legs", "big_keys")))
+    assert found(facts) == {("flights", "wer"): 1, ("flights", "path"): 1, ("flights", "crew"): 1,
+                            ("big_legs", "wer"): 1}, facts
+    assert [(row["table"].split(".")[1], row["columns"]) for row in facts["partly_searched"]] == [("big_keys", 2)]
+    assert (facts["verified"], facts["not_searched"]) == (False, [])
+
+
+@case("sqlite", "postgres", "mariadb", long=ALL)
+def a_binary_id_is_found_under_any_name(s):
+    kind = {"postgres": "bytea", "mariadb": "binary(16)"}.get(s.dialect, "blob")
+    literal = "'\\x{}'" if kind == "bytea" else "x'{}'"
+    ann, bob = literal.format("00ff" * 8), literal.format("00fe" * 8)
+    s.sql(f"""CREATE TABLE divers (id {kind} PRIMARY KEY, email varchar(60)); CREATE TABLE dives (wer {kind});
+        INSERT INTO divers VALUES ({ann}, 'ann@d.example'); INSERT INTO dives VALUES ({ann}), ({bob});""")
+    s.write_map("\n  divers: {store: db, people: true, find: {email: email}}")
+    facts = s.erase_and_undo(["email=ann@d.example"], {})
+    s.sql("DROP TABLE dives;")
+    assert found(facts) == {("dives", "wer"): 1}, facts
+
+
+@case("sqlite", "postgres", "mariadb", long=ALL)
 def an_id_counts_only_next_to_its_type(s):
     s.sql("""CREATE TABLE applicants (id int PRIMARY KEY); INSERT INTO applicants VALUES (1), (2);
         CREATE TABLE stickers (id int PRIMARY KEY, kind varchar(9), live boolean, target varchar(9));

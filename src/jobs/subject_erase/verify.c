@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The independent search: counts the people's values in every column of a store that may hold them.
- * A server only narrows the rows down. Any text may hold an address, so a sample of each SQL table
- * decides whether the table is read. A worker's thread.
+ * A server only narrows the rows down. Any text may hold an address or a rare id, so a sample of
+ * each SQL table decides whether the table is read. A worker's thread.
  *
  * COMMAND: {"store": URL, "name", "is_sql", "kinds": {NAME: KIND},
  *           "databases": {NAME: {TABLE: MAPPED}}}
@@ -34,6 +34,29 @@ static json_t *of_kind(const struct verifier *v, const json_t *probe, const char
 
 /* ---- deciding ---- */
 
+/* Whether an id cannot occur by chance, such as a UUID, an ObjectId or a long random text. */
+static bool is_rare(const char *id)
+{
+    return strlen(id) >= RARE_BYTES_MIN && strlen(id) <= RARE_BYTES_MAX &&
+           strchr(id, ' ') == NULL && !dr_parse_i64(id, &(int64_t){0});
+}
+
+static bool has_rare_word(const json_t *set, const char *text)
+{
+    for (const char *from = text; *from != '\0'; from++) {
+        const bool is_start = from == text || !isalnum((unsigned char)from[-1]);
+        for (size_t n = 1; is_start && n <= RARE_BYTES_MAX && from[n - 1] != '\0'; n++) {
+            const json_t *id = n >= RARE_BYTES_MIN && !isalnum((unsigned char)from[n])
+                                   ? json_object_getn(set, from, n)
+                                   : NULL;
+            if (id != NULL && is_rare(json_string_value(id))) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 static bool holds(struct verifier *v, const json_t *probe, const char *data, size_t bytes)
 {
     json_t *set = of_kind(v, probe, "set");
@@ -42,6 +65,9 @@ static bool holds(struct verifier *v, const json_t *probe, const char *data, siz
     const char *text = dr_str_text(&v->folded);
     if (v->is_excluding) {
         (void)json_object_del(set, text);
+    }
+    if (number_in(probe, "id_bytes") > 0) {
+        return has_rare_word(set, text);
     }
     return json_object_get(set, text) != NULL ||
            (strcmp(text_in(probe, "kind"), SUBJECT_ADDRESSES) == 0 &&
@@ -229,7 +255,7 @@ static void add_values(struct verifier *v, const json_t *probe, struct dr_str *s
     }
 }
 
-/* A condition for the rows that may hold the people's values, or else anybody's address. */
+/* A condition for the rows that may hold the people's values, or else anybody's address or id. */
 static void add_candidates(struct verifier *v, const struct target *t, bool is_anybody,
                            struct dr_str *sql)
 {
@@ -237,7 +263,13 @@ static void add_candidates(struct verifier *v, const struct target *t, bool is_a
     for (size_t i = 0; i < json_array_size(t->probes); i++) {
         const json_t *probe = json_array_get(t->probes, i);
         const bool needs_sign = is_anybody || is_set(probe, "is_free");
-        if (needs_sign) {
+        const int id_bytes = (int)number_in(probe, "id_bytes");
+        const bool is_binary = is_set(probe, "is_binary"), is_exact = is_anybody || is_binary;
+        if (id_bytes > 0 && !(is_anybody && dr_guess_is_key(t->table, text_in(probe, "column")))) {
+            add_column(" OR length(", text_in(probe, "column"),
+                       is_binary ? as_it_is : dialect_of(v)->read, sql);
+            dr_str_addf(sql, is_exact ? ") = %d" : ") >= %d", is_exact ? id_bytes : RARE_BYTES_MIN);
+        } else if (needs_sign) {
             add_column(" OR ", text_in(probe, "column"), dialect_of(v)->is_text, sql);
             add_column(" AND replace(replace(", text_in(probe, "column"), dialect_of(v)->lower,
                        sql);
@@ -257,7 +289,7 @@ static enum dr_code take_sample(void *targets, const struct dr_value *value,
     struct target *t = (struct target *)targets + (uint64_t)value[0].i % TABLES_PER_SAMPLE;
     t->is_large = value[1].i > SAMPLE_ROWS;
     t->has_candidates = value[2].i > 0;
-    t->has_addresses = value[3].i > 0;
+    t->has_anybody = value[3].i > 0;
     t->may_hide_rows = value[4].i != 0;
     return DR_OK;
 }
@@ -322,7 +354,8 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
         dr_str_clear(&v->text);
         if (cell->type == DR_V_INT) {
             dr_str_addf(&v->text, "%" PRId64, cell->i);
-        } else if (cell->type == DR_V_BLOB && !is_set(probe, "is_free")) {
+        } else if (cell->type == DR_V_BLOB &&
+                   (!is_set(probe, "is_free") || is_set(probe, "is_binary"))) {
             dr_str_add(&v->text, "\\x");
             dr_json_write_hex(&v->text, cell->data, cell->len);
         }
@@ -372,7 +405,7 @@ static enum dr_code read_rows(struct verifier *v, struct dr_err *err)
 
 static json_t *candidates_json(struct verifier *v, const json_t *probe)
 {
-    const bool is_id = json_is_true(of_kind(v, probe, "is_id"));
+    const bool is_id = json_is_true(of_kind(v, probe, "is_id")) && !is_set(probe, "is_free");
     json_t *list = json_array(), *set = of_kind(v, probe, "set"), *given;
     const char *value;
     json_object_foreach(set, value, given)
@@ -498,8 +531,11 @@ static void drop_free_probes(struct verifier *v, const struct target *t)
 {
     int count = 0;
     for (size_t i = json_array_size(t->probes); i-- > 0;) {
-        count +=
-            is_set(json_array_get(t->probes, i), "is_free") && json_array_remove(t->probes, i) == 0;
+        const json_t *probe = json_array_get(t->probes, i),
+                     *next = json_array_get(t->probes, i - 1);
+        const bool is_repeat = is_set(next, "is_free") &&
+                               strcmp(text_in(next, "column"), text_in(probe, "column")) == 0;
+        count += is_set(probe, "is_free") && json_array_remove(t->probes, i) == 0 && !is_repeat;
     }
     if (count > 0) {
         report(v, "partly_searched", t->table, json_pack("{s:i}", "columns", count));
@@ -513,7 +549,7 @@ static enum dr_code search_target(struct verifier *v, const struct target *t, st
     if (v->db == NULL && is_set(t->table, "is_missing")) {
         return DR_NOT_FOUND;
     }
-    if (t->is_large && !t->has_addresses) {
+    if (t->is_large && !t->has_anybody) {
         drop_free_probes(v, t);
     }
     if (json_array_size(t->probes) > 0 && (t->is_large || t->has_candidates)) {
@@ -645,6 +681,9 @@ static void fold_values(struct verifier *v, json_t *kind)
         dr_unicode_fold(json_string_value(value), json_string_length(value), &v->folded);
         if (subject_have(&v->memory, !v->folded.is_short) && v->folded.len > 0) {
             subject_put(&v->memory, set, v->folded.data, json_incref(value));
+        }
+        if (json_object_get(kind, "of") != NULL && is_rare(json_string_value(value))) {
+            subject_put(&v->memory, kind, "rare", json_incref(value));
         }
     }
     subject_put(&v->memory, kind, "set", set);

@@ -11,10 +11,9 @@
 static bool is_missed_key(const struct verifier *v, const json_t *table, const json_t *column,
                           const char *identity)
 {
-    const json_t *key = json_object_get(table, "key"), *best = NULL;
-    if (json_array_size(key) != 1 ||
-        !json_equal(json_array_get(key, 0), json_object_get(column, "name")) ||
-        strchr(identity, '.') != NULL || !dr_guess_is_id_of(identity, text_in(table, "name"))) {
+    const json_t *best = NULL;
+    if (!dr_guess_is_key(table, text_in(column, "name")) || strchr(identity, '.') != NULL ||
+        !dr_guess_is_id_of(identity, text_in(table, "name"))) {
         return false;
     }
     for (size_t i = 0; i < json_array_size(v->tables); i++) {
@@ -73,6 +72,17 @@ static json_t *guess_when(struct verifier *v, const struct target *t, const json
                : json_pack("[{s:s}, {s:s}]", type, dr_guess_singular(people, word), type, people);
 }
 
+/* The length of the kind's rare ids, if the column can hold them and has no foreign key; or 0. */
+static size_t rare_bytes(const struct target *t, const json_t *column, const json_t *kind)
+{
+    const char *id = text_in(kind, "rare");
+    const bool is_binary = id[0] == '\\'; /* \x and two digits for each byte */
+    const bool fits = dr_guess_has_class(column, "text id json other") &&
+                      is_binary == is_set(column, "is_binary") &&
+                      dr_guess_link(t->table, column) == NULL;
+    return !fits ? 0 : is_binary ? strlen(id) / 2 - 1 : strlen(id);
+}
+
 static void add_probe(struct verifier *v, const struct target *t, const json_t *column,
                       const char *name, const json_t *kind)
 {
@@ -80,6 +90,7 @@ static void add_probe(struct verifier *v, const struct target *t, const json_t *
     const json_t *compared = json_object_get(json_object_get(t->mapped, "columns"), own);
     json_t *when = NULL;
     bool is_suggested = false, is_free = false;
+    size_t id_bytes = 0;
     if (v->is_excluding) {
         is_suggested = strcmp(text_in(t->mapped, "key"), own) == 0 &&
                        strcmp(text_in(t->mapped, "ids"), name) == 0;
@@ -88,15 +99,17 @@ static void add_probe(struct verifier *v, const struct target *t, const json_t *
         is_suggested = may_hold(v, t, column, name, kind);
         when = is_suggested || compared != NULL ? json_incref(json_object_get(compared, name))
                                                 : guess_when(v, t, column, text_in(kind, "of"));
-        is_free = !is_suggested && strcmp(name, SUBJECT_ADDRESSES) == 0 &&
-                  dr_guess_has_class(column, "text other");
+        id_bytes = is_suggested || when != NULL ? 0 : rare_bytes(t, column, kind);
+        is_free = id_bytes > 0 || (!is_suggested && strcmp(name, SUBJECT_ADDRESSES) == 0 &&
+                                   dr_guess_has_class(column, "text other"));
     }
+    const bool is_binary = is_set(column, "is_binary") && (!is_free || id_bytes > 0);
     if (is_suggested || is_free || when != NULL) {
         subject_push(&v->memory, t->probes,
-                     json_pack("{s:s, s:s, s:s, s:o?, s:b, s:b, s:b, s:i, s:i}", "column", own,
+                     json_pack("{s:s, s:s, s:s, s:o?, s:b, s:b, s:b, s:i, s:i, s:i}", "column", own,
                                "class", text_in(column, "class"), "kind", name, "when", when,
                                "is_free", is_free, "is_list", dr_guess_is_list(column), "is_binary",
-                               !is_free && is_set(column, "is_binary"), "items", 0, "strays", 0));
+                               is_binary, "id_bytes", (int)id_bytes, "items", 0, "strays", 0));
     }
 }
 

@@ -5,23 +5,23 @@
 
 #include "jobs/subject_erase/kind_private.h"
 
-enum { SAMPLE_ROWS = 10000, TABLES_PER_SAMPLE = 16 };
+enum { SAMPLE_ROWS = 10000, TABLES_PER_SAMPLE = 16, RARE_BYTES_MIN = 16, RARE_BYTES_MAX = 128 };
 
 /* A table or collection that is searched. */
 struct target {
     const json_t *table, *mapped; /* from the outline and from the command */
-    /* [{"column", "class", "kind", "when", "is_free", "is_list", "is_binary", "items", "strays"}].
-     * Neither the map nor its name suggests a free column. Strays are the items that the map does
-     * not keep. */
+    /* [{"column", "class", "kind", "when", "is_free", "is_list", "is_binary", "id_bytes", "items",
+     * "strays"}]. Neither the map nor its name suggests a free column. A value of "id_bytes" bytes
+     * in it may be anybody's id. Strays are the items that the map does not keep. */
     json_t *probes;
     json_t *conditions; /* the SQL columns that a "when" needs, with their values in the last row */
-    bool is_large, has_candidates, has_addresses, may_hide_rows; /* from the sample */
+    bool is_large, has_candidates, has_anybody, may_hide_rows; /* from the sample */
 };
 
 struct verifier {
     struct subject_search memory; /* only remembers that memory was short */
     const json_t *command;
-    json_t *kinds; /* each gets "set", whose keys are its folded values */
+    json_t *kinds; /* each gets "set", whose keys are its folded values, and one "rare" id if any */
     json_t *result;
     struct dr_sqldb *db;   /* NULL: MongoDB */
     const json_t *tables;  /* of the database that is being searched */
