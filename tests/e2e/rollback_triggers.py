@@ -134,6 +134,17 @@ def test_a_time_that_a_trigger_keeps_survives_a_mask(site):
                                            "--mask", "mail=null", "--allow-triggers", "--yes"))
 
 
+@case("sqlite", "postgres")
+def test_the_time_of_an_edit_in_a_new_column_is_kept(site):
+    make_stamped(site)
+    site.drover("sql", "mask", "--url", site.url, "--table", "t", "--where", "id < 3", "--mask", "mail=null",
+                "--allow-triggers", "--yes")
+    site.sql("ALTER TABLE t ADD note int; UPDATE t SET note = 1 WHERE id = 2")
+    edited = site.sql("SELECT at FROM t WHERE id = 2")
+    roll_back(site)
+    assert site.sql("SELECT at FROM t WHERE id = 2 AND mail = 'x'") == edited
+
+
 @case("sqlite", "postgres", "mariadb", long=ALL)
 def test_a_time_that_a_trigger_keeps_survives_a_reset(site):
     check_stamps(site, lambda: purge(site, "p", "id < 3", "--with-children"))
