@@ -193,12 +193,13 @@ def the_spelling_in_the_own_row_and_an_archived_address_are_looked_up(s):
     s.sql("""CREATE TABLE rowers (id int PRIMARY KEY); INSERT INTO rowers VALUES (1), (2);
         CREATE TABLE rower_emails (id int PRIMARY KEY, rower_id int NOT NULL REFERENCES rowers, email text);
         INSERT INTO rower_emails VALUES (1, 1, 'Ann@r'), (2, 1, 'work@r'), (3, 1, 'given@r'), (4, 2, 'bob@r');
-        CREATE TABLE flyers (id int PRIMARY KEY, email text); INSERT INTO flyers SELECT id, email FROM rower_emails;""")
+        CREATE TABLE handouts (id int PRIMARY KEY, email text);
+        INSERT INTO handouts SELECT id, email FROM rower_emails;""")
     s.write_map("""
       rowers: {store: db, people: true, find: [{id: id}, {id: rower_emails.rower_id}]}
       rower_emails: {store: db, find: [{email: {from: email, ignore_case: true}}, {rower_id: rowers.id}]}
-      flyers: {store: db, find: {email: email}}""")
+      handouts: {store: db, find: {email: email}}""")
     s.drover("sql", "purge", "--url", s.url, "--table", "rower_emails", "--where", "id IN (2, 3)", "--yes")
     s.sql("INSERT INTO rower_emails VALUES (5, 2, 'given@r');")
     s.subject("erase", "email=Ann Lee <ann@r>", "--yes")
-    assert (s.rows("flyers", columns="id"), s.rows("rower_emails", columns="id")) == (["3", "4"], ["4", "5"])
+    assert (s.rows("handouts", columns="id"), s.rows("rower_emails", columns="id")) == (["3", "4"], ["4", "5"])
