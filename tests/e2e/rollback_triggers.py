@@ -90,11 +90,12 @@ def test_a_copy_is_filled_again_but_nobody_is_greeted(site):
 
 @case("postgres")
 def test_a_dropped_partition_is_not_counted_twice(site):
-    site.sql("CREATE TABLE t (id int PRIMARY KEY) PARTITION BY RANGE (id); CREATE TABLE total (n int);"
-             "CREATE TABLE t1 PARTITION OF t FOR VALUES FROM (0) TO (5);"
+    site.sql("CREATE TABLE t (id int PRIMARY KEY) PARTITION BY RANGE (id); CREATE TABLE total (n int PRIMARY KEY);"
+             "CREATE UNLOGGED TABLE t1 PARTITION OF t FOR VALUES FROM (0) TO (5);"  # a published one is not dropped
              "CREATE TABLE t2 PARTITION OF t FOR VALUES FROM (5) TO (99);"
              "INSERT INTO t VALUES (1), (2), (7); INSERT INTO total VALUES (3)")
     site.purge("--table", "t", "--where", "id < 5", "--drop-partitions")
+    assert site.numbers("SELECT count(*) FROM pg_tables WHERE tablename = 't1'") == [0]
     site.each([*site.trigger("up", "AFTER INSERT", "t", "UPDATE total SET n = n + 1"),
                *site.trigger("down", "AFTER DELETE", "t", "UPDATE total SET n = n - 1")])
     assert not roll_back(site) and site.numbers("SELECT n FROM total UNION SELECT count(*) FROM t") == [3]
