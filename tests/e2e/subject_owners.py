@@ -3,7 +3,7 @@
 import json
 
 from sql_site import KILLED, REFUSED
-from sql_cases import case
+from sql_cases import ALL, case
 
 INPUT = 4
 
@@ -58,6 +58,28 @@ def keys_on_some_partitions_count_for_all(s):
       staff: {store: db, database: videos, find: {email: email}, people: true}
       payment: {store: db, database: videos, find: {customer_id: customer.id}, mentions: staff_id}""")
     assert s.erase_and_undo(["email=a@v"], {"videos.payment": "12 2"})["verified"]
+
+
+@case("sqlite", "postgres", long=ALL)
+def a_customer_with_an_employees_address_is_not_the_employee(s):
+    s.sql("""CREATE TABLE buyers (id int PRIMARY KEY, email varchar(40), first_name text, last_name text);
+        CREATE TABLE employees (id int PRIMARY KEY, email varchar(40), Name text);
+        INSERT INTO buyers VALUES (1, 'jane@c', 'Luis', 'Rojas'), (2, 'max@c', 'Eva', 'Park'),
+                                  (3, 'eve@c', 'EVE', 'Adams'), (4, 'root@c', 'Ida', 'Lund');
+        INSERT INTO employees VALUES (1, 'jane@c', 'Jane Peacock'), (2, 'max@c', 'Max Park'),
+                                     (3, 'eve@c', 'Adams, Eve M.'), (4, 'root@c', 'ilund');""")
+    places = """
+      buyers: {store: db, find: [{id: id}, {email: email}]%s}
+      employees: {store: db, find: {email: email}, people: true}"""
+    for stated, refused in (("", ["jane@c"]), (", people: true", ["jane@c", "max@c"])):
+        s.write_map(places % stated)
+        for address in refused:
+            s.subject("erase", f"email={address}", "--yes", code=REFUSED)
+        facts = s.erase_and_undo(["id=1"], {"buyers": "2 3 4", "employees": "1 2 3 4"})
+        assert facts["deleted"] == 1
+        s.erase_and_undo(["email=eve@c"], {"buyers": "1 2 4", "employees": "1 2 4"})
+        s.erase_and_undo(["id=4"], {"buyers": "1 2 3", "employees": "1 2 3"})
+    s.sql("DROP TABLE buyers; DROP TABLE employees;")
 
 
 @case("sqlite")

@@ -70,6 +70,9 @@ static json_t *row_of(const struct reading *r, const json_t *fields)
     {
         keep_field(r, fields, path, row);
     }
+    for (size_t i = 0; i < json_array_size(r->site->names); i++) {
+        keep_field(r, fields, json_string_value(json_array_get(r->site->names, i)), row);
+    }
     for (uint32_t i = 0; i < p->lookup_count; i++) {
         for (uint32_t k = 0; k < p->lookup[i].term_count && p->lookup[i].term[k].field != NULL;
              k++) {

@@ -202,7 +202,7 @@ static bool assign(struct resolver *r, const struct subject_site *site, size_t f
             for (size_t k = 0; k < json_array_size(people); k++) {
                 const size_t person = (size_t)json_integer_value(json_array_get(people, k));
                 site->own[person] = site->own[person] == 0 ? n + 1 : site->own[person];
-                if (site->own[person] != n + 1 ||
+                if (site->own[person] != n + 1 || subject_has_other_name(s, site, person) ||
                     (r->has_learned &&
                      find_contradiction(s, site, json_array_get(site->rows, n), person) != NULL)) {
                     settle(r, &site->place->lookup[i], person);
@@ -677,7 +677,7 @@ static bool run_round(struct resolver *r)
     return r->is_new;
 }
 
-/* Such as a customer who has given an employee's address. They may also be one person. */
+/* Their names do not tell them apart, so they may be one person. */
 static void doubt_two_accounts(struct subject_search *s)
 {
     for (size_t n = 0; n < json_array_size(s->people); n++) {
@@ -713,7 +713,7 @@ static void report(const struct resolver *r)
                      "the identifiers lead to more than one person, live or erased; use an "
                      "identity that only one "
                      "has, give each identifier a request of its own, or give the place \"people: "
-                     "false\" if a person has several items there");
+                     "false\" if a person has several items there, or is there under another name");
     }
     if (json_array_size(s->refused) > 0) {
         subject_push(s, s->warnings,
@@ -758,6 +758,11 @@ void subject_people_resolve(struct subject_search *s)
     }
     if (sites == 0 || count == 0) {
         return;
+    }
+    for (size_t i = 0; sites > 1 && i < s->map->place_count; i++) {
+        if (s->site[i]->is_person) {
+            subject_names_choose(s, s->site[i]);
+        }
     }
     struct resolver r = {.search = s,
                          .given = s->people,

@@ -274,6 +274,9 @@ static void add_site_outputs(struct query *q, const struct subject_site *site)
     {
         add_path(q, path, false);
     }
+    for (size_t i = 0; i < json_array_size(site->names); i++) {
+        add_path(q, json_string_value(json_array_get(site->names, i)), false);
+    }
     if (site->joined != NULL) {
         add_path(q, site->joined, false);
     }

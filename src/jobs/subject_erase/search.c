@@ -361,6 +361,7 @@ void subject_search_fini(struct subject_search *s)
     for (size_t i = 0; i < s->site_count; i++) {
         struct subject_site *site = s->site[i];
         fini_items(site);
+        json_decref(site->names);
         json_decref(site->wanted);
         json_decref(site->traced);
         json_decref(site->asked);

@@ -49,6 +49,7 @@ struct subject_site {
     json_t *absent; /* a person's site: {KEY: POSITION} of requested keys that no item has */
     const char *joined; /* a person's site whose keys may be given out again: the column with the
                            time of a row's creation, or NULL */
+    json_t *names;      /* a person's site: the fields with parts of a personal name; or NULL */
     json_t *wanted;     /* as keys: the paths that other places take values from */
     json_t *traced;     /* as keys: the columns that traces.c needs; or NULL */
     json_t *seen;       /* the items that were read by their ids: the row, or else true */
@@ -250,6 +251,13 @@ bool subject_compares_key(const struct subject_site *site, const struct dr_subje
 /* Whether the table's rows stand for people: those of a person's site, or else of the first. */
 bool subject_is_anchor(const struct subject_search *s, const struct dr_sql_table *t);
 
+/* ---- names.c ---- */
+
+void subject_names_choose(struct subject_search *s, struct subject_site *site);
+/* Whether the person's own item in the site has another name than that in another place. */
+bool subject_has_other_name(struct subject_search *s, const struct subject_site *site,
+                            size_t person);
+
 /* ---- shared.c: whether somebody else has a value too ---- */
 
 /* Such as 0, which stands for nobody in particular. */
@@ -356,6 +364,9 @@ json_t *subject_rows_tuples(struct subject_search *s, const struct subject_site 
 
 void subject_traces_choose(struct subject_search *s); /* before the rows are read */
 void subject_traces_follow(struct subject_search *s); /* after the last pass */
+/* Whether `reasons`, a store's "not_personal", has the table, or unless it is NULL its column. */
+bool subject_is_excused(const json_t *reasons, const char *schema, const char *table,
+                        const char *column);
 
 /* ---- items.c: the other stores ---- */
 

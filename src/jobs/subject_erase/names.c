@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tells by their names whether the items of two places of people are one person. One address may be
+ * a customer's and a subscriber's, but a customer may also have given that of an employee. The
+ * search's thread. */
+#include <string.h>
+#include <strings.h>
+
+#include "base/unicode.h"
+#include "jobs/subject_erase/search_private.h"
+
+static const char *const fields[] = {
+    "name",      "surname",  "first_name", "last_name", "full_name",  "given_name", "family_name",
+    "firstName", "lastName", "fullName",   "givenName", "familyName", "real_name",  "forename"};
+
+/* The field as the site spells it, or NULL. */
+static const char *find_field(const struct subject_site *site, const char *field)
+{
+    const struct dr_sql_table *t = site->table;
+    for (uint32_t i = 0; t != NULL && !t->has_unreadable_column && i < t->column_count; i++) {
+        if (strcasecmp(t->column[i].name, field) == 0) {
+            return t->column[i].name;
+        }
+    }
+    return t == NULL ? field : NULL;
+}
+
+void subject_names_choose(struct subject_search *s, struct subject_site *site)
+{
+    site->names = json_array();
+    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
+        const char *field = find_field(site, fields[i]);
+        if (field != NULL) {
+            subject_push(s, site->names, json_string(field));
+        }
+    }
+}
+
+/* Initials say too little, and a `name` of one word may be a login. */
+static void add_words(struct subject_search *s, const char *field, const char *text, json_t *words)
+{
+    static const char separators[] = " ,.-";
+    if (strchr(text, '@') != NULL || (strcasecmp(field, "name") == 0 && !strchr(text, ' '))) {
+        return;
+    }
+    for (size_t bytes = 0; *text != '\0'; text += bytes + (bytes == 0)) {
+        bytes = strcspn(text, separators);
+        (void)subject_have(s, bytes < 2 || json_object_setn(words, text, bytes, json_true()) == 0);
+    }
+}
+
+static json_t *words_of(struct subject_search *s, const struct subject_site *site, size_t person)
+{
+    const json_t *row = json_array_get(site->rows, site->own[person] - 1);
+    json_t *words = json_object(), *texts = json_array();
+    struct dr_str folded = {0};
+    const bool is_masked =
+        site->action == DR_SUBJECT_MASK && s->is_on_record != NULL && s->is_on_record[person];
+    for (size_t i = 0; !is_masked && i < json_array_size(site->names); i++) {
+        const char *field = json_string_value(json_array_get(site->names, i));
+        (void)json_array_clear(texts);
+        subject_extract(s, row, field, texts);
+        const json_t *text = json_array_get(texts, 0);
+        if (text != NULL) {
+            dr_unicode_fold(json_string_value(text), json_string_length(text), &folded);
+            add_words(s, field, dr_str_text(&folded), words);
+        }
+    }
+    (void)subject_have(s, !folded.is_short);
+    dr_str_fini(&folded);
+    json_decref(texts);
+    return words;
+}
+
+/* If the map says that both places hold people, one name must contain the other. If that is only
+ * a guess, a common word is enough. */
+static bool differ(struct subject_search *s, const struct subject_site *a,
+                   const struct subject_site *b, size_t person)
+{
+    const bool is_stated = json_is_true(a->place->people) && json_is_true(b->place->people);
+    if (!is_stated && strcmp(a->place->url, b->place->url) != 0) {
+        return false;
+    }
+    json_t *own = words_of(s, a, person), *other = words_of(s, b, person);
+    size_t common = 0;
+    const char *word;
+    json_t *ignored;
+    json_object_foreach(own, word, ignored)
+    {
+        common += json_object_get(other, word) != NULL;
+    }
+    const bool is_within = common == json_object_size(own) || common == json_object_size(other);
+    json_decref(own);
+    json_decref(other);
+    return !is_within && (is_stated || common == 0);
+}
+
+bool subject_has_other_name(struct subject_search *s, const struct subject_site *site,
+                            size_t person)
+{
+    for (size_t i = 0; i < s->map->place_count; i++) {
+        const struct subject_site *other = s->site[i];
+        if (other != site && other->is_person && other->own[person] != 0 &&
+            differ(s, site, other, person)) {
+            return true;
+        }
+    }
+    return false;
+}
