@@ -97,9 +97,23 @@ def an_address_is_found_in_any_text(s):
     facts = s.erase_and_undo(["email=ann@t.example"], {"boarders": ""})
     s.sql("DROP TABLE admin_log; DROP TABLE big_mails; DROP TABLE big_plain; DROP TABLE digits;")
     assert found(facts) == {("admin_log", "object_repr"): 2, ("admin_log", "bemerkung"): 2, ("admin_log", "cc"): 1,
-                            ("big_mails", "line"): 1}, facts
-    assert [row["table"].split(".")[1] for row in facts["partly_searched"]] == ["big_plain"]
-    assert (facts["verified"], facts["not_searched"]) == (False, [])
+                            ("big_mails", "line"): 1, ("big_plain", "line"): 1}, facts
+    assert (facts["verified"], facts["not_searched"], facts["partly_searched"]) == (False, [], [])
+
+
+@case("sqlite", long=("sqlite", "postgres"))
+def free_text_that_was_not_read_is_not_verified(s):
+    s.sql("""CREATE TABLE sailors (id int PRIMARY KEY, email text); INSERT INTO sailors VALUES (1, 'ann@s.example');
+        CREATE TABLE huge_log AS WITH RECURSIVE n (i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n WHERE i < 1000000)
+            SELECT CAST('up' AS text) AS state, CAST('' AS text) AS line FROM n;""")
+    verdicts = []
+    for excused in ("other", "huge_log.state", "huge_log.state: a word, huge_log.line", "huge_log"):
+        s.write_map("\n  sailors: {store: db, find: {email: email}}\nnot_personal: {db: {%s: machines}}" % excused)
+        facts = s.erase_and_undo(["email=ann@s.example"], {"sailors": ""})
+        assert [(row["table"].split(".")[1], row["columns"]) for row in facts["partly_searched"]] == [("huge_log", 2)]
+        verdicts.append((facts["verified"], facts["stores"][0]["verified"]))
+    s.sql("DROP TABLE huge_log;")
+    assert verdicts == [(False, False), (False, False), (True, True), (True, True)]
 
 
 @case("sqlite", "postgres", "mariadb", long=ALL)
@@ -125,8 +139,7 @@ def an_id_that_cannot_occur_by_chance_is_found_under_any_name(s):
     s.sql("".join(f"DROP TABLE {name};" for name in ("flights", "fees", "tens", "big_legs", "big_keys")))
     assert found(facts) == {("flights", "wer"): 1, ("flights", "path"): 1, ("flights", "crew"): 1,
                             ("big_legs", "wer"): 1}, facts
-    assert [(row["table"].split(".")[1], row["columns"]) for row in facts["partly_searched"]] == [("big_keys", 2)]
-    assert (facts["verified"], facts["not_searched"]) == (False, [])
+    assert (facts["verified"], facts["not_searched"], facts["partly_searched"]) == (False, [], [])
 
 
 @case("sqlite", "postgres", "mariadb", long=ALL)

@@ -306,8 +306,8 @@ static void print_list(json_t *list, struct dr_str *out)
 
 json_t *dr_certificate_verdict(struct dr_queue *q, int64_t op_id)
 {
-    static const char *const keys[] = {"verified", "result", "still_found", "not_searched",
-                                       "refused"};
+    static const char *const keys[] = {"verified",     "result",          "still_found",
+                                       "not_searched", "partly_searched", "refused"};
     struct dr_err ignored = {0};
     json_t *facts = NULL, *verdict = NULL;
     if (dr_certificate_read(q, op_id, &facts, &ignored) == DR_OK &&

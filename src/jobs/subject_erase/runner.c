@@ -237,11 +237,12 @@ static enum dr_code add_search(struct certifier *c, int64_t step_id, struct dr_e
 /* Whether a row of the independent search is about the store, and unless it is NULL, the table. */
 static bool is_listed(const struct certifier *c, const json_t *store, const json_t *table)
 {
-    const json_t *lists[] = {c->found, c->unsearched};
-    for (size_t k = 0; k < 2; k++) {
+    const json_t *lists[] = {c->found, c->unsearched, c->partly};
+    for (size_t k = 0; k < sizeof lists / sizeof lists[0]; k++) {
         for (size_t i = 0; i < json_array_size(lists[k]); i++) {
             const json_t *row = json_array_get(lists[k], i), *own = json_object_get(row, "table");
             if (json_equal(json_object_get(row, "store"), store) &&
+                !json_is_true(json_object_get(row, "not_personal")) &&
                 (table == NULL || json_equal(own, table) ||
                  strstr(json_string_value(own), ".*") != NULL)) {
                 return true;
@@ -361,6 +362,13 @@ static const char *doubt_of(const struct certifier *c, const json_t *facts)
     if (json_array_size(c->unsearched) > 0) {
         return "NOT VERIFIED EVERYWHERE. Some tables could not be searched afterwards.";
     }
+    for (size_t i = 0; i < json_array_size(c->partly); i++) {
+        if (json_is_false(json_object_get(json_array_get(c->partly, i), "not_personal"))) {
+            return "NOT VERIFIED EVERYWHERE. The free text of some tables was not searched in "
+                   "full. If it cannot name people, list those tables or columns under "
+                   "\"not_personal\".";
+        }
+    }
     if (number_in(facts, "places_not_searched") > 0) {
         return "NOT VERIFIED EVERYWHERE. Some places need an identity that the request lacked. "
                "The others were erased, and a second search found nothing more in them.";
@@ -387,8 +395,8 @@ static const char *result_of(const json_t *facts)
         return "Verified, except for items under a legal hold. Erase again when it is released.";
     }
     if (json_array_size(json_object_get(facts, "partly_searched")) > 0) {
-        return "Verified in the map's places and in all likely columns, except what is listed as "
-               "kept. The free text of some tables was only partly searched.";
+        return "Verified, except what is listed as kept, and free text that the map "
+               "calls not personal.";
     }
     return number_in(facts, "deleted") + number_in(facts, "masked") + number_in(facts, "kept") == 0
                ? "Verified. Two searches found nothing to erase in any place of the map."

@@ -44,21 +44,29 @@ static const char *last_column(const struct dr_sql_foreign_key *k)
     return k->child_column[k->columns.count - 1];
 }
 
-/* Whether "not_personal" has the key's parent, or with a `column` that column of it. */
+bool subject_is_excused(const json_t *reasons, const char *schema, const char *table,
+                        const char *column)
+{
+    char *name = dr_asprintf("%s.%s%s%s", schema, table, column != NULL ? "." : "",
+                             column != NULL ? column : "");
+    const bool is_so =
+        name != NULL && (json_object_get(reasons, name) != NULL ||
+                         json_object_get(reasons, name + strlen(schema) + 1) != NULL);
+    dr_free(name);
+    return is_so;
+}
+
 static bool is_excused(const struct subject_search *s, const struct subject_site *site,
                        const struct dr_sql_foreign_key *k, const char *column)
 {
-    const json_t *reasons = json_object_get(s->map->not_personal, site->place->store);
-    const char *name = dr_arena_printf(s->arena, "%s.%s%s%s", k->parent_schema, k->parent_table,
-                                       column != NULL ? "." : "", column != NULL ? column : "");
-    return name != NULL && (json_object_get(reasons, name) != NULL ||
-                            json_object_get(reasons, name + strlen(k->parent_schema) + 1) != NULL);
+    return subject_is_excused(json_object_get(s->map->not_personal, site->place->store),
+                              k->parent_schema, k->parent_table, column);
 }
 
 static bool leaves_map(const struct subject_search *s, const struct subject_site *site,
                        const struct dr_sql_foreign_key *k)
 {
-    bool does = leads_to(site->table, k, k->parent_schema, k->parent_table) &&
+    bool does = k->columns.count > 0 && k->columns.count <= DR_KEY_PARTS_MAX &&
                 !dr_guess_is_mention(last_column(k)) && !dr_guess_is_lookup(k->parent_table);
     for (size_t i = 0; does && i < s->site_count; i++) {
         const struct subject_site *other = s->site[i];

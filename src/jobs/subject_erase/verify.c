@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The independent search: counts the people's values in every column of a store that may hold them.
- * A server only narrows the rows down. Any text may hold an address or a rare id, so a sample of
- * each SQL table decides whether the table is read. A worker's thread.
+ * A server only narrows the rows down. Any text may hold an address or a rare id, so free text is
+ * read too, except in a huge table whose first rows hold nobody's. A worker's thread.
  *
- * COMMAND: {"store": URL, "name", "is_sql", "kinds": {NAME: KIND},
+ * COMMAND: {"store": URL, "name", "is_sql", "kinds": {NAME: KIND}, "not_personal": as in the map,
  *           "databases": {NAME: {TABLE: MAPPED}}}
  * MAPPED: {"key": COLUMN, "ids": NAME OF A KIND, "kept": ROWS,
  *          "kept_ids": {ID IN HEX: true}, or null if unknown, "id_columns": [COLUMN],
@@ -527,8 +527,48 @@ static enum dr_code note_failure(struct verifier *v, const json_t *table, enum d
     return DR_OK;
 }
 
+/* Whether "not_personal" has the table, or each of its free columns. */
+static bool is_excused(const struct verifier *v, const struct target *t)
+{
+    const json_t *excused = json_object_get(v->command, "not_personal");
+    const char *database = text_in(t->table, "database"), *table = text_in(t->table, "name");
+    bool is_so = true;
+    for (size_t i = 0; is_so && i < json_array_size(t->probes); i++) {
+        const json_t *probe = json_array_get(t->probes, i);
+        is_so = !is_set(probe, "is_free") || subject_is_excused(excused, database, table, NULL) ||
+                subject_is_excused(excused, database, table, text_in(probe, "column"));
+    }
+    return is_so;
+}
+
+static enum dr_code take_huge(void *is_huge, DR_UNUSED const struct dr_value *value,
+                              DR_UNUSED uint32_t count, DR_UNUSED struct dr_err *err)
+{
+    *(bool *)is_huge = true;
+    return DR_OK;
+}
+
+static enum dr_code check_huge(struct verifier *v, const struct target *t, bool *is_huge_out,
+                               struct dr_err *err)
+{
+    struct dr_str sql = {0};
+    *is_huge_out = number_in(t->table, "rows") > FREE_TEXT_ROWS_MAX || is_excused(v, t);
+    if (*is_huge_out || v->db == NULL) {
+        return DR_OK;
+    }
+    dr_str_add(&sql, "SELECT 1 FROM ");
+    add_table(t, &sql);
+    dr_str_addf(&sql, " LIMIT 1 OFFSET %d", FREE_TEXT_ROWS_MAX);
+    const enum dr_code rc =
+        sql.is_short ? dr_fail_nomem(err)
+                     : dr_sqldb_query(v->db, sql.data, NULL, 0, take_huge, is_huge_out, err);
+    dr_str_fini(&sql);
+    return rc;
+}
+
 static void drop_free_probes(struct verifier *v, const struct target *t)
 {
+    const bool is_harmless = is_excused(v, t);
     int count = 0;
     for (size_t i = json_array_size(t->probes); i-- > 0;) {
         const json_t *probe = json_array_get(t->probes, i),
@@ -538,21 +578,23 @@ static void drop_free_probes(struct verifier *v, const struct target *t)
         count += is_set(probe, "is_free") && json_array_remove(t->probes, i) == 0 && !is_repeat;
     }
     if (count > 0) {
-        report(v, "partly_searched", t->table, json_pack("{s:i}", "columns", count));
+        report(v, "partly_searched", t->table,
+               json_pack("{s:i, s:b}", "columns", count, "not_personal", is_harmless));
     }
 }
 
 static enum dr_code search_target(struct verifier *v, const struct target *t, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
+    bool is_huge = false;
     v->current = t;
     if (v->db == NULL && is_set(t->table, "is_missing")) {
         return DR_NOT_FOUND;
     }
-    if (t->is_large && !t->has_anybody) {
+    enum dr_code rc = t->is_large && !t->has_anybody ? check_huge(v, t, &is_huge, err) : DR_OK;
+    if (is_huge) {
         drop_free_probes(v, t);
     }
-    if (json_array_size(t->probes) > 0 && (t->is_large || t->has_candidates)) {
+    if (rc == DR_OK && json_array_size(t->probes) > 0 && (t->is_large || t->has_candidates)) {
         rc = v->db != NULL ? read_rows(v, err) : read_documents(v, err);
     }
     for (size_t i = 0; i < json_array_size(t->probes); i++) {

@@ -279,6 +279,8 @@ json_t *subject_verify_commands(struct subject_search *s)
             subject_put(s, store, "store", json_string(place->url));
             subject_put(s, store, "name", json_string(place->store));
             subject_put(s, store, "is_sql", json_boolean(place->kind == DR_SUBJECT_SQL));
+            (void)json_object_update(member(s, store, "not_personal"),
+                                     json_object_get(s->map->not_personal, place->store));
             add_site(&p, s->site[i], member(s, store, "databases"));
         }
     }

@@ -5,7 +5,8 @@
 
 #include "jobs/subject_erase/kind_private.h"
 
-enum { SAMPLE_ROWS = 10000, TABLES_PER_SAMPLE = 16, RARE_BYTES_MIN = 16, RARE_BYTES_MAX = 128 };
+enum { SAMPLE_ROWS = 10000, FREE_TEXT_ROWS_MAX = 1000000, TABLES_PER_SAMPLE = 16 };
+enum { RARE_BYTES_MIN = 16, RARE_BYTES_MAX = 128 };
 
 /* A table or collection that is searched. */
 struct target {
