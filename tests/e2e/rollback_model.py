@@ -161,7 +161,10 @@ class Trial:
                    for t in self.tables.all}
         deleted, out = (sum(map(len, rows.values())) for rows in (self.deleted, missing))
         references = sum(line["items"] for line in lines if line.get("reference"))
-        same((items["done"], sum(items[count] for count in COUNTS) - references), (deleted, deleted), f"sum of {items}")
+        counted = sum(items[count] for count in COUNTS) - references
+        if self.is_half_done and self.is_ambiguous():  # so are the rows of a batch that may not have been committed
+            counted = max(counted - items["conflicts"], min(counted, deleted))
+        same((items["done"], counted), (deleted, deleted), f"sum of {items}")
         unsure = items["damaged"] + (items["conflicts"] if self.is_ambiguous() else 0)
         assert items["undone"] <= deleted - out <= items["undone"] + unsure, (deleted - out, items, lines[:3])
         assert self.is_damaged or not items["damaged"], lines

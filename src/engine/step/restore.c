@@ -216,26 +216,18 @@ struct counts {
     uint64_t fate[DR_FATE_DAMAGED + 1];
 };
 
-/* An item that a probe has found in the store after a crash was hardly erased, so what is there now
- * is no conflict. No item of such a frame is left out of the batch. */
-static enum dr_code forgive_stayers(struct dr_step_run *run, uint64_t n, struct dr_err *err)
+/* Whether a rejected item of a frame in doubt needs no count of its own. One that a probe has found
+ * in the store after a crash was hardly erased, so what is there now is no conflict. One that a
+ * newer frame holds as well has had its turn there, unless the probe has missed it: without a key,
+ * the newer one is then only an identical row. */
+static bool is_settled(const struct dr_step_run *run, const struct dr_item *item,
+                       enum dr_archive_outcome guess)
 {
-    const struct dr_batch *b = run->env->batch;
-    const struct dr_archive_item *item = NULL;
-    uint64_t count = 0;
-    enum dr_code rc = dr_archive_read(run->reader, n, &item, &count, err);
-    for (uint64_t i = 0; rc == DR_OK && count == b->count && i < count; i++) {
-        const struct dr_reject *reject = b->item[i].reject;
-        if (reject != NULL && item[i].guess == DR_ARCHIVE_STAYED &&
-            dr_reject_fate(reject->cause) == DR_FATE_CONFLICT) {
-            b->item[i].reject = NULL;
-        }
-    }
-    return rc;
+    const bool is_conflict = dr_reject_fate(item->reject->cause) == DR_FATE_CONFLICT;
+    return (is_conflict && guess == DR_ARCHIVE_STAYED) ||
+           ((is_conflict || guess != DR_ARCHIVE_DELETED) && dr_seen_has(&run->seen, item));
 }
 
-/* Unless this frame is certain to have erased it, an item that a newer frame holds as well has had
- * its turn there. */
 static enum dr_code count_rejects(struct dr_step_run *run, uint64_t n, struct counts *c,
                                   struct dr_err *err)
 {
@@ -244,21 +236,26 @@ static enum dr_code count_rejects(struct dr_step_run *run, uint64_t n, struct co
     const bool is_certain = frame.deleted + frame.stayed > 0;
     struct dr_undo *undo = run->env->undo;
     const char *table = dr_step_frame_range(run).collection;
-    enum dr_code rc = is_certain ? DR_OK : forgive_stayers(run, n, err);
+    const struct dr_archive_item *item = NULL;
+    uint64_t count = 0;
+    enum dr_code rc = is_certain ? DR_OK : dr_seen_add_newer(&run->seen, run->reader, n, err);
+    if (rc == DR_OK && !is_certain) {
+        rc = dr_archive_read(run->reader, n, &item, &count, err);
+    }
     for (uint64_t i = 0; rc == DR_OK && i < b->count; i++) {
         const struct dr_reject *reject = b->item[i].reject;
         if (reject == NULL) {
             continue;
         }
-        const enum dr_fate fate = dr_reject_fate(reject->cause);
         const bool awaits_table = reject->cause == DR_REJECT_TABLE_MISSING && undo->creates_tables;
-        rc = is_certain ? DR_OK : dr_seen_add_newer(&run->seen, run->reader, n, err);
-        if (awaits_table || (!is_certain && dr_seen_has(&run->seen, &b->item[i]))) {
+        if (awaits_table ||
+            (!is_certain && is_settled(run, &b->item[i],
+                                       count == b->count ? item[i].guess : DR_ARCHIVE_UNKNOWN))) {
             c->back++;
             c->written += awaits_table;
             continue;
         }
-        c->fate[fate]++;
+        c->fate[dr_reject_fate(reject->cause)]++;
         dr_undo_list(undo, run->lease->mark.undo_position, table, reject);
     }
     return rc;

@@ -333,8 +333,11 @@ bool family_journal_is_last_void(struct family_run *r)
     family_witness_judge(r);
     struct family_entry e =
         is_in_doubt(r) ? family_journal_read(r, r->frame_count - 1) : (struct family_entry){0};
-    bool is_void = (e.manifest != NULL && family_witness_has_voided(r, e.number)) ||
-                   !family_witness_says_committed(&r->db, json_object_get(e.manifest, "witnesses"));
+    const bool is_void =
+        e.manifest != NULL &&
+        (family_witness_has_voided(r, e.number) ||
+         !family_witness_says_committed(&r->db, json_object_get(e.manifest, "witnesses")) ||
+         family_witness_finds_all(r, e.number));
     if (is_void) {
         load_state(r, json_object_get(e.manifest, "before"));
     }

@@ -167,6 +167,8 @@ bool family_witness_says_committed(struct family_db *db, const json_t *witnesses
 /* Looks at all rows of the frames in doubt (engine/step/verdict.h), and asks for one result. */
 void family_witness_judge(struct family_run *r);
 bool family_witness_has_voided(const struct family_run *r, uint64_t n);
+/* Whether no row of the frame is missing. This holds after a migration that misleads witnesses. */
+bool family_witness_finds_all(struct family_run *r, uint64_t n);
 
 /* ---- originals.c ---- */
 

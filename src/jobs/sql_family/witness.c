@@ -152,6 +152,17 @@ static enum dr_code probe_frame(void *arg, uint64_t n, struct dr_tally *tally, s
     return family_result(&r->db, err);
 }
 
+bool family_witness_finds_all(struct family_run *r, uint64_t n)
+{
+    struct dr_tally tally = {0};
+    struct dr_err err = {0};
+    const enum dr_code rc = family_ok(&r->db) ? probe_frame(r, n, &tally, &err) : DR_OK;
+    if (rc != DR_OK && dr_code_retry(rc) != DR_RETRY_NEVER) {
+        family_fail(&r->db, rc, "%s", err.msg);
+    }
+    return rc == DR_OK && tally.absent == 0 && tally.witnesses > 0;
+}
+
 void family_witness_judge(struct family_run *r)
 {
     const struct dr_step_doubt doubt = {r->env, r->lease, r->reader, r->writer, probe_frame, r};
