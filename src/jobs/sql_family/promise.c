@@ -148,12 +148,11 @@ static void erase_some(struct family_run *r, struct family_table *t)
     r->rows_max = ROWS_MAX;
     r->bytes_max = BYTES_MAX;
     family_frame_begin(r);
-    family_rows_read(
-        db, &keys,
-        family_text(db, "SELECT %s FROM %s%s LIMIT %d", t->handle.text,
-                    family_census_chosen(r->model, t),
-                    t->is_cyclic ? family_text(db, " ORDER BY %s DESC", t->key.text) : "",
-                    FAMILIES_MAX)); /* the end of a chain */
+    family_rows_read(db, &keys,
+                     family_text(db, "SELECT %s FROM %s ORDER BY %s%s LIMIT %d", t->handle.text,
+                                 family_census_chosen(r->model, t), t->key.text,
+                                 t->is_cyclic ? " DESC" : "", /* the end of a chain */
+                                 FAMILIES_MAX));
     family_set(db, db->sql->use_indexes);
     family_purge_rows(r, family_handles(db, t, family_by_key(db, &keys), db->sql->lock));
 }
