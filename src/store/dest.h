@@ -24,6 +24,7 @@ struct dr_dest_survey {
     bool takes_doubles;     /* out: no unique key keeps a row from being written twice */
     const char *new_ledger; /* out: the name of the ledger if it will be created, or NULL */
     const char *warning;    /* out: for the plan, or NULL */
+    const char *identity;   /* out: the words of a server's database, or NULL */
 };
 /* DR_REFUSED if the move or its rollback would fail. Only reads. Texts are in the arena. */
 DR_MUST enum dr_code dr_dest_survey(struct dr_dest_survey *s, struct dr_arena *a,
@@ -45,13 +46,14 @@ DR_MUST enum dr_code dr_dest_restrict(struct dr_sqldb *source, const struct dr_d
 /* ---- moving ---- */
 
 struct dr_dest;
-/* `job` is JSON with "dest", "dest_database" and "dest_table". Keeps `op_uid`. Connects when it is
- * first needed. */
+/* `job` is JSON with "dest", "dest_database" and "dest_table". Its "moment" may have the survey's
+ * "dest_identity". Keeps `op_uid`. Connects when it is first needed. */
 DR_MUST enum dr_code dr_dest_create(const char *job, const char *op_uid, struct dr_dest **out,
                                     struct dr_err *err);
 void dr_dest_destroy(struct dr_dest *d); /* accepts NULL */
 
-/* Creates what is missing for batches with this schema. Call it before a frame is archived. */
+/* Creates what is missing for batches with this schema. Call it before a frame is archived.
+ * DR_REFUSED if the destination is neither recognised nor the database of the plan. */
 DR_MUST enum dr_code dr_dest_prepare(struct dr_dest *d, const char *source_url, const char *schema,
                                      struct dr_err *err);
 /* DR_REFUSED unless this is a destination that the operation has prepared. Only reads. */

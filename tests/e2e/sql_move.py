@@ -316,6 +316,22 @@ def the_password_of_the_destination_is_hidden_and_may_change(db):
     m.check_back()
 
 
+@case("postgres")
+def no_row_goes_to_another_database_than_that_of_the_plan(db):
+    m = Move(db)
+    db.admin("CREATE DATABASE past OWNER drover; CREATE DATABASE other OWNER drover;")
+    swap = "".join(f"ALTER DATABASE {old} RENAME TO {new};"
+                   for old, new in (("past", "spare"), ("other", "past"), ("spare", "other")))
+    m.run(dest=db.url.rsplit("/", 1)[0] + "/past", fault="worker.leased=kill", code=KILLED)
+    db.admin(swap)
+    assert "another database" in db.drover("run", "1", "--yes", code=BLOCKED)  # wording: the cause has no code
+    assert m.rows() == m.whole
+    db.admin(swap)
+    db.drover("quarantine", "retry", "1")
+    db.drover("run", "1", "--yes")
+    assert sorted(m.rows() + m.due) == m.whole
+
+
 @case("sqlite")
 def a_history_file_is_created_and_may_move_or_be_left_alone(db):
     m = Move(db)

@@ -394,5 +394,11 @@ enum dr_code dr_sql_purge_resolve(struct dr_request *r, const struct dr_survey *
          json_object_set_new(r->json, "dest_table", json_string(to->table)) != 0)) {
         rc = dr_fail_nomem(err);
     }
+    const char *identity = dr_sql_purge_of(r)->move.identity;
+    json_t *moment = json_object_get(r->json, "moment");
+    if (rc == DR_OK && identity != NULL && moment != NULL &&
+        json_object_set_new(moment, "dest_identity", json_string(identity)) != 0) {
+        rc = dr_fail_nomem(err);
+    }
     return rc;
 }

@@ -9,6 +9,7 @@
 #include "base/file.h"
 #include "obs/log.h"
 #include "store/dest/dest_private.h"
+#include "store/identity.h"
 #include "store/sql_walk/sql_batch.h"
 
 enum { BLOCK_BYTES = 64 * 1024, SHOWN_BYTES = 256 };
@@ -186,6 +187,24 @@ static enum dr_code mark_destination(const struct dr_dest *d, struct dr_err *err
     return rc == DR_OK ? dr_sqldb_commit(d->db, err) : rc;
 }
 
+/* Until the ledger has the operation's mark, only the server's identity can tell. */
+static enum dr_code check_planned(const struct dr_dest *d, struct dr_err *err)
+{
+    const json_t *moment = json_object_get(d->job, "moment");
+    const char *planned = json_string_value(json_object_get(moment, "dest_identity"));
+    const dr_wall_ms planned_at = json_integer_value(json_object_get(moment, "at_us")) / 1000;
+    struct dr_store_identity found = {0};
+    if (planned == NULL || d->is_recognised) {
+        return DR_OK;
+    }
+    const enum dr_code rc = dr_identity_read_sql(d->db, &(unsigned){0}, &found, err);
+    return rc == DR_OK && dr_identity_is_other(planned, planned_at, found.database)
+               ? dr_fail(err, DR_REFUSED,
+                         "its address leads to another database than at the plan; correct that "
+                         "and retry, or stop the operation and run its job again")
+               : rc;
+}
+
 enum dr_code dr_dest_prepare(struct dr_dest *d, const char *source_url, const char *schema,
                              struct dr_err *err)
 {
@@ -196,6 +215,9 @@ enum dr_code dr_dest_prepare(struct dr_dest *d, const char *source_url, const ch
     enum dr_code rc = create_file(dest_file_of(d->to.url, path), err);
     if (rc == DR_OK) {
         rc = connect_once(d, err);
+    }
+    if (rc == DR_OK) {
+        rc = check_planned(d, err);
     }
     if (rc == DR_OK) {
         rc = create_tables(d, source_url, schema == NULL ? "{}" : schema, err);

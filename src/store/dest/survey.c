@@ -8,6 +8,7 @@
 #include "base/url.h"
 #include "obs/log.h"
 #include "store/dest/dest_private.h"
+#include "store/identity.h"
 #include "store/sql_walk/sql_promise.h"
 
 enum { SHOWN_BYTES = 256 };
@@ -114,6 +115,12 @@ static enum dr_code open_destination(struct survey *x, struct dr_err *err)
     }
     if (rc == DR_OK && x->db != NULL && dr_sqldb_info(x->db)->is_read_only) {
         rc = dr_fail(err, DR_REFUSED, "it is read-only");
+    }
+    if (rc == DR_OK && x->dialect != DR_SQL_SQLITE) {
+        struct dr_store_identity identity = {0};
+        rc = dr_identity_read_sql(x->db, &(unsigned){0}, &identity, err);
+        x->s->identity = dr_arena_strdup(x->arena, identity.database);
+        rc = rc == DR_OK && x->s->identity == NULL ? dr_fail_nomem(err) : rc;
     }
     return rc == DR_OK ? choose_schema(x, err) : rc;
 }
