@@ -548,19 +548,23 @@ def test_generated_columns_and_new_defaults_use_the_zone_of_the_server(site):
     is_postgres = site.kind == "postgres"
     day = "" if is_postgres else ", d date AS (date(at)) STORED"
     site.sql(f"CREATE TABLE t (id int PRIMARY KEY, at timestamp NULL{day});"
+             f"CREATE TABLE k (id int, at timestamp NULL{day});"
              "CREATE TABLE u (id int PRIMARY KEY); INSERT INTO u VALUES (1), (9)")
     site.db.query("SET timezone = 'UTC'" if is_postgres else "SET time_zone = '+00:00'")
     site.db.query("INSERT INTO t (id, at) VALUES (1, '2024-01-02 03:00'), (2, '2024-11-03 06:30'), (9, NULL)")
     site.db.query("SET timezone = DEFAULT" if is_postgres else "SET time_zone = DEFAULT")
-    for table in "tu":
-        site.purge("--table", table, "--where", "id < 9")
-    site.sql(f"ALTER TABLE u ADD seen {'timestamp' if is_postgres else 'datetime'} DEFAULT CURRENT_TIMESTAMP")
-    for op in "12":
+    site.db.query("INSERT INTO k (id, at) SELECT id, at FROM t")
+    for table in "tuk":
+        site.purge("--table", table, "--where", "id < 9", "--allow-no-key", "--allow-scan")
+    for table in "uk":
+        site.sql(f"ALTER TABLE {table} ADD seen {'timestamp' if is_postgres else 'datetime'} DEFAULT CURRENT_TIMESTAMP")
+    for op in "123":
         site.drover("rollback", op, "--yes")
     assert site.numbers("SELECT count(*) FROM u WHERE seen <= LOCALTIMESTAMP") == [2]
-    if not is_postgres:
-        assert site.numbers("SELECT day(d) FROM t WHERE id < 9 ORDER BY id") == [1, 3]
-        assert site.numbers("SELECT unix_timestamp(at) FROM t WHERE id = 2") == [1730615400]
+    assert site.numbers("SELECT count(*) FROM k WHERE id <> 2 AND seen <= LOCALTIMESTAMP") == [2]
+    for table in "" if is_postgres else "tk":
+        assert site.numbers(f"SELECT day(d) FROM {table} WHERE id < 9 ORDER BY id") == [1, 3]
+        assert site.numbers(f"SELECT unix_timestamp(at) FROM {table} WHERE id = 2") == [1730615400]
 
 
 @case(*INNODB)

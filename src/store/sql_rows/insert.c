@@ -223,28 +223,27 @@ static void insert_into_one(struct sql_run *r, struct sql_list items)
     t->needs_reading = t->needs_reading || (sql_rows_ok(r) && affected != items.count);
 }
 
-/* The server must fill a column in the zone in which it filled the other rows. On MariaDB, the hour
- * that occurs twice then needs a repair, which needs a key. */
+/* The server must fill a column in the zone in which it filled the other rows. DELETE triggers of a
+ * table without a key have seen UTC, so the triggers that take their work back see it too. */
 const char *sql_rows_zone_of(const struct sql_run *r, const struct sql_target *t)
 {
     const char *server = dr_sqldb_info(r->db)->zone;
-    const char *zone = t->fires || r->dialect == DR_SQL_MARIADB
-                           ? dr_sql_table_zone(r->db, t->table, DR_SQL_ON_INSERT)
-                           : NULL;
-    if (t->pair->is_foreign || r->load->is_history ||
-        (r->dialect != DR_SQL_POSTGRES && t->key.count == 0)) {
-        return NULL;
-    }
-    const bool is_filled =
-        t->has_default || (t->has_added && t->fires) || (t->needs_triggers && t->key.count == 0);
-    return zone == NULL && is_filled && server[0] != '\0' ? server : zone;
+    const bool is_filled = t->has_default || (t->has_added && t->fires) || t->needs_triggers;
+    const bool reads_zone =
+        (t->fires || r->dialect == DR_SQL_MARIADB) &&
+        dr_sql_table_reads_zone(t->table, DR_SQL_ON_INSERT) &&
+        (t->table->key.count > 0 || !dr_sql_table_fires_users(t->table, DR_SQL_ON_DELETE));
+    const bool is_own = !t->pair->is_foreign && !r->load->is_history;
+    return is_own && (is_filled || reads_zone) && server[0] != '\0' ? server : NULL;
 }
 
+/* On MariaDB, a time in the hour that occurs twice needs a repair afterwards, which needs a key. */
 static void insert_in_zone(struct sql_run *r, struct sql_list items)
 {
     struct sql_target *t = items.at[0]->target;
     while (sql_rows_ok(r) && items.count > 0) {
-        const size_t count = sql_rows_enter_zone(r, sql_rows_zone_of(r, t), items, &t->key);
+        const size_t count = sql_rows_enter_zone(r, sql_rows_zone_of(r, t), items,
+                                                 t->key.count > 0 ? &t->key : &t->compared);
         t->needs_reading |= r->is_local && r->dialect == DR_SQL_MARIADB;
         insert_into_one(r, (struct sql_list){items.at, count});
         sql_rows_use_zone(r, false);
