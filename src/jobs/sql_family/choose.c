@@ -101,9 +101,12 @@ static void sieve(struct family_run *r, const struct family_entry *e, struct fam
 
 static void aim(const struct dr_aim *to, struct family_section *s)
 {
-    s->shape.schema = to->schema != NULL ? to->schema : s->shape.schema;
+    if (to->schema != NULL) {
+        s->shape.is_elsewhere |= strcmp(s->shape.schema, to->schema) != 0;
+        s->shape.schema = to->schema;
+    }
     if (to->table != NULL) {
-        s->shape.is_elsewhere = strcmp(s->shape.table, to->table) != 0;
+        s->shape.is_elsewhere |= strcmp(s->shape.table, to->table) != 0;
         s->shape.table = to->table;
         s->parents = s->children = NULL;
     }

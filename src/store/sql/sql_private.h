@@ -388,10 +388,10 @@ void sql_store_settle_doubles(struct sql_store_change *c);
 /* ---- erase.c, take.c, keyless.c ---- */
 enum dr_code sql_store_take(void *impl, const struct dr_range *r, struct dr_take *take,
                             struct dr_err *err);
-/* Whether DELETE returns its rows and can be rolled back, so that they may be examined afterwards.
- */
 /* Whether a DELETE may hold the expression, and so run in its time zone. */
 bool sql_store_may_delete_by_expression(const struct sql_store_change *c);
+/* Whether DELETE returns its rows and can be rolled back, so that they may be examined afterwards.
+ */
 bool sql_store_can_delete_first(const struct sql_store *s, const struct sql_store_table *t);
 /* Together these make a DELETE fail with DR_BUSY rather than wait for a row. */
 enum dr_code sql_store_limit_lock_waits(struct sql_store *s, struct dr_err *err);
