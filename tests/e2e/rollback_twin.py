@@ -549,7 +549,8 @@ def test_generated_columns_and_new_defaults_use_the_zone_of_the_server(site):
     day = "" if is_postgres else ", d date AS (date(at)) STORED"
     site.sql(f"CREATE TABLE t (id int PRIMARY KEY, at timestamp NULL{day});"
              f"CREATE TABLE k (id int, at timestamp NULL{day});"
-             "CREATE TABLE u (id int PRIMARY KEY); INSERT INTO u VALUES (1), (9)")
+             + "ALTER TABLE k REPLICA IDENTITY FULL;" * is_postgres
+             + "CREATE TABLE u (id int PRIMARY KEY); INSERT INTO u VALUES (1), (9)")
     site.db.query("SET timezone = 'UTC'" if is_postgres else "SET time_zone = '+00:00'")
     site.db.query("INSERT INTO t (id, at) VALUES (1, '2024-01-02 03:00'), (2, '2024-11-03 06:30'), (9, NULL)")
     site.db.query("SET timezone = DEFAULT" if is_postgres else "SET time_zone = DEFAULT")
