@@ -83,6 +83,37 @@ def a_customer_with_an_employees_address_is_not_the_employee(s):
 
 
 @case("sqlite")
+def rows_of_guests_and_of_customers_are_not_the_persons(s):
+    s.sql("""CREATE TABLE desk_staff (id int PRIMARY KEY, email text); CREATE TABLE desk_clients (id int PRIMARY KEY);
+        CREATE TABLE threads (id int PRIMARY KEY, staff_id int NOT NULL REFERENCES desk_staff);
+        CREATE TABLE answers (id int PRIMARY KEY, thread_id int NOT NULL REFERENCES threads,
+                              staff_id int REFERENCES desk_staff, username text);
+        CREATE TABLE deals (id int PRIMARY KEY, staff_id int REFERENCES desk_staff, client int REFERENCES desk_clients);
+        INSERT INTO desk_staff VALUES (1, 'a@desk'), (2, 'b@desk'); INSERT INTO desk_clients VALUES (1);
+        INSERT INTO threads VALUES (1, 1), (2, 2); INSERT INTO deals VALUES (1, 2, 1);
+        INSERT INTO answers VALUES (1, 1, NULL, 'Gus'), (2, 2, 2, 'bob'), (3, 2, NULL, '');""")
+    s.write_map("""
+      desk_staff: {store: db, find: {email: email}, people: true,
+                   children: {answers: {owners: [thread_id, staff_id]}}}""")
+    assert "Gus" not in s.subject("export", "email=a@desk")
+    s.subject("erase", "email=a@desk", "--yes", code=REFUSED)
+    assert s.erase_and_undo(["email=b@desk"], {"answers": "1", "deals": "1"})["references_cleared"] == 1
+
+
+@case("postgres")
+def a_draft_finds_history_rows_by_id_and_takes_no_setting_for_an_address(s):
+    s.sql("""CREATE SCHEMA past; CREATE TABLE past.users (id int PRIMARY KEY, email text, login text);
+        CREATE TABLE past.versions (version int PRIMARY KEY, id int NOT NULL, email text, login text);
+        CREATE TABLE past.inboxes (id int PRIMARY KEY, email_box_user text);
+        INSERT INTO past.users VALUES (1, 'ann@h', 'ann'), (2, 'bob@h', 'bob');
+        INSERT INTO past.versions VALUES (1, 1, 'old@h', 'ann'), (2, 2, 'ann@h', 'bob');
+        INSERT INTO past.inboxes VALUES (1, 'ann@h');""")
+    draft = s.drover("subject", "map", "--url", s.url, "--database", "past", "--quiet")
+    s.write_map(draft.split("\nplaces:")[1], "[email, user_id]")
+    assert not s.erase_and_undo(["email=ann@h"], {"past.versions": "2", "past.inboxes": "1"})["verified"]
+
+
+@case("sqlite")
 def an_id_that_was_given_out_again_is_not_erased_again(s):
     s.sql("""CREATE TABLE tenants (id int PRIMARY KEY, email text);
         INSERT INTO tenants VALUES (1, 'a@t'), (2, 'b@t');""")

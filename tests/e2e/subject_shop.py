@@ -141,17 +141,19 @@ def find_and_export_show_one_person(shop):
 @case
 def a_subdocument_that_mentions_the_person_is_cleared_whole_and_not_exported(shop):
     shop.documents.insert("shop", "chats", [
-        {"_id": n, "editedBy": {"id": 4, "name": "ann"}, "text": "secret"} for n in (1, 2)])
+        {"_id": n, "editedBy": {"id": 4, "name": "ann"}, "starred": [{"_id": 4}], "text": "secret"} for n in (1, 2)])
     write_map(shop, """
       users: {store: shop, find: {id: id}, action: keep, reason: test}
-      chats: {store: docs, database: shop, find: {editedBy.id: users.id}, mask: {editedBy: null}}""")
+      chats: {store: docs, database: shop, find: {editedBy.id: users.id}, mask: {editedBy: null}}
+      stars: {store: docs, database: shop, collection: chats, find: {starred._id: users.id}, mask: {starred: null}}""")
     shop.run("mongodb", "purge", "--url", "docs", "--database", "shop", "--collection", "chats", "--filter",
              '{"_id": 1}', "--yes")
     assert "secret" not in shop.run("subject", "export", "id=4")
     shop.run("subject", "erase", "id=4", "--yes")
     shop.run("rollback", "1", "--yes")
-    assert sorted(shop.documents.find("shop", "chats"), key=lambda chat: chat["_id"]) == [
-        {"_id": n, "editedBy": None, "text": "secret"} for n in (1, 2)]
+    chats = shop.documents.find("shop", "chats")
+    assert [(chat["editedBy"], any(chat["starred"] or ()), chat["text"]) for chat in chats] == [
+        (None, False, "secret")] * 2
 
 
 @case

@@ -307,3 +307,57 @@ def materialized_views_and_arrays_are_searched(s):
         {(("digest", "user_id"), 1), (("digest", "email"), 1), (("chats", "user_ids"), 1)}, []), facts
     s.write_map(places + "\n  chats: {store: db, database: viewed, find: {user_ids: users.id}}")
     assert "user_ids" in s.subject("find", "email=ann@m", code=INPUT)
+
+
+@case("sqlite", "postgres", long=ALL)
+def other_spellings_and_references_are_found(s):
+    dashed = "7a1c2a9e-0b7d-4c55-9a31-d2e8f4b6a7aa"
+    s.sql(f"""CREATE TABLE skippers (id char(32) PRIMARY KEY, email varchar(60));
+        CREATE TABLE diary (id int PRIMARY KEY, object_id text, html text);
+        CREATE TABLE email_changes (id int PRIMARY KEY, skipper_id char(32) NOT NULL REFERENCES skippers (id),
+                                    from_email varchar(60));
+        INSERT INTO skippers VALUES ('{dashed.replace("-", "")}', 'o''hara@w.example');
+        INSERT INTO email_changes SELECT 1, id, 'old@w.example' FROM skippers;
+        INSERT INTO diary VALUES (1, '{dashed}', '<p>o&#x27;hara@w.example</p>'), (2, '&#', 'o&apos;hara@w.example'),
+                                 (3, '&amp', 'to old@w.example');""")
+    places = "\n  skippers: {store: db, find: {email: email}, people: true}"
+    s.write_map(places)
+    facts = s.erase_and_undo(["email=o'hara@w.example"], {"skippers": ""})
+    assert found(facts) == {("diary", "object_id"): 1, ("diary", "html"): 3}, found(facts)
+    s.write_map(places + "\n  diary: {store: db, find: {object_id: {from: skippers.id, as: uuid}}}")
+    s.erase_and_undo(["email=o'hara@w.example"], {"diary": "2 3"})
+    s.sql("DROP TABLE diary; DROP TABLE email_changes; DROP TABLE skippers;")
+
+
+@case("sqlite")
+def a_generic_reference_goes_with_its_own_content_type(s):
+    s.sql("""DROP TABLE IF EXISTS django_content_type;
+        CREATE TABLE app_rower (id int PRIMARY KEY, email text); INSERT INTO app_rower VALUES (7, 'ann@r.example');
+        CREATE TABLE django_content_type (id int PRIMARY KEY, app_label text, model text);
+        CREATE TABLE stream (actor_content_type_id int, actor_object_id text, target_content_type_id int,
+                             target_object_id text);
+        INSERT INTO django_content_type VALUES (1, 'app', 'rower'), (2, 'app', 'boat');
+        INSERT INTO stream VALUES (1, '7', 2, '7'), (2, '7', 1, '7'), (2, '7', 1, '7');""")
+    s.write_map("\n  app_rower: {store: db, find: {email: email}, people: true}")
+    facts = s.erase_and_undo(["email=ann@r.example"], {"app_rower": ""})
+    s.sql("DROP TABLE stream; DROP TABLE django_content_type;")
+    assert found(facts) == {("stream", "actor_object_id"): 1, ("stream", "target_object_id"): 2}
+
+
+@case("sqlite", "postgres", long=ALL)
+def a_row_that_only_loses_its_mention_must_not_describe_the_person(s):
+    s.sql("""CREATE TABLE crate_buyers (id int PRIMARY KEY, email varchar(60));
+        CREATE TABLE crates (id int PRIMARY KEY, buyer_id int, street text,
+                              FOREIGN KEY (buyer_id) REFERENCES crate_buyers (id) ON DELETE SET NULL);
+        INSERT INTO crate_buyers VALUES (1, 'ann@p.example'), (2, 'bob@p.example');
+        INSERT INTO crates VALUES (1, 1, 'Elm Street'), (2, 2, '');""")
+    places = "\n  crate_buyers: {store: db, find: {email: email}, people: true%s}"
+    s.write_map(places % "")
+    assert s.erase_and_undo(["email=bob@p.example"], {"crates": "1 2"})["verified"]
+    facts = s.erase_and_undo(["email=ann@p.example"], {"crates": "1 2"})
+    assert (found(facts), facts["verified"]) == ({("crates", "street"): 1}, False)
+    for mended in (places % ", children: {crates: {mask: {buyer_id: null, street: null}}}",
+                   places % "" + "\nnot_personal: {db: {crates.street: the depot}}"):
+        s.write_map(mended)
+        assert s.erase_and_undo(["email=ann@p.example"], {"crates": "1 2"})["verified"]
+    s.sql("DROP TABLE crates; DROP TABLE crate_buyers;")

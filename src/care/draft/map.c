@@ -37,7 +37,7 @@ struct drafter {
 /* Deleting such a row would take the data of many people with it. */
 static const char shared_things[] =
     "organization organisation org company companie team tenant workspace group project shop store "
-    "supplier vendor product page category categorie channel forum site";
+    "supplier vendor product page category categorie channel forum site queue newsletter";
 static const char records[] = "invoice bill order payment transaction receipt refund consent";
 
 /* ---- judging ---- */
@@ -71,7 +71,7 @@ static bool is_called(const json_t *table, const char *words)
 
 static bool is_staff(const json_t *table)
 {
-    return table != NULL && is_called(table, "employee staff admin agent");
+    return table != NULL && dr_guess_holds_staff(name_of(table));
 }
 
 /* Its rows belong to the user who has noted them, and one address may be in many. */

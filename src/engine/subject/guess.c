@@ -57,6 +57,12 @@ bool dr_guess_holds_people(const char *table)
     return dr_outline_has_word(dr_guess_singular(table, word), DR_GUESS_PEOPLE);
 }
 
+bool dr_guess_holds_staff(const char *table)
+{
+    char word[DR_GUESS_WORD_BYTES];
+    return dr_outline_has_word(dr_guess_singular(table, word), "employee staff admin agent");
+}
+
 bool dr_guess_is_lookup(const char *table)
 {
     char word[DR_GUESS_WORD_BYTES];
@@ -85,7 +91,7 @@ bool dr_guess_is_mention(const char *name)
 
 bool dr_guess_is_maker(const char *name)
 {
-    return dr_outline_has_word(name, MAKERS);
+    return dr_outline_has_word(name, MAKERS "submitter requester commenter");
 }
 
 bool dr_guess_is_owner(const char *name, const char *people)
@@ -117,28 +123,42 @@ bool dr_guess_is_further_address(const char *table, const char *name)
                                                  "useremail user_email user_emails"));
 }
 
-bool dr_guess_is_own_address(const char *table, const char *name, bool is_people)
+/* Whether each word of `name` is among `words`, or is `word`. */
+static bool has_only(const char *name, const char *words, const char *word)
 {
-    char buf[DR_GUESS_WORD_BYTES], part[DR_GUESS_WORD_BYTES];
-    const char *word = dr_guess_singular(table, buf);
-    bool is_so = dr_outline_has_word(name, "email e_mail") &&
-                 (is_people || dr_outline_has_word(word, "comment review productreview post order "
-                                                         "profile account login session"));
-    for (const char *at = name; is_so && *at != '\0'; at += strspn(at, "_0123456789")) {
+    char part[DR_GUESS_WORD_BYTES];
+    for (const char *at = name; *(at += strspn(at, "_.0123456789")) != '\0';) {
         size_t length = 0;
         do {
             part[length] = (char)tolower((unsigned char)at[length]);
         } while (++length + 1 < sizeof part && isalpha((unsigned char)at[length]) &&
                  !(isupper((unsigned char)at[length]) && islower((unsigned char)at[length - 1])));
         part[length] = '\0';
-        is_so =
-            strcasecmp(part, word) == 0 ||
-            dr_outline_has_word("email e mail address author user customer guest old previous new "
-                                "unconfirmed pending primary secondary alternate recovery",
-                                part);
+        if (strcasecmp(part, word) != 0 && !dr_outline_has_word(words, part)) {
+            return false;
+        }
         at += length;
     }
-    return is_so || (strcasecmp(table, "emails") != 0 && dr_guess_is_further_address(table, name));
+    return true;
+}
+
+bool dr_guess_is_own_address(const char *table, const char *name, bool is_people)
+{
+    static const char own[] = "email e mail address author user customer guest old previous new "
+                              "unconfirmed pending primary secondary alternate recovery";
+    char buf[DR_GUESS_WORD_BYTES];
+    const char *word = dr_guess_singular(table, buf);
+    const bool is_history =
+        dr_outline_has_word(table, "email_change email_changes") ||
+        (strcasestr(table, "histor") != NULL && strcasestr(table, "user") != NULL);
+    if (strcasecmp(table, "emails") != 0 && dr_guess_is_further_address(table, name)) {
+        return true;
+    }
+    return dr_outline_has_word(name, "email e_mail") &&
+           (is_people || is_history ||
+            dr_outline_has_word(
+                word, "comment review productreview post order profile account login session")) &&
+           has_only(name, own, is_history ? "from" : word);
 }
 
 bool dr_guess_has_class(const json_t *column, const char *classes)
@@ -148,9 +168,12 @@ bool dr_guess_has_class(const json_t *column, const char *classes)
 
 bool dr_guess_is_email(const json_t *table, const json_t *column)
 {
-    return dr_guess_has_class(column, "text other") && !dr_guess_is_about_value(name_of(column)) &&
-           (dr_outline_has_word(name_of(column), "email emails e_mail") ||
-            dr_guess_is_further_address(name_of(table), name_of(column)));
+    const char *name = name_of(column);
+    const bool is_setting = dr_outline_has_word(
+        name, "box host server port pass password folder dir filter signature footer header body");
+    return dr_guess_has_class(column, "text other") && !dr_guess_is_about_value(name) &&
+           ((dr_outline_has_word(name, "email emails e_mail") && !is_setting) ||
+            dr_guess_is_further_address(name_of(table), name));
 }
 
 bool dr_guess_may_hide_values(const char *table, const json_t *column)
@@ -238,13 +261,30 @@ static bool is_loose(const json_t *table, const json_t *column)
     return dr_guess_link(table, column) == NULL && !dr_guess_is_key(table, name_of(column));
 }
 
+/* Such as a history table: it has nearly all columns of `people`. */
+static bool is_copy_of(const json_t *table, const json_t *people)
+{
+    enum { COLUMNS_MIN = 3 };
+    const json_t *own = json_object_get(table, "columns"),
+                 *all = json_object_get(people, "columns");
+    size_t count = 0;
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        for (size_t k = 0; k < json_array_size(own); k++) {
+            count += strcmp(name_of(json_array_get(all, i)), name_of(json_array_get(own, k))) == 0;
+        }
+    }
+    return count >= COLUMNS_MIN && 4 * count > 3 * json_array_size(all);
+}
+
 bool dr_guess_has_key_name(const json_t *tables, const json_t *table, const json_t *column,
                            const json_t *people)
 {
     char word[DR_GUESS_WORD_BYTES];
     const char *name = name_of(column) + (name_of(column)[0] == '_');
+    if (!dr_guess_is_key(people, name_of(column)) || !is_loose(table, column)) {
+        return false;
+    }
     const bool is_so =
-        dr_guess_is_key(people, name_of(column)) && is_loose(table, column) &&
         !(strcasecmp(name, dr_guess_singular(name, word)) == 0 &&
           dr_outline_has_word(name,
                               "id pk key uuid guid oid rowid code name no nr num number ref slug"));
@@ -254,7 +294,7 @@ bool dr_guess_has_key_name(const json_t *tables, const json_t *table, const json
         keys += other != people && dr_guess_is_key(other, name_of(column)) &&
                 dr_guess_link(other, column) == NULL;
     }
-    return is_so && keys < 2;
+    return (is_so && keys < 2) || is_copy_of(table, people);
 }
 
 static bool has_text_ids(const json_t *tables)
@@ -292,12 +332,21 @@ const char *dr_guess_content_type_column(const json_t *table, const json_t *colu
     const json_t *columns = json_object_get(table, "columns");
     const bool is_id = dr_outline_has_word(name_of(column), "object_id object_pk") &&
                        dr_guess_link(table, column) == NULL;
+    const char *best = NULL;
+    size_t best_bytes = 0;
     for (size_t i = 0; is_id && i < json_array_size(columns); i++) {
-        if (dr_outline_has_word(name_of(json_array_get(columns, i)), "content_type ctype")) {
-            return name_of(json_array_get(columns, i));
+        const char *other = name_of(json_array_get(columns, i));
+        size_t bytes = 0; /* "actor_object_id" goes with "actor_content_type_id" */
+        while (other[bytes] != '\0' && other[bytes] == name_of(column)[bytes]) {
+            bytes++;
+        }
+        if (dr_outline_has_word(other, "content_type ctype") &&
+            (best == NULL || bytes > best_bytes)) {
+            best = other;
+            best_bytes = bytes;
         }
     }
-    return NULL;
+    return best;
 }
 
 bool dr_guess_is_membership(const json_t *table)

@@ -15,6 +15,8 @@ enum { DR_GUESS_WORD_BYTES = 64 };
 /* "user" for "auth_users". */
 const char *dr_guess_singular(const char *table, char buf[DR_GUESS_WORD_BYTES]);
 bool dr_guess_holds_people(const char *table);
+/* Such as "employees", who serve the other people. */
+bool dr_guess_holds_staff(const char *table);
 /* Such as "countries" or "products", whose rows are nobody's, whatever their columns are called. */
 bool dr_guess_is_lookup(const char *table);
 /* Whether `name` is like "user_id" for the table "users". */
@@ -50,7 +52,8 @@ bool dr_guess_may_hide_values(const char *table, const json_t *column);
 bool dr_guess_refers_to(const json_t *column, const char *table);
 bool dr_guess_is_key(const json_t *table, const char *name); /* that column alone */
 /* Whether the column has no foreign key, and is named as the key of `people` is, such as "custno".
- * A name like "id", or one that several other `tables` use for their own key, says nothing. */
+ * A name like "id", or one that several other `tables` use for their own key, says nothing, except
+ * in a table that has nearly all columns of `people`. */
 bool dr_guess_has_key_name(const json_t *tables, const json_t *table, const json_t *column,
                            const json_t *people);
 /* A number such as "post_author" or "created_by" without a foreign key, unless one of the `tables`

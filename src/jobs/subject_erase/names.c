@@ -1,37 +1,72 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tells by their names whether the items of two places of people are one person. One address may be
- * a customer's and a subscriber's, but a customer may also have given that of an employee. The
+/* Tells people apart by their names. One address may be a customer's and a subscriber's, but a
+ * customer may also have given that of an employee. A guest may have left nothing but a name. The
  * search's thread. */
 #include <string.h>
 #include <strings.h>
 
 #include "base/unicode.h"
+#include "engine/subject/guess.h"
 #include "jobs/subject_erase/search_private.h"
 
-static const char *const fields[] = {
-    "name",      "surname",  "first_name", "last_name", "full_name",  "given_name", "family_name",
-    "firstName", "lastName", "fullName",   "givenName", "familyName", "real_name",  "forename"};
+static const char *const person_fields[] = {"name",      "surname",    "first_name",  "last_name",
+                                            "full_name", "given_name", "family_name", "firstName",
+                                            "lastName",  "fullName",   "givenName",   "familyName",
+                                            "real_name", "forename",   NULL};
+static const char *const guest_fields[] = {
+    "username",   "user_name",  "nickname",    "author",        "author_name",
+    "authorName", "guest_name", "poster_name", "anonymous_key", NULL};
 
 /* The field as the site spells it, or NULL. */
 static const char *find_field(const struct subject_site *site, const char *field)
 {
     const struct dr_sql_table *t = site->table;
     for (uint32_t i = 0; t != NULL && !t->has_unreadable_column && i < t->column_count; i++) {
-        if (strcasecmp(t->column[i].name, field) == 0) {
+        if (strcasecmp(t->column[i].name, field) == 0 && t->column[i].logical == DR_LOGICAL_TEXT) {
             return t->column[i].name;
         }
     }
     return t == NULL ? field : NULL;
 }
 
-void subject_names_choose(struct subject_search *s, struct subject_site *site)
+static void choose(struct subject_search *s, struct subject_site *site, const char *const *fields)
 {
+    json_decref(site->names);
     site->names = json_array();
-    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
-        const char *field = find_field(site, fields[i]);
+    for (; *fields != NULL; fields++) {
+        const char *field = find_field(site, *fields);
         if (field != NULL) {
             subject_push(s, site->names, json_string(field));
         }
+    }
+}
+
+void subject_names_choose(struct subject_search *s)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < s->site_count; i++) {
+        count += s->site[i]->is_person;
+    }
+    for (size_t i = 0; count > 1 && i < s->site_count; i++) {
+        if (s->site[i]->is_person) {
+            choose(s, s->site[i], person_fields);
+        }
+    }
+    for (size_t i = 0; i < s->link_count; i++) {
+        const struct subject_link *l = s->link[i];
+        if (l->child != NULL && !l->child->is_person && subject_is_anchor(s, l->parent->table) &&
+            subject_key_is_nullable(l->table, l->key) &&
+            !dr_guess_is_mention(l->key->child_column[0])) {
+            choose(s, l->child, guest_fields);
+        }
+    }
+}
+
+void subject_names_of_guest(struct subject_search *s, const struct subject_site *site,
+                            const json_t *row, json_t *texts)
+{
+    for (size_t i = 0; i < json_array_size(site->names); i++) {
+        subject_extract(s, row, json_string_value(json_array_get(site->names, i)), texts);
     }
 }
 

@@ -550,8 +550,8 @@ static int distance_by_lookups(const struct subject_site *site)
     return distance;
 }
 
-/* The address of a guest who has made the item, unless a lookup finds it by the people's own
- * values. Or NULL. */
+/* The address or name of a guest who has made the item, unless a lookup finds it by the people's
+ * own values. Or NULL. */
 static json_t *find_guest(struct judge *j, const struct subject_site *site, const json_t *row)
 {
     struct subject_search *s = j->search;
@@ -572,6 +572,7 @@ static json_t *find_guest(struct judge *j, const struct subject_site *site, cons
                       subject_values_match(s, root, k, row, NULL);
         }
     }
+    subject_names_of_guest(s, site, row, addresses);
     for (size_t i = 0; json_array_size(addresses) > 0 && i < j->edge_count; i++) {
         struct edge *e = &j->edge[i];
         if (e->is_mention &&

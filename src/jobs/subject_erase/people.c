@@ -759,11 +759,6 @@ void subject_people_resolve(struct subject_search *s)
     if (sites == 0 || count == 0) {
         return;
     }
-    for (size_t i = 0; sites > 1 && i < s->map->place_count; i++) {
-        if (s->site[i]->is_person) {
-            subject_names_choose(s, s->site[i]);
-        }
-    }
     struct resolver r = {.search = s,
                          .given = s->people,
                          .doubted = json_object(),

@@ -169,11 +169,27 @@ static bool is_aside(const struct subject_search *s, const struct subject_refere
             (subject_names_owners(s, NULL) && subject_role_rank(s, r) != SUBJECT_RANK_NAMED));
 }
 
-/* These never own, even as a table's only key: a reply is not its parent's, nor a customer the
- * support agent's. */
+bool subject_has_other_people(const struct dr_sql_table *t, const struct dr_sql_foreign_key *key)
+{
+    for (uint32_t i = 0; i < t->foreign_key_count; i++) {
+        const struct dr_sql_foreign_key *k = &t->foreign_key[i];
+        const char *column = k->columns.count > 0 ? k->child_column[k->columns.count - 1] : NULL;
+        if (column != NULL && !has_column(t, key, column) && !dr_guess_is_mention(column) &&
+            dr_guess_holds_people(k->parent_table) && !dr_guess_holds_staff(k->parent_table)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* These never own, even as a table's only key: a reply is not its parent's, nor a customer or a
+ * customer's order the clerk's. */
 static bool is_plain_mention(const struct subject_search *s, const struct subject_reference *r)
 {
-    if (subject_key_resets(r->key) && find_listed_child(s, r->table) == NULL) {
+    const bool is_served = r->key->on_delete != DR_SQL_CASCADE &&
+                           dr_guess_holds_staff(r->parent->listed_name) &&
+                           subject_has_other_people(r->table, r->key);
+    if ((subject_key_resets(r->key) || is_served) && find_listed_child(s, r->table) == NULL) {
         return true;
     }
     return r->key->on_delete != DR_SQL_CASCADE && subject_key_is_nullable(r->table, r->key) &&
@@ -308,10 +324,13 @@ bool subject_is_within(const char *field, const char *name)
 static bool has_field(const struct subject_site *site, const struct dr_subject_lookup *l,
                       const char *name)
 {
-    const bool may_enclose = site->table == NULL && dr_guess_is_mention(name);
     for (uint32_t i = 0; i < l->term_count; i++) {
-        if (!l->term[i].is_constant && (may_enclose ? subject_is_within(l->term[i].field, name)
-                                                    : strcmp(l->term[i].field, name) == 0)) {
+        if (l->term[i].is_constant || !subject_is_within(l->term[i].field, name)) {
+            continue;
+        }
+        const char *rest = l->term[i].field + strlen(name);
+        if (*rest == '\0' || (site->table == NULL &&
+                              (dr_guess_is_mention(name) || dr_sql_is_listed(rest, "._id .id")))) {
             return true;
         }
     }

@@ -300,6 +300,9 @@ static void choose_outputs(struct query *q)
                 add_path(q, l->key->child_column[n], false);
             }
         }
+        for (size_t n = 0; l->table == t && n < json_array_size(l->personal); n++) {
+            add_path(q, json_string_value(json_array_get(l->personal, n)), false);
+        }
     }
     for (size_t i = 0; i < s->site_count; i++) {
         if (s->site[i]->table == t) {

@@ -350,8 +350,8 @@ static const char *doubt_of(const struct certifier *c, const json_t *facts)
                "lead to two people. Nothing was erased for those lines.";
     }
     if (c->left_parents > 0) {
-        return "NOT VERIFIED. Rows stay that look personal, and that only the person's rows "
-               "referred to. Roll back, add their tables to the map or to \"not_personal\", and "
+        return "NOT VERIFIED. Rows stay that look personal, and that were tied only to the "
+               "person's rows. Roll back, add their tables to the map or to \"not_personal\", and "
                "erase again.";
     }
     if (!is_all_kept) {

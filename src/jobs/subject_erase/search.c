@@ -335,6 +335,7 @@ void subject_search_run(struct subject_search *s)
     dr_sqldb_catalog_end();
     subject_links_follow(s);
     subject_traces_choose(s);
+    subject_names_choose(s);
     subject_people_resolve(s);
     s->lasting_warnings = json_array_size(s->warnings);
     run_passes(s);
@@ -369,6 +370,9 @@ void subject_search_fini(struct subject_search *s)
         dr_free(site->own);
         json_decref(site->claimed);
         json_decref(site->withheld);
+    }
+    for (size_t i = 0; i < s->link_count; i++) {
+        json_decref(s->link[i]->personal);
     }
     for (size_t i = 0; i < s->table_count; i++) {
         dr_sql_table_destroy(s->table[i].table);

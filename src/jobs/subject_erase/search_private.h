@@ -49,7 +49,7 @@ struct subject_site {
     json_t *absent; /* a person's site: {KEY: POSITION} of requested keys that no item has */
     const char *joined; /* a person's site whose keys may be given out again: the column with the
                            time of a row's creation, or NULL */
-    json_t *names;      /* a person's site: the fields with parts of a personal name; or NULL */
+    json_t *names;      /* the fields with the name of its person, or else of a guest; or NULL */
     json_t *wanted;     /* as keys: the paths that other places take values from */
     json_t *traced;     /* as keys: the columns that traces.c needs; or NULL */
     json_t *seen;       /* the items that were read by their ids: the row, or else true */
@@ -109,6 +109,7 @@ struct subject_link {
     bool is_unclear;  /* a guessed mention; once it has rows, a map with owners must decide */
     bool is_repeated; /* another partition of the table has the same key */
     size_t followed;  /* rows of the parent */
+    json_t *personal; /* of a mention: the columns that seem to describe the person; or NULL */
     struct subject_weight weight;
 };
 
@@ -253,7 +254,10 @@ bool subject_is_anchor(const struct subject_search *s, const struct dr_sql_table
 
 /* ---- names.c ---- */
 
-void subject_names_choose(struct subject_search *s, struct subject_site *site);
+void subject_names_choose(struct subject_search *s); /* once the links are known */
+/* Adds the names to `texts` that a guest without an account has left in the row. */
+void subject_names_of_guest(struct subject_search *s, const struct subject_site *site,
+                            const json_t *row, json_t *texts);
 /* Whether the person's own item in the site has another name than that in another place. */
 bool subject_has_other_name(struct subject_search *s, const struct subject_site *site,
                             size_t person);
@@ -328,6 +332,8 @@ int subject_field_rank(const char *name);              /* the same where the peo
 bool subject_only_joins(const struct dr_sql_table *t); /* accepts NULL */
 bool subject_names_guests(const struct subject_search *s, const struct subject_site *site,
                           const struct dr_subject_lookup *l);
+/* Whether a foreign key other than `key` leads to a table such as "customers". */
+bool subject_has_other_people(const struct dr_sql_table *t, const struct dr_sql_foreign_key *key);
 bool subject_site_only_mentions(const struct subject_search *s, const struct subject_site *site);
 bool subject_key_is_nullable(const struct dr_sql_table *t, const struct dr_sql_foreign_key *k);
 bool subject_is_within(const char *field, const char *name); /* it is that path, or lies below */

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Notes what only the people's rows can tell, before an erasure removes them: which personal rows
- * outside the map they refer to (s->left_parents, as rows of "still_found"), and which further
- * addresses they hold (the keys of s->other_addresses). Neither is ever erased. The search's
- * thread. */
+ * outside the map they refer to or are mentioned by (s->left_parents, as rows of "still_found"),
+ * and which further addresses they hold (the keys of s->other_addresses). Neither is ever erased.
+ * The search's thread. */
 #include <string.h>
 
 #include "base/unicode.h"
@@ -12,7 +12,7 @@
 #include "store/outline.h"
 #include "store/values/mask.h"
 
-enum { STRANGERS_PER_ROUND = 1000 };
+enum { STRANGERS_PER_ROUND = 1000, MENTIONS_MAX = 10000 };
 
 /* ---- choosing columns ---- */
 
@@ -140,6 +140,28 @@ static void choose_columns(struct subject_search *s, struct subject_site *site)
     }
 }
 
+/* An order that only loses its customer's id may still have that customer's street. */
+static void choose_personal(struct subject_search *s, struct subject_link *l)
+{
+    const struct dr_sql_table *t = l->table, *people = l->parent->table;
+    const json_t *reasons = json_object_get(s->map->not_personal, l->parent->place->store);
+    if (!l->is_mention || l->is_repeated || !l->parent->is_person || !is_erased(s, l->parent) ||
+        !dr_guess_is_owner(last_column(l->key), people->listed_name) || subject_is_anchor(s, t) ||
+        t->has_unreadable_column || subject_has_other_people(t, l->key) ||
+        subject_is_excused(reasons, t->schema, t->listed_name, NULL)) {
+        return;
+    }
+    json_t *columns = dr_outline_columns(t);
+    l->personal = json_array();
+    for (uint32_t i = 0; subject_have(s, columns != NULL) && i < json_array_size(columns); i++) {
+        if (dr_guess_is_personal(t->listed_name, json_array_get(columns, i)) &&
+            !subject_is_excused(reasons, t->schema, t->listed_name, t->column[i].name)) {
+            subject_push(s, l->personal, json_string(t->column[i].name));
+        }
+    }
+    json_decref(columns);
+}
+
 /* All parents are described by the same few statements. */
 void subject_traces_choose(struct subject_search *s)
 {
@@ -160,6 +182,9 @@ void subject_traces_choose(struct subject_search *s)
         }
     }
     dr_sqldb_catalog_end();
+    for (size_t i = 0; s->is_erasing && subject_ok(s) && i < s->link_count; i++) {
+        choose_personal(s, s->link[i]);
+    }
 }
 
 /* ---- values that somebody else has too ---- */
@@ -279,6 +304,51 @@ static void note_parents(struct subject_search *s, const struct subject_site *si
                                   k->parent_table, name, last_column(k), json_object_size(values)));
     }
     json_decref(values);
+}
+
+/* ---- rows that only mention the people ---- */
+
+struct mentions {
+    struct subject_search *search;
+    const struct subject_link *link;
+    const char *column; /* one that has a value */
+    json_int_t count;
+};
+
+static void count_personal(void *arg, json_t *row, const char *id, size_t bytes)
+{
+    struct mentions *m = arg;
+    for (size_t i = 0; i < json_array_size(m->link->personal); i++) {
+        const char *name = json_string_value(json_array_get(m->link->personal, i));
+        if (json_string_length(json_object_get(row, name)) > 0 &&
+            !subject_is_own(m->search, m->link->table, id, bytes)) {
+            m->column = name;
+            m->count++;
+            return;
+        }
+    }
+}
+
+static void note_mentions(struct subject_search *s, const struct subject_link *l)
+{
+    const struct dr_sql_foreign_key *k = l->key;
+    struct mentions m = {.search = s, .link = l};
+    json_t *tuples = subject_rows_tuples(s, l->parent, 0, k->parent_column, k->columns.count);
+    subject_rows_some(s, l->table, k, tuples, MENTIONS_MAX, count_personal, &m);
+    json_decref(tuples);
+    if (m.count == 0) {
+        return;
+    }
+    subject_push(s, s->left_parents,
+                 json_pack("{s:s, s:s++, s:s, s:s, s:I, s:b}", "store", l->parent->place->store,
+                           "table", l->table->schema, ".", l->table->listed_name, "column",
+                           m.column, "holds", last_column(k), "items", m.count, "kept", false));
+    subject_push(s, s->warnings,
+                 json_sprintf("%s.%s is only a mention, so rows stay that may describe the person "
+                              "in %s: %" JSON_INTEGER_FORMAT
+                              "; make it an owner and delete or mask "
+                              "them, or list that column under \"not_personal\"",
+                              l->table->listed_name, last_column(k), m.column, m.count));
 }
 
 /* ---- addresses ---- */
@@ -416,6 +486,11 @@ void subject_traces_follow(struct subject_search *s)
         }
         if (site->is_person) {
             add_addresses_of(s, site);
+        }
+    }
+    for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
+        if (json_array_size(s->link[i]->personal) > 0) {
+            note_mentions(s, s->link[i]);
         }
     }
     drop_identities(s);

@@ -10,9 +10,7 @@
  *          "conditions": {COLUMN OF A "when": null},
  *          "columns": {COLUMN: {NAME OF A KIND: [{FIELD: FOLDED TEXT OF "when"}] or true}}}
  * KIND: {"values": [TEXT], "is_id", "of": THE TABLE FROM WHICH ROWS WITH THESE IDS WERE DELETED} */
-#include <ctype.h>
 #include <inttypes.h>
-#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -27,112 +25,7 @@
 
 enum { NARROWED_VALUES_MAX = 20 };
 
-static json_t *of_kind(const struct verifier *v, const json_t *probe, const char *key)
-{
-    return json_object_get(json_object_get(v->kinds, text_in(probe, "kind")), key);
-}
-
 /* ---- deciding ---- */
-
-/* Whether an id cannot occur by chance, such as a UUID, an ObjectId or a long random text. */
-static bool is_rare(const char *id)
-{
-    return strlen(id) >= RARE_BYTES_MIN && strlen(id) <= RARE_BYTES_MAX &&
-           strchr(id, ' ') == NULL && !dr_parse_i64(id, &(int64_t){0});
-}
-
-static bool has_rare_word(const json_t *set, const char *text)
-{
-    for (const char *from = text; *from != '\0'; from++) {
-        const bool is_start = from == text || !isalnum((unsigned char)from[-1]);
-        for (size_t n = 1; is_start && n <= RARE_BYTES_MAX && from[n - 1] != '\0'; n++) {
-            const json_t *id = n >= RARE_BYTES_MIN && !isalnum((unsigned char)from[n])
-                                   ? json_object_getn(set, from, n)
-                                   : NULL;
-            if (id != NULL && is_rare(json_string_value(id))) {
-                return true;
-            }
-        }
-    }
-    return false;
-}
-
-static bool holds(struct verifier *v, const json_t *probe, const char *data, size_t bytes)
-{
-    json_t *set = of_kind(v, probe, "set");
-    dr_unicode_fold(data, bytes, &v->folded);
-    (void)subject_have(&v->memory, !v->folded.is_short && !v->text.is_short);
-    const char *text = dr_str_text(&v->folded);
-    if (v->is_excluding) {
-        (void)json_object_del(set, text);
-    }
-    if (number_in(probe, "id_bytes") > 0) {
-        return has_rare_word(set, text);
-    }
-    return json_object_get(set, text) != NULL ||
-           (strcmp(text_in(probe, "kind"), SUBJECT_ADDRESSES) == 0 &&
-            subject_has_address(set, text));
-}
-
-/* A URL writes @ as %40, and a URL inside a URL as %2540. A form also writes a blank as +. */
-static bool holds_encoded(struct verifier *v, const json_t *probe, const char *data, size_t bytes,
-                          char plus)
-{
-    struct dr_str plain = {0};
-    if (bytes == 0 || memchr(data, '%', bytes) == NULL) {
-        return false;
-    }
-    for (size_t i = 0; i < bytes; i++) {
-        char c = (char)(data[i] == '+' ? plus : data[i]);
-        for (; c == '%' && i + 2 < bytes && isxdigit((unsigned char)data[i + 1]) &&
-               isxdigit((unsigned char)data[i + 2]);
-             i += 2) {
-            c = (char)strtol((char[]){data[i + 1], data[i + 2], '\0'}, NULL, 16);
-        }
-        dr_str_addc(&plain, (char)(c != '\0' ? c : ' '));
-    }
-    const bool is_found =
-        subject_have(&v->memory, !plain.is_short) && holds(v, probe, plain.data, plain.len);
-    dr_str_fini(&plain);
-    return is_found;
-}
-
-/* A list of ids, or bytes with text in them: tries each run of bytes between the separators. */
-static bool holds_entry(struct verifier *v, const json_t *probe, const char *data, size_t bytes)
-{
-    const bool is_id = json_is_true(of_kind(v, probe, "is_id"));
-    bool is_found = false;
-    for (size_t from = 0, upto = 0; !is_found && from < bytes; from = ++upto) {
-        while (upto < bytes && !iscntrl((unsigned char)data[upto]) &&
-               !(is_id && strchr("{}[]\", ", data[upto]) != NULL)) {
-            upto++;
-        }
-        is_found = upto > from && holds(v, probe, data + from, upto - from);
-    }
-    return is_found;
-}
-
-/* JSON may write any character as an escape. */
-static bool holds_escaped(struct verifier *v, const json_t *probe, const char *data, size_t bytes)
-{
-    bool is_found = holds(v, probe, data, bytes) || holds_encoded(v, probe, data, bytes, '+') ||
-                    holds_encoded(v, probe, data, bytes, ' ');
-    const bool has_escapes = bytes > 0 && memchr(data, '\\', bytes) != NULL;
-    for (size_t from = 0, upto = 0; has_escapes && !is_found && from < bytes; from = upto + 1) {
-        for (upto = from + 1; data[from] == '"' && upto < bytes && data[upto] != '"'; upto++) {
-            upto += data[upto] == '\\';
-        }
-        if (data[from] != '"') {
-            upto = from;
-        } else if (upto < bytes) {
-            json_t *s = json_loadb(data + from, upto + 1 - from, JSON_DECODE_ANY, NULL);
-            is_found =
-                s != NULL && holds_escaped(v, probe, json_string_value(s), json_string_length(s));
-            json_decref(s);
-        }
-    }
-    return is_found;
-}
 
 static bool meets(struct verifier *v, json_t *when, const json_t *item)
 {
@@ -359,12 +252,12 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
             dr_str_add(&v->text, "\\x");
             dr_json_write_hex(&v->text, cell->data, cell->len);
         }
-        if ((v->text.len > 0 && holds(v, probe, v->text.data, v->text.len)) ||
+        if ((v->text.len > 0 && verify_holds(v, probe, v->text.data, v->text.len)) ||
             ((cell->type == DR_V_TEXT || cell->type == DR_V_BLOB) &&
-             (holds_escaped(v, probe, cell->data, cell->len) ||
+             (verify_holds(v, probe, cell->data, cell->len) ||
               ((json_is_true(of_kind(v, probe, "is_id")) ? is_set(probe, "is_list")
                                                          : cell->type == DR_V_BLOB) &&
-               holds_entry(v, probe, cell->data, cell->len))))) {
+               verify_holds_entry(v, probe, cell->data, cell->len))))) {
             count_item(v, probe, v->current->conditions, v->id.data, v->id.len);
         }
     }
@@ -450,7 +343,7 @@ static enum dr_code take_documents(void *arg, DR_UNUSED const struct dr_batch *b
             for (size_t k = 0; !is_found && k < json_array_size(texts); k++) {
                 const json_t *text = json_array_get(texts, k);
                 is_found =
-                    holds_escaped(v, probe, json_string_value(text), json_string_length(text));
+                    verify_holds(v, probe, json_string_value(text), json_string_length(text));
             }
             if (is_found) {
                 count_item(v, probe, document, row->item->key, row->item->key_len);
@@ -714,23 +607,6 @@ static enum dr_code search_database(struct verifier *v, const char *database, js
     return rc;
 }
 
-static void fold_values(struct verifier *v, json_t *kind)
-{
-    const json_t *values = json_object_get(kind, "values");
-    json_t *set = json_object();
-    for (size_t i = 0; i < json_array_size(values); i++) {
-        json_t *value = json_array_get(values, i);
-        dr_unicode_fold(json_string_value(value), json_string_length(value), &v->folded);
-        if (subject_have(&v->memory, !v->folded.is_short) && v->folded.len > 0) {
-            subject_put(&v->memory, set, v->folded.data, json_incref(value));
-        }
-        if (json_object_get(kind, "of") != NULL && is_rare(json_string_value(value))) {
-            subject_put(&v->memory, kind, "rare", json_incref(value));
-        }
-    }
-    subject_put(&v->memory, kind, "set", set);
-}
-
 enum dr_code subject_verify(json_t *command, json_t **out, struct dr_err *err)
 {
     struct verifier v = {.command = command,
@@ -744,7 +620,7 @@ enum dr_code subject_verify(json_t *command, json_t **out, struct dr_err *err)
     dr_fault_mark("subject.searching");
     json_object_foreach(v.kinds, name, member)
     {
-        fold_values(&v, member);
+        verify_fold_values(&v, member);
     }
     enum dr_code rc = is_sql ? subject_tables_open(text_in(command, "store"), &v.db, err) : DR_OK;
     json_object_foreach(json_object_get(command, "databases"), name, member)

@@ -51,6 +51,18 @@ static inline json_int_t number_in(const json_t *object, const char *key)
     return json_integer_value(json_object_get(object, key));
 }
 
+static inline json_t *of_kind(const struct verifier *v, const json_t *probe, const char *key)
+{
+    return json_object_get(json_object_get(v->kinds, text_in(probe, "kind")), key);
+}
+
+/* Gives the kind its "set" and "rare". */
+void verify_fold_values(struct verifier *v, json_t *kind);
+/* Whether the text holds a value of the probe's kind. */
+bool verify_holds(struct verifier *v, const json_t *probe, const char *data, size_t bytes);
+/* The same for a list of ids, or bytes with text in them: tries each run between the separators. */
+bool verify_holds_entry(struct verifier *v, const json_t *probe, const char *data, size_t bytes);
+
 /* Appends to a list of the outline what only the map names, as copies of `blank`, which it takes.
  * So what is gone or hidden fails to be read, instead of being skipped. */
 void verify_add_missing(struct verifier *v, json_t *list, json_t *mapped, json_t *blank);

@@ -1,0 +1,171 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Decides whether a text holds one of the people's values, in any of its usual spellings. A
+ * worker's thread. */
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/unicode.h"
+#include "jobs/subject_erase/verify_private.h"
+
+enum { UUID_DIGITS = 32, UUID_BYTES = 36 };
+
+/* Whether an id cannot occur by chance, such as a UUID, an ObjectId or a long random text. */
+static bool is_rare(const char *id)
+{
+    return strlen(id) >= RARE_BYTES_MIN && strlen(id) <= RARE_BYTES_MAX &&
+           strchr(id, ' ') == NULL && !dr_parse_i64(id, &(int64_t){0});
+}
+
+/* A UUID with its dashes if it has none, and else without them. NULL for any other text. */
+static const char *respell(const char *id, char out[UUID_BYTES + 1])
+{
+    const size_t bytes = strlen(id);
+    size_t n = 0;
+    if ((bytes != UUID_BYTES && bytes != UUID_DIGITS) || strspn(id, "0123456789abcdef-") != bytes) {
+        return NULL;
+    }
+    for (size_t i = 0; i < bytes; i++) {
+        if (bytes == UUID_DIGITS && i >= 8 && i <= 20 && i % 4 == 0) {
+            out[n++] = '-';
+        }
+        out[n] = id[i];
+        n += id[i] != '-';
+    }
+    out[n] = '\0';
+    return n + bytes == UUID_BYTES + UUID_DIGITS ? out : NULL;
+}
+
+static bool has_rare_word(const json_t *set, const char *text)
+{
+    for (const char *from = text; *from != '\0'; from++) {
+        const bool is_start = from == text || !isalnum((unsigned char)from[-1]);
+        for (size_t n = 1; is_start && n <= RARE_BYTES_MAX && from[n - 1] != '\0'; n++) {
+            const json_t *id = n >= RARE_BYTES_MIN && !isalnum((unsigned char)from[n])
+                                   ? json_object_getn(set, from, n)
+                                   : NULL;
+            if (id != NULL && is_rare(json_string_value(id))) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static bool holds(struct verifier *v, const json_t *probe, const char *data, size_t bytes)
+{
+    json_t *set = of_kind(v, probe, "set");
+    dr_unicode_fold(data, bytes, &v->folded);
+    (void)subject_have(&v->memory, !v->folded.is_short && !v->text.is_short);
+    const char *text = dr_str_text(&v->folded);
+    if (v->is_excluding) {
+        (void)json_object_del(set, text);
+        (void)json_object_del(set, respell(text, (char[UUID_BYTES + 1]){0}));
+    }
+    if (number_in(probe, "id_bytes") > 0) {
+        return has_rare_word(set, text);
+    }
+    return json_object_get(set, text) != NULL ||
+           (strcmp(text_in(probe, "kind"), SUBJECT_ADDRESSES) == 0 &&
+            subject_has_address(set, text));
+}
+
+/* The ASCII character that an HTML reference at the start of `data` means, and its length in
+ * *bytes_out; or 0. */
+static char read_reference(const char *data, size_t bytes, size_t *bytes_out)
+{
+    char text[sizeof "&#x0027;"] = "", *end = text;
+    memcpy(text, data, bytes < sizeof text ? bytes : sizeof text - 1);
+    const bool is_hex = strncasecmp(text, "&#x", 3) == 0;
+    const long code = text[1] == '#' ? strtol(text + 2 + is_hex, &end, is_hex ? 16 : 10) : 0;
+    *bytes_out = strcspn(text, ";") + 1;
+    return (char)(*end == ';' && code > 0 && isascii(code) ? code
+                  : strncmp(text, "&apos;", 6) == 0        ? '\''
+                  : strncmp(text, "&amp;", 5) == 0         ? '&'
+                                                           : 0);
+}
+
+/* A URL writes @ as %40, and a URL inside a URL as %2540. A form also writes a blank as +, and HTML
+ * an apostrophe as &#x27;. */
+static bool holds_encoded(struct verifier *v, const json_t *probe, const char *data, size_t bytes,
+                          char plus)
+{
+    struct dr_str plain = {0};
+    if (bytes == 0 || (memchr(data, '%', bytes) == NULL && memchr(data, '&', bytes) == NULL)) {
+        return false;
+    }
+    for (size_t i = 0, length = 0; i < bytes; i++) {
+        const char meant =
+            (char)(data[i] == '&' ? read_reference(data + i, bytes - i, &length) : 0);
+        char c = (char)(meant != 0 ? meant : data[i] == '+' ? plus : data[i]);
+        i += meant != 0 ? length - 1 : 0;
+        for (; c == '%' && i + 2 < bytes && isxdigit((unsigned char)data[i + 1]) &&
+               isxdigit((unsigned char)data[i + 2]);
+             i += 2) {
+            c = (char)strtol((char[]){data[i + 1], data[i + 2], '\0'}, NULL, 16);
+        }
+        dr_str_addc(&plain, (char)(c != '\0' ? c : ' '));
+    }
+    const bool is_found =
+        subject_have(&v->memory, !plain.is_short) && holds(v, probe, plain.data, plain.len);
+    dr_str_fini(&plain);
+    return is_found;
+}
+
+bool verify_holds_entry(struct verifier *v, const json_t *probe, const char *data, size_t bytes)
+{
+    const bool is_id = json_is_true(of_kind(v, probe, "is_id"));
+    bool is_found = false;
+    for (size_t from = 0, upto = 0; !is_found && from < bytes; from = ++upto) {
+        while (upto < bytes && !iscntrl((unsigned char)data[upto]) &&
+               !(is_id && strchr("{}[]\", ", data[upto]) != NULL)) {
+            upto++;
+        }
+        is_found = upto > from && holds(v, probe, data + from, upto - from);
+    }
+    return is_found;
+}
+
+/* JSON may write any character as an escape. */
+bool verify_holds(struct verifier *v, const json_t *probe, const char *data, size_t bytes)
+{
+    bool is_found = holds(v, probe, data, bytes) || holds_encoded(v, probe, data, bytes, '+') ||
+                    holds_encoded(v, probe, data, bytes, ' ');
+    const bool has_escapes = bytes > 0 && memchr(data, '\\', bytes) != NULL;
+    for (size_t from = 0, upto = 0; has_escapes && !is_found && from < bytes; from = upto + 1) {
+        for (upto = from + 1; data[from] == '"' && upto < bytes && data[upto] != '"'; upto++) {
+            upto += data[upto] == '\\';
+        }
+        if (data[from] != '"') {
+            upto = from;
+        } else if (upto < bytes) {
+            json_t *s = json_loadb(data + from, upto + 1 - from, JSON_DECODE_ANY, NULL);
+            is_found =
+                s != NULL && verify_holds(v, probe, json_string_value(s), json_string_length(s));
+            json_decref(s);
+        }
+    }
+    return is_found;
+}
+
+void verify_fold_values(struct verifier *v, json_t *kind)
+{
+    const json_t *values = json_object_get(kind, "values");
+    json_t *set = json_object();
+    for (size_t i = 0; i < json_array_size(values); i++) {
+        json_t *value = json_array_get(values, i);
+        dr_unicode_fold(json_string_value(value), json_string_length(value), &v->folded);
+        if (subject_have(&v->memory, !v->folded.is_short) && v->folded.len > 0) {
+            subject_put(&v->memory, set, v->folded.data, json_incref(value));
+        }
+        const char *other = respell(dr_str_text(&v->folded), (char[UUID_BYTES + 1]){0});
+        if (other != NULL) {
+            subject_put(&v->memory, set, other, json_string(other));
+        }
+        if (json_object_get(kind, "of") != NULL && is_rare(json_string_value(value))) {
+            subject_put(&v->memory, kind, "rare", json_incref(value));
+        }
+    }
+    subject_put(&v->memory, kind, "set", set);
+}
