@@ -40,8 +40,9 @@ static bool is_other_server(const uint64_t *planned, dr_wall_ms planned_at, cons
 {
     const bool is_older = found[HOST] != planned[HOST] &&
                           found[STARTED] + CLOCK_DOUBT_S < (uint64_t)(planned_at / DR_SECOND_MS);
-    const bool may_be_standby =
-        found[MAY_BE_STANDBY] != 0 && found[SERVER_ID] != planned[SERVER_ID];
+    const bool may_be_standby = found[SERVER_ID] != planned[SERVER_ID] &&
+                                (found[MAY_BE_STANDBY] == 1 ||
+                                 found[MAY_BE_STANDBY] > (uint64_t)(planned_at / DR_SECOND_MS));
     return (found[INSTALLATION] != planned[INSTALLATION] || is_older) && !may_be_standby;
 }
 

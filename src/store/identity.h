@@ -8,7 +8,8 @@
 
 /* MariaDB and MySQL have no id that every standby shares, so one word describes their server:
  * "server:RUN:INSTALLATION:HOST:SERVER_ID:STARTED:MAY_BE_STANDBY", in hexadecimal numbers. RUN
- * keeps other databases from having that word. */
+ * keeps other databases from having that word. The last is 0, 1, or the second of a restart that
+ * has erased all signs of replication. */
 #define DR_IDENTITY_SERVER "server:"
 /* A copy of PostgreSQL's files has the id of its source, so one word says where in its history the
  * server is: "wal:DATABASE:STARTED:NOW:WRITABLE_SINCE:TIMELINE:POSITION", with microseconds of its

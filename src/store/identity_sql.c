@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds out which database a URL leads to, and whether its server may have lost writes. Each engine
- * answers one statement that needs no privilege and no session state. */
+ * answers a statement that needs no privilege and no session state. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -35,7 +35,8 @@ enum { LASTING_ID, RUNNING_ID, DATABASE_ID, HISTORY, SERVER_FACTS, COLUMN_COUNT 
 #define MYSQL(started)                                                                             \
     "SELECT CONCAT(@@server_uuid, ',', @@global.gtid_executed), NULL, DATABASE(), "                \
     "CONCAT_WS(' ', @@server_uuid, @@global.read_only, " SERVER(started) "), " FACTS(              \
-        "@@server_uuid", "0", "@@gtid_mode <> 'ON'")
+        "@@server_uuid", "0",                                                                      \
+        "IF(@@gtid_mode = 'ON', 0, IF(@@auto_increment_increment > 1, 1, " started "))")
 
 /* Outside Galera, MariaDB has no lasting id, and containers share host names, paths and ports. The
  * end of a UUID() is drawn at random when the server starts, which also shows a restart within one
@@ -141,6 +142,30 @@ static enum dr_code take_identity(void *arg, const struct dr_value *v, uint32_t 
     return DR_OK;
 }
 
+static enum dr_code take_any(void *has_row, DR_UNUSED const struct dr_value *v,
+                             DR_UNUSED uint32_t count, DR_UNUSED struct dr_err *err)
+{
+    *(bool *)has_row = true;
+    return DR_OK;
+}
+
+/* Without GTIDs, a promoted replica shows only that it was told to replicate or to stop. A server
+ * that does not answer may be one. */
+static void ask_about_replication(struct dr_sqldb *db, char *words)
+{
+    static const char sql[] =
+        "SHOW GLOBAL STATUS WHERE Variable_name REGEXP "
+        "'^Com_(change_(master|replication_source)|(slave|replica)_(start|stop))$' AND Value > 0";
+    char *fact = strstr(words, " " DR_IDENTITY_SERVER) != NULL ? strrchr(words, ':') + 1 : NULL;
+    struct dr_err ignored = {0};
+    bool has_replicated = false;
+    if (fact != NULL && strlen(fact) > 1 &&
+        (dr_sqldb_query(db, sql, NULL, 0, take_any, &has_replicated, &ignored) != DR_OK ||
+         has_replicated)) {
+        dr_copy_text(fact, sizeof "1", "1");
+    }
+}
+
 enum dr_code dr_identity_read_sql(struct dr_sqldb *db, unsigned *refusals,
                                   struct dr_store_identity *out, struct dr_err *err)
 {
@@ -152,6 +177,9 @@ enum dr_code dr_identity_read_sql(struct dr_sqldb *db, unsigned *refusals,
     for (; r.engine->sql[*refusals] != NULL; ++*refusals) {
         const enum dr_code rc =
             dr_sqldb_query(db, r.engine->sql[*refusals], NULL, 0, take_identity, &r, err);
+        if (rc == DR_OK && info->is_mysql) {
+            ask_about_replication(db, out->database);
+        }
         const bool is_refused =
             rc == DR_DENIED || rc == DR_NOT_FOUND || rc == DR_UNSUPPORTED || rc == DR_INPUT;
         /* A login that fails on a new connection is also DR_DENIED. */

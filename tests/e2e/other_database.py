@@ -13,9 +13,9 @@ from tcp_proxy import TcpProxy
 
 
 @contextlib.contextmanager
-def tunnelled(db, suffix):
+def tunnelled(db, suffix, *options):
     """Another server, a tunnel that leads to `db`, and its URL."""
-    other = Site(db.kind, db.folder + suffix)
+    other = Site(db.kind, db.folder + suffix, options)
     with contextlib.closing(other), contextlib.closing(TcpProxy(db.port)) as tunnel:
         yield other, tunnel, db.url.replace(f":{db.port}/", f":{tunnel.port}/")
 
@@ -70,6 +70,20 @@ def another_server_at_the_same_address_is_left_alone(db):
         db.drover("cleanup", code=REFUSED)
         db.drover("cleanup", "--same-database", "2")
         other.sql(f"CREATE INDEX {index} ON upgraded (due);")
+
+
+@case("mysql")
+def a_server_that_never_replicated_is_not_taken_for_a_standby(db):
+    with tunnelled(db, "6", "--server-id=9") as (other, tunnel, url):
+        db.fill("unrelated", "id int PRIMARY KEY", "n", 20)
+        other.sql("CREATE TABLE unrelated (id int PRIMARY KEY);")
+        db.purge("unrelated", "id <= 10", url=url)
+        tunnel.target = ("127.0.0.1", other.port)
+        db.drover("rollback", "1", "--yes", code=BLOCKED)
+        assert not other.rows("unrelated")
+        other.admin("STOP REPLICA;")  # as a promotion does
+        db.drover("rollback", "1", "--yes")
+        assert len(other.rows("unrelated")) == 10
 
 
 @case("postgres")
