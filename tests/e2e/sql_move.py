@@ -316,6 +316,19 @@ def the_password_of_the_destination_is_hidden_and_may_change(db):
     m.check_back()
 
 
+@case("postgres", "mariadb", long=SERVERS)
+def taking_a_move_back_does_not_cascade_from_the_history_table(db):
+    m = Move(db, history="id int PRIMARY KEY, v varchar(20)")
+    m.run()
+    db.sql(f"CREATE TABLE remarks (id int, FOREIGN KEY (id) REFERENCES {m.history} (id) ON DELETE CASCADE);"
+           "INSERT INTO remarks VALUES (1);")
+    assert "remarks" in m.roll_back(code=BLOCKED)
+    assert db.rows("remarks") == ["1"]
+    db.sql("DELETE FROM remarks;")
+    m.roll_back()
+    m.check_back()
+
+
 @case("postgres")
 def no_row_goes_to_another_database_than_that_of_the_plan(db):
     m = Move(db)

@@ -65,6 +65,30 @@ void sql_rows_add_locators(struct sql_run *r, struct sql_list items, bool is_cti
     dr_str_addc(&r->text, ')');
 }
 
+/* No archive would have the rows that a cascade takes along. */
+static void check_referrers(struct sql_run *r, const struct dr_sql_table *t, struct sql_list items)
+{
+    for (uint32_t i = 0; sql_rows_ok(r) && i < t->child_count; i++) {
+        const struct dr_sql_foreign_key *k = &t->child[i];
+        if (k->is_self || k->columns.count == 0) {
+            continue;
+        }
+        const char *condition = sql_rows_join(r, k, false, NULL, items);
+        dr_str_add(&r->text, "SELECT 'some' FROM ");
+        dr_sql_quote_name(&r->text, k->child_schema);
+        dr_str_addc(&r->text, '.');
+        dr_sql_quote_name(&r->text, k->child_table);
+        dr_str_addf(&r->text, " WHERE %s LIMIT 1", condition);
+        if (sql_rows_ask(r, "", SQL_TEXTS(NULL)) != NULL) {
+            r->rc =
+                dr_fail(&r->err, DR_REFUSED,
+                        "rows of %s refer to the rows that must leave it; remove those, or roll "
+                        "back with --keep-dest",
+                        k->child_table);
+        }
+    }
+}
+
 static void delete_items(struct sql_run *r, const struct sql_target *t, struct sql_list items)
 {
     bool has_keys = true;
@@ -98,11 +122,20 @@ static void delete_items(struct sql_run *r, const struct sql_target *t, struct s
 
 static void delete_all(struct sql_run *r, const struct sql_target *t, struct sql_list items)
 {
+    struct dr_sql_table *now = NULL;
+    if (sql_rows_ok(r) && items.count > 0 && t->key.count > 0) {
+        r->rc = dr_sql_table_read(r->db, t->table->schema, t->table->name, DR_SQL_CHILDREN, &now,
+                                  &r->err);
+    }
     while (sql_rows_ok(r) && items.count > 0) {
         struct sql_list some = sql_rows_first_keys(items);
+        if (now != NULL) {
+            check_referrers(r, now, some);
+        }
         delete_items(r, t, some);
         items = (struct sql_list){items.at + some.count, items.count - some.count};
     }
+    dr_sql_table_destroy(now);
 }
 
 static bool is_same_locator(const struct sql_copy *a, const struct sql_copy *b)
