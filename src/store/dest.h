@@ -33,10 +33,12 @@ DR_MUST enum dr_code dr_dest_survey(struct dr_dest_survey *s, struct dr_arena *a
 /* ---- any new table for archived rows; both only read, and only on PostgreSQL ---- */
 
 struct dr_sqldb;
-/* DR_REFUSED if the table would stop a subscriber. If it might, *warning_out gets a static text. */
+/* DR_REFUSED if the table would stop a subscriber. If it might, *warning_out gets a static text.
+ * `parent` is NULL, or the quoted table of which it is a partition. */
 DR_MUST enum dr_code dr_dest_check_subscribers(struct dr_sqldb *db, const char *schema,
-                                               const char *table, struct dr_arena *a,
-                                               const char **warning_out, struct dr_err *err);
+                                               const char *table, const char *parent,
+                                               struct dr_arena *a, const char **warning_out,
+                                               struct dr_err *err);
 /* Turns the CREATE TABLE in `sql` into one statement that also closes `to` to all roles that may
  * not read `from`. `source` is that table's PostgreSQL database; if it is NULL, none may. */
 DR_MUST enum dr_code dr_dest_restrict(struct dr_sqldb *source, const struct dr_dest_table *from,

@@ -10,7 +10,7 @@ import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
-from sql_site import DROVER, KILLED, open_site, running, until
+from sql_site import DROVER, KILLED, Site, open_site, running, until
 from sql_cases import INNODB, IS_LONG, POOLS, SERVERS, case, run_cases
 from tcp_proxy import Rule, TcpProxy
 
@@ -278,6 +278,9 @@ def a_partition_comes_back_with_all_that_was_its_own(db):
             OWNER TO keeper;
         COMMENT ON TABLE {p1} IS 'old'; COMMENT ON COLUMN {p1}.v IS 'why?';
         COMMENT ON CONSTRAINT small ON {p1} IS 'few';
+        CREATE FUNCTION unchanged() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NEW; END';
+        CREATE TRIGGER idle BEFORE UPDATE ON {m.table} FOR EACH ROW EXECUTE FUNCTION unchanged();
+        ALTER TABLE {p1} DISABLE TRIGGER idle;
         GRANT SELECT, UPDATE (v) ON {p1} TO reader WITH GRANT OPTION;
         ALTER TABLE {m.table}p2 RENAME TO "{m.table} ""odd"".p2";""")
     m.look()
@@ -305,10 +308,22 @@ def a_partition_loses_what_its_table_has_lost(db):
     m.run()
     on_both("DROP INDEX {0}u; ALTER TABLE {0} DROP CONSTRAINT {0}c;",
             "REVOKE SELECT, UPDATE ON {0} FROM gone, PUBLIC; REVOKE GRANT OPTION FOR SELECT ON {0} FROM kept;"
-            "ALTER TABLE {0} OWNER TO heir;")
+            "ALTER TABLE {0} OWNER TO heir, ENABLE ROW LEVEL SECURITY, REPLICA IDENTITY FULL;")
     m.definition = sorted(line.replace(twin.table, m.table) for line in definition(db, twin.table))
     m.roll_back()
     assert "SELECT for gone" in db.drover("report", "1")
+
+
+@case("postgres")
+def no_partition_is_made_that_a_subscriber_lacks(plain):
+    with contextlib.closing(Site("postgres", plain.folder + "-logical", ("-c", "wal_level=logical"))) as db:
+        m = Months(db)
+        m.run()
+        db.admin(f"CREATE PUBLICATION later FOR TABLE {m.table};"
+                 "SELECT pg_create_logical_replication_slot('reports', 'pgoutput');")
+        db.drover("rollback", "1", "--yes")
+        assert (m.partitions(), db.rows(m.table)) == (["p3", "p4", "pz"], m.whole)
+        assert m.table + "p1" in db.drover("report", "1")
 
 
 @case("postgres")

@@ -294,7 +294,7 @@ static enum dr_code create_table(const struct restore_selection *s, struct resto
     dr_err_clear(err);
     const struct dr_dest_table from = {.schema = table->shape.schema, .table = table->shape.table};
     const struct dr_dest_table to = {.schema = command->schema, .table = command->table};
-    rc = dr_dest_check_subscribers(t->db, to.schema, to.table, s->arena, &t->warning, err);
+    rc = dr_dest_check_subscribers(t->db, to.schema, to.table, NULL, s->arena, &t->warning, err);
     if (rc == DR_OK && (rc = dr_sql_add_create(&create, text, err)) == DR_OK) {
         rc = dr_dest_restrict(find_origin(s, t), &from, t->db, &to, s->arena, text, err);
     }

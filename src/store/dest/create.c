@@ -125,16 +125,16 @@ static enum dr_code add_history_create(struct dr_sqldb *db, const struct dr_sql_
 }
 
 enum dr_code dr_dest_check_subscribers(struct dr_sqldb *db, const char *schema, const char *table,
-                                       struct dr_arena *a, const char **warning_out,
-                                       struct dr_err *err)
+                                       const char *parent, struct dr_arena *a,
+                                       const char **warning_out, struct dr_err *err)
 {
-    const struct dr_value name = dest_text(schema);
+    const struct dr_value name[] = {dest_text(schema), dest_text(parent != NULL ? parent : "")};
     struct dr_value is_subscribed = {0};
     bool is_published = false;
     const enum dr_code rc =
         dr_sqldb_info(db)->dialect != DR_SQL_POSTGRES
             ? DR_OK
-            : dr_sqldb_value(db, subscribed_sql, &name, 1, a, &is_subscribed, &is_published, err);
+            : dr_sqldb_value(db, subscribed_sql, name, 2, a, &is_subscribed, &is_published, err);
     if (rc != DR_OK || !is_published) {
         return rc;
     }

@@ -131,7 +131,7 @@ static enum dr_code create_table(const struct dr_dest *d, const struct dr_sql_sh
         return rc;
     }
     const bool has_grants = dr_sqldb_info(d->db)->dialect == DR_SQL_POSTGRES;
-    rc = dr_dest_check_subscribers(d->db, d->to.schema, name, a, &(const char *){NULL}, err);
+    rc = dr_dest_check_subscribers(d->db, d->to.schema, name, NULL, a, &(const char *){NULL}, err);
     if (rc == DR_OK) {
         rc = dest_add_create(d->db, d->to.schema, shape, &sql, err);
     }

@@ -522,8 +522,9 @@ static enum dr_code check_destination(struct survey *x, struct dr_err *err)
     }
     const char *warning = NULL;
     if (rc == DR_OK && (x->table == NULL || x->ledger == NULL)) {
-        rc = dr_dest_check_subscribers(
-            x->db, to->schema, x->table == NULL ? to->table : DEST_LEDGER, x->arena, &warning, err);
+        rc =
+            dr_dest_check_subscribers(x->db, to->schema, x->table == NULL ? to->table : DEST_LEDGER,
+                                      NULL, x->arena, &warning, err);
     }
     if (warning != NULL) {
         begin_warning(x);

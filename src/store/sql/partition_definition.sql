@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: Apache-2.0
 -- What makes a partition and its own partitions again, in order. Each row is a member of the definition and a text for it.
 -- The tables start as copies of the parent as it is by then. "create" and "attach" must succeed, and "fit" should.
+-- So should "triggers", once the parent's are there.
 WITH tree AS (
     SELECT c.*, t.level, format('%I.%I', n.nspname, c.relname) AS name, t.parentrelid AS parent_oid,
            (SELECT format('%I.%I', m.nspname, p.relname) FROM pg_catalog.pg_class p
@@ -91,4 +92,8 @@ SELECT member, line FROM (
                                       CASE WHEN is_grantable THEN ' WITH GRANT OPTION' END) FROM acl GROUP BY name, grantee, is_grantable
     UNION ALL SELECT 1000 - level, 'attach', format('ALTER TABLE %s ATTACH PARTITION %s %s', parent, name, pg_get_expr(relpartbound, oid))
     FROM tree WHERE level > 0
+    UNION ALL SELECT 2000 + level, 'triggers', format('ALTER TABLE %s %s TRIGGER %I', t.name, CASE g.tgenabled WHEN 'D' THEN 'DISABLE'
+                                                      WHEN 'R' THEN 'ENABLE REPLICA' WHEN 'A' THEN 'ENABLE ALWAYS' ELSE 'ENABLE' END, g.tgname)
+    FROM tree t JOIN pg_catalog.pg_trigger g ON g.tgrelid = t.oid
+    JOIN pg_catalog.pg_trigger p ON p.tgrelid = t.parent_oid AND p.tgname = g.tgname AND p.tgenabled <> g.tgenabled
 ) d(rank, member, line) ORDER BY rank, line COLLATE "C"

@@ -9,6 +9,7 @@
 #include <text/store/sql/partition_outdated.sql.h>
 
 #include "base/json_build.h"
+#include "store/dest.h"
 #include "store/sql/partition_private.h"
 #include "store/sql_text/sqltext.h"
 
@@ -44,7 +45,8 @@ static json_t *define(struct dr_partition *p, const char *id, const char **obsta
     const struct partition_rows obstacle = partition_ask(p, partition_obstacles_sql, id, NULL);
     const struct partition_rows rows = partition_ask(p, partition_definition_sql, id, NULL);
     *obstacle_out = obstacle.count == 0 ? NULL : partition_cell(&obstacle, 0, 0);
-    json_t *out = json_pack("{s:s, s:[], s:[], s:[]}", "id", id, "create", "fit", "attach");
+    json_t *out =
+        json_pack("{s:s, s:[], s:[], s:[], s:[]}", "id", id, "create", "fit", "attach", "triggers");
     for (size_t i = 0; out != NULL && i < rows.count; i++) {
         const char *key = partition_cell(&rows, i, 0);
         json_t *lines = json_object_get(out, key);
@@ -55,6 +57,9 @@ static json_t *define(struct dr_partition *p, const char *id, const char **obsta
             json_decref(out);
             out = NULL;
         }
+    }
+    if (json_array_size(json_object_get(out, "triggers")) == 0) { /* as in older plans */
+        (void)json_object_del(out, "triggers");
     }
     return out;
 }
@@ -249,10 +254,23 @@ static void take_from_default(struct dr_partition *p, const char *parent)
     }
 }
 
+/* A published partition is never dropped, so its subscribers came later and lack it. */
+static void check_subscribers(struct dr_partition *p, const char *parent)
+{
+    const struct partition_rows name =
+        partition_ask(p, "SELECT n[1], n[2] FROM parse_ident(?::text) n", member(p, "id"), NULL);
+    if (p->rc == DR_OK) {
+        p->rc = dr_dest_check_subscribers(p->store->db, partition_cell(&name, 0, 0),
+                                          partition_cell(&name, 0, 1), parent, p->arena,
+                                          &(const char *){NULL}, p->err);
+    }
+}
+
 static void remake(struct dr_partition *p, struct dr_err *difference)
 {
     struct dr_err part = {0};
     const struct parent parent = find_parent(p);
+    check_subscribers(p, parent.name);
     begin(p, LOCK_MS);
     run_lines(p, &parent, "create", NULL);
     revoke_defaults(p);
@@ -262,6 +280,7 @@ static void remake(struct dr_partition *p, struct dr_err *difference)
     take_from_default(p, parent.name);
     partition_run(p, "ALTER TABLE %s ATTACH PARTITION %s %s", parent.name, member(p, "id"),
                   member(p, "bound"));
+    run_lines(p, &parent, "triggers", &part);
     end(p);
     if (!partition_forgive(p, difference)) {
         *difference = part;
