@@ -5,7 +5,7 @@ Row 1 is purged. Row 2 has the same values and stays, so it is the twin."""
 import json
 
 from sql_site import BLOCKED
-from sql_cases import ALL, case
+from sql_cases import ALL, SERVERS, case
 
 
 def migrate(db, table, columns, values, migration):
@@ -65,6 +65,58 @@ def a_default_that_the_oldest_rows_lack_is_warned_of(db):
             " ALTER T ADD d float DEFAULT 0.1; ALTER T ADD e text DEFAULT NULL; UPDATE backfilled SET a = 1, b = 'y';")
     assert warned(db) == ["a", "b"]
     assert not comes_back(db, "backfilled", "--fill-column", "a=1", "--fill-column", "b=y")
+
+
+@case(*SERVERS)
+def a_default_that_came_after_its_column_is_not_used(db):
+    migrate(db, "consents", "v int", "7", "ALTER T ADD a int; ALTER T ALTER a SET DEFAULT 1;"
+            " INSERT INTO consents (id) VALUES (0); ALTER T ADD b int DEFAULT 2;")
+    assert not comes_back(db, "consents")
+
+
+@case("postgres")
+def a_new_table_of_the_same_name_needs_an_option_unless_it_is_a_copy(db):
+    change = "ALTER T RENAME TO {0}_old; CREATE TABLE {0} (LIKE {0}_old INCLUDING ALL);"
+    migrate(db, "rotated", "v int", "7", change.format("rotated"))
+    assert "rotated=rotated_old" in stays_out(db, "rotated")
+    assert not comes_back(db, "rotated_old", "--rename-table", "rotated=rotated_old")
+    migrate(db, "turned", "v int", "7", change.format("turned"))
+    db.drover("rollback", "1", "--yes", "--rename-table", "turned=turned")
+    assert row(db, "turned", 1) == row(db, "turned_old", 2)
+    migrate(db, "rebuilt", "v int", "7", change.format("rebuilt") + "INSERT INTO rebuilt TABLE rebuilt_old;")
+    assert len(comes_back(db, "rebuilt")) == 1
+
+
+@case("postgres")
+def the_fields_of_a_composite_type_follow_their_attributes(db):
+    db.sql("CREATE TYPE place AS (fax text, note text, city text); CREATE TYPE pair AS (a int, b int);")
+    migrate(db, "placed", "v place", """ROW(NULL, 'a,"b")\\', 'Oslo')::place""",
+            "ALTER TYPE place DROP ATTRIBUTE fax; ALTER TYPE place ADD ATTRIBUTE land text;"
+            "ALTER TYPE place RENAME ATTRIBUTE city TO town;")
+    assert not comes_back(db, "placed")
+    migrate(db, "paired", "v pair, w pair[]", "ROW(1, 2)::pair, NULL::pair[]",
+            "ALTER TYPE pair DROP ATTRIBUTE a; ALTER TYPE pair ADD ATTRIBUTE c int;")
+    assert "--convert-column" in stays_out(db, "paired")
+    comes_back(db, "paired", "--convert-column", "v")
+    migrate(db, "listed", "w pair[]", "ARRAY[ROW(1, 2)::pair]",
+            "ALTER TYPE pair DROP ATTRIBUTE b; ALTER TYPE pair ADD ATTRIBUTE d int;")
+    stays_out(db, "listed")
+
+
+@case("postgres")
+def a_conversion_by_an_expression_is_warned_of(db):
+    migrate(db, "tapped", "a bool, b bool", "true, true",
+            "ALTER T ALTER a TYPE text USING CASE WHEN a THEN 'tap' END, ALTER b TYPE text;")
+    assert warned(db) == ["a"]
+
+
+@case("postgres")
+def a_sequence_that_a_default_finds_by_name_is_moved(db):
+    db.sql("CREATE SEQUENCE by_name; CREATE TABLE counted_by_name (id int DEFAULT nextval('by_name'::text) PRIMARY KEY);"
+           "INSERT INTO counted_by_name VALUES (1), (7);")
+    db.purge("counted_by_name", "id = 7")
+    db.drover("rollback", "1", "--yes")
+    assert db.number("SELECT nextval('by_name')") == 8
 
 
 @case("postgres")

@@ -44,6 +44,8 @@ RETYPES = {
                 ("varchar(30) CHARSET latin1", TIMES, ["timestamp", "datetime"]),
                 ("enum('5','it''s','1')", ["'5'", "'1'"], ["int", "varchar(9)"]),
                 ("int(5) zerofill", ["1", "2"], ["varchar(9)", "bigint", "enum('2','1')"]),
+                ("int", ["1", "2"], ["enum('0','2','1')", "set('2','1')"]),
+                ("bit(8)", ["1", "65"], ["varchar(9)", "int"]),
                 ("float", ["0.1", "2.5"], ["double", "varchar(30)", "decimal(12,9)", "int"]),
                 ("decimal(9,2)", ["2.5", "7"], ["int", "double", "varchar(20)"])],
     "sqlite": [("text", ["'007'", "'7'", "'x'"], ["int", "real"]),

@@ -36,12 +36,13 @@ static void describe_column(const json_t *d, const char *kind, bool is_settled, 
     if (strcmp(kind, "column_renamed") == 0) {
         dr_str_addf(line, "goes into %s", text_of(d, "to"));
     } else if (strcmp(kind, "column_retyped") == 0) {
-        dr_str_addf(line, "was %s and is %s now; a value that this would change needs ",
+        dr_str_addf(line, "was %s and is %s now; a value that a plain ALTER TABLE changes needs ",
                     text_of(d, "from"), text_of(d, "to"));
         add_option(line, d, "--convert-column", "");
     } else if (strcmp(kind, "column_added") == 0 && json_is_string(json_object_get(d, "from"))) {
-        dr_str_addf(line, "is new, and gets '%s' like the rows that were there when it was added",
-                    text_of(d, "from"));
+        const char *quote = strcmp(text_of(d, "from"), "NULL") == 0 ? "" : "'";
+        dr_str_addf(line, "is new, and gets %s%s%s like the rows that were there when it was added",
+                    quote, text_of(d, "from"), quote);
     } else if (strcmp(kind, "column_added") == 0 && is_settled) {
         dr_str_add(line, "is new, and gets its value from its default, a trigger or --fill-column");
     } else if (strcmp(kind, "column_added") == 0) {

@@ -211,15 +211,18 @@ static bool try_items(struct conversion *c)
     if (is_cast) { /* ALTER TABLE itself would commit. It reads a value as the new type's kind. */
         const bool is_number =
             p->to->logical == DR_LOGICAL_INTEGER && c->old.logical != DR_LOGICAL_BINARY;
+        const bool is_bits = strcmp(c->old.base_type, "bit") == 0;
+        const bool is_label = dr_sqldb_info(r->db)->is_mysql && !is_bits &&
+                              dr_sql_is_listed(p->to->base_type, "enum set");
         sql_rows_exec(r, "DELETE FROM drover_archived");
         (void)sql_rows_send(r, NULL, NULL);
         if (sql_rows_forgive(r)) {
             return false;
         }
         dr_str_addf(&r->text, "INSERT INTO %s SELECT n, %s FROM drover_archived", converted,
-                    is_text     ? "CONCAT(v)"
-                    : is_number ? "v + 0"
-                                : "v");
+                    is_number || (is_bits && is_text) ? "v + 0"
+                    : is_text || is_label             ? "CONCAT(v)"
+                                                      : "v");
     }
     /* A text may be cut, as by a cast. A number is never clamped, and no word becomes ''. */
     r->is_lenient = r->is_lenient || (p->converts && is_text);
@@ -389,6 +392,7 @@ void sql_rows_convert(struct sql_run *r, struct sql_target *t)
         if (p->reused != NULL || json_object_get(t->place.fit, "rename_column") != NULL) {
             rename_labels(r, t, pair);
         }
+        sql_rows_follow_attributes(r, t, pair);
         if (p->is_retyped && !p->is_foreign && !r->load->is_history &&
             ((r->dialect == DR_SQL_POSTGRES && prepare_postgres_cast(r, p, &old)) ||
              (r->dialect == DR_SQL_MARIADB && prepare_mariadb_cast(r, p, &old)))) {

@@ -105,6 +105,12 @@ static void find_table(struct fitting *f, bool must_lock)
         (void)sql_rows_send(f->run, take_ancestor, f);
     }
     t->place = f->place;
+    const char *doubt = name == NULL && is_returning(f) && !f->shape->is_elsewhere
+                            ? sql_rows_trace_table(f->run, t)
+                            : NULL;
+    if (doubt != NULL) {
+        obstruct(f, doubt);
+    }
 }
 
 /* ---- columns ---- */
@@ -284,20 +290,23 @@ static void fit_added(struct fitting *f, const struct dr_sql_column *c)
     const bool is_filled = is_open && f->run->is_writing && !t->is_quiet && has_filler(f, c);
     const bool is_studied =
         fill == NULL && !is_filled && is_returning(f) && !f->shape->is_elsewhere;
-    const char *first = is_studied ? sql_rows_study_added(f->run, t, c) : NULL;
+    bool is_null = false;
+    const char *first = is_studied ? sql_rows_study_added(f->run, t, c, &is_null) : NULL;
     fill = fill != NULL ? fill : first;
     const bool is_settled = fill != NULL || is_filled || c->is_nullable || c->has_default;
     t->has_added |= is_open;
-    t->has_default |= is_open && first == NULL && sql_rows_has_computed_default(c);
+    t->has_default |= is_open && first == NULL && !is_null && sql_rows_has_computed_default(c);
     t->needs_triggers |= is_filled;
     differ(f, (struct dr_difference){.kind = DR_COLUMN_ADDED,
                                      .column = c->name,
-                                     .from = first,
+                                     .from = is_null ? "NULL" : first,
                                      .to = c->type,
                                      .is_settled = is_settled});
     if (fill != NULL) {
         t->fill[t->fill_count++] =
             (struct sql_fill){c, {.type = DR_V_TEXT, .data = fill, .len = strlen(fill)}};
+    } else if (is_null) {
+        t->fill[t->fill_count++] = (struct sql_fill){c, {.type = DR_V_NULL}};
     }
     if (!is_settled) {
         obstruct(f, sql_rows_format(f->run,

@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include <text/store/sql_rows/postgres_first_value.sql.h>
+#include <text/store/sql_rows/postgres_no_first_value.sql.h>
+#include <text/store/sql_rows/postgres_old_type.sql.h>
 #include <text/store/sql_rows/postgres_reused_labels.sql.h>
 
 #include "store/sql_rows/sql_rows_private.h"
@@ -20,7 +22,7 @@ static void warn(struct sql_run *r, const struct sql_target *t, const char *colu
     }
 }
 
-static bool is_same_table(const struct sql_target *t)
+bool sql_rows_is_same_table(const struct sql_target *t)
 {
     const char *archived = t->part->shape->identity;
     return archived != NULL && t->table->identity != NULL &&
@@ -29,23 +31,34 @@ static bool is_same_table(const struct sql_target *t)
 
 /* ---- the rows that stayed ---- */
 
-/* Whether the table has rows, and none of the oldest meets the condition, which may be NULL. */
-static bool is_unseen(struct sql_run *r, const struct sql_target *t, const char *condition)
+/* Adds "(the oldest rows) oldest", which have `expression` as the column v. */
+static void add_oldest(struct sql_run *r, const struct sql_target *t, const char *expression)
 {
     const struct dr_sql_table *table = t->table;
-    if (condition == NULL) {
-        return false;
-    }
-    dr_str_addf(&r->text,
-                "SELECT CASE max(met) WHEN 0 THEN 'none' END FROM (SELECT CASE WHEN %s THEN 1 "
-                "ELSE 0 END AS met FROM %s",
-                condition, t->from);
+    dr_str_addf(&r->text, "(SELECT %s AS v FROM %s", expression, t->from);
     for (uint32_t k = 0; k < table->key.count; k++) {
         dr_str_addf(&r->text, "%s%s.%s", k == 0 ? " ORDER BY " : ", ", table->quoted,
                     table->column[table->key.at[k]].quoted);
     }
     dr_str_addf(&r->text, " LIMIT %d) oldest", SAMPLE_ROWS);
-    return sql_rows_ask(r, "", SQL_TEXTS(NULL)) != NULL;
+}
+
+/* How many of the oldest rows meet the condition: "none", "some", "most", or "" without rows. */
+static const char *count_oldest(struct sql_run *r, const struct sql_target *t,
+                                const char *condition)
+{
+    const char *is_met = sql_rows_format(r, "CASE WHEN %s THEN 1 ELSE 0 END", condition);
+    dr_str_add(&r->text, "SELECT CASE WHEN sum(v) = 0 THEN 'none' WHEN 2 * sum(v) > count(*) THEN "
+                         "'most' WHEN sum(v) > 0 THEN 'some' END FROM ");
+    add_oldest(r, t, is_met);
+    const char *answer = sql_rows_ask(r, "", SQL_TEXTS(NULL));
+    return answer != NULL ? answer : "";
+}
+
+/* Whether the table has rows, and none of the oldest meets the condition, which may be NULL. */
+static bool is_unseen(struct sql_run *r, const struct sql_target *t, const char *condition)
+{
+    return condition != NULL && strcmp(count_oldest(r, t, condition), "none") == 0;
 }
 
 bool sql_rows_has_computed_default(const struct dr_sql_column *c)
@@ -89,15 +102,40 @@ static const char *find_first_value(struct sql_run *r, const struct sql_target *
     return found == NULL ? NULL : found + 1;
 }
 
+/* A default that is set after ADD COLUMN does not reach the rows that are there. */
+static bool was_left_null(struct sql_run *r, const struct sql_target *t,
+                          const struct dr_sql_column *c)
+{
+    if (!c->is_nullable || c->default_sql == NULL || strncmp(c->default_sql, "NULL", 4) == 0) {
+        return false;
+    }
+    const char *first =
+        r->dialect != DR_SQL_POSTGRES
+            ? "unknown"
+            : sql_rows_ask(r, postgres_no_first_value_sql, SQL_TEXTS(t->table->quoted, c->name));
+    if (first == NULL) {
+        return false;
+    }
+    const char *share = count_oldest(r, t, sql_rows_format(r, "%s IS NULL", c->quoted));
+    const bool was_null = strcmp(first, "null") == 0;
+    if (was_null && strcmp(share, "none") == 0) {
+        warn(r, t, c->name,
+             "got its default after it was added; restored rows get that default, which is only "
+             "right if a migration gave it to the other rows too");
+    }
+    return was_null ? strcmp(share, "none") != 0 : strcmp(share, "most") == 0;
+}
+
 const char *sql_rows_study_added(struct sql_run *r, const struct sql_target *t,
-                                 const struct dr_sql_column *c)
+                                 const struct dr_sql_column *c, bool *is_null_out)
 {
     const char *first = find_first_value(r, t, c);
     if (first != NULL && !is_unseen(r, t, match_value(r, t, c, first))) {
         return first; /* otherwise it was a placeholder, and has been overwritten */
     }
-    if ((c->is_nullable || c->has_default) && t->obstacle == NULL && !t->known->is_sampled &&
-        is_unseen(r, t, match_value(r, t, c, NULL))) {
+    *is_null_out = first == NULL && was_left_null(r, t, c);
+    if (!*is_null_out && (c->is_nullable || c->has_default) && t->obstacle == NULL &&
+        !t->known->is_sampled && is_unseen(r, t, match_value(r, t, c, NULL))) {
         warn(r, t, c->name,
              sql_rows_format(r,
                              "is new, and none of the oldest rows has the value that restored rows "
@@ -110,6 +148,48 @@ const char *sql_rows_study_added(struct sql_run *r, const struct sql_target *t,
 
 /* ---- names that were given away ---- */
 
+/* A migration may also have copied the table, and kept the old one under another name. The new one
+ * then has the keys of the rows that stayed. */
+const char *sql_rows_trace_table(struct sql_run *r, const struct sql_target *t)
+{
+    const struct dr_sql_shape *shape = t->part->shape;
+    const char *old =
+        shape->identity == NULL || t->table->identity == NULL || sql_rows_is_same_table(t)
+            ? NULL
+            : sql_rows_ask(
+                  r,
+                  "SELECT attrelid::regclass::text FROM pg_attribute WHERE attnum = -1 AND "
+                  "attrelid = split_part(?::text, '/', 1)::oid AND "
+                  "concat(attrelid, '/', xmin) = ?::text",
+                  SQL_TEXTS(shape->identity, shape->identity));
+    if (old == NULL) {
+        return NULL;
+    }
+    const char *text = sql_rows_format(
+        r,
+        "table %s is called %s now, and a new table has its name; choose one with --rename-table "
+        "%s=%s or --rename-table %s=%s",
+        t->shown, old, shape->table, old, shape->table, shape->table);
+    dr_str_addf(&r->text,
+                "SELECT CASE WHEN count(*) > 0 AND NOT bool_or(EXISTS (SELECT FROM %s n WHERE true",
+                t->from);
+    for (uint32_t k = 0; k < t->table->key.count; k++) {
+        const char *name = t->table->column[t->table->key.at[k]].quoted;
+        dr_str_addf(&r->text, " AND n.%s = o.%s", name, name);
+    }
+    dr_str_addf(&r->text, ")) THEN 'other' END FROM (SELECT * FROM %s LIMIT %d) o", old,
+                SAMPLE_ROWS);
+    if (sql_rows_ask(r, "", SQL_TEXTS(NULL)) != NULL) {
+        return text;
+    }
+    if (sql_rows_ok(r)) {
+        r->rc = dr_restore_warn(
+            r->load->restore, t->shown, NULL,
+            sql_rows_format(r, "%s. By default the new one gets the rows", text), &r->err);
+    }
+    return NULL;
+}
+
 /* The catalog looks the same after "drop, add" and after "add, copy, drop, rename". The second
  * usually changes the type, and leaves values in the rows that stayed. Where the old column is
  * kept under another name, only a trigger can give both columns their values. */
@@ -117,7 +197,7 @@ bool sql_rows_trace_column(struct sql_run *r, const struct sql_target *t, struct
 {
     const struct dr_sql_table *table = t->table;
     const struct dr_sql_column *namesake = dr_sql_table_column(table, p->from->name);
-    if (!is_same_table(t) || p->from->number == 0) {
+    if (!sql_rows_is_same_table(t) || p->from->number == 0) {
         return true;
     }
     for (uint32_t i = 0; i < table->column_count; i++) {
@@ -174,7 +254,24 @@ static enum dr_code take_label(void *arg, const struct dr_value *v, DR_UNUSED ui
     return r->rc;
 }
 
-/* ---- time zones ---- */
+/* ---- conversions ---- */
+
+/* After a plain ALTER TABLE to a text, the rows that stayed can still be read as the old type. */
+static bool was_computed(struct sql_run *r, const struct sql_target *t, const struct sql_pair *p)
+{
+    const char *old = r->dialect == DR_SQL_POSTGRES && !t->known->is_sampled &&
+                              p->from->logical != DR_LOGICAL_TEXT &&
+                              (p->to->logical == DR_LOGICAL_TEXT || p->to->labels != NULL)
+                          ? sql_rows_ask(r, postgres_old_type_sql, SQL_TEXTS(p->from->type))
+                          : NULL;
+    if (old == NULL) {
+        return false;
+    }
+    dr_str_addf(&r->text, "SELECT v::text::%s FROM ", old);
+    add_oldest(r, t, p->to->quoted);
+    dr_str_add(&r->text, " WHERE v IS NOT NULL LIMIT 1");
+    return sql_rows_attempt(r, NULL, NULL) != DR_OK;
+}
 
 static bool has_zone(const struct dr_sql_column *c)
 {
@@ -208,9 +305,14 @@ void sql_rows_study_pair(struct sql_run *r, const struct sql_target *t, struct s
                              "values; if the migration did not copy them, give --drop-column %s",
                              name));
     }
-    if (p->from->labels != NULL && p->to->labels != NULL && is_same_table(t)) {
+    if (p->from->labels != NULL && p->to->labels != NULL && sql_rows_is_same_table(t)) {
         sql_rows_bind(r, postgres_reused_labels_sql, SQL_TEXTS(p->from->labels));
         (void)sql_rows_send(r, take_label, &(struct labelling){r, t, p});
+    }
+    if (p->is_retyped && !p->is_foreign && was_computed(r, t, p)) {
+        warn(r, t, name,
+             "seems to have been converted with USING, which drover cannot know; repeat that "
+             "expression on the restored rows");
     }
     if (p->is_retyped && !p->is_foreign && r->dialect != DR_SQL_SQLITE &&
         has_zone(p->from) != has_zone(p->to)) {

@@ -7,7 +7,10 @@ s AS MATERIALIZED (
     FROM c, pg_sequence WHERE NOT seqcycle AND seqrelid = coalesce(
         (SELECT refobjid FROM pg_attribute JOIN pg_attrdef d ON (adrelid, adnum) = (attrelid, attnum)
          JOIN pg_depend ON classid = 'pg_attrdef'::regclass AND objid = d.oid AND refobjid <> attrelid
-         WHERE attrelid = tab::regclass AND attname = col LIMIT 1), pg_get_serial_sequence(tab, col)::regclass))
+         WHERE attrelid = tab::regclass AND attname = col LIMIT 1),
+        (SELECT to_regclass(substring(pg_get_expr(adbin, adrelid) FROM '^nextval[(][(]''(.*)''::text[)]')) -- found by name at each call
+         FROM pg_attribute JOIN pg_attrdef ON (adrelid, adnum) = (attrelid, attnum) WHERE attrelid = tab::regclass AND attname = col),
+        pg_get_serial_sequence(tab, col)::regclass))
 SELECT CASE WHEN steps > 1000 AND has_sequence_privilege(seqrelid, 'UPDATE') THEN setval(seqrelid, (last + steps * step)::bigint)
             WHEN steps <= 1000000 THEN (SELECT max(n) FROM (SELECT nextval(seqrelid) n FROM generate_series(1, steps::int)) taken) END
 FROM s, LATERAL (SELECT max(div(id - last, step)) AS steps

@@ -33,6 +33,9 @@ static json_t *column_json(const struct dr_sql_column *c)
     if (c->labels != NULL) {
         dr_json_put(&j, "labels", json_loads(c->labels, 0, NULL));
     }
+    if (c->attributes != NULL) {
+        dr_json_put(&j, "attributes", json_loads(c->attributes, 0, NULL));
+    }
     return j;
 }
 
@@ -87,6 +90,17 @@ static const char *copy_field(struct parser *p, const json_t *j, const char *key
     return copy;
 }
 
+static const char *copy_json(struct parser *p, const json_t *j, const char *key)
+{
+    const json_t *value = json_object_get(j, key);
+    const bool is_there = json_is_object(value) || json_is_array(value);
+    char *text = is_there ? dr_json_text(value) : NULL;
+    const char *copy = text == NULL ? NULL : dr_arena_strdup(p->arena, text);
+    p->is_short |= is_there && copy == NULL;
+    dr_free(text);
+    return copy;
+}
+
 static struct dr_sql_column parse_column(struct parser *p, const json_t *j)
 {
     static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_";
@@ -100,12 +114,8 @@ static struct dr_sql_column parse_column(struct parser *p, const json_t *j)
     for (size_t i = 0; logical != NULL && i < sizeof logical_names / sizeof logical_names[0]; i++) {
         c.logical = strcmp(logical, logical_names[i]) == 0 ? (enum dr_logical_type)i : c.logical;
     }
-    if (json_is_object(json_object_get(j, "labels"))) {
-        char *labels = dr_json_text(json_object_get(j, "labels"));
-        c.labels = labels == NULL ? NULL : dr_arena_strdup(p->arena, labels);
-        p->is_short = p->is_short || c.labels == NULL;
-        dr_free(labels);
-    }
+    c.labels = copy_json(p, j, "labels");
+    c.attributes = copy_json(p, j, "attributes");
     /* The name of a character set becomes part of statements. */
     p->is_malformed =
         p->is_malformed || (c.charset != NULL && c.charset[strspn(c.charset, letters)] != '\0');

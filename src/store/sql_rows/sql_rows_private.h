@@ -337,9 +337,15 @@ int sql_rows_pair_of(const struct sql_target *t, const struct dr_sql_column *c);
 bool sql_rows_trace_column(struct sql_run *r, const struct sql_target *t, struct sql_pair *p);
 /* Sets `zone_advice` and `reused`, and warns of what may go wrong with a pair that is written. */
 void sql_rows_study_pair(struct sql_run *r, const struct sql_target *t, struct sql_pair *p);
-/* The value for a new column that no option or trigger fills, or NULL to leave it to the server. */
+/* The value for a new column that no option or trigger fills. NULL leaves it to the server, unless
+ * *is_null_out is set. */
 const char *sql_rows_study_added(struct sql_run *r, const struct sql_target *t,
-                                 const struct dr_sql_column *c);
+                                 const struct dr_sql_column *c, bool *is_null_out);
+/* Why the table of that name must not get the rows without an option, or NULL. */
+const char *sql_rows_trace_table(struct sql_run *r, const struct sql_target *t);
+bool sql_rows_is_same_table(const struct sql_target *t); /* as far as the catalog shows */
+/* composite.c */
+void sql_rows_follow_attributes(struct sql_run *r, struct sql_target *t, uint32_t pair);
 bool sql_rows_has_computed_default(const struct dr_sql_column *c);
 
 /* ---- compare.c ---- */

@@ -106,6 +106,7 @@ static void take_column(struct sql_reading *r, const struct dr_value *v)
     if (t->dialect == DR_SQL_POSTGRES) {
         c->number = v[14].i;
         c->labels = sql_table_text(r, &v[15]);
+        c->attributes = sql_table_text(r, &v[16]);
     }
     c->is_rowid = strcmp(c->base_type, "hidden rowid") == 0;
     c->logical = logical_of(t->dialect, c->base_type);
