@@ -17,6 +17,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 TESTS = pathlib.Path(__file__).resolve().parent.parent
 sys.path.insert(0, str(TESTS / "support"))
+from client_lib import ask, reserve_port  # noqa: E402
 from daemons_site import Machine, Site, until, url_at, why_no_bucket  # noqa: E402
 from sql_cases import IS_LONG, case, run_cases  # noqa: E402
 from tcp_proxy import Rule  # noqa: E402
@@ -283,6 +284,34 @@ def a_restored_dump_resumes_nothing_and_reuses_no_number(site):
     dump = subprocess.check_output(["pg_dump", *login, "-ndrover_state", "--clean", "drover"], env=site.state.env)
     site.administer(dump.decode())  # the mark is not ahead, as if the bucket had been away
     assert "restored_state" in run(machine, "health") and machine.drover("status", 4)["status"] == "paused"
+
+
+def start_with_tokens(machine):
+    """Returns the variables with which each role reaches the daemon."""
+    tokens, port = {role: role * 4 for role in ("operate", "admin")}, reserve_port()
+    (machine.folder / "tokens").touch(0o600)
+    (machine.folder / "tokens").write_text("".join(f"{role}:{token}\n" for role, token in tokens.items()))
+    machine.start("serve", "--listen", f"127.0.0.1:{port}", "--no-catalog", "--tokens", machine.folder / "tokens")
+    until(lambda: ask(port, "GET", "/readyz")[0] == 200)
+    return [{"DROVER_SERVER": f"http://127.0.0.1:{port}", "DROVER_TOKEN": token} for token in tokens.values()]
+
+
+@case("postgres")
+def only_admin_gets_the_login_of_the_state(site):
+    url = url_at(site.state, site.state.port, has_password=False) + "?password_env=P"
+    site.state.sql("CREATE TABLE IF NOT EXISTS public.beside (id int PRIMARY KEY);")
+    plan = *purge("beside", url), "--dry-run"
+    for config, code in ({}, UNREACHABLE), ({"stores": {"also": url}}, 0):
+        machine = Machine(site, config=config)
+        machine.env.update(DROVER_STATE=url, P=site.state.password)
+        operate, admin = start_with_tokens(machine)
+        run(machine, *plan, **admin)
+        assert ("role admin" in run(machine, *plan, code=code, **operate)) == bool(code)
+        machine.stop()
+    named = Machine(site, config={"stores": {"ours": url}, "named_stores_only": True})
+    named.env.update(DROVER_STATE="ours", P=site.state.password)
+    start_with_tokens(named)
+    assert named.drover("health")["checks"]["open_access"]["count"] == 1
 
 
 @case("postgres", long=(POOL,))

@@ -280,12 +280,31 @@ static void compare_files(const struct dr_serve *s, struct comparison *x)
     dr_free(path);
 }
 
+/* Whoever has the state's login in the state's database can give themselves any right. A default
+ * password such as PGPASSWORD is not the state's alone. */
+static void compare_state(struct comparison *x, const char *url)
+{
+    struct dr_sqldb_url state = {0}, other = {0};
+    compare_url(x, url, NULL);
+    if (url != NULL && dr_sqldb_url_read(url, &state, NULL) == DR_OK &&
+        (dr_sqldb_url_read(x->url, &other, NULL) != DR_OK || other.database == NULL ||
+         state.database == NULL || strcmp(state.database, other.database) == 0)) {
+        x->has_url = false;
+        if (state.password_env != NULL) {
+            (void)json_object_del(x->here, state.password_env);
+        }
+    }
+    dr_sqldb_url_fini(&state);
+    dr_sqldb_url_fini(&other);
+}
+
 /* Release `here` and `anywhere` of the result. */
 static struct comparison compare(const struct dr_serve *s, const char *url, struct reach *reach)
 {
     struct comparison x = {url, reach, .here = json_object(), .anywhere = json_object()};
     const char *key;
     json_t *value, *stores = json_object_get(s->config->json, "stores");
+    compare_state(&x, s->state_url); /* first, because it takes back what a store may add again */
     json_object_foreach(stores, key, value)
     {
         const char *variable = text_of(value, "url_env");
@@ -301,7 +320,6 @@ static struct comparison compare(const struct dr_serve *s, const char *url, stru
     {
         compare_url(&x, text_of(value, "store"), NULL); /* the section of a kind's route */
     }
-    compare_url(&x, s->state_url, NULL);
     compare_url(&x, s->points_url, NULL);
     compare_files(s, &x);
     return x;
@@ -383,7 +401,7 @@ static enum dr_code check_reach(const struct dr_command_call *c, const char *url
         if (!may_use(&x, variable)) {
             (void)snprintf(what, sizeof what,
                            "the URL would use the daemon's %.64s, which is not configured for this "
-                           "address%s; use the name of a store. This URL",
+                           "database%s; use the name of a store. This URL",
                            variable,
                            x.is_partial ? " (the policy file or the map cannot be read)" : "");
         }
@@ -489,12 +507,8 @@ enum dr_code access_check_url(const struct dr_command_call *c, const char *url,
 
 /* ---- what stays open ---- */
 
-enum dr_code dr_access_record_open(const struct dr_serve *s, bool has_such_callers,
-                                   struct dr_err *err)
+static json_t *list_unnamed(const struct dr_serve *s)
 {
-    if (!has_such_callers || is_named_only(s)) {
-        return dr_queue_remove_document(s->queue, DR_ACCESS_DOCUMENT, err);
-    }
     struct reach nowhere = {.engine = NULL};
     const struct comparison x = compare(s, "", &nowhere);
     json_t *list = json_pack(
@@ -511,13 +525,29 @@ enum dr_code dr_access_record_open(const struct dr_serve *s, bool has_such_calle
                                           ", which goes to any address"));
         }
     }
+    json_decref(x.here);
+    json_decref(x.anywhere);
+    return list;
+}
+
+enum dr_code dr_access_record_open(const struct dr_serve *s, bool has_such_callers,
+                                   struct dr_err *err)
+{
+    const bool is_state_named = dr_named_is_name(s->state_url);
+    if (!has_such_callers || (is_named_only(s) && !is_state_named)) {
+        return dr_queue_remove_document(s->queue, DR_ACCESS_DOCUMENT, err);
+    }
+    json_t *list = is_named_only(s) ? json_array() : list_unnamed(s);
+    if (is_state_named) {
+        dr_json_push(&list, json_pack("{s:s}", "what",
+                                      "the state's database, which is a named store; remove that "
+                                      "store, and give the state's URL instead"));
+    }
     char *text = list == NULL ? NULL : dr_json_text(list);
     const enum dr_code rc = text == NULL
                                 ? dr_fail_nomem(err)
                                 : dr_queue_save_document(s->queue, DR_ACCESS_DOCUMENT, text, err);
     dr_free(text);
     json_decref(list);
-    json_decref(x.here);
-    json_decref(x.anywhere);
     return rc;
 }
