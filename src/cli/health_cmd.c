@@ -7,8 +7,10 @@
 #include "base/mem.h"
 #include "care/health.h"
 #include "cli/erasure_cmd.h"
+#include "cli/served.h"
 #include "engine/custody/secrecy.h"
 #include "engine/queue/marks.h"
+#include "engine/queue/policies.h"
 
 enum { RUNS_PAGE = 64, WHEN_BYTES = 40 };
 
@@ -69,6 +71,18 @@ static bool has_broken_clusters(const struct dr_health_report *r)
     return false;
 }
 
+/* Accepting lets erased people be restored, and a copy remove the archives of its original. */
+static enum dr_code accept_restore(struct dr_cli *c, struct dr_err *err)
+{
+    char erasures[DR_ERR_BYTES];
+    enum dr_code rc = dr_queue_policy_fact(c->queue, DR_FACT_LOST_ERASURES, erasures, err);
+    if (rc != DR_OK || erasures[0] == '\0' ||
+        (rc = dr_cli_need(c, DR_ROLE_ADMIN, "accepting a restored state", err)) != DR_OK) {
+        return rc;
+    }
+    return dr_queue_accept_restore(c->queue, c->who, err);
+}
+
 enum dr_code dr_cli_health(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_health_rules rules;
@@ -78,7 +92,7 @@ enum dr_code dr_cli_health(struct dr_cli *c, int *exit_out, struct dr_err *err)
     rules.is_scheduled = recovers;
     enum dr_code rc = dr_cli_queue(c, true, err);
     if (rc == DR_OK && recovers && c->is_yes) {
-        rc = dr_queue_accept_restore(c->queue, c->who, err);
+        rc = accept_restore(c, err);
     }
     if (rc == DR_OK) {
         rc = dr_health_look(c->queue, context_of(c), &rules, &report, err);

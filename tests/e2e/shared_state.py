@@ -314,6 +314,18 @@ def only_admin_gets_the_login_of_the_state(site):
     assert named.drover("health")["checks"]["open_access"]["count"] == 1
 
 
+@case("postgres")
+def only_admin_accepts_a_restored_state(site):
+    machine, accept = Machine(site), ("health", "--recover", "--yes")
+    operate, admin = start_with_tokens(machine)
+    run(machine, *accept, **operate)
+    site.ask("INSERT INTO policy_facts VALUES ('lost_erasures', '1')")
+    assert "role admin" in run(machine, *accept, code=UNREACHABLE, **operate)
+    run(machine, "health", code=UNHEALTHY)
+    run(machine, *accept, **admin)
+    run(machine, "health")
+
+
 @case("postgres", long=(POOL,))
 def crashes_and_races_do_not_look_like_a_restore(site):
     make_table(site, "t")
