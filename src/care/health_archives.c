@@ -15,6 +15,7 @@
 #include "base/json_build.h"
 #include "care/health_private.h"
 #include "engine/custody/census.h"
+#include "engine/custody/import.h"
 #include "engine/custody/inventory.h"
 #include "engine/custody/secrecy.h"
 #include "engine/legal/legal_hold.h"
@@ -50,8 +51,8 @@ static const struct {
     [OVERDUE] = {"overdue_archives", false,
                  "check that the clock is right, then drover archive expire --due removes them"},
     [ORPHANED] = {"orphaned_archives", false,
-                  "queue.db does not know these, so drover never removes them; "
-                  "drover archive import makes them known again, or delete them yourself"},
+                  "the state does not know these, so drover never removes them; "
+                  "drover archive import PATH makes them known again, or delete them yourself"},
     [OUTDATED] = {"outdated_queue", false,
                   "queue.db is older than these archives; drover run OPERATION or drover rollback "
                   "OPERATION brings it up to date"},
@@ -443,6 +444,13 @@ static void tell_orphan(struct look *l, int64_t op_id)
     add_detail(l, ORPHANED, detail);
 }
 
+static enum dr_code tell_lost(void *look, const struct dr_archive_place *place,
+                              DR_UNUSED struct dr_err *err)
+{
+    add_detail(look, ORPHANED, describe_folder(place));
+    return DR_OK;
+}
+
 /* The folders are listed first, so that none is newer than the list of operations. */
 static enum dr_code look_at_archives(struct look *l, struct dr_err *err)
 {
@@ -460,7 +468,8 @@ static enum dr_code look_at_archives(struct look *l, struct dr_err *err)
             tell_orphan(l, l->folders.at[i].id);
         }
     }
-    return rc;
+    return rc == DR_OK ? dr_custody_each_lost(l->queue, l->census.unreachable, tell_lost, l, err)
+                       : rc;
 }
 
 /* --- the rotation ----------------------------------------------------------------------------- */

@@ -447,6 +447,27 @@ def a_copy_of_the_data_folder_leaves_the_original_alone(db):
 
 
 @case("sqlite")
+def a_restore_is_noticed_under_a_new_prefix_and_lost_archives_stay_reported(db):
+    table, _ = begin(db)
+    jobs = {upto: db.job(table, f"id <= {upto}") for upto in (200, 300)}
+    db.purge(table, "id <= 100")
+    shutil.copytree(db.data, backup := f"{db.folder}-{table}-backup")
+    db.drover("legal-hold", "add", "x", "--url", db.url, "--table", table, "--where", "id = 250", "--reason", "x")
+    db.drover(*jobs[200])
+    shutil.rmtree(db.data)
+    os.rename(backup, db.data)
+    with variables(DROVER_ARCHIVE=os.environ["DROVER_ARCHIVE"] + "-new"):
+        assert ask(db, *jobs[300])["id"] == 3
+        assert db.rows(table, "id <= 300", "id") == ["250"]
+        db.drover("health", "--recover", "--yes")
+        [found] = ask(db, "health")["warnings"]
+        [lost] = found["details"]
+        assert (found["type"], lost["operation"]) == ("orphaned_archives", 2)
+        db.drover("archive", "import", lost["path"])
+        assert not warnings(db)
+
+
+@case("sqlite")
 def another_server_without_the_mark_is_refused(db):
     table, whole = begin(db)
     jobs = {upto: db.job(table, f"id <= {upto}") for upto in (200, 300, 500)}

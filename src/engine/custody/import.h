@@ -4,6 +4,7 @@
 #ifndef DR_ENGINE_CUSTODY_IMPORT_H
 #define DR_ENGINE_CUSTODY_IMPORT_H
 
+#include "archive/remote.h"
 #include "engine/custody/custody.h"
 
 struct dr_import {
@@ -26,5 +27,10 @@ DR_MUST enum dr_code dr_custody_import(struct dr_queue *q, const struct dr_impor
  * goes on after one that fails. May be repeated at any time. */
 DR_MUST enum dr_code dr_custody_adopt(struct dr_queue *q, const char *archive_url,
                                       struct dr_log *log, uint64_t *count_out, struct dr_err *err);
+/* Visits such archives in every bucket that the state has marked. Sends nothing unless the state
+ * was restored since a search last found none. Skips a bucket that fails, or whose URL is a key of
+ * `unreachable`. Only the first few places have their op_id; it is 0 in the others. */
+DR_MUST enum dr_code dr_custody_each_lost(struct dr_queue *q, const json_t *unreachable,
+                                          dr_remote_visit visit, void *arg, struct dr_err *err);
 
 #endif

@@ -116,7 +116,7 @@ static enum dr_code visit_bucket(struct dr_queue *q, const char *url, bool is_ne
     const char *id = dr_queue_installation(q);
     struct visit v = {q, {url, id, is_needed ? PATIENT_MS : BRIEF_MS}, .writing = writing};
     (void)snprintf(v.name, sizeof v.name, "mark %s %.511s", id, url);
-    (void)snprintf(fact, sizeof fact, "marked %s %.511s", id, url);
+    (void)snprintf(fact, sizeof fact, DR_FACT_MARKED_FORMAT, id, url);
     enum dr_code rc = dr_queue_policy_fact(q, fact, marked, err); /* before the mark is read */
     if (rc != DR_OK) {
         return rc;
@@ -147,6 +147,23 @@ static enum dr_code visit_bucket(struct dr_queue *q, const char *url, bool is_ne
                : rc;
 }
 
+/* A bucket without this state's mark says nothing about its age, so the former ones are asked. */
+static enum dr_code visit_with_former(struct dr_queue *q, const char *url, bool is_needed,
+                                      enum writing writing, struct dr_err *err)
+{
+    json_t *marked = NULL;
+    bool is_new = true;
+    enum dr_code rc = dr_queue_marked_buckets(q, &marked, err);
+    for (size_t i = 0; i < json_array_size(marked); i++) {
+        is_new &= strcmp(json_string_value(json_array_get(marked, i)), url) != 0;
+    }
+    for (size_t i = 0; rc == DR_OK && is_new && i < json_array_size(marked); i++) {
+        rc = visit_bucket(q, json_string_value(json_array_get(marked, i)), false, IF_RESTORED, err);
+    }
+    json_decref(marked);
+    return rc == DR_OK ? visit_bucket(q, url, is_needed, writing, err) : rc;
+}
+
 static enum dr_code visit_all(struct dr_queue *q, const char *needed_url, enum writing writing,
                               struct dr_err *err)
 {
@@ -155,7 +172,7 @@ static enum dr_code visit_all(struct dr_queue *q, const char *needed_url, enum w
     enum dr_code rc = visit_folder(q, writing, err);
     if (rc != DR_OK ||
         (needed_url[0] != '\0' &&
-         (rc = visit_bucket(q, needed_url, true, writing, err)) != DR_OK) ||
+         (rc = visit_with_former(q, needed_url, true, writing, err)) != DR_OK) ||
         (url == NULL && dr_queue_is_shared(q) &&
          (rc = dr_queue_legal_bucket(q, known, err)) != DR_OK)) {
         return rc;
@@ -163,7 +180,7 @@ static enum dr_code visit_all(struct dr_queue *q, const char *needed_url, enum w
     url = url != NULL ? url : known;
     return url[0] == '\0' || strcmp(url, needed_url) == 0
                ? DR_OK
-               : visit_bucket(q, url, false, writing, err);
+               : visit_with_former(q, url, false, writing, err);
 }
 
 enum dr_code dr_custody_check_mark(struct dr_queue *q, const char *archive_url, struct dr_err *err)

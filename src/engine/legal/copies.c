@@ -169,6 +169,19 @@ static enum dr_code use_shelf(struct dr_queue *q, struct shelf *s, bool is_home,
     return rc;
 }
 
+/* Holds that the state has lost have their copies where its archives went at the time. That bucket
+ * may be gone or closed by now. */
+static enum dr_code read_former_bucket(struct dr_queue *q, const char *url, struct dr_err *err)
+{
+    struct shelf s = {bucket_repository(url), .installation = dr_queue_installation(q)};
+    const enum dr_code rc = use_shelf(q, &s, false, err);
+    if (!s.is_listed && rc != DR_UNREACHABLE) {
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    return rc;
+}
+
 /* A state without holds may do without its bucket, unless it could have lost one: it has worked
  * with a bucket, and has been copied or restarted since it was last compared. */
 static enum dr_code compare_bucket(struct dr_queue *q, const struct dr_legal_marks *marks,
@@ -194,6 +207,9 @@ static enum dr_code compare_bucket(struct dr_queue *q, const struct dr_legal_mar
     if (!s.is_listed && marks->version == 0 && (known[0] == '\0' || strcmp(before, now) == 0)) {
         dr_err_clear(err);
         return DR_OK;
+    }
+    if (rc == DR_OK && known[0] != '\0' && strcmp(known, url) != 0) {
+        rc = read_former_bucket(q, known, err);
     }
     if (rc == DR_OK && dr_queue_set_policy_fact(q, "legal_bucket", url, NULL) == DR_OK) {
         const enum dr_code ignored = dr_queue_set_policy_fact(q, "legal_compared", now, NULL);

@@ -14,6 +14,8 @@
 #define DR_FACT_REACHED "reached_operation"
 #define DR_FACT_LOST_ERASURES "lost_erasures"
 #define DR_FACT_IS_COPY "is_copy"
+/* Takes the installation and a bucket's URL. The fact names the server that has the mark. */
+#define DR_FACT_MARKED_FORMAT "marked %s %.511s"
 
 /* The mark that describes the state now. */
 DR_MUST enum dr_code dr_queue_mark(struct dr_queue *q, const char *name, struct dr_mark *out,
@@ -34,6 +36,9 @@ DR_MUST enum dr_code dr_queue_accept_restore(struct dr_queue *q, const char *by,
 DR_MUST enum dr_code dr_queue_note_found_erasures(struct dr_queue *q, uint64_t count,
                                                   struct dr_err *err);
 
+/* The URLs of the buckets in which this state has left its mark, as a list. Release *out in any
+ * case. */
+DR_MUST enum dr_code dr_queue_marked_buckets(struct dr_queue *q, json_t **out, struct dr_err *err);
 /* The newest operation that must have a manifest in that bucket, or 0. */
 DR_MUST enum dr_code dr_queue_newest_in_bucket(struct dr_queue *q, const char *url,
                                                int64_t *op_id_out, struct dr_err *err);

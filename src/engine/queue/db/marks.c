@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/hash.h"
+#include "base/json_build.h"
 #include "engine/queue/db/queue_private.h"
 
 static void take_mark(struct queue_statement *st, void *arg)
@@ -229,6 +230,22 @@ static enum dr_code run_note_found(struct dr_queue *q, struct queue_job *job, st
 enum dr_code dr_queue_note_found_erasures(struct dr_queue *q, uint64_t count, struct dr_err *err)
 {
     return dr_q_commit(q, run_note_found, &count, err);
+}
+
+static void take_url(struct queue_statement *st, void *urls)
+{
+    dr_json_push(urls, json_string_nocheck(dr_q_text(st, 0)));
+}
+
+enum dr_code dr_queue_marked_buckets(struct dr_queue *q, json_t **out, struct dr_err *err)
+{
+    static const char sql[] = "SELECT substr(name, length(?1) + 1) FROM policy_facts"
+                              " WHERE name LIKE ?1 || '%'";
+    char start[2 * DR_NAME_BYTES];
+    (void)snprintf(start, sizeof start, DR_FACT_MARKED_FORMAT, q->installation, "");
+    *out = json_array();
+    const enum dr_code rc = dr_q_each(&q->r, take_url, out, err, sql, "s", start);
+    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
 }
 
 enum dr_code dr_queue_newest_in_bucket(struct dr_queue *q, const char *url, int64_t *op_id_out,
