@@ -30,6 +30,7 @@ struct segments {
     json_t *list;                   /* archive list --json */
     json_t *uids;                   /* as keys: those of the queue */
     const struct dr_census *census; /* or NULL */
+    const json_t *unreachable;      /* the census's, or NULL */
     json_t *checked;                /* DR_DOCUMENT_ARCHIVE_CHECK, or NULL */
 };
 
@@ -205,7 +206,8 @@ static enum dr_code list_op(void *arg, const struct dr_op *op, struct dr_err *er
     if (op->uid[0] != '\0') {
         (void)json_object_set_new(all->uids, op->uid, json_true());
     }
-    if (op->is_irreversible || op->is_archive_expired) {
+    if (op->is_irreversible || op->is_archive_expired ||
+        json_object_get(all->unreachable, op->origin.archive_url) != NULL) {
         return DR_OK;
     }
     const struct dr_census_entry *e =
@@ -224,18 +226,20 @@ static enum dr_code list_ops(struct segments *all, struct dr_err *err)
 {
     struct dr_census census;
     enum dr_code rc = dr_census_take(all->c->queue, &census, err);
-    if (rc == DR_OK && census.failure.code != DR_OK) {
-        all->c->place = DR_AT_ARCHIVE;
-        rc = dr_fail(err, census.failure.code, "%s", census.failure.msg);
-    }
     if (rc == DR_OK) {
         const enum dr_code ignored =
             dr_queue_load_document(all->c->queue, DR_DOCUMENT_ARCHIVE_CHECK, &all->checked, NULL);
         (void)ignored;
         all->census = census.count > OPENED_MAX ? &census : NULL;
+        all->unreachable = census.unreachable;
         rc = dr_each_op(all->c->queue, list_op, all, err);
         all->census = NULL;
+        all->unreachable = NULL;
         json_decref(all->checked);
+    }
+    if (rc == DR_OK && census.failure.code != DR_OK) { /* after the archives in other places */
+        all->c->place = DR_AT_ARCHIVE;
+        rc = dr_fail(err, census.failure.code, "%s", census.failure.msg);
     }
     dr_census_fini(&census);
     return rc;

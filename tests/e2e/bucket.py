@@ -468,6 +468,20 @@ def a_restore_is_noticed_under_a_new_prefix_and_lost_archives_stay_reported(db):
 
 
 @case("sqlite")
+def a_bucket_that_is_gone_holds_up_no_other(db):
+    table, _ = begin(db)
+    job = db.job(table, "id <= 200")
+    s3("/former", "-X", "PUT")
+    with variables(DROVER_ARCHIVE="s3://former"):
+        db.purge(table, "id <= 100")
+    for name in re.findall("<Key>([^<]*)", s3("/former?list-type=2").decode()):
+        s3(f"/former/{name}", "-X", "DELETE")
+    s3("/former", "-X", "DELETE")
+    db.drover(*job)
+    assert table in db.drover("archive", "list", code=INPUT)
+
+
+@case("sqlite")
 def another_server_without_the_mark_is_refused(db):
     table, whole = begin(db)
     jobs = {upto: db.job(table, f"id <= {upto}") for upto in (200, 300, 500)}
