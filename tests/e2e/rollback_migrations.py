@@ -112,7 +112,8 @@ def a_conversion_by_an_expression_is_warned_of(db):
 
 @case("postgres")
 def a_sequence_that_a_default_finds_by_name_is_moved(db):
-    db.sql("CREATE SEQUENCE by_name; CREATE TABLE counted_by_name (id int DEFAULT nextval('by_name'::text) PRIMARY KEY);"
+    db.sql("CREATE SEQUENCE by_name;"
+           "CREATE TABLE counted_by_name (id int DEFAULT nextval('by_name'::text) PRIMARY KEY);"
            "INSERT INTO counted_by_name VALUES (1), (7);")
     db.purge("counted_by_name", "id = 7")
     db.drover("rollback", "1", "--yes")

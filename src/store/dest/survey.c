@@ -120,7 +120,9 @@ static enum dr_code open_destination(struct survey *x, struct dr_err *err)
         struct dr_store_identity identity = {0};
         rc = dr_identity_read_sql(x->db, &(unsigned){0}, &identity, err);
         x->s->identity = dr_arena_strdup(x->arena, identity.database);
-        rc = rc == DR_OK && x->s->identity == NULL ? dr_fail_nomem(err) : rc;
+        if (x->s->identity == NULL) {
+            return dr_fail_nomem(err);
+        }
     }
     return rc == DR_OK ? choose_schema(x, err) : rc;
 }
