@@ -34,6 +34,7 @@ struct dr_sqldb_info {
      * session (temporary tables, locks) must end with its transaction. */
     bool is_pooled;
     char zone[DR_SQLDB_ZONE_BYTES]; /* in which this login's sessions begin; "" for UTC */
+    int64_t lower_case_table_names; /* MariaDB: that variable of the server */
 };
 
 /* Takes the URLs of docs/connecting.md, and skips their drover.* options. DR_INPUT for a bad URL,

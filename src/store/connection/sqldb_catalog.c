@@ -381,24 +381,10 @@ enum dr_code dr_sqldb_catalog_text(struct dr_sqldb *db, const char *sql,
 
 /* ---- expected tables ---- */
 
-static enum dr_code take_number(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
-                                DR_UNUSED struct dr_err *err)
-{
-    *(int64_t *)arg = v->type == DR_V_INT ? v->i : -1;
-    return DR_OK;
-}
-
 /* Whether the catalog of MariaDB or MySQL spells the table just so, if it has the table at all. */
-static bool is_spelled_alike(struct dr_sqldb *db, const struct dr_value *name)
+static bool is_spelled_alike(const struct dr_sqldb *db, const struct dr_value *name)
 {
-    static const char sql[] = "SELECT @@lower_case_table_names";
-    json_t *notes = dr_sqldb_catalog_notes(db);
-    int64_t mode = -1;
-    if (json_object_get(notes, sql) != NULL) {
-        mode = json_integer_value(json_object_get(notes, sql));
-    } else if (dr_sqldb_query(db, sql, NULL, 0, take_number, &mode, NULL) == DR_OK) {
-        (void)json_object_set_new(notes, sql, json_integer(mode));
-    }
+    const int64_t mode = dr_sqldb_info(db)->lower_case_table_names;
     bool is_lower = true;
     for (size_t i = 0; i < name->len; i++) {
         const unsigned char c = ((const unsigned char *)name->data)[i];

@@ -11,7 +11,8 @@
 
 /* Strict, so that restored values are never truncated. Zero and invalid dates are allowed, because
  * tables may hold them. Backslashes in strings stay escapes, as the users' own filters expect.
- * MySQL's LEAST returns a decimal here, which the variables reject. */
+ * MySQL's LEAST returns a decimal here, which the variables reject. A time limit would end the same
+ * statement on every try; the URL's read_timeout applies instead. */
 static const char session_setup[] =
     "SET SESSION sql_mode = 'ANSI_QUOTES,NO_AUTO_VALUE_ON_ZERO,STRICT_ALL_TABLES,"
     "ALLOW_INVALID_DATES,NO_ENGINE_SUBSTITUTION', time_zone = '+00:00', autocommit = 1, "
@@ -19,11 +20,15 @@ static const char session_setup[] =
     "sql_big_selects = 1, sql_select_limit = 18446744073709551615, sql_auto_is_null = 0, "
     "completion_type = 0, "
     "innodb_lock_wait_timeout = CAST(LEAST(@@innodb_lock_wait_timeout, %u) AS UNSIGNED), "
-    "lock_wait_timeout = CAST(LEAST(@@lock_wait_timeout, %u) AS UNSIGNED)";
+    "lock_wait_timeout = CAST(LEAST(@@lock_wait_timeout, %u) AS UNSIGNED), "
+    "%s = 'READ-COMMITTED' %s";
+static const char mariadb_setup[] = ", max_statement_time = 0";
 
 /* MySQL 8 would report a table's size and AUTO_INCREMENT as they were up to a day ago. */
-static const char mysql_setup[] = "/*!50708 SET SESSION max_execution_time = 0 */"
+static const char mysql_setup[] = "/*!50708 , max_execution_time = 0 */"
                                   "/*!80003 , information_schema_stats_expiry = 0 */";
+
+enum { MARIADB_RENAMES_ISOLATION = 110101, MYSQL_RENAMES_ISOLATION = 50720 };
 
 static enum dr_code set_options(struct mariadb_link_conn *c, const struct dr_sqldb_url *u,
                                 struct dr_err *err)
@@ -133,28 +138,22 @@ static enum dr_code note_facts(void *arg, const struct dr_value *value, uint32_t
                                DR_UNUSED struct dr_err *err)
 {
     struct server_facts *facts = arg;
-    assert(count == 3);
+    assert(count == 4);
     facts->logs_statements = value[0].type == DR_V_INT && value[0].i != 0;
     facts->info->is_read_only = value[1].type == DR_V_INT && value[1].i != 0;
     (void)snprintf(facts->info->zone, sizeof facts->info->zone, "%.*s", (int)value[2].len,
                    (const char *)value[2].data);
+    facts->info->lower_case_table_names = value[3].i;
     return DR_OK;
 }
 
-/* A time limit would end the same statement on every try; the URL's read_timeout applies instead.
- * InnoDB cannot log statements at READ COMMITTED. If this user may not choose ROW, reading still
+/* InnoDB cannot log statements at READ COMMITTED. If this user may not choose ROW, reading still
  * works, and plans are refused with the reason. */
-static enum dr_code override_defaults(struct mariadb_link_conn *c, bool logs_statements,
-                                      struct dr_err *err)
+static enum dr_code log_rows(struct mariadb_link_conn *c, struct dr_err *err)
 {
     uint64_t affected = 0;
-    enum dr_code rc = mariadb_link_run_text(
-        c, mariadb_connection(c->mysql) ? "SET SESSION max_statement_time = 0" : mysql_setup,
-        &affected, NULL, NULL, err);
-    if (rc == DR_OK && logs_statements) {
-        rc = mariadb_link_run_text(c, "SET SESSION binlog_format = 'ROW'", &affected, NULL, NULL,
-                                   err);
-    }
+    const enum dr_code rc =
+        mariadb_link_run_text(c, "SET SESSION binlog_format = 'ROW'", &affected, NULL, NULL, err);
     if (rc == DR_DENIED) {
         dr_err_clear(err);
         return DR_OK;
@@ -165,26 +164,26 @@ static enum dr_code override_defaults(struct mariadb_link_conn *c, bool logs_sta
 static enum dr_code set_session(struct mariadb_link_conn *c, const struct dr_sqldb_url *u,
                                 struct dr_sqldb_info *info, struct dr_err *err)
 {
-    char sql[sizeof session_setup + 32];
+    char sql[sizeof session_setup + sizeof mysql_setup + 64];
     uint64_t affected = 0;
     struct server_facts facts = {.info = info};
     uint32_t lock_s = dr_sqldb_url_lock_s(u);
-    (void)snprintf(sql, sizeof sql, session_setup, lock_s, lock_s);
+    const bool is_renamed =
+        info->version >= (info->is_mysql ? MYSQL_RENAMES_ISOLATION : MARIADB_RENAMES_ISOLATION);
+    (void)snprintf(sql, sizeof sql, session_setup, lock_s, lock_s,
+                   is_renamed ? "transaction_isolation" : "tx_isolation",
+                   info->is_mysql ? mysql_setup : mariadb_setup);
     enum dr_code rc = mariadb_link_run_text(c, sql, &affected, NULL, NULL, err);
     if (rc == DR_OK) {
         rc = mariadb_link_run_text(
             c,
             "SELECT @@log_bin AND @@binlog_format = 'STATEMENT', @@global.read_only, "
             "IF(@@global.time_zone = 'SYSTEM' AND @@system_time_zone = 'UTC', '+00:00', "
-            "@@global.time_zone)",
+            "@@global.time_zone), @@lower_case_table_names",
             &affected, note_facts, &facts, err);
     }
-    if (rc == DR_OK) {
-        rc = override_defaults(c, facts.logs_statements, err);
-    }
-    if (rc == DR_OK) {
-        rc = mariadb_link_run_text(c, "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED",
-                                   &affected, NULL, NULL, err);
+    if (rc == DR_OK && facts.logs_statements) {
+        rc = log_rows(c, err);
     }
     if (rc != DR_OK) {
         dr_wrap(err, "prepare the session");
@@ -219,14 +218,14 @@ static enum dr_code open_conn(const char *url, void **impl, struct dr_sqldb_info
     c = dr_calloc(1, sizeof *c);
     rc = c == NULL ? dr_fail_nomem(err) : log_in(c, &u, err);
     if (rc == DR_OK) {
+        info->is_mysql = mariadb_connection(c->mysql) == 0;
+        info->version = (uint32_t)mysql_get_server_version(c->mysql);
         rc = set_session(c, &u, info, err);
     }
     if (rc != DR_OK) {
         goto out;
     }
     info->dialect = DR_SQL_MARIADB;
-    info->is_mysql = mariadb_connection(c->mysql) == 0;
-    info->version = (uint32_t)mysql_get_server_version(c->mysql);
     info->database = c->database;
     info->schema = c->database;
     *impl = c;
