@@ -21,13 +21,15 @@ const char *family_census_chosen(const struct family_model *m, const struct fami
     return m->is_whole ? t->quoted : set_name(m, t, CHOSEN);
 }
 
-/* Makes it empty. MariaDB and MySQL may require a primary key, and a handle may be too long. */
-static void create_set(const struct family_model *m, struct family_table *t, enum set set)
+/* Makes the set from `rows`, the text after FROM. Returns their number, except on SQLite. MariaDB
+ * and MySQL may require a primary key, and a handle may be too long. */
+static uint64_t create_set(const struct family_model *m, struct family_table *t, enum set set,
+                           const char *rows)
 {
     struct family_db *db = m->db;
     struct dr_str columns = {0};
     if (!family_ok(db)) {
-        return;
+        return 0;
     }
     for (size_t i = 0; i < t->handle.count; i++) {
         const char *name = t->handle.at[i]->quoted;
@@ -38,14 +40,20 @@ static void create_set(const struct family_model *m, struct family_table *t, enu
                     set_name(m, t, set));
     }
     t->sets_made |= 1U << set;
-    family_exec(
-        db, "CREATE TEMPORARY TABLE %s %s AS SELECT %s FROM %s LIMIT 0", set_name(m, t, set),
+    const uint64_t count = family_exec(
+        db, "CREATE TEMPORARY TABLE %s %s AS SELECT %s FROM %s", set_name(m, t, set),
         db->sql->engine == DR_SQL_MARIADB ? "(drover_n BIGINT AUTO_INCREMENT PRIMARY KEY)" : "",
-        family_take(db, &columns), t->quoted);
+        family_take(db, &columns), rows);
     if (db->rc == DR_DENIED) {
         dr_wrap(&db->err, "the user must be allowed to read %s and to create temporary tables",
                 t->shown);
     }
+    return count;
+}
+
+static void create_empty_set(const struct family_model *m, struct family_table *t, enum set set)
+{
+    (void)create_set(m, t, set, family_text(m->db, "%s LIMIT 0", t->quoted));
 }
 
 /* A name for a set in a statement that may name the set elsewhere too. On MySQL that is a copy,
@@ -108,14 +116,18 @@ static uint64_t extend(const struct family_model *m, struct family_table *t, enu
 {
     struct family_db *db = m->db;
     const char *name = set_name(m, t, set);
-    if (*size == 0) {
-        create_set(m, t, set);
-    }
     const char *is_new =
         *size == 0 ? "1 = 1"
                    : is_not_in(db, &t->key, &t->key, second_name(m, t, set, COPY_TARGET), "");
-    uint64_t added = family_exec(db, "INSERT INTO %s (%s) SELECT %s FROM %s WHERE %s AND %s", name,
-                                 t->handle.text, t->handle.text, source, condition, is_new);
+    const char *rows = family_text(db, "%s WHERE %s AND %s", source, condition, is_new);
+    const bool is_file = db->sql->engine == DR_SQL_SQLITE;
+    if (*size == 0 && is_file) {
+        create_empty_set(m, t, set);
+    }
+    const uint64_t added = *size == 0 && !is_file
+                               ? create_set(m, t, set, rows)
+                               : family_exec(db, "INSERT INTO %s (%s) SELECT %s FROM %s", name,
+                                             t->handle.text, t->handle.text, rows);
     if (added > *size && db->sql->engine == DR_SQL_POSTGRES) {
         family_exec(db, "ANALYZE %s", name);
     }
@@ -250,7 +262,7 @@ static void choose(struct family_model *m, struct family_table *t)
     const char *erasable = family_erasable(db, t, t->seed);
     if (m->slices.count > 0) {
         if (t->key.count > 0) {
-            create_set(m, t, CHOSEN);
+            create_empty_set(m, t, CHOSEN);
         }
         family_slices_choose(m, t);
         return;
