@@ -212,6 +212,8 @@ void sql_table_read_privileges(struct sql_reading *r)
                         t->column[i].quoted);
         }
     }
-    t->privileges.may_insert = may_run(r, "INSERT INTO", sql_table_keep(r, &values));
-    t->privileges.may_delete = may_run(r, "DELETE FROM", "WHERE FALSE");
+    const char *set = sql_table_keep(r, &values);
+    const bool may_both = may_run(r, "REPLACE INTO", set); /* it needs INSERT and DELETE */
+    t->privileges.may_insert = may_both || may_run(r, "INSERT INTO", set);
+    t->privileges.may_delete = may_both || may_run(r, "DELETE FROM", "WHERE FALSE");
 }
