@@ -223,6 +223,9 @@ DR_MUST enum dr_code dr_sql_table_read(struct dr_sqldb *db, const char *schema, 
 DR_MUST enum dr_code dr_sql_table_describe(struct dr_sqldb *db, const char *schema,
                                            const char *name, struct dr_sql_table **out,
                                            struct dr_err *err);
+/* Says that the table and its descendants will be described (sqldb_catalog.h), so that MariaDB and
+ * MySQL answer each query for all levels at once. A hint: it may miss tables, or name too many. */
+void dr_sql_table_expect_family(struct dr_sqldb *db, const char *schema, const char *name);
 void dr_sql_table_destroy(struct dr_sql_table *t); /* accepts NULL */
 /* The column of that name, or NULL. MariaDB and SQLite ignore case. */
 struct dr_sql_column *dr_sql_table_column(const struct dr_sql_table *t, const char *name);

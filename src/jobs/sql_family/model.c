@@ -457,6 +457,15 @@ static void reach(struct family_model *m, struct family_table *t)
     }
 }
 
+void family_model_expect(const struct family_db *db, const json_t *job)
+{
+    const char *table = family_string(job, "table");
+    if (table != NULL && !family_flag(job, "skip_referenced") &&
+        !json_is_false(json_object_get(job, "with_children"))) {
+        dr_sql_table_expect_family(db->server, family_string(job, "database"), table);
+    }
+}
+
 /* In both ways in which family_model_table reads a name. */
 static void expect_relations(const struct family_model *m, const json_t *relations)
 {
@@ -530,6 +539,7 @@ static struct family_model *create(struct family_db *db, const json_t *job, bool
         if (is_bare) {
             read_schema(m);
         } else {
+            family_model_expect(db, job);
             expect_relations(m, json_object_get(job, "relations"));
             seed(m, job);
             follow(m, job);

@@ -196,6 +196,8 @@ static inline bool family_link_is_empty(const struct family_link *l)
 
 /* Reads what a resolved job reaches, and borrows the job. NULL after a failure. */
 struct family_model *family_model_create(struct family_db *db, const json_t *job);
+/* Tells the catalog which tables the job's model will probably have. */
+void family_model_expect(const struct family_db *db, const json_t *job);
 void family_model_destroy(struct family_model *m);
 /* The tables of today's schema, without links, so that no table of the job need exist. */
 struct family_model *family_model_create_bare(struct family_db *db, const json_t *job);

@@ -272,6 +272,17 @@ static enum dr_code survey_family(const struct dr_request *request, struct dr_st
     return family_survey_end(&r, err);
 }
 
+/* The part of an erasure has one reading of the catalog for the table's survey and the model. */
+static void expect_family(const struct dr_request *r, const json_t *job)
+{
+    struct family_db db;
+    family_db_open(&db, r->store_url);
+    if (family_ok(&db)) {
+        family_model_expect(&db, job);
+    }
+    family_db_close(&db);
+}
+
 enum dr_code dr_sql_family_survey(const struct dr_request *r, struct dr_store *store,
                                   struct dr_survey **out, struct dr_err *err)
 {
@@ -283,6 +294,9 @@ enum dr_code dr_sql_family_survey(const struct dr_request *r, struct dr_store *s
     *out = NULL;
     if (job == NULL) {
         return rc == DR_OK ? dr_fail_nomem(err) : rc;
+    }
+    if (r->is_rehearsed) {
+        expect_family(r, job);
     }
     rc = json_object_get(job, "tenant") != NULL ? create_survey(out, err)
                                                 : survey_table(store, job, out, err);

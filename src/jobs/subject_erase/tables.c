@@ -182,6 +182,7 @@ static void describe_place(struct subject_search *s, struct subject_site *site)
         subject_fail(s, DR_INPUT, "%s: name its \"database\"", p->where);
         return;
     }
+    dr_sql_table_expect_family(site->db, schema, p->table);
     expect_places(s, site, schema);
     if (describe_named(s, site, schema, p->table, &site->table)) {
         check_columns(s, site);

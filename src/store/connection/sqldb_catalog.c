@@ -414,6 +414,18 @@ void dr_sqldb_catalog_expect(struct dr_sqldb *db, const char *schema, const char
     (void)expect(db, table, 2, NULL);
 }
 
+void dr_sqldb_catalog_expect_related(struct dr_sqldb *db, const char *sql, const char *schema,
+                                     const char *name)
+{
+    const struct dr_value table[] = {{.type = DR_V_TEXT, .data = schema, .len = strlen(schema)},
+                                     {.type = DR_V_TEXT, .data = name, .len = strlen(name)}};
+    json_t *expected = sqldb_memory(db, "expected");
+    if (expected != NULL && member(expected, table, 2, NULL) == NULL) {
+        (void)expect(db, table, 2, NULL);
+        DR_UNUSED enum dr_code rc = dr_sqldb_query(db, sql, table, 2, expect, db, NULL);
+    }
+}
+
 static json_t *answers_to(struct dr_sqldb *db, const char *sql)
 {
     const struct dr_value query = statement_value(sql);

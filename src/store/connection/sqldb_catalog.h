@@ -16,6 +16,10 @@ void dr_sqldb_catalog_end(void);
 void dr_sqldb_catalog_expect(struct dr_sqldb *db, const char *schema, const char *name);
 /* The same for the tables that the first two columns name, in the remembered answers to `sql`. */
 void dr_sqldb_catalog_expect_answers(struct dr_sqldb *db, const char *sql);
+/* Unless the table is expected already: expects it, and those that `sql` names for it. A failure of
+ * `sql` is ignored, so it must not be one that ends a transaction. */
+void dr_sqldb_catalog_expect_related(struct dr_sqldb *db, const char *sql, const char *schema,
+                                     const char *name);
 /* No longer expects the tables whose remembered answer to `sql` has no row. */
 void dr_sqldb_catalog_drop_missing(struct dr_sqldb *db, const char *sql);
 /* A borrowed object that lasts as long as the answers, or NULL. Keep nothing in it that a guard

@@ -5,8 +5,10 @@
  * which tables refer to this one, and each of those is then asked for its keys. */
 #include <string.h>
 #include <strings.h>
+#include <text/store/sql_table/catalog/mariadb_descendants.sql.h>
 #include <text/store/sql_table/catalog/mariadb_referrers.sql.h>
 #include <text/store/sql_table/catalog/mariadb_visible_referrers.sql.h>
+#include <text/store/sql_table/catalog/mysql_descendants.sql.h>
 #include <text/store/sql_table/catalog/mysql_referrers.sql.h>
 
 #include "base/array.h"
@@ -125,6 +127,15 @@ static void take_child(struct sql_reading *r, const struct dr_value *v)
 }
 
 /* ---- InnoDB ---- */
+
+void dr_sql_table_expect_family(struct dr_sqldb *db, const char *schema, const char *name)
+{
+    const struct dr_sqldb_info *info = dr_sqldb_info(db);
+    if (info->dialect == DR_SQL_MARIADB) {
+        dr_sqldb_catalog_expect_related(
+            db, info->is_mysql ? mysql_descendants_sql : mariadb_descendants_sql, schema, name);
+    }
+}
 
 /* Adds the key as a hidden one. */
 static void take_referrer(struct sql_reading *r, const struct dr_value *v)
