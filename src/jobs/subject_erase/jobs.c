@@ -98,6 +98,14 @@ static const char *rule_name(const struct writer *w, const struct subject_link *
     return is_reset ? "set null" : is_deleted ? "delete" : "keep";
 }
 
+/* A job looks for a name with a dot in two ways, so the schema is only named if necessary. */
+static json_t *table_json(const struct writer *w, const char *schema, const char *name)
+{
+    return strcmp(schema, w->site->table->schema) == 0 && strchr(name, '.') == NULL
+               ? json_string(name)
+               : json_sprintf("%s.%s", schema, name);
+}
+
 static json_t *relations_json(const struct writer *w)
 {
     json_t *list = json_array();
@@ -105,13 +113,14 @@ static json_t *relations_json(const struct writer *w)
         const struct subject_link *l = w->search->link[i];
         const struct dr_sql_foreign_key *k = l->key;
         if (l->parent->root == w->site->root && l->rule != SUBJECT_AS_DECLARED) {
-            dr_json_push(&list,
-                         json_pack("{s:s++, s:o, s:s++, s:o, s:s}", "table", k->child_schema, ".",
-                                   k->child_table, "column",
-                                   names_json(k->child_column, k->columns.count), "of",
-                                   l->parent->table->schema, ".", l->parent->table->listed_name,
-                                   "references", names_json(k->parent_column, k->columns.count),
-                                   "on_delete", rule_name(w, l)));
+            dr_json_push(
+                &list,
+                json_pack("{s:o, s:o, s:o, s:o, s:s}", "table",
+                          table_json(w, k->child_schema, k->child_table), "column",
+                          names_json(k->child_column, k->columns.count), "of",
+                          table_json(w, l->parent->table->schema, l->parent->table->listed_name),
+                          "references", names_json(k->parent_column, k->columns.count), "on_delete",
+                          rule_name(w, l)));
         }
     }
     return list;
