@@ -10,7 +10,7 @@
 #include "store/sql_table.h"
 
 enum { BLOCK_BYTES = 256 * 1024, SKIP_LOCKED_MARIADB = 100600, SKIP_LOCKED_MYSQL = 80001 };
-enum { POSTGRES_GRANTS_SETTINGS = 150000 };
+enum { POSTGRES_GRANTS_SETTINGS = 150000, LONG_LIST_ITEMS = 10 };
 enum { UNSHARED_TURN_MS = 150, WAKE_UP_MS = 2 };
 
 static void open_server(struct family_db *db, const char *url)
@@ -26,10 +26,7 @@ static void open_server(struct family_db *db, const char *url)
     db->names_temporary_once = info->is_mysql;
     db->has_skip_locked =
         is_postgres || info->version >= (info->is_mysql ? SKIP_LOCKED_MYSQL : SKIP_LOCKED_MARIADB);
-    /* Long lists of keys should not be turned into subqueries. */
-    family_set(db, is_postgres ? NULL
-                               : "SET eq_range_index_dive_limit = 10 /*M!100318 , "
-                                 "in_predicate_conversion_threshold = 0 */");
+    db->needs_tuning = !is_postgres;
 }
 
 void family_db_open(struct family_db *db, const char *url)
@@ -181,6 +178,29 @@ static enum dr_code pass_row(void *arg, const struct dr_value *value, uint32_t c
     return family_ok(r->db) ? DR_OK : dr_fail(err, r->db->rc, "%s", r->db->err.msg);
 }
 
+/* MariaDB and MySQL should not look up each key of a long list, or turn the list into a subquery.
+ * Without the setting, the connection can serve the next part of an erasure. */
+static void tune_for_lists(struct family_db *db)
+{
+    if (db->needs_tuning && family_is_connected(db)) {
+        db->needs_tuning = false;
+        db->rc = dr_sqldb_exec(db->server,
+                               "SET eq_range_index_dive_limit = 10 /*M!100318 , "
+                               "in_predicate_conversion_threshold = 0 */",
+                               NULL, 0, NULL, &db->err);
+    }
+}
+
+static bool may_have_long_list(const char *sql)
+{
+    size_t items = 1;
+    while (items < LONG_LIST_ITEMS && (sql = strchr(sql, ',')) != NULL) {
+        items++;
+        sql++;
+    }
+    return items == LONG_LIST_ITEMS;
+}
+
 /* `reading` is NULL for a statement without rows. */
 static uint64_t run(struct family_db *db, struct reading *reading, const char *fmt, va_list args)
 {
@@ -190,7 +210,11 @@ static uint64_t run(struct family_db *db, struct reading *reading, const char *f
     uint32_t count = (uint32_t)db->param_count;
     char *sql = family_is_connected(db) ? format(db, fmt, args) : NULL;
     db->param_count = 0;
-    if (sql == NULL) {
+    if (sql != NULL && may_have_long_list(sql)) {
+        tune_for_lists(db);
+    }
+    if (sql == NULL || !family_ok(db)) {
+        dr_free(sql);
         return 0;
     }
     if (reading != NULL) {
@@ -312,6 +336,7 @@ void family_begin(struct family_db *db)
     if (is_file) {
         let_writers_in(db);
     }
+    tune_for_lists(db); /* the loader sends its statements itself */
     if (family_is_connected(db)) {
         db->rc = dr_sqldb_begin(db->server, &db->err);
     }

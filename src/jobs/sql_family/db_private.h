@@ -29,7 +29,7 @@ struct dr_sql_table;
 struct family_db {
     const struct family_dialect *sql;
     struct dr_sqldb *server; /* or the SQLite file */
-    bool has_returning, has_skip_locked;
+    bool has_returning, has_skip_locked, needs_tuning;
     bool knows_privilege, may_skip_checks;
     bool commits_nothing;               /* so its model needs no stamps */
     bool names_temporary_once;          /* MySQL: a statement cannot name a temporary table twice */
