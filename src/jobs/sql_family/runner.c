@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "jobs/sql_family/run_private.h"
+#include "store/connection/sqldb_catalog.h"
 
 /* The catalog is read again after 5 s, or after 50 times as long as reading it took. */
 enum { MODEL_VALID_MS = 5000, MODEL_VALID_FACTOR = 50 };
@@ -91,6 +92,22 @@ static void read_model(struct family_run *r)
     }
 }
 
+/* Only the step that erases needs the catalog as it is now. The others accept the reading of the
+ * step before, but do not fail because of it. */
+static void renew_model(struct family_run *r)
+{
+    if (r->step == FAMILY_ERASE) {
+        read_model(r);
+        return;
+    }
+    const bool is_inherited = dr_sqldb_catalog_begin_recent(r->db.server);
+    read_model(r);
+    dr_sqldb_catalog_end();
+    if (is_inherited && family_result(&r->db, NULL) != DR_OK) {
+        read_model(r);
+    }
+}
+
 static bool run_step(struct family_run *r, const struct dr_budget *budget,
                      struct dr_step_report *report)
 {
@@ -119,7 +136,7 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
     }
     if (family_ok(&r->db) && !lease->is_undo &&
         (r->model == NULL || dr_mono_now() >= r->model_until)) {
-        read_model(r);
+        renew_model(r);
     }
     /* If the journal knew of more erased rows than the queue, the budget must be calculated again.
      */

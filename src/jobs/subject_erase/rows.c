@@ -10,6 +10,7 @@
 #include "base/array.h"
 #include "base/json_write.h"
 #include "jobs/subject_erase/search_private.h"
+#include "store/connection/sqldb_catalog.h"
 #include "store/sql_selection.h"
 
 enum { VALUES_PER_QUERY = 5000, TUPLES_PER_QUERY = 200, NO_LOOKUP = -1 };
@@ -469,13 +470,17 @@ bool subject_rows_are_gone(const json_t *job)
     struct dr_sql_table *t = NULL;
     struct dr_str sql = {0};
     struct dr_err ignored = {0};
-    bool is_gone = columns != NULL &&
-                   subject_tables_open(json_string_value(json_object_get(job, "store")), &db,
-                                       &ignored) == DR_OK &&
-                   dr_sql_table_describe(db, json_string_value(json_object_get(job, "database")),
-                                         json_string_value(json_object_get(job, "table")), &t,
-                                         &ignored) == DR_OK &&
-                   !t->may_hide_rows;
+    bool is_gone =
+        columns != NULL && subject_tables_open(json_string_value(json_object_get(job, "store")),
+                                               &db, &ignored) == DR_OK;
+    if (is_gone) {
+        (void)dr_sqldb_catalog_begin_recent(db);
+        is_gone = dr_sql_table_describe(db, json_string_value(json_object_get(job, "database")),
+                                        json_string_value(json_object_get(job, "table")), &t,
+                                        &ignored) == DR_OK &&
+                  !t->may_hide_rows;
+        dr_sqldb_catalog_end();
+    }
     struct query q = {.table = t, .lookup = NO_LOOKUP};
     for (; is_gone && q.compared_count < json_array_size(columns); q.compared_count++) {
         q.compared[q.compared_count] =

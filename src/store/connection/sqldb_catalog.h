@@ -10,6 +10,10 @@
  * URL, and so misses migrations. Commit no change meanwhile. They may be nested. */
 void dr_sqldb_catalog_begin(void);
 void dr_sqldb_catalog_end(void);
+/* Instead of dr_sqldb_catalog_begin, where no row is changed on the strength of the answers. In an
+ * erasure on MariaDB or MySQL it takes over those of the last part, unchecked, if they are less
+ * than five seconds old. Returns whether it did. */
+bool dr_sqldb_catalog_begin_recent(struct dr_sqldb *db);
 /* Says that the table will be asked about. The server then answers each query for all such tables
  * at once. For every table, no answer is older than that to the first query since the beginning,
  * unless the catalog has not changed in between. May run a statement. */

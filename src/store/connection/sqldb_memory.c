@@ -4,7 +4,9 @@
  *
  * A thread that uses spare connections then leaves its memory as a spare too, under the version
  * that PostgreSQL's catalog had before the first answer. A later part takes it over only if the
- * server still reports that version. MariaDB and MySQL have no such version. */
+ * server still reports that version. MariaDB and MySQL have no such version. There the newest
+ * memory is kept under the hash of its URL, and only dr_sqldb_catalog_begin_recent takes it over.
+ */
 #include <pthread.h>
 #include <string.h>
 #include <text/store/connection/postgres_version.sql.h>
@@ -14,6 +16,7 @@
 #include "store/connection/sqldb_memory_private.h"
 
 enum { SPARES_MAX = 16, AGE_MS_MAX = 30000 }; /* statistics change without a new version */
+enum { RECENT_MS_MAX = 5000 };
 
 static _Thread_local json_t *memories; /* by URL */
 static _Thread_local unsigned depth;
@@ -34,10 +37,16 @@ static enum dr_code take_version(void *arg, const struct dr_value *v, DR_UNUSED 
     return DR_OK;
 }
 
+static int64_t hash_url(const struct dr_sqldb *db)
+{
+    return (int64_t)(dr_fnv1a(DR_FNV_START, sqldb_url_of(db), strlen(sqldb_url_of(db))) &
+                     INT64_MAX);
+}
+
 /* 0 if it is not known. */
 static int64_t read_version(struct dr_sqldb *db)
 {
-    uint64_t hash = dr_fnv1a(DR_FNV_START, sqldb_url_of(db), strlen(sqldb_url_of(db)));
+    uint64_t hash = (uint64_t)hash_url(db);
     return dr_sqldb_query(db, postgres_version_sql, NULL, 0, take_version, &hash, NULL) == DR_OK
                ? (int64_t)(hash & INT64_MAX)
                : 0;
@@ -80,6 +89,25 @@ void dr_sqldb_catalog_begin(void)
     }
 }
 
+/* The login may be forbidden to read the version, and that failure would end a transaction. */
+static bool is_shared(const struct dr_sqldb *db, enum dr_dialect dialect)
+{
+    return sqldb_spare_is_used() && !dr_sqldb_in_transaction(db) &&
+           dr_sqldb_info(db)->dialect == dialect;
+}
+
+bool dr_sqldb_catalog_begin_recent(struct dr_sqldb *db)
+{
+    dr_sqldb_catalog_begin();
+    json_t *spare =
+        depth == 1 && is_shared(db, DR_SQL_MARIADB) ? swap_spare(hash_url(db), NULL) : NULL;
+    if (spare == NULL || dr_mono_now() - number_of(spare, "since") >= RECENT_MS_MAX) {
+        json_decref(spare);
+        return false;
+    }
+    return json_object_set_new_nocheck(memories, sqldb_url_of(db), spare) == 0;
+}
+
 void dr_sqldb_catalog_end(void)
 {
     if (--depth > 0) {
@@ -100,13 +128,14 @@ void dr_sqldb_catalog_end(void)
     memories = NULL;
 }
 
-/* The login may be forbidden to read the version, and that failure would end a transaction. */
 static json_t *start_memory(struct dr_sqldb *db)
 {
-    const bool is_shared = sqldb_spare_is_used() && !dr_sqldb_in_transaction(db) &&
-                           dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES;
-    const int64_t version = is_shared ? read_version(db) : 0;
+    int64_t version = is_shared(db, DR_SQL_POSTGRES) ? read_version(db) : 0;
     json_t *spare = version == 0 ? NULL : swap_spare(version, NULL);
+    if (is_shared(db, DR_SQL_MARIADB)) {
+        version = hash_url(db);
+        json_decref(swap_spare(version, NULL)); /* this memory replaces it */
+    }
     return spare != NULL
                ? spare
                : json_pack("{s:{}, s:{}, s:{}, s:I, s:I}", "expected", "answers", "notes",
@@ -127,6 +156,7 @@ bool sqldb_memory_confirm(struct dr_sqldb *db)
 {
     json_t *memory = json_object_get(memories, sqldb_url_of(db));
     if (json_object_get(memory, "is_inherited") == NULL ||
+        dr_sqldb_info(db)->dialect != DR_SQL_POSTGRES ||
         read_version(db) == number_of(memory, "version")) {
         return true;
     }
