@@ -51,9 +51,24 @@ static uint64_t create_set(const struct family_model *m, struct family_table *t,
     return count;
 }
 
-static void create_empty_set(const struct family_model *m, struct family_table *t, enum set set)
+/* Adds `rows` to the set, which is made anew if `is_first`. Returns their number. */
+static uint64_t fill_set(const struct family_model *m, struct family_table *t, enum set set,
+                         const char *rows, bool is_first)
 {
-    (void)create_set(m, t, set, family_text(m->db, "%s LIMIT 0", t->quoted));
+    if (is_first && m->db->sql->engine != DR_SQL_SQLITE) {
+        return create_set(m, t, set, rows);
+    }
+    if (is_first) {
+        (void)create_set(m, t, set, family_text(m->db, "%s LIMIT 0", t->quoted));
+    }
+    return family_exec(m->db, "INSERT INTO %s (%s) SELECT %s FROM %s", set_name(m, t, set),
+                       t->handle.text, t->handle.text, rows);
+}
+
+uint64_t family_census_add(const struct family_model *m, struct family_table *t, const char *rows,
+                           bool is_first)
+{
+    return fill_set(m, t, CHOSEN, rows, is_first);
 }
 
 /* A name for a set in a statement that may name the set elsewhere too. On MySQL that is a copy,
@@ -120,14 +135,7 @@ static uint64_t extend(const struct family_model *m, struct family_table *t, enu
         *size == 0 ? "1 = 1"
                    : is_not_in(db, &t->key, &t->key, second_name(m, t, set, COPY_TARGET), "");
     const char *rows = family_text(db, "%s WHERE %s AND %s", source, condition, is_new);
-    const bool is_file = db->sql->engine == DR_SQL_SQLITE;
-    if (*size == 0 && is_file) {
-        create_empty_set(m, t, set);
-    }
-    const uint64_t added = *size == 0 && !is_file
-                               ? create_set(m, t, set, rows)
-                               : family_exec(db, "INSERT INTO %s (%s) SELECT %s FROM %s", name,
-                                             t->handle.text, t->handle.text, rows);
+    const uint64_t added = fill_set(m, t, set, rows, *size == 0);
     if (added > *size && db->sql->engine == DR_SQL_POSTGRES) {
         family_exec(db, "ANALYZE %s", name);
     }
@@ -261,9 +269,6 @@ static void choose(struct family_model *m, struct family_table *t)
     struct family_db *db = m->db;
     const char *erasable = family_erasable(db, t, t->seed);
     if (m->slices.count > 0) {
-        if (t->key.count > 0) {
-            create_empty_set(m, t, CHOSEN);
-        }
         family_slices_choose(m, t);
         return;
     }

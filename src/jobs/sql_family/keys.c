@@ -56,12 +56,12 @@ void family_slices_choose(struct family_model *m, struct family_table *t)
     const char *is_erasable = family_erasable(db, t, "1 = 1");
     for (uint64_t n = m->slices.count; family_ok(db) && n-- > 0;) {
         enter_slice(m, t, n);
-        t->chosen +=
-            set == NULL
-                ? family_number(db, "SELECT count(*) FROM %s WHERE %s AND %s", t->quoted, t->seed,
-                                is_erasable)
-                : family_exec(db, "INSERT INTO %s (%s) SELECT %s FROM %s WHERE %s AND %s", set,
-                              t->handle.text, t->handle.text, t->quoted, t->seed, is_erasable);
+        char *rows = dr_asprintf("%s WHERE %s AND %s", t->quoted, t->seed, is_erasable);
+        if (family_have(db, rows != NULL)) {
+            t->chosen += set == NULL ? family_number(db, "SELECT count(*) FROM %s", rows)
+                                     : family_census_add(m, t, rows, n + 1 == m->slices.count);
+        }
+        dr_free(rows);
         if (t->restorable.sql != NULL) {
             t->unrestorable += family_number(db, "SELECT count(*) FROM %s WHERE %s AND NOT %s",
                                              t->quoted, t->seed, t->restorable.sql);

@@ -263,6 +263,9 @@ void family_census_choose(struct family_model *m);
 const char *family_census_chosen(const struct family_model *m, const struct family_table *t);
 /* After that, counts the rows of every table and link. */
 void family_census_count(struct family_model *m);
+/* Adds to the chosen rows, or begins them. `rows` is the text after FROM. Returns their number. */
+uint64_t family_census_add(const struct family_model *m, struct family_table *t, const char *rows,
+                           bool is_first);
 /* After that, whether a row that is to be deleted meets the condition. */
 bool family_census_has(struct family_model *m, const struct family_table *t, const char *condition);
 
