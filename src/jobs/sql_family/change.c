@@ -120,11 +120,11 @@ static uint64_t record_where(struct recording *what, const char *condition)
                         what->table->quoted, condition, db->sql->lock);
 }
 
-/* Switches MariaDB's foreign keys off for a DELETE, so that nothing can cascade past the archive.
- * Returns whether it did. A hidden key must still be able to forbid the DELETE, so if there may be
+/* Whether MariaDB's foreign keys are to be off for a DELETE, so that nothing can cascade past the
+ * archive. A hidden key must still be able to forbid the DELETE, so if there may be
  * one, the statement is first tried with the keys on and taken back. */
-static bool prevent_cascades(struct family_run *r, const struct family_table *t,
-                             const char *condition)
+static bool must_prevent_cascades(struct family_run *r, const struct family_table *t,
+                                  const char *condition)
 {
     struct family_db *db = &r->db;
     if (dr_sql_table_fires(t->described, DR_SQL_ON_DELETE) ||
@@ -136,7 +136,6 @@ static bool prevent_cascades(struct family_run *r, const struct family_table *t,
         family_exec(db, "DELETE FROM %s WHERE %s", t->quoted, condition);
         family_exec(db, "ROLLBACK TO SAVEPOINT trial");
     }
-    family_set(db, db->sql->checks_off);
     return true;
 }
 
@@ -154,17 +153,17 @@ static bool can_skip_checks(const struct family_model *m, const struct family_ta
     return can_skip && family_may_skip_checks(m->db);
 }
 
-static uint64_t send_delete(struct family_db *db, const struct family_table *t,
+static uint64_t send_delete(struct family_db *db, const char *verb, const struct family_table *t,
                             const char *condition)
 {
     return family_change(db, t->described, DR_SQL_ON_DELETE,
-                         family_text(db, "DELETE FROM %s", t->quoted), condition);
+                         family_text(db, "%s FROM %s", verb, t->quoted), condition);
 }
 
-static void delete_recorded(struct family_db *db, const struct family_table *t,
+static void delete_recorded(struct family_db *db, const char *verb, const struct family_table *t,
                             const char *condition, uint64_t count)
 {
-    const uint64_t deleted = count > 0 ? send_delete(db, t, condition) : 0;
+    const uint64_t deleted = count > 0 ? send_delete(db, verb, t, condition) : 0;
     if (deleted != count) { /* more: the application has added one */
         bool is_by_trigger = deleted < count && db->sql->engine != DR_SQL_MARIADB &&
                              dr_sql_table_fires(t->described, DR_SQL_ON_DELETE);
@@ -180,7 +179,10 @@ uint64_t family_delete_where(struct family_run *r, struct family_table *t, const
     struct family_db *db = &r->db;
     struct recording what = recording_of(r, t);
     uint64_t count = 0;
-    bool is_unchecked = prevent_cascades(r, t, condition);
+    const bool is_unchecked = must_prevent_cascades(r, t, condition);
+    const bool needs_setting = is_unchecked && db->unchecked_delete == NULL;
+    const char *verb = is_unchecked && !needs_setting ? db->unchecked_delete : "DELETE";
+    family_set(db, needs_setting ? db->sql->checks_off : NULL);
     /* Rows are archived in UTC. The condition is then asked twice, so it must have no LIMIT. */
     const bool is_zoned =
         dr_sql_table_zone_for(db->server, t->described, DR_SQL_ON_DELETE, condition) != NULL &&
@@ -188,14 +190,14 @@ uint64_t family_delete_where(struct family_run *r, struct family_table *t, const
     bool is_muted = can_skip_checks(r->model, t);
     family_set(db, is_muted ? "SET LOCAL session_replication_role = replica" : NULL);
     if (db->has_returning && !is_zoned) {
-        count = family_query(db, record, &what, "DELETE FROM %s WHERE %s RETURNING %s", t->quoted,
+        count = family_query(db, record, &what, "%s FROM %s WHERE %s RETURNING %s", verb, t->quoted,
                              condition, what.layout->reads);
     } else {
         count = record_where(&what, condition);
-        delete_recorded(db, t, condition, count);
+        delete_recorded(db, verb, t, condition, count);
     }
     family_set(db, is_muted ? "SET LOCAL session_replication_role = DEFAULT" : NULL);
-    family_set(db, is_unchecked ? db->sql->checks_on : NULL);
+    family_set(db, needs_setting ? db->sql->checks_on : NULL);
     add_section(&what, count, false, NULL);
     return count;
 }
@@ -209,7 +211,7 @@ bool family_delete_if_few(struct family_run *r, struct family_table *t, const ch
     if (count > rows_max) {
         return false;
     }
-    delete_recorded(&r->db, t, condition, count);
+    delete_recorded(&r->db, "DELETE", t, condition, count);
     add_section(&what, count, false, NULL);
     return true;
 }
@@ -255,7 +257,7 @@ static void delete_some_by_hash(struct family_run *r, struct family_table *t, co
         dr_fault_pass("family.other_rows", &(struct dr_err){0}) != DR_OK) {
         family_exec(db, "ROLLBACK TO SAVEPOINT some_rows");
         for (size_t i = 0; i < rows.count; i++) {
-            delete_recorded(db, t,
+            delete_recorded(db, "DELETE", t,
                             family_text(db, "(%s) AND %s = %" PRId64 " LIMIT 1", condition, hash,
                                         rows.at[i]->i),
                             1);
@@ -305,7 +307,7 @@ void family_delete_together(struct family_run *r, const struct family_rows *grou
                         g == groups ? "WITH" : ",", t->number, t->quoted, condition);
             dr_str_addf(&sum, " + (SELECT count(*) FROM d%zu)", t->number);
         } else {
-            deleted += send_delete(db, t, condition);
+            deleted += send_delete(db, "DELETE", t, condition);
         }
     }
     if (db->sql->engine == DR_SQL_POSTGRES) {

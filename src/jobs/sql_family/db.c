@@ -27,6 +27,9 @@ static void open_server(struct family_db *db, const char *url)
     db->has_skip_locked =
         is_postgres || info->version >= (info->is_mysql ? SKIP_LOCKED_MYSQL : SKIP_LOCKED_MARIADB);
     db->needs_tuning = !is_postgres;
+    /* MySQL has only a hint for this, and a hint may be ignored. */
+    db->unchecked_delete =
+        is_postgres || info->is_mysql ? NULL : "SET STATEMENT foreign_key_checks = 0 FOR DELETE";
 }
 
 void family_db_open(struct family_db *db, const char *url)

@@ -30,6 +30,7 @@ struct family_db {
     const struct family_dialect *sql;
     struct dr_sqldb *server; /* or the SQLite file */
     bool has_returning, has_skip_locked, needs_tuning;
+    const char *unchecked_delete; /* the verb DELETE with foreign keys off, or NULL */
     bool knows_privilege, may_skip_checks;
     bool commits_nothing;               /* so its model needs no stamps */
     bool names_temporary_once;          /* MySQL: a statement cannot name a temporary table twice */
