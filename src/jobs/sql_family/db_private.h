@@ -32,8 +32,9 @@ struct family_db {
     bool has_returning, has_skip_locked, needs_tuning;
     const char *unchecked_delete; /* the verb DELETE with foreign keys off, or NULL */
     bool knows_privilege, may_skip_checks;
-    bool commits_nothing;               /* so its model needs no stamps */
-    bool names_temporary_once;          /* MySQL: a statement cannot name a temporary table twice */
+    bool commits_nothing;      /* so its model needs no stamps */
+    const json_t *changing;    /* if not NULL, only these tables get stamps: [[schema, name]] */
+    bool names_temporary_once; /* MySQL: a statement cannot name a temporary table twice */
     const struct dr_legal_holds *holds; /* of its store, for a model; or NULL */
     struct dr_arena *arena;             /* of family_alloc and family_text; reset for each batch */
     struct dr_value *param;             /* of the next statement */

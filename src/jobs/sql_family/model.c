@@ -535,6 +535,7 @@ static struct family_model *create(struct family_db *db, const json_t *job, bool
     m->qualified = json_object();
     if (family_have(db, m->arena != NULL && m->entries != NULL)) {
         db->arena = m->arena;
+        family_table_stamp_changing(m);
         dr_sqldb_catalog_begin();
         if (is_bare) {
             read_schema(m);
@@ -577,6 +578,7 @@ void family_model_destroy(struct family_model *m)
     json_decref(m->entries);
     json_decref(m->links);
     json_decref(m->qualified);
+    json_decref(m->stamps);
     dr_str_fini(&m->slices.seed);
     dr_arena_destroy(m->arena);
     dr_free(m);

@@ -124,6 +124,7 @@ struct family_model {
     json_t *entries;     /* owns those of the layouts */
     json_t *links;       /* NULL until a frame needs them */
     json_t *qualified;   /* as keys: names that have turned out to be SCHEMA.TABLE */
+    json_t *stamps;      /* by SCHEMA.TABLE, of the tables in db->changing */
     bool has_reached;    /* census: the sets of reached rows are those of the chosen ones */
     bool has_holds;      /* legal holds concern one of its tables */
     bool may_miss_links; /* the server may hide foreign keys from this user */
@@ -168,6 +169,8 @@ struct family_table *family_table_known(const struct family_model *m, const char
 struct family_table *family_table_find(struct family_model *m, const char *schema,
                                        const char *name);
 uint64_t family_table_stamp(struct family_db *db, const char *schema, const char *name);
+/* Fills m->stamps. Call it before the first table is read. */
+void family_table_stamp_changing(struct family_model *m);
 /* Both return NULL if there is no such column; the second also fails. */
 struct family_column *family_column_find(const struct family_table *t, const char *name);
 struct family_column *family_column_need(struct family_db *db, const struct family_table *t,

@@ -126,11 +126,15 @@ static void add_promise(struct dr_plan *p)
     }
 }
 
+/* The part of an erasure runs at once, so its plan knows which tables it will change. */
 static const char *command(struct dr_plan *p, const char *what)
 {
-    return dr_plan_json_text(p, json_pack("{s:s, s:s, s:{s:s}}", "family", what, "shape",
+    json_t *changing = p->request->is_rehearsed && strcmp(what, "erase") == 0
+                           ? json_object_get(p->extra, "changing")
+                           : NULL;
+    return dr_plan_json_text(p, json_pack("{s:s, s:s, s:{s:s}, s:O*}", "family", what, "shape",
                                           family_string(p->extra, "shape"), "range", "collection",
-                                          p->target));
+                                          p->target, "changing", changing));
 }
 
 /* The runner finds the files of earlier steps by these positions. Other steps may follow those

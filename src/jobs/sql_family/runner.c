@@ -64,6 +64,9 @@ static void begin_step(struct family_run *r, const struct dr_step_env *env, stru
     if (family_ok(db)) {
         db->rc = dr_json_parse("step", l->query, strlen(l->query), &r->command, &db->err);
     }
+    if (db->sql->engine == DR_SQL_MARIADB && l->tries <= 1) {
+        db->changing = json_object_get(r->command, "changing");
+    }
     r->with_archive = !family_flag(r->job, "irreversible");
     if (family_ok(db) && l->is_undo) {
         family_undo_open(r);

@@ -124,6 +124,23 @@ static const char *warn_of_spellings(const struct family_model *m, const json_t 
     return warning;
 }
 
+/* [schema, name] of each table in which the census has found rows to delete or reset. */
+static json_t *changing_json(const struct family_model *m)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < m->table_count; i++) {
+        const struct family_table *t = m->table[i];
+        uint64_t rows = t->rows;
+        for (const struct family_link *l = t->links_up; l != NULL; l = l->next_up) {
+            rows += l->rows;
+        }
+        if (rows > 0) {
+            dr_json_push(&list, json_pack("[s, s]", t->schema, t->name));
+        }
+    }
+    return list;
+}
+
 /* Takes the reference of `promise`. */
 static json_t *describe(const struct family_model *m, const json_t *job, json_t *promise)
 {
@@ -150,14 +167,14 @@ static json_t *describe(const struct family_model *m, const json_t *job, json_t 
         add_names(&tree, t);
         add_children(&tree, t, 1);
     }
-    return json_pack("{s:I, s:{s:I, s:I, s:o, s:I}, s:o, s:o, s:I, s:I, s:o, s:s, s:b, s:O*, s:s*}",
-                     "held", (json_int_t)family_legal_total(m), "layout", "chosen", chosen, "kept",
-                     kept, "tree", tree.lines, "rehearsed_rows",
-                     (json_int_t)family_count_of(promise, "rehearsed"), "promise", promise,
-                     "tables", tree.tables, "rows", rows, "unchosen", unchosen, "names", tree.names,
-                     "shape", family_model_shape(m), "may_miss_links", m->may_miss_links, "moment",
-                     json_object_get(job, "moment"), "spellings",
-                     warn_of_spellings(m, json_object_get(job, "tenant")));
+    return json_pack(
+        "{s:I, s:{s:I, s:I, s:o, s:I}, s:o, s:o, s:I, s:I, s:o, s:s, s:b, s:O*, s:s*, s:o}", "held",
+        (json_int_t)family_legal_total(m), "layout", "chosen", chosen, "kept", kept, "tree",
+        tree.lines, "rehearsed_rows", (json_int_t)family_count_of(promise, "rehearsed"), "promise",
+        promise, "tables", tree.tables, "rows", rows, "unchosen", unchosen, "names", tree.names,
+        "shape", family_model_shape(m), "may_miss_links", m->may_miss_links, "moment",
+        json_object_get(job, "moment"), "spellings",
+        warn_of_spellings(m, json_object_get(job, "tenant")), "changing", changing_json(m));
 }
 
 /* The store's survey of the one table fixes the expression at the database's clock and zone. */

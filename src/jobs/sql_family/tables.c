@@ -136,6 +136,37 @@ uint64_t family_table_stamp(struct family_db *db, const char *schema, const char
     return stamp;
 }
 
+void family_table_stamp_changing(struct family_model *m)
+{
+    struct family_db *db = m->db;
+    const size_t count = json_array_size(db->changing);
+    m->stamps = json_object();
+    dr_sqldb_catalog_begin();
+    for (size_t n = 0; count > 0 && n < 2 * count; n++) {
+        const char *schema = "", *name = "";
+        (void)json_unpack(json_array_get(db->changing, n % count), "[ss]", &schema, &name);
+        if (n < count) {
+            dr_sqldb_catalog_expect(db->server, schema, name);
+        } else {
+            (void)json_object_set_new(
+                m->stamps, family_text(db, "%s.%s", schema, name),
+                json_integer((json_int_t)family_table_stamp(db, schema, name)));
+        }
+    }
+    dr_sqldb_catalog_end();
+}
+
+/* A stamp costs MariaDB a statement. A batch that changes a table without one is rolled back as if
+ * the definition had changed, and the next try stamps all tables. */
+static uint64_t first_stamp(struct family_model *m, const char *schema, const char *name)
+{
+    if (m->db->changing == NULL) {
+        return m->db->commits_nothing ? 0 : family_table_stamp(m->db, schema, name);
+    }
+    const json_t *stamp = json_object_get(m->stamps, family_text(m->db, "%s.%s", schema, name));
+    return stamp != NULL ? (uint64_t)json_integer_value(stamp) : UINT64_MAX;
+}
+
 struct dr_sql_table *family_describe(struct family_db *db, const char *schema, const char *name,
                                      unsigned facts)
 {
@@ -201,7 +232,7 @@ struct family_table *family_table_find(struct family_model *m, const char *schem
         return family_ok(db) ? t : NULL;
     }
     /* The stamp comes first, so that it is never too new. */
-    const uint64_t stamp = db->commits_nothing ? 0 : family_table_stamp(db, schema, name);
+    const uint64_t stamp = first_stamp(m, schema, name);
     struct dr_sql_table *described = family_describe(db, schema, name, DR_SQL_FOR_GUARDS);
     t = described == NULL ? NULL : family_table_known(m, schema, described->listed_name);
     if (described != NULL && t == NULL) {
