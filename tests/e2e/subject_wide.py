@@ -1,7 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Cases of subject_sql.py on the 142 tables of support/wide_site.py."""
+"""Cases of subject_sql.py: an erasure takes few statements on the 142 tables of support/wide_site.py, and still notices
+what changes between its steps."""
+import contextlib
+
 import wide_site
 from sql_cases import case
+from sql_site import BLOCKED
+from tcp_proxy import TcpProxy
 
 LOGGING = {"postgres": ("ALTER ROLE drover SET log_statement = 'all';", "ALTER ROLE drover RESET log_statement;"),
            "mariadb": ("SET GLOBAL general_log_file = 'queries', general_log = 1;", "SET GLOBAL general_log = 0;")}
@@ -33,10 +38,44 @@ def count_statements(s, schema, places=()):
 @case("postgres", long=("mariadb", "mysql"))
 def one_user_of_a_wide_schema_takes_few_statements(s):
     count = count_statements(s, "wide")
-    assert count <= {"postgres": 600, "mariadb": 950, "mysql": 1000}[s.kind], count
+    assert count <= {"postgres": 550, "mariadb": 550, "mysql": 650}[s.kind], count
 
 
-@case(long=("postgres", "mariadb"))
+@case(long=("postgres", "mariadb", "mysql"))
 def further_places_of_a_wide_schema_take_few_statements(s):
     count = count_statements(s, "wider", wide_site.PLACES)
-    assert count <= {"postgres": 1100, "mariadb": 2400}[s.kind], count
+    assert count <= {"postgres": 1000, "mariadb": 1200, "mysql": 1350}[s.kind], count
+
+
+def erase_with_change(s, name, change, code=0):
+    """Erases row 1 of `name`, whose child table is empty. `change` runs after planning, as keys are collected."""
+    s.sql(f"""CREATE TABLE {name} (id int PRIMARY KEY); INSERT INTO {name} VALUES (1), (2);
+        CREATE TABLE {name}_posts (id int PRIMARY KEY, author int NOT NULL,
+                                   FOREIGN KEY (author) REFERENCES {name} (id));""")
+
+    class Changing(TcpProxy):
+        sets = 0
+
+        def choose(self, data):
+            if b"CREATE TEMPORARY TABLE" in data and b"drover_set_0_0 (" in data:
+                self.sets += 1
+                if self.sets == 3:  # after those of the preview and the plan
+                    s.admin(change)
+
+    with contextlib.closing(Changing(s.port)) as proxy:
+        url = s.url.replace(f":{s.port}/", f":{proxy.port}/")
+        s.map.write_text(f"identities: [id]\nplaces: {{{name}: {{store: '{url}', find: {{id: id}}}}}}\n")
+        return s.subject("erase", "id=1", "--yes", code=code)
+
+
+@case("mariadb")
+def a_trigger_that_is_added_after_planning_stops_the_erasure(s):
+    trigger = "CREATE TRIGGER late BEFORE DELETE ON guarded FOR EACH ROW SET @fired = 1;"
+    erase_with_change(s, "guarded", trigger, BLOCKED)
+    assert s.rows("guarded") == ["1", "2"] and "(late)" in s.drover("explain", "2")
+
+
+@case("mariadb")
+def a_late_child_in_a_table_that_the_plan_found_empty_is_erased_too(s):
+    assert " in_ms=" in erase_with_change(s, "busy", "INSERT INTO busy_posts VALUES (7, 1);")  # a second try
+    assert (s.rows("busy"), s.rows("busy_posts"), s.certificate()["deleted"]) == (["2"], [], 2)
