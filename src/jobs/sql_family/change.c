@@ -120,9 +120,9 @@ static uint64_t record_where(struct recording *what, const char *condition)
                         what->table->quoted, condition, db->sql->lock);
 }
 
-/* Whether MariaDB's foreign keys are to be off for a DELETE, so that nothing can cascade past the
- * archive. A hidden key must still be able to forbid the DELETE, so if there may be
- * one, the statement is first tried with the keys on and taken back. */
+/* Whether MariaDB's foreign keys must be off for a DELETE, so that nothing can cascade past the
+ * archive. A hidden key must still be able to forbid the DELETE, so if there may be one, the
+ * statement is first tried with the keys on and taken back. */
 static bool must_prevent_cascades(struct family_run *r, const struct family_table *t,
                                   const char *condition)
 {
