@@ -35,6 +35,7 @@ struct dr_sqldb_info {
     bool is_pooled;
     char zone[DR_SQLDB_ZONE_BYTES]; /* in which this login's sessions begin; "" for UTC */
     int64_t lower_case_table_names; /* MariaDB: that variable of the server */
+    uint64_t packet_bytes;          /* MariaDB: the session's max_allowed_packet; else 0 */
 };
 
 /* Takes the URLs of docs/connecting.md, and skips their drover.* options. DR_INPUT for a bad URL,

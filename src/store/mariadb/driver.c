@@ -138,12 +138,13 @@ static enum dr_code note_facts(void *arg, const struct dr_value *value, uint32_t
                                DR_UNUSED struct dr_err *err)
 {
     struct server_facts *facts = arg;
-    assert(count == 4);
+    assert(count == 5);
     facts->logs_statements = value[0].type == DR_V_INT && value[0].i != 0;
     facts->info->is_read_only = value[1].type == DR_V_INT && value[1].i != 0;
     (void)snprintf(facts->info->zone, sizeof facts->info->zone, "%.*s", (int)value[2].len,
                    (const char *)value[2].data);
     facts->info->lower_case_table_names = value[3].i;
+    facts->info->packet_bytes = (uint64_t)value[4].i;
     return DR_OK;
 }
 
@@ -179,7 +180,7 @@ static enum dr_code set_session(struct mariadb_link_conn *c, const struct dr_sql
             c,
             "SELECT @@log_bin AND @@binlog_format = 'STATEMENT', @@global.read_only, "
             "IF(@@global.time_zone = 'SYSTEM' AND @@system_time_zone = 'UTC', '+00:00', "
-            "@@global.time_zone), @@lower_case_table_names",
+            "@@global.time_zone), @@lower_case_table_names, @@max_allowed_packet",
             &affected, note_facts, &facts, err);
     }
     if (rc == DR_OK && facts.logs_statements) {

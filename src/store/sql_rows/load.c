@@ -86,13 +86,6 @@ static void make_items(struct sql_run *r, struct sql_target *t)
     }
 }
 
-static enum dr_code take_packet(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
-                                DR_UNUSED struct dr_err *err)
-{
-    ((struct sql_run *)arg)->packet_bytes = (uint64_t)v->i;
-    return DR_OK;
-}
-
 /* Returns whether the rows can be written without looking first. */
 static bool find_keyless(struct sql_target *t)
 {
@@ -125,10 +118,7 @@ static bool is_certain(const struct sql_run *r, const struct sql_target *t)
 
 static void prepare_items(struct sql_run *r)
 {
-    if (r->dialect == DR_SQL_MARIADB) {
-        dr_str_add(&r->text, "SELECT @@max_allowed_packet");
-        (void)sql_rows_send(r, take_packet, r);
-    }
+    r->packet_bytes = dr_sqldb_info(r->db)->packet_bytes;
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
         make_items(r, t);
         if (t->obstacle == NULL) {
@@ -239,7 +229,9 @@ static void write_checked(struct sql_run *r, struct sql_list items)
             break;
         }
     }
-    sql_rows_exec(r, "RELEASE SAVEPOINT drover_load");
+    if (r->dialect != DR_SQL_MARIADB) {
+        sql_rows_exec(r, "RELEASE SAVEPOINT drover_load");
+    }
 }
 
 static void write_for_good(struct sql_run *r, struct sql_list items)

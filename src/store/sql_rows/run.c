@@ -218,7 +218,9 @@ bool sql_rows_end_try(struct sql_run *r, bool is_wanted)
     if (is_refused || !is_wanted) {
         run_if_useful(r, "ROLLBACK TO SAVEPOINT drover_try");
     }
-    run_if_useful(r, "RELEASE SAVEPOINT drover_try");
+    if (r->dialect != DR_SQL_MARIADB) { /* there the next savepoint of that name replaces it */
+        run_if_useful(r, "RELEASE SAVEPOINT drover_try");
+    }
     return !is_refused;
 }
 
