@@ -10,7 +10,7 @@
 #include "base/hash.h"
 #include "store/identity.h"
 
-enum { UUID_BYTES = 36, WORD_BYTES = 128 };
+enum { UUID_BYTES = 36, WORD_BYTES = 128, SIGNS_VALID_MS = 2000 };
 
 /* The columns of each statement. */
 enum { LASTING_ID, RUNNING_ID, DATABASE_ID, HISTORY, SERVER_FACTS, COLUMN_COUNT };
@@ -150,19 +150,25 @@ static enum dr_code take_any(void *has_row, DR_UNUSED const struct dr_value *v,
 }
 
 /* Without GTIDs, a promoted replica shows only that it was told to replicate or to stop. A server
- * that does not answer may be one. */
+ * that does not answer may be one. A server without such signs is not asked again at once. */
 static void ask_about_replication(struct dr_sqldb *db, char *words)
 {
     static const char sql[] =
         "SHOW GLOBAL STATUS WHERE Variable_name REGEXP "
         "'^Com_(change_(master|replication_source)|(slave|replica)_(start|stop))$' AND Value > 0";
+    static _Atomic uint64_t without_signs; /* the hash of its words and of the period */
+    const uint64_t hash =
+        dr_fnv1a((uint64_t)(dr_mono_now() / SIGNS_VALID_MS), words, strlen(words));
     char *fact = strstr(words, " " DR_IDENTITY_SERVER) != NULL ? strrchr(words, ':') + 1 : NULL;
     struct dr_err ignored = {0};
-    bool has_replicated = false;
-    if (fact != NULL && strlen(fact) > 1 &&
-        (dr_sqldb_query(db, sql, NULL, 0, take_any, &has_replicated, &ignored) != DR_OK ||
-         has_replicated)) {
+    bool has_signs = false;
+    if (fact == NULL || strlen(fact) <= 1 || without_signs == hash) {
+        return;
+    }
+    if (dr_sqldb_query(db, sql, NULL, 0, take_any, &has_signs, &ignored) != DR_OK || has_signs) {
         dr_copy_text(fact, sizeof "1", "1");
+    } else {
+        without_signs = hash;
     }
 }
 
