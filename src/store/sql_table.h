@@ -26,7 +26,7 @@ struct dr_sql_column {
     enum dr_logical_type logical;
     const char *charset; /* of the bytes that `read` gives; NULL: it gives UTF-8, or not text */
     const char *labels;  /* of PostgreSQL's enum, or an array of one: JSON {label: oid}; or NULL */
-    const char *attributes; /* the same of a composite type: [[attribute, number]] */
+    const char *attributes; /* the same of a composite type: [[attribute, number, oid]] */
     int64_t number;         /* PostgreSQL's attnum; 0: not known */
     bool is_generated;
     bool is_rowid; /* SQLite's hidden one: kept if it is free, never compared */

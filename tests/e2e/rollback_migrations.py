@@ -71,7 +71,10 @@ def a_default_that_the_oldest_rows_lack_is_warned_of(db):
 def a_default_that_came_after_its_column_is_not_used(db):
     migrate(db, "consents", "v int", "7", "ALTER T ADD a int; ALTER T ALTER a SET DEFAULT 1;"
             " INSERT INTO consents (id) VALUES (0); ALTER T ADD b int DEFAULT 2;")
-    assert not comes_back(db, "consents")
+    assert len(comes_back(db, "consents")) == (db.kind != "postgres")
+    migrate(db, "refilled", "v int", "7", "ALTER T ADD a int; UPDATE refilled SET a = 1; ALTER T ALTER a SET DEFAULT 1;"
+            " UPDATE refilled SET a = NULL WHERE id = 3;")
+    assert len(comes_back(db, "refilled")) == (db.kind == "postgres")
 
 
 @case("postgres")
@@ -94,13 +97,17 @@ def the_fields_of_a_composite_type_follow_their_attributes(db):
             "ALTER TYPE place DROP ATTRIBUTE fax; ALTER TYPE place ADD ATTRIBUTE land text;"
             "ALTER TYPE place RENAME ATTRIBUTE city TO town;")
     assert not comes_back(db, "placed")
-    migrate(db, "paired", "v pair, w pair[]", "ROW(1, 2)::pair, NULL::pair[]",
+    migrate(db, "paired", "v pair, w pair[]", "ROW(1, 2)::pair, '{}'::pair[]",
             "ALTER TYPE pair DROP ATTRIBUTE a; ALTER TYPE pair ADD ATTRIBUTE c int;")
     assert "--convert-column" in stays_out(db, "paired")
     comes_back(db, "paired", "--convert-column", "v")
     migrate(db, "listed", "w pair[]", "ARRAY[ROW(1, 2)::pair]",
             "ALTER TYPE pair DROP ATTRIBUTE b; ALTER TYPE pair ADD ATTRIBUTE d int;")
     stays_out(db, "listed")
+    migrate(db, "replaced", "v pair", "ROW(1, 2)::pair",
+            "ALTER TYPE pair RENAME TO old_pair; CREATE TYPE pair AS (x int, y int, z int, c int, d int);"
+            "ALTER T ALTER v TYPE pair USING ROW(NULL, NULL, NULL, (v).c, (v).d)::pair;")
+    comes_back(db, "replaced")
 
 
 @case("postgres")

@@ -318,15 +318,18 @@ def the_password_of_the_destination_is_hidden_and_may_change(db):
 
 @case("postgres", "mariadb", long=SERVERS)
 def taking_a_move_back_does_not_cascade_from_the_history_table(db):
-    m = Move(db, history="id int PRIMARY KEY, v varchar(20)")
-    m.run()
-    db.sql(f"CREATE TABLE remarks (id int, FOREIGN KEY (id) REFERENCES {m.history} (id) ON DELETE CASCADE);"
-           "INSERT INTO remarks VALUES (1);")
-    assert "remarks" in m.roll_back(code=BLOCKED)
-    assert db.rows("remarks") == ["1"]
-    db.sql("DELETE FROM remarks;")
-    m.roll_back()
-    m.check_back()
+    own = "serial" if db.kind == "postgres" else "int AUTO_INCREMENT"
+    for key in "PRIMARY KEY", "":
+        m = Move(db, history=f"id int {key}, v varchar(20), own {own} UNIQUE")
+        m.run()
+        db.sql(f"CREATE TABLE remarks (own int, FOREIGN KEY (own) REFERENCES {m.history} (own) ON DELETE CASCADE);"
+               "INSERT INTO remarks VALUES (1);")
+        assert "remarks" in m.roll_back(code=BLOCKED)
+        assert db.rows("remarks") == ["1"]
+        db.sql("DELETE FROM remarks;")
+        m.roll_back()
+        m.check_back()
+        db.sql("DROP TABLE remarks;")
 
 
 @case("postgres")

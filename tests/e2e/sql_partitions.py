@@ -281,6 +281,7 @@ def a_partition_comes_back_with_all_that_was_its_own(db):
         CREATE FUNCTION unchanged() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NEW; END';
         CREATE TRIGGER idle BEFORE UPDATE ON {m.table} FOR EACH ROW EXECUTE FUNCTION unchanged();
         ALTER TABLE {p1} DISABLE TRIGGER idle;
+        {"".join(f"ALTER TABLE {m.table}p{n} REPLICA IDENTITY FULL;" for n in "34z")}
         GRANT SELECT, UPDATE (v) ON {p1} TO reader WITH GRANT OPTION;
         ALTER TABLE {m.table}p2 RENAME TO "{m.table} ""odd"".p2";""")
     m.look()

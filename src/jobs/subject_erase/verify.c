@@ -434,13 +434,6 @@ static bool is_excused(const struct verifier *v, const struct target *t)
     return is_so;
 }
 
-static enum dr_code take_huge(void *is_huge, DR_UNUSED const struct dr_value *value,
-                              DR_UNUSED uint32_t count, DR_UNUSED struct dr_err *err)
-{
-    *(bool *)is_huge = true;
-    return DR_OK;
-}
-
 static enum dr_code check_huge(struct verifier *v, const struct target *t, bool *is_huge_out,
                                struct dr_err *err)
 {
@@ -452,9 +445,9 @@ static enum dr_code check_huge(struct verifier *v, const struct target *t, bool 
     dr_str_add(&sql, "SELECT 1 FROM ");
     add_table(t, &sql);
     dr_str_addf(&sql, " LIMIT 1 OFFSET %d", FREE_TEXT_ROWS_MAX);
-    const enum dr_code rc =
-        sql.is_short ? dr_fail_nomem(err)
-                     : dr_sqldb_query(v->db, sql.data, NULL, 0, take_huge, is_huge_out, err);
+    const enum dr_code rc = sql.is_short ? dr_fail_nomem(err)
+                                         : dr_sqldb_value(v->db, sql.data, NULL, 0, NULL,
+                                                          &(struct dr_value){0}, is_huge_out, err);
     dr_str_fini(&sql);
     return rc;
 }

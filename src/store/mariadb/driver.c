@@ -171,10 +171,15 @@ static enum dr_code set_session(struct mariadb_link_conn *c, const struct dr_sql
     uint32_t lock_s = dr_sqldb_url_lock_s(u);
     const bool is_renamed =
         info->version >= (info->is_mysql ? MYSQL_RENAMES_ISOLATION : MARIADB_RENAMES_ISOLATION);
-    (void)snprintf(sql, sizeof sql, session_setup, lock_s, lock_s,
-                   is_renamed ? "transaction_isolation" : "tx_isolation",
-                   info->is_mysql ? mysql_setup : mariadb_setup);
-    enum dr_code rc = mariadb_link_run_text(c, sql, &affected, NULL, NULL, err);
+    enum dr_code rc = DR_IO;
+    /* A proxy may announce any version. An unknown variable gives DR_IO. */
+    for (int i = 0; rc == DR_IO && i < 2; i++) {
+        (void)snprintf(sql, sizeof sql, session_setup, lock_s, lock_s,
+                       is_renamed == (i == 0) ? "transaction_isolation" : "tx_isolation",
+                       info->is_mysql ? mysql_setup : mariadb_setup);
+        dr_err_clear(err);
+        rc = mariadb_link_run_text(c, sql, &affected, NULL, NULL, err);
+    }
     if (rc == DR_OK) {
         rc = mariadb_link_run_text(
             c,

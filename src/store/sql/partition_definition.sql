@@ -49,7 +49,10 @@ SELECT member, line FROM (
             SELECT FROM pg_partition_ancestors(indexrelid) a JOIN pg_catalog.pg_index i ON i.indexrelid = a.relid
             WHERE i.indrelid = parent_oid) ORDER BY 1),
         'privileges', (SELECT jsonb_object_agg(key, witness) FROM shared WHERE witness IS NOT NULL),
-        'owner', (SELECT pg_get_userbyid(relowner) FROM pg_catalog.pg_class WHERE oid = parent_oid))::text FROM top
+        'owner', (SELECT pg_get_userbyid(relowner) FROM pg_catalog.pg_class WHERE oid = parent_oid),
+        'had_security', siblings.security, 'had_full_identity', siblings.full_identity)::text FROM top, LATERAL (
+            SELECT bool_or(s.relrowsecurity) AS security, bool_or(s.relreplident = 'f') AS full_identity
+            FROM pg_catalog.pg_inherits JOIN pg_catalog.pg_class s ON s.oid = inhrelid WHERE inhparent = parent_oid) siblings
     UNION ALL SELECT 0, 'bound', pg_get_expr(relpartbound, oid) FROM top
     UNION ALL SELECT 0, 'condition', pg_get_partition_constraintdef(oid) FROM top
     UNION ALL SELECT 1, 'create', format('CREATE %sTABLE %s (LIKE %s INCLUDING DEFAULTS INCLUDING CONSTRAINTS INCLUDING GENERATED INCLUDING STORAGE%s)%s',

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: Apache-2.0
--- What a partition that was made again had in common with its parent and siblings, and they have lost since; and what they
--- have all gained to protect rows or replicas. Each row is a statement that follows them, and words for the report.
+-- What a partition that was made again had in common with its parent and siblings, and they have lost since; and what the
+-- siblings have all gained to protect rows or replicas. Each row is a statement that follows them, and words for the report.
 -- Takes today's parent, and "inherited" of the definition.
 WITH given AS (SELECT d ->> 'id' AS id, d AS was, to_regclass(?::text)::oid AS parent FROM (SELECT ?::text::jsonb) g(d)),
 tree AS (SELECT * FROM pg_catalog.pg_class WHERE oid IN (
@@ -9,9 +9,10 @@ family AS (
     SELECT c.oid, relowner, CASE c.oid WHEN parent THEN '' ELSE format('%s.%I', relnamespace::regnamespace, relname) END AS name
     FROM given, pg_catalog.pg_class c
     WHERE c.oid = ANY (parent || ARRAY(SELECT inhrelid FROM pg_catalog.pg_inherits WHERE inhparent = parent))),
-peers AS ( -- the siblings, or else the parent
-    SELECT bool_and(relrowsecurity) AS are_secured, bool_and(relreplident = 'f') AS are_full FROM pg_catalog.pg_class
-    WHERE oid IN (SELECT oid FROM family WHERE name <> '' OR (SELECT count(*) FROM family) = 1)),
+gained AS (
+    SELECT bool_and(relrowsecurity AND was ->> 'had_security' = 'false') AS security,
+           bool_and(relreplident = 'f' AND was ->> 'had_full_identity' = 'false') AS full_identity
+    FROM given, pg_catalog.pg_class WHERE oid IN (SELECT oid FROM family WHERE name <> '')),
 idx AS (
     SELECT i.*, x.relispartition, format('%s.%I', x.relnamespace::regnamespace, x.relname) AS name,
            substring(pg_get_indexdef(indexrelid) FROM ' USING .*') AS body
@@ -39,7 +40,7 @@ SELECT line, words FROM (
     FROM given, tree t, family p
     WHERE p.oid = parent AND pg_get_userbyid(t.relowner) = was ->> 'owner' AND t.relowner NOT IN (SELECT relowner FROM family)
     UNION SELECT 0, format('ALTER TABLE %s ENABLE ROW LEVEL SECURITY', t.oid::regclass), 'with row security (but no policy of its own)'
-    FROM tree t, peers WHERE are_secured
+    FROM tree t, gained WHERE security
     UNION SELECT 0, format('ALTER TABLE %s REPLICA IDENTITY FULL', t.oid::regclass), 'with REPLICA IDENTITY FULL'
-    FROM tree t, peers WHERE are_full AND t.relreplident = 'd'
+    FROM tree t, gained WHERE full_identity AND t.relreplident = 'd'
 ) o(rank, line, words) ORDER BY rank, words, line

@@ -29,7 +29,7 @@ static size_t split(const char *text, struct field *field, size_t count_max)
 }
 
 /* Sets each of `source` to the archived position of one of today's attributes, or to -1. Numbers
- * outlast a rename, but not a dump. Returns whether any has moved. */
+ * outlast a rename, but not a dump or a new type. Returns whether any has moved. */
 static bool match(const json_t *old, const json_t *now, bool has_numbers, int *source)
 {
     bool has_moved = json_array_size(old) != json_array_size(now);
@@ -98,11 +98,15 @@ void sql_rows_follow_attributes(struct sql_run *r, struct sql_target *t, uint32_
     int *source = sql_rows_alloc(r, m.count + 1, sizeof *source);
     m.source = source;
     m.field = sql_rows_alloc(r, m.old_count + 1, sizeof *m.field);
+    const bool has_numbers =
+        sql_rows_is_same_table(t) && json_equal(json_array_get(json_array_get(old, 0), 2),
+                                                json_array_get(json_array_get(now, 0), 2));
     const bool has_moved = sql_rows_have(r, old != NULL && now != NULL) && sql_rows_ok(r) &&
-                           m.old_count <= ATTRIBUTES_MAX &&
-                           match(old, now, sql_rows_is_same_table(t), source);
+                           m.old_count <= ATTRIBUTES_MAX && match(old, now, has_numbers, source);
     for (struct sql_item *item = t->item; has_moved && item < t->item + t->item_count; item++) {
-        if (item->state == SQL_TODO && sql_rows_has_bytes(&item->value[pair])) {
+        const struct dr_value *v = &item->value[pair]; /* an array may have no such value */
+        if (item->state == SQL_TODO && sql_rows_has_bytes(v) && v->len > 0 &&
+            memchr(v->data, '(', v->len) != NULL) {
             move_fields(r, item, &m);
         }
     }

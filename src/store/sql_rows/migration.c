@@ -102,28 +102,39 @@ static const char *find_first_value(struct sql_run *r, const struct sql_target *
     return found == NULL ? NULL : found + 1;
 }
 
-/* A default that is set after ADD COLUMN does not reach the rows that are there. */
+/* A default that is set after ADD COLUMN does not reach the rows that are there. PostgreSQL may
+ * show that: by a NULL in a row that is older than the default, or for lack of any row. */
 static bool was_left_null(struct sql_run *r, const struct sql_target *t,
                           const struct dr_sql_column *c)
 {
     if (!c->is_nullable || c->default_sql == NULL || strncmp(c->default_sql, "NULL", 4) == 0) {
         return false;
     }
-    const char *first =
+    const char *change =
         r->dialect != DR_SQL_POSTGRES
             ? "unknown"
             : sql_rows_ask(r, postgres_no_first_value_sql, SQL_TEXTS(t->table->quoted, c->name));
-    if (first == NULL) {
+    if (change == NULL) {
         return false;
     }
-    const char *share = count_oldest(r, t, sql_rows_format(r, "%s IS NULL", c->quoted));
-    const bool was_null = strcmp(first, "null") == 0;
-    if (was_null && strcmp(share, "none") == 0) {
-        warn(r, t, c->name,
-             "got its default after it was added; restored rows get that default, which is only "
-             "right if a migration gave it to the other rows too");
+    const char *is_null = sql_rows_format(r, "%s IS NULL", c->quoted);
+    const bool came_later = strcmp(change, "unknown") != 0 && sql_rows_is_same_table(t);
+    if (came_later &&
+        !is_unseen(r, t,
+                   sql_rows_format(r, "%s AND age(xmin) > age('%s'::xid)", is_null, change))) {
+        return true;
     }
-    return was_null ? strcmp(share, "none") != 0 : strcmp(share, "most") == 0;
+    const bool is_likely = strcmp(count_oldest(r, t, is_null), "most") == 0;
+    if (is_likely || came_later) {
+        warn(r, t, c->name,
+             is_likely ? sql_rows_format(r,
+                                         "is new, and gets NULL like most of the oldest rows; for "
+                                         "its default, give --drop-column %s",
+                                         c->name)
+                       : "got its default after it was added; restored rows get that default, "
+                         "which is only right if a migration gave it to the other rows too");
+    }
+    return is_likely;
 }
 
 const char *sql_rows_study_added(struct sql_run *r, const struct sql_target *t,
@@ -133,7 +144,7 @@ const char *sql_rows_study_added(struct sql_run *r, const struct sql_target *t,
     if (first != NULL && !is_unseen(r, t, match_value(r, t, c, first))) {
         return first; /* otherwise it was a placeholder, and has been overwritten */
     }
-    *is_null_out = first == NULL && was_left_null(r, t, c);
+    *is_null_out = first == NULL && sql_rows_is_open(t, c) && was_left_null(r, t, c);
     if (!*is_null_out && (c->is_nullable || c->has_default) && t->obstacle == NULL &&
         !t->known->is_sampled && is_unseen(r, t, match_value(r, t, c, NULL))) {
         warn(r, t, c->name,

@@ -65,37 +65,12 @@ void sql_rows_add_locators(struct sql_run *r, struct sql_list items, bool is_cti
     dr_str_addc(&r->text, ')');
 }
 
-/* No archive would have the rows that a cascade takes along. */
-static void check_referrers(struct sql_run *r, const struct dr_sql_table *t, struct sql_list items)
-{
-    for (uint32_t i = 0; sql_rows_ok(r) && i < t->child_count; i++) {
-        const struct dr_sql_foreign_key *k = &t->child[i];
-        if (k->is_self || k->columns.count == 0) {
-            continue;
-        }
-        const char *condition = sql_rows_join(r, k, false, NULL, items);
-        dr_str_add(&r->text, "SELECT 'some' FROM ");
-        dr_sql_quote_name(&r->text, k->child_schema);
-        dr_str_addc(&r->text, '.');
-        dr_sql_quote_name(&r->text, k->child_table);
-        dr_str_addf(&r->text, " WHERE %s LIMIT 1", condition);
-        if (sql_rows_ask(r, "", SQL_TEXTS(NULL)) != NULL) {
-            r->rc =
-                dr_fail(&r->err, DR_REFUSED,
-                        "rows of %s refer to the rows that must leave it; remove those, or roll "
-                        "back with --keep-dest",
-                        k->child_table);
-        }
-    }
-}
-
-static void delete_items(struct sql_run *r, const struct sql_target *t, struct sql_list items)
+static void add_condition(struct sql_run *r, struct sql_list items)
 {
     bool has_keys = true;
     for (size_t i = 0; i < items.count; i++) {
         has_keys = has_keys && !items.at[i]->is_keyless;
     }
-    dr_str_addf(&r->text, "DELETE FROM %s WHERE ", t->from);
     if (r->locator == NULL || (r->dialect == DR_SQL_MARIADB && has_keys)) {
         sql_rows_add_keys(r, items);
         dr_str_add(&r->text, r->locator == NULL ? "" : " AND ");
@@ -108,6 +83,51 @@ static void delete_items(struct sql_run *r, const struct sql_target *t, struct s
         dr_str_add(&r->text, r->locator);
         sql_rows_add_locators(r, items, false);
     }
+}
+
+static enum dr_code count_row(void *run, DR_UNUSED const struct dr_value *v,
+                              DR_UNUSED uint32_t count, DR_UNUSED struct dr_err *err)
+{
+    ((struct sql_run *)run)->rows_seen++;
+    return DR_OK;
+}
+
+/* No archive would have the rows that a cascade takes along. */
+static void check_referrers(struct sql_run *r, struct sql_list items)
+{
+    const struct dr_sql_table *now = r->referred;
+    for (uint32_t i = 0; now != NULL && sql_rows_ok(r) && i < now->child_count; i++) {
+        const struct dr_sql_foreign_key *k = &now->child[i];
+        if (k->is_self || k->on_delete == DR_SQL_RESTRICT) {
+            continue;
+        }
+        r->rows_seen = k->columns.count == 0 || !k->is_readable;
+        if (r->rows_seen == 0) {
+            const char *open = sql_rows_join(r, k, false, items.at[0]->target->from, items);
+            dr_str_add(&r->text, "SELECT 1 FROM ");
+            dr_sql_quote_name(&r->text, k->child_schema);
+            dr_str_addc(&r->text, '.');
+            dr_sql_quote_name(&r->text, k->child_table);
+            dr_str_addf(&r->text, " WHERE %.*s WHERE ", (int)strlen(open) - 1, open);
+            add_condition(r, items);
+            dr_str_add(&r->text, ") LIMIT 1");
+            (void)sql_rows_send(r, count_row, r);
+        }
+        if (sql_rows_ok(r) && r->rows_seen > 0) {
+            r->rc =
+                dr_fail(&r->err, DR_REFUSED,
+                        "a cascade could change rows of %s; let this login read that table and "
+                        "remove the rows that refer to moved ones, or roll back with --keep-dest",
+                        k->child_table);
+        }
+    }
+}
+
+static void delete_items(struct sql_run *r, const struct sql_target *t, struct sql_list items)
+{
+    check_referrers(r, items);
+    dr_str_addf(&r->text, "DELETE FROM %s WHERE ", t->from);
+    add_condition(r, items);
     if (r->dialect == DR_SQL_MARIADB) {
         dr_str_addf(&r->text, " LIMIT %zu", items.count);
     }
@@ -122,20 +142,11 @@ static void delete_items(struct sql_run *r, const struct sql_target *t, struct s
 
 static void delete_all(struct sql_run *r, const struct sql_target *t, struct sql_list items)
 {
-    struct dr_sql_table *now = NULL;
-    if (sql_rows_ok(r) && items.count > 0 && t->key.count > 0) {
-        r->rc = dr_sql_table_read(r->db, t->table->schema, t->table->name, DR_SQL_CHILDREN, &now,
-                                  &r->err);
-    }
     while (sql_rows_ok(r) && items.count > 0) {
         struct sql_list some = sql_rows_first_keys(items);
-        if (now != NULL) {
-            check_referrers(r, now, some);
-        }
         delete_items(r, t, some);
         items = (struct sql_list){items.at + some.count, items.count - some.count};
     }
-    dr_sql_table_destroy(now);
 }
 
 static bool is_same_locator(const struct sql_copy *a, const struct sql_copy *b)
@@ -195,6 +206,10 @@ void sql_rows_remove(struct sql_run *r, struct sql_target *t)
         sql_rows_choose_locator(r, t->table);
     }
     sql_rows_scan(r, t, items);
+    if (sql_rows_ok(r) && r->rows_seen > 0 && r->dialect != DR_SQL_SQLITE) {
+        r->rc = dr_sql_table_read(r->db, t->table->schema, t->table->name, DR_SQL_CHILDREN,
+                                  &r->referred, &r->err);
+    }
     for (size_t i = 0; sql_rows_ok(r) && i < items.count; i++) {
         struct sql_item *item = items.at[i];
         if (is_by_key && item->found > 0) {
@@ -205,6 +220,8 @@ void sql_rows_remove(struct sql_run *r, struct sql_target *t)
         }
     }
     delete_all(r, t, bulk);
+    dr_sql_table_destroy(r->referred);
+    r->referred = NULL;
     r->locator = NULL;
     r->scan_end = NULL;
 }

@@ -173,9 +173,10 @@ struct sql_run {
     bool is_feed_off;
     bool fires_by_choice; /* triggers could be off, but make up for those of the purge */
     bool has_repaired;
-    uint64_t rows_seen;   /* by the last scan */
-    const char *locator;  /* an expression that scans read as well, or NULL */
-    const char *scan_end; /* what follows their condition, or NULL */
+    uint64_t rows_seen;            /* by the last scan */
+    const char *locator;           /* an expression that scans read as well, or NULL */
+    const char *scan_end;          /* what follows their condition, or NULL */
+    struct dr_sql_table *referred; /* while rows are removed: their table with its children */
 };
 
 /* ---- run.c ---- */

@@ -9,7 +9,7 @@ SELECT attname::text, format_type(atttypid, atttypmod), base.name, NULL, NOT att
            SELECT json_object_agg(enumlabel, e.oid::int8 ORDER BY e.oid)::text FROM pg_enum e
            WHERE enumtypid IN (base.oid, base.element) AND (getdatabaseencoding() = 'UTF8' OR enumlabel ~ '^[ -~]*$')) END,
        CASE WHEN base.oid >= 16384 THEN (
-           SELECT json_agg(json_build_array(a.attname, a.attnum) ORDER BY a.attnum)::text FROM pg_attribute a
+           SELECT json_agg(json_build_array(a.attname, a.attnum, a.attrelid::int8) ORDER BY a.attnum)::text FROM pg_attribute a
            WHERE a.attrelid = (SELECT max(typrelid) FROM pg_type WHERE oid IN (base.oid, base.element))
              AND a.attnum > 0 AND NOT a.attisdropped HAVING getdatabaseencoding() = 'UTF8' OR bool_and(a.attname ~ '^[ -~]*$')) END
 FROM pg_attribute JOIN pg_type y ON y.oid = atttypid LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum, LATERAL (
