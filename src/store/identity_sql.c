@@ -149,13 +149,16 @@ static enum dr_code take_any(void *has_row, DR_UNUSED const struct dr_value *v,
     return DR_OK;
 }
 
-/* Without GTIDs, a promoted replica shows only that it was told to replicate or to stop. A server
- * that does not answer may be one. A server without such signs is not asked again at once. */
+/* Without GTIDs, a promoted replica shows only that it was told to replicate, to stop or to take
+ * writes. A server that does not answer may be one. A server without such signs is not asked again
+ * at once. */
 static void ask_about_replication(struct dr_sqldb *db, char *words)
 {
-    static const char sql[] =
+    static const char *const sql[] = {
         "SHOW GLOBAL STATUS WHERE Variable_name REGEXP "
-        "'^Com_(change_(master|replication_source)|(slave|replica)_(start|stop))$' AND Value > 0";
+        "'^Com_(change_(master|replication_source)|(slave|replica)_(start|stop))$' AND Value > 0",
+        "SELECT 1 FROM performance_schema.variables_info WHERE variable_name IN ('read_only', "
+        "'super_read_only') AND variable_source = 'DYNAMIC'"};
     static _Atomic uint64_t without_signs; /* the hash of its words and of the period */
     const uint64_t hash =
         dr_fnv1a((uint64_t)(dr_mono_now() / SIGNS_VALID_MS), words, strlen(words));
@@ -165,7 +168,11 @@ static void ask_about_replication(struct dr_sqldb *db, char *words)
     if (fact == NULL || strlen(fact) <= 1 || without_signs == hash) {
         return;
     }
-    if (dr_sqldb_query(db, sql, NULL, 0, take_any, &has_signs, &ignored) != DR_OK || has_signs) {
+    for (size_t i = 0; !has_signs && i < sizeof sql / sizeof sql[0]; i++) {
+        const enum dr_code rc = dr_sqldb_query(db, sql[i], NULL, 0, take_any, &has_signs, &ignored);
+        has_signs |= rc != DR_OK;
+    }
+    if (has_signs) {
         dr_copy_text(fact, sizeof "1", "1");
     } else {
         without_signs = hash;

@@ -70,11 +70,26 @@ def a_default_that_the_oldest_rows_lack_is_warned_of(db):
 @case(*SERVERS)
 def a_default_that_came_after_its_column_is_not_used(db):
     migrate(db, "consents", "v int", "7", "ALTER T ADD a int; ALTER T ALTER a SET DEFAULT 1;"
-            " INSERT INTO consents (id) VALUES (0); ALTER T ADD b int DEFAULT 2;")
+            " ALTER T ADD b int DEFAULT 2;"
+            + "INSERT INTO consents (id) VALUES (-1), (-2), (-3);" * (db.kind == "postgres"))
     assert len(comes_back(db, "consents")) == (db.kind != "postgres")
     migrate(db, "refilled", "v int", "7", "ALTER T ADD a int; UPDATE refilled SET a = 1; ALTER T ALTER a SET DEFAULT 1;"
             " UPDATE refilled SET a = NULL WHERE id = 3;")
-    assert len(comes_back(db, "refilled")) == (db.kind == "postgres")
+    assert len(comes_back(db, "refilled")) == 1
+    migrate(db, "nulled", "v int", "7",
+            "ALTER T ADD a int DEFAULT 1; INSERT INTO nulled (id, a) VALUES (4, NULL), (5, NULL), (6, NULL);")
+    assert len(comes_back(db, "nulled")) == 1
+
+
+@case(*SERVERS)
+def the_id_of_a_misfit_is_not_given_out(db):
+    key = "serial" if db.kind == "postgres" else "int AUTO_INCREMENT"
+    db.sql(f"CREATE TABLE swapped_ids (id {key} PRIMARY KEY, v int); INSERT INTO swapped_ids VALUES (1, 1), (9, 1);")
+    db.purge("swapped_ids", "id = 9")
+    db.sql(f"DROP TABLE swapped_ids; CREATE TABLE swapped_ids (id {key} PRIMARY KEY, w int);")
+    db.drover("rollback", "1", "--yes", code=BLOCKED)
+    db.sql("INSERT INTO swapped_ids (w) VALUES (0);")
+    assert db.rows("swapped_ids", columns="id") == ["10"]
 
 
 @case("postgres")

@@ -9,9 +9,10 @@
 #include <text/store/sql_rows/postgres_old_type.sql.h>
 #include <text/store/sql_rows/postgres_reused_labels.sql.h>
 
+#include "base/text.h"
 #include "store/sql_rows/sql_rows_private.h"
 
-enum { SAMPLE_ROWS = 100 };
+enum { SAMPLE_ROWS = 100, FIRST_ROWS = 10 };
 
 static void warn(struct sql_run *r, const struct sql_target *t, const char *column,
                  const char *text)
@@ -32,7 +33,8 @@ bool sql_rows_is_same_table(const struct sql_target *t)
 /* ---- the rows that stayed ---- */
 
 /* Adds "(the oldest rows) oldest", which have `expression` as the column v. */
-static void add_oldest(struct sql_run *r, const struct sql_target *t, const char *expression)
+static void add_oldest(struct sql_run *r, const struct sql_target *t, const char *expression,
+                       int rows)
 {
     const struct dr_sql_table *table = t->table;
     dr_str_addf(&r->text, "(SELECT %s AS v FROM %s", expression, t->from);
@@ -40,25 +42,31 @@ static void add_oldest(struct sql_run *r, const struct sql_target *t, const char
         dr_str_addf(&r->text, "%s%s.%s", k == 0 ? " ORDER BY " : ", ", table->quoted,
                     table->column[table->key.at[k]].quoted);
     }
-    dr_str_addf(&r->text, " LIMIT %d) oldest", SAMPLE_ROWS);
+    dr_str_addf(&r->text, " LIMIT %d) oldest", rows);
 }
 
-/* How many of the oldest rows meet the condition: "none", "some", "most", or "" without rows. */
-static const char *count_oldest(struct sql_run *r, const struct sql_target *t,
-                                const char *condition)
+/* The percentage of the oldest rows that meet the condition, rounded down; -1 if it is not known.
+ */
+static int64_t measure_oldest(struct sql_run *r, const struct sql_target *t, const char *condition,
+                              int rows)
 {
-    const char *is_met = sql_rows_format(r, "CASE WHEN %s THEN 1 ELSE 0 END", condition);
-    dr_str_add(&r->text, "SELECT CASE WHEN sum(v) = 0 THEN 'none' WHEN 2 * sum(v) > count(*) THEN "
-                         "'most' WHEN sum(v) > 0 THEN 'some' END FROM ");
-    add_oldest(r, t, is_met);
+    int64_t percent = -1;
+    if (condition == NULL) {
+        return percent;
+    }
+    const char *is_met = sql_rows_format(r, "CASE WHEN %s THEN 100 ELSE 0 END", condition);
+    dr_str_add(&r->text, r->dialect == DR_SQL_MARIADB
+                             ? "SELECT CAST(sum(v) DIV count(*) AS CHAR) FROM "
+                             : "SELECT CAST(sum(v) / count(*) AS text) FROM ");
+    add_oldest(r, t, is_met, rows);
     const char *answer = sql_rows_ask(r, "", SQL_TEXTS(NULL));
-    return answer != NULL ? answer : "";
+    return answer != NULL && dr_parse_i64(answer, &percent) ? percent : -1;
 }
 
 /* Whether the table has rows, and none of the oldest meets the condition, which may be NULL. */
 static bool is_unseen(struct sql_run *r, const struct sql_target *t, const char *condition)
 {
-    return condition != NULL && strcmp(count_oldest(r, t, condition), "none") == 0;
+    return measure_oldest(r, t, condition, SAMPLE_ROWS) == 0;
 }
 
 bool sql_rows_has_computed_default(const struct dr_sql_column *c)
@@ -103,56 +111,69 @@ static const char *find_first_value(struct sql_run *r, const struct sql_target *
 }
 
 /* A default that is set after ADD COLUMN does not reach the rows that are there. PostgreSQL may
- * show that: by a NULL in a row that is older than the default, or for lack of any row. */
+ * show that: by a NULL in a row that is older than the default, or for lack of any row. Sets
+ * *doubt_out if the answer is a guess. Only an integer key tells which rows came first. */
 static bool was_left_null(struct sql_run *r, const struct sql_target *t,
-                          const struct dr_sql_column *c)
+                          const struct dr_sql_column *c, const char **doubt_out)
 {
+    const struct dr_sql_table *table = t->table;
     if (!c->is_nullable || c->default_sql == NULL || strncmp(c->default_sql, "NULL", 4) == 0) {
         return false;
     }
     const char *change =
         r->dialect != DR_SQL_POSTGRES
             ? "unknown"
-            : sql_rows_ask(r, postgres_no_first_value_sql, SQL_TEXTS(t->table->quoted, c->name));
+            : sql_rows_ask(r, postgres_no_first_value_sql, SQL_TEXTS(table->quoted, c->name));
     if (change == NULL) {
         return false;
     }
     const char *is_null = sql_rows_format(r, "%s IS NULL", c->quoted);
-    const bool came_later = strcmp(change, "unknown") != 0 && sql_rows_is_same_table(t);
-    if (came_later &&
-        !is_unseen(r, t,
-                   sql_rows_format(r, "%s AND age(xmin) > age('%s'::xid)", is_null, change))) {
-        return true;
+    if (strcmp(change, "unknown") != 0 && sql_rows_is_same_table(t)) {
+        if (!is_unseen(r, t,
+                       sql_rows_format(r, "%s AND age(xmin) > age('%s'::xid)", is_null, change))) {
+            return true;
+        }
+        *doubt_out = "got its default after it was added, and gets that default";
     }
-    const bool is_likely = strcmp(count_oldest(r, t, is_null), "most") == 0;
-    if (is_likely || came_later) {
-        warn(r, t, c->name,
-             is_likely ? sql_rows_format(r,
-                                         "is new, and gets NULL like most of the oldest rows; for "
-                                         "its default, give --drop-column %s",
-                                         c->name)
-                       : "got its default after it was added; restored rows get that default, "
-                         "which is only right if a migration gave it to the other rows too");
-    }
-    return is_likely;
+    const bool is_ordered =
+        table->key.count == 1 && table->column[table->key.at[0]].logical == DR_LOGICAL_INTEGER;
+    const int64_t percent = measure_oldest(r, t, is_null, is_ordered ? FIRST_ROWS : SAMPLE_ROWS);
+    *doubt_out = percent == 100 ? "is new, and gets NULL like the oldest rows, not its default"
+                 : percent > 0
+                     ? "is new, and gets its default, but some of the oldest rows have NULL"
+                     : *doubt_out;
+    return percent == 100;
 }
 
 const char *sql_rows_study_added(struct sql_run *r, const struct sql_target *t,
                                  const struct dr_sql_column *c, bool *is_null_out)
 {
-    const char *first = find_first_value(r, t, c);
+    const char *first = find_first_value(r, t, c), *doubt = NULL;
     if (first != NULL && !is_unseen(r, t, match_value(r, t, c, first))) {
-        return first; /* otherwise it was a placeholder, and has been overwritten */
+        return first;
     }
-    *is_null_out = first == NULL && sql_rows_is_open(t, c) && was_left_null(r, t, c);
-    if (!*is_null_out && (c->is_nullable || c->has_default) && t->obstacle == NULL &&
-        !t->known->is_sampled && is_unseen(r, t, match_value(r, t, c, NULL))) {
+    if (first != NULL) { /* it may have been a placeholder */
+        doubt = sql_rows_format(
+            r, "was added with '%s', which the oldest rows do not have, so it gets today's default",
+            first);
+    } else if (sql_rows_is_open(t, c)) {
+        *is_null_out = was_left_null(r, t, c, &doubt);
+    }
+    if ((!c->is_nullable && !c->has_default) || t->obstacle != NULL || t->known->is_sampled) {
+        return NULL;
+    }
+    const int64_t percent = doubt != NULL || *is_null_out
+                                ? -1
+                                : measure_oldest(r, t, match_value(r, t, c, NULL), SAMPLE_ROWS);
+    if (percent >= 0 && percent < 50) {
+        doubt = "is new, and most of the oldest rows lack the value that restored rows get";
+    }
+    if (doubt != NULL) {
         warn(r, t, c->name,
              sql_rows_format(r,
-                             "is new, and none of the oldest rows has the value that restored rows "
-                             "get; if a migration filled it, give --fill-column %s=VALUE or repeat "
-                             "that migration afterwards",
-                             c->name));
+                             "%s; if that is wrong, give --fill-column %s=VALUE or repeat the "
+                             "migration afterwards",
+                             doubt, c->name));
     }
     return NULL;
 }
@@ -279,7 +300,7 @@ static bool was_computed(struct sql_run *r, const struct sql_target *t, const st
         return false;
     }
     dr_str_addf(&r->text, "SELECT v::text::%s FROM ", old);
-    add_oldest(r, t, p->to->quoted);
+    add_oldest(r, t, p->to->quoted, SAMPLE_ROWS);
     dr_str_add(&r->text, " WHERE v IS NOT NULL LIMIT 1");
     return sql_rows_attempt(r, NULL, NULL) != DR_OK;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Moves a sequence that would give out a restored id past all ids of the table. That precedes the
- * commit, so a crash only leaves a gap. AUTO_INCREMENT and SQLite follow an INSERT by themselves.
- */
+/* Moves a sequence that would give out a restored id past all ids of the table, and past those of
+ * misfits, which may come back later. That precedes the commit, so a crash only leaves a gap.
+ * AUTO_INCREMENT and SQLite follow an INSERT by themselves. */
 #include <fnmatch.h>
 #include <inttypes.h>
 #include <string.h>
@@ -23,6 +23,21 @@ static int64_t highest_id(const struct dr_sql_column *c)
     return top - top / 100;
 }
 
+/* InnoDB keeps the counter where an INSERT has moved it, also if that is taken back. */
+static void reserve(struct sql_run *r, const struct sql_target *t, const struct dr_sql_column *c,
+                    int64_t id)
+{
+    if (t->table->is_transactional && !dr_sql_table_fires(t->table, DR_SQL_ON_INSERT)) {
+        sql_rows_exec(r, "SAVEPOINT drover_reserve");
+        dr_str_addf(&r->text, "INSERT IGNORE INTO %s (%s) VALUES (%" PRId64 ")", t->table->quoted,
+                    c->quoted, id);
+        r->checks_itself = true; /* so that its references need no parents */
+        (void)sql_rows_attempt(r, NULL, NULL);
+        r->checks_itself = false;
+        sql_rows_exec(r, "ROLLBACK TO SAVEPOINT drover_reserve");
+    }
+}
+
 static void advance(struct sql_run *r, const struct sql_target *t, uint32_t pair)
 {
     const struct dr_sql_column *c = t->pair[pair].to;
@@ -33,18 +48,21 @@ static void advance(struct sql_run *r, const struct sql_target *t, uint32_t pair
         top);
     int64_t low = INT64_MAX;
     int64_t high = INT64_MIN;
+    bool is_high_missing = false;
     for (const struct sql_item *item = t->item; item < t->item + t->item_count; item++) {
         int64_t id = 0;
-        if (item->state == SQL_WRITTEN && sql_rows_read_integer(&item->value[pair], &id) &&
-            id >= -top && id <= top) {
+        if (item->state != SQL_SAME && item->value != NULL &&
+            sql_rows_read_integer(&item->value[pair], &id) && id >= -top && id <= top) {
+            is_high_missing = id > high ? item->state != SQL_WRITTEN : is_high_missing;
             low = id < low ? id : low;
             high = id > high ? id : high;
         }
     }
     if (low <= high && r->dialect == DR_SQL_POSTGRES) {
         const char *ids = sql_rows_format(r, "{%" PRId64 ",%" PRId64 "}", low, high);
-        dr_str_addf(&r->text, "WITH ends AS (SELECT ARRAY[min(%s), max(%s)]::numeric[] FROM %s),",
-                    c->quoted, c->quoted, rows);
+        dr_str_addf(&r->text,
+                    "WITH ends AS (SELECT ARRAY[min(%s), max(%s)]::numeric[] || '%s' FROM %s),",
+                    c->quoted, c->quoted, ids, rows);
         (void)sql_rows_ask(r, postgres_sequence_sql, SQL_TEXTS(t->table->quoted, c->name, ids));
     } else if (low <= high && c->default_sql[0] == 'n') { /* MariaDB ignores a step backwards */
         const char *name = strchr(c->default_sql, '(') + 1;
@@ -60,6 +78,8 @@ static void advance(struct sql_run *r, const struct sql_target *t, uint32_t pair
             dr_str_addf(&r->text, "DO SETVAL(%.*s, %s)", bytes, name, end);
             (void)sql_rows_attempt(r, NULL, NULL);
         }
+    } else if (is_high_missing && high > 0) {
+        reserve(r, t, c, high);
     }
 }
 
