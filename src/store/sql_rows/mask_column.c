@@ -14,16 +14,19 @@ bool sql_mask_holds_text(const struct dr_sql_table *t, const struct dr_sql_colum
     if (t->dialect == DR_SQL_SQLITE) {
         return c->logical == DR_LOGICAL_TEXT || c->type[0] == '\0';
     }
-    return c->logical == DR_LOGICAL_TEXT &&
-           dr_sql_is_listed(c->base_type,
-                            "text varchar bpchar citext char tinytext mediumtext longtext");
+    return c->logical == DR_LOGICAL_TEXT
+               ? dr_sql_is_listed(c->base_type,
+                                  "text varchar bpchar citext char tinytext mediumtext longtext")
+               : dr_sql_is_listed(c->base_type, "varbinary tinyblob blob mediumblob longblob");
 }
 
 uint32_t sql_mask_room(const struct dr_sql_column *c)
 {
-    const char *open = c->logical == DR_LOGICAL_TEXT ? strchr(c->type, '(') : NULL;
+    const char *open = c->logical == DR_LOGICAL_TEXT || c->logical == DR_LOGICAL_BINARY
+                           ? strchr(c->type, '(')
+                           : NULL;
     const unsigned long length = open == NULL ? 0 : strtoul(open + 1, NULL, 10);
-    if (strcmp(c->base_type, "tinytext") == 0) {
+    if (dr_sql_is_listed(c->base_type, "tinytext tinyblob")) {
         return TINYTEXT_BYTES;
     }
     return length > 0 && length < UINT32_MAX ? (uint32_t)length : UINT32_MAX;
@@ -48,12 +51,15 @@ uint32_t sql_mask_digits(const struct dr_sql_column *c, const struct dr_mask *m)
     return room > fixed + DR_MASK_DIGITS_MIN ? room - fixed : DR_MASK_DIGITS_MIN;
 }
 
-static void add_not_token(enum dr_dialect dialect, const char *name, struct dr_str *sql)
+static void add_not_token(enum dr_dialect dialect, const struct dr_sql_column *c,
+                          struct dr_str *sql)
 {
+    const char *name = c->quoted;
     if (dialect != DR_SQL_SQLITE) {
         dr_str_addf(sql,
-                    dialect == DR_SQL_POSTGRES
-                        ? "%s::text COLLATE \"C\" !~"
+                    dialect == DR_SQL_POSTGRES ? "%s::text COLLATE \"C\" !~"
+                    : c->logical == DR_LOGICAL_BINARY /* any bytes are valid there */
+                        ? "CONVERT(%s USING latin1) COLLATE latin1_bin NOT REGEXP"
                         : "CONVERT(%s USING utf8mb4) COLLATE utf8mb4_bin NOT REGEXP",
                     name);
         dr_str_addf(sql, " '^%s[%s]{%d}'", DR_MASK_PREFIX, DR_MASK_ALPHABET, DR_MASK_DIGITS_MIN);
@@ -104,7 +110,7 @@ void sql_mask_add_unmasked(const struct dr_sql_table *t, const struct dr_sql_col
     } else if (m->kind == DR_MASK_TEXT) {
         add_not_text(t, c, m->text, sql);
     } else {
-        add_not_token(t->dialect, c->quoted, sql);
+        add_not_token(t->dialect, c, sql);
     }
     dr_str_addc(sql, ')');
 }
