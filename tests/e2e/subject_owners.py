@@ -256,3 +256,50 @@ def the_spelling_in_the_own_row_and_an_archived_address_are_looked_up(s):
     s.sql("INSERT INTO rower_emails VALUES (5, 2, 'given@r');")
     s.subject("erase", "email=Ann Lee <ann@r>", "--yes")
     assert (s.rows("handouts", columns="id"), s.rows("rower_emails", columns="id")) == (["3", "4"], ["4", "5"])
+
+
+@case("sqlite", long=ALL)
+def archived_rows_share_and_lead_as_live_ones_do(s):
+    s.sql("""CREATE TABLE bidders (id int PRIMARY KEY, email varchar(40));
+        CREATE TABLE depots (id int PRIMARY KEY, street text); CREATE TABLE circulars (email text);
+        CREATE TABLE bid_orders (id int PRIMARY KEY, bidder_id int NOT NULL, depot_id int, email varchar(40),
+                                 FOREIGN KEY (bidder_id) REFERENCES bidders (id),
+                                 FOREIGN KEY (depot_id) REFERENCES depots (id));
+        INSERT INTO bidders VALUES (1, 'ann@bid'), (2, 'di@bid'), (3, 'cy@bid');
+        INSERT INTO depots VALUES (1, 'Elm'), (2, 'Oak'); INSERT INTO circulars VALUES ('old@bid');
+        INSERT INTO bid_orders VALUES (1, 1, 1, NULL), (2, 2, 1, NULL), (3, 3, 2, 'old@bid');""")
+    s.drover("sql", "purge", "--url", s.url, "--table", "bid_orders", "--where", "id > 1", "--yes")
+    places = "\n  bidders: {store: db, find: {email: email}, people: true, children: {bid_orders: delete}}"
+    s.write_map(places)
+    verdict = json.JSONDecoder().raw_decode(s.subject("erase", "email=cy@bid", "--yes", "--json"))[0]["verdict"]
+    assert sorted(row["table"].split(".")[1] for row in verdict["still_found"]) == ["circulars", "depots"]
+    s.write_map(places + "\n  depots: {store: db, find: {id: bid_orders.depot_id}, shared: keep}")
+    s.subject("erase", "email=ann@bid", "--yes")
+    s.drover("rollback", "1", "--yes")
+    assert s.rows("bid_orders", columns="id") == ["2"], s.rows("bid_orders")
+    assert (s.rows("bid_orders", columns="depot_id"), len(s.rows("depots"))) == (["1"], 2)
+    s.sql("DROP TABLE bid_orders; DROP TABLE circulars; DROP TABLE depots; DROP TABLE bidders;")
+
+
+@case("mariadb", long=ALL)
+def text_in_binary_columns_counts_as_text(s):
+    kind = {"postgres": "bytea", "mariadb": "varbinary(60)", "sqlite": "blob"}[s.dialect]
+    value = "CAST('{}' AS blob)" if s.kind == "sqlite" else "'{}'"
+    ann, name = value.format("Ann@wiki"), value.format("Ann")
+    s.sql(f"""CREATE TABLE editors (id int PRIMARY KEY, email {kind}, login {kind} UNIQUE);
+        CREATE TABLE watchers (id int PRIMARY KEY, email varchar(60), login varchar(60));
+        CREATE TABLE revisions (id int PRIMARY KEY, old_text {kind});
+        INSERT INTO editors VALUES (1, {ann}, {name}); INSERT INTO revisions VALUES (1, {value.format("ann@wiki!")});
+        INSERT INTO watchers VALUES (1, 'ann@wiki', NULL), (2, NULL, 'Ann'), (3, 'ann@wiki ', NULL), (4, 'b@wiki', 'B');
+        """)
+    mask = ", mask: {email: null, login: random}" * (s.dialect == "mariadb")
+    s.write_map("""
+      editors: {store: db, find: [{id: id}, {email: {from: email, ignore_case: true}}], people: true%s}
+      watchers:
+        store: db
+        find: [{email: {from: email, ignore_case: true}}, {email: {from: "{email} ", ignore_case: true}},
+               {login: editors.login}]""" % mask)
+    for request in "id=1", "email=ann@wiki":
+        facts = s.erase_and_undo([request], {"watchers": "4", "editors": "1" if mask else ""})
+        assert [row["column"] for row in facts["still_found"]] == ["old_text"]
+    s.sql("DROP TABLE editors; DROP TABLE watchers; DROP TABLE revisions;")

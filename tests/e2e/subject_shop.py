@@ -139,6 +139,19 @@ def find_and_export_show_one_person(shop):
 
 
 @case
+def a_pattern_does_not_reach_a_name_that_begins_with_the_persons(shop):
+    shop.postgres.sql("CREATE TABLE handles (id int PRIMARY KEY, name text UNIQUE);"
+                      "INSERT INTO handles VALUES (1, 'ann'), (2, 'ann_lee'), (3, 'an');")
+    for source in "handles.name", "name":
+        write_map(shop, """
+          handles: {store: shop, find: [{id: id}, {name: name}]}
+          carts: {store: cache, patterns: "cart_{%s}_*"}""" % source, "[id, name]")
+        shop.run("subject", "find", "id=1", code=REFUSED)
+        shop.run("subject", "find", "id=3")
+    shop.postgres.sql("DROP TABLE handles;")
+
+
+@case
 def a_subdocument_that_mentions_the_person_is_cleared_whole_and_not_exported(shop):
     shop.documents.insert("shop", "chats", [
         {"_id": n, "editedBy": {"id": 4, "name": "ann"}, "starred": [{"_id": 4}], "text": "secret"} for n in (1, 2)])

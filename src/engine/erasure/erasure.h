@@ -78,6 +78,7 @@ struct dr_recollection {
     json_t *rivals;
     /* Gets {IDENTIFIER: {KEY: OPERATION}} of own items that were only masked, or have come back. */
     json_t *live;
+    json_t *shared;  /* gets {IDENTIFIER: {VALUE: true}} that items of others have too */
     bool has_unread; /* an archive could not be read */
 };
 /* Follows the people of that JSON through the archives, and stores nothing. *out has the

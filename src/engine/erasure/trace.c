@@ -66,7 +66,7 @@ enum dr_code dr_erasure_oldest_archive(struct dr_queue *q, dr_wall_ms *at_out, s
 
 struct gift {
     struct erasure_marks *marks;
-    json_t *plain, *rivals;
+    json_t *plain, *rivals, *shared;
     enum pass pass;
     dr_wall_ms at; /* when the row was archived */
     const char *name, *place;
@@ -113,6 +113,12 @@ static void add_value(struct gift *g, const char *name, const char *value, size_
     }
     m->added++;
     add_to(g, g->pass == PASS_OWN ? m->seen : m->shared, name, value, bytes, g->at);
+    if (g->pass == PASS_OTHERS && g->shared != NULL) {
+        json_t *set = json_object_get(g->shared, name);
+        g->is_short |=
+            (set == NULL && json_object_set_new(g->shared, name, set = json_object()) != 0) ||
+            json_object_setn_nocheck(set, value, bytes, json_true()) != 0;
+    }
     if (is_known) {
         return;
     }
@@ -174,6 +180,7 @@ static void take_gifts(const struct tracing *t, const struct dr_op *op, struct e
     struct gift g = {.marks = m,
                      .plain = t->plain,
                      .rivals = t->noticed.rivals,
+                     .shared = t->noticed.shared,
                      .name = json_string_value(json_object_get(gives, key)),
                      .place = json_string_value(json_object_get(place, "name")),
                      .pass = t->pass,

@@ -307,8 +307,12 @@ static void ask_archives(struct subject_search *s, struct dr_queue *q, struct su
     a->former = json_object();
     json_t *record = subject_archives_record(s, a);
     const uint64_t live_items = count_items(s);
-    struct dr_recollection r = {
-        .leads = json_object(), .rivals = json_object(), .live = json_object()};
+    struct dr_recollection r = {.leads = json_object(),
+                                .rivals = json_object(),
+                                .live = json_object(),
+                                .shared = json_object()};
+    s->archived_shared = r.shared;
+    subject_record_traces(s, record);
     (void)note_unowned(s, a, record, r.rivals);
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
         if (s->site[i]->joined != NULL) {
@@ -323,7 +327,8 @@ static void ask_archives(struct subject_search *s, struct dr_queue *q, struct su
         json_decref(a->recalled);
         s->rc = dr_erasure_recollect(q, record, &r, &a->recalled, &s->err);
         s->recalled = a->recalled;
-        if (subject_ok(s) && (!is_first || json_object_size(s->recalled) > 0)) {
+        if (subject_ok(s) &&
+            (!is_first || json_object_size(s->recalled) + json_object_size(r.shared) > 0)) {
             subject_search_repeat(s);
         }
     }
@@ -411,6 +416,8 @@ void subject_archives_fini(struct subject_search *s, struct subject_archives *a)
     s->recalled = NULL;
     s->archives = NULL;
     dr_recall_destroy(a->undoable);
+    json_decref(s->archived_shared);
+    s->archived_shared = NULL;
     json_decref(a->shared);
     json_decref(a->reused);
     json_decref(a->unowned);

@@ -7,6 +7,7 @@
 
 #include "engine/subject/guess.h"
 #include "jobs/subject_erase/search_private.h"
+#include "store/outline.h"
 
 enum { NOTE_BYTES = 300 };
 
@@ -494,6 +495,9 @@ static bool learn_term(struct subject_search *s, const struct dr_subject_term *t
         json_t *values = json_object_get(person, name);
         dr_str_clear(&form);
         dr_str_add(&form, json_string_value(json_array_get(texts, i)));
+        if (dr_outline_has_word(name, "email mail")) {
+            subject_decode_bytes(&form);
+        }
         json_t *value = subject_convert(t->type, &form) ? json_string(dr_str_text(&form)) : NULL;
         if (subject_have(s, !form.is_short) && value != NULL &&
             !has_value(values, dr_str_text(&form))) {

@@ -67,7 +67,10 @@ static void add_values(struct recorder *r, const json_t *items, const char *path
         dr_str_clear(&form);
         dr_str_add(&form, json_string_value(json_array_get(texts, i)));
         subject_put(s, set, dr_str_text(&form), json_true());
-        if (type > DR_SUBJECT_INTEGER && subject_convert(type, &form)) {
+        if (type <= DR_SUBJECT_INTEGER) {
+            subject_decode_bytes(&form);
+        }
+        if (type <= DR_SUBJECT_INTEGER || subject_convert(type, &form)) {
             subject_put(s, set, dr_str_text(&form), json_true());
         }
         (void)subject_have(s, !form.is_short);
@@ -440,6 +443,35 @@ static json_t *lists_json(json_t *sets)
         dr_json_put(&all, name, list);
     }
     return all;
+}
+
+static void add_traces(struct subject_search *s, const struct subject_site *site, json_t *gives)
+{
+    const char *column;
+    json_t *ignored;
+    json_object_foreach(site->traced, column, ignored)
+    {
+        subject_put(s, gives, column, json_sprintf("%s.%s", subject_record_name(s, site), column));
+    }
+}
+
+void subject_record_traces(struct subject_search *s, json_t *record)
+{
+    const json_t *places = json_object_get(record, "places");
+    for (size_t i = 0; i < s->site_count; i++) {
+        const struct subject_site *site = s->site[i];
+        json_t *table = site->traced != NULL ? subject_record_table(site) : NULL;
+        for (size_t k = 0; table != NULL && k < json_array_size(places); k++) {
+            const json_t *place = json_array_get(places, k);
+            if (json_equal(json_object_get(place, "table"), table) &&
+                strcmp(json_string_value(json_object_get(place, "name")), site->name) == 0 &&
+                strcmp(json_string_value(json_object_get(place, "action")),
+                       dr_subject_action_name(site->action)) == 0) {
+                add_traces(s, site, json_object_get(place, "gives"));
+            }
+        }
+        json_decref(table);
+    }
 }
 
 json_t *subject_record(struct subject_search *s)

@@ -167,7 +167,7 @@ static bool is_exact(struct query *q, const json_t *row)
         return true;
     }
     for (uint32_t i = 0; i < q->compared_count; i++) {
-        if (q->has_sifted || is_text(q->table, q->compared[i])) {
+        if (q->has_sifted || q->is_lowered[i] || is_text(q->table, q->compared[i])) {
             return false;
         }
     }
@@ -329,18 +329,30 @@ static void add_select(const struct query *q, struct dr_str *sql)
     dr_str_addf(sql, "1 FROM %s WHERE ", q->table->quoted);
 }
 
+/* What stands before and after a value. Only SQLite lowers bytes as they are. */
+static const char *const *around(const struct query *q, uint32_t i)
+{
+    static const char *const plain[] = {"", ""}, *const text[] = {"lower(", ")"};
+    static const char *const bytes[][2] = {[DR_SQL_MARIADB] = {"lower(CONVERT(", " USING latin1))"},
+                                           [DR_SQL_POSTGRES] = {"lower(encode(", ", 'escape'))"},
+                                           [DR_SQL_SQLITE] = {"lower(", ")"}};
+    return !q->is_lowered[i]                              ? plain
+           : q->compared[i]->logical == DR_LOGICAL_BINARY ? bytes[q->table->dialect]
+                                                          : text;
+}
+
 static void add_column(const struct query *q, uint32_t i, struct dr_str *sql)
 {
-    dr_str_addf(sql, q->is_lowered[i] ? "lower(%s)" : "%s", q->compared[i]->quoted);
+    dr_str_addf(sql, "%s%s%s", around(q, i)[0], q->compared[i]->quoted, around(q, i)[1]);
 }
 
 static void add_literal(const struct query *q, uint32_t i, const json_t *tuple, struct dr_str *sql)
 {
-    dr_str_add(sql, q->is_lowered[i] ? "lower(" : "");
+    dr_str_add(sql, around(q, i)[0]);
     dr_sql_key_add_literal(
         q->table, q->compared[i],
         json_string_value(json_is_array(tuple) ? json_array_get(tuple, i) : tuple), sql);
-    dr_str_add(sql, q->is_lowered[i] ? ")" : "");
+    dr_str_add(sql, around(q, i)[1]);
 }
 
 /* JSON may escape any other character, so the value's longest plain word must do. */
@@ -549,6 +561,18 @@ void subject_rows_each(struct subject_search *s, const struct dr_sql_table *t,
                    count, tuples);
 }
 
+void subject_rows_alike(struct subject_search *s, const struct dr_sql_table *t, const char *column,
+                        const json_t *tuples, subject_take take, void *arg)
+{
+    const struct query q = {.search = s,
+                            .table = t,
+                            .take = take,
+                            .take_arg = arg,
+                            .is_sifted = {true},
+                            .has_sifted = true};
+    run_by_columns(q, &column, 1, tuples);
+}
+
 void subject_rows_some(struct subject_search *s, const struct dr_sql_table *t,
                        const struct dr_sql_foreign_key *k, const json_t *tuples, uint64_t rows_max,
                        subject_take take, void *arg)
@@ -629,7 +653,8 @@ void subject_rows_read(struct subject_search *s, struct subject_site *root)
             }
             q.has_sifted = q.has_sifted || q.is_sifted[k];
             q.is_lowered[k] = l->term[k].ignores_case && !q.compared[k]->ignores_case &&
-                              is_text(root->table, q.compared[k]);
+                              (is_text(root->table, q.compared[k]) ||
+                               q.compared[k]->logical == DR_LOGICAL_BINARY);
             if (l->term[k].ignores_case && q.spellings == NULL) {
                 q.spellings = json_object();
                 (void)subject_have(s, q.spellings != NULL);

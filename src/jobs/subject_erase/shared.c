@@ -171,12 +171,64 @@ const json_t *subject_shared_values(struct subject_search *s, struct subject_sit
         if (subject_have(s, items != NULL)) {
             probe((struct probe){s, source, path, count, taken}, items);
         }
+        (void)json_object_update(taken, json_object_get(s->archived_shared, name.data));
         subject_put(s, s->shared_values, name.data, taken);
         json_decref(items);
     }
     const json_t *taken = json_object_get(s->shared_values, dr_str_text(&name));
     dr_str_fini(&name);
     return taken;
+}
+
+/* ---- patterns ---- */
+
+struct stems {
+    struct subject_search *search;
+    const struct dr_sql_table *table;
+    const char *column, *where;
+    const json_t *stems;
+};
+
+static void check_stem(void *arg, json_t *row, const char *id, size_t bytes)
+{
+    const struct stems *c = arg;
+    struct dr_str value = {0};
+    const char *text = json_string_value(json_object_get(row, c->column));
+    dr_str_add(&value, text != NULL ? text : "");
+    subject_decode_bytes(&value);
+    for (size_t n = 1; n <= value.len && !subject_is_own(c->search, c->table, id, bytes); n++) {
+        if (json_object_getn(c->stems, value.data, n) != NULL) {
+            subject_fail(c->search, DR_REFUSED,
+                         "%s: another %s begins with the person's and the same separator, so this "
+                         "could name what belongs to somebody else; list the keys, or use an id",
+                         c->where, c->column);
+        }
+    }
+    (void)subject_have(c->search, !value.is_short);
+    dr_str_fini(&value);
+}
+
+void subject_check_stems(struct subject_search *s, const struct dr_subject_lookup *l,
+                         const char *path, json_t *stems)
+{
+    struct stems c = {s, l->source != NULL ? s->site[l->source->index]->table : NULL, path,
+                      l->term[0].where, stems};
+    if (l->source == NULL) {
+        c.table = subject_find_identity(s, path, &c.column);
+    }
+    const struct dr_sql_column *column = c.table ? dr_sql_table_column(c.table, c.column) : NULL;
+    if (column == NULL ||
+        (column->logical != DR_LOGICAL_TEXT && column->logical != DR_LOGICAL_BINARY)) {
+        return;
+    }
+    json_t *tuples = json_array(), *tuple;
+    const char *stem;
+    json_object_foreach(stems, stem, tuple)
+    {
+        subject_push(s, tuples, json_incref(tuple));
+    }
+    subject_rows_alike(s, c.table, c.column, tuples, check_stem, &c);
+    json_decref(tuples);
 }
 
 /* ---- what only archives know ---- */

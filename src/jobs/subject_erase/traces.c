@@ -218,6 +218,13 @@ static void drop_others(void *arg, json_t *row, const char *id, size_t bytes)
     json_decref(theirs);
 }
 
+/* What the people's archived rows have in a traced column, or NULL. */
+static json_t *recall(struct subject_search *s, const struct subject_site *site, const char *column)
+{
+    const char *name = dr_arena_printf(s->arena, "%s.%s", subject_record_name(s, site), column);
+    return subject_have(s, name != NULL) ? json_object_get(s->recalled, name) : NULL;
+}
+
 /* ---- parents ---- */
 
 static const struct dr_sql_foreign_key *traced_key(const struct subject_site *site,
@@ -267,6 +274,9 @@ static json_t *find_parents(struct subject_search *s, const struct subject_site 
         for (size_t n = 0; n < json_array_size(rows); n++) {
             subject_combine(s, json_array_get(rows, n), k->child_column, k->columns.count, values);
         }
+    }
+    if (k->columns.count == 1) {
+        subject_combine(s, recall(s, site, last_column(k)), (const char *[]){""}, 1, values);
     }
     for (size_t i = 0; i < s->site_count; i++) {
         const struct subject_site *asked = s->site[i];
@@ -353,30 +363,38 @@ static void note_mentions(struct subject_search *s, const struct subject_link *l
 
 /* ---- addresses ---- */
 
-/* Adds the addresses of the rows whose `field` has a person's key. A guest's comment on the
- * person's post has none. NULL: of all rows. */
+static void add_address(struct subject_search *s, const char *text)
+{
+    struct dr_str folded = {0};
+    if (text != NULL && strchr(text, '@') != NULL && !dr_mask_is_token(text, strlen(text))) {
+        dr_unicode_fold(text, strlen(text), &folded);
+        subject_put(s, s->other_addresses, dr_str_text(&folded),
+                    folded.is_short ? NULL : json_true());
+    }
+    dr_str_fini(&folded);
+}
+
+/* Adds the addresses of the rows whose `field` has a person's key, and of archived rows. A guest's
+ * comment on the person's post has none. NULL: of all rows. */
 static void add_addresses(struct subject_search *s, const struct subject_site *site,
                           const char *field, const json_t *keys)
 {
-    struct dr_str folded = {0};
     const char *name;
     json_t *use;
-    for (size_t i = 0; i < json_array_size(site->rows); i++) {
-        const json_t *row = json_array_get(site->rows, i);
-        const char *key = field != NULL ? json_string_value(json_object_get(row, field)) : NULL;
-        const bool is_own = field == NULL || (key != NULL && json_object_get(keys, key) != NULL);
-        json_object_foreach(is_own ? site->traced : NULL, name, use)
-        {
-            const char *text = json_string_value(json_object_get(row, name));
-            if (json_is_true(use) && text != NULL && strchr(text, '@') != NULL &&
-                !dr_mask_is_token(text, strlen(text))) {
-                dr_unicode_fold(text, strlen(text), &folded);
-                subject_put(s, s->other_addresses, dr_str_text(&folded),
-                            folded.is_short ? NULL : json_true());
+    json_object_foreach(site->traced, name, use)
+    {
+        const json_t *archived = json_is_true(use) ? recall(s, site, name) : NULL;
+        for (size_t i = 0; i < json_array_size(archived); i++) {
+            add_address(s, json_string_value(json_array_get(archived, i)));
+        }
+        for (size_t i = 0; json_is_true(use) && i < json_array_size(site->rows); i++) {
+            const json_t *row = json_array_get(site->rows, i);
+            const char *key = field != NULL ? json_string_value(json_object_get(row, field)) : NULL;
+            if (field == NULL || (key != NULL && json_object_get(keys, key) != NULL)) {
+                add_address(s, json_string_value(json_object_get(row, name)));
             }
         }
     }
-    dr_str_fini(&folded);
 }
 
 static void add_addresses_of(struct subject_search *s, const struct subject_site *people)
@@ -478,9 +496,10 @@ void subject_traces_follow(struct subject_search *s)
     s->other_addresses = json_object();
     for (size_t i = 0; subject_have(s, s->left_parents != NULL) && i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
-        json_object_foreach(json_array_size(site->rows) > 0 ? site->traced : NULL, name, use)
+        json_object_foreach(site->traced, name, use)
         {
-            if (traced_key(site, use) != NULL) {
+            if (traced_key(site, use) != NULL &&
+                (json_array_size(site->rows) > 0 || recall(s, site, name) != NULL)) {
                 note_parents(s, site, traced_key(site, use));
             }
         }

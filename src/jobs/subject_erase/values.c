@@ -4,10 +4,12 @@
 #include <ctype.h>
 #include <inttypes.h>
 #include <math.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/json_write.h"
 #include "base/keyed_hash.h"
+#include "base/unicode.h"
 #include "jobs/subject_erase/search_private.h"
 
 enum { OBJECT_ID_DIGITS = 24, UUID_DIGITS = 32, BINARY_BYTES_MAX = 512, SEPARATOR = 0x1f };
@@ -29,6 +31,25 @@ static bool keep_hex_digits(struct dr_str *text)
     }
     text->data[text->len = len] = '\0';
     return len > 0 && len % 2 == 0;
+}
+
+void subject_decode_bytes(struct dr_str *text)
+{
+    const char *hex = dr_str_text(text);
+    struct dr_str plain = {0};
+    bool is_text = strncmp(hex, "\\x", 2) == 0 && text->len % 2 == 0 &&
+                   strspn(hex + 2, "0123456789abcdef") == text->len - 2;
+    for (size_t i = 2; is_text && i < text->len; i += 2) {
+        const long byte = strtol((char[]){hex[i], hex[i + 1], '\0'}, NULL, 16);
+        is_text = !iscntrl((int)byte);
+        dr_str_addc(&plain, (char)byte);
+    }
+    if (is_text && plain.len > 0 && dr_unicode_valid_bytes(plain.data, plain.len) == plain.len) {
+        dr_str_clear(text);
+        dr_str_addn(text, plain.data, plain.len);
+    }
+    text->is_short |= plain.is_short;
+    dr_str_fini(&plain);
 }
 
 bool subject_convert(enum dr_subject_type type, struct dr_str *text)
@@ -179,6 +200,12 @@ static void add_to_id(const struct dr_subject_term *t, const char *text, struct 
     for (size_t i = from; t->ignores_case && i < id->len; i++) {
         id->data[i] = (char)tolower((unsigned char)id->data[i]);
     }
+    for (size_t i = from + 2; t->ignores_case && strncmp(text, "\\x", 2) == 0 && i + 1 < id->len;
+         i += 2) { /* the bytes 41 to 5a */
+        const bool is_capital =
+            memcmp(id->data + i, "41", 2) >= 0 && memcmp(id->data + i, "5a", 2) <= 0;
+        id->data[i] = (char)(id->data[i] + 2 * is_capital);
+    }
     dr_str_addc(id, SEPARATOR);
 }
 
@@ -194,6 +221,7 @@ struct maker {
     const json_t *path_texts[DR_KEY_PARTS_MAX];
     const json_t *shared; /* their combinations that others have too */
     bool has_shared;
+    json_t *stems; /* as keys: each value with the separator between it and a wildcard */
     struct dr_str value, text, id;
     struct dr_str start; /* the text around the first value, up to the wildcards */
     enum { BEFORE_VALUE, AFTER_VALUE, AFTER_RUN } run;
@@ -221,6 +249,14 @@ static void check_separators(struct maker *m, const struct dr_subject_term *t, u
                          "belongs to somebody else",
                          t->where, t->piece[i].text, c);
         }
+    }
+    if (by != DR_SUBJECT_BY_KEY && m->path_count == 1 && m->site->take == NULL && *after != '\0' &&
+        (by == DR_SUBJECT_BY_PREFIX || strpbrk(after, "*?[") != NULL)) {
+        const char *stem = dr_arena_printf(m->search->arena, "%s%.*s", dr_str_text(&m->value),
+                                           (int)strcspn(after, "*?["), after);
+        m->stems = m->stems != NULL ? m->stems : json_object();
+        subject_put(m->search, m->stems, stem != NULL ? stem : "",
+                    stem != NULL ? json_pack("[s]", dr_str_text(&m->value)) : NULL);
     }
 }
 
@@ -262,6 +298,10 @@ static bool fill_term(struct maker *m, uint32_t term, size_t n)
 {
     const struct dr_subject_term *t = &m->lookup->term[term];
     const bool is_object = m->site->place->kind == DR_SUBJECT_OBJECTS;
+    const struct dr_sql_column *c =
+        m->site->table != NULL ? dr_sql_table_column(m->site->table, t->field) : NULL;
+    const bool needs_text = t->type <= DR_SUBJECT_INTEGER && m->site->given == NULL &&
+                            (c == NULL || c->logical != DR_LOGICAL_BINARY);
     m->run = BEFORE_VALUE;
     dr_str_clear(&m->text);
     dr_str_clear(&m->start);
@@ -274,6 +314,9 @@ static bool fill_term(struct maker *m, uint32_t term, size_t n)
         dr_str_clear(&m->value);
         dr_str_add(&m->value,
                    json_string_value(json_array_get(texts, json_array_size(texts) > 1 ? n : 0)));
+        if (needs_text) {
+            subject_decode_bytes(&m->value);
+        }
         if (!subject_convert(t->type, &m->value)) {
             return false;
         }
@@ -505,6 +548,11 @@ static void make_lookup(struct maker *m)
     }
     if (subject_ok(m->search)) {
         add_items(m);
+    }
+    if (m->stems != NULL) {
+        subject_check_stems(m->search, l, m->path[0], m->stems);
+        json_decref(m->stems);
+        m->stems = NULL;
     }
     for (uint32_t t = 0; t < l->term_count; t++) {
         for (uint32_t i = 0; i < l->term[t].piece_count; i++) {

@@ -46,6 +46,8 @@ static bool may_hold(const struct verifier *v, const struct target *t, const jso
            (strcmp(name, SUBJECT_ADDRESSES) == 0
                 ? (dr_guess_has_class(column, "text other") &&
                    dr_outline_has_word(own, "email emails e_mail")) ||
+                      (is_set(column, "is_binary") &&
+                       dr_outline_has_word(own, "text body comment message description")) ||
                       dr_guess_is_email(t->table, column) ||
                       dr_guess_may_hide_values(text_in(t->table, "name"), column)
                 : dr_outline_has_word(own, name) && !dr_guess_is_about_value(own) &&
