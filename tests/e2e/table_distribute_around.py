@@ -12,6 +12,7 @@ from table_lib import REFUSED
 from table_moves import must
 from table_steps import YES, kill_at
 from shard_nodes import Server
+from sql_wire import SqlError
 
 ITEMS = ("CREATE TABLE items (id INT PRIMARY KEY, v INT)", "INSERT INTO items VALUES (1, 1), (2, 2), (3, 3)")
 RESHARD = ("table", "reshard", "items", "--shards", 3, "--hold", "0s", *PATIENT, *YES)
@@ -104,6 +105,46 @@ def default_privileges_open_nothing(site):
     must("bypass" in site.drover.run("health")[1], "health is silent")
     bring_front_up(site)
     check_closed()
+
+
+@only_postgres
+def policies_check_new_rows(site):
+    """The plain table is the judge. The policy's function needs the writer's search path."""
+    writes = [*(f"INSERT INTO items VALUES (8, 2), (9, {v})" for v in (1, 4, 6, 7, 20, 30, "NULL")),
+              *(f"UPDATE items SET v = {v} WHERE id = 1" for v in (1, 4, 6, 7, 20, 30, "NULL"))]
+
+    def answer(statement):
+        with contextlib.closing(site.server.connect("shop", False)) as link:
+            link.query("BEGIN")
+            try:
+                return link.query(statement)
+            except SqlError as error:
+                return error.code
+
+    def check():
+        got = [answer(statement) for statement in writes]
+        must(got == wanted, f"{got}, wanted {wanted}")
+
+    site.ask(*ITEMS, "CREATE TABLE top AS SELECT 5 AS n", "GRANT ALL ON items, top TO drover",
+             "CREATE FUNCTION top() RETURNS int LANGUAGE sql AS 'TABLE top'",
+             "ALTER TABLE items ENABLE ROW LEVEL SECURITY",
+             "CREATE POLICY low ON items TO drover USING (v < top())",
+             "CREATE POLICY next ON items FOR INSERT WITH CHECK (EXISTS (SELECT FROM top WHERE n + 1 = v))",
+             "CREATE POLICY hidden ON items FOR UPDATE USING (false) WITH CHECK (v = 20)",
+             "CREATE POLICY other ON items TO pg_signal_backend USING (v = 30)",
+             "CREATE POLICY not_four ON items AS RESTRICTIVE USING (true) WITH CHECK (v <> 4)")
+    wanted = [answer(statement) for statement in writes]
+    site.drover.must(*site.distribute("items", "row-security"))
+    site.drover.must(*RESHARD)
+    check()
+    site.ask("INSERT INTO items VALUES (7, 99)", "DROP TRIGGER drover_policies ON items")
+    must(answer(writes[0]) == "0A000" and "policies" in site.drover.run("health")[1], "nothing checks the rows")
+    bring_front_up(site)
+    check()
+    for verb, undo in (("DISABLE", "ENABLE"), ("ENABLE", "DISABLE")):
+        site.drover.must("table", "exec", "items", "--do", f"ALTER TABLE {{shard}} {verb} ROW LEVEL SECURITY",
+                         "--undo", f"ALTER TABLE {{shard}} {undo} ROW LEVEL SECURITY", *YES)
+    check()
 
 
 @only_postgres
@@ -213,6 +254,6 @@ def replication_is_not_broken(site):
         site.drover.must(*rebalance, "--accept", "replicas")
 
 
-SHORT = (the_dump_is_the_same_afterwards, default_privileges_open_nothing)
+SHORT = (the_dump_is_the_same_afterwards, default_privileges_open_nothing, policies_check_new_rows)
 LONG = (every_role_can_use_the_front, a_rollback_keeps_or_lists_what_was_added, a_switch_gets_more_time,
         replication_is_not_broken)

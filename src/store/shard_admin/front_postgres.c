@@ -8,6 +8,7 @@
 #include <text/store/shard_admin/postgres_front.sql.h>
 #include <text/store/shard_admin/postgres_guard.sql.h>
 #include <text/store/shard_admin/postgres_numbers.sql.h>
+#include <text/store/shard_admin/postgres_policies.sql.h>
 #include <text/store/shard_admin/postgres_servers.sql.h>
 #include <text/store/shard_admin/postgres_unbind.sql.h>
 #include <text/store/shard_admin/postgres_writes.sql.h>
@@ -141,6 +142,12 @@ static void guard_writes(struct admin_script *x)
               table);
 }
 
+void admin_enforce_policies(struct admin_script *x, const char *front)
+{
+    const char *statement = admin_replace(x, postgres_policies_sql, "{shard}", front);
+    admin_exec(x, admin_replace(x, statement, "{table}", x->id->table));
+}
+
 /* Queries may then group by the key alone, and frameworks find it. With ONLY, PostgreSQL builds no
  * index; the shards enforce the key. */
 static void declare_key(struct admin_script *x, struct admin_script *model)
@@ -194,6 +201,7 @@ static void update(struct admin_script *x, struct admin_script *model)
                        x->id->name)) < 2) {
         guard_writes(x);
     }
+    admin_enforce_policies(x, x->id->name);
     admin_close_exposed(x);
     declare_key(x, model);
     admin_exec(x, postgres_guard_sql);
@@ -248,6 +256,7 @@ void admin_change_postgres_front(struct admin_script *x, const char *statement)
     }
     admin_exec(x, statement);
     admin_exec_all(x, put_back);
+    admin_enforce_policies(x, x->id->name);
     admin_close_partitions(x);
 }
 

@@ -49,6 +49,9 @@ char *admin_url_at(const char *url, struct dr_url_part host, const char *option)
 
 /* front_postgres.c: runs a user's statement in the open transaction. */
 void admin_change_postgres_front(struct admin_script *x, const char *statement);
+/* front_postgres.c: adds the trigger that checks new rows against the policies, or removes it if
+ * the front has no row security. */
+void admin_enforce_policies(struct admin_script *x, const char *front);
 /* front_spider.c: makes the front's generated columns ordinary ones, which the shards fill. */
 void admin_plain_spider_columns(struct admin_script *x, uint32_t wait_s);
 /* front_limits.c: "a = 1, b = 2" for the rows of mariadb_settings.sql that meet the condition. */

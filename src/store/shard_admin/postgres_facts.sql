@@ -58,6 +58,8 @@ UNION ALL SELECT 'outdated joins fetch the whole table, and deadlocks across nod
     WHERE relkind = 'p' AND EXISTS (
         SELECT FROM pg_inherits JOIN pg_foreign_table ON ftrelid = inhrelid JOIN pg_foreign_server s ON s.oid = ftserver
         WHERE inhparent = t.oid AND srvoptions::text !~ 'use_remote_estimate=')
+UNION ALL SELECT 'outdated it does not check new rows against its policies' FROM t WHERE relkind = 'p' AND relrowsecurity
+    AND NOT EXISTS (SELECT FROM pg_trigger WHERE (tgrelid, tgname, tgenabled) = (t.oid, 'drover_policies', 'A'))
 UNION ALL SELECT 'outdated it declares no primary key' FROM t
     WHERE relkind = 'p' AND NOT EXISTS (SELECT FROM pg_index WHERE indrelid = t.oid AND indisprimary)
 UNION ALL SELECT 'outdated writes with ctid, ONLY or a subquery can change the wrong rows, and a guard will refuse them (docs/table-fronts.md)' FROM t WHERE relkind = 'p'

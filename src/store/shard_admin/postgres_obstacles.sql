@@ -71,7 +71,8 @@ limits(name, effect) AS (
     UNION ALL SELECT 'unique:' || c.relname, 'it lacks the shard key, so it will hold only within each shard'
         FROM pk JOIN pg_index ON indrelid = conrelid AND indisunique AND indisvalid JOIN pg_class c ON c.oid = indexrelid
         WHERE conkey[1] <> ALL ((indkey::int2[])[0:indnkeyatts - 1])
-    UNION ALL SELECT 'row-security', 'its policies move to the front; the nodes and further fronts do not apply them'
+    UNION ALL SELECT 'row-security', 'its policies move to the front, which then writes row by row; the nodes and further fronts do not apply them, '
+        'and INSERT ... RETURNING is not checked against those for SELECT'
         FROM t WHERE relrowsecurity AND NOT row_security_active(oid)
     UNION ALL SELECT 'upserts', 'INSERT ... ON CONFLICT will fail, except for DO NOTHING without a list of columns')
 SELECT json_build_object('name', name, 'effect', effect)::text FROM flaws

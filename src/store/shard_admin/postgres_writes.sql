@@ -16,6 +16,11 @@ BEGIN
         RAISE feature_not_supported USING MESSAGE =
             'the shard key cannot be updated; leave it out of SET, or delete the row and insert it again';
     END IF;
+    IF TG_OP <> 'DELETE' AND row_security_active(TG_RELID)
+       AND NOT EXISTS (SELECT FROM pg_trigger WHERE (tgrelid, tgname, tgenabled) = (TG_RELID, 'drover_policies', 'A')) THEN
+        RAISE feature_not_supported USING MESSAGE = format(
+            '%s is sharded, and cannot check new rows against its policies yet; run: drover table node up FRONT', TG_TABLE_NAME);
+    END IF;
     IF current_setting('drover.check_writes', true) = 'off' OR current_setting('application_name') = 'drover' THEN
         RETURN NULL;
     END IF;

@@ -245,6 +245,9 @@ static void swap_postgres(struct exchange *e)
     }
     admin_exec_all(x, handover);
     admin_exec_all(x, carried);
+    if (e->swap->has_front && !e->swap->is_to_plain) {
+        admin_enforce_policies(x, x->id->table);
+    }
     if (e->swap->has_front) {
         admin_exec(x, admin_closing(x, e->leaving, x->id->table));
     }
