@@ -84,6 +84,15 @@ def the_dump_is_the_same_afterwards(site):
 
 
 @only_postgres
+def a_disabled_rule_comes_back_disabled(site):
+    site.ask(*ITEMS, "CREATE RULE keep AS ON DELETE TO items DO INSTEAD NOTHING", "ALTER TABLE items DISABLE RULE keep")
+    before = dump(site)
+    op = kill_at(site, "fleet.plain.swap.done", *site.distribute("items", "rule:keep", hold="1h"))
+    site.drover.must("rollback", op, *YES)
+    must(dump(site) == before, f"differences: {set(dump(site)) ^ set(before)}")
+
+
+@only_postgres
 def default_privileges_open_nothing(site):
     def check_closed():
         for database in ("shop", "n1"):
@@ -254,6 +263,7 @@ def replication_is_not_broken(site):
         site.drover.must(*rebalance, "--accept", "replicas")
 
 
-SHORT = (the_dump_is_the_same_afterwards, default_privileges_open_nothing, policies_check_new_rows)
+SHORT = (the_dump_is_the_same_afterwards, default_privileges_open_nothing, policies_check_new_rows,
+         a_disabled_rule_comes_back_disabled)
 LONG = (every_role_can_use_the_front, a_rollback_keeps_or_lists_what_was_added, a_switch_gets_more_time,
         replication_is_not_broken)

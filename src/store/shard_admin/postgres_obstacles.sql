@@ -48,7 +48,9 @@ changes(name, effect, off, back, valid, remark) AS (
            format('TRIGGER %I ON %s IS ', tgname, name) || quote_literal(obj_description(g.oid, 'pg_trigger'))
         FROM t JOIN pg_trigger g ON tgrelid = t.oid AND NOT tgisinternal AND tgname !~ '^drover_'
     UNION ALL SELECT 'rule:' || rulename, 'it is dropped', format('DROP RULE IF EXISTS %I ON %s', rulename, name),
-           pg_get_ruledef(r.oid), NULL, format('RULE %I ON %s IS ', rulename, name) || quote_literal(obj_description(r.oid, 'pg_rewrite'))
+           pg_get_ruledef(r.oid), format('ALTER TABLE %s %s RULE %I', name,
+               CASE ev_enabled WHEN 'D' THEN 'DISABLE' WHEN 'A' THEN 'ENABLE ALWAYS' WHEN 'R' THEN 'ENABLE REPLICA' ELSE 'ENABLE' END, rulename),
+           format('RULE %I ON %s IS ', rulename, name) || quote_literal(obj_description(r.oid, 'pg_rewrite'))
         FROM t JOIN pg_rewrite r ON ev_class = t.oid AND rulename <> '_RETURN'
     UNION ALL SELECT 'publication:' || pubname,
            CASE WHEN r.oid IS NULL THEN 'subscribers get no more rows of it, and will need the tables drover_* and {shard}_dr_*'
