@@ -83,6 +83,25 @@ def the_dump_is_the_same_afterwards(site):
     must("does not keep" not in site.drover.run("report", 3)[1], "the report lists a loss")
 
 
+def later_indexes_lose_no_rows(site):
+    def check():
+        found = site.ask("SELECT v FROM items WHERE v IS NULL OR v < 2 GROUP BY v")
+        must(set(found) == {(None,), ("1",)}, f"found {found}")
+
+    site.ask(*ITEMS, "INSERT INTO items VALUES (4, NULL)")
+    site.drover.must(*site.distribute("items"))
+    site.drover.must("table", "exec", "items", "--do", "CREATE INDEX by_v ON {shard} (v)",
+                     "--undo", "DROP INDEX by_v ON {shard}", *YES)
+    check()
+    site.ask("ALTER TABLE items DROP KEY by_v, ADD KEY by_v (v)")  # as earlier releases made it
+    must("node up" in site.drover.run("health")[1], "health is silent")
+    bring_front_up(site)
+    check()
+
+
+later_indexes_lose_no_rows.kinds = ("mariadb",)
+
+
 @only_postgres
 def a_disabled_rule_comes_back_disabled(site):
     site.ask(*ITEMS, "CREATE RULE keep AS ON DELETE TO items DO INSTEAD NOTHING", "ALTER TABLE items DISABLE RULE keep")
@@ -264,6 +283,6 @@ def replication_is_not_broken(site):
 
 
 SHORT = (the_dump_is_the_same_afterwards, default_privileges_open_nothing, policies_check_new_rows,
-         a_disabled_rule_comes_back_disabled)
+         a_disabled_rule_comes_back_disabled, later_indexes_lose_no_rows)
 LONG = (every_role_can_use_the_front, a_rollback_keeps_or_lists_what_was_added, a_switch_gets_more_time,
         replication_is_not_broken)

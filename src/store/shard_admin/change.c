@@ -117,7 +117,7 @@ static void change_in_block(struct admin_script *x, const char *statement, bool 
         }
     }
     if (admin_is_front(x) && admin_is_stamped(x)) {
-        admin_plain_spider_columns(x, wait_s);
+        admin_adapt_spider_front(x, wait_s);
     }
     struct admin_script release = admin_begin(x->store, NULL, NULL);
     admin_run(&release, "DO RELEASE_LOCK(%s)", lock);

@@ -41,9 +41,9 @@ static const struct {
      "WEIGHT_STRING, TIME or CAST with fractions of seconds, 0x03 as a number, TRUE in JSON, or "
      "(... AND ...) IS NOT TRUE; NULLIF fails there"},
     {ADMIN_MARIADB, "ranges",
-     "with ORDER BY, GROUP BY or a hint on an index, several ranges of it return rows twice: "
-     "WHERE id = 3 OR id > 9 ORDER BY id, or a <> 8 ORDER BY a. A hint that names two indexes can "
-     "crash the server, unless it has optimizer_switch = index_merge=off"},
+     "with ORDER BY, GROUP BY, DISTINCT or a hint on the primary key or a unique index, several "
+     "ranges of it repeat or lose rows: WHERE id = 3 OR id > 9 ORDER BY id. A hint that names two "
+     "indexes can crash the server, unless it has optimizer_switch = index_merge=off"},
     {ADMIN_MARIADB, "order-limit",
      "LIMIT can miss rows beside EXTRACT or a stored function, WITH TIES, and after ORDER BY in a "
      "DELETE, an UPDATE or a correlated subquery. spider_direct_order_limit = 0 cures nearly all "

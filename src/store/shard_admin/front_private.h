@@ -52,8 +52,9 @@ void admin_change_postgres_front(struct admin_script *x, const char *statement);
 /* front_postgres.c: adds the trigger that checks new rows against the policies, or removes it if
  * the front has no row security. */
 void admin_enforce_policies(struct admin_script *x, const char *front);
-/* front_spider.c: makes the front's generated columns ordinary ones, which the shards fill. */
-void admin_plain_spider_columns(struct admin_script *x, uint32_t wait_s);
+/* front_spider.c: makes the front's generated columns ordinary ones, which the shards fill, and
+ * its plain indexes hash indexes. */
+void admin_adapt_spider_front(struct admin_script *x, uint32_t wait_s);
 /* front_limits.c: "a = 1, b = 2" for the rows of mariadb_settings.sql that meet the condition. */
 const char *admin_spider_settings(struct admin_script *x, const char *condition);
 /* change.c: a user's statement as MariaDB is to run it. */

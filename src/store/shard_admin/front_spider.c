@@ -20,6 +20,9 @@
 /* By default a changed row must also equal every value that was read, as text. */
 #define FIND_BY_KEY "SET SESSION spider_use_cond_other_than_pk_for_update = 0"
 
+/* Tells a purge that the shards can read an index in order, although the front cannot. */
+#define ORDERED " COMMENT 'drover: ordered'"
+
 enum { COUNTER_WAIT_S = 2 };
 
 static void prepare(struct admin_script *x)
@@ -112,6 +115,42 @@ static const char *without_expression(struct admin_script *x, const char *line)
                         strstr(from, " INVISIBLE") == NULL ? "" : " INVISIBLE");
 }
 
+/* The bytes of a line up to the first `stop` that is outside names and parentheses. */
+static size_t span_until(const char *line, char stop)
+{
+    bool is_quoted = false;
+    size_t at = 0;
+    for (int depth = 0; line[at] != '\0'; at++) {
+        is_quoted ^= line[at] == '"';
+        depth -= !is_quoted && line[at] == ')';
+        if (!is_quoted && depth == 0 && line[at] == stop) {
+            break;
+        }
+        depth += !is_quoted && line[at] == '(';
+    }
+    return at;
+}
+
+/* To sort or group, the front would read ranges of an index, and Spider then repeats or loses rows.
+ * A hash index serves only equality, which is enough for joins. Returns other lines as they are. */
+static const char *without_order(struct admin_script *x, const char *line)
+{
+    const size_t bytes = span_until(line, ')');
+    if (!begins(line, "  KEY \"") || line[bytes] == '\0' || strstr(line + bytes, ORDERED) != NULL) {
+        return line;
+    }
+    const bool is_ignored = strcmp(strrchr(line, ' '), " IGNORED") == 0;
+    return admin_format(x, "%.*s) USING HASH" ORDERED "%s", (int)bytes, line,
+                        is_ignored ? " IGNORED" : "");
+}
+
+/* The line of a definition that follows the line break `at`, without its comma. */
+static const char *line_after(struct admin_script *x, const char *at)
+{
+    const size_t bytes = strcspn(at + 1, "\n");
+    return admin_format(x, "%.*s", (int)(bytes - (at[bytes] == ',')), at + 1);
+}
+
 /* The lines of a shard's definition, without the keys that a partitioned table cannot have. A
  * unique key without the shard key becomes a plain one. */
 static const char *front_columns(struct admin_script *x, const char *from, const char *upto,
@@ -124,14 +163,13 @@ static const char *front_columns(struct admin_script *x, const char *from, const
     struct dr_str out;
     dr_str_init(&out);
     for (const char *at = strchr(from, '\n'); at != NULL && at < upto; at = strchr(at + 1, '\n')) {
-        const size_t bytes = strcspn(at + 1, "\n");
-        const char *line = admin_format(x, "%.*s", (int)(bytes - (at[bytes] == ',')), at + 1);
+        const char *line = line_after(x, at);
         const char *list = strstr(line, "\" (");
         if (begins(line, unique) && list != NULL && strstr(list, quoted) == NULL) {
-            line += strlen(unique);
+            line = admin_format(x, " %s", line + strlen(unique));
         }
         if (!begins(line, "  FULLTEXT") && !begins(line, "  SPATIAL")) {
-            dr_str_addf(&out, "%s\n%s", comma, without_expression(x, line));
+            dr_str_addf(&out, "%s\n%s", comma, without_order(x, without_expression(x, line)));
             comma = ",";
         }
     }
@@ -205,18 +243,28 @@ static void apply_settings(struct admin_script *x)
     }
 }
 
-void admin_plain_spider_columns(struct admin_script *x, uint32_t wait_s)
+void admin_adapt_spider_front(struct admin_script *x, uint32_t wait_s)
 {
     const char *statement = admin_at(admin_query(x, admin_fill(x, mariadb_generated_sql)), 0);
     if (statement[0] != '\0') {
         admin_exec(x, admin_in_strict_mode(x, statement, wait_s));
+    }
+    const char *definition = admin_text(x, "SHOW CREATE TABLE \"%s\"", x->id->name);
+    for (const char *at = strchr(definition, '\n'); at != NULL; at = strchr(at + 1, '\n')) {
+        const char *line = line_after(x, at);
+        const char *wanted = without_order(x, line);
+        if (wanted != line) {
+            statement = admin_format(x, "ALTER TABLE \"%s\" DROP %.*s, ADD %s", x->id->name,
+                                     (int)span_until(line, '('), line, wanted);
+            admin_exec(x, admin_in_strict_mode(x, statement, wait_s));
+        }
     }
 }
 
 static void update(struct admin_script *x, struct admin_script *model)
 {
     (void)model;
-    admin_plain_spider_columns(x, ADMIN_UPDATE_WAIT_S);
+    admin_adapt_spider_front(x, ADMIN_UPDATE_WAIT_S);
     add_triggers(x, exec_if_allowed); /* a failover must go on without them */
     apply_settings(x);
 }

@@ -1,6 +1,6 @@
 -- Describes the front or shard {shard} in lines of "KIND text". dr_front_describe explains the kinds.
 -- It selects only what the server knows without opening the table, which would make Spider ask the nodes.
-WITH i AS (SELECT INDEX_NAME, NON_UNIQUE, SEQ_IN_INDEX, COLUMN_NAME, SUB_PART FROM information_schema.STATISTICS
+WITH i AS (SELECT INDEX_NAME, NON_UNIQUE, SEQ_IN_INDEX, COLUMN_NAME, SUB_PART, INDEX_COMMENT FROM information_schema.STATISTICS
            WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = '{shard}'),
 t AS (SELECT ENGINE, TABLE_COMMENT FROM information_schema.TABLES
       WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = '{shard}' AND (ENGINE = 'SPIDER' OR TABLE_COMMENT LIKE 'table "drover:%')),
@@ -33,6 +33,8 @@ UNION ALL SELECT 'outdated concurrent inserts that use AUTO_INCREMENT wait for e
 UNION ALL SELECT 'outdated it lacks the triggers of this version, so statements can give wrong results, empty rows or crash the server'
     FROM t WHERE 2 > (SELECT COUNT(*) FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = DATABASE()
                       AND EVENT_OBJECT_TABLE = '{shard}' AND LEFT(TRIGGER_NAME, 15) IN ('drover_deletes_', 'drover_updates_'))
+UNION ALL SELECT DISTINCT 'outdated sorting or grouping by an indexed column can repeat or lose rows' FROM t, i
+    WHERE NON_UNIQUE AND INDEX_COMMENT <> 'drover: ordered'
 /*M! UNION ALL SELECT CONCAT('settings aggregates give wrong results: add ', GROUP_CONCAT(line SEPARATOR ', '),
                         ' to the configuration of the front, and restart it') FROM t, ({settings}) s WHERE NOT is_set
 UNION ALL SELECT CONCAT('settings a LIMIT can miss rows: add spider_direct_order_limit = 0 to the configuration of the front, ',
