@@ -46,8 +46,8 @@ static const struct {
      "indexes can crash the server, unless it has optimizer_switch = index_merge=off"},
     {ADMIN_MARIADB, "order-limit",
      "LIMIT can miss rows beside EXTRACT or a stored function, WITH TIES, and after ORDER BY in a "
-     "DELETE, an UPDATE or a correlated subquery. spider_direct_order_limit = 0 cures nearly all "
-     "of these, but a query with LIMIT then fetches every matching row"},
+     "SELECT DISTINCT, a DELETE, an UPDATE or a correlated subquery. spider_direct_order_limit = 0 "
+     "cures nearly all of these, but a query with LIMIT then fetches every matching row"},
     {ADMIN_MARIADB, "join-writes",
      "a DELETE or UPDATE with a join, or a subquery of its own table, can miss or miscount rows: "
      "DELETE a FROM t a JOIN t b ON ..."},
