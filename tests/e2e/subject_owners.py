@@ -303,3 +303,30 @@ def text_in_binary_columns_counts_as_text(s):
         facts = s.erase_and_undo([request], {"watchers": "4", "editors": "1" if mask else ""})
         assert [row["column"] for row in facts["still_found"]] == ["old_text"]
     s.sql("DROP TABLE editors; DROP TABLE watchers; DROP TABLE revisions;")
+
+
+@case("mariadb", long=ALL)
+def an_archived_address_in_a_binary_column_stays_erased(s):
+    kind = {"postgres": "bytea", "mariadb": "varbinary(60)", "sqlite": "blob"}[s.dialect]
+    ann = "CAST('ann@pages' AS blob)" if s.kind == "sqlite" else "'ann@pages'"
+    s.sql(f"""CREATE TABLE scribes (id int PRIMARY KEY, email {kind}); INSERT INTO scribes VALUES (1, {ann});
+        CREATE TABLE edits (id int PRIMARY KEY, email {kind}); INSERT INTO edits VALUES (1, {ann}), (2, NULL);""")
+    s.drover("sql", "purge", "--url", s.url, "--table", "edits", "--where", "id = 1", "--yes")
+    s.write_map("""
+      scribes: {store: db, find: {id: id}, people: true}
+      edits: {store: db, find: {email: scribes.email}}""")
+    s.subject("erase", "id=1", "--yes")
+    s.drover("rollback", "1", "--yes")
+    assert s.rows("edits", columns="id") == ["2"]
+    s.sql("DROP TABLE edits; DROP TABLE scribes;")
+
+
+@case("sqlite")
+def only_bytes_are_decoded_and_a_placeholder_stays_one(s):
+    s.sql("""CREATE TABLE coders (id int PRIMARY KEY, tag text, pin blob);
+        INSERT INTO coders VALUES (1, '\\x616e6e', x'30');
+        CREATE TABLE snippets (id int PRIMARY KEY, tag text); INSERT INTO snippets VALUES (1, 'ann'), (2, '0');""")
+    s.write_map("""
+      coders: {store: db, find: {id: id}, people: true}
+      snippets: {store: db, find: [{tag: coders.tag}, {tag: coders.pin}]}""")
+    s.erase_and_undo(["id=1"], {"coders": "", "snippets": "1 2"})

@@ -140,15 +140,15 @@ def find_and_export_show_one_person(shop):
 
 @case
 def a_pattern_does_not_reach_a_name_that_begins_with_the_persons(shop):
-    shop.postgres.sql("CREATE TABLE handles (id int PRIMARY KEY, name text UNIQUE);"
-                      "INSERT INTO handles VALUES (1, 'ann'), (2, 'ann_lee'), (3, 'an');")
-    for source in "handles.name", "name":
+    for source, kind in ("handles.name", "text"), ("name", "text"), ("handles.name", "bytea"):
+        shop.postgres.sql(f"CREATE TABLE handles (id int PRIMARY KEY, name {kind} UNIQUE);"
+                          "INSERT INTO handles VALUES (1, 'ann'), (2, 'ann_lee'), (3, 'an');")
         write_map(shop, """
           handles: {store: shop, find: [{id: id}, {name: name}]}
           carts: {store: cache, patterns: "cart_{%s}_*"}""" % source, "[id, name]")
         shop.run("subject", "find", "id=1", code=REFUSED)
         shop.run("subject", "find", "id=3")
-    shop.postgres.sql("DROP TABLE handles;")
+        shop.postgres.sql("DROP TABLE handles;")
 
 
 @case

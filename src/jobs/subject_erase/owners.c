@@ -86,20 +86,19 @@ static void add_link(struct judge *j, size_t n)
     }
 }
 
-const struct dr_sql_table *subject_find_identity(const struct subject_search *s,
-                                                 const char *identity, const char **column_out)
+/* An identity stands for the column in which the people's own table has it. */
+static void find_identity(const struct subject_search *s, const char *identity, struct edge *e)
 {
-    for (size_t i = 0; i < s->map->place_count; i++) {
+    for (size_t i = 0; e->parent == NULL && i < s->map->place_count; i++) {
         const struct subject_site *site = s->site[i];
         for (uint32_t k = 0; site->is_person && k < site->place->lookup_count; k++) {
             const struct dr_subject_term *t = subject_identity_term(&site->place->lookup[k]);
             if (t != NULL && site->table != NULL && strcmp(t->piece[0].text, identity) == 0) {
-                *column_out = t->field;
-                return site->table;
+                e->parent = site->table;
+                e->to[0] = t->field;
             }
         }
     }
-    return NULL;
 }
 
 static bool is_key(const struct dr_sql_table *t, const char *const *path, uint32_t count)
@@ -119,7 +118,7 @@ static bool read_lookup(const struct subject_search *s, const struct dr_subject_
         e->from[e->count] = t->field;
         e->to[e->count] = t->piece[0].text;
         if (subject_identity_term(l) != NULL) {
-            e->parent = subject_find_identity(s, t->piece[0].text, &e->to[0]);
+            find_identity(s, t->piece[0].text, e);
         }
         if (t->field == NULL || t->piece_count > 1 || e->parent == NULL ||
             dr_sql_table_column(e->parent, e->to[e->count]) == NULL) {

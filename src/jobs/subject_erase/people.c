@@ -7,7 +7,6 @@
 
 #include "engine/subject/guess.h"
 #include "jobs/subject_erase/search_private.h"
-#include "store/outline.h"
 
 enum { NOTE_BYTES = 300 };
 
@@ -480,14 +479,15 @@ static bool has_value(const json_t *values, const char *value)
 
 /* An empty list says that the person has no such identity. Returns whether a value is new. Another
  * spelling counts, since keys and objects are named by it. */
-static bool learn_term(struct subject_search *s, const struct dr_subject_term *t, const json_t *row,
-                       json_t *person)
+static bool learn_term(struct subject_search *s, const struct subject_site *site,
+                       const struct dr_subject_term *t, const json_t *row, json_t *person)
 {
     const char *name = t->piece[0].text;
     struct dr_str form = {0};
     json_t *texts = json_array();
     bool is_new = false;
     subject_extract(s, row, t->field, texts);
+    subject_add_decoded(s, t->type <= DR_SUBJECT_INTEGER ? site : NULL, t->field, texts);
     if (json_object_get(person, name) == NULL) {
         subject_put(s, person, name, json_array());
     }
@@ -495,9 +495,6 @@ static bool learn_term(struct subject_search *s, const struct dr_subject_term *t
         json_t *values = json_object_get(person, name);
         dr_str_clear(&form);
         dr_str_add(&form, json_string_value(json_array_get(texts, i)));
-        if (dr_outline_has_word(name, "email mail")) {
-            subject_decode_bytes(&form);
-        }
         json_t *value = subject_convert(t->type, &form) ? json_string(dr_str_text(&form)) : NULL;
         if (subject_have(s, !form.is_short) && value != NULL &&
             !has_value(values, dr_str_text(&form))) {
@@ -562,7 +559,7 @@ static bool learn(struct resolver *r, struct subject_site *site)
         for (size_t n = 0; t != NULL && n < json_array_size(s->people); n++) {
             if (site->own[n] != 0 &&
                 json_object_get(r->doubted, note_of(n, t->piece[0].text, note)) == NULL) {
-                is_new = learn_term(s, t, json_array_get(site->rows, site->own[n] - 1),
+                is_new = learn_term(s, site, t, json_array_get(site->rows, site->own[n] - 1),
                                     json_array_get(s->completed, n)) ||
                          is_new;
             }
@@ -586,8 +583,8 @@ static void learn_further(struct resolver *r, const struct tie *t)
     char note[NOTE_BYTES];
     if (t->has_key && t->people->own[t->person] != 0 &&
         json_object_get(r->doubted, note_of(t->person, term->piece[0].text, note)) == NULL) {
-        r->is_new |=
-            learn_term(r->search, term, t->row, json_array_get(r->search->completed, t->person));
+        r->is_new |= learn_term(r->search, NULL, term, t->row,
+                                json_array_get(r->search->completed, t->person));
     }
 }
 

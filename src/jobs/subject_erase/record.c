@@ -67,10 +67,7 @@ static void add_values(struct recorder *r, const json_t *items, const char *path
         dr_str_clear(&form);
         dr_str_add(&form, json_string_value(json_array_get(texts, i)));
         subject_put(s, set, dr_str_text(&form), json_true());
-        if (type <= DR_SUBJECT_INTEGER) {
-            subject_decode_bytes(&form);
-        }
-        if (type <= DR_SUBJECT_INTEGER || subject_convert(type, &form)) {
+        if (type > DR_SUBJECT_INTEGER && subject_convert(type, &form)) {
             subject_put(s, set, dr_str_text(&form), json_true());
         }
         (void)subject_have(s, !form.is_short);
@@ -118,7 +115,11 @@ static void add_reference(struct recorder *r, const struct subject_site *source,
     subject_push(s, r->names, json_string(name));
     subject_push(s, r->paths, json_string(path));
     if (json_object_get(r->identifiers, name) == NULL || type > DR_SUBJECT_INTEGER) {
-        add_values(r, source != NULL ? source->rows : s->people, path, type);
+        json_t *texts = json_array();
+        subject_extract(s, source != NULL ? source->rows : s->people, path, texts);
+        subject_add_decoded(s, type <= DR_SUBJECT_INTEGER ? source : NULL, path, texts);
+        add_values(r, texts, "", type);
+        json_decref(texts);
         add_values(r, json_object_get(s->known, name), "", type);
     }
     if (source != NULL) {
@@ -445,14 +446,22 @@ static json_t *lists_json(json_t *sets)
     return all;
 }
 
-static void add_traces(struct subject_search *s, const struct subject_site *site, json_t *gives)
+/* Only a row that names the person directly has their address: a guest's comment has another. */
+static void add_traces(struct subject_search *s, const struct subject_site *site, json_t *place)
 {
+    const json_t *distance = json_object_get(place, "distance");
+    const bool is_direct =
+        site->is_person || (distance != NULL && json_integer_value(distance) < SUBJECT_RANKS);
+    json_t *gives = json_copy(json_object_get(place, "gives")), *use;
     const char *column;
-    json_t *ignored;
-    json_object_foreach(site->traced, column, ignored)
+    json_object_foreach(site->traced, column, use)
     {
-        subject_put(s, gives, column, json_sprintf("%s.%s", subject_record_name(s, site), column));
+        if (is_direct || !json_is_true(use)) {
+            subject_put(s, gives, column,
+                        json_sprintf("%s.%s", subject_record_name(s, site), column));
+        }
     }
+    subject_put(s, place, "gives", gives);
 }
 
 void subject_record_traces(struct subject_search *s, json_t *record)
@@ -462,12 +471,12 @@ void subject_record_traces(struct subject_search *s, json_t *record)
         const struct subject_site *site = s->site[i];
         json_t *table = site->traced != NULL ? subject_record_table(site) : NULL;
         for (size_t k = 0; table != NULL && k < json_array_size(places); k++) {
-            const json_t *place = json_array_get(places, k);
+            json_t *place = json_array_get(places, k);
             if (json_equal(json_object_get(place, "table"), table) &&
                 strcmp(json_string_value(json_object_get(place, "name")), site->name) == 0 &&
                 strcmp(json_string_value(json_object_get(place, "action")),
                        dr_subject_action_name(site->action)) == 0) {
-                add_traces(s, site, json_object_get(place, "gives"));
+                add_traces(s, site, place);
             }
         }
         json_decref(table);

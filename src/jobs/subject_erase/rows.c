@@ -35,6 +35,7 @@ struct query {
     uint32_t compared_count;
     const struct dr_sql_column *compared[DR_KEY_PARTS_MAX];
     bool is_lowered[DR_KEY_PARTS_MAX];
+    bool is_part; /* the only value may stand anywhere in the only column */
     bool is_sifted[DR_KEY_PARTS_MAX], has_sifted; /* see subject_rows_are_sifted */
 
     struct dr_archived_table archived;
@@ -397,6 +398,13 @@ static size_t add_condition(const struct query *q, const json_t *tuples, size_t 
 {
     uint32_t varying = q->compared_count;
     assert(varying > 0);
+    if (q->is_part) {
+        const bool is_postgres = q->table->dialect == DR_SQL_POSTGRES;
+        dr_str_addf(sql, is_postgres ? "position(" : "instr(%s, ", q->compared[0]->quoted);
+        add_literal(q, 0, json_array_get(tuples, 0), sql);
+        dr_str_addf(sql, is_postgres ? " IN %s) > 0" : ") > 0", q->compared[0]->quoted);
+        return 1;
+    }
     for (; varying > 1 && is_constant(q, varying - 1); varying--) {
         add_comparison(q, varying - 1, json_array_get(tuples, 0), sql);
         dr_str_add(sql, " AND ");
@@ -561,16 +569,20 @@ void subject_rows_each(struct subject_search *s, const struct dr_sql_table *t,
                    count, tuples);
 }
 
-void subject_rows_alike(struct subject_search *s, const struct dr_sql_table *t, const char *column,
-                        const json_t *tuples, subject_take take, void *arg)
+void subject_rows_with(struct subject_search *s, const struct dr_sql_table *t, const char *column,
+                       const char *part, subject_take take, void *arg)
 {
-    const struct query q = {.search = s,
-                            .table = t,
-                            .take = take,
-                            .take_arg = arg,
-                            .is_sifted = {true},
-                            .has_sifted = true};
-    run_by_columns(q, &column, 1, tuples);
+    struct dr_str text = {0};
+    dr_str_add(&text, part);
+    (void)subject_rows_fit(t, &(struct dr_subject_term){.field = column}, &text);
+    json_t *tuples = json_pack("[s]", dr_str_text(&text));
+    if (subject_have(s, tuples != NULL && !text.is_short)) {
+        run_by_columns(
+            (struct query){.search = s, .table = t, .take = take, .take_arg = arg, .is_part = true},
+            &column, 1, tuples);
+    }
+    json_decref(tuples);
+    dr_str_fini(&text);
 }
 
 void subject_rows_some(struct subject_search *s, const struct dr_sql_table *t,

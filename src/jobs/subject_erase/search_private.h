@@ -214,8 +214,12 @@ json_t *subject_search_json(const struct subject_search *s);
 void subject_extract(struct subject_search *s, const json_t *item, const char *path, json_t *texts);
 /* Replaces `text` by the usual form of the type. False if it cannot have that type. */
 bool subject_convert(enum dr_subject_type type, struct dr_str *text);
-/* Turns the value of a binary column into the text that it holds, if it holds one. */
-void subject_decode_bytes(struct dr_str *text);
+/* If the site, which may be NULL, has a binary column at `path`, turns a value of it into the text
+ * that it holds. Returns whether it holds one. */
+bool subject_decode_bytes(const struct subject_site *site, const char *path, struct dr_str *text);
+/* Appends those texts for the values in `texts`. */
+void subject_add_decoded(struct subject_search *s, const struct subject_site *site,
+                         const char *path, json_t *texts);
 /* Adds to `set` each combination of the item's texts at the paths, as {JOINED BY "\n": TUPLE}. */
 void subject_combine(struct subject_search *s, const json_t *item, const char *const *path,
                      uint32_t count, json_t *set);
@@ -269,8 +273,8 @@ bool subject_has_other_name(struct subject_search *s, const struct subject_site 
 
 /* Such as 0, which stands for nobody in particular. */
 bool subject_is_placeholder(const char *text);
-/* Refuses a pattern or prefix if somebody else's value at `path` begins with a key of `stems`. Each
- * has the tuple of the person's value. Only SQL tables are asked. */
+/* Refuses a pattern or prefix if somebody else's value at `path` begins with a key of `stems`: a
+ * value and the text after it, which is also that key's value. Only SQL tables are asked. */
 void subject_check_stems(struct subject_search *s, const struct dr_subject_lookup *l,
                          const char *path, json_t *stems);
 /* The combinations of the paths, as subject_combine joins them, that an item of `source` has, and
@@ -298,9 +302,6 @@ bool subject_claim_strangers(struct subject_search *s);
 
 /* Withholds such items, and returns whether there are new ones. Otherwise it sets s->others. */
 bool subject_owners_judge(struct subject_search *s);
-/* The people's own SQL table, and the column in which it has the identity; or NULL. */
-const struct dr_sql_table *subject_find_identity(const struct subject_search *s,
-                                                 const char *identity, const char **column_out);
 
 /* ---- tables.c, links.c, roles.c, rows.c: SQL ---- */
 
@@ -367,9 +368,9 @@ void subject_rows_each(struct subject_search *s, const struct dr_sql_table *t,
 void subject_rows_some(struct subject_search *s, const struct dr_sql_table *t,
                        const struct dr_sql_foreign_key *k, const json_t *tuples, uint64_t rows_max,
                        subject_take take, void *arg);
-/* Gives at least the rows whose column contains one of the values. */
-void subject_rows_alike(struct subject_search *s, const struct dr_sql_table *t, const char *column,
-                        const json_t *tuples, subject_take take, void *arg);
+/* The same for the rows whose column contains `part`. */
+void subject_rows_with(struct subject_search *s, const struct dr_sql_table *t, const char *column,
+                       const char *part, subject_take take, void *arg);
 /* Whether an SQL job of subject_jobs selects no row now, which is much cheaper to ask than to plan
  * it. False for another job, and after any failure. */
 bool subject_rows_are_gone(const json_t *job);

@@ -184,7 +184,7 @@ const json_t *subject_shared_values(struct subject_search *s, struct subject_sit
 
 struct stems {
     struct subject_search *search;
-    const struct dr_sql_table *table;
+    const struct subject_site *site;
     const char *column, *where;
     const json_t *stems;
 };
@@ -195,9 +195,10 @@ static void check_stem(void *arg, json_t *row, const char *id, size_t bytes)
     struct dr_str value = {0};
     const char *text = json_string_value(json_object_get(row, c->column));
     dr_str_add(&value, text != NULL ? text : "");
-    subject_decode_bytes(&value);
-    for (size_t n = 1; n <= value.len && !subject_is_own(c->search, c->table, id, bytes); n++) {
-        if (json_object_getn(c->stems, value.data, n) != NULL) {
+    (void)subject_decode_bytes(c->site, c->column, &value);
+    for (size_t n = 1; n <= value.len; n++) {
+        if (json_object_getn(c->stems, value.data, n) != NULL &&
+            !subject_is_own(c->search, c->site->table, id, bytes)) {
             subject_fail(c->search, DR_REFUSED,
                          "%s: another %s begins with the person's and the same separator, so this "
                          "could name what belongs to somebody else; list the keys, or use an id",
@@ -211,24 +212,25 @@ static void check_stem(void *arg, json_t *row, const char *id, size_t bytes)
 void subject_check_stems(struct subject_search *s, const struct dr_subject_lookup *l,
                          const char *path, json_t *stems)
 {
-    struct stems c = {s, l->source != NULL ? s->site[l->source->index]->table : NULL, path,
+    struct stems c = {s, l->source != NULL ? s->site[l->source->index] : NULL, path,
                       l->term[0].where, stems};
-    if (l->source == NULL) {
-        c.table = subject_find_identity(s, path, &c.column);
+    for (size_t i = 0; c.site == NULL && i < s->map->place_count; i++) {
+        for (uint32_t k = 0; s->site[i]->table != NULL && k < s->site[i]->place->lookup_count;
+             k++) {
+            const struct dr_subject_term *t = subject_identity_term(&s->site[i]->place->lookup[k]);
+            if (t != NULL && strcmp(t->piece[0].text, path) == 0) {
+                c.site = s->site[i];
+                c.column = t->field;
+            }
+        }
     }
-    const struct dr_sql_column *column = c.table ? dr_sql_table_column(c.table, c.column) : NULL;
-    if (column == NULL ||
-        (column->logical != DR_LOGICAL_TEXT && column->logical != DR_LOGICAL_BINARY)) {
-        return;
+    const struct dr_sql_table *t = c.site != NULL ? c.site->table : NULL;
+    const struct dr_sql_column *column = t != NULL ? dr_sql_table_column(t, c.column) : NULL;
+    const char *separator = json_string_value(json_object_iter_value(json_object_iter(stems)));
+    if (column != NULL && separator != NULL &&
+        (column->logical == DR_LOGICAL_TEXT || column->logical == DR_LOGICAL_BINARY)) {
+        subject_rows_with(s, t, c.column, separator, check_stem, &c);
     }
-    json_t *tuples = json_array(), *tuple;
-    const char *stem;
-    json_object_foreach(stems, stem, tuple)
-    {
-        subject_push(s, tuples, json_incref(tuple));
-    }
-    subject_rows_alike(s, c.table, c.column, tuples, check_stem, &c);
-    json_decref(tuples);
 }
 
 /* ---- what only archives know ---- */

@@ -33,23 +33,42 @@ static bool keep_hex_digits(struct dr_str *text)
     return len > 0 && len % 2 == 0;
 }
 
-void subject_decode_bytes(struct dr_str *text)
+bool subject_decode_bytes(const struct subject_site *site, const char *path, struct dr_str *text)
 {
+    const struct dr_sql_column *c =
+        site != NULL && site->table != NULL ? dr_sql_table_column(site->table, path) : NULL;
     const char *hex = dr_str_text(text);
     struct dr_str plain = {0};
-    bool is_text = strncmp(hex, "\\x", 2) == 0 && text->len % 2 == 0 &&
-                   strspn(hex + 2, "0123456789abcdef") == text->len - 2;
+    bool is_text = c != NULL && c->logical == DR_LOGICAL_BINARY && strncmp(hex, "\\x", 2) == 0 &&
+                   text->len % 2 == 0 && strspn(hex + 2, "0123456789abcdef") == text->len - 2;
     for (size_t i = 2; is_text && i < text->len; i += 2) {
         const long byte = strtol((char[]){hex[i], hex[i + 1], '\0'}, NULL, 16);
         is_text = !iscntrl((int)byte);
         dr_str_addc(&plain, (char)byte);
     }
-    if (is_text && plain.len > 0 && dr_unicode_valid_bytes(plain.data, plain.len) == plain.len) {
+    is_text =
+        is_text && plain.len > 0 && dr_unicode_valid_bytes(plain.data, plain.len) == plain.len;
+    if (is_text) {
         dr_str_clear(text);
         dr_str_addn(text, plain.data, plain.len);
     }
     text->is_short |= plain.is_short;
     dr_str_fini(&plain);
+    return is_text;
+}
+
+void subject_add_decoded(struct subject_search *s, const struct subject_site *site,
+                         const char *path, json_t *texts)
+{
+    struct dr_str text = {0};
+    for (size_t i = json_array_size(texts); i-- > 0;) {
+        dr_str_clear(&text);
+        dr_str_add(&text, json_string_value(json_array_get(texts, i)));
+        if (subject_decode_bytes(site, path, &text)) {
+            subject_push(s, texts, text.is_short ? NULL : json_string(text.data));
+        }
+    }
+    dr_str_fini(&text);
 }
 
 bool subject_convert(enum dr_subject_type type, struct dr_str *text)
@@ -213,6 +232,7 @@ struct maker {
     struct subject_search *search;
     struct subject_site *site;
     const struct dr_subject_lookup *lookup;
+    const struct subject_site *source; /* of the lookup, or NULL */
     struct subject_values *values;
     long person; /* -1: the values are not identities */
     json_t *texts[DR_SUBJECT_TERMS_MAX][DR_SUBJECT_PIECES_MAX]; /* of each reference */
@@ -250,13 +270,16 @@ static void check_separators(struct maker *m, const struct dr_subject_term *t, u
                          t->where, t->piece[i].text, c);
         }
     }
-    if (by != DR_SUBJECT_BY_KEY && m->path_count == 1 && m->site->take == NULL && *after != '\0' &&
-        (by == DR_SUBJECT_BY_PREFIX || strpbrk(after, "*?[") != NULL)) {
-        const char *stem = dr_arena_printf(m->search->arena, "%s%.*s", dr_str_text(&m->value),
-                                           (int)strcspn(after, "*?["), after);
+    const size_t bytes = strcspn(after, "*?[");
+    if (m->path_count == 1 && m->site->take == NULL && bytes > 0 &&
+        m->site->sharing != DR_SUBJECT_SHARED_ERASE &&
+        (by == DR_SUBJECT_BY_PREFIX || (by == DR_SUBJECT_BY_PATTERN && after[bytes] != '\0'))) {
+        json_t *stem = json_sprintf("%s%.*s", dr_str_text(&m->value), (int)bytes, after);
         m->stems = m->stems != NULL ? m->stems : json_object();
-        subject_put(m->search, m->stems, stem != NULL ? stem : "",
-                    stem != NULL ? json_pack("[s]", dr_str_text(&m->value)) : NULL);
+        if (stem != NULL) {
+            subject_put(m->search, m->stems, json_string_value(stem), json_stringn(after, bytes));
+        }
+        json_decref(stem);
     }
 }
 
@@ -315,7 +338,7 @@ static bool fill_term(struct maker *m, uint32_t term, size_t n)
         dr_str_add(&m->value,
                    json_string_value(json_array_get(texts, json_array_size(texts) > 1 ? n : 0)));
         if (needs_text) {
-            subject_decode_bytes(&m->value);
+            (void)subject_decode_bytes(m->source, t->piece[i].text, &m->value);
         }
         if (!subject_convert(t->type, &m->value)) {
             return false;
@@ -361,9 +384,12 @@ static bool is_shared(struct maker *m, size_t n)
         dr_str_addf(&m->id, "%s%s", i > 0 ? "\n" : "",
                     json_string_value(json_array_get(texts, json_array_size(texts) > 1 ? n : 0)));
     }
-    return subject_have(m->search, !m->id.is_short) &&
-           (json_object_get(m->shared, dr_str_text(&m->id)) != NULL ||
-            (!m->site->is_person && subject_is_placeholder(dr_str_text(&m->id))));
+    if (json_object_get(m->shared, dr_str_text(&m->id)) != NULL) {
+        return true;
+    }
+    (void)subject_decode_bytes(m->path_count == 1 ? m->source : NULL, m->path[0], &m->id);
+    return subject_have(m->search, !m->id.is_short) && !m->site->is_person &&
+           subject_is_placeholder(dr_str_text(&m->id));
 }
 
 static void add_tuple(struct maker *m, size_t n)
@@ -534,6 +560,7 @@ static void add_items(struct maker *m)
 static void make_lookup(struct maker *m)
 {
     const struct dr_subject_lookup *l = m->lookup;
+    m->source = l->source != NULL ? m->search->site[l->source->index] : NULL;
     m->path_count = 0;
     for (uint32_t t = 0; t < l->term_count; t++) {
         for (uint32_t i = 0; i < l->term[t].piece_count; i++) {
