@@ -316,16 +316,16 @@ def the_password_of_the_destination_is_hidden_and_may_change(db):
     m.check_back()
 
 
-@case("postgres", "mariadb", long=SERVERS)
+@case("sqlite", "postgres", "mariadb", long=ALL)
 def taking_a_move_back_does_not_cascade_from_the_history_table(db):
-    own = "serial" if db.kind == "postgres" else "int AUTO_INCREMENT"
+    own = {"postgres": "serial", "sqlite": "int DEFAULT (random())"}.get(db.kind, "int AUTO_INCREMENT")
     for key in "PRIMARY KEY", "":
         m = Move(db, history=f"id int {key}, v varchar(20), own {own} UNIQUE")
         m.run()
         db.sql(f"CREATE TABLE remarks (own int, FOREIGN KEY (own) REFERENCES {m.history} (own) ON DELETE CASCADE);"
-               "INSERT INTO remarks VALUES (1);")
+               f"INSERT INTO remarks SELECT min(own) FROM {m.history};")
         assert "remarks" in m.roll_back(code=BLOCKED)
-        assert db.rows("remarks") == ["1"]
+        assert len(db.rows("remarks")) == 1
         db.sql("DELETE FROM remarks;")
         m.roll_back()
         m.check_back()

@@ -177,10 +177,11 @@ static enum dr_code set_session(struct mariadb_link_conn *c, const struct dr_sql
         (void)snprintf(sql, sizeof sql, session_setup, lock_s, lock_s,
                        is_renamed == (i == 0) ? "transaction_isolation" : "tx_isolation",
                        info->is_mysql ? mysql_setup : mariadb_setup);
-        dr_err_clear(err);
-        rc = mariadb_link_run_text(c, sql, &affected, NULL, NULL, err);
+        struct dr_err second = {0};
+        rc = mariadb_link_run_text(c, sql, &affected, NULL, NULL, i == 0 ? err : &second);
     }
     if (rc == DR_OK) {
+        dr_err_clear(err);
         rc = mariadb_link_run_text(
             c,
             "SELECT @@log_bin AND @@binlog_format = 'STATEMENT', @@global.read_only, "

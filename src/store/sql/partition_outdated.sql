@@ -10,8 +10,8 @@ family AS (
     FROM given, pg_catalog.pg_class c
     WHERE c.oid = ANY (parent || ARRAY(SELECT inhrelid FROM pg_catalog.pg_inherits WHERE inhparent = parent))),
 gained AS (
-    SELECT bool_and(relrowsecurity AND was ->> 'had_security' = 'false') AS security,
-           bool_and(relreplident = 'f' AND was ->> 'had_full_identity' = 'false') AS full_identity
+    SELECT bool_and(relrowsecurity AND was ->> 'had_security' IS DISTINCT FROM 'true') AS security,
+           bool_and(relreplident = 'f' AND was ->> 'had_full_identity' IS DISTINCT FROM 'true') AS full_identity
     FROM given, pg_catalog.pg_class WHERE oid IN (SELECT oid FROM family WHERE name <> '')),
 idx AS (
     SELECT i.*, x.relispartition, format('%s.%I', x.relnamespace::regnamespace, x.relname) AS name,

@@ -41,7 +41,7 @@ static bool match(const json_t *old, const json_t *now, bool has_numbers, int *s
                 source[i] = (int)k;
             }
         }
-        has_moved |= source[i] != (int)i && (has_numbers || source[i] >= 0);
+        has_moved |= source[i] != (int)i;
     }
     return has_moved;
 }

@@ -12,7 +12,8 @@
 #include "base/text.h"
 #include "store/sql_rows/sql_rows_private.h"
 
-enum { SAMPLE_ROWS = 100, FIRST_ROWS = 10 };
+enum { SAMPLE_ROWS = 100, FIRST_ROWS = 10, NEARLY_ALL_PERCENT = 90 };
+enum { UNKNOWN = -1, NO_ROWS = -2 }; /* instead of a percentage */
 
 static void warn(struct sql_run *r, const struct sql_target *t, const char *column,
                  const char *text)
@@ -45,22 +46,22 @@ static void add_oldest(struct sql_run *r, const struct sql_target *t, const char
     dr_str_addf(&r->text, " LIMIT %d) oldest", rows);
 }
 
-/* The percentage of the oldest rows that meet the condition, rounded down; -1 if it is not known.
+/* The percentage of the oldest rows that meet the condition, rounded down, or UNKNOWN or NO_ROWS.
  */
 static int64_t measure_oldest(struct sql_run *r, const struct sql_target *t, const char *condition,
                               int rows)
 {
-    int64_t percent = -1;
+    int64_t percent = UNKNOWN;
     if (condition == NULL) {
         return percent;
     }
     const char *is_met = sql_rows_format(r, "CASE WHEN %s THEN 100 ELSE 0 END", condition);
-    dr_str_add(&r->text, r->dialect == DR_SQL_MARIADB
-                             ? "SELECT CAST(sum(v) DIV count(*) AS CHAR) FROM "
-                             : "SELECT CAST(sum(v) / count(*) AS text) FROM ");
+    const bool is_mariadb = r->dialect == DR_SQL_MARIADB;
+    dr_str_addf(&r->text, "SELECT CAST(COALESCE(sum(v) %s count(*), %d) AS %s) FROM ",
+                is_mariadb ? "DIV" : "/", NO_ROWS, is_mariadb ? "CHAR" : "text");
     add_oldest(r, t, is_met, rows);
     const char *answer = sql_rows_ask(r, "", SQL_TEXTS(NULL));
-    return answer != NULL && dr_parse_i64(answer, &percent) ? percent : -1;
+    return answer != NULL && dr_parse_i64(answer, &percent) ? percent : UNKNOWN;
 }
 
 /* Whether the table has rows, and none of the oldest meets the condition, which may be NULL. */
@@ -129,8 +130,10 @@ static bool was_left_null(struct sql_run *r, const struct sql_target *t,
     }
     const char *is_null = sql_rows_format(r, "%s IS NULL", c->quoted);
     if (strcmp(change, "unknown") != 0 && sql_rows_is_same_table(t)) {
-        if (!is_unseen(r, t,
-                       sql_rows_format(r, "%s AND age(xmin) > age('%s'::xid)", is_null, change))) {
+        const char *is_old =
+            sql_rows_format(r, "%s AND age(xmin) > age('%s'::xid)", is_null, change);
+        const int64_t old = measure_oldest(r, t, is_old, SAMPLE_ROWS);
+        if (old > 0 || old == NO_ROWS) {
             return true;
         }
         *doubt_out = "got its default after it was added, and gets that default";
@@ -138,11 +141,12 @@ static bool was_left_null(struct sql_run *r, const struct sql_target *t,
     const bool is_ordered =
         table->key.count == 1 && table->column[table->key.at[0]].logical == DR_LOGICAL_INTEGER;
     const int64_t percent = measure_oldest(r, t, is_null, is_ordered ? FIRST_ROWS : SAMPLE_ROWS);
-    *doubt_out = percent == 100 ? "is new, and gets NULL like the oldest rows, not its default"
+    *doubt_out = percent >= NEARLY_ALL_PERCENT
+                     ? "is new, and gets NULL like the oldest rows, not its default"
                  : percent > 0
                      ? "is new, and gets its default, but some of the oldest rows have NULL"
                      : *doubt_out;
-    return percent == 100;
+    return percent >= NEARLY_ALL_PERCENT;
 }
 
 const char *sql_rows_study_added(struct sql_run *r, const struct sql_target *t,
@@ -163,7 +167,7 @@ const char *sql_rows_study_added(struct sql_run *r, const struct sql_target *t,
         return NULL;
     }
     const int64_t percent = doubt != NULL || *is_null_out
-                                ? -1
+                                ? UNKNOWN
                                 : measure_oldest(r, t, match_value(r, t, c, NULL), SAMPLE_ROWS);
     if (percent >= 0 && percent < 50) {
         doubt = "is new, and most of the oldest rows lack the value that restored rows get";

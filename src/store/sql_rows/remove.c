@@ -101,24 +101,24 @@ static void check_referrers(struct sql_run *r, struct sql_list items)
         if (k->is_self || k->on_delete == DR_SQL_RESTRICT) {
             continue;
         }
-        r->rows_seen = k->columns.count == 0 || !k->is_readable;
+        r->rows_seen = k->columns.count == 0 || (!k->is_readable && r->dialect != DR_SQL_SQLITE);
         if (r->rows_seen == 0) {
-            const char *open = sql_rows_join(r, k, false, items.at[0]->target->from, items);
+            dr_str_addf(&r->text, "%s WHERE ", items.at[0]->target->from);
+            add_condition(r, items);
+            const char *join = sql_rows_join(r, k, false, sql_rows_take(r, &r->text), items);
             dr_str_add(&r->text, "SELECT 1 FROM ");
             dr_sql_quote_name(&r->text, k->child_schema);
             dr_str_addc(&r->text, '.');
             dr_sql_quote_name(&r->text, k->child_table);
-            dr_str_addf(&r->text, " WHERE %.*s WHERE ", (int)strlen(open) - 1, open);
-            add_condition(r, items);
-            dr_str_add(&r->text, ") LIMIT 1");
+            dr_str_addf(&r->text, " WHERE %s LIMIT 1", join);
             (void)sql_rows_send(r, count_row, r);
         }
         if (sql_rows_ok(r) && r->rows_seen > 0) {
-            r->rc =
-                dr_fail(&r->err, DR_REFUSED,
-                        "a cascade could change rows of %s; let this login read that table and "
-                        "remove the rows that refer to moved ones, or roll back with --keep-dest",
-                        k->child_table);
+            r->rc = dr_fail(&r->err, DR_REFUSED,
+                            "a cascade could change rows of %s; remove those that refer to moved "
+                            "rows, and let this login read the whole table, past any row security; "
+                            "or roll back with --keep-dest",
+                            k->child_table);
         }
     }
 }
@@ -206,7 +206,7 @@ void sql_rows_remove(struct sql_run *r, struct sql_target *t)
         sql_rows_choose_locator(r, t->table);
     }
     sql_rows_scan(r, t, items);
-    if (sql_rows_ok(r) && r->rows_seen > 0 && r->dialect != DR_SQL_SQLITE) {
+    if (sql_rows_ok(r) && r->rows_seen > 0) {
         r->rc = dr_sql_table_read(r->db, t->table->schema, t->table->name, DR_SQL_CHILDREN,
                                   &r->referred, &r->err);
     }

@@ -29,8 +29,10 @@ static void reserve(struct sql_run *r, const struct sql_target *t, const struct 
 {
     if (t->table->is_transactional && !dr_sql_table_fires(t->table, DR_SQL_ON_INSERT)) {
         sql_rows_exec(r, "SAVEPOINT drover_reserve");
-        dr_str_addf(&r->text, "INSERT IGNORE INTO %s (%s) VALUES (%" PRId64 ")", t->table->quoted,
-                    c->quoted, id);
+        dr_str_addf(&r->text,
+                    "/*M!100201 SET STATEMENT check_constraint_checks = 0 FOR */ INSERT IGNORE "
+                    "INTO %s (%s) VALUES (%" PRId64 ")",
+                    t->table->quoted, c->quoted, id);
         r->checks_itself = true; /* so that its references need no parents */
         (void)sql_rows_attempt(r, NULL, NULL);
         r->checks_itself = false;
@@ -69,10 +71,11 @@ static void advance(struct sql_run *r, const struct sql_target *t, uint32_t pair
         const int bytes = (int)strlen(name) - 1;
         dr_str_addf(
             &r->text,
-            "SELECT CONCAT(0 + IF(increment < 0, (SELECT MIN(%s) FROM %s), (SELECT MAX(%s) FROM "
+            "SELECT CONCAT(IF(increment < 0, (SELECT LEAST(0 + COALESCE(MIN(%s), 0), %" PRId64
+            ") FROM %s), (SELECT GREATEST(0 + COALESCE(MAX(%s), 0), %" PRId64 ") FROM "
             "%s))) FROM %.*s WHERE NOT cycle_option AND (IF(increment < 0, %" PRId64 ", %" PRId64
             ") - 1.0 * next_not_cached_value) / IF(increment, increment, 1) + cache_size >= 0",
-            c->quoted, rows, c->quoted, rows, bytes, name, low, high);
+            c->quoted, low, rows, c->quoted, high, rows, bytes, name, low, high);
         const char *end = sql_rows_ask(r, "", SQL_TEXTS(NULL));
         if (end != NULL) {
             dr_str_addf(&r->text, "DO SETVAL(%.*s, %s)", bytes, name, end);
