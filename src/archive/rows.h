@@ -36,7 +36,7 @@ struct dr_archived_table {
     /* Names, columns and key; SQLite's hidden rowid is left out. A column's `type` is NULL and its
      * `logical` is OTHER where format 1 does not say. */
     struct dr_sql_shape shape;
-    bool is_root; /* the job selected from it; false for a child in a purge with children */
+    bool is_root; /* the job selected from it; false for a child, or the chunks of files */
 };
 
 /* Where a row lies. All zero: before the first. */
@@ -100,6 +100,11 @@ const struct dr_archived_table *dr_rows_table_at(const struct dr_rows *r, uint32
 /* By "name" or "schema.name". DR_NOT_FOUND lists the tables; DR_INPUT if it is ambiguous. */
 DR_MUST enum dr_code dr_rows_find_table(const struct dr_rows *r, const char *name,
                                         const struct dr_archived_table **out, struct dr_err *err);
+/* By its name, the table has the chunks of GridFS files. */
+bool dr_rows_is_attached(const struct dr_archived_table *table);
+/* The table with the chunks of the files in `table`, which may be NULL; or NULL. */
+const struct dr_archived_table *dr_rows_find_attached(const struct dr_rows *r,
+                                                      const struct dr_archived_table *table);
 /* How many items of the table the archive gives without a filter. Ends the current selection. It
  * trusts the headers, so it includes a frame whose damage only reading shows. */
 DR_MUST enum dr_code dr_rows_count(struct dr_rows *r, const struct dr_archived_table *table,

@@ -173,4 +173,9 @@ bool dr_scheduler_expires_archives(const json_t *config);
 /* Validates the sections "maintenance" and "alerts". DR_INPUT names the key. */
 DR_MUST enum dr_code dr_scheduler_check(const json_t *config, struct dr_err *err);
 
+/* Runs the cleanup records that are due; appends to `items` and `errors`. */
+DR_MUST enum dr_code dr_cleanup_records(struct dr_queue *q, const struct dr_context *context,
+                                        bool is_dry_run, json_t *items, json_t *errors,
+                                        struct dr_err *err);
+
 #endif

@@ -43,11 +43,6 @@ DR_MUST enum dr_code dr_findings_of_partitions(struct dr_queue *q, struct dr_hea
 DR_MUST enum dr_code dr_findings_of_policies(struct dr_queue *q, struct dr_health_report *r,
                                              struct dr_err *err);
 
-/* cleanup.c: run the cleanup records that are due; appends to `items` and `errors`. */
-DR_MUST enum dr_code dr_cleanup_records(struct dr_queue *q, const struct dr_context *context,
-                                        bool is_dry_run, json_t *items, json_t *errors,
-                                        struct dr_err *err);
-
 DR_MUST enum dr_code dr_findings_of_state(struct dr_queue *q, struct dr_health_report *r,
                                           struct dr_err *err);
 

@@ -168,7 +168,7 @@ DR_MUST enum dr_code dr_cli_run_job(struct dr_cli *c, json_t *job, const char *n
 /* Writes the final status records if a crash prevented that. If another process owns the data
  * folder, that process writes them. */
 void dr_cli_catch_up_records(struct dr_cli *c);
-/* For a run with nothing due: does for the archives what its pool would have done. */
+/* For a run with nothing due: does for archives and cleanups what its pool would have done. */
 void dr_cli_tend_archives(struct dr_cli *c);
 /* Closes the catalog and the queue, and gives up ownership. */
 void dr_cli_close_folder(struct dr_cli *c);

@@ -126,6 +126,24 @@ void dr_cli_catch_up_records(struct dr_cli *c)
     }
 }
 
+/* Owning the folder ends an operation that was stopped after its process had died. */
+static void run_cleanups(struct dr_cli *c)
+{
+    struct dr_cleanup first;
+    struct dr_err err = {0};
+    uint32_t count = 0;
+    if (dr_queue_cleanups(c->queue, false, &first, 1, &count, &err) != DR_OK || count == 0 ||
+        dr_cli_own(c, &err) != DR_OK) {
+        return;
+    }
+    json_t *done = json_array(), *errors = json_array(); /* `health` reports those */
+    if (dr_cleanup_records(c->queue, &c->context, false, done, errors, &err) != DR_OK) {
+        dr_log_err(c->log, DR_LOG_WARN, "the cleanups could not run", &err);
+    }
+    json_decref(done);
+    json_decref(errors);
+}
+
 void dr_cli_tend_archives(struct dr_cli *c)
 {
     struct dr_err ignored = {0};
@@ -135,6 +153,7 @@ void dr_cli_tend_archives(struct dr_cli *c)
     if (dr_scheduler_expires_archives(c->config.json)) {
         dr_custody_expire_on_time(c->queue, 0, c->log);
     }
+    run_cleanups(c);
     int64_t due = 0;
     if (dr_queue_find_manifest_due(c->queue, 1, INT64_MAX, &due, &ignored) == DR_OK && due != 0 &&
         dr_cli_own(c, &ignored) == DR_OK) {

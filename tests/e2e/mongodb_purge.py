@@ -16,7 +16,7 @@ from datetime import datetime, timedelta, timezone
 from pathlib import Path
 
 from client_lib import job_over_http
-from mongodb_cases import WAIT_S, Drover, passes, same, wait_for
+from mongodb_cases import WAIT_S, Drover, FailPoint, passes, same, wait_for
 
 from mongo_bson import Bin, Date, Long, Oid, ejson
 from mongo_set import ReplicaSet, find_mongod
@@ -325,11 +325,79 @@ def a_file_is_restored_and_in_conflict_as_a_whole(site):
         same(len(read_files(site, "old")), 20 - len(left))
         site.fill("fs.chunks", [{"files_id": id, "n": 0, "data": Bin(0, b"new")} for id in (10, 12)])
         newer = [{"_id": id, "length": length, "chunkSize": 1} for id, length in ((10, 1), (11, 0), (12, 1))]
-        site.fill("fs.files", newer if command == "drop" else newer[:2])  # the last one is still being uploaded
+        site.fill("fs.files", newer[:2])  # the last one is still being uploaded
+        site.run(dropIndexes="fs.chunks", index="own")
         same(site.roll_back(n)["items"]["conflicts"], 12)
-        if command == "purge":
-            site.fill("fs.files", newer[2:])
+        site.fill("fs.files", newer[2:])
         same(read_files(site), {**dict.fromkeys(range(20), 3), 10: 1, 11: 0, 12: 1})
+        assert any(index.get("unique") for index in site.run(listIndexes="old.chunks")["cursor"]["firstBatch"])
+
+
+def a_stop_between_the_two_deletes_strands_no_chunks(site):
+    fill_files(site)
+    before = site.contents("fs.files", "fs.chunks")
+    words = by_age("fs.files", "uploadDate")
+    site.killed("erase.owners@1=kill", *words, "--batch-min", "999")
+    site.drover.run("stop", "1")
+    same((site.purge(*words), len(read_files(site))), (0, 8))
+    site.roll_back(1)
+    same(site.contents("fs.files", "fs.chunks"), before)
+    with FailPoint(site.client, "failCommand", failCommands=["delete"], namespace="app.fs.chunks", errorCode=91,
+                   mode={"skip": 1}) as failing:
+        site.drover.start(*site.words(*words, "--batch-min", "999"))
+        wait_for("the first delete", lambda: len(site.values("fs.files")) == 8)
+        site.drover.run("pause", "2")
+        time.sleep(0.5)
+        failing.off()
+        wait_for("the second delete", lambda: len(site.values("fs.chunks", "n")) == 24)
+        site.drover.kill()
+    site.roll_back(2)
+    same(site.contents("fs.files", "fs.chunks"), before)
+    site.fill("fs.chunks", [{"files_id": 99, "n": 0}])
+    done = site.purge("--batch-min", "9", "--batch-max", "9", "--rate", "8", "--run-time", "1s", command="drop")
+    site.run(delete="fs.chunks", deletes=[{"q": {"files_id": 99}, "limit": 1}])
+    assert 0 < done < 80 and len(read_files(site)) == 20 - done // 4, done
+
+
+def old_chunks_never_join_a_newer_file(site):
+    def upload(id):
+        site.fill("fs.chunks", [{"files_id": id, "n": 0, "data": Bin(0, b"new")}])
+        return {"_id": id, "length": 1, "chunkSize": 1, "uploadDate": date(0)}
+    fill_files(site)
+    site.fill("fs.files", [{"_id": 20, "length": 0, "chunkSize": 1, "uploadDate": date(99)}])
+    site.purge(*by_age("fs.files", "uploadDate"), "--batch-min", "999")
+    over_empty = upload(20)
+    with FailPoint(site.client, "failCommand", failCommands=["insert"], namespace="app.fs.chunks",
+                   mode={"times": 1}, blockConnection=True, blockTimeMS=1500) as held:
+        site.drover.start("rollback", "1", "--yes")
+        held.wait_until_hit()
+        site.fill("fs.files", [upload(9), over_empty])
+        site.drover.finish()
+    whole = {**dict.fromkeys(range(20), 3), 9: 1, 20: 1}
+    same(read_files(site), whole)
+    site.run(delete="fs.files", deletes=[{"q": {"_id": 10}, "limit": 1}])
+    site.run(delete="fs.chunks", deletes=[{"q": {"files_id": 10}, "limit": 0}])
+    site.fill("fs.files", [upload(10)])
+    site.purge("--collection", "fs.files", "--filter", "{_id: 10}")
+    site.roll_back(1)
+    site.roll_back(2)
+    same(read_files(site), {**whole, 10: 1})
+
+
+def an_erased_persons_contents_stay_out_of_older_archives(site):
+    fill_files(site)
+    site.run(update="fs.files", updates=[{"q": {"_id": {"$in": [0, 19]}}, "u": {"$set": {"by": "ann"}}, "multi": True}])
+    site.purge(*by_age("fs.files", "uploadDate"))
+    file = site.drover.folder / "map.json"
+    file.write_text(json.dumps({"identities": ["user"], "places": {"uploads": {
+        "store": site.servers.url, "database": DB, "collection": "fs.files", "find": {"by": "user"}}}}))
+    assert "differ" not in site.drover.run("subject", "erase", "user=ann", "--map", str(file), "--yes").stdout
+    export = "archive", "export", "1", "--format", "jsonl"
+    same(len(site.drover.run(*export, "--table", "fs.chunks").stdout.splitlines()), 33)
+    same(len(site.drover.run(*export, "--key", "18").stdout.splitlines()), 1)
+    site.drover.run("restore", "1", "--table", "fs.chunks", "--into", "copy", "--yes")
+    same(set(site.values("copy", "files_id")), set(range(8, 19)))
+    same((site.roll_back(1)["items"]["conflicts"], set(read_files(site))), (0, set(range(1, 19))))
 
 
 def fill_series(site):
@@ -511,6 +579,8 @@ CASES = [a_policy_without_documents_to_delete_has_a_quiet_night,
          a_collation_that_selects_other_spellings_is_warned_of,
          files_go_and_come_back_with_their_chunks, a_file_that_changes_after_the_plan_keeps_its_chunks,
          files_are_whole_whenever_a_purge_ends, a_file_is_restored_and_in_conflict_as_a_whole,
+         a_stop_between_the_two_deletes_strands_no_chunks, old_chunks_never_join_a_newer_file,
+         an_erased_persons_contents_stay_out_of_older_archives,
          measurements_go_and_come_back, a_drop_names_what_it_leaves,
          the_plan_counts_what_expr_selects_without_the_field, seven_nights_equal_delete_many,
          a_policy_s_edit_waits_only_if_it_adds_documents]

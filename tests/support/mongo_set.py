@@ -34,7 +34,8 @@ class ReplicaSet:
         self.processes[port] = subprocess.Popen(
             [self.program, "--replSet", "set", "--dbpath", folder, "--port", str(port), "--bind_ip", "127.0.0.1",
              "--nounixsocket", "--logpath", folder / "log", "--wiredTigerCacheSizeGB", str(self.cache_gb),
-             "--oplogSize", "990", "--setParameter", "diagnosticDataCollectionEnabled=false"],
+             "--oplogSize", "990", "--setParameter", "diagnosticDataCollectionEnabled=false",
+             "--setParameter", "enableTestCommands=1"],
             stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
     def kill(self, port):

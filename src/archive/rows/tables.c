@@ -217,6 +217,33 @@ static void find_root(struct rows_tables *t, const char *root)
     }
 }
 
+bool dr_rows_is_attached(const struct dr_archived_table *table)
+{
+    return table->kind == DR_ARCHIVED_DOCUMENT && dr_glob_match("?*.chunks", table->shape.table);
+}
+
+static struct rows_table *find_attached(const struct rows_tables *t,
+                                        const struct dr_archived_table *files)
+{
+    const char *name = files->shape.table;
+    for (size_t i = 0; i < t->count && dr_glob_match("?*.files", name); i++) {
+        const struct dr_archived_table *other = &t->at[i]->shown;
+        const size_t stem = strlen(name) - strlen("files");
+        if (dr_rows_is_attached(other) && strncmp(other->shape.table, name, stem) == 0 &&
+            strcmp(other->shape.table + stem, "chunks") == 0) {
+            return t->at[i];
+        }
+    }
+    return NULL;
+}
+
+const struct dr_archived_table *dr_rows_find_attached(const struct dr_rows *r,
+                                                      const struct dr_archived_table *table)
+{
+    const struct rows_table *found = table == NULL ? NULL : find_attached(&r->tables, table);
+    return found == NULL ? NULL : &found->shown;
+}
+
 enum dr_code rows_tables_finish(struct rows_tables *t, const char *root, struct dr_err *err)
 {
     bool is_family = false;
@@ -230,6 +257,12 @@ enum dr_code rows_tables_finish(struct rows_tables *t, const char *root, struct 
         t->columns_max = columns > t->columns_max ? columns : t->columns_max;
         table->shown.is_root = !table->is_in_family;
         is_family = is_family || table->is_in_family;
+    }
+    for (size_t i = 0; i < t->count; i++) {
+        struct rows_table *chunks = find_attached(t, &t->at[i]->shown);
+        if (chunks != NULL) {
+            chunks->shown.is_root = false;
+        }
     }
     if (is_family) {
         find_root(t, root);

@@ -8,6 +8,7 @@
 
 #include "base/date.h"
 #include "base/json_build.h"
+#include "engine/custody/look.h"
 #include "engine/erasure/erasure_private.h"
 #include "engine/queue/marks.h"
 #include "engine/queue/policies.h"
@@ -25,6 +26,7 @@ struct sieve {
     bool needs_trace, is_rollback;
     json_t *mentions;  /* in an undo: for dr_restore.mentions, by their place or document */
     const json_t *fit; /* its options */
+    json_t *files;     /* the keys of the GridFS files that are left out, and so their chunks */
     bool is_aimed;     /* the rows go to another table */
     bool is_copy;      /* or to another database */
     struct erasure_listing shared; /* items that the undo leaves, although others own them too */
@@ -39,6 +41,7 @@ static void destroy(void *arg)
     if (s != NULL) {
         erasure_marks_destroy(s->list);
         json_decref(s->mentions);
+        json_decref(s->files);
         dr_str_fini(&s->shared.first);
         dr_str_fini(&s->mentioning.first);
         dr_str_fini(&s->bson);
@@ -140,6 +143,9 @@ static enum dr_code create(struct sieve wanted, struct sieve **out, struct dr_er
 
 static bool concerns(void *arg, const struct dr_archived_table *table)
 {
+    if (dr_rows_is_attached(table) && ((struct sieve *)arg)->files != NULL) {
+        return true;
+    }
     for (const struct erasure_marks *m = ((struct sieve *)arg)->list; m != NULL; m = m->next) {
         for (size_t i = 0; i < json_array_size(m->nearby); i++) {
             const json_t *place = json_array_get(m->nearby, i);
@@ -280,6 +286,33 @@ static bool clear_mentions(struct sieve *s, struct erasure_item *item)
     return has_any;
 }
 
+/* Notes a file that is the person's, and gives its chunks the same owner. False: no memory. */
+static bool join_file(struct sieve *s, const struct dr_archived_row *row, enum erasure_owner *owner)
+{
+    const char *name = row->table->shape.table;
+    const bool is_chunk = dr_rows_is_attached(row->table);
+    if (is_chunk ? s->files == NULL
+                 : *owner != ERASURE_THEIRS || row->table->kind != DR_ARCHIVED_DOCUMENT ||
+                       !dr_glob_match("?*.files", name)) {
+        return true;
+    }
+    const struct dr_document_ops *ops = dr_document_ops(NULL); /* it has decoded the row */
+    struct dr_str key = {0};
+    dr_str_addn(&key, name, (size_t)(strrchr(name, '.') - name));
+    dr_str_addc(&key, '\0');
+    (void)(is_chunk ? ops->add_owner_key : ops->add_key)(row->item->value, row->item->value_len,
+                                                         &key);
+    s->files = s->files != NULL ? s->files : json_object();
+    const bool is_whole =
+        !key.is_short &&
+        (is_chunk || json_object_setn_nocheck(s->files, key.data, key.len, json_true()) == 0);
+    if (is_whole && json_object_getn(s->files, key.data, key.len) != NULL) {
+        *owner = ERASURE_THEIRS;
+    }
+    dr_str_fini(&key);
+    return is_whole;
+}
+
 /* Mentions are cleared afterwards, because a row may be the person's by the same column. */
 static enum dr_code judge(struct sieve *s, const struct dr_archived_row *row,
                           enum erasure_owner *out, struct dr_err *err)
@@ -296,6 +329,7 @@ static enum dr_code judge(struct sieve *s, const struct dr_archived_row *row,
             }
         }
     }
+    item.is_short |= !join_file(s, row, out);
     if (*out != ERASURE_THEIRS && clear_mentions(s, &item) && *out == ERASURE_OTHER) {
         list_row(&s->mentioning, row);
     }
@@ -308,6 +342,27 @@ static enum dr_code rejects(void *arg, const struct dr_archived_row *row, bool *
     enum erasure_owner owner = ERASURE_OTHER;
     const enum dr_code rc = judge(arg, row, &owner, err);
     *is_out = owner == ERASURE_THEIRS;
+    return rc;
+}
+
+/* For a reader that may ask for chunks alone. Leaves everything selected. */
+static enum dr_code learn_files(struct sieve *s, struct dr_rows *rows, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (uint32_t i = 0; rc == DR_OK && i < dr_rows_table_count(rows); i++) {
+        const struct dr_archived_table *table = dr_rows_table_at(rows, i);
+        const struct dr_archived_row *row = NULL;
+        if (dr_rows_find_attached(rows, table) == NULL || !concerns(s, table)) {
+            continue;
+        }
+        rc = dr_rows_select(rows, &(struct dr_rows_query){.table = table}, err);
+        while (rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK && row != NULL) {
+            rc = rejects(s, row, &(bool){false}, err);
+        }
+        if (rc == DR_OK) {
+            rc = dr_rows_select(rows, &(struct dr_rows_query){0}, err);
+        }
+    }
     return rc;
 }
 
@@ -337,6 +392,7 @@ enum dr_code dr_erasure_sift(struct dr_queue *q, const struct dr_op *op, struct 
         rc = create(wanted, &s, err);
     }
     if (s != NULL) {
+        rc = learn_files(s, rows, err);
         dr_rows_sift(rows, (struct dr_rows_sieve){concerns, rejects, destroy, s});
     }
     return rc;
@@ -468,6 +524,23 @@ enum dr_code dr_erasure_check_none_lost(struct dr_queue *q, struct dr_err *err)
                          "drover health --recover --yes");
 }
 
+/* Version 0.3 erased the chunks in steps of their own. */
+static enum dr_code learn_files_of_other_steps(struct sieve *s, const struct dr_step_env *env,
+                                               const struct dr_rows *own, struct dr_err *err)
+{
+    struct dr_rows *rows = NULL;
+    if (dr_rows_table_count(own) != 1 || !dr_rows_is_attached(dr_rows_table_at(own, 0))) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_look_open_whole(env->queue, s->op, &rows, err);
+    if (rc == DR_OK) {
+        rc = learn_files(s, rows, err);
+    }
+    s->mentioning.count = 0;
+    dr_rows_close(rows);
+    return rc;
+}
+
 static enum dr_code sift_step(const struct dr_step_env *env, const struct dr_lease *l,
                               struct dr_choice *out, struct dr_err *err)
 {
@@ -493,10 +566,10 @@ static enum dr_code sift_step(const struct dr_step_env *env, const struct dr_lea
                                                   env->undo->restore.mode == DR_RESTORE_WRITE},
                     &s, err);
     }
-    if (s != NULL) {
-        rc = dr_rows_open_for_undo(&env->archive, &known, &rows, err);
+    if (s != NULL && (rc = dr_rows_open_for_undo(&env->archive, &known, &rows, err)) == DR_OK) {
+        rc = learn_files_of_other_steps(s, env, rows, err);
     }
-    if (rows != NULL) {
+    if (rc == DR_OK && rows != NULL) {
         dr_rows_name_store(rows, op.store_url);
         s->mentions = json_object();
         s->fit = env->undo->restore.fit;

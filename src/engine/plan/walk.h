@@ -38,6 +38,7 @@ struct dr_walk {
     bool is_routed; /* one command reaches all nodes */
     /* The steps of another walk erase its items, and add them to their estimates as `attached`. */
     bool is_attached;
+    bool is_swept; /* afterwards its own steps erase the items that have no owner */
     uint64_t attached;
     bool is_dropped;                                  /* see dr_walk_drop */
     int64_t first_prepare, first_erase, first_verify; /* step numbers, set by dr_walk_add_steps */

@@ -171,7 +171,7 @@ static void note_first_range(struct dr_plan *p, struct dr_walk *w)
 
 static void add_stage(struct dr_plan *p, struct dr_walk *w, uint32_t stage)
 {
-    bool is_referred = w->part.surveyed->has_reference;
+    bool is_referred = w->part.surveyed->has_reference || w->is_swept;
     uint32_t erase_stage = is_referred ? DR_STAGE_ERASE_REFERRED : DR_STAGE_ERASE;
     uint32_t drop_stage = is_referred ? DR_STAGE_DROP_REFERRED : DR_STAGE_DROP;
     if (stage == DR_STAGE_PREPARE) {
@@ -182,8 +182,7 @@ static void add_stage(struct dr_plan *p, struct dr_walk *w, uint32_t stage)
                                                     w->is_dropped ? 0 : w->part.estimated,
                                                     c->rows_total});
         note_first_range(p, w);
-        /* Without an archive, only a sweep finds the attached items that a crash has left. */
-        if (!w->is_attached || p->request->irreversible) {
+        if (!w->is_attached || w->is_swept) {
             w->first_erase =
                 add_ranges(p, w, DR_STEP_ERASE, stage, w->is_routed ? 0 : w->first_prepare);
         }

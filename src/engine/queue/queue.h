@@ -487,6 +487,9 @@ struct dr_cleanup {
     uint32_t tries;
     char last_error[DR_REASON_BYTES];
 };
+/* Records a cleanup that only the running step knows of. A step can have one. */
+DR_MUST enum dr_code dr_queue_add_cleanup(struct dr_queue *q, const struct dr_lease *l,
+                                          const char *command, struct dr_err *err);
 /* Cleanup records that are due: their operation has ended (done, stopped, rolled back). */
 DR_MUST enum dr_code dr_queue_cleanups(struct dr_queue *q, bool only_due, struct dr_cleanup *c,
                                        uint32_t max, uint32_t *count_out, struct dr_err *err);

@@ -6,11 +6,19 @@
  * So no brake comes between them, and nobody finds an owner without its contents. Only the keys of
  * the attached items stay in memory. Runs on the step's thread. */
 #include <inttypes.h>
+#include <string.h>
 
 #include "base/array.h"
+#include "base/backoff.h"
 #include "base/fault.h"
+#include "engine/legal/legal_hold.h"
 #include "engine/step/step_private.h"
 #include "store/values/document.h"
+
+enum { FINISH_MS = 30000, FINISH_REST_MS = 500 };
+
+static const char orphans_of[] = "erase the orphans of ";
+static const char awaits_undo[] = "it waits until the archived items have been put back";
 
 struct group {
     struct dr_step_run *run;
@@ -45,32 +53,105 @@ static enum dr_code add_keys(struct dr_batch *to, const struct dr_batch *from, s
     return rc;
 }
 
-/* An item without its value is erased only if the range selects it. */
-static enum dr_code erase_orphans(struct dr_step_run *run, const struct dr_batch *keys,
+/* `batch` has the owners or their attached items, with values. An item of `keys` has none, and so
+ * is erased only if the range selects it. */
+static enum dr_code erase_orphans(struct dr_store *store, const struct dr_range *owners,
+                                  const struct dr_batch *batch, const struct dr_batch *keys,
                                   struct dr_tally *tally, struct dr_err *err)
 {
-    struct dr_store *store = run->env->session.store;
     struct dr_range range;
-    const enum dr_code rc =
-        dr_store_attached(store, &run->spec.range, run->env->batch, true, &range, err);
+    const enum dr_code rc = dr_store_attached(store, owners, batch, true, &range, err);
     return rc == DR_OK && range.collection != NULL ? dr_store_erase(store, &range, keys, tally, err)
                                                    : rc;
 }
 
-enum dr_code dr_step_erase_orphans(struct dr_step_run *run, struct dr_err *err)
+enum dr_code dr_step_erase_orphans(struct dr_store *store, const struct dr_range *owners,
+                                   const struct dr_batch *frame, struct dr_err *err)
 {
     struct dr_batch *keys = NULL;
     struct dr_tally ignored;
-    if (!dr_document_is_attached(run->env->batch->schema)) {
+    if (!dr_document_is_attached(frame->schema)) {
         return DR_OK;
     }
     enum dr_code rc = dr_batch_create(&keys, err);
-    if (rc == DR_OK && (rc = add_keys(keys, run->env->batch, err)) == DR_OK) {
-        rc = erase_orphans(run, keys, &ignored, err);
+    if (rc == DR_OK && (rc = add_keys(keys, frame, err)) == DR_OK) {
+        rc = erase_orphans(store, owners, frame, keys, &ignored, err);
     }
     dr_batch_destroy(keys);
     return rc;
 }
+
+/* ---- after a stop ---- */
+
+bool dr_step_is_orphans_cleanup(const struct dr_cleanup *c)
+{
+    return strncmp(c->command, orphans_of, strlen(orphans_of)) == 0;
+}
+
+/* Items come back before their owners, so they look like orphans for a moment. */
+static bool is_coming_back(const struct dr_op *op)
+{
+    return op->wish == DR_WISH_ROLLBACK || (op->needed_by != 0 && op->needed_by != op->parent_id);
+}
+
+/* A rollback or restore can begin meanwhile, and may have seen the items in place. */
+static enum dr_code clean_frame(struct dr_queue *q, struct dr_store *store,
+                                const struct dr_cleanup *c, const struct dr_batch *frame,
+                                struct dr_err *err)
+{
+    struct dr_range range = {.collection = c->command + strlen(orphans_of),
+                             .node = c->node,
+                             .spec = DR_DOCUMENT_WITH_ATTACHED};
+    struct dr_op op;
+    enum dr_code rc = dr_step_erase_orphans(store, &range, frame, err);
+    if (rc != DR_OK || (rc = dr_queue_op(q, c->op_id, &op, err)) != DR_OK || !is_coming_back(&op)) {
+        return rc;
+    }
+    range.collection = dr_document_attached_name(range.collection, frame->arena);
+    rc = range.collection == NULL
+             ? dr_fail_nomem(err)
+             : dr_store_restore(store, &range, frame, &(struct dr_tally){0}, err);
+    return rc != DR_OK ? rc : dr_fail(err, DR_BUSY, "%s", awaits_undo);
+}
+
+enum dr_code dr_step_clean_up_orphans(struct dr_queue *q, const struct dr_op *op,
+                                      struct dr_store *store, const struct dr_cleanup *c,
+                                      struct dr_err *err)
+{
+    struct dr_archive_place place = dr_custody_place(q, op);
+    struct dr_archive_reader *reader = NULL;
+    struct dr_batch *frame = NULL;
+    place.step_id = c->step_id;
+    enum dr_code rc = is_coming_back(op) ? dr_fail(err, DR_BUSY, "%s", awaits_undo)
+                                         : dr_legal_hold_apply(q, c->store_url, store, err);
+    if (rc == DR_OK && (rc = dr_batch_create(&frame, err)) == DR_OK) {
+        rc = dr_archive_read_open(&place, &(struct dr_archive_known){0}, &reader, err);
+    }
+    for (uint64_t n = rc == DR_OK ? dr_archive_frame_count(reader) : 0; rc == DR_OK && n > 0; n--) {
+        rc = dr_step_load_frame(reader, n - 1, frame, err);
+        if (rc != DR_OK || !dr_document_is_attached(frame->schema)) {
+            break;
+        }
+        rc = clean_frame(q, store, c, frame, err);
+    }
+    dr_archive_read_close(reader);
+    dr_batch_destroy(frame);
+    return rc;
+}
+
+static enum dr_code record_cleanup(struct dr_step_run *run, struct dr_err *err)
+{
+    if (run->has_cleanup || !run->spec.with_archive || run->env->queue == NULL) {
+        return DR_OK;
+    }
+    const char *command =
+        dr_arena_printf(run->arena, "%s%s", orphans_of, run->spec.range.collection);
+    run->has_cleanup = true;
+    return command == NULL ? dr_fail_nomem(err)
+                           : dr_queue_add_cleanup(run->env->queue, run->lease, command, err);
+}
+
+/* ---- a batch ---- */
 
 /* Reads fewer owners until they fit the budget with their attached items. One is always allowed. */
 static enum dr_code fit_budget(struct group *g, const struct dr_budget *budget, struct dr_err *err)
@@ -157,16 +238,35 @@ static void note_outcomes(const struct group *g, uint64_t owners, uint64_t attac
     dr_step_close_frames(run, owners + attached < run->env->batch->count + g->keys->count);
 }
 
+/* The owners are gone, and the second delete has failed. A pause or stop waits a while for it. */
+static void finish_orphans(const struct group *g, enum dr_code rc)
+{
+    struct dr_step_run *run = g->run;
+    const dr_mono_ms until = dr_mono_now() + FINISH_MS;
+    struct dr_err ignored = {0};
+    while (rc != DR_OK && dr_code_retry(rc) != DR_RETRY_NEVER && dr_mono_now() < until &&
+           !dr_wait_ms(FINISH_REST_MS, NULL, NULL) &&
+           run->env->still_mine(run->env->arg, &ignored) == DR_OK) {
+        rc = run->spec.with_archive ? dr_step_resolve_open_frames(run, &ignored)
+                                    : erase_orphans(g->store, &run->spec.range, run->env->batch,
+                                                    g->keys, &(struct dr_tally){0}, &ignored);
+    }
+}
+
 static enum dr_code erase(struct group *g, struct dr_step_report *report, struct dr_err *err)
 {
     struct dr_step_run *run = g->run;
     struct dr_tally owners = {0}, attached = {0};
     enum dr_code rc = dr_store_erase(g->store, &run->spec.range, run->env->batch, &owners, err);
-    if (rc == DR_OK && (rc = dr_fault_pass("erase.owners", err)) == DR_OK) {
-        rc = erase_orphans(run, g->keys, &attached, err);
-    }
-    if (rc == DR_OK && attached.changed > 0 && owners.changed == 0 && run->spec.with_archive) {
-        rc = dr_fail(err, DR_BUSY, "%s: a delete has missed some items", g->range.collection);
+    if (rc == DR_OK) {
+        if ((rc = dr_fault_pass("erase.owners", err)) == DR_OK) {
+            rc =
+                erase_orphans(g->store, &run->spec.range, run->env->batch, g->keys, &attached, err);
+        }
+        if (rc == DR_OK && attached.changed > 0 && owners.changed == 0 && run->spec.with_archive) {
+            rc = dr_fail(err, DR_BUSY, "%s: a delete has missed some items", g->range.collection);
+        }
+        finish_orphans(g, rc);
     }
     if (rc != DR_OK) { /* frames are probed when the step begins again */
         run->lease->mark.done += run->spec.with_archive || rc == DR_UNKNOWN ? 0 : owners.erased;
@@ -201,7 +301,7 @@ enum dr_code dr_step_erase_groups(struct dr_step_run *run, const struct dr_budge
                        " items can only go together; raise \"max_items\" and retry",
                        run->spec.range.collection, report->read);
     }
-    if ((rc = dr_batch_create(&g.read, err)) == DR_OK &&
+    if ((rc = record_cleanup(run, err)) == DR_OK && (rc = dr_batch_create(&g.read, err)) == DR_OK &&
         (rc = dr_batch_create(&g.keys, err)) == DR_OK &&
         (rc = secure(&g, *budget, report, err)) == DR_OK) {
         rc = erase(&g, report, err);

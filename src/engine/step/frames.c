@@ -136,7 +136,7 @@ static enum dr_code probe_frame(void *arg, uint64_t n, struct dr_tally *tally, s
     const struct dr_step_env *env = p->run->env;
     enum dr_code rc = dr_step_load_frame(p->reader, n, env->batch, err);
     if (rc == DR_OK && p->run->writer != NULL) {
-        rc = dr_step_erase_orphans(p->run, err);
+        rc = dr_step_erase_orphans(env->session.store, &p->run->spec.range, env->batch, err);
     }
     const struct dr_range range = dr_step_frame_range(p->run);
     return rc == DR_OK && env->batch->count > 0

@@ -421,14 +421,15 @@ static enum dr_code count_withheld(struct dr_step_run *run, const struct withhel
     return rc;
 }
 
+static const char part_reason[] = "another part of the same file cannot come back";
+static const struct dr_reject part_conflict = {DR_REJECT_PARENT_CONFLICT, .reason = part_reason};
+static const struct dr_reject part_misfit = {DR_REJECT_PARENT_MISFIT, .reason = part_reason};
+
 /* Takes the items of spoiled groups out of the batch, but for those that the store rejects itself.
  */
 static enum dr_code withhold_spoiled(struct dr_step_run *run, struct withheld group[2],
                                      struct dr_err *err)
 {
-    static const char reason[] = "another part of the same file cannot come back";
-    static const struct dr_reject conflict = {DR_REJECT_PARENT_CONFLICT, .reason = reason};
-    static const struct dr_reject misfit = {DR_REJECT_PARENT_MISFIT, .reason = reason};
     struct dr_batch *b = run->env->batch;
     const bool is_attached = dr_document_is_attached(b->schema);
     struct dr_str key = {0};
@@ -440,8 +441,9 @@ static enum dr_code withhold_spoiled(struct dr_step_run *run, struct withheld gr
         if (fate == NULL || b->item[i].reject != NULL) {
             b->item[kept++] = b->item[i];
         } else {
-            rc = withhold(group, b, i,
-                          json_integer_value(fate) == DR_FATE_CONFLICT ? &conflict : &misfit, err);
+            rc = withhold(
+                group, b, i,
+                json_integer_value(fate) == DR_FATE_CONFLICT ? &part_conflict : &part_misfit, err);
         }
     }
     b->count = kept;
@@ -491,6 +493,12 @@ static enum dr_code restore_frame(struct dr_step_run *run, uint64_t n, struct co
     }
     report->bytes = run->env->batch->bytes;
     report->items = c->written;
+    uint64_t taken = 0;
+    if (rc == DR_OK && (rc = dr_step_take_back(run, n, &taken, err)) == DR_OK && taken > 0) {
+        dr_undo_list_many(run->env->undo, run->lease->mark.undo_position,
+                          run->spec.range.collection, taken, &part_conflict);
+        c->fate[DR_FATE_CONFLICT] += taken;
+    }
     return rc;
 }
 

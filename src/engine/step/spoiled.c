@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "engine/step/step_private.h"
+#include "engine/undo/later.h"
 #include "store/values/document.h"
 
 void dr_step_read_group(const struct dr_item *item, bool is_attached, struct dr_str *out)
@@ -46,11 +47,14 @@ static enum dr_code try_frame(struct dr_step_run *run, uint64_t n, bool is_attac
     const struct dr_batch *b = run->env->batch;
     const struct dr_archive_item *item = NULL;
     uint64_t count = 0;
-    enum dr_code rc = erased == NULL ? DR_OK : dr_archive_read(run->reader, n, &item, &count, err);
+    enum dr_code rc = erased == NULL && !dr_later_has_frame(run->env->undo, n)
+                          ? DR_OK
+                          : dr_archive_read(run->reader, n, &item, &count, err);
     for (uint64_t i = 0; rc == DR_OK && i < count; i++) {
         const struct dr_item one = {.value = item[i].value, .value_len = item[i].value_len};
-        rc = dr_choice_has_item(erased, i) ? spoil(run, &one, is_attached, DR_FATE_CONFLICT, err)
-                                           : DR_OK;
+        if (dr_choice_has_item(erased, i) || dr_later_reject(run->env->undo, n, i) != NULL) {
+            rc = spoil(run, &one, is_attached, DR_FATE_CONFLICT, err);
+        }
     }
     if (rc == DR_OK) {
         rc = dr_step_try_batch(run, err);
@@ -161,7 +165,7 @@ enum dr_code dr_step_find_spoiled(struct dr_step_run *run, uint64_t n, struct dr
         rc = load_member(run, upto, &is_attached, err);
         upto += is_attached;
     }
-    run->spoiled_from = upto;
+    run->spoiled_from = run->spoiled_upto = upto;
     for (is_attached = true; rc == DR_OK && is_attached && run->spoiled_from > 0;) {
         rc = load_member(run, --run->spoiled_from, &is_attached, err);
         if (rc == DR_OK && (is_attached || run->spoiled_from + 1 < upto)) {
@@ -169,4 +173,67 @@ enum dr_code dr_step_find_spoiled(struct dr_step_run *run, uint64_t n, struct dr
         }
     }
     return rc == DR_OK && !is_attached ? spoil_incomplete(run, run->spoiled_from, upto, err) : rc;
+}
+
+/* Erases the attached items of frame `n` that belong to `owners` and are there as archived. */
+static enum dr_code take_back_frame(struct dr_step_run *run, uint64_t n, const json_t *owners,
+                                    uint64_t *count, struct dr_err *err)
+{
+    struct dr_batch *b = run->env->batch;
+    struct dr_str key = {0};
+    struct dr_tally tally = {0};
+    uint64_t kept = 0;
+    bool is_attached = false;
+    enum dr_code rc = load_member(run, n, &is_attached, err);
+    for (uint64_t i = 0; rc == DR_OK && is_attached && i < b->count; i++) {
+        dr_step_read_group(&b->item[i], true, &key);
+        b->item[kept] = b->item[i];
+        kept += json_object_getn(owners, dr_str_text(&key), key.len) != NULL;
+    }
+    dr_str_fini(&key);
+    b->count = kept;
+    if (rc != DR_OK || kept == 0) {
+        return rc;
+    }
+    struct dr_range range = dr_step_frame_range(run);
+    range =
+        (struct dr_range){.collection = range.collection, .node = range.node, .access = DR_BY_SCAN};
+    if ((rc = dr_store_epoch(run->env->session.store, range.collection, &range.epoch, err)) ==
+        DR_OK) {
+        rc = dr_store_erase(run->env->session.store, &range, b, &tally, err);
+    }
+    *count += tally.erased;
+    return rc;
+}
+
+enum dr_code dr_step_take_back(struct dr_step_run *run, uint64_t n, uint64_t *count_out,
+                               struct dr_err *err)
+{
+    const struct dr_batch *b = run->env->batch;
+    *count_out = 0;
+    if (run->spoiled == NULL || run->env->undo->restore.mode != DR_RESTORE_WRITE) {
+        return DR_OK;
+    }
+    const bool is_attached = dr_document_is_attached(b->schema);
+    json_t *taken = json_object();
+    struct dr_str key = {0};
+    enum dr_code rc = DR_OK;
+    for (uint64_t i = 0; rc == DR_OK && i < b->count; i++) {
+        if (b->item[i].reject == NULL ||
+            dr_reject_fate(b->item[i].reject->cause) != DR_FATE_CONFLICT) {
+            continue;
+        }
+        dr_step_read_group(&b->item[i], is_attached, &key);
+        if (key.len > 0 && json_object_getn(run->spoiled, key.data, key.len) == NULL) {
+            rc = json_object_setn_nocheck(taken, key.data, key.len, json_true()) != 0
+                     ? dr_fail_nomem(err)
+                     : spoil(run, &b->item[i], is_attached, DR_FATE_CONFLICT, err);
+        }
+    }
+    for (; rc == DR_OK && json_object_size(taken) > 0 && n < run->spoiled_upto; n++) {
+        rc = take_back_frame(run, n, taken, count_out, err);
+    }
+    json_decref(taken);
+    dr_str_fini(&key);
+    return rc;
 }

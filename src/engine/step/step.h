@@ -72,4 +72,11 @@ DR_MUST enum dr_code dr_step_batch(struct dr_step_run *run, const struct dr_budg
                                    struct dr_step_report *report, struct dr_err *err);
 void dr_step_end(struct dr_step_run *run); /* accepts NULL */
 
+/* A step whose batches take two deletes records a cleanup, since it may be stopped between them.
+ * That erases the archived items of its last batch whose owners are gone. */
+bool dr_step_is_orphans_cleanup(const struct dr_cleanup *c);
+DR_MUST enum dr_code dr_step_clean_up_orphans(struct dr_queue *q, const struct dr_op *op,
+                                              struct dr_store *store, const struct dr_cleanup *c,
+                                              struct dr_err *err);
+
 #endif

@@ -89,10 +89,11 @@ struct dr_step_run {
     struct open_frame frame; /* that of the environment's batch */
     struct ahead *early;     /* NULL unless the archive is in a bucket */
     uint64_t group_items;    /* an item and those attached to it, in the last batch; 0: none are */
+    bool has_cleanup;        /* for the orphans of such a batch */
     /* restore */
-    json_t *spoiled;       /* by an owner's key: why its group cannot come back */
-    uint64_t spoiled_from; /* the first of the frames that this was found out for */
-    char *key_field;       /* of dr_undo_find_key_field, once the store has asked */
+    json_t *spoiled;                     /* by an owner's key: why its group cannot come back */
+    uint64_t spoiled_from, spoiled_upto; /* the frames that this was found out for */
+    char *key_field;                     /* of dr_undo_find_key_field, once the store has asked */
     struct dr_archive_reader *reader;
     struct seen_keys seen;
     struct dr_choice left_out; /* the items of erased people */
@@ -178,8 +179,9 @@ bool dr_step_is_part(const struct dr_archive_reader *reader); /* of the frame ju
 DR_MUST enum dr_code dr_step_erase_groups(struct dr_step_run *run, const struct dr_budget *budget,
                                           struct dr_step_report *report, bool *is_erased_out,
                                           struct dr_err *err);
-/* If the batch is a frame of attached items, erases those whose owner is gone. */
-DR_MUST enum dr_code dr_step_erase_orphans(struct dr_step_run *run, struct dr_err *err);
+/* If it is a frame of attached items, erases those whose owner is gone. */
+DR_MUST enum dr_code dr_step_erase_orphans(struct dr_store *store, const struct dr_range *owners,
+                                           const struct dr_batch *frame, struct dr_err *err);
 /* The step's range, with the collection of the frame in the batch. Valid as long as that. */
 struct dr_range dr_step_frame_range(const struct dr_step_run *run);
 
@@ -278,5 +280,9 @@ void dr_step_read_group(const struct dr_item *item, bool is_attached, struct dr_
 DR_MUST enum dr_code dr_step_try_batch(struct dr_step_run *run, struct dr_err *err);
 /* Sets run->spoiled for the frames that were erased together with frame `n`. Uses the batch. */
 DR_MUST enum dr_code dr_step_find_spoiled(struct dr_step_run *run, uint64_t n, struct dr_err *err);
+/* After frame `n` was written from the batch: if another client has taken an owner's key since the
+ * trial, spoils that group and erases what is back of it. Uses the batch. */
+DR_MUST enum dr_code dr_step_take_back(struct dr_step_run *run, uint64_t n, uint64_t *count_out,
+                                       struct dr_err *err);
 
 #endif

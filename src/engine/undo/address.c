@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "base/url.h"
 #include "engine/queue/archives.h"
+#include "engine/step/step.h"
 #include "obs/log.h"
 #include "store/sharded.h"
 
@@ -66,7 +67,13 @@ enum dr_code dr_address_clean_up(struct dr_queue *q, const struct dr_context *co
 {
     struct dr_address_plan plan;
     struct dr_session s = {0};
-    enum dr_code rc = dr_address_read_plan(q, c->op_id, &plan, err);
+    struct dr_op op = {0};
+    const bool is_for_orphans = dr_step_is_orphans_cleanup(c);
+    enum dr_code rc = is_for_orphans ? dr_queue_op(q, c->op_id, &op, err) : DR_OK;
+    if (rc != DR_OK || (is_for_orphans && (op.status != DR_O_STOPPED || op.is_archive_expired))) {
+        return rc;
+    }
+    rc = dr_address_read_plan(q, c->op_id, &plan, err);
     if (rc != DR_OK || (rc = dr_session_open(context, dr_runner_find(c->store_url, c->command),
                                              c->store_url, &s, err)) != DR_OK) {
         return rc;
@@ -80,7 +87,8 @@ enum dr_code dr_address_clean_up(struct dr_queue *q, const struct dr_context *co
                      c->op_id, c->op_id);
     }
     if (rc == DR_OK) {
-        rc = dr_session_command(&s, c->node, c->command, err);
+        rc = is_for_orphans ? dr_step_clean_up_orphans(q, &op, s.store, c, err)
+                            : dr_session_command(&s, c->node, c->command, err);
     }
     dr_session_close(&s);
     return rc;

@@ -197,21 +197,6 @@ static enum dr_code keep_wanted_steps(struct restore_selection *s, struct dr_err
 
 /* ---- items ---- */
 
-/* The table with the chunks of the files in `t`, or NULL. */
-static const struct dr_archived_table *find_attached(const struct restore_selection *s,
-                                                     const struct dr_archived_table *t)
-{
-    const char *name = t != NULL && t->kind == DR_ARCHIVED_DOCUMENT
-                           ? dr_document_attached_name(t->shape.table, s->arena)
-                           : NULL;
-    for (uint32_t i = 0; name != NULL && i < dr_rows_table_count(s->rows); i++) {
-        if (strcmp(dr_rows_table_at(s->rows, i)->shape.table, name) == 0) {
-            return dr_rows_table_at(s->rows, i);
-        }
-    }
-    return NULL;
-}
-
 /* Counts the row and notes its key in `owners`. An attached row is chosen if its owner is there. */
 static enum dr_code join_group(struct restore_selection *s, const struct dr_archived_row *row,
                                json_t *owners, bool *is_chosen_out, struct dr_err *err)
@@ -315,16 +300,17 @@ enum dr_code restore_select(struct dr_queue *q, const struct dr_request *r,
     enum dr_code rc = list_steps(q, s, err);
     for (uint32_t i = 0; i < dr_rows_table_count(s->rows); i++) {
         const struct dr_archived_table *t = dr_rows_table_at(s->rows, i);
-        if (find_attached(s, t) != NULL) {
-            const bool is_meant = has_condition(r) && dr_rows_table_count(s->rows) == 2;
+        if (dr_rows_find_attached(s->rows, t) != NULL) {
+            const bool is_meant =
+                (has_condition(r) || job->into != NULL) && dr_rows_table_count(s->rows) == 2;
             s->has_groups = true;
             s->table = s->table == NULL && is_meant ? t : s->table;
         }
     }
     const bool is_apart =
         job->into != NULL && dr_document_attached_name(job->into, s->arena) == NULL;
-    s->attached = is_apart ? NULL : find_attached(s, s->table);
-    s->lacks_attached = is_apart && find_attached(s, s->table) != NULL;
+    s->attached = is_apart ? NULL : dr_rows_find_attached(s->rows, s->table);
+    s->lacks_attached = is_apart && dr_rows_find_attached(s->rows, s->table) != NULL;
     s->choice.is_partial =
         has_condition(r) || (s->has_children && s->table != NULL) || s->has_groups;
     if (rc == DR_OK && s->choice.is_partial) {

@@ -192,6 +192,9 @@ static json_t *warnings_json(const struct surveyor *v)
         s->lacks_attached
             ? "the files come without their contents, unless the name after --into ends in .files"
             : NULL,
+        s->has_groups && s->table != NULL && dr_rows_is_attached(s->table)
+            ? "the chunks come without their files; name the table that ends in .files to get both"
+            : NULL,
         gaps.damaged_frames > 0 && (s->choice.minds_damage || s->has_children)
             ? "a part of the archive is damaged, and may have held more of these items"
             : NULL,

@@ -311,8 +311,13 @@ static enum dr_code create_collection(const struct restore_target *t, const char
     if (rc != DR_NOT_FOUND) {
         return rc;
     }
-    json_t *create = json_pack("{s:s}", "create", command->table);
-    char *document = create == NULL ? NULL : dr_json_text(create);
+    /* Drivers of GridFS make this index only in an empty bucket. */
+    json_t *create = dr_glob_match("?*.chunks", command->table)
+                         ? json_pack("{s:s, s:[{s:{s:i, s:i}, s:s, s:b}]}", "createIndexes",
+                                     command->table, "indexes", "key", "files_id", 1, "n", 1,
+                                     "name", "files_id_1_n_1", "unique", 1)
+                         : json_pack("{s:s}", "create", command->table);
+    char *document = create == NULL ? NULL : dr_json_text_in_order(create);
     dr_err_clear(err);
     dr_str_add(text, document == NULL ? "" : document);
     *command = (struct dr_store_command){

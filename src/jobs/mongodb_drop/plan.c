@@ -11,6 +11,7 @@
 #include "jobs/mongodb_drop/chunk_table.h"
 #include "jobs/mongodb_drop/kind.h"
 #include "jobs/mongodb_drop/remains.h"
+#include "store/values/document.h"
 
 enum { NAMES_SHOWN = 6 };
 
@@ -439,17 +440,40 @@ static void drop_database(struct dr_plan *p, struct dr_walk *walks, uint32_t cou
         p, &(struct dr_step_source){.count = 1, .step = step, .part = &last->part});
 }
 
-/* GridFS chunks go in the batches of their files. */
-static void attach_chunks(struct dr_plan *p, struct dr_walk *walks, uint32_t count)
+/* Drivers make that index. Without it, each batch of a drop would read all chunks. */
+static bool is_indexed_by_file(const struct dr_collection *c)
+{
+    bool is_so = false;
+    for (uint32_t i = 0; i < c->index_count; i++) {
+        is_so |= c->index[i].field_count > 0 && strcmp(c->index[i].field[0], "files_id") == 0;
+    }
+    return is_so;
+}
+
+/* GridFS chunks go in the batches of their files. A drop then takes those that have none, and so
+ * does a purge without an archive, because nothing else finds what a crash has left. */
+static void attach_chunks(struct dr_plan *p, struct dr_walk *files, struct dr_walk *chunks)
 {
     const json_t *facts = json_object_get(json_object_get(p->extra, "selection"), "facts");
+    const char *name = dr_plan_short_name(p, chunks->part.surveyed);
+    const bool is_whole = !wants(p)->has_filter && files->count > 0 && chunks->count > 0 &&
+                          is_indexed_by_file(chunks->part.surveyed);
+    if (is_whole || text_of(json_object_get(facts, name), "chunks_of") != NULL) {
+        files->attached = chunks->part.estimated;
+        files->range.spec = is_whole ? DR_DOCUMENT_WITH_ATTACHED : files->range.spec;
+        chunks->is_attached = true;
+        chunks->is_swept = is_whole || p->request->irreversible;
+    }
+}
+
+static void join_buckets(struct dr_plan *p, struct dr_walk *walks, uint32_t count)
+{
     for (struct dr_walk *w = walks; w < walks + count; w++) {
-        const char *files =
-            text_of(json_object_get(facts, dr_plan_short_name(p, w->part.surveyed)), "chunks_of");
-        for (uint32_t i = 0; files != NULL && i < count; i++) {
-            if (strcmp(dr_plan_short_name(p, walks[i].part.surveyed), files) == 0) {
-                walks[i].attached = w->part.estimated;
-                w->is_attached = true;
+        const char *chunks =
+            dr_document_attached_name(dr_plan_short_name(p, w->part.surveyed), p->arena);
+        for (uint32_t i = 0; chunks != NULL && i < count; i++) {
+            if (strcmp(dr_plan_short_name(p, walks[i].part.surveyed), chunks) == 0) {
+                attach_chunks(p, w, &walks[i]);
             }
         }
     }
@@ -498,7 +522,7 @@ enum dr_code dr_mongodb_drop_plan(struct dr_plan *p, struct dr_err *err)
         return dr_fail(err, DR_NOT_FOUND, "%s: no collection to erase in this database",
                        p->request->database);
     }
-    attach_chunks(p, walks, count);
+    join_buckets(p, walks, count);
     dr_walk_add_steps(p, walks, count);
     dr_mongodb_plan_remains(p, walks, count);
     if (wants(p)->drop_when_empty && p->request->collections.count == 0) {

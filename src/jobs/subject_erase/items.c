@@ -124,6 +124,10 @@ static void take_row(const struct reading *r, const struct dr_archived_row *row)
 {
     struct subject_search *s = r->search;
     struct subject_site *site = r->site;
+    if (dr_rows_is_attached(row->table) &&
+        strcmp(row->table->shape.table, site->place->table) != 0) {
+        return; /* the contents of a file go with it */
+    }
     json_t *item = dr_cell_row_json(row);
     json_t *fields =
         site->place->kind == DR_SUBJECT_QDRANT ? fields_of_point(r, item) : json_incref(item);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Keeps GridFS files and their chunks together. The plan lists the files' ids. Each batch of files
- * takes its chunks along (engine/step/attached.c). Runs
- * on the handle's thread. */
+ * takes its chunks along (engine/step/attached.c). Runs on the handle's thread. */
 #include <stdio.h>
 #include <string.h>
 
@@ -23,7 +22,7 @@ bool mongodb_gridfs_sibling(const char *name, const char *suffix, const char *ot
            MONGODB_NS_BYTES;
 }
 
-/* Appends up to FILES_MAX + 1 ids to the array `ids`. */
+/* Appends up to FILES_MAX + 1 ids of files to the array `ids`. `ns` has files or chunks. */
 static enum dr_code read_ids(struct mongodb_store *s, const char *ns, const bson_t *query,
                              bson_t *ids, struct dr_err *err)
 {
@@ -32,14 +31,15 @@ static enum dr_code read_ids(struct mongodb_store *s, const char *ns, const bson
     const char *key = NULL;
     bson_error_t e;
     bson_iter_t it;
+    const char *field = dr_glob_match("*.chunks", ns) ? "files_id" : "_id";
     size_t dot = strcspn(ns, ".");
     (void)snprintf(database, sizeof database, "%.*s", (int)dot, ns);
-    bson_t *opts = BCON_NEW("projection", "{", "_id", BCON_INT32(1), "}", "limit",
+    bson_t *opts = BCON_NEW("projection", "{", field, BCON_INT32(1), "}", "limit",
                             BCON_INT64(FILES_MAX + 1), "readConcern", "{", "level", "local", "}");
     mongoc_read_prefs_t *primary = mongoc_read_prefs_new(MONGOC_READ_PRIMARY);
     mongoc_collection_t *files = mongoc_client_get_collection(s->client, database, ns + dot + 1);
     mongoc_cursor_t *cursor = mongoc_collection_find_with_opts(files, query, opts, primary);
-    for (uint32_t n = 0; mongoc_cursor_next(cursor, &doc) && bson_iter_init_find(&it, doc, "_id");
+    for (uint32_t n = 0; mongoc_cursor_next(cursor, &doc) && bson_iter_init_find(&it, doc, field);
          n++) {
         (void)bson_uint32_to_string(n, &key, digits, sizeof digits);
         (void)bson_append_iter(ids, key, -1, &it);
@@ -179,7 +179,8 @@ static bool selects(const char *job, const char *ns)
 {
     const struct dr_json_span all =
         dr_json_scan_member(dr_json_scan_value(job, strlen(job)), "selections");
-    return dr_json_scan_member(all, strchr(ns, '.') + 1).at != NULL;
+    return strcmp(job, DR_DOCUMENT_WITH_ATTACHED) == 0 ||
+           dr_json_scan_member(all, strchr(ns, '.') + 1).at != NULL;
 }
 
 enum dr_code mongodb_gridfs_attached(void *impl, const struct dr_range *range,
@@ -238,30 +239,82 @@ static enum dr_code is_complete(struct mongodb_store *s, const char *files_ns,
     return rc;
 }
 
-/* This needs no archived file, so it also serves a step that has only chunks, as in a drop. */
-enum dr_code mongodb_reject_surplus(struct mongodb_restorer *r, struct dr_err *err)
+static void pick_parts(struct mongodb_restorer *r, const bson_iter_t *id, bool is_chunk)
 {
-    char files[MONGODB_NS_BYTES];
-    bson_t present = BSON_INITIALIZER;
-    bson_iter_t id, own;
-    if (r->count == 0 || !dr_glob_match("?*.chunks", r->s->coll.name) ||
-        !mongodb_gridfs_sibling(r->s->coll.ns, ".chunks", ".files", files)) {
-        return DR_OK;
+    bson_iter_t own;
+    for (uint32_t k = 0; k < r->count; k++) {
+        r->is_picked[k] |=
+            find_file_id(&r->item[k], is_chunk, &own) && mongodb_compare(&own, id) == 0;
     }
+}
+
+/* The chunks whose file is complete without them. This needs no archived file, so it also serves a
+ * step that has only chunks. */
+static enum dr_code pick_surplus(struct mongodb_restorer *r, const char *files, struct dr_err *err)
+{
+    bson_t present = BSON_INITIALIZER;
+    bson_iter_t id;
     bson_t *query = list_files("_id", r->item, r->count, true);
     enum dr_code rc = read_ids(r->s, files, query, &present, err);
-    memset(r->is_picked, 0, sizeof r->is_picked);
     for (bool is_open = bson_iter_init(&id, &present);
          rc == DR_OK && is_open && bson_iter_next(&id);) {
         bool is_so = false;
         rc = is_complete(r->s, files, &id, &is_so, err);
-        for (uint32_t k = 0; is_so && k < r->count; k++) {
-            r->is_picked[k] |=
-                find_file_id(&r->item[k], true, &own) && mongodb_compare(&own, &id) == 0;
+        if (is_so) {
+            pick_parts(r, &id, true);
         }
     }
     bson_destroy(query);
     bson_destroy(&present);
+    return rc;
+}
+
+/* An upload writes its first chunk first, and the file last. Such a chunk is not ours if our own
+ * first chunk is missing, or our file is empty. Some drivers give an empty file an empty chunk. */
+static enum dr_code pick_uploaded(struct mongodb_restorer *r, const char *chunks, bool is_chunk,
+                                  struct dr_err *err)
+{
+    struct dr_item *first = dr_calloc(r->count, sizeof *first);
+    bson_t found = BSON_INITIALIZER, doc;
+    bson_iter_t id;
+    uint32_t count = 0;
+    if (first == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (uint32_t k = 0; k < r->count; k++) {
+        double number = 0;
+        mongodb_restorer_document(r, k, &doc);
+        first[count] = r->item[k];
+        count += mongodb_number(&doc, is_chunk ? "n" : "length", &number) && number == 0;
+    }
+    bson_t *query = list_files("files_id", first, count, is_chunk);
+    BCON_APPEND(query, "n", BCON_INT32(0), "data", "{", "$ne",
+                BCON_BIN(BSON_SUBTYPE_BINARY, (const uint8_t *)"", 0), "}");
+    const enum dr_code rc = count == 0 ? DR_OK : read_ids(r->s, chunks, query, &found, err);
+    for (bool is_open = bson_iter_init(&id, &found); is_open && bson_iter_next(&id);) {
+        pick_parts(r, &id, is_chunk);
+    }
+    bson_destroy(query);
+    bson_destroy(&found);
+    dr_free(first);
+    return rc;
+}
+
+enum dr_code mongodb_reject_other_files(struct mongodb_restorer *r, struct dr_err *err)
+{
+    char sibling[MONGODB_NS_BYTES];
+    const char *ns = r->s->coll.ns;
+    const bool is_chunk = dr_glob_match("?*.chunks", r->s->coll.name);
+    if (r->count == 0 || !(is_chunk || dr_glob_match("?*.files", r->s->coll.name)) ||
+        !mongodb_gridfs_sibling(ns, is_chunk ? ".chunks" : ".files",
+                                is_chunk ? ".files" : ".chunks", sibling)) {
+        return DR_OK;
+    }
+    memset(r->is_picked, 0, sizeof r->is_picked);
+    enum dr_code rc = pick_uploaded(r, is_chunk ? ns : sibling, is_chunk, err);
+    if (rc == DR_OK && is_chunk) {
+        rc = pick_surplus(r, sibling, err);
+    }
     return rc != DR_OK
                ? rc
                : mongodb_restorer_reject_picked(r, DR_REJECT_PARENT_CONFLICT,

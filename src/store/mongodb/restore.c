@@ -104,7 +104,7 @@ static enum dr_code predict(struct mongodb_restorer *r, struct dr_err *err)
 static enum dr_code screen(struct mongodb_restorer *r, struct dr_err *err)
 {
     static enum dr_code (*const stages[])(struct mongodb_restorer *, struct dr_err *) = {
-        settle_present, mongodb_reject_surplus, reject_late_ids, mongodb_reject_expired,
+        settle_present, mongodb_reject_other_files, reject_late_ids, mongodb_reject_expired,
         predict,        mongodb_reject_overflow};
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < sizeof stages / sizeof stages[0]; i++) {
@@ -118,7 +118,8 @@ static bool needs_screening(struct mongodb_restorer *r)
 {
     return r->is_dry || r->s->emptied_epoch != r->s->coll.epoch || mongodb_has_expiry(r) ||
            mongodb_is_true(r->listed, "options.capped") || pick(r, has_late_id) ||
-           pick(r, has_empty_timestamp) || dr_glob_match("*.chunks", r->s->coll.name);
+           pick(r, has_empty_timestamp) || dr_glob_match("*.chunks", r->s->coll.name) ||
+           dr_glob_match("*.files", r->s->coll.name);
 }
 
 /* ---- the insert ---- */

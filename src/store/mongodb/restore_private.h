@@ -77,8 +77,8 @@ bool mongodb_has_expiry(const struct mongodb_restorer *r);
 DR_MUST enum dr_code mongodb_reject_expired(struct mongodb_restorer *r, struct dr_err *err);
 DR_MUST enum dr_code mongodb_reject_overflow(struct mongodb_restorer *r, struct dr_err *err);
 
-/* ---- gridfs.c: the same for chunks whose file is complete without them ---- */
-DR_MUST enum dr_code mongodb_reject_surplus(struct mongodb_restorer *r, struct dr_err *err);
+/* ---- gridfs.c: the same for the parts of a file whose _id another file or upload has ---- */
+DR_MUST enum dr_code mongodb_reject_other_files(struct mongodb_restorer *r, struct dr_err *err);
 
 /* ---- restore_predict.c ---- */
 /* Rejects the open documents that an insert would fail for, by reading alone. Sweeps. */

@@ -47,6 +47,9 @@ struct dr_document_ops {
                         struct dr_str *out);
 };
 
+/* The spec of a range that takes all files of a collection, each with its chunks. */
+#define DR_DOCUMENT_WITH_ATTACHED "{\"chunks\":true}"
+
 /* The collection that would have the chunks of the files in `name`, in the arena; or NULL. */
 const char *dr_document_attached_name(const char *name, struct dr_arena *a);
 /* Whether a batch's schema, which may be NULL, describes such a collection. */

@@ -167,6 +167,19 @@ static enum dr_code record_cleanup(struct dr_queue *q, const struct dr_lease *l,
                     l->cleanup);
 }
 
+static enum dr_code run_add_cleanup(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    return record_cleanup(q, job->arg, err);
+}
+
+enum dr_code dr_queue_add_cleanup(struct dr_queue *q, const struct dr_lease *l, const char *command,
+                                  struct dr_err *err)
+{
+    struct dr_lease with_cleanup = *l;
+    with_cleanup.cleanup = (char *)command;
+    return dr_q_commit(q, run_add_cleanup, &with_cleanup, err);
+}
+
 static enum dr_code take_step(struct dr_queue *q, struct lease_work *w, const struct active_op *op,
                               int64_t step_id, struct dr_err *err)
 {
