@@ -4,12 +4,14 @@
 #include "store/shard.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <string.h>
 
+#include "base/hash.h"
 #include "store/shard_admin.h"
 #include "store/store_private.h"
 
-enum { OWNER_BYTES_MAX = 64, TABLE_BYTES_MAX = 64, LOOKS_MAX = 4 };
+enum { OWNER_BYTES_MAX = 64, STEM_KEPT_BYTES = 24, LOOKS_MAX = 4 };
 
 /* This prefix is reserved for drover's logs, held tables and records. */
 static const char reserved[] = "drover_";
@@ -51,14 +53,44 @@ static bool is_uuid_like(const char *text)
     return n > 0 && n <= OWNER_BYTES_MAX && text[n] == '\0';
 }
 
+/* The "z" replaces a lower character, so that a stem sorts after its table, as a swap needs. */
+struct dr_shard_name dr_shard_stem(const char *table, const char *suffix)
+{
+    struct dr_shard_name name;
+    const size_t bytes = strlen(table);
+    if (bytes <= DR_SHARD_STEM_BYTES_MAX) {
+        (void)snprintf(name.text, sizeof name.text, "%s%s", table, suffix);
+        return name;
+    }
+    int kept = STEM_KEPT_BYTES;
+    while (kept > 0 && table[kept] == 'z') {
+        kept--;
+    }
+    (void)snprintf(name.text, sizeof name.text, "%.*sz_%08x%s", kept, table,
+                   (unsigned)dr_fnv1a(DR_FNV_START, table, bytes), suffix);
+    return name;
+}
+
+struct dr_shard_name dr_shard_short_name(const struct dr_shard_id *id)
+{
+    const bool is_table = id->table != NULL && strcmp(id->name, id->table) == 0;
+    return is_table ? dr_shard_stem(id->table, "") : dr_shard_stem("", id->name);
+}
+
+bool dr_shard_is_whole(const struct dr_shard_id *id, const char *suffix)
+{
+    return strcmp(id->name, id->table) == 0 ||
+           strcmp(id->name, dr_shard_stem(id->table, suffix).text) == 0;
+}
+
 enum dr_code dr_shard_check_name(const char *name, struct dr_err *err)
 {
-    if (!is_name(name, DR_SHARD_NAME_BYTES_MAX) ||
+    if (!is_name(name, DR_SHARD_TABLE_BYTES_MAX) ||
         strncmp(name, reserved, sizeof reserved - 1) == 0) {
         return dr_fail(err, DR_INPUT,
                        "\"%.64s\" is not a valid name for a shard: letters, digits and _, at most "
                        "%d, not beginning with a digit or %s",
-                       name == NULL ? "" : name, DR_SHARD_NAME_BYTES_MAX, reserved);
+                       name == NULL ? "" : name, DR_SHARD_TABLE_BYTES_MAX, reserved);
     }
     return DR_OK;
 }
@@ -73,9 +105,13 @@ enum dr_code dr_shard_check_id(const struct dr_store *s, const struct dr_shard_i
     if (rc != DR_OK) {
         return rc;
     }
-    if (!is_name(id->table, TABLE_BYTES_MAX)) {
+    if (!is_name(id->table, DR_SHARD_TABLE_BYTES_MAX)) {
         return dr_fail(err, DR_INPUT, "shard %s: \"%.80s\" is not a valid name for a table",
                        id->name, id->table == NULL ? "" : id->table);
+    }
+    if (strlen(dr_shard_short_name(id).text) > DR_SHARD_NAME_BYTES_MAX) {
+        return dr_fail(err, DR_INPUT, "shard %s: its name is longer than %d bytes", id->name,
+                       DR_SHARD_NAME_BYTES_MAX);
     }
     if (!is_uuid_like(id->owner) || !is_uuid_like(id->operation)) {
         return dr_fail(err, DR_INPUT, "shard %s: owner and operation have to be uuids", id->name);

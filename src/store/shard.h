@@ -44,6 +44,8 @@
 #include "store/store.h"
 
 enum { DR_SHARD_NAME_BYTES_MAX = 50, DR_SHARD_FENCE_WAIT_MS = 2000, DR_SHARD_TARGETS_MAX = 16 };
+/* The longest name of a sharded table, and the longest that derived names repeat in full. */
+enum { DR_SHARD_TABLE_BYTES_MAX = 64, DR_SHARD_STEM_BYTES_MAX = 40 };
 
 /* Followed by the owner, this begins the comment of every table that drover makes on a server. */
 #define DR_SHARD_STAMP "drover:"
@@ -148,6 +150,17 @@ struct dr_shard_ops {
     enum dr_code (*arm_fence)(void *impl, const struct dr_shard_id *s, struct dr_err *err);
     const struct dr_shard_layout_ops *layout; /* store/shard_layout.h */
 };
+
+struct dr_shard_name {
+    char text[DR_SHARD_TABLE_BYTES_MAX + 1];
+};
+/* The table's stem with a suffix. The stem is the table's name, or for a long one its beginning and
+ * a hash. Users' databases hold these names, so the result must never change. Pure. */
+struct dr_shard_name dr_shard_stem(const char *table, const char *suffix);
+/* What stands for id->name in derived names: the stem if that is the table's own name. */
+struct dr_shard_name dr_shard_short_name(const struct dr_shard_id *id);
+/* Whether id->name is the table's own name, or its stem with this suffix. */
+bool dr_shard_is_whole(const struct dr_shard_id *id, const char *suffix);
 
 /* The same through a handle: checks names, counts and times. DR_UNSUPPORTED where the adapter has
  * no shards; DR_INPUT where source and targets are of different adapters. */

@@ -70,7 +70,7 @@ DR_MUST enum dr_code dr_shard_change(struct dr_store *s, const struct dr_shard_i
 #define DR_FRONT_SPARE "_dr_front"
 
 struct dr_front {
-    struct dr_shard_id id; /* its name is that of the sharded table, or that and DR_FRONT_SPARE */
+    struct dr_shard_id id; /* its name is that of the sharded table, or a stem and DR_FRONT_SPARE */
     json_t *tables;        /* the name of each shard */
     json_t *urls;          /* of the node of each shard */
     json_t *node_urls;     /* of all nodes that may get a shard */

@@ -2,7 +2,7 @@
 /* The ordinary table that a sharded one comes from or goes back to, on PostgreSQL and MariaDB.
  *
  * The application's name belongs either to the plain table or to the front. The other of the two is
- * *parked* beside it under the name with a suffix, and a *swap* exchanges them. Under both names
+ * *parked* beside it under the stem with a suffix, and a *swap* exchanges them. Under both names
  * the plain table is on record like a shard, but it has no stamp, and it has one log.
  * dr_shard_ensure without a definition only records such a name, and dr_shard_drop only forgets the
  * application's.
@@ -34,9 +34,8 @@ DR_MUST enum dr_code dr_plain_describe(struct dr_store *s, const struct dr_shard
                                        json_t **out, struct dr_err *err);
 /* DR_REFUSED if the server cannot take part in a swap, or cannot become a front. */
 DR_MUST enum dr_code dr_plain_check_server(struct dr_store *s, bool is_front, struct dr_err *err);
-/* DR_EXISTS if the database has a table with id->table and this suffix as its name. */
-DR_MUST enum dr_code dr_plain_check_free(struct dr_store *s, const struct dr_shard_id *id,
-                                         const char *suffix, struct dr_err *err);
+/* DR_EXISTS if the database has a table of this name. */
+DR_MUST enum dr_code dr_plain_check_free(struct dr_store *s, const char *name, struct dr_err *err);
 /* The statements that make the empty table `name` like id->name, for dr_shard_ensure_as. One of the
  * two is the plain table and the other a shard. */
 DR_MUST enum dr_code dr_plain_definition(struct dr_store *s, const struct dr_shard_id *id,

@@ -100,7 +100,15 @@ const char *admin_literal(struct admin_script *x, const char *text)
 
 const char *admin_fill(struct admin_script *x, const char *text)
 {
+    const struct dr_shard_name part = dr_shard_short_name(x->id);
+    text = admin_replace(x, text, "_{shard}", admin_format(x, "_%s", part.text));
+    text = admin_replace(x, text, "{shard}_", admin_format(x, "%s_", part.text));
     return admin_replace(x, text, "{shard}", x->id->name);
+}
+
+const char *admin_stem(struct admin_script *x, const char *suffix)
+{
+    return keep_text(x, dr_shard_stem(x->id->table, suffix).text);
 }
 
 const char *admin_at(const json_t *list, size_t i)
@@ -158,10 +166,7 @@ json_t *admin_comment(struct admin_script *x, const char *table)
 
 bool admin_is_front(const struct admin_script *x)
 {
-    const size_t bytes = strlen(x->id->table);
-    const char *name = x->id->name;
-    return strncmp(name, x->id->table, bytes) == 0 &&
-           (name[bytes] == '\0' || strcmp(name + bytes, DR_FRONT_SPARE) == 0);
+    return dr_shard_is_whole(x->id, DR_FRONT_SPARE);
 }
 
 void admin_ensure_table(struct admin_script *x, const char *table, const char *columns)

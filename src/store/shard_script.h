@@ -32,7 +32,9 @@ const char *admin_take(struct admin_script *x, struct dr_str *text); /* releases
 const char *admin_literal(struct admin_script *x, const char *text);
 const char *admin_replace(struct admin_script *x, const char *text, const char *what,
                           const char *with);
-const char *admin_fill(struct admin_script *x, const char *text); /* replaces {shard} */
+/* Replaces {shard}. Next to a _, it is part of another name and gets dr_shard_short_name. */
+const char *admin_fill(struct admin_script *x, const char *text);
+const char *admin_stem(struct admin_script *x, const char *suffix); /* dr_shard_stem of the table */
 void admin_exec(struct admin_script *x, const char *statement);
 void admin_exec_all(struct admin_script *x, const json_t *statements); /* ignores their rows */
 

@@ -229,10 +229,10 @@ def a_duplicate_is_not_lost_on_the_way_back(site):
 # --- other shapes -----------------------------------------------------------------------------------
 
 def a_table_in_a_schema_keeps_its_shape(site):
-    """With a composite key, and on PostgreSQL with shards that stay in the application's database."""
+    """With the longest name, a composite key, and on PostgreSQL with shards in the application's database."""
     is_postgres = site.kind == "postgres"
-    table = "sales.Lines" if is_postgres else "shop.Lines"
-    quoted = 'sales."Lines"' if is_postgres else "shop.`Lines`"
+    name = "Lines".ljust(63 if is_postgres else 64, "z")
+    table, quoted = (f"sales.{name}", f'sales."{name}"') if is_postgres else (f"shop.{name}", f"shop.`{name}`")
     columns = f"code VARCHAR(9), n {'SERIAL' if is_postgres else 'INT'}, body TEXT, PRIMARY KEY (code, n)"
     site.ask(*["CREATE SCHEMA sales"] * is_postgres, f"CREATE TABLE {quoted} ({columns})",
              f"CREATE INDEX {'long_' * 12} ON {quoted} (n)",
@@ -240,8 +240,10 @@ def a_table_in_a_schema_keeps_its_shape(site):
     before = definition(site, quoted), sorted(site.ask(f"SELECT * FROM {quoted}"))
     site.drover.must(*site.distribute(table, shards=3, nodes=("shop", "n1") if is_postgres else ("n1",)))
     must(len(site.ask(f"SELECT n FROM {quoted} WHERE code = 'é3'")) == 7, "rows are in the wrong shard")
-    site.drover.must("table", "reshard", "Lines", "--shards", 2, "--hold", "0s", *PATIENT, *YES)
-    site.drover.must(*site.undistribute("other.Lines"), wanted=NOT_FOUND)
+    shard = site.drover.tables()[name]["shards"][0]["table"]
+    must(shard == {"postgres": "Linez_0b884fe8_s0", "mariadb": "Linez_989f3516_s0"}[site.kind], f"the shard is called {shard}")
+    site.drover.must("table", "reshard", name, "--shards", 2, "--hold", "0s", *PATIENT, *YES)
+    site.drover.must(*site.undistribute(f"other.{name}"), wanted=NOT_FOUND)
     site.drover.must(*site.undistribute(table))
     after = definition(site, quoted), sorted(site.ask(f"SELECT * FROM {quoted}"))
     must(after == before, f"differences: {set(after[0]) ^ set(before[0])}")

@@ -174,8 +174,8 @@ enum dr_code dr_front_drop(struct dr_store *s, const struct dr_front *f, struct 
 {
     struct admin_script x = admin_begin(s, &f->id, err);
     if (admin_is_stamped(&x)) {
-        admin_exec(&x,
-                   admin_replace(&x, admin_fill(&x, engine_of(&x)->drop), "{table}", f->id.table));
+        admin_exec(&x, admin_replace(&x, admin_fill(&x, engine_of(&x)->drop), "{stem}",
+                                     admin_stem(&x, "")));
     }
     bool is_gone = x.rc == DR_OK;
     drop_servers_except(&x, NULL);

@@ -122,20 +122,21 @@ static void add_partition(struct admin_script *x, struct admin_layout layout, si
 static void guard_writes(struct admin_script *x)
 {
     const char *table = x->id->name;
+    const char *stem = admin_stem(x, "");
     const char *key = admin_text(
         x,
         "SELECT quote_ident(attname) FROM pg_partitioned_table JOIN pg_attribute ON (attrelid, "
         "attnum) = (partrelid, partattrs[0]) WHERE partrelid = '\"%s\"'::regclass",
         table);
-    admin_exec(x, admin_replace(x, postgres_writes_sql, "{table}", x->id->table));
+    admin_exec(x, admin_replace(x, postgres_writes_sql, "{stem}", stem));
     admin_run(x,
               "CREATE OR REPLACE TRIGGER drover_writes BEFORE INSERT OR UPDATE OR DELETE ON \"%s\" "
               "EXECUTE FUNCTION \"" KEY_GUARD "%s\"()",
-              table, x->id->table);
+              table, stem);
     admin_run(x,
               "CREATE OR REPLACE TRIGGER drover_key BEFORE UPDATE OF %s ON \"%s\" EXECUTE FUNCTION "
               "\"" KEY_GUARD "%s\"('%s')",
-              key, table, x->id->table, admin_stamp(x));
+              key, table, stem, admin_stamp(x));
     admin_run(x,
               "ALTER TABLE ONLY \"%s\" ENABLE ALWAYS TRIGGER drover_key, ENABLE ALWAYS TRIGGER "
               "drover_writes",
@@ -145,6 +146,7 @@ static void guard_writes(struct admin_script *x)
 void admin_enforce_policies(struct admin_script *x, const char *front)
 {
     const char *statement = admin_replace(x, postgres_policies_sql, "{shard}", front);
+    statement = admin_replace(x, statement, "{stem}", admin_stem(x, ""));
     admin_exec(x, admin_replace(x, statement, "{table}", x->id->table));
 }
 
@@ -158,7 +160,7 @@ static void declare_key(struct admin_script *x, struct admin_script *model)
         admin_run(x,
                   "ALTER TABLE ONLY \"%s\" DROP CONSTRAINT IF EXISTS \"" KEY_GUARD
                   "%s\", ADD CONSTRAINT \"" KEY_GUARD "%s\" %s",
-                  x->id->name, x->id->table, x->id->table, key);
+                  x->id->name, admin_stem(x, ""), admin_stem(x, ""), key);
     }
 }
 

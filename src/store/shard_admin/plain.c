@@ -57,9 +57,7 @@ static const struct {
 
 bool dr_plain_is_named(const struct dr_shard_id *id)
 {
-    size_t bytes = strlen(id->table);
-    return strncmp(id->name, id->table, bytes) == 0 &&
-           (id->name[bytes] == '\0' || strcmp(id->name + bytes, DR_PARKED_PLAIN) == 0);
+    return dr_shard_is_whole(id, DR_PARKED_PLAIN);
 }
 
 static const char *ask(struct admin_script *x, const char *query)
@@ -143,11 +141,9 @@ enum dr_code dr_plain_check_server(struct dr_store *s, bool is_front, struct dr_
     return admin_end(&x);
 }
 
-enum dr_code dr_plain_check_free(struct dr_store *s, const struct dr_shard_id *id,
-                                 const char *suffix, struct dr_err *err)
+enum dr_code dr_plain_check_free(struct dr_store *s, const char *name, struct dr_err *err)
 {
-    struct admin_script x = admin_begin(s, id, err);
-    const char *name = admin_format(&x, "%s%s", id->table, suffix);
+    struct admin_script x = admin_begin(s, NULL, err);
     if (json_array_size(admin_comment(&x, name)) > 0) {
         x.rc = dr_fail(err, DR_EXISTS, "the name %s is needed, and a table has it; rename that one",
                        name);
@@ -164,7 +160,7 @@ static json_t *ask_about_indexes(struct admin_script *x, const char *query, cons
     const char *text =
         admin_with_settings(x, admin_format(x, "%s%s", postgres_indexes_named_sql, query));
     text = admin_replace(x, admin_replace(x, text, "{stem}", stem), "{new}", name);
-    return admin_query(x, admin_replace(x, text, "{table}", x->id->table));
+    return admin_query(x, admin_replace(x, text, "{table}", admin_stem(x, "")));
 }
 
 /* SHOW CREATE TABLE has a line for each column and constraint, and then one for the options. Of two
@@ -173,8 +169,8 @@ static const char *mariadb_likeness(struct admin_script *x, const char *name, co
 {
     const char *line = strchr(ask(x, "SHOW CREATE TABLE \"{shard}\""), '\n');
     const char *comment = admin_at(admin_comment(x, x->id->name), 0);
-    const char *of_shard = admin_format(x, " \"%s_", x->id->name); /* begins names of indexes */
-    const char *of_table = admin_format(x, " \"%s_", x->id->table);
+    const char *of_shard = admin_fill(x, " \"{shard}_"); /* begins names of indexes */
+    const char *of_table = admin_format(x, " \"%s", admin_stem(x, "_"));
     const char *separator = "";
     struct dr_str out;
     dr_str_init(&out);
@@ -266,8 +262,7 @@ enum dr_code dr_plain_name_indexes(struct dr_store *s, const struct dr_shard_id 
         "IS NULL";
     struct admin_script x = admin_begin(s, id, err);
     if (x.dialect == ADMIN_POSTGRES) {
-        const char *stem = admin_format(&x, "%s" DR_PARKED_PLAIN, id->table);
-        admin_exec_all(&x, ask_about_indexes(&x, renames, stem, ""));
+        admin_exec_all(&x, ask_about_indexes(&x, renames, admin_stem(&x, DR_PARKED_PLAIN), ""));
     }
     return admin_end(&x);
 }

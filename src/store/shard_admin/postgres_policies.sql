@@ -3,15 +3,15 @@
 -- does, but only while it has row security: a trigger for each row makes writes slower.
 DO $policies$BEGIN
 IF NOT (SELECT relrowsecurity FROM pg_class WHERE oid = '"{shard}"'::regclass) THEN
-    IF to_regprocedure('"drover_policies_{table}"()') IS NOT NULL THEN
-        DROP FUNCTION "drover_policies_{table}"() CASCADE;
+    IF to_regprocedure('"drover_policies_{stem}"()') IS NOT NULL THEN
+        DROP FUNCTION "drover_policies_{stem}"() CASCADE;
     END IF;
     RETURN;
 ELSIF EXISTS (SELECT FROM pg_trigger WHERE (tgrelid, tgname, tgenabled) = ('"{shard}"'::regclass, 'drover_policies', 'A')) THEN
     RETURN;
 END IF;
 -- The functions of a policy need the writer's search path, so this one names the schema of all that it uses, and has no operators.
-CREATE OR REPLACE FUNCTION "drover_policies_{table}"() RETURNS trigger LANGUAGE plpgsql AS $$
+CREATE OR REPLACE FUNCTION "drover_policies_{stem}"() RETURNS trigger LANGUAGE plpgsql AS $$
 DECLARE
     front pg_catalog.oid := pg_catalog.pg_partition_root(TG_RELID);
     is_update boolean := pg_catalog.texteq(TG_OP, 'UPDATE');
@@ -46,6 +46,6 @@ BEGIN
     END LOOP;
     RETURN NULL;
 END$$;
-CREATE OR REPLACE TRIGGER drover_policies AFTER INSERT OR UPDATE ON "{shard}" FOR EACH ROW EXECUTE FUNCTION "drover_policies_{table}"();
+CREATE OR REPLACE TRIGGER drover_policies AFTER INSERT OR UPDATE ON "{shard}" FOR EACH ROW EXECUTE FUNCTION "drover_policies_{stem}"();
 ALTER TABLE "{shard}" ENABLE ALWAYS TRIGGER drover_policies;
 END$policies$

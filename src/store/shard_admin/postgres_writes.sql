@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: Apache-2.0
 -- The function of a front's two triggers. It refuses writes that would change other rows than in a plain table.
 -- A trigger sees only the statement's text, so the plan still lists these kinds (front_limits.c).
-CREATE OR REPLACE FUNCTION "drover_key_{table}"() RETURNS trigger LANGUAGE plpgsql
+CREATE OR REPLACE FUNCTION "drover_key_{stem}"() RETURNS trigger LANGUAGE plpgsql
 SET search_path = pg_catalog, pg_temp SET standard_conforming_strings = on AS $guard$
 DECLARE
     own text := format('(?:%s\.)?%s\M(?![.$])', regexp_replace(lower(TG_TABLE_SCHEMA), '\W', '.', 'g'), lower(TG_TABLE_NAME));

@@ -49,7 +49,7 @@ static void drop_sentries(struct admin_script *x)
 {
     static const char *const suffixes[] = {DR_PARKED_PLAIN, DR_FRONT_SPARE};
     for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++) {
-        const char *name = admin_format(x, "%s%s", x->id->table, suffixes[i]);
+        const char *name = admin_stem(x, suffixes[i]);
         if (is_sentry(x, name)) {
             admin_run(x, "DROP TABLE \"%s\"", name);
         }
@@ -93,7 +93,7 @@ static bool is_plain(struct admin_script *x)
     if (json_array_size(admin_comment(x, x->id->name)) == 0 || admin_is_stamped(x)) {
         return false;
     }
-    const char *parked = admin_format(x, "%s" DR_PARKED_PLAIN, x->id->table);
+    const char *parked = admin_stem(x, DR_PARKED_PLAIN);
     if (json_array_size(admin_comment(x, parked)) > 0) {
         x->rc = dr_fail(x->err, DR_CONFLICT, "another table has taken the name %s; rename it",
                         x->id->name);
@@ -109,10 +109,11 @@ enum dr_code dr_swap_is_plain(struct dr_store *s, const struct dr_shard_id *id, 
     take_turn(&x);
     *out = is_plain(&x);
     if (x.dialect == ADMIN_POSTGRES && /* a failed swap has left its mirror */
-        admin_text(&x, "SELECT to_regprocedure('" MIRROR "')::text", id->table)[0] != '\0') {
+        admin_text(&x, "SELECT to_regprocedure('" MIRROR "')::text", admin_stem(&x, ""))[0] !=
+            '\0') {
         admin_run(&x, "SET LOCAL lock_timeout = %u", id->lock_ms);
         admin_run(&x, "LOCK TABLE \"%s\" IN ACCESS EXCLUSIVE MODE", id->table);
-        admin_run(&x, "DROP FUNCTION " MIRROR " CASCADE", id->table);
+        admin_run(&x, "DROP FUNCTION " MIRROR " CASCADE", admin_stem(&x, ""));
         admin_exec(&x, "DISCLOSE");
         admin_exec(&x, "COMMIT");
     }
@@ -157,8 +158,8 @@ static void lock_postgres(struct exchange *e)
         "v "
         "ON v.oid = ev_class AND relkind = 'v' WHERE refobjid = '\"{shard}\"'::regclass";
     struct admin_script *x = &e->lock;
-    admin_run(x, "LOCK TABLE \"%s%s\" IN SHARE UPDATE EXCLUSIVE MODE", x->id->table,
-              e->swap->is_to_plain ? DR_PARKED_PLAIN : "");
+    admin_run(x, "LOCK TABLE \"%s\" IN SHARE UPDATE EXCLUSIVE MODE",
+              e->swap->is_to_plain ? e->coming : x->id->table);
     admin_run(x, "SET LOCAL idle_in_transaction_session_timeout = %u", SILENCE_MS + x->id->lock_ms);
     admin_run(x, "SET LOCAL lock_timeout = %u", x->id->lock_ms);
     if (e->leaving != NULL) {
@@ -224,7 +225,7 @@ static void swap_postgres(struct exchange *e)
     check_turn(e, x);
     lock_postgres(e);
     if (has_mirror) { /* without IF EXISTS: another try may have removed it */
-        admin_run(x, "DROP FUNCTION " MIRROR " CASCADE", x->id->table);
+        admin_run(x, "DROP FUNCTION " MIRROR " CASCADE", admin_stem(x, ""));
     } else {
         drain(e);
     }
@@ -400,9 +401,8 @@ enum dr_code dr_swap_run(const struct dr_swap *w, struct dr_err *err)
                          .lock = admin_begin(w->is_to_plain ? w->second : w->store, &w->id, err),
                          .free =
                              admin_begin(w->is_to_plain ? w->store : w->second, &w->id, &free_err)};
-    const char *plain = admin_format(&e.lock, "%s" DR_PARKED_PLAIN, w->id.table);
-    const char *front =
-        w->has_front ? admin_format(&e.lock, "%s" DR_FRONT_SPARE, w->id.table) : NULL;
+    const char *plain = admin_stem(&e.lock, DR_PARKED_PLAIN);
+    const char *front = w->has_front ? admin_stem(&e.lock, DR_FRONT_SPARE) : NULL;
     e.coming = w->is_to_plain ? plain : front;
     e.leaving = w->is_to_plain ? front : plain;
     admin_exec(&e.lock, "ENCLOSE");

@@ -203,7 +203,7 @@ static enum dr_code make_trigger(struct sql_store *s, const struct dr_shard_id *
 {
     char name[SQL_SHARD_NAME_BYTES];
     struct dr_str text;
-    char *log = sql_shard_place(s, a, SQL_SHARD_LOG, id->name);
+    char *log = sql_shard_place(s, a, SQL_SHARD_LOG, dr_shard_short_name(id).text);
     char *trigger = NULL;
     name_trigger(id, what, event, name, sizeof name);
     trigger = sql_shard_place(s, a, "", name);

@@ -328,10 +328,10 @@ static enum dr_code capture_on(struct sql_store *s, const struct dr_shard_id *id
 static enum dr_code drop_log(struct sql_store *s, const struct dr_shard_id *id,
                              const struct sql_shard_thing *log, struct dr_err *err)
 {
-    enum dr_code rc =
-        s->is_pg ? DR_OK
-                 : sql_shard_exec(s->db, NULL, err,
-                                  "DROP TABLE IF EXISTS \"" SQL_SHARD_ROUTER "%s\"", id->name);
+    enum dr_code rc = s->is_pg ? DR_OK
+                               : sql_shard_exec(s->db, NULL, err,
+                                                "DROP TABLE IF EXISTS \"" SQL_SHARD_ROUTER "%s\"",
+                                                dr_shard_short_name(id).text);
     return rc == DR_OK && log->exists
                ? sql_shard_exec(s->db, NULL, err, "DROP TABLE %s", log->quoted)
                : rc;

@@ -182,18 +182,19 @@ static enum dr_code make_function(struct sql_store *s, const struct dr_shard_id 
 {
     int64_t strangers = 0;
     struct dr_str text;
-    char *log = sql_shard_place(s, a, SQL_SHARD_LOG, id->name);
-    char *function = sql_shard_place(s, a, function_of[what], id->name);
+    char *log = sql_shard_place(s, a, SQL_SHARD_LOG, dr_shard_short_name(id).text);
+    char *function = sql_shard_place(s, a, function_of[what], dr_shard_short_name(id).text);
     char *schema = sql_shard_literal(s, a, s->info->schema);
     if (log == NULL || function == NULL || schema == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = sql_shard_number(s->db, &strangers, err,
-                                       "SELECT count(*) FROM pg_catalog.pg_proc p JOIN "
-                                       "pg_catalog.pg_namespace n ON n.oid = p.pronamespace WHERE "
-                                       "n.nspname = %s AND p.proname = '%s%s' AND strpos(p.prosrc, "
-                                       "'" SQL_SHARD_STAMP "%s') = 0",
-                                       schema, function_of[what], id->name, id->owner);
+    enum dr_code rc =
+        sql_shard_number(s->db, &strangers, err,
+                         "SELECT count(*) FROM pg_catalog.pg_proc p JOIN "
+                         "pg_catalog.pg_namespace n ON n.oid = p.pronamespace WHERE "
+                         "n.nspname = %s AND p.proname = '%s%s' AND strpos(p.prosrc, "
+                         "'" SQL_SHARD_STAMP "%s') = 0",
+                         schema, function_of[what], dr_shard_short_name(id).text, id->owner);
     if (rc == DR_OK && strangers > 0) {
         rc = dr_fail(err, DR_EXISTS, "function %s is not ours; it is left alone", function);
     }
@@ -219,7 +220,7 @@ static enum dr_code make_triggers(struct sql_store *s, const struct dr_shard_id 
 {
     const char *name = trigger_of[what];
     const char *when = what == SQL_SHARD_CAPTURE ? "AFTER" : "BEFORE";
-    char *function = sql_shard_place(s, a, function_of[what], id->name);
+    char *function = sql_shard_place(s, a, function_of[what], dr_shard_short_name(id).text);
     if (function == NULL) {
         return dr_fail_nomem(err);
     }
@@ -300,7 +301,7 @@ enum dr_code sql_shard_functions_drop(struct sql_store *s, const struct dr_shard
     enum dr_code rc = schema == NULL ? dr_fail_nomem(err) : DR_OK;
     for (size_t i = 0; rc == DR_OK && i < 2; i++) {
         int64_t unused = 0;
-        char *function = sql_shard_place(s, a, function_of[i], id->name);
+        char *function = sql_shard_place(s, a, function_of[i], dr_shard_short_name(id).text);
         rc = function == NULL
                  ? dr_fail_nomem(err)
                  : sql_shard_number(
@@ -310,7 +311,7 @@ enum dr_code sql_shard_functions_drop(struct sql_store *s, const struct dr_shard
                        "%s AND p.proname = '%s%s' AND strpos(p.prosrc, '" SQL_SHARD_STAMP
                        "%s') > 0 AND NOT EXISTS (SELECT FROM pg_catalog.pg_trigger g WHERE "
                        "g.tgfoid = p.oid)",
-                       schema, function_of[i], id->name, id->owner);
+                       schema, function_of[i], dr_shard_short_name(id).text, id->owner);
         if (rc == DR_OK && unused > 0) {
             rc = sql_shard_exec(s->db, NULL, err, "DROP FUNCTION IF EXISTS %s()", function);
         }

@@ -111,9 +111,11 @@ enum dr_code sql_shard_look(struct sql_store *s, const struct dr_shard_id *id,
 {
     bool is_there = false;
     struct taken taken = {.a = a, .t = out};
+    const struct dr_shard_name part = dr_shard_short_name(id);
+    const char *name = role == SQL_SHARD ? id->name : part.text;
     *out = (struct sql_shard_thing){0};
-    out->table = dr_arena_printf(a, "%s%s", role_prefix[role], id->name);
-    out->quoted = sql_shard_place(s, a, role_prefix[role], id->name);
+    out->table = dr_arena_printf(a, "%s%s", role_prefix[role], name);
+    out->quoted = sql_shard_place(s, a, role_prefix[role], name);
     char *records = sql_shard_place(s, a, "", SQL_SHARD_RECORDS);
     if (out->table == NULL || out->quoted == NULL || records == NULL) {
         return dr_fail_nomem(err);

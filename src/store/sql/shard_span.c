@@ -61,7 +61,8 @@ static enum dr_code list(const struct dr_shard_place *p, struct dr_shard_span *s
                          uint64_t rows_max, struct dr_shard_rows *rows, struct dr_err *err)
 {
     struct view v;
-    const char *log = sql_shard_place(p->impl, span->arena, SQL_SHARD_LOG, p->id.name);
+    const char *log =
+        sql_shard_place(p->impl, span->arena, SQL_SHARD_LOG, dr_shard_short_name(&p->id).text);
     enum dr_code rc = log == NULL ? dr_fail_nomem(err) : open_view(p, span, &v, err);
     return rc == DR_OK
                ? shard_list_range(v.s, &v.table, is_log ? log : NULL, &v.range, rows_max, rows, err)

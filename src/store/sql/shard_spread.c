@@ -342,7 +342,8 @@ enum dr_code shard_spread_log(struct dr_shard_spread *x, struct dr_err *err)
         x->budget->items_max < ENTRIES_MAX ? x->budget->items_max : ENTRIES_MAX;
     enum dr_code rc = begin_batch(&b, x, err);
     if (rc == DR_OK) {
-        b.taken.log = sql_shard_place(b.m.source, b.m.arena, SQL_SHARD_LOG, b.m.id->name);
+        b.taken.log =
+            sql_shard_place(b.m.source, b.m.arena, SQL_SHARD_LOG, dr_shard_short_name(b.m.id).text);
         rc = b.taken.log == NULL ? dr_fail_nomem(err) : shard_entries_left(&b.taken, &x->left, err);
     }
     if (rc == DR_OK && x->left > 0) {

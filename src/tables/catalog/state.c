@@ -7,6 +7,7 @@
 
 #include "base/str.h"
 #include "base/url.h"
+#include "store/shard.h"
 #include "tables/catalog/table_private.h"
 
 enum { TABLE_BLOCK_BYTES = 1024 };
@@ -49,8 +50,8 @@ bool dr_table_has_front(const struct dr_table_info *t)
 void dr_table_stem(const char *table, uint32_t generation, char out[DR_TABLE_STEM_BYTES])
 {
     const char suffix[] = {'_', 'g', (char)('0' + generation), '\0'};
-    (void)snprintf(out, DR_TABLE_STEM_BYTES, "%.*s%s", DR_TABLE_NAME_BYTES_MAX, table,
-                   generation == 0 ? "" : suffix);
+    (void)snprintf(out, DR_TABLE_STEM_BYTES, "%s",
+                   dr_shard_stem(table, generation == 0 ? "" : suffix).text);
 }
 
 /* --- counting --- */

@@ -41,7 +41,7 @@ enum {
     DR_TABLES_MAX = 10000,
     DR_TABLE_SHARDS_MAX = 3000,
     DR_TABLE_NODES_MAX = 256,
-    DR_TABLE_NAME_BYTES_MAX = 40, /* the shard's name adds "_s2999" */
+    DR_TABLE_NAME_BYTES_MAX = 64,
     DR_TABLE_GENERATION_MAX = 9,
     DR_TABLE_STEM_BYTES = DR_TABLE_NAME_BYTES_MAX + sizeof "_g9",
     DR_TABLE_NODE_BYTES_MAX = 120, /* of a node's name */

@@ -36,7 +36,7 @@ struct course {
     struct table_plan_planner *p;
     const json_t *facts; /* of the survey, see runner/plain_survey.c */
     const char *home;    /* the node of the plain table */
-    const char *parked_plain, *parked_front;
+    struct dr_shard_name parked_plain, parked_front;
 };
 
 static struct course course_of(struct table_plan_planner *p)
@@ -45,8 +45,8 @@ static struct course course_of(struct table_plan_planner *p)
     return (struct course){.p = p,
                            .facts = facts,
                            .home = dr_record_text(facts, "node"),
-                           .parked_plain = table_plan_text(p, "%s" DR_PARKED_PLAIN, p->table),
-                           .parked_front = table_plan_text(p, "%s" DR_FRONT_SPARE, p->table)};
+                           .parked_plain = dr_shard_stem(p->table, DR_PARKED_PLAIN),
+                           .parked_front = dr_shard_stem(p->table, DR_FRONT_SPARE)};
 }
 
 /* --- obstacles --- */
@@ -174,8 +174,8 @@ static void add_passage(const struct course *c, const char *stem, const uint64_t
     struct table_plan_planner *p = c->p;
     const bool is_to_plain = p->job->what == DR_TABLE_UNDISTRIBUTE;
     json_t *shards = table_plan_layout(p, stem, &p->to);
-    json_t *plain = json_pack("{s:s,s:[[s]]}", "table", is_to_plain ? c->parked_plain : p->table,
-                              "holders", c->home);
+    json_t *plain = json_pack("{s:s,s:[[s]]}", "table",
+                              is_to_plain ? c->parked_plain.text : p->table, "holders", c->home);
     const struct dr_table_job *job = p->job;
     struct dr_table_job brief = *job; /* its triggers wait for a lock as long as the swap does */
     brief.fence_ms /= DR_SWAP_LOCK_SHARE;
@@ -195,7 +195,7 @@ static void add_passage(const struct course *c, const char *stem, const uint64_t
 
 static const char *front_command(const struct course *c, enum dr_table_verb verb)
 {
-    return table_plan_named(c->p, c->parked_front, (struct dr_table_command){.verb = verb});
+    return table_plan_named(c->p, c->parked_front.text, (struct dr_table_command){.verb = verb});
 }
 
 static void add_distribution(const struct course *c)
@@ -204,15 +204,15 @@ static void add_distribution(const struct course *c)
     const uint64_t rows = (uint64_t)json_integer_value(json_object_get(c->facts, "rows"));
     table_plan_add_first(p);
     add_make(c, c->home, p->table, NULL, NULL);
-    add_make(c, c->home, c->parked_plain, NULL, NULL);
+    add_make(c, c->home, c->parked_plain.text, NULL, NULL);
     for (uint32_t s = 0; s < p->to.shard_count; s++) {
         add_make(c, p->node[p->to.holder[s][0]].name, table_plan_shard_name(p, s), p->table,
                  c->home);
     }
     table_plan_add_command(p, STAGE_FRONT, c->home, front_command(c, DR_TC_FRONT),
                            front_command(c, DR_TC_UNFRONT),
-                           table_plan_text(p, "make the front as %s", c->parked_front));
-    add_passage(c, p->table, &rows);
+                           table_plan_text(p, "make the front as %s", c->parked_front.text));
+    add_passage(c, dr_shard_stem(p->table, "").text, &rows);
     for (uint32_t s = 0; s < p->to.shard_count; s++) { /* which checks that each one is there */
         table_plan_add_command(
             p, STAGE_CLOSE, p->node[p->to.holder[s][0]].name,
@@ -220,7 +220,7 @@ static void add_distribution(const struct course *c)
                                .fence_ms = p->job->fence_ms / DR_SWAP_LOCK_SHARE),
             NULL, table_plan_text(p, "stop noting changes of %s", table_plan_shard_name(p, s)));
     }
-    add_drop(c, STAGE_RETIRE_FRONT, c->home, c->parked_plain, "drop");
+    add_drop(c, STAGE_RETIRE_FRONT, c->home, c->parked_plain.text, "drop");
     add_drop(c, STAGE_RETIRE, c->home, p->table, "forget the ordinary table");
     table_plan_add_last(p, STAGE_END);
 }
@@ -235,7 +235,7 @@ static void add_gathering(const struct course *c)
             json_object_get(table_plan_seen(p, s, p->from.holder[s][0]), "rows"));
     }
     table_plan_add_first(p);
-    add_make(c, c->home, c->parked_plain, first, p->node[p->from.holder[0][0]].name);
+    add_make(c, c->home, c->parked_plain.text, first, p->node[p->from.holder[0][0]].name);
     add_make(c, c->home, p->table, NULL, NULL);
     add_passage(c, table_plan_text(p, "%.*s", (int)(strlen(first) - strlen("_s0")), first), rows);
     add_drop(c, STAGE_CLOSE, c->home, p->table, "stop noting changes of");
@@ -243,7 +243,7 @@ static void add_gathering(const struct course *c)
         table_plan_add_command(p, STAGE_RETIRE_FRONT, c->home, front_command(c, DR_TC_UNFRONT),
                                NULL, "drop the front");
     }
-    add_drop(c, STAGE_RETIRE, c->home, c->parked_plain, "forget the name");
+    add_drop(c, STAGE_RETIRE, c->home, c->parked_plain.text, "forget the name");
     for (uint32_t s = 0; s < p->from.shard_count; s++) {
         for (uint32_t i = 0; i < p->from.count[s]; i++) {
             add_drop(c, STAGE_RETIRE, p->node[p->from.holder[s][i]].name,

@@ -423,6 +423,19 @@ static enum dr_code plan_drop(struct table_plan_planner *p, struct dr_err *err)
     return rc;
 }
 
+/* PostgreSQL would cut a longer name. On Manticore, no derived name uses the stem. */
+static enum dr_code check_name(const struct table_plan_planner *p, struct dr_err *err)
+{
+    const size_t bytes_max = strcmp(p->engine, "manticore") == 0  ? DR_SHARD_STEM_BYTES_MAX
+                             : strcmp(p->engine, "postgres") == 0 ? DR_SHARD_TABLE_BYTES_MAX - 1
+                                                                  : DR_SHARD_TABLE_BYTES_MAX;
+    if (strlen(p->table) > bytes_max) {
+        return dr_fail(err, DR_INPUT, "%s: on %s, a table's name has at most %zu characters",
+                       p->table, p->engine, bytes_max);
+    }
+    return DR_OK;
+}
+
 enum dr_code table_plan(struct dr_plan *plan, struct dr_err *err)
 {
     static enum dr_code (*const planners[])(struct table_plan_planner *, struct dr_err *) = {
@@ -449,6 +462,9 @@ enum dr_code table_plan(struct dr_plan *plan, struct dr_err *err)
     plan->is_atomic = true;
     plan->give_up_s = job->give_up_s;
     enum dr_code rc = table_plan_read_survey(&p, plan->extra, err);
+    if (rc == DR_OK) {
+        rc = check_name(&p, err);
+    }
     if (rc == DR_OK) {
         rc = planners[job->what](&p, err);
     }

@@ -13,7 +13,6 @@
 #include "tables/runner/runner.h"
 
 enum {
-    TABLE_NAME_BYTES_MAX = 40, /* "_s2999" is appended */
     NODE_NAME_BYTES_MAX = 120,
     NODE_URL_BYTES_MAX = 2000,
     COLUMNS_BYTES_MAX = 64 * 1024,
@@ -43,7 +42,7 @@ static bool is_table_name(const char *name)
             return false;
         }
     }
-    return strlen(name) <= TABLE_NAME_BYTES_MAX;
+    return strlen(name) <= DR_SHARD_TABLE_BYTES_MAX;
 }
 
 static enum dr_code check_node_name(const char *where, const char *name, struct dr_err *err)
@@ -274,7 +273,7 @@ static enum dr_code parse_table(struct dr_jr *jr, struct dr_request *r, enum dr_
         return dr_fail(
             err, DR_INPUT,
             "%s.table: expected letters, digits and _ (no digit first), at most %d characters",
-            jr->path, TABLE_NAME_BYTES_MAX);
+            jr->path, DR_SHARD_TABLE_BYTES_MAX);
     }
     if (jr->rc == DR_OK && r->irreversible) {
         return dr_fail(err, DR_INPUT,

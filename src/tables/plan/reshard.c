@@ -23,8 +23,8 @@ enum { SHARD_NAME_BYTES_MAX = 48 };
 
 static uint32_t generation_of(struct table_plan_planner *p)
 {
-    const char *suffix = table_plan_shard_name(p, 0) + strlen(p->table); /* "_s0" or "_g1_s0" */
-    return suffix[1] == 'g' ? (uint32_t)(suffix[2] - '0') : 0;
+    const char *suffix = table_plan_shard_name(p, 0) + strlen(dr_shard_stem(p->table, "").text);
+    return suffix[1] == 'g' ? (uint32_t)(suffix[2] - '0') : 0; /* "_g1_s0" or "_s0" */
 }
 
 static const char *name_in(struct table_plan_planner *p, const json_t *layout, uint32_t shard)

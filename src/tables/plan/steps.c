@@ -79,8 +79,9 @@ const char *table_plan_shard_name(struct table_plan_planner *p, uint32_t shard)
     if (json_object_get(known, "table") != NULL) {
         return dr_record_text(known, "table");
     }
-    return shard == TABLE_PLAN_WHOLE ? p->table
-                                     : table_plan_text(p, "%s_s%" PRIu32, p->table, shard);
+    return shard == TABLE_PLAN_WHOLE
+               ? p->table
+               : table_plan_text(p, "%s%" PRIu32, dr_shard_stem(p->table, "_s").text, shard);
 }
 
 const json_t *table_plan_seen(struct table_plan_planner *p, uint32_t shard, uint32_t node)

@@ -34,10 +34,7 @@ static const char *first_holder(const json_t *record, size_t shard)
 
 static const char *table_of_front(const struct dr_shard_id *id)
 {
-    const size_t bytes = strlen(id->table);
-    const bool is_spare =
-        strncmp(id->name, id->table, bytes) == 0 && strcmp(id->name + bytes, DR_FRONT_SPARE) == 0;
-    return is_spare ? id->name : id->table;
+    return dr_shard_is_whole(id, DR_FRONT_SPARE) ? id->name : id->table;
 }
 
 /* The caller releases the three lists, which are NULL when memory is short. */

@@ -17,7 +17,7 @@ struct task {
     const char *node;
     json_t *record;
     struct dr_shard_id id; /* of the application's name */
-    char parked[DR_LAYOUT_NAME_BYTES], spare[DR_LAYOUT_NAME_BYTES];
+    struct dr_shard_name parked, spare;
     bool has_front;
 };
 
@@ -70,7 +70,7 @@ static enum dr_code fail_in_use(const struct task *t, const char *missing, struc
 static enum dr_code drop_plain(struct task *t, struct dr_store *s, bool is_plain,
                                struct dr_err *err)
 {
-    const struct dr_shard_id table = named(t, is_plain ? t->id.table : t->parked);
+    const struct dr_shard_id table = named(t, is_plain ? t->id.table : t->parked.text);
     bool has_successor = is_plain || !t->has_front;
     enum dr_code rc = has_successor ? DR_OK : dr_front_exists(s, &t->id, &has_successor, err);
     if (rc == DR_OK && !has_successor) {
@@ -156,7 +156,7 @@ static enum dr_code drain(void *arg, struct dr_err *err)
 static enum dr_code check_unchanged(const struct passage *p, struct dr_err *err)
 {
     const struct task *t = p->task;
-    const struct dr_shard_id plain = named(t, p->swap.is_to_plain ? t->parked : t->id.table);
+    const struct dr_shard_id plain = named(t, p->swap.is_to_plain ? t->parked.text : t->id.table);
     const struct dr_shard_id shard = named(t, p->model_name);
     json_t *one = NULL;
     json_t *other = NULL;
@@ -201,7 +201,7 @@ static enum dr_code note_losses(const struct passage *p, struct dr_err *err)
 {
     const struct task *t = p->task;
     const struct dr_swap *w = &p->swap;
-    const struct dr_shard_id next = named(t, w->is_to_plain ? t->parked : p->model_name);
+    const struct dr_shard_id next = named(t, w->is_to_plain ? t->parked.text : p->model_name);
     json_t *leaving = NULL;
     json_t *coming = NULL;
     json_t *obstacles = NULL;
@@ -235,7 +235,7 @@ out:
 /* A node may have failed over since the front was parked. */
 static enum dr_code renew_front(const struct task *t, struct dr_err *err)
 {
-    const struct dr_table_command c = {.verb = DR_TC_FRONT, .shard = named(t, t->spare)};
+    const struct dr_table_command c = {.verb = DR_TC_FRONT, .shard = named(t, t->spare.text)};
     return fleet_front(t->f, &c, t->node, err);
 }
 
@@ -303,7 +303,7 @@ static enum dr_code swap(struct task *t, struct dr_store *s, struct dr_err *err)
 {
     const bool is_to_plain = dr_record_flag(t->c->entry, "to_plain");
     const json_t *shards = json_object_get(t->c->entry, "shards");
-    json_t *plain = json_pack("{s:s,s:[[s]]}", "table", is_to_plain ? t->parked : t->id.table,
+    json_t *plain = json_pack("{s:s,s:[[s]]}", "table", is_to_plain ? t->parked.text : t->id.table,
                               "holders", t->node);
     struct passage p = {.task = t,
                         .swap = {.id = t->id,
@@ -326,7 +326,7 @@ static enum dr_code swap(struct task *t, struct dr_store *s, struct dr_err *err)
     }
     if (rc == DR_OK && p.swap.is_undo && t->has_front &&
         (rc = open_node(t, t->node, &s, err)) == DR_OK) {
-        const struct dr_shard_id left = named(t, is_to_plain ? t->spare : t->parked);
+        const struct dr_shard_id left = named(t, is_to_plain ? t->spare.text : t->parked.text);
         rc = dr_plain_carry(s, &left, err);
     }
     if (rc != DR_OK) { /* whichever node it was; this also ends its locks */
@@ -385,8 +385,8 @@ enum dr_code table_plain_run(struct fleet *f, const struct dr_table_command *c, 
     }
     t.id.name = t.id.table;
     t.id.lock_ms = (uint32_t)c->fence_ms / DR_SWAP_LOCK_SHARE;
-    (void)snprintf(t.parked, sizeof t.parked, "%s" DR_PARKED_PLAIN, t.id.table);
-    (void)snprintf(t.spare, sizeof t.spare, "%s" DR_FRONT_SPARE, t.id.table);
+    t.parked = dr_shard_stem(t.id.table, DR_PARKED_PLAIN);
+    t.spare = dr_shard_stem(t.id.table, DR_FRONT_SPARE);
     enum dr_code rc = fleet_read_record(f, t.id.table, &t.record, err);
     if (rc == DR_OK && strcmp(dr_record_text(t.record, "operation"), t.id.operation) != 0) {
         rc = dr_fail(err, DR_CONFLICT, "table %s is not held by this operation any more",

@@ -135,12 +135,10 @@ static enum dr_code check_shardable(struct dr_store *s, const struct dr_shard_id
                                     const json_t *survey, struct dr_err *err)
 {
     const json_t *nodes = json_object_get(survey, "nodes");
-    char name[DR_LAYOUT_NAME_BYTES];
     json_t *definition = NULL;
-    (void)snprintf(name, sizeof name, "%s_dr_try", id->table);
     enum dr_code rc = dr_front_check_table(s, id->table, err);
     if (rc == DR_OK) {
-        rc = dr_plain_definition(s, id, name, &definition, err);
+        rc = dr_plain_definition(s, id, dr_shard_stem(id->table, "_dr_try").text, &definition, err);
     }
     for (size_t i = 0; rc == DR_OK && i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
@@ -185,14 +183,14 @@ static enum dr_code look(struct dr_store *s, const json_t *request, const json_t
                                    .operation = dr_record_text(survey, "operation")};
     enum dr_code rc = dr_plain_check_server(s, is_kind(request, "table.distribute"), err);
     if (rc == DR_OK) {
-        rc = dr_plain_check_free(s, &id, DR_PARKED_PLAIN, err);
+        rc = dr_plain_check_free(s, dr_shard_stem(table, DR_PARKED_PLAIN).text, err);
     }
     if (rc == DR_OK) {
-        rc = dr_plain_check_free(s, &id, DR_FRONT_SPARE, err);
+        rc = dr_plain_check_free(s, dr_shard_stem(table, DR_FRONT_SPARE).text, err);
     }
     if (rc == DR_OK && !dr_record_flag(home, "is_front")) {
         *out = json_object();
-        return dr_plain_check_free(s, &id, "", err);
+        return dr_plain_check_free(s, table, err);
     }
     if (rc == DR_OK) {
         rc = read_facts(s, &id, asked, out, err);

@@ -122,7 +122,7 @@ static enum dr_code list_shards(struct prober *p, struct dr_store *s, json_t *in
                             ? json_integer_value(json_object_get(p->request, "shards"))
                             : 0;
     for (json_int_t i = 0; rc == DR_OK && i < wanted && i < NAMES_TRIED_MAX; i++) {
-        (void)snprintf(name, sizeof name, "%s_s%d", p->table, (int)i);
+        (void)snprintf(name, sizeof name, "%s%d", dr_shard_stem(p->table, "_s").text, (int)i);
         rc = is_listed(into, name) ? DR_OK : add_shard(p, s, name, into, err);
     }
     dr_arena_destroy(a);
