@@ -24,7 +24,9 @@ bool dr_plain_is_named(const struct dr_shard_id *id);
 /* What is attached to the plain table or front, and would not work after a swap:
  * [{"name": "trigger:audit", "effect": text}]. One that can be accepted has "off", which removes it
  * ("": it stays), and may have "on", which brings it back, its "comment", and "check", which
- * validates it then. With "early" it must be removed before changes are logged. */
+ * validates it then. With "early" it must be removed before changes are logged. With "bound" it
+ * would stay with the parked table, so even a rollback cannot pass it. With "follows" that is so
+ * unless there is a front. */
 DR_MUST enum dr_code dr_plain_obstacles(struct dr_store *s, const struct dr_shard_id *id,
                                         json_t **out, struct dr_err *err);
 /* Of any table id->name: {"schema", "columns", "key": its first column, "rows": an estimate,

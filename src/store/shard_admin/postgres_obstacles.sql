@@ -1,17 +1,28 @@
 -- SPDX-License-Identifier: Apache-2.0
 -- What would not work after a swap of {shard}, as store/shard_plain.h describes it.
-WITH t AS (SELECT *, oid::regclass AS name, coalesce(obj_description(oid, 'pg_class'), '') !~ '^drover:'
+WITH RECURSIVE t AS (SELECT *, oid::regclass AS name, coalesce(obj_description(oid, 'pg_class'), '') !~ '^drover:'
                   AND oid NOT IN (SELECT tgrelid FROM pg_trigger WHERE tgname = 'drover_key') AS is_plain
            FROM pg_class WHERE oid = '"{shard}"'::regclass),
 pk AS (SELECT k.* FROM t JOIN pg_constraint k ON conrelid = t.oid AND contype = 'p'),
+-- All that is dropped with the table: its row type, indexes, partitions and so on. The swap hands over a serial's sequence.
+parts(class, id) AS (
+    SELECT 'pg_class'::regclass::oid, oid FROM t
+    UNION SELECT classid, objid FROM parts JOIN pg_depend ON (refclassid, refobjid) = (class, id) AND deptype IN ('a', 'i', 'P', 'S')
+        WHERE deptype <> 'a' OR NOT EXISTS (SELECT FROM pg_sequence WHERE (classid, objid) = ('pg_class'::regclass, seqrelid))),
+-- What else refers to these by OID. A view can follow the swap if it uses only the table and its key.
 users AS (SELECT DISTINCT classid, objid, v.oid::regclass AS view, v.relkind, v.relowner
-          FROM t JOIN pg_depend ON deptype = 'n' AND (refclassid, refobjid) IN (('pg_class'::regclass, t.oid),
-              ('pg_type'::regclass, t.reltype), ('pg_type'::regclass, (SELECT typarray FROM pg_type WHERE oid = t.reltype)))
+          FROM t, parts JOIN pg_depend ON (refclassid, refobjid, deptype) = (class, id, 'n')
           LEFT JOIN pg_rewrite r ON (r.tableoid, r.oid) = (classid, objid) AND rulename = '_RETURN'
-          LEFT JOIN pg_class v ON v.oid = ev_class AND refclassid = 'pg_class'::regclass
-          WHERE classid NOT IN ('pg_constraint'::regclass, 'pg_publication_rel'::regclass) AND NOT EXISTS (
-              SELECT FROM pg_depend own WHERE (own.classid, own.objid, own.refobjid) = (pg_depend.classid, pg_depend.objid, t.oid)
-              AND own.deptype IN ('a', 'i'))),
+          LEFT JOIN pg_class v ON v.oid = ev_class AND (class = 'pg_constraint'::regclass OR id = '"{shard}"'::regclass)
+          WHERE (classid, objid) NOT IN (TABLE parts UNION ALL SELECT tableoid, oid FROM pg_constraint WHERE confrelid = t.oid)),
+bound(name, effect) AS (
+    SELECT 'view:' || view, format('it belongs to %s; connect as that role or as a superuser', relowner::regrole)
+        FROM users WHERE relkind = 'v' AND NOT pg_has_role(relowner, 'USAGE')
+    UNION ALL SELECT coalesce('view:' || view, pg_describe_object(classid, objid, 0)),
+                     'it would keep using the old table; drop it, and create it again afterwards'
+        FROM users WHERE relkind IS DISTINCT FROM 'v'
+    UNION ALL SELECT pg_describe_object(refclassid, refobjid, 0), 'the table is a member of it; use ALTER EXTENSION ... DROP'
+        FROM parts JOIN pg_depend ON (classid, objid, deptype) = (class, id, 'e')),
 flaws(name, effect) AS (
     SELECT 'table', 'only an ordinary table can be distributed' FROM t WHERE is_plain AND relkind <> 'r'
     UNION ALL SELECT 'inheritance', 'it is a partition, or takes part in inheritance; detach it' FROM t
@@ -27,12 +38,7 @@ flaws(name, effect) AS (
     UNION ALL SELECT 'constraint:' || conname, CASE WHEN contype = 'c' THEN 'shards would check the old rows; validate or drop it'
                                                     ELSE 'shards have no exclusion or deferrable constraints; replace it' END
         FROM t JOIN pg_constraint ON conrelid = t.oid AND is_plain
-        WHERE contype = 'x' OR contype IN ('p', 'u') AND condeferrable OR contype = 'c' AND NOT convalidated
-    UNION ALL SELECT 'view:' || view, format('it belongs to %s; connect as that role or as a superuser', relowner::regrole)
-        FROM users WHERE relkind = 'v' AND NOT pg_has_role(relowner, 'USAGE')
-    UNION ALL SELECT coalesce('view:' || view, pg_describe_object(classid, objid, 0)),
-                     'it would keep using the old table; drop it, and create it again afterwards'
-        FROM users WHERE relkind IS DISTINCT FROM 'v'),
+        WHERE contype = 'x' OR contype IN ('p', 'u') AND condeferrable OR contype = 'c' AND NOT convalidated),
 changes(name, effect, off, back, valid, remark) AS (
     SELECT 'foreign-key:' || conname, format('from %s to %s; it is dropped', conrelid::regclass, confrelid::regclass),
            format('ALTER TABLE %s DROP CONSTRAINT IF EXISTS %I', conrelid::regclass, conname),
@@ -78,8 +84,10 @@ limits(name, effect) AS (
         FROM t WHERE relrowsecurity AND NOT row_security_active(oid)
     UNION ALL SELECT 'upserts', 'INSERT ... ON CONFLICT will fail, except for DO NOTHING without a list of columns')
 SELECT json_build_object('name', name, 'effect', effect)::text FROM flaws
+UNION ALL SELECT json_build_object('name', name, 'effect', effect, 'bound', true)::text FROM bound
 UNION ALL SELECT json_strip_nulls(json_build_object('name', name, 'effect', effect, 'off', off, 'on', back, 'check', valid,
                                                     'comment', 'COMMENT ON ' || remark))::text
     FROM changes
-UNION ALL SELECT json_build_object('name', limits.name, 'effect', effect, 'off', '')::text FROM limits, t WHERE is_plain
+UNION ALL SELECT json_build_object('name', limits.name, 'effect', effect, 'off', '', 'follows', limits.name ~ '^view:')::text
+    FROM limits, t WHERE is_plain
 ORDER BY 1

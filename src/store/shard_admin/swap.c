@@ -229,7 +229,7 @@ static void swap_postgres(struct exchange *e)
     } else {
         drain(e);
     }
-    const json_t *carried = e->swap->has_front && e->swap->is_undo ? admin_detach_all(x) : NULL;
+    const json_t *carried = e->swap->is_undo ? admin_detach_all(x) : NULL;
     if (e->swap->has_front) {
         const char *query = admin_replace(x, postgres_handover_sql, "{new}", e->coming);
         query = admin_replace(x, query, "{close}",
@@ -245,7 +245,7 @@ static void swap_postgres(struct exchange *e)
         admin_run(x, "ALTER TABLE \"%s\" RENAME TO \"%s\"", e->coming, x->id->table);
     }
     admin_exec_all(x, handover);
-    admin_exec_all(x, carried);
+    admin_exec_all(x, e->swap->has_front ? carried : NULL);
     if (e->swap->has_front && !e->swap->is_to_plain) {
         admin_enforce_policies(x, x->id->table);
     }

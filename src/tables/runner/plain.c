@@ -196,6 +196,20 @@ static enum dr_code note_loss(const struct task *t, const char *what, struct dr_
                                : dr_queue_note(t->f->queue, t->f->op_id, DR_NOTE_LOSS, text, err);
 }
 
+static enum dr_code check_unbound(const struct task *t, const json_t *obstacles, struct dr_err *err)
+{
+    for (size_t i = 0; i < json_array_size(obstacles); i++) {
+        const json_t *one = json_array_get(obstacles, i);
+        if (dr_record_flag(one, "bound") || (!t->has_front && dr_record_flag(one, "follows"))) {
+            return dr_fail(err, DR_CONFLICT,
+                           "%s would keep using the old table; drop it, repeat the rollback, and "
+                           "create it again",
+                           dr_record_text(one, "name"));
+        }
+    }
+    return DR_OK;
+}
+
 /* Lists in the operation's report what only the table in use has. */
 static enum dr_code note_losses(const struct passage *p, struct dr_err *err)
 {
@@ -209,7 +223,8 @@ static enum dr_code note_losses(const struct passage *p, struct dr_err *err)
     if (rc != DR_OK ||
         (rc = dr_plain_describe(w->is_to_plain ? w->store : w->model, &next, &coming, err)) !=
             DR_OK ||
-        (rc = dr_plain_obstacles(w->store, &t->id, &obstacles, err)) != DR_OK) {
+        (rc = dr_plain_obstacles(w->store, &t->id, &obstacles, err)) != DR_OK ||
+        (rc = check_unbound(t, obstacles, err)) != DR_OK) {
         goto out;
     }
     const json_t *traits = json_object_get(leaving, "traits");
