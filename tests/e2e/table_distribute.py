@@ -38,6 +38,9 @@ DEFINITION = {
 
 def definition(site, table="users"):
     rows = site.ask(DEFINITION[site.kind].format(table))
+    if site.kind == "mariadb":
+        for name, *_ in site.ask("SHOW TRIGGERS LIKE 'users'"):
+            rows.append((" ".join(site.ask(f"SHOW CREATE TRIGGER {name}")[0][:5]),))
     return sorted(word for row in rows for word in row[-1].split() if not word.startswith("AUTO_INCREMENT="))
 
 
@@ -145,7 +148,8 @@ def attach_everything(site):
              "CONSTRAINT of_user FOREIGN KEY (u) REFERENCES users (id))", "CREATE VIEW ids AS SELECT id FROM users")
     names = ["foreign-key:in_team", "foreign-key:of_user", "unique:one_email", "view:ids", "trigger:bump"]
     if site.kind == "mariadb":
-        site.ask("CREATE TRIGGER bump BEFORE INSERT ON users FOR EACH ROW SET NEW.v = NEW.v + '100'")
+        site.ask("SET NAMES latin1 COLLATE latin1_bin, sql_mode = ANSI",
+                 "create trigger bump before insert on users for each row SET NEW.v = NEW.v + 98 + LENGTH('é')")
         return names
     site.ask("CREATE FUNCTION bump() RETURNS trigger LANGUAGE plpgsql AS "
              "$$BEGIN NEW.v = NEW.v + 100; RETURN NEW; END$$",
@@ -184,6 +188,7 @@ def what_cannot_work_is_refused(site):
         tables += [(f"{keyed}) PARTITION BY RANGE (id)", "ordinary"),
                    (f"{keyed}); CREATE TABLE heir () INHERITS (t)", "inheritance"),
                    (f"{keyed}); CREATE MATERIALIZED VIEW m AS TABLE t", "view:m"),
+                   (f"{keyed}); CREATE VIEW k AS SELECT 't_pkey'::regclass", "view k"),
                    (f"{keyed}, n INT CONSTRAINT late UNIQUE DEFERRABLE)", "constraint:late"),
                    (f"CREATE TYPE mood AS ENUM ('ok'); {keyed}, m mood)", "n1*mood")]
     else:

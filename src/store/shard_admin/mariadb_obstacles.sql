@@ -1,5 +1,6 @@
 -- SPDX-License-Identifier: Apache-2.0
 -- What would not work after a swap of {shard}, as store/shard_plain.h describes it.
+-- An obstacle with "if" counts only if that query gives a row. The query "show" gives the exact text for "on".
 WITH t AS (SELECT TABLE_TYPE, ENGINE, CREATE_OPTIONS, NOT {is_front} AS is_plain
            FROM information_schema.TABLES WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = '{shard}'),
 c AS (SELECT * FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = '{shard}'),
@@ -51,10 +52,17 @@ UNION ALL SELECT JSON_OBJECT('name', CONCAT('foreign-key:', name), 'early', is_e
                  IF(UPDATE_RULE = 'RESTRICT', '', CONCAT(' ON UPDATE ', UPDATE_RULE)))) FROM k
 UNION ALL SELECT * FROM (
     SELECT JSON_OBJECT('name', CONCAT('trigger:', TRIGGER_NAME), 'effect', 'it is dropped', 'sql_mode', SQL_MODE,
+        'charset', CHARACTER_SET_CLIENT, 'collation', COLLATION_CONNECTION,
+        'show', CONCAT('SHOW CREATE TRIGGER `', REPLACE(TRIGGER_NAME, '`', '``'), '`'),
         'off', CONCAT('DROP TRIGGER IF EXISTS `', REPLACE(TRIGGER_NAME, '`', '``'), '`'),
         'on', CONCAT('CREATE DEFINER = `', REGEXP_REPLACE(REGEXP_REPLACE(REPLACE(DEFINER, '`', '``'), '@([^@]*)$', '`@`\\1'), '`@`$', ''),
                      '` TRIGGER `', REPLACE(TRIGGER_NAME, '`', '``'), '` ', ACTION_TIMING, ' ', EVENT_MANIPULATION,
                      ' ON `{shard}` FOR EACH ROW ', ACTION_STATEMENT))
     FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = DATABASE() AND EVENT_OBJECT_TABLE = '{shard}'
         AND LEFT(TRIGGER_NAME, 7) <> 'drover_' ORDER BY ACTION_ORDER LIMIT 10000) g
+UNION ALL SELECT JSON_OBJECT('name', CONCAT('default:', COLUMN_NAME), 'off', '',
+    'effect', 'the server shows a character of it as ?, which new rows would get; write it as CONVERT(0x... USING utf8mb4)',
+    'if', CONCAT('SELECT 1 FROM (SELECT CONVERT(DEFAULT(`', REPLACE(COLUMN_NAME, '`', '``'), '`) USING utf8mb4) AS d ',
+                 'FROM `{shard}` LIMIT 1) x HAVING MAX(HEX(CONVERT(d USING utf8mb3)) <> HEX(d))'))
+    FROM c, t WHERE is_plain AND CHARACTER_SET_NAME IS NOT NULL AND COLUMN_DEFAULT LIKE '''%?%'
 UNION ALL SELECT JSON_OBJECT('name', name, 'effect', effect, 'off', '') FROM limits, t WHERE is_plain

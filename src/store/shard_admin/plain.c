@@ -71,6 +71,12 @@ static enum dr_code end_with(struct admin_script *x, json_t *result, json_t **ou
     return admin_end(x);
 }
 
+static const char *text_of(const json_t *obstacle, const char *key)
+{
+    const char *text = json_string_value(json_object_get(obstacle, key));
+    return text == NULL ? "" : text;
+}
+
 static json_t *find_obstacles(struct admin_script *x)
 {
     json_t *all = admin_keep(x, json_array());
@@ -81,7 +87,15 @@ static json_t *find_obstacles(struct admin_script *x)
         json_t *one = NULL;
         x->rc = dr_json_parse("an obstacle", admin_at(rows, i), strlen(admin_at(rows, i)), &one,
                               x->err);
-        if (x->rc == DR_OK && json_array_append_new(all, one) != 0) {
+        if (x->rc != DR_OK || admin_keep(x, one) == NULL ||
+            (*text_of(one, "if") != '\0' && *admin_text(x, "%s", text_of(one, "if")) == '\0')) {
+            continue;
+        }
+        if (*text_of(one, "show") != '\0') { /* a text that is not UTF-8 leaves "on" as it is */
+            (void)json_object_set_new(one, "on",
+                                      json_string(admin_text(x, "%s", text_of(one, "show"))));
+        }
+        if (json_array_append(all, one) != 0) {
             x->rc = dr_fail_nomem(x->err);
         }
     }
@@ -209,7 +223,7 @@ enum dr_code dr_plain_definition(struct dr_store *s, const struct dr_shard_id *i
     const char *stamp = is_shard ? admin_format(&x, DR_SHARD_STAMP "%s", id->owner) : "";
     if (x.dialect == ADMIN_MARIADB) {
         const char *create = mariadb_likeness(&x, name, stamp);
-        return end_with(&x, admin_keep(&x, json_pack("[s]", create)), out);
+        return end_with(&x, admin_keep(&x, json_pack("[o]", json_string_nocheck(create))), out);
     }
     json_t *all = ask_about_indexes(&x, postgres_likeness_sql, is_shard ? "." : id->name, name);
     const char *closing = admin_closing(&x, name, id->name);
@@ -269,12 +283,6 @@ enum dr_code dr_plain_name_indexes(struct dr_store *s, const struct dr_shard_id 
 
 /* --- obstacles that were accepted --- */
 
-static const char *text_of(const json_t *obstacle, const char *key)
-{
-    const char *text = json_string_value(json_object_get(obstacle, key));
-    return text == NULL ? "" : text;
-}
-
 bool dr_plain_is_carried(const json_t *obstacle)
 {
     const char *name = text_of(obstacle, "name");
@@ -293,24 +301,55 @@ static bool is_superseded(const json_t *obstacle, const json_t *present)
     return false;
 }
 
+/* MariaDB: the end of a SET STATEMENT that runs `statement` in the obstacle's mode and character
+ * set. It is all ASCII, for exec_as_written. */
+static const char *as_written(struct admin_script *x, const json_t *obstacle, const char *statement)
+{
+    const char *charset = text_of(obstacle, "charset");
+    return admin_format(x, "sql_mode = %s FOR EXECUTE IMMEDIATE X'%s'",
+                        admin_literal(x, text_of(obstacle, "sql_mode")),
+                        admin_text(x, "SELECT HEX(CONVERT(%s USING %s))",
+                                   admin_literal(x, statement),
+                                   *charset == '\0' ? "utf8mb4" : charset));
+}
+
+/* A trigger keeps the character set and collation of the session that creates it. SET STATEMENT
+ * cannot change those. */
+static void exec_as_written(struct admin_script *x, const json_t *obstacle, const char *statement)
+{
+    if (x->rc != DR_OK || *text_of(obstacle, "charset") == '\0') {
+        admin_exec(x, statement);
+        return;
+    }
+    struct admin_script end = admin_begin(x->store, x->id, NULL);
+    admin_exec(x, "SET @drover_charset = @@character_set_client, @drover_collation = "
+                  "@@collation_connection");
+    admin_run(x, "SET character_set_client = '%s', collation_connection = '%s'",
+              text_of(obstacle, "charset"), text_of(obstacle, "collation"));
+    admin_exec(x, statement);
+    admin_exec(&end, "SET character_set_client = @drover_charset, collation_connection = "
+                     "@drover_collation");
+    if (admin_end(&end) != DR_OK && x->rc == DR_OK) {
+        x->rc = dr_fail(x->err, end.rc, "the session's character set could not be restored");
+    }
+}
+
 static void run_briefly(struct admin_script *x, const json_t *obstacle, const char *key)
 {
-    const char *statement = json_string_value(json_object_get(obstacle, key));
-    const char *mode = json_string_value(json_object_get(obstacle, "sql_mode"));
+    const char *statement = text_of(obstacle, key);
     uint32_t ms = x->id->lock_ms;
-    if (statement == NULL || statement[0] == '\0') {
+    if (statement[0] == '\0') {
         return;
     }
     if (x->dialect == ADMIN_POSTGRES) {
         admin_run(x, "SET LOCAL lock_timeout = %u", ms);
         admin_exec(x, statement);
     } else { /* without foreign_key_checks, a key is added without copying the table */
-        admin_run(
-            x,
-            "SET STATEMENT max_statement_time = %u.%03u, foreign_key_checks = 0, sql_mode = %s "
-            "FOR EXECUTE IMMEDIATE %s",
-            ms / 1000, ms % 1000, admin_literal(x, mode == NULL ? "" : mode),
-            admin_literal(x, statement));
+        exec_as_written(
+            x, obstacle,
+            admin_format(x,
+                         "SET STATEMENT max_statement_time = %u.%03u, foreign_key_checks = 0, %s",
+                         ms / 1000, ms % 1000, as_written(x, obstacle, statement)));
     }
 }
 
@@ -376,15 +415,17 @@ const json_t *admin_detach_all(struct admin_script *x)
 static void move_trigger(struct admin_script *x, const json_t *trigger)
 {
     const char *run =
-        admin_format(x, "SET STATEMENT lock_wait_timeout = %u, sql_mode = %s FOR EXECUTE IMMEDIATE",
-                     (x->id->lock_ms + 999) / 1000, admin_literal(x, text_of(trigger, "sql_mode")));
-    const char *parked = admin_literal(x, text_of(trigger, "on"));
-    const char *moved = admin_replace(x, parked, admin_fill(x, " ON `{shard}` FOR"),
-                                      admin_format(x, " ON `%s` FOR", x->id->table));
-    admin_run(x,
-              "BEGIN NOT ATOMIC %s %s; BEGIN DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN %s %s; "
-              "RESIGNAL; END; %s %s; END; END",
-              run, admin_literal(x, text_of(trigger, "off")), run, parked, run, moved);
+        admin_format(x, "SET STATEMENT lock_wait_timeout = %u,", (x->id->lock_ms + 999) / 1000);
+    const char *parked = text_of(trigger, "on");
+    const char *moved = admin_replace(x, parked, x->id->name, x->id->table);
+    exec_as_written(
+        x, trigger,
+        admin_format(
+            x,
+            "BEGIN NOT ATOMIC %s %s; BEGIN DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN %s %s; "
+            "RESIGNAL; END; %s %s; END; END",
+            run, as_written(x, trigger, text_of(trigger, "off")), run,
+            as_written(x, trigger, parked), run, as_written(x, trigger, moved)));
 }
 
 enum dr_code dr_plain_carry(struct dr_store *s, const struct dr_shard_id *id, struct dr_err *err)

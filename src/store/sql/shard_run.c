@@ -185,6 +185,13 @@ static enum dr_code take_text(void *arg, const struct dr_value *v, uint32_t coun
     return json_array_append_new(arg, text) == 0 ? DR_OK : dr_fail_nomem(err);
 }
 
+/* SHOW CREATE TRIGGER has the definition in its third column. */
+static enum dr_code take_trigger(void *arg, const struct dr_value *v, uint32_t count,
+                                 struct dr_err *err)
+{
+    return take_text(arg, v, count < 3 ? 0 : 3, err);
+}
+
 enum dr_code sql_shard_sql(void *impl, const char *statement, json_t *texts, struct dr_err *err)
 {
     struct sql_store *s = impl;
@@ -202,12 +209,14 @@ enum dr_code sql_shard_sql(void *impl, const char *statement, json_t *texts, str
     if (strcmp(statement, "ENCLOSE") == 0 || strcmp(statement, "DISCLOSE") == 0) {
         return dr_sqldb_enclose(s->db, statement[0] == 'E', err);
     }
+    const dr_sqldb_row_fn take =
+        strstr(statement, "SHOW CREATE TRIGGER ") == statement ? take_trigger : take_text;
     dr_str_init(&sql);
     dr_sql_scan_add(&sql, s->info->dialect, statement);
-    enum dr_code rc =
-        sql.is_short    ? dr_fail_nomem(err)
-        : texts == NULL ? dr_sqldb_exec(s->db, dr_str_text(&sql), NULL, 0, NULL, err)
-                        : dr_sqldb_query(s->db, dr_str_text(&sql), NULL, 0, take_text, texts, err);
+    enum dr_code rc = sql.is_short ? dr_fail_nomem(err)
+                      : texts == NULL
+                          ? dr_sqldb_exec(s->db, dr_str_text(&sql), NULL, 0, NULL, err)
+                          : dr_sqldb_query(s->db, dr_str_text(&sql), NULL, 0, take, texts, err);
     dr_str_fini(&sql);
     return rc;
 }
