@@ -69,13 +69,18 @@ def bring_front_up(site):
 
 
 def the_dump_is_the_same_afterwards(site):
-    """Meanwhile a migration replaces the front's comment."""
+    """Meanwhile a migration replaces the front's comment, and sets a statistics target."""
     site.ask(ORNATE[site.kind])
+    erase = "ALTER TABLE items COMMENT = ''"
+    if site.kind == "postgres":
+        erase = "COMMENT ON TABLE items IS 'c'; ALTER TABLE items ALTER n SET STATISTICS 9"
+        site.ask(erase)
     before = dump(site)
     if site.kind == "mariadb":
         site.drover.must(*site.distribute("items"), wanted=REFUSED, says="--accept partitions")
+    else:
+        site.ask("ALTER TABLE items ALTER n SET STATISTICS -1")
     site.drover.must(*site.distribute("items", "partitions"))
-    erase = "COMMENT ON TABLE items IS 'c'" if site.kind == "postgres" else "ALTER TABLE items COMMENT = ''"
     for job in (RESHARD, site.undistribute("items")):
         site.ask(erase)
         site.drover.must(*job)
@@ -104,9 +109,14 @@ later_indexes_lose_no_rows.kinds = ("mariadb",)
 
 @only_postgres
 def a_disabled_rule_comes_back_disabled(site):
+    """The rollback first stops at a function that is bound to the front."""
     site.ask(*ITEMS, "CREATE RULE keep AS ON DELETE TO items DO INSTEAD NOTHING", "ALTER TABLE items DISABLE RULE keep")
     before = dump(site)
     op = kill_at(site, "fleet.plain.swap.done", *site.distribute("items", "rule:keep", hold="1h"))
+    site.ask("CREATE FUNCTION total() RETURNS bigint BEGIN ATOMIC SELECT sum(v) FROM items; END")
+    code, out = site.drover.run("rollback", op, "--yes")
+    must(code != 0 and "function total()" in out and site.is_front("items"), out)
+    site.ask("DROP FUNCTION total")
     site.drover.must("rollback", op, *YES)
     must(dump(site) == before, f"differences: {set(dump(site)) ^ set(before)}")
 

@@ -6,7 +6,7 @@ n AS (SELECT * FROM pg_class WHERE oid = '"{new}"'::regclass),
 a AS (SELECT a.*, pg_get_expr(adbin, adrelid) AS fallback, pg_get_serial_sequence('"{shard}"', attname) AS sequence
       FROM t JOIN pg_attribute a ON attrelid = t.oid AND attnum > 0 AND NOT attisdropped
       LEFT JOIN pg_attrdef ON (adrelid, adnum) = (attrelid, attnum)),
-numbered AS (SELECT a.*, q.*, c.relacl, c.relowner FROM a JOIN pg_sequence q ON seqrelid = sequence::regclass
+numbered AS (SELECT a.*, q.*, c.relacl, c.relowner, c.relpersistence FROM a JOIN pg_sequence q ON seqrelid = sequence::regclass
              JOIN pg_class c ON c.oid = seqrelid),
 lists(object, acl) AS (
     SELECT format('ON %I."{shard}"', current_schema()), relacl FROM t
@@ -21,15 +21,19 @@ statements(place, text) AS (
         FROM n JOIN pg_attribute ON attrelid = n.oid AND attidentity <> '' AND NOT attisdropped
     UNION ALL SELECT 3, format('ALTER TABLE ONLY "{shard}" ALTER %I %s', attname, coalesce('SET DEFAULT ' || fallback, 'DROP DEFAULT'))
         FROM a WHERE attgenerated = ''
+    UNION ALL SELECT 3, format('ALTER TABLE ONLY "{shard}" ALTER %I SET STATISTICS %s', attname, attstattarget)
+        FROM a WHERE attstattarget >= 0
     UNION ALL SELECT 4, format('ALTER SEQUENCE %s OWNED BY "{shard}".%I', sequence, attname) FROM numbered WHERE attidentity = ''
     -- The sequence of an identity cannot change its table. ALTER SEQUENCE locks it while it is replaced.
     UNION ALL SELECT 4, 'DO ' || quote_literal(format(
         'DECLARE s record; BEGIN ALTER SEQUENCE %1$s OWNER TO %2$s; SELECT * INTO s FROM %1$s; '
         'ALTER TABLE "{old}" ALTER %3$I DROP IDENTITY; ALTER TABLE "{shard}" ALTER %3$I ADD GENERATED %4$s AS IDENTITY '
-        '(SEQUENCE NAME %1$s INCREMENT %5$s MINVALUE %6$s MAXVALUE %7$s START %8$s CACHE %9$s %10$s CYCLE); '
+        '(SEQUENCE NAME %1$s INCREMENT %5$s MINVALUE %6$s MAXVALUE %7$s START %8$s CACHE %9$s %10$s CYCLE); %11$s '
         'PERFORM setval(%1$L, s.last_value, s.is_called); END',
         sequence, relowner::regrole, attname, CASE attidentity WHEN 'a' THEN 'ALWAYS' ELSE 'BY DEFAULT' END,
-        seqincrement, seqmin, seqmax, seqstart, seqcache, CASE WHEN NOT seqcycle THEN 'NO' END))
+        seqincrement, seqmin, seqmax, seqstart, seqcache, CASE WHEN NOT seqcycle THEN 'NO' END,
+        CASE WHEN current_setting('server_version_num')::int >= 150000 THEN format(
+            'ALTER SEQUENCE %s SET %s;', sequence, CASE relpersistence WHEN 'u' THEN 'UNLOGGED' ELSE 'LOGGED' END) END))
         FROM numbered WHERE attidentity <> ''
     UNION ALL SELECT 5, {close}
     UNION ALL SELECT 5, format('REVOKE %s ON "{shard}" FROM %s', privilege_type, relowner::regrole)

@@ -8,4 +8,4 @@ UNION ALL SELECT concat_ws(' -- ', pg_get_constraintdef(k.oid), obj_description(
     FROM t JOIN pg_constraint k ON conrelid = t.oid AND contype IN ('c', 'u', 'x') AND conname !~ '^drover_'
 UNION ALL SELECT 'the index ' || substring(pg_get_indexdef(indexrelid) FROM 'USING .*')
     FROM t JOIN pg_index ON indrelid = t.oid AND NOT indisprimary
-UNION ALL SELECT text FROM ({settings}) s(text)
+UNION ALL SELECT text FROM ({settings}) s(text) WHERE text !~ ' SET STATISTICS [0-9]+$'
