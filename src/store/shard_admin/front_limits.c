@@ -72,13 +72,14 @@ static void add_limit(struct admin_script *x, json_t *list, const char *name, co
     }
 }
 
-enum dr_code dr_front_add_limits(struct dr_store *s, bool is_first, json_t *list,
+enum dr_code dr_front_add_limits(struct dr_store *s, bool is_new_table, json_t *list,
                                  struct dr_err *err)
 {
     struct admin_script x = admin_begin(s, NULL, err);
+    const bool is_first = json_array_size(list) == 0;
     for (size_t i = 0; is_first && i < sizeof limits / sizeof *limits; i++) {
         if (limits[i].dialect == x.dialect || limits[i].dialect == BOTH) {
-            add_limit(&x, list, limits[i].name, limits[i].effect);
+            add_limit(&x, list, is_new_table ? limits[i].name : NULL, limits[i].effect);
         }
     }
     const char *lines =

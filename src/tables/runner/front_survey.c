@@ -85,8 +85,7 @@ static enum dr_code look_at(struct front_survey *v, const json_t *node, bool is_
         rc = try_columns(v, s, err);
     }
     if (rc == DR_OK && is_new) {
-        const bool is_first_front = v->record == NULL && json_array_size(v->limits) == 0;
-        rc = is_front ? dr_front_add_limits(s, is_first_front, v->limits, err)
+        rc = is_front ? dr_front_add_limits(s, v->record == NULL, v->limits, err)
                       : warn_of_deadlocks(v, s, name, err);
     }
     dr_store_close(s);
