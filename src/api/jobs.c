@@ -166,6 +166,23 @@ static enum dr_code plan_in_turn(struct dr_call *c, struct dr_prepared *p, struc
     return rc;
 }
 
+/* The sender has not seen the plan, so the answer repeats its warnings. */
+static enum dr_code add_warnings(struct dr_call *c, const json_t *scope, struct dr_err *err)
+{
+    json_t *warnings = json_array();
+    for (size_t i = 0; i < json_array_size(scope); i++) {
+        const json_t *line = json_array_get(scope, i);
+        if (strcmp(json_string_value(json_object_get(line, "label")), "warning") == 0) {
+            dr_json_push(&warnings, json_incref(json_object_get(line, "text")));
+        }
+    }
+    if (warnings == NULL || json_array_size(warnings) > 0) {
+        dr_json_put(&c->reply, "warnings", json_incref(warnings));
+    }
+    json_decref(warnings);
+    return c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
 static enum dr_code plan_and_store(struct dr_call *c, struct dr_prepared *p,
                                    const struct dr_job_put *put, bool is_configured,
                                    struct dr_err *err)
@@ -187,7 +204,10 @@ static enum dr_code plan_and_store(struct dr_call *c, struct dr_prepared *p,
         rc = dr_job_store(c->api->serve->queue, p, put, &op_id, &is_repeated, &c->place, err);
         dr_api_count_commit(c->api, begin);
     }
-    return rc == DR_OK ? answer_op(c, op_id, is_repeated, err) : rc;
+    if (rc == DR_OK) {
+        rc = answer_op(c, op_id, is_repeated, err);
+    }
+    return rc == DR_OK ? add_warnings(c, dr_plan_scope(p->plan), err) : rc;
 }
 
 /* Takes the reference to `job`. `asked` is what the sender asked for, which an idempotency key

@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Cases of table_distribute.py for what surrounds a table: privileges, replication, comments and options."""
 import contextlib
+import json
 import os
 import pathlib
 import re
 import subprocess
+import urllib.request
 
+from table import Daemon
 from table_apps import admin_url
 from table_distribute_site import PATIENT
 from table_lib import REFUSED
@@ -137,7 +140,8 @@ def default_privileges_open_nothing(site):
     site.drover.must("run", op, *YES)
     site.drover.must(*RESHARD)
     check_closed()
-    site.drover.must("table", "rebalance", "items", "--front", "second=" + site.url("n2"), *YES)
+    site.drover.must("table", "rebalance", "items", "--front", "second=" + site.url("n2"), *YES,
+                     says="warning: NOWAIT")
     must(site.ask("SELECT has_table_privilege('drover', 'items', 'DELETE')", database="n2") == [("f",)], "it is open")
     site.ask("GRANT ALL ON ALL TABLES IN SCHEMA public TO drover", "DROP TRIGGER drover_key ON items")
     must("bypass" in site.drover.run("health")[1], "health is silent")
@@ -234,6 +238,22 @@ def a_rollback_keeps_or_lists_what_was_added(site):
     must(marks_of_insert(6) == [("3",)], "the front lacks the trigger")
 
 
+@only_postgres
+def a_job_over_http_gets_the_warnings(site):
+    site.ask(*ITEMS)
+    job = {"kind": "table.distribute", "table": "items", "url": site.url("shop"), "nodes": [site.url("n1")],
+           "shards": 1, "accept": ["upserts", "locks"]}
+    daemon = Daemon(site)
+    try:
+        request = urllib.request.Request(daemon.url + "/operations", json.dumps(job).encode(),
+                                         {"Content-Type": "application/json"})
+        with urllib.request.urlopen(request, timeout=60) as answer:
+            warnings = str(json.load(answer)["warnings"])
+    finally:
+        daemon.stop()
+    must("--accept snapshots" in warnings and "--accept locks" not in warnings, warnings)
+
+
 def a_switch_gets_more_time(site):
     site.ask(*ITEMS)
     op = kill_at(site, "fleet.plain.swap", *site.distribute("items"))
@@ -293,6 +313,6 @@ def replication_is_not_broken(site):
 
 
 SHORT = (the_dump_is_the_same_afterwards, default_privileges_open_nothing, policies_check_new_rows,
-         a_disabled_rule_comes_back_disabled, later_indexes_lose_no_rows)
+         a_disabled_rule_comes_back_disabled, later_indexes_lose_no_rows, a_job_over_http_gets_the_warnings)
 LONG = (every_role_can_use_the_front, a_rollback_keeps_or_lists_what_was_added, a_switch_gets_more_time,
         replication_is_not_broken)
