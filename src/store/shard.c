@@ -73,8 +73,12 @@ struct dr_shard_name dr_shard_stem(const char *table, const char *suffix)
 
 struct dr_shard_name dr_shard_short_name(const struct dr_shard_id *id)
 {
-    const bool is_table = id->table != NULL && strcmp(id->name, id->table) == 0;
-    return is_table ? dr_shard_stem(id->table, "") : dr_shard_stem("", id->name);
+    struct dr_shard_name name;
+    if (id->table != NULL && strcmp(id->name, id->table) == 0) {
+        return dr_shard_stem(id->table, "");
+    }
+    (void)snprintf(name.text, sizeof name.text, "%s", id->name);
+    return name;
 }
 
 bool dr_shard_is_whole(const struct dr_shard_id *id, const char *suffix)

@@ -394,7 +394,7 @@ static void new_tables_are_checked_in_all_their_parts(void **state)
         {"name", "''", "name"},
         {"name", "'a-b'", "name"},
         {"name", "'1a'", "name"},
-        {"name", "'aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa'", "name"},
+        {"name", "'aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa'", "name"},
         {"name", "7", "name"},
         {"uuid", "''", "uuid"},
         {"operation", "'x y'", "uuid"},

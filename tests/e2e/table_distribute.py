@@ -246,7 +246,8 @@ def a_table_in_a_schema_keeps_its_shape(site):
     site.drover.must(*site.distribute(table, shards=3, nodes=("shop", "n1") if is_postgres else ("n1",)))
     must(len(site.ask(f"SELECT n FROM {quoted} WHERE code = 'é3'")) == 7, "rows are in the wrong shard")
     shard = site.drover.tables()[name]["shards"][0]["table"]
-    must(shard == {"postgres": "Linez_0b884fe8_s0", "mariadb": "Linez_989f3516_s0"}[site.kind], f"the shard is called {shard}")
+    wanted = {"postgres": "Linez_0b884fe8_s0", "mariadb": "Linez_989f3516_s0"}[site.kind]
+    must(shard == wanted, f"the shard is called {shard}")
     site.drover.must("table", "reshard", name, "--shards", 2, "--hold", "0s", *PATIENT, *YES)
     site.drover.must(*site.undistribute(f"other.{name}"), wanted=NOT_FOUND)
     site.drover.must(*site.undistribute(table))
