@@ -144,6 +144,7 @@ def a_pattern_does_not_reach_a_name_that_begins_with_the_persons(shop):
         shop.postgres.sql(f"CREATE TABLE handles (id int PRIMARY KEY, name {kind} UNIQUE);"
                           "INSERT INTO handles VALUES (1, 'ann'), (2, 'ann_lee'), (3, 'an');")
         write_map(shop, """
+          letters: {store: shop, table: newsletter, find: {email: name}}
           handles: {store: shop, find: [{id: id}, {name: name}]}
           carts: {store: cache, patterns: "cart_{%s}_*"}""" % source, "[id, name]")
         shop.run("subject", "find", "id=1", code=REFUSED)

@@ -186,7 +186,7 @@ struct stems {
     struct subject_search *search;
     const struct subject_site *site;
     const char *column, *where;
-    const json_t *stems;
+    json_t *stems;
 };
 
 static void check_stem(void *arg, json_t *row, const char *id, size_t bytes)
@@ -209,27 +209,31 @@ static void check_stem(void *arg, json_t *row, const char *id, size_t bytes)
     dr_str_fini(&value);
 }
 
+static void check_column(struct stems c)
+{
+    const struct dr_sql_table *t = c.site->table;
+    const struct dr_sql_column *column = t != NULL ? dr_sql_table_column(t, c.column) : NULL;
+    const char *separator = json_string_value(json_object_iter_value(json_object_iter(c.stems)));
+    if (column != NULL && separator != NULL &&
+        (column->logical == DR_LOGICAL_TEXT || column->logical == DR_LOGICAL_BINARY)) {
+        subject_rows_with(c.search, t, c.column, separator, check_stem, &c);
+    }
+}
+
 void subject_check_stems(struct subject_search *s, const struct dr_subject_lookup *l,
                          const char *path, json_t *stems)
 {
-    struct stems c = {s, l->source != NULL ? s->site[l->source->index] : NULL, path,
-                      l->term[0].where, stems};
-    for (size_t i = 0; c.site == NULL && i < s->map->place_count; i++) {
+    if (l->source != NULL) {
+        check_column((struct stems){s, s->site[l->source->index], path, l->term[0].where, stems});
+    }
+    for (size_t i = 0; l->source == NULL && i < s->map->place_count; i++) {
         for (uint32_t k = 0; s->site[i]->table != NULL && k < s->site[i]->place->lookup_count;
              k++) {
             const struct dr_subject_term *t = subject_identity_term(&s->site[i]->place->lookup[k]);
             if (t != NULL && strcmp(t->piece[0].text, path) == 0) {
-                c.site = s->site[i];
-                c.column = t->field;
+                check_column((struct stems){s, s->site[i], t->field, l->term[0].where, stems});
             }
         }
-    }
-    const struct dr_sql_table *t = c.site != NULL ? c.site->table : NULL;
-    const struct dr_sql_column *column = t != NULL ? dr_sql_table_column(t, c.column) : NULL;
-    const char *separator = json_string_value(json_object_iter_value(json_object_iter(stems)));
-    if (column != NULL && separator != NULL &&
-        (column->logical == DR_LOGICAL_TEXT || column->logical == DR_LOGICAL_BINARY)) {
-        subject_rows_with(s, t, c.column, separator, check_stem, &c);
     }
 }
 

@@ -274,12 +274,12 @@ static void check_separators(struct maker *m, const struct dr_subject_term *t, u
     if (m->path_count == 1 && m->site->take == NULL && bytes > 0 &&
         m->site->sharing != DR_SUBJECT_SHARED_ERASE &&
         (by == DR_SUBJECT_BY_PREFIX || (by == DR_SUBJECT_BY_PATTERN && after[bytes] != '\0'))) {
-        json_t *stem = json_sprintf("%s%.*s", dr_str_text(&m->value), (int)bytes, after);
+        char *stem = dr_asprintf("%s%.*s", dr_str_text(&m->value), (int)bytes, after);
         m->stems = m->stems != NULL ? m->stems : json_object();
-        if (stem != NULL) {
-            subject_put(m->search, m->stems, json_string_value(stem), json_stringn(after, bytes));
-        }
-        json_decref(stem);
+        (void)subject_have(m->search,
+                           stem != NULL && json_object_set_new_nocheck(
+                                               m->stems, stem, json_stringn(after, bytes)) == 0);
+        dr_free(stem);
     }
 }
 
