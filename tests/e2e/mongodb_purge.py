@@ -384,6 +384,24 @@ def old_chunks_never_join_a_newer_file(site):
     same(read_files(site), {**whole, 10: 1})
 
 
+def a_rollback_deletes_no_chunks_of_a_live_or_unfinished_file(site):
+    fill_files(site)
+    site.fill("fs.files", [{"_id": "a\0b", "length": 0, "chunkSize": 1}])  # some clients write the file first
+    site.fill("fs.chunks", [{"files_id": "a\0b", "n": 0, "data": Bin(0, b"x")}])
+    before = site.contents("fs.files", "fs.chunks")
+    site.purge("--batch-min", "999", command="drop")
+    same((site.roll_back(1)["items"]["conflicts"], site.contents("fs.files", "fs.chunks")), (0, before))
+    site.purge(*by_age("fs.files", "uploadDate"), "--batch-min", "999")
+    site.drover.run("restore", "2", "--key", "9", "--yes")
+    with FailPoint(site.client, "failCommand", failCommands=["insert"], namespace="app.fs.chunks",
+                   mode={"times": 1}, blockConnection=True, blockTimeMS=1000) as held:
+        site.drover.start("rollback", "2", "--yes")
+        held.wait_until_hit()
+        site.run(update="fs.files", updates=[{"q": {"_id": 9}, "u": {"$set": {"filename": "new"}}}])
+        site.drover.finish()
+    same(site.contents("fs.chunks"), before[1:])
+
+
 def an_erased_persons_contents_stay_out_of_older_archives(site):
     fill_files(site)
     site.run(update="fs.files", updates=[{"q": {"_id": {"$in": [0, 19]}}, "u": {"$set": {"by": "ann"}}, "multi": True}])
@@ -580,6 +598,7 @@ CASES = [a_policy_without_documents_to_delete_has_a_quiet_night,
          files_go_and_come_back_with_their_chunks, a_file_that_changes_after_the_plan_keeps_its_chunks,
          files_are_whole_whenever_a_purge_ends, a_file_is_restored_and_in_conflict_as_a_whole,
          a_stop_between_the_two_deletes_strands_no_chunks, old_chunks_never_join_a_newer_file,
+         a_rollback_deletes_no_chunks_of_a_live_or_unfinished_file,
          an_erased_persons_contents_stay_out_of_older_archives,
          measurements_go_and_come_back, a_drop_names_what_it_leaves,
          the_plan_counts_what_expr_selects_without_the_field, seven_nights_equal_delete_many,

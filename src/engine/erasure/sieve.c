@@ -26,7 +26,8 @@ struct sieve {
     bool needs_trace, is_rollback;
     json_t *mentions;  /* in an undo: for dr_restore.mentions, by their place or document */
     const json_t *fit; /* its options */
-    json_t *files;     /* the keys of the GridFS files that are left out, and so their chunks */
+    json_t *files;     /* by the key of a GridFS file: whether it is left out, and so its chunks */
+    bool has_damage;   /* so files may be missing there */
     bool is_aimed;     /* the rows go to another table */
     bool is_copy;      /* or to another database */
     struct erasure_listing shared; /* items that the undo leaves, although others own them too */
@@ -141,12 +142,9 @@ static enum dr_code create(struct sieve wanted, struct sieve **out, struct dr_er
     return rc;
 }
 
-static bool concerns(void *arg, const struct dr_archived_table *table)
+static bool has_place(const struct sieve *s, const struct dr_archived_table *table)
 {
-    if (dr_rows_is_attached(table) && ((struct sieve *)arg)->files != NULL) {
-        return true;
-    }
-    for (const struct erasure_marks *m = ((struct sieve *)arg)->list; m != NULL; m = m->next) {
+    for (const struct erasure_marks *m = s->list; m != NULL; m = m->next) {
         for (size_t i = 0; i < json_array_size(m->nearby); i++) {
             const json_t *place = json_array_get(m->nearby, i);
             if (!erasure_place_does(place, "keep") && erasure_place_has_table(place, table)) {
@@ -155,6 +153,20 @@ static bool concerns(void *arg, const struct dr_archived_table *table)
         }
     }
     return false;
+}
+
+/* Chunks are concerned with their files, which a damaged archive may not list. */
+static bool concerns(void *arg, const struct dr_archived_table *table)
+{
+    char name[DR_NAME_BYTES * 2];
+    struct dr_archived_table files = *table;
+    if (!dr_rows_is_attached(table)) {
+        return has_place(arg, table);
+    }
+    (void)snprintf(name, sizeof name, "%.*sfiles",
+                   (int)(strlen(table->shape.table) - strlen("chunks")), table->shape.table);
+    files.shape.table = files.shown = name;
+    return has_place(arg, table) || has_place(arg, &files);
 }
 
 /* The names that an archive has for the columns. Their values are added to `id`. */
@@ -286,14 +298,14 @@ static bool clear_mentions(struct sieve *s, struct erasure_item *item)
     return has_any;
 }
 
-/* Notes a file that is the person's, and gives its chunks the same owner. False: no memory. */
+/* Notes whether a file is the person's, and gives its chunks the same owner. If it may have been in
+ * a damaged frame, they stay out too. False: no memory. */
 static bool join_file(struct sieve *s, const struct dr_archived_row *row, enum erasure_owner *owner)
 {
     const char *name = row->table->shape.table;
     const bool is_chunk = dr_rows_is_attached(row->table);
-    if (is_chunk ? s->files == NULL
-                 : *owner != ERASURE_THEIRS || row->table->kind != DR_ARCHIVED_DOCUMENT ||
-                       !dr_glob_match("?*.files", name)) {
+    if (row->table->kind != DR_ARCHIVED_DOCUMENT ||
+        !(is_chunk || dr_glob_match("?*.files", name)) || !concerns(s, row->table)) {
         return true;
     }
     const struct dr_document_ops *ops = dr_document_ops(NULL); /* it has decoded the row */
@@ -303,11 +315,13 @@ static bool join_file(struct sieve *s, const struct dr_archived_row *row, enum e
     (void)(is_chunk ? ops->add_owner_key : ops->add_key)(row->item->value, row->item->value_len,
                                                          &key);
     s->files = s->files != NULL ? s->files : json_object();
-    const bool is_whole =
-        !key.is_short &&
-        (is_chunk || json_object_setn_nocheck(s->files, key.data, key.len, json_true()) == 0);
-    if (is_whole && json_object_getn(s->files, key.data, key.len) != NULL) {
+    const json_t *known = json_object_getn(s->files, dr_str_text(&key), key.len);
+    bool is_whole = !key.is_short;
+    if (is_chunk && (known != NULL ? json_is_true(known) : s->has_damage)) {
         *owner = ERASURE_THEIRS;
+    } else if (is_whole && !is_chunk && !json_is_true(known)) {
+        is_whole = json_object_setn_nocheck(s->files, key.data, key.len,
+                                            json_boolean(*owner == ERASURE_THEIRS)) == 0;
     }
     dr_str_fini(&key);
     return is_whole;
@@ -363,6 +377,7 @@ static enum dr_code learn_files(struct sieve *s, struct dr_rows *rows, struct dr
             rc = dr_rows_select(rows, &(struct dr_rows_query){0}, err);
         }
     }
+    s->has_damage |= dr_rows_gaps(rows).damaged_frames > 0;
     return rc;
 }
 
@@ -477,6 +492,7 @@ static enum dr_code list_rejected(struct sieve *s, struct dr_rows *rows, struct 
            row != NULL) {
         const struct dr_archived_position *at = &row->position;
         enum erasure_owner owner = ERASURE_OTHER;
+        s->has_damage |= dr_rows_is_attached(row->table) && dr_rows_gaps(rows).damaged_frames > 0;
         rc = at->part <= 1 ? judge(s, row, &owner, err) : DR_OK;
         const bool is_listed = owner == ERASURE_SHARED && !s->is_copy;
         if (is_listed) {

@@ -316,6 +316,7 @@ static enum dr_code restore_batch(struct dr_step_run *run, uint64_t n, struct co
     if (rc != DR_OK) {
         return rc;
     }
+    run->has_found_parts |= tally.same > 0;
     c->back = tally.restored + tally.same;
     c->written = tally.restored;
     bool is_comparing = run->env->undo->restore.mode == DR_RESTORE_COMPARE;
@@ -436,9 +437,10 @@ static enum dr_code withhold_spoiled(struct dr_step_run *run, struct withheld gr
     uint64_t kept = 0;
     enum dr_code rc = dr_step_try_batch(run, err);
     for (uint64_t i = 0; rc == DR_OK && i < b->count; i++) {
+        const struct dr_reject *own = b->item[i].reject;
         dr_step_read_group(&b->item[i], is_attached, &key);
         const json_t *fate = json_object_getn(run->spoiled, dr_str_text(&key), key.len);
-        if (fate == NULL || b->item[i].reject != NULL) {
+        if (fate == NULL || (own != NULL && own->cause != DR_REJECT_PARENT_CONFLICT)) {
             b->item[kept++] = b->item[i];
         } else {
             rc = withhold(

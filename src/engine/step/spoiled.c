@@ -21,9 +21,12 @@ enum dr_code dr_step_try_batch(struct dr_step_run *run, struct dr_err *err)
     const struct dr_undo *undo = run->env->undo;
     const struct dr_restore trying = {.mode = DR_RESTORE_DRY_RUN, .fit = undo->restore.fit};
     struct dr_range range = dr_step_frame_range(run);
-    struct dr_tally ignored;
+    struct dr_tally tally = {0};
     range.restore = &trying;
-    return dr_store_restore(run->env->session.store, &range, run->env->batch, &ignored, err);
+    const enum dr_code rc =
+        dr_store_restore(run->env->session.store, &range, run->env->batch, &tally, err);
+    run->has_found_parts |= tally.same > 0;
+    return rc;
 }
 
 static enum dr_code spoil(struct dr_step_run *run, const struct dr_item *item, bool is_attached,
@@ -39,7 +42,8 @@ static enum dr_code spoil(struct dr_step_run *run, const struct dr_item *item, b
     return is_noted ? DR_OK : dr_fail_nomem(err);
 }
 
-/* Notes the groups of those items of frame `n`, which is in the batch, that will stay out. */
+/* Notes the groups of those items of frame `n`, which is in the batch, that will stay out. An owner
+ * that is rejected for another's attached items may have met its own, if some are back. */
 static enum dr_code try_frame(struct dr_step_run *run, uint64_t n, bool is_attached,
                               struct dr_err *err)
 {
@@ -62,7 +66,8 @@ static enum dr_code try_frame(struct dr_step_run *run, uint64_t n, bool is_attac
     for (uint64_t i = 0; rc == DR_OK && i < b->count; i++) {
         const struct dr_reject *reject = b->item[i].reject;
         if (reject != NULL &&
-            !(reject->cause == DR_REJECT_TABLE_MISSING && run->env->undo->creates_tables)) {
+            !(reject->cause == DR_REJECT_TABLE_MISSING && run->env->undo->creates_tables) &&
+            !(reject->cause == DR_REJECT_PARENT_CONFLICT && !is_attached && run->has_found_parts)) {
             rc = spoil(run, &b->item[i], is_attached, dr_reject_fate(reject->cause), err);
         }
     }
@@ -114,6 +119,11 @@ static enum dr_code count_attached(struct dr_step_run *run, uint64_t n, json_t *
     return rc;
 }
 
+static bool has_owners(const struct dr_batch *b)
+{
+    return b->schema != NULL && strncmp(b->schema, DR_STEP_OWNERS, strlen(DR_STEP_OWNERS)) == 0;
+}
+
 /* The batch has the owners of frame `n`. If somebody else has erased some, their attached items may
  * never have reached the archive. An owner that drover surely erased comes back as it was. */
 static enum dr_code spoil_incomplete(struct dr_step_run *run, uint64_t n, uint64_t upto,
@@ -122,8 +132,7 @@ static enum dr_code spoil_incomplete(struct dr_step_run *run, uint64_t n, uint64
     const struct dr_archive_frame frame = dr_archive_frame_at(run->reader, n);
     const struct dr_document_ops *ops = dr_document_ops(NULL);
     const struct dr_batch *b = run->env->batch;
-    if (ops == NULL || frame.deleted + frame.stayed == frame.count || b->schema == NULL ||
-        strncmp(b->schema, DR_STEP_OWNERS, strlen(DR_STEP_OWNERS)) != 0) {
+    if (ops == NULL || frame.deleted + frame.stayed == frame.count || !has_owners(b)) {
         return DR_OK;
     }
     json_t *counts = json_object();
@@ -158,6 +167,7 @@ enum dr_code dr_step_find_spoiled(struct dr_step_run *run, uint64_t n, struct dr
     }
     json_decref(run->spoiled);
     run->spoiled = json_object();
+    run->has_found_parts = false;
     bool is_attached = true;
     uint64_t upto = n + 1;
     enum dr_code rc = DR_OK;
@@ -168,7 +178,8 @@ enum dr_code dr_step_find_spoiled(struct dr_step_run *run, uint64_t n, struct dr
     run->spoiled_from = run->spoiled_upto = upto;
     for (is_attached = true; rc == DR_OK && is_attached && run->spoiled_from > 0;) {
         rc = load_member(run, --run->spoiled_from, &is_attached, err);
-        if (rc == DR_OK && (is_attached || run->spoiled_from + 1 < upto)) {
+        if (rc == DR_OK &&
+            (is_attached || run->spoiled_from + 1 < upto || has_owners(run->env->batch))) {
             rc = try_frame(run, run->spoiled_from, is_attached, err);
         }
     }
@@ -206,15 +217,26 @@ static enum dr_code take_back_frame(struct dr_step_run *run, uint64_t n, const j
     return rc;
 }
 
+/* Only the store's restore follows that option. */
+static bool is_renamed(const struct dr_step_run *run)
+{
+    const char *name = dr_step_frame_range(run).collection;
+    const size_t bytes = strcspn(name, ".");
+    const char *schema = dr_arena_printf(run->env->batch->arena, "%.*s", (int)bytes, name);
+    const struct dr_fit_place place = {run->env->undo->restore.fit, schema, name + bytes + 1, NULL};
+    return schema == NULL || dr_fit_table_name(&place) != NULL;
+}
+
 enum dr_code dr_step_take_back(struct dr_step_run *run, uint64_t n, uint64_t *count_out,
                                struct dr_err *err)
 {
     const struct dr_batch *b = run->env->batch;
     *count_out = 0;
-    if (run->spoiled == NULL || run->env->undo->restore.mode != DR_RESTORE_WRITE) {
+    if (run->spoiled == NULL || run->has_found_parts ||
+        run->env->undo->restore.mode != DR_RESTORE_WRITE || !dr_document_is_attached(b->schema) ||
+        is_renamed(run)) {
         return DR_OK;
     }
-    const bool is_attached = dr_document_is_attached(b->schema);
     json_t *taken = json_object();
     struct dr_str key = {0};
     enum dr_code rc = DR_OK;
@@ -223,11 +245,11 @@ enum dr_code dr_step_take_back(struct dr_step_run *run, uint64_t n, uint64_t *co
             dr_reject_fate(b->item[i].reject->cause) != DR_FATE_CONFLICT) {
             continue;
         }
-        dr_step_read_group(&b->item[i], is_attached, &key);
+        dr_step_read_group(&b->item[i], true, &key);
         if (key.len > 0 && json_object_getn(run->spoiled, key.data, key.len) == NULL) {
             rc = json_object_setn_nocheck(taken, key.data, key.len, json_true()) != 0
                      ? dr_fail_nomem(err)
-                     : spoil(run, &b->item[i], is_attached, DR_FATE_CONFLICT, err);
+                     : spoil(run, &b->item[i], true, DR_FATE_CONFLICT, err);
         }
     }
     for (; rc == DR_OK && json_object_size(taken) > 0 && n < run->spoiled_upto; n++) {

@@ -93,7 +93,8 @@ struct dr_step_run {
     /* restore */
     json_t *spoiled;                     /* by an owner's key: why its group cannot come back */
     uint64_t spoiled_from, spoiled_upto; /* the frames that this was found out for */
-    char *key_field;                     /* of dr_undo_find_key_field, once the store has asked */
+    bool has_found_parts; /* some of their items were in the store before this run wrote them */
+    char *key_field;      /* of dr_undo_find_key_field, once the store has asked */
     struct dr_archive_reader *reader;
     struct seen_keys seen;
     struct dr_choice left_out; /* the items of erased people */
@@ -280,8 +281,9 @@ void dr_step_read_group(const struct dr_item *item, bool is_attached, struct dr_
 DR_MUST enum dr_code dr_step_try_batch(struct dr_step_run *run, struct dr_err *err);
 /* Sets run->spoiled for the frames that were erased together with frame `n`. Uses the batch. */
 DR_MUST enum dr_code dr_step_find_spoiled(struct dr_step_run *run, uint64_t n, struct dr_err *err);
-/* After frame `n` was written from the batch: if another client has taken an owner's key since the
- * trial, spoils that group and erases what is back of it. Uses the batch. */
+/* After frame `n` was written from the batch: if another client has attached items under an
+ * owner's key since the trial, spoils that group and erases what this run has written of it. Uses
+ * the batch. */
 DR_MUST enum dr_code dr_step_take_back(struct dr_step_run *run, uint64_t n, uint64_t *count_out,
                                        struct dr_err *err);
 

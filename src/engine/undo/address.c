@@ -70,8 +70,14 @@ enum dr_code dr_address_clean_up(struct dr_queue *q, const struct dr_context *co
     struct dr_op op = {0};
     const bool is_for_orphans = dr_step_is_orphans_cleanup(c);
     enum dr_code rc = is_for_orphans ? dr_queue_op(q, c->op_id, &op, err) : DR_OK;
-    if (rc != DR_OK || (is_for_orphans && (op.status != DR_O_STOPPED || op.is_archive_expired))) {
+    if (rc != DR_OK || (is_for_orphans && op.status != DR_O_STOPPED)) {
         return rc;
+    }
+    if (op.is_archive_expired) {
+        return dr_queue_note(q, op.id, DR_NOTE_PLAIN,
+                             "the archive has expired before the cleanup; chunks of the last "
+                             "batch's files may remain",
+                             err);
     }
     rc = dr_address_read_plan(q, c->op_id, &plan, err);
     if (rc != DR_OK || (rc = dr_session_open(context, dr_runner_find(c->store_url, c->command),

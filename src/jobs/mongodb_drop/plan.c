@@ -445,7 +445,8 @@ static bool is_indexed_by_file(const struct dr_collection *c)
 {
     bool is_so = false;
     for (uint32_t i = 0; i < c->index_count; i++) {
-        is_so |= c->index[i].field_count > 0 && strcmp(c->index[i].field[0], "files_id") == 0;
+        is_so |= !c->index[i].is_partial && c->index[i].field_count > 0 &&
+                 strcmp(c->index[i].field[0], "files_id") == 0;
     }
     return is_so;
 }

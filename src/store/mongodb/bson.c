@@ -418,9 +418,10 @@ enum dr_code mongodb_query_from_filter(const struct dr_filter *f, bson_t **out, 
 static enum dr_code query_from_spec(struct mongodb_store *s, const struct dr_range *r, bson_t **out,
                                     struct dr_err *err)
 {
-    json_t *job = NULL;
+    json_t *job = json_loads(r->spec, JSON_ALLOW_NUL, NULL); /* as the _id of a file may have */
     *out = NULL;
-    enum dr_code rc = dr_json_parse("job", r->spec, strlen(r->spec), &job, err);
+    enum dr_code rc =
+        job != NULL ? DR_OK : dr_json_parse("job", r->spec, strlen(r->spec), &job, err);
     if (rc == DR_OK && mongodb_is_purge(job)) {
         rc = mongodb_selected_query(s, job, r->collection, out, err);
         json_decref(job);

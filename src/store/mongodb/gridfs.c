@@ -270,7 +270,8 @@ static enum dr_code pick_surplus(struct mongodb_restorer *r, const char *files, 
 }
 
 /* An upload writes its first chunk first, and the file last. Such a chunk is not ours if our own
- * first chunk is missing, or our file is empty. Some drivers give an empty file an empty chunk. */
+ * first chunk is missing, or our file is empty. Some drivers give an empty file an empty chunk.
+ * Only a trial asks this of a file, since its own chunks are written before it. */
 static enum dr_code pick_uploaded(struct mongodb_restorer *r, const char *chunks, bool is_chunk,
                                   struct dr_err *err)
 {
@@ -305,7 +306,7 @@ enum dr_code mongodb_reject_other_files(struct mongodb_restorer *r, struct dr_er
     char sibling[MONGODB_NS_BYTES];
     const char *ns = r->s->coll.ns;
     const bool is_chunk = dr_glob_match("?*.chunks", r->s->coll.name);
-    if (r->count == 0 || !(is_chunk || dr_glob_match("?*.files", r->s->coll.name)) ||
+    if (r->count == 0 || !(is_chunk || (r->is_dry && dr_glob_match("?*.files", r->s->coll.name))) ||
         !mongodb_gridfs_sibling(ns, is_chunk ? ".chunks" : ".files",
                                 is_chunk ? ".files" : ".chunks", sibling)) {
         return DR_OK;

@@ -118,8 +118,7 @@ static bool needs_screening(struct mongodb_restorer *r)
 {
     return r->is_dry || r->s->emptied_epoch != r->s->coll.epoch || mongodb_has_expiry(r) ||
            mongodb_is_true(r->listed, "options.capped") || pick(r, has_late_id) ||
-           pick(r, has_empty_timestamp) || dr_glob_match("*.chunks", r->s->coll.name) ||
-           dr_glob_match("*.files", r->s->coll.name);
+           pick(r, has_empty_timestamp) || dr_glob_match("*.chunks", r->s->coll.name);
 }
 
 /* ---- the insert ---- */
