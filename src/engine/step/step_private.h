@@ -86,10 +86,10 @@ struct dr_step_run {
     struct slices slices;
     bool has_open_frame;     /* archived, outcome not known */
     bool is_commit_put_off;  /* until the bucket knows that the frame is partial */
+    bool has_cleanup;        /* for the orphans of a batch with attached items */
     struct open_frame frame; /* that of the environment's batch */
     struct ahead *early;     /* NULL unless the archive is in a bucket */
     uint64_t group_items;    /* an item and those attached to it, in the last batch; 0: none are */
-    bool has_cleanup;        /* for the orphans of such a batch */
     /* restore */
     json_t *spoiled;                     /* by an owner's key: why its group cannot come back */
     uint64_t spoiled_from, spoiled_upto; /* the frames that this was found out for */
