@@ -59,10 +59,10 @@ struct dr_restore {
      * "clears"}}. An SQL row gets NULL in "clears" if dr_values_encode of its "columns" is a key of
      * "values". */
     json_t *mentions;
-    /* The field by which a later operation gave out the collection's shard keys, or "". Optional.
-     */
-    enum dr_code (*find_key_field)(void *arg, const char *collection, const char **out,
-                                   struct dr_err *err);
+    /* Optional. What later operations did: {"key_field"} by which one gave out the collection's
+     * shard keys, and the {"successor"} into which one is copying it. *out is borrowed. */
+    enum dr_code (*find_copies)(void *arg, const char *collection, const json_t **out,
+                                struct dr_err *err);
     void *arg;
 };
 

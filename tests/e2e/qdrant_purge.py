@@ -432,6 +432,38 @@ def a_rollback_follows_a_tenant_to_its_key_and_repeats_no_id(s):
 
 
 @case
+def a_rollback_gives_no_point_to_another_tenant(s):
+    def point(id, tenant, author):
+        return {"id": id, "vector": [1.0] * 4, "payload": {"tenant": tenant, "author": author}}
+    s.create(keys=["default", "alice", "early"], points=[])
+    s.put([point(0, "alice", "carol")], key="alice")
+    s.put([point(1, "bob", "carol"), point(2, "carol", "carol"), point(3, "early", "x")], key="default")
+    s.purge("--whole-collection", chosen={"must": [{"has_id": [*range(4)]}]})
+    s.server.call("PUT", f"/collections/{s.name}/shards", {"shard_key": "carol"})
+    if s.server.cluster:
+        s.server.cluster.wait_for_shards(s.name)
+    s.put([point(8, "carol", "carol")], key="carol")
+    s.put([point(9, "early", "x")], key="early")
+    live = {("carol", 8), ("early", 9), ("alice", 0), ("carol", 2)}
+    s.roll_back(code=BLOCKED)
+    assert set(s.points()) == live | {("default", 3)} and s.not_restored() == {(1, "columns_changed")}
+    s.server.call("POST", f"/collections/{s.name}/points/delete?wait=true", {"points": [3], "shard_key": "default"})
+    s.index("tenant", {"type": "keyword", "is_tenant": True})
+    s.drover("restore", "1", "--key", "1", "--key", "3", "--yes")
+    assert set(s.points()) == live | {("default", 1), ("early", 3)}
+
+
+@case
+def a_rollback_can_leave_out_a_named_vector(s):
+    vectors = {name: {"size": 1, "distance": "Dot"} for name in "abc"}
+    s.create({"vectors": vectors}, [{"id": 1, "vector": {name: [1.0] for name in "abc"}, "payload": {"tenant": "acme"}},
+                                    {"id": 2, "vector": {"a": [2.0]}}])
+    s.purge()
+    s.roll_back("--drop-column", "b")
+    assert s.points()[None, 1]["vector"] == {"a": [1.0], "c": [1.0]}
+
+
+@case
 def a_rollback_knows_the_field_of_a_later_reshard(s):
     s.create(keys=["default", "acme"], points=[])
     s.put([{"id": n, "vector": [1.0] * 4, "payload": {"tenant": tenant, "author": author}}

@@ -359,6 +359,38 @@ def a_rollback_keeps_the_new_collection_if_it_would_lose_points(s):
 
 
 @case
+def a_rollback_obeys_legal_holds_and_keeps_a_tenant_together(s):
+    def hold(name, collection):
+        s.drover("legal-hold", "add", name, "--url", s.server.url, "--collection", collection, "--reason", "case 17")
+    s.prepare(keys=["eu", "us"], points=[])
+    s.put([point(1), point(2), point(4)], key="eu")
+    s.put([point(3, "other")], key="us")
+    s.until_held(*s.words(*BY_TENANT, "--writes-stopped"))
+    s.drover("qdrant", "purge", "--url", s.server.url, "--collection", s.live, "--filter",
+             json.dumps({"must": [{"has_id": [2]}]}), "--yes")
+    s.put([point(5)], s.live, "acme")
+    hold("old", s.name)
+    hold("new", s.new)
+    s.roll_back(code=BLOCKED)
+    assert "old" in s.failure() and (s.target(), len(s.points())) == (s.new, 4)
+    s.drover("legal-hold", "release", "old")
+    s.roll_back(code=BLOCKED)
+    assert (s.target(), s.collections()) == (s.name, {s.name, s.new})
+    s.drover("legal-hold", "release", "new")
+    s.roll_back()
+    assert (keys_by_id(s.points()), s.collections()) == ({1: "eu", 3: "us", 4: "eu", 5: "eu"}, {s.name})
+
+
+@case
+def the_rollback_of_a_purge_says_that_the_collection_is_being_replaced(s):
+    s.prepare()
+    s.drover("qdrant", "purge", "--url", s.server.url, "--collection", s.name, "--filter",
+             json.dumps({"must": [{"has_id": [2]}]}), "--yes")
+    s.reshard("--shard-number", "1", code=PAUSED)
+    assert f"--rename-table {s.name}={s.new}" in s.roll_back("--dry-run").stdout
+
+
+@case
 def a_rollback_before_the_switch_leaves_no_trace(s):
     before = s.prepare()
     s.reshard(code=PAUSED)

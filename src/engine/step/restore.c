@@ -15,15 +15,15 @@
 #include "engine/undo/shard.h"
 #include "store/values/document.h"
 
-static enum dr_code find_key_field(void *arg, const char *collection, const char **out,
-                                   struct dr_err *err)
+static enum dr_code find_copies(void *arg, const char *collection, const json_t **out,
+                                struct dr_err *err)
 {
     struct dr_step_run *run = arg;
-    const enum dr_code rc = run->key_field != NULL
+    const enum dr_code rc = run->copies != NULL
                                 ? DR_OK
-                                : dr_undo_find_key_field(run->env->queue, run->lease->op_id,
-                                                         collection, &run->key_field, err);
-    *out = run->key_field;
+                                : dr_undo_find_copies(run->env->queue, run->lease->op_id,
+                                                      collection, &run->copies, err);
+    *out = run->copies;
     return rc;
 }
 
@@ -31,7 +31,7 @@ static enum dr_code put_back(struct dr_step_run *run, struct dr_tally *tally, st
 {
     struct dr_range range = dr_step_frame_range(run);
     struct dr_restore how = *range.restore;
-    how.find_key_field = run->env->queue != NULL ? find_key_field : NULL;
+    how.find_copies = run->env->queue != NULL ? find_copies : NULL;
     how.arg = run;
     range.restore = &how;
     return dr_store_restore(run->env->session.store, &range, run->env->batch, tally, err);

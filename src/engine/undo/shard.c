@@ -128,20 +128,25 @@ enum dr_code dr_undo_follow_shard(struct dr_queue *q, const struct dr_op *op, co
     return rc;
 }
 
-enum dr_code dr_undo_find_key_field(struct dr_queue *q, int64_t op_id, const char *collection,
-                                    char **out, struct dr_err *err)
+enum dr_code dr_undo_find_copies(struct dr_queue *q, int64_t op_id, const char *collection,
+                                 json_t **out, struct dr_err *err)
 {
     struct dr_op op = {.id = INT64_MAX};
     json_t *found = NULL;
     uint32_t count = 1;
     enum dr_code rc = DR_OK;
+    *out = json_object();
     while (rc == DR_OK && count > 0 && op.id > op_id && fact_of(found, "key_field") == NULL) {
         json_t *summary = NULL;
         rc = dr_queue_ops(q, op.id, &op, 1, &count, err);
         if (rc == DR_OK && count > 0 && op.started_at != 0 && op.status != DR_O_ROLLED_BACK) {
             rc = dr_job_read_summary(q, op.id, &summary, err);
         }
-        const char *made = fact_of(summary, "new");
+        const char *made = fact_of(summary, "new"), *old = fact_of(summary, "old");
+        if (found == NULL && op.status != DR_O_DONE && made != NULL && old != NULL &&
+            strcmp(old, collection) == 0) {
+            dr_json_put(out, "successor", json_string(made));
+        }
         if (made != NULL && collection != NULL && strcmp(made, collection) == 0) {
             json_decref(found);
             found = json_incref(summary);
@@ -149,8 +154,9 @@ enum dr_code dr_undo_find_key_field(struct dr_queue *q, int64_t op_id, const cha
         }
         json_decref(summary);
     }
-    const char *field = fact_of(found, "key_field");
-    *out = rc == DR_OK ? dr_strdup(field == NULL ? "" : field) : NULL;
+    if (fact_of(found, "key_field") != NULL) {
+        dr_json_put(out, "key_field", json_string(fact_of(found, "key_field")));
+    }
     json_decref(found);
     return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
 }

@@ -13,8 +13,8 @@ DR_MUST enum dr_code dr_undo_follow_shard(struct dr_queue *q, const struct dr_op
                                           struct dr_err *err);
 
 /* The "key_field" of the operation after `op_id` that made this collection, or the one that it was
- * copied from; "" if there is none. Release *out with dr_free. */
-DR_MUST enum dr_code dr_undo_find_key_field(struct dr_queue *q, int64_t op_id,
-                                            const char *collection, char **out, struct dr_err *err);
+ * copied from, and the "successor" that an unfinished one makes of it. Either may be absent. */
+DR_MUST enum dr_code dr_undo_find_copies(struct dr_queue *q, int64_t op_id, const char *collection,
+                                         json_t **out, struct dr_err *err);
 
 #endif

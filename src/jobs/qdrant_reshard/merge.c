@@ -4,6 +4,7 @@
 #include "jobs/qdrant_reshard/reshard_private.h"
 
 #include "base/fault.h"
+#include "base/json_write.h"
 #include "engine/step/step.h"
 #include "store/qdrant/point.h"
 
@@ -25,6 +26,48 @@ static struct dr_json_span choose_key(const struct reshard_run *run, const struc
     return json_array_size(target->keys) == 1
                ? reshard_span(json_string_value(json_array_get(target->keys, 0)))
                : from->key;
+}
+
+static bool take_key(void *out, struct dr_json_span point)
+{
+    const struct dr_json_span key = dr_json_scan_member(point, "shard_key");
+    *(json_t **)out = json_stringn(key.at, key.len);
+    return false;
+}
+
+/* On the way back, a new point whose key the old collection lacks joins its tenant's other points.
+ */
+static enum dr_code join_tenant(struct reshard_run *run, struct reshard_row *row,
+                                struct dr_err *err)
+{
+    const struct dr_json_span tenant =
+        run->task.field == NULL ? reshard_span(NULL)
+                                : reshard_tenant_of(run->task.field, row->point[run->from].text);
+    enum dr_code rc = DR_OK;
+    if (run->to != RESHARD_OLD || tenant.at == NULL || row->key.at == NULL ||
+        dr_qdrant_has_key(&run->collection[RESHARD_OLD], row->key)) {
+        return DR_OK;
+    }
+    if (json_object_getn(run->tenant_keys, tenant.at, tenant.len) == NULL) {
+        struct dr_str filter = {0};
+        json_t *found = json_null();
+        dr_str_add(&filter, "{\"must\":[{\"key\":");
+        dr_json_write_string(&filter, run->task.field, strlen(run->task.field));
+        dr_str_addf(&filter, ",\"match\":{\"value\":%.*s}}]}", (int)tenant.len, tenant.at);
+        const struct dr_qdrant_walk w = {run->task.name[RESHARD_OLD],
+                                         reshard_span(dr_str_text(&filter)), .page_points = 1,
+                                         .visit = take_key, .arg = &found};
+        rc = filter.is_short ? dr_fail_nomem(err) : dr_qdrant_walk(run->client, &w, err);
+        rc = rc == DR_INPUT ? DR_OK : rc; /* Qdrant cannot filter by this field or value */
+        run->tenant_keys = run->tenant_keys != NULL ? run->tenant_keys : json_object();
+        if (json_object_setn_new_nocheck(run->tenant_keys, tenant.at, tenant.len, found) != 0) {
+            rc = dr_fail_nomem(err);
+        }
+        dr_str_fini(&filter);
+    }
+    const char *key = json_string_value(json_object_getn(run->tenant_keys, tenant.at, tenant.len));
+    row->key = key != NULL ? reshard_span(key) : row->key;
+    return rc;
 }
 
 static bool is_in_place(const struct reshard_run *run, const struct reshard_row *row)
@@ -217,6 +260,13 @@ static enum dr_code carry(struct reshard_run *run, enum reshard_mode mode,
                           struct reshard_page *page, struct dr_err *err)
 {
     enum dr_code rc = run->env->still_mine(run->env->arg, err);
+    bool replaces = false;
+    for (size_t i = 0; i < page->count; i++) {
+        replaces |= page->row[i].action == RESHARD_WRITE && page->row[i].point[run->to].state != 0;
+    }
+    if (rc == DR_OK && replaces) {
+        rc = reshard_guard_held(run, run->to, err);
+    }
     if (rc == DR_OK && mode == RESHARD_BACK) {
         rc = announce_writes(run, page, err);
     }
@@ -278,6 +328,9 @@ enum dr_code reshard_merge(struct reshard_run *run, enum reshard_mode mode, bool
         page.row[i].action = judge(run, &page.row[i], mode);
         writes += page.row[i].action == RESHARD_WRITE;
         rc = check_writable(run, &page.row[i], err);
+        if (rc == DR_OK && page.row[i].action == RESHARD_WRITE) {
+            rc = join_tenant(run, &page.row[i], err);
+        }
     }
     if (rc == DR_OK && writes > 0) {
         rc = carry(run, mode, &page, err);

@@ -90,7 +90,8 @@ static void describe(struct dr_plan *p, const struct reshard_task *t)
     } else if (t->takes_name) {
         dr_plan_add_scope(p, "warning",
                           "%s becomes an alias of %s after the drop; requests fail for a moment in "
-                          "between, and writers must wait until the end",
+                          "between, writers must wait until the end, and a client that creates the "
+                          "collection unless it is listed then fails",
                           old, new);
     }
     dr_plan_add_scope(

@@ -169,6 +169,7 @@ struct reshard_run {
     enum reshard_side from, to;
     struct dr_qdrant_collection collection[2]; /* by side */
     dr_mono_ms described_at;
+    json_t *tenant_keys;  /* in a rollback: by tenant, its key in the old collection, or null */
     uint64_t page_points; /* what the size of the last points allows */
 
     /* Of the current batch. */
@@ -196,6 +197,10 @@ uint64_t reshard_points_max(const struct reshard_run *run);
 /* Sends a change to the target, and releases `body`. DR_NOMEM if that is NULL. */
 DR_MUST enum dr_code reshard_change(struct reshard_run *run, const char *method, const char *path,
                                     json_t *body, struct dr_err *err);
+/* Before a rollback replaces or deletes points of that side: DR_REFUSED under a legal hold. The
+ * engine refuses the way forward by itself. */
+DR_MUST enum dr_code reshard_guard_held(const struct reshard_run *run, enum reshard_side side,
+                                        struct dr_err *err);
 DR_MUST enum dr_code reshard_create(struct reshard_run *run, struct dr_err *err);
 
 /* --- a target that equals the source (match.c, settings.c, placement.c) ---------------------- */

@@ -293,7 +293,7 @@ static enum dr_code drop_source(struct reshard_run *run, bool *is_gone_out, stru
         rc = check_unused(run, run->from, err);
     }
     json_decref(aliases);
-    if (rc == DR_OK) {
+    if (rc == DR_OK && (rc = reshard_guard_held(run, run->from, err)) == DR_OK) {
         rc = dr_qdrant_send(run->client, &call, NULL, err);
     }
     dr_fault_mark("reshard.dropped");
@@ -375,6 +375,7 @@ static void end_step(void *impl)
     dr_qdrant_collection_fini(&run->collection[RESHARD_OLD]);
     dr_qdrant_collection_fini(&run->collection[RESHARD_NEW]);
     json_decref(run->command);
+    json_decref(run->tenant_keys);
     *run = (struct reshard_run){.queue = run->queue};
 }
 

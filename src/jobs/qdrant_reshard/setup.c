@@ -7,6 +7,8 @@
 
 #include "base/fault.h"
 #include "base/json_build.h"
+#include "engine/legal/legal_hold.h"
+#include "engine/step/step.h"
 
 enum { PAGE_POINTS = 256 };
 
@@ -254,4 +256,17 @@ enum dr_code reshard_create(struct reshard_run *run, struct dr_err *err)
     return rc == DR_OK && run->task.alias != NULL
                ? reshard_add_alias(run, run->task.alias, RESHARD_OLD, err)
                : rc;
+}
+
+enum dr_code reshard_guard_held(const struct reshard_run *run, enum reshard_side side,
+                                struct dr_err *err)
+{
+    struct dr_store *store = run->env->session.store;
+    if (!run->lease->is_undo) {
+        return DR_OK;
+    }
+    const enum dr_code rc = dr_legal_hold_apply(run->queue, run->lease->store_url, store, err);
+    return rc != DR_OK
+               ? rc
+               : dr_store_guard_legal_table(store, DR_QDRANT_DATABASE, run->task.name[side], err);
 }

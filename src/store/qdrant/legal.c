@@ -133,10 +133,26 @@ static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count
     return rc;
 }
 
+static enum dr_code find(void *impl, const char *database, const char *collection,
+                         const char **name_out, struct dr_err *err)
+{
+    struct qdrant_store *s = impl;
+    enum dr_code rc = DR_OK;
+    (void)database;
+    for (size_t i = 0; rc == DR_OK && *name_out == NULL && i < json_array_size(s->holds->list);
+         i++) {
+        const json_t *hold = json_array_get(s->holds->list, i);
+        bool is_so = false;
+        rc = concerns(s, hold, collection, &is_so, err);
+        *name_out = is_so ? dr_legal_text(hold, "name") : NULL;
+    }
+    return rc;
+}
+
 static void use(void *impl, struct dr_legal_holds *holds)
 {
     ((struct qdrant_store *)impl)->holds = holds;
 }
 
 const struct dr_legal_ops qdrant_legal_ops = {
-    .keys = "table filter", .examine = examine, .count = count, .use = use};
+    .keys = "table filter", .examine = examine, .count = count, .use = use, .find = find};

@@ -7,7 +7,7 @@
 #include "store/qdrant/point.h"
 #include "store/qdrant/qdrant_private.h"
 
-enum { PACED_CALL_MS = 5000 };
+enum { PACED_CALL_MS = 5000, VECTOR_NAME_BYTES = 256 };
 
 struct restore {
     struct qdrant_store *store;
@@ -17,6 +17,7 @@ struct restore {
     struct dr_qdrant_collection today;
     struct dr_str key; /* holds a shard key that the operator gave */
     json_t *schema;
+    const json_t *copies;   /* see dr_restore.find_copies */
     const json_t *archived; /* its entry for the collection */
     struct qdrant_router router;
     struct dr_json_span former_key; /* absent if there was none */
@@ -102,6 +103,51 @@ static void fit_vectors(struct restore *r, const char *table)
     }
 }
 
+/* Writes the point without the named vectors that the operator has given up. False: it has none. */
+static bool add_without_dropped(struct restore *r, const char *table, struct dr_json_span point,
+                                struct dr_str *out)
+{
+    const struct dr_json_span vectors = dr_json_scan_member(point, "vector");
+    struct dr_json_span rest = vectors, name, value;
+    const char *comma = "";
+    bool has_dropped = false;
+    if (vectors.at == NULL || vectors.at[0] != '{') {
+        return false;
+    }
+    dr_str_clear(out);
+    dr_str_addn(out, point.at, (size_t)(vectors.at + 1 - point.at));
+    while (dr_json_scan_next(&rest, &name, &value)) {
+        char text[VECTOR_NAME_BYTES];
+        dr_copy_text(text, name.len < sizeof text ? name.len + 1 : sizeof text, name.at);
+        if (dr_fit_drops(&r->place, text)) {
+            note_difference(
+                r, &(struct dr_difference){DR_COLUMN_DROPPED, table, text, .is_settled = true});
+            has_dropped = true;
+        } else {
+            dr_str_addf(out, "%s\"%.*s\":%.*s", comma, (int)name.len, name.at, (int)value.len,
+                        value.at);
+            comma = ",";
+        }
+    }
+    const char *end = vectors.at + vectors.len - 1;
+    dr_str_addn(out, end, (size_t)(point.at + point.len - end));
+    return has_dropped;
+}
+
+static void drop_vectors(struct restore *r, const char *table)
+{
+    struct dr_str text = {0};
+    for (size_t i = 0; r->rc == DR_OK && r->how->fit != NULL && i < r->group.count; i++) {
+        struct dr_item *item = r->group.item[i];
+        if (add_without_dropped(r, table, qdrant_point_of(item), &text)) {
+            item->value = text.is_short ? NULL : dr_arena_strdup(r->batch->arena, text.data);
+            item->value_len = (uint32_t)text.len;
+            r->rc = item->value == NULL ? dr_fail_nomem(r->err) : r->rc;
+        }
+    }
+    dr_str_fini(&text);
+}
+
 static const json_t *sharding_then(const struct restore *r, const char *name)
 {
     return json_object_get(json_object_get(r->archived, "sharding"), name);
@@ -136,40 +182,61 @@ static struct dr_json_span choose_key(struct restore *r, const char *given)
                                                : (struct dr_json_span){usual, sizeof usual - 1};
 }
 
-static const char *find_key_field(struct restore *r)
+static void find_copies(struct restore *r, const char *table)
 {
-    const char *field = "";
     char *now = NULL;
-    if (r->rc == DR_OK && r->how->find_key_field != NULL &&
+    if (r->rc == DR_OK && r->how->find_copies != NULL &&
         (r->rc = dr_qdrant_resolve(r->store->client, r->group.collection, &now, r->err)) == DR_OK) {
-        r->rc = r->how->find_key_field(r->how->arg, now, &field, r->err);
+        r->rc = r->how->find_copies(r->how->arg, now, &r->copies, r->err);
+    }
+    const char *successor = json_string_value(json_object_get(r->copies, "successor"));
+    if (r->rc == DR_OK && successor != NULL && strcmp(now, r->group.collection) == 0) {
+        const char *text =
+            dr_arena_printf(r->batch->arena,
+                            "%s is being resharded; once that has switched, the application sees "
+                            "the points only with --rename-table %s=%s",
+                            now, r->place.table, successor);
+        r->rc = text == NULL ? dr_fail_nomem(r->err)
+                             : dr_restore_warn(r->how, table, NULL, text, r->err);
     }
     dr_free(now);
-    return r->rc == DR_OK ? field : "";
 }
 
-/* Without a reshard, a point that was not under a key at its purge does not belong there now. */
+static bool has_tenant_index(json_t *indexes)
+{
+    const char *path = NULL;
+    json_t *ignored = NULL;
+    bool has = false;
+    json_object_foreach(indexes, path, ignored)
+    {
+        has |= qdrant_is_tenant_index(indexes, path);
+    }
+    return has;
+}
+
+/* Unless the tenant's field is known, a point that was not under a key at its purge does not belong
+ * there now. */
 static void list_new_keys(struct restore *r)
 {
-    const char *field = find_key_field(r);
-    const json_t *then = field[0] == '\0' && dr_qdrant_has_key(&r->today, r->former_key)
-                             ? sharding_then(r, "keys")
-                             : NULL;
-    r->router = (struct qdrant_router){r->store->client, r->group.collection, .keys = json_object(),
-                                       .field = field};
+    struct qdrant_router *router = &r->router;
+    json_t *indexes = json_object_get(r->today.info, "payload_schema");
+    const char *field = json_string_value(json_object_get(r->copies, "key_field"));
+    *router = (struct qdrant_router){r->store->client, r->group.collection, .keys = json_object(),
+                                     .field = field,
+                                     .indexes = has_tenant_index(indexes) ? indexes : NULL};
+    if (dr_qdrant_has_key(&r->today, r->former_key)) {
+        router->former_key = r->former_key;
+        router->old_keys = sharding_then(r, "keys");
+    }
     for (size_t i = 0; i < json_array_size(r->today.keys); i++) {
         const struct dr_json_span key = qdrant_key_at(r->today.keys, i);
         if (!dr_json_span_equals(key, r->group.key) &&
-            json_object_set_new(r->router.keys, key.at, json_true()) != 0) {
+            (field != NULL || router->indexes != NULL ||
+             !qdrant_lists_key(router->old_keys, key)) &&
+            json_object_set_new(router->keys, key.at, json_true()) != 0) {
             r->rc = dr_fail_nomem(r->err);
         }
     }
-    for (size_t i = 0; i < json_array_size(then); i++) {
-        (void)json_object_del(r->router.keys, qdrant_key_at(then, i).at);
-    }
-    r->router.indexes = json_object_get(r->today.info, "payload_schema");
-    r->router.has_former_key = dr_qdrant_has_key(&r->today, r->former_key);
-    r->router.are_new = then != NULL || !r->router.has_former_key;
 }
 
 static void fit_keys(struct restore *r, const char *table)
@@ -216,6 +283,8 @@ static enum dr_code fit(struct restore *r, const char *table)
         return rc;
     }
     fit_vectors(r, table);
+    drop_vectors(r, table);
+    find_copies(r, table);
     if (renamed != NULL) {
         note_difference(
             r, &(struct dr_difference){DR_TABLE_RENAMED, table, .to = renamed, .is_settled = true});

@@ -1,17 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds the shard key that an archived point's tenant has got since. Qdrant does not record which
  * field decides. Unless drover's reshard tells, a key is a tenant's if a sample of its points have
- * the key's name in one field. Runs on the store's thread. */
+ * the key's name in one field: one with is_tenant, if there is such an index. Runs on the store's
+ * thread. */
 #include <string.h>
 
 #include "store/qdrant/qdrant_private.h"
 
 enum { SAMPLE_POINTS = 32, SAMPLE_KEYS = 8, DEPTH_MAX = 16 };
 
-/* Sets found[path] to each value below `value` that is one of `keys`. A list of one is its value.
- */
-static bool find_names(struct dr_json_span value, const char *path, int depth, const json_t *keys,
-                       json_t *found)
+/* Sets found[path] to each value below `value` that names one of the router's keys, or the former
+ * one. A list of one is its value. */
+static bool find_names(struct dr_json_span value, const char *path, int depth,
+                       const struct qdrant_router *r, json_t *found)
 {
     struct dr_json_span name, inner, second;
     bool is_whole = true;
@@ -21,22 +22,23 @@ static bool find_names(struct dr_json_span value, const char *path, int depth, c
     if (value.at[0] == '[') {
         return !dr_json_scan_next(&value, NULL, &inner) ||
                dr_json_scan_next(&value, NULL, &second) ||
-               find_names(inner, path, depth + 1, keys, found);
+               find_names(inner, path, depth + 1, r, found);
     }
     if (value.at[0] != '{') {
-        return json_object_getn(keys, value.at, value.len) == NULL ||
+        return (json_object_getn(r->keys, value.at, value.len) == NULL &&
+                !dr_json_span_equals(value, r->former_key)) ||
                json_object_set_new_nocheck(found, path, json_stringn(value.at, value.len)) == 0;
     }
     while (is_whole && dr_json_scan_next(&value, &name, &inner)) {
         char *longer = dr_asprintf("%s%s%.*s", path, depth > 0 ? "." : "", (int)name.len, name.at);
-        is_whole = longer != NULL && find_names(inner, longer, depth + 1, keys, found);
+        is_whole = longer != NULL && find_names(inner, longer, depth + 1, r, found);
         dr_free(longer);
     }
     return is_whole;
 }
 
 struct sample {
-    const json_t *keys;
+    const struct qdrant_router *router;
     json_t *shared; /* what find_names gives for all points so far; NULL before the first */
     unsigned count;
     bool is_short;
@@ -49,7 +51,7 @@ static bool see_point(void *arg, struct dr_json_span point)
     const char *path = NULL;
     void *next = NULL;
     s->is_short |=
-        own == NULL || !find_names(dr_json_scan_member(point, "payload"), "", 0, s->keys, own);
+        own == NULL || !find_names(dr_json_scan_member(point, "payload"), "", 0, s->router, own);
     json_object_foreach_safe(own, next, path, name)
     {
         if (s->shared != NULL && !json_equal(name, json_object_get(s->shared, path))) {
@@ -65,7 +67,7 @@ static bool see_point(void *arg, struct dr_json_span point)
 static enum dr_code sample_key(const struct qdrant_router *r, struct dr_json_span key,
                                struct dr_err *err)
 {
-    struct sample s = {.keys = r->keys};
+    struct sample s = {.router = r};
     const struct dr_qdrant_walk w = {.collection = r->collection,
                                      .key = key,
                                      .page_points = SAMPLE_POINTS,
@@ -79,14 +81,28 @@ static enum dr_code sample_key(const struct qdrant_router *r, struct dr_json_spa
                : rc;
 }
 
+bool qdrant_is_tenant_index(const json_t *indexes, const char *path)
+{
+    const json_t *params = json_object_get(json_object_get(indexes, path), "params");
+    return json_is_true(json_object_get(params, "is_tenant"));
+}
+
+bool qdrant_lists_key(const json_t *keys, struct dr_json_span key)
+{
+    bool does = false;
+    for (size_t i = 0; !does && i < json_array_size(keys); i++) {
+        does = dr_json_span_equals(qdrant_key_at(keys, i), key);
+    }
+    return does;
+}
+
 /* Whether the field's index, or the points of another new key, show that it names the tenant. */
 static enum dr_code ask_tenant_field(const struct qdrant_router *r, const char *path, bool *out,
                                      struct dr_err *err)
 {
-    const json_t *params = json_object_get(json_object_get(r->indexes, path), "params");
     enum dr_code rc = DR_OK;
     void *entry = json_object_iter(r->keys);
-    *out = json_is_true(json_object_get(params, "is_tenant"));
+    *out = r->indexes != NULL;
     for (int i = 0; rc == DR_OK && !*out && entry != NULL && i < SAMPLE_KEYS; i++) {
         const struct dr_json_span key = {json_object_iter_key(entry),
                                          json_object_iter_key_len(entry)};
@@ -98,39 +114,76 @@ static enum dr_code ask_tenant_field(const struct qdrant_router *r, const char *
     return rc;
 }
 
+enum agreement { AGREES, IS_UNCLEAR, STAYS };
+
+/* A key's points may have its name in several fields, such as tenant and author. Any of them can be
+ * the one that decides, unless the point has the name of its former key there. */
+static enum agreement compare_fields(const struct qdrant_router *r, json_t *shared,
+                                     const json_t *name, const json_t *found)
+{
+    enum agreement result = AGREES;
+    const char *path = NULL;
+    json_t *value = NULL;
+    json_object_foreach(r->indexes == NULL ? shared : NULL, path, value)
+    {
+        const json_t *own = json_object_get(found, path);
+        if (json_equal(value, name) && !json_equal(own, name) && result != STAYS) {
+            result = own != NULL && dr_json_span_is(r->former_key, json_string_value(own))
+                         ? STAYS
+                         : IS_UNCLEAR;
+        }
+    }
+    return result;
+}
+
+/* Whether the point belongs under `named`, which it has at `path`; or whether it only may. */
+static enum dr_code weigh(const struct qdrant_router *r, const json_t *found, const char *path,
+                          struct dr_json_span named, enum agreement *out, struct dr_err *err)
+{
+    const json_t *name = json_object_get(found, path);
+    enum dr_code rc =
+        json_is_true(json_object_get(r->keys, named.at)) ? sample_key(r, named, err) : DR_OK;
+    json_t *shared = json_object_get(r->keys, named.at);
+    const bool is_new =
+        r->former_key.at == NULL || (r->old_keys != NULL && !qdrant_lists_key(r->old_keys, named));
+    bool is_known = false;
+    *out = json_equal(json_object_get(shared, path), name) ? compare_fields(r, shared, name, found)
+                                                           : STAYS;
+    if (rc == DR_OK && json_is_null(shared) && is_new) {
+        rc = ask_tenant_field(r, path, &is_known, err);
+        /* Any field may happen to hold the number of an empty key. */
+        *out = is_known                   ? AGREES
+               : r->former_key.at != NULL ? STAYS
+               : named.at[0] == '"'       ? AGREES
+                                          : IS_UNCLEAR;
+    }
+    return rc;
+}
+
 enum dr_code qdrant_route(const struct qdrant_router *r, struct dr_json_span point,
                           struct dr_json_span *key, struct dr_err *err)
 {
-    const struct dr_json_span absent = {0};
+    const struct dr_json_span absent = {0}, payload = dr_json_scan_member(point, "payload");
     const char *path = NULL, *chosen = NULL;
-    json_t *found = json_object(), *name = NULL;
     bool is_unclear = false;
-    enum dr_code rc =
-        json_object_size(r->keys) == 0 ||
-                find_names(dr_json_scan_member(point, "payload"), "", 0, r->keys, found)
-            ? DR_OK
-            : dr_fail_nomem(err);
+    if (json_object_size(r->keys) == 0) {
+        return DR_OK;
+    }
+    json_t *found = json_object(), *name = NULL;
+    enum dr_code rc = find_names(payload, "", 0, r, found) ? DR_OK : dr_fail_nomem(err);
     json_object_foreach(found, path, name)
     {
         void *entry = json_object_iter_at(r->keys, json_string_value(name));
-        const struct dr_json_span named = {json_object_iter_key(entry), json_string_length(name)};
-        if (r->field[0] != '\0') {
-            *key = strcmp(path, r->field) == 0 ? named : *key;
+        if (rc != DR_OK || entry == NULL ||
+            (r->field != NULL ? strcmp(path, r->field) != 0
+                              : r->indexes != NULL && !qdrant_is_tenant_index(r->indexes, path))) {
             continue;
         }
-        if (rc == DR_OK && json_is_true(json_object_iter_value(entry))) {
-            rc = sample_key(r, named, err);
-        }
-        const json_t *shared = json_object_get(r->keys, named.at);
-        const bool is_empty = json_is_null(shared) && r->are_new;
-        bool is_known = json_equal(json_object_get(shared, path), name);
-        if (rc == DR_OK && is_empty) {
-            rc = ask_tenant_field(r, path, &is_known, err);
-        }
-        if (is_known || (is_empty && !r->has_former_key)) {
-            /* Any field may happen to hold the number of an empty key. */
-            is_unclear |=
-                (chosen != NULL && chosen != named.at) || (!is_known && named.at[0] != '"');
+        const struct dr_json_span named = {json_object_iter_key(entry), json_string_length(name)};
+        enum agreement agreement = AGREES;
+        rc = r->field != NULL ? DR_OK : weigh(r, found, path, named, &agreement, err);
+        if (agreement != STAYS) {
+            is_unclear |= agreement == IS_UNCLEAR || (chosen != NULL && chosen != named.at);
             chosen = named.at;
             *key = is_unclear ? absent : named;
         }
