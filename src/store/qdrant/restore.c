@@ -190,7 +190,8 @@ static void find_copies(struct restore *r, const char *table)
         r->rc = r->how->find_copies(r->how->arg, now, &r->copies, r->err);
     }
     const char *successor = json_string_value(json_object_get(r->copies, "successor"));
-    if (r->rc == DR_OK && successor != NULL && strcmp(now, r->group.collection) == 0) {
+    if (r->rc == DR_OK && successor != NULL && now != NULL &&
+        strcmp(now, r->group.collection) == 0) {
         const char *text =
             dr_arena_printf(r->batch->arena,
                             "%s is being resharded; once that has switched, the application sees "
