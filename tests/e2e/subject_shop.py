@@ -294,6 +294,50 @@ def items_of_two_people_stay_without_a_table_of_people(shop):
     assert (certificate(shop)["shared"], certificate(shop)["others"]) == (4, 1)
 
 
+def put_points(shop, payloads, collection="embeddings", **more):
+    shop.qdrant.call("PUT", f"/collections/{collection}/points?wait=true", {"points": [
+        {"id": n, "vector": [1.0, 1.0], "payload": payload} for n, payload in payloads.items()], **more})
+
+
+def first_points(shop):
+    return sorted(n for _, n in shop.qdrant.points("embeddings") if n < 9)
+
+
+@case
+def a_path_leads_through_the_lists_of_a_point(shop):
+    ann = {"u": "ann"}
+    points = {1: {"a": {"m": ann}}, 2: {"a": [{"m": ann}]}, 3: {"a": {"m": [ann]}}, 4: {"a": [{"m": [ann]}]},
+              5: {"a": [{"m": {"u": "bob"}}], "old": True}, 6: {"a": [{"m": ann}], "old": True}}
+    put_points(shop, points)
+    write_map(shop, "  embeddings: {store: search, find: {a.m.u: id}}")
+    shop.run("qdrant", "purge", "--url", shop.qdrant.url, "--collection", "embeddings", "--yes",
+             "--filter", '{"must": [{"key": "old", "match": {"value": true}}]}')
+    assert counts(shop.json("subject", "find", "id=ann")) == {"embeddings": 4}
+    shop.run("subject", "erase", "id=ann", "--yes")
+    assert first_points(shop) == [] and certificate(shop, 2)["verified"]
+    shop.run("subject", "finalize", "2", "--yes")
+    shop.run("rollback", "1", "--yes")
+    assert first_points(shop) == [5]
+    put_points(shop, points)
+    shop.run("subject", "replay", "--yes")
+    assert first_points(shop) == [5]
+
+
+@case
+def lists_that_cannot_be_searched_are_not_certified(shop):
+    put_points(shop, {1: {"m": {"u": "ann"}}, 2: {"m": {"u": "bob"}}})
+    write_map(shop, "  embeddings: {store: search, find: {m.u: id}}")
+    shop.qdrant.before = lambda method, path, body: 400 if "m[].u" in str(body) else None  # as strict mode does
+    shop.run("subject", "erase", "id=ann", "--yes")
+    assert certificate(shop)["verified"]
+    put_points(shop, {3: {"m": [{"u": "bob"}]}})
+    shop.new_data_folder()
+    write_map(shop, "  embeddings: {store: search, find: {m.u: id}}")
+    shop.run("subject", "erase", "id=bob", "--yes")
+    facts = certificate(shop)
+    assert (facts["verified"], len(facts["not_searched"]), first_points(shop)) == (False, 1, [3])
+
+
 @case
 def a_list_that_also_mentions_somebody_else_is_not_cleared(shop):
     shop.documents.insert("shop", "memos", [{"_id": 1, "read_by": [4]}, {"_id": 2, "read_by": [4, 14]}])
@@ -370,6 +414,7 @@ def main():
     with tempfile.TemporaryDirectory() as folder, Shop(os.path.abspath(f"{sys.argv[1]}/drover"), folder) as shop:
         for function in chosen:
             try:
+                shop.qdrant.before = lambda method, path, body: None
                 shop.new_data_folder()
                 shop.fill()
                 function(shop)

@@ -29,9 +29,12 @@ def listed(value):
 
 def values_at(payload, key):
     values = [payload]
-    for name in key.replace("[]", "").split("."):
-        values = [found for value in values if isinstance(value, dict) for found in listed(value.get(name))]
-    return values
+    for name in re.findall(r"\[]|[^.[]+", key):
+        if name == "[]":
+            values = [found for value in values if isinstance(value, list) for found in value]
+        else:
+            values = [value.get(name) for value in values if isinstance(value, dict)]
+    return [found for value in values for found in listed(value)]
 
 
 def is_within(value, test, bound):

@@ -214,6 +214,9 @@ void subject_items_read(struct subject_search *s, struct subject_site *site)
     const bool is_judged = !has_names(site) && site->sharing != DR_SUBJECT_SHARED_ERASE;
     struct reading r = {s, site, needs_all || is_judged, needs_all};
     site->near_misses = 0;
+    if (kind == DR_SUBJECT_QDRANT) {
+        subject_points_spell(s, site);
+    }
     /* The plans of Redis only estimate. */
     site->is_read = r.with_values || is_direct || !s->is_erasing || kind == DR_SUBJECT_REDIS ||
                     site->action == DR_SUBJECT_KEEP || site->take != NULL;

@@ -18,6 +18,7 @@ struct selection {
     uint32_t column_count;
     const json_t *tuples;
     size_t from, upto;
+    const json_t *spellings; /* of the site */
 };
 
 struct writer {
@@ -250,6 +251,18 @@ static json_t *mongodb_filter(const struct selection *sel)
     return filter;
 }
 
+/* Adds a condition for each spelling of the field. Takes the reference of `match`. */
+static void add_matches(const struct selection *sel, const char *field, json_t *match, json_t **any)
+{
+    const json_t *spellings = json_object_get(sel->spellings, field);
+    for (size_t i = 0; i == 0 || i < json_array_size(spellings); i++) {
+        const char *key = json_string_value(json_array_get(spellings, i));
+        dr_json_push(any,
+                     json_pack("{s:s, s:O}", "key", key != NULL ? key : field, "match", match));
+    }
+    json_decref(match);
+}
+
 /* Qdrant takes a list of numbers or one of strings. A point's id is a number or a UUID. */
 static json_t *qdrant_condition(const struct selection *sel, uint32_t term, size_t from,
                                 size_t upto)
@@ -272,12 +285,12 @@ static json_t *qdrant_condition(const struct selection *sel, uint32_t term, size
     }
     for (size_t i = 0; i < 2; i++) {
         if (t->type == DR_SUBJECT_BOOLEAN && i == 1) {
-            dr_json_push(&any, json_pack("{s:s, s:{s:b}}", "key", t->field, "match", "value",
-                                         text_at(sel, from, term)[0] == 't'));
+            add_matches(sel, t->field,
+                        json_pack("{s:b}", "value", text_at(sel, from, term)[0] == 't'), &any);
+        } else if (t->field != NULL && json_array_size(lists[i]) > 0) {
+            add_matches(sel, t->field, json_pack("{s:O}", "any", lists[i]), &any);
         } else if (lists[i] == NULL || json_array_size(lists[i]) > 0) {
-            dr_json_push(&any, t->field == NULL ? json_pack("{s:O}", "has_id", lists[i])
-                                                : json_pack("{s:s, s:{s:O}}", "key", t->field,
-                                                            "match", "any", lists[i]));
+            dr_json_push(&any, json_pack("{s:O}", "has_id", lists[i]));
         }
         json_decref(lists[i]);
     }
@@ -373,7 +386,14 @@ static size_t weigh(const struct writer *w, const json_t *tuple)
         bytes += (json_dumpb(value, NULL, 0, JSON_ENCODE_ANY) + PUNCTUATION) * (has_forms ? 4 : 1);
         bytes += has_forms && i > 0 ? CONDITION_BYTES : 0;
     }
-    return bytes;
+    const char *path;
+    json_t *spellings;
+    size_t most = 1;
+    json_object_foreach(w->site->spellings, path, spellings)
+    {
+        most = json_array_size(spellings) > most ? json_array_size(spellings) : most;
+    }
+    return bytes * most;
 }
 
 /* A mention is cleared only in the column that names the person. */
@@ -407,6 +427,7 @@ static void add_jobs(struct writer *w, struct selection sel)
 {
     const struct dr_subject_place *p = w->site->place;
     const size_t count = json_array_size(sel.tuples);
+    sel.spellings = w->site->spellings;
     for (; subject_ok(w->search) && sel.upto < count; sel.from = sel.upto) {
         for (size_t bytes = 0; sel.upto < count && bytes < JOB_BYTES_MAX &&
                                sel.upto - sel.from < DR_REDIS_PATTERNS_MAX;) {

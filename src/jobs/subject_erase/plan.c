@@ -127,7 +127,7 @@ static void add_certificate(struct dr_plan *p, struct subject_erasure *e, size_t
             &sites,
             json_pack("{s:s*, s:s, s:s, s:s, s:s?, s:I, s:b, s:I, s:I, s:b}", "table",
                       database != NULL && table != NULL ? dr_plan_text(p, "%s.%s", database, table)
-                                                        : NULL,
+                                                        : table,
                       "place", site->name, "store", site->place->store, "action",
                       dr_subject_action_name(site->action), "reason", site->reason, "count",
                       (json_int_t)site->count, "searched", site->is_searched && !site->is_partial,
@@ -145,6 +145,7 @@ static void add_certificate(struct dr_plan *p, struct subject_erasure *e, size_t
                   sites, "steps", steps);
     dr_json_put(&command, "searches", json_integer((json_int_t)searches));
     dr_json_put(&command, "left_parents", json_incref(s->left_parents));
+    dr_json_put(&command, "not_searched", json_incref(s->unsearched));
     dr_json_put(&command, "others", json_integer((json_int_t)s->others));
     dr_json_put(&command, "refused", json_incref(s->refused));
     add_own_step(p, SUBJECT_STAGE_CERTIFY, "drover", "write the certificate", command);

@@ -454,6 +454,13 @@ static json_t *facts_json(struct certifier *c, const json_t *command,
     return facts;
 }
 
+static void push_all(json_t **list, const json_t *rows)
+{
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        dr_json_push(list, json_incref(json_array_get(rows, i)));
+    }
+}
+
 /* An operation's step ids are contiguous, and this step is the last. The searches come before it;
  * a plan of version 0.3.0 has none. */
 static enum dr_code certify(struct certifier *c, const json_t *command)
@@ -469,10 +476,11 @@ static enum dr_code certify(struct certifier *c, const json_t *command)
     }
     json_t *parents = json_object_get(command, "left_parents");
     c->left_parents = json_array_size(parents);
-    enum dr_code rc =
-        c->places == NULL || (parents != NULL && json_array_extend(c->found, parents) != 0)
-            ? dr_fail_nomem(c->err)
-            : dr_queue_erasure(c->queue, c->lease->op_id, &record, c->err);
+    push_all(&c->unsearched, json_object_get(command, "not_searched"));
+    push_all(&c->found, parents);
+    enum dr_code rc = c->places == NULL || c->found == NULL || c->unsearched == NULL
+                          ? dr_fail_nomem(c->err)
+                          : dr_queue_erasure(c->queue, c->lease->op_id, &record, c->err);
     for (size_t i = 0; rc == DR_OK && i < json_array_size(steps); i++) {
         rc = add_step(c, json_array_get(steps, i), first + (int64_t)i);
     }

@@ -97,6 +97,8 @@ struct subject_site *subject_site_add(struct subject_search *s, const struct dr_
                                   .action = p->action,
                                   .reason = p->reason,
                                   .wanted = json_object(),
+                                  .spellings = json_object(),
+                                  .blind_paths = json_object(),
                                   .claimed = json_object(),
                                   .withheld = json_object()};
     init_items(site);
@@ -212,6 +214,16 @@ static void add_place(struct subject_search *s, const struct dr_subject_place *p
 
 static void warn_about(struct subject_search *s, const struct subject_site *site)
 {
+    const char *path;
+    json_t *ignored;
+    json_object_foreach(site->blind_paths, path, ignored)
+    {
+        subject_points_doubt(s, site, site->place->table,
+                             dr_arena_printf(s->arena,
+                                             "points may have values at %s, which could not be "
+                                             "searched; create a payload index on that path",
+                                             path));
+    }
     if (site->near_misses > 0) {
         subject_push(s, s->warnings,
                      json_sprintf("%s: items that are left out, because they differ in case, "
@@ -320,6 +332,7 @@ void subject_search_run(struct subject_search *s)
     s->arena = dr_arena_create(BLOCK_BYTES);
     s->warnings = json_array();
     s->refused = json_array();
+    s->unsearched = json_array();
     s->shared_values = json_object();
     s->usable = json_object();
     s->touched = json_object();
@@ -353,6 +366,7 @@ void subject_search_repeat(struct subject_search *s)
         (void)json_object_clear(s->site[i]->withheld);
     }
     (void)json_object_clear(s->touched);
+    (void)json_array_clear(s->unsearched);
     forget_pass(s);
     run_passes(s);
 }
@@ -364,6 +378,8 @@ void subject_search_fini(struct subject_search *s)
         fini_items(site);
         json_decref(site->names);
         json_decref(site->wanted);
+        json_decref(site->spellings);
+        json_decref(site->blind_paths);
         json_decref(site->traced);
         json_decref(site->asked);
         json_decref(site->absent);
@@ -380,6 +396,7 @@ void subject_search_fini(struct subject_search *s)
     }
     json_decref(s->warnings);
     json_decref(s->left_parents);
+    json_decref(s->unsearched);
     json_decref(s->other_addresses);
     json_decref(s->refused);
     json_decref(s->completed);

@@ -59,6 +59,8 @@ struct subject_site {
     json_t *rows;     /* the items that were read, as far as they are needed */
     json_t *keys;     /* their keys, as a job lists them */
     json_t *items;    /* the whole items, for an export */
+    json_t *spellings;   /* Qdrant: {PATH: [SPELLING]}; see points.c */
+    json_t *blind_paths; /* Qdrant, as keys: spellings that may be in use but cannot be searched */
     uint64_t count, held;
     size_t looked_up;     /* the first so many rows were found by lookups, the others by links */
     uint64_t going;       /* a child: what the plans of its parents delete */
@@ -150,6 +152,7 @@ struct subject_search {
     json_t *refused; /* positions from 1 of those whose identifiers lead to two people */
     json_t *warnings;
     json_t *left_parents, *other_addresses; /* see traces.c; or NULL */
+    json_t *unsearched;                     /* rows of the certificate's "not_searched" */
 
     size_t lasting_warnings; /* the first so many do not depend on a pass */
     json_t *completed;       /* what `people` points to, if it is not the caller's list */
@@ -391,6 +394,14 @@ bool subject_is_excused(const json_t *reasons, const char *schema, const char *t
 /* ---- items.c: the other stores ---- */
 
 void subject_items_read(struct subject_search *s, struct subject_site *site);
+
+/* ---- points.c: Qdrant ---- */
+
+/* Adds the paths of the lookups that have values to site->spellings and site->blind_paths. */
+void subject_points_spell(struct subject_search *s, const struct subject_site *site);
+/* Warns, and adds the collection to s->unsearched. */
+void subject_points_doubt(struct subject_search *s, const struct subject_site *site,
+                          const char *collection, const char *reason);
 
 /* ---- jobs.c ---- */
 
