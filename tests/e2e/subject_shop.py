@@ -339,6 +339,22 @@ def lists_that_cannot_be_searched_are_not_certified(shop):
 
 
 @case
+def one_id_under_two_shard_keys_is_two_points(shop):
+    shop.qdrant.call("DELETE", "/collections/embeddings")
+    shop.qdrant.call("PUT", "/collections/embeddings",
+                     {"vectors": {"size": 2, "distance": "Dot"}, "sharding_method": "custom"})
+    for key, points in {"a": {1: "44", 2: "44", 3: "44"}, "b": {1: "44", 2: "55", 3: "45"}}.items():
+        shop.qdrant.call("PUT", "/collections/embeddings/shards", {"shard_key": key})
+        put_points(shop, {n: {"u": u, "v": v} for n, (u, v) in points.items()}, shard_key=key)
+    write_map(shop, "  embeddings: {store: search, find: [{u: user_id}, {v: user_id}]}", "[user_id]")
+    [place] = shop.json("subject", "find", "user_id=4")["places"]
+    assert (place["count"], place["shared"]) == (3, 2), place
+    assert shop.run("subject", "export", "user_id=4", "--json").count('"shard_key"') == 3
+    shop.run("subject", "erase", "user_id=4", "--yes")
+    assert sorted(shop.qdrant.points("embeddings")) == [("a", 3), ("b", 2), ("b", 3)]
+
+
+@case
 def a_list_that_also_mentions_somebody_else_is_not_cleared(shop):
     shop.documents.insert("shop", "memos", [{"_id": 1, "read_by": [4]}, {"_id": 2, "read_by": [4, 14]}])
     write_map(shop, "  memos: {store: docs, database: shop, find: {read_by: id}, mask: {read_by: null}}")

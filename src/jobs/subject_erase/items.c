@@ -11,6 +11,7 @@
 struct reading {
     struct subject_search *search;
     struct subject_site *site;
+    json_t *withheld_ids; /* see subject_points_withheld */
     bool with_values;
     bool needs_all; /* otherwise documents are only read to see who else they belong to */
 };
@@ -120,6 +121,27 @@ static bool mentions_others(const struct reading *r, json_t *row)
     return does;
 }
 
+/* An id may stand under several shard keys, so a point's is "ID\nSHARD KEY". Other items have no
+ * shard key. */
+static void name_item(const struct reading *r, const struct dr_archive_item *item,
+                      const json_t *fields, struct dr_str *id)
+{
+    const json_t *key = json_object_get(fields, "shard_key");
+    dr_str_addn(id, item->key, item->key_len);
+    if (r->site->place->kind != DR_SUBJECT_QDRANT || key == NULL || json_is_null(key)) {
+        return;
+    }
+    const bool is_withheld = json_object_get(r->withheld_ids, dr_str_text(id)) != NULL;
+    if (json_is_string(key)) {
+        dr_str_addf(id, "\n\"%s", json_string_value(key));
+    } else {
+        dr_str_addf(id, "\n%" JSON_INTEGER_FORMAT, json_integer_value(key));
+    }
+    if (is_withheld) { /* a job cannot tell the two apart */
+        subject_put(r->search, r->site->withheld, dr_str_text(id), json_true());
+    }
+}
+
 static void take_row(const struct reading *r, const struct dr_archived_row *row)
 {
     struct subject_search *s = r->search;
@@ -134,22 +156,24 @@ static void take_row(const struct reading *r, const struct dr_archived_row *row)
     const bool is_first = row->position.part <= 1;
     const bool is_large = json_object_get(item, "$json") != NULL;
     json_t *kept = row_of(r, fields);
-    if (!subject_have(s, item != NULL && fields != NULL && kept != NULL)) {
+    struct dr_str id = {0};
+    name_item(r, row->item, item, &id);
+    if (!subject_have(s, item != NULL && fields != NULL && kept != NULL && !id.is_short)) {
         goto out;
     }
     if (site->sharing != DR_SUBJECT_SHARED_ERASE && site->take == NULL &&
         mentions_others(r, kept)) {
-        (void)subject_have(s, json_object_setn_nocheck(site->withheld, row->item->key,
-                                                       row->item->key_len, json_true()) == 0);
+        (void)subject_have(s, json_object_setn_nocheck(site->withheld, dr_str_text(&id), id.len,
+                                                       json_true()) == 0);
     }
     if (is_large && !r->needs_all) {
-        (void)subject_site_see(s, site, row->item->key, row->item->key_len, NULL);
+        (void)subject_site_see(s, site, dr_str_text(&id), id.len, NULL);
     } else if (is_large) {
         subject_fail(s, DR_REFUSED, "%s: a document exceeds 2 MiB, so it cannot be searched",
                      site->place->where);
     } else if (!is_exact(r, fields)) {
         site->near_misses++;
-    } else if (!is_first || subject_site_see(s, site, row->item->key, row->item->key_len, kept)) {
+    } else if (!is_first || subject_site_see(s, site, dr_str_text(&id), id.len, kept)) {
         if (is_first && has_names(site)) {
             take_name(r, &(struct dr_item){.key = row->item->key, .key_len = row->item->key_len});
         } else if (!has_names(site)) {
@@ -162,6 +186,7 @@ static void take_row(const struct reading *r, const struct dr_archived_row *row)
         }
     }
 out:
+    dr_str_fini(&id);
     json_decref(kept);
     json_decref(fields);
     json_decref(item);
@@ -212,14 +237,16 @@ void subject_items_read(struct subject_search *s, struct subject_site *site)
                            (!has_names(site) && is_direct) ||
                            (kind == DR_SUBJECT_MONGODB && has_texts(site));
     const bool is_judged = !has_names(site) && site->sharing != DR_SUBJECT_SHARED_ERASE;
-    struct reading r = {s, site, needs_all || is_judged, needs_all};
+    struct reading r = {s, site, NULL, needs_all || is_judged, needs_all};
     site->near_misses = 0;
-    if (kind == DR_SUBJECT_QDRANT) {
-        subject_points_spell(s, site);
-    }
     /* The plans of Redis only estimate. */
     site->is_read = r.with_values || is_direct || !s->is_erasing || kind == DR_SUBJECT_REDIS ||
                     site->action == DR_SUBJECT_KEEP || site->take != NULL;
+    if (kind == DR_SUBJECT_QDRANT) {
+        subject_points_spell(s, site);
+        r.withheld_ids = subject_points_withheld(s, site);
+        r.with_values = true; /* for the shard keys */
+    }
     json_t *jobs = site->is_read ? subject_jobs(s, site, SUBJECT_READ) : NULL;
     for (size_t i = 0; subject_ok(s) && i < json_array_size(jobs); i++) {
         struct dr_prepared p = {0};
@@ -237,4 +264,5 @@ void subject_items_read(struct subject_search *s, struct subject_site *site)
         dr_prepared_fini(&p);
     }
     json_decref(jobs);
+    json_decref(r.withheld_ids);
 }

@@ -26,6 +26,7 @@ struct writer {
     const struct subject_site *site;
     enum subject_use use;
     json_t *jobs;
+    json_t *spared; /* Qdrant: a condition for the points that stay; or NULL */
 };
 
 static const char *text_at(const struct selection *sel, size_t n, uint32_t term)
@@ -303,7 +304,7 @@ static json_t *qdrant_condition(const struct selection *sel, uint32_t term, size
     return json_pack("{s:o}", "should", any);
 }
 
-static json_t *qdrant_filter(const struct selection *sel)
+static json_t *qdrant_filter(const struct selection *sel, json_t *spared)
 {
     if (sel->lookup == NULL) {
         return json_pack("{s:[{s:o}]}", "must", "has_id", keys_json(sel));
@@ -324,7 +325,23 @@ static json_t *qdrant_filter(const struct selection *sel)
         dr_json_push(&all, qdrant_condition(sel, i, 0, 1));
     }
     json_decref(any);
-    return json_pack("{s:o}", "must", all);
+    return json_pack("{s:o, s:O*}", "must", all, "must_not", spared);
+}
+
+/* The ids that must stay, as a condition. NULL unless the collection has shard keys. */
+static json_t *withheld_points(const struct writer *w)
+{
+    const char *id;
+    json_t *ids = subject_points_withheld(w->search, w->site), *list = json_array(), *ignored;
+    json_object_foreach(ids, id, ignored)
+    {
+        subject_push(w->search, list, json_loads(id, JSON_DECODE_ANY, NULL));
+    }
+    json_t *condition = json_object_size(ids) > 0 ? json_pack("{s:O}", "has_id", list) : NULL;
+    (void)subject_have(w->search, condition != NULL || json_object_size(ids) == 0);
+    json_decref(list);
+    json_decref(ids);
+    return condition;
 }
 
 /* ---- Redis and S3 ---- */
@@ -366,7 +383,7 @@ static json_t *make_job(const struct writer *w, const struct selection *sel)
                          true);
     case DR_SUBJECT_QDRANT:
         return json_pack("{s:s, s:s, s:o}", "kind", "qdrant.purge", "collection", p->table,
-                         "filter", qdrant_filter(sel));
+                         "filter", qdrant_filter(sel, w->spared));
     case DR_SUBJECT_REDIS:
     case DR_SUBJECT_OBJECTS:
         break;
@@ -509,13 +526,19 @@ static bool is_inexact(const struct subject_site *site)
 json_t *subject_jobs(struct subject_search *s, const struct subject_site *site,
                      enum subject_use use)
 {
-    struct writer w = {s, site, use, json_array()};
+    struct writer w = {s, site, use, json_array(), NULL};
     const struct dr_sql_table *t = site->table;
     const bool has_keys = t != NULL ? t->key.count > 0 && t->key.count <= DR_KEY_PARTS_MAX
                                     : site->place->kind == DR_SUBJECT_REDIS;
     const bool has_several_mentions = site->is_mention && json_object_size(site->place->mask) > 1;
     const bool needs_keys = use != SUBJECT_READ && is_inexact(site);
-    if (needs_keys && has_several_mentions) {
+    if (needs_keys && site->place->kind == DR_SUBJECT_QDRANT) {
+        w.spared = withheld_points(&w);
+    }
+    if (w.spared != NULL) { /* an id alone could name somebody else's point under another key */
+        add_by_values(&w);
+        json_decref(w.spared);
+    } else if (needs_keys && has_several_mentions) {
         subject_fail(s, DR_REFUSED,
                      "%s: others are mentioned with similar values; give each column of the mask a "
                      "place of its own",

@@ -177,6 +177,21 @@ void subject_points_spell(struct subject_search *s, const struct subject_site *s
     }
 }
 
+/* ---- what stays ---- */
+
+json_t *subject_points_withheld(struct subject_search *s, const struct subject_site *site)
+{
+    const char *id;
+    json_t *ids = json_object(), *ignored;
+    json_object_foreach(site->withheld, id, ignored)
+    {
+        if (strchr(id, '\n') != NULL) {
+            (void)subject_have(s, json_object_setn(ids, id, strcspn(id, "\n"), json_true()) == 0);
+        }
+    }
+    return ids;
+}
+
 void subject_points_doubt(struct subject_search *s, const struct subject_site *site,
                           const char *collection, const char *reason)
 {

@@ -399,6 +399,8 @@ void subject_items_read(struct subject_search *s, struct subject_site *site);
 
 /* Adds the paths of the lookups that have values to site->spellings and site->blind_paths. */
 void subject_points_spell(struct subject_search *s, const struct subject_site *site);
+/* As keys: the JSON texts of the ids that are withheld under a shard key. Release it. */
+json_t *subject_points_withheld(struct subject_search *s, const struct subject_site *site);
 /* Warns, and adds the collection to s->unsearched. */
 void subject_points_doubt(struct subject_search *s, const struct subject_site *site,
                           const char *collection, const char *reason);
