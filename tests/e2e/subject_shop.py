@@ -16,7 +16,7 @@ from s3_client import send  # noqa: E402
 from secrecy import spellings, unpacked  # noqa: E402
 from shop import Shop, email, mark, why_missing  # noqa: E402
 
-REFUSED, INPUT, KILLED = 3, 4, -9
+REFUSED, INPUT, PAUSED, KILLED = 3, 4, 8, -9
 IS_LONG = "--long" in sys.argv
 cases = []
 case = cases.append
@@ -352,6 +352,21 @@ def one_id_under_two_shard_keys_is_two_points(shop):
     assert shop.run("subject", "export", "user_id=4", "--json").count('"shard_key"') == 3
     shop.run("subject", "erase", "user_id=4", "--yes")
     assert sorted(shop.qdrant.points("embeddings")) == [("a", 3), ("b", 2), ("b", 3)]
+
+
+@case
+def the_other_copy_of_a_reshard_is_not_certified(shop):
+    shop.qdrant.call("POST", "/collections/aliases",
+                     {"actions": [{"create_alias": {"alias_name": "live", "collection_name": "embeddings"}}]})
+    write_map(shop, "  live: {store: search, find: {user_id: id}}")
+    shop.run("qdrant", "reshard", "--url", shop.qdrant.url, "--collection", "live", "--shard-number", "5", "--yes",
+             code=PAUSED)
+    shop.run("subject", "erase", "id=4", "--yes")
+    facts = certificate(shop, 2)
+    assert [(row["table"], row["items"]) for row in facts["still_found"]] == [("live_2", 3)] and not facts["verified"]
+    shop.run("stop", "1", "--yes")
+    shop.qdrant.call("DELETE", "/collections/live_2")
+    assert shop.json("subject", "erase", "id=4", "--yes")["verdict"]["verified"]
 
 
 @case

@@ -145,6 +145,7 @@ static void add_certificate(struct dr_plan *p, struct subject_erasure *e, size_t
                   sites, "steps", steps);
     dr_json_put(&command, "searches", json_integer((json_int_t)searches));
     dr_json_put(&command, "left_parents", json_incref(s->left_parents));
+    dr_json_put(&command, "left_copies", json_incref(s->left_copies));
     dr_json_put(&command, "not_searched", json_incref(s->unsearched));
     dr_json_put(&command, "others", json_integer((json_int_t)s->others));
     dr_json_put(&command, "refused", json_incref(s->refused));

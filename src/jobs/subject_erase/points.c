@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Finds out where Qdrant has points that the map's own words would miss. It only plans jobs and
- * reads. The search's thread.
+/* Finds points of Qdrant that the map does not name: those inside lists, and those in the other
+ * copy of a reshard. It only plans jobs and reads. The search's thread.
  *
  * Qdrant follows a path through a list only if the path says so: "m.u" and "m[].u" are two
  * *spellings*, each with its own index. A job gets only those that some point uses, because any
@@ -27,9 +27,10 @@ static enum dr_code plan_purge(const struct dr_subject_place *p, json_t *filter,
     return job == NULL ? DR_NOMEM : dr_job_prepare(&no_rules, NULL, job, "job", out, &place, &err);
 }
 
-static json_t *all_points(void)
+/* A filter that selects next to nothing with "must", and everything else with "must_not". */
+static json_t *nil_point(const char *clause)
 {
-    return json_pack("{s:{s:[s]}}", "must_not", "has_id", "00000000-0000-0000-0000-000000000000");
+    return json_pack("{s:{s:[s]}}", clause, "has_id", "00000000-0000-0000-0000-000000000000");
 }
 
 /* ---- spellings ---- */
@@ -102,7 +103,7 @@ static bool are_unused(const struct dr_subject_place *p, const char *lacked, jso
 {
     struct dr_prepared job;
     struct dr_err err = {0};
-    json_t *filter = lacked == NULL ? all_points()
+    json_t *filter = lacked == NULL ? nil_point("must_not")
                                     : json_pack("{s:{s:{s:s}}}", "must", "is_empty", "key", lacked);
     const bool is_so = plan_purge(p, filter, &job) == DR_OK &&
                        dr_plan_estimated(job.plan) <= READ_POINTS_MAX &&
@@ -200,4 +201,154 @@ void subject_points_doubt(struct subject_search *s, const struct subject_site *s
     subject_push(s, s->unsearched,
                  json_pack("{s:s, s:s, s:s}", "store", site->place->store, "table", collection,
                            "reason", reason));
+}
+
+/* ---- the other copy of a reshard ---- */
+
+/* Appends {"old", "new", "op"} for each reshard that has begun. "op" is 0 if it has left no copy.
+ */
+static enum dr_code list_reshards(struct dr_queue *q, json_t **list, struct dr_err *err)
+{
+    struct dr_op op = {.id = INT64_MAX};
+    uint32_t count = 0;
+    enum dr_code rc = DR_OK;
+    while (rc == DR_OK && (rc = dr_queue_ops(q, op.id, &op, 1, &count, err)) == DR_OK &&
+           count > 0) {
+        json_t *summary = NULL;
+        if (strcmp(op.kind, "qdrant.reshard") == 0 && op.started_at != 0 &&
+            op.status != DR_O_ROLLED_BACK) {
+            rc = dr_job_read_summary(q, op.id, &summary, err);
+        }
+        const json_t *facts = json_object_get(summary, "layout");
+        if (json_is_string(json_object_get(facts, "new"))) {
+            dr_json_push(list, json_pack("{s:O, s:O, s:I}", "old", json_object_get(facts, "old"),
+                                         "new", json_object_get(facts, "new"), "op",
+                                         (json_int_t)(op.status == DR_O_DONE ? 0 : op.id)));
+        }
+        json_decref(summary);
+    }
+    return rc == DR_OK && *list == NULL ? dr_fail_nomem(err) : rc;
+}
+
+/* Adds each collection that a chain of reshards connects with one in `names`, as {NAME: OP}. */
+static void add_relatives(struct subject_search *s, const json_t *reshards, json_t *names)
+{
+    for (size_t known = 0; subject_ok(s) && known < json_object_size(names);) {
+        known = json_object_size(names);
+        for (size_t i = 0; i < json_array_size(reshards); i++) {
+            const json_t *reshard = json_array_get(reshards, i);
+            const char *pair[] = {json_string_value(json_object_get(reshard, "old")),
+                                  json_string_value(json_object_get(reshard, "new"))};
+            for (size_t k = 0; k < 2; k++) {
+                if (json_object_get(names, pair[k]) != NULL &&
+                    json_integer_value(json_object_get(names, pair[1 - k])) == 0) {
+                    subject_put(s, names, pair[1 - k], json_incref(json_object_get(reshard, "op")));
+                }
+            }
+        }
+    }
+}
+
+/* Sets *name_out to the collection that the place's name stands for. */
+static enum dr_code resolve(struct subject_search *s, const struct dr_subject_place *p,
+                            const char **name_out)
+{
+    struct dr_prepared job;
+    const enum dr_code rc = plan_purge(p, nil_point("must"), &job);
+    const json_t *name =
+        job.request == NULL ? NULL : json_object_get(job.request->json, "resolved");
+    *name_out =
+        json_is_string(name) ? dr_arena_strdup(s->arena, json_string_value(name)) : p->table;
+    (void)subject_have(s, *name_out != NULL);
+    dr_prepared_fini(&job);
+    return rc;
+}
+
+static void note_point(void *ids, DR_UNUSED json_t *row, const char *id, size_t bytes)
+{
+    (void)json_object_setn_nocheck(ids, id, bytes, json_true());
+}
+
+/* A copy that cannot be searched does not prevent the erasure. */
+static void search_copy(struct subject_search *s, const struct subject_site *site,
+                        const struct dr_subject_place *p, json_int_t op_id)
+{
+    const struct dr_subject_term *term = &p->lookup[0].term[0];
+    struct subject_site copy = *site;
+    copy.place = p;
+    copy.root = &copy;
+    copy.take = note_point;
+    json_t *ids = copy.take_arg = json_object();
+    copy.spellings = json_object();
+    copy.blind_paths = json_object();
+    subject_items_read(s, &copy);
+    if (s->rc != DR_NOMEM && (!subject_ok(s) || json_object_size(copy.blind_paths) > 0)) {
+        s->rc = DR_OK;
+        dr_err_clear(&s->err);
+        subject_points_doubt(s, site, p->table,
+                             "it is a reshard's other copy and could not be read; finish the "
+                             "reshard or roll it back, and erase again");
+    }
+    if (json_object_size(ids) > 0) {
+        subject_push(s, s->left_copies,
+                     json_pack("{s:s, s:s, s:s, s:s, s:I, s:b}", "store", p->store, "table",
+                               p->table, "column", term->field != NULL ? term->field : "id",
+                               "holds", "copies", "items", (json_int_t)json_object_size(ids),
+                               "kept", false));
+        subject_push(s, s->warnings,
+                     json_sprintf("%s: points that stay in %s, the other copy of the reshard in "
+                                  "operation %" JSON_INTEGER_FORMAT ": %zu; finish the reshard or "
+                                  "roll it back, or delete that copy if the reshard was stopped",
+                                  site->name, p->table, op_id, json_object_size(ids)));
+    }
+    json_decref(copy.blind_paths);
+    json_decref(copy.spellings);
+    json_decref(ids);
+}
+
+/* `own` has the collection of each site, or NULL. */
+static void search_copies(struct subject_search *s, const struct subject_site *site,
+                          const json_t *reshards, const char *const *own)
+{
+    struct dr_subject_place p = *site->place;
+    const char *name, *resolved = NULL;
+    json_t *names = json_pack("{s:i}", own[site->index], 0), *op;
+    (void)subject_have(s, names != NULL);
+    add_relatives(s, reshards, names);
+    json_object_foreach(names, name, op)
+    {
+        p.table = name;
+        bool is_left = json_integer_value(op) != 0 && resolve(s, &p, &resolved) != DR_NOT_FOUND;
+        for (size_t i = 0; is_left && subject_ok(s) && i < s->site_count; i++) {
+            is_left = own[i] == NULL || strcmp(own[i], resolved) != 0 ||
+                      strcmp(s->site[i]->place->url, p.url) != 0;
+        }
+        if (is_left && subject_ok(s)) {
+            search_copy(s, site, &p, json_integer_value(op));
+        }
+    }
+    json_decref(names);
+}
+
+void subject_points_search_copies(struct subject_search *s, struct dr_queue *q)
+{
+    json_t *reshards = NULL;
+    const char **own = dr_calloc(s->site_count + 1, sizeof *own);
+    for (size_t i = 0; subject_have(s, own != NULL) && i < s->site_count; i++) {
+        const struct dr_subject_place *p = s->site[i]->place;
+        if (p->kind == DR_SUBJECT_QDRANT && reshards == NULL) {
+            reshards = json_array();
+            s->rc = list_reshards(q, &reshards, &s->err);
+        }
+        if (p->kind == DR_SUBJECT_QDRANT && json_array_size(reshards) > 0) {
+            (void)resolve(s, p, &own[i]);
+        }
+    }
+    for (size_t i = 0; subject_have(s, own != NULL) && i < s->site_count; i++) {
+        if (own[i] != NULL && s->site[i]->action == DR_SUBJECT_DELETE) {
+            search_copies(s, s->site[i], reshards, own);
+        }
+    }
+    dr_free((void *)own);
+    json_decref(reshards);
 }

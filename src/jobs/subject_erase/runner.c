@@ -132,6 +132,7 @@ struct certifier {
     json_t *places;                      /* a row for each site */
     json_t *found, *unsearched, *partly; /* by the independent search */
     size_t left_parents;                 /* so many rows of `found` come from the plan instead */
+    bool has_copies;                     /* further ones are in the other copy of a reshard */
     json_int_t cleared, remaining, undecided;
     uint64_t older_archives;
     dr_wall_ms older_until;
@@ -354,6 +355,11 @@ static const char *doubt_of(const struct certifier *c, const json_t *facts)
                "person's rows. Roll back, add their tables to the map or to \"not_personal\", and "
                "erase again.";
     }
+    if (c->has_copies) {
+        return "NOT VERIFIED. The other copy of a resharded collection still has the person's "
+               "points. Finish the reshard or roll it back, or delete that copy if the reshard was "
+               "stopped, and erase again.";
+    }
     if (!is_all_kept) {
         return "NOT VERIFIED. A search afterwards still found the person's values. Unless those "
                "items are somebody else's, add their columns to the map, or refresh their "
@@ -478,6 +484,8 @@ static enum dr_code certify(struct certifier *c, const json_t *command)
     c->left_parents = json_array_size(parents);
     push_all(&c->unsearched, json_object_get(command, "not_searched"));
     push_all(&c->found, parents);
+    push_all(&c->found, json_object_get(command, "left_copies"));
+    c->has_copies = json_array_size(c->found) > c->left_parents;
     enum dr_code rc = c->places == NULL || c->found == NULL || c->unsearched == NULL
                           ? dr_fail_nomem(c->err)
                           : dr_queue_erasure(c->queue, c->lease->op_id, &record, c->err);

@@ -333,6 +333,7 @@ void subject_search_run(struct subject_search *s)
     s->warnings = json_array();
     s->refused = json_array();
     s->unsearched = json_array();
+    s->left_copies = json_array();
     s->shared_values = json_object();
     s->usable = json_object();
     s->touched = json_object();
@@ -397,6 +398,7 @@ void subject_search_fini(struct subject_search *s)
     json_decref(s->warnings);
     json_decref(s->left_parents);
     json_decref(s->unsearched);
+    json_decref(s->left_copies);
     json_decref(s->other_addresses);
     json_decref(s->refused);
     json_decref(s->completed);

@@ -152,7 +152,8 @@ struct subject_search {
     json_t *refused; /* positions from 1 of those whose identifiers lead to two people */
     json_t *warnings;
     json_t *left_parents, *other_addresses; /* see traces.c; or NULL */
-    json_t *unsearched;                     /* rows of the certificate's "not_searched" */
+    json_t *left_copies; /* rows of the certificate's "still_found"; see points.c */
+    json_t *unsearched;  /* rows of the certificate's "not_searched" */
 
     size_t lasting_warnings; /* the first so many do not depend on a pass */
     json_t *completed;       /* what `people` points to, if it is not the caller's list */

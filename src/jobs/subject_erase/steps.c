@@ -464,6 +464,9 @@ static void prepare(struct preparer *p, bool has_holds)
                                 &p->archives);
     }
     subject_tables_close(s);
+    if (subject_ok(s) && has_queue) {
+        subject_points_search_copies(s, p->context->queue);
+    }
     if (subject_ok(s)) {
         doubt_forgotten(p);
         compare_places(p);
