@@ -370,6 +370,18 @@ def the_other_copy_of_a_reshard_is_not_certified(shop):
 
 
 @case
+def a_number_without_an_integer_index_is_told_to_be_a_string(shop):
+    put_points(shop, {1: {"u": "42"}})
+    shop.qdrant.before = lambda method, path, body: 400 if "[42]" in str(body) else None  # as strict mode does
+    write_map(shop, "  embeddings: {store: search, find: {u: id}}")
+    shop.run("subject", "erase", "id=42", "--yes", code=INPUT)
+    assert "as: string" in shop.messages
+    write_map(shop, "  embeddings: {store: search, find: {u: {from: id, as: string}}}")
+    shop.run("subject", "erase", "id=42", "--yes")
+    assert first_points(shop) == []
+
+
+@case
 def a_list_that_also_mentions_somebody_else_is_not_cleared(shop):
     shop.documents.insert("shop", "memos", [{"_id": 1, "read_by": [4]}, {"_id": 2, "read_by": [4, 14]}])
     write_map(shop, "  memos: {store: docs, database: shop, find: {read_by: id}, mask: {read_by: null}}")

@@ -23,10 +23,36 @@ void subject_fail(struct subject_search *s, enum dr_code code, const char *fmt, 
     }
 }
 
+/* Whether a value is looked for both as a number and as a string. */
+static bool has_two_types(const struct subject_site *site)
+{
+    for (uint32_t i = 0; i < site->place->lookup_count; i++) {
+        const struct dr_subject_lookup *l = &site->place->lookup[i];
+        for (size_t n = 0; n < json_array_size(site->values[i].tuples); n++) {
+            const json_t *tuple = json_array_get(site->values[i].tuples, n);
+            for (size_t k = 0; k < json_array_size(tuple); k++) {
+                if (l->term[k].field != NULL && l->term[k].type == DR_SUBJECT_ANY &&
+                    dr_parse_i64(json_string_value(json_array_get(tuple, k)), &(int64_t){0})) {
+                    return true;
+                }
+            }
+        }
+    }
+    return false;
+}
+
 bool subject_check(struct subject_search *s, const struct subject_site *site, enum dr_code rc)
 {
     if (rc != DR_OK && subject_ok(s)) {
         s->rc = s->err.code = rc == DR_NOT_FOUND ? DR_INPUT : rc;
+        if (rc == DR_INPUT && site->place->kind == DR_SUBJECT_QDRANT && has_two_types(site)) {
+            const struct dr_err said = s->err;
+            (void)dr_fail(
+                &s->err, rc,
+                "%s (a number is also searched for as a string; if the field has only "
+                "one type, write {from: VALUE, as: string} or \"as: integer\" in the map)",
+                said.msg);
+        }
         dr_wrap(&s->err, "%s", site->place->where);
     }
     return subject_ok(s);
