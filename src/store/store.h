@@ -218,7 +218,8 @@ struct dr_item {
     uint32_t key_len;
     uint32_t value_len;
     /* Set by the call that got the batch. */
-    bool has_stayed;                /* erase: this call did not remove it; probe: it is there */
+    /* erase: this call did not remove it; probe: it is there; a restore of GridFS: it was there */
+    bool has_stayed;
     const struct dr_reject *reject; /* restore: why it is not back; NULL: it is there, equal */
 };
 

@@ -366,6 +366,7 @@ def old_chunks_never_join_a_newer_file(site):
     fill_files(site)
     site.fill("fs.files", [{"_id": 20, "length": 0, "chunkSize": 1, "uploadDate": date(99)}])
     site.purge(*by_age("fs.files", "uploadDate"), "--batch-min", "999")
+    site.drover.run("restore", "1", "--key", "8", "--yes")
     over_empty = upload(20)
     with FailPoint(site.client, "failCommand", failCommands=["insert"], namespace="app.fs.chunks",
                    mode={"times": 1}, blockConnection=True, blockTimeMS=1500) as held:
@@ -380,7 +381,7 @@ def old_chunks_never_join_a_newer_file(site):
     site.fill("fs.files", [upload(10)])
     site.purge("--collection", "fs.files", "--filter", "{_id: 10}")
     site.roll_back(1)
-    site.roll_back(2)
+    site.roll_back(3)
     same(read_files(site), {**whole, 10: 1})
 
 

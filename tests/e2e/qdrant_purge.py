@@ -450,7 +450,7 @@ def a_rollback_gives_no_point_to_another_tenant(s):
     s.server.call("POST", f"/collections/{s.name}/points/delete?wait=true", {"points": [3], "shard_key": "default"})
     s.index("tenant", {"type": "keyword", "is_tenant": True})
     s.drover("restore", "1", "--key", "1", "--key", "3", "--yes")
-    assert set(s.points()) == live | {("default", 1), ("early", 3)}
+    assert set(s.points()) == live | {("default", 1), ("default", 3)}
 
 
 @case

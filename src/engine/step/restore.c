@@ -316,7 +316,6 @@ static enum dr_code restore_batch(struct dr_step_run *run, uint64_t n, struct co
     if (rc != DR_OK) {
         return rc;
     }
-    run->has_found_parts |= tally.same > 0;
     c->back = tally.restored + tally.same;
     c->written = tally.restored;
     bool is_comparing = run->env->undo->restore.mode == DR_RESTORE_COMPARE;

@@ -21,12 +21,9 @@ enum dr_code dr_step_try_batch(struct dr_step_run *run, struct dr_err *err)
     const struct dr_undo *undo = run->env->undo;
     const struct dr_restore trying = {.mode = DR_RESTORE_DRY_RUN, .fit = undo->restore.fit};
     struct dr_range range = dr_step_frame_range(run);
-    struct dr_tally tally = {0};
+    struct dr_tally ignored;
     range.restore = &trying;
-    const enum dr_code rc =
-        dr_store_restore(run->env->session.store, &range, run->env->batch, &tally, err);
-    run->has_found_parts |= tally.same > 0;
-    return rc;
+    return dr_store_restore(run->env->session.store, &range, run->env->batch, &ignored, err);
 }
 
 static enum dr_code spoil(struct dr_step_run *run, const struct dr_item *item, bool is_attached,
@@ -42,9 +39,26 @@ static enum dr_code spoil(struct dr_step_run *run, const struct dr_item *item, b
     return is_noted ? DR_OK : dr_fail_nomem(err);
 }
 
-/* Notes the groups of those items of frame `n`, which is in the batch, that will stay out. An owner
- * that is rejected for another's attached items may have met its own, if some are back. */
-static enum dr_code try_frame(struct dr_step_run *run, uint64_t n, bool is_attached,
+/* Notes the groups of which the store had an item already, when the batch was tried or written. */
+static enum dr_code note_present(struct dr_step_run *run, bool is_attached, struct dr_err *err)
+{
+    const struct dr_batch *b = run->env->batch;
+    struct dr_str key = {0};
+    bool is_noted = true;
+    for (uint64_t i = 0; is_noted && i < b->count; i++) {
+        if (b->item[i].has_stayed) {
+            dr_step_read_group(&b->item[i], is_attached, &key);
+            is_noted = !key.is_short && json_object_setn_nocheck(run->present, dr_str_text(&key),
+                                                                 key.len, json_true()) == 0;
+        }
+    }
+    dr_str_fini(&key);
+    return is_noted ? DR_OK : dr_fail_nomem(err);
+}
+
+/* Notes the groups of those items of frame `n`, which is in the batch, that will stay out. `parted`
+ * collects the owners of attached items: theirs decide whether another's are in the way. */
+static enum dr_code try_frame(struct dr_step_run *run, uint64_t n, bool is_attached, json_t *parted,
                               struct dr_err *err)
 {
     const struct dr_chosen_frame *erased = dr_choice_frame(&run->left_out, run->lease->step_id, n);
@@ -60,17 +74,25 @@ static enum dr_code try_frame(struct dr_step_run *run, uint64_t n, bool is_attac
             rc = spoil(run, &one, is_attached, DR_FATE_CONFLICT, err);
         }
     }
-    if (rc == DR_OK) {
-        rc = dr_step_try_batch(run, err);
+    if (rc == DR_OK && (rc = dr_step_try_batch(run, err)) == DR_OK) {
+        rc = note_present(run, is_attached, err);
     }
+    struct dr_str key = {0};
     for (uint64_t i = 0; rc == DR_OK && i < b->count; i++) {
         const struct dr_reject *reject = b->item[i].reject;
-        if (reject != NULL &&
-            !(reject->cause == DR_REJECT_TABLE_MISSING && run->env->undo->creates_tables) &&
-            !(reject->cause == DR_REJECT_PARENT_CONFLICT && !is_attached && run->has_found_parts)) {
+        dr_step_read_group(&b->item[i], is_attached, &key);
+        const bool has_parts =
+            !is_attached && json_object_getn(parted, dr_str_text(&key), key.len) != NULL;
+        if (is_attached &&
+            json_object_setn_nocheck(parted, dr_str_text(&key), key.len, json_true()) != 0) {
+            rc = dr_fail_nomem(err);
+        } else if (reject != NULL &&
+                   !(reject->cause == DR_REJECT_TABLE_MISSING && run->env->undo->creates_tables) &&
+                   !(reject->cause == DR_REJECT_PARENT_CONFLICT && has_parts)) {
             rc = spoil(run, &b->item[i], is_attached, dr_reject_fate(reject->cause), err);
         }
     }
+    dr_str_fini(&key);
     return rc;
 }
 
@@ -167,7 +189,8 @@ enum dr_code dr_step_find_spoiled(struct dr_step_run *run, uint64_t n, struct dr
     }
     json_decref(run->spoiled);
     run->spoiled = json_object();
-    run->has_found_parts = false;
+    json_decref(run->present);
+    run->present = json_object();
     bool is_attached = true;
     uint64_t upto = n + 1;
     enum dr_code rc = DR_OK;
@@ -176,13 +199,15 @@ enum dr_code dr_step_find_spoiled(struct dr_step_run *run, uint64_t n, struct dr
         upto += is_attached;
     }
     run->spoiled_from = run->spoiled_upto = upto;
+    json_t *parted = json_object();
     for (is_attached = true; rc == DR_OK && is_attached && run->spoiled_from > 0;) {
         rc = load_member(run, --run->spoiled_from, &is_attached, err);
         if (rc == DR_OK &&
             (is_attached || run->spoiled_from + 1 < upto || has_owners(run->env->batch))) {
-            rc = try_frame(run, run->spoiled_from, is_attached, err);
+            rc = try_frame(run, run->spoiled_from, is_attached, parted, err);
         }
     }
+    json_decref(parted);
     return rc == DR_OK && !is_attached ? spoil_incomplete(run, run->spoiled_from, upto, err) : rc;
 }
 
@@ -232,14 +257,13 @@ enum dr_code dr_step_take_back(struct dr_step_run *run, uint64_t n, uint64_t *co
 {
     const struct dr_batch *b = run->env->batch;
     *count_out = 0;
-    if (run->spoiled == NULL || run->has_found_parts ||
-        run->env->undo->restore.mode != DR_RESTORE_WRITE || !dr_document_is_attached(b->schema) ||
-        is_renamed(run)) {
+    if (run->spoiled == NULL || run->env->undo->restore.mode != DR_RESTORE_WRITE ||
+        !dr_document_is_attached(b->schema)) {
         return DR_OK;
     }
     json_t *taken = json_object();
     struct dr_str key = {0};
-    enum dr_code rc = DR_OK;
+    enum dr_code rc = note_present(run, true, err);
     for (uint64_t i = 0; rc == DR_OK && i < b->count; i++) {
         if (b->item[i].reject == NULL ||
             dr_reject_fate(b->item[i].reject->cause) != DR_FATE_CONFLICT) {
@@ -247,12 +271,14 @@ enum dr_code dr_step_take_back(struct dr_step_run *run, uint64_t n, uint64_t *co
         }
         dr_step_read_group(&b->item[i], true, &key);
         if (key.len > 0 && json_object_getn(run->spoiled, key.data, key.len) == NULL) {
-            rc = json_object_setn_nocheck(taken, key.data, key.len, json_true()) != 0
+            rc = json_object_getn(run->present, key.data, key.len) == NULL &&
+                         json_object_setn_nocheck(taken, key.data, key.len, json_true()) != 0
                      ? dr_fail_nomem(err)
                      : spoil(run, &b->item[i], true, DR_FATE_CONFLICT, err);
         }
     }
-    for (; rc == DR_OK && json_object_size(taken) > 0 && n < run->spoiled_upto; n++) {
+    const bool may_erase = json_object_size(taken) > 0 && !is_renamed(run);
+    for (; rc == DR_OK && may_erase && n < run->spoiled_upto; n++) {
         rc = take_back_frame(run, n, taken, count_out, err);
     }
     json_decref(taken);

@@ -93,8 +93,8 @@ struct dr_step_run {
     /* restore */
     json_t *spoiled;                     /* by an owner's key: why its group cannot come back */
     uint64_t spoiled_from, spoiled_upto; /* the frames that this was found out for */
-    bool has_found_parts; /* some of their items were in the store before this run wrote them */
-    json_t *copies;       /* of dr_undo_find_copies, once the store has asked */
+    json_t *present; /* the owners of which a part was in the store before this run wrote it */
+    json_t *copies;  /* of dr_undo_find_copies, once the store has asked */
     struct dr_archive_reader *reader;
     struct seen_keys seen;
     struct dr_choice left_out; /* the items of erased people */

@@ -35,8 +35,7 @@ static bool take_key(void *out, struct dr_json_span point)
     return false;
 }
 
-/* On the way back, a new point whose key the old collection lacks joins its tenant's other points.
- */
+/* On the way back into several keys, a new point joins its tenant's other points. */
 static enum dr_code join_tenant(struct reshard_run *run, struct reshard_row *row,
                                 struct dr_err *err)
 {
@@ -44,9 +43,13 @@ static enum dr_code join_tenant(struct reshard_run *run, struct reshard_row *row
         run->task.field == NULL ? reshard_span(NULL)
                                 : reshard_tenant_of(run->task.field, row->point[run->from].text);
     enum dr_code rc = DR_OK;
-    if (run->to != RESHARD_OLD || tenant.at == NULL || row->key.at == NULL ||
-        dr_qdrant_has_key(&run->collection[RESHARD_OLD], row->key)) {
+    if (run->to != RESHARD_OLD || tenant.at == NULL || row->point[RESHARD_OLD].state != 0 ||
+        json_array_size(run->collection[RESHARD_OLD].keys) < 2) {
         return DR_OK;
+    }
+    if (dr_json_span_equals(tenant, row->key) &&
+        dr_qdrant_has_key(&run->collection[RESHARD_OLD], tenant)) {
+        return DR_OK; /* it had its own key before */
     }
     if (json_object_getn(run->tenant_keys, tenant.at, tenant.len) == NULL) {
         struct dr_str filter = {0};

@@ -78,6 +78,7 @@ static enum dr_code settle_present(struct mongodb_restorer *r, struct dr_err *er
     enum dr_code rc = mongodb_restorer_look(r, err);
     for (uint32_t k = 0; rc == DR_OK && k < r->count; k++) {
         r->tally.same += r->seen[k] == MONGODB_SEEN_SAME ? 1 : 0;
+        r->batch->item[r->at[k]].has_stayed = r->seen[k] == MONGODB_SEEN_SAME;
         rc = r->seen[k] == MONGODB_SEEN_CHANGED ? mongodb_restorer_reject_taken(r, k, true, err)
                                                 : DR_OK;
     }
@@ -255,6 +256,7 @@ static enum dr_code judge(struct mongodb_restorer *r, uint32_t k, struct dr_err 
                         has_empty_timestamp(&doc);
     if (r->seen[k] == MONGODB_SEEN_SAME || is_converted) {
         *(code == 0 ? &r->tally.restored : &r->tally.same) += 1;
+        r->batch->item[r->at[k]].has_stayed = code != 0;
         return DR_OK;
     }
     if (code == 0) { /* it may hold another client's write now, so it stays */

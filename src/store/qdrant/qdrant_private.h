@@ -75,13 +75,11 @@ struct qdrant_router {
     struct dr_qdrant *client;
     const char *collection;
     json_t *keys; /* by their text, those that may have taken over a tenant; true until sampled */
-    const char *field;     /* that names the tenant; NULL if it must be found out */
-    const json_t *indexes; /* the payload_schema, if it has an index with is_tenant; or NULL */
+    const char *field;              /* that names the tenant; NULL if it must be found out */
+    const json_t *indexes;          /* the payload_schema */
     struct dr_json_span former_key; /* absent unless it still exists */
-    const json_t *old_keys; /* the keys at the purge, if that is so and they are known; or NULL */
+    bool are_new;                   /* for certain; only then does the name of an empty key count */
 };
-bool qdrant_is_tenant_index(const json_t *indexes, const char *path);
-bool qdrant_lists_key(const json_t *keys, struct dr_json_span key);
 /* Replaces *key if the point's tenant has one of those keys, and makes it absent if that is
  * unclear. */
 DR_MUST enum dr_code qdrant_route(const struct qdrant_router *r, struct dr_json_span point,

@@ -98,7 +98,8 @@ static void fit_vectors(struct restore *r, const char *table)
     } else {
         json_object_foreach(archived, name, then)
         {
-            fit_vector(r, table, name, then, json_object_get(now, name));
+            fit_vector(r, table, name, then,
+                       dr_fit_drops(&r->place, name) ? NULL : json_object_get(now, name));
         }
     }
 }
@@ -203,40 +204,28 @@ static void find_copies(struct restore *r, const char *table)
     dr_free(now);
 }
 
-static bool has_tenant_index(json_t *indexes)
-{
-    const char *path = NULL;
-    json_t *ignored = NULL;
-    bool has = false;
-    json_object_foreach(indexes, path, ignored)
-    {
-        has |= qdrant_is_tenant_index(indexes, path);
-    }
-    return has;
-}
-
-/* Unless the tenant's field is known, a point that was not under a key at its purge does not belong
+/* Without a reshard, a point that was not under a key at its purge does not belong
  * there now. */
 static void list_new_keys(struct restore *r)
 {
     struct qdrant_router *router = &r->router;
-    json_t *indexes = json_object_get(r->today.info, "payload_schema");
     const char *field = json_string_value(json_object_get(r->copies, "key_field"));
     *router = (struct qdrant_router){r->store->client, r->group.collection, .keys = json_object(),
                                      .field = field,
-                                     .indexes = has_tenant_index(indexes) ? indexes : NULL};
-    if (dr_qdrant_has_key(&r->today, r->former_key)) {
-        router->former_key = r->former_key;
-        router->old_keys = sharding_then(r, "keys");
-    }
+                                     .indexes = json_object_get(r->today.info, "payload_schema")};
+    const bool has_former_key = dr_qdrant_has_key(&r->today, r->former_key);
+    const json_t *then = has_former_key && field == NULL ? sharding_then(r, "keys") : NULL;
+    router->former_key = has_former_key ? r->former_key : router->former_key;
+    router->are_new = then != NULL || !has_former_key;
     for (size_t i = 0; i < json_array_size(r->today.keys); i++) {
         const struct dr_json_span key = qdrant_key_at(r->today.keys, i);
         if (!dr_json_span_equals(key, r->group.key) &&
-            (field != NULL || router->indexes != NULL ||
-             !qdrant_lists_key(router->old_keys, key)) &&
             json_object_set_new(router->keys, key.at, json_true()) != 0) {
             r->rc = dr_fail_nomem(r->err);
         }
+    }
+    for (size_t i = 0; i < json_array_size(then); i++) {
+        (void)json_object_del(router->keys, qdrant_key_at(then, i).at);
     }
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds the shard key that an archived point's tenant has got since. Qdrant does not record which
  * field decides. Unless drover's reshard tells, a key is a tenant's if a sample of its points have
- * the key's name in one field: one with is_tenant, if there is such an index. Runs on the store's
+ * the key's name in one field. Runs on the store's
  * thread. */
 #include <string.h>
 
@@ -81,19 +81,10 @@ static enum dr_code sample_key(const struct qdrant_router *r, struct dr_json_spa
                : rc;
 }
 
-bool qdrant_is_tenant_index(const json_t *indexes, const char *path)
+static bool is_tenant_index(const json_t *indexes, const char *path)
 {
     const json_t *params = json_object_get(json_object_get(indexes, path), "params");
     return json_is_true(json_object_get(params, "is_tenant"));
-}
-
-bool qdrant_lists_key(const json_t *keys, struct dr_json_span key)
-{
-    bool does = false;
-    for (size_t i = 0; !does && i < json_array_size(keys); i++) {
-        does = dr_json_span_equals(qdrant_key_at(keys, i), key);
-    }
-    return does;
 }
 
 /* Whether the field's index, or the points of another new key, show that it names the tenant. */
@@ -102,7 +93,7 @@ static enum dr_code ask_tenant_field(const struct qdrant_router *r, const char *
 {
     enum dr_code rc = DR_OK;
     void *entry = json_object_iter(r->keys);
-    *out = r->indexes != NULL;
+    *out = is_tenant_index(r->indexes, path);
     for (int i = 0; rc == DR_OK && !*out && entry != NULL && i < SAMPLE_KEYS; i++) {
         const struct dr_json_span key = {json_object_iter_key(entry),
                                          json_object_iter_key_len(entry)};
@@ -117,16 +108,20 @@ static enum dr_code ask_tenant_field(const struct qdrant_router *r, const char *
 enum agreement { AGREES, IS_UNCLEAR, STAYS };
 
 /* A key's points may have its name in several fields, such as tenant and author. Any of them can be
- * the one that decides, unless the point has the name of its former key there. */
+ * the one that decides, unless one has an index with is_tenant, or the name of the point's former
+ * key. */
 static enum agreement compare_fields(const struct qdrant_router *r, json_t *shared,
                                      const json_t *name, const json_t *found)
 {
     enum agreement result = AGREES;
     const char *path = NULL;
     json_t *value = NULL;
-    json_object_foreach(r->indexes == NULL ? shared : NULL, path, value)
+    json_object_foreach(shared, path, value)
     {
         const json_t *own = json_object_get(found, path);
+        if (json_equal(value, name) && is_tenant_index(r->indexes, path)) {
+            return json_equal(own, name) ? AGREES : STAYS;
+        }
         if (json_equal(value, name) && !json_equal(own, name) && result != STAYS) {
             result = own != NULL && dr_json_span_is(r->former_key, json_string_value(own))
                          ? STAYS
@@ -144,12 +139,10 @@ static enum dr_code weigh(const struct qdrant_router *r, const json_t *found, co
     enum dr_code rc =
         json_is_true(json_object_get(r->keys, named.at)) ? sample_key(r, named, err) : DR_OK;
     json_t *shared = json_object_get(r->keys, named.at);
-    const bool is_new =
-        r->former_key.at == NULL || (r->old_keys != NULL && !qdrant_lists_key(r->old_keys, named));
     bool is_known = false;
     *out = json_equal(json_object_get(shared, path), name) ? compare_fields(r, shared, name, found)
                                                            : STAYS;
-    if (rc == DR_OK && json_is_null(shared) && is_new) {
+    if (rc == DR_OK && json_is_null(shared) && r->are_new) {
         rc = ask_tenant_field(r, path, &is_known, err);
         /* Any field may happen to hold the number of an empty key. */
         *out = is_known                   ? AGREES
@@ -174,9 +167,7 @@ enum dr_code qdrant_route(const struct qdrant_router *r, struct dr_json_span poi
     json_object_foreach(found, path, name)
     {
         void *entry = json_object_iter_at(r->keys, json_string_value(name));
-        if (rc != DR_OK || entry == NULL ||
-            (r->field != NULL ? strcmp(path, r->field) != 0
-                              : r->indexes != NULL && !qdrant_is_tenant_index(r->indexes, path))) {
+        if (rc != DR_OK || entry == NULL || (r->field != NULL && strcmp(path, r->field) != 0)) {
             continue;
         }
         const struct dr_json_span named = {json_object_iter_key(entry), json_string_length(name)};
