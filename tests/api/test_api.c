@@ -450,7 +450,8 @@ static void an_operation_has_no_key_that_is_not_described(void **state)
     {
         assert_non_null(json_object_get(op, key));
     }
-    assert_int_equal(json_object_size(a.json), json_object_size(op));
+    assert_null(json_object_get(a.json, "warnings")); /* the only key that may be missing */
+    assert_int_equal(json_object_size(a.json), json_object_size(op) - 1);
     free_answer(&a);
     a = ask(b, "GET", "/operations/1/steps?limit=1", NULL, NULL, NULL);
     json_object_foreach(json_array_get(json_object_get(a.json, "steps"), 0), key, value)
