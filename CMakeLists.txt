@@ -53,7 +53,7 @@ if(DROVER_SANITIZE STREQUAL "address")
     add_link_options(-fsanitize=address,undefined)
     if(CMAKE_C_COMPILER_ID STREQUAL "GNU")
         # gcc 12 misaligns libbson's types in the stack frames that ASan keeps after a return.
-        file(GLOB WITH_BSON src/store/mongodb/*.c tests/*/*.c)
+        file(GLOB WITH_BSON src/adapters/mongodb/*.c tests/*/*.c)
         set_property(SOURCE ${WITH_BSON} APPEND PROPERTY COMPILE_OPTIONS --param=asan-use-after-return=0)
     endif()
 elseif(DROVER_SANITIZE STREQUAL "thread")

@@ -13,7 +13,7 @@
 #include "base/clock.h"
 #include "base/str.h"
 #include "engine/plan/plan.h"
-#include "jobs/redis_stats/keyseq.h"
+#include "jobs/redis/stats/keyseq.h"
 
 enum { ROUNDS_MAX = 31, SEEKS = 2000000, CLASSIFIED = 2000000, PARTITION_KEYS = 10 };
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "store/shard.h"
+#include "shards/shard.h"
 
 static dr_mono_ms last_ms;
 

@@ -52,10 +52,10 @@ THREADS = {
                                 "test_statsd",
     "src/raft/node.c": "test_raft test_raft_catalog",
     "src/raft/transport_tls.c": "test_raft_transport",
-    "src/store/mongodb/reader.c": "test_mongodb_reader",
-    "src/store/objects/objects_store.c": "test_s3_purge.sh",
-    "src/store/shard_admin/swap.c": "test_table_distribute.sh",
-    "src/store/sql/shard_digest.c": "test_shard_threads",
+    "src/adapters/mongodb/reader.c": "test_mongodb_reader",
+    "src/adapters/objects/objects_store.c": "test_s3_purge.sh",
+    "src/shards/swap.c": "test_table_distribute.sh",
+    "src/adapters/sql_server/shard_digest.c": "test_shard_threads",
     "src/tables/health/nodes.c": "test_health",
 }
 # The cases of those scripts that `make test` runs under TSan. `make soak` runs their whole short forms.

@@ -2,8 +2,7 @@
 /* The HTTP API of `drover serve`. Requests become calls of the engine and care/, results become
  * JSON. Each connection has a thread of libmicrohttpd; the pool runs in the caller's.
  * docs/openapi.json describes the routes, and a test compares it with the table here. */
-#ifndef DR_API_API_H
-#define DR_API_API_H
+#pragma once
 
 #include <stdint.h>
 
@@ -55,5 +54,3 @@ struct dr_api_route_info {
 };
 /* The n-th route; false after the last one. */
 int dr_api_route_at(uint32_t n, struct dr_api_route_info *out);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The internals of the API. A struct dr_call belongs to its connection's thread. struct dr_api is
  * shared; after the start, only its atomic and locked fields change. */
-#ifndef DR_API_API_PRIVATE_H
-#define DR_API_API_PRIVATE_H
+#pragma once
 
 #include <microhttpd.h>
 #include <pthread.h>
@@ -313,5 +312,3 @@ DR_API_HANDLER(dr_api_alerts);
 DR_API_HANDLER(dr_api_rollbacks);
 DR_API_HANDLER(dr_api_op_rollbacks);
 #undef DR_API_HANDLER
-
-#endif

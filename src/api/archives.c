@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "api/archives_private.h"
-#include "archive/remote.h"
+#include "archive/remote/remote.h"
 #include "base/json_build.h"
 #include "base/mem.h"
 #include "engine/custody/import.h"

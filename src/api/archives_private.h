@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the requests that read archived rows share. For the connection's thread. */
-#ifndef DR_API_ARCHIVES_PRIVATE_H
-#define DR_API_ARCHIVES_PRIVATE_H
+#pragma once
 
 #include "api/api_private.h"
 #include "engine/custody/look.h"
@@ -25,5 +24,3 @@ DR_MUST enum dr_code dr_api_open_archive(struct dr_call *c, struct dr_rows **out
 /* dr_api_audit with a line that names the table and the kind of selection, but no value. */
 DR_MUST enum dr_code dr_api_audit_rows(struct dr_call *c, int64_t op_id, const char *action,
                                        const struct dr_look *look, struct dr_err *err);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Error mapping and validation for REST and gRPC. gRPC messages are converted to the JSON of REST,
  * so both use the same rules and calls. Pure, except for dr_api_cluster_op. */
-#ifndef DR_API_CATALOG_PRIVATE_H
-#define DR_API_CATALOG_PRIVATE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -56,5 +55,3 @@ bool dr_parse_consistency(const char *text, struct dr_cluster_caller *who);
  * with a path of its own, and answers `true` like the others. */
 void dr_api_cluster_op(struct dr_cluster *c, const struct dr_cluster_caller *who,
                        const char *collection, const json_t *body, struct dr_cluster_reply *reply);
-
-#endif

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "api/archives_private.h"
-#include "archive/export.h"
+#include "archive/export/export.h"
 #include "base/json_build.h"
 #include "base/mem.h"
 #include "engine/operation/show.h"

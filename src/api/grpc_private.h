@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The internals of gRPC: conversion to and from JSON, the calls and the server. */
-#ifndef DR_API_GRPC_PRIVATE_H
-#define DR_API_GRPC_PRIVATE_H
+#pragma once
 
 #include <protobuf-c/protobuf-c.h>
 
@@ -67,5 +66,3 @@ struct dr_grpc_outcome {
 void dr_grpc_run(struct dr_cluster *cluster, const struct dr_grpc_method *m, const char *who,
                  uint64_t timeout_ms, const uint8_t *data, size_t bytes,
                  struct dr_grpc_outcome *out);
-
-#endif

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "api/api_private.h"
-#include "archive/keys.h"
+#include "archive/keys/keys.h"
 #include "engine/operation/certificate.h"
 #include "engine/operation/job.h"
 #include "engine/operation/show.h"

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The internals of the catalog's REST routes: the envelope and the handlers. */
-#ifndef DR_API_REST_PRIVATE_H
-#define DR_API_REST_PRIVATE_H
+#pragma once
 
 #include "api/api_private.h"
 #include "api/catalog_private.h"
@@ -30,5 +29,3 @@ dr_rest_handler dr_rest_root, dr_rest_info, dr_rest_remove_peer, dr_rest_recover
 enum dr_code dr_rest_index(struct dr_call *c, struct dr_err *err); /* DELETE .../index/{field} */
 /* Answers a call without a route if it is one of Qdrant's. False: it is not. */
 bool dr_rest_refuse_missing(struct dr_call *c, const char *path);
-
-#endif

@@ -10,8 +10,7 @@
  *
  * The segments of an encrypted operation (keys.h) are encrypted and decrypted here. Opening one is
  * DR_REFUSED without its key. Verifying then checks only the checksums. */
-#ifndef DR_ARCHIVE_ARCHIVE_H
-#define DR_ARCHIVE_ARCHIVE_H
+#pragma once
 
 #include "archive/repository.h"
 #include "base/mem.h"
@@ -174,5 +173,3 @@ DR_MUST enum dr_code dr_archive_discard(const struct dr_archive_place *place, st
  * (may be NULL) counts segments. */
 DR_MUST enum dr_code dr_archive_remove(const struct dr_archive_place *place, uint64_t *bytes_out,
                                        struct dr_err *err);
-
-#endif

@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the files of this folder share. docs/archive-format.md describes the bytes. */
-#ifndef DR_ARCHIVE_ARCHIVE_PRIVATE_H
-#define DR_ARCHIVE_ARCHIVE_PRIVATE_H
+#pragma once
 
 #include <zstd.h>
 
 #include "archive/archive.h"
-#include "archive/keys.h"
+#include "archive/keys/keys.h"
 #include "base/json.h"
 
 enum {
@@ -202,5 +201,3 @@ void archive_note_damage(struct archive_segment *s, uint64_t offset, uint64_t by
 void archive_set_verdict(struct archive_entry *e, enum dr_archive_verdict verdict);
 /* DR_CORRUPT with a message from the summary. */
 enum dr_code archive_refuse_damage(const struct archive_segment *s, struct dr_err *err);
-
-#endif

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "archive/archive_private.h"
-#include "archive/remote.h"
+#include "archive/remote/remote.h"
 #include "base/array.h"
 #include "base/str.h"
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds archives by a path, without a queue. Only reads. Calls block; any thread. */
-#ifndef DR_ARCHIVE_BARE_H
-#define DR_ARCHIVE_BARE_H
+#pragma once
 
 #include "archive/manifest.h"
 
@@ -23,5 +22,3 @@ DR_MUST enum dr_code dr_bare_archives_find_others(const char *url, const json_t 
 DR_MUST enum dr_code dr_bare_identify_remote(struct dr_archive_place *place, bool *is_archive_out,
                                              struct dr_err *err);
 void dr_bare_archives_fini(struct dr_bare_archives *list);
-
-#endif

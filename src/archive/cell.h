@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A row's values for people and for other programs. docs/export.md describes the forms. Pure; one
  * thread per struct dr_cells. */
-#ifndef DR_ARCHIVE_CELL_H
-#define DR_ARCHIVE_CELL_H
+#pragma once
 
-#include "archive/rows.h"
+#include "archive/rows/rows.h"
 #include "base/charset.h"
 #include "base/digits.h"
 
@@ -56,5 +55,3 @@ void dr_cell_add_row_json(const struct dr_archived_row *row, struct dr_str *out)
  * string, and JSON with such a number or of more than 2 MiB is {"$json": "its text"}. NULL when
  * memory is short. */
 json_t *dr_cell_row_json(const struct dr_archived_row *row);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Copies an archive into a repository, where it appears whole or not at all. It is gathered in the
  * folder "import/", so a repository takes one copy at a time. Calls block; any thread. */
-#ifndef DR_ARCHIVE_COPY_H
-#define DR_ARCHIVE_COPY_H
+#pragma once
 
 #include "archive/manifest.h"
 
@@ -25,5 +24,3 @@ DR_MUST enum dr_code dr_archive_copy_drop(const struct dr_repository *r, struct 
  * The manifest goes last. */
 DR_MUST enum dr_code dr_archive_upload(const struct dr_archive_place *from,
                                        const struct dr_repository *to, struct dr_err *err);
-
-#endif

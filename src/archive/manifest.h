@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What an operation's folder holds, and the manifest that says what it should hold. Calls block.
  * No state; any thread. */
-#ifndef DR_ARCHIVE_MANIFEST_H
-#define DR_ARCHIVE_MANIFEST_H
+#pragma once
 
 #include "archive/archive.h"
 #include "base/json.h"
@@ -52,5 +51,3 @@ DR_MUST enum dr_code dr_manifest_save(const struct dr_archive_place *place,
  * Release it in any case. */
 DR_MUST enum dr_code dr_manifest_load(const struct dr_archive_place *place, struct dr_manifest *out,
                                       struct dr_err *err);
-
-#endif

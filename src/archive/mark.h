@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Stores the mark that a state leaves in its data folder and its bucket (engine/custody/mark.h).
  * Calls block. No state; any thread. */
-#ifndef DR_ARCHIVE_MARK_H
-#define DR_ARCHIVE_MARK_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -32,5 +31,3 @@ DR_MUST enum dr_code dr_mark_save(const struct dr_mark_place *place, const struc
 /* Names the server at which this process finds the bucket, the same on every machine. Sends
  * nothing. */
 void dr_mark_name_server(const char *url, char out[DR_ERR_BYTES]);
-
-#endif

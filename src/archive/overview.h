@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Lists the folders of many operations in a bucket with few requests. Blocks; any thread. */
-#ifndef DR_ARCHIVE_OVERVIEW_H
-#define DR_ARCHIVE_OVERVIEW_H
+#pragma once
 
 #include "archive/manifest.h"
 
@@ -16,5 +15,3 @@ struct dr_remote_folder {
 /* The folders have one URL, and are sorted by name. After a failure some may be listed. */
 DR_MUST enum dr_code dr_remote_overview(struct dr_remote_folder **folder, size_t count,
                                         struct dr_err *err);
-
-#endif

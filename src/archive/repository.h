@@ -2,8 +2,7 @@
 /* Where archives are kept: named objects in one level of folders, such as "op-7/step-41.dra".
  * tests/unit/repository_suite.h holds what every implementation must pass. All calls block. Any
  * thread may use a repository; one thread per appender. */
-#ifndef DR_ARCHIVE_REPOSITORY_H
-#define DR_ARCHIVE_REPOSITORY_H
+#pragma once
 
 #include <inttypes.h>
 #include <stdbool.h>
@@ -86,5 +85,3 @@ struct dr_repository dr_repository_folder(const char *data_dir);
 struct dr_repository dr_repository_single(const char *path);
 /* The printf format of an operation's folder there: takes the data folder and its number. */
 #define DR_ARCHIVE_FOLDER "%s/archive/op-%" PRId64
-
-#endif

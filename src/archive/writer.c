@@ -7,7 +7,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "archive/remote.h"
+#include "archive/remote/remote.h"
 #include "archive/rows/index.h"
 #include "base/bytes.h"
 #include "base/fault.h"

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Appending and scanning for code that runs once for each of millions of values. Pure. */
-#ifndef DR_BASE_APPEND_H
-#define DR_BASE_APPEND_H
+#pragma once
 
 #include <string.h>
 
@@ -74,5 +73,3 @@ static inline size_t dr_plain_bytes(const char *data, size_t bytes, char a, char
     }
     return at;
 }
-
-#endif

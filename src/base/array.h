@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Arrays that grow by doubling. The caller keeps the pointer, the count and the room. */
-#ifndef DR_BASE_ARRAY_H
-#define DR_BASE_ARRAY_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -17,5 +16,3 @@
 
 bool dr_array_grow(struct dr_arena *a, void *items_address, size_t item_bytes, size_t count,
                    size_t *room);
-
-#endif

@@ -3,8 +3,7 @@
  *
  * Source of the rule: "Exponential Backoff And Jitter" (AWS Architecture Blog, 2015), the "equal
  * jitter" form: half of the delay is fixed so that a retry is never immediate. */
-#ifndef DR_BASE_BACKOFF_H
-#define DR_BASE_BACKOFF_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -23,5 +22,3 @@ bool dr_wait_ms(uint64_t ms, bool (*is_over)(void *arg), void *arg);
 
 /* 64 random bits from the kernel (splitmix on failure); not for secrets. */
 uint64_t dr_random(void);
-
-#endif

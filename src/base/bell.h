@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A timed wait that another thread can end early. Any thread. */
-#ifndef DR_BASE_BELL_H
-#define DR_BASE_BELL_H
+#pragma once
 
 #include <pthread.h>
 #include <stdbool.h>
@@ -18,5 +17,3 @@ void dr_bell_ring(struct dr_bell *b);  /* ends one wait, now or when it begins *
 void dr_bell_close(struct dr_bell *b); /* ends all waits from now on */
 /* Blocks for at most `ms`. False once the bell is closed. */
 bool dr_bell_wait(struct dr_bell *b, uint64_t ms);
-
-#endif

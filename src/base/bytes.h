@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Numbers in messages, cursors and files: little-endian, 1 to 8 bytes. */
-#ifndef DR_BASE_BYTES_H
-#define DR_BASE_BYTES_H
+#pragma once
 
 #include <stdint.h>
 
@@ -22,5 +21,3 @@ static inline uint64_t dr_get_le(const uint8_t *at, unsigned bytes)
     }
     return value;
 }
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Converts text from the character sets of MariaDB, MySQL and PostgreSQL to UTF-8, over iconv. One
  * thread per struct dr_charsets. */
-#ifndef DR_BASE_CHARSET_H
-#define DR_BASE_CHARSET_H
+#pragma once
 
 #include <iconv.h>
 
@@ -24,5 +23,3 @@ void dr_charsets_fini(struct dr_charsets *sets);
  * it has no such form; `out` may then hold a part. `name` is kept until dr_charsets_fini. */
 DR_MUST bool dr_charsets_convert(struct dr_charsets *sets, const char *name, const char *data,
                                  size_t bytes, struct dr_str *out);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Authenticated encryption with libsodium: XChaCha20-Poly1305 with a random nonce. A sealed message
  * is the nonce, the ciphertext and the tag. Any thread. */
-#ifndef DR_BASE_CIPHER_H
-#define DR_BASE_CIPHER_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -35,5 +34,3 @@ char *dr_cipher_seal_text(const struct dr_cipher_key *key, const char *label, co
 /* DR_CORRUPT unless `sealed` (may be NULL) is authentic. Free *out with dr_free. */
 DR_MUST enum dr_code dr_cipher_open_text(const struct dr_cipher_key *key, const char *label,
                                          const char *sealed, char **out, struct dr_err *err);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Two clocks with two types, so that a date is never mixed with a duration base. */
-#ifndef DR_BASE_CLOCK_H
-#define DR_BASE_CLOCK_H
+#pragma once
 
 #include <pthread.h>
 #include <stddef.h>
@@ -22,5 +21,3 @@ struct timespec dr_mono_deadline(uint64_t ms);
 
 /* "2026-11-21T05:48:26.123Z" into buf (at least 32 bytes); returns buf. */
 char *dr_wall_text(dr_wall_ms at, char *buf, size_t buf_bytes);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Schedules in the notation of cron. Pure. */
-#ifndef DR_BASE_CRON_H
-#define DR_BASE_CRON_H
+#pragma once
 
 #include "base/err.h"
 #include "base/zone.h"
@@ -30,5 +29,3 @@ dr_wall_ms dr_cron_next(const struct dr_cron *c, const struct dr_zone *zone, dr_
 /* The last due time that is later than `after` and not later than `upto`, or 0. */
 dr_wall_ms dr_cron_last(const struct dr_cron *c, const struct dr_zone *zone, dr_wall_ms after,
                         dr_wall_ms upto);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads the rows of a CSV file as spreadsheets save it. The text is that of base/text.h. Pure. */
-#ifndef DR_BASE_CSV_H
-#define DR_BASE_CSV_H
+#pragma once
 
 #include "base/json.h"
 #include "base/str.h"
@@ -29,5 +28,3 @@ bool dr_csv_is_heading(const char *cell, const char *name);
 /* A file's text for a job. Bytes that are not UTF-8 become U+FFFD, which a reader refuses in the
  * cells that it uses. NULL when memory is short. */
 json_t *dr_csv_text_json(const char *text);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Dates as people write them. Pure. */
-#ifndef DR_BASE_DATE_H
-#define DR_BASE_DATE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -24,5 +23,3 @@ struct dr_date {
 bool dr_parse_date(const char *text, struct dr_date *out);
 /* "+01:00", "-0800" or "+01", up to 18 hours -> seconds east of UTC. */
 bool dr_parse_utc_offset(const char *text, int32_t *seconds_out);
-
-#endif

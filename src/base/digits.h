@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Writes numbers as text, several times faster than printf. Pure. Each function returns the
  * length of the text, which it does not terminate. */
-#ifndef DR_BASE_DIGITS_H
-#define DR_BASE_DIGITS_H
+#pragma once
 
 #include <stddef.h>
 #include <stdint.h>
@@ -18,5 +17,3 @@ enum dr_digits_reader {
 size_t dr_digits_of_integer(int64_t number, char text[DR_DIGITS_BYTES]);
 /* A short text from which `reader` gets the same finite number. It has a point or an exponent. */
 size_t dr_digits_of_real(double number, enum dr_digits_reader reader, char text[DR_DIGITS_BYTES]);
-
-#endif

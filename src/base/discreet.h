@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A store's error message may quote rows. Errors are stored, logged and shown to every token, so a
  * process that works for others passes on only the messages that are known to quote none. */
-#ifndef DR_BASE_DISCREET_H
-#define DR_BASE_DISCREET_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -15,5 +14,3 @@ const char *dr_discreet(const char *text);
  * text. Returns whether `err`, which may be NULL, has changed. It must not be logged or stored
  * then. */
 bool dr_discreet_reveal(struct dr_err *err);
-
-#endif

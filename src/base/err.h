@@ -4,8 +4,7 @@
  * A code says what the caller may do next, a message says what happened. Messages are caller-owned
  * and of a fixed size, so that reporting an error never allocates. Only the level that handles an
  * error logs it. Any thread may call anything here on its own struct dr_err. */
-#ifndef DR_BASE_ERR_H
-#define DR_BASE_ERR_H
+#pragma once
 
 #include <stdarg.h>
 #include <stddef.h>
@@ -79,5 +78,3 @@ static inline enum dr_code dr_fail_nomem(struct dr_err *err)
 /* Translate an errno of a file operation on `path` ("write", "open", ...), with the remedy for a
  * full disk, a missing permission or a read-only file system in the message. */
 enum dr_code dr_fail_errno(struct dr_err *err, int errno_value, const char *what, const char *path);
-
-#endif

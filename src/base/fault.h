@@ -6,8 +6,7 @@
  * (default 1) of that point acts. DROVER_FAULT_LOG=FILE appends each point's name at its first
  * passing (the crash test learns the list that way). DROVER_IO_FAIL=n makes the n-th file operation
  * (base/file.h) fail with an I/O error. */
-#ifndef DR_BASE_FAULT_H
-#define DR_BASE_FAULT_H
+#pragma once
 
 #include <stdint.h>
 
@@ -28,6 +27,4 @@ int dr_fault_io_pass(
 #define dr_fault_pass(name, err) ((void)(name), (void)(err), (enum dr_code)DR_OK)
 #define dr_fault_mark(name) ((void)(name))
 #define dr_fault_io_pass() (0)
-#endif
-
 #endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Files whose durability matters: whole writes, fsync of file and folder, locks, atomic replace.
  * Every failure names the path and what to do (dr_fail_errno). Blocking; any thread. */
-#ifndef DR_BASE_FILE_H
-#define DR_BASE_FILE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -40,5 +39,3 @@ DR_MUST enum dr_code dr_file_lock(const char *path, const char *content, int *fd
 bool dr_file_is_locked(const char *path, char *holder, size_t holder_bytes);
 /* Free bytes on the file system that holds `path`. */
 DR_MUST enum dr_code dr_disk_free(const char *path, uint64_t *bytes_out, struct dr_err *err);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* FNV-1a, 64 bits. Its values are stored in cursors and epochs, so it must not change. */
-#ifndef DR_BASE_HASH_H
-#define DR_BASE_HASH_H
+#pragma once
 
 #include <stddef.h>
 #include <stdint.h>
@@ -26,5 +25,3 @@ static inline uint64_t dr_fnv1a_numbers(uint64_t hash, const int64_t *number, si
     }
     return hash;
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Host names as HTTP clients write them. Pure. */
-#ifndef DR_BASE_HOST_H
-#define DR_BASE_HOST_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -18,5 +17,3 @@ struct dr_host {
 bool dr_host_parse(const char *text, size_t bytes, struct dr_host *out);
 /* The same for the host of "scheme://[user@]host[:port][/...]". */
 bool dr_host_of_url(const char *url, struct dr_host *out);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Writes text into HTML or XML. Pure. */
-#ifndef DR_BASE_HTML_H
-#define DR_BASE_HTML_H
+#pragma once
 
 #include <string.h>
 
@@ -20,5 +19,3 @@ static inline void dr_html_add(struct dr_str *out, const char *tag, const char *
     }
     dr_str_addf(out, "</%.*s>", (int)strcspn(tag, " "), tag);
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Instants as people write them in a filter. Pure. */
-#ifndef DR_BASE_INSTANT_H
-#define DR_BASE_INSTANT_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -10,5 +9,3 @@
 /* Reads "2019-01-31" and then optionally a time and an offset, as dr_parse_date does. Unlike it,
  * this keeps milliseconds and takes years before 1970. */
 bool dr_parse_instant(const char *text, dr_wall_ms *out);
-
-#endif

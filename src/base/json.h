@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* JSON over jansson: strict reading with the place of a mistake, and a reader that reports the path
  * of a wrong field and refuses keys nobody asked for. json_t is jansson's. */
-#ifndef DR_BASE_JSON_H
-#define DR_BASE_JSON_H
+#pragma once
 
 #include <jansson.h>
 #include <stdbool.h>
@@ -75,5 +74,3 @@ bool dr_jr_date(struct dr_jr *r, const char *key, bool is_required, struct dr_da
 const char *dr_jr_spelling(struct dr_jr *r, const char *key, const char *old);
 /* Refuse unknown keys (naming the nearest known one) and return the first mistake's code. */
 DR_MUST enum dr_code dr_jr_finish(struct dr_jr *r);
-
-#endif

@@ -2,8 +2,7 @@
 /* Builds JSON without a check after every member. Both functions take the reference of `value`.
  * When the value is NULL or memory is short, the container is released and becomes NULL. Later
  * calls only release their value, so the caller checks once, at the end. */
-#ifndef DR_BASE_JSON_BUILD_H
-#define DR_BASE_JSON_BUILD_H
+#pragma once
 
 #include "base/json.h"
 
@@ -22,5 +21,3 @@ static inline void dr_json_put(json_t **object, const char *key, json_t *value)
         *object = NULL;
     }
 }
-
-#endif

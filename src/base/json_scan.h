@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Looks into JSON text without building a tree, so that numbers keep all their digits. Nothing
  * here allocates or validates. Escapes in keys are not decoded. Pure. */
-#ifndef DR_BASE_JSON_SCAN_H
-#define DR_BASE_JSON_SCAN_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -28,5 +27,3 @@ bool dr_json_span_equals(struct dr_json_span a, struct dr_json_span b); /* byte 
  * nothing, a lack of memory cannot send a command to the wrong reader. The reader that the key
  * selects must still parse the text. */
 bool dr_json_scan_has_key(const char *text, const char *key);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Appends JSON text without building a tree. Pure. */
-#ifndef DR_BASE_JSON_WRITE_H
-#define DR_BASE_JSON_WRITE_H
+#pragma once
 
 #include "base/str.h"
 
@@ -12,5 +11,3 @@ void dr_json_write_string(struct dr_str *out, const void *text, size_t bytes);
 void dr_json_write_hex(struct dr_str *out, const void *data, size_t bytes);
 /* A finite number, with the fewest of 15 to 17 digits that read back equal. */
 void dr_json_write_real(struct dr_str *out, double number);
-
-#endif

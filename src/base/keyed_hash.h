@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Keyed hashes by which a value is recognised without being kept: BLAKE2b of 128 bits. Keys and
  * hashes are in hexadecimal. cipher.c has the code. Any thread. */
-#ifndef DR_BASE_KEYED_HASH_H
-#define DR_BASE_KEYED_HASH_H
+#pragma once
 
 #include <stddef.h>
 #include <stdint.h>
@@ -17,5 +16,3 @@ void dr_keyed_hash_raw(const void *key, size_t key_bytes, const void *data, size
                        uint8_t *hash_out, size_t hash_bytes);
 /* Returns the number of bytes; 0 if the text is not base64, or they do not fit. */
 size_t dr_base64_decode(const char *text, uint8_t *out, size_t room);
-
-#endif

@@ -2,8 +2,7 @@
 /* Allocation: thin wrappers that a test can make fail at the n-th call, and an arena.
  *
  * All code outside base/ allocates through these. An arena is owned by one thread at a time. */
-#ifndef DR_BASE_MEM_H
-#define DR_BASE_MEM_H
+#pragma once
 
 #include <stddef.h>
 #include <stdint.h>
@@ -35,5 +34,3 @@ void *dr_arena_memdup(struct dr_arena *a, const void *data, size_t bytes);
 char *dr_arena_strdup(struct dr_arena *a, const char *text);
 char *dr_arena_printf(struct dr_arena *a, const char *fmt, ...) DR_PRINTF(2, 3);
 size_t dr_arena_bytes(const struct dr_arena *a); /* handed out since the last reset */
-
-#endif

@@ -3,8 +3,7 @@
  * first needs that client library. The files *_loader.c take the place of a module's entry points
  * there. The program that `make` builds has everything linked in. Any thread may call these
  * functions. */
-#ifndef DR_BASE_MODULE_H
-#define DR_BASE_MODULE_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -25,5 +24,3 @@ void *dr_module_symbol(struct dr_module *m, const char *name);
 
 /* The function of that name in a loaded module. */
 #define DR_MODULE_FUNCTION(m, function) ((__typeof__(&(function)))dr_module_symbol(m, #function))
-
-#endif

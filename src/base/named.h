@@ -6,8 +6,7 @@
  * database, and whoever connects takes today's address and password from the configuration.
  *
  * The list belongs to the process. Any thread may call these. */
-#ifndef DR_BASE_NAMED_H
-#define DR_BASE_NAMED_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -45,5 +44,3 @@ DR_MUST enum dr_code dr_named_resolve(const char *url, char **out, struct dr_err
 DR_MUST enum dr_code dr_named_lend(const char *url, char **out, struct dr_err *err);
 /* DR_INPUT if this process lacks the name or the password of a stored URL. Connects to nothing. */
 DR_MUST enum dr_code dr_named_check(const char *url, struct dr_err *err);
-
-#endif

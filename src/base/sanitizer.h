@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Says whether this build has ASan (DR_HAS_ASAN), or any sanitizer (DR_IS_SANITIZED). */
-#ifndef DR_BASE_SANITIZER_H
-#define DR_BASE_SANITIZER_H
+#pragma once
 
 #ifdef __has_feature
 #define DR_HAS_FEATURE(name) __has_feature(name)
@@ -14,6 +13,4 @@
 #endif
 #if defined(DR_HAS_ASAN) || defined(__SANITIZE_THREAD__) || DR_HAS_FEATURE(thread_sanitizer)
 #define DR_IS_SANITIZED
-#endif
-
 #endif

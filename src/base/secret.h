@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Replaces passwords with *** in URLs and messages. A malformed URL has no certain parts, so in
  * doubt more is hidden. Pure, and without allocation; any thread. */
-#ifndef DR_BASE_SECRET_H
-#define DR_BASE_SECRET_H
+#pragma once
 
 #include <stdarg.h>
 #include <stdbool.h>
@@ -22,5 +21,3 @@ bool dr_secret_is_in(const char *text);
  * need not be. Returns the length of the text in buf. */
 size_t dr_secret_vformat(char *buf, size_t buf_bytes, const char *fmt, va_list args)
     DR_PRINTF(3, 0);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A list of texts in a temporary file, for lists that may not fit into memory. The file is in
  * $TMPDIR or /tmp, has no name, and is made with the first text. One thread at a time. */
-#ifndef DR_BASE_SPOOL_H
-#define DR_BASE_SPOOL_H
+#pragma once
 
 #include <stdint.h>
 
@@ -17,5 +16,3 @@ DR_MUST enum dr_code dr_spool_add(struct dr_spool *s, const char *text, struct d
 /* Text number `n`, counted from 0. Free it with dr_free. */
 DR_MUST enum dr_code dr_spool_read(const struct dr_spool *s, uint64_t n, char **out,
                                    struct dr_err *err);
-
-#endif

@@ -6,8 +6,7 @@
  * SQLITE_CORRUPT and NOTADB DR_CORRUPT, READONLY DR_READONLY, IOERR DR_IO, CANTOPEN DR_UNREACHABLE,
  * NOMEM DR_NOMEM, CONSTRAINT DR_CONFLICT, other DR_INPUT. Messages hold path, SQLite's text and a
  * remedy. */
-#ifndef DR_BASE_SQL_H
-#define DR_BASE_SQL_H
+#pragma once
 
 #include <sqlite3.h>
 #include <stdbool.h>
@@ -47,5 +46,3 @@ DR_MUST enum dr_code dr_sql_commit(struct dr_sql *s,
 void dr_sql_rollback(struct dr_sql *s);                 /* fine when no transaction is open */
 /* Text of a column, "" for NULL; borrowed until the next step. */
 const char *dr_sql_text(sqlite3_stmt *st, int column);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Growing byte string, and small text helpers. A failed append sticks: check once at the end. */
-#ifndef DR_BASE_STR_H
-#define DR_BASE_STR_H
+#pragma once
 
 #include <stdarg.h>
 #include <stdbool.h>
@@ -47,5 +46,3 @@ bool dr_parse_duration_ms(const char *text, uint64_t *ms_out);
 void dr_copy_text(char *buf, size_t buf_bytes, const char *text);
 /* The same without the spaces at both ends. */
 void dr_copy_trimmed(char *buf, size_t buf_bytes, const char *text);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The one reader of text that people save: jobs, configurations, tokens, secrets and lists of
  * names. Any thread. No message shows any of the text. */
-#ifndef DR_BASE_TEXT_H
-#define DR_BASE_TEXT_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -29,5 +28,3 @@ const char *dr_text_source(const char *path);
 void dr_text_keep_first_line(char *text);
 /* Overwrites and frees a secret. Accepts NULL. */
 void dr_text_wipe(char *text);
-
-#endif

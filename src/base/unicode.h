@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Unicode normalization, over libunistring. An accented letter can be one character or a letter and
  * a combining mark; the two look the same, but databases tell them apart. Pure. */
-#ifndef DR_BASE_UNICODE_H
-#define DR_BASE_UNICODE_H
+#pragma once
 
 #include "base/str.h"
 
@@ -16,5 +15,3 @@ size_t dr_unicode_valid_bytes(const char *data, size_t bytes);
 /* Sets `out` to a form for comparing texts: composed, in small letters and without blanks at its
  * ends. NUL, invalid bytes, and punctuation and spaces beyond ASCII become blanks. */
 void dr_unicode_fold(const char *data, size_t bytes, struct dr_str *out);
-
-#endif

@@ -3,8 +3,7 @@
  *
  * A fraction is accepted when the result is whole ("1.5h", "2.5k"); nothing is ever rounded. Each
  * parser returns false on anything else and on overflow, and then leaves its result untouched. */
-#ifndef DR_BASE_UNITS_H
-#define DR_BASE_UNITS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -29,5 +28,3 @@ bool dr_parse_size(const char *text, uint64_t *bytes_out);
 bool dr_is_bare_number(const char *text);
 /* "milliseconds" for 1, "seconds" for DR_SECOND_MS, and so on up to weeks. */
 const char *dr_span_unit_name(uint64_t unit_ms);
-
-#endif

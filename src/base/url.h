@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Takes a store's URL apart: scheme://user:password@hosts/path?name=value&name=value. Unlike a web
  * address it may name several hosts or none. What the parts mean is up to the adapter. */
-#ifndef DR_BASE_URL_H
-#define DR_BASE_URL_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -50,5 +49,3 @@ bool dr_url_part_equals(struct dr_url_part a, struct dr_url_part b);
 bool dr_url_is_same_engine(const char *a, const char *b);
 /* Whether the URLs differ at most in login, TLS, timeouts and drover's own options. */
 bool dr_url_is_same_place(const char *a, const char *b);
-
-#endif

@@ -2,8 +2,7 @@
 /* Documents that people write, in YAML or JSON: their values as json_t, and the line of each key.
  * docs/values.md describes the accepted YAML. A document is used by one thread at a time. Policies,
  * jobs, maps and the configuration are loaded through engine/schema/schema.h. */
-#ifndef DR_BASE_YAML_H
-#define DR_BASE_YAML_H
+#pragma once
 
 #include "base/json.h"
 
@@ -44,5 +43,3 @@ enum dr_code dr_yaml_fail(struct dr_yaml *d, const json_t *node, const char *key
  * of it, under `name`: "name.tuning.rate: what" becomes "FILE:LINE: path.tuning.rate: what". Any
  * other message gets the place of `node`. Keeps the code; does nothing if `d` is NULL. */
 void dr_yaml_locate(struct dr_yaml *d, const json_t *node, const char *name, struct dr_err *err);
-
-#endif

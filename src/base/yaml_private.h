@@ -4,8 +4,7 @@
  * A place is the list [line, inside] and mirrors one value. For an object or a list, `inside` has
  * the same shape and holds places. For an unquoted YAML value it is the text as written, and else
  * null. The line is that of the value's key, if it has one. */
-#ifndef DR_BASE_YAML_PRIVATE_H
-#define DR_BASE_YAML_PRIVATE_H
+#pragma once
 
 #include "base/yaml.h"
 
@@ -42,5 +41,3 @@ DR_MUST enum dr_code dr_yaml_read(struct dr_yaml *d, const char *text, struct dr
 
 /* yaml_types.c: what an unquoted text means where any type is allowed. NULL: memory is short. */
 json_t *dr_yaml_plain_value(const char *text);
-
-#endif

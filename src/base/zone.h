@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Time zones as plain values. libc knows one zone per process, while a daemon runs operations of
  * many zones at once, so named zones are read from the system's tzdata here. Any thread. */
-#ifndef DR_BASE_ZONE_H
-#define DR_BASE_ZONE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -51,5 +50,3 @@ int32_t dr_zone_offset_s(const struct dr_zone *z, int64_t at_s);
 int64_t dr_zone_instant(const struct dr_zone *z, int64_t clock_s, bool is_last);
 /* "2026-12-25 18:00:00 Europe/Berlin" into buf (DR_ZONE_TIME_BYTES); returns buf. */
 char *dr_zone_time_text(const struct dr_zone *z, dr_wall_ms at, char *buf, size_t buf_bytes);
-
-#endif

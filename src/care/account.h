@@ -2,8 +2,7 @@
 /* An account shows an operation's progress by collection and node. Its size does not depend on the
  * number of steps. Any thread may make one; for a running operation it is an approximate
  * snapshot. */
-#ifndef DR_CARE_ACCOUNT_H
-#define DR_CARE_ACCOUNT_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -70,5 +69,3 @@ void dr_account_print(const struct dr_account *a, const char *store_url, const c
 json_t *dr_account_json(const struct dr_account *a);
 /* The text that dr_store_publish takes; dr_free it, NULL when memory is short. */
 char *dr_account_state(const struct dr_account *a);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Joins sharded tables to the peer that keeps their records: tables/ asks through a port,
  * collections/ runs the log, and neither knows the other. Any thread. */
-#ifndef DR_CARE_CATALOG_H
-#define DR_CARE_CATALOG_H
+#pragma once
 
 #include "collections/peer/cluster.h"
 #include "tables/catalog/table.h"
@@ -24,5 +23,3 @@ void dr_port_destroy(struct dr_port *p); /* accepts NULL */
 dr_cluster_verb dr_cluster_list_tables;
 dr_cluster_verb dr_cluster_get_table;
 dr_cluster_verb dr_cluster_route_table; /* body: {"ids": [...]} */
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A command that a client has sent to a daemon. The API receives it and the command line runs it,
  * and neither folder includes the other. It belongs to the connection's thread. */
-#ifndef DR_CARE_COMMAND_CALL_H
-#define DR_CARE_COMMAND_CALL_H
+#pragma once
 
 #include "care/serve.h"
 #include "engine/operation/job.h"
@@ -39,5 +38,3 @@ struct dr_command_call {
     /* Records that rows are about to be sent. If this fails, they must not be. */
     enum dr_code (*audit)(struct dr_call *c, int64_t op_id, char *line, struct dr_err *err);
 };
-
-#endif

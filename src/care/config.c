@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "archive/keys.h"
+#include "archive/keys/keys.h"
 #include "base/host.h"
 #include "base/mem.h"
 #include "base/named.h"

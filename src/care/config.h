@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The configuration file (JSON or YAML), read and checked once when drover starts. A plain value
  * that nobody changes afterwards, so any thread may read it. */
-#ifndef DR_CARE_CONFIG_H
-#define DR_CARE_CONFIG_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -39,5 +38,3 @@ DR_MUST enum dr_code dr_config_load(struct dr_config *c, const char *path, struc
 /* DR_INPUT unless `name`, which may be NULL, is a host name. `where` is its key or option. */
 DR_MUST enum dr_code dr_config_check_host(const char *where, const char *name, struct dr_err *err);
 void dr_config_fini(struct dr_config *c); /* accepts a zeroed struct */
-
-#endif

@@ -2,8 +2,7 @@
 /* Health checks, recovery, cleanup and alerts for a data folder. A check reads the queue and the
  * archives, and asks the nodes of sharded tables and the stores of legal holds. It only records how
  * far it has read, and the sizes of the holds. */
-#ifndef DR_CARE_HEALTH_H
-#define DR_CARE_HEALTH_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -177,5 +176,3 @@ DR_MUST enum dr_code dr_scheduler_check(const json_t *config, struct dr_err *err
 DR_MUST enum dr_code dr_cleanup_records(struct dr_queue *q, const struct dr_context *context,
                                         bool is_dry_run, json_t *items, json_t *errors,
                                         struct dr_err *err);
-
-#endif

@@ -10,7 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "archive/remote.h"
+#include "archive/remote/remote.h"
 #include "base/file.h"
 #include "base/json_build.h"
 #include "care/health_private.h"

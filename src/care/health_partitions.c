@@ -3,7 +3,7 @@
 #include "base/json_build.h"
 #include "care/health_private.h"
 #include "engine/operation/steer.h"
-#include "store/connection/sqldb.h"
+#include "sql/db/sqldb.h"
 
 struct search {
     struct dr_queue *queue;

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the files of health and clean-up share. */
-#ifndef DR_CARE_HEALTH_PRIVATE_H
-#define DR_CARE_HEALTH_PRIVATE_H
+#pragma once
 
 #include "care/health.h"
 
@@ -45,5 +44,3 @@ DR_MUST enum dr_code dr_findings_of_policies(struct dr_queue *q, struct dr_healt
 
 DR_MUST enum dr_code dr_findings_of_state(struct dr_queue *q, struct dr_health_report *r,
                                           struct dr_err *err);
-
-#endif

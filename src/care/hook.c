@@ -17,7 +17,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #ifdef DROVER_HTTP
-#include "store/http.h"
+#include "net/http/http.h"
 #endif
 
 enum { HOOK_MS = 10000, WORDS_MAX = 64 };

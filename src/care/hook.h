@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Sends JSON to a webhook or to a program's standard input. Any thread. */
-#ifndef DR_CARE_HOOK_H
-#define DR_CARE_HOOK_H
+#pragma once
 
 #include "base/err.h"
 
@@ -13,5 +12,3 @@ DR_MUST enum dr_code dr_hook_run(const char *command, const char *text, struct d
 /* Checks the keys of a section of the configuration. Either may be NULL. */
 DR_MUST enum dr_code dr_hook_check(const char *section, const char *webhook, const char *command,
                                    struct dr_err *err);
-
-#endif

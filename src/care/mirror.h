@@ -4,8 +4,7 @@
  * absolute values from the queue, so rewriting them is harmless, and the next owner repairs them
  * after a crash. Failures are logged and never stop the work. If operations share records, the
  * newest wins. */
-#ifndef DR_CARE_MIRROR_H
-#define DR_CARE_MIRROR_H
+#pragma once
 
 #include <stdint.h>
 
@@ -27,5 +26,3 @@ DR_MUST enum dr_code dr_mirror_start(const struct dr_mirror_config *c, struct dr
                                      struct dr_err *err);
 /* Tries once more to write outdated records, then stops the thread. Blocks. Accepts NULL. */
 void dr_mirror_stop(struct dr_mirror *m);
-
-#endif

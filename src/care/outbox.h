@@ -2,8 +2,7 @@
 /* Messages on their way to a webhook and a command, for alerts and notifications alike. Each hook
  * gets them in order and at least once, and one that fails does not hold up the other. The owner
  * stores the unsent ones in its document. One thread at a time. */
-#ifndef DR_CARE_OUTBOX_H
-#define DR_CARE_OUTBOX_H
+#pragma once
 
 #include "base/clock.h"
 #include "base/json.h"
@@ -41,5 +40,3 @@ struct dr_delivery {
 };
 /* Blocks for up to twenty seconds for each hook. Failures are logged. */
 void dr_outbox_deliver(struct dr_outbox *o, const struct dr_delivery *delivery);
-
-#endif

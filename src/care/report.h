@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The report of an operation: what it was, how long it took, what was done to which collection on
  * which node, and what a person should know. The same form for a dry run, from the plan. */
-#ifndef DR_CARE_REPORT_H
-#define DR_CARE_REPORT_H
+#pragma once
 
 #include <stddef.h>
 #include <stdint.h>
@@ -33,5 +32,3 @@ DR_MUST enum dr_code dr_report_write(const char *path, const json_t *report, str
 void dr_report_print(const json_t *report, struct dr_str *out);
 /* Formats as "1h 02m 05s", with any number of hours. Returns buf. */
 char *dr_report_hms(uint64_t ms, char *buf, size_t buf_bytes);
-
-#endif

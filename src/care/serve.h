@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The daemon's settings. The command line fills them in and main passes them to the API, so that
  * neither folder includes the other. */
-#ifndef DR_CARE_SERVE_H
-#define DR_CARE_SERVE_H
+#pragma once
 
 #include <stdatomic.h>
 #include <stdint.h>
@@ -48,5 +47,3 @@ struct dr_serve {
 
 /* Serve and work until asked to stop (then DR_OK), or until something fails. Blocks. */
 typedef enum dr_code dr_serve_fn(const struct dr_serve *s, struct dr_err *err);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The steps of an operation by node and by stage, condensed to a size that does not grow with the
  * plan. Any thread. */
-#ifndef DR_CARE_STEP_MAP_H
-#define DR_CARE_STEP_MAP_H
+#pragma once
 
 #include "engine/queue/queue.h"
 
@@ -17,5 +16,3 @@ void dr_step_maps_destroy(struct dr_step_maps *maps);
  * Making a map reads every step, so one is reused for twenty times as long as it took to make. */
 DR_MUST enum dr_code dr_step_map_read(struct dr_step_maps *maps, struct dr_queue *q,
                                       const struct dr_op *op, json_t **out, struct dr_err *err);
-
-#endif

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "archive/remote.h"
+#include "archive/remote/remote.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "cli/erasure_cmd.h"

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The command line. Data goes to standard output and messages to standard error. All lasting state
  * is in the data folder. */
-#ifndef DR_CLI_CLI_H
-#define DR_CLI_CLI_H
+#pragma once
 
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -19,5 +18,3 @@ struct dr_cli_stop {
 /* Run one command; returns the exit code (cli/exits.h). Blocks as long as the command takes.
  * `serve` is what the command serve calls; NULL when this build has no API. */
 int dr_cli_main(int argc, const char *const *argv, struct dr_cli_stop *stop, dr_serve_fn *serve);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the commands share: the context of one invocation and the functions that prepare, run and
  * show an operation. One thread; the pool has its own. */
-#ifndef DR_CLI_CLI_PRIVATE_H
-#define DR_CLI_CLI_PRIVATE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -309,5 +308,3 @@ DR_MUST enum dr_code dr_cli_add_unit_warnings(const struct dr_cli *c, struct dr_
                                               struct dr_err *err);
 /* Prints the warnings of a command that makes no plan, and those about its configuration. */
 void dr_cli_print_unit_warnings(const struct dr_cli *c);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The one table of commands: parsing, `drover help`, the manual and the completions come from it.
  */
-#ifndef DR_CLI_COMMANDS_H
-#define DR_CLI_COMMANDS_H
+#pragma once
 
 #include <stdint.h>
 
@@ -40,5 +39,3 @@ const struct dr_command *dr_command_find(const char *const *word, uint32_t word_
                                          uint32_t *used_out);
 /* Reports an unknown command, with the nearest name or the group's subcommands. Always DR_USAGE. */
 enum dr_code dr_command_unknown(const char *const *word, uint32_t word_count, struct dr_err *err);
-
-#endif

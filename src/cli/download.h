@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Fetches one file of an export from a daemon. Main thread. */
-#ifndef DR_CLI_DOWNLOAD_H
-#define DR_CLI_DOWNLOAD_H
+#pragma once
 
-#include "archive/export.h"
+#include "archive/export/export.h"
 #include "cli/look_cmd.h"
 
 struct dr_download {
@@ -17,5 +16,3 @@ struct dr_download {
  * and "missing_key"; it is NULL unless the whole file has come. */
 DR_MUST enum dr_code dr_cli_download(struct dr_cli *c, const struct dr_download *download,
                                      json_t **summary_out, struct dr_err *err);
-
-#endif

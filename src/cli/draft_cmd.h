@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The commands that help with writing files: schema, policy suggest, subject map and subject
  * check. None of them changes anything. Main thread. */
-#ifndef DR_CLI_DRAFT_CMD_H
-#define DR_CLI_DRAFT_CMD_H
+#pragma once
 
 #include "cli/cli_private.h"
 
@@ -14,5 +13,3 @@ DR_MUST enum dr_code dr_cli_subject_check(struct dr_cli *c, int *exit_out, struc
 extern const struct dr_option dr_cli_policy_suggest_options[];
 extern const struct dr_option dr_cli_subject_map_options[];
 extern const struct dr_option dr_cli_subject_check_options[];
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The commands on the records of erasures. */
-#ifndef DR_CLI_ERASURE_CMD_H
-#define DR_CLI_ERASURE_CMD_H
+#pragma once
 
 #include "cli/cli_private.h"
 
@@ -18,5 +17,3 @@ DR_MUST enum dr_code dr_cli_subject_import(struct dr_cli *c, int *exit_out, stru
 DR_MUST enum dr_code dr_cli_finalize_due(struct dr_cli *c, json_t *list, struct dr_err *err);
 /* Sends the notifications of erasures that have become final, unless a daemon will. */
 void dr_cli_notify_final(struct dr_cli *c);
-
-#endif

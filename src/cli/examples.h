@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The examples of help and manual. Their files hold pairs of lines: a sentence and a command.
  * Tests run those of examples.txt in order, and parse those of examples_more.txt. Pure. */
-#ifndef DR_CLI_EXAMPLES_H
-#define DR_CLI_EXAMPLES_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -17,5 +16,3 @@ struct dr_example {
 bool dr_example_next(struct dr_example *example);
 /* Whether its command begins with these whole words. */
 bool dr_example_is_of(const struct dr_example *example, const char *words);
-
-#endif

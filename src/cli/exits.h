@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The list of exit codes, from which the enum and the manual are generated. Pure. */
-#ifndef DR_CLI_EXITS_H
-#define DR_CLI_EXITS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -36,5 +35,3 @@ enum dr_exit dr_exit_of(enum dr_code code, enum dr_place place);
 /* The exit code for an operation's final status. With `is_undo_asked`, a rollback is a success. A
  * status that is not final gives DR_EXIT_FAILED. */
 enum dr_exit dr_exit_of_op(const struct dr_op *op, bool is_undo_asked);
-
-#endif

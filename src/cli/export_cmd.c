@@ -10,14 +10,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "archive/export.h"
-#include "archive/remote.h"
+#include "archive/export/export.h"
+#include "archive/remote/remote.h"
 #include "base/fault.h"
 #include "base/file.h"
 #include "base/json_build.h"
 #include "cli/download.h"
 #include "cli/remote_private.h"
-#include "store/s3.h"
+#include "net/s3/s3.h"
 
 enum { PARTIAL_NAME_BYTES_MAX = 240, DAY_BYTES = sizeof "2026-01-01", OPERATION_BYTES = 48 };
 

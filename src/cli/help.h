@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Help, manual pages and completions, generated from the table of commands. Pure. */
-#ifndef DR_CLI_HELP_H
-#define DR_CLI_HELP_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -21,5 +20,3 @@ void dr_help_manual(struct dr_str *out);
 DR_MUST enum dr_code dr_help_completion(const char *shell, struct dr_str *out, struct dr_err *err);
 /* The manual page of the commands that start with this word. False if there are none. */
 bool dr_help_group_manual(const char *group, struct dr_str *out);
-
-#endif

@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The command archive import. Main thread. */
-#ifndef DR_CLI_IMPORT_CMD_H
-#define DR_CLI_IMPORT_CMD_H
+#pragma once
 
 #include "cli/cli_private.h"
 
 DR_MUST enum dr_code dr_cli_archive_import(struct dr_cli *c, int *exit_out, struct dr_err *err);
-
-#endif

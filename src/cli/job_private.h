@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The stages of a job on the command line. Each file calls only those above it. */
-#ifndef DR_CLI_JOB_PRIVATE_H
-#define DR_CLI_JOB_PRIVATE_H
+#pragma once
 
 #include "cli/cli_private.h"
 
@@ -36,5 +35,3 @@ DR_MUST enum dr_code dr_cli_try_job(struct dr_cli *c, json_t *job, const char *n
  * begin. */
 DR_MUST enum dr_code dr_cli_store_here(struct dr_cli *c, json_t *job, const char *name,
                                        bool will_run, int64_t *op_id_out, struct dr_err *err);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The commands about keys, and the keyring of an invocation. Main thread. */
-#ifndef DR_CLI_KEY_CMD_H
-#define DR_CLI_KEY_CMD_H
+#pragma once
 
 #include "cli/cli_private.h"
 
@@ -16,5 +15,3 @@ DR_MUST enum dr_code dr_cli_key_list(struct dr_cli *c, int *exit_out, struct dr_
 DR_MUST enum dr_code dr_cli_key_rotate(struct dr_cli *c, int *exit_out, struct dr_err *err);
 DR_MUST enum dr_code dr_cli_key_reseal(struct dr_cli *c, int *exit_out, struct dr_err *err);
 DR_MUST enum dr_code dr_cli_archive_conflicts(struct dr_cli *c, int *exit_out, struct dr_err *err);
-
-#endif

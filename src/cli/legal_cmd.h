@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The commands legal-hold add, list and release. */
-#ifndef DR_CLI_LEGAL_CMD_H
-#define DR_CLI_LEGAL_CMD_H
+#pragma once
 
 #include "cli/cli_private.h"
 
@@ -12,5 +11,3 @@ extern const struct dr_option dr_cli_legal_release_options[];
 DR_MUST enum dr_code dr_cli_legal_add(struct dr_cli *c, int *exit_out, struct dr_err *err);
 DR_MUST enum dr_code dr_cli_legal_list(struct dr_cli *c, int *exit_out, struct dr_err *err);
 DR_MUST enum dr_code dr_cli_legal_release(struct dr_cli *c, int *exit_out, struct dr_err *err);
-
-#endif

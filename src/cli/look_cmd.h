@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the commands that read an archive's rows share. Main thread. */
-#ifndef DR_CLI_LOOK_CMD_H
-#define DR_CLI_LOOK_CMD_H
+#pragma once
 
 #include "archive/bare.h"
 #include "cli/served.h"
@@ -38,5 +37,3 @@ void dr_cli_print_rows(const json_t *tables, const json_t *rows, struct dr_str *
 void dr_cli_print_row(const json_t *row, struct dr_str *out); /* that has its "columns" */
 void dr_cli_print_table(const json_t *table, struct dr_str *out);
 void dr_cli_add_visible(const json_t *text, struct dr_str *out); /* nothing unless it is a string */
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Lists of names and ids, from the command line and, in place of "-", from standard input. */
-#ifndef DR_CLI_NAMES_H
-#define DR_CLI_NAMES_H
+#pragma once
 
 #include "cli/cli_private.h"
 
@@ -12,5 +11,3 @@ enum { DR_CLI_NAMES_MAX = 100000 };
 DR_MUST enum dr_code dr_cli_read_names(json_t *list, struct dr_err *err);
 /* The words after the first one, as a JSON array of strings. */
 DR_MUST enum dr_code dr_cli_ids(const struct dr_cli *c, json_t **out, struct dr_err *err);
-
-#endif

@@ -3,8 +3,7 @@
  * handed out borrows argv and the tables. Options may appear anywhere, before and after the
  * command: `--name VALUE`, `--name=VALUE`, flags without a value; `--` ends them, `-` alone is a
  * word (standard input), `-h` is --help, `-v` and `-vv` are --verbose where a command has that. */
-#ifndef DR_CLI_OPTIONS_H
-#define DR_CLI_OPTIONS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -57,5 +56,3 @@ const char *dr_args_nth(const struct dr_args *a, const char *name, uint32_t n);
 unsigned dr_suggest_distance(const char *a, const char *b);
 /* Scores `candidate` as a correction of `word`. Lower is closer; UINT32_MAX is too far. */
 unsigned dr_suggest_score(const char *word, const char *candidate);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The commands for retention policies. */
-#ifndef DR_CLI_POLICY_CMD_H
-#define DR_CLI_POLICY_CMD_H
+#pragma once
 
 #include "care/policy/runner.h"
 #include "cli/cli_private.h"
@@ -41,5 +40,3 @@ DR_MUST enum dr_code dr_cli_policy_conclude(struct dr_cli *c, int64_t op_id, int
 /* follow.c: as dr_cli_pool, but also for the operations that `choice` names. */
 DR_MUST enum dr_code dr_cli_pool_of_choice(struct dr_cli *c, int64_t op_id,
                                            const struct dr_pool_choice *choice, struct dr_err *err);
-
-#endif

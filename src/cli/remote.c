@@ -13,7 +13,7 @@
 #include "base/text.h"
 #include "care/command_call.h"
 #ifdef DROVER_HTTP
-#include "store/http.h"
+#include "net/http/http.h"
 #endif
 
 enum {

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Requests of the command line to a daemon's API. */
-#ifndef DR_CLI_REMOTE_PRIVATE_H
-#define DR_CLI_REMOTE_PRIVATE_H
+#pragma once
 
 #include "base/json.h"
 #include "base/mem.h"
@@ -68,5 +67,3 @@ DR_MUST enum dr_code dr_cli_run_there(struct dr_cli *c, json_t *job, const char 
 /* plan, or a dry run. Takes `job`. */
 DR_MUST enum dr_code dr_cli_plan_there(struct dr_cli *c, json_t *job, const char *name,
                                        int *exit_out, struct dr_err *err);
-
-#endif

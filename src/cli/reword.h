@@ -9,8 +9,7 @@
  *
  * A quoted key without a value or an underscore could be the user's column, so it changes only
  * after a word such as "with". */
-#ifndef DR_CLI_REWORD_H
-#define DR_CLI_REWORD_H
+#pragma once
 
 #include <stddef.h>
 
@@ -19,5 +18,3 @@
 /* Returns buf. Keys stay as they are when the command reads a job file or has no such option. */
 char *dr_cli_reword(const struct dr_command *command, const char *text, char *buf,
                     size_t buf_bytes);
-
-#endif

@@ -7,7 +7,7 @@
 #include "base/named.h"
 #include "cli/remote_private.h"
 #include "engine/operation/logins.h"
-#include "store/connection/sqldb_url.h"
+#include "sql/db/sqldb_url.h"
 
 enum { WHAT_BYTES = 512 };
 

@@ -14,7 +14,7 @@
 #ifdef DROVER_RAFT
 #include "collections/peer/cluster.h"
 #endif
-#include "store/connection/sqldb_url.h"
+#include "sql/db/sqldb_url.h"
 #include "tables/identity.h"
 
 enum { SERVE_THREADS_MAX = 256, PATH_BYTES = 4096, URI_BYTES = 512, PEM_BYTES_MAX = 1 << 20 };

@@ -8,8 +8,7 @@
  *     asks; arguments, confirmed -->  runs it again, up to the work
  *     polls the operation
  *     arguments, ended ------------>  prints the ending, and gives exit code and report */
-#ifndef DR_CLI_SERVED_H
-#define DR_CLI_SERVED_H
+#pragma once
 
 #include "care/command_call.h"
 #include "cli/cli_private.h"
@@ -75,5 +74,3 @@ DR_MUST enum dr_code dr_cli_say_stored(struct dr_cli *c, int64_t op_id, struct d
 /* Prints how a rollback has ended. */
 DR_MUST enum dr_code dr_cli_conclude_rollback(struct dr_cli *c, int64_t op_id, int *exit_out,
                                               struct dr_err *err);
-
-#endif

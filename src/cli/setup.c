@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "archive/remote.h"
+#include "archive/remote/remote.h"
 #include "base/discreet.h"
 #include "base/module.h"
 #include "base/text.h"

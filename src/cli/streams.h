@@ -2,8 +2,7 @@
 /* Standard output and error of the command that this thread runs. A daemon runs its clients'
  * commands and collects what they print (served.c). The usual names are redirected, as in
  * PostgreSQL's port.h, so that no command can print into the daemon's own output by mistake. */
-#ifndef DR_CLI_STREAMS_H
-#define DR_CLI_STREAMS_H
+#pragma once
 
 #include <stdio.h>
 
@@ -23,6 +22,4 @@ void dr_cli_redirect(FILE *out, FILE *messages);
 #define printf(...) fprintf(stdout, __VA_ARGS__)
 #define putchar(c) fputc(c, stdout)
 #define puts(text) fprintf(stdout, "%s\n", text)
-#endif
-
 #endif

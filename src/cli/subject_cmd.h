@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* drover subject find and subject export. */
-#ifndef DR_CLI_SUBJECT_CMD_H
-#define DR_CLI_SUBJECT_CMD_H
+#pragma once
 
 #include "cli/commands.h"
 
 extern const struct dr_command dr_cli_subject_find_command, dr_cli_subject_export_command;
-
-#endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Sets up the process: signals, the kinds and the interfaces. */
+/* Sets up the process: signals, the adapters, the kinds and the interfaces. */
 #include <signal.h>
 #include <stdatomic.h>
 #include <stddef.h>
@@ -8,6 +8,7 @@
 #ifdef DROVER_API
 #include "api/api.h"
 #endif
+#include "adapters/adapters.h"
 #include "cli/cli.h"
 #include "jobs/jobs.h"
 #include "tables/plan/kinds.h"
@@ -46,6 +47,7 @@ int main(int argc, char **argv)
 #else
     dr_serve_fn *serve = NULL;
 #endif
+    dr_adapters_register();
     dr_kinds_register(dr_jobs_kinds);
     dr_kinds_register(dr_tables_kinds);
     return dr_cli_main(argc, (const char *const *)argv, &stop, serve);

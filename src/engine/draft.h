@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Turns the options of a kind's short form into the keys of a job, for the command line and the
  * web page alike. No state. */
-#ifndef DR_ENGINE_DRAFT_H
-#define DR_ENGINE_DRAFT_H
+#pragma once
 
 #include <stdint.h>
 
@@ -26,5 +25,3 @@ DR_MUST enum dr_code dr_draft_fit(const json_t *given, json_t *fit, struct dr_er
 
 /* Other names of the option "url", wherever it stands. Ends with NULL. */
 extern const char *const dr_option_url_names[];
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Kinds of operation. The engine knows a kind only by its description here; the program registers
  * the descriptions at start-up. jobs/README.md says how to add one. */
-#ifndef DR_ENGINE_KIND_H
-#define DR_ENGINE_KIND_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -108,5 +107,3 @@ const struct dr_kind *dr_kinds_at(size_t i);           /* NULL after the last on
 const char *dr_kinds_names(void);
 /* The words of a kind; general ones if the name is unknown. */
 const struct dr_kind_words *dr_kinds_words(const char *name);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* How a kind of operation appears on the command line and in the HTTP API. These are constant
  * descriptions: cli/ and api/ turn them into commands, help, completion and routes. */
-#ifndef DR_ENGINE_OPTION_H
-#define DR_ENGINE_OPTION_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -102,5 +101,3 @@ static inline const struct dr_form_route *dr_kind_route(const struct dr_kind *ki
 {
     return kind->form != NULL ? kind->form->route : NULL;
 }
-
-#endif

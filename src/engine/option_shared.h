@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Rows that several option tables include, so that the same thing has the same name everywhere. */
-#ifndef DR_ENGINE_OPTION_SHARED_H
-#define DR_ENGINE_OPTION_SHARED_H
+#pragma once
 
 #include "engine/option.h"
 
@@ -116,5 +115,3 @@
     DR_OPTIONS_GUARDS, \
     DR_OPTIONS_SPEED
 /* clang-format on */
-
-#endif

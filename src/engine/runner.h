@@ -6,8 +6,7 @@
  * - every step whose command is a JSON object with the key NAME, on an ordinary store.
  *
  * A session is the open store, the open runner, or both. It belongs to one thread at a time. */
-#ifndef DR_ENGINE_RUNNER_H
-#define DR_ENGINE_RUNNER_H
+#pragma once
 
 #include "store/store.h"
 
@@ -83,5 +82,3 @@ DR_MUST enum dr_code dr_session_check(const struct dr_session *s, const char *no
                                       const char *text, bool is_now, struct dr_err *err);
 DR_MUST enum dr_code dr_session_command(const struct dr_session *s, const char *node,
                                         const char *text, struct dr_err *err);
-
-#endif

@@ -4,8 +4,7 @@
  * main creates it and hands it down. One write() per line, so lines of several processes do not
  * mix. Any thread may log; blocks for the write. Nothing here allocates after creation, so logging
  * still works when memory is short. No secrets and no user rows: see dr_url_redact(). */
-#ifndef DR_OBS_LOG_H
-#define DR_OBS_LOG_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -71,5 +70,3 @@ const char *dr_log_level_name(enum dr_log_level level);
  * value of password=, passwd=, pass=, pwd=, secret=, token= in a query or a key=value list. When in
  * doubt (a password with @ or / in it) it hides more rather than less. */
 char *dr_url_redact(const char *url, char *buf, size_t buf_bytes);
-
-#endif

@@ -7,8 +7,7 @@
  * are all "other", so that no caller can fill the memory with names. Any thread may call anything;
  * counting takes no lock. NULL for the registry or a series is allowed and does nothing, so that
  * callers need not check whether metrics are on. */
-#ifndef DR_OBS_METRICS_H
-#define DR_OBS_METRICS_H
+#pragma once
 
 #include <stdint.h>
 
@@ -56,5 +55,3 @@ double dr_metric_value(const struct dr_metric *s);     /* counter, gauge; histog
 /* Append everything as text, families in the order of their first use. A failed append shows in
  * out->is_short. */
 void dr_metrics_text(struct dr_metrics *m, struct dr_str *out);
-
-#endif

@@ -2,8 +2,7 @@
 /* Progress of a long run: percent, rate over the last 30 seconds and time left, and one text line
  * of it. Pure: time comes in as an argument; nothing here reads a clock, locks or allocates.
  * A struct dr_progress is a plain value that belongs to one thread at a time. */
-#ifndef DR_OBS_PROGRESS_H
-#define DR_OBS_PROGRESS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -61,5 +60,3 @@ struct dr_progress_view dr_progress_view(const struct dr_progress *p, dr_mono_ms
  * left out: first the bar, then the rate, then the time left. */
 char *dr_progress_line(const struct dr_progress *p, dr_mono_ms now, unsigned width, char *buf,
                        size_t buf_bytes);
-
-#endif

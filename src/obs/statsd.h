@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Metrics to a statsd server over UDP, with tags ("name:1|c|#key:value"). Sending never blocks and
  * never fails loudly: a metric that cannot be sent is dropped and counted. Any thread. */
-#ifndef DR_OBS_STATSD_H
-#define DR_OBS_STATSD_H
+#pragma once
 
 #include <stdint.h>
 
@@ -25,5 +24,3 @@ void dr_statsd_count(struct dr_statsd *s, const char *name, int64_t n, const cha
 void dr_statsd_gauge(struct dr_statsd *s, const char *name, int64_t value, const char *tags);
 void dr_statsd_timing(struct dr_statsd *s, const char *name, uint64_t ms, const char *tags);
 uint64_t dr_statsd_dropped(const struct dr_statsd *s);
-
-#endif

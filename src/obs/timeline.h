@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The speed and batch latency of operations over time, in bounded memory. It keeps the operations
  * that worked last, and is lost with the process. Any thread. */
-#ifndef DR_OBS_TIMELINE_H
-#define DR_OBS_TIMELINE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -33,5 +32,3 @@ struct dr_speed dr_timeline_speed(struct dr_timeline *t, dr_mono_ms now, int64_t
 /* For each resolution {"interval_ms", "points": [[items per second, mean ms, longest ms], ...]}.
  * The last point is the present; the latencies of an interval without batches are null. */
 json_t *dr_timeline_json(struct dr_timeline *t, dr_mono_ms now, int64_t op_id);
-
-#endif

@@ -2,8 +2,7 @@
 /* What state machines with JSON entries share: limits, checks that give the same answer on every
  * peer, and sections, which let two products share one log without knowing each other.
  * Needs no consensus library, so it is part of every build. */
-#ifndef DR_RAFT_ENTRY_H
-#define DR_RAFT_ENTRY_H
+#pragma once
 
 #include <stdatomic.h>
 
@@ -86,5 +85,3 @@ bool dr_entry_is_clean_text(const char *text, size_t bytes);
 bool dr_uuid_text_is_good(const char *uuid);
 /* Checks that JSON given by a user is small and flat enough to be kept. */
 DR_MUST enum dr_code dr_extra_check(const json_t *j, const char *where, struct dr_err *err);
-
-#endif

@@ -12,8 +12,7 @@
  * so a recording, a reflection and an answer meant for another peer fail. Numbers are
  * little-endian.
  */
-#ifndef DR_RAFT_HELLO_H
-#define DR_RAFT_HELLO_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -72,5 +71,3 @@ DR_MUST enum dr_code dr_hello_check_welcome(const struct hello_secret *s,
                                             const unsigned char *challenge,
                                             const unsigned char *answer,
                                             const unsigned char *welcome, struct dr_err *err);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One interface to libraft 0.15 (Debian 12) and 0.22 (Debian 13). No other file asks for the
  * version or reads a member of struct raft. Only the node's thread may call these functions. */
-#ifndef DR_RAFT_LIBRAFT_H
-#define DR_RAFT_LIBRAFT_H
+#pragma once
 
 #include <limits.h>
 #include <raft.h>
@@ -112,5 +111,3 @@ static inline bool libraft_is_handing_over(const struct raft *r)
 {
     return r->transfer != NULL;
 }
-
-#endif

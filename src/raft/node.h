@@ -11,8 +11,7 @@
  * without it waits to be added by the leader of a cluster (dr_node_add there); a folder with a log
  * goes on where it stopped. When the state machine fails (a full disk), the peer logs an error and
  * stops without applying the entry. A restart tries it again. */
-#ifndef DR_RAFT_NODE_H
-#define DR_RAFT_NODE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -181,5 +180,3 @@ DR_MUST enum dr_code dr_node_wait_applied(struct dr_node *n, uint64_t index, uin
 /* Wait until a leader is known; DR_BUSY when time runs out, DR_STOPPED. */
 DR_MUST enum dr_code dr_node_wait_leader(struct dr_node *n, uint32_t timeout_ms, uint64_t *id_out,
                                          struct dr_err *err);
-
-#endif

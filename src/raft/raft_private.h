@@ -3,8 +3,7 @@
  *   - everything of libraft and libuv is touched by the node's thread only;
  *   - `lock` guards what is below it; requests travel through `inbox` and uv_async_send();
  *   - a request is held by its caller and by the node's thread; the last to release it frees it. */
-#ifndef DR_RAFT_RAFT_PRIVATE_H
-#define DR_RAFT_RAFT_PRIVATE_H
+#pragma once
 
 #include <pthread.h>
 #include <uv.h>
@@ -210,5 +209,3 @@ void dr_contact_note_received(struct dr_node *n, const struct raft_message *mess
 
 /* --- filter.c: call between raft_init and raft_start --- */
 void dr_filter_install(struct dr_node *n);
-
-#endif

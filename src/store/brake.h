@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The reasons for which a store asks drover to wait. Their names appear in JSON answers, so they
  * must not change; docs/operations.md lists them. */
-#ifndef DR_STORE_BRAKE_H
-#define DR_STORE_BRAKE_H
+#pragma once
 
 #define DR_BRAKE_MAP(X)                                                                            \
     X(OTHER, "other")                                                                              \
@@ -34,5 +33,3 @@ enum dr_brake {
 };
 
 const char *dr_brake_name(enum dr_brake brake);
-
-#endif

@@ -5,8 +5,7 @@
  *     {"action":"create_index","schema":"shop","table":"log","index":"by_age","column":"age"}
  *
  * A step may hold several commands, one per line. Every command is safe to repeat. */
-#ifndef DR_STORE_COMMAND_H
-#define DR_STORE_COMMAND_H
+#pragma once
 
 #include "base/clock.h"
 #include "base/err.h"
@@ -80,5 +79,3 @@ DR_MUST enum dr_code dr_store_command_unsupported(const struct dr_store_command 
                                                   const char *database, struct dr_err *err);
 /* DR_BRAKED, with the date, while `now` is before `until`. */
 DR_MUST enum dr_code dr_store_hold_until(dr_wall_ms until, dr_wall_ms now, struct dr_err *err);
-
-#endif

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Compares the words of dr_store_identity.database. Any thread. */
-#ifndef DR_STORE_IDENTITY_H
-#define DR_STORE_IDENTITY_H
+#pragma once
 
-#include "store/connection/sqldb.h"
 #include "store/store.h"
 
 /* MariaDB and MySQL have no id that every standby shares, so one word describes their server:
@@ -27,10 +25,3 @@ bool dr_identity_is_other(const char *planned, dr_wall_ms planned_at, const char
 bool dr_identity_is_same(const char *planned, dr_wall_ms planned_at, const char *found);
 /* Removes the words that differ on every call from any text, such as JSON. Pure. */
 void dr_identity_drop_changing(char *text);
-
-/* As dr_store_identify, on a connection to an SQL server outside a transaction. Fills a zeroed
- * *out. *refusals starts at 0, and remembers how much the login may not ask for. Blocks. */
-DR_MUST enum dr_code dr_identity_read_sql(struct dr_sqldb *db, unsigned *refusals,
-                                          struct dr_store_identity *out, struct dr_err *err);
-
-#endif

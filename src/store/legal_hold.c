@@ -7,7 +7,7 @@
 
 #include "base/json_scan.h"
 #include "base/str.h"
-#include "store/sql_table.h"
+#include "base/words.h"
 #include "store/store_private.h"
 
 enum { BLOCK_BYTES = 4096 };
@@ -57,7 +57,7 @@ enum dr_code dr_store_examine_legal(struct dr_store *s, json_t *selection,
     }
     json_object_foreach(selection, key, value)
     {
-        if (strcmp(key, "archived") != 0 && !dr_sql_is_listed(key, s->ops->legal->keys)) {
+        if (strcmp(key, "archived") != 0 && !dr_is_listed(key, s->ops->legal->keys)) {
             return dr_fail(err, DR_INPUT, "\"%s\" does not apply to %s; a hold there takes: %s",
                            key, s->shown_url, s->ops->legal->keys);
         }

@@ -10,8 +10,7 @@
  *     "where", "with_children"     SQL
  *     "filter"                     MongoDB, Qdrant
  *     "match", "keys", "prefixes"  lists, for stores whose items are known by name */
-#ifndef DR_STORE_LEGAL_HOLD_H
-#define DR_STORE_LEGAL_HOLD_H
+#pragma once
 
 #include "base/json.h"
 #include "store/store.h"
@@ -89,5 +88,3 @@ bool dr_legal_names(const json_t *hold, const char *database, const char *table)
 /* Whether a hold in `database` selects the item of this name. `holds` may be NULL. */
 bool dr_legal_has_key(const struct dr_legal_holds *holds, const char *database, const void *key,
                       size_t len);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Room in the archive for a value that is too big for a batch. A scan stores such a value in parts
  * as it reads them, and puts their numbers into the item. A restore fetches them one by one. */
-#ifndef DR_STORE_PARTS_H
-#define DR_STORE_PARTS_H
+#pragma once
 
 #include <stddef.h>
 #include <stdint.h>
@@ -18,5 +17,3 @@ struct dr_parts {
                         struct dr_err *err);
     void *arg;
 };
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The vocabulary of a restore: what the operator allows, how today's store differs from the
  * archive, and why an item did not come back. Pure. */
-#ifndef DR_STORE_RESTORE_H
-#define DR_STORE_RESTORE_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -117,5 +116,3 @@ bool dr_fit_converts(const struct dr_fit_place *p, const char *column);
 const char *dr_fit_column_name(const struct dr_fit_place *p, const char *column);
 const char *dr_fit_fill(const struct dr_fit_place *p, const char *column);
 const char *dr_fit_table_name(const struct dr_fit_place *p); /* "name" or "schema.name" */
-
-#endif

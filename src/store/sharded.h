@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Sharded tables without a front, as a store whose collections are "main.TABLE". The catalog lies
  * on a higher floor, so the program lends it to this folder. */
-#ifndef DR_STORE_SHARDED_H
-#define DR_STORE_SHARDED_H
+#pragma once
 
 #include "base/json.h"
 #include "store/store.h"
@@ -22,11 +21,9 @@ void dr_sharded_use(const struct dr_sharded_catalog *catalog);
  *   {"version", "is_changing", "front": URL or null, "shards": [{"table", "urls": [URL]}]}
  * The first of a shard's URLs is that of its first holder. */
 DR_MUST enum dr_code dr_sharded_map(const char *table, json_t **out, struct dr_err *err);
+/* The shard of a key. Call it only after dr_sharded_map has succeeded. */
+uint32_t dr_sharded_route(uint32_t shard_count, const char *key, size_t key_bytes);
 /* Whether the catalog has a table of this name with one copy of each shard. */
 bool dr_sharded_has_single_copies(const char *table);
 /* The length of "users" in a name such as "users_g1_s0"; of any other name, all of it. */
 size_t dr_sharded_stem_bytes(const char *name);
-
-const struct dr_store_ops *dr_store_sharded_ops(void);
-
-#endif

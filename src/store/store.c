@@ -5,9 +5,9 @@
 #include <assert.h>
 #include <string.h>
 
-#include "store/sql_text/partition.h"
+#include "store/mask.h"
+#include "store/partition.h"
 #include "store/store_private.h"
-#include "store/values/mask.h"
 
 enum { SURVEY_BLOCK_BYTES = 64 * 1024, COMMAND_BLOCK_BYTES = 4 * 1024 };
 

@@ -8,8 +8,7 @@
  *
  * Words: a *collection* is a table, collection or keyspace, named "database.name"; a *node* is the
  * shard that holds a part of it; a *chunk* is a half-open range of its shard key on one node. */
-#ifndef DR_STORE_STORE_H
-#define DR_STORE_STORE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -17,11 +16,11 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "data/filter.h"
+#include "data/value.h"
 #include "store/brake.h"
 #include "store/command.h"
 #include "store/restore.h"
-#include "store/selection/filter.h"
-#include "store/values/value.h"
 
 /* What the planner may rely on. */
 enum dr_store_can {
@@ -107,7 +106,7 @@ struct dr_collection {
     bool has_triggers;        /* erasing would run code that touches other rows */
     bool keeps_parents;       /* the walk leaves out every row that a foreign key refers to */
     uint64_t rows_referenced; /* of those that a filter selects */
-    struct dr_sql_obstacle *obstacles; /* store/sql_guard.h */
+    struct dr_sql_obstacle *obstacles; /* sql/table/guard.h */
     bool has_reference;                /* other collections refer to it: erase them first */
     const char *schema, *table;        /* how commands name it; table is NULL if they cannot */
     const char *shard_of;              /* the sharded table of which it is a piece, or NULL */
@@ -164,15 +163,15 @@ struct dr_range {
     uint64_t offset, length; /* DR_BY_KEYS: slice of the key sequence of `spec` */
     uint64_t epoch;          /* the layout the plan was made for */
     bool is_live; /* matches written behind the walk may stay; otherwise it must end up empty */
-    /* Its items go to a history table (store/dest.h). A probe then waits for open transactions that
-     * have deleted them, since their commit may still be on its way. */
+    /* Its items go to a history table (sql/dest/dest.h). A probe then waits for open transactions
+     * that have deleted them, since their commit may still be on its way. */
     bool is_moved;
     bool allows_triggers; /* otherwise an erase that would run one is refused */
     bool allows_misfits;  /* otherwise items that could not be put back stay */
     /* JSON text in the adapter's own words: the one partition that is erased, as a whole
-     * (store/sql_text/partition.h); or NULL. */
+     * (store/partition.h); or NULL. */
     const char *partition;
-    /* JSON text (store/values/mask.h), or NULL. An erase then masks the items, which need their
+    /* JSON text (store/mask.h), or NULL. An erase then masks the items, which need their
      * values, and a restore takes the masks off. To a probe, a masked item is absent. */
     const char *mask;
     const struct dr_mask_keys *mask_keys; /* set by the step */
@@ -324,8 +323,8 @@ struct dr_health {
     uint64_t wait_hint_ms; /* when not ok: ask again after */
 };
 
-struct dr_shard_ops;     /* store/shard.h */
-struct dr_partition_ops; /* store/sql_text/partition.h */
+struct dr_shard_ops;     /* shards/shard.h */
+struct dr_partition_ops; /* store/partition.h */
 struct dr_legal_ops;     /* store/legal_hold.h */
 
 struct dr_store; /* opaque handle */
@@ -384,9 +383,9 @@ struct dr_store_ops {
      * tell beforehand. */
     enum dr_code (*check)(void *impl, const char *node, const char *text, bool is_now,
                           struct dr_err *err);
-    /* Appends to `tables` as store/outline.h describes. Optional. */
+    /* Appends to `tables` as sql/table/outline.h describes. Optional. */
     enum dr_code (*outline)(void *impl, const char *database, json_t *tables, struct dr_err *err);
-    const struct dr_shard_ops *shard;         /* store/shard.h; NULL: this store holds no shards */
+    const struct dr_shard_ops *shard;         /* shards/shard.h; NULL: this store holds no shards */
     const struct dr_partition_ops *partition; /* optional */
     const struct dr_legal_ops *legal;         /* NULL: it refuses to work under a legal hold */
 };
@@ -397,9 +396,15 @@ DR_MUST enum dr_code dr_store_open(const char *url, struct dr_store **out, struc
 void dr_store_close(struct dr_store *s); /* accepts NULL */
 uint32_t dr_store_can(const struct dr_store *s);
 const char *dr_store_url(const struct dr_store *s); /* without secrets */
-/* Adds an adapter to the built-in ones; `ops` is kept. Call it before any thread starts. */
-void dr_store_register(const struct dr_store_ops *ops);
-/* The schemes of the built-in adapters, separated by spaces. */
+
+struct dr_adapter {
+    const char *scheme;
+    const struct dr_store_ops *(*ops)(void); /* called each time that a store is opened */
+    bool is_unlisted;                        /* users never type its scheme */
+};
+/* Call it before any thread starts. */
+void dr_store_register(struct dr_adapter adapter);
+/* The schemes that users can type, separated by spaces. */
 const char *dr_store_schemes(void);
 
 /* Collections of `database`, their layout, indexes and counts of rows `filter` selects (NULL: all).
@@ -504,5 +509,3 @@ DR_MUST enum dr_code dr_store_check(struct dr_store *s, const char *node, const 
 json_t *dr_range_to_json(const struct dr_range *r);
 DR_MUST enum dr_code dr_range_from_json(const json_t *j, struct dr_arena *a, struct dr_range *out,
                                         struct dr_err *err);
-
-#endif

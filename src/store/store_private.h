@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Shared by the files at the top of store/. */
-#ifndef DR_STORE_STORE_PRIVATE_H
-#define DR_STORE_STORE_PRIVATE_H
+#pragma once
 
 #include "base/json.h"
 #include "store/legal_hold.h"
@@ -22,5 +21,3 @@ DR_MUST enum dr_code dr_store_legacy_text(const char **at, enum dr_legacy_form f
                                           struct dr_arena *a, struct dr_store_command *out,
                                           struct dr_err *err);
 void dr_store_legacy_line(struct dr_jr *r, struct dr_arena *a, struct dr_store_command *out);
-
-#endif

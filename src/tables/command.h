@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The commands in the steps of sharded tables: the planner encodes them and the runner decodes
  * them. runner/README.md says what each does. */
-#ifndef DR_TABLES_COMMAND_H
-#define DR_TABLES_COMMAND_H
+#pragma once
 
 #include "base/json.h"
-#include "store/shard.h"
+#include "shards/shard.h"
 
 /* The node of steps that are about the catalog, or about no node at all. */
 #define DR_TABLE_CATALOG_NODE "catalog"
@@ -84,5 +83,3 @@ const char *dr_table_verb_name(enum dr_table_verb verb);
 
 bool dr_table_names_has(const struct dr_table_names *names, const char *name);
 json_t *dr_table_names_json(const struct dr_table_names *names); /* NULL when memory is short */
-
-#endif

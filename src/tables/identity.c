@@ -12,7 +12,7 @@
 
 #include "base/file.h"
 #include "base/str.h"
-#include "store/shard_admin.h"
+#include "shards/admin.h"
 #include "tables/record.h"
 
 static bool is_peer(const char *data_dir)

@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The identity of a catalog, as nodes record it. It comes from the data folder's inode and time of
  * birth, because a copy of the folder would share anything that is written inside. Any thread. */
-#ifndef DR_TABLES_IDENTITY_H
-#define DR_TABLES_IDENTITY_H
+#pragma once
 
-#include "store/shard.h"
+#include "shards/shard.h"
 #include "tables/port.h"
 
 enum { DR_IDENTITY_BYTES = 64 };
@@ -29,5 +28,3 @@ DR_MUST enum dr_code dr_identity_adopt(const struct dr_catalog_port *port, struc
 DR_MUST enum dr_code dr_identity_is_holder(const json_t *record, struct dr_store *node,
                                            const struct dr_shard_id *id, bool *out,
                                            struct dr_err *err);
-
-#endif

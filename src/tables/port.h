@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* How tables/ reads and changes its records. care/catalog.h makes the port. */
-#ifndef DR_TABLES_PORT_H
-#define DR_TABLES_PORT_H
+#pragma once
 
 #include "base/json.h"
 
@@ -20,5 +19,3 @@ struct dr_catalog_port {
      * repeat. */
     enum dr_code (*change)(void *arg, const json_t *entry, struct dr_err *err);
 };
-
-#endif

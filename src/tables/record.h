@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads the JSON records of tables, as the catalog and surveys give them, and the URLs of their
  * nodes. Results are borrowed. A record may be NULL. */
-#ifndef DR_TABLES_RECORD_H
-#define DR_TABLES_RECORD_H
+#pragma once
 
 #include "base/json.h"
 #include "base/mem.h"
@@ -40,5 +39,3 @@ const char *dr_table_engine_of(const char *url);
  * "mysql://ann:secret@db1:3306/shop?ssl-mode=required", or the path of an SQLite file. The URL must
  * have an engine. NULL when memory is short. */
 const char *dr_table_name_of_url(struct dr_arena *a, const char *url);
-
-#endif

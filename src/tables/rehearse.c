@@ -11,7 +11,7 @@
 #include "base/backoff.h"
 #include "base/mem.h"
 #include "engine/step/step.h"
-#include "store/shard_admin.h"
+#include "shards/admin.h"
 #include "tables/manticore/copies.h"
 #include "tables/port.h"
 #include "tables/record.h"

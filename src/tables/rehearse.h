@@ -8,8 +8,7 @@
  * the end; a difference names the step and both fingerprints' differing lines, and what could not
  * be undone stays on record for recovery. The operation is stored with the note "rehearsal".
  */
-#ifndef DR_TABLES_REHEARSE_H
-#define DR_TABLES_REHEARSE_H
+#pragma once
 
 #include "base/err.h"
 #include "base/json.h"
@@ -27,5 +26,3 @@ DR_MUST enum dr_code dr_rehearse(struct dr_queue *q, const struct dr_context *co
                                  const struct dr_prepared *p, const char *by, int64_t *op_id_out,
                                  struct dr_rehearsal *out, struct dr_err *err);
 void dr_rehearsal_fini(struct dr_rehearsal *r);
-
-#endif

@@ -6,8 +6,7 @@
  *                                          ^                        │
  *                                          └──── fails: twice as long
  */
-#ifndef DR_TOKENSERVER_BREAKER_H
-#define DR_TOKENSERVER_BREAKER_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -43,5 +42,3 @@ bool dr_breaker_doubt(struct dr_breaker *b, bool is_probe);
 void dr_breaker_open(struct dr_breaker *b, const struct dr_breaker_rule *rule, int64_t now_ms);
 /* The probe ended without a result, for example because it was never sent. */
 void dr_breaker_forget_probe(struct dr_breaker *b);
-
-#endif

@@ -2,8 +2,7 @@
 /* Purges a token server's obsolete user records and their data on the storage nodes, by the rules
  * of purge_old_records.py. A record is deleted only after its node has confirmed, so a crash just
  * repeats a DELETE. Nodes are called concurrently, each with its own circuit breaker. */
-#ifndef DR_TOKENSERVER_PURGE_H
-#define DR_TOKENSERVER_PURGE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -61,5 +60,3 @@ DR_MUST enum dr_code dr_tokenserver_run_once(struct dr_tokenserver *t,
 DR_MUST enum dr_code dr_tokenserver_run(struct dr_tokenserver *t, bool (*should_stop)(void *arg),
                                         void *arg, struct dr_tokenserver_result *out,
                                         struct dr_err *err);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The internals of a purge: rows, scans over the table, nodes with their queues, the run. For this
  * folder and its tests. One thread. */
-#ifndef DR_TOKENSERVER_PURGE_PRIVATE_H
-#define DR_TOKENSERVER_PURGE_PRIVATE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -10,8 +9,8 @@
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "base/err.h"
-#include "store/connection/sqldb.h"
-#include "store/http.h"
+#include "net/http/http.h"
+#include "sql/db/sqldb.h"
 #include "tokenserver/breaker.h"
 #include "tokenserver/purge.h"
 
@@ -285,5 +284,3 @@ const char *dr_purge_reason_name(enum dr_purge_reason reason);
 
 /* ---- work.c: the loop ---- */
 DR_MUST enum dr_code dr_purge_work(struct dr_tokenserver *t, struct dr_err *err);
-
-#endif

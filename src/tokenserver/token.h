@@ -2,8 +2,7 @@
 /* Tokens of the token server and Hawk signatures, byte for byte as Python's tokenlib makes them
  * (vectors/tokenserver.json). Secrets are wiped after use and never reach a message. Pure apart
  * from randomness where a caller gives NULL. */
-#ifndef DR_TOKENSERVER_TOKEN_H
-#define DR_TOKENSERVER_TOKEN_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -42,5 +41,3 @@ DR_MUST enum dr_code dr_hawk_header(const struct dr_token *t, const char *method
 
 /* "{node}/1.5/{uid}", node's trailing slashes dropped and its host in lower case. dr_free. */
 char *dr_token_data_url(const char *node, int64_t uid);
-
-#endif

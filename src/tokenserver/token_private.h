@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What token.c and hawk.c share: MACs and base64. For this folder and its tests. */
-#ifndef DR_TOKENSERVER_TOKEN_PRIVATE_H
-#define DR_TOKENSERVER_TOKEN_PRIVATE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -34,5 +33,3 @@ DR_MUST enum dr_code dr_token_signing_key(const char *master_secret, uint8_t out
 /* The text that a request's MAC covers. Caller frees. */
 DR_MUST enum dr_code dr_hawk_normalize(const char *method, const char *url, int64_t ts,
                                        const char *nonce, char **out, struct dr_err *err);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Shared by the tests of the API: a data folder, a memory store, a server in this process on a free
  * port, and HTTP over plain sockets, so that malformed requests can be sent too. */
-#ifndef DR_TESTS_API_API_HELP_H
-#define DR_TESTS_API_API_HELP_H
+#pragma once
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -285,5 +284,3 @@ static inline const char *text_of(const struct answer *a, const char *key)
     const char *text = json_string_value(json_object_get(a->json, key));
     return text != NULL ? text : "";
 }
-
-#endif

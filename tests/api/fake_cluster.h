@@ -2,8 +2,7 @@
 /* Stands in for a peer: the tests of the API see what was asked, and say what is answered.
  * Every function of collections/peer/cluster.h, and the verbs about tables, are here, so that the
  * library's own is not linked. Include it in one file of a program. */
-#ifndef DR_TESTS_API_FAKE_CLUSTER_H
-#define DR_TESTS_API_FAKE_CLUSTER_H
+#pragma once
 
 #include <pthread.h>
 #include <stdio.h>
@@ -249,5 +248,3 @@ void dr_cluster_internal(struct dr_cluster *c, const char *name, const json_t *b
     (void)c;
     fake_call("dr_cluster_internal", NULL, name, body, reply);
 }
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A small world for the catalog's tests: a state that entries are applied to one after another, and
  * short ways to make them. JSON is written with ' for ". */
-#ifndef DR_TEST_CATALOG_WORLD_H
-#define DR_TEST_CATALOG_WORLD_H
+#pragma once
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -238,5 +237,3 @@ static inline enum dr_replica_state replica_state(struct world *w, const char *n
     }
     return DR_REPLICA_STATE_COUNT;
 }
-
-#endif

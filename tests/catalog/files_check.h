@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Checks that the files of collections fit each other and a state of the catalog. */
-#ifndef DR_TESTS_CATALOG_FILES_CHECK_H
-#define DR_TESTS_CATALOG_FILES_CHECK_H
+#pragma once
 
 #include <dirent.h>
 #include <errno.h>
@@ -233,5 +232,3 @@ out:
     dr_free(root);
     return rc;
 }
-
-#endif

@@ -4,8 +4,7 @@
  * $RAFT_OTHER_PEER names a second program. Every other peer runs it, and each restart changes
  * sides.
  */
-#ifndef DR_TESTS_CATALOG_RAFT_HELP_H
-#define DR_TESTS_CATALOG_RAFT_HELP_H
+#pragma once
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -332,5 +331,3 @@ static inline uint64_t assert_equal_states(struct cluster *c, uint64_t index)
     }
     return hash;
 }
-
-#endif

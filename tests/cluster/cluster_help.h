@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Several peers in one process: their questions to each other go straight to dr_cluster_internal,
  * through text as over a wire, and a peer can be cut off from the others' questions. */
-#ifndef DR_TESTS_CLUSTER_HELP_H
-#define DR_TESTS_CLUSTER_HELP_H
+#pragma once
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -396,5 +395,3 @@ static inline uint32_t transfer_count(struct dr_cluster *c, const char *collecti
     dr_catalog_unref(cat);
     return count;
 }
-
-#endif

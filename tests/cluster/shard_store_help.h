@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One peer's shards for tests, on files, on a real MariaDB or on a real PostgreSQL: opening and
  * closing, short ways to write, rows as text. */
-#ifndef DR_TESTS_SHARD_STORE_HELP_H
-#define DR_TESTS_SHARD_STORE_HELP_H
+#pragma once
 
 #include <ftw.h>
 #include <pthread.h>
@@ -298,5 +297,3 @@ static inline void stop_servers(void)
     {                                                                                              \
 #what, what, begin, end, NULL                                                              \
     }
-
-#endif

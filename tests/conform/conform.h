@@ -3,8 +3,7 @@
  *
  * A fixture makes a store that holds the rows of conform_data.c and changes it behind the adapter's
  * back. Adding a store means adding a fixture file and naming it in test_conform.c. */
-#ifndef DR_TESTS_CONFORM_H
-#define DR_TESTS_CONFORM_H
+#pragma once
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -186,5 +185,3 @@ extern const struct CMUnitTest conform_faults[]; /* of the fault store over any 
 extern const size_t conform_faults_count;
 extern const struct CMUnitTest conform_memory_alone[]; /* of the memory store's own functions */
 extern const size_t conform_memory_alone_count;
-
-#endif

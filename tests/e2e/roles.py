@@ -198,9 +198,9 @@ def every_job_key(folder):
 
 
 def every_url_parameter(folder):
-    sql = (ROOT / "src/store/connection/sqldb_url.c").read_text()
+    sql = (ROOT / "src/sql/db/sqldb_url.c").read_text()
     assert set(" ".join(re.findall(r'\{" ([a-z ]+) ", [MP]', sql)).split()) <= set(MARKS["postgres"])
-    redis = re.findall(r'\] = \{"(\w+)"', (ROOT / "src/store/redis/url.c").read_text())
+    redis = re.findall(r'\] = \{"(\w+)"', (ROOT / "src/adapters/redis/url.c").read_text())
     assert {name.replace("_", "") for name in redis} == set(MARKS["redis"])
     home, other = (f"127.0.0.1:{reserve_port()}" for _ in range(2))
     engines = {"postgres": "postgres", "mysql": "mysql", "redis": "redis", "mongodb": "mongodb", "qdrant": "http"}

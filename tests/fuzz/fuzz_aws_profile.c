@@ -3,7 +3,7 @@
  * wins, and a profile that the file does not name gets nothing from the others. */
 #include "base/text.h"
 #include "fuzz/harness.h"
-#include "store/s3/s3_private.h"
+#include "net/s3/s3_private.h"
 
 /* Sets *region_out, which may be NULL. */
 static bool read_region(const struct fuzz_input *in, const char *text, const char *name,

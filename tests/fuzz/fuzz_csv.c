@@ -4,8 +4,8 @@
 #include "base/csv.h"
 #include "base/text.h"
 #include "fuzz/harness.h"
-#include "store/sql_selection/sql_selection_private.h"
-#include "store/sql_text/sqlscan.h"
+#include "sql/select/select_private.h"
+#include "sql/text/sqlscan.h"
 
 /* Returns whether the whole text could be read. */
 static bool rewrite(const char *text, char separator, struct dr_str *out)

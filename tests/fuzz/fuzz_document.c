@@ -2,11 +2,11 @@
 /* The first line is a document in Extended JSON. The rest are pairs of a position in its BSON and a
  * new byte. What is shown of an archived document is JSON, and the undamaged one is always shown.
  */
+#include "adapters/mongodb/mongodb_private.h"
 #include "base/json_check.h"
 #include "base/unicode.h"
+#include "data/document.h"
 #include "fuzz/harness.h"
-#include "store/mongodb/mongodb_private.h"
-#include "store/values/document.h"
 
 static bool take_key(DR_UNUSED void *arg, DR_UNUSED const void *key, size_t bytes)
 {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Any text as Manticore's SHOW CREATE TABLE. Its parts make a definition that reads the same, and
  * one more column makes it another table. */
+#include "adapters/manticore/manticore_private.h"
 #include "fuzz/harness.h"
-#include "store/manticore/manticore_private.h"
 
 static struct manticore_table rebuild(const struct fuzz_input *in, const struct manticore_table *t,
                                       const char *first_column)

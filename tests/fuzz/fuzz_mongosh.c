@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Any text as a filter of mongosh. Reading the result again, as an object or as text, changes
  * nothing. It becomes valid BSON and a neutral filter, or is refused with a reason. */
+#include "adapters/mongodb/mongodb_private.h"
+#include "data/filter.h"
+#include "data/mongosh.h"
 #include "fuzz/harness.h"
-#include "store/mongodb/mongodb_private.h"
-#include "store/selection/filter.h"
-#include "store/selection/mongosh.h"
 
 #define NOW_MS INT64_C(1700000000123)
 

@@ -2,7 +2,7 @@
 /* Any text as MariaDB's option file. Nothing is connected. The options that are stored with a URL
  * name the same server and never the password, and a later setting wins whatever it holds. */
 #include "fuzz/harness.h"
-#include "store/mariadb/mariadb_private.h"
+#include "sql/mariadb/mariadb_private.h"
 
 #define MARK "Zq9x"
 

@@ -2,7 +2,7 @@
 /* A pattern, a space and a key, as a job writes them. Any bytes come back from their quoted form,
  * the index of patterns matches what the pattern does, and an escaped key matches itself only. */
 #include "fuzz/harness.h"
-#include "jobs/redis_purge/names.h"
+#include "jobs/redis/purge/names.h"
 
 static void check_quoted(const struct fuzz_input *in)
 {

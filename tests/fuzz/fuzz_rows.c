@@ -2,8 +2,8 @@
 /* Schemas, rows, filters and keys from anywhere. The lines of an input are a schema, a filter, a
  * key and then items. An item that is a JSON array is encoded as values; others stay as they are.
  */
-#include "archive/rows.h"
 #include "archive/rows/index.h"
+#include "archive/rows/rows.h"
 #include "fuzz/harness.h"
 
 enum { LINES_MAX = 12, ITEMS_FROM = 3, VALUES_MAX = 16 };

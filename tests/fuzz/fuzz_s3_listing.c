@@ -3,7 +3,7 @@
  * The linker puts this file in the place of s3_send, so nothing is sent. A listing ends, and no
  * name outside of its prefix is visited. */
 #include "fuzz/harness.h"
-#include "store/s3/s3_private.h"
+#include "net/s3/s3_private.h"
 
 static const char page_break[] = "\n--\n";
 static const char *page;

@@ -5,8 +5,8 @@
 #include <sqlite3.h>
 
 #include "fuzz/harness.h"
-#include "store/sql_text/sql_create.h"
-#include "store/sql_text/sqlscan.h"
+#include "sql/rows/create.h"
+#include "sql/text/sqlscan.h"
 
 static const struct {
     const char *name;

@@ -4,9 +4,9 @@
 #include <sqlite3.h>
 
 #include "fuzz/harness.h"
-#include "store/postgres/postgres_private.h"
-#include "store/shard_admin/front_private.h"
-#include "store/sql_text/sqlscan.h"
+#include "shards/front_private.h"
+#include "sql/postgres/postgres_private.h"
+#include "sql/text/sqlscan.h"
 
 static void check_sent_unchanged(const char *statement)
 {

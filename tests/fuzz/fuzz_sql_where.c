@@ -7,11 +7,11 @@
 #include <stdarg.h>
 
 #include "fuzz/harness.h"
-#include "store/postgres/postgres_private.h"
-#include "store/sql_selection.h"
-#include "store/sql_text/sqlclock.h"
-#include "store/sql_text/sqlcover.h"
-#include "store/sql_text/sqlscan.h"
+#include "sql/postgres/postgres_private.h"
+#include "sql/select/select.h"
+#include "sql/text/sqlclock.h"
+#include "sql/text/sqlcover.h"
+#include "sql/text/sqlscan.h"
 
 enum { NOT_VALID = -1, STEPS_MAX = 20000 };
 

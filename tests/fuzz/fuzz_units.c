@@ -7,8 +7,8 @@
 #include "base/date.h"
 #include "base/instant.h"
 #include "base/units.h"
+#include "data/age.h"
 #include "fuzz/harness.h"
-#include "store/selection/age.h"
 
 #define UNTOUCHED UINT64_C(0x5151515151515151)
 #define NOW_MS INT64_C(1700000000123)

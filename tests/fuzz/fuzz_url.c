@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Any text as a store's URL, and as the password in one. Nothing is connected. Each parser accepts
  * it or says why not. A password comes back as it was written, and is never shown. */
-#include "archive/remote.h"
+#include "adapters/mongodb/mongodb_private.h"
+#include "adapters/redis/redis_store.h"
+#include "archive/remote/remote.h"
 #include "base/host.h"
 #include "base/secret.h"
 #include "base/url.h"
 #include "fuzz/harness.h"
-#include "store/connection/sqldb_url.h"
-#include "store/mongodb/mongodb_private.h"
-#include "store/redis/redis_store.h"
+#include "sql/db/sqldb_url.h"
 
 #define MARK "Zq9x"
 enum { SHOWN_BYTES = 4 * FUZZ_INPUT_BYTES_MAX };

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a harness is, and what the two programs that run harnesses share. One thread. */
-#ifndef DR_TESTS_FUZZ_HARNESS_H
-#define DR_TESTS_FUZZ_HARNESS_H
+#pragma once
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -75,5 +74,3 @@ void fuzz_load_seeds(const char *name, struct fuzz_seeds *out);
 uint64_t fuzz_random(uint64_t *state);
 /* Makes one change. The words of the seeds are its dictionary. */
 void fuzz_mutate(const struct fuzz_seeds *seeds, uint64_t *random, struct fuzz_bytes *input);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Manticore nodes for tests (stand-ins of tests/support, or real ones), and a plain client that
  * sends what drover itself would not. */
-#ifndef DR_TESTS_MANTICORE_HELP_H
-#define DR_TESTS_MANTICORE_HELP_H
+#pragma once
 
 #include <arpa/inet.h>
 #include <inttypes.h>
@@ -270,5 +269,3 @@ static DR_UNUSED json_t *facts_of(struct nodes *n, int k)
     dr_survey_destroy(survey);
     return j;
 }
-
-#endif

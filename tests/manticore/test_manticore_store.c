@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The promises of store/manticore against three nodes: what is so already is done, what is not is
- * never taken for it, no last good copy goes, and no acknowledged row is lost while a shard moves.
+/* The promises of adapters/manticore against three nodes: what is so already is done, what is not
+ * is never taken for it, no last good copy goes, and no acknowledged row is lost while a shard
+ * moves.
  */
 #include <pthread.h>
 #include <stdatomic.h>

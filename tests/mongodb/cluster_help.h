@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Sets the stage on a sharded cluster: chunks, moves, damaged indexes and older versions. */
-#ifndef DR_TESTS_MONGODB_CLUSTER_HELP_H
-#define DR_TESTS_MONGODB_CLUSTER_HELP_H
+#pragma once
 
 #include <pthread.h>
 
+#include "adapters/mongodb/mongodb_private.h"
 #include "mongodb/server_help.h"
-#include "store/mongodb/mongodb_private.h"
 
 /* ---- chunks ---- */
 
@@ -243,5 +242,3 @@ static DR_UNUSED void reset_cluster(const char *database)
     drop_databases();
     tell("admin", "{'enableSharding': '%s', 'primaryShard': '%s'}", database, server.shard_name[0]);
 }
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The real MongoDB of a test program, run by tests/support/mongo_real.py, and clients of it that
  * the adapter has no hand in. Commands are extended JSON in which ' stands for ". */
-#ifndef DR_TESTS_MONGODB_SERVER_HELP_H
-#define DR_TESTS_MONGODB_SERVER_HELP_H
+#pragma once
 
 #include <netdb.h>
 
@@ -347,5 +346,3 @@ static DR_UNUSED int run_tests_on(const char *kind, struct CMUnitTest *tests, si
     stop_server();
     return failed;
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Handles on the cluster and surveys of it, for tests of metadata. */
-#ifndef DR_TESTS_MONGODB_SURVEY_HELP_H
-#define DR_TESTS_MONGODB_SURVEY_HELP_H
+#pragma once
 
 #include "base/json.h"
 #include "mongodb/cluster_help.h"
@@ -162,5 +161,3 @@ static DR_UNUSED void command(const char *text, enum dr_code expected)
 }
 
 #define T(f) cmocka_unit_test_teardown(f, stop)
-
-#endif

@@ -5,10 +5,10 @@
 
 #include <inttypes.h>
 
+#include "adapters/mongodb/mongodb_private.h"
 #include "base/discreet.h"
 #include "base/json.h"
 #include "obs/log.h"
-#include "store/mongodb/mongodb_private.h"
 #include "support/asserts.h"
 
 static struct dr_arena *arena;

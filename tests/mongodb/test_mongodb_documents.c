@@ -5,7 +5,7 @@
 #include "base/bytes.h"
 #include "base/json_write.h"
 #include "base/mem.h"
-#include "store/values/document.h"
+#include "data/document.h"
 #include "support/asserts.h"
 
 static const char every_type[] =

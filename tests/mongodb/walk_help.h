@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A store, ranges as a plan would make them, and walks that count what they gave. */
-#ifndef DR_TESTS_MONGODB_WALK_HELP_H
-#define DR_TESTS_MONGODB_WALK_HELP_H
+#pragma once
 
 #include "mongodb/cluster_help.h"
 #include "store/store.h"
@@ -215,5 +214,3 @@ static DR_UNUSED int64_t id_number(const struct dr_item *item)
     assert_true(bson_iter_init_find(&it, &key, "_id"));
     return bson_iter_as_int64(&it);
 }
-
-#endif

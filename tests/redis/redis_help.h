@@ -2,8 +2,7 @@
 /* Real redis-servers for tests: each on a free loopback port with its own folder, stopped at the
  * end of the test whatever happens. Also a raw client, to set the stage and to look afterwards.
  * DROVER_TEST_REDIS_SERVER names another server program, such as Valkey's. */
-#ifndef DR_TESTS_REDIS_HELP_H
-#define DR_TESTS_REDIS_HELP_H
+#pragma once
 
 #include <arpa/inet.h>
 #include <inttypes.h>
@@ -27,14 +26,14 @@
 #include <fcntl.h>
 #include <hiredis/hiredis.h>
 
+#include "adapters/redis/redis_store.h"
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "base/fault.h"
 #include "base/file.h"
 #include "base/json.h"
 #include "base/str.h"
-#include "jobs/redis_stats/keyseq.h"
-#include "store/redis/redis_store.h"
+#include "jobs/redis/stats/keyseq.h"
 #include "support/asserts.h"
 #include "support/ports.h"
 
@@ -498,5 +497,3 @@ static DR_UNUSED struct dr_tally erase_all(const struct dr_range *r, uint64_t it
     fail_msg("the range has no end");
     return sum;
 }
-
-#endif

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The size of round trips, on made-up timings, and noticing other clients, on a real server. */
+#include "adapters/redis/redis_private.h"
 #include "base/discreet.h"
 #include "redis/redis_help.h"
-#include "store/redis/redis_private.h"
 
 static struct redis_store *handle;
 

@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A source and two targets on one server: the database "drover" and two more. */
-#ifndef DR_TESTS_SHARD_HELP_H
-#define DR_TESTS_SHARD_HELP_H
+#pragma once
 
 #include <stdatomic.h>
 #include <threads.h>
 
+#include "shards/shard.h"
 #include "sql/sql_help.h"
-#include "store/shard.h"
 
 enum { MARIA = 0, PG = 1, KINDS = 2, SOURCE = 0, TARGET = 1, SECOND = 2, PLACES = 3 };
 
@@ -165,5 +164,3 @@ static DR_UNUSED void drop_both(int k, const struct dr_shard_id *id)
             0);
     }
 }
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Real SQL servers for tests, started by tests/support/sql_server.sh and stopped at the end of the
  * test program, however it ends. */
-#ifndef DR_TESTS_SQL_HELP_H
-#define DR_TESTS_SQL_HELP_H
+#pragma once
 
 #include <inttypes.h>
 #include <setjmp.h>
@@ -19,7 +18,7 @@
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "base/err.h"
-#include "store/connection/sqldb.h"
+#include "sql/db/sqldb.h"
 
 enum { SQL_URL_BYTES = 256, SQL_COMMAND_BYTES = 1024 };
 
@@ -231,5 +230,3 @@ static DR_UNUSED struct dr_value sql_blob(const void *data, size_t bytes)
 {
     return (struct dr_value){.type = DR_V_BLOB, .data = data, .len = bytes};
 }
-
-#endif

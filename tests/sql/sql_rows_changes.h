@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Cases of test_sql_rows.c: the table has changed since its rows were archived. */
-#ifndef DR_TESTS_SQL_ROWS_CHANGES_H
-#define DR_TESTS_SQL_ROWS_CHANGES_H
+#pragma once
 
 #include "sql/sql_rows_help.h"
 
@@ -316,5 +315,3 @@ static void test_a_full_text_index_is_kept_up_to_date(void **state)
     expect("R", load(&f, 0));
     assert_int_equal(number("SELECT rowid FROM u WHERE u MATCH 'word'"), 1);
 }
-
-#endif

@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Archives rows as a purge does, and loads them again, on each of the four engines. */
-#ifndef DR_TESTS_SQL_ROWS_HELP_H
-#define DR_TESTS_SQL_ROWS_HELP_H
+#pragma once
 
 #include "base/array.h"
 #include "base/hash.h"
 #include "base/json_build.h"
+#include "sql/rows/rows.h"
 #include "sql/sql_help.h"
-#include "store/sql_rows.h"
 
 enum engine { POSTGRES = 1, MARIADB = 2, MYSQL = 4, SQLITE = 8 };
 enum { BOTH_MYSQL = MARIADB | MYSQL, SERVERS = POSTGRES | BOTH_MYSQL, ALL = SERVERS | SQLITE };
@@ -359,5 +358,3 @@ static DR_UNUSED int run_cases(const struct rows_case *c, size_t count, const ch
     }
     return failed;
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Cases of test_sql_rows.c: values come back as the bytes that the server held. */
-#ifndef DR_TESTS_SQL_ROWS_VALUES_H
-#define DR_TESTS_SQL_ROWS_VALUES_H
+#pragma once
 
 #include "sql/sql_rows_help.h"
 
@@ -159,5 +158,3 @@ static void test_only_a_value_is_limited_by_the_packet(void **state)
     use_connection(db);
     expect("SRS", load(&f, 0));
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Each test of the SQL adapter runs on both servers: MariaDB and PostgreSQL. */
-#ifndef DR_TESTS_SQL_STORE_HELP_H
-#define DR_TESTS_SQL_STORE_HELP_H
+#pragma once
 
 #include <stdarg.h>
 
@@ -217,5 +216,3 @@ static DR_UNUSED void make_numbers(struct side *s, const char *table, int count)
     ((struct CMUnitTest){#f " on " kind, f, fresh, done, &sides[number]})
 #define ON_POSTGRES(f) ON_SIDE(f, "postgres", 1)
 #define ON_BOTH(f) ON_SIDE(f, "mariadb", 0), ON_POSTGRES(f)
-
-#endif

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Shards on MariaDB and PostgreSQL: the same promises on both. What happens under load and to lost
  * connections is in test_shard_load.c. */
+#include "shards/script.h"
 #include "sql/shard_help.h"
-#include "store/shard_script.h"
 
 static const char *const plain = "id BIGINT PRIMARY KEY, name VARCHAR(100), n INT";
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The adapter's own promises: what filters mean on typed columns, what surveys and plans say, what
  * is refused, commands, brakes. The promises of every store are in tests/conform. */
+#include "adapters/sql_server/sql_private.h"
 #include "sql/sql_store_help.h"
-#include "store/sql/sql_private.h"
-#include "store/sql_guard.h"
+#include "sql/table/guard.h"
 
 /* ---- filters on typed columns ---- */
 

@@ -6,9 +6,9 @@
 #include <dlfcn.h>
 #include <mysql.h>
 
-#include "store/connection/sqldb_catalog.h"
-#include "store/connection/sqldb_spare.h"
-#include "store/sql_table.h"
+#include "sql/db/sqldb_catalog.h"
+#include "sql/db/sqldb_spare.h"
+#include "sql/table/table.h"
 
 /* Makes every version of the library behave like Connector/C 3.3.19, which sets the lengths to 0
  * when it binds. Reading rows must not depend on them then. */

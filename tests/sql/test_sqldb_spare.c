@@ -2,7 +2,7 @@
 /* Spare connections on both servers: what one part does to its session never reaches the next. */
 #include "sql/sql_help.h"
 
-#include "store/connection/sqldb_spare.h"
+#include "sql/db/sqldb_spare.h"
 
 static const char *const session_id[] = {"SELECT CONNECTION_ID()", "SELECT pg_backend_pid()"};
 static struct sql_server server[2]; /* by enum dr_dialect */

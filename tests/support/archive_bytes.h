@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Writes the bytes of segments as docs/archive-format.md describes them, without src/archive. */
-#ifndef DR_SUPPORT_ARCHIVE_BYTES_H
-#define DR_SUPPORT_ARCHIVE_BYTES_H
+#pragma once
 
 #include <string.h>
 #include <xxhash.h>
@@ -70,5 +69,3 @@ static inline size_t put_record(uint8_t *to, const char *owner, uint8_t type, ui
     dr_put_le(to + 48, XXH3_64bits(to, 48), 8);
     return RECORD_HEADER_BYTES + payload_bytes;
 }
-
-#endif

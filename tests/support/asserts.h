@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Assertions and measurements that the C tests share. */
-#ifndef DR_TESTS_SUPPORT_ASSERTS_H
-#define DR_TESTS_SUPPORT_ASSERTS_H
+#pragma once
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -33,5 +32,3 @@ static inline long peak_kb(void)
     assert_int_equal(getrusage(RUSAGE_SELF, &usage), 0);
     return usage.ru_maxrss;
 }
-
-#endif

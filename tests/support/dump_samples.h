@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What real servers answered to DUMP, in hexadecimal, and the JSON of each value. */
-#ifndef DR_TESTS_SUPPORT_DUMP_SAMPLES_H
-#define DR_TESTS_SUPPORT_DUMP_SAMPLES_H
+#pragma once
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "archive/rows.h"
+#include "archive/rows/rows.h"
 
 static const struct dump_sample {
     const char *server, *type, *hex, *json;
@@ -108,5 +107,3 @@ static inline struct dr_archive_item dump_item(const char *type, const void *pay
 
 #define DUMP_SCHEMA                                                                                \
     "{\"engine\":\"redis\",\"encoding\":\"redis-key\",\"tables\":[{\"table\":\"stats\"}]}"
-
-#endif

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """A stand-in for a Manticore node, for tests: speaks the MySQL protocol on one port and to its peers
-on another ("binary") port, and keeps tables and clusters as src/store/manticore/README.md describes.
+on another ("binary") port, and keeps tables and clusters as src/adapters/manticore/README.md describes.
 
     manticore_standin.py --sql 127.0.0.1:9306 --binary 127.0.0.1:9312 --data-dir DIR [--no-sync]
 

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Checks what a message names, whatever its wording. In a pattern, "*" stands for any text within
  * one line, and a number does not match a part of a longer one: "job.drift: *0*1000". */
-#ifndef DR_TESTS_SUPPORT_NAMES_H
-#define DR_TESTS_SUPPORT_NAMES_H
+#pragma once
 
 #include <ctype.h>
 #include <stdbool.h>
@@ -70,5 +69,3 @@ static inline void assert_matches(const char *text, const char *pattern)
         fail_msg("expected\n%s\nfound\n%s", pattern, text);
     }
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Loopback ports for C tests, from the allocator in ports.py. */
-#ifndef DR_TESTS_SUPPORT_PORTS_H
-#define DR_TESTS_SUPPORT_PORTS_H
+#pragma once
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,5 +17,3 @@ static inline unsigned reserve_port(void)
     (void)pclose(allocator);
     return (unsigned)strtoul(line, NULL, 10);
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* SeaweedFS for C tests, through s3_server.sh. */
-#ifndef DR_TESTS_SUPPORT_S3_SERVER_H
-#define DR_TESTS_SUPPORT_S3_SERVER_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdio.h>
@@ -57,5 +56,3 @@ static inline int s3_server_stop(void **state)
     (void)state;
     return system(S3_SERVER " stop \"$S3_DIR\" && rm -r \"$S3_DIR\"");
 }
-
-#endif

@@ -16,7 +16,7 @@
 #include <sys/stat.h>
 
 #include "base/sql.h"
-#include "store/values/value.h"
+#include "data/value.h"
 
 enum { SHARDS = 4, CHUNKS = 16 };
 

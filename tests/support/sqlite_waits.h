@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Adds up the pauses that SQLite asks for while it waits for a lock. The sum shows which limit was
  * in force, and unlike a measured time it does not grow when the machine stalls. */
-#ifndef DR_TESTS_SUPPORT_SQLITE_WAITS_H
-#define DR_TESTS_SUPPORT_SQLITE_WAITS_H
+#pragma once
 
 #include <sqlite3.h>
 #include <stdatomic.h>
@@ -33,5 +32,3 @@ static inline uint64_t end_counting_waits(void)
     sqlite3_vfs_find(NULL)->xSleep = real_sqlite_sleep;
     return sqlite_waited_us / 1000;
 }
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Storage nodes for tests: starts support/storage_node.py and talks to its control page over plain
  * sockets, so that nothing of drover's own HTTP is needed to set the stage or to look. */
-#ifndef DR_TESTS_NODE_HELP_H
-#define DR_TESTS_NODE_HELP_H
+#pragma once
 
 #include <arpa/inet.h>
 #include <fcntl.h>
@@ -180,5 +179,3 @@ static DR_UNUSED void reset_nodes(void)
         tell_node(i, "{\"reset\": true, \"slow_ms\": 0}");
     }
 }
-
-#endif

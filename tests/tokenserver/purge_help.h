@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The stage of a purge: a real database with the token server's tables, storage nodes, a statsd
  * server, and what happened afterwards. Every test runs on both databases. */
-#ifndef DR_TESTS_PURGE_HELP_H
-#define DR_TESTS_PURGE_HELP_H
+#pragma once
 
 #include "sql/sql_help.h"
 #include "tokenserver/node_help.h"
@@ -255,5 +254,3 @@ static DR_UNUSED int clear_stage(void **state)
     };
     return 0;
 }
-
-#endif

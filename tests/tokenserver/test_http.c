@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The promises of store/http.h against real sockets: each test is named for one. */
+/* The promises of net/http/http.h against real sockets: each test is named for one. */
 #include "tokenserver/node_help.h"
 
 #include <time.h>
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "store/http.h"
+#include "net/http/http.h"
 #include "tokenserver/token.h"
 
 enum { TIMEOUT_MS = 5000 };

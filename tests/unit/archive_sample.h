@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the tests of archive/ share: a folder per test, batches whose content follows from their
  * sequence, and a segment of three of them as bytes. */
-#ifndef DR_UNIT_ARCHIVE_SAMPLE_H
-#define DR_UNIT_ARCHIVE_SAMPLE_H
+#pragma once
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -263,5 +262,3 @@ static inline void assert_holds(uint64_t frames)
 }
 
 #define EACH(name) cmocka_unit_test_setup_teardown(name, make_folder, remove_folder)
-
-#endif

@@ -2,8 +2,7 @@
 /* A sharded table on SQLite files, a catalog in a file, and writers that keep to the rule: write to
  * all holders of the map that was read, the first one first; refused, ask the catalog again and
  * begin anew. What they were told is done has to be there in the end, whatever happened. */
-#ifndef DR_TESTS_UNIT_FLEET_WORLD_H
-#define DR_TESTS_UNIT_FLEET_WORLD_H
+#pragma once
 
 #include <pthread.h>
 #include <spawn.h>
@@ -13,7 +12,7 @@
 
 #include "base/backoff.h"
 #include "engine/step/step.h"
-#include "store/shard.h"
+#include "shards/shard.h"
 #include "tables/port.h"
 #include "tables/runner/runner.h"
 #include "unit/sqlite_store_help.h"
@@ -491,5 +490,3 @@ static DR_UNUSED void assert_clean(int node, bool has_shard)
         assert_int_equal(ask_sql(node, "SELECT count(*) FROM drover_pass"), 0);
     }
 }
-
-#endif

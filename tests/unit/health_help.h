@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the tests of health share: a catalog that is a JSON array, nodes that are SQLite files, and
  * short words for reports. */
-#ifndef TESTS_UNIT_HEALTH_HELP_H
-#define TESTS_UNIT_HEALTH_HELP_H
+#pragma once
 
 #include "base/json.h"
 #include "care/health.h"
-#include "store/shard_admin.h"
+#include "shards/admin.h"
 #include "tables/identity.h"
 #include "tables/port.h"
 #include "unit/queue_help.h"
@@ -209,5 +208,3 @@ static DR_UNUSED void fail_after_a_retry(struct rig *r, int64_t op, int n)
     assert_int_equal(moved, 1);
     run_step(r, op, n, DR_OUT_QUARANTINE);
 }
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A made-up MongoDB database for the tests of plan/: "acme" with events (hashed) and orders (by
  * range) on shards a and b, and settings, unsharded on a. The planner needs no store. */
-#ifndef TESTS_UNIT_MONGODB_WORLD_H
-#define TESTS_UNIT_MONGODB_WORLD_H
+#pragma once
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -182,5 +181,3 @@ static DR_UNUSED const struct dr_plan_part *part_of(const struct world *w, const
     fail_msg("no part %s", collection);
     return NULL;
 }
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A small made-up database for the tests of plan/: "acme" with events (hashed), orders (by range)
  * and settings (unsharded) on s1 and s2. The planner needs no store. */
-#ifndef TESTS_UNIT_PLAN_WORLD_H
-#define TESTS_UNIT_PLAN_WORLD_H
+#pragma once
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -229,5 +228,3 @@ static DR_UNUSED void add_indexes(struct world *w, int i)
     w->collection[i].index = w->index;
     w->collection[i].index_count = 4;
 }
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the tests of the queue share: a queue in a folder of its own, plans made of a few lines,
  * and short words for leasing, finishing and looking. */
-#ifndef TESTS_UNIT_QUEUE_HELP_H
-#define TESTS_UNIT_QUEUE_HELP_H
+#pragma once
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -404,5 +403,3 @@ static DR_UNUSED uint64_t sweep_late(struct rig *r)
     OK(r, dr_queue_sweep(r->q, &moved, &r->err));
     return moved;
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Turns a new queue into one of an older version. */
-#ifndef TESTS_UNIT_QUEUE_OLD_H
-#define TESTS_UNIT_QUEUE_OLD_H
+#pragma once
 
 #include "engine/queue/db/queue_private.h"
 #include "unit/queue_help.h"
@@ -37,5 +36,3 @@ static DR_UNUSED void downgrade_to_4(struct rig *r)
     }
     raw_exec(r, "PRAGMA user_version=4");
 }
-
-#endif

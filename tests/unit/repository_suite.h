@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What every repository must do. A test program lists REPOSITORY_SUITE(setup, teardown), where the
  * setup leaves a pointer to an empty struct dr_repository in the state. */
-#ifndef DR_UNIT_REPOSITORY_SUITE_H
-#define DR_UNIT_REPOSITORY_SUITE_H
+#pragma once
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -156,5 +155,3 @@ static inline void an_object_has_one_appender(void **state)
 #define REPOSITORY_SUITE(setup, teardown)                                                          \
     REPOSITORY_PLAIN_SUITE(setup, teardown),                                                       \
         cmocka_unit_test_setup_teardown(an_object_has_one_appender, setup, teardown)
-
-#endif

@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* An S3 client in front of support/s3_mock.py. A test scripts the replies and checks the requests.
  * It runs in the mock's folder, which is also $HOME, and every endpoint is the mock. */
-#ifndef DR_UNIT_S3_SCRIPTED_H
-#define DR_UNIT_S3_SCRIPTED_H
+#pragma once
 
 #include "base/backoff.h"
 #include "base/file.h"
 #include "base/mem.h"
 #include "base/str.h"
-#include "store/s3.h"
+#include "net/s3/s3.h"
 #include "support/names.h"
 #include "support/ports.h"
 #include "support/s3_server.h"
@@ -115,5 +114,3 @@ static inline int close_client(DR_UNUSED void **state)
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_client, close_client)
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the tests of store/sqlite share: files, stores on them, reading a range. Each test program
- * has its own copy. */
-#ifndef DR_TESTS_UNIT_SQLITE_STORE_HELP_H
-#define DR_TESTS_UNIT_SQLITE_STORE_HELP_H
+/* What the tests of adapters/sqlite share: files, stores on them, reading a range. Each test
+ * program has its own copy. */
+#pragma once
 
 #include <fcntl.h>
 #include <inttypes.h>
@@ -18,11 +17,11 @@
 
 #include <cmocka.h>
 
+#include "adapters/sqlite/sqlite_store.h"
 #include "base/fault.h"
 #include "base/file.h"
 #include "base/json.h"
 #include "base/sql.h"
-#include "store/sqlite/sqlite_store.h"
 #include "store/store_private.h"
 #include "support/asserts.h"
 
@@ -216,5 +215,3 @@ static DR_UNUSED void assert_tally(const struct dr_tally *t, uint64_t erased, ui
     assert_int_equal(t->absent, absent);
     assert_int_equal(t->changed, changed);
 }
-
-#endif

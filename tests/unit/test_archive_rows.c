@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The promises of archive/rows.h on archives that are written here: what is given, how filters and
- * keys are typed, which frames are read, and what damage costs. JSON is written with single quotes.
+/* The promises of archive/rows/rows.h on archives that are written here: what is given, how filters
+ * and keys are typed, which frames are read, and what damage costs. JSON is written with single
+ * quotes.
  */
 #include "unit/archive_sample.h"
 
-#include "archive/rows.h"
+#include "archive/rows/rows.h"
 #include "support/names.h"
 
 #define COLUMN(name, type, logical) "{'name':'" name "','type':'" type "','logical':'" logical "'}"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Encrypted segments keep the promises of plain ones: damage costs only what it hits, a torn tail
  * is cut off, and a failed allocation is never taken for damage or for a wrong key. */
-#include "archive/keys.h"
+#include "archive/keys/keys.h"
 #include "unit/archive_sample.h"
 
 enum { ALL = (1U << FRAMES) - 1, TRIALS_MAX = 1000 };

@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "archive/export.h"
+#include "archive/export/export.h"
 #include "base/digits.h"
 #include "base/json_check.h"
 

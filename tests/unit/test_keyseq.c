@@ -15,7 +15,7 @@
 
 #include "base/mem.h"
 #include "base/str.h"
-#include "jobs/redis_stats/keyseq.h"
+#include "jobs/redis/stats/keyseq.h"
 #include "support/asserts.h"
 #include "support/names.h"
 

@@ -13,7 +13,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "engine/request/request.h"
-#include "jobs/mongodb_drop/kind.h"
+#include "jobs/mongodb/drop/kind.h"
 #include "support/asserts.h"
 #include "support/names.h"
 

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
-#include "store/selection/mongosh.h"
+#include "data/mongosh.h"
 
 #define COUNT(list) (sizeof(list) / sizeof((list)[0]))
 

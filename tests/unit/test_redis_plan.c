@@ -17,8 +17,8 @@
 #include "base/sanitizer.h"
 #include "base/str.h"
 #include "engine/plan/plan.h"
-#include "jobs/redis_stats/keyseq.h"
-#include "jobs/redis_stats/kind.h"
+#include "jobs/redis/stats/keyseq.h"
+#include "jobs/redis/stats/kind.h"
 #include "support/asserts.h"
 #include "support/names.h"
 

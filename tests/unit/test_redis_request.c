@@ -13,7 +13,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "engine/request/request.h"
-#include "jobs/redis_stats/kind.h"
+#include "jobs/redis/stats/kind.h"
 #include "support/asserts.h"
 
 #define HEAD "{\"kind\":\"redis.purge-stats\",\"store\":\"redis://h:6379\","

@@ -14,7 +14,7 @@
 #include <cmocka.h>
 
 #include "engine/request/request.h"
-#include "jobs/redis_stats/keyseq.h"
+#include "jobs/redis/stats/keyseq.h"
 
 enum { SEEDS = 60, HOUR_S = 3600, DAY_S = 24 * HOUR_S, KEY_BYTES = 160, NAMES = 2 };
 

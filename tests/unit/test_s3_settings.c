@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Where the S3 client finds its endpoint and its credentials, and when it renews them. */
-#include "store/s3/s3_private.h"
+#include "net/s3/s3_private.h"
 #include "unit/s3_scripted.h"
 
 #define JSON_KEYS(id)                                                                              \

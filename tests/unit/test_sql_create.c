@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The types that store/sql_text/sql_create.h chooses, and that an archive's text never becomes SQL.
+/* The types that sql/rows/create.h chooses, and that an archive's text never becomes SQL.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "store/sql_text/sql_create.h"
+#include "sql/rows/create.h"
 
 struct example {
     const char *from, *to, *type;

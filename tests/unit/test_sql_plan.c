@@ -12,7 +12,7 @@
 
 #include "base/mem.h"
 #include "engine/plan/plan.h"
-#include "jobs/sql_purge/kind.h"
+#include "jobs/sql/purge/kind.h"
 #include "support/asserts.h"
 #include "support/names.h"
 

@@ -14,7 +14,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "engine/request/request.h"
-#include "jobs/sql_purge/kind.h"
+#include "jobs/sql/purge/kind.h"
 #include "support/asserts.h"
 #include "support/names.h"
 

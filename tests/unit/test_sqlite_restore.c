@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* store/sqlite restores archives of format 1, counts identical rows, and notices a replaced file.
+/* adapters/sqlite restores archives of format 1, counts identical rows, and notices a replaced
+ * file.
  */
 #include "unit/sqlite_store_help.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The promises of store/shard.h, kept by SQLite files. */
+/* The promises of shards/shard.h, kept by SQLite files. */
 #include "support/sqlite_waits.h"
 #include "unit/fleet_world.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The promises of store/sqlite for requests of kind sql.purge: expressions, keys, evidence, and
+/* The promises of adapters/sqlite for requests of kind sql.purge: expressions, keys, evidence, and
  * whole tables. */
 #include "base/mem.h"
 #include "sqlite_store_help.h"

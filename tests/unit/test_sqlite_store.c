@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The promises of store/sqlite that are its own: rows come back bit for bit, what changed is left
- * alone, failures are told apart. tests/conform has what all stores share. */
+/* The promises of adapters/sqlite that are its own: rows come back bit for bit, what changed is
+ * left alone, failures are told apart. tests/conform has what all stores share. */
 #include "support/names.h"
 #include "unit/sqlite_store_help.h"
 

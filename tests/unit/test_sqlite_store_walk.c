@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Walks of store/sqlite on random rows: chunks hold what dr_bound_compare says, filters select what
- * dr_filter_match says, whatever types, affinities, collations and indexes the table has. */
+/* Walks of adapters/sqlite on random rows: chunks hold what dr_bound_compare says, filters select
+ * what dr_filter_match says, whatever types, affinities, collations and indexes the table has. */
 #include "unit/sqlite_store_help.h"
 
 /* ---- chunks ---- */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The promises of store/sql_text/sqltext.h: what may stand in parentheses in a statement. */
+/* The promises of sql/text/sqltext.h: what may stand in parentheses in a statement. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,8 +12,8 @@
 
 #include "base/mem.h"
 #include "base/str.h"
-#include "store/sql_selection.h"
-#include "store/sql_text/sqltext.h"
+#include "sql/select/select.h"
+#include "sql/text/sqltext.h"
 #include "support/asserts.h"
 #include "support/names.h"
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Running the whole pool in a test: to its end, or beside the test in a thread of its own. */
-#ifndef TESTS_WORKER_POOL_HELP_H
-#define TESTS_WORKER_POOL_HELP_H
+#pragma once
 
 #include <pthread.h>
 
@@ -131,5 +130,3 @@ static DR_UNUSED void roll_back(struct bed *b, int64_t op)
     assert_int_equal(o.items_undone, o.items_done);
     assert_int_equal(o.items_conflict, 0);
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A worker's hands without the pool: lease a step from the queue, do its batches, die at will. */
-#ifndef TESTS_WORKER_STEP_HAND_H
-#define TESTS_WORKER_STEP_HAND_H
+#pragma once
 
 #include "support/names.h"
 #include "worker/worker_help.h"
@@ -147,5 +146,3 @@ static DR_UNUSED void expect_message(struct bed *b, enum dr_code rc, enum dr_cod
     assert_int_equal(rc, code);
     assert_names(b->err.msg, part);
 }
-
-#endif

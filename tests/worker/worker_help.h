@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A bed for the tests of step/ and worker/: a sharded database "acme" in the memory store behind a
  * fault store, a temporary data folder with its queue, plans put into it, and hands to do steps. */
-#ifndef TESTS_WORKER_HELP_H
-#define TESTS_WORKER_HELP_H
+#pragma once
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -291,5 +290,3 @@ static DR_UNUSED void expect_status(struct bed *b, int64_t op, enum dr_op_status
         fail();
     }
 }
-
-#endif

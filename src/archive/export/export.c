@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Chooses the format and the tables of an export, names its files, and feeds it rows. */
-#include "archive/export.h"
+#include "archive/export/export.h"
 
 #include <assert.h>
 #include <string.h>

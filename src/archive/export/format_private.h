@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What each format of an export provides. Its functions append to `out`, which the caller empties
  * between calls and checks for a shortage of memory. */
-#ifndef DR_ARCHIVE_EXPORT_FORMAT_PRIVATE_H
-#define DR_ARCHIVE_EXPORT_FORMAT_PRIVATE_H
+#pragma once
 
-#include "archive/export.h"
+#include "archive/export/export.h"
 
 struct dr_export_format {
     const char *name; /* also the file's extension */
@@ -39,5 +38,3 @@ extern const struct dr_export_format dr_export_csv;
 extern const struct dr_export_format dr_export_parquet;
 extern const struct dr_export_format dr_export_sql;
 extern const struct dr_export_format dr_export_bson;
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The parts of the Parquet writer. Names and numbers of the format follow parquet.thrift in
  * apache/parquet-format. Appends can fail as those of dr_str do. One thread per file. */
-#ifndef DR_ARCHIVE_EXPORT_PARQUET_PRIVATE_H
-#define DR_ARCHIVE_EXPORT_PARQUET_PRIVATE_H
+#pragma once
 
 #include <zstd.h>
 
@@ -154,5 +153,3 @@ void parquet_column_write(struct parquet_column *c, struct parquet_packer *p, st
 /* Adds the ColumnChunk of what was written at `offset` to a list, and begins a new chunk. */
 void parquet_column_describe(struct parquet_column *c, uint64_t offset, bool wants_statistics,
                              struct thrift *t);
-
-#endif

@@ -6,7 +6,7 @@
 #include "archive/export/format_private.h"
 #include "archive/export/sql_private.h"
 #include "base/append.h"
-#include "store/sql_text/sql_create.h"
+#include "sql/rows/create.h"
 
 enum { STATEMENT_BYTES = 512 * 1024 }; /* well below any max_allowed_packet in use */
 

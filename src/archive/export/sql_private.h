@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Literals for a script that a database's own client runs. Pure.
  *
- * Unlike the literals that drover sends itself (store/sql_rows), these pass a client that has
+ * Unlike the literals that drover sends itself (sql/rows), these pass a client that has
  * commands of its own and changes line ends. So none contains a line break, and each ends at the
  * same place whatever the session says about backslashes. */
-#ifndef DR_ARCHIVE_EXPORT_SQL_PRIVATE_H
-#define DR_ARCHIVE_EXPORT_SQL_PRIVATE_H
+#pragma once
 
 #include "archive/cell.h"
 
@@ -15,5 +14,3 @@ export_literal_fn export_add_postgres_literal, export_add_mysql_literal, export_
 
 /* Whether MariaDB and MySQL may refuse the value in strict mode, although a table can hold it. */
 bool export_is_enum_error(const struct dr_sql_column *column, const struct dr_value *value);
-
-#endif

@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the files of this folder share. */
-#ifndef DR_ARCHIVE_KEYS_KEYS_PRIVATE_H
-#define DR_ARCHIVE_KEYS_KEYS_PRIVATE_H
+#pragma once
 
 #include <sodium.h>
 
-#include "archive/keys.h"
+#include "archive/keys/keys.h"
 
 enum { KEYS_SEALED_BYTES = crypto_box_SEALBYTES + DR_CIPHER_KEY_BYTES };
 
@@ -23,5 +22,3 @@ bool keyring_unseal(const char *id, const uint8_t sealed[KEYS_SEALED_BYTES],
 /* The cache of data keys. A key that is not set removes the entry. */
 void keyring_remember(const char *uid, const struct dr_cipher_key *key);
 bool keyring_recall(const char *uid, struct dr_cipher_key *out);
-
-#endif

@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the files of this folder share. */
-#ifndef DR_ARCHIVE_REMOTE_REMOTE_PRIVATE_H
-#define DR_ARCHIVE_REMOTE_REMOTE_PRIVATE_H
+#pragma once
 
-#include "archive/remote.h"
+#include "archive/remote/remote.h"
 #include "base/bell.h"
-#include "store/s3.h"
+#include "net/s3/s3.h"
 
 enum { REMOTE_NAME_BYTES = DR_REPOSITORY_FOLDER_BYTES + DR_REPOSITORY_NAME_BYTES };
 enum { REMOTE_KEY_BYTES = REMOTE_NAME_BYTES + 128 };
@@ -109,5 +108,3 @@ enum dr_code remote_view(const struct dr_repository *r, const char *name,
 enum dr_code remote_view_get(struct dr_view *v, uint64_t offset, void *data, size_t bytes,
                              size_t *got_out, struct dr_err *err);
 void remote_view_close(struct dr_view *v);
-
-#endif

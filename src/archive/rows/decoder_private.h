@@ -3,10 +3,9 @@
  *
  * The reader finds the frames, leaves out what stayed, and matches keys. A decoder sees single
  * items. Their bytes may come from anywhere. One thread per state. */
-#ifndef DR_ARCHIVE_ROWS_DECODER_PRIVATE_H
-#define DR_ARCHIVE_ROWS_DECODER_PRIVATE_H
+#pragma once
 
-#include "archive/rows.h"
+#include "archive/rows/rows.h"
 #include "store/parts.h"
 
 /* A set of canonical keys. */
@@ -57,5 +56,3 @@ struct rows_decoder {
 
 /* Every decoder, and then NULL. In decoders.c. */
 extern const struct rows_decoder *const rows_decoders[];
-
-#endif

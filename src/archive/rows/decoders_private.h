@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The decoders, and what they share. */
-#ifndef DR_ARCHIVE_ROWS_DECODERS_PRIVATE_H
-#define DR_ARCHIVE_ROWS_DECODERS_PRIVATE_H
+#pragma once
 
 #include "archive/rows/decoder_private.h"
 
@@ -17,5 +16,3 @@ DR_MUST enum dr_code rows_make_shape(const char *schema, const char *table,
                                      const struct rows_fixed_column *column, uint32_t column_count,
                                      struct dr_arena *a, struct dr_sql_shape *out,
                                      struct dr_err *err);
-
-#endif

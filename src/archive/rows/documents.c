@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "archive/rows/decoders_private.h"
-#include "store/values/document.h"
+#include "data/document.h"
 
 enum { ID, DOCUMENT, COLUMNS };
 

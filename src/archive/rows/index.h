@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Makes the sections of a frame, by which a reader counts and skips frames without unpacking them.
  * For the archive's writer. One thread per indexer. */
-#ifndef DR_ARCHIVE_ROWS_INDEX_H
-#define DR_ARCHIVE_ROWS_INDEX_H
+#pragma once
 
 #include "archive/archive.h"
 
@@ -16,5 +15,3 @@ DR_MUST enum dr_code dr_indexer_make(struct dr_indexer *indexer, uint64_t n, con
                                      const struct dr_archive_item *item, uint64_t count,
                                      const void **sections_out, size_t *bytes_out,
                                      struct dr_err *err);
-
-#endif

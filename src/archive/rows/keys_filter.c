@@ -9,7 +9,7 @@
 
 #include "archive/rows/keys_private.h"
 #include "base/instant.h"
-#include "store/selection/filter.h"
+#include "data/filter.h"
 
 enum { ARENA_BYTES = 4096, MODULE_TYPE_BYTES = 9, NUMBER_BYTES_MAX = 64 };
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the files of the decoder for Redis keys share. One thread per key. */
-#ifndef DR_ARCHIVE_ROWS_KEYS_PRIVATE_H
-#define DR_ARCHIVE_ROWS_KEYS_PRIVATE_H
+#pragma once
 
 #include "archive/rows/decoders_private.h"
 #include "archive/rows/rdb_private.h"
@@ -73,5 +72,3 @@ void keys_filter_destroy(struct keys_filter *f); /* accepts NULL */
 DR_MUST enum dr_code keys_filter_match(struct keys_filter *f, struct dr_span key,
                                        struct keys_value *v, bool *is_match_out,
                                        struct dr_err *err);
-
-#endif

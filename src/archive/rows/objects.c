@@ -3,9 +3,9 @@
  * itself comes back with a restore. One thread per state. */
 #include <string.h>
 
+#include "adapters/objects/objects.h"
 #include "archive/rows/decoders_private.h"
-#include "store/objects.h"
-#include "store/selection/filter.h"
+#include "data/filter.h"
 
 enum { KEY, BYTES, CONTENT_TYPE, MODIFIED, VERSIONS, HEADERS, TAGS, COLUMNS, ARENA_BYTES = 4096 };
 

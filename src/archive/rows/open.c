@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Opens an archive: finds its segments, its tables, and the frames that give no rows. A frame is
  * unpacked only if its index is missing or names a new form. Runs on the reader's thread. */
-#include "archive/keys.h"
+#include "archive/keys/keys.h"
 #include "archive/rows/rows_private.h"
 
 #include <stdlib.h>

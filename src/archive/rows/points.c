@@ -8,7 +8,7 @@
 
 #include "archive/rows/decoders_private.h"
 #include "base/json_scan.h"
-#include "store/selection/filter.h"
+#include "data/filter.h"
 
 enum {
     ID,

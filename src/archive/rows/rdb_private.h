@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Turns a DUMP payload of Redis 5 or newer, or of Valkey, into the elements that a big key has in
  * an archive (docs/archive-format.md). The payload may be anything. One thread per reader. */
-#ifndef DR_ARCHIVE_ROWS_RDB_PRIVATE_H
-#define DR_ARCHIVE_ROWS_RDB_PRIVATE_H
+#pragma once
 
-#include "store/values/element.h"
+#include "data/element.h"
 
 /* Of a decompressed string, and of the elements of one packed node. */
 enum { RDB_UNPACKED_BYTES_MAX = 64 * 1024 * 1024 };
@@ -63,5 +62,3 @@ void rdb_pack_take(struct rdb_pack *p, struct rdb_entry *out);
 /* ---- rdb_stream.c; `version` is 1 to 5 ---- */
 void rdb_add_stream_node(struct rdb_reader *r, struct dr_str *piece);
 void rdb_add_stream_state(struct rdb_reader *r, unsigned version, struct dr_str *piece);
-
-#endif

@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the files of the reader share. README.md explains the terms. */
-#ifndef DR_ARCHIVE_ROWS_ROWS_PRIVATE_H
-#define DR_ARCHIVE_ROWS_ROWS_PRIVATE_H
+#pragma once
 
 #include "archive/rows/decoder_private.h"
 #include "archive/rows/typed_private.h"
-#include "store/selection/filter.h"
+#include "data/filter.h"
 
 enum { ROWS_ARENA_BYTES = 64 * 1024, ROWS_BAD_ITEMS_MAX = 100000 };
 
@@ -329,5 +328,3 @@ void rows_doubts_fini(struct rows_doubts *d);
 /* --- reader.c --- */
 
 void rows_walk_destroy(struct dr_rows *r);
-
-#endif

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Gives archived SQL values, and those that people type, the meaning of their column's type. */
-#ifndef DR_ARCHIVE_ROWS_TYPED_PRIVATE_H
-#define DR_ARCHIVE_ROWS_TYPED_PRIVATE_H
+#pragma once
 
-#include "archive/rows.h"
+#include "archive/rows/rows.h"
 #include "base/charset.h"
 
 /* How the text or bytes of a column are read. */
@@ -106,5 +105,3 @@ void rows_typed_add_key(const struct rows_typed *value, struct dr_str *out);
 DR_MUST enum dr_code rows_literal_make(const struct rows_rule *rule, const struct dr_value *value,
                                        bool is_exact, struct dr_arena *a, struct rows_literal *out,
                                        struct dr_err *err);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Decides what a daemon's caller may send (README.md). Any thread; checks may read files. */
-#ifndef DR_CARE_ACCESS_ACCESS_H
-#define DR_CARE_ACCESS_ACCESS_H
+#pragma once
 
 #include "care/command_call.h"
 #include "engine/option.h"
@@ -36,5 +35,3 @@ DR_MUST enum dr_code dr_access_check_job(const struct dr_command_call *c, const 
 /* Records for health what callers below admin can still reach, as [{"what"}] in the document. */
 DR_MUST enum dr_code dr_access_record_open(const struct dr_serve *s, bool has_such_callers,
                                            struct dr_err *err);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the files of this folder share. The checks are for callers below admin. */
-#ifndef DR_CARE_ACCESS_ACCESS_PRIVATE_H
-#define DR_CARE_ACCESS_ACCESS_PRIVATE_H
+#pragma once
 
 #include "care/access/access.h"
 
@@ -18,5 +17,3 @@ DR_MUST enum dr_code access_check_file(const struct dr_command_call *c, const ch
 /* Refuses `what` if the configuration has named_stores_only. */
 DR_MUST enum dr_code access_check_unnamed(const struct dr_command_call *c, const char *what,
                                           struct dr_err *err);
-
-#endif

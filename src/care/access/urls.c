@@ -19,7 +19,7 @@
 #include "engine/operation/paths.h"
 #include "engine/queue/documents.h"
 #include "engine/subject/map.h"
-#include "store/connection/sqldb_url.h"
+#include "sql/db/sqldb_url.h"
 #include "store/sharded.h"
 
 enum { WHAT_BYTES = 256, URL_BYTES_MAX = 4096, PASSWD_BYTES = 4096 };

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Drafts files from what a database holds, and checks maps against it. These calls only read, and
  * block for the stores. Any thread. */
-#ifndef DR_CARE_DRAFT_DRAFT_H
-#define DR_CARE_DRAFT_DRAFT_H
+#pragma once
 
 #include "base/str.h"
 #include "engine/request/request.h"
@@ -31,5 +30,3 @@ struct dr_coverage_query {
  * "columns", "place"}]}; docs/drafts.md has the types. `text_out` gets the same for people. */
 DR_MUST enum dr_code dr_draft_check_maps(const struct dr_coverage_query *query, json_t **out,
                                          struct dr_str *text_out, struct dr_err *err);
-
-#endif

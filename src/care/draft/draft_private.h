@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the files of this folder share. Tables, columns and links are those of store/outline.h. */
-#ifndef DR_CARE_DRAFT_DRAFT_PRIVATE_H
-#define DR_CARE_DRAFT_DRAFT_PRIVATE_H
+/* What the files of this folder share. Tables, columns and links are those of sql/table/outline.h.
+ */
+#pragma once
 
 #include <string.h>
 
 #include "base/json_build.h"
 #include "care/draft/draft.h"
 #include "engine/subject/guess.h"
-#include "store/outline.h"
+#include "sql/table/outline.h"
 
 static inline const char *name_of(const json_t *table_or_column)
 {
@@ -100,5 +100,3 @@ bool draft_is_polymorphic(const json_t *table, const json_t *column);
 /* Why the column may name a person whom the marked map does not find; or NULL. */
 const struct draft_doubt *draft_doubt_about(const json_t *outline, const json_t *table,
                                             const json_t *column);
-
-#endif

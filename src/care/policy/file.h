@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The policy file. Reading it needs neither the queue nor a store. Any thread; a set does not
  * change after it is loaded. */
-#ifndef DR_CARE_POLICY_FILE_H
-#define DR_CARE_POLICY_FILE_H
+#pragma once
 
 #include "base/cron.h"
 #include "care/policy/policy.h"
@@ -45,5 +44,3 @@ void dr_policy_set_destroy(struct dr_policy_set *set);
 const struct dr_policy *dr_policy_find(const struct dr_policy_set *set, const char *name);
 /* The job, with its kind, for dr_job_prepare. It shares nothing with the policy. */
 DR_MUST enum dr_code dr_policy_job(const struct dr_policy *p, json_t **out, struct dr_err *err);
-
-#endif

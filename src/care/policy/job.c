@@ -6,10 +6,11 @@
 #include "base/named.h"
 #include "base/secret.h"
 #include "base/url.h"
+#include "base/words.h"
 #include "care/policy/policy_private.h"
 #include "engine/operation/job.h"
 #include "engine/operation/logins.h"
-#include "store/sql_table.h"
+#include "sql/table/table.h"
 
 enum { ENGINE_BYTES = 32 };
 
@@ -19,7 +20,7 @@ static bool has_any_key(const json_t *job, const char *keys)
     json_t *value;
     json_object_foreach((json_t *)job, key, value)
     {
-        if (dr_sql_is_listed(key, keys)) {
+        if (dr_is_listed(key, keys)) {
             return true;
         }
     }
@@ -35,8 +36,7 @@ static const struct dr_kind *fitting_kind(const json_t *job, const char *url)
     (void)snprintf(scheme, sizeof scheme, "%.*s", (int)strcspn(url, ":"), url);
     for (size_t i = 0; (kind = dr_kinds_at(i)) != NULL; i++) {
         const struct dr_kind_policy *fit = &kind->policy;
-        if (fit->engines == NULL ||
-            !dr_sql_is_listed(engine != NULL ? engine : scheme, fit->engines)) {
+        if (fit->engines == NULL || !dr_is_listed(engine != NULL ? engine : scheme, fit->engines)) {
             continue;
         }
         if (fit->keys != NULL && has_any_key(job, fit->keys)) {

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Retention policies, as the queue knows them. The command line and the API both call these, and
  * docs/policies.md describes the JSON. Any thread. Calls block for the queue, and ask no store. */
-#ifndef DR_CARE_POLICY_POLICY_H
-#define DR_CARE_POLICY_POLICY_H
+#pragma once
 
 #include "base/json.h"
 #include "base/str.h"
@@ -71,5 +70,3 @@ void dr_policy_metrics(struct dr_queue *q, struct dr_str *out);
  * approval, or whose plan has failed at `since` or later. */
 DR_MUST enum dr_code dr_policy_events(struct dr_queue *q, dr_wall_ms since, json_t **out,
                                       struct dr_err *err);
-
-#endif

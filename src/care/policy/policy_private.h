@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the files of this folder share. */
-#ifndef DR_CARE_POLICY_POLICY_PRIVATE_H
-#define DR_CARE_POLICY_POLICY_PRIVATE_H
+#pragma once
 
 #include <string.h>
 
@@ -209,5 +208,3 @@ DR_MUST enum dr_code dr_policy_watch_publish(struct policy_watch *w,
                                              const struct dr_policy_runner_config *c,
                                              struct dr_err *err);
 void dr_policy_watch_fini(struct policy_watch *w);
-
-#endif

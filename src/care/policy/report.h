@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the policies have done: the report for an auditor, and the figures of the page's charts.
  * docs/policy-report.md describes the JSON. Any thread. Calls block for the queue. */
-#ifndef DR_CARE_POLICY_REPORT_H
-#define DR_CARE_POLICY_REPORT_H
+#pragma once
 
 #include "care/policy/policy.h"
 
@@ -25,5 +24,3 @@ struct dr_policy_days_query {
 /* {"days": [{"day", "runs", "failed", "items", "backlog"}]}, the oldest first. */
 DR_MUST enum dr_code dr_policy_days(struct dr_queue *q, const struct dr_policy_days_query *query,
                                     json_t **out, struct dr_err *err);
-
-#endif

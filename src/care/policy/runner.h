@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Starts the runs of policies. A thread watches the file and the clock, and each plan has a thread
  * of its own. The operations are left to a pool. Any thread may call these. */
-#ifndef DR_CARE_POLICY_RUNNER_H
-#define DR_CARE_POLICY_RUNNER_H
+#pragma once
 
 #include <stdatomic.h>
 
@@ -91,5 +90,3 @@ struct dr_policy_progress {
 void dr_policy_runner_progress(struct dr_policy_runner *r, struct dr_policy_progress *out);
 /* Whether it is the operation of a policy on one of the set's stores. It does not block. */
 bool dr_policy_runner_has_op(struct dr_policy_runner *r, int64_t op_id);
-
-#endif

@@ -5,7 +5,7 @@
 
 #include "base/json_build.h"
 #include "care/policy/policy_private.h"
-#include "store/selection/age.h"
+#include "data/age.h"
 
 enum { RUNS_COMPARED = 30, PERIODS_MAX = 10000, COUNT_BYTES = 32 };
 enum { LATE_MS = 2 * DR_DAY_MS }; /* a day without a time or a zone is due up to so much later */

@@ -4,18 +4,19 @@
  * Pure. */
 #include "base/json_build.h"
 #include "base/url.h"
+#include "base/words.h"
 #include "care/policy/policy_private.h"
+#include "data/mongosh.h"
 #include "engine/request/age.h"
 #include "engine/request/parse.h"
-#include "store/selection/mongosh.h"
-#include "store/sql_table.h"
-#include "store/sql_text/sqlscan.h"
+#include "sql/table/table.h"
+#include "sql/text/sqlscan.h"
 
 static bool has_engine(const json_t *job, const char *engines)
 {
     const char *url = json_string_value(json_object_get(job, "store"));
     const char *engine = url != NULL ? dr_url_engine(url) : NULL;
-    return engine != NULL && dr_sql_is_listed(engine, engines);
+    return engine != NULL && dr_is_listed(engine, engines);
 }
 
 /* --- SQL expressions -------------------------------------------------------------------------- */
@@ -196,7 +197,7 @@ static bool is_key_wider(const char *key, const json_t *before, const json_t *af
                !begins_with(dialect_of(before), json_string_value(old), json_string_value(now));
     }
     for (size_t i = 0; i < sizeof rules / sizeof rules[0]; i++) {
-        if (dr_sql_is_listed(key, rules[i].keys)) {
+        if (dr_is_listed(key, rules[i].keys)) {
             return !rules[i].is_narrower(old, now);
         }
     }

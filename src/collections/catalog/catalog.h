@@ -9,8 +9,7 @@
  *
  * Where an entry is refused (wrong input, state changed since it was proposed), apply leaves the
  * state as it is and says why: validation here looks at replicated state only. */
-#ifndef DR_COLLECTIONS_CATALOG_CATALOG_H
-#define DR_COLLECTIONS_CATALOG_CATALOG_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -272,5 +271,3 @@ DR_MUST enum dr_code dr_route_all(const struct dr_collection_info *c, const stru
  * config first. */
 DR_MUST enum dr_code dr_catalog_write_files(const char *dir, const struct dr_catalog *before,
                                             const struct dr_catalog *after, struct dr_err *err);
-
-#endif

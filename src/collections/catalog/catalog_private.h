@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the files of this folder share: the shape of a state, drafts of collections, the frame of an
  * operation. Frozen things are never written again and may be read from any thread. */
-#ifndef DR_CATALOG_PRIVATE_H
-#define DR_CATALOG_PRIVATE_H
+#pragma once
 
 #include <stdatomic.h>
 
@@ -200,5 +199,3 @@ DR_MUST enum dr_code dr_entry_number(const json_t *body, const char *field, uint
                                      uint64_t max, uint64_t *out, struct dr_err *err);
 /* A request's body: an object; absent or null is an empty one. */
 DR_MUST enum dr_code dr_entry_check_body(const json_t *body, struct dr_err *err);
-
-#endif

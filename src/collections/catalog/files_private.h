@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The layout of DIR/collections, shared with the tests that check it after a crash. */
-#ifndef DR_COLLECTIONS_CATALOG_FILES_PRIVATE_H
-#define DR_COLLECTIONS_CATALOG_FILES_PRIVATE_H
+#pragma once
 
 #include "collections/catalog/catalog_private.h"
 
@@ -15,5 +14,3 @@ json_t *dr_files_render_mapping(const struct dr_collection_info *info);
 json_t *dr_files_render_config(const struct dr_collection_info *info);
 bool dr_files_is_config_equal(const json_t *a, const json_t *b);
 enum dr_code dr_files_load_json(const char *path, json_t **out, struct dr_err *err);
-
-#endif

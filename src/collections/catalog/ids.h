@@ -5,8 +5,7 @@
  * little-endian bytes: a number is u64 0, u64 id; a UUID is u64 1, u64 16 and its 16 bytes in RFC
  * 9562 order; a text is u64 2, u64 length and its bytes. It must never change. A
  * shard key never enters a hash. */
-#ifndef DR_COLLECTIONS_CATALOG_IDS_H
-#define DR_COLLECTIONS_CATALOG_IDS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -48,5 +47,3 @@ json_t *dr_point_id_to_json(const struct dr_point_id *id);
 
 uint64_t dr_siphash(const void *data, size_t bytes);
 uint64_t dr_point_hash(const struct dr_point_id *id);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A consistent-hash ring with 100 virtual nodes per shard. It depends only on the set of shard ids.
  * Immutable, so any thread may use it. */
-#ifndef DR_COLLECTIONS_CATALOG_RING_H
-#define DR_COLLECTIONS_CATALOG_RING_H
+#pragma once
 
 #include <stddef.h>
 #include <stdint.h>
@@ -22,5 +21,3 @@ uint32_t dr_ring_shard_count(const struct dr_ring *r);
 uint32_t dr_ring_owner(const struct dr_ring *r, uint64_t hash);
 /* Owners of many: owner[i] is dr_ring_owner of hash[i], but the waits for memory overlap. */
 void dr_ring_owners(const struct dr_ring *r, const uint64_t *hash, size_t count, uint32_t *owner);
-
-#endif

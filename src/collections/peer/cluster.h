@@ -2,8 +2,7 @@
 /* A peer of the catalog's cluster: its Raft node, its calls to other peers and its points. REST,
  * gRPC and the command line all use these functions, from any thread. A change blocks until it is
  * applied here or times out; a follower forwards it to the leader. */
-#ifndef DR_COLLECTIONS_PEER_CLUSTER_H
-#define DR_COLLECTIONS_PEER_CLUSTER_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -154,5 +153,3 @@ dr_cluster_verb dr_points_batch; /* {"operations": [{NAME: BODY}]} */
  * "join", "commit", "points/write", "points/read", ... DR_NOT_FOUND for another name. */
 void dr_cluster_internal(struct dr_cluster *c, const char *name, const json_t *body,
                          struct dr_cluster_reply *reply);
-
-#endif

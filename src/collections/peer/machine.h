@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The catalog as the state machine of a Raft node. */
-#ifndef DR_COLLECTIONS_PEER_MACHINE_H
-#define DR_COLLECTIONS_PEER_MACHINE_H
+#pragma once
 
 #include "collections/catalog/catalog.h"
 #include "raft/node.h"
@@ -15,5 +14,3 @@ DR_MUST enum dr_code dr_catalog_fsm_create(const struct dr_section *section, con
                                            struct dr_err *err);
 /* The newest state (dr_catalog_unref). Any thread; never waits for a change. */
 struct dr_catalog *dr_catalog_fsm_state(const struct dr_fsm *fsm);
-
-#endif

@@ -5,8 +5,7 @@
  * does nothing else), the keeper, which announces, joins, copies shards and clears away files,
  * and the repairer, which compares replicas. Only order_lock is held across a call to a peer.
  * Others: shards.lock for moments only; one shard's lock, under it the pool's. */
-#ifndef DR_COLLECTIONS_PEER_PEER_H
-#define DR_COLLECTIONS_PEER_PEER_H
+#pragma once
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -17,7 +16,7 @@
 #include "base/str.h"
 #include "collections/peer/cluster.h"
 #include "collections/points/shards.h"
-#include "store/http.h"
+#include "net/http/http.h"
 
 enum {
     PEER_ANSWER_BYTES_MAX = 64 * 1024 * 1024,
@@ -283,5 +282,3 @@ json_t *dr_shape_collection_cluster(struct dr_cluster *c, const struct dr_collec
 /* A schema is the name of a type, or an object with "type" and parameters. NULL: neither. */
 const char *dr_shape_index_type(const json_t *schema);
 json_t *dr_shape_payload_schema(const struct dr_collection_info *info);
-
-#endif

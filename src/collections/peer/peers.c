@@ -2,7 +2,7 @@
 /* Calls other peers: POST {uri}/internal/{name} with the peer token, and JSON both ways.
  *
  * The result is {"class", "message", "result"}, so the error class is never guessed from an HTTP
- * status. A store/http handle serves one thread at a time. Callers borrow one, and the next caller
+ * status. A net/http handle serves one thread at a time. Callers borrow one, and the next caller
  * reuses its open connections. */
 #include <assert.h>
 #include <inttypes.h>

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Routing, writing, reading and copying points across peers. For collections/ only. */
-#ifndef DR_COLLECTIONS_POINTS_POINTS_H
-#define DR_COLLECTIONS_POINTS_POINTS_H
+#pragma once
 
 #include "collections/peer/peer.h"
 
@@ -198,5 +197,3 @@ bool dr_transfer_heal(struct dr_cluster *c, const struct dr_catalog *cat);
  * are in use, so look again. */
 bool dr_transfer_tidy(struct dr_cluster *c, const struct dr_catalog *before,
                       const struct dr_catalog *now);
-
-#endif

@@ -14,7 +14,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "collections/peer/peer.h"
-#include "store/connection/sqldb_url.h"
+#include "sql/db/sqldb_url.h"
 
 enum {
     CONNECTIONS_MAX = 8,

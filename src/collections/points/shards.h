@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The points of the shards on this peer, in SQLite files or in a database. For collections/ only.
  */
-#ifndef DR_COLLECTIONS_POINTS_SHARDS_H
-#define DR_COLLECTIONS_POINTS_SHARDS_H
+#pragma once
 
 #include <pthread.h>
 
@@ -10,7 +9,7 @@
 #include "base/sql.h"
 #include "collections/catalog/catalog.h"
 #include "obs/log.h"
-#include "store/connection/sqldb.h"
+#include "sql/db/sqldb.h"
 
 /* The points of one shard: a table in the peer's store. A version is a hybrid clock: of two writes
  * of an id the one with the higher version stays, whatever order they come in; deletions are kept
@@ -204,5 +203,3 @@ bool dr_sql_pool_is_used(const char *dir); /* have this peer's points been put i
 /* The name of a shard's table. */
 enum { SHARD_TABLE_BYTES = 64 };
 void dr_shard_table_name(const char *uuid, uint32_t shard_id, char buf[SHARD_TABLE_BYTES]);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the files that write points share. */
-#ifndef DR_COLLECTIONS_POINTS_WRITE_PRIVATE_H
-#define DR_COLLECTIONS_POINTS_WRITE_PRIVATE_H
+#pragma once
 
 #include "collections/points/points.h"
 
@@ -58,5 +57,3 @@ struct write_round {
 enum dr_code dr_write_send(struct write_round *round, uint64_t timeout_ms, struct dr_err *err);
 /* Records the replicas as Dead that missed what another has confirmed, and marks the part stale. */
 enum dr_code dr_write_record_failures(struct write_round *round, struct dr_err *err);
-
-#endif

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "archive/keys.h"
+#include "archive/keys/keys.h"
 #include "base/array.h"
 #include "base/json_build.h"
 #include "engine/custody/mark.h"

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Compares all archives in buckets with the queue, by listings and without reading them. Blocks.
  * Any thread. */
-#ifndef DR_ENGINE_CUSTODY_CENSUS_H
-#define DR_ENGINE_CUSTODY_CENSUS_H
+#pragma once
 
 #include "archive/overview.h"
 #include "engine/custody/custody.h"
@@ -36,5 +35,3 @@ struct dr_census_entry *dr_census_find(const struct dr_census *c, int64_t op_id)
 /* How many of its files are missing or short. */
 uint64_t dr_census_losses(const struct dr_census_entry *e);
 void dr_census_note_failure(struct dr_census *c, const char *url, const struct dr_err *why);
-
-#endif

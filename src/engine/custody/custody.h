@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Ties archives to the queue: where they are, their manifests, and their expiry. Any thread. Calls
  * that take a queue which is not const block. */
-#ifndef DR_ENGINE_CUSTODY_CUSTODY_H
-#define DR_ENGINE_CUSTODY_CUSTODY_H
+#pragma once
 
 #include "archive/archive.h"
 #include "engine/queue/queue.h"
@@ -80,5 +79,3 @@ struct dr_clock_watch { /* zeroed at first */
 /* False after the wall clock has jumped ahead by an hour or more, until it is set back or has kept
  * the new time for a day. Pure. */
 bool dr_custody_trusts_clock(struct dr_clock_watch *watch, dr_wall_ms wall, dr_mono_ms mono);
-
-#endif

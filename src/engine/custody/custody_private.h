@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the files of this folder share. */
-#ifndef DR_ENGINE_CUSTODY_CUSTODY_PRIVATE_H
-#define DR_ENGINE_CUSTODY_CUSTODY_PRIVATE_H
+#pragma once
 
 #include "engine/custody/custody.h"
 
@@ -27,5 +26,3 @@ DR_MUST enum dr_code custody_open_job(const struct dr_archive_place *place, json
 /* Returns f->error or `stored`. */
 const char *custody_seal_error(const struct dr_lease *l, const struct dr_finish *f,
                                char stored[DR_REASON_BYTES]);
-
-#endif

@@ -2,7 +2,7 @@
 /* Decides when an archive expires, and removes it. Any thread. */
 #include "engine/custody/custody_private.h"
 
-#include "archive/keys.h"
+#include "archive/keys/keys.h"
 #include "base/fault.h"
 #include "engine/custody/inventory.h"
 #include "engine/custody/keys.h"

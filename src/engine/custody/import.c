@@ -13,7 +13,7 @@
 
 #include "archive/bare.h"
 #include "archive/copy.h"
-#include "archive/remote.h"
+#include "archive/remote/remote.h"
 #include "base/fault.h"
 #include "base/file.h"
 #include "base/json_build.h"

@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Makes archives known to a queue from their manifests. Any process, any thread, also beside the
  * owner. Blocks while it copies and reads them. It connects to no store. */
-#ifndef DR_ENGINE_CUSTODY_IMPORT_H
-#define DR_ENGINE_CUSTODY_IMPORT_H
+#pragma once
 
-#include "archive/remote.h"
+#include "archive/remote/remote.h"
 #include "engine/custody/custody.h"
 
 struct dr_import {
@@ -32,5 +31,3 @@ DR_MUST enum dr_code dr_custody_adopt(struct dr_queue *q, const char *archive_ur
  * `unreachable`. Only the first few places have their op_id; it is 0 in the others. */
 DR_MUST enum dr_code dr_custody_each_lost(struct dr_queue *q, const json_t *unreachable,
                                           dr_remote_visit visit, void *arg, struct dr_err *err);
-
-#endif

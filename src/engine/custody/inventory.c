@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "archive/remote.h"
+#include "archive/remote/remote.h"
 #include "engine/queue/archives.h"
 
 enum { STEPS_PER_PAGE = 256 };

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Compares an operation's archive with what the queue and the manifest say about it. Changes
  * nothing, so it may run beside the owner. Blocks. Any thread. */
-#ifndef DR_ENGINE_CUSTODY_INVENTORY_H
-#define DR_ENGINE_CUSTODY_INVENTORY_H
+#pragma once
 
 #include "archive/manifest.h"
 #include "engine/custody/custody.h"
@@ -32,5 +31,3 @@ DR_MUST enum dr_code dr_inventory_check(const struct dr_inventory *v,
                                         const struct dr_archive_object *expected,
                                         struct dr_archive_portion *portion,
                                         struct dr_archive_summary *summary_out, struct dr_err *err);
-
-#endif

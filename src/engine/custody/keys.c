@@ -2,7 +2,7 @@
 /* Visits the data keys of a queue's operations. No state; any thread. */
 #include "engine/custody/keys.h"
 
-#include "archive/remote.h"
+#include "archive/remote/remote.h"
 #include "base/fault.h"
 #include "base/json_build.h"
 #include "engine/custody/custody.h"

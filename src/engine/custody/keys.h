@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Lists and changes who can open the encrypted operations of a queue. Any process; calls block. */
-#ifndef DR_ENGINE_CUSTODY_KEYS_H
-#define DR_ENGINE_CUSTODY_KEYS_H
+#pragma once
 
-#include "archive/keys.h"
+#include "archive/keys/keys.h"
 #include "engine/custody/custody.h"
 
 /* An object that maps each key's id to the number of operations that it opens. Those whose data
@@ -29,5 +28,3 @@ DR_MUST enum dr_code dr_custody_reseal(struct dr_queue *q, struct dr_resealing *
  * is left. That document is {"at": MS, "operations": [ID]}, or does not exist. */
 DR_MUST enum dr_code dr_custody_remove_old_keys(struct dr_queue *q, const struct dr_expiry *expiry,
                                                 struct dr_err *err);
-
-#endif

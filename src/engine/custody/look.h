@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Looking into archives: what the command line and the API both show. Calls block; any thread. */
-#ifndef DR_ENGINE_CUSTODY_LOOK_H
-#define DR_ENGINE_CUSTODY_LOOK_H
+#pragma once
 
 #include "archive/bare.h"
-#include "archive/rows.h"
+#include "archive/rows/rows.h"
 #include "engine/custody/custody.h"
 
 /* Opens an operation's archive, without the rows of erased people. DR_REFUSED if it has expired, or
@@ -76,5 +75,3 @@ DR_MUST enum dr_code dr_look_find(struct dr_queue *q, const struct dr_look *look
 DR_MUST enum dr_code dr_look_find_bare(struct dr_queue *q, const struct dr_bare_archives *list,
                                        const struct dr_look *look, json_t **out,
                                        struct dr_err *err);
-
-#endif

@@ -3,8 +3,7 @@
  * that the state leaves beside its archives (README.md). Any process, any thread. Blocks.
  *
  * A restored state is not an error: its operations are paused, so read them again afterwards. */
-#ifndef DR_ENGINE_CUSTODY_MARK_H
-#define DR_ENGINE_CUSTODY_MARK_H
+#pragma once
 
 #include "engine/queue/queue.h"
 
@@ -34,5 +33,3 @@ void dr_custody_leave_mark(struct dr_queue *q);
 /* dr_queue_wish for a person, with whichever of these two it needs. */
 DR_MUST enum dr_code dr_custody_wish(struct dr_queue *q, int64_t op_id, enum dr_wish wish,
                                      const char *by, const char *reason, struct dr_err *err);
-
-#endif

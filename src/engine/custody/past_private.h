@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* An operation as its archive tells it, for an import. Only reads; one thread per struct. */
-#ifndef DR_ENGINE_CUSTODY_PAST_PRIVATE_H
-#define DR_ENGINE_CUSTODY_PAST_PRIVATE_H
+#pragma once
 
 #include "archive/manifest.h"
 #include "engine/queue/import.h"
@@ -38,5 +37,3 @@ enum dr_code custody_past_refuse(const struct custody_past *p, const char *membe
 const char *custody_text(const json_t *object, const char *key);
 /* A member's number, held between 0 and a limit that keeps sums from overflowing. */
 uint64_t custody_count(const json_t *object, const char *key);
-
-#endif

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "archive/remote.h"
+#include "archive/remote/remote.h"
 #include "base/array.h"
 #include "engine/custody/inventory.h"
 #include "engine/custody/secrecy.h"

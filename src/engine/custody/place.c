@@ -2,7 +2,7 @@
 /* Says where the archives of a queue's operations are. Any thread. */
 #include "engine/custody/custody.h"
 
-#include "archive/remote.h"
+#include "archive/remote/remote.h"
 #include "base/str.h"
 
 struct dr_repository dr_custody_repository(const struct dr_queue *q)

@@ -4,7 +4,7 @@
 #include <pthread.h>
 #include <string.h>
 
-#include "archive/remote.h"
+#include "archive/remote/remote.h"
 #include "base/fault.h"
 #include "base/json_build.h"
 #include "base/secret.h"

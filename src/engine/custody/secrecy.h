@@ -6,10 +6,9 @@
  *
  * An erasure and its children are *private*. They are encrypted even without a key file, and their
  * whole job, their summary, every command and every error are sealed. Calls block; any thread. */
-#ifndef DR_ENGINE_CUSTODY_SECRECY_H
-#define DR_ENGINE_CUSTODY_SECRECY_H
+#pragma once
 
-#include "archive/keys.h"
+#include "archive/keys/keys.h"
 #include "engine/queue/import.h"
 
 /* --- planning and storing --------------------------------------------------------------------- */
@@ -80,5 +79,3 @@ void dr_secrecy_reveal(struct dr_queue *q, int64_t op_id, char error[DR_REASON_B
 const char *dr_secrecy_public_error(const char *op_uid, enum dr_code code, const char *message);
 /* For alerts and other texts that are sent or stored: a sentence in place of a sealed one. Pure. */
 const char *dr_secrecy_conceal(const char *error);
-
-#endif

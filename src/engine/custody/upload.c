@@ -2,7 +2,7 @@
 /* Changes the recorded place of an archive: into a bucket, and out of it when it expires.
  * Any thread. */
 #include "archive/copy.h"
-#include "archive/remote.h"
+#include "archive/remote/remote.h"
 #include "engine/custody/custody_private.h"
 #include "engine/queue/archives.h"
 

@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "archive/keys.h"
+#include "archive/keys/keys.h"
 #include "base/fault.h"
 #include "base/json_build.h"
 #include "engine/custody/custody.h"

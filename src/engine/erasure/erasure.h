@@ -52,8 +52,7 @@
  * - needs_parent: `match` is a foreign key to a row that is deleted.
  *
  * Values are the texts of archive/cell.h. An ObjectId is its 24 digits, and a UUID has hyphens. */
-#ifndef DR_ENGINE_ERASURE_ERASURE_H
-#define DR_ENGINE_ERASURE_ERASURE_H
+#pragma once
 
 #include "engine/queue/erasures.h"
 
@@ -155,5 +154,3 @@ DR_MUST enum dr_code dr_erasure_redact(struct dr_queue *q, struct dr_err *err);
  * back. DR_REFUSED says why it cannot. May be repeated. */
 DR_MUST enum dr_code dr_erasure_finalize(struct dr_queue *q, int64_t op_id, const char *by,
                                          struct dr_err *err);
-
-#endif

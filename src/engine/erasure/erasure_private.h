@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Marks: the hashes and places of erasures in memory, and what recognises an item by them. One
  * thread per struct. */
-#ifndef DR_ENGINE_ERASURE_ERASURE_PRIVATE_H
-#define DR_ENGINE_ERASURE_ERASURE_PRIVATE_H
+#pragma once
 
-#include "archive/rows.h"
+#include "archive/rows/rows.h"
 #include "base/str.h"
 #include "engine/erasure/erasure.h"
 
@@ -169,5 +168,3 @@ DR_MUST enum dr_code erasure_add_stranded(struct dr_queue *q, const struct dr_er
 
 DR_MUST enum dr_code erasure_expire_emptied(struct dr_queue *q, struct erasure_marks *marks,
                                             const char *by, struct dr_err *err);
-
-#endif

@@ -7,10 +7,9 @@
  *   it fits, but its key is not on record            a new person with the same address
  *   it does not fit, but its key is on record        a new person with the same id
  * What a new person has is not an identifier of the erased one any more. */
-#ifndef DR_ENGINE_ERASURE_RECALL_H
-#define DR_ENGINE_ERASURE_RECALL_H
+#pragma once
 
-#include "archive/rows.h"
+#include "archive/rows/rows.h"
 #include "engine/queue/queue.h"
 
 struct dr_recall;
@@ -46,5 +45,3 @@ bool dr_recall_is_empty(const struct dr_recall *r); /* accepts NULL */
  * "table" as a place does, and "columns". Several values are joined by line breaks. */
 DR_MUST enum dr_code dr_recall_pick(struct dr_recall *r, const json_t *at, bool is_shared,
                                     json_t *values, json_t *picked, struct dr_err *err);
-
-#endif

@@ -8,12 +8,12 @@
 
 #include "base/date.h"
 #include "base/json_build.h"
+#include "data/document.h"
 #include "engine/custody/look.h"
 #include "engine/erasure/erasure_private.h"
 #include "engine/queue/marks.h"
 #include "engine/queue/policies.h"
 #include "engine/step/step.h"
-#include "store/values/document.h"
 
 enum { NAME_BYTES = 32, DIGEST_BYTES = 16, LISTED_BYTES_MAX = 200 };
 

@@ -2,10 +2,9 @@
 /* Keeps erased people out of what older archives give. An item is left out if it is at a place of
  * an erasure that deletes or masks, and was archived before that erasure was done. Calls block; any
  * thread. */
-#ifndef DR_ENGINE_ERASURE_SIEVE_H
-#define DR_ENGINE_ERASURE_SIEVE_H
+#pragma once
 
-#include "archive/rows.h"
+#include "archive/rows/rows.h"
 #include "engine/queue/queue.h"
 #include "engine/undo/choice.h"
 
@@ -33,5 +32,3 @@ DR_MUST enum dr_code dr_erasure_warn(const struct dr_step_env *env, const struct
                                      struct dr_err *err);
 /* Clears those mentions in the documents of env->batch. The SQL loader does so for rows. */
 DR_MUST enum dr_code dr_erasure_clear_documents(const struct dr_step_env *env, struct dr_err *err);
-
-#endif

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "archive/remote.h"
+#include "archive/remote/remote.h"
 #include "base/json_build.h"
 #include "engine/custody/mark.h"
 #include "engine/legal/legal_private.h"

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The checks behind legal holds: counts around each operation, and for health. Any thread. All
  * calls block. */
-#ifndef DR_ENGINE_LEGAL_COUNTS_H
-#define DR_ENGINE_LEGAL_COUNTS_H
+#pragma once
 
 #include "engine/legal/legal_hold.h"
 
@@ -20,5 +19,3 @@ DR_MUST enum dr_code dr_legal_count_after(struct dr_queue *q, const struct dr_le
  * gives what was counted last. */
 DR_MUST enum dr_code dr_legal_recount(struct dr_queue *q, bool asks_stores, json_t **out,
                                       struct dr_err *err);
-
-#endif

@@ -9,8 +9,7 @@
  *
  * Times are UTC texts. The last three are null while it is active. store/legal_hold.h describes the
  * selection. */
-#ifndef DR_ENGINE_LEGAL_LEGAL_HOLD_H
-#define DR_ENGINE_LEGAL_LEGAL_HOLD_H
+#pragma once
 
 #include "engine/queue/queue.h"
 #include "store/legal_hold.h"
@@ -71,5 +70,3 @@ DR_MUST enum dr_code dr_legal_hold_guard_expiry(struct dr_queue *q, const struct
  * or until then as its plan has. */
 DR_MUST enum dr_code dr_legal_hold_count_left(struct dr_queue *q, int64_t op_id, uint64_t *out,
                                               struct dr_err *err);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the files of engine/legal share. */
-#ifndef DR_ENGINE_LEGAL_LEGAL_PRIVATE_H
-#define DR_ENGINE_LEGAL_LEGAL_PRIVATE_H
+#pragma once
 
 #include "engine/legal/legal_hold.h"
 #include "engine/queue/legal_holds.h"
@@ -25,5 +24,3 @@ DR_MUST enum dr_code legal_holds_on(struct dr_queue *q, const char *url, const c
  */
 DR_MUST enum dr_code legal_compare(struct dr_queue *q, bool is_forced, const char *confirmed,
                                    int64_t *version_out, struct dr_err *err);
-
-#endif

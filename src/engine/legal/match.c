@@ -6,17 +6,18 @@
 #include "base/json_build.h"
 #include "base/named.h"
 #include "base/url.h"
+#include "base/words.h"
 #include "engine/legal/legal_private.h"
 #include "engine/undo/address.h"
+#include "sql/table/table.h"
 #include "store/sharded.h"
-#include "store/sql_table.h"
 
 enum { WHEN_BYTES = 40, REDIS_PORT = 6379 };
 
 static bool has_engine(const char *url, const char *engines)
 {
     const char *engine = dr_url_engine(url);
-    return engine != NULL && dr_sql_is_listed(engine, engines);
+    return engine != NULL && dr_is_listed(engine, engines);
 }
 
 static bool is_catalog(const char *url)

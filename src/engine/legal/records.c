@@ -6,11 +6,11 @@
 #include "base/backoff.h"
 #include "base/json_build.h"
 #include "base/url.h"
+#include "data/mongosh.h"
 #include "engine/legal/legal_private.h"
 #include "engine/operation/logins.h"
 #include "engine/operation/paths.h"
 #include "obs/log.h"
-#include "store/selection/mongosh.h"
 
 enum {
     NAME_BYTES_MAX = 100,

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Says in fields why an operation is not moving. */
-#ifndef DR_ENGINE_OPERATION_CAUSE_H
-#define DR_ENGINE_OPERATION_CAUSE_H
+#pragma once
 
 #include "engine/queue/queue.h"
 
@@ -9,5 +8,3 @@
  * any thread. */
 DR_MUST enum dr_code dr_cause_add_json(struct dr_queue *q, const struct dr_op *op, json_t *object,
                                        struct dr_err *err);
-
-#endif

@@ -2,8 +2,7 @@
 /* Certificates: what an operation deleted, as counts, for whoever asked for the deletion. They are
  * the documents certificates/op-N.json and, in a data folder, .html (engine/queue/documents.h).
  * They outlive the archive. Any thread; blocks. */
-#ifndef DR_ENGINE_OPERATION_CERTIFICATE_H
-#define DR_ENGINE_OPERATION_CERTIFICATE_H
+#pragma once
 
 #include "base/json.h"
 #include "base/str.h"
@@ -37,5 +36,3 @@ bool dr_certificate_print(struct dr_queue *q, int64_t op_id, struct dr_str *out)
  * NULL without such a certificate. Release it with json_decref. */
 json_t *dr_certificate_verdict(struct dr_queue *q, int64_t op_id);
 void dr_certificate_print_verdict(json_t *verdict, struct dr_str *out);
-
-#endif

@@ -16,7 +16,7 @@
 #include "engine/queue/children.h"
 #include "engine/step/step.h"
 #include "engine/undo/address.h"
-#include "store/connection/sqldb_catalog.h"
+#include "sql/db/sqldb_catalog.h"
 
 #define JOB_KEY "child"
 #define REPEAT_KEY "repeats"

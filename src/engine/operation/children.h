@@ -3,8 +3,7 @@
  *
  * The parent's kind adds them in its `plan`, and its runner hands them to dr_child_batch. The job
  * is planned when its stage is reached, so it sees what earlier stages have done. */
-#ifndef DR_ENGINE_OPERATION_CHILDREN_H
-#define DR_ENGINE_OPERATION_CHILDREN_H
+#pragma once
 
 #include "engine/operation/job.h"
 
@@ -40,5 +39,3 @@ json_t *dr_child_repeated_job(const struct dr_lease *lease);
 DR_MUST enum dr_code dr_child_batch(const struct dr_context *context, const struct dr_step_env *env,
                                     struct dr_lease *lease, struct dr_step_report *report,
                                     json_t **summary_out, struct dr_err *err);
-
-#endif

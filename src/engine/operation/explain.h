@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What an operation does now, why not faster, and what comes next, in sentences. */
-#ifndef DR_ENGINE_OPERATION_EXPLAIN_H
-#define DR_ENGINE_OPERATION_EXPLAIN_H
+#pragma once
 
 #include "base/err.h"
 #include "base/json.h"
@@ -15,5 +14,3 @@ DR_MUST enum dr_code dr_explain_op(struct dr_queue *q, const struct dr_op *op, s
  * "can_undo"}, with the fields of cause.h. */
 DR_MUST enum dr_code dr_explain_op_json(struct dr_queue *q, const struct dr_op *op, json_t **out,
                                         struct dr_err *err);
-
-#endif

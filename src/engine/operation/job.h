@@ -2,8 +2,7 @@
 /* The way from a job's JSON to a stored plan, the same for the command line and the API: parse,
  * guard, survey, plan, put. Up to the put nothing is written anywhere. A struct dr_prepared belongs
  * to one thread; any thread may have one. */
-#ifndef DR_ENGINE_OPERATION_JOB_H
-#define DR_ENGINE_OPERATION_JOB_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -71,5 +70,3 @@ DR_MUST enum dr_code dr_job_find(struct dr_queue *q, const char *key, const json
 /* The summary stored with an operation, or NULL if it has none. Release with json_decref. */
 DR_MUST enum dr_code dr_job_read_summary(struct dr_queue *q, int64_t op_id, json_t **out,
                                          struct dr_err *err);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The URLs of a job: names of stores in their place, and passwords in them (base/named.h). Only the
  * keys that hold URLs are read, never a filter or an expression. Any thread. */
-#ifndef DR_ENGINE_OPERATION_LOGINS_H
-#define DR_ENGINE_OPERATION_LOGINS_H
+#pragma once
 
 #include "engine/queue/queue.h"
 #include "engine/request/request.h"
@@ -21,5 +20,3 @@ bool dr_logins_are_in(const json_t *job, const char *text);
 
 /* Overwrites the passwords of the operations that will not connect again. Blocks. */
 void dr_logins_wipe_unneeded(struct dr_queue *q);
-
-#endif

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "archive/remote.h"
+#include "archive/remote/remote.h"
 #include "base/fault.h"
 #include "base/json_build.h"
 #include "base/named.h"

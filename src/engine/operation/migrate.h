@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Carries a data folder into shared state and a bucket: `drover state migrate`. Blocks. */
-#ifndef DR_ENGINE_OPERATION_MIGRATE_H
-#define DR_ENGINE_OPERATION_MIGRATE_H
+#pragma once
 
 #include "engine/queue/queue.h"
 
@@ -18,5 +17,3 @@ struct dr_migration {
  * "was_complete", "dry_run", and "needs_login": the stores that no daemon could log in to with this
  * configuration. Release it with json_decref. */
 DR_MUST enum dr_code dr_migrate(const struct dr_migration *m, json_t **out, struct dr_err *err);
-
-#endif

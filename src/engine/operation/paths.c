@@ -10,7 +10,7 @@
 #include "base/named.h"
 #include "base/text.h"
 #include "engine/option.h"
-#include "store/connection/sqldb.h"
+#include "sql/db/sqldb.h"
 
 static const char sqlite_scheme[] = "sqlite:";
 

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* File names in a job. A daemon or a later run has another working directory, where a relative name
  * could mean another database. Any thread. */
-#ifndef DR_ENGINE_OPERATION_PATHS_H
-#define DR_ENGINE_OPERATION_PATHS_H
+#pragma once
 
 #include "base/json.h"
 
@@ -13,5 +12,3 @@ bool dr_url_is_relative(const char *url);
 DR_MUST enum dr_code dr_job_resolve_paths(json_t *job, struct dr_err *err);
 /* The same for the nodes that the job's kind takes as options. The nodes keep their names. */
 DR_MUST enum dr_code dr_job_resolve_node_paths(json_t *job, struct dr_err *err);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Where a call failed. Exit codes and HTTP statuses depend on both this and the result code. */
-#ifndef DR_ENGINE_OPERATION_PLACE_H
-#define DR_ENGINE_OPERATION_PLACE_H
+#pragma once
 
 enum dr_place {
     DR_AT_NOTHING, /* arguments, the job, pure code */
@@ -9,5 +8,3 @@ enum dr_place {
     DR_AT_STORE,   /* the database */
     DR_AT_ARCHIVE, /* segment files in the data folder */
 };
-
-#endif

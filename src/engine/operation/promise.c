@@ -5,7 +5,7 @@
 
 #include <inttypes.h>
 
-#include "archive/remote.h"
+#include "archive/remote/remote.h"
 #include "engine/custody/secrecy.h"
 #include "engine/plan/builder.h"
 #include "engine/request/slices.h"

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Checks the undo that a new plan promises against its store. */
-#ifndef DR_ENGINE_OPERATION_PROMISE_H
-#define DR_ENGINE_OPERATION_PROMISE_H
+#pragma once
 
 #include "engine/queue/queue.h"
 
@@ -13,5 +12,3 @@ DR_MUST enum dr_code dr_promise_check(struct dr_plan *p, struct dr_store *store,
  * may be NULL. */
 DR_MUST enum dr_code dr_promise_bucket(struct dr_queue *q, struct dr_plan *p, const char *url,
                                        const char **url_out, struct dr_err *err);
-
-#endif

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Shows some of the items that a plan selects. Only reads. Runs on the planning thread. */
-#ifndef DR_ENGINE_OPERATION_SAMPLE_H
-#define DR_ENGINE_OPERATION_SAMPLE_H
+#pragma once
 
-#include "archive/rows.h"
+#include "archive/rows/rows.h"
 #include "engine/operation/job.h"
 
 enum { DR_SAMPLE_ROWS_MAX = 1000, DR_SAMPLE_MS_MAX = 10 * 1000 };
@@ -31,5 +30,3 @@ DR_MUST enum dr_code dr_sample_add_batch(struct dr_sample *s, const struct dr_ba
 /* Adds from the reader's current selection. */
 DR_MUST enum dr_code dr_sample_add_rows(struct dr_sample *s, struct dr_rows *rows,
                                         struct dr_err *err);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What an operation selected and why, from its stored job. Any thread. Blocks for one read. */
-#ifndef DR_ENGINE_OPERATION_SELECTION_H
-#define DR_ENGINE_OPERATION_SELECTION_H
+#pragma once
 
 #include "base/json.h"
 #include "base/str.h"
@@ -14,5 +13,3 @@ json_t *dr_selection_json(struct dr_queue *q, const struct dr_op *op);
 json_t *dr_selection_of_job(const struct dr_kind *kind, const json_t *job);
 /* The same as lines for a terminal. A failure sticks in `out`. */
 void dr_selection_print(struct dr_queue *q, const struct dr_op *op, struct dr_str *out);
-
-#endif

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "archive/keys.h"
+#include "archive/keys/keys.h"
 #include "base/named.h"
 #include "engine/operation/cause.h"
 #include "engine/operation/certificate.h"

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* How operations and steps look, as JSON and for people. Any thread. */
-#ifndef DR_ENGINE_OPERATION_SHOW_H
-#define DR_ENGINE_OPERATION_SHOW_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -43,5 +42,3 @@ enum { DR_SHOW_COUNTS_BYTES = 256 };
 const char *dr_show_undo_counts(const struct dr_op *op, char buf[DR_SHOW_COUNTS_BYTES]);
 /* What to do about a rollback that left misfits or damage. One line, without its end. */
 void dr_show_incomplete(const struct dr_op *op, struct dr_str *out);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The space that an operation frees inside its tables. It is an estimate: each erased row counts
  * as the table's average when the plan was made. Any thread. */
-#ifndef DR_ENGINE_OPERATION_SPACE_H
-#define DR_ENGINE_OPERATION_SPACE_H
+#pragma once
 
 #include "engine/plan/plan.h"
 #include "engine/queue/queue.h"
@@ -16,5 +15,3 @@ json_t *dr_space_json(const json_t *summary, const struct dr_op *op);
 /* The same as a line after `label`, or nothing. */
 void dr_space_print(const json_t *summary, const struct dr_op *op, const char *label,
                     struct dr_str *out);
-
-#endif

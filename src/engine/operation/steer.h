@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tuning, paging and approval of stored operations, for the command line and the API. Any thread;
  * the queue handle may be shared. */
-#ifndef DR_ENGINE_OPERATION_STEER_H
-#define DR_ENGINE_OPERATION_STEER_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -47,5 +46,3 @@ DR_MUST enum dr_code dr_each_step(struct dr_queue *q, int64_t op_id, enum dr_ste
                                   enum dr_code (*each)(void *arg, const struct dr_step *step,
                                                        bool *more, struct dr_err *err),
                                   void *arg, struct dr_err *err);
-
-#endif

@@ -7,8 +7,7 @@
  *
  * Running out of memory sticks in `is_short` and fails dr_plan_make, so that a planner need not
  * check each call. */
-#ifndef DR_ENGINE_PLAN_BUILDER_H
-#define DR_ENGINE_PLAN_BUILDER_H
+#pragma once
 
 #include "engine/plan/plan.h"
 #include "store/command.h"
@@ -144,5 +143,3 @@ const char *dr_plan_command_text(struct dr_plan *p, const struct dr_store_comman
 void *dr_plan_alloc(struct dr_plan *p, size_t bytes);
 /* Makes room for one more item in an array that began as NULL; NULL when memory is short. */
 void *dr_plan_grow(struct dr_plan *p, void *array, size_t count, size_t item_bytes);
-
-#endif

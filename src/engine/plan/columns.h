@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Prints text in columns. Names come from stores, so control characters are replaced before they
  * reach a terminal. Widths count characters, not bytes. */
-#ifndef DR_ENGINE_PLAN_COLUMNS_H
-#define DR_ENGINE_PLAN_COLUMNS_H
+#pragma once
 
 #include "base/str.h"
 #include "store/store.h"
@@ -26,5 +25,3 @@ size_t dr_print_width(const char *text);
 void dr_print_count(struct dr_str *out, uint64_t n); /* "1,234" */
 /* A bound as 12 or (12, "a"). */
 void dr_print_bound(const struct dr_bound *b, const char *open_end, struct dr_str *out);
-
-#endif

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "engine/plan/walk.h"
-#include "store/sql_guard.h"
+#include "sql/table/guard.h"
 
 const char *dr_plan_short_name(const struct dr_plan *p, const struct dr_collection *c)
 {

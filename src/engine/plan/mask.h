@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the kinds that mask have in common (store/values/mask.h). Pure. */
-#ifndef DR_ENGINE_PLAN_MASK_H
-#define DR_ENGINE_PLAN_MASK_H
+/* What the kinds that mask have in common (store/mask.h). Pure. */
+#pragma once
 
 #include "engine/option.h"
 #include "engine/plan/builder.h"
-#include "store/values/mask.h"
+#include "store/mask.h"
 
 /* clang-format off */
 #define DR_OPTION_MASK \
@@ -22,5 +21,3 @@ DR_MUST enum dr_code dr_request_read_mask(struct dr_jr *jr, struct dr_request *r
                                           struct dr_err *err);
 /* Adds the masks to the plan's scope. */
 void dr_plan_tell_masks(struct dr_plan *p, const struct dr_masks *masks);
-
-#endif

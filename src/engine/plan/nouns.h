@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the users of a store call a collection and its items. Pure. */
-#ifndef DR_ENGINE_PLAN_NOUNS_H
-#define DR_ENGINE_PLAN_NOUNS_H
+#pragma once
 
 struct dr_nouns {
     const char *collection; /* "table" */
@@ -11,5 +10,3 @@ struct dr_nouns {
 
 /* General words for an unknown store, or for NULL. */
 const struct dr_nouns *dr_nouns_of(const char *store_url);
-
-#endif

@@ -4,8 +4,7 @@
  * A plan lists every step with strategy, efficiency, estimate, order and undo, and is what a dry
  * run prints. Steps come from an iterator so that a plan of a million steps never stands in memory
  * twice. */
-#ifndef DR_ENGINE_PLAN_PLAN_H
-#define DR_ENGINE_PLAN_PLAN_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -133,5 +132,3 @@ struct dr_erase_spec {
 DR_MUST enum dr_code dr_erase_spec_parse(const char *query, struct dr_arena *a,
                                          struct dr_erase_spec *out, struct dr_err *err);
 char *dr_erase_spec_text(const struct dr_erase_spec *spec); /* dr_free; NULL when short */
-
-#endif

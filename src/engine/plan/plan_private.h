@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What finishes a plan after its kind has added the steps. */
-#ifndef DR_ENGINE_PLAN_PLAN_PRIVATE_H
-#define DR_ENGINE_PLAN_PLAN_PRIVATE_H
+#pragma once
 
 #include "engine/plan/builder.h"
 
@@ -23,5 +22,3 @@ void plan_print_line(struct dr_str *out, const char *head, const char *text);
  * "about 1,234" for a share, and "unknown" where there is nothing to go by. */
 void plan_print_estimate(const struct dr_plan *p, uint64_t n, bool is_known, struct dr_str *out);
 void plan_print_parts(const struct dr_plan *p, bool with_strategy, struct dr_str *out);
-
-#endif

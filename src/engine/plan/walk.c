@@ -6,7 +6,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "store/sql_guard.h"
+#include "sql/table/guard.h"
 
 void dr_walk_init(struct dr_plan *p, const struct dr_collection *c, struct dr_walk *w)
 {

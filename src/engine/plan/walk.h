@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Ready-made sources of steps for the usual job: erase collections range by range, verify that the
  * ranges are empty, and perhaps drop the collections. Pure. */
-#ifndef DR_ENGINE_PLAN_WALK_H
-#define DR_ENGINE_PLAN_WALK_H
+#pragma once
 
 #include "engine/plan/builder.h"
 
@@ -76,5 +75,3 @@ const char *dr_walk_fields_text(struct dr_plan *p, uint32_t count, const char *c
 
 /* Whether the survey took the number of matches from a sample, and says so in its `extra`. */
 bool dr_plan_is_estimate(const struct dr_plan *p, const struct dr_collection *c);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the queue knows about archives, for engine/custody. Any process, any thread. */
-#ifndef DR_ENGINE_QUEUE_ARCHIVES_H
-#define DR_ENGINE_QUEUE_ARCHIVES_H
+#pragma once
 
 #include "engine/queue/queue.h"
 
@@ -40,5 +39,3 @@ DR_MUST enum dr_code dr_queue_assume_begun(struct dr_queue *q, int64_t op_id, st
 /* Replaces the words by which the operation knows its database. Durable. */
 DR_MUST enum dr_code dr_queue_set_identity(struct dr_queue *q, int64_t op_id, const char *words,
                                            const char *by, struct dr_err *err);
-
-#endif

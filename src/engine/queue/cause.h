@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Why an operation is not moving. The names are stored in the queue and appear in JSON answers, so
  * they must not change; docs/operations.md explains them. Pure. */
-#ifndef DR_ENGINE_QUEUE_CAUSE_H
-#define DR_ENGINE_QUEUE_CAUSE_H
+#pragma once
 
 #define DR_CAUSE_MAP(X)                                                                            \
     X(NONE, "")                                                                                    \
@@ -32,5 +31,3 @@ enum dr_cause {
 const char *dr_cause_name(enum dr_cause cause);
 /* DR_CAUSE_OTHER for an unknown name. */
 enum dr_cause dr_cause_of_name(const char *name);
-
-#endif

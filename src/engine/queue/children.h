@@ -2,8 +2,7 @@
 /* Operations that a step of another has started. A child is steered through its parent: wishes,
  * tuning and retries pass down in the same transaction, and the child's own limits halt the parent.
  * Any thread. */
-#ifndef DR_ENGINE_QUEUE_CHILDREN_H
-#define DR_ENGINE_QUEUE_CHILDREN_H
+#pragma once
 
 #include "engine/queue/queue.h"
 
@@ -15,5 +14,3 @@ DR_MUST enum dr_code dr_queue_next_child(struct dr_queue *q, int64_t parent_id, 
  * parent is rolling back. Durable. */
 DR_MUST enum dr_code dr_queue_roll_back_child(struct dr_queue *q, int64_t child_id,
                                               struct dr_err *err);
-
-#endif

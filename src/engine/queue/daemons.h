@@ -8,8 +8,7 @@
  *
  *   renewed         DR_DAEMON_WORK_MS                  DR_DAEMON_LEASE_MS
  *   |--- may work --|--- its open transactions end ----|--- others take over */
-#ifndef DR_ENGINE_QUEUE_DAEMONS_H
-#define DR_ENGINE_QUEUE_DAEMONS_H
+#pragma once
 
 #include "engine/queue/queue.h"
 
@@ -106,5 +105,3 @@ DR_MUST enum dr_code dr_queue_home(struct dr_queue *q, int64_t op_id, struct dr_
                                    struct dr_err *err);
 /* As dr_queue_is_idle, but leaves out operations that this daemon cannot run. */
 DR_MUST enum dr_code dr_queue_is_idle_here(struct dr_queue *q, bool *is_out, struct dr_err *err);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Small texts that must last, such as certificates. Each is a file in the data folder, or a row of
  * shared state. A name is a relative path. Any thread. Blocks. */
-#ifndef DR_ENGINE_QUEUE_DOCUMENTS_H
-#define DR_ENGINE_QUEUE_DOCUMENTS_H
+#pragma once
 
 #include "base/str.h"
 #include "engine/queue/queue.h"
@@ -49,5 +48,3 @@ DR_MUST enum dr_code dr_queue_conflicts(struct dr_queue *q, int64_t op_id, int64
  * its operations are higher by `op_shift`. */
 DR_MUST enum dr_code dr_queue_copy_documents(const char *data_dir, struct dr_queue *to,
                                              int64_t op_shift, struct dr_err *err);
-
-#endif

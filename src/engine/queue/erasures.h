@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The stored records of erasures; engine/erasure/erasure.h says what they mean. Calls block, and
  * those that write are durable; any thread. */
-#ifndef DR_ENGINE_QUEUE_ERASURES_H
-#define DR_ENGINE_QUEUE_ERASURES_H
+#pragma once
 
 #include "base/keyed_hash.h"
 #include "engine/queue/queue.h"
@@ -102,5 +101,3 @@ DR_MUST enum dr_code dr_queue_quoting_texts(struct dr_queue *q, int64_t op_id,
  * `at` is when the caller read the hashes. */
 DR_MUST enum dr_code dr_queue_redact(struct dr_queue *q, int64_t op_id, const json_t *words,
                                      dr_wall_ms at, struct dr_err *err);
-
-#endif

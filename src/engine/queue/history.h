@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads about many operations in one statement. Any thread. Blocks. A visit must not use the
  * queue. */
-#ifndef DR_ENGINE_QUEUE_HISTORY_H
-#define DR_ENGINE_QUEUE_HISTORY_H
+#pragma once
 
 #include "engine/queue/queue.h"
 
@@ -28,5 +27,3 @@ struct dr_kept_visitor {
 /* Visits the archives that are kept in buckets, and then their segments, both by id. */
 DR_MUST enum dr_code dr_queue_kept_in_buckets(struct dr_queue *q, const struct dr_kept_visitor *v,
                                               struct dr_err *err);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Stores an operation that has run elsewhere, for engine/custody. Any process, any thread; the
  * caller sees to it that one import runs at a time. */
-#ifndef DR_ENGINE_QUEUE_IMPORT_H
-#define DR_ENGINE_QUEUE_IMPORT_H
+#pragma once
 
 #include "engine/queue/queue.h"
 
@@ -40,5 +39,3 @@ DR_MUST enum dr_code dr_queue_reserve_number(struct dr_queue *q, bool is_in_plac
  * free. Durable; in the audit. */
 DR_MUST enum dr_code dr_queue_import(struct dr_queue *q, int64_t op_id, const struct dr_past_op *op,
                                      struct dr_err *err);
-
-#endif

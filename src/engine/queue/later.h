@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What has run since the items of an operation began to come back. Only reads; any thread. */
-#ifndef DR_ENGINE_QUEUE_LATER_H
-#define DR_ENGINE_QUEUE_LATER_H
+#pragma once
 
 #include "engine/queue/queue.h"
 
@@ -20,5 +19,3 @@ DR_MUST enum dr_code dr_queue_later_ops(struct dr_queue *q, int64_t op_id, dr_wa
 /* Whether the operation has run a step with exactly this command. */
 DR_MUST enum dr_code dr_queue_has_run(struct dr_queue *q, int64_t op_id, const char *command,
                                       bool *has_out, struct dr_err *err);
-
-#endif

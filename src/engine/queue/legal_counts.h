@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* An operation's counts of a legal hold, as events of its audit. Any thread. Blocks. */
-#ifndef DR_ENGINE_QUEUE_LEGAL_COUNTS_H
-#define DR_ENGINE_QUEUE_LEGAL_COUNTS_H
+#pragma once
 
 #include "engine/queue/queue.h"
 
@@ -29,5 +28,3 @@ DR_MUST enum dr_code dr_queue_note_hold(struct dr_queue *q, const struct dr_leas
                                         const char *line, struct dr_err *err);
 DR_MUST enum dr_code dr_queue_hold_record(struct dr_queue *q, int64_t op_id, const char *mark,
                                           struct dr_hold_record *out, struct dr_err *err);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Legal holds as the queue keeps them (engine/legal). Any thread. Blocks. */
-#ifndef DR_ENGINE_QUEUE_LEGAL_HOLDS_H
-#define DR_ENGINE_QUEUE_LEGAL_HOLDS_H
+#pragma once
 
 #include "engine/queue/queue.h"
 
@@ -60,5 +59,3 @@ DR_MUST enum dr_code dr_queue_note_held(struct dr_queue *q, const struct dr_leas
                                         uint64_t items, struct dr_err *err);
 DR_MUST enum dr_code dr_queue_held(struct dr_queue *q, int64_t op_id, uint64_t *items_out,
                                    struct dr_err *err);
-
-#endif

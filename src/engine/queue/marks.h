@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The state's side of its marks (engine/custody/mark.h). Each place has its own generation, kept as
  * the fact `name` (policies.h). Any thread. Blocks. */
-#ifndef DR_ENGINE_QUEUE_MARKS_H
-#define DR_ENGINE_QUEUE_MARKS_H
+#pragma once
 
 #include "archive/mark.h"
 #include "engine/queue/queue.h"
@@ -45,5 +44,3 @@ DR_MUST enum dr_code dr_queue_newest_in_bucket(struct dr_queue *q, const char *u
 /* Whether it is this installation, or a data folder that was migrated into it. */
 DR_MUST enum dr_code dr_queue_is_own_installation(struct dr_queue *q, const char *installation,
                                                   bool *is_out, struct dr_err *err);
-
-#endif

@@ -4,8 +4,7 @@
  *   close the folder ──> copy all rows, with a receipt ──> copy documents ──> complete the receipt
  *
  * Each arrow may be interrupted and repeated. At no time can both sides run an operation. */
-#ifndef DR_ENGINE_QUEUE_MIGRATE_H
-#define DR_ENGINE_QUEUE_MIGRATE_H
+#pragma once
 
 #include "engine/queue/queue.h"
 
@@ -27,5 +26,3 @@ struct dr_queue_migration {
  * a new number. The caller holds the folder's lock, unless it is a dry run. */
 DR_MUST enum dr_code dr_queue_migrate(struct dr_queue *from, struct dr_queue *to,
                                       struct dr_queue_migration *m, struct dr_err *err);
-
-#endif

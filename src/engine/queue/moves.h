@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The one table through which a step's status moves, and the status of an operation. Pure. */
-#ifndef DR_ENGINE_QUEUE_MOVES_H
-#define DR_ENGINE_QUEUE_MOVES_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -31,5 +30,3 @@ bool dr_step_move(enum dr_step_status from, enum dr_step_event on, bool is_undo,
 /* Does a step of this status keep later stages from starting / earlier ones from being undone? */
 bool dr_step_is_open(enum dr_step_status s, bool is_undo);
 bool dr_step_is_undo_open(enum dr_step_status s, bool is_undo);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Overwriting the passwords that a data folder holds. Any thread. */
-#ifndef DR_ENGINE_QUEUE_PASSWORDS_H
-#define DR_ENGINE_QUEUE_PASSWORDS_H
+#pragma once
 
 #include "engine/queue/queue.h"
 
@@ -16,5 +15,3 @@ DR_MUST enum dr_code dr_queue_wipe_password(struct dr_queue *q, int64_t op_id,
 /* Empties the write-ahead log, which holds older versions of rows. False if a reader prevents
  * that; the log is then overwritten later. */
 bool dr_queue_empty_log(struct dr_queue *q);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The records of retention policies and their runs. care/policy decides what they mean. Any thread.
  * Calls block. Texts are never NULL when read, and NULL is written as "". A time of 0 is none. */
-#ifndef DR_ENGINE_QUEUE_POLICIES_H
-#define DR_ENGINE_QUEUE_POLICIES_H
+#pragma once
 
 #include "base/mem.h"
 #include "engine/queue/queue.h"
@@ -147,5 +146,3 @@ struct dr_policy_marks {
 };
 DR_MUST enum dr_code dr_queue_policy_marks(struct dr_queue *q, struct dr_policy_marks *out,
                                            struct dr_err *err);
-
-#endif

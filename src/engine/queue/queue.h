@@ -16,8 +16,7 @@
  *   cancelled -> created (a stopped operation runs again);
  *   processed|touched -> undoing -> undone | undo_failed; undo_failed -> undoing (re-driven);
  *   undone -> undoing (another round of the rollback). */
-#ifndef DR_ENGINE_QUEUE_QUEUE_H
-#define DR_ENGINE_QUEUE_QUEUE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -608,5 +607,3 @@ struct dr_queue_traces {
 };
 DR_MUST enum dr_code dr_queue_forget_traces(struct dr_queue *q, dr_wall_ms before, bool is_dry_run,
                                             struct dr_queue_traces *out, struct dr_err *err);
-
-#endif

@@ -5,8 +5,7 @@
  * A call rides out an outage of up to DR_STATE_PATIENCE_MS. After that it is DR_UNREACHABLE, and
  * has changed nothing; or DR_UNKNOWN, if the connection was lost at the commit and its outcome
  * could not be looked up. The next call connects again. */
-#ifndef DR_ENGINE_QUEUE_SHARED_H
-#define DR_ENGINE_QUEUE_SHARED_H
+#pragma once
 
 #include "engine/queue/queue.h"
 
@@ -18,5 +17,3 @@ DR_MUST enum dr_code dr_queue_open_shared(const char *url, const char *data_dir,
                                           struct dr_queue **out, struct dr_err *err);
 /* For people: the data folder, or the state's host and database. Never a password. */
 const char *dr_queue_place(const struct dr_queue *q);
-
-#endif

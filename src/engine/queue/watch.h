@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads of the queue for those who watch it. Each is short, so that it does not hold up other
  * readers. Any process, any thread. */
-#ifndef DR_ENGINE_QUEUE_WATCH_H
-#define DR_ENGINE_QUEUE_WATCH_H
+#pragma once
 
 #include "engine/queue/queue.h"
 
@@ -37,5 +36,3 @@ struct dr_step_states {
 /* The next steps of an operation with an id above `after`. */
 DR_MUST enum dr_code dr_queue_step_states(struct dr_queue *q, int64_t op_id, int64_t after,
                                           struct dr_step_states *out, struct dr_err *err);
-
-#endif

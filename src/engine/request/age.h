@@ -1,15 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* "older_than" and "keep_newest" for kinds and for policies. store/selection/age.h has their
+/* "older_than" and "keep_newest" for kinds and for policies. data/age.h has their
  * meaning.
  *
  * A kind calls dr_age_read in `parse`, and dr_age_fix on r->age in `survey` or `resolve`. The plan
  * then shows the cutoff, and its summary has "cutoff" and "oldest_overdue". */
-#ifndef DR_ENGINE_REQUEST_AGE_H
-#define DR_ENGINE_REQUEST_AGE_H
+#pragma once
 
+#include "data/age.h"
 #include "engine/option.h"
 #include "engine/request/request.h"
-#include "store/selection/age.h"
 
 /* clang-format off */
 #define DR_OPTIONS_OLDER_THAN \
@@ -50,5 +49,3 @@ bool dr_age_is_key(const char *name);
 /* Whether `after` could select an item that `before` does not, at the same moment and if all their
  * other keys are equal. True when in doubt, such as for an invalid job. Pure. */
 bool dr_age_can_select_more(const json_t *before, const json_t *after);
-
-#endif

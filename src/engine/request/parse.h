@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Helpers for a kind's `parse` and `resolve`. */
-#ifndef DR_ENGINE_REQUEST_PARSE_H
-#define DR_ENGINE_REQUEST_PARSE_H
+#pragma once
 
 #include "engine/request/request.h"
 
@@ -33,5 +32,3 @@ DR_MUST enum dr_code dr_request_read_query(struct dr_jr *jr, struct dr_request *
 
 /* protect.c: whether a built-in or configured pattern protects this table. */
 bool dr_protect_covers(const struct dr_protect *protect, const char *database, const char *table);
-
-#endif

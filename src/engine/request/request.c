@@ -10,7 +10,7 @@
 #include "base/secret.h"
 #include "base/spool.h"
 #include "base/str.h"
-#include "store/selection/mongosh.h"
+#include "data/mongosh.h"
 
 enum {
     ARENA_BLOCK_BYTES = 4096,

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A request is a parsed and checked job. The keys that all kinds share are read here (README.md
  * lists them); a kind reads its own keys into `details`. */
-#ifndef DR_ENGINE_REQUEST_REQUEST_H
-#define DR_ENGINE_REQUEST_REQUEST_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -10,9 +9,9 @@
 #include "base/err.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "data/filter.h"
 #include "engine/kind.h"
 #include "engine/request/tuning.h"
-#include "store/selection/filter.h"
 #include "store/store.h"
 
 struct dr_age;
@@ -110,5 +109,3 @@ char *dr_request_json_text(const struct dr_request *r);
  * again, because the survey may have brought new names. */
 DR_MUST enum dr_code dr_request_resolve(struct dr_request *r, const struct dr_survey *s,
                                         struct dr_err *err);
-
-#endif

@@ -3,8 +3,7 @@
  * words that each name some thousand items. They are stored with the plan, and the request has
  * their number as "slices". The store gets one at a time, as the member "slice" of the request.
  * Without that member such a request must select nothing. Any thread. */
-#ifndef DR_ENGINE_REQUEST_SLICES_H
-#define DR_ENGINE_REQUEST_SLICES_H
+#pragma once
 
 #include "base/spool.h"
 #include "engine/request/request.h"
@@ -17,5 +16,3 @@ DR_MUST enum dr_code dr_slices_join(const char *request, const char *slice, char
 /* The same while planning, for slice `n`. A request without slices is given as it is. */
 DR_MUST enum dr_code dr_slices_spec(const struct dr_request *r, uint64_t n, char **out,
                                     struct dr_err *err);
-
-#endif

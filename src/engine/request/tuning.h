@@ -7,8 +7,7 @@
  * `quiet` lists when NOT to work: "[days ]HH:MM-HH:MM", days "Mon", "Mon-Fri", "Sat,Sun"; a window
  * whose end is before its start goes over midnight. Time zone: see dr_zone_load. Counts, sizes and
  * spans may be strings with units. */
-#ifndef DR_ENGINE_REQUEST_TUNING_H
-#define DR_ENGINE_REQUEST_TUNING_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -53,5 +52,3 @@ DR_MUST enum dr_code dr_tuning_parse(const json_t *j, const char *path, struct d
 json_t *dr_tuning_to_json(const struct dr_tuning *t);
 /* Is `now` inside a quiet window? Then *over_out is when the (union of) window(s) ends. */
 bool dr_tuning_is_quiet(const struct dr_tuning *t, dr_wall_ms now, dr_wall_ms *over_out);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The JSON Schemas of the files that people write, and the one way to read such a file. The kinds
  * must be registered. Any thread. */
-#ifndef DR_ENGINE_SCHEMA_SCHEMA_H
-#define DR_ENGINE_SCHEMA_SCHEMA_H
+#pragma once
 
 #include "base/yaml.h"
 
@@ -18,5 +17,3 @@ DR_MUST enum dr_code dr_schema_load(enum dr_schema schema, const char *path, str
                                     struct dr_err *err);
 DR_MUST enum dr_code dr_schema_parse(enum dr_schema schema, const char *name, const char *text,
                                      struct dr_yaml **out, struct dr_err *err);
-
-#endif

@@ -5,7 +5,7 @@
 #include <pthread.h>
 #include <string.h>
 
-#include "archive/remote.h"
+#include "archive/remote/remote.h"
 #include "engine/step/step_private.h"
 #include "store/legal_hold.h"
 

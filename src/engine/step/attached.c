@@ -11,9 +11,9 @@
 #include "base/array.h"
 #include "base/backoff.h"
 #include "base/fault.h"
+#include "data/document.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/step/step_private.h"
-#include "store/values/document.h"
 
 enum { FINISH_MS = 30000, FINISH_REST_MS = 500 };
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Gives a range with masks the keys of its tokens. Runs on the step's thread. */
-#include "store/values/mask.h"
+#include "store/mask.h"
 
 #include <ctype.h>
 #include <stdlib.h>

@@ -18,7 +18,7 @@
 #include "base/fault.h"
 #include "engine/step/step_private.h"
 #include "engine/undo/later.h"
-#include "store/dest.h"
+#include "sql/dest/dest.h"
 
 enum { LOCKED_WAIT_MS_MAX = 250, BACK_OFF_BATCHES_MAX = 63 };
 

@@ -8,12 +8,12 @@
 #include <string.h>
 
 #include "base/fault.h"
+#include "data/document.h"
 #include "engine/erasure/sieve.h"
 #include "engine/step/step_private.h"
 #include "engine/step/verdict.h"
 #include "engine/undo/later.h"
 #include "engine/undo/shard.h"
-#include "store/values/document.h"
 
 static enum dr_code find_copies(void *arg, const char *collection, const json_t **out,
                                 struct dr_err *err)

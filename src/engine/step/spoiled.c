@@ -3,9 +3,9 @@
  * none of these items does. Runs on the step's thread. */
 #include <string.h>
 
+#include "data/document.h"
 #include "engine/step/step_private.h"
 #include "engine/undo/later.h"
-#include "store/values/document.h"
 
 void dr_step_read_group(const struct dr_item *item, bool is_attached, struct dr_str *out)
 {

@@ -3,8 +3,7 @@
  *
  * A run works on a lease and moves its mark; the caller saves the mark. Every batch
  * is safe to repeat. One thread per run. */
-#ifndef DR_ENGINE_STEP_STEP_H
-#define DR_ENGINE_STEP_STEP_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -78,5 +77,3 @@ bool dr_step_is_orphans_cleanup(const struct dr_cleanup *c);
 DR_MUST enum dr_code dr_step_clean_up_orphans(struct dr_queue *q, const struct dr_op *op,
                                               struct dr_store *store, const struct dr_cleanup *c,
                                               struct dr_err *err);
-
-#endif

@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The kinds of steps behind step.h: one table of functions each. */
-#ifndef DR_STEP_PRIVATE_H
-#define DR_STEP_PRIVATE_H
+#pragma once
 
-#include "archive/remote.h"
+#include "archive/remote/remote.h"
 #include "engine/step/step.h"
+#include "store/partition.h"
 #include "store/parts.h"
-#include "store/sql_text/partition.h"
 
 struct key_set {
     uint64_t *hash;
@@ -286,5 +285,3 @@ DR_MUST enum dr_code dr_step_find_spoiled(struct dr_step_run *run, uint64_t n, s
  * the batch. */
 DR_MUST enum dr_code dr_step_take_back(struct dr_step_run *run, uint64_t n, uint64_t *count_out,
                                        struct dr_err *err);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds the interrupted SQL batches that were never committed (README.md). */
-#ifndef DR_ENGINE_STEP_VERDICT_H
-#define DR_ENGINE_STEP_VERDICT_H
+#pragma once
 
 #include "engine/step/step.h"
 
@@ -21,5 +20,3 @@ DR_MUST enum dr_code dr_step_judge_frames(const struct dr_step_doubt *doubt, str
 DR_MUST enum dr_code dr_step_reopen_frames(const struct dr_step_env *env,
                                            const struct dr_lease *lease,
                                            struct dr_archive_reader *reader, struct dr_err *err);
-
-#endif

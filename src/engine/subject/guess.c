@@ -7,7 +7,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "store/outline.h"
+#include "sql/table/outline.h"
 
 /* The roles that a person can have in a row. */
 #define MAKERS "author sender "

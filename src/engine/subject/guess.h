@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the names of tables and columns suggest about people. Drafts, checks and erasures share
- * these guesses. A `column` is one of store/outline.h. Pure. */
-#ifndef DR_ENGINE_SUBJECT_GUESS_H
-#define DR_ENGINE_SUBJECT_GUESS_H
+ * these guesses. A `column` is one of sql/table/outline.h. Pure. */
+#pragma once
 
 #include "base/json.h"
 
@@ -73,5 +72,3 @@ const char *dr_guess_type_column(const json_t *table, const json_t *column);
 const char *dr_guess_content_type_column(const json_t *table, const json_t *column);
 /* Such as 0, -1 or the nil UUID, which stand for nobody in particular. */
 bool dr_guess_is_placeholder(const char *text, size_t bytes);
-
-#endif

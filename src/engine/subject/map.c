@@ -15,7 +15,7 @@
 #include "engine/operation/paths.h"
 #include "engine/schema/schema.h"
 #include "obs/log.h"
-#include "store/values/mask.h"
+#include "store/mask.h"
 
 enum { BLOCK_BYTES = 16 * 1024, URL_BYTES = 512, NAME_BYTES_MAX = 240, REASON_BYTES_MAX = 1000 };
 

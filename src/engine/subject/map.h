@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The map that says where a person is (docs/erasure.md). Parsing connects to nothing. A parsed map
  * is constant, so any thread may read it. */
-#ifndef DR_ENGINE_SUBJECT_MAP_H
-#define DR_ENGINE_SUBJECT_MAP_H
+#pragma once
 
 #include "base/json.h"
 #include "base/mem.h"
@@ -126,5 +125,3 @@ bool dr_subject_place_needs(const struct dr_subject_place *place,
  * folder. Call it before any thread starts. */
 void dr_subject_map_set_default(const char *configured, const char *data_dir);
 bool dr_subject_map_has_default(void);
-
-#endif

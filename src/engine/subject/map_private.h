@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the two files of the map's parser share. */
-#ifndef DR_ENGINE_SUBJECT_MAP_PRIVATE_H
-#define DR_ENGINE_SUBJECT_MAP_PRIVATE_H
+#pragma once
 
 #include "base/yaml.h"
 #include "engine/subject/map.h"
@@ -20,5 +19,3 @@ struct map_reader {
 const char *map_where(struct map_reader *r, const json_t *node, const char *key);
 /* Reads "find", "when", "keys", "patterns" and "prefixes", once all places have their names. */
 enum dr_code map_read_lookups(struct map_reader *r, const json_t *node, struct dr_subject_place *p);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finding a person, for the interfaces. The kind of operation that erases people knows the other
  * kinds, so it does the work, and registers itself here. Any thread. */
-#ifndef DR_ENGINE_SUBJECT_SUBJECT_H
-#define DR_ENGINE_SUBJECT_SUBJECT_H
+#pragma once
 
 #include "base/str.h"
 #include "engine/kind.h"
@@ -50,5 +49,3 @@ void dr_subject_print_not_found(const json_t *found, struct dr_str *out);
 /* {"about": PERSON, "created_at", "places"} as an HTML page, which has no script and loads nothing.
  */
 void dr_subject_print_page(const json_t *report, struct dr_str *out);
-
-#endif

@@ -12,6 +12,7 @@
 #include "engine/queue/archives.h"
 #include "engine/step/step.h"
 #include "obs/log.h"
+#include "sql/db/identity.h"
 #include "store/sharded.h"
 
 enum { SHOWN_BYTES = 160 };

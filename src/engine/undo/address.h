@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds an operation's database again when its address has changed. Any thread. Blocks. */
-#ifndef DR_ENGINE_UNDO_ADDRESS_H
-#define DR_ENGINE_UNDO_ADDRESS_H
+#pragma once
 
 #include "engine/queue/queue.h"
 #include "engine/runner.h"
+#include "sql/db/sqldb.h"
 #include "store/identity.h"
 
 /* The database of an operation's plan. */
@@ -51,5 +51,3 @@ DR_MUST enum dr_code dr_address_find(struct dr_queue *q, struct dr_op *op, struc
 /* Fails if the store refuses a URL that has no password of its own, as after an import. A store
  * that does not answer passes, since a rollback waits for it. */
 DR_MUST enum dr_code dr_address_check_login(const struct dr_op *op, struct dr_err *err);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Turns the undo of an operation's erase steps into a restore: of some items, or to another place.
  * The steps then change nothing that belongs to their own operation. Pure; one thread. */
-#ifndef DR_ENGINE_UNDO_CHOICE_H
-#define DR_ENGINE_UNDO_CHOICE_H
+#pragma once
 
 #include "base/json.h"
 
@@ -43,5 +42,3 @@ bool dr_choice_has_step(const struct dr_choice *c, int64_t step_id);
 const struct dr_chosen_frame *dr_choice_frame(const struct dr_choice *c, int64_t step_id,
                                               uint64_t number);
 bool dr_choice_has_item(const struct dr_chosen_frame *f, uint64_t item); /* `f` may be NULL */
-
-#endif

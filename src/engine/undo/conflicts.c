@@ -10,7 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "archive/keys.h"
+#include "archive/keys/keys.h"
 #include "base/file.h"
 #include "base/json_build.h"
 #include "base/mem.h"

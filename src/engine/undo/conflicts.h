@@ -2,8 +2,7 @@
 /* The list of rows that a rollback could not put back: DIR/archive/op-N/conflicts.jsonl, with one
  * {"table", "key", "reason"} on each line. It holds keys, so it expires with the archive.
  * undo.h writes it. Blocks. */
-#ifndef DR_ENGINE_UNDO_CONFLICTS_H
-#define DR_ENGINE_UNDO_CONFLICTS_H
+#pragma once
 
 #include <limits.h>
 
@@ -46,5 +45,3 @@ void dr_conflicts_print_rows(json_t *lines, size_t rows_max, struct dr_str *out)
 void dr_conflicts_take(json_t *list, const char *text, size_t count_max);
 /* The result of dr_conflicts_read, for a terminal. */
 void dr_conflicts_print(const json_t *list, size_t rows_max, struct dr_str *out);
-
-#endif

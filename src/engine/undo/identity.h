@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Whether two archives may hold the same rows under other table names or column types. */
-#ifndef DR_ENGINE_UNDO_IDENTITY_H
-#define DR_ENGINE_UNDO_IDENTITY_H
+#pragma once
 
-#include "store/connection/sqldb.h"
-#include "store/sql_rows.h"
+#include "sql/db/sqldb.h"
+#include "sql/rows/rows.h"
 
 /* Whether a value is certain to keep its text when its column changes from one type to the other.
  * Pure. */
@@ -17,5 +16,3 @@ DR_MUST enum dr_code dr_identity_kin(const char *url, struct dr_sqldb **db, cons
 /* Likewise: whether the table has been dropped or renamed. Also true after a failure. */
 bool dr_identity_may_be_gone(const char *url, struct dr_sqldb **db,
                              const struct dr_sql_shape *shape);
-
-#endif

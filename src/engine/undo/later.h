@@ -3,8 +3,7 @@
  * restore, a later operation may have deleted or masked it again. The undo of a step must not write
  * such an item, nor one for which that is unknown. It still counts those that are in the store.
  * One thread per struct dr_undo. Blocks. */
-#ifndef DR_ENGINE_UNDO_LATER_H
-#define DR_ENGINE_UNDO_LATER_H
+#pragma once
 
 #include "engine/undo/undo.h"
 
@@ -32,5 +31,3 @@ static inline bool dr_later_is_cause(enum dr_reject_cause cause)
 {
     return cause == DR_REJECT_LATER || cause == DR_REJECT_LATER_UNKNOWN;
 }
-
-#endif

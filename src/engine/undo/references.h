@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The rows whose references a purge with children has reset. archive/rows.h leaves them out,
+/* The rows whose references a purge with children has reset. archive/rows/rows.h leaves them out,
  * because they were not deleted. Blocks. Any thread. */
-#ifndef DR_ENGINE_UNDO_REFERENCES_H
-#define DR_ENGINE_UNDO_REFERENCES_H
+#pragma once
 
-#include "archive/rows.h"
+#include "archive/rows/rows.h"
 
 struct dr_references_visitor {
     /* `rows` has one table, with the key and the reset columns. Its first row lies at `first`. */
@@ -16,5 +15,3 @@ struct dr_references_visitor {
 DR_MUST enum dr_code dr_references_each(const struct dr_archive_place *place,
                                         const struct dr_archive_object *segment,
                                         struct dr_references_visitor visitor, struct dr_err *err);
-
-#endif

@@ -18,7 +18,7 @@
 #include "engine/undo/address.h"
 #include "engine/undo/later.h"
 #include "engine/undo/shard.h"
-#include "store/dest.h"
+#include "sql/dest/dest.h"
 
 enum { FIT_BYTES_MAX = 256 * 1024 };
 

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A request for a rollback, as the command line and the API take it: options that fit archived rows
  * to today's tables, and a new address. Any thread. Blocks. */
-#ifndef DR_ENGINE_UNDO_ROLLBACK_H
-#define DR_ENGINE_UNDO_ROLLBACK_H
+#pragma once
 
 #include "engine/operation/place.h"
 #include "engine/queue/queue.h"
@@ -59,5 +58,3 @@ void dr_rollback_print_counts(const json_t *preview, struct dr_str *out);
 /* A line for the items that stay out because of later operations, if `causes` has any. */
 void dr_rollback_print_later(const json_t *causes, int64_t op_id, struct dr_str *out);
 void dr_rollback_print_preview(const json_t *preview, struct dr_str *out);
-
-#endif

@@ -8,7 +8,7 @@
 #include "base/json_build.h"
 #include "base/url.h"
 #include "engine/operation/job.h"
-#include "store/connection/sqldb.h"
+#include "sql/db/sqldb.h"
 #include "store/sharded.h"
 
 static const char *fact_of(const json_t *summary, const char *key)

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds where the purged rows of a sharded table belong today. Any thread. Blocks. */
-#ifndef DR_ENGINE_UNDO_SHARD_H
-#define DR_ENGINE_UNDO_SHARD_H
+#pragma once
 
 #include "engine/queue/queue.h"
 
@@ -16,5 +15,3 @@ DR_MUST enum dr_code dr_undo_follow_shard(struct dr_queue *q, const struct dr_op
  * copied from, and the "successor" that an unfinished one makes of it. Either may be absent. */
 DR_MUST enum dr_code dr_undo_find_copies(struct dr_queue *q, int64_t op_id, const char *collection,
                                          json_t **out, struct dr_err *err);
-
-#endif

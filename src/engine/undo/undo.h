@@ -7,8 +7,7 @@
  * one
  * {"table", "key", "reason", "fate", "cause", ...} on each line. It holds keys, so it expires with
  * the archive. One thread per struct; several steps may write the same list. Blocks. */
-#ifndef DR_ENGINE_UNDO_UNDO_H
-#define DR_ENGINE_UNDO_UNDO_H
+#pragma once
 
 #include "base/cipher.h"
 #include "base/json.h"
@@ -68,5 +67,3 @@ void dr_undo_list_many(struct dr_undo *u, uint64_t position, const char *table, 
 DR_MUST enum dr_code dr_undo_save(struct dr_undo *u, struct dr_err *err);
 /* Forgets the lines of a batch that has failed. */
 void dr_undo_discard(struct dr_undo *u);
-
-#endif

@@ -12,7 +12,7 @@
 #include "engine/operation/logins.h"
 #include "engine/undo/address.h"
 #include "engine/worker/worker_private.h"
-#include "store/connection/sqldb_spare.h"
+#include "sql/db/sqldb_spare.h"
 
 enum {
     THREADS_DEFAULT = 4,

@@ -14,8 +14,8 @@
 #include "engine/undo/history.h"
 #include "engine/undo/later.h"
 #include "engine/worker/worker_private.h"
-#include "store/connection/sqldb_fence.h"
-#include "store/connection/sqldb_spare.h"
+#include "sql/db/sqldb_fence.h"
+#include "sql/db/sqldb_spare.h"
 
 enum {
     IDLE_WAIT_MS = 50,

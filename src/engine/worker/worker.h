@@ -4,8 +4,7 @@
  * The pool belongs to the owner of a data folder. Threads: `threads` workers, one keeper (sweeps,
  * heartbeats, reads wishes and tuning, runs due cleanups). A pause or stop takes effect within one
  * batch or one second, whichever is longer. */
-#ifndef DR_ENGINE_WORKER_WORKER_H
-#define DR_ENGINE_WORKER_WORKER_H
+#pragma once
 
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -51,5 +50,3 @@ struct dr_pool_config {
 /* Run until the end described above. Blocks. DR_OK also when the operation ended badly: look at its
  * status; DR_STOPPED when ask_stop ended it; other codes when the queue itself failed. */
 DR_MUST enum dr_code dr_pool_run(const struct dr_pool_config *c, struct dr_err *err);
-
-#endif

@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The internals of the worker pool. */
-#ifndef DR_WORKER_PRIVATE_H
-#define DR_WORKER_PRIVATE_H
+#pragma once
 
 #include <pthread.h>
 
-#include "archive/remote.h"
+#include "archive/remote/remote.h"
 #include "base/bell.h"
 #include "engine/queue/daemons.h"
 #include "engine/request/request.h"
@@ -359,5 +358,3 @@ bool dr_claims_have_rivals(struct pool *p);
 void dr_claims_release(struct pool *p, const struct op_summary *op, unsigned count, bool has_ended);
 /* Fails with the reason if this process lacks something that the operation needs. */
 DR_MUST enum dr_code dr_claims_check_ability(struct pool *p, int64_t op_id, struct dr_err *err);
-
-#endif

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The kind "archive.restore": chosen items of another operation's archive, the source. */
-#ifndef DR_JOBS_ARCHIVE_RESTORE_RESTORE_PRIVATE_H
-#define DR_JOBS_ARCHIVE_RESTORE_RESTORE_PRIVATE_H
+#pragma once
 
-#include "archive/rows.h"
+#include "archive/rows/rows.h"
 #include "engine/option.h"
 #include "engine/queue/queue.h"
 #include "engine/request/request.h"
@@ -116,5 +115,3 @@ bool restore_reveals_rows(const struct dr_request *r);
 extern const struct dr_kind dr_archive_restore_kind;
 extern const struct dr_form restore_form;
 extern const struct dr_runner restore_runner;
-
-#endif

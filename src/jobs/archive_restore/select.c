@@ -7,13 +7,13 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "data/document.h"
 #include "engine/custody/inventory.h"
 #include "engine/custody/secrecy.h"
 #include "engine/erasure/erasure.h"
 #include "engine/erasure/sieve.h"
 #include "engine/operation/sample.h"
 #include "engine/operation/steer.h"
-#include "store/values/document.h"
 
 enum { BLOCK_BYTES = 16 * 1024 };
 

@@ -7,12 +7,12 @@
 #include <string.h>
 
 #include "base/url.h"
+#include "data/document.h"
 #include "engine/queue/archives.h"
 #include "engine/undo/address.h"
-#include "store/dest.h"
+#include "sql/dest/dest.h"
+#include "sql/rows/create.h"
 #include "store/sharded.h"
-#include "store/sql_text/sql_create.h"
-#include "store/values/document.h"
 
 static bool is_engine(const char *url, const char *name)
 {

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The kind "purge". Its job keys are listed in jobs/README.md. */
-#ifndef DR_JOBS_PURGE_KIND_H
-#define DR_JOBS_PURGE_KIND_H
+#pragma once
 
 #include "engine/request/request.h"
 
@@ -22,5 +21,3 @@ enum dr_code dr_purge_guard(const struct dr_request *r, struct dr_err *err);
 enum dr_code dr_purge_survey_aged(const struct dr_request *r, struct dr_store *store,
                                   struct dr_survey **out, struct dr_err *err);
 enum dr_code dr_purge_plan(struct dr_plan *p, struct dr_err *err);
-
-#endif

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Describes the command `drover purge`. */
+#include "data/mongosh.h"
 #include "engine/option_shared.h"
 #include "engine/request/age.h"
 #include "jobs/purge/kind.h"
-#include "store/selection/mongosh.h"
 
 static const struct dr_option options[] = {
     DR_OPTION_STORE,

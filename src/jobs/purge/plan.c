@@ -2,7 +2,7 @@
 /* "purge": what a filter selects in one collection. */
 #include "jobs/purge/plan_private.h"
 
-#include "store/sql_guard.h"
+#include "sql/table/guard.h"
 
 static enum dr_code guard_filter(const struct dr_plan *p, const struct dr_collection *c,
                                  const struct dr_filter *f, struct dr_err *err)

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* How a filter is turned into ranges. */
-#ifndef DR_JOBS_PURGE_PLAN_PRIVATE_H
-#define DR_JOBS_PURGE_PLAN_PRIVATE_H
+#pragma once
 
 #include "engine/plan/walk.h"
 #include "jobs/purge/kind.h"
@@ -11,5 +10,3 @@ enum dr_code dr_purge_choose(struct dr_plan *p, struct dr_walk *w, struct dr_err
 /* prune.c: narrows the walk to the chunks that can hold matches. False, with the walk unchanged,
  * if the filter says nothing useful about the first field of the shard key. */
 bool dr_purge_prune(struct dr_plan *p, struct dr_walk *w);
-
-#endif

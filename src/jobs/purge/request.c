@@ -3,10 +3,10 @@
 #include <string.h>
 
 #include "base/named.h"
+#include "data/mongosh.h"
 #include "engine/request/age.h"
 #include "engine/request/parse.h"
 #include "jobs/purge/kind.h"
-#include "store/selection/mongosh.h"
 
 bool dr_purge_is_on_mongodb(const char *url)
 {

@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The kind "s3.purge": objects of one bucket, by name, prefix and age. The job is the adapter's
- * spec (store/objects.h). */
-#ifndef DR_JOBS_S3_PURGE_KIND_H
-#define DR_JOBS_S3_PURGE_KIND_H
+ * spec (adapters/objects/objects.h). */
+#pragma once
 
+#include "adapters/objects/objects.h"
 #include "engine/request/request.h"
-#include "store/objects.h"
 
 struct dr_s3_purge {
     const char *bucket;
@@ -19,5 +18,3 @@ enum dr_code dr_s3_purge_locate(struct dr_request *r, const struct dr_context *c
 enum dr_code dr_s3_purge_resolve(struct dr_request *r, const struct dr_survey *s,
                                  struct dr_err *err);
 enum dr_code dr_s3_purge_plan(struct dr_plan *p, struct dr_err *err);
-
-#endif

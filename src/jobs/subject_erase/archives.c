@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/date.h"
+#include "base/words.h"
 #include "engine/erasure/erasure.h"
 #include "engine/erasure/recall.h"
 #include "jobs/subject_erase/kind_private.h"
@@ -214,8 +215,8 @@ const char *subject_find_joined(const struct dr_sql_table *t)
                            !(t->dialect == DR_SQL_POSTGRES && key->has_default);
     for (uint32_t i = 0; may_recur && !t->has_unreadable_column && i < t->column_count; i++) {
         if (!t->column[i].is_stamped &&
-            dr_sql_is_listed(t->column[i].name, "created_at created_on created inserted_at "
-                                                "date_joined joined_at user_registered")) {
+            dr_is_listed(t->column[i].name, "created_at created_on created inserted_at "
+                                            "date_joined joined_at user_registered")) {
             return t->column[i].name;
         }
     }

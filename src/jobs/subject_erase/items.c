@@ -5,7 +5,7 @@
 
 #include "archive/cell.h"
 #include "engine/operation/sample.h"
-#include "jobs/redis_purge/names.h"
+#include "jobs/redis/purge/names.h"
 #include "jobs/subject_erase/search_private.h"
 
 struct reading {

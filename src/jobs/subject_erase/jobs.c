@@ -4,8 +4,8 @@
 #include <assert.h>
 #include <string.h>
 
-#include "jobs/redis_purge/kind.h"
-#include "jobs/redis_purge/names.h"
+#include "jobs/redis/purge/kind.h"
+#include "jobs/redis/purge/names.h"
 #include "jobs/subject_erase/search_private.h"
 
 /* A job stays well below the 4 MiB of a JSON text. */

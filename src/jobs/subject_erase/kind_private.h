@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The kind "subject.erase": a parent whose children erase people in every place of a map. */
-#ifndef DR_JOBS_SUBJECT_ERASE_KIND_PRIVATE_H
-#define DR_JOBS_SUBJECT_ERASE_KIND_PRIVATE_H
+#pragma once
 
 #include "engine/option.h"
 #include "engine/request/request.h"
@@ -81,5 +80,3 @@ bool subject_has_address(const json_t *set, const char *text);
 
 extern const struct dr_runner subject_runner;
 extern const struct dr_form subject_form;
-
-#endif

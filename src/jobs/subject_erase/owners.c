@@ -8,7 +8,7 @@
 #include "base/array.h"
 #include "engine/subject/guess.h"
 #include "jobs/subject_erase/search_private.h"
-#include "store/outline.h"
+#include "sql/table/outline.h"
 
 enum { FAR = INT_MAX / (2 * SUBJECT_RANKS) };
 

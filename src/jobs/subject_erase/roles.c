@@ -3,9 +3,10 @@
  * A wrong guess of an owner is caught by owners.c, which looks at the rows. Pure. */
 #include <string.h>
 
+#include "base/words.h"
 #include "engine/subject/guess.h"
 #include "jobs/subject_erase/search_private.h"
-#include "store/outline.h"
+#include "sql/table/outline.h"
 
 enum strength { NONE, DOUBTFUL, FIRM, CASCADING };
 
@@ -330,7 +331,7 @@ static bool has_field(const struct subject_site *site, const struct dr_subject_l
         }
         const char *rest = l->term[i].field + strlen(name);
         if (*rest == '\0' || (site->table == NULL &&
-                              (dr_guess_is_mention(name) || dr_sql_is_listed(rest, "._id .id")))) {
+                              (dr_guess_is_mention(name) || dr_is_listed(rest, "._id .id")))) {
             return true;
         }
     }

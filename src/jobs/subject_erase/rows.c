@@ -10,8 +10,8 @@
 #include "base/array.h"
 #include "base/json_write.h"
 #include "jobs/subject_erase/search_private.h"
-#include "store/connection/sqldb_catalog.h"
-#include "store/sql_selection.h"
+#include "sql/db/sqldb_catalog.h"
+#include "sql/select/select.h"
 
 enum { VALUES_PER_QUERY = 5000, TUPLES_PER_QUERY = 200, NO_LOOKUP = -1 };
 

@@ -7,7 +7,7 @@
 #include "base/array.h"
 #include "base/url.h"
 #include "jobs/subject_erase/search_private.h"
-#include "store/connection/sqldb_catalog.h"
+#include "sql/db/sqldb_catalog.h"
 
 enum { BLOCK_BYTES = 64 * 1024, SITES_MAX = 10000 };
 

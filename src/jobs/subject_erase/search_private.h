@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A search for people through the places of a map. It belongs to one thread, and remembers its
  * first failure: later calls do nothing. No message shows a value, since messages reach logs. */
-#ifndef DR_JOBS_SUBJECT_ERASE_SEARCH_PRIVATE_H
-#define DR_JOBS_SUBJECT_ERASE_SEARCH_PRIVATE_H
+#pragma once
 
 #include "base/json_build.h"
 #include "base/str.h"
 #include "engine/subject/subject.h"
-#include "store/sql_table.h"
+#include "sql/table/table.h"
 
 /* How near a lookup or link brings an item to the people. subject_owners_judge sets it. */
 struct subject_weight {
@@ -433,5 +432,3 @@ const char *subject_record_name(struct subject_search *s, const struct subject_s
 json_t *subject_record(struct subject_search *s);
 /* Makes archived rows also give the values that traces.c needs. Such a record is not stored. */
 void subject_record_traces(struct subject_search *s, json_t *record);
-
-#endif

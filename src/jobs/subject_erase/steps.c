@@ -10,8 +10,8 @@
 #include "engine/operation/certificate.h"
 #include "engine/operation/children.h"
 #include "jobs/subject_erase/kind_private.h"
-#include "store/connection/sqldb_catalog.h"
-#include "store/connection/sqldb_spare.h"
+#include "sql/db/sqldb_catalog.h"
+#include "sql/db/sqldb_spare.h"
 
 /* The finished erasures of one person. */
 struct history {

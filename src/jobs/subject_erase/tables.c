@@ -7,7 +7,7 @@
 #include "base/array.h"
 #include "base/named.h"
 #include "jobs/subject_erase/search_private.h"
-#include "store/connection/sqldb_catalog.h"
+#include "sql/db/sqldb_catalog.h"
 
 enum { NAME_BYTES = 256 };
 

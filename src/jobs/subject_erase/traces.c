@@ -8,9 +8,9 @@
 #include "base/unicode.h"
 #include "engine/subject/guess.h"
 #include "jobs/subject_erase/search_private.h"
-#include "store/connection/sqldb_catalog.h"
-#include "store/outline.h"
-#include "store/values/mask.h"
+#include "sql/db/sqldb_catalog.h"
+#include "sql/table/outline.h"
+#include "store/mask.h"
 
 enum { STRANGERS_PER_ROUND = 1000, MENTIONS_MAX = 10000 };
 

@@ -21,7 +21,7 @@
 #include "engine/operation/sample.h"
 #include "engine/subject/guess.h"
 #include "jobs/subject_erase/verify_private.h"
-#include "store/outline.h"
+#include "sql/table/outline.h"
 
 enum { NARROWED_VALUES_MAX = 20 };
 

@@ -4,7 +4,7 @@
 
 #include "engine/subject/guess.h"
 #include "jobs/subject_erase/verify_private.h"
-#include "store/outline.h"
+#include "sql/table/outline.h"
 
 /* Whether the column is the key of "users", `identity` is like "user_id", and the map looks into no
  * table of that kind. */

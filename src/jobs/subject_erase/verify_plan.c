@@ -7,8 +7,8 @@
 #include "base/unicode.h"
 #include "engine/subject/guess.h"
 #include "jobs/subject_erase/kind_private.h"
-#include "store/outline.h"
-#include "store/values/mask.h"
+#include "sql/table/outline.h"
+#include "store/mask.h"
 
 enum {
     VALUES_PER_STEP = 25000, /* of each kind */

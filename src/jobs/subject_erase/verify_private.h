@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the files of the independent search share. verify.c describes its command. */
-#ifndef DR_JOBS_SUBJECT_ERASE_VERIFY_PRIVATE_H
-#define DR_JOBS_SUBJECT_ERASE_VERIFY_PRIVATE_H
+#pragma once
 
 #include "jobs/subject_erase/kind_private.h"
 
@@ -68,5 +67,3 @@ bool verify_holds_entry(struct verifier *v, const json_t *probe, const char *dat
 void verify_add_missing(struct verifier *v, json_t *list, json_t *mapped, json_t *blank);
 /* Adds the table to v->target, unless there is nothing to look for in it. */
 void verify_add_target(struct verifier *v, const json_t *table, const json_t *mapped);
-
-#endif

@@ -4,7 +4,7 @@
 
 #include <text/jobs/tenant_drop/schema.yaml.h>
 
-#include "jobs/sql_family/kind.h"
+#include "jobs/sql/family/kind.h"
 
 static const struct dr_kind_key selecting[] = {
     {.name = "database", .holds_names = true, .is_in_target = true},

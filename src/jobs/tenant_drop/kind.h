@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The kind "tenant.drop". Its job keys are listed in jobs/README.md. */
-#ifndef DR_JOBS_TENANT_DROP_KIND_H
-#define DR_JOBS_TENANT_DROP_KIND_H
+#pragma once
 
 #include "engine/request/request.h"
 
@@ -16,5 +15,3 @@ static inline struct dr_tenant_drop *dr_tenant_drop_of(const struct dr_request *
 
 enum dr_code dr_tenant_drop_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
 enum dr_code dr_tenant_drop_plan(struct dr_plan *p, struct dr_err *err);
-
-#endif

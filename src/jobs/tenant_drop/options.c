@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Describes the command `drover tenant drop`. */
 #include "engine/option_shared.h"
-#include "jobs/sql_family/kind.h"
+#include "jobs/sql/family/kind.h"
 
 static const struct dr_option options[] = {
     {"collection", "NAME", "only this collection; repeat it, or - for standard input", DR_OPT_NAME,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Plans "tenant.drop": everything a database holds, or the collections named. Pure. */
 #include "engine/plan/walk.h"
-#include "jobs/sql_family/kind.h"
+#include "jobs/sql/family/kind.h"
 #include "jobs/tenant_drop/kind.h"
 
 static enum dr_code plan_collection(struct dr_plan *p, struct dr_walk *w, struct dr_err *err)

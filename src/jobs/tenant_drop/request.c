@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The kind "tenant.drop": all rows of a database, or of the collections named. No state. */
 #include "engine/request/parse.h"
-#include "jobs/sql_family/kind.h"
+#include "jobs/sql/family/kind.h"
 #include "jobs/tenant_drop/kind.h"
 
 enum dr_code dr_tenant_drop_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the files that apply entries share. */
-#ifndef DR_TABLES_CATALOG_APPLY_PRIVATE_H
-#define DR_TABLES_CATALOG_APPLY_PRIVATE_H
+#pragma once
 
 #include "tables/catalog/table_private.h"
 
@@ -31,5 +30,3 @@ enum dr_code table_apply_down(struct dr_apply *a);
 enum dr_code table_apply_up(struct dr_apply *a);
 enum dr_code table_apply_hold(struct dr_apply *a);
 enum dr_code table_apply_failover(struct dr_apply *a);
-
-#endif

@@ -7,7 +7,7 @@
 
 #include "base/str.h"
 #include "base/url.h"
-#include "store/shard.h"
+#include "shards/shard.h"
 #include "tables/catalog/table_private.h"
 
 enum { TABLE_BLOCK_BYTES = 1024 };

@@ -32,8 +32,7 @@
  * A node may have "front":true, and "what" may be "exec" or "reshard".
  *
  * Any thread. */
-#ifndef DR_TABLES_CATALOG_TABLE_H
-#define DR_TABLES_CATALOG_TABLE_H
+#pragma once
 
 #include "raft/entry.h"
 
@@ -143,5 +142,3 @@ DR_MUST enum dr_code dr_place_change(const struct dr_layout_plan *now, uint32_t 
                                      struct dr_err *err);
 /* Counts the copies that `to` has and `from` lacks. */
 uint64_t dr_place_moves(const struct dr_layout_plan *from, const struct dr_layout_plan *to);
-
-#endif

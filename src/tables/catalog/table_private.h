@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the files about sharded tables share: frozen tables, the set of them that is part of a
  * state, drafts that are checked and frozen. */
-#ifndef DR_TABLES_CATALOG_TABLE_PRIVATE_H
-#define DR_TABLES_CATALOG_TABLE_PRIVATE_H
+#pragma once
 
 #include "base/str.h"
 #include "tables/catalog/table.h"
@@ -79,5 +78,3 @@ void dr_table_set_encode(const void *state, struct dr_str *s);
 DR_MUST enum dr_code dr_table_set_decode(const json_t *list, void **out, struct dr_err *err);
 DR_MUST enum dr_code dr_table_write_files(const char *dir, bool is_restore, const void *before,
                                           const void *after, uint64_t index, struct dr_err *err);
-
-#endif

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "store/shard_admin.h"
+#include "shards/admin.h"
 #include "tables/health/health_private.h"
 
 static enum dr_code add(json_t *list, json_t *one, struct dr_err *err)

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Compares the nodes of sharded tables with the catalog and the queue, and removes orphans. The
  * functions block for the nodes, and find nothing without a context or a catalog. */
-#ifndef DR_TABLES_HEALTH_HEALTH_H
-#define DR_TABLES_HEALTH_HEALTH_H
+#pragma once
 
 #include "engine/queue/queue.h"
 #include "engine/runner.h"
@@ -35,5 +34,3 @@ struct dr_table_sweep {
         *left; /* lists of what was removed, failed, or is left to the operator */
 };
 DR_MUST enum dr_code dr_table_clean_orphans(const struct dr_table_sweep *w, struct dr_err *err);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The nodes' answers, and the orphans among them. Lists are JSON because they end up in reports;
  * the URLs of nodes stay in these lists and never get into a report. */
-#ifndef DR_TABLES_HEALTH_HEALTH_PRIVATE_H
-#define DR_TABLES_HEALTH_HEALTH_PRIVATE_H
+#pragma once
 
 #include "tables/health/health.h"
 #include "tables/identity.h"
@@ -41,5 +40,3 @@ DR_MUST enum dr_code dr_nodes_ask(const json_t *tables, uint32_t wait_ms, json_t
 DR_MUST enum dr_code dr_busy_read(struct dr_queue *q, json_t **out, struct dr_err *err);
 /* Whether the shard exists, is in use, and belongs to this table. */
 bool dr_node_has_shard(const json_t *node, const json_t *table, const char *shard);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Recovery of the clusters and wrappers of tables on Manticore. */
-#ifndef DR_TABLES_HEALTH_MANTICORE_H
-#define DR_TABLES_HEALTH_MANTICORE_H
+#pragma once
 
 #include "base/json.h"
 #include "engine/runner.h"
@@ -13,5 +12,3 @@ DR_MUST enum dr_code dr_table_repair_clusters(const struct dr_context *context, 
  * the wrappers of nodes that are down. Blocks for the nodes. Failures are left to the next health
  * check. */
 size_t dr_table_watch_clusters(const struct dr_context *context);
-
-#endif

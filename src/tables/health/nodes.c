@@ -7,7 +7,7 @@
 #include "base/array.h"
 #include "base/clock.h"
 #include "base/mem.h"
-#include "store/shard_admin.h"
+#include "shards/admin.h"
 #include "tables/health/health_private.h"
 
 enum { THREADS_MAX = 16, ARENA_BLOCK_BYTES = 16 * 1024 };

@@ -2,7 +2,7 @@
 /* Lists what is wrong with the tables and their nodes. */
 #include <string.h>
 
-#include "store/shard_admin.h"
+#include "shards/admin.h"
 #include "tables/health/health_private.h"
 #include "tables/manticore/copies.h"
 

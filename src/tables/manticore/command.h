@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The commands in the steps of tables on Manticore. README.md says what each does. Pure. */
-#ifndef DR_TABLES_MANTICORE_COMMAND_H
-#define DR_TABLES_MANTICORE_COMMAND_H
+#pragma once
 
 #include "base/json.h"
 
@@ -42,5 +41,3 @@ bool dr_copies_is_command(const char *text);
 /* *root_out owns the fields. Release it also after a failure. */
 DR_MUST enum dr_code dr_copies_decode(const char *text, json_t **root_out,
                                       struct dr_copies_command *out, struct dr_err *err);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Keeps the copies, clusters and wrappers of tables on Manticore in line with the catalog. Any
  * thread may call these. `facts` is a node's survey, and `nodes` is a list of {"url", "facts"}. */
-#ifndef DR_TABLES_MANTICORE_COPIES_H
-#define DR_TABLES_MANTICORE_COPIES_H
+#pragma once
 
 #include "tables/identity.h"
 #include "tables/manticore/command.h"
@@ -35,5 +34,3 @@ void dr_copies_revive(const struct dr_catalog_port *catalog, const json_t *recor
                       const json_t *nodes, json_t *done, json_t *failed);
 DR_MUST enum dr_code dr_copies_repair(const struct dr_catalog_port *catalog, const json_t *nodes,
                                       json_t *done, json_t *failed, struct dr_err *err);
-
-#endif

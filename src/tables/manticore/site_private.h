@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A site is one table's record together with what its nodes have now. It lives for one command, in
  * one thread. */
-#ifndef DR_TABLES_MANTICORE_SITE_PRIVATE_H
-#define DR_TABLES_MANTICORE_SITE_PRIVATE_H
+#pragma once
 
-#include "store/manticore_command.h"
+#include "shards/manticore_command.h"
 #include "tables/manticore/copies.h"
 #include "tables/record.h"
 
@@ -187,5 +186,3 @@ DR_MUST enum dr_code site_drop_spare(struct manticore_site *s, struct site_node 
                                      struct dr_err *err);
 /* The record that lists a shard ("system.users_s0") and the shard's entry in it, or NULL. */
 const json_t *site_record_of(const json_t *records, const char *shard, const json_t **entry_out);
-
-#endif

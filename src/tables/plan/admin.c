@@ -2,7 +2,7 @@
 /* Plans the jobs that move no rows: exec, hold, adopt, node down, up and failover. Pure. */
 #include <string.h>
 
-#include "store/sql_text/sqltext.h"
+#include "sql/text/sqltext.h"
 #include "tables/plan/manticore_private.h"
 #include "tables/record.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Plans the way from an ordinary table to shards, and back. To the steps of layout.c, the plain
- * table is a layout of one shard. store/shard_plain.h explains its names and the swap.
+ * table is a layout of one shard. shards/plain.h explains its names and the swap.
  *
  *   distribute     reserve, make the shards and the parked front, transfer, swap, hold,
  *                  drop the plain table
@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "base/json_build.h"
-#include "store/shard_plain.h"
+#include "shards/plain.h"
 #include "tables/plan/plan_private.h"
 #include "tables/record.h"
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The kinds of operation on sharded tables, and the details of their jobs. */
-#ifndef DR_TABLES_PLAN_KINDS_H
-#define DR_TABLES_PLAN_KINDS_H
+#pragma once
 
 #include <stdint.h>
 
@@ -47,5 +46,3 @@ struct dr_table_job {
 
 /* For dr_kinds_register. */
 extern const struct dr_kind *const dr_tables_kinds[];
-
-#endif

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "store/manticore_command.h"
+#include "shards/manticore_command.h"
 #include "tables/manticore/copies.h"
 #include "tables/plan/manticore_private.h"
 #include "tables/record.h"

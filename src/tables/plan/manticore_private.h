@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the planners of tables on Manticore share, and what admin.c calls. */
-#ifndef DR_TABLES_PLAN_MANTICORE_PRIVATE_H
-#define DR_TABLES_PLAN_MANTICORE_PRIVATE_H
+#pragma once
 
 #include "tables/plan/plan_private.h"
 
@@ -48,5 +47,3 @@ const char *manticore_plan_table_of(struct table_plan_planner *p,
                                     uint32_t shard); /* "system.users_s0" */
 /* Refuses a plan that could replace somebody else's table, lose rows or run out of ports. */
 enum dr_code manticore_plan_check(struct table_plan_planner *p, struct dr_err *err);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the planners of sharded tables share: the surveyed table, its target layout, and the
  * steps that are the same for all engines. */
-#ifndef DR_TABLES_PLAN_PLAN_PRIVATE_H
-#define DR_TABLES_PLAN_PLAN_PRIVATE_H
+#pragma once
 
 #include "engine/plan/builder.h"
 #include "tables/catalog/table.h"
@@ -149,5 +148,3 @@ void table_plan_add_hold(struct table_plan_planner *p, uint32_t stage, const cha
  * which the catalog will have forgotten. */
 void table_plan_add_give_up(struct table_plan_planner *p, uint32_t stage, uint32_t shard,
                             uint32_t node);
-
-#endif

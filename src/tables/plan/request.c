@@ -7,7 +7,7 @@
 #include <text/tables/plan/schema.yaml.h>
 
 #include "engine/request/parse.h"
-#include "store/sql_text/sqltext.h"
+#include "sql/text/sqltext.h"
 #include "tables/plan/plan_private.h"
 #include "tables/record.h"
 #include "tables/runner/runner.h"

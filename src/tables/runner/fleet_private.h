@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the runner's files share: the handle and its nodes. */
-#ifndef DR_TABLES_RUNNER_FLEET_PRIVATE_H
-#define DR_TABLES_RUNNER_FLEET_PRIVATE_H
+#pragma once
 
 #include "base/json.h"
 #include "engine/step/step.h"
-#include "store/shard_admin.h"
+#include "shards/admin.h"
 #include "tables/catalog/table.h"
 #include "tables/command.h"
 #include "tables/identity.h"
@@ -207,5 +206,3 @@ enum dr_code table_is_made_by(struct dr_store *s, const struct dr_shard_id *id, 
 enum dr_code fleet_is_in_use(struct dr_store *s, const struct dr_table_command *c,
                              const json_t *record, bool *out, struct dr_err *err);
 enum dr_code fleet_retire(struct fleet *f, const struct dr_table_command *c, struct dr_err *err);
-
-#endif

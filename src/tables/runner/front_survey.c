@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/json_build.h"
-#include "store/shard_plain.h"
+#include "shards/plain.h"
 #include "tables/runner/fleet_private.h"
 
 struct front_survey {

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "store/shard_layout.h"
+#include "shards/layout.h"
 #include "tables/catalog/table.h"
 #include "tables/runner/fleet_private.h"
 

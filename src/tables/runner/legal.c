@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "engine/legal/legal_hold.h"
+#include "sql/text/sqlscan.h"
 #include "store/sharded.h"
-#include "store/sql_text/sqlscan.h"
 #include "tables/runner/fleet_private.h"
 
 static bool keeps_rows(const char *statement)

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Runs the steps of operations on sharded tables: on the nodes that the catalog knows (the fleet),
  * and in the catalog itself. README.md lists the commands. */
-#ifndef DR_TABLES_RUNNER_RUNNER_H
-#define DR_TABLES_RUNNER_RUNNER_H
+#pragma once
 
 #include "engine/runner.h"
 
@@ -11,5 +10,3 @@
 
 /* Opening it is DR_REFUSED in a process without a catalog. */
 extern const struct dr_runner dr_table_runner;
-
-#endif

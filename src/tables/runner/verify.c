@@ -10,7 +10,7 @@
 
 #include "base/backoff.h"
 #include "base/fault.h"
-#include "store/shard_rows.h"
+#include "shards/rows.h"
 #include "tables/runner/fleet_private.h"
 
 enum {

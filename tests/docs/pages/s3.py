@@ -14,7 +14,7 @@ def prepare(host):
     samples.app_db(host)
     if reason := host.run(f"{SUPPORT}/s3_server.sh available || true").strip():
         host.missing["s3://"] = reason
-    sources = "".join(path.read_text() for path in (ROOT / "src/store/s3").glob("*.c"))
+    sources = "".join(path.read_text() for path in (ROOT / "src/net/s3").glob("*.c"))
     host.s3_variables = set(re.findall(r'"((?:AWS|DROVER_S3)_[A-Z0-9_]+)"', sources))
 
 

@@ -5,6 +5,6 @@
 
 __attribute__((constructor)) static void register_test_stores(void)
 {
-    dr_store_register(dr_store_memory_ops());
-    dr_store_register(dr_store_fault_ops());
+    dr_store_register((struct dr_adapter){"memory", dr_store_memory_ops, .is_unlisted = true});
+    dr_store_register((struct dr_adapter){"fault", dr_store_fault_ops, .is_unlisted = true});
 }

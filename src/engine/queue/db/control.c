@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "archive/keys.h"
+#include "archive/keys/keys.h"
 #include "base/fault.h"
 #include "base/str.h"
 #include "engine/queue/children.h"

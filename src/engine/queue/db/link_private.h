@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One connection of the queue to PostgreSQL: shared by link.c and postgres.c. */
-#ifndef DR_QUEUE_DB_LINK_PRIVATE_H
-#define DR_QUEUE_DB_LINK_PRIVATE_H
+#pragma once
 
 #include "engine/queue/db/queue_private.h"
-#include "store/connection/sqldb.h"
+#include "sql/db/sqldb.h"
 
 enum { LINK_PENDING_MAX = 256 };
 
@@ -40,5 +39,3 @@ DR_MUST enum dr_code dr_q_link_step(struct queue_statement *st, bool *has_row_ou
                                     struct dr_err *err);
 struct dr_value dr_q_link_column(struct queue_statement *st, int column);
 void dr_q_link_reset(struct queue_statement *st);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* This process as one of the daemons of shared state: what daemons.c, claims.c and owner.c share.
  */
-#ifndef DR_QUEUE_DB_MEMBER_PRIVATE_H
-#define DR_QUEUE_DB_MEMBER_PRIVATE_H
+#pragma once
 
 #include <stdatomic.h>
 
@@ -33,5 +32,3 @@ DR_MUST enum dr_code dr_q_note_home(struct dr_queue *q, int64_t op_id, struct dr
 DR_MUST enum dr_code dr_q_drop_lists(struct dr_queue *q, int64_t op_id, struct dr_err *err);
 /* Releases the operations of daemons that have ended. */
 DR_MUST enum dr_code dr_q_free_orphans(struct dr_queue *q, struct dr_err *err);
-
-#endif

@@ -18,7 +18,7 @@
 #include "base/text.h"
 #include "engine/queue/db/link_private.h"
 #include "engine/queue/shared.h"
-#include "store/connection/sqldb_url.h"
+#include "sql/db/sqldb_url.h"
 
 enum {
     SCHEMA_BYTES_MAX = 63,

@@ -2,8 +2,7 @@
 /* The internals of the queue: the committer's jobs, and the pieces they share.
  *
  * Two connections: `w` belongs to the committer thread alone, `r` is for reading, under r_mutex. */
-#ifndef DR_QUEUE_DB_PRIVATE_H
-#define DR_QUEUE_DB_PRIVATE_H
+#pragma once
 
 #include <pthread.h>
 
@@ -268,5 +267,3 @@ DR_MUST enum dr_code dr_q_next_round(struct dr_queue *q, int64_t op_id, bool is_
 /* For a rollback that has ended or is blocked. */
 DR_MUST enum dr_code dr_q_roll_back_again(struct dr_queue *q, const struct dr_op *op,
                                           const char *by, const char *reason, struct dr_err *err);
-
-#endif

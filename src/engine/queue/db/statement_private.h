@@ -3,14 +3,13 @@
  *
  * `sql` is a static text, found again by its address. `format` has a letter for each parameter:
  * i int64_t, s text or NULL, b data and size_t (NULL if empty). */
-#ifndef DR_QUEUE_DB_STATEMENT_PRIVATE_H
-#define DR_QUEUE_DB_STATEMENT_PRIVATE_H
+#pragma once
 
 #include <pthread.h>
 
 #include "base/sql.h"
 #include "base/str.h"
-#include "store/values/value.h"
+#include "data/value.h"
 
 enum { QUEUE_STATEMENT_SLOTS = 512, QUEUE_PARAMS_MAX = 32 };
 
@@ -107,5 +106,3 @@ extern const struct queue_dialect dr_q_sqlite, dr_q_postgres;
  * follows its semicolon. Pure. */
 const char *dr_q_translate(const struct queue_conn *c, const char *sql, const char *format,
                            struct dr_str *out);
-
-#endif

@@ -18,8 +18,7 @@
  * A `*` rule counts all calls together. Calls are counted per full URL over the whole process, so
  * a handle that is opened again goes on counting. A wrong rule is DR_INPUT and is named. All
  * DR_CAN bits are set; what the inner store lacks is answered DR_UNSUPPORTED by it. */
-#ifndef DR_STORE_FAULT_FAULT_STORE_H
-#define DR_STORE_FAULT_FAULT_STORE_H
+#pragma once
 
 #include "store/store.h"
 
@@ -30,6 +29,4 @@ const struct dr_store_ops *dr_store_fault_ops(void);
 void dr_fault_store_reset(void);
 /* For tests: calls of `op` counted so far under this full URL; op "*" is all of them. */
 uint64_t dr_fault_store_calls(const char *url, const char *op);
-#endif
-
 #endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The data model of the memory store, shared by its files. Everything here is guarded by the one
  * mutex of the registry: dr_memory_lock() gives the store, dr_memory_unlock() ends its use. */
-#ifndef DR_STORE_MEMORY_MEMORY_PRIVATE_H
-#define DR_STORE_MEMORY_MEMORY_PRIVATE_H
+#pragma once
 
 #include "store/memory/memory_store.h"
 
@@ -185,5 +184,3 @@ void dr_memory_free_records(struct dr_memory_store *m);
 /* Run text commands; the store is locked. */
 DR_MUST enum dr_code dr_memory_run_commands(struct dr_memory_store *m, const char *node,
                                             const char *text, struct dr_err *err);
-
-#endif

@@ -14,8 +14,7 @@
  *   create collection DB.COLL                       drop collection DB.COLL   (DR_REFUSED with
  * rows) "if exists" and "if not exists" are accepted and change nothing; `table` means
  * `collection`. */
-#ifndef DR_STORE_MEMORY_MEMORY_STORE_H
-#define DR_STORE_MEMORY_MEMORY_STORE_H
+#pragma once
 
 #include "store/store.h"
 
@@ -82,5 +81,3 @@ bool dr_memory_has_collection(const char *name, const char *collection);
 /* The state that was published last for this spec, to be freed with dr_free; NULL: none was.
  * *times_out (may be NULL): how often anything was published for it. */
 char *dr_memory_published(const char *name, const char *spec, uint64_t *times_out);
-
-#endif

@@ -1,0 +1,178 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Commands of several statements: replacing a wrapper, and dropping a copy of a shard after
+ * checking that another one is good. */
+#include <string.h>
+
+#include "adapters/manticore/manticore_private.h"
+
+static enum dr_code need_wrapper(const struct manticore_store *s,
+                                 const struct manticore_table *there, const char *table,
+                                 struct dr_err *err)
+{
+    return there->is_wrapper
+               ? DR_OK
+               : dr_fail(err, DR_REFUSED,
+                         "Manticore node %s: %s is a table with rows of its own, not a sharded "
+                         "table's public name: it is left alone",
+                         s->shown, table);
+}
+
+static enum dr_code drop_wrapper(struct manticore_store *s, const char *table, struct dr_arena *a,
+                                 struct dr_err *err)
+{
+    const struct dr_manticore_command drop = {.verb = DR_MC_DROP_WRAPPER, .table = table};
+    return manticore_send(s, &drop, a, err);
+}
+
+static enum dr_code need_empty(struct manticore_store *s, const char *table, struct dr_err *err)
+{
+    uint64_t rows = 0;
+    enum dr_code rc = manticore_count_rows(s, table, &rows, err);
+    if (rc == DR_OK && rows > 0) {
+        rc = dr_fail(err, DR_REFUSED,
+                     "Manticore node %s: %s has %llu rows already: making it is not undone; use "
+                     "\"drover table drop\"",
+                     s->shown, table, (unsigned long long)rows);
+    }
+    return rc;
+}
+
+enum dr_code manticore_publish(struct manticore_store *s, const struct dr_manticore_command *c,
+                               struct dr_arena *a, struct dr_err *err)
+{
+    const struct manticore_table *there = NULL;
+    struct manticore_table wanted;
+    enum dr_code rc = manticore_table_wanted(c, a, &wanted, err);
+    if (rc == DR_OK) {
+        rc = manticore_table_read(s, c->table, a, &there, err);
+    }
+    if (rc == DR_OK && there != NULL) {
+        rc = need_wrapper(s, there, c->table, err);
+        if (rc == DR_OK && manticore_tables_equal(there, &wanted)) {
+            return DR_OK;
+        }
+        if (rc == DR_OK) {
+            rc = drop_wrapper(s, c->table, a, err);
+        }
+    }
+    return rc == DR_OK ? manticore_send(s, c, a, err) : rc;
+}
+
+enum dr_code manticore_withdraw(struct manticore_store *s, const struct dr_manticore_command *c,
+                                struct dr_arena *a, struct dr_err *err)
+{
+    const struct manticore_table *there = NULL;
+    enum dr_code rc = manticore_table_read(s, c->table, a, &there, err);
+    if (rc != DR_OK || there == NULL) {
+        return rc;
+    }
+    rc = need_wrapper(s, there, c->table, err);
+    if (rc == DR_OK && c->is_only_empty) {
+        rc = need_empty(s, c->table, err);
+    }
+    return rc == DR_OK ? drop_wrapper(s, c->table, a, err) : rc;
+}
+
+/* The other node has the table; in its cluster, primary and synced, where `cluster` is named. Rows
+ * here need rows there. */
+static enum dr_code look_at_other(struct manticore_store *s, struct manticore_store *other,
+                                  const char *table, const char *cluster, struct dr_arena *a,
+                                  struct dr_err *err)
+{
+    struct manticore_cluster *there = NULL;
+    uint64_t ours = 0, theirs = 0;
+    enum dr_code rc = manticore_count_rows(other, table, &theirs, err);
+    if (rc == DR_OK) {
+        rc = manticore_count_rows(s, table, &ours, err);
+    }
+    if (rc == DR_OK && ours > 0 && theirs == 0) {
+        return dr_fail(err, DR_REFUSED,
+                       "Manticore node %s keeps its copy of %s: it has %llu rows, the copy on %s "
+                       "has none",
+                       s->shown, table, (unsigned long long)ours, other->shown);
+    }
+    if (rc == DR_OK && cluster != NULL) {
+        rc = manticore_cluster_read(other, cluster, a, &there, err);
+        if (rc == DR_OK && (there == NULL || !manticore_cluster_is_ready(there) ||
+                            !manticore_list_has(there->tables, table))) {
+            rc =
+                dr_fail(err, DR_REFUSED,
+                        "Manticore node %s keeps its copy of %s: the one on %s is not in a cluster "
+                        "%s that is primary and synced",
+                        s->shown, table, other->shown, cluster);
+        }
+    }
+    return rc;
+}
+
+static enum dr_code need_other_copy(struct manticore_store *s, const char *node, const char *table,
+                                    const char *cluster, struct dr_arena *a, struct dr_err *err)
+{
+    struct manticore_store *other = NULL;
+    enum dr_code rc = manticore_open_other(s, node, &other, err);
+    if (rc == DR_OK) {
+        rc = look_at_other(s, other, table, cluster, a, err);
+    }
+    manticore_close(other);
+    return rc;
+}
+
+/* `cluster` is where the other copy must live, NULL: anywhere. */
+static enum dr_code drop_copy(struct manticore_store *s, const struct dr_manticore_command *c,
+                              const char *cluster, struct dr_arena *a, struct dr_err *err)
+{
+    const struct manticore_table *there = NULL;
+    struct manticore_cluster *in = NULL;
+    enum dr_code rc = manticore_table_read(s, c->table, a, &there, err);
+    if (rc != DR_OK || there == NULL) {
+        return rc;
+    }
+    if (there->is_wrapper) {
+        return dr_fail(err, DR_REFUSED, "Manticore node %s: %s is not a shard", s->shown, c->table);
+    }
+    rc = manticore_cluster_of(s, c->table, a, &in, err);
+    if (rc == DR_OK && in != NULL) {
+        return dr_fail(err, DR_CONFLICT,
+                       "Manticore node %s: %s is in cluster %s and cannot be dropped", s->shown,
+                       c->table, in->name);
+    }
+    if (rc == DR_OK && c->is_only_empty) {
+        rc = need_empty(s, c->table, err);
+    } else if (rc == DR_OK && c->node != NULL) {
+        rc = need_other_copy(s, c->node, c->table, cluster, a, err);
+    }
+    const struct dr_manticore_command drop = {.verb = DR_MC_DROP_TABLE, .table = c->table};
+    return rc == DR_OK ? manticore_send(s, &drop, a, err) : rc;
+}
+
+enum dr_code manticore_drop_shard(struct manticore_store *s, const struct dr_manticore_command *c,
+                                  struct dr_arena *a, struct dr_err *err)
+{
+    return drop_copy(s, c, NULL, a, err);
+}
+
+/* The inverse of JOIN: out of the cluster, and the copy that came with it goes. Never the last good
+ * one: either it is empty, or another member is known to have it. */
+enum dr_code manticore_leave(struct manticore_store *s, const struct dr_manticore_command *c,
+                             struct dr_arena *a, struct dr_err *err)
+{
+    struct manticore_cluster *there = NULL;
+    const struct manticore_table *table = NULL;
+    if (!c->is_only_empty && c->node == NULL) {
+        return dr_fail(err, DR_INPUT,
+                       "\"leave\" needs \"node\", a member that stays, or \"only_empty\"");
+    }
+    enum dr_code rc = manticore_cluster_read(s, c->cluster, a, &there, err);
+    if (rc == DR_OK) {
+        rc = manticore_table_read(s, c->table, a, &table, err);
+    }
+    /* Before leaving, too: once outside this copy grows old. */
+    if (rc == DR_OK && there != NULL && table != NULL &&
+        manticore_list_has(there->tables, c->table) && c->node != NULL) {
+        rc = need_other_copy(s, c->node, c->table, c->cluster, a, err);
+    }
+    if (rc == DR_OK) {
+        rc = manticore_exit_cluster(s, c, a, err);
+    }
+    return rc == DR_OK ? drop_copy(s, c, c->node == NULL ? NULL : c->cluster, a, err) : rc;
+}

@@ -1,0 +1,121 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Converts extended JSON that may contain queries to BSON. Pure.
+ *
+ * libbson takes the query operators $type and $regex for its old notations of binary data and
+ * regular expressions, and so rejects {"$type": "date"}. Objects with these operators are put
+ * together here, and everything else is left to libbson. */
+#include <string.h>
+
+#include "adapters/mongodb/mongodb_private.h"
+
+/* In a user's filter, an object with only $regex and $options is a value, as $in needs it. */
+static bool is_operator(const json_t *j, const char *name, bool is_filter)
+{
+    const json_t *regex = json_object_get(j, "$regex");
+    bool is_value = is_filter && json_is_string(regex) && strcmp(name, "$elemMatch") != 0 &&
+                    json_object_size(j) == (json_object_get(j, "$options") != NULL ? 2U : 1U);
+    return (regex != NULL && !is_value) ||
+           (json_object_get(j, "$type") != NULL && json_object_get(j, "$binary") == NULL);
+}
+
+static bool has_operator(const json_t *j, const char *name, bool is_filter)
+{
+    const char *key = NULL;
+    json_t *member = NULL;
+    bool is_found = is_operator(j, name, is_filter);
+    json_object_foreach((json_t *)j, key, member)
+    {
+        is_found = is_found || has_operator(member, key, is_filter);
+    }
+    for (size_t i = 0; !is_found && i < json_array_size(j); i++) {
+        is_found = has_operator(json_array_get(j, i), "", is_filter);
+    }
+    return is_found;
+}
+
+static enum dr_code parse(const char *text, bson_t **out, struct dr_err *err)
+{
+    bson_error_t e;
+    *out = bson_new_from_json((const uint8_t *)text, -1, &e);
+    return *out == NULL ? dr_fail(err, DR_INPUT, "not valid extended JSON: %.300s", e.message)
+                        : DR_OK;
+}
+
+enum dr_code mongodb_append_json(bson_t *to, const char *name, const json_t *j, struct dr_err *err)
+{
+    bson_t *doc = NULL;
+    bson_iter_t it;
+    json_t *wrapped = json_pack("{s:O}", "value", j);
+    char *text = wrapped == NULL ? NULL : dr_json_text_in_order(wrapped);
+    enum dr_code rc = text == NULL ? dr_fail_nomem(err) : parse(text, &doc, err);
+    if (rc == DR_OK &&
+        !(bson_iter_init_find(&it, doc, "value") && bson_append_iter(to, name, -1, &it))) {
+        rc = dr_fail_nomem(err);
+    }
+    bson_destroy(doc);
+    dr_free(text);
+    json_decref(wrapped);
+    return rc;
+}
+
+static enum dr_code append_members(bson_t *to, const json_t *j, bool is_filter, struct dr_err *err);
+
+static enum dr_code append_value(bson_t *to, const char *name, const json_t *j, bool is_filter,
+                                 struct dr_err *err)
+{
+    if (!has_operator(j, name, is_filter)) {
+        return mongodb_append_json(to, name, j, err);
+    }
+    bson_t members = BSON_INITIALIZER;
+    enum dr_code rc = append_members(&members, j, is_filter, err);
+    if (rc == DR_OK && !(json_is_array(j) ? bson_append_array(to, name, -1, &members)
+                                          : bson_append_document(to, name, -1, &members))) {
+        rc = dr_fail_nomem(err);
+    }
+    bson_destroy(&members);
+    return rc;
+}
+
+static enum dr_code append_members(bson_t *to, const json_t *j, bool is_filter, struct dr_err *err)
+{
+    const char *key = NULL;
+    json_t *member = NULL;
+    enum dr_code rc = DR_OK;
+    json_object_foreach((json_t *)j, key, member)
+    {
+        if (rc == DR_OK) {
+            rc = append_value(to, key, member, is_filter, err);
+        }
+    }
+    for (uint32_t i = 0; rc == DR_OK && i < json_array_size(j); i++) {
+        char digits[16];
+        (void)bson_uint32_to_string(i, &key, digits, sizeof digits);
+        rc = append_value(to, key, json_array_get(j, i), is_filter, err);
+    }
+    return rc;
+}
+
+static enum dr_code convert(const json_t *j, bool is_filter, bson_t **out, struct dr_err *err)
+{
+    *out = bson_new();
+    enum dr_code rc = append_members(*out, j, is_filter, err);
+    if (rc != DR_OK) {
+        bson_destroy(*out);
+        *out = NULL;
+        dr_wrap(err, "%s", is_filter ? "filter" : "mongodb: a command");
+    }
+    return rc;
+}
+
+enum dr_code mongodb_filter_from_json(const json_t *filter, bson_t **out, struct dr_err *err)
+{
+    return convert(filter, true, out, err);
+}
+
+enum dr_code mongodb_command_from_text(const char *text, bson_t **out, struct dr_err *err)
+{
+    json_t *j = json_loads(text, JSON_ALLOW_NUL, NULL);
+    enum dr_code rc = json_is_object(j) ? convert(j, false, out, err) : parse(text, out, err);
+    json_decref(j);
+    return rc;
+}

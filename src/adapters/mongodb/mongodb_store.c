@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The adapter's tables of functions, and the library's start. README.md says which file does what.
+ */
+#include <netdb.h>
+
+#include <pthread.h>
+
+#include "adapters/mongodb/select_private.h"
+
+static pthread_once_t library_once = PTHREAD_ONCE_INIT;
+
+/* Turns off the library's own log, because drover reports errors itself. */
+static void start_library(void)
+{
+    mongoc_log_set_handler(NULL, NULL);
+    mongoc_init();
+}
+
+static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *err)
+{
+    *impl_out = NULL;
+    if (pthread_once(&library_once, start_library) != 0) {
+        return dr_fail(err, DR_INTERNAL, "mongodb: the driver cannot be started");
+    }
+    return mongodb_open(url, impl_out, err);
+}
+
+static enum dr_code confirm(void *impl, struct dr_err *err)
+{
+    return mongodb_confirm_writes(impl, err);
+}
+
+/* An open cursor keeps a shard from deleting the orphans of a move, until it times out. */
+static void rest(void *impl)
+{
+    mongodb_live_close(impl);
+}
+
+#define MONGODB_OPS(name)                                                                          \
+    {                                                                                              \
+        .scheme = (name),                                                                          \
+        .can = DR_CAN_SHARD_RANGE | DR_CAN_SHARD_HASHED | DR_CAN_INDEX | DR_CAN_SCAN |             \
+               DR_CAN_BROADCAST | DR_CAN_COMMAND | DR_CAN_RESTORE | DR_CAN_COUNT | DR_CAN_ROUTE,   \
+        .open = open_store, .close = mongodb_close, .survey = mongodb_survey,                      \
+        .survey_spec = mongodb_survey_spec, .epoch = mongodb_epoch, .health = mongodb_health,      \
+        .count = mongodb_follow_count, .scan = mongodb_follow_scan, .erase = mongodb_follow_erase, \
+        .probe = mongodb_probe, .restore = mongodb_restore, .run = mongodb_command,                \
+        .legacy = DR_LEGACY_MONGODB, .publish = mongodb_publish, .take = mongodb_follow_take,      \
+        .confirm = confirm, .identify = mongodb_identify, .recreate = mongodb_recreate,            \
+        .check_undo = mongodb_check_undo, .rest = rest, .outline = mongodb_outline,                \
+        .legal = &mongodb_legal_ops, .attached = mongodb_gridfs_attached,                          \
+    }
+
+static const struct dr_store_ops plain_ops = MONGODB_OPS("mongodb");
+static const struct dr_store_ops srv_ops = MONGODB_OPS("mongodb+srv");
+
+const struct dr_store_ops *dr_store_mongodb_ops(void)
+{
+    return &plain_ops;
+}
+
+const struct dr_store_ops *dr_store_mongodb_srv_ops(void)
+{
+    return &srv_ops;
+}

@@ -1,0 +1,267 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* "keep_newest". No query can say it, so the query selects all candidates, and each batch leaves
+ * out those that are among their parent's newest at that moment. _id breaks ties. Documents that
+ * are newer than all at planning do not count. Runs on the handle's thread. */
+#include <string.h>
+
+#include "adapters/mongodb/select_private.h"
+#include "base/hash.h"
+#include "base/json_build.h"
+#include "base/json_scan.h"
+
+enum { PARENTS_KEPT = 4096, BLOCK_BYTES = 4096 };
+
+struct mongodb_newest {
+    struct dr_arena *arena;
+    const struct dr_newest *rule;
+    bson_t *among;
+    struct parent {
+        bson_t *query;
+        bson_t *last; /* the oldest document that it keeps; NULL: it has too few */
+    } parent[PARENTS_KEPT];
+};
+
+/* ---- planning ---- */
+
+static enum dr_code guard(struct mongodb_scope *c, struct dr_err *err)
+{
+    const struct dr_newest *rule = &c->age->newest;
+    const struct mongodb_coll *coll = &c->s->coll;
+    char unused[MONGODB_NS_BYTES];
+    bool is_indexed = json_is_true(json_object_get(c->job, "allow_scan"));
+    enum dr_code rc = DR_OK;
+    if (coll->kind == MONGODB_TIMESERIES ||
+        mongodb_gridfs_sibling(coll->name, ".files", "", unused)) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s: \"keep_newest\" does not apply to time series or GridFS", coll->ns);
+    }
+    for (uint32_t i = 0; rc == DR_OK && i <= rule->per_count; i++) {
+        const char *field = i < rule->per_count ? rule->per[i] : rule->by;
+        struct mongodb_sample sample;
+        rc = mongodb_sample_field(c->s, field, c->now_s, &sample, err);
+        if (rc == DR_OK && sample.total == 0 && !sample.is_empty && !sample.is_partial) {
+            rc = mongodb_scope_lacks(c, field, err);
+        }
+        is_indexed = is_indexed || sample.is_empty;
+        if (rc == DR_OK && !is_indexed && (i < rule->per_count || i == 0)) {
+            rc = mongodb_is_indexed(c->s, field, &is_indexed, err);
+        }
+    }
+    return rc != DR_OK || is_indexed
+               ? rc
+               : dr_fail(err, DR_REFUSED,
+                         "%s: no index begins with %s, so the collection would be read again for "
+                         "every parent; create an index, or set \"allow_scan\": true",
+                         coll->ns, rule->per_count > 0 ? rule->per[0] : rule->by);
+}
+
+/* Takes `condition`. The field may have other conditions already. */
+static enum dr_code require_plain(struct mongodb_scope *c, const char *field, json_t *condition,
+                                  struct dr_err *err)
+{
+    struct mongodb_scope part = {.query = json_object()};
+    enum dr_code rc = mongodb_scope_compare(&part, field, condition, err);
+    if (rc == DR_OK) {
+        rc = mongodb_scope_require(c, json_incref(part.query), err);
+    }
+    json_decref(part.query);
+    return rc;
+}
+
+/* The document that has `skip` newer ones, with only `by` and _id. */
+static enum dr_code find_nth(struct mongodb_store *s, const bson_t *query, const char *by,
+                             uint64_t skip, bson_t **out, struct dr_err *err)
+{
+    bson_t *order = BCON_NEW(by, BCON_INT32(-1));
+    if (strcmp(by, "_id") != 0) {
+        BSON_APPEND_INT32(order, "_id", -1);
+    }
+    bson_t *opts =
+        BCON_NEW("sort", BCON_DOCUMENT(order), "skip", BCON_INT64((int64_t)skip), "projection", "{",
+                 by, BCON_INT32(1), "}", "collation", "{", "locale", "simple", "}");
+    enum dr_code rc = mongodb_find_one(s, s->coll.database, s->coll.name, query, opts, out, err);
+    bson_destroy(opts);
+    bson_destroy(order);
+    return rc;
+}
+
+/* {"$lte": the greatest value}. It also leaves out values of other types, which have no order. */
+static json_t *upper_end(const bson_t *top, const char *by)
+{
+    bson_iter_t it;
+    if (top == NULL || !mongodb_find_path(top, by, &it)) {
+        return json_pack("{s:[]}", "$in");
+    }
+    bson_t *end = BCON_NEW("$lte", BCON_ITER(&it));
+    char *text = bson_as_canonical_extended_json(end, NULL);
+    json_t *j = text == NULL ? NULL : json_loads(text, JSON_ALLOW_NUL, NULL);
+    bson_free(text);
+    bson_destroy(end);
+    return j;
+}
+
+enum dr_code mongodb_scope_newest(struct mongodb_scope *c, struct dr_err *err)
+{
+    const struct dr_newest *rule = &c->age->newest;
+    bson_t *query = NULL, *top = NULL;
+    enum dr_code rc = guard(c, err);
+    for (uint32_t i = 0; rc == DR_OK && i <= rule->per_count; i++) {
+        rc = require_plain(c, i < rule->per_count ? rule->per[i] : rule->by,
+                           json_pack("{s:n}", "$ne"), err);
+    }
+    if (rc == DR_OK) {
+        rc = mongodb_filter_from_json(c->query, &query, err);
+    }
+    if (rc == DR_OK) {
+        rc = find_nth(c->s, query, rule->by, 0, &top, err);
+    }
+    if (rc == DR_OK) {
+        rc = mongodb_scope_require(c, json_pack("{s:o}", rule->by, upper_end(top, rule->by)), err);
+    }
+    bson_destroy(query);
+    bson_destroy(top);
+    return rc != DR_OK || json_object_set_new(c->facts, "among", json_deep_copy(c->query)) == 0
+               ? rc
+               : dr_fail_nomem(err);
+}
+
+static json_t *ranking_stage(const struct dr_newest *rule)
+{
+    json_t *parent = json_object();
+    json_t *order = json_pack("{s:i}", rule->by, -1);
+    for (uint32_t i = 0; i < rule->per_count; i++) {
+        dr_json_put(&parent, (const char[]){(char)('a' + i), '\0'},
+                    json_sprintf("$%s", rule->per[i]));
+    }
+    dr_json_put(&order, "_id", json_integer(-1));
+    return json_pack("{s:{s:o, s:o, s:{s:{s:i, s:{s:[s, s]}}}}}", "$setWindowFields", "partitionBy",
+                     parent, "sortBy", order, "output", "drover_rank", "$sum", 1, "window",
+                     "documents", "unbounded", "current");
+}
+
+enum dr_code mongodb_newest_count(struct mongodb_store *s, const struct dr_age *age,
+                                  const json_t *among, const bson_t *query, bson_t *reply,
+                                  struct dr_err *err)
+{
+    bson_t *first = NULL, *ranking = NULL;
+    json_t *stage = ranking_stage(&age->newest);
+    char *time = dr_asprintf("$%s", age->has_limit ? age->column : age->newest.by);
+    enum dr_code rc = stage == NULL || time == NULL ? dr_fail_nomem(err)
+                                                    : mongodb_filter_from_json(among, &first, err);
+    if (rc == DR_OK) {
+        rc = mongodb_filter_from_json(stage, &ranking, err);
+    }
+    bson_init(reply);
+    if (rc == DR_OK) {
+        bson_t *command =
+            BCON_NEW("aggregate", BCON_UTF8(s->coll.name), "pipeline", "[", "{", "$match",
+                     BCON_DOCUMENT(first), "}", BCON_DOCUMENT(ranking), "{", "$match", "{",
+                     "drover_rank", "{", "$gt", BCON_INT64((int64_t)age->newest.count), "}", "}",
+                     "}", "{", "$match", BCON_DOCUMENT(query), "}", "{", "$group", "{", "_id",
+                     BCON_NULL, "n", "{", "$sum", BCON_INT32(1), "}", "oldest", "{", "$min",
+                     BCON_UTF8(time), "}", "}", "}", "]", "allowDiskUse", BCON_BOOL(true),
+                     "collation", "{", "locale", "simple", "}", "cursor", "{", "}");
+        bson_destroy(reply);
+        rc = mongodb_run(s, s->coll.database, command, false, false, reply,
+                         "rank the documents (needs MongoDB 5.0)", err);
+        bson_destroy(command);
+    }
+    bson_destroy(first);
+    bson_destroy(ranking);
+    dr_free(time);
+    json_decref(stage);
+    return rc;
+}
+
+/* ---- a batch ---- */
+
+void mongodb_newest_destroy(struct mongodb_newest *n)
+{
+    if (n == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < PARENTS_KEPT; i++) {
+        bson_destroy(n->parent[i].query);
+        bson_destroy(n->parent[i].last);
+    }
+    bson_destroy(n->among);
+    dr_arena_destroy(n->arena);
+    dr_free(n);
+}
+
+enum dr_code mongodb_newest_open(const struct mongodb_store *s, const struct dr_range *r,
+                                 struct mongodb_newest **out, struct dr_err *err)
+{
+    struct dr_age *age = NULL;
+    json_t *job = NULL;
+    *out = NULL;
+    if (r->spec == NULL || !dr_json_scan_has_key(r->spec, "keep_newest")) {
+        return DR_OK;
+    }
+    struct mongodb_newest *n = *out = dr_calloc(1, sizeof *n);
+    enum dr_code rc = n == NULL || (n->arena = dr_arena_create(BLOCK_BYTES)) == NULL
+                          ? dr_fail_nomem(err)
+                          : dr_json_parse("job", r->spec, strlen(r->spec), &job, err);
+    if (rc == DR_OK) {
+        rc = dr_age_of_job(job, n->arena, &age, err);
+    }
+    const json_t *among = json_object_get(json_object_get(job, "among"), s->coll.name);
+    if (rc == DR_OK && (age == NULL || json_object_size(among) == 0)) {
+        rc = dr_fail(err, DR_CORRUPT, "the stored job does not say which documents to rank");
+    } else if (rc == DR_OK) {
+        n->rule = &age->newest;
+        rc = mongodb_filter_from_json(among, &n->among, err);
+    }
+    json_decref(job);
+    return rc;
+}
+
+static enum dr_code find_parent(struct mongodb_store *s, struct mongodb_newest *n,
+                                const bson_t *doc, const struct parent **out, struct dr_err *err)
+{
+    bson_iter_t it;
+    bson_t *query = bson_new();
+    for (uint32_t i = 0; i < n->rule->per_count; i++) {
+        if (mongodb_find_path(doc, n->rule->per[i], &it)) {
+            BCON_APPEND(query, n->rule->per[i], "{", "$eq", BCON_ITER(&it), "}");
+        } else {
+            BCON_APPEND(query, n->rule->per[i], "{", "$in", "[", "]", "}");
+        }
+    }
+    struct parent *p =
+        &n->parent[dr_fnv1a(DR_FNV_START, bson_get_data(query), query->len) % PARENTS_KEPT];
+    *out = p;
+    if (p->query != NULL && bson_equal(p->query, query)) {
+        bson_destroy(query);
+        return DR_OK;
+    }
+    bson_destroy(p->query);
+    bson_destroy(p->last);
+    *p = (struct parent){.query = query};
+    bson_t *both = BCON_NEW("$and", "[", BCON_DOCUMENT(query), BCON_DOCUMENT(n->among), "]");
+    enum dr_code rc = find_nth(s, both, n->rule->by, n->rule->count - 1, &p->last, err);
+    bson_destroy(both);
+    return rc;
+}
+
+/* 0 if one of them lacks the field. */
+static int compare_field(const bson_t *a, const bson_t *b, const char *field)
+{
+    bson_iter_t x, y;
+    return mongodb_find_path(a, field, &x) && mongodb_find_path(b, field, &y)
+               ? mongodb_compare(&x, &y)
+               : 0;
+}
+
+enum dr_code mongodb_newest_keeps(struct mongodb_store *s, struct mongodb_newest *n,
+                                  const bson_t *doc, bool *is_kept_out, struct dr_err *err)
+{
+    const struct parent *p = NULL;
+    enum dr_code rc = n == NULL ? DR_OK : find_parent(s, n, doc, &p, err);
+    *is_kept_out = n != NULL;
+    if (rc == DR_OK && p != NULL && p->last != NULL) {
+        const int order = compare_field(doc, p->last, n->rule->by);
+        *is_kept_out = (order != 0 ? order : compare_field(doc, p->last, "_id")) >= 0;
+    }
+    return rc;
+}

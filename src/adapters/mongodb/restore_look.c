@@ -1,0 +1,149 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Looks up the open documents of a restore. Runs on the handle's thread.
+ *
+ * They were archived in the order of an index, so one scan from their first key to their last
+ * usually finds them all, at less cost than a lookup by _id. The scan only proves that a
+ * document is there unchanged. What it does not find is still looked up. */
+#include <string.h>
+
+#include "adapters/mongodb/number_private.h"
+#include "adapters/mongodb/restore_private.h"
+
+enum {
+    SPAN_ITEMS_MIN = 20,
+    SPAN_SLACK = 2, /* a scan reads at most so many documents for each one that it looks for */
+    SLOTS = 16384,
+};
+_Static_assert(SLOTS >= 2 * MONGODB_RESTORE_ITEMS, "the table needs free slots");
+
+struct span {
+    bson_iter_t first, last;
+    uint32_t slot[SLOTS]; /* by the hash of _id: 1 + a position among the open documents, or 0 */
+    uint32_t read, found;
+};
+
+/* False unless all documents have values of one plainly ordered type in `field`. */
+static bool find_ends(const struct mongodb_restorer *r, const char *field, struct span *p)
+{
+    bson_iter_t it;
+    for (uint32_t k = 0; k < r->count; k++) {
+        if (!bson_iter_init_from_data(&it, r->item[k].key, r->item[k].key_len) ||
+            !bson_iter_find(&it, field) || !mongodb_has_plain_order(&it)) {
+            return false;
+        }
+        if (k == 0 || mongodb_compare(&it, &p->last) > 0) {
+            p->last = it;
+        }
+        if (k == 0 || mongodb_compare(&it, &p->first) < 0) {
+            p->first = it;
+        }
+    }
+    return mongodb_canonical(bson_iter_type(&p->first)) ==
+           mongodb_canonical(bson_iter_type(&p->last));
+}
+
+static void fill_slots(const struct mongodb_restorer *r, struct span *p)
+{
+    bson_t doc;
+    for (uint32_t k = 0; k < r->count; k++) {
+        mongodb_restorer_document(r, k, &doc);
+        uint64_t at = mongodb_id_hash(&doc) % SLOTS;
+        while (p->slot[at] != 0) {
+            at = (at + 1) % SLOTS;
+        }
+        p->slot[at] = k + 1;
+    }
+}
+
+static void note_document(struct mongodb_restorer *r, struct span *p, const bson_t *doc)
+{
+    p->read++;
+    for (uint64_t at = mongodb_id_hash(doc) % SLOTS; p->slot[at] != 0; at = (at + 1) % SLOTS) {
+        uint32_t k = p->slot[at] - 1;
+        if (r->seen[k] != MONGODB_SEEN_SAME && r->item[k].value_len == doc->len &&
+            memcmp(r->item[k].value, bson_get_data(doc), doc->len) == 0) {
+            r->seen[k] = MONGODB_SEEN_SAME;
+            p->found++;
+        }
+    }
+}
+
+static enum dr_code scan(struct mongodb_restorer *r, const char *field, struct span *p,
+                         struct dr_err *err)
+{
+    const struct mongodb_coll *c = &r->s->coll;
+    const bson_t *doc = NULL, *reply = NULL;
+    bson_error_t e;
+    int64_t limit = (int64_t)r->count * SPAN_SLACK;
+    bson_t *filter =
+        BCON_NEW(field, "{", "$gte", BCON_ITER(&p->first), "$lte", BCON_ITER(&p->last), "}");
+    bson_t *opts = BCON_NEW("limit", BCON_INT64(limit), "batchSize", BCON_INT64(limit),
+                            "readConcern", "{", "level", "local", "}");
+    mongodb_append_collation(c, opts);
+    mongoc_collection_t *collection =
+        mongoc_client_get_collection(r->s->client, c->database, c->name);
+    mongoc_cursor_t *cursor = mongoc_collection_find_with_opts(collection, filter, opts, NULL);
+    while (mongoc_cursor_next(cursor, &doc)) {
+        note_document(r, p, doc);
+    }
+    if (p->read == limit && p->found < r->count) { /* they lie scattered among other documents */
+        r->s->scattered_epoch = c->epoch;
+    }
+    enum dr_code rc = mongoc_cursor_error_document(cursor, &e, &reply)
+                          ? mongodb_fail(r->s, &e, reply, false, c->ns, err)
+                          : DR_OK;
+    mongoc_cursor_destroy(cursor);
+    mongoc_collection_destroy(collection);
+    bson_destroy(opts);
+    bson_destroy(filter);
+    return rc;
+}
+
+static enum dr_code scan_span(struct mongodb_restorer *r, struct dr_err *err)
+{
+    const struct mongodb_coll *c = &r->s->coll;
+    const char *field = c->kind == MONGODB_SHARDED ? c->key[0] : "_id";
+    if (r->count < SPAN_ITEMS_MIN || c->sharding == DR_SHARDED_HASHED ||
+        r->s->scattered_epoch == c->epoch) {
+        return DR_OK;
+    }
+    struct span p = {0}; /* the heap would not align its iterators */
+    if (!find_ends(r, field, &p)) {
+        return DR_OK;
+    }
+    fill_slots(r, &p);
+    return scan(r, field, &p, err);
+}
+
+static enum dr_code look_up_rest(struct mongodb_restorer *r, struct dr_err *err)
+{
+    uint8_t seen[MONGODB_RESTORE_ITEMS];
+    struct dr_batch rest = {.item = dr_calloc(r->count, sizeof *rest.item)};
+    if (rest.item == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (uint32_t k = 0; k < r->count; k++) {
+        if (r->seen[k] != MONGODB_SEEN_SAME) {
+            rest.item[rest.count++] = r->item[k];
+        }
+    }
+    enum dr_code rc =
+        rest.count == 0 ? DR_OK : mongodb_look(r->s, &rest, 0, rest.count, NULL, seen, err);
+    for (uint32_t k = 0, n = 0; rc == DR_OK && k < r->count && n < rest.count; k++) {
+        if (r->seen[k] != MONGODB_SEEN_SAME) {
+            r->seen[k] = seen[n++];
+        }
+    }
+    dr_free(rest.item);
+    return rc;
+}
+
+enum dr_code mongodb_restorer_look(struct mongodb_restorer *r, struct dr_err *err)
+{
+    if (r->count == 0) {
+        return DR_OK;
+    }
+    memset(r->seen, MONGODB_SEEN_NOTHING, r->count);
+    enum dr_code rc = scan_span(r, err);
+    return rc == DR_OK ? look_up_rest(r, err) : rc;
+}

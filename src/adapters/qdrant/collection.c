@@ -1,0 +1,258 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads a collection's description, and judges its health. One thread per client. */
+#include "adapters/qdrant/collection.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "adapters/qdrant/qdrant_private.h"
+#include "base/json_build.h"
+
+enum { BATCH_POINTS_MAX = 10000, QUEUED_UPDATES_MAX = 100, HEALTH_VALID_MS = 1000 };
+
+static const char *const shard_lists[] = {"local_shards", "remote_shards"};
+
+static const char *text_of(const json_t *object, const char *key)
+{
+    const char *text = json_string_value(json_object_get(object, key));
+    return text == NULL ? "" : text;
+}
+
+/* The keys are taken from the text, where 7 and "7" differ even above 2^63. */
+static json_t *list_keys(struct dr_json_span cluster)
+{
+    json_t *seen = json_object();
+    json_t *keys = seen == NULL ? NULL : json_array();
+    for (size_t i = 0; i < sizeof shard_lists / sizeof shard_lists[0]; i++) {
+        struct dr_json_span shards = dr_json_scan_member(cluster, shard_lists[i]), shard;
+        while (keys != NULL && dr_json_scan_next(&shards, NULL, &shard)) {
+            const struct dr_json_span key = dr_json_scan_member(shard, "shard_key");
+            if (key.at != NULL && !dr_json_span_is(key, "null") &&
+                json_object_getn(seen, key.at, key.len) == NULL) {
+                const bool is_noted = json_object_setn_new(seen, key.at, key.len, json_true()) == 0;
+                dr_json_push(&keys, is_noted ? json_stringn(key.at, key.len) : NULL);
+            }
+        }
+    }
+    json_decref(seen);
+    return keys;
+}
+
+static void read_settings(struct dr_qdrant_collection *c, uint64_t points)
+{
+    const json_t *config = json_object_get(c->info, "config");
+    const json_t *strict = json_object_get(config, "strict_mode_config");
+    c->params = json_object_get(config, "params");
+    c->strict = json_is_true(json_object_get(strict, "enabled")) ? strict : NULL;
+    c->is_custom = strcmp(text_of(c->params, "sharding_method"), "custom") == 0;
+    c->batch_points = points > 0 && points < BATCH_POINTS_MAX ? points : BATCH_POINTS_MAX;
+}
+
+enum dr_code dr_qdrant_describe(struct dr_qdrant *q, const char *name,
+                                struct dr_qdrant_collection *out, struct dr_err *err)
+{
+    struct dr_qdrant_answer cluster = {0};
+    struct dr_qdrant_call call = {.method = "GET", .collection = name};
+    *out = (struct dr_qdrant_collection){0};
+    enum dr_code rc = dr_qdrant_ask(q, &call, &out->info, err);
+    if (rc != DR_OK) {
+        goto out;
+    }
+    read_settings(out, qdrant_note_limits(q, name, out->info).points);
+    if (out->params == NULL) {
+        rc = dr_fail(err, DR_UNSUPPORTED, "%s: the server does not describe it as Qdrant does",
+                     name);
+        goto out;
+    }
+    call.path = "/cluster";
+    rc = dr_qdrant_send(q, &call, &cluster, err);
+    if (rc != DR_OK) {
+        goto out;
+    }
+    out->keys = list_keys(cluster.result);
+    rc = out->keys == NULL ? dr_fail_nomem(err)
+                           : dr_qdrant_parse(cluster.result, &out->cluster, err);
+out:
+    dr_qdrant_answer_fini(&cluster);
+    return rc;
+}
+
+void dr_qdrant_collection_fini(struct dr_qdrant_collection *c)
+{
+    json_decref(c->info);
+    json_decref(c->cluster);
+    json_decref(c->keys);
+    *c = (struct dr_qdrant_collection){0};
+}
+
+bool dr_qdrant_has_key(const struct dr_qdrant_collection *c, struct dr_json_span key)
+{
+    for (size_t i = 0; i < json_array_size(c->keys); i++) {
+        if (dr_json_span_is(key, json_string_value(json_array_get(c->keys, i)))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+enum dr_code dr_qdrant_resolve(struct dr_qdrant *q, const char *name, char **out,
+                               struct dr_err *err)
+{
+    json_t *result = NULL;
+    *out = NULL;
+    enum dr_code rc = dr_qdrant_ask(
+        q, &(struct dr_qdrant_call){.method = "GET", .path = "/aliases"}, &result, err);
+    const json_t *aliases = json_object_get(result, "aliases");
+    const char *found = name;
+    for (size_t i = 0; i < json_array_size(aliases); i++) {
+        if (strcmp(text_of(json_array_get(aliases, i), "alias_name"), name) == 0) {
+            found = text_of(json_array_get(aliases, i), "collection_name");
+        }
+    }
+    if (rc == DR_OK) {
+        *out = dr_strdup(found);
+        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    json_decref(result);
+    return rc;
+}
+
+void dr_qdrant_add_member(struct dr_str *out, const char *name, struct dr_json_span value)
+{
+    if (value.at != NULL) {
+        dr_str_addf(out, ",\"%s\":", name);
+        dr_str_addn(out, value.at, value.len);
+    }
+}
+
+enum dr_code dr_qdrant_send_built(struct dr_qdrant *q, struct dr_qdrant_call call,
+                                  struct dr_str *body, struct dr_qdrant_answer *out,
+                                  struct dr_err *err)
+{
+    call.body = dr_str_text(body);
+    call.body_bytes = body->len;
+    if (out != NULL) {
+        *out = (struct dr_qdrant_answer){0};
+    }
+    enum dr_code rc = body->is_short ? dr_fail_nomem(err) : dr_qdrant_send(q, &call, out, err);
+    dr_str_fini(body);
+    return rc;
+}
+
+enum dr_code dr_qdrant_walk(struct dr_qdrant *q, const struct dr_qdrant_walk *w, struct dr_err *err)
+{
+    const struct dr_qdrant_call call = {
+        .method = "POST", .collection = w->collection, .path = "/points/scroll"};
+    struct dr_qdrant_answer answer = {0};
+    struct dr_json_span next = {0};
+    enum dr_code rc = DR_OK;
+    for (bool goes_on = true; rc == DR_OK && goes_on;) {
+        const uint64_t allowed = qdrant_limits_of(q, w->collection).page_points;
+        struct dr_str body = {0};
+        dr_str_addf(&body, "{\"limit\":%" PRIu64 ",\"with_payload\":%s,\"with_vector\":%s",
+                    allowed > 0 && allowed < w->page_points ? allowed : w->page_points,
+                    w->with_payload ? "true" : "false", w->with_vector ? "true" : "false");
+        dr_qdrant_add_member(&body, "filter", w->filter);
+        dr_qdrant_add_member(&body, "shard_key", w->key);
+        dr_qdrant_add_member(&body, "offset", next);
+        dr_str_addc(&body, '}');
+        dr_qdrant_answer_fini(&answer);
+        rc = dr_qdrant_send_built(q, call, &body, &answer, err);
+        struct dr_json_span rest = dr_json_scan_member(answer.result, "points"), point;
+        while (goes_on && dr_json_scan_next(&rest, NULL, &point)) {
+            goes_on = w->visit(w->arg, point);
+        }
+        next = dr_json_scan_member(answer.result, "next_page_offset");
+        goes_on = goes_on && next.at != NULL && !dr_json_span_is(next, "null");
+    }
+    dr_qdrant_answer_fini(&answer);
+    return rc;
+}
+
+static bool count_down(void *arg, struct dr_json_span point)
+{
+    (void)point;
+    return --*(uint64_t *)arg > 0;
+}
+
+/* Key by key, because a page shows an id only once. */
+enum dr_code qdrant_count_by_reading(struct dr_qdrant *q, const struct dr_qdrant_collection *c,
+                                     struct dr_qdrant_walk w, uint64_t most, uint64_t *count_out,
+                                     struct dr_err *err)
+{
+    const bool takes_all_keys = c->is_custom && w.key.at == NULL;
+    uint64_t left = most;
+    enum dr_code rc = DR_OK;
+    w.page_points = BATCH_POINTS_MAX;
+    w.visit = count_down;
+    w.arg = &left;
+    for (size_t i = 0;
+         rc == DR_OK && left > 0 && i < (takes_all_keys ? json_array_size(c->keys) : 1); i++) {
+        w.key = takes_all_keys ? qdrant_key_at(c->keys, i) : w.key;
+        rc = dr_qdrant_walk(q, &w, err);
+    }
+    *count_out = most - left;
+    return rc;
+}
+
+enum dr_code dr_qdrant_count(struct dr_qdrant *q, const char *name, struct dr_json_span filter,
+                             struct dr_json_span key, uint64_t *count_out, struct dr_err *err)
+{
+    const struct dr_qdrant_call call = {
+        .method = "POST", .collection = name, .path = "/points/count"};
+    struct dr_qdrant_answer answer;
+    struct dr_str body = {0};
+    char digits[24] = "";
+    dr_str_add(&body, "{\"exact\":true");
+    dr_qdrant_add_member(&body, "filter", filter);
+    dr_qdrant_add_member(&body, "shard_key", key);
+    dr_str_addc(&body, '}');
+    enum dr_code rc = dr_qdrant_send_built(q, call, &body, &answer, err);
+    const struct dr_json_span count = dr_json_scan_member(answer.result, "count");
+    if (count.at != NULL && count.len < sizeof digits) {
+        memcpy(digits, count.at, count.len);
+    }
+    if (rc == DR_OK && !dr_parse_u64(digits, count_out)) {
+        rc = dr_fail(err, DR_UNSUPPORTED, "%s: the server's answer has no count", name);
+    }
+    struct dr_qdrant_collection c = {0};
+    if (rc == DR_INPUT && dr_qdrant_describe(q, name, &c, NULL) == DR_OK &&
+        qdrant_forbids_count(&c)) {
+        const struct dr_qdrant_walk w = {.collection = name, .filter = filter, .key = key};
+        dr_err_clear(err);
+        rc = qdrant_count_by_reading(q, &c, w, UINT64_MAX, count_out, err);
+    }
+    dr_qdrant_collection_fini(&c);
+    dr_qdrant_answer_fini(&answer);
+    return rc;
+}
+
+struct dr_health dr_qdrant_health(const struct dr_qdrant_collection *c)
+{
+    const json_t *queue = json_object_get(c->info, "update_queue");
+    const int64_t queued = json_integer_value(json_object_get(queue, "length"));
+    const int64_t deferred = json_integer_value(json_object_get(queue, "deferred_points"));
+    struct dr_health h = {.valid_ms = HEALTH_VALID_MS, .wait_hint_ms = HEALTH_VALID_MS};
+    if (strcmp(text_of(c->info, "status"), "red") == 0) {
+        (void)snprintf(h.reason, sizeof h.reason, "the collection's status is red: %s",
+                       text_of(json_object_get(c->info, "optimizer_status"), "error"));
+    } else if (json_array_size(json_object_get(c->cluster, "resharding_operations")) > 0) {
+        h.brake = DR_BRAKE_CHUNK_MIGRATION;
+        dr_copy_text(h.reason, sizeof h.reason, "Qdrant is resharding the collection");
+    } else if (json_array_size(json_object_get(c->cluster, "shard_transfers")) > 0) {
+        h.brake = DR_BRAKE_STATE_TRANSFER;
+        dr_copy_text(h.reason, sizeof h.reason, "a shard is being transferred");
+    } else if (queued > QUEUED_UPDATES_MAX) {
+        h.brake = DR_BRAKE_WRITE_QUEUE;
+        (void)snprintf(h.reason, sizeof h.reason, "%" PRId64 " updates are queued; the limit is %d",
+                       queued, QUEUED_UPDATES_MAX);
+    } else if (deferred > 0) {
+        h.brake = DR_BRAKE_WRITE_QUEUE;
+        (void)snprintf(h.reason, sizeof h.reason,
+                       "%" PRId64 " points cannot be read until they are indexed", deferred);
+    } else {
+        h.is_ok = true;
+    }
+    return h;
+}

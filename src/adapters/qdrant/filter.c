@@ -1,0 +1,210 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Checks the form of a filter, and lists its fields. The server checks the values. Pure. */
+#include "adapters/qdrant/filter.h"
+
+#include <string.h>
+
+#include "adapters/qdrant/qdrant_private.h"
+#include "base/mem.h"
+
+static const char example[] =
+    "{\"must\": [{\"key\": \"tenant\", \"match\": {\"value\": \"acme\"}}]}";
+static const char clauses[] = "must, should, must_not, min_should";
+
+struct walk {
+    const char *path;
+    const char *prefix; /* of the keys, inside a nested condition */
+    json_t *fields;
+    struct dr_err *err;
+};
+
+static bool is_listed(const char *word, const char *list)
+{
+    for (const char *at = list; *at != '\0'; at += strspn(at, ", ")) {
+        const size_t bytes = strcspn(at, ",");
+        if (bytes == strlen(word) && memcmp(at, word, bytes) == 0) {
+            return true;
+        }
+        at += bytes;
+    }
+    return false;
+}
+
+/* Qdrant's clients write null for what is not set. */
+static const json_t *member(const json_t *object, const char *name)
+{
+    const json_t *value = json_object_get(object, name);
+    return json_is_null(value) ? NULL : value;
+}
+
+/* The object has `least` to `most` members, all from `names`. */
+static enum dr_code check_members(const struct walk *w, const json_t *object, const char *what,
+                                  const char *names, size_t least, size_t most)
+{
+    const char *name = NULL;
+    const json_t *value = NULL;
+    size_t count = 0;
+    json_object_foreach((json_t *)object, name, value)
+    {
+        if (!json_is_null(value) && !is_listed(name, names)) {
+            return dr_fail(w->err, DR_INPUT,
+                           "%s: %s has no member \"%.64s\", only %s; write it like %s", w->path,
+                           what, name, names, example);
+        }
+        count += !json_is_null(value);
+    }
+    return count >= least && count <= most
+               ? DR_OK
+               : dr_fail(w->err, DR_INPUT, "%s: %s must be an object with %s of: %s", w->path, what,
+                         most == 1    ? "one"
+                         : least == 1 ? "one or more"
+                                      : "two",
+                         names);
+}
+
+static enum dr_code note_field(const struct walk *w, const json_t *holder)
+{
+    const char *key = json_string_value(member(holder, "key"));
+    if (key == NULL || key[0] == '\0') {
+        return dr_fail(w->err, DR_INPUT, "%s: \"key\" must be the name of a payload field",
+                       w->path);
+    }
+    char *whole = dr_asprintf("%s%s", w->prefix, key);
+    const bool is_noted =
+        whole != NULL &&
+        (w->fields == NULL || json_object_set_new(w->fields, whole, json_true()) == 0);
+    dr_free(whole);
+    return is_noted ? DR_OK : dr_fail_nomem(w->err);
+}
+
+static enum dr_code check_match(const struct walk *w, const json_t *match)
+{
+    static const char *const widening[] = {"except", "text", "text_any", "phrase", "prefix"};
+    for (size_t i = 0; i < sizeof widening / sizeof widening[0]; i++) {
+        const json_t *value = member(match, widening[i]);
+        if (value != NULL && json_array_size(value) == 0 && json_string_length(value) == 0) {
+            return dr_fail(w->err, DR_INPUT, "%s: an empty \"%s\" would match every value", w->path,
+                           widening[i]);
+        }
+    }
+    return check_members(w, match, "\"match\"",
+                         "value, any, except, text, text_any, phrase, prefix", 1, 1);
+}
+
+/* Two tests in one condition mean "or" to Qdrant, which nobody expects. */
+static enum dr_code check_field(const struct walk *w, const json_t *c)
+{
+    const json_t *range = member(c, member(c, "range") != NULL ? "range" : "values_count");
+    enum dr_code rc = check_members(w, c, "a condition on a field",
+                                    "key, match, range, values_count, geo_bounding_box, "
+                                    "geo_radius, geo_polygon, is_empty, is_null",
+                                    2, 2);
+    if (rc == DR_OK && range != NULL) {
+        rc = check_members(w, range, "a range", "lt, lte, gt, gte", 1, 4);
+    }
+    if (rc == DR_OK && member(c, "match") != NULL) {
+        rc = check_match(w, member(c, "match"));
+    }
+    return rc == DR_OK ? note_field(w, c) : rc;
+}
+
+static enum dr_code check_filter(const struct walk *w, const json_t *filter);
+
+static enum dr_code check_nested(const struct walk *w, const json_t *nested)
+{
+    const char *key = json_string_value(member(nested, "key"));
+    enum dr_code rc = check_members(w, nested, "\"nested\"", "key, filter", 2, 2);
+    if (rc != DR_OK || key == NULL) {
+        return rc != DR_OK ? rc : note_field(w, nested);
+    }
+    const bool has_brackets = strlen(key) > 2 && strcmp(key + strlen(key) - 2, "[]") == 0;
+    char *prefix = dr_asprintf("%s%s%s.", w->prefix, key, has_brackets ? "" : "[]");
+    const struct walk inner = {w->path, prefix, w->fields, w->err};
+    rc = prefix == NULL ? dr_fail_nomem(w->err) : check_filter(&inner, member(nested, "filter"));
+    dr_free(prefix);
+    return rc;
+}
+
+static enum dr_code check_condition(const struct walk *w, const json_t *c)
+{
+    const json_t *test = member(c, member(c, "is_empty") != NULL ? "is_empty" : "is_null");
+    if (member(c, "key") != NULL) {
+        return check_field(w, c);
+    }
+    if (test == NULL && member(c, "nested") == NULL && member(c, "has_id") == NULL &&
+        member(c, "has_vector") == NULL && member(c, "slice") == NULL) {
+        return check_filter(w, c);
+    }
+    enum dr_code rc = check_members(w, c, "a condition without \"key\"",
+                                    "has_id, has_vector, is_empty, is_null, nested, slice", 1, 1);
+    if (rc == DR_OK && test != NULL) {
+        rc = note_field(w, test);
+    }
+    return rc == DR_OK && member(c, "nested") != NULL ? check_nested(w, member(c, "nested")) : rc;
+}
+
+static enum dr_code check_list(const struct walk *w, const char *clause, const json_t *list)
+{
+    if (json_is_object(list)) {
+        return check_condition(w, list);
+    }
+    enum dr_code rc = json_array_size(list) > 0
+                          ? DR_OK
+                          : dr_fail(w->err, DR_INPUT,
+                                    "%s: \"%s\" needs one or more conditions; an empty list would "
+                                    "match every point",
+                                    w->path, clause);
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(list); i++) {
+        rc = check_condition(w, json_array_get(list, i));
+    }
+    return rc;
+}
+
+static enum dr_code check_filter(const struct walk *w, const json_t *filter)
+{
+    static const char *const lists[] = {"must", "should", "must_not"};
+    const json_t *some = member(filter, "min_should");
+    enum dr_code rc = check_members(w, filter, "a filter", clauses, 1, 4);
+    for (size_t i = 0; rc == DR_OK && i < sizeof lists / sizeof lists[0]; i++) {
+        if (member(filter, lists[i]) != NULL) {
+            rc = check_list(w, lists[i], member(filter, lists[i]));
+        }
+    }
+    if (rc != DR_OK || some == NULL) {
+        return rc;
+    }
+    rc = check_members(w, some, "\"min_should\"", "conditions, min_count", 2, 2);
+    if (rc == DR_OK && json_integer_value(member(some, "min_count")) < 1) {
+        rc = dr_fail(w->err, DR_INPUT, "%s: \"min_count\" must be 1 or more", w->path);
+    }
+    return rc == DR_OK ? check_list(w, "conditions", member(some, "conditions")) : rc;
+}
+
+enum dr_code dr_qdrant_filter_check(const json_t *filter, const char *path, json_t *fields,
+                                    struct dr_err *err)
+{
+    return check_filter(&(struct walk){path, "", fields, err}, filter);
+}
+
+/* As strict mode counts: every condition that holds no others. */
+static uint64_t count_conditions(struct dr_json_span part)
+{
+    static const char *const holders[] = {"must",       "should", "must_not", "min_should",
+                                          "conditions", "nested", "filter"};
+    uint64_t count = 0;
+    if (part.at == NULL || part.at[0] != '{') {
+        for (struct dr_json_span one; dr_json_scan_next(&part, NULL, &one);) {
+            count += count_conditions(one);
+        }
+        return count;
+    }
+    for (size_t i = 0; i < sizeof holders / sizeof holders[0]; i++) {
+        count += count_conditions(dr_json_scan_member(part, holders[i]));
+    }
+    return count > 0 ? count : 1;
+}
+
+bool qdrant_is_filter_full(struct dr_json_span filter, struct qdrant_limits limits)
+{
+    return limits.conditions > 0 && count_conditions(filter) >= limits.conditions;
+}

@@ -1,0 +1,94 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Sizes round trips by the server's latency, and finds out whether anybody else would feel them.
+ *
+ * Redis has one thread: another client waits for as long as the commands that drover sent at once
+ * take. That time is the round trip minus an idle one. It is kept near `hold_us`, or near the idle
+ * round trip on a slower network, where it then at most doubles what other clients see. */
+#include <string.h>
+
+#include "adapters/redis/redis_private.h"
+
+enum { KEYS_MIN = 16, KEYS_FIRST = 32, KEYS_MAX = 1024, SMOOTHING = 8 };
+enum {
+    ALONE_HOLD_FACTOR = 20,
+    LISTEN_MS = 20,   /* the shortest silence that counts */
+    SHARED_MS = 60000 /* how long another client is expected to come back */
+};
+
+/* The server counts all bytes that it receives. Those that drover did not send are from others. */
+static enum dr_code listen_to(struct redis_store *s, struct redis_node *n, bool is_new_range,
+                              struct dr_err *err)
+{
+    struct redis_traffic *t = &n->traffic;
+    const dr_mono_ms now = dr_mono_now();
+    redisReply *reply = NULL;
+    enum dr_code rc = redis_ask(n, &reply, err, 2, (const char *[]){"INFO", "stats"});
+    const bool has_text = rc == DR_OK && reply->type == REDIS_REPLY_STRING;
+    const uint64_t received = has_text ? redis_info_number(reply->str, "total_net_input_bytes") : 0;
+    freeReplyObject(reply);
+    const bool is_silent =
+        received > 0 && t->read_at != 0 && received - t->sent_bytes == t->others_bytes;
+    /* Between two ranges the traffic may be another worker's, which need not be remembered. */
+    if (!is_silent && t->read_at != 0 && !is_new_range) {
+        t->shared_until = now + SHARED_MS;
+    }
+    if (!is_silent && t->is_alone) {
+        memset(s->pace, 0, sizeof s->pace); /* start small again at once */
+    }
+    t->is_alone = is_silent && now >= t->shared_until;
+    t->others_bytes = received - t->sent_bytes;
+    t->read_at = now;
+    t->is_paced = false;
+    return rc;
+}
+
+enum dr_code redis_pace_listen(struct redis_store *s, bool is_new_range, struct dr_err *err)
+{
+    const dr_mono_ms now = dr_mono_now();
+    enum dr_code rc = DR_OK;
+    for (uint32_t i = 0; rc == DR_OK && i < s->node_count; i++) {
+        struct redis_node *n = s->node[i];
+        if (n->c != NULL && !n->lacks_info && n->traffic.is_paced &&
+            now - n->traffic.read_at >= LISTEN_MS) {
+            rc = listen_to(s, n, is_new_range, err);
+        }
+    }
+    return rc;
+}
+
+bool redis_pace_overlaps(const struct redis_store *s, const struct redis_node *n)
+{
+    return n->traffic.is_alone || s->number[REDIS_HOLD_US] == 0;
+}
+
+struct redis_pace *redis_pace_of(struct redis_store *s, const char *command)
+{
+    struct redis_pace *p = s->pace;
+    while (p < &s->pace[REDIS_PACES_MAX - 1] && p->command != NULL &&
+           strcmp(p->command, command) != 0) {
+        p++;
+    }
+    if (p->command == NULL) {
+        *p = (struct redis_pace){.command = command, .keys = KEYS_FIRST};
+    }
+    return p;
+}
+
+void redis_pace_note(const struct redis_store *s, struct redis_pace *p, struct redis_node *n,
+                     size_t keys, int64_t spent_us)
+{
+    const int64_t hold_us =
+        (int64_t)s->number[REDIS_HOLD_US] * (n->traffic.is_alone ? ALONE_HOLD_FACTOR : 1);
+    n->traffic.is_paced = true;
+    n->idle_us = spent_us < n->idle_us ? spent_us : n->idle_us;
+    const int64_t busy_us = spent_us - n->idle_us;
+    const int64_t allowed_us = hold_us > n->idle_us ? hold_us : n->idle_us;
+    const size_t most = 2 * p->keys;
+    if (keys < p->keys / 2 && busy_us < allowed_us) {
+        return; /* a short packet says nothing about a full one */
+    }
+    const double fitting = (double)keys * (double)allowed_us / (double)(busy_us + 1);
+    const size_t wanted = hold_us == 0 || fitting > (double)most ? most : (size_t)fitting;
+    p->keys = (p->keys * (SMOOTHING - 1) + wanted + SMOOTHING / 2) / SMOOTHING;
+    p->keys = p->keys < KEYS_MIN ? KEYS_MIN : p->keys > KEYS_MAX ? KEYS_MAX : p->keys;
+}

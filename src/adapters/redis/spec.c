@@ -1,0 +1,169 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The job's settings that concern this adapter. Parsed once for all calls that carry
+ * the same text: a step makes thousands of them. */
+#include <string.h>
+
+#include "adapters/redis/redis_private.h"
+
+void redis_spec_destroy(struct redis_spec *p)
+{
+    if (p == NULL) {
+        return;
+    }
+    if (p->keys.destroy != NULL) {
+        p->keys.destroy(p->keys.state);
+    }
+    for (uint32_t i = 0; i < p->type_count; i++) {
+        dr_free(p->type[i]);
+    }
+    dr_arena_destroy(p->arena);
+    dr_free(p->log_path);
+    dr_free(p->text);
+    dr_free(p);
+}
+
+bool redis_spec_has_type(const struct redis_spec *p, const char *type)
+{
+    for (uint32_t i = 0; i < p->type_count; i++) {
+        if (strcmp(p->type[i], type) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool redis_spec_has_collections(const struct redis_spec *p)
+{
+    return p->type_count > 1 || !redis_spec_has_type(p, "string");
+}
+
+static enum dr_code add_type(struct redis_spec *p, const char *type, struct dr_err *err)
+{
+    p->type[p->type_count] = dr_strdup(type);
+    if (p->type[p->type_count] == NULL) {
+        return dr_fail_nomem(err);
+    }
+    p->type_count++;
+    return DR_OK;
+}
+
+static enum dr_code read_types(struct redis_spec *p, const json_t *types, struct dr_err *err)
+{
+    static const char *known = " string list set zset hash stream ";
+    enum dr_code rc = DR_OK;
+    if (types == NULL) {
+        return add_type(p, "string", err);
+    }
+    p->are_types_given = true;
+    if (!json_is_array(types) || json_array_size(types) == 0 ||
+        json_array_size(types) > REDIS_TYPES_MAX) {
+        return dr_fail(err, DR_INPUT, "types: a list of 1 to %d type names", REDIS_TYPES_MAX);
+    }
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(types); i++) {
+        const char *type = json_string_value(json_array_get(types, i));
+        const char *at = type == NULL || type[0] == '\0' ? NULL : strstr(known, type);
+        if (at == NULL || at[-1] != ' ' || at[strlen(type)] != ' ') {
+            return dr_fail(err, DR_INPUT,
+                           "types: expected string, list, set, zset, hash or stream");
+        }
+        rc = redis_spec_has_type(p, type) ? DR_OK : add_type(p, type, err);
+    }
+    return rc;
+}
+
+static void read_planned(const json_t *job, const char *key, char out[REDIS_HASH_BYTES])
+{
+    const char *hash = json_string_value(json_object_get(json_object_get(job, "planned_on"), key));
+    dr_copy_text(out, REDIS_HASH_BYTES, hash == NULL ? "" : hash);
+}
+
+/* "other" stands for the types of modules. */
+static enum dr_code add_all_types(struct redis_spec *p, struct dr_err *err)
+{
+    static const char *const all[] = {"string", "list", "set", "zset", "hash", "stream", "other"};
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < sizeof all / sizeof all[0]; i++) {
+        rc = add_type(p, all[i], err);
+    }
+    return rc;
+}
+
+static uint64_t read_number(const json_t *object, const char *key)
+{
+    const json_int_t number = json_integer_value(json_object_get(object, key));
+    return number > 0 ? (uint64_t)number : 0;
+}
+
+static enum dr_code read_conditions(struct redis_spec *p, const json_t *job, struct dr_err *err)
+{
+    const json_t *expiry = json_object_get(job, "planned_expiry");
+    p->no_ttl = json_is_true(json_object_get(job, "no_ttl"));
+    p->idle_s = read_number(job, "idle");
+    p->larger_than = read_number(job, "larger_than");
+    p->expiry_from_ms = (int64_t)read_number(expiry, "from_ms");
+    p->expiry_spread_ms = read_number(expiry, "spread_ms");
+    if (json_object_get(job, "expire") != NULL &&
+        (p->expiry_from_ms == 0 || p->expiry_spread_ms == 0)) {
+        return dr_fail(err, DR_CORRUPT,
+                       "redis: the job sets an expiry, but its plan names no time");
+    }
+    return redis_age_read(p, job, err);
+}
+
+static enum dr_code read_spec(struct redis_spec *p, const json_t *job, struct dr_err *err)
+{
+    const char *log_path = json_string_value(json_object_get(job, "log_deleted"));
+    p->zero_values = json_is_true(json_object_get(job, "zero_values"));
+    p->overwrite = json_is_true(json_object_get(job, "overwrite"));
+    read_planned(job, "slots", p->planned_slots);
+    read_planned(job, "servers", p->planned_servers);
+    if (log_path != NULL) {
+        p->log_path = dr_strdup(log_path);
+        if (p->log_path == NULL) {
+            return dr_fail_nomem(err);
+        }
+    }
+    const json_t *types = json_object_get(job, "types");
+    if (types == NULL) {
+        types = json_object_get(json_object_get(job, "layout"), "types");
+    }
+    enum dr_code rc = dr_key_selection_open(job, &p->keys, err);
+    if (rc == DR_OK) {
+        rc =
+            types == NULL && p->keys.is_general ? add_all_types(p, err) : read_types(p, types, err);
+    }
+    return rc == DR_OK && p->keys.is_general ? read_conditions(p, job, err) : rc;
+}
+
+enum dr_code redis_spec_use(struct redis_store *s, const char *text, struct redis_spec **out,
+                            struct dr_err *err)
+{
+    json_t *job = NULL;
+    *out = NULL;
+    if (text == NULL) {
+        return dr_fail(err, DR_INPUT, "redis: a walk needs the job's description of the keys");
+    }
+    if (s->spec != NULL && strcmp(s->spec->text, text) == 0) {
+        *out = s->spec;
+        return DR_OK;
+    }
+    struct redis_spec *p = dr_calloc(1, sizeof *p);
+    if (p == NULL) {
+        return dr_fail_nomem(err);
+    }
+    p->text = dr_strdup(text);
+    enum dr_code rc =
+        p->text == NULL ? dr_fail_nomem(err) : dr_json_parse("job", text, strlen(text), &job, err);
+    if (rc == DR_OK) {
+        rc = read_spec(p, job, err);
+    }
+    json_decref(job);
+    if (rc != DR_OK) {
+        redis_spec_destroy(p);
+        return rc;
+    }
+    redis_spec_destroy(s->spec);
+    s->spec = p;
+    *out = p;
+    return DR_OK;
+}

@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Legal holds (../legal_hold.h). sharded_open passes them on to each node, whose adapter knows the
+ * table of a shard. Runs on the handle's thread. */
+#include "sql/legal/legal.h"
+#include "adapters/sharded/sharded_private.h"
+
+/* `added` is the hold once more if it is new, and otherwise NULL. */
+static enum dr_code count_shards(struct sharded_store *s, const json_t *hold, json_t *added,
+                                 struct dr_legal_count *out, struct dr_err *err)
+{
+    enum dr_code rc = sharded_begin(s, dr_legal_text(hold, "table"), err);
+    for (uint32_t i = 0; rc == DR_OK && i < sharded_count(s); i++) {
+        struct sharded_copy copy;
+        rc = sharded_open(s, i, 0, NULL, &copy, err);
+        if (rc == DR_OK && added != NULL && i == 0) {
+            rc = dr_sql_legal_settle(copy.node->db, copy.schema, copy.table, added, err);
+        }
+        if (rc == DR_OK) {
+            rc = dr_sql_legal_count(copy.node->db, copy.schema, copy.table, hold, out, err);
+        }
+    }
+    return sharded_end(s, rc == DR_OK ? sharded_check_map(s, err) : rc, err);
+}
+
+/* Every SQL hold may concern a sharded table, but only these can be counted here. */
+static enum dr_code count(void *impl, const json_t *hold, struct dr_legal_count *out,
+                          struct dr_err *err)
+{
+    return json_is_true(json_object_get(hold, "sharded"))
+               ? count_shards(impl, hold, NULL, out, err)
+               : dr_fail(err, DR_NOT_FOUND, "the hold is not on a sharded table");
+}
+
+static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count *out,
+                            struct dr_err *err)
+{
+    struct sharded_store *s = impl;
+    enum dr_code rc = dr_legal_text(selection, "table") == NULL
+                          ? dr_fail(err, DR_INPUT, "name the table with --table")
+                          : count_shards(s, selection, selection, out, err);
+    if (rc == DR_OK && json_object_update_new(selection, json_pack("{s:s, s:b}", "table", s->table,
+                                                                   "sharded", true)) != 0) {
+        rc = dr_fail_nomem(err);
+    }
+    return rc;
+}
+
+static void use(void *impl, struct dr_legal_holds *holds)
+{
+    ((struct sharded_store *)impl)->holds = holds;
+}
+
+const struct dr_legal_ops sharded_legal_ops = {
+    .keys = "table where", .examine = examine, .count = count, .use = use};

@@ -1,0 +1,206 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads a table's map, and keeps a connection to each of its nodes. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "adapters/sharded/sharded_private.h"
+#include "base/text.h"
+#include "shards/admin.h"
+
+enum { BLOCK_BYTES = 16 * 1024, NUMBER_BYTES = 24 };
+
+/* ---- the map ---- */
+
+static const json_t *shard_at(const struct sharded_store *s, uint32_t shard, const char *key)
+{
+    return json_object_get(json_array_get(json_object_get(s->map, "shards"), shard), key);
+}
+
+uint32_t sharded_count(const struct sharded_store *s)
+{
+    return (uint32_t)json_array_size(json_object_get(s->map, "shards"));
+}
+
+uint32_t sharded_copies(const struct sharded_store *s, uint32_t shard)
+{
+    return (uint32_t)json_array_size(shard_at(s, shard, "urls"));
+}
+
+const char *sharded_name(const struct sharded_store *s, uint32_t shard)
+{
+    return json_string_value(shard_at(s, shard, "table"));
+}
+
+uint32_t sharded_route(const struct sharded_store *s, const struct dr_value *key)
+{
+    char number[NUMBER_BYTES];
+    if (key->type != DR_V_INT) {
+        const bool has_bytes = key->type == DR_V_TEXT || key->type == DR_V_BLOB;
+        return dr_sharded_route(sharded_count(s), has_bytes ? key->data : "",
+                                has_bytes ? key->len : 0);
+    }
+    (void)snprintf(number, sizeof number, "%" PRId64, key->i);
+    return dr_sharded_route(sharded_count(s), number, strlen(number));
+}
+
+enum dr_code sharded_begin(struct sharded_store *s, const char *collection, struct dr_err *err)
+{
+    const char *dot = strchr(collection, '.');
+    dr_arena_destroy(s->arena);
+    json_decref(s->map);
+    s->map = NULL;
+    s->arena = dr_arena_create(BLOCK_BYTES);
+    s->table =
+        s->arena == NULL ? NULL : dr_arena_strdup(s->arena, dot == NULL ? collection : dot + 1);
+    enum dr_code rc =
+        s->table == NULL ? dr_fail_nomem(err) : dr_sharded_map(s->table, &s->map, err);
+    if (rc == DR_NOT_FOUND) {
+        return dr_fail(err, rc,
+                       "this data folder has no sharded table %s; to bring archived rows into an "
+                       "ordinary table, use drover restore with --url",
+                       s->table);
+    }
+    if (rc == DR_OK && json_is_string(json_object_get(s->map, "front"))) {
+        return dr_fail(err, DR_REFUSED, "%s has a front; give the front's URL with --url",
+                       s->table);
+    }
+    return rc;
+}
+
+enum dr_code sharded_check_map(const struct sharded_store *s, struct dr_err *err)
+{
+    json_t *now = NULL;
+    enum dr_code rc = dr_sharded_map(s->table, &now, err);
+    if (rc == DR_OK &&
+        !json_equal(json_object_get(now, "shards"), json_object_get(s->map, "shards"))) {
+        rc = dr_fail(err, DR_BUSY, "%s: a shard has just moved", s->table);
+    }
+    json_decref(now);
+    return rc;
+}
+
+static bool may_be_moving(const struct sharded_store *s)
+{
+    json_t *now = NULL;
+    const bool is_so =
+        dr_sharded_map(s->table, &now, NULL) == DR_OK &&
+        (json_is_true(json_object_get(now, "is_changing")) || !json_equal(now, s->map));
+    json_decref(now);
+    return is_so;
+}
+
+enum dr_code sharded_end(struct sharded_store *s, enum dr_code rc, struct dr_err *err)
+{
+    if (rc == DR_OK || s->map == NULL) {
+        return rc;
+    }
+    sharded_disconnect(s);
+    if (rc == DR_STALE || (dr_code_retry(rc) == DR_RETRY_NEVER && may_be_moving(s))) {
+        char why[DR_ERR_BYTES];
+        dr_copy_text(why, sizeof why, err == NULL ? "" : err->msg);
+        return dr_fail(err, DR_BUSY, "%s is being changed: %s", s->table, why);
+    }
+    return rc;
+}
+
+/* ---- connections ---- */
+
+static void close_node(struct sharded_node *n)
+{
+    dr_store_close(n->store);
+    dr_sqldb_close(n->db);
+    dr_text_wipe(n->url);
+    dr_free(n);
+}
+
+void sharded_disconnect(struct sharded_store *s)
+{
+    while (s->nodes != NULL) {
+        struct sharded_node *n = s->nodes;
+        s->nodes = n->next;
+        close_node(n);
+    }
+}
+
+static enum dr_code find_node(struct sharded_store *s, const char *url, struct sharded_node **out,
+                              struct dr_err *err)
+{
+    static const char file[] = "sqlite:";
+    char *primary = NULL;
+    for (*out = s->nodes; *out != NULL; *out = (*out)->next) {
+        if (strcmp((*out)->url, url) == 0) {
+            return DR_OK;
+        }
+    }
+    struct sharded_node *n = dr_calloc(1, sizeof *n);
+    if (n == NULL) {
+        return dr_fail_nomem(err);
+    }
+    n->url = dr_strdup(url);
+    enum dr_code rc =
+        n->url == NULL ? dr_fail_nomem(err) : dr_shard_open(url, &n->store, &primary, err);
+    if (rc == DR_OK) {
+        rc = strncmp(url, file, strlen(file)) == 0
+                 ? dr_sqldb_open_file(url + strlen(file), &n->db, err)
+                 : dr_sqldb_open(primary, &n->db, err);
+    }
+    dr_text_wipe(primary);
+    if (rc != DR_OK) {
+        close_node(n);
+        return rc;
+    }
+    n->next = s->nodes;
+    *out = s->nodes = n;
+    return DR_OK;
+}
+
+enum dr_code sharded_spec(struct sharded_store *s, const struct sharded_copy *c, const char *spec,
+                          const char **out, struct dr_err *err)
+{
+    json_t *job = NULL;
+    enum dr_code rc = dr_json_parse_upto("job", spec, strlen(spec), strlen(spec), &job, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    const int bad = json_object_update_new(
+        job, json_pack("{s:s, s:s}", "database", c->schema, "table", c->table));
+    char *text = bad != 0 ? NULL : dr_json_text(job);
+    *out = text == NULL ? NULL : dr_arena_strdup(s->arena, text);
+    dr_free(text);
+    json_decref(job);
+    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+enum dr_code sharded_open(struct sharded_store *s, uint32_t shard, uint32_t copy,
+                          const struct dr_range *range, struct sharded_copy *out,
+                          struct dr_err *err)
+{
+    const char *url = json_string_value(json_array_get(shard_at(s, shard, "urls"), copy));
+    *out = (struct sharded_copy){.table = sharded_name(s, shard)};
+    enum dr_code rc =
+        url == NULL || out->table == NULL
+            ? dr_fail(err, DR_UNREACHABLE, "%s: shard %u has no node", s->table, shard)
+            : find_node(s, url, &out->node, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (s->holds != NULL) {
+        dr_store_set_legal_holds(out->node->store, s->holds->list);
+        dr_store_legal_holds(out->node->store)->is_inverted = s->holds->is_inverted;
+    }
+    out->schema = dr_sqldb_info(out->node->db)->schema;
+    if (range == NULL) {
+        return DR_OK;
+    }
+    out->range = *range;
+    out->range.collection = dr_arena_printf(s->arena, "%s.%s", out->schema, out->table);
+    if (out->range.collection == NULL) {
+        return dr_fail_nomem(err);
+    }
+    rc = range->spec == NULL ? DR_OK : sharded_spec(s, out, range->spec, &out->range.spec, err);
+    /* A move's triggers change the shard's epoch, but not what the job selects. */
+    return rc == DR_OK
+               ? dr_store_epoch(out->node->store, out->range.collection, &out->range.epoch, err)
+               : rc;
+}

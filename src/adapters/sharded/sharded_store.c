@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The functions of the store catalog:tables. */
+#include <string.h>
+
+#include "adapters/sharded/sharded_private.h"
+
+enum { HEALTH_VALID_MS = 1000 };
+
+static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *err)
+{
+    if (strcmp(url, DR_SHARDED_URL) != 0) {
+        return dr_fail(err, DR_INPUT, "the store of sharded tables is written " DR_SHARDED_URL);
+    }
+    *impl_out = dr_calloc(1, sizeof(struct sharded_store));
+    return *impl_out == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+static void close_store(void *impl)
+{
+    struct sharded_store *s = impl;
+    if (s != NULL) {
+        sharded_disconnect(s);
+        dr_arena_destroy(s->arena);
+        json_decref(s->map);
+        dr_free(s);
+    }
+}
+
+static enum dr_code refuse_survey(DR_UNUSED void *impl, DR_UNUSED const char *database,
+                                  DR_UNUSED const struct dr_filter *filter,
+                                  DR_UNUSED struct dr_survey *survey, struct dr_err *err)
+{
+    return dr_fail(err, DR_UNSUPPORTED, "a sharded table is purged with drover sql purge");
+}
+
+/* Every call follows the map of its moment, so no plan becomes stale. */
+static enum dr_code read_epoch(DR_UNUSED void *impl, DR_UNUSED const char *collection,
+                               uint64_t *epoch_out, DR_UNUSED struct dr_err *err)
+{
+    *epoch_out = 0;
+    return DR_OK;
+}
+
+/* Asks the nodes that this handle has worked on. */
+static enum dr_code read_health(void *impl, const char *node, struct dr_health *out,
+                                struct dr_err *err)
+{
+    struct sharded_store *s = impl;
+    enum dr_code rc = DR_OK;
+    *out = (struct dr_health){.is_ok = true, .valid_ms = s->nodes == NULL ? 1 : HEALTH_VALID_MS};
+    for (const struct sharded_node *n = s->nodes; rc == DR_OK && out->is_ok && n != NULL;
+         n = n->next) {
+        rc = dr_store_health(n->store, node, out, err);
+    }
+    if (rc != DR_OK) {
+        sharded_disconnect(s); /* the node may have left the map */
+    }
+    return rc;
+}
+
+const struct dr_store_ops *dr_store_sharded_ops(void)
+{
+    static const struct dr_store_ops ops = {
+        .scheme = DR_SHARDED_SCHEME,
+        .can = DR_CAN_INDEX | DR_CAN_SCAN | DR_CAN_RESTORE | DR_CAN_WITNESS | DR_CAN_COUNT,
+        .open = open_store,
+        .close = close_store,
+        .survey = refuse_survey,
+        .survey_spec = sharded_survey,
+        .epoch = read_epoch,
+        .health = read_health,
+        .count = sharded_count_rows,
+        .scan = sharded_scan,
+        .erase = sharded_erase,
+        .probe = sharded_probe,
+        .restore = sharded_restore,
+        .check_undo = sharded_check_undo,
+        .legal = &sharded_legal_ops,
+    };
+    return &ops;
+}

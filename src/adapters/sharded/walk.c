@@ -1,0 +1,144 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Walks the shards one after the other. A cursor is a struct place, and then the cursor of the
+ * node's own adapter. */
+#include <string.h>
+
+#include "adapters/sharded/sharded_private.h"
+#include "base/bytes.h"
+#include "base/hash.h"
+
+struct place {
+    uint32_t shard;
+    bool is_done; /* with this shard; the cursor still tells where the last batch came from */
+};
+
+enum { PLACE_BYTES = 13 }; /* the shard, the mark of its layout, is_done */
+
+static uint64_t mark_of(const struct sharded_store *s, uint32_t shard)
+{
+    const char *name = sharded_name(s, shard);
+    return dr_fnv1a(DR_FNV_START + sharded_count(s), name, strlen(name));
+}
+
+/* False for the start, and for a place in another layout. */
+static bool read_place(const struct sharded_store *s, const struct dr_cursor *c, struct place *out)
+{
+    *out = (struct place){0};
+    const uint32_t shard = c->len < PLACE_BYTES ? UINT32_MAX : (uint32_t)dr_get_le(c->data, 4);
+    if (shard >= sharded_count(s) || dr_get_le(c->data + 4, 8) != mark_of(s, shard)) {
+        return false;
+    }
+    *out = (struct place){shard, c->data[PLACE_BYTES - 1] != 0};
+    return true;
+}
+
+static enum dr_code write_place(const struct sharded_store *s, uint32_t shard, struct dr_batch *b,
+                                struct dr_err *err)
+{
+    struct dr_cursor *c = &b->after;
+    c->len = b->is_end ? 0 : c->len;
+    if (c->len > DR_CURSOR_BYTES_MAX - PLACE_BYTES) {
+        return dr_fail(err, DR_UNSUPPORTED, "%s: a key is too long to walk by", s->table);
+    }
+    memmove(c->data + PLACE_BYTES, c->data, c->len);
+    c->len += PLACE_BYTES;
+    dr_put_le(c->data, shard, 4);
+    dr_put_le(c->data + 4, mark_of(s, shard), 8);
+    c->data[PLACE_BYTES - 1] = b->is_end;
+    return DR_OK;
+}
+
+bool sharded_origin(const struct sharded_store *s, const struct dr_batch *batch,
+                    uint32_t *shard_out)
+{
+    struct place place;
+    if (batch->schema == NULL) {
+        const bool is_known = read_place(s, &batch->after, &place);
+        *shard_out = place.shard;
+        return is_known;
+    }
+    json_t *schema = json_loads(batch->schema, 0, NULL);
+    const json_t *shard = json_object_get(schema, "shard");
+    const json_int_t count = json_integer_value(json_object_get(shard, "of"));
+    const json_int_t number = json_integer_value(json_object_get(shard, "number"));
+    json_decref(schema);
+    *shard_out = (uint32_t)number;
+    return count == sharded_count(s) && number >= 0 && number < count;
+}
+
+/* The archive shows one table. */
+static enum dr_code rename_schema(const struct sharded_store *s, uint32_t shard, struct dr_batch *b,
+                                  struct dr_err *err)
+{
+    json_t *schema = json_loads(b->schema, 0, NULL);
+    int bad = json_object_update_new(json_array_get(json_object_get(schema, "tables"), 0),
+                                     json_pack("{s:s, s:s}", "schema", "main", "table", s->table));
+    bad |= json_object_set_new(
+        schema, "shard",
+        json_pack("{s:I, s:I}", "number", (json_int_t)shard, "of", (json_int_t)sharded_count(s)));
+    char *text = bad != 0 ? NULL : dr_json_text_in_order(schema);
+    b->schema = text == NULL ? NULL : dr_arena_strdup(b->arena, text);
+    dr_free(text);
+    json_decref(schema);
+    return b->schema == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+static enum dr_code scan(struct sharded_store *s, const struct dr_range *range,
+                         const struct dr_budget *budget, const struct dr_cursor *from,
+                         struct dr_batch *b, struct dr_err *err)
+{
+    struct place place;
+    struct sharded_copy copy;
+    struct dr_budget own = *budget;
+    struct dr_cursor inner = {0};
+    if (read_place(s, from, &place) && !place.is_done) {
+        inner.len = from->len - PLACE_BYTES;
+        memcpy(inner.data, from->data + PLACE_BYTES, inner.len);
+    }
+    s->shard = place.shard + place.is_done;
+    if (s->shard == sharded_count(s)) {
+        b->is_end = true;
+        return DR_OK;
+    }
+    /* The other copies are found by the key's values. */
+    own.with_values = budget->with_values || (!budget->is_check && sharded_copies(s, s->shard) > 1);
+    enum dr_code rc = sharded_open(s, s->shard, 0, range, &copy, err);
+    if (rc == DR_OK) {
+        rc = dr_store_scan(copy.node->store, &copy.range, &own, &inner, b, err);
+    }
+    if (rc == DR_OK && b->schema != NULL) {
+        rc = rename_schema(s, s->shard, b, err);
+    }
+    if (rc == DR_OK) {
+        rc = write_place(s, s->shard, b, err);
+    }
+    b->is_end = b->is_end && s->shard + 1 == sharded_count(s);
+    b->looked = b->count == 0 && b->looked == 0 && !b->is_end ? 1 : b->looked;
+    b->scanned = 0;
+    /* A replaced copy that still stands would look complete. */
+    return rc == DR_OK && b->is_end ? sharded_check_map(s, err) : rc;
+}
+
+enum dr_code sharded_scan(void *impl, const struct dr_range *range, const struct dr_budget *budget,
+                          const struct dr_cursor *from, struct dr_batch *batch, struct dr_err *err)
+{
+    enum dr_code rc = sharded_begin(impl, range->collection, err);
+    return sharded_end(impl, rc == DR_OK ? scan(impl, range, budget, from, batch, err) : rc, err);
+}
+
+enum dr_code sharded_count_rows(void *impl, const struct dr_range *range, uint64_t *rows_out,
+                                struct dr_err *err)
+{
+    struct sharded_store *s = impl;
+    enum dr_code rc = sharded_begin(s, range->collection, err);
+    for (uint32_t i = 0; rc == DR_OK && i < sharded_count(s); i++) {
+        struct sharded_copy copy;
+        uint64_t rows = 0;
+        rc = sharded_open(s, i, 0, range, &copy, err);
+        if (rc == DR_OK) {
+            rc = dr_store_count(copy.node->store, &copy.range, &rows, err);
+        }
+        *rows_out += rows;
+    }
+    return sharded_end(s, rc, err);
+}

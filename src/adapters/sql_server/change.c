@@ -1,0 +1,414 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Shared by erase and probe: looks up a batch's rows by key and finds out whether each is
+ * absent, unchanged, changed or locked. */
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "adapters/sql_server/sql_private.h"
+
+enum { CHANGE_BLOCK_BYTES = 64 * 1024 };
+
+/* ---- items in order of their keys ---- */
+
+static int compare_keys(const void *a, size_t a_len, const void *b, size_t b_len)
+{
+    size_t shared = a_len < b_len ? a_len : b_len;
+    int c = shared == 0 ? 0 : memcmp(a, b, shared);
+    return c != 0 ? c : a_len < b_len ? -1 : a_len > b_len;
+}
+
+static int order_items(const void *a, const void *b, void *arg)
+{
+    const struct sql_store_change *c = arg;
+    const struct dr_batch *batch = c->batch;
+    uint64_t x = *(const uint64_t *)a;
+    uint64_t y = *(const uint64_t *)b;
+    int order = compare_keys(batch->item[x].key, batch->item[x].key_len, batch->item[y].key,
+                             batch->item[y].key_len);
+    return order != 0 ? order : x < y ? -1 : x > y;
+}
+
+enum dr_code sql_store_change_sort(struct sql_store_change *c, const struct dr_batch *b,
+                                   struct dr_err *err)
+{
+    c->batch = b;
+    c->arena = c->arena != NULL ? c->arena : dr_arena_create(CHANGE_BLOCK_BYTES);
+    if (c->arena == NULL) {
+        return dr_fail_nomem(err);
+    }
+    c->sorted = dr_arena_alloc(c->arena, (b->count + 1) * sizeof *c->sorted);
+    c->state = dr_arena_alloc(c->arena, (b->count + 1) * sizeof *c->state);
+    c->is_double = dr_arena_alloc(c->arena, b->count + 1);
+    if (c->sorted == NULL || c->state == NULL || c->is_double == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (uint64_t i = 0; i < b->count; i++) {
+        c->sorted[i] = i;
+        c->state[i] = SQL_STORE_ABSENT;
+        c->is_double[i] = false;
+    }
+    qsort_r(c->sorted, b->count, sizeof *c->sorted, order_items, c);
+    for (uint64_t i = 1; i < b->count; i++) {
+        const struct dr_item *x = &b->item[c->sorted[i - 1]];
+        const struct dr_item *y = &b->item[c->sorted[i]];
+        c->is_double[c->sorted[i]] = compare_keys(x->key, x->key_len, y->key, y->key_len) == 0;
+    }
+    return DR_OK;
+}
+
+bool sql_store_find_item(const struct sql_store_change *c, const void *key, size_t len,
+                         uint64_t *at_out)
+{
+    uint64_t low = 0;
+    uint64_t high = c->batch->count;
+    while (low < high) {
+        uint64_t middle = low + (high - low) / 2;
+        const struct dr_item *item = &c->batch->item[c->sorted[middle]];
+        if (compare_keys(item->key, item->key_len, key, len) < 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    if (low == c->batch->count) {
+        return false;
+    }
+    const struct dr_item *item = &c->batch->item[c->sorted[low]];
+    *at_out = c->sorted[low];
+    return compare_keys(item->key, item->key_len, key, len) == 0;
+}
+
+void sql_store_settle_doubles(struct sql_store_change *c)
+{
+    for (uint64_t i = 1; i < c->batch->count; i++) {
+        if (c->is_double[c->sorted[i]]) {
+            c->state[c->sorted[i]] = c->state[c->sorted[i - 1]];
+        }
+    }
+}
+
+/* ---- beginning and end ---- */
+
+static enum dr_code decode_keys(struct sql_store_change *c, struct dr_err *err)
+{
+    uint64_t count = c->batch->count;
+    const struct sql_store_table *t = c->table;
+    c->key = dr_arena_alloc(c->arena, (count * t->key_count + 1) * sizeof *c->key);
+    if (c->key == NULL) {
+        return dr_fail_nomem(err);
+    }
+    c->has_values = true;
+    for (uint64_t i = 0; i < count; i++) {
+        const struct dr_item *item = &c->batch->item[i];
+        c->has_values = c->has_values && item->value != NULL;
+        enum dr_code rc = t->key_count == 0
+                              ? DR_OK
+                              : sql_store_key_decode(t, item, &c->key[i * t->key_count], err);
+        if (rc != DR_OK) {
+            return rc;
+        }
+    }
+    return sql_store_change_sort(c, c->batch, err);
+}
+
+/* A walk by index has no bounds of its own, and its index may be gone by now. */
+static enum dr_code plan_change(struct sql_store_change *c, struct dr_err *err)
+{
+    struct dr_range r = *c->range;
+    r.access = r.access == DR_BY_INDEX ? DR_BY_SCAN : r.access;
+    return sql_store_walk_plan_current(c->store, &r, c->arena, &c->walk, err);
+}
+
+enum dr_code sql_store_change_init(struct sql_store_change *c, void *impl, const struct dr_range *r,
+                                   const struct dr_batch *batch, struct dr_tally *tally,
+                                   struct dr_err *err)
+{
+    *c = (struct sql_store_change){.store = impl, .range = r, .batch = batch, .tally = tally};
+    *tally = (struct dr_tally){0};
+    dr_str_init(&c->text);
+    dr_str_init(&c->key_text);
+    c->arena = dr_arena_create(CHANGE_BLOCK_BYTES);
+    enum dr_code rc = c->arena == NULL ? dr_fail_nomem(err) : sql_store_find_node(r->node, err);
+    if (rc == DR_OK) {
+        rc = plan_change(c, err);
+    }
+    c->table = c->walk.table;
+    if (rc == DR_OK) {
+        rc = decode_keys(c, err);
+    }
+    return rc;
+}
+
+void sql_store_change_fini(struct sql_store_change *c)
+{
+    dr_str_fini(&c->text);
+    dr_str_fini(&c->key_text);
+    dr_arena_destroy(c->arena);
+}
+
+/* ---- looking ---- */
+
+/* Rows that others have locked are skipped; the next pass finds them again. */
+const char *sql_store_lock_words(const struct sql_store *s)
+{
+    bool can_skip = s->is_pg            ? s->info->version >= 90500
+                    : s->info->is_mysql ? s->info->version >= 80001
+                                        : s->info->version >= 100600;
+    return can_skip ? " FOR UPDATE SKIP LOCKED" : " FOR UPDATE";
+}
+
+uint64_t sql_store_keys_each(const struct sql_store_table *t)
+{
+    uint64_t fit = SQL_STORE_PARAMS_MAX / (t->key_count == 0 ? 1 : t->key_count);
+    /* Keys of several columns are joined by OR there, and each row is compared with all of them. */
+    const bool is_chain = t->key_count > 1 && t->described->dialect == DR_SQL_MARIADB;
+    const uint64_t most = is_chain ? SQL_STORE_KEYS_MAX / 10 : SQL_STORE_KEYS_MAX;
+    return fit < most ? fit : most;
+}
+
+void sql_store_add_looked_columns(struct sql_store_change *c, struct sql_store_query *q)
+{
+    sql_store_add_read_key(q, c->table);
+    if (c->has_values) {
+        dr_str_add(&q->text, ", ");
+        sql_store_add_archived(q, c->table);
+    }
+}
+
+void sql_store_add_look(struct sql_store_change *c, struct sql_store_query *q)
+{
+    dr_str_add(&q->text, "SELECT ");
+    sql_store_add_looked_columns(c, q);
+}
+
+enum dr_code sql_store_take_look(void *arg, const struct dr_value *value, uint32_t count,
+                                 struct dr_err *err)
+{
+    struct sql_store_change *c = arg;
+    const struct sql_store_table *t = c->table;
+    uint64_t at = 0;
+    assert(count == t->key_count + (c->has_values ? t->archived_count : 0));
+    dr_str_clear(&c->key_text);
+    dr_values_encode(value, t->key_count, &c->key_text);
+    if (c->key_text.is_short) {
+        return dr_fail_nomem(err);
+    }
+    if (!sql_store_find_item(c, c->key_text.data, c->key_text.len, &at)) {
+        c->strangers++;
+        return DR_OK;
+    }
+    const struct dr_item *item = &c->batch->item[at];
+    c->state[at] = SQL_STORE_SAME;
+    if (c->has_values) {
+        dr_str_clear(&c->text);
+        dr_values_encode(value + t->key_count, t->archived_count, &c->text);
+        if (c->text.is_short) {
+            return dr_fail_nomem(err);
+        }
+        bool is_same = c->text.len == item->value_len &&
+                       memcmp(c->text.data, item->value, item->value_len) == 0;
+        c->state[at] = is_same ? SQL_STORE_SAME : SQL_STORE_CHANGED;
+    }
+    return DR_OK;
+}
+
+struct mark {
+    struct sql_store_change *change;
+    enum sql_store_state state;
+};
+
+static enum dr_code take_mark(void *arg, const struct dr_value *value, uint32_t count,
+                              struct dr_err *err)
+{
+    struct mark *m = arg;
+    struct sql_store_change *c = m->change;
+    uint64_t at = 0;
+    (void)count;
+    dr_str_clear(&c->key_text);
+    dr_values_encode(value, c->table->key_count, &c->key_text);
+    if (c->key_text.is_short) {
+        return dr_fail_nomem(err);
+    }
+    if (!sql_store_find_item(c, c->key_text.data, c->key_text.len, &at)) {
+        c->strangers++;
+    } else if (c->state[at] == SQL_STORE_ABSENT) {
+        c->state[at] = m->state;
+    }
+    return DR_OK;
+}
+
+/* Copies the items of `pick` that have not been found yet to `left`. */
+static uint64_t pick_absent(const struct sql_store_change *c, const uint64_t *pick, uint64_t count,
+                            uint64_t *left)
+{
+    uint64_t found = 0;
+    for (uint64_t i = 0; i < count; i++) {
+        if (c->state[pick[i]] == SQL_STORE_ABSENT) {
+            left[found++] = pick[i];
+        }
+    }
+    return found;
+}
+
+enum condition { ANY_ROW, SELECTED_ROW, UNREFERENCED_ROW };
+
+/* Sets `state` for the items not found yet whose rows meet the condition. */
+static enum dr_code mark_rest(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
+                              enum condition condition, enum sql_store_state state,
+                              struct dr_err *err)
+{
+    bool is_selected = condition == SELECTED_ROW;
+    struct sql_store_query q;
+    bool is_first = true;
+    struct mark m = {.change = c, .state = state};
+    sql_store_query_init(&q, c->store);
+    q.zone = is_selected ? c->walk.spec.zone : NULL;
+    dr_str_add(&q.text, "SELECT ");
+    sql_store_add_read_key(&q, c->table);
+    sql_store_add_from_key(&q, c->table);
+    sql_store_add_and(&q, &is_first);
+    sql_store_add_keys(&q, c->table, c->key, pick, 0, count);
+    if (is_selected) {
+        sql_store_add_selection(&q, &c->walk, &is_first);
+    }
+    if (condition == UNREFERENCED_ROW) {
+        sql_store_add_unreferenced(&q, &c->walk, &is_first);
+    }
+    enum dr_code rc = sql_store_query_rows(c->store, &q, take_mark, &m, err);
+    sql_store_query_fini(&q);
+    return rc;
+}
+
+/* A row whose key is equal in the server's collation but has other bytes counts as changed. */
+static void note_strangers(struct sql_store_change *c, const uint64_t *pick, uint64_t count)
+{
+    for (uint64_t i = 0; i < count && c->strangers > 0; i++) {
+        if (c->state[pick[i]] == SQL_STORE_ABSENT) {
+            c->state[pick[i]] = SQL_STORE_CHANGED;
+            c->strangers--;
+        }
+    }
+}
+
+static enum dr_code look_at_some(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
+                                 enum sql_store_look look, uint64_t *left, struct dr_err *err)
+{
+    struct sql_store_query q;
+    bool is_first = true;
+    bool is_locking = look == SQL_STORE_LOOK_LOCK;
+    c->strangers = 0;
+    sql_store_query_init(&q, c->store);
+    q.zone = c->has_values ? NULL : c->walk.spec.zone;
+    sql_store_add_look(c, &q);
+    sql_store_add_from_key(&q, c->table);
+    sql_store_add_and(&q, &is_first);
+    sql_store_add_keys(&q, c->table, c->key, pick, 0, count);
+    if (!c->has_values) {
+        sql_store_add_selection(&q, &c->walk, &is_first);
+    }
+    dr_str_add(&q.text, " ORDER BY ");
+    sql_store_add_key_columns(&q, c->table);
+    dr_str_add(&q.text, is_locking ? sql_store_lock_words(c->store) : "");
+    enum dr_code rc = sql_store_query_rows(c->store, &q, sql_store_take_look, c, err);
+    sql_store_query_fini(&q);
+    uint64_t rest = pick_absent(c, pick, count, left);
+    if (rc == DR_OK && rest > 0 && is_locking) {
+        c->strangers = 0;
+        rc =
+            mark_rest(c, left, rest, c->has_values ? ANY_ROW : SELECTED_ROW, SQL_STORE_LOCKED, err);
+        rest = pick_absent(c, pick, count, left);
+    }
+    if (rc == DR_OK && rest > 0 && !c->has_values) {
+        c->strangers = 0;
+        rc = mark_rest(c, left, rest, ANY_ROW, SQL_STORE_CHANGED, err);
+    }
+    if (rc == DR_OK) {
+        note_strangers(c, pick, count);
+    }
+    return rc;
+}
+
+/* Locked rows can get no new children. This must be a statement of its own, so that it sees every
+ * child that was committed before the lock. */
+static enum dr_code spare_referenced(struct sql_store_change *c, const uint64_t *pick,
+                                     uint64_t count, uint64_t *locked, struct dr_err *err)
+{
+    uint64_t found = 0;
+    for (uint64_t i = 0; i < count; i++) {
+        if (c->state[pick[i]] == SQL_STORE_SAME) {
+            c->state[pick[i]] = SQL_STORE_ABSENT;
+            locked[found++] = pick[i];
+        }
+    }
+    enum dr_code rc =
+        found == 0 ? DR_OK : mark_rest(c, locked, found, UNREFERENCED_ROW, SQL_STORE_SAME, err);
+    for (uint64_t i = 0; i < found; i++) {
+        c->state[locked[i]] =
+            c->state[locked[i]] == SQL_STORE_SAME ? SQL_STORE_SAME : SQL_STORE_CHANGED;
+    }
+    return rc;
+}
+
+enum dr_code sql_store_look_at(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
+                               enum sql_store_look look, struct dr_err *err)
+{
+    uint64_t each = sql_store_keys_each(c->table);
+    uint64_t *left = dr_arena_alloc(c->arena, (each + 1) * sizeof *left);
+    enum dr_code rc = left == NULL ? dr_fail_nomem(err) : DR_OK;
+    for (uint64_t i = 0; i < count; i++) {
+        c->state[pick[i]] = SQL_STORE_ABSENT;
+    }
+    for (uint64_t from = 0; rc == DR_OK && from < count; from += each) {
+        uint64_t some = count - from < each ? count - from : each;
+        rc = look_at_some(c, pick + from, some, look, left, err);
+        if (rc == DR_OK && look == SQL_STORE_LOOK_LOCK && c->walk.checks_references) {
+            rc = spare_referenced(c, pick + from, some, left, err);
+        }
+    }
+    return rc;
+}
+
+/* ---- probe ---- */
+
+static enum dr_code probe_keys(struct sql_store_change *c, struct dr_err *err)
+{
+    uint64_t count = 0;
+    uint64_t *pick = dr_arena_alloc(c->arena, (c->batch->count + 1) * sizeof *pick);
+    if (pick == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (uint64_t i = 0; i < c->batch->count; i++) {
+        if (!c->is_double[i]) {
+            pick[count++] = i;
+        }
+    }
+    enum dr_code rc = sql_store_look_at(c, pick, count, SQL_STORE_LOOK, err);
+    sql_store_settle_doubles(c);
+    for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
+        c->batch->item[i].has_stayed = c->state[i] != SQL_STORE_ABSENT;
+        c->tally->same += c->state[i] == SQL_STORE_SAME;
+        c->tally->absent += c->state[i] == SQL_STORE_ABSENT;
+        c->tally->changed += c->state[i] == SQL_STORE_CHANGED || c->state[i] == SQL_STORE_LOCKED;
+    }
+    return rc;
+}
+
+enum dr_code sql_store_probe(void *impl, const struct dr_range *r, const struct dr_batch *batch,
+                             struct dr_tally *tally, struct dr_err *err)
+{
+    struct sql_store_change c;
+    if (batch->count > 0 && batch->item[0].value != NULL) {
+        return sql_store_probe_rows(impl, r, batch, tally, err);
+    }
+    enum dr_code rc = sql_store_change_init(&c, impl, r, batch, tally, err);
+    if (rc == DR_OK) {
+        rc = c.table->key_count == 0 ? sql_store_keyless_probe(&c, err) : probe_keys(&c, err);
+    }
+    if (rc != DR_OK) {
+        *tally = (struct dr_tally){0};
+        sql_store_table_forget(impl, r->collection);
+    }
+    sql_store_change_fini(&c);
+    return rc;
+}

@@ -1,0 +1,562 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Erases a batch in one short transaction: lock the rows without waiting, compare them with what
+ * was read, delete the unchanged ones, commit. Where DELETE can return its rows, it runs first and
+ * the comparison decides between commit and rollback.
+ *
+ * A batch that was read in key order is deleted as one range. If that range no longer holds exactly
+ * the batch, the rows are listed by key instead.
+ *
+ * Locked rows are retried briefly, because their holder is often about to commit. */
+#include <inttypes.h>
+#include <string.h>
+#include <strings.h>
+
+#include "adapters/sql_server/sql_private.h"
+#include "base/backoff.h"
+#include "base/fault.h"
+
+enum { LOCK_TRIES_MAX = 5, LOCK_WAIT_MS = 20, RETRY_ROWS_FIRST = 256 };
+
+static enum dr_code refuse_code(const struct sql_store_change *c, struct dr_err *err)
+{
+    return c->range->mask != NULL
+               ? DR_OK
+               : dr_sql_guard_delete(c->table->described, c->range->allows_triggers,
+                                     !c->walk.may_cascade, err);
+}
+
+enum dr_code sql_store_check_epoch(struct sql_store_change *c, struct dr_err *err)
+{
+    uint64_t epoch = 0;
+    enum dr_code rc = sql_store_epoch_now(c->store, c->range->collection, &epoch, err);
+    if (rc == DR_OK && epoch != c->range->epoch) {
+        rc = dr_fail(err, DR_STALE,
+                     "%s: its definition has changed since the plan was made; nothing was erased",
+                     c->range->collection);
+    }
+    return rc;
+}
+
+/* Reports a failure as DR_STALE if the table's definition has changed. */
+static enum dr_code explain_failure(struct sql_store_change *c, enum dr_code rc, struct dr_err *err)
+{
+    bool may_be_stale =
+        rc == DR_NOT_FOUND || rc == DR_INPUT || rc == DR_STALE || rc == DR_UNSUPPORTED;
+    if (may_be_stale) {
+        struct dr_err other = {0};
+        if (sql_store_check_epoch(c, &other) == DR_STALE) {
+            return dr_fail(err, DR_STALE, "%s", other.msg);
+        }
+    }
+    return rc;
+}
+
+enum dr_code sql_store_end_change(struct sql_store_change *c, enum dr_code rc,
+                                  DR_UNUSED const char *point, struct dr_err *err)
+{
+    if (rc == DR_OK) {
+        rc = dr_sqldb_commit(c->store->db, err);
+        if (rc == DR_OK && dr_fault_pass(point, err) != DR_OK) {
+            rc = dr_fail(err, DR_UNKNOWN, "the answer to the commit was lost");
+        }
+    } else {
+        dr_sqldb_rollback(c->store->db);
+    }
+    if (rc != DR_OK) {
+        sql_store_table_forget(c->store, c->range->collection);
+        c->table = NULL;
+    }
+    return rc;
+}
+
+static const char *zone_of_triggers(const struct sql_store_change *c)
+{
+    return dr_sql_table_zone(c->store->db, c->table->described, DR_SQL_ON_DELETE);
+}
+
+/* An index on a virtual column makes a DELETE compute it too. */
+bool sql_store_may_delete_by_expression(const struct sql_store_change *c)
+{
+    const char *zone = c->walk.spec.zone;
+    return zone_of_triggers(c) == NULL &&
+           (zone == NULL || strcmp(zone, c->store->info->zone) == 0 ||
+            !dr_sql_table_reads_zone(c->table->described, DR_SQL_ON_DELETE | DR_SQL_ON_UPDATE));
+}
+
+/* ---- a range of the key ---- */
+
+/* Whether the batch can be expressed as one range of the key. */
+static bool is_span(const struct sql_store_change *c)
+{
+    const struct sql_store_table *t = c->table;
+    uint64_t count = c->batch->count;
+    bool is_plain = c->range->access == DR_BY_SCAN && c->walk.is_by_key && count > 1 &&
+                    t->is_transactional && !c->walk.checks_references && c->range->mask == NULL &&
+                    sql_store_may_delete_by_expression(c);
+    for (uint64_t i = 0; is_plain && i < count; i++) {
+        is_plain = !c->is_double[i];
+    }
+    for (uint32_t k = 0; is_plain && !c->store->is_pg && k + 1 < t->key_count; k++) {
+        is_plain = dr_value_compare(&c->key[k], &c->key[(count - 1) * t->key_count + k]) == 0;
+    }
+    /* MySQL's DELETE would wait for other rows in the range, and deadlock with their writer. */
+    is_plain = is_plain && (!c->store->info->is_mysql ||
+                            (t->key_count == 1 && c->key[0].type == DR_V_INT &&
+                             (uint64_t)c->key[count - 1].i - (uint64_t)c->key[0].i == count - 1));
+    /* MySQL cannot delete from a table that the condition reads. */
+    return is_plain && (c->store->is_pg || !sql_store_has_subquery(&c->walk));
+}
+
+static void add_side(struct sql_store_change *c, struct sql_store_query *q,
+                     const struct dr_value *key, uint32_t from, const char *sign)
+{
+    const struct sql_store_table *t = c->table;
+    for (uint32_t k = from; k < t->key_count; k++) {
+        dr_str_addf(&q->text, "%s%s", k == from ? "(" : ", ", t->column[t->key[k]].quoted);
+    }
+    dr_str_addf(&q->text, ") %s (", sign);
+    for (uint32_t k = from; k < t->key_count; k++) {
+        dr_str_add(&q->text, k == from ? "" : ", ");
+        sql_store_add_value(q, &t->column[t->key[k]], &key[k]);
+    }
+    dr_str_addc(&q->text, ')');
+}
+
+static void add_span(struct sql_store_change *c, struct sql_store_query *q, bool *is_first)
+{
+    const struct sql_store_table *t = c->table;
+    const struct dr_value *first = c->key;
+    const struct dr_value *last = &c->key[(c->batch->count - 1) * t->key_count];
+    uint32_t equal = 0;
+    sql_store_add_and(q, is_first);
+    /* PostgreSQL ends an index scan by the first column of a row comparison only. */
+    for (; equal + 1 < t->key_count && dr_value_compare(&first[equal], &last[equal]) == 0;
+         equal++) {
+        sql_store_add_equal(q, &t->column[t->key[equal]], &first[equal]);
+        dr_str_add(&q->text, " AND ");
+    }
+    if (equal + 1 < t->key_count) {
+        add_side(c, q, first, equal, ">=");
+        dr_str_add(&q->text, " AND ");
+        add_side(c, q, last, equal, "<=");
+    } else {
+        const struct sql_store_column *column = &t->column[t->key[equal]];
+        sql_store_add_compare(q, column, ">=", &first[equal]);
+        dr_str_add(&q->text, " AND ");
+        sql_store_add_compare(q, column, "<=", &last[equal]);
+    }
+    sql_store_add_selection(q, &c->walk, is_first);
+}
+
+static enum dr_code lock_span(struct sql_store_change *c, bool *is_whole_out, struct dr_err *err)
+{
+    struct sql_store_query q;
+    bool is_first = true;
+    c->strangers = 0;
+    sql_store_query_init_in(&q, c->store, &c->walk);
+    sql_store_add_look(c, &q);
+    sql_store_add_from(&q, &c->walk);
+    add_span(c, &q, &is_first);
+    sql_store_add_order(&q, &c->walk, false);
+    dr_str_addf(&q.text, " LIMIT %" PRIu64 "%s", c->batch->count + 1,
+                sql_store_lock_words(c->store));
+    enum dr_code rc = sql_store_query_rows(c->store, &q, sql_store_take_look, c, err);
+    sql_store_query_fini(&q);
+    *is_whole_out = rc == DR_OK && c->strangers == 0;
+    for (uint64_t i = 0; *is_whole_out && i < c->batch->count; i++) {
+        *is_whole_out = c->state[i] == SQL_STORE_SAME;
+    }
+    return rc;
+}
+
+/* If *is_done_out is false, the count was wrong and the caller must roll back. */
+static enum dr_code delete_span(struct sql_store_change *c, bool *is_done_out, struct dr_err *err)
+{
+    struct sql_store_query q;
+    bool is_first = true;
+    uint64_t affected = 0;
+    sql_store_query_init_in(&q, c->store, &c->walk);
+    dr_str_addf(&q.text, "DELETE FROM %s", c->table->from);
+    add_span(c, &q, &is_first);
+    sql_store_add_delete_order(&q, c->table, c->batch->count + 1); /* one extra reveals a new row */
+    enum dr_code rc = sql_store_query_exec(c->store, &q, &affected, err);
+    sql_store_query_fini(&q);
+    *is_done_out = rc == DR_OK && affected == c->batch->count;
+    return rc;
+}
+
+/* MariaDB can switch lock waits off for one statement; MySQL cannot. */
+static bool can_skip_waits(const struct sql_store *s)
+{
+    return !s->is_pg && !s->info->is_mysql && s->info->version >= 100300;
+}
+
+bool sql_store_can_delete_first(const struct sql_store *s, const struct sql_store_table *t)
+{
+    return t->is_transactional && (s->is_pg || can_skip_waits(s));
+}
+
+enum dr_code sql_store_limit_lock_waits(struct sql_store *s, struct dr_err *err)
+{
+    return s->is_pg ? dr_sqldb_exec(s->db, "SET LOCAL lock_timeout = '50ms'", NULL, 0, NULL, err)
+                    : DR_OK;
+}
+
+/* Even a locked row may have to wait, for its entry in another index. Whoever holds that entry is
+ * waiting for the row, and InnoDB would end the deadlock at the application's expense. */
+void sql_store_add_delete(const struct sql_store_change *c, struct sql_store_query *q)
+{
+    dr_str_addf(&q->text, "%sDELETE FROM %s",
+                can_skip_waits(c->store) ? "SET STATEMENT innodb_lock_wait_timeout=0 FOR " : "",
+                c->table->from);
+}
+
+/* Delete the span and look at what came back. Rows that others hold end the statement at once, or
+ * after a moment. */
+static enum dr_code delete_and_look(struct sql_store_change *c, struct dr_err *err)
+{
+    struct sql_store_query q;
+    bool is_first = true;
+    c->strangers = 0;
+    enum dr_code rc = sql_store_limit_lock_waits(c->store, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    sql_store_query_init_in(&q, c->store, &c->walk);
+    sql_store_add_delete(c, &q);
+    add_span(c, &q, &is_first);
+    sql_store_add_delete_order(&q, c->table, c->batch->count + 1); /* one extra reveals a new row */
+    dr_str_add(&q.text, " RETURNING ");
+    sql_store_add_looked_columns(c, &q);
+    rc = sql_store_query_rows(c->store, &q, sql_store_take_look, c, err);
+    sql_store_query_fini(&q);
+    return rc;
+}
+
+/* Deletes without locking first, which in PostgreSQL would write every row twice. Rolls back unless
+ * exactly the batch was deleted; the caller then lists the rows by key. */
+static enum dr_code take_span(struct sql_store_change *c, bool *is_done_out, struct dr_err *err)
+{
+    bool is_whole = false;
+    enum dr_code rc = delete_and_look(c, err);
+    is_whole = rc == DR_OK && c->strangers == 0;
+    for (uint64_t i = 0; is_whole && i < c->batch->count; i++) {
+        is_whole = c->state[i] == SQL_STORE_SAME;
+    }
+    if (rc == DR_OK && is_whole) {
+        rc = sql_store_check_epoch(c, err); /* the table's lock keeps the definition as it is now */
+        *is_done_out = rc == DR_OK;
+        return rc;
+    }
+    if (rc != DR_OK && rc != DR_BUSY) {
+        return rc;
+    }
+    dr_err_clear(err);
+    dr_sqldb_rollback(c->store->db);
+    for (uint64_t i = 0; i < c->batch->count; i++) {
+        c->state[i] = SQL_STORE_ABSENT;
+    }
+    return dr_sqldb_begin(c->store->db, err);
+}
+
+/* ---- rows by name ---- */
+
+static enum dr_code delete_some(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
+                                struct dr_err *err)
+{
+    struct sql_store_query q;
+    uint64_t affected = 0;
+    sql_store_query_init(&q, c->store);
+    q.zone = zone_of_triggers(c);
+    sql_store_add_delete(c, &q);
+    dr_str_add(&q.text, " WHERE ");
+    sql_store_add_keys(&q, c->table, c->key, pick, 0, count);
+    sql_store_add_delete_order(&q, c->table, count);
+    enum dr_code rc = sql_store_query_exec(c->store, &q, &affected, err);
+    sql_store_query_fini(&q);
+    c->has_yielded = rc == DR_BUSY && can_skip_waits(c->store);
+    if (rc == DR_OK && affected != count) {
+        rc = dr_fail(err, DR_CONFLICT,
+                     "%s: %" PRIu64 " rows were deleted where %" PRIu64
+                     " were locked; something on the server changes what DELETE does, so it was "
+                     "rolled back",
+                     c->table->shown, affected, count);
+    }
+    return rc;
+}
+
+static enum dr_code delete_same(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
+                                struct dr_err *err)
+{
+    if (c->range->mask != NULL) {
+        return sql_store_mask_same(c, pick, count, err);
+    }
+    uint64_t each = sql_store_keys_each(c->table);
+    uint64_t found = 0;
+    uint64_t *same = dr_arena_alloc(c->arena, (count + 1) * sizeof *same);
+    enum dr_code rc = same == NULL ? dr_fail_nomem(err) : DR_OK;
+    for (uint64_t i = 0; rc == DR_OK && i < count; i++) {
+        if (c->state[pick[i]] == SQL_STORE_SAME) {
+            same[found++] = pick[i];
+        }
+    }
+    for (uint64_t from = 0; rc == DR_OK && from < found; from += each) {
+        rc = delete_some(c, same + from, found - from < each ? found - from : each, err);
+    }
+    return rc;
+}
+
+/* ---- one transaction ---- */
+
+static enum dr_code erase_span(struct sql_store_change *c, bool *is_done_out, struct dr_err *err)
+{
+    bool is_whole = false;
+    *is_done_out = false;
+    if (sql_store_can_delete_first(c->store, c->table)) {
+        return take_span(c, is_done_out, err);
+    }
+    enum dr_code rc = lock_span(c, &is_whole, err);
+    if (rc != DR_OK || !is_whole) {
+        return rc;
+    }
+    rc = sql_store_check_epoch(c, err); /* the locks keep the definition as it is now */
+    if (rc == DR_OK) {
+        rc = delete_span(c, is_done_out, err);
+    }
+    if (rc == DR_OK && !*is_done_out) {
+        dr_sqldb_rollback(c->store->db);
+        rc = dr_sqldb_begin(c->store->db, err);
+    }
+    return rc;
+}
+
+static void mark_stayers(const struct sql_store_change *c)
+{
+    for (uint64_t i = 0; i < c->batch->count; i++) {
+        c->batch->item[i].has_stayed = c->is_double[i] || c->state[i] != SQL_STORE_SAME;
+    }
+}
+
+static enum dr_code tell_stayers(const struct sql_store_change *c, struct dr_err *err)
+{
+    if (c->range->before_partial_commit == NULL ||
+        (!c->table->is_transactional && !c->range->is_moved)) {
+        return DR_OK;
+    }
+    mark_stayers(c);
+    return c->range->before_partial_commit(c->range->arg, err);
+}
+
+static enum dr_code erase_picked(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
+                                 bool is_span_tried, struct dr_err *err)
+{
+    bool is_done = false;
+    enum dr_code rc = dr_sqldb_begin(c->store->db, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    rc = dr_fault_pass("store.sql.erase.begun", err);
+    if (rc == DR_OK && is_span_tried) {
+        rc = erase_span(c, &is_done, err);
+    }
+    if (rc == DR_OK && !is_done) {
+        rc = sql_store_look_at(c, pick, count, SQL_STORE_LOOK_LOCK, err);
+        if (rc == DR_OK) {
+            rc = sql_store_check_epoch(c, err);
+        }
+        if (rc == DR_OK) {
+            rc = delete_same(c, pick, count, err);
+        }
+        if (rc == DR_OK) {
+            rc = tell_stayers(c, err);
+        }
+    }
+    if (rc == DR_OK && c->range->before_commit != NULL) {
+        mark_stayers(c);
+        if ((rc = dr_sqldb_watch(c->store->db, true, err)) == DR_OK) { /* it commits elsewhere */
+            rc = c->range->before_commit(c->range->arg, err);
+        }
+    }
+    if (rc == DR_OK) {
+        rc = dr_fault_pass("store.sql.erase.deleted", err);
+    }
+    if (rc != DR_OK) {
+        dr_sqldb_rollback(c->store->db);
+        return explain_failure(c, rc, err);
+    }
+    rc = dr_sqldb_commit(c->store->db, err);
+    if (rc == DR_OK && dr_fault_pass("store.sql.erase.committed", err) != DR_OK) {
+        rc = dr_fail(err, DR_UNKNOWN, "the answer to the commit was lost");
+    }
+    return rc;
+}
+
+/* One transaction, counted. The items of one that failed or gave way count as locked. */
+static enum dr_code try_erase(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
+                              bool is_span_tried, struct dr_err *err)
+{
+    c->has_yielded = false;
+    enum dr_code rc = erase_picked(c, pick, count, is_span_tried, err);
+    for (uint64_t i = 0; i < count; i++) {
+        c->state[pick[i]] = rc == DR_OK ? c->state[pick[i]] : SQL_STORE_LOCKED;
+        c->tally->erased += c->state[pick[i]] == SQL_STORE_SAME;
+    }
+    if (c->has_yielded) {
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    return rc;
+}
+
+static uint64_t pick_locked(const struct sql_store_change *c, uint64_t *pick)
+{
+    uint64_t count = 0;
+    for (uint64_t i = 0; i < c->batch->count; i++) {
+        if (c->state[i] == SQL_STORE_LOCKED && !c->is_double[i]) {
+            pick[count++] = i;
+        }
+    }
+    return count;
+}
+
+/* Retries the locked items. The rest of the batch is already committed, so the only failure that is
+ * reported is a commit with an unknown outcome. */
+static enum dr_code erase_locked(struct sql_store_change *c, uint64_t *pick, struct dr_err *err)
+{
+    uint64_t count = pick_locked(c, pick);
+    uint64_t each = c->has_yielded ? RETRY_ROWS_FIRST : count;
+    for (int i = 0; i < LOCK_TRIES_MAX && count > 0; i++) {
+        bool has_yielded = false;
+        (void)dr_wait_ms((uint64_t)LOCK_WAIT_MS << i, NULL, NULL);
+        for (uint64_t from = 0; from < count; from += each) {
+            struct dr_err other = {0};
+            enum dr_code rc =
+                try_erase(c, pick + from, count - from < each ? count - from : each, false, &other);
+            if (rc != DR_OK) { /* before_commit may have changed something elsewhere */
+                const bool is_unknown = rc == DR_UNKNOWN || c->range->before_commit != NULL;
+                return is_unknown ? dr_fail(err, DR_UNKNOWN, "%s", other.msg) : DR_OK;
+            }
+            has_yielded = has_yielded || c->has_yielded;
+        }
+        each = has_yielded ? (each + 3) / 4 : each; /* so that one busy row holds back no other */
+        count = pick_locked(c, pick);
+    }
+    return DR_OK;
+}
+
+static enum dr_code erase_keys(struct sql_store_change *c, struct dr_err *err)
+{
+    uint64_t count = 0;
+    uint64_t *pick = dr_arena_alloc(c->arena, (c->batch->count + 1) * sizeof *pick);
+    if (pick == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (uint64_t i = 0; i < c->batch->count; i++) {
+        if (!c->is_double[i]) {
+            pick[count++] = i;
+        }
+    }
+    enum dr_code rc = try_erase(c, pick, count, is_span(c), err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    rc = erase_locked(c, pick, err);
+    for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
+        c->batch->item[i].has_stayed = c->is_double[i] || c->state[i] != SQL_STORE_SAME;
+        c->tally->changed += !c->is_double[i] &&
+                             (c->state[i] == SQL_STORE_CHANGED || c->state[i] == SQL_STORE_LOCKED);
+    }
+    /* An item that is listed twice counts as absent the second time. */
+    c->tally->absent = c->batch->count - c->tally->erased - c->tally->changed;
+    return rc;
+}
+
+/* See dr_range.may_commit. */
+static enum dr_code erase_whole(struct sql_store_change *c, struct dr_err *err)
+{
+    bool is_done = false;
+    c->tally->changed = c->batch->count;
+    if (c->table->key_count == 0 || !is_span(c) ||
+        !sql_store_can_delete_first(c->store, c->table)) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_sqldb_begin(c->store->db, err);
+    if (rc == DR_OK) {
+        rc = take_span(c, &is_done, err);
+    }
+    if (rc != DR_OK || !is_done || !c->range->may_commit(c->range->arg)) {
+        dr_sqldb_rollback(c->store->db);
+        return explain_failure(c, rc, err);
+    }
+    *c->tally = (struct dr_tally){.erased = c->batch->count};
+    return sql_store_end_change(c, DR_OK, "store.sql.erase.committed", err);
+}
+
+/* On PostgreSQL the short lock timeout is enough, and locking first would need the UPDATE
+ * privilege. */
+static enum dr_code delete_keys(struct sql_store_change *c, struct dr_err *err)
+{
+    const uint64_t count = c->batch->count;
+    bool must_lock = !c->store->is_pg || c->walk.checks_references || c->range->mask != NULL;
+    for (uint64_t i = 0; i < count; i++) {
+        c->state[i] = SQL_STORE_SAME;
+    }
+    enum dr_code rc =
+        must_lock ? sql_store_look_at(c, c->sorted, count, SQL_STORE_LOOK_LOCK, err) : DR_OK;
+    for (uint64_t i = 0; i < count; i++) {
+        c->batch->item[i].has_stayed = c->state[i] != SQL_STORE_SAME;
+    }
+    return rc == DR_OK ? delete_same(c, c->sorted, count, err) : rc;
+}
+
+enum dr_code sql_store_delete_for_rehearsal(struct sql_store *s, const struct dr_range *r,
+                                            const struct dr_batch *batch, struct dr_err *err)
+{
+    struct sql_store_change c;
+    struct dr_tally unused;
+    enum dr_code rc = sql_store_change_init(&c, s, r, batch, &unused, err);
+    if (rc == DR_OK) {
+        rc = refuse_code(&c, err);
+    }
+    if (rc == DR_OK) {
+        rc = c.table->key_count == 0 ? sql_store_keyless_delete(&c, err) : delete_keys(&c, err);
+    }
+    sql_store_change_fini(&c);
+    return rc;
+}
+
+void sql_store_remember_table(struct sql_store *s, const char *name)
+{
+    if (s->last_table == NULL || strcmp(s->last_table, name) != 0) {
+        dr_free(s->last_table);
+        s->last_table = dr_strdup(name); /* on failure, vacuums are not watched */
+    }
+}
+
+enum dr_code sql_store_erase(void *impl, const struct dr_range *r, const struct dr_batch *batch,
+                             struct dr_tally *tally, struct dr_err *err)
+{
+    struct sql_store_change c;
+    enum dr_code rc = sql_store_change_init(&c, impl, r, batch, tally, err);
+    if (rc != DR_OK) {
+        rc = c.arena == NULL ? rc : explain_failure(&c, rc, err);
+    }
+    if (rc == DR_OK) {
+        rc = refuse_code(&c, err);
+    }
+    if (rc == DR_OK && c.has_values) {
+        rc = sql_store_select_restorable(impl, &c.walk, err);
+    }
+    if (rc == DR_OK) {
+        sql_store_remember_table(impl, r->collection);
+        rc = r->may_commit != NULL     ? erase_whole(&c, err)
+             : c.table->key_count == 0 ? sql_store_keyless_erase(&c, err)
+                                       : erase_keys(&c, err);
+    }
+    if (rc != DR_OK) {
+        *tally = (struct dr_tally){0};
+        sql_store_table_forget(impl, r->collection);
+    }
+    sql_store_change_fini(&c);
+    return rc;
+}

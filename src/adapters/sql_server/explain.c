@@ -1,0 +1,292 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Asks EXPLAIN whether a walk follows its index. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "adapters/sql_server/sql_private.h"
+#include "base/json.h"
+#include "sql/text/sqltext.h"
+
+enum { SAMPLE_ROWS = 1000, SMALL_TABLE_ROWS = 50000 };
+
+static void make_query(struct sql_store_query *q, const struct sql_store_walk *w,
+                       const struct dr_value *at, const char *head)
+{
+    bool is_first = true;
+    dr_str_addf(&q->text, "%s SELECT ", head);
+    sql_store_add_stored(q, w->table);
+    q->must_not_sort = w->spec.must_not_sort;
+    q->returns_columns = false; /* it returns the plan */
+    sql_store_add_from(q, w);
+    if (at != NULL) {
+        (void)sql_store_add_behind(q, w, at, w->ref_count - 1, &is_first);
+    }
+    sql_store_add_selection(q, w, &is_first);
+    sql_store_add_order(q, w, false);
+    if (w->ref_count > 0) {
+        dr_str_addf(&q->text, " LIMIT %d", SAMPLE_ROWS);
+    }
+}
+
+/* ---- MariaDB: rows of a table ---- */
+
+struct reading {
+    const struct sql_store_walk *walk;
+    struct sql_store_explained *out;
+    bool is_mysql;
+    bool is_read;
+};
+
+static enum dr_code take_step(void *arg, const struct dr_value *v, uint32_t count,
+                              struct dr_err *err)
+{
+    struct reading *r = arg;
+    uint32_t extra = r->is_mysql ? 1 : 0; /* MySQL shows partitions in front of the type */
+    (void)err;
+    if (r->is_read || count < 10 + 2 * extra) {
+        return DR_OK; /* the first step is the table's own, subqueries follow */
+    }
+    const struct dr_value *type = &v[3 + extra];
+    const struct dr_value *key = &v[5 + extra];
+    const struct dr_value *rows = &v[8 + extra];
+    const struct dr_value *note = &v[count - 1];
+    bool is_sorted = note->len == 0 || memmem(note->data, note->len, "filesort", 8) == NULL;
+    bool is_key = r->walk->index != NULL && sql_store_is(key, r->walk->index->shown.name);
+    r->is_read = true;
+    r->out->uses_index = is_key && is_sorted && !sql_store_is(type, "ALL");
+    r->out->estimate = rows->type == DR_V_NULL ? -1 : sql_store_int(rows);
+    r->out->cost = r->out->estimate;
+    /* The index is forced, so it is the only possible key: listed if it gives a range at all. */
+    r->out->is_narrowed =
+        r->walk->index != NULL && sql_store_is(&v[4 + extra], r->walk->index->shown.name);
+    const char *how = sql_store_is(type, "ALL")     ? "full table scan"
+                      : sql_store_is(type, "index") ? "index scan in order"
+                      : sql_store_is(type, "range") ? "index range scan"
+                                                    : "index look-up";
+    (void)snprintf(r->out->plan, sizeof r->out->plan, "%s%s%.*s%s", how, key->len > 0 ? " on " : "",
+                   key->len > 0 ? (int)key->len : 0, key->len > 0 ? (const char *)key->data : "",
+                   is_sorted ? "" : ", then a sort");
+    return DR_OK;
+}
+
+static enum dr_code explain_mariadb(struct sql_store *s, const struct sql_store_walk *w,
+                                    const struct dr_value *at, struct sql_store_explained *out,
+                                    struct dr_err *err)
+{
+    struct sql_store_query q;
+    struct reading r = {.walk = w, .out = out, .is_mysql = s->info->is_mysql};
+    sql_store_query_init_in(&q, s, w);
+    make_query(&q, w, at, "EXPLAIN");
+    enum dr_code rc = sql_store_query_rows(s, &q, take_step, &r, err);
+    sql_store_query_fini(&q);
+    return rc;
+}
+
+/* ---- PostgreSQL: JSON ---- */
+
+struct finding {
+    bool has_sort;
+    const char *index; /* of the scan of the table itself, NULL: none */
+    const char *scan;
+    int64_t rows;
+    double cost;
+    const char *condition; /* on the index; NULL: none */
+};
+
+static bool is_node(const json_t *plan, const char *type)
+{
+    const char *node = json_string_value(json_object_get(plan, "Node Type"));
+    return node != NULL && strcmp(node, type) == 0;
+}
+
+static const json_t *main_child(const json_t *plan)
+{
+    const json_t *plans = json_object_get(plan, "Plans");
+    for (size_t i = 0; i < json_array_size(plans); i++) {
+        const json_t *child = json_array_get(plans, i);
+        const char *as = json_string_value(json_object_get(child, "Parent Relationship"));
+        if (as != NULL && (strcmp(as, "Outer") == 0 || strcmp(as, "Member") == 0)) {
+            return child;
+        }
+    }
+    return NULL;
+}
+
+/* Follows the outer side of the plan; subqueries are not part of the walk. */
+static void read_plan(const json_t *plan, struct finding *f)
+{
+    for (int depth = 0; plan != NULL && depth < 32; depth++) {
+        /* An incremental sort only orders rows that are equal in the index. */
+        f->has_sort = f->has_sort || is_node(plan, "Sort");
+        f->scan = json_string_value(json_object_get(plan, "Node Type"));
+        f->index = json_string_value(json_object_get(plan, "Index Name"));
+        f->rows = json_integer_value(json_object_get(plan, "Plan Rows"));
+        f->cost = json_number_value(json_object_get(plan, "Total Cost"));
+        f->condition = json_string_value(json_object_get(plan, "Index Cond"));
+        plan = main_child(plan);
+    }
+}
+
+static enum dr_code take_plan(void *arg, const struct dr_value *v, uint32_t count,
+                              struct dr_err *err)
+{
+    struct reading *r = arg;
+    json_t *j = NULL;
+    struct finding f = {0};
+    if (count < 1 || v[0].type != DR_V_TEXT) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_json_parse("EXPLAIN", v[0].data, v[0].len, &j, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    read_plan(json_object_get(json_array_get(j, 0), "Plan"), &f);
+    const char *name = r->walk->index == NULL ? NULL : r->walk->index->shown.name;
+    /* A partitioned table is walked by the indexes of its partitions, which have other names. */
+    bool is_key = f.index != NULL && name != NULL &&
+                  (strcmp(f.index, name) == 0 || r->walk->table->is_partitioned);
+    /* A front asks its shards for rows in the order of their primary key. */
+    const bool is_front = name != NULL &&
+                          strncmp(name, "drover_key_", strlen("drover_key_")) == 0 &&
+                          f.scan != NULL && strcmp(f.scan, "Foreign Scan") == 0;
+    r->out->uses_index = (is_key || is_front) && !f.has_sort;
+    r->out->is_narrowed =
+        is_key &&
+        (r->walk->ref_count == 0 ||
+         (f.condition != NULL && dr_sql_has_name(f.condition, r->walk->index->shown.field[0])));
+    r->out->has_other_index = !is_key && f.index != NULL;
+    r->out->cost = sql_store_int(&(struct dr_value){.type = DR_V_REAL, .r = f.cost});
+    r->out->estimate = f.rows;
+    (void)snprintf(r->out->plan, sizeof r->out->plan, "%s%s%s%s", f.scan == NULL ? "?" : f.scan,
+                   f.index == NULL ? "" : " on ", f.index == NULL ? "" : f.index,
+                   f.has_sort ? ", then a sort" : "");
+    json_decref(j);
+    return DR_OK;
+}
+
+static enum dr_code ask_postgres(struct sql_store *s, const struct sql_store_walk *w,
+                                 const struct dr_value *at, struct sql_store_explained *out,
+                                 struct dr_err *err)
+{
+    struct sql_store_query q;
+    struct reading r = {.walk = w, .out = out};
+    sql_store_query_init_in(&q, s, w);
+    make_query(&q, w, at, "EXPLAIN (FORMAT JSON)");
+    enum dr_code rc = sql_store_query_rows(s, &q, take_plan, &r, err);
+    sql_store_query_fini(&q);
+    return rc;
+}
+
+/* The plan when only one way is left: an index in order, or for a walk without order a bitmap,
+ * which PostgreSQL builds only from an index that narrows the search. */
+static enum dr_code ask_postgres_forced(struct sql_store *s, const struct sql_store_walk *w,
+                                        const struct dr_value *at, struct sql_store_explained *out,
+                                        struct dr_err *err)
+{
+    const struct dr_value other =
+        sql_store_text(w->ref_count > 0 ? "enable_bitmapscan" : "enable_indexscan");
+    const struct dr_value third =
+        sql_store_text(w->ref_count > 0 ? "enable_sort" : "enable_indexonlyscan");
+    enum dr_code rc = dr_sqldb_begin(s->db, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    rc = dr_sqldb_exec(s->db,
+                       "SELECT set_config(name, 'off', true) FROM "
+                       "unnest(ARRAY['enable_seqscan', 'jit', ?::text, ?::text]) name",
+                       (const struct dr_value[]){other, third}, 2, NULL, err);
+    if (rc == DR_OK) {
+        rc = ask_postgres(s, w, at, out, err);
+    }
+    dr_sqldb_rollback(s->db);
+    return rc;
+}
+
+/* The planner prefers to scan a small table, so ask how it would read a large one. */
+static enum dr_code explain_postgres(struct sql_store *s, const struct sql_store_walk *w,
+                                     const struct dr_value *at, struct sql_store_explained *out,
+                                     struct dr_err *err)
+{
+    enum dr_code rc = ask_postgres(s, w, at, out, err);
+    bool is_small = w->table->rows_estimate < SMALL_TABLE_ROWS;
+    if (rc != DR_OK || out->uses_index || !is_small) {
+        return rc;
+    }
+    if (w->spec.is_slice && w->index != NULL && w->index->is_strict) { /* it can only be this way */
+        out->uses_index = true;
+        dr_copy_text(out->plan, sizeof out->plan, "look-up of the fixed keys");
+        return DR_OK;
+    }
+    struct sql_store_explained large = {0};
+    rc = ask_postgres_forced(s, w, at, &large, err);
+    if (rc == DR_OK && large.uses_index) {
+        large.estimate = out->estimate;
+        large.has_other_index = out->has_other_index;
+        *out = large;
+    }
+    return rc;
+}
+
+enum dr_code sql_store_explain(struct sql_store *s, const struct sql_store_walk *w,
+                               const struct dr_value *at, struct sql_store_explained *out,
+                               struct dr_err *err)
+{
+    *out = (struct sql_store_explained){.estimate = -1};
+    enum dr_code rc =
+        s->is_pg ? explain_postgres(s, w, at, out, err) : explain_mariadb(s, w, at, out, err);
+    if (rc != DR_OK) {
+        dr_wrap(err, "the plan of the statement");
+    }
+    return rc;
+}
+
+enum dr_code sql_store_try_index(struct sql_store *s, const struct sql_store_walk *w,
+                                 const struct sql_store_index *x, struct sql_store_explained *out,
+                                 struct dr_err *err)
+{
+    struct sql_store_walk tried = {.table = w->table,
+                                   .filter = w->filter,
+                                   .spec = {.where = w->spec.where, .zone = w->spec.zone},
+                                   .index = x,
+                                   .ref_count = w->is_listed ? 0 : x->shown.field_count};
+    memcpy(tried.ref, x->column, sizeof x->column);
+    *out = (struct sql_store_explained){.estimate = -1};
+    return s->is_pg ? ask_postgres_forced(s, &tried, NULL, out, err)
+                    : explain_mariadb(s, &tried, NULL, out, err);
+}
+
+enum dr_code sql_store_find_listing(struct sql_store *s, const struct sql_store_walk *w,
+                                    const struct sql_store_index **out, struct dr_err *err)
+{
+    struct sql_store_walk listed = *w;
+    int64_t least = INT64_MAX;
+    enum dr_code rc = DR_OK;
+    listed.is_listed = true;
+    for (uint32_t i = 0; rc == DR_OK && i < w->table->index_count; i++) {
+        const struct sql_store_index *x = &w->table->index[i];
+        struct sql_store_explained tried = {0};
+        /* Without its first column, all of an ordinary index would be read. */
+        if (x->shown.is_partial ||
+            (w->spec.where != NULL && dr_sql_has_name(w->spec.where, x->shown.field[0]))) {
+            rc = sql_store_try_index(s, &listed, x, &tried, err);
+        }
+        if (tried.is_narrowed && tried.cost < least) {
+            least = tried.cost;
+            *out = x;
+        }
+    }
+    return rc;
+}
+
+enum dr_code sql_store_survey_listing(struct sql_store *s, struct sql_store_table *t,
+                                      struct dr_arena *a, struct dr_collection *c,
+                                      struct dr_err *err)
+{
+    const struct sql_store_index *x = NULL;
+    const struct sql_store_walk w = {.table = t, .filter = c->filter};
+    enum dr_code rc =
+        t->key_count == 0 && t->by_enum == NULL ? DR_OK : sql_store_find_listing(s, &w, &x, err);
+    c->serving_index = x == NULL ? NULL : dr_arena_strdup(a, x->shown.name);
+    return rc == DR_OK && x != NULL && c->serving_index == NULL ? dr_fail_nomem(err) : rc;
+}

@@ -1,0 +1,83 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Legal holds (../sql_legal.h). Their condition is a part of a table's description, and of every
+ * walk's selection. Runs on the handle's thread. */
+#include <string.h>
+
+#include "adapters/sql_server/sql_private.h"
+
+static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count *out,
+                            struct dr_err *err)
+{
+    const struct sql_store *s = impl;
+    return dr_sql_legal_examine(s->db, selection, out, err);
+}
+
+static enum dr_code count(void *impl, const json_t *hold, struct dr_legal_count *out,
+                          struct dr_err *err)
+{
+    const struct sql_store *s = impl;
+    return dr_sql_legal_recount(s->db, hold, out, err);
+}
+
+static void use(void *impl, struct dr_legal_holds *holds)
+{
+    struct sql_store *s = impl;
+    s->holds = holds;
+    dr_sqldb_set_watch(s->db, NULL, NULL);
+    sql_store_forget_lists(s);
+    for (uint32_t i = 0; i < SQL_STORE_TABLES_MAX; i++) {
+        sql_store_table_destroy(s->table[i]);
+        s->table[i] = NULL;
+    }
+}
+
+static enum dr_code find(void *impl, const char *database, const char *table, const char **name_out,
+                         struct dr_err *err)
+{
+    const struct sql_store *s = impl;
+    return dr_sql_legal_find(s->db, s->holds, database, table, name_out, err);
+}
+
+const struct dr_legal_ops sql_store_legal_ops = {
+    .keys = DR_SQL_LEGAL_KEYS, .examine = examine, .count = count, .use = use, .find = find};
+
+enum dr_code sql_store_guard_legal(struct sql_store *s, const struct sql_store_walk *w,
+                                   bool is_mask, struct dr_err *err)
+{
+    const enum dr_code rc = dr_sql_legal_guard(&w->table->legal, err);
+    if (rc != DR_OK || dr_sqldb_in_transaction(s->db)) {
+        return rc;
+    }
+    dr_sqldb_set_watch(s->db, NULL, NULL);
+    return dr_sql_legal_watch(
+        s->db, &w->table->legal, w->table->described,
+        is_mask || w->spec.unmasked != NULL ? DR_SQL_ON_UPDATE : DR_SQL_ON_DELETE, err);
+}
+
+enum dr_code sql_store_count_held(struct sql_store *s, const struct sql_store_walk *w,
+                                  uint64_t *out, struct dr_err *err)
+{
+    struct sql_store_query q;
+    bool is_first = true;
+    int64_t rows = 0;
+    *out = 0;
+    if (w->table->legal.held == NULL) {
+        return DR_OK;
+    }
+    sql_store_query_init_in(&q, s, w);
+    dr_str_addf(&q.text, "SELECT count(*) FROM %s", w->table->from);
+    s->holds->is_inverted = true;
+    sql_store_add_selection(&q, w, &is_first);
+    s->holds->is_inverted = false;
+    enum dr_code rc = sql_store_query_number(s, &q, &rows, err);
+    sql_store_query_fini(&q);
+    *out = (uint64_t)rows;
+    return rc;
+}
+
+bool sql_store_has_subquery(const struct sql_store_walk *w)
+{
+    const char *held = w->table->legal.held;
+    return (w->spec.where != NULL && strcasestr(w->spec.where, "select") != NULL) ||
+           (held != NULL && strcasestr(held, "select") != NULL);
+}

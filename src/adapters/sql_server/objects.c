@@ -1,0 +1,164 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* PostgreSQL's large objects, which are neither deleted nor archived. A column's entry in the
+ * schema lists as "large_objects" those of its values that named one. A row whose object has gone
+ * since is a misfit. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "adapters/sql_server/sql_private.h"
+#include "base/array.h"
+
+static const char list_name[] = "large_objects";
+
+static json_t *columns_of(const json_t *schema)
+{
+    return json_object_get(json_array_get(json_object_get(schema, "tables"), 0), "columns");
+}
+
+/* ---- archiving ---- */
+
+static enum dr_code take_existing(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+                                  struct dr_err *err)
+{
+    return json_array_append_new(arg, json_integer(sql_store_int(&v[0]))) == 0 ? DR_OK
+                                                                               : dr_fail_nomem(err);
+}
+
+static enum dr_code note_column(struct sql_store *s, const struct sql_store_table *t,
+                                const struct dr_batch *batch, uint32_t at, json_t *column,
+                                struct dr_err *err)
+{
+    struct dr_str oids = {0};
+    struct dr_value *row = dr_calloc(t->archived_count + 1, sizeof *row);
+    json_t *existing = json_array();
+    enum dr_code rc = row == NULL || existing == NULL ? dr_fail_nomem(err) : DR_OK;
+    dr_str_add(&oids, "{0");
+    for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
+        uint32_t count = 0;
+        rc = dr_values_decode(batch->item[i].value, batch->item[i].value_len, row,
+                              t->archived_count + 1, &count, err);
+        dr_str_addf(&oids, ",%" PRId64, sql_store_int(&row[at]));
+    }
+    dr_str_addc(&oids, '}');
+    const struct dr_value param = sql_store_text(dr_str_text(&oids));
+    if (rc == DR_OK) {
+        rc = oids.is_short
+                 ? dr_fail_nomem(err)
+                 : dr_sqldb_query(s->db,
+                                  "SELECT oid::int8 FROM pg_catalog.pg_largeobject_metadata"
+                                  " WHERE oid = ANY (?::oid[]) ORDER BY 1",
+                                  &param, 1, take_existing, existing, err);
+    }
+    if (rc == DR_OK && json_array_size(existing) > 0 &&
+        json_object_set(column, list_name, existing) != 0) {
+        rc = dr_fail_nomem(err);
+    }
+    json_decref(existing);
+    dr_free(row);
+    dr_str_fini(&oids);
+    return rc;
+}
+
+static enum dr_code note_objects(struct sql_store *s, const struct sql_store_table *t,
+                                 struct dr_batch *batch, struct dr_err *err)
+{
+    json_t *schema = NULL;
+    size_t bytes = strlen(t->schema_text);
+    enum dr_code rc = dr_json_parse_upto("schema", t->schema_text, bytes, bytes, &schema, err);
+    for (uint32_t i = 0; rc == DR_OK && i < t->column_count; i++) {
+        const struct sql_store_column *c = &t->column[i];
+        if (c->is_oid && c->read != NULL) {
+            rc = note_column(s, t, batch, c->archived_at,
+                             json_array_get(columns_of(schema), c->archived_at), err);
+        }
+    }
+    char *text = rc == DR_OK ? dr_json_text_in_order(schema) : NULL;
+    batch->schema = text == NULL ? NULL : dr_arena_strdup(batch->arena, text);
+    dr_free(text);
+    json_decref(schema);
+    return rc == DR_OK && batch->schema == NULL ? dr_fail_nomem(err) : rc;
+}
+
+enum dr_code sql_store_set_schema(struct sql_store *s, const struct sql_store_table *t,
+                                  struct dr_batch *batch, struct dr_err *err)
+{
+    for (uint32_t i = 0; batch->count > 0 && i < t->column_count; i++) {
+        if (t->column[i].is_oid) {
+            return note_objects(s, t, batch, err);
+        }
+    }
+    batch->schema = dr_arena_strdup(batch->arena, t->schema_text);
+    return batch->schema == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+/* ---- restoring ---- */
+
+struct lost {
+    struct dr_arena *arena;
+    int64_t *oid; /* ascending */
+    size_t count, room;
+};
+
+static enum dr_code take_lost(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+                              struct dr_err *err)
+{
+    struct lost *lost = arg;
+    if (!DR_ARRAY_GROW_IN(lost->arena, lost->oid, lost->count, lost->room)) {
+        return dr_fail_nomem(err);
+    }
+    lost->oid[lost->count++] = sql_store_int(&v[0]);
+    return DR_OK;
+}
+
+static int compare_oids(const void *a, const void *b)
+{
+    int64_t x = *(const int64_t *)a;
+    int64_t y = *(const int64_t *)b;
+    return (x > y) - (x < y);
+}
+
+static enum dr_code reject_by_column(struct sql_store *s, struct dr_sql_batch *b, uint32_t at,
+                                     const json_t *list, struct dr_err *err)
+{
+    struct lost lost = {.arena = b->arena};
+    const char *reason =
+        dr_arena_printf(b->arena,
+                        "the large object that column %s points to has been removed; restore the "
+                        "object from a backup, then roll back again",
+                        b->shape.column[at].name);
+    char *text = reason == NULL ? NULL : dr_json_text(list);
+    if (text == NULL) {
+        return dr_fail_nomem(err);
+    }
+    const struct dr_value param = sql_store_text(text);
+    enum dr_code rc = dr_sqldb_query(
+        s->db,
+        "SELECT wanted::int8 FROM unnest(translate(?::text, '[]', '{}')::oid[]) wanted WHERE NOT "
+        "EXISTS (SELECT FROM pg_catalog.pg_largeobject_metadata WHERE oid = wanted) ORDER BY 1",
+        &param, 1, take_lost, &lost, err);
+    dr_free(text);
+    for (uint64_t i = 0; rc == DR_OK && lost.count > 0 && i < b->batch->count; i++) {
+        int64_t oid = b->row[i].outcome == DR_ROW_PENDING ? sql_store_int(&b->row[i].value[at]) : 0;
+        if (bsearch(&oid, lost.oid, lost.count, sizeof oid, compare_oids) != NULL) {
+            dr_sql_batch_reject(b, i, DR_REJECT_REFUSED, reason);
+        }
+    }
+    return rc;
+}
+
+enum dr_code sql_store_reject_lost_objects(struct sql_store *s, struct dr_sql_batch *b,
+                                           struct dr_err *err)
+{
+    const struct dr_restore *restore = b->range->restore;
+    const struct dr_fit_place place = {restore == NULL ? NULL : restore->fit, b->shape.schema,
+                                       b->shape.table, NULL};
+    enum dr_code rc = DR_OK;
+    for (uint32_t at = 0; rc == DR_OK && s->is_pg && at < b->shape.column_count; at++) {
+        const json_t *list = json_object_get(json_array_get(columns_of(b->schema), at), list_name);
+        if (json_array_size(list) > 0 && !dr_fit_drops(&place, b->shape.column[at].name)) {
+            rc = reject_by_column(s, b, at, list, err);
+        }
+    }
+    return rc;
+}

@@ -1,0 +1,346 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds the partitions that a purge covers whole: turns their bounds into values of the column, and
+ * lets sql/text/sqlcover.h prove the expression for them. Runs on the planning thread. */
+#include <ctype.h>
+#include <inttypes.h>
+#include <string.h>
+#include <strings.h>
+
+#include "adapters/sql_server/partition_private.h"
+#include "base/json_build.h"
+#include "sql/text/sqlcover.h"
+#include "sql/text/sqltext.h"
+
+enum { LEVELS_MAX = 8 };
+
+/* Expressions that MariaDB partitions by, and the first value of the column that gives @. */
+static const struct {
+    const char *shape, *inverse;
+} keys[] = {
+    {"@", "@"},
+    {"to_days ( @ )", "FROM_DAYS(@)"},
+    {"to_seconds ( @ )", "FROM_DAYS(@ DIV 86400) + INTERVAL (@ MOD 86400) SECOND"},
+    {"year ( @ )", "MAKEDATE(@, 1)"},
+    {"unix_timestamp ( @ )", "FROM_UNIXTIME(@)"},
+    {"floor ( unix_timestamp ( @ ) )", "FROM_UNIXTIME(@)"},
+    {"extract ( year_month from @ )", "STR_TO_DATE(@ * 100 + 1, '%Y%m%d')"},
+    {"year ( @ ) * 100 + month ( @ )", "STR_TO_DATE(@ * 100 + 1, '%Y%m%d')"},
+    {"( ( year ( @ ) * 100 ) + month ( @ ) )", "STR_TO_DATE(@ * 100 + 1, '%Y%m%d')"},
+};
+
+struct search {
+    struct dr_partition p;
+    json_t *dropped, *kept;
+    const char *why_none;
+};
+
+/* A level's column, and how its bounds are read. */
+struct key {
+    const struct dr_sql_column *column; /* NULL: they cannot be read */
+    const char *inverse;
+};
+
+/* ---- the text of bounds ---- */
+
+static const char *skip_quoted(const char *at, bool has_escapes)
+{
+    const char quote = *at++;
+    while (*at != '\0' && *at != quote) {
+        at += has_escapes && quote == '\'' && *at == '\\' && at[1] != '\0' ? 2 : 1;
+    }
+    return at + (*at != '\0');
+}
+
+/* The next comma or closing parenthesis of this level, or the end. */
+static const char *skip_item(const char *at, bool has_escapes)
+{
+    for (int depth = 0; *at != '\0' && (depth > 0 || (*at != ',' && *at != ')'));) {
+        depth += (*at == '(') - (*at == ')');
+        at = strchr("'\"`", *at) != NULL ? skip_quoted(at, has_escapes) : at + 1;
+    }
+    return at;
+}
+
+const char **partition_split(struct dr_partition *p, const char *at)
+{
+    static const char *none[] = {NULL};
+    const bool has_escapes = !p->store->is_pg;
+    size_t count = 0;
+    for (const char *end = at; *end == '(' || *end == ','; end = skip_item(end + 1, has_escapes)) {
+        count++;
+    }
+    const char **item = dr_arena_alloc(p->arena, (count + 1) * sizeof *item);
+    if (item == NULL) {
+        p->rc = dr_fail_nomem(p->err);
+        return none;
+    }
+    for (size_t i = 0; i < count; i++) {
+        const char *from = at + 1 + strspn(at + 1, " \n");
+        at = skip_item(from, has_escapes);
+        item[i] = partition_text(p, "%.*s", (int)(at - from), from);
+    }
+    item[count] = NULL;
+    return item;
+}
+
+/* The values in the parentheses after `words`; none if the bound begins otherwise. */
+static const char **values_after(struct dr_partition *p, const char *bound, const char *words)
+{
+    const bool is_there = bound != NULL && strncmp(bound, words, strlen(words)) == 0;
+    return partition_split(p, is_there ? bound + strlen(words) : "");
+}
+
+static const char **upper_values(struct dr_partition *p, const char *bound)
+{
+    static const char from[] = "FOR VALUES FROM ";
+    if (strncmp(bound, from, strlen(from)) != 0) {
+        return values_after(p, bound, "VALUES LESS THAN ");
+    }
+    const char *at = bound + strlen(from);
+    while (*at == '(' || *at == ',') {
+        at = skip_item(at + 1, false);
+    }
+    return values_after(p, at, ") TO ");
+}
+
+/* ---- values of the column ---- */
+
+static struct key find_key(const struct dr_sql_table *t, const char *text)
+{
+    for (size_t i = 0; text != NULL && i < sizeof keys / sizeof *keys; i++) {
+        for (const struct dr_sql_column *c = t->column; c < t->column + t->column_count; c++) {
+            if (t->dialect == DR_SQL_POSTGRES ? strcmp(text, c->quoted) == 0
+                                              : dr_sql_has_shape(text, keys[i].shape, c->name)) {
+                return (struct key){c, keys[i].inverse};
+            }
+        }
+    }
+    return (struct key){0};
+}
+
+static bool is_time(const struct dr_sql_column *c)
+{
+    return c->logical == DR_LOGICAL_DATE || c->logical == DR_LOGICAL_TIMESTAMP ||
+           c->logical == DR_LOGICAL_TIMESTAMPTZ;
+}
+
+/* NULL for MINVALUE and MAXVALUE. */
+static const char *to_value(struct dr_partition *p, const struct key *k, const char *bound)
+{
+    const struct dr_sql_column *c = k->column;
+    struct dr_str text = {0};
+    if (bound == NULL || strcasecmp(bound, "MINVALUE") == 0 || strcasecmp(bound, "MAXVALUE") == 0) {
+        return NULL;
+    }
+    for (const char *at = k->inverse; *at != '\0'; at++) {
+        dr_str_addn(&text, *at == '@' ? bound : at, *at == '@' ? strlen(bound) : 1);
+    }
+    const char *type = p->store->is_pg                 ? c->type
+                       : c->logical == DR_LOGICAL_DATE ? "DATE"
+                       : c->logical == DR_LOGICAL_TIME ? "TIME(6)"
+                       : is_time(c)                    ? "DATETIME(6)"
+                                                       : NULL;
+    const char *value = partition_take(p, &text);
+    return type == NULL ? value : partition_text(p, "CAST(%s AS %s)", value, type);
+}
+
+/* The value just below, or NULL if the type has no such thing. */
+static const char *value_below(struct dr_partition *p, const struct dr_sql_column *c,
+                               const char *value)
+{
+    const bool is_pg = p->store->is_pg;
+    const bool has_fraction = is_pg ? strstr(c->type, "(0)") == NULL : strchr(c->type, '(') != NULL;
+    const char *unit = c->logical == DR_LOGICAL_DATE ? "DAY"
+                       : has_fraction                ? "MICROSECOND"
+                                                     : "SECOND";
+    if (c->logical == DR_LOGICAL_INTEGER || (is_pg && c->logical == DR_LOGICAL_DATE)) {
+        return partition_text(p, "%s - 1", value);
+    }
+    return !is_time(c) ? NULL
+           : is_pg     ? partition_text(p, "%s - INTERVAL '1 %s'", value, unit)
+                       : partition_text(p, "%s - INTERVAL 1 %s", value, unit);
+}
+
+/* False for a bound that says nothing about the column, such as DEFAULT or a hash. */
+static bool read_span(struct dr_partition *p, const struct key *k, const struct partition_entry *e,
+                      struct dr_sql_span *out)
+{
+    const bool is_pg = p->store->is_pg;
+    const char **listed = values_after(p, e->bound, is_pg ? "FOR VALUES IN " : "VALUES IN ");
+    const char **upper = upper_values(p, e->bound);
+    const char **lower = is_pg ? values_after(p, e->bound, "FOR VALUES FROM ")
+                               : values_after(p, e->below, "VALUES LESS THAN ");
+    if (k->column == NULL || (listed[0] != NULL ? strcmp(k->inverse, "@") != 0 : !upper[0])) {
+        return false;
+    }
+    out->column = k->column->name;
+    out->is_list = listed[0] != NULL;
+    out->listed = listed;
+    for (const char **value = listed; *value != NULL; value++) {
+        *value = to_value(p, k, *value);
+    }
+    out->low = to_value(p, k, lower[0]);
+    out->high = to_value(p, k, upper[0]);
+    /* With further columns, rows may have the first value of the upper bound. */
+    if (out->high != NULL && (upper[1] == NULL || strcmp(upper[1], "MINVALUE") == 0)) {
+        const char *below = value_below(p, k->column, out->high);
+        out->is_high_open = below == NULL;
+        out->high = below == NULL ? out->high : below;
+    }
+    return true;
+}
+
+/* ---- proving ---- */
+
+/* False if the server cannot evaluate it. */
+static bool ask_is_zero(struct dr_partition *p, struct sql_store_query *q)
+{
+    int64_t number = 1;
+    q->zone = p->spec.zone;
+    if (p->rc == DR_OK) {
+        p->rc = sql_store_query_number(p->store, q, &number, p->err);
+    }
+    sql_store_query_fini(q);
+    return !partition_forgive(p, NULL) && p->rc == DR_OK && number == 0;
+}
+
+/* The values get the column's type and collation from the first, empty branch of the union. */
+static enum dr_code holds(void *arg, const char *column, const char *const *values,
+                          const char *condition, const char *constant, bool *out,
+                          DR_UNUSED struct dr_err *err)
+{
+    struct dr_partition *p = arg;
+    struct sql_store_query q;
+    sql_store_query_init(&q, p->store);
+    dr_str_addf(&q.text, "SELECT count(*) FROM (SELECT %s FROM %s WHERE FALSE",
+                partition_quote(p, column), p->table->quoted);
+    for (; *values != NULL; values++) {
+        dr_str_addf(&q.text, " UNION ALL SELECT %s", *values);
+    }
+    dr_str_addf(&q.text, ") AS %s WHERE CASE WHEN ", partition_quote(p, p->table->name));
+    dr_sql_add_where(&q.text, condition);
+    dr_str_add(&q.text, " THEN FALSE ELSE TRUE END");
+    *out = ask_is_zero(p, &q);
+    if (*out && constant != NULL) {
+        sql_store_query_init(&q, p->store);
+        dr_str_add(&q.text, "SELECT ");
+        dr_sql_add_where(&q.text, constant);
+        dr_str_add(&q.text, " IS NULL");
+        *out = ask_is_zero(p, &q);
+    }
+    return p->rc;
+}
+
+/* Why a partition stays although all that it can hold is selected, or NULL. */
+static const char *find_use(struct dr_partition *p, const struct key *k,
+                            const struct dr_sql_span *span)
+{
+    const char *const high[] = {span->high, NULL};
+    bool is_past = true;
+    if (!span->is_list && span->high == NULL) {
+        return "it has no upper bound";
+    }
+    if (is_time(k->column)) {
+        const char *now = k->column->logical == DR_LOGICAL_DATE ? "CURRENT_DATE" : "now()";
+        p->rc = holds(p, span->column, span->is_list ? span->listed : high,
+                      partition_text(p, "%s < %s", k->column->quoted, now), NULL, &is_past, p->err);
+    }
+    return is_past ? NULL : "it takes the rows of the present or the future";
+}
+
+static void keep(struct search *s, const char *name, const char *why)
+{
+    dr_json_push(&s->kept, json_pack("{s:s, s:s}", "name", name, "why", why));
+}
+
+/* The rows are looked at too: MariaDB puts NULL and invalid dates into the first partition. */
+static bool take(struct search *s, const struct partition_entry *e, bool must_recheck)
+{
+    struct dr_partition *p = &s->p;
+    const char *obstacle = NULL;
+    uint64_t strangers = 0;
+    uint64_t rows = 0;
+    json_t *definition = p->dialect->define(p, e->id, &obstacle);
+    p->definition = definition;
+    if (obstacle == NULL && definition == NULL) {
+        obstacle = "its definition cannot be read";
+    }
+    if (obstacle == NULL) {
+        rows = partition_count(p, &strangers);
+        obstacle = strangers > 0 ? partition_text(p, "%" PRIu64 " of its rows must stay", strangers)
+                                 : partition_find_read_obstacle(p, rows);
+    }
+    if (obstacle != NULL) {
+        keep(s, e->name, obstacle);
+    } else {
+        dr_json_push(&s->dropped,
+                     json_pack("{s:I, s:{s:s, s:b, s:O}}", "rows", (json_int_t)rows, "partition",
+                               "name", e->name, "recheck", must_recheck, "definition", definition));
+    }
+    json_decref(definition);
+    return obstacle == NULL;
+}
+
+// NOLINTNEXTLINE(misc-no-recursion): LEVELS_MAX limits it
+static void search_level(struct search *s, const char *id, const struct dr_sql_span *outer,
+                         int depth)
+{
+    struct dr_partition *p = &s->p;
+    struct partition_level level = {0};
+    size_t taken = 0;
+    p->dialect->list(p, id, &level);
+    const struct key k = find_key(p->table, level.key);
+    if (depth == 0 && (level.count == 0 || k.column == NULL)) {
+        s->why_none = level.count == 0 ? "the table has no partitions"
+                                       : "drover cannot read the bounds of its partition key";
+    }
+    for (size_t i = 0; p->rc == DR_OK && i < level.count; i++) {
+        const struct partition_entry *e = &level.entry[i];
+        struct dr_sql_span span = {.outer = outer};
+        struct dr_sql_cover cover = {.holds = holds, .arg = p, .is_mariadb = !p->store->is_pg};
+        const bool has_span = read_span(p, &k, e, &span);
+        bool is_covered = false;
+        if (has_span && p->rc == DR_OK) {
+            p->rc = dr_sql_covers(&cover, p->spec.where, &span, &is_covered, p->err);
+        }
+        const char *use = is_covered ? find_use(p, &k, &span) : NULL;
+        if (!is_covered && e->has_partitions && depth < LEVELS_MAX) {
+            search_level(s, e->id, has_span ? &span : outer, depth + 1);
+        } else if (is_covered && (use != NULL || taken + 1 == level.count)) {
+            keep(s, e->name, use != NULL ? use : "it is the last partition");
+        } else if (is_covered) {
+            taken += take(s, e, cover.is_indirect || cover.is_mariadb);
+        }
+    }
+}
+
+/* The first table of detached rows that any operation has left, or NULL. */
+static const char *find_detached(struct dr_partition *p)
+{
+    const struct partition_rows rows = partition_ask(
+        p,
+        "SELECT CONCAT(table_schema, '.', table_name) FROM information_schema.tables WHERE "
+        "table_name LIKE 'drover!_detached!_%' ESCAPE '!' ORDER BY 1 LIMIT 1",
+        NULL, NULL);
+    return rows.count == 0 ? NULL : partition_cell(&rows, 0, 0);
+}
+
+enum dr_code sql_store_survey_partitions(struct sql_store *s, const struct sql_store_walk *w,
+                                         json_t **out, struct dr_err *err)
+{
+    struct search search = {.dropped = json_array(), .kept = json_array()};
+    partition_init(&search.p, s, w->table->shown, err);
+    search.p.walked = w->table;
+    search.p.spec = w->spec;
+    partition_load_table(&search.p);
+    if (w->table->legal.held != NULL || w->table->legal.reader != NULL) {
+        search.why_none = "the table is under a legal hold";
+    } else if (search.p.rc == DR_OK) {
+        search_level(&search, NULL, NULL, 0);
+    }
+    *out = json_pack("{s:o, s:o, s:s*, s:s*}", "dropped", search.dropped, "kept", search.kept,
+                     "why_none", search.why_none, "detached", find_detached(&search.p));
+    const enum dr_code rc = *out == NULL && search.p.rc == DR_OK ? dr_fail_nomem(err) : search.p.rc;
+    partition_fini(&search.p);
+    return rc;
+}

@@ -1,0 +1,213 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Checks that the rows of a range could be put back: before a plan promises it, and after a walk
+ * that has left out the rows that could not. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "adapters/sql_server/sql_private.h"
+#include "sql/walk/sight.h"
+
+enum { CHECK_BLOCK_BYTES = 8 * 1024 };
+
+struct checking {
+    struct sql_store *store;
+    struct dr_range range;
+    struct dr_undo_check *check;
+    struct dr_sql_promise_table table;
+    struct dr_str warning;
+};
+
+enum dr_code sql_store_select_restorable(struct sql_store *s, struct sql_store_walk *w,
+                                         struct dr_err *err)
+{
+    struct sql_store_table *t = w->table;
+    if (w->allows_misfits) {
+        return DR_OK;
+    }
+    const struct dr_sql_promise_table table = {
+        .db = s->db, .arena = t->arena, .schema = t->schema, .table = t->name};
+    enum dr_code rc =
+        t->is_restorable_known ? DR_OK : dr_sql_promise_restorable(&table, &t->restorable, err);
+    t->is_restorable_known = rc == DR_OK;
+    w->restorable = t->restorable.sql;
+    return rc;
+}
+
+/* Counts the rows that the walk would erase and that meet `condition`, up to `rows_max`. */
+static enum dr_code count_selected(struct checking *k, const char *prefix, const char *condition,
+                                   uint64_t rows_max, int64_t *out, struct dr_err *err)
+{
+    struct sql_store_walk w;
+    struct sql_store_query q;
+    bool is_first = false;
+    struct dr_range scan = k->range;
+    scan.access = DR_BY_SCAN;
+    enum dr_code rc = sql_store_walk_plan(k->store, &scan, k->table.arena, &w, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    sql_store_query_init_in(&q, k->store, &w);
+    dr_str_addf(&q.text, "SELECT count(*) FROM (SELECT 1 FROM %s WHERE %s%s", w.table->from, prefix,
+                condition);
+    sql_store_add_selection(&q, &w, &is_first);
+    sql_store_add_unreferenced(&q, &w, &is_first);
+    dr_str_addf(&q.text, " LIMIT %" PRIu64 ") drover_found", rows_max);
+    rc = sql_store_query_number(k->store, &q, out, err);
+    sql_store_query_fini(&q);
+    return rc;
+}
+
+static enum dr_code check_erased(struct checking *k, struct dr_err *err)
+{
+    struct sql_store_walk w = {.allows_misfits = k->range.allows_misfits};
+    int64_t rows = 0;
+    enum dr_code rc = sql_store_table_get(k->store, k->range.collection, &w.table, err);
+    if (rc == DR_OK) {
+        rc = sql_store_select_restorable(k->store, &w, err); /* as the walk knew it */
+    }
+    if (rc != DR_OK || w.restorable == NULL) {
+        return rc;
+    }
+    /* Copies, because counting may load the table again. */
+    const char *condition = dr_arena_strdup(k->table.arena, w.restorable);
+    const char *reason = dr_arena_strdup(k->table.arena, w.table->restorable.reason);
+    const char *remedy = w.table->restorable.remedy; /* static */
+    rc = condition == NULL || reason == NULL
+             ? dr_fail_nomem(err)
+             : count_selected(k, "NOT ", condition, INT64_MAX, &rows, err);
+    if (rc != DR_OK || rows == 0) {
+        return rc;
+    }
+    return dr_fail(err, DR_REFUSED,
+                   "%s: the other rows are done, but %" PRId64
+                   " stay because %s; %s, " DR_SQL_MISFIT_OPTIONS,
+                   k->range.collection, rows, reason, remedy);
+}
+
+/* ---- planning ---- */
+
+/* Whether a selected row meets the condition. If that takes too long, one is assumed to. */
+static enum dr_code may_meet(struct checking *k, const char *prefix, const char *condition,
+                             bool *out, struct dr_err *err)
+{
+    int64_t rows = 0;
+    *out = false;
+    if (condition == NULL) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_sql_promise_begin(k->store->db, err);
+    if (rc == DR_OK) {
+        rc = count_selected(k, prefix, condition, 1, &rows, err);
+    }
+    dr_sql_promise_end(k->store->db);
+    *out = rows > 0 || rc == DR_BUSY;
+    if (rc == DR_BUSY) {
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    return rc;
+}
+
+typedef enum dr_code find_fn(const struct dr_sql_promise_table *t, struct dr_sql_condition *out,
+                             struct dr_err *err);
+
+static enum dr_code warn_if_met(struct checking *k, find_fn *find, struct dr_err *err)
+{
+    struct dr_sql_condition condition;
+    bool is_met = false;
+    enum dr_code rc = find(&k->table, &condition, err);
+    if (rc == DR_OK) {
+        rc = may_meet(k, "", condition.sql, &is_met, err);
+    }
+    if (is_met) {
+        sql_store_warn(&k->warning, condition.reason);
+    }
+    return rc;
+}
+
+static enum dr_code add_warnings(struct checking *k, struct dr_err *err)
+{
+    struct dr_sql_condition condition;
+    bool is_met = false;
+    enum dr_code rc = warn_if_met(k, dr_sql_promise_large_objects, err);
+    if (rc == DR_OK) {
+        rc = warn_if_met(k, dr_sql_sight_misfits, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    rc = dr_sql_promise_restorable(&k->table, &condition, err);
+    if (rc == DR_OK) {
+        rc = may_meet(k, "NOT ", condition.sql, &is_met, err);
+    }
+    if (rc == DR_OK && is_met && k->range.allows_misfits) {
+        dr_copy_text(k->check->misfit, sizeof k->check->misfit, condition.reason);
+    } else if (rc == DR_OK && is_met) {
+        sql_store_warn(&k->warning, "some rows may stay and block the run, because ");
+        dr_str_addf(&k->warning, "%s; %s, " DR_SQL_MISFIT_OPTIONS, condition.reason,
+                    condition.remedy);
+    }
+    dr_copy_text(k->check->warning, sizeof k->check->warning, dr_str_text(&k->warning));
+    return rc == DR_OK && k->warning.is_short ? dr_fail_nomem(err) : rc;
+}
+
+static enum dr_code check_planned(struct checking *k, struct dr_err *err)
+{
+    const char *obstacle = NULL;
+    enum dr_code rc = dr_sql_promise_check(&k->table, k->check->is_recreated, &obstacle, err);
+    if (obstacle != NULL) {
+        dr_copy_text(k->check->obstacle, sizeof k->check->obstacle, obstacle);
+    }
+    if (rc == DR_OK) {
+        rc = add_warnings(k, err);
+    }
+    if (rc == DR_OK && obstacle == NULL && k->check->may_rehearse) {
+        rc = sql_store_rehearse(k->store, &k->range, k->check, err);
+    }
+    return rc;
+}
+
+/* The survey of the masks has checked the privileges. */
+static enum dr_code check_masks(struct checking *k, struct dr_err *err)
+{
+    struct sql_store_table *t = NULL;
+    enum dr_code rc = sql_store_table_get(k->store, k->range.collection, &t, err);
+    if (rc != DR_OK || !k->check->may_rehearse) {
+        return rc;
+    }
+    if (dr_sql_table_fires(t->described, DR_SQL_ON_UPDATE)) {
+        dr_copy_text(k->check->obstacle, sizeof k->check->obstacle, "it would run triggers");
+        return DR_OK;
+    }
+    return sql_store_rehearse(k->store, &k->range, k->check, err);
+}
+
+enum dr_code sql_store_check_undo(void *impl, const struct dr_range *range,
+                                  struct dr_undo_check *check, struct dr_err *err)
+{
+    struct sql_store *s = impl;
+    struct checking k = {.store = s,
+                         .range = *range,
+                         .check = check,
+                         .table = {.db = s->db, .arena = dr_arena_create(CHECK_BLOCK_BYTES)}};
+    enum dr_code rc = k.table.arena == NULL
+                          ? dr_fail_nomem(err)
+                          : sql_store_split_name(range->collection, k.table.arena, &k.table.schema,
+                                                 &k.table.table, err);
+    if (rc == DR_OK) {
+        rc = check->is_erased      ? check_erased(&k, err)
+             : range->mask != NULL ? check_masks(&k, err)
+                                   : check_planned(&k, err);
+    }
+    if (rc == DR_UNKNOWN) { /* nothing here is committed */
+        const struct dr_err lost = *err;
+        rc = dr_fail(err, DR_UNREACHABLE, "%s", lost.msg);
+    }
+    if (rc != DR_OK) {
+        sql_store_table_forget(s, range->collection); /* a retry must see the remedy */
+    }
+    dr_str_fini(&k.warning);
+    dr_arena_destroy(k.table.arena);
+    return rc;
+}

@@ -1,0 +1,172 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Keeps a purge away from rows that a foreign key still refers to. Such rows are not
+ * read, and are looked for again once a batch is locked, so no cascade ever runs and no constraint
+ * fails. In a tree each pass takes the leaves; undoing the passes backwards puts parents first. */
+#include <string.h>
+
+#include "adapters/sql_server/sql_private.h"
+#include "sql/text/sqltext.h"
+
+/* An expression that reads the table may select more after each pass ("has no replies"), so it
+ * must not be repeated level by level. */
+static bool can_check(const struct sql_store_walk *w, const struct sql_store_child *child)
+{
+    if (w->table->key_count == 0 || !child->is_readable || w->spec.unmasked != NULL) {
+        return false;
+    }
+    if (w->spec.where == NULL) {
+        return w->filter != NULL || w->table->legal.holds != NULL;
+    }
+    return !child->is_self || !dr_sql_reads_table(w->spec.where, w->table->name);
+}
+
+void sql_store_plan_references(struct sql_store_walk *w)
+{
+    for (uint32_t i = 0; w->spec.unmasked == NULL && i < w->table->child_count; i++) {
+        const struct sql_store_child *child = &w->table->child[i];
+        bool is_checked = can_check(w, child);
+        w->checks_references = w->checks_references || is_checked;
+        w->is_tree = w->is_tree || (is_checked && child->is_self);
+        bool is_unguarded = child->rule != NULL || w->table->described->child[i].is_implied;
+        w->may_cascade = w->may_cascade || (!is_checked && is_unguarded);
+    }
+}
+
+/* With `is_per_row` the form is one that planners cannot turn into a join, which would read all of
+ * the child for every batch. */
+static void add_no_child(struct sql_store_query *q, const struct sql_store_table *t,
+                         const struct sql_store_child *child, bool is_per_row)
+{
+    dr_str_addf(&q->text, "%s(SELECT 1 FROM %s drover_child WHERE %s",
+                q->is_pg ? "NOT EXISTS " : "", child->quoted, child->join);
+    /* A row that refers only to itself can be deleted, except under InnoDB's RESTRICT. */
+    if (child->is_self && (q->is_pg || child->rule != NULL)) {
+        for (uint32_t k = 0; k < t->key_count; k++) {
+            const char *column = t->column[t->key[k]].quoted;
+            dr_str_addf(&q->text, "%sdrover_child.%s <> %s.%s", k == 0 ? " AND (" : " OR ", column,
+                        t->quoted, column);
+        }
+        dr_str_addc(&q->text, ')');
+    }
+    dr_str_add(&q->text, !q->is_pg ? " LIMIT 1) IS NULL" : is_per_row ? " OFFSET 0)" : ")");
+}
+
+void sql_store_add_unreferenced(struct sql_store_query *q, const struct sql_store_walk *w,
+                                bool *is_first)
+{
+    for (uint32_t i = 0; i < w->table->child_count; i++) {
+        const struct sql_store_child *child = &w->table->child[i];
+        if (can_check(w, child)) {
+            sql_store_add_and(q, is_first);
+            add_no_child(q, w->table, child, child->is_indexed);
+        }
+    }
+}
+
+/* ---- the survey ---- */
+
+static void warn_of_child(const struct sql_store_child *child, struct dr_str *warning)
+{
+    if (!child->is_readable) {
+        sql_store_warn(warning, child->name);
+        dr_str_add(warning, " refers to it, and this user cannot read all of that table");
+    } else if (!child->is_indexed) {
+        sql_store_warn(warning, "deleting one row reads all of ");
+        dr_str_addf(warning, "%s: first run CREATE INDEX CONCURRENTLY ON %s (%s)", child->name,
+                    child->quoted, child->columns);
+    }
+}
+
+enum dr_code sql_store_survey_references(struct sql_store *s, const struct sql_store_walk *w,
+                                         struct dr_collection *c, json_t **out,
+                                         struct dr_str *warning, struct dr_err *err)
+{
+    struct sql_store_query q;
+    struct dr_str names;
+    bool is_first = true;
+    int64_t rows = 0;
+    dr_str_init(&names);
+    sql_store_query_init_in(&q, s, w);
+    /* A difference, because only "no child AND no child" can be planned as joins. */
+    for (int i = 0; i < 2; i++) {
+        dr_str_addf(&q.text, "%s (SELECT count(*) FROM %s", i == 0 ? "SELECT" : ") -",
+                    w->table->from);
+        is_first = true;
+        sql_store_add_selection(&q, w, &is_first);
+    }
+    for (uint32_t i = 0; w->spec.unmasked == NULL && i < w->table->child_count; i++) {
+        const struct sql_store_child *child = &w->table->child[i];
+        warn_of_child(child, warning);
+        if (child->is_self || !can_check(w, child)) {
+            continue;
+        }
+        sql_store_add_and(&q, &is_first);
+        add_no_child(&q, w->table, child, false);
+        if (i == 0 || strcmp(child[-1].name, child->name) != 0) {
+            dr_str_addf(&names, "%s%s", names.len > 0 ? ", " : "", child->name);
+        }
+    }
+    dr_str_addc(&q.text, ')');
+    enum dr_code rc = names.len > 0 ? sql_store_query_number(s, &q, &rows, err) : DR_OK;
+    const bool has_timed_out = rc == DR_UNREACHABLE || rc == DR_BUSY;
+    if (has_timed_out || (rows > 0 && c->selected != DR_EXTENT_COUNTED)) {
+        c->referenced = sql_store_probe_referenced(s, w);
+    }
+    if (has_timed_out) {
+        sql_store_warn(warning,
+                       "rows that other tables refer to stay; they could not be counted in time");
+        dr_err_clear(err);
+        rc = DR_OK;
+    }
+    if (rc == DR_OK) {
+        *out = json_pack("{s:s, s:I, s:b}", "tables", dr_str_text(&names), "rows", (json_int_t)rows,
+                         "is_tree", w->is_tree);
+        rc = *out == NULL || names.is_short ? dr_fail_nomem(err) : DR_OK;
+    }
+    sql_store_query_fini(&q);
+    dr_str_fini(&names);
+    return rc;
+}
+
+static enum dr_code take_heir(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+                              DR_UNUSED struct dr_err *err)
+{
+    for (struct dr_sql_obstacle *o = arg; o != NULL; o = o->next) {
+        if (o->kind == DR_OBSTACLE_HEIR && sql_store_is(&v[0], o->schema) &&
+            sql_store_is(&v[1], o->table)) {
+            o->is_idle = false;
+        }
+    }
+    return DR_OK;
+}
+
+enum dr_code sql_store_survey_relatives(struct sql_store *s, const struct sql_store_walk *w,
+                                        struct dr_collection *c, struct dr_err *err)
+{
+    struct sql_store_query q;
+    bool is_first = true;
+    c->keeps_parents = !w->may_cascade;
+    if (w->table->described->heirs.count == 0) {
+        return DR_OK;
+    }
+    for (struct dr_sql_obstacle *o = c->obstacles; o != NULL; o = o->next) {
+        o->is_idle = o->kind == DR_OBSTACLE_HEIR;
+    }
+    /* Without the bounds of the walk, which are those of the table's own rows. */
+    const struct sql_store_walk all = {.table = w->table,
+                                       .filter = w->filter,
+                                       .spec = {.where = w->spec.where, .zone = w->spec.zone}};
+    sql_store_query_init_in(&q, s, &all);
+    dr_str_addf(&q.text,
+                "SELECT nspname::text, relname::text FROM pg_class c, pg_namespace n, "
+                "(SELECT DISTINCT tableoid AS heir FROM %s",
+                w->table->quoted);
+    sql_store_add_selection(&q, &all, &is_first);
+    dr_str_add(&q.text, ") due WHERE c.oid = heir AND n.oid = relnamespace");
+    enum dr_code rc = sql_store_query_rows(s, &q, take_heir, c->obstacles, err);
+    for (struct dr_sql_obstacle *o = c->obstacles; rc != DR_OK && o != NULL; o = o->next) {
+        o->is_idle = false;
+    }
+    sql_store_query_fini(&q);
+    return rc;
+}

@@ -1,0 +1,114 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Rehearses the undo of a range: reads a few rows as a purge would archive them, deletes them and
+ * restores them from those bytes, in a transaction that gives way to others and is rolled back. */
+#include "adapters/sql_server/sql_private.h"
+
+enum { SCAN_MS_MAX = 5000 };
+
+struct rehearsal {
+    struct sql_store *store;
+    struct dr_range range;
+    struct dr_undo_check *check;
+    struct dr_batch *batch;
+    bool is_deleted;
+};
+
+static enum dr_code read_some(struct rehearsal *r, struct dr_err *err)
+{
+    const struct dr_budget budget = {.items_max = DR_REHEARSED_ROWS,
+                                     .bytes_max = DR_REHEARSED_BYTES,
+                                     .ms_max = SCAN_MS_MAX,
+                                     .with_values = true,
+                                     .is_check = true};
+    enum dr_code rc = sql_store_scan(r->store, &r->range, &budget, NULL, r->batch, err);
+    if (rc == DR_NOT_FOUND && r->range.access == DR_BY_INDEX) { /* the plan has yet to create it */
+        dr_err_clear(err);
+        r->range.access = DR_BY_SCAN;
+        rc = sql_store_scan(r->store, &r->range, &budget, NULL, r->batch, err);
+    }
+    return rc;
+}
+
+static enum dr_code restore_and_compare(struct rehearsal *r, struct dr_err *err)
+{
+    struct dr_sql_batch b;
+    enum dr_code rc = sql_store_batch_init(&b, r->store, &r->range, r->batch, err);
+    if (rc == DR_OK) {
+        rc = dr_sql_batch_rehearse(&b, r->check, err);
+    }
+    sql_store_batch_fini(&b);
+    return rc == DR_OK ? dr_sql_promise_check_deferred(r->store->db, err) : rc;
+}
+
+static enum dr_code run_rehearsal(struct rehearsal *r, struct dr_err *err)
+{
+    enum dr_code rc = dr_sql_promise_begin(r->store->db, err);
+    if (rc == DR_OK) {
+        rc = read_some(r, err);
+    }
+    if (rc != DR_OK || r->batch->count == 0) {
+        return rc;
+    }
+    rc = sql_store_delete_for_rehearsal(r->store, &r->range, r->batch, err);
+    r->is_deleted = rc == DR_OK || (rc == DR_REFUSED && r->range.mask != NULL);
+    return rc == DR_OK ? restore_and_compare(r, err) : rc;
+}
+
+/* What keeps rows from being deleted is for the run to wait for or to report. */
+static const char *name_obstacle(const struct rehearsal *r, enum dr_code rc)
+{
+    if (rc == DR_OK) {
+        return r->check->rehearsed > 0 || r->check->obstacle[0] != '\0' ? ""
+               : r->batch->count == 0 ? "no row can be changed now"
+                                      : "its first rows are in use";
+    }
+    if (rc == DR_BUSY) {
+        return "its first rows are in use, or took too long to find";
+    }
+    if (rc == DR_READONLY) {
+        return "the server is read-only";
+    }
+    if (r->is_deleted || rc == DR_NOMEM || rc == DR_UNREACHABLE) {
+        return NULL;
+    }
+    return rc == DR_CONFLICT ? "other rows refer to its first rows"
+                             : "its first rows cannot be changed now";
+}
+
+enum dr_code sql_store_rehearse(struct sql_store *s, const struct dr_range *range,
+                                struct dr_undo_check *check, struct dr_err *err)
+{
+    struct rehearsal r = {.store = s, .range = *range, .check = check};
+    struct sql_store_table *t = NULL;
+    enum dr_code rc = sql_store_table_get(s, range->collection, &t, err);
+    if (rc == DR_OK && t->key_count == 0 && t->by_enum == NULL &&
+        t->rows_estimate > DR_REHEARSED_KEYLESS_ROWS_MAX) {
+        dr_copy_text(check->obstacle, sizeof check->obstacle, DR_OBSTACLE_KEYLESS);
+        return DR_OK;
+    }
+    if (rc == DR_OK) {
+        rc = dr_batch_create(&r.batch, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    rc = run_rehearsal(&r, err);
+    dr_sql_promise_end(s->db);
+    sql_store_table_forget(s, range->collection);
+    const char *obstacle = name_obstacle(&r, rc);
+    dr_batch_destroy(r.batch);
+    check->rehearsed = rc == DR_OK ? check->rehearsed : 0;
+    if (obstacle != NULL) {
+        if (obstacle[0] != '\0') {
+            dr_copy_text(check->obstacle, sizeof check->obstacle, obstacle);
+        }
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    if (rc == DR_DENIED || rc == DR_CONFLICT || rc == DR_EXISTS) {
+        const struct dr_err cause = *err;
+        dr_err_clear(err);
+        return dr_sql_batch_judge_misfit(range, cause.msg, check, err);
+    }
+    return rc;
+}

@@ -1,0 +1,203 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Restores and probes archived rows with the loader of ../sql_rows.h. Also decodes the rows of
+ * format 1: [count, names ..., values ...], and then the twins of a row without a key. */
+#include <string.h>
+
+#include "adapters/sql_server/sql_private.h"
+#include "base/fault.h"
+#include "sql/rows/mask.h"
+
+enum { NAMES_MAX = 4096, VALUES_MAX = 2 + 2 * NAMES_MAX, BLOCK_BYTES = 64 * 1024 };
+
+/* ---- format 1 ---- */
+
+/* The number of columns, or 0 if the values are not a row. */
+static uint32_t count_columns(const struct dr_value *v, uint32_t count)
+{
+    if (count == 0 || v[0].type != DR_V_INT || v[0].i <= 0 || v[0].i > NAMES_MAX) {
+        return 0;
+    }
+    uint32_t columns = (uint32_t)v[0].i;
+    bool is_good =
+        count == 1 + 2 * columns ||
+        (count == 2 + 2 * columns && v[count - 1].type == DR_V_INT && v[count - 1].i > 0);
+    for (uint32_t k = 1; is_good && k <= columns; k++) {
+        is_good = v[k].type == DR_V_TEXT && v[columns + k].type != DR_V_MIN &&
+                  v[columns + k].type != DR_V_MAX && v[columns + k].type != DR_V_TAGGED;
+    }
+    return is_good ? columns : 0;
+}
+
+static enum dr_code take_names(struct dr_sql_batch *b, const struct dr_value *name, uint32_t count,
+                               struct dr_err *err)
+{
+    b->shape.column = dr_arena_alloc(b->arena, count * sizeof *b->shape.column);
+    if (b->shape.column == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (uint32_t k = 0; k < count; k++) {
+        b->shape.column[k] = (struct dr_sql_column){.name = sql_store_copy(b->arena, &name[k])};
+        if (b->shape.column[k].name == NULL) {
+            return dr_fail_nomem(err);
+        }
+    }
+    b->shape.column_count = count;
+    return DR_OK;
+}
+
+static bool has_names(const struct dr_sql_shape *shape, const struct dr_value *name, uint32_t count)
+{
+    bool is_same = count == shape->column_count;
+    for (uint32_t k = 0; is_same && k < count; k++) {
+        is_same = name[k].len == strlen(shape->column[k].name) &&
+                  memcmp(name[k].data, shape->column[k].name, name[k].len) == 0;
+    }
+    return is_same;
+}
+
+/* One statement read the rows of a frame, so they all have the same names. */
+static enum dr_code decode_format_1(struct dr_sql_batch *b, struct dr_err *err)
+{
+    struct dr_value *v = dr_arena_alloc(b->arena, VALUES_MAX * sizeof *v);
+    enum dr_code rc = v == NULL ? dr_fail_nomem(err) : DR_OK;
+    for (uint64_t i = 0; rc == DR_OK && i < b->batch->count; i++) {
+        const struct dr_item *item = &b->batch->item[i];
+        uint32_t count = 0;
+        bool is_read =
+            dr_values_decode(item->value, item->value_len, v, VALUES_MAX, &count, NULL) == DR_OK;
+        uint32_t columns = is_read ? count_columns(v, count) : 0;
+        if (columns > 0 && b->shape.column_count == 0) {
+            rc = take_names(b, v + 1, columns, err);
+        }
+        if (columns == 0 || !has_names(&b->shape, v + 1, columns)) {
+            dr_sql_batch_reject(b, i, DR_REJECT_DAMAGED, "its archived bytes are not a row");
+            continue;
+        }
+        b->row[i].twins = count % 2 == 0 ? v[count - 1].i : 0;
+        b->row[i].value = dr_arena_memdup(b->arena, v + 1 + columns, columns * sizeof *v);
+        rc = b->row[i].value == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    return rc;
+}
+
+/* ---- both formats ---- */
+
+enum dr_code sql_store_batch_init(struct dr_sql_batch *b, struct sql_store *s,
+                                  const struct dr_range *range, const struct dr_batch *batch,
+                                  struct dr_err *err)
+{
+    const char *schema = NULL;
+    const char *table = NULL;
+    s->loader = s->loader != NULL ? s->loader : dr_sql_loader_create(s->db);
+    *b = (struct dr_sql_batch){
+        .loader = s->loader, .range = range, .batch = batch, .arena = dr_arena_create(BLOCK_BYTES)};
+    enum dr_code rc = b->loader == NULL || b->arena == NULL ? dr_fail_nomem(err)
+                                                            : sql_store_find_node(range->node, err);
+    if (rc == DR_OK) {
+        rc = sql_store_split_name(range->collection, b->arena, &schema, &table, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_sql_batch_decode(b, schema, table, err);
+    }
+    return rc == DR_OK && batch->schema == NULL ? decode_format_1(b, err) : rc;
+}
+
+void sql_store_batch_fini(struct dr_sql_batch *b)
+{
+    dr_sql_batch_fini(b);
+    dr_arena_destroy(b->arena);
+}
+
+static enum dr_code write_rows(struct sql_store *s, struct dr_sql_batch *b, struct dr_tally *tally,
+                               struct dr_err *err)
+{
+    enum dr_code rc = dr_fault_pass("store.sql.restore.begun", err);
+    if (rc == DR_OK) {
+        rc = dr_sql_batch_restore(b, tally, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_fault_pass("store.sql.restore.inserted", err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_sqldb_commit(s->db, err);
+    }
+    if (rc == DR_OK && dr_fault_pass("store.sql.restore.committed", err) != DR_OK) {
+        rc = dr_fail(err, DR_UNKNOWN, "the answer to the commit was lost");
+    }
+    return rc;
+}
+
+enum dr_code sql_store_restore(void *impl, const struct dr_range *range,
+                               const struct dr_batch *batch, struct dr_tally *tally,
+                               struct dr_err *err)
+{
+    struct sql_store *s = impl;
+    struct dr_sql_batch b;
+    enum dr_code rc = sql_store_batch_init(&b, s, range, batch, err);
+    const enum dr_restore_mode mode = dr_sql_batch_mode(&b);
+    if (rc == DR_OK && mode != DR_RESTORE_COMPARE) {
+        rc = dr_sqldb_begin(s->db, err);
+    }
+    if (rc == DR_OK && mode != DR_RESTORE_COMPARE && range->mask == NULL) {
+        rc = sql_store_reject_lost_objects(s, &b, err);
+    }
+    if (rc == DR_OK) {
+        rc = mode == DR_RESTORE_WRITE ? write_rows(s, &b, tally, err)
+                                      : dr_sql_batch_restore(&b, tally, err);
+    }
+    dr_sqldb_rollback(s->db);
+    if (rc != DR_OK) {
+        *tally = (struct dr_tally){0};
+    }
+    sql_store_batch_fini(&b);
+    return rc;
+}
+
+static enum dr_code mask_rows(struct sql_store_change *c, bool is_locked, struct dr_err *err)
+{
+    struct dr_sql_batch b;
+    enum dr_code rc = sql_store_batch_init(&b, c->store, c->range, c->batch, err);
+    if (rc == DR_OK) {
+        rc = dr_sql_mask_apply(&b, is_locked, err);
+    }
+    sql_store_batch_fini(&b);
+    return rc;
+}
+
+enum dr_code sql_store_mask_same(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
+                                 struct dr_err *err)
+{
+    for (uint64_t i = 0; i < c->batch->count; i++) {
+        c->batch->item[i].has_stayed = true;
+    }
+    for (uint64_t i = 0; i < count; i++) {
+        c->batch->item[pick[i]].has_stayed = c->state[pick[i]] != SQL_STORE_SAME;
+    }
+    return mask_rows(c, true, err);
+}
+
+enum dr_code sql_store_mask_keyless(struct sql_store_change *c, struct dr_err *err)
+{
+    enum dr_code rc = mask_rows(c, false, err);
+    for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
+        *(c->batch->item[i].has_stayed ? &c->tally->changed : &c->tally->erased) += 1;
+    }
+    return rc;
+}
+
+enum dr_code sql_store_probe_rows(struct sql_store *s, const struct dr_range *range,
+                                  const struct dr_batch *batch, struct dr_tally *tally,
+                                  struct dr_err *err)
+{
+    struct dr_sql_batch b;
+    enum dr_code rc = sql_store_batch_init(&b, s, range, batch, err);
+    if (rc == DR_OK) {
+        rc = dr_sqldb_begin(s->db, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_sql_batch_probe(&b, s->db, tally, err);
+    }
+    dr_sqldb_rollback(s->db);
+    sql_store_batch_fini(&b);
+    return rc;
+}

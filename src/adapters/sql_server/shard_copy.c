@@ -1,0 +1,300 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Copies a shard in batches, in key order. A batch's last key is found first, so its rows can be
+ * streamed without being parsed. */
+#include <assert.h>
+#include <string.h>
+
+#include "adapters/sql_server/shard_private.h"
+
+enum { ROWS_FIRST = 5000, ROW_BYTES_GUESS = 1024, ROUNDS_MAX = 64 };
+
+/* ---- the cursor: a JSON array of the last key's texts ---- */
+
+enum dr_code sql_shard_cursor_read(const struct dr_cursor *cursor, const struct sql_shard_table *t,
+                                   char **text_out, bool *found_out, struct dr_err *err)
+{
+    json_t *list = NULL;
+    *found_out = cursor->len > 0;
+    if (cursor->len == 0) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_json_parse("cursor", (const char *)cursor->data, cursor->len, &list, err);
+    if (rc == DR_OK && (!json_is_array(list) || json_array_size(list) != t->key_count)) {
+        rc = dr_fail(err, DR_CORRUPT, "the cursor does not fit the key of %s", t->quoted);
+    }
+    for (uint32_t i = 0; rc == DR_OK && i < t->key_count; i++) {
+        const char *text = json_string_value(json_array_get(list, i));
+        text_out[i] = text == NULL ? NULL : dr_arena_strdup(t->arena, text);
+        if (text_out[i] == NULL) {
+            rc = text == NULL ? dr_fail(err, DR_CORRUPT, "the cursor holds no text")
+                              : dr_fail_nomem(err);
+        }
+    }
+    json_decref(list);
+    return rc;
+}
+
+enum dr_code sql_shard_cursor_write(const struct sql_shard_table *t, char *const *text,
+                                    struct dr_cursor *cursor, struct dr_err *err)
+{
+    json_t *list = json_array();
+    char *out = NULL;
+    enum dr_code rc = list == NULL ? dr_fail_nomem(err) : DR_OK;
+    for (uint32_t i = 0; rc == DR_OK && i < t->key_count; i++) {
+        if (json_array_append_new(list, json_string(text[i])) != 0) {
+            rc = dr_fail(err, DR_UNSUPPORTED, "a key of %s is not UTF-8 text", t->quoted);
+        }
+    }
+    if (rc == DR_OK && (out = dr_json_text(list)) == NULL) {
+        rc = dr_fail_nomem(err);
+    }
+    if (rc == DR_OK && strlen(out) > DR_CURSOR_BYTES_MAX) {
+        rc =
+            dr_fail(err, DR_UNSUPPORTED, "a key of %s is longer than a cursor can hold", t->quoted);
+    }
+    if (rc == DR_OK) {
+        cursor->len = (uint32_t)strlen(out);
+        memcpy(cursor->data, out, cursor->len);
+    }
+    dr_free(out);
+    json_decref(list);
+    return rc;
+}
+
+/* ---- where a batch ends ---- */
+
+struct bound {
+    const struct sql_shard_table *t;
+    char **text;
+    bool is_found;
+};
+
+static enum dr_code take_bound(void *arg, const struct dr_value *v, uint32_t count,
+                               struct dr_err *err)
+{
+    struct bound *b = arg;
+    for (uint32_t i = 0; i < b->t->key_count && i < count; i++) {
+        b->text[i] = v[i].type == DR_V_INT ? dr_arena_printf(b->t->arena, "%lld", (long long)v[i].i)
+                                           : sql_store_copy(b->t->arena, &v[i]);
+        if (b->text[i] == NULL) {
+            return dr_fail_nomem(err);
+        }
+    }
+    b->is_found = true;
+    return DR_OK;
+}
+
+enum dr_code shard_narrow_range(struct sql_store *s, const struct sql_shard_table *t,
+                                uint64_t rows_max, struct sql_shard_range *range,
+                                struct dr_err *err)
+{
+    struct dr_str sql;
+    struct bound b = {.t = t, .text = range->upto};
+    assert(rows_max > 0);
+    dr_str_init(&sql);
+    /* Without an alias, "a"::text would be named "a", and ORDER BY would sort the text. */
+    dr_str_add(&sql, "SELECT ");
+    for (uint32_t i = 0; i < t->key_count; i++) {
+        dr_str_addf(&sql, "%s%s AS drover_k%u", i > 0 ? ", " : "", t->key[i]->key_text, i);
+    }
+    dr_str_addf(&sql, " FROM %s%s%s", s->is_pg ? "ONLY " : "", t->quoted,
+                s->is_pg ? "" : " FORCE INDEX (PRIMARY)");
+    enum dr_code rc = sql_shard_add_range(&sql, s, t, range, err);
+    dr_str_addf(&sql, " ORDER BY %s LIMIT 1 OFFSET %llu", t->keys,
+                (unsigned long long)(rows_max - 1));
+    if (rc == DR_OK && sql.is_short) {
+        rc = dr_fail_nomem(err);
+    }
+    if (rc == DR_OK) {
+        rc = sql_shard_rows(s->db, take_bound, &b, err, "%s", sql.data);
+    }
+    range->has_upto = range->has_upto || b.is_found;
+    dr_str_fini(&sql);
+    return rc;
+}
+
+enum dr_code sql_shard_add_range(struct dr_str *to, const struct sql_store *s,
+                                 const struct sql_shard_table *t,
+                                 const struct sql_shard_range *range, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    if (range->has_after) {
+        dr_str_add(to, " WHERE ");
+        rc = sql_shard_add_bound(to, s, t, true, range->after, err);
+    }
+    if (rc == DR_OK && range->has_upto) {
+        dr_str_add(to, range->has_after ? " AND " : " WHERE ");
+        rc = sql_shard_add_bound(to, s, t, false, range->upto, err);
+    }
+    return rc == DR_OK && to->is_short ? dr_fail_nomem(err) : rc;
+}
+
+/* ---- one batch ---- */
+
+struct batch {
+    struct sql_shard_move *m;
+    struct sql_shard_range at;
+    struct dr_str range; /* " WHERE ..." or empty */
+};
+
+static enum dr_code make_range(struct batch *b, struct dr_err *err)
+{
+    dr_str_clear(&b->range);
+    return sql_shard_add_range(&b->range, b->m->source, &b->m->table, &b->at, err);
+}
+
+/* PostgreSQL copies straight into the shard, or into a staging table if rows conflict. MariaDB
+ * replaces rows by itself. */
+static enum dr_code choose_places(struct batch *b, bool is_all_staged, const char **into,
+                                  bool *staged, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (uint32_t i = 0; rc == DR_OK && i < b->m->target_count; i++) {
+        struct sql_store *to = b->m->target[i];
+        int64_t in_the_way = is_all_staged;
+        into[i] = sql_shard_place(to, b->m->arena, "", b->m->id->name);
+        staged[i] = false;
+        if (into[i] == NULL) {
+            return dr_fail_nomem(err);
+        }
+        if (to->is_pg && !is_all_staged) {
+            rc = sql_shard_number(to->db, &in_the_way, err,
+                                  "SELECT count(*) FROM (SELECT 1 FROM %s%s LIMIT 1) x", into[i],
+                                  dr_str_text(&b->range));
+        }
+        if (rc == DR_OK && to->is_pg && in_the_way > 0) {
+            staged[i] = true;
+            into[i] =
+                dr_arena_printf(b->m->arena, "pg_temp.\"" SQL_SHARD_ROWS "%s\"", b->m->id->name);
+            rc = into[i] == NULL ? dr_fail_nomem(err) : sql_shard_stage_make(b->m, to, err);
+        }
+    }
+    return rc;
+}
+
+static enum dr_code pass_batch(struct batch *b, bool is_all_staged, uint64_t bytes_max,
+                               struct dr_sqldb_piped *piped, struct dr_err *err)
+{
+    struct sql_shard_move *m = b->m;
+    const char *into[DR_SHARD_TARGETS_MAX];
+    bool staged[DR_SHARD_TARGETS_MAX] = {false};
+    struct dr_str select;
+    enum dr_code rc = choose_places(b, is_all_staged, into, staged, err);
+    dr_str_init(&select);
+    dr_str_addf(&select, "SELECT %s FROM %s%s%s%s ORDER BY %s", m->table.select,
+                m->source->is_pg ? "ONLY " : "", m->table.quoted,
+                m->source->is_pg ? "" : " FORCE INDEX (PRIMARY)", dr_str_text(&b->range),
+                m->table.keys);
+    if (rc == DR_OK && select.is_short) {
+        rc = dr_fail_nomem(err);
+    }
+    if (rc == DR_OK) {
+        rc = sql_shard_pipe(m, select.data, m->table.columns, into, bytes_max, piped, err);
+    }
+    for (uint32_t i = 0; rc == DR_OK && !piped->is_over && i < m->target_count; i++) {
+        rc = staged[i] ? sql_shard_stage_apply(m, m->target[i], true, err) : DR_OK;
+    }
+    dr_str_fini(&select);
+    return rc;
+}
+
+/* ---- the size of a batch ---- */
+
+uint64_t sql_shard_plan_rows(struct sql_store *s, const struct dr_shard_id *id,
+                             const struct dr_budget *budget)
+{
+    struct sql_store_pace *p = &s->pace;
+    if (strcmp(p->name, id->name) != 0) {
+        *p = (struct sql_store_pace){0};
+        dr_copy_text(p->name, sizeof p->name, id->name);
+    }
+    uint64_t row_bytes = p->row_bytes == 0 ? ROW_BYTES_GUESS : p->row_bytes;
+    uint64_t rows = budget->bytes_max / row_bytes;
+    uint64_t in_time = p->rows_s == 0 ? ROWS_FIRST : p->rows_s * (budget->ms_max / 10 + 1) / 100;
+    rows = rows < in_time ? rows : in_time;
+    rows = rows < budget->items_max ? rows : budget->items_max;
+    return rows == 0 ? 1 : rows;
+}
+
+void shard_note_pace(struct sql_store *s, const struct dr_sqldb_piped *piped, dr_mono_ms ms)
+{
+    if (piped->rows > 0) {
+        s->pace.row_bytes = piped->bytes / piped->rows + 1;
+        s->pace.rows_s = piped->rows * 1000 / (uint64_t)(ms + 1) + 1;
+    }
+}
+
+/* Retries a batch with half the rows if it is too large, and through the staging table if a unique
+ * value conflicts. */
+static enum dr_code copy_batch(struct batch *b, const struct dr_budget *budget, uint64_t rows,
+                               struct dr_sqldb_piped *piped, struct dr_err *err)
+{
+    bool is_staged = false;
+    enum dr_code rc = DR_OK;
+    for (int round = 0; round < ROUNDS_MAX; round++) {
+        uint64_t bytes_max = rows == 1 ? UINT64_MAX : budget->bytes_max;
+        *piped = (struct dr_sqldb_piped){0};
+        rc = round == 0 ? DR_OK : sql_shard_move_again(b->m, err);
+        if (rc == DR_OK) {
+            b->at.has_upto = false;
+            rc = shard_narrow_range(b->m->source, &b->m->table, rows, &b->at, err);
+        }
+        if (rc == DR_OK) {
+            rc = make_range(b, err);
+        }
+        if (rc == DR_OK) {
+            rc = pass_batch(b, is_staged, bytes_max, piped, err);
+        }
+        if (rc == DR_EXISTS && !is_staged && b->m->source->is_pg) {
+            is_staged = true;
+        } else if (rc == DR_OK && piped->is_over && rows > 1) {
+            rows = rows / 2;
+            b->m->source->pace.row_bytes *= 2;
+        } else {
+            return rc;
+        }
+    }
+    return dr_fail(err, DR_BUSY, "the batch does not come to its end; again later");
+}
+
+enum dr_code sql_shard_copy(void *source, void *const *target, uint32_t target_count,
+                            const struct dr_shard_id *id, const struct dr_budget *budget,
+                            struct dr_cursor *cursor, uint64_t *rows_out, uint64_t *bytes_out,
+                            bool *is_end_out, struct dr_err *err)
+{
+    struct sql_store *s = source;
+    struct sql_shard_move m;
+    struct batch b = {.m = &m};
+    struct dr_sqldb_piped piped = {0};
+    dr_mono_ms begun = dr_mono_now();
+    dr_str_init(&b.range);
+    enum dr_code rc = sql_shard_move_begin(&m, source, target, target_count, id, true, err);
+    if (rc == DR_OK) {
+        rc = sql_shard_cursor_read(cursor, &m.table, b.at.after, &b.at.has_after, err);
+    }
+    if (rc == DR_OK) {
+        rc = copy_batch(&b, budget, sql_shard_plan_rows(s, id, budget), &piped, err);
+    }
+    bool is_end = rc == DR_OK && !b.at.has_upto;
+    if (is_end && s->is_pg) {
+        rc = sql_shard_sync_numbers(&m, err);
+    }
+    if (rc == DR_OK) {
+        rc = sql_shard_move_commit(&m, err);
+    }
+    if (rc == DR_OK && is_end && !s->is_pg) {
+        rc = sql_shard_sync_numbers(&m, err);
+    }
+    if (rc == DR_OK && !is_end) {
+        rc = sql_shard_cursor_write(&m.table, b.at.upto, cursor, err);
+    }
+    if (rc == DR_OK) {
+        shard_note_pace(s, &piped, dr_mono_now() - begun);
+        *rows_out = piped.rows;
+        *bytes_out = piped.bytes;
+        *is_end_out = is_end;
+    }
+    dr_str_fini(&b.range);
+    sql_shard_move_end(&m);
+    return rc;
+}

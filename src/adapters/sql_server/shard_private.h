@@ -1,0 +1,301 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the files shard_*.c share: facts of a shard's table, its records, and the two dialects. */
+#pragma once
+
+#include "adapters/sql_server/sql_private.h"
+#include "shards/layout.h"
+
+/* Names of what belongs to a shard: with DR_SHARD_NAME_BYTES_MAX they fit both servers. */
+#define SQL_SHARD_RECORDS "drover_shards"
+#define SQL_SHARD_FENCES "drover_fences"
+#define SQL_SHARD_LOG "drover_log_"
+#define SQL_SHARD_HELD "drover_held_"
+#define SQL_SHARD_ROUTER "drover_route_" /* shard_route.c; it goes with the log */
+#define SQL_SHARD_KEYS "drover_keys_"    /* temporary */
+#define SQL_SHARD_ROWS "drover_rows_"    /* temporary */
+#define SQL_SHARD_TAKEN "drover_taken_"  /* temporary */
+#define SQL_SHARD_STAMP DR_SHARD_STAMP
+#define SQL_SHARD_REFUSAL "drover: shard moved, ask the catalog"
+
+enum { SQL_SHARD_NAME_BYTES = 64, SQL_SHARD_KEYS_MAX = 16 };
+/* How long to wait for readers while writers are held. A dump does not end that soon. */
+enum { SQL_SHARD_READERS_WAIT_MS = 100 };
+
+/* ---- shard_run.c: statements put together from names that were checked ---- */
+enum dr_code sql_shard_exec(struct dr_sqldb *db, uint64_t *affected, struct dr_err *err,
+                            const char *fmt, ...) DR_PRINTF(4, 5);
+/* MariaDB: a statement that may wait for a lock. DR_BUSY after `wait_ms`, which MySQL rounds up to
+ * seconds. */
+enum dr_code sql_shard_exec_within(struct sql_store *s, uint32_t wait_ms, struct dr_err *err,
+                                   const char *fmt, ...) DR_PRINTF(4, 5);
+uint32_t sql_shard_lock_ms(const struct dr_shard_id *id);
+/* 0 without a row. */
+enum dr_code sql_shard_number(struct dr_sqldb *db, int64_t *out, struct dr_err *err,
+                              const char *fmt, ...) DR_PRINTF(4, 5);
+/* NULL without a row or for NULL. */
+enum dr_code sql_shard_text(struct dr_sqldb *db, struct dr_arena *a, char **out, struct dr_err *err,
+                            const char *fmt, ...) DR_PRINTF(5, 6);
+enum dr_code sql_shard_rows(struct dr_sqldb *db, dr_sqldb_row_fn row, void *arg, struct dr_err *err,
+                            const char *fmt, ...) DR_PRINTF(5, 6);
+/* dr_shard_ops.sql; the statement may hold a user's text. */
+enum dr_code sql_shard_sql(void *impl, const char *statement, json_t *texts, struct dr_err *err);
+/* "schema"."prefix_name" */
+char *sql_shard_place(const struct sql_store *s, struct dr_arena *a, const char *prefix,
+                      const char *name);
+/* A string literal. */
+char *sql_shard_literal(const struct sql_store *s, struct dr_arena *a, const char *text);
+
+/* ---- shard_record.c: what is on record, and whether the thing is there and ours ---- */
+enum sql_shard_role { SQL_SHARD, SQL_SHARD_LOGGED, SQL_SHARD_IS_HELD };
+struct sql_shard_thing {
+    char *table;     /* its name without schema */
+    char *quoted;    /* with it */
+    char *owner;     /* on record; NULL: not on record */
+    char *operation; /* on record */
+    char *made_of;   /* hash of the columns it was made of */
+    bool exists;     /* a table of that name */
+    bool is_stamped; /* ... that says it is of the asked owner */
+    bool is_ours;    /* on record by the asked owner, and stamped if it exists */
+};
+/* With `is_locked` (inside of a transaction) nobody else acts on this shard here until its end. */
+enum dr_code sql_shard_look(struct sql_store *s, const struct dr_shard_id *id,
+                            enum sql_shard_role role, bool is_locked, struct dr_arena *a,
+                            struct sql_shard_thing *out, struct dr_err *err);
+/* DR_NOT_FOUND, DR_REFUSED: it has to be there and ours. */
+enum dr_code sql_shard_need(struct sql_store *s, const struct dr_shard_id *id,
+                            enum sql_shard_role role, bool is_locked, struct dr_arena *a,
+                            struct sql_shard_thing *out, struct dr_err *err);
+enum dr_code sql_shard_record_put(struct sql_store *s, const struct dr_shard_id *id,
+                                  enum sql_shard_role role, const char *made_of,
+                                  struct dr_err *err);
+enum dr_code sql_shard_record_drop(struct sql_store *s, const struct dr_shard_id *id,
+                                   enum sql_shard_role role, struct dr_err *err);
+enum dr_code sql_shard_records_table(struct sql_store *s, struct dr_err *err);
+enum dr_code sql_shard_records(void *impl, struct dr_arena *a, struct dr_shard_record **out,
+                               uint32_t *count_out, struct dr_err *err);
+
+/* ---- shard_table.c, shard_postgres.c, shard_mariadb.c ---- */
+/* How a key's value is written into a statement. */
+enum sql_shard_kind { SQL_SHARD_QUOTED, SQL_SHARD_PLAIN, SQL_SHARD_HEX };
+struct sql_shard_column {
+    const char *name;
+    const char *quoted;
+    const char *definition; /* as a column of a log or a list of keys */
+    const char *select;     /* what the pipe reads */
+    const char *digest;     /* what goes into a row's digest (MariaDB) */
+    const char *key_text;   /* the value as text, for the cursor */
+    const char *before;     /* around the literal of a key */
+    const char *behind;
+    enum sql_shard_kind kind;
+    uint32_t key_at; /* 1, ...: its place in the primary key */
+    bool is_generated;
+    const char *sequence; /* PostgreSQL: what numbers it, quoted */
+};
+struct sql_shard_unique {
+    const char *expressions; /* a, b AS ... */
+    const char *where;       /* of a partial one, or NULL */
+    uint32_t count;
+};
+struct sql_shard_table {
+    struct dr_arena *arena;
+    const char *quoted;
+    uint32_t column_count;
+    struct sql_shard_column *column;
+    uint32_t key_count;
+    const struct sql_shard_column *key[SQL_SHARD_KEYS_MAX];
+    const char *columns; /* stored ones, quoted */
+    const char *select;
+    const char *keys; /* quoted */
+    uint32_t unique_count;
+    struct sql_shard_unique *unique; /* PostgreSQL: all but the primary key */
+    bool is_binary;
+    bool has_generated;
+    bool is_hashed; /* PostgreSQL can hash its rows exactly without making text of them */
+};
+enum dr_code sql_shard_table_load(struct sql_store *s, const char *table, struct dr_arena *a,
+                                  struct sql_shard_table *out, struct dr_err *err);
+struct sql_shard_column *sql_shard_new_column(struct sql_shard_table *t);
+enum dr_code sql_shard_load_postgres(struct sql_store *s, const char *table,
+                                     struct sql_shard_table *t, struct dr_err *err);
+enum dr_code sql_shard_load_mariadb(struct sql_store *s, const char *table,
+                                    struct sql_shard_table *t, struct dr_err *err);
+/* Why a table cannot be a shard; NULL: it can. */
+enum dr_code sql_shard_flaw_postgres(struct sql_store *s, const char *table, struct dr_arena *a,
+                                     char **out, struct dr_err *err);
+enum dr_code sql_shard_flaw_mariadb(struct sql_store *s, const char *table, struct dr_arena *a,
+                                    char **out, struct dr_err *err);
+/* `t` has the keys in question: "prefix.a = other.a AND ..." */
+void sql_shard_add_join(struct dr_str *to, const struct sql_shard_table *t, const char *left,
+                        const char *right);
+/* Definitions of the keys' columns: "a" bigint, "b" text. */
+void sql_shard_add_definitions(struct dr_str *to, const struct sql_shard_table *t);
+/* "prefix"."a", "prefix"."b" */
+void sql_shard_add_keys(struct dr_str *to, const struct sql_shard_table *t, const char *prefix);
+/* The value of a key's column from its key_text, which is checked. */
+enum dr_code shard_add_literal(struct dr_str *to, const struct sql_store *s,
+                               const struct sql_shard_column *c, const char *text,
+                               struct dr_err *err);
+/* "(keys) > (texts)" or "<= "; texts are checked. */
+enum dr_code sql_shard_add_bound(struct dr_str *to, const struct sql_store *s,
+                                 const struct sql_shard_table *t, bool is_above, char *const *text,
+                                 struct dr_err *err);
+
+/* Rows behind `after` up to `upto`, by the texts of their keys. */
+struct sql_shard_range {
+    char *after[SQL_SHARD_KEYS_MAX];
+    char *upto[SQL_SHARD_KEYS_MAX];
+    bool has_after, has_upto;
+};
+/* " WHERE ..." or nothing: all of the table. */
+enum dr_code sql_shard_add_range(struct dr_str *to, const struct sql_store *s,
+                                 const struct sql_shard_table *t,
+                                 const struct sql_shard_range *range, struct dr_err *err);
+
+/* ---- triggers ---- */
+enum sql_shard_trigger { SQL_SHARD_CAPTURE, SQL_SHARD_FENCE };
+/* All of them there and switched on? *some_out: at least one, on or off. */
+enum dr_code sql_shard_trigger_look(struct sql_store *s, const char *table,
+                                    enum sql_shard_trigger what, bool *all_out, bool *some_out,
+                                    struct dr_err *err);
+/* Make what is missing, or remove what is there, while nobody writes; DR_BUSY after wait_ms with
+ * nothing changed. `t` (its keys) only for making SQL_SHARD_CAPTURE. */
+enum dr_code sql_shard_trigger_set(struct sql_store *s, const struct dr_shard_id *id,
+                                   const char *table, enum sql_shard_trigger what, bool is_on,
+                                   const struct sql_shard_table *t, uint32_t wait_ms,
+                                   struct dr_err *err);
+enum dr_code sql_shard_trigger_set_mariadb(struct sql_store *s, const struct dr_shard_id *id,
+                                           const char *table, enum sql_shard_trigger what,
+                                           bool is_on, const struct sql_shard_table *t,
+                                           uint32_t wait_ms, struct dr_err *err);
+enum dr_code sql_shard_trigger_set_postgres(struct sql_store *s, const struct dr_shard_id *id,
+                                            const char *table, enum sql_shard_trigger what,
+                                            bool is_on, const struct sql_shard_table *t,
+                                            uint32_t wait_ms, struct dr_err *err);
+enum dr_code sql_shard_fence_mariadb(struct sql_store *s, const struct dr_shard_id *id, bool is_on,
+                                     uint32_t wait_ms, struct dr_err *err);
+enum dr_code shard_arm_fence(void *impl, const struct dr_shard_id *id, struct dr_err *err);
+/* MariaDB: whether the fence's triggers are there but let writers through. */
+enum dr_code sql_shard_fence_is_lifted(struct sql_store *s, const char *table, bool *out,
+                                       struct dr_err *err);
+/* Functions that no trigger uses any more. */
+enum dr_code sql_shard_functions_drop(struct sql_store *s, const struct dr_shard_id *id,
+                                      struct dr_err *err);
+
+/* ---- shard_target.c: both sides of copy and follow ---- */
+struct sql_shard_move {
+    struct sql_store *source;
+    struct sql_store *target[DR_SHARD_TARGETS_MAX];
+    uint32_t target_count;
+    const struct dr_shard_id *id;
+    struct dr_arena *arena;
+    struct sql_shard_table table; /* of the source */
+    struct sql_shard_thing shard; /* at the source */
+    const char *operation;        /* the targets' records have to name it; NULL: any */
+};
+/* Reads the source's definition, then opens a transaction on each target that locks its record and
+ * may pass its fence. */
+enum dr_code sql_shard_move_begin(struct sql_shard_move *m, void *source, void *const *target,
+                                  uint32_t target_count, const struct dr_shard_id *id, bool is_copy,
+                                  struct dr_err *err);
+enum dr_code sql_shard_move_again(struct sql_shard_move *m,
+                                  struct dr_err *err); /* roll back, begin anew */
+enum dr_code sql_shard_move_commit(struct sql_shard_move *m, struct dr_err *err);
+void sql_shard_move_end(struct sql_shard_move *m); /* rolls back what is open */
+enum dr_code sql_shard_pipe(struct sql_shard_move *m, const char *select, const char *columns,
+                            const char *const *into, uint64_t bytes_max, struct dr_sqldb_piped *out,
+                            struct dr_err *err);
+/* Advances the targets' sequences and counters to those of the source. */
+enum dr_code sql_shard_sync_numbers(struct sql_shard_move *m, struct dr_err *err);
+/* PostgreSQL: create a staging table, and replace the target's conflicting rows with its rows. */
+enum dr_code sql_shard_stage_make(struct sql_shard_move *m, struct sql_store *to,
+                                  struct dr_err *err);
+enum dr_code sql_shard_stage_apply(struct sql_shard_move *m, struct sql_store *to, bool is_own_keys,
+                                   struct dr_err *err);
+
+/* ---- shard_follow.c: the entries of a log that are being applied ---- */
+struct shard_entries {
+    struct sql_shard_move *m;
+    const char *log;
+    uint64_t entries;
+    bool is_truncated;
+    struct dr_str ids; /* MariaDB */
+    uint64_t bytes_max;
+    struct dr_sqldb_piped piped;
+};
+/* PostgreSQL: inside a transaction of the source, whose commit forgets the entries. */
+enum dr_code shard_entries_take(struct shard_entries *x, uint64_t entries_max, struct dr_err *err);
+/* What follows FROM in a query for their keys, and in one for the rows that have these keys. */
+void shard_entries_add_keys(struct dr_str *to, const struct shard_entries *x, bool is_renamed);
+void shard_entries_add_rows(struct dr_str *to, const struct shard_entries *x);
+/* MariaDB: after the targets have committed. */
+enum dr_code shard_entries_forget(const struct shard_entries *x, struct dr_err *err);
+enum dr_code shard_entries_left(const struct shard_entries *x, uint64_t *out, struct dr_err *err);
+
+/* ---- the operations ---- */
+extern const struct dr_shard_layout_ops shard_layout_ops;
+/* Two tables with the same functions: stores are of one kind when they share the table. */
+extern const struct dr_shard_ops sql_shard_ops_mariadb, sql_shard_ops_postgres;
+enum dr_code sql_shard_ensure(void *impl, const struct dr_shard_id *id, const char *columns,
+                              const char *extra, const json_t *definition, struct dr_err *err);
+enum dr_code sql_shard_drop(void *impl, const struct dr_shard_id *id, bool is_held,
+                            struct dr_err *err);
+enum dr_code sql_shard_capture(void *impl, const struct dr_shard_id *id, bool is_on,
+                               struct dr_err *err);
+enum dr_code sql_shard_fence(void *impl, const struct dr_shard_id *id, bool is_on, uint32_t wait_ms,
+                             struct dr_err *err);
+enum dr_code sql_shard_hold(void *impl, const struct dr_shard_id *id, bool is_on,
+                            struct dr_err *err);
+enum dr_code sql_shard_copy(void *source, void *const *target, uint32_t target_count,
+                            const struct dr_shard_id *id, const struct dr_budget *budget,
+                            struct dr_cursor *cursor, uint64_t *rows_out, uint64_t *bytes_out,
+                            bool *is_end_out, struct dr_err *err);
+enum dr_code sql_shard_follow(void *source, void *const *target, uint32_t target_count,
+                              const struct dr_shard_id *id, const struct dr_budget *budget,
+                              uint64_t *applied_out, uint64_t *left_out, struct dr_err *err);
+enum dr_code sql_shard_digest(void *impl, const struct dr_shard_id *id, struct dr_shard_digest *out,
+                              struct dr_err *err);
+enum dr_code sql_shard_compare(void *source, void *const *target, uint32_t target_count,
+                               const struct dr_shard_id *id, const struct dr_budget *budget,
+                               struct dr_cursor *cursor, struct dr_shard_compared *out,
+                               struct dr_err *err);
+/* ---- shard_late.c: whether what differs in a range is in the log ---- */
+/* "a hash of the row t.*" as the server computes it. */
+void sql_shard_add_row_hash(struct dr_str *to, const struct sql_store *s,
+                            const struct sql_shard_table *t);
+uint64_t sql_shard_hash_of(const struct dr_value *v);
+struct sql_shard_look_at {
+    struct sql_store *s;
+    const struct sql_shard_table *t;
+};
+/* `node`: the source, then the targets. Asked after the range was read and found different. */
+enum dr_code sql_shard_is_logged(const struct sql_shard_look_at *node, uint32_t count,
+                                 const struct dr_shard_id *id, const struct sql_shard_range *range,
+                                 bool *out, struct dr_err *err);
+
+/* The members of shard_layout_ops. */
+enum dr_code shard_spread(struct dr_shard_spread *x, struct dr_cursor *cursor, struct dr_err *err);
+enum dr_code shard_spread_log(struct dr_shard_spread *x, struct dr_err *err);
+/* What they share with the comparison of a move. */
+enum dr_code shard_sum_range(struct sql_store *s, const struct sql_shard_table *t, bool is_hashed,
+                             const struct sql_shard_range *range, struct dr_shard_sum *sum,
+                             struct dr_err *err);
+/* `log`: the quoted name of the log to list instead of the table, or NULL. */
+enum dr_code shard_list_range(struct sql_store *s, const struct sql_shard_table *t, const char *log,
+                              const struct sql_shard_range *range, uint64_t rows_max,
+                              struct dr_shard_rows *out, struct dr_err *err);
+
+enum dr_code sql_shard_facts(void *impl, const struct dr_shard_id *id, struct dr_shard_facts *out,
+                             struct dr_err *err);
+/* Text of the cursor's keys, and back. *found_out false: the start. */
+enum dr_code sql_shard_cursor_read(const struct dr_cursor *cursor, const struct sql_shard_table *t,
+                                   char **text_out, bool *found_out, struct dr_err *err);
+enum dr_code sql_shard_cursor_write(const struct sql_shard_table *t, char *const *text,
+                                    struct dr_cursor *cursor, struct dr_err *err);
+/* How many rows a batch should have: within the budget, by the pace of the batches before. */
+uint64_t sql_shard_plan_rows(struct sql_store *s, const struct dr_shard_id *id,
+                             const struct dr_budget *budget);
+void shard_note_pace(struct sql_store *s, const struct dr_sqldb_piped *piped, dr_mono_ms ms);
+/* Ends the range at its rows_max-th row, if it has so many. */
+enum dr_code shard_narrow_range(struct sql_store *s, const struct sql_shard_table *t,
+                                uint64_t rows_max, struct sql_shard_range *range,
+                                struct dr_err *err);

@@ -1,0 +1,202 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The adapter's tables of functions, opening and closing, drover's own options of the URL, epoch.
+ * Surveys are in survey*.c, reading in walk.c, changing in erase.c and restore.c. */
+#include "adapters/sql_server/sql_store.h"
+
+#include <string.h>
+
+#include "adapters/sql_server/shard_private.h"
+#include "adapters/sql_server/sql_private.h"
+#include "base/url.h"
+#include "sql/db/identity.h"
+
+static void close_store(void *impl)
+{
+    struct sql_store *s = impl;
+    if (s == NULL) {
+        return;
+    }
+    for (uint32_t i = 0; i < SQL_STORE_TABLES_MAX; i++) {
+        sql_store_table_destroy(s->table[i]);
+    }
+    for (uint32_t i = 0; i < s->replica_count; i++) {
+        dr_sqldb_close(s->replica[i].db);
+        if (s->replica[i].url != NULL) {
+            explicit_bzero(s->replica[i].url, strlen(s->replica[i].url));
+        }
+        dr_free(s->replica[i].url);
+    }
+    for (uint32_t i = 0; i < s->ignored_count; i++) {
+        dr_free(s->ignored_standby[i]);
+    }
+    dr_sql_loader_destroy(s->loader);
+    sql_store_forget_lists(s);
+    dr_sqldb_close(s->db);
+    dr_free(s->last_table);
+    dr_free(s);
+}
+
+/* One "name=value" of the URL's query. */
+static enum dr_code read_option(struct sql_store *s, struct dr_url_part option, struct dr_err *err)
+{
+    struct {
+        const char *name;
+        uint64_t *to;
+    } numbers[] = {
+        {"drover.maxLag", &s->lag_s_max},
+        {"drover.maxHistory", &s->history_max},
+        {"drover.maxFlowControl", &s->flow_percent_max},
+        {"drover.maxSlotLag", &s->slot_bytes_max},
+        {"drover.maxHorizonAge", &s->horizon_age_max},
+    };
+    const struct dr_url_part name = dr_url_next(&option, '=');
+    if (strncmp(name.at, "drover.", 7) != 0) {
+        return DR_OK;
+    }
+    if (option.at == NULL) {
+        return dr_fail(err, DR_INPUT, "URL option %.*s needs a value", (int)name.len, name.at);
+    }
+    if (dr_url_part_is(name, "drover.replica")) {
+        return s->replica_count == SQL_STORE_REPLICAS_MAX
+                   ? dr_fail(err, DR_INPUT, "drover.replica: more than %d replicas",
+                             SQL_STORE_REPLICAS_MAX)
+                   : dr_url_decode(option, &s->replica[s->replica_count++].url, err);
+    }
+    if (dr_url_part_is(name, "drover.ignoreStandby")) {
+        return s->ignored_count == SQL_STORE_REPLICAS_MAX
+                   ? dr_fail(err, DR_INPUT, "drover.ignoreStandby: more than %d names",
+                             SQL_STORE_REPLICAS_MAX)
+                   : dr_url_decode(option, &s->ignored_standby[s->ignored_count++], err);
+    }
+    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
+        if (dr_url_part_is(name, numbers[i].name)) {
+            char *text = NULL;
+            enum dr_code rc = dr_url_decode(option, &text, err);
+            if (rc == DR_OK && (!dr_parse_u64(text, numbers[i].to) || *numbers[i].to > INT64_MAX)) {
+                rc = dr_fail(err, DR_INPUT, "URL option %s: a number is needed", numbers[i].name);
+            }
+            dr_free(text);
+            return rc;
+        }
+    }
+    return dr_fail(err, DR_INPUT,
+                   "URL option %.*s is unknown; drover knows drover.replica, drover.maxLag, "
+                   "drover.maxHistory, drover.maxFlowControl, drover.maxSlotLag, "
+                   "drover.maxHorizonAge and drover.ignoreStandby",
+                   (int)name.len, name.at);
+}
+
+static enum dr_code read_options(struct sql_store *s, const char *url, struct dr_err *err)
+{
+    struct dr_url_part rest = dr_url_split(url, true).options;
+    enum dr_code rc = DR_OK;
+    s->lag_s_max = 10;
+    s->history_max = 1000000;
+    s->flow_percent_max = 10;
+    s->slot_bytes_max = UINT64_C(10) << 30;
+    s->horizon_age_max = 10000000;
+    while (rc == DR_OK && rest.len > 0) {
+        rc = read_option(s, dr_url_next(&rest, '&'), err);
+    }
+    return rc;
+}
+
+enum { OLDEST_POSTGRES = 120000, OLDEST_MARIADB = 100200, OLDEST_MYSQL = 50700 };
+
+static enum dr_code check_version(const struct dr_sqldb_info *info, struct dr_err *err)
+{
+    uint32_t oldest = info->dialect == DR_SQL_POSTGRES ? OLDEST_POSTGRES
+                      : info->is_mysql                 ? OLDEST_MYSQL
+                                                       : OLDEST_MARIADB;
+    return info->version >= oldest
+               ? DR_OK
+               : dr_fail(err, DR_UNSUPPORTED,
+                         "the server has version %u; at least %u is needed (PostgreSQL 12, MariaDB "
+                         "10.2, MySQL 5.7)",
+                         info->version, oldest);
+}
+
+static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *err)
+{
+    struct sql_store *s = dr_calloc(1, sizeof *s);
+    *impl_out = NULL;
+    if (s == NULL) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = read_options(s, url, err);
+    if (rc == DR_OK) {
+        rc = dr_sqldb_open(url, &s->db, err);
+    }
+    if (rc == DR_OK) {
+        s->info = dr_sqldb_info(s->db);
+        s->is_pg = s->info->dialect == DR_SQL_POSTGRES;
+        rc = check_version(s->info, err);
+    }
+    if (rc != DR_OK) {
+        close_store(s);
+        return rc;
+    }
+    *impl_out = s;
+    return DR_OK;
+}
+
+static enum dr_code read_epoch(void *impl, const char *collection, uint64_t *epoch_out,
+                               struct dr_err *err)
+{
+    return sql_store_epoch_now(impl, collection, epoch_out, err);
+}
+
+static enum dr_code identify(void *impl, const char *node, struct dr_store_identity *out,
+                             struct dr_err *err)
+{
+    struct sql_store *s = impl;
+    const enum dr_code rc = node == NULL ? DR_OK : sql_store_find_node(node, err);
+    return rc == DR_OK ? dr_identity_read_sql(s->db, &s->identity_refusals, out, err) : rc;
+}
+
+static enum dr_code measure(void *impl, struct dr_table_size *size, struct dr_err *err)
+{
+    const struct sql_store *s = impl;
+    return dr_sql_table_measure(s->db, size, err);
+}
+
+#define OPS(name, legacy_form, shard_ops)                                                          \
+    {                                                                                              \
+        .scheme = (name),                                                                          \
+        .can = DR_CAN_INDEX | DR_CAN_SCAN | DR_CAN_TEMP_INDEX | DR_CAN_COMMAND | DR_CAN_RESTORE |  \
+               DR_CAN_WITNESS | DR_CAN_COUNT,                                                      \
+        .open = open_store, .close = close_store, .survey = sql_store_survey, .epoch = read_epoch, \
+        .health = sql_store_health, .count = sql_store_count, .scan = sql_store_scan,              \
+        .erase = sql_store_erase, .take = sql_store_take, .probe = sql_store_probe,                \
+        .restore = sql_store_restore, .run = sql_store_command, .legacy = (legacy_form),           \
+        .survey_spec = sql_store_survey_spec, .shard = (shard_ops), .identify = identify,          \
+        .measure = measure, .check_undo = sql_store_check_undo, .legal = &sql_store_legal_ops,     \
+        .partition = &sql_store_partition_ops,                                                     \
+    }
+
+const struct dr_store_ops *dr_store_mysql_ops(void)
+{
+    static const struct dr_store_ops ops = OPS("mysql", DR_LEGACY_MARIADB, &sql_shard_ops_mariadb);
+    return &ops;
+}
+
+const struct dr_store_ops *dr_store_mariadb_ops(void)
+{
+    static const struct dr_store_ops ops =
+        OPS("mariadb", DR_LEGACY_MARIADB, &sql_shard_ops_mariadb);
+    return &ops;
+}
+
+const struct dr_store_ops *dr_store_postgres_ops(void)
+{
+    static const struct dr_store_ops ops =
+        OPS("postgres", DR_LEGACY_POSTGRES, &sql_shard_ops_postgres);
+    return &ops;
+}
+
+const struct dr_store_ops *dr_store_postgresql_ops(void)
+{
+    static const struct dr_store_ops ops =
+        OPS("postgresql", DR_LEGACY_POSTGRES, &sql_shard_ops_postgres);
+    return &ops;
+}

@@ -1,0 +1,389 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Surveys a database (in PostgreSQL, a schema): its tables, indexes, triggers and references. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "adapters/sql_server/sql_private.h"
+#include "base/array.h"
+#include "store/filter_fit.h"
+
+enum { WARNING_BYTES_MAX = 4096, BYTES_STEP = 1 << 20 };
+
+void sql_store_warn(struct dr_str *warning, const char *text)
+{
+    if (warning->len <= WARNING_BYTES_MAX) {
+        dr_str_addf(warning, "%s%s", warning->len > 0 ? "; " : "", text);
+    }
+}
+
+/* ---- one table ---- */
+
+static enum dr_code copy_indexes(const struct sql_store_table *t, struct dr_arena *a,
+                                 struct dr_collection *out, struct dr_err *err)
+{
+    struct dr_index *x = dr_arena_alloc(a, (t->index_count + 1) * sizeof *x);
+    if (x == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (uint32_t i = 0; i < t->index_count; i++) {
+        x[i] = t->index[i].shown;
+        /* A filter compares an ENUM as text, which no index serves. */
+        x[i].is_partial = x[i].is_partial || t->index[i].has_enum;
+        x[i].name = dr_arena_strdup(a, x[i].name);
+        bool is_short = x[i].name == NULL;
+        for (uint32_t k = 0; k < x[i].field_count; k++) {
+            x[i].field[k] = dr_arena_strdup(a, x[i].field[k]);
+            is_short = is_short || x[i].field[k] == NULL;
+        }
+        if (is_short) {
+            return dr_fail_nomem(err);
+        }
+    }
+    out->index = x;
+    out->index_count = t->index_count;
+    return DR_OK;
+}
+
+static void warn_of_table(const struct sql_store_table *t, struct dr_str *warning)
+{
+    if (t->key_count == 0 && t->by_enum == NULL && !t->is_view) {
+        sql_store_warn(warning, "has no usable key: its rows can only be deleted one at a time");
+    }
+    if (t->described->is_versioned) {
+        sql_store_warn(warning,
+                       "keeps the history of its rows itself: what is deleted stays there");
+    }
+    if (t->described->may_hide_rows && t->described->sight == DR_SEES_ALL) {
+        sql_store_warn(warning,
+                       "has row security: rows that this login may only read block the run");
+    }
+}
+
+enum dr_code sql_store_describe(struct sql_store *s, struct sql_store_table *t, bool may_drop,
+                                struct dr_arena *a, struct dr_collection *out,
+                                struct dr_str *warning, struct dr_err *err)
+{
+    struct dr_chunk *chunk = dr_arena_alloc(a, sizeof *chunk);
+    out->name = dr_arena_strdup(a, t->shown);
+    if (chunk == NULL || out->name == NULL) {
+        return dr_fail_nomem(err);
+    }
+    *chunk = (struct dr_chunk){.node = "main"};
+    out->sharding = DR_UNSHARDED;
+    out->chunk = chunk;
+    out->chunk_count = t->is_view ? 0 : 1;
+    out->epoch = t->epoch;
+    out->is_view = t->is_view;
+    out->is_system = t->is_system;
+    out->sight = t->described->sight;
+    out->has_triggers = dr_sql_table_fires_users(t->described, DR_SQL_ON_DELETE);
+    for (uint32_t i = 0; i < t->child_count; i++) {
+        out->has_reference = out->has_reference || !t->child[i].is_self || t->child[i].rule != NULL;
+    }
+    /* Statistics of small tables fluctuate, and a repeated survey must give the same result. */
+    out->bytes_total = t->bytes / BYTES_STEP * BYTES_STEP;
+    if (t->legal.refusal != NULL && (out->refusal = dr_arena_strdup(a, t->legal.refusal)) == NULL) {
+        return dr_fail_nomem(err);
+    }
+    warn_of_table(t, warning);
+    out->shard_of =
+        t->described->shard_of == NULL ? NULL : dr_arena_strdup(a, t->described->shard_of);
+    enum dr_code rc = copy_indexes(t, a, out, err);
+    if (rc == DR_OK) {
+        rc = dr_sql_obstacles(t->described, a, &out->obstacles, err);
+    }
+    if (rc == DR_OK && !t->is_view && !t->is_system) {
+        rc = may_drop ? sql_store_find_drop_refusal(s, t, a, &out->drop_refusal, err) : DR_OK;
+        const struct dr_store_command drop = {
+            .action = DR_DO_DROP_TABLE, .schema = t->schema, .table = t->name};
+        out->drop_text = dr_store_command_text(&drop, a);
+        out->schema = dr_arena_strdup(a, t->schema);
+        out->table = dr_arena_strdup(a, t->name);
+        if (rc == DR_OK && (out->drop_text == NULL || out->schema == NULL || out->table == NULL)) {
+            rc = dr_fail_nomem(err);
+        }
+    }
+    return rc;
+}
+
+/* ---- counting ---- */
+
+/* A failing count is a warning: the table can still be worked on. */
+static enum dr_code soften(enum dr_code rc, struct dr_str *warning, struct dr_err *err)
+{
+    if (rc == DR_OK || rc == DR_NOMEM) {
+        return rc;
+    }
+    sql_store_warn(warning, err->msg);
+    dr_err_clear(err);
+    return DR_OK;
+}
+
+static enum dr_code count_table(struct sql_store *s, struct sql_store_table *t,
+                                const struct dr_filter *filter, uint64_t *out, struct dr_err *err)
+{
+    struct sql_store_query q;
+    int64_t rows = 0;
+    sql_store_query_init(&q, s);
+    dr_str_addf(&q.text, "SELECT count(*) FROM %s", t->from);
+    if (filter != NULL) {
+        dr_str_add(&q.text, " WHERE ");
+        sql_store_add_filter(&q, t, filter);
+    }
+    enum dr_code rc = sql_store_query_number(s, &q, &rows, err);
+    sql_store_query_fini(&q);
+    *out = rows < 0 ? 0 : (uint64_t)rows;
+    return rc;
+}
+
+static const char *missing_field(const struct sql_store_table *t, const struct dr_filter *f)
+{
+    for (uint32_t i = 0; f != NULL && i < f->term_count; i++) {
+        if (sql_store_column_find(t, f->term[i].field) < 0) {
+            return f->term[i].field;
+        }
+    }
+    return NULL;
+}
+
+/* Only the server knows which texts it reads as a time. MariaDB makes NULL of any other. */
+static enum dr_code check_time(struct sql_store *s, const struct sql_store_column *c,
+                               const struct dr_value *v, struct dr_err *err)
+{
+    struct sql_store_query q;
+    int64_t valid = 0;
+    sql_store_query_init(&q, s);
+    bool is_time_of_day = strcspn(c->type, "(") == strlen("time") && c->type[0] == 't';
+    dr_str_addf(&q.text, "SELECT count(CAST(? AS %s))",
+                s->is_pg         ? c->type
+                : is_time_of_day ? "TIME(6)"
+                                 : "DATETIME(6)");
+    sql_store_bind(&q, v);
+    enum dr_code rc = sql_store_query_number(s, &q, &valid, err);
+    sql_store_query_fini(&q);
+    if (rc == DR_OK ? valid > 0 : dr_code_retry(rc) != DR_RETRY_NEVER) {
+        return rc;
+    }
+    dr_err_clear(err);
+    return dr_fail(err, DR_INPUT,
+                   "column \"%s\" is of type %s and cannot be compared with \"%.*s\"; write a time "
+                   "such as \"2024-01-31 12:00:00\"",
+                   c->name, c->type, (int)v->len, (const char *)v->data);
+}
+
+static enum dr_code fit_filter(struct sql_store *s, const struct sql_store_table *t,
+                               const struct dr_filter *f, struct dr_arena *a,
+                               struct dr_collection *c, struct dr_err *err)
+{
+    static const enum dr_field_class classes[] = {
+        [SQL_STORE_INT] = DR_FIELD_NUMBER,     [SQL_STORE_FLOAT] = DR_FIELD_NUMBER,
+        [SQL_STORE_DECIMAL] = DR_FIELD_NUMBER, [SQL_STORE_TEXT] = DR_FIELD_TEXT,
+        [SQL_STORE_BLOB] = DR_FIELD_BLOB,      [SQL_STORE_TIME] = DR_FIELD_LITERAL,
+        [SQL_STORE_PLAIN] = DR_FIELD_LITERAL};
+    struct dr_field_type type[DR_FILTER_TERMS_MAX];
+    enum dr_code rc = DR_OK;
+    for (uint32_t i = 0; i < f->term_count; i++) {
+        const struct dr_term *term = &f->term[i];
+        const struct sql_store_column *column = &t->column[sql_store_column_find(t, term->field)];
+        type[i] = (struct dr_field_type){classes[column->class], column->type};
+        for (uint32_t k = 0; rc == DR_OK && k < term->value_count; k++) {
+            if (column->class == SQL_STORE_TIME && term->value[k].type == DR_V_TEXT) {
+                rc = check_time(s, column, &term->value[k], err);
+            }
+        }
+    }
+    rc = dr_filter_keep_error(rc, a, c, err);
+    return rc == DR_OK ? dr_filter_fit(f, type, a, c, err) : rc;
+}
+
+static enum dr_code count_rows(struct sql_store *s, struct sql_store_table *t, struct dr_arena *a,
+                               const struct dr_filter *filter, struct dr_collection *c,
+                               struct dr_str *warning, struct dr_err *err)
+{
+    struct dr_chunk *chunk = (struct dr_chunk *)c->chunk;
+    const char *missing = missing_field(t, filter);
+    if (missing != NULL && (c->missing_field = dr_arena_strdup(a, missing)) == NULL) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc =
+        filter != NULL && missing == NULL ? fit_filter(s, t, filter, a, c, err) : DR_OK;
+    if (rc != DR_OK) {
+        return rc;
+    }
+    const struct sql_store_walk w = {.table = t, .filter = c->filter};
+    rc = filter != NULL && missing == NULL ? sql_store_filter_check(t, filter, err) : DR_OK;
+    if (rc != DR_OK) {
+        c->selected = DR_EXTENT_UNKNOWN;
+        return soften(rc, warning, err);
+    }
+    rc = count_table(s, t, NULL, &c->rows_total, err);
+    c->rows_matched = c->rows_total;
+    if (missing != NULL) {
+        dr_str_addf(warning, "%shas no field \"%s\"", warning->len > 0 ? "; " : "", missing);
+        c->rows_matched = 0;
+    } else if (rc == DR_OK && filter != NULL) {
+        rc = count_table(s, t, c->filter, &c->rows_matched, err);
+        if (rc == DR_OK) {
+            rc = sql_store_survey_listing(s, t, a, c, err);
+        }
+    }
+    if (rc == DR_OK && c->rows_matched > 0) {
+        rc = sql_store_count_held(s, &w, &c->rows_held, err);
+        c->rows_matched -= c->rows_held < c->rows_matched ? c->rows_held : c->rows_matched;
+    }
+    if (rc != DR_OK) {
+        sql_store_probe_selected(s, &w, c);
+    }
+    c->is_counted = rc == DR_OK;
+    chunk->is_rows_known = rc == DR_OK;
+    chunk->rows = c->rows_matched;
+    return soften(rc, warning, err);
+}
+
+/* ---- a database ---- */
+
+struct list {
+    struct dr_arena *arena;
+    const char *schema;
+    const char **name;
+    uint32_t count;
+    size_t room;
+};
+
+static enum dr_code take_name(void *arg, const struct dr_value *v, uint32_t count,
+                              struct dr_err *err)
+{
+    struct list *l = arg;
+    (void)count;
+    if (!DR_ARRAY_GROW_IN(l->arena, l->name, l->count, l->room)) {
+        return dr_fail_nomem(err);
+    }
+    const char *name = sql_store_copy(l->arena, &v[0]);
+    l->name[l->count++] = name == NULL ? NULL : dr_arena_printf(l->arena, "%s.%s", l->schema, name);
+    return l->name[l->count - 1] == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+static int order_names(const void *a, const void *b)
+{
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+static enum dr_code list_tables(struct sql_store *s, const char *schema, struct list *l,
+                                struct dr_err *err)
+{
+    int64_t is_there = 0;
+    struct dr_value param = sql_store_text(schema);
+    enum dr_code rc = sql_store_ask_number(
+        s->db,
+        s->is_pg ? "SELECT count(*) FROM pg_catalog.pg_namespace WHERE nspname = ?::text"
+                 : "SELECT count(*) FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = ?",
+        schema, NULL, &is_there, NULL, err);
+    if (rc == DR_OK && is_there == 0) {
+        return dr_fail(err, DR_NOT_FOUND, "there is no %s \"%s\" (or this user cannot see it)",
+                       s->is_pg ? "schema" : "database", schema);
+    }
+    rc =
+        rc != DR_OK
+            ? rc
+            : dr_sqldb_query(s->db,
+                             s->is_pg ? "SELECT c.relname::text FROM pg_catalog.pg_class c JOIN "
+                                        "pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE "
+                                        "n.nspname = ?::text AND c.relkind IN ('r', 'p', 'v', 'm', "
+                                        "'f') AND NOT c.relispartition"
+                                      : "SELECT TABLE_NAME FROM information_schema.TABLES WHERE "
+                                        "TABLE_SCHEMA = ?",
+                             &param, 1, take_name, l, err);
+    if (rc == DR_OK && l->count > 1) {
+        qsort(l->name, l->count, sizeof *l->name, order_names);
+    }
+    return rc;
+}
+
+/* Without a filter all rows go, whether they have children or not. */
+static enum dr_code survey_relatives(struct sql_store *s, struct sql_store_table *t,
+                                     const struct dr_filter *filter, struct dr_collection *c,
+                                     struct dr_str *warning, struct dr_err *err)
+{
+    struct sql_store_walk w = {.table = t->by_enum != NULL ? t->by_enum : t,
+                               .filter = c->filter != NULL ? c->filter : filter};
+    json_t *references = NULL;
+    sql_store_plan_references(&w);
+    enum dr_code rc = sql_store_survey_relatives(s, &w, c, err);
+    c->keeps_parents = c->keeps_parents && filter != NULL;
+    const bool was_probed = c->selected == DR_EXTENT_PART || c->selected == DR_EXTENT_ALL;
+    if (rc == DR_OK && w.checks_references && (c->rows_matched > 0 || was_probed)) {
+        rc = sql_store_survey_references(s, &w, c, &references, warning, err);
+        c->rows_referenced = (uint64_t)json_integer_value(json_object_get(references, "rows"));
+        json_decref(references);
+    }
+    return soften(rc, warning, err);
+}
+
+static enum dr_code survey_table(struct sql_store *s, const char *name,
+                                 const struct dr_filter *filter, struct dr_survey *survey,
+                                 struct dr_collection *c, struct dr_err *err)
+{
+    struct sql_store_table *t = NULL;
+    struct dr_str warning;
+    dr_str_init(&warning);
+    sql_store_table_forget(s, name);
+    enum dr_code rc = sql_store_table_get(s, name, &t, err);
+    if (rc == DR_OK) {
+        rc = sql_store_describe(s, t, true, survey->arena, c, &warning, err);
+    }
+    if (rc == DR_OK && !t->is_view && !t->is_system && survey->only == NULL) {
+        rc = sql_store_create_text(s, t, survey->arena, &c->create_text, &warning, err);
+    }
+    if (rc == DR_OK && !t->is_view) {
+        rc = count_rows(s, t, survey->arena, filter, c, &warning, err);
+    }
+    if (rc == DR_OK && !t->is_view && c->missing_field == NULL && c->filter_error == NULL) {
+        rc = survey_relatives(s, t, filter, c, &warning, err);
+    }
+    sql_store_add_blind(s, &warning);
+    if (rc == DR_OK && warning.len > 0) {
+        c->warning = dr_arena_strdup(survey->arena, dr_str_text(&warning));
+        rc = warning.is_short || c->warning == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    dr_str_fini(&warning);
+    if (rc != DR_OK) {
+        dr_wrap(err, "table %s", name);
+    }
+    return rc;
+}
+
+enum dr_code sql_store_survey(void *impl, const char *database, const struct dr_filter *filter,
+                              struct dr_survey *survey, struct dr_err *err)
+{
+    struct sql_store *s = impl;
+    struct sql_store_vitals vitals;
+    struct list l = {.arena = survey->arena, .schema = database};
+    static const char *const main_node = "main";
+    survey->node = dr_arena_memdup(survey->arena, &main_node, sizeof(const char *));
+    survey->node_count = 1;
+    enum dr_code rc = survey->node == NULL ? dr_fail_nomem(err) : list_tables(s, database, &l, err);
+    if (rc == DR_OK) {
+        rc = sql_store_read_vitals(s, &vitals, err);
+    } /* finds the brakes that cannot be read */
+    if (rc == DR_OK) {
+        survey->collection =
+            dr_arena_alloc(survey->arena, (l.count + 1) * sizeof *survey->collection);
+        rc = survey->collection == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    for (uint32_t i = 0; rc == DR_OK && i < l.count; i++) {
+        if (survey->only != NULL && strcmp(l.name[i] + strlen(database) + 1, survey->only) != 0) {
+            continue;
+        }
+        struct dr_collection *c = &survey->collection[survey->collection_count];
+        *c = (struct dr_collection){0};
+        rc = survey_table(s, l.name[i], filter, survey, c, err);
+        if (rc == DR_NOT_FOUND) { /* dropped while we looked */
+            dr_err_clear(err);
+            rc = DR_OK;
+            continue;
+        }
+        survey->collection_count++;
+    }
+    return rc;
+}

@@ -1,0 +1,705 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Surveys a purge by expression: its table, the key to walk, the current last key (later rows are
+ * not purged), and whether the statements follow an index. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "adapters/sql_server/sql_private.h"
+#include "base/json.h"
+#include "sql/db/sqldb_catalog.h"
+#include "sql/text/sqltext.h"
+#include "sql/walk/tree.h"
+
+enum { PARTITIONS_MAX = 200 };
+
+/* ---- ends of the walk ---- */
+
+struct end {
+    struct dr_arena *arena;
+    struct dr_value value[2 * DR_KEY_PARTS_MAX];
+    uint32_t count;
+};
+
+static enum dr_code take_end(void *arg, const struct dr_value *v, uint32_t count,
+                             struct dr_err *err)
+{
+    struct end *e = arg;
+    enum dr_code rc = DR_OK;
+    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+        rc = sql_store_copy_value(e->arena, &v[i], &e->value[i], err);
+    }
+    e->count = count;
+    return rc;
+}
+
+static enum dr_code read_end(struct sql_store *s, const struct sql_store_walk *w, bool is_last,
+                             struct end *out, struct dr_err *err)
+{
+    struct sql_store_query q;
+    sql_store_query_init(&q, s);
+    dr_str_add(&q.text, "SELECT ");
+    for (uint32_t i = 0; i < w->ref_count; i++) {
+        dr_str_addf(&q.text, "%s%s", i == 0 ? "" : ", ", w->table->column[w->ref[i]].quoted);
+    }
+    sql_store_add_from(&q, w);
+    sql_store_add_order(&q, w, is_last);
+    dr_str_add(&q.text, " LIMIT 1");
+    enum dr_code rc = sql_store_query_rows(s, &q, take_end, out, err);
+    sql_store_query_fini(&q);
+    return rc;
+}
+
+/* ---- partitions ---- */
+
+struct partitions {
+    json_t *list;
+    bool is_short;
+};
+
+static enum dr_code take_partition(void *arg, const struct dr_value *v, uint32_t count,
+                                   struct dr_err *err)
+{
+    struct partitions *p = arg;
+    if (count < 3 || json_array_size(p->list) >= PARTITIONS_MAX) {
+        return DR_OK;
+    }
+    json_t *one = json_pack("{s:o, s:o, s:I}", "name", dr_value_to_json(&v[0]), "table",
+                            dr_value_to_json(&v[1]), "rows", (json_int_t)sql_store_int(&v[2]));
+    return json_array_append_new(p->list, one) == 0 ? DR_OK : dr_fail_nomem(err);
+}
+
+static enum dr_code read_partitions(struct sql_store *s, const struct sql_store_table *t,
+                                    json_t *list, struct dr_err *err)
+{
+    struct partitions p = {.list = list};
+    struct dr_value param[2] = {sql_store_text(t->schema), sql_store_text(t->name)};
+    return dr_sqldb_query(
+        s->db,
+        s->is_pg
+            ? "SELECT c.relname::text, quote_ident(n.nspname) || '.' || quote_ident(c.relname), "
+              "GREATEST(c.reltuples, 0)::bigint FROM pg_catalog.pg_partition_tree((SELECT x.oid "
+              "FROM pg_catalog.pg_class x JOIN pg_catalog.pg_namespace y ON y.oid = "
+              "x.relnamespace WHERE y.nspname = ?::text AND x.relname = ?::text)) p JOIN "
+              "pg_catalog.pg_class c ON c.oid = p.relid JOIN pg_catalog.pg_namespace n ON n.oid = "
+              "c.relnamespace WHERE p.isleaf ORDER BY 1"
+            : "SELECT DISTINCT PARTITION_NAME, '', CAST(SUM(TABLE_ROWS) AS SIGNED) FROM "
+              "information_schema.PARTITIONS WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ? AND "
+              "PARTITION_NAME IS NOT NULL GROUP BY PARTITION_NAME, PARTITION_ORDINAL_POSITION "
+              "ORDER "
+              "BY PARTITION_ORDINAL_POSITION",
+        param, 2, take_partition, &p, err);
+}
+
+/* Does a partition hold rows, and only rows that the condition selects? */
+static enum dr_code is_whole_partition(struct sql_store *s, const struct sql_store_walk *w,
+                                       const json_t *partition, bool *out, struct dr_err *err)
+{
+    const struct sql_store_table *t = w->table;
+    struct sql_store_query q;
+    int64_t has_row = 0;
+    int64_t has_other = 0;
+    struct dr_str from;
+    dr_str_init(&from);
+    if (s->is_pg) {
+        dr_str_addf(&from, " FROM %s AS ", json_string_value(json_object_get(partition, "table")));
+        dr_sql_quote_name(&from, t->name);
+    } else {
+        dr_str_addf(&from, " FROM %s PARTITION (", t->from);
+        dr_sql_quote_name(&from, json_string_value(json_object_get(partition, "name")));
+        dr_str_addc(&from, ')');
+    }
+    sql_store_query_init_in(&q, s, w);
+    dr_str_addf(&q.text, "SELECT 1%s LIMIT 1", dr_str_text(&from));
+    enum dr_code rc =
+        from.is_short ? dr_fail_nomem(err) : sql_store_query_number(s, &q, &has_row, err);
+    sql_store_query_clear(&q);
+    dr_str_addf(&q.text, "SELECT 1%s WHERE ", dr_str_text(&from));
+    dr_sql_add_where(&q.text, w->spec.where);
+    dr_str_add(&q.text, " IS NOT TRUE LIMIT 1");
+    if (rc == DR_OK && has_row != 0) {
+        rc = sql_store_query_number(s, &q, &has_other, err);
+    }
+    *out = has_row != 0 && has_other == 0;
+    sql_store_query_fini(&q);
+    dr_str_fini(&from);
+    return rc;
+}
+
+/* ---- advice ---- */
+
+static enum dr_code add_partition_advice(struct sql_store *s, const struct sql_store_walk *w,
+                                         const json_t *partitions, struct dr_str *advice,
+                                         struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    uint32_t whole = 0;
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(partitions); i++) {
+        const json_t *one = json_array_get(partitions, i);
+        const char *name = json_string_value(json_object_get(one, "name"));
+        bool is_whole = false;
+        rc = name == NULL ? DR_OK : is_whole_partition(s, w, one, &is_whole, err);
+        if (is_whole && name != NULL) {
+            dr_str_addf(advice, "%s%s",
+                        whole++ == 0 ? "the condition selects every row of "
+                                       "partition "
+                                     : ", ",
+                        name);
+        }
+    }
+    if (whole > 0) {
+        dr_str_add(advice, s->is_pg ? ": --drop-partitions runs DETACH PARTITION and drops them"
+                                    : ": --drop-partitions runs DROP PARTITION");
+    }
+    return rc;
+}
+
+/* ---- a table that refers to itself ---- */
+
+static void add_key_of(struct sql_store_query *q, const struct sql_store_table *t,
+                       const char *alias)
+{
+    for (uint32_t k = 0; k < t->key_count; k++) {
+        dr_str_addf(&q->text, "%s%s.%s", k == 0 ? "" : ", ", alias, t->column[t->key[k]].quoted);
+    }
+}
+
+static void add_selected_keys(struct sql_store_query *q, const struct sql_store_walk *w,
+                              bool *is_first)
+{
+    dr_str_add(&q->text, "SELECT ");
+    sql_store_add_key_columns(q, w->table);
+    dr_str_addf(&q->text, " FROM %s", w->table->from);
+    sql_store_add_selection(q, w, is_first);
+}
+
+static enum dr_code survey_tree(struct sql_store *s, const struct sql_store_walk *w,
+                                json_t *references, struct dr_collection *c, struct dr_err *err)
+{
+    const struct sql_store_table *t = w->table;
+    struct dr_sql_tree tree = {0};
+    struct sql_store_query q;
+    bool is_first = true;
+    const char *column = NULL;
+    sql_store_query_init_in(&q, s, w);
+    add_selected_keys(&q, w, &is_first);
+    for (uint32_t i = 0; i < t->child_count; i++) {
+        if (!t->child[i].is_self && t->child[i].is_readable) {
+            dr_str_addf(&q.text, " AND NOT EXISTS (SELECT 1 FROM %s drover_child WHERE %s)",
+                        t->child[i].quoted, t->child[i].join);
+        }
+    }
+    enum dr_code rc = sql_store_query_rows(s, &q, dr_sql_tree_add_row, &tree, err);
+    for (uint32_t i = 0; i < t->child_count; i++) {
+        const struct dr_sql_foreign_key *k = &t->described->child[i];
+        if (!t->child[i].is_self || !t->child[i].is_readable) {
+            continue;
+        }
+        column = k->child_column[k->columns.count - 1];
+        tree.ignores_loops = s->is_pg || t->child[i].rule != NULL; /* see references.c */
+        is_first = true;
+        sql_store_query_clear(&q);
+        dr_str_add(&q.text, "SELECT ");
+        add_key_of(&q, t, "drover_child");
+        dr_str_add(&q.text, ", ");
+        add_key_of(&q, t, t->quoted);
+        dr_str_addf(&q.text, " FROM %s, %s drover_child WHERE %s AND (", t->from,
+                    t->child[i].quoted, t->child[i].join);
+        add_key_of(&q, t, t->quoted);
+        dr_str_add(&q.text, ") IN (");
+        add_selected_keys(&q, w, &is_first);
+        dr_str_addc(&q.text, ')');
+        if (rc == DR_OK) {
+            rc = sql_store_query_rows(s, &q, dr_sql_tree_add_link, &tree, err);
+        }
+    }
+    sql_store_query_fini(&q);
+    return dr_sql_tree_finish(&tree, rc, column, references, c, err);
+}
+
+/* ---- the JSON ---- */
+
+static json_t *list_names(const struct sql_store_walk *w)
+{
+    json_t *list = json_array();
+    for (uint32_t i = 0; list != NULL && i < w->ref_count; i++) {
+        if (json_array_append_new(list, json_string(w->table->column[w->ref[i]].name)) != 0) {
+            json_decref(list);
+            return NULL;
+        }
+    }
+    return list;
+}
+
+static json_t *list_values(const struct end *e)
+{
+    json_t *list = json_array();
+    for (uint32_t i = 0; list != NULL && i < e->count; i++) {
+        if (json_array_append_new(list, dr_value_to_json(&e->value[i])) != 0) {
+            json_decref(list);
+            return NULL;
+        }
+    }
+    return list;
+}
+
+static json_t *list_cascades(const struct sql_store_table *t)
+{
+    json_t *list = json_array();
+    for (uint32_t i = 0; list != NULL && i < t->child_count; i++) {
+        const struct sql_store_child *child = &t->child[i];
+        if (child->rule == NULL) {
+            continue;
+        }
+        if (json_array_append_new(
+                list, json_pack("{s:s, s:s}", "table", child->name, "rule", child->rule)) != 0) {
+            json_decref(list);
+            return NULL;
+        }
+    }
+    return list;
+}
+
+static json_t *version_text(const struct sql_store *s)
+{
+    uint32_t v = s->info->version;
+    return s->is_pg ? json_sprintf("%" PRIu32 ".%" PRIu32, v / 10000, v % 10000)
+                    : json_sprintf("%" PRIu32 ".%" PRIu32 ".%" PRIu32, v / 10000, v / 100 % 100,
+                                   v % 100);
+}
+
+struct facts {
+    struct sql_store_walk walk;
+    struct end first, last;
+    struct sql_store_explained explained;
+    json_t *partitions;
+    json_t *whole_partitions; /* NULL unless they are to be dropped */
+    struct dr_str advice;
+    struct dr_str warning;
+    json_t *references; /* NULL if a cascade cannot be ruled out */
+    json_t *moment;     /* NULL without an expression */
+    bool serves;        /* the walked index narrows what the expression selects */
+    bool has_own_last;  /* the job gives the last key */
+    bool is_unique;     /* the walk is ordered by a unique key alone */
+};
+
+static json_t *make_extra(const struct sql_store *s, const struct facts *f,
+                          const struct dr_collection *c)
+{
+    const struct sql_store_table *t = f->walk.table;
+    const struct sql_store_index *x = f->walk.index;
+    json_t *warnings = json_array();
+    if (f->warning.len > 0 &&
+        json_array_append_new(warnings, json_string(dr_str_text(&f->warning))) != 0) {
+        json_decref(warnings);
+        return NULL;
+    }
+    const char *dialect = s->is_pg ? "postgres" : s->info->is_mysql ? "mysql" : "mariadb";
+    return json_pack("{s:s, s:o, s:o, s:s?, s:b, s:o, s:s, s:b, s:I, s:I, s:b, s:O, s:o, s:s?, "
+                     "s:o, s:O?, s:b, s:O?, s:O*}",
+                     "dialect", dialect, "version", version_text(s), "key", list_names(&f->walk),
+                     "key_index", x == NULL ? NULL : x->shown.name, "key_is_unique", f->is_unique,
+                     "last_key", list_values(&f->last), "plan", f->explained.plan, "uses_index",
+                     f->explained.uses_index, "estimate", (json_int_t)f->explained.estimate, "rows",
+                     (json_int_t)c->rows_matched, "partitioned", t->is_partitioned, "partitions",
+                     f->partitions, "cascades", list_cascades(t), "advice",
+                     f->advice.len > 0 ? dr_str_text(&f->advice) : NULL, "warnings", warnings,
+                     "moment", f->moment, "serves", f->serves, "references", f->references,
+                     "whole_partitions", f->whole_partitions);
+}
+
+/* ---- gathering ---- */
+
+static enum dr_code read_ends(struct sql_store *s, struct facts *f, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    f->explained = (struct sql_store_explained){.plan = "full table scan", .estimate = -1};
+    if (f->walk.ref_count == 0) {
+        return DR_OK;
+    }
+    /* A slice lists its keys, so a batch that continues after one of them is read like the first.
+     */
+    rc = f->walk.spec.is_slice ? DR_OK : read_end(s, &f->walk, false, &f->first, err);
+    if (rc == DR_OK) {
+        rc = read_end(s, &f->walk, true, &f->last, err);
+    }
+    if (rc == DR_OK && f->walk.spec.last.parts > 0) { /* the job gives the last key */
+        f->last.count = f->walk.spec.last.parts;
+        memcpy(f->last.value, f->walk.spec.last.part, sizeof f->walk.spec.last.part);
+    } else if (f->last.count <= DR_KEY_PARTS_MAX) {
+        f->walk.spec.last.parts = f->last.count;
+        memcpy(f->walk.spec.last.part, f->last.value, sizeof f->walk.spec.last.part);
+    } else {
+        f->last.count = 0; /* a bound shorter than the key would leave rows out */
+    }
+    return rc;
+}
+
+/* Explains both forms of the statement: the first batch, and one that continues after a key. */
+static enum dr_code explain_both(struct sql_store *s, struct facts *f, struct dr_err *err)
+{
+    struct sql_store_explained first;
+    const struct sql_store_index *x = f->walk.index;
+    f->is_unique = x != NULL && (x->is_strict || x->shown.name == f->walk.table->key_index);
+    if (f->walk.is_listed) {
+        f->explained = (struct sql_store_explained){
+            .plan = "one query lists the keys", .uses_index = true, .estimate = -1};
+        return DR_OK;
+    }
+    enum dr_code rc = sql_store_explain(s, &f->walk, NULL, &first, err);
+    f->explained = first;
+    if (rc == DR_OK && f->first.count > 0 && f->walk.ref_count > 0) {
+        rc = sql_store_explain(s, &f->walk, f->first.value, &f->explained, err);
+        f->explained.estimate = first.estimate;
+        f->explained.uses_index = f->explained.uses_index && first.uses_index;
+    }
+    return rc;
+}
+
+static enum dr_code take_counts(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+                                DR_UNUSED struct dr_err *err)
+{
+    struct dr_collection *c = arg;
+    c->rows_total = (uint64_t)sql_store_int(&v[0]);
+    c->rows_matched = (uint64_t)sql_store_int(&v[1]);
+    return DR_OK;
+}
+
+/* Whether counting the matches has to read the whole table anyway. */
+static bool is_unindexed(const struct sql_store_walk *w)
+{
+    bool is_so = w->spec.where != NULL && !w->table->is_partitioned &&
+                 !dr_sql_has_name(w->spec.where, "select");
+    for (uint32_t i = 0; is_so && i < w->table->index_count; i++) {
+        const struct dr_index *x = &w->table->index[i].shown;
+        is_so = !x->is_partial && !dr_sql_has_name(w->spec.where, x->field[0]);
+    }
+    return is_so;
+}
+
+static enum dr_code count_all(struct sql_store *s, struct facts *f, struct dr_collection *c,
+                              struct dr_err *err)
+{
+    struct sql_store_query q;
+    bool is_first = false;
+    const char *from = f->walk.table->from;
+    struct dr_chunk *chunk = (struct dr_chunk *)c->chunk;
+    sql_store_query_init_in(&q, s, &f->walk);
+    if (is_unindexed(&f->walk)) {
+        dr_str_add(&q.text, "SELECT count(*), count(CASE WHEN TRUE");
+        sql_store_add_selection(&q, &f->walk, &is_first);
+        dr_str_addf(&q.text, " THEN 1 END) FROM %s", from);
+    } else {
+        dr_str_addf(&q.text, "SELECT (SELECT count(*) FROM %s), count(*) FROM %s WHERE TRUE", from,
+                    from);
+        sql_store_add_selection(&q, &f->walk, &is_first);
+    }
+    enum dr_code rc = sql_store_query_rows(s, &q, take_counts, c, err);
+    sql_store_query_fini(&q);
+    if (rc == DR_UNREACHABLE || rc == DR_BUSY) { /* the count timed out */
+        /* A row that was added during the count is no sign that the selection spares any. */
+        struct sql_store_walk chosen = f->walk;
+        chosen.spec.last.parts = f->has_own_last ? chosen.spec.last.parts : 0;
+        sql_store_warn(&f->warning,
+                       "the rows could not be counted in time; numbers are estimates. The "
+                       "final verification counts too, so raise read_timeout in the URL");
+        dr_err_clear(err);
+        sql_store_probe_selected(s, &chosen, c);
+        c->rows_matched = f->explained.estimate < 0 ? 0 : (uint64_t)f->explained.estimate;
+        return DR_OK;
+    }
+    if (rc == DR_OK) {
+        rc = sql_store_count_held(s, &f->walk, &c->rows_held, err);
+    }
+    chunk->rows = c->rows_matched;
+    chunk->is_rows_known = rc == DR_OK;
+    return rc;
+}
+
+/* Of the indexes that narrow the expression, the one that reads the fewest rows; NULL: none does.
+ * Estimates only rank them. After a large purge they still count the deleted rows, so they must not
+ * rule an index out. */
+static enum dr_code find_serving(struct sql_store *s, const struct sql_store_walk *w,
+                                 bool is_key_given, const struct sql_store_index **out,
+                                 struct dr_err *err)
+{
+    int64_t least = INT64_MAX;
+    *out = NULL;
+    for (uint32_t i = 0; i < w->table->index_count; i++) {
+        const struct sql_store_index *x = &w->table->index[i];
+        struct sql_store_explained tried;
+        if (x->shown.is_partial || !dr_sql_has_name(w->spec.where, x->shown.field[0]) ||
+            (x != w->index &&
+             (is_key_given || x->shown.field_count + w->table->key_count > DR_KEY_PARTS_MAX))) {
+            continue;
+        }
+        enum dr_code rc = sql_store_try_index(s, w, x, &tried, err);
+        if (rc != DR_OK) {
+            return rc;
+        }
+        if (tried.is_narrowed && (tried.cost < least || (tried.cost == least && x == w->index))) {
+            least = tried.cost;
+            *out = x;
+        }
+    }
+    return DR_OK;
+}
+
+/* Leaves the table's key for another index. The key's end still keeps later rows out. */
+static enum dr_code change_index(struct sql_store *s, struct facts *f,
+                                 const struct sql_store_index *x, struct dr_err *err)
+{
+    if (json_object_set_new(f->moment, "last_row", list_values(&f->last)) != 0) {
+        return dr_fail_nomem(err);
+    }
+    f->walk.spec.last_row = f->walk.spec.last;
+    f->walk.spec.last.parts = 0;
+    f->first.count = 0;
+    f->last.count = 0;
+    f->walk.spec.key_count = x->shown.field_count;
+    for (uint32_t i = 0; i < x->shown.field_count; i++) {
+        f->walk.spec.key[i] = x->shown.field[i];
+    }
+    enum dr_code rc = sql_store_walk_by_spec(&f->walk, err); /* as the steps will */
+    if (rc == DR_OK) {
+        rc = read_ends(s, f, err);
+    }
+    return rc == DR_OK ? explain_both(s, f, err) : rc;
+}
+
+/* Keeps the order of the walk, and takes its keys from an index that gives no such order. */
+static enum dr_code try_listing(struct sql_store *s, struct facts *f, struct dr_err *err)
+{
+    const struct sql_store_index *x = NULL;
+    enum dr_code rc = sql_store_find_listing(s, &f->walk, &x, err);
+    if (rc != DR_OK || x == NULL) {
+        return rc;
+    }
+    sql_store_walk_listed(&f->walk, x);
+    f->serves = true;
+    f->is_unique = false;
+    f->explained.uses_index = true;
+    dr_copy_text(f->explained.plan, sizeof f->explained.plan, "one query lists the rows");
+    return json_object_set_new(f->moment, "listed_index", json_string(x->shown.name)) == 0
+               ? DR_OK
+               : dr_fail_nomem(err);
+}
+
+/* PostgreSQL guesses that few rows match an expression it has no statistics for, and would read and
+ * sort the whole table for every batch. Along the key it reads the table once. */
+static enum dr_code forbid_sorting(struct sql_store *s, struct facts *f, uint64_t rows_matched,
+                                   struct dr_err *err)
+{
+    bool is_sort_cheap = f->serves && rows_matched <= DR_SQL_SORTED_ROWS_MAX;
+    if (!s->is_pg || f->moment == NULL || f->walk.index == NULL || !f->walk.index->is_strict ||
+        f->explained.uses_index || is_sort_cheap) {
+        return DR_OK;
+    }
+    f->walk.spec.must_not_sort = true;
+    if (json_object_set_new(f->moment, "must_not_sort", json_true()) != 0) {
+        return dr_fail_nomem(err);
+    }
+    return explain_both(s, f, err);
+}
+
+/* The table's key is the fastest way while many rows match; otherwise look for an index. */
+static enum dr_code survey_walk(struct sql_store *s, struct facts *f, struct dr_arena *a,
+                                struct dr_collection *c, struct dr_err *err)
+{
+    struct sql_store_walk *w = &f->walk;
+    const struct sql_store_index *serving = NULL;
+    f->has_own_last = w->spec.last.parts > 0;
+    bool is_key_given = w->spec.key_count > 0 || f->has_own_last;
+    enum dr_code rc =
+        w->spec.written == NULL ? DR_OK : sql_store_fix_moment(s, w, a, &f->moment, err);
+    w->spec.listed_index = NULL; /* of an earlier plan */
+    if (rc == DR_OK) {
+        rc = sql_store_walk_by_spec(w, err);
+    }
+    if (rc == DR_OK && w->spec.written != NULL && strcmp(w->spec.written, DR_PURGE_NO_ROW) == 0) {
+        f->explained =
+            (struct sql_store_explained){.plan = "no row is selected", .uses_index = true};
+        return count_all(s, f, c, err);
+    }
+    if (rc == DR_OK) {
+        rc = read_ends(s, f, err);
+    }
+    if (rc == DR_OK) {
+        rc = explain_both(s, f, err);
+    }
+    if (rc == DR_OK) {
+        rc = count_all(s, f, c, err);
+    }
+    bool is_key_best =
+        !is_key_given && f->explained.uses_index && dr_sql_is_many(c->rows_matched, c->rows_total);
+    if (rc == DR_OK && f->moment != NULL && w->index != NULL && !is_key_best) {
+        rc = find_serving(s, w, is_key_given, &serving, err);
+    }
+    if (rc == DR_OK && serving != NULL && serving != w->index) {
+        rc = change_index(s, f, serving, err);
+    }
+    f->serves = serving != NULL;
+    bool may_list = !is_key_given || w->is_listed || f->explained.has_other_index;
+    if (rc == DR_OK && f->moment != NULL && !is_key_best && !f->serves && may_list) {
+        rc = try_listing(s, f, err);
+    }
+    if (rc == DR_OK) {
+        rc = forbid_sorting(s, f, c->rows_matched, err);
+    }
+    if (rc == DR_OK && !f->explained.uses_index && !f->serves) {
+        sql_store_warn(&f->warning,
+                       "the statement does not follow an index: each batch would read or "
+                       "sort the whole table");
+    }
+    return rc;
+}
+
+static void hint_at_quotes(enum dr_code rc, const char *where, struct dr_err *err)
+{
+    if (rc == DR_NOT_FOUND && where != NULL && strchr(where, '"') != NULL) {
+        dr_wrap(err, "where: double quotes enclose names; write strings in single quotes");
+    }
+}
+
+/* A plan only warns of the brakes, so the parts of an operation share one reading. */
+static enum dr_code recall_vitals(struct sql_store *s, struct sql_store_vitals *out,
+                                  struct dr_err *err)
+{
+    json_t *notes = dr_sqldb_catalog_notes(s->db);
+    const json_t *note = json_object_get(notes, "vitals");
+    if (note != NULL) {
+        memcpy(out, json_string_value(json_array_get(note, 0)), sizeof *out);
+        s->blind |= (unsigned)json_integer_value(json_array_get(note, 1));
+        return DR_OK;
+    }
+    const enum dr_code rc = sql_store_read_vitals(s, out, err);
+    if (rc == DR_OK && notes != NULL) {
+        (void)json_object_set_new(notes, "vitals",
+                                  json_pack("[o, i]",
+                                            json_stringn_nocheck((const char *)out, sizeof *out),
+                                            (int)s->blind));
+    }
+    return rc;
+}
+
+static void warn_of_brake(const struct sql_store *s, const struct sql_store_vitals *vitals,
+                          struct dr_str *warning)
+{
+    struct dr_health health;
+    sql_store_judge(vitals, s, &health);
+    if (!health.is_ok) {
+        sql_store_warn(warning, "it will have to wait: ");
+        dr_str_add(warning, health.reason);
+    }
+}
+
+static enum dr_code gather(struct sql_store *s, const char *text, struct facts *f,
+                           struct dr_survey *survey, struct dr_err *err)
+{
+    struct dr_arena *a = survey->arena;
+    struct dr_purge_spec spec;
+    struct sql_store_vitals vitals;
+    struct dr_range r = {.node = "main", .access = DR_BY_SCAN, .spec = text};
+    struct dr_collection *c = dr_arena_alloc(a, sizeof *c);
+    enum dr_code rc =
+        c == NULL ? dr_fail_nomem(err)
+                  : dr_purge_spec_parse(text, s->info->schema, s->info->dialect, a, &spec, err);
+    if (rc == DR_OK && spec.collection == NULL) {
+        rc = dr_fail(err, DR_INPUT, "the request names no table");
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    *c = (struct dr_collection){0};
+    r.collection = spec.collection;
+    survey->collection = c;
+    survey->collection_count = 1;
+    sql_store_table_forget(s, r.collection);
+    rc = sql_store_walk_plan(s, &r, a, &f->walk, err);
+    if (rc == DR_OK) {
+        rc = recall_vitals(s, &vitals, err);
+    }
+    if (rc == DR_OK) {
+        rc = sql_store_describe(s, f->walk.table, spec.drops_table, a, c, &f->warning, err);
+    }
+    survey->database = rc == DR_OK ? dr_arena_strdup(a, f->walk.table->schema) : NULL;
+    if (rc == DR_OK && survey->database == NULL) {
+        rc = dr_fail_nomem(err);
+    }
+    f->first.arena = a;
+    f->last.arena = a;
+    if (rc == DR_OK) {
+        rc = survey_walk(s, f, a, c, err);
+        hint_at_quotes(rc, spec.written, err);
+    }
+    if (rc == DR_OK) {
+        rc = sql_store_survey_relatives(s, &f->walk, c, err);
+    }
+    if (rc == DR_OK && !f->walk.may_cascade) {
+        rc = sql_store_survey_references(s, &f->walk, c, &f->references, &f->warning, err);
+    }
+    if (rc == DR_OK && f->references != NULL && f->walk.is_tree && f->walk.spec.where != NULL) {
+        rc = survey_tree(s, &f->walk, f->references, c, err);
+    }
+    if (rc == DR_OK) {
+        warn_of_brake(s, &vitals, &f->warning);
+    }
+    if (rc == DR_OK && f->walk.spec.drops_partitions && f->walk.spec.where != NULL) {
+        rc = sql_store_survey_partitions(s, &f->walk, &f->whole_partitions, err);
+    } else if (rc == DR_OK && f->walk.table->is_partitioned) {
+        rc = read_partitions(s, f->walk.table, f->partitions, err);
+        if (rc == DR_OK && f->walk.spec.where != NULL && c->sight == DR_SEES_ALL) {
+            rc = add_partition_advice(s, &f->walk, f->partitions, &f->advice, err);
+        }
+    }
+    if (rc == DR_OK && dr_collection_selected(c) == DR_EXTENT_ALL && f->advice.len == 0 &&
+        c->sight == DR_SEES_ALL) {
+        dr_str_add(&f->advice,
+                   "the condition selects every row: if that is intended, TRUNCATE or DROP "
+                   "is one step instead of many, without undo");
+    }
+    sql_store_add_blind(s, &f->warning);
+    if (rc == DR_OK && f->warning.len > 0) {
+        c->warning = dr_arena_strdup(a, dr_str_text(&f->warning));
+        rc = c->warning == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    return rc;
+}
+
+static enum dr_code add_extra(const struct sql_store *s, const struct facts *f,
+                              struct dr_survey *survey, struct dr_err *err)
+{
+    json_t *extra = make_extra(s, f, &survey->collection[0]);
+    char *text = extra == NULL ? NULL : dr_json_text(extra);
+    survey->extra = text == NULL ? NULL : dr_arena_strdup(survey->arena, text);
+    dr_free(text);
+    json_decref(extra);
+    return survey->extra == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+enum dr_code sql_store_survey_spec(void *impl, const char *spec, struct dr_survey *survey,
+                                   struct dr_err *err)
+{
+    struct sql_store *s = impl;
+    struct facts f = {.partitions = json_array()};
+    static const char *const main_node = "main";
+    dr_str_init(&f.advice);
+    dr_str_init(&f.warning);
+    survey->node = dr_arena_memdup(survey->arena, &main_node, sizeof(const char *));
+    survey->node_count = 1;
+    enum dr_code rc = survey->node == NULL || f.partitions == NULL
+                          ? dr_fail_nomem(err)
+                          : gather(s, spec, &f, survey, err);
+    if (rc == DR_OK && (f.advice.is_short || f.warning.is_short)) {
+        rc = dr_fail_nomem(err);
+    }
+    if (rc == DR_OK) {
+        rc = add_extra(s, &f, survey, err);
+    }
+    dr_str_fini(&f.advice);
+    dr_str_fini(&f.warning);
+    json_decref(f.partitions);
+    json_decref(f.whole_partitions);
+    json_decref(f.moment);
+    json_decref(f.references);
+    return rc;
+}

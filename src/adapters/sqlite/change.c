@@ -1,0 +1,570 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Erases and probes batches, each in one transaction.
+ *
+ * Only unchanged rows are erased. If the file's mark shows no commit since the batch was read, rows
+ * are deleted by identity alone. Otherwise each is read again and compared first. */
+#include <assert.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "adapters/sqlite/sqlite_private.h"
+#include "base/fault.h"
+
+enum { CHANGE_BLOCK_BYTES = 16 * 1024, RUN_ROWS_MIN = 4 };
+
+struct change {
+    struct sqlite_store *store;
+    struct sqlite_node *node;
+    const struct dr_range *range;
+    const struct dr_batch *batch;
+    struct dr_tally *tally;
+    const struct sqlite_open_table *table;
+    struct dr_arena *arena;     /* for the whole call */
+    struct dr_arena *row_arena; /* reset for each row */
+    struct sqlite_walk walk;    /* only planned when an item has no value */
+    struct dr_value *id;
+    struct dr_value *value;
+    struct dr_value *row;
+    struct dr_str text;     /* the row as it is now */
+    struct dr_str archived; /* the row as it was read, without its twins */
+};
+
+static enum dr_code init_change(struct change *c, void *impl, const struct dr_range *r,
+                                const struct dr_batch *batch, struct dr_tally *tally,
+                                struct dr_err *err)
+{
+    *c = (struct change){.store = impl, .range = r, .batch = batch, .tally = tally};
+    dr_str_init(&c->text);
+    c->arena = dr_arena_create(CHANGE_BLOCK_BYTES);
+    c->row_arena = dr_arena_create(CHANGE_BLOCK_BYTES);
+    return c->arena == NULL || c->row_arena == NULL
+               ? dr_fail_nomem(err)
+               : sqlite_node_find(impl, r->node, &c->node, err);
+}
+
+static void fini_change(struct change *c)
+{
+    dr_arena_destroy(c->arena);
+    dr_arena_destroy(c->row_arena);
+    dr_str_fini(&c->text);
+    dr_str_fini(&c->archived);
+}
+
+/* Loads the table's description and allocates buffers. Needs an open transaction. */
+static enum dr_code load_change(struct change *c, struct dr_err *err)
+{
+    const char *name = NULL;
+    enum dr_code rc = sqlite_table_name(c->store, c->range->collection, &name, err);
+    if (rc == DR_OK) {
+        rc = sqlite_table_usable(c->node, name, &c->table, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    const struct sqlite_open_table *t = c->table;
+    c->id = dr_arena_alloc(c->arena, t->id_count * sizeof *c->id);
+    c->value = dr_arena_alloc(c->arena, t->column_count * sizeof *c->value);
+    c->row = dr_arena_alloc(c->arena, (t->column_count + 2) * sizeof *c->row);
+    return c->id == NULL || c->value == NULL || c->row == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+static enum dr_code refuse_triggers(const struct change *c, struct dr_err *err)
+{
+    return c->range->mask != NULL
+               ? DR_OK
+               : dr_sql_guard_delete(c->table->described, c->range->allows_triggers, true, err);
+}
+
+/* Without values to compare, each row is checked against the selection again. The walk's index may
+ * be gone by now and is not needed: a walk by index has no bounds. */
+static enum dr_code plan_selection(struct change *c, struct dr_err *err)
+{
+    bool is_needed = false;
+    for (uint64_t i = 0; i < c->batch->count && !is_needed; i++) {
+        is_needed = c->batch->item[i].value == NULL;
+    }
+    struct dr_range r = *c->range;
+    r.access = r.access == DR_BY_INDEX ? DR_BY_SCAN : r.access;
+    return is_needed ? sqlite_walk_plan(c->store, c->node, c->table, &r, c->arena, &c->walk, err)
+                     : DR_OK;
+}
+
+enum row_state { ROW_ABSENT, ROW_SAME, ROW_CHANGED };
+
+/* Compares c->text with the item's value, which may go on with a count of twins. */
+static bool is_same_row(struct change *c, const struct dr_item *item)
+{
+    const uint32_t count = c->table->archived_count + 1;
+    uint32_t found = 0;
+    if (c->text.len == item->value_len) {
+        return memcmp(c->text.data, item->value, item->value_len) == 0;
+    }
+    if (!sqlite_has_hidden_rowid(c->table) || c->batch->schema == NULL ||
+        c->table->schema_text == NULL || /* A masked batch has further members. */
+        strncmp(c->batch->schema, c->table->schema_text, strlen(c->table->schema_text) - 1) != 0 ||
+        dr_values_decode(item->value, item->value_len, c->row, count + 1, &found, NULL) != DR_OK ||
+        found != count + 1) {
+        return false;
+    }
+    dr_str_clear(&c->archived);
+    dr_values_encode(c->row, count, &c->archived);
+    return c->archived.len == c->text.len &&
+           memcmp(c->archived.data, c->text.data, c->text.len) == 0;
+}
+
+/* Compare the row that has the item's identity (in c->id) with what was read. */
+static enum dr_code look_at_row(struct change *c, const struct dr_item *item,
+                                enum row_state *state_out, struct dr_err *err)
+{
+    bool is_found = false;
+    dr_arena_reset(c->row_arena);
+    enum dr_code rc =
+        sqlite_row_fetch(c->node, c->table, c->id, c->row_arena, c->value, &is_found, err);
+    if (rc != DR_OK || !is_found) {
+        *state_out = ROW_ABSENT;
+        return rc;
+    }
+    if (item->value == NULL) {
+        bool is_selected = sqlite_row_selected(&c->walk, c->range, c->value);
+        if (is_selected && (c->walk.where != NULL || c->table->legal.held != NULL)) {
+            rc = sqlite_where_matches(c->node, &c->walk, c->id, &is_selected, err);
+        }
+        *state_out = is_selected ? ROW_SAME : ROW_CHANGED;
+        return rc;
+    }
+    dr_str_clear(&c->text);
+    sqlite_row_encode(c->table, c->id, c->value, c->row, &c->text);
+    if (c->text.is_short) {
+        return dr_fail_nomem(err);
+    }
+    *state_out = is_same_row(c, item) ? ROW_SAME : ROW_CHANGED;
+    return c->archived.is_short ? dr_fail_nomem(err) : DR_OK;
+}
+
+/* ---- erase ---- */
+
+static enum dr_code delete_one(struct change *c, sqlite3_stmt *st, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (uint32_t i = 0; rc == DR_OK && i < c->table->id_count; i++) {
+        rc = sqlite_bind(c->node, st, (int)i + 1, &c->id[i], err);
+    }
+    bool is_row = false;
+    if (rc == DR_OK) {
+        rc = dr_sql_step(&c->node->sql, st, &is_row, err);
+    }
+    (void)sqlite3_reset(st);
+    if (rc == DR_OK) {
+        bool is_gone = sqlite3_changes(c->node->sql.db) > 0;
+        if (!is_gone && dr_sql_table_fires(c->table->described, DR_SQL_ON_DELETE)) {
+            return dr_fail(
+                err, DR_REFUSED,
+                "%s: a trigger kept a row from being deleted, so the batch was rolled back",
+                c->table->name);
+        }
+        c->tally->erased += is_gone;
+        c->tally->absent += !is_gone;
+    }
+    return rc;
+}
+
+static enum dr_code prepare_delete(struct change *c, sqlite3_stmt **out, struct dr_err *err)
+{
+    struct sqlite_query q;
+    sqlite_query_init(&q);
+    dr_str_addf(&q.text, "DELETE FROM %s", c->table->quoted);
+    for (uint32_t i = 0; i < c->table->id_count; i++) {
+        dr_str_addf(&q.text, "%s%s = ?", i == 0 ? " WHERE " : " AND ", c->table->id[i].sql);
+    }
+    enum dr_code rc = sqlite_query_start(c->node, &q, out, err);
+    sqlite_query_fini(&q);
+    return rc;
+}
+
+/* Finds the items that are not referenced. *out stays NULL if no foreign key has to be checked. */
+static enum dr_code find_unreferenced(struct change *c, bool **out, struct dr_err *err)
+{
+    enum { VALUES_MAX = 10000 };
+    struct dr_purge_spec spec;
+    enum dr_code rc = sqlite_spec_parse(c->range->spec, c->arena, &spec, err);
+    struct sqlite_walk w = {.table = c->table, .where = spec.where};
+    if (rc == DR_OK) {
+        rc = sqlite_plan_references(&w, c->range->filter != NULL, c->arena, err);
+    }
+    if (rc != DR_OK || w.references.none == NULL) {
+        return rc;
+    }
+    uint64_t each = VALUES_MAX / c->table->id_count;
+    struct dr_value *id = dr_arena_alloc(c->arena, VALUES_MAX * sizeof *id);
+    *out = dr_arena_alloc(c->arena, c->batch->count * sizeof **out);
+    if (id == NULL || *out == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
+        uint64_t at = i % each;
+        rc = sqlite_key_decode(c->table, &c->batch->item[i], &id[at * c->table->id_count], err);
+        if (rc == DR_OK && (at + 1 == each || i + 1 == c->batch->count)) {
+            rc = sqlite_find_unreferenced(c->node, &w, id, at + 1, *out + (i - at), err);
+        }
+    }
+    return rc;
+}
+
+static enum dr_code erase_carefully(struct change *c, struct dr_err *err)
+{
+    sqlite3_stmt *st = NULL;
+    bool *is_free = NULL;
+    enum dr_code rc = plan_selection(c, err);
+    const bool is_mask = c->range->mask != NULL;
+    if (rc == DR_OK && !is_mask) {
+        rc = find_unreferenced(c, &is_free, err);
+    }
+    if (rc == DR_OK && !is_mask) {
+        rc = prepare_delete(c, &st, err);
+    }
+    for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
+        const struct dr_item *item = &c->batch->item[i];
+        enum row_state state = ROW_ABSENT;
+        rc = sqlite_key_decode(c->table, item, c->id, err);
+        if (rc == DR_OK) {
+            rc = look_at_row(c, item, &state, err);
+        }
+        if (rc != DR_OK) {
+            break;
+        }
+        if (state == ROW_SAME && is_free != NULL && !is_free[i]) {
+            state = ROW_CHANGED;
+        }
+        c->batch->item[i].has_stayed = state != ROW_SAME;
+        switch (state) {
+        case ROW_ABSENT:
+            c->tally->absent++;
+            break;
+        case ROW_CHANGED:
+            c->tally->changed++;
+            break;
+        case ROW_SAME:
+            c->tally->erased += is_mask;
+            rc = is_mask ? DR_OK : delete_one(c, st, err);
+            break;
+        }
+    }
+    sqlite_done(st);
+    return rc == DR_OK && is_mask ? sqlite_mask_rows(c->store, c->node, c->range, c->batch, err)
+                                  : rc;
+}
+
+static int order_rowids(const void *a, const void *b)
+{
+    int64_t x = *(const int64_t *)a;
+    int64_t y = *(const int64_t *)b;
+    return x < y ? -1 : x > y;
+}
+
+/* Sorts the batch's rowids, since neighbours share pages. *is_unique_out: there are no
+ * duplicates. */
+static enum dr_code read_rowids(struct change *c, int64_t **out, bool *is_unique_out,
+                                struct dr_err *err)
+{
+    uint64_t count = c->batch->count;
+    int64_t *rowid = dr_arena_alloc(c->arena, count * sizeof *rowid);
+    bool is_sorted = true;
+    *out = rowid;
+    *is_unique_out = true;
+    if (rowid == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (uint64_t i = 0; i < count; i++) {
+        enum dr_code rc = sqlite_key_decode(c->table, &c->batch->item[i], c->id, err);
+        if (rc != DR_OK) {
+            return rc;
+        }
+        rowid[i] = c->id[0].i;
+        is_sorted = is_sorted && (i == 0 || rowid[i - 1] < rowid[i]);
+    }
+    if (!is_sorted) {
+        qsort(rowid, count, sizeof *rowid, order_rowids);
+    }
+    for (uint64_t i = 1; i < count; i++) {
+        *is_unique_out = *is_unique_out && rowid[i - 1] != rowid[i];
+    }
+    return DR_OK;
+}
+
+static enum dr_code prepare_between(struct change *c, const char *head, const char *tail,
+                                    sqlite3_stmt **out, struct dr_err *err)
+{
+    struct sqlite_query q;
+    sqlite_query_init(&q);
+    dr_str_addf(&q.text, "%s %s WHERE %s BETWEEN ? AND ?%s", head, c->table->quoted,
+                c->table->rowid, tail);
+    enum dr_code rc = sqlite_query_start(c->node, &q, out, err);
+    sqlite_query_fini(&q);
+    return rc;
+}
+
+/* Are the rows of [first, last] exactly as many as the batch has? Reads at most one more. */
+static enum dr_code is_whole_interval(struct change *c, int64_t first, int64_t last, bool *out,
+                                      struct dr_err *err)
+{
+    sqlite3_stmt *st = NULL;
+    bool is_row = false;
+    *out = false;
+    enum dr_code rc =
+        prepare_between(c, "SELECT count(*) FROM (SELECT 1 FROM", " LIMIT ?)", &st, err);
+    if (rc == DR_OK) {
+        (void)sqlite3_bind_int64(st, 1, first);
+        (void)sqlite3_bind_int64(st, 2, last);
+        (void)sqlite3_bind_int64(st, 3, (int64_t)c->batch->count + 1);
+        rc = dr_sql_step(&c->node->sql, st, &is_row, err);
+    }
+    if (rc == DR_OK && is_row) {
+        *out = (uint64_t)sqlite3_column_int64(st, 0) == c->batch->count;
+    }
+    sqlite_done(st);
+    return rc;
+}
+
+static enum dr_code delete_run(struct change *c, sqlite3_stmt *st, int64_t first, int64_t last,
+                               uint64_t rows, struct dr_err *err)
+{
+    bool is_row = false;
+    (void)sqlite3_bind_int64(st, 1, first);
+    (void)sqlite3_bind_int64(st, 2, last);
+    enum dr_code rc = dr_sql_step(&c->node->sql, st, &is_row, err);
+    (void)sqlite3_reset(st);
+    if (rc == DR_OK) {
+        uint64_t gone = (uint64_t)sqlite3_changes(c->node->sql.db);
+        assert(gone <= rows);
+        c->tally->erased += gone;
+        c->tally->absent += rows - gone;
+    }
+    return rc;
+}
+
+/* Rows of a rowid table in an unchanged file. A run of consecutive rowids holds nothing but items
+ * of the batch, so one statement takes it; an interval with gaps does too when it has as many rows
+ * as the batch. That is a good deal faster than deleting row by row. */
+static enum dr_code erase_rowids(struct change *c, struct dr_err *err)
+{
+    int64_t *rowid = NULL;
+    bool is_unique = false;
+    bool is_whole = false;
+    uint64_t count = c->batch->count;
+    sqlite3_stmt *one = NULL;
+    sqlite3_stmt *run = NULL;
+    enum dr_code rc = read_rowids(c, &rowid, &is_unique, err);
+    if (rc == DR_OK && !is_unique) {
+        return erase_carefully(c, err); /* which tells the items apart */
+    }
+    if (rc == DR_OK) {
+        rc = is_whole_interval(c, rowid[0], rowid[count - 1], &is_whole, err);
+    }
+    if (rc == DR_OK) {
+        rc = prepare_between(c, "DELETE FROM", "", &run, err);
+    }
+    if (rc == DR_OK) {
+        rc = prepare_delete(c, &one, err);
+    }
+    for (uint64_t i = 0; rc == DR_OK && i < count;) {
+        uint64_t upto = i + 1;
+        while (upto < count &&
+               (is_whole || (rowid[upto - 1] != INT64_MAX && rowid[upto] == rowid[upto - 1] + 1))) {
+            upto++;
+        }
+        if (upto - i >= RUN_ROWS_MIN) {
+            rc = delete_run(c, run, rowid[i], rowid[upto - 1], upto - i, err);
+            i = upto;
+        } else {
+            c->id[0] = (struct dr_value){.type = DR_V_INT, .i = rowid[i]};
+            rc = delete_one(c, one, err);
+            i++;
+        }
+    }
+    sqlite_done(one);
+    sqlite_done(run);
+    return rc;
+}
+
+static enum dr_code erase_unchanged(struct change *c, struct dr_err *err)
+{
+    if (c->range->mask != NULL) {
+        c->tally->erased = c->batch->count;
+        return sqlite_mask_rows(c->store, c->node, c->range, c->batch, err);
+    }
+    if (dr_sql_table_fires(c->table->described, DR_SQL_ON_DELETE)) {
+        return erase_carefully(c, err); /* a trigger may change the rows that follow */
+    }
+    if (!c->table->is_without_rowid) {
+        return erase_rowids(c, err);
+    }
+    sqlite3_stmt *st = NULL;
+    enum dr_code rc = prepare_delete(c, &st, err);
+    for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
+        const uint64_t erased = c->tally->erased;
+        rc = sqlite_key_decode(c->table, &c->batch->item[i], c->id, err);
+        if (rc == DR_OK) {
+            rc = delete_one(c, st, err);
+        }
+        c->batch->item[i].has_stayed = c->tally->erased == erased;
+    }
+    sqlite_done(st);
+    return rc;
+}
+
+static enum dr_code check_epoch(const struct change *c, struct dr_err *err)
+{
+    uint64_t epoch = 0;
+    enum dr_code rc = sqlite_epoch(c->store, c->range->collection, &epoch, err);
+    if (rc == DR_OK && epoch != c->range->epoch) {
+        return dr_fail(err, DR_STALE,
+                       "%s: its layout has epoch %" PRIu64 " now, the plan was made for %" PRIu64
+                       "; nothing was erased",
+                       c->range->collection, epoch, c->range->epoch);
+    }
+    return rc;
+}
+
+/* Inside the transaction. */
+static enum dr_code run_erase(struct change *c, struct dr_err *err)
+{
+    uint64_t mark = 0;
+    enum dr_code rc = dr_fault_pass("store.sqlite.erase.begun", err);
+    if (rc == DR_OK) {
+        rc = check_epoch(c, err);
+    }
+    if (rc == DR_OK) {
+        rc = load_change(c, err);
+    }
+    if (rc == DR_OK) {
+        rc = refuse_triggers(c, err);
+    }
+    if (rc == DR_OK) {
+        rc = sqlite_begin_watch(c->node, c->table, c->range->mask != NULL, err);
+    }
+    if (rc == DR_OK) {
+        rc = sqlite_node_mark(c->node, c->table->name, &mark, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    c->node->writes++;
+    bool is_unchanged = c->batch->read_mark != 0 && c->batch->read_mark == mark;
+    rc = is_unchanged ? erase_unchanged(c, err) : erase_carefully(c, err);
+    if (rc == DR_OK) {
+        rc = dr_sqldb_watch(c->node->db, true, err);
+    }
+    if (rc == DR_OK && c->range->before_partial_commit != NULL) {
+        rc = c->range->before_partial_commit(c->range->arg, err);
+    }
+    if (rc == DR_OK && c->range->before_commit != NULL) {
+        rc = c->range->before_commit(c->range->arg, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_fault_pass("store.sqlite.erase.deleted", err);
+    }
+    return rc;
+}
+
+/* Commits if `rc` is DR_OK, and rolls back otherwise. */
+static enum dr_code end_change(struct change *c, enum dr_code rc, DR_UNUSED const char *committed,
+                               struct dr_err *err)
+{
+    if (rc == DR_OK) {
+        rc = sqlite_commit(c->node, err);
+        if (rc == DR_OK && dr_fault_pass(committed, err) != DR_OK) {
+            rc = dr_fail(err, DR_UNKNOWN, "node %s: the answer to the commit was lost",
+                         c->node->name);
+        }
+    } else {
+        dr_sql_rollback(&c->node->sql);
+    }
+    if (rc != DR_OK) {
+        *c->tally = (struct dr_tally){0};
+    }
+    return rc;
+}
+
+enum dr_code sqlite_erase(void *impl, const struct dr_range *r, const struct dr_batch *batch,
+                          struct dr_tally *tally, struct dr_err *err)
+{
+    struct change c;
+    *tally = (struct dr_tally){0};
+    enum dr_code rc = init_change(&c, impl, r, batch, tally, err);
+    tally->changed = rc == DR_OK && r->may_commit != NULL ? batch->count : 0;
+    if (rc != DR_OK || tally->changed == batch->count) {
+        goto out;
+    }
+    rc = sqlite_begin_write(c.node, err);
+    if (rc == DR_OK) {
+        rc = run_erase(&c, err);
+        dr_sqldb_set_watch(c.node->db, NULL, NULL);
+        rc = end_change(&c, rc, "store.sqlite.erase.committed", err);
+    }
+out:
+    fini_change(&c);
+    return rc;
+}
+
+enum dr_code sqlite_delete_for_rehearsal(struct sqlite_store *s, const struct dr_range *r,
+                                         const struct dr_batch *batch, struct dr_err *err)
+{
+    struct change c;
+    struct dr_tally unused = {0};
+    enum dr_code rc = init_change(&c, s, r, batch, &unused, err);
+    if (rc == DR_OK) {
+        rc = load_change(&c, err);
+    }
+    if (rc == DR_OK) {
+        rc = refuse_triggers(&c, err);
+    }
+    if (rc == DR_OK) {
+        rc = erase_carefully(&c, err);
+    }
+    fini_change(&c);
+    return rc;
+}
+
+/* ---- probe ---- */
+
+static enum dr_code run_probe(struct change *c, struct dr_err *err)
+{
+    enum dr_code rc = load_change(c, err);
+    if (rc == DR_OK) {
+        rc = plan_selection(c, err);
+    }
+    for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
+        enum row_state state = ROW_ABSENT;
+        rc = sqlite_key_decode(c->table, &c->batch->item[i], c->id, err);
+        if (rc == DR_OK) {
+            rc = look_at_row(c, &c->batch->item[i], &state, err);
+        }
+        if (rc == DR_OK) {
+            c->batch->item[i].has_stayed = state != ROW_ABSENT;
+            c->tally->same += state == ROW_SAME;
+            c->tally->changed += state == ROW_CHANGED;
+            c->tally->absent += state == ROW_ABSENT;
+        }
+    }
+    return rc;
+}
+
+enum dr_code sqlite_probe(void *impl, const struct dr_range *r, const struct dr_batch *batch,
+                          struct dr_tally *tally, struct dr_err *err)
+{
+    struct change c;
+    *tally = (struct dr_tally){0};
+    enum dr_code rc = init_change(&c, impl, r, batch, tally, err);
+    if (rc == DR_OK) {
+        rc = sqlite_begin_read(c.node, err);
+    }
+    if (rc == DR_OK) {
+        bool has_values = batch->count > 0 && batch->item[0].value != NULL;
+        rc =
+            has_values ? sqlite_probe_rows(impl, c.node, r, batch, tally, err) : run_probe(&c, err);
+        sqlite_end_read(c.node);
+    }
+    fini_change(&c);
+    return rc;
+}

@@ -1,0 +1,195 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements the driver of sql/db/sqldb.h on a node. One thread at a time. */
+#include <string.h>
+
+#include "adapters/sqlite/sqlite_private.h"
+
+enum { CACHED_SQL_BYTES_MAX = 8192 };
+
+static struct dr_sqldb_info describe_node(const struct sqlite_node *n)
+{
+    return (struct dr_sqldb_info){.dialect = DR_SQL_SQLITE,
+                                  .version = (uint32_t)sqlite3_libversion_number(),
+                                  .database = "main",
+                                  .schema = "main",
+                                  .is_read_only = sqlite3_db_readonly(n->sql.db, "main") == 1};
+}
+
+static enum dr_code open_node(const char *path, void **impl, struct dr_sqldb_info *info,
+                              struct dr_err *err)
+{
+    struct sqlite_node *n = sqlite_node_create("main", path);
+    enum dr_code rc = n == NULL ? dr_fail_nomem(err) : sqlite_node_connect(n, err);
+    if (rc != DR_OK) {
+        sqlite_node_destroy(n);
+        return rc;
+    }
+    *info = describe_node(n);
+    *impl = n;
+    return DR_OK;
+}
+
+static void close_node(void *impl)
+{
+    sqlite_node_destroy(impl);
+}
+
+static enum dr_refusal_kind refusal_of(int code)
+{
+    switch (code) {
+    case SQLITE_CONSTRAINT_PRIMARYKEY:
+    case SQLITE_CONSTRAINT_UNIQUE:
+    case SQLITE_CONSTRAINT_ROWID:
+        return DR_REFUSAL_UNIQUE;
+    case SQLITE_CONSTRAINT_FOREIGNKEY:
+        return DR_REFUSAL_PARENT;
+    case SQLITE_CONSTRAINT_CHECK:
+        return DR_REFUSAL_CHECK;
+    case SQLITE_CONSTRAINT_NOTNULL:
+        return DR_REFUSAL_NULL;
+    case SQLITE_CONSTRAINT_TRIGGER:
+        return DR_REFUSAL_TRIGGER;
+    case SQLITE_TOOBIG:
+        return DR_REFUSAL_SIZE;
+    case SQLITE_MISMATCH:
+    case SQLITE_ERROR: /* of a function, such as json() in a check or an index */
+        return DR_REFUSAL_VALUE;
+    default: /* numbers, not an enum */
+        return (code & 0xff) == SQLITE_CONSTRAINT ? DR_REFUSAL_VALUE : DR_REFUSAL_NONE;
+    }
+}
+
+/* Notes why a step failed. A taken key is DR_EXISTS, as on the servers. */
+static enum dr_code note_refusal(struct sqlite_node *n, enum dr_code rc, struct dr_err *err)
+{
+    static const char before[] = "constraint failed: ";
+    const char *name = strstr(sqlite3_errmsg(n->sql.db), before);
+    n->refusal.kind = refusal_of(sqlite3_extended_errcode(n->sql.db));
+    dr_copy_text(n->refusal.name, sizeof n->refusal.name,
+                 name == NULL ? "" : name + strlen(before));
+    if (n->refusal.kind != DR_REFUSAL_UNIQUE) {
+        return rc;
+    }
+    if (err != NULL) {
+        err->code = DR_EXISTS;
+    }
+    return DR_EXISTS;
+}
+
+static enum dr_code read_rows(struct sqlite_node *n, sqlite3_stmt *st, dr_sqldb_row_fn row,
+                              void *arg, struct dr_err *err)
+{
+    struct dr_value *value = NULL;
+    enum dr_code rc = DR_OK;
+    while (rc == DR_OK) {
+        bool has_row = false;
+        rc = dr_sql_step(&n->sql, st, &has_row, err);
+        if (rc != DR_OK) {
+            rc = note_refusal(n, rc, err);
+        }
+        if (!has_row) {
+            break;
+        }
+        int count = row == NULL ? 0 : sqlite3_column_count(st);
+        if (count > 0 && value == NULL &&
+            (value = dr_calloc((size_t)count, sizeof *value)) == NULL) {
+            return dr_fail_nomem(err);
+        }
+        for (int i = 0; rc == DR_OK && i < count; i++) {
+            rc = sqlite_column_value(n, st, i, &value[i], err);
+        }
+        if (rc == DR_OK && row != NULL) {
+            rc = row(arg, value, (uint32_t)count, err);
+        }
+    }
+    dr_free(value);
+    return rc;
+}
+
+static enum dr_code run_statement(struct sqlite_node *n, const char *sql,
+                                  const struct dr_value *param, uint32_t param_count,
+                                  dr_sqldb_row_fn row, void *arg, struct dr_err *err)
+{
+    sqlite3_stmt *st = NULL;
+    bool is_cached = param_count > 0 && strlen(sql) <= CACHED_SQL_BYTES_MAX;
+    enum dr_code rc =
+        is_cached ? sqlite_prepare(n, sql, &st, err) : dr_sql_prepare(&n->sql, sql, &st, err);
+    for (uint32_t i = 0; rc == DR_OK && i < param_count; i++) {
+        rc = sqlite_bind(n, st, (int)i + 1, &param[i], err);
+    }
+    if (rc == DR_OK) {
+        n->writes += !sqlite3_stmt_readonly(st);
+        rc = read_rows(n, st, row, arg, err);
+    }
+    if (is_cached) {
+        sqlite_done(st);
+    } else {
+        (void)sqlite3_finalize(st);
+    }
+    return rc;
+}
+
+static enum dr_code run_on_node(void *impl, const char *sql, const struct dr_value *param,
+                                uint32_t param_count, uint64_t *affected, dr_sqldb_row_fn row,
+                                void *arg, struct dr_err *err)
+{
+    struct sqlite_node *n = impl;
+    *affected = 0;
+    enum dr_code rc = sqlite_node_connect(n, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (strcmp(sql, "START TRANSACTION") == 0) {
+        return sqlite_begin_write(n, err);
+    }
+    if (strcmp(sql, "COMMIT") == 0) {
+        return sqlite_commit(n, err);
+    }
+    if (strcmp(sql, "ROLLBACK") == 0) {
+        dr_sql_rollback(&n->sql);
+        return DR_OK;
+    }
+    rc = run_statement(n, sql, param, param_count, row, arg, err);
+    *affected = rc == DR_OK ? (uint64_t)sqlite3_changes(n->sql.db) : 0;
+    return rc;
+}
+
+static bool is_node_alive(DR_UNUSED void *impl)
+{
+    return true;
+}
+
+static struct dr_sqldb_refusal *last_refusal(void *impl)
+{
+    return &((struct sqlite_node *)impl)->refusal;
+}
+
+static void set_triggers(void *impl, bool is_on)
+{
+    const struct sqlite_node *n = impl;
+    (void)sqlite3_db_config(n->sql.db, SQLITE_DBCONFIG_ENABLE_TRIGGER, (int)is_on, NULL);
+}
+
+const struct dr_sqldb_driver *dr_sqldb_sqlite(void)
+{
+    static const struct dr_sqldb_driver driver = {
+        .open = open_node,
+        .close = close_node,
+        .run = run_on_node,
+        .is_alive = is_node_alive,
+        .refusal = last_refusal,
+        .set_triggers = set_triggers,
+    };
+    return &driver;
+}
+
+enum dr_code sqlite_node_wrap(struct sqlite_node *n, struct dr_sqldb **out, struct dr_err *err)
+{
+    *out = NULL;
+    enum dr_code rc = sqlite_node_connect(n, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    struct dr_sqldb_info info = describe_node(n);
+    return dr_sqldb_wrap(dr_sqldb_sqlite(), n, &info, out, err);
+}

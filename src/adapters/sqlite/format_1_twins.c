@@ -1,0 +1,158 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Format 1 does not say how many identical rows a table had. While the old rowids are still free,
+ * they tell which rows are missing. After VACUUM or new rows, the copies in the frames seen so far
+ * are counted instead, and the table gets that many. */
+#include <string.h>
+#include <xxhash.h>
+
+#include "adapters/sqlite/sqlite_private.h"
+
+/* 32 MiB. A full set starts again: identical rows seldom lie half a million rows apart. */
+enum { SLOTS_MAX = 1 << 20, SLOTS_MIN = 1 << 10 };
+
+struct copies {
+    uint64_t hash;           /* of the values; 0: the slot is free */
+    int64_t lowest, highest; /* rowids; a frame that comes again lies between them */
+    uint32_t count;
+    uint32_t in_batch;
+};
+
+struct sqlite_old_twins {
+    uint64_t range; /* whose frames were seen */
+    size_t used, room;
+    struct copies slot[];
+};
+
+static struct copies *find_slot(struct sqlite_old_twins *t, uint64_t hash)
+{
+    size_t at = (size_t)hash & (t->room - 1);
+    while (t->slot[at].hash != 0 && t->slot[at].hash != hash) {
+        at = (at + 1) & (t->room - 1);
+    }
+    return &t->slot[at];
+}
+
+static enum dr_code make_room(struct sqlite_node *n, const struct dr_range *r, size_t more,
+                              struct dr_err *err)
+{
+    const char *spec = r->spec == NULL ? "" : r->spec;
+    const uint64_t range =
+        XXH3_64bits_withSeed(spec, strlen(spec), XXH3_64bits(r->collection, strlen(r->collection)));
+    struct sqlite_old_twins *old = n->old_twins;
+    const bool is_kept = old != NULL && old->range == range && 2 * (old->used + more) <= SLOTS_MAX;
+    size_t room = SLOTS_MIN;
+    while (room < 2 * (more + (is_kept ? old->used : 0))) {
+        room *= 2;
+    }
+    if (is_kept && room <= old->room) {
+        return DR_OK;
+    }
+    struct sqlite_old_twins *t = dr_calloc(1, sizeof *t + room * sizeof t->slot[0]);
+    if (t == NULL) {
+        return dr_fail_nomem(err);
+    }
+    t->range = range;
+    t->room = room;
+    t->used = is_kept ? old->used : 0;
+    for (size_t i = 0; is_kept && i < old->room; i++) {
+        if (old->slot[i].hash != 0) {
+            *find_slot(t, old->slot[i].hash) = old->slot[i];
+        }
+    }
+    dr_free(old);
+    n->old_twins = t;
+    return DR_OK;
+}
+
+static int64_t rowid_of(const struct dr_sql_batch *b, uint64_t i)
+{
+    return b->row[i].value[b->shape.column_count - 1].i;
+}
+
+/* Sets of[i] to the copies of row i, and counts the rows that no earlier call has had. */
+static enum dr_code count_copies(struct sqlite_old_twins *t, const struct dr_sql_batch *b,
+                                 struct copies **of, struct dr_err *err)
+{
+    struct dr_str text = {0};
+    for (uint64_t i = 0; i < b->batch->count; i++) {
+        if (b->row[i].value == NULL) {
+            of[i] = NULL;
+            continue;
+        }
+        dr_str_clear(&text);
+        dr_values_encode(b->row[i].value, b->shape.column_count - 1, &text);
+        if (text.is_short) {
+            dr_str_fini(&text);
+            return dr_fail_nomem(err);
+        }
+        const uint64_t hash = XXH3_64bits(text.data, text.len) | UINT64_C(1) << 63;
+        of[i] = find_slot(t, hash);
+        if (of[i]->hash == 0) {
+            *of[i] = (struct copies){.hash = hash, .lowest = INT64_MAX, .highest = INT64_MIN};
+            t->used++;
+        }
+        of[i]->in_batch = 0;
+    }
+    dr_str_fini(&text);
+    for (uint64_t i = 0; i < b->batch->count; i++) {
+        if (of[i] != NULL) {
+            of[i]->count += rowid_of(b, i) < of[i]->lowest || rowid_of(b, i) > of[i]->highest;
+            of[i]->in_batch++;
+        }
+    }
+    for (uint64_t i = 0; i < b->batch->count; i++) {
+        if (of[i] != NULL) {
+            of[i]->lowest = rowid_of(b, i) < of[i]->lowest ? rowid_of(b, i) : of[i]->lowest;
+            of[i]->highest = rowid_of(b, i) > of[i]->highest ? rowid_of(b, i) : of[i]->highest;
+        }
+    }
+    return DR_OK;
+}
+
+/* Whether each rowid of the batch is a gap below a later row. VACUUM leaves no gaps. */
+static enum dr_code are_gaps(struct sqlite_node *n, const struct sqlite_open_table *t,
+                             const struct dr_sql_batch *b, bool *out, struct dr_err *err)
+{
+    struct sqlite_query q;
+    sqlite3_stmt *st = NULL;
+    sqlite_query_init(&q);
+    dr_str_addf(&q.text, "SELECT min(%s) > ?1 FROM %s WHERE %s >= ?1", t->rowid, t->quoted,
+                t->rowid);
+    enum dr_code rc = sqlite_query_start(n, &q, &st, err);
+    *out = true;
+    for (uint64_t i = 0; rc == DR_OK && *out && i < b->batch->count; i++) {
+        bool is_row = false;
+        if (b->row[i].value != NULL) {
+            (void)sqlite3_bind_int64(st, 1, rowid_of(b, i));
+            rc = dr_sql_step(&n->sql, st, &is_row, err);
+            *out = is_row && sqlite3_column_int(st, 0) != 0;
+            (void)sqlite3_reset(st);
+        }
+    }
+    sqlite_done(st);
+    sqlite_query_fini(&q);
+    return rc;
+}
+
+enum dr_code sqlite_guess_twins(struct sqlite_node *n, const struct sqlite_open_table *t,
+                                struct dr_sql_batch *b, struct dr_err *err)
+{
+    bool has_gaps = false;
+    struct copies **of = dr_calloc(b->batch->count + 1, sizeof(struct copies *));
+    enum dr_code rc =
+        of == NULL ? dr_fail_nomem(err) : make_room(n, b->range, b->batch->count, err);
+    if (rc == DR_OK) {
+        rc = count_copies(n->old_twins, b, of, err);
+    }
+    if (rc == DR_OK && t->rowid != NULL && dr_sql_batch_mode(b) != DR_RESTORE_COMPARE) {
+        rc = are_gaps(n, t, b, &has_gaps, err);
+    }
+    for (uint64_t i = 0; rc == DR_OK && i < b->batch->count; i++) {
+        if (of[i] != NULL) {
+            const int64_t others = (int64_t)of[i]->count - of[i]->in_batch;
+            b->row[i].twins = has_gaps ? DR_TWINS_UNKNOWN : others > 0 ? others : 0;
+        }
+    }
+    dr_free(of);
+    return rc;
+}

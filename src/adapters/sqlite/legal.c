@@ -1,0 +1,100 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Legal holds (../sql_legal.h) in a plain file. Their condition is a part of a table's facts, and
+ * follows every walk's expression. Runs on the handle's thread. */
+#include "adapters/sqlite/sqlite_private.h"
+
+static enum dr_code open_main(struct sqlite_store *s, struct sqlite_node **out, struct dr_err *err)
+{
+    if (!s->is_plain) {
+        return dr_fail(err, DR_UNSUPPORTED, "%s: a sharded layout has no legal holds", s->path);
+    }
+    enum dr_code rc = sqlite_node_find(s, "main", out, err);
+    return rc == DR_OK ? sqlite_node_open_loader(*out, err) : rc;
+}
+
+static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count *out,
+                            struct dr_err *err)
+{
+    struct sqlite_node *n = NULL;
+    enum dr_code rc = open_main(impl, &n, err);
+    return rc == DR_OK && n != NULL ? dr_sql_legal_examine(n->db, selection, out, err) : rc;
+}
+
+static enum dr_code count(void *impl, const json_t *hold, struct dr_legal_count *out,
+                          struct dr_err *err)
+{
+    struct sqlite_node *n = NULL;
+    enum dr_code rc = open_main(impl, &n, err);
+    return rc == DR_OK && n != NULL ? dr_sql_legal_recount(n->db, hold, out, err) : rc;
+}
+
+static void use(void *impl, struct dr_legal_holds *holds)
+{
+    const struct sqlite_store *s = impl;
+    struct sqlite_node *n = s->is_plain ? s->node[0] : NULL;
+    for (uint32_t i = 0; n != NULL && i < SQLITE_TABLES_MAX; i++) {
+        sqlite_table_destroy(n->table[i]);
+        n->table[i] = NULL;
+        n->holds = holds;
+    }
+}
+
+static enum dr_code find(void *impl, DR_UNUSED const char *database, const char *table,
+                         const char **name_out, struct dr_err *err)
+{
+    struct sqlite_store *s = impl;
+    struct sqlite_node *n = NULL;
+    enum dr_code rc = s->is_plain ? open_main(s, &n, err) : DR_OK;
+    return rc == DR_OK && n != NULL
+               ? dr_sql_legal_find(n->db, n->holds, "main", table, name_out, err)
+               : rc;
+}
+
+const struct dr_legal_ops sqlite_legal_ops = {
+    .keys = DR_SQL_LEGAL_KEYS, .examine = examine, .count = count, .use = use, .find = find};
+
+enum dr_code sqlite_read_legal(struct sqlite_node *n, struct sqlite_open_table *t,
+                               struct dr_err *err)
+{
+    if (!dr_legal_has_holds(n->holds)) {
+        return DR_OK;
+    }
+    enum dr_code rc = sqlite_node_open_loader(n, err);
+    return rc == DR_OK ? dr_sql_legal_read(n->db, n->holds, t->described, t->arena, &t->legal, err)
+                       : rc;
+}
+
+enum dr_code sqlite_begin_watch(struct sqlite_node *n, const struct sqlite_open_table *t,
+                                bool is_mask, struct dr_err *err)
+{
+    enum dr_code rc = dr_sql_legal_watch(n->db, &t->legal, t->described,
+                                         is_mask ? DR_SQL_ON_UPDATE : DR_SQL_ON_DELETE, err);
+    return rc == DR_OK ? dr_sqldb_watch(n->db, false, err) : rc;
+}
+
+enum dr_code sqlite_count_held(struct sqlite_node *n, const struct sqlite_walk *w,
+                               const struct dr_filter *f, uint64_t *out, struct dr_err *err)
+{
+    struct sqlite_query q;
+    sqlite3_stmt *st = NULL;
+    bool is_first = true;
+    bool is_row = false;
+    *out = 0;
+    if (w->table->legal.held == NULL) {
+        return DR_OK;
+    }
+    sqlite_query_init(&q);
+    dr_str_addf(&q.text, "SELECT count(*) FROM %s", w->table->quoted);
+    sqlite_add_filter(&q, w->table, f, &is_first);
+    n->holds->is_inverted = true;
+    sqlite_add_where(&q, w, &is_first);
+    n->holds->is_inverted = false;
+    enum dr_code rc = sqlite_query_start(n, &q, &st, err);
+    if (rc == DR_OK) {
+        rc = dr_sql_step(&n->sql, st, &is_row, err);
+    }
+    *out = is_row ? (uint64_t)sqlite3_column_int64(st, 0) : 0;
+    sqlite_done(st);
+    sqlite_query_fini(&q);
+    return rc;
+}

@@ -1,0 +1,128 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The moment and the time zone of an expression. SQLite knows only the zone of its process, so
+ * 'localtime' and 'utc' are done by functions that name the zone of the plan
+ * (sql/text/sqlclock.c). */
+#include <math.h>
+#include <string.h>
+
+#include "adapters/sqlite/moment.h"
+#include "base/bytes.h"
+#include "base/hash.h"
+#include "base/zone.h"
+#include "sql/select/select.h"
+#include "sql/text/sqlclock.h"
+
+enum { DAY_S = 86400, GUESSES = 4, JULIAN_DAY_MAX = 5373485 };
+
+static const double julian_day_of_1970 = 2440587.5;
+
+/* Whether the time ends with "Z" or an offset. */
+static bool has_offset(sqlite3_value *time)
+{
+    const char *text = (const char *)sqlite3_value_text(time);
+    const char *colon = text == NULL ? NULL : strchr(text, ':');
+    return colon != NULL && strpbrk(colon, "Zz+-") != NULL;
+}
+
+/* Guesses as SQLite does, so that a repeated or skipped hour gets the same answer. */
+static int64_t to_utc(const struct dr_zone *zone, int64_t local_s)
+{
+    int64_t guess = local_s;
+    for (int i = 1; i < GUESSES; i++) {
+        guess = local_s - dr_zone_offset_s(zone, guess);
+    }
+    return guess;
+}
+
+/* drover_localtime(zone, julian day) and drover_utc(zone, julian day, the time as written). */
+static void convert(sqlite3_context *context, int count, sqlite3_value **argument)
+{
+    double day = sqlite3_value_double(argument[1]);
+    if (sqlite3_value_type(argument[1]) == SQLITE_NULL || !(day >= 0 && day <= JULIAN_DAY_MAX)) {
+        return;
+    }
+    struct dr_zone *loaded = NULL;
+    const struct dr_zone *zone = sqlite3_get_auxdata(context, 0);
+    if (zone == NULL) {
+        const char *name = (const char *)sqlite3_value_text(argument[0]);
+        loaded = dr_malloc(sizeof *loaded);
+        if (loaded == NULL || name == NULL || !dr_zone_load(name, loaded)) {
+            dr_free(loaded);
+            sqlite3_result_error(context, "the time zone of the plan cannot be loaded", -1);
+            return;
+        }
+        zone = loaded;
+    }
+    int64_t at_s = (int64_t)floor(round((day - julian_day_of_1970) * DR_DAY_MS) / DR_SECOND_MS);
+    int64_t shift_s = 0;
+    if (count == 2) {
+        shift_s = dr_zone_offset_s(zone, at_s);
+    } else if (!has_offset(argument[2])) {
+        shift_s = to_utc(zone, at_s) - at_s;
+    }
+    sqlite3_result_double(context, day + (double)shift_s / DAY_S);
+    if (loaded != NULL) {
+        sqlite3_set_auxdata(context, 0, loaded, dr_free);
+    }
+}
+
+static uint64_t hash_number(uint64_t hash, uint64_t number)
+{
+    uint8_t bytes[sizeof number];
+    dr_put_le(bytes, number, sizeof bytes);
+    return dr_fnv1a(hash, bytes, sizeof bytes);
+}
+
+/* drover_hash(value, ...), for store/sql_selection. Stored slices hold its results. */
+static void hash_values(sqlite3_context *context, int count, sqlite3_value **argument)
+{
+    uint64_t hash = DR_FNV_START;
+    for (int i = 0; i < count; i++) {
+        const int type = sqlite3_value_type(argument[i]);
+        uint64_t number = 0;
+        if (type == SQLITE_INTEGER) {
+            number = (uint64_t)sqlite3_value_int64(argument[i]);
+        } else if (type == SQLITE_FLOAT) {
+            memcpy(&number, &(double){sqlite3_value_double(argument[i])}, sizeof number);
+        } else {
+            const void *data = sqlite3_value_blob(argument[i]);
+            number = (uint64_t)sqlite3_value_bytes(argument[i]);
+            hash = dr_fnv1a(hash, data, number);
+        }
+        hash = hash_number(hash_number(hash, number), (uint64_t)type);
+    }
+    sqlite3_result_int64(context, (int64_t)(hash >> 1));
+}
+
+enum dr_code sqlite_add_zone_functions(struct dr_sql *sql, struct dr_err *err)
+{
+    const int flags = SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_DIRECTONLY;
+    int rc =
+        sqlite3_create_function(sql->db, "drover_localtime", 2, flags, NULL, convert, NULL, NULL);
+    if (rc == SQLITE_OK) {
+        rc = sqlite3_create_function(sql->db, "drover_utc", 3, flags, NULL, convert, NULL, NULL);
+    }
+    if (rc == SQLITE_OK) {
+        rc = sqlite3_create_function(sql->db, "drover_hash", -1, flags, NULL, hash_values, NULL,
+                                     NULL);
+    }
+    return rc == SQLITE_OK ? DR_OK : dr_fail_nomem(err);
+}
+
+enum dr_code sqlite_fix_moment(json_t *job, struct dr_arena *a, struct dr_err *err)
+{
+    struct dr_sql_moment m = {.written = json_string_value(json_object_get(job, "where")),
+                              .named_zone =
+                                  json_string_value(json_object_get(job, "where_timezone"))};
+    if (m.written == NULL || json_object_get(job, "slice") != NULL) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_sql_moment_fix(&m, a, err);
+    if (rc == DR_OK &&
+        json_object_set_new(job, "moment", dr_sql_clock_to_json(&m.clock, m.fixed)) != 0) {
+        rc = dr_fail_nomem(err);
+    }
+    const char *ages = json_string_value(json_object_get(job, "age_where"));
+    return rc == DR_OK ? dr_sql_clock_narrow(json_object_get(job, "moment"), ages, a, &m.fixed, err)
+                       : rc;
+}

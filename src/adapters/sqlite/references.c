@@ -1,0 +1,154 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Keeps a purge away from rows that a foreign key still refers to, by the rules of
+ * adapters/sql_server/references.c. drover's connection does not enforce the keys, so nothing else
+ * would. */
+#include <string.h>
+
+#include "adapters/sqlite/sqlite_private.h"
+#include "sql/text/sqltext.h"
+
+static bool append(const char **list, const char *separator, const char *text, struct dr_arena *a)
+{
+    *list = *list == NULL ? dr_arena_strdup(a, text)
+                          : dr_arena_printf(a, "%s%s%s", *list, separator, text);
+    return *list != NULL;
+}
+
+static void add_columns(struct dr_str *sql, const char *alias, const char *const *name,
+                        uint32_t count, bool has_parentheses)
+{
+    dr_str_add(sql, has_parentheses ? "(" : "");
+    for (uint32_t i = 0; i < count; i++) {
+        dr_str_addf(sql, "%s%s.", i == 0 ? "" : ", ", alias);
+        dr_sql_quote_name(sql, name[i]);
+    }
+    dr_str_add(sql, has_parentheses ? ")" : "");
+}
+
+/* The test for rows without such a child. Where no index serves, an IN list is built once for each
+ * statement. A row that refers only to itself has none. */
+static void add_no_child(struct dr_str *sql, const struct sqlite_open_table *t,
+                         const struct dr_sql_foreign_key *k)
+{
+    uint32_t count = k->columns.count;
+    if (k->is_indexed) {
+        dr_str_add(sql, "NOT EXISTS (SELECT 1");
+    } else {
+        dr_str_addc(sql, '(');
+        add_columns(sql, t->quoted, k->parent_column, count, true);
+        dr_str_add(sql, " IN (SELECT ");
+        add_columns(sql, "drover_child", k->child_column, count, false);
+    }
+    dr_str_add(sql, " FROM ");
+    dr_sql_quote_name(sql, k->child_table);
+    dr_str_add(sql, " drover_child");
+    if (k->is_indexed) {
+        dr_str_add(sql, " WHERE ");
+        add_columns(sql, t->quoted, k->parent_column, count, true);
+        dr_str_add(sql, " = ");
+        add_columns(sql, "drover_child", k->child_column, count, true);
+    }
+    if (k->is_self) {
+        dr_str_add(sql, k->is_indexed ? " AND " : " WHERE ");
+        add_columns(sql, "drover_child", k->parent_column, count, true);
+        dr_str_add(sql, " IS NOT ");
+        add_columns(sql, "drover_child", k->child_column, count, true);
+    }
+    dr_str_add(sql, k->is_indexed ? ")" : ")) IS NOT TRUE");
+}
+
+enum dr_code sqlite_plan_references(struct sqlite_walk *w, bool has_filter, struct dr_arena *a,
+                                    struct dr_err *err)
+{
+    const struct dr_sql_table *t = w->table->described;
+    struct sqlite_references *r = &w->references;
+    struct dr_str test = {0};
+    bool is_good = true;
+    const bool is_choosy = w->where != NULL || has_filter || w->table->legal.holds != NULL;
+    for (uint32_t i = 0; is_good && is_choosy && i < t->child_count; i++) {
+        const struct dr_sql_foreign_key *k = &t->child[i];
+        dr_str_clear(&test);
+        add_no_child(&test, w->table, k);
+        is_good = !test.is_short && append(&r->none, " AND ", test.data, a);
+        if (k->is_self) {
+            r->is_tree = w->where == NULL || !dr_sql_reads_table(w->where, t->name);
+        } else if (is_good) {
+            bool is_listed = i > 0 && strcmp(k[-1].child_table, k->child_table) == 0;
+            is_good = append(&r->none_elsewhere, " AND ", test.data, a) &&
+                      (is_listed || append(&r->tables, ", ", k->child_table, a));
+        }
+    }
+    dr_str_fini(&test);
+    return is_good ? DR_OK : dr_fail_nomem(err);
+}
+
+enum dr_code sqlite_count_referenced(struct sqlite_node *n, const struct sqlite_walk *w,
+                                     const struct dr_filter *f, uint64_t *out, struct dr_err *err)
+{
+    struct sqlite_query q;
+    sqlite3_stmt *st = NULL;
+    bool is_row = false;
+    bool is_first = false;
+    *out = 0;
+    if (w->references.none_elsewhere == NULL) {
+        return DR_OK;
+    }
+    sqlite_query_init(&q);
+    dr_str_addf(&q.text, "SELECT count(*) FROM %s WHERE NOT (%s)", w->table->quoted,
+                w->references.none_elsewhere);
+    sqlite_add_filter(&q, w->table, f, &is_first);
+    sqlite_add_where(&q, w, &is_first);
+    enum dr_code rc = sqlite_query_start(n, &q, &st, err);
+    if (rc == DR_OK) {
+        rc = dr_sql_step(&n->sql, st, &is_row, err);
+    }
+    *out = is_row ? (uint64_t)sqlite3_column_int64(st, 0) : 0;
+    sqlite_done(st);
+    sqlite_query_fini(&q);
+    return rc;
+}
+
+enum dr_code sqlite_survey_references(struct sqlite_node *n, const struct sqlite_walk *w,
+                                      json_t **out, struct dr_err *err)
+{
+    uint64_t rows = 0;
+    enum dr_code rc = sqlite_count_referenced(n, w, NULL, &rows, err);
+    if (rc == DR_OK) {
+        *out = json_pack("{s:s?, s:I, s:b}", "tables", w->references.tables, "rows",
+                         (json_int_t)rows, "is_tree", w->references.is_tree);
+        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    return rc;
+}
+
+enum dr_code sqlite_find_unreferenced(struct sqlite_node *n, const struct sqlite_walk *w,
+                                      const struct dr_value *id, uint64_t count, bool *is_free_out,
+                                      struct dr_err *err)
+{
+    const struct sqlite_open_table *t = w->table;
+    struct sqlite_query q;
+    sqlite3_stmt *st = NULL;
+    bool is_row = false;
+    sqlite_query_init(&q);
+    dr_str_add(&q.text, "SELECT drover_batch.column1 FROM (VALUES ");
+    for (uint64_t i = 0; i < count; i++) {
+        is_free_out[i] = false;
+        dr_str_addf(&q.text, "%s(%llu", i == 0 ? "" : ", ", (unsigned long long)i);
+        for (uint32_t k = 0; k < t->id_count; k++) {
+            dr_str_add(&q.text, ", ");
+            sqlite_query_bind(&q, &id[i * t->id_count + k]);
+        }
+        dr_str_addc(&q.text, ')');
+    }
+    dr_str_addf(&q.text, ") drover_batch CROSS JOIN %s WHERE %s", t->quoted, w->references.none);
+    for (uint32_t k = 0; k < t->id_count; k++) {
+        dr_str_addf(&q.text, " AND %s.%s = drover_batch.column%u", t->quoted, t->id[k].sql, k + 2);
+    }
+    enum dr_code rc = sqlite_query_start(n, &q, &st, err);
+    while (rc == DR_OK && (rc = dr_sql_step(&n->sql, st, &is_row, err)) == DR_OK && is_row) {
+        is_free_out[sqlite3_column_int64(st, 0)] = true;
+    }
+    sqlite_done(st);
+    sqlite_query_fini(&q);
+    return rc;
+}

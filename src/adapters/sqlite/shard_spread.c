@@ -1,0 +1,374 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Copies a shard's rows, or applies its log, to the shards of another layout. A batch holds the
+ * write locks of all files, which it takes in the order of their URLs. The source commits last, so
+ * its log entries are forgotten only when all targets have them. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "adapters/sqlite/shard_private.h"
+#include "base/fault.h"
+
+/* The application's writers wait for a batch. */
+enum { BATCH_ROWS_MAX = 5000 };
+
+struct file {
+    const struct dr_shard_place *place; /* one of those in it */
+    struct sqs x;
+    bool is_open;
+};
+
+/* One copy of a new shard. Its statements are made when the first row comes. */
+struct target {
+    sqlite3_stmt *put, *drop;
+};
+
+struct batch {
+    struct dr_shard_spread *x;
+    const struct dr_shard_place *from;
+    struct file *file;
+    uint32_t file_count;
+    struct sqs *source;
+    struct sqlite_shard_shape shape;
+    struct target *target; /* DR_SHARD_TARGETS_MAX per shard */
+    bool may_displace;
+};
+
+/* ---- the files ---- */
+
+static struct file *find_file(const struct batch *b, const struct dr_shard_place *place)
+{
+    for (uint32_t i = 0; i < b->file_count; i++) {
+        if (b->file[i].place->impl == place->impl) {
+            return &b->file[i];
+        }
+    }
+    return NULL;
+}
+
+static void add_file(struct batch *b, const struct dr_shard_place *place)
+{
+    if (find_file(b, place) == NULL) {
+        b->file[b->file_count++] = (struct file){.place = place};
+    }
+}
+
+static int compare_files(const void *a, const void *b)
+{
+    return strcmp(((const struct file *)a)->place->shown_url,
+                  ((const struct file *)b)->place->shown_url);
+}
+
+static enum dr_code lock_files(struct batch *b, struct dr_err *err)
+{
+    const struct dr_shard_layout *to = b->x->to;
+    const size_t places = (size_t)to->shard_count * DR_SHARD_TARGETS_MAX;
+    size_t copies = 1;
+    for (uint32_t s = 0; s < to->shard_count; s++) {
+        copies += to->shard[s].count;
+    }
+    b->file = dr_calloc(copies, sizeof *b->file);
+    b->target = dr_calloc(places, sizeof *b->target);
+    if (b->file == NULL || b->target == NULL) {
+        return dr_fail_nomem(err);
+    }
+    add_file(b, b->from);
+    for (uint32_t s = 0; s < to->shard_count; s++) {
+        for (uint32_t i = 0; i < to->shard[s].count; i++) {
+            add_file(b, &to->shard[s].place[i]);
+        }
+    }
+    qsort(b->file, b->file_count, sizeof *b->file, compare_files);
+    b->source = &find_file(b, b->from)->x;
+    enum dr_code rc = DR_OK;
+    for (struct file *f = b->file; rc == DR_OK && f < b->file + b->file_count; f++) {
+        rc = sqlite_shard_begin_write(f->place->impl, &b->from->id, true, &f->x, err);
+        f->is_open = rc == DR_OK;
+        if (rc == DR_OK) { /* lets this transaction pass fences */
+            rc = sqlite_shard_run(&f->x, "INSERT OR IGNORE INTO drover_pass VALUES(1)", err);
+        }
+    }
+    return rc;
+}
+
+static enum dr_code close_file(struct file *f, enum dr_code rc, struct dr_err *err)
+{
+    if (!f->is_open) {
+        return rc;
+    }
+    f->is_open = false;
+    rc = sqlite_shard_end(
+        &f->x, rc == DR_OK ? sqlite_shard_run(&f->x, "DELETE FROM drover_pass", err) : rc, err);
+    return rc == DR_OK ? dr_fault_pass("store.shard.spread.committed", err) : rc;
+}
+
+static enum dr_code end_batch(struct batch *b, enum dr_code rc, struct dr_err *err)
+{
+    for (size_t i = 0;
+         b->target != NULL && i < (size_t)b->x->to->shard_count * DR_SHARD_TARGETS_MAX; i++) {
+        (void)sqlite3_finalize(b->target[i].put);
+        (void)sqlite3_finalize(b->target[i].drop);
+    }
+    for (uint32_t i = 0; i < b->file_count; i++) {
+        if (b->file[i].place->impl != b->from->impl) {
+            rc = close_file(&b->file[i], rc, err);
+        }
+    }
+    for (uint32_t i = 0; i < b->file_count; i++) {
+        rc = close_file(&b->file[i], rc, err);
+    }
+    dr_free(b->file);
+    dr_free(b->target);
+    return rc;
+}
+
+/* A row that has the unique value of an incoming one is outdated, if both come from one table. That
+ * is so when every unique index includes the shard key. */
+static enum dr_code find_may_displace(struct batch *b, struct dr_err *err)
+{
+    int64_t loose = 0;
+    const char *name = b->from->id.name;
+    const char *query = dr_arena_printf(b->source->a,
+                                        "SELECT count(*) FROM pragma_index_list('%s') l WHERE "
+                                        "l.\"unique\" AND NOT EXISTS (SELECT 1 "
+                                        "FROM pragma_index_info(l.name) i JOIN "
+                                        "pragma_table_xinfo('%s') c ON c.cid = i.cid AND c.pk = 1)",
+                                        name, name);
+    enum dr_code rc =
+        query == NULL ? dr_fail_nomem(err) : dr_sql_int(&b->source->n->sql, query, 0, &loose, err);
+    b->may_displace = loose == 0 || !dr_shard_spread_merges(b->x);
+    return rc;
+}
+
+/* end_batch must follow in any case. */
+static enum dr_code begin_batch(struct batch *b, struct dr_shard_spread *x, struct dr_err *err)
+{
+    const char *name = NULL;
+    *b = (struct batch){.x = x, .from = x->from->shard[x->shard].place};
+    enum dr_code rc = lock_files(b, err);
+    if (rc == DR_OK) {
+        rc = sqlite_shard_thing(b->source, &name, err);
+    }
+    if (rc == DR_OK) { /* not under its held name */
+        rc = sqlite_shard_read_shape(b->source->n, b->from->id.name, b->source->a, &b->shape, err);
+    }
+    return rc == DR_OK ? find_may_displace(b, err) : rc;
+}
+
+/* ---- rows ---- */
+
+/* There may be more statements than the node's cache holds. Releases `text`. */
+static enum dr_code prepare(struct sqlite_node *n, struct dr_str *text, sqlite3_stmt **out,
+                            struct dr_err *err)
+{
+    int got =
+        text->is_short ? SQLITE_NOMEM : sqlite3_prepare_v2(n->sql.db, text->data, -1, out, NULL);
+    dr_str_fini(text);
+    return got == SQLITE_OK ? DR_OK : dr_sql_fail(&n->sql, got, "writing to a new shard", err);
+}
+
+static enum dr_code prepare_target(const struct batch *b, struct sqlite_node *n, const char *name,
+                                   struct target *t, struct dr_err *err)
+{
+    struct dr_str put = {0};
+    struct dr_str drop = {0};
+    dr_str_addf(&put, "INSERT OR %s INTO \"%s\"(%s) VALUES(", b->may_displace ? "REPLACE" : "ABORT",
+                name, b->shape.columns);
+    sqlite_shard_add_marks(&put, b->shape.column_count);
+    dr_str_addc(&put, ')');
+    enum dr_code rc = prepare(n, &put, &t->put, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    dr_str_addf(&drop, "DELETE FROM \"%s\" WHERE (%s) = (", name, b->shape.key_columns);
+    sqlite_shard_add_marks(&drop, b->shape.key_count);
+    dr_str_addc(&drop, ')');
+    return prepare(n, &drop, &t->drop, err);
+}
+
+/* Runs `st` with the columns of `row` from `first` on. */
+static enum dr_code run_with(struct sqlite_node *n, sqlite3_stmt *st, sqlite3_stmt *row, int first,
+                             struct dr_err *err)
+{
+    int got = SQLITE_OK;
+    for (int i = 0; got == SQLITE_OK && i < sqlite3_bind_parameter_count(st); i++) {
+        got = sqlite3_bind_value(st, i + 1, sqlite3_column_value(row, first + i));
+    }
+    got = got == SQLITE_OK ? sqlite3_step(st) : got;
+    enum dr_code rc =
+        got == SQLITE_DONE ? DR_OK : dr_sql_fail(&n->sql, got, "writing to a new shard", err);
+    const bool is_taken =
+        rc != DR_OK && sqlite3_extended_errcode(n->sql.db) == SQLITE_CONSTRAINT_UNIQUE;
+    (void)sqlite3_reset(st);
+    return is_taken ? DR_EXISTS : rc;
+}
+
+/* The last column of `row` is its shard key as text. */
+static uint32_t shard_of(const struct batch *b, const struct dr_shard_layout *layout,
+                         sqlite3_stmt *row)
+{
+    const int last = sqlite3_column_count(row) - 1;
+    if (b->x->from->shard_count == b->x->to->shard_count) {
+        return b->x->shard;
+    }
+    const char *key = (const char *)sqlite3_column_text(row, last);
+    return layout->route(layout->shard_count, key, (size_t)sqlite3_column_bytes(row, last));
+}
+
+/* `row` has the key, and then the stored columns unless the row is to be deleted. */
+static enum dr_code write_row(struct batch *b, sqlite3_stmt *row, bool is_delete,
+                              struct dr_err *err)
+{
+    const uint32_t shard = shard_of(b, b->x->to, row);
+    const struct dr_shard_copies *copies = &b->x->to->shard[shard];
+    enum dr_code rc = DR_OK;
+    for (uint32_t i = 0; rc == DR_OK && i < copies->count; i++) {
+        struct target *t = &b->target[(size_t)shard * DR_SHARD_TARGETS_MAX + i];
+        struct sqlite_node *n = find_file(b, &copies->place[i])->x.n;
+        rc = t->put == NULL ? prepare_target(b, n, copies->place[i].id.name, t, err) : DR_OK;
+        if (rc == DR_OK && (is_delete || !b->may_displace)) {
+            rc = run_with(n, t->drop, row, 0, err);
+        }
+        if (rc == DR_OK && !is_delete) {
+            rc = run_with(n, t->put, row, (int)b->shape.key_count, err);
+        }
+    }
+    return rc;
+}
+
+static enum dr_code check_row(const struct batch *b, sqlite3_stmt *row, bool is_copy,
+                              struct dr_err *err)
+{
+    struct dr_value key[DR_KEY_PARTS_MAX];
+    const bool is_checked = is_copy && dr_shard_spread_merges(b->x);
+    enum dr_code rc = sqlite_shard_read_values(b->source->n, row, 0, b->shape.key_count, key, err);
+    if (rc == DR_OK) {
+        rc = sqlite_shard_check_key(b->source->n, &b->from->id, key, b->shape.key_count, err);
+    }
+    const uint32_t shard = rc == DR_OK && is_checked ? shard_of(b, b->x->from, row) : b->x->shard;
+    return shard == b->x->shard ? rc : dr_shard_fail_misplaced(b->x, shard, err);
+}
+
+enum pass { COPY_ROWS, DELETE_LOGGED, PUT_LOGGED };
+
+/* Gives `rows` back. */
+static enum dr_code write_rows(struct batch *b, sqlite3_stmt *rows, enum pass pass,
+                               struct dr_err *err)
+{
+    bool is_row = false;
+    enum dr_code rc = dr_sql_step(&b->source->n->sql, rows, &is_row, err);
+    while (rc == DR_OK && is_row) {
+        rc = check_row(b, rows, pass == COPY_ROWS, err);
+        if (rc == DR_OK) {
+            rc = write_row(b, rows, pass == DELETE_LOGGED, err);
+        }
+        b->x->items += pass != PUT_LOGGED;
+        if (rc == DR_OK) {
+            rc = dr_sql_step(&b->source->n->sql, rows, &is_row, err);
+        }
+    }
+    sqlite_done(rows);
+    return rc;
+}
+
+static const char *row_fields(const struct batch *b)
+{
+    return dr_arena_printf(b->source->a, "%s, %s, %s", b->shape.key_columns, b->shape.columns,
+                           b->shape.quoted[b->shape.key[0]]);
+}
+
+static uint64_t batch_rows(const struct dr_shard_spread *x)
+{
+    const uint64_t rows = x->budget->items_max;
+    return rows == 0 ? 1 : rows < BATCH_ROWS_MAX ? rows : BATCH_ROWS_MAX;
+}
+
+enum dr_code sqlite_spread(struct dr_shard_spread *x, struct dr_cursor *cursor, struct dr_err *err)
+{
+    struct batch b;
+    struct dr_shard_span span = {.after = *cursor};
+    sqlite3_stmt *rows = NULL;
+    enum dr_code rc = begin_batch(&b, x, err);
+    if (rc == DR_OK) {
+        rc = sqlite_span_narrow(b.source, &b.shape, &span, batch_rows(x), err);
+    }
+    if (rc == DR_OK) {
+        rc = sqlite_span_select(b.source->n, &b.shape, &span, row_fields(&b), "", &rows, err);
+    }
+    if (rc == DR_OK) {
+        rc = write_rows(&b, rows, COPY_ROWS, err);
+    }
+    rc = end_batch(&b, rc, err);
+    x->items = rc == DR_OK ? x->items : 0;
+    x->is_end = rc == DR_OK && span.upto.len == 0;
+    if (rc == DR_OK && !x->is_end) {
+        *cursor = span.upto;
+    }
+    return rc;
+}
+
+/* ---- the log ---- */
+
+static enum dr_code write_selected(struct batch *b, const char *query, enum pass pass,
+                                   struct dr_err *err)
+{
+    sqlite3_stmt *rows = NULL;
+    enum dr_code rc =
+        query == NULL ? dr_fail_nomem(err) : sqlite_prepare(b->source->n, query, &rows, err);
+    return rc == DR_OK ? write_rows(b, rows, pass, err) : rc;
+}
+
+static enum dr_code apply_entries(struct batch *b, struct dr_err *err)
+{
+    struct dr_arena *a = b->source->a;
+    const char *log = b->source->log;
+    const char *fields = row_fields(b);
+    const char *first =
+        dr_arena_printf(a, "\"%s\" ORDER BY id LIMIT %" PRIu64, log, batch_rows(b->x));
+    const char *keys = "k0";
+    for (uint32_t i = 1; keys != NULL && i < b->shape.key_count; i++) {
+        keys = dr_arena_printf(a, "%s, k%u", keys, i);
+    }
+    if (fields == NULL || first == NULL || keys == NULL) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = write_selected(b, dr_arena_printf(a, "SELECT %s, k0 FROM %s", keys, first),
+                                     DELETE_LOGGED, err);
+    if (rc == DR_OK) {
+        rc = write_selected(
+            b,
+            dr_arena_printf(a, "SELECT %s FROM %s WHERE (%s) IN (SELECT %s FROM %s)", fields,
+                            b->shape.table, b->shape.key_columns, keys, first),
+            PUT_LOGGED, err);
+    }
+    return rc == DR_OK
+               ? sqlite_shard_run(
+                     b->source,
+                     dr_arena_printf(a, "DELETE FROM \"%s\" WHERE id IN (SELECT id FROM %s)", log,
+                                     first),
+                     err)
+               : rc;
+}
+
+enum dr_code sqlite_spread_log(struct dr_shard_spread *x, struct dr_err *err)
+{
+    struct batch b;
+    int64_t entries = 0;
+    enum dr_code rc = begin_batch(&b, x, err);
+    if (rc == DR_OK && !b.source->is_captured) {
+        rc = dr_fail(err, DR_NOT_FOUND, "its changes are not captured");
+    }
+    if (rc == DR_OK) {
+        const char *query =
+            dr_arena_printf(b.source->a, "SELECT count(*) FROM \"%s\"", b.source->log);
+        rc = query == NULL ? dr_fail_nomem(err)
+                           : dr_sql_int(&b.source->n->sql, query, 0, &entries, err);
+    }
+    if (rc == DR_OK && entries > 0) {
+        rc = apply_entries(&b, err);
+    }
+    rc = end_batch(&b, rc, err);
+    x->items = rc == DR_OK ? x->items : 0;
+    x->left = (uint64_t)entries - x->items;
+    return rc;
+}

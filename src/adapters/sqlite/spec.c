@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Applies a selection (sql/select/purge_spec.h) to a plain file: the expression, which stands
+ * in parentheses in every statement, the key to walk by and its last value at planning. */
+#include <string.h>
+#include <strings.h>
+
+#include "adapters/sqlite/sqlite_private.h"
+
+enum dr_code sqlite_spec_parse(const char *text, struct dr_arena *a, struct dr_purge_spec *out,
+                               struct dr_err *err)
+{
+    enum dr_code rc = dr_purge_spec_parse(text, "main", DR_SQL_SQLITE, a, out, err);
+    for (uint32_t i = 0; rc == DR_OK && i < out->last.parts; i++) {
+        enum dr_value_type type = out->last.part[i].type;
+        if (type == DR_V_NULL || type == DR_V_MIN || type == DR_V_MAX || type == DR_V_TAGGED) {
+            rc = dr_fail(err, DR_INPUT, "last_key: values of the key are needed");
+        }
+    }
+    return rc;
+}
+
+bool sqlite_is_rowid(const struct sqlite_open_table *t, const struct dr_purge_spec *spec)
+{
+    return spec->key_count == 1 && !t->is_without_rowid && t->rowid != NULL &&
+           strcasecmp(spec->key[0], "rowid") == 0 && sqlite_column_find(t, spec->key[0]) < 0;
+}
+
+/* ---- statements ---- */
+
+void sqlite_add_where(struct sqlite_query *q, const struct sqlite_walk *w, bool *is_first)
+{
+    if (w->where != NULL) {
+        dr_str_addf(&q->text, "%s(%s\n)", *is_first ? " WHERE " : " AND ", w->where);
+        *is_first = false;
+    }
+    if (w->table != NULL) {
+        dr_sql_legal_add(&w->table->legal, &q->text, is_first);
+    }
+}
+
+static enum dr_code has_row(struct sqlite_node *n, const struct sqlite_query *q, bool *out,
+                            struct dr_err *err)
+{
+    sqlite3_stmt *st = NULL;
+    enum dr_code rc = sqlite_query_start(n, q, &st, err);
+    if (rc == DR_OK) {
+        rc = dr_sql_step(&n->sql, st, out, err);
+    }
+    sqlite_done(st);
+    return rc;
+}
+
+enum dr_code sqlite_where_matches(struct sqlite_node *n, const struct sqlite_walk *w,
+                                  const struct dr_value *id, bool *out, struct dr_err *err)
+{
+    struct sqlite_query q;
+    bool is_first = false;
+    sqlite_query_init(&q);
+    dr_str_addf(&q.text, "SELECT 1 FROM %s", w->table->quoted);
+    sqlite_add_identity_where(w->table, &q, id);
+    sqlite_add_where(&q, w, &is_first);
+    enum dr_code rc = has_row(n, &q, out, err);
+    sqlite_query_fini(&q);
+    return rc;
+}

@@ -1,0 +1,514 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The survey for a selection by expression: its one table, the index to walk, and the evidence
+ * (EXPLAIN QUERY PLAN) of how it will be read. */
+#include <string.h>
+
+#include "adapters/sqlite/moment.h"
+#include "adapters/sqlite/sqlite_private.h"
+#include "base/json.h"
+#include "sql/text/sqltext.h"
+#include "sql/walk/tree.h"
+
+enum { SPEC_PLAN_BYTES = 240 };
+
+/* ---- evidence ---- */
+
+struct evidence {
+    struct sqlite_store *store;
+    struct sqlite_node *node;
+    const struct sqlite_open_table *table;
+    struct dr_arena *arena;
+    json_t *job;        /* the request with what the survey has decided so far; owned */
+    json_t *references; /* owned */
+    struct dr_purge_spec spec;
+    struct sqlite_walk walk;
+    char plan[SPEC_PLAN_BYTES];
+    bool has_sort;
+    bool serves; /* the walk's own order narrows what the expression selects */
+    struct dr_bound last;
+    struct dr_value first[2 * DR_KEY_PARTS_MAX];
+    bool has_rows;
+};
+
+/* Checks that SQLite accepts the expression, and that it has no parameters. */
+static enum dr_code check_where(struct evidence *e, struct dr_err *err)
+{
+    struct sqlite_query q;
+    sqlite3_stmt *st = NULL;
+    bool is_first = true;
+    if (e->spec.where == NULL) {
+        return DR_OK;
+    }
+    sqlite_query_init(&q);
+    dr_str_addf(&q.text, "SELECT 1 FROM %s", e->table->quoted);
+    struct sqlite_walk w = {.where = e->spec.where};
+    sqlite_add_where(&q, &w, &is_first);
+    enum dr_code rc = sqlite_query_start(e->node, &q, &st, err);
+    if (rc == DR_INPUT) {
+        rc = dr_fail(err, DR_INPUT, "where: %s", sqlite3_errmsg(e->node->sql.db));
+    } else if (rc != DR_OK && rc != DR_NOMEM) {
+        dr_wrap(err, "where");
+        rc = DR_INPUT;
+    } else if (rc == DR_OK &&
+               (sqlite3_bind_parameter_count(st) > 0 || sqlite3_stmt_readonly(st) == 0)) {
+        rc = dr_fail(err, DR_INPUT, "where: it contains a parameter; write the value itself");
+    }
+    sqlite_done(st);
+    sqlite_query_fini(&q);
+    return rc;
+}
+
+/* Values of the walk's order at one of its ends. */
+static enum dr_code read_end(struct evidence *e, bool is_last, struct dr_value *out,
+                             struct dr_err *err)
+{
+    struct sqlite_query q;
+    sqlite3_stmt *st = NULL;
+    const struct sqlite_walk *w = &e->walk;
+    bool is_row = false;
+    sqlite_query_init(&q);
+    dr_str_add(&q.text, "SELECT ");
+    for (uint32_t i = 0; i < w->ref_count; i++) {
+        dr_str_addf(&q.text, "%s%s", i == 0 ? "" : ", ", w->ref[i].sql);
+    }
+    dr_str_addf(&q.text, " FROM %s ORDER BY ", w->table->quoted);
+    for (uint32_t i = 0; i < w->ref_count; i++) {
+        dr_str_add(&q.text, i == 0 ? "" : ", ");
+        sqlite_add_ref(&q, &w->ref[i], false);
+        dr_str_add(&q.text, is_last ? " DESC" : "");
+    }
+    dr_str_add(&q.text, " LIMIT 1");
+    enum dr_code rc = sqlite_query_start(e->node, &q, &st, err);
+    if (rc == DR_OK) {
+        rc = dr_sql_step(&e->node->sql, st, &is_row, err);
+    }
+    e->has_rows = is_row;
+    for (uint32_t i = 0; rc == DR_OK && is_row && i < w->ref_count; i++) {
+        rc = sqlite_column_value(e->node, st, (int)i, &out[i], err);
+        if (rc == DR_OK && (out[i].type == DR_V_TEXT || out[i].type == DR_V_BLOB)) {
+            out[i].data = dr_arena_memdup(e->arena, out[i].data, out[i].len + (out[i].len == 0));
+            rc = out[i].data == NULL ? dr_fail_nomem(err) : DR_OK;
+        }
+    }
+    sqlite_done(st);
+    sqlite_query_fini(&q);
+    return rc;
+}
+
+/* Reads the greatest key, which keeps later rows out. A key with a NULL part gives no bound. */
+static enum dr_code find_last(struct evidence *e, struct dr_err *err)
+{
+    struct dr_value at[2 * DR_KEY_PARTS_MAX] = {0};
+    if (e->walk.ref_count > sizeof at / sizeof at[0]) {
+        return dr_fail(err, DR_UNSUPPORTED, "table %s: a key of more than %d columns",
+                       e->table->name, DR_KEY_PARTS_MAX);
+    }
+    enum dr_code rc = read_end(e, false, e->first, err);
+    if (rc == DR_OK) {
+        rc = read_end(e, true, at, err);
+    }
+    uint32_t parts = e->spec.key_count > 0 ? e->spec.key_count : e->table->id_count;
+    bool is_bound = rc == DR_OK && e->has_rows && parts <= DR_KEY_PARTS_MAX;
+    for (uint32_t i = 0; is_bound && i < parts; i++) {
+        is_bound = at[i].type != DR_V_NULL;
+    }
+    if (e->spec.last.parts > 0) { /* the job gives the last key */
+        e->last = e->spec.last;
+    } else if (is_bound) {
+        e->last.parts = parts;
+        memcpy(e->last.part, at, parts * sizeof at[0]);
+    }
+    e->walk.last = e->last;
+    return rc;
+}
+
+/* The lines of an EXPLAIN QUERY PLAN: the first is how the table itself is read. */
+static enum dr_code explain(struct evidence *e, const struct sqlite_query *q, char *first,
+                            bool *has_sort, struct dr_err *err)
+{
+    sqlite3_stmt *st = NULL;
+    bool is_row = false;
+    bool is_first = true;
+    first[0] = '\0';
+    *has_sort = false;
+    enum dr_code rc = sqlite_query_start(e->node, q, &st, err);
+    while (rc == DR_OK && (rc = dr_sql_step(&e->node->sql, st, &is_row, err)) == DR_OK && is_row) {
+        const char *detail = dr_sql_text(st, 3);
+        if (is_first) {
+            dr_copy_text(first, SPEC_PLAN_BYTES, detail);
+        }
+        is_first = false;
+        *has_sort = *has_sort || strstr(detail, "TEMP B-TREE FOR ORDER BY") != NULL;
+    }
+    sqlite_done(st);
+    return rc;
+}
+
+/* How a batch in the middle of the walk is read. */
+static enum dr_code explain_walk(struct evidence *e, struct dr_err *err)
+{
+    struct sqlite_query q;
+    if (e->walk.is_listed) {
+        dr_copy_text(e->plan, sizeof e->plan, "one query lists the rows");
+        e->has_sort = e->walk.index == NULL;
+        return DR_OK;
+    }
+    sqlite_query_init(&q);
+    enum dr_code rc = sqlite_walk_text(&e->walk, e->has_rows ? e->first : NULL, &q, err);
+    if (rc == DR_OK) {
+        rc = explain(e, &q, e->plan, &e->has_sort, err);
+    }
+    sqlite_query_fini(&q);
+    return rc;
+}
+
+/* How SQLite reads the selected rows, with this index if it is not NULL. "" if it cannot. */
+static enum dr_code explain_selection(struct evidence *e, const struct dr_filter *filter,
+                                      const struct dr_index *forced, char *plan, struct dr_err *err)
+{
+    struct sqlite_query q;
+    bool is_first = true;
+    bool has_sort = false;
+    sqlite_query_init(&q);
+    dr_str_addf(&q.text, "EXPLAIN QUERY PLAN SELECT * FROM %s", e->table->quoted);
+    if (forced != NULL) {
+        dr_str_add(&q.text, " INDEXED BY ");
+        dr_sql_quote_name(&q.text, forced->name);
+    }
+    sqlite_add_filter(&q, e->table, filter, &is_first);
+    sqlite_add_where(&q, &e->walk, &is_first);
+    enum dr_code rc = explain(e, &q, plan, &has_sort, err);
+    sqlite_query_fini(&q);
+    if (rc != DR_OK && rc != DR_NOMEM && forced != NULL) { /* a partial index that lacks rows */
+        dr_err_clear(err);
+        rc = DR_OK;
+    }
+    return rc;
+}
+
+static bool names_index(const char *plan, const char *name)
+{
+    const char *at = strstr(plan, " INDEX ");
+    const size_t len = strlen(name);
+    return at != NULL && strncmp(at + 7, name, len) == 0 &&
+           (at[7 + len] == '\0' || strncmp(at + 7 + len, " (", 2) == 0);
+}
+
+/* Whether SQLite would choose the walked index for the expression without a hint. */
+static enum dr_code explain_where(struct evidence *e, struct dr_err *err)
+{
+    char plan[SPEC_PLAN_BYTES];
+    enum dr_code rc = explain_selection(e, NULL, NULL, plan, err);
+    e->serves = strncmp(plan, "SEARCH ", 7) == 0 &&
+                (e->walk.index == NULL ? strstr(plan, "PRIMARY KEY") != NULL
+                                       : names_index(plan, e->walk.index_name));
+    return rc;
+}
+
+/* ---- the survey ---- */
+
+static json_t *list_key(const struct evidence *e)
+{
+    json_t *list = json_array();
+    uint32_t count = e->spec.key_count > 0 ? e->spec.key_count : e->table->id_count;
+    for (uint32_t i = 0; list != NULL && i < count; i++) {
+        int column = e->walk.ref[i].column;
+        const char *name = column < 0 ? "rowid" : e->table->column[column].name;
+        if (json_array_append_new(list, json_string(name)) != 0) {
+            json_decref(list);
+            return NULL;
+        }
+    }
+    return list;
+}
+
+/* Lists the tables that a cascade would change if foreign keys were enforced. */
+static bool list_children(const struct dr_sql_table *t, json_t *list)
+{
+    bool is_good = list != NULL;
+    for (uint32_t i = 0; is_good && i < t->child_count; i++) {
+        const struct dr_sql_foreign_key *k = &t->child[i];
+        is_good =
+            k->is_self || k->on_delete == DR_SQL_RESTRICT ||
+            json_array_append_new(list, json_pack("{s:s, s:s}", "table", k->child_table, "rule",
+                                                  dr_sql_action_name(k->on_delete))) == 0;
+    }
+    return is_good;
+}
+
+static json_t *make_extra(struct evidence *e, const struct dr_collection *c)
+{
+    const struct sqlite_walk *w = &e->walk;
+    json_t *cascades = json_array();
+    bool is_good = list_children(e->table->described, cascades);
+    const char *index = w->index != NULL ? w->index_name : "PRIMARY KEY";
+    json_t *extra =
+        !is_good
+            ? NULL
+            : json_pack("{s:s, s:s, s:o, s:s, s:b, s:o, s:s, s:b, s:b, s:I, s:I, s:b, s:[], "
+                        "s:O, s:n, s:[], s:O?, s:O}",
+                        "dialect", "sqlite", "version", sqlite3_libversion(), "key", list_key(e),
+                        "key_index", index, "key_is_unique", w->is_own_tree, "last_key",
+                        dr_bound_to_json(&e->last), "plan", e->plan, "uses_index", !e->has_sort,
+                        "serves", e->serves, "estimate", (json_int_t)c->rows_matched, "rows",
+                        (json_int_t)c->rows_matched, "partitioned", false, "partitions", "cascades",
+                        cascades, "advice", "warnings", "moment", json_object_get(e->job, "moment"),
+                        "references", e->references);
+    json_decref(cascades);
+    return extra;
+}
+
+/* Reads e->job as the steps will read it. */
+static enum dr_code reread_job(struct evidence *e, struct dr_range *r, struct dr_err *err)
+{
+    char *text = dr_json_text(e->job);
+    r->spec = text == NULL ? NULL : dr_arena_strdup(e->arena, text);
+    dr_free(text);
+    e->last.parts = 0;
+    enum dr_code rc =
+        r->spec == NULL ? dr_fail_nomem(err) : sqlite_spec_parse(r->spec, e->arena, &e->spec, err);
+    return rc == DR_OK ? check_where(e, err) : rc;
+}
+
+static enum dr_code gather(struct evidence *e, struct dr_range *r, struct dr_err *err)
+{
+    enum dr_code rc = reread_job(e, r, err);
+    if (rc == DR_OK) {
+        rc = sqlite_walk_plan(e->store, e->node, e->table, r, e->arena, &e->walk, err);
+    }
+    if (rc == DR_OK) {
+        rc = find_last(e, err);
+    }
+    if (rc == DR_OK) {
+        rc = explain_walk(e, err);
+    }
+    return rc == DR_OK ? explain_where(e, err) : rc;
+}
+
+/* Counts the rows up to the last key, where the walk ends. */
+static enum dr_code count_matches(struct evidence *e, const struct dr_range *r,
+                                  struct dr_collection *c, struct dr_err *err)
+{
+    struct dr_chunk *chunk = dr_arena_memdup(e->arena, c->chunk, sizeof *chunk);
+    enum dr_code rc =
+        chunk == NULL ? dr_fail_nomem(err) : sqlite_count(e->store, r, &c->rows_matched, err);
+    if (rc == DR_OK) {
+        rc = sqlite_count_held(e->node, &e->walk, NULL, &c->rows_held, err);
+    }
+    if (rc == DR_OK) {
+        chunk->rows = c->rows_matched;
+        chunk->is_rows_known = true;
+        c->chunk = chunk;
+    }
+    return rc;
+}
+
+/* The index that SQLite searches for the selection: of its own accord, or when it is forced, which
+ * old statistics cannot mislead. *out stays NULL if there is none. */
+static enum dr_code find_serving(struct evidence *e, const struct dr_filter *filter, bool is_forced,
+                                 const struct dr_index **out, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (uint32_t i = 0; rc == DR_OK && *out == NULL && i < e->table->index_count; i++) {
+        const struct dr_index *x = &e->table->index[i];
+        struct evidence unselected = {.node = e->node, .table = e->table};
+        char plan[SPEC_PLAN_BYTES];
+        rc = explain_selection(e, filter, is_forced ? x : NULL, plan, err);
+        if (rc != DR_OK || !names_index(plan, x->name)) {
+            continue;
+        }
+        bool is_search = strncmp(plan, "SEARCH ", 7) == 0;
+        if (!is_search) { /* all of an index serves too, if it has a WHERE of its own */
+            rc = explain_selection(&unselected, NULL, x, plan, err);
+        }
+        *out = is_search || plan[0] == '\0' ? x : NULL;
+    }
+    return rc;
+}
+
+enum dr_code sqlite_survey_listing(struct sqlite_node *n, const struct sqlite_open_table *t,
+                                   struct dr_arena *a, struct dr_collection *c, struct dr_err *err)
+{
+    struct evidence e = {.node = n, .table = t};
+    const struct dr_index *x = NULL;
+    enum dr_code rc = find_serving(&e, c->filter, false, &x, err);
+    if (rc != DR_OK || x == NULL || !x->is_partial) {
+        return rc;
+    }
+    c->serving_index = dr_arena_strdup(a, x->name);
+    return c->serving_index == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+/* Makes the index's columns the job's key. The greatest rowid still keeps later rows out. */
+static enum dr_code name_key(struct evidence *e, const struct dr_index *x, struct dr_err *err)
+{
+    json_t *key = json_array();
+    bool is_good = json_object_set_new(e->job, "key", key) == 0;
+    for (uint32_t i = 0; is_good && i < x->field_count; i++) {
+        is_good = json_array_append_new(key, json_string(x->field[i])) == 0;
+    }
+    if (is_good && e->last.parts == 1 && e->last.part[0].type == DR_V_INT) {
+        json_t *where = json_sprintf("(%s) AND +%s <= %lld", e->spec.where, e->walk.ref[0].sql,
+                                     (long long)e->last.part[0].i);
+        is_good = json_object_set_new(json_object_get(e->job, "moment"), "where", where) == 0;
+    }
+    return is_good ? DR_OK : dr_fail_nomem(err);
+}
+
+/* The table's own order is the fastest way while many rows match; otherwise look for an index. */
+static enum dr_code choose_index(struct evidence *e, struct dr_range *r,
+                                 const struct dr_collection *c, struct dr_err *err)
+{
+    const struct dr_index *x = NULL;
+    const bool is_given = e->spec.key_count > 0 || e->spec.last.parts > 0;
+    if (e->spec.where == NULL || e->serves ||
+        (!e->walk.is_listed && (is_given || dr_sql_is_many(c->rows_matched, c->rows_total)))) {
+        return DR_OK;
+    }
+    enum dr_code rc = find_serving(e, NULL, false, &x, err);
+    if (rc == DR_OK) {
+        rc = find_serving(e, NULL, true, &x, err);
+    }
+    if (rc != DR_OK || x == NULL) {
+        return rc;
+    }
+    if (!x->is_partial && !is_given) {
+        rc = name_key(e, x, err);
+    } else if (json_object_set_new(json_object_get(e->job, "moment"), "listed_index",
+                                   json_string(x->name)) != 0) {
+        rc = dr_fail_nomem(err);
+    }
+    if (rc == DR_OK) {
+        rc = gather(e, r, err);
+    }
+    e->serves = true;
+    return rc;
+}
+
+static void add_identity(struct dr_str *sql, const struct sqlite_open_table *t, const char *alias)
+{
+    for (uint32_t k = 0; k < t->id_count; k++) {
+        dr_str_addf(sql, "%s%s.%s", k == 0 ? "" : ", ", alias, t->id[k].sql);
+    }
+}
+
+static enum dr_code read_tree(struct evidence *e, const struct dr_str *sql, dr_sqldb_row_fn row,
+                              struct dr_sql_tree *tree, struct dr_err *err)
+{
+    enum dr_code rc = sql->is_short ? dr_fail_nomem(err) : sqlite_node_open_loader(e->node, err);
+    return rc == DR_OK ? dr_sqldb_query(e->node->db, sql->data, NULL, 0, row, tree, err) : rc;
+}
+
+static enum dr_code survey_tree(struct evidence *e, struct dr_collection *c, struct dr_err *err)
+{
+    const struct sqlite_open_table *t = e->table;
+    const char *elsewhere = e->walk.references.none_elsewhere;
+    const char *column = NULL;
+    struct dr_sql_tree tree = {.ignores_loops = true};
+    struct dr_str sql = {0};
+    dr_str_add(&sql, "SELECT ");
+    add_identity(&sql, t, t->quoted);
+    dr_str_addf(&sql, " FROM %s WHERE (%s\n) AND %s", t->quoted, e->walk.where,
+                elsewhere == NULL ? "1" : elsewhere);
+    enum dr_code rc = read_tree(e, &sql, dr_sql_tree_add_row, &tree, err);
+    for (uint32_t i = 0; i < t->described->child_count; i++) {
+        const struct dr_sql_foreign_key *k = &t->described->child[i];
+        if (!k->is_self) {
+            continue;
+        }
+        dr_str_clear(&sql);
+        dr_str_add(&sql, "SELECT ");
+        add_identity(&sql, t, "drover_child");
+        dr_str_add(&sql, ", ");
+        add_identity(&sql, t, "drover_parent");
+        dr_str_addf(&sql, " FROM %s drover_parent, %s drover_child WHERE (", t->quoted, t->quoted);
+        add_identity(&sql, t, "drover_parent");
+        dr_str_add(&sql, ") IN (SELECT ");
+        add_identity(&sql, t, t->quoted);
+        dr_str_addf(&sql, " FROM %s WHERE (%s\n))", t->quoted, e->walk.where);
+        for (uint32_t n = 0; n < k->columns.count; n++) {
+            column = k->child_column[n];
+            dr_str_add(&sql, " AND drover_parent.");
+            dr_sql_quote_name(&sql, k->parent_column[n]);
+            dr_str_add(&sql, " = drover_child.");
+            dr_sql_quote_name(&sql, column);
+        }
+        if (rc == DR_OK) {
+            rc = read_tree(e, &sql, dr_sql_tree_add_link, &tree, err);
+        }
+    }
+    dr_str_fini(&sql);
+    return dr_sql_tree_finish(&tree, rc, column, e->references, c, err);
+}
+
+static enum dr_code survey_table(struct evidence *e, const char *spec, struct dr_survey *survey,
+                                 struct dr_err *err)
+{
+    struct dr_collection *c = &survey->collection[0];
+    struct dr_range r = {
+        .node = "main", .collection = c->name, .access = DR_BY_SCAN, .spec = spec, .epoch = 1};
+    enum dr_code rc = sqlite_node_find(e->store, "main", &e->node, err);
+    if (rc == DR_OK) {
+        rc = sqlite_table_usable(e->node, e->spec.table, &e->table, err);
+    }
+    if (rc == DR_OK) {
+        rc = sqlite_fix_moment(e->job, e->arena, err);
+    }
+    if (rc == DR_OK) {
+        rc = gather(e, &r, err);
+    }
+    if (rc == DR_OK) {
+        rc = count_matches(e, &r, c, err);
+    }
+    if (rc == DR_OK) {
+        rc = choose_index(e, &r, c, err);
+    }
+    if (rc == DR_OK && e->spec.unmasked == NULL) {
+        rc = sqlite_plan_references(&e->walk, false, e->arena, err);
+    }
+    if (rc == DR_OK) {
+        rc = sqlite_survey_references(e->node, &e->walk, &e->references, err);
+    }
+    if (rc == DR_OK && e->walk.references.is_tree && e->walk.where != NULL) {
+        rc = survey_tree(e, c, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    json_t *extra = make_extra(e, c);
+    char *text = extra == NULL ? NULL : dr_json_text(extra);
+    survey->extra = text == NULL ? NULL : dr_arena_strdup(e->arena, text);
+    dr_free(text);
+    json_decref(extra);
+    return survey->extra == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+enum dr_code sqlite_survey_spec(void *impl, const char *spec, struct dr_survey *survey,
+                                struct dr_err *err)
+{
+    struct evidence e = {.store = impl, .arena = survey->arena};
+    if (!e.store->is_plain) {
+        return dr_fail(err, DR_UNSUPPORTED,
+                       "%s: a sharded layout; an expression purges the table of a plain file only, "
+                       "use the kind \"purge\" with a filter",
+                       e.store->path);
+    }
+    enum dr_code rc = sqlite_spec_parse(spec, survey->arena, &e.spec, err);
+    if (rc == DR_OK && e.spec.table == NULL) {
+        rc = dr_fail(err, DR_INPUT, "the request names no table");
+    }
+    if (rc == DR_OK) {
+        rc = sqlite_survey_one(e.store, e.spec.table, survey, err);
+    }
+    if (rc != DR_OK || survey->collection[0].is_view) {
+        survey->extra = rc == DR_OK ? "{}" : NULL;
+        return rc;
+    }
+    rc = dr_json_parse("request", spec, strlen(spec), &e.job, err);
+    if (rc == DR_OK) {
+        rc = survey_table(&e, spec, survey, err);
+    }
+    json_decref(e.job);
+    json_decref(e.references);
+    return rc;
+}

@@ -1,0 +1,348 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the files of adapters/sqlite share: connections, facts of a table, queries and rows. */
+#pragma once
+
+#include "base/sql.h"
+#include "base/str.h"
+#include "sql/legal/legal.h"
+#include "sql/rows/batch.h"
+#include "sql/select/purge_spec.h"
+#include "sql/table/guard.h"
+#include "sql/walk/key_list.h"
+#include "store/store.h"
+
+enum {
+    SQLITE_STATEMENTS_MAX = 16,
+    SQLITE_TABLES_MAX = 8,
+    SQLITE_BUSY_MS = 5000,
+    SQLITE_SLICE_COLUMNS = 1000
+};
+
+/* How a survey lists an INTEGER PRIMARY KEY, which needs no index. SQLite reserves the prefix. */
+#define SQLITE_ROWID_INDEX "sqlite_rowid"
+
+/* SQLite's affinities: they convert the other side of a comparison, see where.c. */
+enum sqlite_affinity {
+    SQLITE_AFF_NONE,
+    SQLITE_AFF_TEXT,
+    SQLITE_AFF_NUMERIC,
+    SQLITE_AFF_INTEGER,
+    SQLITE_AFF_REAL
+};
+
+struct sqlite_column {
+    const char *name;
+    const char *quoted; /* "name", ready for SQL */
+    enum sqlite_affinity affinity;
+    bool is_generated;
+    bool is_archived; /* all but virtual generated columns */
+};
+
+/* Something a row is ordered or found by: a column or the rowid. */
+struct sqlite_ref {
+    const char *sql;
+    enum sqlite_affinity affinity;
+    bool is_binary; /* compared by bytes, whatever collation the column declares */
+    int column;     /* index in sqlite_open_table.column, -1: the rowid */
+};
+
+/* Facts of one table on one node, as of schema_version. */
+struct sqlite_open_table {
+    struct dr_arena *arena; /* owns everything here, the struct too */
+    const struct dr_sql_table *described;
+    const char *name;
+    const char *quoted;
+    int64_t schema_version;
+    uint32_t column_count;
+    uint32_t stored_count; /* columns that are not generated */
+    uint32_t archived_count;
+    struct sqlite_column *column;
+    bool is_view;
+    bool is_virtual;
+    bool is_without_rowid;
+    const char *rowid; /* how SQL can name the rowid; NULL: it cannot, or there is none */
+    int rowid_column;  /* the INTEGER PRIMARY KEY column, -1: none */
+    uint32_t id_count; /* 1 for rowid tables, else the primary key's columns */
+    struct sqlite_ref *id;
+    uint32_t index_count;
+    struct dr_index *index;
+    const char *schema_text; /* for dr_batch.schema */
+    struct dr_sql_legal legal;
+    uint32_t declared_key_count;
+    uint32_t *declared_key; /* places in an archived row */
+};
+
+struct sqlite_statement {
+    char *text;
+    sqlite3_stmt *st;
+    uint64_t used_at;
+};
+
+struct sqlite_node {
+    char *name;
+    char *path;
+    struct dr_sql sql; /* sql.db NULL: not open yet */
+    struct sqlite_statement statement[SQLITE_STATEMENTS_MAX];
+    uint64_t clock; /* for evicting the least recently used statement */
+    struct sqlite_open_table *table[SQLITE_TABLES_MAX];
+    uint32_t table_next;
+    uint64_t writes; /* transactions this handle began: data_version does not count our own */
+    /* A mark names one state of the file as this connection saw it; see sqlite_node_mark(). */
+    uint64_t mark;
+    uint64_t mark_writes;
+    int64_t mark_version;
+    struct dr_sqldb *db; /* this and the loader: see sqlite_node_open_loader */
+    struct dr_sql_loader *loader;
+    struct sqlite_old_twins *old_twins; /* see format_1_twins.c */
+    struct dr_key_list keys;            /* of a listed walk */
+    struct sqlite_twins *twins;         /* see twins.c */
+    struct dr_sqldb_refusal refusal;    /* see driver.c */
+    struct dr_legal_holds *holds;       /* NULL until there are any */
+};
+
+struct sqlite_store {
+    bool is_plain;
+    struct dr_sql layout; /* plain file: unused after opening, node[0] has the connection */
+    char *path;
+    uint32_t node_count;
+    struct sqlite_node **node;
+};
+
+/* Text of a query with the values to bind, in order. Values are borrowed. */
+struct sqlite_query {
+    struct dr_str text;
+    struct dr_value *bind;
+    uint32_t bind_count;
+    size_t bind_room;
+    bool is_short;
+};
+
+/* ---- driver.c ---- */
+/* The node as a connection of sqldb.h, to be closed before the node is destroyed. Its statements
+ * also run inside a transaction of sqlite_begin_write(). */
+enum dr_code sqlite_node_wrap(struct sqlite_node *n, struct dr_sqldb **out, struct dr_err *err);
+
+/* ---- node.c: connections, cached statements, transactions ---- */
+struct sqlite_node *sqlite_node_create(const char *name, const char *path);
+void sqlite_node_destroy(struct sqlite_node *n); /* accepts NULL */
+/* The node by name, connected. DR_NOT_FOUND when the layout does not have it. */
+enum dr_code sqlite_node_find(struct sqlite_store *s, const char *name, struct sqlite_node **out,
+                              struct dr_err *err);
+enum dr_code sqlite_connect(struct dr_sql *sql, const char *path, struct dr_err *err);
+enum dr_code sqlite_node_connect(struct sqlite_node *n, struct dr_err *err);
+/* Sets n->db and n->loader, which last as long as the connection. */
+enum dr_code sqlite_node_open_loader(struct sqlite_node *n, struct dr_err *err);
+/* Connects again if another file has taken the node's path. Not inside a transaction. */
+enum dr_code sqlite_node_follow_path(struct sqlite_node *n, struct dr_err *err);
+/* A cached statement, reset and without bindings; give it back with sqlite_done(). */
+enum dr_code sqlite_prepare(struct sqlite_node *n, const char *text, sqlite3_stmt **out,
+                            struct dr_err *err);
+void sqlite_done(sqlite3_stmt *st); /* accepts NULL */
+enum dr_code sqlite_begin_read(struct sqlite_node *n, struct dr_err *err);
+void sqlite_end_read(struct sqlite_node *n);
+enum dr_code sqlite_begin_write(struct sqlite_node *n, struct dr_err *err);
+/* DR_UNKNOWN when the outcome cannot be told; rolled back on every failure. */
+enum dr_code sqlite_commit(struct sqlite_node *n, struct dr_err *err);
+/* The mark of a table in the file's state; call inside a transaction. Equal marks of one handle
+ * mean that nobody has committed anything to the file between the two calls. 0 stands for no mark.
+ */
+enum dr_code sqlite_node_mark(struct sqlite_node *n, const char *table, uint64_t *out,
+                              struct dr_err *err);
+/* A collection's table: "db.name" on a shard, the part after "main." in a plain file. */
+enum dr_code sqlite_table_name(const struct sqlite_store *s, const char *collection,
+                               const char **out, struct dr_err *err);
+/* The epoch of a collection's layout. A plain file has no layout that could change: always 1. */
+enum dr_code sqlite_epoch(struct sqlite_store *s, const char *collection, uint64_t *out,
+                          struct dr_err *err);
+
+/* ---- table.c: facts of a table ---- */
+/* Borrowed until the next call for this node. DR_NOT_FOUND when there is no such table. */
+enum dr_code sqlite_table_get(struct sqlite_node *n, const char *name,
+                              const struct sqlite_open_table **out, struct dr_err *err);
+/* As before, and refuses what cannot be walked or changed (views, virtual tables, no identity). */
+enum dr_code sqlite_table_usable(struct sqlite_node *n, const char *name,
+                                 const struct sqlite_open_table **out, struct dr_err *err);
+bool sqlite_has_hidden_rowid(const struct sqlite_open_table *t);
+void sqlite_table_destroy(struct sqlite_open_table *t);
+int sqlite_column_find(const struct sqlite_open_table *t,
+                       const char *name); /* -1: no such column */
+char *sqlite_quote(struct dr_arena *a, const char *name);
+
+/* ---- rows.c: values in and out, identities, encoded rows ---- */
+void sqlite_query_init(struct sqlite_query *q);
+void sqlite_query_fini(struct sqlite_query *q);
+void sqlite_query_bind(struct sqlite_query *q,
+                       const struct dr_value *v); /* adds "?" and the value */
+/* Prepare the query and bind its values. */
+enum dr_code sqlite_query_start(struct sqlite_node *n, const struct sqlite_query *q,
+                                sqlite3_stmt **out, struct dr_err *err);
+enum dr_code sqlite_bind(struct sqlite_node *n, sqlite3_stmt *st, int at, const struct dr_value *v,
+                         struct dr_err *err);
+/* A result column, borrowed until the next step. */
+enum dr_code sqlite_column_value(struct sqlite_node *n, sqlite3_stmt *st, int at,
+                                 struct dr_value *out, struct dr_err *err);
+/* Values of an item's key, checked against the table's identity. */
+enum dr_code sqlite_key_decode(const struct sqlite_open_table *t, const struct dr_item *item,
+                               struct dr_value *id, struct dr_err *err);
+void sqlite_add_identity_where(const struct sqlite_open_table *t, struct sqlite_query *q,
+                               const struct dr_value *id);
+/* Look one row up by identity. With `all`, value[column_count] of every column, generated ones too.
+ * The values are copied into the arena. */
+enum dr_code sqlite_row_fetch(struct sqlite_node *n, const struct sqlite_open_table *t,
+                              const struct dr_value *id, struct dr_arena *a, struct dr_value *value,
+                              bool *found_out, struct dr_err *err);
+/* Encode a row: `value` holds all columns in table order. */
+void sqlite_row_encode(const struct sqlite_open_table *t, const struct dr_value *id,
+                       const struct dr_value *value, struct dr_value *scratch, struct dr_str *out);
+
+/* The foreign keys that refer to a walk's table. Each text may be NULL. */
+struct sqlite_references {
+    const char *none;           /* condition: nothing refers to this row */
+    const char *none_elsewhere; /* the same for other tables only */
+    const char *tables;         /* their names */
+    bool is_tree;
+};
+
+/* ---- where.c: conditions ---- */
+struct sqlite_walk {
+    const struct sqlite_open_table *table;
+    const char *index;      /* INDEXED BY, quoted; NULL: the table's own tree or the planner */
+    const char *index_name; /* the same without quotes */
+    bool is_own_tree;       /* NOT INDEXED: the order is the table's own */
+    bool is_listed;         /* the index only finds the rows: see ../key_list.h */
+    uint32_t ref_count;     /* what rows are ordered by, identity last */
+    uint32_t key_count;     /* how many of them are the range's key */
+    struct sqlite_ref *ref;
+    int hashed_column;    /* the field whose hash is stored, -1 */
+    const char *where;    /* an expression that a person wrote, or NULL */
+    struct dr_bound last; /* the walk ends with rows that begin with this; parts 0: open */
+    struct sqlite_references references;
+};
+/* The rows after a position and before a bound, as a series of simple queries. */
+struct sqlite_span {
+    const struct dr_value *low; /* a prefix of a position in the order; may be empty */
+    uint32_t low_count;
+    bool is_low_inside; /* rows that begin with `low` belong to it */
+    bool has_up;
+    uint32_t up_count;
+    bool is_up_inside; /* rows that begin with `up` belong to it */
+    struct dr_value up[DR_KEY_PARTS_MAX];
+};
+uint32_t sqlite_span_segments(const struct sqlite_span *s);
+/* Adds the conditions of segment `number`. False if it must be empty. */
+bool sqlite_add_segment(struct sqlite_query *q, const struct sqlite_walk *w,
+                        const struct sqlite_span *s, uint32_t number, bool *is_first);
+void sqlite_add_filter(struct sqlite_query *q, const struct sqlite_open_table *t,
+                       const struct dr_filter *f, bool *is_first);
+void sqlite_add_ref(struct sqlite_query *q, const struct sqlite_ref *r, bool with_plus);
+
+/* ---- spec.c: rows selected by an expression ---- */
+enum dr_code sqlite_spec_parse(const char *text, struct dr_arena *a, struct dr_purge_spec *out,
+                               struct dr_err *err);
+/* Whether the spec's key names the rowid rather than a column. */
+bool sqlite_is_rowid(const struct sqlite_open_table *t, const struct dr_purge_spec *spec);
+void sqlite_add_where(struct sqlite_query *q, const struct sqlite_walk *w, bool *is_first);
+/* Does the row with this identity match the walk's expression? */
+enum dr_code sqlite_where_matches(struct sqlite_node *n, const struct sqlite_walk *w,
+                                  const struct dr_value *id, bool *out, struct dr_err *err);
+/* Sets w->references, if an expression or a filter selects the rows. */
+enum dr_code sqlite_plan_references(struct sqlite_walk *w, bool has_filter, struct dr_arena *a,
+                                    struct dr_err *err);
+/* How many of the rows that the expression and the filter select other tables refer to. */
+enum dr_code sqlite_count_referenced(struct sqlite_node *n, const struct sqlite_walk *w,
+                                     const struct dr_filter *f, uint64_t *out, struct dr_err *err);
+/* How many selected rows other tables refer to. The caller owns *out. */
+enum dr_code sqlite_survey_references(struct sqlite_node *n, const struct sqlite_walk *w,
+                                      json_t **out, struct dr_err *err);
+/* For each of `count` identities: whether the row exists and nothing refers to it. */
+enum dr_code sqlite_find_unreferenced(struct sqlite_node *n, const struct sqlite_walk *w,
+                                      const struct dr_value *id, uint64_t count, bool *is_free_out,
+                                      struct dr_err *err);
+/* Sets c->serving_index for c->filter, in the arena. */
+enum dr_code sqlite_survey_listing(struct sqlite_node *n, const struct sqlite_open_table *t,
+                                   struct dr_arena *a, struct dr_collection *c, struct dr_err *err);
+enum dr_code sqlite_survey_spec(void *impl, const char *spec, struct dr_survey *survey,
+                                struct dr_err *err);
+
+/* ---- walk.c: order, scan, count ---- */
+/* The statement of a walk that begins after `at` (NULL: at the start), for EXPLAIN. */
+enum dr_code sqlite_walk_text(const struct sqlite_walk *w, const struct dr_value *at,
+                              struct sqlite_query *q, struct dr_err *err);
+/* order.c: everything about how to walk the range; `a` owns the parts. */
+enum dr_code sqlite_walk_plan(struct sqlite_store *s, struct sqlite_node *n,
+                              const struct sqlite_open_table *t, const struct dr_range *r,
+                              struct dr_arena *a, struct sqlite_walk *out, struct dr_err *err);
+/* Is this row (all columns) of the range and does its filter select it? */
+bool sqlite_row_selected(const struct sqlite_walk *w, const struct dr_range *r,
+                         const struct dr_value *value);
+enum dr_code sqlite_filter_check(const struct sqlite_open_table *t, const struct dr_filter *f,
+                                 const char *collection, struct dr_err *err);
+/* Rows of the whole table that the filter (may be NULL) selects. */
+enum dr_code sqlite_count_table(struct sqlite_node *n, const struct sqlite_open_table *t,
+                                const struct dr_filter *f, uint64_t *out, struct dr_err *err);
+enum dr_code sqlite_count(void *impl, const struct dr_range *r, uint64_t *out, struct dr_err *err);
+enum dr_code sqlite_scan(void *impl, const struct dr_range *r, const struct dr_budget *budget,
+                         const struct dr_cursor *from, struct dr_batch *batch, struct dr_err *err);
+
+/* Gives `row` the archived columns of each row that could be identical to one of the walk. */
+enum dr_code sqlite_walk_rows(struct sqlite_node *n, const struct sqlite_walk *w,
+                              const struct dr_range *r, dr_sqldb_row_fn row, void *arg,
+                              struct dr_err *err);
+
+/* ---- legal.c ---- */
+/* Inside the transaction: counts the held rows, if changing `t` could reach them. */
+enum dr_code sqlite_begin_watch(struct sqlite_node *n, const struct sqlite_open_table *t,
+                                bool is_mask, struct dr_err *err);
+extern const struct dr_legal_ops sqlite_legal_ops;
+enum dr_code sqlite_read_legal(struct sqlite_node *n, struct sqlite_open_table *t,
+                               struct dr_err *err);
+/* How many rows the expression and the filter (both may be NULL) select among the held ones. */
+enum dr_code sqlite_count_held(struct sqlite_node *n, const struct sqlite_walk *w,
+                               const struct dr_filter *f, uint64_t *out, struct dr_err *err);
+
+/* ---- twins.c ---- */
+/* Completes the rows without a key of a batch that was just read, in the same transaction. */
+enum dr_code sqlite_twins_note(struct sqlite_node *n, const struct sqlite_walk *w,
+                               const struct dr_range *r, const struct dr_cursor *from,
+                               struct dr_batch *batch, struct dr_err *err);
+void sqlite_twins_forget(struct sqlite_node *n);
+
+/* ---- restore.c, format_1*.c ---- */
+enum dr_code sqlite_restore(void *impl, const struct dr_range *r, const struct dr_batch *batch,
+                            struct dr_tally *tally, struct dr_err *err);
+/* Masks the items without has_stayed, inside a transaction. */
+enum dr_code sqlite_mask_rows(struct sqlite_store *s, struct sqlite_node *n,
+                              const struct dr_range *r, const struct dr_batch *batch,
+                              struct dr_err *err);
+/* The probe of items that have values, inside a transaction. */
+enum dr_code sqlite_probe_rows(struct sqlite_store *s, struct sqlite_node *n,
+                               const struct dr_range *r, const struct dr_batch *batch,
+                               struct dr_tally *tally, struct dr_err *err);
+enum dr_code sqlite_check_undo(void *impl, const struct dr_range *range,
+                               struct dr_undo_check *check, struct dr_err *err);
+/* Sets the twins of decoded rows of format 1 that end with a rowid. */
+enum dr_code sqlite_guess_twins(struct sqlite_node *n, const struct sqlite_open_table *t,
+                                struct dr_sql_batch *b, struct dr_err *err);
+enum dr_code sqlite_decode_format_1(struct sqlite_node *n, struct dr_sql_batch *b,
+                                    struct dr_err *err);
+
+/* ---- change.c, layout.c, command.c ---- */
+/* Deletes what it can of the batch in the caller's transaction, and sets has_stayed. */
+enum dr_code sqlite_delete_for_rehearsal(struct sqlite_store *s, const struct dr_range *r,
+                                         const struct dr_batch *batch, struct dr_err *err);
+enum dr_code sqlite_erase(void *impl, const struct dr_range *r, const struct dr_batch *batch,
+                          struct dr_tally *tally, struct dr_err *err);
+enum dr_code sqlite_probe(void *impl, const struct dr_range *r, const struct dr_batch *batch,
+                          struct dr_tally *tally, struct dr_err *err);
+enum dr_code sqlite_survey(void *impl, const char *database, const struct dr_filter *filter,
+                           struct dr_survey *survey, struct dr_err *err);
+/* One table of a plain file, as a survey with one collection; DR_NOT_FOUND without it. */
+enum dr_code sqlite_survey_one(struct sqlite_store *s, const char *table, struct dr_survey *survey,
+                               struct dr_err *err);
+/* The hash column of a hashed collection, into the arena. */
+enum dr_code sqlite_hash_column(struct sqlite_store *s, const char *collection, struct dr_arena *a,
+                                const char **out, struct dr_err *err);
+enum dr_code sqlite_command(void *impl, const char *node, const struct dr_store_command *first,
+                            struct dr_err *err);
+enum dr_code sqlite_can_run(void *impl, const char *node, const struct dr_store_command *c,
+                            bool is_now, struct dr_err *err);

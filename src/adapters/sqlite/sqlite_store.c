@@ -1,0 +1,241 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The adapter's table of functions, opening and closing, epoch and health. Layout and survey are in
+ * layout.c, reading in walk.c, erasing in change.c, restoring in restore.c, commands in command.c.
+ */
+#include "adapters/sqlite/sqlite_store.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "adapters/sqlite/shard_private.h"
+#include "adapters/sqlite/sqlite_private.h"
+#include "base/file.h"
+
+enum { HEALTH_VALID_MS = 1000, HEALTH_WAIT_MS = 5000 };
+
+static const uint64_t disk_free_bytes_min = UINT64_C(64) << 20;
+static const uint64_t wal_bytes_max = UINT64_C(512) << 20;
+
+static void close_store(void *impl)
+{
+    struct sqlite_store *s = impl;
+    if (s == NULL) {
+        return;
+    }
+    for (uint32_t i = 0; i < s->node_count; i++) {
+        sqlite_node_destroy(s->node[i]);
+    }
+    dr_free(s->node);
+    dr_sql_close(&s->layout);
+    dr_free(s->path);
+    dr_free(s);
+}
+
+/* A plain file has one node, which takes over the open connection. */
+static enum dr_code make_main_node(struct sqlite_store *s, struct dr_err *err)
+{
+    s->node = dr_calloc(1, sizeof(struct sqlite_node *));
+    struct sqlite_node *n = s->node == NULL ? NULL : sqlite_node_create("main", s->path);
+    if (n == NULL) {
+        return dr_fail_nomem(err);
+    }
+    s->node[0] = n;
+    s->node_count = 1;
+    dr_sql_close(&s->layout);
+    return sqlite_node_connect(n, err);
+}
+
+static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *err)
+{
+    const char *path = strncmp(url, "sqlite:", 7) == 0 ? url + 7 : url;
+    int64_t is_layout = 0;
+    *impl_out = NULL;
+    if (path[0] == '\0') {
+        return dr_fail(err, DR_INPUT, "\"%s\" names no file; write sqlite:/path/to/file.db", url);
+    }
+    struct sqlite_store *s = dr_calloc(1, sizeof *s);
+    if (s == NULL) {
+        return dr_fail_nomem(err);
+    }
+    s->path = dr_strdup(path);
+    enum dr_code rc = s->path == NULL ? dr_fail_nomem(err) : sqlite_connect(&s->layout, path, err);
+    if (rc == DR_OK) {
+        rc = dr_sql_int(&s->layout,
+                        "SELECT 1 FROM pragma_table_info('drover_shards') WHERE name = 'path'", 0,
+                        &is_layout, err);
+    }
+    s->is_plain = is_layout == 0;
+    if (rc == DR_OK && s->is_plain) {
+        rc = make_main_node(s, err);
+    }
+    if (rc != DR_OK) {
+        close_store(s);
+        return rc;
+    }
+    *impl_out = s;
+    return DR_OK;
+}
+
+static enum dr_code read_epoch(void *impl, const char *collection, uint64_t *epoch_out,
+                               struct dr_err *err)
+{
+    struct sqlite_store *s = impl;
+    return sqlite_epoch(s, collection, epoch_out, err);
+}
+
+static uint64_t bytes_of_wal(const char *path)
+{
+    char wal[4096];
+    struct stat st;
+    int length = snprintf(wal, sizeof wal, "%s-wal", path);
+    bool is_there = length > 0 && (size_t)length < sizeof wal && stat(wal, &st) == 0;
+    return is_there ? (uint64_t)st.st_size : 0;
+}
+
+static enum dr_code read_health(void *impl, const char *node, struct dr_health *out,
+                                struct dr_err *err)
+{
+    struct sqlite_store *s = impl;
+    struct sqlite_node *n = NULL;
+    uint64_t disk_free = 0;
+    char have[32];
+    char limit[32];
+    *out = (struct dr_health){0};
+    enum dr_code rc = sqlite_node_find(s, node, &n, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (access(n->path, F_OK) != 0) { /* an open connection would not notice */
+        return dr_fail(err, DR_UNREACHABLE, "node %s: %s: %s; the file has gone", n->name, n->path,
+                       strerror(errno));
+    }
+    rc = dr_disk_free(n->path, &disk_free, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    uint64_t wal = bytes_of_wal(n->path);
+    out->valid_ms = HEALTH_VALID_MS;
+    out->is_ok = disk_free >= disk_free_bytes_min && wal <= wal_bytes_max;
+    if (disk_free < disk_free_bytes_min) {
+        out->brake = DR_BRAKE_DISK_SPACE;
+        (void)snprintf(out->reason, sizeof out->reason, "node %s: %s free on its disk, limit %s",
+                       n->name, dr_human_bytes(disk_free, have, sizeof have),
+                       dr_human_bytes(disk_free_bytes_min, limit, sizeof limit));
+    } else if (wal > wal_bytes_max) {
+        out->brake = DR_BRAKE_WAL_SIZE;
+        (void)snprintf(out->reason, sizeof out->reason,
+                       "node %s: its -wal file has %s, limit %s; a long reader keeps it from being "
+                       "checkpointed",
+                       n->name, dr_human_bytes(wal, have, sizeof have),
+                       dr_human_bytes(wal_bytes_max, limit, sizeof limit));
+    }
+    out->wait_hint_ms = out->is_ok ? 0 : HEALTH_WAIT_MS;
+    return DR_OK;
+}
+
+/* Names a file by its inode and time of birth, which a move keeps and a copy does not. An inode
+ * alone may be given to another file, so *is_unique_out needs the time. */
+static enum dr_code name_file(const char *path, char out[DR_STORE_IDENTITY_BYTES],
+                              bool *is_unique_out, struct dr_err *err)
+{
+    struct statx st = {0};
+    if (statx(AT_FDCWD, path, 0, STATX_INO | STATX_BTIME, &st) != 0) {
+        return dr_fail(err, DR_UNREACHABLE, "%s: %s", path, strerror(errno));
+    }
+    *is_unique_out = (st.stx_mask & STATX_BTIME) != 0 && st.stx_btime.tv_nsec != 0;
+    (void)snprintf(out, DR_STORE_IDENTITY_BYTES, "sqlite:%" PRIu64 ":%" PRId64 ".%09" PRIu32,
+                   (uint64_t)st.stx_ino, *is_unique_out ? (int64_t)st.stx_btime.tv_sec : 0,
+                   *is_unique_out ? st.stx_btime.tv_nsec : 0);
+    return DR_OK;
+}
+
+static enum dr_code identify(void *impl, const char *node, struct dr_store_identity *out,
+                             struct dr_err *err)
+{
+    struct sqlite_store *s = impl;
+    struct sqlite_node *n = NULL;
+    bool is_unique = false;
+    enum dr_code rc = name_file(s->path, out->database, &is_unique, err);
+    if (!is_unique) {
+        out->database[0] = '\0';
+    }
+    if (rc != DR_OK || node == NULL) {
+        return rc;
+    }
+    rc = sqlite_node_find(s, node, &n, err);
+    if (rc == DR_OK) {
+        rc = name_file(n->path, out->history, &is_unique, err);
+    }
+    return rc == DR_OK ? sqlite_node_follow_path(n, err) : rc;
+}
+
+static const struct dr_shard_ops shard_ops = {
+    .ensure = sqlite_shard_ensure,
+    .drop = sqlite_shard_drop,
+    .capture = sqlite_shard_capture,
+    .fence = sqlite_shard_fence,
+    .hold = sqlite_shard_hold,
+    .copy = sqlite_shard_copy,
+    .follow = sqlite_shard_follow,
+    .digest = sqlite_shard_digest,
+    .compare = sqlite_shard_compare,
+    .facts = sqlite_shard_facts,
+    .records = sqlite_shard_records,
+    .sql = sqlite_shard_sql,
+    .layout = &sqlite_layout_ops,
+};
+
+static enum dr_code measure(void *impl, struct dr_table_size *size, struct dr_err *err)
+{
+    const struct sqlite_store *s = impl;
+    struct sqlite_node *n = NULL;
+    struct dr_sqldb *db = NULL;
+    if (!s->is_plain) {
+        return DR_OK;
+    }
+    enum dr_code rc = sqlite_node_find(impl, "main", &n, err);
+    if (rc == DR_OK) {
+        rc = sqlite_node_wrap(n, &db, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_sql_table_measure(db, size, err);
+    }
+    dr_sqldb_close(db);
+    return rc;
+}
+
+static const struct dr_store_ops ops = {
+    .scheme = "sqlite",
+    .can = DR_CAN_SHARD_RANGE | DR_CAN_SHARD_HASHED | DR_CAN_INDEX | DR_CAN_SCAN |
+           DR_CAN_BROADCAST | DR_CAN_TEMP_INDEX | DR_CAN_COMMAND | DR_CAN_RESTORE | DR_CAN_WITNESS |
+           DR_CAN_COUNT,
+    .open = open_store,
+    .close = close_store,
+    .survey = sqlite_survey,
+    .epoch = read_epoch,
+    .health = read_health,
+    .count = sqlite_count,
+    .scan = sqlite_scan,
+    .erase = sqlite_erase,
+    .probe = sqlite_probe,
+    .restore = sqlite_restore,
+    .identify = identify,
+    .measure = measure,
+    .check_undo = sqlite_check_undo,
+    .run = sqlite_command,
+    .legacy = DR_LEGACY_SQLITE,
+    .survey_spec = sqlite_survey_spec,
+    .can_run = sqlite_can_run,
+    .shard = &shard_ops,
+    .legal = &sqlite_legal_ops,
+};
+
+const struct dr_store_ops *dr_store_sqlite_ops(void)
+{
+    return &ops;
+}

@@ -1,0 +1,793 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Scans and counts a range. A scan is one read transaction; it continues after the values of the
+ * last row (never OFFSET), so that a batch costs what it reads, however far into the range it
+ * is. */
+#include <assert.h>
+#include <inttypes.h>
+#include <string.h>
+
+#include "adapters/sqlite/sqlite_private.h"
+#include "base/discreet.h"
+#include "sql/text/sqltext.h"
+
+enum { SCAN_BLOCK_BYTES = 16 * 1024, CLOCK_EVERY_ROWS = 64 };
+
+/* ---- spans ---- */
+
+static const struct dr_value null_value = {.type = DR_V_NULL};
+
+/* Sets the span's lower end. The bound's parts after a MIN or MAX do not matter. */
+static void span_from_bound(const struct dr_bound *from, struct sqlite_span *out)
+{
+    out->low = from->part;
+    out->low_count = 0;
+    out->is_low_inside = true;
+    for (uint32_t i = 0; i < from->parts && from->part[i].type != DR_V_MIN; i++) {
+        if (from->part[i].type == DR_V_MAX) {
+            out->is_low_inside = false;
+            break;
+        }
+        out->low_count++;
+    }
+    /* NULLs get a segment of their own, so the upper bound need not test for NULL. */
+    if (out->low_count == 0 && out->is_low_inside && out->has_up) {
+        out->low = &null_value;
+        out->low_count = 1;
+    }
+}
+
+static void span_upto_bound(const struct dr_bound *upto, struct sqlite_span *out)
+{
+    out->up_count = 0;
+    out->is_up_inside = false;
+    for (uint32_t i = 0; i < upto->parts && upto->part[i].type != DR_V_MIN; i++) {
+        if (upto->part[i].type == DR_V_MAX) {
+            out->is_up_inside = true;
+            break;
+        }
+        out->up[out->up_count++] = upto->part[i];
+    }
+    out->has_up = upto->parts > 0 && !(out->up_count == 0 && out->is_up_inside);
+}
+
+static enum dr_code make_span(const struct sqlite_walk *w, const struct dr_range *r,
+                              const struct dr_cursor *from, struct dr_value *at,
+                              struct sqlite_span *out, struct dr_err *err)
+{
+    *out = (struct sqlite_span){0};
+    if (r->from.parts > w->key_count || r->upto.parts > w->key_count) {
+        return dr_fail(err, DR_INPUT, "%s: bounds with more parts than the walk has keys",
+                       r->collection);
+    }
+    span_upto_bound(&r->upto, out);
+    if (w->last.parts > w->ref_count) {
+        return dr_fail(err, DR_INPUT, "%s: a last key of %" PRIu32 " values for a walk by %" PRIu32,
+                       r->collection, w->last.parts, w->ref_count);
+    }
+    if (w->last.parts > 0) {
+        span_upto_bound(&w->last, out);
+        out->is_up_inside = true;
+        out->has_up = true;
+    }
+    if (from == NULL || from->len == 0) {
+        span_from_bound(&r->from, out);
+        return DR_OK;
+    }
+    uint32_t count = 0;
+    enum dr_code rc = dr_values_decode(from->data, from->len, at, w->ref_count, &count, err);
+    bool is_good = rc == DR_OK && count == w->ref_count;
+    for (uint32_t i = 0; is_good && i < count; i++) {
+        is_good = at[i].type != DR_V_MIN && at[i].type != DR_V_MAX;
+    }
+    if (!is_good) {
+        return dr_fail(err, DR_CORRUPT,
+                       "%s: the cursor is damaged or belongs to another walk; start the range from "
+                       "its beginning",
+                       r->collection);
+    }
+    out->low = at;
+    out->low_count = count;
+    return DR_OK;
+}
+
+static void add_from(struct sqlite_query *q, const struct sqlite_walk *w)
+{
+    dr_str_addf(&q->text, " FROM %s", w->table->quoted);
+    /* A partial index can only be forced together with the expression that implies it. */
+    if (w->index != NULL && (!w->is_listed || w->where != NULL)) {
+        dr_str_addf(&q->text, " INDEXED BY %s", w->index);
+    } else if (w->is_own_tree) {
+        dr_str_add(&q->text, " NOT INDEXED");
+    }
+}
+
+/* ---- count ---- */
+
+static enum dr_code run_count(struct sqlite_node *n, struct sqlite_query *q, uint64_t *total,
+                              struct dr_err *err)
+{
+    sqlite3_stmt *st = NULL;
+    bool is_row = false;
+    enum dr_code rc = sqlite_query_start(n, q, &st, err);
+    if (rc == DR_OK) {
+        rc = dr_sql_step(&n->sql, st, &is_row, err);
+    }
+    if (rc == DR_OK && is_row) {
+        *total += (uint64_t)sqlite3_column_int64(st, 0);
+    }
+    sqlite_done(st);
+    return rc;
+}
+
+enum dr_code sqlite_count_table(struct sqlite_node *n, const struct sqlite_open_table *t,
+                                const struct dr_filter *f, uint64_t *out, struct dr_err *err)
+{
+    struct sqlite_query q;
+    bool is_first = true;
+    *out = 0;
+    sqlite_query_init(&q);
+    dr_str_addf(&q.text, "SELECT count(*) FROM %s", t->quoted);
+    sqlite_add_filter(&q, t, f, &is_first);
+    enum dr_code rc = run_count(n, &q, out, err);
+    sqlite_query_fini(&q);
+    return rc;
+}
+
+static enum dr_code count_span(struct sqlite_node *n, const struct sqlite_walk *w,
+                               const struct sqlite_span *span, const struct dr_filter *f,
+                               uint64_t *out, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (uint32_t i = 0; rc == DR_OK && i < sqlite_span_segments(span); i++) {
+        struct sqlite_query q;
+        bool is_first = true;
+        sqlite_query_init(&q);
+        dr_str_add(&q.text, "SELECT count(*)");
+        add_from(&q, w);
+        if (sqlite_add_segment(&q, w, span, i, &is_first)) {
+            sqlite_add_filter(&q, w->table, f, &is_first);
+            sqlite_add_where(&q, w, &is_first);
+            if (w->references.none != NULL) {
+                dr_str_addf(&q.text, " %s %s", is_first ? "WHERE" : "AND", w->references.none);
+            }
+            rc = run_count(n, &q, out, err);
+        }
+        sqlite_query_fini(&q);
+    }
+    return rc;
+}
+
+enum dr_code sqlite_count(void *impl, const struct dr_range *r, uint64_t *out, struct dr_err *err)
+{
+    struct sqlite_store *s = impl;
+    struct sqlite_node *n = NULL;
+    const struct sqlite_open_table *t = NULL;
+    const char *name = NULL;
+    struct sqlite_walk w;
+    struct sqlite_span span;
+    *out = 0;
+    struct dr_arena *a = dr_arena_create(SCAN_BLOCK_BYTES);
+    enum dr_code rc = a == NULL ? dr_fail_nomem(err) : sqlite_node_find(s, r->node, &n, err);
+    if (rc == DR_OK) {
+        rc = sqlite_table_name(s, r->collection, &name, err);
+    }
+    if (rc != DR_OK) {
+        goto out;
+    }
+    rc = sqlite_begin_read(n, err);
+    if (rc != DR_OK) {
+        goto out;
+    }
+    rc = sqlite_table_usable(n, name, &t, err);
+    if (rc == DR_OK) {
+        rc = sqlite_walk_plan(s, n, t, r, a, &w, err);
+    }
+    if (rc == DR_OK && r->filter == NULL && w.where == NULL && dr_legal_has_holds(n->holds) &&
+        !n->holds->is_inverted) { /* the parents of held rows are meant to stay */
+        rc = sqlite_plan_references(&w, false, a, err);
+    }
+    if (rc == DR_OK) {
+        rc = make_span(&w, r, NULL, NULL, &span, err);
+    }
+    if (rc == DR_OK) {
+        rc = count_span(n, &w, &span, r->filter, out, err);
+    }
+    sqlite_end_read(n);
+out:
+    dr_arena_destroy(a);
+    return rc;
+}
+
+/* ---- all rows at once ---- */
+
+/* Whether identical rows may differ in being selected. */
+static bool tells_twins_apart(const char *where)
+{
+    static const char *const names[] = {"rowid", "_rowid_", "oid", "random", "randomblob"};
+    bool is_so = false;
+    for (size_t i = 0; where != NULL && i < sizeof names / sizeof names[0]; i++) {
+        is_so = is_so || dr_sql_has_name(where, names[i]);
+    }
+    return is_so;
+}
+
+enum dr_code sqlite_walk_rows(struct sqlite_node *n, const struct sqlite_walk *w,
+                              const struct dr_range *r, dr_sqldb_row_fn row, void *arg,
+                              struct dr_err *err)
+{
+    const struct sqlite_open_table *t = w->table;
+    struct sqlite_walk whole = *w;
+    struct sqlite_span span;
+    whole.last.parts = 0;
+    whole.where = tells_twins_apart(w->where) ? NULL : w->where;
+    enum dr_code rc = make_span(&whole, r, NULL, NULL, &span, err);
+    for (uint32_t i = 0; rc == DR_OK && i < sqlite_span_segments(&span); i++) {
+        struct sqlite_query q;
+        bool is_first = true;
+        const char *before = "SELECT ";
+        sqlite_query_init(&q);
+        for (uint32_t k = 0; k < t->column_count; k++) {
+            if (t->column[k].is_archived) {
+                dr_str_addf(&q.text, "%s%s", before, t->column[k].quoted);
+                before = ", ";
+            }
+        }
+        add_from(&q, &whole);
+        if (sqlite_add_segment(&q, &whole, &span, i, &is_first)) {
+            sqlite_add_filter(&q, t, r->filter, &is_first);
+            sqlite_add_where(&q, &whole, &is_first);
+            rc = q.is_short || q.text.is_short
+                     ? dr_fail_nomem(err)
+                     : dr_sqldb_query(n->db, q.text.data, q.bind, q.bind_count, row, arg, err);
+        }
+        sqlite_query_fini(&q);
+    }
+    return rc;
+}
+
+/* ---- scan ---- */
+
+/* The state of a scan. The result columns are [archived columns when values are wanted,] then
+ * whatever identity, order and hash need beside them. */
+struct scan {
+    struct sqlite_node *node;
+    const struct dr_range *range;
+    const struct dr_budget *budget;
+    struct dr_batch *batch;
+    struct dr_arena *arena;
+    struct dr_arena *row_arena; /* wide rows only */
+    struct sqlite_walk walk;
+    struct sqlite_span span;
+    dr_mono_ms started;
+    uint32_t stored;         /* archived columns in the result */
+    bool is_wide;            /* values are fetched row by row: too many columns for one result */
+    struct sqlite_ref *more; /* result columns behind the stored ones */
+    uint32_t more_count;
+    int *id_at; /* result column of each part */
+    int *ref_at;
+    int hashed_at;
+    struct dr_value *id;
+    struct dr_value *at;
+    struct dr_value *row;
+    struct dr_value *value; /* wide rows only */
+    struct dr_str key_text;
+    struct dr_str at_text;
+    struct dr_str row_text;
+    bool is_full;
+};
+
+/* Returns the position of `r` in the result, adding it if necessary. */
+static int select_ref(struct scan *c, const struct sqlite_ref *r)
+{
+    const struct sqlite_open_table *t = c->walk.table;
+    if (c->stored > 0 && r->column >= 0 && t->column[r->column].is_archived) {
+        int at = 0;
+        for (int i = 0; i < r->column; i++) {
+            at += t->column[i].is_archived;
+        }
+        return at;
+    }
+    for (uint32_t i = 0; i < c->more_count; i++) {
+        if (c->more[i].column == r->column) {
+            return (int)(c->stored + i);
+        }
+    }
+    c->more[c->more_count] = *r;
+    return (int)(c->stored + c->more_count++);
+}
+
+static enum dr_code prepare_scan(struct scan *c, struct dr_err *err)
+{
+    const struct sqlite_open_table *t = c->walk.table;
+    uint32_t refs = c->walk.ref_count;
+    struct dr_arena *a = c->arena;
+    uint32_t limit = (uint32_t)sqlite3_limit(c->node->sql.db, SQLITE_LIMIT_COLUMN, -1);
+    c->is_wide = c->budget->with_values && t->archived_count + t->id_count + refs + 1 > limit;
+    c->stored = c->budget->with_values && !c->is_wide ? t->archived_count : 0;
+    c->more = dr_arena_alloc(a, (t->id_count + refs + 1) * sizeof *c->more);
+    c->id_at = dr_arena_alloc(a, t->id_count * sizeof *c->id_at);
+    c->ref_at = dr_arena_alloc(a, refs * sizeof *c->ref_at);
+    c->id = dr_arena_alloc(a, t->id_count * sizeof *c->id);
+    c->at = dr_arena_alloc(a, refs * sizeof *c->at);
+    c->row = dr_arena_alloc(a, (t->column_count + 2) * sizeof *c->row);
+    c->value = dr_arena_alloc(a, t->column_count * sizeof *c->value);
+    if (c->more == NULL || c->id_at == NULL || c->ref_at == NULL || c->id == NULL ||
+        c->at == NULL || c->row == NULL || c->value == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (uint32_t i = 0; i < t->id_count; i++) {
+        c->id_at[i] = select_ref(c, &t->id[i]);
+    }
+    for (uint32_t i = 0; i < refs; i++) {
+        c->ref_at[i] = select_ref(c, &c->walk.ref[i]);
+    }
+    if (c->walk.hashed_column >= 0) {
+        struct sqlite_ref r = {.sql = t->column[c->walk.hashed_column].quoted,
+                               .column = c->walk.hashed_column};
+        c->hashed_at = select_ref(c, &r);
+    }
+    return DR_OK;
+}
+
+static void add_columns(const struct scan *c, struct sqlite_query *q)
+{
+    const struct sqlite_open_table *t = c->walk.table;
+    const char *comma = "";
+    dr_str_add(&q->text, "SELECT ");
+    for (uint32_t i = 0; c->stored > 0 && i < t->column_count; i++) {
+        if (t->column[i].is_archived) {
+            dr_str_addf(&q->text, "%s%s", comma, t->column[i].quoted);
+            comma = ", ";
+        }
+    }
+    for (uint32_t i = 0; i < c->more_count; i++) {
+        dr_str_addf(&q->text, "%s%s", comma, c->more[i].sql);
+        comma = ", ";
+    }
+}
+
+/* With `is_sorted` the order does not tempt SQLite to read another index. */
+static void add_order(struct sqlite_query *q, const struct sqlite_walk *w, bool is_sorted)
+{
+    dr_str_add(&q->text, " ORDER BY ");
+    for (uint32_t i = 0; i < w->ref_count; i++) {
+        dr_str_add(&q->text, i == 0 ? "" : ", ");
+        sqlite_add_ref(q, &w->ref[i], is_sorted);
+    }
+}
+
+static void finish_scan(const struct scan *c, struct sqlite_query *q, bool is_first)
+{
+    sqlite_add_filter(q, c->walk.table, c->range->filter, &is_first);
+    sqlite_add_where(q, &c->walk, &is_first);
+    if (c->walk.references.none != NULL) {
+        dr_str_addf(&q->text, " %s %s", is_first ? "WHERE" : "AND", c->walk.references.none);
+    }
+    add_order(q, &c->walk, c->walk.is_listed);
+    /* One extra row shows whether the range ends here. Without an index, the limit bounds the
+     * sort. */
+    uint64_t left = c->budget->items_max - c->batch->count;
+    struct dr_value limit = {.type = DR_V_INT,
+                             .i = left < (uint64_t)INT64_MAX ? (int64_t)left + 1 : INT64_MAX};
+    dr_str_add(&q->text, " LIMIT ");
+    sqlite_query_bind(q, &limit);
+}
+
+enum dr_code sqlite_walk_text(const struct sqlite_walk *w, const struct dr_value *at,
+                              struct sqlite_query *q, struct dr_err *err)
+{
+    struct sqlite_span span;
+    struct dr_range open = {.collection = w->table->name};
+    struct dr_cursor from = {0};
+    bool is_first = true;
+    enum dr_code rc = make_span(w, &open, &from, NULL, &span, err);
+    if (rc == DR_OK && at != NULL) {
+        span.low = at;
+        span.low_count = w->ref_count;
+        span.is_low_inside = false;
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    dr_str_add(&q->text, "EXPLAIN QUERY PLAN SELECT *");
+    add_from(q, w);
+    if (sqlite_add_segment(q, w, &span, sqlite_span_segments(&span) - 1, &is_first)) {
+        sqlite_add_where(q, w, &is_first);
+    }
+    add_order(q, w, false);
+    return DR_OK;
+}
+
+static enum dr_code fail_hash(const struct scan *c, const struct dr_value *stored, int64_t right,
+                              struct dr_err *err)
+{
+    struct dr_str id;
+    struct dr_str shown;
+    dr_str_init(&id);
+    dr_str_init(&shown);
+    for (uint32_t i = 0; i < c->walk.table->id_count; i++) {
+        dr_str_add(&id, i == 0 ? "" : ", ");
+        dr_value_print(&c->id[i], &id);
+    }
+    dr_value_print(stored, &shown);
+    enum dr_code rc =
+        dr_fail(err, DR_CORRUPT,
+                "node %s, table %s, row %.200s: the stored hash is %.40s, but %s hashes to %" PRId64
+                "; correct the row before anything is erased by its hash",
+                c->node->name, c->walk.table->name, dr_discreet(dr_str_text(&id)),
+                dr_str_text(&shown), c->walk.table->column[c->walk.hashed_column].name, right);
+    dr_str_fini(&id);
+    dr_str_fini(&shown);
+    return rc;
+}
+
+/* `at` is the result column of the hashed field; the stored hash is c->at[0], the row c->id. */
+static enum dr_code check_hash(struct scan *c, sqlite3_stmt *st, int at, struct dr_err *err)
+{
+    struct dr_value v;
+    enum dr_code rc = sqlite_column_value(c->node, st, at, &v, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    int64_t right = dr_value_hash(&v);
+    const struct dr_value *stored = &c->at[0];
+    return stored->type == DR_V_INT && stored->i == right ? DR_OK
+                                                          : fail_hash(c, stored, right, err);
+}
+
+/* A row whose hash is NULL or not an integer lies in no chunk, or in one that another node has, so
+ * that no walk would ever find it. Each walk of a chunk looks for such rows when it begins. */
+static enum dr_code check_unhashed(struct scan *c, const char *condition, struct dr_err *err)
+{
+    const struct sqlite_open_table *t = c->walk.table;
+    struct sqlite_query q;
+    sqlite3_stmt *st = NULL;
+    bool is_row = false;
+    int at = 0;
+    sqlite_query_init(&q);
+    dr_str_add(&q.text, "SELECT ");
+    for (uint32_t i = 0; i < t->id_count; i++) {
+        dr_str_addf(&q.text, "%s, ", t->id[i].sql);
+    }
+    dr_str_addf(&q.text, "%s, %s", c->walk.ref[0].sql, t->column[c->walk.hashed_column].quoted);
+    add_from(&q, &c->walk);
+    dr_str_addf(&q.text, " WHERE %s COLLATE BINARY %s LIMIT 1", c->walk.ref[0].sql, condition);
+    enum dr_code rc = sqlite_query_start(c->node, &q, &st, err);
+    if (rc == DR_OK) {
+        rc = dr_sql_step(&c->node->sql, st, &is_row, err);
+    }
+    for (uint32_t i = 0; rc == DR_OK && is_row && i < t->id_count; i++) {
+        rc = sqlite_column_value(c->node, st, at++, &c->id[i], err);
+    }
+    if (rc == DR_OK && is_row) {
+        rc = sqlite_column_value(c->node, st, at++, &c->at[0], err);
+        if (rc == DR_OK) {
+            rc = check_hash(c, st, at, err);
+        }
+    }
+    sqlite_done(st);
+    sqlite_query_fini(&q);
+    return rc;
+}
+
+/* The row's encoding into row_text. */
+static enum dr_code read_values(struct scan *c, sqlite3_stmt *st, struct dr_err *err)
+{
+    const struct sqlite_open_table *t = c->walk.table;
+    dr_str_clear(&c->row_text);
+    if (c->is_wide) {
+        bool is_found = false;
+        dr_arena_reset(c->row_arena);
+        enum dr_code rc =
+            sqlite_row_fetch(c->node, t, c->id, c->row_arena, c->value, &is_found, err);
+        if (rc != DR_OK) {
+            return rc;
+        }
+        assert(is_found); /* the same read transaction */
+        sqlite_row_encode(t, c->id, c->value, c->row, &c->row_text);
+        return DR_OK;
+    }
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < c->stored; i++) {
+        enum dr_code rc = sqlite_column_value(c->node, st, (int)i, &c->row[count++], err);
+        if (rc != DR_OK) {
+            return rc;
+        }
+    }
+    if (sqlite_has_hidden_rowid(t)) {
+        c->row[count++] = c->id[0];
+    }
+    dr_values_encode(c->row, count, &c->row_text);
+    return DR_OK;
+}
+
+/* Adds the current row to the batch, or marks the batch as full. */
+static enum dr_code take_row(struct scan *c, sqlite3_stmt *st, struct dr_err *err)
+{
+    const struct sqlite_open_table *t = c->walk.table;
+    enum dr_code rc = DR_OK;
+    bool with_values = c->budget->with_values;
+    for (uint32_t i = 0; rc == DR_OK && i < t->id_count; i++) {
+        rc = sqlite_column_value(c->node, st, c->id_at[i], &c->id[i], err);
+    }
+    for (uint32_t i = 0; rc == DR_OK && i < c->walk.ref_count; i++) {
+        rc = sqlite_column_value(c->node, st, c->ref_at[i], &c->at[i], err);
+    }
+    if (rc == DR_OK && c->walk.hashed_column >= 0) {
+        rc = check_hash(c, st, c->hashed_at, err);
+    }
+    dr_str_clear(&c->key_text);
+    dr_values_encode(c->id, t->id_count, &c->key_text);
+    if (rc == DR_OK && with_values) {
+        rc = read_values(c, st, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (c->key_text.is_short || c->row_text.is_short) {
+        return dr_fail_nomem(err);
+    }
+    uint64_t bytes = c->key_text.len + (with_values ? c->row_text.len : 0);
+    if (c->batch->count > 0 && c->batch->bytes + bytes > c->budget->bytes_max) {
+        c->is_full = true;
+        return DR_OK;
+    }
+    dr_str_clear(&c->at_text);
+    dr_values_encode(c->at, c->walk.ref_count, &c->at_text);
+    if (c->at_text.is_short) {
+        return dr_fail_nomem(err);
+    }
+    return dr_batch_add(c->batch, c->key_text.data, c->key_text.len,
+                        with_values ? c->row_text.data : NULL, c->row_text.len, err);
+}
+
+static bool is_picky(const struct scan *c)
+{
+    return c->range->filter != NULL || c->walk.where != NULL || c->walk.table->legal.held != NULL;
+}
+
+static bool is_spent(const struct scan *c)
+{
+    uint64_t count = c->batch->count;
+    if (count >= c->budget->items_max) {
+        return true;
+    }
+    /* With a filter, many rows may lie between two that are given. */
+    if (count == 0 || (!is_picky(c) && count % CLOCK_EVERY_ROWS != 0)) {
+        return false;
+    }
+    return (uint64_t)(dr_mono_now() - c->started) >= c->budget->ms_max;
+}
+
+/* Completes the query for the next rows, and runs it. */
+static enum dr_code read_rows(struct scan *c, struct sqlite_query *q, bool is_first,
+                              struct dr_err *err)
+{
+    sqlite3_stmt *st = NULL;
+    bool is_row = false;
+    finish_scan(c, q, is_first);
+    enum dr_code rc = sqlite_query_start(c->node, q, &st, err);
+    while (rc == DR_OK && !c->is_full) {
+        /* With a filter, looking whether more follows could mean reading the rest of the table. */
+        if (is_picky(c) && is_spent(c)) {
+            c->is_full = true;
+            break;
+        }
+        rc = dr_sql_step(&c->node->sql, st, &is_row, err);
+        if (rc != DR_OK || !is_row) {
+            break;
+        }
+        if (is_spent(c)) {
+            c->is_full = true;
+            break;
+        }
+        rc = take_row(c, st, err);
+    }
+    sqlite_done(st);
+    return rc;
+}
+
+static enum dr_code fill_list(void *arg, struct dr_key_list *list, struct dr_err *err)
+{
+    const struct scan *c = arg;
+    const struct sqlite_walk *w = &c->walk;
+    struct sqlite_query q;
+    bool is_first = false;
+    sqlite_query_init(&q);
+    for (uint32_t i = 0; i < w->ref_count; i++) {
+        dr_str_addf(&q.text, "%s%s", i == 0 ? "SELECT " : ", ", w->ref[i].sql);
+    }
+    add_from(&q, w);
+    dr_str_add(&q.text, " WHERE (0");
+    for (uint32_t i = 0; i < sqlite_span_segments(&c->span); i++) {
+        dr_str_add(&q.text, " OR 1");
+        bool is_possible = sqlite_add_segment(&q, w, &c->span, i, &is_first);
+        dr_str_add(&q.text, is_possible ? "" : " AND 0");
+    }
+    dr_str_add(&q.text, ") IS TRUE"); /* so that SQLite does not search by the key instead */
+    sqlite_add_filter(&q, w->table, c->range->filter, &is_first);
+    sqlite_add_where(&q, w, &is_first);
+    add_order(&q, w, true);
+    enum dr_code rc =
+        q.is_short || q.text.is_short ? dr_fail_nomem(err) : sqlite_node_open_loader(c->node, err);
+    if (rc == DR_OK) {
+        rc = dr_sqldb_query(c->node->db, q.text.data, q.bind, q.bind_count, dr_key_list_add, list,
+                            err);
+    }
+    sqlite_query_fini(&q);
+    return rc;
+}
+
+/* Where a position has this part of the identity. */
+static uint32_t find_ref(const struct sqlite_walk *w, const struct sqlite_ref *id)
+{
+    uint32_t i = 0;
+    while (w->ref[i].column != id->column) {
+        i++;
+    }
+    return i;
+}
+
+static void add_keys(struct sqlite_query *q, const struct sqlite_walk *w,
+                     const struct dr_value *position, uint32_t count)
+{
+    const struct sqlite_open_table *t = w->table;
+    for (uint32_t k = 0; k < t->id_count; k++) {
+        dr_str_addf(&q->text, "%scolumn%u AS drover_key_%u", k == 0 ? "(SELECT " : ", ", k + 1, k);
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        for (uint32_t k = 0; k < t->id_count; k++) {
+            dr_str_add(&q->text, k > 0 ? "," : i > 0 ? "),(" : " FROM (VALUES (");
+            sqlite_query_bind(q, &position[i * w->ref_count + find_ref(w, &t->id[k])]);
+        }
+    }
+    dr_str_add(&q->text, ")))");
+}
+
+static enum dr_code read_listed(void *arg, const struct dr_value *position, uint32_t count,
+                                bool *is_full_out, struct dr_err *err)
+{
+    struct scan *c = arg;
+    const struct sqlite_open_table *t = c->walk.table;
+    struct sqlite_query q;
+    sqlite_query_init(&q);
+    add_columns(c, &q);
+    if (t->id_count == 1) {
+        dr_str_addf(&q.text, " FROM %s NOT INDEXED WHERE %s IN ", t->quoted, t->id[0].sql);
+        add_keys(&q, &c->walk, position, count);
+    } else { /* IN would search by the first column only */
+        dr_str_add(&q.text, " FROM ");
+        add_keys(&q, &c->walk, position, count);
+        dr_str_addf(&q.text, " CROSS JOIN %s NOT INDEXED WHERE 1", t->quoted);
+        for (uint32_t k = 0; k < t->id_count; k++) {
+            dr_str_addf(&q.text, " AND %s = drover_key_%u", t->id[k].sql, k);
+        }
+    }
+    enum dr_code rc = read_rows(c, &q, false, err);
+    *is_full_out = c->is_full;
+    sqlite_query_fini(&q);
+    return rc;
+}
+
+static enum dr_code save_cursor(const struct scan *c, const struct dr_cursor *from,
+                                struct dr_err *err)
+{
+    struct dr_cursor *after = &c->batch->after;
+    if (c->batch->count == 0) {
+        after->len = from == NULL ? 0 : from->len;
+        memcpy(after->data, from == NULL ? after->data : from->data, after->len);
+        return DR_OK;
+    }
+    if (c->at_text.len > DR_CURSOR_BYTES_MAX) {
+        return dr_fail(err, DR_UNSUPPORTED,
+                       "node %s, table %s: a row's key takes %zu bytes; at most %d can be "
+                       "remembered as a position",
+                       c->node->name, c->walk.table->name, c->at_text.len, DR_CURSOR_BYTES_MAX);
+    }
+    after->len = (uint32_t)c->at_text.len;
+    memcpy(after->data, c->at_text.data, after->len);
+    return DR_OK;
+}
+
+static enum dr_code scan_segments(struct scan *c, const struct dr_cursor *from, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (uint32_t i = 0; rc == DR_OK && !c->is_full && i < sqlite_span_segments(&c->span); i++) {
+        struct sqlite_query q;
+        bool is_first = true;
+        sqlite_query_init(&q);
+        add_columns(c, &q);
+        add_from(&q, &c->walk);
+        if (sqlite_add_segment(&q, &c->walk, &c->span, i, &is_first)) {
+            rc = read_rows(c, &q, is_first, err);
+        }
+        sqlite_query_fini(&q);
+    }
+    c->batch->is_end = !c->is_full;
+    return rc == DR_OK ? save_cursor(c, from, err) : rc;
+}
+
+static enum dr_code describe_batch(struct scan *c, const struct dr_cursor *from, struct dr_err *err)
+{
+    c->batch->schema = dr_arena_strdup(c->batch->arena, c->walk.table->schema_text);
+    if (c->batch->schema == NULL) {
+        return dr_fail_nomem(err);
+    }
+    /* A rehearsal needs no twins, and counting them reads all selected rows. */
+    return c->budget->is_check
+               ? DR_OK
+               : sqlite_twins_note(c->node, &c->walk, c->range, from, c->batch, err);
+}
+
+/* Inside the read transaction. */
+static enum dr_code run_scan(struct sqlite_store *s, struct scan *c, const char *name,
+                             const struct dr_cursor *from, struct dr_err *err)
+{
+    const struct sqlite_open_table *t = NULL;
+    enum dr_code rc = sqlite_table_usable(c->node, name, &t, err);
+    if (rc == DR_OK) {
+        rc = sqlite_node_mark(c->node, t->name, &c->batch->read_mark, err);
+    }
+    if (rc == DR_OK) {
+        rc = sqlite_walk_plan(s, c->node, t, c->range, c->arena, &c->walk, err);
+    }
+    if (rc == DR_OK && c->range->mask == NULL) {
+        rc = sqlite_plan_references(&c->walk, c->range->filter != NULL, c->arena, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    c->batch->is_layered = c->walk.references.is_tree;
+    struct dr_value *at = dr_arena_alloc(c->arena, c->walk.ref_count * sizeof *at);
+    rc = at == NULL ? dr_fail_nomem(err) : make_span(&c->walk, c->range, from, at, &c->span, err);
+    if (rc == DR_OK) {
+        rc = prepare_scan(c, err);
+    }
+    if (c->walk.hashed_column >= 0 && (from == NULL || from->len == 0)) {
+        if (rc == DR_OK) {
+            rc = check_unhashed(c, "IS NULL", err);
+        }
+        if (rc == DR_OK) {
+            rc = check_unhashed(c, "> 9223372036854775807", err);
+        }
+    }
+    const struct dr_key_walk listed = {fill_list, read_listed, c, c->walk.ref_count, &c->at_text};
+    if (rc == DR_OK) {
+        rc = c->walk.is_listed ? dr_key_list_scan(&c->node->keys, &listed, c->range, c->budget,
+                                                  from, c->batch, err)
+                               : scan_segments(c, from, err);
+    }
+    return rc == DR_OK && c->budget->with_values ? describe_batch(c, from, err) : rc;
+}
+
+enum dr_code sqlite_scan(void *impl, const struct dr_range *r, const struct dr_budget *budget,
+                         const struct dr_cursor *from, struct dr_batch *batch, struct dr_err *err)
+{
+    struct sqlite_store *s = impl;
+    const char *name = NULL;
+    struct scan c = {.range = r, .budget = budget, .batch = batch, .started = dr_mono_now()};
+    dr_str_init(&c.key_text);
+    dr_str_init(&c.at_text);
+    dr_str_init(&c.row_text);
+    c.arena = dr_arena_create(SCAN_BLOCK_BYTES);
+    c.row_arena = dr_arena_create(SCAN_BLOCK_BYTES);
+    enum dr_code rc = c.arena == NULL || c.row_arena == NULL
+                          ? dr_fail_nomem(err)
+                          : sqlite_node_find(s, r->node, &c.node, err);
+    if (rc == DR_OK) {
+        rc = sqlite_table_name(s, r->collection, &name, err);
+    }
+    if (rc == DR_OK) {
+        rc = sqlite_begin_read(c.node, err);
+        if (rc == DR_OK) {
+            rc = run_scan(s, &c, name, from, err);
+            sqlite_end_read(c.node);
+        }
+    }
+    dr_arena_destroy(c.arena);
+    dr_arena_destroy(c.row_arena);
+    dr_str_fini(&c.key_text);
+    dr_str_fini(&c.at_text);
+    dr_str_fini(&c.row_text);
+    return rc;
+}

@@ -1,0 +1,141 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Describes the command `drover mongodb drop`. With a configuration file nothing is erased unless
+ * that file, or --live, says so. Runs in the main thread. */
+#include "base/mem.h"
+#include "engine/option_shared.h"
+#include "jobs/mongodb/drop/config.h"
+
+enum { SECONDS_PER_DAY = 86400 };
+
+static const struct dr_option options[] = {
+    {"live", NULL, "erase although the --config file says dry_run (its default)",
+     .type = DR_OPT_FLAG},
+    {"url", "URL", "the cluster's router: mongodb://host:27017", DR_OPT_TEXT, .key = "store",
+     .is_required = true, .is_url = true},
+    {"database", "NAME", "the tenant's database", DR_OPT_TEXT, .key = "database",
+     .is_required = true},
+    {"collection", "NAME", "only this collection; repeat it, or - for standard input", DR_OPT_NAME,
+     .key = "collections", .is_many = true},
+    {"filter", "QUERY", "only documents that match, as in mongosh; needs one --collection",
+     DR_OPT_QUERY, .key = "filter"},
+    {"config-uri", "URI", "where the cluster's metadata is read (default: --url)", DR_OPT_TEXT,
+     .is_url = true},
+    {"config-database", "NAME", "the metadata's database (default config)", .type = DR_OPT_TEXT},
+    {"status-uri", "URI", "where status documents are kept (default: --url)", DR_OPT_TEXT,
+     .key = "status_store", .is_url = true},
+    {"status-database", "NAME", "database of the status documents (default: none are kept)",
+     DR_OPT_TEXT, .key = "status_database"},
+    {"rebalance-check", "DURATION", "how often to check if a migration has ended (default 2s)",
+     .type = DR_OPT_DURATION},
+    {"write-concern", "JSON", "default {\"w\": \"majority\", \"j\": true}", .type = DR_OPT_JSON},
+    {"stop-balancer", NULL, "turn off balancing of the collections while the job runs", DR_OPT_FLAG,
+     .key = "stop_balancer"},
+    {"drop-when-empty", NULL, "drop the empty collections, and the database, as well", DR_OPT_FLAG,
+     .key = "drop_when_empty"},
+    {"time-series", NULL, "empty time series as well (MongoDB 7.0 or later)", DR_OPT_FLAG,
+     .key = "time_series"},
+    {"again", NULL, "include shards whose status documents say completed", DR_OPT_FLAG,
+     .key = "again"},
+    {"temp-index", NULL, "make an index for the filter and remove it afterwards", DR_OPT_FLAG,
+     .key = "temp_index"},
+    {"no-chunk-sizes", NULL, "do not measure chunks: faster planning, no sizes",
+     .type = DR_OPT_FLAG},
+    {"whole-collection", NULL, "allow a filter that matches every document", DR_OPT_FLAG,
+     .key = "whole_collection"},
+    DR_OPTIONS_ERASE,
+    {0},
+};
+
+static bool is_given(const struct dr_draft *d, const char *option)
+{
+    return json_object_get(d->given, option) != NULL;
+}
+
+/* The cluster and the selection come from the file alone. Other options override the file. */
+static enum dr_code read_file(struct dr_draft *d, const char *path, struct dr_mongodb_order *o,
+                              struct dr_err *err)
+{
+    static const char *const file_only[] = {
+        "url",        "database",        "collection",      "filter",          "config-uri",
+        "status-uri", "config-database", "status-database", "rebalance-check", "write-concern",
+    };
+    for (size_t i = 0; i < sizeof file_only / sizeof file_only[0]; i++) {
+        if (is_given(d, file_only[i])) {
+            return dr_fail(err, DR_USAGE, "--%s: with --config this is a key of the file",
+                           file_only[i]);
+        }
+    }
+    if (is_given(d, "live") && d->is_dry_run) {
+        return dr_fail(err, DR_USAGE, "--live and --dry-run contradict each other");
+    }
+    json_t *overrides = json_copy(d->job);
+    enum dr_code rc = dr_mongodb_order_read(d->config, path, o, err);
+    if (rc == DR_OK && json_object_update_recursive(d->job, overrides) != 0) {
+        rc = dr_fail_nomem(err);
+    }
+    json_decref(overrides);
+    d->is_dry_run = d->is_dry_run || (o->is_dry_run && !is_given(d, "live"));
+    d->log_file = o->log_file;
+    d->log_level = o->log_level;
+    d->is_log_level_given = o->is_log_level_given;
+    return rc;
+}
+
+static bool copy_option(const struct dr_draft *d, const char *option, char **out)
+{
+    const char *text = json_string_value(json_object_get(d->given, option));
+    *out = text == NULL ? NULL : dr_strdup(text);
+    return text == NULL || *out != NULL;
+}
+
+static enum dr_code read_options(const struct dr_draft *d, struct dr_mongodb_order *o,
+                                 struct dr_err *err)
+{
+    if (is_given(d, "live")) {
+        return dr_fail(
+            err, DR_USAGE,
+            "--live overrides dry_run of a --config file; without one leave out --dry-run");
+    }
+    o->write_concern = json_object_get(d->given, "write-concern");
+    o->config_db = json_string_value(json_object_get(d->given, "config-database"));
+    o->rebalance_s = (uint64_t)json_integer_value(json_object_get(d->given, "rebalance-check"));
+    if (is_given(d, "rebalance-check") &&
+        (o->rebalance_s < 1 || o->rebalance_s > SECONDS_PER_DAY)) {
+        return dr_fail(err, DR_USAGE, "--rebalance-check: from 1 second to 1 day");
+    }
+    bool is_copied = copy_option(d, "url", &o->uri) &&
+                     copy_option(d, "config-uri", &o->config_uri) &&
+                     copy_option(d, "status-uri", &o->status_uri);
+    return is_copied ? DR_OK : dr_fail_nomem(err);
+}
+
+static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
+{
+    struct dr_mongodb_order o = {.job = d->job};
+    const char *path = json_string_value(json_object_get(d->given, "config"));
+    enum dr_code rc = path != NULL ? read_file(d, path, &o, err) : read_options(d, &o, err);
+    if (rc == DR_OK) {
+        rc = dr_mongodb_order_finish(&o, path != NULL ? path : "options", err);
+    }
+    if (rc == DR_OK && is_given(d, "no-chunk-sizes") &&
+        json_object_set_new(d->job, "chunk_sizes", json_false()) != 0) {
+        rc = dr_fail_nomem(err);
+    }
+    dr_mongodb_order_fini(&o);
+    return rc;
+}
+
+const struct dr_form dr_mongodb_drop_form = {
+    .command = "mongodb drop",
+    .summary = "empty a tenant's MongoDB database, chunk by chunk",
+    .help = "Builds a mongodb.drop job and runs it. Either --config FILE, a JSON object with "
+            "mongo_uri, tenant_db_name, config_db_name, alcatraz_db_name, log_file, log_level, "
+            "dry_run, deletes_per_batch, concurrent_deletion_enabled, writeConcern and more "
+            "(docs/mongodb-drop.md); it is a dry run unless the file says \"dry_run\": false or "
+            "--live is given. Or --url and --database; that erases unless --dry-run is given. What "
+            "was interrupted goes on with drover run OP.",
+    .options = options,
+    .title = "rolling drop",
+    .reads_config = true,
+    .finish = finish,
+};

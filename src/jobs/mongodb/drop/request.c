@@ -1,0 +1,250 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Parses and guards a "mongodb.drop" job: a whole database, some collections, or a filter on one.
+ * The adapter interprets the filter; this file only refuses unsafe ones. */
+#include <stdio.h>
+#include <string.h>
+
+#include "engine/request/parse.h"
+#include "jobs/mongodb/drop/kind.h"
+
+enum { WHERE_BYTES = 512, DATABASE_BYTES_MAX = 63, DEPTH_MAX = 64 };
+
+/* --- names ----------------------------------------------------------------------------------- */
+
+static bool is_mongodb_url(const char *url)
+{
+    /* A wrapping store may stand in front. */
+    return strstr(url, "mongodb://") != NULL || strstr(url, "mongodb+srv://") != NULL;
+}
+
+/* Accepts only names that are valid on every platform. */
+static enum dr_code check_database(const struct dr_jr *jr, const char *key, const char *name,
+                                   struct dr_err *err)
+{
+    if (strlen(name) > DATABASE_BYTES_MAX || strpbrk(name, "/\\. \"$*<>:|?") != NULL) {
+        return dr_fail(
+            err, DR_INPUT,
+            "%s.%s: \"%s\" is not a valid name for a MongoDB database (at most %d bytes, without "
+            "blanks and any of / \\ . \" $ * < > : | ?)",
+            jr->path, key, name, DATABASE_BYTES_MAX);
+    }
+    return DR_OK;
+}
+
+static enum dr_code check_collection(const char *where, const char *name, struct dr_err *err)
+{
+    return strchr(name, '$') != NULL || name[0] == '.'
+               ? dr_fail(err, DR_INPUT, "%s: \"%s\" is not a valid name for a MongoDB collection",
+                         where, name)
+               : DR_OK;
+}
+
+/* --- the filter ------------------------------------------------------------------------------ */
+
+/* An operator that cannot select what is erased, or NULL: those that run code, and those that need
+ * an index of their own where the walk brings one. */
+static const char *find_bad_operator(const json_t *json, unsigned depth)
+{
+    static const char *const bad[] = {"$where", "$function",   "$text",
+                                      "$near",  "$nearSphere", "$geoNear"};
+    const char *key;
+    json_t *value;
+    const char *found = NULL;
+    if (depth > DEPTH_MAX) {
+        return "nesting of more than 64 levels";
+    }
+    json_object_foreach((json_t *)json, key, value)
+    {
+        for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
+            if (strcmp(key, bad[i]) == 0) {
+                return bad[i];
+            }
+        }
+        found = find_bad_operator(value, depth + 1);
+        if (found != NULL) {
+            return found;
+        }
+    }
+    for (size_t i = 0; i < json_array_size(json) && found == NULL; i++) {
+        found = find_bad_operator(json_array_get(json, i), depth + 1);
+    }
+    return found;
+}
+
+static enum dr_code read_filter(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    struct dr_mongodb_drop *d = r->details;
+    const json_t *filter = NULL;
+    enum dr_code rc = dr_request_read_query(jr, r, &filter, err);
+    if (filter == NULL) {
+        return rc;
+    }
+    d->has_filter = true;
+    if (r->collections.count != 1) {
+        return dr_fail(err, DR_INPUT,
+                       "%s.filter: needs exactly one collection in \"collections\", found %u",
+                       jr->path, r->collections.count);
+    }
+    if (d->drop_when_empty) {
+        return dr_fail(err, DR_INPUT,
+                       "%s.drop_when_empty: a filter leaves documents behind; leave out one of the "
+                       "two",
+                       jr->path);
+    }
+    return DR_OK;
+}
+
+static enum dr_code guard_filter(const struct dr_request *r, struct dr_err *err)
+{
+    const json_t *filter = json_object_get(r->json, "filter");
+    if (json_object_size(filter) == 0) {
+        return dr_fail(err, DR_REFUSED,
+                       "\"filter\": {} matches every document; leave the key out if all of %s.%s "
+                       "should be erased",
+                       r->database, r->collections.name[0]);
+    }
+    const char *bad = find_bad_operator(filter, 0);
+    if (bad != NULL) {
+        return dr_fail(err, DR_REFUSED,
+                       "the filter uses %s, which cannot select what is erased; write it with "
+                       "comparisons of fields",
+                       bad);
+    }
+    return DR_OK;
+}
+
+/* --- status documents ------------------------------------------------------------------------ */
+
+static enum dr_code read_status(struct dr_jr *jr, struct dr_err *err)
+{
+    const char *url = NULL;
+    const char *name = NULL;
+    bool has_url = dr_jr_string(jr, "status_store", false, &url);
+    bool has_name = dr_jr_string(jr, "status_database", false, &name);
+    if (jr->rc != DR_OK) {
+        return jr->rc;
+    }
+    if (has_url && !is_mongodb_url(url)) { /* not shown: it may hold a password */
+        return dr_fail(err, DR_INPUT, "%s.status_store: expected a mongodb:// URL", jr->path);
+    }
+    if (has_url && !has_name) {
+        return dr_fail(err, DR_INPUT,
+                       "%s.status_database: \"status_store\" says where, this must say in which "
+                       "database the status documents go",
+                       jr->path);
+    }
+    if (!has_name) {
+        return DR_OK;
+    }
+    char where[WHERE_BYTES];
+    (void)snprintf(where, sizeof where, "%.460s.status_database", jr->path);
+    enum dr_code rc = dr_request_check_name(where, name, err);
+    return rc == DR_OK ? check_database(jr, "status_database", name, err) : rc;
+}
+
+/* Status documents cannot go into the database being erased, or into the server's own. */
+static enum dr_code guard_status(const struct dr_request *r, struct dr_err *err)
+{
+    static const char *const reserved[] = {"admin", "local", "config"};
+    const char *name = json_string_value(json_object_get(r->json, "status_database"));
+    if (name == NULL) {
+        return DR_OK;
+    }
+    if (strcmp(name, r->database) == 0) {
+        return dr_fail(err, DR_REFUSED,
+                       "status_database: \"%s\" is the database to be erased; status documents "
+                       "need another one",
+                       name);
+    }
+    for (size_t i = 0; i < sizeof reserved / sizeof reserved[0]; i++) {
+        if (strcmp(name, reserved[i]) == 0) {
+            return dr_fail(err, DR_REFUSED,
+                           "status_database: \"%s\" belongs to the cluster itself; status "
+                           "documents need a database of their own",
+                           name);
+        }
+    }
+    return DR_OK;
+}
+
+/* Status documents tell how far a whole shard is, and later runs skip what they call completed: a
+ * job that erases only some documents must not write them. */
+static void forget_status(struct dr_request *r)
+{
+    (void)json_object_del(r->json, "status_store");
+    (void)json_object_del(r->json, "status_database");
+}
+
+/* --- the kind -------------------------------------------------------------------------------- */
+
+enum dr_code dr_mongodb_drop_parse_shared(struct dr_jr *jr, struct dr_request *r,
+                                          struct dr_err *err)
+{
+    struct dr_mongodb_drop *d = r->details;
+    (void)dr_jr_bool(jr, "temp_index", false, &d->temp_index);
+    (void)dr_jr_bool(jr, "stop_balancer", false, &d->stop_balancer);
+    if (jr->rc != DR_OK) {
+        return jr->rc;
+    }
+    if (!is_mongodb_url(r->store_url)) {
+        return dr_fail(err, DR_INPUT, "%s.store: this kind needs a mongodb:// URL", jr->path);
+    }
+    enum dr_code rc = check_database(jr, "database", r->database, err);
+    if (rc == DR_OK) {
+        rc = dr_request_read_collections(jr, r->arena, check_collection, &r->collections.name,
+                                         &r->collections.count, err);
+    }
+    if (rc == DR_OK) {
+        rc = read_filter(jr, r, err);
+    }
+    if (rc == DR_OK && r->collections.count == 1) {
+        rc = dr_request_set_collection(r, r->collections.name, err);
+    }
+    return rc;
+}
+
+enum dr_code dr_mongodb_drop_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    struct dr_mongodb_drop *d = r->details;
+    bool has_sizes = true;
+    (void)dr_jr_bool(jr, "drop_when_empty", false, &d->drop_when_empty);
+    (void)dr_jr_bool(jr, "time_series", false, &d->takes_time_series);
+    (void)dr_jr_bool(jr, "again", false, &d->again);
+    (void)dr_jr_bool(jr, "chunk_sizes", false, &has_sizes); /* read by the adapter */
+    enum dr_code rc = dr_mongodb_drop_parse_shared(jr, r, err);
+    if (rc == DR_OK && d->temp_index && !d->has_filter) {
+        rc = dr_fail(err, DR_INPUT,
+                     "%s.temp_index: an index helps a filter, and there is none; leave it out",
+                     jr->path);
+    }
+    if (rc == DR_OK) {
+        rc = read_status(jr, err);
+    }
+    if (rc == DR_OK && d->has_filter) {
+        forget_status(r);
+    }
+    return rc;
+}
+
+enum dr_code dr_mongodb_drop_guard(const struct dr_request *r, struct dr_err *err)
+{
+    enum dr_code rc = guard_status(r, err);
+    return rc == DR_OK && dr_mongodb_drop_of(r)->has_filter ? guard_filter(r, err) : rc;
+}
+
+/* Steps read the filter from the stored request, so it must be the one that the survey counted
+ * with: values converted, and $$NOW replaced by a date. */
+enum dr_code dr_mongodb_drop_resolve(struct dr_request *r, const struct dr_survey *s,
+                                     struct dr_err *err)
+{
+    const char *text = s->collection_count == 1 ? s->collection[0].filter_text : NULL;
+    json_t *filter = NULL;
+    if (text == NULL) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_json_parse("filter", text, strlen(text), &filter, err);
+    if (rc == DR_OK && json_object_set_new(r->json, "filter", filter) != 0) {
+        rc = dr_fail_nomem(err);
+    }
+    return rc;
+}

@@ -1,0 +1,82 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The kind "mongodb.mask": a "mongodb.purge" whose ranges have masks. The adapter's survey checks
+ * them, and leaves out the documents that are masked already. */
+#include "jobs/mongodb/purge/kind.h"
+
+#include <text/jobs/mongodb/mask/schema.yaml.h>
+
+#include "engine/plan/mask.h"
+
+struct mongodb_mask {
+    struct dr_mongodb_drop purge; /* first, for the functions of that kind */
+    struct dr_masks masks;
+};
+
+static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    static const char *const refused[] = {NULL};
+    struct mongodb_mask *m = r->details;
+    enum dr_code rc = dr_request_read_mask(jr, r, refused, &m->masks, err);
+    return rc == DR_OK ? dr_mongodb_purge_parse(jr, r, err) : rc;
+}
+
+static enum dr_code resolve(struct dr_request *r, const struct dr_survey *s, struct dr_err *err)
+{
+    json_t *extra = s->extra == NULL ? NULL : json_loads(s->extra, 0, NULL);
+    const char *name = NULL;
+    json_t *facts = NULL;
+    enum dr_code rc = dr_mongodb_purge_resolve(r, s, err);
+    json_object_foreach(json_object_get(json_object_get(extra, "selection"), "facts"), name, facts)
+    {
+        const char *field = json_string_value(json_object_get(facts, "absent_field"));
+        if (rc == DR_OK && field != NULL) {
+            rc = dr_request_warn(
+                r, err, "%s: no document with the field %s was found; check its name", name, field);
+        }
+    }
+    json_decref(extra);
+    return rc;
+}
+
+static enum dr_code plan(struct dr_plan *p, struct dr_err *err)
+{
+    const struct mongodb_mask *m = p->request->details;
+    dr_plan_tell_masks(p, &m->masks);
+    return dr_mongodb_purge_plan(p, err);
+}
+
+static const struct dr_kind_key selecting[] = {
+    {.name = "database", .holds_names = true, .is_in_target = true},
+    {.name = "collections", .holds_names = true},
+    {.name = "older_than"},
+    {.name = "keep_newest"},
+    {.name = "field", .holds_names = true},
+    {.name = "field_type"},
+    {.name = "tenant_field", .holds_names = true},
+    {.name = "tenant", .holds_names = true},
+    {.name = "filter"},
+    {.name = "mask", .is_in_target = true}, /* the plan says it in words */
+    {0},
+};
+
+extern const struct dr_form dr_mongodb_mask_form; /* options.c */
+
+const struct dr_kind dr_mongodb_mask_kind = {
+    .name = "mongodb.mask",
+    .summary = "Mask fields in the selected MongoDB documents",
+    .say = {"mask", "masks", "masked", "documents"},
+    .policy = {.engines = "mongodb",
+               .keys = "mask",
+               .table_key = "collections",
+               .has_database_in_url = true},
+    .schema = schema_yaml,
+    .form = &dr_mongodb_mask_form,
+    .selecting = selecting,
+    .needs_spec = true,
+    .keeps_order = true,
+    .details_bytes = sizeof(struct mongodb_mask),
+    .parse = parse,
+    .guard = dr_mongodb_purge_guard,
+    .resolve = resolve,
+    .plan = plan,
+};

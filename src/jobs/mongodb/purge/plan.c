@@ -1,0 +1,49 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Says what a "mongodb.purge" job selects, and leaves the steps to "mongodb.drop". Pure. */
+#include "engine/plan/builder.h"
+#include "jobs/mongodb/purge/kind.h"
+
+static const char *text_of(const json_t *object, const char *key)
+{
+    return json_string_value(json_object_get(object, key));
+}
+
+static void describe_collection(struct dr_plan *p, const char *name, const json_t *facts)
+{
+    json_t *where = json_object_get(facts, "where");
+    const json_t *notes = json_object_get(facts, "notes");
+    const char *age = text_of(facts, "age");
+    if (where != NULL) {
+        dr_plan_add_scope(p, "where", "%s%s: %s", name,
+                          age == NULL ? "" : dr_plan_text(p, ", by %s", age),
+                          dr_plan_json_text(p, json_incref(where)));
+    }
+    if (text_of(facts, "chunks_of") != NULL) {
+        dr_plan_add_scope(p, "where", "%s: the chunks of the files selected in %s", name,
+                          text_of(facts, "chunks_of"));
+    }
+    if (text_of(facts, "warning") != NULL) {
+        dr_plan_add_scope(p, "warning", "%s", text_of(facts, "warning"));
+    }
+    for (size_t i = 0; i < json_array_size(notes); i++) {
+        dr_plan_add_scope(p, "note", "%s.%s: %s", p->request->database, name,
+                          json_string_value(json_array_get(notes, i)));
+    }
+}
+
+enum dr_code dr_mongodb_purge_plan(struct dr_plan *p, struct dr_err *err)
+{
+    /* Without the cut-off, so that a plan can be confirmed by its hash a moment later. */
+    static const char *const keys[] = {"older_than",   "field",  "field_type",
+                                       "tenant_field", "tenant", "filter",
+                                       "keep_newest",  "mask",   NULL};
+    const json_t *selection = json_object_get(p->extra, "selection");
+    const char *name = NULL;
+    json_t *facts = NULL;
+    dr_plan_select_by(p, keys);
+    json_object_foreach(json_object_get(selection, "facts"), name, facts)
+    {
+        describe_collection(p, name, facts);
+    }
+    return dr_mongodb_drop_plan(p, err);
+}

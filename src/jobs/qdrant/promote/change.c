@@ -1,0 +1,258 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Changes the files of one locked and checked folder. Blocks.
+ *
+ *   promote:  no receipt > claim > save > cut the log > note the cut > mapping > configuration >
+ * receipt revert:   no receipt > claim > configuration > mapping > receipt
+ *
+ * The configuration decides. Custom sharding without its mapping would be a collection without
+ * shards, so that state never exists. */
+#include "jobs/qdrant/promote/promote_private.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/file.h"
+#include "base/json_build.h"
+#include "base/json_scan.h"
+
+enum { TIME_BYTES = 32 };
+
+static enum dr_code put_text(const struct promote_folder *f, const char *folder, const char *name,
+                             const struct dr_str *text, struct dr_err *err)
+{
+    char path[PATH_MAX];
+    struct stat like;
+    const struct promote_content content = {.head = text->data, .head_bytes = text->len};
+    if (text->is_short) {
+        return dr_fail_nomem(err);
+    }
+    if (stat(promote_path(f->path, PROMOTE_CONFIG, path), &like) != 0) {
+        return dr_fail_errno(err, errno, "read", path);
+    }
+    return promote_replace(folder, name, &content, &like, err);
+}
+
+/* Leaves *out empty if there is no such file. */
+static enum dr_code get_text(const char *folder, const char *name, struct dr_str *out,
+                             struct dr_err *err)
+{
+    char path[PATH_MAX];
+    char *text = NULL;
+    size_t bytes = 0;
+    if (!promote_exists(folder, name)) {
+        return DR_OK;
+    }
+    enum dr_code rc =
+        dr_file_load(promote_path(folder, name, path), PROMOTE_FILE_BYTES_MAX, &text, &bytes, err);
+    if (rc == DR_OK) {
+        dr_str_addn(out, text, bytes);
+    }
+    dr_free(text);
+    return rc == DR_OK && out->is_short ? dr_fail_nomem(err) : rc;
+}
+
+/* Edits the text, so that every other byte stays as Qdrant wrote it. False without "params". */
+static bool set_method(const struct dr_str *config, const char *method, struct dr_str *out)
+{
+    const char *text = dr_str_text(config);
+    const struct dr_json_span params =
+        dr_json_scan_member(dr_json_scan_value(text, config->len), "params");
+    if (params.at == NULL) {
+        return false;
+    }
+    const struct dr_json_span old = dr_json_scan_member(params, "sharding_method");
+    const size_t from = (size_t)((old.at != NULL ? old.at : params.at + 1) - text);
+    const size_t upto = from + (old.at != NULL ? old.len : 0);
+    dr_str_addn(out, text, from);
+    dr_str_addf(out, old.at != NULL ? "\"%s\"" : "\"sharding_method\":\"%s\",", method);
+    dr_str_addn(out, text + upto, config->len - upto);
+    return true;
+}
+
+static enum dr_code write_method(const struct promote_folder *f, const char *method,
+                                 struct dr_err *err)
+{
+    struct dr_str config = {0};
+    struct dr_str changed = {0};
+    enum dr_code rc = get_text(f->path, PROMOTE_CONFIG, &config, err);
+    if (rc == DR_OK) {
+        rc = set_method(&config, method, &changed)
+                 ? put_text(f, f->path, PROMOTE_CONFIG, &changed, err)
+                 : dr_fail(err, DR_CORRUPT, "%s/%s: has no params", f->path, PROMOTE_CONFIG);
+    }
+    dr_str_fini(&config);
+    dr_str_fini(&changed);
+    return rc;
+}
+
+/* With NULL, the empty mapping of automatic sharding. */
+static enum dr_code write_mapping(const struct promote_folder *f, const json_t *key,
+                                  struct dr_err *err)
+{
+    struct dr_str text = {0};
+    char *key_text = key != NULL ? dr_json_text(key) : NULL;
+    if (key != NULL && key_text == NULL) {
+        return dr_fail_nomem(err);
+    }
+    if (key != NULL) {
+        dr_str_addf(&text, "[{\"key\":%s,\"shard_ids\":[0", key_text);
+    }
+    for (uint32_t id = 1; key != NULL && id < f->shards; id++) {
+        dr_str_addf(&text, ",%" PRIu32, id);
+    }
+    dr_str_add(&text, key != NULL ? "]}]" : "[]");
+    enum dr_code rc = put_text(f, f->path, PROMOTE_MAPPING, &text, err);
+    dr_free(key_text);
+    dr_str_fini(&text);
+    return rc;
+}
+
+static enum dr_code save_json(const struct promote_folder *f, const char *name, const json_t *value,
+                              struct dr_err *err)
+{
+    struct dr_str line = {0};
+    char *text = value != NULL ? dr_json_text(value) : NULL;
+    dr_str_addf(&line, "%s\n", text != NULL ? text : "");
+    enum dr_code rc = text == NULL ? dr_fail_nomem(err) : put_text(f, f->saved, name, &line, err);
+    dr_str_fini(&line);
+    dr_free(text);
+    return rc;
+}
+
+json_t *promote_dated_receipt(const struct promote_folder *f, const json_t *key)
+{
+    char text[TIME_BYTES];
+    const dr_wall_ms now = dr_wall_now();
+    json_t *receipt = promote_folder_receipt(f, key);
+    dr_json_put(&receipt, "written_at", json_string(dr_wall_text(now, text, sizeof text)));
+    dr_json_put(&receipt, "applied", json_integer((json_int_t)f->applied));
+    dr_json_put(&receipt, "ran_ms", json_integer(f->ran_ms));
+    dr_json_put(&receipt, "edited_ms", json_integer(f->edited_ms));
+    return receipt;
+}
+
+enum dr_code promote_write_receipt(const struct promote_folder *f, const json_t *key,
+                                   struct dr_err *err)
+{
+    json_t *receipt = promote_dated_receipt(f, key);
+    enum dr_code rc = save_json(f, PROMOTE_RECEIPT, receipt, err);
+    json_decref(receipt);
+    return rc;
+}
+
+/* Qdrant's API does not show where the log begins, but it shows the cluster's metadata. A new peer
+ * inherits that. A peer that is restored from a storage snapshot loses it together with the cut. */
+static enum dr_code note_cut(const struct promote_folder *f, struct dr_err *err)
+{
+    const json_t *metadata = json_object_get(f->raft, "cluster_metadata");
+    struct dr_str state = {0};
+    struct dr_str changed = {0};
+    if (json_object_get(metadata, PROMOTE_CUT_KEY) != NULL) {
+        return DR_OK;
+    }
+    enum dr_code rc = get_text(f->storage, PROMOTE_RAFT, &state, err);
+    const struct dr_json_span whole = dr_json_scan_value(dr_str_text(&state), state.len);
+    const char *brace =
+        metadata == NULL ? whole.at : dr_json_scan_member(whole, "cluster_metadata").at;
+    if (rc == DR_OK && brace != NULL && *brace == '{') {
+        dr_str_addn(&changed, whole.at, (size_t)(brace + 1 - whole.at));
+        dr_str_addf(&changed,
+                    metadata == NULL ? "\"cluster_metadata\":{\"%s\":true}," : "\"%s\":true",
+                    PROMOTE_CUT_KEY);
+        dr_str_add(&changed, json_object_size(metadata) > 0 ? "," : "");
+        dr_str_add(&changed, brace + 1);
+        rc = put_text(f, f->storage, PROMOTE_RAFT, &changed, err);
+    }
+    dr_str_fini(&state);
+    dr_str_fini(&changed);
+    return rc;
+}
+
+static enum dr_code begin(const struct promote_folder *f, const json_t *claim, struct dr_err *err)
+{
+    char parent[PATH_MAX];
+    enum dr_code rc = promote_make_folder(f->storage, PROMOTE_SAVED, f->path, err);
+    if (rc == DR_OK) {
+        rc = promote_make_folder(promote_path(f->storage, PROMOTE_SAVED, parent), f->name, f->path,
+                                 err);
+    }
+    if (rc == DR_OK) {
+        rc = promote_remove(f->saved, PROMOTE_RECEIPT, err);
+    }
+    return rc == DR_OK ? save_json(f, PROMOTE_CLAIM, claim, err) : rc;
+}
+
+static enum dr_code save(const struct promote_folder *f, const char *name, struct dr_err *err)
+{
+    struct dr_str text = {0};
+    enum dr_code rc = get_text(f->path, name, &text, err);
+    if (rc == DR_OK && text.len > 0) {
+        rc = put_text(f, f->saved, name, &text, err);
+    }
+    dr_str_fini(&text);
+    return rc;
+}
+
+enum dr_code promote_apply(const struct promote_folder *f, const json_t *key, const json_t *claim,
+                           struct dr_err *err)
+{
+    const bool has_mapping = promote_folder_has_key(f, key);
+    enum dr_code rc = begin(f, claim, err);
+    if (rc == DR_OK && !f->is_custom) {
+        rc = save(f, PROMOTE_CONFIG, err);
+    }
+    if (rc == DR_OK && !has_mapping) {
+        rc = save(f, PROMOTE_MAPPING, err);
+    }
+    if (rc == DR_OK) {
+        rc = promote_log_cut(f->storage, &f->log, err);
+    }
+    if (rc == DR_OK) {
+        rc = note_cut(f, err);
+    }
+    if (rc == DR_OK && !has_mapping) {
+        rc = write_mapping(f, key, err);
+    }
+    if (rc == DR_OK && !f->is_custom) {
+        rc = write_method(f, "custom", err);
+    }
+    return rc == DR_OK ? promote_write_receipt(f, key, err) : rc;
+}
+
+/* The saved file comes back only if nothing else has changed. Settings made since must stay, or the
+ * configuration would no longer describe the segments. */
+static enum dr_code restore_config(const struct promote_folder *f, struct dr_err *err)
+{
+    struct dr_str former = {0};
+    struct dr_str promoted = {0};
+    struct dr_str current = {0};
+    enum dr_code rc = get_text(f->saved, PROMOTE_CONFIG, &former, err);
+    if (rc == DR_OK) {
+        rc = get_text(f->path, PROMOTE_CONFIG, &current, err);
+    }
+    if (rc == DR_OK) {
+        const bool is_unchanged = set_method(&former, "custom", &promoted) &&
+                                  strcmp(dr_str_text(&promoted), dr_str_text(&current)) == 0 &&
+                                  strcmp(dr_str_text(&former), dr_str_text(&current)) != 0;
+        rc = is_unchanged ? put_text(f, f->path, PROMOTE_CONFIG, &former, err)
+                          : write_method(f, "auto", err);
+    }
+    dr_str_fini(&former);
+    dr_str_fini(&promoted);
+    dr_str_fini(&current);
+    return rc;
+}
+
+enum dr_code promote_revert(const struct promote_folder *f, const json_t *claim, struct dr_err *err)
+{
+    enum dr_code rc = begin(f, claim, err);
+    if (rc == DR_OK && f->is_custom) {
+        rc = restore_config(f, err);
+    }
+    if (rc == DR_OK) {
+        rc = write_mapping(f, NULL, err);
+    }
+    return rc == DR_OK ? promote_write_receipt(f, NULL, err) : rc;
+}

@@ -1,0 +1,333 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Asks the peers of a running cluster whether they are stable and agree. Only reads; blocks.
+ * DR_STALE marks a difference that usually passes within moments. */
+#include "jobs/qdrant/promote/promote_private.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "adapters/qdrant/collection.h"
+#include "base/backoff.h"
+#include "base/json_build.h"
+#include "base/secret.h"
+
+enum { TRIES_MAX = 10, RETRY_MS = 300, URL_BYTES = 512, PLACE_BYTES = 64 };
+enum { COMPACTED_ENTRIES = 130 /* by default, Qdrant itself has cut its log by then */ };
+
+#define AFTER_RESTORE                                                                              \
+    ", as when a peer has joined one that was restored from a snapshot; remove the peer that "     \
+    "joined, stop the others, promote their folders again with --storage, and let it join with "   \
+    "an empty folder"
+
+static enum dr_code get(struct dr_qdrant *client, const char *path, json_t **out,
+                        struct dr_err *err)
+{
+    return dr_qdrant_ask(client, &(struct dr_qdrant_call){.method = "GET", .path = path}, out, err);
+}
+
+/* `raft` is the "raft_info" of GET /cluster, or a peer's "details" in the cluster's telemetry. */
+static enum dr_code check_raft(const char *peer, const json_t *raft, const json_t *thread,
+                               struct dr_err *err)
+{
+    if (strcmp(promote_text(thread, "consensus_thread_status"), "working") != 0) {
+        return dr_fail(err, DR_REFUSED, "consensus has stopped on peer %s; restart it", peer);
+    }
+    if (!json_is_true(json_object_get(raft, "is_voter"))) {
+        return dr_fail(err, DR_REFUSED, "peer %s is still joining the cluster", peer);
+    }
+    if (promote_number(raft, "pending_operations") > 0 ||
+        promote_number(raft, "num_pending_operations") > 0) {
+        return dr_fail(err, DR_STALE, "peer %s is still applying changes", peer);
+    }
+    return DR_OK;
+}
+
+static enum dr_code check_consensus(json_t *cluster, const char *peer, struct dr_err *err)
+{
+    char leader[PROMOTE_ID_BYTES];
+    const json_t *raft = json_object_get(cluster, "raft_info");
+    const char *address =
+        json_object_iter_key(json_object_iter(json_object_get(cluster, "message_send_failures")));
+    if (strcmp(promote_text(cluster, "status"), "enabled") != 0) {
+        return dr_fail(err, DR_REFUSED,
+                       "this Qdrant runs without consensus, and so cannot create shard keys; "
+                       "restart it with cluster.enabled and --uri first");
+    }
+    if (strcmp(promote_id(json_object_get(raft, "leader"), leader), "0") == 0 ||
+        leader[0] == '\0') {
+        return dr_fail(err, DR_STALE, "peer %s knows no leader", peer);
+    }
+    /* A failure stays listed until the next message, and followers write only to the leader. */
+    if (address != NULL && strcmp(leader, peer) == 0) {
+        return dr_fail(err, DR_STALE, "the leader cannot reach the peer at %s", address);
+    }
+    return check_raft(peer, raft, json_object_get(cluster, "consensus_thread_status"), err);
+}
+
+/* Adds "shard ID on peer ID": state to `replicas`, and ID: key to `shards`. */
+static enum dr_code add_replicas(const json_t *list, const char *own_peer, json_t *view,
+                                 struct dr_err *err)
+{
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        char shard[PROMOTE_ID_BYTES];
+        char peer[PROMOTE_ID_BYTES];
+        char place[PLACE_BYTES];
+        const json_t *replica = json_array_get(list, i);
+        const char *state = promote_text(replica, "state");
+        (void)promote_id(json_object_get(replica, "peer_id"), peer);
+        (void)snprintf(place, sizeof place, "shard %s on peer %s",
+                       promote_id(json_object_get(replica, "shard_id"), shard),
+                       peer[0] != '\0' ? peer : own_peer);
+        if (strcmp(state, "Active") != 0 && strcmp(state, "Listener") != 0) {
+            return dr_fail(err, DR_REFUSED, "%s is %s; wait until it is Active", place, state);
+        }
+        if (json_object_set_new(json_object_get(view, "replicas"), place, json_string(state)) !=
+                0 ||
+            json_object_set_new(json_object_get(view, "shards"), shard,
+                                json_pack("O?", json_object_get(replica, "shard_key"))) != 0) {
+            return dr_fail_nomem(err);
+        }
+    }
+    return DR_OK;
+}
+
+static enum dr_code add_collection(const struct dr_qdrant_collection *c, json_t *view,
+                                   struct dr_err *err)
+{
+    const char *peer = promote_text(view, "peer");
+    /* A peer may answer with the configuration of another, but the shards' keys are its own. */
+    const bool is_custom = c->is_custom && (json_array_size(c->keys) > 0 ||
+                                            promote_number(c->cluster, "shard_count") == 0);
+    if (json_array_size(json_object_get(c->cluster, "resharding_operations")) > 0) {
+        return dr_fail(err, DR_REFUSED, "the collection is being resharded; wait for the end");
+    }
+    if (json_array_size(json_object_get(c->cluster, "shard_transfers")) > 0) {
+        return dr_fail(err, DR_REFUSED, "a shard is being transferred; wait for the end");
+    }
+    if (json_object_update_new(view, json_pack("{s:s, s:I, s:{}, s:{}}", "method",
+                                               is_custom ? "custom" : "auto", "shard_number",
+                                               promote_number(c->params, "shard_number"), "shards",
+                                               "replicas")) != 0) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = add_replicas(json_object_get(c->cluster, "local_shards"), peer, view, err);
+    return rc == DR_OK ? add_replicas(json_object_get(c->cluster, "remote_shards"), peer, view, err)
+                       : rc;
+}
+
+static enum dr_code check_own_name(struct dr_qdrant *client, const char *name, struct dr_err *err)
+{
+    char *own = NULL;
+    enum dr_code rc = dr_qdrant_resolve(client, name, &own, err);
+    if (rc == DR_OK && strcmp(own, name) != 0) {
+        rc = dr_fail(err, DR_REFUSED, "\"%s\" is an alias; give the collection's own name, \"%s\"",
+                     name, own);
+    }
+    dr_free(own);
+    return rc;
+}
+
+/* A description asks every shard, and the list of shards does not. */
+static enum dr_code describe(struct dr_qdrant *client, const char *name,
+                             struct dr_qdrant_collection *out, struct dr_err *err)
+{
+    const struct dr_qdrant_call list = {.method = "GET", .collection = name, .path = "/cluster"};
+    const enum dr_code rc = dr_qdrant_describe(client, name, out, err);
+    return rc == DR_NOT_FOUND && dr_qdrant_send(client, &list, NULL, NULL) == DR_OK
+               ? dr_fail(err, DR_STALE,
+                         "this peer lists a shard that the others lack" AFTER_RESTORE)
+               : rc;
+}
+
+static enum dr_code view_peer(struct dr_qdrant *client, const char *name, json_t **out,
+                              struct dr_err *err)
+{
+    char peer[PROMOTE_ID_BYTES];
+    struct dr_qdrant_collection collection = {0};
+    json_t *root = NULL;
+    json_t *cluster = NULL;
+    enum dr_code rc = get(client, "/", &root, err);
+    if (rc == DR_OK) {
+        rc = promote_check_version(promote_text(root, "version"), err);
+    }
+    if (rc == DR_OK) {
+        rc = get(client, "/cluster", &cluster, err);
+    }
+    if (rc == DR_OK) {
+        rc = check_consensus(cluster, promote_id(json_object_get(cluster, "peer_id"), peer), err);
+    }
+    if (rc == DR_OK) {
+        rc = check_own_name(client, name, err);
+    }
+    if (rc == DR_OK) {
+        rc = describe(client, name, &collection, err);
+    }
+    if (rc == DR_OK) {
+        *out = json_pack("{s:s, s:s, s:O?, s:I}", "peer", peer, "version",
+                         promote_text(root, "version"), "peers", json_object_get(cluster, "peers"),
+                         "commit", promote_number(json_object_get(cluster, "raft_info"), "commit"));
+        rc = *out == NULL ? dr_fail_nomem(err) : add_collection(&collection, *out, err);
+    }
+    dr_qdrant_collection_fini(&collection);
+    json_decref(cluster);
+    json_decref(root);
+    return rc;
+}
+
+static enum dr_code check_reported(const char *peer, const json_t *report, const json_t *view,
+                                   struct dr_err *err)
+{
+    const json_t *details = json_object_get(report, "details");
+    if (!json_is_true(json_object_get(report, "responsive")) || !json_is_object(details)) {
+        return dr_fail(err, DR_REFUSED,
+                       "peer %s (%s) does not answer; start it, or remove it from the cluster",
+                       peer, promote_text(report, "uri"));
+    }
+    if (promote_number(details, "commit") != promote_number(view, "commit")) {
+        return dr_fail(err, DR_STALE, "the peers %s and %s disagree on the last Raft entry",
+                       promote_text(view, "peer"), peer);
+    }
+    enum dr_code rc = promote_check_version(promote_text(details, "version"), err);
+    return rc == DR_OK
+               ? check_raft(peer, details, json_object_get(details, "consensus_thread_status"), err)
+               : rc;
+}
+
+/* From version 1.17 on, one peer can ask all the others. Adds them to `reached`. */
+static enum dr_code ask_through(struct dr_qdrant *client, const json_t *view, json_t *reached,
+                                struct dr_err *err)
+{
+    json_t *telemetry = NULL;
+    const char *peer;
+    json_t *report;
+    enum dr_code rc = get(client, "/cluster/telemetry?timeout=20", &telemetry, err);
+    if (rc == DR_NOT_FOUND) {
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    json_object_foreach(json_object_get(json_object_get(telemetry, "cluster"), "peers"), peer,
+                        report)
+    {
+        if (rc == DR_OK) {
+            rc = check_reported(peer, report, view, err);
+        }
+        if (rc == DR_OK && json_object_set_new(reached, peer, json_true()) != 0) {
+            rc = dr_fail_nomem(err);
+        }
+    }
+    json_decref(telemetry);
+    return rc;
+}
+
+static enum dr_code compare(const json_t *a, const json_t *b, struct dr_err *err)
+{
+    static const char *const keys[] = {"peers", "commit", "shard_number", "shards", "replicas"};
+    if (!json_equal(json_object_get(a, "method"), json_object_get(b, "method"))) {
+        return dr_fail(err, DR_REFUSED,
+                       "peer %s has %s sharding and peer %s has %s, which can destroy the "
+                       "collection; stop all peers now, and promote the remaining ones",
+                       promote_text(a, "peer"), promote_text(a, "method"), promote_text(b, "peer"),
+                       promote_text(b, "method"));
+    }
+    if ((json_object_get(json_object_get(a, "shards"), "0") == NULL) !=
+        (json_object_get(json_object_get(b, "shards"), "0") == NULL)) {
+        return dr_fail(err, DR_STALE,
+                       "the peers %s and %s number the shards differently" AFTER_RESTORE,
+                       promote_text(a, "peer"), promote_text(b, "peer"));
+    }
+    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
+        if (!json_equal(json_object_get(a, keys[i]), json_object_get(b, keys[i]))) {
+            return dr_fail(err, DR_STALE, "the peers %s and %s disagree on \"%s\"",
+                           promote_text(a, "peer"), promote_text(b, "peer"), keys[i]);
+        }
+    }
+    return DR_OK;
+}
+
+static bool is_log_cut(struct dr_qdrant *client, const json_t *view)
+{
+    json_t *note = NULL;
+    const bool is_cut =
+        promote_number(view, "commit") > COMPACTED_ENTRIES ||
+        (get(client, "/cluster/metadata/keys/" PROMOTE_CUT_KEY, &note, NULL) == DR_OK &&
+         json_is_true(note));
+    json_decref(note);
+    return is_cut;
+}
+
+struct round {
+    bool has_whole_log;      /* some peer may */
+    json_t *first;           /* the view of the first URL */
+    json_t *asked, *reached; /* ids of peers, as keys */
+};
+
+static enum dr_code ask_url(const struct promote_question *q, size_t i, struct round *r,
+                            struct dr_err *err)
+{
+    char shown[URL_BYTES];
+    const char *url = json_string_value(json_array_get(q->urls, i));
+    struct dr_qdrant *client = NULL;
+    json_t *view = NULL;
+    enum dr_code rc = dr_qdrant_open(url, &client, err);
+    if (rc == DR_OK) {
+        rc = view_peer(client, q->name, &view, err);
+    }
+    if (rc == DR_OK) {
+        r->first = r->first != NULL ? r->first : json_incref(view);
+        r->has_whole_log = r->has_whole_log || !is_log_cut(client, view);
+        rc = compare(r->first, view, err);
+    }
+    if (rc == DR_OK && (json_object_set(r->asked, promote_text(view, "peer"), view) != 0 ||
+                        json_object_update(r->reached, r->asked) != 0)) {
+        rc = dr_fail_nomem(err);
+    }
+    if (rc == DR_OK && i + 1 == json_array_size(q->urls) &&
+        json_object_size(r->asked) < json_object_size(json_object_get(view, "peers"))) {
+        rc = ask_through(client, view, r->reached, err);
+    }
+    if (rc != DR_OK && client != NULL) {
+        dr_wrap(err, "%s", dr_url_redact(url, shown, sizeof shown));
+    }
+    json_decref(view);
+    dr_qdrant_close(client);
+    return rc;
+}
+
+static enum dr_code ask_all(const struct promote_question *q, json_t **out, struct dr_err *err)
+{
+    struct round r = {.asked = json_object(), .reached = json_object()};
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(q->urls); i++) {
+        rc = ask_url(q, i, &r, err);
+    }
+    if (rc == DR_OK) {
+        *out = json_pack(
+            "{s:s, s:I, s:I, s:I, s:s, s:I, s:O}", "version", promote_text(r.first, "version"),
+            "peers", (json_int_t)json_object_size(json_object_get(r.first, "peers")), "peers_asked",
+            (json_int_t)json_object_size(r.asked), "peers_reached",
+            (json_int_t)json_object_size(r.reached), "method", promote_text(r.first, "method"),
+            "shard_number", promote_number(r.first, "shard_number"), "shards",
+            json_object_get(r.first, "shards"));
+        dr_json_put(out, "log_is_cut", json_boolean(!r.has_whole_log));
+        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    json_decref(r.first);
+    json_decref(r.asked);
+    json_decref(r.reached);
+    return rc;
+}
+
+enum dr_code promote_survey_cluster(const struct promote_question *q, json_t **out,
+                                    struct dr_err *err)
+{
+    enum dr_code rc = ask_all(q, out, err);
+    for (int tries = 1; rc == DR_STALE && tries < TRIES_MAX; tries++) {
+        (void)dr_wait_ms(RETRY_MS, NULL, NULL);
+        dr_err_clear(err);
+        rc = ask_all(q, out, err);
+    }
+    if (rc == DR_STALE) {
+        rc = err->code = DR_REFUSED;
+    }
+    return rc;
+}

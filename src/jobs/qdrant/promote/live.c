@@ -1,0 +1,279 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Answers --url: the check before a promotion, or the verification after it. Blocks. */
+#include "jobs/qdrant/promote/promote_private.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "adapters/qdrant/client.h"
+#include "base/file.h"
+#include "base/json_build.h"
+
+enum { COUNT_BYTES = 32 };
+
+static enum dr_code open_peer(const struct promote_question *q, size_t i, struct dr_qdrant **out,
+                              struct dr_err *err)
+{
+    return dr_qdrant_open(json_string_value(json_array_get(q->urls, i)), out, err);
+}
+
+static enum dr_code take_sample(const struct promote_question *q, const json_t *key, json_t **out,
+                                struct dr_err *err)
+{
+    struct dr_qdrant *client = NULL;
+    enum dr_code rc = open_peer(q, 0, &client, err);
+    if (rc == DR_OK) {
+        rc = promote_sample_points(client, q->name, key, out, err);
+    }
+    dr_qdrant_close(client);
+    return rc;
+}
+
+/* Whether the key (json_null: none) has exactly the shards 0 to shard_number - 1. */
+static bool has_first_shards(const json_t *cluster, const json_t *key)
+{
+    const json_int_t count = promote_number(cluster, "shard_number");
+    const char *id;
+    json_t *own;
+    json_int_t found = 0;
+    json_object_foreach(json_object_get(cluster, "shards"), id, own)
+    {
+        int64_t number = 0;
+        const bool is_first = dr_parse_i64(id, &number) && number < count;
+        if (is_first != (json_equal(own, key) != 0)) {
+            return false;
+        }
+        found += is_first;
+    }
+    return found == count;
+}
+
+/* ---- the baseline ---- */
+
+static enum dr_code load_baseline(const struct promote_question *q, json_t **out,
+                                  struct dr_err *err)
+{
+    enum dr_code rc = dr_json_load(q->baseline, out, err);
+    if (rc == DR_OK && (strcmp(promote_text(*out, "collection"), q->name) != 0 ||
+                        !json_is_integer(json_object_get(*out, "points")) ||
+                        !json_is_array(json_object_get(*out, "sample")))) {
+        rc = dr_fail(err, DR_INPUT, "%s is not a baseline of the collection \"%s\"", q->baseline,
+                     q->name);
+    }
+    return rc;
+}
+
+/* Replaces only an earlier baseline of the same collection. */
+static enum dr_code save_baseline(const struct promote_question *q, const json_t *cluster,
+                                  const json_t *points, struct dr_err *err)
+{
+    json_t *earlier = NULL;
+    json_t *baseline = json_deep_copy(points);
+    dr_json_put(&baseline, "collection", json_string(q->name));
+    dr_json_put(&baseline, "shard_number", json_integer(promote_number(cluster, "shard_number")));
+    char *text = baseline != NULL ? dr_json_text(baseline) : NULL;
+    enum dr_code rc = access(q->baseline, F_OK) == 0 ? load_baseline(q, &earlier, err) : DR_OK;
+    if (rc == DR_OK) {
+        rc = text == NULL ? dr_fail_nomem(err)
+                          : dr_file_replace(q->baseline, text, strlen(text), err);
+    }
+    dr_free(text);
+    json_decref(baseline);
+    json_decref(earlier);
+    return rc;
+}
+
+/* ---- before and after ---- */
+
+static enum dr_code check(const struct promote_question *q, const json_t *cluster,
+                          json_t **points_out, struct dr_err *err)
+{
+    if (q->is_verify) {
+        return dr_fail(err, DR_REFUSED, "\"%s\" is not promoted: it has automatic sharding",
+                       q->name);
+    }
+    if (!has_first_shards(cluster, json_null())) {
+        return dr_fail(err, DR_REFUSED,
+                       "the shards are not those of automatic sharding; if a promotion was "
+                       "interrupted, stop all peers and repeat it");
+    }
+    enum dr_code rc = take_sample(q, NULL, points_out, err);
+    return rc == DR_OK && q->baseline != NULL && !q->is_dry_run
+               ? save_baseline(q, cluster, *points_out, err)
+               : rc;
+}
+
+/* One peer does not know the sharding method of another. */
+static bool has_seen_all(const json_t *cluster)
+{
+    return promote_number(cluster, "peers_asked") >= promote_number(cluster, "peers");
+}
+
+static enum dr_code verify(const struct promote_question *q, const json_t *cluster,
+                           json_t **points_out, struct dr_err *err)
+{
+    if (q->is_verify && !has_seen_all(cluster)) {
+        return dr_fail(err, DR_REFUSED,
+                       "the URLs lead to only %lld of the cluster's %lld peers, and a forgotten "
+                       "peer can destroy the collection; give a --url for each",
+                       promote_number(cluster, "peers_asked"), promote_number(cluster, "peers"));
+    }
+    if (!has_first_shards(cluster, q->key)) {
+        return dr_fail(err, DR_REFUSED,
+                       "\"%s\" has custom sharding already, but this key does not have the shards "
+                       "0 to %lld; if it was promoted under another, pass --default-shard-key",
+                       q->name, promote_number(cluster, "shard_number") - 1);
+    }
+    enum dr_code rc = q->baseline != NULL ? load_baseline(q, points_out, err)
+                                          : take_sample(q, q->key, points_out, err);
+    if (rc == DR_OK && q->baseline != NULL &&
+        promote_number(*points_out, "shard_number") != promote_number(cluster, "shard_number")) {
+        rc = dr_fail(err, DR_REFUSED, "the number of shards differs from that in %s", q->baseline);
+    }
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(q->urls); i++) {
+        struct dr_qdrant *client = NULL;
+        rc = open_peer(q, i, &client, err);
+        if (rc == DR_OK) {
+            rc = promote_verify_points(client, q, *points_out, err);
+        }
+        dr_qdrant_close(client);
+    }
+    return rc;
+}
+
+/* ---- printing ---- */
+
+static void add_shell_word(struct dr_str *out, const char *word)
+{
+    static const char plain[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./";
+    const char *quote = word[strspn(word, plain)] == '\0' ? "" : "'";
+    dr_str_add(out, quote);
+    for (const char *at = word; *at != '\0'; at++) {
+        dr_str_add(out, *at == '\'' ? "'\\'" : "");
+        dr_str_addc(out, *at);
+    }
+    dr_str_add(out, quote);
+}
+
+/* The words that every command of the procedure begins with. */
+static void add_command(const struct promote_question *q, struct dr_str *out)
+{
+    char word[PROMOTE_KEY_BYTES_MAX + sizeof "\"\""];
+    const char *key = json_is_string(q->key) ? json_string_value(q->key) : "";
+    dr_str_add(out, "drover qdrant promote --collection ");
+    add_shell_word(out, q->name);
+    if (json_is_integer(q->key)) {
+        dr_str_addf(out, " --default-shard-key %lld", json_integer_value(q->key));
+    } else if (strcmp(key, "default") != 0) {
+        const char *quote = key[0] == '"' || key[strspn(key, "0123456789")] == '\0' ? "\"" : "";
+        (void)snprintf(word, sizeof word, "%s%s%s", quote, key, quote);
+        dr_str_add(out, " --default-shard-key ");
+        add_shell_word(out, word);
+    }
+}
+
+static void print_procedure(const struct promote_question *q, const char *key, struct dr_str *out)
+{
+    struct dr_str command = {0};
+    struct dr_str baseline = {0};
+    add_command(q, &command);
+    add_shell_word(&baseline, q->baseline != NULL ? q->baseline : "baseline.json");
+    const char *drover = dr_str_text(&command);
+    dr_str_addf(out,
+                "The collection can be promoted. Nothing in it was changed. The procedure:\n\n"
+                "1. Prepare the writers. After the promotion, Qdrant refuses every write that\n"
+                "   does not send \"shard_key\": %s. Before it, Qdrant refuses those that do.\n"
+                "2. Stop the writers of all collections, take a snapshot, and record the points:\n"
+                "     %s --url URL --baseline %s\n"
+                "3. Stop ALL peers, and make sure that nothing restarts them.\n"
+                "4. Promote every peer's folder, in one command or once on each machine. On\n"
+                "   several machines, first run it everywhere with --dry-run.\n"
+                "     %s --storage DIR ...\n"
+                "5. Confirm that no peer was left out: mixed peers can destroy the collection.\n"
+                "   For another machine, copy its DIR/%s/%s/%s here.\n"
+                "     %s --confirm --storage DIR ... --receipt FILE ...\n"
+                "6. Start the peers, verify with one --url for each, then start the writers:\n"
+                "     %s --verify --url URL ... --baseline %s\n",
+                key, drover, dr_str_text(&baseline), drover, PROMOTE_SAVED, q->name,
+                PROMOTE_RECEIPT, drover, drover, dr_str_text(&baseline));
+    out->is_short = out->is_short || command.is_short || baseline.is_short;
+    dr_str_fini(&command);
+    dr_str_fini(&baseline);
+}
+
+static void print(const struct promote_question *q, const json_t *result, bool is_custom,
+                  struct dr_str *out)
+{
+    char points[COUNT_BYTES];
+    char *key = dr_json_text(q->key);
+    const json_int_t peers = promote_number(result, "peers");
+    const json_int_t seen = promote_number(result, is_custom ? "peers_asked" : "peers_reached");
+    if (key == NULL) {
+        out->is_short = true;
+        return;
+    }
+    dr_str_addf(out, "collection: %s\nsharding: %s\nshards: %lld\npoints: %s\npeers: %lld\n",
+                q->name, promote_text(result, "method"), promote_number(result, "shard_number"),
+                dr_human_count((uint64_t)promote_number(result, "points"), points, sizeof points),
+                peers);
+    if (seen < peers) {
+        dr_str_addf(out, "warning: only %lld of them could be checked; give a --url for each\n",
+                    seen);
+    }
+    if (!is_custom) {
+        dr_str_add(out, "clients: " PROMOTE_CLIENTS "\nsnapshots: " PROMOTE_SNAPSHOTS "\n");
+    } else if (!json_is_true(json_object_get(result, "log_is_cut"))) {
+        dr_str_add(out, "warning: the Raft state has no trace of the promotion, as after a restore "
+                        "from a storage snapshot. A new peer would then get other shard numbers. "
+                        "Before you add one, stop all peers, and run:\n  ");
+        add_command(q, out);
+        dr_str_add(out, " --storage DIR ...\n");
+    }
+    dr_str_addc(out, '\n');
+    if (is_custom && !has_seen_all(result)) {
+        dr_str_add(out, "These peers are promoted. Nothing is known about the others.\n");
+    } else if (is_custom) {
+        dr_str_addf(out,
+                    "The promotion is verified%s. %lld sampled points were found under the key%s.\n"
+                    "Every write must now send \"shard_key\": %s.\n",
+                    q->baseline != NULL ? ", and the count equals the baseline" : "",
+                    promote_number(result, "sampled"),
+                    q->is_dry_run ? "" : ", and writes reach them", key);
+    } else {
+        print_procedure(q, key, out);
+    }
+    dr_free(key);
+}
+
+enum dr_code promote_ask_cluster(const struct promote_question *q, json_t **out,
+                                 struct dr_str *text_out, struct dr_err *err)
+{
+    json_t *result = NULL;
+    json_t *points = NULL;
+    enum dr_code rc = promote_survey_cluster(q, &result, err);
+    const bool is_custom = strcmp(promote_text(result, "method"), "custom") == 0;
+    if (rc == DR_OK) {
+        rc = is_custom ? verify(q, result, &points, err) : check(q, result, &points, err);
+    }
+    if (rc == DR_OK &&
+        json_object_update_new(
+            result, json_pack("{s:s, s:s, s:O, s:I, s:I}", "result",
+                              !is_custom             ? "ready"
+                              : has_seen_all(result) ? "verified"
+                                                     : "incomplete",
+                              "collection", q->name, "shard_key", q->key, "points",
+                              promote_number(points, "points"), "sampled",
+                              (json_int_t)json_array_size(json_object_get(points, "sample")))) !=
+            0) {
+        rc = dr_fail_nomem(err);
+    }
+    if (rc == DR_OK) {
+        print(q, result, is_custom, text_out);
+        *out = json_incref(result);
+    }
+    json_decref(points);
+    json_decref(result);
+    return rc;
+}

@@ -1,0 +1,155 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Compares peers with each other, and looks for those that still run. */
+#include "jobs/qdrant/promote/promote_private.h"
+
+#include <string.h>
+
+#include "base/build.h"
+#include "net/http/http.h"
+
+enum { CONNECT_MS = 400, PROBE_MS = 600, PEERS_SHOWN = 12 };
+
+static bool has_same_members(const json_t *a, const json_t *b)
+{
+    const char *id;
+    json_t *address;
+    json_object_foreach((json_t *)a, id, address)
+    {
+        if (json_object_get(b, id) == NULL) {
+            return false;
+        }
+    }
+    return json_object_size(a) == json_object_size(b);
+}
+
+/* What two receipts disagree on, or NULL. Only those of a plan have replicas. */
+static const char *find_difference(const json_t *a, const json_t *b)
+{
+    static const struct {
+        const char *key, *what;
+    } parts[] = {{"uuid", "the collection's UUID"},
+                 {"shards", "the number of shards"},
+                 {"replicas", "where the shards are"}};
+    if (!has_same_members(json_object_get(a, "peers"), json_object_get(b, "peers"))) {
+        return "the cluster's peers";
+    }
+    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
+        const json_t *own = json_object_get(a, parts[i].key);
+        const json_t *other = json_object_get(b, parts[i].key);
+        if (own != NULL && other != NULL && !json_equal(own, other)) {
+            return parts[i].what;
+        }
+    }
+    return NULL;
+}
+
+enum dr_code promote_check_agreement(const json_t *receipts, struct dr_err *err)
+{
+    for (size_t i = 0; i < json_array_size(receipts); i++) {
+        const json_t *own = json_array_get(receipts, i);
+        const char *peer = promote_text(own, "peer");
+        const char *what = find_difference(json_array_get(receipts, 0), own);
+        if (json_object_get(json_object_get(own, "peers"), peer) == NULL) {
+            return dr_fail(err, DR_REFUSED, "peer %s (%s) is not a member of its cluster", peer,
+                           promote_text(own, "storage"));
+        }
+        if (what != NULL) {
+            return dr_fail(err, DR_REFUSED,
+                           "the peers %s (%s) and %s (%s) disagree on %s; they belong to different "
+                           "clusters, or one of them has missed changes",
+                           promote_text(json_array_get(receipts, 0), "peer"),
+                           promote_text(json_array_get(receipts, 0), "storage"), peer,
+                           promote_text(own, "storage"), what);
+        }
+        for (size_t k = 0; k < i; k++) {
+            if (strcmp(peer, promote_text(json_array_get(receipts, k), "peer")) == 0) {
+                return dr_fail(err, DR_REFUSED, "peer %s is given twice: %s and %s", peer,
+                               promote_text(json_array_get(receipts, k), "storage"),
+                               promote_text(own, "storage"));
+            }
+        }
+    }
+    return DR_OK;
+}
+
+json_t *promote_other_peers(const json_t *receipts)
+{
+    json_t *others = json_deep_copy(json_object_get(json_array_get(receipts, 0), "peers"));
+    for (size_t i = 0; i < json_array_size(receipts); i++) {
+        (void)json_object_del(others, promote_text(json_array_get(receipts, i), "peer"));
+    }
+    return others;
+}
+
+void promote_print_peers(const json_t *peers, struct dr_str *out)
+{
+    const char *id;
+    json_t *address;
+    size_t shown = 0;
+    json_object_foreach((json_t *)peers, id, address)
+    {
+        if (shown == PEERS_SHOWN) {
+            dr_str_addf(out, " and %zu more", json_object_size(peers) - shown);
+            return;
+        }
+        dr_str_addf(out, "%s%s (%s)", shown++ > 0 ? ", " : "", id, promote_text(peers, id));
+    }
+}
+
+#ifdef DROVER_HTTP
+/* The port speaks gRPC, perhaps with TLS. All that matters is whether it takes a connection. */
+static enum dr_code start_probe(struct dr_http *http, const char *id, const char *address,
+                                struct dr_err *err)
+{
+    const char *host = strstr(address, "://");
+    char *url = dr_asprintf("http://%s", host != NULL ? host + strlen("://") : address);
+    const struct dr_http_request request = {
+        .method = "GET", .url = url, .timeout_ms = PROBE_MS, .tag = (void *)id};
+    enum dr_code rc = url == NULL ? dr_fail_nomem(err) : dr_http_start(http, &request, err);
+    dr_free(url);
+    return rc;
+}
+
+enum dr_code promote_check_stopped(const json_t *peers, struct dr_err *err)
+{
+    const struct dr_http_config config = {.connections_max = PROMOTE_PEERS_MAX,
+                                          .connect_timeout_ms = CONNECT_MS};
+    struct dr_http *http = NULL;
+    const char *id;
+    json_t *address;
+    if (json_object_size(peers) == 0) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_http_create(&config, &http, err);
+    json_object_foreach((json_t *)peers, id, address)
+    {
+        if (rc == DR_OK) {
+            rc = start_probe(http, id, promote_text(peers, id), err);
+        }
+    }
+    while (rc == DR_OK && dr_http_open_count(http) > 0) {
+        struct dr_http_answer answer;
+        bool has_answer = false;
+        rc = dr_http_wait(http, PROBE_MS, &answer, &has_answer, err);
+        if (rc == DR_OK && has_answer && answer.failure != DR_HTTP_CONNECT) {
+            id = answer.tag;
+            rc = dr_fail(err, DR_REFUSED,
+                         "peer %s still listens at %s, and a cluster of mixed peers can destroy "
+                         "the collection; stop all peers first",
+                         id, promote_text(peers, id));
+        }
+    }
+    dr_http_destroy(http);
+    return rc;
+}
+#else
+enum dr_code promote_check_stopped(const json_t *peers, struct dr_err *err)
+{
+    return json_object_size(peers) == 0
+               ? DR_OK
+               : dr_fail(err, DR_UNSUPPORTED,
+                         "cannot check that the other peers are stopped: %s, or check that "
+                         "yourself and pass --no-peer-check",
+                         dr_build_advice("http"));
+}
+#endif

@@ -1,0 +1,177 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Counts and samples points, and shows that the ring still leads to them. Blocks. */
+#include "jobs/qdrant/promote/promote_private.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "adapters/qdrant/collection.h"
+#include "base/json_build.h"
+
+enum { SAMPLE_POINTS = 1000 };
+
+static void add_json(struct dr_str *out, const json_t *value)
+{
+    char *text = dr_json_text(value);
+    dr_str_add(out, text != NULL ? text : "");
+    out->is_short = out->is_short || text == NULL;
+    dr_free(text);
+}
+
+/* An id above 2^63 - 1 is held as a string of digits, and must be sent as a number. */
+static void add_ids(struct dr_str *out, const char *name, const json_t *ids)
+{
+    dr_str_addf(out, ",\"%s\":[", name);
+    for (size_t i = 0; i < json_array_size(ids); i++) {
+        uint64_t number = 0;
+        const json_t *id = json_array_get(ids, i);
+        dr_str_add(out, i > 0 ? "," : "");
+        if (json_is_string(id) && dr_parse_u64(json_string_value(id), &number)) {
+            dr_str_addf(out, "%" PRIu64, number);
+        } else {
+            add_json(out, id);
+        }
+    }
+    dr_str_addc(out, ']');
+}
+
+/* Completes the open object `body` with the key (may be NULL), sends it and releases it. */
+static enum dr_code post(struct dr_qdrant *client, const char *name, const char *path,
+                         const json_t *key, struct dr_str *body, json_t **out, struct dr_err *err)
+{
+    if (key != NULL) {
+        dr_str_add(body, ",\"shard_key\":");
+        add_json(body, key);
+    }
+    dr_str_addc(body, '}');
+    const struct dr_qdrant_call call = {
+        .method = "POST", .collection = name, .path = path, .body = dr_str_text(body)};
+    enum dr_code rc = body->is_short ? dr_fail_nomem(err) : dr_qdrant_ask(client, &call, out, err);
+    dr_str_fini(body);
+    return rc;
+}
+
+static enum dr_code count(struct dr_qdrant *client, const char *name, const json_t *key,
+                          json_int_t *out, struct dr_err *err)
+{
+    struct dr_str text = {0};
+    uint64_t points = 0;
+    if (key != NULL) {
+        add_json(&text, key);
+    }
+    enum dr_code rc =
+        text.is_short ? dr_fail_nomem(err)
+                      : dr_qdrant_count(client, name, (struct dr_json_span){0},
+                                        (struct dr_json_span){text.data, text.len}, &points, err);
+    *out = (json_int_t)points;
+    dr_str_fini(&text);
+    return rc;
+}
+
+enum dr_code promote_sample_points(struct dr_qdrant *client, const char *name, const json_t *key,
+                                   json_t **out, struct dr_err *err)
+{
+    struct dr_qdrant_collection c = {0};
+    struct dr_str body = {0};
+    json_t *page = NULL;
+    json_int_t points = 0;
+    enum dr_code rc = dr_qdrant_describe(client, name, &c, err);
+    if (rc == DR_OK) {
+        rc = count(client, name, key, &points, err);
+    }
+    if (rc == DR_OK) {
+        dr_str_addf(&body, "{\"limit\":%" PRIu64 ",\"with_payload\":false",
+                    c.batch_points < SAMPLE_POINTS ? c.batch_points : (uint64_t)SAMPLE_POINTS);
+        rc = post(client, name, "/points/scroll", key, &body, &page, err);
+    }
+    if (rc == DR_OK) {
+        const json_t *found = json_object_get(page, "points");
+        json_t *ids = json_array();
+        for (size_t i = 0; i < json_array_size(found); i++) {
+            dr_json_push(&ids, json_incref(json_object_get(json_array_get(found, i), "id")));
+        }
+        *out = json_pack("{s:I, s:o}", "points", points, "sample", ids);
+        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    json_decref(page);
+    dr_qdrant_collection_fini(&c);
+    return rc;
+}
+
+static enum dr_code read_sample(struct dr_qdrant *client, const struct promote_question *q,
+                                const json_t *ids, struct dr_err *err)
+{
+    struct dr_str body = {0};
+    json_t *found = NULL;
+    dr_str_add(&body, "{\"with_payload\":false");
+    add_ids(&body, "ids", ids);
+    enum dr_code rc = post(client, q->name, "/points", q->key, &body, &found, err);
+    if (rc == DR_OK && json_array_size(found) != json_array_size(ids)) {
+        rc = dr_fail(err, DR_REFUSED, "only %zu of %zu sampled points are found under the key",
+                     json_array_size(found), json_array_size(ids));
+    }
+    json_decref(found);
+    return rc;
+}
+
+/* Reads go to all shards, but a write goes where the ring says, and Qdrant refuses it if the point
+ * is not there. Adding an empty payload proves that, and cannot undo somebody else's write. */
+static enum dr_code write_sample(struct dr_qdrant *client, const struct promote_question *q,
+                                 const json_t *ids, struct dr_err *err)
+{
+    struct dr_str body = {0};
+    json_t *result = NULL;
+    dr_str_add(&body, "{\"payload\":{}");
+    add_ids(&body, "points", ids);
+    enum dr_code rc =
+        post(client, q->name, "/points/payload?wait=true", q->key, &body, &result, err);
+    if (rc == DR_NOT_FOUND) {
+        dr_wrap(err, "a write does not reach the shard that holds its point");
+        rc = err->code = DR_REFUSED;
+    } else if (rc == DR_OK && strcmp(promote_text(result, "status"), "completed") != 0) {
+        rc = dr_fail(err, DR_UNREACHABLE, "the write to the sample has not completed; try again");
+    }
+    json_decref(result);
+    return rc;
+}
+
+/* Under a rate limit, the whole sample through each peer would keep the writers waiting for long.
+ */
+static enum dr_code fit_sample(struct dr_qdrant *client, const struct promote_question *q,
+                               json_t *ids, struct dr_err *err)
+{
+    struct dr_qdrant_collection c = {0};
+    enum dr_code rc = dr_qdrant_describe(client, q->name, &c, err);
+    const bool has_rate = promote_number(c.strict, "write_rate_limit") > 0 ||
+                          promote_number(c.strict, "read_rate_limit") > 0;
+    while (has_rate && json_array_size(ids) > 1 &&
+           json_array_size(ids) * json_array_size(q->urls) > c.batch_points) {
+        (void)json_array_remove(ids, json_array_size(ids) - 1);
+    }
+    dr_qdrant_collection_fini(&c);
+    return rc;
+}
+
+enum dr_code promote_verify_points(struct dr_qdrant *client, const struct promote_question *q,
+                                   json_t *expected, struct dr_err *err)
+{
+    json_t *ids = json_object_get(expected, "sample");
+    json_int_t points = 0;
+    enum dr_code rc = fit_sample(client, q, ids, err);
+    if (rc == DR_OK && json_array_size(ids) > 0) {
+        rc = read_sample(client, q, ids, err);
+    }
+    if (rc == DR_OK && json_array_size(ids) > 0 && !q->is_dry_run) {
+        rc = write_sample(client, q, ids, err);
+    }
+    if (rc == DR_OK) {
+        rc = count(client, q->name, q->key, &points, err);
+    }
+    if (rc == DR_OK && points != promote_number(expected, "points")) {
+        rc = dr_fail(err, DR_REFUSED,
+                     "the key has %lld points instead of %lld; this comparison needs the writers "
+                     "to be stopped",
+                     points, promote_number(expected, "points"));
+    }
+    return rc;
+}

@@ -1,0 +1,124 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Plans one erase and one verify step for each shard key that has matches. Pure. */
+#include <string.h>
+
+#include "engine/plan/walk.h"
+#include "engine/request/age.h"
+#include "jobs/qdrant/purge/kind.h"
+
+enum { SCANNED_POINTS_MAX = 100000 }; /* without a payload index and without allow_scan */
+
+static struct dr_range range_of(const struct dr_collection *c, uint64_t k)
+{
+    const struct dr_chunk *chunk = &c->chunk[k];
+    return (struct dr_range){.node = chunk->node,
+                             .collection = c->name,
+                             .access = chunk->from.parts > 0 ? DR_BY_SHARD_RANGE : DR_BY_SCAN,
+                             .key_count = chunk->from.parts,
+                             .key = {"shard_key"},
+                             .from = chunk->from,
+                             .is_spec_of_request = true,
+                             .is_live = true};
+}
+
+static void make_step(const void *arg, uint64_t k, struct dr_plan_step *step,
+                      struct dr_step_texts *texts)
+{
+    const struct dr_collection *c = arg;
+    const struct dr_range range = range_of(c, k);
+    dr_str_addf(&texts->title, "%s points of %s", step->kind == DR_STEP_ERASE ? "erase" : "verify",
+                range.node);
+    if (range.key_count > 0) {
+        dr_str_add(&texts->title, " under the shard key ");
+        dr_str_addn(&texts->title, range.from.part[0].data, range.from.part[0].len);
+    }
+    step->node = range.node;
+    if (step->kind == DR_STEP_ERASE) {
+        step->is_estimate_known = true;
+        step->estimated = c->chunk[k].rows;
+    }
+    dr_walk_print_query(step, &range, &texts->query);
+}
+
+static enum dr_code choose_strategy(struct dr_plan *p, struct dr_plan_part *part,
+                                    struct dr_err *err)
+{
+    const struct dr_collection *c = part->surveyed;
+    const char *field =
+        json_string_value(json_array_get(json_object_get(p->extra, "unindexed"), 0));
+    part->strategy = field == NULL ? DR_BY_INDEXED : DR_BY_FULL_SCAN;
+    part->why = field == NULL ? "every field of the filter has a payload index"
+                              : dr_plan_text(p, "%s has no payload index", field);
+    if (field != NULL && c->rows_total > SCANNED_POINTS_MAX && !p->request->allow_scan) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s: %s, so all %s points would be read; create the index, or set "
+                       "\"allow_scan\": true",
+                       p->target, part->why, dr_plan_count_text(p, c->rows_total));
+    }
+    return DR_OK;
+}
+
+static void add_steps(struct dr_plan *p, struct dr_plan_part *part)
+{
+    const struct dr_collection *c = part->surveyed;
+    struct dr_step_source source = {.count = c->chunk_count,
+                                    .step = dr_walk_step(p, DR_STEP_ERASE, DR_STAGE_ERASE),
+                                    .part = part,
+                                    .arg = c,
+                                    .make = make_step};
+    const int64_t first_erase = dr_plan_add_steps(p, &source);
+    source.step = dr_walk_step(p, DR_STEP_VERIFY, DR_STAGE_VERIFY);
+    source.step.wait_for = first_erase;
+    (void)dr_plan_add_steps(p, &source);
+}
+
+enum dr_code dr_qdrant_purge_plan(struct dr_plan *p, struct dr_err *err)
+{
+    static const char *const selecting[] = {"filter", "resolved", "older_than", NULL};
+    const struct dr_qdrant_purge *d = p->request->details;
+    const struct dr_collection *c = p->survey->collection;
+    struct dr_plan_part *part = dr_plan_alloc(p, sizeof *part);
+    if (part == NULL) {
+        return dr_fail_nomem(err);
+    }
+    dr_plan_add_part(p, c, part);
+    enum dr_code rc = dr_plan_guard_collection(p, c, err);
+    if (rc == DR_OK) {
+        rc = dr_plan_guard_filter(p, c, "point", err);
+    }
+    if (rc == DR_OK) {
+        rc = choose_strategy(p, part, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    const char *lossy = json_string_value(json_object_get(p->extra, "lossy"));
+    if (lossy != NULL && !p->request->irreversible && c->rows_matched > 0) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s: a rollback would change vectors of the datatype %s; set "
+                       "\"irreversible\": true to purge without an archive",
+                       p->target, lossy);
+    }
+    if (json_is_true(json_object_get(p->extra, "full_filter"))) {
+        dr_plan_add_scope(
+            p, "warning",
+            "strict mode leaves no room to repeat the filter in a delete, so a point that stops "
+            "matching at that moment goes too; raise filter_max_conditions by one to prevent that");
+    }
+    part->is_estimate_known = true;
+    part->estimated = c->rows_matched;
+    dr_plan_select_by(p, selecting);
+    if (strcmp(d->collection, d->resolved) != 0) {
+        dr_plan_add_scope(p, "alias of", "%s", d->resolved);
+    }
+    if (d->lacks_field) {
+        dr_plan_add_scope(p, "warning", "no point has a value in %s; check the name",
+                          p->request->age->column);
+    }
+    json_t *filter = json_object_get(p->request->json, "filter");
+    if (filter != NULL) {
+        dr_plan_add_scope(p, "where", "%s", dr_plan_json_text(p, json_incref(filter)));
+    }
+    add_steps(p, part);
+    return DR_OK;
+}

@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Describes the command `drover qdrant reshard`. Pure. */
+#include "jobs/qdrant/reshard/reshard_private.h"
+
+#include "engine/option_shared.h"
+
+static const struct dr_option options[] = {
+    {"url", "URL", "a peer of Qdrant, as http://localhost:6333", DR_OPT_TEXT, .key = "store",
+     .is_required = true, .is_url = true},
+    {"collection", "NAME", "the collection, or an alias of it", DR_OPT_TEXT, .key = "collection",
+     .is_required = true},
+    {"default-shard-key", "KEY", "the key of all points that get no other (default: default)",
+     DR_OPT_TEXT, .key = "default_shard_key"},
+    {"shard-key-field", "FIELD", "give each value of this payload field a shard key", DR_OPT_TEXT,
+     .key = "shard_key_field"},
+    {"dedicated", "TENANT", "give only this value a key; may be repeated, and - reads a list",
+     DR_OPT_NAME, .key = "dedicated", .is_many = true},
+    {"shard-number", "N", "shards for each key; given alone, it keeps the sharding method",
+     DR_OPT_U64, .key = "shard_number"},
+    {"into", "NAME", "the new collection (default: the name with _2)", DR_OPT_TEXT, .key = "into"},
+    {"alias", "NAME", "first create this alias, for the application to use", DR_OPT_TEXT,
+     .key = "alias"},
+    {"writes-stopped", NULL, "nothing writes to the collection, so do not pause before the switch",
+     DR_OPT_FLAG, .key = "writes_stopped"},
+    {"hold", "AGE", "keep the old collection this long (default 1d)", DR_OPT_DURATION,
+     .key = "hold_s"},
+    {"dry-run", NULL, "only show the plan", .type = DR_OPT_FLAG},
+    {"note", "TEXT", "a remark that is stored with the operation", DR_OPT_TEXT, .key = "note"},
+    DR_OPTIONS_REPORT,
+    DR_OPTIONS_IDEMPOTENCY,
+    DR_OPTIONS_SPEED,
+    {0},
+};
+
+const struct dr_form reshard_form = {
+    .command = "qdrant reshard",
+    .summary = "copy a live Qdrant collection into new shards, and switch its aliases",
+    .help = "Creates a collection with the same settings and other shards, and copies the points "
+            "while the application works. It then pauses: stop the writers, and continue with "
+            "drover run OP. When a comparison finds no difference, the aliases move to the new "
+            "collection. The old one is dropped after --hold. Until then, drover rollback "
+            "switches back with what was written since (docs/qdrant-reshard.md).",
+    .options = options,
+};

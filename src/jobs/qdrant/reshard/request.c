@@ -1,0 +1,121 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads a job of the kind "qdrant.reshard". Pure. */
+#include "jobs/qdrant/reshard/reshard_private.h"
+
+#include "engine/request/parse.h"
+
+enum { HOLD_S = 24 * 3600, HOLD_S_MAX = 365 * 24 * 3600, SHARDS_MAX = 10000 };
+enum { BATCH_POINTS_MIN = 256, BATCH_TARGET_MS = 2000 };
+
+static void read_optional_name(struct dr_jr *jr, struct dr_request *r, const char *key,
+                               const char **out)
+{
+    if (dr_jr_string(jr, key, false, out)) {
+        dr_request_read_name(jr, key, r->arena, out);
+    }
+}
+
+/* Qdrant refuses these characters in a new name, and a URL's path loses "." and "..". */
+static enum dr_code check_new_name(const char *path, const char *key, const char *name,
+                                   struct dr_err *err)
+{
+    if (name == NULL || (strpbrk(name, "<>:\"/\\|?*") == NULL && name[strspn(name, ".")] != '\0')) {
+        return DR_OK;
+    }
+    return dr_fail(err, DR_INPUT, "%s.%s: expected a name without any of < > : \" / \\ | ? *", path,
+                   key);
+}
+
+static enum dr_code check_field(const char *path, const char *field, struct dr_err *err)
+{
+    if (field == NULL || (strpbrk(field, "[]\"\\ ") == NULL && strstr(field, "..") == NULL &&
+                          field[0] != '.' && field[strlen(field) - 1] != '.')) {
+        return DR_OK;
+    }
+    return dr_fail(err, DR_INPUT,
+                   "%s.shard_key_field: expected a field such as tenant or owner.id, without "
+                   "brackets, quotes or spaces",
+                   path);
+}
+
+static enum dr_code check_dedicated(const char *path, const json_t *list, const char *field,
+                                    struct dr_err *err)
+{
+    if (field == NULL) {
+        return dr_fail(err, DR_INPUT, "%s: \"dedicated\" needs \"shard_key_field\"", path);
+    }
+    enum dr_code rc = json_array_size(list) > 0
+                          ? DR_OK
+                          : dr_fail(err, DR_INPUT, "%s.dedicated: expected a tenant", path);
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(list); i++) {
+        const char *name = json_string_value(json_array_get(list, i));
+        rc = name == NULL
+                 ? dr_fail(err, DR_INPUT, "%s.dedicated[%zu]: expected a string, also for a number",
+                           path, i)
+                 : dr_request_check_name("dedicated", name, err);
+    }
+    return rc;
+}
+
+/* A batch takes several round trips and holds no lock, so the usual pace would make it too small.
+ */
+static void choose_pace(const json_t *given, struct dr_tuning *t)
+{
+    if (json_object_get(given, "batch_items_min") == NULL) {
+        t->batch_items_min =
+            t->batch_items_max < BATCH_POINTS_MIN ? t->batch_items_max : BATCH_POINTS_MIN;
+    }
+    if (json_object_get(given, "batch_target_ms") == NULL) {
+        t->batch_target_ms = BATCH_TARGET_MS;
+    }
+}
+
+enum dr_code reshard_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    struct reshard_job *job = r->details;
+    const json_t *dedicated = NULL;
+    uint64_t hold_s = HOLD_S;
+    dr_request_read_name(jr, "collection", r->arena, &job->collection);
+    read_optional_name(jr, r, "into", &job->into);
+    read_optional_name(jr, r, "alias", &job->alias);
+    read_optional_name(jr, r, "default_shard_key", &job->default_key);
+    read_optional_name(jr, r, "shard_key_field", &job->field);
+    (void)dr_jr_array(jr, "dedicated", false, RESHARD_KEYS_MAX - 1, &dedicated);
+    (void)dr_jr_u64(jr, "shard_number", false, 1, SHARDS_MAX, &job->shards);
+    (void)dr_jr_bool(jr, "writes_stopped", false, &job->has_stopped_writes);
+    (void)dr_jr_span(jr, "hold_s", false, DR_SECOND_MS, 0, HOLD_S_MAX, &hold_s);
+    if (jr->rc != DR_OK) {
+        return jr->rc;
+    }
+    if (r->irreversible) {
+        return dr_fail(err, DR_INPUT, "%s: a copy cannot be irreversible; use \"hold_s\": 0",
+                       jr->path);
+    }
+    r->database = DR_QDRANT_DATABASE;
+    r->target = job->collection;
+    r->collections = (struct dr_names){.count = 1, .name = &job->collection};
+    choose_pace(json_object_get(jr->object, "tuning"), &r->tuning);
+    r->archive_days = 0;
+    r->has_hold = true;
+    r->hold_s = (uint32_t)hold_s;
+    enum dr_code rc = check_new_name(jr->path, "into", job->into, err);
+    if (rc == DR_OK) {
+        rc = check_new_name(jr->path, "alias", job->alias, err);
+    }
+    if (rc == DR_OK) {
+        rc = check_field(jr->path, job->field, err);
+    }
+    return rc == DR_OK && dedicated != NULL ? check_dedicated(jr->path, dedicated, job->field, err)
+                                            : rc;
+}
+
+enum dr_code reshard_resolve(struct dr_request *r, const struct dr_survey *s, struct dr_err *err)
+{
+    struct reshard_job *job = r->details;
+    (void)err;
+    job->name[RESHARD_OLD] = s->node[RESHARD_OLD];
+    job->name[RESHARD_NEW] = s->node[RESHARD_NEW];
+    r->guarded = (struct dr_names){.count = 2, .name = job->name};
+    r->why_alone = "both would move the same aliases";
+    return DR_OK;
+}

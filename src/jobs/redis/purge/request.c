@@ -1,0 +1,362 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads, guards and completes a job of these kinds. No state. */
+#include "jobs/redis/purge/kind.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/json_build.h"
+#include "engine/request/age.h"
+#include "jobs/redis/purge/names.h"
+#include "jobs/redis/purge/servers.h"
+
+enum { TYPES_MAX = 6, SPREAD_DIVISOR = 10, SPREAD_MS_MIN = 5000, KEY_BYTES_MAX = 64 * 1024 };
+/* Redis keeps idle times in 24 bits of seconds, which is 194 days. */
+enum { IDLE_DAYS_MAX = 180, EXPIRE_DAYS_MAX = 36500 };
+/* What the survey looks at. A dry run may take longer, since it exists for these figures. */
+enum { CENSUS_KEYS = 10000, CENSUS_KEYS_DRY = 2000000, CENSUS_LISTED_BYTES = 2 * 1024 * 1024 };
+
+static bool is_expiring(const struct dr_request *r)
+{
+    return r->kind == &dr_redis_expire_kind;
+}
+
+/* A missing list is "no such condition", so an empty one or an empty entry is never accepted. */
+static enum dr_code check_list(struct dr_jr *jr, const char *key, size_t count_max)
+{
+    const json_t *list = NULL;
+    if (!dr_jr_array(jr, key, false, count_max, &list)) {
+        return jr->rc;
+    }
+    bool is_good = json_array_size(list) > 0;
+    for (size_t i = 0; is_good && i < json_array_size(list); i++) {
+        const size_t bytes = json_string_length(json_array_get(list, i));
+        is_good = bytes > 0 && bytes <= KEY_BYTES_MAX;
+    }
+    return is_good ? DR_OK
+                   : dr_fail(jr->err, DR_INPUT,
+                             "%s.%s: at least one entry is needed, each a string of 1 to %d bytes",
+                             jr->path, key, KEY_BYTES_MAX);
+}
+
+static enum dr_code check_types(struct dr_jr *jr)
+{
+    static const char *const known[] = {"string", "list", "set", "zset", "hash", "stream"};
+    enum dr_code rc = check_list(jr, "types", TYPES_MAX);
+    const json_t *types = json_object_get(jr->object, "types");
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(types); i++) {
+        const char *type = json_string_value(json_array_get(types, i));
+        size_t k = 0;
+        while (k < TYPES_MAX && strcmp(known[k], type) != 0) {
+            k++;
+        }
+        if (k == TYPES_MAX) {
+            rc = dr_fail(jr->err, DR_INPUT,
+                         "%s.types: \"%.40s\" is not string, list, set, zset, hash or stream",
+                         jr->path, type);
+        }
+    }
+    return rc;
+}
+
+/* Stores the span in whole seconds, for the adapter. */
+static enum dr_code read_span(struct dr_jr *jr, struct dr_request *r, const char *key,
+                              uint64_t days_max, uint64_t *ms_out)
+{
+    uint64_t seconds = 0;
+    if (!dr_jr_span(jr, key, false, DR_SECOND_MS, 1, days_max * DR_DAY_MS / DR_SECOND_MS,
+                    &seconds)) {
+        return jr->rc;
+    }
+    *ms_out = seconds * DR_SECOND_MS;
+    return json_object_set_new(r->json, key, json_integer((json_int_t)seconds)) == 0
+               ? DR_OK
+               : dr_fail_nomem(jr->err);
+}
+
+static enum dr_code read_conditions(struct dr_jr *jr, struct dr_request *r)
+{
+    struct dr_redis_purge *d = r->details;
+    uint64_t bytes = 0;
+    bool no_ttl = false;
+    (void)dr_jr_bool(jr, "no_ttl", false, &no_ttl);
+    if (dr_jr_size(jr, "larger_than", false, 1, INT64_MAX, &bytes) &&
+        json_object_set_new(r->json, "larger_than", json_integer((json_int_t)bytes)) != 0) {
+        return dr_fail_nomem(jr->err);
+    }
+    enum dr_code rc = check_types(jr);
+    if (rc == DR_OK) {
+        rc = read_span(jr, r, "idle", IDLE_DAYS_MAX, &d->idle_ms);
+    }
+    if (rc != DR_OK || !is_expiring(r)) {
+        return rc;
+    }
+    rc = read_span(jr, r, "expire", EXPIRE_DAYS_MAX, &d->expire_ms);
+    d->spread_ms = d->expire_ms / SPREAD_DIVISOR;
+    d->spread_ms = d->spread_ms > SPREAD_MS_MIN ? d->spread_ms : SPREAD_MS_MIN;
+    if (rc == DR_OK && d->expire_ms == 0) {
+        return dr_fail(jr->err, DR_INPUT, "%s.expire is missing", jr->path);
+    }
+    return rc == DR_OK ? read_span(jr, r, "spread", EXPIRE_DAYS_MAX, &d->spread_ms) : rc;
+}
+
+static enum dr_code read_age(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    const struct dr_redis_purge *d = r->details;
+    enum dr_code rc = dr_age_read(jr, r, DR_AGE_MAYBE_COLUMN | DR_AGE_PLAIN_TYPES, err);
+    if (rc != DR_OK || r->age == NULL) {
+        return rc;
+    }
+    r->age->type = r->age->type == DR_TIME_DATE ? DR_TIME_TEXT : r->age->type;
+    return d->idle_ms == 0 ? DR_OK
+                           : dr_fail(err, DR_INPUT,
+                                     "%s.older_than: reading a key's time would end its idle time; "
+                                     "leave out \"idle\"",
+                                     jr->path);
+}
+
+static json_t *planned_age(dr_wall_ms now)
+{
+    return json_pack("{s:I, s:i}", "now_ms", (json_int_t)now, "offset_s",
+                     dr_age_offset_here_s(now));
+}
+
+static int compare_listed(const void *a, const void *b)
+{
+    const struct dr_redis_listed *x = a;
+    const struct dr_redis_listed *y = b;
+    return x->slot != y->slot ? (x->slot > y->slot) - (x->slot < y->slot)
+                              : strcmp(x->text, y->text);
+}
+
+static enum dr_code read_listed(struct dr_request *r, const json_t *keys,
+                                const struct dr_key_selection *patterns, struct dr_err *err)
+{
+    struct dr_redis_purge *d = r->details;
+    size_t count = 0;
+    d->listed = dr_arena_alloc(r->arena, (json_array_size(keys) + 1) * sizeof *d->listed);
+    if (d->listed == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (size_t i = 0; i < json_array_size(keys); i++) {
+        struct dr_redis_name key;
+        const char *text = dr_arena_strdup(r->arena, json_string_value(json_array_get(keys, i)));
+        enum dr_code rc =
+            text == NULL ? dr_fail_nomem(err) : dr_redis_name_parse(text, r->arena, &key, err);
+        if (rc != DR_OK) {
+            dr_wrap(err, "\"keys\", entry %zu", i + 1);
+            return rc;
+        }
+        if (patterns->has(patterns->state, key.data, key.bytes)) {
+            d->listed[count++] = (struct dr_redis_listed){text, dr_redis_slot(key.data, key.bytes)};
+        }
+    }
+    qsort(d->listed, count, sizeof *d->listed, compare_listed);
+    for (size_t i = 0; i < count; i++) {
+        if (i == 0 || compare_listed(&d->listed[d->listed_count - 1], &d->listed[i]) != 0) {
+            d->listed[d->listed_count++] = d->listed[i];
+        }
+    }
+    return DR_OK;
+}
+
+/* The list stays out of the stored job, which every worker reads, and goes into the steps. */
+static enum dr_code copy_job(const json_t *job, struct dr_request *r, struct dr_err *err)
+{
+    json_t *shallow = json_copy((json_t *)job);
+    (void)json_object_del(shallow, "keys");
+    r->json = json_deep_copy(shallow);
+    json_decref(shallow);
+    return r->json == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+static enum dr_code read_selection(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    struct dr_redis_purge *d = r->details;
+    struct dr_key_selection patterns = {0};
+    uint64_t count = 0;
+    const json_t *keys = json_object_get(jr->object, "keys");
+    d->has_list = keys != NULL;
+    d->is_listed =
+        dr_jr_u64(jr, "listed_keys", false, 0, DR_REDIS_LISTED_MAX, &count) || d->has_list;
+    enum dr_code rc = dr_redis_purge_select(r->json, &patterns, err);
+    if (rc == DR_OK && d->has_list) {
+        rc = read_listed(r, keys, &patterns, err);
+    }
+    if (rc == DR_OK && d->has_list &&
+        json_object_set_new(r->json, "listed_keys", json_integer((json_int_t)d->listed_count)) !=
+            0) {
+        rc = dr_fail_nomem(err);
+    }
+    if (patterns.destroy != NULL) {
+        patterns.destroy(patterns.state);
+    }
+    return rc;
+}
+
+enum dr_code dr_redis_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    struct dr_redis_purge *d = r->details;
+    const json_t *planned = NULL; /* what `resolve` has added */
+    (void)dr_jr_object(jr, "planned_on", false, &planned);
+    (void)dr_jr_object(jr, "planned_expiry", false, &planned);
+    (void)dr_jr_object(jr, "planned_age", false, &planned);
+    (void)dr_jr_bool(jr, "all_keys", false, &d->all_keys);
+    enum dr_code rc = copy_job(jr->object, r, err);
+    if (rc == DR_OK) {
+        rc = dr_redis_read_database(jr, r, err);
+    }
+    if (rc == DR_OK) {
+        rc = check_list(jr, "match", DR_REDIS_PATTERNS_MAX);
+    }
+    if (rc == DR_OK) {
+        rc = check_list(jr, "except", DR_REDIS_PATTERNS_MAX);
+    }
+    if (rc == DR_OK) {
+        rc = check_list(jr, "keys", DR_REDIS_LISTED_MAX);
+    }
+    if (rc == DR_OK) {
+        rc = read_conditions(jr, r);
+    }
+    if (rc == DR_OK) {
+        rc = read_age(jr, r, err);
+    }
+    return rc == DR_OK ? read_selection(jr, r, err) : rc;
+}
+
+enum dr_code dr_redis_purge_guard(const struct dr_request *r, struct dr_err *err)
+{
+    const struct dr_redis_purge *d = r->details;
+    const json_t *match = json_object_get(r->json, "match");
+    enum dr_code rc = DR_OK;
+    if (d->is_listed != d->has_list) {
+        return dr_fail(err, DR_INPUT, "\"listed_keys\" belongs to a stored job; give \"keys\"");
+    }
+    if (d->is_listed || d->all_keys) {
+        return DR_OK;
+    }
+    if (match == NULL) {
+        return dr_fail(err, DR_REFUSED,
+                       "no keys are named; give \"match\", a list of keys, or \"all_keys\": true");
+    }
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(match); i++) {
+        const char *text = json_string_value(json_array_get(match, i));
+        struct dr_redis_name pattern;
+        rc = dr_redis_name_parse(text, r->arena, &pattern, err);
+        if (rc == DR_OK && dr_redis_pattern_is_catch_all(pattern)) {
+            rc = dr_fail(err, DR_REFUSED,
+                         "the pattern %.100s matches every key; if you mean that, set "
+                         "\"all_keys\": true",
+                         text);
+        }
+    }
+    return rc;
+}
+
+json_t *dr_redis_purge_spec(const struct dr_request *r, size_t first, size_t count, size_t stride)
+{
+    static const char *const needed[] = {
+        "kind",       "types",          "no_ttl", "idle",       "larger_than", "irreversible",
+        "planned_on", "planned_expiry", "expire", "older_than", "planned_age"};
+    const struct dr_redis_purge *d = r->details;
+    json_t *spec = json_object();
+    json_t *keys = json_array();
+    for (size_t i = 0; i < sizeof needed / sizeof needed[0]; i++) {
+        json_t *value = json_object_get(r->json, needed[i]);
+        if (value != NULL) {
+            dr_json_put(&spec, needed[i], json_incref(value));
+        }
+    }
+    for (size_t i = 0; i < count; i++) {
+        dr_json_push(&keys, json_string(d->listed[first + i * stride].text));
+    }
+    dr_json_put(&spec, "keys", keys);
+    return spec;
+}
+
+/* A long list is represented by keys from all over it. */
+static json_t *census_spec(const struct dr_request *r)
+{
+    const struct dr_redis_purge *d = r->details;
+    const size_t most = r->is_dry_run ? CENSUS_KEYS_DRY : CENSUS_KEYS;
+    size_t bytes = 0;
+    for (size_t i = 0; i < d->listed_count; i++) {
+        bytes += strlen(d->listed[i].text) + sizeof "\"\",";
+    }
+    const size_t by_bytes = bytes / CENSUS_LISTED_BYTES + 1;
+    const size_t stride =
+        d->listed_count / most >= by_bytes ? d->listed_count / most + 1 : by_bytes;
+    json_t *spec = d->is_listed
+                       ? dr_redis_purge_spec(r, 0, (d->listed_count + stride - 1) / stride, stride)
+                       : json_copy(r->json);
+    dr_json_put(&spec, "census",
+                json_pack("{s:I, s:b}", "keys", (json_int_t)most, "names", r->is_dry_run));
+    return spec;
+}
+
+enum dr_code dr_redis_purge_survey(const struct dr_request *r, struct dr_store *store,
+                                   struct dr_survey **out, struct dr_err *err)
+{
+    const struct dr_redis_purge *d = r->details;
+    json_t *spec = census_spec(r);
+    (void)json_object_del(spec, "planned_on");
+    (void)json_object_del(spec, "planned_expiry");
+    if (is_expiring(r)) {
+        dr_json_put(&spec, "planned_expiry",
+                    json_pack("{s:I, s:I}", "from_ms", (json_int_t)d->expire_ms + r->planned_at,
+                              "spread_ms", (json_int_t)d->spread_ms));
+    }
+    if (r->age != NULL) {
+        dr_json_put(&spec, "planned_age", planned_age(r->planned_at));
+    }
+    char *text = spec == NULL ? NULL : dr_json_text(spec);
+    enum dr_code rc =
+        text == NULL ? dr_fail_nomem(err) : dr_store_survey_spec(store, text, out, err);
+    dr_free(text);
+    json_decref(spec);
+    return rc;
+}
+
+static enum dr_code resolve_age(struct dr_request *r, const json_t *found, struct dr_err *err)
+{
+    struct dr_age *age = r->age;
+    dr_age_fix(age, r->planned_at, json_integer_value(json_object_get(found, "now_ms")));
+    dr_age_note_oldest(age, json_integer_value(json_object_get(found, "oldest_ms")), age->span);
+    age->reading = age->type == DR_TIME_UNKNOWN ? "epoch numbers, and ISO 8601 texts"
+                                                : dr_time_type_words(age->type);
+    if (age->type < DR_TIME_SECONDS) {
+        age->reading =
+            dr_age_zone_words(age, age->reading, dr_age_offset_here_s(age->now), r->arena);
+    }
+    if (json_object_set_new(r->json, "planned_age", planned_age(age->now)) != 0) {
+        return dr_fail_nomem(err);
+    }
+    return json_is_true(json_object_get(found, "lacks_times"))
+               ? dr_request_warn(r, err, "no key that was read has a time in %s; check the name",
+                                 age->column != NULL ? age->column : "its value")
+               : DR_OK;
+}
+
+/* Expiries count from the servers' clock, which is the one that ends them. */
+enum dr_code dr_redis_purge_resolve(struct dr_request *r, const struct dr_survey *s,
+                                    struct dr_err *err)
+{
+    const struct dr_redis_purge *d = r->details;
+    json_t *extra = NULL;
+    enum dr_code rc = dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err);
+    const json_int_t now_ms =
+        json_integer_value(json_object_get(json_object_get(extra, "census"), "now_ms"));
+    if (rc == DR_OK &&
+        (json_object_set(r->json, "planned_on", json_object_get(extra, "planned_on")) != 0 ||
+         (is_expiring(r) &&
+          json_object_set_new(r->json, "planned_expiry",
+                              json_pack("{s:I, s:I}", "from_ms", now_ms + (json_int_t)d->expire_ms,
+                                        "spread_ms", (json_int_t)d->spread_ms)) != 0))) {
+        rc = dr_fail_nomem(err);
+    }
+    if (rc == DR_OK && r->age != NULL) {
+        rc = resolve_age(r, json_object_get(json_object_get(extra, "census"), "age"), err);
+    }
+    json_decref(extra);
+    return rc;
+}

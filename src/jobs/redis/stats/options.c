@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Describes the command `drover redis purge-stats` and its HTTP route. Runs in the main thread. */
+#include <string.h>
+
+#include "base/date.h"
+#include "base/str.h"
+#include "engine/option_shared.h"
+#include "jobs/redis/purge/servers.h"
+
+static const struct dr_option options[] = {
+    DR_OPTION_REDIS_URL,
+    {"service", "ID", "whose statistics; repeat it, or - for standard input", DR_OPT_NAME,
+     .key = "services", .is_many = true},
+    {"application", "A", "only of this application; repeat it, or - for standard input",
+     DR_OPT_NAME, .key = "applications", .is_many = true},
+    {"metric", "M", "only this metric; repeat it, or - for standard input", DR_OPT_NAME,
+     .key = "metrics", .is_many = true},
+    {"user", "U", "only of this end user; repeat it, or - for standard input", DR_OPT_NAME,
+     .key = "users", .is_many = true},
+    {"from", "T", "start of the period (UTC): 2019-12-16, 2019-12-16T10:00+01:00 or Unix seconds",
+     DR_OPT_TEXT, .key = "from"},
+    {"to", "T", "its end, inclusive; a date means the whole day", DR_OPT_TEXT, .key = "to"},
+    {"overlapping", NULL, "also lifetime totals and buckets that reach outside the period",
+     DR_OPT_FLAG, .key = "overlapping"},
+    {"marked", NULL, "the services of the marked set, found by a scan", DR_OPT_FLAG,
+     .key = "marked"},
+    {"zero-values", NULL, "only keys whose value is 0; without --service, of all services",
+     DR_OPT_FLAG, .key = "zero_values"},
+    {"log-deleted", "FILE", "append \"key value\" for every key that is deleted", DR_OPT_TEXT,
+     .key = "log_deleted"},
+    {"strategy", "auto|keys|scan", "how keys are found (default auto)", DR_OPT_TEXT,
+     .key = "strategy"},
+    {"partition-keys", "N", "keys in a step (default 10000)", DR_OPT_U64, .key = "partition_keys"},
+    {"overwrite", NULL, "let a rollback overwrite keys written meanwhile", DR_OPT_FLAG,
+     .key = "overwrite"},
+    DR_OPTIONS_ERASE,
+    {0},
+};
+
+/* Unix seconds become a number; dates, 20190101 too, are left to the job's parser. */
+static int convert_time(json_t *job, const char *key)
+{
+    struct dr_date date;
+    const char *text = json_string_value(json_object_get(job, key));
+    bool is_number = text != NULL && text[0] != '@' && dr_parse_date(text, &date) && date.is_unix;
+    return is_number ? json_object_set_new(job, key, json_integer(date.seconds)) : 0;
+}
+
+static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
+{
+    if (convert_time(d->job, "from") != 0 || convert_time(d->job, "to") != 0) {
+        return dr_fail_nomem(err);
+    }
+    return dr_redis_join_urls(d, err);
+}
+
+static const char *const body_keys[] = {"applications", "metrics",     "users",        "from",
+                                        "to",           "overlapping", "deletejobdef", NULL};
+static const char *const sender_keys[] = {"kind", "services", "applications", "metrics", "users",
+                                          "from", "to",       "deletejobdef", NULL};
+
+static const struct dr_form_route route = {
+    .method = "DELETE",
+    .path = "/services/{id}/stats",
+    .name = "deleteServiceStats",
+    .other_path = "/internal/services/{id}/stats", /* where 3scale's clients send it */
+    .other_name = "deleteServiceStatsAs3scale",
+    .config_key = "redis_stats",
+    .id_key = "services",
+    .body_keys = body_keys,
+    .sender_keys = sender_keys,
+    /* The sender cannot know how many keys there are, so the planner takes the cheaper way. */
+    .allows_scan = true,
+};
+
+const struct dr_form dr_redis_stats_form = {
+    .command = "redis purge-stats",
+    .summary = "delete the statistics of services from Redis",
+    .help = "Builds a redis.purge-stats job from its options and runs it. Needs --url and one of "
+            "--service, --marked and --zero-values. With applications, metrics and a period the "
+            "keys are "
+            "generated, otherwise found by a scan.",
+    .options = options,
+    .finish = finish,
+    .route = &route,
+};

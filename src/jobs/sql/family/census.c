@@ -1,0 +1,382 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Works out inside the database which rows go and which must stay. Sets of rows are temporary
+ * tables of handles, so a row that is reached in two ways counts once and no row reaches drover. */
+#include "jobs/sql/family/model_private.h"
+
+enum set { CHOSEN, REACHED, HELD };
+/* What a copy of a set is for. The links of a leaf take one number each, from COPY_LINK on. */
+enum { COPY_TARGET, COPY_HELD, COPY_LINK };
+
+static const char *set_name(const struct family_model *m, const struct family_table *t,
+                            enum set set)
+{
+    const char *schema = m->db->sql->temp_schema;
+    return family_text(m->db, "%s.drover_set_%d_%zu",
+                       schema != NULL ? schema : family_quote(m->db, m->database), (int)set,
+                       t->number);
+}
+
+const char *family_census_chosen(const struct family_model *m, const struct family_table *t)
+{
+    return m->is_whole ? t->quoted : set_name(m, t, CHOSEN);
+}
+
+/* Makes the set from `rows`, the text after FROM. Returns their number, except on SQLite. MariaDB
+ * and MySQL may require a primary key, and a handle may be too long. */
+static uint64_t create_set(const struct family_model *m, struct family_table *t, enum set set,
+                           const char *rows)
+{
+    struct family_db *db = m->db;
+    struct dr_str columns = {0};
+    if (!family_ok(db)) {
+        return 0;
+    }
+    for (size_t i = 0; i < t->handle.count; i++) {
+        const char *name = t->handle.at[i]->quoted;
+        dr_str_addf(&columns, "%s%s AS %s", i > 0 ? ", " : "", name, name);
+    }
+    if ((t->sets_made & 1U << set) != 0) {
+        family_exec(db, "DROP %sTABLE %s", db->sql->engine == DR_SQL_MARIADB ? "TEMPORARY " : "",
+                    set_name(m, t, set));
+    }
+    t->sets_made |= 1U << set;
+    const uint64_t count = family_exec(
+        db, "CREATE TEMPORARY TABLE %s %s AS SELECT %s FROM %s", set_name(m, t, set),
+        db->sql->engine == DR_SQL_MARIADB ? "(drover_n BIGINT AUTO_INCREMENT PRIMARY KEY)" : "",
+        family_take(db, &columns), rows);
+    if (db->rc == DR_DENIED) {
+        dr_wrap(&db->err, "the user must be allowed to read %s and to create temporary tables",
+                t->shown);
+    }
+    return count;
+}
+
+/* Adds `rows` to the set, which is made anew if `is_first`. Returns their number. */
+static uint64_t fill_set(const struct family_model *m, struct family_table *t, enum set set,
+                         const char *rows, bool is_first)
+{
+    if (is_first && m->db->sql->engine != DR_SQL_SQLITE) {
+        return create_set(m, t, set, rows);
+    }
+    if (is_first) {
+        (void)create_set(m, t, set, family_text(m->db, "%s LIMIT 0", t->quoted));
+    }
+    return family_exec(m->db, "INSERT INTO %s (%s) SELECT %s FROM %s", set_name(m, t, set),
+                       t->handle.text, t->handle.text, rows);
+}
+
+uint64_t family_census_add(const struct family_model *m, struct family_table *t, const char *rows,
+                           bool is_first)
+{
+    return fill_set(m, t, CHOSEN, rows, is_first);
+}
+
+/* A name for a set in a statement that may name the set elsewhere too. On MySQL that is a copy,
+ * which lasts until the next call with the same `number`. */
+static const char *second_name(const struct family_model *m, const struct family_table *t,
+                               enum set set, size_t number)
+{
+    struct family_db *db = m->db;
+    if (!db->names_temporary_once) {
+        return set_name(m, t, set);
+    }
+    const char *copy = family_text(db, "%s.drover_copy_%zu", family_quote(db, m->database), number);
+    family_exec(db, "DROP TEMPORARY TABLE IF EXISTS %s", copy);
+    family_exec(db, "CREATE TEMPORARY TABLE %s (PRIMARY KEY (drover_n)) AS SELECT * FROM %s", copy,
+                set_name(m, t, set));
+    return copy;
+}
+
+/* PostgreSQL only. */
+static const char *has_match(struct family_db *db, const struct family_columns *own,
+                             const struct family_columns *theirs, const char *source,
+                             const char *when)
+{
+    struct dr_str names = {0};
+    struct dr_str match = {0};
+    for (size_t i = 0; i < own->count; i++) {
+        const bool is_period = i + 1 == own->count && (own->has_period || theirs->has_period);
+        dr_str_addf(&names, "%sdrover_%zu", i > 0 ? ", " : "", i);
+        dr_str_addf(&match, "%sdrover_%zu %s %s", i > 0 ? " AND " : "", i, is_period ? "&&" : "=",
+                    own->at[i]->quoted);
+    }
+    return family_text(db, "EXISTS (SELECT FROM (SELECT %s FROM %s) s(%s) WHERE %s%s)",
+                       theirs->text, source, family_take(db, &names), family_take(db, &match),
+                       when);
+}
+
+const char *family_is_in(struct family_db *db, const struct family_columns *own,
+                         const struct family_columns *theirs, const char *source)
+{
+    return own->has_period || theirs->has_period
+               ? has_match(db, own, theirs, source, "")
+               : family_text(db, "(%s) IN (SELECT %s FROM %s)", own->text, theirs->text, source);
+}
+
+/* The opposite of family_is_in and `when`. PostgreSQL makes an anti-join only of NOT EXISTS. */
+static const char *is_not_in(struct family_db *db, const struct family_columns *own,
+                             const struct family_columns *theirs, const char *source,
+                             const char *when)
+{
+    return db->sql->engine == DR_SQL_POSTGRES
+               ? family_text(db, "NOT %s", has_match(db, own, theirs, source, when))
+               : family_text(db, "CASE WHEN %s%s THEN 0 ELSE 1 END = 1",
+                             family_is_in(db, own, theirs, source), when);
+}
+
+/* Adds the rows of `source` that meet the condition to a set of `*size` rows. Returns how many
+ * were new. A set without rows may be missing or outdated. */
+static uint64_t extend(const struct family_model *m, struct family_table *t, enum set set,
+                       const char *source, const char *condition, uint64_t *size)
+{
+    struct family_db *db = m->db;
+    const char *name = set_name(m, t, set);
+    const char *is_new =
+        *size == 0 ? "1 = 1"
+                   : is_not_in(db, &t->key, &t->key, second_name(m, t, set, COPY_TARGET), "");
+    const char *rows = family_text(db, "%s WHERE %s AND %s", source, condition, is_new);
+    const uint64_t added = fill_set(m, t, set, rows, *size == 0);
+    if (added > *size && db->sql->engine == DR_SQL_POSTGRES) {
+        family_exec(db, "ANALYZE %s", name);
+    }
+    *size += added;
+    return added;
+}
+
+/* `t` is the table whose set of reached rows the statement names elsewhere, or NULL. */
+static const char *is_reached(const struct family_model *m, const struct family_link *l,
+                              const struct family_table *t)
+{
+    const char *parents = l->parent == t ? second_name(m, l->parent, REACHED, COPY_LINK)
+                                         : set_name(m, l->parent, REACHED);
+    return family_text(m->db, "%s%s", family_is_in(m->db, &l->from, &l->to, parents), l->when);
+}
+
+/* Calls `grow` for each table that has children, parents first if `is_down`. The tables of a
+ * cycle are repeated until none of them grows. */
+static void settle(struct family_model *m, bool is_down,
+                   uint64_t (*grow)(struct family_model *m, struct family_table *t))
+{
+    size_t from = 0;
+    uint64_t added = 0;
+    for (size_t i = 0; family_ok(m->db) && i < m->order_count;) {
+        size_t at = is_down ? m->order_count - 1 - i : i;
+        struct family_table *t = m->order[at];
+        added += t->links == NULL ? 0 : grow(m, t);
+        if (++i == m->order_count ||
+            m->order[is_down ? at - 1 : at + 1]->component != t->component) {
+            i = from = t->is_cyclic && added > 0 ? from : i;
+            added = 0;
+        }
+    }
+}
+
+static bool leads_to_rows(const struct family_link *l)
+{
+    return l->parent->rows > 0 && !family_link_is_empty(l);
+}
+
+static uint64_t grow_reached(struct family_model *m, struct family_table *t)
+{
+    uint64_t before = t->rows;
+    for (struct family_link *l = t->links_up; l != NULL; l = l->next_up) {
+        if (l->action == FAMILY_DELETE && leads_to_rows(l)) {
+            l->rows += extend(m, t, REACHED, t->quoted, is_reached(m, l, t), &t->rows);
+        }
+    }
+    if (family_probe_begin(m, t, t->rows)) {
+        struct family_rows parents = {.table = t};
+        family_rows_read(
+            m->db, &parents,
+            family_text(m->db, "SELECT %s FROM %s", t->handle.text, set_name(m, t, REACHED)));
+        family_probe(m->db, &parents);
+    }
+    return t->rows - before;
+}
+
+static void find_reached(struct family_model *m)
+{
+    for (size_t i = 0; i < m->order_count; i++) {
+        struct family_table *t = m->order[i];
+        t->rows = 0;
+        if (t->links == NULL) {
+            continue;
+        }
+        for (struct family_link *l = t->links; l != NULL; l = l->next) {
+            l->rows = l->action == FAMILY_KEEP ? l->rows : 0;
+            l->is_probed = false;
+        }
+        if (t->seed != NULL) {
+            extend(m, t, REACHED, set_name(m, t, CHOSEN), "1 = 1", &t->rows);
+        }
+    }
+    settle(m, true, grow_reached);
+    m->has_reached = true;
+}
+
+/* A row is held if a row that is kept, or held, refers to it. */
+static uint64_t grow_held(struct family_model *m, struct family_table *t)
+{
+    struct family_db *db = m->db;
+    uint64_t before = t->held;
+    for (struct family_link *l = t->links; l != NULL && t->rows > 0; l = l->next) {
+        const struct family_table *c = l->child;
+        if (family_link_is_empty(l) ||
+            (l->action != FAMILY_KEEP && (l->action != FAMILY_DELETE || c->held == 0))) {
+            continue;
+        }
+        const char *staying = family_text(
+            db, "%s WHERE %s AND %s", c->quoted, is_reached(m, l, t),
+            l->action == FAMILY_KEEP
+                ? "1 = 1"
+                : family_is_in(db, &c->key, &c->key, second_name(m, c, HELD, COPY_HELD)));
+        l->rows += extend(m, t, HELD, set_name(m, t, REACHED),
+                          family_is_in(db, &l->to, &l->from, staying), &t->held);
+    }
+    return t->held - before;
+}
+
+static void leave_out_held(struct family_model *m)
+{
+    find_reached(m);
+    settle(m, false, grow_held);
+    for (size_t i = 0; i < m->order_count; i++) {
+        struct family_table *t = m->order[i];
+        uint64_t free_rows = 0;
+        uint64_t copied = 0;
+        m->has_reached = m->has_reached && t->held == 0;
+        if (t->seed == NULL || t->held == 0) {
+            continue;
+        }
+        /* By way of a spare set: MariaDB would run the subquery of a DELETE once for each row. */
+        extend(m, t, REACHED, set_name(m, t, CHOSEN),
+               is_not_in(m->db, &t->key, &t->key, set_name(m, t, HELD), ""), &free_rows);
+        extend(m, t, CHOSEN, set_name(m, t, REACHED), "1 = 1", &copied);
+        t->kept = t->chosen - free_rows;
+    }
+}
+
+const char *family_erasable(struct family_db *db, const struct family_table *t,
+                            const char *condition)
+{
+    condition = family_unheld(db, t, condition);
+    return t->restorable.sql == NULL ? condition
+                                     : family_text(db, "(%s) AND %s", condition, t->restorable.sql);
+}
+
+static void choose(struct family_model *m, struct family_table *t)
+{
+    struct family_db *db = m->db;
+    const char *erasable = family_erasable(db, t, t->seed);
+    if (m->slices.count > 0) {
+        family_slices_choose(m, t);
+        return;
+    }
+    if (t->key.count == 0 || m->is_whole) {
+        t->chosen = family_number(db, "SELECT count(*) FROM %s WHERE %s", t->quoted, erasable);
+    } else {
+        extend(m, t, CHOSEN, t->quoted, erasable, &t->chosen);
+    }
+    if (t->restorable.sql != NULL) {
+        t->unrestorable = family_number(db, "SELECT count(*) FROM %s WHERE (%s) AND NOT %s",
+                                        t->quoted, t->seed, t->restorable.sql);
+    }
+    family_legal_count_seed(db, t);
+    t->kept = t->unrestorable + t->under_hold;
+    t->chosen += t->kept;
+}
+
+void family_census_choose(struct family_model *m)
+{
+    bool has_keep = false;
+    if (family_is_connected(m->db)) {
+        m->db->rc = dr_sqldb_pin(m->db->server, &m->db->err);
+    }
+    family_enter_zone(m->db, m->zone);
+    for (size_t i = 0; i < m->order_count; i++) {
+        struct family_table *t = m->order[i];
+        if (t->seed != NULL) {
+            choose(m, t);
+        }
+        for (const struct family_link *l = t->links; l != NULL; l = l->next) {
+            has_keep = has_keep || l->action == FAMILY_KEEP;
+        }
+    }
+    family_leave_zone(m->db, m->zone);
+    if (has_keep && !m->is_whole) {
+        leave_out_held(m);
+    }
+}
+
+/* Those that meet `stays`, which all do while no row of their table goes. */
+static uint64_t count_children(const struct family_model *m, const struct family_link *l,
+                               const char *stays)
+{
+    return l->is_probed && l->child->rows == 0 && l->child->seed == NULL
+               ? l->children
+               : family_number(m->db, "SELECT count(*) FROM %s WHERE %s AND %s", l->child->quoted,
+                               is_reached(m, l, NULL), stays);
+}
+
+static bool loses_references(const struct family_table *t)
+{
+    const struct family_link *l = t->links_up;
+    while (l != NULL && (l->action < FAMILY_SET_NULL || !leads_to_rows(l))) {
+        l = l->next_up;
+    }
+    return l != NULL;
+}
+
+/* A table without children needs no set. Returns the condition for its rows that stay. */
+static const char *count_leaf(const struct family_model *m, struct family_table *t)
+{
+    struct family_db *db = m->db;
+    const char *stays = t->seed == NULL ? "1 = 1" : family_text(db, "(%s) IS NOT TRUE", t->seed);
+    size_t copy = COPY_LINK;
+    t->rows = t->chosen - t->kept;
+    for (struct family_link *l = t->links_up; l != NULL; l = l->next_up) {
+        if (l->action == FAMILY_DELETE && leads_to_rows(l)) {
+            l->rows = count_children(m, l, stays);
+            t->rows += l->rows;
+            const char *parents = second_name(m, l->parent, REACHED, copy++);
+            stays = family_text(db, "%s AND %s", stays,
+                                is_not_in(db, &l->from, &l->to, parents, l->when));
+        }
+    }
+    return stays;
+}
+
+bool family_census_has(struct family_model *m, const struct family_table *t, const char *condition)
+{
+    static const char query[] = "SELECT 1 FROM %s WHERE %s AND %s LIMIT 1";
+    struct family_db *db = m->db;
+    family_enter_zone(db, m->zone);
+    bool has_row = t->seed != NULL && family_number(db, query, t->quoted, t->seed, condition) > 0;
+    family_leave_zone(db, m->zone);
+    for (const struct family_link *l = t->links_up; l != NULL && !has_row && !m->is_whole;
+         l = l->next_up) {
+        has_row = l->action == FAMILY_DELETE && leads_to_rows(l) &&
+                  family_number(db, query, t->quoted, is_reached(m, l, NULL), condition) > 0;
+    }
+    return has_row;
+}
+
+void family_census_count(struct family_model *m)
+{
+    if (!m->has_reached) {
+        find_reached(m);
+    }
+    for (size_t i = 0; i < m->table_count; i++) {
+        struct family_table *t = m->table[i];
+        const char *stays =
+            t->links == NULL ? count_leaf(m, t)
+            : t->rows == 0 || !loses_references(t)
+                ? "1 = 1"
+                : is_not_in(m->db, &t->key, &t->key, second_name(m, t, REACHED, COPY_TARGET), "");
+        for (struct family_link *l = t->links_up; l != NULL; l = l->next_up) {
+            if (l->action >= FAMILY_SET_NULL && leads_to_rows(l)) {
+                l->rows = count_children(m, l, stays);
+            }
+        }
+    }
+}

@@ -1,0 +1,400 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Deletes and changes rows inside the batch's transaction, and puts them into its frame. */
+#include "jobs/sql/family/run_private.h"
+
+#include <inttypes.h>
+
+#include "base/array.h"
+#include "base/fault.h"
+#include "base/json_build.h"
+#include "sql/db/sqldb_catalog.h"
+
+#define HASH_SUM_MODULUS (UINT64_C(1) << 62)
+
+struct recording {
+    struct family_run *run;
+    const struct family_table *table;
+    const struct family_layout *layout;
+    bool is_stored; /* the rows become items of the frame */
+};
+
+static void record(void *arg, const struct dr_value *value, uint32_t count)
+{
+    const struct recording *what = arg;
+    struct family_run *r = what->run;
+    struct family_frame *f = &r->frame;
+    if (count != what->layout->columns.count) {
+        family_fail(&r->db, DR_STALE, "the columns of %s have changed", what->table->shown);
+        return;
+    }
+    if (f->bytes > r->bytes_max && r->rows_max > 1) {
+        r->stop = FAMILY_HEAVY; /* the transaction will be rolled back */
+        return;
+    }
+    family_witness_offer(r, what->table, what->layout, value);
+    if (!what->is_stored) {
+        return;
+    }
+    if (what->layout->reset == NULL) {
+        family_originals_note(r, what->table, value);
+    }
+    dr_str_clear(&r->encoded);
+    dr_values_encode(value, count, &r->encoded);
+    const void *copy =
+        r->encoded.is_short ? NULL : dr_arena_memdup(r->db.arena, r->encoded.data, r->encoded.len);
+    if (family_have(&r->db, copy != NULL && DR_ARRAY_GROW_IN(r->db.arena, f->item, f->item_count,
+                                                             f->item_room))) {
+        f->item[f->item_count++] = (struct dr_archive_item){
+            .key = "", .value = copy, .value_len = (uint32_t)r->encoded.len};
+        f->bytes += r->encoded.len;
+    }
+}
+
+/* The changed tables are locked until the commit, so their definitions cannot change any more, and
+ * a foreign key that is added later has to wait. All stamps come first: reading the children makes
+ * the catalog expect those too. */
+void family_check_definitions(struct family_run *r)
+{
+    struct family_db *db = &r->db;
+    const struct family_model *m = r->model;
+    dr_sqldb_catalog_begin();
+    for (size_t i = 0; family_ok(db) && i < m->table_count; i++) {
+        if (m->table[i]->needs_check) {
+            dr_sqldb_catalog_expect(db->server, m->table[i]->schema, m->table[i]->name);
+        }
+    }
+    for (size_t n = 0; family_ok(db) && n < 2 * m->table_count; n++) {
+        struct family_table *t = m->table[n % m->table_count];
+        const bool is_stamp_round = n < m->table_count;
+        bool has_changed = false;
+        if (t->needs_check && is_stamp_round) {
+            has_changed = family_table_stamp(db, t->schema, t->name) != t->stamp;
+        } else if (t->needs_check && t->is_purged) {
+            db->rc = dr_sql_table_has_new_child(db->server, t->described, &has_changed, &db->err);
+        }
+        if (has_changed) {
+            family_fail(db, DR_STALE, "the definition of %s has changed; it is read again",
+                        t->shown);
+        }
+        t->needs_check = t->needs_check && is_stamp_round;
+    }
+    dr_sqldb_catalog_end();
+}
+
+/* Describes the last `count` rows of the frame. `is_joined`: they were deleted together with the
+ * section before. */
+static void add_section(const struct recording *what, uint64_t count, bool is_joined, json_t *reset)
+{
+    struct family_run *r = what->run;
+    const struct family_table *t = what->table;
+    if (count == 0) {
+        return;
+    }
+    r->model->table[t->number]->needs_check = true;
+    size_t entry = 0;
+    while (entry < json_array_size(r->frame.tables) &&
+           json_array_get(r->frame.tables, entry) != what->layout->entry) {
+        entry++;
+    }
+    if (entry == json_array_size(r->frame.tables)) {
+        dr_json_push(&r->frame.tables, json_incref(what->layout->entry));
+    }
+    dr_json_push(&r->frame.sections,
+                 json_pack("{s:I, s:s, s:I, s:b, s:b, s:O*}", "entry", (json_int_t)entry, "shown",
+                           t->shown, "rows", (json_int_t)count, "stored", what->is_stored, "joined",
+                           is_joined, "reset", reset));
+}
+
+/* Without an archive, only the handles that the search for orphans needs are stored. */
+static struct recording recording_of(struct family_run *r, struct family_table *t)
+{
+    bool is_whole = r->with_archive || !family_has_own_key(t);
+    return (struct recording){r, t, family_layout_of(r->model, t, NULL, is_whole),
+                              r->with_archive || family_may_get_orphans(r, t)};
+}
+
+static uint64_t record_where(struct recording *what, const char *condition)
+{
+    struct family_db *db = &what->run->db;
+    return family_query(db, record, what, "SELECT %s FROM %s WHERE %s%s", what->layout->reads,
+                        what->table->quoted, condition, db->sql->lock);
+}
+
+/* Whether MariaDB's foreign keys must be off for a DELETE, so that nothing can cascade past the
+ * archive. A hidden key must still be able to forbid the DELETE, so if there may be one, the
+ * statement is first tried with the keys on and taken back. */
+static bool must_prevent_cascades(struct family_run *r, const struct family_table *t,
+                                  const char *condition)
+{
+    struct family_db *db = &r->db;
+    if (dr_sql_table_fires(t->described, DR_SQL_ON_DELETE) ||
+        (r->model->may_miss_links ? !r->with_archive : t->links == NULL)) {
+        return false;
+    }
+    if (r->model->may_miss_links) {
+        family_exec(db, "SAVEPOINT trial");
+        family_exec(db, "DELETE FROM %s WHERE %s", t->quoted, condition);
+        family_exec(db, "ROLLBACK TO SAVEPOINT trial");
+    }
+    return true;
+}
+
+/* PostgreSQL looks for the children of each deleted parent once more, which takes as long as
+ * CASCADE. That can be left out unless a trigger may have written a child, or the foreign key may
+ * find one where a comparison with a literal does not. */
+static bool can_skip_checks(const struct family_model *m, const struct family_table *t)
+{
+    bool can_skip = t->described->child_count > 0 && !family_has_triggers(m);
+    for (const struct family_link *l = t->links; can_skip && l != NULL; l = l->next) {
+        for (size_t i = 0; can_skip && l->is_declared && i < l->to.count; i++) {
+            can_skip = l->to.at[i]->is_number || l->to.at[i]->described->logical == DR_LOGICAL_UUID;
+        }
+    }
+    return can_skip && family_may_skip_checks(m->db);
+}
+
+static uint64_t send_delete(struct family_db *db, const char *verb, const struct family_table *t,
+                            const char *condition)
+{
+    return family_change(db, t->described, DR_SQL_ON_DELETE,
+                         family_text(db, "%s FROM %s", verb, t->quoted), condition);
+}
+
+static void delete_recorded(struct family_db *db, const char *verb, const struct family_table *t,
+                            const char *condition, uint64_t count)
+{
+    const uint64_t deleted = count > 0 ? send_delete(db, verb, t, condition) : 0;
+    if (deleted != count) { /* more: the application has added one */
+        bool is_by_trigger = deleted < count && db->sql->engine != DR_SQL_MARIADB &&
+                             dr_sql_table_fires(t->described, DR_SQL_ON_DELETE);
+        family_fail(db, is_by_trigger ? DR_REFUSED : DR_BUSY,
+                    is_by_trigger ? "a trigger of %s changes which rows a DELETE removes"
+                                  : "rows of %s changed while they were being archived",
+                    t->shown);
+    }
+}
+
+uint64_t family_delete_where(struct family_run *r, struct family_table *t, const char *condition)
+{
+    struct family_db *db = &r->db;
+    struct recording what = recording_of(r, t);
+    uint64_t count = 0;
+    const bool is_unchecked = must_prevent_cascades(r, t, condition);
+    const bool needs_setting = is_unchecked && db->unchecked_delete == NULL;
+    const char *verb = is_unchecked && !needs_setting ? db->unchecked_delete : "DELETE";
+    family_set(db, needs_setting ? db->sql->checks_off : NULL);
+    /* Rows are archived in UTC. The condition is then asked twice, so it must have no LIMIT. */
+    const bool is_zoned =
+        dr_sql_table_zone_for(db->server, t->described, DR_SQL_ON_DELETE, condition) != NULL &&
+        t->key.count > 0;
+    bool is_muted = can_skip_checks(r->model, t);
+    family_set(db, is_muted ? "SET LOCAL session_replication_role = replica" : NULL);
+    if (db->has_returning && !is_zoned) {
+        count = family_query(db, record, &what, "%s FROM %s WHERE %s RETURNING %s", verb, t->quoted,
+                             condition, what.layout->reads);
+    } else {
+        count = record_where(&what, condition);
+        delete_recorded(db, verb, t, condition, count);
+    }
+    family_set(db, is_muted ? "SET LOCAL session_replication_role = DEFAULT" : NULL);
+    family_set(db, needs_setting ? db->sql->checks_on : NULL);
+    add_section(&what, count, false, NULL);
+    return count;
+}
+
+bool family_delete_if_few(struct family_run *r, struct family_table *t, const char *condition,
+                          uint64_t rows_max)
+{
+    struct recording what = recording_of(r, t);
+    uint64_t count =
+        record_where(&what, family_text(&r->db, "%s LIMIT %" PRIu64, condition, rows_max + 1));
+    if (count > rows_max) {
+        return false;
+    }
+    delete_recorded(&r->db, "DELETE", t, condition, count);
+    add_section(&what, count, false, NULL);
+    return true;
+}
+
+/* MySQL: a hash of 60 bits over the bytes of a row. */
+static const char *row_hash(struct family_db *db, const struct family_layout *layout)
+{
+    struct dr_str text = {0};
+    for (size_t k = 0; k < layout->columns.count; k++) {
+        const struct dr_sql_column *c = layout->columns.at[k]->described;
+        dr_str_addf(&text, ", IFNULL(SHA2(CAST(%s%s AS BINARY), 224), '')", c->read,
+                    c->logical == DR_LOGICAL_FLOAT ? " * 1e0" : ""); /* all digits */
+    }
+    return family_text(db, "CAST(CONV(LEFT(SHA2(CONCAT_WS(','%s), 224), 15), 16, 10) AS UNSIGNED)",
+                       family_take(db, &text));
+}
+
+/* Nothing promises that a DELETE with LIMIT takes the rows that a SELECT with LIMIT has read. So it
+ * adds up their hashes, and if the sums differ, it is taken back and the rows go one by one. */
+static void delete_some_by_hash(struct family_run *r, struct family_table *t, const char *condition,
+                                uint64_t rows_max)
+{
+    struct family_db *db = &r->db;
+    struct recording what = recording_of(r, t);
+    struct family_rows rows = {0};
+    const char *hash = row_hash(db, what.layout);
+    uint64_t sum = 0;
+    family_rows_read(db, &rows,
+                     family_text(db, "SELECT %s, %s FROM %s WHERE %s LIMIT %" PRIu64 " FOR UPDATE",
+                                 hash, what.layout->reads, t->quoted, condition, rows_max));
+    for (size_t i = 0; i < rows.count; i++) {
+        sum = (sum + (uint64_t)rows.at[i]->i) % HASH_SUM_MODULUS;
+        record(&what, rows.at[i] + 1, (uint32_t)what.layout->columns.count);
+    }
+    family_exec(db, "SAVEPOINT some_rows");
+    family_exec(db, "SET @drover_sum = CAST(0 AS UNSIGNED)");
+    family_exec(
+        db,
+        "DELETE FROM %s WHERE (%s) AND IF(%s, (@drover_sum := (@drover_sum + %s) %% %" PRIu64
+        ") >= 0, 0) LIMIT %zu",
+        t->quoted, condition, condition, hash, HASH_SUM_MODULUS, rows.count);
+    if (family_number(db, "SELECT @drover_sum") != sum ||
+        dr_fault_pass("family.other_rows", &(struct dr_err){0}) != DR_OK) {
+        family_exec(db, "ROLLBACK TO SAVEPOINT some_rows");
+        for (size_t i = 0; i < rows.count; i++) {
+            delete_recorded(db, "DELETE", t,
+                            family_text(db, "(%s) AND %s = %" PRId64 " LIMIT 1", condition, hash,
+                                        rows.at[i]->i),
+                            1);
+        }
+    }
+    add_section(&what, rows.count, false, NULL);
+}
+
+void family_delete_some(struct family_run *r, struct family_table *t, const char *condition,
+                        uint64_t rows_max)
+{
+    if (!r->db.has_returning) {
+        delete_some_by_hash(r, t, condition, rows_max);
+        return;
+    }
+    family_delete_where(
+        r, t,
+        family_text(&r->db,
+                    "(tableoid, ctid) IN (SELECT tableoid, ctid FROM %s WHERE %s LIMIT %" PRIu64
+                    ")",
+                    t->quoted, condition, rows_max));
+}
+
+/* PostgreSQL checks foreign keys at the end of a statement, so it gets one statement. MariaDB
+ * checks row by row, so its checks are switched off: all that refers to these rows is among them.
+ */
+void family_delete_together(struct family_run *r, const struct family_rows *groups)
+{
+    struct family_db *db = &r->db;
+    struct dr_str deletes = {0};
+    struct dr_str sum = {0};
+    uint64_t recorded = 0;
+    uint64_t deleted = 0;
+    const char *zone = NULL;
+    family_set(db, db->sql->checks_off);
+    for (const struct family_rows *g = groups; g != NULL; g = g->next) {
+        struct family_table *t = g->table;
+        const char *condition = family_by_key(db, g);
+        struct recording what = recording_of(r, t);
+        uint64_t count = record_where(&what, condition);
+        add_section(&what, count, recorded > 0, NULL);
+        recorded += count;
+        if (db->sql->engine == DR_SQL_POSTGRES) {
+            zone =
+                zone != NULL ? zone : dr_sql_table_zone(db->server, t->described, DR_SQL_ON_DELETE);
+            dr_str_addf(&deletes, "%s d%zu AS (DELETE FROM %s WHERE %s RETURNING 1)",
+                        g == groups ? "WITH" : ",", t->number, t->quoted, condition);
+            dr_str_addf(&sum, " + (SELECT count(*) FROM d%zu)", t->number);
+        } else {
+            deleted += send_delete(db, "DELETE", t, condition);
+        }
+    }
+    if (db->sql->engine == DR_SQL_POSTGRES) {
+        family_enter_zone(db, zone);
+        deleted =
+            family_number(db, "%s SELECT 0%s", family_take(db, &deletes), family_take(db, &sum));
+        family_leave_zone(db, zone);
+    }
+    family_set(db, db->sql->checks_on);
+    if (deleted != recorded || deleted == 0) {
+        family_fail(db, DR_CONFLICT,
+                    "locked rows were not deleted; check for triggers that prevent it");
+    }
+}
+
+/* The default must name a parent that stays. SQLite would not check that. */
+static void check_default(struct family_db *db, const struct family_link *l, const char *changed,
+                          const char *condition)
+{
+    if (family_number(
+            db, "SELECT count(*) FROM %s WHERE %s AND (%s OR (%s) NOT IN (SELECT %s FROM %s))",
+            l->child->quoted, changed, condition, l->from.text, l->to.text,
+            l->parent->quoted) > 0) {
+        family_fail(
+            db, DR_CONFLICT,
+            "the default of %s (%s) refers to a row of %s that is missing or is to be deleted",
+            l->child->shown, l->reset.text, l->parent->shown);
+    }
+}
+
+static void update(struct recording *what, const struct family_link *l, const char *condition,
+                   uint64_t count)
+{
+    struct family_db *db = &what->run->db;
+    struct dr_str set = {0};
+    json_t *reset = json_object();
+    for (size_t i = 0; i < l->reset.count; i++) {
+        const struct family_column *c = l->reset.at[i];
+        const char *value = l->action == FAMILY_SET_NULL || c->described->default_sql == NULL
+                                ? "NULL"
+                                : c->described->default_sql;
+        dr_str_addf(&set, "%s%s = (%s)", i > 0 ? ", " : "", c->quoted, value);
+        dr_json_put(&reset, c->name, json_string(value));
+    }
+    family_add_unstamped(l->child, &set);
+    family_have(db, reset != NULL);
+    if (family_change(db, l->child->described, DR_SQL_ON_UPDATE,
+                      family_text(db, "UPDATE %s SET %s", l->child->quoted, family_take(db, &set)),
+                      condition) != count) {
+        family_fail(
+            db, DR_CONFLICT,
+            "locked rows of %s were not updated; check for triggers that prevent it, and for "
+            "NULL in its key",
+            l->child->shown);
+    }
+    add_section(what, count, false, reset);
+    json_decref(reset);
+}
+
+bool family_reset(struct family_run *r, const struct family_link *l, const char *condition,
+                  uint64_t rows_max)
+{
+    struct family_db *db = &r->db;
+    struct family_table *t = l->child;
+    struct recording what = {r, t, family_layout_of(r->model, t, l, !family_has_own_key(t)),
+                             r->with_archive};
+    struct family_rows rows = {.table = t};
+    for (size_t i = 0; i < t->key.count; i++) { /* the key comes first, as in a handle */
+        t->key.at[i]->slot = i;
+    }
+    family_rows_read(db, &rows,
+                     family_text(db, "SELECT %s, %s FROM %s WHERE %s LIMIT %" PRIu64 "%s",
+                                 t->key.text, what.layout->reads, t->quoted, condition,
+                                 rows_max + 1, db->sql->lock));
+    bool is_all = rows.count <= rows_max;
+    rows = family_rows_slice(&rows, 0, rows_max);
+    if (rows.count == 0 || !family_ok(db)) {
+        return is_all;
+    }
+    for (size_t i = 0; i < rows.count; i++) {
+        record(&what, rows.at[i] + t->key.count, (uint32_t)what.layout->columns.count);
+    }
+    const char *changed = family_by_key(db, &rows);
+    family_originals_read_reset(r, t, changed);
+    update(&what, l, changed, rows.count);
+    if (l->action == FAMILY_SET_DEFAULT) {
+        check_default(db, l, changed, condition);
+    }
+    return is_all;
+}

@@ -1,0 +1,322 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Walks from locked rows down to their children and deletes on the way back up.
+ *
+ * A parent is locked before its children are looked for, so no child can arrive unseen. Whenever
+ * the walk stops, what it has deleted has no children left, and the next batch can start from the
+ * top again. Each level of recursion enters another component of the model. */
+#include "jobs/sql/family/run_private.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+enum { CYCLE_ROWS_MAX = 1000000, TRIES_PER_LIMIT = 16 };
+
+static bool is_going(const struct family_run *r)
+{
+    return family_ok(&r->db) && r->stop == FAMILY_GOING;
+}
+
+static void stop(struct family_run *r, enum family_stop why)
+{
+    r->stop = r->stop == FAMILY_GOING ? why : r->stop;
+}
+
+static uint64_t room_of(const struct family_run *r)
+{
+    return r->rows_max > r->frame.rows ? r->rows_max - r->frame.rows : 0;
+}
+
+/* Not everything fits. Only a batch of one family goes on to delete a part. */
+static bool may_do_part(struct family_run *r)
+{
+    if (!r->is_alone || room_of(r) == 0) {
+        stop(r, FAMILY_FULL);
+    }
+    return is_going(r);
+}
+
+static struct family_rows lock_rows(struct family_run *r, struct family_table *t,
+                                    const char *condition, uint64_t limit)
+{
+    return family_handles(&r->db, t, condition,
+                          family_text(&r->db, " LIMIT %" PRIu64 "%s", limit, r->db.sql->lock));
+}
+
+/* InnoDB checks a new child against the parent's index entry, not its row. So a lock on the row
+ * keeps children out only if they refer to the primary key. */
+static void lock_index_entries(struct family_db *db, const struct family_link *l,
+                               const struct family_rows *parents, struct dr_str *buffer)
+{
+    for (const struct family_index *index = l->parent->indexes; index != NULL;
+         index = index->next) {
+        if (!family_columns_start_with(&index->columns, &l->to)) {
+            continue;
+        }
+        if (index->described->is_primary) { /* listed first */
+            return;
+        }
+        dr_str_clear(buffer);
+        family_add_in(db, &l->to, parents, &l->to, buffer);
+        family_number(db, "SELECT count(*) FROM %s FORCE INDEX (%s) WHERE %s FOR UPDATE",
+                      l->parent->quoted, family_quote(db, index->described->name),
+                      family_view(db, buffer));
+    }
+}
+
+const char *family_children_of(struct family_run *r, const struct family_link *l,
+                               const struct family_rows *parents, struct dr_str *buffer)
+{
+    if (r->db.sql->engine == DR_SQL_MARIADB && l->is_declared) {
+        lock_index_entries(&r->db, l, parents, buffer);
+    }
+    dr_str_clear(buffer);
+    if (l->from.has_period) {
+        const char *source =
+            family_text(&r->db, "%s WHERE %s", l->parent->quoted, family_by_key(&r->db, parents));
+        dr_str_add(buffer, family_is_in(&r->db, &l->from, &l->to, source));
+    } else {
+        family_add_in(&r->db, &l->from, parents, &l->to, buffer);
+    }
+    dr_str_add(buffer, l->when);
+    return family_view(&r->db, buffer);
+}
+
+static bool is_in_cycle(const struct family_link *l)
+{
+    return l->action == FAMILY_DELETE && l->child->component == l->parent->component;
+}
+
+void family_follow(struct family_run *r, const struct family_link *l, const char *condition)
+{
+    if (!is_going(r)) {
+        return;
+    }
+    if (l->action == FAMILY_DELETE) {
+        family_purge_where(r, l->child, condition);
+    } else if (l->action != FAMILY_KEEP) {
+        if (!family_reset(r, l, condition, room_of(r))) {
+            stop(r, FAMILY_FULL);
+        }
+    } else if (family_number(&r->db, "SELECT 1 FROM %s WHERE %s LIMIT 1", l->child->quoted,
+                             condition) > 0) {
+        stop(r, FAMILY_HELD);
+    }
+}
+
+static void clear_link(struct family_run *r, const struct family_link *l, const char *condition)
+{
+    if (l->action == FAMILY_DELETE && l->child->links == NULL && l->is_probed &&
+        l->children <= room_of(r)) {
+        family_delete_where(r, l->child, condition);
+    } else {
+        family_follow(r, l, condition);
+    }
+}
+
+/* Kept tables come first, since a kept row cancels the whole family. Changes come last, when fewer
+ * rows are left to change. */
+static void clear_children(struct family_run *r, const struct family_rows *groups)
+{
+    struct dr_str buffer = {0};
+    for (const struct family_rows *g = groups; g != NULL; g = g->next) {
+        if (family_probe_begin(r->model, g->table, g->count) && is_going(r)) {
+            family_probe(&r->db, g);
+        }
+    }
+    for (unsigned action = FAMILY_KEEP; action <= FAMILY_SET_DEFAULT; action++) {
+        for (const struct family_rows *g = groups; g != NULL; g = g->next) {
+            for (const struct family_link *l = g->table->links; l != NULL && is_going(r);
+                 l = l->next) {
+                if (l->action == action && !is_in_cycle(l) && !family_link_is_empty(l)) {
+                    clear_link(r, l, family_children_of(r, l, g, &buffer));
+                }
+            }
+        }
+    }
+    dr_str_fini(&buffer);
+}
+
+/* ---- tables that refer to themselves or to each other ---- */
+
+/* Some rows, and all rows of the same component that depend on them. */
+struct closure {
+    struct family_rows *groups;       /* one for each table */
+    struct family_rows *first, *last; /* the same rows in the order in which they were found */
+    struct family_counts seen;
+};
+
+static struct family_rows *group_of(struct family_db *db, struct closure *c, struct family_table *t)
+{
+    struct family_rows **at = &c->groups;
+    while (*at != NULL && (*at)->table != t) {
+        at = &(*at)->next;
+    }
+    if (*at == NULL) {
+        *at = family_alloc(db, 1, sizeof **at);
+    }
+    if (*at != NULL) {
+        (*at)->table = t;
+    }
+    return *at;
+}
+
+static void add_level(struct family_db *db, struct closure *c, struct family_rows found)
+{
+    struct family_table *t = found.table;
+    struct family_rows *group = found.count == 0 ? NULL : group_of(db, c, t);
+    struct family_rows *level = group == NULL ? NULL : family_alloc(db, 1, sizeof *level);
+    if (level == NULL) {
+        return;
+    }
+    level->table = t;
+    for (size_t i = 0; i < found.count; i++) {
+        if (family_counts_add(db, &c->seen, family_rows_hash(&found, i, &t->key) + 2 * t->number)) {
+            family_rows_add(db, level, found.at[i]);
+            family_rows_add(db, group, found.at[i]);
+        }
+    }
+    if (level->count > 0) {
+        *(c->last == NULL ? &c->first : &c->last->next) = level;
+        c->last = level;
+    }
+}
+
+/* Locks the closure and returns its size. It is incomplete if that is above the limit. */
+static uint64_t find_closure(struct family_run *r, struct family_rows start, uint64_t limit,
+                             struct closure *c)
+{
+    struct dr_str buffer = {0};
+    *c = (struct closure){0};
+    add_level(&r->db, c, start);
+    for (const struct family_rows *level = c->first; level != NULL; level = level->next) {
+        for (const struct family_link *l = level->table->links; l != NULL && c->seen.count <= limit;
+             l = l->next) {
+            if (is_in_cycle(l)) {
+                add_level(
+                    &r->db, c,
+                    lock_rows(r, l->child, family_children_of(r, l, level, &buffer), limit + 1));
+            }
+        }
+    }
+    dr_str_fini(&buffer);
+    uint64_t size = c->seen.count;
+    family_counts_clear(&c->seen);
+    return size;
+}
+
+/* The closure of any rows can go by itself. If it is too large, the search starts again from some
+ * of the deepest rows. A ring of rows has no deepest, so the limit grows until the ring fits. */
+static void purge_closure(struct family_run *r, struct family_rows start)
+{
+    struct closure c;
+    uint64_t limit = room_of(r);
+    uint64_t size = 0;
+    size_t tries = 0;
+    while ((size = find_closure(r, start, limit, &c)) > limit && c.last != NULL && may_do_part(r)) {
+        size_t count = c.last->count >> (tries % TRIES_PER_LIMIT + 1);
+        start =
+            family_rows_slice(c.last, tries * (count + 1) % c.last->count, count > 0 ? count : 1);
+        limit *= ++tries % TRIES_PER_LIMIT == 0 ? 2 : 1;
+        if (limit > CYCLE_ROWS_MAX) {
+            family_fail(
+                &r->db, DR_REFUSED,
+                "%s: too many rows refer to each other in one ring or chain; break it, then retry",
+                start.table->shown);
+        }
+    }
+    clear_children(r, c.groups);
+    if (size > room_of(r) && r->frame.rows > 0) {
+        stop(r, FAMILY_FULL);
+    }
+    if (is_going(r)) {
+        family_delete_together(r, c.groups);
+    }
+    if (tries > 0) {
+        stop(r, FAMILY_FULL);
+    }
+}
+
+/* ---- other tables ---- */
+
+void family_purge_rows(struct family_run *r, struct family_rows locked)
+{
+    if (locked.count == 0 || !is_going(r)) {
+        return;
+    }
+    if (locked.table->is_cyclic) {
+        purge_closure(r, locked);
+        return;
+    }
+    clear_children(r, &locked);
+    struct family_rows part = family_rows_slice(&locked, 0, room_of(r));
+    if (!is_going(r) || (part.count < locked.count && !may_do_part(r))) {
+        return;
+    }
+    if (family_delete_where(r, part.table, family_by_key(&r->db, &part)) != part.count) {
+        family_fail(
+            &r->db, DR_CONFLICT,
+            "locked rows of %s were not deleted; check for triggers that prevent it, and for "
+            "NULL in its key",
+            part.table->shown);
+    }
+    if (part.count < locked.count) {
+        stop(r, FAMILY_FULL);
+    }
+}
+
+/* Rows without children go without being locked first. False if they must go by key instead. */
+static bool purge_leaves(struct family_run *r, struct family_table *t, const char *condition)
+{
+    struct family_db *db = &r->db;
+    uint64_t room = room_of(r);
+    if (db->sql->engine == DR_SQL_MARIADB && db->has_returning && room > 0 &&
+        dr_sql_table_zone(db->server, t->described, DR_SQL_ON_DELETE) == NULL) {
+        if (family_delete_where(r, t, family_text(db, "%s LIMIT %" PRIu64, condition, room)) ==
+            room) {
+            stop(r, FAMILY_FULL);
+        }
+        return true;
+    }
+    if (r->is_hasty) {
+        if (family_delete_where(r, t, condition) > room) {
+            stop(r, FAMILY_FULL);
+        }
+        return true;
+    }
+    if (db->sql->engine == DR_SQL_SQLITE && !r->is_alone) {
+        if (!family_delete_if_few(r, t, condition, room)) {
+            stop(r, FAMILY_FULL);
+        }
+        return true;
+    }
+    uint64_t count =
+        family_number(db, "SELECT count(*) FROM (SELECT 1 FROM %s WHERE %s LIMIT %" PRIu64 ") s",
+                      t->quoted, condition, room + 1);
+    if (count > 0 && count <= room) {
+        family_delete_where(r, t, condition);
+    }
+    if (count <= room || !may_do_part(r)) {
+        return true;
+    }
+    if (t->key.count > 0) {
+        return false;
+    }
+    family_delete_some(r, t, condition, room);
+    stop(r, FAMILY_FULL);
+    return true;
+}
+
+void family_purge_where(struct family_run *r, struct family_table *t, const char *condition)
+{
+    if (t->links == NULL && purge_leaves(r, t, condition)) {
+        return;
+    }
+    uint64_t room = room_of(r);
+    struct family_rows rows = lock_rows(r, t, condition, room + 1);
+    if (rows.count <= room) {
+        family_purge_rows(r, rows);
+    } else if (may_do_part(r)) {
+        family_purge_rows(r, family_rows_slice(&rows, 0, room));
+        stop(r, FAMILY_FULL);
+    }
+}

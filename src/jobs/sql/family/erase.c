@@ -1,0 +1,277 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* One batch of the erase step: takes the next keys and erases their families in one transaction.
+ *
+ * A batch that does not fit, or meets a lock or a kept row, is rolled back and tried with fewer
+ * keys. So only a family that is larger than a batch is ever committed in parts. Locked families
+ * are left to a later pass over the keys. The last pass is followed by a sweep for orphans, whose
+ * batches work in the same way. */
+#include "jobs/sql/family/run_private.h"
+
+#include "base/json_build.h"
+#include "sql/text/sqltext.h"
+
+enum {
+    ROOTS_FIRST = 16,
+    ROWS_MAX = 100000,
+    SHRINK_FACTOR = 4,
+    FILL_PERCENT = 85, /* of the budget, since families differ in size */
+    PATIENT_PASS = 2,  /* from this pass on, locked chosen rows are waited for */
+    TRIES_BEFORE_INSISTING = 3,
+    SWEEP_SAVE_EVERY = 64, /* batches that found nothing */
+};
+
+static uint64_t clamp(uint64_t n, uint64_t max)
+{
+    return n > max ? max : n > 0 || max == 0 ? n : 1;
+}
+
+static uint64_t size_batch(struct family_run *r, const struct dr_budget *budget)
+{
+    r->bytes_max = budget->bytes_max;
+    r->rows_max =
+        clamp(clamp(budget->bytes_max / (r->bytes_per_row + 1), ROWS_MAX), budget->items_max);
+    r->roots_max = r->roots_max == 0 ? ROOTS_FIRST : r->roots_max;
+    if (r->state.is_begun) {
+        return 1;
+    }
+    return r->rows_per_root == 0
+               ? r->roots_max
+               : clamp(r->rows_max * FILL_PERCENT / 100 / r->rows_per_root, r->roots_max);
+}
+
+static bool is_patient(const struct family_run *r)
+{
+    return r->state.pass >= PATIENT_PASS || r->state.is_begun;
+}
+
+/* Waiting for a child while holding its parent can deadlock the application, so it is the last
+ * resort. */
+static bool is_insisting(const struct family_run *r)
+{
+    return r->state.pass >= PATIENT_PASS + TRIES_BEFORE_INSISTING ||
+           r->lease->tries >= TRIES_BEFORE_INSISTING;
+}
+
+/* Locks the rows that the job still selects. A subquery may look at children that are already
+ * gone, so it is not asked again about a family that is partly erased. IS TRUE keeps the
+ * optimizer to the key's index. */
+static struct family_rows lock_roots(struct family_run *r, const struct family_rows *keys)
+{
+    struct family_db *db = &r->db;
+    struct family_table *t = keys->table;
+    bool is_skipping = db->has_skip_locked && !is_patient(r);
+    const char *seed = r->state.is_begun && dr_sql_has_name(t->seed, "select") ? "1 = 1" : t->seed;
+    family_enter_zone(db, r->model->zone);
+    struct family_rows locked =
+        family_handles(db, t,
+                       family_text(db, "%s AND (%s) IS TRUE", family_by_key(db, keys),
+                                   family_erasable(db, t, seed)),
+                       is_skipping ? " FOR UPDATE SKIP LOCKED" : db->sql->lock);
+    family_leave_zone(db, r->model->zone);
+    if (is_skipping && locked.count < keys->count && family_keys_matching(r, keys) > locked.count) {
+        r->state.needs_pass = true;
+    }
+    return locked;
+}
+
+static void erase_families(struct family_run *r, const struct family_rows *keys)
+{
+    r->stop = FAMILY_GOING;
+    r->is_alone = keys->count == 1;
+    /* Its DELETE has no LIMIT. A time limit stands in for one, and a batch that overflows is rolled
+     * back. */
+    r->is_hasty = r->db.sql->engine == DR_SQL_POSTGRES && !r->is_alone && !r->has_met_obstacle;
+    if (keys->table->key.count == 0) {
+        family_purge_where(r, keys->table, family_erasable(&r->db, keys->table, keys->table->seed));
+        return;
+    }
+    struct family_rows locked = {0};
+    if (!r->state.is_sweeping) {
+        locked = lock_roots(r, keys);
+    }
+    family_set(&r->db, is_insisting(r) ? NULL : r->db.sql->brief_wait);
+    family_set(&r->db, r->db.sql->use_indexes);
+    family_originals_read(r, &locked);
+    family_set(&r->db, r->is_hasty ? "SET LOCAL statement_timeout = 500" : NULL);
+    family_purge_rows(r, locked);
+    family_set(&r->db, r->is_hasty ? "SET LOCAL statement_timeout = 0" : NULL);
+    r->is_hasty = false;
+    if (locked.count < keys->count) { /* the application may have deleted a chosen row itself */
+        family_orphans_erase(r, keys);
+    }
+}
+
+static void advance(struct family_run *r, size_t count)
+{
+    if (r->state.is_sweeping) {
+        r->state.offset += (json_int_t)count;
+    } else {
+        family_keys_advance(r, count);
+    }
+}
+
+/* Adds the frame's rows to the state, and returns how many were deleted. */
+static uint64_t count_frame(struct family_run *r)
+{
+    uint64_t deleted = 0;
+    for (size_t i = 0; i < json_array_size(r->frame.sections); i++) {
+        const json_t *section = json_array_get(r->frame.sections, i);
+        const char *table = family_string(section, "shown");
+        bool is_deleted = json_object_get(section, "reset") == NULL;
+        json_t **counts = is_deleted ? &r->state.deleted : &r->state.changed;
+        uint64_t rows = family_count_of(section, "rows");
+        uint64_t total = family_count_of(*counts, table) + rows;
+        dr_json_put(counts, table, json_integer((json_int_t)total));
+        deleted += is_deleted ? rows : 0;
+    }
+    r->state.done += (json_int_t)deleted;
+    return deleted;
+}
+
+static void commit(struct family_run *r, size_t roots, struct dr_step_report *report)
+{
+    const struct family_frame *f = &r->frame;
+    r->state.is_begun = r->stop == FAMILY_FULL;
+    if (!r->state.is_begun) {
+        advance(r, roots);
+    }
+    report->items = count_frame(r);
+    report->read = f->rows;
+    report->bytes = f->bytes;
+    report->is_full = 2 * f->rows >= r->rows_max;
+    family_journal_commit(r);
+    r->roots_max = clamp(2 * r->roots_max, FAMILY_KEYS_PER_FRAME);
+    r->rows_per_root = (f->rows + roots - 1) / roots;
+    uint64_t bytes_per_row = f->rows == 0 ? 0 : f->bytes / f->rows;
+    r->bytes_per_row = bytes_per_row > r->bytes_per_row / 2 ? bytes_per_row : r->bytes_per_row / 2;
+}
+
+static void give_way(struct family_run *r, const struct family_rows *keys)
+{
+    struct family_db *db = &r->db;
+    size_t roots = keys->count;
+    bool is_locked = family_result(db, NULL) == DR_BUSY;
+    r->has_met_obstacle |=
+        is_locked || r->stop == FAMILY_HEAVY || r->frame.rows > SHRINK_FACTOR * r->rows_max;
+    family_rollback(db);
+    family_leave_zone(db, r->model->zone); /* a failure may have left either setting behind */
+    family_set(db, db->sql->checks_on);
+    if (r->stop == FAMILY_HEAVY) {
+        r->bytes_per_row = r->bytes_max / clamp(clamp(r->frame.rows, r->rows_max) / 2, ROWS_MAX);
+    } else if (roots > 1) {
+        r->roots_max = clamp(roots / SHRINK_FACTOR, roots);
+    } else if (r->stop == FAMILY_FULL && !is_locked) {
+        family_fail(db, DR_BRAKED, "no more rows may be erased");
+    } else {
+        r->state.needs_pass = r->state.needs_pass || is_locked;
+        r->state.is_begun = false;
+        if (r->state.is_sweeping && !is_locked) {
+            r->state.orphans += (json_int_t)family_orphans_count(r, keys);
+        }
+        advance(r, 1);
+    }
+}
+
+static void erase(struct family_run *r, const struct family_rows *keys,
+                  struct dr_step_report *report)
+{
+    struct family_db *db = &r->db;
+    family_set(db, db->sql->long_wait); /* MariaDB's SKIP LOCKED fails when the timeout is 0 */
+    family_journal_begin(r);
+    if (keys->count == 0 || !family_ok(db)) {
+        family_fail(db, DR_CORRUPT, "the archive does not match the collected keys");
+        return;
+    }
+    erase_families(r, keys);
+    bool is_part = r->stop == FAMILY_FULL && r->is_alone && r->rows_max > 0;
+    if (r->stop == FAMILY_GOING || is_part) {
+        family_check_definitions(r);
+        family_originals_complete(r);
+    }
+    if (family_ok(db) && (r->stop == FAMILY_GOING || is_part)) {
+        commit(r, keys->count, report);
+    } else if (family_ok(db) || (db->rc == DR_BUSY && !r->state.is_begun)) {
+        give_way(r, keys);
+    }
+}
+
+static void save_state(struct family_run *r)
+{
+    r->unsaved_batches = 0;
+    family_journal_begin(r);
+    family_journal_commit(r);
+}
+
+/* Orphans are rare, so they are looked for without a transaction first. */
+static void sweep(struct family_run *r, uint64_t count_max, struct dr_step_report *report)
+{
+    struct family_state *s = &r->state;
+    struct family_rows parents =
+        family_deleted_parents(r, (uint64_t)s->frame, &s->offset, count_max);
+    if (parents.count == 0) {
+        s->frame++;
+        s->offset = 0;
+    } else if (family_orphans_count(r, &parents) > 0) {
+        erase(r, &parents, report);
+    } else {
+        advance(r, parents.count);
+        s->is_begun = false;
+        r->rows_per_root = 0;
+        r->roots_max = clamp(2 * r->roots_max, FAMILY_KEYS_PER_FRAME);
+        if (++r->unsaved_batches == SWEEP_SAVE_EVERY) {
+            save_state(r);
+        }
+    }
+}
+
+static bool needs_sweep(const struct family_run *r)
+{
+    for (size_t i = 0; i < r->model->order_count; i++) {
+        if (family_may_get_orphans(r, r->model->order[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Starts the next pass or the sweep. True if neither is needed. */
+static bool end_pass(struct family_run *r)
+{
+    struct family_state *s = &r->state;
+    if (!s->needs_pass && (s->is_sweeping || !needs_sweep(r))) {
+        if (s->is_sweeping) {
+            save_state(r); /* for the certificate */
+        }
+        return true;
+    }
+    s->is_sweeping = !s->needs_pass;
+    s->needs_pass = false;
+    s->frame = s->is_sweeping ? s->first_frame : 0;
+    s->orphans = 0;
+    r->rows_per_root = 0;
+    if (!s->is_sweeping && ++s->pass > PATIENT_PASS) {
+        save_state(r);
+        family_fail(&r->db, DR_BUSY, "the remaining rows are locked by other transactions");
+    }
+    return false;
+}
+
+bool family_erase_batch(struct family_run *r, const struct dr_budget *budget,
+                        struct dr_step_report *report)
+{
+    if (r->state.is_sweeping ? (uint64_t)r->state.frame >= r->frame_count : family_keys_at_end(r)) {
+        bool is_done = end_pass(r);
+        if (is_done) {
+            family_journal_seal(r);
+        }
+        return is_done;
+    }
+    uint64_t count_max = size_batch(r, budget);
+    if (r->state.is_sweeping) {
+        sweep(r, count_max, report);
+    } else {
+        struct family_rows keys = family_keys_next(r, count_max);
+        erase(r, &keys, report);
+    }
+    return false;
+}

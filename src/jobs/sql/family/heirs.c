@@ -1,0 +1,85 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* PostgreSQL's inheritance. One DELETE also removes the rows of the tables that inherit, so those
+ * are chosen by the same condition. Each is read with ONLY and archived under its own name. */
+#include "jobs/sql/family/model_private.h"
+
+#include <string.h>
+
+#include "base/json_build.h"
+
+void family_heirs_seed(struct family_model *m, const struct family_table *t)
+{
+    const struct dr_sql_relatives *heirs = &t->described->heirs;
+    for (uint32_t i = 0; i < heirs->count; i++) {
+        struct family_table *heir = family_table_find(m, heirs->at[i].schema, heirs->at[i].name);
+        if (heir != NULL && !heir->is_kept) {
+            heir->seed = t->seed;
+        }
+    }
+}
+
+bool family_heirs_have_link(const struct family_link *l, const struct family_table *heir)
+{
+    bool has_link = false;
+    for (const struct family_link *own = heir->links_up; own != NULL; own = own->next_up) {
+        has_link |= own->parent == l->parent && strcmp(own->from.text, l->from.text) == 0 &&
+                    strcmp(own->when, l->when) == 0;
+    }
+    for (uint32_t i = 0; !has_link && i < heir->described->foreign_key_count; i++) {
+        const struct dr_sql_foreign_key *k = &heir->described->foreign_key[i];
+        has_link = k->columns.count == l->from.count;
+        for (uint32_t n = 0; has_link && n < k->columns.count; n++) {
+            has_link =
+                family_columns_have(&l->from, family_column_find(l->child, k->child_column[n]));
+        }
+    }
+    return has_link;
+}
+
+static json_t *describe_end(const struct family_table *t, const struct family_columns *columns)
+{
+    json_t *names = json_array();
+    for (size_t i = 0; i < columns->count; i++) {
+        dr_json_push(&names, json_string(columns->at[i]->name));
+    }
+    return json_pack("{s:s, s:s, s:o}", "schema", t->schema, "table", t->name, "columns", names);
+}
+
+void family_heirs_describe(struct family_model *m, const json_t *job)
+{
+    for (size_t i = 0; family_ok(m->db) && i < m->order_count; i++) {
+        for (const struct family_link *l = m->order[i]->links; l != NULL; l = l->next) {
+            if (!l->is_inherited || l->action == FAMILY_KEEP) {
+                continue;
+            }
+            m->links = m->links != NULL ? m->links : family_links_json(m, job);
+            dr_json_push(&m->links,
+                         json_pack("{s:o, s:o, s:b, s:b, s:b, s:b, s:O*}", "child",
+                                   describe_end(l->child, &l->from), "parent",
+                                   describe_end(l->parent, &l->to), "enforced", false, "purged",
+                                   true, "ignores_case", l->to.at[0]->described->ignores_case,
+                                   "resets", l->action != FAMILY_DELETE, "when", l->when_values));
+            family_have(m->db, m->links != NULL);
+        }
+    }
+}
+
+/* The heir must be reached in every way in which the table is. A relation to the table may mean the
+ * heir's rows too, which a foreign key never does. */
+bool family_heirs_cover(const struct family_table *t, const struct family_table *other)
+{
+    const struct dr_sql_relatives *heirs = &t->described->heirs;
+    bool is_heir = false;
+    for (uint32_t i = 0; other != NULL && i < heirs->count; i++) {
+        is_heir = is_heir || (strcmp(heirs->at[i].schema, other->schema) == 0 &&
+                              strcmp(heirs->at[i].name, other->name) == 0);
+    }
+    bool is_reached = is_heir && (t->seed == NULL || other->seed != NULL);
+    for (const struct family_link *l = t->links_up; is_reached && l != NULL; l = l->next_up) {
+        is_reached = l->is_guard || l->is_boundary || family_heirs_have_link(l, other);
+    }
+    for (const struct family_link *l = t->links; is_reached && l != NULL; l = l->next) {
+        is_reached = l->is_declared || l->is_guard || l->is_inherited;
+    }
+    return is_reached || (is_heir && other->is_kept);
+}

@@ -1,0 +1,341 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The collected keys: an archive segment with frames of handles, and a last frame with the totals.
+ * An item's key is its table's position in the model's order. If the plan has fixed the keys,
+ * the number of the frame's slice follows, and that slice is the seed while the frame is worked on.
+ */
+#include "jobs/sql/family/run_private.h"
+
+#include <inttypes.h>
+
+#include "base/bytes.h"
+#include "base/fault.h"
+#include "base/json_build.h"
+#include "jobs/sql/purge/kind.h"
+#include "sql/text/sqltext.h"
+
+enum { NUMBER_BYTES = 8, POSITION_BYTES = 2, SLICE_BYTES = 4 };
+
+/* ---- keys that the plan has fixed ---- */
+
+static void enter_slice(struct family_model *m, struct family_table *t, uint64_t n)
+{
+    struct family_slices *s = &m->slices;
+    struct family_db *db = m->db;
+    char *text = NULL;
+    if (!family_ok(db) || (s->seed.len > 0 && s->loaded == n)) {
+        return;
+    }
+    db->rc = s->spool != NULL ? dr_spool_read(s->spool, n, &text, &db->err)
+                              : s->env->slice(s->env->arg, n, &text, &db->err);
+    if (family_ok(db)) {
+        dr_str_clear(&s->seed);
+        dr_sql_add_where(&s->seed, text);
+        s->loaded = n;
+        t->seed = family_view(db, &s->seed);
+    }
+    dr_free(text);
+}
+
+void family_slices_attach_stored(struct family_run *r)
+{
+    r->model->slices.count = family_count_of(r->job, "slices");
+    r->model->slices.env = r->env;
+}
+
+void family_slices_attach(struct family_model *m, const struct dr_spool *slices)
+{
+    m->slices.count = dr_spool_count(slices);
+    m->slices.spool = slices;
+}
+
+/* Goes backwards, so that the first slice stays the seed for a sample. */
+void family_slices_choose(struct family_model *m, struct family_table *t)
+{
+    struct family_db *db = m->db;
+    const char *set = t->key.count > 0 ? family_census_chosen(m, t) : NULL;
+    const char *is_erasable = family_erasable(db, t, "1 = 1");
+    for (uint64_t n = m->slices.count; family_ok(db) && n-- > 0;) {
+        enter_slice(m, t, n);
+        char *rows = dr_asprintf("%s WHERE %s AND %s", t->quoted, t->seed, is_erasable);
+        if (family_have(db, rows != NULL)) {
+            t->chosen += set == NULL ? family_number(db, "SELECT count(*) FROM %s", rows)
+                                     : family_census_add(m, t, rows, n + 1 == m->slices.count);
+        }
+        dr_free(rows);
+        if (t->restorable.sql != NULL) {
+            t->unrestorable += family_number(db, "SELECT count(*) FROM %s WHERE %s AND NOT %s",
+                                             t->quoted, t->seed, t->restorable.sql);
+        }
+        family_legal_count_seed(db, t);
+    }
+    if (set != NULL && db->sql->engine == DR_SQL_POSTGRES) {
+        family_exec(db, "ANALYZE %s", set);
+    }
+    t->kept = t->unrestorable + t->under_hold;
+    t->chosen += t->kept;
+}
+
+/* The only way to the child is one column that refers to the chosen rows, which have no parents. */
+static bool is_own_child(const struct family_link *l)
+{
+    return l->action == FAMILY_DELETE && l->parent->seed != NULL && l->parent->links_up == NULL &&
+           l->child->links_up == l && l->next_up == NULL && l->from.count == 1;
+}
+
+void family_slices_fix(struct family_model *m, const struct dr_request *request, json_t *job,
+                       struct dr_collection *c)
+{
+    json_t *moment = json_object_get(job, "moment");
+    if (moment == NULL) {
+        return;
+    }
+    json_t *tables = json_array();
+    json_t *columns = json_array();
+    json_t *own = json_object();
+    struct family_table *chosen = NULL;
+    bool has_heirs = false;
+    for (size_t i = 0; i < m->order_count; i++) {
+        if (chosen != NULL && m->order[i]->seed != NULL) {
+            has_heirs = true;
+            dr_json_push(&tables, json_string(chosen->name));
+            dr_json_push(&tables, json_string(m->order[i]->name));
+        }
+        chosen = m->order[i]->seed != NULL ? m->order[i] : chosen;
+        for (const struct family_link *l = m->order[i]->links; l != NULL; l = l->next) {
+            if (l->action != FAMILY_KEEP) {
+                dr_json_push(&tables, json_string(l->child->name));
+            }
+            for (size_t k = 0; l->action >= FAMILY_SET_NULL && k < l->reset.count; k++) {
+                dr_json_push(&columns, json_pack("[s, s]", l->child->name, l->reset.at[k]->name));
+            }
+            if (is_own_child(l)) {
+                dr_json_put(&own, l->child->name,
+                            json_pack("[s, s]", l->from.at[0]->name, l->to.at[0]->name));
+            }
+        }
+    }
+    struct dr_sql_selection s = {
+        .other_tables = tables, .reset_columns = columns, .own_children = own};
+    if (family_have(m->db, tables != NULL && columns != NULL && own != NULL) && family_ok(m->db)) {
+        m->db->rc = dr_sql_purge_fix(request, &s, moment, c, &m->db->err);
+    }
+    if (has_heirs && dr_sql_purge_of(request)->fixed.why != NULL) {
+        family_fail(
+            m->db, DR_REFUSED,
+            "a list of keys, or an expression whose keys must be fixed, cannot choose rows in "
+            "tables that inherit; purge each of them under its own name");
+    } else if (chosen != NULL && dr_sql_purge_of(request)->fixed.why != NULL) {
+        chosen->seed = family_string(moment, "where");
+        family_slices_attach(m, request->slices);
+    }
+    json_decref(tables);
+    json_decref(columns);
+    json_decref(own);
+}
+
+json_t *family_selection_json(const struct family_run *r)
+{
+    const json_t *moment = json_object_get(r->job, "moment");
+    const char *where =
+        family_string(moment, family_count_of(r->job, "slices") > 0 ? "fixed_where" : "where");
+    const uint64_t listed = family_count_of(r->job, "listed_keys");
+    const char *table = family_string(r->job, "table");
+    return listed == 0 ? json_sprintf("%s where %s", table, where)
+                       : json_sprintf("%s by a list of %" PRIu64 " keys%s%s", table, listed,
+                                      where != NULL ? ", where " : "", where != NULL ? where : "");
+}
+
+/* ---- the file ---- */
+
+static uint32_t position_bytes(const struct family_run *r)
+{
+    return POSITION_BYTES + (r->model->slices.count > 0 ? SLICE_BYTES : 0);
+}
+
+struct collecting {
+    struct family_run *run;
+    struct dr_archive_item *item;
+    size_t count;
+    uint8_t position[POSITION_BYTES + SLICE_BYTES];
+};
+
+static void flush(struct collecting *c)
+{
+    struct family_db *db = &c->run->db;
+    if (family_ok(db) && c->count > 0) {
+        db->rc = dr_archive_put(c->run->writer, NULL, c->item, c->count, &db->err);
+    }
+    c->count = 0;
+    dr_arena_reset(db->arena);
+}
+
+static void take_handle(void *arg, const struct dr_value *value, uint32_t count)
+{
+    struct collecting *c = arg;
+    struct family_run *r = c->run;
+    dr_str_clear(&r->encoded);
+    dr_values_encode(value, count, &r->encoded);
+    const void *copy =
+        r->encoded.is_short ? NULL : dr_arena_memdup(r->db.arena, r->encoded.data, r->encoded.len);
+    family_have(&r->db, copy != NULL);
+    c->item[c->count++] = (struct dr_archive_item){.key = c->position,
+                                                   .value = copy,
+                                                   .key_len = position_bytes(r),
+                                                   .value_len = (uint32_t)r->encoded.len};
+    if (c->count == FAMILY_KEYS_PER_FRAME) {
+        flush(c);
+    }
+}
+
+static void write_slices(struct collecting *c, struct family_table *t)
+{
+    struct family_model *m = c->run->model;
+    struct family_db *db = m->db;
+    family_enter_zone(db, m->zone);
+    for (uint64_t n = 0; family_ok(db) && n < m->slices.count; n++) {
+        enter_slice(m, t, n);
+        dr_put_le(c->position + POSITION_BYTES, n, SLICE_BYTES);
+        const char *is_free = t->held == 0
+                                  ? ""
+                                  : family_text(db, " AND (%s) IN (SELECT %s FROM %s)", t->key.text,
+                                                t->key.text, family_census_chosen(m, t));
+        if (t->key.count == 0) {
+            take_handle(c, NULL, 0);
+        } else {
+            family_query(db, take_handle, c, "SELECT %s FROM %s WHERE %s%s ORDER BY %s",
+                         t->handle.text, t->quoted, family_erasable(db, t, t->seed), is_free,
+                         t->key.text);
+        }
+        flush(c);
+    }
+    family_leave_zone(db, m->zone);
+}
+
+static void write_keys(struct collecting *c)
+{
+    const struct family_model *m = c->run->model;
+    uint8_t totals[2][NUMBER_BYTES];
+    uint64_t chosen = 0;
+    uint64_t kept = 0;
+    for (size_t i = 0; i < m->order_count; i++) {
+        struct family_table *t = m->order[i];
+        chosen += t->chosen;
+        kept += t->kept;
+        dr_put_le(c->position, i, POSITION_BYTES);
+        if (t->chosen > 0 && m->slices.count > 0) {
+            write_slices(c, t);
+        } else if (t->chosen > 0 && t->key.count == 0) {
+            take_handle(c, NULL, 0);
+        } else if (t->chosen > 0) { /* in a chain, the newest rows have no children */
+            family_query(m->db, take_handle, c, "SELECT %s FROM %s ORDER BY %s%s", t->handle.text,
+                         family_census_chosen(m, t), t->key.text,
+                         m->is_whole && t->is_cyclic ? " DESC" : "");
+        }
+        flush(c);
+    }
+    dr_put_le(totals[0], chosen, NUMBER_BYTES);
+    dr_put_le(totals[1], kept, NUMBER_BYTES);
+    c->item[c->count++] = (struct dr_archive_item){
+        .key = totals[0], .value = totals[1], .key_len = NUMBER_BYTES, .value_len = NUMBER_BYTES};
+    flush(c);
+}
+
+/* Nothing is erased before this step is done, so an interrupted try is simply thrown away. */
+void family_collect(struct family_run *r)
+{
+    struct family_db *db = &r->db;
+    const struct dr_archive_known known = {.context = r->lease->query};
+    db->rc = dr_archive_discard(&r->env->archive, &db->err);
+    if (!family_ok(db)) {
+        return;
+    }
+    db->rc =
+        dr_archive_open(&r->env->archive, &known, DR_ARCHIVE_REFUSE_DAMAGE, &r->writer, &db->err);
+    family_slices_attach_stored(r);
+    family_census_choose(r->model);
+    struct collecting c = {.run = r, .item = dr_calloc(FAMILY_KEYS_PER_FRAME, sizeof *c.item)};
+    if (family_have(db, c.item != NULL)) {
+        write_keys(&c);
+    }
+    dr_free(c.item);
+    dr_sqldb_unpin(db->server);
+    dr_fault_mark("family.collected");
+}
+
+static bool read_frame(struct family_run *r, uint64_t n, uint32_t key_bytes)
+{
+    if (family_ok(&r->db) && (r->key == NULL || r->key_frame != n) &&
+        n < dr_archive_frame_count(r->keys)) {
+        r->key_frame = n;
+        r->db.rc = dr_archive_read(r->keys, n, &r->key, &r->key_count, &r->db.err);
+    }
+    if (!family_ok(&r->db) || r->key == NULL || r->key_count == 0 || r->key->key_len != key_bytes) {
+        family_fail(&r->db, DR_CORRUPT, "the file of collected keys is incomplete");
+        return false;
+    }
+    return true;
+}
+
+void family_keys_totals(struct family_run *r, uint64_t *chosen_out, uint64_t *kept_out)
+{
+    if (family_ok(&r->db) && read_frame(r, dr_archive_frame_count(r->keys) - 1, NUMBER_BYTES)) {
+        *chosen_out = dr_get_le(r->key->key, NUMBER_BYTES);
+        *kept_out = dr_get_le(r->key->value, NUMBER_BYTES);
+    }
+}
+
+bool family_keys_at_end(struct family_run *r)
+{
+    uint64_t ignored = 0;
+    if (r->keys == NULL) {
+        family_segment_read(r, FAMILY_COLLECT, &r->keys);
+        family_keys_totals(r, &ignored, &ignored); /* fails if the file was cut */
+    }
+    return !family_ok(&r->db) || (uint64_t)r->state.frame + 1 >= dr_archive_frame_count(r->keys);
+}
+
+struct family_rows family_keys_next(struct family_run *r, uint64_t count_max)
+{
+    struct family_db *db = &r->db;
+    struct family_rows rows = {0};
+    family_slices_attach_stored(r);
+    if (!read_frame(r, (uint64_t)r->state.frame, position_bytes(r))) {
+        return rows;
+    }
+    rows.table = r->model->order[dr_get_le(r->key->key, POSITION_BYTES)]; /* the shape is checked */
+    if (r->model->slices.count > 0) {
+        enter_slice(r->model, rows.table,
+                    dr_get_le((const uint8_t *)r->key->key + POSITION_BYTES, SLICE_BYTES));
+    }
+    for (uint64_t i = (uint64_t)r->state.offset;
+         family_ok(db) && i < r->key_count && rows.count < count_max; i++) {
+        uint32_t count = (uint32_t)rows.table->handle.count;
+        struct dr_value *row = family_alloc(db, (size_t)count + 1, sizeof *row);
+        if (row != NULL) {
+            db->rc = dr_values_decode(r->key[i].value, r->key[i].value_len, row, count, &count,
+                                      &db->err);
+        }
+        family_rows_add(db, &rows, row);
+    }
+    return rows;
+}
+
+void family_keys_advance(struct family_run *r, size_t count)
+{
+    r->state.offset += (json_int_t)count;
+    if ((uint64_t)r->state.offset >= r->key_count) {
+        r->state.frame++;
+        r->state.offset = 0;
+    }
+}
+
+uint64_t family_keys_matching(struct family_run *r, const struct family_rows *keys)
+{
+    const struct family_table *t = keys->table;
+    const char *seed = r->step == FAMILY_ERASE ? family_erasable(&r->db, t, t->seed) : t->seed;
+    family_enter_zone(&r->db, r->model->zone);
+    uint64_t count = family_number(&r->db, "SELECT count(*) FROM %s WHERE %s AND (%s) IS TRUE",
+                                   t->quoted, family_by_key(&r->db, keys), seed);
+    family_leave_zone(&r->db, r->model->zone);
+    return count;
+}

@@ -1,0 +1,585 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Follows foreign keys and the job's relations from the chosen tables, and decides what each link
+ * means: delete the children, change them, or keep the parent. */
+#include "jobs/sql/family/model_private.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "jobs/sql/family/kind.h"
+#include "sql/db/sqldb_catalog.h"
+#include "sql/select/purge_spec.h"
+#include "sql/text/sqltext.h"
+
+enum { BLOCK_BYTES = 64 * 1024 };
+
+/* A table with a dot in its name wins. */
+struct family_table *family_model_table(struct family_model *m, const char *name)
+{
+    const char *dot = strchr(name, '.');
+    struct family_table *t = json_object_get(m->qualified, name) != NULL
+                                 ? NULL
+                                 : family_table_find(m, m->database, name);
+    if (t == NULL && dot != NULL && family_ok(m->db)) {
+        (void)json_object_set(m->qualified, name, json_true());
+        t = family_table_find(m, family_text(m->db, "%.*s", (int)(dot - name), name), dot + 1);
+    }
+    return t;
+}
+
+static struct family_table *need_table(struct family_model *m, const char *name)
+{
+    struct family_table *t = family_model_table(m, name);
+    if (t == NULL) {
+        family_fail(m->db, DR_NOT_FOUND, "there is no table %s in %s", name, m->database);
+    }
+    return t;
+}
+
+/* The condition that a column has a value given by the job. */
+static const char *has_value(struct family_db *db, const struct family_table *t, const char *name,
+                             const char *value)
+{
+    struct dr_str text = {0};
+    int64_t number = 0;
+    uint64_t large = 0;
+    const struct family_column *c = family_column_need(db, t, name);
+    if (c == NULL) {
+        return "";
+    }
+    bool is_integer =
+        dr_parse_i64(value, &number) && strcmp(value, family_text(db, "%" PRId64, number)) == 0;
+    if (c->is_number && !is_integer && !dr_parse_u64(value, &large)) { /* MariaDB would read 0 */
+        family_fail(db, DR_INPUT, "%s.%s holds numbers, and \"%.80s\" is not a whole number",
+                    t->shown, name, value);
+    }
+    dr_str_addf(&text, "%s IN (", c->quoted);
+    if (c->is_number) { /* checked above */
+        dr_str_add(&text, value);
+    } else {
+        family_add_literal(
+            c, &(struct dr_value){.type = DR_V_TEXT, .data = value, .len = strlen(value)}, &text);
+    }
+    if (is_integer &&
+        db->sql->engine == DR_SQL_SQLITE) { /* a column without a type converts nothing */
+        dr_str_addf(&text, ", %s", value);
+    }
+    dr_str_addc(&text, ')');
+    return family_take(db, &text);
+}
+
+static void seed_tenant(struct family_model *m, const char *column, const char *value)
+{
+    struct family_rows rows = family_table_names(m, column);
+    if (rows.count == 0) {
+        family_fail(m->db, DR_NOT_FOUND, "no table of %s has a column %s", m->database, column);
+    }
+    for (size_t i = 0; i < rows.count; i++) {
+        struct family_table *t = need_table(m, family_cell(rows.at[i]));
+        if (t != NULL && !t->is_kept && !t->described->is_view) {
+            t->seed = has_value(m->db, t, column, value);
+        }
+    }
+}
+
+static void seed_whole(struct family_model *m, const json_t *names)
+{
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        struct family_table *t = need_table(m, json_string_value(json_array_get(names, i)));
+        if (t != NULL) {
+            t->seed = "1 = 1";
+        }
+    }
+}
+
+static void seed(struct family_model *m, const json_t *job)
+{
+    const json_t *keep = json_object_get(job, "keep");
+    const json_t *tenant = json_object_get(job, "tenant");
+    const json_t *moment = json_object_get(job, "moment");
+    for (size_t i = 0; i < json_array_size(keep); i++) {
+        struct family_table *t = need_table(m, json_string_value(json_array_get(keep, i)));
+        if (t != NULL) {
+            t->is_kept = true;
+        }
+    }
+    m->is_whole = json_object_get(job, DR_LINKED_TABLES) != NULL;
+    if (m->is_whole) {
+        seed_whole(m, json_object_get(job, DR_LINKED_TABLES));
+        return;
+    }
+    if (tenant != NULL) {
+        seed_tenant(m, family_string(tenant, "column"), family_string(tenant, "value"));
+        return;
+    }
+    struct family_table *t = need_table(m, family_string(job, "table"));
+    if (t != NULL && t->is_kept) {
+        family_fail(m->db, DR_INPUT, "\"keep\" names %s, the table to purge", t->shown);
+    } else if (t != NULL) {
+        struct dr_str where = {0};
+        dr_sql_add_where(&where, family_string(moment, "where"));
+        t->seed = family_take(m->db, &where);
+        m->zone = dr_purge_zone(family_string(moment, "timezone"));
+        family_heirs_seed(m, t);
+    }
+}
+
+/* SQLite compares a foreign key in the parent's collation. */
+static void collate(struct family_db *db, struct family_link *l)
+{
+    struct dr_str text = {0};
+    for (size_t i = 0; i < l->from.count; i++) {
+        const char *wanted = l->to.at[i]->collation;
+        const char *own = l->from.at[i]->collation;
+        dr_str_addf(&text, "%s%s", i > 0 ? ", " : "", l->from.at[i]->quoted);
+        if (wanted != NULL && (own == NULL || strcmp(own, wanted) != 0)) {
+            dr_str_addf(&text, " COLLATE %s", family_quote(db, wanted));
+        }
+    }
+    l->from.text = family_take(db, &text);
+}
+
+/* A link over the same columns as an earlier one replaces that one's action. */
+static void add_link(struct family_db *db, struct family_link link)
+{
+    if (!family_ok(db)) {
+        return;
+    }
+    collate(db, &link);
+    link.action = link.child->is_kept ? FAMILY_KEEP : link.action;
+    struct family_link **end = &link.parent->links;
+    for (; *end != NULL; end = &(*end)->next) {
+        struct family_link *l = *end;
+        if (l->child == link.child && strcmp(l->from.text, link.from.text) == 0 &&
+            strcmp(l->to.text, link.to.text) == 0 && strcmp(l->when, link.when) == 0) {
+            l->action = link.action;
+            return;
+        }
+    }
+    *end = family_alloc(db, 1, sizeof link);
+    if (*end == NULL) {
+        return;
+    }
+    link.next = link.next_up = NULL;
+    **end = link;
+    struct family_link **up = &link.child->links_up;
+    while (*up != NULL) {
+        up = &(*up)->next_up;
+    }
+    *up = *end;
+}
+
+bool family_is_chosen_child(const struct family_model *m, const struct dr_sql_foreign_key *k)
+{
+    const struct family_table *t = k->root_table != NULL
+                                       ? family_table_known(m, k->root_schema, k->root_table)
+                                       : family_table_known(m, k->child_schema, k->child_table);
+    return t != NULL && t->seed != NULL;
+}
+
+/* Where whole tables go, children go first whatever the rule. Only a table's reference to itself is
+ * still reset if that is harmless, because a long list would otherwise have to go at once. */
+static enum family_action action_of(const struct family_model *m, const json_t *job,
+                                    const struct dr_sql_foreign_key *k, const struct family_link *l)
+{
+    if (m->is_whole) {
+        bool is_reset = k->is_self && k->on_delete == DR_SQL_SET_NULL && family_can_reset(l) &&
+                        !dr_sql_table_fires(l->child->described, DR_SQL_ON_UPDATE);
+        return is_reset                       ? FAMILY_SET_NULL
+               : family_is_chosen_child(m, k) ? FAMILY_DELETE
+                                              : FAMILY_KEEP;
+    }
+    if (k->on_delete == DR_SQL_SET_NULL || k->on_delete == DR_SQL_SET_DEFAULT) {
+        return k->on_delete == DR_SQL_SET_NULL ? FAMILY_SET_NULL : FAMILY_SET_DEFAULT;
+    }
+    return k->on_delete != DR_SQL_CASCADE && family_flag(job, "skip_referenced") ? FAMILY_KEEP
+                                                                                 : FAMILY_DELETE;
+}
+
+static void add_foreign_key(struct family_model *m, const json_t *job, struct family_table *parent,
+                            const struct dr_sql_foreign_key *k)
+{
+    struct family_db *db = m->db;
+    struct family_link l = {.parent = parent,
+                            .child = k->columns.count == 0
+                                         ? NULL
+                                         : family_table_find(m, k->child_schema, k->child_table),
+                            .action = FAMILY_SET_NULL,
+                            .when = "",
+                            .is_declared = true};
+    if (l.child == NULL || (k->on_delete == DR_SQL_UNKNOWN_ACTION && !l.child->is_kept)) {
+        family_fail(db, DR_DENIED,
+                    "%s.%s refers to %s, but this user may not read its definition; grant SELECT, "
+                    "INSERT, UPDATE and DELETE on its whole database",
+                    k->child_schema, k->child_table, parent->shown);
+        return;
+    }
+    for (uint32_t i = 0; i < k->columns.count; i++) {
+        struct family_column *from = family_column_need(db, l.child, k->child_column[i]);
+        family_columns_add(db, &l.to, family_column_need(db, parent, k->parent_column[i]));
+        family_columns_add(db, &l.from, from);
+        family_columns_add(db, &l.reset, k->is_reset[i] ? from : NULL);
+    }
+    l.from.has_period = k->has_period;
+    l.action = action_of(m, job, k, &l);
+    add_link(db, l);
+}
+
+/* `names` is one name or a list. */
+static struct family_columns columns_of(struct family_db *db, const struct family_table *t,
+                                        const json_t *names)
+{
+    struct family_columns list = {0};
+    if (json_is_string(names)) {
+        family_columns_add(db, &list, family_column_need(db, t, json_string_value(names)));
+    }
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        family_columns_add(db, &list,
+                           family_column_need(db, t, json_string_value(json_array_get(names, i))));
+    }
+    return list;
+}
+
+static void add_relation(struct family_model *m, struct family_table *parent,
+                         const json_t *relation)
+{
+    struct family_db *db = m->db;
+    const json_t *references = json_object_get(relation, "references");
+    const char *rule = family_string(relation, "on_delete");
+    const char *name;
+    json_t *value;
+    struct family_link l = {.parent = parent,
+                            .child = need_table(m, family_string(relation, "table")),
+                            .action = FAMILY_DELETE,
+                            .when = "",
+                            .when_values = json_object_get(relation, "when")};
+    if (l.child == NULL) {
+        return;
+    }
+    if (rule != NULL && strcmp(rule, "delete") != 0) {
+        l.action = strcmp(rule, "keep") == 0 ? FAMILY_KEEP : FAMILY_SET_NULL;
+    }
+    l.reset = l.from = columns_of(db, l.child, json_object_get(relation, "column"));
+    l.to = references == NULL ? parent->key : columns_of(db, parent, references);
+    if (l.from.count != l.to.count || l.to.count == 0 ||
+        (references == NULL && l.to.at[0]->described->is_rowid)) {
+        family_fail(
+            db, DR_INPUT,
+            "the relation from %s does not fit the key of %s; name the columns it refers to "
+            "with \"references\"",
+            l.child->shown, parent->shown);
+        return;
+    }
+    json_object_foreach((json_t *)l.when_values, name, value)
+    {
+        l.when = family_text(db, "%s AND %s", l.when,
+                             has_value(db, l.child, name, json_string_value(value)));
+    }
+    add_link(db, l);
+}
+
+static void add_to_handle(struct family_db *db, struct family_table *t,
+                          const struct family_columns *list)
+{
+    for (size_t i = 0; i < list->count; i++) {
+        if (!family_columns_have(&t->handle, list->at[i])) {
+            list->at[i]->slot = t->handle.count;
+            family_columns_add(db, &t->handle, list->at[i]);
+        }
+    }
+}
+
+/* Children that belong to another tenant keep their parent, in whichever schema they are. */
+static void add_boundary(struct family_db *db, const json_t *tenant, struct family_link *l)
+{
+    const char *column = family_string(tenant, "column");
+    if (family_column_find(l->child, column) == NULL) {
+        return;
+    }
+    l->of_tenant = has_value(db, l->child, column, family_string(tenant, "value"));
+    struct family_link boundary = *l;
+    boundary.action = FAMILY_KEEP;
+    boundary.is_boundary = true;
+    boundary.when = family_text(db, "%s AND NOT (%s)", l->when, l->of_tenant);
+    add_link(db, boundary);
+}
+
+/* Rows that could not be put back stay, and keep their family like the rows of a kept table. */
+static void add_guard(struct family_model *m, const struct family_link *l)
+{
+    struct family_link guard = *l;
+    guard.action = FAMILY_KEEP;
+    guard.is_guard = true;
+    guard.when = family_text(m->db, "%s AND NOT %s", l->when, l->child->restorable.sql);
+    add_link(m->db, guard);
+}
+
+static void find_restorable(struct family_model *m, struct family_table *t)
+{
+    struct family_db *db = m->db;
+    const struct dr_sql_promise_table table = {db->server, m->arena, t->schema, t->name, NULL};
+    if (db->sql->engine != DR_SQL_SQLITE && family_is_connected(db)) {
+        db->rc = dr_sql_promise_restorable(&table, &t->restorable, &db->err);
+    }
+    for (const struct family_link *l = t->links_up; l != NULL && t->restorable.sql != NULL;
+         l = l->next_up) {
+        if (l->action == FAMILY_DELETE) {
+            add_guard(m, l);
+        }
+    }
+}
+
+static void add_legal_guards(struct family_model *m, struct family_table *t)
+{
+    family_legal_read(m, t);
+    for (const struct family_link *l = t->links_up; l != NULL && t->legal.held != NULL;
+         l = l->next_up) {
+        if (l->action != FAMILY_KEEP) {
+            struct family_link guard = *l;
+            guard.action = FAMILY_KEEP;
+            guard.is_guard = guard.is_legal = true;
+            guard.when = family_text(m->db, "%s AND %s", l->when, t->legal.held);
+            add_link(m->db, guard);
+        }
+    }
+}
+
+/* The column refers to an earlier row of its own table, by a foreign key or a relation. */
+static void cut_chain(struct family_model *m, struct family_table *t, const char *name)
+{
+    struct family_column *c = family_column_need(m->db, t, name);
+    struct family_columns reset = {0};
+    bool is_known = c == NULL;
+    family_columns_add(m->db, &reset, c);
+    for (struct family_link *l = t->links; l != NULL; l = l->next) {
+        if (l->child == t && family_columns_have(&l->from, c)) {
+            l->action = FAMILY_SET_NULL;
+            l->reset = reset;
+            is_known = true;
+        }
+    }
+    if (!is_known) {
+        family_fail(
+            m->db, DR_INPUT,
+            "\"cut_chain\": no foreign key leads from %s.%s to the same table; for one that is "
+            "not declared, add a relation (--relation %s.%s=%s)",
+            t->shown, name, t->name, name, t->name);
+    }
+}
+
+static struct family_columns same_columns(struct family_db *db, const struct family_table *t,
+                                          const struct family_columns *others)
+{
+    struct family_columns list = {0};
+    for (size_t i = 0; i < others->count; i++) {
+        family_columns_add(db, &list, family_column_need(db, t, others->at[i]->name));
+    }
+    return list;
+}
+
+/* A query of the child also shows the rows of its heirs, but its foreign keys do not cover them. */
+static void add_heirs(struct family_model *m, const json_t *tenant, const struct family_link *l)
+{
+    const struct dr_sql_relatives *heirs = &l->child->described->heirs;
+    for (uint32_t i = 0; i < heirs->count; i++) {
+        struct family_link copy = *l;
+        copy.child = family_table_find(m, heirs->at[i].schema, heirs->at[i].name);
+        if (copy.child == NULL || copy.child->is_kept || l->child == l->parent || m->is_whole ||
+            l->from.has_period || family_heirs_have_link(l, copy.child)) {
+            continue;
+        }
+        copy.from = same_columns(m->db, copy.child, &l->from);
+        copy.reset = same_columns(m->db, copy.child, &l->reset);
+        copy.is_declared = false;
+        copy.is_inherited = true;
+        if (copy.action == FAMILY_DELETE && tenant != NULL) {
+            add_boundary(m->db, tenant, &copy);
+        }
+        add_link(m->db, copy);
+    }
+}
+
+static void add_links(struct family_model *m, const json_t *job, struct family_table *t)
+{
+    const json_t *relations = json_object_get(job, "relations");
+    m->may_miss_links = m->may_miss_links || t->described->may_miss_children;
+    for (uint32_t i = 0; i < t->described->child_count; i++) {
+        const struct dr_sql_foreign_key *k = &t->described->child[i];
+        if (!k->is_implied && !k->is_to_partition) { /* those are for the guards */
+            add_foreign_key(m, job, t, k);
+        }
+    }
+    for (size_t i = 0; i < json_array_size(relations); i++) {
+        if (need_table(m, family_string(json_array_get(relations, i), "of")) == t) {
+            add_relation(m, t, json_array_get(relations, i));
+        }
+    }
+    /* A key WITHOUT OVERLAPS is taken only where one is needed: stored steps depend on the keys. */
+    if (t->key.count == 0 && m->db->sql->engine == DR_SQL_POSTGRES &&
+        (t->links != NULL ||
+         (t->seed != NULL && !m->is_whole && json_object_get(job, "tenant") == NULL))) {
+        for (uint32_t k = 0; k < t->described->key.count; k++) {
+            family_columns_add(m->db, &t->key, &t->column[t->described->key.at[k]]);
+        }
+    }
+    add_to_handle(m->db, t, &t->key);
+    for (struct family_link *l = t->links; l != NULL; l = l->next) {
+        add_to_handle(m->db, t, &l->to);
+        if (json_is_false(json_object_get(job, "with_children"))) {
+            l->action = FAMILY_KEEP;
+        }
+        if (l->action == FAMILY_DELETE && json_object_get(job, "tenant") != NULL) {
+            add_boundary(m->db, json_object_get(job, "tenant"), l);
+        }
+    }
+    const json_t *chain = t->seed == NULL ? NULL : json_object_get(job, "cut_chain");
+    for (size_t i = 0; i < json_array_size(chain); i++) {
+        cut_chain(m, t, json_string_value(json_array_get(chain, i)));
+    }
+    for (const struct family_link *l = t->links; l != NULL; l = l->next) {
+        if (l->action != FAMILY_KEEP) {
+            add_heirs(m, json_object_get(job, "tenant"), l);
+        }
+    }
+}
+
+static void reach(struct family_model *m, struct family_table *t)
+{
+    if (!t->is_purged) {
+        t->is_purged = true;
+        m->order[m->order_count++] = t;
+        for (uint32_t i = 0; i < t->described->child_count; i++) {
+            const struct dr_sql_foreign_key *k = &t->described->child[i];
+            if (!k->is_implied && !k->is_to_partition) {
+                dr_sqldb_catalog_expect(m->db->server, k->child_schema, k->child_table);
+            }
+        }
+    }
+}
+
+void family_model_expect(const struct family_db *db, const json_t *job)
+{
+    const char *table = family_string(job, "table");
+    if (table != NULL && !family_flag(job, "skip_referenced") &&
+        !json_is_false(json_object_get(job, "with_children"))) {
+        dr_sql_table_expect_family(db->server, family_string(job, "database"), table);
+    }
+}
+
+/* In both ways in which family_model_table reads a name. */
+static void expect_relations(const struct family_model *m, const json_t *relations)
+{
+    for (size_t i = 0; i < json_array_size(relations); i++) {
+        const char *of = family_string(json_array_get(relations, i), "of"), *dot = strchr(of, '.');
+        dr_sqldb_catalog_expect(m->db->server, m->database,
+                                family_string(json_array_get(relations, i), "table"));
+        dr_sqldb_catalog_expect(m->db->server, m->database, of);
+        if (dot != NULL) {
+            dr_sqldb_catalog_expect(m->db->server, family_text(m->db, "%.*s", (int)(dot - of), of),
+                                    dot + 1);
+        }
+    }
+}
+
+static void follow(struct family_model *m, const json_t *job)
+{
+    for (size_t i = 0; i < m->table_count; i++) {
+        if (m->table[i]->seed != NULL) {
+            reach(m, m->table[i]);
+        }
+    }
+    for (size_t i = 0; family_ok(m->db) && i < m->order_count; i++) {
+        add_links(m, job, m->order[i]);
+        for (const struct family_link *l = m->order[i]->links; l != NULL; l = l->next) {
+            if (l->action == FAMILY_DELETE) {
+                reach(m, l->child);
+            }
+        }
+    }
+    const bool takes_misfits =
+        family_flag(job, "irreversible") || family_flag(job, "allow_misfits");
+    for (size_t i = 0; !takes_misfits && i < m->order_count; i++) {
+        find_restorable(m, m->order[i]);
+    }
+    for (size_t i = 0; family_ok(m->db) && i < m->table_count; i++) {
+        add_legal_guards(m, m->table[i]);
+    }
+}
+
+/* With the tables of other schemas that refer to it. Half of the model is left for relations. */
+static void read_schema(struct family_model *m)
+{
+    struct family_rows names = family_table_names(m, "");
+    for (size_t i = 0; i < names.count && m->table_count < FAMILY_TABLES_MAX / 2; i++) {
+        (void)family_table_find(m, m->database, family_cell(names.at[i]));
+    }
+    for (size_t i = 0; i < m->table_count; i++) {
+        const struct dr_sql_table *t = m->table[i]->described;
+        for (uint32_t k = 0; k < t->child_count && m->table_count < FAMILY_TABLES_MAX / 2; k++) {
+            (void)family_table_find(m, t->child[k].child_schema, t->child[k].child_table);
+        }
+    }
+}
+
+static struct family_model *create(struct family_db *db, const json_t *job, bool is_bare)
+{
+    struct dr_arena *scratch = db->arena;
+    struct family_model *m = family_ok(db) ? dr_calloc(1, sizeof *m) : NULL;
+    if (!family_have(db, m != NULL)) {
+        return NULL;
+    }
+    m->db = db;
+    m->database = family_string(job, "database");
+    m->arena = dr_arena_create(BLOCK_BYTES);
+    m->entries = json_array();
+    m->qualified = json_object();
+    if (family_have(db, m->arena != NULL && m->entries != NULL)) {
+        db->arena = m->arena;
+        family_table_stamp_changing(m);
+        dr_sqldb_catalog_begin();
+        if (is_bare) {
+            read_schema(m);
+        } else {
+            family_model_expect(db, job);
+            expect_relations(m, json_object_get(job, "relations"));
+            seed(m, job);
+            follow(m, job);
+            family_heirs_describe(m, job);
+        }
+        dr_sqldb_catalog_end();
+        db->arena = scratch;
+    }
+    if (!family_ok(db)) {
+        family_model_destroy(m);
+        return NULL;
+    }
+    family_model_order(m);
+    return m;
+}
+
+struct family_model *family_model_create(struct family_db *db, const json_t *job)
+{
+    return create(db, job, false);
+}
+
+struct family_model *family_model_create_bare(struct family_db *db, const json_t *job)
+{
+    return create(db, job, true);
+}
+
+void family_model_destroy(struct family_model *m)
+{
+    if (m == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < m->table_count; i++) {
+        dr_sql_table_destroy(m->table[i]->described);
+    }
+    json_decref(m->entries);
+    json_decref(m->links);
+    json_decref(m->qualified);
+    json_decref(m->stamps);
+    dr_str_fini(&m->slices.seed);
+    dr_arena_destroy(m->arena);
+    dr_free(m);
+}

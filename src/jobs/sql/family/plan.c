@@ -1,0 +1,210 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Plans the three steps and shows the tree. Pure. */
+#include "jobs/sql/family/kind.h"
+
+#include <string.h>
+
+#include "engine/plan/builder.h"
+#include "engine/plan/columns.h"
+#include "jobs/sql/family/model_private.h"
+#include "jobs/sql/purge/kind.h"
+
+enum { INDENT_MAX = 16, TABLES_NAMED_MAX = 30 };
+
+static bool has_action(const json_t *line, const char *action)
+{
+    return strcmp(family_string(line, "action"), action) == 0;
+}
+
+static bool fill_line(void *tree, uint64_t row, struct dr_str *cell)
+{
+    const json_t *line = json_array_get(tree, row);
+    const char *index = family_string(line, "index");
+    int depth = (int)family_count_of(line, "depth");
+    dr_str_addf(&cell[0], "%*s%s", 2 * (depth < INDENT_MAX ? depth : INDENT_MAX), "",
+                family_string(line, "table"));
+    dr_str_add(&cell[1], family_string(line, "via"));
+    dr_str_add(&cell[2], has_action(line, "keep") ? "parents stay" : family_string(line, "action"));
+    dr_print_count(&cell[3], family_count_of(line, "rows"));
+    dr_str_add(&cell[4], depth == 0 ? "-" : index != NULL ? index : "MISSING");
+    return true;
+}
+
+static void add_tree(struct dr_plan *p, json_t *tree)
+{
+    static const struct dr_column columns[] = {{"TABLE", false, 0},
+                                               {"REACHED BY", false, 0},
+                                               {"ACTION", false, 0},
+                                               {"ROWS", true, 0},
+                                               {"INDEX", false, 0}};
+    struct dr_str text = {0};
+    dr_print_columns(columns, sizeof columns / sizeof columns[0], json_array_size(tree), fill_line,
+                     tree, &text);
+    p->about = dr_plan_take_text(p, &text);
+    for (size_t i = 0; i < json_array_size(tree); i++) {
+        const json_t *line = json_array_get(tree, i);
+        if (family_string(line, "advice") != NULL) {
+            dr_plan_add_scope(p, "warning",
+                              "each batch may read all of %s; this index would help: %s",
+                              family_string(line, "table"), family_string(line, "advice"));
+        }
+    }
+}
+
+/* A confirmation shows the scope without the tree, so the scope names the tables too. */
+static void add_tables(struct dr_plan *p, const json_t *tree)
+{
+    struct dr_str text = {0};
+    size_t count = 0;
+    for (size_t i = 0; i < json_array_size(tree); i++) {
+        const json_t *line = json_array_get(tree, i);
+        if (has_action(line, "delete") && family_count_of(line, "rows") > 0 &&
+            ++count <= TABLES_NAMED_MAX) {
+            dr_str_addf(&text, "%s%s of %s", count > 1 ? ", " : "",
+                        dr_plan_count_text(p, family_count_of(line, "rows")),
+                        family_string(line, "table"));
+        }
+    }
+    if (count > 0) {
+        dr_plan_add_scope(p, "rows", "%s%s", dr_plan_take_text(p, &text),
+                          count > TABLES_NAMED_MAX ? ", and more" : "");
+    }
+}
+
+static void add_selection(struct dr_plan *p)
+{
+    const json_t *job = p->request->json;
+    const json_t *tenant = json_object_get(job, "tenant");
+    if (tenant != NULL) {
+        dr_plan_add_scope(p, "tenant", "%s = %s, in every table that has the column",
+                          family_string(tenant, "column"), family_string(tenant, "value"));
+        return;
+    }
+    dr_sql_purge_tell_selection(p);
+}
+
+static void add_warnings(struct dr_plan *p)
+{
+    if (family_string(p->extra, "spellings") != NULL) {
+        dr_plan_add_scope(p, "warning", "%s", family_string(p->extra, "spellings"));
+    }
+    if (family_flag(p->extra, "may_miss_links")) {
+        dr_plan_add_scope(
+            p, "warning",
+            "children in tables that this user may not see are not found; with the PROCESS "
+            "privilege, drover checks for such tables and runs faster");
+    }
+    if (family_count_of(p->facts, "kept") > p->held) {
+        dr_plan_add_scope(
+            p, "warning",
+            "%s of the %s chosen rows stay, because rows that are kept depend on them",
+            dr_plan_count_text(p, family_count_of(p->facts, "kept") - p->held),
+            dr_plan_count_text(p, family_count_of(p->facts, "chosen")));
+    }
+    if (family_count_of(p->extra, "unchosen") > 0) {
+        dr_plan_add_scope(
+            p, "warning",
+            "%s rows of %s that were not chosen go too, because they depend on chosen rows",
+            dr_plan_count_text(p, family_count_of(p->extra, "unchosen")), p->target);
+    }
+}
+
+static void add_promise(struct dr_plan *p)
+{
+    const json_t *promise = json_object_get(p->extra, "promise");
+    const json_t *warnings = json_object_get(promise, "warnings");
+    for (size_t i = 0; i < json_array_size(warnings); i++) {
+        dr_plan_add_scope(p, "warning", "%s", json_string_value(json_array_get(warnings, i)));
+    }
+    if (family_count_of(promise, "rehearsed") > 0) {
+        dr_plan_add_scope(p, "rehearsal",
+                          "rehearsed on %s of the rows: deleted, restored and found equal in a "
+                          "transaction that was rolled back",
+                          dr_plan_count_text(p, family_count_of(promise, "rehearsed")));
+    } else if (family_string(promise, "obstacle") != NULL) {
+        dr_plan_add_scope(p, "rehearsal", "none (%s)", family_string(promise, "obstacle"));
+    }
+}
+
+/* The part of an erasure runs at once, so its plan knows which tables it will change. */
+static const char *command(struct dr_plan *p, const char *what)
+{
+    json_t *changing = p->request->is_rehearsed && strcmp(what, "erase") == 0
+                           ? json_object_get(p->extra, "changing")
+                           : NULL;
+    return dr_plan_json_text(p, json_pack("{s:s, s:s, s:{s:s}, s:O*}", "family", what, "shape",
+                                          family_string(p->extra, "shape"), "range", "collection",
+                                          p->target, "changing", changing));
+}
+
+/* The runner finds the files of earlier steps by these positions. Other steps may follow those
+ * of a single stage. */
+static void add_steps(struct dr_plan *p, bool is_one_stage)
+{
+    const struct dr_plan_step steps[] = {
+        {.kind = DR_STEP_COPY,
+         .query = command(p, "collect"),
+         .rollback_query = DR_PLAN_UNDO_NOTHING,
+         .title = "collect the keys of the chosen rows"},
+        {.kind = DR_STEP_ERASE,
+         .query = command(p, "erase"),
+         .rollback_query = p->request->irreversible ? NULL : command(p, "restore"),
+         .estimated = family_count_of(p->extra, "rows"),
+         .title = "erase, children before parents"},
+        {.kind = DR_STEP_VERIFY,
+         .query = command(p, "verify"),
+         .rollback_query = DR_PLAN_UNDO_NOTHING,
+         .title = is_one_stage ? "verify the linked tables" : "verify and write the certificate"},
+    };
+    int64_t before = 0;
+    const bool is_dropped = json_is_true(json_object_get(p->request->json, "drop_when_empty"));
+    const json_t *tables = json_object_get(p->extra, "tables");
+    for (size_t i = 0; !is_dropped && i < json_array_size(tables); i++) {
+        const json_t *t = json_array_get(tables, i);
+        dr_plan_add_table(
+            p, (struct dr_plan_table){.schema = json_string_value(json_array_get(t, 0)),
+                                      .table = json_string_value(json_array_get(t, 1)),
+                                      .rows = (uint64_t)json_integer_value(json_array_get(t, 2))});
+    }
+    for (uint32_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
+        struct dr_plan_step step = steps[i];
+        step.node = "main";
+        step.stage = is_one_stage ? 0 : i;
+        step.wait_for = is_one_stage ? before : 0;
+        step.is_estimate_known = true;
+        before = dr_plan_add_step(p, &step);
+    }
+}
+
+enum dr_code dr_sql_family_plan(struct dr_plan *p, struct dr_err *err)
+{
+    static const char *const selecting[] = {
+        "where",     "where_timezone", "tenant",      "relations",
+        "list_hash", "older_than",     "keep_newest", NULL};
+    p->facts = json_incref(json_object_get(p->extra, "layout"));
+    json_t *tree = json_object_get(p->facts, "tree");
+    p->held = family_count_of(p->extra, "held");
+    dr_plan_select_by(p, selecting);
+    add_selection(p);
+    add_tables(p, tree);
+    add_warnings(p);
+    add_promise(p);
+    add_tree(p, tree);
+    if (family_count_of(p->extra, "rows") > 0) {
+        add_steps(p, false);
+    }
+    const bool is_tenant = json_object_get(p->request->json, "tenant") != NULL;
+    const enum dr_code rc = dr_plan_guard_sight(p, is_tenant, err);
+    return rc != DR_OK || is_tenant ? rc
+                                    : dr_plan_guard_filter(p, p->survey->collection, "row", err);
+}
+
+void dr_sql_family_plan_linked(struct dr_plan *p)
+{
+    if (json_object_get(p->extra, DR_LINKED_TABLES) != NULL &&
+        family_count_of(p->extra, "rows") > 0) {
+        add_warnings(p);
+        add_promise(p);
+        add_steps(p, true);
+    }
+}

@@ -1,0 +1,222 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Checks a job of this kind. Its keys stay in the job's JSON, where model.c reads them. No state.
+ */
+#include "jobs/sql/family/kind.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/url.h"
+#include "engine/request/parse.h"
+#include "jobs/sql/family/model_private.h"
+#include "jobs/sql/purge/kind.h"
+
+enum { PATH_BYTES = 512, RELATIONS_MAX = 2000, VALUE_BYTES_MAX = 1000 };
+
+static bool is_name(const json_t *name)
+{
+    return json_string_length(name) > 0 &&
+           json_string_length(name) <= (size_t)2 * DR_REQUEST_NAME_BYTES_MAX;
+}
+
+/* One name, or a list of them. */
+static void check_names(struct dr_jr *jr, const char *key, bool is_required, size_t count_max)
+{
+    const json_t *names = NULL;
+    if (!dr_jr_any(jr, key, is_required, &names) || is_name(names)) {
+        return;
+    }
+    bool is_good = json_is_array(names) && json_array_size(names) <= count_max;
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        is_good = is_good && is_name(json_array_get(names, i));
+    }
+    if (!is_good) {
+        jr->rc = dr_fail(jr->err, DR_INPUT, "%s.%s: expected at most %zu names, none of them empty",
+                         jr->path, key, count_max);
+    }
+}
+
+/* A value to compare a column with is stored as a text. */
+static enum dr_code normalise_value(json_t *object, const char *key, const char *path,
+                                    struct dr_err *err)
+{
+    const json_t *value = json_object_get(object, key);
+    if (json_is_integer(value)) {
+        json_t *text = json_sprintf("%" JSON_INTEGER_FORMAT, json_integer_value(value));
+        return json_object_set_new(object, key, text) == 0 ? DR_OK : dr_fail_nomem(err);
+    }
+    if (json_string_length(value) == 0 || json_string_length(value) > VALUE_BYTES_MAX) {
+        return dr_fail(err, DR_INPUT,
+                       "%s: the value must be a whole number or a text of 1 to %d bytes", path,
+                       VALUE_BYTES_MAX);
+    }
+    return DR_OK;
+}
+
+static enum dr_code check_relation(json_t *relation, const char *path, struct dr_err *err)
+{
+    struct dr_jr jr;
+    const char *name = NULL;
+    const char *rule = "delete";
+    const json_t *value = NULL;
+    dr_jr_init(&jr, relation, path, err);
+    (void)dr_jr_string(&jr, "table", true, &name);
+    (void)dr_jr_string(&jr, "of", true, &name);
+    check_names(&jr, "column", true, DR_KEY_PARTS_MAX);
+    check_names(&jr, "references", false, DR_KEY_PARTS_MAX);
+    (void)dr_jr_string(&jr, "on_delete", false, &rule);
+    (void)dr_jr_object(&jr, "when", false, &value);
+    enum dr_code rc = dr_jr_finish(&jr);
+    if (rc == DR_OK && strcmp(rule, "delete") != 0 && strcmp(rule, "set null") != 0 &&
+        strcmp(rule, "keep") != 0) {
+        return dr_fail(err, DR_INPUT, "%s.on_delete: expected delete, set null or keep", path);
+    }
+    json_t *when = json_object_get(relation, "when");
+    json_object_foreach(when, name, value)
+    {
+        if (rc == DR_OK) {
+            rc = normalise_value(when, name, path, err);
+        }
+    }
+    return rc;
+}
+
+static enum dr_code parse_tenant(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    char path[PATH_BYTES];
+    struct dr_jr inner;
+    const char *column = NULL;
+    const json_t *value = NULL;
+    const char *engine = dr_url_engine(r->store_url);
+    if (engine == NULL || (strcmp(engine, "mysql") != 0 && strcmp(engine, "postgres") != 0 &&
+                           strcmp(engine, "sqlite") != 0)) {
+        return dr_fail(
+            err, DR_INPUT,
+            "%s.store: a tenant column needs a mysql://, mariadb://, postgres:// or sqlite: URL",
+            jr->path);
+    }
+    enum dr_code rc = dr_sql_purge_read_database(jr, r, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    r->json = json_deep_copy(jr->object);
+    if (r->json == NULL) {
+        return dr_fail_nomem(err);
+    }
+    json_t *tenant = json_object_get(r->json, "tenant");
+    (void)snprintf(path, sizeof path, "%.460s.tenant", jr->path);
+    dr_jr_init(&inner, tenant, path, err);
+    dr_request_read_name(&inner, "column", r->arena, &column);
+    (void)dr_jr_any(&inner, "value", true, &value);
+    rc = dr_jr_finish(&inner);
+    return rc == DR_OK ? normalise_value(tenant, "value", path, err) : rc;
+}
+
+/* The table, the expression, its zone and the replicas are read as for sql.purge. */
+static enum dr_code parse_table(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    const json_t *columns = NULL;
+    if (dr_jr_array(jr, "cut_chain", false, DR_KEY_PARTS_MAX, &columns)) {
+        check_names(jr, "cut_chain", false, DR_KEY_PARTS_MAX);
+    }
+    enum dr_code rc = dr_sql_purge_parse(jr, r, err);
+    const struct dr_sql_purge *p = dr_sql_purge_of(r);
+    if (rc == DR_OK && dr_sql_purge_is_move(r)) {
+        return dr_fail(err, DR_INPUT,
+                       "%s.dest: moves the rows of one table, without \"with_children\", "
+                       "\"skip_referenced\" or \"cut_chain\"; move the children first",
+                       jr->path);
+    }
+    if (rc == DR_OK && p->drops_partitions) {
+        return dr_fail(err, DR_INPUT, "%s.drop_partitions: applies only to a table by itself",
+                       jr->path);
+    }
+    if (rc == DR_OK && (p->mode != DR_SQL_ROWS || p->key_count > 0 || p->allow_no_key)) {
+        return dr_fail(err, DR_INPUT,
+                       "%s: \"mode\", \"key\" and \"allow_no_key\" apply only to a table by itself",
+                       jr->path);
+    }
+    return rc;
+}
+
+enum dr_code dr_sql_family_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    char path[PATH_BYTES];
+    const json_t *value = NULL;
+    bool flag = false;
+    (void)dr_jr_bool(jr, "with_children", false, &flag);
+    (void)dr_jr_bool(jr, "skip_referenced", false, &flag);
+    (void)dr_jr_bool(jr, "allow_triggers", false, &flag);
+    (void)dr_jr_bool(jr, "allow_row_security", false, &r->allow_row_security);
+    (void)dr_jr_bool(jr, "allow_misfits", false, &r->allow_misfits);
+    (void)dr_jr_array(jr, "relations", false, RELATIONS_MAX, &value);
+    if (dr_jr_array(jr, "keep", false, FAMILY_TABLES_MAX, &value)) {
+        check_names(jr, "keep", false, FAMILY_TABLES_MAX);
+    }
+    bool is_tenant = dr_jr_object(jr, "tenant", false, &value);
+    if (jr->rc != DR_OK) {
+        return jr->rc;
+    }
+    enum dr_code rc = is_tenant ? parse_tenant(jr, r, err) : parse_table(jr, r, err);
+    const json_t *relations = json_object_get(r->json, "relations");
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(relations); i++) {
+        (void)snprintf(path, sizeof path, "%.460s.relations[%zu]", jr->path, i);
+        rc = check_relation(json_array_get(relations, i), path, err);
+    }
+    if (rc == DR_OK && json_object_set_new(r->json, "database", json_string(r->database)) != 0) {
+        return dr_fail_nomem(err);
+    }
+    return rc;
+}
+
+/* The configuration may protect any table that the job turns out to change. */
+static enum dr_code guard_names(struct dr_request *r, const json_t *names, struct dr_err *err)
+{
+    r->guarded = (struct dr_names){
+        .name = dr_arena_alloc(r->arena, (json_array_size(names) + 1) * sizeof(char *))};
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const char *name = dr_arena_strdup(r->arena, json_string_value(json_array_get(names, i)));
+        if (name == NULL || r->guarded.name == NULL) {
+            return dr_fail_nomem(err);
+        }
+        r->guarded.name[r->guarded.count++] = name;
+    }
+    return DR_OK;
+}
+
+/* A row that is kept could be the child of an older one. */
+static enum dr_code guard_newest(const struct dr_request *r, const json_t *tree, struct dr_err *err)
+{
+    const json_t *root = json_object_get(json_array_get(tree, 0), "table");
+    for (size_t i = 1; r->age != NULL && r->age->newest.count > 0 && i < json_array_size(tree);
+         i++) {
+        const json_t *line = json_array_get(tree, i);
+        if (json_equal(json_object_get(line, "table"), root) &&
+            strcmp(family_string(line, "action"), "delete") == 0) {
+            return dr_fail(err, DR_REFUSED,
+                           "%s: the newest rows could be deleted as children (%s); use "
+                           "\"cut_chain\", or leave out \"keep_newest\"",
+                           r->target, family_string(line, "via"));
+        }
+    }
+    return DR_OK;
+}
+
+enum dr_code dr_sql_family_resolve(struct dr_request *r, const struct dr_survey *s,
+                                   struct dr_err *err)
+{
+    json_t *extra = NULL;
+    enum dr_code rc = dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err);
+    json_t *moment = json_object_get(extra, "moment");
+    if (moment != NULL && json_object_set(r->json, "moment", moment) != 0) {
+        rc = dr_fail_nomem(err);
+    }
+    if (rc == DR_OK) {
+        rc = guard_names(r, json_object_get(extra, "names"), err);
+    }
+    if (rc == DR_OK) {
+        rc = guard_newest(r, json_object_get(json_object_get(extra, "layout"), "tree"), err);
+    }
+    json_decref(extra);
+    return rc == DR_OK ? dr_sql_purge_resolve_fixed(r, s, err) : rc;
+}

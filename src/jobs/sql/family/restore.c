@@ -1,0 +1,330 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Puts one frame back through the loader: the deleted sections from last to first, which brings
+ * parents before their children, and then the references that were reset. */
+#include "jobs/sql/family/restore_private.h"
+
+void family_restorer_init(struct family_restorer *x, struct family_db *db,
+                          const struct dr_restore *restore)
+{
+    *x = (struct family_restorer){.db = db, .restore = *restore};
+    if (family_ok(db)) {
+        x->loader = dr_sql_loader_create(db->server);
+        x->reset_columns = json_object();
+        family_have(db, x->loader != NULL && x->reset_columns != NULL);
+    }
+}
+
+void family_restorer_fini(struct family_restorer *x)
+{
+    struct family_counts *const sets[] = {&x->lost,         &x->present,    &x->missing,
+                                          &x->assumed,      &x->reset_rows, &x->twins,
+                                          &x->family_twins, &x->awaited,    &x->studied};
+    for (size_t i = 0; i < sizeof sets / sizeof sets[0]; i++) {
+        family_counts_clear(sets[i]);
+    }
+    dr_sql_loader_destroy(x->loader);
+    json_decref(x->reset_columns);
+    json_decref(x->purged);
+    json_decref(x->earlier);
+}
+
+static const char **columns_of(struct family_db *db, const json_t *end)
+{
+    const json_t *names = json_object_get(end, "columns");
+    const char **name = family_alloc(db, json_array_size(names), sizeof *name);
+    for (size_t i = 0; name != NULL && i < json_array_size(names); i++) {
+        name[i] = json_string_value(json_array_get(names, i));
+    }
+    return name;
+}
+
+/* Adds the links that the database does not enforce. */
+static void add_relations(struct family_restorer *x, struct dr_sql_load *request)
+{
+    struct dr_sql_foreign_key *k = family_alloc(x->db, json_array_size(x->links), sizeof *k);
+    request->relation = k;
+    for (size_t i = 0; k != NULL && i < json_array_size(x->links); i++) {
+        const json_t *link = json_array_get(x->links, i);
+        const json_t *child = json_object_get(link, "child");
+        const json_t *parent = json_object_get(link, "parent");
+        if (!family_flag(link, "enforced") && !family_flag(link, "resets") &&
+            json_object_size(json_object_get(link, "when")) == 0) {
+            k[request->relation_count++] = (struct dr_sql_foreign_key){
+                .child_schema = family_string(child, "schema"),
+                .child_table = family_string(child, "table"),
+                .child_column = columns_of(x->db, child),
+                .parent_schema = family_string(parent, "schema"),
+                .parent_table = family_string(parent, "table"),
+                .parent_column = columns_of(x->db, parent),
+                .columns.count = (uint32_t)json_array_size(json_object_get(child, "columns"))};
+        }
+    }
+}
+
+static void load(struct family_restorer *x, const struct family_sections *group,
+                 bool expects_parents)
+{
+    struct family_db *db = x->db;
+    struct dr_sql_load request = {.part = family_alloc(db, group->count, sizeof *request.part),
+                                  .restore = &x->restore,
+                                  .arena = db->arena,
+                                  .follows_parents = !x->is_void && !x->checks_at_once,
+                                  .expects_parents = expects_parents,
+                                  .is_rehearsal = x->earlier == NULL,
+                                  .earlier = x->earlier,
+                                  .had_triggers = x->had_triggers};
+    for (size_t i = group->count; request.part != NULL && i-- > 0;) {
+        const struct family_section *s = &group->at[i];
+        request.purged = s->children != NULL ? x->purged : request.purged;
+        request.part[request.part_count++] =
+            (struct dr_sql_part){&s->shape, s->row, s->row == NULL ? 0 : s->count};
+    }
+    if (request.purged != NULL) {
+        add_relations(x, &request);
+    }
+    if (family_is_connected(db)) {
+        db->rc = dr_sql_load(x->loader, &request, &db->err);
+    }
+}
+
+void family_restore_compare(struct family_restorer *x, const struct family_sections *all)
+{
+    for (size_t i = 0; i < all->count; i++) {
+        if (all->at[i].reset != NULL) {
+            family_resets_compare(x, &all->at[i]);
+        } else {
+            load(x, &(struct family_sections){&all->at[i], 1}, false);
+        }
+    }
+}
+
+void family_restore_list(struct family_restorer *x, const struct family_section *s,
+                         struct dr_sql_row *row)
+{
+    struct dr_sql_shape keyed = s->shape;
+    if (x->is_void) { /* these rows were never deleted, so they may have changed */
+        return;
+    }
+    keyed.key = s->identity.columns;
+    if (row->reject.key == NULL) {
+        row->reject.key =
+            row->value == NULL ? "null" : dr_sql_row_key(&keyed, row->value, x->db->arena);
+    }
+    json_t *marks = json_array();
+    if (family_have(x->db, marks != NULL && row->reject.key != NULL)) {
+        if (s->reset == NULL) {
+            family_lose(x, s, row, marks);
+        }
+        x->list(x->arg, s, &row->reject, marks);
+    }
+    json_decref(marks);
+}
+
+/* Of a void frame, only what is missing and is known to have been deleted may come back: a keyed
+ * row unless a newer copy stayed out, and a row without a key only after a keyed one. */
+static bool is_doubtful(const struct family_restorer *x, const struct family_section *s,
+                        const struct dr_sql_row *row)
+{
+    return s->identity.columns.count == 0
+               ? x->written == 0
+               : family_counts_get(&x->lost, family_reference_hash(&s->identity, row)) > 0;
+}
+
+/* Keeps the loader from writing orphans. It still says whether they are there. */
+static void prepare(struct family_restorer *x, struct family_section *s, bool expects_parents)
+{
+    if (x->follows_damage || expects_parents) {
+        family_find_parents(x, s, x->follows_damage);
+    }
+    family_twins_set(x, s);
+    family_resets_find_restored(x, s);
+    for (size_t i = 0; i < s->count; i++) {
+        struct dr_sql_row *row = &s->row[i];
+        if (s->before != NULL && row->outcome == DR_ROW_SAME && !x->has_written_root) {
+            s->before[i].outcome = DR_ROW_SAME; /* an earlier run has put it back and mended it */
+        }
+        row->is_held = row->outcome == DR_ROW_PENDING &&
+                       (family_is_orphan(x, s, row) || (x->is_void && is_doubtful(x, s, row)));
+    }
+}
+
+static bool has_assumed_parents(struct family_restorer *x, const struct family_sections *group)
+{
+    for (size_t n = 0; n < group->count && x->assumed.count > 0; n++) {
+        for (size_t i = 0; i < group->at[n].count; i++) {
+            if (family_has_assumed_parent(x, &group->at[n], &group->at[n].row[i])) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static bool refers_to_itself(const struct family_sections *group)
+{
+    for (const struct family_reference *up = group->at->parents; up != NULL; up = up->next) {
+        for (const struct family_reference *down = group->at->children; down != NULL;
+             down = down->next) {
+            if (up->salt == down->salt) {
+                return true;
+            }
+        }
+    }
+    return group->count > 1;
+}
+
+/* The loader cannot tell whether a missing parent is a conflict. */
+static bool may_be_orphan(const struct dr_sql_row *row, bool is_ring)
+{
+    return row->outcome == DR_ROW_PENDING || (row->outcome == DR_ROW_RESTORED && is_ring) ||
+           (row->outcome == DR_ROW_REJECTED && row->reject.cause == DR_REJECT_PARENT_MISFIT);
+}
+
+/* One pass over the rows. Returns whether it rejected any, or changed a cause. */
+static bool reject_orphans(struct family_restorer *x, struct family_section *s, bool is_ring,
+                           bool *was_written_out)
+{
+    bool has_changed = false;
+    for (size_t i = 0; i < s->count; i++) {
+        struct dr_sql_row *row = &s->row[i];
+        const struct dr_sql_row before = *row;
+        if (may_be_orphan(row, is_ring) && family_is_orphan(x, s, row)) {
+            row->outcome = DR_ROW_REJECTED;
+            has_changed |=
+                before.outcome != row->outcome || before.reject.cause != row->reject.cause;
+            *was_written_out |= before.outcome == DR_ROW_RESTORED;
+        }
+        if (row->outcome == DR_ROW_REJECTED && !x->is_void) {
+            size_t known = x->lost.count;
+            family_lose(x, s, row, NULL);
+            has_changed |= x->lost.count > known;
+        }
+    }
+    return has_changed;
+}
+
+/* Returns whether an orphan was written. The other written rows are then pending again. */
+static bool spread_losses(struct family_restorer *x, const struct family_sections *group,
+                          bool is_ring)
+{
+    bool was_written = false;
+    for (bool has_changed = true; has_changed && family_ok(x->db); has_changed &= is_ring) {
+        has_changed = false;
+        for (size_t n = 0; n < group->count; n++) {
+            has_changed |= reject_orphans(x, &group->at[n], is_ring, &was_written);
+        }
+    }
+    for (size_t n = 0; was_written && n < group->count; n++) {
+        for (size_t i = 0; i < group->at[n].count; i++) {
+            struct dr_sql_row *row = &group->at[n].row[i];
+            row->outcome = row->outcome == DR_ROW_RESTORED ? DR_ROW_PENDING : row->outcome;
+        }
+    }
+    return was_written;
+}
+
+static void count_rows(struct family_restorer *x, struct family_section *s, bool is_assumed)
+{
+    bool may_be_reset = json_object_get(x->reset_columns, s->shown) != NULL;
+    for (size_t i = 0; family_ok(x->db) && i < s->count; i++) {
+        struct dr_sql_row *row = &s->row[i];
+        if (row->outcome == DR_ROW_PENDING) { /* the loader held it, along a newer foreign key */
+            row->outcome = DR_ROW_REJECTED;
+            row->reject = (struct dr_reject){.cause = DR_REJECT_PARENT_MISFIT,
+                                             .reason = "its parent was not put back"};
+        }
+        if (row->outcome == DR_ROW_REJECTED) {
+            family_restore_list(x, s, row);
+            continue;
+        }
+        x->undone += !x->is_void;
+        x->written += row->outcome == DR_ROW_RESTORED;
+        if (row->outcome != DR_ROW_RESTORED || x->restore.mode != DR_RESTORE_DRY_RUN) {
+            continue;
+        }
+        if (may_be_reset) {
+            family_counts_set(x->db, &x->assumed, family_row_identity(s, row), 1);
+        }
+        for (const struct family_reference *ref = s->children; ref != NULL && is_assumed;
+             ref = ref->next) {
+            family_counts_set(x->db, &x->assumed, family_reference_hash(ref, row), 1);
+        }
+    }
+}
+
+/* Rows that were deleted together go in together. Among them the loader follows only the foreign
+ * keys of today, so a load that has written an orphan is taken back and repeated without it. */
+static void restore_group(struct family_restorer *x, const struct family_sections *group)
+{
+    bool is_ring = refers_to_itself(group);
+    bool expects_parents = has_assumed_parents(x, group);
+    for (size_t n = 0; n < group->count; n++) {
+        prepare(x, &group->at[n], expects_parents);
+    }
+    family_set(x->db, is_ring ? "SAVEPOINT ring" : NULL);
+    load(x, group, expects_parents);
+    while (family_ok(x->db) && spread_losses(x, group, is_ring)) {
+        family_exec(x->db, "ROLLBACK TO SAVEPOINT ring");
+        load(x, group, expects_parents);
+    }
+    family_set(x->db, is_ring ? "RELEASE SAVEPOINT ring" : NULL);
+    for (size_t n = group->count; n-- > 0;) {
+        family_made_settle(x, &group->at[n]);
+        count_rows(x, &group->at[n], expects_parents);
+    }
+}
+
+static void restore_deleted(struct family_restorer *x, const struct family_sections *all,
+                            bool needs_present)
+{
+    size_t upto = all->count;
+    for (size_t i = all->count; family_ok(x->db) && i-- > 0;) {
+        const struct family_section *s = &all->at[i];
+        if (s->reset == NULL && needs_present) {
+            family_note_present(x, s);
+        }
+        if (s->reset == NULL && (!s->is_joined || i == 0)) {
+            restore_group(x, &(struct family_sections){&all->at[i], upto - i});
+        }
+        upto = s->is_joined ? upto : i;
+    }
+}
+
+/* The caller of a dry run takes the frame back, but later frames must count on its rows. */
+static void assume_frame(struct family_restorer *x, const struct family_sections *all)
+{
+    for (size_t n = 0; n < all->count; n++) {
+        const struct family_section *s = &all->at[n];
+        for (const struct family_reference *ref = s->children; ref != NULL && s->reset == NULL;
+             ref = ref->next) {
+            for (size_t i = 0; i < s->count; i++) {
+                if (s->row[i].outcome == DR_ROW_RESTORED) {
+                    family_counts_set(x->db, &x->assumed, family_reference_hash(ref, &s->row[i]),
+                                      1);
+                }
+            }
+        }
+    }
+}
+
+void family_restore(struct family_restorer *x, const struct family_sections *all)
+{
+    bool is_dry = x->restore.mode == DR_RESTORE_DRY_RUN;
+    bool has_resets = false;
+    x->undone = x->written = 0;
+    for (size_t i = 0; i < all->count; i++) {
+        has_resets |= all->at[i].reset != NULL;
+    }
+    family_made_look(x, all);
+    restore_deleted(x, all, is_dry || has_resets || x->follows_damage);
+    family_made_verify(x, all);
+    x->has_written_root = x->is_part ? x->has_written_root : x->written > 0;
+    if (has_resets && (!x->is_void || x->written > 0)) {
+        family_resets_undo(x, all);
+    }
+    if (is_dry) {
+        assume_frame(x, all);
+    }
+    family_counts_clear(&x->present);
+    family_counts_clear(&x->missing);
+}

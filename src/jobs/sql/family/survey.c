@@ -1,0 +1,331 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Surveys a job: fixes its moment, follows the links, counts, and describes the tree as JSON. */
+#include "jobs/sql/family/kind.h"
+
+#include <string.h>
+
+#include "base/json_build.h"
+#include "jobs/sql/family/run_private.h"
+#include "jobs/sql/purge/kind.h"
+#include "sql/db/sqldb_catalog.h"
+
+enum { BLOCK_BYTES = 4096 };
+
+struct tree {
+    struct family_db *db;
+    json_t *lines;
+    json_t *tables; /* [schema, name, rows that go] */
+    json_t *names;  /* of the tables that may be changed, in each form that can be protected */
+};
+
+static const char *names_of(struct family_db *db, const struct family_columns *list,
+                            const char *between)
+{
+    struct dr_str text = {0};
+    for (size_t i = 0; i < list->count; i++) {
+        dr_str_addf(&text, "%s%s", i > 0 ? between : "", list->at[i]->name);
+    }
+    return family_take(db, &text);
+}
+
+/* MariaDB's clients quote names with backticks, unlike drover's own session. */
+static const char *with_backticks(struct family_db *db, const char *sql)
+{
+    struct dr_str text = {0};
+    bool is_in_name = false;
+    for (const char *at = sql; *at != '\0'; at++) {
+        if (*at != '"') {
+            dr_str_addf(&text, "%c%s", *at, *at == '`' ? "`" : "");
+        } else if (is_in_name && at[1] == '"') {
+            dr_str_addc(&text, *at++);
+        } else {
+            dr_str_addc(&text, '`');
+            is_in_name = !is_in_name;
+        }
+    }
+    return family_take(db, &text);
+}
+
+static const char *advice_of(struct family_db *db, const struct family_link *l)
+{
+    const struct family_table *t = l->child;
+    enum dr_dialect engine = db->sql->engine;
+    const char *name =
+        family_quote(db, family_text(db, "%s_%s", t->name, names_of(db, &l->from, "_")));
+    bool is_concurrent = engine == DR_SQL_POSTGRES && !t->described->is_partitioned;
+    const char *sql =
+        family_text(db, "CREATE INDEX %s%s ON %s (%s)", is_concurrent ? "CONCURRENTLY " : "", name,
+                    engine == DR_SQL_SQLITE ? family_quote(db, t->name) : t->quoted, l->from.text);
+    return engine == DR_SQL_MARIADB ? with_backticks(db, sql) : sql;
+}
+
+static void add_names(struct tree *tree, const struct family_table *t)
+{
+    dr_json_push(&tree->names, json_string(t->schema));
+    dr_json_push(&tree->names, json_string(t->name));
+    dr_json_push(&tree->names, json_sprintf("%s.%s", t->schema, t->name));
+}
+
+/* The model is built breadth first, so the first link to a table is on a shortest way to it. */
+static const struct family_link *nearest_link(const struct family_table *t)
+{
+    const struct family_link *l = t->links_up;
+    while (l != NULL && l->action != FAMILY_DELETE) {
+        l = l->next_up;
+    }
+    return l;
+}
+
+/* The children of a table are listed once, so this is at most FAMILY_TABLES_MAX calls deep. */
+static void add_children(struct tree *tree, const struct family_table *t, int depth)
+{
+    static const char *const actions[] = {"keep", "delete", "set null", "set default"};
+    struct family_db *db = tree->db;
+    for (const struct family_link *l = t->links; l != NULL; l = l->next) {
+        const char *index = family_link_index(l);
+        if ((l->is_boundary || l->is_guard) && l->rows == 0) {
+            continue;
+        }
+        const char *via = family_text(db, "%s -> %s(%s)%s", names_of(db, &l->from, ", "), t->shown,
+                                      names_of(db, &l->to, ", "),
+                                      l->is_legal      ? ", under legal hold"
+                                      : l->is_guard    ? ", could not be put back"
+                                      : l->is_boundary ? ", other tenants"
+                                                       : l->when);
+        dr_json_push(&tree->lines,
+                     json_pack("{s:i, s:s, s:s, s:s, s:b, s:s, s:I, s:s?, s:s*}", "depth", depth,
+                               "table", l->child->shown, "parent", t->shown, "via", via, "declared",
+                               l->is_declared, "action", actions[l->action], "rows",
+                               (json_int_t)l->rows, "index", index, "advice",
+                               index == NULL ? advice_of(db, l) : NULL));
+        if (l->action != FAMILY_KEEP) {
+            add_names(tree, l->child);
+        }
+        if (l->child->seed == NULL && l == nearest_link(l->child)) {
+            add_children(tree, l->child, depth + 1);
+        }
+    }
+}
+
+/* Names the first such table. A number has no other spelling. */
+static const char *warn_of_spellings(const struct family_model *m, const json_t *tenant)
+{
+    struct family_db *db = m->db;
+    const char *warning = NULL, *value = family_string(tenant, "value");
+    const bool has_letters = value != NULL && value[strspn(value, "0123456789-")] != '\0';
+    for (size_t i = 0; has_letters && warning == NULL && family_ok(db) && i < m->order_count; i++) {
+        const struct family_column *c =
+            family_column_find(m->order[i], family_string(tenant, "column"));
+        if (c != NULL) {
+            db->rc = dr_sql_warn_of_spellings(db->server, c->table, c->described, m->arena,
+                                              &warning, &db->err);
+        }
+    }
+    return warning;
+}
+
+/* [schema, name] of each table in which the census has found rows to delete or reset. */
+static json_t *changing_json(const struct family_model *m)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < m->table_count; i++) {
+        const struct family_table *t = m->table[i];
+        uint64_t rows = t->rows;
+        for (const struct family_link *l = t->links_up; l != NULL; l = l->next_up) {
+            rows += l->rows;
+        }
+        if (rows > 0) {
+            dr_json_push(&list, json_pack("[s, s]", t->schema, t->name));
+        }
+    }
+    return list;
+}
+
+/* Takes the reference of `promise`. */
+static json_t *describe(const struct family_model *m, const json_t *job, json_t *promise)
+{
+    struct tree tree = {
+        .db = m->db, .lines = json_array(), .tables = json_array(), .names = json_array()};
+    json_int_t chosen = 0;
+    json_int_t kept = 0;
+    json_int_t rows = 0;
+    json_int_t unchosen = 0;
+    for (size_t i = m->order_count; i-- > 0;) {
+        const struct family_table *t = m->order[i];
+        json_int_t going = (json_int_t)(t->chosen - t->kept);
+        rows += (json_int_t)t->rows;
+        dr_json_push(&tree.tables, json_pack("[s, s, I]", t->schema, t->name, (json_int_t)t->rows));
+        if (t->seed == NULL) {
+            continue;
+        }
+        chosen += (json_int_t)t->chosen;
+        kept += (json_int_t)t->kept;
+        unchosen += (json_int_t)t->rows - going;
+        dr_json_push(&tree.lines,
+                     json_pack("{s:i, s:s, s:s, s:s, s:I}", "depth", 0, "table", t->shown, "via",
+                               "chosen", "action", "delete", "rows", going));
+        add_names(&tree, t);
+        add_children(&tree, t, 1);
+    }
+    return json_pack(
+        "{s:I, s:{s:I, s:I, s:o, s:I}, s:o, s:o, s:I, s:I, s:o, s:s, s:b, s:O*, s:s*, s:o}", "held",
+        (json_int_t)family_legal_total(m), "layout", "chosen", chosen, "kept", kept, "tree",
+        tree.lines, "rehearsed_rows", (json_int_t)family_count_of(promise, "rehearsed"), "promise",
+        promise, "tables", tree.tables, "rows", rows, "unchosen", unchosen, "names", tree.names,
+        "shape", family_model_shape(m), "may_miss_links", m->may_miss_links, "moment",
+        json_object_get(job, "moment"), "spellings",
+        warn_of_spellings(m, json_object_get(job, "tenant")), "changing", changing_json(m));
+}
+
+/* The store's survey of the one table fixes the expression at the database's clock and zone. */
+static enum dr_code survey_table(struct dr_store *store, json_t *job, struct dr_survey **out,
+                                 struct dr_err *err)
+{
+    json_t *extra = NULL;
+    char *spec = dr_json_text(job);
+    enum dr_code rc =
+        spec == NULL ? dr_fail_nomem(err) : dr_store_survey_spec(store, spec, out, err);
+    if (rc == DR_OK && (*out)->extra != NULL) {
+        rc = dr_json_parse("survey", (*out)->extra, strlen((*out)->extra), &extra, err);
+    }
+    json_t *moment = json_object_get(extra, "moment");
+    if (rc == DR_OK && family_string(moment, "where") == NULL) {
+        rc = dr_fail(err, DR_REFUSED, "%s is not a table with a primary key",
+                     family_string(job, "table"));
+    }
+    if (rc == DR_OK && json_object_set(job, "moment", moment) != 0) {
+        rc = dr_fail_nomem(err);
+    }
+    json_decref(extra);
+    dr_free(spec);
+    return rc;
+}
+
+static enum dr_code create_survey(struct dr_survey **out, struct dr_err *err)
+{
+    *out = dr_calloc(1, sizeof **out);
+    if (*out == NULL) {
+        return dr_fail_nomem(err);
+    }
+    (*out)->arena = dr_arena_create(BLOCK_BYTES);
+    return (*out)->arena == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+void family_survey_keep(struct family_db *db, json_t *extra, struct dr_survey *s)
+{
+    char *text = extra == NULL ? NULL : dr_json_text_in_order(extra);
+    s->extra = text == NULL ? NULL : dr_arena_strdup(s->arena, text);
+    family_have(db, s->extra != NULL);
+    dr_free(text);
+    json_decref(extra);
+}
+
+enum dr_code family_survey_end(struct family_run *r, struct dr_err *err)
+{
+    enum dr_code rc = family_result(&r->db, err);
+    family_restorer_fini(&r->restorer);
+    family_journal_close(r);
+    dr_str_fini(&r->encoded);
+    family_model_destroy(r->model);
+    family_db_close(&r->db);
+    return rc;
+}
+
+/* A tenant's survey lists only the tables with row security, and whether each shows a row. */
+static void list_hidden(const struct family_model *m, struct dr_survey *s)
+{
+    s->collection = dr_arena_alloc(s->arena, (m->order_count + 1) * sizeof *s->collection);
+    for (size_t i = 0; family_have(m->db, s->collection != NULL) && i < m->order_count; i++) {
+        const struct family_table *t = m->order[i];
+        if (t->described->sight != DR_SEES_ALL) {
+            struct dr_collection *c = &s->collection[s->collection_count++];
+            *c = (struct dr_collection){
+                .name = dr_arena_strdup(s->arena, t->shown),
+                .rows_total = family_number(m->db, "SELECT 1 FROM %s LIMIT 1", t->quoted),
+                .sight = t->described->sight};
+            family_have(m->db, c->name != NULL);
+        }
+    }
+}
+
+/* Rows that stay for the sake of others are not overdue, and only the census knows them. This ends
+ * the transaction that may hold its sets. */
+static void find_oldest(const struct family_model *m, struct dr_sql_age *age)
+{
+    struct family_db *db = m->db;
+    for (size_t i = 0; family_ok(db) && age->condition != NULL && i < m->order_count; i++) {
+        const struct family_table *t = m->order[i];
+        if (t->seed != NULL && t->held > 0) {
+            const char *going = family_text(db, "(%s) IN (SELECT %s FROM %s)", t->key.text,
+                                            t->key.text, family_census_chosen(m, t));
+            db->rc = dr_sql_age_find_oldest(db->server, age, going, NULL, &db->err);
+            age->condition = NULL; /* so that the plan does not search again */
+        }
+    }
+}
+
+static enum dr_code survey_family(const struct dr_request *request, struct dr_store *store,
+                                  json_t *job, struct dr_survey *s, struct dr_err *err)
+{
+    struct family_run r = {.job = job, .step = FAMILY_ERASE, .is_rehearsed = request->is_rehearsed};
+    struct family_db *db = &r.db;
+    family_db_open(db, request->store_url);
+    db->commits_nothing = true;
+    db->holds = dr_store_legal_holds(store);
+    r.model = family_model_create(db, job);
+    if (r.model != NULL) {
+        family_model_guard(r.model, job);
+    }
+    if (r.model != NULL && family_ok(db)) {
+        family_slices_fix(r.model, request, job, s->collection);
+        if (s->collection == NULL) {
+            list_hidden(r.model, s);
+        }
+        family_census_choose(r.model);
+        family_census_count(r.model);
+        family_survey_keep(db, describe(r.model, job, family_promise(&r)), s);
+        find_oldest(r.model, &((struct dr_sql_purge *)request->details)->age);
+    }
+    return family_survey_end(&r, err);
+}
+
+/* The part of an erasure has one reading of the catalog for the table's survey and the model. */
+static void expect_family(const struct dr_request *r, const json_t *job)
+{
+    struct family_db db;
+    family_db_open(&db, r->store_url);
+    if (family_ok(&db)) {
+        family_model_expect(&db, job);
+    }
+    family_db_close(&db);
+}
+
+enum dr_code dr_sql_family_survey(const struct dr_request *r, struct dr_store *store,
+                                  struct dr_survey **out, struct dr_err *err)
+{
+    enum dr_code rc = dr_sql_purge_find_table(r, store, err);
+    if (rc == DR_OK) {
+        rc = dr_sql_purge_settle_age(r, store, err);
+    }
+    json_t *job = rc == DR_OK ? dr_sql_purge_first_spec(r) : NULL;
+    *out = NULL;
+    if (job == NULL) {
+        return rc == DR_OK ? dr_fail_nomem(err) : rc;
+    }
+    if (r->is_rehearsed) {
+        expect_family(r, job);
+    }
+    rc = json_object_get(job, "tenant") != NULL ? create_survey(out, err)
+                                                : survey_table(store, job, out, err);
+    if (rc == DR_OK) {
+        dr_sqldb_catalog_begin();
+        rc = survey_family(r, store, job, *out, err);
+        dr_sqldb_catalog_end();
+    }
+    if (rc != DR_OK) {
+        dr_survey_destroy(*out);
+        *out = NULL;
+    }
+    json_decref(job);
+    return rc;
+}

@@ -1,0 +1,287 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Makes the model's tables from their descriptions (sql/table/table.h), and chooses their keys. */
+#include "jobs/sql/family/model_private.h"
+
+#include <string.h>
+
+#include "base/array.h"
+#include "base/words.h"
+#include "sql/db/sqldb_catalog.h"
+
+bool family_columns_have(const struct family_columns *list, const struct family_column *c)
+{
+    for (size_t i = 0; i < list->count; i++) {
+        if (list->at[i] == c) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool family_columns_start_with(const struct family_columns *list,
+                               const struct family_columns *start)
+{
+    size_t i = 0;
+    while (i < start->count && i < list->count && list->at[i] == start->at[i]) {
+        i++;
+    }
+    return i == start->count;
+}
+
+void family_columns_add(struct family_db *db, struct family_columns *list, struct family_column *c)
+{
+    if (c != NULL &&
+        family_have(db, DR_ARRAY_GROW_IN(db->arena, list->at, list->count, list->room))) {
+        list->text =
+            list->count == 0 ? c->quoted : family_text(db, "%s, %s", list->text, c->quoted);
+        list->at[list->count++] = c;
+    }
+}
+
+struct family_column *family_column_find(const struct family_table *t, const char *name)
+{
+    const struct dr_sql_column *c = dr_sql_table_column(t->described, name);
+    return c == NULL ? NULL : &t->column[c - t->described->column];
+}
+
+struct family_column *family_column_need(struct family_db *db, const struct family_table *t,
+                                         const char *name)
+{
+    struct family_column *c = family_column_find(t, name);
+    if (c == NULL) {
+        family_fail(db, DR_NOT_FOUND, "%s has no column %s", t->shown, name);
+    }
+    return c;
+}
+
+static bool is_number(enum dr_dialect dialect, const struct dr_sql_column *c)
+{
+    if (dialect == DR_SQL_MARIADB) {
+        return dr_is_listed(c->base_type,
+                            "tinyint smallint mediumint int bigint decimal float double bit");
+    }
+    return dialect == DR_SQL_POSTGRES && c->logical == DR_LOGICAL_INTEGER && !c->is_domain;
+}
+
+static bool is_usable(struct family_db *db, const struct family_table *t,
+                      const struct dr_sql_index *x)
+{
+    const char *methods = db->sql->engine == DR_SQL_POSTGRES ? "btree hash" : "btree rowid";
+    if (!x->is_valid || x->is_hidden || !dr_is_listed(x->method, methods)) {
+        return false;
+    }
+    if (x->predicate == NULL || db->sql->engine != DR_SQL_POSTGRES || x->part->column < 0) {
+        return x->predicate == NULL;
+    }
+    const struct family_column *c = &t->column[x->part->column];
+    return strcmp(x->predicate, family_text(db, "(%s IS NOT NULL)", c->name)) == 0 ||
+           strcmp(x->predicate, family_text(db, "(%s IS NOT NULL)", c->quoted)) == 0;
+}
+
+/* The first index that can be a key becomes the key. Stored steps depend on this order. */
+static uint32_t rank_of(enum dr_dialect dialect, const struct dr_sql_index *x)
+{
+    return x->is_primary                ? 0
+           : dialect == DR_SQL_POSTGRES ? x->part_count
+           : dialect == DR_SQL_SQLITE   ? 3U - x->is_unique - x->is_constraint
+                                        : 1;
+}
+
+static void list_indexes(struct family_db *db, struct family_table *t)
+{
+    for (uint32_t i = 0; i < t->described->index_count; i++) {
+        const struct dr_sql_index *x = &t->described->index[i];
+        struct family_index *index =
+            is_usable(db, t, x) ? family_alloc(db, 1, sizeof *index) : NULL;
+        struct family_index **at = &t->indexes;
+        while (*at != NULL &&
+               rank_of(db->sql->engine, (*at)->described) <= rank_of(db->sql->engine, x)) {
+            at = &(*at)->next;
+        }
+        if (index != NULL) {
+            *index = (struct family_index){.described = x, .next = *at};
+            *at = index;
+        }
+    }
+}
+
+static void choose_key(struct family_db *db, struct family_table *t)
+{
+    for (struct family_index *index = t->indexes; index != NULL; index = index->next) {
+        const struct dr_sql_index *x = index->described;
+        bool is_key = x->is_unique && x->predicate == NULL;
+        for (uint32_t k = 0; k < x->part_count && x->part[k].column >= 0; k++) {
+            struct family_column *c = &t->column[x->part[k].column];
+            if (db->sql->engine == DR_SQL_SQLITE && c->collation == NULL) {
+                c->collation = x->part[k].collation;
+            }
+            c->is_indexed = true;
+            is_key = is_key && (x->is_primary || c->described->has_not_null);
+            family_columns_add(db, &index->columns, c);
+        }
+        if (is_key && index->columns.count == x->part_count && t->key.count == 0) {
+            t->key = index->columns;
+        }
+    }
+    for (uint32_t k = 0; t->key.count == 0 && k < t->described->column_count; k++) {
+        family_columns_add(db, &t->key, t->described->column[k].is_rowid ? &t->column[k] : NULL);
+    }
+}
+
+uint64_t family_table_stamp(struct family_db *db, const char *schema, const char *name)
+{
+    uint64_t stamp = 0;
+    if (family_is_connected(db)) {
+        db->rc = dr_sql_table_stamp(db->server, schema, name, &stamp, &db->err);
+    }
+    return stamp;
+}
+
+void family_table_stamp_changing(struct family_model *m)
+{
+    struct family_db *db = m->db;
+    const size_t count = json_array_size(db->changing);
+    m->stamps = json_object();
+    dr_sqldb_catalog_begin();
+    for (size_t n = 0; count > 0 && n < 2 * count; n++) {
+        const char *schema = "", *name = "";
+        (void)json_unpack(json_array_get(db->changing, n % count), "[ss]", &schema, &name);
+        if (n < count) {
+            dr_sqldb_catalog_expect(db->server, schema, name);
+        } else {
+            (void)json_object_set_new(
+                m->stamps, family_text(db, "%s.%s", schema, name),
+                json_integer((json_int_t)family_table_stamp(db, schema, name)));
+        }
+    }
+    dr_sqldb_catalog_end();
+}
+
+/* A stamp costs MariaDB a statement. A batch that changes a table without one is rolled back as if
+ * the definition had changed, and the next try stamps all tables. */
+static uint64_t first_stamp(struct family_model *m, const char *schema, const char *name)
+{
+    if (m->db->changing == NULL) {
+        return m->db->commits_nothing ? 0 : family_table_stamp(m->db, schema, name);
+    }
+    const json_t *stamp = json_object_get(m->stamps, family_text(m->db, "%s.%s", schema, name));
+    return stamp != NULL ? (uint64_t)json_integer_value(stamp) : UINT64_MAX;
+}
+
+struct dr_sql_table *family_describe(struct family_db *db, const char *schema, const char *name,
+                                     unsigned facts)
+{
+    struct dr_sql_table *described = NULL;
+    if (family_is_connected(db)) {
+        db->rc = dr_sql_table_read(db->server, schema, name, facts, &described, &db->err);
+        db->rc = db->rc == DR_NOT_FOUND ? DR_OK : db->rc;
+    }
+    return described;
+}
+
+struct family_table *family_table_known(const struct family_model *m, const char *schema,
+                                        const char *name)
+{
+    for (size_t i = 0; i < m->table_count; i++) {
+        if (strcmp(m->table[i]->name, name) == 0 && strcmp(m->table[i]->schema, schema) == 0) {
+            return m->table[i];
+        }
+    }
+    return NULL;
+}
+
+/* Takes over `described`, unless it fails. */
+static struct family_table *add_table(struct family_model *m, struct dr_sql_table *described)
+{
+    struct family_db *db = m->db;
+    const char *schema = described->schema;
+    const char *name = described->listed_name;
+    struct family_table *t = family_alloc(db, 1, sizeof *t);
+    struct family_column *column = family_alloc(db, described->column_count + 1, sizeof *column);
+    if (t == NULL || column == NULL || m->table_count == FAMILY_TABLES_MAX) {
+        family_fail(db, DR_REFUSED, "the job reaches more than %d tables", FAMILY_TABLES_MAX);
+        return NULL;
+    }
+    *t = (struct family_table){
+        .described = described,
+        .schema = schema,
+        .name = name,
+        .quoted = family_text(db, "%s%s.%s", described->heirs.count > 0 ? "ONLY " : "",
+                              family_quote(db, schema), family_quote(db, name)),
+        .shown = strcmp(schema, m->database) == 0 ? name : family_text(db, "%s.%s", schema, name),
+        .number = m->table_count,
+        .column = column,
+    };
+    for (uint32_t k = 0; k < described->column_count; k++) {
+        const struct dr_sql_column *c = &described->column[k];
+        column[k] = (struct family_column){.table = described,
+                                           .described = c,
+                                           .name = c->name,
+                                           .quoted = c->quoted,
+                                           .is_number = is_number(described->dialect, c)};
+    }
+    list_indexes(db, t);
+    choose_key(db, t);
+    return m->table[m->table_count++] = t;
+}
+
+struct family_table *family_table_find(struct family_model *m, const char *schema, const char *name)
+{
+    struct family_db *db = m->db;
+    struct family_table *t = family_table_known(m, schema, name);
+    if (t != NULL) {
+        return family_ok(db) ? t : NULL;
+    }
+    /* The stamp comes first, so that it is never too new. */
+    const uint64_t stamp = first_stamp(m, schema, name);
+    struct dr_sql_table *described = family_describe(db, schema, name, DR_SQL_FOR_GUARDS);
+    t = described == NULL ? NULL : family_table_known(m, schema, described->listed_name);
+    if (described != NULL && t == NULL) {
+        struct dr_arena *scratch = db->arena;
+        db->arena = m->arena;
+        t = add_table(m, described);
+        db->arena = scratch;
+    }
+    if (t != NULL && t->described == described) {
+        t->stamp = stamp;
+    } else {
+        dr_sql_table_destroy(described);
+    }
+    return family_ok(db) ? t : NULL;
+}
+
+struct family_rows family_table_names(const struct family_model *m, const char *column)
+{
+    struct family_rows rows = {0};
+    const char *const texts[] = {m->database, column};
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
+        family_bind(m->db, &(struct dr_value){
+                               .type = DR_V_TEXT, .data = texts[i], .len = strlen(texts[i])});
+    }
+    family_rows_read(m->db, &rows, m->db->sql->tables);
+    for (size_t i = 0; i < rows.count && i < FAMILY_TABLES_MAX; i++) {
+        dr_sqldb_catalog_expect(m->db->server, m->database, family_cell(rows.at[i]));
+    }
+    return rows;
+}
+
+/* An index that starts with all the columns, or consists of some of them and is the key. */
+const char *family_link_index(const struct family_link *l)
+{
+    for (const struct family_index *index = l->child->indexes; index != NULL; index = index->next) {
+        size_t used = 0;
+        for (size_t i = 0; i < index->columns.count; i++) {
+            const struct family_column *c = index->columns.at[i];
+            if (family_columns_have(&l->from, c)) {
+                used++;
+            } else if (json_object_get(l->when_values, c->name) == NULL) {
+                break;
+            }
+        }
+        if (used == l->from.count ||
+            (used > 0 && used == l->child->key.count && index->columns.at == l->child->key.at)) {
+            return index->described->name;
+        }
+    }
+    return NULL;
+}

@@ -1,0 +1,234 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The last step: looks for every collected key again, and writes the certificate. It fails
+ * unless that says "verified". It changes nothing in the database, so an interrupted try starts
+ * over. */
+#include "jobs/sql/family/run_private.h"
+
+#include <inttypes.h>
+
+#include "archive/keys/keys.h"
+#include "base/fault.h"
+#include "base/json_build.h"
+#include "engine/operation/certificate.h"
+#include "engine/queue/legal_holds.h"
+#include "sql/walk/sight.h"
+
+enum { WHEN_BYTES = 40, KEYS_PER_BATCH = 2500 };
+
+static void check_keys(struct family_run *r, const struct family_rows *keys)
+{
+    uint64_t present = family_number(&r->db, "SELECT count(*) FROM %s WHERE %s",
+                                     keys->table->quoted, family_by_key(&r->db, keys));
+    r->present += present;
+    r->matching += present > 0 ? family_keys_matching(r, keys) : 0;
+}
+
+/* A row that is not found may only be hidden. A tenant's plan may have accepted a table that shows
+ * no row, so that counts only if the table had rows. */
+static void check_sight(struct family_run *r, const struct family_table *t, bool had_rows)
+{
+    const json_t *moment = json_object_get(r->job, "moment");
+    const bool is_chosen =
+        moment != NULL && t == family_model_table(r->model, family_string(r->job, "table"));
+    if (t->described->has_row_security && (is_chosen || had_rows) && family_ok(&r->db)) {
+        r->db.rc =
+            dr_sql_sight_check(r->db.server, t->described, is_chosen ? moment : NULL, &r->db.err);
+    }
+}
+
+static uint64_t count_selected(const struct family_model *m)
+{
+    uint64_t count = 0;
+    family_enter_zone(m->db, m->zone);
+    for (size_t i = 0; i < m->order_count; i++) {
+        const struct family_table *t = m->order[i];
+        if (t->seed != NULL) {
+            count += family_number(m->db, "SELECT count(*) FROM %s WHERE %s", t->quoted, t->seed);
+        }
+    }
+    family_leave_zone(m->db, m->zone);
+    return count;
+}
+
+/* Rows without a key cannot be looked up, and would count as written later. Under row security they
+ * may instead be rows that DELETE has passed over. */
+static uint64_t count_passed_over(const struct family_model *m)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < m->order_count; i++) {
+        const struct family_table *t = m->order[i];
+        if (t->seed != NULL && t->key.count == 0 && t->described->may_hide_rows) {
+            count += family_number(m->db, "SELECT count(*) FROM %s WHERE %s", t->quoted,
+                                   family_erasable(m->db, t, t->seed));
+        }
+    }
+    return count;
+}
+
+static json_t *tables_json(const struct family_run *r)
+{
+    json_t *tables = json_array();
+    for (size_t i = 0; i < r->model->table_count; i++) {
+        const struct family_table *t = r->model->table[i];
+        json_int_t changed = (json_int_t)family_count_of(r->state.changed, t->shown);
+        if (t->is_purged || changed > 0) {
+            dr_json_push(&tables, json_pack("{s:s, s:I, s:I}", "table", t->shown, "deleted",
+                                            (json_int_t)family_count_of(r->state.deleted, t->shown),
+                                            "changed", changed));
+        }
+    }
+    return tables;
+}
+
+static json_t *head_json(const struct family_run *r)
+{
+    char when[WHEN_BYTES];
+    const json_t *tenant = json_object_get(r->job, "tenant");
+    const char *schema = r->db.sql->engine == DR_SQL_POSTGRES ? r->model->database : NULL;
+    const char *database =
+        schema != NULL ? dr_sqldb_info(r->db.server)->database : r->model->database;
+    const bool is_private = dr_uid_is_private(r->lease->op_uid);
+    json_t *facts = json_pack("{s:I, s:s*, s:s, s:s*}", "operation", (json_int_t)r->lease->op_id,
+                              "note", is_private ? NULL : family_string(r->job, "note"), "database",
+                              database, "schema", schema);
+    dr_json_put(&facts, "selection",
+                is_private       ? json_string("the rows of an erased person")
+                : tenant != NULL ? json_sprintf("%s = %s", family_string(tenant, "column"),
+                                                family_string(tenant, "value"))
+                                 : family_selection_json(r));
+    dr_json_put(&facts, "started",
+                json_string(dr_wall_text(r->state.started_at, when, sizeof when)));
+    dr_json_put(&facts, "ended", json_string(dr_wall_text(dr_wall_now(), when, sizeof when)));
+    dr_json_put(&facts, "archived_for_rollback", json_boolean(r->with_archive));
+    return facts;
+}
+
+/* A hold may be younger than the collected keys, so the census is taken again. Returns how many of
+ * the keys that still match are not kept by anything. */
+static uint64_t count_remaining(struct family_run *r, uint64_t *held_out)
+{
+    struct family_model *m = r->model;
+    const bool is_whole = m->is_whole;
+    uint64_t free_rows = 0;
+    if (!m->has_holds) {
+        return r->matching;
+    }
+    m->is_whole = false;
+    family_slices_attach_stored(r);
+    family_census_choose(m);
+    dr_sqldb_unpin(r->db.server);
+    m->is_whole = is_whole;
+    for (size_t i = 0; i < m->order_count; i++) {
+        free_rows += m->order[i]->chosen - m->order[i]->kept;
+    }
+    *held_out = family_legal_total(m);
+    if (family_ok(&r->db)) {
+        r->db.rc = dr_queue_note_held(r->env->queue, r->lease, *held_out, &r->db.err);
+    }
+    return free_rows < r->matching ? free_rows : r->matching;
+}
+
+static void certify(struct family_run *r, struct dr_step_report *report)
+{
+    uint64_t chosen = 0;
+    uint64_t kept = 0;
+    uint64_t held = 0;
+    family_keys_totals(r, &chosen, &kept);
+    for (size_t i = 0; i < r->model->order_count; i++) {
+        check_sight(r, r->model->order[i], chosen == 0); /* the plan has seen rows */
+    }
+    (void)family_journal_inspect(r);
+    const bool has_lost_commits = family_journal_has_lost_commits(r);
+    const uint64_t selected = count_selected(r->model);
+    const uint64_t passed_over = count_passed_over(r->model);
+    const uint64_t remaining = count_remaining(r, &held) + passed_over;
+    const uint64_t matching = r->matching + passed_over;
+    const bool is_verified = !has_lost_commits && remaining == 0 && r->state.orphans == 0;
+    if (!family_ok(&r->db)) {
+        return;
+    }
+    report->late = selected > kept + matching ? selected - kept - matching : 0;
+    const struct {
+        const char *name;
+        uint64_t count;
+    } counts[] = {
+        {"chosen", chosen},
+        {"kept", kept + matching - remaining},
+        {"held", held},
+        {"no_longer_selected", r->present > r->matching ? r->present - r->matching : 0},
+        {"remaining", remaining},
+        {"orphans", (uint64_t)r->state.orphans},
+        {"selected_later", report->late},
+        {"deleted", (uint64_t)r->state.done},
+    };
+    json_t *facts = r->model->is_whole ? json_object() : head_json(r);
+    for (size_t i = 0; i < sizeof counts / sizeof counts[0]; i++) {
+        dr_json_put(&facts, counts[i].name, json_integer((json_int_t)counts[i].count));
+    }
+    dr_json_put(&facts, "verified", json_boolean(is_verified));
+    if (r->model->may_miss_links) {
+        dr_json_put(&facts, "not_checked",
+                    json_string("tables that the database user may not see"));
+    }
+    for (size_t i = 0; i < r->model->order_count; i++) {
+        if (r->model->order[i]->described->may_hide_rows) {
+            dr_json_put(&facts, "not_checked", json_string("rows that row security hides"));
+        }
+    }
+    dr_json_put(&facts, "tables", tables_json(r));
+    if (family_have(&r->db, facts != NULL) && family_ok(&r->db) && !r->model->is_whole) {
+        r->db.rc = dr_certificate_write(r->env->queue, r->lease->op_id, facts, &r->db.err);
+    }
+    json_decref(facts);
+    dr_fault_mark("family.certified");
+    if (!is_verified) {
+        family_fail(
+            &r->db, DR_CONFLICT,
+            "the purge could not be verified: %" PRIu64 " chosen rows and %" PRIu64
+            " orphans remain, because kept rows depend on them now, row security keeps them, "
+            "or the server has lost commits; stop this operation and run the job again",
+            remaining, (uint64_t)r->state.orphans);
+    }
+}
+
+static bool is_certified(struct family_run *r)
+{
+    json_t *facts = NULL;
+    if (r->model->is_whole) { /* it gets no certificate, but its keys are gone */
+        (void)family_keys_at_end(r);
+        return (r->db.rc == DR_NOT_FOUND || r->db.rc == DR_CORRUPT) &&
+               family_result(&r->db, NULL) != DR_OK;
+    }
+    r->db.rc = dr_certificate_read(r->env->queue, r->lease->op_id, &facts, &r->db.err);
+    bool is_there = family_flag(facts, "verified");
+    json_decref(facts);
+    return is_there;
+}
+
+bool family_verify_batch(struct family_run *r, struct dr_step_report *report)
+{
+    /* Without an archive the keys are removed at the end, so the check cannot be repeated. */
+    bool is_checked = !r->with_archive && is_certified(r);
+    if (!is_checked && !family_keys_at_end(r)) {
+        struct family_rows keys = family_keys_next(r, KEYS_PER_BATCH);
+        if (keys.count > 0 && keys.table->key.count > 0) {
+            check_keys(r, &keys);
+        }
+        if (keys.count > 0) {
+            check_sight(r, keys.table, true);
+        }
+        family_keys_advance(r, keys.count);
+        return false;
+    }
+    if (!is_checked) {
+        certify(r, report);
+    }
+    if (!r->with_archive && family_ok(&r->db)) {
+        r->db.rc = dr_archive_remove(&r->env->archive, NULL, &r->db.err);
+        if (r->db.rc == DR_REFUSED) { /* Object Lock; expiry removes the rest */
+            dr_err_clear(&r->db.err);
+            r->db.rc = DR_OK;
+        }
+    }
+    return true;
+}

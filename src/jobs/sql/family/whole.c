@@ -1,0 +1,196 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Empties whole tables that foreign keys tie together, or that have no key for a plain walk, for
+ * `tenant drop`. The job lists them as "linked_tables", and every row of them is chosen. Runs on
+ * the planning thread. */
+#include "jobs/sql/family/kind.h"
+
+#include <string.h>
+
+#include "base/json_build.h"
+#include "base/url.h"
+#include "base/words.h"
+#include "engine/plan/builder.h"
+#include "jobs/sql/family/run_private.h"
+
+struct links {
+    json_t *wanted, *parents, *children,
+        *keyless;    /* sets of names; the first has the rows of each */
+    bool is_tangled; /* it is not enough to empty the children first and then the parents */
+};
+
+static void note(struct family_db *db, json_t *set, const char *name, uint64_t rows)
+{
+    family_have(db, json_object_set_new_nocheck(set, name, json_integer((json_int_t)rows)) == 0);
+}
+
+/* A sharded SQLite store names its tables in another way, and has no foreign keys to follow. */
+static bool is_wanted(const struct dr_request *r, const struct dr_collection *c)
+{
+    bool is_named = r->collections.count == 0;
+    if (c->table == NULL || c->is_view || c->is_system ||
+        strcmp(c->name + strlen(r->database) + 1, c->table) != 0) {
+        return false;
+    }
+    for (uint32_t i = 0; i < r->collections.count; i++) {
+        is_named = is_named || strcmp(r->collections.name[i], c->table) == 0;
+    }
+    return is_named;
+}
+
+static void note_children(struct family_db *db, const char *schema, const char *name,
+                          struct links *l)
+{
+    struct dr_sql_table *t = family_describe(db, schema, name, DR_SQL_CHILDREN);
+    if (t != NULL && t->key.count == 0 && t->is_transactional && t->dialect != DR_SQL_SQLITE) {
+        note(db, l->keyless, name, 0);
+    }
+    for (uint32_t i = 0; t != NULL && i < t->child_count; i++) {
+        const struct dr_sql_foreign_key *k = &t->child[i];
+        const char *child = k->root_table != NULL ? k->root_table : k->child_table;
+        bool is_inside =
+            strcmp(k->root_table != NULL ? k->root_schema : k->child_schema, schema) == 0 &&
+            json_object_get(l->wanted, child) != NULL;
+        l->is_tangled = l->is_tangled || !is_inside || k->on_delete != DR_SQL_RESTRICT;
+        note(db, l->parents, name, 0);
+        if (is_inside) {
+            note(db, l->children, child, 0);
+        }
+    }
+    dr_sql_table_destroy(t);
+}
+
+/* NULL if plain walks can empty the tables. */
+static json_t *find_linked(struct family_db *db, const char *schema, struct links *l)
+{
+    json_t *linked = json_array();
+    const char *name;
+    json_t *rows;
+    json_object_foreach(l->wanted, name, rows)
+    {
+        note_children(db, schema, name, l);
+    }
+    json_object_foreach(l->wanted, name, rows)
+    {
+        bool is_parent = json_object_get(l->parents, name) != NULL;
+        bool is_child = json_object_get(l->children, name) != NULL;
+        bool is_keyless = json_object_get(l->keyless, name) != NULL && json_integer_value(rows) > 0;
+        l->is_tangled = l->is_tangled || (is_parent && is_child) || is_keyless;
+        if (is_parent || is_child || is_keyless) {
+            dr_json_push(&linked, json_string(name));
+        }
+    }
+    if (!family_have(db, linked != NULL) || !l->is_tangled) {
+        json_decref(linked);
+        return NULL;
+    }
+    return linked;
+}
+
+static bool has_row(struct family_db *db, const struct family_table *t, const char *condition)
+{
+    return family_number(db, "SELECT 1 FROM %s WHERE %s LIMIT 1", t->quoted, condition) > 0;
+}
+
+/* Refuses a table that could not be emptied. */
+static void guard_whole(struct family_db *db, const json_t *job, const struct family_table *t)
+{
+    if (t->restorable.sql != NULL && has_row(db, t, family_text(db, "NOT %s", t->restorable.sql))) {
+        family_fail(db, DR_REFUSED,
+                    "%s cannot be emptied: rows would stay because %s; %s, " DR_SQL_MISFIT_OPTIONS,
+                    t->shown, t->restorable.reason, t->restorable.remedy);
+    }
+    for (const struct family_link *l = t->links; l != NULL; l = l->next) {
+        if (l->action == FAMILY_KEEP && !l->is_guard &&
+            (family_flag(job, "drop_when_empty") ||
+             has_row(db, l->child,
+                     family_text(db, "(%s) IN (SELECT %s FROM %s)", l->from.text, l->to.text,
+                                 t->quoted)))) {
+            family_fail(
+                db, DR_REFUSED,
+                "%s refers to %s but is not part of this job; name it with --collection, or "
+                "remove its %s first",
+                l->child->shown, t->shown,
+                family_flag(job, "drop_when_empty") ? "foreign key" : "references");
+        }
+    }
+}
+
+static json_t *survey_linked(struct family_run *r, const json_t *wanted)
+{
+    struct family_model *m = r->model = family_model_create(&r->db, r->job);
+    if (m == NULL) {
+        return NULL;
+    }
+    uint64_t rows = 0;
+    family_model_guard(m, r->job);
+    for (size_t i = 0; i < m->order_count; i++) {
+        struct family_table *t = m->order[i];
+        t->rows = t->chosen = t->seed == NULL ? 0 : family_count_of(wanted, t->name);
+        rows += t->rows;
+        guard_whole(&r->db, r->job, t);
+    }
+    return json_pack("{s:O, s:s, s:I, s:o, s:b}", DR_LINKED_TABLES,
+                     json_object_get(r->job, DR_LINKED_TABLES), "shape", family_model_shape(m),
+                     "rows", (json_int_t)rows, "promise", family_promise(r), "may_miss_links",
+                     m->may_miss_links);
+}
+
+enum dr_code dr_sql_family_survey_linked(const struct dr_request *r, struct dr_store *store,
+                                         struct dr_survey *s, struct dr_err *err)
+{
+    const char *engine = dr_url_engine(r->store_url);
+    if (engine == NULL || !dr_is_listed(engine, "mysql postgres sqlite")) {
+        return DR_OK;
+    }
+    struct links l = {json_object(), json_object(), json_object(), json_object(), false};
+    struct family_run run = {.job = json_copy(r->json), .step = FAMILY_ERASE};
+    struct family_db *db = &run.db;
+    for (uint32_t i = 0; i < s->collection_count; i++) {
+        if (is_wanted(r, &s->collection[i])) {
+            const struct dr_collection *c = &s->collection[i];
+            /* A table that could not be counted must not pass for an empty one. */
+            note(db, l.wanted, c->table, c->rows_total + (c->selected == DR_EXTENT_UNKNOWN));
+        }
+    }
+    if (family_ok(db) && json_object_size(l.wanted) > 0) {
+        family_db_open(db, r->store_url);
+        db->holds = dr_store_legal_holds(store);
+        json_t *linked = find_linked(db, r->database, &l);
+        if (linked != NULL &&
+            family_have(db, json_object_set_new(run.job, DR_LINKED_TABLES, linked) == 0)) {
+            family_survey_keep(db, survey_linked(&run, l.wanted), s);
+        }
+    }
+    json_decref(l.wanted);
+    json_decref(l.parents);
+    json_decref(l.children);
+    json_decref(l.keyless);
+    json_decref(run.job);
+    return family_survey_end(&run, err);
+}
+
+enum dr_code dr_sql_family_resolve_linked(struct dr_request *r, const struct dr_survey *s,
+                                          struct dr_err *err)
+{
+    json_t *extra = NULL;
+    enum dr_code rc =
+        s->extra == NULL ? DR_OK : dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err);
+    json_t *linked = json_object_get(extra, DR_LINKED_TABLES);
+    (void)json_object_del(r->json, DR_LINKED_TABLES);
+    if (linked != NULL && json_object_set(r->json, DR_LINKED_TABLES, linked) != 0) {
+        rc = dr_fail_nomem(err);
+    }
+    json_decref(extra);
+    return rc;
+}
+
+bool dr_sql_family_is_linked(const struct dr_plan *p, const struct dr_collection *c)
+{
+    const json_t *linked = json_object_get(p->extra, DR_LINKED_TABLES);
+    for (size_t i = 0; c->table != NULL && i < json_array_size(linked); i++) {
+        if (strcmp(json_string_value(json_array_get(linked, i)), c->table) == 0) {
+            return true;
+        }
+    }
+    return false;
+}

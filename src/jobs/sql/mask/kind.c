@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The kind "sql.mask": a "sql.purge" whose ranges have masks. Its survey adds "unmasked" to the
+ * request, a condition by which the adapters leave out the rows that are masked already. */
+#include "jobs/sql/purge/kind.h"
+
+#include <text/jobs/sql/mask/schema.yaml.h>
+
+#include "engine/plan/mask.h"
+#include "sql/rows/mask.h"
+
+struct sql_mask {
+    struct dr_sql_purge purge; /* first, for the functions of that kind */
+    struct dr_sql_mask_survey survey;
+};
+
+static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    static const char *const refused[] = {"mode",          "hold_days",  "hold_until",      "dest",
+                                          "dest_database", "dest_table", "drop_partitions", NULL};
+    struct sql_mask *m = r->details;
+    const json_t *ignored = NULL;
+    (void)dr_jr_any(jr, "unmasked", false, &ignored); /* every survey replaces it */
+    enum dr_code rc = dr_request_read_mask(jr, r, refused, &m->survey.masks, err);
+    if (rc == DR_OK && dr_sql_purge_is_sharded(r)) {
+        rc = dr_fail(err, DR_INPUT,
+                     "%s.store: a table that drover has sharded cannot be masked; delete the rows, "
+                     "or gather the table first",
+                     jr->path);
+    }
+    return rc == DR_OK ? dr_sql_purge_parse(jr, r, err) : rc;
+}
+
+static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
+                           struct dr_survey **out, struct dr_err *err)
+{
+    struct sql_mask *m = r->details;
+    struct dr_sqldb *db = NULL;
+    enum dr_code rc = dr_sql_purge_find_table(r, store, err);
+    if (rc == DR_OK) {
+        rc = dr_sql_purge_connect(r->store_url, &db, err);
+    }
+    m->survey.schema = r->database;
+    m->survey.table = m->purge.table;
+    if (rc == DR_OK) {
+        rc = dr_sql_mask_survey(db, &m->survey, r->arena, err);
+    }
+    dr_sqldb_close(db);
+    if (rc == DR_OK &&
+        json_object_set_new(r->json, "unmasked", json_string(m->survey.unmasked)) != 0) {
+        rc = dr_fail_nomem(err);
+    }
+    return rc == DR_OK ? dr_sql_purge_survey(r, store, out, err) : rc;
+}
+
+static enum dr_code resolve(struct dr_request *r, const struct dr_survey *s, struct dr_err *err)
+{
+    const struct sql_mask *m = r->details;
+    r->mask = dr_masks_text(&m->survey.masks, r->arena);
+    enum dr_code rc = r->mask == NULL ? dr_fail_nomem(err) : dr_sql_purge_resolve(r, s, err);
+    return rc == DR_OK && m->survey.warning != NULL
+               ? dr_request_warn(r, err, "%s", m->survey.warning)
+               : rc;
+}
+
+static enum dr_code plan(struct dr_plan *p, struct dr_err *err)
+{
+    const struct sql_mask *m = p->request->details;
+    dr_plan_tell_masks(p, &m->survey.masks);
+    return dr_sql_purge_plan(p, err);
+}
+
+static const struct dr_kind_key selecting[] = {
+    {.name = "database", .holds_names = true, .is_in_target = true},
+    {.name = "table", .holds_names = true, .is_in_target = true},
+    {.name = "key", .holds_names = true, .is_in_target = true},
+    {.name = "where"},
+    {.name = "where_timezone"},
+    {.name = "older_than"},
+    {.name = "keep_newest"},
+    {.name = "listed_keys"},
+    {.name = "keys_columns"},
+    {.name = "mask", .is_in_target = true}, /* the plan says it in words */
+    {0},
+};
+
+extern const struct dr_form dr_sql_mask_form; /* options.c */
+
+const struct dr_kind dr_sql_mask_kind = {
+    .name = "sql.mask",
+    .summary = "Mask columns in the selected rows of an SQL table",
+    .say = {"mask", "masks", "masked", "rows"},
+    .policy = {.engines = "sqlite mysql postgres", .keys = "mask", .table_key = "table"},
+    .schema = schema_yaml,
+    .form = &dr_sql_mask_form,
+    .selecting = selecting,
+    .has_own_database = true,
+    .needs_spec = true,
+    .details_bytes = sizeof(struct sql_mask),
+    .parse = parse,
+    .survey = survey,
+    .resolve = resolve,
+    .plan = plan,
+};

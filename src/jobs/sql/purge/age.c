@@ -1,0 +1,124 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* "older_than" and "keep_newest" of an SQL purge. The age becomes a part of the expression that the
+ * survey fixes, so the steps know nothing of it. Used by the purge with children too. Planning
+ * thread. */
+#include "engine/request/age.h"
+
+#include <string.h>
+
+#include "jobs/sql/purge/kind.h"
+#include "sql/select/purge_spec.h"
+#include "store/sharded.h"
+
+enum dr_code dr_sql_purge_read_age(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    const struct dr_sql_purge *p = r->details;
+    enum dr_code rc = dr_age_read(jr, r, DR_AGE_COLUMN | DR_AGE_BY_TENANT | DR_AGE_NEWEST, err);
+    if (rc != DR_OK || r->age == NULL) {
+        return rc;
+    }
+    if (p->mode != DR_SQL_ROWS) {
+        return dr_fail(err, DR_INPUT, "%s.%s: only with mode \"rows\"", jr->path,
+                       r->age->has_limit ? "older_than" : "keep_newest");
+    }
+    if (r->age->newest.count > 0 && (p->is_listed || dr_sql_purge_is_sharded(r))) {
+        return dr_fail(err, DR_INPUT, "%s.keep_newest: does not apply to %s", jr->path,
+                       p->is_listed ? "a list of keys" : "a sharded table without a front");
+    }
+    return DR_OK;
+}
+
+enum dr_code dr_sql_purge_connect(const char *url, struct dr_sqldb **out, struct dr_err *err)
+{
+    static const char file[] = "sqlite:";
+    return strncmp(url, file, strlen(file)) == 0 ? dr_sqldb_open_file(url + strlen(file), out, err)
+                                                 : dr_sqldb_open(url, out, err);
+}
+
+struct visit {
+    const struct dr_request *request;
+    const char *where, *zone; /* to find the oldest row; NULL: to settle the condition */
+};
+
+static enum dr_code visit_one(const struct visit *v, const char *url, const char *shard,
+                              bool is_last, struct dr_err *err)
+{
+    struct dr_sql_purge *p = v->request->details;
+    struct dr_sqldb *db = NULL;
+    enum dr_code rc = dr_sql_purge_connect(url, &db, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    p->age.schema = shard != NULL ? dr_sqldb_info(db)->schema : v->request->database;
+    p->age.table = shard != NULL ? shard : p->table;
+    rc = v->where != NULL ? dr_sql_age_find_oldest(db, &p->age, v->where, v->zone, err)
+                          : dr_sql_age_examine(db, &p->age, err);
+    if (rc == DR_OK && v->where == NULL && is_last) {
+        rc = dr_sql_age_settle(db, &p->age, v->request->planned_at, err);
+    }
+    dr_sqldb_close(db);
+    return rc;
+}
+
+static enum dr_code visit_all(const struct visit *v, struct dr_err *err)
+{
+    const struct dr_sql_purge *p = v->request->details;
+    json_t *map = NULL;
+    if (!dr_sql_purge_is_sharded(v->request)) {
+        return visit_one(v, v->request->store_url, NULL, true, err);
+    }
+    enum dr_code rc = dr_sharded_map(p->table, &map, err);
+    if (rc == DR_NOT_FOUND) {
+        return dr_fail(err, DR_USAGE,
+                       "--url is needed, because %s is not a sharded table of this data folder",
+                       p->table);
+    }
+    const json_t *shards = json_object_get(map, "shards");
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(shards); i++) {
+        const json_t *shard = json_array_get(shards, i);
+        const char *url = json_string_value(json_array_get(json_object_get(shard, "urls"), 0));
+        rc = url == NULL ? dr_fail(err, DR_UNREACHABLE, "%s: shard %zu has no node", p->table, i)
+                         : visit_one(v, url, json_string_value(json_object_get(shard, "table")),
+                                     i + 1 == json_array_size(shards), err);
+    }
+    json_decref(map);
+    return rc;
+}
+
+enum dr_code dr_sql_purge_settle_age(const struct dr_request *r, struct dr_store *store,
+                                     struct dr_err *err)
+{
+    struct dr_sql_purge *p = r->details;
+    if (r->age == NULL || !r->age->has_limit) {
+        return DR_OK;
+    }
+    p->age = (struct dr_sql_age){.age = r->age,
+                                 .arena = r->arena,
+                                 .holds = dr_store_legal_holds(store),
+                                 .drops_partitions = p->drops_partitions};
+    enum dr_code rc = visit_all(&(struct visit){.request = r}, err);
+    return rc == DR_OK && p->age.condition == NULL
+               ? dr_fail(err, DR_NOT_FOUND, "%s has no shards", p->table)
+               : rc;
+}
+
+enum dr_code dr_sql_purge_find_oldest(const struct dr_request *r, const struct dr_survey *s,
+                                      struct dr_err *err)
+{
+    const struct dr_sql_purge *p = r->details;
+    const json_t *moment = json_object_get(r->json, "moment");
+    const char *zone = json_string_value(json_object_get(moment, "timezone"));
+    struct dr_purge_spec due = {
+        .where = p->fixed.why != NULL ? p->fixed.chosen
+                                      : json_string_value(json_object_get(moment, "where")),
+        .unmasked = json_string_value(json_object_get(r->json, "unmasked"))};
+    if (dr_purge_spec_narrow(&due, r->arena, err) != DR_OK) {
+        return DR_NOMEM;
+    }
+    const struct visit v = {
+        .request = r, .where = due.where, .zone = zone == NULL ? NULL : dr_purge_zone(zone)};
+    return p->age.condition == NULL || v.where == NULL || s->collection_count == 0 ||
+                   s->collection->rows_matched == 0
+               ? DR_OK
+               : visit_all(&v, err);
+}

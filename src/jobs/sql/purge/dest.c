@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads and checks the history table of a "sql.purge". Runs on the planning thread. */
+#include <string.h>
+
+#include "base/url.h"
+#include "engine/request/parse.h"
+#include "jobs/sql/purge/kind.h"
+
+enum { URL_BYTES_MAX = 2000 };
+
+bool dr_sql_purge_is_move(const struct dr_request *r)
+{
+    return dr_sql_purge_of(r)->move.dest.url != NULL;
+}
+
+static bool is_sql_url(const char *url)
+{
+    const char *engine = dr_url_engine(url);
+    return engine != NULL && strlen(url) <= URL_BYTES_MAX && strcmp(url, "sqlite:") != 0 &&
+           (strcmp(engine, "mysql") == 0 || strcmp(engine, "postgres") == 0 ||
+            strcmp(engine, "sqlite") == 0);
+}
+
+enum dr_code dr_sql_purge_read_dest(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    struct dr_sql_purge *p = r->details;
+    struct dr_dest_table *to = &p->move.dest;
+    const char *text = NULL;
+    if (dr_jr_string(jr, "dest_database", false, &text)) {
+        dr_request_read_name(jr, "dest_database", r->arena, &to->schema);
+    }
+    if (dr_jr_string(jr, "dest_table", false, &text)) {
+        dr_request_read_name(jr, "dest_table", r->arena, &to->table);
+    }
+    if (!dr_jr_string(jr, "dest", false, &text)) {
+        return jr->rc != DR_OK || (to->schema == NULL && to->table == NULL)
+                   ? jr->rc
+                   : dr_fail(err, DR_INPUT,
+                             "%s.dest: missing; give the URL of the history table's database, "
+                             "which may be the store's",
+                             jr->path);
+    }
+    if (!is_sql_url(text)) {
+        return dr_fail(err, DR_INPUT,
+                       "%s.dest: expected a mysql://, mariadb://, postgres:// or sqlite: URL of at "
+                       "most %d bytes",
+                       jr->path, URL_BYTES_MAX);
+    }
+    p->move.may_split = to->table != NULL;
+    to->table = to->table != NULL ? to->table : p->table;
+    to->url = dr_arena_strdup(r->arena, text);
+    return to->url == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+enum dr_code dr_sql_purge_guard_dest(const struct dr_request *r, struct dr_err *err)
+{
+    const struct dr_sql_purge *p = r->details;
+    if (p->mode != DR_SQL_ROWS) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s.%s: TRUNCATE and DROP move no rows; leave out \"mode\" or \"dest\"",
+                       r->database, p->table);
+    }
+    if (r->irreversible) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s.%s: a move needs its archive to go on after a crash; instead of "
+                       "\"irreversible\", set \"archive_days\": 1",
+                       r->database, p->table);
+    }
+    return DR_OK;
+}
+
+enum dr_code dr_sql_purge_survey(const struct dr_request *r, struct dr_store *store,
+                                 struct dr_survey **out, struct dr_err *err)
+{
+    struct dr_sql_purge *p = r->details;
+    enum dr_code rc = dr_sql_purge_find_table(r, store, err);
+    if (rc == DR_OK) {
+        rc = dr_sql_purge_settle_age(r, store, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    json_t *job = dr_sql_purge_first_spec(r);
+    char *spec = job == NULL ? NULL : dr_json_text(job);
+    rc = spec == NULL ? dr_fail_nomem(err) : dr_store_survey_spec(store, spec, out, err);
+    dr_free(spec);
+    json_decref(job);
+    /* The plan says what is wrong with a missing table or a view. */
+    if (rc != DR_OK || (*out)->collection_count == 0 || (*out)->collection[0].is_view) {
+        return rc;
+    }
+    rc = dr_sql_purge_survey_fixed(r, store, out, err);
+    p->move.source = (struct dr_dest_table){r->store_url, r->database, p->table};
+    if (rc == DR_OK && dr_sql_purge_is_move(r)) {
+        rc = dr_dest_survey(&p->move, r->arena, err);
+    }
+    if (rc != DR_OK) {
+        dr_survey_destroy(*out);
+        *out = NULL;
+    }
+    return rc;
+}

@@ -1,0 +1,94 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The kind "sql.purge". Its job keys are listed in jobs/README.md. */
+#pragma once
+
+#include "engine/request/request.h"
+#include "sql/dest/dest.h"
+#include "sql/select/age.h"
+#include "sql/select/select.h"
+
+enum dr_sql_mode { DR_SQL_ROWS, DR_SQL_TRUNCATE, DR_SQL_DROP };
+
+/* The adapter reads "where" and "key" from the request's JSON. dr_request_resolve adds "key" and
+ * "last_key", the greatest key at planning, which keeps later rows out. */
+struct dr_sql_purge {
+    const char *table;
+    const char *where;     /* as written; may be NULL with a list or ages */
+    struct dr_sql_age age; /* set by the survey */
+    bool is_listed;
+    const json_t *list; /* the job's "keys", borrowed; NULL in a stored job */
+    struct dr_sql_fixed fixed;
+    uint32_t key_count; /* as given; 0: to be chosen */
+    const char *key[DR_KEY_PARTS_MAX];
+    bool allow_no_key;
+    bool has_database; /* the job names one */
+    bool drops_partitions;
+    enum dr_sql_mode mode;
+    uint32_t hold_days;
+    int64_t hold_until; /* ms since 1970; 0: the table is dropped as soon as it is out of use */
+    struct dr_dest_survey move; /* dest.url is NULL unless the rows go to a history table */
+};
+
+static inline struct dr_sql_purge *dr_sql_purge_of(const struct dr_request *r)
+{
+    return r->details;
+}
+
+/* Sets r->database from the key "database", or else to the default of the store's URL. */
+enum dr_code dr_sql_purge_read_database(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
+enum dr_code dr_sql_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
+enum dr_code dr_sql_purge_guard(const struct dr_request *r, struct dr_err *err);
+enum dr_code dr_sql_purge_resolve(struct dr_request *r, const struct dr_survey *s,
+                                  struct dr_err *err);
+
+/* table_name.c. Before a survey: changes the request if its table turns out to be SCHEMA.NAME. */
+enum dr_code dr_sql_purge_find_table(const struct dr_request *r, struct dr_store *store,
+                                     struct dr_err *err);
+
+/* age.c: "older_than" and "keep_newest". Settle the age before dr_sql_purge_first_spec, and look
+ * for the oldest row when the request has its moment. All but the first block. */
+enum dr_code dr_sql_purge_read_age(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
+enum dr_code dr_sql_purge_settle_age(const struct dr_request *r, struct dr_store *store,
+                                     struct dr_err *err);
+enum dr_code dr_sql_purge_find_oldest(const struct dr_request *r, const struct dr_survey *s,
+                                      struct dr_err *err);
+enum dr_code dr_sql_purge_connect(const char *url, struct dr_sqldb **out, struct dr_err *err);
+
+/* fixed.c: a list of keys, and keys that the plan fixes. */
+enum dr_code dr_sql_purge_read_list(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
+/* The job for the store's survey of the expression. NULL when memory is short. */
+json_t *dr_sql_purge_first_spec(const struct dr_request *r);
+/* After that survey, fixes the keys if necessary. It then fills r->slices, and changes `moment` and
+ * the count in `c`. The caller says in `s` what else the purge changes. */
+enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selection *s,
+                              json_t *moment, struct dr_collection *c, struct dr_err *err);
+/* The same for a table by itself. May replace the survey. */
+enum dr_code dr_sql_purge_survey_fixed(const struct dr_request *r, struct dr_store *store,
+                                       struct dr_survey **survey, struct dr_err *err);
+/* Call it when the request has its moment. */
+enum dr_code dr_sql_purge_resolve_fixed(struct dr_request *r, const struct dr_survey *s,
+                                        struct dr_err *err);
+/* Adds the expression, its moment and the fixed keys to the plan's scope. */
+void dr_sql_purge_tell_selection(struct dr_plan *plan);
+
+/* dest.c: the keys "dest", "dest_database" and "dest_table". */
+enum dr_code dr_sql_purge_read_dest(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
+enum dr_code dr_sql_purge_guard_dest(const struct dr_request *r, struct dr_err *err);
+enum dr_code dr_sql_purge_survey(const struct dr_request *r, struct dr_store *store,
+                                 struct dr_survey **out, struct dr_err *err);
+bool dr_sql_purge_is_move(const struct dr_request *r);
+
+/* partitions.c: the key "drop_partitions". The second adds the steps of whole partitions and takes
+ * their rows out of the walk's estimate. It returns true if they leave the walk no row. */
+struct dr_walk;
+enum dr_code dr_sql_purge_read_partitions(struct dr_jr *jr, struct dr_request *r,
+                                          struct dr_err *err);
+bool dr_sql_purge_plan_partitions(struct dr_plan *p, struct dr_walk *w);
+
+enum dr_code dr_sql_purge_plan(struct dr_plan *p, struct dr_err *err);
+
+/* sharded.c */
+bool dr_sql_purge_is_sharded(const struct dr_request *r); /* and has no front */
+/* For a table of the catalog: takes the URL of its front, or refuses what needs one. */
+DR_MUST enum dr_code dr_sql_purge_read_sharded(const struct dr_jr *jr, struct dr_request *r,
+                                               struct dr_err *err);

@@ -1,0 +1,535 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* "sql.purge": the rows of one table that an expression selects, or the whole table at once.
+ *
+ *   rows      one walk along a key, whose evidence (the server's own EXPLAIN) the survey brings
+ *   truncate  one command, without undo
+ *   drop      rename, hold until a date, drop: only the last has no undo
+ *
+ * Pure: reads request and survey, allocates from the plan's arena. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "engine/plan/walk.h"
+#include "jobs/sql/purge/kind.h"
+#include "obs/log.h"
+#include "sql/text/sqltext.h"
+
+enum { DATE_BYTES = 40, URL_BYTES = 512, TREE_LEVELS_MANY = 100 };
+
+/* The adapter's findings, borrowed from the survey's `extra`. */
+struct facts {
+    const char *dialect;
+    const char *key; /* "a, b" in the arena; NULL: no usable key */
+    const char *first_column;
+    const char *key_index;
+    const char *plan;
+    const char *advice;
+    const json_t *references; /* null if the store cannot check every cascade for children */
+    uint64_t referenced;      /* selected rows that other tables refer to */
+    bool is_unique;
+    bool uses_index;
+    bool serves; /* an index narrows what the expression selects */
+};
+
+static const struct dr_sql_purge *wants(const struct dr_plan *p)
+{
+    return p->request->details;
+}
+
+/* The job's expression, with its ages. NULL: it has only a list. */
+static const char *expression_of(const struct dr_plan *p)
+{
+    const json_t *moment = json_object_get(p->request->json, "moment");
+    return p->request->age == NULL ? wants(p)->where
+                                   : json_string_value(json_object_get(moment, "where"));
+}
+
+/* --- facts ----------------------------------------------------------------------------------- */
+
+static const char *text_of(const json_t *object, const char *key, const char *absent)
+{
+    const char *text = json_string_value(json_object_get(object, key));
+    return text == NULL || text[0] == '\0' ? absent : text;
+}
+
+static enum dr_code list_key(struct dr_plan *p, struct facts *f, struct dr_err *err)
+{
+    const json_t *key = json_object_get(p->extra, "key");
+    for (size_t i = 0; i < json_array_size(key); i++) {
+        const char *column = json_string_value(json_array_get(key, i));
+        if (column == NULL) {
+            return dr_fail(err, DR_CORRUPT, "%s: the survey's key is not a list of columns",
+                           p->target);
+        }
+        f->first_column = i == 0 ? column : f->first_column;
+        f->key = i == 0 ? column : dr_plan_text(p, "%s, %s", f->key, column);
+    }
+    return DR_OK;
+}
+
+static enum dr_code read_facts(struct dr_plan *p, struct facts *f, struct dr_err *err)
+{
+    const char *where = expression_of(p);
+    if (p->survey->extra == NULL) {
+        return dr_fail(err, DR_INTERNAL, "%s: the survey has no query plan", p->target);
+    }
+    f->dialect = text_of(p->extra, "dialect", "?");
+    f->key_index = text_of(p->extra, "key_index", NULL);
+    f->plan = text_of(p->extra, "plan", "?");
+    f->advice = text_of(p->extra, "advice", NULL);
+    f->is_unique = json_is_true(json_object_get(p->extra, "key_is_unique"));
+    f->uses_index = json_is_true(json_object_get(p->extra, "uses_index"));
+    f->references = json_object_get(p->extra, "references");
+    f->referenced = (uint64_t)json_integer_value(json_object_get(f->references, "rows"));
+    enum dr_code rc = list_key(p, f, err);
+    f->serves = json_is_true(json_object_get(p->extra, "serves")) ||
+                (f->uses_index && where != NULL && f->first_column != NULL &&
+                 dr_sql_has_name(where, f->first_column));
+    return rc;
+}
+
+/* --- refusals -------------------------------------------------------------------------------- */
+
+/* "app.sessions (cascade), app.keys": texts, or objects with "table" and "rule". */
+static enum dr_code guard_cascades(struct dr_plan *p, const char *remedy, struct dr_err *err)
+{
+    const json_t *list = json_object_get(p->extra, "cascades");
+    struct dr_str names;
+    dr_str_init(&names);
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *one = json_array_get(list, i);
+        const char *table =
+            json_is_string(one) ? json_string_value(one) : text_of(one, "table", "?");
+        const char *rule = text_of(one, "rule", NULL);
+        dr_str_addf(&names, "%s%s", i == 0 ? "" : ", ", table);
+        if (rule != NULL) {
+            dr_str_addf(&names, " (on delete %s)", rule);
+        }
+    }
+    enum dr_code rc = DR_OK;
+    if (names.len > 0) {
+        rc = dr_fail(
+            err, DR_REFUSED,
+            "%s: deleting its rows would change rows of %s, which would not be archived; %s",
+            p->target, dr_str_text(&names), remedy);
+    }
+    dr_str_fini(&names);
+    return rc;
+}
+
+static enum dr_code guard_key(struct dr_plan *p, const struct facts *f, struct dr_err *err)
+{
+    if (f->key == NULL && !wants(p)->allow_no_key) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s: no usable key: no primary key and no unique index over columns that "
+                       "are never NULL. Add one, or set \"allow_no_key\": true to change rows one "
+                       "at a time by all their columns, which is slow",
+                       p->target);
+    }
+    return DR_OK;
+}
+
+static enum dr_code guard_all(struct dr_plan *p, const struct dr_collection *c,
+                              const struct facts *f, struct dr_err *err)
+{
+    if (c->selected != DR_EXTENT_COUNTED) {
+        return dr_plan_guard_filter(p, c, "row", err);
+    }
+    if (dr_collection_selected(c) == DR_EXTENT_PART || dr_plan_may_take_all(p, c)) {
+        return DR_OK;
+    }
+    if (c->sight != DR_SEES_ALL) { /* TRUNCATE and DROP would take the hidden rows too */
+        return dr_fail(err, DR_REFUSED,
+                       "%s: the expression selects all %s rows that row security shows this "
+                       "login; hidden rows were not counted, and stay. Set \"whole_collection\": "
+                       "true if that is intended",
+                       p->target, dr_plan_count_text(p, c->rows_total));
+    }
+    if (p->request->mask != NULL) {
+        return dr_fail(
+            err, DR_REFUSED,
+            "%s: all %s rows would be masked; set \"whole_collection\": true if that is intended",
+            p->target, dr_plan_count_text(p, c->rows_total));
+    }
+    return dr_fail(err, DR_REFUSED,
+                   "%s: the expression selects all %s rows. %s%sFor a whole table \"mode\": "
+                   "\"truncate\" or \"mode\": \"drop\" is one step instead of many, and so is "
+                   "dropping a partition; set \"whole_collection\": true to delete them in batches",
+                   p->target, dr_plan_count_text(p, c->rows_total),
+                   f->advice == NULL ? "" : f->advice, f->advice == NULL ? "" : ". ");
+}
+
+static enum dr_code guard_plan(struct dr_plan *p, const struct dr_collection *c,
+                               const struct facts *f, struct dr_err *err)
+{
+    if (p->request->allow_scan || f->uses_index || f->serves || f->key == NULL ||
+        c->rows_total == 0) {
+        return DR_OK;
+    }
+    return dr_fail(err, DR_REFUSED,
+                   "%s: the statement uses no index (%s): every batch would read or sort the whole "
+                   "table. Refresh the table's statistics (ANALYZE), set \"key\" to indexed "
+                   "columns, or set \"allow_scan\": true",
+                   p->target, f->plan);
+}
+
+/* --- strategy of rows ------------------------------------------------------------------------ */
+
+/* An index whose first column the expression names, other than the one that the job chose. Without
+ * a choice the survey has tried them all. */
+static const struct dr_index *find_better(const struct dr_plan *p, const struct dr_collection *c,
+                                          const struct facts *f)
+{
+    for (uint32_t i = 0; i < c->index_count; i++) {
+        const struct dr_index *x = &c->index[i];
+        bool is_walked = f->key_index != NULL && strcmp(x->name, f->key_index) == 0;
+        if (wants(p)->key_count > 0 && expression_of(p) != NULL && !is_walked && !x->is_partial &&
+            x->field_count > 0 && dr_sql_has_name(expression_of(p), x->field[0])) {
+            return x;
+        }
+    }
+    return NULL;
+}
+
+static enum dr_code need_consent(struct dr_plan *p, const struct dr_collection *c,
+                                 const struct facts *f, struct dr_err *err)
+{
+    if (p->request->allow_scan || c->rows_total == 0) {
+        return DR_OK;
+    }
+    const struct dr_index *better = find_better(p, c, f);
+    const char *rows = dr_plan_count_text(p, c->rows_total);
+    const char *matched = dr_plan_count_text(p, c->rows_matched);
+    if (better == NULL) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s: no index serves the expression, so scan (low) would read %s rows for "
+                       "the %s that match. Set \"allow_scan\": true to accept that, "
+                       "or create an index",
+                       p->target, rows, matched);
+    }
+    return dr_fail(err, DR_REFUSED,
+                   "%s: a walk by its key would scan (low) %s rows for the %s that match. Index %s "
+                   "fits better: use \"key\": [\"%s\"], or set \"allow_scan\": "
+                   "true",
+                   p->target, rows, matched, better->name, better->field[0]);
+}
+
+static enum dr_code choose_strategy(struct dr_plan *p, const struct dr_collection *c,
+                                    const struct facts *f, struct dr_walk *w, struct dr_err *err)
+{
+    bool is_many = dr_sql_is_many(c->rows_matched, c->rows_total);
+    const char *walk = f->key == NULL ? "without a key, row by row"
+                                      : dr_plan_text(p, "by the %skey (%s)",
+                                                     f->is_unique ? "unique " : "", f->key);
+    if (f->key_index != NULL) {
+        walk = dr_plan_text(p, "%s, index %s", walk, f->key_index);
+    }
+    const char *matched = dr_plan_count_text(p, c->rows_matched);
+    const char *rows = dr_plan_count_text(p, c->rows_total);
+    w->part.strategy = f->uses_index && f->is_unique && is_many ? DR_BY_CHUNK_RANGE
+                       : f->serves                              ? DR_BY_INDEXED
+                                                                : DR_BY_FULL_SCAN;
+    const char *how = w->part.strategy == DR_BY_CHUNK_RANGE ? "many of the rows read match"
+                      : w->part.strategy == DR_BY_INDEXED   ? "an index serves the expression"
+                                                            : "no index serves the expression";
+    w->part.why = dr_plan_text(p, "%s: %s, %s of %s rows (%s: %s)", walk, how, matched, rows,
+                               f->dialect, f->plan);
+    return w->part.strategy == DR_BY_FULL_SCAN ? need_consent(p, c, f, err) : DR_OK;
+}
+
+/* What is wrong with the table itself is refused even on a night when nothing is due. */
+static enum dr_code guard_table(struct dr_plan *p, const struct dr_collection *c,
+                                const struct facts *f, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    if (!json_is_object(f->references)) {
+        rc = guard_cascades(p,
+                            "use --with-children, which deletes the children first. Purging only "
+                            "rows without children needs a key, the right to read every child, and "
+                            "an expression that does not query a table that cascades to itself",
+                            err);
+    } else if (c->referenced == DR_EXTENT_UNKNOWN) {
+        rc = guard_cascades(p,
+                            "no selected row without children was found in time; raise "
+                            "read_timeout in the URL, or use --with-children or --skip-referenced",
+                            err);
+    } else if (dr_plan_may_keep_all(c, f->referenced)) {
+        rc = guard_cascades(
+            p, "use --with-children or --skip-referenced, or purge the children first", err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_plan_guard_collection(p, c, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_plan_guard_sight(p, false, err);
+    }
+    return rc == DR_OK ? guard_key(p, f, err) : rc;
+}
+
+static void tell_tree(struct dr_plan *p, const struct facts *f, struct dr_plan_part *part)
+{
+    const json_t *counted = json_object_get(f->references, "chained");
+    const uint64_t chained = (uint64_t)json_integer_value(counted);
+    const uint64_t levels = (uint64_t)json_integer_value(json_object_get(f->references, "levels"));
+    const char *remedy =
+        dr_plan_text(p, "--cut-chain %s sets the references to purged rows to NULL instead",
+                     text_of(f->references, "column", "COLUMN"));
+    dr_plan_add_scope(p, "order", "leaves first, one pass for each level");
+    /* Of fixed keys, the survey has seen only the first slice. */
+    if (counted == NULL || json_integer_value(json_object_get(p->request->json, "slices")) > 1) {
+        dr_plan_warn(p, part,
+                     dr_plan_text(p,
+                                  "rows in a cycle or above a row that stays will stay, and "
+                                  "could not be counted; %s",
+                                  remedy));
+    } else if (chained > 0) {
+        dr_plan_warn(p, part,
+                     dr_plan_text(p,
+                                  "%s of the selected rows will stay, because rows of the same "
+                                  "table that stay lead back to them; %s, and --with-children "
+                                  "deletes those too",
+                                  dr_plan_count_text(p, chained), remedy));
+    } else if (levels > TREE_LEVELS_MANY) {
+        dr_plan_warn(p, part,
+                     dr_plan_text(p, "the rows form a chain that takes %s passes; %s, in one pass",
+                                  dr_plan_count_text(p, levels), remedy));
+    }
+}
+
+static void tell_references(struct dr_plan *p, const struct facts *f, struct dr_plan_part *part)
+{
+    if (f->referenced > 0) {
+        dr_plan_warn(p, part,
+                     dr_plan_text(p,
+                                  "%s of the selected rows will stay, because rows of %s refer to "
+                                  "them; --with-children deletes those too",
+                                  dr_plan_count_text(p, f->referenced),
+                                  text_of(f->references, "tables", "other tables")));
+    }
+    if (json_is_true(json_object_get(f->references, "is_tree"))) {
+        tell_tree(p, f, part);
+    }
+}
+
+static void plan_move(struct dr_plan *p, struct dr_walk *w)
+{
+    const struct dr_dest_survey *move = &wants(p)->move;
+    char url[URL_BYTES];
+    w->range.is_moved = dr_sql_purge_is_move(p->request);
+    if (!w->range.is_moved) {
+        return;
+    }
+    dr_plan_add_scope(p, "moved to", "%s.%s in %s%s", move->dest.schema, move->dest.table,
+                      dr_url_redact(move->dest.url, url, sizeof url),
+                      move->is_missing ? " (a new table)" : "");
+    if (move->new_ledger != NULL) {
+        dr_plan_add_scope(p, "ledger", "%s.%s (a new table)", move->dest.schema, move->new_ledger);
+    }
+    if (move->warning != NULL) {
+        dr_plan_warn(p, &w->part, move->warning);
+    }
+}
+
+static enum dr_code plan_rows(struct dr_plan *p, const struct dr_collection *c,
+                              const struct facts *f, struct dr_walk *w, struct dr_err *err)
+{
+    enum dr_code rc = guard_table(p, c, f, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    dr_sql_purge_tell_selection(p);
+    plan_move(p, w);
+    const bool is_all_dropped = dr_sql_purge_plan_partitions(p, w);
+    if (c->rows_matched == 0 && c->chunk[0].is_rows_known && !is_all_dropped) {
+        w->part.strategy = f->serves ? DR_BY_INDEXED : DR_BY_FULL_SCAN;
+        w->part.why = "no steps";
+        /* Warnings about the walk do not apply. */
+        w->part.warning = c->rows_held > 0 ? "only held rows match" : "no row matches";
+        return DR_OK;
+    }
+    rc = guard_all(p, c, f, err);
+    if (is_all_dropped) {
+        w->part.strategy = DR_BY_CHUNK_RANGE;
+        w->part.why = "whole partitions are dropped; a walk takes what is written meanwhile";
+    }
+    if (rc == DR_OK && !is_all_dropped) {
+        rc = guard_plan(p, c, f, err);
+    }
+    if (rc == DR_OK && !is_all_dropped) {
+        rc = choose_strategy(p, c, f, w, err);
+    }
+    if (rc == DR_OK && f->key == NULL) {
+        dr_plan_warn(p, &w->part,
+                     p->request->mask != NULL
+                         ? "without a key: rows are masked one at a time, and a rollback finds "
+                           "only those that have not changed since"
+                     : f->serves ? "without a key: rows are deleted one at a time"
+                                 : "without a key: rows are deleted one at a time, and each "
+                                   "deletion may read the whole table");
+    }
+    if (rc == DR_OK && f->advice != NULL && p->request->mask == NULL) {
+        dr_plan_warn(p, &w->part, f->advice);
+    }
+    w->range.is_spec_of_request = true;
+    w->part.estimated = c->chunk[0].rows;
+    w->part.is_estimate_known = c->chunk[0].is_rows_known;
+    tell_references(p, f, &w->part);
+    dr_walk_add_steps(p, w, 1);
+    if (p->table_count > 0) {
+        /* Neither a dropped partition nor a mask leaves free space. */
+        p->table[0].rows = p->request->mask != NULL ? 0 : w->chunk->rows;
+    }
+    return rc;
+}
+
+/* --- whole tables ---------------------------------------------------------------------------- */
+
+static void add_command(struct dr_plan *p, struct dr_plan_part *part, uint32_t stage,
+                        const char *query, const char *undo, const char *title)
+{
+    const char *node = part->surveyed->chunk[0].node;
+    const struct dr_plan_step step = {.kind = DR_STEP_COMMAND,
+                                      .stage = stage,
+                                      .node = node,
+                                      .query = query,
+                                      .rollback_query = undo,
+                                      .is_estimate_known = true,
+                                      .title =
+                                          dr_plan_text(p, "%s %s on %s", title, p->target, node)};
+    (void)dr_plan_add_steps(p, &(struct dr_step_source){.count = 1, .step = step, .part = part});
+}
+
+static void add_drop(struct dr_plan *p, struct dr_plan_part *part)
+{
+    const struct dr_sql_purge *want = wants(p);
+    const char *schema = p->request->database;
+    char date[DATE_BYTES];
+    const char *held = dr_plan_text(p, "%s%s", want->table, DR_HOLD_SUFFIX);
+    const struct dr_store_command rename = {
+        .action = DR_DO_RENAME, .schema = schema, .table = want->table, .to = held};
+    const struct dr_store_command back = {
+        .action = DR_DO_RENAME, .schema = schema, .table = held, .to = want->table};
+    const struct dr_store_command hold = {.action = DR_DO_HOLD, .until = want->hold_until};
+    const struct dr_store_command drop = {
+        .action = DR_DO_DROP_HELD, .schema = schema, .table = held};
+    add_command(p, part, DR_STAGE_ERASE, dr_plan_command_text(p, &rename),
+                dr_plan_command_text(p, &back), dr_plan_text(p, "rename to %s:", held));
+    if (want->hold_until > 0) {
+        (void)dr_wall_text(want->hold_until, date, sizeof date);
+        dr_plan_add_scope(p, "hold", "kept as %s until %s, then dropped", held, date);
+        add_command(p, part, DR_STAGE_VERIFY, dr_plan_command_text(p, &hold), DR_PLAN_UNDO_NOTHING,
+                    dr_plan_text(p, "hold until %s:", date));
+    }
+    add_command(p, part, DR_STAGE_DROP, dr_plan_command_text(p, &drop), NULL, "drop with its rows");
+}
+
+static enum dr_code guard_whole(struct dr_plan *p, const struct dr_collection *c,
+                                const struct facts *f, struct dr_err *err)
+{
+    bool is_drop = wants(p)->mode == DR_SQL_DROP;
+    struct dr_collection seen = *c;
+    seen.has_triggers = false; /* neither DROP nor TRUNCATE runs row triggers */
+    seen.obstacles = NULL;
+    seen.refusal = NULL;
+    enum dr_code rc = dr_plan_guard_collection(p, &seen, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (c->has_reference) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s: other tables refer to it, so the server would refuse %s or they would "
+                       "lose what they refer to; purge the children first and drop their "
+                       "constraints, or use \"mode\": \"rows\" or --with-children",
+                       p->target, is_drop ? "to drop it" : "TRUNCATE");
+    }
+    if (c->sight != DR_SEES_ALL && c->rows_total == 0 && !p->request->allow_row_security) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s: row security shows this login no row at all, but %s would destroy the "
+                       "hidden rows; use a login that sees them, or set \"allow_row_security\": "
+                       "true if that is intended",
+                       p->target, is_drop ? "dropping the table" : "TRUNCATE");
+    }
+    /* One command removes every row, so nothing can stop it at the limit. */
+    if (p->request->tuning.max_items > 0 &&
+        (c->selected != DR_EXTENT_COUNTED || c->sight != DR_SEES_ALL)) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s: its rows could not all be counted, so the limit cannot be kept; %s, or "
+                       "leave out \"max_items\"",
+                       p->target,
+                       c->sight != DR_SEES_ALL ? "use a login with BYPASSRLS"
+                                               : "raise read_timeout in the URL");
+    }
+    if (is_drop && c->drop_refusal != NULL) {
+        return dr_fail(err, DR_REFUSED, "%s cannot be dropped: %s", p->target, c->drop_refusal);
+    }
+    if (!is_drop && strcmp(f->dialect, "sqlite") == 0) {
+        return dr_fail(
+            err, DR_REFUSED,
+            "%s: SQLite has no TRUNCATE; use \"mode\": \"drop\", or \"mode\": \"rows\" with "
+            "\"whole_collection\": true",
+            p->target);
+    }
+    if ((p->can & DR_CAN_COMMAND) == 0) {
+        return dr_fail(err, DR_UNSUPPORTED,
+                       "%s: this store runs no commands; use \"mode\": \"rows\"", p->target);
+    }
+    return DR_OK;
+}
+
+static enum dr_code plan_table(struct dr_plan *p, const struct dr_collection *c,
+                               const struct facts *f, struct dr_walk *w, struct dr_err *err)
+{
+    const struct dr_sql_purge *want = wants(p);
+    const struct dr_store_command truncate = {
+        .action = DR_DO_TRUNCATE, .schema = p->request->database, .table = want->table};
+    enum dr_code rc = guard_whole(p, c, f, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    dr_plan_add_scope(p, "rows", "all of %s%s", p->target,
+                      want->mode == DR_SQL_DROP ? ", and the table itself" : "");
+    if (c->sight != DR_SEES_ALL) {
+        dr_plan_add_scope(p, "warning", "rows that row security hides from this login go too");
+    }
+    w->part.strategy = DR_BY_CHUNK_RANGE;
+    w->part.estimated = c->rows_total;
+    if (want->mode == DR_SQL_DROP) {
+        w->part.why = want->hold_until > 0 ? "the table is renamed, held, then dropped"
+                                           : "the table is renamed, then dropped at once";
+        add_drop(p, &w->part);
+    } else {
+        w->part.why = "the whole table is emptied by one command";
+        add_command(p, &w->part, DR_STAGE_ERASE, dr_plan_command_text(p, &truncate), NULL,
+                    "truncate");
+    }
+    return DR_OK;
+}
+
+enum dr_code dr_sql_purge_plan(struct dr_plan *p, struct dr_err *err)
+{
+    static const char *const selecting[] = {
+        "where",     "where_timezone", "key",         "last_key", "mode", "allow_no_key",
+        "list_hash", "older_than",     "keep_newest", "mask",     NULL};
+    struct facts f = {.dialect = "?", .plan = "?"};
+    const struct dr_collection *c = dr_plan_find(p, wants(p)->table);
+    if (c == NULL || (c->chunk_count != 1 && !c->is_view)) {
+        return dr_fail(err, DR_NOT_FOUND,
+                       "%s: there is no such table; check \"database\" and \"table\"", p->target);
+    }
+    struct dr_walk *w = dr_plan_alloc(p, sizeof *w);
+    if (w == NULL) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = read_facts(p, &f, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (c->shard_of != NULL && wants(p)->mode == DR_SQL_ROWS) { /* for engine/undo/shard.h */
+        p->facts = json_pack("{s:s}", "sharded_table", c->shard_of);
+    }
+    dr_walk_init(p, c, w);
+    dr_plan_select_by(p, selecting);
+    return wants(p)->mode == DR_SQL_ROWS ? plan_rows(p, c, &f, w, err)
+                                         : plan_table(p, c, &f, w, err);
+}

@@ -1,0 +1,404 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The kind "sql.purge": the rows of one SQL table that an expression selects, walked by an ordered
+ * unique key. What is selected stays in the job's JSON, where the adapter reads it. No state. */
+#include "engine/request/parse.h"
+#include "jobs/sql/purge/kind.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/clock.h"
+#include "base/url.h"
+#include "sql/db/sqldb_url.h"
+#include "sql/text/sqltext.h"
+#include "store/command.h"
+#include "store/sharded.h"
+
+enum { REPLICAS_MAX = 16, HOLD_DAYS_MAX = 3650, WHERE_BYTES = 512, OFFSET_BYTES = 16 };
+
+static bool has_engine(const char *url, const char *engine)
+{
+    const char *found = url == NULL ? NULL : dr_url_engine(url);
+    return found != NULL && strcmp(found, engine) == 0;
+}
+
+static bool is_server(const char *url)
+{
+    return has_engine(url, "mysql") || has_engine(url, "postgres");
+}
+
+/* The database when the job names none: the URL's, which for PostgreSQL means its schema. */
+static enum dr_code default_database(const struct dr_jr *jr, struct dr_request *r,
+                                     struct dr_err *err)
+{
+    struct dr_sqldb_url url = {.dialect = DR_SQL_SQLITE};
+    enum dr_code rc = is_server(r->store_url) ? dr_sqldb_url_read(r->store_url, &url, err) : DR_OK;
+    const char *name = url.dialect == DR_SQL_SQLITE    ? "main"
+                       : url.dialect == DR_SQL_MARIADB ? url.database
+                       : url.schema != NULL            ? url.schema
+                                                       : "public";
+    if (rc == DR_OK && name == NULL) {
+        rc =
+            dr_fail(err, DR_INPUT, "%s.database: missing, and the URL names none either", jr->path);
+    } else if (rc == DR_OK) {
+        r->database = dr_arena_strdup(r->arena, name);
+        rc = r->database == NULL ? dr_fail_nomem(err)
+                                 : dr_request_check_name("job.store", r->database, err);
+    }
+    dr_sqldb_url_fini(&url);
+    return rc;
+}
+
+enum dr_code dr_sql_purge_read_database(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    const char *name = NULL;
+    if (dr_jr_string(jr, "database", false, &name)) {
+        dr_request_read_name(jr, "database", r->arena, &r->database);
+        return jr->rc;
+    }
+    return jr->rc == DR_OK ? default_database(jr, r, err) : jr->rc;
+}
+
+static enum dr_code read_where(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    char where[WHERE_BYTES];
+    const char *text = NULL;
+    struct dr_sql_purge *p = r->details;
+    bool is_rows = p->mode == DR_SQL_ROWS;
+    if (!dr_jr_string(jr, "where", is_rows && !p->is_listed && r->age == NULL, &text)) {
+        return jr->rc;
+    }
+    (void)snprintf(where, sizeof where, "%.460s.where", jr->path);
+    if (!is_rows) {
+        return dr_fail(err, DR_INPUT, "%s: mode \"%s\" applies to the whole table; leave it out",
+                       where, p->mode == DR_SQL_DROP ? "drop" : "truncate");
+    }
+    const enum dr_dialect dialect = has_engine(r->store_url, "postgres") ? DR_SQL_POSTGRES
+                                    : has_engine(r->store_url, "mysql")  ? DR_SQL_MARIADB
+                                                                         : DR_SQL_SQLITE;
+    enum dr_code rc = dr_sql_translate_somehow(dialect, where, text, r->arena, &p->where, err);
+    if (rc == DR_INPUT && dr_sql_purge_is_sharded(r) && /* its nodes check it again */
+        (dr_sql_translate_somehow(DR_SQL_POSTGRES, where, text, r->arena, &p->where, NULL) ==
+             DR_OK ||
+         dr_sql_translate_somehow(DR_SQL_MARIADB, where, text, r->arena, &p->where, NULL) ==
+             DR_OK)) {
+        dr_err_clear(err);
+        rc = DR_OK;
+    }
+    p->where = rc == DR_OK ? dr_arena_strdup(r->arena, text) : NULL;
+    return rc == DR_OK && p->where == NULL ? dr_fail_nomem(err) : rc;
+}
+
+static enum dr_code read_key(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    char where[WHERE_BYTES];
+    const json_t *array = NULL;
+    struct dr_sql_purge *p = r->details;
+    if (!dr_jr_array(jr, "key", false, DR_KEY_PARTS_MAX, &array)) {
+        return jr->rc;
+    }
+    for (size_t i = 0; i < json_array_size(array); i++) {
+        const char *name = json_string_value(json_array_get(array, i));
+        (void)snprintf(where, sizeof where, "%.460s.key[%zu]", jr->path, i);
+        if (name == NULL) {
+            return dr_fail(err, DR_INPUT, "%s: expected a string, the name of a column", where);
+        }
+        enum dr_code rc = dr_request_check_name(where, name, err);
+        p->key[i] = rc == DR_OK ? dr_arena_strdup(r->arena, name) : NULL;
+        if (p->key[i] == NULL) {
+            return rc == DR_OK ? dr_fail_nomem(err) : rc;
+        }
+        p->key_count++;
+    }
+    return p->key_count > 0
+               ? DR_OK
+               : dr_fail(err, DR_INPUT, "%s.key: expected at least one column", jr->path);
+}
+
+/* Offsets are stored as "+05:30", east of UTC, however they were written: PostgreSQL would take
+ * "UTC+5:30" for a zone in the west. The database validates names. */
+static enum dr_code read_zone(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    const char *name = NULL;
+    char padded[OFFSET_BYTES];
+    int32_t seconds = 0;
+    if (!dr_jr_string(jr, "where_timezone", false, &name)) {
+        return jr->rc;
+    }
+    if (dr_sql_purge_of(r)->mode != DR_SQL_ROWS) {
+        return dr_fail(err, DR_INPUT, "%s.where_timezone: only with mode \"rows\"", jr->path);
+    }
+    bool has_prefix = strncasecmp(name, "UTC", 3) == 0 || strncasecmp(name, "GMT", 3) == 0;
+    const char *offset = has_prefix ? name + 3 : name;
+    if (!has_prefix && isalpha((unsigned char)name[0]) && dr_sql_is_zone_name(name)) {
+        return DR_OK;
+    }
+    json_t *zone = NULL;
+    if (has_prefix && offset[0] == '\0') {
+        zone = json_string("UTC");
+    } else {
+        bool is_short = offset[0] != '\0' && strcspn(offset + 1, ":") == 1;
+        (void)snprintf(padded, sizeof padded, "%c0%.8s", offset[0], is_short ? offset + 1 : "");
+        if (!dr_parse_utc_offset(is_short ? padded : offset, &seconds)) {
+            return dr_fail(
+                err, DR_INPUT,
+                "%s.where_timezone: expected a zone such as Europe/Berlin, UTC or +05:30",
+                jr->path);
+        }
+        zone = json_sprintf("%c%02d:%02d", seconds < 0 ? '-' : '+', abs(seconds) / 3600,
+                            abs(seconds) / 60 % 60);
+    }
+    return json_object_set_new(r->json, "where_timezone", zone) == 0 ? DR_OK : dr_fail_nomem(err);
+}
+
+static bool parse_hold(const json_t *hold, uint64_t *ms_out)
+{
+    if (json_is_string(hold)) {
+        return dr_parse_span_ms(json_string_value(hold), DR_DAY_MS, ms_out) &&
+               *ms_out <= (uint64_t)HOLD_DAYS_MAX * DR_DAY_MS;
+    }
+    json_int_t days = json_is_integer(hold) ? json_integer_value(hold) : -1;
+    *ms_out = (uint64_t)days * DR_DAY_MS;
+    return days >= 0 && days <= HOLD_DAYS_MAX;
+}
+
+static enum dr_code read_mode(struct dr_jr *jr, struct dr_sql_purge *p, struct dr_err *err)
+{
+    const char *mode = "rows";
+    uint64_t hold_ms = 0;
+    const json_t *hold = NULL;
+    const json_t *until = NULL;
+    (void)dr_jr_string(jr, "mode", false, &mode);
+    bool has_hold = dr_jr_any(jr, "hold_days", false, &hold);
+    if (jr->rc != DR_OK) {
+        return jr->rc;
+    }
+    if (has_hold && !parse_hold(hold, &hold_ms)) {
+        return dr_fail(err, DR_INPUT,
+                       "%s.hold_days: expected a number of days or a time span such as 7d, 2w or "
+                       "36h, of at most %d days",
+                       jr->path, HOLD_DAYS_MAX);
+    }
+    p->hold_days = (uint32_t)(hold_ms / DR_DAY_MS);
+    bool has_date = dr_jr_any(jr, "hold_until", false, &until);
+    if (has_date && (!json_is_integer(until) || json_integer_value(until) <= 0)) {
+        return dr_fail(err, DR_INPUT, "%s.hold_until: expected milliseconds since 1970", jr->path);
+    }
+    p->hold_until = has_date      ? json_integer_value(until)
+                    : hold_ms > 0 ? dr_wall_now() + (int64_t)hold_ms
+                                  : 0;
+    p->mode = strcmp(mode, "truncate") == 0 ? DR_SQL_TRUNCATE
+              : strcmp(mode, "drop") == 0   ? DR_SQL_DROP
+                                            : DR_SQL_ROWS;
+    if (p->mode == DR_SQL_ROWS && strcmp(mode, "rows") != 0) {
+        return dr_fail(err, DR_INPUT, "%s.mode: rows, truncate or drop, not \"%.40s\"", jr->path,
+                       mode);
+    }
+    if ((has_hold || has_date) && p->mode != DR_SQL_DROP) {
+        return dr_fail(err, DR_INPUT, "%s.hold_%s: only with mode \"drop\"", jr->path,
+                       has_hold ? "days" : "until");
+    }
+    return DR_OK;
+}
+
+/* A table is renamed before it is dropped, and the new name is longer. */
+static enum dr_code check_table(const struct dr_jr *jr, const struct dr_sql_purge *p,
+                                struct dr_err *err)
+{
+    size_t most = DR_HOLD_NAME_BYTES_MAX - strlen(DR_HOLD_SUFFIX);
+    if (p->mode != DR_SQL_DROP || strlen(p->table) <= most) {
+        return DR_OK;
+    }
+    return dr_fail(
+        err, DR_INPUT,
+        "%s.table: with \"" DR_HOLD_SUFFIX
+        "\" appended for the drop, the name has more than %d bytes; rename the table first",
+        jr->path, DR_HOLD_NAME_BYTES_MAX);
+}
+
+static enum dr_code check_replica(const struct dr_jr *jr, const struct dr_request *r, size_t i,
+                                  const char *replica, struct dr_err *err)
+{
+    if (!is_server(r->store_url)) {
+        return dr_fail(err, DR_INPUT, "%s.replicas: an SQLite file has none", jr->path);
+    }
+    if (!has_engine(replica, dr_url_engine(r->store_url))) {
+        return dr_fail(err, DR_INPUT, "%s.replicas[%zu]: expected a URL like the store's", jr->path,
+                       i);
+    }
+    return DR_OK;
+}
+
+/* URLs of replicas whose lag is watched travel in the store's URL, where the adapter reads them. */
+static enum dr_code take_replicas(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    const json_t *array = NULL;
+    struct dr_str url;
+    if (!dr_jr_array(jr, "replicas", false, REPLICAS_MAX, &array)) {
+        return jr->rc;
+    }
+    dr_str_init(&url);
+    dr_str_add(&url, r->store_url);
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(array); i++) {
+        const char *replica = json_string_value(json_array_get(array, i));
+        rc = check_replica(jr, r, i, replica, err);
+        if (rc == DR_OK) {
+            dr_str_addc(&url, strchr(dr_str_text(&url), '?') == NULL ? '?' : '&');
+            dr_str_add(&url, "drover.replica=");
+            dr_str_add_percent(&url, replica);
+        }
+    }
+    const char *joined = rc == DR_OK ? dr_arena_strdup(r->arena, dr_str_text(&url)) : NULL;
+    if (rc == DR_OK && (url.is_short || joined == NULL)) {
+        rc = dr_fail_nomem(err);
+    }
+    r->store_url = rc == DR_OK ? joined : r->store_url;
+    dr_str_fini(&url);
+    return rc;
+}
+
+/* Builds the job as it is stored. The hold becomes a date, because planning reads no clock. */
+static enum dr_code normalise(const struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    json_t *shallow = json_copy((json_t *)jr->object);
+    (void)json_object_del(shallow, "keys"); /* they go into slices */
+    r->json = json_deep_copy(shallow);
+    json_decref(shallow);
+    if (r->json == NULL) {
+        return dr_fail_nomem(err);
+    }
+    if (strcmp(json_string_value(json_object_get(r->json, "store")), DR_SHARDED_URL) == 0 &&
+        json_object_set_new(r->json, "store", json_string(r->store_url)) != 0) { /* its front */
+        return dr_fail_nomem(err);
+    }
+    /* Without a database the adapter would read "a.b" as table b of schema a. */
+    if (strchr(dr_sql_purge_of(r)->table, '.') != NULL &&
+        json_object_set_new(r->json, "database", json_string(r->database)) != 0) {
+        return dr_fail_nomem(err);
+    }
+    /* TRUNCATE and DROP need no key. */
+    if (dr_sql_purge_of(r)->mode != DR_SQL_ROWS &&
+        json_object_set_new(r->json, "allow_no_key", json_true()) != 0) {
+        return dr_fail_nomem(err);
+    }
+    if (dr_sql_purge_of(r)->hold_until == 0) {
+        return DR_OK;
+    }
+    json_t *until = json_integer(dr_sql_purge_of(r)->hold_until);
+    return json_object_set_new(r->json, "hold_until", until) == 0 ? DR_OK : dr_fail_nomem(err);
+}
+
+enum dr_code dr_sql_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    struct dr_sql_purge *p = r->details;
+    const json_t *ignored = NULL;
+    dr_request_read_name(jr, "table", r->arena, &p->table);
+    dr_request_read_sql_consent(jr, r);
+    (void)dr_jr_bool(jr, "allow_no_key", false, &p->allow_no_key);
+    (void)dr_jr_any(jr, "last_key", false, &ignored);
+    (void)dr_jr_any(jr, "moment", false, &ignored); /* every survey replaces it */
+    if (jr->rc == DR_OK) {
+        jr->rc = dr_sql_purge_read_sharded(jr, r, err);
+    }
+    if (jr->rc == DR_OK && !is_server(r->store_url) && !has_engine(r->store_url, "sqlite") &&
+        !dr_sql_purge_is_sharded(r)) {
+        return dr_fail(err, DR_INPUT,
+                       "%s.store: this kind needs a mysql://, mariadb://, postgres:// or sqlite: "
+                       "URL",
+                       jr->path);
+    }
+    enum dr_code rc = jr->rc == DR_OK ? read_mode(jr, p, err) : jr->rc;
+    if (rc == DR_OK) {
+        rc = check_table(jr, p, err);
+    }
+    if (rc == DR_OK) {
+        p->has_database = json_object_get(jr->object, "database") != NULL;
+        rc = dr_sql_purge_read_database(jr, r, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_request_set_collection(r, &p->table, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_sql_purge_read_list(jr, r, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_sql_purge_read_age(jr, r, err);
+    }
+    if (rc == DR_OK) {
+        rc = read_where(jr, r, err);
+    }
+    if (rc == DR_OK) {
+        rc = read_key(jr, r, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_sql_purge_read_dest(jr, r, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_sql_purge_read_partitions(jr, r, err);
+    }
+    if (rc == DR_OK) {
+        rc = take_replicas(jr, r, err);
+    }
+    if (rc == DR_OK) {
+        rc = normalise(jr, r, err);
+    }
+    return rc == DR_OK ? read_zone(jr, r, err) : rc;
+}
+
+enum dr_code dr_sql_purge_guard(const struct dr_request *r, struct dr_err *err)
+{
+    const struct dr_sql_purge *p = r->details;
+    if (dr_sql_purge_is_move(r)) {
+        return dr_sql_purge_guard_dest(r, err);
+    }
+    if (p->mode != DR_SQL_ROWS && !r->irreversible) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s.%s: %s cannot be undone%s; set \"irreversible\": true if that is "
+                       "intended, or use mode \"rows\"",
+                       r->database, p->table, p->mode == DR_SQL_DROP ? "a drop" : "TRUNCATE",
+                       p->hold_until > 0 ? " after the days it is held" : "");
+    }
+    return DR_OK;
+}
+
+/* Stores the survey's key, last key, moment and history table in the request, where the steps read
+ * them. */
+enum dr_code dr_sql_purge_resolve(struct dr_request *r, const struct dr_survey *s,
+                                  struct dr_err *err)
+{
+    static const char *const taken[] = {"key", "last_key", "moment"};
+    json_t *extra = NULL;
+    if (dr_sql_purge_of(r)->move.takes_doubles) {
+        r->why_alone = "without a unique key the history table could get a batch twice";
+    }
+    const char *text = s->extra == NULL ? "{}" : s->extra;
+    enum dr_code rc = dr_json_parse("survey", text, strlen(text), &extra, err);
+    for (size_t i = 0; rc == DR_OK && i < sizeof taken / sizeof taken[0]; i++) {
+        json_t *value = json_object_get(extra, taken[i]);
+        if ((json_array_size(value) > 0 || json_is_object(value)) &&
+            json_object_set(r->json, taken[i], value) != 0) {
+            rc = dr_fail_nomem(err);
+        }
+    }
+    json_decref(extra);
+    if (rc == DR_OK) {
+        rc = dr_sql_purge_resolve_fixed(r, s, err);
+    }
+    const struct dr_dest_table *to = &dr_sql_purge_of(r)->move.dest;
+    if (rc == DR_OK && to->schema != NULL &&
+        (json_object_set_new(r->json, "dest_database", json_string(to->schema)) != 0 ||
+         json_object_set_new(r->json, "dest_table", json_string(to->table)) != 0)) {
+        rc = dr_fail_nomem(err);
+    }
+    const char *identity = dr_sql_purge_of(r)->move.identity;
+    json_t *moment = json_object_get(r->json, "moment");
+    if (rc == DR_OK && identity != NULL && moment != NULL &&
+        json_object_set_new(moment, "dest_identity", json_string(identity)) != 0) {
+        rc = dr_fail_nomem(err);
+    }
+    return rc;
+}

@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A purge of a sharded table by its name in the catalog. Runs on the planning thread. */
+#include "store/sharded.h"
+
+#include <string.h>
+
+#include "jobs/sql/purge/kind.h"
+
+bool dr_sql_purge_is_sharded(const struct dr_request *r)
+{
+    return strcmp(r->store_url, DR_SHARDED_URL) == 0;
+}
+
+enum dr_code dr_sql_purge_read_sharded(const struct dr_jr *jr, struct dr_request *r,
+                                       struct dr_err *err)
+{
+    static const char *const refused[] = {"database", "dest",     "drop_partitions", "keys",
+                                          "mode",     "replicas", "analyze",         "last_key"};
+    json_t *map = NULL;
+    const bool is_stored = json_object_get(jr->object, "moment") != NULL;
+    if (!dr_sql_purge_is_sharded(r) || is_stored ||
+        dr_sharded_map(dr_sql_purge_of(r)->table, &map, NULL) != DR_OK) {
+        return DR_OK; /* the survey says what is wrong */
+    }
+    const char *front = json_string_value(json_object_get(map, "front"));
+    r->store_url = front == NULL ? r->store_url : dr_arena_strdup(r->arena, front);
+    json_decref(map);
+    if (r->store_url == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (size_t i = 0; dr_sql_purge_is_sharded(r) && i < sizeof refused / sizeof refused[0]; i++) {
+        const json_t *value = json_object_get(jr->object, refused[i]);
+        const char *text = json_string_value(value);
+        if (value != NULL && !json_is_false(value) && (text == NULL || strcmp(text, "rows") != 0)) {
+            return dr_fail(err, DR_INPUT,
+                           "%s.%s: does not apply to a sharded table without a front", jr->path,
+                           refused[i]);
+        }
+    }
+    return DR_OK;
+}

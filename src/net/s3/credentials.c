@@ -1,0 +1,456 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds credentials, and renews them before they expire. One thread renews while the others go on
+ * with the old ones. No message shows what a source has sent. */
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "base/backoff.h"
+#include "base/instant.h"
+#include "base/json.h"
+#include "base/text.h"
+#include "net/s3/s3_private.h"
+
+enum {
+    RENEW_BEFORE_MS = 15 * 60 * 1000,
+    READ_AGAIN_MS = 60 * 1000, /* keys in files may be replaced */
+    RENEW_PAUSE_MS = 1000,
+    FETCH_MS_MAX = 10 * 1000,
+    EARLY_FETCH_MS_MAX = 3 * 1000,
+    ANSWER_BYTES_MAX = 256 * 1024,
+};
+
+enum { TOKEN_ATTEMPTS = 3, TOKEN_PAUSE_MS = 200 };
+
+struct search {
+    struct dr_s3 *s3;
+    struct s3_profile profile;
+    dr_mono_ms deadline;
+    struct s3_credentials *found; /* key_id is "" until a source has some */
+    bool is_token_rejected;
+};
+
+/* Copies a value that will stand in a header. NULL is empty. */
+static enum dr_code copy_secret(const char *value, const char *source, char *buf, size_t buf_bytes,
+                                struct dr_err *err)
+{
+    value = value == NULL ? "" : value + strspn(value, " \t\r\n");
+    size_t len = 0;
+    while ((unsigned char)value[len] >= ' ') {
+        len++;
+    }
+    if (len >= buf_bytes || value[len + strspn(value + len, " \t\r\n")] != '\0') {
+        return dr_fail(err, DR_DENIED, "%s must give one line of at most %zu bytes", source,
+                       buf_bytes - 1);
+    }
+    while (len > 0 && value[len - 1] == ' ') {
+        len--;
+    }
+    dr_copy_text(buf, len + 1, value);
+    return DR_OK;
+}
+
+static enum dr_code load_secret(const char *path, const char *source, char *buf, size_t buf_bytes,
+                                struct dr_err *err)
+{
+    char *text = NULL;
+    enum dr_code rc = dr_text_load(path, S3_FILE_BYTES_MAX, &text, err);
+    if (rc != DR_OK) {
+        dr_wrap(err, "%s", source);
+        return rc == DR_NOMEM ? rc : DR_DENIED; /* never DR_NOT_FOUND, which is about objects */
+    }
+    rc = copy_secret(text, source, buf, buf_bytes, err);
+    dr_text_wipe(text);
+    return rc;
+}
+
+/* Reads the file that VARIABLE_FILE names, or else VARIABLE. */
+static enum dr_code read_variable(const char *variable, char *buf, size_t buf_bytes,
+                                  struct dr_err *err)
+{
+    char file_variable[64];
+    (void)snprintf(file_variable, sizeof file_variable, "%s_FILE", variable);
+    const char *path = s3_setting(NULL, file_variable, NULL);
+    return path != NULL
+               ? load_secret(path, file_variable, buf, buf_bytes, err)
+               : copy_secret(s3_setting(NULL, variable, NULL), variable, buf, buf_bytes, err);
+}
+
+static enum dr_code keep(struct s3_credentials *c, const char *source, const char *key_id,
+                         const char *secret, const char *token, const char *expiration,
+                         struct dr_err *err)
+{
+    enum dr_code rc = copy_secret(key_id, source, c->key_id, sizeof c->key_id, err);
+    if (rc != DR_OK ||
+        (rc = copy_secret(secret, source, c->secret, sizeof c->secret, err)) != DR_OK ||
+        (rc = copy_secret(token, source, c->token, sizeof c->token, err)) != DR_OK) {
+        return rc;
+    }
+    if (c->key_id[0] == '\0' || c->secret[0] == '\0') {
+        return dr_fail(err, DR_DENIED, "%s lacks the access key or the secret key", source);
+    }
+    if (expiration == NULL || !dr_parse_instant(expiration, &c->expires_at)) {
+        c->expires_at = 0;
+    }
+    return DR_OK;
+}
+
+static enum dr_code explain_status(struct search *s, const struct dr_http_answer *answer,
+                                   struct dr_err *err)
+{
+    char code[64];
+    const struct s3_xml *xml = s3_xml_parse(s->profile.arena, answer->body, answer->body_bytes);
+    s3_printable(s3_xml_text(s3_xml_child(xml, "Error"), "Code"), code, sizeof code);
+    const bool is_passing = answer->status >= 500 || answer->status == 429 ||
+                            answer->status == 408 || s3_is_transient(code);
+    s->is_token_rejected = strcmp(code, "InvalidIdentityToken") == 0;
+    return dr_fail(err, is_passing ? DR_UNREACHABLE : DR_DENIED, "HTTP %u%s%s", answer->status,
+                   code[0] == '\0' ? "" : " ", code);
+}
+
+/* Sets *body_out (dr_text_wipe) to the body of a successful answer. */
+static enum dr_code fetch(struct search *s, const char *source, struct dr_http_request request,
+                          bool may_use_proxy, char **body_out, struct dr_err *err)
+{
+    struct dr_http *http = NULL;
+    struct dr_http_answer answer = {0};
+    const int64_t left_ms = s->deadline - dr_mono_now();
+    request.timeout_ms = left_ms < 1 ? 1 : (uint64_t)left_ms;
+    request.answer_bytes_max = ANSWER_BYTES_MAX;
+    enum dr_code rc =
+        request.url == NULL ? dr_fail_nomem(err) : s3_http_create(s->s3, may_use_proxy, &http, err);
+    if (rc != DR_OK || (rc = s3_exchange(http, &request, &answer, err)) != DR_OK) {
+        goto out;
+    }
+    if (answer.failure != DR_HTTP_NONE) {
+        rc = s3_fail_unanswered(&answer, err);
+    } else if (answer.status != 200 || answer.body == NULL) {
+        rc = explain_status(s, &answer, err);
+    } else {
+        *body_out = answer.body;
+        answer.body = NULL;
+    }
+out:
+    if (rc != DR_OK) {
+        dr_wrap(err, "no credentials from %s", source);
+    }
+    dr_free(answer.body);
+    dr_http_destroy(http);
+    return rc;
+}
+
+static enum dr_code fetch_json(struct search *s, const char *source, struct dr_http_request request,
+                               struct dr_err *err)
+{
+    char *body = NULL;
+    json_t *json = NULL;
+    struct dr_err unshown; /* it quotes the text */
+    enum dr_code rc = fetch(s, source, request, false, &body, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (body == NULL || dr_json_parse(source, body, strlen(body), &json, &unshown) != DR_OK) {
+        rc = dr_fail(err, DR_UNREACHABLE, "the answer of %s is not JSON", source);
+    } else {
+        rc = keep(s->found, source, json_string_value(json_object_get(json, "AccessKeyId")),
+                  json_string_value(json_object_get(json, "SecretAccessKey")),
+                  json_string_value(json_object_get(json, "Token")),
+                  json_string_value(json_object_get(json, "Expiration")), err);
+    }
+    json_decref(json);
+    dr_text_wipe(body);
+    return rc;
+}
+
+static enum dr_code from_variables(struct search *s, struct dr_err *err)
+{
+    struct s3_credentials *c = s->found;
+    enum dr_code rc = read_variable("AWS_ACCESS_KEY_ID", c->key_id, sizeof c->key_id, err);
+    if (rc != DR_OK ||
+        (rc = read_variable("AWS_SECRET_ACCESS_KEY", c->secret, sizeof c->secret, err)) != DR_OK) {
+        return rc;
+    }
+    if ((c->key_id[0] == '\0') != (c->secret[0] == '\0')) {
+        return dr_fail(err, DR_DENIED, "set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
+    }
+    return read_variable("AWS_SESSION_TOKEN", c->token, sizeof c->token, err);
+}
+
+static enum dr_code assume_role(struct search *s, const struct dr_str *form, struct dr_err *err)
+{
+    char region[S3_REGION_BYTES];
+    char amazon[S3_AMAZON_URL_BYTES];
+    char *body = NULL;
+    s3_copy_region(s->s3, region);
+    struct dr_http_request request = {.method = "POST",
+                                      .url = s->s3->sts_endpoint,
+                                      .body = form->data,
+                                      .body_bytes = form->len,
+                                      .content_type = "application/x-www-form-urlencoded"};
+    if (request.url == NULL) {
+        request.url = s3_amazon_sts(s->s3, region, amazon);
+    }
+    if (form->is_short) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = fetch(s, "STS", request, !s3_is_loopback(request.url), &body, err);
+    /* STS also rejects a good token when it cannot get the keys of the token's issuer. */
+    for (uint64_t n = 1;
+         rc == DR_DENIED && s->is_token_rejected && n < TOKEN_ATTEMPTS && n < s->s3->attempts_max &&
+         dr_mono_now() + (int64_t)n * TOKEN_PAUSE_MS < s->deadline;
+         n++) {
+        (void)dr_wait_ms(n * TOKEN_PAUSE_MS, NULL, NULL);
+        rc = fetch(s, "STS", request, !s3_is_loopback(request.url), &body, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    const struct s3_xml *root = s3_xml_parse(s->profile.arena, body, strlen(body));
+    const struct s3_xml *c =
+        s3_xml_child(s3_xml_child(root, "AssumeRoleWithWebIdentityResult"), "Credentials");
+    dr_text_wipe(body);
+    return keep(s->found, "the answer of STS", s3_xml_text(c, "AccessKeyId"),
+                s3_xml_text(c, "SecretAccessKey"), s3_xml_text(c, "SessionToken"),
+                s3_xml_text(c, "Expiration"), err);
+}
+
+static enum dr_code from_web_identity(struct search *s, struct dr_err *err)
+{
+    static const char variable[] = "AWS_WEB_IDENTITY_TOKEN_FILE";
+    const char *path = s3_setting(&s->profile, variable, "web_identity_token_file");
+    const char *role = s3_setting(&s->profile, "AWS_ROLE_ARN", "role_arn");
+    const char *session = s3_setting(&s->profile, "AWS_ROLE_SESSION_NAME", "role_session_name");
+    if (path == NULL) {
+        return DR_OK;
+    }
+    if (role == NULL) {
+        return dr_fail(err, DR_DENIED, "%s needs AWS_ROLE_ARN", variable);
+    }
+    char token[S3_TOKEN_BYTES];
+    enum dr_code rc = load_secret(path, variable, token, sizeof token, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    struct dr_str form = {0};
+    s3_query_add(&form, "Action", "AssumeRoleWithWebIdentity");
+    s3_query_add(&form, "RoleArn", role);
+    s3_query_add(&form, "RoleSessionName", session == NULL ? "drover" : session);
+    s3_query_add(&form, "Version", "2011-06-15");
+    s3_query_add(&form, "WebIdentityToken", token);
+    rc = assume_role(s, &form, err);
+    explicit_bzero(token, sizeof token);
+    dr_text_wipe(form.data);
+    return rc;
+}
+
+static enum dr_code from_profile(struct search *s, struct dr_err *err)
+{
+    /* Passing over one of these would act under another identity than the user has chosen. */
+    static const char *const unsupported[] = {"role_arn", "sso_session", "sso_start_url",
+                                              "credential_process"};
+    const struct s3_profile *p = &s->profile;
+    for (size_t i = 0; i < sizeof unsupported / sizeof unsupported[0]; i++) {
+        if (s3_setting(p, NULL, unsupported[i]) != NULL) {
+            return dr_fail(err, DR_DENIED,
+                           "the AWS profile \"%.100s\" uses %s, which drover does not support; "
+                           "set the variables that `aws configure export-credentials --format "
+                           "env` prints",
+                           p->name, unsupported[i]);
+        }
+    }
+    const char *key_id = s3_setting(p, NULL, "aws_access_key_id");
+    const char *secret = s3_setting(p, NULL, "aws_secret_access_key");
+    if (key_id == NULL && secret == NULL) {
+        return DR_OK;
+    }
+    return keep(s->found, "the AWS profile", key_id, secret,
+                s3_setting(p, NULL, "aws_session_token"), NULL, err);
+}
+
+/* The token may travel in the clear only to this machine, or to the agent of ECS or EKS. */
+static bool is_container_address(const char *url)
+{
+    static const char *const starts[] = {"https://", "http://169.254.170.2/",
+                                         "http://169.254.170.23/", "http://[fd00:ec2::23]/"};
+    for (size_t i = 0; i < sizeof starts / sizeof starts[0]; i++) {
+        if (strncmp(url, starts[i], strlen(starts[i])) == 0) {
+            return true;
+        }
+    }
+    return s3_is_loopback(url);
+}
+
+static enum dr_code from_container(struct search *s, struct dr_err *err)
+{
+    const char *path = s3_setting(NULL, "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", NULL);
+    const char *url = s3_setting(NULL, "AWS_CONTAINER_CREDENTIALS_FULL_URI", NULL);
+    if (path != NULL &&
+        (url = dr_arena_printf(s->profile.arena, "http://169.254.170.2%s", path)) == NULL) {
+        return dr_fail_nomem(err);
+    }
+    if (url == NULL) {
+        return DR_OK;
+    }
+    if (!is_container_address(url)) {
+        return dr_fail(err, DR_DENIED,
+                       "AWS_CONTAINER_CREDENTIALS_FULL_URI must use https, or name loopback or "
+                       "the agent of ECS or EKS");
+    }
+    char token[S3_TOKEN_BYTES];
+    enum dr_code rc = read_variable("AWS_CONTAINER_AUTHORIZATION_TOKEN", token, sizeof token, err);
+    if (rc == DR_OK) {
+        const struct dr_http_request request = {
+            .method = "GET", .url = url, .authorization = token[0] == '\0' ? NULL : token};
+        rc = fetch_json(s, "the container's endpoint", request, err);
+    }
+    explicit_bzero(token, sizeof token);
+    return rc;
+}
+
+/* Fetches one line of the instance metadata service. */
+static enum dr_code fetch_line(struct search *s, const char *source, struct dr_http_request request,
+                               char *buf, size_t buf_bytes, struct dr_err *err)
+{
+    char *body = NULL;
+    enum dr_code rc = fetch(s, source, request, false, &body, err);
+    if (rc == DR_OK) {
+        rc = copy_secret(body, source, buf, buf_bytes, err);
+    }
+    dr_text_wipe(body);
+    return rc;
+}
+
+/* IMDSv2. It has no default address here, so it is never asked by accident. */
+static enum dr_code from_instance(struct search *s, struct dr_err *err)
+{
+    static const char source[] = "the instance metadata service";
+    const char *disabled = s3_setting(NULL, "AWS_EC2_METADATA_DISABLED", NULL);
+    const char *base = s3_setting(&s->profile, "AWS_EC2_METADATA_SERVICE_ENDPOINT",
+                                  "ec2_metadata_service_endpoint");
+    if (base == NULL || (disabled != NULL && strcasecmp(disabled, "true") == 0)) {
+        return DR_OK;
+    }
+    struct dr_arena *arena = s->profile.arena;
+    const int len = (int)strlen(base) - (base[strlen(base) - 1] == '/');
+    char token[1024] = "X-aws-ec2-metadata-token: ";
+    char role[256];
+    const char *headers[] = {"X-aws-ec2-metadata-token-ttl-seconds: 60", NULL};
+    struct dr_http_request request = {.method = "PUT", .headers = headers, .body = ""};
+    request.url = dr_arena_printf(arena, "%.*s/latest/api/token", len, base);
+    enum dr_code rc =
+        fetch_line(s, source, request, token + strlen(token), sizeof token - strlen(token), err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    headers[0] = token;
+    request = (struct dr_http_request){.method = "GET", .headers = headers};
+    request.url =
+        dr_arena_printf(arena, "%.*s/latest/meta-data/iam/security-credentials/", len, base);
+    rc = fetch_line(s, source, request, role, sizeof role, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    request.url = dr_arena_printf(arena, "%s%s", request.url, role);
+    return fetch_json(s, source, request, err);
+}
+
+static enum dr_code search(struct dr_s3 *s3, dr_mono_ms deadline, struct s3_credentials *out,
+                           struct dr_err *err)
+{
+    static enum dr_code (*const sources[])(struct search *, struct dr_err *) = {
+        from_variables, from_web_identity, from_profile, from_container, from_instance};
+    struct search s = {.s3 = s3, .deadline = deadline, .found = out};
+    out->key_id[0] = '\0';
+    out->expires_at = 0;
+    enum dr_code rc = s3_profile_init(&s.profile, err) == DR_OK ? DR_OK : DR_DENIED;
+    for (size_t i = 0; rc == DR_OK && out->key_id[0] == '\0'; i++) {
+        rc = i < sizeof sources / sizeof sources[0]
+                 ? sources[i](&s, err)
+                 : dr_fail(err, DR_DENIED,
+                           "there are no credentials; set AWS_ACCESS_KEY_ID and "
+                           "AWS_SECRET_ACCESS_KEY, or see docs/s3.md for other ways");
+    }
+    s3_profile_fini(&s.profile);
+    if (rc != DR_OK && err != NULL) {
+        err->code = rc;
+    }
+    return rc;
+}
+
+static int64_t least(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+static void adopt(struct dr_s3 *s3, struct s3_credentials *fresh)
+{
+    const dr_mono_ms now = dr_mono_now();
+    /* If they seem to have expired already, this clock may be wrong: the server decides. */
+    int64_t life_ms = fresh->expires_at - dr_wall_now();
+    life_ms = life_ms < RENEW_PAUSE_MS ? RENEW_PAUSE_MS : life_ms;
+    fresh->generation = s3->credentials.generation + 1;
+    s3->credentials = *fresh;
+    s3->valid_until = fresh->expires_at == 0 ? INT64_MAX : now + life_ms;
+    s3->renew_at = fresh->expires_at == 0 ? now + READ_AGAIN_MS
+                                          : s3->valid_until - least(RENEW_BEFORE_MS, life_ms / 2);
+}
+
+/* Runs with the lock, and releases it meanwhile. While the old credentials are valid, a failure is
+ * harmless, and most of the time is left to the request. */
+static enum dr_code renew(struct dr_s3 *s3, dr_mono_ms deadline, struct s3_credentials *scratch,
+                          struct dr_err *err)
+{
+    const dr_mono_ms start = dr_mono_now();
+    const int64_t limit_ms = start < s3->valid_until
+                                 ? least((deadline - start) / 2, EARLY_FETCH_MS_MAX)
+                                 : least(deadline - start, FETCH_MS_MAX);
+    s3->is_renewing = true;
+    pthread_mutex_unlock(&s3->lock);
+    const enum dr_code rc = search(s3, start + limit_ms, scratch, err);
+    pthread_mutex_lock(&s3->lock);
+    s3->is_renewing = false;
+    pthread_cond_broadcast(&s3->renewed);
+    if (rc == DR_OK) {
+        adopt(s3, scratch);
+        return DR_OK;
+    }
+    const dr_mono_ms now = dr_mono_now();
+    if (now >= s3->valid_until) {
+        return rc;
+    }
+    s3->renew_at = now + least((s3->valid_until - now) / 4, READ_AGAIN_MS);
+    dr_err_clear(err);
+    return DR_OK;
+}
+
+enum dr_code s3_credentials_get(struct dr_s3 *s3, dr_mono_ms deadline, struct s3_credentials *out,
+                                struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    pthread_mutex_lock(&s3->lock);
+    while (rc == DR_OK && s3->is_renewing && dr_mono_now() >= s3->valid_until) {
+        const int64_t left_ms = deadline - dr_mono_now();
+        if (left_ms <= 0) {
+            rc = dr_fail(err, DR_UNREACHABLE, "new credentials did not arrive in time");
+        } else {
+            const struct timespec until = dr_mono_deadline((uint64_t)left_ms);
+            (void)pthread_cond_timedwait(&s3->renewed, &s3->lock, &until);
+        }
+    }
+    if (!s3->is_renewing && dr_mono_now() >= s3->renew_at) {
+        rc = renew(s3, deadline, out, err);
+    }
+    *out = s3->credentials;
+    pthread_mutex_unlock(&s3->lock);
+    return rc;
+}
+
+void s3_credentials_reject(struct dr_s3 *s3, const struct s3_credentials *rejected)
+{
+    pthread_mutex_lock(&s3->lock);
+    if (s3->credentials.generation == rejected->generation) {
+        s3->renew_at = s3->valid_until = 0;
+    }
+    pthread_mutex_unlock(&s3->lock);
+}

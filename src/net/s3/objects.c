@@ -1,0 +1,205 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Writes and reads single objects. Any thread. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "net/s3/s3_private.h"
+
+enum { STATUS_WHOLE = 200, STATUS_PAST_THE_END = 416 };
+
+/* Which bytes of an object a reply holds. */
+struct range {
+    uint64_t from, total;
+};
+
+enum dr_code s3_read_range(struct dr_s3 *s3, const char *name, uint64_t offset, size_t bytes,
+                           uint64_t limit_ms, struct s3_reply *reply_out, struct dr_err *err)
+{
+    char header[64];
+    bytes += bytes == 0; /* a range cannot be empty */
+    (void)snprintf(header, sizeof header, "Range: bytes=%" PRIu64 "-%" PRIu64, offset,
+                   offset + bytes - 1);
+    const struct s3_request request = {.action = "read",
+                                       .method = "GET",
+                                       .name = name,
+                                       .header = header,
+                                       .answer_bytes = bytes,
+                                       .limit_ms = limit_ms};
+    const enum dr_code rc = s3_send(s3, &request, reply_out, err);
+    if (reply_out->http.status != STATUS_PAST_THE_END) {
+        return rc;
+    }
+    dr_err_clear(err);
+    return DR_OK;
+}
+
+/* A server may ignore the range and send the whole object. */
+static bool read_content_range(const struct s3_reply *reply, uint64_t offset, struct range *out)
+{
+    const char *text = reply->headers[S3_CONTENT_RANGE].value;
+    const char *slash = strchr(text, '/');
+    if (reply->http.status == STATUS_PAST_THE_END) {
+        *out = (struct range){offset, offset};
+        return true;
+    }
+    if (reply->http.status == STATUS_WHOLE && text[0] == '\0') {
+        *out = (struct range){0, reply->http.body_bytes};
+        return true;
+    }
+    if (slash == NULL || strncmp(text, "bytes ", 6) != 0) {
+        return false;
+    }
+    out->from = strtoull(text + 6, NULL, 10);
+    return dr_parse_u64(slash + 1, &out->total) && out->from <= offset;
+}
+
+/* *total_out is the object's size, or `offset` if the object ends before it. */
+static enum dr_code get(struct dr_s3 *s3, const char *name, uint64_t offset, void *data,
+                        size_t bytes, uint64_t limit_ms, size_t *got_out, uint64_t *total_out,
+                        struct dr_err *err)
+{
+    struct s3_reply reply;
+    struct range range = {0};
+    *got_out = 0;
+    enum dr_code rc = s3_read_range(s3, name, offset, bytes, limit_ms, &reply, err);
+    if (rc != DR_OK) {
+        goto out;
+    }
+    const bool is_valid = read_content_range(&reply, offset, &range);
+    const uint64_t left = range.total > offset ? range.total - offset : 0;
+    const size_t wanted = left < bytes ? (size_t)left : bytes;
+    /* A short answer must not look like the object's end. */
+    if (!is_valid || (wanted > 0 && offset - range.from + wanted > reply.http.body_bytes)) {
+        rc = dr_fail(err, DR_UNREACHABLE, "%.300s sent another range than was asked for", s3->url);
+        goto out;
+    }
+    if (wanted > 0) {
+        memcpy(data, reply.http.body + (offset - range.from), wanted);
+    }
+    *got_out = wanted;
+    *total_out = range.total;
+out:
+    s3_reply_fini(&reply);
+    return rc;
+}
+
+enum dr_code dr_s3_get(struct dr_s3 *s3, const char *name, uint64_t offset, void *data,
+                       size_t bytes, uint64_t limit_ms, size_t *got_out, struct dr_err *err)
+{
+    uint64_t total = 0;
+    return get(s3, name, offset, data, bytes, limit_ms, got_out, &total, err);
+}
+
+static enum dr_code get_piece(struct dr_s3 *s3, const struct dr_s3_piece *piece, bool is_ranged,
+                              struct dr_str *lines, struct s3_reply *reply_out, struct dr_err *err)
+{
+    char header[64];
+    struct dr_str query = {0};
+    (void)snprintf(header, sizeof header, "Range: bytes=%" PRIu64 "-%" PRIu64, piece->offset,
+                   piece->offset + piece->bytes - 1);
+    s3_query_add(&query, "versionId", piece->version);
+    const struct s3_request request = {.action = "read",
+                                       .method = "GET",
+                                       .name = piece->name,
+                                       .query = &query,
+                                       .header = is_ranged ? header : NULL,
+                                       .answer_lines = lines,
+                                       .answer_bytes = piece->bytes};
+    const enum dr_code rc = s3_send(s3, &request, reply_out, err);
+    dr_str_fini(&query);
+    return rc;
+}
+
+enum dr_code dr_s3_read(struct dr_s3 *s3, struct dr_s3_piece *piece, struct dr_err *err)
+{
+    struct s3_reply reply;
+    struct range range = {0};
+    struct dr_str lines = {0};
+    piece->data = NULL;
+    piece->facts = NULL;
+    enum dr_code rc = get_piece(s3, piece, true, &lines, &reply, err);
+    if (reply.http.status == STATUS_PAST_THE_END) { /* it is empty, or has shrunk */
+        s3_reply_fini(&reply);
+        rc = get_piece(s3, piece, false, &lines, &reply, err);
+    }
+    if (rc != DR_OK) {
+        goto out;
+    }
+    const bool is_valid = read_content_range(&reply, piece->offset, &range);
+    const uint64_t left = range.total > piece->offset ? range.total - piece->offset : 0;
+    const uint64_t skipped = piece->offset - range.from;
+    piece->bytes = left < piece->bytes ? (size_t)left : piece->bytes;
+    if (!is_valid || (piece->bytes > 0 && skipped + piece->bytes > reply.http.body_bytes)) {
+        rc = dr_fail(err, DR_UNREACHABLE, "%.300s sent another range than was asked for", s3->url);
+        goto out;
+    }
+    rc = lines.is_short ? dr_fail_nomem(err)
+                        : s3_facts_read(s3, piece, lines.data, range.total, err);
+    if (rc == DR_OK && piece->bytes > 0) {
+        piece->data = memmove(reply.http.body, reply.http.body + skipped, piece->bytes);
+        reply.http.body = NULL;
+    }
+out:
+    s3_reply_fini(&reply);
+    dr_str_fini(&lines);
+    return rc;
+}
+
+/* Not HEAD: its errors have no body, so a missing bucket would look like a missing object. */
+enum dr_code dr_s3_stat(struct dr_s3 *s3, const char *name, uint64_t limit_ms, uint64_t *bytes_out,
+                        struct dr_err *err)
+{
+    char byte = 0;
+    size_t got = 0;
+    return get(s3, name, 0, &byte, 1, limit_ms, &got, bytes_out, err);
+}
+
+static enum dr_code put(struct dr_s3 *s3, const char *name, const void *data, size_t bytes,
+                        const char *condition, uint64_t limit_ms, struct dr_err *err)
+{
+    struct s3_reply reply;
+    const struct s3_request request = {.action = "write",
+                                       .method = "PUT",
+                                       .name = name,
+                                       .header = condition,
+                                       .body = bytes == 0 ? "" : data,
+                                       .body_bytes = bytes,
+                                       .limit_ms = limit_ms};
+    const enum dr_code rc = s3_send(s3, &request, &reply, err);
+    s3_reply_fini(&reply);
+    return rc;
+}
+
+enum dr_code dr_s3_put(struct dr_s3 *s3, const char *name, const void *data, size_t bytes,
+                       uint64_t limit_ms, struct dr_err *err)
+{
+    return put(s3, name, data, bytes, NULL, limit_ms, err);
+}
+
+enum dr_code dr_s3_put_new(struct dr_s3 *s3, const char *name, const void *data, size_t bytes,
+                           uint64_t limit_ms, struct dr_err *err)
+{
+    const dr_mono_ms start = dr_mono_now();
+    enum dr_code rc = put(s3, name, data, bytes, "If-None-Match: *", limit_ms, err);
+    if (rc != DR_EXISTS) {
+        return rc;
+    }
+    /* The object may be our own, from an attempt whose reply was lost. */
+    const uint64_t spent_ms = (uint64_t)(dr_mono_now() - start);
+    if (limit_ms != 0) {
+        limit_ms = limit_ms > spent_ms ? limit_ms - spent_ms : 1;
+    }
+    size_t got = 0;
+    char *stored = dr_malloc(bytes + 1);
+    rc = stored == NULL ? dr_fail_nomem(err)
+                        : dr_s3_get(s3, name, 0, stored, bytes + 1, limit_ms, &got, err);
+    if (rc == DR_NOT_FOUND) {
+        rc = dr_fail(err, DR_UNREACHABLE, "%.300s/%.200s is being removed", s3->url, name);
+    } else if (rc == DR_OK && (got != bytes || (bytes > 0 && memcmp(stored, data, bytes) != 0))) {
+        rc = dr_fail(err, DR_EXISTS, "%.300s/%.200s exists with other content", s3->url, name);
+    }
+    dr_free(stored);
+    return rc;
+}

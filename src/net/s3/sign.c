@@ -1,0 +1,129 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Signature Version 4. libcurl's own is not used: 7.88 signs wrongly when a header is empty or its
+ * name continues another, and 8.14 when a query has unusual characters. Any thread. */
+#include <ctype.h>
+#include <openssl/evp.h>
+#include <openssl/hmac.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "net/s3/s3_private.h"
+
+enum { DIGEST_BYTES = 32 };
+
+/* "name:value", with the name in lower case and single spaces in the value. */
+static char *make_canonical(struct dr_arena *arena, const char *line)
+{
+    const size_t name_bytes = strcspn(line, ":;");
+    char *out = dr_arena_strdup(arena, line);
+    if (out == NULL) {
+        return NULL;
+    }
+    size_t len = 0;
+    for (; len < name_bytes; len++) {
+        out[len] = (char)tolower((unsigned char)line[len]);
+    }
+    out[len++] = ':';
+    for (const char *at = line + len; *(at += strspn(at, " \t")) != '\0';) {
+        const size_t word = strcspn(at, " \t");
+        if (len > name_bytes + 1) {
+            out[len++] = ' ';
+        }
+        memcpy(out + len, at, word);
+        len += word;
+        at += word;
+    }
+    out[len] = '\0';
+    return out;
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    const char *x = *(const char *const *)a, *y = *(const char *const *)b;
+    const size_t x_bytes = strcspn(x, ":"), y_bytes = strcspn(y, ":");
+    const int order = memcmp(x, y, x_bytes < y_bytes ? x_bytes : y_bytes);
+    return order != 0 ? order : (x_bytes > y_bytes) - (x_bytes < y_bytes);
+}
+
+static void add_hex(const unsigned char digest[DIGEST_BYTES], struct dr_str *out)
+{
+    for (size_t i = 0; i < DIGEST_BYTES; i++) {
+        dr_str_addf(out, "%02x", digest[i]);
+    }
+}
+
+/* Adds the hash of the canonical request to `out`, and the signed names to `names`. */
+static bool add_request_hash(const struct s3_signing *s, struct dr_str *names, struct dr_str *out)
+{
+    const char *lines[S3_LINES_MAX + S3_OWN_LINES_MAX] = {0};
+    const char *path = strchr(strstr(s->url, "://") + strlen("://"), '/');
+    const int path_bytes = (int)strcspn(path, "?");
+    struct dr_str text = {0};
+    unsigned char digest[DIGEST_BYTES] = {0};
+    for (size_t i = 0; i < s->count; i++) {
+        if ((lines[i] = make_canonical(s->arena, s->lines[i])) == NULL) {
+            return false;
+        }
+    }
+    size_t count = s->count;
+    if (s->content_type != NULL && s->content_type[0] != '\0') { /* an empty one is not sent */
+        const char *line = dr_arena_printf(s->arena, "Content-Type: %s", s->content_type);
+        if (line == NULL || (lines[count++] = make_canonical(s->arena, line)) == NULL) {
+            return false;
+        }
+    }
+    qsort(lines, count, sizeof *lines, compare_names);
+    dr_str_addf(&text, "%s\n%.*s\n%s\n", s->method, path_bytes, path,
+                path + path_bytes + (path[path_bytes] == '?'));
+    for (size_t i = 0; i < count; i++) {
+        dr_str_addf(&text, "%s\n", lines[i]);
+        dr_str_addf(names, "%s%.*s", i == 0 ? "" : ";", (int)strcspn(lines[i], ":"), lines[i]);
+    }
+    dr_str_addf(&text, "\n%s\n%s", dr_str_text(names), s->body_sha256);
+    const bool is_done = !text.is_short && !names->is_short &&
+                         EVP_Digest(text.data, text.len, digest, NULL, EVP_sha256(), NULL);
+    add_hex(digest, out);
+    dr_str_fini(&text);
+    return is_done;
+}
+
+const char *s3_sign(struct s3_signing *s)
+{
+    const char *host = strstr(s->url, "://") + strlen("://");
+    const time_t now = time(NULL);
+    struct tm parts;
+    char moment[20], day[9], secret[sizeof s->credentials->secret + 4];
+    (void)strftime(moment, sizeof moment, "%Y%m%dT%H%M%SZ", gmtime_r(&now, &parts));
+    dr_copy_text(day, sizeof day, moment);
+    s->lines[s->count++] = dr_arena_printf(s->arena, "Host: %.*s", (int)strcspn(host, "/"), host);
+    s->lines[s->count++] = dr_arena_printf(s->arena, "x-amz-date: %s", moment);
+    const char *scope = dr_arena_printf(s->arena, "%s/%s/s3/aws4_request", day, s->region);
+    if (scope == NULL || s->lines[s->count - 1] == NULL || s->lines[s->count - 2] == NULL) {
+        return NULL;
+    }
+    struct dr_str names = {0}, text = {0};
+    dr_str_addf(&text, "AWS4-HMAC-SHA256\n%s\n%s\n", moment, scope);
+    bool is_done = add_request_hash(s, &names, &text) && !text.is_short;
+    const char *const chain[] = {day, s->region, "s3", "aws4_request", text.data};
+    unsigned char digest[DIGEST_BYTES] = {0};
+    size_t secret_bytes = (size_t)snprintf(secret, sizeof secret, "AWS4%s", s->credentials->secret);
+    for (size_t i = 0; is_done && i < sizeof chain / sizeof chain[0]; i++) {
+        is_done = HMAC(EVP_sha256(), secret, (int)secret_bytes, (const unsigned char *)chain[i],
+                       strlen(chain[i]), digest, NULL) != NULL;
+        memcpy(secret, digest, secret_bytes = DIGEST_BYTES);
+    }
+    explicit_bzero(secret, sizeof secret);
+    dr_str_clear(&text);
+    add_hex(digest, &text);
+    const char *authorization =
+        !is_done || text.is_short
+            ? NULL
+            : dr_arena_printf(s->arena,
+                              "AWS4-HMAC-SHA256 Credential=%s/%s, SignedHeaders=%s, Signature=%s",
+                              s->credentials->key_id, scope, names.data, text.data);
+    dr_str_fini(&names);
+    dr_str_fini(&text);
+    return authorization;
+}

@@ -1,0 +1,212 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Writes a large object as a multipart upload, and a small one with one request. One thread per
+ * upload. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/backoff.h"
+#include "net/s3/s3_private.h"
+
+/* All parts have one size, which some servers require, until the object passes 64 GB. Then the
+ * size doubles every 250 parts, so that the 10,000 parts of S3 hold about 1 TB. */
+enum {
+    PART_BYTES = 8 << 20,
+    EVEN_PARTS = 8000,
+    PARTS_PER_DOUBLING = 250,
+    PARTS_MAX = 10000,
+    COMPLETE_MS = 15 * 60 * 1000,
+    ABORT_MS = 5000,
+};
+
+struct dr_s3_upload {
+    struct dr_s3 *s3;
+    char *name;
+    char *id;      /* NULL unless the server holds an unfinished upload */
+    char mark[24]; /* stored with the object, to recognize it after a lost reply */
+    uint32_t parts;
+    struct dr_str pending;   /* the next part */
+    struct dr_str part_list; /* XML */
+    struct s3_lines lines;   /* without an arena unless the object was described */
+    const char *condition;   /* a header line, or NULL */
+};
+
+enum dr_code dr_s3_upload_create(struct dr_s3 *s3, const char *name, struct dr_s3_upload **out,
+                                 struct dr_err *err)
+{
+    struct dr_s3_upload *u = dr_calloc(1, sizeof *u);
+    *out = NULL;
+    if (u == NULL || (u->name = dr_strdup(name)) == NULL) {
+        dr_free(u);
+        return dr_fail_nomem(err);
+    }
+    u->s3 = s3;
+    (void)snprintf(u->mark, sizeof u->mark, "%016" PRIx64, dr_random());
+    dr_str_add(&u->part_list, "<CompleteMultipartUpload>");
+    *out = u;
+    return DR_OK;
+}
+
+enum dr_code dr_s3_upload_describe(struct dr_s3_upload *u, const json_t *facts, bool is_new,
+                                   struct dr_err *err)
+{
+    u->condition = is_new ? "If-None-Match: *" : NULL;
+    return s3_lines_from_facts(facts, &u->lines, err);
+}
+
+/* Sends a request about the upload. `part` is NULL unless it carries one. */
+static enum dr_code send_step(struct dr_s3_upload *u, struct s3_request request, const char *part,
+                              struct s3_reply *reply_out, struct dr_err *err)
+{
+    struct dr_str query = {0};
+    s3_query_add(&query, "partNumber", part);
+    s3_query_add(&query, "uploadId", u->id);
+    s3_query_add(&query, "uploads", u->id == NULL ? "" : NULL);
+    request.action = "upload";
+    request.name = u->name;
+    request.query = &query;
+    const enum dr_code rc = s3_send(u->s3, &request, reply_out, err);
+    dr_str_fini(&query);
+    return rc;
+}
+
+static enum dr_code begin(struct dr_s3_upload *u, struct dr_err *err)
+{
+    char header[64];
+    struct s3_reply reply;
+    (void)snprintf(header, sizeof header, S3_UPLOAD_MARK_HEADER ": %s", u->mark);
+    const struct s3_request request = {
+        .method = "POST",
+        .header = u->lines.arena == NULL ? header : NULL, /* a copy gets nothing of ours */
+        .lines = &u->lines,
+        .body = "",
+        .root = "InitiateMultipartUploadResult"};
+    enum dr_code rc = send_step(u, request, NULL, &reply, err);
+    const char *id = s3_xml_text(reply.xml, "UploadId");
+    if (rc == DR_OK && id[0] == '\0') {
+        rc = dr_fail(err, DR_IO, "%.300s gave no id for an upload", u->s3->url);
+    } else if (rc == DR_OK && (u->id = dr_strdup(id)) == NULL) {
+        rc = dr_fail_nomem(err);
+    }
+    s3_reply_fini(&reply);
+    return rc;
+}
+
+static enum dr_code send_part(struct dr_s3_upload *u, struct dr_err *err)
+{
+    if (u->parts == PARTS_MAX) {
+        return dr_fail(err, DR_INPUT, "an object in S3 cannot have more than %d parts", PARTS_MAX);
+    }
+    enum dr_code rc = u->id == NULL ? begin(u, err) : DR_OK;
+    if (rc != DR_OK) {
+        return rc;
+    }
+    char number[16];
+    struct s3_reply reply;
+    (void)snprintf(number, sizeof number, "%" PRIu32, ++u->parts);
+    const struct s3_request request = {
+        .method = "PUT", .body = u->pending.data, .body_bytes = u->pending.len};
+    rc = send_step(u, request, number, &reply, err);
+    dr_str_add(&u->part_list, "<Part>");
+    dr_html_add(&u->part_list, "PartNumber", number);
+    dr_html_add(&u->part_list, "ETag", reply.headers[S3_ETAG].value);
+    dr_str_add(&u->part_list, "</Part>");
+    s3_reply_fini(&reply);
+    dr_str_clear(&u->pending);
+    return rc;
+}
+
+enum dr_code dr_s3_upload_write(struct dr_s3_upload *u, const void *data, size_t bytes,
+                                struct dr_err *err)
+{
+    const char *next = data;
+    enum dr_code rc = DR_OK;
+    while (rc == DR_OK && bytes > 0) {
+        const uint32_t doublings =
+            u->parts < EVEN_PARTS ? 0 : (u->parts - EVEN_PARTS) / PARTS_PER_DOUBLING;
+        const size_t room = ((size_t)PART_BYTES << doublings) - u->pending.len;
+        const size_t taken = bytes < room ? bytes : room;
+        dr_str_addn(&u->pending, next, taken);
+        next += taken;
+        bytes -= taken;
+        if (u->pending.is_short) {
+            rc = dr_fail_nomem(err);
+        } else if (taken == room) {
+            rc = send_part(u, err);
+        }
+    }
+    return rc;
+}
+
+static bool is_stored(struct dr_s3_upload *u)
+{
+    struct s3_reply reply;
+    const bool is_ours = s3_read_range(u->s3, u->name, 0, 1, 0, &reply, NULL) == DR_OK &&
+                         strcmp(reply.headers[S3_UPLOAD_MARK].value, u->mark) == 0;
+    s3_reply_fini(&reply);
+    return is_ours;
+}
+
+static enum dr_code put_whole(struct dr_s3_upload *u, struct dr_err *err)
+{
+    struct s3_reply reply;
+    const struct s3_request request = {.action = "write",
+                                       .method = "PUT",
+                                       .name = u->name,
+                                       .header = u->condition,
+                                       .lines = &u->lines,
+                                       .body = dr_str_text(&u->pending),
+                                       .body_bytes = u->pending.len};
+    const enum dr_code rc = s3_send(u->s3, &request, &reply, err);
+    s3_reply_fini(&reply);
+    return rc;
+}
+
+enum dr_code dr_s3_upload_finish(struct dr_s3_upload *u, struct dr_err *err)
+{
+    if (u->id == NULL) {
+        return put_whole(u, err);
+    }
+    enum dr_code rc = u->pending.len > 0 ? send_part(u, err) : DR_OK;
+    dr_str_add(&u->part_list, "</CompleteMultipartUpload>");
+    if (rc != DR_OK || u->part_list.is_short) {
+        return rc != DR_OK ? rc : dr_fail_nomem(err);
+    }
+    struct s3_reply reply;
+    const struct s3_request request = {.method = "POST",
+                                       .header = u->condition,
+                                       .body = u->part_list.data,
+                                       .body_bytes = u->part_list.len,
+                                       .root = "CompleteMultipartUploadResult",
+                                       .limit_ms = COMPLETE_MS,
+                                       .is_slow = true};
+    rc = send_step(u, request, NULL, &reply, err);
+    s3_reply_fini(&reply);
+    if (rc != DR_OK && !(rc == DR_CONFLICT && is_stored(u))) {
+        return rc;
+    }
+    dr_err_clear(err);
+    dr_free(u->id);
+    u->id = NULL;
+    return DR_OK;
+}
+
+void dr_s3_upload_destroy(struct dr_s3_upload *u)
+{
+    if (u == NULL) {
+        return;
+    }
+    if (u->id != NULL) {
+        /* If this fails, only the bucket's lifecycle rule removes the parts (docs/s3.md). */
+        struct s3_reply reply;
+        const struct s3_request request = {.method = "DELETE", .limit_ms = ABORT_MS};
+        (void)send_step(u, request, NULL, &reply, NULL);
+        s3_reply_fini(&reply);
+    }
+    dr_str_fini(&u->pending);
+    dr_str_fini(&u->part_list);
+    dr_free(u->id);
+    dr_free(u->name);
+    dr_arena_destroy(u->lines.arena);
+    dr_free(u);
+}

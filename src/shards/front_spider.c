@@ -1,0 +1,358 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A front on MariaDB: a Spider table with one partition per shard. ALTER and DROP of such a table
+ * change only its definition and never reach the nodes. */
+#include <string.h>
+
+#include "shards/front_private.h"
+
+#include <text/shards/sql/mariadb_generated.sql.h>
+
+#define OWN_COUNTER "auto_increment_mode \"1\""
+
+/* Spider would send EXTRACT and COLLATE to the nodes as other expressions, and sorts wrongly what
+ * it reads in pages. Several ranges of an index return rows twice, and merging two indexes crashes
+ * the server. So every range is estimated as the whole table, and the front chooses a scan. It
+ * sends the filter along, and the nodes use their indexes. */
+#define OWN_FILTERS                                                                                \
+    "skip_default_condition \"1\", semi_split_read \"0\", crd_mode \"0\", crd_weight "             \
+    "\"2000000000\", scan_rate \"0\""
+
+/* By default a changed row must also equal every value that was read, as text. */
+#define FIND_BY_KEY "SET SESSION spider_use_cond_other_than_pk_for_update = 0"
+
+/* Tells a purge that the shards can read an index in order, although the front cannot. */
+#define ORDERED " COMMENT 'drover: ordered'"
+
+enum { COUNTER_WAIT_S = 2 };
+
+static void prepare(struct admin_script *x)
+{
+    const json_t *found = admin_query(
+        x, "SELECT 1 FROM information_schema.ENGINES WHERE ENGINE = 'SPIDER' AND SUPPORT <> 'NO'");
+    if (x->rc == DR_OK && json_array_size(found) == 0) {
+        x->rc = dr_fail(x->err, DR_REFUSED,
+                        "the front lacks the Spider engine; install mariadb-plugin-spider there");
+    }
+}
+
+static const char *option(struct admin_script *x, const char *name, const char *value)
+{
+    return value == NULL ? "" : admin_format(x, ", %s %s", name, admin_literal(x, value));
+}
+
+static void add_server(struct admin_script *x, const char *name, const struct dr_sqldb_url *url,
+                       struct dr_url_part hosts)
+{
+    (void)hosts; /* Spider knows one address, which `table node failover` changes */
+    if (url->tls >= DR_SQL_TLS_REQUIRE) {
+        x->rc = dr_fail(x->err, DR_REFUSED,
+                        "a node's URL requires TLS, but a Spider front connects without it");
+    }
+    admin_run(
+        x, "CREATE SERVER IF NOT EXISTS %s FOREIGN DATA WRAPPER mysql OPTIONS (PORT %u%s%s%s%s%s)",
+        name, url->port, option(x, "HOST", url->host), option(x, "SOCKET", url->socket),
+        option(x, "DATABASE", url->database), option(x, "USER", url->user),
+        option(x, "PASSWORD", url->password));
+}
+
+/* Spider reads it when the front is pointed again. */
+static void set_password(struct admin_script *x, const char *server, const char *password)
+{
+    admin_run(x, "ALTER SERVER %s OPTIONS (PASSWORD %s)", server, admin_literal(x, password));
+}
+
+static void ask_server(struct admin_script *x, const char *server)
+{
+    (void)admin_list(x, "SELECT spider_direct_sql('DO 0', '', 'srv \"%s\"')", server);
+}
+
+static void drop_server(struct admin_script *x, const char *server)
+{
+    admin_run(x, "DROP SERVER IF EXISTS %s", server);
+}
+
+static const char *place_of(struct admin_script *x, struct admin_layout layout, size_t shard)
+{
+    return admin_format(x, "srv \"%s\", table \"%s\"", admin_at(layout.servers, shard),
+                        admin_at(layout.tables, shard));
+}
+
+/* In mode 1 the front counts by itself. By default, every insert would lock the last row of every
+ * shard, and two inserts would wait for each other on different nodes. */
+static const char *partitioning(struct admin_script *x, const char *key, struct admin_layout layout)
+{
+    struct dr_str out;
+    dr_str_init(&out);
+    dr_str_addf(&out, "PARTITION BY KEY (%s) (", key);
+    for (size_t shard = 0; shard < json_array_size(layout.servers); shard++) {
+        dr_str_addf(&out, "%sPARTITION s%zu COMMENT = '%s, " OWN_COUNTER ", " OWN_FILTERS "'",
+                    shard == 0 ? "" : ", ", shard, place_of(x, layout, shard));
+    }
+    dr_str_addc(&out, ')');
+    return admin_take(x, &out);
+}
+
+/* Repeats the mode, because reading the partitions' comments would make Spider ask the nodes. */
+static const char *comment(struct admin_script *x)
+{
+    return admin_format(x, "COMMENT = '%s, " OWN_COUNTER "'", admin_stamp(x));
+}
+
+static bool begins(const char *text, const char *with)
+{
+    return strncmp(text, with, strlen(with)) == 0;
+}
+
+/* Spider would send the value of a generated column, which the shard refuses. So the front has an
+ * ordinary column, which it only reads. The comment keeps a rollback from writing it. */
+static const char *without_expression(struct admin_script *x, const char *line)
+{
+    const char *from = begins(line, "  \"") ? strstr(line, " GENERATED ALWAYS AS (") : NULL;
+    if (from == NULL || memchr(line, '\'', (size_t)(from - line)) != NULL) {
+        return line;
+    }
+    return admin_format(x, "%.*s%s COMMENT 'drover: generated'", (int)(from - line), line,
+                        strstr(from, " INVISIBLE") == NULL ? "" : " INVISIBLE");
+}
+
+/* The bytes of a line up to the first `stop` that is outside names and parentheses. */
+static size_t span_until(const char *line, char stop)
+{
+    bool is_quoted = false;
+    size_t at = 0;
+    for (int depth = 0; line[at] != '\0'; at++) {
+        is_quoted ^= line[at] == '"';
+        depth -= !is_quoted && line[at] == ')';
+        if (!is_quoted && depth == 0 && line[at] == stop) {
+            break;
+        }
+        depth += !is_quoted && line[at] == '(';
+    }
+    return at;
+}
+
+/* To sort or group, the front would read ranges of an index, and Spider then repeats or loses rows.
+ * A hash index serves only equality, which is enough for joins. Returns other lines as they are. */
+static const char *without_order(struct admin_script *x, const char *line)
+{
+    const size_t bytes = span_until(line, ')');
+    if (!begins(line, "  KEY \"") || line[bytes] == '\0' || strstr(line + bytes, ORDERED) != NULL) {
+        return line;
+    }
+    const bool is_ignored = strcmp(strrchr(line, ' '), " IGNORED") == 0;
+    return admin_format(x, "%.*s) USING HASH" ORDERED "%s", (int)bytes, line,
+                        is_ignored ? " IGNORED" : "");
+}
+
+/* The line of a definition that follows the line break `at`, without its comma. */
+static const char *line_after(struct admin_script *x, const char *at)
+{
+    const size_t bytes = strcspn(at + 1, "\n");
+    return admin_format(x, "%.*s", (int)(bytes - (at[bytes] == ',')), at + 1);
+}
+
+/* The lines of a shard's definition, without the keys that a partitioned table cannot have. A
+ * unique key without the shard key becomes a plain one. */
+static const char *front_columns(struct admin_script *x, const char *from, const char *upto,
+                                 const char *key)
+{
+    static const char unique[] = "  UNIQUE";
+    /* The session's ANSI_QUOTES decides how SHOW CREATE TABLE quotes. */
+    const char *quoted = admin_format(x, "\"%.*s\"", (int)strlen(key) - 2, key + 1);
+    const char *comma = "(";
+    struct dr_str out;
+    dr_str_init(&out);
+    for (const char *at = strchr(from, '\n'); at != NULL && at < upto; at = strchr(at + 1, '\n')) {
+        const char *line = line_after(x, at);
+        const char *list = strstr(line, "\" (");
+        if (begins(line, unique) && list != NULL && strstr(list, quoted) == NULL) {
+            line = admin_format(x, " %s", line + strlen(unique));
+        }
+        if (!begins(line, "  FULLTEXT") && !begins(line, "  SPATIAL")) {
+            dr_str_addf(&out, "%s\n%s", comma, without_order(x, without_expression(x, line)));
+            comma = ",";
+        }
+    }
+    return admin_take(x, &out);
+}
+
+static const char *quoted_key(struct admin_script *x)
+{
+    return admin_text(x,
+                      "SELECT CONCAT('`', REPLACE(COLUMN_NAME, '`', '``'), '`') FROM "
+                      "information_schema.STATISTICS WHERE TABLE_SCHEMA = DATABASE() AND "
+                      "TABLE_NAME = '%s' AND INDEX_NAME = 'PRIMARY' AND SEQ_IN_INDEX = 1",
+                      x->id->name);
+}
+
+/* Goes on if the account lacks the right. `health` then reports what the front is without. */
+static void exec_if_allowed(struct admin_script *x, const char *statement)
+{
+    if (x->rc != DR_OK) {
+        return;
+    }
+    admin_exec(x, statement);
+    if (x->rc != DR_OK && dr_code_retry(x->rc) == DR_RETRY_NEVER) {
+        x->rc = DR_OK;
+        dr_err_clear(x->err);
+    }
+}
+
+typedef void exec_fn(struct admin_script *x, const char *statement);
+
+static void add_trigger(struct admin_script *x, exec_fn *exec, const char *event, const char *body)
+{
+    const char *name = admin_format(x, "drover_%ss_%s", event, x->id->owner);
+    if (json_array_size(admin_list(
+            x,
+            "SELECT 1 FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = DATABASE() "
+            "AND EVENT_OBJECT_TABLE = '%s' AND TRIGGER_NAME = '%s'",
+            x->id->name, name)) == 0) {
+        exec(x, admin_format(x,
+                             "SET STATEMENT lock_wait_timeout = %d FOR CREATE TRIGGER "
+                             "\"%s\" BEFORE %s ON \"%s\" FOR EACH ROW %s",
+                             ADMIN_UPDATE_WAIT_S, name, event, x->id->name, body));
+    }
+}
+
+/* With a trigger, the front works row by row. Sent to the nodes whole, a DELETE would report no
+ * rows, and an UPDATE would compute some values differently. A row that moved to another shard
+ * would lose the columns that the statement does not name. */
+static void add_triggers(struct admin_script *x, exec_fn *exec)
+{
+    const char *key = quoted_key(x);
+    add_trigger(x, exec, "delete", FIND_BY_KEY);
+    add_trigger(x, exec, "update",
+                admin_format(x,
+                             "IF NOT (NEW.%s <=> OLD.%s) THEN SIGNAL SQLSTATE '0A000' SET "
+                             "MESSAGE_TEXT = 'the shard key cannot be updated; delete the row and "
+                             "insert it again'; ELSE " FIND_BY_KEY "; END IF",
+                             key, key));
+}
+
+/* Leaves alone what an operator has chosen, and a server with Spider tables of somebody else. */
+static void apply_settings(struct admin_script *x)
+{
+    const char *lines = admin_spider_settings(x, "NOT is_set AND origin = 'COMPILE-TIME'");
+    if (lines[0] != '\0') {
+        exec_if_allowed(x,
+                        admin_format(x,
+                                     "IF NOT EXISTS (SELECT 1 FROM mysql.spider_tables WHERE NOT "
+                                     "(LEFT(server, 7) <=> 'drover_')) THEN SET GLOBAL %s; END IF",
+                                     lines));
+    }
+}
+
+void admin_adapt_spider_front(struct admin_script *x, uint32_t wait_s)
+{
+    const char *statement = admin_at(admin_query(x, admin_fill(x, mariadb_generated_sql)), 0);
+    if (statement[0] != '\0') {
+        admin_exec(x, admin_in_strict_mode(x, statement, wait_s));
+    }
+    const char *definition = admin_text(x, "SHOW CREATE TABLE \"%s\"", x->id->name);
+    for (const char *at = strchr(definition, '\n'); at != NULL; at = strchr(at + 1, '\n')) {
+        const char *line = line_after(x, at);
+        const char *wanted = without_order(x, line);
+        if (wanted != line) {
+            statement = admin_format(x, "ALTER TABLE \"%s\" DROP %.*s, ADD %s", x->id->name,
+                                     (int)span_until(line, '('), line, wanted);
+            admin_exec(x, admin_in_strict_mode(x, statement, wait_s));
+        }
+    }
+}
+
+static void update(struct admin_script *x, struct admin_script *model)
+{
+    (void)model;
+    admin_adapt_spider_front(x, ADMIN_UPDATE_WAIT_S);
+    add_triggers(x, exec_if_allowed); /* a failover must go on without them */
+    apply_settings(x);
+}
+
+static void make(struct admin_script *x, struct admin_script *model, struct admin_layout layout)
+{
+    const char *shard = model->id->name;
+    const char *key = quoted_key(model);
+    const char *collation =
+        admin_text(model,
+                   "SELECT TABLE_COLLATION FROM information_schema.TABLES WHERE "
+                   "TABLE_SCHEMA = DATABASE() AND TABLE_NAME = '%s'",
+                   shard);
+    const char *from = strchr(admin_text(model, "SHOW CREATE TABLE \"%s\"", shard), '(');
+    const char *upto = from == NULL ? NULL : strstr(from, "\n)");
+    if (upto != NULL && key[0] != '\0') {
+        admin_run(x, "CREATE TABLE \"%s\" %s) ENGINE = SPIDER COLLATE = %s %s %s", x->id->name,
+                  front_columns(x, from, upto, key), collation, comment(x),
+                  partitioning(x, key, layout));
+        add_triggers(x, admin_exec);
+        apply_settings(x);
+    } else if (model->rc == DR_OK) {
+        x->rc = dr_fail(x->err, DR_UNSUPPORTED, "the definition of %s cannot be read", shard);
+    }
+}
+
+/* By default Spider would lock the shards as well, and drover could not fence them. */
+static void lock(struct admin_script *x, uint32_t wait_ms, uint32_t silence_ms)
+{
+    admin_run(x, "SET SESSION spider_local_lock_table = 1, wait_timeout = %u", silence_ms / 1000);
+    admin_run(x, "SET STATEMENT max_statement_time = %u.%03u FOR LOCK TABLES \"%s\" WRITE",
+              wait_ms / 1000, wait_ms % 1000, x->id->name);
+}
+
+static void unlock(struct admin_script *x)
+{
+    admin_exec(x, "UNLOCK TABLES");
+    admin_exec(x, "SET SESSION wait_timeout = DEFAULT");
+}
+
+/* A front starts counting from the shards' counters. Those of new copies know nothing of rows that
+ * were deleted before they were copied. */
+static void hand_over_counter(struct admin_script *x, const char *definition,
+                              struct admin_layout layout)
+{
+    static const char before[] = "\n) ENGINE=SPIDER AUTO_INCREMENT=";
+    const char *next = strstr(definition, before);
+    for (size_t shard = 0; next != NULL && shard < json_array_size(layout.servers); shard++) {
+        if (strstr(definition, place_of(x, layout, shard)) == NULL) {
+            const char *digits = next + strlen(before);
+            (void)admin_list(x,
+                             "SELECT spider_direct_sql('ALTER TABLE `%s` WAIT %d AUTO_INCREMENT = "
+                             "%.*s', '', 'srv \"%s\"')",
+                             admin_at(layout.tables, shard), COUNTER_WAIT_S,
+                             (int)strspn(digits, "0123456789"), digits,
+                             admin_at(layout.servers, shard));
+        }
+    }
+}
+
+static void point(struct admin_script *x, struct admin_layout layout)
+{
+    static const char before[] = "\n PARTITION BY KEY (";
+    const char *definition = admin_text(x, "SHOW CREATE TABLE \"%s\"", x->id->name);
+    const char *from = strstr(definition, before);
+    if (from != NULL) {
+        hand_over_counter(x, definition, layout);
+        from += strlen(before);
+        const char *key = admin_format(x, "%.*s", (int)strcspn(from, "\n") - 1, from);
+        admin_run(x, "ALTER TABLE \"%s\" %s %s", x->id->name, comment(x),
+                  partitioning(x, key, layout));
+    } else if (x->rc == DR_OK) {
+        x->rc = dr_fail(x->err, DR_CONFLICT, "the front's table %s is no longer partitioned by key",
+                        x->id->name);
+    }
+}
+
+const struct admin_front admin_front_spider = {
+    .list_servers = "SELECT Server_name FROM mysql.servers",
+    .drop = "DROP TABLE \"{shard}\"",
+    .prepare = prepare,
+    .add_server = add_server,
+    .set_password = set_password,
+    .ask_server = ask_server,
+    .drop_server = drop_server,
+    .make = make,
+    .update = update,
+    .lock = lock,
+    .unlock = unlock,
+    .point = point,
+};

@@ -1,0 +1,194 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Checks and dispatches the calls between two layouts, and compares layouts for all adapters. */
+#include "shards/layout.h"
+
+#include "store/store_private.h"
+
+enum { ARENA_BYTES = 256 * 1024, LOG_ENTRIES_MAX = 100000, LATE_ROWS_FACTOR = 2 };
+
+static const struct dr_shard_layout_ops *ops_of(const struct dr_shard_layout *layout)
+{
+    return layout->shard[0].place[0].store->ops->shard->layout;
+}
+
+static enum dr_code check_layout(const struct dr_shard_layout *layout, const struct dr_store *model,
+                                 struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (uint32_t s = 0; s < layout->shard_count; s++) {
+        for (uint32_t i = 0; rc == DR_OK && i < layout->shard[s].count; i++) {
+            struct dr_shard_place *p = &layout->shard[s].place[i];
+            p->impl = p->store->impl;
+            p->shown_url = p->store->shown_url;
+            rc = dr_shard_check_id(p->store, &p->id, err);
+            if (rc == DR_OK && p->store->ops->shard != model->ops->shard) {
+                rc = dr_fail(err, DR_INPUT, "%s and %s are not of one kind", model->shown_url,
+                             p->store->shown_url);
+            }
+        }
+    }
+    return rc;
+}
+
+static enum dr_code check_layouts(const struct dr_shard_layout *from,
+                                  const struct dr_shard_layout *to, struct dr_err *err)
+{
+    const struct dr_store *model = from->shard[0].place[0].store;
+    enum dr_code rc = check_layout(from, model, err);
+    if (rc == DR_OK && ops_of(from) == NULL) {
+        rc = dr_fail(err, DR_UNSUPPORTED, "%s: this store cannot change a table's layout",
+                     model->shown_url);
+    }
+    return rc == DR_OK ? check_layout(to, model, err) : rc;
+}
+
+bool dr_shard_spread_merges(const struct dr_shard_spread *x)
+{
+    return x->from->shard_count > 1 && x->from->shard_count != x->to->shard_count;
+}
+
+enum dr_code dr_shard_fail_misplaced(const struct dr_shard_spread *x, uint32_t proper_shard,
+                                     struct dr_err *err)
+{
+    return dr_fail(err, DR_CONFLICT,
+                   "shard %u has a row that belongs to shard %u by the first column of its primary "
+                   "key; the number of shards can only change if that column decides every row's "
+                   "shard",
+                   x->shard, proper_shard);
+}
+
+static enum dr_code wrap_source(const struct dr_shard_spread *x, const char *what, enum dr_code rc,
+                                struct dr_err *err)
+{
+    const struct dr_shard_place *source = x->from->shard[x->shard].place;
+    if (rc == DR_EXISTS) {
+        dr_wrap(err, "rows of different shards share a value of a unique index");
+    }
+    if (rc != DR_OK) {
+        dr_wrap(err, "%s %s on %s", what, source->id.name, source->store->shown_url);
+    }
+    return rc;
+}
+
+enum dr_code dr_shard_spread(struct dr_shard_spread *x, struct dr_cursor *cursor,
+                             struct dr_err *err)
+{
+    enum dr_code rc = check_layouts(x->from, x->to, err);
+    if (rc == DR_OK) {
+        rc = wrap_source(x, "copy", ops_of(x->from)->spread(x, cursor, err), err);
+    }
+    return rc == DR_EXISTS ? DR_CONFLICT : rc;
+}
+
+enum dr_code dr_shard_spread_log(struct dr_shard_spread *x, struct dr_err *err)
+{
+    enum dr_code rc = check_layouts(x->from, x->to, err);
+    return rc == DR_OK ? wrap_source(x, "follow", ops_of(x->from)->spread_log(x, err), err) : rc;
+}
+
+/* ---- comparing ---- */
+
+struct comparison {
+    const struct dr_shard_layout *from, *to;
+    struct dr_shard_span span;
+    uint64_t rows_max; /* of one side, when it is listed */
+    uint32_t copy;     /* which copy of each shard of `to` is compared */
+};
+
+static const struct dr_shard_place *place_of(const struct dr_shard_layout *layout, uint32_t shard,
+                                             uint32_t copy)
+{
+    return &layout->shard[shard].place[copy < layout->shard[shard].count ? copy : 0];
+}
+
+static enum dr_code sum_layout(struct comparison *c, const struct dr_shard_layout *layout,
+                               uint32_t copy, struct dr_shard_sum *out, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    *out = (struct dr_shard_sum){0};
+    for (uint32_t s = 0; rc == DR_OK && s < layout->shard_count; s++) {
+        rc = ops_of(layout)->sum(place_of(layout, s, copy), &c->span, out, err);
+    }
+    return rc;
+}
+
+/* The sides are the source, the target and the source's logs. */
+static enum dr_code list_side(void *arg, uint32_t side, struct dr_shard_rows *out,
+                              struct dr_err *err)
+{
+    struct comparison *c = arg;
+    const struct dr_shard_layout *layout = side == 1 ? c->to : c->from;
+    const uint64_t rows_max = side == 2 ? LOG_ENTRIES_MAX : c->rows_max + 1;
+    enum dr_code rc = DR_OK;
+    for (uint32_t s = 0; rc == DR_OK && s < layout->shard_count && out->count < rows_max; s++) {
+        rc = ops_of(layout)->list(place_of(layout, s, side == 1 ? c->copy : 0), &c->span, side == 2,
+                                  rows_max - out->count, out, err);
+    }
+    return rc;
+}
+
+static uint32_t most_copies(const struct dr_shard_layout *layout)
+{
+    uint32_t most = 0;
+    for (uint32_t s = 0; s < layout->shard_count; s++) {
+        most = layout->shard[s].count > most ? layout->shard[s].count : most;
+    }
+    return most;
+}
+
+static enum dr_code compare_span(struct comparison *c, struct dr_shard_compared *out,
+                                 struct dr_err *err)
+{
+    struct dr_shard_sum wanted;
+    enum dr_code rc = sum_layout(c, c->from, 0, &wanted, err);
+    out->rows = wanted.rows;
+    c->rows_max = wanted.rows * LATE_ROWS_FACTOR + LOG_ENTRIES_MAX;
+    for (c->copy = 0; rc == DR_OK && c->copy < most_copies(c->to); c->copy++) {
+        struct dr_shard_sum have;
+        rc = sum_layout(c, c->to, c->copy, &have, err);
+        if (rc == DR_OK && (have.rows != wanted.rows || have.hash != wanted.hash)) {
+            out->is_different = true;
+            rc = dr_shard_rows_are_late(list_side, c, 1, c->rows_max, c->span.arena,
+                                        &out->is_logged, err);
+        }
+        if (out->is_different && !out->is_logged) {
+            break;
+        }
+    }
+    return rc;
+}
+
+static void name_span(const struct comparison *c, struct dr_shard_compared *out)
+{
+    struct dr_str after = {0};
+    struct dr_str upto = {0};
+    ops_of(c->from)->print(&c->span.after, &after);
+    ops_of(c->from)->print(&c->span.upto, &upto);
+    dr_shard_name_range(&after, &upto, out);
+}
+
+enum dr_code dr_shard_compare_layouts(const struct dr_shard_layout *from,
+                                      const struct dr_shard_layout *to, uint64_t rows_max,
+                                      struct dr_cursor *cursor, struct dr_shard_compared *out,
+                                      struct dr_err *err)
+{
+    struct comparison c = {
+        .from = from, .to = to, .span = {.after = *cursor, .arena = dr_arena_create(ARENA_BYTES)}};
+    *out = (struct dr_shard_compared){0};
+    enum dr_code rc = c.span.arena == NULL ? dr_fail_nomem(err) : check_layouts(from, to, err);
+    for (uint32_t s = 0; rc == DR_OK && s < from->shard_count; s++) {
+        rc = ops_of(from)->narrow(place_of(from, s, 0), &c.span, rows_max, err);
+    }
+    if (rc == DR_OK) {
+        rc = compare_span(&c, out, err);
+    }
+    if (rc == DR_OK) {
+        out->is_end = c.span.upto.len == 0;
+        name_span(&c, out);
+    }
+    if (rc == DR_OK && !out->is_end && (!out->is_different || out->is_logged)) {
+        *cursor = c.span.upto;
+    }
+    dr_arena_destroy(c.span.arena);
+    return rc;
+}

@@ -1,0 +1,738 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* SQL connections: chooses the driver, tracks the transaction, reconnects, and tells the caller
+ * what a lost connection means. */
+#include "sql/db/sqldb.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/build.h"
+#include "base/named.h"
+#include "base/text.h"
+#include "base/url.h"
+#include "sql/db/sqldb_catalog.h"
+#include "sql/db/sqldb_enclose.h"
+#include "sql/db/sqldb_fence.h"
+#include "sql/db/sqldb_spare.h"
+#include "sql/db/sqldb_url.h"
+#include "sql/text/sqltext.h"
+
+/* A transaction that the server or the network ended is GONE until the caller has taken notice (by
+ * rollback, commit or begin): statements that were meant for it must not run on their own. */
+enum tx_state { TX_NONE, TX_OPEN, TX_GONE };
+
+struct dr_sqldb {
+    const struct dr_sqldb_driver *driver;
+    void *impl; /* NULL: not connected */
+    bool is_borrowed;
+    bool is_pinned;      /* the caller's transactions are savepoints in one of ours */
+    bool is_enclosed;    /* sqldb_enclose.h */
+    bool has_idle_limit; /* the server ends a transaction that is left open (sqldb_fence.h) */
+    char *url;
+    char *database; /* copied once, so that info's pointers stay valid */
+    char *schema;
+    struct dr_sqldb_info info;
+    enum tx_state tx;
+    enum dr_code gone_code;
+    dr_sqldb_watch_fn watch;
+    json_t *watched;           /* its state; NULL: there is none */
+    struct sqldb_spare opened; /* how `impl` was opened */
+};
+
+static const struct dr_sqldb_driver *(*drivers[DR_SQL_SQLITE + 1])(void);
+
+void dr_sqldb_register(enum dr_dialect dialect, const struct dr_sqldb_driver *(*driver)(void))
+{
+    drivers[dialect] = driver;
+}
+
+static enum dr_code find_driver(enum dr_dialect dialect, const struct dr_sqldb_driver **out,
+                                struct dr_err *err)
+{
+    static const char *const parts[] = {
+        [DR_SQL_MARIADB] = "mariadb", [DR_SQL_POSTGRES] = "postgres", [DR_SQL_SQLITE] = "sqlite"};
+    *out = drivers[dialect] != NULL ? drivers[dialect]() : NULL;
+    return *out != NULL ? DR_OK
+                        : dr_fail(err, DR_UNSUPPORTED, "%s", dr_build_advice(parts[dialect]));
+}
+
+static void disconnect(struct dr_sqldb *db)
+{
+    if (db->impl != NULL && !db->is_borrowed) {
+        db->driver->close(db->impl);
+        db->impl = NULL;
+    }
+    db->is_pinned = db->has_idle_limit = false;
+}
+
+static enum dr_code run_plain(struct dr_sqldb *db, const char *sql, struct dr_err *err)
+{
+    uint64_t affected = 0;
+    sqldb_spare_note(&db->opened, sql, db->tx == TX_OPEN);
+    return db->driver->run(db->impl, sql, NULL, 0, &affected, NULL, NULL, err);
+}
+
+/* One or two statements for each end of a transaction. */
+struct transaction_words {
+    const char *begin[2], *commit[2], *undo[2];
+};
+
+static const struct transaction_words *words_of(const struct dr_sqldb *db)
+{
+    static const struct transaction_words plain = {{"START TRANSACTION"}, {"COMMIT"}, {"ROLLBACK"}};
+    static const struct transaction_words nested = {
+        {"SAVEPOINT drover_pin"},
+        {"RELEASE drover_pin", "DISCARD TEMP"},
+        {"ROLLBACK TO drover_pin", "RELEASE drover_pin"}};
+    /* START TRANSACTION would end LOCK TABLES. */
+    static const struct transaction_words locked = {
+        {"SET autocommit = 0"}, {"SET autocommit = 1"}, {"ROLLBACK", "SET autocommit = 1"}};
+    if (db->is_enclosed && db->info.dialect == DR_SQL_MARIADB) {
+        return &locked;
+    }
+    return db->is_pinned || db->is_enclosed ? &nested : &plain;
+}
+
+static enum dr_code run_words(struct dr_sqldb *db, const char *const sql[2], struct dr_err *err)
+{
+    enum dr_code rc = run_plain(db, sql[0], err);
+    return rc == DR_OK && sql[1] != NULL ? run_plain(db, sql[1], err) : rc;
+}
+
+static void undo_transaction(struct dr_sqldb *db)
+{
+    if (run_words(db, words_of(db)->undo, NULL) != DR_OK) {
+        disconnect(db); /* the server rolls back what a closed connection leaves */
+    }
+}
+
+static _Thread_local const struct dr_sqldb_gate *thread_gate;
+
+void dr_sqldb_set_gate(const struct dr_sqldb_gate *gate)
+{
+    thread_gate = gate;
+}
+
+static enum dr_code pass_gate(struct dr_sqldb *db, struct dr_err *err)
+{
+    const struct dr_sqldb_gate *gate = thread_gate;
+    if (gate == NULL || db->info.dialect == DR_SQL_SQLITE ||
+        !dr_url_is_same_place(gate->url, db->url)) {
+        return DR_OK;
+    }
+    thread_gate = NULL; /* the check itself may connect again */
+    const enum dr_code rc = gate->check(gate->arg, db, err);
+    thread_gate = gate;
+    if (rc != DR_OK) {
+        disconnect(db);
+    }
+    return rc;
+}
+
+static enum dr_code connect_now(struct dr_sqldb *db, struct dr_err *err)
+{
+    disconnect(db);
+    db->opened = (struct sqldb_spare){.driver = db->driver, .opened_at = dr_mono_now()};
+    const enum dr_code rc =
+        sqldb_spare_take(db->url, &db->opened)
+            ? DR_OK
+            : db->driver->open(db->url, &db->opened.impl, &db->opened.info, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    const struct dr_sqldb_info info = db->opened.info;
+    db->impl = db->opened.impl;
+    if (db->database == NULL) {
+        db->database = dr_strdup(info.database);
+        db->schema = dr_strdup(info.schema);
+        if (db->database == NULL || db->schema == NULL) {
+            return dr_fail_nomem(err);
+        }
+    }
+    db->info = info;
+    db->info.database = db->database;
+    db->info.schema = db->schema;
+    if (dr_sqldb_is_utc(info.zone) || strpbrk(info.zone, "'\\") != NULL) {
+        db->info.zone[0] = '\0';
+    }
+    return pass_gate(db, err);
+}
+
+static enum dr_code open_as(enum dr_dialect dialect, const char *url, struct dr_sqldb **out,
+                            struct dr_err *err)
+{
+    struct dr_sqldb *db = dr_calloc(1, sizeof *db);
+    enum dr_code rc = db == NULL || (db->url = dr_strdup(url)) == NULL
+                          ? dr_fail_nomem(err)
+                          : find_driver(dialect, &db->driver, err);
+    if (rc == DR_OK) {
+        rc = connect_now(db, err);
+    }
+    if (rc != DR_OK) {
+        dr_sqldb_close(db);
+        db = NULL;
+    }
+    *out = db;
+    return rc;
+}
+
+enum dr_code dr_sqldb_open(const char *url, struct dr_sqldb **out, struct dr_err *err)
+{
+    *out = NULL;
+    struct dr_sqldb_url parsed;
+    enum dr_code rc = dr_sqldb_url_parse(url, &parsed, err);
+    if (rc == DR_OK) {
+        rc = open_as(parsed.dialect, url, out, err);
+    }
+    dr_sqldb_url_fini(&parsed);
+    if (rc == DR_OK && (*out)->database[0] == '\0') {
+        dr_sqldb_close(*out);
+        *out = NULL;
+        return dr_fail(err, DR_INPUT,
+                       "the SQL server's URL names no database; write it after the host, as in "
+                       "mysql://host/database");
+    }
+    return rc;
+}
+
+/* `options` begins with &. The caller frees the result; NULL if memory is short. */
+static char *join_options(const char *url, const struct dr_str *options)
+{
+    const char *mark = strchr(url, '?');
+    const bool is_open = mark != NULL && (mark[1] == '\0' || url[strlen(url) - 1] == '&');
+    if (options->is_short || options->len == 0) {
+        return options->is_short ? NULL : dr_strdup(url);
+    }
+    return dr_asprintf("%s%s%s", url, is_open ? "" : mark == NULL ? "?" : "&", options->data + 1);
+}
+
+enum dr_code dr_sqldb_open_replica(const struct dr_sqldb *primary, const char *url,
+                                   struct dr_sqldb **out, struct dr_err *err)
+{
+    struct dr_sqldb_url parsed;
+    struct dr_str options = {0};
+    *out = NULL;
+    char *resolved = NULL;
+    enum dr_code rc = dr_named_resolve(url, &resolved, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    url = resolved != NULL ? resolved : url;
+    rc = dr_sqldb_url_parse(url, &parsed, err);
+    if (parsed.dialect == DR_SQL_POSTGRES && parsed.database == NULL &&
+        parsed.client_group == NULL) {
+        dr_sqldb_url_add(&options, "dbname", primary->info.database);
+    }
+    char *whole = rc == DR_OK ? join_options(url, &options) : NULL;
+    if (rc == DR_OK) {
+        rc = whole == NULL ? dr_fail_nomem(err) : open_as(parsed.dialect, whole, out, err);
+    }
+    dr_text_wipe(whole);
+    dr_text_wipe(resolved);
+    dr_str_fini(&options);
+    dr_sqldb_url_fini(&parsed);
+    return rc;
+}
+
+enum dr_code dr_sqldb_complete_url(const char *url, char **out, struct dr_err *err)
+{
+    const bool has_keywords = dr_sqldb_url_is_keywords(url);
+    const struct dr_sqldb_driver *driver = NULL;
+    struct dr_sqldb_url parsed = {.dialect = DR_SQL_POSTGRES};
+    struct dr_str options = {0};
+    *out = NULL;
+    enum dr_code rc = has_keywords ? DR_OK : dr_sqldb_url_read(url, &parsed, NULL);
+    if (rc == DR_OK) {
+        rc = find_driver(parsed.dialect, &driver, NULL);
+    }
+    if (rc == DR_OK && driver != NULL && driver->complete != NULL) {
+        rc = driver->complete(url, &options, NULL);
+    }
+    if (rc == DR_OK && (options.len > 0 || options.is_short)) {
+        *out = join_options(has_keywords ? "postgres://" : url, &options);
+        rc = *out == NULL ? DR_NOMEM : DR_OK;
+    }
+    dr_str_fini(&options);
+    dr_sqldb_url_fini(&parsed);
+    char *more = NULL;
+    if (*out != NULL && has_keywords) {
+        rc = dr_sqldb_complete_url(*out, &more, NULL);
+    }
+    if (more != NULL || rc == DR_NOMEM) {
+        dr_text_wipe(*out);
+        *out = more;
+    }
+    return rc == DR_NOMEM ? dr_fail_nomem(err) : DR_OK; /* opening reports the other faults */
+}
+
+enum dr_code dr_sqldb_open_file(const char *path, struct dr_sqldb **out, struct dr_err *err)
+{
+    static const char scheme[] = "sqlite:";
+    char name[DR_NAMED_NAME_BYTES];
+    char *url = NULL;
+    *out = NULL;
+    if (dr_named_name_of(path, name) == NULL) {
+        return open_as(DR_SQL_SQLITE, path, out, err);
+    }
+    enum dr_code rc = dr_named_resolve(name, &url, err);
+    if (rc == DR_OK) {
+        rc = strncmp(url, scheme, strlen(scheme)) == 0
+                 ? open_as(DR_SQL_SQLITE, url + strlen(scheme), out, err)
+                 : dr_fail(err, DR_INPUT, "store %s is no longer an SQLite file", name);
+    }
+    dr_text_wipe(url);
+    return rc;
+}
+
+enum dr_code dr_sqldb_wrap(const struct dr_sqldb_driver *driver, void *impl,
+                           const struct dr_sqldb_info *info, struct dr_sqldb **out,
+                           struct dr_err *err)
+{
+    *out = dr_malloc(sizeof **out);
+    if (*out == NULL) {
+        return dr_fail_nomem(err);
+    }
+    **out = (struct dr_sqldb){.driver = driver, .impl = impl, .is_borrowed = true, .info = *info};
+    return DR_OK;
+}
+
+void dr_sqldb_close(struct dr_sqldb *db)
+{
+    if (db == NULL) {
+        return;
+    }
+    dr_sqldb_unpin(db); /* a pooler would close the server's connection too */
+    db->opened.needs_reset |= db->tx != TX_NONE || db->is_enclosed;
+    if (db->impl != NULL && !db->is_borrowed && !sqldb_spare_keep(db->url, &db->opened)) {
+        disconnect(db);
+    }
+    dr_text_wipe(db->url); /* it holds the password */
+    dr_free(db->database);
+    dr_free(db->schema);
+    json_decref(db->watched);
+    dr_free(db);
+}
+
+const char *sqldb_url_of(const struct dr_sqldb *db)
+{
+    return db->url;
+}
+
+const struct dr_sqldb_info *dr_sqldb_info(const struct dr_sqldb *db)
+{
+    return &db->info;
+}
+
+bool dr_sqldb_is_alive(const struct dr_sqldb *db)
+{
+    return db->impl != NULL && db->driver->is_alive(db->impl);
+}
+
+bool dr_sqldb_in_transaction(const struct dr_sqldb *db)
+{
+    return db->tx == TX_OPEN;
+}
+
+static enum dr_code lose_transaction(struct dr_sqldb *db, enum dr_code code)
+{
+    db->tx = TX_GONE;
+    db->gone_code = code;
+    return code;
+}
+
+/* Checks the connection before a statement. Noticing here that the server has closed an idle one
+ * avoids a DR_UNKNOWN. */
+static enum dr_code ensure_ready(struct dr_sqldb *db, struct dr_err *err)
+{
+    if (db->impl != NULL) {
+        db->driver->refusal(db->impl)->kind = DR_REFUSAL_NONE;
+    }
+    if (db->tx == TX_GONE) {
+        return dr_fail(err, db->gone_code,
+                       "the transaction has ended already (%s); roll back and begin again",
+                       dr_code_text(db->gone_code));
+    }
+    if (dr_sqldb_is_alive(db)) {
+        return DR_OK;
+    }
+    if (db->tx == TX_OPEN) {
+        (void)dr_fail(err, DR_UNREACHABLE,
+                      "the connection was lost inside a transaction; the server rolls it back");
+        return lose_transaction(db, DR_UNREACHABLE);
+    }
+    return db->is_enclosed ? dr_fail(err, DR_UNREACHABLE, "the connection was lost, and its locks")
+                           : connect_now(db, err);
+}
+
+/* DELETE ... RETURNING goes through query but changes rows: losing it is not harmless. Anything
+ * that does not begin like a pure read counts; WITH may hide a change. */
+static bool is_reading(const char *sql)
+{
+    static const char *const words[] = {"SELECT", "SHOW",  "EXPLAIN", "DESCRIBE",
+                                        "VALUES", "TABLE", NULL};
+    return dr_sql_begins_with(sql + strspn(sql, " \t\r\n("), words);
+}
+
+static void leave_setting(struct dr_sqldb *db, const struct dr_sqldb_setting *setting,
+                          bool has_failed)
+{
+    if (db->impl == NULL || run_plain(db, setting->leave, NULL) == DR_OK) {
+        return;
+    }
+    /* PostgreSQL runs nothing in a failed transaction, and its rollback takes the setting back. */
+    if (!has_failed || db->tx != TX_OPEN || dr_sqldb_info(db)->dialect != DR_SQL_POSTGRES) {
+        disconnect(db);
+    }
+}
+
+/* `enter` runs first, unless it is NULL. */
+static enum dr_code run_statement(struct dr_sqldb *db, const char *enter, const char *sql,
+                                  const struct dr_value *param, uint32_t param_count,
+                                  uint64_t *affected, dr_sqldb_row_fn row, void *arg,
+                                  struct dr_err *err)
+{
+    enum dr_code rc = ensure_ready(db, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    bool is_harmless = row != NULL && is_reading(sql);
+    /* A failed query must not end the pin. Savepoints around writes would each use up an id. */
+    bool is_shielded = db->is_pinned && db->tx == TX_NONE && is_harmless;
+    if (is_shielded) {
+        rc = run_plain(db, "SAVEPOINT drover_pin", err);
+    }
+    if (rc == DR_OK && enter != NULL) {
+        rc = run_plain(db, enter, err);
+    }
+    if (rc == DR_OK) {
+        sqldb_spare_note(&db->opened, sql, db->tx == TX_OPEN);
+        rc = db->driver->run(db->impl, sql, param, param_count, affected, row, arg, err);
+    }
+    if (rc == DR_OK && is_shielded) {
+        rc = run_plain(db, "RELEASE drover_pin", err);
+    }
+    if (rc == DR_OK) {
+        return rc;
+    }
+    bool is_lost = rc == DR_UNREACHABLE && !db->driver->is_alive(db->impl);
+    if (is_lost) {
+        disconnect(db);
+    } else if (is_shielded) {
+        undo_transaction(db);
+    }
+    if (db->tx == TX_OPEN && (is_lost || rc == DR_BUSY)) {
+        if (!is_lost) {
+            /* A deadlock has ended it on the server, a lock timeout on MariaDB has not. */
+            dr_sqldb_rollback(db);
+        }
+        return lose_transaction(db, rc);
+    }
+    if (is_lost && !is_harmless) {
+        dr_wrap(err, "the statement may have been done");
+        if (err != NULL) {
+            err->code = DR_UNKNOWN;
+        }
+        rc = DR_UNKNOWN;
+    }
+    return rc;
+}
+
+enum dr_code dr_sqldb_exec(struct dr_sqldb *db, const char *sql, const struct dr_value *param,
+                           uint32_t param_count, uint64_t *affected_out, struct dr_err *err)
+{
+    uint64_t affected = 0;
+    assert(sql != NULL);
+    enum dr_code rc = run_statement(db, NULL, sql, param, param_count, &affected, NULL, NULL, err);
+    if (affected_out != NULL) {
+        *affected_out = rc == DR_OK ? affected : 0;
+    }
+    return rc;
+}
+
+enum dr_code dr_sqldb_query(struct dr_sqldb *db, const char *sql, const struct dr_value *param,
+                            uint32_t param_count, dr_sqldb_row_fn row, void *arg,
+                            struct dr_err *err)
+{
+    uint64_t affected = 0;
+    assert(sql != NULL);
+    assert(row != NULL);
+    return run_statement(db, NULL, sql, param, param_count, &affected, row, arg, err);
+}
+
+enum dr_code dr_sqldb_run_with(struct dr_sqldb *db, const struct dr_sqldb_setting *setting,
+                               const char *sql, const struct dr_value *param, uint32_t param_count,
+                               uint64_t *affected_out, dr_sqldb_row_fn row, void *arg,
+                               struct dr_err *err)
+{
+    uint64_t affected = 0;
+    enum dr_code rc =
+        run_statement(db, setting->enter, sql, param, param_count, &affected, row, arg, err);
+    leave_setting(db, setting, rc != DR_OK);
+    if (affected_out != NULL) {
+        *affected_out = rc == DR_OK ? affected : 0;
+    }
+    return rc;
+}
+
+static _Thread_local const struct dr_sqldb_fence *thread_fence;
+
+void dr_sqldb_set_fence(const struct dr_sqldb_fence *fence)
+{
+    thread_fence = fence;
+}
+
+void dr_sqldb_set_watch(struct dr_sqldb *db, dr_sqldb_watch_fn watch, json_t *state)
+{
+    if (db != NULL) {
+        json_decref(db->watched);
+        db->watch = watch;
+        db->watched = state;
+    }
+}
+
+json_t *dr_sqldb_watched(const struct dr_sqldb *db)
+{
+    return db->watched;
+}
+
+enum dr_code dr_sqldb_watch(struct dr_sqldb *db, bool is_end, struct dr_err *err)
+{
+    return db == NULL || db->watched == NULL ? DR_OK : db->watch(db, db->watched, is_end, err);
+}
+
+/* MySQL can only limit all idle time, so there the limit lasts for one transaction. */
+static enum dr_code limit_idling(struct dr_sqldb *db, struct dr_err *err)
+{
+    char sql[96];
+    if (thread_fence == NULL || db->has_idle_limit || db->info.dialect == DR_SQL_SQLITE) {
+        return DR_OK;
+    }
+    (void)snprintf(sql, sizeof sql,
+                   db->info.dialect == DR_SQL_POSTGRES
+                       ? "SET idle_in_transaction_session_timeout = '%us'"
+                   : db->info.is_mysql ? "SET @drover_idle = @@wait_timeout, wait_timeout = %u"
+                                       : "SET idle_transaction_timeout = %u",
+                   thread_fence->idle_s);
+    enum dr_code rc = run_plain(db, sql, err);
+    db->has_idle_limit = rc == DR_OK;
+    return rc;
+}
+
+static void allow_idling(struct dr_sqldb *db)
+{
+    if (db->has_idle_limit && db->info.is_mysql) {
+        db->has_idle_limit = false;
+        if (run_plain(db, "SET wait_timeout = CAST(@drover_idle AS UNSIGNED)", NULL) != DR_OK) {
+            disconnect(db);
+        }
+    }
+}
+
+enum dr_code dr_sqldb_begin(struct dr_sqldb *db, struct dr_err *err)
+{
+    if (db->tx == TX_OPEN) {
+        return dr_fail(err, DR_INTERNAL, "a transaction is open already");
+    }
+    db->tx = TX_NONE;
+    enum dr_code rc = dr_sqldb_watch(db, false, err);
+    if (rc != DR_OK || (rc = ensure_ready(db, err)) != DR_OK) {
+        return rc;
+    }
+    rc = limit_idling(db, err);
+    if (rc == DR_OK) {
+        rc = run_words(db, words_of(db)->begin, err);
+    }
+    if (rc == DR_OK) {
+        db->tx = TX_OPEN;
+    } else {
+        disconnect(db); /* its state is unknown */
+    }
+    return rc;
+}
+
+enum dr_code dr_sqldb_commit(struct dr_sqldb *db, struct dr_err *err)
+{
+    if (db->is_pinned) {
+        dr_sqldb_rollback(db);
+        return dr_fail(err, DR_INTERNAL, "commit on a pinned connection");
+    }
+    enum dr_code rc = db->tx == TX_OPEN ? dr_sqldb_watch(db, true, err) : DR_OK;
+    if (rc != DR_OK) {
+        dr_sqldb_rollback(db);
+        return rc;
+    }
+    if (thread_fence != NULL && thread_fence->check(thread_fence->arg, err) != DR_OK) {
+        dr_sqldb_rollback(db);
+        return DR_LOST;
+    }
+    enum tx_state before = db->tx;
+    db->tx = TX_NONE;
+    if (before == TX_NONE) {
+        return dr_fail(err, DR_INTERNAL, "commit without a transaction");
+    }
+    if (before == TX_GONE) {
+        return dr_fail(err, db->gone_code, "commit: the transaction has ended already (%s)",
+                       dr_code_text(db->gone_code));
+    }
+    rc = db->impl != NULL ? run_words(db, words_of(db)->commit, err) : DR_UNREACHABLE;
+    if (rc == DR_OK) {
+        allow_idling(db);
+        return rc;
+    }
+    if (!dr_sqldb_is_alive(db)) {
+        disconnect(db);
+        return dr_fail(err, DR_UNKNOWN,
+                       "the connection was lost at commit, so the outcome is not known; check "
+                       "before repeating it");
+    }
+    db->tx = TX_OPEN; /* on a server that keeps it after a failed commit */
+    dr_sqldb_rollback(db);
+    dr_wrap(err, "commit");
+    return rc;
+}
+
+void dr_sqldb_rollback(struct dr_sqldb *db)
+{
+    enum tx_state before = db->tx;
+    db->tx = TX_NONE;
+    if (before == TX_OPEN && db->impl != NULL) {
+        undo_transaction(db);
+    }
+    allow_idling(db);
+}
+
+enum dr_code dr_sqldb_pin(struct dr_sqldb *db, struct dr_err *err)
+{
+    if (!db->info.is_pooled || db->is_pinned) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_sqldb_begin(db, err);
+    if (rc == DR_OK) {
+        db->tx = TX_NONE;
+        db->is_pinned = true;
+    }
+    return rc;
+}
+
+void dr_sqldb_unpin(struct dr_sqldb *db)
+{
+    if (db->is_pinned) {
+        db->is_pinned = false;
+        db->tx = TX_NONE;
+        if (dr_sqldb_is_alive(db)) {
+            undo_transaction(db);
+        }
+    }
+}
+
+enum dr_code dr_sqldb_enclose(struct dr_sqldb *db, bool is_on, struct dr_err *err)
+{
+    bool is_postgres = db->info.dialect == DR_SQL_POSTGRES;
+    if (is_on) {
+        enum dr_code rc = is_postgres ? dr_sqldb_begin(db, err) : ensure_ready(db, err);
+        db->is_enclosed = rc == DR_OK;
+        db->tx = TX_NONE;
+        return rc;
+    }
+    dr_sqldb_rollback(db);
+    db->tx = db->is_enclosed && is_postgres ? TX_OPEN : TX_NONE;
+    db->is_enclosed = false;
+    return DR_OK;
+}
+
+/* Updates a connection's state after a failed pipe. */
+static void settle_pipe(struct dr_sqldb *db)
+{
+    if (dr_sqldb_is_alive(db)) {
+        return;
+    }
+    disconnect(db);
+    if (db->tx == TX_OPEN) {
+        (void)lose_transaction(db, DR_UNREACHABLE);
+    }
+}
+
+enum dr_code dr_sqldb_pipe(struct dr_sqldb *source, struct dr_sqldb *const *target,
+                           const char *const *into, uint32_t target_count,
+                           const struct dr_sqldb_pipe *pipe, struct dr_sqldb_piped *out,
+                           struct dr_err *err)
+{
+    void *impl[DR_SQLDB_PIPE_MAX];
+    *out = (struct dr_sqldb_piped){0};
+    assert((target_count > 0) == (pipe->lines == NULL) && target_count <= DR_SQLDB_PIPE_MAX);
+    enum dr_code rc = ensure_ready(source, err);
+    for (uint32_t i = 0; rc == DR_OK && i < target_count; i++) {
+        assert(target[i]->driver == source->driver && target[i] != source);
+        if (target[i]->tx == TX_NONE) {
+            return dr_fail(err, DR_INTERNAL, "rows are piped into a transaction only");
+        }
+        rc = ensure_ready(target[i], err);
+        impl[i] = target[i]->impl;
+        target[i]->opened.needs_reset = true;
+    }
+    source->opened.needs_reset = true;
+    if (rc != DR_OK) {
+        return rc;
+    }
+    const bool needs_transaction = source->info.is_pooled && source->tx == TX_NONE;
+    rc = needs_transaction ? dr_sqldb_begin(source, err) : DR_OK;
+    if (rc != DR_OK) {
+        return rc;
+    }
+    rc = source->driver->pipe(source->impl, impl, into, target_count, pipe, out, err);
+    if (needs_transaction) {
+        dr_sqldb_rollback(source);
+    }
+    if (rc != DR_OK || out->is_over) {
+        settle_pipe(source);
+        for (uint32_t i = 0; i < target_count; i++) {
+            settle_pipe(target[i]);
+        }
+    }
+    return rc;
+}
+
+enum dr_code dr_sqldb_feed(struct dr_sqldb *db, const char *sql, const struct dr_sqldb_input *input,
+                           uint64_t *affected_out, struct dr_err *err)
+{
+    *affected_out = 0;
+    if (db->tx == TX_NONE) {
+        return dr_fail(err, DR_INTERNAL, "rows are fed into a transaction only");
+    }
+    enum dr_code rc = ensure_ready(db, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    sqldb_spare_note(&db->opened, sql, true);
+    rc = db->driver->feed(db->impl, sql, input, affected_out, err);
+    if (rc == DR_BUSY) {
+        dr_sqldb_rollback(db);
+        return lose_transaction(db, rc);
+    }
+    if (rc != DR_OK) {
+        settle_pipe(db);
+    }
+    return rc;
+}
+
+enum dr_code dr_sqldb_send(struct dr_sqldb *db, struct dr_sqldb_call *call, size_t count,
+                           struct dr_err *err)
+{
+    assert(db->impl != NULL && db->driver->send != NULL);
+    db->opened.needs_reset = true;
+    return db->driver->send(db->impl, call, count, err);
+}
+
+struct dr_sqldb_refusal dr_sqldb_refusal(const struct dr_sqldb *db)
+{
+    const struct dr_sqldb_refusal none = {.kind = DR_REFUSAL_NONE};
+    return db->impl == NULL || db->tx == TX_GONE ? none : *db->driver->refusal(db->impl);
+}
+
+void dr_sqldb_set_triggers(struct dr_sqldb *db, bool is_on)
+{
+    if (db->impl != NULL) {
+        db->driver->set_triggers(db->impl, is_on);
+    }
+}

@@ -1,0 +1,486 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements sqldb_catalog.h. For each URL, a thread remembers
+ *
+ *     {"expected": {TABLE: true}, "answers": {QUERY: {TABLE: [ROW]}}, "notes": {}}
+ *
+ * TABLE is a schema and a name, QUERY a statement and its other parameters. They and ROW are
+ * encoded values. */
+#include "sql/db/sqldb_catalog.h"
+
+#include <string.h>
+
+#include "sql/db/sqldb_memory_private.h"
+
+enum { TABLES_PER_STATEMENT = 200, COLUMNS_MAX = 32, OTHER_PARAMS_MAX = 2 };
+
+static const char each_mark[] = "/* each */";
+static const char name_mark[] = "?.?";
+
+/* The member whose key is the encoded values. If there is none, `make` adds it unless it is NULL.
+ */
+static json_t *member(json_t *object, const struct dr_value *value, uint32_t count,
+                      json_t *(*make)(void))
+{
+    struct dr_str key = {0};
+    dr_values_encode(value, count, &key);
+    if (!key.is_short && make != NULL && json_object_getn(object, key.data, key.len) == NULL) {
+        (void)json_object_setn_new_nocheck(object, key.data, key.len, make());
+    }
+    json_t *found = key.is_short ? NULL : json_object_getn(object, key.data, key.len);
+    dr_str_fini(&key);
+    return found;
+}
+
+static enum dr_code append_row(void *rows, const struct dr_value *value, uint32_t count,
+                               struct dr_err *err)
+{
+    struct dr_str row = {0};
+    dr_values_encode(value, count, &row);
+    const bool is_kept =
+        !row.is_short && json_array_append_new(rows, json_stringn_nocheck(row.data, row.len)) == 0;
+    dr_str_fini(&row);
+    return is_kept ? DR_OK : dr_fail_nomem(err);
+}
+
+static bool is_same_text(const struct dr_value *a, const struct dr_value *b)
+{
+    return a->len == b->len && (a->len == 0 || memcmp(a->data, b->data, a->len) == 0);
+}
+
+/* ---- one statement for many tables ---- */
+
+enum form {
+    SINGLE,  /* each table needs a statement */
+    LATERAL, /* a row ends with the position of its table */
+    UNITED,  /* the same */
+    LISTED,  /* a row ends with the name of its table; all are in one schema */
+};
+
+static enum form form_of(const struct dr_sqldb *db, const char *sql)
+{
+    if (dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES) {
+        return LATERAL;
+    }
+    if (strstr(sql, each_mark) != NULL) {
+        return LISTED;
+    }
+    return strstr(sql, name_mark) != NULL && strncmp(sql, "SELECT", 6) == 0 ? UNITED : SINGLE;
+}
+
+struct batch {
+    enum form form;
+    size_t table_count;
+    struct dr_value table[TABLES_PER_STATEMENT][2];
+    json_t *rows[TABLES_PER_STATEMENT]; /* borrowed */
+    struct dr_value param[(2 + OTHER_PARAMS_MAX) * TABLES_PER_STATEMENT];
+    uint32_t param_count;
+};
+
+/* A list of names also matches tables whose names differ in case. Their rows are dropped. */
+static enum dr_code keep_row(void *arg, const struct dr_value *value, uint32_t count,
+                             struct dr_err *err)
+{
+    const struct batch *b = arg;
+    size_t n = 0;
+    if (b->table_count > 1 && b->form == LISTED) {
+        while (n < b->table_count && !is_same_text(&b->table[n][1], &value[count - 1])) {
+            n++;
+        }
+    } else if (b->table_count > 1) {
+        n = (size_t)value[--count].i;
+    }
+    return n < b->table_count ? append_row(b->rows[n], value, count, err) : DR_OK;
+}
+
+/* OFFSET keeps the planner from merging the query into the join, so its order stays. */
+static void add_lateral(const char *sql, size_t count, struct dr_str *out)
+{
+    static const char *const names[] = {"drover_schema", "drover_table"};
+    dr_str_add(out, "SELECT answer.*, drover_position FROM (VALUES ");
+    for (size_t n = 0; n < count; n++) {
+        dr_str_addf(out, "%s(%zu, ?::text, ?::text)", n > 0 ? ", " : "", n);
+    }
+    dr_str_add(out, ") asked(drover_position, drover_schema, drover_table), LATERAL (\n");
+    for (size_t i = 0; i < 2; i++) {
+        const size_t bytes = strcspn(sql, "?");
+        dr_str_addf(out, "%.*s%s", (int)bytes, sql, names[i]);
+        sql += bytes + 1;
+    }
+    dr_str_addf(out, "%s\nOFFSET 0) answer", sql);
+}
+
+/* The length of `sql` up to the parenthesis that closes the list in which it starts. */
+static size_t list_item_bytes(const char *sql)
+{
+    size_t bytes = 0;
+    for (int depth = 0; depth > 0 || sql[bytes] != ')'; bytes++) {
+        depth += (sql[bytes] == '(') - (sql[bytes] == ')');
+    }
+    return bytes;
+}
+
+static void add_listed(const char *sql, struct batch *b, struct dr_str *out)
+{
+    for (size_t marks_before = 0, marks = 0; *sql != '\0'; marks_before = marks) {
+        const bool is_item = strncmp(sql, each_mark, strlen(each_mark)) == 0;
+        sql += is_item ? strlen(each_mark) : 0;
+        const size_t bytes = is_item ? list_item_bytes(sql) : 1;
+        for (size_t n = 0; n < (is_item ? b->table_count : 1); n++) {
+            dr_str_add(out, n > 0 ? "," : "");
+            dr_str_addn(out, sql, bytes);
+            marks = marks_before;
+            for (size_t i = 0; i < bytes; i++) {
+                if (sql[i] == '?') {
+                    b->param[b->param_count++] = b->table[n][marks++ % 2];
+                }
+            }
+        }
+        sql += bytes;
+    }
+}
+
+static void add_named(const char *sql, const struct dr_value *table, struct dr_str *out)
+{
+    const char *mark = strstr(sql, name_mark);
+    dr_str_addn(out, sql, (size_t)(mark - sql));
+    for (size_t i = 0; i < 2; i++) {
+        struct dr_str name = {0};
+        dr_str_addn(&name, table[i].data, table[i].len);
+        dr_sql_quote_name(out, dr_str_text(&name));
+        dr_str_add(out, i == 0 ? "." : mark + strlen(name_mark));
+        out->is_short = out->is_short || name.is_short;
+        dr_str_fini(&name);
+    }
+}
+
+/* Also sets the batch's parameters. */
+static void add_statement(const struct dr_value *query, uint32_t count, struct batch *b,
+                          struct dr_str *out)
+{
+    b->param_count = 0;
+    if (b->form == LISTED) {
+        add_listed(query->data, b, out);
+    } else if (b->form == UNITED) {
+        for (size_t n = 0; n < b->table_count; n++) {
+            dr_str_addf(out, "%sSELECT answer.*, %zu FROM (", n > 0 ? " UNION ALL " : "", n);
+            add_named(query->data, b->table[n], out);
+            dr_str_add(out, ") answer");
+        }
+    } else {
+        b->param_count = (uint32_t)(2 * b->table_count) + count - 1;
+        memcpy(b->param, b->table, b->table_count * sizeof b->table[0]);
+        memcpy(&b->param[2 * b->table_count], query + 1, (count - 1) * sizeof *query);
+        add_lateral(query->data, b->table_count, out);
+    }
+}
+
+/* ---- asking the server ---- */
+
+static enum dr_code ask_one(struct dr_sqldb *db, const char *sql, const struct dr_value *param,
+                            uint32_t param_count, dr_sqldb_row_fn row, void *arg,
+                            struct dr_err *err)
+{
+    if (param_count != 2 || strstr(sql, name_mark) == NULL) {
+        return dr_sqldb_query(db, sql, param, param_count, row, arg, err);
+    }
+    struct dr_str text = {0};
+    add_named(sql, param, &text);
+    const enum dr_code rc =
+        text.is_short ? dr_fail_nomem(err) : dr_sqldb_query(db, text.data, NULL, 0, row, arg, err);
+    dr_str_fini(&text);
+    if (rc == DR_NOT_FOUND || rc == DR_DENIED) {
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    return rc;
+}
+
+static enum dr_code run_batch(struct dr_sqldb *db, const struct dr_value *query, uint32_t count,
+                              struct batch *b, struct dr_err *err)
+{
+    if (b->table_count == 1 && b->form != LISTED) {
+        memcpy(b->param, b->table[0], sizeof b->table[0]);
+        memcpy(b->param + 2, query + 1, (count - 1) * sizeof *query);
+        return ask_one(db, query->data, b->param, count + 1, keep_row, b, err);
+    }
+    struct dr_str sql = {0};
+    add_statement(query, count, b, &sql);
+    const enum dr_code rc =
+        sql.is_short ? dr_fail_nomem(err)
+                     : dr_sqldb_query(db, sql.data, b->param, b->param_count, keep_row, b, err);
+    dr_str_fini(&sql);
+    return rc;
+}
+
+/* `query` is a terminated statement and its other parameters. Empties the batch. */
+static enum dr_code send_batch(struct dr_sqldb *db, const struct dr_value *query, uint32_t count,
+                               struct batch *b, json_t *answers, struct dr_err *err)
+{
+    json_t *more = json_object();
+    for (size_t n = 0; n < b->table_count; n++) {
+        b->rows[n] = member(more, b->table[n], 2, json_array);
+    }
+    enum dr_code rc = run_batch(db, query, count, b, err);
+    const char *table;
+    size_t bytes;
+    json_t *rows;
+    json_object_keylen_foreach(rc == DR_OK ? more : NULL, table, bytes, rows)
+    {
+        rc = json_object_setn_nocheck(answers, table, bytes, rows) == 0 ? rc : dr_fail_nomem(err);
+    }
+    b->table_count = 0;
+    json_decref(more);
+    return rc;
+}
+
+static bool has_room(const struct batch *b, const struct dr_value *schema)
+{
+    return b->table_count == 0 || (b->form != SINGLE && b->table_count < TABLES_PER_STATEMENT &&
+                                   (b->form != LISTED || is_same_text(b->table[0], schema)));
+}
+
+static enum dr_code ask_expected(struct dr_sqldb *db, const struct dr_value *query, uint32_t count,
+                                 json_t *answers, struct dr_err *err)
+{
+    struct batch b = {.form = form_of(db, query->data)};
+    const char *table;
+    size_t bytes;
+    json_t *ignored;
+    json_object_keylen_foreach(sqldb_memory(db, "expected"), table, bytes, ignored)
+    {
+        if (json_object_getn(answers, table, bytes) != NULL) {
+            continue;
+        }
+        struct dr_value name[2];
+        uint32_t found = 0;
+        enum dr_code rc = dr_values_decode(table, bytes, name, 2, &found, err);
+        if (rc == DR_OK && !has_room(&b, &name[0])) {
+            rc = send_batch(db, query, count, &b, answers, err);
+        }
+        if (rc != DR_OK) {
+            return rc;
+        }
+        memcpy(b.table[b.table_count++], name, sizeof name);
+    }
+    return b.table_count == 0 ? DR_OK : send_batch(db, query, count, &b, answers, err);
+}
+
+/* That query may be a stamp, which must not be newer than the description. */
+static enum dr_code ask_first_query(struct dr_sqldb *db, struct dr_err *err)
+{
+    void *first = json_object_iter(sqldb_memory(db, "answers"));
+    struct dr_value query[1 + OTHER_PARAMS_MAX];
+    uint32_t count = 0;
+    const enum dr_code rc =
+        dr_values_decode(json_object_iter_key(first), json_object_iter_key_len(first), query,
+                         1 + OTHER_PARAMS_MAX, &count, err);
+    return rc == DR_OK ? ask_expected(db, query, count, json_object_iter_value(first), err) : rc;
+}
+
+/* One table can make a statement fail for all, as when the login may not read it. Where that does
+ * not end the transaction, the query is from then on asked table by table. */
+static enum dr_code ask(struct dr_sqldb *db, const struct dr_value *query, uint32_t count,
+                        const struct dr_value *table, json_t *answers, struct dr_err *err)
+{
+    const enum form form = form_of(db, query->data);
+    if (member(sqldb_memory(db, "expected"), table, 2, NULL) != NULL) {
+        enum dr_code rc = ask_first_query(db, err);
+        if (rc != DR_OK || member(answers, table, 2, NULL) != NULL) {
+            return rc;
+        }
+        if (form != SINGLE && json_object_get(answers, "has_failed") == NULL) {
+            rc = ask_expected(db, query, count, answers, err);
+            if (rc == DR_OK || rc == DR_NOMEM || form == LATERAL || !dr_sqldb_is_alive(db)) {
+                return rc;
+            }
+            dr_err_clear(err);
+            (void)json_object_set_new(answers, "has_failed", json_true());
+        }
+    }
+    struct batch one = {.form = form, .table_count = 1, .table = {{table[0], table[1]}}};
+    return send_batch(db, query, count, &one, answers, err);
+}
+
+/* ---- answering ---- */
+
+static enum dr_code show_rows(const json_t *rows, dr_sqldb_row_fn row, void *arg,
+                              struct dr_err *err)
+{
+    enum dr_code rc = rows == NULL ? dr_fail_nomem(err) : DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(rows); i++) {
+        const json_t *text = json_array_get(rows, i);
+        struct dr_value value[COLUMNS_MAX] = {0};
+        uint32_t count = 0;
+        rc = dr_values_decode(json_string_value(text), json_string_length(text), value, COLUMNS_MAX,
+                              &count, err);
+        if (rc == DR_OK) {
+            rc = row(arg, value, count, err);
+        }
+    }
+    return rc;
+}
+
+static struct dr_value statement_value(const char *sql)
+{
+    return (struct dr_value){.type = DR_V_BLOB, .data = sql, .len = strlen(sql) + 1};
+}
+
+enum dr_code dr_sqldb_catalog_query(struct dr_sqldb *db, const char *sql,
+                                    const struct dr_value *param, uint32_t param_count,
+                                    dr_sqldb_row_fn row, void *arg, struct dr_err *err)
+{
+    if (param_count < 2 || param_count > 2 + OTHER_PARAMS_MAX ||
+        sqldb_memory(db, "answers") == NULL) {
+        return ask_one(db, sql, param, param_count, row, arg, err);
+    }
+    struct dr_value query[1 + OTHER_PARAMS_MAX] = {0};
+    const uint32_t count = form_of(db, sql) == LISTED ? 1 : param_count - 1;
+    memcpy(query + 1, param + 2, (count - 1) * sizeof *param);
+    query[0] = statement_value(sql);
+    json_t *answers = member(sqldb_memory(db, "answers"), query, count, json_object);
+    if (answers != NULL && member(answers, param, 2, NULL) == NULL) {
+        const enum dr_code rc = ask(db, query, count, param, answers, err);
+        const bool is_confirmed = sqldb_memory_confirm(db);
+        if (rc != DR_OK) {
+            return rc;
+        }
+        if (!is_confirmed) {
+            return ask_one(db, sql, param, param_count, row, arg, err);
+        }
+    }
+    return show_rows(member(answers, param, 2, NULL), row, arg, err);
+}
+
+json_t *dr_sqldb_catalog_notes(struct dr_sqldb *db)
+{
+    return sqldb_memory(db, "notes");
+}
+
+enum dr_code dr_sqldb_catalog_text(struct dr_sqldb *db, const char *sql,
+                                   const struct dr_value *param, uint32_t param_count,
+                                   struct dr_arena *a, const char **out, struct dr_err *err)
+{
+    const struct dr_value query = statement_value(sql);
+    json_t *answers = member(dr_sqldb_catalog_notes(db), &query, 1, json_object);
+    json_t *known = member(answers, param, param_count, json_array);
+    const char *text = json_string_value(json_array_get(known, 0));
+    if (text == NULL) {
+        struct dr_value value;
+        bool is_found = false;
+        const enum dr_code rc =
+            dr_sqldb_value(db, sql, param, param_count, a, &value, &is_found, err);
+        if (rc != DR_OK) {
+            return rc;
+        }
+        text = value.type == DR_V_TEXT || value.type == DR_V_BLOB ? value.data : "";
+        (void)json_array_append_new(known, json_string_nocheck(text));
+    }
+    *out = dr_arena_strdup(a, text);
+    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+/* ---- expected tables ---- */
+
+/* Whether the catalog of MariaDB or MySQL spells the table just so, if it has the table at all. */
+static bool is_spelled_alike(const struct dr_sqldb *db, const struct dr_value *name)
+{
+    const int64_t mode = dr_sqldb_info(db)->lower_case_table_names;
+    bool is_lower = true;
+    for (size_t i = 0; i < name->len; i++) {
+        const unsigned char c = ((const unsigned char *)name->data)[i];
+        is_lower = is_lower && c <= 'z' && (c < 'A' || c > 'Z');
+    }
+    return mode == 0 || (mode == 1 && is_lower);
+}
+
+static enum dr_code expect(void *db, const struct dr_value *v, DR_UNUSED uint32_t count,
+                           DR_UNUSED struct dr_err *err)
+{
+    const struct dr_value table[] = {{.type = DR_V_TEXT, .data = v[0].data, .len = v[0].len},
+                                     {.type = DR_V_TEXT, .data = v[1].data, .len = v[1].len}};
+    json_t *expected = sqldb_memory(db, "expected");
+    const enum dr_dialect dialect = expected == NULL ? DR_SQL_SQLITE : dr_sqldb_info(db)->dialect;
+    if (dialect == DR_SQL_POSTGRES ||
+        (dialect == DR_SQL_MARIADB && is_spelled_alike(db, &table[1]))) {
+        (void)member(expected, table, 2, json_true);
+    }
+    return DR_OK;
+}
+
+void dr_sqldb_catalog_expect(struct dr_sqldb *db, const char *schema, const char *name)
+{
+    const struct dr_value table[] = {{.data = schema, .len = strlen(schema)},
+                                     {.data = name, .len = strlen(name)}};
+    (void)expect(db, table, 2, NULL);
+}
+
+void dr_sqldb_catalog_expect_related(struct dr_sqldb *db, const char *sql, const char *schema,
+                                     const char *name)
+{
+    const struct dr_value table[] = {{.type = DR_V_TEXT, .data = schema, .len = strlen(schema)},
+                                     {.type = DR_V_TEXT, .data = name, .len = strlen(name)}};
+    json_t *expected = sqldb_memory(db, "expected");
+    if (expected != NULL && member(expected, table, 2, NULL) == NULL) {
+        (void)expect(db, table, 2, NULL);
+        DR_UNUSED enum dr_code rc = dr_sqldb_query(db, sql, table, 2, expect, db, NULL);
+    }
+}
+
+static json_t *answers_to(struct dr_sqldb *db, const char *sql)
+{
+    const struct dr_value query = statement_value(sql);
+    return member(sqldb_memory(db, "answers"), &query, 1, NULL);
+}
+
+void dr_sqldb_catalog_expect_answers(struct dr_sqldb *db, const char *sql)
+{
+    json_t *answers = answers_to(db, sql), *notes = dr_sqldb_catalog_notes(db);
+    const json_int_t seen = json_integer_value(json_object_get(notes, sql));
+    json_int_t count = 0;
+    const char *table;
+    json_t *rows;
+    json_object_foreach(answers, table, rows)
+    {
+        if (++count > seen) {
+            (void)show_rows(rows, expect, db, NULL);
+        }
+    }
+    (void)json_object_set_new(notes, sql, json_integer(count));
+}
+
+void dr_sqldb_catalog_drop_missing(struct dr_sqldb *db, const char *sql)
+{
+    json_t *answers = answers_to(db, sql);
+    const char *table;
+    size_t bytes;
+    json_t *rows;
+    json_object_keylen_foreach(answers, table, bytes, rows)
+    {
+        if (json_array_size(rows) == 0) {
+            (void)json_object_deln(sqldb_memory(db, "expected"), table, bytes);
+        }
+    }
+}
+
+/* The statement stays prepared until the next one replaces it. */
+enum dr_code dr_sqldb_may_prepare(struct dr_sqldb *db, const char *statement, bool *may_out,
+                                  struct dr_err *err)
+{
+    struct dr_str sql = {0};
+    dr_str_add(&sql, "PREPARE drover_check FROM '");
+    for (const char *at = statement; at != NULL && *at != '\0'; at++) {
+        dr_str_add(&sql, *at == '\'' || *at == '\\' ? "\\" : "");
+        dr_str_addc(&sql, *at);
+    }
+    dr_str_addc(&sql, '\'');
+    enum dr_code rc = statement == NULL || sql.is_short
+                          ? dr_fail_nomem(err)
+                          : dr_sqldb_exec(db, dr_str_text(&sql), NULL, 0, NULL, err);
+    dr_str_fini(&sql);
+    *may_out = rc != DR_DENIED;
+    if (rc == DR_OK || rc == DR_NOMEM || !dr_sqldb_is_alive(db)) {
+        return rc;
+    }
+    dr_err_clear(err); /* any other failure says nothing about privileges */
+    return DR_OK;
+}

@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What sqldb_memory.c gives to the rest of this folder. */
+#pragma once
+
+#include "sql/db/sqldb_catalog.h"
+
+/* The object "expected", "answers" or "notes" for the connection's URL. NULL if the thread
+ * remembers nothing. The first call may run a statement. */
+json_t *sqldb_memory(struct dr_sqldb *db, const char *key);
+/* Call it after adding answers. If they may not fit those of an earlier part, all are forgotten,
+ * and this returns false. */
+bool sqldb_memory_confirm(struct dr_sqldb *db);
+/* Frees the spare memories that are too old. Any thread. */
+void sqldb_memory_sweep(void);
+
+bool sqldb_spare_is_used(void); /* sqldb_spare.c */

@@ -1,0 +1,413 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Writes the rows of a frame to the history table and takes them out again, each in one transaction
+ * with the frame's entry in the ledger. Runs on the step's thread. */
+#include <fcntl.h>
+#include <unistd.h>
+#include <xxhash.h>
+
+#include "base/fault.h"
+#include "base/file.h"
+#include "obs/log.h"
+#include "sql/db/identity.h"
+#include "sql/dest/dest_private.h"
+#include "sql/rows/batch.h"
+
+enum { BLOCK_BYTES = 64 * 1024, SHOWN_BYTES = 256 };
+
+struct dr_dest {
+    json_t *job; /* owns the texts of `to` */
+    struct dr_dest_table to;
+    const char *op_uid;
+    struct dr_sqldb *db;
+    struct dr_sql_loader *loader;
+    bool is_prepared, is_recognised;
+};
+
+enum dr_code dr_dest_create(const char *job, const char *op_uid, struct dr_dest **out,
+                            struct dr_err *err)
+{
+    struct dr_dest *d = dr_calloc(1, sizeof *d);
+    *out = d;
+    if (d == NULL) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = dr_json_parse_upto("stored job", job, strlen(job), strlen(job), &d->job, err);
+    d->op_uid = op_uid;
+    d->to = (struct dr_dest_table){json_string_value(json_object_get(d->job, "dest")),
+                                   json_string_value(json_object_get(d->job, "dest_database")),
+                                   json_string_value(json_object_get(d->job, "dest_table"))};
+    if (rc == DR_OK && (d->to.url == NULL || d->to.schema == NULL || d->to.table == NULL)) {
+        rc = dr_fail(err, DR_INPUT, "the operation has no history table");
+    }
+    if (rc != DR_OK) {
+        dr_dest_destroy(d);
+        *out = NULL;
+    }
+    return rc;
+}
+
+void dr_dest_destroy(struct dr_dest *d)
+{
+    if (d != NULL) {
+        dr_sql_loader_destroy(d->loader);
+        dr_sqldb_close(d->db);
+        json_decref(d->job);
+        dr_free(d);
+    }
+}
+
+static enum dr_code connect_once(struct dr_dest *d, struct dr_err *err)
+{
+    enum dr_code rc = d->db != NULL ? DR_OK : dest_connect(d->to.url, &d->db, err);
+    if (rc == DR_OK && d->loader == NULL) {
+        d->loader = dr_sql_loader_create(d->db);
+    }
+    return rc == DR_OK && d->loader == NULL ? dr_fail_nomem(err) : rc;
+}
+
+/* Every call ends here. */
+static enum dr_code finish(const struct dr_dest *d, enum dr_code rc, struct dr_err *err)
+{
+    char shown[SHOWN_BYTES];
+    if (d->db != NULL) {
+        dr_sqldb_rollback(d->db);
+    }
+    if (rc != DR_OK) {
+        dr_wrap(err, "history table %s.%s in %s", d->to.schema, d->to.table,
+                dr_url_redact(d->to.url, shown, sizeof shown));
+    }
+    return rc;
+}
+
+static struct dest_entry entry_of(const struct dr_dest *d, int64_t frame)
+{
+    return (struct dest_entry){.db = d->db,
+                               .schema = d->to.schema,
+                               .op_uid = d->op_uid,
+                               .table = d->to.table,
+                               .frame = frame};
+}
+
+/* The source's rows are deleted on the strength of this commit, so it must be on disk. */
+static enum dr_code begin(const struct dr_dest *d, struct dr_err *err)
+{
+    enum dr_code rc = dr_sqldb_begin(d->db, err);
+    if (rc == DR_OK && dr_sqldb_info(d->db)->dialect == DR_SQL_POSTGRES) {
+        rc = dr_sqldb_exec(d->db,
+                           "SELECT set_config('synchronous_commit', 'on', true) WHERE "
+                           "current_setting('synchronous_commit') = 'off'",
+                           NULL, 0, NULL, err);
+    }
+    return rc;
+}
+
+/* ---- before the first frame ---- */
+
+static enum dr_code create_file(const char *path, struct dr_err *err)
+{
+    int fd = -1;
+    enum dr_code rc = path == NULL || access(path, F_OK) == 0
+                          ? DR_OK
+                          : dr_file_open(path, O_WRONLY | O_CREAT, &fd, err);
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    return rc;
+}
+
+/* `shape` is NULL for the ledger, and `from` has no URL unless it is PostgreSQL. Two purges may
+ * create the same table at once; IF NOT EXISTS does not settle that on PostgreSQL. */
+static enum dr_code create_table(const struct dr_dest *d, const struct dr_sql_shape *shape,
+                                 const struct dr_dest_table *from, struct dr_arena *a,
+                                 struct dr_err *err)
+{
+    struct dr_sql_table *table = NULL;
+    struct dr_str sql = {0};
+    struct dr_sqldb *source = NULL;
+    const char *name = shape == NULL ? DEST_LEDGER : shape->table;
+    enum dr_code rc = dest_describe(d->db, d->to.schema, name, &table, err);
+    if (rc != DR_OK || table != NULL) {
+        dr_sql_table_destroy(table);
+        return rc;
+    }
+    const bool has_grants = dr_sqldb_info(d->db)->dialect == DR_SQL_POSTGRES;
+    rc = dr_dest_check_subscribers(d->db, d->to.schema, name, NULL, a, &(const char *){NULL}, err);
+    if (rc == DR_OK) {
+        rc = dest_add_create(d->db, d->to.schema, shape, &sql, err);
+    }
+    if (rc == DR_OK && has_grants && from->url != NULL) {
+        rc = dr_sqldb_open(from->url, &source, err);
+    }
+    if (rc == DR_OK && has_grants) {
+        const struct dr_dest_table to = {d->to.url, d->to.schema, name};
+        rc = dr_dest_restrict(source, from, d->db, &to, a, &sql, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_sqldb_exec(d->db, dr_str_text(&sql), NULL, 0, NULL, err);
+    }
+    dr_sqldb_close(source);
+    dr_str_fini(&sql);
+    return rc == DR_EXISTS ? dr_fail(err, DR_BUSY, "it is being created by someone else") : rc;
+}
+
+static enum dr_code create_tables(struct dr_dest *d, const char *source_url, const char *text,
+                                  struct dr_err *err)
+{
+    struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
+    struct dr_sql_shape shape;
+    struct dr_dest_table from = {0};
+    json_t *schema = NULL;
+    enum dr_code rc =
+        a == NULL ? dr_fail_nomem(err)
+                  : dr_json_parse_upto("schema", text, strlen(text), strlen(text), &schema, err);
+    if (rc == DR_OK) {
+        rc = dest_read_shape(schema, a, &shape, err);
+    }
+    if (rc == DR_OK) {
+        const bool is_postgres = shape.engine != NULL && strcmp(shape.engine, "postgresql") == 0;
+        from = (struct dr_dest_table){is_postgres ? source_url : NULL, shape.schema, shape.table};
+        dest_aim_shape(&shape, &d->to);
+        rc = create_table(d, &shape, &from, a, err);
+    }
+    if (rc == DR_OK) {
+        rc = create_table(d, NULL, &from, a, err);
+    }
+    json_decref(schema);
+    dr_arena_destroy(a);
+    return rc;
+}
+
+static enum dr_code mark_destination(const struct dr_dest *d, struct dr_err *err)
+{
+    struct dest_entry mark = entry_of(d, DEST_MARK_FRAME);
+    enum dr_code rc = begin(d, err);
+    if (rc == DR_OK) {
+        rc = dest_entry_lock(&mark, err);
+    }
+    return rc == DR_OK ? dr_sqldb_commit(d->db, err) : rc;
+}
+
+/* Until the ledger has the operation's mark, only the server's identity can tell. */
+static enum dr_code check_planned(const struct dr_dest *d, struct dr_err *err)
+{
+    const json_t *moment = json_object_get(d->job, "moment");
+    const char *planned = json_string_value(json_object_get(moment, "dest_identity"));
+    const dr_wall_ms planned_at = json_integer_value(json_object_get(moment, "at_us")) / 1000;
+    struct dr_store_identity found = {0};
+    if (planned == NULL || d->is_recognised) {
+        return DR_OK;
+    }
+    const enum dr_code rc = dr_identity_read_sql(d->db, &(unsigned){0}, &found, err);
+    return rc == DR_OK && dr_identity_is_other(planned, planned_at, found.database)
+               ? dr_fail(err, DR_REFUSED,
+                         "its address leads to another database than at the plan; correct that "
+                         "and retry, or stop the operation and run its job again")
+               : rc;
+}
+
+enum dr_code dr_dest_prepare(struct dr_dest *d, const char *source_url, const char *schema,
+                             struct dr_err *err)
+{
+    if (d->is_prepared) {
+        return DR_OK;
+    }
+    char path[PATH_MAX];
+    enum dr_code rc = create_file(dest_file_of(d->to.url, path), err);
+    if (rc == DR_OK) {
+        rc = connect_once(d, err);
+    }
+    if (rc == DR_OK) {
+        rc = check_planned(d, err);
+    }
+    if (rc == DR_OK) {
+        rc = create_tables(d, source_url, schema == NULL ? "{}" : schema, err);
+    }
+    if (rc == DR_OK) {
+        rc = mark_destination(d, err);
+    }
+    d->is_prepared = rc == DR_OK;
+    d->is_recognised = d->is_recognised || rc == DR_OK;
+    return finish(d, rc, err);
+}
+
+static enum dr_code recognise(struct dr_dest *d, struct dr_err *err)
+{
+    enum dr_code rc = connect_once(d, err);
+    if (rc != DR_OK || d->is_recognised) {
+        return rc;
+    }
+    const struct dest_entry mark = entry_of(d, DEST_MARK_FRAME);
+    struct dr_sql_table *ledger = NULL;
+    rc = dest_describe(d->db, d->to.schema, DEST_LEDGER, &ledger, err);
+    if (rc == DR_OK && ledger != NULL) {
+        rc = dest_entry_exists(&mark, &d->is_recognised, err);
+    }
+    dr_sql_table_destroy(ledger);
+    return rc != DR_OK || d->is_recognised
+               ? rc
+               : dr_fail(err, DR_REFUSED,
+                         "the table " DEST_LEDGER
+                         " there has no record of this operation; check that the address still "
+                         "leads to the same database");
+}
+
+enum dr_code dr_dest_recognise(struct dr_dest *d, struct dr_err *err)
+{
+    return finish(d, recognise(d, err), err);
+}
+
+/* ---- one frame ---- */
+
+struct change {
+    struct dr_sql_batch rows;
+    struct dr_range range;
+    struct dest_entry entry;
+    struct dr_sql_part part;
+    struct dr_sql_load load;
+};
+
+static int64_t checksum_of(const struct dr_batch *batch)
+{
+    uint64_t hash = 0;
+    for (uint64_t i = 0; i < batch->count; i++) {
+        hash = XXH3_64bits_withSeed(batch->item[i].value, batch->item[i].value_len, hash);
+    }
+    return (int64_t)(hash >> 1);
+}
+
+/* Decodes the rows, begins the transaction and locks the frame's entry. */
+static enum dr_code begin_change(struct dr_dest *d, uint64_t frame, const struct dr_batch *batch,
+                                 struct change *c, struct dr_err *err)
+{
+    struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
+    *c = (struct change){.rows = {.range = &c->range, .batch = batch, .arena = a},
+                         .range.collection = d->to.table};
+    bool *is_held = a == NULL ? NULL : dr_arena_alloc(a, batch->count + 1);
+    if (is_held == NULL) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = dr_sql_batch_decode(&c->rows, d->to.schema, d->to.table, err);
+    if (rc == DR_OK && c->rows.shape.column_count == 0) {
+        rc = dr_fail(err, DR_CORRUPT, "the archived rows have no schema");
+    }
+    if (rc == DR_OK) {
+        rc = recognise(d, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    dest_aim_shape(&c->rows.shape, &d->to);
+    c->part = (struct dr_sql_part){&c->rows.shape, c->rows.row, batch->count};
+    c->load =
+        (struct dr_sql_load){.part = &c->part, .part_count = 1, .arena = a, .is_history = true};
+    c->entry = entry_of(d, (int64_t)frame);
+    c->entry.checksum = checksum_of(batch);
+    c->entry.is_held = memset(is_held, 0, batch->count);
+    c->entry.count = batch->count;
+    rc = begin(d, err);
+    return rc == DR_OK ? dest_entry_lock(&c->entry, err) : rc;
+}
+
+static enum dr_code end_change(const struct dr_dest *d, struct change *c, enum dr_code rc,
+                               DR_UNUSED const char *written, DR_UNUSED const char *committed,
+                               struct dr_err *err)
+{
+    if (rc == DR_OK) {
+        rc = dest_entry_save(&c->entry, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_fault_pass(written, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_sqldb_commit(d->db, err);
+    }
+    if (rc == DR_OK && dr_fault_pass(committed, err) != DR_OK) {
+        rc = dr_fail(err, DR_UNKNOWN, "the answer to the commit was lost");
+    }
+    dr_sql_batch_fini(&c->rows);
+    dr_arena_destroy(c->rows.arena);
+    return finish(d, rc, err);
+}
+
+/* A table may have changed since the plan. */
+static enum dr_code check_table(const struct dr_dest *d, const struct change *c, struct dr_err *err)
+{
+    struct dr_sql_place place;
+    enum dr_code rc =
+        dr_sql_loader_place(d->loader, &c->rows.shape, NULL, c->rows.arena, &place, err);
+    return rc == DR_OK && place.table != NULL && !place.table->is_transactional
+               ? dr_fail(err, DR_REFUSED, "it has no transactions")
+               : rc;
+}
+
+/* The loader's advice after a semicolon names options of a rollback. */
+static enum dr_code take_outcome(struct change *c, uint64_t i, struct dr_err *err)
+{
+    const struct dr_sql_row *row = &c->rows.row[i];
+    const struct dr_batch *batch = c->rows.batch;
+    struct dr_reject reject = row->reject;
+    if (row->outcome == DR_ROW_SAME && !c->entry.is_held[i] && c->rows.shape.key.count == 0) {
+        reject = (struct dr_reject){DR_REJECT_KEY_TAKEN, "{}", "an identical row has its key"};
+    } else if (row->outcome != DR_ROW_REJECTED) {
+        c->entry.is_held[i] = c->entry.is_held[i] || row->outcome == DR_ROW_RESTORED;
+        return DR_OK;
+    }
+    int bytes = (int)strcspn(reject.reason, ";");
+    if (reject.cause == DR_REJECT_TABLE_MISSING || reject.cause == DR_REJECT_COLUMNS_CHANGED) {
+        return dr_fail(err, DR_REFUSED, "%.*s", bytes, reject.reason);
+    }
+    reject.key = dr_arena_strdup(batch->arena, reject.key == NULL ? "{}" : reject.key);
+    reject.reason = dr_arena_printf(batch->arena, "%.*s", bytes, reject.reason);
+    batch->item[i].reject = reject.key == NULL || reject.reason == NULL
+                                ? NULL
+                                : dr_arena_memdup(batch->arena, &reject, sizeof reject);
+    return batch->item[i].reject == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+enum dr_code dr_dest_put(struct dr_dest *d, uint64_t frame, const struct dr_batch *batch,
+                         struct dr_err *err)
+{
+    struct change c;
+    enum dr_code rc = begin_change(d, frame, batch, &c, err);
+    for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
+        c.rows.row[i].twins = DR_TWINS_ABSENT;
+        c.rows.row[i].outcome = c.entry.is_held[i] ? DR_ROW_SAME : c.rows.row[i].outcome;
+        batch->item[i].reject = NULL;
+    }
+    if (rc == DR_OK) {
+        rc = check_table(d, &c, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_sql_load(d->loader, &c.load, err);
+    }
+    for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
+        rc = take_outcome(&c, i, err);
+    }
+    return end_change(d, &c, rc, "dest.put.written", "dest.put.committed", err);
+}
+
+enum dr_code dr_dest_take_out(struct dr_dest *d, uint64_t frame, const struct dr_batch *batch,
+                              uint64_t *missing_out, struct dr_err *err)
+{
+    struct change c;
+    uint64_t wanted = 0;
+    enum dr_code rc = begin_change(d, frame, batch, &c, err);
+    *missing_out = 0;
+    for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
+        bool is_wanted = batch->item[i].has_stayed && c.entry.is_held[i];
+        c.rows.row[i].outcome = is_wanted ? c.rows.row[i].outcome : DR_ROW_SAME;
+        wanted += is_wanted;
+    }
+    if (rc == DR_OK && wanted > 0) {
+        rc = dr_sql_unload(d->loader, &c.load, err);
+    }
+    /* A row that is gone is forgotten, or a later round might take an equal one for it. One whose
+     * table is missing is not: the table may get its name back. */
+    for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
+        const enum dr_sql_outcome outcome = c.rows.row[i].outcome;
+        *missing_out += outcome != DR_ROW_SAME;
+        c.entry.is_held[i] =
+            c.entry.is_held[i] && (!batch->item[i].has_stayed || outcome == DR_ROW_REJECTED);
+    }
+    return end_change(d, &c, rc, "dest.take.written", "dest.take.committed", err);
+}

@@ -1,0 +1,578 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Checks for a plan that rows can be moved to a history table, and taken out of it again. Only
+ * reads. Runs on the planning thread. */
+#include <strings.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/url.h"
+#include "obs/log.h"
+#include "sql/db/identity.h"
+#include "sql/db/sqldb_catalog.h"
+#include "sql/dest/dest_private.h"
+#include "sql/walk/promise.h"
+
+enum { SHOWN_BYTES = 256 };
+
+struct survey {
+    struct dr_dest_survey *s;
+    struct dr_arena *arena;
+    struct dr_sqldb *source, *db;
+    enum dr_dialect dialect;
+    struct dr_sql_table *from;
+    struct dr_sql_table *table, *ledger; /* NULL: missing */
+    json_t *schema;
+    struct dr_sql_shape shape;
+    struct dr_str warning;
+};
+
+static const struct {
+    const char *has_schema;
+    const char *has_index; /* by schema, table and the index's first column */
+} dialects[] = {
+    [DR_SQL_MARIADB] = {"SELECT 1 FROM information_schema.schemata WHERE schema_name = ?",
+                        "SELECT 1 FROM information_schema.statistics WHERE table_schema = ? AND "
+                        "table_name = ? AND column_name = ? AND seq_in_index = 1"},
+    [DR_SQL_POSTGRES] = {"SELECT 1 FROM pg_namespace WHERE nspname = ?::text",
+                         "SELECT 1 FROM pg_index JOIN pg_attribute ON attrelid = indrelid AND "
+                         "attnum = indkey[0] WHERE indrelid = to_regclass(format('%I.%I', ?::text, "
+                         "?::text)) AND attname = ?::text"},
+    [DR_SQL_SQLITE] = {"SELECT ? = 'main'",
+                       "SELECT 1 FROM pragma_index_list(?2, ?1) l, pragma_index_info(l.name, ?1) i "
+                       "WHERE i.seqno = 0 AND i.name = ?3 COLLATE NOCASE UNION ALL SELECT 1 FROM "
+                       "pragma_table_info(?2, ?1) WHERE pk = 1 AND name = ?3 COLLATE NOCASE"},
+};
+
+static void begin_warning(struct survey *x)
+{
+    dr_str_add(&x->warning, x->warning.len > 0 ? "; " : "");
+}
+
+/* ---- where it is ---- */
+
+static enum dr_code check_folder(struct survey *x, const char *file, struct dr_err *err)
+{
+    const char *slash = strrchr(file, '/');
+    const char *folder =
+        slash == NULL ? "." : dr_arena_printf(x->arena, "%.*s/", (int)(slash - file), file);
+    if (folder == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return access(folder, W_OK | X_OK) == 0
+               ? DR_OK
+               : dr_fail(err, DR_REFUSED, "its folder is missing or not writable");
+}
+
+static enum dr_code has_schema(const struct survey *x, const char *name, bool *out,
+                               struct dr_err *err)
+{
+    const struct dr_value schema = dest_text(name);
+    *out = strcmp(name, "main") == 0;
+    return x->db == NULL ? DR_OK
+                         : dest_ask(x->db, dialects[x->dialect].has_schema, &schema, 1, out, err);
+}
+
+/* "a.b" is the table b of the schema a if there is such a schema. */
+static enum dr_code choose_schema(struct survey *x, struct dr_err *err)
+{
+    struct dr_dest_table *to = &x->s->dest;
+    const char *dot = to->schema == NULL && x->s->may_split ? strchr(to->table, '.') : NULL;
+    const char *own = x->db == NULL ? "main" : dr_sqldb_info(x->db)->schema;
+    bool is_there = false;
+    if (dot != NULL && dot[1] != '\0') {
+        const char *first = dr_arena_printf(x->arena, "%.*s", (int)(dot - to->table), to->table);
+        enum dr_code rc = first == NULL ? dr_fail_nomem(err) : has_schema(x, first, &is_there, err);
+        if (rc != DR_OK || is_there) {
+            *to = (struct dr_dest_table){to->url, first, dot + 1};
+            return rc;
+        }
+        return dr_fail(err, DR_REFUSED,
+                       "there is no schema or database %s; create it, or give --dest-database if "
+                       "the dot is a part of the table's name",
+                       first);
+    }
+    to->schema = to->schema != NULL ? to->schema : dr_arena_strdup(x->arena, own);
+    enum dr_code rc =
+        to->schema == NULL ? dr_fail_nomem(err) : has_schema(x, to->schema, &is_there, err);
+    return rc != DR_OK || is_there
+               ? rc
+               : dr_fail(err, DR_REFUSED,
+                         "there is no schema or database \"%s\"; create it, or name another with "
+                         "--dest-database",
+                         to->schema);
+}
+
+static enum dr_code open_destination(struct survey *x, struct dr_err *err)
+{
+    char path[PATH_MAX];
+    const char *file = dest_file_of(x->s->dest.url, path);
+    enum dr_code rc = file == NULL ? DR_OK : check_folder(x, file, err);
+    x->dialect = DR_SQL_SQLITE;
+    if (rc == DR_OK && (file == NULL || access(file, F_OK) == 0)) {
+        rc = dest_connect(x->s->dest.url, &x->db, err);
+    }
+    if (rc == DR_OK && x->db != NULL) {
+        x->dialect = dr_sqldb_info(x->db)->dialect;
+    }
+    if (rc == DR_OK && x->db != NULL && dr_sqldb_info(x->db)->is_read_only) {
+        rc = dr_fail(err, DR_REFUSED, "it is read-only");
+    }
+    if (rc == DR_OK && x->dialect != DR_SQL_SQLITE) {
+        struct dr_store_identity identity = {0};
+        rc = dr_identity_read_sql(x->db, &(unsigned){0}, &identity, err);
+        x->s->identity = dr_arena_strdup(x->arena, identity.database);
+        if (x->s->identity == NULL) {
+            return dr_fail_nomem(err);
+        }
+    }
+    return rc == DR_OK ? choose_schema(x, err) : rc;
+}
+
+/* ---- whether it is the source ---- */
+
+/* A word of an identity is "engine:server:database". */
+static bool shares_server(const char *a, const char *b)
+{
+    for (struct dr_url_part rest = {a, strlen(a)}; rest.at != NULL;) {
+        const struct dr_url_part word = dr_url_next(&rest, ' ');
+        const char *colon = memrchr(word.at, ':', word.len);
+        if (colon != NULL && memmem(b, strlen(b), word.at, (size_t)(colon + 1 - word.at)) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static enum dr_code identify(const char *url, struct dr_store_identity *out, struct dr_err *err)
+{
+    struct dr_store *store = NULL;
+    enum dr_code rc = dr_store_open(url, &store, err);
+    if (rc == DR_OK) {
+        rc = dr_store_identify(store, NULL, out, err);
+    }
+    dr_store_close(store);
+    return rc;
+}
+
+/* Unlike the system identifier, this needs no privilege, and differs in a promoted copy. */
+static enum dr_code is_same_postgres(const struct survey *x, bool *out, struct dr_err *err)
+{
+    static const char sql[] = "SELECT concat(pg_postmaster_start_time(), current_database())";
+    struct dr_value v[2] = {0};
+    enum dr_code rc = dr_sqldb_value(x->source, sql, NULL, 0, x->arena, &v[0], out, err);
+    if (rc == DR_OK) {
+        rc = dr_sqldb_value(x->db, sql, NULL, 0, x->arena, &v[1], out, err);
+    }
+    *out = rc == DR_OK && dr_value_compare(&v[0], &v[1]) == 0;
+    return rc;
+}
+
+/* Whether a schema and a name mean the same table on both connections. */
+static enum dr_code is_same_place(const struct survey *x, bool *out, struct dr_err *err)
+{
+    struct dr_store_identity identity[2];
+    struct stat file[2];
+    char path[PATH_MAX];
+    *out = false;
+    if (x->dialect != x->from->dialect) {
+        return DR_OK;
+    }
+    if (x->dialect == DR_SQL_POSTGRES) {
+        return is_same_postgres(x, out, err);
+    }
+    if (x->dialect == DR_SQL_SQLITE) {
+        *out = stat(dest_file_of(x->s->source.url, path), &file[0]) == 0 &&
+               stat(dest_file_of(x->s->dest.url, path), &file[1]) == 0 &&
+               file[0].st_dev == file[1].st_dev && file[0].st_ino == file[1].st_ino;
+        return DR_OK;
+    }
+    enum dr_code rc = identify(x->s->source.url, &identity[0], err);
+    if (rc == DR_OK) {
+        rc = identify(x->s->dest.url, &identity[1], err);
+    }
+    *out = rc == DR_OK && shares_server(identity[0].database, identity[1].database);
+    return rc;
+}
+
+static bool is_source(const struct survey *x, const char *schema, const char *table)
+{
+    int (*compare)(const char *, const char *) =
+        x->dialect == DR_SQL_POSTGRES ? strcmp : strcasecmp;
+    return compare(schema, x->from->schema) == 0 && compare(table, x->from->name) == 0;
+}
+
+static enum dr_code check_apart(struct survey *x, struct dr_err *err)
+{
+    static const char kin_sql[] =
+        "WITH RECURSIVE pair(a, b) AS (SELECT ?::text::regclass::oid, ?::text::regclass::oid), "
+        "up(at, other) AS (SELECT a, b FROM pair UNION SELECT b, a FROM pair UNION SELECT "
+        "inhparent, other FROM pg_inherits, up WHERE inhrelid = at) "
+        "SELECT 1 FROM up WHERE at = other";
+    const struct dr_value names[] = {dest_text(x->from->quoted), dest_text(x->table->quoted)};
+    bool is_near = false;
+    bool is_itself = is_source(x, x->table->schema, x->table->name);
+    enum dr_code rc = is_same_place(x, &is_near, err);
+    if (rc == DR_OK && is_near && x->dialect == DR_SQL_POSTGRES) {
+        rc = dest_ask(x->db, kin_sql, names, 2, &is_itself, err);
+    }
+    if (rc != DR_OK || !is_near) {
+        return rc;
+    }
+    if (is_itself) {
+        return dr_fail(err, DR_REFUSED,
+                       "it is the purged table itself, or its parent or partition; name another "
+                       "with --dest-table");
+    }
+    for (uint32_t i = 0; i < x->table->foreign_key_count; i++) {
+        const struct dr_sql_foreign_key *k = &x->table->foreign_key[i];
+        if (is_source(x, k->parent_schema, k->parent_table)) {
+            return dr_fail(err, DR_REFUSED,
+                           "its foreign key %s refers to the purged table; drop that constraint",
+                           k->name);
+        }
+    }
+    return DR_OK;
+}
+
+/* ---- its columns and keys ---- */
+
+static const char *text_of(const json_t *difference, const char *key)
+{
+    const char *text = json_string_value(json_object_get(difference, key));
+    return text == NULL ? "" : text;
+}
+
+static enum dr_code judge_difference(struct survey *x, const json_t *d, struct dr_err *err)
+{
+    const char *column = text_of(d, "column");
+    const char *kind = text_of(d, "kind");
+    if (strcmp(kind, dr_difference_name(DR_COLUMN_RETYPED)) == 0 &&
+        x->dialect == x->from->dialect) {
+        begin_warning(x);
+        dr_str_addf(
+            &x->warning,
+            "column %s is %s in the history table, not %s, and rows that it would alter stay",
+            column, text_of(d, "to"), text_of(d, "from"));
+    }
+    if (!json_is_false(json_object_get(d, "settled"))) {
+        return DR_OK;
+    }
+    return strcmp(kind, dr_difference_name(DR_COLUMN_DROPPED)) == 0
+               ? dr_fail(err, DR_REFUSED, "it has no column %s (%s); add it", column,
+                         text_of(d, "from"))
+               : dr_fail(err, DR_REFUSED,
+                         "its column %s is NOT NULL, has no default and is not in the purged "
+                         "table; give it a default",
+                         column);
+}
+
+static enum dr_code check_columns(struct survey *x, struct dr_err *err)
+{
+    const struct dr_restore restore = {.mode = DR_RESTORE_COMPARE, .differences = json_array()};
+    struct dr_sql_part part = {.shape = &x->shape};
+    const struct dr_sql_load load = {
+        .part = &part, .part_count = 1, .restore = &restore, .arena = x->arena, .is_history = true};
+    struct dr_sql_loader *loader = dr_sql_loader_create(x->db);
+    enum dr_code rc = loader == NULL || restore.differences == NULL
+                          ? dr_fail_nomem(err)
+                          : dr_sql_load(loader, &load, err);
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(restore.differences); i++) {
+        rc = judge_difference(x, json_array_get(restore.differences, i), err);
+    }
+    dr_sql_loader_destroy(loader);
+    json_decref(restore.differences);
+    return rc;
+}
+
+static bool is_moved(const struct survey *x, const struct dr_sql_column *c)
+{
+    for (uint32_t i = 0; i < x->shape.column_count; i++) {
+        if (dr_sql_table_column(x->table, x->shape.column[i].name) == c) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A unique index on columns that all come from the purged table, or NULL. */
+static const struct dr_sql_unique *find_moved_unique(const struct survey *x)
+{
+    for (uint32_t i = 0; i < x->table->unique_count; i++) {
+        const struct dr_sql_unique *u = &x->table->unique[i];
+        bool is_whole = true;
+        for (uint32_t k = 0; k < u->columns.count; k++) {
+            is_whole = is_whole && is_moved(x, &x->table->column[u->columns.at[k]]);
+        }
+        if (is_whole) {
+            return u;
+        }
+    }
+    return NULL;
+}
+
+/* After a crash, identical rows are told apart only by counting, so all must share one fate. */
+static enum dr_code check_keyless(const struct survey *x, struct dr_err *err)
+{
+    const struct dr_sql_unique *u = find_moved_unique(x);
+    if (u != NULL) {
+        return dr_fail(err, DR_REFUSED,
+                       "the purged table has no key, so its rows may be identical, and the "
+                       "unique index %s would refuse them; drop that index",
+                       u->name);
+    }
+    return DR_OK;
+}
+
+static enum dr_code check_key(struct survey *x, struct dr_err *err)
+{
+    enum dr_code rc = x->shape.key.count == 0 ? check_keyless(x, err) : DR_OK;
+    bool has_index = x->shape.key.count == 0;
+    for (uint32_t k = 0; rc == DR_OK && !has_index && k < x->shape.key.count; k++) {
+        const struct dr_value param[] = {dest_text(x->table->schema), dest_text(x->table->name),
+                                         dest_text(x->shape.column[x->shape.key.at[k]].name)};
+        rc = dest_ask(x->db, dialects[x->dialect].has_index, param, 3, &has_index, err);
+    }
+    if (rc == DR_OK && !has_index) {
+        begin_warning(x);
+        dr_str_addf(&x->warning,
+                    "the history table has no index on %s, so each batch reads all of it",
+                    x->shape.column[x->shape.key.at[0]].name);
+    }
+    return rc;
+}
+
+static enum dr_code check_table(struct survey *x, struct dr_err *err)
+{
+    enum dr_code rc = check_apart(x, err);
+    if (rc == DR_OK && !x->table->is_transactional) {
+        rc = dr_fail(err, DR_REFUSED,
+                     "it has no transactions, so a crash could leave rows there twice; run ALTER "
+                     "TABLE %s.%s ENGINE=InnoDB",
+                     x->table->schema, x->table->name);
+    }
+    if (rc == DR_OK) {
+        rc = check_columns(x, err);
+    }
+    return rc == DR_OK ? check_key(x, err) : rc;
+}
+
+/* ---- privileges ---- */
+
+/* Checks the statement without running it. */
+static enum dr_code need(const struct survey *x, const char *privilege, const char *table,
+                         const char *sql, struct dr_err *err)
+{
+    bool may = true;
+    enum dr_code rc = DR_OK;
+    if (x->dialect == DR_SQL_MARIADB) {
+        rc = dr_sqldb_may_prepare(x->db, sql, &may, err);
+    } else if (x->dialect == DR_SQL_POSTGRES) {
+        const char *explain = sql == NULL ? NULL : dr_arena_printf(x->arena, "EXPLAIN %s", sql);
+        rc = explain == NULL ? dr_fail_nomem(err)
+                             : dr_sqldb_exec(x->db, explain, NULL, 0, NULL, err);
+        may = rc != DR_DENIED;
+    }
+    return may ? rc
+               : dr_fail(err, DR_REFUSED, "this login needs the privilege %s on %s.%s; grant it",
+                         privilege, x->s->dest.schema, table);
+}
+
+/* `columns` and `values` are those of an INSERT. */
+static enum dr_code need_rows(const struct survey *x, const char *table, const char *columns,
+                              const char *values, struct dr_err *err)
+{
+    struct dr_str text = {0};
+    dest_add_name(x->s->dest.schema, table, &text);
+    const char *name = dr_str_text(&text);
+    const struct {
+        const char *privilege, *sql;
+    } needs[] = {
+        {"SELECT", dr_arena_printf(x->arena, "SELECT %s FROM %s", columns, name)},
+        {"INSERT",
+         dr_arena_printf(x->arena, "INSERT INTO %s (%s) %s VALUES (%s)", name, columns,
+                         x->dialect == DR_SQL_POSTGRES ? "OVERRIDING SYSTEM VALUE" : "", values)},
+        {"DELETE", dr_arena_printf(x->arena, "DELETE FROM %s", name)},
+        {"UPDATE", dr_arena_printf(x->arena, "UPDATE %s SET items = ''", name)},
+    };
+    size_t count = sizeof needs / sizeof needs[0] - (strcmp(table, DEST_LEDGER) != 0);
+    enum dr_code rc = text.is_short ? dr_fail_nomem(err) : DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < count; i++) {
+        rc = need(x, needs[i].privilege, table, needs[i].sql, err);
+    }
+    dr_str_fini(&text);
+    return rc;
+}
+
+/* A value from a subquery passes PostgreSQL's planner even for a domain that forbids NULL. */
+static enum dr_code need_history_rows(const struct survey *x, struct dr_err *err)
+{
+    struct dr_str columns = {0};
+    struct dr_str values = {0};
+    for (uint32_t i = 0; i < x->shape.column_count; i++) {
+        const char *name = x->shape.column[i].name;
+        const struct dr_sql_column *c =
+            x->table == NULL ? NULL : dr_sql_table_column(x->table, name);
+        if (x->table != NULL && (c == NULL || c->is_generated)) {
+            continue;
+        }
+        dr_str_add(&columns, columns.len > 0 ? ", " : "");
+        dr_sql_quote_name(&columns, name);
+        dr_str_add(&values, values.len > 0 ? ", " : "");
+        if (c != NULL && x->dialect == DR_SQL_POSTGRES) {
+            dr_str_addf(&values, "(SELECT %s FROM %s)", c->quoted, x->table->quoted);
+        } else {
+            dr_str_add(&values, "NULL");
+        }
+    }
+    enum dr_code rc =
+        columns.is_short || values.is_short
+            ? dr_fail_nomem(err)
+            : need_rows(x, x->s->dest.table, dr_str_text(&columns), dr_str_text(&values), err);
+    dr_str_fini(&columns);
+    dr_str_fini(&values);
+    return rc;
+}
+
+static enum dr_code need_create(const struct survey *x, bool is_ledger, struct dr_err *err)
+{
+    const struct dr_value schema = dest_text(x->s->dest.schema);
+    struct dr_str sql = {0};
+    bool may = true;
+    enum dr_code rc =
+        dest_add_create(x->db, x->s->dest.schema, is_ledger ? NULL : &x->shape, &sql, err);
+    if (rc == DR_OK && x->dialect == DR_SQL_MARIADB) {
+        rc = dr_sqldb_may_prepare(x->db, sql.is_short ? NULL : dr_str_text(&sql), &may, err);
+    } else if (rc == DR_OK && x->dialect == DR_SQL_POSTGRES) {
+        rc = dest_ask(x->db, "SELECT has_schema_privilege(?::text, 'CREATE')", &schema, 1, &may,
+                      err);
+    }
+    dr_str_fini(&sql);
+    if (rc != DR_OK || may) {
+        return rc;
+    }
+    return dr_fail(
+        err, DR_REFUSED,
+        "this login cannot see or create the table %s%s; grant it CREATE on %s, or create "
+        "the table as docs/sql-purge.md describes",
+        is_ledger ? DEST_LEDGER : x->s->dest.table,
+        is_ledger ? ", which records what was moved" : "", x->s->dest.schema);
+}
+
+/* On PostgreSQL, whoever creates a table has all privileges on it. */
+static enum dr_code check_privileges(const struct survey *x, struct dr_err *err)
+{
+    const bool is_granted = x->dialect == DR_SQL_MARIADB;
+    enum dr_code rc = x->table == NULL ? need_create(x, false, err) : DR_OK;
+    if (rc == DR_OK && (x->table != NULL || is_granted)) {
+        rc = need_history_rows(x, err);
+    }
+    if (rc == DR_OK && x->ledger == NULL) {
+        rc = need_create(x, true, err);
+    }
+    if (rc == DR_OK && (x->ledger != NULL || is_granted)) {
+        rc = need_rows(x, DEST_LEDGER, "operation, frame, checksum, history_table, items, moved_on",
+                       "'', 0, 0, '', '', CURRENT_DATE", err);
+    }
+    return rc;
+}
+
+/* ---- all of it ---- */
+
+/* CREATE TABLE IF NOT EXISTS would pass over a view of that name. */
+static enum dr_code check_name_free(const struct survey *x, struct dr_err *err)
+{
+    struct dr_str sql = {0};
+    struct dr_err ignored = {0};
+    bool unused = false;
+    dr_str_add(&sql, "SELECT 1 FROM ");
+    dest_add_name(x->s->dest.schema, x->s->dest.table, &sql);
+    dr_str_add(&sql, " WHERE 1 = 0");
+    bool is_taken = dest_ask(x->db, dr_str_text(&sql), NULL, 0, &unused, &ignored) == DR_OK;
+    dr_str_fini(&sql);
+    return is_taken
+               ? dr_fail(err, DR_REFUSED,
+                         "it is a view or a foreign table; name a plain table with --dest-table")
+               : DR_OK;
+}
+
+static enum dr_code check_destination(struct survey *x, struct dr_err *err)
+{
+    const struct dr_dest_table *to = &x->s->dest;
+    enum dr_code rc = open_destination(x, err);
+    if (rc == DR_OK &&
+        (strncasecmp(to->table, "drover_", 7) == 0 || strncasecmp(to->table, "sqlite_", 7) == 0)) {
+        rc = dr_fail(err, DR_REFUSED,
+                     "names that begin with %.7s are reserved; choose another with --dest-table",
+                     to->table);
+    }
+    if (rc != DR_OK || x->db == NULL) {
+        return rc;
+    }
+    rc = dest_read_shape(x->schema, x->arena, &x->shape, err);
+    if (rc == DR_OK) {
+        dest_aim_shape(&x->shape, to);
+        rc = dest_describe(x->db, to->schema, to->table, &x->table, err);
+    }
+    if (rc == DR_OK) {
+        rc = dest_describe(x->db, to->schema, DEST_LEDGER, &x->ledger, err);
+    }
+    if (rc == DR_OK && x->ledger != NULL && !x->ledger->is_transactional) {
+        rc = dr_fail(err, DR_REFUSED,
+                     "the table " DEST_LEDGER " has no transactions; give it ENGINE=InnoDB");
+    }
+    if (rc == DR_OK) {
+        rc = x->table != NULL ? check_table(x, err) : check_name_free(x, err);
+    }
+    const char *warning = NULL;
+    if (rc == DR_OK && (x->table == NULL || x->ledger == NULL)) {
+        rc =
+            dr_dest_check_subscribers(x->db, to->schema, x->table == NULL ? to->table : DEST_LEDGER,
+                                      NULL, x->arena, &warning, err);
+    }
+    if (warning != NULL) {
+        begin_warning(x);
+        dr_str_add(&x->warning, warning);
+    }
+    return rc == DR_OK ? check_privileges(x, err) : rc;
+}
+
+static enum dr_code describe_source(struct survey *x, struct dr_err *err)
+{
+    const struct dr_dest_table *from = &x->s->source;
+    enum dr_code rc = dest_connect(from->url, &x->source, err);
+    if (rc == DR_OK) {
+        rc = dr_sql_table_describe(x->source, from->schema, from->table, &x->from, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    json_t *tables = json_pack("[o]", dr_sql_table_json(x->from));
+    x->schema = tables == NULL ? NULL : dr_sql_schema_json(x->source, tables);
+    return x->schema == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+enum dr_code dr_dest_survey(struct dr_dest_survey *s, struct dr_arena *a, struct dr_err *err)
+{
+    char shown[SHOWN_BYTES];
+    struct survey x = {.s = s, .arena = a};
+    enum dr_code rc = describe_source(&x, err);
+    if (rc == DR_OK && (rc = check_destination(&x, err)) != DR_OK) {
+        dr_wrap(err, "history table %s in %s", s->dest.table,
+                dr_url_redact(s->dest.url, shown, sizeof shown));
+    }
+    s->is_missing = x.table == NULL;
+    s->new_ledger = x.ledger == NULL ? DEST_LEDGER : NULL;
+    s->takes_doubles = x.shape.key.count == 0 || (x.table != NULL && find_moved_unique(&x) == NULL);
+    s->warning = x.warning.len == 0 ? NULL : dr_arena_strdup(a, dr_str_text(&x.warning));
+    if (rc == DR_OK && (x.warning.is_short || (x.warning.len > 0 && s->warning == NULL))) {
+        rc = dr_fail_nomem(err);
+    }
+    dr_str_fini(&x.warning);
+    json_decref(x.schema);
+    dr_sql_table_destroy(x.ledger);
+    dr_sql_table_destroy(x.table);
+    dr_sql_table_destroy(x.from);
+    dr_sqldb_close(x.db);
+    dr_sqldb_close(x.source);
+    return rc;
+}

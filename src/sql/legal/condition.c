@@ -1,0 +1,434 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Turns legal holds into a condition on the rows of one table. Runs on the connection's thread. */
+#include <string.h>
+#include <strings.h>
+
+#include "sql/legal/legal_private.h"
+
+/* ---- how a hold relates to a table ---- */
+
+struct relation {
+    bool is_missing;     /* the hold's table is gone */
+    bool is_hidden;      /* this login cannot tell */
+    bool covers;         /* the hold's condition applies to all rows */
+    struct dr_str parts; /* otherwise to the rows of these oids */
+    bool is_named;       /* it does so because of the hold's own table, and not of a former one */
+};
+
+static enum dr_code take_table(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+                               struct dr_err *err)
+{
+    struct relation *r = arg;
+    const bool is_attached = v[HELD_IS_GUESSED].i == 0;
+    r->is_missing = r->is_missing && !is_attached;
+    r->covers = r->covers || v[HELD_PLACE].i == 2;
+    if (v[HELD_PLACE].i > 0) {
+        r->is_named = r->is_named || is_attached;
+        dr_str_addf(&r->parts, "%s%.*s", r->parts.len > 0 ? ", " : "", (int)v[HELD_OID].len,
+                    (const char *)v[HELD_OID].data);
+    }
+    return r->parts.is_short ? dr_fail_nomem(err) : DR_OK;
+}
+
+static bool is_alike(const json_t *hold, const struct dr_sql_table *t)
+{
+    return hold_has_columns(hold, t) &&
+           json_array_size(json_object_get(hold, "columns")) == t->column_count;
+}
+
+static enum dr_code look_for_table(struct dr_sqldb *db, const json_t *hold,
+                                   const struct dr_sql_table *t, struct relation *r,
+                                   struct dr_err *err)
+{
+    struct dr_str sql = {0};
+    hold_add_table(&sql, dr_legal_text(hold, "database"), dr_legal_text(hold, "table"));
+    const enum dr_code rc = sql.is_short ? dr_fail_nomem(err) : hold_probe(db, sql.data, err);
+    dr_str_fini(&sql);
+    r->is_missing = hold_is_rejection(rc);
+    r->is_hidden = rc == DR_DENIED;
+    if (rc != DR_OK && !r->is_missing) {
+        return rc;
+    }
+    if (r->is_hidden || !hold_has_columns(hold, t)) {
+        return DR_OK;
+    }
+    /* Any partition may have been exchanged with a table like it. */
+    r->covers =
+        hold_is(hold, "is_partitioned") && t->partitions.count == 0 &&
+        (dr_legal_names(hold, t->schema, NULL) || (hold_is(hold, "certain") && is_alike(hold, t)));
+    return r->covers ? DR_OK : hold_has_moved_to(db, hold, t->schema, t->name, &r->covers, err);
+}
+
+static enum dr_code relate(struct dr_sqldb *db, const json_t *hold, const struct dr_sql_table *t,
+                           struct relation *r, struct dr_err *err)
+{
+    const char *table = dr_legal_text(hold, "table");
+    if (t->shard_of != NULL && table != NULL && strcmp(t->shard_of, table) == 0) {
+        r->covers = true;
+    } else if (hold_is(hold, "sharded")) {
+        r->covers = t->shard_of != NULL ? table == NULL : dr_legal_names(hold, NULL, t->name);
+    } else if (t->dialect == DR_SQL_POSTGRES) {
+        r->is_missing = true;
+        return hold_find_tables(db, hold, t, take_table, r, err);
+    } else if (table == NULL || dr_legal_names(hold, t->schema, t->name)) {
+        r->covers = dr_legal_names(hold, t->schema, t->name);
+    } else {
+        return look_for_table(db, hold, t, r, err);
+    }
+    r->is_named = r->covers;
+    return DR_OK;
+}
+
+/* Whether `t` could be the hold's table under a new name, although nothing shows that. */
+static bool may_be_renamed(const json_t *hold, const struct dr_sql_table *t,
+                           const struct relation *r)
+{
+    const bool is_near = dr_legal_names(hold, t->schema, NULL);
+    const bool is_certain = hold_is(hold, "certain");
+    return r->is_missing && !r->covers && (is_near || is_certain) &&
+           (is_alike(hold, t) || (is_near && is_certain && !r->is_hidden));
+}
+
+/* ---- the condition ---- */
+
+struct reading {
+    struct dr_sqldb *db;
+    const struct dr_sql_table *table;
+    struct dr_arena *arena;
+    struct dr_str terms;
+    bool is_covered;    /* a hold is on the table itself */
+    bool is_named;      /* and not only because it may have been that hold's table */
+    const char *reader; /* a hold whose subquery names the table */
+    struct dr_sql_legal *out;
+};
+
+static enum dr_code refuse(struct reading *g, const char *text, struct dr_err *err)
+{
+    g->out->refusal = text;
+    dr_err_clear(err);
+    return text == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+/* For a statement on `table` in a session with any settings. Never NULL for a row. The condition
+ * may have the name of the hold's table in front of its columns. */
+static void add_held(const json_t *hold, const char *table, struct dr_str *out)
+{
+    const char *held = dr_legal_text(hold, "held");
+    const char *text = held != NULL ? held : hold_own_condition(hold);
+    const char *own = dr_legal_text(hold, "table");
+    const bool is_renamed =
+        own != NULL && strcmp(own, table) != 0 && !dr_sql_reads_table(text, own);
+    struct dr_str renamed = {0};
+    for (struct dr_sql_token last = {text, 0}, t; (t = dr_sql_token_after(last)).len > 0;
+         last = t) {
+        const size_t quotes = t.at[0] == '"';
+        dr_str_addn(&renamed, last.at + last.len, (size_t)(t.at - last.at) - last.len);
+        if (is_renamed && t.len == strlen(own) + 2 * quotes && t.at[t.len] == '.' &&
+            strncasecmp(t.at + quotes, own, strlen(own)) == 0 && !dr_sql_token_is(last, ".")) {
+            dr_sql_quote_name(&renamed, table);
+        } else {
+            dr_str_addn(&renamed, t.at, t.len);
+        }
+    }
+    dr_sql_add_where(out, dr_str_text(&renamed));
+    dr_str_add(out, held != NULL ? "" : " IS NOT FALSE");
+    out->is_short = out->is_short || renamed.is_short;
+    dr_str_fini(&renamed);
+}
+
+/* Changing a table that a hold's subquery reads could change what the hold selects. If it is a
+ * parent, the rows that held rows refer to are held too; otherwise all are. */
+static void add_reader(struct reading *g, const json_t *hold)
+{
+    const struct dr_sql_table *t = g->table;
+    const char *where = dr_legal_text(hold, "where");
+    bool is_parent = false;
+    if (where == NULL || !dr_sql_reads_table(hold_own_condition(hold), t->name)) {
+        return;
+    }
+    for (const struct dr_sql_foreign_key *k = t->child; k < t->child + t->child_count; k++) {
+        if (k->columns.count == 0 || !dr_legal_names(hold, k->child_schema, k->child_table)) {
+            continue;
+        }
+        dr_str_add(&g->terms, g->terms.len > 0 ? " OR ((" : "((");
+        hold_add_names(&g->terms, k->parent_column, k->columns.count);
+        dr_str_add(&g->terms, ") IN (SELECT ");
+        hold_add_names(&g->terms, k->child_column, k->columns.count);
+        dr_str_add(&g->terms, " FROM ");
+        hold_add_table(&g->terms, k->child_schema, k->child_table);
+        dr_str_add(&g->terms, " WHERE ");
+        add_held(hold, k->child_table, &g->terms);
+        dr_str_add(&g->terms, ")) IS TRUE");
+        is_parent = true;
+    }
+    *(is_parent ? &g->out->name : &g->reader) = dr_legal_text(hold, "name");
+}
+
+static enum dr_code note_risk(struct reading *g, const json_t *hold, struct dr_err *err)
+{
+    const char *before = g->out->at_risk;
+    g->out->at_risk = dr_arena_printf(g->arena, "%s%s%s", before != NULL ? before : "",
+                                      before != NULL ? " " : "", dr_legal_text(hold, "name"));
+    return g->out->at_risk == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+/* With another search path, the condition may find other operators. */
+static enum dr_code compare_paths(struct reading *g, const json_t *hold, struct dr_err *err)
+{
+    const char *own = dr_legal_text(hold, "path");
+    const char *path = NULL;
+    enum dr_code rc = own == NULL ? DR_OK : dr_sql_read_path(g->db, g->arena, &path, err);
+    return rc == DR_OK && path != NULL && strcmp(path, own) != 0 ? note_risk(g, hold, err) : rc;
+}
+
+/* Of many keys, only those slices are added in which the condition has lost a row. The others would
+ * make every statement slow. */
+static enum dr_code add_pins(struct reading *g, const json_t *hold, struct dr_err *err)
+{
+    const json_t *pinned = json_object_get(hold, "pinned");
+    for (size_t i = 0; i < json_array_size(pinned); i++) {
+        const char *slice = json_string_value(json_array_get(pinned, i));
+        uint64_t lost = !hold_has_many_pins(g->db, hold);
+        if (lost == 0) {
+            struct dr_str sql = {0};
+            dr_str_addf(&sql, "SELECT count(*) FROM %s WHERE ", g->table->quoted);
+            dr_sql_add_where(&sql, slice);
+            dr_str_add(&sql, " AND NOT ");
+            add_held(hold, g->table->name, &sql);
+            const enum dr_code rc = hold_ask(g->db, NULL, &sql, NULL, &lost, err);
+            if (rc != DR_OK) {
+                return rc;
+            }
+        }
+        if (lost > 0) {
+            dr_str_add(&g->terms, " OR ");
+            dr_sql_add_where(&g->terms, slice);
+            dr_str_add(&g->terms, " IS TRUE");
+        }
+    }
+    return DR_OK;
+}
+
+static enum dr_code ignore_row(DR_UNUSED void *arg, DR_UNUSED const struct dr_value *v,
+                               DR_UNUSED uint32_t count, DR_UNUSED struct dr_err *err)
+{
+    return DR_OK;
+}
+
+/* Fails if row security may hide from this login what the condition looks up. That of the table
+ * itself does no harm, so a row of NULLs then stands in for it. */
+static enum dr_code check_sight(const struct reading *g, const json_t *hold, struct dr_err *err)
+{
+    static const struct dr_sqldb_setting strict = {"SET row_security = off", "RESET row_security"};
+    const struct dr_sql_table *t = g->table;
+    struct dr_str sql = {0};
+    if (t->dialect != DR_SQL_POSTGRES || strchr(hold_own_condition(hold), '(') == NULL) {
+        return DR_OK;
+    }
+    dr_str_add(&sql, "SELECT ");
+    add_held(hold, t->name, &sql);
+    dr_str_addf(&sql, t->has_row_security ? " FROM (SELECT (NULL::%s).*) " : " FROM %s", t->quoted);
+    if (t->has_row_security) {
+        dr_sql_quote_name(&sql, t->name);
+    }
+    dr_str_add(&sql, " LIMIT 1");
+    const enum dr_code rc = sql.is_short ? dr_fail_nomem(err)
+                                         : dr_sqldb_run_with(g->db, &strict, sql.data, NULL, 0,
+                                                             NULL, ignore_row, NULL, err);
+    dr_str_fini(&sql);
+    return hold_is_rejection(rc) && rc != DR_DENIED ? DR_OK : rc;
+}
+
+static enum dr_code add_term(struct reading *g, const json_t *hold, const struct relation *r,
+                             struct dr_err *err)
+{
+    const char *name = dr_legal_text(hold, "name");
+    struct dr_str sql = {0};
+    dr_str_add(&g->terms, g->terms.len > 0 ? " OR " : "");
+    const size_t from = g->terms.len;
+    if (!r->covers) {
+        dr_str_addf(&g->terms, "tableoid IN (%s) AND ", dr_str_text(&r->parts));
+    }
+    dr_str_addc(&g->terms, '(');
+    add_held(hold, g->table->name, &g->terms);
+    enum dr_code rc = add_pins(g, hold, err);
+    dr_str_addc(&g->terms, ')');
+    g->out->name = name;
+    g->is_covered = true;
+    g->is_named = g->is_named || r->is_named;
+    if (rc == DR_OK) {
+        dr_str_addf(&sql, "SELECT 1 FROM %s WHERE %s LIMIT 0", g->table->quoted,
+                    g->terms.is_short ? "1 = 1" : g->terms.data + from);
+        rc = hold_ask(g->db, NULL, &sql, NULL, &(uint64_t){0}, err);
+    }
+    if (rc == DR_OK) {
+        rc = check_sight(g, hold, err);
+    }
+    if (!hold_is_rejection(rc)) {
+        return rc == DR_OK ? compare_paths(g, hold, err) : rc;
+    }
+    return refuse(g,
+                  dr_arena_printf(g->arena,
+                                  "the expression of legal hold %s fails (%.300s); add a hold that "
+                                  "works, and release %s",
+                                  name, err->msg, name),
+                  err);
+}
+
+static enum dr_code add_related(struct reading *g, const json_t *hold, const struct relation *r,
+                                struct dr_err *err)
+{
+    const char *name = dr_legal_text(hold, "name");
+    const char *table = dr_legal_text(hold, "table");
+    bool is_read = false;
+    if (may_be_renamed(hold, g->table, r)) {
+        g->out->name = name;
+        return refuse(g,
+                      dr_arena_printf(g->arena,
+                                      "legal hold %s is on %s, which this login cannot find; if it "
+                                      "was renamed, hold it under its new name and release %s",
+                                      name, table != NULL ? table : dr_legal_text(hold, "database"),
+                                      name),
+                      err);
+    }
+    enum dr_code rc = DR_OK;
+    if (r->covers || r->parts.len > 0) {
+        rc = add_term(g, hold, r, err);
+    } else if (!r->is_missing) {
+        add_reader(g, hold);
+    }
+    /* Children only look up their parents, which are held themselves. */
+    if (rc == DR_OK && dr_legal_text(hold, "where") != NULL) {
+        rc = hold_looks_up(g->db, hold_own_condition(hold), g->table, &is_read, err);
+    }
+    g->out->reader = is_read ? name : g->out->reader;
+    return rc == DR_OK && is_read ? note_risk(g, hold, err) : rc;
+}
+
+static enum dr_code add_holds(struct reading *g, const json_t *holds, struct dr_err *err)
+{
+    const struct dr_sql_table *t = g->table;
+    const char *near = NULL;
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && g->out->refusal == NULL && i < json_array_size(holds); i++) {
+        const json_t *hold = json_array_get(holds, i);
+        struct relation r = {0};
+        near = dr_legal_names(hold, t->schema, NULL) ? dr_legal_text(hold, "name") : near;
+        rc = relate(g->db, hold, t, &r, err);
+        if (rc == DR_OK) {
+            rc = add_related(g, hold, &r, err);
+        }
+        dr_str_fini(&r.parts);
+    }
+    if (rc != DR_OK || g->out->refusal != NULL || near == NULL ||
+        !dr_sql_table_fires_users(t, DR_SQL_ON_DELETE)) {
+        return rc;
+    }
+    return refuse(g,
+                  dr_arena_printf(g->arena,
+                                  "deleting its rows runs a trigger, which could change rows under "
+                                  "legal hold %s",
+                                  near),
+                  err);
+}
+
+static enum dr_code read_privileges(struct reading *g, struct dr_err *err)
+{
+    struct dr_sql_table *t = NULL;
+    enum dr_code rc =
+        dr_sql_table_read(g->db, g->table->schema, g->table->name, DR_SQL_PRIVILEGES, &t, err);
+    g->out->may_miss_triggers = rc == DR_OK && t->privileges.may_miss_triggers;
+    dr_sql_table_destroy(t);
+    return rc;
+}
+
+enum dr_code dr_sql_legal_read(struct dr_sqldb *db, const struct dr_legal_holds *holds,
+                               const struct dr_sql_table *t, struct dr_arena *a,
+                               struct dr_sql_legal *out, struct dr_err *err)
+{
+    struct reading g = {.db = db, .table = t, .arena = a, .out = out};
+    *out = (struct dr_sql_legal){0};
+    if (!dr_legal_has_holds(holds) || t->is_view) {
+        return DR_OK;
+    }
+    json_t *entries = json_array();
+    enum dr_code rc = DR_OK;
+    out->holds = holds;
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(holds->list); i++) {
+        rc = hold_list_entries(db, json_array_get(holds->list, i), entries, err);
+    }
+    if (rc == DR_OK) {
+        rc = add_holds(&g, entries, err);
+    }
+    if (rc == DR_OK && dr_sqldb_info(db)->is_mysql) {
+        rc = read_privileges(&g, err);
+    }
+    const bool is_all = out->refusal != NULL || (!g.is_covered && g.reader != NULL);
+    out->name = out->name != NULL ? out->name : g.reader;
+    out->at_risk = is_all ? NULL : out->at_risk;
+    out->is_guessed = g.is_covered && !g.is_named;
+    if (rc == DR_OK && (is_all || g.terms.len > 0 || g.terms.is_short)) {
+        out->held = dr_arena_printf(a, "(%s)", is_all ? "1 = 1" : dr_str_text(&g.terms));
+        rc = out->held == NULL || g.terms.is_short ? dr_fail_nomem(err) : DR_OK;
+    }
+    dr_str_fini(&g.terms);
+    json_decref(entries);
+    return rc;
+}
+
+void dr_sql_legal_add(const struct dr_sql_legal *l, struct dr_str *sql, bool *is_first)
+{
+    const bool is_inverted = l->holds != NULL && l->holds->is_inverted;
+    if (l->held != NULL || is_inverted) {
+        dr_str_addf(sql, "%s%s%s", *is_first ? " WHERE " : " AND ", is_inverted ? "" : "NOT ",
+                    l->held != NULL ? l->held : "1 = 0");
+        *is_first = false;
+    }
+}
+
+enum dr_code dr_sql_legal_guard(const struct dr_sql_legal *l, struct dr_err *err)
+{
+    return l->refusal == NULL ? DR_OK : dr_fail(err, DR_REFUSED, "%s", l->refusal);
+}
+
+/* A table that has left the hold's table gets no new held rows, so it may go if it has none. */
+static enum dr_code find_obstacle(struct dr_sqldb *db, const struct dr_sql_table *t,
+                                  const struct dr_sql_legal *l, const char **name_out,
+                                  struct dr_err *err)
+{
+    struct dr_str sql = {0};
+    uint64_t found = !l->is_guessed;
+    enum dr_code rc = dr_sql_legal_guard(l, err);
+    if (rc == DR_OK && l->is_guessed) {
+        dr_str_addf(&sql, "SELECT 1 FROM %s WHERE %s LIMIT 1", t->quoted, l->held);
+        rc = hold_ask(db, NULL, &sql, NULL, &found, err);
+    }
+    *name_out = found > 0 && l->name != NULL ? l->name : l->reader;
+    if (rc == DR_OK && *name_out == NULL && l->holds != NULL &&
+        dr_sql_table_fires_users(t, DR_SQL_ON_TRUNCATE)) {
+        return dr_fail(err, DR_REFUSED,
+                       "emptying %s runs a trigger, which could change rows under legal hold %s",
+                       t->name, dr_legal_text(json_array_get(l->holds->list, 0), "name"));
+    }
+    return rc;
+}
+
+enum dr_code dr_sql_legal_find(struct dr_sqldb *db, const struct dr_legal_holds *holds,
+                               const char *schema, const char *table, const char **name_out,
+                               struct dr_err *err)
+{
+    struct dr_sql_table *t = NULL;
+    struct dr_sql_legal legal = {0};
+    enum dr_code rc = dr_sql_table_read(db, schema != NULL ? schema : dr_sqldb_info(db)->schema,
+                                        table, DR_SQL_FOR_GUARDS, &t, err);
+    *name_out = NULL;
+    if (rc != DR_OK) {
+        return rc == DR_NOT_FOUND ? DR_OK : rc;
+    }
+    rc = dr_sql_legal_read(db, holds, t, t->arena, &legal, err);
+    if (rc == DR_OK) {
+        rc = find_obstacle(db, t, &legal, name_out, err);
+    }
+    dr_sql_table_destroy(t);
+    return rc;
+}

@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds the tables that a condition may read, by the names in it and in the definitions of its
+ * views and functions. It may find too many, which only costs a count. Runs on the connection's
+ * thread. */
+#include <string.h>
+#include <text/sql/legal/mariadb_lookups.sql.h>
+#include <text/sql/legal/postgres_lookups.sql.h>
+
+#include "sql/legal/legal_private.h"
+
+enum { ROUNDS_MAX = 20 };
+
+struct search {
+    const char *words;   /* of this round */
+    bool has_query;      /* otherwise only functions count */
+    json_t *seen;        /* names of earlier rounds */
+    json_t *found;       /* and of this one */
+    struct dr_str texts; /* all definitions, without quotes */
+    bool is_opaque;      /* one of them is not known */
+};
+
+static bool has_query(const char *text)
+{
+    for (struct dr_sql_token t = {text, 0}; (t = dr_sql_token_after(t)).len > 0;) {
+        /* SQLite has "x IN table". */
+        if (dr_sql_token_is(t, "select table") ||
+            (dr_sql_token_is(t, "in") && dr_sql_token_after(t).at[0] != '(')) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static enum dr_code take_definition(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+                                    struct dr_err *err)
+{
+    enum { NAME, IS_FUNCTION, TEXT };
+    struct search *s = arg;
+    char *name = dr_strndup(v[NAME].data, v[NAME].len);
+    if (name != NULL && json_object_get(s->seen, name) == NULL && dr_sql_has_name(s->words, name) &&
+        (s->has_query || v[IS_FUNCTION].i != 0)) {
+        dr_json_put(&s->found, name, json_true());
+        s->is_opaque = s->is_opaque || v[TEXT].type == DR_V_NULL;
+        for (size_t i = 0; v[TEXT].type != DR_V_NULL && i < v[TEXT].len; i++) {
+            const char c = ((const char *)v[TEXT].data)[i];
+            dr_str_addc(&s->texts, strchr("'\"`", c) != NULL ? ' ' : c);
+        }
+        dr_str_addc(&s->texts, ' ');
+    }
+    const bool is_short = name == NULL || s->found == NULL || s->texts.is_short;
+    dr_free(name);
+    return is_short ? dr_fail_nomem(err) : DR_OK;
+}
+
+/* Adds the definitions of the names in `words`. */
+static enum dr_code search_once(struct dr_sqldb *db, const char *words, struct search *s,
+                                struct dr_err *err)
+{
+    static const char *const sql[] = {
+        [DR_SQL_MARIADB] = mariadb_lookups_sql,
+        [DR_SQL_POSTGRES] = postgres_lookups_sql,
+        [DR_SQL_SQLITE] = "SELECT name, 0, sql FROM sqlite_master WHERE type = 'view' AND "
+                          "instr(lower(?), lower(name)) > 0"};
+    char *copy = dr_strdup(words); /* s->texts may move */
+    const struct dr_value param = hold_parameter(copy);
+    s->words = copy;
+    enum dr_code rc = copy == NULL || json_object_update(s->seen, s->found) != 0
+                          ? dr_fail_nomem(err)
+                          : dr_sqldb_query(db, sql[dr_sqldb_info(db)->dialect], &param, 1,
+                                           take_definition, s, err);
+    dr_free(copy);
+    return rc;
+}
+
+static bool names_table(const char *condition, const char *table)
+{
+    return dr_sql_reads_table(condition, table) ||
+           (!dr_sql_has_name(condition, "select") && dr_sql_has_name(condition, table));
+}
+
+enum dr_code hold_looks_up(struct dr_sqldb *db, const char *condition, const struct dr_sql_table *t,
+                           bool *out, struct dr_err *err)
+{
+    struct search s = {
+        .has_query = has_query(condition), .seen = json_object(), .found = json_object()};
+    *out = s.has_query && (t == NULL || names_table(condition, t->name));
+    const bool is_open = !*out && (s.has_query || strchr(condition, '(') != NULL);
+    enum dr_code rc = is_open ? search_once(db, condition, &s, err) : DR_OK;
+    s.has_query = true;
+    for (size_t from = 0, round = 0; rc == DR_OK && from < s.texts.len; round++) {
+        const char *words = s.texts.data + from;
+        from = s.texts.len;
+        *out = t == NULL || s.is_opaque || round == ROUNDS_MAX || dr_sql_has_name(words, t->name);
+        if (*out) {
+            break;
+        }
+        rc = search_once(db, words, &s, err);
+    }
+    json_decref(s.seen);
+    json_decref(s.found);
+    dr_str_fini(&s.texts);
+    return rc;
+}

@@ -1,0 +1,419 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Fills in what a URL leaves out from ~/.my.cnf and the MYSQL_* variables. libmariadb could read
+ * the files, but it would let them override the session's set-up, and it ignores MySQL's ssl-mode.
+ * Any thread. */
+#include <glob.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "sql/mariadb/mariadb_private.h"
+
+enum { FILE_BYTES_MAX = 1024 * 1024, INCLUDE_DEPTH_MAX = 10, BLOCK_BYTES = 4096, PORT = 3306 };
+
+enum key {
+    HOST,
+    PORT_KEY,
+    SOCKET,
+    PROTOCOL,
+    USER,
+    PASSWORD,
+    DATABASE,
+    CA,
+    CERT,
+    KEY,
+    MODE,
+    SSL,
+    VERIFY,
+    KEY_COUNT
+};
+static const char *const key_names[KEY_COUNT] = {"host",
+                                                 "port",
+                                                 "socket",
+                                                 "protocol",
+                                                 "user",
+                                                 "password",
+                                                 "database",
+                                                 "ssl-ca",
+                                                 "ssl-cert",
+                                                 "ssl-key",
+                                                 "ssl-mode",
+                                                 "ssl",
+                                                 "ssl-verify-server-cert"};
+static const char spaces[] = " \t\r";
+
+struct settings {
+    struct dr_arena *arena;
+    const char *group; /* of the URL, or NULL */
+    const char *value[KEY_COUNT];
+    bool expects_tls;       /* another TLS setting was seen, or any in a group for drover */
+    const char *file;       /* the one being read, or that includes it */
+    const char *login_file; /* the last one with a password or key */
+};
+
+static char *trim(char *text)
+{
+    size_t bytes = strlen(text);
+    while (bytes > 0 && strchr(spaces, text[bytes - 1]) != NULL) {
+        text[--bytes] = '\0';
+    }
+    return text + strspn(text, spaces);
+}
+
+static void cut_comment(char *line)
+{
+    char quote = '\0';
+    for (char *at = line; *at != '\0'; at++) {
+        if (*at == '\\' && quote != '\0' && at[1] != '\0') {
+            at++;
+        } else if (*at == '#' && quote == '\0') {
+            *at = '\0';
+            return;
+        } else if ((*at == '\'' || *at == '"') && (quote == '\0' || quote == *at)) {
+            quote = (char)(quote == '\0' ? *at : '\0');
+        }
+    }
+}
+
+static char *unquote(char *value)
+{
+    static const char letters[] = "ntrbs\"'\\";
+    static const char meanings[] = "\n\t\r\b \"'\\";
+    const size_t bytes = strlen(value);
+    if (bytes > 1 && (value[0] == '\'' || value[0] == '"') && value[bytes - 1] == value[0]) {
+        value[bytes - 1] = '\0';
+        value++;
+    }
+    char *to = value;
+    for (const char *at = value; *at != '\0'; at++) {
+        const char *letter = *at == '\\' && at[1] != '\0' ? strchr(letters, at[1]) : NULL;
+        *to++ = (char)(letter == NULL ? *at : meanings[letter - letters]);
+        at += letter != NULL;
+    }
+    *to = '\0';
+    return value;
+}
+
+static bool is_on(const char *value)
+{
+    return value != NULL && strcmp(value, "0") != 0 && strcasecmp(value, "off") != 0 &&
+           strcasecmp(value, "false") != 0;
+}
+
+enum group { OTHER_GROUP, CLIENT_GROUP, DROVER_GROUP };
+
+/* Returns the value that a prefix such as "skip-" gives to a flag, or NULL. */
+static const char *cut_prefix(char **name)
+{
+    static const char *const prefixes[][2] = {
+        {"loose-", NULL}, {"skip-", "0"}, {"disable-", "0"}, {"enable-", "1"}};
+    const char *value = NULL;
+    for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
+        if (strncmp(*name, prefixes[i][0], strlen(prefixes[i][0])) == 0) {
+            *name += strlen(prefixes[i][0]);
+            value = prefixes[i][1];
+        }
+    }
+    return value;
+}
+
+static bool take_setting(struct settings *s, enum group group, char *line)
+{
+    cut_comment(line);
+    char *value = line;
+    char *name = trim(strsep(&value, "="));
+    for (char *at = name; (at = strchr(at, '_')) != NULL;) {
+        *at = '-';
+    }
+    const char *flag = cut_prefix(&name);
+    const bool is_tls = strncmp(name, "ssl-", 4) == 0 || strncmp(name, "tls-", 4) == 0;
+    const bool is_vague = strcmp(name, key_names[VERIFY]) == 0;
+    s->expects_tls |= is_tls && strcmp(name, key_names[MODE]) != 0 &&
+                      (is_vague ? group == DROVER_GROUP : value != NULL && trim(value)[0] != '\0');
+    for (enum key k = 0; k < KEY_COUNT; k++) {
+        if (strcmp(name, key_names[k]) == 0 && (k >= SSL || (value != NULL && flag == NULL))) {
+            s->value[k] = value != NULL  ? dr_arena_strdup(s->arena, unquote(trim(value)))
+                          : flag != NULL ? flag
+                                         : "1";
+            if (value != NULL && flag != NULL && flag[0] == '0') { /* skip-ssl=1 */
+                s->value[k] = is_on(s->value[k]) ? "0" : "1";
+            }
+            s->login_file = k == PASSWORD || k == KEY || k == CERT ? s->file : s->login_file;
+            return s->value[k] != NULL;
+        }
+    }
+    return true;
+}
+
+static enum group group_of(const struct settings *s, char *line)
+{
+    const char *const groups[] = {"drover",         s->group,         "client", "client-server",
+                                  "client-mariadb", "mariadb-client", "mysql"};
+    line[strcspn(line, "]")] = '\0';
+    const char *name = trim(line + 1);
+    for (size_t i = 0; i < sizeof groups / sizeof groups[0]; i++) {
+        if (groups[i] != NULL && strcasecmp(name, groups[i]) == 0) {
+            return i < 2 ? DROVER_GROUP : CLIENT_GROUP;
+        }
+    }
+    return OTHER_GROUP;
+}
+
+static enum dr_code read_file(struct settings *s, const char *path, unsigned depth,
+                              struct dr_err *err);
+
+/* Like the client, this skips a file that cannot be read, or that everyone may change. */
+static enum dr_code read_if_safe(struct settings *s, const char *path, unsigned depth,
+                                 struct dr_err *err)
+{
+    struct stat facts;
+    bool is_safe = depth <= INCLUDE_DEPTH_MAX && access(path, R_OK) == 0 &&
+                   stat(path, &facts) == 0 && S_ISREG(facts.st_mode) &&
+                   (facts.st_mode & S_IWOTH) == 0;
+    return is_safe ? read_file(s, path, depth, err) : DR_OK;
+}
+
+static enum dr_code read_folder(struct settings *s, const char *folder, unsigned depth,
+                                struct dr_err *err)
+{
+    char pattern[PATH_MAX];
+    glob_t found = {0};
+    enum dr_code rc = DR_OK;
+    (void)snprintf(pattern, sizeof pattern, "%s/*.cnf", folder);
+    if (glob(pattern, 0, NULL, &found) == GLOB_NOSPACE) {
+        rc = dr_fail_nomem(err);
+    }
+    for (size_t i = 0; rc == DR_OK && i < found.gl_pathc; i++) {
+        rc = read_if_safe(s, found.gl_pathv[i], depth, err);
+    }
+    globfree(&found);
+    return rc;
+}
+
+static enum dr_code read_file(struct settings *s, const char *path, unsigned depth,
+                              struct dr_err *err)
+{
+    char *data = NULL;
+    size_t bytes = 0;
+    enum group group = OTHER_GROUP;
+    enum dr_code rc = dr_file_load(path, FILE_BYTES_MAX, &data, &bytes, err);
+    char *rest = data == NULL ? NULL : data + (strncmp(data, "\xef\xbb\xbf", 3) == 0 ? 3 : 0);
+    while (rc == DR_OK && rest != NULL) {
+        char *line = trim(strsep(&rest, "\n"));
+        if (strncmp(line, "!includedir", strlen("!includedir")) == 0) {
+            rc = read_folder(s, trim(line + strlen("!includedir")), depth + 1, err);
+        } else if (strncmp(line, "!include", strlen("!include")) == 0) {
+            rc = read_if_safe(s, trim(line + strlen("!include")), depth + 1, err);
+        } else if (line[0] == '[') {
+            group = group_of(s, line);
+        } else if (group != OTHER_GROUP && line[0] != ';' && !take_setting(s, group, line)) {
+            rc = dr_fail_nomem(err);
+        }
+    }
+    if (data != NULL) {
+        explicit_bzero(data, bytes);
+    }
+    dr_free(data);
+    return rc;
+}
+
+static enum dr_code read_files(struct settings *s, const char *named, struct dr_err *err)
+{
+    const char *home = getenv("HOME") == NULL ? "" : getenv("HOME");
+    const bool is_at_home = named != NULL && strncmp(named, "~/", 2) == 0;
+    const char *own = named == NULL ? dr_arena_printf(s->arena, "%s/.my.cnf", home)
+                      : is_at_home  ? dr_arena_printf(s->arena, "%s%s", home, named + 1)
+                                    : dr_arena_strdup(s->arena, named);
+    const char *const files[] = {"/etc/my.cnf", "/etc/mysql/my.cnf", own};
+    enum dr_code rc = own == NULL ? dr_fail_nomem(err) : DR_OK;
+    if (rc == DR_OK && named != NULL) {
+        rc = read_file(s, s->file = own, 0, err);
+        if (rc != DR_OK && rc != DR_NOMEM && err != NULL) {
+            dr_wrap(err, "read_default_file");
+            err->code = DR_INPUT;
+        }
+        return rc == DR_OK || rc == DR_NOMEM ? rc : DR_INPUT;
+    }
+    for (size_t i = 0; rc == DR_OK && dr_sqldb_reads_default_files() && i < 3; i++) {
+        rc = read_if_safe(s, s->file = files[i], 0, err);
+    }
+    return rc;
+}
+
+/* ---- from the settings to the URL ---- */
+
+static bool is_local(const char *host)
+{
+    return host == NULL || strcmp(host, "localhost") == 0 || strcmp(host, "127.0.0.1") == 0 ||
+           strcmp(host, "::1") == 0;
+}
+
+struct filling {
+    struct dr_str *options; /* what was filled in, or NULL */
+    bool is_short;
+};
+
+/* `option` is NULL for what does not belong into a stored URL. */
+static void fill(struct filling *f, char **to, const char *value, const char *option)
+{
+    if (*to != NULL || value == NULL || value[0] == '\0') {
+        return;
+    }
+    *to = dr_strdup(value);
+    f->is_short = f->is_short || *to == NULL;
+    if (option != NULL && f->options != NULL) {
+        dr_sqldb_url_add(f->options, option, value);
+    }
+}
+
+static const char *setting_or(const struct settings *s, enum key key, const char *variable)
+{
+    return s->value[key] != NULL ? s->value[key] : getenv(variable);
+}
+
+static void fill_address(struct filling *f, const struct settings *s, struct dr_sqldb_url *u)
+{
+    const char *host = setting_or(s, HOST, "MYSQL_HOST");
+    const char *socket = setting_or(s, SOCKET, "MYSQL_UNIX_PORT");
+    host = host == NULL || host[0] == '\0' ? "localhost" : host;
+    if (strcmp(host, "localhost") == 0 && !u->has_port &&
+        (s->value[PROTOCOL] == NULL || strcasecmp(s->value[PROTOCOL], "tcp") != 0)) {
+        fill(f, &u->socket, socket != NULL && socket[0] != '\0' ? socket : MARIADB_UNIX_ADDR,
+             "socket");
+    } else {
+        fill(f, &u->host, host, "host");
+    }
+}
+
+static enum dr_code fill_port(struct filling *f, const char *port, struct dr_sqldb_url *u,
+                              struct dr_err *err)
+{
+    uint64_t number = 0;
+    if (port != NULL && port[0] != '\0' && (!dr_parse_u64(port, &number) || number > UINT16_MAX)) {
+        return dr_fail(err, DR_INPUT, "the port in the option file or MYSQL_TCP_PORT is not valid");
+    }
+    u->port = number == 0 ? PORT : (uint32_t)number;
+    if (f->options != NULL) {
+        dr_str_addf(f->options, "&port=%u", u->port);
+    }
+    return DR_OK;
+}
+
+static bool is_given(const char *value)
+{
+    return value != NULL && value[0] != '\0';
+}
+
+/* As with skip-ssl, for which the clients ignore the other TLS settings. */
+static bool is_tls_off(const struct settings *s)
+{
+    enum dr_sql_tls mode = DR_SQL_TLS_PREFER;
+    if (is_given(s->value[MODE])) {
+        return dr_sql_tls_parse(s->value[MODE], &mode) && mode == DR_SQL_TLS_OFF;
+    }
+    return s->value[SSL] != NULL && !is_on(s->value[SSL]) && !is_on(s->value[VERIFY]);
+}
+
+/* "ssl-verify-server-cert" says how to check a certificate, not that there must be one. By itself,
+ * and in a group for all clients, it applies only to a server that offers TLS. */
+static enum dr_sql_tls tls_of_flags(const struct settings *s, const struct dr_sqldb_url *u,
+                                    enum dr_sql_tls mode)
+{
+    const bool verifies = is_on(s->value[VERIFY]);
+    const enum dr_sql_tls tls = verifies ? DR_SQL_TLS_VERIFY_FULL : DR_SQL_TLS_REQUIRE;
+    if (is_tls_off(s) || (!verifies && (!is_on(s->value[SSL]) || is_given(s->value[MODE])))) {
+        return mode;
+    }
+    const bool is_required = mode >= DR_SQL_TLS_REQUIRE || u->tls >= DR_SQL_TLS_REQUIRE ||
+                             s->expects_tls || is_on(s->value[SSL]) || u->tls_ca != NULL;
+    return is_required || !mariadb_link_lacks_tls(u) ? tls : mode;
+}
+
+/* Files may ask for more than the default, but never for less. */
+static enum dr_code fill_tls(struct filling *f, const struct settings *s, struct dr_sqldb_url *u,
+                             struct dr_err *err)
+{
+    enum dr_sql_tls tls = DR_SQL_TLS_PREFER;
+    if (!u->is_tls_exact && is_given(s->value[MODE]) && !dr_sql_tls_parse(s->value[MODE], &tls)) {
+        return dr_fail(err, DR_INPUT,
+                       "the ssl-mode in the option file is unknown; correct it, or give ssl-mode "
+                       "in the URL");
+    }
+    tls = u->is_tls_exact ? tls : tls_of_flags(s, u, tls);
+    if (!u->is_tls_exact && tls > u->tls) {
+        u->tls = tls;
+        if (f->options != NULL) {
+            dr_sqldb_url_add(f->options, "ssl-mode", dr_sql_tls_name(tls));
+        }
+    }
+    if (u->tls >= DR_SQL_TLS_VERIFY_CA ||
+        (!u->is_tls_exact && (u->tls == DR_SQL_TLS_REQUIRE || !is_tls_off(s)))) {
+        fill(f, &u->tls_ca, s->value[CA], "ssl-ca");
+    }
+    return DR_OK;
+}
+
+static void fill_login(struct filling *f, const struct settings *s, struct dr_sqldb_url *u)
+{
+    const bool has_password = u->password != NULL || u->password_env != NULL;
+    /* A certificate that this user cannot read is somebody else's. */
+    const bool has_cert = u->tls_cert == NULL && s->value[CERT] != NULL &&
+                          access(s->value[CERT], R_OK) == 0 &&
+                          (s->value[KEY] == NULL || access(s->value[KEY], R_OK) == 0);
+    if (u->user != NULL && s->value[USER] != NULL && strcmp(u->user, s->value[USER]) != 0) {
+        return;
+    }
+    fill(f, &u->user, s->value[USER], "user");
+    if ((!has_password && s->value[PASSWORD] != NULL) || has_cert) {
+        fill(f, &u->client_file, s->login_file, "read_default_file");
+    }
+    fill(f, &u->password, has_password ? NULL : s->value[PASSWORD], NULL);
+    if (has_cert) {
+        fill(f, &u->tls_cert, s->value[CERT], NULL);
+        fill(f, &u->tls_key, s->value[KEY], NULL);
+    }
+}
+
+enum dr_code mariadb_link_fill_url(struct dr_sqldb_url *u, struct dr_str *options,
+                                   struct dr_err *err)
+{
+    struct settings s = {.arena = dr_arena_create(BLOCK_BYTES), .group = u->client_group};
+    struct filling f = {.options = options};
+    enum dr_code rc = s.arena == NULL ? dr_fail_nomem(err) : read_files(&s, u->client_file, err);
+    const bool has_address = u->host != NULL || u->socket != NULL;
+    const char *host = s.value[HOST];
+    /* Settings for one server are not sent to another, unless the URL names their file. */
+    const bool is_for_us = !has_address || host == NULL || u->client_file != NULL ||
+                           (is_local(host) && is_local(u->host)) ||
+                           (u->host != NULL && strcasecmp(host, u->host) == 0);
+    if (rc == DR_OK && !has_address) {
+        fill_address(&f, &s, u);
+    }
+    if (rc == DR_OK && u->port == 0 && u->socket == NULL) {
+        rc = fill_port(&f, is_for_us ? setting_or(&s, PORT_KEY, "MYSQL_TCP_PORT") : NULL, u, err);
+    }
+    if (rc == DR_OK && is_for_us) {
+        fill_login(&f, &s, u);
+        fill(&f, &u->database, s.value[DATABASE], "database");
+        rc = fill_tls(&f, &s, u, err);
+    }
+    fill(&f, &u->password, getenv("MYSQL_PWD"), NULL);
+    dr_arena_destroy(s.arena);
+    return rc == DR_OK && f.is_short ? dr_fail_nomem(err) : rc;
+}
+
+enum dr_code mariadb_link_complete(const char *url, struct dr_str *options, struct dr_err *err)
+{
+    struct dr_sqldb_url u;
+    enum dr_code rc = dr_sqldb_url_read(url, &u, err);
+    if (rc == DR_OK) {
+        rc = mariadb_link_fill_url(&u, options, err);
+    }
+    dr_sqldb_url_fini(&u);
+    return rc;
+}

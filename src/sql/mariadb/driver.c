@@ -1,0 +1,282 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Opens and closes connections to MariaDB and MySQL, and sets up their sessions. */
+#include <assert.h>
+#include <errno.h>
+#include <mysqld_error.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include "sql/mariadb/mariadb_private.h"
+
+/* Strict, so that restored values are never truncated. Zero and invalid dates are allowed, because
+ * tables may hold them. Backslashes in strings stay escapes, as the users' own filters expect.
+ * MySQL's LEAST returns a decimal here, which the variables reject. A time limit would end the same
+ * statement on every try; the URL's read_timeout applies instead. */
+static const char session_setup[] =
+    "SET SESSION sql_mode = 'ANSI_QUOTES,NO_AUTO_VALUE_ON_ZERO,STRICT_ALL_TABLES,"
+    "ALLOW_INVALID_DATES,NO_ENGINE_SUBSTITUTION', time_zone = '+00:00', autocommit = 1, "
+    "sql_safe_updates = 0, unique_checks = 1, foreign_key_checks = 1, "
+    "sql_big_selects = 1, sql_select_limit = 18446744073709551615, sql_auto_is_null = 0, "
+    "completion_type = 0, "
+    "innodb_lock_wait_timeout = CAST(LEAST(@@innodb_lock_wait_timeout, %u) AS UNSIGNED), "
+    "lock_wait_timeout = CAST(LEAST(@@lock_wait_timeout, %u) AS UNSIGNED), "
+    "%s = 'READ-COMMITTED' %s";
+static const char mariadb_setup[] = ", max_statement_time = 0";
+
+/* MySQL 8 would report a table's size and AUTO_INCREMENT as they were up to a day ago. */
+static const char mysql_setup[] = "/*!50708 , max_execution_time = 0 */"
+                                  "/*!80003 , information_schema_stats_expiry = 0 */";
+
+enum { MARIADB_RENAMES_ISOLATION = 110101, MYSQL_RENAMES_ISOLATION = 50720 };
+
+static enum dr_code set_options(struct mariadb_link_conn *c, const struct dr_sqldb_url *u,
+                                struct dr_err *err)
+{
+    unsigned on = 1;
+    /* Otherwise "localhost" would mean the default socket, whatever the port. */
+    unsigned protocol = u->socket == NULL ? MYSQL_PROTOCOL_TCP : MYSQL_PROTOCOL_SOCKET;
+    /* Before 3.4 the library checks a named authority by itself, and this adds the host's name. */
+    my_bool verifies = (my_bool)(u->tls == DR_SQL_TLS_VERIFY_FULL ||
+                                 (u->tls == DR_SQL_TLS_VERIFY_CA &&
+                                  (u->tls_ca == NULL || MARIADB_PACKAGE_VERSION_ID >= 30400)));
+    bool is_ok = mysql_options(c->mysql, MYSQL_OPT_PROTOCOL, &protocol) == 0 &&
+                 mysql_options(c->mysql, MYSQL_OPT_CONNECT_TIMEOUT, &u->connect_s) == 0 &&
+                 mysql_options(c->mysql, MYSQL_OPT_READ_TIMEOUT, &u->read_s) == 0 &&
+                 mysql_options(c->mysql, MYSQL_OPT_WRITE_TIMEOUT, &u->read_s) == 0 &&
+                 mysql_options(c->mysql, MYSQL_OPT_LOCAL_INFILE, &on) == 0 &&
+                 mysql_options(c->mysql, MYSQL_SET_CHARSET_NAME, "utf8mb4") == 0;
+    /* The library has no "preferred" mode. With TLS options set it uses TLS if the server offers
+     * it; connect_server checks the result. */
+    if (is_ok && u->tls != DR_SQL_TLS_OFF && u->socket == NULL) {
+        is_ok = mysql_ssl_set(c->mysql, u->tls_key, u->tls_cert, u->tls_ca, NULL, NULL) == 0;
+    }
+    is_ok = is_ok && mysql_options(c->mysql, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &verifies) == 0;
+    /* Only pipe.c uses LOAD DATA LOCAL. Any other request for a file is refused. */
+    mariadb_link_refuse_local(c->mysql);
+    return is_ok ? DR_OK : dr_fail(err, DR_INTERNAL, "libmariadb refuses an option");
+}
+
+bool mariadb_link_lacks_tls(const struct dr_sqldb_url *u)
+{
+    /* No certificate passes this, so the attempt ends after the server's greeting. */
+    const struct dr_sqldb_url asking = {.tls = DR_SQL_TLS_VERIFY_FULL,
+                                        .tls_ca = (char *)"/dev/null",
+                                        .connect_s = u->connect_s,
+                                        .read_s = u->connect_s};
+    unsigned long offered = 0;
+    if (u->socket != NULL) {
+        return true;
+    }
+    struct mariadb_link_conn c = {.mysql = mysql_init(NULL)};
+    if (c.mysql != NULL && set_options(&c, &asking, NULL) == DR_OK) {
+        (void)mysql_real_connect(c.mysql, u->host, "", "", NULL, u->port, NULL, 0);
+        (void)mariadb_get_infov(c.mysql, MARIADB_CONNECTION_SERVER_CAPABILITIES, &offered);
+    }
+    mysql_close(c.mysql);
+    return offered != 0 && (offered & CLIENT_SSL) == 0;
+}
+
+static enum dr_code connect_server(struct mariadb_link_conn *c, const struct dr_sqldb_url *u,
+                                   struct dr_err *err)
+{
+    c->mysql = mysql_init(NULL);
+    enum dr_code rc = c->mysql == NULL ? dr_fail_nomem(err) : set_options(c, u, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    /* FOUND_ROWS: an UPDATE counts the rows it matched, as PostgreSQL does. Several statements in
+     * one text stay off. */
+    if (mysql_real_connect(c->mysql, u->socket != NULL ? NULL : u->host, u->user,
+                           u->password == NULL ? "" : u->password, u->database, u->port, u->socket,
+                           CLIENT_FOUND_ROWS) == NULL) {
+        rc = mariadb_link_fail_conn(c, err);
+        dr_wrap(err, "connect");
+        return rc;
+    }
+    if (u->tls >= DR_SQL_TLS_REQUIRE && u->socket == NULL &&
+        mysql_get_ssl_cipher(c->mysql) == NULL) {
+        return dr_fail(err, DR_DENIED,
+                       "%s: the server offers no TLS, which the URL requires; switch it on there",
+                       c->shown);
+    }
+    return DR_OK;
+}
+
+static enum dr_code log_in(struct mariadb_link_conn *c, struct dr_sqldb_url *u, struct dr_err *err)
+{
+    const bool names_password = u->password != NULL;
+    enum dr_code rc = mariadb_link_fill_url(u, NULL, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    (void)dr_sqldb_url_show(u, c->shown, sizeof c->shown);
+    c->database = dr_strdup(u->database == NULL ? "" : u->database);
+    rc = c->database == NULL ? dr_fail_nomem(err) : connect_server(c, u, err);
+    if (rc != DR_DENIED || names_password || u->password == NULL ||
+        mysql_errno(c->mysql) != ER_ACCESS_DENIED_ERROR) {
+        return rc;
+    }
+    /* The password of a file or variable may be meant for another account than this one, which
+     * has none. */
+    mysql_close(c->mysql);
+    explicit_bzero(u->password, strlen(u->password));
+    if (connect_server(c, u, NULL) != DR_OK) {
+        return rc;
+    }
+    dr_err_clear(err);
+    c->is_lost = false;
+    return DR_OK;
+}
+
+struct server_facts {
+    bool logs_statements;
+    struct dr_sqldb_info *info;
+};
+
+static enum dr_code note_facts(void *arg, const struct dr_value *value, uint32_t count,
+                               DR_UNUSED struct dr_err *err)
+{
+    struct server_facts *facts = arg;
+    assert(count == 5);
+    facts->logs_statements = value[0].type == DR_V_INT && value[0].i != 0;
+    facts->info->is_read_only = value[1].type == DR_V_INT && value[1].i != 0;
+    (void)snprintf(facts->info->zone, sizeof facts->info->zone, "%.*s", (int)value[2].len,
+                   (const char *)value[2].data);
+    facts->info->lower_case_table_names = value[3].i;
+    facts->info->packet_bytes = (uint64_t)value[4].i;
+    return DR_OK;
+}
+
+/* InnoDB cannot log statements at READ COMMITTED. If this user may not choose ROW, reading still
+ * works, and plans are refused with the reason. */
+static enum dr_code log_rows(struct mariadb_link_conn *c, struct dr_err *err)
+{
+    uint64_t affected = 0;
+    const enum dr_code rc =
+        mariadb_link_run_text(c, "SET SESSION binlog_format = 'ROW'", &affected, NULL, NULL, err);
+    if (rc == DR_DENIED) {
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    return rc;
+}
+
+static enum dr_code set_session(struct mariadb_link_conn *c, const struct dr_sqldb_url *u,
+                                struct dr_sqldb_info *info, struct dr_err *err)
+{
+    char sql[sizeof session_setup + sizeof mysql_setup + 64];
+    uint64_t affected = 0;
+    struct server_facts facts = {.info = info};
+    uint32_t lock_s = dr_sqldb_url_lock_s(u);
+    const bool is_renamed =
+        info->version >= (info->is_mysql ? MYSQL_RENAMES_ISOLATION : MARIADB_RENAMES_ISOLATION);
+    enum dr_code rc = DR_IO;
+    /* A proxy may announce any version. An unknown variable gives DR_IO. */
+    for (int i = 0; rc == DR_IO && i < 2; i++) {
+        (void)snprintf(sql, sizeof sql, session_setup, lock_s, lock_s,
+                       is_renamed == (i == 0) ? "transaction_isolation" : "tx_isolation",
+                       info->is_mysql ? mysql_setup : mariadb_setup);
+        struct dr_err second = {0};
+        rc = mariadb_link_run_text(c, sql, &affected, NULL, NULL, i == 0 ? err : &second);
+    }
+    if (rc == DR_OK) {
+        dr_err_clear(err);
+        rc = mariadb_link_run_text(
+            c,
+            "SELECT @@log_bin AND @@binlog_format = 'STATEMENT', @@global.read_only, "
+            "IF(@@global.time_zone = 'SYSTEM' AND @@system_time_zone = 'UTC', '+00:00', "
+            "@@global.time_zone), @@lower_case_table_names, @@max_allowed_packet",
+            &affected, note_facts, &facts, err);
+    }
+    if (rc == DR_OK && facts.logs_statements) {
+        rc = log_rows(c, err);
+    }
+    if (rc != DR_OK) {
+        dr_wrap(err, "prepare the session");
+    }
+    return rc;
+}
+
+static void close_conn(void *impl)
+{
+    struct mariadb_link_conn *c = impl;
+    if (c == NULL) {
+        return;
+    }
+    mariadb_link_statements_close(c);
+    if (c->mysql != NULL) {
+        mysql_close(c->mysql);
+    }
+    dr_free(c->database);
+    dr_free(c);
+}
+
+static enum dr_code open_conn(const char *url, void **impl, struct dr_sqldb_info *info,
+                              struct dr_err *err)
+{
+    struct dr_sqldb_url u;
+    struct mariadb_link_conn *c = NULL;
+    *impl = NULL;
+    enum dr_code rc = dr_sqldb_url_parse(url, &u, err);
+    if (rc != DR_OK) {
+        goto out;
+    }
+    c = dr_calloc(1, sizeof *c);
+    rc = c == NULL ? dr_fail_nomem(err) : log_in(c, &u, err);
+    if (rc == DR_OK) {
+        info->is_mysql = mariadb_connection(c->mysql) == 0;
+        info->version = (uint32_t)mysql_get_server_version(c->mysql);
+        rc = set_session(c, &u, info, err);
+    }
+    if (rc != DR_OK) {
+        goto out;
+    }
+    info->dialect = DR_SQL_MARIADB;
+    info->database = c->database;
+    info->schema = c->database;
+    *impl = c;
+    c = NULL;
+out:
+    close_conn(c);
+    dr_sqldb_url_fini(&u);
+    return rc;
+}
+
+/* Data on an idle connection means that the server is closing it. With TLS it may also be a session
+ * ticket, so a ping decides. */
+static bool is_conn_alive(void *impl)
+{
+    struct mariadb_link_conn *c = impl;
+    char byte;
+    if (c->is_lost) {
+        return false;
+    }
+    ssize_t n = recv((int)mysql_get_socket(c->mysql), &byte, 1, MSG_PEEK | MSG_DONTWAIT);
+    bool is_quiet = n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR);
+    if (n == 0 || (n < 0 && !is_quiet) || (n > 0 && mysql_get_ssl_cipher(c->mysql) == NULL) ||
+        (n > 0 && mysql_ping(c->mysql) != 0)) {
+        c->is_lost = true;
+    }
+    return !c->is_lost;
+}
+
+static struct dr_sqldb_refusal *last_refusal(void *impl)
+{
+    return &((struct mariadb_link_conn *)impl)->refusal;
+}
+
+const struct dr_sqldb_driver *dr_sqldb_mariadb(void)
+{
+    static const struct dr_sqldb_driver driver = {
+        .open = open_conn,
+        .close = close_conn,
+        .run = mariadb_link_run,
+        .is_alive = is_conn_alive,
+        .pipe = mariadb_link_pipe,
+        .feed = mariadb_link_feed,
+        .refusal = last_refusal,
+        .complete = mariadb_link_complete,
+    };
+    return &driver;
+}

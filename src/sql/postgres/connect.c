@@ -1,0 +1,310 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Connects as psql does: libpq fills in from the service file and the PG* variables what the URL
+ * leaves out, and drover's defaults come last. Any thread. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "sql/postgres/postgres_private.h"
+
+/* libpq shows what it has filled in only on a connection. With this one it stops before the
+ * network. */
+static const char never_connects[] = " password=none ssl_max_protocol_version=none";
+
+static const PQconninfoOption *find(const PQconninfoOption *o, const char *keyword)
+{
+    while (o->keyword != NULL && strcmp(o->keyword, keyword) != 0) {
+        o++;
+    }
+    return o;
+}
+
+static const char *value_of(const PQconninfoOption *all, const char *keyword)
+{
+    const char *value = find(all, keyword)->val;
+    return value == NULL ? "" : value;
+}
+
+/* Of two values for a keyword the later one counts. */
+static void add(struct dr_str *text, const char *keyword, const char *value)
+{
+    if (value == NULL) {
+        return;
+    }
+    dr_str_addf(text, " %s='", keyword);
+    for (; *value != '\0'; value++) {
+        dr_str_add(text, *value == '\'' || *value == '\\' ? "\\" : "");
+        dr_str_addc(text, *value);
+    }
+    dr_str_addc(text, '\'');
+}
+
+/* A connection string, and what libpq makes of it. */
+struct target {
+    struct dr_str text;
+    PQconninfoOption *given, *filled;
+    char *default_host; /* the socket's folder, if nothing names a host */
+};
+
+static void target_fini(struct target *t)
+{
+    if (t->text.data != NULL) {
+        explicit_bzero(t->text.data, t->text.len);
+    }
+    dr_str_fini(&t->text);
+    dr_free(t->default_host);
+    PQconninfoFree(t->given);
+    PQconninfoFree(t->filled);
+}
+
+/* libpq refuses a variable that is set but empty. */
+static bool is_left_empty(const char *variable)
+{
+    const char *value = getenv(variable);
+    return value != NULL && value[0] == '\0';
+}
+
+static enum dr_code add_url(struct dr_str *text, const struct dr_sqldb_url *u, struct dr_err *err)
+{
+    PQconninfoOption *known = PQconninfoParse("", NULL);
+    enum dr_code rc = known == NULL ? dr_fail_nomem(err) : DR_OK;
+    /* A service or the old variable may ask for more. */
+    if (u->client_group == NULL && getenv("PGSERVICE") == NULL && getenv("PGREQUIRESSL") == NULL) {
+        add(text, "sslmode", is_left_empty("PGSSLMODE") ? "prefer" : NULL);
+        add(text, "gssencmode", is_left_empty("PGGSSENCMODE") ? "disable" : NULL);
+    }
+    add(text, "host", u->host);
+    if (u->port != 0) {
+        dr_str_addf(text, " port=%" PRIu32, u->port);
+    }
+    if (u->socket != NULL && u->socket[0] != '/') {
+        add(text, "hostaddr", ""); /* one from elsewhere would override a completed URL */
+    }
+    for (size_t at = 0; rc == DR_OK && at < u->libpq.len;) {
+        const char *name = u->libpq.data + at;
+        const char *value = name + strlen(name) + 1;
+        at += strlen(name) + strlen(value) + 2;
+        add(text, name, value);
+        if (find(known, name)->keyword == NULL) {
+            rc = dr_fail(err, DR_INPUT,
+                         "the SQL server's URL has an option that neither drover nor libpq %d "
+                         "knows; see the manual's page \"Connecting\"",
+                         PQlibVersion() / 10000);
+        }
+    }
+    add(text, "host", u->socket);
+    add(text, "dbname", u->database);
+    add(text, "user", u->user);
+    add(text, "password", u->password != NULL && u->password[0] != '\0' ? u->password : NULL);
+    add(text, "service", u->client_group);
+    add(text, "sslmode", u->is_tls_exact ? dr_sql_tls_name(u->tls) : NULL);
+    add(text, "sslrootcert", u->tls_ca);
+    add(text, "sslcert", u->tls_cert);
+    add(text, "sslkey", u->tls_key);
+    PQconninfoFree(known);
+    return rc;
+}
+
+static enum dr_code resolve(const struct dr_sqldb_url *u, struct target *t, struct dr_err *err)
+{
+    enum dr_code rc = add_url(&t->text, u, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    const size_t own_bytes = t->text.len;
+    t->given = PQconninfoParse(dr_str_text(&t->text), NULL);
+    dr_str_add(&t->text, never_connects);
+    PGconn *pq = t->text.is_short ? NULL : PQconnectStart(t->text.data);
+    t->filled = PQconninfo(pq);
+    if (t->given == NULL || t->filled == NULL) {
+        PQfinish(pq);
+        return dr_fail_nomem(err);
+    }
+    t->text.data[t->text.len = own_bytes] = '\0';
+    if (strstr(PQerrorMessage(pq), "ssl_max_protocol_version") == NULL) {
+        rc = dr_fail(err, DR_INPUT, "connect: %.*s", (int)strcspn(PQerrorMessage(pq), "\n"),
+                     PQerrorMessage(pq));
+    } else if (value_of(t->filled, "host")[0] == '\0' &&
+               value_of(t->filled, "hostaddr")[0] == '\0') {
+        t->default_host = dr_strdup(PQhost(pq));
+        rc = t->default_host == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    PQfinish(pq);
+    return rc;
+}
+
+/* Adds drover's defaults. Returns the limit for connecting, in seconds. */
+static uint32_t add_defaults(struct target *t, const struct dr_sqldb_url *u)
+{
+    enum dr_sql_tls tls = DR_SQL_TLS_OFF;
+    uint64_t limit_s = u->connect_s;
+    if (u->has_connect_limit || !dr_parse_u64(value_of(t->filled, "connect_timeout"), &limit_s) ||
+        limit_s == 0 || limit_s > INT32_MAX) {
+        limit_s = u->connect_s;
+    }
+    dr_str_addf(&t->text, " connect_timeout=%" PRIu64 " client_encoding=UTF8", limit_s);
+    if (u->tls >= DR_SQL_TLS_REQUIRE && dr_sql_tls_parse(value_of(t->filled, "sslmode"), &tls) &&
+        tls < u->tls) {
+        add(&t->text, "sslmode", dr_sql_tls_name(u->tls));
+    }
+    if (strcmp(value_of(t->filled, "gssencmode"), "prefer") == 0 &&
+        find(t->given, "gssencmode")->val == NULL && getenv("PGGSSENCMODE") == NULL) {
+        add(&t->text, "gssencmode", "disable"); /* looking for a ticket can take seconds */
+    }
+    if (find(t->filled, "fallback_application_name")->val == NULL) {
+        add(&t->text, "fallback_application_name", "drover");
+    }
+    if (find(t->filled, "keepalives_idle")->val == NULL) {
+        add(&t->text, "keepalives_idle", "30");
+    }
+    if (find(t->filled, "tcp_user_timeout")->val == NULL) {
+        dr_str_addf(&t->text, " tcp_user_timeout=%" PRIu32, u->read_s * 1000);
+    }
+    return (uint32_t)limit_s;
+}
+
+/* Connects with an overall timeout, because libpq's applies to each address. Errors are verbose
+ * meanwhile, since only that form includes the SQLSTATE. */
+static enum dr_code connect_one(struct pg_conn *c, uint32_t limit_s, struct dr_err *err)
+{
+    dr_mono_ms until = dr_mono_now() + (dr_mono_ms)limit_s * 1000;
+    PostgresPollingStatusType status = PGRES_POLLING_WRITING;
+    (void)PQsetErrorVerbosity(c->pq, PQERRORS_VERBOSE);
+    while (status != PGRES_POLLING_OK) {
+        if (status == PGRES_POLLING_FAILED) {
+            return postgres_fail_connect(c, err);
+        }
+        if (!postgres_wait(c->pq, status == PGRES_POLLING_WRITING, until)) {
+            return dr_fail(err, DR_UNREACHABLE, "connect: %s: no answer within %u s", c->shown,
+                           limit_s);
+        }
+        status = PQconnectPoll(c->pq);
+    }
+    (void)PQsetErrorVerbosity(c->pq, PQERRORS_DEFAULT);
+    return DR_OK;
+}
+
+/* Ignores notices, except the one with which the server closes an idle connection. */
+static void take_notice(void *arg, const PGresult *result)
+{
+    struct pg_conn *c = arg;
+    const char *severity = PQresultErrorField(result, PG_DIAG_SEVERITY_NONLOCALIZED);
+    if (severity != NULL && (strcmp(severity, "FATAL") == 0 || strcmp(severity, "PANIC") == 0)) {
+        c->is_lost = true;
+    }
+}
+
+static enum dr_code connect_target(struct pg_conn *c, struct target *t,
+                                   const struct dr_sqldb_url *u, struct dr_err *err)
+{
+    const char *host = t->default_host != NULL ? t->default_host : value_of(t->filled, "host");
+    const uint32_t limit_s = add_defaults(t, u);
+    (void)snprintf(c->shown, sizeof c->shown, "%.128s:%.40s/%.64s",
+                   host[0] != '\0' ? host : value_of(t->filled, "hostaddr"),
+                   value_of(t->filled, "port"), value_of(t->filled, "dbname"));
+    /* Only the blocking call goes on to the next host when one is silent. */
+    const bool has_several =
+        strchr(host, ',') != NULL || strchr(value_of(t->filled, "hostaddr"), ',') != NULL;
+    if (!t->text.is_short) {
+        c->pq = has_several ? PQconnectdb(t->text.data) : PQconnectStart(t->text.data);
+    }
+    if (c->pq == NULL) {
+        return dr_fail_nomem(err);
+    }
+    (void)PQsetNoticeReceiver(c->pq, take_notice, c);
+    enum dr_code rc = PQstatus(c->pq) == CONNECTION_BAD ? postgres_fail_connect(c, err)
+                      : has_several                     ? DR_OK
+                                                        : connect_one(c, limit_s, err);
+    return rc != DR_OK || PQsetnonblocking(c->pq, 1) == 0 ? rc : postgres_fail_conn(c, err);
+}
+
+enum dr_code postgres_connect(struct pg_conn *c, const struct dr_sqldb_url *u, struct dr_err *err)
+{
+    struct target t = {0};
+    enum dr_code rc = resolve(u, &t, err);
+    if (rc == DR_OK) {
+        rc = connect_target(c, &t, u, err);
+    }
+    target_fini(&t);
+    return rc;
+}
+
+/* ---- completing a URL ---- */
+
+static void add_filled(const struct target *t, struct dr_str *options)
+{
+    static const struct {
+        const char *keyword;
+        bool is_address; /* written down also if it is libpq's default */
+    } kept[] = {
+        {"host", true},
+        {"hostaddr", true},
+        {"port", true},
+        {"dbname", true},
+        {"user", false},
+        {"options", false},
+        {"sslmode", false},
+        {"sslrootcert", false},
+        {"channel_binding", false},
+        {"target_session_attrs", false},
+    };
+    const bool has_service = value_of(t->filled, "service")[0] != '\0';
+    const bool names_service = find(t->given, "service")->val != NULL;
+    if (t->default_host != NULL) {
+        dr_sqldb_url_add(options, "host", t->default_host);
+    }
+    for (size_t i = 0; i < sizeof kept / sizeof kept[0]; i++) {
+        const PQconninfoOption *o = find(t->filled, kept[i].keyword);
+        if (o->val == NULL || o->val[0] == '\0' || find(t->given, o->keyword)->val != NULL) {
+            continue;
+        }
+        const bool is_default = (o->compiled != NULL && strcmp(o->val, o->compiled) == 0) ||
+                                (!has_service && (o->envvar == NULL || getenv(o->envvar) == NULL));
+        const bool is_variable = strcmp(o->keyword, "options") == 0 && !names_service;
+        if (kept[i].is_address || !is_default) {
+            dr_sqldb_url_add(options, is_variable ? "pgoptions" : o->keyword, o->val);
+        }
+    }
+}
+
+/* "host=db dbname=shop" */
+static enum dr_code add_keywords(const char *text, struct dr_str *options, struct dr_err *err)
+{
+    PQconninfoOption *all = PQconninfoParse(text, NULL); /* its message may quote a password */
+    if (all == NULL) {
+        return dr_fail(err, DR_INPUT, "not a URL, and not a connection string that libpq can read");
+    }
+    for (const PQconninfoOption *o = all; o->keyword != NULL; o++) {
+        if (o->val != NULL && o->val[0] != '\0') {
+            dr_sqldb_url_add(options, o->keyword, o->val);
+        }
+    }
+    PQconninfoFree(all);
+    return DR_OK;
+}
+
+enum dr_code postgres_complete(const char *url, struct dr_str *options, struct dr_err *err)
+{
+    struct dr_sqldb_url u = {0};
+    struct target t = {0};
+    if (dr_sqldb_url_is_keywords(url)) {
+        return add_keywords(url, options, err);
+    }
+    enum dr_code rc = dr_sqldb_url_read(url, &u, err);
+    if (rc == DR_OK) {
+        rc = resolve(&u, &t, err);
+    }
+    if (rc == DR_OK) {
+        enum dr_sql_tls tls = DR_SQL_TLS_OFF;
+        PQconninfoOption *mode = (PQconninfoOption *)find(t.filled, "sslmode");
+        if (u.tls >= DR_SQL_TLS_REQUIRE && mode->val != NULL && dr_sql_tls_parse(mode->val, &tls) &&
+            tls < u.tls) {
+            mode->val[0] = '\0'; /* as an option it would override the URL's ssl=true */
+        }
+        add_filled(&t, options);
+    }
+    target_fini(&t);
+    dr_sqldb_url_fini(&u);
+    return rc;
+}

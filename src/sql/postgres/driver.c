@@ -1,0 +1,235 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Opens and closes connections to PostgreSQL, and sets up their sessions. */
+#include <assert.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "sql/postgres/postgres_private.h"
+
+enum {
+
+    VERSION_JIT = 110000,
+    VERSION_CHECKS_CLIENT = 140000,
+    IDLE_READS_MAX = 8
+};
+
+/* A role's statement_timeout would end the same statement on every try; the URL's read_timeout is
+ * the limit instead. */
+static const char *const settings[][2] = {
+    {"TimeZone", "UTC"},           {"DateStyle", "ISO"},
+    {"IntervalStyle", "postgres"}, {"extra_float_digits", "3"},
+    {"bytea_output", "hex"},       {"xmloption", "content"},
+    {"lc_monetary", "C"},          {"standard_conforming_strings", "on"},
+    {"array_nulls", "on"},         {"default_transaction_isolation", "read committed"},
+    {"statement_timeout", "0"},    {"client_min_messages", "error"},
+};
+
+/* A pooler greets its clients with a process id of its own. */
+static enum dr_code note_pooler(void *arg, const struct dr_value *value, DR_UNUSED uint32_t count,
+                                DR_UNUSED struct dr_err *err)
+{
+    struct pg_conn *c = arg;
+    c->is_pooled = c->is_pooled || value[0].i != PQbackendPID(c->pq);
+    return DR_OK;
+}
+
+static enum dr_code note_facts(void *arg, const struct dr_value *value, uint32_t count,
+                               struct dr_err *err)
+{
+    struct pg_conn *c = arg;
+    assert(count == 3);
+    c->database = dr_strndup(value[0].data, value[0].len);
+    c->schema =
+        value[1].type == DR_V_NULL ? dr_strdup("") : dr_strndup(value[1].data, value[1].len);
+    c->is_read_only = value[2].i != 0;
+    return c->database == NULL || c->schema == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+/* One statement makes all settings, except through a pooler: session.c must see each SET. */
+static void add_setting(const struct pg_conn *c, const char *name, const char *value,
+                        struct dr_str *sql)
+{
+    if (c->is_pooled) {
+        dr_str_addf(sql, "%sSET %s = '%s'", sql->len > 0 ? ";\n" : "", name, value);
+    } else {
+        dr_str_addf(sql, "%s pg_catalog.set_config('%s', '%s', false)",
+                    sql->len > 0 ? "," : "SELECT", name, value);
+    }
+}
+
+/* Releases `sql`. */
+static enum dr_code run_settings(struct pg_conn *c, struct dr_str *sql, struct dr_err *err)
+{
+    uint64_t affected = 0;
+    const enum dr_code rc = sql->is_short
+                                ? dr_fail_nomem(err)
+                                : postgres_run(c, sql->data, NULL, 0, &affected, NULL, NULL, err);
+    dr_str_fini(sql);
+    return rc;
+}
+
+static enum dr_code make_settings(struct pg_conn *c, struct dr_err *err)
+{
+    char lock_time[16];
+    struct dr_str sql = {0};
+    for (size_t i = 0; i < sizeof settings / sizeof settings[0]; i++) {
+        add_setting(c, settings[i][0], settings[i][1], &sql);
+    }
+    (void)snprintf(lock_time, sizeof lock_time, "%us", c->lock_s);
+    add_setting(c, "lock_timeout", lock_time, &sql);
+    if (PQserverVersion(c->pq) >= VERSION_JIT) {
+        add_setting(c, "jit", "off", &sql); /* compiling takes longer than a batch */
+    }
+    if (c->checks_client) {
+        add_setting(c, "client_connection_check_interval", "5s", &sql);
+    }
+    const enum dr_code rc = run_settings(c, &sql, err);
+    if (rc != DR_OK || c->search_path == NULL) {
+        return rc;
+    }
+    dr_str_addf(&sql, "SET search_path = %s", c->search_path);
+    return run_settings(c, &sql, err);
+}
+
+static enum dr_code set_session(struct pg_conn *c, const struct dr_sqldb_url *u, struct dr_err *err)
+{
+    uint64_t affected = 0;
+    c->lock_s = dr_sqldb_url_lock_s(u);
+    if (u->search_path != NULL && (c->search_path = dr_strdup(u->search_path)) == NULL) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = postgres_run(c, "SELECT pg_catalog.pg_backend_pid()", NULL, 0, &affected,
+                                   note_pooler, c, err);
+    if (rc == DR_OK) {
+        rc = make_settings(c, err);
+    }
+    /* Lets the server cancel a statement whose connection was closed. Some platforms cannot do
+     * that, which is harmless. */
+    if (rc == DR_OK && PQserverVersion(c->pq) >= VERSION_CHECKS_CLIENT) {
+        enum dr_code checked = postgres_run(c, "SET client_connection_check_interval = '5s'", NULL,
+                                            0, &affected, NULL, NULL, NULL);
+        c->checks_client = checked == DR_OK;
+    }
+    if (rc == DR_OK) {
+        rc = postgres_run(
+            c,
+            "SELECT current_database()::text, current_schema()::text, pg_is_in_recovery() "
+            "OR current_setting('transaction_read_only')::bool",
+            NULL, 0, &affected, note_facts, c, err);
+    }
+    if (rc != DR_OK) {
+        dr_wrap(err, "prepare the session");
+    }
+    return rc;
+}
+
+static void close_conn(void *impl)
+{
+    struct pg_conn *c = impl;
+    if (c == NULL) {
+        return;
+    }
+    if (c->pq != NULL) {
+        PQfinish(c->pq);
+    }
+    dr_free(c->database);
+    dr_free(c->schema);
+    dr_free(c->search_path);
+    dr_str_fini(&c->settings);
+    dr_str_fini(&c->settings_at_begin);
+    dr_str_fini(&c->settings_at_savepoint);
+    dr_free(c);
+}
+
+static enum dr_code open_conn(const char *url, void **impl, struct dr_sqldb_info *info,
+                              struct dr_err *err)
+{
+    struct dr_sqldb_url u;
+    struct pg_conn *c = NULL;
+    *impl = NULL;
+    enum dr_code rc = dr_sqldb_url_parse(url, &u, err);
+    if (rc != DR_OK) {
+        goto out;
+    }
+    c = dr_calloc(1, sizeof *c);
+    if (c == NULL) {
+        rc = dr_fail_nomem(err);
+        goto out;
+    }
+    c->read_ms = (int64_t)u.read_s * 1000;
+    c->is_pooled = u.is_pooled;
+    rc = postgres_connect(c, &u, err);
+    if (rc == DR_OK) {
+        const char *zone = PQparameterStatus(c->pq, "TimeZone");
+        dr_copy_text(info->zone, sizeof info->zone, zone != NULL ? zone : "");
+        rc = set_session(c, &u, err);
+    }
+    if (rc != DR_OK) {
+        goto out;
+    }
+    info->dialect = DR_SQL_POSTGRES;
+    info->is_mysql = false;
+    info->version = (uint32_t)PQserverVersion(c->pq);
+    info->database = c->database;
+    info->schema = c->schema;
+    info->is_read_only = c->is_read_only;
+    info->is_pooled = c->is_pooled;
+    *impl = c;
+    c = NULL;
+out:
+    close_conn(c);
+    dr_sqldb_url_fini(&u);
+    return rc;
+}
+
+/* An idle connection may receive changed settings, or a shutdown notice some time before it is
+ * closed. PQnotifies makes libpq parse what it has read. */
+static bool is_conn_alive(void *impl)
+{
+    struct pg_conn *c = impl;
+    for (int reads = 0; !c->is_lost && reads < IDLE_READS_MAX; reads++) {
+        struct pollfd fd = {.fd = PQsocket(c->pq), .events = POLLIN};
+        if (poll(&fd, 1, 0) == 0) {
+            break; /* no data, and still open */
+        }
+        if (PQconsumeInput(c->pq) == 0 || PQstatus(c->pq) != CONNECTION_OK) {
+            c->is_lost = true;
+        }
+        PGnotify *notify = PQnotifies(c->pq);
+        PQfreemem(notify);
+    }
+    return !c->is_lost;
+}
+
+static bool reset_conn(void *impl)
+{
+    struct pg_conn *c = impl;
+    uint64_t affected = 0;
+    return !c->is_pooled && !c->is_read_only && is_conn_alive(c) &&
+           PQtransactionStatus(c->pq) == PQTRANS_IDLE &&
+           postgres_run(c, "DISCARD ALL", NULL, 0, &affected, NULL, NULL, NULL) == DR_OK &&
+           make_settings(c, NULL) == DR_OK;
+}
+
+static struct dr_sqldb_refusal *last_refusal(void *impl)
+{
+    return &((struct pg_conn *)impl)->refusal;
+}
+
+const struct dr_sqldb_driver *dr_sqldb_postgres(void)
+{
+    static const struct dr_sqldb_driver driver = {
+        .open = open_conn,
+        .close = close_conn,
+        .run = postgres_run,
+        .is_alive = is_conn_alive,
+        .reset = reset_conn,
+        .pipe = postgres_pipe,
+        .feed = postgres_feed,
+        .refusal = last_refusal,
+        .complete = postgres_complete,
+        .send = postgres_send,
+    };
+    return &driver;
+}

@@ -1,0 +1,352 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements sql_batch.h, on the thread of the store's handle. */
+#include "sql/rows/batch.h"
+
+#include <string.h>
+
+#include "sql/rows/mask.h"
+#include "sql/walk/promise.h"
+
+/* ---- writing ---- */
+
+const char *dr_sql_batch_schema(const struct dr_sqldb *db, const struct dr_sql_table *t,
+                                struct dr_arena *a)
+{
+    json_t *tables = json_pack("[o]", dr_sql_table_json(t));
+    json_t *schema = tables == NULL ? NULL : dr_sql_schema_json(db, tables);
+    char *text = schema == NULL ? NULL : dr_json_text_in_order(schema);
+    const char *copy = text == NULL ? NULL : dr_arena_strdup(a, text);
+    dr_free(text);
+    json_decref(schema);
+    return copy;
+}
+
+enum dr_code dr_sql_batch_note_twins(struct dr_batch *batch, uint64_t i, int64_t twins,
+                                     struct dr_value *room, uint32_t count, struct dr_err *err)
+{
+    struct dr_item *item = &batch->item[i];
+    struct dr_str text = {0};
+    enum dr_code rc = dr_values_decode(item->value, item->value_len, room, count, &count, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    room[count] = (struct dr_value){.type = DR_V_INT, .i = twins};
+    dr_values_encode(room, count + 1, &text);
+    const void *value = text.is_short ? NULL : dr_arena_memdup(batch->arena, text.data, text.len);
+    if (value != NULL) {
+        batch->bytes += text.len - item->value_len;
+        item->value = value;
+        item->value_len = (uint32_t)text.len;
+    }
+    dr_str_fini(&text);
+    return value == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+/* ---- decoding ---- */
+
+void dr_sql_batch_fini(struct dr_sql_batch *b)
+{
+    json_decref(b->schema);
+    b->schema = NULL;
+}
+
+void dr_sql_batch_reject(struct dr_sql_batch *b, uint64_t i, enum dr_reject_cause cause,
+                         const char *reason)
+{
+    b->row[i].outcome = DR_ROW_REJECTED;
+    b->row[i].reject = (struct dr_reject){.cause = cause, .reason = reason};
+}
+
+static enum dr_code decode_rows(struct dr_sql_batch *b, struct dr_err *err)
+{
+    const struct dr_batch *batch = b->batch;
+    struct dr_sql_shape shape = {0};
+    size_t bytes = strlen(batch->schema);
+    enum dr_code rc = dr_json_parse_upto("schema", batch->schema, bytes, bytes, &b->schema, err);
+    if (rc == DR_OK) {
+        rc = dr_sql_shape_parse(json_array_get(json_object_get(b->schema, "tables"), 0), b->arena,
+                                &shape, err);
+    }
+    if (rc == DR_NOMEM) {
+        return rc;
+    }
+    if (rc != DR_OK) {
+        dr_err_clear(err);
+        for (uint64_t i = 0; i < batch->count; i++) {
+            dr_sql_batch_reject(b, i, DR_REJECT_DAMAGED, "its schema cannot be read");
+        }
+        return DR_OK;
+    }
+    shape.is_elsewhere =
+        strcmp(shape.schema, b->shape.schema) != 0 || strcmp(shape.table, b->shape.table) != 0;
+    shape.schema = b->shape.schema; /* the range says where the rows go */
+    shape.table = b->shape.table;
+    shape.engine = json_string_value(json_object_get(b->schema, "engine"));
+    b->shape = shape;
+    for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
+        rc = dr_sql_row_decode(&b->shape, batch->item[i].value, batch->item[i].value_len, b->arena,
+                               &b->row[i], err);
+    }
+    return rc;
+}
+
+enum dr_code dr_sql_batch_decode(struct dr_sql_batch *b, const char *schema, const char *table,
+                                 struct dr_err *err)
+{
+    const struct dr_batch *batch = b->batch;
+    b->shape = (struct dr_sql_shape){.schema = schema, .table = table};
+    b->row = dr_arena_alloc(b->arena, (batch->count + 1) * sizeof *b->row);
+    if (b->row == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (uint64_t i = 0; i < batch->count; i++) {
+        b->row[i] = (struct dr_sql_row){.outcome = DR_ROW_PENDING};
+        if (batch->item[i].value == NULL) {
+            return dr_fail(err, DR_INPUT, "%s: an item without its value cannot be put back",
+                           b->range->collection);
+        }
+    }
+    return batch->schema == NULL ? DR_OK : decode_rows(b, err);
+}
+
+/* ---- restoring ---- */
+
+enum dr_restore_mode dr_sql_batch_mode(const struct dr_sql_batch *b)
+{
+    return b->range->restore == NULL ? DR_RESTORE_WRITE : b->range->restore->mode;
+}
+
+/* `load` holds the options. */
+static enum dr_code run_loader(struct dr_sql_batch *b, struct dr_sql_load load, bool is_look,
+                               struct dr_err *err)
+{
+    struct dr_sql_part part = {.shape = &b->shape, .row = b->row, .row_count = b->batch->count};
+    load.part = &part;
+    load.part_count = 1;
+    load.arena = b->arena;
+    if (b->shape.column_count == 0) {
+        return DR_OK;
+    }
+    if (b->range->mask != NULL) {
+        return is_look ? dr_sql_mask_look(b, err) : dr_sql_mask_undo(b, err);
+    }
+    if (is_look) {
+        return dr_sql_look(b->loader, &load, err);
+    }
+    /* The table may refer to itself. */
+    load.earlier =
+        json_pack("{s:O*}", "itself", json_array_get(json_object_get(b->schema, "tables"), 0));
+    load.had_triggers = b->range->partition == NULL;
+    load.skips_counterparts = !load.had_triggers;
+    const enum dr_code rc =
+        load.earlier == NULL ? dr_fail_nomem(err) : dr_sql_load(b->loader, &load, err);
+    json_decref(load.earlier);
+    return rc;
+}
+
+/* A dry run has not really written the frames before this one. They hold parents of these rows if
+ * whole tables were erased, or if the table refers to itself. */
+static enum dr_code expect_parents(struct dr_sql_batch *b, bool *out, struct dr_err *err)
+{
+    struct dr_sql_place place = {0};
+    *out = b->range->filter == NULL && b->range->spec == NULL;
+    enum dr_code rc =
+        *out || b->shape.column_count == 0
+            ? DR_OK
+            : dr_sql_loader_place(b->loader, &b->shape, b->range->restore, b->arena, &place, err);
+    for (uint32_t i = 0; place.table != NULL && i < place.table->foreign_key_count; i++) {
+        const struct dr_sql_foreign_key *key = &place.table->foreign_key[i];
+        *out = *out || (strcmp(key->parent_schema, place.table->schema) == 0 &&
+                        strcmp(key->parent_table, place.table->name) == 0);
+    }
+    return rc;
+}
+
+/* For a row that cannot be decoded: the values of the item's key, whose names are unknown. */
+static json_t *show_item_key(const struct dr_item *item)
+{
+    struct dr_bound key = {0};
+    if (dr_values_decode(item->key, item->key_len, key.part, DR_KEY_PARTS_MAX, &key.parts, NULL) !=
+        DR_OK) {
+        return json_object();
+    }
+    return json_pack("{s:o}", "key", dr_bound_to_json(&key));
+}
+
+static enum dr_code pass_reject(const struct dr_sql_batch *b, uint64_t i, struct dr_err *err)
+{
+    const struct dr_sql_row *row = &b->row[i];
+    struct dr_arena *a = b->batch->arena;
+    if (row->value == NULL) {
+        return dr_batch_reject(b->batch, i, row->reject.cause, show_item_key(&b->batch->item[i]),
+                               row->reject.reason, err);
+    }
+    const struct dr_reject reject = {.cause = row->reject.cause,
+                                     .key = row->reject.key != NULL
+                                                ? dr_arena_strdup(a, row->reject.key)
+                                                : dr_sql_row_key(&b->shape, row->value, a),
+                                     .reason = dr_arena_strdup(a, row->reject.reason)};
+    b->batch->item[i].reject = reject.key == NULL || reject.reason == NULL
+                                   ? NULL
+                                   : dr_arena_memdup(a, &reject, sizeof reject);
+    return b->batch->item[i].reject == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+enum dr_code dr_sql_batch_restore(struct dr_sql_batch *b, struct dr_tally *tally_out,
+                                  struct dr_err *err)
+{
+    const enum dr_restore_mode mode = dr_sql_batch_mode(b);
+    struct dr_sql_load load = {.restore = b->range->restore};
+    enum dr_code rc =
+        mode == DR_RESTORE_DRY_RUN ? expect_parents(b, &load.expects_parents, err) : DR_OK;
+    if (rc == DR_OK) {
+        rc = run_loader(b, load, false, err);
+    }
+    *tally_out = (struct dr_tally){0};
+    for (uint64_t i = 0; rc == DR_OK && mode != DR_RESTORE_COMPARE && i < b->batch->count; i++) {
+        const struct dr_sql_row *row = &b->row[i];
+        tally_out->restored += row->outcome == DR_ROW_RESTORED;
+        tally_out->same += row->outcome == DR_ROW_SAME;
+        if (row->outcome == DR_ROW_REJECTED) {
+            bool is_conflict = dr_reject_fate(row->reject.cause) == DR_FATE_CONFLICT;
+            tally_out->conflicts += is_conflict;
+            tally_out->misfits += !is_conflict;
+            rc = pass_reject(b, i, err);
+        }
+    }
+    return rc;
+}
+
+/* SQLite gives the highest ids out again, in order, after their rows were deleted. */
+static bool may_be_refilled(const struct dr_sql_part *part)
+{
+    int64_t last_there = INT64_MIN;
+    int64_t first_missing = INT64_MAX;
+    for (size_t i = 0; part->shape->key.count == 1 && i < part->row_count; i++) {
+        const struct dr_sql_row *row = &part->row[i];
+        const struct dr_value *id = row->value == NULL ? NULL : &row->value[part->shape->key.at[0]];
+        if (id == NULL || id->type != DR_V_INT) {
+            return false;
+        }
+        if (row->outcome == DR_ROW_PENDING) {
+            first_missing = id->i < first_missing ? id->i : first_missing;
+        } else {
+            last_there = id->i > last_there ? id->i : last_there;
+        }
+    }
+    return first_missing != INT64_MAX && last_there < first_missing;
+}
+
+/* A front commits on each shard by itself. */
+static enum dr_code ask_atomic(struct dr_sqldb *db, const struct dr_sql_shape *shape,
+                               struct dr_arena *a, bool *out, struct dr_err *err)
+{
+    static const char *const sql[] = {
+        [DR_SQL_MARIADB] = "SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA = ? AND "
+                           "TABLE_NAME = ? AND ENGINE = 'InnoDB'",
+        [DR_SQL_POSTGRES] = "WITH RECURSIVE t(id) AS (SELECT to_regclass(format('%I.%I', ?::text, "
+                            "?::text))::oid UNION SELECT inhrelid FROM pg_catalog.pg_inherits, t "
+                            "WHERE inhparent = id) SELECT 1 FROM t, pg_catalog.pg_class c WHERE "
+                            "c.oid = id HAVING bool_and(relkind IN ('r', 'p'))"};
+    const struct dr_value name[] = {
+        {.type = DR_V_TEXT, .data = shape->schema, .len = strlen(shape->schema)},
+        {.type = DR_V_TEXT, .data = shape->table, .len = strlen(shape->table)}};
+    return dr_sqldb_value(db, sql[dr_sqldb_info(db)->dialect], name, 2, a, &(struct dr_value){0},
+                          out, err);
+}
+
+enum dr_code dr_sql_batch_add_witnesses(struct dr_sqldb *db, const struct dr_sql_part *part,
+                                        struct dr_arena *a, struct dr_tally *tally,
+                                        struct dr_err *err)
+{
+    const struct dr_sql_shape *shape = part->shape;
+    bool is_atomic = dr_sqldb_info(db)->dialect == DR_SQL_SQLITE;
+    uint64_t count = 0;
+    if (shape->key.count == 0 || (is_atomic && may_be_refilled(part)) ||
+        shape->key.count + shape->column[shape->column_count - 1].is_rowid == shape->column_count) {
+        return DR_OK;
+    }
+    for (size_t i = 0; i < part->row_count; i++) {
+        count += part->row[i].outcome == DR_ROW_SAME && part->row[i].copies == 0;
+    }
+    const enum dr_code rc =
+        is_atomic || count == 0 ? DR_OK : ask_atomic(db, shape, a, &is_atomic, err);
+    tally->witnesses += is_atomic ? count : 0;
+    return rc;
+}
+
+/* A row that cannot be looked for counts as absent, so that a rollback does not leave it out. */
+enum dr_code dr_sql_batch_probe(struct dr_sql_batch *b, struct dr_sqldb *db,
+                                struct dr_tally *tally_out, struct dr_err *err)
+{
+    const struct dr_sql_load load = {.waits_for_writers = b->range->is_moved};
+    enum dr_code rc = run_loader(b, load, true, err);
+    *tally_out = (struct dr_tally){0};
+    for (uint64_t i = 0; rc == DR_OK && i < b->batch->count; i++) {
+        const struct dr_sql_row *row = &b->row[i];
+        bool is_same = row->outcome == DR_ROW_SAME;
+        bool is_rejected = row->outcome == DR_ROW_REJECTED;
+        bool is_changed = is_rejected && row->reject.cause == DR_REJECT_KEY_TAKEN;
+        if (is_rejected && row->reject.cause == DR_REJECT_DAMAGED) {
+            return dr_fail(err, DR_CORRUPT, "an archived row of %s is damaged",
+                           b->range->collection);
+        }
+        b->batch->item[i].has_stayed = is_same || is_changed;
+        tally_out->same += is_same;
+        tally_out->changed += is_changed;
+        tally_out->absent += !is_same && !is_changed;
+    }
+    const struct dr_sql_part part = {&b->shape, b->row, b->batch->count};
+    return rc == DR_OK && tally_out->absent > 0
+               ? dr_sql_batch_add_witnesses(db, &part, b->arena, tally_out, err)
+               : rc;
+}
+
+enum dr_code dr_sql_batch_judge_misfit(const struct dr_range *range, const char *reason,
+                                       struct dr_undo_check *check, struct dr_err *err)
+{
+    if (!range->allows_misfits) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s: in a rehearsal, rows did not come back (%.400s); correct "
+                       "that, " DR_SQL_MISFIT_OPTIONS,
+                       range->collection, reason);
+    }
+    dr_copy_text(check->misfit, sizeof check->misfit, reason);
+    dr_copy_text(check->obstacle, sizeof check->obstacle, "some of its first rows are misfits");
+    return DR_OK;
+}
+
+enum dr_code dr_sql_batch_rehearse(struct dr_sql_batch *b, struct dr_undo_check *check,
+                                   struct dr_err *err)
+{
+    const struct dr_batch *batch = b->batch;
+    uint64_t equal = 0;
+    for (uint64_t i = 0; i < batch->count; i++) {
+        b->row[i].outcome = batch->item[i].has_stayed ? DR_ROW_SAME : b->row[i].outcome;
+        b->row[i].twins = DR_TWINS_ABSENT;
+    }
+    enum dr_code rc = run_loader(b, (struct dr_sql_load){0}, false, err);
+    for (uint64_t i = 0; i < batch->count; i++) {
+        struct dr_sql_row *row = &b->row[i];
+        const bool is_back =
+            row->outcome == DR_ROW_RESTORED ||
+            (row->outcome == DR_ROW_REJECTED && row->reject.cause == DR_REJECT_TRIGGERED);
+        row->outcome = is_back ? DR_ROW_PENDING : row->outcome;
+        row->twins = 0;
+    }
+    if (rc == DR_OK) {
+        rc = run_loader(b, (struct dr_sql_load){0}, true, err);
+    }
+    for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
+        const struct dr_sql_row *row = &b->row[i];
+        if (row->outcome != DR_ROW_SAME) {
+            return dr_sql_batch_judge_misfit(
+                b->range,
+                row->outcome == DR_ROW_REJECTED ? row->reject.reason : "one was not found again",
+                check, err);
+        }
+        equal += !batch->item[i].has_stayed;
+    }
+    check->rehearsed = rc == DR_OK ? equal : 0;
+    return rc;
+}

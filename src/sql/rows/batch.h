@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Gives the items of a batch to the loader of sql_rows.h, and turns its outcomes into a store's
+ * answers. Shared by adapters/sql_server and store/sqlite. Calls block on the loader's connection.
+ */
+#pragma once
+
+#include "sql/rows/rows.h"
+#include "store/store.h"
+
+enum { DR_REHEARSED_ROWS = 5, DR_REHEARSED_BYTES = 1024 * 1024 };
+/* Without a key the loader reads the whole table several times, while the rehearsal holds locks. */
+enum { DR_REHEARSED_KEYLESS_ROWS_MAX = 10000 };
+#define DR_OBSTACLE_KEYLESS "the table is large and has no key"
+
+/* The caller sets the first four fields, and then decodes. */
+struct dr_sql_batch {
+    struct dr_sql_loader *loader;
+    const struct dr_range *range;
+    const struct dr_batch *batch;
+    struct dr_arena *arena;
+    struct dr_sql_shape shape; /* without columns if no row could be decoded */
+    struct dr_sql_row *row;    /* one for each item */
+    json_t *schema;
+};
+
+/* Fills shape and rows. For format 1, where the batch has no schema, it leaves the rows PENDING and
+ * without values, for the caller to decode. DR_INPUT if an item has no value. */
+DR_MUST enum dr_code dr_sql_batch_decode(struct dr_sql_batch *b, const char *schema,
+                                         const char *table, struct dr_err *err);
+void dr_sql_batch_fini(struct dr_sql_batch *b);
+/* Rejects row i before the load. `reason` must outlive the batch. */
+void dr_sql_batch_reject(struct dr_sql_batch *b, uint64_t i, enum dr_reject_cause cause,
+                         const char *reason);
+
+enum dr_restore_mode dr_sql_batch_mode(const struct dr_sql_batch *b);
+/* As dr_store_restore, inside the caller's transaction, which the caller commits only in
+ * DR_RESTORE_WRITE. DR_RESTORE_COMPARE needs none. */
+DR_MUST enum dr_code dr_sql_batch_restore(struct dr_sql_batch *b, struct dr_tally *tally_out,
+                                          struct dr_err *err);
+/* As dr_store_probe, inside the caller's transaction. */
+DR_MUST enum dr_code dr_sql_batch_probe(struct dr_sql_batch *b, struct dr_sqldb *db,
+                                        struct dr_tally *tally_out, struct dr_err *err);
+/* After dr_sql_look: counts the unchanged rows as witnesses, if their table commits as a whole.
+ * Rows without a key, or with nothing but a key, are too easily inserted again. */
+DR_MUST enum dr_code dr_sql_batch_add_witnesses(struct dr_sqldb *db, const struct dr_sql_part *part,
+                                                struct dr_arena *a, struct dr_tally *tally,
+                                                struct dr_err *err);
+/* In a transaction that has deleted the items without has_stayed: restores them, reads them again
+ * and sets check->rehearsed. DR_REFUSED if one does not come back equal. The caller rolls back. */
+DR_MUST enum dr_code dr_sql_batch_rehearse(struct dr_sql_batch *b, struct dr_undo_check *check,
+                                           struct dr_err *err);
+
+/* The text for dr_batch.schema, in the arena; NULL when memory is short. */
+const char *dr_sql_batch_schema(const struct dr_sqldb *db, const struct dr_sql_table *t,
+                                struct dr_arena *a);
+/* Appends dr_sql_row.twins to the value of an item. `room` holds `count` + 1 values, where `count`
+ * is the number of the row's columns. */
+DR_MUST enum dr_code dr_sql_batch_note_twins(struct dr_batch *batch, uint64_t i, int64_t twins,
+                                             struct dr_value *room, uint32_t count,
+                                             struct dr_err *err);
+/* For rows that a rehearsal could not put back: DR_REFUSED unless the range allows misfits. */
+DR_MUST enum dr_code dr_sql_batch_judge_misfit(const struct dr_range *range, const char *reason,
+                                               struct dr_undo_check *check, struct dr_err *err);

@@ -1,0 +1,141 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Answers questions about what triggers may write. */
+#include <string.h>
+#include <strings.h>
+
+#include "sql/rows/rows_private.h"
+#include "sql/text/sqltext.h"
+
+static bool assigns(const struct sql_write *w, const char *table, const char *column)
+{
+    return dr_sql_has_name(w->tables, table) && dr_sql_has_name(w->columns, column);
+}
+
+enum sql_setting sql_rows_sets(const struct sql_effects *e, const char *table, const char *column)
+{
+    enum sql_setting found = SQL_LEAVES;
+    for (size_t i = 0; found != SQL_DERIVES && i < e->count; i++) {
+        if (assigns(&e->at[i], table, column)) {
+            found = e->at[i].is_clock ? SQL_STAMPS : SQL_DERIVES;
+        }
+    }
+    const bool is_named =
+        e->is_unclear && dr_sql_has_name(e->words, table) && dr_sql_has_name(e->words, column);
+    return found == SQL_LEAVES && is_named ? SQL_DERIVES : found;
+}
+
+bool sql_rows_does(const struct sql_effects *e, enum sql_verb verb, const char *table)
+{
+    bool is_so = false;
+    for (size_t i = 0; !is_so && i < e->count; i++) {
+        is_so = e->at[i].verb == verb && (table == NULL || dr_sql_has_name(e->at[i].tables, table));
+    }
+    return is_so;
+}
+
+bool sql_rows_fills(const struct sql_effects *e, const char *table, const char *column)
+{
+    return dr_sql_has_name(e->words, column) || sql_rows_sets(e, table, column) != SQL_LEAVES;
+}
+
+bool sql_rows_derives_from_overwritten(const struct sql_effects *e, const char *table,
+                                       const char *column, const char *source)
+{
+    bool is_overwritten = false;
+    for (size_t i = 0; i < e->count; i++) {
+        const struct sql_write *w = &e->at[i];
+        if (is_overwritten && assigns(w, table, column) && dr_sql_has_name(w->value, source)) {
+            return true;
+        }
+        is_overwritten |= w->verb == SQL_SETS_NEW && assigns(w, table, source);
+    }
+    return false;
+}
+
+static bool is_itself_or_parent(const struct dr_sql_table *t, const char *name)
+{
+    bool is_so = strcasecmp(t->name, name) == 0;
+    for (uint32_t i = 0; i < t->foreign_key_count; i++) {
+        is_so |= strcasecmp(t->foreign_key[i].parent_table, name) == 0;
+    }
+    return is_so;
+}
+
+/* Deleting from a table and inserting into it again only rebuilds it. A column that is computed
+ * from itself, and that the opposite event sets too, is a total. */
+bool sql_rows_only_adds(const struct sql_effects *e, const struct sql_effects *opposite,
+                        const struct dr_sql_table *t, const char *child)
+{
+    bool is_so = !e->is_unclear;
+    for (size_t i = 0; is_so && i < e->count; i++) {
+        const struct sql_write *w = &e->at[i];
+        const bool is_of_child = dr_sql_has_name(w->tables, child);
+        if (w->verb == SQL_UPDATES) {
+            is_so = w->is_count ||
+                    (dr_sql_has_name(w->value, w->column) &&
+                     sql_rows_sets(opposite, w->table, w->column) != SQL_LEAVES) ||
+                    (!is_of_child && is_itself_or_parent(t, w->table));
+        } else if (w->verb == SQL_DELETES) {
+            is_so = !is_of_child && sql_rows_does(e, SQL_INSERTS, w->table);
+        }
+    }
+    return is_so;
+}
+
+static bool makes_up_for(const struct sql_write *w, const struct sql_effects *purge)
+{
+    bool is_so = w->verb == SQL_UPDATES && sql_rows_sets(purge, w->table, w->column) != SQL_LEAVES;
+    for (size_t i = 0; i < purge->count; i++) {
+        const struct sql_write *p = &purge->at[i];
+        is_so |= p->verb != w->verb && p->verb != SQL_SETS_NEW && !p->is_clock &&
+                 dr_sql_has_name(p->tables, w->table) &&
+                 (p->verb != SQL_INSERTS || w->verb == SQL_DELETES);
+    }
+    return is_so && w->verb != SQL_SETS_NEW && !w->is_clock;
+}
+
+/* A deferred DELETE trigger runs after the parent has been archived. */
+bool sql_rows_has_counterpart(const struct sql_triggers *all, const struct sql_target *t)
+{
+    bool has = false;
+    for (size_t i = 0; !has && i < all->insert.count; i++) {
+        const struct sql_write *w = &all->insert.at[i];
+        has = makes_up_for(w, &all->delete) &&
+              !(t->table->has_deferrable_trigger && sql_rows_has_relative(t, w->table));
+    }
+    return has;
+}
+
+static void add_writes(const struct sql_effects *e, const char *table, struct dr_str *out)
+{
+    struct dr_str name = {0};
+    for (size_t i = 0; i < e->count; i++) {
+        const struct sql_write *w = &e->at[i];
+        dr_str_clear(&name);
+        dr_str_addf(&name, "%s%s%s", w->table, w->column[0] == '\0' ? "" : ".", w->column);
+        if ((w->verb != SQL_SETS_NEW || strcasecmp(w->table, table) != 0) &&
+            !dr_sql_has_name(dr_str_text(out), dr_str_text(&name))) {
+            dr_str_addf(out, "%s%s", out->len > 0 ? ", " : "", dr_str_text(&name));
+        }
+    }
+    dr_str_fini(&name);
+}
+
+void sql_rows_report_effects(struct sql_run *r, const struct sql_target *t,
+                             const struct sql_effects *purge, const struct sql_effects *undo,
+                             const char *table)
+{
+    struct dr_str out = {0};
+    add_writes(undo, table, &out);
+    add_writes(purge, table, &out);
+    if (purge->is_unclear || undo->is_unclear) {
+        dr_str_addf(&out, "%stables that drover cannot tell", out.len > 0 ? ", " : "");
+    }
+    const struct dr_difference d = {.kind = DR_TABLE_EFFECTS,
+                                    .table = t->shown,
+                                    .to = sql_rows_take(r, &out),
+                                    .is_settled = true};
+    if (d.to[0] != '\0') {
+        r->rc = dr_restore_differ(r->load->restore, &d, &r->err);
+    }
+}

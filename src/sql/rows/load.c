@@ -1,0 +1,492 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The steps of a load:
+ *
+ *     fit -> convert -> look -> order -> write -> read back -> results
+ *                                          ^          |
+ *                                          +----------+  a row differs: all are taken back
+ *
+ * Looking is skipped while a unique key would refuse the rows that are there. Reading back is
+ * skipped where the server can only store what it was sent. */
+#include <string.h>
+
+#include "sql/rows/rows_private.h"
+
+enum { RETRIES_MAX = 8 };
+
+enum purpose { TO_WRITE, TO_LOOK, TO_REMOVE, TO_MEND };
+
+/* False at the end of the targets, and after a failure. */
+static bool is_target(const struct sql_run *r, const struct sql_target *t)
+{
+    return sql_rows_ok(r) && t < r->target + r->load->part_count;
+}
+
+static enum dr_restore_mode mode_of(const struct sql_run *r)
+{
+    return r->load->restore == NULL ? DR_RESTORE_WRITE : r->load->restore->mode;
+}
+
+/* ---- preparing ---- */
+
+/* Returns whether the INSERT triggers should fire, to make up for those of the purge. */
+static bool study_triggers(struct sql_run *r, struct sql_target *t)
+{
+    const struct sql_triggers *all = sql_rows_read_triggers(r, t->known);
+    sql_rows_find_relatives(r, t);
+    sql_rows_report_effects(r, t, &all->delete, &all->insert, t->table->name);
+    return !r->load->skips_counterparts && sql_rows_has_counterpart(all, t);
+}
+
+/* PostgreSQL has one switch for the triggers of all tables and for its own checks. */
+static bool decide_triggers(struct sql_run *r)
+{
+    bool has_triggers = false;
+    bool may_mute = true;
+    bool has_counterpart = false;
+    for (struct sql_target *t = r->target; is_target(r, t); t++) {
+        if (r->is_writing && !r->load->is_history && t->obstacle == NULL &&
+            t->table->trigger_count > 0) {
+            has_counterpart |= study_triggers(r, t);
+        }
+        has_triggers = has_triggers || (t->table != NULL && t->table->triggers != NULL);
+        may_mute =
+            may_mute && (t->table == NULL || (t->table->can_check_itself && !t->needs_triggers));
+    }
+    bool mutes = has_triggers && may_mute && !r->load->is_history && sql_rows_can_mute(r);
+    r->fires_by_choice = mutes && has_counterpart;
+    mutes = mutes && !has_counterpart;
+    for (struct sql_target *t = r->target; is_target(r, t); t++) {
+        const char *firing = t->table == NULL ? NULL
+                             : mutes          ? t->table->firm_triggers
+                                              : t->table->triggers;
+        const struct dr_difference d = {
+            .kind = DR_TABLE_TRIGGERS, .table = t->shown, .to = firing, .is_settled = true};
+        t->fires = firing != NULL;
+        r->rc = t->fires ? dr_restore_differ(r->load->restore, &d, &r->err) : DR_OK;
+    }
+    return mutes && r->dialect == DR_SQL_POSTGRES;
+}
+
+static void make_items(struct sql_run *r, struct sql_target *t)
+{
+    t->item = sql_rows_alloc(r, t->part->row_count, sizeof *t->item);
+    t->item_count = t->item == NULL ? 0 : t->part->row_count;
+    for (size_t i = 0; i < t->item_count; i++) {
+        struct dr_sql_row *row = &t->part->row[i];
+        struct sql_item *item = &t->item[i];
+        *item = (struct sql_item){.row = row, .target = t, .value = row->value};
+        if (row->outcome != DR_ROW_PENDING) {
+            item->state = row->outcome == DR_ROW_REJECTED ? SQL_REJECTED : SQL_SAME;
+            item->cause = row->reject.cause;
+        } else if (t->obstacle != NULL) {
+            sql_rows_reject(item,
+                            t->table == NULL ? DR_REJECT_TABLE_MISSING : DR_REJECT_COLUMNS_CHANGED,
+                            t->obstacle);
+        }
+    }
+}
+
+/* Returns whether the rows can be written without looking first. */
+static bool find_keyless(struct sql_target *t)
+{
+    bool is_plain = t->is_key_enforced && !t->fires && t->table->is_transactional;
+    for (size_t i = 0; i < t->item_count; i++) {
+        struct sql_item *item = &t->item[i];
+        item->is_keyless = t->key.count == 0;
+        for (uint32_t k = 0; item->state == SQL_TODO && k < t->key.count; k++) {
+            item->is_keyless = item->is_keyless || item->value[t->key.at[k]].type == DR_V_NULL;
+        }
+        is_plain = is_plain && !item->is_keyless && !item->row->is_held;
+    }
+    return is_plain;
+}
+
+/* PostgreSQL's own types read their output back exactly, and nothing else can touch the row. */
+static bool is_certain(const struct sql_run *r, const struct sql_target *t)
+{
+    bool is_sure = r->dialect == DR_SQL_POSTGRES && !t->table->has_row_security;
+    for (struct sql_target *other = r->target; is_target(r, other); other++) {
+        is_sure = is_sure && !other->fires;
+    }
+    for (uint32_t k = 0; is_sure && k < t->compared.count; k++) {
+        const struct sql_pair *p = &t->pair[t->compared.at[k]];
+        is_sure = p->is_written && !p->is_loose && !p->to->is_domain &&
+                  p->to->logical != DR_LOGICAL_OTHER;
+    }
+    return is_sure && !r->checks_itself;
+}
+
+static void prepare_items(struct sql_run *r)
+{
+    r->packet_bytes = dr_sqldb_info(r->db)->packet_bytes;
+    for (struct sql_target *t = r->target; is_target(r, t); t++) {
+        make_items(r, t);
+        if (t->obstacle == NULL) {
+            sql_rows_convert(r, t);
+        }
+    }
+}
+
+static void look_all(struct sql_run *r, bool must_look)
+{
+    if (sql_rows_ok(r)) {
+        sql_rows_link(r);
+    }
+    for (struct sql_target *t = r->target; is_target(r, t); t++) {
+        if (t->obstacle == NULL && r->load->waits_for_writers) {
+            sql_rows_await_writers(r, t);
+        }
+        if (t->obstacle == NULL &&
+            (!find_keyless(t) || must_look || r->has_links || t->known->has_rows_there)) {
+            sql_rows_look(r, t);
+        }
+    }
+}
+
+/* With the server's checks off, only a lock keeps others from writing the same unique values. */
+static void prepare_constraints(struct sql_run *r, bool mutes)
+{
+    bool has_deferrable = false;
+    for (struct sql_target *t = r->target; is_target(r, t); t++) {
+        bool must_lock = false;
+        for (uint32_t i = 0; t->obstacle == NULL && mutes && i < t->table->unique_count; i++) {
+            must_lock = must_lock || t->table->unique[i].is_deferrable;
+        }
+        if (must_lock) {
+            dr_str_addf(&r->text, "LOCK TABLE %s IN SHARE ROW EXCLUSIVE MODE", t->from);
+            (void)sql_rows_send(r, NULL, NULL);
+        }
+        has_deferrable =
+            has_deferrable || (t->obstacle == NULL &&
+                               (t->table->has_deferrable ||
+                                (t->table->has_deferrable_trigger && !r->load->follows_parents)));
+    }
+    if (has_deferrable) {
+        sql_rows_exec(r, "SET CONSTRAINTS ALL IMMEDIATE");
+    }
+    if (mutes) {
+        sql_rows_mute(r, true);
+    }
+}
+
+/* ---- writing ---- */
+
+/* Gives the provisional rejects another try. Returns how many they are. */
+static size_t reopen(struct sql_list items)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < items.count; i++) {
+        if (items.at[i]->is_provisional) {
+            items.at[i]->is_provisional = false;
+            items.at[i]->state = SQL_TODO;
+            count++;
+        }
+    }
+    return count;
+}
+
+static void take_back(struct sql_run *r, struct sql_list items)
+{
+    sql_rows_exec(r, "ROLLBACK TO SAVEPOINT drover_load");
+    for (size_t i = 0; i < items.count; i++) {
+        items.at[i]->state = items.at[i]->state == SQL_WRITTEN ? SQL_TODO : items.at[i]->state;
+    }
+}
+
+static size_t verify_all(struct sql_run *r, bool is_transactional)
+{
+    size_t rejected = 0;
+    r->has_repaired = false;
+    for (struct sql_target *t = r->target; is_target(r, t); t++) {
+        if (t->obstacle == NULL && t->table->is_transactional == is_transactional) {
+            rejected += sql_rows_verify(r, t);
+        }
+    }
+    return rejected;
+}
+
+/* Every turn but a limited number of retries rejects a row for good, so this ends. A refusal may
+ * have been due to a row that was repaired since, or to a parent that came later because only the
+ * server's collation knows it as the parent. */
+static void write_checked(struct sql_run *r, struct sql_list items)
+{
+    const struct sql_target *t = r->target;
+    if (r->load->part_count == 1 && !t->needs_reading && !t->table->is_partitioned &&
+        !r->has_links && !r->has_text_links) {
+        (void)sql_rows_sweep(r, items); /* nothing can be wrong with a row that the server takes */
+        return;
+    }
+    sql_rows_exec(r, "SAVEPOINT drover_load");
+    for (unsigned retries = 0; sql_rows_ok(r);) {
+        size_t written = sql_rows_sweep(r, items);
+        if (sql_rows_inherit(r, items)) {
+            take_back(r, items);
+        } else if (verify_all(r, true) > 0) {
+            take_back(r, items);
+            (void)reopen(items);
+        } else if (written == 0 || !(r->has_repaired || r->has_text_links) ||
+                   retries++ == RETRIES_MAX || reopen(items) == 0) {
+            break;
+        }
+    }
+    if (r->dialect != DR_SQL_MARIADB) {
+        sql_rows_exec(r, "RELEASE SAVEPOINT drover_load");
+    }
+}
+
+static void write_for_good(struct sql_run *r, struct sql_list items)
+{
+    for (size_t i = 0; i < items.count; i++) {
+        struct sql_item *item = items.at[i];
+        if (item->target->fires && !item->target->is_key_enforced) {
+            sql_rows_reject(item, DR_REJECT_ALTERED,
+                            "the table has triggers, but neither a key nor transactions, so a row "
+                            "that they change could not be taken back");
+        } else if (mode_of(r) == DR_RESTORE_DRY_RUN) {
+            item->state = SQL_ASSUMED;
+        }
+    }
+    (void)sql_rows_sweep(r, items);
+    (void)verify_all(r, false);
+}
+
+static void write_all(struct sql_run *r, bool mutes)
+{
+    struct sql_list items = sql_rows_order(r, true);
+    if (items.count > 0) {
+        struct sql_watch *relatives = sql_rows_watch_relatives(r);
+        r->checks_itself =
+            mutes || (r->dialect == DR_SQL_MARIADB && (r->has_rings || r->load->expects_parents));
+        prepare_constraints(r, mutes);
+        for (struct sql_target *t = r->target; is_target(r, t); t++) {
+            t->needs_reading = t->obstacle == NULL && !is_certain(r, t);
+        }
+        write_checked(r, items);
+        sql_rows_repair_relatives(r, relatives);
+        sql_rows_mute(r, false);
+    }
+    bool has_others = false;
+    for (struct sql_target *t = r->target; is_target(r, t); t++) {
+        if (t->obstacle == NULL && !t->table->is_transactional) {
+            has_others = true;
+            t->needs_reading = true;
+        }
+    }
+    if (has_others) {
+        write_for_good(r, sql_rows_order(r, false));
+    }
+    const bool is_lasting = r->load->restore != NULL && mode_of(r) == DR_RESTORE_WRITE &&
+                            !r->load->is_rehearsal && !r->load->is_history;
+    for (struct sql_target *t = r->target; is_lasting && is_target(r, t); t++) {
+        sql_rows_advance_sequences(r, t);
+    }
+}
+
+static void remove_all(struct sql_run *r)
+{
+    for (struct sql_target *t = r->target; is_target(r, t); t++) {
+        if (t->obstacle == NULL) {
+            (void)find_keyless(t);
+            sql_rows_remove(r, t);
+        }
+    }
+}
+
+/* An UPDATE may fire a trigger that changes a row which was mended before it. */
+static void mend_all(struct sql_run *r)
+{
+    sql_rows_mute(r, r->dialect == DR_SQL_POSTGRES && sql_rows_can_mute(r));
+    for (int pass = 0; pass < 2; pass++) {
+        for (struct sql_target *t = r->target; is_target(r, t); t++) {
+            t->fires = true;
+            if (t->obstacle == NULL && t->key.count > 0 &&
+                (t->table->is_transactional || mode_of(r) == DR_RESTORE_WRITE)) {
+                sql_rows_mend(r, t, pass > 0);
+            }
+        }
+    }
+    sql_rows_mute(r, false);
+}
+
+/* ---- results ---- */
+
+/* Format 1 names no key, so today's stands in for it. */
+static const char *show_key(struct sql_run *r, const struct sql_item *item)
+{
+    struct dr_sql_shape shape = *item->target->part->shape;
+    shape.key = shape.key.count > 0 ? shape.key : item->target->key;
+    return dr_sql_row_key(&shape, item->row->value, r->load->arena);
+}
+
+/* Triggers that could be off must not keep a row out. */
+static bool deserves_muted_try(const struct sql_run *r, const struct sql_item *item)
+{
+    return r->fires_by_choice && item->row->outcome == DR_ROW_PENDING &&
+           item->state == SQL_REJECTED && item->cause != DR_REJECT_KEY_TAKEN;
+}
+
+static bool needs_muted_try(struct sql_run *r, const struct sql_target *t)
+{
+    bool needs = false;
+    for (size_t i = 0; i < t->item_count; i++) {
+        needs |= deserves_muted_try(r, &t->item[i]);
+    }
+    if (needs && sql_rows_ok(r)) {
+        r->rc =
+            dr_restore_warn(r->load->restore, t->shown, NULL,
+                            sql_rows_format(r,
+                                            "%s: rows that were refused are tried again without "
+                                            "triggers, so counters and copies may lack them",
+                                            t->shown),
+                            &r->err);
+    }
+    return needs;
+}
+
+/* Identical rows without a key are counted together, so all of them stay pending for a try. */
+static void give_results(struct sql_run *r, const struct sql_target *t, bool tries_again)
+{
+    static const enum dr_sql_outcome outcomes[] = {
+        [SQL_TODO] = DR_ROW_PENDING,     [SQL_HELD] = DR_ROW_PENDING,
+        [SQL_WRITTEN] = DR_ROW_RESTORED, [SQL_ASSUMED] = DR_ROW_RESTORED,
+        [SQL_SAME] = DR_ROW_SAME,        [SQL_REJECTED] = DR_ROW_REJECTED};
+    const char *reason = NULL;
+    for (size_t i = 0; sql_rows_ok(r) && i < t->item_count; i++) {
+        const struct sql_item *item = &t->item[i];
+        struct dr_sql_row *row = item->row;
+        if (row->outcome != DR_ROW_PENDING ||
+            (tries_again && (item->is_keyless || deserves_muted_try(r, item)))) {
+            continue;
+        }
+        row->outcome = outcomes[item->state];
+        if (item->state == SQL_REJECTED) {
+            if (reason == NULL || strcmp(reason, item->reason) != 0) {
+                reason = dr_arena_strdup(r->load->arena, item->reason);
+            }
+            row->reject = (struct dr_reject){item->cause, show_key(r, item), reason};
+            (void)sql_rows_have(r, row->reject.key != NULL && reason != NULL);
+        }
+    }
+}
+
+/* The position of the column; shape->column_count if there is none. */
+static uint32_t find_column(const struct dr_sql_shape *shape, const json_t *name)
+{
+    uint32_t i = 0;
+    while (i < shape->column_count && strcmp(shape->column[i].name, json_string_value(name)) != 0) {
+        i++;
+    }
+    return i;
+}
+
+static void clear_mention(struct sql_run *r, const struct dr_sql_part *part, const json_t *mention)
+{
+    const json_t *columns = json_object_get(mention, "columns");
+    const json_t *clears = json_object_get(mention, "clears");
+    const uint32_t count = part->shape->column_count;
+    struct dr_str id = {0};
+    for (size_t n = 0; n < part->row_count; n++) {
+        struct dr_value *value = (struct dr_value *)part->row[n].value;
+        dr_str_clear(&id);
+        for (size_t i = 0; value != NULL && i < json_array_size(columns); i++) {
+            const uint32_t at = find_column(part->shape, json_array_get(columns, i));
+            dr_values_encode(value + at, at < count, &id);
+        }
+        const bool is_named =
+            sql_rows_have(r, !id.is_short) && value != NULL &&
+            json_object_getn(json_object_get(mention, "values"), dr_str_text(&id), id.len) != NULL;
+        for (size_t i = 0; is_named && i < json_array_size(clears); i++) {
+            const uint32_t at = find_column(part->shape, json_array_get(clears, i));
+            if (at < count) {
+                value[at] = (struct dr_value){.type = DR_V_NULL};
+            }
+        }
+    }
+    dr_str_fini(&id);
+}
+
+void sql_rows_clear_mentions(struct sql_run *r, const struct dr_sql_part *part,
+                             const struct dr_restore *restore)
+{
+    json_t *mentions = restore != NULL ? restore->mentions : NULL;
+    const char *name;
+    json_t *mention;
+    json_object_foreach(mentions, name, mention)
+    {
+        const char *table = json_string_value(json_object_get(mention, "table"));
+        if (table == NULL || strcmp(table, part->shape->table) == 0) {
+            clear_mention(r, part, mention);
+        }
+    }
+}
+
+static enum dr_code run_load(struct dr_sql_loader *loader, const struct dr_sql_load *load,
+                             enum purpose purpose, struct dr_err *err)
+{
+    const bool is_writing = purpose == TO_WRITE;
+    struct sql_run run;
+    struct sql_run *r = &run;
+    sql_rows_run_init(r, loader, load);
+    sql_rows_begin_call(loader);
+    r->is_writing = is_writing;
+    bool has_rows = mode_of(r) != DR_RESTORE_COMPARE;
+    r->target = sql_rows_alloc(r, load->part_count, sizeof *r->target);
+    for (struct sql_target *t = r->target; is_target(r, t); t++) {
+        t->part = &load->part[t - r->target];
+        sql_rows_clear_mentions(r, t->part, load->restore);
+        sql_rows_fit(r, t, has_rows && purpose != TO_LOOK);
+        if (!is_writing && t->compared.count > 0) {
+            t->obstacle = NULL;
+            t->has_dropped = false;
+        }
+    }
+    bool mutes = decide_triggers(r);
+    bool tries_again = false;
+    if (has_rows) {
+        prepare_items(r);
+        if (purpose == TO_REMOVE) {
+            remove_all(r);
+        } else if (purpose == TO_MEND) {
+            mend_all(r);
+        } else {
+            look_all(r, mutes || !is_writing);
+        }
+        if (is_writing && sql_rows_ok(r)) {
+            write_all(r, mutes);
+        }
+        for (struct sql_target *t = r->target; is_target(r, t); t++) {
+            tries_again |= needs_muted_try(r, t);
+        }
+        for (struct sql_target *t = r->target; is_target(r, t); t++) {
+            give_results(r, t, tries_again);
+        }
+    }
+    struct dr_sql_load muted = *load;
+    muted.skips_counterparts = true;
+    const enum dr_code rc = sql_rows_run_fini(r, err);
+    return rc == DR_OK && tries_again ? run_load(loader, &muted, purpose, err) : rc;
+}
+
+enum dr_code dr_sql_load(struct dr_sql_loader *loader, const struct dr_sql_load *load,
+                         struct dr_err *err)
+{
+    return run_load(loader, load, TO_WRITE, err);
+}
+
+enum dr_code dr_sql_look(struct dr_sql_loader *loader, const struct dr_sql_load *load,
+                         struct dr_err *err)
+{
+    return run_load(loader, load, TO_LOOK, err);
+}
+
+enum dr_code dr_sql_mend(struct dr_sql_loader *loader, const struct dr_sql_load *load,
+                         struct dr_err *err)
+{
+    return run_load(loader, load, TO_MEND, err);
+}
+
+enum dr_code dr_sql_unload(struct dr_sql_loader *loader, const struct dr_sql_load *load,
+                           struct dr_err *err)
+{
+    return run_load(loader, load, TO_REMOVE, err);
+}

@@ -1,0 +1,151 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What a loader knows of its connection: the descriptions of tables, and the switch for triggers.
+ */
+#include <string.h>
+
+#include "sql/rows/rows_private.h"
+
+enum { KNOWN_MAX = 512 };
+
+struct dr_sql_loader *dr_sql_loader_create(struct dr_sqldb *db)
+{
+    struct dr_sql_loader *loader = dr_calloc(1, sizeof *loader);
+    if (loader != NULL) {
+        loader->db = db;
+    }
+    return loader;
+}
+
+static void forget(struct dr_sql_loader *loader, struct sql_known **link)
+{
+    struct sql_known *k = *link;
+    *link = k->next;
+    loader->known_count--;
+    dr_sql_table_destroy(k->table); /* its arena holds `k` */
+}
+
+void dr_sql_loader_destroy(struct dr_sql_loader *loader)
+{
+    while (loader != NULL && loader->known != NULL) {
+        forget(loader, &loader->known);
+    }
+    dr_free(loader);
+}
+
+void sql_rows_begin_call(struct dr_sql_loader *loader)
+{
+    loader->call++;
+    while (loader->known_count > KNOWN_MAX) {
+        forget(loader, &loader->known);
+    }
+}
+
+static struct sql_known *describe(struct sql_run *r, const char *schema, const char *name)
+{
+    struct dr_sql_table *t = NULL;
+    if (sql_rows_ok(r)) {
+        r->rc = dr_sql_table_describe(r->db, schema, name, &t, &r->err);
+        r->rc = r->rc == DR_NOT_FOUND ? DR_OK : r->rc;
+    }
+    struct sql_known *k = t == NULL ? NULL : dr_arena_alloc(t->arena, sizeof *k);
+    if (t == NULL || !sql_rows_have(r, k != NULL)) {
+        dr_sql_table_destroy(t);
+        return NULL;
+    }
+    *k = (struct sql_known){.next = r->loader->known, .table = t};
+    r->loader->known = k;
+    r->loader->known_count++;
+    return k;
+}
+
+struct sql_known *sql_rows_know(struct sql_run *r, const char *schema, const char *name,
+                                bool must_lock)
+{
+    struct sql_known **link = &r->loader->known;
+    struct dr_str text = {0};
+    while (*link != NULL && (strcmp((*link)->table->name, name) != 0 ||
+                             strcmp((*link)->table->schema, schema) != 0)) {
+        link = &(*link)->next;
+    }
+    struct sql_known *k = *link;
+    if (k != NULL && k->call == r->loader->call) {
+        return k;
+    }
+    dr_sql_quote_name(&text, schema);
+    dr_str_addc(&text, '.');
+    dr_sql_quote_name(&text, name);
+    const char *quoted = sql_rows_take(r, &text);
+    /* Without the privilege to lock, a later statement fails and says which one is missing. */
+    const bool is_locked = r->load != NULL && r->load->is_rehearsal; /* by its own DELETE */
+    if (must_lock && !is_locked && r->sql->lock != NULL) {
+        dr_str_addf(&r->text, r->sql->lock, quoted);
+        (void)sql_rows_attempt(r, NULL, NULL);
+    }
+    uint64_t stamp = 0;
+    if (sql_rows_ok(r)) {
+        r->rc = dr_sql_table_stamp(r->db, schema, name, &stamp, &r->err);
+    }
+    if (k != NULL && (stamp == 0 || stamp != k->stamp)) {
+        forget(r->loader, link);
+        k = NULL;
+    }
+    k = k != NULL ? k : describe(r, schema, name);
+    if (k != NULL) {
+        k->stamp = stamp;
+        k->call = r->loader->call;
+    }
+    return sql_rows_ok(r) ? k : NULL;
+}
+
+/* On PostgreSQL a row lock needs the privilege UPDATE, and a table lock only DELETE. A login with
+ * neither has no delete of its own to wait for. */
+void sql_rows_await_writers(struct sql_run *r, const struct sql_target *t)
+{
+    r->scan_end = r->sql->share_lock;
+    if (r->dialect != DR_SQL_POSTGRES) {
+        return;
+    }
+    dr_str_addf(&r->text, "SELECT 1 FROM %s LIMIT 0%s", t->from, r->scan_end);
+    if (sql_rows_attempt(r, NULL, NULL) == DR_DENIED) {
+        r->scan_end = NULL;
+        sql_rows_exec(r, "SET LOCAL lock_timeout = '200ms'");
+        dr_str_addf(&r->text, "LOCK TABLE %s IN SHARE MODE", t->from);
+        (void)sql_rows_attempt(r, NULL, NULL);
+    }
+}
+
+bool sql_rows_can_mute(struct sql_run *r)
+{
+    if (r->dialect != DR_SQL_POSTGRES) {
+        return r->dialect == DR_SQL_SQLITE;
+    }
+    dr_str_add(&r->text, "SELECT set_config('session_replication_role', "
+                         "current_setting('session_replication_role'), true)");
+    return sql_rows_attempt(r, NULL, NULL) == DR_OK;
+}
+
+void sql_rows_mute(struct sql_run *r, bool is_muted)
+{
+    if (r->is_muted == is_muted) {
+        return;
+    }
+    r->is_muted = is_muted;
+    if (r->dialect == DR_SQL_SQLITE) {
+        dr_sqldb_set_triggers(r->db, !is_muted);
+    } else {
+        sql_rows_exec(r, is_muted ? "SET LOCAL session_replication_role = replica"
+                                  : "SET LOCAL session_replication_role = DEFAULT");
+    }
+}
+
+enum dr_code dr_sql_loader_mute(struct dr_sql_loader *loader, bool is_muted, struct dr_err *err)
+{
+    struct sql_run r;
+    sql_rows_run_init(&r, loader, NULL);
+    r.is_muted = !is_muted;
+    if (is_muted ? sql_rows_can_mute(&r) : loader->is_muted) {
+        sql_rows_mute(&r, is_muted);
+    }
+    loader->is_muted = is_muted && r.is_muted;
+    return sql_rows_run_fini(&r, err);
+}

@@ -1,0 +1,468 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Masks archived rows, finds out whether they are masked, and takes the masks off. */
+#include <string.h>
+
+#include "base/discreet.h"
+#include "sql/rows/mask_private.h"
+
+/* ---- fitting the masks to today's table ---- */
+
+static void differ(struct masking *m, struct dr_difference d)
+{
+    d.table = m->target.shown;
+    if (sql_rows_ok(&m->run) && m->is_undo) {
+        m->run.rc = dr_restore_differ(m->batch->range->restore, &d, &m->run.err);
+    }
+}
+
+/* Only the key and the masked columns matter. Returns whether the column is still there. */
+static bool fit_column(struct masking *m, uint32_t pair, bool is_key)
+{
+    const struct sql_pair *p = &m->target.pair[pair];
+    const char *name = p->from->name;
+    const struct dr_fit_place place = {m->options.fit, m->part.shape->schema, m->part.shape->table,
+                                       NULL};
+    struct dr_difference d = {.column = name, .from = p->from->type, .is_settled = true};
+    if (p->to == NULL || (!is_key && !p->is_written)) {
+        d.kind = DR_COLUMN_DROPPED;
+        d.is_settled = !is_key && (dr_fit_drops(&place, name) || !m->is_undo);
+        differ(m, d);
+        if (!d.is_settled) {
+            m->target.obstacle = sql_rows_format(
+                &m->run,
+                "column %s no longer exists; name its successor with --rename-column %s=NEW%s%s",
+                name, name, is_key ? "" : ", or leave it out with --drop-column ",
+                is_key ? "" : name);
+        }
+        return false;
+    }
+    if (p->is_retyped) {
+        d.kind = DR_COLUMN_RETYPED;
+        d.to = p->to->type;
+        differ(m, d);
+    }
+    if (strcmp(p->to->name, name) != 0) {
+        differ(m, (struct dr_difference){DR_COLUMN_RENAMED, NULL, name, name, p->to->name, true});
+    }
+    return true;
+}
+
+static void fit_masks(struct masking *m, const struct dr_masks *masks)
+{
+    struct sql_target *t = &m->target;
+    const struct dr_sql_shape *shape = m->part.shape;
+    t->key = shape->key;
+    t->obstacle = NULL;
+    t->fires = dr_sql_table_fires_users(t->table, DR_SQL_ON_UPDATE);
+    for (uint32_t k = 0; k < t->key.count; k++) {
+        (void)fit_column(m, t->key.at[k], true);
+    }
+    m->column = sql_rows_alloc(&m->run, masks->count, sizeof *m->column);
+    for (uint32_t i = 0; m->column != NULL && i < masks->count; i++) {
+        uint32_t pair = 0;
+        while (pair < t->pair_count && strcmp(shape->column[pair].name, masks->mask[i].name) != 0) {
+            pair++;
+        }
+        if (pair == t->pair_count) {
+            t->obstacle = sql_rows_format(&m->run, "it has no column %s", masks->mask[i].name);
+        } else if (fit_column(m, pair, false)) {
+            m->column[m->count++] = (struct masked_column){&masks->mask[i], pair};
+        }
+    }
+}
+
+static void make_row(struct masking *m, uint64_t i)
+{
+    struct sql_target *t = &m->target;
+    struct dr_sql_row *row = &m->batch->row[i];
+    struct sql_item *item = &m->row[i].item;
+    *item = (struct sql_item){.row = row, .target = t, .value = row->value};
+    m->row[i].cell = sql_rows_alloc(&m->run, m->count, sizeof(struct masked_cell));
+    if (row->outcome != DR_ROW_PENDING) {
+        item->state = SQL_HELD;
+    } else if (t->obstacle != NULL) {
+        sql_rows_reject(item,
+                        t->table == NULL ? DR_REJECT_TABLE_MISSING : DR_REJECT_COLUMNS_CHANGED,
+                        t->obstacle);
+    }
+}
+
+/* Returns the items that have no outcome yet. End with finish(). */
+static struct sql_list begin(struct masking *m, struct dr_sql_batch *b, bool is_undo)
+{
+    const struct dr_restore *restore = b->range->restore;
+    const bool has_rows = dr_sql_batch_mode(b) != DR_RESTORE_COMPARE;
+    struct sql_run *r = &m->run;
+    struct dr_masks masks = {0};
+    *m = (struct masking){.target = {.part = &m->part},
+                          .batch = b,
+                          .options = {.fit = restore == NULL ? NULL : restore->fit},
+                          .load = {.part = &m->part, .part_count = 1, .restore = &m->options},
+                          .part = {.shape = &b->shape},
+                          .is_undo = is_undo,
+                          .has_same_key = dr_mask_has_same_key(b->range, b->batch)};
+    sql_rows_run_init(r, b->loader, &m->load);
+    sql_rows_begin_call(b->loader);
+    r->target = &m->target;
+    if (sql_rows_ok(r)) {
+        r->rc = dr_masks_read(b->range->mask, r->arena, &masks, &r->err);
+        sql_rows_fit(r, &m->target, has_rows && is_undo);
+    }
+    if (sql_rows_ok(r) && m->target.table != NULL) {
+        fit_masks(m, &masks);
+    } else {
+        differ(m, (struct dr_difference){.kind = DR_TABLE_MISSING});
+    }
+    if (is_undo && has_rows) {
+        const struct dr_sql_part archived = {
+            .shape = &b->shape, .row = b->row, .row_count = b->batch->count};
+        sql_rows_clear_mentions(r, &archived, restore);
+    }
+    m->row = has_rows ? sql_rows_alloc(r, b->batch->count, sizeof *m->row) : NULL;
+    struct sql_list items = {sql_rows_alloc(r, b->batch->count, sizeof(struct sql_item *)), 0};
+    for (uint64_t i = 0; sql_rows_ok(r) && m->row != NULL && i < b->batch->count; i++) {
+        make_row(m, i);
+        items.at[items.count] = &m->row[i].item;
+        items.count += m->row[i].item.state == SQL_TODO;
+    }
+    items.count = sql_rows_ok(r) ? items.count : 0;
+    return items;
+}
+
+static enum dr_code finish(struct masking *m, struct dr_err *err)
+{
+    for (uint64_t i = 0; sql_rows_ok(&m->run) && m->row != NULL && i < m->batch->batch->count;
+         i++) {
+        const struct sql_item *item = &m->row[i].item;
+        if (item->state == SQL_REJECTED) {
+            item->row->outcome = DR_ROW_REJECTED;
+            item->row->reject = (struct dr_reject){
+                .cause = item->cause, .reason = dr_arena_strdup(m->batch->arena, item->reason)};
+            (void)sql_rows_have(&m->run, item->row->reject.reason != NULL);
+        } else if (item->state == SQL_SAME || item->state == SQL_WRITTEN) {
+            item->row->outcome = item->state == SQL_SAME ? DR_ROW_SAME : DR_ROW_RESTORED;
+        }
+    }
+    (void)sql_rows_have(&m->run, !m->text.is_short && !m->key.is_short && !m->token.is_short);
+    dr_charsets_fini(&m->charsets);
+    dr_str_fini(&m->text);
+    dr_str_fini(&m->key);
+    dr_str_fini(&m->token);
+    return sql_rows_run_fini(&m->run, err);
+}
+
+/* ---- one value ---- */
+
+/* The value as UTF-8 in `out`, so that its hash does not depend on its column. Returns whether the
+ * server takes it for text. */
+static bool spell(struct masking *m, const struct sql_pair *p, const struct dr_value *v,
+                  struct dr_str *out)
+{
+    const bool is_encoded = v->type == DR_V_BLOB && p->charset != NULL;
+    out->len = 0;
+    if (v->type == DR_V_INT) {
+        sql_rows_add_integer(v->i, out);
+    } else if (v->type == DR_V_REAL) {
+        sql_rows_add_real(v->r, out);
+    } else if (v->len > 0 && !(is_encoded && dr_charsets_convert(&m->charsets, p->charset, v->data,
+                                                                 v->len, out))) {
+        out->len = 0;
+        dr_str_addn(out, v->data, v->len);
+    }
+    while (strcmp(p->to->base_type, "bpchar") == 0 && out->len > 0 &&
+           out->data[out->len - 1] == ' ') {
+        out->len--;
+    }
+    return is_encoded || v->type == DR_V_TEXT;
+}
+
+static bool is_text(const struct dr_str *s, const char *text)
+{
+    return s->len == strlen(text) && memcmp(dr_str_text(s), text, s->len) == 0;
+}
+
+/* Whether the mask replaces the archived value, which it leaves in m->text. */
+static bool is_replaced(struct masking *m, const struct sql_item *item,
+                        const struct masked_column *c)
+{
+    const struct dr_value *v = &item->value[c->pair];
+    if (v->type == DR_V_NULL || c->mask->kind == DR_MASK_NULL) {
+        return v->type != DR_V_NULL;
+    }
+    const bool is_spelled = spell(m, &m->target.pair[c->pair], v, &m->text);
+    return !is_spelled ||
+           (c->mask->kind == DR_MASK_TEXT ? !is_text(&m->text, c->mask->text)
+                                          : !dr_mask_is_token(dr_str_text(&m->text), m->text.len));
+}
+
+/* After is_replaced. The store's own key of an item may hold a masked value, so it is not used. */
+static struct dr_mask_source source_of(struct masking *m, const struct sql_item *item,
+                                       const struct masked_column *c)
+{
+    const struct dr_sql_columns *key = &m->part.shape->key;
+    m->key.len = 0;
+    for (uint32_t k = 0; k < key->count; k++) {
+        dr_values_encode(&item->value[key->at[k]], 1, &m->key);
+    }
+    if (key->count == 0) {
+        dr_values_encode(item->value, m->part.shape->column_count, &m->key);
+    }
+    return (struct dr_mask_source){.key = dr_str_text(&m->key),
+                                   .key_bytes = m->key.len,
+                                   .place = c->mask->name,
+                                   .value = dr_str_text(&m->text),
+                                   .value_bytes = m->text.len};
+}
+
+static struct dr_value make_mask(struct masking *m, const struct sql_item *item,
+                                 const struct masked_column *c)
+{
+    const char *text = c->mask->text;
+    if (!is_replaced(m, item, c)) {
+        return item->value[c->pair];
+    }
+    if (c->mask->kind == DR_MASK_NULL) {
+        return (struct dr_value){.type = DR_V_NULL};
+    }
+    if (dr_mask_makes_token(c->mask)) {
+        const struct dr_mask_source from = source_of(m, item, c);
+        m->token.len = 0;
+        dr_mask_add_token(c->mask, m->batch->range->mask_keys, &from,
+                          sql_mask_digits(m->target.pair[c->pair].to, c->mask), &m->token);
+        text = dr_arena_strdup(m->run.arena, dr_str_text(&m->token));
+        text = sql_rows_have(&m->run, text != NULL) ? text : "";
+    }
+    return (struct dr_value){.type = DR_V_TEXT, .data = text, .len = strlen(text)};
+}
+
+enum cell_state { CELL_ORIGINAL, CELL_MASKED, CELL_OVERWRITTEN };
+
+/* A value that was not replaced counts as original, whatever became of it. */
+static enum cell_state judge_cell(struct masking *m, struct sql_item *item, uint32_t column)
+{
+    const struct masked_column *c = &m->column[column];
+    const struct masked_cell *cell = &sql_mask_row(item)->cell[column];
+    const struct sql_pair *p = &m->target.pair[c->pair];
+    if (sql_rows_is_equal(&m->run, p, &item->value[c->pair], &cell->now) ||
+        !is_replaced(m, item, c)) {
+        return CELL_ORIGINAL;
+    }
+    if (cell->now.type == DR_V_NULL || c->mask->kind == DR_MASK_NULL) {
+        return cell->now.type == DR_V_NULL && c->mask->kind == DR_MASK_NULL ? CELL_MASKED
+                                                                            : CELL_OVERWRITTEN;
+    }
+    (void)spell(m, p, &cell->now, &m->token);
+    if (c->mask->kind == DR_MASK_TEXT) {
+        return cell->has_no_value || is_text(&m->token, c->mask->text) ? CELL_MASKED
+                                                                       : CELL_OVERWRITTEN;
+    }
+    const struct dr_mask_source from = source_of(m, item, c);
+    return dr_mask_is_token_of(c->mask, m->batch->range->mask_keys, m->has_same_key, &from,
+                               dr_str_text(&m->token), m->token.len)
+               ? CELL_MASKED
+               : CELL_OVERWRITTEN;
+}
+
+/* ---- masking ---- */
+
+static void refuse(struct masking *m, const struct sql_item *item)
+{
+    struct sql_run *r = &m->run;
+    struct dr_str masks = {0};
+    /* A row without a key would be shown by the values that are to be masked. */
+    const char *key = m->part.shape->key.count == 0
+                          ? "without a key"
+                          : dr_sql_row_key(m->part.shape, item->value, r->arena);
+    for (uint32_t i = 0; i < m->count; i++) {
+        dr_str_addf(&masks, "%s%s", i == 0 ? "" : ", ", m->column[i].mask->name);
+    }
+    r->rc = dr_fail(&r->err, DR_REFUSED, "%s: %s of the row %s cannot be masked: %s; %s",
+                    m->target.shown, sql_rows_take(r, &masks), dr_discreet(key), item->reason,
+                    item->cause == DR_REJECT_UNIQUE_TAKEN
+                        ? "only the mask random is always unique"
+                        : "choose masks that the table accepts, such as random with a suffix");
+}
+
+/* Within one transaction, SQLite's rowid is as good as a key. */
+static void choose_key(struct masking *m, bool is_locked)
+{
+    struct sql_target *t = &m->target;
+    m->rowid = t->pair_count - 1;
+    struct sql_pair *last = &t->pair[m->rowid];
+    if (!is_locked) {
+        t->key.count = 0;
+    } else if (t->key.count == 0 && last->from->is_rowid && last->to != NULL) {
+        last->read = last->to->quoted;
+        t->key = (struct dr_sql_columns){1, &m->rowid};
+    }
+}
+
+enum dr_code dr_sql_mask_apply(struct dr_sql_batch *b, bool is_locked, struct dr_err *err)
+{
+    struct masking m;
+    for (uint64_t i = 0; i < b->batch->count; i++) {
+        b->row[i].outcome = b->batch->item[i].has_stayed ? DR_ROW_SAME : b->row[i].outcome;
+        if (b->row[i].outcome == DR_ROW_REJECTED) {
+            return dr_fail(err, DR_CORRUPT, "%s: a row cannot be decoded", b->range->collection);
+        }
+    }
+    const struct sql_list items = begin(&m, b, false);
+    if (sql_rows_ok(&m.run) && m.target.obstacle != NULL) {
+        m.run.rc = dr_fail(&m.run.err, DR_REFUSED, "%s cannot be masked: %s", m.target.shown,
+                           m.target.obstacle);
+    } else if (sql_rows_ok(&m.run) && m.target.fires && !b->range->allows_triggers) {
+        m.run.rc = dr_fail(&m.run.err, DR_REFUSED,
+                           "%s has got an UPDATE trigger since the plan was made; plan again",
+                           m.target.shown);
+    }
+    for (size_t n = 0; sql_rows_ok(&m.run) && n < items.count; n++) {
+        for (uint32_t i = 0; i < m.count; i++) {
+            sql_mask_row(items.at[n])->cell[i] =
+                (struct masked_cell){.now = items.at[n]->value[m.column[i].pair],
+                                     .wanted = make_mask(&m, items.at[n], &m.column[i])};
+        }
+    }
+    if (sql_rows_ok(&m.run)) {
+        choose_key(&m, is_locked);
+        sql_mask_write(&m, items);
+    }
+    for (size_t n = 0; sql_rows_ok(&m.run) && n < items.count; n++) {
+        const struct sql_item *item = items.at[n];
+        b->batch->item[item->row - b->row].has_stayed = item->state != SQL_WRITTEN;
+        if (item->state == SQL_REJECTED) {
+            refuse(&m, item);
+        }
+    }
+    return finish(&m, err);
+}
+
+/* ---- looking ---- */
+
+/* Without a key, a row counts as masked if the table lacks it, as if it had been deleted. */
+static enum dr_code look_for_originals(struct dr_sql_batch *b, struct dr_err *err)
+{
+    const struct dr_restore options = {.fit = b->range->restore == NULL ? NULL
+                                                                        : b->range->restore->fit};
+    struct dr_sql_part part = {.shape = &b->shape, .row = b->row, .row_count = b->batch->count};
+    const struct dr_sql_load load = {
+        .part = &part, .part_count = 1, .restore = &options, .arena = b->arena};
+    return dr_sql_look(b->loader, &load, err);
+}
+
+enum dr_code dr_sql_mask_look(struct dr_sql_batch *b, struct dr_err *err)
+{
+    struct masking m;
+    if (b->shape.key.count == 0) {
+        return look_for_originals(b, err);
+    }
+    const struct sql_list items = begin(&m, b, false);
+    sql_mask_read(&m, items, false);
+    for (size_t n = 0; sql_rows_ok(&m.run) && n < items.count; n++) {
+        struct sql_item *item = items.at[n];
+        uint32_t cells[CELL_OVERWRITTEN + 1] = {0};
+        for (uint32_t i = 0; item->found == 1 && i < m.count; i++) {
+            cells[judge_cell(&m, item, i)]++;
+        }
+        if (cells[CELL_ORIGINAL] == m.count) {
+            item->state = SQL_SAME;
+        } else if (cells[CELL_MASKED] == 0) {
+            sql_rows_reject(item, DR_REJECT_KEY_TAKEN, "the row has changed");
+        }
+    }
+    return finish(&m, err);
+}
+
+/* ---- undoing ---- */
+
+/* Sets `wanted`, and returns whether there is something to write. A row with an overwritten value
+ * may be a new one under the same key, in which NULL proves nothing. */
+static bool plan_undo(struct masking *m, struct sql_item *item)
+{
+    struct masked_row *row = sql_mask_row(item);
+    bool is_masked = false;
+    bool is_same_row = !row->has_other_changes;
+    if (item->found != 1) {
+        sql_rows_reject(item, item->found == 0 ? DR_REJECT_GONE : DR_REJECT_KEY_TAKEN,
+                        item->found == 0 ? "the row has been deleted since it was masked"
+                                         : "several rows have its key");
+        return false;
+    }
+    for (uint32_t i = 0; i < m->count; i++) {
+        const enum cell_state state = judge_cell(m, item, i);
+        struct masked_cell *cell = &row->cell[i];
+        cell->wanted = state == CELL_MASKED ? item->value[m->column[i].pair] : cell->now;
+        is_masked = is_masked || state == CELL_MASKED;
+        is_same_row = is_same_row || (state == CELL_MASKED && cell->now.type != DR_V_NULL);
+        if (state == CELL_OVERWRITTEN && row->overwritten == NULL) {
+            row->overwritten = m->column[i].mask->name;
+        }
+    }
+    item->state = SQL_SAME;
+    return is_masked && (row->overwritten == NULL || is_same_row);
+}
+
+static enum dr_code undo_keyless(struct dr_sql_batch *b, struct dr_err *err)
+{
+    struct masking m;
+    enum dr_code rc =
+        dr_sql_batch_mode(b) == DR_RESTORE_COMPARE ? DR_OK : look_for_originals(b, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    const struct sql_list items = begin(&m, b, true);
+    for (size_t n = 0; sql_rows_ok(&m.run) && n < items.count; n++) {
+        for (uint32_t i = 0; i < m.count; i++) {
+            sql_mask_row(items.at[n])->cell[i] =
+                (struct masked_cell){.now = make_mask(&m, items.at[n], &m.column[i]),
+                                     .wanted = items.at[n]->value[m.column[i].pair]};
+        }
+    }
+    if (sql_rows_ok(&m.run) && items.count > 0 && m.count > 0) {
+        sql_mask_write(&m, items);
+    }
+    for (size_t n = 0; n < items.count; n++) {
+        if (items.at[n]->state == SQL_TODO) {
+            sql_rows_reject(
+                items.at[n], DR_REJECT_GONE,
+                m.has_same_key
+                    ? "the table has no key, and the masked row has been changed or deleted"
+                    : "the table has no key, and the masked row was not found; its hashes were "
+                      "made under a different key");
+        }
+    }
+    return finish(&m, err);
+}
+
+enum dr_code dr_sql_mask_undo(struct dr_sql_batch *b, struct dr_err *err)
+{
+    struct masking m;
+    if (b->shape.key.count == 0) {
+        return undo_keyless(b, err);
+    }
+    const struct sql_list items = begin(&m, b, true);
+    struct sql_list masked = {items.at, 0};
+    sql_mask_read(&m, items, true);
+    for (size_t n = 0; sql_rows_ok(&m.run) && n < items.count; n++) {
+        if (plan_undo(&m, items.at[n])) {
+            masked.at[masked.count++] = items.at[n];
+        }
+    }
+    if (masked.count > 0) {
+        sql_mask_write(&m, masked);
+    }
+    if (sql_rows_ok(&m.run) && m.target.fires) {
+        sql_mask_restore_stamps(&m, masked);
+    }
+    for (uint64_t i = 0; sql_rows_ok(&m.run) && m.row != NULL && i < b->batch->count; i++) {
+        struct masked_row *row = &m.row[i];
+        if (row->overwritten != NULL && row->item.state != SQL_REJECTED) {
+            sql_rows_reject(&row->item, DR_REJECT_MASK_CHANGED,
+                            sql_rows_format(&m.run, "column %s no longer holds its mask%s",
+                                            row->overwritten,
+                                            row->item.state == SQL_WRITTEN
+                                                ? "; the values that were still masked are back"
+                                                : ""));
+        }
+    }
+    return finish(&m, err);
+}

@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What a column can take, and the condition that it is not masked yet. Pure.
+ *
+ * Texts are written in hexadecimal, so that the condition passes dr_sql_check_where. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/words.h"
+#include "sql/rows/mask_private.h"
+
+enum { TINYTEXT_BYTES = 255 };
+
+bool sql_mask_holds_text(const struct dr_sql_table *t, const struct dr_sql_column *c)
+{
+    if (t->dialect == DR_SQL_SQLITE) {
+        return c->logical == DR_LOGICAL_TEXT || c->type[0] == '\0';
+    }
+    return c->logical == DR_LOGICAL_TEXT
+               ? dr_is_listed(c->base_type,
+                              "text varchar bpchar citext char tinytext mediumtext longtext")
+               : dr_is_listed(c->base_type, "varbinary tinyblob blob mediumblob longblob");
+}
+
+uint32_t sql_mask_room(const struct dr_sql_column *c)
+{
+    const char *open = c->logical == DR_LOGICAL_TEXT || c->logical == DR_LOGICAL_BINARY
+                           ? strchr(c->type, '(')
+                           : NULL;
+    const unsigned long length = open == NULL ? 0 : strtoul(open + 1, NULL, 10);
+    if (dr_is_listed(c->base_type, "tinytext tinyblob")) {
+        return TINYTEXT_BYTES;
+    }
+    return length > 0 && length < UINT32_MAX ? (uint32_t)length : UINT32_MAX;
+}
+
+uint32_t sql_mask_count_characters(const char *text)
+{
+    uint32_t count = 0;
+    for (; *text != '\0'; text++) {
+        count += ((unsigned char)*text & 0xc0) != 0x80;
+    }
+    return count;
+}
+
+uint32_t sql_mask_digits(const struct dr_sql_column *c, const struct dr_mask *m)
+{
+    const uint32_t fixed = DR_MASK_PREFIX_BYTES + sql_mask_count_characters(m->text);
+    const uint32_t room = sql_mask_room(c);
+    if (m->kind == DR_MASK_HASH || room >= fixed + DR_MASK_DIGITS) {
+        return DR_MASK_DIGITS;
+    }
+    return room > fixed + DR_MASK_DIGITS_MIN ? room - fixed : DR_MASK_DIGITS_MIN;
+}
+
+static void add_not_token(enum dr_dialect dialect, const struct dr_sql_column *c,
+                          struct dr_str *sql)
+{
+    const char *name = c->quoted;
+    if (dialect != DR_SQL_SQLITE) {
+        dr_str_addf(sql,
+                    dialect == DR_SQL_POSTGRES ? "%s::text COLLATE \"C\" !~"
+                    : c->logical == DR_LOGICAL_BINARY /* any bytes are valid there */
+                        ? "CONVERT(%s USING latin1) COLLATE latin1_bin NOT REGEXP"
+                        : "CONVERT(%s USING utf8mb4) COLLATE utf8mb4_bin NOT REGEXP",
+                    name);
+        dr_str_addf(sql, " '^%s[%s]{%d}'", DR_MASK_PREFIX, DR_MASK_ALPHABET, DR_MASK_DIGITS_MIN);
+        return;
+    }
+    dr_str_addf(sql,
+                "%s IS NOT NULL AND NOT (typeof(%s) = 'text' AND length(%s) >= %d AND "
+                "substr(%s, 1, %d) = '%s' AND ltrim(substr(%s, %d, %d), '%s') = '')",
+                name, name, name, DR_MASK_PREFIX_BYTES + DR_MASK_DIGITS_MIN, name,
+                DR_MASK_PREFIX_BYTES, DR_MASK_PREFIX, name, DR_MASK_PREFIX_BYTES + 1,
+                DR_MASK_DIGITS_MIN, DR_MASK_ALPHABET);
+}
+
+static void add_not_text(const struct dr_sql_table *t, const struct dr_sql_column *c,
+                         const char *text, struct dr_str *sql)
+{
+    const struct dr_value v = {.type = DR_V_TEXT, .data = text, .len = strlen(text)};
+    const bool is_parsed = strcmp(c->base_type, "json") == 0; /* MySQL's */
+    struct dr_str digits = {0};
+    sql_rows_add_hex(&v, &digits);
+    const char *hex = dr_str_text(&digits);
+    if (t->dialect == DR_SQL_POSTGRES) {
+        dr_str_addf(sql,
+                    "%s::text COLLATE \"C\" <> convert_from(decode('%s', 'hex'), 'UTF8')::%s::text",
+                    c->quoted, hex, c->type);
+    } else if (t->dialect == DR_SQL_SQLITE) { /* || leaves the affinity to the column */
+        dr_str_addf(sql, "%s <> (x'%s' || '') COLLATE BINARY", c->quoted, hex);
+    } else if (is_parsed) {
+        dr_str_addf(sql, "%s <> CAST(_utf8mb4 x'%s' AS JSON)", c->quoted, hex);
+    } else if (c->logical == DR_LOGICAL_TEXT || c->logical == DR_LOGICAL_JSON) {
+        dr_str_addf(sql, "CAST(CONVERT(%s USING utf8mb4) AS BINARY) <> x'%s'", c->quoted, hex);
+    } else {
+        dr_str_addf(sql, "%s <> ", c->quoted);
+        dr_sql_table_add_literal(t, c, &v, sql);
+    }
+    sql->is_short = sql->is_short || digits.is_short;
+    dr_str_fini(&digits);
+}
+
+void sql_mask_add_unmasked(const struct dr_sql_table *t, const struct dr_sql_column *c,
+                           const struct dr_mask *m, struct dr_str *sql)
+{
+    /* PostgreSQL's IS NOT NULL is false for a record with one NULL in it. */
+    const bool may_be_record = t->dialect == DR_SQL_POSTGRES && c->logical == DR_LOGICAL_OTHER;
+    dr_str_addc(sql, '(');
+    if (m->kind == DR_MASK_NULL) {
+        dr_str_addf(sql, may_be_record ? "num_nulls(%s) = 0" : "%s IS NOT NULL", c->quoted);
+    } else if (m->kind == DR_MASK_TEXT) {
+        add_not_text(t, c, m->text, sql);
+    } else {
+        add_not_token(t->dialect, c, sql);
+    }
+    dr_str_addc(sql, ')');
+}

@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Writes masked columns in a table without a key. A row is found by all its values, and updated by
+ * its locator (remove.c), which no longer names it if it has changed meanwhile. Identical rows can
+ * stand for each other. */
+#include <string.h>
+
+#include "sql/rows/mask_private.h"
+
+/* Makes the items stand for the rows that have `now`, or else `wanted`, in their masked columns. */
+static void find_rows(struct masking *m, struct sql_list items, bool is_wanted)
+{
+    struct sql_run *r = &m->run;
+    const struct sql_target *t = &m->target;
+    for (size_t n = 0; sql_rows_ok(r) && n < items.count; n++) {
+        struct sql_item *item = items.at[n];
+        const struct masked_cell *cell = sql_mask_row(item)->cell;
+        struct dr_value *value = sql_rows_alloc(r, t->pair_count, sizeof *value);
+        if (value == NULL) {
+            return;
+        }
+        memcpy(value, item->row->value, t->pair_count * sizeof *value);
+        for (uint32_t i = 0; i < m->count; i++) {
+            value[m->column[i].pair] = is_wanted ? cell[i].wanted : cell[i].now;
+        }
+        item->value = value;
+        item->is_keyless = true;
+    }
+    sql_rows_scan(r, t, items);
+}
+
+/* Gives each of the identical items a row of its own, while there are some. */
+static void share_copies(struct sql_list items)
+{
+    for (size_t n = 0; n < items.count; n++) {
+        struct sql_item *item = items.at[n];
+        for (struct sql_copy *left = item->first == item ? item->copy : NULL;
+             item != NULL && left != NULL; item = item->next, left = left->next) {
+            item->copy = left;
+        }
+    }
+}
+
+/* MariaDB's locator is a hash, so the whole numbers of the row are named for an index to use. */
+static void add_match(struct masking *m, struct sql_item *item)
+{
+    struct sql_run *r = &m->run;
+    const struct sql_target *t = &m->target;
+    const struct sql_list one = {&item, 1};
+    dr_str_add(&r->text, " WHERE ");
+    for (uint32_t i = 0; r->dialect == DR_SQL_MARIADB && i < t->pair_count; i++) {
+        const struct sql_pair *p = &t->pair[i];
+        if (p->is_compared && !p->is_retyped && item->value[i].type == DR_V_INT) {
+            dr_str_addf(&r->text, "%s = ", p->to->quoted);
+            sql_rows_add_cell(r, item, i);
+            dr_str_add(&r->text, " AND ");
+        }
+    }
+    if (r->dialect == DR_SQL_POSTGRES) {
+        dr_str_add(&r->text, "ctid");
+        sql_rows_add_locators(r, one, true);
+        dr_str_add(&r->text, " AND ");
+    }
+    dr_str_add(&r->text, r->locator);
+    sql_rows_add_locators(r, one, false);
+    dr_str_add(&r->text, r->dialect == DR_SQL_MARIADB ? " LIMIT 1" : "");
+}
+
+static void update_one(struct masking *m, struct sql_item *item)
+{
+    struct sql_run *r = &m->run;
+    sql_rows_try(r);
+    sql_mask_add_update(m, (struct sql_list){&item, 1});
+    add_match(m, item);
+    const uint64_t affected = sql_rows_send(r, NULL, NULL);
+    const struct dr_sqldb_refusal refusal = r->refusal;
+    if (!sql_rows_end_try(r, true)) {
+        r->refusal = refusal;
+        sql_rows_reject_refused(r, item);
+    } else if (affected == 1) {
+        item->state = SQL_WRITTEN;
+    }
+}
+
+void sql_mask_write_keyless(struct masking *m, struct sql_list items)
+{
+    struct sql_run *r = &m->run;
+    struct sql_target *t = &m->target;
+    for (uint32_t i = 0; i < m->count; i++) { /* a fixed text may stand for a number or a date */
+        struct sql_pair *p = &t->pair[m->column[i].pair];
+        p->is_loose = p->is_loose || m->column[i].mask->kind != DR_MASK_NULL;
+        p->ignores_zeros = p->is_loose && p->to->logical != DR_LOGICAL_TEXT;
+    }
+    sql_rows_choose_locator(r, t->table);
+    find_rows(m, items, false);
+    if (sql_rows_ok(r)) {
+        share_copies(items);
+    }
+    for (size_t n = 0; sql_rows_ok(r) && n < items.count; n++) {
+        if (items.at[n]->copy != NULL) {
+            update_one(m, items.at[n]);
+        }
+    }
+    r->locator = r->scan_end = NULL;
+    find_rows(m, items, true);
+    for (size_t n = 0; sql_rows_ok(r) && n < items.count; n++) {
+        if (items.at[n]->state == SQL_WRITTEN && items.at[n]->found == 0) {
+            r->rc = dr_fail(&r->err, DR_REFUSED,
+                            "%s has no key, and the server changes what is written to it, so its "
+                            "rows could not be found again; add a key, or mask with null",
+                            t->shown);
+        }
+    }
+}

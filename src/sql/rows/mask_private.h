@@ -1,0 +1,82 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Shared by the files that implement ../sql_mask.h. */
+#pragma once
+
+#include "base/charset.h"
+#include "sql/rows/mask.h"
+#include "sql/rows/rows_private.h"
+
+/* ---- mask_column.c: pure ---- */
+
+bool sql_mask_holds_text(const struct dr_sql_table *t, const struct dr_sql_column *c);
+/* The characters that a column of text takes; UINT32_MAX if it names no limit. */
+uint32_t sql_mask_room(const struct dr_sql_column *c);
+uint32_t sql_mask_count_characters(const char *text);
+/* The digits of a token that fit into the column, beside its prefix and suffix. */
+uint32_t sql_mask_digits(const struct dr_sql_column *c, const struct dr_mask *m);
+/* Appends the condition that the column has a value which the mask would replace. */
+void sql_mask_add_unmasked(const struct dr_sql_table *t, const struct dr_sql_column *c,
+                           const struct dr_mask *m, struct dr_str *sql);
+
+/* ---- mask_rows.c: reading and writing the masked columns of a batch ---- */
+
+struct masked_column {
+    const struct dr_mask *mask;
+    uint32_t pair;
+};
+
+struct masked_cell {
+    struct dr_value now, wanted;
+    bool has_no_value; /* by the server: it is NULL, or what the mask writes */
+};
+
+struct masked_row {
+    struct sql_item item; /* first, so that a list of items leads here */
+    struct masked_cell *cell;
+    const char *overwritten; /* the first column that no longer holds its mask, or NULL */
+    bool has_other_changes;  /* in columns without a mask */
+    /* With triggers: the row as it was last read for an undo, and before that was written. */
+    struct dr_value *now, *before;
+};
+
+struct masking {
+    struct sql_run run;
+    struct sql_target target;
+    struct dr_sql_batch *batch;
+    struct dr_restore options;
+    struct dr_sql_load load;
+    struct dr_sql_part part;
+    uint32_t count;
+    struct masked_column *column;
+    struct masked_row *row; /* one for each item of the batch */
+    uint32_t rowid;         /* the pair that stands in for SQLite's missing key */
+    bool is_undo, has_same_key;
+    struct dr_charsets charsets;
+    struct dr_str text, key, token;
+};
+
+static inline struct masked_row *sql_mask_row(struct sql_item *item)
+{
+    return (struct masked_row *)item;
+}
+
+/* Whether the pair has no mask, and can be compared with the archive. */
+bool sql_mask_is_other(const struct masking *m, uint32_t pair);
+/* Sets `found`, `now` and `has_no_value`. `is_for_undo` locks the rows, and compares their other
+ * columns. */
+void sql_mask_read(struct masking *m, struct sql_list items, bool is_for_undo);
+/* Writes `wanted`, and reads it back. The items become WRITTEN or REJECTED. Masking ends at the
+ * first reject. */
+void sql_mask_write(struct masking *m, struct sql_list items);
+/* Appends the UPDATE that writes `wanted`, up to its WHERE. */
+void sql_mask_add_update(struct masking *m, struct sql_list items);
+
+/* ---- mask_stamps.c ---- */
+
+/* After the undo of a table with triggers, which has written those items. */
+void sql_mask_restore_stamps(struct masking *m, struct sql_list written);
+
+/* ---- mask_keyless.c ---- */
+
+/* As sql_mask_write, to rows that have `now`. An item for which there is none stays TODO. */
+void sql_mask_write_keyless(struct masking *m, struct sql_list items);

@@ -1,0 +1,321 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads and writes the masked columns of some rows, by their key. What is written is read back
+ * under a savepoint; a refusal halves the rows until the one to blame is found. */
+#include <string.h>
+
+#include "sql/rows/mask_private.h"
+
+/* A CASE takes quadratic time. SQLite runs one prepared statement for each row instead. */
+enum { UPDATE_ROWS_MAX = 100, UPDATE_BYTES_MAX = 256 * 1024 };
+
+/* ---- reading ---- */
+
+struct reading {
+    struct masking *masking;
+    struct sql_index index;
+    bool is_for_undo;
+};
+
+static struct sql_item *find_key(struct reading *x, const struct dr_value *key,
+                                 struct sql_item *item)
+{
+    struct masking *m = x->masking;
+    const struct sql_target *t = &m->target;
+    for (uint32_t k = 0; k < t->key.count; k++) {
+        sql_rows_add_canonical(&m->run, &t->pair[t->key.at[k]],
+                               item != NULL ? &item->value[t->key.at[k]] : &key[k],
+                               &x->index.bytes);
+    }
+    return sql_rows_index_find(&m->run, &x->index, item);
+}
+
+bool sql_mask_is_other(const struct masking *m, uint32_t pair)
+{
+    const struct sql_pair *p = &m->target.pair[pair];
+    bool is_so = p->read != NULL && !p->to->is_generated && !p->is_retyped;
+    for (uint32_t i = 0; i < m->count; i++) {
+        is_so = is_so && m->column[i].pair != pair;
+    }
+    return is_so;
+}
+
+static enum dr_code take_row(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+                             DR_UNUSED struct dr_err *err)
+{
+    struct reading *x = arg;
+    struct masking *m = x->masking;
+    struct sql_item *item = find_key(x, v, NULL);
+    if (item == NULL) {
+        return m->run.rc;
+    }
+    struct masked_row *row = sql_mask_row(item);
+    item->found++;
+    v += m->target.key.count;
+    for (struct masked_cell *c = row->cell; c < row->cell + m->count; c++, v += 2) {
+        c->now = v[0];
+        c->has_no_value = v[1].i == 0;
+        if (sql_rows_has_bytes(v) && v->len > 0) {
+            c->now.data = dr_arena_memdup(m->run.arena, v->data, v->len);
+            (void)sql_rows_have(&m->run, c->now.data != NULL);
+        }
+    }
+    if (x->is_for_undo && m->target.fires) {
+        row->before = row->now;
+        row->now = sql_rows_alloc(&m->run, m->target.pair_count, sizeof *row->now);
+    }
+    for (uint32_t i = 0; x->is_for_undo && i < m->target.pair_count; i++) {
+        const struct dr_value *now = sql_mask_is_other(m, i) ? v++ : &item->value[i];
+        row->has_other_changes |=
+            now != &item->value[i] &&
+            !sql_rows_is_equal(&m->run, &m->target.pair[i], &item->value[i], now);
+        if (row->now != NULL) {
+            row->now[i] = *now;
+            row->now[i].data = sql_rows_has_bytes(now) ? sql_rows_text(&m->run, now) : now->data;
+        }
+    }
+    return m->run.rc;
+}
+
+static void add_select(struct masking *m, bool is_for_undo)
+{
+    const struct sql_target *t = &m->target;
+    struct dr_str *sql = &m->run.text;
+    for (uint32_t k = 0; k < t->key.count; k++) {
+        dr_str_addf(sql, "%s%s", k == 0 ? "SELECT " : ", ", t->pair[t->key.at[k]].read);
+    }
+    for (const struct masked_column *c = m->column; c < m->column + m->count; c++) {
+        const struct sql_pair *p = &t->pair[c->pair];
+        dr_str_addf(sql, ", %s, CASE WHEN ", p->read);
+        if (p->is_retyped) { /* the mask need not fit the new type */
+            dr_str_addf(sql, "%s IS NOT NULL", p->to->quoted);
+        } else {
+            sql_mask_add_unmasked(t->table, p->to, c->mask, sql);
+        }
+        dr_str_add(sql, " THEN 1 ELSE 0 END");
+    }
+    for (uint32_t i = 0; is_for_undo && i < t->pair_count; i++) {
+        if (sql_mask_is_other(m, i)) {
+            dr_str_addf(sql, ", %s", t->pair[i].read);
+        }
+    }
+    dr_str_addf(sql, " FROM %s WHERE ", t->from);
+}
+
+void sql_mask_read(struct masking *m, struct sql_list items, bool is_for_undo)
+{
+    struct sql_run *r = &m->run;
+    struct reading x = {.masking = m, .is_for_undo = is_for_undo};
+    (void)sql_rows_index_init(r, &x.index, items.count);
+    for (size_t i = 0; sql_rows_ok(r) && i < items.count; i++) {
+        items.at[i]->found = 0;
+        (void)find_key(&x, NULL, items.at[i]);
+    }
+    while (sql_rows_ok(r) && items.count > 0) {
+        const struct sql_list some = sql_rows_first_keys(items);
+        add_select(m, is_for_undo);
+        sql_rows_add_keys(r, some);
+        dr_str_add(&r->text, is_for_undo && r->dialect != DR_SQL_SQLITE ? " FOR UPDATE" : "");
+        (void)sql_rows_send(r, take_row, &x);
+        items = (struct sql_list){items.at + some.count, items.count - some.count};
+    }
+    sql_rows_index_fini(&x.index);
+}
+
+/* ---- writing ---- */
+
+static const struct sql_pair exact = {0}; /* compares bytes */
+
+static const struct dr_value *wanted(struct sql_item *item, uint32_t column)
+{
+    return &sql_mask_row(item)->cell[column].wanted;
+}
+
+static void add_assignment(struct masking *m, struct sql_list items, uint32_t column)
+{
+    struct sql_run *r = &m->run;
+    const struct sql_pair *p = &m->target.pair[m->column[column].pair];
+    const struct dr_value *first = wanted(items.at[0], column);
+    size_t equal = 1;
+    while (equal < items.count &&
+           sql_rows_is_equal(r, &exact, first, wanted(items.at[equal], column))) {
+        equal++;
+    }
+    dr_str_addf(&r->text, "%s%s = ", column == 0 ? " SET " : ", ", p->to->quoted);
+    if (equal == items.count) {
+        sql_rows_add_in_zone(r, &m->target, p, first);
+        return;
+    }
+    dr_str_add(&r->text, "CASE");
+    for (size_t i = 0; i < items.count; i++) {
+        dr_str_add(&r->text, " WHEN ");
+        sql_rows_add_key_match(r, items.at[i]);
+        dr_str_add(&r->text, " THEN ");
+        sql_rows_add_in_zone(r, &m->target, p, wanted(items.at[i], column));
+    }
+    dr_str_addf(&r->text, r->dialect == DR_SQL_POSTGRES ? " END::%s" : " END", p->to->cast_type);
+}
+
+/* A column with ON UPDATE CURRENT_TIMESTAMP keeps its value if it is assigned to. */
+static void add_stamps(struct masking *m)
+{
+    const struct sql_target *t = &m->target;
+    for (const struct dr_sql_column *c = t->table->column;
+         c < t->table->column + t->table->column_count; c++) {
+        bool is_kept = c->is_stamped;
+        for (uint32_t i = 0; is_kept && i < m->count; i++) {
+            is_kept = t->pair[m->column[i].pair].to != c;
+        }
+        if (is_kept) {
+            dr_str_addf(&m->run.text, ", %s = %s", c->quoted, c->quoted);
+        }
+    }
+}
+
+void sql_mask_add_update(struct masking *m, struct sql_list items)
+{
+    /* SQLite's ON CONFLICT REPLACE would delete another row. */
+    dr_str_addf(&m->run.text, "UPDATE %s%s", m->run.dialect == DR_SQL_SQLITE ? "OR ABORT " : "",
+                m->target.from);
+    for (uint32_t i = 0; i < m->count; i++) {
+        add_assignment(m, items, i);
+    }
+    add_stamps(m);
+}
+
+/* The first items that fit into one statement. */
+static struct sql_list first_items(struct masking *m, struct sql_list items)
+{
+    const size_t most = m->run.dialect == DR_SQL_SQLITE ? 1 : sql_rows_first_keys(items).count;
+    size_t count = 0;
+    bool is_constant = true;
+    for (size_t bytes = 0; count < most && bytes < UPDATE_BYTES_MAX; count++) {
+        for (uint32_t i = 0; i < m->count; i++) {
+            const struct dr_value *v = wanted(items.at[count], i);
+            is_constant =
+                is_constant && sql_rows_is_equal(&m->run, &exact, wanted(items.at[0], i), v);
+            bytes += v->len;
+        }
+        if (!is_constant && count >= UPDATE_ROWS_MAX) {
+            break;
+        }
+    }
+    return (struct sql_list){items.at, count};
+}
+
+/* Those whose archived values an UPDATE has: the key, and in an undo the masked ones. */
+static struct dr_sql_columns pairs_in_update(struct masking *m)
+{
+    const struct dr_sql_columns *key = &m->target.key;
+    struct dr_sql_columns all = {
+        .at = dr_arena_alloc(m->run.arena, (key->count + m->count) * sizeof *all.at)};
+    for (; sql_rows_have(&m->run, all.at != NULL) &&
+           all.count < key->count + (m->is_undo ? m->count : 0);
+         all.count++) {
+        all.at[all.count] =
+            all.count < key->count ? key->at[all.count] : m->column[all.count - key->count].pair;
+    }
+    return all;
+}
+
+/* Returns the number of rows that it has changed. */
+static uint64_t update(struct masking *m, struct sql_list items)
+{
+    struct sql_run *r = &m->run;
+    const char *zone = dr_sql_table_zone(r->db, m->target.table, DR_SQL_ON_UPDATE);
+    const struct dr_sql_columns pairs = zone != NULL ? pairs_in_update(m) : m->target.key;
+    uint64_t affected = 0;
+    while (sql_rows_ok(r) && items.count > 0) {
+        struct sql_list some = first_items(m, items);
+        some.count = sql_rows_enter_zone(r, zone, some, &pairs);
+        sql_mask_add_update(m, some);
+        dr_str_add(&r->text, " WHERE ");
+        sql_rows_add_keys(r, some);
+        affected += sql_rows_send(r, NULL, NULL);
+        sql_rows_use_zone(r, false);
+        items = (struct sql_list){items.at + some.count, items.count - some.count};
+    }
+    return affected;
+}
+
+/* PostgreSQL's own types store exactly what they are sent, or refuse it. */
+static bool is_certain(const struct masking *m)
+{
+    const struct sql_target *t = &m->target;
+    bool is_sure = m->run.dialect == DR_SQL_POSTGRES && !t->fires && !t->table->has_row_security;
+    for (uint32_t i = 0; is_sure && i < m->count; i++) {
+        const struct sql_pair *p = &t->pair[m->column[i].pair];
+        is_sure = !p->is_loose && !p->to->is_domain && p->to->logical != DR_LOGICAL_OTHER;
+    }
+    return is_sure;
+}
+
+/* The first column that does not hold what was written, or NULL. */
+static const struct sql_pair *find_altered(struct masking *m, struct sql_list items)
+{
+    for (size_t n = 0; n < items.count; n++) {
+        const struct masked_row *row = sql_mask_row(items.at[n]);
+        for (uint32_t i = 0; i < m->count; i++) {
+            const struct sql_pair *p = &m->target.pair[m->column[i].pair];
+            const struct masked_cell *c = &row->cell[i];
+            const bool is_good =
+                m->is_undo ? p->converts || sql_rows_is_equal(&m->run, p, &c->wanted, &c->now)
+                           : c->has_no_value;
+            if (row->item.found != 1 || !is_good) {
+                return p;
+            }
+        }
+    }
+    return NULL;
+}
+
+static bool write_some(struct masking *m, struct sql_list items)
+{
+    struct sql_run *r = &m->run;
+    sql_rows_try(r);
+    const struct sql_pair *altered = NULL;
+    if (update(m, items) != items.count || !is_certain(m)) {
+        sql_mask_read(m, items, false);
+        altered = sql_rows_ok(r) ? find_altered(m, items) : NULL;
+    }
+    const struct dr_sqldb_refusal refusal = r->refusal;
+    const bool is_written = sql_rows_end_try(r, altered == NULL) && altered == NULL;
+    r->refusal = refusal;
+    for (size_t i = 0; is_written && i < items.count; i++) {
+        items.at[i]->state = SQL_WRITTEN;
+    }
+    if (is_written || items.count > 1 || !sql_rows_ok(r)) {
+        return is_written;
+    }
+    if (altered == NULL) {
+        sql_rows_reject_refused(r, items.at[0]);
+    } else if (m->is_undo) {
+        sql_rows_reject_altered(r, items.at[0], altered);
+    } else {
+        sql_rows_reject(items.at[0], DR_REJECT_ALTERED,
+                        sql_rows_format(r, "a trigger or the type of column %s changes the mask",
+                                        altered->to->name));
+    }
+    return false;
+}
+
+void sql_mask_write(struct masking *m, struct sql_list items)
+{
+    if (m->target.table->has_deferrable) {
+        sql_rows_exec(&m->run, "SET CONSTRAINTS ALL IMMEDIATE");
+    }
+    if (m->target.key.count == 0) {
+        sql_mask_write_keyless(m, items);
+        return;
+    }
+    for (size_t size = items.count; sql_rows_ok(&m->run) && items.count > 0;) {
+        const struct sql_list some = {items.at, size < items.count ? size : items.count};
+        const bool is_written = write_some(m, some);
+        if (!is_written && some.count == 1 && !m->is_undo) {
+            return;
+        }
+        size = is_written ? 2 * some.count : (some.count + 1) / 2;
+        if (is_written || some.count == 1) {
+            items = (struct sql_list){items.at + some.count, items.count - some.count};
+        }
+    }
+}

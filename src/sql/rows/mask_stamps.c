@@ -1,0 +1,115 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Takes back what UPDATE triggers do to a row when it is masked and unmasked, such as setting its
+ * updated_at. A column counts as the triggers' if the unmasking has just changed it. If no other
+ * column differs from the archive, these get their archived values. Otherwise the application has
+ * changed the row, and its times are kept. */
+#include "sql/rows/mask_private.h"
+
+static bool differs(struct masking *m, uint32_t i, const struct dr_value *a,
+                    const struct dr_value *b)
+{
+    return sql_mask_is_other(m, i) && !sql_rows_is_equal(&m->run, &m->target.pair[i], &a[i], &b[i]);
+}
+
+static enum sql_setting setting_of(const struct masking *m, uint32_t i)
+{
+    const struct sql_target *t = &m->target;
+    return sql_rows_sets(&t->known->triggers.update, t->table->name, t->pair[i].to->name);
+}
+
+/* The code of some triggers, such as moddatetime, does not show what they set. */
+static bool is_time(const struct masking *m, uint32_t i)
+{
+    const enum dr_logical_type type = m->target.pair[i].to->logical;
+    return setting_of(m, i) == SQL_STAMPS ||
+           (setting_of(m, i) == SQL_LEAVES &&
+            (type == DR_LOGICAL_TIMESTAMP || type == DR_LOGICAL_TIMESTAMPTZ));
+}
+
+/* The values that the row should have; NULL if it has them. A time that has not moved may be the
+ * trigger's or the application's, so it stays, and the row is listed. */
+static const struct dr_value *choose_values(struct masking *m, struct masked_row *row)
+{
+    const struct dr_value *archived = row->item.value;
+    const struct dr_value *before = row->before != NULL ? row->before : row->now;
+    const char *doubtful = NULL;
+    bool is_edited =
+        row->overwritten != NULL || m->target.has_added; /* it may be, in a new column */
+    bool has_work = false;
+    for (uint32_t i = 0; i < m->target.pair_count; i++) {
+        is_edited |= m->target.pair[i].is_retyped;
+        if (differs(m, i, archived, before) && !differs(m, i, before, row->now)) {
+            is_edited |= setting_of(m, i) != SQL_STAMPS;
+            doubtful = m->target.pair[i].to->name;
+        }
+    }
+    if (doubtful != NULL && !is_edited) {
+        sql_rows_reject(
+            &row->item, DR_REJECT_TRIGGERED,
+            sql_rows_format(&m->run,
+                            "it is unmasked, but %s is not as it was; a trigger sets that column",
+                            doubtful));
+    }
+    struct dr_value *value = sql_rows_alloc(&m->run, m->target.pair_count, sizeof *value);
+    for (uint32_t i = 0; value != NULL && i < m->target.pair_count; i++) {
+        const bool has_moved = differs(m, i, before, row->now);
+        value[i] = has_moved && !is_edited      ? archived[i]
+                   : has_moved && is_time(m, i) ? before[i]
+                                                : row->now[i];
+        has_work |= differs(m, i, value, row->now);
+    }
+    for (uint32_t i = 0; value != NULL && i < m->count; i++) {
+        value[m->column[i].pair] = row->cell[i].now;
+    }
+    return has_work ? value : NULL;
+}
+
+/* Where triggers cannot be off, one row shows whether more UPDATEs are of any use. */
+static void mend(struct sql_run *r, struct sql_target *t)
+{
+    const size_t count = t->item_count;
+    sql_rows_mute(r, r->dialect == DR_SQL_POSTGRES && sql_rows_can_mute(r));
+    t->item_count = 1;
+    sql_rows_mend(r, t, true);
+    t->item_count = count;
+    for (uint32_t i = 0; t->item->state == SQL_REJECTED && i < t->pair_count; i++) {
+        t->pair[i].is_written = false;
+    }
+    sql_rows_mend(r, t, true);
+    sql_rows_mute(r, false);
+}
+
+void sql_mask_restore_stamps(struct masking *m, struct sql_list written)
+{
+    struct sql_run *r = &m->run;
+    struct sql_target t = m->target;
+    const size_t count = m->row == NULL ? 0 : m->batch->batch->count;
+    const struct sql_effects *e = &sql_rows_read_triggers(r, t.known)->update;
+    m->options.differences =
+        m->batch->range->restore == NULL ? NULL : m->batch->range->restore->differences;
+    sql_rows_report_effects(r, &t, e, e, "");
+    sql_mask_read(m, written, true);
+    t.item = sql_rows_alloc(r, count, sizeof *t.item);
+    t.compared = (struct dr_sql_columns){.at = sql_rows_alloc(r, t.pair_count, sizeof(uint32_t))};
+    for (uint32_t i = 0; sql_rows_ok(r) && i < t.pair_count; i++) {
+        t.compared.at[t.compared.count] = i;
+        t.compared.count += sql_mask_is_other(m, i);
+    }
+    for (size_t n = 0; sql_rows_ok(r) && n < count; n++) {
+        struct masked_row *row = &m->row[n];
+        const struct dr_value *value =
+            row->now == NULL || row->item.state == SQL_REJECTED ? NULL : choose_values(m, row);
+        t.item[t.item_count] =
+            (struct sql_item){.row = row->item.row, .target = &t, .value = value};
+        t.item_count += value != NULL;
+    }
+    if (sql_rows_ok(r) && t.item_count > 0) {
+        mend(r, &t);
+    }
+    for (const struct sql_item *item = t.item; sql_rows_ok(r) && item < t.item + t.item_count;
+         item++) {
+        if (item->state == SQL_REJECTED && m->row[item->row - m->batch->row].overwritten == NULL) {
+            sql_rows_reject(&m->row[item->row - m->batch->row].item, item->cause, item->reason);
+        }
+    }
+}

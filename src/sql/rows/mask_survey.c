@@ -1,0 +1,361 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Checks masks against a table, for the plan. What only the server can tell, such as CHECK
+ * constraints, is left to the rehearsal. Planning thread. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "sql/db/sqldb_catalog.h"
+#include "sql/rows/mask_private.h"
+#include "sql/table/guard.h"
+#include "sql/text/sqltext.h"
+
+struct surveying {
+    struct dr_sqldb *db;
+    struct dr_sql_mask_survey *survey;
+    struct dr_sql_table *table;
+    struct dr_arena *arena;
+    const struct dr_mask **mask_of; /* for each column of the table, or NULL */
+    struct dr_str sql, warning;
+    struct dr_err *err;
+};
+
+static enum dr_code refuse(struct surveying *x, const struct dr_sql_column *c, const char *why)
+{
+    return why == NULL ? dr_fail_nomem(x->err)
+                       : dr_fail(x->err, DR_REFUSED, "%s.%s: column %s cannot be masked: %s",
+                                 x->table->schema, x->table->name, c->name, why);
+}
+
+static bool has_column(const struct dr_sql_columns *list, uint32_t column)
+{
+    bool is_there = false;
+    for (uint32_t k = 0; k < list->count; k++) {
+        is_there = is_there || list->at[k] == column;
+    }
+    return is_there;
+}
+
+/* The first value of the statement in x->sql, as text in the arena; "" if there is none. */
+static enum dr_code ask(struct surveying *x, const char *a, const char *b, const char **out)
+{
+    const struct dr_value param[] = {{.type = DR_V_TEXT, .data = a, .len = strlen(a)},
+                                     {.type = DR_V_TEXT, .data = b, .len = b ? strlen(b) : 0}};
+    *out = "";
+    enum dr_code rc = x->sql.is_short
+                          ? dr_fail_nomem(x->err)
+                          : dr_sqldb_catalog_text(x->db, x->sql.data, param, b == NULL ? 1 : 2,
+                                                  x->arena, out, x->err);
+    dr_str_clear(&x->sql);
+    return rc;
+}
+
+/* ---- the table ---- */
+
+static enum dr_code check_table(struct surveying *x)
+{
+    const struct dr_sql_table *t = x->table;
+    const char *why =
+        t->is_view || t->is_special ? "it is not an ordinary table"
+        : t->key.count == 0 && dr_sql_table_fires(t, DR_SQL_ON_UPDATE)
+            ? "it has UPDATE triggers and no key, so a rollback could not find the rows again; add "
+              "a primary key"
+        : t->has_zoned_index   ? DR_SQL_ZONED_INDEX
+        : !t->is_transactional ? "its engine has no transactions; convert it to InnoDB"
+        : t->is_versioned ? "it is system-versioned, so its history would keep the values; drop "
+                            "the versioning first"
+        : t->has_unreadable_column
+            ? "this login may not read all of its columns; grant SELECT on the whole table"
+            : NULL;
+    return why == NULL
+               ? DR_OK
+               : dr_fail(x->err, DR_REFUSED, "%s.%s cannot be masked: %s", t->schema, t->name, why);
+}
+
+static enum dr_code find_columns(struct surveying *x)
+{
+    const struct dr_sql_table *t = x->table;
+    const struct dr_masks *masks = &x->survey->masks;
+    for (struct dr_mask *m = masks->mask; m < masks->mask + masks->count; m++) {
+        const struct dr_sql_column *c = dr_sql_table_column(t, m->name);
+        if (c == NULL || c->is_rowid) {
+            return dr_fail(x->err, DR_INPUT, "mask: %s.%s has no column \"%s\"", t->schema, t->name,
+                           m->name);
+        }
+        if (x->mask_of[c - t->column] != NULL) {
+            return dr_fail(x->err, DR_INPUT, "mask: column %s has two masks", c->name);
+        }
+        x->mask_of[c - t->column] = m;
+        m->name = dr_arena_strdup(x->arena, c->name);
+        if (m->name == NULL) {
+            return dr_fail_nomem(x->err);
+        }
+    }
+    return DR_OK;
+}
+
+/* ---- one column ---- */
+
+static enum dr_code check_role(struct surveying *x, const struct dr_sql_column *c,
+                               const struct dr_mask *m)
+{
+    const struct dr_sql_table *t = x->table;
+    const uint32_t at = (uint32_t)(c - t->column);
+    if (c->is_generated) {
+        return refuse(x, c, "it is generated; mask the columns that it is computed from");
+    }
+    if (has_column(&t->key, at)) {
+        return refuse(x, c,
+                      "it is part of the key by which a rollback finds the row; give the table "
+                      "another primary key, or delete the rows instead");
+    }
+    for (const struct dr_sql_foreign_key *k = t->child; k < t->child + t->child_count; k++) {
+        if (has_column(&k->columns, at)) {
+            return refuse(x, c,
+                          dr_arena_printf(x->arena,
+                                          "a foreign key of %s.%s refers to it; let that key refer "
+                                          "to the primary key, or delete the rows with their "
+                                          "children",
+                                          k->child_schema, k->child_table));
+        }
+    }
+    for (uint32_t i = 0; dr_mask_makes_token(m) && i < t->foreign_key_count; i++) {
+        if (has_column(&t->foreign_key[i].columns, at)) {
+            return refuse(x, c,
+                          dr_arena_printf(x->arena,
+                                          "it refers to %s; use null, or the key of a placeholder "
+                                          "row as text",
+                                          t->foreign_key[i].parent_table));
+        }
+    }
+    return m->kind == DR_MASK_NULL && !c->is_nullable
+               ? refuse(x, c, "it is NOT NULL; use text, random or hash")
+               : DR_OK;
+}
+
+static enum dr_code check_length(struct surveying *x, const struct dr_sql_column *c,
+                                 const struct dr_mask *m)
+{
+    const uint32_t needed =
+        sql_mask_count_characters(m->text) +
+        (dr_mask_makes_token(m) ? DR_MASK_PREFIX_BYTES + sql_mask_digits(c, m) : 0);
+    if (dr_mask_makes_token(m) && !sql_mask_holds_text(x->table, c)) {
+        return refuse(x, c,
+                      dr_arena_printf(x->arena,
+                                      "its type %.200s does not take random or hashed text; use "
+                                      "null, or a value of that type as text",
+                                      c->type));
+    }
+    if (needed <= sql_mask_room(c)) {
+        return DR_OK;
+    }
+    return refuse(x, c,
+                  dr_arena_printf(x->arena,
+                                  "its type is %s, and the mask needs %u characters%s; widen the "
+                                  "column, or use %s",
+                                  c->type, needed, dr_mask_makes_token(m) ? " to stay unique" : "",
+                                  m->kind == DR_MASK_HASH ? "random, which needs 4 fewer"
+                                                          : "null or a shorter text"));
+}
+
+static bool is_number(const char *text)
+{
+    char *end = NULL;
+    (void)strtod(text, &end);
+    return end != text && *end == '\0' && text[strspn(text, "+-.0123456789eE")] == '\0';
+}
+
+/* PostgreSQL's own spelling of the value means the same in every time zone. */
+static enum dr_code check_value(struct surveying *x, const struct dr_sql_column *c,
+                                struct dr_mask *m)
+{
+    const char *text = m->text;
+    bool fits = true;
+    if (x->table->dialect == DR_SQL_POSTGRES) {
+        dr_str_addf(&x->sql, "SELECT ?::text::%s::text", c->type);
+        enum dr_code rc = ask(x, text, NULL, &m->text);
+        if (rc != DR_OK && dr_sqldb_refusal(x->db).kind == DR_REFUSAL_NONE) {
+            return rc;
+        }
+        fits = rc == DR_OK;
+    } else if (c->logical == DR_LOGICAL_INTEGER || c->logical == DR_LOGICAL_DECIMAL ||
+               c->logical == DR_LOGICAL_FLOAT || c->logical == DR_LOGICAL_BOOLEAN) {
+        m->text = strcmp(text, "true") == 0 ? "1" : strcmp(text, "false") == 0 ? "0" : text;
+        fits = is_number(m->text);
+    } else if (x->table->dialect == DR_SQL_MARIADB && strcmp(c->base_type, "enum") == 0) {
+        dr_str_addf(&x->sql, "'%s'", text);
+        fits = strpbrk(text, "'\\") != NULL || strstr(c->type, dr_str_text(&x->sql)) != NULL;
+        dr_str_clear(&x->sql);
+    } else if (x->table->dialect == DR_SQL_MARIADB && strcmp(c->base_type, "timestamp") == 0) {
+        return refuse(x, c, "a fixed TIMESTAMP depends on the time zone; use null");
+    }
+    return fits ? DR_OK
+                : refuse(x, c,
+                         dr_arena_printf(x->arena,
+                                         "\"%.80s\" is not a value of its type %.200s; use one "
+                                         "that is, or null",
+                                         text, c->type));
+}
+
+/* ---- unique indexes ---- */
+
+/* The statement that made the index, which names the columns of its expressions. */
+static enum dr_code read_definition(struct surveying *x, const struct dr_sql_index *index,
+                                    const char **out)
+{
+    *out = "";
+    if (x->table->dialect == DR_SQL_MARIADB) {
+        return DR_OK;
+    }
+    const bool is_file = x->table->dialect == DR_SQL_SQLITE;
+    dr_str_add(&x->sql, is_file ? "SELECT sql FROM sqlite_master WHERE name = ?"
+                                : "SELECT indexdef FROM pg_catalog.pg_indexes WHERE indexname = "
+                                  "?::text AND schemaname = ?::text");
+    return ask(x, index->name, is_file ? NULL : x->table->schema, out);
+}
+
+/* How a mask keeps the rows of an index apart, from worst to best. */
+enum apart { NOT_INDEXED, NOT_APART, APART_BY_VALUE, APART };
+
+static enum apart judge_part(const struct dr_sql_index *index, const char *definition,
+                             const struct dr_sql_column *c, int column, const struct dr_mask *m)
+{
+    enum apart apart = NOT_INDEXED;
+    const char *parts = strchr(definition, '(');
+    for (const struct dr_sql_index_part *p = index->part; p < index->part + index->part_count;
+         p++) {
+        if (p->column != column &&
+            (p->column >= 0 || parts == NULL || !dr_sql_has_name(parts, c->name))) {
+            continue;
+        }
+        const bool is_whole =
+            p->prefix == 0 || p->prefix >= DR_MASK_PREFIX_BYTES + DR_MASK_DIGITS_MIN;
+        if (m->kind == DR_MASK_NULL) {
+            apart = strstr(definition, "NULLS NOT DISTINCT") == NULL ? APART : NOT_APART;
+        } else {
+            apart = m->kind == DR_MASK_TEXT || !is_whole ? NOT_APART
+                    : m->kind == DR_MASK_HASH            ? APART_BY_VALUE
+                                                         : APART;
+        }
+    }
+    return apart;
+}
+
+static enum dr_code check_index(struct surveying *x, const struct dr_sql_index *index)
+{
+    const struct dr_sql_table *t = x->table;
+    const struct dr_sql_column *found[APART + 1] = {0};
+    const char *definition = NULL;
+    enum dr_code rc = read_definition(x, index, &definition);
+    for (uint32_t i = 0; rc == DR_OK && i < t->column_count; i++) {
+        if (x->mask_of[i] != NULL) {
+            found[judge_part(index, definition, &t->column[i], (int)i, x->mask_of[i])] =
+                &t->column[i];
+        }
+    }
+    if (rc != DR_OK || found[APART] != NULL) {
+        return rc;
+    }
+    if (found[NOT_APART] != NULL) {
+        return refuse(x, found[NOT_APART],
+                      dr_arena_printf(x->arena,
+                                      "masked rows would be equal in the unique index %s; use "
+                                      "random, and an index over at least %d characters",
+                                      index->name, DR_MASK_PREFIX_BYTES + DR_MASK_DIGITS_MIN));
+    }
+    if (found[APART_BY_VALUE] != NULL && x->warning.len == 0) {
+        dr_str_addf(&x->warning,
+                    "%s is unique, so a value that returns after it was hashed cannot be masked "
+                    "again; random has no such limit",
+                    found[APART_BY_VALUE]->name);
+    }
+    return DR_OK;
+}
+
+/* ---- all of it ---- */
+
+/* EXPLAIN checks the privileges, and runs no trigger. */
+static enum dr_code check_privileges(struct surveying *x)
+{
+    const struct dr_sql_table *t = x->table;
+    const char *comma = " SET ";
+    dr_str_addf(&x->sql, "EXPLAIN UPDATE %s", t->quoted);
+    for (uint32_t i = 0; i < t->column_count; i++) {
+        if (x->mask_of[i] != NULL || t->column[i].is_stamped) {
+            dr_str_addf(&x->sql, "%s%s = %s", comma, t->column[i].quoted, t->column[i].quoted);
+            comma = ", ";
+        }
+    }
+    dr_str_add(&x->sql, " WHERE ? = ''");
+    const char *ignored = NULL;
+    enum dr_code rc = t->dialect == DR_SQL_SQLITE ? DR_OK : ask(x, "-", NULL, &ignored);
+    dr_str_clear(&x->sql);
+    if (rc == DR_DENIED) {
+        return dr_fail(
+            x->err, DR_REFUSED,
+            "%s.%s cannot be masked: this login may not update the columns; grant UPDATE",
+            t->schema, t->name);
+    }
+    if (rc == DR_READONLY) { /* the run waits for that */
+        dr_err_clear(x->err);
+        return DR_OK;
+    }
+    return rc;
+}
+
+static enum dr_code check_all(struct surveying *x)
+{
+    const struct dr_sql_table *t = x->table;
+    const struct dr_masks *masks = &x->survey->masks;
+    enum dr_code rc = check_table(x);
+    if (rc == DR_OK) {
+        rc = find_columns(x);
+    }
+    for (struct dr_mask *m = masks->mask; rc == DR_OK && m < masks->mask + masks->count; m++) {
+        const struct dr_sql_column *c = dr_sql_table_column(t, m->name);
+        rc = check_role(x, c, m);
+        if (rc == DR_OK) {
+            rc = check_length(x, c, m);
+        }
+        if (rc == DR_OK && m->kind == DR_MASK_TEXT) {
+            rc = check_value(x, c, m);
+        }
+    }
+    for (uint32_t i = 0; rc == DR_OK && i < t->index_count; i++) {
+        rc = t->index[i].is_unique ? check_index(x, &t->index[i]) : DR_OK;
+    }
+    return rc == DR_OK ? check_privileges(x) : rc;
+}
+
+static enum dr_code write_results(struct surveying *x)
+{
+    struct dr_sql_mask_survey *s = x->survey;
+    for (const struct dr_mask *m = s->masks.mask; m < s->masks.mask + s->masks.count; m++) {
+        dr_str_add(&x->sql, m == s->masks.mask ? "" : " OR ");
+        sql_mask_add_unmasked(x->table, dr_sql_table_column(x->table, m->name), m, &x->sql);
+    }
+    s->unmasked = dr_arena_strdup(x->arena, dr_str_text(&x->sql));
+    s->warning = x->warning.len == 0 ? NULL : dr_arena_strdup(x->arena, x->warning.data);
+    if (s->unmasked == NULL || x->sql.is_short || (x->warning.len > 0 && s->warning == NULL)) {
+        return dr_fail_nomem(x->err);
+    }
+    return dr_sql_check_where("mask", s->unmasked, x->table->dialect == DR_SQL_POSTGRES, x->err);
+}
+
+enum dr_code dr_sql_mask_survey(struct dr_sqldb *db, struct dr_sql_mask_survey *s,
+                                struct dr_arena *a, struct dr_err *err)
+{
+    struct surveying x = {.db = db, .survey = s, .arena = a, .err = err};
+    enum dr_code rc = dr_sql_table_read(db, s->schema, s->table, DR_SQL_FOR_GUARDS, &x.table, err);
+    if (rc == DR_OK) {
+        x.mask_of = dr_calloc(x.table->column_count + 1, sizeof(struct dr_mask *));
+        rc = x.mask_of == NULL ? dr_fail_nomem(err) : check_all(&x);
+    }
+    if (rc == DR_OK) {
+        rc = write_results(&x);
+    }
+    dr_free(x.mask_of);
+    dr_str_fini(&x.sql);
+    dr_str_fini(&x.warning);
+    dr_sql_table_destroy(x.table);
+    return rc;
+}

@@ -1,0 +1,477 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Shared by the files of the loader.
+ *
+ * The first failure of a run sticks in it, be it of a statement or an allocation. Later statements
+ * do nothing, so a caller checks only before it relies on a result. */
+#pragma once
+
+#include "sql/rows/rows.h"
+
+/* ---- dialect.c ---- */
+
+struct sql_dialect {
+    const char *lock;   /* keeps the table %s from being altered */
+    const char *insert; /* into the table %s, with the columns %s; rows follow */
+    const char *tuples_open, *tuples_close;
+    const char *share_lock, *update_lock;
+    /* A temporary table with a number and the column %s of the table %s. */
+    const char *create_scratch, *drop_scratch;
+    const char *code;    /* of the triggers and routines that a table may run; see triggers.c */
+    const char *changes; /* numbers whose sum grows with each updated or deleted row, or NULL */
+};
+const struct sql_dialect *sql_rows_dialect(enum dr_dialect dialect);
+bool sql_rows_is_foreign(enum dr_dialect dialect, const char *engine); /* accepts NULL */
+
+/* ---- literal.c ---- */
+
+static inline bool sql_rows_has_bytes(const struct dr_value *v)
+{
+    return v->type == DR_V_TEXT || v->type == DR_V_BLOB;
+}
+/* `charset` is that of a BLOB that holds text, or NULL. */
+void sql_rows_add_literal(const struct dr_sql_table *t, const struct dr_sql_column *c,
+                          const char *charset, const struct dr_value *v, struct dr_str *sql);
+bool sql_rows_read_integer(const struct dr_value *v, int64_t *out); /* also from text */
+void sql_rows_add_integer(int64_t number, struct dr_str *out);
+void sql_rows_add_real(double number, struct dr_str *out); /* the shortest exact form */
+void sql_rows_add_hex(const struct dr_value *v, struct dr_str *out);
+
+/* ---- one call of the loader ---- */
+
+/* An enum label that was renamed, and whose name a new label has now. */
+struct sql_label {
+    const struct sql_label *next;
+    const char *name;
+};
+
+/* An archived column, and where it goes. */
+struct sql_pair {
+    const struct dr_sql_column *from;
+    const struct dr_sql_column *to; /* NULL: nowhere */
+    const char *charset;            /* of the values to write */
+    const char *read;               /* gives today's value in the form of the archived one */
+    const char *fill;               /* replaces NULL */
+    const char *feeds;       /* a new column that stays wrong if this one is repaired, or NULL */
+    const char *successor;   /* today's name of the column, if `to` is NULL and that is known */
+    const char *zone_advice; /* if its conversion depends on the time zone, or NULL */
+    const struct sql_label *reused;
+    bool is_replaced;  /* its name now belongs to another column */
+    bool needs_option; /* to go anywhere, because of that */
+    bool is_written, is_compared;
+    bool is_retyped;
+    bool is_loose;      /* values are compared by their text, since the type may have changed */
+    bool ignores_zeros; /* and without zeros at the end of a fraction */
+    bool converts;
+    bool is_foreign; /* archived by another kind of database */
+};
+
+struct sql_fill {
+    const struct dr_sql_column *column;
+    struct dr_value value;
+};
+
+struct sql_known;
+
+/* A part, fitted to today's table. */
+struct sql_target {
+    const struct dr_sql_part *part;
+    const char *shown; /* as archived */
+    struct dr_fit_place place;
+    bool is_quiet; /* it is only looked up, so its differences are not reported */
+    struct sql_known *known;
+    const struct dr_sql_table *table; /* NULL: it is missing */
+    const char *from;                 /* how a SELECT names it */
+    uint32_t pair_count, fill_count;
+    struct sql_pair *pair; /* one for each column of the shape */
+    struct sql_fill *fill;
+    struct dr_sql_columns key, compared, written; /* indexes of pairs */
+    const char *names;                            /* of the written and the filled columns */
+    const char *obstacle;                         /* the reason why no row can come back */
+    bool is_key_enforced;
+    bool may_collide;    /* different archived rows may now be equal, key and all */
+    bool has_dropped;    /* archived values are left out */
+    bool fires;          /* triggers or rules will run */
+    bool has_added;      /* the archive and the options leave a column to the server */
+    bool has_default;    /* such a column has a default that may be an expression */
+    bool needs_triggers; /* to fill such a column, or one of a relative */
+    bool is_looked_at;
+    bool needs_reading; /* what was written may differ from what was sent */
+    struct sql_item *item;
+    size_t item_count;
+    struct sql_relative *relative; /* see parents.c */
+    size_t relative_count;
+};
+
+enum sql_state {
+    SQL_TODO,
+    SQL_HELD,
+    SQL_WRITTEN,
+    SQL_ASSUMED, /* a dry run could not write it, but a rollback would */
+    SQL_SAME,
+    SQL_REJECTED,
+};
+
+/* What tells a row of the table from equal ones; see remove.c. */
+struct sql_copy {
+    struct sql_copy *next;
+    struct dr_value locator;
+};
+
+struct sql_item {
+    struct dr_sql_row *row;
+    struct sql_target *target;
+    const struct dr_value *value; /* what is written: the row's, or a converted copy */
+    size_t bytes;
+    enum sql_state state;
+    bool is_provisional; /* its state may be due to rows that are then taken back */
+    bool is_keyless;
+    bool is_claimed;     /* see check.c */
+    bool continues_ring; /* it must be written together with the item before it */
+    enum dr_reject_cause cause;
+    const char *reason;
+    struct sql_item **parent; /* for each foreign key of its table: in this load, or NULL */
+    size_t place;             /* on the stack of order.c; 0: not visited */
+    struct sql_item *first;   /* the first item of the last scan that has its identity */
+    struct sql_item *next;    /* and the next one */
+    int64_t found;            /* equal rows that the last scan saw */
+    struct sql_copy *copy;    /* those rows, newest first, if the scan had a locator */
+    int32_t violation;        /* foreign key N - 1, or unique index -N - 1; 0: none */
+    bool *differs;            /* if its key was seen with other values: for each pair */
+};
+
+struct sql_list {
+    struct sql_item **at;
+    size_t count;
+};
+
+struct sql_run {
+    struct dr_sql_loader *loader;
+    struct dr_sqldb *db;
+    enum dr_dialect dialect;
+    const struct sql_dialect *sql;
+    const struct dr_sql_load *load;
+    struct dr_arena *arena;
+    enum dr_code rc;
+    struct dr_err err;
+    struct dr_sqldb_refusal refusal; /* of the statement that failed last */
+
+    struct dr_str text; /* the next statement */
+    struct dr_value *param;
+    size_t param_count, param_room, param_bytes;
+    bool is_lenient; /* MariaDB runs it without strict mode */
+    bool is_local;   /* statements run in the server's time zone */
+    bool is_writing;
+
+    struct sql_target *target; /* one for each part */
+    uint64_t packet_bytes;
+    bool is_muted;      /* triggers are off */
+    bool checks_itself; /* the server does not check foreign keys, so reading back does */
+    bool has_links, has_text_links, has_rings;
+    bool is_feed_off;
+    bool fires_by_choice; /* triggers could be off, but make up for those of the purge */
+    bool has_repaired;
+    uint64_t rows_seen;            /* by the last scan */
+    const char *locator;           /* an expression that scans read as well, or NULL */
+    const char *scan_end;          /* what follows their condition, or NULL */
+    struct dr_sql_table *referred; /* while rows are removed: their table with its children */
+};
+
+/* ---- run.c ---- */
+
+void sql_rows_run_init(struct sql_run *r, struct dr_sql_loader *loader,
+                       const struct dr_sql_load *load);
+enum dr_code sql_rows_run_fini(struct sql_run *r, struct dr_err *err); /* returns the failure */
+static inline bool sql_rows_ok(const struct sql_run *r)
+{
+    return r->rc == DR_OK;
+}
+/* Notes a failed allocation unless `is_there`, which it returns. */
+static inline bool sql_rows_have(struct sql_run *r, bool is_there)
+{
+    if (!is_there && sql_rows_ok(r)) {
+        r->rc = dr_fail_nomem(&r->err);
+    }
+    return is_there;
+}
+void *sql_rows_alloc(struct sql_run *r, size_t count, size_t bytes_each); /* zeroed, or NULL */
+/* Copies `text` into the run's arena and releases it. "" when memory is short. */
+const char *sql_rows_take(struct sql_run *r, struct dr_str *text);
+const char *sql_rows_format(struct sql_run *r, const char *fmt, ...) DR_PRINTF(2, 3);
+const char *sql_rows_text(struct sql_run *r, const struct dr_value *v); /* a copy; "" for NULL */
+/* Appends a literal or a parameter to r->text. */
+void sql_rows_add_value(struct sql_run *r, const struct dr_sql_table *t,
+                        const struct dr_sql_column *c, const char *charset,
+                        const struct dr_value *v);
+void sql_rows_add_in_zone(struct sql_run *r, const struct sql_target *t, const struct sql_pair *p,
+                          const struct dr_value *v); /* an archived value, also while is_local */
+void sql_rows_add_cell(struct sql_run *r, const struct sql_item *item, uint32_t pair);
+/* Runs r->text and clears it. `row` may be NULL. Returns the number of rows affected. */
+uint64_t sql_rows_send(struct sql_run *r, dr_sqldb_row_fn row, void *arg);
+void sql_rows_exec(struct sql_run *r, const char *sql); /* leaves r->text alone */
+/* Runs r->text. If the server rejects it, the run goes on, and the code is returned. */
+enum dr_code sql_rows_attempt(struct sql_run *r, dr_sqldb_row_fn row, void *arg);
+#define SQL_TEXTS(...) ((const char *const[]){__VA_ARGS__, NULL})
+/* Appends `sql` to r->text, with parameters. */
+void sql_rows_bind(struct sql_run *r, const char *sql, const char *const *texts);
+/* Attempts r->text and then `sql` as one query, with parameters. Returns its text, or NULL. */
+const char *sql_rows_ask(struct sql_run *r, const char *sql, const char *const *texts);
+/* Enters the server's time zone, or returns to UTC. On PostgreSQL only inside a try. */
+void sql_rows_use_zone(struct sql_run *r, bool is_local); /* the server's, or UTC again */
+/* Enters the server's zone, unless `zone` is NULL, to write the first so many items. MariaDB then
+ * takes instants as local times, so an item stays in UTC if one of `pairs` lies in the hour that
+ * occurs twice. */
+size_t sql_rows_enter_zone(struct sql_run *r, const char *zone, struct sql_list items,
+                           const struct dr_sql_columns *pairs);
+void sql_rows_try(struct sql_run *r);
+/* Ends a try. False if a row made it fail: see r->refusal. It is taken back then, and unless
+ * `is_wanted`. Any other failure sticks. */
+bool sql_rows_end_try(struct sql_run *r, bool is_wanted);
+/* True, and the failure is forgotten, if a row is to blame for it. */
+bool sql_rows_forgive(struct sql_run *r);
+void sql_rows_reject(struct sql_item *item, enum dr_reject_cause cause, const char *reason);
+void sql_rows_reject_refused(struct sql_run *r, struct sql_item *item);
+void sql_rows_reject_altered(struct sql_run *r, struct sql_item *item, const struct sql_pair *p);
+/* The target's items in that state. The list is in the run's arena. */
+struct sql_list sql_rows_select(struct sql_run *r, const struct sql_target *t,
+                                enum sql_state state);
+
+/* ---- triggers.c ---- */
+
+enum sql_verb { SQL_UPDATES, SQL_SETS_NEW, SQL_INSERTS, SQL_DELETES };
+
+/* One assignment, INSERT or DELETE in the code of a trigger. */
+struct sql_write {
+    enum sql_verb verb;
+    const char *table, *column;           /* the first ones that it names; `column` may be "" */
+    const char *tables, *columns, *value; /* pieces of the code */
+    bool is_clock, is_count;
+};
+
+/* What the triggers for one event may do. */
+struct sql_effects {
+    struct sql_write *at;
+    size_t count, room;
+    bool is_unclear; /* some code is hidden, or builds its statements */
+    /* The code of BEFORE triggers, which have many ways to set a value. If unclear, all code. */
+    const char *words;
+};
+
+struct sql_triggers {
+    struct sql_effects insert, update, delete;
+    struct sql_effects any; /* of an INSERT into any table */
+    bool is_read, is_any_read;
+};
+
+/* Leaves `any` out. */
+const struct sql_triggers *sql_rows_read_triggers(struct sql_run *r, struct sql_known *k);
+const struct sql_effects *sql_rows_read_any_triggers(struct sql_run *r, struct sql_known *k);
+
+/* ---- effects.c ---- */
+
+enum sql_setting { SQL_LEAVES, SQL_STAMPS /* with the current time */, SQL_DERIVES };
+
+enum sql_setting sql_rows_sets(const struct sql_effects *e, const char *table, const char *column);
+/* `table` may be NULL for any. */
+bool sql_rows_does(const struct sql_effects *e, enum sql_verb verb, const char *table);
+/* Whether they may set a column of the row for which they fire. */
+bool sql_rows_fills(const struct sql_effects *e, const char *table, const char *column);
+/* Whether they first set `source` in that row, and then compute `column` from it. */
+bool sql_rows_derives_from_overwritten(const struct sql_effects *e, const char *table,
+                                       const char *column, const char *source);
+/* Whether they cannot have moved the application's data into `child` for a new row of `t`. */
+bool sql_rows_only_adds(const struct sql_effects *e, const struct sql_effects *opposite,
+                        const struct dr_sql_table *t, const char *child);
+/* Whether the INSERT triggers write what the DELETE triggers delete or update, times aside. */
+bool sql_rows_has_counterpart(const struct sql_triggers *all, const struct sql_target *t);
+/* Reports what the triggers of a purge and of its undo write, but for the new row of `table`. */
+void sql_rows_report_effects(struct sql_run *r, const struct sql_target *t,
+                             const struct sql_effects *purge, const struct sql_effects *undo,
+                             const char *table);
+
+/* ---- loader.c ---- */
+
+struct sql_known {
+    struct sql_known *next;
+    struct dr_sql_table *table;
+    struct sql_triggers triggers;
+    uint64_t stamp;
+    uint64_t call;       /* in which the stamp was last compared */
+    bool is_sampled;     /* a load has compared its new columns with the oldest rows */
+    bool has_rows_there; /* the last load met some, so the next one looks before it writes */
+};
+
+struct dr_sql_loader {
+    struct dr_sqldb *db;
+    struct sql_known *known;
+    size_t known_count;
+    uint64_t call;
+    bool is_muted; /* by dr_sql_loader_mute */
+};
+
+void sql_rows_begin_call(struct dr_sql_loader *loader);
+/* Today's description, or NULL. `must_lock` keeps it true until the transaction ends. */
+struct sql_known *sql_rows_know(struct sql_run *r, const char *schema, const char *name,
+                                bool must_lock);
+/* Makes the scans of the target wait for transactions that have deleted its rows. */
+void sql_rows_await_writers(struct sql_run *r, const struct sql_target *t);
+bool sql_rows_can_mute(struct sql_run *r);
+void sql_rows_mute(struct sql_run *r, bool is_muted); /* only if it can */
+
+/* ---- fit.c ---- */
+
+/* Finds the table of t->part, pairs the columns, and reports the differences. */
+void sql_rows_fit(struct sql_run *r, struct sql_target *t, bool must_lock);
+/* Today's table for an archived name, which may have a schema of its own; or NULL. */
+const struct dr_sql_table *sql_rows_find_table(struct sql_run *r, const char *schema,
+                                               const char *table);
+/* Whether the options leave a new column to the server. */
+bool sql_rows_is_open(const struct sql_target *t, const struct dr_sql_column *c);
+/* The index of the pair that leads to the column, or -1. */
+int sql_rows_pair_of(const struct sql_target *t, const struct dr_sql_column *c);
+
+/* ---- migration.c ---- */
+
+/* Sets `successor` and `is_replaced`. False if the values need an option to go to the namesake. */
+bool sql_rows_trace_column(struct sql_run *r, const struct sql_target *t, struct sql_pair *p);
+/* Sets `zone_advice` and `reused`, and warns of what may go wrong with a pair that is written. */
+void sql_rows_study_pair(struct sql_run *r, const struct sql_target *t, struct sql_pair *p);
+/* The value for a new column that no option or trigger fills. NULL leaves it to the server, unless
+ * *is_null_out is set. */
+const char *sql_rows_study_added(struct sql_run *r, const struct sql_target *t,
+                                 const struct dr_sql_column *c, bool *is_null_out);
+/* Why the table of that name must not get the rows without an option, or NULL. */
+const char *sql_rows_trace_table(struct sql_run *r, const struct sql_target *t);
+bool sql_rows_is_same_table(const struct sql_target *t); /* as far as the catalog shows */
+/* composite.c */
+void sql_rows_follow_attributes(struct sql_run *r, struct sql_target *t, uint32_t pair);
+bool sql_rows_has_computed_default(const struct dr_sql_column *c);
+
+/* ---- compare.c ---- */
+
+struct dr_value sql_rows_trim(const struct dr_value *v); /* 1.50 to 1.5, 1.0 to 1 */
+/* Appends bytes that are the same for two values of the pair if the values are equal. */
+void sql_rows_add_canonical(const struct sql_run *r, const struct sql_pair *p,
+                            const struct dr_value *v, struct dr_str *out);
+bool sql_rows_is_equal(struct sql_run *r, const struct sql_pair *p, const struct dr_value *a,
+                       const struct dr_value *b);
+
+/* Items by a hash of 128 bits. */
+struct sql_index {
+    struct sql_slot *slot;
+    size_t mask;
+    struct dr_str bytes; /* the caller fills it with what is to be hashed */
+};
+bool sql_rows_index_init(struct sql_run *r, struct sql_index *x, size_t count);
+void sql_rows_index_fini(struct sql_index *x);
+/* Returns the item that has x->bytes, after adding `item` if there is none. `item` may be NULL.
+ * Clears x->bytes. */
+struct sql_item *sql_rows_index_find(struct sql_run *r, struct sql_index *x, struct sql_item *item);
+
+/* ---- convert.c ---- */
+
+/* The archived values stay as they are: a reject shows their key. */
+void sql_rows_set_value(struct sql_run *r, struct sql_item *item, uint32_t pair, struct dr_value v);
+/* Makes the items' values ready to be written, and rejects those that cannot be. */
+void sql_rows_convert(struct sql_run *r, struct sql_target *t);
+
+/* ---- foreign.c ---- */
+
+/* Gives the values of a pair from another kind of database the form that this one reads. */
+void sql_rows_translate(struct sql_run *r, struct sql_target *t, uint32_t pair);
+/* False unless the column holds floats, and the value is the text of a finite one. */
+bool sql_rows_read_float(const struct dr_sql_column *c, const struct dr_value *v,
+                         struct dr_value *out);
+
+/* ---- scan.c ---- */
+
+/* Reads the table, and sets `first`, `next`, `found`, `violation` and `differs` of the items. */
+void sql_rows_scan(struct sql_run *r, const struct sql_target *t, struct sql_list items);
+/* Appends a SELECT up to its condition. It gives one value for each pair up to the last that is
+ * read, since a table of SQLite may have as many columns as a result. Then the violation, if the
+ * loader checks for one, or the locator. */
+void sql_rows_add_select(struct sql_run *r, const struct sql_target *t);
+/* SQLite: sets `found` or `differs` by the row that has the item's rowid. */
+void sql_rows_scan_rowid(struct sql_run *r, struct sql_item *item, uint32_t rowid_pair);
+void sql_rows_add_key_match(struct sql_run *r, const struct sql_item *item);
+/* The first items, at least one, whose keys fit into one statement; and the condition for them. */
+struct sql_list sql_rows_first_keys(struct sql_list items);
+void sql_rows_add_keys(struct sql_run *r, struct sql_list items);
+
+/* ---- remove.c ---- */
+
+/* Sets r->locator, and perhaps r->scan_end. */
+void sql_rows_choose_locator(struct sql_run *r, const struct dr_sql_table *t);
+/* Appends " IN (the items' locators)". With `is_ctid`, only the part of PostgreSQL's that the
+ * server can look up. */
+void sql_rows_add_locators(struct sql_run *r, struct sql_list items, bool is_ctid);
+/* Deletes an equal row for each of the target's items that has one. */
+void sql_rows_remove(struct sql_run *r, struct sql_target *t);
+
+/* ---- check.c ---- */
+
+/* Finds the items that are there already, or whose key is taken. */
+void sql_rows_look(struct sql_run *r, struct sql_target *t);
+/* Tells whether the key or another unique value made the server refuse the item. */
+void sql_rows_explain_duplicate(struct sql_run *r, struct sql_item *item);
+/* Like sql_rows_scan, after putting back what triggers have changed, as far as that is possible. */
+void sql_rows_scan_and_repair(struct sql_run *r, const struct sql_target *t, struct sql_list items);
+/* The same for the items that are to do. The last try rejects those that still differ. */
+void sql_rows_mend(struct sql_run *r, const struct sql_target *t, bool is_last_try);
+/* Reads the written items back, and repairs them if it can. Rejects the others, and returns how
+ * many they are. In a table with transactions their copies are still there. */
+size_t sql_rows_verify(struct sql_run *r, struct sql_target *t);
+
+/* ---- order.c ---- */
+
+/* Sets the items' parents. */
+void sql_rows_link(struct sql_run *r);
+/* The items that are to be written, parents first. */
+struct sql_list sql_rows_order(struct sql_run *r, bool is_transactional);
+/* Rejects or holds the items whose parent will not come back. True if one was written already. */
+bool sql_rows_inherit(struct sql_run *r, struct sql_list items);
+
+/* ---- insert.c ---- */
+
+/* Whether the server derives values for the target's rows, and so must write them in its zone. */
+const char *sql_rows_zone_of(const struct sql_run *r,
+                             const struct sql_target *t); /* for INSERT; NULL: UTC */
+/* Writes the items, which are in order. A failure leaves some of them written. */
+void sql_rows_insert(struct sql_run *r, struct sql_list items);
+
+/* ---- offspring.c ---- */
+
+bool sql_rows_names_one_row(const struct dr_sql_foreign_key *k, const struct dr_sql_table *parent);
+/* The condition for the children, or with `is_up` the parents, of `rows` ("TABLE WHERE ..."). If
+ * that is NULL, of the items. */
+const char *sql_rows_join(struct sql_run *r, const struct dr_sql_foreign_key *k, bool is_up,
+                          const char *rows, struct sql_list items);
+/* Before and after the INSERT of items of one table. The second only if the first is true. */
+bool sql_rows_watch_offspring(struct sql_run *r, struct sql_list items, int64_t *changes_out);
+void sql_rows_delete_offspring(struct sql_run *r, struct sql_list items, int64_t changes);
+
+/* ---- parents.c ---- */
+
+struct sql_watch;
+/* Sets t->relative, and perhaps t->needs_triggers. */
+void sql_rows_find_relatives(struct sql_run *r, struct sql_target *t);
+bool sql_rows_has_relative(const struct sql_target *t, const char *table);
+/* Whether the row with the item's key differs only by what the triggers of its children do. */
+bool sql_rows_is_only_touched(struct sql_run *r, const struct sql_item *item);
+/* Before and after the items are written. The second may leave triggers off. */
+struct sql_watch *sql_rows_watch_relatives(struct sql_run *r);
+void sql_rows_repair_relatives(struct sql_run *r, struct sql_watch *first);
+
+/* ---- sequence.c ---- */
+
+void sql_rows_advance_sequences(struct sql_run *r, const struct sql_target *t);
+
+/* ---- load.c ---- */
+
+/* Applies restore->mentions to the archived values. `restore` may be NULL. */
+void sql_rows_clear_mentions(struct sql_run *r, const struct dr_sql_part *part,
+                             const struct dr_restore *restore);
+
+/* ---- sweep.c ---- */
+
+/* Writes the items that the server takes, and rejects the others. Returns how many it wrote. */
+size_t sql_rows_sweep(struct sql_run *r, struct sql_list items);

@@ -1,0 +1,416 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* One call of the loader: its memory, its statements, and the reasons that it gives. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/array.h"
+#include "sql/rows/rows_private.h"
+
+enum { ZONE_ITEMS_MAX = 500 };
+enum { BLOCK_BYTES = 64 * 1024, LITERAL_BYTES_MAX = 2048 };
+
+void sql_rows_run_init(struct sql_run *r, struct dr_sql_loader *loader,
+                       const struct dr_sql_load *load)
+{
+    enum dr_dialect dialect = dr_sqldb_info(loader->db)->dialect;
+    *r = (struct sql_run){.loader = loader,
+                          .db = loader->db,
+                          .dialect = dialect,
+                          .sql = sql_rows_dialect(dialect),
+                          .load = load,
+                          .arena = dr_arena_create(BLOCK_BYTES)};
+    (void)sql_rows_have(r, r->arena != NULL);
+}
+
+enum dr_code sql_rows_run_fini(struct sql_run *r, struct dr_err *err)
+{
+    dr_arena_destroy(r->arena);
+    dr_str_fini(&r->text);
+    dr_free(r->param);
+    if (!sql_rows_ok(r) && err != NULL) {
+        *err = r->err;
+    }
+    return r->rc;
+}
+
+/* ---- memory ---- */
+
+void *sql_rows_alloc(struct sql_run *r, size_t count, size_t bytes_each)
+{
+    void *memory = sql_rows_ok(r) ? dr_arena_alloc(r->arena, count * bytes_each + 1) : NULL;
+    return sql_rows_have(r, memory != NULL) ? memset(memory, 0, count * bytes_each) : NULL;
+}
+
+const char *sql_rows_take(struct sql_run *r, struct dr_str *text)
+{
+    const char *copy =
+        text->is_short || !sql_rows_ok(r) ? NULL : dr_arena_strdup(r->arena, dr_str_text(text));
+    dr_str_fini(text);
+    return sql_rows_have(r, copy != NULL) ? copy : "";
+}
+
+const char *sql_rows_format(struct sql_run *r, const char *fmt, ...)
+{
+    va_list args;
+    va_start(args, fmt);
+    const size_t bytes = (size_t)vsnprintf(NULL, 0, fmt, args) + 1;
+    va_end(args);
+    char *text = sql_rows_alloc(r, bytes, 1);
+    va_start(args, fmt);
+    (void)vsnprintf(text, text == NULL ? 0 : bytes, fmt, args);
+    va_end(args);
+    return text == NULL ? "" : text;
+}
+
+const char *sql_rows_text(struct sql_run *r, const struct dr_value *v)
+{
+    char *copy = sql_rows_has_bytes(v) && v->len > 0 ? sql_rows_alloc(r, v->len + 1, 1) : NULL;
+    return copy == NULL ? "" : memcpy(copy, v->data, v->len);
+}
+
+struct sql_list sql_rows_select(struct sql_run *r, const struct sql_target *t, enum sql_state state)
+{
+    struct sql_list list = {sql_rows_alloc(r, t->item_count, sizeof(struct sql_item *)), 0};
+    for (size_t i = 0; list.at != NULL && i < t->item_count; i++) {
+        if (t->item[i].state == state) {
+            list.at[list.count++] = &t->item[i];
+        }
+    }
+    return list;
+}
+
+/* ---- statements ---- */
+
+/* SQLite reads a float exactly only as a parameter. MariaDB takes a longer value that way. */
+void sql_rows_add_value(struct sql_run *r, const struct dr_sql_table *t,
+                        const struct dr_sql_column *c, const char *charset,
+                        const struct dr_value *v)
+{
+    bool is_long = sql_rows_has_bytes(v) && v->len > LITERAL_BYTES_MAX;
+    if (r->dialect == DR_SQL_POSTGRES || (r->dialect == DR_SQL_MARIADB && !is_long)) {
+        r->is_lenient = r->is_lenient || dr_sql_is_enum_error(c, v);
+        sql_rows_add_literal(t, c, charset, v, &r->text);
+        return;
+    }
+    if (sql_rows_have(r, DR_ARRAY_GROW(r->param, r->param_count, r->param_room))) {
+        r->param[r->param_count++] = *v;
+        r->param_bytes += sql_rows_has_bytes(v) ? v->len : 0;
+    }
+    if (charset != NULL && v->type == DR_V_BLOB && r->dialect == DR_SQL_MARIADB) {
+        dr_str_addf(&r->text, "CONVERT(CAST(? AS BINARY) USING %s)", charset);
+    } else {
+        dr_str_addc(&r->text, '?');
+    }
+}
+
+static bool is_instant(const struct sql_run *r, const struct sql_pair *p, const struct dr_value *v)
+{
+    return r->dialect == DR_SQL_MARIADB && p->to != NULL &&
+           p->to->logical == DR_LOGICAL_TIMESTAMPTZ && v->type == DR_V_TEXT && v->len > 0 &&
+           *(const char *)v->data != '0';
+}
+
+void sql_rows_add_in_zone(struct sql_run *r, const struct sql_target *t, const struct sql_pair *p,
+                          const struct dr_value *v)
+{
+    const bool is_shifted = r->is_local && is_instant(r, p, v);
+    dr_str_add(&r->text, is_shifted ? "CONVERT_TZ(" : "");
+    sql_rows_add_value(r, t->table, p->to, p->charset, v);
+    dr_str_add(&r->text, is_shifted ? ", '+00:00', @@time_zone)" : "");
+}
+
+void sql_rows_add_cell(struct sql_run *r, const struct sql_item *item, uint32_t pair)
+{
+    sql_rows_add_in_zone(r, item->target, &item->target->pair[pair], &item->value[pair]);
+}
+
+static void clear_statement(struct sql_run *r)
+{
+    dr_str_clear(&r->text);
+    r->param_count = 0;
+    r->param_bytes = 0;
+    r->is_lenient = false;
+}
+
+#define LENIENT                                                                                    \
+    "@drover_mode = @@sql_mode, sql_mode = "                                                       \
+    "'ANSI_QUOTES,NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES',"
+#define USUAL "foreign_key_checks = 1, time_zone = '+00:00'"
+
+/* MariaDB's settings hold for one statement, so that no failure can leave them behind. Returns
+ * whether there are any. */
+static bool choose_setting(struct sql_run *r, struct dr_sqldb_setting *out)
+{
+    if (r->dialect != DR_SQL_MARIADB || !(r->is_lenient || r->checks_itself || r->is_local)) {
+        return false;
+    }
+    out->enter = sql_rows_format(r, "SET %s foreign_key_checks = %d, time_zone = %s",
+                                 r->is_lenient ? LENIENT : "", !r->checks_itself,
+                                 r->is_local ? "@@global.time_zone" : "'+00:00'");
+    out->leave = r->is_lenient ? "SET sql_mode = @drover_mode, " USUAL : "SET " USUAL;
+    return true;
+}
+
+uint64_t sql_rows_send(struct sql_run *r, dr_sqldb_row_fn row, void *arg)
+{
+    struct dr_sqldb_setting setting;
+    const bool has_setting = row == NULL && choose_setting(r, &setting);
+    const char *sql = dr_str_text(&r->text);
+    uint32_t count = (uint32_t)r->param_count;
+    uint64_t affected = 0;
+    r->refusal.kind = DR_REFUSAL_NONE; /* an earlier failure can no longer be forgiven */
+    if (sql_rows_have(r, !r->text.is_short) && sql_rows_ok(r)) {
+        struct dr_err err = {0}; /* `row` may note a failure of its own in the run */
+        enum dr_code rc = has_setting ? dr_sqldb_run_with(r->db, &setting, sql, r->param, count,
+                                                          &affected, row, arg, &err)
+                          : row != NULL
+                              ? dr_sqldb_query(r->db, sql, r->param, count, row, arg, &err)
+                              : dr_sqldb_exec(r->db, sql, r->param, count, &affected, &err);
+        if (rc != DR_OK && sql_rows_ok(r)) {
+            r->rc = rc;
+            r->err = err;
+            r->refusal = dr_sqldb_refusal(r->db);
+        }
+    }
+    clear_statement(r);
+    return affected;
+}
+
+void sql_rows_exec(struct sql_run *r, const char *sql)
+{
+    if (sql_rows_ok(r)) {
+        r->rc = dr_sqldb_exec(r->db, sql, NULL, 0, NULL, &r->err);
+    }
+    if (!sql_rows_ok(r)) {
+        r->refusal.kind = DR_REFUSAL_NONE;
+    }
+}
+
+/* A savepoint takes nothing back in a table without transactions, and Spider refuses it. */
+static void run_if_useful(struct sql_run *r, const char *sql)
+{
+    bool is_useful = r->dialect != DR_SQL_MARIADB;
+    for (size_t i = 0; !is_useful && i < r->load->part_count; i++) {
+        is_useful = r->target[i].table != NULL && r->target[i].table->is_transactional;
+    }
+    if (is_useful) {
+        sql_rows_exec(r, sql);
+    } else {
+        r->refusal.kind = sql_rows_ok(r) ? r->refusal.kind : DR_REFUSAL_NONE;
+    }
+}
+
+void sql_rows_try(struct sql_run *r)
+{
+    run_if_useful(r, "SAVEPOINT drover_try");
+}
+
+bool sql_rows_forgive(struct sql_run *r)
+{
+    bool is_refused = !sql_rows_ok(r) && r->rc != DR_NOMEM && r->refusal.kind != DR_REFUSAL_NONE;
+    r->rc = is_refused ? DR_OK : r->rc;
+    return is_refused;
+}
+
+bool sql_rows_end_try(struct sql_run *r, bool is_wanted)
+{
+    bool is_refused = sql_rows_forgive(r);
+    if (is_refused || !is_wanted) {
+        run_if_useful(r, "ROLLBACK TO SAVEPOINT drover_try");
+    }
+    if (r->dialect != DR_SQL_MARIADB) { /* there the next savepoint of that name replaces it */
+        run_if_useful(r, "RELEASE SAVEPOINT drover_try");
+    }
+    return !is_refused;
+}
+
+enum dr_code sql_rows_attempt(struct sql_run *r, dr_sqldb_row_fn row, void *arg)
+{
+    const bool was_ok = sql_rows_ok(r);
+    const bool was_open = dr_sqldb_in_transaction(r->db);
+    const bool is_guarded = r->dialect == DR_SQL_POSTGRES && was_open;
+    if (is_guarded) {
+        sql_rows_try(r);
+    }
+    (void)sql_rows_send(r, row, arg);
+    const enum dr_code rc = r->rc;
+    if (was_ok && was_open == dr_sqldb_in_transaction(r->db) &&
+        (sql_rows_forgive(r) || rc == DR_NOT_FOUND || rc == DR_DENIED || rc == DR_INPUT ||
+         rc == DR_CONFLICT)) {
+        r->rc = DR_OK;
+    }
+    if (is_guarded && sql_rows_ok(r)) {
+        (void)sql_rows_end_try(r, rc == DR_OK);
+    }
+    return rc;
+}
+
+static enum dr_code take_text(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+                              DR_UNUSED struct dr_err *err)
+{
+    if (v->type == DR_V_TEXT) {
+        dr_str_addn(arg, v->data, v->len);
+    }
+    return DR_OK;
+}
+
+void sql_rows_bind(struct sql_run *r, const char *sql, const char *const *texts)
+{
+    for (;
+         *texts != NULL && sql_rows_have(r, DR_ARRAY_GROW(r->param, r->param_count, r->param_room));
+         texts++) {
+        r->param[r->param_count++] =
+            (struct dr_value){.type = DR_V_TEXT, .data = *texts, .len = strlen(*texts)};
+    }
+    dr_str_add(&r->text, sql);
+}
+
+const char *sql_rows_ask(struct sql_run *r, const char *sql, const char *const *texts)
+{
+    struct dr_str answer = {0};
+    sql_rows_bind(r, sql, texts);
+    (void)sql_rows_attempt(r, take_text, &answer);
+    const char *text = sql_rows_take(r, &answer);
+    return text[0] == '\0' ? NULL : text;
+}
+
+void sql_rows_use_zone(struct sql_run *r, bool is_local)
+{
+    if (r->dialect == DR_SQL_POSTGRES && r->is_local != is_local && sql_rows_ok(r)) {
+        sql_rows_exec(r, is_local ? "SET LOCAL TimeZone = DEFAULT" : "SET LOCAL TimeZone = 'UTC'");
+    }
+    r->is_local = is_local;
+}
+
+/* A character for each of the first items: 1 if local time names its instants exactly. NULL if they
+ * have none. */
+static const char *ask_exactness(struct sql_run *r, const char *zone, struct sql_list items,
+                                 const struct dr_sql_columns *pairs)
+{
+    struct dr_str answer = {0};
+    bool has_instant = false;
+    dr_str_add(&r->text, "SELECT CONCAT(''");
+    for (size_t i = 0; i < items.count && i < ZONE_ITEMS_MAX; i++) {
+        dr_str_add(&r->text, ", TRUE");
+        for (uint32_t k = 0; k < pairs->count; k++) {
+            if (is_instant(r, &items.at[i]->target->pair[pairs->at[k]],
+                           &items.at[i]->value[pairs->at[k]])) {
+                dr_str_add(&r->text, " AND CONVERT_TZ(CONVERT_TZ(");
+                sql_rows_add_cell(r, items.at[i], pairs->at[k]);
+                dr_str_addf(&r->text, ", '+00:00', '%s'), '%s', '+00:00') <=> ", zone, zone);
+                sql_rows_add_cell(r, items.at[i], pairs->at[k]);
+                has_instant = true;
+            }
+        }
+    }
+    dr_str_addc(&r->text, ')');
+    if (!has_instant) {
+        clear_statement(r);
+        return NULL;
+    }
+    (void)sql_rows_send(r, take_text, &answer);
+    return sql_rows_take(r, &answer);
+}
+
+size_t sql_rows_enter_zone(struct sql_run *r, const char *zone, struct sql_list items,
+                           const struct dr_sql_columns *pairs)
+{
+    bool may_repeat = false;
+    for (uint32_t k = 0; zone != NULL && r->dialect == DR_SQL_MARIADB && k < pairs->count; k++) {
+        const struct dr_sql_column *c = items.at[0]->target->pair[pairs->at[k]].to;
+        may_repeat |=
+            c != NULL && c->logical == DR_LOGICAL_TIMESTAMPTZ && strchr("+-", zone[0]) == NULL;
+    }
+    const char *marks = may_repeat ? ask_exactness(r, zone, items, pairs) : NULL;
+    const bool is_exact = marks == NULL || marks[0] != '0';
+    sql_rows_use_zone(r, zone != NULL && is_exact);
+    return marks != NULL && marks[0] != '\0'            ? strspn(marks, is_exact ? "1" : "0")
+           : may_repeat && items.count > ZONE_ITEMS_MAX ? ZONE_ITEMS_MAX
+                                                        : items.count;
+}
+
+/* ---- reasons ---- */
+
+void sql_rows_reject(struct sql_item *item, enum dr_reject_cause cause, const char *reason)
+{
+    item->state = SQL_REJECTED;
+    item->cause = cause;
+    item->reason = reason;
+}
+
+void sql_rows_reject_altered(struct sql_run *r, struct sql_item *item, const struct sql_pair *p)
+{
+    const char *name = p->from->name;
+    const char *reason = NULL;
+    if (p->to->is_generated) {
+        reason = sql_rows_format(r,
+                                 "column %s is generated now, and would get another value; accept "
+                                 "that with --drop-column %s",
+                                 name, name);
+    } else if (p->feeds != NULL) {
+        reason = sql_rows_format(
+            r,
+            "a trigger changes column %s, and the new column %s is computed from that; "
+            "let its trigger fire on UPDATE too, or accept any value with --drop-column %s",
+            name, p->feeds, p->feeds);
+    } else if (!p->is_retyped && item->target->fires) {
+        reason = sql_rows_format(r, "a trigger changes column %s", name);
+    } else if (p->converts) {
+        reason = sql_rows_format(r, "column %s would get another value", name);
+    } else {
+        reason = sql_rows_format(r,
+                                 "column %s (%s) does not take the value unchanged; accept the "
+                                 "server's conversion with --convert-column %s",
+                                 name, p->to->type, name);
+    }
+    sql_rows_reject(item, DR_REJECT_ALTERED, reason);
+}
+
+/* The retyped column that the server named, or else the first one. */
+static const struct sql_pair *find_retyped(const struct sql_target *t, const char *name)
+{
+    const struct sql_pair *first = NULL;
+    for (uint32_t i = 0; i < t->pair_count; i++) {
+        const struct sql_pair *p = &t->pair[i];
+        bool is_suspect = p->is_written && p->is_retyped && !p->converts;
+        if (p->is_written && strcmp(p->to->name, name) == 0) {
+            return is_suspect ? p : NULL;
+        }
+        first = first == NULL && is_suspect ? p : first;
+    }
+    return first;
+}
+
+void sql_rows_reject_refused(struct sql_run *r, struct sql_item *item)
+{
+    static const struct {
+        enum dr_reject_cause cause;
+        const char *text;
+    } reasons[] = {
+        [DR_REFUSAL_NONE] = {DR_REJECT_REFUSED, "the server refuses it"},
+        [DR_REFUSAL_UNIQUE] = {DR_REJECT_UNIQUE_TAKEN, "another row has one of its unique values"},
+        [DR_REFUSAL_PARENT] = {DR_REJECT_PARENT_MISFIT, "its parent is missing"},
+        [DR_REFUSAL_CHECK] = {DR_REJECT_REFUSED, "a check constraint refuses it"},
+        [DR_REFUSAL_NULL] = {DR_REJECT_REFUSED, "it has NULL in a NOT NULL column; give a value "
+                                                "with --fill-column COLUMN=VALUE"},
+        [DR_REFUSAL_PARTITION] = {DR_REJECT_REFUSED, "the table has no partition for it"},
+        [DR_REFUSAL_VALUE] = {DR_REJECT_REFUSED,
+                              "a value does not fit the type of its column; map a renamed enum "
+                              "label with --rename-column COLUMN:OLD=NEW"},
+        [DR_REFUSAL_SIZE] = {DR_REJECT_REFUSED, "it is too large for the table or an index"},
+        [DR_REFUSAL_TRIGGER] = {DR_REJECT_REFUSED, "a trigger refuses it"},
+        [DR_REFUSAL_POLICY] = {DR_REJECT_REFUSED, "a row security policy refuses it"},
+    };
+    enum dr_refusal_kind kind = r->refusal.kind;
+    const char *name = r->refusal.name;
+    const struct sql_pair *p = kind == DR_REFUSAL_VALUE ? find_retyped(item->target, name) : NULL;
+    if (p != NULL) {
+        sql_rows_reject_altered(r, item, p);
+    } else if (kind == DR_REFUSAL_PARENT && r->load->expects_parents) {
+        item->state = SQL_ASSUMED;
+    } else {
+        sql_rows_reject(item, reasons[kind].cause,
+                        name[0] == '\0' ? reasons[kind].text
+                                        : sql_rows_format(r, "%s (%s)", reasons[kind].text, name));
+    }
+}

@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Moves a sequence that would give out a restored id past all ids of the table, and past those of
+ * misfits, which may come back later. That precedes the commit, so a crash only leaves a gap.
+ * AUTO_INCREMENT and SQLite follow an INSERT by themselves. */
+#include <fnmatch.h>
+#include <inttypes.h>
+#include <string.h>
+
+#include <text/sql/rows/postgres_sequence.sql.h>
+
+#include "sql/rows/rows_private.h"
+
+/* Ids in the last hundredth of the type's range were set by hand. Following them would use the
+ * sequence up. */
+static int64_t highest_id(const struct dr_sql_column *c)
+{
+    const char *type = c->base_type;
+    const int64_t factor = strstr(c->type, "unsigned") != NULL ? 2 : 1;
+    const int64_t top = strcmp(type, "int2") == 0 || strcmp(type, "smallint") == 0
+                            ? factor * INT16_MAX
+                        : strcmp(type, "int4") == 0 || strcmp(type, "int") == 0 ? factor * INT32_MAX
+                                                                                : INT64_MAX;
+    return top - top / 100;
+}
+
+/* InnoDB keeps the counter where an INSERT has moved it, also if that is taken back. */
+static void reserve(struct sql_run *r, const struct sql_target *t, const struct dr_sql_column *c,
+                    int64_t id)
+{
+    if (t->table->is_transactional && !dr_sql_table_fires(t->table, DR_SQL_ON_INSERT)) {
+        sql_rows_exec(r, "SAVEPOINT drover_reserve");
+        dr_str_addf(&r->text,
+                    "/*M!100201 SET STATEMENT check_constraint_checks = 0 FOR */ INSERT IGNORE "
+                    "INTO %s (%s) VALUES (%" PRId64 ")",
+                    t->table->quoted, c->quoted, id);
+        r->checks_itself = true; /* so that its references need no parents */
+        (void)sql_rows_attempt(r, NULL, NULL);
+        r->checks_itself = false;
+        sql_rows_exec(r, "ROLLBACK TO SAVEPOINT drover_reserve");
+    }
+}
+
+static void advance(struct sql_run *r, const struct sql_target *t, uint32_t pair)
+{
+    const struct dr_sql_column *c = t->pair[pair].to;
+    const int64_t top = highest_id(c);
+    const char *rows = sql_rows_format(
+        r, "%s WHERE %s%s BETWEEN -%" PRId64 " AND %" PRId64, t->from, c->quoted,
+        r->dialect == DR_SQL_POSTGRES && c->logical == DR_LOGICAL_TEXT ? "::numeric" : "", top,
+        top);
+    int64_t low = INT64_MAX;
+    int64_t high = INT64_MIN;
+    bool is_high_missing = false;
+    for (const struct sql_item *item = t->item; item < t->item + t->item_count; item++) {
+        int64_t id = 0;
+        if (item->state != SQL_SAME && item->value != NULL &&
+            sql_rows_read_integer(&item->value[pair], &id) && id >= -top && id <= top) {
+            is_high_missing = id > high ? item->state != SQL_WRITTEN : is_high_missing;
+            low = id < low ? id : low;
+            high = id > high ? id : high;
+        }
+    }
+    if (low <= high && r->dialect == DR_SQL_POSTGRES) {
+        const char *ids = sql_rows_format(r, "{%" PRId64 ",%" PRId64 "}", low, high);
+        dr_str_addf(&r->text,
+                    "WITH ends AS (SELECT ARRAY[min(%s), max(%s)]::numeric[] || '%s' FROM %s),",
+                    c->quoted, c->quoted, ids, rows);
+        (void)sql_rows_ask(r, postgres_sequence_sql, SQL_TEXTS(t->table->quoted, c->name, ids));
+    } else if (low <= high && c->default_sql[0] == 'n') { /* MariaDB ignores a step backwards */
+        const char *name = strchr(c->default_sql, '(') + 1;
+        const int bytes = (int)strlen(name) - 1;
+        dr_str_addf(
+            &r->text,
+            "SELECT CONCAT(IF(increment < 0, (SELECT LEAST(0 + COALESCE(MIN(%s), 0), %" PRId64
+            ") FROM %s), (SELECT GREATEST(0 + COALESCE(MAX(%s), 0), %" PRId64 ") FROM "
+            "%s))) FROM %.*s WHERE NOT cycle_option AND (IF(increment < 0, %" PRId64 ", %" PRId64
+            ") - 1.0 * next_not_cached_value) / IF(increment, increment, 1) + cache_size >= 0",
+            c->quoted, low, rows, c->quoted, high, rows, bytes, name, low, high);
+        const char *end = sql_rows_ask(r, "", SQL_TEXTS(NULL));
+        if (end != NULL) {
+            dr_str_addf(&r->text, "DO SETVAL(%.*s, %s)", bytes, name, end);
+            (void)sql_rows_attempt(r, NULL, NULL);
+        }
+    } else if (is_high_missing && high > 0) {
+        reserve(r, t, c, high);
+    }
+}
+
+void sql_rows_advance_sequences(struct sql_run *r, const struct sql_target *t)
+{
+    for (uint32_t k = 0; r->dialect != DR_SQL_SQLITE && k < t->written.count; k++) {
+        const char *sql = t->pair[t->written.at[k]].to->default_sql;
+        if (sql != NULL && (strcmp(sql, "DEFAULT") == 0 || fnmatch("nextval(*)", sql, 0) == 0)) {
+            advance(r, t, t->written.at[k]);
+        }
+    }
+}

@@ -1,0 +1,519 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads the keys of the selected rows once, and writes them as slices. Memory holds one slice, and
+ * the list if there is one. Planning thread. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/hash.h"
+#include "base/unicode.h"
+#include "sql/select/select_private.h"
+
+enum { BLOCK_BYTES = 64 * 1024, SEEN_FIRST = 1024 };
+
+struct fixing {
+    struct dr_sqldb *db;
+    const struct dr_sql_selection *selection;
+    struct dr_sql_table *table;
+    struct dr_arena *arena, *scratch;
+    struct dr_spool *slices;
+    struct dr_sql_fixed *fixed;
+    struct selection_verdict verdict;
+    struct selection_list list;
+    struct selection_slice slice;
+    struct dr_sql_column key[DR_KEY_PARTS_MAX];
+    struct dr_str hash, reads, order, sql, literals, text;
+    /* The hashes of rows that a list has found already: 'a' and 'A' may find the same one. */
+    uint64_t *seen;
+    size_t seen_count, seen_room;
+    uint64_t last_row;
+    bool is_last_new;
+};
+
+static enum dr_code query(struct fixing *x, dr_sqldb_row_fn row, void *arg, struct dr_err *err)
+{
+    enum dr_code rc = x->sql.is_short ? dr_fail_nomem(err)
+                                      : dr_sqldb_query(x->db, x->sql.data, NULL, 0, row, arg, err);
+    dr_str_clear(&x->sql);
+    return rc;
+}
+
+static void add_select(struct fixing *x, const char *what, const char *where)
+{
+    dr_str_addf(&x->sql, "SELECT %s FROM %s WHERE ", what, x->table->quoted);
+    dr_sql_add_where(&x->sql, where);
+}
+
+static enum dr_code add_count(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+                              DR_UNUSED struct dr_err *err)
+{
+    *(uint64_t *)arg += (uint64_t)v[0].i;
+    return DR_OK;
+}
+
+/* ---- texts that MariaDB and MySQL read as numbers ---- */
+
+/* Runs the expression for its warnings: on all rows, or only on the first ones. */
+static enum dr_code evaluate(struct fixing *x, bool is_sample, struct dr_err *err)
+{
+    uint64_t ignored = 0;
+    const enum dr_code rc = selection_enter_zone(x->db, x->selection->zone, x->arena, err);
+    if (is_sample) {
+        dr_str_add(&x->sql, "SELECT count(drover_value) FROM (SELECT ");
+        dr_sql_add_where(&x->sql, x->selection->where);
+        dr_str_addf(&x->sql, " IS TRUE AS drover_value FROM %s LIMIT %d) drover_first",
+                    x->table->quoted, DR_SMALL_ITEMS_MAX);
+    } else {
+        add_select(x, "count(*)", x->selection->where);
+    }
+    return rc == DR_OK ? query(x, add_count, &ignored, err) : rc;
+}
+
+/* With `name = 0`, a SELECT matches every name that is not a number, and warns. A strict DELETE
+ * fails instead. Where the client's DELETE would go on, drover's must not see the expression. */
+static enum dr_code check_conversions(struct fixing *x, struct dr_err *err)
+{
+    /* SHOW WARNINGS would be prepared, which clears them in MySQL. */
+    static const char *const ask[] = {
+        "GET DIAGNOSTICS @drover_last = NUMBER",
+        "GET DIAGNOSTICS CONDITION @drover_last @drover_code = MYSQL_ERRNO"};
+    uint64_t has_warned = 0;
+    uint64_t is_strict = 0;
+    enum dr_code rc = evaluate(x, false, err);
+    if (rc == DR_UNREACHABLE || rc == DR_BUSY) { /* it timed out, as the survey's count may */
+        dr_sqldb_rollback(x->db);
+        dr_err_clear(err);
+        rc = evaluate(x, true, err);
+    }
+    for (size_t i = 0; rc == DR_OK && i < sizeof ask / sizeof ask[0]; i++) {
+        rc = dr_sqldb_exec(x->db, ask[i], NULL, 0, NULL, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_sqldb_query(x->db, "SELECT IFNULL(@drover_code IN (1292, 1411), 0)", NULL, 0,
+                            add_count, &has_warned, err);
+    }
+    if (rc != DR_OK || has_warned == 0) {
+        return rc;
+    }
+    rc = dr_sqldb_query(x->db, "SELECT @@global.sql_mode LIKE '%STRICT%'", NULL, 0, add_count,
+                        &is_strict, err);
+    if (rc == DR_OK && is_strict > 0 && dr_sqldb_info(x->db)->is_mysql) {
+        return dr_fail(
+            err, DR_INPUT,
+            "where: it reads a text as a number or date, which fails for some rows, so "
+            "the server would refuse the DELETE; put the value in quotes, as in code = '0'");
+    }
+    x->fixed->warning =
+        "the expression reads a text as a number or date, which fails for some rows; "
+        "such a text counts as 0 or NULL. Write code = '0' to compare texts";
+    if (dr_sqldb_info(x->db)->is_mysql) {
+        x->verdict.why = "the expression converts texts";
+        dr_str_clear(&x->verdict.asked_again);
+        for (uint32_t i = 0; i < x->table->column_count; i++) {
+            x->verdict.is_watched[i] |=
+                dr_sql_has_name(x->selection->where, x->table->column[i].name);
+        }
+    }
+    return rc;
+}
+
+/* ---- how rows are named ---- */
+
+static void add_key_column(struct fixing *x, const struct dr_sql_column *c)
+{
+    struct dr_sql_column *key = &x->key[x->slice.parts];
+    *key = *c;
+    /* Local time repeats an hour each autumn. */
+    if (x->table->dialect == DR_SQL_MARIADB && x->selection->zone != NULL &&
+        strcmp(c->base_type, "timestamp") == 0) {
+        key->read = key->quoted =
+            dr_arena_printf(x->arena, "IFNULL(UNIX_TIMESTAMP(%s), 0)", c->quoted);
+        key->logical = DR_LOGICAL_DECIMAL;
+    }
+    const char *name = dr_arena_strdup(x->arena, c->name);
+    x->fixed->key[x->slice.parts] = c->is_rowid ? NULL : name;
+    x->fixed->has_key = true;
+    if (key->quoted == NULL || name == NULL) {
+        x->reads.is_short = true;
+        return;
+    }
+    dr_str_addf(&x->reads, "%s%s", x->slice.parts > 0 ? ", " : "", key->read);
+    dr_str_addf(&x->order, "%s%s.%s", x->slice.parts > 0 ? ", " : "", x->table->quoted, c->quoted);
+    x->slice.name[x->slice.parts++] = key->quoted;
+}
+
+/* A row is named by its key. If the selection rests on other columns, a hash of those is added.
+ * Without a key the hash covers the whole row; SQLite's rowid alone could change in a VACUUM. */
+static enum dr_code choose_names(struct fixing *x, struct dr_err *err)
+{
+    const struct dr_sql_table *t = x->table;
+    bool *is_hashed = x->verdict.is_watched;
+    const bool has_key = t->key.count > 0 && t->key.count <= DR_KEY_PARTS_MAX;
+    bool needs_hash = false;
+    x->slice = (struct selection_slice){.dialect = t->dialect, .is_sorted = true};
+    for (uint32_t k = 0; has_key && k < t->key.count; k++) {
+        add_key_column(x, &t->column[t->key.at[k]]);
+        is_hashed[t->key.at[k]] = false;
+        /* SQLite may compare a column in another collation than its unique index. */
+        needs_hash |= t->dialect == DR_SQL_SQLITE && x->key[k].logical != DR_LOGICAL_INTEGER;
+    }
+    for (uint32_t i = 0; i < t->column_count; i++) {
+        const struct dr_sql_column *c = &t->column[i];
+        is_hashed[i] = !c->is_rowid && (is_hashed[i] || (!has_key && c->is_archived));
+        if (c->is_rowid && !has_key && x->selection->pinned_max == 0) {
+            add_key_column(x, c);
+        } else if (is_hashed[i]) {
+            dr_str_addf(&x->text, "%s%s", x->text.len > 0 ? ", " : "", c->name);
+        }
+    }
+    if (x->text.len > 0) {
+        x->fixed->watched = has_key ? dr_arena_strdup(x->arena, x->text.data) : "any column";
+        x->reads.is_short |= x->fixed->watched == NULL;
+    }
+    if (needs_hash || x->text.len > 0) {
+        for (uint32_t k = 0; k < t->key.count; k++) {
+            is_hashed[t->key.at[k]] = true;
+        }
+        selection_add_hash(t, is_hashed, &x->hash);
+        x->slice.hash = dr_str_text(&x->hash);
+        dr_str_addf(&x->reads, "%s%s", x->slice.parts > 0 ? ", " : "", x->slice.hash);
+    }
+    dr_str_add(&x->order, x->slice.parts == 0 ? "1" : "");
+    return x->text.is_short || x->hash.is_short || x->reads.is_short || x->order.is_short
+               ? dr_fail_nomem(err)
+               : DR_OK;
+}
+
+/* ---- slices ---- */
+
+/* Takes the condition, with its literals in the form of a checked expression. */
+static enum dr_code take_condition(struct fixing *x, struct selection_slice *slice,
+                                   const char *further, const char **out, struct dr_err *err)
+{
+    const struct dr_sql_reading own = {.dialect = x->table->dialect, .quotes_enclose_names = true};
+    dr_arena_reset(x->scratch);
+    dr_str_clear(&x->text);
+    selection_slice_take(slice, &x->text);
+    dr_str_addf(&x->text, "%s%s%s", *further == '\0' ? "" : " AND (", further,
+                *further == '\0' ? "" : ")");
+    return x->text.is_short ? dr_fail_nomem(err)
+                            : dr_sql_translate(&own, "where, with the keys filled in", x->text.data,
+                                               x->scratch, out, err);
+}
+
+static enum dr_code end_slice(struct fixing *x, struct dr_err *err)
+{
+    const char *text = NULL;
+    if (x->slice.count == 0) {
+        return DR_OK;
+    }
+    enum dr_code rc =
+        take_condition(x, &x->slice, dr_str_text(&x->verdict.asked_again), &text, err);
+    return rc == DR_OK ? dr_spool_add(x->slices, text, err) : rc;
+}
+
+static bool put_seen(uint64_t *slot, size_t room, uint64_t hash)
+{
+    size_t i = (hash ^ hash >> 32) & (room - 1);
+    while (slot[i] != 0 && slot[i] != hash) {
+        i = (i + 1) & (room - 1);
+    }
+    const bool is_new = slot[i] == 0;
+    slot[i] = hash;
+    return is_new;
+}
+
+static enum dr_code note_seen(struct fixing *x, uint64_t hash, struct dr_err *err)
+{
+    if (2 * x->seen_count >= x->seen_room) {
+        const size_t room = x->seen_room == 0 ? SEEN_FIRST : 2 * x->seen_room;
+        uint64_t *slot = dr_calloc(room, sizeof *slot);
+        if (slot == NULL) {
+            return dr_fail_nomem(err);
+        }
+        for (size_t i = 0; i < x->seen_room; i++) {
+            (void)(x->seen[i] != 0 && put_seen(slot, room, x->seen[i]));
+        }
+        dr_free(x->seen);
+        x->seen = slot;
+        x->seen_room = room;
+    }
+    x->is_last_new = put_seen(x->seen, x->seen_room, hash);
+    x->seen_count += x->is_last_new;
+    return DR_OK;
+}
+
+/* Integers have one spelling, so a list of them cannot find a row twice. */
+static bool may_repeat(const struct selection_list *l)
+{
+    bool is_so = false;
+    for (uint32_t k = 0; k < l->parts; k++) {
+        is_so = is_so || l->column[k]->logical != DR_LOGICAL_INTEGER;
+    }
+    return is_so;
+}
+
+/* A slice must be UTF-8, which a text of SQLite need not be. */
+static void add_literal(struct fixing *x, const struct dr_sql_column *c, const struct dr_value *v)
+{
+    struct dr_value value = *v;
+    const bool is_bytes = v->type == DR_V_TEXT && x->table->dialect == DR_SQL_SQLITE &&
+                          dr_unicode_valid_bytes(v->data, v->len) < v->len;
+    value.type = is_bytes ? DR_V_BLOB : v->type;
+    dr_str_add(&x->literals, is_bytes ? "CAST(" : "");
+    dr_sql_table_add_literal(x->table, c, &value, &x->literals);
+    dr_str_add(&x->literals, is_bytes ? " AS TEXT)" : "");
+}
+
+static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count,
+                             struct dr_err *err)
+{
+    struct fixing *x = arg;
+    const char *literal[DR_KEY_PARTS_MAX + 1];
+    enum dr_code rc = DR_OK;
+    dr_str_clear(&x->literals);
+    for (uint32_t k = 0; k < count; k++) {
+        if (v[k].type == DR_V_NULL) {
+            return dr_fail(
+                err, DR_REFUSED,
+                "%s: a selected row has NULL in its key, so the keys cannot be fixed; purge "
+                "such rows first, with an expression such as \"id IS NULL\"",
+                x->table->name);
+        }
+        if (k < x->slice.parts) {
+            add_literal(x, &x->key[k], &v[k]);
+        } else {
+            dr_str_addf(&x->literals, "%" PRId64, v[k].i);
+        }
+        dr_str_addc(&x->literals, '\0');
+    }
+    if (x->literals.is_short) {
+        return dr_fail_nomem(err);
+    }
+    const uint64_t hash = dr_fnv1a(DR_FNV_START, x->literals.data, x->literals.len);
+    const bool is_twin = x->slice.parts == 0 && hash == x->last_row;
+    x->last_row = hash;
+    if (!is_twin && may_repeat(&x->list)) {
+        rc = note_seen(x, hash, err);
+    }
+    x->fixed->rows += x->is_last_new;
+    if (rc != DR_OK || is_twin || !x->is_last_new) {
+        return rc;
+    }
+    for (uint32_t k = 0; k < count; k++) {
+        literal[k] = k == 0 ? x->literals.data : strchr(literal[k - 1], '\0') + 1;
+    }
+    selection_slice_add(&x->slice, literal);
+    return selection_slice_is_full(&x->slice) ? end_slice(x, err) : DR_OK;
+}
+
+static enum dr_code collect(struct fixing *x, const char *where, struct dr_err *err)
+{
+    add_select(x, x->reads.data, where);
+    if (x->selection->unmasked != NULL) {
+        dr_str_add(&x->sql, " AND ");
+        dr_sql_add_where(&x->sql, x->selection->unmasked);
+    }
+    dr_str_addf(&x->sql, " ORDER BY %s", x->order.data);
+    if (x->selection->pinned_max > 0) {
+        dr_str_addf(&x->sql, " LIMIT %" PRIu64, x->selection->pinned_max);
+    }
+    enum dr_code rc = query(x, take_row, x, err);
+    return rc == DR_OK ? end_slice(x, err) : rc;
+}
+
+static enum dr_code collect_listed(struct fixing *x, struct dr_err *err)
+{
+    const struct selection_list *l = &x->list;
+    const char *where = x->selection->where;
+    struct selection_slice some = {.dialect = x->table->dialect, .parts = l->parts};
+    enum dr_code rc = DR_OK;
+    for (uint32_t k = 0; k < l->parts; k++) {
+        some.name[k] = l->column[k]->quoted;
+    }
+    for (size_t i = 0; rc == DR_OK && i < l->literal_count; i += l->parts) {
+        const char *condition = NULL;
+        selection_slice_add(&some, &l->literal[i]);
+        if (selection_slice_is_full(&some) || i + l->parts == l->literal_count) {
+            rc = take_condition(x, &some, where == NULL ? "" : where, &condition, err);
+            if (rc == DR_OK) {
+                rc = collect(x, condition, err);
+            }
+        }
+    }
+    selection_slice_fini(&some);
+    return rc;
+}
+
+static enum dr_code read_list(struct fixing *x, struct dr_err *err)
+{
+    struct selection_list *l = &x->list;
+    *l = (struct selection_list){.table = x->table, .arena = x->arena};
+    enum dr_code rc = selection_list_read(l, x->selection, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    bool is_indexed = x->selection->allows_scan;
+    const char *names = "";
+    for (uint32_t k = 0; names != NULL && k < l->parts; k++) {
+        x->verdict.is_watched[l->column[k] - x->table->column] = true;
+        is_indexed = is_indexed || selection_leads_index(x->table, l->column[k]);
+        names = dr_arena_printf(x->arena, "%s%s%s", names, k > 0 ? ", " : "", l->column[k]->name);
+    }
+    if (names == NULL) {
+        return dr_fail_nomem(err);
+    }
+    if (!is_indexed) {
+        return dr_fail(
+            err, DR_REFUSED,
+            "%s: no index begins with %s, so the table would be read again for every few "
+            "thousand keys; create an index, or set \"allow_scan\": true",
+            x->table->name, names);
+    }
+    x->fixed->list_hash = DR_FNV_START;
+    for (size_t i = 0; i < l->literal_count; i++) {
+        x->fixed->list_hash =
+            dr_fnv1a(x->fixed->list_hash, l->literal[i], strlen(l->literal[i]) + 1);
+    }
+    x->verdict.why = "they are listed";
+    x->fixed->listed = l->parts == 0 ? 0 : l->literal_count / l->parts;
+    x->fixed->warning = l->warning != NULL ? l->warning : x->fixed->warning;
+    x->fixed->list_columns = names;
+    return DR_OK;
+}
+
+/* A hash of the whole row names all rows that are identical. */
+static enum dr_code check_twins(struct fixing *x, struct dr_err *err)
+{
+    uint64_t rows = 0;
+    enum dr_code rc = DR_OK;
+    for (uint64_t n = 0; rc == DR_OK && n < dr_spool_count(x->slices); n++) {
+        char *slice = NULL;
+        rc = dr_spool_read(x->slices, n, &slice, err);
+        if (rc == DR_OK) {
+            add_select(x, "count(*)", slice);
+            rc = query(x, add_count, &rows, err);
+        }
+        dr_free(slice);
+    }
+    if (rc == DR_OK && rows > x->fixed->rows) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s has no key, and the expression selects only some of several identical "
+                       "rows; add a key, or select by the values of the columns",
+                       x->table->name);
+    }
+    return rc;
+}
+
+static enum dr_code fix(struct fixing *x, struct dr_err *err)
+{
+    enum dr_code rc = choose_names(x, err);
+    if (rc == DR_OK) {
+        rc = selection_enter_zone(x->db, x->selection->zone, x->arena, err);
+    }
+    if (rc == DR_OK) {
+        rc =
+            x->selection->list != NULL ? collect_listed(x, err) : collect(x, x->fixed->chosen, err);
+    }
+    if (rc == DR_OK && x->slice.parts == 0 && x->selection->pinned_max == 0) {
+        rc = check_twins(x, err);
+    }
+    if (rc == DR_OK && x->verdict.asked_again.len > 0) {
+        x->fixed->asked_again = dr_arena_strdup(x->arena, x->verdict.asked_again.data);
+        rc = x->fixed->asked_again == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    x->fixed->why = x->verdict.why;
+    return rc;
+}
+
+static enum dr_code rank(struct fixing *x, struct dr_err *err)
+{
+    struct dr_str ranked = {0};
+    struct dr_str *again = &x->verdict.asked_again;
+    dr_str_add(again, again->len > 0 ? " AND " : "");
+    dr_str_addf(&ranked, "(%s) AND ", x->selection->where);
+    enum dr_code rc = selection_newest(x->selection, x->table, &ranked, again, err);
+    x->fixed->chosen = dr_arena_strdup(x->arena, dr_str_text(&ranked));
+    x->verdict.why = "the newest rows are kept";
+    dr_str_fini(&ranked);
+    return rc == DR_OK && x->fixed->chosen == NULL ? dr_fail_nomem(err) : rc;
+}
+
+static enum dr_code judge(struct fixing *x, struct dr_err *err)
+{
+    const struct dr_sql_selection *s = x->selection;
+    enum dr_code rc = dr_sql_table_describe(x->db, s->schema, s->table, &x->table, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    x->verdict.is_watched = dr_calloc(x->table->column_count + 1, sizeof(bool));
+    if (x->verdict.is_watched == NULL) {
+        return dr_fail_nomem(err);
+    }
+    if (s->pinned_max > 0) {
+        memset(x->verdict.is_watched, s->pins_values, x->table->column_count);
+        x->verdict.why = "they are pinned";
+    } else if (s->where != NULL) {
+        rc = selection_judge(x->db, s, x->table, x->arena, &x->verdict, err);
+    }
+    if (rc == DR_OK && x->verdict.may_convert && x->table->dialect == DR_SQL_MARIADB) {
+        rc = check_conversions(x, err);
+    }
+    if (rc == DR_OK && s->newest != NULL) {
+        rc = rank(x, err);
+    }
+    return rc == DR_OK && s->list != NULL ? read_list(x, err) : rc;
+}
+
+static enum dr_code take_any(void *arg, DR_UNUSED const struct dr_value *v,
+                             DR_UNUSED uint32_t count, DR_UNUSED struct dr_err *err)
+{
+    *(enum dr_extent *)arg = DR_EXTENT_PART;
+    return DR_OK;
+}
+
+/* Whether the table has more rows than were fixed. That reads no more rows than the purge will. */
+static enum dr_extent find_extent(const struct fixing *x)
+{
+    const struct dr_sql_table *t = x->table;
+    enum dr_extent extent = x->fixed->rows == 0 ? DR_EXTENT_PART : DR_EXTENT_ALL;
+    const char *sql =
+        dr_arena_printf(x->scratch, "SELECT 1 FROM %s%s LIMIT 1 OFFSET %llu", dr_sql_table_only(t),
+                        t->quoted, (unsigned long long)x->fixed->rows);
+    return sql != NULL && dr_sqldb_query(x->db, sql, NULL, 0, take_any, &extent, NULL) == DR_OK
+               ? extent
+               : DR_EXTENT_UNKNOWN;
+}
+
+enum dr_code dr_sql_selection_fix(struct dr_sqldb *db, const struct dr_sql_selection *s,
+                                  struct dr_spool *slices, struct dr_arena *a,
+                                  struct dr_sql_fixed *out, struct dr_err *err)
+{
+    struct fixing x = {.db = db,
+                       .selection = s,
+                       .arena = a,
+                       .slices = slices,
+                       .fixed = out,
+                       .scratch = dr_arena_create(BLOCK_BYTES),
+                       .is_last_new = true};
+    const bool is_chosen = s->list == NULL && s->where != NULL;
+    *out = (struct dr_sql_fixed){.chosen = is_chosen ? dr_arena_strdup(a, s->where) : NULL};
+    enum dr_code rc = x.scratch == NULL || (is_chosen && out->chosen == NULL) ? dr_fail_nomem(err)
+                                                                              : judge(&x, err);
+    if (rc == DR_OK && x.verdict.why != NULL) {
+        rc = fix(&x, err);
+        out->extent = rc == DR_OK && s->asks_extent ? find_extent(&x) : DR_EXTENT_COUNTED;
+    }
+    dr_sqldb_rollback(db);
+    struct dr_str *texts[] = {
+        &x.hash, &x.reads, &x.order, &x.sql, &x.literals, &x.text, &x.verdict.asked_again};
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
+        dr_str_fini(texts[i]);
+    }
+    selection_slice_fini(&x.slice);
+    dr_free(x.seen);
+    dr_free(x.list.literal);
+    dr_free(x.verdict.is_watched);
+    dr_sql_table_destroy(x.table);
+    dr_arena_destroy(x.scratch);
+    return rc;
+}

@@ -1,0 +1,237 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads an expression as a new session of the database's own client would at this moment: with its
+ * settings, its time zone and its clock. Runs on the connection's thread. */
+#include <fnmatch.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/zone.h"
+#include "sql/db/sqldb_catalog.h"
+#include "sql/select/purge_spec.h"
+#include "sql/select/select_private.h"
+
+static bool is_postgres(const struct dr_sql_moment *m)
+{
+    return m->clock.dialect == DR_CLOCK_POSTGRES;
+}
+
+/* Failures that are about the statement, and not about the server or the connection. */
+static bool is_rejected(enum dr_code rc)
+{
+    return rc == DR_INPUT || rc == DR_NOT_FOUND;
+}
+
+static enum dr_code ignore_row(DR_UNUSED void *arg, DR_UNUSED const struct dr_value *v,
+                               DR_UNUSED uint32_t count, DR_UNUSED struct dr_err *err)
+{
+    return DR_OK;
+}
+
+static enum dr_code accepts(void *arg, const char *expression, bool *out, struct dr_err *err)
+{
+    const struct dr_sql_moment *m = arg;
+    struct dr_str sql = {0};
+    dr_str_addf(&sql, "EXPLAIN SELECT 1 FROM %s WHERE ", m->from);
+    dr_sql_add_where(&sql, expression);
+    enum dr_code rc = sql.is_short
+                          ? dr_fail_nomem(err)
+                          : dr_sqldb_query(m->db, sql.data, NULL, 0, ignore_row, NULL, err);
+    dr_str_fini(&sql);
+    *out = rc == DR_OK;
+    if (is_rejected(rc)) {
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    return rc;
+}
+
+static enum dr_code read_setting(const struct dr_sql_moment *m, const char *sql, struct dr_arena *a,
+                                 const char **out, struct dr_err *err)
+{
+    *out = "";
+    return dr_sqldb_catalog_text(m->db, sql, NULL, 0, a, out, err);
+}
+
+/* The zone that is named, as the server spells it, or else the one in which a new session of this
+ * user begins. */
+static enum dr_code choose_zone(struct dr_sql_moment *m, struct dr_arena *a, struct dr_err *err)
+{
+    const char *name = m->named_zone;
+    if (name == NULL) {
+        return read_setting(
+            m,
+            is_postgres(m) ? "SELECT reset_val FROM pg_catalog.pg_settings WHERE name = 'TimeZone'"
+                           : "SELECT IF(@@global.time_zone = 'SYSTEM' AND @@system_time_zone = "
+                             "'UTC', '+00:00', @@global.time_zone)",
+            a, &m->clock.zone, err);
+    }
+    if (dr_purge_zone(name) == NULL) {
+        name = is_postgres(m) ? "UTC" : "+00:00";
+    } else if (is_postgres(m) && (name[0] == '+' || name[0] == '-')) { /* POSIX counts westwards */
+        name = dr_arena_printf(a, "<%s>%c%s", name, name[0] == '+' ? '-' : '+', name + 1);
+    }
+    m->clock.zone = name;
+    return name == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+static enum dr_code take_clock(void *arg, const struct dr_value *v, uint32_t count,
+                               struct dr_err *err)
+{
+    struct dr_sql_clock *clock = arg;
+    if (count != 2 || v[0].type != DR_V_INT || v[1].type != DR_V_INT) {
+        return dr_fail(err, DR_CORRUPT, "the server did not report its time");
+    }
+    clock->at_us = v[0].i;
+    clock->offset_s = (int32_t)v[1].i;
+    return DR_OK;
+}
+
+static enum dr_code read_server_clock(struct dr_sql_moment *m, struct dr_arena *a,
+                                      struct dr_err *err)
+{
+    enum dr_code rc = choose_zone(m, a, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (!dr_sql_is_zone_name(m->clock.zone)) {
+        return dr_fail(err, DR_INPUT,
+                       "the time zone \"%.80s\" cannot be used; name one with \"where_timezone\"",
+                       m->clock.zone);
+    }
+    rc = dr_sql_query_in(m->db, dr_purge_zone(m->clock.zone), NULL,
+                         is_postgres(m)
+                             ? "SELECT (extract(epoch FROM now()) * 1000000)::bigint, "
+                               "extract(timezone FROM now())::int"
+                             : "SELECT CAST(UNIX_TIMESTAMP() * 1000000 + MICROSECOND(NOW(6)) AS "
+                               "SIGNED), TIMESTAMPDIFF(SECOND, UTC_TIMESTAMP(), NOW())",
+                         take_clock, &m->clock, err);
+    if (is_rejected(rc) && m->named_zone != NULL) {
+        return dr_fail(err, DR_INPUT,
+                       "\"where_timezone\": the server does not know the zone %s; %sgive an offset "
+                       "such as +01:00",
+                       m->named_zone,
+                       is_postgres(m) ? "" : "load its zone tables (mariadb-tzinfo-to-sql) or ");
+    }
+    return rc;
+}
+
+/* SQLite has the zone and the clock of this process. */
+static enum dr_code read_own_clock(struct dr_sql_moment *m, struct dr_arena *a, struct dr_err *err)
+{
+    struct dr_zone zone;
+    bool is_known = true;
+    if (m->named_zone == NULL || strcmp(m->named_zone, "local") == 0) {
+        dr_zone_here(&zone);
+    } else {
+        is_known = dr_zone_load(m->named_zone, &zone);
+    }
+    if (!is_known || !dr_sql_is_zone_name(dr_zone_name(&zone))) {
+        return dr_fail(err, DR_INPUT,
+                       "\"where_timezone\": this machine does not know the zone %.80s; give one "
+                       "such as Europe/Berlin or +01:00",
+                       m->named_zone == NULL ? zone.name : m->named_zone);
+    }
+    const dr_wall_ms now = dr_wall_now();
+    m->clock.at_us = now * 1000;
+    m->clock.offset_s = dr_zone_offset_s(&zone, now / DR_SECOND_MS);
+    m->clock.zone = dr_arena_strdup(a, dr_zone_name(&zone));
+    return m->clock.zone == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+/* How a new session of the server's own client reads an expression. */
+static enum dr_code read_reading(const struct dr_sql_moment *m, struct dr_arena *a,
+                                 struct dr_sql_reading *out, struct dr_err *err)
+{
+    const struct dr_sqldb_info *info = dr_sqldb_info(m->db);
+    const char *text = NULL;
+    enum dr_code rc = read_setting(m,
+                                   is_postgres(m) ? "SELECT reset_val FROM pg_catalog.pg_settings "
+                                                    "WHERE name = 'standard_conforming_strings'"
+                                                  : "SELECT @@global.sql_mode",
+                                   a, &text, err);
+    *out = (struct dr_sql_reading){.dialect = info->dialect,
+                                   .is_mysql = info->is_mysql,
+                                   .version = info->version,
+                                   .sql_mode = is_postgres(m) ? NULL : text,
+                                   .has_escapes = is_postgres(m) && strcmp(text, "off") == 0};
+    return rc;
+}
+
+/* Whether the expression has a token that matches, and is followed by one of `next` if that is
+ * given. */
+static bool has_token(const char *where, const char *pattern, const char *next)
+{
+    char text[32];
+    for (struct dr_sql_token t = {where, 0}; (t = dr_sql_token_after(t)).len > 0;) {
+        (void)snprintf(text, sizeof text, "%.*s", (int)t.len, t.at);
+        if (fnmatch(pattern, text, FNM_EXTMATCH) == 0 &&
+            (next == NULL || dr_sql_token_is(dr_sql_token_after(t), next))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Sets *out to the expression in the form of drover's session. Version 0.2 read "a" as a name on
+ * MariaDB too. That stays wherever it gave a result, and where the name begins a comparison: a
+ * column that was renamed must not turn into a text. */
+static enum dr_code translate(struct dr_sql_moment *m, struct dr_arena *a, const char **out,
+                              const char **warning_out, struct dr_err *err)
+{
+    const char *written = m->written;
+    const bool is_pg = is_postgres(m);
+    struct dr_sql_reading reading;
+    struct dr_err ignored = {0};
+    const bool was_allowed = dr_sql_check_where("where", written, is_pg, &ignored) == DR_OK;
+    enum dr_code rc = read_reading(m, a, &reading, err);
+    const bool is_in_doubt = was_allowed && !is_pg && !dr_sql_has_mode(&reading, "ANSI_QUOTES") &&
+                             has_token(written, "\"*", NULL);
+    reading.quotes_enclose_names = is_in_doubt;
+    if (rc == DR_OK) {
+        rc = dr_sql_translate(&reading, "where", written, a, out, err);
+    }
+    if (rc == DR_OK && was_allowed && strcmp(*out, written) != 0) {
+        *warning_out = "the expression is read with the server's settings, unlike in drover 0.2; "
+                       "see \"evaluated as\"";
+    }
+    if (dr_sql_has_mode(&reading, "ORACLE") ||
+        dr_sql_has_mode(&reading, "PAD_CHAR_TO_FULL_LENGTH")) {
+        *warning_out = "the expression is evaluated without the modes ORACLE and "
+                       "PAD_CHAR_TO_FULL_LENGTH of the server's sql_mode";
+    }
+    if (was_allowed && is_pg &&
+        has_token(written, "'[0-9]?([0-9])[-/.]+([0-9])[-/.][0-9][0-9][' ]*", NULL)) {
+        *warning_out = "a date with a two-digit year is read in the order of the server's "
+                       "DateStyle; write it as 2024-01-31";
+    }
+    if (rc == DR_OK && is_in_doubt &&
+        !has_token(written, "\"*", "= < > ! . is in not like between regexp rlike")) {
+        rc = accepts(m, *out, &reading.quotes_enclose_names, err);
+    }
+    if (rc == DR_OK && is_in_doubt && !reading.quotes_enclose_names) {
+        return dr_sql_translate(&reading, "where", written, a, out, err);
+    }
+    *warning_out = is_in_doubt ? "double quotes enclose a name here, but a text in the server's "
+                                 "own client; write `name` or 'text'"
+                               : *warning_out;
+    return rc;
+}
+
+enum dr_code dr_sql_moment_fix(struct dr_sql_moment *m, struct dr_arena *a, struct dr_err *err)
+{
+    const struct dr_sql_reading sqlite = {.dialect = DR_SQL_SQLITE};
+    const enum dr_dialect dialect = m->db == NULL ? DR_SQL_SQLITE : dr_sqldb_info(m->db)->dialect;
+    const bool is_file = dialect == DR_SQL_SQLITE;
+    m->clock = (struct dr_sql_clock){.dialect = is_file                      ? DR_CLOCK_SQLITE
+                                                : dialect == DR_SQL_POSTGRES ? DR_CLOCK_POSTGRES
+                                                                             : DR_CLOCK_MARIADB,
+                                     .accepts = accepts,
+                                     .arg = m};
+    enum dr_code rc = is_file ? read_own_clock(m, a, err) : read_server_clock(m, a, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    rc = is_file ? dr_sql_translate(&sqlite, "where", m->written, a, &m->translated, err)
+                 : translate(m, a, &m->translated, &m->warning, err);
+    return rc == DR_OK ? dr_sql_clock_fix(&m->clock, m->translated, a, &m->fixed, err) : rc;
+}

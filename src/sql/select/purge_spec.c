@@ -1,0 +1,215 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The one reader of a stored selection of rows: table, expression, moment, key. Pure. */
+#include "sql/select/purge_spec.h"
+
+#include <string.h>
+
+#include "base/json.h"
+#include "sql/select/select.h"
+#include "sql/text/sqltext.h"
+
+enum { NAME_BYTES_MAX = 256 };
+
+static enum dr_code add_key(struct dr_purge_spec *spec, const char *name, size_t len,
+                            struct dr_arena *a, struct dr_err *err)
+{
+    if (len == 0 || len > NAME_BYTES_MAX || spec->key_count == DR_KEY_PARTS_MAX) {
+        return dr_fail(err, DR_INPUT, "key: 1 to %d column names are needed", DR_KEY_PARTS_MAX);
+    }
+    const char *copy = dr_arena_printf(a, "%.*s", (int)len, name);
+    spec->key[spec->key_count++] = copy;
+    return copy == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+/* ["a", "b"] or "a,b". */
+static enum dr_code read_key(const json_t *j, struct dr_arena *a, struct dr_purge_spec *spec,
+                             struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    if (json_is_string(j)) {
+        const char *at = json_string_value(j);
+        for (; rc == DR_OK && *at != '\0'; at += *at == ',') {
+            at += strspn(at, " ");
+            size_t len = strcspn(at, ",");
+            size_t trimmed = len;
+            while (trimmed > 0 && at[trimmed - 1] == ' ') {
+                trimmed--;
+            }
+            rc = add_key(spec, at, trimmed, a, err);
+            at += len;
+        }
+        return rc;
+    }
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(j); i++) {
+        const char *name = json_string_value(json_array_get(j, i));
+        rc = name == NULL ? dr_fail(err, DR_INPUT, "key: a column's name must be a string")
+                          : add_key(spec, name, strlen(name), a, err);
+    }
+    return rc;
+}
+
+static enum dr_code read_table(const char *schema, const json_t *job, struct dr_arena *a,
+                               struct dr_purge_spec *out, struct dr_err *err)
+{
+    const char *table = json_string_value(json_object_get(job, "table"));
+    const char *database = json_string_value(json_object_get(job, "database"));
+    if (table == NULL) {
+        table = json_string_value(json_object_get(job, "collection"));
+    }
+    if (table == NULL) {
+        return DR_OK;
+    }
+    bool is_whole = database == NULL && strchr(table, '.') != NULL;
+    out->collection =
+        is_whole ? dr_arena_strdup(a, table)
+                 : dr_arena_printf(a, "%s.%s", database == NULL ? schema : database, table);
+    out->table = dr_arena_strdup(a, table);
+    return out->table == NULL || out->collection == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+static enum dr_code read_where(const json_t *object, const char *key, bool is_postgres,
+                               struct dr_arena *a, const char **out, struct dr_err *err)
+{
+    const char *where = json_string_value(json_object_get(object, key));
+    if (where == NULL) {
+        return DR_OK;
+    }
+    *out = dr_arena_strdup(a, where);
+    return *out == NULL ? dr_fail_nomem(err) : dr_sql_check_where(key, where, is_postgres, err);
+}
+
+/* Without a moment, the expression is that of a survey, or was checked and stored by version 0.1.
+ */
+static enum dr_code read_expression(const json_t *job, enum dr_dialect dialect, struct dr_arena *a,
+                                    struct dr_purge_spec *out, struct dr_err *err)
+{
+    const bool is_postgres = dialect == DR_SQL_POSTGRES;
+    const json_t *moment = json_object_get(job, "moment");
+    const char *written = json_string_value(json_object_get(job, "where"));
+    out->is_slice = json_object_get(job, "slice") != NULL;
+    if (out->is_slice) {
+        return read_where(job, "slice", is_postgres, a, &out->where, err);
+    }
+    out->written = written == NULL ? NULL : dr_arena_strdup(a, written);
+    if (written != NULL && out->written == NULL) {
+        return dr_fail_nomem(err);
+    }
+    if (json_object_get(moment, "where") != NULL) {
+        return read_where(moment, "where", is_postgres, a, &out->where, err);
+    }
+    struct dr_err ignored = {0};
+    if (written == NULL || dr_sql_check_where("where", written, is_postgres, &ignored) == DR_OK) {
+        out->where = out->written;
+        return DR_OK;
+    }
+    return dr_sql_translate_somehow(dialect, "where", written, a, &out->where, err);
+}
+
+static enum dr_code read_zone(const json_t *object, const char *key, struct dr_arena *a,
+                              const char **out, struct dr_err *err)
+{
+    const char *zone = json_string_value(json_object_get(object, key));
+    if (zone == NULL) {
+        return DR_OK;
+    }
+    if (!dr_sql_is_zone_name(zone)) {
+        return dr_fail(err, DR_INPUT, "%s: \"%.80s\" is not a time zone", key, zone);
+    }
+    *out = dr_arena_strdup(a, zone);
+    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+const char *dr_purge_zone(const char *zone)
+{
+    return dr_sqldb_is_utc(zone) ? NULL : zone;
+}
+
+enum dr_code dr_purge_spec_narrow(struct dr_purge_spec *spec, struct dr_arena *a,
+                                  struct dr_err *err)
+{
+    if (spec->unmasked == NULL || spec->where == NULL) {
+        return DR_OK;
+    }
+    spec->where = dr_arena_printf(a, "(%s) AND (%s)", spec->where, spec->unmasked);
+    return spec->where == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+/* A stored request without a moment was planned in UTC, and keeps that meaning. */
+static enum dr_code read_selection(const json_t *job, enum dr_dialect dialect, struct dr_arena *a,
+                                   struct dr_purge_spec *out, struct dr_err *err)
+{
+    const json_t *moment = json_object_get(job, "moment");
+    const json_t *last_row = json_object_get(moment, "last_row");
+    const char *zone = "UTC";
+    enum dr_code rc = read_expression(job, dialect, a, out, err);
+    if (rc == DR_OK) {
+        rc = read_where(job, "age_where", dialect == DR_SQL_POSTGRES, a, &out->age_where, err);
+    }
+    if (rc == DR_OK) {
+        rc = read_zone(job, "where_timezone", a, &out->named_zone, err);
+    }
+    if (rc == DR_OK) {
+        rc = read_zone(moment, "timezone", a, &zone, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    const char *index = json_string_value(json_object_get(moment, "listed_index"));
+    if (index != NULL && (out->listed_index = dr_arena_strdup(a, index)) == NULL) {
+        return dr_fail_nomem(err);
+    }
+    out->must_not_sort = json_is_true(json_object_get(moment, "must_not_sort"));
+    out->zone = dr_purge_zone(zone);
+    return json_array_size(last_row) == 0 ? DR_OK
+                                          : dr_bound_from_json(last_row, a, &out->last_row, err);
+}
+
+static enum dr_code read_spec(const char *schema, const json_t *job, enum dr_dialect dialect,
+                              struct dr_arena *a, struct dr_purge_spec *out, struct dr_err *err)
+{
+    const json_t *last = json_object_get(job, "last_key");
+    if (!json_is_object(job)) {
+        return dr_fail(err, DR_INPUT, "the request is not a JSON object");
+    }
+    enum dr_code rc = read_table(schema, job, a, out, err);
+    if (rc == DR_OK) {
+        rc = read_selection(job, dialect, a, out, err);
+    }
+    if (rc == DR_OK) {
+        rc = read_where(job, "unmasked", dialect == DR_SQL_POSTGRES, a, &out->unmasked, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_purge_spec_narrow(out, a, err);
+    }
+    if (rc == DR_OK) {
+        rc = read_key(json_object_get(job, "key"), a, out, err);
+    }
+    if (rc == DR_OK && last != NULL && !json_is_null(last) &&
+        !(json_is_array(last) && json_array_size(last) == 0)) {
+        rc = dr_bound_from_json(last, a, &out->last, err);
+        if (rc != DR_OK) {
+            dr_wrap(err, "last_key");
+        }
+    }
+    const char *mode = json_string_value(json_object_get(job, "mode"));
+    out->drops_table = mode != NULL && strcmp(mode, "drop") == 0;
+    out->drops_partitions = json_is_true(json_object_get(job, "drop_partitions"));
+    out->allow_no_key = json_is_true(json_object_get(job, "allow_no_key"));
+    return rc;
+}
+
+enum dr_code dr_purge_spec_parse(const char *text, const char *schema, enum dr_dialect dialect,
+                                 struct dr_arena *a, struct dr_purge_spec *out, struct dr_err *err)
+{
+    json_t *job = NULL;
+    *out = (struct dr_purge_spec){0};
+    if (text == NULL) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_json_parse("request", text, strlen(text), &job, err);
+    if (rc == DR_OK) {
+        rc = read_spec(schema, job, dialect, a, out, err);
+    }
+    json_decref(job);
+    return rc;
+}

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Rows selected by an SQL expression: the `spec` of a range, as all SQL adapters read it. */
+#pragma once
+
+#include "sql/db/sqldb.h"
+
+struct dr_purge_spec {
+    const char *table;      /* as the job names it, or NULL */
+    const char *collection; /* schema.table, NULL when the spec names none */
+    const char *written;   /* the expression as the job has it, unchecked; NULL also with a slice */
+    const char *where;     /* the same at the moment of the plan, or a slice; NULL: everything */
+    const char *age_where; /* for a survey: what the ages add to `written` (sql_age.h) */
+    const char *unmasked;  /* of a job that masks: a part of `where`. Otherwise NULL */
+    const char *named_zone;   /* what the job asks for; NULL: the server's */
+    const char *zone;         /* of `where`; NULL: UTC, also for a request without a moment */
+    struct dr_bound last_row; /* the greatest identity at that moment, if another index is walked */
+    uint32_t key_count;
+    const char *key[DR_KEY_PARTS_MAX];
+    struct dr_bound last;     /* inclusive; parts 0: no bound */
+    const char *listed_index; /* finds the rows, but not in the key's order (key_list.h) */
+    bool allow_no_key;
+    bool is_slice; /* `where` lists fixed keys, so it is costly to send */
+    bool drops_partitions, drops_table;
+    bool must_not_sort; /* left to itself, PostgreSQL would sort the table for every batch */
+};
+
+/* Reads the JSON text into the arena; NULL gives an empty spec. `schema` applies if the text names
+ * none. Expressions and zones are checked here because they go into statements. */
+DR_MUST enum dr_code dr_purge_spec_parse(const char *text, const char *schema,
+                                         enum dr_dialect dialect, struct dr_arena *a,
+                                         struct dr_purge_spec *out, struct dr_err *err);
+/* Adds `unmasked` to a `where` that the caller has replaced. */
+DR_MUST enum dr_code dr_purge_spec_narrow(struct dr_purge_spec *spec, struct dr_arena *a,
+                                          struct dr_err *err);
+/* The form of dr_purge_spec.zone: NULL for any name of UTC. */
+const char *dr_purge_zone(const char *zone);
+
+/* What a request with slices selects without one. */
+#define DR_PURGE_NO_ROW "1 = 0"

@@ -1,0 +1,326 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Rewrites an expression so that it means the same in the statement of another session, whatever
+ * search path and time zone that has. Only the server knows what a token stands for, so each change
+ * is tried on it. Runs on the connection's thread. */
+#include <fnmatch.h>
+#include <string.h>
+#include <text/sql/select/mariadb_visible.sql.h>
+#include <text/sql/select/postgres_visible.sql.h>
+
+#include "sql/select/select_private.h"
+
+enum { TRIES_MAX = 5000, TIME_BYTES_MAX = 60 };
+
+static bool is_at(const struct selection_tokens *k, long i, const char *words)
+{
+    return dr_sql_token_is(k->at[i], words);
+}
+
+/* The blanks before token i. */
+static void add_blanks(const struct selection_tokens *k, long i, struct dr_str *out)
+{
+    const char *from = k->at[i - 1].at + k->at[i - 1].len;
+    dr_str_addn(out, from, (size_t)(k->at[i].at - from));
+}
+
+/* `or_dates`: or has any date or time. */
+static bool may_use_zone(const struct dr_sql_table *t, const char *text, bool or_dates)
+{
+    static const char words[] =
+        "select table timestamptz tstzrange timetz zone to_timestamp from_unixtime unix_timestamp";
+    for (struct dr_sql_token k = {text, 0}; (k = dr_sql_token_after(k)).len > 0;) {
+        const bool is_call = dr_sql_token_is(k, ".") &&
+                             dr_sql_token_is(dr_sql_token_after(dr_sql_token_after(k)), "(");
+        bool is_so = is_call || dr_sql_token_is(k, words);
+        for (const struct dr_sql_column *c = t->column; c < t->column + t->column_count; c++) {
+            is_so = is_so ||
+                    (selection_is_name(k, c->name) &&
+                     (c->logical == DR_LOGICAL_TIMESTAMPTZ || strstr(c->base_type, "tz") ||
+                      (or_dates && (strstr(c->base_type, "date") || strstr(c->base_type, "ts") ||
+                                    c->logical == DR_LOGICAL_TIMESTAMP))));
+        }
+        if (is_so) {
+            return t->dialect != DR_SQL_SQLITE; /* whose fixed expressions name their zone */
+        }
+    }
+    return false;
+}
+
+/* ---- names and literals ---- */
+
+struct qualifying {
+    const struct dr_sql_moment *moment;
+    struct dr_arena *arena;
+    struct selection_tokens tokens;
+    json_t *visible; /* [NAME, SCHEMA] */
+    struct dr_str out, tried;
+    unsigned tries;
+};
+
+static enum dr_code take_visible(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+                                 struct dr_err *err)
+{
+    return json_array_append_new(arg, json_pack("[s%s%]", v[0].data, (size_t)v[0].len, v[1].data,
+                                                (size_t)v[1].len)) == 0
+               ? DR_OK
+               : dr_fail_nomem(err);
+}
+
+/* A statement that the server rejects is an answer. */
+static enum dr_code forgive(enum dr_code rc)
+{
+    return rc != DR_OK && dr_code_retry(rc) == DR_RETRY_NEVER ? DR_OK : rc;
+}
+
+/* Would the server accept the expression with `text` in place of token i? */
+static enum dr_code try_instead(struct qualifying *x, long i, const char *text, bool *out,
+                                struct dr_err *err)
+{
+    const struct dr_sql_clock *clock = &x->moment->clock;
+    if (++x->tries > TRIES_MAX) {
+        return dr_fail(err, DR_INPUT, "where: more than %d times and names of tables",
+                       TRIES_MAX / 2);
+    }
+    dr_str_clear(&x->tried);
+    dr_str_addf(&x->tried, "%s%s%s", dr_str_text(&x->out), text,
+                x->tokens.at[i].at + x->tokens.at[i].len);
+    return x->tried.is_short ? dr_fail_nomem(err)
+                             : forgive(clock->accepts(clock->arg, x->tried.data, out, err));
+}
+
+/* Whether the expression defines the name itself, as in WITH name AS (...). */
+static bool is_defined(const struct selection_tokens *k, const char *name)
+{
+    for (long i = 0; i < k->count; i++) {
+        const long next = is_at(k, i + 1, "(") ? k->partner[i + 1] + 1 : i + 1;
+        if (selection_is_name(k->at[i], name) && is_at(k, i - 1, "with recursive ,") &&
+            is_at(k, next, "as") && is_at(k, next + 1, "( materialized not")) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* With a schema in front of it, a column or an alias is not accepted. */
+static enum dr_code qualify_name(struct qualifying *x, long i, struct dr_str *text,
+                                 bool *is_good_out, struct dr_err *err)
+{
+    const struct selection_tokens *k = &x->tokens;
+    enum dr_code rc = DR_OK;
+    for (size_t n = 0; rc == DR_OK && !*is_good_out && n < json_array_size(x->visible); n++) {
+        const json_t *one = json_array_get(x->visible, n);
+        const char *name = json_string_value(json_array_get(one, 0));
+        if (selection_is_name(k->at[i], name) && !is_at(k, i - 1, ".") && !is_at(k, i + 1, ".") &&
+            !is_defined(k, name)) {
+            dr_str_clear(text);
+            dr_sql_quote_name(text, json_string_value(json_array_get(one, 1)));
+            dr_str_addf(text, ".%.*s", (int)k->at[i].len, k->at[i].at);
+            rc = try_instead(x, i, dr_str_text(text), is_good_out, err);
+        }
+    }
+    return rc;
+}
+
+static enum dr_code take_time(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+                              DR_UNUSED struct dr_err *err)
+{
+    if (v[0].type == DR_V_TEXT) {
+        dr_str_addn(arg, v[0].data, v[0].len);
+    }
+    return DR_OK;
+}
+
+/* Appends a time without an offset in ISO form, with the offset that the zone has then. The query
+ * fails for anything else. */
+static enum dr_code add_time(struct qualifying *x, const char *time, struct dr_str *text,
+                             struct dr_err *err)
+{
+    if (strlen(time) > TIME_BYTES_MAX || strchr(time, '\\') != NULL ||
+        fnmatch("*@([12][0-9][0-9][0-9]|[0-9][-/.]+([0-9])[-/.][0-9])*", time, FNM_EXTMATCH) != 0) {
+        return DR_OK;
+    }
+    const char *sql =
+        dr_arena_printf(x->arena,
+                        "SELECT local || CASE WHEN shift < '0' THEN '' ELSE '+' END || shift FROM "
+                        "(VALUES ('%s'::timestamp, '%s'::timestamptz)) v(local, at), "
+                        "LATERAL (SELECT local - (at AT TIME ZONE 'UTC') AS shift) s WHERE '%s "
+                        "+00'::timestamptz IS NOT NULL",
+                        time, time, time);
+    return sql == NULL ? dr_fail_nomem(err)
+                       : forgive(dr_sql_query_in(x->moment->db, x->moment->clock.zone, NULL, sql,
+                                                 take_time, text, err));
+}
+
+/* PostgreSQL reads a literal with the session's zone and DateStyle. It ignores an offset where
+ * the type has none, so only texts must stay as they are. A range or an array has several times. */
+static enum dr_code qualify_times(struct qualifying *x, long i, struct dr_str *text,
+                                  bool *is_good_out, struct dr_err *err)
+{
+    const struct dr_sql_token literal = x->tokens.at[i];
+    const char *ends = strchr("[({", literal.at[1]) != NULL ? "'[](){},\"" : "'";
+    enum dr_code rc = DR_OK;
+    struct dr_str garbled = {0}; /* with a letter for each time, which only a text accepts */
+    bool is_text = true;
+    bool has_time = false;
+    for (const char *at = literal.at; rc == DR_OK && at < literal.at + literal.len;) {
+        const size_t len = strcspn(at, ends);
+        const char *piece = dr_arena_printf(x->arena, "%.*s", (int)len, at);
+        const size_t before = text->len;
+        rc = piece == NULL ? dr_fail_nomem(err) : add_time(x, piece, text, err);
+        const bool is_time = text->len > before;
+        has_time = has_time || is_time;
+        dr_str_addn(text, at, is_time ? 0 : len);
+        dr_str_addf(&garbled, "%s%c", is_time || piece == NULL ? "q" : piece, at[len]);
+        dr_str_addc(text, at[len]);
+        at += len + 1;
+    }
+    if (rc == DR_OK && has_time && !is_at(&x->tokens, i - 2, "to_date to_timestamp")) {
+        rc = garbled.is_short ? dr_fail_nomem(err) : try_instead(x, i, garbled.data, &is_text, err);
+    }
+    dr_str_fini(&garbled);
+    return rc != DR_OK || is_text ? rc : try_instead(x, i, dr_str_text(text), is_good_out, err);
+}
+
+enum dr_code dr_sql_qualify(const struct dr_sql_moment *m, const struct dr_sql_table *t,
+                            const char **text, struct dr_arena *a, struct dr_err *err)
+{
+    if (t->dialect == DR_SQL_SQLITE) {
+        return DR_OK;
+    }
+    const bool is_postgres = t->dialect == DR_SQL_POSTGRES;
+    const bool has_times = is_postgres && may_use_zone(t, *text, true);
+    const struct dr_value param = {.type = DR_V_TEXT, .data = *text, .len = strlen(*text)};
+    struct qualifying x = {.moment = m, .arena = a, .visible = json_array()};
+    struct dr_str instead = {0};
+    enum dr_code rc =
+        !selection_tokens_read(*text, a, &x.tokens)
+            ? dr_fail_nomem(err)
+            : dr_sqldb_query(m->db, is_postgres ? postgres_visible_sql : mariadb_visible_sql,
+                             &param, 1, take_visible, x.visible, err);
+    for (long i = 0; rc == DR_OK && i < x.tokens.count; i++) {
+        const struct dr_sql_token token = x.tokens.at[i];
+        bool is_changed = false;
+        add_blanks(&x.tokens, i, &x.out);
+        dr_str_clear(&instead);
+        rc = has_times && token.at[0] == '\'' ? qualify_times(&x, i, &instead, &is_changed, err)
+                                              : qualify_name(&x, i, &instead, &is_changed, err);
+        dr_str_addn(&x.out, is_changed ? instead.data : token.at,
+                    is_changed ? instead.len : token.len);
+        x.out.is_short = x.out.is_short || instead.is_short;
+    }
+    if (rc == DR_OK) {
+        *text = x.out.is_short ? NULL : dr_arena_strdup(a, dr_str_text(&x.out));
+        rc = *text == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    json_decref(x.visible);
+    dr_str_fini(&instead);
+    dr_str_fini(&x.out);
+    dr_str_fini(&x.tried);
+    return rc;
+}
+
+/* ---- the zone ---- */
+
+/* The last token of a reference to one of the table's TIMESTAMP columns at i, or -1. In a subquery
+ * a bare name may be another table's. */
+static long find_timestamp(const struct dr_sql_table *t, const struct selection_tokens *k, long i,
+                           bool is_in_query)
+{
+    long last = i;
+    while (last + 2 < k->count && is_at(k, last + 1, ".")) {
+        last += 2;
+    }
+    const bool is_own = last > i ? selection_is_name(k->at[last - 2], t->name) : !is_in_query;
+    for (const struct dr_sql_column *c = t->column; c < t->column + t->column_count; c++) {
+        if (is_own && selection_is_name(k->at[last], c->name) && !is_at(k, i - 1, ".") &&
+            !is_at(k, last + 1, "(") && k->at[last + 1].at[0] != '\'' &&
+            strcmp(c->base_type, "timestamp") == 0) {
+            return last;
+        }
+    }
+    return -1;
+}
+
+/* The first comma of the call that opens at i, or its closing parenthesis. */
+static long end_of_argument(const struct selection_tokens *k, long i)
+{
+    for (i++; i < k->count && !is_at(k, i, ", )"); i++) {
+        i = k->partner[i];
+    }
+    return i;
+}
+
+/* MariaDB's zone only matters where seconds since 1970 become a local time, or the reverse. */
+static void add_shifted(const struct dr_sql_table *t, const struct selection_tokens *k,
+                        const char *zone, const char **before, struct dr_arena *a,
+                        struct dr_str *out)
+{
+    long query_upto = 0;
+    for (long i = 0; i < k->count; i++) {
+        const long last = find_timestamp(t, k, i, i < query_upto);
+        const bool is_shifting = is_at(k, i, "from_unixtime unix_timestamp") &&
+                                 is_at(k, i + 1, "(") && !is_at(k, i + 2, ")");
+        add_blanks(k, i, out);
+        dr_str_add(out, before[i] != NULL ? before[i] : "");
+        if (i >= query_upto && is_at(k, i, "(") && is_at(k, i + 1, "select with")) {
+            query_upto = k->partner[i];
+        }
+        if (last >= 0) {
+            dr_str_addf(out, "CONVERT_TZ(%.*s, @@time_zone, '%s')",
+                        (int)(k->at[last].at + k->at[last].len - k->at[i].at), k->at[i].at, zone);
+            i = last;
+        } else if (is_shifting) {
+            const bool is_to_local = is_at(k, i, "from_unixtime");
+            const long end = end_of_argument(k, ++i);
+            dr_str_add(out, !is_to_local         ? "UNIX_TIMESTAMP(CONVERT_TZ("
+                            : is_at(k, end, ",") ? "DATE_FORMAT(CONVERT_TZ(FROM_UNIXTIME("
+                                                 : "(CONVERT_TZ(FROM_UNIXTIME(");
+            before[end] = is_to_local ? dr_arena_printf(a, "), @@time_zone, '%s')", zone)
+                                      : dr_arena_printf(a, ", '%s', @@time_zone)", zone);
+            out->is_short = out->is_short || before[end] == NULL;
+        } else {
+            dr_str_addn(out, k->at[i].at, k->at[i].len);
+        }
+    }
+}
+
+/* CASE fixes the order: enter the zone, evaluate, and go back to the session's. */
+static void add_in_postgres_zone(const char *text, const char *zone, struct dr_str *out)
+{
+    static const char back[] = "set_config('TimeZone', drover_zone, true)";
+    dr_str_addf(out,
+                "(SELECT CASE WHEN set_config('TimeZone', '%s', true) IS NULL THEN true "
+                "WHEN (%s) IS NOT FALSE THEN %s IS NOT NULL ELSE %s IS NULL END "
+                "FROM (SELECT current_setting('TimeZone') AS drover_zone OFFSET 0) drover_session)",
+                zone, text, back, back);
+}
+
+const char *dr_sql_in_any_zone(const struct dr_sql_table *t, const char *text, const char *zone,
+                               struct dr_arena *a)
+{
+    const bool is_postgres = t->dialect == DR_SQL_POSTGRES;
+    struct selection_tokens k;
+    struct dr_str out = {0};
+    if (!may_use_zone(t, text, false)) {
+        return dr_arena_printf(a, "(%s) IS NOT FALSE", text);
+    }
+    dr_str_addf(&out, "CASE WHEN %s = '%s' THEN (%s) IS NOT FALSE ELSE ",
+                is_postgres ? "current_setting('TimeZone')" : "@@time_zone", zone, text);
+    if (is_postgres) {
+        add_in_postgres_zone(text, zone, &out);
+    } else if (selection_tokens_read(text, a, &k)) {
+        const char **before = dr_calloc((size_t)k.count + 1, sizeof *before);
+        dr_str_addc(&out, '(');
+        if (before != NULL) {
+            add_shifted(t, &k, zone, before, a, &out);
+        }
+        dr_str_add(&out, ") IS NOT FALSE");
+        out.is_short = out.is_short || before == NULL;
+        dr_free((void *)before);
+    } else {
+        out.is_short = true;
+    }
+    const char *whole = out.is_short ? NULL : dr_arena_printf(a, "%s END", out.data);
+    dr_str_fini(&out);
+    return whole;
+}

@@ -1,0 +1,100 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the files of sql/select share. */
+#pragma once
+
+#include "sql/rows/rows.h"
+#include "sql/select/select.h"
+#include "sql/text/sqltext.h"
+
+/* ---- tokens.c ---- */
+
+/* The tokens of a checked expression. Two empty ones stand before the first and after the last. */
+struct selection_tokens {
+    struct dr_sql_token *at;
+    long count;
+    long *partner; /* of a parenthesis; for any other token, the token itself */
+};
+/* False when memory is short. */
+bool selection_tokens_read(const char *text, struct dr_arena *a, struct selection_tokens *out);
+/* A keyword, or a name with or without quotes. */
+bool selection_is_word(struct dr_sql_token t);
+bool selection_is_name(struct dr_sql_token t, const char *name);
+/* A keyword after which a parenthesis is not a call. */
+bool selection_is_keyword(struct dr_sql_token t);
+
+/* ---- mode.c ---- */
+
+/* Rewrites the operators to which sql_mode gives another meaning. `text` is checked. */
+enum dr_code selection_apply_mode(const struct dr_sql_reading *reading, const char *name,
+                                  const char *text, struct dr_arena *a, struct dr_str *out,
+                                  struct dr_err *err);
+
+/* ---- terms.c ---- */
+
+struct selection_verdict {
+    const char *why; /* the keys must be fixed; NULL: they need not be */
+    struct dr_str asked_again;
+    bool *is_watched; /* for each column of the table; given zeroed */
+    bool may_convert; /* MariaDB may have to read a text column as a number or a date */
+};
+enum dr_code selection_judge(struct dr_sqldb *db, const struct dr_sql_selection *s,
+                             const struct dr_sql_table *t, struct dr_arena *a,
+                             struct selection_verdict *out, struct dr_err *err);
+
+/* ---- newest.c ---- */
+
+/* Appends what the plan asks of a row, and what each batch asks again. */
+enum dr_code selection_newest(const struct dr_sql_selection *s, const struct dr_sql_table *t,
+                              struct dr_str *ranked, struct dr_str *outranked, struct dr_err *err);
+
+/* ---- table.c ---- */
+
+/* DR_INPUT, which names the job's `key`, if there is no such column. */
+enum dr_code selection_find_column(const struct dr_sql_table *t, const char *key, const char *name,
+                                   const struct dr_sql_column **out, struct dr_err *err);
+bool selection_leads_index(const struct dr_sql_table *t, const struct dr_sql_column *c);
+/* Begins a transaction in the zone, unless it is NULL or a transaction is open. */
+enum dr_code selection_enter_zone(struct dr_sqldb *db, const char *zone, struct dr_arena *a,
+                                  struct dr_err *err);
+
+/* ---- list.c, csv.c ---- */
+
+struct selection_list {
+    const struct dr_sql_table *table;
+    struct dr_arena *arena;
+    uint32_t parts;
+    const struct dr_sql_column *column[DR_KEY_PARTS_MAX];
+    const char *heading[DR_KEY_PARTS_MAX]; /* or a position */
+    const char **literal;                  /* `parts` for each key; dr_free */
+    size_t literal_count, room;
+    uint64_t long_count, round_count; /* integers of over 15 digits; those with only zeros there */
+    const char *warning;
+};
+/* Fills a list whose table and arena are set. The keys end up sorted and without repetitions. */
+enum dr_code selection_list_read(struct selection_list *l, const struct dr_sql_selection *s,
+                                 struct dr_err *err);
+/* Adds one key. `place` and `number` are shown in messages: "line", 17. */
+enum dr_code selection_list_add(struct selection_list *l, const char *const *cell,
+                                const char *place, size_t number, struct dr_err *err);
+enum dr_code selection_csv_read(struct selection_list *l, const char *text, struct dr_err *err);
+
+/* ---- slice.c ---- */
+
+/* Builds a condition for some keys. Set the first five fields, and zero the rest. */
+struct selection_slice {
+    enum dr_dialect dialect;
+    uint32_t parts;                     /* 0: only the hash names a row */
+    const char *name[DR_KEY_PARTS_MAX]; /* as SQL */
+    const char *hash;                   /* the expression that gives a row's hash, or NULL */
+    bool is_sorted;                     /* keys come in the server's order */
+    struct dr_str keys, hashes, prefix, next_prefix, first, last;
+    uint64_t count, groups, group_count;
+};
+/* `literal` has one for each part, and then one for the hash. */
+void selection_slice_add(struct selection_slice *s, const char *const *literal);
+bool selection_slice_is_full(const struct selection_slice *s);
+/* Appends the condition, and begins the next slice. */
+void selection_slice_take(struct selection_slice *s, struct dr_str *out);
+void selection_slice_fini(struct selection_slice *s);
+/* Appends an expression that gives a hash of the chosen columns. */
+void selection_add_hash(const struct dr_sql_table *t, const bool *is_chosen, struct dr_str *out);

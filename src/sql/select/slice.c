@@ -1,0 +1,125 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Writes the condition for some keys. Pure.
+ *
+ *     (a = 1 AND b IN (4, 5) OR a = 2 AND b IN (3)) AND hash IN (...)
+ *
+ * Every planner finds that form by the key's index, and its literals need no casts. */
+#include <string.h>
+
+#include "sql/select/select_private.h"
+
+enum {
+    KEYS_MAX = 2500,    /* each batch sends its whole slice */
+    KEYLESS_MAX = 1000, /* the slice is repeated for each row that is deleted */
+    GROUPS_MAX = 500,
+    GROUPS_IN_A_ROW = 25, /* each OR counts against SQLite's limit of depth */
+    BYTES_MAX = 256 * 1024,
+    MARIADB_GROUP_MAX = 999, /* it makes a join of a longer list */
+    SQLITE_ARGUMENTS_MAX = 100,
+};
+
+static void replace(struct dr_str *s, const char *text)
+{
+    s->len = 0; /* dr_str_clear would forget a failure */
+    dr_str_add(s, text);
+}
+
+static void add_key(struct selection_slice *s, const char *const *literal)
+{
+    const uint32_t last = s->parts - 1;
+    replace(&s->next_prefix, "");
+    for (uint32_t k = 0; k < last; k++) {
+        dr_str_addf(&s->next_prefix, "%s = %s AND ", s->name[k], literal[k]);
+    }
+    const char *prefix = last == 0 ? "" : dr_str_text(&s->next_prefix);
+    if (s->count == 0 || (last > 0 && strcmp(prefix, dr_str_text(&s->prefix)) != 0) ||
+        (s->dialect == DR_SQL_MARIADB && s->group_count == MARIADB_GROUP_MAX)) {
+        const char *between = s->groups % GROUPS_IN_A_ROW == 0 ? ")) OR (" : ") OR ";
+        dr_str_addf(&s->keys, "%s%s%s IN (", s->count == 0 ? "(" : between, prefix, s->name[last]);
+        replace(&s->prefix, prefix);
+        s->groups++;
+        s->group_count = 0;
+    }
+    dr_str_add(&s->keys, s->group_count++ == 0 ? "" : ",");
+    dr_str_add(&s->keys, literal[last]);
+    if (last > 0) {
+        replace(s->count == 0 ? &s->first : &s->last, literal[0]);
+    }
+}
+
+void selection_slice_add(struct selection_slice *s, const char *const *literal)
+{
+    if (s->parts > 0) {
+        add_key(s, literal);
+    }
+    if (s->hash != NULL) {
+        dr_str_add(&s->hashes, s->count == 0 ? "" : ",");
+        dr_str_add(&s->hashes, literal[s->parts]);
+    }
+    s->count++;
+}
+
+bool selection_slice_is_full(const struct selection_slice *s)
+{
+    return s->count >= (s->parts == 0 ? KEYLESS_MAX : KEYS_MAX) || s->groups >= GROUPS_MAX ||
+           s->keys.len + s->hashes.len >= BYTES_MAX;
+}
+
+void selection_slice_take(struct selection_slice *s, struct dr_str *out)
+{
+    /* For a walk that keeps to the order of the index. MariaDB does not compare an ENUM as it sorts
+     * it, and needs no such help. */
+    if (s->groups > 1 && s->is_sorted && s->dialect != DR_SQL_MARIADB) {
+        dr_str_addf(out, "%s BETWEEN %s AND %s AND ", s->name[0], dr_str_text(&s->first),
+                    dr_str_text(&s->last));
+    }
+    if (s->parts > 0) {
+        dr_str_addf(out, "(%s)))", dr_str_text(&s->keys));
+    }
+    if (s->hash != NULL) { /* IS TRUE keeps MariaDB from making a join of it */
+        dr_str_addf(out, "%s(%s IN (%s)) IS TRUE", s->parts > 0 ? " AND " : "", s->hash,
+                    dr_str_text(&s->hashes));
+    }
+    out->is_short = out->is_short || s->keys.is_short || s->hashes.is_short || s->prefix.is_short ||
+                    s->next_prefix.is_short || s->first.is_short || s->last.is_short;
+    dr_str_clear(&s->keys);
+    dr_str_clear(&s->hashes);
+    s->count = s->groups = 0;
+}
+
+void selection_slice_fini(struct selection_slice *s)
+{
+    struct dr_str *all[] = {&s->keys, &s->hashes, &s->prefix, &s->next_prefix, &s->first, &s->last};
+    for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
+        dr_str_fini(all[i]);
+    }
+}
+
+void selection_add_hash(const struct dr_sql_table *t, const bool *is_chosen, struct dr_str *out)
+{
+    static const char *const open[] = {[DR_SQL_MARIADB] = "CAST(CONV(LEFT(SHA2(CONCAT_WS(',', ",
+                                       [DR_SQL_POSTGRES] = "hashtextextended(ROW(",
+                                       [DR_SQL_SQLITE] = "drover_hash("};
+    static const char *const close[] = {[DR_SQL_MARIADB] = "), 256), 15), 16, 10) AS SIGNED)",
+                                        [DR_SQL_POSTGRES] = ")::text COLLATE \"C\", 0)",
+                                        [DR_SQL_SQLITE] = ")"};
+    uint32_t count = 0;
+    uint32_t calls = 1;
+    dr_str_add(out, open[t->dialect]);
+    for (uint32_t i = 0; i < t->column_count; i++) {
+        if (!is_chosen[i]) {
+            continue;
+        }
+        dr_str_add(out, count++ > 0 ? ", " : "");
+        if (t->dialect == DR_SQL_SQLITE && count % SQLITE_ARGUMENTS_MAX == 0) {
+            dr_str_add(out, open[t->dialect]);
+            calls++;
+        }
+        dr_str_addf(
+            out, t->dialect == DR_SQL_MARIADB ? "IFNULL(SHA2(CAST(%s AS BINARY), 256), '')" : "%s",
+            t->column[i].quoted);
+    }
+    for (; calls > 0; calls--) {
+        dr_str_add(out, close[t->dialect]);
+    }
+}

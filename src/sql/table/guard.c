@@ -1,0 +1,272 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements sql_guard.h. Pure. */
+#include "sql/table/guard.h"
+
+/* ---- listing ---- */
+
+struct listing {
+    struct dr_arena *arena;
+    struct dr_sql_obstacle **end;
+    bool is_short;
+};
+
+static const char *copy(struct listing *l, const char *text)
+{
+    const char *kept = text == NULL ? NULL : dr_arena_strdup(l->arena, text);
+    l->is_short = l->is_short || (text != NULL && kept == NULL);
+    return kept;
+}
+
+static void add(struct listing *l, struct dr_sql_obstacle o)
+{
+    o.text = copy(l, o.text);
+    o.schema = copy(l, o.schema);
+    o.table = copy(l, o.table);
+    *l->end = dr_arena_memdup(l->arena, &o, sizeof o);
+    l->is_short = l->is_short || *l->end == NULL;
+    l->end = *l->end == NULL ? l->end : &(*l->end)->next;
+}
+
+/* `text` is NULL when memory is short. */
+static void add_reason(struct listing *l, enum dr_sql_obstacle_kind kind, const char *text)
+{
+    l->is_short = l->is_short || text == NULL;
+    add(l, (struct dr_sql_obstacle){.kind = kind, .text = text});
+}
+
+static void list_own(struct listing *l, const struct dr_sql_table *t)
+{
+    const struct {
+        bool is_there;
+        enum dr_sql_obstacle_kind kind;
+        const char *text;
+    } reasons[] = {
+        {t->is_view || t->is_special, DR_OBSTACLE_UNFIT, "it is not an ordinary table"},
+        {t->is_system, DR_OBSTACLE_UNFIT, "it belongs to the database system or to drover"},
+        {t->has_unreadable_column, DR_OBSTACLE_ARCHIVE,
+         "this login may not read all of its columns, so the archive would lack some; grant SELECT "
+         "on the whole table"},
+        {t->logs_statements && t->is_transactional, DR_OBSTACLE_DELETE,
+         "with binlog_format=STATEMENT the server rejects deletions at READ COMMITTED; set it to "
+         "MIXED or ROW, or grant this user BINLOG ADMIN (MySQL: SESSION_VARIABLES_ADMIN) so that "
+         "drover can choose ROW for its own sessions"},
+        {t->has_hidden_cascade, DR_OBSTACLE_DELETE,
+         "deleting its rows would change a table that this login cannot see, and that change would "
+         "not be archived; grant PROCESS, so that drover can name the table"},
+        {t->has_zoned_index, DR_OBSTACLE_UNFIT, DR_SQL_ZONED_INDEX},
+        {!t->is_transactional, DR_OBSTACLE_FAMILY, "its engine has no transactions"},
+        {t->is_versioned, DR_OBSTACLE_FAMILY, "it is system-versioned"},
+    };
+    for (size_t i = 0; i < sizeof reasons / sizeof reasons[0]; i++) {
+        if (reasons[i].is_there) {
+            add_reason(l, reasons[i].kind, reasons[i].text);
+        }
+    }
+    if (t->shard_of != NULL && !t->is_only_copy) {
+        add_reason(l, DR_OBSTACLE_SHARD,
+                   dr_arena_printf(l->arena,
+                                   "it is one copy of a shard of %s, and the others would keep the "
+                                   "rows; in the data folder that has the table, run drover sql "
+                                   "purge --table %s without --url",
+                                   t->shard_of, t->shard_of));
+    }
+    if (t->publication != NULL) {
+        add_reason(l, DR_OBSTACLE_DELETE,
+                   dr_arena_printf(l->arena,
+                                   "publication %s publishes its deletions, and the server rejects "
+                                   "them without a replica identity; run ALTER TABLE %s REPLICA "
+                                   "IDENTITY USING INDEX with a unique index, or REPLICA IDENTITY "
+                                   "FULL",
+                                   t->publication, t->without_identity));
+    }
+}
+
+static void list_triggers(struct listing *l, const struct dr_sql_table *t)
+{
+    for (uint32_t i = 0; i < t->trigger_count; i++) {
+        const struct dr_sql_trigger *g = &t->trigger[i];
+        if (g->is_enabled && g->is_replacing && g->events == DR_SQL_ON_DELETE) {
+            add_reason(l, DR_OBSTACLE_DELETE,
+                       dr_arena_printf(l->arena,
+                                       "rule %s runs instead of DELETE, so the rows would stay; "
+                                       "purge the table that the rule writes to, if there is one",
+                                       g->name));
+        } else if (g->is_enabled && !g->is_ours) {
+            add(l, (struct dr_sql_obstacle){
+                       .kind = DR_OBSTACLE_TRIGGER, .text = g->name, .events = g->events});
+        }
+    }
+}
+
+static void list_children(struct listing *l, const struct dr_sql_table *t, bool are_readable)
+{
+    for (uint32_t i = 0; i < t->child_count; i++) {
+        const struct dr_sql_foreign_key *k = &t->child[i];
+        if (k->is_readable != are_readable) {
+            continue;
+        }
+        if (k->is_to_partition) {
+            add_reason(l, DR_OBSTACLE_FAMILY, "a foreign key refers to one of its partitions");
+        }
+        add(l, (struct dr_sql_obstacle){
+                   .kind = k->is_readable ? DR_OBSTACLE_CHILD : DR_OBSTACLE_HIDDEN_CHILD,
+                   .schema = k->child_schema,
+                   .table = k->child_table,
+                   .on_delete = k->on_delete,
+                   .is_enforced = t->dialect != DR_SQL_SQLITE && !k->is_implied,
+                   .is_implied = k->is_implied});
+    }
+}
+
+enum dr_code dr_sql_obstacles(const struct dr_sql_table *t, struct dr_arena *a,
+                              struct dr_sql_obstacle **out, struct dr_err *err)
+{
+    struct listing l = {.arena = a, .end = out};
+    *out = NULL;
+    list_own(&l, t);
+    for (uint32_t i = 0; i < t->heirs.count; i++) {
+        const struct dr_sql_relative *heir = &t->heirs.at[i];
+        add(&l, (struct dr_sql_obstacle){
+                    .kind = DR_OBSTACLE_HEIR, .schema = heir->schema, .table = heir->name});
+    }
+    list_children(&l, t, false);
+    list_children(&l, t, true);
+    list_triggers(&l, t);
+    if (t->may_miss_children && t->index_count > 0 && dr_sql_table_fires(t, DR_SQL_ON_DELETE)) {
+        add_reason(&l, DR_OBSTACLE_DELETE,
+                   "it has a DELETE trigger, so drover cannot rule out a cascade into a table that "
+                   "this login cannot see; grant PROCESS");
+    }
+    return l.is_short ? dr_fail_nomem(err) : DR_OK;
+}
+
+/* ---- judging ---- */
+
+static bool is_covered(const struct dr_sql_obstacle *o, const struct dr_sql_intent *intent)
+{
+    return intent->covers != NULL && intent->covers(intent->arg, o->schema, o->table);
+}
+
+static bool is_child_in_the_way(const struct dr_sql_obstacle *o, const struct dr_sql_intent *intent)
+{
+    bool is_hidden = o->kind == DR_OBSTACLE_HIDDEN_CHILD;
+    bool is_harmless = o->is_enforced && o->on_delete == DR_SQL_RESTRICT;
+    switch (intent->children) {
+    case DR_CHILDREN_KEEP_PARENTS:
+        return is_hidden && !is_harmless;
+    case DR_CHILDREN_FOLLOWED:
+        return is_hidden || (o->is_implied && !is_covered(o, intent));
+    case DR_CHILDREN_IGNORED:
+        return !is_harmless && (is_hidden || o->is_enforced || !is_covered(o, intent));
+    }
+    return true;
+}
+
+static bool is_in_the_way(const struct dr_sql_obstacle *o, const struct dr_sql_intent *intent)
+{
+    bool deletes = (intent->events & DR_SQL_ON_DELETE) != 0;
+    switch (o->kind) {
+    case DR_OBSTACLE_UNFIT:
+        return true;
+    case DR_OBSTACLE_SHARD:
+        return !intent->allows_shard;
+    case DR_OBSTACLE_DELETE:
+        return deletes;
+    case DR_OBSTACLE_ARCHIVE:
+        return (intent->events & DR_SQL_ON_INSERT) != 0;
+    case DR_OBSTACLE_FAMILY:
+        return intent->children == DR_CHILDREN_FOLLOWED;
+    case DR_OBSTACLE_TRIGGER:
+        return (o->events & intent->events) != 0 && !intent->allows_triggers;
+    case DR_OBSTACLE_HEIR:
+        return !o->is_idle && !is_covered(o, intent);
+    case DR_OBSTACLE_CHILD:
+    case DR_OBSTACLE_HIDDEN_CHILD:
+        return deletes && is_child_in_the_way(o, intent);
+    }
+    return true;
+}
+
+/* What follows the names of the obstacles of one kind. */
+static const char *explain(const struct dr_sql_obstacle *o, const struct dr_sql_intent *intent)
+{
+    if (o->kind == DR_OBSTACLE_TRIGGER) {
+        return "the purge or its rollback would run them, and what they change "
+               "is not archived; set \"allow_triggers\": true to let them run";
+    }
+    if (o->kind == DR_OBSTACLE_HEIR) {
+        return "these tables inherit from it, and their rows would stay; purge each of them under "
+               "its own name first, or all at once by naming their parent to drover sql purge "
+               "--with-children";
+    }
+    if (o->kind == DR_OBSTACLE_HIDDEN_CHILD) {
+        return "these tables refer to it, and this login cannot read all of their rows; grant "
+               "SELECT on them, and also INSERT, UPDATE and DELETE for --with-children";
+    }
+    return intent->children == DR_CHILDREN_FOLLOWED
+               ? "these partitions lack the foreign key that their siblings have, so their rows "
+                 "would stay as orphans; add the key, or name each in \"relations\""
+               : "rows of these tables refer to it, and would be changed without an archive or "
+                 "left as orphans; use drover sql purge --with-children, which deletes the "
+                 "children first";
+}
+
+enum dr_code dr_sql_guard(const struct dr_sql_obstacle *list, const char *shown,
+                          const struct dr_sql_intent *intent, struct dr_err *err)
+{
+    enum { NAMES_MAX = 5 };
+    const struct dr_sql_obstacle *first = list;
+    struct dr_str names = {0};
+    uint32_t count = 0;
+    while (first != NULL && !is_in_the_way(first, intent)) {
+        first = first->next;
+    }
+    if (first == NULL) {
+        return DR_OK;
+    }
+    const bool is_trigger = first->kind == DR_OBSTACLE_TRIGGER;
+    if (first->table == NULL && !is_trigger) {
+        return dr_fail(err, DR_REFUSED, "%s cannot be purged: %s", shown, first->text);
+    }
+    for (const struct dr_sql_obstacle *o = first; o != NULL; o = o->next) {
+        if (o->kind == first->kind && is_in_the_way(o, intent) && count++ < NAMES_MAX) {
+            dr_str_addf(&names, "%s%s%s%s", count > 1 ? ", " : "",
+                        o->table == NULL ? o->text : o->schema, o->table == NULL ? "" : ".",
+                        o->table == NULL ? "" : o->table);
+        }
+    }
+    if (count > NAMES_MAX) {
+        dr_str_addf(&names, " and %u more", count - NAMES_MAX);
+    }
+    enum dr_code rc =
+        dr_fail(err, DR_REFUSED, "%s %s%s%s: %s", shown,
+                is_trigger ? "has triggers or rules (" : "cannot be purged because of ",
+                dr_str_text(&names), is_trigger ? ")" : "", explain(first, intent));
+    dr_str_fini(&names);
+    return rc;
+}
+
+static bool covers_all(DR_UNUSED const void *arg, DR_UNUSED const char *schema,
+                       DR_UNUSED const char *table)
+{
+    return true;
+}
+
+enum dr_code dr_sql_guard_delete(const struct dr_sql_table *t, bool allows_triggers,
+                                 bool keeps_parents, struct dr_err *err)
+{
+    const struct dr_sql_intent intent = {.events = DR_SQL_ON_DELETE,
+                                         .children = keeps_parents ? DR_CHILDREN_KEEP_PARENTS
+                                                                   : DR_CHILDREN_IGNORED,
+                                         .allows_triggers = allows_triggers,
+                                         .allows_shard = true,
+                                         .covers = covers_all};
+    struct dr_sql_obstacle *list = NULL;
+    struct dr_arena *a = dr_arena_create(1024);
+    enum dr_code rc = a == NULL ? dr_fail_nomem(err) : dr_sql_obstacles(t, a, &list, err);
+    if (rc == DR_OK) {
+        rc = dr_sql_guard(list, t->name, &intent, err);
+    }
+    dr_arena_destroy(a);
+    return rc;
+}

@@ -1,0 +1,474 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads the outline of an SQL database, and asks other stores for theirs. Any thread. */
+#include "sql/table/outline.h"
+
+#include <ctype.h>
+#include <string.h>
+
+#include "base/instant.h"
+#include "base/json_build.h"
+#include "base/named.h"
+#include "base/url.h"
+#include "base/words.h"
+#include "sql/db/sqldb_catalog.h"
+#include "sql/table/table.h"
+#include "store/store_private.h"
+
+enum {
+    PARTITIONS_MAX = 8,
+    WORDS_BYTES = 1024,
+    TIME_BYTES = 40,
+    DAY_BYTES = sizeof "2026-01-31" - 1
+};
+
+bool dr_outline_has_word(const char *name, const char *words)
+{
+    char spaced[WORDS_BYTES] = "_";
+    size_t used = 1;
+    for (const char *at = name; *at != '\0' && used + 3 < sizeof spaced; at++) {
+        const unsigned char c = (unsigned char)*at;
+        if (at > name && isupper(c) && islower((unsigned char)at[-1])) {
+            spaced[used++] = '_';
+        }
+        spaced[used++] = isalpha(c) ? (char)tolower(c) : '_';
+    }
+    spaced[used++] = '_';
+    for (const char *word = words; *word != '\0'; word += strspn(word, " ")) {
+        const size_t length = strcspn(word, " ");
+        for (size_t i = 1; i + length < used; i++) {
+            if (spaced[i - 1] == '_' && spaced[i + length] == '_' &&
+                memcmp(spaced + i, word, length) == 0) {
+                return true;
+            }
+        }
+        word += length;
+    }
+    return false;
+}
+
+bool dr_outline_sounds_like_time(const char *name)
+{
+    return dr_outline_has_word(name, "at on ts time timestamp date datetime day epoch created "
+                                     "updated modified expires expiry expire expiration expired "
+                                     "until seen ctime mtime when last started ended sent clock") &&
+           !dr_outline_has_word(name, "id by");
+}
+
+static bool is_past(double seconds)
+{
+    return seconds >= DR_TIME_PLAUSIBLE_FROM_S &&
+           seconds * DR_SECOND_MS < (double)(dr_wall_now() + DR_DAY_MS);
+}
+
+/* Large ids and amounts look like epoch numbers. */
+static bool sounds_like_number(const char *name)
+{
+    const size_t length = strlen(name);
+    return (length >= 2 && strcasecmp(name + length - 2, "id") == 0 &&
+            !dr_outline_has_word(name, "paid")) ||
+           dr_outline_has_word(name, "id by key ref no nr num number code serial seq version hash "
+                                     "crc checksum ip phone mobile "
+                                     "price cost amount total sum balance cents fee salary revenue "
+                                     "value count size bytes views");
+}
+
+unsigned dr_outline_time_of_number(const char *name, double number)
+{
+    const enum dr_time_type type = dr_time_guess(number);
+    const bool is_time =
+        type != DR_TIME_UNKNOWN &&
+        (dr_outline_sounds_like_time(name) ||
+         (!sounds_like_number(name) && is_past(number / (double)dr_time_per_second(type))));
+    return number > 0 ? 1U << (is_time ? type : DR_TIME_UNKNOWN) : 0;
+}
+
+unsigned dr_outline_time_of_text(const char *name, const char *text, size_t bytes)
+{
+    char start[TIME_BYTES];
+    dr_wall_ms at = 0;
+    bool is_day = bytes >= DAY_BYTES;
+    for (size_t i = 0; is_day && i < DAY_BYTES; i++) {
+        is_day = i == 4 || i == 7 ? text[i] == '-' : isdigit((unsigned char)text[i]) != 0;
+    }
+    if (is_day && !dr_outline_sounds_like_time(name)) {
+        dr_copy_text(start, bytes < sizeof start ? bytes + 1 : sizeof start, text);
+        is_day = dr_parse_instant(start, &at) && is_past((double)at / DR_SECOND_MS);
+    }
+    return bytes > 0 ? 1U << (is_day ? DR_TIME_TEXT : DR_TIME_UNKNOWN) : 0;
+}
+
+json_t *dr_outline_column(const char *name, const char *class_name, bool is_nullable,
+                          bool is_indexed, unsigned seen)
+{
+    const char *time = NULL;
+    for (unsigned type = DR_TIME_DATE; type < DR_TIME_TYPES; type++) {
+        time = seen == 1U << type ? dr_time_type_name((enum dr_time_type)type) : time;
+    }
+    return json_pack("{s:s, s:s, s:b, s:b, s:s?}", "name", name, "class", class_name, "is_nullable",
+                     is_nullable, "is_indexed", is_indexed, "time", time);
+}
+
+enum dr_code dr_outline_add_table(json_t *tables, json_t *table, struct dr_err *err)
+{
+    if (json_array_append_new(tables, table) != 0) {
+        return dr_fail(err, DR_INPUT,
+                       "a name in the database is not valid UTF-8, or memory is short");
+    }
+    return json_array_size(tables) <= DR_OUTLINE_TABLES_MAX
+               ? DR_OK
+               : dr_fail(err, DR_REFUSED, "there are more than %d tables; choose with --database",
+                         DR_OUTLINE_TABLES_MAX);
+}
+
+/* ---- SQL ---- */
+
+/* The parameter is a schema, or '' for the default. */
+static const char *const table_lists[] = {
+    [DR_SQL_MARIADB] = "SELECT TABLE_SCHEMA, TABLE_NAME FROM information_schema.TABLES WHERE "
+                       "TABLE_SCHEMA = COALESCE(NULLIF(?, ''), DATABASE()) AND TABLE_TYPE IN "
+                       "('BASE TABLE', 'SYSTEM VERSIONED') ORDER BY 1, 2",
+    [DR_SQL_POSTGRES] =
+        "SELECT nspname::text, relname::text, (relkind = 'm')::int, (NOT relispopulated)::int "
+        "FROM pg_catalog.pg_class c JOIN "
+        "pg_catalog.pg_namespace n ON n.oid = relnamespace WHERE relkind IN ('r', 'p', 'm') AND "
+        "NOT "
+        "relispartition AND nspname !~ '^(pg_|information_schema$)' AND ?::text IN ('', nspname) "
+        "ORDER BY 1, 2",
+    [DR_SQL_SQLITE] = "SELECT schema, name FROM pragma_table_list WHERE schema = 'main' AND ? IN "
+                      "('', schema) AND type = 'table' AND name NOT GLOB 'sqlite_*' ORDER BY 2",
+};
+
+static enum dr_code take_name(void *names, const struct dr_value *v, uint32_t count,
+                              struct dr_err *err)
+{
+    return dr_outline_add_table(names,
+                                json_pack("[s%s%bb]", v[0].data, v[0].len, v[1].data, v[1].len,
+                                          count > 2 && v[2].i != 0, count > 2 && v[3].i != 0),
+                                err);
+}
+
+struct sample {
+    const char *name;
+    unsigned seen;
+};
+
+static enum dr_code take_time(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+                              DR_UNUSED struct dr_err *err)
+{
+    const double number = v->type == DR_V_INT ? (double)v->i : v->type == DR_V_REAL ? v->r : 0;
+    struct sample *s = arg;
+    s->seen |= v->type == DR_V_TEXT ? dr_outline_time_of_text(s->name, v->data, v->len)
+                                    : dr_outline_time_of_number(s->name, number);
+    return DR_OK;
+}
+
+static enum dr_code take_count(void *rows, const struct dr_value *v, DR_UNUSED uint32_t count,
+                               DR_UNUSED struct dr_err *err)
+{
+    *(uint64_t *)rows = (uint64_t)v->i;
+    return DR_OK;
+}
+
+/* A table that the login may not read is still listed. */
+static enum dr_code read_rows(struct dr_sqldb *db, const struct dr_sql_table *t, const char *what,
+                              dr_sqldb_row_fn take, void *arg, struct dr_err *err)
+{
+    char *sql = dr_asprintf("SELECT %s FROM %s LIMIT %d", what, t->quoted, DR_OUTLINE_SAMPLE_ROWS);
+    enum dr_code rc =
+        sql == NULL ? dr_fail_nomem(err) : dr_sqldb_query(db, sql, NULL, 0, take, arg, err);
+    dr_free(sql);
+    if (rc == DR_DENIED) {
+        dr_err_clear(err);
+        rc = DR_OK;
+    }
+    return rc;
+}
+
+static const char *class_of(const struct dr_sql_column *c)
+{
+    static const char *const classes[DR_LOGICAL_UUID + 1] = {
+        [DR_LOGICAL_INTEGER] = "number",   [DR_LOGICAL_DECIMAL] = "number",
+        [DR_LOGICAL_FLOAT] = "number",     [DR_LOGICAL_TEXT] = "text",
+        [DR_LOGICAL_DATE] = "time",        [DR_LOGICAL_TIMESTAMP] = "time",
+        [DR_LOGICAL_TIMESTAMPTZ] = "time", [DR_LOGICAL_UUID] = "id",
+        [DR_LOGICAL_BOOLEAN] = "flag",     [DR_LOGICAL_JSON] = "json",
+    };
+    if (dr_outline_has_word(c->type, "date datetime timestamp timestamptz") &&
+        strchr(c->type, '[') == NULL && strchr(c->type, '\'') == NULL) { /* for SQLite */
+        return "time";
+    }
+    if (dr_outline_has_word(c->type, "json jsonb hstore") && strchr(c->type, '\'') == NULL) {
+        return "json";
+    }
+    return classes[c->logical] != NULL ? classes[c->logical] : "other";
+}
+
+static bool leads_an_index(const struct dr_sql_table *t, uint32_t column)
+{
+    for (uint32_t i = 0; i < t->index_count; i++) {
+        const struct dr_sql_index *index = &t->index[i];
+        if (index->part_count > 0 && index->part[0].column == (int)column && index->is_valid &&
+            index->predicate == NULL && !index->is_hidden) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether the column alone is the table's key, or refers to another. */
+static bool is_key(const struct dr_sql_table *t, uint32_t column)
+{
+    bool is = t->key.count == 1 && t->key.at[0] == column;
+    for (uint32_t i = 0; i < t->foreign_key_count; i++) {
+        is = is || t->foreign_key[i].columns.at[0] == column;
+    }
+    return is;
+}
+
+static enum dr_code sample_column(struct dr_sqldb *db, const struct dr_sql_table *t, uint32_t i,
+                                  struct sample *s, struct dr_err *err)
+{
+    const struct dr_sql_column *c = &t->column[i];
+    const bool is_typed = t->dialect != DR_SQL_SQLITE; /* SQLite stores anything anywhere */
+    const bool is_time = strcmp(class_of(c), "time") == 0;
+    if (is_time || dr_outline_sounds_like_time(c->name)) {
+        s->name = "time";
+        return is_time && is_typed ? DR_OK : read_rows(db, t, c->quoted, take_time, s, err);
+    }
+    if (is_key(t, i) || (is_typed && !dr_outline_has_word(class_of(c), "number text"))) {
+        return DR_OK;
+    }
+    /* Long texts stay in the database. */
+    char *value =
+        !is_typed ? dr_asprintf("iif(length(%s) >= %d, 1, %s)", c->quoted, TIME_BYTES, c->quoted)
+        : c->logical == DR_LOGICAL_TEXT
+            ? dr_asprintf("rtrim(CAST(%s AS CHAR(%d)))", c->quoted, TIME_BYTES)
+            : dr_strdup(c->quoted);
+    const enum dr_code rc =
+        value == NULL ? dr_fail_nomem(err) : read_rows(db, t, value, take_time, s, err);
+    dr_free(value);
+    return rc;
+}
+
+static enum dr_code read_columns(struct dr_sqldb *db, const struct dr_sql_table *t,
+                                 bool is_measured, json_t **columns, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (uint32_t i = 0; rc == DR_OK && i < t->column_count && !t->column[i].is_rowid; i++) {
+        const struct dr_sql_column *c = &t->column[i];
+        const bool is_time = strcmp(class_of(c), "time") == 0;
+        struct sample s = {.name = c->name};
+        rc = is_measured ? sample_column(db, t, i, &s, err) : DR_OK;
+        json_t *column =
+            dr_outline_column(c->name, class_of(c), c->is_nullable, leads_an_index(t, i),
+                              is_time && s.seen == 0 ? 1U << DR_TIME_DATE : s.seen);
+        dr_json_put(&column, "is_list",
+                    json_boolean(t->dialect == DR_SQL_POSTGRES && c->base_type[0] == '_'));
+        dr_json_put(&column, "is_binary", json_boolean(c->logical == DR_LOGICAL_BINARY));
+        dr_json_push(columns, column);
+    }
+    return rc;
+}
+
+json_t *dr_outline_columns(const struct dr_sql_table *t)
+{
+    json_t *columns = json_array();
+    (void)read_columns(NULL, t, false, &columns, NULL);
+    return columns;
+}
+
+static json_t *names_of(const struct dr_sql_table *t, struct dr_sql_columns columns)
+{
+    json_t *names = json_array();
+    for (uint32_t i = 0; i < columns.count; i++) {
+        dr_json_push(&names, json_string(t->column[columns.at[i]].name));
+    }
+    return names;
+}
+
+static void add_parents(const struct dr_sql_table *t, json_t **parents)
+{
+    for (uint32_t i = 0; i < t->foreign_key_count; i++) {
+        const struct dr_sql_foreign_key *k = &t->foreign_key[i];
+        json_t *parent = json_pack(
+            "{s:o, s:s?, s:s, s:s, s:b, s:b}", "columns", names_of(t, k->columns), "references",
+            k->columns.count == 1 ? k->parent_column[0] : NULL, "database", k->parent_schema,
+            "table", k->parent_table, "is_cascade", k->on_delete == DR_SQL_CASCADE, "is_reset",
+            k->on_delete == DR_SQL_SET_NULL || k->on_delete == DR_SQL_SET_DEFAULT);
+        size_t n = 0;
+        while (n < json_array_size(*parents) && !json_equal(json_array_get(*parents, n), parent)) {
+            n++;
+        }
+        if (n == json_array_size(*parents)) {
+            dr_json_push(parents, json_incref(parent));
+        }
+        json_decref(parent);
+    }
+}
+
+/* A key may be declared on partitions only. */
+static enum dr_code add_parents_of_partitions(struct dr_sqldb *db, const struct dr_sql_table *t,
+                                              json_t **parents, struct dr_err *err)
+{
+    struct dr_sql_table *whole = NULL;
+    enum dr_code rc = dr_sql_table_read(db, t->schema, t->name, DR_SQL_STORAGE, &whole, err);
+    for (uint32_t i = 0; rc == DR_OK && i < whole->partitions.count && i < PARTITIONS_MAX; i++) {
+        const struct dr_sql_relative *name = &whole->partitions.at[i];
+        struct dr_sql_table *partition = NULL;
+        if (strcmp(name->schema, t->schema) == 0) { /* the login may not use another */
+            rc = dr_sql_table_read(db, name->schema, name->name, 0, &partition, err);
+        }
+        if (partition != NULL) {
+            add_parents(partition, parents);
+        }
+        dr_sql_table_destroy(partition);
+    }
+    dr_sql_table_destroy(whole);
+    return rc;
+}
+
+static enum dr_code measure(struct dr_sqldb *db, const struct dr_sql_table *t,
+                            struct dr_table_size *size, struct dr_err *err)
+{
+    enum dr_code rc = dr_sql_table_measure(db, size, err);
+    if (rc == DR_DENIED) { /* a schema that the login may not use */
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    if (rc == DR_OK && size->is_sample) {
+        const uint64_t sampled = size->rows;
+        rc = read_rows(db, t, "count(*)", take_count, &size->rows, err);
+        size->bytes = sampled == 0 ? 0 : size->bytes * size->rows / sampled;
+    }
+    return rc;
+}
+
+static enum dr_code add_sql_table(struct dr_sqldb *db, const json_t *name, bool is_measured,
+                                  json_t *tables, struct dr_err *err)
+{
+    struct dr_sql_table *t = NULL;
+    struct dr_table_size size = {.schema = json_string_value(json_array_get(name, 0)),
+                                 .table = json_string_value(json_array_get(name, 1))};
+    json_t *columns = json_array(), *parents = json_array();
+    enum dr_code rc = dr_sql_table_read(db, size.schema, size.table, 0, &t, err);
+    if (rc == DR_OK && is_measured) {
+        rc = measure(db, t, &size, err);
+    }
+    if (rc == DR_OK && t->is_partitioned) {
+        rc = add_parents_of_partitions(db, t, &parents, err);
+    }
+    if (rc == DR_OK) {
+        add_parents(t, &parents);
+        rc = read_columns(db, t, is_measured, &columns, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_outline_add_table(tables,
+                                  json_pack("{s:s, s:s, s:I, s:I, s:o, s:O, s:O, s:O, s:O}",
+                                            "database", size.schema, "name", size.table, "rows",
+                                            (json_int_t)size.rows, "bytes", (json_int_t)size.bytes,
+                                            "key", names_of(t, t->key), "columns", columns,
+                                            "parents", parents, "is_view", json_array_get(name, 2),
+                                            "is_unfilled", json_array_get(name, 3)),
+                                  err);
+    }
+    json_decref(parents);
+    json_decref(columns);
+    dr_sql_table_destroy(t);
+    return rc;
+}
+
+static enum dr_code read_sql(const char *url, const char *database, bool is_measured,
+                             json_t *outline, struct dr_err *err)
+{
+    static const char file[] = "sqlite:";
+    const struct dr_value schema = {.type = DR_V_TEXT, .data = database, .len = strlen(database)};
+    struct dr_sqldb *db = NULL;
+    json_t *names = json_array();
+    enum dr_code rc = strncmp(url, file, strlen(file)) == 0
+                          ? dr_sqldb_open_file(url + strlen(file), &db, err)
+                          : dr_sqldb_open(url, &db, err);
+    if (rc == DR_OK) {
+        const struct dr_sqldb_info *info = dr_sqldb_info(db);
+        rc =
+            json_object_set_new(outline, "database", json_string(info->schema)) != 0
+                ? dr_fail_nomem(err)
+                : dr_sqldb_query(db, table_lists[info->dialect], &schema, 1, take_name, names, err);
+    }
+    dr_sqldb_catalog_begin();
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const json_t *name = json_array_get(names, i);
+        dr_sqldb_catalog_expect(db, json_string_value(json_array_get(name, 0)),
+                                json_string_value(json_array_get(name, 1)));
+    }
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(names); i++) {
+        const json_t *name = json_array_get(names, i);
+        if (!is_measured || json_is_false(json_array_get(name, 2))) {
+            rc = add_sql_table(db, name, is_measured, json_object_get(outline, "tables"), err);
+        }
+    }
+    dr_sqldb_catalog_end();
+    json_decref(names);
+    dr_sqldb_close(db);
+    return rc;
+}
+
+/* ---- all stores ---- */
+
+static enum dr_code ask_adapter(const char *url, const char *database, json_t *outline,
+                                struct dr_err *err)
+{
+    struct dr_store *store = NULL;
+    enum dr_code rc = dr_store_open(url, &store, err);
+    if (rc == DR_OK) {
+        rc = store->ops->outline(store->impl, database, json_object_get(outline, "tables"), err);
+    }
+    dr_store_close(store);
+    return rc;
+}
+
+static enum dr_code read_mongodb(const char *url, const char *database, json_t *outline,
+                                 struct dr_err *err)
+{
+    char *own = NULL;
+    enum dr_code rc = dr_url_decode(dr_url_split(url, true).path, &own, err);
+    const char *usual = own == NULL ? "" : own + (own[0] == '/');
+    database = database[0] != '\0' ? database : usual;
+    if (rc == DR_OK && database[0] == '\0') {
+        rc = dr_fail(err, DR_INPUT, "the URL names no database; add it, or give --database");
+    } else if (rc == DR_OK) {
+        rc = json_object_set_new(outline, "database", json_string(usual)) != 0
+                 ? dr_fail_nomem(err)
+                 : ask_adapter(url, database, outline, err);
+    }
+    dr_free(own);
+    return rc;
+}
+
+enum dr_code dr_outline_read(const char *url, const char *database, bool is_measured, json_t **out,
+                             struct dr_err *err)
+{
+    char *record = NULL;
+    enum dr_code rc = dr_named_record(url, &record, err);
+    url = record != NULL ? record : url;
+    database = database != NULL ? database : "";
+    const char *engine = dr_url_engine(url) != NULL ? dr_url_engine(url) : "unknown";
+    *out = json_pack("{s:s, s:s, s:[]}", "engine", engine, "database", "", "tables");
+    if (*out == NULL) {
+        rc = dr_fail_nomem(err);
+    } else if (rc == DR_OK && dr_is_listed(engine, "sqlite mysql postgres")) {
+        rc = read_sql(url, database, is_measured, *out, err);
+    } else if (rc == DR_OK && strcmp(engine, "mongodb") == 0) {
+        rc = read_mongodb(url, database, *out, err);
+    } else if (rc == DR_OK && strcmp(engine, "redis") == 0 && is_measured) {
+        rc = ask_adapter(url, "", *out, err);
+    } else if (rc == DR_OK) {
+        rc = dr_fail(err, DR_INPUT, "expected the URL or the name of an SQL database%s",
+                     is_measured ? ", MongoDB or Redis" : " or MongoDB");
+    }
+    dr_free(record);
+    if (rc != DR_OK) {
+        json_decref(*out);
+        *out = NULL;
+    }
+    return rc;
+}

@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The outline of a database, for drafting policies and maps. It holds no value of any row.
+ *
+ * {"engine": as dr_url_engine, "database": the default schema or database, "tables": [TABLE...]}
+ *
+ * TABLE: {"database", "name", "rows", "bytes", "key": [NAME...], "columns": [COLUMN...],
+ * "parents": [{"columns": [NAME...], "references": the parent's column if it is one, "database",
+ * "table", "is_cascade", "is_reset"}]}
+ *
+ * COLUMN: {"name", "class": "text" | "number" | "id" | "time" | "flag" | "json" | "other",
+ * "is_nullable", "is_indexed", "time": null or a "type" of older_than}
+ *
+ * "is_reset" means ON DELETE SET NULL or SET DEFAULT. A column may have "is_list" and "is_binary".
+ * Views and partitions are left out, but unless `is_measured`, a materialized view is a table with
+ * "is_view", and with "is_unfilled" if it cannot be read yet. A MongoDB
+ * collection's columns are the dotted paths in its first and last documents. Redis is read only
+ * if `is_measured`. Its tables are prefixes of keys with "rows", and with how many keys were
+ * "asked" for their expiry and are "lasting". */
+#pragma once
+
+#include "data/age.h"
+#include "store/store.h"
+
+enum { DR_OUTLINE_TABLES_MAX = 20000, DR_OUTLINE_SAMPLE_ROWS = 100 };
+
+/* Only reads, and blocks. `url` may be a store's name. Without `database`: all schemas of
+ * PostgreSQL, and otherwise the URL's database. Unless `is_measured`, no SQL table is read, so
+ * sizes are 0 and times are known only by their type. DR_INPUT for a store that has no tables. */
+DR_MUST enum dr_code dr_outline_read(const char *url, const char *database, bool is_measured,
+                                     json_t **out, struct dr_err *err);
+
+struct dr_sql_table;
+/* Its COLUMNs, unmeasured. NULL when memory is short. Pure. */
+json_t *dr_outline_columns(const struct dr_sql_table *t);
+
+/* Whether a name such as "billing.firstName" has one of `words`, which are separated by spaces and
+ * written like "first_name". Pure. */
+bool dr_outline_has_word(const char *name, const char *words);
+
+/* Whether the name of a column suggests a time. Pure. */
+bool dr_outline_sounds_like_time(const char *name);
+
+/* ---- for adapters ---- */
+
+/* The bit of `seen` for a value in the column `name`; 0 for an empty one. Unless the name suggests
+ * a time, the value must be one from 2000 to now. */
+unsigned dr_outline_time_of_text(const char *name, const char *text, size_t bytes);
+unsigned dr_outline_time_of_number(const char *name, double number);
+/* `seen` has the bit 1 << TYPE for each value that was looked at. NULL when memory is short. */
+json_t *dr_outline_column(const char *name, const char *class_name, bool is_nullable,
+                          bool is_indexed, unsigned seen);
+DR_MUST enum dr_code dr_outline_add_table(json_t *tables, json_t *table, struct dr_err *err);

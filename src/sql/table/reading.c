@@ -1,0 +1,151 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The queries of each database's catalog, and how they are run. On the thread of the connection. */
+#include <string.h>
+#include <text/sql/table/catalog/mariadb_columns.sql.h>
+#include <text/sql/table/catalog/mariadb_indexes.sql.h>
+#include <text/sql/table/catalog/mariadb_parents.sql.h>
+#include <text/sql/table/catalog/mariadb_partitions.sql.h>
+#include <text/sql/table/catalog/mariadb_privileges.sql.h>
+#include <text/sql/table/catalog/mariadb_storage.sql.h>
+#include <text/sql/table/catalog/mariadb_table.sql.h>
+#include <text/sql/table/catalog/mariadb_triggers.sql.h>
+#include <text/sql/table/catalog/postgres_children.sql.h>
+#include <text/sql/table/catalog/postgres_columns.sql.h>
+#include <text/sql/table/catalog/postgres_indexes.sql.h>
+#include <text/sql/table/catalog/postgres_parents.sql.h>
+#include <text/sql/table/catalog/postgres_partitions.sql.h>
+#include <text/sql/table/catalog/postgres_privileges.sql.h>
+#include <text/sql/table/catalog/postgres_publication.sql.h>
+#include <text/sql/table/catalog/postgres_storage.sql.h>
+#include <text/sql/table/catalog/postgres_table.sql.h>
+#include <text/sql/table/catalog/postgres_triggers.sql.h>
+#include <text/sql/table/catalog/sqlite_children.sql.h>
+#include <text/sql/table/catalog/sqlite_columns.sql.h>
+#include <text/sql/table/catalog/sqlite_indexes.sql.h>
+#include <text/sql/table/catalog/sqlite_parents.sql.h>
+#include <text/sql/table/catalog/sqlite_table.sql.h>
+#include <text/sql/table/catalog/sqlite_triggers.sql.h>
+
+#include "sql/db/sqldb_catalog.h"
+#include "sql/table/table_private.h"
+
+enum { PARAMS_MAX = 6 };
+
+const struct sql_catalog *sql_table_catalog(enum dr_dialect dialect)
+{
+    static const struct sql_catalog catalogs[] = {
+        [DR_SQL_MARIADB] = {.table = mariadb_table_sql,
+                            .columns = mariadb_columns_sql,
+                            .indexes = mariadb_indexes_sql,
+                            .parents = mariadb_parents_sql,
+                            .triggers = mariadb_triggers_sql,
+                            .storage = mariadb_storage_sql,
+                            .partitions = mariadb_partitions_sql,
+                            .privileges = mariadb_privileges_sql},
+        [DR_SQL_POSTGRES] = {.table = postgres_table_sql,
+                             .columns = postgres_columns_sql,
+                             .indexes = postgres_indexes_sql,
+                             .parents = postgres_parents_sql,
+                             .triggers = postgres_triggers_sql,
+                             .children = postgres_children_sql,
+                             .storage = postgres_storage_sql,
+                             .partitions = postgres_partitions_sql,
+                             .publication = postgres_publication_sql,
+                             .privileges = postgres_privileges_sql},
+        [DR_SQL_SQLITE] = {.table = sqlite_table_sql,
+                           .columns = sqlite_columns_sql,
+                           .indexes = sqlite_indexes_sql,
+                           .parents = sqlite_parents_sql,
+                           .triggers = sqlite_triggers_sql,
+                           .children = sqlite_children_sql},
+    };
+    return &catalogs[dialect];
+}
+
+struct asking {
+    struct sql_reading *reading;
+    sql_take_fn take;
+};
+
+static enum dr_code take_row(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+                             DR_UNUSED struct dr_err *err)
+{
+    const struct asking *asking = arg;
+    if (asking->take != NULL) {
+        asking->take(asking->reading, v);
+    }
+    return asking->reading->rc;
+}
+
+void sql_table_ask_about(struct sql_reading *r, const char *sql, const char *schema,
+                         const char *name, sql_take_fn take)
+{
+    struct asking asking = {r, take};
+    struct dr_value param[PARAMS_MAX];
+    uint32_t count = 0;
+    uint32_t count_max = schema == NULL                       ? 0
+                         : r->table->dialect == DR_SQL_SQLITE ? 2 /* it numbers them */
+                                                              : PARAMS_MAX;
+    if (sql == NULL || r->rc != DR_OK) {
+        return;
+    }
+    for (const char *at = sql; count < count_max && (at = strchr(at, '?')) != NULL; at++) {
+        const char *text = count % 2 == 0 ? schema : name;
+        param[count++] = (struct dr_value){.type = DR_V_TEXT, .data = text, .len = strlen(text)};
+    }
+    r->rc = r->needs_fresh
+                ? dr_sqldb_query(r->db, sql, param, count, take_row, &asking, r->err)
+                : dr_sqldb_catalog_query(r->db, sql, param, count, take_row, &asking, r->err);
+}
+
+void sql_table_ask(struct sql_reading *r, const char *sql, sql_take_fn take)
+{
+    r->room = 0;
+    sql_table_ask_about(r, sql, r->table->schema, r->table->name, take);
+}
+
+bool sql_table_forgive(struct sql_reading *r)
+{
+    if (r->rc != DR_NOT_FOUND && r->rc != DR_DENIED) {
+        return false;
+    }
+    r->rc = DR_OK;
+    dr_err_clear(r->err);
+    return true;
+}
+
+bool sql_table_have(struct sql_reading *r, bool is_there)
+{
+    if (!is_there && r->rc == DR_OK) {
+        r->rc = dr_fail_nomem(r->err);
+    }
+    return is_there;
+}
+
+const char *sql_table_text(struct sql_reading *r, const struct dr_value *v)
+{
+    if (v->type != DR_V_TEXT && v->type != DR_V_BLOB) {
+        return NULL;
+    }
+    const char *copy = dr_arena_printf(r->table->arena, "%.*s", (int)v->len,
+                                       v->len == 0 ? "" : (const char *)v->data);
+    return sql_table_have(r, copy != NULL) ? copy : "";
+}
+
+const char *sql_table_keep(struct sql_reading *r, struct dr_str *text)
+{
+    const char *copy = text->is_short ? NULL : dr_arena_strdup(r->table->arena, dr_str_text(text));
+    dr_str_fini(text);
+    return sql_table_have(r, copy != NULL) ? copy : "";
+}
+
+const char *sql_table_quote(struct sql_reading *r, const char *schema, const char *name)
+{
+    struct dr_str text = {0};
+    if (schema != NULL) {
+        dr_sql_quote_name(&text, schema);
+        dr_str_addc(&text, '.');
+    }
+    dr_sql_quote_name(&text, name);
+    return sql_table_keep(r, &text);
+}

@@ -1,0 +1,218 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads what only a table on a server has: statistics, partitions and privileges. */
+#include <string.h>
+
+#include <text/sql/table/catalog/mariadb_zoned_index.sql.h>
+
+#include "base/array.h"
+#include "sql/db/sqldb_catalog.h"
+#include "sql/table/table_private.h"
+
+enum { MARIADB_SHOWS_TRIGGERS = 101119 }; /* without the privilege TRIGGER */
+
+static void take_storage(struct sql_reading *r, const struct dr_value *v)
+{
+    struct dr_sql_table *t = r->table;
+    t->rows_estimate = v[0].type == DR_V_INT ? v[0].i : -1;
+    t->bytes = v[1].type == DR_V_INT ? (uint64_t)v[1].i : 0;
+    t->has_foreign_partition = sql_table_is_true(&v[2]);
+    t->has_unreadable_column = sql_table_is_true(&v[3]);
+    t->logs_statements = sql_table_is_true(&v[4]);
+    r->has_publications = sql_table_is_true(&v[5]);
+}
+
+static void take_publication(struct sql_reading *r, const struct dr_value *v)
+{
+    r->table->without_identity = sql_table_text(r, &v[0]);
+    r->table->publication = sql_table_text(r, &v[1]);
+}
+
+static void add_relative(struct sql_reading *r, struct dr_sql_relatives *list,
+                         const struct dr_value *v)
+{
+    r->room = list->count == 0 ? 0 : r->room; /* a query fills one list */
+    if (sql_table_have(r, DR_ARRAY_GROW_IN(r->table->arena, list->at, list->count, r->room))) {
+        list->at[list->count++] =
+            (struct dr_sql_relative){sql_table_text(r, &v[0]), sql_table_text(r, &v[1]),
+                                     v[2].type == DR_V_INT ? (uint64_t)v[2].i : 0};
+    }
+}
+
+static void take_partition(struct sql_reading *r, const struct dr_value *v)
+{
+    add_relative(r, sql_table_is_true(&v[3]) ? &r->table->heirs : &r->table->partitions, v);
+}
+
+static void run(struct sql_reading *r, const char *before, const char *quoted, const char *after)
+{
+    struct dr_str sql = {0};
+    dr_str_addf(&sql, "%s %s %s", before, quoted, after);
+    sql_table_ask_about(r, sql_table_keep(r, &sql), NULL, NULL, NULL);
+}
+
+static void take_opened(struct sql_reading *r, const struct dr_value *v)
+{
+    r->tables_opened = v[0].i;
+}
+
+/* How many tables MariaDB opens for the statement. Now and then it also opens its statistics, so
+ * the lesser of two counts is taken. */
+static int64_t count_opened(struct sql_reading *r, const char *verb, const char *quoted)
+{
+    int64_t total[3];
+    for (int i = 0; i < 3; i++) {
+        if (i > 0) {
+            run(r, verb, quoted, "WHERE FALSE");
+        }
+        sql_table_ask_about(r,
+                            "SELECT CAST(SUM(variable_value) AS SIGNED) FROM "
+                            "information_schema.session_status WHERE variable_name IN "
+                            "('TABLE_OPEN_CACHE_HITS', 'TABLE_OPEN_CACHE_MISSES')",
+                            NULL, NULL, take_opened);
+        total[i] = r->tables_opened;
+    }
+    return total[1] - total[0] < total[2] - total[1] ? total[1] - total[0] : total[2] - total[1];
+}
+
+/* For a DELETE, MariaDB opens every table that a cascade or a trigger may change. If those are more
+ * than the known children account for, one of them is hidden from this login. */
+static void look_for_hidden_cascade(struct sql_reading *r)
+{
+    struct dr_sql_table *t = r->table;
+    if (r->rc != DR_OK || dr_sql_table_fires(t, DR_SQL_ON_DELETE) || t->is_versioned) {
+        return;
+    }
+    int64_t surplus = count_opened(r, "EXPLAIN DELETE FROM", t->quoted) -
+                      count_opened(r, "EXPLAIN SELECT 1 FROM", t->quoted);
+    const char *last = "";
+    for (uint32_t i = 0; surplus > 0 && i < t->child_count; i++) {
+        const struct dr_sql_foreign_key *k = &t->child[i];
+        const char *child = sql_table_quote(r, k->child_schema, k->child_table);
+        if (k->on_delete != DR_SQL_RESTRICT && strcmp(child, last) != 0) {
+            surplus -= k->is_self ? 1 : count_opened(r, "EXPLAIN DELETE FROM", child);
+            last = child;
+        }
+    }
+    r->rc = r->rc == DR_READONLY ? DR_DENIED : r->rc;
+    t->has_hidden_cascade = !sql_table_forgive(r) && surplus > 0;
+}
+
+static void take_zoned_index(struct sql_reading *r, const struct dr_value *v)
+{
+    r->table->has_zoned_index = sql_table_is_true(&v[0]);
+}
+
+static bool may_derive_times(const struct dr_sql_table *t)
+{
+    bool has_generated = false;
+    for (uint32_t i = 0; t->dialect == DR_SQL_MARIADB && i < t->column_count; i++) {
+        has_generated |= t->column[i].is_generated;
+    }
+    return has_generated;
+}
+
+bool dr_sql_table_reads_zone(const struct dr_sql_table *t, unsigned events)
+{
+    return dr_sql_table_fires_users(t, events) ||
+           (events != DR_SQL_ON_DELETE && may_derive_times(t));
+}
+
+/* A row without a key is found by the text of all its values, which needs UTC. */
+const char *dr_sql_table_zone(const struct dr_sqldb *db, const struct dr_sql_table *t,
+                              unsigned events)
+{
+    const char *zone = dr_sqldb_info(db)->zone;
+    return zone[0] != '\0' && t->key.count > 0 && dr_sql_table_reads_zone(t, events) ? zone : NULL;
+}
+
+const char *dr_sql_table_zone_for(const struct dr_sqldb *db, const struct dr_sql_table *t,
+                                  unsigned events, const char *text)
+{
+    const char *zone = dr_sql_table_zone(db, t, events);
+    for (uint32_t i = 0; zone != NULL && t->dialect == DR_SQL_MARIADB && i < t->column_count; i++) {
+        if (t->column[i].logical == DR_LOGICAL_TIMESTAMPTZ &&
+            strstr(text, t->column[i].quoted) != NULL) {
+            return NULL;
+        }
+    }
+    return zone;
+}
+
+static void take_readable(struct sql_reading *r, DR_UNUSED const struct dr_value *v)
+{
+    r->is_readable = true;
+}
+
+bool sql_table_is_readable(struct sql_reading *r, const char *schema, const char *name)
+{
+    sql_table_ask_about(r, r->sql->table, schema, name, NULL);
+    dr_sqldb_catalog_drop_missing(r->db, r->sql->table); /* one would fail the query for all */
+    r->is_readable = false;
+    sql_table_ask_about(r, "SELECT count(*) FROM (SELECT * FROM ?.? LIMIT 0) t", schema, name,
+                        take_readable);
+    return r->is_readable;
+}
+
+void sql_table_read_storage(struct sql_reading *r)
+{
+    struct dr_sql_table *t = r->table;
+    sql_table_ask(r, r->sql->storage, take_storage);
+    sql_table_ask(r, r->sql->partitions, take_partition);
+    if (r->has_publications) {
+        sql_table_ask(r, r->sql->publication, take_publication);
+    }
+    /* The catalog omits columns that the login may not read, and so would the archive. */
+    if (t->dialect == DR_SQL_MARIADB && r->rc == DR_OK) {
+        t->has_unreadable_column = !sql_table_is_readable(r, t->schema, t->name);
+    }
+    if (may_derive_times(t) && dr_sqldb_info(r->db)->zone[0] != '\0') {
+        sql_table_ask(r, mariadb_zoned_index_sql, take_zoned_index);
+    }
+    if (t->may_miss_children) {
+        look_for_hidden_cascade(r);
+    }
+}
+
+static void take_privileges(struct sql_reading *r, const struct dr_value *v)
+{
+    const struct dr_sqldb_info *info = dr_sqldb_info(r->db);
+    r->table->privileges = (struct dr_sql_privileges){
+        .login = sql_table_text(r, &v[0]),
+        .may_miss_triggers =
+            sql_table_is_true(&v[1]) && (info->is_mysql || info->version < MARIADB_SHOWS_TRIGGERS),
+        .may_delete = sql_table_is_true(&v[2]),
+        .may_insert = sql_table_is_true(&v[3]),
+        .may_create = sql_table_is_true(&v[4])};
+}
+
+static bool may_run(struct sql_reading *r, const char *before, const char *after)
+{
+    bool may = false;
+    if (r->rc == DR_OK) {
+        r->rc = dr_sqldb_may_prepare(
+            r->db, dr_arena_printf(r->table->arena, "%s %s %s", before, r->table->quoted, after),
+            &may, r->err);
+    }
+    return may;
+}
+
+void sql_table_read_privileges(struct sql_reading *r)
+{
+    struct dr_sql_table *t = r->table;
+    struct dr_str values = {0};
+    t->privileges = (struct dr_sql_privileges){"", true, true, true, false};
+    sql_table_ask(r, r->sql->privileges, take_privileges);
+    if (t->dialect != DR_SQL_MARIADB) {
+        return;
+    }
+    for (uint32_t i = 0; i < t->column_count; i++) {
+        if (!t->column[i].is_generated) {
+            dr_str_addf(&values, "%s%s = NULL", values.len > 0 ? ", " : "SET ",
+                        t->column[i].quoted);
+        }
+    }
+    const char *set = sql_table_keep(r, &values);
+    const bool may_both = may_run(r, "REPLACE INTO", set); /* it needs INSERT and DELETE */
+    t->privileges.may_insert = may_both || may_run(r, "INSERT INTO", set);
+    t->privileges.may_delete = may_both || may_run(r, "DELETE FROM", "WHERE FALSE");
+}

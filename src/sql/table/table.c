@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Describes a table from the catalog. Runs on the thread of the connection. */
+#include "sql/db/sqldb_catalog.h"
+#include "sql/table/table_private.h"
+
+enum { BLOCK_BYTES = 8192 };
+
+static void take_table(struct sql_reading *r, const struct dr_value *v)
+{
+    struct dr_sql_table *t = r->table;
+    t->listed_name = sql_table_text(r, &v[0]);
+    t->is_view = sql_table_is_true(&v[1]);
+    t->is_special = sql_table_is_true(&v[2]);
+    t->is_system = sql_table_is_true(&v[3]);
+    t->is_transactional = sql_table_is_true(&v[4]);
+    t->is_partitioned = sql_table_is_true(&v[5]);
+    t->is_versioned = sql_table_is_true(&v[6]);
+    t->has_row_security = sql_table_is_true(&v[7]);
+    t->may_hide_rows = sql_table_is_true(&v[8]);
+    t->encoding = sql_table_text(r, &v[9]);
+    t->has_deferrable = sql_table_is_true(&v[10]);
+    t->has_deferrable_trigger = sql_table_is_true(&v[11]);
+    t->can_check_itself = sql_table_is_true(&v[12]);
+    t->is_without_rowid = sql_table_is_true(&v[13]);
+    t->sight = t->dialect == DR_SQL_POSTGRES ? (enum dr_sight)v[14].i : DR_SEES_ALL;
+    t->identity = t->dialect == DR_SQL_POSTGRES ? sql_table_text(r, &v[15]) : NULL;
+}
+
+static void read_facts(struct sql_reading *r, unsigned facts, bool needs_rows)
+{
+    static const struct {
+        unsigned fact;
+        void (*read)(struct sql_reading *r);
+    } steps[] = {{0, sql_table_read_indexes},
+                 {0, sql_table_read_parents},
+                 {0, sql_table_read_triggers},
+                 {DR_SQL_CHILDREN, sql_table_read_children},
+                 {DR_SQL_STORAGE, sql_table_read_storage},
+                 {DR_SQL_STORAGE, sql_table_read_shard},
+                 {DR_SQL_PRIVILEGES, sql_table_read_privileges}};
+    const struct dr_sql_table *t = r->table;
+    sql_table_ask(r, r->sql->table, take_table);
+    if (t->has_row_security && t->sight == DR_SEES_ALL) { /* perhaps only while it was empty */
+        r->needs_fresh = true;
+        sql_table_ask(r, r->sql->table, take_table);
+        r->needs_fresh = false;
+    }
+    bool is_virtual = t->is_special && t->dialect == DR_SQL_SQLITE;
+    bool has_rows = !t->is_view && (!t->is_special || is_virtual);
+    if (r->rc == DR_OK && (t->listed_name == NULL || (needs_rows && !has_rows))) {
+        r->rc = dr_fail(r->err, DR_NOT_FOUND, "there is no table %s.%s", t->schema, t->name);
+    }
+    sql_table_read_columns(r);
+    for (size_t i = 0; r->rc == DR_OK && has_rows && i < sizeof steps / sizeof steps[0]; i++) {
+        if ((facts & steps[i].fact) == steps[i].fact) {
+            steps[i].read(r);
+        }
+    }
+}
+
+static enum dr_code read_table(struct sql_reading *r, const char *schema, const char *name,
+                               unsigned facts, bool needs_rows, struct dr_sql_table **out)
+{
+    struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
+    struct dr_sql_table *t = a == NULL ? NULL : dr_arena_alloc(a, sizeof *t);
+    if (t == NULL) {
+        dr_arena_destroy(a);
+        return dr_fail_nomem(r->err);
+    }
+    *t = (struct dr_sql_table){.arena = a,
+                               .dialect = dr_sqldb_info(r->db)->dialect,
+                               .schema = dr_arena_strdup(a, schema),
+                               .name = dr_arena_strdup(a, name),
+                               .rows_estimate = -1};
+    r->table = t;
+    r->sql = sql_table_catalog(t->dialect);
+    t->quoted = sql_table_quote(r, schema, name);
+    if (sql_table_have(r, t->schema != NULL && t->name != NULL)) {
+        dr_sqldb_catalog_begin();
+        read_facts(r, facts, needs_rows);
+        dr_sqldb_catalog_end();
+    }
+    if (r->rc != DR_OK) {
+        dr_arena_destroy(a);
+        return r->rc;
+    }
+    *out = t;
+    return DR_OK;
+}
+
+enum dr_code dr_sql_table_read(struct dr_sqldb *db, const char *schema, const char *name,
+                               unsigned facts, struct dr_sql_table **out, struct dr_err *err)
+{
+    *out = NULL;
+    return read_table(&(struct sql_reading){.db = db, .err = err}, schema, name, facts, false, out);
+}
+
+enum dr_code dr_sql_table_describe(struct dr_sqldb *db, const char *schema, const char *name,
+                                   struct dr_sql_table **out, struct dr_err *err)
+{
+    *out = NULL;
+    return read_table(&(struct sql_reading){.db = db, .err = err}, schema, name, 0, true, out);
+}
+
+void dr_sql_table_destroy(struct dr_sql_table *t)
+{
+    if (t != NULL) {
+        dr_arena_destroy(t->arena);
+    }
+}

@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Shared by the files that read a description.
+ *
+ * The first failure of a reading sticks in it, be it of a query or an allocation, and later queries
+ * do nothing. */
+#pragma once
+
+#include "sql/table/table.h"
+
+/* Queries of the catalog, NULL where there is nothing to ask. Their parameters are the schema and
+ * the table, in turn. The function that takes a query's rows shows its columns. */
+struct sql_catalog {
+    const char *table, *columns, *indexes, *parents, *triggers;
+    const char *children, *storage, *partitions, *publication, *privileges;
+};
+
+struct sql_reading {
+    struct dr_sqldb *db;
+    const struct sql_catalog *sql;
+    struct dr_sql_table *table;
+    enum dr_code rc;
+    struct dr_err *err;
+    size_t room, inner_room[4]; /* of the arrays that the running query fills */
+    bool has_publications, has_shard_ledger, is_readable;
+    bool needs_fresh;      /* a remembered answer will not do */
+    int64_t tables_opened; /* by this session of MariaDB, so far */
+};
+
+/* Takes one row. */
+typedef void (*sql_take_fn)(struct sql_reading *r, const struct dr_value *v);
+
+/* ---- reading.c ---- */
+const struct sql_catalog *sql_table_catalog(enum dr_dialect dialect);
+void sql_table_ask(struct sql_reading *r, const char *sql, sql_take_fn take);
+void sql_table_ask_about(struct sql_reading *r, const char *sql, const char *schema,
+                         const char *name, sql_take_fn take);
+/* Forgets the failure, and returns true, if it is about a missing table or privilege. */
+bool sql_table_forgive(struct sql_reading *r);
+/* Notes a failed allocation unless `is_there`, which it returns. */
+bool sql_table_have(struct sql_reading *r, bool is_there);
+/* These copy into the table's arena, and give "" when memory is short. */
+const char *sql_table_text(struct sql_reading *r, const struct dr_value *v); /* NULL for NULL */
+const char *sql_table_keep(struct sql_reading *r, struct dr_str *text);      /* releases `text` */
+const char *sql_table_quote(struct sql_reading *r, const char *schema, const char *name);
+static inline bool sql_table_is_true(const struct dr_value *v)
+{
+    return v->type == DR_V_INT && v->i != 0;
+}
+
+/* ---- columns.c, keys.c, triggers.c, children.c, server.c ---- */
+void sql_table_read_columns(struct sql_reading *r);
+void sql_table_read_indexes(struct sql_reading *r);
+void sql_table_read_triggers(struct sql_reading *r);
+/* The first of the words, written in capitals, that stands outside of the quotes and comments of an
+ * SQLite statement. NULL if there is none. */
+const char *sql_table_find_keyword(const char *statement, const char *words);
+void sql_table_read_parents(struct sql_reading *r);
+void sql_table_read_children(struct sql_reading *r);
+/* MariaDB: whether the login may read every column. */
+bool sql_table_is_readable(struct sql_reading *r, const char *schema, const char *name);
+void sql_table_read_storage(struct sql_reading *r);
+void sql_table_read_shard(struct sql_reading *r); /* shard.c */
+void sql_table_read_privileges(struct sql_reading *r);

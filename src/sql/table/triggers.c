@@ -1,0 +1,126 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads the triggers and rules of a table. */
+#include <ctype.h>
+#include <fnmatch.h>
+#include <string.h>
+
+#include "base/array.h"
+#include "base/words.h"
+#include "sql/table/table_private.h"
+
+/* What follows the comment, quoted text or other byte at `at`. */
+static const char *skip_token(const char *at)
+{
+    static const char *const pairs[][2] = {{"--", "\n"}, {"/*", "*/"}, {"'", "'"},
+                                           {"\"", "\""}, {"`", "`"},   {"[", "]"}};
+    for (size_t i = 0; i < sizeof pairs / sizeof pairs[0]; i++) {
+        if (strncmp(at, pairs[i][0], strlen(pairs[i][0])) == 0) {
+            const char *end = strstr(at + strlen(pairs[i][0]), pairs[i][1]);
+            return end == NULL ? at + strlen(at) : end + strlen(pairs[i][1]);
+        }
+    }
+    return at + 1;
+}
+
+static bool is_word_byte(unsigned char c)
+{
+    return isalnum(c) || c == '_' || c == '$' || c > 127;
+}
+
+const char *sql_table_find_keyword(const char *statement, const char *words)
+{
+    for (const char *at = statement; *at != '\0';) {
+        char word[16] = {0};
+        size_t bytes = 0;
+        for (; is_word_byte((unsigned char)at[bytes]); bytes++) {
+            if (bytes + 1 < sizeof word) {
+                word[bytes] = (char)toupper((unsigned char)at[bytes]);
+            }
+        }
+        if (dr_is_listed(word, words)) {
+            return at;
+        }
+        at = bytes > 0 ? at + bytes : skip_token(at);
+    }
+    return NULL;
+}
+
+/* SQLite has only the trigger's statement. */
+static unsigned read_events(struct sql_reading *r, const struct dr_value *v)
+{
+    if (v->type == DR_V_INT) {
+        return (unsigned)v->i;
+    }
+    const char *word = sql_table_find_keyword(sql_table_text(r, v), "INSERT DELETE UPDATE");
+    int letter = word == NULL ? 'D' : toupper((unsigned char)word[0]);
+    return letter == 'I' ? DR_SQL_ON_INSERT : letter == 'U' ? DR_SQL_ON_UPDATE : DR_SQL_ON_DELETE;
+}
+
+static void add_name(struct sql_reading *r, const char **list, const char *name)
+{
+    struct dr_str text = {0};
+    dr_str_addf(&text, "%s%s%s", *list == NULL ? "" : *list, *list == NULL ? "" : ", ", name);
+    *list = sql_table_keep(r, &text);
+}
+
+static bool is_ours(const char *name)
+{
+    static const char *const patterns[] = {
+        "drover_capture*",    "drover_fence*",  "drover_log_?_*",   "drover_mirror*",
+        "drover_[cf][iud]_*", "drover_key",     "drover_deletes_*", "drover_updates_*",
+        "drover_writes",      "drover_policies"};
+    for (size_t i = 0; i < sizeof patterns / sizeof patterns[0]; i++) {
+        if (fnmatch(patterns[i], name, 0) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void take_trigger(struct sql_reading *r, const struct dr_value *v)
+{
+    struct dr_sql_table *t = r->table;
+    const char *name = sql_table_text(r, &v[0]);
+    const struct dr_sql_trigger g = {.name = name,
+                                     .is_ours = is_ours(name),
+                                     .events = read_events(r, &v[1]),
+                                     .is_enabled = sql_table_is_true(&v[2]),
+                                     .is_firm = sql_table_is_true(&v[3]),
+                                     .is_rule = sql_table_is_true(&v[4]),
+                                     .is_replacing = sql_table_is_true(&v[5])};
+    if (sql_table_have(r, DR_ARRAY_GROW_IN(t->arena, t->trigger, t->trigger_count, r->room))) {
+        t->trigger[t->trigger_count++] = g;
+    }
+    if ((g.events & DR_SQL_ON_INSERT) != 0 && g.is_enabled && !g.is_ours) {
+        add_name(r, &t->triggers, g.name);
+    }
+    if ((g.events & DR_SQL_ON_INSERT) != 0 && g.is_firm && !g.is_ours) {
+        add_name(r, &t->firm_triggers, g.name);
+    }
+}
+
+void sql_table_read_triggers(struct sql_reading *r)
+{
+    sql_table_ask(r, r->sql->triggers, take_trigger);
+}
+
+bool dr_sql_table_fires(const struct dr_sql_table *t, unsigned events)
+{
+    for (uint32_t i = 0; i < t->trigger_count; i++) {
+        if (t->trigger[i].is_enabled && (t->trigger[i].events & events) != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool dr_sql_table_fires_users(const struct dr_sql_table *t, unsigned events)
+{
+    for (uint32_t i = 0; i < t->trigger_count; i++) {
+        const struct dr_sql_trigger *g = &t->trigger[i];
+        if (g->is_enabled && !g->is_ours && (g->events & events) != 0) {
+            return true;
+        }
+    }
+    return false;
+}

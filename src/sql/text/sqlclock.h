@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Fixes an SQL expression at one moment: whatever reads the clock is replaced by a constant. */
+#pragma once
+
+#include "base/json.h"
+#include "base/mem.h"
+
+enum dr_sql_clock_dialect { DR_CLOCK_MARIADB, DR_CLOCK_POSTGRES, DR_CLOCK_SQLITE };
+
+struct dr_sql_clock {
+    enum dr_sql_clock_dialect dialect;
+    int64_t at_us;    /* since 1970 UTC */
+    int32_t offset_s; /* of the zone at that moment, east of UTC */
+    const char *zone; /* as the database names it; passes dr_sql_is_zone_name */
+    /* Asks PostgreSQL whether it accepts an expression. Only the server knows whether 'today'
+     * is a date or a text. */
+    enum dr_code (*accepts)(void *arg, const char *expression, bool *out, struct dr_err *err);
+    void *arg;
+};
+
+/* `where` has passed dr_sql_check_where; so does *out, which lives in the arena. */
+DR_MUST enum dr_code dr_sql_clock_fix(const struct dr_sql_clock *clock, const char *where,
+                                      struct dr_arena *a, const char **out, struct dr_err *err);
+/* The "moment" of a survey and of a stored request: {"at_us", "local", "timezone", "where"}. NULL
+ * when memory is short. */
+json_t *dr_sql_clock_to_json(const struct dr_sql_clock *clock, const char *fixed_where);
+
+/* Adds the checked `condition` of a job's ages to the moment's "where", which becomes *where_out
+ * and lives in the arena. The former is kept as "written_where". Does nothing if it is NULL. */
+DR_MUST enum dr_code dr_sql_clock_narrow(json_t *moment, const char *condition, struct dr_arena *a,
+                                         const char **where_out, struct dr_err *err);
+/* The "where" of a job that has only ages. */
+#define DR_SQL_EVERY_ROW "1 = 1"

@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What a plan must know before it promises that the rows of a table on an SQL server can be put
+ * back. Shared by all purges; sql_rows.h does the restoring. Calls block, on the caller's thread.
+ */
+#pragma once
+
+#include "sql/db/sqldb.h"
+
+struct dr_sql_promise_table {
+    struct dr_sqldb *db;
+    struct dr_arena *arena; /* owns the texts that are returned */
+    const char *schema, *table;
+    const char *alias; /* how the caller's statements name the table; NULL: "schema"."table" */
+};
+
+/* A condition in parentheses, without parameters, for statements that read only this table. */
+struct dr_sql_condition {
+    const char *sql;             /* never evaluates to NULL; NULL if there is no such condition */
+    const char *reason, *remedy; /* for people */
+};
+
+/* What follows the remedy for rows that could not be put back. */
+#define DR_SQL_MISFIT_OPTIONS                                                                      \
+    "or use --allow-misfits, which archives and purges them anyway, or --irreversible, which "     \
+    "gives up the undo"
+
+/* The rows that the server would take back: small enough for max_allowed_packet, and accepted by
+ * the constraints that existing rows need not meet. A purge that archives must leave the others.
+ * `reason` completes "rows stay because ...", and `remedy` says how to make them fit. */
+DR_MUST enum dr_code dr_sql_promise_restorable(const struct dr_sql_promise_table *t,
+                                               struct dr_sql_condition *out, struct dr_err *err);
+/* The rows that point to a large object of PostgreSQL. `reason` is a whole warning. */
+DR_MUST enum dr_code dr_sql_promise_large_objects(const struct dr_sql_promise_table *t,
+                                                  struct dr_sql_condition *out, struct dr_err *err);
+
+/* DR_REFUSED, with what to grant, if this login could delete the rows but not put them back.
+ * `is_recreated`: the undo creates the table. Sets *obstacle_out to why deleting and restoring must
+ * not be rehearsed on this table, or to NULL. Not inside a transaction. */
+DR_MUST enum dr_code dr_sql_promise_check(const struct dr_sql_promise_table *t, bool is_recreated,
+                                          const char **obstacle_out, struct dr_err *err);
+
+/* A transaction for a rehearsal or a look, in which a statement soon gives up with DR_BUSY rather
+ * than wait for a lock or run long. End it with dr_sql_promise_end, also after a failure. */
+DR_MUST enum dr_code dr_sql_promise_begin(struct dr_sqldb *db, struct dr_err *err);
+/* Checks deferred constraints, as a commit would. */
+DR_MUST enum dr_code dr_sql_promise_check_deferred(struct dr_sqldb *db, struct dr_err *err);
+/* Rolls back, and resets the session. */
+void dr_sql_promise_end(struct dr_sqldb *db);

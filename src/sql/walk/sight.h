@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Asks PostgreSQL what row security hides from a login. On other databases nothing is hidden.
+ * Every function blocks for one statement, on the thread that owns `db`. */
+#pragma once
+
+#include "base/json.h"
+#include "sql/table/table.h"
+#include "sql/walk/promise.h"
+
+/* For a plan. Notes the table's policies in `moment`, and adds to its "warning" the other tables
+ * with row security that a subquery of `where` reads. */
+DR_MUST enum dr_code dr_sql_sight_note(struct dr_sqldb *db, const struct dr_sql_table *t,
+                                       const char *where, json_t *moment, struct dr_err *err);
+
+/* The rows that WITH CHECK would keep a rollback from putting back. */
+DR_MUST enum dr_code dr_sql_sight_misfits(const struct dr_sql_promise_table *t,
+                                          struct dr_sql_condition *out, struct dr_err *err);
+
+/* For a run. DR_REFUSED if the policies show the login no row, or are not those of `moment`, which
+ * may be NULL. */
+DR_MUST enum dr_code dr_sql_sight_check(struct dr_sqldb *db, const struct dr_sql_table *t,
+                                        const json_t *moment, struct dr_err *err);
+
+/* The same with the moment of a range's spec, which may be NULL. */
+DR_MUST enum dr_code dr_sql_sight_check_spec(struct dr_sqldb *db, const struct dr_sql_table *t,
+                                             const char *spec, struct dr_err *err);

@@ -1,0 +1,325 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads masks, and makes their tokens. Pure; any thread. */
+#include "store/mask.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/bytes.h"
+#include "base/json_build.h"
+#include "base/keyed_hash.h"
+
+enum { NAME_BYTES_MAX = 256, KINDS = DR_MASK_HASH + 1 };
+
+static const char *const kind_names[KINDS] = {"null", "text", "random", "hash"};
+
+/* ---- reading ---- */
+
+static bool find_kind(const char *word, size_t bytes, enum dr_mask_kind *out)
+{
+    for (size_t i = 0; i < KINDS; i++) {
+        if (bytes == strlen(kind_names[i]) && strncasecmp(word, kind_names[i], bytes) == 0) {
+            *out = (enum dr_mask_kind)i;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* NULL unless it is a string, a whole number or a boolean. */
+static const char *read_scalar(const json_t *j, struct dr_arena *a)
+{
+    if (json_is_integer(j)) {
+        return dr_arena_printf(a, "%" JSON_INTEGER_FORMAT, json_integer_value(j));
+    }
+    if (json_is_boolean(j)) {
+        return json_is_true(j) ? "true" : "false";
+    }
+    const char *text = json_string_value(j);
+    return text != NULL && strlen(text) == json_string_length(j) ? text : NULL;
+}
+
+/* What follows "random" or "hash": nothing, the suffix, or {"suffix": ...}. */
+static const char *read_suffix(const json_t *j, struct dr_arena *a)
+{
+    /* In YAML, the schema makes a string of true. */
+    const bool is_true =
+        json_is_true(j) || (json_is_string(j) && strcmp(json_string_value(j), "true") == 0);
+    if (json_is_null(j) || is_true || (json_is_object(j) && json_object_size(j) == 0)) {
+        return "";
+    }
+    j = json_object_size(j) == 1 ? json_object_get(j, "suffix") : j;
+    return json_is_string(j) ? read_scalar(j, a) : NULL;
+}
+
+/* Sets `kind`, and returns the text; NULL if it is not a mask. */
+static const char *read_form(const json_t *j, struct dr_arena *a, enum dr_mask_kind *kind)
+{
+    const char *word = json_string_value(j);
+    const json_t *suffix = json_object_get(j, "suffix");
+    const json_t *value = NULL;
+    *kind = DR_MASK_NULL;
+    if (json_is_null(j) || (word != NULL && strcmp(word, "~") == 0)) {
+        return "";
+    }
+    if (word != NULL) {
+        return find_kind(word, strlen(word), kind) && *kind != DR_MASK_TEXT ? "" : NULL;
+    }
+    for (size_t i = DR_MASK_TEXT; value == NULL && i < KINDS; i++) {
+        value = json_object_get(j, kind_names[i]);
+        *kind = (enum dr_mask_kind)i;
+    }
+    if (value == NULL || json_object_size(j) != (suffix == NULL ? 1U : 2U)) {
+        return NULL;
+    }
+    if (*kind == DR_MASK_TEXT) {
+        return suffix == NULL ? read_scalar(value, a) : NULL;
+    }
+    const char *own = read_suffix(value, a);
+    return suffix == NULL ? own : own != NULL && own[0] == '\0' ? read_suffix(suffix, a) : NULL;
+}
+
+static enum dr_code read_mask(const json_t *j, const char *path, struct dr_arena *a,
+                              struct dr_mask *m, struct dr_err *err)
+{
+    if (m->name[0] == '\0' || strlen(m->name) > NAME_BYTES_MAX) {
+        return dr_fail(err, DR_INPUT, "%s: the name of a column must have 1 to %d bytes", path,
+                       NAME_BYTES_MAX);
+    }
+    const char *text = read_form(j, a, &m->kind);
+    if (text == NULL) {
+        return dr_fail(
+            err, DR_INPUT,
+            "%s.%s: expected null, random, hash, {\"text\": \"TEXT\"}, or random or hash "
+            "with a suffix, as in {\"hash\": {\"suffix\": \"@example.invalid\"}}",
+            path, m->name);
+    }
+    if (strlen(text) > DR_MASK_TEXT_BYTES_MAX) {
+        return dr_fail(err, DR_INPUT, "%s.%s: the text has more than %d bytes", path, m->name,
+                       DR_MASK_TEXT_BYTES_MAX);
+    }
+    m->name = dr_arena_strdup(a, m->name);
+    m->text = dr_arena_strdup(a, text);
+    return m->name == NULL || m->text == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return strcmp(((const struct dr_mask *)a)->name, ((const struct dr_mask *)b)->name);
+}
+
+enum dr_code dr_masks_parse(const json_t *j, const char *path, struct dr_arena *a,
+                            struct dr_masks *out, struct dr_err *err)
+{
+    const size_t count = json_object_size(j);
+    const char *name = NULL;
+    json_t *value = NULL;
+    if (count == 0 || count > DR_MASKS_MAX) {
+        return dr_fail(err, DR_INPUT,
+                       "%s: expected 1 to %d columns with their masks, as in {\"email\": \"hash\"}",
+                       path, DR_MASKS_MAX);
+    }
+    *out = (struct dr_masks){.mask = dr_arena_alloc(a, count * sizeof *out->mask)};
+    if (out->mask == NULL) {
+        return dr_fail_nomem(err);
+    }
+    json_object_foreach((json_t *)j, name, value)
+    {
+        out->mask[out->count] = (struct dr_mask){.name = name};
+        enum dr_code rc = read_mask(value, path, a, &out->mask[out->count++], err);
+        if (rc != DR_OK) {
+            return rc;
+        }
+    }
+    qsort(out->mask, count, sizeof *out->mask, compare_names);
+    return DR_OK;
+}
+
+enum dr_code dr_masks_read(const char *text, struct dr_arena *a, struct dr_masks *out,
+                           struct dr_err *err)
+{
+    json_t *j = NULL;
+    enum dr_code rc = dr_json_parse("mask", text, strlen(text), &j, err);
+    if (rc == DR_OK) {
+        rc = dr_masks_parse(j, "mask", a, out, err);
+    }
+    json_decref(j);
+    return rc;
+}
+
+/* ---- writing ---- */
+
+static json_t *mask_json(enum dr_mask_kind kind, const char *text)
+{
+    if (kind == DR_MASK_NULL) {
+        return json_null();
+    }
+    if (kind == DR_MASK_TEXT) {
+        return json_pack("{s:s}", "text", text);
+    }
+    return text[0] == '\0' ? json_string(kind_names[kind])
+                           : json_pack("{s:{s:s}}", kind_names[kind], "suffix", text);
+}
+
+const char *dr_masks_text(const struct dr_masks *m, struct dr_arena *a)
+{
+    json_t *j = json_object();
+    for (uint32_t i = 0; i < m->count; i++) {
+        dr_json_put(&j, m->mask[i].name, mask_json(m->mask[i].kind, m->mask[i].text));
+    }
+    char *text = j == NULL ? NULL : dr_json_text(j);
+    const char *copy = text == NULL ? NULL : dr_arena_strdup(a, text);
+    dr_free(text);
+    json_decref(j);
+    return copy;
+}
+
+enum dr_code dr_masks_add_option(json_t *masks, const char *text, struct dr_err *err)
+{
+    const size_t name_bytes = strcspn(text, "=");
+    const char *word = text + name_bytes + (text[name_bytes] != '\0');
+    const char *rest = word + strcspn(word, ":");
+    enum dr_mask_kind kind = DR_MASK_NULL;
+    if (name_bytes == 0 || !find_kind(word, (size_t)(rest - word), &kind) ||
+        kind == (*rest == '\0' ? DR_MASK_TEXT : DR_MASK_NULL)) {
+        return dr_fail(err, DR_USAGE,
+                       "--mask: write NAME=null, NAME=text:TEXT, NAME=random or NAME=hash; the "
+                       "last two may end with :SUFFIX");
+    }
+    if (json_object_getn(masks, text, name_bytes) != NULL) {
+        return dr_fail(err, DR_USAGE, "--mask: %.*s has two masks", (int)name_bytes, text);
+    }
+    json_t *mask = mask_json(kind, rest + (*rest != '\0'));
+    return json_object_setn_new(masks, text, name_bytes, mask) == 0
+               ? DR_OK
+               : dr_fail(err, DR_INPUT, "--mask: not valid UTF-8, or out of memory");
+}
+
+void dr_masks_print(const struct dr_masks *m, struct dr_str *out)
+{
+    static const char *const words[KINDS] = {"null", "", "random text", "a keyed hash"};
+    for (const struct dr_mask *one = m->mask; one < m->mask + m->count; one++) {
+        dr_str_addf(out, "%s%s becomes %s", one == m->mask ? "" : ", ", one->name,
+                    words[one->kind]);
+        if (one->kind == DR_MASK_TEXT || one->text[0] != '\0') {
+            dr_str_addf(out, "%s\"%s\"", one->kind == DR_MASK_TEXT ? "" : " and ", one->text);
+        }
+    }
+}
+
+bool dr_masks_have(const struct dr_masks *m, enum dr_mask_kind kind)
+{
+    bool is_there = false;
+    for (uint32_t i = 0; i < m->count; i++) {
+        is_there = is_there || m->mask[i].kind == kind;
+    }
+    return is_there;
+}
+
+/* ---- tokens ---- */
+
+bool dr_mask_is_token(const char *text, size_t bytes)
+{
+    bool is_so = bytes >= DR_MASK_PREFIX_BYTES + DR_MASK_DIGITS_MIN &&
+                 memcmp(text, DR_MASK_PREFIX, DR_MASK_PREFIX_BYTES) == 0;
+    for (size_t i = 0; is_so && i < DR_MASK_DIGITS_MIN; i++) {
+        const char digit = text[DR_MASK_PREFIX_BYTES + i];
+        is_so = digit != '\0' && strchr(DR_MASK_ALPHABET, digit) != NULL;
+    }
+    return is_so;
+}
+
+void dr_mask_derive_key(const void *secret, size_t bytes, struct dr_mask_keys *keys)
+{
+    static const char label[] = "drover's key for masks";
+    dr_keyed_hash_raw(label, strlen(label), secret, bytes, keys->key.bytes, sizeof keys->key.bytes);
+    keys->key.is_set = true;
+}
+
+/* Tables hold these digits, so the way to compute them must never change. */
+static void make_digits(const struct dr_mask *m, const struct dr_mask_keys *keys,
+                        const struct dr_mask_source *from, char out[DR_MASK_DIGITS])
+{
+    static const struct dr_mask_keys none = {.seed = ""};
+    uint8_t hash[2 * DR_MASK_DIGITS];
+    uint8_t seed[DR_CIPHER_KEY_BYTES];
+    uint8_t place[DR_CIPHER_KEY_BYTES];
+    keys = keys != NULL ? keys : &none;
+    if (m->kind == DR_MASK_HASH) {
+        dr_keyed_hash_raw(keys->key.bytes, sizeof keys->key.bytes, from->value, from->value_bytes,
+                          hash, sizeof hash);
+    } else {
+        dr_keyed_hash_raw(NULL, 0, keys->seed, strlen(keys->seed), seed, sizeof seed);
+        dr_keyed_hash_raw(seed, sizeof seed, from->place, strlen(from->place), place, sizeof place);
+        dr_keyed_hash_raw(place, sizeof place, from->key, from->key_bytes, hash, sizeof hash);
+    }
+    for (size_t i = 0; i < DR_MASK_DIGITS; i++) {
+        const size_t number = (size_t)hash[2 * i] << 8 | hash[2 * i + 1];
+        out[i] = DR_MASK_ALPHABET[number % (sizeof DR_MASK_ALPHABET - 1)];
+    }
+}
+
+void dr_mask_add_token(const struct dr_mask *m, const struct dr_mask_keys *keys,
+                       const struct dr_mask_source *from, uint32_t digits, struct dr_str *out)
+{
+    char digit[DR_MASK_DIGITS];
+    make_digits(m, keys, from, digit);
+    dr_str_add(out, DR_MASK_PREFIX);
+    dr_str_addn(out, digit, digits < DR_MASK_DIGITS ? digits : DR_MASK_DIGITS);
+    dr_str_add(out, m->text);
+}
+
+bool dr_mask_is_token_of(const struct dr_mask *m, const struct dr_mask_keys *keys,
+                         bool has_same_key, const struct dr_mask_source *from, const char *text,
+                         size_t bytes)
+{
+    char digit[DR_MASK_DIGITS];
+    const size_t suffix = strlen(m->text);
+    const size_t digits = bytes - suffix - DR_MASK_PREFIX_BYTES; /* huge if the text is short */
+    if (!dr_mask_is_token(text, bytes) || digits < DR_MASK_DIGITS_MIN || digits > DR_MASK_DIGITS ||
+        memcmp(text + bytes - suffix, m->text, suffix) != 0) {
+        return false;
+    }
+    make_digits(m, keys, from, digit);
+    return (m->kind == DR_MASK_HASH && !has_same_key) ||
+           memcmp(text + DR_MASK_PREFIX_BYTES, digit, digits) == 0;
+}
+
+/* ---- the schema of a frame ---- */
+
+static const char *key_id(const struct dr_mask_keys *keys, char out[DR_MASK_KEY_ID_BYTES])
+{
+    uint8_t hash[DR_CIPHER_KEY_BYTES];
+    if (keys == NULL || !keys->key.is_set) {
+        return "";
+    }
+    dr_keyed_hash_raw(NULL, 0, keys->key.bytes, sizeof keys->key.bytes, hash, sizeof hash);
+    (void)snprintf(out, DR_MASK_KEY_ID_BYTES, "%016" PRIx64, dr_get_le(hash, sizeof(uint64_t)));
+    return out;
+}
+
+#define SCHEMA_END ",\"mask_key\":\"%s\"}"
+
+enum dr_code dr_mask_note_schema(const struct dr_range *range, struct dr_batch *batch,
+                                 struct dr_err *err)
+{
+    char id[DR_MASK_KEY_ID_BYTES];
+    if (range->mask == NULL || batch->schema == NULL) {
+        return DR_OK;
+    }
+    batch->schema = dr_arena_printf(batch->arena, "%.*s,\"mask\":%s" SCHEMA_END,
+                                    (int)(strrchr(batch->schema, '}') - batch->schema),
+                                    batch->schema, range->mask, key_id(range->mask_keys, id));
+    return batch->schema == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+bool dr_mask_has_same_key(const struct dr_range *range, const struct dr_batch *batch)
+{
+    char id[DR_MASK_KEY_ID_BYTES];
+    char end[sizeof SCHEMA_END + DR_MASK_KEY_ID_BYTES];
+    (void)snprintf(end, sizeof end, SCHEMA_END, key_id(range->mask_keys, id));
+    return batch->schema != NULL && strstr(batch->schema, end) != NULL;
+}
