@@ -314,8 +314,8 @@ def other_spellings_and_references_are_found(s):
     dashed = "7a1c2a9e-0b7d-4c55-9a31-d2e8f4b6a7aa"
     s.sql(f"""CREATE TABLE skippers (id char(32) PRIMARY KEY, email varchar(60));
         CREATE TABLE diary (id int PRIMARY KEY, object_id text, html text);
-        CREATE TABLE email_changes (id int PRIMARY KEY, skipper_id char(32) NOT NULL REFERENCES skippers (id),
-                                    from_email varchar(60));
+        CREATE TABLE email_changes (id int PRIMARY KEY, skipper_id char(32) NOT NULL, from_email varchar(60),
+                                    FOREIGN KEY (skipper_id) REFERENCES skippers (id));
         INSERT INTO skippers VALUES ('{dashed.replace("-", "")}', 'o''hara@w.example');
         INSERT INTO email_changes SELECT 1, id, 'old@w.example' FROM skippers;
         INSERT INTO diary VALUES (1, '{dashed}', '<p>o&#x27;hara@w.example</p>'), (2, '&#', 'o&apos;hara@w.example'),
