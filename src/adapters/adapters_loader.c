@@ -17,7 +17,6 @@ static _Thread_local struct dr_err load_failure;
 
 static enum dr_code refuse_store(const char *url, void **impl_out, struct dr_err *err)
 {
-    (void)url;
     *impl_out = NULL;
     return dr_fail(err, DR_UNSUPPORTED, "%s", load_failure.msg);
 }
@@ -25,7 +24,6 @@ static enum dr_code refuse_store(const char *url, void **impl_out, struct dr_err
 static enum dr_code refuse_connection(const char *url, void **impl_out, struct dr_sqldb_info *info,
                                       struct dr_err *err)
 {
-    (void)info;
     return refuse_store(url, impl_out, err);
 }
 

@@ -142,7 +142,6 @@ static enum dr_code read_tables(struct dr_call *c, const struct dr_look *look, s
 {
     struct dr_rows *rows = NULL;
     json_t *tables = NULL;
-    (void)look;
     enum dr_code rc = dr_api_open_archive(c, &rows, err);
     if (rc == DR_OK) {
         rc = dr_look_tables(rows, &tables, err);
@@ -179,7 +178,7 @@ static enum dr_code read_rows(struct dr_call *c, const struct dr_look *look, str
             done.table = dr_rows_table_at(rows, 0)->shown;
         }
         (void)snprintf(action, sizeof action, "read archived rows (%zu)",
-                       json_array_size(json_object_get(c->reply, "rows")));
+                       dr_json_get_length(c->reply, "rows"));
         rc = dr_api_audit_rows(c, c->op_id, action, &done, err);
     }
     dr_rows_close(rows);
@@ -193,8 +192,7 @@ static enum dr_code audit_search(struct dr_call *c, const struct dr_look *look, 
     int64_t last = 0;
     enum dr_code rc = dr_api_audit_rows(c, 0, "searched all archives", look, err);
     for (size_t i = 0; rc == DR_OK && i < json_array_size(found); i++) {
-        const int64_t op_id =
-            json_integer_value(json_object_get(json_array_get(found, i), "operation"));
+        const int64_t op_id = dr_json_get_integer(json_array_get(found, i), "operation");
         if (op_id != last) {
             rc = dr_api_audit_rows(c, op_id, "found archived rows", look, err);
         }

@@ -109,7 +109,7 @@ bool dr_check_create(const json_t *body, struct dr_fault *f)
     if (!follows(body, "", rules, f)) {
         return false;
     }
-    const char *method = json_string_value(json_object_get(body, "sharding_method"));
+    const char *method = dr_json_get_text(body, "sharding_method");
     if (method != NULL && strcmp(method, "auto") != 0 && strcmp(method, "custom") != 0) {
         return fault(f, DR_FAULT_FORMAT, "", "sharding_method",
                      "unknown variant, expected `auto` or `custom`");

@@ -8,6 +8,7 @@
 #include "api/rest_private.h"
 #include "base/mem.h"
 #include "base/secret.h"
+#include "base/words.h"
 
 static double seconds_since(const struct dr_call *c)
 {
@@ -82,7 +83,7 @@ void dr_rest_fail_early(struct dr_call *c, unsigned status, const char *code, co
         prefix = "Forbidden: ";
     } else if (status == MHD_HTTP_NOT_FOUND) {
         prefix = "Not found: ";
-    } else if (status == MHD_HTTP_BAD_REQUEST && strncmp(message, "body", 4) == 0) {
+    } else if (status == MHD_HTTP_BAD_REQUEST && dr_starts_with(message, "body")) {
         prefix = "Format error in JSON body: ";
         message += strncmp(message, body, strlen(body)) == 0 ? strlen(body) : 0;
     } else if (status == MHD_HTTP_BAD_REQUEST) {

@@ -12,7 +12,6 @@
 #define VERB(verb) NULL
 static enum dr_code fail_absent(struct dr_call *c, struct dr_err *err)
 {
-    (void)err;
     dr_rest_fail_absent(c);
     return DR_OK;
 }

@@ -130,7 +130,6 @@ static enum dr_code make_piece_untimed(struct download *d, struct dr_err *err)
 static ssize_t read_download(void *arg, uint64_t position, char *buf, size_t buf_bytes)
 {
     struct download *d = arg;
-    (void)position;
     if (d->unsent_bytes == 0 && !d->has_ended) {
         struct dr_err err = {0};
         if (make_piece_untimed(d, &err) != DR_OK) {
@@ -209,7 +208,7 @@ static void add_gaps(struct MHD_Response *response, const struct dr_rows *rows)
     dr_str_init(&codes);
     for (size_t i = 0; i < json_array_size(gaps); i++) {
         dr_str_addf(&codes, "%s%s", i > 0 ? ", " : "",
-                    json_string_value(json_object_get(json_array_get(gaps, i), "code")));
+                    dr_json_get_text(json_array_get(gaps, i), "code"));
     }
     if (codes.len > 0) {
         (void)MHD_add_response_header(response, "Drover-Gaps", dr_str_text(&codes));

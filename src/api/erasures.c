@@ -57,7 +57,7 @@ enum dr_code dr_api_erasure_submit(struct dr_call *c, struct dr_err *err)
         return rc;
     }
     json_t *operation = c->reply;
-    const int64_t op_id = json_integer_value(json_object_get(operation, "id"));
+    const int64_t op_id = dr_json_get_integer(operation, "id");
     if ((rc = read_erasure(c, op_id, &c->reply, err)) == DR_OK) {
         dr_json_put(&c->reply, "repeated", json_incref(json_object_get(operation, "repeated")));
         (void)snprintf(c->location, sizeof c->location, "/erasures/%lld", (long long)op_id);

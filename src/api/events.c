@@ -131,7 +131,6 @@ static ssize_t read_stream(void *arg, uint64_t position, char *buf, size_t buf_b
 {
     struct stream *s = arg;
     struct dr_err err = {0};
-    (void)position;
     if (s->unsent[0] == '\0' &&
         (dr_wait_ms(INTERVAL_MS, is_stopping, s->api) || next_event(s, &err) != DR_OK)) {
         return MHD_CONTENT_READER_END_OF_STREAM;

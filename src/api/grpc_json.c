@@ -98,13 +98,11 @@ bool dr_pb_is_bounded(const ProtobufCMessageDescriptor *d, const uint8_t *data, 
 
 static void *pb_alloc(void *arg, size_t bytes)
 {
-    (void)arg;
     return dr_malloc(bytes);
 }
 
 static void pb_free(void *arg, void *p)
 {
-    (void)arg;
     dr_free(p);
 }
 
@@ -245,7 +243,7 @@ static bool is_map(const ProtobufCFieldDescriptor *f)
 static bool add_entry(json_t *map, const ProtobufCMessage *entry)
 {
     json_t *pair = dr_pb_to_json(entry); /* {"key", "value"} */
-    const char *key = json_string_value(json_object_get(pair, "key"));
+    const char *key = dr_json_get_text(pair, "key");
     json_t *value = json_object_get(pair, "value");
     bool is_added =
         pair != NULL && json_object_set_new(map, key != NULL ? key : "",

@@ -70,7 +70,7 @@ static json_t *body_setup(const json_t *request)
                                             {NULL, NULL}};
     json_t *body = copy_renamed(request, renames);
     json_t *create = json_object_get(body, "create_sharding_key");
-    if (json_array_size(json_object_get(create, "placement")) == 0) {
+    if (dr_json_get_length(create, "placement") == 0) {
         (void)json_object_del(
             create, "placement"); /* protobuf cannot tell an empty list from a missing one */
     }
@@ -82,7 +82,7 @@ static json_t *body_key(const json_t *request)
 {
     json_t *inner = json_object_get(request, "request");
     json_t *body = inner != NULL ? json_copy(inner) : json_object();
-    if (json_array_size(json_object_get(body, "placement")) == 0) {
+    if (dr_json_get_length(body, "placement") == 0) {
         (void)json_object_del(body, "placement");
     }
     return body;
@@ -134,7 +134,7 @@ static json_t *body_batch(const json_t *request)
 /* The type "field_type_keyword" is "keyword" in REST. */
 static json_t *body_index(const json_t *request)
 {
-    const char *type = json_string_value(json_object_get(request, "field_type"));
+    const char *type = dr_json_get_text(request, "field_type");
     const char *last = type == NULL ? NULL : strrchr(type, '_');
     return json_pack("{s:O*, s:s*}", "field_name", json_object_get(request, "field_name"),
                      "field_schema", last == NULL ? NULL : last + 1);
@@ -270,7 +270,6 @@ static json_t *shape_promote(const json_t *result)
 
 static json_t *shape_health(const json_t *result)
 {
-    (void)result;
     return json_pack("{s:s, s:s}", "title", DR_CATALOG_API_TITLE, "version",
                      DR_CATALOG_API_VERSION);
 }
@@ -459,7 +458,7 @@ static bool take_guarantees(const json_t *request, struct dr_cluster_caller *who
         return refuse(f, "ordering: expected Weak, Medium or Strong");
     }
     if ((factor != NULL && who->read_factor == 0) ||
-        !dr_parse_consistency(json_string_value(json_object_get(consistency, "type")), who)) {
+        !dr_parse_consistency(dr_json_get_text(consistency, "type"), who)) {
         return refuse(f,
                       "read_consistency: expected a number of replicas, Majority, Quorum or All");
     }
@@ -471,7 +470,7 @@ static void ask(struct dr_cluster *cluster, const struct dr_grpc_method *m,
                 struct dr_cluster_reply *reply, struct dr_grpc_outcome *out)
 {
     struct dr_fault f = {0};
-    const char *name = json_string_value(json_object_get(request, "collection_name"));
+    const char *name = dr_json_get_text(request, "collection_name");
     bool has_name =
         protobuf_c_message_descriptor_get_field_by_name(m->request, "collection_name") != NULL;
     if (has_name && !dr_check_name(name != NULL ? name : "", m->is_new_name, &f)) {

@@ -6,19 +6,16 @@
 #ifndef DROVER_GRPC
 enum dr_code dr_grpc_start(struct dr_api *api, struct dr_grpc **out, struct dr_err *err)
 {
-    (void)api;
     *out = NULL;
     return dr_fail(err, DR_UNSUPPORTED, "--grpc-listen: %s", dr_build_advice("grpc"));
 }
 
 uint16_t dr_grpc_port(const struct dr_grpc *g)
 {
-    (void)g;
     return 0;
 }
 
 void dr_grpc_stop(struct dr_grpc *g)
 {
-    (void)g;
 }
 #endif

@@ -47,7 +47,6 @@ static enum MHD_Result check_header(void *arg, enum MHD_ValueKind kind, const ch
                                     const char *value)
 {
     struct host_check *check = arg;
-    (void)kind;
     if (strcasecmp(key, MHD_HTTP_HEADER_HOST) != 0) {
         return MHD_YES;
     }

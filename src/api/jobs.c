@@ -96,7 +96,7 @@ static enum dr_code audit_destination(struct dr_call *c, const struct dr_request
     char line[DR_REASON_BYTES];
     struct dr_op source;
     struct dr_err ignored = {0}; /* planning reports a missing source */
-    const char *table = json_string_value(json_object_get(r->json, "table"));
+    const char *table = dr_json_get_text(r->json, "table");
     const bool has_source = r->source_op != 0 && dr_queue_op(c->api->serve->queue, r->source_op,
                                                              &source, &ignored) == DR_OK;
     (void)snprintf(line, sizeof line, "%s %s to another store or table, from %s%s",
@@ -172,7 +172,7 @@ static enum dr_code add_warnings(struct dr_call *c, const json_t *scope, struct 
     json_t *warnings = json_array();
     for (size_t i = 0; i < json_array_size(scope); i++) {
         const json_t *line = json_array_get(scope, i);
-        if (strcmp(json_string_value(json_object_get(line, "label")), "warning") == 0) {
+        if (strcmp(dr_json_get_text(line, "label"), "warning") == 0) {
             dr_json_push(&warnings, json_incref(json_object_get(line, "text")));
         }
     }
@@ -296,7 +296,7 @@ static enum dr_code add_sample(struct dr_call *c, const struct dr_prepared *p,
         return rc;
     }
     (void)snprintf(line, sizeof line, "read a sample of rows (%zu) for %s of %s",
-                   json_array_size(json_object_get(sample, "rows")), p->request->kind->name,
+                   dr_json_get_length(sample, "rows"), p->request->kind->name,
                    dr_request_target(p->request));
     dr_json_put(&c->reply, "sample", sample);
     return c->reply == NULL ? dr_fail_nomem(err)
@@ -380,7 +380,7 @@ enum dr_code dr_api_submit_form(struct dr_call *c, struct dr_err *err)
         rc = dr_fail_nomem(err);
     }
     if (rc == DR_OK) {
-        bool is_configured = json_is_true(json_object_get(section, "irreversible"));
+        bool is_configured = dr_json_get_flag(section, "irreversible");
         rc = submit(c, json_incref(job), asked, is_configured, err);
     }
     if (rc == DR_NOT_FOUND) {

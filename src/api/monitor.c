@@ -263,7 +263,6 @@ static enum waits classify_wait(enum dr_cause cause)
 static enum dr_code add_op(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     struct sums *s = arg;
-    (void)err;
     s->op[op->status]++;
     for (int i = 0; i < DR_S_COUNT; i++) {
         s->step[i] += op->count[i];

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "api/api_private.h"
+#include "base/hex.h"
 #include "base/mem.h"
 
 static const char *const no_query[] = {NULL};
@@ -172,13 +173,6 @@ int dr_api_route_at(uint32_t n, struct dr_api_route_info *out)
     return 1;
 }
 
-static int hex_of(char c)
-{
-    static const char digits[] = "0123456789abcdef";
-    const char *at = c == '\0' ? NULL : strchr(digits, c >= 'A' && c <= 'F' ? c + 32 : c);
-    return at == NULL ? -1 : (int)(at - digits);
-}
-
 /* One segment of a path, %XX decoded; NULL when it is malformed, empty or holds a control
  * character. A slash that was written %2F is part of the value and separates nothing. */
 static char *decode_segment(const char *text, size_t bytes)
@@ -188,8 +182,8 @@ static char *decode_segment(const char *text, size_t bytes)
     for (size_t i = 0; out != NULL && i < bytes; i++) {
         int c = (unsigned char)text[i];
         if (c == '%') {
-            int high = i + 2 < bytes ? hex_of(text[i + 1]) : -1;
-            int low = i + 2 < bytes ? hex_of(text[i + 2]) : -1;
+            int high = i + 2 < bytes ? dr_hex_value(text[i + 1]) : -1;
+            int low = i + 2 < bytes ? dr_hex_value(text[i + 2]) : -1;
             c = high < 0 || low < 0 ? 0 : high * 16 + low; /* 0 is refused below */
             i += 2;
         }

@@ -81,7 +81,6 @@ static enum MHD_Result add_length(void *arg, enum MHD_ValueKind kind, const char
                                   const char *value)
 {
     size_t *bytes = arg;
-    (void)kind;
     *bytes += strlen(key) + (value != NULL ? strlen(value) : 0) + 4;
     return MHD_YES;
 }
@@ -95,8 +94,6 @@ static enum MHD_Result check_parameter(void *arg, enum MHD_ValueKind kind, const
                                        const char *value)
 {
     struct query_check *q = arg;
-    (void)kind;
-    (void)value;
     for (const char *const *known = q->route->info.query; *known != NULL; known++) {
         if (strcmp(*known, key) == 0) {
             return MHD_YES;
@@ -422,8 +419,6 @@ static void on_completed(void *arg, struct MHD_Connection *connection, void **ca
                          enum MHD_RequestTerminationCode how)
 {
     struct dr_call *c = *call;
-    (void)arg;
-    (void)connection;
     if (c == NULL) {
         return;
     }
@@ -454,8 +449,6 @@ static void on_connection(void *arg, struct MHD_Connection *connection, void **c
                           enum MHD_ConnectionNotificationCode what)
 {
     struct dr_api *api = arg;
-    (void)connection;
-    (void)context;
     if (what == MHD_CONNECTION_NOTIFY_STARTED) {
         atomic_fetch_add(&api->connections, 1);
     } else {
@@ -475,8 +468,6 @@ static void on_library_log(void *arg, const char *fmt, va_list list)
 /* Paths and parameters stay as they came: what is decoded, and where, is decided in routes.c. */
 static size_t leave_escaped(void *arg, struct MHD_Connection *connection, char *text)
 {
-    (void)arg;
-    (void)connection;
     return strlen(text);
 }
 

@@ -24,7 +24,7 @@ void dr_bare_archives_fini(struct dr_bare_archives *list)
 
 static const char *get_id(const json_t *identity, const char *key)
 {
-    const char *id = json_string_value(json_object_get(identity, key));
+    const char *id = dr_json_get_text(identity, key);
     const size_t length = id == NULL ? 0 : strspn(id, "0123456789abcdefk"); /* k: keys.h */
     return id != NULL && id[length] == '\0' && length < DR_ARCHIVE_ID_BYTES ? id : NULL;
 }
@@ -34,7 +34,7 @@ static bool take_identity(struct dr_archive_place *place, const json_t *identity
 {
     const char *installation = get_id(identity, "installation");
     const char *uid = get_id(identity, "uid");
-    const json_int_t op_id = json_integer_value(json_object_get(identity, "operation"));
+    const json_int_t op_id = dr_json_get_integer(identity, "operation");
     if (installation == NULL || uid == NULL || op_id <= 0) {
         return false;
     }

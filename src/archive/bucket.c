@@ -43,8 +43,7 @@ static enum dr_code list(const struct dr_repository *r, const char *folder,
     return dr_s3_list(r->state, &listing, visit_object, &v, err);
 }
 
-static enum dr_code stop_at_first(DR_UNUSED void *arg, DR_UNUSED const struct dr_s3_object *object,
-                                  DR_UNUSED struct dr_err *err)
+static enum dr_code stop_at_first(void *arg, const struct dr_s3_object *object, struct dr_err *err)
 {
     return DR_EXISTS;
 }

@@ -6,9 +6,11 @@
 #include <math.h>
 
 #include "base/append.h"
+#include "base/hex.h"
 #include "base/json_build.h"
 #include "base/json_check.h"
 #include "base/json_write.h"
+#include "base/words.h"
 
 enum { DOCUMENT_COLUMN = 1 };
 
@@ -42,7 +44,7 @@ static struct dr_cell real_cell(struct dr_cells *c, const struct dr_sql_column *
     if (!isfinite(real)) {
         return word_cell(DR_CELL_TEXT, isnan(real) ? "NaN" : real < 0 ? "-Infinity" : "Infinity");
     }
-    bool is_single = c->is_mysql && column->type != NULL && strncmp(column->type, "float", 5) == 0;
+    bool is_single = c->is_mysql && column->type != NULL && dr_starts_with(column->type, "float");
     size_t len =
         dr_digits_of_real(real, is_single ? DR_DIGITS_SINGLE : DR_DIGITS_DOUBLE, c->digits);
     return (struct dr_cell){DR_CELL_FLOAT, c->digits, len};
@@ -114,7 +116,7 @@ void dr_cell_add_text(const struct dr_archived_table *table, uint32_t column,
     struct dr_cell cell = dr_cells_get(&c, column, value);
     if (cell.kind == DR_CELL_BYTES || cell.kind == DR_CELL_BAD_TEXT) {
         dr_str_add(out, "\\x");
-        dr_append_hex(out, cell.data, cell.len);
+        dr_str_add_hex(out, cell.data, cell.len);
     } else {
         dr_str_addn(out, cell.data, cell.len);
     }
@@ -128,7 +130,7 @@ static void add_hex_between(const char *open, struct dr_cell cell, const char *c
                             struct dr_str *out)
 {
     dr_append(out, open, strlen(open));
-    dr_append_hex(out, cell.data, cell.len);
+    dr_str_add_hex(out, cell.data, cell.len);
     dr_append(out, close, strlen(close));
 }
 

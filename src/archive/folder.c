@@ -271,15 +271,12 @@ struct dr_repository dr_repository_folder(const char *data_dir)
 static enum dr_code refuse_removal(const struct dr_repository *r, const char *name,
                                    struct dr_err *err)
 {
-    (void)name;
     return dr_fail(err, DR_REFUSED, "%s: is only open for reading", r->location);
 }
 
 static enum dr_code refuse_put(const struct dr_repository *r, const char *name, const void *data,
                                size_t bytes, struct dr_err *err)
 {
-    (void)data;
-    (void)bytes;
     return refuse_removal(r, name, err);
 }
 

@@ -94,26 +94,20 @@ static enum dr_code check_context(const struct archive_segment *s, const json_t 
     return rc;
 }
 
-static bool has_text(const json_t *header, const char *key, const char *text)
-{
-    const char *stored = json_string_value(json_object_get(header, key));
-    return stored != NULL && strcmp(stored, text) == 0;
-}
-
 /* An operation without a uid is older than its installation's id, which is made anew if queue.db
  * comes back from a backup of that time. Its number and context stand in for both. */
 bool archive_is_of_operation(const struct dr_archive_place *place, const json_t *identity)
 {
-    return has_text(identity, "uid", place->op_uid) &&
-           (place->op_uid[0] != '\0' ? has_text(identity, "installation", place->installation)
-                                     : json_integer_value(json_object_get(identity, "operation")) ==
-                                           archive_written_op(place));
+    return dr_json_has_text(identity, "uid", place->op_uid) &&
+           (place->op_uid[0] != '\0'
+                ? dr_json_has_text(identity, "installation", place->installation)
+                : dr_json_get_integer(identity, "operation") == archive_written_op(place));
 }
 
 static bool is_own(const struct dr_archive_place *place, const json_t *header)
 {
     return archive_is_of_operation(place, header) &&
-           json_integer_value(json_object_get(header, "step")) == archive_written_step(place);
+           dr_json_get_integer(header, "step") == archive_written_step(place);
 }
 
 static enum dr_code take_text(struct archive_segment *s, uint64_t version, const char *text,

@@ -161,7 +161,7 @@ static enum dr_code check_mac(const struct dr_archive_place *place, json_t *mani
 
 static uint64_t get_count(const json_t *object, const char *key)
 {
-    const json_int_t count = json_integer_value(json_object_get(object, key));
+    const json_int_t count = dr_json_get_integer(object, key);
     return count > 0 ? (uint64_t)count : 0;
 }
 
@@ -172,7 +172,7 @@ static enum dr_code take_objects(const struct dr_archive_place *place, struct dr
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < json_array_size(list); i++) {
         const json_t *j = json_array_get(list, i);
-        const char *checksum = json_string_value(json_object_get(j, "checksum"));
+        const char *checksum = dr_json_get_text(j, "checksum");
         const struct dr_archive_object object = {
             .id = archive_shift_step(place, (int64_t)get_count(j, "step")),
             .bytes = get_count(j, "bytes"),

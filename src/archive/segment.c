@@ -8,6 +8,7 @@
 #include <xxhash.h>
 
 #include "base/str.h"
+#include "base/words.h"
 
 enum {
     READ_BYTES_MIN = 256, /* enough for a note and the header of the next frame */
@@ -63,7 +64,7 @@ static int64_t parse_name(const char *name, const char *prefix, const char *suff
 {
     char digits[24];
     int64_t number = 0;
-    if (name == NULL || strncmp(name, prefix, strlen(prefix)) != 0) {
+    if (name == NULL || !dr_starts_with(name, prefix)) {
         return 0;
     }
     name += strlen(prefix);

@@ -24,19 +24,6 @@ static inline void dr_append_char(struct dr_str *out, char c)
     dr_append(out, &c, 1);
 }
 
-static inline void dr_append_hex(struct dr_str *out, const char *data, size_t bytes)
-{
-    char chunk[256];
-    for (size_t at = 0; at < bytes;) {
-        size_t used = 0;
-        for (; at < bytes && used < sizeof chunk; at++) {
-            chunk[used++] = "0123456789abcdef"[(unsigned char)data[at] >> 4];
-            chunk[used++] = "0123456789abcdef"[(unsigned char)data[at] & 15];
-        }
-        dr_append(out, chunk, used);
-    }
-}
-
 static inline bool dr_is_ascii(const char *data, size_t bytes)
 {
     uint64_t seen = 0;

@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "base/str.h"
+#include "base/words.h"
 
 enum { OFFSET_MINUTES_MAX = 18 * 60, DATE_BYTES = 64 };
 
@@ -96,7 +97,7 @@ static bool is_compact_date(const char *text)
 {
     const size_t digits = count_digits(text);
     return (digits == 8 || digits == 12 || digits == 14) &&
-           (strncmp(text, "19", 2) == 0 || strncmp(text, "20", 2) == 0);
+           (dr_starts_with(text, "19") || dr_starts_with(text, "20"));
 }
 
 static bool parse_calendar_date(const char *at, struct dr_date *out)

@@ -20,6 +20,8 @@
 #include "base/backoff.h"
 #include "base/str.h"
 
+#include "base/words.h"
+
 enum { POINTS_MAX = 32, NAME_BYTES = 64, SEEN_MAX = 512, SPEC_BYTES = 256 };
 
 enum fault_action { FAULT_KILL, FAULT_STOP, FAULT_ERROR, FAULT_FULL, FAULT_DELAY };
@@ -64,7 +66,7 @@ static bool read_action(const char *text, struct fault_point *point)
         point->action = FAULT_ERROR;
     } else if (strcmp(text, "full") == 0) {
         point->action = FAULT_FULL;
-    } else if (strncmp(text, "delay:", 6) == 0) {
+    } else if (dr_starts_with(text, "delay:")) {
         point->action = FAULT_DELAY;
         return dr_parse_u64(text + 6, &point->delay_ms);
     } else {

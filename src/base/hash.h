@@ -4,6 +4,7 @@
 
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 #define DR_FNV_START UINT64_C(14695981039346656037)
 
@@ -14,6 +15,12 @@ static inline uint64_t dr_fnv1a(uint64_t hash, const void *data, size_t bytes)
         hash = (hash ^ ((const uint8_t *)data)[i]) * UINT64_C(1099511628211);
     }
     return hash;
+}
+
+/* With its terminator, so that "ab", "c" differs from "a", "bc". */
+static inline uint64_t dr_fnv1a_text(uint64_t hash, const char *text)
+{
+    return dr_fnv1a(hash, text, strlen(text) + 1);
 }
 
 static inline uint64_t dr_fnv1a_numbers(uint64_t hash, const int64_t *number, size_t count)

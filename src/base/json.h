@@ -30,6 +30,31 @@ char *dr_json_text(const json_t *j);
 /* The same with the keys in their original order, which matters inside an adapter's documents. */
 char *dr_json_text_in_order(const json_t *j);
 
+/* A member of an object that drover wrote or has checked. If it is missing or has another type,
+ * these give NULL, 0 or false. So they do if `object` is NULL. Texts and members are borrowed. */
+const char *dr_json_get_text(const json_t *object, const char *key);
+const char *dr_json_get_string(const json_t *object, const char *key); /* "" instead of NULL */
+const char *dr_json_get_text_or(const json_t *object, const char *key, const char *otherwise);
+json_int_t dr_json_get_integer(const json_t *object, const char *key);
+uint64_t dr_json_get_count(const json_t *object, const char *key);
+bool dr_json_get_flag(const json_t *object, const char *key);
+size_t dr_json_get_length(const json_t *object, const char *key);   /* of an array */
+json_t *dr_json_get_present(const json_t *object, const char *key); /* NULL also for JSON's null */
+bool dr_json_has_text(const json_t *object, const char *key, const char *text);
+/* A new reference to the member, or JSON's null. */
+json_t *dr_json_share(const json_t *object, const char *key);
+/* Whether an array has this string. */
+bool dr_json_lists(const json_t *list, const char *text);
+
+/* These take the reference of `value`, and fail if it is NULL. */
+DR_MUST enum dr_code dr_json_set(json_t *object, const char *key, json_t *value,
+                                 struct dr_err *err);
+DR_MUST enum dr_code dr_json_add(json_t *list, json_t *value, struct dr_err *err);
+/* Adds to a member that is an integer. */
+void dr_json_increase(const json_t *object, const char *key, json_int_t amount);
+/* The time as dr_wall_text writes it, or JSON's null for 0. */
+json_t *dr_json_time(int64_t wall_ms);
+
 /* Reads one object: each get_* notes the key as known; dr_jr_finish refuses the others.
  * The first mistake sticks in `err` and later gets are no-ops, so callers check once. */
 struct dr_jr {

@@ -6,6 +6,7 @@
 
 #include "base/append.h"
 #include "base/digits.h"
+#include "base/hex.h"
 
 bool dr_is_utf8(const void *data, size_t bytes)
 {
@@ -30,7 +31,7 @@ void dr_json_write_string(struct dr_str *out, const void *text, size_t bytes)
             dr_append(out, c == '\n' ? "\\n" : c == '\r' ? "\\r" : "\\t", 2);
         } else {
             dr_append(out, "\\u00", 4);
-            dr_append_hex(out, &c, 1);
+            dr_str_add_hex(out, &c, 1);
         }
     }
     dr_append_char(out, '"');
@@ -38,7 +39,7 @@ void dr_json_write_string(struct dr_str *out, const void *text, size_t bytes)
 
 void dr_json_write_hex(struct dr_str *out, const void *data, size_t bytes)
 {
-    dr_append_hex(out, data, bytes);
+    dr_str_add_hex(out, data, bytes);
 }
 
 void dr_json_write_real(struct dr_str *out, double number)

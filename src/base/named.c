@@ -14,20 +14,15 @@
 #include "base/str.h"
 #include "base/text.h"
 #include "base/url.h"
+#include "base/words.h"
 
 enum { URL_BYTES = 4096, PASSWORD_BYTES_MAX = 16384, LENT_MAX = 4096 };
 
 static const char mark[] = DR_URL_STORE_OPTION;
-static const char sqlite_scheme[] = "sqlite:";
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static json_t *configured; /* name: {url or url_env, password_env or password_file} */
 static json_t *lent;       /* URL with ***: URL; the oldest first */
-
-static const char *text_of(const json_t *object, const char *key)
-{
-    return json_string_value(json_object_get(object, key));
-}
 
 static size_t name_bytes(const char *text)
 {
@@ -47,7 +42,7 @@ bool dr_named_is_name(const char *text)
 static const char *find_mark(const char *url)
 {
     for (const char *at = strpbrk(url, "?&"); at != NULL; at = strpbrk(at + 1, "?&")) {
-        if (strncmp(at + 1, mark, strlen(mark)) == 0 && name_bytes(at + 1 + strlen(mark)) > 0) {
+        if (dr_starts_with(at + 1, mark) && name_bytes(at + 1 + strlen(mark)) > 0) {
             return at;
         }
     }
@@ -75,7 +70,7 @@ size_t dr_named_url_bytes(const char *url)
 
 static bool is_file(const char *url)
 {
-    return strncmp(url, sqlite_scheme, strlen(sqlite_scheme)) == 0;
+    return dr_url_is_file(url);
 }
 
 /* What is wrong with a store's URL, or NULL. */
@@ -137,8 +132,8 @@ static enum dr_code read_store(const json_t *given, const char *where, const cha
     }
     int bad = json_object_update(store, (json_t *)given);
     if (url != NULL && is_file(url)) {
-        bad |= json_object_set_new(store, "url",
-                                   with_folder(sqlite_scheme, folder, url + strlen(sqlite_scheme)));
+        bad |=
+            json_object_set_new(store, "url", with_folder(DR_URL_FILE, folder, dr_url_file(url)));
     }
     if (file != NULL) {
         bad |= json_object_set_new(store, "password_file", with_folder("", folder, file));
@@ -193,7 +188,7 @@ enum dr_code dr_named_configure(const json_t *stores, const char *path, struct d
     enum dr_code rc = DR_OK;
     json_object_foreach((json_t *)stores, name, store)
     {
-        if (rc == DR_OK && strncmp(name, "//", 2) != 0) {
+        if (rc == DR_OK && !dr_starts_with(name, "//")) {
             rc = add_store(list, name, store, path, folder, err);
         }
     }
@@ -247,16 +242,16 @@ static enum dr_code find_url(const char *name, const json_t **store_out, struct 
                              struct dr_err *err)
 {
     const json_t *store = json_object_get(configured, name);
-    const char *url = text_of(store, "url");
+    const char *url = dr_json_get_text(store, "url");
     *store_out = store;
     if (store == NULL) {
         return fail_unknown(name, err);
     }
     if (url == NULL) {
-        const char *variable = text_of(store, "url_env");
+        const char *variable = dr_json_get_text(store, "url_env");
         enum dr_code rc = read_variable(name, variable, &url, err);
         const char *mistake = rc == DR_OK ? find_mistake(url, json_object_size(store) > 1) : NULL;
-        if (rc == DR_OK && mistake == NULL && is_file(url) && url[strlen(sqlite_scheme)] != '/') {
+        if (rc == DR_OK && mistake == NULL && is_file(url) && url[strlen(DR_URL_FILE)] != '/') {
             mistake = "needs the file's full path";
         }
         if (rc != DR_OK || mistake != NULL) {
@@ -288,9 +283,8 @@ static bool may_add(struct dr_url_part option, const char *url)
     const struct dr_url_part name = dr_url_next(&option, '=');
     if (!dr_url_part_is(name, "w") && !dr_url_part_is(name, "journal") &&
         !dr_url_part_is(name, "wtimeoutMS") && !dr_url_part_is(name, "schema")) {
-        return name.len > strlen("drover.") &&
-               strncmp(name.at, "drover.", strlen("drover.")) == 0 &&
-               strncmp(name.at, mark, strlen(mark)) != 0;
+        return name.len > strlen("drover.") && dr_starts_with(name.at, "drover.") &&
+               !dr_starts_with(name.at, mark);
     }
     for (struct dr_url_part rest = dr_url_split(url, true).options; rest.at != NULL;) {
         struct dr_url_part own = dr_url_next(&rest, '&');
@@ -304,8 +298,8 @@ static bool may_add(struct dr_url_part option, const char *url)
 static void begin_option(struct dr_str *url)
 {
     const char *text = dr_str_text(url);
-    const bool needs_slash = strncmp(text, "mongodb", strlen("mongodb")) == 0 &&
-                             dr_url_split(text, true).path.at == NULL;
+    const bool needs_slash =
+        dr_starts_with(text, "mongodb") && dr_url_split(text, true).path.at == NULL;
     dr_str_add(url, strchr(text, '?') != NULL ? "&" : needs_slash ? "/?" : "?");
 }
 
@@ -350,12 +344,12 @@ static enum dr_code make_record(const char *name, const char *older, char **out,
 static enum dr_code add_password(const char *name, const json_t *store, struct dr_str *out,
                                  struct dr_err *err)
 {
-    const char *file = text_of(store, "password_file");
+    const char *file = dr_json_get_text(store, "password_file");
     const char *password = NULL;
     char *loaded = NULL;
-    enum dr_code rc = file == NULL
-                          ? read_variable(name, text_of(store, "password_env"), &password, err)
-                          : dr_text_load(file, PASSWORD_BYTES_MAX, &loaded, err);
+    enum dr_code rc =
+        file == NULL ? read_variable(name, dr_json_get_text(store, "password_env"), &password, err)
+                     : dr_text_load(file, PASSWORD_BYTES_MAX, &loaded, err);
     if (rc == DR_OK && file != NULL) {
         dr_text_keep_first_line(loaded);
         password = loaded;
@@ -374,7 +368,8 @@ static enum dr_code add_password(const char *name, const json_t *store, struct d
 static enum dr_code add_login(const char *name, const json_t *store, const char *url,
                               struct dr_str *out, struct dr_err *err)
 {
-    if (text_of(store, "password_env") == NULL && text_of(store, "password_file") == NULL) {
+    if (dr_json_get_text(store, "password_env") == NULL &&
+        dr_json_get_text(store, "password_file") == NULL) {
         dr_str_add(out, url);
         return DR_OK;
     }
@@ -454,7 +449,7 @@ enum dr_code dr_named_resolve(const char *url, char **out, struct dr_err *err)
     enum dr_code rc = DR_OK;
     *out = NULL;
     (void)pthread_mutex_lock(&mutex);
-    const char *given = text_of(lent, url);
+    const char *given = dr_json_get_text(lent, url);
     const char *name = name_in(url, buf);
     if (name == NULL && given == NULL && lacks_password(url)) {
         name = find_twin(url);

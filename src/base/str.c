@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/hex.h"
 #include "base/mem.h"
 #include "base/units.h"
 
@@ -114,14 +115,6 @@ void dr_str_add_percent(struct dr_str *s, const char *text)
     }
 }
 
-static int hex_value(char c)
-{
-    return c >= '0' && c <= '9'   ? c - '0'
-           : c >= 'a' && c <= 'f' ? c - 'a' + 10
-           : c >= 'A' && c <= 'F' ? c - 'A' + 10
-                                  : -1;
-}
-
 bool dr_percent_decode(char *text)
 {
     char *to = text;
@@ -130,8 +123,8 @@ bool dr_percent_decode(char *text)
             *to++ = *from;
             continue;
         }
-        int high = hex_value(from[1]);
-        int low = high < 0 ? -1 : hex_value(from[2]);
+        int high = dr_hex_value(from[1]);
+        int low = high < 0 ? -1 : dr_hex_value(from[2]);
         if (low < 0 || high * 16 + low == 0) {
             return false;
         }

@@ -5,6 +5,8 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/words.h"
+
 enum { SPELLINGS_MAX = 7 };
 
 /* A table of units ends with a zeroed entry. */
@@ -45,28 +47,23 @@ struct decimal {
     uint64_t scale;
 };
 
-static bool is_digit(char c)
-{
-    return c >= '0' && c <= '9';
-}
-
 /* Reads a number and the blanks around it. */
 static bool read_decimal(const char **at, struct decimal *out)
 {
     const char *s = *at + strspn(*at, " ");
     bool is_fraction = false;
     *out = (struct decimal){.scale = 1};
-    if (!is_digit(*s)) {
+    if (!dr_is_digit(*s)) {
         return false;
     }
-    while (is_digit(*s)) {
+    while (dr_is_digit(*s)) {
         if (__builtin_mul_overflow(out->digits, 10, &out->digits) ||
             __builtin_add_overflow(out->digits, *s - '0', &out->digits) ||
             (is_fraction && __builtin_mul_overflow(out->scale, 10, &out->scale))) {
             return false;
         }
         s++;
-        if (!is_fraction && (*s == '.' || *s == '_') && is_digit(s[1])) {
+        if (!is_fraction && (*s == '.' || *s == '_') && dr_is_digit(s[1])) {
             is_fraction = *s++ == '.';
         }
     }

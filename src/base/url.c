@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "base/str.h"
+#include "base/words.h"
 #include <stdio.h>
 
 enum { OPTION_NAME_BYTES = 64 };
@@ -40,7 +41,7 @@ struct dr_url dr_url_split(const char *text, bool has_options)
     const size_t prefix = strncasecmp(text, jdbc, strlen(jdbc)) == 0 ? strlen(jdbc) : 0;
     u.path = (struct dr_url_part){text + prefix, u.path.len - prefix};
     u.scheme = (struct dr_url_part){text, prefix + dr_url_next(&u.path, ':').len};
-    if (u.path.at == NULL || strncmp(u.path.at, "//", 2) != 0) {
+    if (u.path.at == NULL || !dr_starts_with(u.path.at, "//")) {
         return u;
     }
     u.path = (struct dr_url_part){u.path.at + 2, u.path.len - 2};

@@ -8,9 +8,23 @@
 #include <stdint.h>
 
 #include "base/err.h"
+#include "base/words.h"
 
 /* Ends the URL of a named store (named.h). */
 #define DR_URL_STORE_OPTION "drover.store="
+
+#define DR_URL_FILE "sqlite:"
+
+static inline bool dr_url_is_file(const char *url)
+{
+    return dr_starts_with(url, DR_URL_FILE);
+}
+
+/* What follows the scheme of such a URL. */
+static inline const char *dr_url_file(const char *url)
+{
+    return url + strlen(DR_URL_FILE);
+}
 
 /* A piece of the URL's text, still percent-encoded. `at` is NULL if the URL has no such part. */
 struct dr_url_part {

@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Lists of words. Pure. */
+/* Comparing texts and words. Pure. */
 #include "base/words.h"
 
-#include <string.h>
+int dr_compare_texts(const void *a, const void *b)
+{
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
 
 bool dr_is_listed(const char *word, const char *list)
 {

@@ -1,8 +1,32 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Lists of words. Pure. */
+/* Comparing texts and words. Pure, and independent of the locale. */
 #pragma once
 
 #include <stdbool.h>
+#include <string.h>
 
+static inline bool dr_starts_with(const char *text, const char *prefix)
+{
+    return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+/* NULL equals only NULL. */
+static inline bool dr_is_same_text(const char *a, const char *b)
+{
+    return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
+}
+
+static inline const char *dr_or_empty(const char *text)
+{
+    return text == NULL ? "" : text;
+}
+
+static inline bool dr_is_digit(int c)
+{
+    return c >= '0' && c <= '9';
+}
+
+/* For qsort and bsearch on an array of strings. */
+int dr_compare_texts(const void *a, const void *b);
 /* Whether `list`, whose words are separated by spaces, has this one. */
 bool dr_is_listed(const char *word, const char *list);

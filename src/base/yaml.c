@@ -9,6 +9,7 @@
 #include "base/secret.h"
 #include "base/str.h"
 #include "base/text.h"
+#include "base/words.h"
 #include "base/yaml_private.h"
 
 enum { SHOWN_BYTES = 100 };
@@ -294,7 +295,7 @@ static const char *follow_text(struct cursor *c, const char *text)
 {
     for (;;) {
         char *end = NULL;
-        const size_t skipped = text[0] == '.' ? 1 : strncmp(text, ": ", 2) == 0 ? 2 : 0;
+        const size_t skipped = text[0] == '.' ? 1 : dr_starts_with(text, ": ") ? 2 : 0;
         const char *key = skipped > 0 ? key_at(c, text + skipped, ".[:") : NULL;
         const size_t index = text[0] == '[' ? strtoul(text + 1, &end, 10) : 0;
         if (key != NULL) {

@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "base/str.h"
+#include "base/words.h"
 #include "base/yaml_private.h"
 
 enum { VALUE_BYTES = 32, SHOWN_BYTES = 64 };
@@ -83,7 +84,7 @@ static const char *likely_cause(const struct reader *r)
     if (memmem(before, (size_t)(line - before) + strcspn(line, "\n"), "\xc2\xa0", 2) != NULL) {
         return "; this line or the one before has a no-break space, write a plain one";
     }
-    if (strncmp(line, "```", 3) == 0) {
+    if (dr_starts_with(line, "```")) {
         return "; remove the Markdown fence";
     }
     for (size_t i = 0; i < sizeof causes / sizeof causes[0]; i++) {

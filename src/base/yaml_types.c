@@ -73,7 +73,7 @@ static void add_rule(struct rules *rules, const json_t *rule)
         return;
     }
     rules->rule[rules->count++] = rule;
-    const char *reference = json_string_value(json_object_get(rule, "$ref"));
+    const char *reference = dr_json_get_text(rule, "$ref");
     if (reference != NULL && strrchr(reference, '/') != NULL) {
         add_rule(rules, json_object_get(json_object_get(rules->schema, "definitions"),
                                         strrchr(reference, '/') + 1));

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/bytes.h"
 #include "base/date.h"
 #include "base/str.h"
 
@@ -124,26 +125,17 @@ struct block {
     uint64_t change_count, type_count, bytes;
 };
 
-static uint64_t big_endian(const unsigned char *at, size_t bytes)
-{
-    uint64_t n = 0;
-    for (size_t i = 0; i < bytes; i++) {
-        n = n << 8 | at[i];
-    }
-    return n;
-}
-
 static bool measure_block(const unsigned char *at, size_t left, size_t time_bytes,
                           struct block *out)
 {
     if (left < TZIF_HEADER_BYTES || memcmp(at, "TZif", 4) != 0) {
         return false;
     }
-    const uint64_t flag_bytes = big_endian(at + 20, 4) + big_endian(at + 24, 4);
-    const uint64_t leap_bytes = big_endian(at + 28, 4) * (time_bytes + 4);
-    const uint64_t name_bytes = big_endian(at + 40, 4);
-    out->change_count = big_endian(at + 32, 4);
-    out->type_count = big_endian(at + 36, 4);
+    const uint64_t flag_bytes = dr_get_be(at + 20, 4) + dr_get_be(at + 24, 4);
+    const uint64_t leap_bytes = dr_get_be(at + 28, 4) * (time_bytes + 4);
+    const uint64_t name_bytes = dr_get_be(at + 40, 4);
+    out->change_count = dr_get_be(at + 32, 4);
+    out->type_count = dr_get_be(at + 36, 4);
     out->bytes = TZIF_HEADER_BYTES + out->change_count * (time_bytes + 1) +
                  out->type_count * TZIF_TYPE_BYTES + name_bytes + leap_bytes + flag_bytes;
     return out->bytes < left;
@@ -168,9 +160,9 @@ static bool parse_tzif(unsigned char *data, size_t bytes, struct dr_zone *out)
         if (type >= b.type_count) {
             return false;
         }
-        out->change_at_s[out->change_count] = (int64_t)big_endian(times + i * 8, 8);
+        out->change_at_s[out->change_count] = (int64_t)dr_get_be(times + i * 8, 8);
         out->offset_before_s[out->change_count++] =
-            (int32_t)big_endian(types + type * TZIF_TYPE_BYTES, 4);
+            (int32_t)dr_get_be(types + type * TZIF_TYPE_BYTES, 4);
     }
     char *rule = (char *)data + old.bytes + b.bytes + 1;
     rule[strcspn(rule, "\n")] = '\0';

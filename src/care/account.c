@@ -232,8 +232,7 @@ static enum dr_code read_collection(const char *query, char *buf, size_t buf_byt
     json_t *j = NULL;
     enum dr_code rc = dr_json_parse("step", query, strlen(query), &j, err);
     if (rc == DR_OK) {
-        const char *name =
-            json_string_value(json_object_get(json_object_get(j, "range"), "collection"));
+        const char *name = dr_json_get_text(json_object_get(j, "range"), "collection");
         dr_copy_text(buf, buf_bytes, name == NULL ? "" : name);
     }
     json_decref(j);

@@ -92,7 +92,7 @@ static uint64_t longest_idle_ms(const struct dr_health_report *r)
         json_t *one;
         json_array_foreach(f->details, n, one)
         {
-            json_int_t ms = json_integer_value(json_object_get(one, "idle_ms"));
+            json_int_t ms = dr_json_get_integer(one, "idle_ms");
             longest = ms > 0 && (uint64_t)ms > longest ? (uint64_t)ms : longest;
         }
     }
@@ -129,7 +129,7 @@ static struct dr_alert judge_named(const char *type, const char *key, const char
         const json_t *details =
             strcmp(r->finding[i].type, type) == 0 ? r->finding[i].details : NULL;
         for (size_t k = 0; k < json_array_size(details); k++) {
-            const char *name = json_string_value(json_object_get(json_array_get(details, k), key));
+            const char *name = dr_json_get_text(json_array_get(details, k), key);
             const size_t used = strlen(alert.text);
             if (name != NULL && used + strlen(name) + strlen(", ") < sizeof alert.text) {
                 (void)snprintf(alert.text + used, sizeof alert.text - used, "%c %s",

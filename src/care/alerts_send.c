@@ -56,8 +56,8 @@ static dr_wall_ms reported_in_version_1(const json_t *j)
     static const char *const hooks[] = {"webhook", "command"};
     for (size_t i = 0; i < sizeof hooks / sizeof hooks[0]; i++) {
         const json_t *told = json_object_get(j, hooks[i]);
-        if (json_is_true(json_object_get(told, "firing"))) {
-            return json_integer_value(json_object_get(told, "at"));
+        if (dr_json_get_flag(told, "firing")) {
+            return dr_json_get_integer(told, "at");
         }
     }
     return 0;
@@ -74,7 +74,7 @@ static void load_memory(struct dr_alerter *a)
     for (struct memory *m = a->memory; j != NULL && m < a->memory + DR_ALERT_COUNT; m++) {
         const json_t *one = json_object_get(json_object_get(j, "alerts"), m->name);
         const json_t *reported = json_object_get(one, "reported");
-        m->since = json_integer_value(json_object_get(one, "since"));
+        m->since = dr_json_get_integer(one, "since");
         m->reported = reported != NULL ? json_integer_value(reported) : reported_in_version_1(one);
     }
     if (j != NULL) {

@@ -146,8 +146,8 @@ static enum dr_code look_at_folder(const char *dir, uint64_t *id_out, struct dr_
     if (rc != DR_OK) {
         goto out;
     }
-    json_int_t id = json_integer_value(json_object_get(peer, "id"));
-    const char *raft = json_string_value(json_object_get(peer, "raft"));
+    json_int_t id = dr_json_get_integer(peer, "id");
+    const char *raft = dr_json_get_text(peer, "raft");
     *id_out = id > 0 ? (uint64_t)id : 0;
     /* A peer without a listener stores this value in place of its address. */
     if (raft != NULL && strcmp(raft, "embedded") != 0) {
@@ -261,26 +261,21 @@ void dr_port_destroy(struct dr_port *p)
 enum dr_code dr_port_create(const char *data_dir, struct dr_log *log, struct dr_port **out,
                             struct dr_err *err)
 {
-    (void)data_dir;
-    (void)log;
     *out = NULL;
     return dr_fail(err, DR_UNSUPPORTED, "%s", dr_build_advice("raft"));
 }
 
 void dr_cluster_port(struct dr_cluster *c, struct dr_catalog_port *out)
 {
-    (void)c;
     *out = (struct dr_catalog_port){0};
 }
 
 const struct dr_catalog_port *dr_port_catalog(struct dr_port *p)
 {
-    (void)p;
     return NULL;
 }
 
 void dr_port_destroy(struct dr_port *p)
 {
-    (void)p;
 }
 #endif

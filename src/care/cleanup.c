@@ -43,15 +43,10 @@ static dr_wall_ms before(const struct sweep *w, uint64_t age_ms)
     return age_ms >= (uint64_t)w->now ? 0 : w->now - (dr_wall_ms)age_ms;
 }
 
-static enum dr_code add(json_t *list, json_t *one, struct dr_err *err)
-{
-    return json_array_append_new(list, one) != 0 ? dr_fail_nomem(err) : DR_OK;
-}
-
 static enum dr_code add_error(json_t *errors, const char *what, const char *error,
                               struct dr_err *err)
 {
-    return add(errors, json_pack("{s:s, s:s}", "what", what, "error", error), err);
+    return dr_json_add(errors, json_pack("{s:s, s:s}", "what", what, "error", error), err);
 }
 
 /* --- cleanup records ---------------------------------------------------------------------------
@@ -91,11 +86,12 @@ enum dr_code dr_cleanup_records(struct dr_queue *q, const struct dr_context *con
             rc = run_record(q, context, &c[i], errors, err);
         }
         if (rc == DR_OK && json_array_size(errors) == failed) {
-            rc = add(items,
-                     json_pack("{s:s, s:I, s:I, s:s, s:s}", "kind", "cleanup record", "operation",
-                               (json_int_t)c[i].op_id, "step", (json_int_t)c[i].step_id, "node",
-                               c[i].node, "command", c[i].command),
-                     err);
+            rc = dr_json_add(items,
+                             json_pack("{s:s, s:I, s:I, s:s, s:s}", "kind", "cleanup record",
+                                       "operation", (json_int_t)c[i].op_id, "step",
+                                       (json_int_t)c[i].step_id, "node", c[i].node, "command",
+                                       c[i].command),
+                             err);
         }
     }
     dr_free(c);
@@ -182,10 +178,10 @@ static enum dr_code turn_back(struct sweep *w, const struct dr_op *op, struct dr
     if (ask_rollback(w, op, &failure) != DR_OK) {
         return add_error(w->errors, op->group, failure.msg, err);
     }
-    return add(w->items,
-               json_pack("{s:s, s:I, s:s}", "kind", "roll back", "operation", (json_int_t)op->id,
-                         "group", op->group),
-               err);
+    return dr_json_add(w->items,
+                       json_pack("{s:s, s:I, s:s}", "kind", "roll back", "operation",
+                                 (json_int_t)op->id, "group", op->group),
+                       err);
 }
 
 /* True if a failure started the rollback, not a user. */
@@ -213,11 +209,12 @@ static enum dr_code forget(struct sweep *w, const struct dr_op *op, struct dr_er
     if (rc == DR_OK && is_failed) {
         rc = dr_queue_forget_op(w->queue, op->id, w->is_dry_run, &did, err);
     }
-    return rc != DR_OK || !did ? rc
-                               : add(w->items,
-                                     json_pack("{s:s, s:I, s:s}", "kind", "forget", "operation",
-                                               (json_int_t)op->id, "group", op->group),
-                                     err);
+    return rc != DR_OK || !did
+               ? rc
+               : dr_json_add(w->items,
+                             json_pack("{s:s, s:I, s:s}", "kind", "forget", "operation",
+                                       (json_int_t)op->id, "group", op->group),
+                             err);
 }
 
 static enum dr_code clean_groups(struct sweep *w, struct dr_err *err)
@@ -244,10 +241,10 @@ static enum dr_code clean_queue(struct sweep *w, struct dr_err *err)
     w->cleaned += ops;
     return rc != DR_OK || ops == 0
                ? rc
-               : add(w->items,
-                     json_pack("{s:s, s:I, s:I}", "kind", "ended operations", "operations",
-                               (json_int_t)ops, "steps", (json_int_t)steps),
-                     err);
+               : dr_json_add(w->items,
+                             json_pack("{s:s, s:I, s:I}", "kind", "ended operations", "operations",
+                                       (json_int_t)ops, "steps", (json_int_t)steps),
+                             err);
 }
 
 static enum dr_code clean_state(struct sweep *w, struct dr_err *err)
@@ -263,7 +260,7 @@ static enum dr_code clean_state(struct sweep *w, struct dr_err *err)
     for (size_t i = 0; rc == DR_OK && i < sizeof part / sizeof part[0]; i++) {
         if (part[i].count > 0) {
             w->cleaned += part[i].count;
-            rc = add(
+            rc = dr_json_add(
                 w->items,
                 json_pack("{s:s, s:I}", "kind", part[i].kind, "count", (json_int_t)part[i].count),
                 err);
@@ -279,12 +276,12 @@ static enum dr_code tell_expiry(void *arg, const struct dr_op *op, uint64_t byte
                                 const struct dr_err *failure, struct dr_err *err)
 {
     struct sweep *w = arg;
-    (void)bytes;
-    return failure != NULL ? add_error(w->errors, op->group, failure->msg, err)
-                           : add(w->items,
-                                 json_pack("{s:s, s:I, s:s}", "kind", "archive", "operation",
-                                           (json_int_t)op->id, "group", op->group),
-                                 err);
+    return failure != NULL
+               ? add_error(w->errors, op->group, failure->msg, err)
+               : dr_json_add(w->items,
+                             json_pack("{s:s, s:I, s:s}", "kind", "archive", "operation",
+                                       (json_int_t)op->id, "group", op->group),
+                             err);
 }
 
 static enum dr_code clean_archives(struct sweep *w, struct dr_err *err)
@@ -328,11 +325,11 @@ static enum dr_code run_part(struct sweep *w, const struct part *part, json_t *a
         rc = json_array_extend(errors, w->errors) != 0 ? dr_fail_nomem(err) : DR_OK;
     }
     if (rc == DR_OK) {
-        rc = add(actions,
-                 json_pack("{s:s, s:I, s:O, s:O, s:O}", "what", part->name, "cleaned_count",
-                           (json_int_t)cleaned, "items", w->items, "left", w->left, "errors",
-                           w->errors),
-                 err);
+        rc = dr_json_add(actions,
+                         json_pack("{s:s, s:I, s:O, s:O, s:O}", "what", part->name, "cleaned_count",
+                                   (json_int_t)cleaned, "items", w->items, "left", w->left,
+                                   "errors", w->errors),
+                         err);
         *total += cleaned;
     }
     json_decref(w->items);

@@ -9,6 +9,7 @@
 #include "base/host.h"
 #include "base/mem.h"
 #include "base/named.h"
+#include "base/words.h"
 #include "care/health.h"
 #include "care/notify.h"
 #include "engine/option.h"
@@ -88,7 +89,7 @@ static enum dr_code read_encryption(struct dr_config *c, const json_t *section, 
 static enum dr_code check_route_section(const json_t *section, const struct dr_form_route *route,
                                         const char *name, struct dr_err *err)
 {
-    const char *store = json_string_value(json_object_get(section, "store"));
+    const char *store = dr_json_get_text(section, "store");
     if (store == NULL || store[0] == '\0') {
         return dr_fail(err, DR_INPUT, "%s.%s.store: must be the URL or the name of the store", name,
                        route->config_key);
@@ -124,7 +125,7 @@ static void remove_comments(json_t *config)
     void *next;
     json_object_foreach_safe(config, next, key, value)
     {
-        if (strncmp(key, "//", 2) == 0) {
+        if (dr_starts_with(key, "//")) {
             (void)json_object_del(config, key);
         }
     }

@@ -9,6 +9,7 @@
 
 #include "base/str.h"
 #include "base/text.h"
+#include "base/words.h"
 #include "engine/schema/schema.h"
 
 enum { PATH_BYTES = 4096, KEY_BYTES = 64, TYPO_BYTES_MAX = 2 };
@@ -40,7 +41,7 @@ static bool is_like(const char *typed, const char *key)
         b--;
     }
     return a - same <= TYPO_BYTES_MAX && b - same <= TYPO_BYTES_MAX &&
-           strncmp(typed, "project", strlen("project")) != 0;
+           !dr_starts_with(typed, "project");
 }
 
 /* Any program may have keys for its threads and its log, so those say nothing. */
@@ -52,7 +53,7 @@ static void vote(struct votes *v, const json_t *known, const char *key, const ch
     v->is_certain |= strcmp(key, "protect") == 0;
     if (json_object_get(known, key) == NULL) {
         v->foreign += strncmp(key, "//", 2) != 0;
-    } else if (strcmp(key, "threads") != 0 && strncmp(key, "log_", 4) != 0) {
+    } else if (strcmp(key, "threads") != 0 && !dr_starts_with(key, "log_")) {
         v->own++;
     }
 }

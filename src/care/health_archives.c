@@ -408,7 +408,6 @@ static enum dr_code look_at_op(void *arg, const struct dr_op *op, struct dr_err 
 static enum dr_code expect_key(void *has_key, const struct dr_repository_entry *entry,
                                struct dr_err *err)
 {
-    (void)err;
     *(bool *)has_key = true;
     return strcmp(strrchr(entry->name, '/'), "/key") == 0 ? DR_OK : DR_EXISTS;
 }
@@ -444,8 +443,7 @@ static void tell_orphan(struct look *l, int64_t op_id)
     add_detail(l, ORPHANED, detail);
 }
 
-static enum dr_code tell_lost(void *look, const struct dr_archive_place *place,
-                              DR_UNUSED struct dr_err *err)
+static enum dr_code tell_lost(void *look, const struct dr_archive_place *place, struct dr_err *err)
 {
     add_detail(look, ORPHANED, describe_folder(place));
     return DR_OK;

@@ -15,7 +15,6 @@ static enum dr_code look_at(void *arg, const struct dr_erasure *e, struct dr_err
 {
     struct look *l = arg;
     const dr_wall_ms now = dr_queue_now(l->queue);
-    (void)err;
     if (dr_erasure_is_overdue(e, now)) {
         dr_json_push(&l->undone, dr_erasure_json(l->queue, e));
     } else if (e->state == DR_ERASURE_DONE && e->final_at + grace_ms < now) {

@@ -11,8 +11,8 @@ struct search {
     json_t *found;
 };
 
-static enum dr_code take_table(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
-                               DR_UNUSED struct dr_err *err)
+static enum dr_code take_table(void *arg, const struct dr_value *v, uint32_t count,
+                               struct dr_err *err)
 {
     dr_json_push(arg, json_pack("{s:s%}", "table", (const char *)v->data, (size_t)v->len));
     return DR_OK;
@@ -49,7 +49,7 @@ static enum dr_code look_at_op(void *arg, const struct dr_op *op, struct dr_err 
     }
     enum dr_code rc = dr_queue_texts(s->queue, op->id, &text, NULL, NULL, err);
     json_t *job = text == NULL ? NULL : json_loads(text, 0, NULL);
-    if (json_is_true(json_object_get(job, "drop_partitions"))) {
+    if (dr_json_get_flag(job, "drop_partitions")) {
         ask_store(s, op);
     }
     json_decref(job);

@@ -21,26 +21,21 @@ struct recovery {
     json_t *actions, *recovered, *failed, *person;
 };
 
-static enum dr_code add(json_t *list, json_t *one, struct dr_err *err)
-{
-    return json_array_append_new(list, one) != 0 ? dr_fail_nomem(err) : DR_OK;
-}
-
 static enum dr_code act(struct recovery *v, const char *action, struct dr_err *err)
 {
-    return add(v->actions, json_string(action), err);
+    return dr_json_add(v->actions, json_string(action), err);
 }
 
 static enum dr_code fail(struct recovery *v, const char *what, const char *error,
                          struct dr_err *err)
 {
-    return add(v->failed, json_pack("{s:s, s:s}", "what", what, "error", error), err);
+    return dr_json_add(v->failed, json_pack("{s:s, s:s}", "what", what, "error", error), err);
 }
 
 static enum dr_code ask_person(struct recovery *v, const char *what, const char *why,
                                struct dr_err *err)
 {
-    return add(v->person, json_pack("{s:s, s:s}", "what", what, "why", why), err);
+    return dr_json_add(v->person, json_pack("{s:s, s:s}", "what", what, "why", why), err);
 }
 
 /* --- quarantined steps -------------------------------------------------------------------------
@@ -80,7 +75,7 @@ static enum dr_code put_back(struct recovery *v, const struct dr_step *s, struct
     if (dr_queue_redrive(v->queue, s->op_id, s->id, v->by, &count, &failure) != DR_OK) {
         return fail(v, what, failure.msg, err);
     }
-    return count == 0 ? DR_OK : add(v->recovered, json_string(what), err);
+    return count == 0 ? DR_OK : dr_json_add(v->recovered, json_string(what), err);
 }
 
 /* True if the operation is meant to be making progress. */
@@ -132,7 +127,7 @@ static enum dr_code heal_ops(struct recovery *v, const struct dr_finding *f, str
     json_array_foreach(f->details, i, one)
     {
         if (rc == DR_OK) {
-            rc = heal_op(v, json_integer_value(json_object_get(one, "operation")), err);
+            rc = heal_op(v, dr_json_get_integer(one, "operation"), err);
         }
     }
     return rc;
@@ -148,7 +143,7 @@ static enum dr_code sweep_leases(struct recovery *v, struct dr_err *err)
     enum dr_code rc = dr_queue_sweep(v->queue, &moved, err);
     if (rc == DR_OK && moved > 0) {
         (void)snprintf(what, sizeof what, "%" PRIu64 " dead leases", moved);
-        rc = add(v->recovered, json_string(what), err);
+        rc = dr_json_add(v->recovered, json_string(what), err);
     }
     return rc == DR_OK ? act(v, "dead leases were swept", err) : rc;
 }
@@ -166,17 +161,16 @@ static enum dr_code clean(struct recovery *v, struct dr_err *err)
     if (rc == DR_OK && did != DR_OK) {
         rc = fail(v, "cleanup", failure.msg, err);
     }
-    json_int_t count = json_integer_value(json_object_get(result, "resources_cleaned"));
+    json_int_t count = dr_json_get_integer(result, "resources_cleaned");
     if (rc == DR_OK && count > 0) {
         (void)snprintf(what, sizeof what, "%lld leftovers", (long long)count);
-        rc = add(v->recovered, json_string(what), err);
+        rc = dr_json_add(v->recovered, json_string(what), err);
     }
     const json_t *left =
         json_object_get(json_array_get(json_object_get(result, "actions_taken"), 0), "left");
     for (size_t i = 0; rc == DR_OK && i < json_array_size(left); i++) {
         const json_t *one = json_array_get(left, i);
-        rc = ask_person(v, json_string_value(json_object_get(one, "what")),
-                        json_string_value(json_object_get(one, "error")), err);
+        rc = ask_person(v, dr_json_get_text(one, "what"), dr_json_get_text(one, "error"), err);
     }
     if (rc == DR_OK && json_array_extend(v->failed, json_object_get(result, "errors")) != 0 &&
         result != NULL) {
@@ -208,14 +202,14 @@ static enum dr_code repair_manifests(struct recovery *v, const struct dr_finding
         char what[64];
         struct dr_err failure = {0};
         const json_t *one = json_array_get(f->details, i);
-        const int64_t op_id = json_integer_value(json_object_get(one, "operation"));
+        const int64_t op_id = dr_json_get_integer(one, "operation");
         (void)snprintf(what, sizeof what, "the archive of operation %" PRId64, op_id);
-        if (json_integer_value(json_object_get(one, "segments")) > 0) {
+        if (dr_json_get_integer(one, "segments") > 0) {
             rc = ask_person(v, what, f->advice, err);
         } else if (dr_custody_repair(v->queue, op_id, &failure) != DR_OK) {
             rc = fail(v, what, failure.msg, err);
         } else {
-            rc = add(v->recovered, json_string(what), err);
+            rc = dr_json_add(v->recovered, json_string(what), err);
         }
     }
     return rc;

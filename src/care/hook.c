@@ -58,8 +58,6 @@ enum dr_code dr_hook_post(const char *url, const char *text, struct dr_err *err)
 #else
 enum dr_code dr_hook_post(const char *url, const char *text, struct dr_err *err)
 {
-    (void)url;
-    (void)text;
     return dr_fail(err, DR_UNSUPPORTED, "%s", dr_build_advice("http"));
 }
 #endif

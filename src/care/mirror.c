@@ -91,12 +91,6 @@ static void drop_wish(struct wish_of_request *w)
     *w = (struct wish_of_request){0};
 }
 
-static const char *text_at(const json_t *j, const char *key, const char *otherwise)
-{
-    const char *text = json_string_value(json_object_get(j, key));
-    return text == NULL ? otherwise : text;
-}
-
 /* Leaves w->url NULL when no records are asked for. */
 static enum dr_code read_wish(struct dr_mirror *m, const struct dr_op *op,
                               struct wish_of_request *w, struct dr_err *err)
@@ -107,11 +101,11 @@ static enum dr_code read_wish(struct dr_mirror *m, const struct dr_op *op,
     if (rc == DR_OK && dr_json_scan_has_key(w->text, "status_database")) {
         rc = dr_json_parse("stored request", w->text, strlen(w->text), &j, err);
     }
-    const char *database = text_at(j, "status_database", "");
+    const char *database = dr_json_get_text_or(j, "status_database", "");
     if (rc == DR_OK && database[0] != '\0') {
-        const char *own = text_at(j, "store", op->store_url);
-        const char *target = text_at(j, "database", op->target);
-        w->url = dr_strdup(text_at(j, "status_store", own));
+        const char *own = dr_json_get_text_or(j, "store", op->store_url);
+        const char *target = dr_json_get_text_or(j, "database", op->target);
+        w->url = dr_strdup(dr_json_get_text_or(j, "status_store", own));
         rc = w->url == NULL ? dr_fail_nomem(err) : DR_OK;
         if (rc == DR_OK) { /* including the NULs, so that "a" + "bc" is not "ab" + "c" */
             w->place = dr_fnv1a(DR_FNV_START, w->url, strlen(w->url) + 1);

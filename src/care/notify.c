@@ -237,7 +237,7 @@ static enum dr_code look_at_policies(struct dr_notifier *n, json_t *seen, struct
     enum dr_code rc = dr_policy_events(n->queue, n->since - OVERLAP_MS, &events, err);
     (void)gethostname(host, sizeof host - 1);
     for (size_t i = 0; rc == DR_OK && i < json_array_size(events); i++) {
-        const char *id = json_string_value(json_object_get(json_array_get(events, i), "id"));
+        const char *id = dr_json_get_text(json_array_get(events, i), "id");
         if (json_object_set_new(seen, id, json_true()) != 0) {
             rc = dr_fail_nomem(err);
         } else if (json_object_get(n->seen, id) == NULL) {

@@ -78,8 +78,8 @@ static json_t *notes_of(const json_t *summary)
     int bad = notes == NULL ? -1 : 0;
     json_array_foreach(json_object_get(summary, "parts"), i, part)
     {
-        const char *warning = json_string_value(json_object_get(part, "warning"));
-        const char *name = json_string_value(json_object_get(part, "collection"));
+        const char *warning = dr_json_get_text(part, "warning");
+        const char *name = dr_json_get_text(part, "collection");
         if (warning != NULL && bad == 0) {
             bad = json_array_append_new(notes,
                                         json_sprintf("%s: %s", name == NULL ? "" : name, warning));
@@ -319,7 +319,7 @@ static int fill_plan(json_t *j, const json_t *summary, const struct dr_account *
     bad |= set_when(j, "ended", now);
     bad |= set_took(j, took_ms);
     bad |= set_account(j, a);
-    bad |= set_number(j, "held", (uint64_t)json_integer_value(json_object_get(summary, "held")));
+    bad |= set_number(j, "held", dr_json_get_count(summary, "held"));
     bad |= json_object_set_new(j, "archive", json_null());
     bad |= json_object_set_new(j, "space", json_null());
     return bad | json_object_set_new(j, "notes", notes_of(summary));

@@ -336,8 +336,8 @@ static void recover(struct dr_scheduler *t, const struct dr_health_report *r)
         dr_log_err(t->config.log, DR_LOG_WARN, "recovery failed", &err);
         return;
     }
-    size_t recovered = json_array_size(json_object_get(did, "recovered"));
-    size_t failed = json_array_size(json_object_get(did, "failed"));
+    size_t recovered = dr_json_get_length(did, "recovered");
+    size_t failed = dr_json_get_length(did, "failed");
     if (recovered > 0 || failed > 0) {
         dr_log(t->config.log, DR_LOG_INFO, "recovery", "recovered=%zu failed=%zu", recovered,
                failed);
@@ -373,8 +373,8 @@ static void clean(struct dr_scheduler *t, uint32_t what)
         dr_log_err(t->config.log, DR_LOG_WARN, "cleanup failed", &err);
         return;
     }
-    json_int_t cleaned = json_integer_value(json_object_get(did, "resources_cleaned"));
-    size_t failed = json_array_size(json_object_get(did, "errors"));
+    json_int_t cleaned = dr_json_get_integer(did, "resources_cleaned");
+    size_t failed = dr_json_get_length(did, "errors");
     if (cleaned > 0 || failed > 0) {
         dr_log(t->config.log, failed > 0 ? DR_LOG_WARN : DR_LOG_INFO, "cleanup",
                "cleaned=%lld failed=%zu", (long long)cleaned, failed);

@@ -163,11 +163,11 @@ static enum dr_code add_line(struct segments *all, json_t *archive, dr_wall_ms u
     if (all->list != NULL || archive == NULL) {
         return json_array_append_new(all->list, archive) != 0 ? dr_fail_nomem(err) : DR_OK;
     }
-    dr_str_addf(&line, "%5lld  ", json_integer_value(json_object_get(archive, "operation")));
+    dr_str_addf(&line, "%5lld  ", dr_json_get_integer(archive, "operation"));
     dr_cli_add_visible(json_object_get(archive, "target"), &line);
     dr_str_addf(&line, "%*s %-14s %8llu %10s %8llu %15s  %s%s",
                 line.len < TARGET_UPTO ? (int)(TARGET_UPTO - line.len) : 0, "",
-                json_string_value(json_object_get(archive, "status")), (unsigned long long)s->files,
+                dr_json_get_text(archive, "status"), (unsigned long long)s->files,
                 dr_human_bytes(s->bytes, bytes, sizeof bytes), (unsigned long long)s->frames,
                 dr_human_count(s->items, items, sizeof items),
                 dr_show_when(until, when, sizeof when), remark(s));
@@ -247,7 +247,7 @@ static enum dr_code list_ops(struct segments *all, struct dr_err *err)
 
 static const char *get_fact(const struct dr_inventory *v, const char *key, const char *otherwise)
 {
-    const char *text = json_string_value(json_object_get(v->manifest.facts, key));
+    const char *text = dr_json_get_text(v->manifest.facts, key);
     return text != NULL ? text : otherwise;
 }
 
@@ -268,7 +268,7 @@ static enum dr_code list_stranger(struct segments *all, const struct dr_archive_
         rc = add_line(all,
                       archive_json(place, get_fact(&v, "target", ""), is_word ? status : "",
                                    get_fact(&v, "expires_at", NULL), &s),
-                      json_integer_value(json_object_get(v.manifest.facts, "expires_ms")), &s, err);
+                      dr_json_get_integer(v.manifest.facts, "expires_ms"), &s, err);
     }
     dr_inventory_fini(&v);
     return rc;
@@ -302,7 +302,6 @@ enum dr_code dr_cli_archive_list(struct dr_cli *c, int *exit_out, struct dr_err 
     struct dr_op op = {.id = 0};
     struct segments all = {.c = c};
     const bool has_bucket = c->word_count == 0 && c->context.archive_url != NULL;
-    (void)exit_out;
     enum dr_code rc = c->word_count > 0 ? dr_cli_op(c, &op, err) : dr_cli_queue(c, true, err);
     if (rc != DR_OK && !(rc == DR_NOT_FOUND && has_bucket)) {
         return rc;
@@ -345,7 +344,6 @@ enum dr_code dr_cli_archive_verify(struct dr_cli *c, int *exit_out, struct dr_er
     struct segments s = {.c = c, .is_verify = true};
     char bytes[COUNT_BYTES];
     char items[COUNT_BYTES];
-    (void)exit_out;
     enum dr_code rc = dr_cli_op(c, &op, err);
     if (rc == DR_OK && op.is_archive_expired) {
         rc = dr_fail(err, DR_REFUSED, "the archive of operation %lld has expired and is removed",
@@ -395,7 +393,6 @@ static enum dr_code count_expiry(void *arg, const struct dr_op *op, uint64_t byt
                                  const struct dr_err *failure, struct dr_err *err)
 {
     struct expiry *x = arg;
-    (void)err;
     if (failure != NULL && x->failure.code == DR_OK) {
         x->failure = *failure;
     }
@@ -455,7 +452,6 @@ enum dr_code dr_cli_archive_expire(struct dr_cli *c, int *exit_out, struct dr_er
     struct expiry x = {.c = c, .now = dr_wall_now()};
     char bytes[COUNT_BYTES];
     bool is_due = dr_args_has(c->args, "due");
-    (void)exit_out;
     if (is_due == (c->word_count > 0)) {
         return dr_fail(err, DR_USAGE,
                        "drover archive expire needs the number of an operation or --due");

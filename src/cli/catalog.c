@@ -43,8 +43,6 @@ static enum dr_code read_file(void *arg, const char *table, json_t **out, struct
 
 static enum dr_code change_nothing(void *arg, const json_t *entry, struct dr_err *err)
 {
-    (void)arg;
-    (void)entry;
     return dr_fail(err, DR_INTERNAL, "only the owner of the data folder can change the catalog");
 }
 

@@ -109,7 +109,6 @@ const char *dr_cli_idempotency_key(const struct dr_cli *c);
 bool dr_cli_names_operation(const struct dr_cli *c);
 /* Says that nobody does the work, and how to start it: with drover `verb` OP. */
 void dr_cli_say_unowned(const struct dr_cli *c, const char *verb, int64_t op_id);
-const char *dr_cli_text_of(const json_t *object, const char *key); /* "" if there is none */
 struct dr_cli_reason {
     char text[DR_ERR_BYTES];
 };

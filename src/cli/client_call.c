@@ -40,8 +40,7 @@ enum dr_code dr_cli_audit_search(struct dr_cli *c, const json_t *found, struct d
     int64_t last = 0;
     enum dr_code rc = dr_cli_audit_rows(c, 0, err);
     for (size_t i = 0; rc == DR_OK && i < json_array_size(found); i++) {
-        const int64_t op_id =
-            json_integer_value(json_object_get(json_array_get(found, i), "operation"));
+        const int64_t op_id = dr_json_get_integer(json_array_get(found, i), "operation");
         if (op_id != last) {
             rc = dr_cli_audit_rows(c, op_id, err);
         }

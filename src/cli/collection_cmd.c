@@ -67,17 +67,6 @@ static const char *print_key(const json_t *key, char *buf, size_t buf_bytes)
     return buf;
 }
 
-static long long number_in(const json_t *object, const char *key)
-{
-    return (long long)json_integer_value(json_object_get(object, key));
-}
-
-static const char *text_in(const json_t *object, const char *key, const char *absent)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-    return text != NULL ? text : absent;
-}
-
 /* With --json the result itself; else the sentence. Takes the result. */
 static enum dr_code conclude(struct dr_cli *c, json_t *result, const char *sentence,
                              struct dr_err *err)
@@ -95,14 +84,13 @@ enum dr_code dr_cli_collection_list(struct dr_cli *c, int *exit_out, struct dr_e
     json_t *result = NULL;
     json_t *item;
     size_t i;
-    (void)exit_out;
     enum dr_code rc = dr_cli_remote(c, "GET", "/collections", NULL, &result, err);
     if (rc != DR_OK || c->is_json) {
         return rc == DR_OK ? dr_cli_put_json(result, err) : rc;
     }
     json_array_foreach(json_object_get(result, "collections"), i, item)
     {
-        (void)printf("%s\n", text_in(item, "name", "?"));
+        (void)printf("%s\n", dr_json_get_text_or(item, "name", "?"));
     }
     json_decref(result);
     return DR_OK;
@@ -159,7 +147,6 @@ enum dr_code dr_cli_collection_create(struct dr_cli *c, int *exit_out, struct dr
 {
     json_t *result = NULL;
     json_t *body = json_object();
-    (void)exit_out;
     enum dr_code rc = body == NULL ? dr_fail_nomem(err) : fill_create(c, body, err);
     if (rc == DR_OK) {
         rc = ask(c, "PUT", "", body, &result, err);
@@ -180,9 +167,10 @@ static void print_shards(const json_t *list, const char *peer_label, long long o
     {
         const json_t *k = json_object_get(shard, "shard_key");
         bool is_local = json_object_get(shard, "peer_id") == NULL;
-        (void)printf("  shard %-6lld %s %-16lld %-20s %s\n", number_in(shard, "shard_id"),
-                     peer_label, is_local ? own_peer : number_in(shard, "peer_id"),
-                     text_in(shard, "state", "?"), k != NULL ? print_key(k, key, sizeof key) : "-");
+        (void)printf("  shard %-6lld %s %-16lld %-20s %s\n", dr_json_get_integer(shard, "shard_id"),
+                     peer_label, is_local ? own_peer : dr_json_get_integer(shard, "peer_id"),
+                     dr_json_get_text_or(shard, "state", "?"),
+                     k != NULL ? print_key(k, key, sizeof key) : "-");
     }
 }
 
@@ -191,13 +179,16 @@ static void print_show(const char *name, const json_t *info, const json_t *clust
     const json_t *params = json_object_get(json_object_get(info, "config"), "params");
     (void)printf("%s: %s, sharding %s, shard_number %lld, replication_factor %lld, "
                  "write_consistency_factor %lld, %lld points\n",
-                 name, text_in(info, "status", "?"), text_in(params, "sharding_method", "auto"),
-                 number_in(params, "shard_number"), number_in(params, "replication_factor"),
-                 number_in(params, "write_consistency_factor"), number_in(info, "points_count"));
-    long long own = number_in(cluster, "peer_id");
+                 name, dr_json_get_text_or(info, "status", "?"),
+                 dr_json_get_text_or(params, "sharding_method", "auto"),
+                 dr_json_get_integer(params, "shard_number"),
+                 dr_json_get_integer(params, "replication_factor"),
+                 dr_json_get_integer(params, "write_consistency_factor"),
+                 dr_json_get_integer(info, "points_count"));
+    long long own = dr_json_get_integer(cluster, "peer_id");
     print_shards(json_object_get(cluster, "local_shards"), "peer", own);
     print_shards(json_object_get(cluster, "remote_shards"), "peer", own);
-    size_t moving = json_array_size(json_object_get(cluster, "shard_transfers"));
+    size_t moving = dr_json_get_length(cluster, "shard_transfers");
     if (moving > 0) {
         (void)printf("  %zu transfers are in progress\n", moving);
     }
@@ -208,7 +199,6 @@ enum dr_code dr_cli_collection_show(struct dr_cli *c, int *exit_out, struct dr_e
     json_t *info = NULL;
     json_t *cluster = NULL;
     json_t *promotions = NULL;
-    (void)exit_out;
     enum dr_code rc = ask(c, "GET", "", NULL, &info, err);
     if (rc == DR_OK) {
         rc = ask(c, "GET", "/cluster", NULL, &cluster, err);
@@ -235,7 +225,6 @@ enum dr_code dr_cli_collection_show(struct dr_cli *c, int *exit_out, struct dr_e
 enum dr_code dr_cli_collection_delete(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     json_t *result = NULL;
-    (void)exit_out;
     enum dr_code rc = dr_cli_confirm(
         c, "This permanently deletes the collection with all its points, on every peer.",
         c->word[0], err);
@@ -259,11 +248,10 @@ static enum dr_code print_promoted(struct dr_cli *c, json_t *result, struct dr_e
         return dr_cli_put_json(result, err);
     }
     (void)printf("%s: %lld shards under the key %s; shard_number now means %s\n",
-                 json_is_true(json_object_get(result, "promoted")) ? "promoted"
-                                                                   : "was promoted already",
-                 number_in(result, "shards"),
+                 dr_json_get_flag(result, "promoted") ? "promoted" : "was promoted already",
+                 dr_json_get_integer(result, "shards"),
                  print_key(json_object_get(result, "default_shard_key"), key, sizeof key),
-                 text_in(result, "shard_number_means", "shards per key"));
+                 dr_json_get_text_or(result, "shard_number_means", "shards per key"));
     json_decref(result);
     return DR_OK;
 }
@@ -272,7 +260,6 @@ enum dr_code dr_cli_collection_promote(struct dr_cli *c, int *exit_out, struct d
 {
     json_t *result = NULL;
     const char *key = dr_args_text(c->args, "default-shard-key", NULL);
-    (void)exit_out;
     enum dr_code rc = dr_cli_confirm(
         c, "This turns auto sharding into custom sharding. There is no way back.", c->word[0], err);
     if (rc != DR_OK) {
@@ -301,13 +288,14 @@ static void print_routes(const json_t *list)
         const json_t *shard_key = json_object_get(route, "shard_key");
         (void)printf(
             "%s: shard %lld%s%s\n", print_key(json_object_get(route, "id"), key, sizeof key),
-            number_in(route, "shard_id"), shard_key != NULL ? " of key " : "",
+            dr_json_get_integer(route, "shard_id"), shard_key != NULL ? " of key " : "",
             shard_key != NULL ? print_key(shard_key, (char[KEY_TEXT_BYTES]){0}, KEY_TEXT_BYTES)
                               : "");
         json_array_foreach(json_object_get(route, "replicas"), k, replica)
         {
-            (void)printf("  peer %-16lld %-20s %s\n", number_in(replica, "peer_id"),
-                         text_in(replica, "state", "?"), text_in(replica, "uri", "-"));
+            (void)printf("  peer %-16lld %-20s %s\n", dr_json_get_integer(replica, "peer_id"),
+                         dr_json_get_text_or(replica, "state", "?"),
+                         dr_json_get_text_or(replica, "uri", "-"));
         }
     }
 }
@@ -317,7 +305,6 @@ enum dr_code dr_cli_collection_route(struct dr_cli *c, int *exit_out, struct dr_
     json_t *result = NULL;
     json_t *ids = NULL;
     const char *key = dr_args_text(c->args, "shard-key", NULL);
-    (void)exit_out;
     enum dr_code rc = dr_cli_ids(c, &ids, err);
     if (rc != DR_OK) {
         return rc;
@@ -386,7 +373,6 @@ enum dr_code dr_cli_collection_keys(struct dr_cli *c, int *exit_out, struct dr_e
     size_t i;
     const char *create = dr_args_text(c->args, "create", NULL);
     const char *drop = dr_args_text(c->args, "drop", NULL);
-    (void)exit_out;
     if (create != NULL && drop != NULL) {
         return dr_fail(err, DR_USAGE, "give --create or --drop, not both");
     }

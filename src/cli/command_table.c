@@ -157,7 +157,6 @@ static const struct dr_option *options_of_words(void *arg, const char *const *wo
                                                 uint32_t word_count)
 {
     uint32_t used = 0;
-    (void)arg;
     const struct dr_command *command = dr_command_find(word, word_count, &used);
     return command != NULL ? command->options : NULL;
 }

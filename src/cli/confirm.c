@@ -68,7 +68,7 @@ static enum dr_code check_accepted(const struct dr_cli *c, const json_t *scope, 
     for (size_t i = 0; will_ask(c) && i < json_array_size(scope); i++) {
         const json_t *line = json_array_get(scope, i);
         if (json_object_get(line, "accept") != NULL) {
-            (void)fprintf(stderr, "  %s\n", json_string_value(json_object_get(line, "text")));
+            (void)fprintf(stderr, "  %s\n", dr_json_get_text(line, "text"));
             is_open = true;
         }
     }

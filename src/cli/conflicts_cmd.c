@@ -8,7 +8,6 @@
 /* A failing write shows in ferror(stdout), which the end of the program looks at. */
 static void print_line(void *arg, const json_t *line)
 {
-    (void)arg;
     (void)json_dumpf(line, stdout, JSON_COMPACT | JSON_PRESERVE_ORDER);
     (void)fputc('\n', stdout);
 }
@@ -16,7 +15,6 @@ static void print_line(void *arg, const json_t *line)
 enum dr_code dr_cli_archive_conflicts(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_op op;
-    (void)exit_out;
     enum dr_code rc = dr_cli_op(c, &op, err);
     if (rc == DR_OK && op.is_archive_expired) {
         rc = dr_fail(err, DR_REFUSED, "the list of operation %lld has expired with its archive",

@@ -161,9 +161,3 @@ struct dr_cli_reason dr_cli_reason(const struct dr_cli *c)
     (void)dr_secret_hide(given, strlen(given), shown.text, sizeof shown.text);
     return shown;
 }
-
-const char *dr_cli_text_of(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-    return text != NULL ? text : "";
-}

@@ -52,7 +52,6 @@ static enum dr_code wish_and_show(struct dr_cli *c, enum dr_wish wish, const cha
 
 enum dr_code dr_cli_pause(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    (void)exit_out;
     return wish_and_show(c, DR_WISH_PAUSE, "it pauses after the current batch", err);
 }
 
@@ -60,7 +59,6 @@ enum dr_code dr_cli_pause(struct dr_cli *c, int *exit_out, struct dr_err *err)
 enum dr_code dr_cli_resume(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_op op;
-    (void)exit_out;
     enum dr_code rc = dr_cli_op(c, &op, err);
     if (rc == DR_OK) {
         rc = dr_cli_approve_op(c, &op, err);
@@ -119,7 +117,6 @@ enum dr_code dr_cli_tune(struct dr_cli *c, int *exit_out, struct dr_err *err)
     struct dr_op op;
     json_t *changes = NULL;
     json_t *whole = NULL;
-    (void)exit_out;
     enum dr_code rc = dr_cli_tuning_options(c, &changes, err);
     if (rc == DR_OK) {
         rc = dr_cli_op(c, &op, err);

@@ -11,14 +11,14 @@ static bool fill_row(void *list, uint64_t row, struct dr_str *cell)
     char ago[TIME_BYTES];
     const json_t *daemon = json_array_get(list, row);
     const json_t *owned = json_object_get(daemon, "operations");
-    const json_int_t silent_ms = json_integer_value(json_object_get(daemon, "silent_ms"));
-    dr_str_add(&cell[0], dr_cli_text_of(daemon, "name"));
-    dr_str_add(&cell[1], dr_cli_text_of(daemon, "host"));
-    dr_str_add(&cell[2], dr_cli_text_of(daemon, "version"));
-    dr_str_add(&cell[3], dr_cli_text_of(daemon, "role"));
-    dr_str_add(&cell[4], !json_is_true(json_object_get(daemon, "alive"))   ? "dead"
-                         : json_is_true(json_object_get(daemon, "leader")) ? "leader"
-                                                                           : "alive");
+    const json_int_t silent_ms = dr_json_get_integer(daemon, "silent_ms");
+    dr_str_add(&cell[0], dr_json_get_string(daemon, "name"));
+    dr_str_add(&cell[1], dr_json_get_string(daemon, "host"));
+    dr_str_add(&cell[2], dr_json_get_string(daemon, "version"));
+    dr_str_add(&cell[3], dr_json_get_string(daemon, "role"));
+    dr_str_add(&cell[4], !dr_json_get_flag(daemon, "alive")   ? "dead"
+                         : dr_json_get_flag(daemon, "leader") ? "leader"
+                                                              : "alive");
     dr_str_addf(&cell[5], "%s ago",
                 dr_human_ms(silent_ms > 0 ? (uint64_t)silent_ms : 0, ago, sizeof ago));
     dr_str_add(&cell[6], json_array_size(owned) == 0 ? "-" : "");
@@ -59,7 +59,6 @@ static enum dr_code print_table(struct dr_cli *c, json_t *list, struct dr_err *e
 enum dr_code dr_cli_daemons(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     json_t *list = NULL;
-    (void)exit_out;
     enum dr_code rc = dr_cli_queue(c, true, err);
     if (rc == DR_OK) {
         rc = dr_queue_daemons(c->queue, &list, err);

@@ -45,7 +45,6 @@ enum dr_code dr_cli_schema(struct dr_cli *c, int *exit_out, struct dr_err *err)
         [DR_SCHEMA_POLICIES] = "policies",
         [DR_SCHEMA_MAP] = "map",
     };
-    (void)exit_out;
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         if (strcmp(c->word[0], names[i]) == 0) {
             json_t *schema = NULL;
@@ -101,13 +100,11 @@ static enum dr_code draft(struct dr_cli *c, bool is_map, struct dr_err *err)
 
 enum dr_code dr_cli_policy_suggest(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    (void)exit_out;
     return draft(c, false, err);
 }
 
 enum dr_code dr_cli_subject_map(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    (void)exit_out;
     return draft(c, true, err);
 }
 
@@ -122,7 +119,7 @@ static enum dr_code put_findings(struct dr_cli *c, const struct dr_coverage_quer
     if (rc == DR_OK) {
         rc = c->is_json ? dr_cli_put_json(json_incref(result), err) : dr_cli_put_text(&text, err);
     }
-    if (json_array_size(json_object_get(result, "findings")) > 0) {
+    if (dr_json_get_length(result, "findings") > 0) {
         *exit_out = DR_EXIT_UNHEALTHY;
         (void)fflush(stdout);
         dr_cli_say(

@@ -39,7 +39,7 @@ const struct dr_option dr_cli_replay_options[] = {
 
 static void add_day(const json_t *record, const char *key, struct dr_str *cell)
 {
-    const char *when = json_string_value(json_object_get(record, key));
+    const char *when = dr_json_get_text(record, key);
     dr_str_addf(cell, "%.*s", DAY_BYTES, when != NULL ? when : "-");
 }
 
@@ -47,15 +47,15 @@ static bool fill_row(void *list, uint64_t row, struct dr_str *cell)
 {
     const json_t *record = json_array_get(list, row);
     const json_t *op = json_object_get(record, "operation");
-    const char *why = json_string_value(json_object_get(record, "waits_because"));
+    const char *why = dr_json_get_text(record, "waits_because");
     if (json_is_integer(op)) {
         dr_str_addf(&cell[0], "%lld", (long long)json_integer_value(op));
     } else {
         dr_str_add(&cell[0], "imported");
     }
-    dr_str_addf(&cell[1], "%s%s", json_string_value(json_object_get(record, "state")),
-                json_is_true(json_object_get(record, "overdue")) ? ", OVERDUE" : "");
-    dr_print_count(&cell[2], (uint64_t)json_integer_value(json_object_get(record, "people")));
+    dr_str_addf(&cell[1], "%s%s", dr_json_get_text(record, "state"),
+                dr_json_get_flag(record, "overdue") ? ", OVERDUE" : "");
+    dr_print_count(&cell[2], dr_json_get_count(record, "people"));
     add_day(record, "received_at", &cell[3]);
     add_day(record, "due_at", &cell[4]);
     add_day(record, "done_at", &cell[5]);
@@ -108,7 +108,6 @@ enum dr_code dr_cli_subject_list(struct dr_cli *c, int *exit_out, struct dr_err 
 {
     json_t *identity = NULL;
     json_t *list = NULL;
-    (void)exit_out;
     enum dr_code rc = c->word_count > 0 ? read_identity(c, &identity, err) : DR_OK;
     if (rc == DR_OK && identity != NULL) {
         rc = dr_cli_need(c, DR_ROLE_ROWS, "asking about a person", err);
@@ -159,7 +158,6 @@ static enum dr_code note_closed(void *arg, const struct dr_op *op, uint64_t byte
                                 const struct dr_err *failure, struct dr_err *err)
 {
     struct closing *x = arg;
-    (void)bytes;
     if (failure != NULL && x->failure.code == DR_OK) {
         x->failure = *failure;
     }
@@ -216,7 +214,6 @@ static enum dr_code finalize_one(struct dr_cli *c, json_t *list, struct dr_err *
 enum dr_code dr_cli_subject_finalize(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     const bool is_due = dr_args_has(c->args, "due");
-    (void)exit_out;
     if (is_due == (c->word_count > 0)) {
         return dr_fail(err, DR_USAGE,
                        "drover subject finalize needs the number of an operation or --due");
@@ -285,7 +282,6 @@ enum dr_code dr_cli_subject_backup(struct dr_cli *c, int *exit_out, struct dr_er
 {
     json_t *all = NULL;
     char *text = NULL;
-    (void)exit_out;
     enum dr_code rc = dr_cli_queue(c, true, err);
     if (rc == DR_OK) {
         rc = dr_erasure_export(c->queue, &all, err);
@@ -296,7 +292,7 @@ enum dr_code dr_cli_subject_backup(struct dr_cli *c, int *exit_out, struct dr_er
         rc = text == NULL ? dr_fail_nomem(err)
                           : dr_file_replace(c->word[0], text, strlen(text), err);
     }
-    const size_t count = json_array_size(json_object_get(all, "erasures"));
+    const size_t count = dr_json_get_length(all, "erasures");
     dr_free(text);
     json_decref(all);
     return rc == DR_OK ? put_count(c, "saved", count, err) : rc;
@@ -308,7 +304,6 @@ enum dr_code dr_cli_subject_import(struct dr_cli *c, int *exit_out, struct dr_er
     char *text = NULL;
     size_t bytes = 0;
     uint64_t added = 0;
-    (void)exit_out;
     c->place = DR_AT_NOTHING;
     enum dr_code rc = dr_file_load(c->word[0], BACKUP_BYTES_MAX, &text, &bytes, err);
     if (rc == DR_OK) {

@@ -15,6 +15,7 @@
 #include "base/fault.h"
 #include "base/file.h"
 #include "base/json_build.h"
+#include "base/words.h"
 #include "cli/download.h"
 #include "cli/remote_private.h"
 #include "net/s3/s3.h"
@@ -126,7 +127,7 @@ static void take_remarks(struct job *job, const json_t *summary)
             dr_json_push(&job->gaps, json_incref(json_array_get(gaps, i)));
         }
     }
-    warn_of_missing_key(job, json_string_value(json_object_get(summary, "missing_key")));
+    warn_of_missing_key(job, dr_json_get_text(summary, "missing_key"));
 }
 
 static enum dr_code write_fetched(void *arg, const char *data, size_t bytes, struct dr_err *err)
@@ -144,7 +145,7 @@ static enum dr_code fetch_export(struct job *job, struct sink *sink, struct dr_e
     const struct dr_download download = {&look, &job->options, write_fetched, sink};
     look.table = sink->table != NULL ? sink->table : look.table;
     enum dr_code rc = dr_cli_download(job->c, &download, &summary, err);
-    sink->rows = (uint64_t)json_integer_value(json_object_get(summary, "rows"));
+    sink->rows = dr_json_get_count(summary, "rows");
     take_remarks(job, summary);
     json_decref(summary);
     return sink->has_failed ? at_output(job, rc) : rc;
@@ -281,7 +282,7 @@ out:
     return rc;
 }
 
-static enum dr_code check_free(struct job *job, const json_t *file DR_UNUSED, const char *path,
+static enum dr_code check_free(struct job *job, const json_t *file, const char *path,
                                struct dr_err *err)
 {
     struct stat found;
@@ -300,15 +301,15 @@ static enum dr_code check_free(struct job *job, const json_t *file DR_UNUSED, co
 static enum dr_code export_table(struct job *job, const json_t *file, const char *path,
                                  struct dr_err *err)
 {
-    struct sink sink = {.fd = -1, .name = path, .table = dr_cli_text_of(file, "table")};
+    struct sink sink = {.fd = -1, .name = path, .table = dr_json_get_string(file, "table")};
     struct dr_rows_query query = job->query;
     struct dr_export *x = NULL;
     char rows[32];
     char bytes[32];
     enum dr_code rc = DR_OK;
     if (job->c->server == NULL) {
-        query.table = dr_rows_table_at(
-            job->archive.rows, (uint32_t)json_integer_value(json_object_get(file, "index")));
+        query.table =
+            dr_rows_table_at(job->archive.rows, (uint32_t)dr_json_get_integer(file, "index"));
         rc = dr_export_open(job->archive.rows, &query, &job->options, &x, err);
     }
     if (rc == DR_OK) {
@@ -365,7 +366,7 @@ static enum dr_code for_each_file(struct job *job, file_fn *visit, struct dr_err
     for (size_t i = 0; rc == DR_OK && i < json_array_size(job->tables); i++) {
         const json_t *file = json_array_get(job->tables, i);
         dr_str_clear(&path);
-        add_path(job, dr_cli_text_of(file, "name"), &path);
+        add_path(job, dr_json_get_string(file, "name"), &path);
         rc = path.is_short ? dr_fail_nomem(err) : visit(job, file, path.data, err);
     }
     dr_str_fini(&path);
@@ -400,7 +401,7 @@ static enum dr_code name_operation(struct job *job, struct dr_err *err)
     struct dr_manifest manifest;
     const struct dr_archive_place *place = dr_rows_place(job->archive.rows);
     enum dr_code rc = dr_manifest_load(place, &manifest, err);
-    const char *created = json_string_value(json_object_get(manifest.facts, "created_at"));
+    const char *created = dr_json_get_text(manifest.facts, "created_at");
     const bool has_day = created != NULL && strspn(created, "0123456789-") == DAY_BYTES - 1;
     dr_copy_text(job->day, sizeof job->day, has_day ? created : "unknown");
     (void)snprintf(job->operation, sizeof job->operation, "op-%" PRId64 "-%.12s",
@@ -458,7 +459,7 @@ static enum dr_code list_for_client(struct job *job, struct dr_err *err)
 
 static bool stays_inside(const char *name)
 {
-    return name[0] != '\0' && strncmp(name, "../", 3) != 0 && strstr(name, "/../") == NULL;
+    return name[0] != '\0' && !dr_starts_with(name, "../") && strstr(name, "/../") == NULL;
 }
 
 /* The daemon chooses the names, but not where they lie on this machine. */
@@ -468,7 +469,7 @@ static enum dr_code check_names(const struct job *job, struct dr_err *err)
     json_t *text = NULL;
     bool is_good = true;
     for (size_t i = 0; i < json_array_size(job->tables); i++) {
-        name = dr_cli_text_of(json_array_get(job->tables, i), "name");
+        name = dr_json_get_string(json_array_get(job->tables, i), "name");
         is_good = is_good && stays_inside(name) && strlen(name) > strlen(job->options.format);
     }
     json_object_foreach(job->companions, name, text)
@@ -492,10 +493,10 @@ static enum dr_code fetch_list(struct job *job, struct dr_err *err)
     const json_t *list = json_object_get(output, "export");
     job->tables = json_incref(json_object_get(list, "tables"));
     job->companions = json_incref(json_object_get(list, "companions"));
-    job->is_empty = json_is_true(json_object_get(list, "empty"));
+    job->is_empty = dr_json_get_flag(list, "empty");
     (void)json_array_extend(job->warnings, json_object_get(list, "warnings"));
-    dr_copy_text(job->day, sizeof job->day, dr_cli_text_of(list, "day"));
-    dr_copy_text(job->operation, sizeof job->operation, dr_cli_text_of(list, "operation"));
+    dr_copy_text(job->day, sizeof job->day, dr_json_get_string(list, "day"));
+    dr_copy_text(job->operation, sizeof job->operation, dr_json_get_string(list, "operation"));
     json_decref(output);
     json_decref(body);
     return rc == DR_OK ? check_names(job, err) : rc;
@@ -555,7 +556,7 @@ static enum dr_code check_options(const struct job *job, struct dr_err *err)
     return DR_OK;
 }
 
-enum dr_code dr_cli_archive_export(struct dr_cli *c, int *exit_out DR_UNUSED, struct dr_err *err)
+enum dr_code dr_cli_archive_export(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     const char *output = dr_args_text(c->args, "output", "-");
     struct job job = {.c = c,

@@ -473,7 +473,7 @@ static void warn_unless_verified(struct dr_cli *c, int64_t op_id, int *exit_out)
                       "drover: warning: operation %lld is not verified; see drover report %lld\n%s",
                       (long long)op_id, (long long)op_id, dr_str_text(&text));
     }
-    if (json_array_size(json_object_get(verdict, "refused")) > 0) {
+    if (dr_json_get_length(verdict, "refused") > 0) {
         *exit_out = DR_EXIT_BLOCKED;
     }
     dr_str_fini(&text);

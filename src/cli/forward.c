@@ -10,11 +10,6 @@
 #include "cli/remote_private.h"
 #include "cli/served.h"
 
-static uint64_t count_of(const json_t *object, const char *key)
-{
-    return (uint64_t)json_integer_value(json_object_get(object, key));
-}
-
 /* --- the arguments ---------------------------------------------------------------------------- */
 
 static bool is_forwarded(const struct dr_cli *c, const struct dr_option *o)
@@ -75,7 +70,7 @@ static enum dr_code write_report(struct dr_cli *c, const json_t *output, enum dr
     if (path == NULL || !json_is_object(report) || dr_report_write(path, report, &own) == DR_OK) {
         return rc;
     }
-    if (rc == DR_OK && count_of(output, "exit_code") == DR_EXIT_DONE) {
+    if (rc == DR_OK && dr_json_get_count(output, "exit_code") == DR_EXIT_DONE) {
         c->place = DR_AT_NOTHING;
         *err = own;
         return own.code;
@@ -103,10 +98,10 @@ enum dr_code dr_cli_call(struct dr_cli *c, const json_t *body, json_t **output_o
             "%s is not a daemon that runs commands; check the URL, or upgrade the daemon",
             c->server != NULL ? c->server : c->owner.url);
     }
-    (void)fputs(dr_cli_text_of(*output_out, "stdout"), stdout);
+    (void)fputs(dr_json_get_string(*output_out, "stdout"), stdout);
     (void)fflush(stdout);
-    (void)fputs(dr_cli_text_of(*output_out, "stderr"), stderr);
-    *exit_out = (int)count_of(*output_out, "exit_code");
+    (void)fputs(dr_json_get_string(*output_out, "stderr"), stderr);
+    *exit_out = (int)dr_json_get_count(*output_out, "exit_code");
     return write_report(c, *output_out, rc, err);
 }
 
@@ -115,8 +110,8 @@ enum dr_code dr_cli_answer_question(struct dr_cli *c, const json_t *output, stru
     const json_t *question = json_object_get(output, "question");
     dr_err_clear(err);
     c->place = DR_AT_NOTHING;
-    return dr_cli_confirm(c, dr_cli_text_of(question, "text"), dr_cli_text_of(question, "target"),
-                          err);
+    return dr_cli_confirm(c, dr_json_get_string(question, "text"),
+                          dr_json_get_string(question, "target"), err);
 }
 
 enum dr_code dr_cli_call_about(struct dr_cli *c, json_t *body, const char *stage, int64_t op_id,
@@ -163,7 +158,7 @@ enum dr_code dr_cli_forward(struct dr_cli *c, bool *is_moving_out, int *exit_out
     if (rc == DR_OK) {
         rc = call_and_ask(c, body, &output, exit_out, err);
     }
-    const int64_t op_id = (int64_t)count_of(output, "follow");
+    const int64_t op_id = (int64_t)dr_json_get_count(output, "follow");
     if (rc == DR_OK && op_id != 0) {
         rc = dr_cli_follow_there(c, op_id, !dr_command_is(c->command, "watch"), &op, err);
     }
@@ -171,7 +166,7 @@ enum dr_code dr_cli_forward(struct dr_cli *c, bool *is_moving_out, int *exit_out
         rc = dr_cli_call_about(c, body, "ended", op_id, exit_out, err);
     }
     if (is_moving_out != NULL) {
-        *is_moving_out = json_is_true(json_object_get(output, "moving"));
+        *is_moving_out = dr_json_get_flag(output, "moving");
     }
     json_decref(op);
     json_decref(output);

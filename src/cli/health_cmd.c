@@ -49,13 +49,13 @@ static enum dr_code recover(struct dr_cli *c, const struct dr_health_report *r, 
     }
     json_array_foreach(json_object_get(done, "failed"), i, one)
     {
-        (void)printf("failed: %s: %s\n", json_string_value(json_object_get(one, "what")),
-                     json_string_value(json_object_get(one, "error")));
+        (void)printf("failed: %s: %s\n", dr_json_get_text(one, "what"),
+                     dr_json_get_text(one, "error"));
     }
     json_array_foreach(json_object_get(done, "needs_a_person"), i, one)
     {
-        (void)printf("needs a person: %s: %s\n", json_string_value(json_object_get(one, "what")),
-                     json_string_value(json_object_get(one, "why")));
+        (void)printf("needs a person: %s: %s\n", dr_json_get_text(one, "what"),
+                     dr_json_get_text(one, "why"));
     }
     json_decref(done);
     return DR_OK;
@@ -134,7 +134,6 @@ enum dr_code dr_cli_alerts_rules(struct dr_cli *c, int *exit_out, struct dr_err 
 {
     struct dr_alert_rules rules;
     struct dr_str out;
-    (void)exit_out;
     enum dr_code rc = rules_of(c, &rules, err);
     if (rc != DR_OK) {
         return rc;
@@ -254,7 +253,6 @@ enum dr_code dr_cli_rollbacks(struct dr_cli *c, int *exit_out, struct dr_err *er
     json_t *list = c->is_json ? json_array() : NULL;
     uint32_t count = RUNS_PAGE;
     int64_t before = 0;
-    (void)exit_out;
     enum dr_code rc = run == NULL || (c->is_json && list == NULL) ? dr_fail_nomem(err)
                       : c->word_count > 0                         ? dr_cli_op(c, &op, err)
                                                                   : dr_cli_queue(c, true, err);
@@ -308,16 +306,16 @@ static void print_cleanup(const json_t *j)
     size_t k;
     json_t *one;
     json_t *error;
-    bool is_dry = json_is_true(json_object_get(j, "dry_run"));
+    bool is_dry = dr_json_get_flag(j, "dry_run");
     json_array_foreach(json_object_get(j, "actions_taken"), i, one)
     {
-        (void)printf("%s: %lld %s\n", json_string_value(json_object_get(one, "what")),
-                     (long long)json_integer_value(json_object_get(one, "cleaned_count")),
+        (void)printf("%s: %lld %s\n", dr_json_get_text(one, "what"),
+                     dr_json_get_integer(one, "cleaned_count"),
                      is_dry ? "would be removed" : "removed");
         json_array_foreach(json_object_get(one, "errors"), k, error)
         {
-            (void)printf("  %s: %s\n", json_string_value(json_object_get(error, "what")),
-                         json_string_value(json_object_get(error, "error")));
+            (void)printf("  %s: %s\n", dr_json_get_text(error, "what"),
+                         dr_json_get_text(error, "error"));
         }
     }
 }
@@ -351,7 +349,7 @@ enum dr_code dr_cli_cleanup_named(struct dr_cli *c, uint32_t what, int *exit_out
     if (rc != DR_OK) {
         return rc;
     }
-    if (json_array_size(json_object_get(done, "errors")) > 0) {
+    if (dr_json_get_length(done, "errors") > 0) {
         *exit_out = DR_EXIT_UNHEALTHY;
     }
     if (c->is_json) {

@@ -28,7 +28,6 @@ enum dr_code dr_cli_version(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     const char *included = dr_build_included();
     const char *left_out = dr_build_left_out();
-    (void)exit_out;
     if (c->is_json) {
         return dr_cli_put_json(json_pack("{s:s, s:s, s:s, s:s, s:s}", "version", DROVER_VERSION,
                                          "stores", dr_store_schemes(), "parts",
@@ -47,7 +46,6 @@ enum dr_code dr_cli_help(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_str out;
     uint32_t used = 0;
-    (void)exit_out;
     const struct dr_command *command = dr_command_find(c->word, c->word_count, &used);
     dr_str_init(&out);
     if (command != NULL) {
@@ -66,7 +64,6 @@ enum dr_code dr_cli_help(struct dr_cli *c, int *exit_out, struct dr_err *err)
 enum dr_code dr_cli_manual(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_str out;
-    (void)exit_out;
     dr_str_init(&out);
     if (c->word_count == 0) {
         dr_help_manual(&out);
@@ -81,7 +78,6 @@ enum dr_code dr_cli_manual(struct dr_cli *c, int *exit_out, struct dr_err *err)
 enum dr_code dr_cli_completion(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_str out;
-    (void)exit_out;
     dr_str_init(&out);
     enum dr_code rc = dr_help_completion(c->word[0], &out, err);
     if (rc != DR_OK) {

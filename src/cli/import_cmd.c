@@ -12,17 +12,6 @@
 
 enum { TARGET_WIDTH_MAX = 40, DAY_BYTES = 10 };
 
-static const char *text_of(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-    return text == NULL ? "-" : text;
-}
-
-static long long number_of(const json_t *object, const char *key)
-{
-    return json_integer_value(json_object_get(object, key));
-}
-
 static void print_number(struct dr_str *out, long long number, const char *otherwise)
 {
     if (number > 0) {
@@ -35,20 +24,21 @@ static void print_number(struct dr_str *out, long long number, const char *other
 static bool fill_row(void *answer, uint64_t row, struct dr_str *cell)
 {
     const json_t *a = json_array_get(json_object_get(answer, "archives"), row);
-    const bool is_new = strcmp(text_of(a, "result"), "imported") == 0;
-    const bool is_dry_run = json_is_true(json_object_get(answer, "dry_run"));
-    print_number(&cell[0], number_of(a, "operation"), is_new ? "new" : "-");
-    print_number(&cell[1], number_of(a, "was_operation"), "-");
-    dr_str_add(&cell[2], is_new && is_dry_run ? "would import" : text_of(a, "result"));
-    dr_str_add(&cell[3], text_of(a, "target"));
-    dr_str_add(&cell[4], text_of(a, "status"));
+    const bool is_new = strcmp(dr_json_get_text_or(a, "result", "-"), "imported") == 0;
+    const bool is_dry_run = dr_json_get_flag(answer, "dry_run");
+    print_number(&cell[0], dr_json_get_integer(a, "operation"), is_new ? "new" : "-");
+    print_number(&cell[1], dr_json_get_integer(a, "was_operation"), "-");
+    dr_str_add(&cell[2],
+               is_new && is_dry_run ? "would import" : dr_json_get_text_or(a, "result", "-"));
+    dr_str_add(&cell[3], dr_json_get_text_or(a, "target", "-"));
+    dr_str_add(&cell[4], dr_json_get_text_or(a, "status", "-"));
     if (json_is_integer(json_object_get(a, "items"))) {
-        dr_print_count(&cell[5], (uint64_t)number_of(a, "items"));
+        dr_print_count(&cell[5], (uint64_t)dr_json_get_integer(a, "items"));
     } else {
         dr_str_add(&cell[5], "-");
     }
-    dr_str_addf(&cell[6], "%.*s", DAY_BYTES, text_of(a, "expires_at"));
-    dr_str_add(&cell[7], text_of(a, "store"));
+    dr_str_addf(&cell[6], "%.*s", DAY_BYTES, dr_json_get_text_or(a, "expires_at", "-"));
+    dr_str_add(&cell[7], dr_json_get_text_or(a, "store", "-"));
     return true;
 }
 
@@ -61,10 +51,11 @@ static enum dr_code print_table(json_t *answer, struct dr_err *err)
         {"KEPT UNTIL", false, 0}, {"STORE", false, 0}};
     struct dr_str out = {0};
     dr_print_columns(columns, sizeof columns / sizeof columns[0],
-                     json_array_size(json_object_get(answer, "archives")), fill_row, answer, &out);
-    dr_str_addf(&out, "\n%lld %s, %lld known already, %lld failed\n", number_of(answer, "imported"),
-                json_is_true(json_object_get(answer, "dry_run")) ? "to import" : "imported",
-                number_of(answer, "known"), number_of(answer, "failed"));
+                     dr_json_get_length(answer, "archives"), fill_row, answer, &out);
+    dr_str_addf(&out, "\n%lld %s, %lld known already, %lld failed\n",
+                dr_json_get_integer(answer, "imported"),
+                dr_json_get_flag(answer, "dry_run") ? "to import" : "imported",
+                dr_json_get_integer(answer, "known"), dr_json_get_integer(answer, "failed"));
     if (!out.is_short) {
         (void)fputs(dr_str_text(&out) + 1, stdout); /* without the table's empty first line */
         dr_str_clear(&out);
@@ -75,7 +66,7 @@ static enum dr_code print_table(json_t *answer, struct dr_err *err)
 static void print_remark(const char *prefix, const json_t *remark)
 {
     struct dr_str line = {0};
-    dr_print_cell(&line, text_of(remark, "message"), 0, false);
+    dr_print_cell(&line, dr_json_get_text_or(remark, "message", "-"), 0, false);
     (void)fprintf(stderr, "drover: %s%s\n", prefix, dr_str_text(&line));
     dr_str_fini(&line);
 }
@@ -84,8 +75,8 @@ static void print_remarks(const struct dr_cli *c, const json_t *a)
 {
     char prefix[DR_NAME_BYTES];
     const json_t *warnings = json_object_get(a, "warnings");
-    const long long op_id = number_of(a, "operation");
-    const long long was = number_of(a, "was_operation");
+    const long long op_id = dr_json_get_integer(a, "operation");
+    const long long was = dr_json_get_integer(a, "was_operation");
     (void)snprintf(
         prefix, sizeof prefix,
         op_id > 0 ? "operation %lld: " : "former operation %lld: ", op_id > 0 ? op_id : was);
@@ -109,7 +100,7 @@ static enum dr_exit exit_of(const json_t *answer)
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *error = json_object_get(json_array_get(list, i), "error");
         for (size_t k = 0; k < sizeof passed_on / sizeof passed_on[0]; k++) {
-            if (strcmp(text_of(error, "code"), dr_code_name(passed_on[k])) == 0) {
+            if (strcmp(dr_json_get_text_or(error, "code", "-"), dr_code_name(passed_on[k])) == 0) {
                 return dr_exit_of(passed_on[k], DR_AT_DATA);
             }
         }
@@ -117,7 +108,7 @@ static enum dr_exit exit_of(const json_t *answer)
             return DR_EXIT_DAMAGED;
         }
     }
-    return number_of(answer, "damaged") > 0 ? DR_EXIT_DAMAGED : DR_EXIT_DONE;
+    return dr_json_get_integer(answer, "damaged") > 0 ? DR_EXIT_DAMAGED : DR_EXIT_DONE;
 }
 
 /* Neither a wrong path nor a dry run creates a data folder. */

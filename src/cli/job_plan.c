@@ -64,7 +64,7 @@ static void print_sample(const json_t *sample, struct dr_str *out)
 {
     const json_t *rows = json_object_get(sample, "rows");
     dr_str_addf(out, "\nsample: %zu of the selected items%s\n", json_array_size(rows),
-                json_is_true(json_object_get(sample, "timed_out"))
+                dr_json_get_flag(sample, "timed_out")
                     ? "; the search for more was ended to spare the database"
                     : "");
     dr_cli_print_rows(json_object_get(sample, "tables"), rows, out);

@@ -54,7 +54,7 @@ enum dr_code dr_cli_tuning_options(const struct dr_cli *c, json_t **out, struct 
 
 bool dr_cli_needs_catalog(const json_t *job)
 {
-    const char *name = json_string_value(json_object_get(job, "kind"));
+    const char *name = dr_json_get_text(job, "kind");
     const struct dr_kind *kind = name != NULL ? dr_kinds_find(name) : NULL;
     return kind != NULL && kind->fixed_store != NULL;
 }

@@ -13,13 +13,14 @@
 
 #include "base/file.h"
 #include "base/json_build.h"
+#include "base/words.h"
 #include "engine/custody/keys.h"
 
 static json_t *note; /* of the data folder, or NULL; the keyring borrows from it */
 
 static const char *noted(const char *member)
 {
-    return json_string_value(json_object_get(note, member));
+    return dr_json_get_text(note, member);
 }
 
 static char *note_path(const struct dr_cli *c, char path[PATH_MAX])
@@ -149,7 +150,7 @@ static void advise(const struct dr_cli *c, const char *path, bool is_noted)
         dr_cli_say(c, "%s keeps using %s; name the new file with --key-file.", c->data_dir,
                    noted("key_file"));
     }
-    if (realpath(c->data_dir, folder) != NULL && strncmp(path, folder, strlen(folder)) == 0 &&
+    if (realpath(c->data_dir, folder) != NULL && dr_starts_with(path, folder) &&
         path[strlen(folder)] == '/') {
         (void)fputs("drover: warning: the key is inside the data folder, so whoever copies that "
                     "folder can read its archives\n",
@@ -164,7 +165,6 @@ enum dr_code dr_cli_key_create(struct dr_cli *c, int *exit_out, struct dr_err *e
     struct dr_public_key key;
     const bool is_recovery = dr_args_has(c->args, "recovery");
     const char *path = c->word_count > 0 ? c->word[0] : dr_keyring_settings().key_file;
-    (void)exit_out;
     if (is_recovery && c->word_count == 0) {
         return dr_fail(err, DR_USAGE, "drover key create --recovery needs a FILE");
     }
@@ -194,7 +194,6 @@ enum dr_code dr_cli_key_create(struct dr_cli *c, int *exit_out, struct dr_err *e
 enum dr_code dr_cli_key_show(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_public_keys own;
-    (void)exit_out;
     if (c->word_count > 0) {
         dr_keyring_set(&(struct dr_key_settings){.key_file = c->word[0]});
     }
@@ -222,7 +221,7 @@ static void add_row(json_t **rows, json_t *counts, const char *id, const struct 
 {
     char text[DR_PUBLIC_KEY_TEXT_BYTES];
     dr_json_push(rows, json_pack("{s:s, s:s, s:I, s:s?}", "id", id, "role", role, "operations",
-                                 json_integer_value(json_object_get(counts, id)), "public_key",
+                                 dr_json_get_integer(counts, id), "public_key",
                                  key == NULL ? NULL : dr_public_key_text(key, text)));
     (void)json_object_del(counts, id);
 }
@@ -256,9 +255,8 @@ static void print_rows(const struct dr_cli *c, const json_t *rows)
     (void)printf("%-16s  %-9s  %10s\n", "KEY", "ROLE", "OPERATIONS");
     for (size_t i = 0; i < json_array_size(rows); i++) {
         const json_t *row = json_array_get(rows, i);
-        (void)printf("%-16s  %-9s  %10lld\n", json_string_value(json_object_get(row, "id")),
-                     json_string_value(json_object_get(row, "role")),
-                     (long long)json_integer_value(json_object_get(row, "operations")));
+        (void)printf("%-16s  %-9s  %10lld\n", dr_json_get_text(row, "id"),
+                     dr_json_get_text(row, "role"), dr_json_get_integer(row, "operations"));
     }
 }
 
@@ -267,7 +265,6 @@ enum dr_code dr_cli_key_list(struct dr_cli *c, int *exit_out, struct dr_err *err
     json_t *counts = NULL;
     json_t *rows = json_array();
     struct dr_err why = {0};
-    (void)exit_out;
     enum dr_code rc = open_queue_if_any(c, err);
     if (rc == DR_OK && c->queue != NULL) {
         rc = dr_custody_count_keys(c->queue, &counts, err);
@@ -327,7 +324,6 @@ enum dr_code dr_cli_key_rotate(struct dr_cli *c, int *exit_out, struct dr_err *e
     struct dr_public_keys old;
     struct dr_public_key key;
     json_t *removed = json_array();
-    (void)exit_out;
     enum dr_code rc = dr_keyring_own(&old, err);
     for (size_t i = 0; i < old.count; i++) {
         dr_json_push(&removed, json_string(old.at[i].id));
@@ -397,7 +393,6 @@ enum dr_code dr_cli_key_reseal(struct dr_cli *c, int *exit_out, struct dr_err *e
 {
     struct dr_resealing r = {0};
     json_t *removed = json_array();
-    (void)exit_out;
     enum dr_code rc = read_added(c, &r.added, err);
     if (rc == DR_OK) {
         rc =

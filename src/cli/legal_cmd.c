@@ -45,7 +45,7 @@ const struct dr_option dr_cli_legal_release_options[] = {
 
 static uint64_t items_of(const json_t *record)
 {
-    return (uint64_t)json_integer_value(json_object_get(record, "items"));
+    return dr_json_get_count(record, "items");
 }
 
 static enum dr_code check_address(struct dr_cli *c, const char *url, struct dr_err *err)
@@ -68,10 +68,10 @@ static enum dr_code print_added(struct dr_cli *c, const json_t *record, struct d
     for (size_t i = 0; i < json_array_size(warnings); i++) {
         dr_cli_say(c, "warning: %s", json_string_value(json_array_get(warnings, i)));
     }
-    dr_str_addf(&out, "legal hold %s is in force: ", dr_legal_text(record, "name"));
+    dr_str_addf(&out, "legal hold %s is in force: ", dr_json_get_text(record, "name"));
     dr_print_count(&out, items_of(record));
     dr_str_add(&out, items_of(record) == 1 ? " item in " : " items in ");
-    dr_print_cell(&out, dr_legal_text(record, "selection_text"), 0, false);
+    dr_print_cell(&out, dr_json_get_text(record, "selection_text"), 0, false);
     dr_str_addc(&out, '\n');
     return dr_cli_put_text(&out, err);
 }
@@ -95,7 +95,6 @@ enum dr_code dr_cli_legal_add(struct dr_cli *c, int *exit_out, struct dr_err *er
     json_t *request = json_pack("{s:s}", "name", c->word[0]);
     enum dr_code rc = request == NULL ? dr_fail(err, DR_INPUT, "the name is not valid UTF-8")
                                       : check_address(c, dr_args_text(c->args, "url", NULL), err);
-    (void)exit_out;
     if (rc == DR_OK) {
         rc = dr_cli_add_options(c, request, err);
     }
@@ -119,9 +118,9 @@ enum dr_code dr_cli_legal_add(struct dr_cli *c, int *exit_out, struct dr_err *er
 static void add_event(const json_t *record, const char *what, const char *by, const char *at,
                       const char *reason, struct dr_str *out)
 {
-    const char *why = dr_legal_text(record, reason);
-    dr_str_addf(out, "    %s %.16s UTC by ", what, dr_legal_text(record, at));
-    dr_print_cell(out, dr_legal_text(record, by), 0, false);
+    const char *why = dr_json_get_text(record, reason);
+    dr_str_addf(out, "    %s %.16s UTC by ", what, dr_json_get_text(record, at));
+    dr_print_cell(out, dr_json_get_text(record, by), 0, false);
     dr_str_add(out, why != NULL ? ": " : "");
     dr_print_cell(out, why != NULL ? why : "", 0, false);
     dr_str_addc(out, '\n');
@@ -131,12 +130,12 @@ static bool fill_row(void *list, uint64_t row, struct dr_str *cell)
 {
     enum { NAME, STATE, ITEMS, STORE, SELECTION, NOTES };
     const json_t *record = json_array_get(list, row);
-    const bool is_active = json_is_true(json_object_get(record, "active"));
-    dr_str_add(&cell[NAME], dr_legal_text(record, "name"));
+    const bool is_active = dr_json_get_flag(record, "active");
+    dr_str_add(&cell[NAME], dr_json_get_text(record, "name"));
     dr_str_add(&cell[STATE], is_active ? "active" : "released");
     dr_print_count(&cell[ITEMS], items_of(record));
-    dr_str_add(&cell[STORE], dr_legal_text(record, "store"));
-    dr_str_add(&cell[SELECTION], dr_legal_text(record, "selection_text"));
+    dr_str_add(&cell[STORE], dr_json_get_text(record, "store"));
+    dr_str_add(&cell[SELECTION], dr_json_get_text(record, "selection_text"));
     add_event(record, "added", "added_by", "added_at", "reason", &cell[NOTES]);
     if (!is_active) {
         add_event(record, "released", "released_by", "released_at", "release_reason", &cell[NOTES]);
@@ -169,7 +168,6 @@ enum dr_code dr_cli_legal_list(struct dr_cli *c, int *exit_out, struct dr_err *e
 {
     json_t *list = NULL;
     enum dr_code rc = dr_cli_queue(c, true, err);
-    (void)exit_out;
     if (rc == DR_NOT_FOUND) {
         dr_cli_say(c, "nothing is stored in %s yet",
                    c->state_url != NULL ? "the state" : c->data_dir);
@@ -190,7 +188,6 @@ enum dr_code dr_cli_legal_release(struct dr_cli *c, int *exit_out, struct dr_err
 {
     json_t *record = NULL;
     enum dr_code rc = dr_cli_queue(c, true, err);
-    (void)exit_out;
     if (rc == DR_OK) {
         rc = dr_legal_hold_release(c->queue, c->word[0], dr_args_text(c->args, "reason", NULL),
                                    c->who, &record, err);
@@ -199,7 +196,7 @@ enum dr_code dr_cli_legal_release(struct dr_cli *c, int *exit_out, struct dr_err
         return rc == DR_OK ? dr_cli_put_json(record, err) : rc;
     }
     (void)printf("legal hold %s is released; the next run may delete what it held\n",
-                 dr_legal_text(record, "name"));
+                 dr_json_get_text(record, "name"));
     json_decref(record);
     return DR_OK;
 }

@@ -137,7 +137,7 @@ enum dr_code dr_cli_report_gaps(json_t *gaps, struct dr_err *err)
     for (size_t i = 0; i < json_array_size(gaps); i++) {
         const json_t *gap = json_array_get(gaps, i);
         const json_t *op = json_object_get(gap, "operation");
-        const char *code = json_string_value(json_object_get(gap, "code"));
+        const char *code = dr_json_get_text(gap, "code");
         dr_str_clear(&text);
         if (op != NULL) {
             dr_str_addf(&text, "operation %lld: ", (long long)json_integer_value(op));
@@ -147,7 +147,7 @@ enum dr_code dr_cli_report_gaps(json_t *gaps, struct dr_err *err)
             rc = dr_fail(err, DR_CORRUPT, "%s", dr_str_text(&text));
         } else if (rc == DR_OK && strcmp(code, DR_LOOK_LOCKED) == 0) {
             rc = dr_fail(err, DR_REFUSED, "not every archive was searched: %s",
-                         json_string_value(json_object_get(gap, "message")));
+                         dr_json_get_text(gap, "message"));
         } else {
             (void)fprintf(stderr, "drover: warning: %s\n", dr_str_text(&text));
         }
@@ -163,8 +163,7 @@ static void add_about(const json_t *about, struct dr_str *out)
     static const char *const before[][2] = {
         {" (", "kind"}, {" of ", "target"}, {", ", "status"}, {"; ", "note"}};
     const bool is_known = json_is_string(json_object_get(about, "kind"));
-    dr_str_addf(out, "operation %lld",
-                (long long)json_integer_value(json_object_get(about, "operation")));
+    dr_str_addf(out, "operation %lld", dr_json_get_integer(about, "operation"));
     for (size_t i = 0; is_known && i < sizeof before / sizeof before[0]; i++) {
         const json_t *text = json_object_get(about, before[i][1]);
         dr_str_add(out, json_string_length(text) > 0 ? before[i][0] : "");
@@ -250,7 +249,7 @@ static enum dr_code show_pages(struct showing *s, struct dr_look look, struct dr
         if (rc == DR_OK) {
             rc = put_page(s, json_object_get(page, "rows"), err);
         }
-        look.after = json_string_value(json_object_get(page, "next"));
+        look.after = dr_json_get_text(page, "next");
     } while (rc == DR_OK && look.after != NULL && s->left > 0 && ferror(stdout) == 0);
     s->has_more = look.after != NULL;
     json_decref(page);
@@ -271,7 +270,7 @@ static enum dr_code show_rows(struct showing *s, struct dr_err *err)
             rc = show_pages(s, look, err);
         } else {
             const json_t *table = json_array_get(s->tables, i);
-            s->has_more = json_integer_value(json_object_get(table, "rows")) > 0;
+            s->has_more = dr_json_get_integer(table, "rows") > 0;
         }
     }
     return rc == DR_OK && !s->is_begun ? put_head(s, err) : rc;
@@ -300,7 +299,6 @@ enum dr_code dr_cli_archive_show(struct dr_cli *c, int *exit_out, struct dr_err 
     struct dr_cli_rows source;
     const uint64_t limit = dr_args_u64(c->args, "limit", ROWS_SHOWN_DEFAULT);
     struct showing s = {.c = c, .source = &source, .left = limit == 0 ? UINT64_MAX : limit};
-    (void)exit_out;
     enum dr_code rc = dr_cli_open_rows(c, &source, err);
     if (rc == DR_OK) {
         rc = dr_look_tables(source.rows, &s.tables, err);
@@ -326,9 +324,9 @@ static void add_hit(const json_t *hit, struct dr_str *out)
     dr_cli_add_visible(json_object_get(hit, "table"), out);
     dr_str_add(out, json_is_string(json_object_get(hit, "key")) ? " " : "");
     dr_cli_add_visible(json_object_get(hit, "key"), out);
-    const char *kind = json_string_value(json_object_get(hit, "kind"));
+    const char *kind = dr_json_get_text(hit, "kind");
     const bool is_mask = kind != NULL && strcmp(dr_kinds_words(kind)->verb, "mask") == 0;
-    dr_str_addf(out, ": %s%s ", json_is_true(json_object_get(hit, "uncertain")) ? "probably " : "",
+    dr_str_addf(out, ": %s%s ", dr_json_get_flag(hit, "uncertain") ? "probably " : "",
                 is_mask ? "masked" : "deleted");
     if (json_is_string(deleted_at) || json_is_string(ended_at)) {
         dr_str_add(out, json_is_string(deleted_at) ? "at " : "before ");
@@ -344,13 +342,13 @@ static void add_hit(const json_t *hit, struct dr_str *out)
 static enum dr_code print_hits(const json_t *result, struct dr_err *err)
 {
     const json_t *found = json_object_get(result, "found");
-    const json_int_t searched = json_integer_value(json_object_get(result, "searched"));
-    const json_int_t others = json_integer_value(json_object_get(result, "without_archive"));
+    const json_int_t searched = dr_json_get_integer(result, "searched");
+    const json_int_t others = dr_json_get_integer(result, "without_archive");
     struct dr_str out = {0};
     for (size_t i = 0; i < json_array_size(found); i++) {
         add_hit(json_array_get(found, i), &out);
     }
-    if (json_is_true(json_object_get(result, "more"))) {
+    if (dr_json_get_flag(result, "more")) {
         dr_str_add(&out, "\nthere are more; raise --limit, or use drover archive export\n");
     }
     if (json_array_size(found) == 0) {
@@ -390,7 +388,6 @@ enum dr_code dr_cli_archive_find(struct dr_cli *c, int *exit_out, struct dr_err 
 {
     struct dr_cli_rows r;
     json_t *result = NULL;
-    (void)exit_out;
     enum dr_code rc = dr_cli_read_look(c, &r, err);
     r.look.limit = dr_args_u64(c->args, "limit", HITS_SHOWN_DEFAULT);
     if (rc == DR_OK && r.look.key_count == 0 && r.look.filter == NULL) {

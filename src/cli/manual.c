@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/version.h"
+#include "base/words.h"
 #include "cli/examples.h"
 #include "cli/exits.h"
 #include "cli/help.h"
@@ -104,8 +105,7 @@ static void add_roff_options(const struct dr_option *options, struct dr_str *out
 
 static bool is_in_group(const char *command, const char *group)
 {
-    return group == NULL ||
-           (strncmp(command, group, strlen(group)) == 0 && command[strlen(group)] == ' ');
+    return group == NULL || (dr_starts_with(command, group) && command[strlen(group)] == ' ');
 }
 
 static void add_roff_examples(const char *group, struct dr_str *out)

@@ -14,7 +14,6 @@ enum dr_code dr_cli_status(struct dr_cli *c, int *exit_out, struct dr_err *err)
     struct dr_str out;
     char holder[HOLDER_BYTES];
     enum dr_code rc;
-    (void)exit_out;
     if (c->word_count == 0) {
         rc = dr_cli_queue(c, true, err);
         return rc == DR_OK ? dr_cli_print_ops(c, "", NULL, err) : rc;
@@ -94,7 +93,6 @@ enum dr_code dr_cli_steps(struct dr_cli *c, int *exit_out, struct dr_err *err)
     struct dr_op op;
     enum dr_step_status status;
     struct step_list l = {.count_max = dr_args_u64(c->args, "limit", STEPS_DEFAULT)};
-    (void)exit_out;
     enum dr_code rc = parse_status(c, &status, err);
     if (rc == DR_OK) {
         rc = dr_cli_op(c, &op, err);
@@ -158,7 +156,6 @@ enum dr_code dr_cli_audit(struct dr_cli *c, int *exit_out, struct dr_err *err)
     struct dr_op op = {.id = 0};
     json_t *list = NULL;
     struct dr_audit *page = NULL;
-    (void)exit_out;
     enum dr_code rc = c->word_count > 0 ? dr_cli_op(c, &op, err) : dr_cli_queue(c, true, err);
     if (rc != DR_OK) {
         return rc;
@@ -184,7 +181,6 @@ enum dr_code dr_cli_explain(struct dr_cli *c, int *exit_out, struct dr_err *err)
     struct dr_op op;
     struct dr_str out;
     json_t *j = NULL;
-    (void)exit_out;
     enum dr_code rc = dr_cli_op(c, &op, err);
     if (rc == DR_OK && c->is_json) {
         rc = dr_explain_op_json(c->queue, &op, &j, err);

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/str.h"
+#include "base/words.h"
 #include "engine/draft.h"
 
 enum { SUGGEST_BYTES_MAX = 64, SHOWN_BYTES_MAX = 80 };
@@ -284,7 +285,7 @@ static enum dr_code take_option(int argc, const char *const *argv, int *at,
     }
     /* "--data --json" is a forgotten value far more often than a folder named "--json". With a
      * space after the dashes it is a comment of SQL. */
-    if (*at + 1 >= argc || (strncmp(argv[*at + 1], "--", 2) == 0 && argv[*at + 1][2] != ' ')) {
+    if (*at + 1 >= argc || (dr_starts_with(argv[*at + 1], "--") && argv[*at + 1][2] != ' ')) {
         return dr_fail(err, DR_USAGE, "--%s needs a value: --%s %s", o->name, o->name, o->value);
     }
     *at += 1;

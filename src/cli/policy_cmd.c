@@ -53,8 +53,8 @@ static bool has_daemon(struct dr_cli *c)
     if (dr_queue_is_shared(c->queue) && dr_queue_daemons(c->queue, &list, NULL) == DR_OK) {
         for (size_t i = 0; i < json_array_size(list); i++) {
             const json_t *one = json_array_get(list, i);
-            has = has || (json_is_true(json_object_get(one, "alive")) &&
-                          strcmp(dr_cli_text_of(one, "role"), "serve") == 0);
+            has = has || (dr_json_get_flag(one, "alive") &&
+                          strcmp(dr_json_get_string(one, "role"), "serve") == 0);
         }
     }
     json_decref(list);
@@ -122,8 +122,7 @@ enum dr_code dr_cli_policy_look(struct dr_cli *c, struct dr_cli_look *out, struc
     return rc;
 }
 
-static int remove_file(const char *path, DR_UNUSED const struct stat *facts, DR_UNUSED int type,
-                       DR_UNUSED struct FTW *at)
+static int remove_file(const char *path, const struct stat *facts, int type, struct FTW *at)
 {
     return remove(path);
 }
@@ -146,7 +145,7 @@ enum dr_code dr_cli_policy_check(struct dr_cli *c, int *exit_out, struct dr_err 
     bool has_guess = false;
     enum dr_code rc = mistakes == NULL ? dr_fail_nomem(err) : load_needed(c, mistakes, &set, err);
     for (size_t i = 0; i < json_array_size(mistakes); i++) {
-        (void)fprintf(stderr, "%s\n", dr_cli_text_of(json_array_get(mistakes, i), "message"));
+        (void)fprintf(stderr, "%s\n", dr_json_get_string(json_array_get(mistakes, i), "message"));
         *exit_out = DR_EXIT_INPUT;
         rc = DR_OK;
     }
@@ -180,10 +179,10 @@ static void add_time(struct dr_str *cell, const json_t *object, const char *key,
     char text[DR_ZONE_TIME_BYTES];
     struct dr_zone zone;
     dr_wall_ms at = 0;
-    if (!dr_zone_load(dr_cli_text_of(keys, "timezone"), &zone)) {
+    if (!dr_zone_load(dr_json_get_string(keys, "timezone"), &zone)) {
         dr_zone_fixed(0, &zone);
     }
-    if (dr_parse_instant(dr_cli_text_of(object, key), &at)) {
+    if (dr_parse_instant(dr_json_get_string(object, key), &at)) {
         dr_str_addf(cell, "%.16s", dr_zone_time_text(&zone, at, text, sizeof text));
     } else {
         dr_str_add(cell, "-");
@@ -290,17 +289,17 @@ static bool fill_plan(void *list, uint64_t row, struct dr_str *cell)
     const json_t *p = json_array_get(list, row);
     const json_t *plan = json_object_get(p, "plan");
     const json_t *scope = json_object_get(plan, "scope");
-    dr_str_add(&cell[0], dr_cli_text_of(p, "name"));
-    dr_str_add(&cell[1], json_is_object(plan) ? dr_cli_text_of(plan, "kind") : "-");
-    dr_str_add(&cell[2], json_is_object(plan) ? dr_cli_text_of(plan, "target") : "-");
+    dr_str_add(&cell[0], dr_json_get_string(p, "name"));
+    dr_str_add(&cell[1], json_is_object(plan) ? dr_json_get_string(plan, "kind") : "-");
+    dr_str_add(&cell[2], json_is_object(plan) ? dr_json_get_string(plan, "target") : "-");
     add_count(&cell[3], json_is_false(json_object_get(plan, "estimate_known")) ? NULL : plan,
               "estimated");
     add_count(&cell[4], plan, "held");
     add_time(&cell[5], plan, "cutoff", p);
     add_time(&cell[6], plan, "oldest_overdue", p);
     add_remark(&cell[7], "", json_is_false(json_object_get(p, "enabled")) ? "not enabled" : "");
-    add_remark(&cell[7], "failed: ", dr_cli_text_of(json_object_get(p, "error"), "message"));
-    add_remark(&cell[7], "needs approval: ", dr_cli_text_of(p, "needs_approval"));
+    add_remark(&cell[7], "failed: ", dr_json_get_string(json_object_get(p, "error"), "message"));
+    add_remark(&cell[7], "needs approval: ", dr_json_get_string(p, "needs_approval"));
     dr_plan_print_scope(scope, "warning", &cell[7]);
     return true;
 }
@@ -344,27 +343,27 @@ static bool fill_policy(void *list, uint64_t row, struct dr_str *cell)
     char span[TEXT_BYTES];
     const json_t *p = json_array_get(list, row);
     const json_t *run = json_object_get(p, "last_run");
-    const json_int_t overdue_s = json_integer_value(json_object_get(p, "overdue_seconds"));
-    dr_str_add(&cell[0], dr_cli_text_of(p, "name"));
-    dr_str_add(&cell[1], dr_cli_text_of(p, "state"));
+    const json_int_t overdue_s = dr_json_get_integer(p, "overdue_seconds");
+    dr_str_add(&cell[0], dr_json_get_string(p, "name"));
+    dr_str_add(&cell[1], dr_json_get_string(p, "state"));
     add_time(&cell[2], run, "started_at", p);
-    dr_str_add(&cell[3], json_is_object(run) ? dr_cli_text_of(run, "status") : "-");
+    dr_str_add(&cell[3], json_is_object(run) ? dr_json_get_string(run, "status") : "-");
     add_count(&cell[4], run, "items");
     if (overdue_s >= INT64_C(2) * (DR_DAY_MS / 1000)) {
         dr_str_addf(&cell[5], "%lld days", (long long)overdue_s / (DR_DAY_MS / 1000));
     } else {
         dr_str_add(&cell[5], overdue_s > 0
                                  ? dr_human_ms((uint64_t)overdue_s * 1000, span, sizeof span)
-                             : json_is_true(json_object_get(p, "overdue_known")) ? "-"
-                                                                                 : "?");
+                             : dr_json_get_flag(p, "overdue_known") ? "-"
+                                                                    : "?");
     }
     add_time(&cell[6], p, "next_run_at", p);
-    dr_str_add(&cell[7], dr_cli_text_of(p, "timezone"));
-    add_remark(&cell[8], "reason: ", dr_cli_text_of(p, "reason"));
+    dr_str_add(&cell[7], dr_json_get_string(p, "timezone"));
+    add_remark(&cell[8], "reason: ", dr_json_get_string(p, "reason"));
     add_remark(&cell[8],
-               "needs approval: ", dr_cli_text_of(json_object_get(p, "approval"), "reason"));
+               "needs approval: ", dr_json_get_string(json_object_get(p, "approval"), "reason"));
     add_remark(&cell[8], "failed: ",
-               dr_policy_has_trouble(p, DR_POLICY_FAILED) ? dr_cli_text_of(run, "reason") : "");
+               dr_policy_has_trouble(p, DR_POLICY_FAILED) ? dr_json_get_string(run, "reason") : "");
     add_remark(&cell[8], "",
                dr_policy_has_trouble(p, DR_POLICY_SILENT) ? "no success for too long" : "");
     return true;
@@ -375,7 +374,7 @@ static void add_measurement(json_t *policy, const json_t *plan)
     const json_t *seconds = json_object_get(plan, "overdue_seconds");
     const bool is_known =
         json_is_integer(seconds) || (json_is_string(json_object_get(plan, "cutoff")) &&
-                                     json_integer_value(json_object_get(plan, "estimated")) == 0);
+                                     dr_json_get_integer(plan, "estimated") == 0);
     (void)json_object_update_new(policy, json_pack("{s:O?, s:I, s:b}", "oldest_overdue",
                                                    json_object_get(plan, "oldest_overdue"),
                                                    "overdue_seconds", json_integer_value(seconds),
@@ -389,12 +388,12 @@ static enum dr_code measure(struct dr_cli *c, const json_t *list, int *exit_out,
     enum dr_code rc = load_needed(c, NULL, &set, err);
     for (size_t i = 0; rc == DR_OK && i < json_array_size(list); i++) {
         const struct dr_policy *p =
-            dr_policy_find(set, dr_cli_text_of(json_array_get(list, i), "name"));
+            dr_policy_find(set, dr_json_get_string(json_array_get(list, i), "name"));
         json_t *planned = p != NULL ? plan_json(c, p, exit_out) : NULL;
         const json_t *error = json_object_get(planned, "error");
         if (json_is_object(error)) {
-            (void)fprintf(stderr, "drover: policy %s: %s\n", dr_cli_text_of(planned, "name"),
-                          dr_cli_text_of(error, "message"));
+            (void)fprintf(stderr, "drover: policy %s: %s\n", dr_json_get_string(planned, "name"),
+                          dr_json_get_string(error, "message"));
         } else if (planned != NULL) {
             add_measurement(json_array_get(list, i), json_object_get(planned, "plan"));
         }
@@ -416,7 +415,7 @@ static enum dr_code list_policies(struct dr_cli *c, json_t **out, struct dr_err 
     for (size_t i = 0; look.draft != NULL && rc == DR_OK && i < json_array_size(list); i++) {
         const json_t *drafted = json_array_get(list, i);
         json_t *real = NULL;
-        rc = dr_policy_show(look.queue, dr_cli_text_of(drafted, "name"), &real, err);
+        rc = dr_policy_show(look.queue, dr_json_get_string(drafted, "name"), &real, err);
         rc = rc == DR_NOT_FOUND ? DR_OK : rc;
         if (json_equal(json_object_get(real, "text"), json_object_get(drafted, "text"))) {
             (void)json_array_set(list, i, real);
@@ -450,7 +449,7 @@ enum dr_code dr_cli_policy_list(struct dr_cli *c, int *exit_out, struct dr_err *
         json_decref(answer);
         return rc;
     }
-    const char *wrong = dr_cli_text_of(json_object_get(answer, "file"), "error");
+    const char *wrong = dr_json_get_string(json_object_get(answer, "file"), "error");
     if (wrong[0] != '\0') {
         (void)fprintf(stderr, "drover: warning: these are the policies from before: %s\n", wrong);
     }
@@ -462,20 +461,20 @@ static bool fill_run(void *list, uint64_t row, struct dr_str *cell)
     const json_t *run = json_array_get(list, row);
     const json_t *keys = json_object_get(run, "text");
     const json_t *op = json_object_get(run, "operation");
-    dr_str_addf(&cell[0], "%lld", (long long)json_integer_value(json_object_get(run, "id")));
-    dr_str_add(&cell[1], dr_cli_text_of(run, "policy"));
+    dr_str_addf(&cell[0], "%lld", dr_json_get_integer(run, "id"));
+    dr_str_add(&cell[1], dr_json_get_string(run, "policy"));
     add_time(&cell[2], run, "started_at", keys);
-    dr_str_add(&cell[3], dr_cli_text_of(run, "status"));
+    dr_str_add(&cell[3], dr_json_get_string(run, "status"));
     add_time(&cell[4], run, "cutoff", keys);
     add_count(&cell[5], run, "items");
     add_count(&cell[6], run, "held");
     dr_str_addf(&cell[7], json_is_integer(op) ? "%lld" : "-", (long long)json_integer_value(op));
-    add_remark(&cell[8], "", dr_cli_text_of(run, "reason"));
-    add_remark(&cell[8], "approved by ", dr_cli_text_of(run, "approved_by"));
+    add_remark(&cell[8], "", dr_json_get_string(run, "reason"));
+    add_remark(&cell[8], "approved by ", dr_json_get_string(run, "approved_by"));
     return true;
 }
 
-enum dr_code dr_cli_policy_runs(struct dr_cli *c, DR_UNUSED int *exit_out, struct dr_err *err)
+enum dr_code dr_cli_policy_runs(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     static const struct dr_column columns[] = {{"RUN", true, 0},
                                                {"POLICY", false, NAME_WIDTH_MAX},
@@ -506,20 +505,20 @@ enum dr_code dr_cli_policy_runs(struct dr_cli *c, DR_UNUSED int *exit_out, struc
 static void say_state(const struct dr_cli *c, const json_t *policy)
 {
     struct dr_str next = {0};
-    const char *name = dr_cli_text_of(policy, "name");
+    const char *name = dr_json_get_string(policy, "name");
     const json_t *run = json_object_get(policy, "last_run");
-    const json_int_t op_id = json_integer_value(json_object_get(run, "operation"));
+    const json_int_t op_id = dr_json_get_integer(run, "operation");
     dr_wall_ms at = 0;
-    if (!dr_parse_instant(dr_cli_text_of(policy, "next_run_at"), &at)) {
-        dr_cli_say(c, "policy %s is %s", name, dr_cli_text_of(policy, "state"));
+    if (!dr_parse_instant(dr_json_get_string(policy, "next_run_at"), &at)) {
+        dr_cli_say(c, "policy %s is %s", name, dr_json_get_string(policy, "state"));
     } else if (at <= dr_queue_now(c->queue) ||
-               strcmp(dr_cli_text_of(run, "status"), "queued") == 0) {
+               strcmp(dr_json_get_string(run, "status"), "queued") == 0) {
         dr_cli_say(c, "policy %s is due: a daemon runs it now, or else the next drover policy run",
                    name);
     } else {
         add_time(&next, policy, "next_run_at", policy);
         dr_cli_say(c, "policy %s is next due at %s %s", name, dr_str_text(&next),
-                   dr_cli_text_of(policy, "timezone"));
+                   dr_json_get_string(policy, "timezone"));
     }
     if (op_id != 0 && json_is_null(json_object_get(run, "ended_at"))) {
         dr_cli_say(c, "its operation %lld has not ended; drover stop %lld ends it",
@@ -575,8 +574,8 @@ static enum dr_code pause_or_resume(struct dr_cli *c, enum dr_policy_verb verb, 
     }
     const json_t *list = json_object_get(all, "policies");
     for (size_t i = 0; rc == DR_OK && i < json_array_size(list); i++) {
-        const char *name = dr_cli_text_of(json_array_get(list, i), "name");
-        const char *cause = dr_cli_text_of(json_array_get(list, i), "cause");
+        const char *name = dr_json_get_string(json_array_get(list, i), "name");
+        const char *cause = dr_json_get_string(json_array_get(list, i), "cause");
         if (strcmp(cause, DR_HALT_ROLLBACK) == 0) {
             dr_cli_say(c, "policy %s stays suspended after its rollback; resume it by name", name);
         } else if ((cause[0] == '\0') == (verb == DR_POLICY_PAUSE)) {
@@ -587,12 +586,12 @@ static enum dr_code pause_or_resume(struct dr_cli *c, enum dr_policy_verb verb, 
     return conclude(c, rc, changed, err);
 }
 
-enum dr_code dr_cli_policy_pause(struct dr_cli *c, DR_UNUSED int *exit_out, struct dr_err *err)
+enum dr_code dr_cli_policy_pause(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     return pause_or_resume(c, DR_POLICY_PAUSE, err);
 }
 
-enum dr_code dr_cli_policy_resume(struct dr_cli *c, DR_UNUSED int *exit_out, struct dr_err *err)
+enum dr_code dr_cli_policy_resume(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     return pause_or_resume(c, DR_POLICY_RESUME, err);
 }
@@ -623,11 +622,11 @@ static enum dr_code ask(struct dr_cli *c, const char *name, const json_t *approv
     json_t *accepted = json_object_get(approval, "accepted");
     json_t *proposed = json_object_get(approval, "proposed");
     if (!c->is_quiet || !c->is_yes) {
-        (void)fprintf(stderr, "policy %s: %s\n", name, dr_cli_text_of(approval, "reason"));
+        (void)fprintf(stderr, "policy %s: %s\n", name, dr_json_get_string(approval, "reason"));
         say_differences("-", accepted, proposed);
         say_differences("+", proposed, accepted);
     }
-    (void)snprintf(target, sizeof target, "%s@%s", name, dr_cli_text_of(approval, "id"));
+    (void)snprintf(target, sizeof target, "%s@%s", name, dr_json_get_string(approval, "id"));
     return dr_cli_confirm(c, "This lets the policy run as shown.", target, err);
 }
 
@@ -644,7 +643,7 @@ static enum dr_code decide(struct dr_cli *c, enum dr_policy_verb verb, struct dr
     }
     const json_t *approval = json_object_get(policy, "approval");
     approval = json_is_object(approval) ? approval : json_object_get(policy, "edit");
-    const char *id = dr_cli_text_of(approval, "id");
+    const char *id = dr_json_get_string(approval, "id");
     if (verb == DR_POLICY_APPROVE && json_is_object(approval) &&
         (at == NULL || strcmp(at + 1, id) == 0)) {
         rc = ask(c, name, approval, err);
@@ -656,12 +655,12 @@ static enum dr_code decide(struct dr_cli *c, enum dr_policy_verb verb, struct dr
     return conclude(c, rc, changed, err);
 }
 
-enum dr_code dr_cli_policy_approve(struct dr_cli *c, DR_UNUSED int *exit_out, struct dr_err *err)
+enum dr_code dr_cli_policy_approve(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     return decide(c, DR_POLICY_APPROVE, err);
 }
 
-enum dr_code dr_cli_policy_reject(struct dr_cli *c, DR_UNUSED int *exit_out, struct dr_err *err)
+enum dr_code dr_cli_policy_reject(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     return decide(c, DR_POLICY_REJECT, err);
 }

@@ -28,7 +28,7 @@ static enum dr_code write_report(struct dr_cli *c, const json_t *report, const c
     return rc;
 }
 
-enum dr_code dr_cli_policy_report(struct dr_cli *c, DR_UNUSED int *exit_out, struct dr_err *err)
+enum dr_code dr_cli_policy_report(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     const char *path = dr_args_text(c->args, "output", NULL);
     json_t *report = NULL;

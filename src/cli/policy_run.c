@@ -30,14 +30,9 @@ struct session {
     bool has_worked, has_seen_daemon;
 };
 
-static int64_t number_of(const json_t *object, const char *key)
-{
-    return json_integer_value(json_object_get(object, key));
-}
-
 static bool has_status(const json_t *run, const char *status)
 {
-    return strcmp(dr_cli_text_of(run, "status"), status) == 0;
+    return strcmp(dr_json_get_string(run, "status"), status) == 0;
 }
 
 /* --- the ending ------------------------------------------------------------------------------- */
@@ -63,10 +58,9 @@ static enum dr_exit exit_of_run(const json_t *run)
         }
     }
     /* Working through a backlog over several nights is not a failure. */
-    const bool has_advanced = strcmp(dr_cli_text_of(run, "cause"), DR_RUN_OUT_OF_TIME) == 0 &&
-                              number_of(run, "items") > 0;
-    return has_advanced || json_is_true(json_object_get(run, "succeeded")) ? DR_EXIT_DONE
-                                                                           : DR_EXIT_EARLY;
+    const bool has_advanced = strcmp(dr_json_get_string(run, "cause"), DR_RUN_OUT_OF_TIME) == 0 &&
+                              dr_json_get_integer(run, "items") > 0;
+    return has_advanced || dr_json_get_flag(run, "succeeded") ? DR_EXIT_DONE : DR_EXIT_EARLY;
 }
 
 /* Cron's mail must tell what went wrong, also with --quiet. */
@@ -74,11 +68,11 @@ static void say_run(const struct dr_cli *c, const json_t *run)
 {
     char items[COUNT_BYTES];
     char held[COUNT_BYTES];
-    const char *name = dr_cli_text_of(run, "policy");
-    const char *reason = dr_cli_text_of(run, "reason");
-    const long long op_id = number_of(run, "operation");
-    (void)dr_human_count((uint64_t)number_of(run, "items"), items, sizeof items);
-    (void)dr_human_count((uint64_t)number_of(run, "held"), held, sizeof held);
+    const char *name = dr_json_get_string(run, "policy");
+    const char *reason = dr_json_get_string(run, "reason");
+    const long long op_id = dr_json_get_integer(run, "operation");
+    (void)dr_human_count((uint64_t)dr_json_get_integer(run, "items"), items, sizeof items);
+    (void)dr_human_count((uint64_t)dr_json_get_integer(run, "held"), held, sizeof held);
     if (exit_of_run(run) == DR_EXIT_DONE && op_id == 0) {
         dr_cli_say(c, "policy %s: nothing is due (%s held)%s%s", name, held,
                    reason[0] != '\0' ? "; " : "", reason);
@@ -94,10 +88,10 @@ static void say_run(const struct dr_cli *c, const json_t *run)
         (void)fprintf(
             stderr,
             "drover: policy %s: operation %lld is %s after %s items; see drover explain %lld\n",
-            name, op_id, dr_cli_text_of(run, "status"), items, op_id);
+            name, op_id, dr_json_get_string(run, "status"), items, op_id);
     } else {
-        (void)fprintf(stderr, "drover: policy %s: %s%s%s\n", name, dr_cli_text_of(run, "status"),
-                      reason[0] != '\0' ? ": " : "", reason);
+        (void)fprintf(stderr, "drover: policy %s: %s%s%s\n", name,
+                      dr_json_get_string(run, "status"), reason[0] != '\0' ? ": " : "", reason);
     }
 }
 
@@ -134,7 +128,7 @@ static enum dr_code ask_for_run(struct dr_cli *c, int64_t *id_out, struct dr_err
     const struct dr_policy_order order = {.verb = DR_POLICY_RUN, .name = c->word[0], .by = c->who};
     json_t *policy = NULL;
     enum dr_code rc = dr_policy_steer(c->queue, &order, &policy, err);
-    *id_out = number_of(json_object_get(policy, "last_run"), "id");
+    *id_out = dr_json_get_integer(json_object_get(policy, "last_run"), "id");
     json_decref(policy);
     return rc;
 }
@@ -151,8 +145,9 @@ enum dr_code dr_cli_policy_conclude(struct dr_cli *c, int64_t op_id, int *exit_o
     enum dr_code rc = dr_policy_runs(c->queue, &query, &answer, err);
     const json_t *list = json_object_get(answer, "runs");
     for (size_t i = 0; i < json_array_size(list); i++) {
-        run = number_of(json_array_get(list, i), "operation") == op_id ? json_array_get(list, i)
-                                                                       : run;
+        run = dr_json_get_integer(json_array_get(list, i), "operation") == op_id
+                  ? json_array_get(list, i)
+                  : run;
     }
     if (rc == DR_OK) {
         rc = run != NULL
@@ -184,7 +179,7 @@ static enum dr_code run_for_client(struct dr_cli *c, int *exit_out, struct dr_er
         (void)dr_wait_ms(OWNER_POLL_MS, NULL, NULL);
     }
     if (rc == DR_OK && has_status(run, "running")) {
-        c->served->follow_id = number_of(run, "operation");
+        c->served->follow_id = dr_json_get_integer(run, "operation");
     } else if (rc == DR_OK) {
         rc = report(c, json_pack("[O]", run), exit_out, err);
     }
@@ -234,8 +229,8 @@ static bool is_work_over(void *arg)
     look(s);
     for (size_t i = 0; i < json_array_size(s->progress.active); i++) {
         const json_t *one = json_array_get(s->progress.active, i);
-        if (number_of(one, "operation") != 0) {
-            adopt(s, number_of(one, "run"));
+        if (dr_json_get_integer(one, "operation") != 0) {
+            adopt(s, dr_json_get_integer(one, "run"));
             is_over = false;
         }
     }
@@ -279,7 +274,7 @@ static enum dr_code work_on_shared_state(struct session *s, const json_t *active
                                          struct dr_err *err)
 {
     char owner[DR_NAME_BYTES];
-    const int64_t op_id = number_of(active, "operation");
+    const int64_t op_id = dr_json_get_integer(active, "operation");
     struct dr_op op = {0};
     enum dr_code rc = dr_queue_owner_of(s->c->queue, op_id, owner, err);
     if (rc == DR_OK) {
@@ -288,7 +283,7 @@ static enum dr_code work_on_shared_state(struct session *s, const json_t *active
     if (rc != DR_OK || owner[0] != '\0' || dr_op_status_is_resting(op.status)) {
         return rc != DR_OK ? rc : DR_BUSY;
     }
-    adopt(s, number_of(active, "run"));
+    adopt(s, dr_json_get_integer(active, "run"));
     s->has_worked = true;
     return run_pool(s, op_id, err);
 }
@@ -304,13 +299,13 @@ static enum dr_code work_once(struct session *s, bool *has_more_out, struct dr_e
     }
     for (size_t i = 0; i < json_array_size(s->progress.active); i++) {
         const json_t *one = json_array_get(s->progress.active, i);
-        *has_more_out = *has_more_out || is_mine(s, number_of(one, "run"));
-        if (number_of(one, "operation") == 0) {
+        *has_more_out = *has_more_out || is_mine(s, dr_json_get_integer(one, "run"));
+        if (dr_json_get_integer(one, "operation") == 0) {
             continue;
         }
         const enum dr_code rc = dr_queue_is_shared(s->c->queue)
                                     ? work_on_shared_state(s, one, err)
-                                    : work_in_folder(s, number_of(one, "operation"), err);
+                                    : work_in_folder(s, dr_json_get_integer(one, "operation"), err);
         if (rc != DR_BUSY) {
             *has_more_out = true;
             return rc;
@@ -347,7 +342,7 @@ static enum dr_code find_held_back(struct session *s, const struct dr_policy_set
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *policy = json_array_get(list, i);
         const json_t *run = json_object_get(policy, "last_run");
-        const char *name = dr_cli_text_of(policy, "name");
+        const char *name = dr_json_get_string(policy, "name");
         dr_wall_ms at = 0;
         if (dr_policy_find(set, name) == NULL) {
             continue;
@@ -355,12 +350,12 @@ static enum dr_code find_held_back(struct session *s, const struct dr_policy_set
         if (dr_policy_has_trouble(policy, DR_POLICY_SUSPENDED)) {
             (void)fprintf(stderr,
                           "drover: policy %s is suspended: %s; to go on: drover policy resume %s\n",
-                          name, dr_cli_text_of(policy, "reason"), name);
+                          name, dr_json_get_string(policy, "reason"), name);
             *exit_out = DR_EXIT_REFUSED;
-        } else if (dr_parse_instant(dr_cli_text_of(policy, "next_run_at"), &at) &&
+        } else if (dr_parse_instant(dr_json_get_string(policy, "next_run_at"), &at) &&
                    at <= dr_queue_now(s->c->queue) &&
                    (has_status(run, "paused") || has_status(run, "blocked"))) {
-            adopt(s, number_of(run, "id"));
+            adopt(s, dr_json_get_integer(run, "id"));
         }
     }
     json_decref(all);

@@ -22,7 +22,6 @@ struct quarantine {
 static enum dr_code list_step(void *arg, const struct dr_step *s, bool *more, struct dr_err *err)
 {
     struct quarantine *q = arg;
-    (void)more;
     q->count++;
     if (q->list != NULL) {
         return json_array_append_new(q->list, dr_show_step_json(s)) != 0 ? dr_fail_nomem(err)
@@ -60,7 +59,6 @@ enum dr_code dr_cli_quarantine_list(struct dr_cli *c, int *exit_out, struct dr_e
 {
     struct dr_op op = {.id = 0};
     struct quarantine q = {.c = c};
-    (void)exit_out;
     enum dr_code rc = c->word_count > 0 ? dr_cli_op(c, &op, err) : dr_cli_queue(c, true, err);
     if (rc != DR_OK) {
         return rc;
@@ -87,7 +85,6 @@ enum dr_code dr_cli_quarantine_retry(struct dr_cli *c, int *exit_out, struct dr_
     int64_t step_id = 0;
     uint64_t count = 0;
     char holder[HOLDER_BYTES];
-    (void)exit_out;
     enum dr_code rc = c->word_count > 1 ? dr_cli_id(c, 1, &step_id, err) : DR_OK;
     if (rc == DR_OK) {
         rc = dr_cli_op(c, &op, err);

@@ -29,9 +29,8 @@ static void print_rehearsal(const struct dr_rehearsal *r, int64_t op_id)
         dr_human_ms(r->undo_us / 1000, undo, sizeof undo), (unsigned long long)r->differing);
     json_array_foreach(r->differences, i, one)
     {
-        (void)printf("  step %lld: %s\n",
-                     (long long)json_integer_value(json_object_get(one, "step")),
-                     json_string_value(json_object_get(one, "title")));
+        (void)printf("  step %lld: %s\n", dr_json_get_integer(one, "step"),
+                     dr_json_get_text(one, "title"));
         print_lines(one, "missing", "missing:");
         print_lines(one, "left", "left:");
     }

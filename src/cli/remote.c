@@ -58,8 +58,6 @@ enum dr_code dr_cli_read_token(const char *option, const char *path, char **out,
 enum dr_code dr_cli_request(struct dr_cli *c, const struct dr_cli_request *request,
                             json_t **answer_out, struct dr_err *err)
 {
-    (void)c;
-    (void)request;
     *answer_out = NULL;
     return dr_fail(err, DR_UNSUPPORTED, "%s", dr_build_advice("http"));
 }
@@ -159,9 +157,9 @@ static enum dr_code code_of(uint32_t status, const char *text)
 static enum dr_code fail_answer(const struct dr_http_answer *a, const json_t *json,
                                 struct dr_err *err)
 {
-    const char *text = json_string_value(json_object_get(json_object_get(json, "status"), "error"));
+    const char *text = dr_json_get_text(json_object_get(json, "status"), "error");
     if (text == NULL) {
-        text = json_string_value(json_object_get(json_object_get(json, "error"), "message"));
+        text = dr_json_get_text(json_object_get(json, "error"), "message");
     }
     if (text == NULL) {
         text = a->detail[0] != '\0' ? a->detail : "no reason was given";
@@ -174,7 +172,7 @@ static void adopt_failure(struct exchange *x, const json_t *json, const char *pl
                           struct dr_err *err)
 {
     static const char *const places[] = {DR_PLACE_NAMES};
-    const char *name = dr_cli_text_of(json_object_get(json, "error"), "code");
+    const char *name = dr_json_get_string(json_object_get(json, "error"), "code");
     for (int code = DR_OK + 1; code < DR_CODE_COUNT; code++) {
         if (strcmp(name, dr_code_name((enum dr_code)code)) == 0) {
             err->code = (enum dr_code)code;

@@ -7,37 +7,32 @@
 
 enum { PATH_BYTES = 64 };
 
-static uint64_t count_of(const json_t *object, const char *key)
-{
-    return (uint64_t)json_integer_value(json_object_get(object, key));
-}
-
 enum dr_code dr_cli_op_of_json(const json_t *j, struct dr_op *out, struct dr_err *err)
 {
     const json_t *items = json_object_get(j, "items");
     const json_t *steps = json_object_get(j, "steps");
-    *out = (struct dr_op){.id = (int64_t)count_of(j, "id"),
-                          .pause_cause = dr_cause_of_name(dr_cli_text_of(j, "cause")),
-                          .is_atomic = json_is_true(json_object_get(j, "atomic")),
-                          .is_irreversible = json_is_true(json_object_get(j, "irreversible")),
+    *out = (struct dr_op){.id = (int64_t)dr_json_get_count(j, "id"),
+                          .pause_cause = dr_cause_of_name(dr_json_get_string(j, "cause")),
+                          .is_atomic = dr_json_get_flag(j, "atomic"),
+                          .is_irreversible = dr_json_get_flag(j, "irreversible"),
                           .archive_until = json_is_string(json_object_get(j, "archive_until")),
-                          .items_estimated = count_of(items, "estimated"),
-                          .items_done = count_of(items, "done"),
-                          .items_undone = count_of(items, "undone"),
-                          .items_conflict = count_of(items, "conflicts"),
-                          .items_left_out = count_of(items, "left_out"),
-                          .steps = count_of(steps, "total"),
-                          .scanned = (double)count_of(j, "progress_percentage") / 100};
-    dr_copy_text(out->target, sizeof out->target, dr_cli_text_of(j, "target"));
-    dr_copy_text(out->waiting, sizeof out->waiting, dr_cli_text_of(j, "waiting"));
-    dr_copy_text(out->wish_by, sizeof out->wish_by, dr_cli_text_of(j, "wish_by"));
-    dr_copy_text(out->wish_reason, sizeof out->wish_reason, dr_cli_text_of(j, "reason"));
+                          .items_estimated = dr_json_get_count(items, "estimated"),
+                          .items_done = dr_json_get_count(items, "done"),
+                          .items_undone = dr_json_get_count(items, "undone"),
+                          .items_conflict = dr_json_get_count(items, "conflicts"),
+                          .items_left_out = dr_json_get_count(items, "left_out"),
+                          .steps = dr_json_get_count(steps, "total"),
+                          .scanned = (double)dr_json_get_count(j, "progress_percentage") / 100};
+    dr_copy_text(out->target, sizeof out->target, dr_json_get_string(j, "target"));
+    dr_copy_text(out->waiting, sizeof out->waiting, dr_json_get_string(j, "waiting"));
+    dr_copy_text(out->wish_by, sizeof out->wish_by, dr_json_get_string(j, "wish_by"));
+    dr_copy_text(out->wish_reason, sizeof out->wish_reason, dr_json_get_string(j, "reason"));
     for (int s = 0; s < DR_S_COUNT; s++) {
-        out->count[s] = count_of(steps, dr_step_status_name((enum dr_step_status)s));
+        out->count[s] = dr_json_get_count(steps, dr_step_status_name((enum dr_step_status)s));
     }
     for (int s = 0; s < DR_O_COUNT; s++) {
         out->status = (enum dr_op_status)s;
-        if (strcmp(dr_op_status_name(out->status), dr_cli_text_of(j, "status")) == 0) {
+        if (strcmp(dr_op_status_name(out->status), dr_json_get_string(j, "status")) == 0) {
             return DR_OK;
         }
     }

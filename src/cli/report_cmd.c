@@ -105,7 +105,6 @@ enum dr_code dr_cli_report(struct dr_cli *c, int *exit_out, struct dr_err *err)
     struct dr_op op;
     struct dr_str out;
     json_t *report = NULL;
-    (void)exit_out;
     enum dr_code rc = dr_cli_op(c, &op, err);
     if (rc == DR_OK && dr_show_not_restored(&op) > 0) {
         rc = dr_cli_need(c, DR_ROLE_OPERATE, "a report that lists keys", err);
@@ -194,11 +193,6 @@ static void log_parts(struct dr_cli *c, const struct dr_plan *plan)
     }
 }
 
-static long long number_of(const json_t *object, const char *key)
-{
-    return (long long)json_integer_value(json_object_get(object, key));
-}
-
 /* Logs the size of each shard and, at debug level, of each chunk. */
 static void log_chunks(struct dr_cli *c, const json_t *chunks)
 {
@@ -209,16 +203,17 @@ static void log_chunks(struct dr_cli *c, const json_t *chunks)
         char *range = dr_json_text(json_object_get(row, "min"));
         dr_log(c->log, DR_LOG_DEBUG, "chunk",
                "collection=%s shard=%s chunk=%lld bytes=%lld documents=%lld min=%s",
-               json_string_value(json_object_get(row, "collection")),
-               json_string_value(json_object_get(row, "shard")), number_of(row, "chunk"),
-               number_of(row, "bytes"), number_of(row, "documents"), range == NULL ? "?" : range);
+               dr_json_get_text(row, "collection"), dr_json_get_text(row, "shard"),
+               dr_json_get_integer(row, "chunk"), dr_json_get_integer(row, "bytes"),
+               dr_json_get_integer(row, "documents"), range == NULL ? "?" : range);
         dr_free(range);
     }
     json_array_foreach(json_object_get(chunks, "shards"), i, row)
     {
         dr_log(c->log, DR_LOG_INFO, "shard", "name=%s chunks=%lld mb=%.2f documents=%lld",
-               json_string_value(json_object_get(row, "shard")), number_of(row, "chunks"),
-               (double)number_of(row, "bytes") / (1024.0 * 1024.0), number_of(row, "documents"));
+               dr_json_get_text(row, "shard"), dr_json_get_integer(row, "chunks"),
+               (double)dr_json_get_integer(row, "bytes") / (1024.0 * 1024.0),
+               dr_json_get_integer(row, "documents"));
     }
 }
 

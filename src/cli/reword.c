@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/str.h"
+#include "base/words.h"
 
 enum { KEY_BYTES = 48 };
 
@@ -21,7 +22,7 @@ static const struct dr_option *option_of(const struct dr_command *command, const
     const struct dr_option *setter = NULL;
     (void)snprintf(key, sizeof key, "%.*s", (int)length, at);
     for (const struct dr_option *o = command->options; o->name != NULL; o++) {
-        const bool is_tuning = o->key != NULL && strncmp(o->key, tuning, strlen(tuning)) == 0;
+        const bool is_tuning = o->key != NULL && dr_starts_with(o->key, tuning);
         if (o->key != NULL && strcmp(o->key + (is_tuning ? strlen(tuning) : 0), key) == 0) {
             setter = o;
         }
@@ -43,7 +44,7 @@ static size_t key_length(const struct dr_command *command, const char *at)
 
 static bool skip(const char **at, const char *prefix)
 {
-    const bool is_there = strncmp(*at, prefix, strlen(prefix)) == 0;
+    const bool is_there = dr_starts_with(*at, prefix);
     *at += is_there ? strlen(prefix) : 0;
     return is_there;
 }
@@ -106,7 +107,7 @@ static const char *reword_key(const struct dr_command *command, const char *text
     }
     const bool is_set = o->type == DR_OPT_FLAG && skip(&at, ": true");
     const bool has_value =
-        o->type != DR_OPT_FLAG && strncmp(at, ": ", 2) == 0 && strspn(at + 2, "\"[0123456789") > 0;
+        o->type != DR_OPT_FLAG && dr_starts_with(at, ": ") && strspn(at + 2, "\"[0123456789") > 0;
     if (!is_set && !has_value && memchr(quote + 1, '_', length) == NULL &&
         !follows_advice(text, quote)) {
         return NULL;

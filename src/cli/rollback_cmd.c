@@ -60,8 +60,8 @@ static enum dr_code read_request(const struct dr_args *a, json_t *given,
     }
     dr_cli_hide_urls(a);
     enum dr_code rc = dr_job_resolve_paths(given, err);
-    out->url = json_string_value(json_object_get(given, "store"));
-    out->dest_url = json_string_value(json_object_get(given, "dest"));
+    out->url = dr_json_get_text(given, "store");
+    out->dest_url = dr_json_get_text(given, "dest");
     out->fit = json_object_get(given, "fit");
     return rc == DR_OK ? read_fit(a, json_object_get(given, "fit"), err) : rc;
 }
@@ -77,7 +77,7 @@ static enum dr_code dry_run(struct dr_cli *c, const struct dr_rollback *r, int *
     if (rc != DR_OK) {
         return rc;
     }
-    *exit_out = json_is_true(json_object_get(preview, "complete")) ? DR_EXIT_DONE : DR_EXIT_BLOCKED;
+    *exit_out = dr_json_get_flag(preview, "complete") ? DR_EXIT_DONE : DR_EXIT_BLOCKED;
     if (c->is_json) {
         return dr_cli_put_json(preview, err);
     }
@@ -118,9 +118,8 @@ static enum dr_code is_all_back(struct dr_cli *c, const struct dr_rollback *r, b
 {
     json_t *preview = NULL;
     enum dr_code rc = dr_rollback_preview(r, DR_RESTORE_DRY_RUN, &preview, &c->place, err);
-    *is_out =
-        json_is_true(json_object_get(preview, "complete")) &&
-        json_integer_value(json_object_get(json_object_get(preview, "items"), "missing")) == 0;
+    *is_out = dr_json_get_flag(preview, "complete") &&
+              dr_json_get_integer(json_object_get(preview, "items"), "missing") == 0;
     if (*is_out) {
         say_later(json_object_get(preview, "causes"), r->op.id);
     }
@@ -211,10 +210,10 @@ static enum dr_code judge_part(struct dr_cli *c, int64_t op_id, int *exit_out, s
 
 static void count_cause(void *causes, const json_t *line)
 {
-    const char *cause = json_string_value(json_object_get(line, "cause"));
-    (void)json_object_set_new(causes, cause,
-                              json_integer(json_integer_value(json_object_get(causes, cause)) +
-                                           json_integer_value(json_object_get(line, "items"))));
+    const char *cause = dr_json_get_text(line, "cause");
+    (void)json_object_set_new(
+        causes, cause,
+        json_integer(dr_json_get_integer(causes, cause) + dr_json_get_integer(line, "items")));
 }
 
 enum dr_code dr_cli_conclude_rollback(struct dr_cli *c, int64_t op_id, int *exit_out,

@@ -8,12 +8,6 @@
 
 enum { LINE_WIDTH_MAX = 160, GAP = 2, COLUMNS_MAX = LINE_WIDTH_MAX / (GAP + 1) };
 
-static const char *text_of(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-    return text != NULL ? text : "";
-}
-
 /* Control characters, and those that reverse the direction of a line, become escapes. */
 void dr_cli_add_visible(const json_t *text, struct dr_str *out)
 {
@@ -49,7 +43,7 @@ void dr_cli_print_table(const json_t *table, struct dr_str *out)
 {
     const json_t *key = json_object_get(table, "key");
     const json_t *columns = json_object_get(table, "columns");
-    const json_int_t count = json_integer_value(json_object_get(table, "rows"));
+    const json_int_t count = dr_json_get_integer(table, "rows");
     dr_cli_add_visible(json_object_get(table, "table"), out);
     dr_str_add(out, ": ");
     dr_print_count(out, (uint64_t)count);
@@ -111,7 +105,7 @@ static void add_line(struct group *g, const size_t *width, const size_t *row, st
 {
     const size_t count = json_array_size(g->columns);
     for (size_t k = 0; k < count; k++) {
-        const char *logical = text_of(json_array_get(g->columns, k), "logical");
+        const char *logical = dr_json_get_string(json_array_get(g->columns, k), "logical");
         const bool is_number = strcmp(logical, "integer") == 0 || strcmp(logical, "decimal") == 0;
         const json_t *text = row == NULL ? name_at(g, k) : cell_at(g, *row, k);
         dr_print_cell(out, visible(text, &g->scratch), k + 1 < count || is_number ? width[k] : 0,

@@ -33,7 +33,7 @@ static enum dr_code plan_at_daemon(struct dr_cli *c, json_t *job, const char *na
         dr_wrap(err, "the daemon at %s owns the data folder (its token: --token-file FILE)",
                 c->owner.url);
     }
-    *op_id_out = json_integer_value(json_object_get(op, "id"));
+    *op_id_out = dr_json_get_integer(op, "id");
     json_decref(op);
     return rc;
 }
@@ -56,7 +56,6 @@ enum dr_code dr_cli_submit(struct dr_cli *c, int *exit_out, struct dr_err *err)
     char holder[DR_NAME_BYTES];
     json_t *job = NULL;
     int64_t op_id = 0;
-    (void)exit_out;
     enum dr_code rc = dr_cli_load_job(c, c->word[0], &job, err);
     if (rc != DR_OK) {
         return rc;
@@ -220,7 +219,6 @@ enum dr_code dr_cli_run(struct dr_cli *c, int *exit_out, struct dr_err *err)
 
 enum dr_code dr_cli_work(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    (void)exit_out;
     bool is_forever = dr_args_has(c->args, "forever");
     enum dr_code rc = dr_cli_queue(c, !is_forever, err);
     if (rc == DR_OK) {

@@ -22,9 +22,9 @@ static bool is_header_value(const char *text)
 
 static bool has_open_ended_url(const json_t *job)
 {
-    return dr_sqldb_url_is_open_ended(dr_cli_text_of(job, "store")) ||
-           dr_sqldb_url_is_open_ended(dr_cli_text_of(job, "url")) ||
-           dr_sqldb_url_is_open_ended(dr_cli_text_of(job, "dest"));
+    return dr_sqldb_url_is_open_ended(dr_json_get_string(job, "store")) ||
+           dr_sqldb_url_is_open_ended(dr_json_get_string(job, "url")) ||
+           dr_sqldb_url_is_open_ended(dr_json_get_string(job, "dest"));
 }
 
 /* The client's own list of stores has no say, so any name is unknown here. */
@@ -152,7 +152,7 @@ static enum dr_code say_stored(struct dr_cli *c, int64_t op_id, struct dr_err *e
 
 static int64_t id_of(const json_t *op)
 {
-    return json_integer_value(json_object_get(op, "id"));
+    return dr_json_get_integer(op, "id");
 }
 
 static enum dr_code post_job(struct dr_cli *c, json_t *job, json_t **op_out, struct dr_err *err)
@@ -222,7 +222,7 @@ static enum dr_code conclude_here(struct dr_cli *c, json_t *answer, int *exit_ou
     }
     dr_cli_say(c, "operation %lld at the daemon is %s: %s %s done%s%s", (long long)op.id,
                dr_op_status_name(op.status), dr_human_count(op.items_done, count, sizeof count),
-               dr_kinds_words(dr_cli_text_of(answer, "kind"))->items,
+               dr_kinds_words(dr_json_get_string(answer, "kind"))->items,
                op.wish_reason[0] != '\0' ? "; " : "", op.wish_reason);
     *exit_out = (int)dr_exit_of_op(&op, false);
     rc = c->is_json ? dr_cli_put_json(json_incref(answer), err) : DR_OK;

@@ -14,6 +14,7 @@
 #ifdef DROVER_RAFT
 #include "collections/peer/cluster.h"
 #endif
+#include "base/words.h"
 #include "sql/db/sqldb_url.h"
 #include "tables/identity.h"
 
@@ -53,7 +54,7 @@ static bool ends_with_port_0(const char *listen)
 
 static bool is_any_address(const char *listen)
 {
-    return strncmp(listen, "0.0.0.0:", 8) == 0 || strncmp(listen, "[::]:", 5) == 0;
+    return dr_starts_with(listen, "0.0.0.0:") || dr_starts_with(listen, "[::]:");
 }
 
 static enum dr_code check_peer_options(const struct dr_args *a, struct dr_err *err)
@@ -217,17 +218,12 @@ static enum dr_code check_peer_options(const struct dr_args *a, struct dr_err *e
 static enum dr_code start_cluster(struct dr_cli *c, const char *peer_token, struct dr_metrics *m,
                                   struct dr_cluster **out, struct dr_err *err)
 {
-    (void)c;
-    (void)peer_token;
-    (void)m;
-    (void)err;
     *out = NULL;
     return DR_OK;
 }
 
 static void stop_cluster(struct dr_cluster *c)
 {
-    (void)c;
 }
 #endif
 
@@ -349,7 +345,6 @@ enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
     struct dr_catalog_port port = {0};
     bool has_catalog = false;
     uint64_t threads = dr_args_u64(c->args, "threads", c->config.threads);
-    (void)exit_out;
     dr_sqldb_skip_default_files();
     char *points_url = dr_strdup(dr_args_text(c->args, "points-store", "")); /* argv gets wiped */
     enum dr_code rc = points_url == NULL ? dr_fail_nomem(err) : check_options(c, threads, err);

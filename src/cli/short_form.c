@@ -77,8 +77,8 @@ static void say_start(struct dr_cli *c, const json_t *job)
     char url[URL_BYTES];
     char name[URL_BYTES];
     char when[WHEN_BYTES];
-    const char *store = json_string_value(json_object_get(job, "store"));
-    const char *database = json_string_value(json_object_get(job, "database"));
+    const char *store = dr_json_get_text(job, "store");
+    const char *database = dr_json_get_text(job, "database");
     if (database != NULL) { /* not checked yet: it may be the URL, in the wrong option */
         database = dr_secret_hide(database, strlen(database), name, sizeof name);
     }

@@ -11,24 +11,20 @@
 #include "engine/queue/migrate.h"
 #include "engine/queue/shared.h"
 
-static long long number_in(const json_t *result, const char *key)
-{
-    return json_integer_value(json_object_get(result, key));
-}
-
 static void print_migration(const struct dr_cli *c, const json_t *result)
 {
-    const bool was_complete = json_is_true(json_object_get(result, "was_complete"));
+    const bool was_complete = dr_json_get_flag(result, "was_complete");
     (void)printf("%s: %lld operations (%lld unfinished), %lld archives\n",
                  was_complete    ? "moved already"
                  : c->is_dry_run ? "would move"
                                  : "moved",
-                 number_in(result, "operations"), number_in(result, "unfinished"),
-                 number_in(result, "archives"));
-    if (number_in(result, "number_shift") > 0) {
+                 dr_json_get_integer(result, "operations"),
+                 dr_json_get_integer(result, "unfinished"),
+                 dr_json_get_integer(result, "archives"));
+    if (dr_json_get_integer(result, "number_shift") > 0) {
         (void)printf(
             "the state has other operations, so these have numbers that are higher by %lld\n",
-            number_in(result, "number_shift"));
+            dr_json_get_integer(result, "number_shift"));
     }
     if (!c->is_dry_run) {
         dr_cli_say(c,
@@ -56,7 +52,7 @@ static enum dr_code report_migration(const struct dr_cli *c, json_t *result, str
     return DR_OK;
 }
 
-enum dr_code dr_cli_state_migrate(struct dr_cli *c, DR_UNUSED int *exit_out, struct dr_err *err)
+enum dr_code dr_cli_state_migrate(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_migration m = {
         .archive_url = c->context.archive_url, .by = c->who, .is_dry_run = c->is_dry_run};

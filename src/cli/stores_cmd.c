@@ -21,9 +21,9 @@ static enum dr_code connect_to(const char *name, struct dr_err *err)
 static bool fill_row(void *list, uint64_t row, struct dr_str *cell)
 {
     const json_t *store = json_array_get(list, row);
-    const char *url = json_string_value(json_object_get(store, "url"));
-    const char *error = json_string_value(json_object_get(store, "error"));
-    dr_str_add(&cell[0], json_string_value(json_object_get(store, "name")));
+    const char *url = dr_json_get_text(store, "url");
+    const char *error = dr_json_get_text(store, "error");
+    dr_str_add(&cell[0], dr_json_get_text(store, "name"));
     dr_str_add(&cell[1], url == NULL ? "-" : url);
     dr_str_add(&cell[2], error == NULL ? "ok" : error);
     return true;
@@ -57,7 +57,7 @@ enum dr_code dr_cli_stores(struct dr_cli *c, int *exit_out, struct dr_err *err)
     json_array_foreach(list, i, store)
     {
         struct dr_err why = {0};
-        const char *name = json_string_value(json_object_get(store, "name"));
+        const char *name = dr_json_get_text(store, "name");
         const enum dr_code found =
             dr_args_has(c->args, "connect") ? connect_to(name, &why) : dr_named_check(name, &why);
         if (found != DR_OK) {

@@ -70,7 +70,7 @@ static void warn(const struct dr_cli *c, const json_t *found)
     dr_str_fini(&text);
 }
 
-static enum dr_code find(struct dr_cli *c, DR_UNUSED int *exit_out, struct dr_err *err)
+static enum dr_code find(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     json_t *people = NULL, *found = NULL;
     struct dr_str text = {0};
@@ -154,7 +154,7 @@ static enum dr_code write_files(struct dr_cli *c, const json_t *report, const ch
     return rc;
 }
 
-static enum dr_code export_report(struct dr_cli *c, DR_UNUSED int *exit_out, struct dr_err *err)
+static enum dr_code export_report(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     char when[WHEN_BYTES];
     const char *folder = dr_args_text(c->args, "output", NULL);

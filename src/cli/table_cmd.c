@@ -8,12 +8,6 @@
 #include "tables/catalog/table.h"
 #include "tables/record.h"
 
-static const char *text_in(const json_t *o, const char *key)
-{
-    const char *text = json_string_value(json_object_get(o, key));
-    return text == NULL ? "" : text;
-}
-
 /* The length of a list, which a daemon may send as just a number. */
 static long long how_many(const json_t *t, const char *key)
 {
@@ -24,37 +18,39 @@ static long long how_many(const json_t *t, const char *key)
 
 static void print_line(const json_t *t)
 {
-    (void)printf("%-24s %-10s %-10s %6lld %3lld %5lld  %s%s%s\n", text_in(t, "name"),
-                 text_in(t, "state"), text_in(t, "engine"), how_many(t, "shards"),
-                 (long long)json_integer_value(json_object_get(t, "rf")), how_many(t, "nodes"),
-                 text_in(t, "what"), text_in(t, "operation")[0] != '\0' ? " by " : "",
-                 text_in(t, "operation"));
+    (void)printf("%-24s %-10s %-10s %6lld %3lld %5lld  %s%s%s\n", dr_json_get_string(t, "name"),
+                 dr_json_get_string(t, "state"), dr_json_get_string(t, "engine"),
+                 how_many(t, "shards"), dr_json_get_integer(t, "rf"), how_many(t, "nodes"),
+                 dr_json_get_string(t, "what"),
+                 dr_json_get_string(t, "operation")[0] != '\0' ? " by " : "",
+                 dr_json_get_string(t, "operation"));
 }
 
 static void print_table(const json_t *t)
 {
     size_t i;
     json_t *one;
-    (void)printf("table %s: %s, %s, %zu shards, rf %lld, map version %lld\n", text_in(t, "name"),
-                 text_in(t, "state"), text_in(t, "engine"),
-                 json_array_size(json_object_get(t, "shards")),
-                 (long long)json_integer_value(json_object_get(t, "rf")),
-                 (long long)json_integer_value(json_object_get(t, "version")));
-    if (text_in(t, "operation")[0] != '\0') {
-        (void)printf("held by a %s (%s)\n", text_in(t, "what"), text_in(t, "operation"));
+    (void)printf("table %s: %s, %s, %zu shards, rf %lld, map version %lld\n",
+                 dr_json_get_string(t, "name"), dr_json_get_string(t, "state"),
+                 dr_json_get_string(t, "engine"), dr_json_get_length(t, "shards"),
+                 dr_json_get_integer(t, "rf"), dr_json_get_integer(t, "version"));
+    if (dr_json_get_string(t, "operation")[0] != '\0') {
+        (void)printf("held by a %s (%s)\n", dr_json_get_string(t, "what"),
+                     dr_json_get_string(t, "operation"));
     }
     json_array_foreach(json_object_get(t, "nodes"), i, one)
     {
-        (void)printf("%s %s%s%s%s\n", dr_record_flag(one, "front") ? "front" : "node",
-                     text_in(one, "name"), dr_record_flag(one, "down") ? " (down)" : "",
-                     json_is_true(json_object_get(one, "leaving")) ? " (leaving)" : "",
-                     json_is_true(json_object_get(one, "coming")) ? " (new)" : "");
+        (void)printf("%s %s%s%s%s\n", dr_json_get_flag(one, "front") ? "front" : "node",
+                     dr_json_get_string(one, "name"),
+                     dr_json_get_flag(one, "down") ? " (down)" : "",
+                     dr_json_get_flag(one, "leaving") ? " (leaving)" : "",
+                     dr_json_get_flag(one, "coming") ? " (new)" : "");
     }
     json_array_foreach(json_object_get(t, "shards"), i, one)
     {
         size_t k;
         json_t *holder;
-        (void)printf("shard %zu %s on", i, text_in(one, "table"));
+        (void)printf("shard %zu %s on", i, dr_json_get_string(one, "table"));
         json_array_foreach(json_object_get(one, "holders"), k, holder)
         {
             (void)printf("%s %s", k == 0 ? "" : ",", json_string_value(holder));
@@ -69,7 +65,7 @@ static const json_t *find(const json_t *list, const char *name)
     json_t *one;
     json_array_foreach((json_t *)list, i, one)
     {
-        if (strcmp(text_in(one, "name"), name) == 0) {
+        if (strcmp(dr_json_get_string(one, "name"), name) == 0) {
             return one;
         }
     }
@@ -144,7 +140,6 @@ static enum dr_code show(struct dr_cli *c, const json_t *list, struct dr_err *er
 enum dr_code dr_cli_table_status(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     json_t *list = NULL;
-    (void)exit_out;
     enum dr_code rc = read_tables(c, &list, err);
     if (rc == DR_OK) {
         c->place = DR_AT_NOTHING;
@@ -167,7 +162,7 @@ static enum dr_code route_here(struct dr_cli *c, const json_t *ids, json_t **out
             dr_fail(err, DR_NOT_FOUND,
                     "there is no sharded table \"%s\"; drover table status lists them", c->word[0]);
     }
-    if (strcmp(text_in(t, "routing"), "front") == 0) {
+    if (strcmp(dr_json_get_string(t, "routing"), "front") == 0) {
         rc = dr_fail(err, DR_REFUSED, "table %s: " DR_TABLE_FRONT_ROUTES, c->word[0]);
     }
     const json_t *shards = json_object_get(t, "shards");
@@ -212,7 +207,7 @@ static enum dr_code route_there(struct dr_cli *c, const json_t *ids, json_t **ou
 
 static const char *holder_text(const json_t *holder)
 {
-    return json_is_string(holder) ? json_string_value(holder) : text_in(holder, "node");
+    return json_is_string(holder) ? json_string_value(holder) : dr_json_get_string(holder, "node");
 }
 
 enum dr_code dr_cli_table_route(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -220,7 +215,6 @@ enum dr_code dr_cli_table_route(struct dr_cli *c, int *exit_out, struct dr_err *
     json_t *answer = NULL;
     size_t i;
     json_t *one;
-    (void)exit_out;
     json_t *ids = NULL;
     enum dr_code rc = dr_cli_ids(c, &ids, err);
     if (rc == DR_OK) {
@@ -240,8 +234,7 @@ enum dr_code dr_cli_table_route(struct dr_cli *c, int *exit_out, struct dr_err *
         json_t *holder;
         const json_t *id = json_object_get(one, "id");
         (void)printf("%s: shard %lld, table %s on", json_string_value(id),
-                     (long long)json_integer_value(json_object_get(one, "shard")),
-                     text_in(one, "table"));
+                     dr_json_get_integer(one, "shard"), dr_json_get_string(one, "table"));
         json_array_foreach(json_object_get(one, "holders"), k, holder)
         {
             (void)printf("%s %s", k == 0 ? "" : ",", holder_text(holder));

@@ -19,8 +19,6 @@
 #ifndef DROVER_TOKENSERVER
 static enum dr_code purge_records(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    (void)c;
-    (void)exit_out;
     return dr_fail(err, DR_UNSUPPORTED, "%s", dr_build_advice("tokenserver"));
 }
 #else

@@ -10,6 +10,7 @@
 
 #include "base/instant.h"
 #include "base/str.h"
+#include "base/words.h"
 #include "data/mongosh_private.h"
 
 enum {
@@ -45,10 +46,10 @@ static char peek(struct parser *p)
 {
     for (;;) {
         p->at += strspn(p->at, " \t\r\n");
-        const char *end = strncmp(p->at, "/*", 2) == 0 ? strstr(p->at + 2, "*/") : NULL;
+        const char *end = dr_starts_with(p->at, "/*") ? strstr(p->at + 2, "*/") : NULL;
         if (end != NULL) {
             p->at = end + 2;
-        } else if (strncmp(p->at, "//", 2) == 0) {
+        } else if (dr_starts_with(p->at, "//")) {
             p->at += strcspn(p->at, "\r\n");
         } else {
             return *p->at;
@@ -307,7 +308,7 @@ static json_t *parse_operand(struct parser *p)
         json_decref(value);
         return fail(p, "expected )");
     }
-    if (strncmp(p->at, "-Infinity", strlen("-Infinity")) == 0) {
+    if (dr_starts_with(p->at, "-Infinity")) {
         p->at += strlen("-Infinity");
         return made(p, json_pack("{s:s}", "$numberDouble", "-Infinity"));
     }

@@ -11,7 +11,9 @@
 #define XXH_STATIC_LINKING_ONLY
 #include <xxhash.h>
 
+#include "base/bytes.h"
 #include "base/clock.h"
+#include "base/hex.h"
 
 enum { CODEC_VERSION = 1, HEAD_BYTES = 5, VALUES_MAX = 1 << 20 };
 
@@ -122,16 +124,11 @@ static json_t *wrap_one(const char *key, json_t *value)
 
 static json_t *hex_json(const char *key, const struct dr_value *v)
 {
-    static const char digits[] = "0123456789abcdef";
-    const unsigned char *data = v->data;
     char *text = dr_malloc(v->len * 2 + 1);
     if (text == NULL) {
         return NULL;
     }
-    for (size_t i = 0; i < v->len; i++) {
-        text[2 * i] = digits[data[i] >> 4];
-        text[2 * i + 1] = digits[data[i] & 15];
-    }
+    dr_hex_write(v->data, v->len, text);
     json_t *j = wrap_one(key, json_stringn(text, v->len * 2));
     dr_free(text);
     return j;
@@ -168,17 +165,6 @@ json_t *dr_value_to_json(const struct dr_value *v)
     return NULL;
 }
 
-static int hex_digit(char c)
-{
-    if (c >= '0' && c <= '9') {
-        return c - '0';
-    }
-    if (c >= 'a' && c <= 'f') {
-        return c - 'a' + 10;
-    }
-    return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
-}
-
 static enum dr_code bytes_from_hex(const json_t *j, const char *key, struct dr_arena *a,
                                    struct dr_value *out, struct dr_err *err)
 {
@@ -192,8 +178,8 @@ static enum dr_code bytes_from_hex(const json_t *j, const char *key, struct dr_a
         return dr_fail_nomem(err);
     }
     for (size_t i = 0; i < length / 2; i++) {
-        int high = hex_digit(hex[2 * i]);
-        int low = hex_digit(hex[2 * i + 1]);
+        int high = dr_hex_value(hex[2 * i]);
+        int low = dr_hex_value(hex[2 * i + 1]);
         if (high < 0 || low < 0) {
             return dr_fail(err, DR_INPUT, "\"%s\" takes hex digits only", key);
         }
@@ -207,7 +193,7 @@ static enum dr_code bytes_from_hex(const json_t *j, const char *key, struct dr_a
 static enum dr_code value_from_object(const json_t *j, struct dr_arena *a, struct dr_value *out,
                                       struct dr_err *err)
 {
-    const char *text = json_string_value(json_object_get(j, "$real"));
+    const char *text = dr_json_get_text(j, "$real");
     const json_t *hex;
     if (json_object_size(j) == 1 && json_is_integer(json_object_get(j, "$min"))) {
         out->type = DR_V_MIN;
@@ -307,11 +293,8 @@ enum dr_code dr_bound_from_json(const json_t *j, struct dr_arena *a, struct dr_b
 
 static void print_blob(const struct dr_value *v, struct dr_str *out)
 {
-    const unsigned char *data = v->data;
     dr_str_add(out, "x'");
-    for (size_t i = 0; i < v->len && i < 32; i++) {
-        dr_str_addf(out, "%02x", data[i]);
-    }
+    dr_str_add_hex(out, v->data, v->len < 32 ? v->len : 32);
     dr_str_add(out, v->len > 32 ? "...'" : "'");
 }
 
@@ -334,15 +317,6 @@ static void print_text(const struct dr_value *v, struct dr_str *out)
     dr_str_addc(out, '"');
 }
 
-static uint64_t get_big_endian(const unsigned char *at, size_t bytes)
-{
-    uint64_t n = 0;
-    for (size_t i = 0; i < bytes; i++) {
-        n = n << 8 | at[i];
-    }
-    return n;
-}
-
 static void print_tagged(const struct dr_value *v, struct dr_str *out)
 {
     const unsigned char *data = v->data;
@@ -350,18 +324,16 @@ static void print_tagged(const struct dr_value *v, struct dr_str *out)
     char date[32];
     if (data[0] == DR_TAG_OBJECT_ID && bytes == 12) {
         dr_str_add(out, "ObjectId(\"");
-        for (size_t i = 1; i <= bytes; i++) {
-            dr_str_addf(out, "%02x", data[i]);
-        }
+        dr_str_add_hex(out, data + 1, bytes);
         dr_str_add(out, "\")");
     } else if (data[0] == DR_TAG_BOOL && bytes == 1) {
         dr_str_add(out, data[1] != 0 ? "true" : "false");
     } else if (data[0] == DR_TAG_DATE && bytes == 8) {
-        int64_t ms = (int64_t)(get_big_endian(data + 1, 8) ^ UINT64_C(1) << 63);
+        int64_t ms = (int64_t)(dr_get_be(data + 1, 8) ^ UINT64_C(1) << 63);
         dr_str_addf(out, "ISODate(\"%s\")", dr_wall_text(ms, date, sizeof date));
     } else if (data[0] == DR_TAG_TIMESTAMP && bytes == 8) {
-        dr_str_addf(out, "Timestamp(%" PRIu64 ", %" PRIu64 ")", get_big_endian(data + 1, 4),
-                    get_big_endian(data + 5, 4));
+        dr_str_addf(out, "Timestamp(%" PRIu64 ", %" PRIu64 ")", dr_get_be(data + 1, 4),
+                    dr_get_be(data + 5, 4));
     } else {
         print_blob(v, out);
     }

@@ -84,3 +84,8 @@ DR_MUST enum dr_code dr_values_decode(const void *data, size_t bytes, struct dr_
  * the encoded single value (dr_values_encode of it, REAL that is integral counted as INT), taken as
  * a signed integer. Stable for ever: chunk bounds are compared with it. */
 int64_t dr_value_hash(const struct dr_value *v);
+
+static inline bool dr_value_has_bytes(const struct dr_value *v)
+{
+    return v->type == DR_V_TEXT || v->type == DR_V_BLOB;
+}

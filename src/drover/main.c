@@ -21,7 +21,6 @@ static struct dr_cli_stop stop;
  * crash-safe) and ends at once, so that Ctrl-C always does something. */
 static void on_signal(int number)
 {
-    (void)number;
     if (!atomic_load(&stop.is_graceful)) {
         _exit(EXIT_INTERRUPTED);
     }

@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include "base/words.h"
+
 /* A name has one meaning in all commands. */
 static const char *const common_names[] = {
     "add",          "collection", "database",   "dry-run",       "field",
@@ -20,7 +22,7 @@ enum dr_option_rank dr_option_rank_of(const struct dr_option *option)
         return dr_option_rank_of(option - 1) == DR_OPTION_TUNING ? DR_OPTION_TUNING
                                                                  : DR_OPTION_RARE;
     }
-    if (option->key != NULL && strncmp(option->key, "tuning.", strlen("tuning.")) == 0) {
+    if (option->key != NULL && dr_starts_with(option->key, "tuning.")) {
         return DR_OPTION_TUNING;
     }
     for (size_t i = 0; i < sizeof common_names / sizeof common_names[0]; i++) {

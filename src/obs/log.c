@@ -15,6 +15,7 @@
 
 #include "base/mem.h"
 #include "base/secret.h"
+#include "base/words.h"
 
 enum {
     RECENT_MAX = 16,
@@ -257,10 +258,10 @@ _Static_assert(sizeof(size_t) == sizeof(long) && sizeof(intmax_t) == sizeof(long
 static char read_size(const char **at)
 {
     char size = 0;
-    if (strncmp(*at, "ll", 2) == 0) {
+    if (dr_starts_with(*at, "ll")) {
         size = 'L';
         *at += 2;
-    } else if (strncmp(*at, "hh", 2) == 0) {
+    } else if (dr_starts_with(*at, "hh")) {
         size = 'h';
         *at += 2;
     } else if (**at == 'l' || **at == 'h' || **at == 'z' || **at == 'j') {

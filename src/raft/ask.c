@@ -297,7 +297,6 @@ static void on_batch(struct raft_apply *req, int status, void *result)
 {
     struct node_batch *batch = req->data;
     (void)status; /* the outcome is known from the token, not from losing leadership */
-    (void)result;
     dr_free(batch);
 }
 

@@ -148,7 +148,6 @@ struct room {
 static int count_piece(const char *piece, size_t bytes, void *arg)
 {
     struct room *room = arg;
-    (void)piece;
     room->is_over = bytes > room->left;
     room->left -= room->is_over ? 0 : bytes;
     return room->is_over ? -1 : 0;

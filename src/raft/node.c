@@ -16,6 +16,7 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "base/words.h"
 #include "raft/raft_private.h"
 
 enum { PEER_FORMAT = 1, ELECTION_MS = 1000 };
@@ -172,7 +173,7 @@ static enum dr_code check_address(const struct dr_node_config *c, const char *at
         !dr_parse_u64(at + length + 1, &port) || port > UINT16_MAX) {
         return dr_fail(err, DR_INPUT, "raft address \"%s\": expected IPv4:PORT", at);
     }
-    if (c->secret == NULL && !c->is_open && strncmp(at, "127.", 4) != 0) {
+    if (c->secret == NULL && !c->is_open && !dr_starts_with(at, "127.")) {
         return dr_fail(err, DR_REFUSED,
                        "raft address %s is not loopback, and whoever reaches it could change the "
                        "catalog: give every peer the same --raft-secret-file, or pass --raft-open "
@@ -197,7 +198,7 @@ static enum dr_code check_config(const struct dr_node_config *c, struct dr_err *
             return rc;
         }
     }
-    if (c->listen != NULL && strncmp(c->listen, "0.", 2) == 0) {
+    if (c->listen != NULL && dr_starts_with(c->listen, "0.")) {
         return dr_fail(err, DR_INPUT, "raft address %s: no other peer could reach that", c->listen);
     }
     size_t length = c->secret == NULL ? DR_RAFT_SECRET_BYTES_MIN : strlen(c->secret);
@@ -384,7 +385,6 @@ static bool is_applied(const struct dr_node *n, uint64_t index)
 
 static bool is_led(const struct dr_node *n, uint64_t unused)
 {
-    (void)unused;
     return n->status.leader_id != 0;
 }
 

@@ -5,27 +5,17 @@
 
 static int quiet_init(struct raft_uv_transport *t, raft_id id, const char *address)
 {
-    (void)t;
-    (void)id;
-    (void)address;
     return 0;
 }
 
 static int quiet_listen(struct raft_uv_transport *t, raft_uv_accept_cb cb)
 {
-    (void)t;
-    (void)cb;
     return 0;
 }
 
 static int quiet_connect(struct raft_uv_transport *t, struct raft_uv_connect *req, raft_id id,
                          const char *address, raft_uv_connect_cb cb)
 {
-    (void)t;
-    (void)req;
-    (void)id;
-    (void)address;
-    (void)cb;
     return RAFT_NOCONNECTION;
 }
 

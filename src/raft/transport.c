@@ -311,7 +311,6 @@ static void on_read(uv_stream_t *stream, ssize_t bytes, const uv_buf_t *buf)
 {
     struct link *l = stream->data;
     struct dr_err err = {0};
-    (void)buf;
     if (bytes == 0) {
         return;
     }

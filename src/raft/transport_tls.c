@@ -32,7 +32,6 @@ struct tls_relay {
 static unsigned give_server_key(SSL *ssl, const char *identity, unsigned char *key, unsigned room)
 {
     const struct tls_relay *r = SSL_get_app_data(ssl);
-    (void)identity;
     if (room < KEY_BYTES) {
         return 0;
     }

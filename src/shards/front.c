@@ -3,6 +3,7 @@
  * hashes of the front and of the node's URL. */
 #include <string.h>
 
+#include "base/words.h"
 #include "shards/front_private.h"
 
 /* For how long a front stays locked, beyond the time planned, if drover or a node hangs. */
@@ -77,8 +78,8 @@ static void drop_servers_except(struct admin_script *x, const json_t *kept)
     const json_t *known = admin_query(x, engine_of(x)->list_servers);
     for (size_t i = 0; i < json_array_size(known); i++) {
         const char *name = admin_at(known, i);
-        if (strncmp(name, prefix, strlen(prefix)) == 0 &&
-            name[strspn(name, "drover_0123456789abcdef")] == '\0' && !admin_lists(kept, name)) {
+        if (dr_starts_with(name, prefix) && name[strspn(name, "drover_0123456789abcdef")] == '\0' &&
+            !admin_lists(kept, name)) {
             engine_of(x)->drop_server(x, name);
         }
     }
@@ -90,8 +91,8 @@ static void make_new(struct admin_script *x, struct admin_script *model, const s
     if (json_array_size(admin_comment(x, f->id.name)) > 0) {
         x->rc =
             dr_fail(x->err, DR_REFUSED, "the front already has another table named %s", f->id.name);
-    } else if (!f->is_alone && json_array_size(json_object_get(admin_facts(model, model->id->name),
-                                                               "numbered")) > 0) {
+    } else if (!f->is_alone &&
+               dr_json_get_length(admin_facts(model, model->id->name), "numbered") > 0) {
         x->rc = dr_fail(x->err, DR_REFUSED,
                         "%s numbers its rows, and a second front would give out the same numbers; "
                         "to replace the front, declare it down and --remove it",

@@ -49,11 +49,6 @@ static const char *only_in(const json_t *one, const json_t *other, const char *k
     return NULL;
 }
 
-static size_t count_of(const json_t *facts, const char *kind)
-{
-    return json_array_size(json_object_get(facts, kind));
-}
-
 enum dr_code dr_front_describe(struct dr_store *s, const char *table, json_t **out,
                                struct dr_err *err)
 {
@@ -62,7 +57,7 @@ enum dr_code dr_front_describe(struct dr_store *s, const char *table, json_t **o
         x.rc = dr_shard_check_name(table, err);
     }
     const json_t *facts = admin_facts(&x, table);
-    if (x.rc == DR_OK && count_of(facts, "columns") == 0) {
+    if (x.rc == DR_OK && dr_json_get_length(facts, "columns") == 0) {
         x.rc = dr_fail(err, DR_NOT_FOUND, "there is no table %s", table);
     }
     *out = x.rc == DR_OK ? json_incref((json_t *)facts) : NULL;
@@ -159,7 +154,7 @@ enum dr_code dr_front_try_columns(struct dr_store *node, const char *columns, co
     const json_t *facts = admin_facts(&x, TRIAL);
     *facts_out = x.rc == DR_OK ? json_incref((json_t *)facts) : NULL;
     (void)end_trial(&x);
-    if (x.dialect == ADMIN_MARIADB && count_of(*facts_out, "loose") > 0) {
+    if (x.dialect == ADMIN_MARIADB && dr_json_get_length(*facts_out, "loose") > 0) {
         return dr_fail(
             err, DR_REFUSED,
             "the unique index on %s would hold only within each shard; add the shard key to it",
@@ -192,15 +187,16 @@ static enum dr_code judge_change(const struct admin_script *x, const json_t *bef
         return refuse_new_key(before, x->err);
     }
     /* Spider goes on after the highest number of an existing column. */
-    if (count_of(after, "numbered") > count_of(before, "numbered") &&
+    if (dr_json_get_length(after, "numbered") > dr_json_get_length(before, "numbered") &&
         !(x->dialect == ADMIN_MARIADB && is_alone &&
-          count_of(after, "columns") == count_of(before, "columns"))) {
+          dr_json_get_length(after, "columns") == dr_json_get_length(before, "columns"))) {
         return dr_fail(x->err, DR_REFUSED,
                        "every shard and front would number the column by itself and give out the "
                        "same numbers; add a plain column, and fill it through a front");
     }
-    return count_of(after, "flaws") > count_of(before, "flaws") ? refuse_flaw(after, before, x->err)
-                                                                : DR_OK;
+    return dr_json_get_length(after, "flaws") > dr_json_get_length(before, "flaws")
+               ? refuse_flaw(after, before, x->err)
+               : DR_OK;
 }
 
 /* Runs the statement on a stand-in for the table, and describes that before and after. A front on

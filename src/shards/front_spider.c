@@ -3,6 +3,7 @@
  * change only its definition and never reach the nodes. */
 #include <string.h>
 
+#include "base/words.h"
 #include "shards/front_private.h"
 
 #include <text/shards/sql/mariadb_generated.sql.h>
@@ -98,16 +99,11 @@ static const char *comment(struct admin_script *x)
     return admin_format(x, "COMMENT = '%s, " OWN_COUNTER "'", admin_stamp(x));
 }
 
-static bool begins(const char *text, const char *with)
-{
-    return strncmp(text, with, strlen(with)) == 0;
-}
-
 /* Spider would send the value of a generated column, which the shard refuses. So the front has an
  * ordinary column, which it only reads. The comment keeps a rollback from writing it. */
 static const char *without_expression(struct admin_script *x, const char *line)
 {
-    const char *from = begins(line, "  \"") ? strstr(line, " GENERATED ALWAYS AS (") : NULL;
+    const char *from = dr_starts_with(line, "  \"") ? strstr(line, " GENERATED ALWAYS AS (") : NULL;
     if (from == NULL || memchr(line, '\'', (size_t)(from - line)) != NULL) {
         return line;
     }
@@ -136,7 +132,8 @@ static size_t span_until(const char *line, char stop)
 static const char *without_order(struct admin_script *x, const char *line)
 {
     const size_t bytes = span_until(line, ')');
-    if (!begins(line, "  KEY \"") || line[bytes] == '\0' || strstr(line + bytes, ORDERED) != NULL) {
+    if (!dr_starts_with(line, "  KEY \"") || line[bytes] == '\0' ||
+        strstr(line + bytes, ORDERED) != NULL) {
         return line;
     }
     const bool is_ignored = strcmp(strrchr(line, ' '), " IGNORED") == 0;
@@ -165,10 +162,10 @@ static const char *front_columns(struct admin_script *x, const char *from, const
     for (const char *at = strchr(from, '\n'); at != NULL && at < upto; at = strchr(at + 1, '\n')) {
         const char *line = line_after(x, at);
         const char *list = strstr(line, "\" (");
-        if (begins(line, unique) && list != NULL && strstr(list, quoted) == NULL) {
+        if (dr_starts_with(line, unique) && list != NULL && strstr(list, quoted) == NULL) {
             line = admin_format(x, " %s", line + strlen(unique));
         }
-        if (!begins(line, "  FULLTEXT") && !begins(line, "  SPATIAL")) {
+        if (!dr_starts_with(line, "  FULLTEXT") && !dr_starts_with(line, "  SPATIAL")) {
             dr_str_addf(&out, "%s\n%s", comma, without_order(x, without_expression(x, line)));
             comma = ",";
         }
@@ -263,7 +260,6 @@ void admin_adapt_spider_front(struct admin_script *x, uint32_t wait_s)
 
 static void update(struct admin_script *x, struct admin_script *model)
 {
-    (void)model;
     admin_adapt_spider_front(x, ADMIN_UPDATE_WAIT_S);
     add_triggers(x, exec_if_allowed); /* a failover must go on without them */
     apply_settings(x);

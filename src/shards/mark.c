@@ -4,6 +4,7 @@
  */
 #include <string.h>
 
+#include "base/words.h"
 #include "shards/front_private.h"
 
 #include <xxhash.h>
@@ -51,7 +52,7 @@ static bool is_spider_front(struct admin_script *x)
 bool admin_is_stamped(struct admin_script *x)
 {
     const char *stamp = admin_stamp(x);
-    if (strncmp(admin_at(admin_comment(x, x->id->name), 0), stamp, strlen(stamp)) == 0) {
+    if (dr_starts_with(admin_at(admin_comment(x, x->id->name), 0), stamp)) {
         return true;
     }
     return admin_is_front(x) &&

@@ -71,12 +71,6 @@ static enum dr_code end_with(struct admin_script *x, json_t *result, json_t **ou
     return admin_end(x);
 }
 
-static const char *text_of(const json_t *obstacle, const char *key)
-{
-    const char *text = json_string_value(json_object_get(obstacle, key));
-    return text == NULL ? "" : text;
-}
-
 static json_t *find_obstacles(struct admin_script *x)
 {
     json_t *all = admin_keep(x, json_array());
@@ -88,12 +82,14 @@ static json_t *find_obstacles(struct admin_script *x)
         x->rc = dr_json_parse("an obstacle", admin_at(rows, i), strlen(admin_at(rows, i)), &one,
                               x->err);
         if (x->rc != DR_OK || admin_keep(x, one) == NULL ||
-            (*text_of(one, "if") != '\0' && *admin_text(x, "%s", text_of(one, "if")) == '\0')) {
+            (*dr_json_get_string(one, "if") != '\0' &&
+             *admin_text(x, "%s", dr_json_get_string(one, "if")) == '\0')) {
             continue;
         }
-        if (*text_of(one, "show") != '\0') { /* a text that is not UTF-8 leaves "on" as it is */
-            (void)json_object_set_new(one, "on",
-                                      json_string(admin_text(x, "%s", text_of(one, "show"))));
+        if (*dr_json_get_string(one, "show") !=
+            '\0') { /* a text that is not UTF-8 leaves "on" as it is */
+            (void)json_object_set_new(
+                one, "on", json_string(admin_text(x, "%s", dr_json_get_string(one, "show"))));
         }
         if (json_array_append(all, one) != 0) {
             x->rc = dr_fail_nomem(x->err);
@@ -285,7 +281,7 @@ enum dr_code dr_plain_name_indexes(struct dr_store *s, const struct dr_shard_id 
 
 bool dr_plain_is_carried(const json_t *obstacle)
 {
-    const char *name = text_of(obstacle, "name");
+    const char *name = dr_json_get_string(obstacle, "name");
     return strstr(name, "trigger:") == name || strstr(name, "rule:") == name;
 }
 
@@ -294,8 +290,8 @@ static bool is_superseded(const json_t *obstacle, const json_t *present)
 {
     for (size_t i = 0; dr_plain_is_carried(obstacle) && i < json_array_size(present); i++) {
         const json_t *other = json_array_get(present, i);
-        if (strcmp(text_of(other, "name"), text_of(obstacle, "name")) == 0) {
-            return strcmp(text_of(other, "on"), text_of(obstacle, "on")) != 0;
+        if (strcmp(dr_json_get_string(other, "name"), dr_json_get_string(obstacle, "name")) == 0) {
+            return strcmp(dr_json_get_string(other, "on"), dr_json_get_string(obstacle, "on")) != 0;
         }
     }
     return false;
@@ -305,9 +301,9 @@ static bool is_superseded(const json_t *obstacle, const json_t *present)
  * set. It is all ASCII, for exec_as_written. */
 static const char *as_written(struct admin_script *x, const json_t *obstacle, const char *statement)
 {
-    const char *charset = text_of(obstacle, "charset");
+    const char *charset = dr_json_get_string(obstacle, "charset");
     return admin_format(x, "sql_mode = %s FOR EXECUTE IMMEDIATE X'%s'",
-                        admin_literal(x, text_of(obstacle, "sql_mode")),
+                        admin_literal(x, dr_json_get_string(obstacle, "sql_mode")),
                         admin_text(x, "SELECT HEX(CONVERT(%s USING %s))",
                                    admin_literal(x, statement),
                                    *charset == '\0' ? "utf8mb4" : charset));
@@ -317,7 +313,7 @@ static const char *as_written(struct admin_script *x, const json_t *obstacle, co
  * cannot change those. */
 static void exec_as_written(struct admin_script *x, const json_t *obstacle, const char *statement)
 {
-    if (x->rc != DR_OK || *text_of(obstacle, "charset") == '\0') {
+    if (x->rc != DR_OK || *dr_json_get_string(obstacle, "charset") == '\0') {
         admin_exec(x, statement);
         return;
     }
@@ -325,7 +321,7 @@ static void exec_as_written(struct admin_script *x, const json_t *obstacle, cons
     admin_exec(x, "SET @drover_charset = @@character_set_client, @drover_collation = "
                   "@@collation_connection");
     admin_run(x, "SET character_set_client = '%s', collation_connection = '%s'",
-              text_of(obstacle, "charset"), text_of(obstacle, "collation"));
+              dr_json_get_string(obstacle, "charset"), dr_json_get_string(obstacle, "collation"));
     admin_exec(x, statement);
     admin_exec(&end, "SET character_set_client = @drover_charset, collation_connection = "
                      "@drover_collation");
@@ -336,7 +332,7 @@ static void exec_as_written(struct admin_script *x, const json_t *obstacle, cons
 
 static void run_briefly(struct admin_script *x, const json_t *obstacle, const char *key)
 {
-    const char *statement = text_of(obstacle, key);
+    const char *statement = dr_json_get_string(obstacle, key);
     uint32_t ms = x->id->lock_ms;
     if (statement[0] == '\0') {
         return;
@@ -362,7 +358,7 @@ static void validate(struct admin_script *x, const json_t *obstacle)
     admin_exec(&attempt, "COMMIT");
     if (admin_end(&attempt) == DR_BUSY) {
         x->rc = dr_fail(x->err, DR_BUSY, "a lock keeps %s from being validated",
-                        json_string_value(json_object_get(obstacle, "name")));
+                        dr_json_get_text(obstacle, "name"));
     }
 }
 
@@ -416,7 +412,7 @@ static void move_trigger(struct admin_script *x, const json_t *trigger)
 {
     const char *run =
         admin_format(x, "SET STATEMENT lock_wait_timeout = %u,", (x->id->lock_ms + 999) / 1000);
-    const char *parked = text_of(trigger, "on");
+    const char *parked = dr_json_get_string(trigger, "on");
     const char *moved = admin_replace(x, parked, x->id->name, x->id->table);
     exec_as_written(
         x, trigger,
@@ -424,7 +420,7 @@ static void move_trigger(struct admin_script *x, const json_t *trigger)
             x,
             "BEGIN NOT ATOMIC %s %s; BEGIN DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN %s %s; "
             "RESIGNAL; END; %s %s; END; END",
-            run, as_written(x, trigger, text_of(trigger, "off")), run,
+            run, as_written(x, trigger, dr_json_get_string(trigger, "off")), run,
             as_written(x, trigger, parked), run, as_written(x, trigger, moved)));
 }
 

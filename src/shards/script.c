@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/words.h"
 #include "shards/privileges.h"
 #include "shards/script.h"
 #include "store/store_private.h"
@@ -16,7 +17,7 @@ struct admin_script admin_begin(struct dr_store *s, const struct dr_shard_id *id
         .store = s, .id = id, .dialect = ADMIN_MARIADB, .kept = json_array(), .err = err};
     if (strcmp(s->ops->scheme, "sqlite") == 0) {
         x.dialect = ADMIN_SQLITE;
-    } else if (strncmp(s->ops->scheme, "postgres", strlen("postgres")) == 0) {
+    } else if (dr_starts_with(s->ops->scheme, "postgres")) {
         x.dialect = ADMIN_POSTGRES;
     }
     if (!dr_shard_is_supported(s)) {

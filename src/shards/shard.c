@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/words.h"
 #include "shards/admin.h"
 #include "store/store_private.h"
 
@@ -26,18 +27,13 @@ static bool is_letter(char c)
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_';
 }
 
-static bool is_digit(char c)
-{
-    return c >= '0' && c <= '9';
-}
-
 static bool is_name(const char *text, size_t bytes_max)
 {
     if (text == NULL || !is_letter(text[0])) {
         return false;
     }
     const char *at = text + 1;
-    while (is_letter(*at) || is_digit(*at)) {
+    while (is_letter(*at) || dr_is_digit(*at)) {
         at++;
     }
     return *at == '\0' && (size_t)(at - text) <= bytes_max;
@@ -47,7 +43,7 @@ static bool is_uuid_like(const char *text)
 {
     size_t n = 0;
     while (text != NULL &&
-           ((is_letter(text[n]) && text[n] != '_') || is_digit(text[n]) || text[n] == '-')) {
+           ((is_letter(text[n]) && text[n] != '_') || dr_is_digit(text[n]) || text[n] == '-')) {
         n++;
     }
     return n > 0 && n <= OWNER_BYTES_MAX && text[n] == '\0';

@@ -11,6 +11,7 @@
 
 #include "base/backoff.h"
 #include "base/fault.h"
+#include "base/words.h"
 #include "shards/front_private.h"
 #include "shards/plain.h"
 
@@ -299,7 +300,7 @@ static void hand_over_counter(struct exchange *e)
     const char *options =
         strstr(admin_text(&e->lock, "SHOW CREATE TABLE \"%s\"", w->id.table), "\n) ENGINE=");
     const char *digits = options == NULL ? NULL : strchr(options + strlen("\n) "), ' ');
-    if (digits == NULL || strncmp(digits, before, strlen(before)) != 0) {
+    if (digits == NULL || !dr_starts_with(digits, before)) {
         return;
     }
     digits += strlen(before);

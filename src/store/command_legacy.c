@@ -6,6 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/words.h"
 #include "store/store_private.h"
 
 struct reader {
@@ -28,9 +29,9 @@ static void skip_space(struct reader *r)
     for (;;) {
         if (isspace((unsigned char)*r->at)) {
             r->at++;
-        } else if (r->form == DR_LEGACY_SQLITE && strncmp(r->at, "--", 2) == 0) {
+        } else if (r->form == DR_LEGACY_SQLITE && dr_starts_with(r->at, "--")) {
             r->at += strcspn(r->at, "\n");
-        } else if (r->form == DR_LEGACY_SQLITE && strncmp(r->at, "/*", 2) == 0) {
+        } else if (r->form == DR_LEGACY_SQLITE && dr_starts_with(r->at, "/*")) {
             const char *end = strstr(r->at + 2, "*/");
             r->at = end == NULL ? r->at + strlen(r->at) : end + 2;
         } else {
@@ -184,7 +185,7 @@ static enum dr_code read_sql(struct reader *r, struct dr_store_command *c)
     const char *end = start;
     while (*r->at != '\0' && *r->at != ';') {
         end = token_end(r);
-        if (end == NULL || strncmp(r->at, "/*", 2) == 0) { /* MariaDB runs some comments */
+        if (end == NULL || dr_starts_with(r->at, "/*")) { /* MariaDB runs some comments */
             return DR_INPUT;
         }
         r->at = end;

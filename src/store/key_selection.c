@@ -25,7 +25,7 @@ void dr_key_selector_register(const char *kind, dr_key_selector *selector, bool 
 enum dr_code dr_key_selection_open(const json_t *job, struct dr_key_selection *out,
                                    struct dr_err *err)
 {
-    const char *kind = json_string_value(json_object_get(job, "kind"));
+    const char *kind = dr_json_get_text(job, "kind");
     for (size_t i = 0; i < selector_count; i++) {
         if (kind == NULL ? selectors[i].is_default : strcmp(kind, selectors[i].kind) == 0) {
             return selectors[i].select(job, out, err);

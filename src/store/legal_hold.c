@@ -43,7 +43,7 @@ enum dr_code dr_store_guard_legal(const struct dr_store *s, struct dr_err *err)
                : dr_fail(err, DR_REFUSED,
                          "legal hold %s may concern %s, and this kind of store cannot leave held "
                          "items out",
-                         dr_legal_text(json_array_get(s->holds.list, 0), "name"), s->shown_url);
+                         dr_json_get_text(json_array_get(s->holds.list, 0), "name"), s->shown_url);
 }
 
 enum dr_code dr_store_examine_legal(struct dr_store *s, json_t *selection,
@@ -81,7 +81,7 @@ enum dr_code dr_store_count_legal(struct dr_store *s, const json_t *hold,
 enum dr_code dr_legal_count_missing(const json_t *hold, struct dr_err *err)
 {
     dr_err_clear(err);
-    return json_is_true(json_object_get(hold, "certain"))
+    return dr_json_get_flag(hold, "certain")
                ? DR_OK
                : dr_fail(err, DR_NOT_FOUND, "this store does not have what the hold names");
 }
@@ -106,8 +106,8 @@ static bool may_be_same(const char *a, const char *b)
 
 bool dr_legal_names(const json_t *hold, const char *database, const char *table)
 {
-    return may_be_same(dr_legal_text(hold, "database"), database) &&
-           may_be_same(dr_legal_text(hold, "table"), table);
+    return may_be_same(dr_json_get_text(hold, "database"), database) &&
+           may_be_same(dr_json_get_text(hold, "table"), table);
 }
 
 /* Whether `c` is in the class that begins after the [ at *at. Moves *at past the class. */
@@ -220,7 +220,7 @@ enum dr_code dr_store_guard_legal_table(struct dr_store *s, const char *database
     enum dr_code rc = dr_store_guard_legal(s, err);
     for (size_t i = 0; name == NULL && i < json_array_size(s->holds.list); i++) {
         const json_t *hold = json_array_get(s->holds.list, i);
-        name = dr_legal_names(hold, database, table) ? dr_legal_text(hold, "name") : NULL;
+        name = dr_legal_names(hold, database, table) ? dr_json_get_text(hold, "name") : NULL;
     }
     if (rc == DR_OK && name == NULL && s->holds.list != NULL && table != NULL &&
         s->ops->legal->find != NULL) {

@@ -75,12 +75,6 @@ static inline bool dr_legal_has_holds(const struct dr_legal_holds *holds)
     return holds != NULL && holds->list != NULL;
 }
 
-/* A text of a hold, or NULL. */
-static inline const char *dr_legal_text(const json_t *hold, const char *key)
-{
-    return json_string_value(json_object_get(hold, key));
-}
-
 /* For a count whose table is missing: it has no items, if this is certainly the hold's store. */
 DR_MUST enum dr_code dr_legal_count_missing(const json_t *hold, struct dr_err *err);
 /* Whether the hold's names include the table. A NULL name stands for any. */

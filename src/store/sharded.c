@@ -30,7 +30,7 @@ bool dr_sharded_has_single_copies(const char *table)
     bool is_so = dr_sharded_map(table, &map, NULL) == DR_OK;
     const json_t *shards = json_object_get(map, "shards");
     for (size_t i = 0; is_so && i < json_array_size(shards); i++) {
-        is_so = json_array_size(json_object_get(json_array_get(shards, i), "urls")) == 1;
+        is_so = dr_json_get_length(json_array_get(shards, i), "urls") == 1;
     }
     json_decref(map);
     return is_so;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/json_scan.h"
+#include "base/words.h"
 #include "tables/catalog/table.h"
 #include "tables/record.h"
 
@@ -367,13 +368,13 @@ static void check_entry(struct dr_jr *r, const struct dr_table_command *c)
 {
     static const char *const needed[] = {"op", "name", "uuid", "operation"};
     for (size_t i = 0; r->rc == DR_OK && i < sizeof needed / sizeof needed[0]; i++) {
-        if (dr_record_text(c->entry, needed[i])[0] == '\0') {
+        if (dr_json_get_string(c->entry, needed[i])[0] == '\0') {
             r->rc = dr_fail(r->err, DR_INPUT, "command.entry.%s is missing", needed[i]);
         }
     }
-    if (r->rc == DR_OK && strncmp(dr_record_text(c->entry, "op"), "table_", 6) != 0) {
+    if (r->rc == DR_OK && !dr_starts_with(dr_json_get_string(c->entry, "op"), "table_")) {
         r->rc = dr_fail(r->err, DR_REFUSED, "command.entry.op: \"%.32s\" is not about tables",
-                        dr_record_text(c->entry, "op"));
+                        dr_json_get_string(c->entry, "op"));
     }
 }
 

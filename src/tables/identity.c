@@ -20,7 +20,7 @@ static bool is_peer(const char *data_dir)
     char path[PATH_MAX];
     (void)snprintf(path, sizeof path, "%s/cluster/peer.json", data_dir);
     json_t *peer = json_load_file(path, 0, NULL);
-    const char *raft = dr_record_text(peer, "raft");
+    const char *raft = dr_json_get_string(peer, "raft");
     bool has_address = raft[0] != '\0' && strcmp(raft, "embedded") != 0;
     json_decref(peer);
     return has_address;
@@ -41,7 +41,7 @@ static bool is_original(const char *data_dir, const char *identity)
         (void)written; /* the next call tries again */
         return true;
     }
-    bool is_same = strcmp(dr_record_text(note, "folder"), identity) == 0;
+    bool is_same = strcmp(dr_json_get_string(note, "folder"), identity) == 0;
     json_decref(note);
     return is_same;
 }
@@ -95,7 +95,7 @@ enum dr_code dr_identity_check(const struct dr_identity *self, struct dr_store *
 {
     json_t *owners = NULL;
     enum dr_code rc = dr_shard_is_supported(node) ? dr_shard_owners(node, &owners, err) : DR_OK;
-    const char *claim = dr_record_text(owners, id->owner);
+    const char *claim = dr_json_get_string(owners, id->owner);
     *is_claimed_out = claim[0] != '\0';
     if (*is_claimed_out && !dr_identity_owns(self, claim, true)) {
         rc = dr_fail(err, DR_REFUSED,
@@ -113,7 +113,7 @@ enum dr_code dr_identity_is_holder(const json_t *record, struct dr_store *node,
     const json_t *holders = json_object_get(dr_record_shard(record, id->name), "holders");
     enum dr_code rc = DR_OK;
     *out = false;
-    if (strcmp(dr_record_text(record, "uuid"), id->owner) != 0) {
+    if (strcmp(dr_json_get_string(record, "uuid"), id->owner) != 0) {
         return DR_OK;
     }
     for (size_t i = 0; rc == DR_OK && !*out && i < json_array_size(holders); i++) {

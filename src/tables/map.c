@@ -24,8 +24,8 @@ static json_t *list_shards(const json_t *record)
             const char *node = json_string_value(json_array_get(holders, k));
             dr_json_push(&urls, json_string(dr_record_node_url(record, node)));
         }
-        dr_json_push(
-            &list, json_pack("{s:s, s:o}", "table", dr_record_text(shard, "table"), "urls", urls));
+        dr_json_push(&list, json_pack("{s:s, s:o}", "table", dr_json_get_string(shard, "table"),
+                                      "urls", urls));
     }
     return list;
 }
@@ -36,9 +36,9 @@ static const char *find_front(const json_t *record)
     const char *found = NULL;
     for (size_t i = json_array_size(nodes); i-- > 0;) {
         const json_t *node = json_array_get(nodes, i);
-        const bool is_up = !dr_record_flag(node, "down") && !dr_record_flag(node, "coming");
-        if (dr_record_flag(node, "front") && (is_up || found == NULL)) {
-            found = dr_record_text(node, "url");
+        const bool is_up = !dr_json_get_flag(node, "down") && !dr_json_get_flag(node, "coming");
+        if (dr_json_get_flag(node, "front") && (is_up || found == NULL)) {
+            found = dr_json_get_string(node, "url");
         }
     }
     return found;
@@ -48,8 +48,8 @@ static enum dr_code read_map(const char *table, json_t **out, struct dr_err *err
 {
     json_t *record = NULL;
     enum dr_code rc = dr_port_read_file_with_secrets(folder, table, &record, err);
-    const char *state = dr_record_text(record, "state");
-    if (rc == DR_OK && strcmp(dr_record_text(record, "engine"), "manticore") == 0) {
+    const char *state = dr_json_get_string(record, "state");
+    if (rc == DR_OK && strcmp(dr_json_get_string(record, "engine"), "manticore") == 0) {
         rc = dr_fail(err, DR_UNSUPPORTED, "%s is on Manticore, whose rows drover does not purge",
                      table);
     } else if (rc == DR_OK && strcmp(state, "ready") != 0 && strcmp(state, "changing") != 0) {

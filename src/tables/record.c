@@ -11,16 +11,10 @@
 
 enum { SHOWN_BYTES = 128 };
 
-const char *dr_record_text(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-    return text == NULL ? "" : text;
-}
-
 const json_t *dr_record_find(const json_t *list, const char *key, const char *value)
 {
     for (size_t i = 0; i < json_array_size(list); i++) {
-        if (strcmp(dr_record_text(json_array_get(list, i), key), value) == 0) {
+        if (strcmp(dr_json_get_string(json_array_get(list, i), key), value) == 0) {
             return json_array_get(list, i);
         }
     }
@@ -47,7 +41,7 @@ bool dr_record_lists(const json_t *object, const char *key, const char *name)
 const char *dr_record_node_url(const json_t *table, const char *node)
 {
     const json_t *found = dr_record_find(json_object_get(table, "nodes"), "name", node);
-    return json_string_value(json_object_get(found, "url"));
+    return dr_json_get_text(found, "url");
 }
 
 const json_t *dr_record_shard(const json_t *table, const char *shard)
@@ -60,19 +54,14 @@ bool dr_record_is_holder(const json_t *table, const char *shard, const char *nod
     return has_text(json_object_get(dr_record_shard(table, shard), "holders"), node, strcmp);
 }
 
-bool dr_record_flag(const json_t *object, const char *key)
-{
-    return json_is_true(json_object_get(object, key));
-}
-
 bool dr_record_is_down(const json_t *table, const char *node)
 {
-    return dr_record_flag(dr_record_find(json_object_get(table, "nodes"), "name", node), "down");
+    return dr_json_get_flag(dr_record_find(json_object_get(table, "nodes"), "name", node), "down");
 }
 
 uint32_t dr_layout_count(const json_t *layout)
 {
-    return (uint32_t)json_array_size(json_object_get(layout, "holders"));
+    return (uint32_t)dr_json_get_length(layout, "holders");
 }
 
 const json_t *dr_layout_holders(const json_t *layout, uint32_t shard)
@@ -83,9 +72,9 @@ const json_t *dr_layout_holders(const json_t *layout, uint32_t shard)
 void dr_layout_name(const json_t *layout, uint32_t shard, char out[DR_LAYOUT_NAME_BYTES])
 {
     if (json_object_get(layout, "table") != NULL) {
-        (void)snprintf(out, DR_LAYOUT_NAME_BYTES, "%.64s", dr_record_text(layout, "table"));
+        (void)snprintf(out, DR_LAYOUT_NAME_BYTES, "%.64s", dr_json_get_string(layout, "table"));
     } else {
-        (void)snprintf(out, DR_LAYOUT_NAME_BYTES, "%.64s_s%u", dr_record_text(layout, "stem"),
+        (void)snprintf(out, DR_LAYOUT_NAME_BYTES, "%.64s_s%u", dr_json_get_string(layout, "stem"),
                        shard);
     }
 }
@@ -93,8 +82,8 @@ void dr_layout_name(const json_t *layout, uint32_t shard, char out[DR_LAYOUT_NAM
 int64_t dr_record_hold(const json_t *options, const char *operation)
 {
     const json_t *hold = json_object_get(options, "hold");
-    return hold != NULL && strcmp(dr_record_text(hold, "operation"), operation) == 0
-               ? json_integer_value(json_object_get(hold, "until"))
+    return hold != NULL && strcmp(dr_json_get_string(hold, "operation"), operation) == 0
+               ? dr_json_get_integer(hold, "until")
                : DR_HOLD_NONE;
 }
 
@@ -112,7 +101,7 @@ const char *dr_table_engine_of(const char *url)
 
 const char *dr_table_name_of_url(struct dr_arena *a, const char *url)
 {
-    bool is_file = strncmp(url, "sqlite:", 7) == 0;
+    bool is_file = dr_url_is_file(url);
     if (!is_file &&
         dr_url_has_stray_password(url)) { /* it cannot be opened, but is named in errors */
         char shown[SHOWN_BYTES];

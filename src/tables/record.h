@@ -6,7 +6,6 @@
 #include "base/json.h"
 #include "base/mem.h"
 
-const char *dr_record_text(const json_t *object, const char *key); /* "" where there is none */
 /* The first object of the list whose `key` is `value`, or NULL. */
 const json_t *dr_record_find(const json_t *list, const char *key, const char *value);
 /* True when the array under `key` holds the name, in upper or lower case. */
@@ -18,7 +17,6 @@ bool dr_record_is_holder(const json_t *table, const char *shard, const char *nod
 
 const char *dr_table_without_schema(const char *name); /* of "SCHEMA.TABLE" or "TABLE" */
 
-bool dr_record_flag(const json_t *object, const char *key);
 bool dr_record_is_down(const json_t *table, const char *node);
 
 /* A layout lists tables and the nodes that have them. It is either

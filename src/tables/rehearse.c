@@ -161,11 +161,11 @@ static enum dr_code print_node(const json_t *node, bool is_manticore, const json
                                json_t *lines, struct dr_err *err)
 {
     struct dr_store *s = NULL;
-    const char *name = dr_record_text(node, "name");
-    if (!json_is_true(json_object_get(node, "is_alive"))) {
+    const char *name = dr_json_get_string(node, "name");
+    if (!dr_json_get_flag(node, "is_alive")) {
         return DR_OK; /* the plan does not touch it either */
     }
-    enum dr_code rc = dr_shard_open(dr_record_text(node, "url"), &s, NULL, err);
+    enum dr_code rc = dr_shard_open(dr_json_get_string(node, "url"), &s, NULL, err);
     if (rc == DR_OK) {
         rc = is_manticore ? print_clusters(s, name, lines, err)
                           : print_shards(s, name, catalog, lines, err);
@@ -183,7 +183,7 @@ static enum dr_code print_fleet(struct stage *t, json_t *lines, struct dr_err *e
     json_t *record = NULL;
     const char *text = t->p->survey->extra == NULL ? "{}" : t->p->survey->extra;
     enum dr_code rc = dr_json_parse("the survey's facts", text, strlen(text), &extra, err);
-    bool is_manticore = strcmp(dr_record_text(extra, "engine"), "manticore") == 0;
+    bool is_manticore = strcmp(dr_json_get_string(extra, "engine"), "manticore") == 0;
     const json_t *nodes = json_object_get(extra, "nodes");
     if (rc == DR_OK) {
         rc = print_catalog(t, lines, &record, err);
@@ -281,8 +281,6 @@ static enum dr_code request_of(void *arg, const char **text_out, struct dr_err *
 /* No other worker runs it, so the lease outlasts any step. */
 static enum dr_code still_mine(void *arg, struct dr_err *err)
 {
-    (void)arg;
-    (void)err;
     return DR_OK;
 }
 
@@ -342,8 +340,6 @@ static enum dr_code work_on(struct stage *t, struct dr_lease *l, struct dr_err *
 static bool is_mine(void *arg, int64_t op_id, const char *store_url, const char *node)
 {
     const struct stage *t = arg;
-    (void)store_url;
-    (void)node;
     return op_id == t->op_id;
 }
 

@@ -30,7 +30,6 @@ static enum dr_code take_claim(void *arg, const struct dr_value *v, uint32_t cou
                                struct dr_err *err)
 {
     struct attempt *a = arg;
-    (void)err;
     assert(count == 2);
     if (v[1].type != DR_V_INT || v[1].i == 0 || a->won.count == a->asked) {
         a->claims->is_contended = true;

@@ -42,7 +42,6 @@ static enum dr_code take_locked(void *arg, const struct dr_value *v, uint32_t co
                                 struct dr_err *err)
 {
     struct erasure *e = arg;
-    (void)err;
     assert(count == 3);
     for (uint32_t i = 0; i < e->gone_count && e->count < e->gone_count; i++) {
         if (e->gone[i].uid == v[0].i && v[1].type == DR_V_INT && e->gone[i].replaced_at == v[1].i) {

@@ -147,9 +147,6 @@ static enum dr_code find_service(struct dr_tokenserver *t, struct dr_err *err)
 static enum dr_code note_found(void *arg, const struct dr_value *value, uint32_t count,
                                struct dr_err *err)
 {
-    (void)value;
-    (void)count;
-    (void)err;
     *(bool *)arg = true;
     return DR_OK;
 }

@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/hex.h"
 #include "base/mem.h"
 #include "base/str.h"
 #include "tokenserver/token_private.h"
@@ -100,17 +101,6 @@ void dr_token_free_secret(char *text)
     }
 }
 
-static int read_digit(char c)
-{
-    if (c >= '0' && c <= '9') {
-        return c - '0';
-    }
-    if (c >= 'a' && c <= 'f') {
-        return c - 'a' + 10;
-    }
-    return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
-}
-
 /* *bytes_out is allocated even for an empty text. */
 static enum dr_code read_hex(const char *hex, uint8_t **bytes_out, size_t *count_out,
                              struct dr_err *err)
@@ -126,8 +116,8 @@ static enum dr_code read_hex(const char *hex, uint8_t **bytes_out, size_t *count
         return dr_fail_nomem(err);
     }
     for (size_t i = 0; i < digits / 2; i++) {
-        int high = read_digit(hex[2 * i]);
-        int low = read_digit(hex[2 * i + 1]);
+        int high = dr_hex_value(hex[2 * i]);
+        int low = dr_hex_value(hex[2 * i + 1]);
         if (high < 0 || low < 0) {
             dr_free(bytes);
             return dr_fail(err, DR_INPUT, "client_state is not hexadecimal at character %zu",

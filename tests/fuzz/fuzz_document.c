@@ -8,7 +8,7 @@
 #include "data/document.h"
 #include "fuzz/harness.h"
 
-static bool take_key(DR_UNUSED void *arg, DR_UNUSED const void *key, size_t bytes)
+static bool take_key(void *arg, const void *key, size_t bytes)
 {
     must(bytes > 0);
     return true;

@@ -9,32 +9,30 @@
 
 static struct dr_str object;
 
-static enum dr_code put(DR_UNUSED const struct dr_repository *r, DR_UNUSED const char *name,
-                        const void *data, size_t bytes, DR_UNUSED struct dr_err *err)
+static enum dr_code put(const struct dr_repository *r, const char *name, const void *data,
+                        size_t bytes, struct dr_err *err)
 {
     dr_str_clear(&object);
     dr_str_addn(&object, data, bytes);
     return DR_OK;
 }
 
-static enum dr_code get(DR_UNUSED const struct dr_repository *r, DR_UNUSED const char *name,
-                        uint64_t offset, void *data, size_t bytes, size_t *got_out,
-                        DR_UNUSED struct dr_err *err)
+static enum dr_code get(const struct dr_repository *r, const char *name, uint64_t offset,
+                        void *data, size_t bytes, size_t *got_out, struct dr_err *err)
 {
     must(offset == 0 && bytes >= object.len);
     memcpy(data, dr_str_text(&object), *got_out = object.len);
     return DR_OK;
 }
 
-static enum dr_code measure(DR_UNUSED const struct dr_repository *r, DR_UNUSED const char *name,
-                            uint64_t *bytes_out, DR_UNUSED struct dr_err *err)
+static enum dr_code measure(const struct dr_repository *r, const char *name, uint64_t *bytes_out,
+                            struct dr_err *err)
 {
     *bytes_out = object.len;
     return DR_OK;
 }
 
-static char *locate(DR_UNUSED const struct dr_repository *r, const char *name, char *text,
-                    size_t bytes)
+static char *locate(const struct dr_repository *r, const char *name, char *text, size_t bytes)
 {
     dr_copy_text(text, bytes, name);
     return text;

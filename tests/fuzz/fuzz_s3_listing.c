@@ -11,7 +11,7 @@ static unsigned repeats;
 
 enum dr_code __wrap_s3_send(struct dr_s3 *s3, const struct s3_request *request,
                             struct s3_reply *reply_out, struct dr_err *err);
-enum dr_code __wrap_s3_send(DR_UNUSED struct dr_s3 *s3, const struct s3_request *request,
+enum dr_code __wrap_s3_send(struct dr_s3 *s3, const struct s3_request *request,
                             struct s3_reply *reply_out, struct dr_err *err)
 {
     const char *end = strstr(page, page_break);
@@ -25,8 +25,7 @@ enum dr_code __wrap_s3_send(DR_UNUSED struct dr_s3 *s3, const struct s3_request 
     return s3_xml_is(reply_out->xml, request->root) ? DR_OK : dr_fail(err, DR_IO, "not a listing");
 }
 
-static enum dr_code visit(void *arg, const struct dr_s3_object *object,
-                          DR_UNUSED struct dr_err *err)
+static enum dr_code visit(void *arg, const struct dr_s3_object *object, struct dr_err *err)
 {
     const struct dr_s3_listing *listing = arg;
     must(strncmp(object->name, listing->prefix, strlen(listing->prefix)) == 0);

@@ -29,15 +29,15 @@ static const struct dr_sql_reading readings[] = {
 /* ---- SQLite as the judge ---- */
 
 /* Other functions may read the clock, or make huge values. */
-static int allow(DR_UNUSED void *arg, int action, DR_UNUSED const char *table, const char *function,
-                 DR_UNUSED const char *database, DR_UNUSED const char *trigger)
+static int allow(void *arg, int action, const char *table, const char *function,
+                 const char *database, const char *trigger)
 {
     return action != SQLITE_FUNCTION || strstr("char length like lower sum", function) != NULL
                ? SQLITE_OK
                : SQLITE_DENY;
 }
 
-static int give_up(DR_UNUSED void *arg)
+static int give_up(void *arg)
 {
     return 1;
 }
@@ -122,8 +122,7 @@ static void check_enclosed(enum dr_dialect dialect, const char *where)
     dr_str_fini(&sent);
 }
 
-static enum dr_code accept_all(DR_UNUSED void *arg, const char *expression, bool *out,
-                               DR_UNUSED struct dr_err *err)
+static enum dr_code accept_all(void *arg, const char *expression, bool *out, struct dr_err *err)
 {
     check_enclosed(DR_SQL_POSTGRES, expression);
     *out = true;
@@ -147,7 +146,7 @@ static void check_clock(const struct fuzz_input *in, enum dr_dialect dialect, co
 /* SQLite evaluates the parts of its own expressions. In other dialects none holds. */
 static enum dr_code holds(void *arg, const char *column, const char *const *values,
                           const char *condition, const char *constant, bool *out,
-                          DR_UNUSED struct dr_err *err)
+                          struct dr_err *err)
 {
     const enum dr_dialect dialect = *(enum dr_dialect *)arg;
     char *part = dr_asprintf("NOT %s", condition); /* alone it may be blank, or look like a URL */

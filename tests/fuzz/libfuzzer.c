@@ -11,7 +11,7 @@ size_t LLVMFuzzerMutate(uint8_t *data, size_t bytes, size_t bytes_max);
 static const struct fuzz_harness *harness;
 static struct fuzz_seeds seeds;
 
-int LLVMFuzzerInitialize(DR_UNUSED int *argc, DR_UNUSED char ***argv)
+int LLVMFuzzerInitialize(int *argc, char ***argv)
 {
     const char *name = getenv("FUZZ_HARNESS");
     const char *folder = getenv("FUZZ_SEEDS_TO");

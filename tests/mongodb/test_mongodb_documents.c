@@ -60,7 +60,7 @@ static void canonical_keys_never_change(void **state)
     assert_key("{\"_id\": {\"a\": \"b\"}}", "140161000f02000000620000");
 }
 
-static bool ignore_key(void *arg DR_UNUSED, const void *key DR_UNUSED, size_t bytes DR_UNUSED)
+static bool ignore_key(void *arg, const void *key, size_t bytes)
 {
     return true;
 }

@@ -192,7 +192,7 @@ static DR_UNUSED void forget_types(struct frame *f)
 }
 
 static DR_UNUSED enum dr_code add_to_digest(void *arg, const struct dr_value *v, uint32_t count,
-                                            DR_UNUSED struct dr_err *e)
+                                            struct dr_err *e)
 {
     struct dr_str bytes = {0};
     dr_values_encode(v, count, &bytes);

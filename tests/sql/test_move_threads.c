@@ -25,7 +25,7 @@ static int64_t run_job(struct bed *b, json_t *job)
 }
 
 /* One batch outlasts the wait for its copy, and another has a row that is refused. */
-static void test_quick_slow_and_refused_copies_lose_nothing(DR_UNUSED void **state)
+static void test_quick_slow_and_refused_copies_lose_nothing(void **state)
 {
     struct bed b;
     make_bed(&b, "", 1, 1, 1);
@@ -75,7 +75,7 @@ static void test_batches_that_are_sent_ahead_come_back(void **state)
     assert_int_equal(s3_server_stop(state), 0);
 }
 
-static void test_a_partition_that_is_read_ahead_comes_back_whole(DR_UNUSED void **state)
+static void test_a_partition_that_is_read_ahead_comes_back_whole(void **state)
 {
     struct bed b;
     make_bed(&b, "", 1, 1, 1);
@@ -98,14 +98,14 @@ static void test_a_partition_that_is_read_ahead_comes_back_whole(DR_UNUSED void 
     free_bed(&b);
 }
 
-static int start_server(DR_UNUSED void **state)
+static int start_server(void **state)
 {
     sql_start(&server, "postgres");
     db = sql_open(server.url);
     return 0;
 }
 
-static int stop_server(DR_UNUSED void **state)
+static int stop_server(void **state)
 {
     dr_sqldb_close(db);
     sql_stop(&server);

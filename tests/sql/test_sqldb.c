@@ -477,8 +477,8 @@ static void a_row_function_that_stops_leaves_the_connection_usable(void **state)
     }
 }
 
-static enum dr_code take_status(void *arg, const struct dr_value *value, DR_UNUSED uint32_t count,
-                                DR_UNUSED struct dr_err *e)
+static enum dr_code take_status(void *arg, const struct dr_value *value, uint32_t count,
+                                struct dr_err *e)
 {
     char text[32];
     (void)snprintf(text, sizeof text, "%.*s", (int)value[1].len, (const char *)value[1].data);

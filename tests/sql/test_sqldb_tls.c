@@ -79,8 +79,8 @@ static int stop_servers(void **state)
     return 0;
 }
 
-static enum dr_code take_cipher(void *arg, const struct dr_value *value, DR_UNUSED uint32_t count,
-                                DR_UNUSED struct dr_err *e)
+static enum dr_code take_cipher(void *arg, const struct dr_value *value, uint32_t count,
+                                struct dr_err *e)
 {
     *(bool *)arg = value[1].len > 0;
     return DR_OK;

@@ -89,8 +89,7 @@ static DR_UNUSED enum dr_code open_at(const char *dir, bool must_exist, struct d
 }
 
 /* What dr_queue_own does in a data folder. */
-static enum dr_code run_lose_leases(struct dr_queue *q, DR_UNUSED struct queue_job *job,
-                                    struct dr_err *err)
+static enum dr_code run_lose_leases(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     static const char sql[] = "SELECT min(op_id) FROM steps WHERE status={leased}";
     static const char forget[] =

@@ -71,12 +71,12 @@ static inline enum dr_code put(void)
     return dr_s3_put(s3, "a", "x", 1, 0, &err);
 }
 
-static inline bool is_ready(DR_UNUSED void *arg)
+static inline bool is_ready(void *arg)
 {
     return access("ready", F_OK) == 0;
 }
 
-static inline int start_mock(DR_UNUSED void **state)
+static inline int start_mock(void **state)
 {
     char command[1024];
     port = reserve_port();
@@ -90,12 +90,12 @@ static inline int start_mock(DR_UNUSED void **state)
     return mock != NULL && dr_wait_ms(60000, is_ready, NULL) ? 0 : -1;
 }
 
-static inline int stop_mock(DR_UNUSED void **state)
+static inline int stop_mock(void **state)
 {
     return pclose(mock) | system("rm -r \"$HOME\"");
 }
 
-static inline int open_client(DR_UNUSED void **state)
+static inline int open_client(void **state)
 {
     s3_clear_settings();
     set("AWS_ENDPOINT_URL", "http://127.0.0.1:%u", port);
@@ -106,7 +106,7 @@ static inline int open_client(DR_UNUSED void **state)
     return 0;
 }
 
-static inline int close_client(DR_UNUSED void **state)
+static inline int close_client(void **state)
 {
     dr_s3_destroy(s3);
     s3 = NULL;

@@ -41,7 +41,7 @@ static void assert_reads_back(double number)
     assert_true((float)strtod(real_text(single, DR_DIGITS_SINGLE), NULL) == single);
 }
 
-static void numbers_read_back_equal(void **state DR_UNUSED)
+static void numbers_read_back_equal(void **state)
 {
     uint64_t seed = 7;
     for (int i = 0; i < 100000; i++) {
@@ -64,7 +64,7 @@ static void numbers_read_back_equal(void **state DR_UNUSED)
     }
 }
 
-static void floats_are_short(void **state DR_UNUSED)
+static void floats_are_short(void **state)
 {
     assert_string_equal(real_text(19.99, DR_DIGITS_DOUBLE), "19.99");
     assert_string_equal(real_text(-0.0, DR_DIGITS_DOUBLE), "-0.0");
@@ -75,7 +75,7 @@ static void floats_are_short(void **state DR_UNUSED)
 }
 
 /* jansson judges each text that differs from a valid one in a single byte. */
-static void json_is_checked_as_a_parser_would(void **state DR_UNUSED)
+static void json_is_checked_as_a_parser_would(void **state)
 {
     static const char valid[] =
         "{\"a\": [1, -2.5e1, true, {}, []], \"\\n\\u0041\": {\"c\": null}} ";
@@ -157,7 +157,7 @@ static struct result export_text(const char *logical, const char *text, const ch
     return export_one((struct sample){"postgresql", "t", "c", logical, text}, format, false, 0);
 }
 
-static void spreadsheets_get_text_as_text_and_numbers_as_numbers(void **state DR_UNUSED)
+static void spreadsheets_get_text_as_text_and_numbers_as_numbers(void **state)
 {
     static const char *const cases[][3] = {
         {"text", "=1+1", "\"'=1+1\""},
@@ -195,7 +195,7 @@ static void spreadsheets_get_text_as_text_and_numbers_as_numbers(void **state DR
     assert_string_equal(export_one(formula, "csv", true, 0).text, "=h\n=v\n");
 }
 
-static void a_value_that_is_not_of_its_type_stays_one_value(void **state DR_UNUSED)
+static void a_value_that_is_not_of_its_type_stays_one_value(void **state)
 {
     static const char *const cases[][3] = {
         {"integer", "1,\"d\":2", "{\"c\":\"1,\\\"d\\\":2\"}\n"},
@@ -215,7 +215,7 @@ static void a_value_that_is_not_of_its_type_stays_one_value(void **state DR_UNUS
     }
 }
 
-static void a_script_refuses_names_that_the_client_would_misread(void **state DR_UNUSED)
+static void a_script_refuses_names_that_the_client_would_misread(void **state)
 {
     static const char *const names[] = {"a\\", "a\\\"b"};
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
@@ -226,7 +226,7 @@ static void a_script_refuses_names_that_the_client_would_misread(void **state DR
     }
 }
 
-static void names_of_files_are_safe(void **state DR_UNUSED)
+static void names_of_files_are_safe(void **state)
 {
     static const char *const cases[][3] = {
         {"../a b", "%2E.%2Fa%20b.csv", "%2E.%2Fa%20b.csv"},
@@ -245,7 +245,7 @@ static void names_of_files_are_safe(void **state DR_UNUSED)
     assert_non_null(strstr(r.path, "~1.csv"));
 }
 
-static void short_memory_gives_an_error_or_the_whole_file(void **state DR_UNUSED)
+static void short_memory_gives_an_error_or_the_whole_file(void **state)
 {
     static const char *const formats[] = {"jsonl", "csv", "sql"};
     const struct sample s = {"mysql", "t", "c", "timestamptz", "2024-02-29 10:00:00"};

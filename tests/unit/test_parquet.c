@@ -38,7 +38,7 @@ static void assert_rounded_like_libc(const char *text)
     assert_int_equal(bits, dr_get_le((const uint8_t *)&narrow, sizeof narrow));
 }
 
-static void floats_are_rounded_like_libc(void **state DR_UNUSED)
+static void floats_are_rounded_like_libc(void **state)
 {
     static const char *const ties[] = {"9007199254740993",    "4503599627370496.5", "16777217",
                                        "16777217.0000000001", "8388608.5",          "-0"};
@@ -54,7 +54,7 @@ static void floats_are_rounded_like_libc(void **state DR_UNUSED)
     }
 }
 
-static void a_value_that_would_change_does_not_fit(void **state DR_UNUSED)
+static void a_value_that_would_change_does_not_fit(void **state)
 {
     static const struct {
         enum parquet_kind kind;
@@ -100,7 +100,7 @@ struct outcome {
     char file[1024];
 };
 
-static void count_warning(void *arg, const char *message DR_UNUSED)
+static void count_warning(void *arg, const char *message)
 {
     ((struct outcome *)arg)->warnings++;
 }
@@ -138,14 +138,14 @@ static struct outcome export_row(const char *date, const char *id, uint64_t fail
 
 static const char uuid[] = "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11";
 
-static void a_column_that_changes_its_type_is_reported(void **state DR_UNUSED)
+static void a_column_that_changes_its_type_is_reported(void **state)
 {
     assert_int_equal(export_row("2024-01-01", uuid, 0).warnings, 0);
     assert_int_equal(export_row("infinity", uuid, 0).warnings, 1);
     assert_int_equal(export_row("2024-01-01", "not a uuid", 0).rc, DR_CORRUPT);
 }
 
-static void a_shortage_of_memory_never_gives_a_wrong_file(void **state DR_UNUSED)
+static void a_shortage_of_memory_never_gives_a_wrong_file(void **state)
 {
     const struct outcome whole = export_row("infinity", uuid, 0);
     int failures = 0;

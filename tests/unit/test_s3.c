@@ -39,14 +39,14 @@ static int open_prefix(void **state)
     return 0;
 }
 
-static int close_prefix(DR_UNUSED void **state)
+static int close_prefix(void **state)
 {
     dr_s3_destroy(s3);
     s3 = NULL;
     return 0;
 }
 
-static enum dr_code note_object(void *arg, const struct dr_s3_object *o, DR_UNUSED struct dr_err *e)
+static enum dr_code note_object(void *arg, const struct dr_s3_object *o, struct dr_err *e)
 {
     assert_true(o->modified_at > 0 && o->etag[0] != '\0');
     dr_str_addf(arg, "[%s %" PRIu64 "]", o->name, o->bytes);
@@ -62,7 +62,7 @@ static void expect_listing(const char *after, const char *wanted)
     dr_str_fini(&seen);
 }
 
-static void odd_keys_are_written_listed_read_and_removed(DR_UNUSED void **state)
+static void odd_keys_are_written_listed_read_and_removed(void **state)
 {
     static const char *const names[] = {"a b+c",   "b%2Fc%",  "c<&>\"'",   "d=1/e:f@g,;",
                                         "e?x=1#y", "f\r\n\t", "g~*(!)$[]", "h/größe/日本",
@@ -82,7 +82,7 @@ static void odd_keys_are_written_listed_read_and_removed(DR_UNUSED void **state)
     dr_str_fini(&wanted);
 }
 
-static void a_new_object_does_not_replace_another(DR_UNUSED void **state)
+static void a_new_object_does_not_replace_another(void **state)
 {
     assert_code(dr_s3_put_new(s3, "a", "one", 3, 0, &err), DR_OK);
     assert_code(dr_s3_put_new(s3, "a", "one", 3, 0, &err), DR_OK);
@@ -101,7 +101,7 @@ static void upload(const char *name, const char *data, size_t bytes, bool finish
     dr_s3_upload_destroy(u);
 }
 
-static void an_upload_appears_whole_or_leaves_nothing(DR_UNUSED void **state)
+static void an_upload_appears_whole_or_leaves_nothing(void **state)
 {
     enum { BYTES = 9000000 };
     char *data = dr_malloc(2 * (size_t)BYTES);
@@ -132,7 +132,7 @@ static void expect_versions(const char *bucket, int count)
     assert_int_equal(system(command), 0);
 }
 
-static void removal_deletes_every_version(DR_UNUSED void **state)
+static void removal_deletes_every_version(void **state)
 {
     static const char *const names[] = {"op-1/a", "op-1/b c", "op-2/a", "top"};
     assert_int_equal(system(CURL "/versions -X PUT"), 0);
@@ -156,7 +156,7 @@ static void removal_deletes_every_version(DR_UNUSED void **state)
     expect_listing(NULL, "[op-1/ab 5]");
 }
 
-static void a_locked_object_is_refused_and_stays_visible(DR_UNUSED void **state)
+static void a_locked_object_is_refused_and_stays_visible(void **state)
 {
     static const char *const names[] = {"a", "b"};
     assert_int_equal(system(CURL
@@ -169,7 +169,7 @@ static void a_locked_object_is_refused_and_stays_visible(DR_UNUSED void **state)
     expect_listing(NULL, "[a 1]");
 }
 
-static void a_missing_bucket_is_not_a_missing_object(DR_UNUSED void **state)
+static void a_missing_bucket_is_not_a_missing_object(void **state)
 {
     uint64_t bytes = 0;
     const char *empty = "";
@@ -192,7 +192,7 @@ static void *write_some(void *arg)
     return NULL;
 }
 
-static void threads_share_a_client(DR_UNUSED void **state)
+static void threads_share_a_client(void **state)
 {
     static char names[][2] = {"a", "b", "c", "d"};
     pthread_t threads[4];

@@ -37,7 +37,7 @@ static void expect_map(const struct remote_piece *piece, size_t count, const cha
     dr_free(map.at);
 }
 
-static void test_a_gap_is_a_torn_tail_unless_it_was_acknowledged(void **state DR_UNUSED)
+static void test_a_gap_is_a_torn_tail_unless_it_was_acknowledged(void **state)
 {
     const struct remote_piece piece[] = {
         {1, 0, 10, 0, 0, 0, 0, 0}, {1, 20, 30, 10, 0, 0, 0, 0}, {1, 30, 40, 30, 0, 0, 0, 0}};
@@ -45,7 +45,7 @@ static void test_a_gap_is_a_torn_tail_unless_it_was_acknowledged(void **state DR
     expect_map(piece, 3, "1:0-10 1:20-30 1:30-40 =40");
 }
 
-static void test_late_pieces_and_claims_hide_nothing(void **state DR_UNUSED)
+static void test_late_pieces_and_claims_hide_nothing(void **state)
 {
     /* Attempt 3 saw both pieces of 1 and none of 2. Attempt 4 lost its lease after its claim. */
     const struct remote_piece piece[] = {
@@ -89,16 +89,16 @@ static void expect_bytes(const struct dr_repository *r, const char *wanted, size
     assert_memory_equal(data, wanted, bytes);
 }
 
-static enum dr_code say_lost(void *arg DR_UNUSED, struct dr_err *err)
+static enum dr_code say_lost(void *arg, struct dr_err *err)
 {
     return dr_fail(err, DR_LOST, "lost");
 }
 
-static void ignore_wait(void *arg DR_UNUSED, const char *reason DR_UNUSED)
+static void ignore_wait(void *arg, const char *reason)
 {
 }
 
-static void test_an_old_holder_changes_nothing(void **state DR_UNUSED)
+static void test_an_old_holder_changes_nothing(void **state)
 {
     const struct dr_repository r = new_place().repository;
     struct dr_remote_watcher stale = {.still_mine = say_lost, .tell_wait = ignore_wait};
@@ -126,7 +126,7 @@ static void test_an_old_holder_changes_nothing(void **state DR_UNUSED)
     remote_close(anew);
 }
 
-static void test_a_segment_is_cut_and_filled_up(void **state DR_UNUSED)
+static void test_a_segment_is_cut_and_filled_up(void **state)
 {
     const struct dr_repository r = new_place().repository;
     struct dr_appender *a = NULL;
@@ -153,7 +153,7 @@ static uint32_t fill_value(uint64_t n, uint8_t value[VALUE_BYTES])
     return n % 3 == 0 ? 10 : VALUE_BYTES;
 }
 
-static void test_overlapping_uploads_are_read_in_both_directions(void **state DR_UNUSED)
+static void test_overlapping_uploads_are_read_in_both_directions(void **state)
 {
     static uint8_t value[VALUE_BYTES];
     const struct dr_archive_place place = new_place();

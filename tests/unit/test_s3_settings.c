@@ -28,7 +28,7 @@ static void expect_refusal(const char *url)
     assert_null(refused);
 }
 
-static void wrong_urls_and_settings_are_refused(DR_UNUSED void **state)
+static void wrong_urls_and_settings_are_refused(void **state)
 {
     static const char *const urls[] = {"",
                                        "s3:b",
@@ -82,7 +82,7 @@ static void expect_sts(const char *region, const char *wanted)
     dr_s3_destroy(client);
 }
 
-static void addresses_of_amazon_follow_region_and_bucket(DR_UNUSED void **state)
+static void addresses_of_amazon_follow_region_and_bucket(void **state)
 {
     set("AWS_ENDPOINT_URL", "");
     expect_address("s3://b/p//", "eu-west-1", "https://b.s3.eu-west-1.amazonaws.com/p/a");
@@ -101,7 +101,7 @@ static void addresses_of_amazon_follow_region_and_bucket(DR_UNUSED void **state)
     expect_address("s3://b", "us-east-2", "http://localhost/b/a");
 }
 
-static void a_profile_gives_endpoint_region_and_keys(DR_UNUSED void **state)
+static void a_profile_gives_endpoint_region_and_keys(void **state)
 {
     char config[512];
     (void)snprintf(config, sizeof config,
@@ -126,7 +126,7 @@ static void a_profile_gives_endpoint_region_and_keys(DR_UNUSED void **state)
     expect_requests("PUT b.localhost/p/a key=P token=t== region=eu-1 *\n");
 }
 
-static void missing_or_unusable_credentials_send_nothing(DR_UNUSED void **state)
+static void missing_or_unusable_credentials_send_nothing(void **state)
 {
     set("AWS_SESSION_TOKEN", "secret-t\r\nX-Other: 1");
     expect(put(), DR_DENIED);
@@ -148,7 +148,7 @@ static void missing_or_unusable_credentials_send_nothing(DR_UNUSED void **state)
     expect_requests("");
 }
 
-static void replaced_key_files_are_read_again(DR_UNUSED void **state)
+static void replaced_key_files_are_read_again(void **state)
 {
     set("AWS_ACCESS_KEY_ID_FILE", "id");
     set("AWS_SECRET_ACCESS_KEY_FILE", "key");
@@ -164,7 +164,7 @@ static void replaced_key_files_are_read_again(DR_UNUSED void **state)
     expect_requests("*key=A *\n*key=A *\n*key=B *\n*key=B *\n*key=B *\n");
 }
 
-static void a_web_identity_is_traded_again_when_it_has_expired(DR_UNUSED void **state)
+static void a_web_identity_is_traded_again_when_it_has_expired(void **state)
 {
     forget_keys();
     set("AWS_ROLE_ARN", "arn:aws:iam::1:role/r");
@@ -184,7 +184,7 @@ static void a_web_identity_is_traded_again_when_it_has_expired(DR_UNUSED void **
         "*key=A token=tA *\n*key=A *\nPOST *Token=two\n*key=B token=tB *\n");
 }
 
-static void container_credentials_are_renewed_before_they_expire(DR_UNUSED void **state)
+static void container_credentials_are_renewed_before_they_expire(void **state)
 {
     forget_keys();
     set("AWS_CONTAINER_CREDENTIALS_FULL_URI", "http://127.0.0.1:%u/keys", port);
@@ -202,7 +202,7 @@ static void container_credentials_are_renewed_before_they_expire(DR_UNUSED void 
                     "GET */keys auth=two *\n*key=B token=tB *\n");
 }
 
-static void the_metadata_service_is_asked_only_when_configured(DR_UNUSED void **state)
+static void the_metadata_service_is_asked_only_when_configured(void **state)
 {
     forget_keys();
     set("AWS_EC2_METADATA_SERVICE_ENDPOINT", "http://127.0.0.1:%u/", port);

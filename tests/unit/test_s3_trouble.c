@@ -16,7 +16,7 @@
     "200|<InitiateMultipartUploadResult><UploadId>u/1</UploadId></"                                \
     "InitiateMultipartUploadResult>\n"
 
-static void odd_keys_are_signed_on_a_kept_connection(DR_UNUSED void **state)
+static void odd_keys_are_signed_on_a_kept_connection(void **state)
 {
     script(STORED STORED);
     expect(put(), DR_OK);
@@ -27,7 +27,7 @@ static void odd_keys_are_signed_on_a_kept_connection(DR_UNUSED void **state)
                     "PUT 127.0.0.1/b/p/a%20b%2Bc%3Dd%3A%252F~%2A%C3%BC/...//%3F%23 * kept \n");
 }
 
-static void passing_faults_are_repeated(DR_UNUSED void **state)
+static void passing_faults_are_repeated(void **state)
 {
     script("drop|\n" FAILS(503, SlowDown) FAILS(400, RequestTimeout) "502|<html>\n" STORED);
     expect(put(), DR_OK);
@@ -37,7 +37,7 @@ static void passing_faults_are_repeated(DR_UNUSED void **state)
     expect_requests("PUT *\n");
 }
 
-static void each_reply_has_its_code(DR_UNUSED void **state)
+static void each_reply_has_its_code(void **state)
 {
     static const struct {
         const char *reply;
@@ -67,7 +67,7 @@ static void each_reply_has_its_code(DR_UNUSED void **state)
     }
 }
 
-static void old_versions_go_only_where_the_listing_is_clear(DR_UNUSED void **state)
+static void old_versions_go_only_where_the_listing_is_clear(void **state)
 {
 #define VERSIONED                                                                                  \
     "200|<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>\n"
@@ -86,7 +86,7 @@ static void old_versions_go_only_where_the_listing_is_clear(DR_UNUSED void **sta
     expect_requests("GET *\nGET *\n");
 }
 
-static void a_silent_or_absent_server_means_try_later(DR_UNUSED void **state)
+static void a_silent_or_absent_server_means_try_later(void **state)
 {
     set("AWS_ENDPOINT_URL_S3", "http://127.0.0.1:%u", reserve_port());
     reopen();
@@ -98,7 +98,7 @@ static void a_silent_or_absent_server_means_try_later(DR_UNUSED void **state)
     expect_requests("PUT *\n");
 }
 
-static void the_region_of_the_bucket_is_followed(DR_UNUSED void **state)
+static void the_region_of_the_bucket_is_followed(void **state)
 {
     script("301|x-amz-bucket-region: eu-west-1|\n" STORED
            "400|<Error><Code>AuthorizationHeaderMalformed</Code><Region>garage</Region></"
@@ -110,7 +110,7 @@ static void the_region_of_the_bucket_is_followed(DR_UNUSED void **state)
     expect_requests("*=us-east-1 *\n*=eu-west-1 *\n*=eu-west-1 *\n*=garage *\n*=garage *\n");
 }
 
-static void a_short_read_is_never_the_end_of_the_object(DR_UNUSED void **state)
+static void a_short_read_is_never_the_end_of_the_object(void **state)
 {
     char data[8] = "";
     size_t got = 0;
@@ -127,7 +127,7 @@ static void a_short_read_is_never_the_end_of_the_object(DR_UNUSED void **state)
     assert_memory_equal(data, "<Error/>", 8);
 }
 
-static enum dr_code note_name(void *arg, const struct dr_s3_object *o, DR_UNUSED struct dr_err *e)
+static enum dr_code note_name(void *arg, const struct dr_s3_object *o, struct dr_err *e)
 {
     dr_str_addf(arg, "[%s]", o->name);
     return DR_OK;
@@ -142,7 +142,7 @@ static void expect_listing(enum dr_code code, const char *names)
     dr_str_fini(&seen);
 }
 
-static void short_and_empty_pages_do_not_end_a_listing(DR_UNUSED void **state)
+static void short_and_empty_pages_do_not_end_a_listing(void **state)
 {
     /* clang-format off */
     script(PAGE(true, OBJECT("p/") OBJECT("p/a+%2B") NEXT("1/+=") "<EncodingType>url</EncodingType>")
@@ -155,7 +155,7 @@ static void short_and_empty_pages_do_not_end_a_listing(DR_UNUSED void **state)
                     "*?continuation-token=1%2F%2B%3D&*\n*-token=2&*\n*-token=2&*\n");
 }
 
-static void a_broken_listing_is_an_error(DR_UNUSED void **state)
+static void a_broken_listing_is_an_error(void **state)
 {
     script(PAGE(true, "") PAGE(true, NEXT("1")) PAGE(true, NEXT("1")) PAGE(false, OBJECT("q/a")));
     for (int i = 0; i < 3; i++) {
@@ -163,7 +163,7 @@ static void a_broken_listing_is_an_error(DR_UNUSED void **state)
     }
 }
 
-static void keys_that_a_bulk_removal_missed_are_removed_singly(DR_UNUSED void **state)
+static void keys_that_a_bulk_removal_missed_are_removed_singly(void **state)
 {
     static const char *const names[] = {"b", "a"};
     /* clang-format off */
@@ -179,7 +179,7 @@ static void keys_that_a_bulk_removal_missed_are_removed_singly(DR_UNUSED void **
                     "POST */b?delete= *\nDELETE */b/p/a *\nDELETE */b/p/b *\n");
 }
 
-static void versions_on_several_pages_go_with_the_latest_last(DR_UNUSED void **state)
+static void versions_on_several_pages_go_with_the_latest_last(void **state)
 {
     const char *name = "a";
     /* clang-format off */
@@ -209,7 +209,7 @@ static enum dr_code upload_one_part(void)
     return rc;
 }
 
-static void an_upload_counts_only_if_the_object_is_there(DR_UNUSED void **state)
+static void an_upload_counts_only_if_the_object_is_there(void **state)
 {
     /* clang-format off */
     script(BEGUN STORED "200|  <?xml version=\"1.0\"?><Error><Code>InternalError</Code></Error>\n"
@@ -223,7 +223,7 @@ static void an_upload_counts_only_if_the_object_is_there(DR_UNUSED void **state)
     expect_requests("POST *\nPUT *\nPOST *\nGET *\nDELETE *?uploadId=u%2F1 *\n");
 }
 
-static void a_private_authority_must_be_named(DR_UNUSED void **state)
+static void a_private_authority_must_be_named(void **state)
 {
     set("AWS_ENDPOINT_URL", "https://127.0.0.1:%u/", tls_port);
     reopen();

@@ -39,7 +39,7 @@ static void assert_refused(const char *name, const char *text, const char *place
     }
 }
 
-static void test_values_stay_what_their_writer_meant(DR_UNUSED void **state)
+static void test_values_stay_what_their_writer_meant(void **state)
 {
     static const char *const pairs[][2] = {
         {"[no, yes, on, off, y, NO]", "[\"no\",\"yes\",\"on\",\"off\",\"y\",\"NO\"]"},
@@ -65,7 +65,7 @@ static void test_values_stay_what_their_writer_meant(DR_UNUSED void **state)
     }
 }
 
-static void test_a_mistake_has_its_line_and_shows_no_value(DR_UNUSED void **state)
+static void test_a_mistake_has_its_line_and_shows_no_value(void **state)
 {
     static const char *const pairs[][2] = {
         {"a: 1\nb: hunter2\n'b': 3\n", "f.yaml:3:1:"},
@@ -90,7 +90,7 @@ static void test_a_mistake_has_its_line_and_shows_no_value(DR_UNUSED void **stat
     }
 }
 
-static void test_broken_json_is_not_read_as_yaml(DR_UNUSED void **state)
+static void test_broken_json_is_not_read_as_yaml(void **state)
 {
     assert_refused("f.json", "a: 1\n", "f.json:1:");
     assert_refused("job", "{\"a\": b}", "job:1:");
@@ -99,7 +99,7 @@ static void test_broken_json_is_not_read_as_yaml(DR_UNUSED void **state)
     assert_root(parse("f.yml", "{\"a\": b,}"), "{\"a\":\"b\"}");
 }
 
-static void test_nesting_and_aliases_have_limits(DR_UNUSED void **state)
+static void test_nesting_and_aliases_have_limits(void **state)
 {
     struct dr_str text = {0};
     dr_str_add(&text, "a: ");
@@ -128,7 +128,7 @@ static void test_nesting_and_aliases_have_limits(DR_UNUSED void **state)
     dr_str_fini(&text);
 }
 
-static void test_the_schema_decides_the_type_of_an_unquoted_value(DR_UNUSED void **state)
+static void test_the_schema_decides_the_type_of_an_unquoted_value(void **state)
 {
     static const struct {
         enum dr_schema schema;
@@ -160,7 +160,7 @@ static void test_the_schema_decides_the_type_of_an_unquoted_value(DR_UNUSED void
     }
 }
 
-static void test_a_forgotten_value_in_a_filter_is_refused(DR_UNUSED void **state)
+static void test_a_forgotten_value_in_a_filter_is_refused(void **state)
 {
     struct dr_err err = {0};
     struct dr_yaml *d = NULL;
@@ -179,7 +179,7 @@ static void assert_located(struct dr_yaml *d, const json_t *node, const char *me
     assert_string_equal(err.msg, expected); /* wording: the test's own messages */
 }
 
-static void test_a_readers_message_gets_the_same_line_in_yaml_and_json(DR_UNUSED void **state)
+static void test_a_readers_message_gets_the_same_line_in_yaml_and_json(void **state)
 {
     static const char *const texts[] = {
         "\nall:\n  a.b:\n    store: shpo\n    list:\n      - 1\n      - {x: 2}\n    tabel: t\n",
@@ -202,7 +202,7 @@ static void test_a_readers_message_gets_the_same_line_in_yaml_and_json(DR_UNUSED
     }
 }
 
-static void test_ten_thousand_policies_with_an_alias_each_have_their_lines(DR_UNUSED void **state)
+static void test_ten_thousand_policies_with_an_alias_each_have_their_lines(void **state)
 {
     struct dr_err err = {0};
     struct dr_yaml *d = NULL;

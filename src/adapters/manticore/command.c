@@ -427,6 +427,5 @@ enum dr_code manticore_command(void *impl, const char *node, const char *text, s
 enum dr_code manticore_check(void *impl, const char *node, const char *text, bool is_now,
                              struct dr_err *err)
 {
-    (void)node;
     return for_each(impl, text, true, is_now, err);
 }

@@ -76,11 +76,6 @@ enum dr_code manticore_ask_row(struct manticore_store *s, const char *table, int
     return manticore_ask(s, sql, row, arg, err);
 }
 
-static uint64_t hash_text(uint64_t hash, const char *text)
-{
-    return dr_fnv1a(hash, text, strlen(text) + 1);
-}
-
 static enum dr_code note_row(void *arg, const char *const *cell, const char *const *name,
                              uint32_t count, struct dr_err *err)
 {
@@ -88,7 +83,8 @@ static enum dr_code note_row(void *arg, const char *const *cell, const char *con
     struct row row = {.hash = DR_FNV_START};
     bool has_id = false;
     for (uint32_t i = 0; i < count; i++) {
-        row.hash = hash_text(hash_text(row.hash, name[i]), cell[i] == NULL ? "\1" : cell[i]);
+        row.hash =
+            dr_fnv1a_text(dr_fnv1a_text(row.hash, name[i]), cell[i] == NULL ? "\1" : cell[i]);
         has_id = has_id || (strcasecmp(name[i], "id") == 0 && cell[i] != NULL &&
                             dr_parse_i64(cell[i], &row.id));
     }

@@ -449,7 +449,6 @@ void manticore_add_literal(struct dr_str *sql, const char *text)
 static enum dr_code note_number(void *arg, const char *const *cell, const char *const *name,
                                 uint32_t count, struct dr_err *err)
 {
-    (void)name;
     if (count != 1 || cell[0] == NULL || !dr_parse_u64(cell[0], arg)) {
         return dr_fail(err, DR_INTERNAL, "the node's answer is not a number");
     }

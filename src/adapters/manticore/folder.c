@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "adapters/manticore/manticore_private.h"
+#include "base/words.h"
 
 /* The node's data_dir if this process can write to a folder of that name, else NULL. */
 static const char *local_data_dir(struct manticore_store *s, struct dr_arena *a)
@@ -34,7 +35,7 @@ static void make_here(struct manticore_store *s, const char *cluster, struct dr_
 enum dr_code manticore_folder_make(struct manticore_store *s, const char *cluster,
                                    struct dr_arena *a, struct dr_err *err)
 {
-    if (strncmp(cluster, DR_MC_CLUSTER_PREFIX, strlen(DR_MC_CLUSTER_PREFIX)) != 0) {
+    if (!dr_starts_with(cluster, DR_MC_CLUSTER_PREFIX)) {
         make_here(s, cluster, a);
         return DR_OK;
     }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "adapters/manticore/manticore_private.h"
+#include "base/words.h"
 
 static const char create_table[] = "CREATE TABLE ";
 
@@ -60,7 +61,7 @@ enum dr_code manticore_legacy_statement(const char **text, struct dr_arena *a, j
                                         struct dr_err *err)
 {
     bool is_known = false;
-    if (strncmp(*text, create_table, strlen(create_table)) == 0) {
+    if (dr_starts_with(*text, create_table)) {
         return convert_create(text, false, a, out, err);
     }
     for (enum dr_manticore_verb verb = DR_MC_DROP_TABLE; verb <= DR_MC_BOOTSTRAP; verb++) {

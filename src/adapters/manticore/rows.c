@@ -7,6 +7,7 @@
 
 #include "adapters/manticore/manticore_private.h"
 #include "base/hash.h"
+#include "base/words.h"
 
 enum { SQL_BYTES = 384, NOTES_MAX = 10000 };
 
@@ -36,7 +37,6 @@ enum dr_code manticore_note(struct manticore_store *s, const struct dr_manticore
 static enum dr_code add_note(void *arg, const char *const *cell, const char *const *name,
                              uint32_t count, struct dr_err *err)
 {
-    (void)name;
     if (count < 2 || cell[0] == NULL || cell[1] == NULL) {
         return DR_OK;
     }
@@ -83,7 +83,7 @@ static void add_value(struct dr_str *out, const char *type, const char *value)
         strcmp(type, "text") == 0 || strcmp(type, "string") == 0 || strcmp(type, "json") == 0;
     if (is_text || !is_numeric) {
         manticore_add_literal(out, value);
-    } else if (strncmp(type, "mva", 3) == 0 || strstr(type, "vector") != NULL) {
+    } else if (dr_starts_with(type, "mva") || strstr(type, "vector") != NULL) {
         dr_str_addf(out, "(%s)", value);
     } else {
         dr_str_add(out, value);
@@ -107,7 +107,7 @@ static enum dr_code format_row(void *arg, const char *const *cell, const char *c
     }
     dr_str_addf(&m->row, ") VALUES (%" PRIu64, (uint64_t)id);
     for (uint32_t i = 1; i < count; i++) {
-        const char *type = json_string_value(json_object_get(m->types, name[i]));
+        const char *type = dr_json_get_text(m->types, name[i]);
         dr_str_add(&m->row, ", ");
         add_value(&m->row, type == NULL ? "string" : type, cell[i] == NULL ? "" : cell[i]);
     }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "adapters/manticore/manticore_private.h"
+#include "base/words.h"
 
 enum { PREFIX_BYTES = 8, SQL_BYTES = 512, TEXTS = 8, COUNTERS = 11 };
 enum { MAJOR_MIN = 26, MINOR_MIN = 1 }; /* the first release with type='shard' */
@@ -68,7 +69,6 @@ static enum dr_code note_counter(void *arg, const char *const *cell, const char 
         "_node_state", "_nodes_set", "_nodes_view", "_indexes",    "_last_error",    "_status",
         "_sst_stage",  "_sst_total", "_size",       "_replicated", "_last_committed"};
     struct clusters *all = arg;
-    (void)name;
     if (count < 2 || cell[0] == NULL || strncmp(cell[0], "cluster_", PREFIX_BYTES) != 0) {
         return DR_OK;
     }
@@ -168,7 +168,6 @@ static enum dr_code note_shown(void *arg, const char *const *cell, const char *c
                                uint32_t count, struct dr_err *err)
 {
     struct shown *shown = arg;
-    (void)name;
     if (count < 2 || cell[1] == NULL) {
         return dr_fail(err, DR_INTERNAL, "SHOW CREATE TABLE answers without a statement");
     }
@@ -240,8 +239,8 @@ enum dr_code manticore_table_read(struct manticore_store *s, const char *table, 
 {
     struct shown shown = {.arena = a};
     *out = NULL;
-    enum dr_code rc = strncmp(table, "system.", 7) == 0 ? describe_shard(s, table, &shown, err)
-                                                        : show_table(s, table, &shown, err);
+    enum dr_code rc = dr_starts_with(table, "system.") ? describe_shard(s, table, &shown, err)
+                                                       : show_table(s, table, &shown, err);
     if (rc == DR_NOT_FOUND) {
         dr_err_clear(err);
         return DR_OK;
@@ -272,7 +271,6 @@ static enum dr_code note_setting(void *arg, const char *const *cell, const char 
                                  uint32_t count, struct dr_err *err)
 {
     struct settings *t = arg;
-    (void)name;
     if (count < 2 || cell[0] == NULL || cell[1] == NULL) {
         return DR_OK;
     }
@@ -293,7 +291,7 @@ enum dr_code manticore_settings(struct manticore_store *s, struct dr_arena *a,
     enum dr_code rc = manticore_ask(s, "SHOW SETTINGS", note_setting, &t, err);
     *data_dir = t.data_dir;
     /* For a listener on all addresses, peers get the host of the node's URL. */
-    if (rc == DR_OK && strncmp(t.binary, "0.0.0.0:", 8) == 0) {
+    if (rc == DR_OK && dr_starts_with(t.binary, "0.0.0.0:")) {
         t.binary = dr_arena_printf(a, "%s:%s", s->host, t.binary + 8);
     }
     *binary = s->binary != NULL ? s->binary : t.binary;
@@ -335,7 +333,6 @@ static enum dr_code note_version(void *arg, const char *const *cell, const char 
     const struct manticore_store *s = arg;
     const char *version = count < 2 || cell[1] == NULL ? "" : cell[1];
     char *end = NULL;
-    (void)name;
     unsigned long major = strtoul(version, &end, 10);
     unsigned long minor = *end == '.' ? strtoul(end + 1, NULL, 10) : 0;
     if (major == 0 || major > MAJOR_MIN || (major == MAJOR_MIN && minor >= MINOR_MIN)) {
@@ -369,7 +366,6 @@ static enum dr_code note_table(void *arg, const char *const *cell, const char *c
                                uint32_t count, struct dr_err *err)
 {
     const struct listing *l = arg;
-    (void)name;
     if (count < 2 || cell[0] == NULL || cell[1] == NULL ||
         (l->type != NULL && strcmp(cell[1], l->type) != 0)) {
         return DR_OK;

@@ -5,6 +5,7 @@
 
 #include "adapters/manticore/manticore_private.h"
 #include "base/json_build.h"
+#include "base/words.h"
 
 enum { HEALTH_VALID_MS = 2000, HEALTH_WAIT_MS = 500, BLOCK_BYTES = 16 * 1024 };
 
@@ -16,7 +17,6 @@ enum dr_code manticore_health(void *impl, const char *node, struct dr_health *ou
     struct manticore_store *s = impl;
     struct manticore_cluster *all = NULL;
     uint32_t count = 0;
-    (void)node;
     *out = (struct dr_health){.is_ok = true, .valid_ms = HEALTH_VALID_MS};
     struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
     enum dr_code rc =
@@ -57,11 +57,6 @@ static json_t *addresses(const char *list)
     return j;
 }
 
-static enum dr_code set(json_t *object, const char *key, json_t *value, struct dr_err *err)
-{
-    return json_object_set_new(object, key, value) != 0 ? dr_fail_nomem(err) : DR_OK;
-}
-
 static enum dr_code add_cluster(json_t *clusters, const struct manticore_cluster *c,
                                 struct dr_err *err)
 {
@@ -72,15 +67,15 @@ static enum dr_code add_cluster(json_t *clusters, const struct manticore_cluster
     dr_json_put(&j, "nodes_set", addresses(c->nodes_set));
     dr_json_put(&j, "nodes_view", addresses(c->nodes_view));
     dr_json_put(&j, "tables", addresses(c->tables));
-    return set(clusters, c->name, j, err);
+    return dr_json_set(clusters, c->name, j, err);
 }
 
 /* system.TABLE_s<digits> -> its name behind "system.", else NULL */
 static const char *shard_of(const char *name, const char *table)
 {
     size_t bytes = strlen(table);
-    if (strncmp(name, "system.", 7) != 0 || strncasecmp(name + 7, table, bytes) != 0 ||
-        strncmp(name + 7 + bytes, "_s", 2) != 0) {
+    if (!dr_starts_with(name, "system.") || strncasecmp(name + 7, table, bytes) != 0 ||
+        !dr_starts_with(name + 7 + bytes, "_s")) {
         return NULL;
     }
     const char *digits = name + 7 + bytes + 2;
@@ -97,7 +92,7 @@ struct inquiry {
 
 static const char *asked(const struct inquiry *q, const char *key)
 {
-    return json_string_value(json_object_get(q->request, key));
+    return dr_json_get_text(q->request, key);
 }
 
 static enum dr_code add_last_cell(void *arg, const char *const *cell, const char *const *name,
@@ -124,9 +119,9 @@ static enum dr_code add_size(const struct inquiry *q, const char *shard, json_t 
         rc = manticore_ask(q->store, sql, add_last_cell, &bytes, err);
     }
     if (rc == DR_OK) {
-        rc = set(into, "rows", json_integer((json_int_t)rows), err);
+        rc = dr_json_set(into, "rows", json_integer((json_int_t)rows), err);
     }
-    return rc == DR_OK ? set(into, "bytes", json_integer((json_int_t)bytes), err) : rc;
+    return rc == DR_OK ? dr_json_set(into, "bytes", json_integer((json_int_t)bytes), err) : rc;
 }
 
 static enum dr_code add_shards(const struct inquiry *q, const char *table, struct dr_err *err)
@@ -152,7 +147,7 @@ static enum dr_code gather_updates(const struct inquiry *q, struct dr_err *err)
     uint64_t count = 0;
     enum dr_code rc =
         manticore_ask(q->store, "SHOW STATUS LIKE 'command_update'", add_last_cell, &count, err);
-    return rc == DR_OK ? set(q->facts, "takes_updates", json_boolean(count > 0), err) : rc;
+    return rc == DR_OK ? dr_json_set(q->facts, "takes_updates", json_boolean(count > 0), err) : rc;
 }
 
 static enum dr_code gather_settings(const struct inquiry *q, struct dr_err *err)
@@ -214,7 +209,7 @@ static enum dr_code gather_wrappers(const struct inquiry *q, struct dr_err *err)
             for (uint32_t k = 0; k < wrapper->part_count; k++) {
                 dr_json_push(&parts, json_string(wrapper->part[k]));
             }
-            rc = set(json_object_get(q->facts, "wrappers"), name, parts, err);
+            rc = dr_json_set(json_object_get(q->facts, "wrappers"), name, parts, err);
         }
     }
     json_decref(names);
@@ -234,7 +229,7 @@ static enum dr_code gather_notes(const struct inquiry *q, struct dr_err *err)
             continue;
         }
         json_t *notes = json_object();
-        rc = set(json_object_get(q->facts, "notes"), name, notes, err);
+        rc = dr_json_set(json_object_get(q->facts, "notes"), name, notes, err);
         if (rc == DR_OK) {
             rc = manticore_notes_read(q->store, name, q->arena, notes, err);
         }
@@ -281,9 +276,9 @@ static enum dr_code gather_definition(const struct inquiry *q, const char *shard
     if (rc != DR_OK || like == NULL) {
         return rc != DR_OK ? rc : dr_fail(err, DR_BUSY, "%s was dropped meanwhile", drop.table);
     }
-    rc = set(q->facts, "columns", quoted_columns(like->columns), err);
+    rc = dr_json_set(q->facts, "columns", quoted_columns(like->columns), err);
     if (rc == DR_OK) {
-        rc = set(q->facts, "options", json_string(like->options), err);
+        rc = dr_json_set(q->facts, "options", json_string(like->options), err);
     }
     return rc == DR_OK ? manticore_send(q->store, &drop, q->arena, err) : rc;
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "adapters/manticore/manticore_private.h"
+#include "base/words.h"
 
 #define BLANKS " \t\r\n"
 #define NAME_BYTES "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_"
@@ -65,11 +66,6 @@ static bool next_option(const char **text, struct dr_arena *a, const char **out)
     return true;
 }
 
-static int compare_texts(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 static enum dr_code read_options(const char *text, struct dr_arena *a, struct manticore_table *t,
                                  struct dr_err *err)
 {
@@ -89,7 +85,7 @@ static enum dr_code read_options(const char *text, struct dr_arena *a, struct ma
             t->is_wrapper = strcasecmp(option, "type=rt") != 0;
         }
     }
-    qsort(t->part, t->part_count, sizeof *t->part, compare_texts);
+    qsort(t->part, t->part_count, sizeof *t->part, dr_compare_texts);
     const char *first = t->rest == text ? text : skip(text, BLANKS);
     t->options = dr_arena_printf(a, "%.*s", (int)(t->rest - first), first);
     return t->options == NULL ? dr_fail_nomem(err) : DR_OK;

@@ -8,6 +8,7 @@
 #include "base/array.h"
 #include "base/backoff.h"
 #include "base/clock.h"
+#include "base/words.h"
 
 enum { WAIT_MS = 2000, STEP_MS = 20, TURN_STEP_MS = 100, HTTP_WAIT_MS = 10000 };
 
@@ -166,7 +167,7 @@ static const char *possible_use(const char *const *cell, const char *const *name
     if (strcmp(text, list_sessions) == 0) { /* a table may be named "sessions" */
         return NULL;
     }
-    if (strncmp(cell_of(cell, name, count, "proto"), "http", 4) == 0) {
+    if (dr_starts_with(cell_of(cell, name, count, "proto"), "http")) {
         return strcmp(cell_of(cell, name, count, "state"), "net_idle") == 0 ? NULL : http_request;
     }
     /* A write that another node's wrapper has sent. The time of one that has ended lacks the "ago".

@@ -336,6 +336,5 @@ const struct dr_document_ops *dr_store_mongodb_documents(struct dr_err *err)
         .filter_check = filter_check,
         .add_cleared = mongodb_document_add_cleared,
     };
-    (void)err;
     return &ops;
 }

@@ -297,7 +297,6 @@ enum dr_code mongodb_fail(const struct mongodb_store *s, const bson_error_t *e, 
     }
     copy_message(text, sizeof text, said == NULL ? "no reason given" : said);
     int32_t number = mongodb_reply_code(reply);
-    (void)s;
     /* A query's script can fail with any number, so no number shows that a message is harmless. */
     const bool is_of_server = number != 0 || (e != NULL && e->domain == MONGOC_ERROR_SERVER);
     bson_iter_t it, found;

@@ -9,6 +9,7 @@
 
 #include "adapters/mongodb/series_private.h"
 #include "adapters/mongodb/survey_private.h"
+#include "base/words.h"
 
 enum { TURN_MS = 30000 };
 
@@ -47,7 +48,7 @@ static enum dr_code ask_changelog(struct mongodb_store *s, bool *is_rekeyed_out,
                              "details.newState", "committing", "}", "]");
     bson_t *opts = BCON_NEW("sort", "{", "time", BCON_INT32(-1), "}");
     enum dr_code rc = mongodb_find_one(s, "config", "changelog", query, opts, &last, err);
-    *is_rekeyed_out = last != NULL && strncmp(mongodb_text(last, "what"), "re", 2) == 0;
+    *is_rekeyed_out = last != NULL && dr_starts_with(mongodb_text(last, "what"), "re");
     s->rekeyed_epoch = *is_rekeyed_out ? s->coll.epoch : 0;
     bson_destroy(last);
     bson_destroy(opts);

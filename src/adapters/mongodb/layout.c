@@ -10,13 +10,9 @@
 #include "adapters/mongodb/survey_private.h"
 #include "base/array.h"
 #include "base/hash.h"
+#include "base/words.h"
 
 enum { CHUNK_PAGE = 1000 };
-
-static uint64_t mix_text(uint64_t h, const char *text)
-{
-    return dr_fnv1a(h, text, strlen(text) + 1);
-}
 
 /* A field's type and bytes; a field that is missing counts as well. */
 static uint64_t mix_field(uint64_t h, const bson_t *doc, const char *field)
@@ -149,7 +145,7 @@ static enum dr_code use_sharded(struct mongodb_store *s, const bson_t *entry, co
     c->is_there = true;
     c->is_no_balance = mongodb_is_true(entry, "noBalance");
     c->is_resharding = bson_has_field(entry, "reshardingFields");
-    uint64_t h = mix_text(DR_FNV_START, "sharded");
+    uint64_t h = dr_fnv1a_text(DR_FNV_START, "sharded");
     h = dr_fnv1a(h, bson_get_data(key), key->len);
     h = mix_field(h, entry, "lastmodEpoch");
     h = mix_field(h, entry, "uuid");
@@ -167,7 +163,7 @@ static enum dr_code use_sharded(struct mongodb_store *s, const bson_t *entry, co
         c->pattern = NULL;
         c->sharding = DR_UNSHARDED;
         c->kind = MONGODB_PLAIN;
-        c->epoch = mix_text(h, c->primary) >> 1;
+        c->epoch = dr_fnv1a_text(h, c->primary) >> 1;
     }
     bson_destroy(newest);
     return DR_OK;
@@ -177,7 +173,7 @@ static enum mongodb_kind kind_of_listed(const bson_t *listed, const char *name)
 {
     bson_t options;
     const char *type = mongodb_text(listed, "type");
-    if (strncmp(name, "system.", 7) == 0) {
+    if (dr_starts_with(name, "system.")) {
         return MONGODB_SYSTEM;
     }
     if (strcmp(type, "view") == 0) {
@@ -223,7 +219,7 @@ static enum dr_code use_listed(struct mongodb_store *s, struct dr_err *err)
     enum dr_code rc =
         mongodb_run(s, c->database, command, false, false, &reply, "list collections", err);
     bson_destroy(command);
-    uint64_t h = mix_text(DR_FNV_START, "listed");
+    uint64_t h = dr_fnv1a_text(DR_FNV_START, "listed");
     if (rc == DR_OK && bson_iter_init(&it, &reply) &&
         bson_iter_find_descendant(&it, "cursor.firstBatch.0", &first) &&
         BSON_ITER_HOLDS_DOCUMENT(&first)) {
@@ -237,7 +233,7 @@ static enum dr_code use_listed(struct mongodb_store *s, struct dr_err *err)
             bson_value_copy(bson_iter_value(&it), &c->uuid);
         }
         rc = mongodb_read_primary(s, c->primary, sizeof c->primary, err);
-        h = mix_text(h, c->primary);
+        h = dr_fnv1a_text(h, c->primary);
     }
     c->epoch = h >> 1;
     bson_destroy(&reply);
@@ -262,7 +258,7 @@ enum dr_code mongodb_coll_use(struct mongodb_store *s, const char *ns, struct dr
                  ? use_sharded(s, entry, &key, err)
                  : use_listed(s, err);
     }
-    if (rc == DR_OK && strncmp(s->coll.name, "system.", 7) == 0) {
+    if (rc == DR_OK && dr_starts_with(s->coll.name, "system.")) {
         s->coll.kind = MONGODB_SYSTEM;
     }
     bson_destroy(entry);

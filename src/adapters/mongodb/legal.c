@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "adapters/mongodb/select_private.h"
+#include "base/hex.h"
 #include "base/json_build.h"
 #include "base/words.h"
 #include "sql/table/table.h"
@@ -112,13 +113,8 @@ static enum dr_code check_collation(struct mongodb_store *s, const struct entry 
 
 static bool is_uuid(const char *text)
 {
-    static const char form[] = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx";
-    size_t i = 0;
-    while (form[i] == 'x' ? isxdigit((unsigned char)text[i]) != 0
-                          : form[i] == '-' && text[i] == '-') {
-        i++;
-    }
-    return form[i] == '\0' && text[i] == '\0';
+    uint8_t uuid[DR_UUID_BYTES];
+    return strchr(text, '-') != NULL && dr_uuid_parse(text, strlen(text), uuid);
 }
 
 /* The same id in its other type, or NULL: as text, or as an ObjectId, UUID or integer. */
@@ -206,8 +202,8 @@ static void add_query(struct target *t, const bson_t *query)
 
 static enum dr_code add_hold(struct target *t, const json_t *hold, struct dr_err *err)
 {
-    const char *table = dr_legal_text(hold, "table");
-    const char *uuid = dr_legal_text(hold, "oid");
+    const char *table = dr_json_get_text(hold, "table");
+    const char *uuid = dr_json_get_text(hold, "oid");
     const bool is_direct = dr_legal_names(hold, t->database, t->name) ||
                            (uuid != NULL && strcmp(uuid, t->entry.uuid) == 0);
     const bool is_file = t->files[0] != '\0' &&
@@ -221,7 +217,7 @@ static enum dr_code add_hold(struct target *t, const json_t *hold, struct dr_err
     if (query != NULL) {
         add_query(t, query);
         bson_destroy(query);
-    } else if (rc == DR_OK && json_is_true(json_object_get(hold, "certain")) &&
+    } else if (rc == DR_OK && dr_json_get_flag(hold, "certain") &&
                dr_legal_names(hold, t->database, NULL)) {
         rc = look_up(t->s, t->database, table, &own, err);
     }
@@ -230,7 +226,7 @@ static enum dr_code add_hold(struct target *t, const json_t *hold, struct dr_err
                : dr_fail(err, DR_REFUSED,
                          "legal hold %s is on %s, which no longer exists; if it was "
                          "renamed, hold it under its new name and release %s",
-                         dr_legal_text(hold, "name"), table, dr_legal_text(hold, "name"));
+                         dr_json_get_text(hold, "name"), table, dr_json_get_text(hold, "name"));
 }
 
 /* The caller destroys t->held. */
@@ -353,10 +349,10 @@ static enum dr_code count_collection(struct mongodb_store *s, const json_t *hold
                                      const struct entry *e, struct dr_legal_count *out,
                                      struct dr_err *err)
 {
-    const char *database = dr_legal_text(hold, "database");
+    const char *database = dr_json_get_text(hold, "database");
     char chunks[MONGODB_NS_BYTES];
     bson_t *query = NULL;
-    const bool has_chunks = dr_legal_text(hold, "table") != NULL &&
+    const bool has_chunks = dr_json_get_text(hold, "table") != NULL &&
                             mongodb_gridfs_sibling(name, ".files", ".chunks", chunks) &&
                             (!s->is_router || s->wire >= WIRE_OF_SHARDED_LOOKUP);
     enum dr_code rc = query_of(hold, &query, err);
@@ -376,17 +372,18 @@ static enum dr_code count_hold(void *impl, const json_t *hold, struct dr_legal_c
                                struct dr_err *err)
 {
     struct mongodb_store *s = impl;
-    const char *table = dr_legal_text(hold, "table"), *uuid = dr_legal_text(hold, "oid");
+    const char *table = dr_json_get_text(hold, "table"), *uuid = dr_json_get_text(hold, "oid");
     const bson_t *listed = NULL, *reply = NULL;
     bson_error_t failure;
     bool is_found = false;
     enum dr_code rc = DR_OK;
-    mongoc_database_t *d = mongoc_client_get_database(s->client, dr_legal_text(hold, "database"));
+    mongoc_database_t *d =
+        mongoc_client_get_database(s->client, dr_json_get_text(hold, "database"));
     mongoc_cursor_t *cursor = mongoc_database_find_collections_with_opts(d, NULL);
     while (rc == DR_OK && mongoc_cursor_next(cursor, &listed)) {
         const struct entry e = entry_of(listed);
         const char *name = mongodb_text(listed, "name");
-        if (!e.is_view && strncmp(name, "system.", strlen("system.")) != 0 &&
+        if (!e.is_view && !dr_starts_with(name, "system.") &&
             (table == NULL || strcmp(table, name) == 0 ||
              (uuid != NULL && strcmp(uuid, e.uuid) == 0))) {
             is_found = true;
@@ -458,8 +455,8 @@ static enum dr_code find_kin(struct mongodb_store *s, json_t *selection, struct 
 static enum dr_code examine_collection(struct mongodb_store *s, json_t *selection,
                                        struct dr_legal_count *out, struct dr_err *err)
 {
-    const char *database = dr_legal_text(selection, "database");
-    const char *name = dr_legal_text(selection, "table");
+    const char *database = dr_json_get_text(selection, "database");
+    const char *name = dr_json_get_text(selection, "table");
     char ns[2 * MONGODB_NS_BYTES], files[MONGODB_NS_BYTES];
     bson_t *query = NULL;
     struct entry e;
@@ -511,7 +508,7 @@ static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count
     }
     const enum dr_code rc = count_hold(s, selection, out, err);
     return rc == DR_NOT_FOUND ? dr_fail(err, rc, "mongodb: there is no database %s",
-                                        dr_legal_text(selection, "database"))
+                                        dr_json_get_text(selection, "database"))
                               : rc;
 }
 

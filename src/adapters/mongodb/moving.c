@@ -186,7 +186,6 @@ static bool concerns(const struct search *f, const struct mongodb_move *move)
 static enum dr_code match_move(void *arg, const struct mongodb_move *move, struct dr_err *err)
 {
     struct search *f = arg;
-    (void)err;
     if (!f->is_found && concerns(f, move)) {
         f->is_found = true;
         mongodb_move_print(move, f->what, f->what_bytes);

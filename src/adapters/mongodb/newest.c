@@ -28,7 +28,7 @@ static enum dr_code guard(struct mongodb_scope *c, struct dr_err *err)
     const struct dr_newest *rule = &c->age->newest;
     const struct mongodb_coll *coll = &c->s->coll;
     char unused[MONGODB_NS_BYTES];
-    bool is_indexed = json_is_true(json_object_get(c->job, "allow_scan"));
+    bool is_indexed = dr_json_get_flag(c->job, "allow_scan");
     enum dr_code rc = DR_OK;
     if (coll->kind == MONGODB_TIMESERIES ||
         mongodb_gridfs_sibling(coll->name, ".files", "", unused)) {

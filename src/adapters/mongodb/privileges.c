@@ -136,8 +136,6 @@ struct promise {
 
 static enum dr_code count_chunk(void *arg, const bson_t *chunk, struct dr_err *err)
 {
-    (void)chunk;
-    (void)err;
     ((struct promise *)arg)->chunk_count++;
     return DR_OK;
 }

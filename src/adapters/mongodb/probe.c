@@ -8,6 +8,7 @@
 
 #include "adapters/mongodb/mask_private.h"
 #include "adapters/mongodb/series_private.h"
+#include "base/words.h"
 
 enum { ITEM_OVERHEAD_BYTES = 64 };
 
@@ -228,7 +229,7 @@ static void append_key_projection(const struct mongodb_coll *c, bson_t *opts)
     bson_t fields;
     (void)bson_append_document_begin(opts, "projection", -1, &fields);
     for (uint32_t i = 0; c->kind == MONGODB_SHARDED && i < c->key_count; i++) {
-        if (strcmp(c->key[i], "_id") != 0 && strncmp(c->key[i], "_id.", 4) != 0) {
+        if (strcmp(c->key[i], "_id") != 0 && !dr_starts_with(c->key[i], "_id.")) {
             (void)bson_append_int32(&fields, c->key[i], -1, 1);
         }
     }

@@ -62,8 +62,8 @@ static enum dr_code open_place(struct mongodb_store *s, const char *spec, struct
     if (rc != DR_OK) {
         return rc;
     }
-    const char *database = json_string_value(json_object_get(job, "status_database"));
-    const char *tenant = json_string_value(json_object_get(job, "database"));
+    const char *database = dr_json_get_text(job, "status_database");
+    const char *tenant = dr_json_get_text(job, "database");
     if (database == NULL || tenant == NULL) {
         json_decref(job);
         return DR_OK;
@@ -71,14 +71,9 @@ static enum dr_code open_place(struct mongodb_store *s, const char *spec, struct
     dr_copy_text(p->database, sizeof p->database, database);
     dr_copy_text(p->tenant, sizeof p->tenant, tenant);
     (void)snprintf(p->collection, sizeof p->collection, "%s_decomm_status_tracking", p->tenant);
-    rc = connect_place(s, json_string_value(json_object_get(job, "status_store")), p, err);
+    rc = connect_place(s, dr_json_get_text(job, "status_store"), p, err);
     json_decref(job);
     return rc;
-}
-
-static int64_t number_of(const json_t *entry, const char *key)
-{
-    return (int64_t)json_integer_value(json_object_get(entry, key));
 }
 
 static void append_text(bson_t *to, const char *field, const json_t *value)
@@ -95,9 +90,9 @@ static void append_text(bson_t *to, const char *field, const json_t *value)
 static enum dr_code append_update(const struct place *p, const json_t *entry, uint32_t number,
                                   bson_t *updates, struct dr_err *err)
 {
-    const char *collection = json_string_value(json_object_get(entry, "collection"));
-    const char *node = json_string_value(json_object_get(entry, "node"));
-    const char *status = json_string_value(json_object_get(entry, "status"));
+    const char *collection = dr_json_get_text(entry, "collection");
+    const char *node = dr_json_get_text(entry, "node");
+    const char *status = dr_json_get_text(entry, "status");
     size_t tenant_bytes = strlen(p->tenant);
     char text[16];
     const char *key = NULL;
@@ -121,10 +116,10 @@ static enum dr_code append_update(const struct place *p, const json_t *entry, ui
     BSON_APPEND_DOCUMENT_BEGIN(&update, "u", &change);
     BSON_APPEND_DOCUMENT_BEGIN(&change, "$set", &set);
     BSON_APPEND_UTF8(&set, "status", status);
-    BSON_APPEND_INT64(&set, "total_documents", number_of(entry, "total"));
-    BSON_APPEND_INT64(&set, "total_deleted", number_of(entry, "done"));
-    BSON_APPEND_INT64(&set, "chunks_processed", number_of(entry, "steps_done"));
-    BSON_APPEND_INT64(&set, "total_chunks", number_of(entry, "steps"));
+    BSON_APPEND_INT64(&set, "total_documents", dr_json_get_integer(entry, "total"));
+    BSON_APPEND_INT64(&set, "total_deleted", dr_json_get_integer(entry, "done"));
+    BSON_APPEND_INT64(&set, "chunks_processed", dr_json_get_integer(entry, "steps_done"));
+    BSON_APPEND_INT64(&set, "total_chunks", dr_json_get_integer(entry, "steps"));
     append_text(&set, "last_processed_chunk", json_object_get(entry, "last"));
     BSON_APPEND_DATE_TIME(&set, "last_updated", dr_wall_now());
     append_text(&set, "error", json_object_get(entry, "error"));

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "adapters/mongodb/survey_private.h"
+#include "base/words.h"
 
 enum { REASON_BYTES = 1024 };
 
@@ -152,7 +153,7 @@ static enum dr_code add_options(struct recreation *r, const bson_t *wanted, cons
     bson_iter_t it;
     bson_t *command = BCON_NEW("collMod", BCON_UTF8(r->s->coll.name));
     for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
-        bool is_of_validator = strncmp(fields[i], "validat", strlen("validat")) == 0;
+        bool is_of_validator = dr_starts_with(fields[i], "validat");
         if (is_unset(found, is_of_validator ? "validator" : fields[i]) &&
             !is_same_field(wanted, found, fields[i]) &&
             bson_iter_init_find(&it, wanted, fields[i])) {
@@ -212,7 +213,6 @@ static void report_index(const struct recreation *r, const bson_t *wanted, const
                          const char *why)
 {
     char was[REASON_BYTES / 2];
-    (void)why;
     differ(
         r, "index", mongodb_text(wanted, "name"),
         "an index of this name exists, but its %s is not what it was (%s); drop it, then run the "

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "adapters/mongodb/restore_private.h"
+#include "base/hex.h"
 
 /* The first of the codes that the server numbers by their place in its source. */
 enum { LOCATION_CODE_MIN = 10000 };
@@ -10,9 +11,7 @@ enum { LOCATION_CODE_MIN = 10000 };
 static json_t *hex_key(const struct dr_item *item)
 {
     struct dr_str hex = {0};
-    for (uint32_t i = 0; item->key != NULL && i < item->key_len; i++) {
-        dr_str_addf(&hex, "%02x", ((const uint8_t *)item->key)[i]);
-    }
+    dr_str_add_hex(&hex, item->key, item->key == NULL ? 0 : item->key_len);
     json_t *key = hex.is_short ? NULL : json_pack("{s:s}", "bson", dr_str_text(&hex));
     dr_str_fini(&hex);
     return key;

@@ -41,8 +41,8 @@ static void find_renamed(const struct mongodb_restorer *r, char name[MONGODB_NS_
 {
     const bson_t *listed = NULL;
     json_t *schema = r->batch->schema == NULL ? NULL : json_loads(r->batch->schema, 0, NULL);
-    const char *uuid = json_string_value(
-        json_object_get(json_array_get(json_object_get(schema, "tables"), 0), "uuid"));
+    const char *uuid =
+        dr_json_get_text(json_array_get(json_object_get(schema, "tables"), 0), "uuid");
     if (uuid != NULL) {
         mongoc_database_t *d = mongoc_client_get_database(r->s->client, r->s->coll.database);
         mongoc_cursor_t *cursor = mongoc_database_find_collections_with_opts(d, NULL);

@@ -49,7 +49,7 @@ enum dr_code mongodb_scope_note(struct mongodb_scope *c, json_t *text, struct dr
 
 static bool is_policy(const json_t *job)
 {
-    return json_is_true(json_object_get(job, "is_policy"));
+    return dr_json_get_flag(job, "is_policy");
 }
 
 enum dr_code mongodb_scope_lacks(struct mongodb_scope *c, const char *field, struct dr_err *err)
@@ -89,7 +89,7 @@ static enum dr_code add_filter(struct selector *w, struct mongodb_scope *c, cons
     struct dr_collection fitted = {.name = w->s->coll.ns};
     bson_t *unused = NULL;
     json_t *query = NULL;
-    if (json_is_true(json_object_get(w->job, "exact_types"))) {
+    if (dr_json_get_flag(w->job, "exact_types")) {
         return mongodb_scope_require(c, json_deep_copy(filter), err);
     }
     enum dr_code rc = mongodb_fit_native(w->s, filter, w->arena, &fitted, &unused, err);
@@ -247,7 +247,7 @@ static enum dr_code visit_all(struct selector *w, struct dr_err *err)
     }
     if (w->misfit[0] == '\0') {
         return dr_fail(err, DR_REFUSED, "%s: no collection has the field %s; check the name",
-                       w->database, json_string_value(json_object_get(w->job, "tenant_field")));
+                       w->database, dr_json_get_text(w->job, "tenant_field"));
     }
     const json_t *notes = json_object_get(json_object_get(w->facts, w->misfit), "notes");
     return dr_fail(err, DR_REFUSED, "the tenant's value cannot match in any collection; %s.%s: %s",
@@ -296,7 +296,7 @@ enum dr_code mongodb_select(struct mongodb_store *s, const json_t *job, struct d
     struct selector w = {.s = s,
                          .job = job,
                          .arena = a,
-                         .database = json_string_value(json_object_get(job, "database")),
+                         .database = dr_json_get_text(job, "database"),
                          .queries = json_object(),
                          .facts = json_object()};
     enum dr_code rc = w.queries == NULL || w.facts == NULL ? dr_fail_nomem(err) : DR_OK;

@@ -81,7 +81,7 @@ static enum dr_code settle(struct mongodb_scope *c, const struct mongodb_sample 
     const char *field = c->age->column;
     const bool is_separate = json_object_get(c->job, "field") != NULL;
     const char *key = is_separate ? "field_type" : "older_than.type";
-    const bool is_policy = json_is_true(json_object_get(c->job, "is_policy"));
+    const bool is_policy = dr_json_get_flag(c->job, "is_policy");
     bool is_id = strcmp(field, "_id") == 0;
     mongodb_sample_print(sample, seen, sizeof seen);
     *out = c->age->type;
@@ -289,9 +289,8 @@ enum dr_code mongodb_scope_age(struct mongodb_scope *c, struct dr_err *err)
     struct mongodb_sample sample;
     enum dr_time_type type = DR_TIME_UNKNOWN;
     enum dr_code rc = mongodb_sample_field(c->s, c->age->column, c->now_s, &sample, err);
-    if (rc == DR_OK && sample.is_partial && json_is_true(json_object_get(c->job, "is_policy")) &&
-        (json_is_true(json_object_get(c->job, "allow_scan")) ||
-         json_is_true(json_object_get(c->job, "temp_index")))) {
+    if (rc == DR_OK && sample.is_partial && dr_json_get_flag(c->job, "is_policy") &&
+        (dr_json_get_flag(c->job, "allow_scan") || dr_json_get_flag(c->job, "temp_index"))) {
         rc = mongodb_search_field(c->s, c->age->column, c->now_s, &sample, err);
     }
     if (rc == DR_OK) {

@@ -84,8 +84,7 @@ static enum dr_code count_outranked(struct mongodb_store *s, struct dr_age *age,
     age->oldest_overdue = 0;
     if (age->has_limit && bson_iter_init(&v, &reply) &&
         bson_iter_find_descendant(&v, "cursor.firstBatch.0.oldest", &v)) {
-        dr_age_note_oldest(
-            age, time_of(age, json_integer_value(json_object_get(facts, "type")), &v), age->span);
+        dr_age_note_oldest(age, time_of(age, dr_json_get_integer(facts, "type"), &v), age->span);
     }
     bson_destroy(&reply);
     return rc;
@@ -122,13 +121,13 @@ enum dr_code mongodb_selection_measure(struct mongodb_store *s, const json_t *se
     if (rc != DR_OK || age == NULL) {
         return rc;
     }
-    dr_age_fix(age, json_integer_value(json_object_get(selection, "now_ms")), 0);
+    dr_age_fix(age, dr_json_get_integer(selection, "now_ms"), 0);
     bson_t *unheld = bson_copy(query);
     rc = mongodb_legal_narrow(s, s->coll.ns, &unheld, err);
     if (rc == DR_OK && age->newest.count > 0) {
         rc = correct_counts(s, age, facts, query, unheld, use, c, err);
     } else if (rc == DR_OK && use->matched > 0 && (use->has_index || may_scan)) {
-        find_oldest(s, age, json_integer_value(json_object_get(facts, "type")), unheld);
+        find_oldest(s, age, dr_json_get_integer(facts, "type"), unheld);
     }
     bson_destroy(unheld);
     json_t *found = json_pack("{s:I, s:I}", "oldest_ms", (json_int_t)age->oldest_overdue,

@@ -91,10 +91,10 @@ enum dr_code mongodb_scope_tenant(struct mongodb_scope *c, struct dr_err *err)
     char seen[256];
     struct mongodb_sample sample;
     uint32_t fitting = 0;
-    const char *field = json_string_value(json_object_get(c->job, "tenant_field"));
-    const char *text = json_string_value(json_object_get(c->job, "tenant"));
+    const char *field = dr_json_get_text(c->job, "tenant_field");
+    const char *text = dr_json_get_text(c->job, "tenant");
     enum dr_code rc = mongodb_sample_field(c->s, field, c->now_s, &sample, err);
-    if (rc == DR_OK && sample.is_partial && json_is_true(json_object_get(c->job, "allow_scan"))) {
+    if (rc == DR_OK && sample.is_partial && dr_json_get_flag(c->job, "allow_scan")) {
         rc = mongodb_search_field(c->s, field, c->now_s, &sample, err);
     }
     if (rc != DR_OK || (rc = mongodb_warn_of_spellings(c, &sample, err)) != DR_OK) {

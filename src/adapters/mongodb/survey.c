@@ -759,17 +759,16 @@ enum dr_code mongodb_survey_spec(void *impl, const char *spec, struct dr_survey 
     enum dr_code rc = completed == NULL ? dr_fail_nomem(err)
                                         : dr_json_parse("job", spec, strlen(spec), &job, err);
     if (rc == DR_OK) {
-        const char *database = json_string_value(json_object_get(job, "database"));
+        const char *database = dr_json_get_text(job, "database");
         survey->database = database == NULL ? NULL : dr_arena_strdup(survey->arena, database);
         w.native = json_object_get(job, "filter");
         w.only = json_object_get(job, "collections");
         w.wants_sizes = !json_is_false(json_object_get(job, "chunk_sizes"));
-        w.insists_on_sizes = json_is_true(json_object_get(job, "chunk_sizes"));
-        w.may_drop = json_is_true(json_object_get(job, "drop_when_empty"));
-        w.may_scan = json_is_true(json_object_get(job, "allow_scan")) ||
-                     json_is_true(json_object_get(job, "temp_index"));
-        w.is_undoable = !json_is_true(json_object_get(job, "irreversible"));
-        w.takes_series = mongodb_is_purge(job) || json_is_true(json_object_get(job, "time_series"));
+        w.insists_on_sizes = dr_json_get_flag(job, "chunk_sizes");
+        w.may_drop = dr_json_get_flag(job, "drop_when_empty");
+        w.may_scan = dr_json_get_flag(job, "allow_scan") || dr_json_get_flag(job, "temp_index");
+        w.is_undoable = !dr_json_get_flag(job, "irreversible");
+        w.takes_series = mongodb_is_purge(job) || dr_json_get_flag(job, "time_series");
         w.completed = completed;
         rc = database == NULL           ? dr_fail(err, DR_INPUT, "job: no database is named")
              : survey->database == NULL ? dr_fail_nomem(err)

@@ -262,7 +262,6 @@ struct found {
 static bool note_comparison(void *arg, const char *op, const bson_iter_t *value)
 {
     struct found *f = arg;
-    (void)value;
     f->has_any = true;
     f->has_equality = f->has_equality || strcmp(op, "$eq") == 0 || strcmp(op, "$in") == 0;
     return true;

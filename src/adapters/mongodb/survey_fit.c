@@ -299,7 +299,7 @@ static enum dr_code rewrite(struct rewrite *w, struct place at, json_t *j, json_
                             struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
-    const char *date = json_string_value(json_object_get(j, "$date"));
+    const char *date = dr_json_get_text(j, "$date");
     dr_wall_ms unused = 0;
     *out = NULL;
     if (date != NULL && !dr_parse_instant(date, &unused)) { /* libbson moves on to the next month */

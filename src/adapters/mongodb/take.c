@@ -10,6 +10,7 @@
 #include "adapters/mongodb/number_private.h"
 #include "adapters/mongodb/survey_private.h"
 #include "adapters/mongodb/walk_private.h"
+#include "base/words.h"
 
 enum { TAIL_KEYS = 100 }; /* how far back a span may end, to avoid ending among equal keys */
 
@@ -74,7 +75,7 @@ static bson_t *make_query(const struct span *p, const bson_t *upto)
 static bson_t *make_find(const struct span *p, const bson_t *query, uint64_t skip)
 {
     bson_t *fields = bson_copy(p->pattern);
-    if (strncmp(p->field, "_id", strlen("_id")) != 0) {
+    if (!dr_starts_with(p->field, "_id")) {
         BSON_APPEND_INT32(fields, "_id", 0);
     }
     bson_t *command = BCON_NEW("find", BCON_UTF8(p->s->coll.name), "filter", BCON_DOCUMENT(query),

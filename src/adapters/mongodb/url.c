@@ -8,12 +8,13 @@
 
 #include "adapters/mongodb/mongodb_private.h"
 #include "base/url.h"
+#include "base/words.h"
 
 enum { DAY_MS = 24 * 60 * 60 * 1000 };
 
 static bool is_mongodb_uri(const char *text)
 {
-    return strncmp(text, "mongodb://", 10) == 0 || strncmp(text, "mongodb+srv://", 14) == 0;
+    return dr_starts_with(text, "mongodb://") || dr_starts_with(text, "mongodb+srv://");
 }
 
 static bool is_database_name(const char *text)

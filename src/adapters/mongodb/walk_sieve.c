@@ -10,6 +10,7 @@
 #include "adapters/mongodb/explain_private.h"
 #include "adapters/mongodb/survey_private.h"
 #include "adapters/mongodb/walk_private.h"
+#include "base/words.h"
 
 enum { TERMS_MAX = 128, DEPTH_MAX = 16, WINDOW_BYTES = 4 * 1024 * 1024 };
 
@@ -85,7 +86,7 @@ static bool is_range_of_one_type(const bson_iter_t *term)
     bool is_open = BSON_ITER_HOLDS_DOCUMENT(term) && bson_iter_recurse(term, &it);
     while (is_open && bson_iter_next(&it)) {
         const char *op = bson_iter_key(&it);
-        if ((strncmp(op, "$lt", 3) == 0 || strncmp(op, "$gt", 3) == 0) &&
+        if ((dr_starts_with(op, "$lt") || dr_starts_with(op, "$gt")) &&
             (BSON_ITER_HOLDS_NUMBER(&it) || BSON_ITER_HOLDS_DATE_TIME(&it) ||
              BSON_ITER_HOLDS_OID(&it) || BSON_ITER_HOLDS_UTF8(&it) ||
              BSON_ITER_HOLDS_TIMESTAMP(&it))) {

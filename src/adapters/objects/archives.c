@@ -29,7 +29,7 @@ static bool is_piece(const char *name)
 }
 
 static enum dr_code find_piece(void *is_found, const struct dr_s3_object *object,
-                               DR_UNUSED struct dr_err *err)
+                               struct dr_err *err)
 {
     *(bool *)is_found = is_piece(object->name);
     return *(bool *)is_found ? DR_EXISTS : DR_OK;

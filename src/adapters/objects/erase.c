@@ -50,9 +50,9 @@ static enum dr_code is_still_selected(const struct look *l, size_t i, bool *is_o
         history = listed.history;
     }
     const json_t *latest = json_array_get(history, json_array_size(history) - 1);
-    *is_out =
-        !objects_is_held(l->store, l->name[i]) &&
-        objects_is_selected(l->store, l->name[i], (dr_wall_ms)objects_number(latest, "changed_ms"));
+    *is_out = !objects_is_held(l->store, l->name[i]) &&
+              objects_is_selected(l->store, l->name[i],
+                                  (dr_wall_ms)dr_json_get_count(latest, "changed_ms"));
     json_decref(listed.history);
     return rc;
 }
@@ -131,7 +131,8 @@ static enum dr_code list_doomed(const struct look *l, bool is_latest, struct dr_
         const size_t count = l->state[i] == SAME ? json_array_size(l->today[i]) : 0;
         for (size_t k = 0; k < count; k++) {
             const json_t *version = json_array_get(l->today[i], k);
-            const char *id = objects_text(version, "id"), *etag = objects_text(version, "etag");
+            const char *id = dr_json_get_text(version, "id"),
+                       *etag = dr_json_get_text(version, "etag");
             if ((k + 1 == count) != is_latest) {
                 continue;
             }

@@ -48,9 +48,9 @@ static enum dr_code add_listed(void *arg, const struct dr_s3_object *object, str
     size_t at = object->is_latest && (count == 0 || !r->has_latest) ? count : 0;
     for (; at < end; at++) {
         const json_t *other = json_array_get(r->history, at);
-        const char *id = objects_text(other, "id");
+        const char *id = dr_json_get_text(other, "id");
         const bool is_first = id != NULL && strcmp(id, "null") == 0 && object->is_latest;
-        if (objects_number(other, "changed_ms") >= (uint64_t)object->modified_at + is_first) {
+        if (dr_json_get_count(other, "changed_ms") >= (uint64_t)object->modified_at + is_first) {
             break;
         }
     }
@@ -104,7 +104,7 @@ static enum dr_code read_version(const struct objects_store *s, const struct obj
     enum dr_code rc = DR_OK;
     do {
         struct dr_s3_piece piece = {.name = r->name,
-                                    .version = objects_text(version, "id"),
+                                    .version = dr_json_get_text(version, "id"),
                                     .offset = offset,
                                     .bytes = is_hashed ? OBJECTS_PART_BYTES : 1};
         rc = dr_s3_read(s->s3, &piece, err);
@@ -119,7 +119,7 @@ static enum dr_code read_version(const struct objects_store *s, const struct obj
         offset += piece.bytes;
         dr_free(piece.data);
         json_decref(piece.facts);
-    } while (rc == DR_OK && is_hashed && offset < objects_number(version, "bytes"));
+    } while (rc == DR_OK && is_hashed && offset < dr_json_get_count(version, "bytes"));
     return rc == DR_OK && is_hashed &&
                    json_object_set_new(
                        version, "hash",
@@ -136,7 +136,7 @@ static enum dr_code read_only_version(const struct objects_store *s, struct obje
     json_t *version = json_pack("{s:b}", "marker", false);
     enum dr_code rc = version == NULL ? dr_fail_nomem(err) : read_version(s, r, version, err);
     bool exists = rc == DR_OK;
-    if (exists && objects_number(version, "bytes") == 0) {
+    if (exists && dr_json_get_count(version, "bytes") == 0) {
         rc = list_versions(s, r, err);
         exists = json_array_size(r->history) > 0;
         (void)json_array_clear(r->history);

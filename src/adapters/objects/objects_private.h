@@ -26,19 +26,9 @@ static inline bool objects_has_versions(const struct objects_store *s)
     return s->versioning != DR_S3_NEVER_VERSIONED;
 }
 
-static inline uint64_t objects_number(const json_t *version, const char *key)
-{
-    return (uint64_t)json_integer_value(json_object_get(version, key));
-}
-
-static inline const char *objects_text(const json_t *version, const char *key)
-{
-    return json_string_value(json_object_get(version, key));
-}
-
 static inline bool objects_is_marker(const json_t *version)
 {
-    return json_is_true(json_object_get(version, "marker"));
+    return dr_json_get_flag(version, "marker");
 }
 
 /* ---- objects_store.c ---- */

@@ -121,32 +121,31 @@ static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *
     return DR_OK;
 }
 
-static enum dr_code refuse_survey(DR_UNUSED void *impl, DR_UNUSED const char *database,
-                                  DR_UNUSED const struct dr_filter *filter,
-                                  DR_UNUSED struct dr_survey *survey, struct dr_err *err)
+static enum dr_code refuse_survey(void *impl, const char *database, const struct dr_filter *filter,
+                                  struct dr_survey *survey, struct dr_err *err)
 {
     return dr_fail(err, DR_UNSUPPORTED, "an s3 URL names a bucket; use drover s3 purge");
 }
 
 /* A bucket has no layout. */
-static enum dr_code read_epoch(DR_UNUSED void *impl, DR_UNUSED const char *collection,
-                               uint64_t *epoch_out, DR_UNUSED struct dr_err *err)
+static enum dr_code read_epoch(void *impl, const char *collection, uint64_t *epoch_out,
+                               struct dr_err *err)
 {
     *epoch_out = 0;
     return DR_OK;
 }
 
 /* S3 shows no load. It throttles, and the client then waits. */
-static enum dr_code read_health(DR_UNUSED void *impl, DR_UNUSED const char *node,
-                                struct dr_health *out, DR_UNUSED struct dr_err *err)
+static enum dr_code read_health(void *impl, const char *node, struct dr_health *out,
+                                struct dr_err *err)
 {
     *out = (struct dr_health){.is_ok = true, .valid_ms = 60 * 1000};
     return DR_OK;
 }
 
 /* The name outlasts a change of the endpoint. Many logins may not list buckets. */
-static enum dr_code identify(void *impl, DR_UNUSED const char *node, struct dr_store_identity *out,
-                             DR_UNUSED struct dr_err *err)
+static enum dr_code identify(void *impl, const char *node, struct dr_store_identity *out,
+                             struct dr_err *err)
 {
     struct objects_store *s = impl;
     int64_t created = 0;

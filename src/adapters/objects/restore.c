@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "adapters/objects/objects_private.h"
+#include "base/words.h"
 
 enum outcome { PENDING, RESTORED, SAME, TAKEN, REFUSED, ALTERED, DAMAGED };
 
@@ -31,8 +32,8 @@ static bool has_headers_of(const json_t *a, const json_t *b, bool is_archived)
     json_object_foreach(json_object_get(a, "headers"), name, value)
     {
         const json_t *other = json_object_get(json_object_get(b, "headers"), name);
-        const bool is_default = strncmp(name, "x-amz-s", strlen("x-amz-s")) == 0 ||
-                                (!is_archived && strcmp(name, "content-type") == 0);
+        const bool is_default =
+            dr_starts_with(name, "x-amz-s") || (!is_archived && strcmp(name, "content-type") == 0);
         if (!is_default && !json_equal(value, other)) {
             return false;
         }
@@ -84,19 +85,20 @@ static enum dr_code send_content(const struct restore *r, const struct object *o
                                  struct dr_s3_upload *upload, struct dr_err *err)
 {
     const json_t *version = json_array_get(o->history, k);
-    uint64_t left = objects_number(version, "bytes");
+    uint64_t left = dr_json_get_count(version, "bytes");
     if (!o->has_parts) {
         const char *value = o->item->value;
         uint64_t at = (uint64_t)((const char *)memchr(value, '\n', o->item->value_len) - value) + 1;
         for (size_t i = 0; i < k; i++) {
-            at += objects_number(json_array_get(o->history, i), "bytes");
+            at += dr_json_get_count(json_array_get(o->history, i), "bytes");
         }
         return at > o->item->value_len || left > o->item->value_len - at
                    ? DR_CORRUPT
                    : dr_s3_upload_write(upload, value + at, left, err);
     }
     enum dr_code rc = r->parts == NULL || r->parts->get == NULL ? DR_CORRUPT : DR_OK;
-    for (uint64_t part = objects_number(version, "first_part"); rc == DR_OK && left > 0; part++) {
+    for (uint64_t part = dr_json_get_count(version, "first_part"); rc == DR_OK && left > 0;
+         part++) {
         const void *data = NULL;
         size_t bytes = 0;
         if ((rc = r->parts->get(r->parts->arg, part, &data, &bytes, err)) == DR_OK) {

@@ -4,11 +4,7 @@
 #include <string.h>
 
 #include "adapters/objects/objects_private.h"
-
-static bool starts_with(const char *name, const char *prefix)
-{
-    return strncmp(name, prefix, strlen(prefix)) == 0;
-}
+#include "base/words.h"
 
 bool objects_has_dot_part(const char *name)
 {
@@ -26,7 +22,7 @@ bool objects_has_dot_part(const char *name)
 bool objects_is_selected(const struct objects_store *s, const char *name, dr_wall_ms changed_at)
 {
     const struct dr_objects_selection *chosen = &s->selection;
-    return (chosen->spared == NULL || !starts_with(name, chosen->spared)) &&
+    return (chosen->spared == NULL || !dr_starts_with(name, chosen->spared)) &&
            (!chosen->has_age || (changed_at > 0 && changed_at < chosen->before));
 }
 
@@ -47,7 +43,7 @@ static const char *find_fault(const json_t *json, bool is_prefix)
     if (strlen(text) > DR_S3_KEY_BYTES_MAX) {
         return "is longer than 1,024 bytes";
     }
-    if (starts_with(text, "s3://")) {
+    if (dr_starts_with(text, "s3://")) {
         return "must be a name inside the bucket, without s3://BUCKET/";
     }
     return objects_has_dot_part(text) ? "has \".\" or \"..\" between slashes" : NULL;
@@ -92,7 +88,7 @@ static void drop_covered(struct dr_objects_selection *s)
     for (size_t i = 1; i < s->count; i++) {
         const struct dr_objects_entry *last = &s->entry[kept - 1];
         const char *text = s->entry[i].text;
-        if (last->is_prefix ? !starts_with(text, last->text) : strcmp(text, last->text) != 0) {
+        if (last->is_prefix ? !dr_starts_with(text, last->text) : strcmp(text, last->text) != 0) {
             s->entry[kept++] = s->entry[i];
         }
     }
@@ -103,9 +99,9 @@ enum dr_code dr_objects_select(const json_t *spec, struct dr_arena *arena,
                                struct dr_objects_selection *out, struct dr_err *err)
 {
     const json_t *before = json_object_get(spec, "before_ms");
-    const char *spared = objects_text(spec, "spared"), *endpoint = objects_text(spec, "planned_on");
-    const size_t room = json_array_size(json_object_get(spec, "keys")) +
-                        json_array_size(json_object_get(spec, "prefixes")) + 1;
+    const char *spared = dr_json_get_text(spec, "spared"),
+               *endpoint = dr_json_get_text(spec, "planned_on");
+    const size_t room = dr_json_get_length(spec, "keys") + dr_json_get_length(spec, "prefixes") + 1;
     *out = (struct dr_objects_selection){.entry = dr_arena_alloc(arena, room * sizeof *out->entry),
                                          .has_age = before != NULL,
                                          .before = json_integer_value(before)};

@@ -7,6 +7,7 @@
 
 #include "adapters/objects/objects_private.h"
 #include "base/array.h"
+#include "base/words.h"
 
 enum { ENTRIES_AT_ONCE = 32, BATCH_NAMES_MAX = 1000, BATCH_BYTES_MAX = 32 << 20 };
 
@@ -195,7 +196,7 @@ static enum dr_code begin_range(struct objects_store *s, const struct dr_range *
 
 /* ---- count and survey ---- */
 
-static enum dr_code add_count(void *arg, struct listing *l, DR_UNUSED struct dr_err *err)
+static enum dr_code add_count(void *arg, struct listing *l, struct dr_err *err)
 {
     *(uint64_t *)arg += l->names;
     return DR_OK;
@@ -224,7 +225,7 @@ static void warn_of_rules(const struct objects_store *s, json_t *warnings)
         bool overlaps = false;
         for (size_t k = 0; !overlaps && k < s->selection.count; k++) {
             const struct dr_objects_entry *e = &s->selection.entry[k];
-            overlaps = strncmp(e->text, prefix, strlen(prefix)) == 0 ||
+            overlaps = dr_starts_with(e->text, prefix) ||
                        (e->is_prefix && strncmp(e->text, prefix, strlen(e->text)) == 0);
         }
         if (overlaps) {
@@ -338,7 +339,7 @@ enum dr_code objects_survey(void *impl, const char *spec, struct dr_survey *surv
     struct objects_store *s = impl;
     json_t *job = json_loads(spec, 0, NULL);
     struct census c = {.arena = survey->arena,
-                       .is_archived = !json_is_true(json_object_get(job, "irreversible"))};
+                       .is_archived = !dr_json_get_flag(job, "irreversible")};
     json_decref(job);
     enum dr_code rc = objects_begin(s, spec, err);
     if (rc != DR_OK) {
@@ -380,7 +381,7 @@ struct scan {
     size_t next_entry; /* all before it are in `found` */
 };
 
-static enum dr_code add_to_scan(void *arg, struct listing *l, DR_UNUSED struct dr_err *err)
+static enum dr_code add_to_scan(void *arg, struct listing *l, struct dr_err *err)
 {
     struct scan *s = arg;
     for (size_t i = 0; i < l->count && !s->is_full; i++) {

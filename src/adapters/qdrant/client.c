@@ -142,20 +142,16 @@ static enum dr_code exchange(struct dr_qdrant *q, const struct dr_http_request *
 #else
 static enum dr_code create_http(struct dr_qdrant *q, struct dr_err *err)
 {
-    (void)q;
     return dr_fail(err, DR_UNSUPPORTED, "%s", dr_build_advice("qdrant"));
 }
 
 static void destroy_http(struct dr_qdrant *q)
 {
-    (void)q;
 }
 
 static enum dr_code exchange(struct dr_qdrant *q, const struct dr_http_request *requests,
                              size_t count, struct dr_err *err)
 {
-    (void)requests;
-    (void)count;
     return create_http(q, err);
 }
 #endif

@@ -13,12 +13,6 @@ enum { BATCH_POINTS_MAX = 10000, QUEUED_UPDATES_MAX = 100, HEALTH_VALID_MS = 100
 
 static const char *const shard_lists[] = {"local_shards", "remote_shards"};
 
-static const char *text_of(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-    return text == NULL ? "" : text;
-}
-
 /* The keys are taken from the text, where 7 and "7" differ even above 2^63. */
 static json_t *list_keys(struct dr_json_span cluster)
 {
@@ -44,8 +38,8 @@ static void read_settings(struct dr_qdrant_collection *c, uint64_t points)
     const json_t *config = json_object_get(c->info, "config");
     const json_t *strict = json_object_get(config, "strict_mode_config");
     c->params = json_object_get(config, "params");
-    c->strict = json_is_true(json_object_get(strict, "enabled")) ? strict : NULL;
-    c->is_custom = strcmp(text_of(c->params, "sharding_method"), "custom") == 0;
+    c->strict = dr_json_get_flag(strict, "enabled") ? strict : NULL;
+    c->is_custom = strcmp(dr_json_get_string(c->params, "sharding_method"), "custom") == 0;
     c->batch_points = points > 0 && points < BATCH_POINTS_MAX ? points : BATCH_POINTS_MAX;
 }
 
@@ -106,8 +100,8 @@ enum dr_code dr_qdrant_resolve(struct dr_qdrant *q, const char *name, char **out
     const json_t *aliases = json_object_get(result, "aliases");
     const char *found = name;
     for (size_t i = 0; i < json_array_size(aliases); i++) {
-        if (strcmp(text_of(json_array_get(aliases, i), "alias_name"), name) == 0) {
-            found = text_of(json_array_get(aliases, i), "collection_name");
+        if (strcmp(dr_json_get_string(json_array_get(aliases, i), "alias_name"), name) == 0) {
+            found = dr_json_get_string(json_array_get(aliases, i), "collection_name");
         }
     }
     if (rc == DR_OK) {
@@ -172,7 +166,6 @@ enum dr_code dr_qdrant_walk(struct dr_qdrant *q, const struct dr_qdrant_walk *w,
 
 static bool count_down(void *arg, struct dr_json_span point)
 {
-    (void)point;
     return --*(uint64_t *)arg > 0;
 }
 
@@ -231,16 +224,16 @@ enum dr_code dr_qdrant_count(struct dr_qdrant *q, const char *name, struct dr_js
 struct dr_health dr_qdrant_health(const struct dr_qdrant_collection *c)
 {
     const json_t *queue = json_object_get(c->info, "update_queue");
-    const int64_t queued = json_integer_value(json_object_get(queue, "length"));
-    const int64_t deferred = json_integer_value(json_object_get(queue, "deferred_points"));
+    const int64_t queued = dr_json_get_integer(queue, "length");
+    const int64_t deferred = dr_json_get_integer(queue, "deferred_points");
     struct dr_health h = {.valid_ms = HEALTH_VALID_MS, .wait_hint_ms = HEALTH_VALID_MS};
-    if (strcmp(text_of(c->info, "status"), "red") == 0) {
+    if (strcmp(dr_json_get_string(c->info, "status"), "red") == 0) {
         (void)snprintf(h.reason, sizeof h.reason, "the collection's status is red: %s",
-                       text_of(json_object_get(c->info, "optimizer_status"), "error"));
-    } else if (json_array_size(json_object_get(c->cluster, "resharding_operations")) > 0) {
+                       dr_json_get_string(json_object_get(c->info, "optimizer_status"), "error"));
+    } else if (dr_json_get_length(c->cluster, "resharding_operations") > 0) {
         h.brake = DR_BRAKE_CHUNK_MIGRATION;
         dr_copy_text(h.reason, sizeof h.reason, "Qdrant is resharding the collection");
-    } else if (json_array_size(json_object_get(c->cluster, "shard_transfers")) > 0) {
+    } else if (dr_json_get_length(c->cluster, "shard_transfers") > 0) {
         h.brake = DR_BRAKE_STATE_TRANSFER;
         dr_copy_text(h.reason, sizeof h.reason, "a shard is being transferred");
     } else if (queued > QUEUED_UPDATES_MAX) {

@@ -30,13 +30,6 @@ static bool is_listed(const char *word, const char *list)
     return false;
 }
 
-/* Qdrant's clients write null for what is not set. */
-static const json_t *member(const json_t *object, const char *name)
-{
-    const json_t *value = json_object_get(object, name);
-    return json_is_null(value) ? NULL : value;
-}
-
 /* The object has `least` to `most` members, all from `names`. */
 static enum dr_code check_members(const struct walk *w, const json_t *object, const char *what,
                                   const char *names, size_t least, size_t most)
@@ -64,7 +57,7 @@ static enum dr_code check_members(const struct walk *w, const json_t *object, co
 
 static enum dr_code note_field(const struct walk *w, const json_t *holder)
 {
-    const char *key = json_string_value(member(holder, "key"));
+    const char *key = json_string_value(dr_json_get_present(holder, "key"));
     if (key == NULL || key[0] == '\0') {
         return dr_fail(w->err, DR_INPUT, "%s: \"key\" must be the name of a payload field",
                        w->path);
@@ -81,7 +74,7 @@ static enum dr_code check_match(const struct walk *w, const json_t *match)
 {
     static const char *const widening[] = {"except", "text", "text_any", "phrase", "prefix"};
     for (size_t i = 0; i < sizeof widening / sizeof widening[0]; i++) {
-        const json_t *value = member(match, widening[i]);
+        const json_t *value = dr_json_get_present(match, widening[i]);
         if (value != NULL && json_array_size(value) == 0 && json_string_length(value) == 0) {
             return dr_fail(w->err, DR_INPUT, "%s: an empty \"%s\" would match every value", w->path,
                            widening[i]);
@@ -94,7 +87,8 @@ static enum dr_code check_match(const struct walk *w, const json_t *match)
 /* Two tests in one condition mean "or" to Qdrant, which nobody expects. */
 static enum dr_code check_field(const struct walk *w, const json_t *c)
 {
-    const json_t *range = member(c, member(c, "range") != NULL ? "range" : "values_count");
+    const json_t *range =
+        dr_json_get_present(c, dr_json_get_present(c, "range") != NULL ? "range" : "values_count");
     enum dr_code rc = check_members(w, c, "a condition on a field",
                                     "key, match, range, values_count, geo_bounding_box, "
                                     "geo_radius, geo_polygon, is_empty, is_null",
@@ -102,8 +96,8 @@ static enum dr_code check_field(const struct walk *w, const json_t *c)
     if (rc == DR_OK && range != NULL) {
         rc = check_members(w, range, "a range", "lt, lte, gt, gte", 1, 4);
     }
-    if (rc == DR_OK && member(c, "match") != NULL) {
-        rc = check_match(w, member(c, "match"));
+    if (rc == DR_OK && dr_json_get_present(c, "match") != NULL) {
+        rc = check_match(w, dr_json_get_present(c, "match"));
     }
     return rc == DR_OK ? note_field(w, c) : rc;
 }
@@ -112,7 +106,7 @@ static enum dr_code check_filter(const struct walk *w, const json_t *filter);
 
 static enum dr_code check_nested(const struct walk *w, const json_t *nested)
 {
-    const char *key = json_string_value(member(nested, "key"));
+    const char *key = json_string_value(dr_json_get_present(nested, "key"));
     enum dr_code rc = check_members(w, nested, "\"nested\"", "key, filter", 2, 2);
     if (rc != DR_OK || key == NULL) {
         return rc != DR_OK ? rc : note_field(w, nested);
@@ -120,19 +114,22 @@ static enum dr_code check_nested(const struct walk *w, const json_t *nested)
     const bool has_brackets = strlen(key) > 2 && strcmp(key + strlen(key) - 2, "[]") == 0;
     char *prefix = dr_asprintf("%s%s%s.", w->prefix, key, has_brackets ? "" : "[]");
     const struct walk inner = {w->path, prefix, w->fields, w->err};
-    rc = prefix == NULL ? dr_fail_nomem(w->err) : check_filter(&inner, member(nested, "filter"));
+    rc = prefix == NULL ? dr_fail_nomem(w->err)
+                        : check_filter(&inner, dr_json_get_present(nested, "filter"));
     dr_free(prefix);
     return rc;
 }
 
 static enum dr_code check_condition(const struct walk *w, const json_t *c)
 {
-    const json_t *test = member(c, member(c, "is_empty") != NULL ? "is_empty" : "is_null");
-    if (member(c, "key") != NULL) {
+    const json_t *test =
+        dr_json_get_present(c, dr_json_get_present(c, "is_empty") != NULL ? "is_empty" : "is_null");
+    if (dr_json_get_present(c, "key") != NULL) {
         return check_field(w, c);
     }
-    if (test == NULL && member(c, "nested") == NULL && member(c, "has_id") == NULL &&
-        member(c, "has_vector") == NULL && member(c, "slice") == NULL) {
+    if (test == NULL && dr_json_get_present(c, "nested") == NULL &&
+        dr_json_get_present(c, "has_id") == NULL && dr_json_get_present(c, "has_vector") == NULL &&
+        dr_json_get_present(c, "slice") == NULL) {
         return check_filter(w, c);
     }
     enum dr_code rc = check_members(w, c, "a condition without \"key\"",
@@ -140,7 +137,9 @@ static enum dr_code check_condition(const struct walk *w, const json_t *c)
     if (rc == DR_OK && test != NULL) {
         rc = note_field(w, test);
     }
-    return rc == DR_OK && member(c, "nested") != NULL ? check_nested(w, member(c, "nested")) : rc;
+    return rc == DR_OK && dr_json_get_present(c, "nested") != NULL
+               ? check_nested(w, dr_json_get_present(c, "nested"))
+               : rc;
 }
 
 static enum dr_code check_list(const struct walk *w, const char *clause, const json_t *list)
@@ -163,21 +162,21 @@ static enum dr_code check_list(const struct walk *w, const char *clause, const j
 static enum dr_code check_filter(const struct walk *w, const json_t *filter)
 {
     static const char *const lists[] = {"must", "should", "must_not"};
-    const json_t *some = member(filter, "min_should");
+    const json_t *some = dr_json_get_present(filter, "min_should");
     enum dr_code rc = check_members(w, filter, "a filter", clauses, 1, 4);
     for (size_t i = 0; rc == DR_OK && i < sizeof lists / sizeof lists[0]; i++) {
-        if (member(filter, lists[i]) != NULL) {
-            rc = check_list(w, lists[i], member(filter, lists[i]));
+        if (dr_json_get_present(filter, lists[i]) != NULL) {
+            rc = check_list(w, lists[i], dr_json_get_present(filter, lists[i]));
         }
     }
     if (rc != DR_OK || some == NULL) {
         return rc;
     }
     rc = check_members(w, some, "\"min_should\"", "conditions, min_count", 2, 2);
-    if (rc == DR_OK && json_integer_value(member(some, "min_count")) < 1) {
+    if (rc == DR_OK && json_integer_value(dr_json_get_present(some, "min_count")) < 1) {
         rc = dr_fail(w->err, DR_INPUT, "%s: \"min_count\" must be 1 or more", w->path);
     }
-    return rc == DR_OK ? check_list(w, "conditions", member(some, "conditions")) : rc;
+    return rc == DR_OK ? check_list(w, "conditions", dr_json_get_present(some, "conditions")) : rc;
 }
 
 enum dr_code dr_qdrant_filter_check(const json_t *filter, const char *path, json_t *fields,

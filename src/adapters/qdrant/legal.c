@@ -10,7 +10,7 @@
 static enum dr_code concerns(struct qdrant_store *s, const json_t *hold, const char *collection,
                              bool *out, struct dr_err *err)
 {
-    const char *table = dr_legal_text(hold, "table");
+    const char *table = dr_json_get_text(hold, "table");
     const char *then = json_string_value(json_array_get(json_object_get(hold, "kin"), 0));
     char *today = NULL;
     *out = table == NULL || then == NULL || strcmp(table, collection) == 0 ||
@@ -92,7 +92,7 @@ static enum dr_code count(void *impl, const json_t *hold, struct dr_legal_count 
                           struct dr_err *err)
 {
     const struct qdrant_store *s = impl;
-    const char *name[] = {dr_legal_text(hold, "table"),
+    const char *name[] = {dr_json_get_text(hold, "table"),
                           json_string_value(json_array_get(json_object_get(hold, "kin"), 0))};
     char *collection[] = {NULL, NULL};
     enum dr_code rc = DR_OK;
@@ -115,7 +115,7 @@ static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count
 {
     const struct qdrant_store *s = impl;
     const json_t *filter = json_object_get(selection, "filter");
-    const char *name = dr_legal_text(selection, "table");
+    const char *name = dr_json_get_text(selection, "table");
     char *resolved = NULL;
     enum dr_code rc = name == NULL ? dr_fail(err, DR_INPUT, "name the collection with --collection")
                       : filter == NULL ? DR_OK
@@ -138,13 +138,12 @@ static enum dr_code find(void *impl, const char *database, const char *collectio
 {
     struct qdrant_store *s = impl;
     enum dr_code rc = DR_OK;
-    (void)database;
     for (size_t i = 0; rc == DR_OK && *name_out == NULL && i < json_array_size(s->holds->list);
          i++) {
         const json_t *hold = json_array_get(s->holds->list, i);
         bool is_so = false;
         rc = concerns(s, hold, collection, &is_so, err);
-        *name_out = is_so ? dr_legal_text(hold, "name") : NULL;
+        *name_out = is_so ? dr_json_get_text(hold, "name") : NULL;
     }
     return rc;
 }

@@ -10,6 +10,7 @@
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/words.h"
 
 enum { RATE_SHARE = 3, BURST_SHARE = 10, MINUTE_MS = 60000, TURN_MS = 2000, BUSY_TRIES_MAX = 15 };
 enum {
@@ -51,9 +52,7 @@ static void lower(uint64_t *limit, uint64_t to)
 static uint64_t setting(const json_t *info, const char *name)
 {
     const json_t *strict = json_object_get(json_object_get(info, "config"), "strict_mode_config");
-    return json_is_true(json_object_get(strict, "enabled"))
-               ? (uint64_t)json_integer_value(json_object_get(strict, name))
-               : 0;
+    return dr_json_get_flag(strict, "enabled") ? dr_json_get_count(strict, name) : 0;
 }
 
 struct qdrant_limits qdrant_note_limits(const struct dr_qdrant *q, const char *name,
@@ -118,7 +117,7 @@ void dr_qdrant_await_write(struct dr_qdrant *q, const char *name)
 static bool is_on_points(const struct dr_qdrant_call *c)
 {
     return c->collection != NULL && c->body != NULL && c->path != NULL &&
-           strncmp(c->path, "/points", strlen("/points")) == 0;
+           dr_starts_with(c->path, "/points");
 }
 
 static size_t size_of(const struct dr_qdrant_call *c)

@@ -84,8 +84,8 @@ static struct dr_json_span part_of(struct dr_json_span point, const char *name)
 
 static struct tolerance tolerance_of(const json_t *vector)
 {
-    const char *distance = json_string_value(json_object_get(vector, "distance"));
-    const char *type = json_string_value(json_object_get(vector, "datatype"));
+    const char *distance = dr_json_get_text(vector, "distance");
+    const char *type = dr_json_get_text(vector, "datatype");
     if (distance == NULL || strcmp(distance, "Cosine") != 0) {
         return (struct tolerance){0};
     }
@@ -162,7 +162,7 @@ bool dr_qdrant_point_is_finite(struct dr_json_span point)
 
 static const char *lossy_datatype(const json_t *vector)
 {
-    const char *type = json_string_value(json_object_get(vector, "datatype"));
+    const char *type = dr_json_get_text(vector, "datatype");
     return type == NULL || strcmp(type, "float32") == 0 || strcmp(type, "float16") == 0 ||
                    strcmp(type, "uint8") == 0
                ? NULL

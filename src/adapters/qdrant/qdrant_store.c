@@ -31,10 +31,6 @@ static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *
 static enum dr_code refuse_survey(void *impl, const char *database, const struct dr_filter *filter,
                                   struct dr_survey *survey, struct dr_err *err)
 {
-    (void)impl;
-    (void)database;
-    (void)filter;
-    (void)survey;
     return dr_fail(err, DR_UNSUPPORTED,
                    "an http URL names a Qdrant server; use drover qdrant purge");
 }
@@ -87,7 +83,7 @@ static enum dr_code identify_alone(struct dr_qdrant *q, struct dr_store_identity
     json_t *list = NULL;
     enum dr_code rc = dr_qdrant_ask(q, &call, &list, err);
     const json_t *first = json_array_get(json_object_get(list, "collections"), 0);
-    call.collection = json_string_value(json_object_get(first, "name"));
+    call.collection = dr_json_get_text(first, "name");
     call.path = "/cluster";
     if (call.collection != NULL) {
         rc = dr_qdrant_send(q, &call, &answer, err);
@@ -104,7 +100,6 @@ static enum dr_code identify(void *impl, const char *node, struct dr_store_ident
 {
     const struct qdrant_store *s = impl;
     struct dr_qdrant_answer answer = {0};
-    (void)node;
     enum dr_code rc = dr_qdrant_send(
         s->client, &(struct dr_qdrant_call){.method = "GET", .path = "/cluster"}, &answer, err);
     struct dr_json_span peers = dr_json_scan_member(answer.result, "peers"), id, peer;

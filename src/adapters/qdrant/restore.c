@@ -64,8 +64,8 @@ static bool is_stored_alike(const json_t *a, const json_t *b)
 {
     static const char *const settings[][2] = {{"distance", ""}, {"datatype", "float32"}};
     for (size_t i = 0; i < sizeof settings / sizeof settings[0]; i++) {
-        const char *x = json_string_value(json_object_get(a, settings[i][0]));
-        const char *y = json_string_value(json_object_get(b, settings[i][0]));
+        const char *x = dr_json_get_text(a, settings[i][0]);
+        const char *y = dr_json_get_text(b, settings[i][0]);
         if (strcmp(x == NULL ? settings[i][1] : x, y == NULL ? settings[i][1] : y) != 0) {
             return false;
         }
@@ -190,7 +190,7 @@ static void find_copies(struct restore *r, const char *table)
         (r->rc = dr_qdrant_resolve(r->store->client, r->group.collection, &now, r->err)) == DR_OK) {
         r->rc = r->how->find_copies(r->how->arg, now, &r->copies, r->err);
     }
-    const char *successor = json_string_value(json_object_get(r->copies, "successor"));
+    const char *successor = dr_json_get_text(r->copies, "successor");
     if (r->rc == DR_OK && successor != NULL && now != NULL &&
         strcmp(now, r->group.collection) == 0) {
         const char *text =
@@ -209,7 +209,7 @@ static void find_copies(struct restore *r, const char *table)
 static void list_new_keys(struct restore *r)
 {
     struct qdrant_router *router = &r->router;
-    const char *field = json_string_value(json_object_get(r->copies, "key_field"));
+    const char *field = dr_json_get_text(r->copies, "key_field");
     *router = (struct qdrant_router){r->store->client, r->group.collection, .keys = json_object(),
                                      .field = field,
                                      .indexes = json_object_get(r->today.info, "payload_schema")};

@@ -84,7 +84,7 @@ static enum dr_code sample_key(const struct qdrant_router *r, struct dr_json_spa
 static bool is_tenant_index(const json_t *indexes, const char *path)
 {
     const json_t *params = json_object_get(json_object_get(indexes, path), "params");
-    return json_is_true(json_object_get(params, "is_tenant"));
+    return dr_json_get_flag(params, "is_tenant");
 }
 
 /* Whether the field's index, or the points of another new key, show that it names the tenant. */
@@ -98,7 +98,7 @@ static enum dr_code ask_tenant_field(const struct qdrant_router *r, const char *
         const struct dr_json_span key = {json_object_iter_key(entry),
                                          json_object_iter_key_len(entry)};
         rc = json_is_true(json_object_iter_value(entry)) ? sample_key(r, key, err) : DR_OK;
-        const char *name = json_string_value(json_object_get(json_object_iter_value(entry), path));
+        const char *name = dr_json_get_text(json_object_iter_value(entry), path);
         *out = name != NULL && dr_json_span_is(key, name);
         entry = json_object_iter_next(r->keys, entry);
     }
@@ -136,8 +136,7 @@ static enum dr_code weigh(const struct qdrant_router *r, const json_t *found, co
                           struct dr_json_span named, enum agreement *out, struct dr_err *err)
 {
     const json_t *name = json_object_get(found, path);
-    enum dr_code rc =
-        json_is_true(json_object_get(r->keys, named.at)) ? sample_key(r, named, err) : DR_OK;
+    enum dr_code rc = dr_json_get_flag(r->keys, named.at) ? sample_key(r, named, err) : DR_OK;
     json_t *shared = json_object_get(r->keys, named.at);
     bool is_known = false;
     *out = json_equal(json_object_get(shared, path), name) ? compare_fields(r, shared, name, found)

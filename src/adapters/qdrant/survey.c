@@ -70,7 +70,7 @@ static const char *find_refusal(const struct survey *s, const json_t *unindexed)
         json_is_false(json_object_get(s->today.strict, "unindexed_filtering_update"))) {
         return "its strict mode forbids deleting by a field without a payload index; create one";
     }
-    return json_integer_value(json_object_get(queue, "deferred_points")) > 0
+    return dr_json_get_integer(queue, "deferred_points") > 0
                ? "some of its points cannot be read until they are indexed; try again later"
                : NULL;
 }
@@ -79,8 +79,7 @@ static const char *find_refusal(const struct survey *s, const json_t *unindexed)
 static enum dr_code count_all(const struct survey *s, struct dr_collection *c, struct dr_err *err)
 {
     const struct dr_qdrant_walk all = {.collection = s->name};
-    const uint64_t about =
-        (uint64_t)json_integer_value(json_object_get(s->today.info, "points_count"));
+    const uint64_t about = dr_json_get_count(s->today.info, "points_count");
     const uint64_t enough = c->rows_matched + c->rows_held + DR_SMALL_ITEMS_MAX;
     c->rows_total = about;
     if (c->rows_matched == 0) {
@@ -136,11 +135,10 @@ static enum dr_code fill(struct survey *s, const json_t *spec, struct dr_survey 
     if (c == NULL) {
         return dr_fail_nomem(err);
     }
-    *c = (struct dr_collection){
-        .name = dr_arena_printf(s->arena, DR_QDRANT_DATABASE ".%s",
-                                json_string_value(json_object_get(spec, "collection"))),
-        .rows_held = s->held,
-        .is_counted = true};
+    *c = (struct dr_collection){.name = dr_arena_printf(s->arena, DR_QDRANT_DATABASE ".%s",
+                                                        dr_json_get_text(spec, "collection")),
+                                .rows_held = s->held,
+                                .is_counted = true};
     survey->database = DR_QDRANT_DATABASE;
     survey->collection = c;
     survey->collection_count = 1;
@@ -174,7 +172,7 @@ enum dr_code qdrant_survey(void *impl, const char *spec, struct dr_survey *surve
     json_t *job = NULL;
     struct dr_str narrowed = {0};
     enum dr_code rc = dr_json_parse("job", spec, strlen(spec), &job, err);
-    const char *name = json_string_value(json_object_get(job, "collection"));
+    const char *name = dr_json_get_text(job, "collection");
     if (rc == DR_OK) {
         rc = name == NULL || s.filter.at == NULL
                  ? dr_fail(err, DR_UNSUPPORTED, "this kind of job does not work on Qdrant")

@@ -21,7 +21,7 @@ enum dr_code redis_age_read(struct redis_spec *p, const json_t *job, struct dr_e
     if (json_object_get(job, "older_than") == NULL) {
         return DR_OK;
     }
-    if (json_integer_value(json_object_get(planned, "now_ms")) <= 0) {
+    if (dr_json_get_integer(planned, "now_ms") <= 0) {
         return dr_fail(err, DR_CORRUPT, "redis: the job has an age, but its plan names no time");
     }
     p->arena = dr_arena_create(BLOCK_BYTES);
@@ -29,8 +29,8 @@ enum dr_code redis_age_read(struct redis_spec *p, const json_t *job, struct dr_e
         p->arena == NULL ? dr_fail_nomem(err) : dr_age_of_job(job, p->arena, &p->age, err);
     if (rc == DR_OK) {
         p->age->type = p->age->type == DR_TIME_DATE ? DR_TIME_TEXT : p->age->type;
-        p->usual_s = (int32_t)json_integer_value(json_object_get(planned, "offset_s"));
-        dr_age_fix(p->age, json_integer_value(json_object_get(planned, "now_ms")), 0);
+        p->usual_s = (int32_t)dr_json_get_integer(planned, "offset_s");
+        dr_age_fix(p->age, dr_json_get_integer(planned, "now_ms"), 0);
     }
     return rc;
 }

@@ -52,7 +52,6 @@ struct comparison {
 static enum dr_code compare_piece(void *arg, struct dr_span piece, struct dr_err *err)
 {
     struct comparison *c = arg;
-    (void)err;
     redis_digest_add(&c->is, c->type, c->horizon_ms, piece);
     return c->is.elements > c->was->elements ? DR_STOPPED : DR_OK;
 }

@@ -72,8 +72,7 @@ static bool add_count(json_t *counts, const char *name, json_int_t count)
 static size_t place_in_top(const json_t *list, const char *member, json_int_t number)
 {
     size_t at = json_array_size(list);
-    while (at > 0 &&
-           json_integer_value(json_object_get(json_array_get(list, at - 1), member)) < number) {
+    while (at > 0 && dr_json_get_integer(json_array_get(list, at - 1), member) < number) {
         at--;
     }
     return at;
@@ -265,9 +264,9 @@ enum dr_code redis_census(struct redis_store *s, const char *spec, const json_t 
                                  .access = listed != NULL ? DR_BY_KEYS : DR_BY_SCAN,
                                  .spec = spec,
                                  .length = json_array_size(listed)},
-                       .wants_names = json_is_true(json_object_get(wish, "names")),
+                       .wants_names = dr_json_get_flag(wish, "names"),
                        .is_exact = true,
-                       .is_policy = json_is_true(json_object_get(job, "is_policy")),
+                       .is_policy = dr_json_get_flag(job, "is_policy"),
                        .by_server = json_object(),
                        .largest = json_array(),
                        .prefixes = json_object(),
@@ -276,8 +275,7 @@ enum dr_code redis_census(struct redis_store *s, const char *spec, const json_t 
     enum dr_code rc = dr_batch_create(&c.batch, err);
     if (rc == DR_OK) {
         redis_slots_hash(s, s->spec->planned_slots); /* each scan stays on its own server */
-        rc = count_servers(&c, all, servers,
-                           (uint64_t)json_integer_value(json_object_get(wish, "keys")), err);
+        rc = count_servers(&c, all, servers, dr_json_get_count(wish, "keys"), err);
     }
     if (rc == DR_OK) {
         *out =

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/words.h"
 
 /* Idle times are in whole seconds, on a clock that the server updates now and then. */
 enum { IDLE_SLACK_S = 2 };
@@ -66,7 +67,7 @@ static enum dr_code run_test(struct redis_store *s, const char *node, const stru
     enum dr_code rc = redis_ask_each(s, node, t->words, item, count, &call, err);
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         const redisReply *r = call[i].reply;
-        if (t->is_optional && r->type == REDIS_REPLY_ERROR && strncmp(r->str, "NOPERM", 6) == 0) {
+        if (t->is_optional && r->type == REDIS_REPLY_ERROR && dr_starts_with(r->str, "NOPERM")) {
             continue;
         }
         if (r->type != REDIS_REPLY_INTEGER && r->type != REDIS_REPLY_NIL) {

@@ -9,6 +9,7 @@
 
 #include "adapters/redis/redis_private.h"
 #include "base/discreet.h"
+#include "base/words.h"
 
 void redis_node_drop(struct redis_node *n)
 {
@@ -34,8 +35,7 @@ void redis_node_destroy(struct redis_node *n)
 
 bool redis_is_error(const redisReply *r, const char *prefix)
 {
-    return r != NULL && r->type == REDIS_REPLY_ERROR &&
-           strncmp(r->str, prefix, strlen(prefix)) == 0;
+    return r != NULL && r->type == REDIS_REPLY_ERROR && dr_starts_with(r->str, prefix);
 }
 
 bool redis_is_unknown_command(const redisReply *r)
@@ -89,7 +89,7 @@ enum dr_code redis_fail_reply(struct redis_node *n, const redisReply *r, const c
         r->str, fnmatch("NOPERM * command*([a-z ])", r->str, FNM_EXTMATCH) == 0 ? "" : "'`\"");
     (void)snprintf(said, sizeof said, "%.*s%s", (int)plain, r->str, dr_discreet(r->str + plain));
     for (size_t i = 0; i < sizeof rules / sizeof rules[0]; i++) {
-        if (strncmp(r->str, rules[i].prefix, strlen(rules[i].prefix)) == 0) {
+        if (dr_starts_with(r->str, rules[i].prefix)) {
             if (rules[i].code == DR_UNREACHABLE || rules[i].code == DR_DENIED) {
                 redis_node_drop(n);
             }

@@ -27,11 +27,6 @@ struct server_facts {
     uint64_t place;
 };
 
-static uint64_t hash_text(uint64_t hash, const char *text)
-{
-    return dr_fnv1a(hash, text, strlen(text) + 1);
-}
-
 /* A word that does not fit is left out. */
 static void add_word(char list[DR_STORE_IDENTITY_BYTES], const char *word)
 {
@@ -53,7 +48,7 @@ static void add_id(const struct redis_store *s, struct dr_store_identity *out, u
                    const char *id)
 {
     if (id[strspn(id, "0")] != '\0') { /* all zeros stand for none */
-        add_hash(s, out->database, hash_text(seed, id));
+        add_hash(s, out->database, dr_fnv1a_text(seed, id));
     }
 }
 
@@ -92,9 +87,10 @@ static enum dr_code read_facts(struct redis_store *s, struct redis_node *n,
     (void)redis_info_field(info, "run_id", out->run_id, REDIS_RUN_ID_BYTES);
     (void)redis_info_field(info, "master_replid", out->replication_id, REDIS_RUN_ID_BYTES);
     (void)redis_info_field(info, "master_replid2", out->earlier_replication_id, REDIS_RUN_ID_BYTES);
-    out->place = hash_text(hash_text(DR_FNV_START, n->name), n->host);
+    out->place = dr_fnv1a_text(dr_fnv1a_text(DR_FNV_START, n->name), n->host);
     out->place = dr_fnv1a(out->place, &n->port, sizeof n->port);
-    out->place = hash_text(out->place, redis_info_field(info, "config_file", path, sizeof path));
+    out->place =
+        dr_fnv1a_text(out->place, redis_info_field(info, "config_file", path, sizeof path));
     freeReplyObject(reply);
     return rc;
 }
@@ -116,8 +112,8 @@ static enum dr_code add_servers(struct redis_store *s, struct dr_store_identity 
         if (rc != DR_OK) { /* one of several may be down; the database is then unknown */
             return rc == DR_UNREACHABLE && s->seed_count > 1 ? DR_OK : rc;
         }
-        places += hash_text(f.place, folder);
-        runs += f.run_id[0] != '\0' ? hash_text(DR_FNV_START, f.run_id) : f.place;
+        places += dr_fnv1a_text(f.place, folder);
+        runs += f.run_id[0] != '\0' ? dr_fnv1a_text(DR_FNV_START, f.run_id) : f.place;
     }
     add_hash(s, out->database, places);
     add_hash(s, out->database, runs);
@@ -132,7 +128,7 @@ static enum dr_code add_servers(struct redis_store *s, struct dr_store_identity 
 static void add_sentinels(const struct redis_store *s, struct dr_store_identity *out)
 {
     const char *name = s->option[REDIS_SENTINEL];
-    const uint64_t seed = hash_text(DR_FNV_START, name);
+    const uint64_t seed = dr_fnv1a_text(DR_FNV_START, name);
     struct dr_err ignored; /* the login may lack these commands */
     struct redis_node *n = NULL;
     redisReply *reply = NULL;
@@ -201,7 +197,7 @@ static enum dr_code add_history(struct redis_store *s, struct redis_node *n, uin
 {
     struct server_facts f;
     enum dr_code rc = read_facts(s, n, &f, err);
-    *sum += hash_text(hash_text(f.place, f.run_id), f.replication_id);
+    *sum += dr_fnv1a_text(dr_fnv1a_text(f.place, f.run_id), f.replication_id);
     return rc;
 }
 

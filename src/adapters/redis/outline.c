@@ -89,8 +89,7 @@ static enum dr_code sample_server(struct redis_store *s, struct redis_node *n, j
     return rc;
 }
 
-enum dr_code redis_outline(void *impl, DR_UNUSED const char *database, json_t *tables,
-                           struct dr_err *err)
+enum dr_code redis_outline(void *impl, const char *database, json_t *tables, struct dr_err *err)
 {
     struct redis_store *s = impl;
     uint16_t index[REDIS_NODES_MAX];

@@ -8,6 +8,7 @@
 
 #include "adapters/redis/big_private.h"
 #include "base/backoff.h"
+#include "base/words.h"
 
 enum { WORDS_MAX = 6, SEARCH_PAGES_MAX = 400 };
 
@@ -74,8 +75,8 @@ static enum dr_code list_missing(struct redis_store *s, struct redis_node *n, co
     static const char may_add[] =
         "return redis.acl_check_cmd('SADD', ARGV[1], 'x') or {err = 'NOPERM sadd'}";
     const struct redis_spec *p = s->spec;
-    const bool has_undo = !json_is_true(json_object_get(job, "irreversible"));
-    const bool is_marked = json_is_true(json_object_get(job, "marked"));
+    const bool has_undo = !dr_json_get_flag(job, "irreversible");
+    const bool is_marked = dr_json_get_flag(job, "marked");
     const bool has_dumps = has_undo && redis_spec_has_collections(p);
     const char *expiry = s->lacks_pexpiretime ? "pttl" : "pexpiretime";
     /* Of the default user, only what keeps the data safe is asked. */
@@ -188,7 +189,7 @@ static enum dr_code try_command(struct redis_store *s, struct redis_node *n,
         rc = redis_receive(n, false, &reply, err);
     }
     /* A server that does not know the commands for them has no fields that expire. */
-    const bool is_optional = strncmp(words[0], "HPEXPIRE", strlen("HPEXPIRE")) == 0;
+    const bool is_optional = dr_starts_with(words[0], "HPEXPIRE");
     if (redis_is_unavailable(reply) && !(is_optional && redis_is_unknown_command(reply))) {
         *missing = words[0];
     }

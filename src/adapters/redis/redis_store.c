@@ -69,10 +69,6 @@ static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *
 static enum dr_code survey_filter(void *impl, const char *database, const struct dr_filter *filter,
                                   struct dr_survey *survey, struct dr_err *err)
 {
-    (void)impl;
-    (void)database;
-    (void)filter;
-    (void)survey;
     return dr_fail(err, DR_UNSUPPORTED,
                    "redis: keys have no fields to filter by; see drover help redis");
 }
@@ -81,9 +77,6 @@ static enum dr_code survey_filter(void *impl, const char *database, const struct
 static enum dr_code read_epoch(void *impl, const char *collection, uint64_t *epoch_out,
                                struct dr_err *err)
 {
-    (void)impl;
-    (void)collection;
-    (void)err;
     *epoch_out = 1;
     return DR_OK;
 }

@@ -435,7 +435,6 @@ static enum dr_code build(struct building *b, struct dr_err *err)
 static enum dr_code measure_piece(void *arg, struct dr_span piece, struct dr_err *err)
 {
     struct building *b = arg;
-    (void)err;
     redis_piece_measure(b->type, piece, &b->wanted);
     redis_digest_add(&b->whole, b->type, 0, piece);
     redis_digest_add(&b->lasting, b->type, b->horizon_ms, piece);

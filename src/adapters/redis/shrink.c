@@ -112,7 +112,6 @@ enum dr_code redis_shrink(struct redis_store *s, struct redis_node *n, const voi
     if (way == NULL || scratch == NULL) {
         return way == NULL ? DR_OK : dr_fail_nomem(err);
     }
-    (void)s;
     for (int i = 0; rc == DR_OK && i < ROUNDS_MAX && turns < TURNS_MAX; i++) {
         const char *const words[] = {way->length, NULL};
         redisReply *reply = NULL;

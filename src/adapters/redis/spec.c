@@ -73,7 +73,7 @@ static enum dr_code read_types(struct redis_spec *p, const json_t *types, struct
 
 static void read_planned(const json_t *job, const char *key, char out[REDIS_HASH_BYTES])
 {
-    const char *hash = json_string_value(json_object_get(json_object_get(job, "planned_on"), key));
+    const char *hash = dr_json_get_text(json_object_get(job, "planned_on"), key);
     dr_copy_text(out, REDIS_HASH_BYTES, hash == NULL ? "" : hash);
 }
 
@@ -90,14 +90,14 @@ static enum dr_code add_all_types(struct redis_spec *p, struct dr_err *err)
 
 static uint64_t read_number(const json_t *object, const char *key)
 {
-    const json_int_t number = json_integer_value(json_object_get(object, key));
+    const json_int_t number = dr_json_get_integer(object, key);
     return number > 0 ? (uint64_t)number : 0;
 }
 
 static enum dr_code read_conditions(struct redis_spec *p, const json_t *job, struct dr_err *err)
 {
     const json_t *expiry = json_object_get(job, "planned_expiry");
-    p->no_ttl = json_is_true(json_object_get(job, "no_ttl"));
+    p->no_ttl = dr_json_get_flag(job, "no_ttl");
     p->idle_s = read_number(job, "idle");
     p->larger_than = read_number(job, "larger_than");
     p->expiry_from_ms = (int64_t)read_number(expiry, "from_ms");
@@ -112,9 +112,9 @@ static enum dr_code read_conditions(struct redis_spec *p, const json_t *job, str
 
 static enum dr_code read_spec(struct redis_spec *p, const json_t *job, struct dr_err *err)
 {
-    const char *log_path = json_string_value(json_object_get(job, "log_deleted"));
-    p->zero_values = json_is_true(json_object_get(job, "zero_values"));
-    p->overwrite = json_is_true(json_object_get(job, "overwrite"));
+    const char *log_path = dr_json_get_text(job, "log_deleted");
+    p->zero_values = dr_json_get_flag(job, "zero_values");
+    p->overwrite = dr_json_get_flag(job, "overwrite");
     read_planned(job, "slots", p->planned_slots);
     read_planned(job, "servers", p->planned_servers);
     if (log_path != NULL) {

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "adapters/redis/redis_private.h"
+#include "base/words.h"
 
 enum { MARKED_MAX = 100000, MARKED_PAGES_MAX = 100000 };
 
@@ -35,9 +36,8 @@ static enum dr_code read_wishes(const char *spec, struct facts *f, struct dr_err
     if (rc != DR_OK) {
         return rc;
     }
-    const char *set =
-        json_string_value(json_object_get(json_object_get(job, "layout"), "marked_set"));
-    f->wants_marked = json_is_true(json_object_get(job, "marked"));
+    const char *set = dr_json_get_text(json_object_get(job, "layout"), "marked_set");
+    f->wants_marked = dr_json_get_flag(job, "marked");
     f->marked_set = dr_strdup(set == NULL ? REDIS_MARKED_SET : set);
     f->has_scan = true;
     f->marked = json_object();
@@ -190,11 +190,6 @@ static enum dr_code survey_node(struct redis_store *s, uint16_t index, struct fa
     return rc;
 }
 
-static int compare_names(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 /* The set's members in order: SSCAN gives them in any. */
 static json_t *list_marked(const struct facts *f, struct dr_arena *a)
 {
@@ -209,7 +204,7 @@ static json_t *list_marked(const struct facts *f, struct dr_arena *a)
         {
             names[count++] = name;
         }
-        qsort(names, count, sizeof *names, compare_names);
+        qsort(names, count, sizeof *names, dr_compare_texts);
     }
     (void)unused;
     for (size_t i = 0; !is_short && i < count; i++) {
@@ -297,7 +292,7 @@ static enum dr_code take_census(struct redis_store *s, struct facts *f,
         s->holds->is_inverted = true;
         rc = redis_census(s, f->spec, f->job, survey->collection, &held, err);
         s->holds->is_inverted = false;
-        survey->collection->rows_held = (uint64_t)json_integer_value(json_object_get(held, "keys"));
+        survey->collection->rows_held = dr_json_get_count(held, "keys");
     }
     json_decref(held);
     return rc;
@@ -325,8 +320,7 @@ enum dr_code redis_survey_spec(void *impl, const char *spec, struct dr_survey *s
     if (rc == DR_OK && f.wants_marked && s->is_cluster) {
         rc = read_marked(s, "", &f, err);
     }
-    if (rc == DR_OK && json_is_true(json_object_get(f.job, "must_exist")) &&
-        json_array_size(f.down) == 0) {
+    if (rc == DR_OK && dr_json_get_flag(f.job, "must_exist") && json_array_size(f.down) == 0) {
         rc = redis_check_service(s, spec, f.job, err);
     }
     if (rc == DR_OK && json_object_get(f.job, "census") != NULL) {

@@ -13,6 +13,7 @@
 
 #include "adapters/redis/redis_private.h"
 #include "base/backoff.h"
+#include "base/words.h"
 
 enum { POSITION_VERSION = 1, POSITION_PARTS_MIN = 7, POSITION_PARTS = 9, NAME_BYTES = 300 };
 
@@ -210,7 +211,7 @@ static enum dr_code check_no_open_slot(struct redis_store *s, struct dr_err *err
         const char *own = rc == DR_OK ? strstr(reply->str, "myself") : NULL;
         size_t length = own == NULL ? 0 : strcspn(own, "\n");
         const char *open = own == NULL ? NULL : strstr(own, " [");
-        if (open != NULL && open < own + length && strncmp(open, " [-", 3) != 0) {
+        if (open != NULL && open < own + length && !dr_starts_with(open, " [-")) {
             rc = dr_fail(err, DR_BUSY,
                          "redis %s: a slot is being moved (%.40s); the scan ends when it has "
                          "arrived (an abandoned move: redis-cli --cluster fix)",

@@ -8,7 +8,7 @@
 static enum dr_code count_shards(struct sharded_store *s, const json_t *hold, json_t *added,
                                  struct dr_legal_count *out, struct dr_err *err)
 {
-    enum dr_code rc = sharded_begin(s, dr_legal_text(hold, "table"), err);
+    enum dr_code rc = sharded_begin(s, dr_json_get_text(hold, "table"), err);
     for (uint32_t i = 0; rc == DR_OK && i < sharded_count(s); i++) {
         struct sharded_copy copy;
         rc = sharded_open(s, i, 0, NULL, &copy, err);
@@ -26,7 +26,7 @@ static enum dr_code count_shards(struct sharded_store *s, const json_t *hold, js
 static enum dr_code count(void *impl, const json_t *hold, struct dr_legal_count *out,
                           struct dr_err *err)
 {
-    return json_is_true(json_object_get(hold, "sharded"))
+    return dr_json_get_flag(hold, "sharded")
                ? count_shards(impl, hold, NULL, out, err)
                : dr_fail(err, DR_NOT_FOUND, "the hold is not on a sharded table");
 }
@@ -35,7 +35,7 @@ static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count
                             struct dr_err *err)
 {
     struct sharded_store *s = impl;
-    enum dr_code rc = dr_legal_text(selection, "table") == NULL
+    enum dr_code rc = dr_json_get_text(selection, "table") == NULL
                           ? dr_fail(err, DR_INPUT, "name the table with --table")
                           : count_shards(s, selection, selection, out, err);
     if (rc == DR_OK && json_object_update_new(selection, json_pack("{s:s, s:b}", "table", s->table,

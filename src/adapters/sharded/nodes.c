@@ -6,6 +6,7 @@
 
 #include "adapters/sharded/sharded_private.h"
 #include "base/text.h"
+#include "base/url.h"
 #include "shards/admin.h"
 
 enum { BLOCK_BYTES = 16 * 1024, NUMBER_BYTES = 24 };
@@ -19,7 +20,7 @@ static const json_t *shard_at(const struct sharded_store *s, uint32_t shard, con
 
 uint32_t sharded_count(const struct sharded_store *s)
 {
-    return (uint32_t)json_array_size(json_object_get(s->map, "shards"));
+    return (uint32_t)dr_json_get_length(s->map, "shards");
 }
 
 uint32_t sharded_copies(const struct sharded_store *s, uint32_t shard)
@@ -83,9 +84,8 @@ enum dr_code sharded_check_map(const struct sharded_store *s, struct dr_err *err
 static bool may_be_moving(const struct sharded_store *s)
 {
     json_t *now = NULL;
-    const bool is_so =
-        dr_sharded_map(s->table, &now, NULL) == DR_OK &&
-        (json_is_true(json_object_get(now, "is_changing")) || !json_equal(now, s->map));
+    const bool is_so = dr_sharded_map(s->table, &now, NULL) == DR_OK &&
+                       (dr_json_get_flag(now, "is_changing") || !json_equal(now, s->map));
     json_decref(now);
     return is_so;
 }
@@ -126,7 +126,6 @@ void sharded_disconnect(struct sharded_store *s)
 static enum dr_code find_node(struct sharded_store *s, const char *url, struct sharded_node **out,
                               struct dr_err *err)
 {
-    static const char file[] = "sqlite:";
     char *primary = NULL;
     for (*out = s->nodes; *out != NULL; *out = (*out)->next) {
         if (strcmp((*out)->url, url) == 0) {
@@ -141,9 +140,8 @@ static enum dr_code find_node(struct sharded_store *s, const char *url, struct s
     enum dr_code rc =
         n->url == NULL ? dr_fail_nomem(err) : dr_shard_open(url, &n->store, &primary, err);
     if (rc == DR_OK) {
-        rc = strncmp(url, file, strlen(file)) == 0
-                 ? dr_sqldb_open_file(url + strlen(file), &n->db, err)
-                 : dr_sqldb_open(primary, &n->db, err);
+        rc = dr_url_is_file(url) ? dr_sqldb_open_file(dr_url_file(url), &n->db, err)
+                                 : dr_sqldb_open(primary, &n->db, err);
     }
     dr_text_wipe(primary);
     if (rc != DR_OK) {

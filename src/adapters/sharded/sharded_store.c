@@ -26,16 +26,15 @@ static void close_store(void *impl)
     }
 }
 
-static enum dr_code refuse_survey(DR_UNUSED void *impl, DR_UNUSED const char *database,
-                                  DR_UNUSED const struct dr_filter *filter,
-                                  DR_UNUSED struct dr_survey *survey, struct dr_err *err)
+static enum dr_code refuse_survey(void *impl, const char *database, const struct dr_filter *filter,
+                                  struct dr_survey *survey, struct dr_err *err)
 {
     return dr_fail(err, DR_UNSUPPORTED, "a sharded table is purged with drover sql purge");
 }
 
 /* Every call follows the map of its moment, so no plan becomes stale. */
-static enum dr_code read_epoch(DR_UNUSED void *impl, DR_UNUSED const char *collection,
-                               uint64_t *epoch_out, DR_UNUSED struct dr_err *err)
+static enum dr_code read_epoch(void *impl, const char *collection, uint64_t *epoch_out,
+                               struct dr_err *err)
 {
     *epoch_out = 0;
     return DR_OK;

@@ -175,7 +175,7 @@ enum dr_code sharded_survey(void *impl, const char *spec, struct dr_survey *surv
     struct sum sum = {.is_known = true};
     json_t *job = NULL;
     enum dr_code rc = dr_json_parse_upto("job", spec, strlen(spec), strlen(spec), &job, err);
-    const char *table = json_string_value(json_object_get(job, "table"));
+    const char *table = dr_json_get_text(job, "table");
     const char *name =
         rc == DR_OK && table != NULL ? dr_arena_printf(survey->arena, "main.%s", table) : NULL;
     json_decref(job);

@@ -59,8 +59,8 @@ bool sharded_origin(const struct sharded_store *s, const struct dr_batch *batch,
     }
     json_t *schema = json_loads(batch->schema, 0, NULL);
     const json_t *shard = json_object_get(schema, "shard");
-    const json_int_t count = json_integer_value(json_object_get(shard, "of"));
-    const json_int_t number = json_integer_value(json_object_get(shard, "number"));
+    const json_int_t count = dr_json_get_integer(shard, "of");
+    const json_int_t number = dr_json_get_integer(shard, "number");
     json_decref(schema);
     *shard_out = (uint32_t)number;
     return count == sharded_count(s) && number >= 0 && number < count;

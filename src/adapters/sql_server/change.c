@@ -224,7 +224,6 @@ static enum dr_code take_mark(void *arg, const struct dr_value *value, uint32_t 
     struct mark *m = arg;
     struct sql_store_change *c = m->change;
     uint64_t at = 0;
-    (void)count;
     dr_str_clear(&c->key_text);
     dr_values_encode(value, c->table->key_count, &c->key_text);
     if (c->key_text.is_short) {

@@ -341,8 +341,8 @@ enum dr_code sql_store_command(void *impl, const char *node, const struct dr_sto
 }
 
 /* Only SHOW GRANTS includes roles. A grant on any object counts, so the answer errs towards yes. */
-static enum dr_code take_grant(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
-                               DR_UNUSED struct dr_err *err)
+static enum dr_code take_grant(void *arg, const struct dr_value *v, uint32_t count,
+                               struct dr_err *err)
 {
     static const char *const words[] = {" DROP,", " DROP ON ", " ALL PRIVILEGES "};
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {

@@ -185,7 +185,6 @@ static enum dr_code take_piece(void *arg, const struct dr_value *v, uint32_t cou
                                struct dr_err *err)
 {
     struct pieces *p = arg;
-    (void)err;
     add_piece(&p->text, p->between, &v[0]);
     if (count > 1) {
         add_piece(&p->second, p->between, &v[1]);

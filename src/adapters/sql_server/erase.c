@@ -51,8 +51,8 @@ static enum dr_code explain_failure(struct sql_store_change *c, enum dr_code rc,
     return rc;
 }
 
-enum dr_code sql_store_end_change(struct sql_store_change *c, enum dr_code rc,
-                                  DR_UNUSED const char *point, struct dr_err *err)
+enum dr_code sql_store_end_change(struct sql_store_change *c, enum dr_code rc, const char *point,
+                                  struct dr_err *err)
 {
     if (rc == DR_OK) {
         rc = dr_sqldb_commit(c->store->db, err);

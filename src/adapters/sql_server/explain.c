@@ -6,6 +6,7 @@
 
 #include "adapters/sql_server/sql_private.h"
 #include "base/json.h"
+#include "base/words.h"
 #include "sql/text/sqltext.h"
 
 enum { SAMPLE_ROWS = 1000, SMALL_TABLE_ROWS = 50000 };
@@ -43,7 +44,6 @@ static enum dr_code take_step(void *arg, const struct dr_value *v, uint32_t coun
 {
     struct reading *r = arg;
     uint32_t extra = r->is_mysql ? 1 : 0; /* MySQL shows partitions in front of the type */
-    (void)err;
     if (r->is_read || count < 10 + 2 * extra) {
         return DR_OK; /* the first step is the table's own, subqueries follow */
     }
@@ -96,7 +96,7 @@ struct finding {
 
 static bool is_node(const json_t *plan, const char *type)
 {
-    const char *node = json_string_value(json_object_get(plan, "Node Type"));
+    const char *node = dr_json_get_text(plan, "Node Type");
     return node != NULL && strcmp(node, type) == 0;
 }
 
@@ -105,7 +105,7 @@ static const json_t *main_child(const json_t *plan)
     const json_t *plans = json_object_get(plan, "Plans");
     for (size_t i = 0; i < json_array_size(plans); i++) {
         const json_t *child = json_array_get(plans, i);
-        const char *as = json_string_value(json_object_get(child, "Parent Relationship"));
+        const char *as = dr_json_get_text(child, "Parent Relationship");
         if (as != NULL && (strcmp(as, "Outer") == 0 || strcmp(as, "Member") == 0)) {
             return child;
         }
@@ -119,11 +119,11 @@ static void read_plan(const json_t *plan, struct finding *f)
     for (int depth = 0; plan != NULL && depth < 32; depth++) {
         /* An incremental sort only orders rows that are equal in the index. */
         f->has_sort = f->has_sort || is_node(plan, "Sort");
-        f->scan = json_string_value(json_object_get(plan, "Node Type"));
-        f->index = json_string_value(json_object_get(plan, "Index Name"));
-        f->rows = json_integer_value(json_object_get(plan, "Plan Rows"));
+        f->scan = dr_json_get_text(plan, "Node Type");
+        f->index = dr_json_get_text(plan, "Index Name");
+        f->rows = dr_json_get_integer(plan, "Plan Rows");
         f->cost = json_number_value(json_object_get(plan, "Total Cost"));
-        f->condition = json_string_value(json_object_get(plan, "Index Cond"));
+        f->condition = dr_json_get_text(plan, "Index Cond");
         plan = main_child(plan);
     }
 }
@@ -147,9 +147,8 @@ static enum dr_code take_plan(void *arg, const struct dr_value *v, uint32_t coun
     bool is_key = f.index != NULL && name != NULL &&
                   (strcmp(f.index, name) == 0 || r->walk->table->is_partitioned);
     /* A front asks its shards for rows in the order of their primary key. */
-    const bool is_front = name != NULL &&
-                          strncmp(name, "drover_key_", strlen("drover_key_")) == 0 &&
-                          f.scan != NULL && strcmp(f.scan, "Foreign Scan") == 0;
+    const bool is_front = name != NULL && dr_starts_with(name, "drover_key_") && f.scan != NULL &&
+                          strcmp(f.scan, "Foreign Scan") == 0;
     r->out->uses_index = (is_key || is_front) && !f.has_sort;
     r->out->is_narrowed =
         is_key &&

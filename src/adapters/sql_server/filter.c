@@ -12,6 +12,7 @@
 
 #include "adapters/sql_server/sql_private.h"
 #include "base/json.h"
+#include "base/words.h"
 
 static const char nothing[] = "1 = 0";
 
@@ -176,7 +177,7 @@ static void add_time_value(struct sql_store_query *q, const struct sql_store_col
     if (q->is_pg) {
         dr_str_addf(&q->text, "?::%s", c->type);
     } else {
-        bool is_time = strncmp(c->type, "time", 4) == 0 && strncmp(c->type, "timestamp", 9) != 0;
+        bool is_time = dr_starts_with(c->type, "time") && !dr_starts_with(c->type, "timestamp");
         dr_str_add(&q->text, is_time ? "CAST(? AS TIME(6))" : "CAST(? AS DATETIME(6))");
     }
     sql_store_bind(q, v);

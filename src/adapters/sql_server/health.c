@@ -21,7 +21,6 @@ static enum dr_code take_reading(void *arg, const struct dr_value *v, uint32_t c
                                  struct dr_err *err)
 {
     struct reading *r = arg;
-    (void)err;
     if (count >= 2 && v[1].type != DR_V_NULL && (!r->is_found || sql_store_int(&v[1]) > r->value)) {
         r->is_found = true;
         r->value = sql_store_int(&v[1]);
@@ -65,8 +64,8 @@ struct flow_control {
     bool is_active;
 };
 
-static enum dr_code take_flow(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
-                              DR_UNUSED struct dr_err *err)
+static enum dr_code take_flow(void *arg, const struct dr_value *v, uint32_t count,
+                              struct dr_err *err)
 {
     struct flow_control *flow = arg;
     if (sql_store_is(&v[0], "wsrep_flow_control_paused_ns")) {
@@ -144,7 +143,6 @@ static enum dr_code take_slave(void *arg, const struct dr_value *v, uint32_t cou
                                struct dr_err *err)
 {
     struct slave *s = arg;
-    (void)err;
     if (count <= s->skipped + SECONDS_BEHIND) {
         s->is_stopped = true;
         return DR_OK;
@@ -274,8 +272,8 @@ struct standbys {
     uint32_t delay_count;
 };
 
-static enum dr_code take_standby(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
-                                 DR_UNUSED struct dr_err *err)
+static enum dr_code take_standby(void *arg, const struct dr_value *v, uint32_t count,
+                                 struct dr_err *err)
 {
     struct standbys *all = arg;
     all->lag_s = sql_store_int(&v[0]);
@@ -291,8 +289,8 @@ static enum dr_code take_standby(void *arg, const struct dr_value *v, DR_UNUSED 
 
 /* The primary knows neither the delays nor which row is which named standby. Rows come worst first,
  * and each delay excuses one of them. */
-static enum dr_code take_sender(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
-                                DR_UNUSED struct dr_err *err)
+static enum dr_code take_sender(void *arg, const struct dr_value *v, uint32_t count,
+                                struct dr_err *err)
 {
     struct standbys *all = arg;
     struct sql_store *s = all->store;

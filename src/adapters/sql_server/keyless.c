@@ -261,7 +261,7 @@ static enum dr_code take_ahead(void *arg, const struct dr_value *value, uint32_t
                                            count > stored ? value[stored].len : 0, err);
 }
 
-static enum dr_code count_twin(void *arg, const struct dr_value *value, DR_UNUSED uint32_t count,
+static enum dr_code count_twin(void *arg, const struct dr_value *value, uint32_t count,
                                struct dr_err *err)
 {
     struct reading *r = arg;

@@ -18,7 +18,7 @@ static json_t *columns_of(const json_t *schema)
 
 /* ---- archiving ---- */
 
-static enum dr_code take_existing(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+static enum dr_code take_existing(void *arg, const struct dr_value *v, uint32_t count,
                                   struct dr_err *err)
 {
     return json_array_append_new(arg, json_integer(sql_store_int(&v[0]))) == 0 ? DR_OK
@@ -100,7 +100,7 @@ struct lost {
     size_t count, room;
 };
 
-static enum dr_code take_lost(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+static enum dr_code take_lost(void *arg, const struct dr_value *v, uint32_t count,
                               struct dr_err *err)
 {
     struct lost *lost = arg;

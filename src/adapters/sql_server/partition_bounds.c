@@ -8,6 +8,7 @@
 
 #include "adapters/sql_server/partition_private.h"
 #include "base/json_build.h"
+#include "base/words.h"
 #include "sql/text/sqlcover.h"
 #include "sql/text/sqltext.h"
 
@@ -86,14 +87,14 @@ const char **partition_split(struct dr_partition *p, const char *at)
 /* The values in the parentheses after `words`; none if the bound begins otherwise. */
 static const char **values_after(struct dr_partition *p, const char *bound, const char *words)
 {
-    const bool is_there = bound != NULL && strncmp(bound, words, strlen(words)) == 0;
+    const bool is_there = bound != NULL && dr_starts_with(bound, words);
     return partition_split(p, is_there ? bound + strlen(words) : "");
 }
 
 static const char **upper_values(struct dr_partition *p, const char *bound)
 {
     static const char from[] = "FOR VALUES FROM ";
-    if (strncmp(bound, from, strlen(from)) != 0) {
+    if (!dr_starts_with(bound, from)) {
         return values_after(p, bound, "VALUES LESS THAN ");
     }
     const char *at = bound + strlen(from);
@@ -207,7 +208,7 @@ static bool ask_is_zero(struct dr_partition *p, struct sql_store_query *q)
 /* The values get the column's type and collation from the first, empty branch of the union. */
 static enum dr_code holds(void *arg, const char *column, const char *const *values,
                           const char *condition, const char *constant, bool *out,
-                          DR_UNUSED struct dr_err *err)
+                          struct dr_err *err)
 {
     struct dr_partition *p = arg;
     struct sql_store_query q;

@@ -11,6 +11,7 @@
 #include "adapters/sql_server/partition_private.h"
 #include "base/fault.h"
 #include "base/json_build.h"
+#include "base/words.h"
 
 /* SHOW CREATE TABLE, taken apart. */
 struct layout {
@@ -20,17 +21,17 @@ struct layout {
 
 static const char *table_name(const struct dr_partition *p)
 {
-    return p->successor != NULL ? p->successor : partition_member(p->definition, "table");
+    return p->successor != NULL ? p->successor : dr_json_get_string(p->definition, "table");
 }
 
 static const char *partition_name(struct dr_partition *p)
 {
-    return partition_quote(p, partition_member(p->definition, "id"));
+    return partition_quote(p, dr_json_get_string(p->definition, "id"));
 }
 
 static size_t count_pieces(const struct dr_partition *p)
 {
-    return json_array_size(json_object_get(p->definition, "pieces"));
+    return dr_json_get_length(p->definition, "pieces");
 }
 
 static const char *piece_name(struct dr_partition *p, size_t i)
@@ -42,7 +43,7 @@ static const char *piece_name(struct dr_partition *p, size_t i)
 
 static const char *held_name(struct dr_partition *p, size_t i)
 {
-    return partition_text(p, "%s.%s_%zu", partition_member(p->definition, "schema"), p->hold, i);
+    return partition_text(p, "%s.%s_%zu", dr_json_get_string(p->definition, "schema"), p->hold, i);
 }
 
 /* A line break inside a comment or a default is shown as an escape. */
@@ -67,7 +68,7 @@ static const char *skip_name(struct dr_partition *p, const char *definition, con
     const char *const spelling[] = {partition_quote(p, name), name};
     for (size_t i = 0; i < 2; i++) {
         const char *head = partition_text(p, "PARTITION %s ", spelling[i]);
-        if (strncmp(definition, head, strlen(head)) == 0) {
+        if (dr_starts_with(definition, head)) {
             return definition + strlen(head);
         }
     }
@@ -85,7 +86,7 @@ static const char *find_definition(struct dr_partition *p, const struct layout *
 
 /* ---- planning ---- */
 
-static void list(struct dr_partition *p, DR_UNUSED const char *id, struct partition_level *out)
+static void list(struct dr_partition *p, const char *id, struct partition_level *out)
 {
     const struct layout l = read_layout(p, p->table->quoted);
     const struct partition_rows rows =
@@ -97,7 +98,7 @@ static void list(struct dr_partition *p, DR_UNUSED const char *id, struct partit
                       "PARTITION_ORDINAL_POSITION",
                       p->table->schema, p->table->name);
     const char **key = partition_split(p, partition_text(p, "(%s)", partition_cell(&rows, 0, 1)));
-    const bool is_range = strncmp(partition_cell(&rows, 0, 2), "RANGE", 5) == 0;
+    const bool is_range = dr_starts_with(partition_cell(&rows, 0, 2), "RANGE");
     out->key = key[0] != NULL && (key[1] == NULL || is_range) ? key[0] : NULL;
     out->entry = dr_arena_alloc(p->arena, (rows.count + 1) * sizeof *out->entry);
     p->rc = out->entry == NULL ? dr_fail_nomem(p->err) : p->rc;
@@ -221,7 +222,8 @@ static bool has_held_rows(struct dr_partition *p)
 static bool has_partition(struct dr_partition *p)
 {
     const struct layout l = read_layout(p, table_name(p));
-    return !is_missing(p) && find_definition(p, &l, partition_member(p->definition, "id")) != NULL;
+    return !is_missing(p) &&
+           find_definition(p, &l, dr_json_get_string(p->definition, "id")) != NULL;
 }
 
 static void find(struct dr_partition *p)
@@ -398,9 +400,9 @@ static void detach(struct dr_partition *p)
 /* The server refuses every neighbour but the right one before it copies a row. */
 static void remake(struct dr_partition *p, struct dr_err *difference)
 {
-    const char *own = partition_member(p->definition, "partition");
-    const char *bound = skip_name(p, own, partition_member(p->definition, "id"));
-    const bool is_range = bound != NULL && strncmp(bound, "VALUES LESS THAN", 16) == 0;
+    const char *own = dr_json_get_string(p->definition, "partition");
+    const char *bound = skip_name(p, own, dr_json_get_string(p->definition, "id"));
+    const bool is_range = bound != NULL && dr_starts_with(bound, "VALUES LESS THAN");
     struct partition_level level = {0};
     bool is_made = false;
     partition_load_table(p);
@@ -414,7 +416,7 @@ static void remake(struct dr_partition *p, struct dr_err *difference)
     partition_run(p, "UNLOCK TABLES");
     for (size_t i = 0; !is_made && i < level.count; i++) {
         const struct partition_entry *e = &level.entry[i];
-        if (is_range || strncmp(e->bound, "DEFAULT", 7) == 0) {
+        if (is_range || dr_starts_with(e->bound, "DEFAULT")) {
             const char *name = partition_quote(p, e->name);
             copy_rows(p, partition_text(
                              p, "ALTER TABLE %s REORGANIZE PARTITION %s INTO (%s, PARTITION %s %s)",

@@ -10,6 +10,7 @@
 
 #include "adapters/sql_server/partition_private.h"
 #include "base/json_build.h"
+#include "base/words.h"
 #include "sql/dest/dest.h"
 #include "sql/text/sqltext.h"
 
@@ -20,7 +21,7 @@ enum {
 
 static const char *member(const struct dr_partition *p, const char *key)
 {
-    return partition_member(p->definition, key);
+    return dr_json_get_string(p->definition, key);
 }
 
 static void list(struct dr_partition *p, const char *id, struct partition_level *out)
@@ -58,7 +59,7 @@ static json_t *define(struct dr_partition *p, const char *id, const char **obsta
             out = NULL;
         }
     }
-    if (json_array_size(json_object_get(out, "triggers")) == 0) { /* as in older plans */
+    if (dr_json_get_length(out, "triggers") == 0) { /* as in older plans */
         (void)json_object_del(out, "triggers");
     }
     return out;
@@ -176,11 +177,11 @@ static const char *update_line(struct dr_partition *p, const struct parent *pare
 {
     const char *like = partition_text(p, "(LIKE %s ", member(p, "parent"));
     for (const char *at = line; *at != '\0'; at += dr_sql_token_bytes(at)) {
-        if (strncmp(at, like, strlen(like)) == 0) {
+        if (dr_starts_with(at, like)) {
             return partition_text(p, "%.*s(LIKE %s %s", (int)(at - line), line, parent->name,
                                   at + strlen(like));
         }
-        if (parent->key[0] != '\0' && strncmp(at, "PRIMARY KEY (", 13) == 0) {
+        if (parent->key[0] != '\0' && dr_starts_with(at, "PRIMARY KEY (")) {
             return partition_text(p, "%.*s%s", (int)(at - line), line, parent->key);
         }
     }

@@ -75,7 +75,6 @@ void partition_load_table(struct dr_partition *p);
 const char *partition_text(struct dr_partition *p, const char *fmt, ...) DR_PRINTF(2, 3);
 const char *partition_take(struct dr_partition *p, struct dr_str *text); /* releases `text` */
 const char *partition_quote(struct dr_partition *p, const char *name);
-const char *partition_member(const json_t *object, const char *key); /* "" if it is not a text */
 void partition_run(struct dr_partition *p, const char *fmt, ...) DR_PRINTF(2, 3);
 /* The result of a query, with up to two text parameters. NULL values are "". */
 struct partition_rows {

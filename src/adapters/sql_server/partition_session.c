@@ -58,12 +58,6 @@ const char *partition_quote(struct dr_partition *p, const char *name)
     return keep(p, sql_store_quote(p->arena, name));
 }
 
-const char *partition_member(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-    return text == NULL ? "" : text;
-}
-
 /* ---- statements ---- */
 
 void partition_run(struct dr_partition *p, const char *fmt, ...)
@@ -244,7 +238,7 @@ static void close_partition(struct dr_partition *p)
 
 static const char *name_partition(const struct dr_partition *p)
 {
-    return partition_member(p->planned, "name");
+    return dr_json_get_string(p->planned, "name");
 }
 
 static enum dr_code open_partition(void *impl, const struct dr_range *range, const char *owner,
@@ -266,7 +260,7 @@ static enum dr_code open_partition(void *impl, const struct dr_range *range, con
     }
     if (p->rc == DR_OK) {
         p->definition = json_object_get(p->planned, "definition");
-        const char *id = partition_text(p, "%s %s", owner, partition_member(p->definition, "id"));
+        const char *id = partition_text(p, "%s %s", owner, dr_json_get_string(p->definition, "id"));
         p->hold = partition_text(p, "drover_detached_%016" PRIx64, XXH3_64bits(id, strlen(id)));
     }
     const enum dr_code rc = p->rc;
@@ -287,7 +281,7 @@ static enum dr_code find_partition(struct dr_partition *p, enum dr_partition_sta
 static void check_definition(struct dr_partition *p)
 {
     const char *obstacle = NULL;
-    json_t *now = p->dialect->define(p, partition_member(p->definition, "id"), &obstacle);
+    json_t *now = p->dialect->define(p, dr_json_get_string(p->definition, "id"), &obstacle);
     /* That member describes other tables, and plans of earlier versions lack it. */
     (void)json_object_del(now, "inherited");
     (void)json_object_set(now, "inherited", json_object_get(p->definition, "inherited"));
@@ -303,7 +297,7 @@ static enum dr_code inspect_partition(struct dr_partition *p, uint64_t *rows_out
 {
     const bool is_attached = p->state == DR_PARTITION_ATTACHED;
     const bool must_recheck =
-        json_is_true(json_object_get(p->planned, "recheck")) || (!is_attached && rows_out == NULL);
+        dr_json_get_flag(p->planned, "recheck") || (!is_attached && rows_out == NULL);
     uint64_t strangers = 0;
     uint64_t rows = 0;
     begin_call(p, err);

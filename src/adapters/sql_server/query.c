@@ -5,6 +5,7 @@
 
 #include "adapters/sql_server/sql_private.h"
 #include "base/array.h"
+#include "base/words.h"
 
 void sql_store_query_init(struct sql_store_query *q, const struct sql_store *s)
 {
@@ -89,7 +90,7 @@ void sql_store_add_compare(struct sql_store_query *q, const struct sql_store_col
         return;
     }
     dr_str_addf(&q->text, "%s %s ", c->quoted, sign);
-    if (c->rank != NULL && sign[0] != '=' && strncmp(c->type, "set(", 4) == 0) {
+    if (c->rank != NULL && sign[0] != '=' && dr_starts_with(c->type, "set(")) {
         add_set_rank(q, c, v);
         return;
     }
@@ -179,7 +180,6 @@ static enum dr_code take_number(void *arg, const struct dr_value *value, uint32_
                                 struct dr_err *err)
 {
     struct number *n = arg;
-    (void)err;
     if (!n->is_found && count > 0 && value[0].type != DR_V_NULL) {
         n->value = sql_store_int(&value[0]);
         n->is_found = true;

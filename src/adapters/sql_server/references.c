@@ -128,8 +128,8 @@ enum dr_code sql_store_survey_references(struct sql_store *s, const struct sql_s
     return rc;
 }
 
-static enum dr_code take_heir(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
-                              DR_UNUSED struct dr_err *err)
+static enum dr_code take_heir(void *arg, const struct dr_value *v, uint32_t count,
+                              struct dr_err *err)
 {
     for (struct dr_sql_obstacle *o = arg; o != NULL; o = o->next) {
         if (o->kind == DR_OBSTACLE_HEIR && sql_store_is(&v[0], o->schema) &&

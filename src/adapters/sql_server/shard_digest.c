@@ -41,7 +41,6 @@ static enum dr_code take_sum(void *arg, const struct dr_value *v, uint32_t count
 {
     const struct summing *x = arg;
     struct dr_shard_sum *s = x->sum;
-    (void)err;
     if (count != 2) {
         return DR_OK;
     }

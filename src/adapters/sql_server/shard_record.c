@@ -6,6 +6,7 @@
 
 #include "adapters/sql_server/shard_private.h"
 #include "base/array.h"
+#include "base/words.h"
 #include "shards/plain.h"
 
 static const char *const role_name[] = {"shard", "log", "held"};
@@ -81,7 +82,7 @@ static enum dr_code look_at_table(struct sql_store *s, struct dr_arena *a, const
                              "TABLE_SCHEMA = %s AND TABLE_NAME = %s",
                              schema, table);
     t->exists = comment != NULL;
-    t->is_stamped = comment != NULL && strncmp(comment, stamp, strlen(stamp)) == 0 &&
+    t->is_stamped = comment != NULL && dr_starts_with(comment, stamp) &&
                     (comment[strlen(stamp)] == '\0' || comment[strlen(stamp)] == ' ');
     return rc;
 }

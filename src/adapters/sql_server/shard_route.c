@@ -125,7 +125,6 @@ static enum dr_code take_partition(void *arg, const struct dr_value *v, uint32_t
                                    struct dr_err *err)
 {
     struct shard_parcel *p = arg;
-    (void)err;
     if (count == 2 && (uint64_t)sql_store_int(&v[0]) < p->count) {
         p->line[sql_store_int(&v[0])].shard = (uint32_t)sql_store_int(&v[1]);
     }

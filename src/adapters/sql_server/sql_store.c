@@ -8,6 +8,7 @@
 #include "adapters/sql_server/shard_private.h"
 #include "adapters/sql_server/sql_private.h"
 #include "base/url.h"
+#include "base/words.h"
 #include "sql/db/identity.h"
 
 static void close_store(void *impl)
@@ -50,7 +51,7 @@ static enum dr_code read_option(struct sql_store *s, struct dr_url_part option, 
         {"drover.maxHorizonAge", &s->horizon_age_max},
     };
     const struct dr_url_part name = dr_url_next(&option, '=');
-    if (strncmp(name.at, "drover.", 7) != 0) {
+    if (!dr_starts_with(name.at, "drover.")) {
         return DR_OK;
     }
     if (option.at == NULL) {

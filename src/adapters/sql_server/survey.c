@@ -6,6 +6,7 @@
 
 #include "adapters/sql_server/sql_private.h"
 #include "base/array.h"
+#include "base/words.h"
 #include "store/filter_fit.h"
 
 enum { WARNING_BYTES_MAX = 4096, BYTES_STEP = 1 << 20 };
@@ -255,18 +256,12 @@ static enum dr_code take_name(void *arg, const struct dr_value *v, uint32_t coun
                               struct dr_err *err)
 {
     struct list *l = arg;
-    (void)count;
     if (!DR_ARRAY_GROW_IN(l->arena, l->name, l->count, l->room)) {
         return dr_fail_nomem(err);
     }
     const char *name = sql_store_copy(l->arena, &v[0]);
     l->name[l->count++] = name == NULL ? NULL : dr_arena_printf(l->arena, "%s.%s", l->schema, name);
     return l->name[l->count - 1] == NULL ? dr_fail_nomem(err) : DR_OK;
-}
-
-static int order_names(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
 static enum dr_code list_tables(struct sql_store *s, const char *schema, struct list *l,
@@ -295,7 +290,7 @@ static enum dr_code list_tables(struct sql_store *s, const char *schema, struct 
                                         "TABLE_SCHEMA = ?",
                              &param, 1, take_name, l, err);
     if (rc == DR_OK && l->count > 1) {
-        qsort(l->name, l->count, sizeof *l->name, order_names);
+        qsort(l->name, l->count, sizeof *l->name, dr_compare_texts);
     }
     return rc;
 }
@@ -314,7 +309,7 @@ static enum dr_code survey_relatives(struct sql_store *s, struct sql_store_table
     const bool was_probed = c->selected == DR_EXTENT_PART || c->selected == DR_EXTENT_ALL;
     if (rc == DR_OK && w.checks_references && (c->rows_matched > 0 || was_probed)) {
         rc = sql_store_survey_references(s, &w, c, &references, warning, err);
-        c->rows_referenced = (uint64_t)json_integer_value(json_object_get(references, "rows"));
+        c->rows_referenced = dr_json_get_count(references, "rows");
         json_decref(references);
     }
     return soften(rc, warning, err);

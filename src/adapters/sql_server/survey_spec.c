@@ -101,11 +101,11 @@ static enum dr_code is_whole_partition(struct sql_store *s, const struct sql_sto
     struct dr_str from;
     dr_str_init(&from);
     if (s->is_pg) {
-        dr_str_addf(&from, " FROM %s AS ", json_string_value(json_object_get(partition, "table")));
+        dr_str_addf(&from, " FROM %s AS ", dr_json_get_text(partition, "table"));
         dr_sql_quote_name(&from, t->name);
     } else {
         dr_str_addf(&from, " FROM %s PARTITION (", t->from);
-        dr_sql_quote_name(&from, json_string_value(json_object_get(partition, "name")));
+        dr_sql_quote_name(&from, dr_json_get_text(partition, "name"));
         dr_str_addc(&from, ')');
     }
     sql_store_query_init_in(&q, s, w);
@@ -135,7 +135,7 @@ static enum dr_code add_partition_advice(struct sql_store *s, const struct sql_s
     uint32_t whole = 0;
     for (size_t i = 0; rc == DR_OK && i < json_array_size(partitions); i++) {
         const json_t *one = json_array_get(partitions, i);
-        const char *name = json_string_value(json_object_get(one, "name"));
+        const char *name = dr_json_get_text(one, "name");
         bool is_whole = false;
         rc = name == NULL ? DR_OK : is_whole_partition(s, w, one, &is_whole, err);
         if (is_whole && name != NULL) {
@@ -355,8 +355,8 @@ static enum dr_code explain_both(struct sql_store *s, struct facts *f, struct dr
     return rc;
 }
 
-static enum dr_code take_counts(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
-                                DR_UNUSED struct dr_err *err)
+static enum dr_code take_counts(void *arg, const struct dr_value *v, uint32_t count,
+                                struct dr_err *err)
 {
     struct dr_collection *c = arg;
     c->rows_total = (uint64_t)sql_store_int(&v[0]);

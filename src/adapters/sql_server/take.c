@@ -8,6 +8,7 @@
 
 #include "adapters/sql_server/sql_private.h"
 #include "base/fault.h"
+#include "base/words.h"
 #include "sql/text/sqltext.h"
 
 enum {
@@ -33,7 +34,7 @@ static bool has_integer_key(const struct sql_store_table *t)
 {
     const struct sql_store_column *key = &t->column[t->key[0]];
     return t->key_count == 1 && key->class == SQL_STORE_INT && !key->is_bool &&
-           !key->is_generated && strncmp(key->type, "year", 4) != 0;
+           !key->is_generated && !dr_starts_with(key->type, "year");
 }
 
 /* A subquery or a list of keys would be evaluated again for every window. */
@@ -82,7 +83,7 @@ static bool plan_windows(struct taking *x)
     return x->at < x->last && x->rows_max > FIRST_WINDOW;
 }
 
-static enum dr_code keep_row(void *arg, const struct dr_value *value, DR_UNUSED uint32_t count,
+static enum dr_code keep_row(void *arg, const struct dr_value *value, uint32_t count,
                              struct dr_err *err)
 {
     struct taking *x = arg;

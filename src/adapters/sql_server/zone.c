@@ -9,6 +9,7 @@
 
 #include "adapters/sql_server/sql_private.h"
 #include "base/json_build.h"
+#include "base/words.h"
 #include "sql/select/select.h"
 #include "sql/walk/sight.h"
 
@@ -18,7 +19,7 @@ enum { SETTING_BYTES = 320, TIME_BYTES = 32, CLOCK_CHANGE_S_MAX = 3 * 3600 };
 
 bool sql_store_is_shifted(const struct sql_store_query *q, const struct sql_store_column *c)
 {
-    return q->zone != NULL && !q->is_pg && strncmp(c->type, "timestamp", 9) == 0;
+    return q->zone != NULL && !q->is_pg && dr_starts_with(c->type, "timestamp");
 }
 
 void sql_store_add_read(struct sql_store_query *q, const struct sql_store_column *c)
@@ -84,7 +85,7 @@ void sql_store_add_shifted_compare(struct sql_store_query *q, const struct sql_s
  * inside arrays, ranges and records too. Parameters carry their offset and need nothing. */
 static void add_printed_in_utc(struct dr_str *out, const char *sql)
 {
-    bool is_select = strncmp(sql, "SELECT", 6) == 0; /* sqldb knows a read by this word */
+    bool is_select = dr_starts_with(sql, "SELECT"); /* sqldb knows a read by this word */
     dr_str_addf(out,
                 "%sWITH drover_rows AS MATERIALIZED (%s) SELECT * FROM drover_rows WHERE (SELECT "
                 "count(*) || set_config('TimeZone', 'UTC', true) FROM drover_rows) IS NOT NULL%s",

@@ -468,7 +468,7 @@ static enum dr_code run_erase(struct change *c, struct dr_err *err)
 }
 
 /* Commits if `rc` is DR_OK, and rolls back otherwise. */
-static enum dr_code end_change(struct change *c, enum dr_code rc, DR_UNUSED const char *committed,
+static enum dr_code end_change(struct change *c, enum dr_code rc, const char *committed,
                                struct dr_err *err)
 {
     if (rc == DR_OK) {

@@ -154,7 +154,7 @@ static enum dr_code run_on_node(void *impl, const char *sql, const struct dr_val
     return rc;
 }
 
-static bool is_node_alive(DR_UNUSED void *impl)
+static bool is_node_alive(void *impl)
 {
     return true;
 }

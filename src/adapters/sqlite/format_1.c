@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "adapters/sqlite/sqlite_private.h"
+#include "base/words.h"
 
 enum {
     VALUES_MAX = 40000,
@@ -219,7 +220,7 @@ enum dr_code sqlite_decode_format_1(struct sqlite_node *n, struct dr_sql_batch *
                                        b->shape.table, NULL};
     const char *renamed = dr_fit_table_name(&place);
     const struct sqlite_open_table *t = NULL;
-    if (renamed != NULL && strncmp(renamed, "main.", strlen("main.")) == 0) {
+    if (renamed != NULL && dr_starts_with(renamed, "main.")) {
         renamed += strlen("main.");
     }
     enum dr_code rc = sqlite_table_get(n, renamed != NULL ? renamed : b->shape.table, &t, err);

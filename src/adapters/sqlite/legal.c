@@ -39,8 +39,8 @@ static void use(void *impl, struct dr_legal_holds *holds)
     }
 }
 
-static enum dr_code find(void *impl, DR_UNUSED const char *database, const char *table,
-                         const char **name_out, struct dr_err *err)
+static enum dr_code find(void *impl, const char *database, const char *table, const char **name_out,
+                         struct dr_err *err)
 {
     struct sqlite_store *s = impl;
     struct sqlite_node *n = NULL;

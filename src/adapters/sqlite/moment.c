@@ -111,9 +111,8 @@ enum dr_code sqlite_add_zone_functions(struct dr_sql *sql, struct dr_err *err)
 
 enum dr_code sqlite_fix_moment(json_t *job, struct dr_arena *a, struct dr_err *err)
 {
-    struct dr_sql_moment m = {.written = json_string_value(json_object_get(job, "where")),
-                              .named_zone =
-                                  json_string_value(json_object_get(job, "where_timezone"))};
+    struct dr_sql_moment m = {.written = dr_json_get_text(job, "where"),
+                              .named_zone = dr_json_get_text(job, "where_timezone")};
     if (m.written == NULL || json_object_get(job, "slice") != NULL) {
         return DR_OK;
     }
@@ -122,7 +121,7 @@ enum dr_code sqlite_fix_moment(json_t *job, struct dr_arena *a, struct dr_err *e
         json_object_set_new(job, "moment", dr_sql_clock_to_json(&m.clock, m.fixed)) != 0) {
         rc = dr_fail_nomem(err);
     }
-    const char *ages = json_string_value(json_object_get(job, "age_where"));
+    const char *ages = dr_json_get_text(job, "age_where");
     return rc == DR_OK ? dr_sql_clock_narrow(json_object_get(job, "moment"), ages, a, &m.fixed, err)
                        : rc;
 }

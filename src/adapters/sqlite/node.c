@@ -10,6 +10,7 @@
 #include "adapters/sqlite/sqlite_private.h"
 #include "base/clock.h"
 #include "base/hash.h"
+#include "base/words.h"
 
 /* Writable when the file allows it: a plan can be made for a file that may only be read. */
 enum dr_code sqlite_connect(struct dr_sql *sql, const char *path, struct dr_err *err)
@@ -234,7 +235,7 @@ enum dr_code sqlite_table_name(const struct sqlite_store *s, const char *collect
     if (!s->is_plain) {
         return DR_OK;
     }
-    if (strncmp(collection, "main.", 5) != 0 || collection[5] == '\0') {
+    if (!dr_starts_with(collection, "main.") || collection[5] == '\0') {
         return dr_fail(err, DR_NOT_FOUND,
                        "%s: no collection \"%s\"; a plain file has only the database \"main\"",
                        s->path, collection);

@@ -6,6 +6,7 @@
 #include "adapters/sqlite/moment.h"
 #include "adapters/sqlite/sqlite_private.h"
 #include "base/json.h"
+#include "base/words.h"
 #include "sql/text/sqltext.h"
 #include "sql/walk/tree.h"
 
@@ -191,7 +192,7 @@ static bool names_index(const char *plan, const char *name)
     const char *at = strstr(plan, " INDEX ");
     const size_t len = strlen(name);
     return at != NULL && strncmp(at + 7, name, len) == 0 &&
-           (at[7 + len] == '\0' || strncmp(at + 7 + len, " (", 2) == 0);
+           (at[7 + len] == '\0' || dr_starts_with(at + 7 + len, " ("));
 }
 
 /* Whether SQLite would choose the walked index for the expression without a hint. */
@@ -199,7 +200,7 @@ static enum dr_code explain_where(struct evidence *e, struct dr_err *err)
 {
     char plan[SPEC_PLAN_BYTES];
     enum dr_code rc = explain_selection(e, NULL, NULL, plan, err);
-    e->serves = strncmp(plan, "SEARCH ", 7) == 0 &&
+    e->serves = dr_starts_with(plan, "SEARCH ") &&
                 (e->walk.index == NULL ? strstr(plan, "PRIMARY KEY") != NULL
                                        : names_index(plan, e->walk.index_name));
     return rc;
@@ -317,7 +318,7 @@ static enum dr_code find_serving(struct evidence *e, const struct dr_filter *fil
         if (rc != DR_OK || !names_index(plan, x->name)) {
             continue;
         }
-        bool is_search = strncmp(plan, "SEARCH ", 7) == 0;
+        bool is_search = dr_starts_with(plan, "SEARCH ");
         if (!is_search) { /* all of an index serves too, if it has a WHERE of its own */
             rc = explain_selection(&unselected, NULL, x, plan, err);
         }

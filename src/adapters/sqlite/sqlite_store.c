@@ -15,6 +15,7 @@
 #include "adapters/sqlite/shard_private.h"
 #include "adapters/sqlite/sqlite_private.h"
 #include "base/file.h"
+#include "base/url.h"
 
 enum { HEALTH_VALID_MS = 1000, HEALTH_WAIT_MS = 5000 };
 
@@ -52,7 +53,7 @@ static enum dr_code make_main_node(struct sqlite_store *s, struct dr_err *err)
 
 static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *err)
 {
-    const char *path = strncmp(url, "sqlite:", 7) == 0 ? url + 7 : url;
+    const char *path = dr_url_is_file(url) ? dr_url_file(url) : url;
     int64_t is_layout = 0;
     *impl_out = NULL;
     if (path[0] == '\0') {

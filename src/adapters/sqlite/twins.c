@@ -98,8 +98,8 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
     return c->shares == 1 && c->count == HASHES_MAX ? DR_STOPPED : DR_OK;
 }
 
-static enum dr_code count_row(void *arg, DR_UNUSED const struct dr_value *value,
-                              DR_UNUSED uint32_t count, DR_UNUSED struct dr_err *err)
+static enum dr_code count_row(void *arg, const struct dr_value *value, uint32_t count,
+                              struct dr_err *err)
 {
     ++*(uint64_t *)arg;
     return DR_OK;

@@ -16,9 +16,9 @@
  * whole one from the metadata. */
 enum { STEM_BYTES_MAX = 238, HASH_DIGITS = 16, DATABASE_BYTES_MAX = 64, ARENA_BYTES = 16384 };
 
-static enum dr_code begin(const struct dr_archived_table *table, struct dr_rows *rows DR_UNUSED,
-                          const struct dr_export_options *options DR_UNUSED, void **state_out,
-                          struct dr_str *out DR_UNUSED, struct dr_err *err)
+static enum dr_code begin(const struct dr_archived_table *table, struct dr_rows *rows,
+                          const struct dr_export_options *options, void **state_out,
+                          struct dr_str *out, struct dr_err *err)
 {
     *state_out = NULL;
     return table->kind == DR_ARCHIVED_DOCUMENT
@@ -26,8 +26,8 @@ static enum dr_code begin(const struct dr_archived_table *table, struct dr_rows 
                : dr_fail(err, DR_INPUT, "bson is only for MongoDB documents; choose jsonl instead");
 }
 
-static enum dr_code add(void *state DR_UNUSED, const struct dr_archived_row *row,
-                        struct dr_str *out, struct dr_err *err DR_UNUSED)
+static enum dr_code add(void *state, const struct dr_archived_row *row, struct dr_str *out,
+                        struct dr_err *err)
 {
     dr_str_addn(out, row->item->value, row->item->value_len);
     return DR_OK;
@@ -133,7 +133,7 @@ static enum dr_code read_definition(const struct dr_store_command *first, struct
             continue;
         }
         json_t *command = json_loads(one->document, JSON_ALLOW_NUL, NULL);
-        const char *created = json_string_value(json_object_get(command, "create"));
+        const char *created = dr_json_get_text(command, "create");
         bool is_short = command == NULL;
         if (created != NULL && c->options == NULL) {
             c->database = one->schema;
@@ -176,15 +176,14 @@ static enum dr_code put_all_dropped(const struct dr_rows *rows, const struct dr_
                                     json_t **files, struct dr_err *err)
 {
     const json_t *manifest = dr_rows_manifest(rows);
-    const char *store = json_string_value(json_object_get(manifest, "store"));
+    const char *store = dr_json_get_text(manifest, "store");
     const json_t *commands = store != NULL && dr_glob_match("mongodb*", store)
                                  ? json_object_get(manifest, "commands")
                                  : NULL;
     enum dr_code rc =
         manifest == NULL ? dr_fail(err, DR_NOT_FOUND, "the archive has no manifest") : DR_OK;
     for (size_t i = 0; rc != DR_NOMEM && i < json_array_size(commands); i++) {
-        const char *undo =
-            json_string_value(json_object_get(json_array_get(commands, i), "rollback"));
+        const char *undo = dr_json_get_text(json_array_get(commands, i), "rollback");
         const bool is_for_store = undo != NULL && !dr_json_scan_has_key(undo, "do");
         const enum dr_code one = is_for_store ? put_dropped(rows, query, undo, files, err) : DR_OK;
         rc = one == DR_OK ? rc : one;

@@ -5,6 +5,8 @@
 #include "archive/cell.h"
 #include "archive/export/format_private.h"
 #include "base/append.h"
+#include "base/hex.h"
+#include "base/words.h"
 
 enum { SPREADSHEET_DIGITS_MAX = 15 };
 
@@ -19,11 +21,6 @@ struct csv {
 static bool is_word(const char *text, size_t bytes, const char *word)
 {
     return bytes == strlen(word) && strncasecmp(text, word, bytes) == 0;
-}
-
-static bool is_digit(char c)
-{
-    return c >= '0' && c <= '9';
 }
 
 /* The apostrophe is listed too, so that removing one always gives the original. */
@@ -44,7 +41,7 @@ static bool is_reinterpreted(const char *text, size_t bytes)
 {
     size_t digits = 0;
     for (size_t i = 0; i < bytes; i++) {
-        if (is_digit(text[i])) {
+        if (dr_is_digit(text[i])) {
             digits++;
         } else if (strchr(" .,:/+-%$()eE", text[i]) == NULL) {
             return is_word(text, bytes, "true") || is_word(text, bytes, "false");
@@ -99,7 +96,7 @@ static void add_text(const struct csv *csv, const char *text, size_t bytes,
 
 static bool is_year(const struct dr_sql_column *column)
 {
-    return column->type != NULL && strncmp(column->type, "year", 4) == 0;
+    return column->type != NULL && dr_starts_with(column->type, "year");
 }
 
 static void add_field(struct csv *csv, uint32_t column, const struct dr_value *value,
@@ -111,7 +108,7 @@ static void add_field(struct csv *csv, uint32_t column, const struct dr_value *v
         add_text(csv, cell.data, cell.len, about->logical, out);
     } else if (cell.kind == DR_CELL_BYTES || cell.kind == DR_CELL_BAD_TEXT) {
         dr_append(out, "\\x", 2);
-        dr_append_hex(out, cell.data, cell.len);
+        dr_str_add_hex(out, cell.data, cell.len);
     } else if (cell.kind == DR_CELL_NULL && csv->is_for_load_data) {
         dr_append(out, "NULL", 4);
     } else if (cell.len == 1 && cell.data[0] == '0' && csv->is_for_load_data && is_year(about)) {
@@ -132,7 +129,7 @@ static void destroy(void *state)
     }
 }
 
-static enum dr_code begin(const struct dr_archived_table *table, struct dr_rows *rows DR_UNUSED,
+static enum dr_code begin(const struct dr_archived_table *table, struct dr_rows *rows,
                           const struct dr_export_options *options, void **state_out,
                           struct dr_str *out, struct dr_err *err)
 {

@@ -11,9 +11,9 @@ static void destroy(void *state)
     }
 }
 
-static enum dr_code begin(const struct dr_archived_table *table, struct dr_rows *rows DR_UNUSED,
-                          const struct dr_export_options *options DR_UNUSED, void **state_out,
-                          struct dr_str *out DR_UNUSED, struct dr_err *err)
+static enum dr_code begin(const struct dr_archived_table *table, struct dr_rows *rows,
+                          const struct dr_export_options *options, void **state_out,
+                          struct dr_str *out, struct dr_err *err)
 {
     struct dr_cells *cells = dr_malloc(sizeof *cells);
     if (cells == NULL) {
@@ -25,7 +25,7 @@ static enum dr_code begin(const struct dr_archived_table *table, struct dr_rows 
 }
 
 static enum dr_code add(void *state, const struct dr_archived_row *row, struct dr_str *out,
-                        struct dr_err *err DR_UNUSED)
+                        struct dr_err *err)
 {
     dr_cells_add_row_json(state, row->value, out);
     dr_str_addc(out, '\n');

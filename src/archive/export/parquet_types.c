@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "archive/export/parquet_private.h"
+#include "base/words.h"
 
 enum {
     CANDIDATES_MAX = 3,
@@ -38,7 +39,7 @@ static void offer(struct choice *c, enum parquet_kind kind)
 static bool begins_with_any(const char *type, const char *const *starts)
 {
     for (; *starts != NULL; starts++) {
-        if (strncmp(type, *starts, strlen(*starts)) == 0) {
+        if (dr_starts_with(type, *starts)) {
             return true;
         }
     }
@@ -49,9 +50,9 @@ static void offer_integer(struct choice *c, const char *type)
 {
     static const char *const small[] = {"tinyint", "smallint", "mediumint", "year", NULL};
     bool is_unsigned = strstr(type, " unsigned") != NULL;
-    if (is_unsigned && strncmp(type, "bigint", strlen("bigint")) == 0) {
+    if (is_unsigned && dr_starts_with(type, "bigint")) {
         offer(c, PARQUET_UINT64);
-    } else if (begins_with_any(type, small) || (!is_unsigned && strncmp(type, "int", 3) == 0)) {
+    } else if (begins_with_any(type, small) || (!is_unsigned && dr_starts_with(type, "int"))) {
         offer(c, PARQUET_INT32);
     }
     offer(c, PARQUET_INT64);

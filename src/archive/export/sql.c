@@ -212,8 +212,8 @@ static void destroy(void *state)
 }
 
 static enum dr_code begin(const struct dr_archived_table *table, struct dr_rows *rows,
-                          const struct dr_export_options *options DR_UNUSED, void **state_out,
-                          struct dr_str *out DR_UNUSED, struct dr_err *err)
+                          const struct dr_export_options *options, void **state_out,
+                          struct dr_str *out, struct dr_err *err)
 {
     struct script *s = dr_calloc(1, sizeof *s);
     if (s == NULL) {
@@ -332,7 +332,7 @@ static enum dr_code add(void *state, const struct dr_archived_row *row, struct d
     return s->values.is_short || s->cells.is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
-static enum dr_code end(void *state, struct dr_str *out, struct dr_err *err DR_UNUSED)
+static enum dr_code end(void *state, struct dr_str *out, struct dr_err *err)
 {
     struct script *s = state;
     write_statement(s, out);

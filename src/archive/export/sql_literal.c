@@ -4,17 +4,15 @@
 
 #include "archive/export/sql_private.h"
 #include "base/append.h"
-
-static bool has_bytes(const struct dr_value *value)
-{
-    return value->type == DR_V_TEXT || value->type == DR_V_BLOB;
-}
+#include "base/hex.h"
+#include "base/words.h"
+#include "data/value.h"
 
 static void add_hex_between(const char *open, const struct dr_value *value, const char *close,
                             struct dr_str *out)
 {
     dr_append(out, open, strlen(open));
-    dr_append_hex(out, value->data, value->len);
+    dr_str_add_hex(out, value->data, value->len);
     dr_append(out, close, strlen(close));
 }
 
@@ -66,7 +64,7 @@ static void escape_postgres(char c, struct dr_str *out)
 {
     if (!escape_common(c, out)) {
         dr_append(out, "\\x", 2);
-        dr_append_hex(out, &c, 1);
+        dr_str_add_hex(out, &c, 1);
     }
 }
 
@@ -109,8 +107,8 @@ void export_add_postgres_literal(struct dr_cells *cells, uint32_t column,
 
 bool export_is_enum_error(const struct dr_sql_column *column, const struct dr_value *value)
 {
-    return has_bytes(value) && (value->len == 0 || *(const char *)value->data == ' ') &&
-           value->len <= 1 && column->type != NULL && strncmp(column->type, "enum(", 5) == 0;
+    return dr_value_has_bytes(value) && (value->len == 0 || *(const char *)value->data == ' ') &&
+           value->len <= 1 && column->type != NULL && dr_starts_with(column->type, "enum(");
 }
 
 static void escape_mysql(char c, struct dr_str *out)

@@ -56,12 +56,6 @@ bool dr_data_key_has_signed(const struct dr_cipher_key *key, const char *text, c
 
 /* ---- the object ---- */
 
-static const char *text_of(const json_t *object, const char *member)
-{
-    const char *text = json_string_value(json_object_get(object, member));
-    return text == NULL ? "" : text;
-}
-
 static enum dr_code refuse_object(const struct dr_archive_place *place, const char *state,
                                   struct dr_err *err)
 {
@@ -104,10 +98,10 @@ static enum dr_code fetch_entries(const struct dr_archive_place *place, json_t *
     json_t *entries = json_object_get(object, "recipients");
     if (rc == DR_NOT_FOUND) {
         rc = refuse_object(place, "is missing", err);
-    } else if (rc == DR_OK && (json_array_size(entries) == 0 ||
-                               json_integer_value(json_object_get(object, "format")) != FORMAT)) {
+    } else if (rc == DR_OK &&
+               (json_array_size(entries) == 0 || dr_json_get_integer(object, "format") != FORMAT)) {
         rc = refuse_object(place, "is damaged", err);
-    } else if (rc == DR_OK && strcmp(text_of(object, "uid"), place->op_uid) != 0) {
+    } else if (rc == DR_OK && strcmp(dr_json_get_string(object, "uid"), place->op_uid) != 0) {
         rc = refuse_object(place, "is not this operation's key", err);
     }
     *out = rc == DR_OK ? json_incref(entries) : NULL;
@@ -208,15 +202,15 @@ static bool is_open(const json_t *entry)
 static bool open_entry(const json_t *entry, const char *uid, struct dr_cipher_key *out)
 {
     if (is_open(entry)) {
-        out->is_set = dr_base64_decode(text_of(entry, "open"), out->bytes, sizeof out->bytes) ==
-                      sizeof out->bytes;
+        out->is_set = dr_base64_decode(dr_json_get_string(entry, "open"), out->bytes,
+                                       sizeof out->bytes) == sizeof out->bytes;
         return out->is_set && dr_uid_is_private(uid) && is_key_of(out, uid);
     }
     uint8_t sealed[KEYS_SEALED_BYTES] = {0};
-    const char *text = text_of(entry, "sealed");
+    const char *text = dr_json_get_string(entry, "sealed");
     return sodium_base642bin(sealed, sizeof sealed, text, strlen(text), NULL, NULL, NULL, BASE64) ==
                0 &&
-           keyring_unseal(text_of(entry, "key"), sealed, out) && is_key_of(out, uid);
+           keyring_unseal(dr_json_get_string(entry, "key"), sealed, out) && is_key_of(out, uid);
 }
 
 /* `why` is the failure to read the key file, if any. */
@@ -225,7 +219,7 @@ static enum dr_code refuse_locked(const struct dr_archive_place *place, const js
 {
     struct dr_str ids = {0};
     for (size_t i = 0; i < json_array_size(entries) && i < IDS_SHOWN_MAX; i++) {
-        const char *id = text_of(json_array_get(entries, i), "key");
+        const char *id = dr_json_get_string(json_array_get(entries, i), "key");
         dr_str_addf(&ids, "%s%.*s", i > 0 ? " or " : "", (int)strspn(id, "0123456789abcdef"), id);
     }
     if (why->code == DR_OK) {
@@ -253,7 +247,8 @@ static enum dr_code open_entries(const struct dr_archive_place *place, const jso
     }
     for (size_t i = 0; i < json_array_size(entries); i++) {
         const json_t *entry = json_array_get(entries, i);
-        const bool is_own = is_open(entry) || dr_public_keys_have(&own, text_of(entry, "key"));
+        const bool is_own =
+            is_open(entry) || dr_public_keys_have(&own, dr_json_get_string(entry, "key"));
         if (is_own && open_entry(entry, place->op_uid, out)) {
             return DR_OK;
         }
@@ -292,21 +287,11 @@ enum dr_code dr_data_key_recipients(const struct dr_archive_place *place, json_t
     const enum dr_code rc = fetch_entries(place, &entries, err);
     *out = rc == DR_OK ? json_array() : NULL;
     for (size_t i = 0; i < json_array_size(entries) && !is_open(json_array_get(entries, i)); i++) {
-        const char *id = text_of(json_array_get(entries, i), "key");
+        const char *id = dr_json_get_string(json_array_get(entries, i), "key");
         dr_json_push(out, json_stringn(id, strspn(id, "0123456789abcdef")));
     }
     json_decref(entries);
     return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
-}
-
-static bool has_id(const json_t *ids, const char *id)
-{
-    for (size_t i = 0; i < json_array_size(ids); i++) {
-        if (strcmp(json_string_value(json_array_get(ids, i)), id) == 0) {
-            return true;
-        }
-    }
-    return false;
 }
 
 enum dr_code dr_data_key_reseal(const struct dr_archive_place *place,
@@ -326,9 +311,10 @@ enum dr_code dr_data_key_reseal(const struct dr_archive_place *place,
     }
     for (size_t i = 0; rc == DR_OK && i < json_array_size(before); i++) {
         json_t *entry = json_array_get(before, i);
-        const bool is_added = dr_public_keys_have(added, text_of(entry, "key"));
-        const bool stays = is_open(entry) ? added->count == 0
-                                          : !is_added && !has_id(removed, text_of(entry, "key"));
+        const bool is_added = dr_public_keys_have(added, dr_json_get_string(entry, "key"));
+        const bool stays =
+            is_open(entry) ? added->count == 0
+                           : !is_added && !dr_json_lists(removed, dr_json_get_string(entry, "key"));
         if (stays) {
             dr_json_push(&after, json_incref(entry));
         }
@@ -355,7 +341,7 @@ enum dr_code dr_data_key_destroy(const struct dr_archive_place *place, struct dr
     }
     keyring_remember(place->op_uid, &(struct dr_cipher_key){0});
     enum dr_code rc = fetch(place, &object, err);
-    const char *uid = text_of(object, "uid");
+    const char *uid = dr_json_get_string(object, "uid");
     const bool is_foreign = uid[0] != '\0' && strcmp(uid, place->op_uid) != 0;
     json_decref(object);
     if (is_foreign || (rc != DR_OK && rc != DR_NOT_FOUND)) {

@@ -13,6 +13,7 @@
 #include "base/file.h"
 #include "base/str.h"
 #include "base/text.h"
+#include "base/words.h"
 
 enum {
     KEY_BYTES = 32,
@@ -45,16 +46,11 @@ static char *write_key(const char *prefix, const uint8_t *key, char text[DR_PUBL
     return text;
 }
 
-static bool has_prefix(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
-
 static bool read_key(const char *prefix, const char *text, uint8_t *key_out)
 {
     uint8_t checked[KEY_BYTES + CHECK_BYTES];
     uint8_t hash[crypto_generichash_BYTES];
-    if (!has_prefix(text, prefix) || strlen(text) != strlen(prefix) + DIGITS ||
+    if (!dr_starts_with(text, prefix) || strlen(text) != strlen(prefix) + DIGITS ||
         sodium_hex2bin(checked, sizeof checked, text + strlen(prefix), DIGITS, NULL, NULL, NULL) !=
             0) {
         return false;
@@ -82,7 +78,7 @@ enum dr_code dr_public_key_parse(const char *where, const char *text, struct dr_
     }
     return dr_fail(err, DR_INPUT, "%s: %s; drover key show prints the public key of a key file",
                    where,
-                   text != NULL && has_prefix(text, secret_prefix)
+                   text != NULL && dr_starts_with(text, secret_prefix)
                        ? "is a secret key, which does not belong here"
                        : "is not a public key, or is mistyped");
 }
@@ -128,7 +124,7 @@ static enum dr_code take_line(const char *path, size_t number, const char *line,
     uint8_t *secret = f->secret[f->public.count];
     if (!read_key(secret_prefix, line, secret) || crypto_scalarmult_base(key->bytes, secret) != 0) {
         return dr_fail(err, DR_REFUSED, "%s: line %zu is %s", path, number,
-                       has_prefix(line, public_prefix)
+                       dr_starts_with(line, public_prefix)
                            ? "a public key; a key file holds secret keys"
                            : "not a key from drover key create, or is damaged");
     }

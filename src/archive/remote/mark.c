@@ -19,6 +19,7 @@
 #include "base/host.h"
 #include "base/json.h"
 #include "base/str.h"
+#include "base/words.h"
 
 enum { TEXT_BYTES = 512 };
 
@@ -36,12 +37,11 @@ static size_t encode(const struct dr_mark *m, int64_t birth, char text[TEXT_BYTE
 static struct dr_mark decode(const char *text, size_t bytes, int64_t birth)
 {
     json_t *j = json_loadb(text, bytes, 0, NULL);
-    const struct dr_mark m = {
-        .generation = json_integer_value(json_object_get(j, "generation")),
-        .last_operation = json_integer_value(json_object_get(j, "last_operation")),
-        .last_rollback = json_integer_value(json_object_get(j, "last_rollback")),
-        .erasures = json_integer_value(json_object_get(j, "erasures")),
-        .is_copy = j != NULL && json_integer_value(json_object_get(j, "birth")) != birth};
+    const struct dr_mark m = {.generation = dr_json_get_integer(j, "generation"),
+                              .last_operation = dr_json_get_integer(j, "last_operation"),
+                              .last_rollback = dr_json_get_integer(j, "last_rollback"),
+                              .erasures = dr_json_get_integer(j, "erasures"),
+                              .is_copy = j != NULL && dr_json_get_integer(j, "birth") != birth};
     json_decref(j);
     return m;
 }
@@ -68,7 +68,7 @@ static int64_t scan_folder(const char *folder, int64_t kept_from)
     }
     for (const struct dirent *entry; (entry = readdir(dir)) != NULL;) {
         int64_t generation = 0;
-        if (strncmp(entry->d_name, FILE_PREFIX, strlen(FILE_PREFIX)) != 0 ||
+        if (!dr_starts_with(entry->d_name, FILE_PREFIX) ||
             !dr_parse_i64(entry->d_name + strlen(FILE_PREFIX), &generation)) {
             continue;
         }

@@ -9,6 +9,7 @@
 
 #include "base/backoff.h"
 #include "base/str.h"
+#include "base/words.h"
 
 enum { ID_DIGITS = DR_ARCHIVE_ID_BYTES - 1, NUMBER_DIGITS_MAX = 18 };
 
@@ -16,7 +17,7 @@ static const char scheme[] = "s3://";
 
 bool dr_remote_is_url(const char *text)
 {
-    return strncmp(text, scheme, strlen(scheme)) == 0;
+    return dr_starts_with(text, scheme);
 }
 
 enum dr_code dr_remote_parse_url(const char *url, char out[DR_REMOTE_URL_BYTES], struct dr_err *err)
@@ -107,7 +108,7 @@ static bool is_id(const char *text)
 /* The number of an operation that has no uid, from its folder's name; or 0. */
 static int64_t old_number(const char *name)
 {
-    const size_t digits = strncmp(name, "op-", 3) == 0 ? strspn(name + 3, "0123456789") : 0;
+    const size_t digits = dr_starts_with(name, "op-") ? strspn(name + 3, "0123456789") : 0;
     return digits > 0 && digits <= NUMBER_DIGITS_MAX ? strtoll(name + 3, NULL, 10) : 0;
 }
 

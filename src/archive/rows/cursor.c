@@ -48,7 +48,7 @@ enum dr_code rows_cursor_open(struct dr_rows *r, struct rows_cursor *c,
         if (dr_json_parse("context", context, strlen(context), &c->context, NULL) == DR_NOMEM) {
             return dr_fail_nomem(err);
         }
-        c->collection = rows_text(c->context, "collection");
+        c->collection = dr_json_get_string(c->context, "collection");
     }
     c->segment = segment;
     return DR_OK;
@@ -125,10 +125,10 @@ static enum dr_code parse_contents(const struct dr_rows *r, struct rows_cursor *
     if (c->schema != NULL) {
         return rows_contents_parse(&c->contents, c->schema, c->context, err);
     }
-    const char *url = rows_text(c->context, "store");
-    return rows_contents_guess(&c->contents, c->context,
-                               url[0] != '\0' ? url : rows_text(r->manifest.facts, "store"),
-                               c->item, err);
+    const char *url = dr_json_get_string(c->context, "store");
+    return rows_contents_guess(
+        &c->contents, c->context,
+        url[0] != '\0' ? url : dr_json_get_string(r->manifest.facts, "store"), c->item, err);
 }
 
 /* A form that the reader did not find when it opened the archive makes the frame unreadable. */

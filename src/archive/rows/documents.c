@@ -33,9 +33,9 @@ static enum dr_code describe(const json_t *schema, const json_t *context, struct
                              struct dr_archived_table *out, struct dr_err *err)
 {
     const json_t *entry = json_array_get(json_object_get(schema, "tables"), 0);
-    const char *database = json_string_value(json_object_get(entry, "schema"));
-    const char *name = json_string_value(json_object_get(entry, "table"));
-    const char *whole = json_string_value(json_object_get(context, "collection"));
+    const char *database = dr_json_get_text(entry, "schema");
+    const char *name = dr_json_get_text(entry, "table");
+    const char *whole = dr_json_get_text(context, "collection");
     if (schema == NULL && whole != NULL && strchr(whole, '.') != NULL) {
         name = strchr(whole, '.') + 1;
         database = dr_arena_printf(a, "%.*s", (int)strcspn(whole, "."), whole);
@@ -103,8 +103,6 @@ static enum dr_code start(void *state, const struct dr_archive_item *item,
                           const struct dr_parts *parts, struct dr_err *err)
 {
     struct state *s = state;
-    (void)parts;
-    (void)err;
     const bool is_match =
         s->filter == NULL || s->ops->filter_match(s->filter, item->value, item->value_len);
     s->item = is_match ? item : NULL;

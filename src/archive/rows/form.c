@@ -9,15 +9,9 @@
 
 enum { VALUES_HEAD_BYTES = 5 };
 
-const char *rows_text(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-    return text == NULL ? "" : text;
-}
-
 uint64_t rows_number(const json_t *object, const char *key)
 {
-    const json_int_t number = json_integer_value(json_object_get(object, key));
+    const json_int_t number = dr_json_get_integer(object, key);
     return number > 0 ? (uint64_t)number : 0;
 }
 
@@ -101,7 +95,7 @@ static enum dr_code add_sql_run(struct rows_contents *c, uint64_t entry, uint64_
     if (form == NULL) {
         return dr_fail_nomem(err);
     }
-    *form = (struct rows_form){.archived = {.engine = rows_text(c->schema, "engine")}};
+    *form = (struct rows_form){.archived = {.engine = dr_json_get_string(c->schema, "engine")}};
     c->run[c->run_count++] = (struct rows_run){form, count};
     enum dr_code rc =
         dr_sql_shape_parse(json_array_get(json_object_get(c->schema, "tables"), entry), c->arena,
@@ -117,7 +111,7 @@ static enum dr_code add_sections(struct rows_contents *c, const json_t *sections
     for (size_t i = 0; rc == DR_OK && i < json_array_size(sections); i++) {
         const json_t *s = json_array_get(sections, i);
         const uint64_t count = rows_number(s, "rows");
-        if (count == 0 || !json_is_true(json_object_get(s, "stored"))) {
+        if (count == 0 || !dr_json_get_flag(s, "stored")) {
             continue;
         }
         if (json_object_get(s, "reset") != NULL) {
@@ -155,7 +149,7 @@ static enum dr_code add_decoded_run(struct rows_contents *c, const char *encodin
 static enum dr_code add_runs(struct rows_contents *c, const json_t *context, struct dr_err *err)
 {
     const json_t *sections = json_object_get(c->schema, "sections");
-    const char *encoding = rows_text(c->schema, "encoding");
+    const char *encoding = dr_json_get_string(c->schema, "encoding");
     enum dr_code rc = DR_OK;
     if (strcmp(encoding, "sql-row") == 0) {
         rc = sections == NULL ? add_sql_run(c, 0, 0, err) : add_sections(c, sections, err);
@@ -182,7 +176,7 @@ enum dr_code rows_contents_parse(struct rows_contents *c, const char *schema, co
                                        : dr_json_parse_upto("schema", schema, c->text.len,
                                                             c->text.len, &parsed, err);
     if (rc == DR_OK) {
-        rc = rows_contents_reset(c, json_array_size(json_object_get(parsed, "sections")) + 1, err);
+        rc = rows_contents_reset(c, dr_json_get_length(parsed, "sections") + 1, err);
     }
     if (rc != DR_OK) {
         json_decref(parsed);

@@ -2,6 +2,7 @@
 /* Finds the forms of a frame without a schema from its first item and the segment's context. One
  * statement read a frame's rows, so they are all alike. One thread per object. */
 #include "archive/rows/rows_private.h"
+#include "base/words.h"
 
 #include <string.h>
 
@@ -14,7 +15,7 @@ const char *rows_engine_of(const char *url)
                                              {"mariadb", "mariadb"},
                                              {"mysql", "mysql"}};
     for (size_t i = 0; i < sizeof engines / sizeof engines[0]; i++) {
-        if (strncmp(url, engines[i][0], strlen(engines[i][0])) == 0) {
+        if (dr_starts_with(url, engines[i][0])) {
             return engines[i][1];
         }
     }
@@ -57,8 +58,8 @@ static enum dr_code add_section(struct rows_contents *c, const json_t *section, 
         return dr_fail_nomem(err);
     }
     struct dr_sql_shape *shape = &form->archived.shape;
-    shape->schema = rows_text(section, "schema");
-    shape->table = rows_text(section, "table");
+    shape->schema = dr_json_get_string(section, "schema");
+    shape->table = dr_json_get_string(section, "table");
     for (size_t i = 0; i < columns; i++) {
         shape->column[i].name = json_string_value(json_array_get(names, i));
         if (shape->column[i].name == NULL) {
@@ -80,7 +81,7 @@ static enum dr_code add_family(struct rows_contents *c, json_t *progress, const 
     c->is_family = true;
     for (size_t i = 0; rc == DR_OK && i < json_array_size(sections); i++) {
         const json_t *s = json_array_get(sections, i);
-        if (rows_number(s, "rows") == 0 || !json_is_true(json_object_get(s, "stored"))) {
+        if (rows_number(s, "rows") == 0 || !dr_json_get_flag(s, "stored")) {
             continue;
         }
         if (json_object_get(s, "reset") != NULL) {
@@ -163,7 +164,7 @@ static enum dr_code add_collection(struct rows_contents *c, const json_t *contex
 {
     struct rows_scratch scratch = {0};
     for (const struct rows_decoder *const *decoder = rows_decoders; *decoder != NULL; decoder++) {
-        if (strncmp(url, (*decoder)->url_prefix, strlen((*decoder)->url_prefix)) == 0) {
+        if (dr_starts_with(url, (*decoder)->url_prefix)) {
             return add_decoded(c, *decoder, context, err);
         }
     }
@@ -171,8 +172,8 @@ static enum dr_code add_collection(struct rows_contents *c, const json_t *contex
         return dr_fail(err, DR_UNSUPPORTED, "items of a %.*s store cannot be read as rows",
                        (int)strcspn(url, ":"), url);
     }
-    enum dr_code rc =
-        add_plain(c, rows_text(context, "collection"), rows_engine_of(url), first, &scratch, err);
+    enum dr_code rc = add_plain(c, dr_json_get_string(context, "collection"), rows_engine_of(url),
+                                first, &scratch, err);
     rows_scratch_fini(&scratch);
     return rc;
 }

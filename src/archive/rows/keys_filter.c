@@ -9,6 +9,7 @@
 
 #include "archive/rows/keys_private.h"
 #include "base/instant.h"
+#include "base/words.h"
 #include "data/filter.h"
 
 enum { ARENA_BYTES = 4096, MODULE_TYPE_BYTES = 9, NUMBER_BYTES_MAX = 64 };
@@ -39,7 +40,7 @@ static enum dr_code find_column(const char *name, struct term *t, struct dr_err 
 {
     static const char *const names[] = {
         [KEY] = "key", [TYPE] = "type", [EXPIRY] = "expires_at", [VALUE] = "value"};
-    if (strncmp(name, "value.", strlen("value.")) == 0) {
+    if (dr_starts_with(name, "value.")) {
         t->field = name + strlen("value.");
         name = "value";
     }

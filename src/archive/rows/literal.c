@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds what a value in a filter or key may mean for its column. Pure. */
 #include "archive/rows/typed_private.h"
+#include "base/words.h"
 
 #include <assert.h>
 #include <math.h>
@@ -148,7 +149,7 @@ static bool add_marked_hex(struct maker *m)
     if (len >= 3 && strncasecmp(text, "x'", 2) == 0 && text[len - 1] == '\'') {
         return add_hex(m, (struct rows_span){text + 2, len - 3}, 0);
     }
-    return (strncmp(text, "\\x", 2) == 0 || strncmp(text, "0x", 2) == 0) &&
+    return (strncmp(text, "\\x", 2) == 0 || dr_starts_with(text, "0x")) &&
            add_hex(m, (struct rows_span){text + 2, len - 2}, 0);
 }
 

@@ -1,13 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Makes one table of the forms that it had during an operation. Pure. */
 #include "archive/rows/rows_private.h"
+#include "base/words.h"
 
 #include <string.h>
-
-static bool is_same_text(const char *a, const char *b)
-{
-    return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
-}
 
 /* The hidden rowid is never found. `hint` is where the column usually is. */
 static uint32_t find_column(const struct dr_sql_shape *shape, const char *name, uint32_t hint)
@@ -75,7 +71,7 @@ static void merge_column(struct dr_sql_column *merged, const struct dr_sql_colum
         *merged = *c;
         return;
     }
-    if (merged->logical != c->logical || !is_same_text(merged->charset, c->charset)) {
+    if (merged->logical != c->logical || !dr_is_same_text(merged->charset, c->charset)) {
         merged->type = NULL;
     } else if (strcmp(merged->type, c->type) != 0) {
         merged->type = widen(merged->type, c, is_mysql);
@@ -173,8 +169,8 @@ static void place_columns(const struct dr_sql_shape *shape, struct rows_form *fo
         const struct dr_sql_column *c = at == ROWS_ABSENT ? to : &from->column[at];
         form->place[i] = (struct rows_place){
             .column = at,
-            .becomes_text = c->type != NULL &&
-                            (c->logical != to->logical || !is_same_text(c->charset, to->charset))};
+            .becomes_text = c->type != NULL && (c->logical != to->logical ||
+                                                !dr_is_same_text(c->charset, to->charset))};
         form->is_direct = form->is_direct && at == i && !form->place[i].becomes_text;
     }
 }

@@ -28,11 +28,11 @@ struct state {
     bool has_row;
 };
 
-static enum dr_code describe(const json_t *schema, DR_UNUSED const json_t *context,
-                             struct dr_arena *a, struct dr_archived_table *out, struct dr_err *err)
+static enum dr_code describe(const json_t *schema, const json_t *context, struct dr_arena *a,
+                             struct dr_archived_table *out, struct dr_err *err)
 {
     const json_t *entry = json_array_get(json_object_get(schema, "tables"), 0);
-    const char *bucket = json_string_value(json_object_get(entry, "table"));
+    const char *bucket = dr_json_get_text(entry, "table");
     if (bucket == NULL) {
         return dr_fail(err, DR_CORRUPT, "the archive does not name the objects' bucket");
     }
@@ -78,8 +78,8 @@ static size_t find_column(const char *field)
     return i;
 }
 
-static enum dr_code create(const json_t *filter, DR_UNUSED struct rows_keys *hints,
-                           void **state_out, struct dr_err *err)
+static enum dr_code create(const json_t *filter, struct rows_keys *hints, void **state_out,
+                           struct dr_err *err)
 {
     struct state *s = dr_calloc(1, sizeof *s);
     *state_out = NULL;
@@ -116,7 +116,7 @@ static struct dr_value text_value(const char *text)
 }
 
 static enum dr_code start(void *state, const struct dr_archive_item *item,
-                          DR_UNUSED const struct dr_parts *parts, struct dr_err *err)
+                          const struct dr_parts *parts, struct dr_err *err)
 {
     struct state *s = state;
     forget_item(s);
@@ -124,7 +124,7 @@ static enum dr_code start(void *state, const struct dr_archive_item *item,
         return dr_fail(err, DR_CORRUPT, "an archived object is malformed");
     }
     size_t at = json_array_size(s->history) - 1;
-    while (at > 0 && json_is_true(json_object_get(json_array_get(s->history, at), "marker"))) {
+    while (at > 0 && dr_json_get_flag(json_array_get(s->history, at), "marker")) {
         at--;
     }
     const json_t *version = json_array_get(s->history, at);
@@ -135,10 +135,9 @@ static enum dr_code start(void *state, const struct dr_archive_item *item,
         return dr_fail_nomem(err);
     }
     s->row[KEY] = (struct dr_value){.type = DR_V_TEXT, .data = item->key, .len = item->key_len};
-    s->row[BYTES] = (struct dr_value){.type = DR_V_INT,
-                                      .i = json_integer_value(json_object_get(version, "bytes"))};
-    s->row[CONTENT_TYPE] = text_value(json_string_value(json_object_get(headers, "content-type")));
-    s->row[MODIFIED] = text_value(json_string_value(json_object_get(version, "modified")));
+    s->row[BYTES] = (struct dr_value){.type = DR_V_INT, .i = dr_json_get_integer(version, "bytes")};
+    s->row[CONTENT_TYPE] = text_value(dr_json_get_text(headers, "content-type"));
+    s->row[MODIFIED] = text_value(dr_json_get_text(version, "modified"));
     s->row[VERSIONS] =
         (struct dr_value){.type = DR_V_INT, .i = (int64_t)json_array_size(s->history)};
     s->row[HEADERS] = text_value(s->headers);
@@ -147,8 +146,7 @@ static enum dr_code start(void *state, const struct dr_archive_item *item,
     return DR_OK;
 }
 
-static enum dr_code next(void *state, const struct dr_value **value_out,
-                         DR_UNUSED struct dr_err *err)
+static enum dr_code next(void *state, const struct dr_value **value_out, struct dr_err *err)
 {
     struct state *s = state;
     *value_out = s->has_row ? s->row : NULL;

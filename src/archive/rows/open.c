@@ -155,7 +155,7 @@ static enum dr_code survey_segment(struct dr_rows *r, struct rows_segment *s, st
         dr_err_clear(err);
         return DR_OK;
     }
-    if (rc != DR_OK || strcmp(rows_text(c->context, "family"), "collect") == 0) {
+    if (rc != DR_OK || strcmp(dr_json_get_string(c->context, "family"), "collect") == 0) {
         return rc; /* a purge with children keeps only keys in that segment */
     }
     const struct dr_archive_summary summary = dr_archive_summary(c->reader);
@@ -238,7 +238,7 @@ static enum dr_code load_manifest(struct dr_rows *r, struct dr_err *err)
         dr_err_clear(err);
         return DR_OK;
     }
-    r->is_done = strcmp(rows_text(r->manifest.facts, "status"), "done") == 0;
+    r->is_done = strcmp(dr_json_get_string(r->manifest.facts, "status"), "done") == 0;
     return rc;
 }
 
@@ -288,9 +288,10 @@ static enum dr_code survey_items(struct dr_rows *r, struct dr_err *err)
 static enum dr_code finish(struct dr_rows *r, enum dr_code rc, struct dr_rows **out,
                            struct dr_err *err)
 {
-    const char *root = rows_text(json_object_get(r->cursor.context, "range"), "collection");
+    const char *root =
+        dr_json_get_string(json_object_get(r->cursor.context, "range"), "collection");
     if (root[0] == '\0') {
-        root = rows_text(json_object_get(r->manifest.facts, "job"), "table");
+        root = dr_json_get_string(json_object_get(r->manifest.facts, "job"), "table");
     }
     if (rc == DR_OK) {
         rc = rows_tables_finish(&r->tables, root, err);

@@ -8,6 +8,7 @@
 
 #include "archive/rows/decoders_private.h"
 #include "base/json_scan.h"
+#include "base/words.h"
 #include "data/filter.h"
 
 enum {
@@ -39,9 +40,8 @@ static enum dr_code describe(const json_t *schema, const json_t *context, struct
                              struct dr_archived_table *out, struct dr_err *err)
 {
     const json_t *entry = json_array_get(json_object_get(schema, "tables"), 0);
-    const char *database = json_string_value(json_object_get(entry, "schema"));
-    const char *name = json_string_value(json_object_get(entry, "table"));
-    (void)context;
+    const char *database = dr_json_get_text(entry, "schema");
+    const char *name = dr_json_get_text(entry, "table");
     if (database == NULL || name == NULL) {
         return dr_fail(err, DR_CORRUPT, "the archive does not name the points' collection");
     }
@@ -95,7 +95,6 @@ static enum dr_code create(const json_t *filter, struct rows_keys *hints, void *
                            struct dr_err *err)
 {
     struct state *s = dr_calloc(1, sizeof *s);
-    (void)hints;
     *state_out = NULL;
     if (s == NULL) {
         return dr_fail_nomem(err);
@@ -129,7 +128,6 @@ struct search {
 
 static const struct dr_value *give_value(void *arg, const char *field)
 {
-    (void)field;
     return arg;
 }
 
@@ -180,7 +178,7 @@ static void search_path(struct search *s, struct dr_json_span value, const char 
 static bool holds(const struct dr_term *t, struct dr_json_span point)
 {
     const bool is_own = strcmp(t->field, "id") == 0 || strcmp(t->field, "shard_key") == 0 ||
-                        strncmp(t->field, "payload.", strlen("payload.")) == 0;
+                        dr_starts_with(t->field, "payload.");
     struct search s = {.one = {.term_count = 1, .term = {*t}}};
     s.one.term[0].op = t->op == DR_F_NE ? DR_F_EQ : t->op;
     search_path(&s, is_own ? point : dr_json_scan_member(point, "payload"), t->field, 0);
@@ -195,7 +193,6 @@ static enum dr_code start(void *state, const struct dr_archive_item *item,
 {
     struct state *s = state;
     const struct dr_json_span point = dr_json_scan_value(item->value, item->value_len);
-    (void)parts;
     for (size_t i = 0; i < COLUMNS; i++) {
         const struct dr_json_span text = dr_json_scan_member(point, columns[i].name);
         const bool is_null = text.at == NULL || dr_json_span_is(text, "null");
@@ -216,7 +213,6 @@ static enum dr_code start(void *state, const struct dr_archive_item *item,
 static enum dr_code next(void *state, const struct dr_value **value_out, struct dr_err *err)
 {
     struct state *s = state;
-    (void)err;
     *value_out = s->has_row ? s->row : NULL;
     s->has_row = false;
     return DR_OK;

@@ -84,8 +84,6 @@ DR_MUST enum dr_code rows_contents_parse(struct rows_contents *c, const char *sc
                                          const json_t *context, struct dr_err *err);
 /* Whether the runs cover exactly so many items. */
 bool rows_runs_fit(const struct rows_run *run, size_t run_count, uint64_t items);
-/* A member that is a text, or else "". */
-const char *rows_text(const json_t *object, const char *key);
 /* A member that is a positive number, or else 0. */
 uint64_t rows_number(const json_t *object, const char *key);
 /* Sets the hash and the rules of an SQL form. */

@@ -6,6 +6,7 @@
 #include <unistr.h>
 
 #include "base/append.h"
+#include "base/hex.h"
 
 enum { KEY_PARTS_MAX = 32, MEANINGS_MAX = 4096, HINTS_MAX = 10000 };
 
@@ -213,7 +214,7 @@ static bool is_plain(const struct dr_value *v)
 static void add_hex(const char *tag, const struct dr_value *v, struct dr_str *out)
 {
     dr_str_addf(out, "{\"%s\":\"", tag);
-    dr_append_hex(out, v->data, v->len);
+    dr_str_add_hex(out, v->data, v->len);
     dr_str_add(out, "\"}");
 }
 

@@ -109,14 +109,16 @@ static bool add_links(struct rows_tables *t, struct rows_table *table, const jso
     for (size_t i = 0; i < json_array_size(links); i++) {
         const json_t *child = json_object_get(json_array_get(links, i), "child");
         const json_t *parent = json_object_get(json_array_get(links, i), "parent");
-        if (!is_named(table, rows_text(child, "schema"), rows_text(child, "table"))) {
+        if (!is_named(table, dr_json_get_string(child, "schema"),
+                      dr_json_get_string(child, "table"))) {
             continue;
         }
         if (!DR_ARRAY_GROW_IN(t->arena, table->parent, table->parent_count, table->parent_room)) {
             return false;
         }
-        table->parent[table->parent_count++] = (struct rows_parent){
-            copy_text(&c, rows_text(parent, "schema")), copy_text(&c, rows_text(parent, "table"))};
+        table->parent[table->parent_count++] =
+            (struct rows_parent){copy_text(&c, dr_json_get_string(parent, "schema")),
+                                 copy_text(&c, dr_json_get_string(parent, "table"))};
     }
     return !c.is_short;
 }

@@ -75,7 +75,7 @@ static enum dr_code check_map(const struct dr_command_call *c, const json_t *job
                               const json_t *given, struct dr_err *err)
 {
     struct dr_subject_map *map = NULL;
-    const char *name = json_string_value(json_object_get(job, "map_name"));
+    const char *name = dr_json_get_text(job, "map_name");
     char *text =
         json_is_string(given) ? dr_strdup(json_string_value(given)) : dr_json_text_in_order(given);
     enum dr_code rc = text == NULL
@@ -118,7 +118,7 @@ static enum dr_code check_keys(const struct dr_command_call *c, const char *kind
 enum dr_code dr_access_check_job(const struct dr_command_call *c, const json_t *job,
                                  struct dr_err *err)
 {
-    return check_keys(c, json_string_value(json_object_get(job, "kind")), "job", job, err);
+    return check_keys(c, dr_json_get_text(job, "kind"), "job", job, err);
 }
 
 enum dr_code dr_access_check_body(const struct dr_command_call *c, const char *route,

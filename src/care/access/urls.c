@@ -13,6 +13,7 @@
 #include "base/named.h"
 #include "base/text.h"
 #include "base/url.h"
+#include "base/words.h"
 #include "base/yaml.h"
 #include "care/access/access_private.h"
 #include "care/policy/file.h"
@@ -44,11 +45,6 @@ struct reach {
     char parameter[DR_ACCESS_NAME_BYTES]; /* the one that does, if it is marked */
 };
 
-static const char *text_of(const json_t *object, const char *key)
-{
-    return json_string_value(json_object_get(object, key));
-}
-
 static bool is_engine(const char *url, const char *name)
 {
     return dr_url_engine(url) != NULL && strcmp(dr_url_engine(url), name) == 0;
@@ -67,7 +63,7 @@ static bool is_set(const char *variable)
 
 static bool is_named_only(const struct dr_serve *s)
 {
-    return s->config != NULL && json_is_true(json_object_get(s->config->json, "named_stores_only"));
+    return s->config != NULL && dr_json_get_flag(s->config->json, "named_stores_only");
 }
 
 /* ---- reading a URL ---- */
@@ -84,7 +80,7 @@ static bool has_wildcard_password(void)
     const char *file = is_set("PGPASSFILE") ? getenv("PGPASSFILE") : path;
     const bool has =
         access(file, R_OK) == 0 && (dr_text_load(file, DR_YAML_BYTES_MAX, &text, NULL) != DR_OK ||
-                                    strncmp(text, "*:", 2) == 0 || strstr(text, "\n*:") != NULL);
+                                    dr_starts_with(text, "*:") || strstr(text, "\n*:") != NULL);
     dr_text_wipe(text);
     return has;
 }
@@ -214,14 +210,14 @@ struct comparison {
 static void compare_url(struct comparison *x, const char *url, const json_t *store)
 {
     struct reach own;
-    const char *variable = text_of(store, "password_env"), *inner;
+    const char *variable = dr_json_get_text(store, "password_env"), *inner;
     json_t *ignored;
     if (url == NULL) {
         return;
     }
     x->is_partial |= read_reach(url, &own, NULL) != DR_OK;
     if (own.engine->variable != NULL &&
-        (variable != NULL || text_of(store, "password_file") != NULL)) {
+        (variable != NULL || dr_json_get_text(store, "password_file") != NULL)) {
         (void)json_object_del(own.variables, own.engine->variable);
     }
     if (variable != NULL) {
@@ -307,18 +303,18 @@ static struct comparison compare(const struct dr_serve *s, const char *url, stru
     compare_state(&x, s->state_url); /* first, because it takes back what a store may add again */
     json_object_foreach(stores, key, value)
     {
-        const char *variable = text_of(value, "url_env");
+        const char *variable = dr_json_get_text(value, "url_env");
         if (dr_named_is_name(key)) {
             compare_url(&x,
                         variable != NULL        ? getenv(variable)
                         : json_is_string(value) ? json_string_value(value)
-                                                : text_of(value, "url"),
+                                                : dr_json_get_text(value, "url"),
                         value);
         }
     }
     json_object_foreach(s->config->json, key, value)
     {
-        compare_url(&x, text_of(value, "store"), NULL); /* the section of a kind's route */
+        compare_url(&x, dr_json_get_text(value, "store"), NULL); /* the section of a kind's route */
     }
     compare_url(&x, s->points_url, NULL);
     compare_files(s, &x);
@@ -369,8 +365,8 @@ static bool resolve_path(const char *path, char out[PATH_MAX])
 static bool is_within(const char *real, const char *path)
 {
     char other[PATH_MAX];
-    return path != NULL && realpath(path, other) != NULL &&
-           strncmp(real, other, strlen(other)) == 0 && strchr("/", real[strlen(other)]) != NULL;
+    return path != NULL && realpath(path, other) != NULL && dr_starts_with(real, other) &&
+           strchr("/", real[strlen(other)]) != NULL;
 }
 
 enum dr_code access_check_file(const struct dr_command_call *c, const char *path,
@@ -378,7 +374,7 @@ enum dr_code access_check_file(const struct dr_command_call *c, const char *path
 {
     char real[PATH_MAX];
     /* SQLite may read "file:" as a URI. */
-    const bool is_own = strncmp(path, "file:", strlen("file:")) == 0 || !resolve_path(path, real) ||
+    const bool is_own = dr_starts_with(path, "file:") || !resolve_path(path, real) ||
                         is_within(real, dr_queue_data_dir(c->serve->queue)) ||
                         is_within(real, c->serve->config->log_file);
     return is_own ? c->need(c->call, DR_ROLE_ADMIN,
@@ -471,7 +467,7 @@ static enum dr_code check_rewritten(const struct dr_command_call *c, const char 
     json_t *job = json_pack("{s:s}", "store", url);
     enum dr_code rc = job == NULL ? dr_fail_nomem(err) : dr_job_resolve_paths(job, err);
     if (rc == DR_OK) {
-        url = text_of(job, "store");
+        url = dr_json_get_text(job, "store");
         rc = is_engine(url, "sqlite") ? access_check_file(c, strchr(url, ':') + 1, err)
                                       : check_server(c, url, false, elsewhere, err);
     }

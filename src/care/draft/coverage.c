@@ -29,11 +29,10 @@ static bool is_same_store(const char *a, const char *b)
     char x[URL_BYTES], y[URL_BYTES];
     (void)snprintf(x, sizeof x, "%.*s", (int)dr_named_url_bytes(a), a);
     (void)snprintf(y, sizeof y, "%.*s", (int)dr_named_url_bytes(b), b);
-    if (strncmp(x, "sqlite:", strlen("sqlite:")) == 0 && dr_url_is_same_engine(x, y)) {
+    if (dr_url_is_file(x) && dr_url_is_same_engine(x, y)) {
         struct stat first, second;
-        return stat(x + strlen("sqlite:"), &first) == 0 &&
-               stat(y + strlen("sqlite:"), &second) == 0 && first.st_dev == second.st_dev &&
-               first.st_ino == second.st_ino;
+        return stat(dr_url_file(x), &first) == 0 && stat(dr_url_file(y), &second) == 0 &&
+               first.st_dev == second.st_dev && first.st_ino == second.st_ino;
     }
     return strcmp(x, y) == 0 || dr_url_is_same_place(x, y);
 }
@@ -60,7 +59,7 @@ static void mark_relations(struct check *c, const struct site *s, const struct d
     json_t *own = table_of(s, p);
     for (size_t i = 0; own != NULL && i < json_array_size(p->relations); i++) {
         const json_t *relation = json_array_get(p->relations, i);
-        const char *name = json_string_value(json_object_get(relation, "table"));
+        const char *name = dr_json_get_text(relation, "table");
         const json_t *table = name != NULL ? draft_find_table(s->outline, p->database, name) : own;
         json_t *link = json_pack("{s:O, s:s?, s:O}", "columns", json_object_get(relation, "column"),
                                  "database", p->database, "table", json_object_get(relation, "of"));
@@ -76,13 +75,14 @@ static void mark_roles(struct check *c, const struct site *s, const struct dr_su
     const json_t *links = links_of(table_of(s, p));
     for (size_t i = 0; i < json_array_size(links); i++) {
         json_t *link = json_array_get(links, i);
-        bool is_owner = false, is_mention = p->owners != NULL || is_marked(link, "is_mention");
+        bool is_owner = false,
+             is_mention = p->owners != NULL || dr_json_get_flag(link, "is_mention");
         for (size_t k = 0; k < json_array_size(columns_of(link)); k++) {
             is_owner = is_owner || draft_is_among(p->owners, json_array_get(columns_of(link), k));
             is_mention =
                 is_mention || draft_is_among(p->mentions, json_array_get(columns_of(link), k));
         }
-        if (!is_marked(link, "is_owner")) { /* in another place */
+        if (!dr_json_get_flag(link, "is_owner")) { /* in another place */
             set_mark(c->text, link, "is_owner", is_owner);
             set_mark(c->text, link, "is_mention", is_mention && !is_owner);
         }
@@ -125,7 +125,7 @@ static void mark_place(struct check *c, const struct site *s, const struct dr_su
         const json_t *source = l->source != NULL ? table_of(s, l->source) : NULL;
         set_mark(c->text, draft_column(source, l->term[0].piece[0].text), "is_source", true);
     }
-    if (table != NULL && (p->root == NULL || (!is_marked(table, "is_placed") &&
+    if (table != NULL && (p->root == NULL || (!dr_json_get_flag(table, "is_placed") &&
                                               (p->mentions == NULL || p->owners != NULL)))) {
         json_decref(draft_reach(c->text, s->outline, table, mark_lookups(c, table, p)));
     } else if (table == NULL && p->kind == DR_SUBJECT_SQL && is_same_store(p->url, s->url) &&
@@ -156,7 +156,7 @@ static bool names_store(const struct dr_subject_map *m, const char *name, const 
     for (uint32_t i = 0; !is_it && i < m->place_count; i++) {
         is_it = strcmp(m->place[i]->store, name) == 0 && is_same_store(m->place[i]->url, s->url);
     }
-    const char *own = json_string_value(json_object_get(json_object_get(m->json, "stores"), name));
+    const char *own = dr_json_get_text(json_object_get(m->json, "stores"), name);
     name = own != NULL ? own : name;
     if (!is_it && dr_named_record(name, &record, NULL) == DR_OK) {
         is_it = is_same_store(record != NULL ? record : name, s->url);
@@ -201,9 +201,9 @@ static void judge(struct check *c, const struct site *s, const json_t *table)
 {
     json_t *columns = draft_personal_columns(table);
     c->tables++;
-    if (is_marked(table, "is_placed")) {
+    if (dr_json_get_flag(table, "is_placed")) {
         c->covered++;
-    } else if (is_marked(table, "is_excused")) {
+    } else if (dr_json_get_flag(table, "is_excused")) {
         c->excused++;
     } else if (columns == NULL || json_array_size(columns) > 0) {
         add_finding(c, "unmapped", s->name, database_of(table), name_of(table),
@@ -211,14 +211,14 @@ static void judge(struct check *c, const struct site *s, const json_t *table)
         dr_str_addf(c->text, "%s: ", s->name);
         draft_add_table(c->text, s->outline, table);
         draft_add_names(c->text,
-                        is_marked(table, "is_view") ? " is a materialized view, and has "
-                                                    : " is in no map, but has ",
+                        dr_json_get_flag(table, "is_view") ? " is a materialized view, and has "
+                                                           : " is in no map, but has ",
                         columns);
         dr_str_addc(c->text, '\n');
     }
     json_decref(columns);
-    for (size_t i = 0; !is_marked(table, "is_excused") && i < json_array_size(columns_of(table));
-         i++) {
+    for (size_t i = 0;
+         !dr_json_get_flag(table, "is_excused") && i < json_array_size(columns_of(table)); i++) {
         const json_t *column = json_array_get(columns_of(table), i);
         const struct draft_doubt *doubt = draft_doubt_about(s->outline, table, column);
         if (doubt != NULL) {

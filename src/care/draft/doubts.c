@@ -29,12 +29,12 @@ static bool is_loose_link(const json_t *tables, const json_t *table, const json_
     }
     for (size_t i = 0; !is_so && i < json_array_size(tables); i++) {
         const json_t *other = json_array_get(tables, i);
-        is_so = is_marked(other, "is_placed") &&
+        is_so = dr_json_get_flag(other, "is_placed") &&
                 ((is_id && dr_guess_refers_to(column, name_of(other))) ||
                  (dr_guess_has_key_name(tables, table, column, other) && draft_holds_users(other)));
     }
     json_t *personal =
-        is_so && !is_marked(table, "is_placed") ? draft_personal_columns(table) : NULL;
+        is_so && !dr_json_get_flag(table, "is_placed") ? draft_personal_columns(table) : NULL;
     is_so = is_so && json_array_size(personal) == 0 && !dr_guess_refers_to(column, name_of(table));
     json_decref(personal);
     return is_so;
@@ -51,9 +51,9 @@ const struct draft_doubt *draft_doubt_about(const json_t *outline, const json_t 
         list = {"unsearched", "is a list that may name a person among others"},
         key_value = {"key_value", "may hold addresses (key-value rows)"},
         json = {"json", "may hold addresses (JSON)"};
-    const bool is_owned = is_marked(table, "is_owned");
-    if (is_marked(column, "is_searched") || is_marked(column, "is_excused") ||
-        draft_is_ours(table) || is_marked(table, "is_view")) {
+    const bool is_owned = dr_json_get_flag(table, "is_owned");
+    if (dr_json_get_flag(column, "is_searched") || dr_json_get_flag(column, "is_excused") ||
+        draft_is_ours(table) || dr_json_get_flag(table, "is_view")) {
         return NULL;
     }
     if (draft_is_polymorphic(table, column)) {
@@ -65,12 +65,12 @@ const struct draft_doubt *draft_doubt_about(const json_t *outline, const json_t 
     if (dr_guess_is_loose_role(json_object_get(outline, "tables"), table, column)) {
         return &role;
     }
-    if (!is_owned && !is_marked(column, "is_source") &&
+    if (!is_owned && !dr_json_get_flag(column, "is_source") &&
         is_loose_link(json_object_get(outline, "tables"), table, column)) {
         return &link;
     }
     if (dr_guess_is_email(table, column)) { /* any other table is reported as a whole */
-        return is_marked(table, "is_placed") && !is_owned ? &address : NULL;
+        return dr_json_get_flag(table, "is_placed") && !is_owned ? &address : NULL;
     }
     if (!dr_guess_may_hide_values(name_of(table), column)) {
         return NULL;

@@ -12,17 +12,12 @@
 
 static inline const char *name_of(const json_t *table_or_column)
 {
-    return json_string_value(json_object_get(table_or_column, "name"));
+    return dr_json_get_text(table_or_column, "name");
 }
 
 static inline const char *database_of(const json_t *table_or_outline)
 {
-    return json_string_value(json_object_get(table_or_outline, "database"));
-}
-
-static inline bool is_marked(const json_t *object, const char *key)
-{
-    return json_is_true(json_object_get(object, key));
+    return dr_json_get_text(table_or_outline, "database");
 }
 
 static inline const json_t *columns_of(const json_t *table)

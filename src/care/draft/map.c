@@ -46,7 +46,7 @@ static const char records[] = "invoice bill order payment transaction receipt re
 static bool is_findable_email(const json_t *table, const json_t *column)
 {
     return dr_guess_is_email(table, column) &&
-           !(is_marked(column, "is_list") && dr_guess_has_class(column, "other"));
+           !(dr_json_get_flag(column, "is_list") && dr_guess_has_class(column, "other"));
 }
 
 /* The column with a row's own address: "email" rather than "parent_email". Or NULL. */
@@ -89,14 +89,13 @@ static bool is_address_book(const json_t *table)
 static const json_t *find_addresses(const json_t *tables, const json_t *people,
                                     const char **key_out)
 {
-    const bool needs_one =
-        json_array_size(json_object_get(people, "key")) == 1 && own_email(people) == NULL;
+    const bool needs_one = dr_json_get_length(people, "key") == 1 && own_email(people) == NULL;
     for (size_t i = 0; needs_one && i < json_array_size(tables); i++) {
         const json_t *table = json_array_get(tables, i), *email = own_email(table);
         for (size_t k = 0; email != NULL && k < json_array_size(columns_of(table)); k++) {
             const json_t *column = json_array_get(columns_of(table), k);
             if (dr_guess_is_further_address(name_of(table), name_of(email)) &&
-                !is_marked(table, "is_view") &&
+                !dr_json_get_flag(table, "is_view") &&
                 dr_guess_is_plain_reference(table, column, name_of(people)) &&
                 !dr_guess_is_mention(name_of(column)) && !dr_guess_is_list(column)) {
                 *key_out = name_of(column);
@@ -110,7 +109,7 @@ static const json_t *find_addresses(const json_t *tables, const json_t *people,
 /* Foreign keys to the table, and columns that are named like one. */
 static size_t count_references(const json_t *tables, const json_t *people)
 {
-    size_t count = json_array_size(json_object_get(people, "children"));
+    size_t count = dr_json_get_length(people, "children");
     for (size_t i = 0; i < json_array_size(tables); i++) {
         const json_t *table = json_array_get(tables, i);
         for (size_t k = 0; k < json_array_size(columns_of(table)); k++) {
@@ -135,7 +134,7 @@ static json_t *choose_people(const json_t *tables)
             own_email(t) != NULL || (is_named && find_addresses(tables, t, &key) != NULL);
         const size_t signs = 2 * (size_t)is_named + has_email +
                              (has_email && dr_outline_has_word(name_of(t), "account accounts"));
-        if (signs < 2 || is_address_book(t) || draft_is_ours(t) || is_marked(t, "is_view") ||
+        if (signs < 2 || is_address_book(t) || draft_is_ours(t) || dr_json_get_flag(t, "is_view") ||
             dr_guess_is_membership(t)) {
             continue;
         }
@@ -173,9 +172,10 @@ static bool is_mention(const struct drafter *d, const json_t *table, const json_
     const char *column = draft_link_column(link);
     const json_t *parent = draft_parent(d->outline, link);
     const bool is_required = draft_is_required(table, column);
-    const bool is_own = parent != NULL && parent == d->people && is_marked(link, "is_cascade") &&
+    const bool is_own = parent != NULL && parent == d->people &&
+                        dr_json_get_flag(link, "is_cascade") &&
                         dr_guess_is_id_of(column, name_of(parent)) && !dr_guess_is_mention(column);
-    if (table == d->people || (is_shared(table) && !is_own) || is_marked(link, "is_reset") ||
+    if (table == d->people || (is_shared(table) && !is_own) || dr_json_get_flag(link, "is_reset") ||
         (parent == table && !is_required)) {
         return true;
     }
@@ -185,7 +185,7 @@ static bool is_mention(const struct drafter *d, const json_t *table, const json_
         is_served =
             is_served || draft_parent(d->outline, json_array_get(links_of(table), i)) == d->people;
     }
-    return !is_marked(link, "is_cascade") &&
+    return !dr_json_get_flag(link, "is_cascade") &&
            (!is_required || is_served || dr_guess_is_mention(column));
 }
 
@@ -194,7 +194,7 @@ static const char *doubt_about_role(const struct drafter *d, const json_t *table
                                     const json_t *link)
 {
     const char *column = draft_link_column(link);
-    if (!is_marked(link, "is_mention")) {
+    if (!dr_json_get_flag(link, "is_mention")) {
         return dr_guess_is_mention(column) ? "cascades, but its name suggests a mention"
                : is_shared(table)
                    ? "cascades, so the rows are deleted; make it a mention if other people use them"
@@ -204,8 +204,8 @@ static const char *doubt_about_role(const struct drafter *d, const json_t *table
         return "is taken as a mention but cannot be NULL, so reassign such rows first or make it "
                "an owner";
     }
-    return is_marked(link, "is_reset") || dr_guess_is_mention(column) ||
-                   (is_marked(table, "is_owned") && !dr_guess_is_maker(column)) ||
+    return dr_json_get_flag(link, "is_reset") || dr_guess_is_mention(column) ||
+                   (dr_json_get_flag(table, "is_owned") && !dr_guess_is_maker(column)) ||
                    draft_parent(d->outline, link) == table
                ? NULL
                : "is taken as a mention, so the rows stay; make it an owner if they are the "
@@ -255,8 +255,8 @@ static void add_place_name(struct drafter *d, const char *indent, const json_t *
 /* A mention is written once, so that one edit makes it an owner. */
 static bool needs_role(const struct drafter *d, const json_t *link)
 {
-    return is_marked(draft_parent(d->outline, link), "is_placed") &&
-           !(is_marked(link, "is_mention") && is_marked(link, "is_written"));
+    return dr_json_get_flag(draft_parent(d->outline, link), "is_placed") &&
+           !(dr_json_get_flag(link, "is_mention") && dr_json_get_flag(link, "is_written"));
 }
 
 /* The roles of the keys to tables that have the person's rows, the action, and what is in doubt. */
@@ -271,11 +271,13 @@ static void add_decisions(struct drafter *d, const char *indent, json_t *table, 
         if (!needs_role(d, link)) {
             continue;
         }
-        dr_json_push(&roles[is_marked(link, "is_mention")], json_string(draft_link_column(link)));
-        is_guess = is_guess || !(is_marked(link, "is_mention") || is_marked(link, "is_cascade"));
-        is_direct = is_direct ||
-                    (!is_marked(link, "is_mention") && draft_parent(d->outline, link) == d->people);
-        if (doubt != NULL && !is_marked(link, "is_written")) {
+        dr_json_push(&roles[dr_json_get_flag(link, "is_mention")],
+                     json_string(draft_link_column(link)));
+        is_guess = is_guess ||
+                   !(dr_json_get_flag(link, "is_mention") || dr_json_get_flag(link, "is_cascade"));
+        is_direct = is_direct || (!dr_json_get_flag(link, "is_mention") &&
+                                  draft_parent(d->outline, link) == d->people);
+        if (doubt != NULL && !dr_json_get_flag(link, "is_written")) {
             add_doubt(d, review, table, draft_link_column(link), doubt);
         }
         set_mark(review, link, "is_written", true);
@@ -420,7 +422,7 @@ static void review_lookups(const struct drafter *d, const json_t *table, struct 
 {
     for (size_t i = 0; i < json_array_size(columns_of(table)); i++) {
         const json_t *column = json_array_get(columns_of(table), i);
-        if (is_marked(column, "is_searched")) {
+        if (dr_json_get_flag(column, "is_searched")) {
             add_doubt(d, review, table, name_of(column),
                       "deletes rows without a foreign key; if they only name the person, as in a "
                       "log or an assigned task, mask the column instead");
@@ -439,7 +441,7 @@ static void add_place(struct drafter *d, json_t *table)
     const bool is_people =
         table == d->people ||
         (seems_people && !is_address_book(table) && own_email(table) != NULL &&
-         !is_marked(table, "is_placed") && json_object_get(table, "children") != NULL);
+         !dr_json_get_flag(table, "is_placed") && json_object_get(table, "children") != NULL);
     const bool is_owned = find_terms(d, table, is_people, &terms);
     if (terms.len > 0) {
         json_t *tables = draft_reach(&d->places, d->outline, table, is_owned);
@@ -478,8 +480,8 @@ static void suggest_parent(struct drafter *d, const json_t *table)
     for (size_t i = 0; i < json_array_size(children) && !dr_guess_is_lookup(name_of(table)); i++) {
         const json_t *child = draft_child(d->outline, json_array_get(children, i));
         const json_t *link = json_object_get(json_array_get(children, i), "link");
-        const char *key = json_string_value(json_object_get(link, "references"));
-        if (key == NULL || !is_marked(child, "is_placed") ||
+        const char *key = dr_json_get_text(link, "references");
+        if (key == NULL || !dr_json_get_flag(child, "is_placed") ||
             dr_guess_is_mention(draft_link_column(link))) {
             continue;
         }
@@ -493,8 +495,8 @@ static void suggest_parent(struct drafter *d, const json_t *table)
             draft_add_table(&d->review, d->outline, table);
             dr_str_add(&d->review, ", find: [");
         }
-        char *source = dr_asprintf("%s.%s", json_string_value(json_object_get(child, "place")),
-                                   draft_link_column(link));
+        char *source =
+            dr_asprintf("%s.%s", dr_json_get_text(child, "place"), draft_link_column(link));
         dr_str_add(&d->review, count > 1 ? ", {" : "{");
         draft_add_name(&d->review, key);
         dr_str_add(&d->review, ": ");
@@ -511,7 +513,7 @@ static void review_tables(struct drafter *d, const json_t *tables)
 {
     bool has_guess = false;
     for (size_t i = 0; i < json_array_size(tables); i++) {
-        if (is_marked(json_array_get(tables, i), "is_guess")) {
+        if (dr_json_get_flag(json_array_get(tables, i), "is_guess")) {
             dr_str_addf(&d->review, "%s%s", has_guess ? ", " : review_indent,
                         has_guess
                             ? ""
@@ -524,12 +526,12 @@ static void review_tables(struct drafter *d, const json_t *tables)
     for (size_t i = 0; i < json_array_size(tables); i++) {
         const json_t *table = json_array_get(tables, i);
         json_t *columns = draft_personal_columns(table);
-        if (json_array_size(columns) > 0 && !is_marked(table, "is_placed")) {
+        if (json_array_size(columns) > 0 && !dr_json_get_flag(table, "is_placed")) {
             dr_str_add(&d->review, review_indent);
             draft_add_table(&d->review, d->outline, table);
             draft_add_names(
                 &d->review,
-                is_marked(table, "is_view")
+                dr_json_get_flag(table, "is_view")
                     ? " is a materialized view; refresh it after each erasure, because it has "
                     : " is not searched, but has ",
                 columns);
@@ -574,7 +576,7 @@ static void add_places(struct drafter *d, const json_t *tables)
     for (size_t i = 0; i < json_array_size(tables); i++) {
         json_t *table = json_array_get(tables, i);
         if (table != d->people && !draft_is_ours(table) && !is_shared(table) &&
-            !is_marked(table, "is_view")) {
+            !dr_json_get_flag(table, "is_view")) {
             add_place(d, table);
         }
     }

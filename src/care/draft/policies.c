@@ -17,18 +17,14 @@ static const char heading[] =
     "#   drover --policies FILE policy plan\n"
     "policies:\n";
 
-static uint64_t size_of(const json_t *table, const char *key)
-{
-    return (uint64_t)json_integer_value(json_object_get(table, key));
-}
-
 static int compare_sizes(const void *a, const void *b)
 {
     const json_t *x = *(const json_t *const *)a;
     const json_t *y = *(const json_t *const *)b;
-    const char *key = size_of(x, "bytes") != size_of(y, "bytes") ? "bytes" : "rows";
-    if (size_of(x, key) != size_of(y, key)) {
-        return size_of(x, key) > size_of(y, key) ? -1 : 1;
+    const char *key =
+        dr_json_get_count(x, "bytes") != dr_json_get_count(y, "bytes") ? "bytes" : "rows";
+    if (dr_json_get_count(x, key) != dr_json_get_count(y, key)) {
+        return dr_json_get_count(x, key) > dr_json_get_count(y, key) ? -1 : 1;
     }
     const int order = strcmp(database_of(x), database_of(y));
     return order != 0 ? order : strcmp(name_of(x), name_of(y));
@@ -36,7 +32,7 @@ static int compare_sizes(const void *a, const void *b)
 
 static const char *time_of(const json_t *column)
 {
-    return json_string_value(json_object_get(column, "time"));
+    return dr_json_get_text(column, "time");
 }
 
 static bool is_expiry(const json_t *column)
@@ -59,7 +55,7 @@ static int rank(const json_t *column)
                                                                                             : 2;
     const bool is_guess =
         !dr_outline_sounds_like_time(name_of(column)) && strcmp(time_of(column), "date") != 0;
-    return 2 * (meaning + (is_marked(column, "is_indexed") ? 3 : 0)) - is_guess;
+    return 2 * (meaning + (dr_json_get_flag(column, "is_indexed") ? 3 : 0)) - is_guess;
 }
 
 /* Lists the time columns in comments, and returns the best or NULL. */
@@ -73,7 +69,7 @@ static const json_t *describe_times(struct dr_str *out, const json_t *table)
             dr_str_add(out, "  #   time: ");
             draft_add_name(out, name_of(column));
             dr_str_addf(out, " (%s, %s)\n", time_of(column),
-                        is_marked(column, "is_indexed") ? "indexed" : "no index");
+                        dr_json_get_flag(column, "is_indexed") ? "indexed" : "no index");
             best = best == NULL || rank(column) > rank(best) ? column : best;
         }
     }
@@ -86,12 +82,13 @@ static void describe_table(struct dr_str *out, const json_t *outline, const json
     const json_t *children = json_object_get(table, "children");
     dr_str_add(out, "\n  # ");
     draft_add_table(out, outline, table);
-    dr_str_addf(out, ": %s", dr_human_bytes(size_of(table, "bytes"), bytes, sizeof bytes));
-    if (size_of(table, "rows") > 0) { /* 0 may also mean that there are no statistics */
+    dr_str_addf(out, ": %s",
+                dr_human_bytes(dr_json_get_count(table, "bytes"), bytes, sizeof bytes));
+    if (dr_json_get_count(table, "rows") > 0) { /* 0 may also mean that there are no statistics */
         dr_str_addf(out, ", about %s %s%s",
-                    dr_human_count(size_of(table, "rows"), rows, sizeof rows),
+                    dr_human_count(dr_json_get_count(table, "rows"), rows, sizeof rows),
                     draft_is_engine(outline, "mongodb") ? "document" : "row",
-                    size_of(table, "rows") == 1 ? "" : "s");
+                    dr_json_get_count(table, "rows") == 1 ? "" : "s");
     }
     for (size_t i = 0; i < json_array_size(children) && i < CHILDREN_SHOWN; i++) {
         dr_str_add(out, i == 0 ? "\n  #   children: " : ", ");
@@ -131,11 +128,11 @@ static void add_prefix(struct dr_str *out, const char *url, const json_t *prefix
 {
     char keys[NUMBER_BYTES];
     const size_t number = json_object_size(*used);
-    dr_str_addf(out,
-                "\n  # %s*: about %s keys; %" PRIu64 " of %" PRIu64 " sampled ones never expire\n",
-                name_of(prefix), dr_human_count(size_of(prefix, "rows"), keys, sizeof keys),
-                size_of(prefix, "lasting"), size_of(prefix, "asked"));
-    if (size_of(prefix, "lasting") > 0) {
+    dr_str_addf(
+        out, "\n  # %s*: about %s keys; %" PRIu64 " of %" PRIu64 " sampled ones never expire\n",
+        name_of(prefix), dr_human_count(dr_json_get_count(prefix, "rows"), keys, sizeof keys),
+        dr_json_get_count(prefix, "lasting"), dr_json_get_count(prefix, "asked"));
+    if (dr_json_get_count(prefix, "lasting") > 0) {
         add_policy_name(out, prefix, used);
         dr_str_add(out, "    enabled: false\n");
         draft_add_store(out, "    ", "store", url);
@@ -160,14 +157,14 @@ static void add_policy(struct dr_str *out, const char *url, const json_t *outlin
     }
     dr_str_add(out, "}\n");
     add_schedule(out, number);
-    if (!is_marked(column, "is_indexed")) {
+    if (!dr_json_get_flag(column, "is_indexed")) {
         dr_str_add(out,
                    "    allow_scan: true  # each run reads everything; an index avoids that\n");
     }
-    if (json_array_size(json_object_get(table, "children")) > 0) {
+    if (dr_json_get_length(table, "children") > 0) {
         dr_str_add(out, "    skip_referenced: true  # to delete the children too, write "
                         "with_children instead\n");
-    } else if (!is_documents && json_array_size(json_object_get(table, "key")) == 0 &&
+    } else if (!is_documents && dr_json_get_length(table, "key") == 0 &&
                !draft_is_engine(outline, "sqlite")) {
         dr_str_add(out, "    allow_no_key: true  # the table has no key, so this is slow\n");
     }

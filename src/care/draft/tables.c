@@ -11,7 +11,7 @@ static const char identifying[] =
 
 bool draft_is_engine(const json_t *outline, const char *engine)
 {
-    return strcmp(json_string_value(json_object_get(outline, "engine")), engine) == 0;
+    return strcmp(dr_json_get_text(outline, "engine"), engine) == 0;
 }
 
 static json_t *find_exactly(const json_t *outline, const char *database, size_t database_bytes,
@@ -43,13 +43,12 @@ json_t *draft_find_table(const json_t *outline, const char *database, const char
 json_t *draft_child(const json_t *outline, const json_t *entry)
 {
     return json_array_get(json_object_get(outline, "tables"),
-                          (size_t)json_integer_value(json_object_get(entry, "child")));
+                          (size_t)dr_json_get_integer(entry, "child"));
 }
 
 json_t *draft_parent(const json_t *outline, const json_t *link)
 {
-    return draft_find_table(outline, database_of(link),
-                            json_string_value(json_object_get(link, "table")));
+    return draft_find_table(outline, database_of(link), dr_json_get_text(link, "table"));
 }
 
 bool draft_add_child(const json_t *outline, const json_t *table, json_t *link)
@@ -59,7 +58,8 @@ bool draft_add_child(const json_t *outline, const json_t *table, json_t *link)
     while (json_array_get(json_object_get(outline, "tables"), (size_t)index) != table) {
         index++;
     }
-    if (json_object_set_new(link, "is_mention", json_boolean(is_marked(link, "is_reset"))) != 0 ||
+    if (json_object_set_new(link, "is_mention", json_boolean(dr_json_get_flag(link, "is_reset"))) !=
+            0 ||
         (parent != NULL && json_object_get(parent, "children") == NULL &&
          json_object_set_new(parent, "children", json_array()) != 0)) {
         return false;
@@ -123,7 +123,7 @@ const char *draft_link_column(const json_t *link)
 bool draft_is_required(const json_t *table, const char *column)
 {
     const json_t *c = draft_column(table, column);
-    return c != NULL && (!is_marked(c, "is_nullable") ||
+    return c != NULL && (!dr_json_get_flag(c, "is_nullable") ||
                          draft_is_among(json_object_get(table, "key"), json_object_get(c, "name")));
 }
 
@@ -136,7 +136,7 @@ static json_t *mark_reached(struct dr_str *text, const json_t *outline, json_t *
         for (size_t k = 0; k < json_array_size(children); k++) {
             const json_t *link = json_object_get(json_array_get(children, k), "link");
             json_t *child = draft_child(outline, json_array_get(children, k));
-            if (!is_marked(link, "is_mention") && !draft_is_among(queue, child) &&
+            if (!dr_json_get_flag(link, "is_mention") && !draft_is_among(queue, child) &&
                 (!is_owned || draft_is_required(child, draft_link_column(link)))) {
                 text->is_short |= json_array_append(queue, child) != 0;
             }
@@ -154,11 +154,12 @@ json_t *draft_reach(struct dr_str *text, const json_t *outline, json_t *root, bo
 
 static bool looks_personal(const json_t *table, const json_t *column)
 {
-    if (dr_guess_has_class(column, "flag") || is_marked(column, "is_excused")) {
+    if (dr_guess_has_class(column, "flag") || dr_json_get_flag(column, "is_excused")) {
         return false;
     }
-    return dr_guess_names_a_person(column) ? !is_marked(dr_guess_link(table, column), "is_mention")
-                                           : dr_guess_is_personal(name_of(table), column);
+    return dr_guess_names_a_person(column)
+               ? !dr_json_get_flag(dr_guess_link(table, column), "is_mention")
+               : dr_guess_is_personal(name_of(table), column);
 }
 
 /* Logs and the like name people too. */

@@ -125,7 +125,7 @@ void draft_add_store(struct dr_str *out, const char *indent, const char *key, co
     char folder[PATH_MAX];
     struct dr_str shown = {0};
     if (dr_url_is_relative(url) && getcwd(folder, sizeof folder) != NULL) {
-        dr_str_addf(&shown, "sqlite:%s/%s", folder, url + strlen("sqlite:"));
+        dr_str_addf(&shown, "sqlite:%s/%s", folder, dr_url_file(url));
     } else if (dr_secret_is_in(url)) {
         dr_str_addf(out, "%s# The password is left out: name the store in the configuration.\n",
                     indent);

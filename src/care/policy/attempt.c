@@ -66,8 +66,8 @@ static void fail_run(struct dr_policy_change *c, enum dr_code code, enum dr_plac
 
 enum dr_code dr_policy_failure(const json_t *run, enum dr_place *place_out)
 {
-    const char *place = json_string_value(json_object_get(run, "cause"));
-    const char *code = json_string_value(json_object_get(run, "code"));
+    const char *place = dr_json_get_text(run, "cause");
+    const char *code = dr_json_get_text(run, "code");
     enum dr_code rc = DR_USAGE;
     *place_out = DR_AT_NOTHING;
     for (size_t i = 0; place != NULL && i < sizeof place_names / sizeof place_names[0]; i++) {
@@ -79,7 +79,7 @@ enum dr_code dr_policy_failure(const json_t *run, enum dr_place *place_out)
     return rc;
 }
 
-static enum dr_code claim(void *arg, struct dr_policy_change *c, DR_UNUSED struct dr_err *err)
+static enum dr_code claim(void *arg, struct dr_policy_change *c, struct dr_err *err)
 {
     struct policy_attempt *t = arg;
     struct dr_policy_run *run = &c->run;
@@ -206,7 +206,7 @@ static void record_plan(struct outcome *o, struct dr_policy_change *c)
     }
 }
 
-static enum dr_code record(void *arg, struct dr_policy_change *c, DR_UNUSED struct dr_err *err)
+static enum dr_code record(void *arg, struct dr_policy_change *c, struct dr_err *err)
 {
     struct outcome *o = arg;
     o->may_start = false;
@@ -243,7 +243,7 @@ enum dr_code dr_policy_attempt_fail(struct dr_queue *q, const struct policy_atte
     return write_outcome(q, &o, err);
 }
 
-static enum dr_code renew(void *arg, struct dr_policy_change *c, DR_UNUSED struct dr_err *err)
+static enum dr_code renew(void *arg, struct dr_policy_change *c, struct dr_err *err)
 {
     c->is_changed = is_mine(arg, c);
     c->run.seen_at = c->now;
@@ -261,7 +261,7 @@ enum dr_code dr_policy_attempt_renew(struct dr_queue *q, const struct policy_att
 
 static dr_wall_ms time_in(const json_t *summary, const char *key)
 {
-    const char *text = json_string_value(json_object_get(summary, key));
+    const char *text = dr_json_get_text(summary, key);
     dr_wall_ms at = 0;
     return text != NULL && dr_parse_instant(text, &at) ? at + (at == 0) : 0; /* 0 means none */
 }
@@ -311,11 +311,11 @@ static enum dr_code plan(const struct dr_policy_runner_config *c, struct dr_prep
     if (rc == DR_OK && (rc = judge(c->queue, p, o, err)) == DR_OK &&
         (rc = dr_plan_to_json(p->plan, false, &summary, err)) == DR_OK) {
         o->is_nothing_due = dr_job_is_nothing_due(p);
-        o->is_counted = json_is_true(json_object_get(summary, "estimate_known"));
-        o->held = json_integer_value(json_object_get(summary, "held"));
+        o->is_counted = dr_json_get_flag(summary, "estimate_known");
+        o->held = dr_json_get_integer(summary, "held");
         o->cutoff = time_in(summary, "cutoff");
         o->oldest_overdue = time_in(summary, "oldest_overdue");
-        o->overdue_s = json_integer_value(json_object_get(summary, "overdue_seconds"));
+        o->overdue_s = dr_json_get_integer(summary, "overdue_seconds");
         if (o->is_nothing_due) {
             keep_warnings(json_object_get(summary, "scope"), o);
         }

@@ -230,7 +230,7 @@ static void locate_mistake(struct loading *l, const char *name, const json_t *no
 /* A daemon and cron have other working directories than the file's author. */
 static int anchor_path(const struct loading *l, json_t *keys, const char *key)
 {
-    const char *url = json_string_value(json_object_get(keys, key));
+    const char *url = dr_json_get_text(keys, key);
     const char *slash = strrchr(l->set->path, '/');
     return !dr_url_is_relative(url) || slash == NULL
                ? 0

@@ -165,7 +165,7 @@ static bool is_unknown_here(const json_t *value, const json_t *stores)
 /* How many of the policy's keys the job's kind selects by. */
 static int count_fitting_keys(const json_t *keys, const json_t *job)
 {
-    const char *name = json_string_value(json_object_get(job, "kind"));
+    const char *name = dr_json_get_text(job, "kind");
     const struct dr_kind *kind = name != NULL ? dr_kinds_find(name) : NULL;
     int count = 0;
     for (size_t i = 0; kind != NULL && kind->selecting != NULL && kind->selecting[i].name != NULL;
@@ -188,7 +188,7 @@ static enum dr_code guess_job(const struct dr_policy *p, const struct dr_job_rul
         json_t *job = NULL;
         enum dr_code rc = make_job(p->keys, urls[i], &job, &why);
         (void)json_object_set_new(job, "store", json_string(urls[i]));
-        if (dr_named_is_name(json_string_value(json_object_get(job, "dest")))) {
+        if (dr_named_is_name(dr_json_get_text(job, "dest"))) {
             (void)json_object_set_new(job, "dest", json_string("postgres://other.invalid/db"));
         }
         if (rc == DR_OK && parse(rules, job, &why) == DR_OK) {
@@ -209,7 +209,7 @@ static enum dr_code guess_job(const struct dr_policy *p, const struct dr_job_rul
 static enum dr_code hide_in_remark(json_t *keys, const char *key, struct dr_err *err)
 {
     char hidden[DR_URL_BYTES];
-    const char *text = json_string_value(json_object_get(keys, key));
+    const char *text = dr_json_get_text(keys, key);
     if (text == NULL || !dr_secret_is_in(text)) {
         return DR_OK;
     }

@@ -138,8 +138,7 @@ static void copy_outcome(const struct dr_op *op, struct dr_policy_run *run)
 }
 
 /* op->id is 0 if a cleanup has removed the operation. */
-static enum dr_code record_outcome(void *arg, struct dr_policy_change *c,
-                                   DR_UNUSED struct dr_err *err)
+static enum dr_code record_outcome(void *arg, struct dr_policy_change *c, struct dr_err *err)
 {
     const struct dr_op *op = arg;
     if (c->run.id == 0 || (op->id == 0 && c->run.ended_at != 0)) {

@@ -12,17 +12,6 @@
 
 enum { PAGE_RUNS = 2000, TEXT_BYTES = 32, SHOWN_ENTRIES_MAX = 5, EVENTS_MAX = 5000 };
 
-static const char *member(const json_t *object, const char *key)
-{
-    return json_string_value(json_object_get(object, key));
-}
-
-static json_t *or_null(const json_t *object, const char *key)
-{
-    json_t *value = json_object_get(object, key);
-    return value == NULL ? json_null() : json_incref(value);
-}
-
 /* ---- a rule in words ---- */
 
 static void add_value(struct dr_str *out, const json_t *value)
@@ -73,9 +62,11 @@ static void add_age(struct dr_str *out, const json_t *text)
 {
     const json_t *rule = json_object_get(text, "older_than"), *ages = json_object_get(rule, "ages");
     const json_t *age = json_is_object(rule) ? json_object_get(rule, "age") : rule;
-    const char *column = member(rule, "column"), *by = member(rule, "tenant"), *tenant = NULL;
+    const char *column = dr_json_get_text(rule, "column"), *by = dr_json_get_text(rule, "tenant"),
+               *tenant = NULL;
     const char *written = json_string_value(age);
-    column = column != NULL ? column : member(json_is_object(rule) ? rule : text, "field");
+    column =
+        column != NULL ? column : dr_json_get_text(json_is_object(rule) ? rule : text, "field");
     if (age != NULL && column != NULL &&
         (written == NULL ? json_integer_value(age) == 0 : strcmp(written, "0") == 0)) {
         dr_str_addf(out, "until \"%s\"", column);
@@ -125,7 +116,7 @@ static json_t *archived_json(const json_t *text)
 {
     const json_t *days = json_object_get(text, "archive_days");
     struct dr_str out = {0};
-    if (json_is_true(json_object_get(text, "irreversible"))) {
+    if (dr_json_get_flag(text, "irreversible")) {
         return json_null();
     }
     if (json_is_string(days)) {
@@ -197,19 +188,16 @@ static enum dr_code read_period(const char *from, const char *to, struct report 
 static dr_wall_ms time_of(const json_t *object, const char *key)
 {
     dr_wall_ms at = 0;
-    return member(object, key) != NULL && dr_parse_instant(member(object, key), &at) ? at : 0;
+    return dr_json_get_text(object, key) != NULL &&
+                   dr_parse_instant(dr_json_get_text(object, key), &at)
+               ? at
+               : 0;
 }
 
 static json_t *no_counts(void)
 {
     return json_pack("{s:i, s:i, s:i, s:i, s:i, s:i, s:i}", "runs", 0, "succeeded", 0, "failed", 0,
                      "unfinished", 0, "rolled_back", 0, "items", 0, "held", 0);
-}
-
-static void add_count(json_t *counts, const char *key, json_int_t n)
-{
-    json_t *count = json_object_get(counts, key);
-    (void)json_integer_set(count, json_integer_value(count) + n);
 }
 
 /* `policy` is as the list has it, or for one that was removed just its name, state and text. */
@@ -221,24 +209,27 @@ static json_t *add_entry(struct report *r, const json_t *policy)
         "oldest_overdue", "silent",      "overdue",  "text"};
     json_t *entry = no_counts();
     for (size_t i = 0; i < sizeof copied / sizeof copied[0]; i++) {
-        dr_json_put(&entry, copied[i], or_null(policy, copied[i]));
+        dr_json_put(&entry, copied[i], dr_json_share(policy, copied[i]));
     }
     dr_json_put(&entry, "archived_for", archived_json(json_object_get(policy, "text")));
-    dr_json_put(&entry, "last_status", or_null(json_object_get(policy, "last_run"), "status"));
+    dr_json_put(&entry, "last_status",
+                dr_json_share(json_object_get(policy, "last_run"), "status"));
     dr_json_put(&entry, "first_run_at", json_null());
-    return json_object_set_new(r->by_name, member(policy, "name"), entry) == 0 ? entry : NULL;
+    return json_object_set_new(r->by_name, dr_json_get_text(policy, "name"), entry) == 0 ? entry
+                                                                                         : NULL;
 }
 
 static json_t *entry_of(struct report *r, const json_t *run)
 {
-    json_t *entry = json_object_get(r->by_name, member(run, "policy"));
+    json_t *entry = json_object_get(r->by_name, dr_json_get_text(run, "policy"));
     if (entry != NULL) {
         return entry;
     }
     const json_t *text = json_object_get(run, "text");
-    json_t *removed = json_pack("{s:s, s:s, s:O?, s:s?, s:s?}", "name", member(run, "policy"),
-                                "state", "removed", "text", text, "store", member(text, "store"),
-                                "schedule", member(text, "schedule"));
+    json_t *removed =
+        json_pack("{s:s, s:s, s:O?, s:s?, s:s?}", "name", dr_json_get_text(run, "policy"), "state",
+                  "removed", "text", text, "store", dr_json_get_text(text, "store"), "schedule",
+                  dr_json_get_text(text, "schedule"));
     entry = removed != NULL && explain(removed) ? add_entry(r, removed) : NULL;
     json_decref(removed);
     return entry;
@@ -271,8 +262,8 @@ static void add_differences(json_t **changed, const json_t *keys, const json_t *
     {
         if (!json_equal(json_object_get(before, key), json_object_get(after, key))) {
             dr_json_put(changed, key,
-                        json_pack("{s:o, s:o}", "before", or_null(before, key), "after",
-                                  or_null(after, key)));
+                        json_pack("{s:o, s:o}", "before", dr_json_share(before, key), "after",
+                                  dr_json_share(after, key)));
         }
     }
 }
@@ -280,7 +271,7 @@ static void add_differences(json_t **changed, const json_t *keys, const json_t *
 /* An edit is dated by the first run that had it. */
 static bool note_change(struct report *r, const json_t *run)
 {
-    const json_t *later = json_object_get(r->later, member(run, "policy"));
+    const json_t *later = json_object_get(r->later, dr_json_get_text(run, "policy"));
     const json_t *before = json_object_get(run, "text"), *after = json_object_get(later, "text");
     if (!json_is_object(before) || !json_is_object(after) || json_equal(before, after)) {
         return true;
@@ -289,8 +280,9 @@ static bool note_change(struct report *r, const json_t *run)
     add_differences(&changed, after, before, after);
     add_differences(&changed, before, before, after);
     return add_event(r, r->changes,
-                     json_pack("{s:s, s:o, s:o}", "policy", member(run, "policy"), "first_run_at",
-                               or_null(later, "started_at"), "changed", changed));
+                     json_pack("{s:s, s:o, s:o}", "policy", dr_json_get_text(run, "policy"),
+                               "first_run_at", dr_json_share(later, "started_at"), "changed",
+                               changed));
 }
 
 static const char *outcome_of(const char *status)
@@ -306,25 +298,24 @@ static const char *outcome_of(const char *status)
 
 static bool add_run(struct report *r, json_t *run)
 {
-    const char *name = member(run, "policy"), *status = member(run, "status"),
+    const char *name = dr_json_get_text(run, "policy"), *status = dr_json_get_text(run, "status"),
                *outcome = outcome_of(status);
     const bool is_undone = strcmp(outcome, "rolled_back") == 0;
     const bool is_question = strcmp(status, "waiting") == 0 || strcmp(status, "rejected") == 0;
     json_t *entry = entry_of(r, run);
     /* Every run counts the same held items again, so the report has the most that one run saw. */
-    const json_int_t more_held = json_integer_value(json_object_get(run, "held")) -
-                                 json_integer_value(json_object_get(entry, "held"));
+    const json_int_t more_held =
+        dr_json_get_integer(run, "held") - dr_json_get_integer(entry, "held");
     json_t *const counts[] = {entry, r->totals};
     for (size_t i = 0; i < 2; i++) {
-        add_count(counts[i], "runs", 1);
-        add_count(counts[i], outcome, 1);
-        add_count(counts[i], "items",
-                  is_undone ? 0 : json_integer_value(json_object_get(run, "items")));
-        add_count(counts[i], "held", more_held > 0 ? more_held : 0);
+        dr_json_increase(counts[i], "runs", 1);
+        dr_json_increase(counts[i], outcome, 1);
+        dr_json_increase(counts[i], "items", is_undone ? 0 : dr_json_get_integer(run, "items"));
+        dr_json_increase(counts[i], "held", more_held > 0 ? more_held : 0);
     }
     return entry != NULL && note_change(r, run) && json_object_set(r->later, name, run) == 0 &&
-           json_object_set_new(entry, "first_run_at", or_null(run, "started_at")) == 0 &&
-           ((!is_question && member(run, "approved_by") == NULL) ||
+           json_object_set_new(entry, "first_run_at", dr_json_share(run, "started_at")) == 0 &&
+           ((!is_question && dr_json_get_text(run, "approved_by") == NULL) ||
             add_event(r, r->approvals, brief(run))) &&
            (is_question || strcmp(outcome, "succeeded") == 0 ||
             add_event(r, r->exceptions, brief(run)));
@@ -340,7 +331,7 @@ static enum dr_code add_runs(struct dr_queue *q, struct report *r, struct dr_err
         const json_t *runs = json_object_get(page, "runs");
         for (size_t i = 0; rc == DR_OK && i < json_array_size(runs); i++) {
             json_t *run = json_array_get(runs, i);
-            query.before = json_integer_value(json_object_get(run, "id"));
+            query.before = dr_json_get_integer(run, "id");
             rc = time_of(run, "started_at") > r->to || add_run(r, run) ? DR_OK : dr_fail_nomem(err);
         }
         has_more = json_array_size(runs) == PAGE_RUNS;
@@ -377,9 +368,10 @@ static json_t *report_json(struct dr_queue *q, const struct report *r, const jso
                      dr_wall_text(dr_wall_now(), now, sizeof now), "from",
                      dr_wall_text(r->from, from, sizeof from), "to",
                      dr_wall_text(r->to, to, sizeof to), "installation", dr_queue_installation(q),
-                     "version", DROVER_VERSION, "file", or_null(list, "file"), "totals", r->totals,
-                     "policies", policies, "exceptions", r->exceptions, "approvals", r->approvals,
-                     "changes", r->changes, "events_left_out", r->left_out, "legal_holds", holds);
+                     "version", DROVER_VERSION, "file", dr_json_share(list, "file"), "totals",
+                     r->totals, "policies", policies, "exceptions", r->exceptions, "approvals",
+                     r->approvals, "changes", r->changes, "events_left_out", r->left_out,
+                     "legal_holds", holds);
 }
 
 enum dr_code dr_policy_report(struct dr_queue *q, const char *from, const char *to, json_t **out,

@@ -30,14 +30,9 @@ static const char head[] =
     ".number{text-align:right;white-space:nowrap;min-width:0}\n"
     "</style>\n<h1>Data retention report</h1>\n";
 
-static json_int_t number(const json_t *object, const char *key)
-{
-    return json_integer_value(json_object_get(object, key));
-}
-
 static const char *count_text(const json_t *object, const char *key, char word[WORD_BYTES])
 {
-    return dr_human_count((uint64_t)number(object, key), word, WORD_BYTES);
+    return dr_human_count((uint64_t)dr_json_get_integer(object, key), word, WORD_BYTES);
 }
 
 /* Each of these adds nothing for a value that is missing, null or empty. */
@@ -52,7 +47,7 @@ static void add_text(struct dr_str *out, const char *tag, const json_t *object, 
 
 static const char *time_text(const json_t *object, const char *key, char word[WORD_BYTES])
 {
-    const char *time = json_string_value(json_object_get(object, key));
+    const char *time = dr_json_get_text(object, key);
     dr_copy_text(word, sizeof "2026-01-31 10:00", time == NULL ? "" : time);
     word[sizeof "2026-01-31" - 1] = ' ';
     return word;
@@ -67,7 +62,7 @@ static void add_time(struct dr_str *out, const json_t *object, const char *key)
 static void add_state(struct dr_str *out, const char *tag, const json_t *object, const char *key)
 {
     char word[WORD_BYTES];
-    const char *state = json_string_value(json_object_get(object, key));
+    const char *state = dr_json_get_text(object, key);
     dr_copy_text(word, sizeof word, state == NULL ? "" : state);
     for (char *at = word; (at = strchr(at, '_')) != NULL;) {
         *at = ' ';
@@ -86,7 +81,7 @@ static void add_number(struct dr_str *out, const json_t *object, const char *key
 
 static bool is_in_state(const json_t *policy, const char *state)
 {
-    const char *own = json_string_value(json_object_get(policy, "state"));
+    const char *own = dr_json_get_text(policy, "state");
     return own != NULL && strcmp(own, state) == 0;
 }
 
@@ -102,17 +97,17 @@ static const char *find_concern(const json_t *policy)
             return states[i][1];
         }
     }
-    const char *last = json_string_value(json_object_get(policy, "last_status"));
+    const char *last = dr_json_get_text(policy, "last_status");
     if (last != NULL && (strcmp(last, "failed") == 0 || strcmp(last, "blocked") == 0)) {
         return "the last run failed";
     }
-    if (json_is_true(json_object_get(policy, "overdue"))) {
+    if (dr_json_get_flag(policy, "overdue")) {
         return "data is overdue";
     }
-    if (json_is_true(json_object_get(policy, "silent"))) {
+    if (dr_json_get_flag(policy, "silent")) {
         return "no success for too long";
     }
-    return number(policy, "succeeded") == 0 && !is_in_state(policy, "removed")
+    return dr_json_get_integer(policy, "succeeded") == 0 && !is_in_state(policy, "removed")
                ? "no complete run in the period"
                : NULL;
 }
@@ -125,7 +120,7 @@ static void add_runs_cell(struct dr_str *out, const json_t *policy)
     dr_str_addf(out, "<td><span class=whole>%s of %s complete</span>",
                 count_text(policy, "succeeded", a), count_text(policy, "runs", b));
     for (size_t i = 0; i < sizeof others / sizeof others[0]; i++) {
-        if (number(policy, others[i][0]) > 0) {
+        if (dr_json_get_integer(policy, others[i][0]) > 0) {
             dr_str_addf(out, "<small>%s %s</small>", count_text(policy, others[i][0], a),
                         others[i][1]);
         }
@@ -135,7 +130,7 @@ static void add_runs_cell(struct dr_str *out, const json_t *policy)
     dr_str_addc(out, ' ');
     add_text(out, "bdi", policy, "timezone");
     dr_str_add(out, "</small>");
-    if (number(policy, "runs") > 0) {
+    if (dr_json_get_integer(policy, "runs") > 0) {
         dr_str_addf(out, "<small>since %.10s</small>", time_text(policy, "first_run_at", a));
     }
 }
@@ -143,8 +138,7 @@ static void add_runs_cell(struct dr_str *out, const json_t *policy)
 static void add_policy(struct dr_str *out, const json_t *policy)
 {
     char word[WORD_BYTES];
-    const char *concern = find_concern(policy),
-               *kind = json_string_value(json_object_get(policy, "kind"));
+    const char *concern = find_concern(policy), *kind = dr_json_get_text(policy, "kind");
     const struct dr_kind_words *words = dr_kinds_words(kind == NULL ? "" : kind);
     dr_str_add(out, "<td>");
     add_text(out, "b", policy, "name");
@@ -155,7 +149,7 @@ static void add_policy(struct dr_str *out, const json_t *policy)
     add_text(out, "small", policy, "selects");
     dr_str_add(out, "<td>");
     add_text(out, "span", policy, "keeps");
-    const char *archived = json_string_value(json_object_get(policy, "archived_for"));
+    const char *archived = dr_json_get_text(policy, "archived_for");
     dr_str_add(out, archived == NULL ? "<small>not archived" : "<small>then archived for ");
     add_text(out, "bdi", policy, "archived_for");
     dr_str_add(out, "</small>");
@@ -227,7 +221,7 @@ static void add_hold(struct dr_str *out, const json_t *hold)
     dr_str_add(out, "<td>");
     add_time(out, hold, "added_at");
     add_text(out, "small", hold, "added_by");
-    dr_str_add(out, json_is_true(json_object_get(hold, "active")) ? "<td>in force" : "<td>");
+    dr_str_add(out, dr_json_get_flag(hold, "active") ? "<td>in force" : "<td>");
     add_time(out, hold, "released_at");
     add_text(out, "small", hold, "released_by");
     add_text(out, "small", hold, "release_reason");
@@ -312,7 +306,7 @@ static void add_verdict(struct dr_str *out, const json_t *report)
         add_text(out, "small", file, "error");
         dr_str_add(out, "</p>\n");
     }
-    if (number(report, "events_left_out") > 0) {
+    if (dr_json_get_integer(report, "events_left_out") > 0) {
         dr_str_addf(out,
                     "<p class=bad>The lists leave out %s older entries. Choose a shorter period to "
                     "see them.</p>\n",

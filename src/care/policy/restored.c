@@ -14,7 +14,7 @@
 
 enum { NUMBER_BYTES = 24 };
 
-static enum dr_code suspend(void *arg, struct dr_policy_change *c, DR_UNUSED struct dr_err *err)
+static enum dr_code suspend(void *arg, struct dr_policy_change *c, struct dr_err *err)
 {
     const char *reason = arg;
     c->is_changed = true;

@@ -222,8 +222,7 @@ static enum dr_code refresh(struct dr_policy_runner *r, struct dr_err *err)
 
 /* --- starting --------------------------------------------------------------------------------- */
 
-static enum dr_code set_due_upto(void *arg, struct dr_policy_change *c,
-                                 DR_UNUSED struct dr_err *err)
+static enum dr_code set_due_upto(void *arg, struct dr_policy_change *c, struct dr_err *err)
 {
     const dr_wall_ms *from_and_to = arg;
     c->is_changed = c->policy.lineage != 0 && c->policy.due_upto == from_and_to[0];

@@ -49,7 +49,7 @@ static enum dr_code read_history(struct dr_queue *q, int64_t lineage, struct dr_
     }
     h->last = successes > 0 ? &h->runs.at[newest] : NULL;
     json_t *keys = h->last != NULL ? dr_policy_parse_stored(h->last->text) : NULL;
-    const char *schedule = json_string_value(json_object_get(keys, "schedule"));
+    const char *schedule = dr_json_get_text(keys, "schedule");
     if (schedule == NULL || dr_cron_parse(schedule, &h->cron, NULL) != DR_OK) {
         h->cron = h->policy->cron;
     }

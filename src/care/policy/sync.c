@@ -140,7 +140,7 @@ static void update_policy(const struct sync *s, const struct entry *e, struct dr
     }
 }
 
-static enum dr_code apply(void *arg, struct dr_policy_change *c, DR_UNUSED struct dr_err *err)
+static enum dr_code apply(void *arg, struct dr_policy_change *c, struct dr_err *err)
 {
     const struct sync *s = arg;
     const struct entry *e = &s->entry[c->index];

@@ -3,32 +3,27 @@
 #include "base/instant.h"
 #include "care/policy/policy_private.h"
 
-static bool has_text(const json_t *object, const char *key, const char *text)
-{
-    const char *value = json_string_value(json_object_get(object, key));
-    return value != NULL && strcmp(value, text) == 0;
-}
-
 bool dr_policy_has_trouble(const json_t *policy, enum dr_policy_trouble trouble)
 {
-    const bool is_failed = has_text(json_object_get(policy, "last_run"), "status", "failed");
+    const bool is_failed =
+        dr_json_has_text(json_object_get(policy, "last_run"), "status", "failed");
     switch (trouble) {
     case DR_POLICY_FAILED:
-        return is_failed && !has_text(policy, "state", "disabled");
+        return is_failed && !dr_json_has_text(policy, "state", "disabled");
     case DR_POLICY_SILENT:
-        return json_is_true(json_object_get(policy, "silent"));
+        return dr_json_get_flag(policy, "silent");
     case DR_POLICY_OVERDUE:
-        return json_is_true(json_object_get(policy, "overdue"));
+        return dr_json_get_flag(policy, "overdue");
     case DR_POLICY_WAITING:
         return json_is_object(json_object_get(policy, "approval")) &&
-               !has_text(json_object_get(policy, "approval"), "cause", POLICY_UNCHECKED) &&
-               !has_text(policy, "state", "disabled");
+               !dr_json_has_text(json_object_get(policy, "approval"), "cause", POLICY_UNCHECKED) &&
+               !dr_json_has_text(policy, "state", "disabled");
     case DR_POLICY_SUSPENDED:
-        return has_text(policy, "state", "suspended");
+        return dr_json_has_text(policy, "state", "suspended");
     case DR_POLICY_IS_PAUSED:
         break;
     }
-    return has_text(policy, "state", "paused");
+    return dr_json_has_text(policy, "state", "paused");
 }
 
 static const struct gauge {
@@ -100,8 +95,7 @@ void dr_policy_metrics(struct dr_queue *q, struct dr_str *out)
                 continue;
             }
             dr_str_addf(out, "drover_policy_%s{policy=\"", gauges[k].name);
-            for (const char *c = json_string_value(json_object_get(policy, "name")); *c != '\0';
-                 c++) {
+            for (const char *c = dr_json_get_text(policy, "name"); *c != '\0'; c++) {
                 dr_str_add(out, *c == '"' || *c == '\\' ? "\\" : "");
                 dr_str_addc(out, *c);
             }

@@ -223,12 +223,6 @@ static const char *state_of(const struct dr_policy *p, const struct dr_policy_ro
     return last->status == DR_RUN_WAITING ? "waiting" : "running";
 }
 
-static json_t *member_json(const json_t *object, const char *key)
-{
-    json_t *value = json_object_get(object, key);
-    return value != NULL ? json_incref(value) : json_null();
-}
-
 static json_t *target_json(const json_t *keys)
 {
     static const char *const names[] = {"table", "collection", "collections",
@@ -254,12 +248,12 @@ static json_t *policy_json(const struct dr_policy *p, const struct dr_policy_row
     const dr_wall_ms next_at = dr_cron_next(&p->cron, p->zone, after);
     json_t *job = dr_policy_parse_stored(row->job);
     json_t *j = json_pack("{s:o}", "name", text_json(row->name));
-    dr_json_put(&j, "description", member_json(p->keys, "description"));
-    dr_json_put(&j, "kind", member_json(job, "kind"));
-    dr_json_put(&j, "store", member_json(p->keys, "store"));
+    dr_json_put(&j, "description", dr_json_share(p->keys, "description"));
+    dr_json_put(&j, "kind", dr_json_share(job, "kind"));
+    dr_json_put(&j, "store", dr_json_share(p->keys, "store"));
     dr_json_put(&j, "target", target_json(p->keys));
-    dr_json_put(&j, "schedule", member_json(p->keys, "schedule"));
-    dr_json_put(&j, "timezone", member_json(p->keys, "timezone"));
+    dr_json_put(&j, "schedule", dr_json_share(p->keys, "schedule"));
+    dr_json_put(&j, "timezone", dr_json_share(p->keys, "timezone"));
     dr_json_put(&j, "state", json_string(state_of(p, row, last)));
     dr_json_put(&j, "cause", text_json(row->halt));
     dr_json_put(&j, "reason", text_json(row->halt_reason));

@@ -14,7 +14,7 @@
 
 static bool has_engine(const json_t *job, const char *engines)
 {
-    const char *url = json_string_value(json_object_get(job, "store"));
+    const char *url = dr_json_get_text(job, "store");
     const char *engine = url != NULL ? dr_url_engine(url) : NULL;
     return engine != NULL && dr_is_listed(engine, engines);
 }
@@ -31,7 +31,7 @@ static enum dr_dialect dialect_of(const json_t *job)
 /* On MariaDB, the rest of the expression decides whether "a" is a name or a text. */
 static bool depends_on_context(const json_t *job)
 {
-    struct dr_sql_token t = {json_string_value(json_object_get(job, "where")), 0};
+    struct dr_sql_token t = {dr_json_get_text(job, "where"), 0};
     if (t.at == NULL || dialect_of(job) != DR_SQL_MARIADB) {
         return false;
     }
@@ -131,12 +131,12 @@ static bool lists_more(const json_t *before, const json_t *after)
     return before == NULL || is_subset(before, after);
 }
 
-static bool is_off(DR_UNUSED const json_t *before, const json_t *after)
+static bool is_off(const json_t *before, const json_t *after)
 {
     return after == NULL || json_is_false(after);
 }
 
-static bool was_off(const json_t *before, DR_UNUSED const json_t *after)
+static bool was_off(const json_t *before, const json_t *after)
 {
     return before == NULL || json_is_false(before);
 }
@@ -157,7 +157,7 @@ static bool is_same_place(const json_t *before, const json_t *after)
            dr_url_is_same_place(json_string_value(before), json_string_value(after));
 }
 
-static bool is_harmless(DR_UNUSED const json_t *before, DR_UNUSED const json_t *after)
+static bool is_harmless(const json_t *before, const json_t *after)
 {
     return true;
 }
@@ -229,7 +229,7 @@ static struct safeguards read_safeguards(const json_t *job)
     dr_jr_init(&jr, tuning, "tuning", NULL);
     (void)dr_jr_count(&jr, "max_items", false, 0, INT64_MAX, &tuned);
     s.max_items = s.max_items == 0 || (tuned != 0 && tuned < s.max_items) ? tuned : s.max_items;
-    s.archive_days = json_is_true(json_object_get(job, "irreversible")) ? 0 : s.archive_days;
+    s.archive_days = dr_json_get_flag(job, "irreversible") ? 0 : s.archive_days;
     return s;
 }
 

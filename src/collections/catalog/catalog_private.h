@@ -181,9 +181,6 @@ DR_MUST enum dr_code dr_entry_begin_collection(const struct dr_catalog *c, const
  * than DR_OK only does that. */
 DR_MUST enum dr_code dr_entry_end(const struct dr_catalog *c, json_t *entry, enum dr_code rc,
                                   char **out, struct dr_err *err);
-/* Set entry[field]; takes the reference of `value`, NULL is DR_NOMEM. */
-DR_MUST enum dr_code dr_entry_set(json_t *entry, const char *field, json_t *value,
-                                  struct dr_err *err);
 /* Choose peers for `shards` new shards and set entry.peers and entry.placement. `pool` limits the
  * peers when it is not NULL. */
 DR_MUST enum dr_code dr_entry_place(const struct dr_catalog *c, json_t *entry, uint32_t shards,

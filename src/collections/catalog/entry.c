@@ -13,11 +13,6 @@ json_t *dr_entry_begin(const char *op)
     return json_pack("{s:i, s:s}", "v", (int)DR_CATALOG_FORMAT_FIRST, "op", op);
 }
 
-enum dr_code dr_entry_set(json_t *entry, const char *field, json_t *value, struct dr_err *err)
-{
-    return json_object_set_new(entry, field, value) != 0 ? dr_fail_nomem(err) : DR_OK;
-}
-
 enum dr_code dr_entry_begin_collection(const struct dr_catalog *c, const char *op, const char *name,
                                        const struct dr_collection_info **info_out, json_t **out,
                                        struct dr_err *err)
@@ -142,7 +137,7 @@ static enum dr_code set_metadata(json_t *entry, json_t *metadata, enum dr_code r
         json_decref(metadata);
         return rc;
     }
-    return dr_entry_set(entry, "metadata", metadata, err);
+    return dr_json_set(entry, "metadata", metadata, err);
 }
 
 static const char *const create_fields[] = {
@@ -235,9 +230,9 @@ enum dr_code dr_entry_delete_collection(const struct dr_catalog *c, const char *
     }
     bool is_there = dr_catalog_position(c, name, &at);
     json_t *entry = dr_entry_begin("delete_collection");
-    rc = entry == NULL ? dr_fail_nomem(err) : dr_entry_set(entry, "name", json_string(name), err);
+    rc = entry == NULL ? dr_fail_nomem(err) : dr_json_set(entry, "name", json_string(name), err);
     if (rc == DR_OK && is_there) {
-        rc = dr_entry_set(entry, "uuid", json_string(c->collection[at]->info.uuid), err);
+        rc = dr_json_set(entry, "uuid", json_string(c->collection[at]->info.uuid), err);
     }
     return dr_entry_end(c, entry, rc, out, err);
 }
@@ -255,7 +250,7 @@ static enum dr_code fill_update(json_t *entry, const json_t *body, struct dr_err
         uint64_t number = 0;
         rc = dr_entry_number(params, numbers[i], 1, DR_FACTOR_MAX, &number, err);
         if (rc == DR_OK && number > 0) {
-            rc = dr_entry_set(entry, numbers[i], json_integer((json_int_t)number), err);
+            rc = dr_json_set(entry, numbers[i], json_integer((json_int_t)number), err);
         }
     }
     const json_t *method = dr_entry_field(params, "sharding_method");
@@ -264,7 +259,7 @@ static enum dr_code fill_update(json_t *entry, const json_t *body, struct dr_err
     }
     if (rc == DR_OK && method != NULL) {
         rc = json_is_string(method)
-                 ? dr_entry_set(entry, "method", json_incref((json_t *)method), err)
+                 ? dr_json_set(entry, "method", json_incref((json_t *)method), err)
                  : dr_fail(err, DR_INPUT, "sharding_method: expected \"auto\" or \"custom\"");
     }
     if (rc == DR_OK && (dr_entry_field(params, "shard_number") != NULL ||
@@ -331,7 +326,7 @@ static enum dr_code add_action(const struct dr_catalog *c, json_t *actions, cons
     if (create == NULL) {
         return DR_OK;
     }
-    const char *name = json_string_value(json_object_get(create, "collection_name"));
+    const char *name = dr_json_get_text(create, "collection_name");
     uint32_t at = 0;
     if (name == NULL || !dr_catalog_position(c, name, &at)) {
         return dr_fail(err, name == NULL ? DR_INPUT : DR_NOT_FOUND,
@@ -339,8 +334,8 @@ static enum dr_code add_action(const struct dr_catalog *c, json_t *actions, cons
                                     : "Collection `%s` doesn't exist!",
                        name);
     }
-    return dr_entry_set(json_object_get(copy, "create_alias"), "uuid",
-                        json_string(c->collection[at]->info.uuid), err);
+    return dr_json_set(json_object_get(copy, "create_alias"), "uuid",
+                       json_string(c->collection[at]->info.uuid), err);
 }
 
 enum dr_code dr_entry_aliases(const struct dr_catalog *c, const json_t *body, char **out,
@@ -359,7 +354,7 @@ enum dr_code dr_entry_aliases(const struct dr_catalog *c, const json_t *body, ch
         rc = add_action(c, actions, json_array_get(given, i), err);
     }
     if (rc == DR_OK) {
-        rc = dr_entry_set(entry, "actions", json_incref(actions), err);
+        rc = dr_json_set(entry, "actions", json_incref(actions), err);
     }
     json_decref(actions);
     return dr_entry_end(c, entry, rc, out, err);

@@ -21,7 +21,7 @@ static enum dr_code copy_number(json_t *entry, const char *field, const json_t *
     if (number == UINT64_MAX) {
         return is_required ? dr_fail(err, DR_INPUT, "%s: is missing", op_field) : DR_OK;
     }
-    return dr_entry_set(entry, field, json_integer((json_int_t)number), err);
+    return dr_json_set(entry, field, json_integer((json_int_t)number), err);
 }
 
 static enum dr_code copy_key(json_t *entry, const char *field, const json_t *op,
@@ -33,7 +33,7 @@ static enum dr_code copy_key(json_t *entry, const char *field, const json_t *op,
         return is_required ? dr_fail(err, DR_INPUT, "%s: is missing", op_field) : DR_OK;
     }
     enum dr_code rc = dr_shard_key_from_json(value, op_field, &key, err);
-    return rc == DR_OK ? dr_entry_set(entry, field, json_incref((json_t *)value), err) : rc;
+    return rc == DR_OK ? dr_json_set(entry, field, json_incref((json_t *)value), err) : rc;
 }
 
 /* The peers of "placement"; *count_out stays 0 and *is_given_out false without it. */
@@ -75,10 +75,10 @@ static enum dr_code fill_create_key(const struct dr_catalog *c,
         rc = dr_fail(err, DR_INPUT, "initial_state: expected \"Active\" or \"Partial\"");
     }
     if (rc == DR_OK) {
-        rc = dr_entry_set(entry, "state",
-                          state == NULL ? json_string(dr_replica_state_name(DR_REPLICA_ACTIVE))
-                                        : json_incref((json_t *)state),
-                          err);
+        rc = dr_json_set(entry, "state",
+                         state == NULL ? json_string(dr_replica_state_name(DR_REPLICA_ACTIVE))
+                                       : json_incref((json_t *)state),
+                         err);
     }
     if (rc == DR_OK) {
         rc = dr_entry_number(body, "shard_number", 1, DR_SHARDS_MAX, &shards, err);
@@ -128,7 +128,7 @@ enum dr_code dr_entry_drop_key(const struct dr_catalog *c, const char *name, con
     }
     if (rc == DR_OK && confirm != NULL) {
         rc = json_is_boolean(confirm)
-                 ? dr_entry_set(entry, "confirm", json_incref((json_t *)confirm), err)
+                 ? dr_json_set(entry, "confirm", json_incref((json_t *)confirm), err)
                  : dr_fail(err, DR_INPUT, "confirm: expected true or false");
     }
     return dr_entry_end(c, entry, rc, out, err);
@@ -154,7 +154,7 @@ static enum dr_code fill_promote(const struct dr_collection_info *info, json_t *
 {
     enum dr_code rc = copy_key(entry, "key", body, "default_shard_key", false, err);
     if (rc == DR_OK && json_object_get(entry, "key") == NULL) {
-        rc = dr_entry_set(entry, "key", json_string("default"), err);
+        rc = dr_json_set(entry, "key", json_string("default"), err);
     }
     if (rc != DR_OK) {
         return rc;
@@ -163,7 +163,7 @@ static enum dr_code fill_promote(const struct dr_collection_info *info, json_t *
     for (uint32_t i = 0; i < info->shard_count; i++) {
         dr_json_push(&ids, json_integer(info->shard[i].id));
     }
-    return dr_entry_set(entry, "shard_ids", ids, err);
+    return dr_json_set(entry, "shard_ids", ids, err);
 }
 
 enum dr_code dr_entry_promote(const struct dr_catalog *c, const char *name, const json_t *body,
@@ -217,21 +217,20 @@ static enum dr_code fill_transfer(const struct cluster_call *k, bool has_method,
     const char *fallback = json_object_get(k->entry, "to_shard_id") == NULL
                                ? "stream_records"
                                : "resharding_stream_records";
-    return dr_entry_set(k->entry, "method",
-                        method == NULL ? json_string(fallback) : json_incref((json_t *)method),
-                        err);
+    return dr_json_set(k->entry, "method",
+                       method == NULL ? json_string(fallback) : json_incref((json_t *)method), err);
 }
 
 static enum dr_code fill_replicate(const struct cluster_call *k, struct dr_err *err)
 {
     enum dr_code rc = fill_transfer(k, true, err);
-    return rc == DR_OK ? dr_entry_set(k->entry, "sync", json_true(), err) : rc;
+    return rc == DR_OK ? dr_json_set(k->entry, "sync", json_true(), err) : rc;
 }
 
 static enum dr_code fill_move(const struct cluster_call *k, struct dr_err *err)
 {
     enum dr_code rc = fill_transfer(k, true, err);
-    return rc == DR_OK ? dr_entry_set(k->entry, "sync", json_false(), err) : rc;
+    return rc == DR_OK ? dr_json_set(k->entry, "sync", json_false(), err) : rc;
 }
 
 static enum dr_code fill_restart(const struct cluster_call *k, struct dr_err *err)
@@ -253,8 +252,6 @@ static enum dr_code fill_drop_replica(const struct cluster_call *k, struct dr_er
 
 static enum dr_code fill_nothing(const struct cluster_call *k, struct dr_err *err)
 {
-    (void)k;
-    (void)err;
     return DR_OK;
 }
 
@@ -272,13 +269,13 @@ static enum dr_code set_uuid(const struct cluster_call *k, struct dr_err *err)
     char text[DR_UUID_TEXT_BYTES];
     if (given != NULL) {
         return json_is_string(given)
-                   ? dr_entry_set(k->entry, "resharding_uuid", json_incref((json_t *)given), err)
+                   ? dr_json_set(k->entry, "resharding_uuid", json_incref((json_t *)given), err)
                    : dr_fail(err, DR_INPUT, "uuid: expected a text");
     }
     const uint64_t low[2] = {k->seed, 1};
     const uint64_t high[2] = {k->seed, 2};
     dr_uuid_from_bits(dr_catalog_hash_words(low, 2), dr_catalog_hash_words(high, 2), text);
-    return dr_entry_set(k->entry, "resharding_uuid", json_string(text), err);
+    return dr_json_set(k->entry, "resharding_uuid", json_string(text), err);
 }
 
 /* The shard that a resharding adds or removes, computed as it is when the entry is applied. */
@@ -310,24 +307,24 @@ static enum dr_code set_resharding_shard(const struct cluster_call *k, bool is_u
         rc = dr_entry_pick_peer(k->c, k->seed, &peer_id, err);
     }
     if (rc == DR_OK) {
-        rc = dr_entry_set(k->entry, "shard_id", json_integer(shard_id), err);
+        rc = dr_json_set(k->entry, "shard_id", json_integer(shard_id), err);
     }
     if (rc == DR_OK) {
         rc = copy_number(k->entry, "peer_id", k->op, "peer_id", false, INT64_MAX, err);
     }
     if (rc == DR_OK && json_object_get(k->entry, "peer_id") == NULL) {
-        rc = dr_entry_set(k->entry, "peer_id", json_integer((json_int_t)peer_id), err);
+        rc = dr_json_set(k->entry, "peer_id", json_integer((json_int_t)peer_id), err);
     }
     return rc;
 }
 
 static enum dr_code fill_start_resharding(const struct cluster_call *k, struct dr_err *err)
 {
-    const char *direction = json_string_value(json_object_get(k->op, "direction"));
+    const char *direction = dr_json_get_text(k->op, "direction");
     if (direction == NULL) {
         return dr_fail(err, DR_INPUT, "direction: expected \"up\" or \"down\"");
     }
-    enum dr_code rc = dr_entry_set(k->entry, "direction", json_string(direction), err);
+    enum dr_code rc = dr_json_set(k->entry, "direction", json_string(direction), err);
     if (rc == DR_OK) {
         rc = copy_key(k->entry, "key", k->op, "shard_key", false, err);
     }
@@ -402,16 +399,16 @@ enum dr_code dr_entry_replica_state(const struct dr_catalog *c, const char *name
     *out = NULL;
     enum dr_code rc = dr_entry_begin_collection(c, "replica_state", name, &info, &entry, err);
     if (rc == DR_OK) {
-        rc = dr_entry_set(entry, "shard_id", json_integer(shard_id), err);
+        rc = dr_json_set(entry, "shard_id", json_integer(shard_id), err);
     }
     if (rc == DR_OK) {
-        rc = dr_entry_set(entry, "peer_id", json_integer((json_int_t)peer_id), err);
+        rc = dr_json_set(entry, "peer_id", json_integer((json_int_t)peer_id), err);
     }
     if (rc == DR_OK) {
-        rc = dr_entry_set(entry, "state", json_string(dr_replica_state_name(state)), err);
+        rc = dr_json_set(entry, "state", json_string(dr_replica_state_name(state)), err);
     }
     if (rc == DR_OK && from != NULL) {
-        rc = dr_entry_set(entry, "from", json_string(dr_replica_state_name(*from)), err);
+        rc = dr_json_set(entry, "from", json_string(dr_replica_state_name(*from)), err);
     }
     return dr_entry_end(c, entry, rc, out, err);
 }
@@ -450,10 +447,10 @@ static enum dr_code make_peer(const struct dr_peer *p, bool is_news, char **out,
                   (json_int_t)p->format, "version", p->version);
     enum dr_code rc = entry == NULL ? dr_fail_nomem(err) : DR_OK;
     if (rc == DR_OK && p->store[0] != '\0') {
-        rc = dr_entry_set(entry, "store", json_string(p->store), err);
+        rc = dr_json_set(entry, "store", json_string(p->store), err);
     }
     if (rc == DR_OK && is_news) {
-        rc = dr_entry_set(entry, "listed", json_true(), err);
+        rc = dr_json_set(entry, "listed", json_true(), err);
     }
     return dr_entry_end(NULL, entry, rc, out, err);
 }

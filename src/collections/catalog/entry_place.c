@@ -156,10 +156,10 @@ enum dr_code dr_entry_place(const struct dr_catalog *c, json_t *entry, uint32_t 
         rc = add_placement(candidate, count, shards, each, seed, placement, err);
     }
     if (rc == DR_OK) {
-        rc = dr_entry_set(entry, "peers", json_incref(peers), err);
+        rc = dr_json_set(entry, "peers", json_incref(peers), err);
     }
     if (rc == DR_OK) {
-        rc = dr_entry_set(entry, "placement", json_incref(placement), err);
+        rc = dr_json_set(entry, "placement", json_incref(placement), err);
     }
     json_decref(placement);
     json_decref(peers);

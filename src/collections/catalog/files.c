@@ -181,7 +181,7 @@ static enum dr_code read_folder(const char *folder, struct folder_facts *out, st
         out->mapping = json_incref(raw);
     }
     rc = rc == DR_CORRUPT ? DR_OK : rc;
-    json_int_t index = json_integer_value(json_object_get(out->config, "log_index"));
+    json_int_t index = dr_json_get_integer(out->config, "log_index");
     out->log_index = index > 0 ? (uint64_t)index : 0;
 out:
     json_decref(raw);

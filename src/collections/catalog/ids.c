@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/hex.h"
 #include "base/str.h"
 #include "collections/catalog/catalog_private.h"
 
@@ -71,57 +72,17 @@ char *dr_shard_key_print(const struct dr_shard_key *k, char *buf, size_t buf_byt
     return buf;
 }
 
-static int hex_value(char c)
-{
-    if (c >= '0' && c <= '9') {
-        return c - '0';
-    }
-    if (c >= 'a' && c <= 'f') {
-        return c - 'a' + 10;
-    }
-    return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
-}
-
-/* 32 hexadecimal digits, with the four hyphens of RFC 9562 when `has_hyphens`. */
-static bool parse_uuid_digits(const char *text, bool has_hyphens, uint8_t *out)
-{
-    size_t digit = 0;
-    size_t chars = has_hyphens ? UUID_TEXT_CHARS : UUID_HEX_CHARS;
-    memset(out, 0, 16);
-    for (size_t i = 0; i < chars; i++) {
-        if (has_hyphens && (i == 8 || i == 13 || i == 18 || i == 23)) {
-            if (text[i] != '-') {
-                return false;
-            }
-            continue;
-        }
-        int value = hex_value(text[i]);
-        if (value < 0) {
-            return false;
-        }
-        out[digit / 2] = (uint8_t)(out[digit / 2] << 4 | value);
-        digit++;
-    }
-    return true;
-}
-
 static bool parse_uuid(const char *text, size_t length, uint8_t *out)
 {
     static const char urn[] = "urn:uuid:";
     const size_t urn_chars = sizeof urn - 1;
-    if (length == UUID_HEX_CHARS) {
-        return parse_uuid_digits(text, false, out);
-    }
-    if (length == UUID_TEXT_CHARS) {
-        return parse_uuid_digits(text, true, out);
-    }
     if (length == UUID_TEXT_CHARS + 2 && text[0] == '{' && text[length - 1] == '}') {
-        return parse_uuid_digits(text + 1, true, out);
+        return dr_uuid_parse(text + 1, UUID_TEXT_CHARS, out);
     }
     if (length == UUID_TEXT_CHARS + urn_chars && memcmp(text, urn, urn_chars) == 0) {
-        return parse_uuid_digits(text + urn_chars, true, out);
+        return dr_uuid_parse(text + urn_chars, UUID_TEXT_CHARS, out);
     }
-    return false;
+    return dr_uuid_parse(text, length, out);
 }
 
 enum dr_code dr_point_id_from_json(const json_t *j, const char *where, struct dr_point_id *out,

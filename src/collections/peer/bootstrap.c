@@ -10,6 +10,7 @@
 
 #include "base/backoff.h"
 #include "base/file.h"
+#include "base/words.h"
 #include "collections/peer/peer.h"
 
 enum { WAIT_MS = 5000, ASK_AGAIN_MS = 100 };
@@ -52,7 +53,7 @@ static bool add_peer(const struct dr_cluster *c, const char *uri, size_t length,
         length--;
     }
     if (others->count == DR_PEERS_MAX || length >= DR_URI_BYTES_MAX ||
-        (strncmp(uri, "http://", 7) != 0 && strncmp(uri, "https://", 8) != 0)) {
+        (!dr_starts_with(uri, "http://") && !dr_starts_with(uri, "https://"))) {
         return false;
     }
     struct peer_call *call = &others->call[others->count];
@@ -87,11 +88,11 @@ static enum dr_code read_note(const struct dr_cluster *c, struct other_peers *ot
         return DR_OK;
     }
     enum dr_code rc = dr_json_load(c->note_path, &note, err);
-    const char *raft = json_string_value(json_object_get(note, "raft"));
+    const char *raft = dr_json_get_text(note, "raft");
     const json_t *peers =
         raft != NULL && strcmp(raft, c->raft_listen) == 0 ? json_object_get(note, "peers") : NULL;
     for (size_t i = 0; rc == DR_OK && i < json_array_size(peers); i++) {
-        const char *uri = json_string_value(json_object_get(json_array_get(peers, i), "uri"));
+        const char *uri = dr_json_get_text(json_array_get(peers, i), "uri");
         if (uri == NULL || !add_peer(c, uri, strlen(uri), others)) {
             rc = dr_fail(err, DR_INPUT, "%s: peers[%zu] has no valid URL", c->note_path, i);
         }
@@ -112,7 +113,7 @@ static enum dr_code ask_others(struct dr_cluster *c, struct other_peers *others,
     dr_peers_ask(c, others->call, others->count, PEER_LOOK_MS);
     for (uint32_t i = 0; i < others->count; i++) {
         const struct peer_call *call = &others->call[i];
-        if (json_integer_value(json_object_get(call->reply.result, "term")) > 0) {
+        if (dr_json_get_integer(call->reply.result, "term") > 0) {
             dr_log(c->log, DR_LOG_WARN,
                    "the other peers have a cluster: rejoining it instead of starting a new one",
                    "through=%s rejoining=yes", call->uri);

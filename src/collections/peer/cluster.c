@@ -15,7 +15,6 @@ enum { ALONE_MS = 5000, DISCOVERY_MS = 1500 };
 
 static void note_change(void *arg, const struct dr_catalog *cat)
 {
-    (void)cat;
     dr_keeper_wake(arg);
 }
 

@@ -33,8 +33,6 @@ void dr_cluster_list_collections(struct dr_cluster *c, const struct dr_cluster_c
                                  const char *collection, const json_t *body,
                                  struct dr_cluster_reply *reply)
 {
-    (void)collection;
-    (void)body;
     if (!start_lookup(c, who, reply)) {
         return;
     }
@@ -52,7 +50,6 @@ void dr_cluster_collection_exists(struct dr_cluster *c, const struct dr_cluster_
                                   const char *collection, const json_t *body,
                                   struct dr_cluster_reply *reply)
 {
-    (void)body;
     if (!start_lookup(c, who, reply)) {
         return;
     }
@@ -101,7 +98,6 @@ void dr_cluster_get_collection(struct dr_cluster *c, const struct dr_cluster_cal
                                const char *collection, const json_t *body,
                                struct dr_cluster_reply *reply)
 {
-    (void)body;
     if (!start_lookup(c, who, reply)) {
         return;
     }
@@ -131,7 +127,6 @@ void dr_cluster_delete_collection(struct dr_cluster *c, const struct dr_cluster_
                                   const char *collection, const json_t *body,
                                   struct dr_cluster_reply *reply)
 {
-    (void)body;
     struct dr_err err = {0};
     struct proposal p;
     char *entry = NULL;
@@ -154,7 +149,6 @@ void dr_cluster_collection_cluster(struct dr_cluster *c, const struct dr_cluster
                                    const char *collection, const json_t *body,
                                    struct dr_cluster_reply *reply)
 {
-    (void)body;
     if (!start_lookup(c, who, reply)) {
         return;
     }
@@ -172,7 +166,6 @@ void dr_cluster_list_keys(struct dr_cluster *c, const struct dr_cluster_caller *
                           const char *collection, const json_t *body,
                           struct dr_cluster_reply *reply)
 {
-    (void)body;
     json_t *result = NULL;
     if (!start_lookup(c, who, reply)) {
         return;
@@ -279,8 +272,8 @@ static void activate_replica(struct dr_cluster *c, const struct dr_cluster_calle
     const enum dr_replica_state dead = DR_REPLICA_DEAD;
     struct dr_err err = {0};
     char *entry = NULL;
-    uint32_t shard_id = (uint32_t)json_integer_value(json_object_get(body, "shard_id"));
-    uint64_t peer_id = (uint64_t)json_integer_value(json_object_get(body, "peer_id"));
+    uint32_t shard_id = (uint32_t)dr_json_get_integer(body, "shard_id");
+    uint64_t peer_id = dr_json_get_count(body, "peer_id");
     enum dr_code rc = dr_member_sync(c, &err);
     struct dr_catalog *cat = dr_cluster_catalog(c);
     const struct dr_collection_info *info = dr_catalog_find(cat, collection);
@@ -350,7 +343,6 @@ void dr_cluster_cluster_op(struct dr_cluster *c, const struct dr_cluster_caller 
 void dr_cluster_aliases(struct dr_cluster *c, const struct dr_cluster_caller *who,
                         const char *collection, const json_t *body, struct dr_cluster_reply *reply)
 {
-    (void)collection;
     struct dr_err err = {0};
     char *entry = NULL;
     start_reply(reply);
@@ -364,7 +356,6 @@ void dr_cluster_list_aliases(struct dr_cluster *c, const struct dr_cluster_calle
                              const char *collection, const json_t *body,
                              struct dr_cluster_reply *reply)
 {
-    (void)body;
     json_t *list = NULL;
     const struct dr_collection_info *only = NULL;
     if (!start_lookup(c, who, reply)) {

@@ -22,14 +22,14 @@ static enum dr_code judge_voter(struct election *e, const struct peer_call *call
                      "lost its own");
         return DR_UNREACHABLE;
     }
-    if ((uint64_t)json_integer_value(json_object_get(hello, "peer_id")) != call->peer_id) {
+    if (dr_json_get_count(hello, "peer_id") != call->peer_id) {
         return dr_fail(err, DR_REFUSED, "%s must run with --raft-id %" PRIu64, call->uri,
                        call->peer_id);
     }
-    if (!json_is_true(json_object_get(hello, "is_abstaining"))) {
+    if (!dr_json_get_flag(hello, "is_abstaining")) {
         return DR_OK;
     }
-    if ((uint64_t)json_integer_value(json_object_get(hello, "last_index")) > e->status.last_index) {
+    if (dr_json_get_count(hello, "last_index") > e->status.last_index) {
         return dr_fail(err, DR_REFUSED,
                        "peer %" PRIu64 " has log entries that this peer lacks: ask another intact "
                        "peer, or give them up by moving its folder away",

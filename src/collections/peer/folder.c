@@ -21,15 +21,10 @@ static uint64_t random_id(void)
     return (dr_random() >> 12) + 1; /* small enough for every JSON tool */
 }
 
-static uint64_t number_of(const json_t *object, const char *key)
-{
-    return (uint64_t)json_integer_value(json_object_get(object, key));
-}
-
 static struct dr_folder folder_from_json(const json_t *j)
 {
-    return (struct dr_folder){number_of(j, "cluster"), number_of(j, "folder"),
-                              number_of(j, "generation")};
+    return (struct dr_folder){dr_json_get_count(j, "cluster"), dr_json_get_count(j, "folder"),
+                              dr_json_get_count(j, "generation")};
 }
 
 static json_t *folder_to_json(const struct dr_folder *f)
@@ -62,7 +57,7 @@ json_t *dr_folder_question(struct dr_cluster *c, uint64_t to)
 void dr_folder_answer(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply)
 {
     struct dr_catalog *cat = dr_cluster_catalog(c);
-    const struct dr_peer *asker = dr_catalog_peer(cat, number_of(body, "from"));
+    const struct dr_peer *asker = dr_catalog_peer(cat, dr_json_get_count(body, "from"));
     struct dr_folder record = {0};
     if (asker != NULL) {
         record = asker->folder;
@@ -71,8 +66,8 @@ void dr_folder_answer(struct dr_cluster *c, const json_t *body, struct dr_cluste
     dr_catalog_unref(cat);
     record.cluster_id = atomic_load(&c->cluster_id);
     /* This peer was bootstrapped again while its cluster was out of reach. */
-    if (is_alone && number_of(body, "to") == c->id &&
-        are_different(record.cluster_id, number_of(body, "cluster"))) {
+    if (is_alone && dr_json_get_count(body, "to") == c->id &&
+        are_different(record.cluster_id, dr_json_get_count(body, "cluster"))) {
         struct dr_err err = {0};
         (void)fail_foreign(c, &err);
         dr_node_abort(c->node, &err);
@@ -114,11 +109,10 @@ static enum dr_code ask_others(struct dr_cluster *c, bool *is_stale_out, struct 
     }
     for (uint32_t i = 0; i < count; i++) {
         const json_t *peer = json_array_get(peers, i);
-        const char *uri =
-            i < listed ? json_string_value(json_object_get(peer, "uri")) : c->join_uri;
+        const char *uri = i < listed ? dr_json_get_text(peer, "uri") : c->join_uri;
         dr_copy_text(call[i].uri, sizeof call[i].uri, uri == NULL ? "" : uri);
         call[i].name = "folder";
-        call[i].body = dr_folder_question(c, number_of(peer, "id"));
+        call[i].body = dr_folder_question(c, dr_json_get_count(peer, "id"));
     }
     dr_peers_ask(c, call, count, PEER_LOOK_MS);
     enum dr_code rc = judge_answers(c, call, count, is_stale_out, err);
@@ -153,8 +147,8 @@ void dr_folder_address(struct dr_cluster *c, uint64_t peer_id, struct peer_call 
     const json_t *peers = json_object_get(file, "peers");
     for (size_t i = 0; i < json_array_size(peers); i++) {
         const json_t *peer = json_array_get(peers, i);
-        const char *uri = json_string_value(json_object_get(peer, "uri"));
-        if (number_of(peer, "id") == peer_id && uri != NULL) {
+        const char *uri = dr_json_get_text(peer, "uri");
+        if (dr_json_get_count(peer, "id") == peer_id && uri != NULL) {
             dr_copy_text(call->uri, sizeof call->uri, uri);
         }
     }

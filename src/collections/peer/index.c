@@ -9,7 +9,7 @@ static void set_index(struct dr_cluster *c, const struct dr_cluster_caller *who,
                       const char *collection, const json_t *body, const json_t *schema,
                       struct dr_cluster_reply *reply)
 {
-    const char *field = json_string_value(json_object_get(body, "field_name"));
+    const char *field = dr_json_get_text(body, "field_name");
     if (field == NULL || field[0] == '\0') {
         dr_reply_fail(reply, DR_CLASS_BAD_INPUT, "field_name: expected the name of a field");
         return;

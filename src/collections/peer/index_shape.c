@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/json_build.h"
+#include "base/words.h"
 #include "collections/peer/peer.h"
 
 static const char prefix[] = PEER_INDEX_PREFIX;
@@ -28,7 +29,7 @@ json_t *dr_shape_payload_schema(const struct dr_collection_info *info)
     json_t *schema = NULL;
     json_object_foreach((json_t *)info->metadata, key, schema)
     {
-        if (strncmp(key, prefix, strlen(prefix)) == 0 && dr_shape_index_type(schema) != NULL) {
+        if (dr_starts_with(key, prefix) && dr_shape_index_type(schema) != NULL) {
             dr_json_put(&all, key + strlen(prefix),
                         json_pack("{s:s, s:O*, s:i}", "data_type", dr_shape_index_type(schema),
                                   "params", json_is_object(schema) ? schema : NULL, "points", 0));

@@ -10,7 +10,6 @@
 /* "hello": this peer's id and applied index. */
 static void say_hello(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply)
 {
-    (void)body;
     struct dr_node_status *s = dr_calloc(1, sizeof *s);
     if (s == NULL) {
         dr_reply_give(reply, NULL);
@@ -32,8 +31,8 @@ static void say_hello(struct dr_cluster *c, const json_t *body, struct dr_cluste
 static void wait_commit(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply)
 {
     struct dr_err err = {0};
-    json_int_t index = json_integer_value(json_object_get(body, "index"));
-    json_int_t timeout_ms = json_integer_value(json_object_get(body, "timeout_ms"));
+    json_int_t index = dr_json_get_integer(body, "index");
+    json_int_t timeout_ms = dr_json_get_integer(body, "timeout_ms");
     if (timeout_ms < 0 || timeout_ms > DR_CLUSTER_TIMEOUT_MS) {
         timeout_ms = DR_CLUSTER_TIMEOUT_MS;
     }
@@ -59,7 +58,6 @@ static void wait_commit(struct dr_cluster *c, const json_t *body, struct dr_clus
 /* "state": the newest state here and its hash, for comparing peers. It costs a snapshot. */
 static void say_state(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply)
 {
-    (void)body;
     struct dr_err err = {0};
     char text[24];
     uint64_t hash = 0;

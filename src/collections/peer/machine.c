@@ -61,7 +61,6 @@ static enum dr_code apply_entry(void *arg, uint64_t index, const char *entry, si
 static enum dr_code begin_snapshot(void *arg, void **held_out, struct dr_err *err)
 {
     struct catalog_machine *m = arg;
-    (void)err;
     *held_out = dr_catalog_ref(m->state);
     return DR_OK;
 }
@@ -69,13 +68,11 @@ static enum dr_code begin_snapshot(void *arg, void **held_out, struct dr_err *er
 static enum dr_code encode_snapshot(void *arg, void *held, char **text_out, size_t *bytes_out,
                                     struct dr_err *err)
 {
-    (void)arg;
     return dr_catalog_encode(held, text_out, bytes_out, err);
 }
 
 static void end_snapshot(void *arg, void *held)
 {
-    (void)arg;
     dr_catalog_unref(held);
 }
 

@@ -110,8 +110,8 @@ enum dr_code dr_member_join(struct dr_cluster *c, struct dr_err *err)
     enum dr_code rc = dr_peers_judge(&call, err);
     if (rc == DR_OK) {
         enum dr_code code = DR_UNKNOWN;
-        const char *message = json_string_value(json_object_get(call.reply.result, "message"));
-        (void)dr_code_parse(json_string_value(json_object_get(call.reply.result, "code")), &code);
+        const char *message = dr_json_get_text(call.reply.result, "message");
+        (void)dr_code_parse(dr_json_get_text(call.reply.result, "code"), &code);
         rc = code == DR_OK ? DR_OK
                            : dr_fail(err, code, "%s refused: %s", c->join_uri,
                                      message == NULL ? "" : message);
@@ -222,7 +222,7 @@ static enum dr_code lead_join(struct dr_cluster *c, const json_t *body, uint64_t
 void dr_member_take_in(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply)
 {
     struct dr_err err = {0};
-    json_int_t timeout_ms = json_integer_value(json_object_get(body, "timeout_ms"));
+    json_int_t timeout_ms = dr_json_get_integer(body, "timeout_ms");
     if (timeout_ms <= 0 || timeout_ms > JOIN_MS) {
         timeout_ms = JOIN_MS;
     }

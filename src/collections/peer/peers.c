@@ -71,8 +71,8 @@ static void fail_call(struct peer_call *call, enum dr_http_failure failure, cons
 
 static void read_frame(struct peer_call *call, const json_t *frame)
 {
-    const char *cls = json_string_value(json_object_get(frame, "class"));
-    const char *message = json_string_value(json_object_get(frame, "message"));
+    const char *cls = dr_json_get_text(frame, "class");
+    const char *message = dr_json_get_text(frame, "message");
     if (!dr_class_parse(cls, &call->reply.class)) {
         fail_call(call, DR_HTTP_BROKEN, "the answer has no class: is this a drover peer?");
         return;
@@ -270,7 +270,7 @@ bool dr_cluster_ask_commit(struct dr_cluster *c, const struct dr_node_status *s,
     if (call.body != NULL && call.uri[0] != '\0') {
         dr_peers_ask(c, &call, 1, PEER_LOOK_MS);
         is_there = dr_peers_judge(&call, NULL) == DR_OK;
-        *out = (uint64_t)json_integer_value(json_object_get(call.reply.result, "commit"));
+        *out = dr_json_get_count(call.reply.result, "commit");
     }
     dr_peers_call_fini(&call, 1);
     json_decref(call.body);

@@ -42,15 +42,14 @@ static bool check_quorum(struct dr_cluster *c, uint64_t timeout_ms, struct dr_cl
 static bool judge_hello(const struct peer_call *call, struct dr_cluster_reply *reply)
 {
     struct dr_err err = {0};
-    if (dr_peers_judge(call, &err) != DR_OK ||
-        !json_is_true(json_object_get(call->reply.result, "is_well"))) {
+    if (dr_peers_judge(call, &err) != DR_OK || !dr_json_get_flag(call->reply.result, "is_well")) {
         dr_reply_fail(reply, DR_CLASS_UNAVAILABLE,
                       "all peers have to be reachable for a promotion: %s",
                       err.msg[0] != '\0' ? err.msg : "one of them has stopped its consensus");
         return false;
     }
-    json_int_t id = json_integer_value(json_object_get(call->reply.result, "peer_id"));
-    json_int_t format = json_integer_value(json_object_get(call->reply.result, "format"));
+    json_int_t id = dr_json_get_integer(call->reply.result, "peer_id");
+    json_int_t format = dr_json_get_integer(call->reply.result, "format");
     if ((uint64_t)id != call->peer_id) {
         dr_reply_fail(reply, DR_CLASS_UNAVAILABLE,
                       "peer %" PRIu64 " is not at %s any more: peer %lld answers there",

@@ -384,8 +384,6 @@ void dr_cluster_promotions(struct dr_cluster *c, const struct dr_cluster_caller 
                            const char *collection, const json_t *body,
                            struct dr_cluster_reply *reply)
 {
-    (void)who;
-    (void)body;
     memset(reply, 0, sizeof *reply);
     struct dr_catalog *cat = dr_cluster_catalog(c);
     const struct dr_collection_info *info =

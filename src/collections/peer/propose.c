@@ -23,20 +23,20 @@ static enum dr_code read_forwarded(const json_t *j, struct proposal *out, uint64
 {
     enum dr_code code = DR_INTERNAL;
     enum dr_code result = DR_INTERNAL;
-    const char *message = json_string_value(json_object_get(j, "message"));
-    *leader_out = (uint64_t)json_integer_value(json_object_get(j, "leader_id"));
-    if (!dr_code_parse(json_string_value(json_object_get(j, "code")), &code)) {
+    const char *message = dr_json_get_text(j, "message");
+    *leader_out = dr_json_get_count(j, "leader_id");
+    if (!dr_code_parse(dr_json_get_text(j, "code"), &code)) {
         return dr_fail(err, DR_UNKNOWN, "the leader's answer cannot be read");
     }
     if (code != DR_OK) {
         return dr_fail(err, code, "%s", message == NULL ? "" : message);
     }
-    if (!dr_code_parse(json_string_value(json_object_get(j, "result_code")), &result)) {
+    if (!dr_code_parse(dr_json_get_text(j, "result_code"), &result)) {
         return dr_fail(err, DR_UNKNOWN, "the leader's answer cannot be read");
     }
-    out->index = (uint64_t)json_integer_value(json_object_get(j, "index"));
+    out->index = dr_json_get_count(j, "index");
     out->result.code = result;
-    out->result.changed = json_is_true(json_object_get(j, "changed"));
+    out->result.changed = dr_json_get_flag(j, "changed");
     dr_copy_text(out->result.message, sizeof out->result.message, message == NULL ? "" : message);
     out->result.value = json_incref(json_object_get(j, "value"));
     return DR_OK;
@@ -184,8 +184,8 @@ void dr_propose_here(struct dr_cluster *c, const json_t *body, struct dr_cluster
 {
     struct dr_node_answer answer;
     struct dr_err err = {0};
-    const char *entry = json_string_value(json_object_get(body, "entry"));
-    json_int_t timeout_ms = json_integer_value(json_object_get(body, "timeout_ms"));
+    const char *entry = dr_json_get_text(body, "entry");
+    json_int_t timeout_ms = dr_json_get_integer(body, "timeout_ms");
     if (entry == NULL || timeout_ms <= 0 || timeout_ms > INT32_MAX) {
         dr_reply_fail(reply, DR_CLASS_BAD_INPUT, "propose: entry and timeout_ms are needed");
         return;
@@ -205,13 +205,12 @@ void dr_propose_here(struct dr_cluster *c, const json_t *body, struct dr_cluster
 
 static uint64_t read_id(const json_t *body)
 {
-    return (uint64_t)json_integer_value(json_object_get(body, "id"));
+    return dr_json_get_count(body, "id");
 }
 
 enum dr_code dr_lead_barrier(struct dr_cluster *c, const json_t *body, uint64_t timeout_ms,
                              struct dr_node_answer *answer, struct dr_err *err)
 {
-    (void)body;
     return dr_node_barrier(c->node, (uint32_t)timeout_ms, answer, err);
 }
 
@@ -233,7 +232,7 @@ void dr_lead_here(struct dr_cluster *c, const json_t *body, leader_fn *here,
     struct dr_node_answer answer;
     struct dr_err err = {0};
     memset(&answer, 0, sizeof answer);
-    json_int_t timeout_ms = json_integer_value(json_object_get(body, "timeout_ms"));
+    json_int_t timeout_ms = dr_json_get_integer(body, "timeout_ms");
     if (timeout_ms <= 0 || timeout_ms > INT32_MAX) {
         timeout_ms = DR_CLUSTER_TIMEOUT_MS;
     }
@@ -269,9 +268,9 @@ static enum dr_code ask_leader(struct dr_cluster *c, uint64_t leader_id, const c
         rc = dr_fail(err, DR_UNKNOWN, "the leader, peer %" PRIu64 ": %s", leader_id,
                      call.reply.message);
     } else {
-        const char *message = json_string_value(json_object_get(call.reply.result, "message"));
+        const char *message = dr_json_get_text(call.reply.result, "message");
         enum dr_code code = DR_UNKNOWN;
-        (void)dr_code_parse(json_string_value(json_object_get(call.reply.result, "code")), &code);
+        (void)dr_code_parse(dr_json_get_text(call.reply.result, "code"), &code);
         rc = code == DR_OK ? DR_OK : dr_fail(err, code, "%s", message == NULL ? "" : message);
     }
     dr_peers_call_fini(&call, 1);

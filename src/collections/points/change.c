@@ -156,7 +156,7 @@ static enum dr_code read_ids(const struct dr_collection_info *info, const json_t
 static enum dr_code refuse_conditions(const json_t *body, struct dr_err *err)
 {
     static const char *const filters[] = {"filter", "update_filter"};
-    const char *mode = json_string_value(json_object_get(body, "update_mode"));
+    const char *mode = dr_json_get_text(body, "update_mode");
     for (size_t i = 0; i < sizeof filters / sizeof filters[0]; i++) {
         const json_t *filter = json_object_get(body, filters[i]);
         if (filter != NULL && !json_is_null(filter)) {

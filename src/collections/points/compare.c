@@ -148,7 +148,7 @@ enum dr_code dr_compare_step(struct dr_cluster *c, struct comparison *m, struct 
         dr_json_put(&call.body, "digest", json_integer((json_int_t)r.digest));
         rc = ask(c, m, &call, err);
     }
-    if (rc == DR_OK && !json_is_true(json_object_get(call.reply.result, "equal"))) {
+    if (rc == DR_OK && !dr_json_get_flag(call.reply.result, "equal")) {
         outcome = "different";
         dr_json_put(&call.body, "versions", json_incref(r.versions));
         rc = ask(c, m, &call, err);
@@ -187,9 +187,9 @@ enum dr_code dr_compare_verify(struct dr_cluster *c, struct comparison *m, struc
 static struct dr_catalog *read_question(struct dr_cluster *c, const json_t *body,
                                         struct comparison *m, struct dr_cluster_reply *reply)
 {
-    const char *name = json_string_value(json_object_get(body, "collection"));
-    const char *uuid = json_string_value(json_object_get(body, "uuid"));
-    uint64_t index = (uint64_t)json_integer_value(json_object_get(body, "index"));
+    const char *name = dr_json_get_text(body, "collection");
+    const char *uuid = dr_json_get_text(body, "uuid");
+    uint64_t index = dr_json_get_count(body, "index");
     if (!dr_cluster_catch_up(c, CATCH_UP_MS) ||
         dr_node_wait_applied(c->node, index, CATCH_UP_MS, NULL) != DR_OK) {
         dr_reply_fail(reply, DR_CLASS_UNAVAILABLE, "this peer has not caught up yet");
@@ -198,8 +198,8 @@ static struct dr_catalog *read_question(struct dr_cluster *c, const json_t *body
     struct dr_catalog *cat = dr_cluster_catalog(c);
     m->cat = cat;
     m->info = name == NULL ? NULL : dr_catalog_find(cat, name);
-    m->shard_id = (uint32_t)json_integer_value(json_object_get(body, "shard_id"));
-    m->peer_id = (uint64_t)json_integer_value(json_object_get(body, "from"));
+    m->shard_id = (uint32_t)dr_json_get_integer(body, "shard_id");
+    m->peer_id = dr_json_get_count(body, "from");
     bound_from_json(json_object_get(body, "after"), &m->after);
     if (m->info == NULL || uuid == NULL || strcmp(m->info->uuid, uuid) != 0 ||
         dr_collection_shard(m->info, m->shard_id) == NULL) {
@@ -279,7 +279,7 @@ void dr_compare_answer(struct dr_cluster *c, const json_t *body, struct dr_clust
         rc = collect_newer(&r, theirs, &newer, &err);
     }
     if (rc == DR_OK) {
-        bool is_equal = (json_int_t)r.digest == json_integer_value(json_object_get(body, "digest"));
+        bool is_equal = (json_int_t)r.digest == dr_json_get_integer(body, "digest");
         dr_reply_give(reply, json_pack("{s:b, s:o, s:O}", "equal", (int)is_equal, "upto",
                                        bound_to_json(&r.upto), "points", newer.points));
     } else {

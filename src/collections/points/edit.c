@@ -4,12 +4,6 @@
 
 #include "collections/points/points.h"
 
-/* Takes the reference of `value`. */
-static enum dr_code put(json_t *object, const char *key, json_t *value, struct dr_err *err)
-{
-    return json_object_set_new(object, key, value) == 0 ? DR_OK : dr_fail_nomem(err);
-}
-
 /* --- payloads --- */
 
 static enum dr_code merge_payload(const struct point_edit *e, bool is_overwrite, struct dr_err *err)
@@ -31,7 +25,8 @@ static enum dr_code merge_payload(const struct point_edit *e, bool is_overwrite,
                        "payload: setting it in %zu places exceeds the %d bytes of a point", places,
                        POINT_BYTES_MAX);
     }
-    return put(e->doc, "payload", dr_payload_set(payload, path.step, given, is_overwrite), err);
+    return dr_json_set(e->doc, "payload", dr_payload_set(payload, path.step, given, is_overwrite),
+                       err);
 }
 
 static enum dr_code set_payload(const struct point_edit *e, struct dr_err *err)
@@ -71,7 +66,7 @@ static enum dr_code delete_payload(const struct point_edit *e, struct dr_err *er
 
 static enum dr_code clear_payload(const struct point_edit *e, struct dr_err *err)
 {
-    return put(e->doc, "payload", json_object(), err);
+    return dr_json_set(e->doc, "payload", json_object(), err);
 }
 
 /* --- vectors --- */
@@ -85,7 +80,7 @@ static json_t *by_name(json_t *vector)
 static enum dr_code put_vectors(json_t *doc, json_t *named, struct dr_err *err)
 {
     json_t *only = json_object_size(named) == 1 ? json_object_get(named, "") : NULL;
-    return put(doc, "vector", json_incref(only != NULL ? only : named), err);
+    return dr_json_set(doc, "vector", json_incref(only != NULL ? only : named), err);
 }
 
 static enum dr_code update_vectors(const struct point_edit *e, struct dr_err *err)

@@ -104,13 +104,13 @@ static enum dr_code take_answer(struct read_plan *p, const struct peer_call *cal
     }
     bool is_good = dr_peers_judge(call, &why) == DR_OK;
     const json_t *parts = json_object_get(call->reply.result, "shards");
-    if (is_good && json_is_true(json_object_get(call->reply.result, "starting"))) {
+    if (is_good && dr_json_get_flag(call->reply.result, "starting")) {
         p->has_starting = true;
         is_good = false;
         (void)dr_fail(&why, DR_BUSY, "peer %" PRIu64 " is catching up", call->peer_id);
     }
-    if (is_good && json_is_true(json_object_get(call->reply.result, "stale"))) {
-        uint64_t index = (uint64_t)json_integer_value(json_object_get(call->reply.result, "index"));
+    if (is_good && dr_json_get_flag(call->reply.result, "stale")) {
+        uint64_t index = dr_json_get_count(call->reply.result, "index");
         p->is_stale = true;
         p->stale_index = index > p->stale_index ? index : p->stale_index;
         return DR_OK;

@@ -32,7 +32,7 @@ static void probe_if_due(struct dr_cluster *c)
     json_t *body = json_object();
     struct peer_call *call = dr_peers_ask_all(c, "hello", body, PEER_LOOK_MS, &count);
     for (uint32_t i = 0; i < count; i++) {
-        if (!json_is_true(json_object_get(call[i].reply.result, "is_well"))) {
+        if (!dr_json_get_flag(call[i].reply.result, "is_well")) {
             now.id[now.count] = call[i].peer_id;
             now.misses[now.count++] = count_misses(&c->silent, call[i].peer_id) + 1;
         }

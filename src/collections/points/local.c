@@ -86,7 +86,7 @@ static enum dr_code scroll_here(struct read_here *h, json_t **out, struct dr_err
     struct page_taker t = {.points = json_array(),
                            .ring = dr_points_read_ring(h->info, h->shard),
                            .shard_id = h->shard->id,
-                           .limit = (uint64_t)json_integer_value(json_object_get(h->body, "limit")),
+                           .limit = dr_json_get_count(h->body, "limit"),
                            .bytes_max = h->bytes_max};
     bool has_offset = offset != NULL && !json_is_null(offset);
     if (has_offset) {
@@ -218,10 +218,10 @@ static enum dr_code read_all(struct read_here *h, const char *uuid, json_t *out,
 void dr_points_read_here(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply)
 {
     struct dr_err err = {0};
-    const char *collection = json_string_value(json_object_get(body, "collection"));
-    const char *uuid = json_string_value(json_object_get(body, "uuid"));
-    const char *op = json_string_value(json_object_get(body, "op"));
-    uint64_t index = (uint64_t)json_integer_value(json_object_get(body, "index"));
+    const char *collection = dr_json_get_text(body, "collection");
+    const char *uuid = dr_json_get_text(body, "uuid");
+    const char *op = dr_json_get_text(body, "op");
+    uint64_t index = dr_json_get_count(body, "index");
     json_t *out = json_array();
     if (collection == NULL || uuid == NULL || op == NULL || out == NULL) {
         json_decref(out);

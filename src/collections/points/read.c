@@ -7,7 +7,9 @@
 #include <string.h>
 
 #include "base/backoff.h"
+#include "base/hex.h"
 #include "base/json_build.h"
+#include "base/words.h"
 #include "collections/points/points.h"
 
 enum {
@@ -92,9 +94,9 @@ static json_t *make_record(const struct read_verb *v, const json_t *item)
 {
     struct dr_err err = {0};
     json_t *doc = NULL;
-    const char *text = json_string_value(json_object_get(item, "doc"));
-    const struct dr_shard *s = dr_collection_shard(
-        v->r->info, (uint32_t)json_integer_value(json_object_get(item, "shard_id")));
+    const char *text = dr_json_get_text(item, "doc");
+    const struct dr_shard *s =
+        dr_collection_shard(v->r->info, (uint32_t)dr_json_get_integer(item, "shard_id"));
     json_t *record = json_pack("{s:O}", "id", json_object_get(item, "id"));
     if (record == NULL || dr_json_parse("point", text == NULL ? "{}" : text,
                                         text == NULL ? 2 : strlen(text), &doc, &err) != DR_OK) {
@@ -122,18 +124,14 @@ static json_t *make_record(const struct read_verb *v, const json_t *item)
 /* Keys as texts in the order of ids, so that an object of them sorts. */
 static char *key_text(const json_t *id, struct point_key *key)
 {
-    static const char digits[] = "0123456789abcdef";
     struct dr_point_id parsed;
     if (dr_point_id_from_json(id, "id", &parsed, NULL) != DR_OK) {
         return NULL;
     }
     dr_point_key_make(&parsed, key);
     char *text = dr_malloc(key->len * 2 + 1);
-    for (size_t i = 0; text != NULL && i < key->len; i++) {
-        text[2 * i] = digits[key->data[i] >> 4];
-        text[2 * i + 1] = digits[key->data[i] & 15];
-    }
     if (text != NULL) {
+        dr_hex_write(key->data, key->len, text);
         text[key->len * 2] = '\0';
     }
     return text;
@@ -152,9 +150,8 @@ static enum dr_code note_points(struct read_verb *v, const json_t *points, uint3
         }
         const json_t *known = json_object_get(v->found, name);
         json_int_t version = json_integer_value(json_array_get(one, 2));
-        bool is_new =
-            known == NULL || (json_integer_value(json_object_get(known, "shard_id")) == shard_id &&
-                              json_integer_value(json_object_get(known, "version")) < version);
+        bool is_new = known == NULL || (dr_json_get_integer(known, "shard_id") == shard_id &&
+                                        dr_json_get_integer(known, "version") < version);
         bool is_set =
             !is_new || dr_shape_set(v->found, name,
                                     json_pack("{s:I, s:O, s:O, s:I}", "version", version, "id",
@@ -178,8 +175,6 @@ static enum dr_code take_count(void *arg, const struct point_target *t, const js
                                struct dr_err *err)
 {
     struct read_verb *v = arg;
-    (void)t;
-    (void)err;
     v->count += (uint64_t)json_integer_value(part);
     return DR_OK;
 }
@@ -386,11 +381,6 @@ void dr_points_count(struct dr_cluster *c, const struct dr_cluster_caller *who,
     end_verb(&v, &r);
 }
 
-static int compare_names(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 /* The first `limit` known ids, in order; *next_out is the one after them, if there is any. */
 static json_t *make_page(struct read_verb *v, uint64_t limit, json_t **next_out)
 {
@@ -405,7 +395,7 @@ static json_t *make_page(struct read_verb *v, uint64_t limit, json_t **next_out)
          at = json_object_iter_next(v->found, at)) {
         name[used++] = json_object_iter_key(at);
     }
-    qsort(name, used, sizeof *name, compare_names);
+    qsort(name, used, sizeof *name, dr_compare_texts);
     *next_out = NULL;
     for (size_t i = 0; i < used; i++) {
         struct point_key key;

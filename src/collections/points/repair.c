@@ -71,9 +71,8 @@ static void visit_peer(struct repairer *r, const struct dr_catalog *cat, uint64_
     struct peer_call call = {.name = "folder", .body = dr_folder_question(r->c, peer_id)};
     dr_peers_address(cat, peer_id, &call);
     dr_peers_ask(r->c, &call, 1, PEER_LOOK_MS);
-    const struct checkpoint now = {
-        peer_id, (uint64_t)json_integer_value(json_object_get(call.reply.result, "stamp")),
-        dr_catalog_index(cat), dr_mono_now()};
+    const struct checkpoint now = {peer_id, dr_json_get_count(call.reply.result, "stamp"),
+                                   dr_catalog_index(cat), dr_mono_now()};
     dr_peers_call_fini(&call, 1);
     json_decref(call.body);
     if (dr_peers_judge(&call, NULL) != DR_OK) {

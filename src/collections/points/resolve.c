@@ -25,8 +25,7 @@ static uint32_t vote(json_t *voters, const json_t *point, size_t replica)
 {
     json_t *pair = json_pack("[O, O]", json_array_get(point, 0), json_array_get(point, 1));
     char *key = pair == NULL ? NULL : dr_json_text(pair);
-    uint64_t set = (uint64_t)json_integer_value(json_object_get(voters, key)) | UINT64_C(1)
-                                                                                    << replica;
+    uint64_t set = dr_json_get_count(voters, key) | UINT64_C(1) << replica;
     bool is_noted = key != NULL && dr_shape_set(voters, key, json_integer((json_int_t)set));
     dr_free(key);
     json_decref(pair);

@@ -84,7 +84,6 @@ static enum dr_code make_room(struct point_route *r, uint32_t count, uint32_t **
                               struct dr_err *err)
 {
     *out = dr_malloc(((size_t)count + 1) * sizeof **out);
-    (void)r;
     return *out == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 

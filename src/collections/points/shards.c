@@ -14,6 +14,7 @@
 
 #include "base/fault.h"
 #include "base/file.h"
+#include "base/url.h"
 #include "collections/peer/peer.h"
 
 enum {
@@ -29,8 +30,6 @@ enum {
     FILES_PER_SHARD = 3,   /* database, WAL and its index */
     FILES_RESERVED = 2048, /* for connections and everything else */
 };
-
-static const char file_scheme[] = "sqlite:";
 
 /* --- where they are --- */
 
@@ -49,7 +48,7 @@ void dr_shard_table_name(const char *uuid, uint32_t shard_id, char buf[SHARD_TAB
 
 bool dr_shards_are_files(const char *store)
 {
-    return strncmp(store, file_scheme, strlen(file_scheme)) == 0;
+    return dr_url_is_file(store);
 }
 
 bool dr_shards_locate(const char *store, const char *uuid, uint32_t shard_id, char **store_out,
@@ -95,7 +94,7 @@ static enum dr_code choose_files(struct shard_set *s, const struct shard_place *
     enum dr_code rc = dr_dir_make(s->dir, err);
     char *real = rc == DR_OK ? realpath(s->dir, NULL) : NULL;
     if (rc == DR_OK) {
-        s->store = dr_asprintf("%s%s", file_scheme, real == NULL ? s->dir : real);
+        s->store = dr_asprintf("%s%s", DR_URL_FILE, real == NULL ? s->dir : real);
         rc = s->store == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     free(real); /* libc's */
@@ -143,7 +142,7 @@ static uint32_t reserve_files(void)
 enum dr_code dr_shards_init(struct shard_set *s, const struct shard_place *place,
                             struct dr_err *err)
 {
-    bool is_files = place->store == NULL || strcmp(place->store, file_scheme) == 0;
+    bool is_files = place->store == NULL || strcmp(place->store, DR_URL_FILE) == 0;
     (void)pthread_mutex_init(&s->lock, NULL);
     s->log = place->log;
     s->open_max = is_files ? reserve_files() : OPEN_MAX;

@@ -168,7 +168,7 @@ static enum dr_code send_page(struct dr_cluster *c, const struct dr_catalog *cat
     }
     dr_peers_ask(c, &call, 1, COPY_MS);
     enum dr_code rc = dr_peers_judge(&call, err);
-    if (rc == DR_OK && json_is_true(json_object_get(call.reply.result, "stale"))) {
+    if (rc == DR_OK && dr_json_get_flag(call.reply.result, "stale")) {
         rc = dr_fail(err, DR_STALE, "peer %" PRIu64 " has no such replica now", t->to);
     }
     dr_peers_call_fini(&call, 1);

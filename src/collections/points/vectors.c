@@ -74,7 +74,7 @@ static enum dr_code check_one(const struct dr_collection_info *info, const char 
     if (dense == NULL) {
         return rc == DR_OK ? check_sparse(vector, err) : rc;
     }
-    size_t size = (size_t)json_integer_value(json_object_get(dense, "size"));
+    size_t size = (size_t)dr_json_get_integer(dense, "size");
     if (!json_is_object(json_object_get(dense, "multivector_config")) ||
         !json_is_array(json_array_get(vector, 0))) {
         return check_numbers(vector, size, err);

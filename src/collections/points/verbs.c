@@ -94,7 +94,7 @@ static bool does_answer(const struct batch *b, uint64_t peer_id)
     struct peer_call call = {.name = "hello", .body = json_object()};
     dr_peers_address(b->route.cat, peer_id, &call);
     dr_peers_ask(b->c, &call, 1, PEER_LOOK_MS);
-    bool is_well = json_is_true(json_object_get(call.reply.result, "is_well"));
+    bool is_well = dr_json_get_flag(call.reply.result, "is_well");
     dr_peers_call_fini(&call, 1);
     json_decref(call.body);
     return is_well;
@@ -171,10 +171,10 @@ static void run_batch(struct batch *b, const char *collection,
 void dr_points_update_here(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply)
 {
     struct dr_err err = {0};
-    const char *collection = json_string_value(json_object_get(body, "collection"));
-    uint64_t index = (uint64_t)json_integer_value(json_object_get(body, "index"));
-    const struct dr_cluster_caller who = {
-        .timeout_ms = (uint32_t)json_integer_value(json_object_get(body, "timeout_ms"))};
+    const char *collection = dr_json_get_text(body, "collection");
+    uint64_t index = dr_json_get_count(body, "index");
+    const struct dr_cluster_caller who = {.timeout_ms =
+                                              (uint32_t)dr_json_get_integer(body, "timeout_ms")};
     struct batch b = {.c = c, .who = &who, .operations = json_object_get(body, "operations")};
     if (dr_node_wait_applied(c->node, index, PEER_WRITE_MS, &err) != DR_OK) {
         dr_reply_class_err(reply, DR_CLASS_UNAVAILABLE, &err);

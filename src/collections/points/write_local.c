@@ -145,10 +145,10 @@ static void answer(struct dr_cluster *c, const json_t *body, const json_t *parts
 {
     struct dr_err err = {0};
     json_t *result = NULL;
-    struct write_batch b = {.collection = json_string_value(json_object_get(body, "collection")),
-                            .uuid = json_string_value(json_object_get(body, "uuid")),
-                            .index = (uint64_t)json_integer_value(json_object_get(body, "index")),
-                            .is_copy = json_is_true(json_object_get(body, "copy"))};
+    struct write_batch b = {.collection = dr_json_get_text(body, "collection"),
+                            .uuid = dr_json_get_text(body, "uuid"),
+                            .index = dr_json_get_count(body, "index"),
+                            .is_copy = dr_json_get_flag(body, "copy")};
     size_t count = json_array_size(parts);
     if (b.collection == NULL || b.uuid == NULL || count == 0 || count > WRITE_PARTS_MAX) {
         dr_reply_fail(reply, DR_CLASS_BAD_INPUT,

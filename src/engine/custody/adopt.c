@@ -31,11 +31,11 @@ static enum dr_code adopt_folder(struct adoption *a, const char *path, struct dr
         dr_log(a->log, DR_LOG_WARN, "a lost operation was found in the bucket",
                "op=%" PRIu64 " was=%" PRIu64 " path=%s", custody_count(result, "operation"),
                custody_count(result, "was_operation"), path);
-    } else if (strcmp(custody_text(error, "code"), dr_code_name(DR_UNREACHABLE)) == 0) {
-        rc = dr_fail(err, DR_UNREACHABLE, "%s", custody_text(error, "message"));
+    } else if (strcmp(dr_json_get_string(error, "code"), dr_code_name(DR_UNREACHABLE)) == 0) {
+        rc = dr_fail(err, DR_UNREACHABLE, "%s", dr_json_get_string(error, "message"));
     } else if (json_is_object(error)) {
         dr_log(a->log, DR_LOG_WARN, "an archive in the bucket could not be imported", "why=%s",
-               custody_text(error, "message"));
+               dr_json_get_string(error, "message"));
     }
     json_decref(answer);
     return rc;

@@ -114,7 +114,7 @@ static size_t choose(const struct dr_census *c, struct dr_remote_folder **folder
                      const json_t *state)
 {
     const json_t *damaged = json_object_get(state, "damaged");
-    size_t next = (size_t)json_integer_value(json_object_get(state, "next")) % c->count;
+    size_t next = (size_t)dr_json_get_integer(state, "next") % c->count;
     for (uint64_t objects = 0; objects < OBJECTS_MAX && !folder[next]->is_wanted;) {
         folder[next]->is_wanted = true;
         objects += folder[next]->objects;

@@ -135,7 +135,7 @@ static bool is_chosen(const struct sweep *s, const struct dr_op *op)
 static bool is_put_off(const struct sweep *s, const struct dr_inventory *v)
 {
     return v->is_queue_behind &&
-           json_integer_value(json_object_get(v->manifest.facts, "expires_ms")) > s->expiry->now;
+           dr_json_get_integer(v->manifest.facts, "expires_ms") > s->expiry->now;
 }
 
 /* An operation without an archive has a key for its progress, or a journal in a bucket. */
@@ -246,7 +246,6 @@ bool dr_custody_trusts_clock(struct dr_clock_watch *watch, dr_wall_ms wall, dr_m
 static enum dr_code log_expiry(void *arg, const struct dr_op *op, uint64_t bytes,
                                const struct dr_err *failure, struct dr_err *err)
 {
-    (void)err;
     if (failure != NULL) {
         dr_log(arg, DR_LOG_WARN, "an expired archive could not be removed", "op=%" PRId64 " why=%s",
                op->id, failure->msg);

@@ -99,9 +99,9 @@ static void add_gaps(struct search *s, const struct visit *v)
     }
     for (size_t i = 0; i < json_array_size(gaps); i++) {
         const json_t *gap = json_array_get(gaps, i);
-        const char *code = json_string_value(json_object_get(gap, "code"));
+        const char *code = dr_json_get_text(gap, "code");
         if (v->is_searched || strcmp(code, DR_LOOK_DAMAGED) == 0) {
-            add_gap(s, v->about, code, json_string_value(json_object_get(gap, "message")));
+            add_gap(s, v->about, code, dr_json_get_text(gap, "message"));
         }
     }
     json_decref(gaps);
@@ -175,7 +175,7 @@ static enum dr_code begin_search(const struct dr_look *look, struct search *s, s
 static bool has_unread(const json_t *gaps)
 {
     for (size_t i = 0; i < json_array_size(gaps); i++) {
-        const char *code = json_string_value(json_object_get(json_array_get(gaps, i), "code"));
+        const char *code = dr_json_get_text(json_array_get(gaps, i), "code");
         if (strcmp(code, DR_LOOK_DAMAGED) == 0 || strcmp(code, DR_LOOK_LOCKED) == 0) {
             return true;
         }

@@ -247,10 +247,10 @@ static enum dr_code bring_certificate(const struct import *x, const struct candi
     enum dr_code rc = c->past.op.status != DR_O_DONE || facts != NULL || is_remote(c)
                           ? DR_OK
                           : dr_certificate_load(source_dir, c->source->op_id, &facts, NULL);
-    const char *ended = custody_text(facts, "ended");
+    const char *ended = dr_json_get_string(facts, "ended");
     const json_t *manifest = c->past.manifest.facts;
-    if (rc == DR_OK && strcmp(ended, custody_text(manifest, "created_at")) >= 0 &&
-        strcmp(ended, custody_text(manifest, "ended_at")) <= 0 && facts != NULL) {
+    if (rc == DR_OK && strcmp(ended, dr_json_get_string(manifest, "created_at")) >= 0 &&
+        strcmp(ended, dr_json_get_string(manifest, "ended_at")) <= 0 && facts != NULL) {
         dr_json_put(&facts, "operation", json_integer(c->op_id));
         rc = facts == NULL ? dr_fail_nomem(err)
                            : dr_certificate_write(x->queue, c->op_id, facts, err);
@@ -273,7 +273,7 @@ static enum dr_code drop_conflicts(const struct import *x, int64_t op_id, struct
 static enum dr_code bring_key(const struct import *x, const struct candidate *c, struct dr_put *put,
                               struct dr_err *err)
 {
-    const char *key = custody_text(c->past.manifest.facts, "idempotency_key");
+    const char *key = dr_json_get_string(c->past.manifest.facts, "idempotency_key");
     int64_t holder = 0;
     if (key[0] == '\0' || strcmp(c->source->installation, dr_queue_installation(x->queue)) != 0) {
         return DR_OK;

@@ -50,12 +50,12 @@ static enum dr_code load_manifest(struct dr_queue *q, struct dr_inventory *v, st
 
 static json_int_t get_fact(const struct dr_inventory *v, const char *key)
 {
-    return json_integer_value(json_object_get(v->manifest.facts, key));
+    return dr_json_get_integer(v->manifest.facts, key);
 }
 
 static bool was_done(const struct dr_inventory *v)
 {
-    const char *status = json_string_value(json_object_get(v->manifest.facts, "status"));
+    const char *status = dr_json_get_text(v->manifest.facts, "status");
     return status != NULL && strcmp(status, dr_op_status_name(DR_O_DONE)) == 0;
 }
 

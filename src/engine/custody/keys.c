@@ -33,8 +33,7 @@ static enum dr_code count_op(void *arg, const struct dr_op *op, struct dr_err *e
     const enum dr_code rc = may_have_key(op) ? dr_data_key_recipients(&place, &ids, err) : DR_OK;
     for (size_t i = 0; i < json_array_size(ids); i++) {
         const char *id = json_string_value(json_array_get(ids, i));
-        dr_json_put(&v->counts, id,
-                    json_integer(json_integer_value(json_object_get(v->counts, id)) + 1));
+        dr_json_put(&v->counts, id, json_integer(dr_json_get_integer(v->counts, id) + 1));
     }
     json_decref(ids);
     if (rc == DR_CORRUPT) {
@@ -114,7 +113,7 @@ enum dr_code dr_custody_remove_old_keys(struct dr_queue *q, const struct dr_expi
     json_t *note = NULL, *newest = NULL;
     struct dr_err failure = {0};
     enum dr_code rc = dr_queue_load_document(q, DR_DOCUMENT_OLD_KEYS, &note, err);
-    const dr_wall_ms age_ms = dr_wall_now() - json_integer_value(json_object_get(note, "at"));
+    const dr_wall_ms age_ms = dr_wall_now() - dr_json_get_integer(note, "at");
     if (note == NULL || (expiry->is_automatic && age_ms >= 0 && age_ms < RETRY_MS)) {
         json_decref(note);
         return rc;

@@ -70,19 +70,13 @@ enum dr_code dr_look_open_bare(struct dr_queue *q, const struct dr_archive_place
     return rc == DR_OK ? sift(q, NULL, out, err) : rc;
 }
 
-static json_t *when_json(dr_wall_ms at)
-{
-    char text[WHEN_BYTES];
-    return at == 0 ? json_null() : json_string(dr_wall_text(at, text, sizeof text));
-}
-
 json_t *dr_look_about(struct dr_queue *q, const struct dr_op *op)
 {
     json_t *selection = dr_selection_json(q, op);
     json_t *about = json_pack(
         "{s:I, s:s, s:o, s:s, s:O?, s:o}", "operation", (json_int_t)op->id, "kind", op->kind,
         "target", dr_show_text_json(op->target), "status", dr_op_status_name(op->status), "note",
-        json_object_get(selection, "note"), "ended_at", when_json(op->ended_at));
+        json_object_get(selection, "note"), "ended_at", dr_json_time(op->ended_at));
     json_decref(selection);
     return about;
 }
@@ -246,7 +240,7 @@ static json_t *row_json(const struct dr_archived_row *row, bool wants_cells, boo
 {
     struct dr_str text = {0};
     json_t *j = json_pack("{s:o, s:o, s:o, s:b}", "table", dr_show_text_json(row->table->shown),
-                          "key", key_json(row, &text), "deleted_at", when_json(row->archived_at),
+                          "key", key_json(row, &text), "deleted_at", dr_json_time(row->archived_at),
                           "uncertain", row->is_uncertain);
     dr_json_put(&j, wants_cells ? "cells" : "row",
                 wants_cells  ? cells_json(row, &text)

@@ -20,15 +20,9 @@ enum { ARENA_BLOCK_BYTES = 16 * 1024, WHEN_BYTES = 40, GRACE_DAYS = 7 };
 static const json_int_t count_max = 1000LL * 1000 * 1000 * 1000 * 10;
 static const char stars[] = "***";
 
-const char *custody_text(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-    return text == NULL ? "" : text;
-}
-
 uint64_t custody_count(const json_t *object, const char *key)
 {
-    const json_int_t count = json_integer_value(json_object_get(object, key));
+    const json_int_t count = dr_json_get_integer(object, key);
     return count < 0 ? 0 : (uint64_t)(count < count_max ? count : count_max);
 }
 
@@ -89,7 +83,7 @@ static json_t *strip_passwords(const char *url)
 
 static bool take_url(struct custody_past *p, json_t *job, const char *key, const char *option)
 {
-    const char *url = custody_text(job, key);
+    const char *url = dr_json_get_string(job, key);
     char name[DR_NAMED_NAME_BYTES];
     if (strstr(url, stars) == NULL || strstr(url, "://") == NULL ||
         dr_named_name_of(url, name) != NULL) {
@@ -106,7 +100,7 @@ static bool take_url(struct custody_past *p, json_t *job, const char *key, const
  * and the plan's scope still shows the rest. */
 static bool replace_hidden_condition(json_t *object)
 {
-    return strstr(custody_text(object, "where"), stars) == NULL ||
+    return strstr(dr_json_get_string(object, "where"), stars) == NULL ||
            json_object_set_new(object, "where", json_string("'hidden in the manifest' IS NULL")) ==
                0;
 }
@@ -130,14 +124,14 @@ static enum dr_code take_request(struct custody_past *p, struct dr_request *r, s
     }
     /* Without the stages, only the order of the steps brings parents back before children. */
     if (!json_is_array(json_object_get(p->manifest.facts, "ranges")) &&
-        json_array_size(json_object_get(plan, "parts")) > 1) {
+        dr_json_get_length(plan, "parts") > 1) {
         r->tuning.per_node = 1;
     }
     json_t *tuning = dr_tuning_to_json(&r->tuning);
     put->kind = r->kind->name;
     put->priority = r->tuning.priority;
     put->archive_days = r->archive_days;
-    put->plan_hash = strtoull(custody_text(plan, "hash"), NULL, 16);
+    put->plan_hash = strtoull(dr_json_get_string(plan, "hash"), NULL, 16);
     put->tuning_json = keep_text(p, tuning);
     put->summary_json = json_is_object(plan) ? keep_text(p, plan) : "{}";
     json_decref(tuning);
@@ -171,7 +165,7 @@ static enum dr_code take_job(struct custody_past *p, struct dr_err *err)
         dr_wrap(err, "%s/manifest.json", p->shown);
     }
     dr_request_destroy(request);
-    p->op.put.store_url = custody_text(job, "store");
+    p->op.put.store_url = dr_json_get_string(job, "store");
     p->op.put.request_json = keep_text(p, job);
     return rc == DR_OK && p->op.put.request_json == NULL ? dr_fail_nomem(err) : rc;
 }
@@ -181,7 +175,7 @@ static enum dr_code take_job(struct custody_past *p, struct dr_err *err)
 /* 0 if it is missing. */
 static dr_wall_ms read_time(const json_t *facts, const char *key)
 {
-    const char *text = custody_text(facts, key);
+    const char *text = dr_json_get_string(facts, key);
     const char *fraction = strchr(text, '.');
     struct dr_date date;
     if (!dr_parse_date(text, &date) || date.seconds <= 0 || date.is_unix) {
@@ -194,7 +188,7 @@ static dr_wall_ms read_time(const json_t *facts, const char *key)
 static void take_status(struct custody_past *p)
 {
     static const enum dr_op_status kept[] = {DR_O_DONE, DR_O_STOPPED, DR_O_ROLLED_BACK};
-    const char *status = custody_text(p->manifest.facts, "status");
+    const char *status = dr_json_get_string(p->manifest.facts, "status");
     for (size_t i = 0; p->has_ended && i < sizeof kept / sizeof kept[0]; i++) {
         if (strcmp(status, dr_op_status_name(kept[i])) == 0) {
             p->op.status = kept[i];
@@ -260,14 +254,15 @@ enum dr_code custody_past_init(struct custody_past *p, const struct dr_archive_p
         return rc;
     }
     const json_t *facts = p->manifest.facts;
-    dr_copy_text(p->store.database, sizeof p->store.database, custody_text(facts, "database"));
-    dr_copy_text(p->store.hosts, sizeof p->store.hosts, custody_text(facts, "hosts"));
-    p->op =
-        (struct dr_past_op){.put = {.target = custody_text(facts, "target"), .store = &p->store},
-                            .uid = p->place.op_uid,
-                            .installation = p->place.installation,
-                            .written_op_id = place->written_op_id,
-                            .created_at = read_time(facts, "created_at")};
+    dr_copy_text(p->store.database, sizeof p->store.database,
+                 dr_json_get_string(facts, "database"));
+    dr_copy_text(p->store.hosts, sizeof p->store.hosts, dr_json_get_string(facts, "hosts"));
+    p->op = (struct dr_past_op){
+        .put = {.target = dr_json_get_string(facts, "target"), .store = &p->store},
+        .uid = p->place.op_uid,
+        .installation = p->place.installation,
+        .written_op_id = place->written_op_id,
+        .created_at = read_time(facts, "created_at")};
     rc = p->op.created_at == 0 ? custody_past_refuse(p, "created_at", err) : take_job(p, err);
     if (rc == DR_OK) {
         take_times(p, dr_wall_now());

@@ -33,7 +33,5 @@ void custody_past_warn(struct custody_past *p, const char *code, const char *fmt
 /* DR_CORRUPT, saying that this member of the manifest is wrong. */
 enum dr_code custody_past_refuse(const struct custody_past *p, const char *member,
                                  struct dr_err *err);
-/* A member's text, or else "". */
-const char *custody_text(const json_t *object, const char *key);
 /* A member's number, held between 0 and a limit that keeps sums from overflowing. */
 uint64_t custody_count(const json_t *object, const char *key);

@@ -66,13 +66,13 @@ static enum dr_code take_listed(struct custody_past *p, const char *member, stru
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < json_array_size(list); i++) {
         const json_t *j = json_array_get(list, i);
-        const char *kind = custody_text(j, "kind");
-        struct dr_past_step s = {.plan = {.number = json_integer_value(json_object_get(j, "step")),
+        const char *kind = dr_json_get_string(j, "kind");
+        struct dr_past_step s = {.plan = {.number = dr_json_get_integer(j, "step"),
                                           .kind = DR_STEP_COMMAND,
-                                          .node = custody_text(j, "node"),
-                                          .query = custody_text(j, "command"),
-                                          .rollback_query = custody_text(j, "rollback"),
-                                          .title = custody_text(j, "title"),
+                                          .node = dr_json_get_string(j, "node"),
+                                          .query = dr_json_get_string(j, "command"),
+                                          .rollback_query = dr_json_get_string(j, "rollback"),
+                                          .title = dr_json_get_string(j, "title"),
                                           .stage = (uint32_t)custody_count(j, "stage"),
                                           .estimated = custody_count(j, "estimated")},
                                  .done = custody_count(j, "done"),
@@ -117,28 +117,29 @@ static json_t *guess_command(const struct custody_past *p, const json_t *context
     const bool has_spec = json_object_get(job, "where") != NULL ||
                           json_object_get(json_object_get(job, "moment"), "written_where") != NULL;
     return json_pack("{s:{s:s, s:s, s:s, s:i, s:s*}}", "range", "access", "scan", "collection",
-                     custody_text(context, "collection"), "node", custody_text(context, "node"),
-                     "epoch", 0, "spec", has_spec ? "request" : NULL);
+                     dr_json_get_string(context, "collection"), "node",
+                     dr_json_get_string(context, "node"), "epoch", 0, "spec",
+                     has_spec ? "request" : NULL);
 }
 
 /* The forms of a context are in docs/archive-format.md. False when memory is short. */
 static bool describe_step(struct custody_past *p, json_t *context, struct dr_plan_step *s)
 {
-    const char *collection = custody_text(context, "collection");
-    const char *command = custody_text(context, "command");
-    if (strcmp(custody_text(context, "family"), "erase") == 0) {
+    const char *collection = dr_json_get_string(context, "collection");
+    const char *command = dr_json_get_string(context, "command");
+    if (strcmp(dr_json_get_string(context, "family"), "erase") == 0) {
         s->query = keep_json(p, json_incref(context));
         s->rollback_query = json_object_set_new(context, "family", json_string("restore")) == 0
                                 ? keep_json(p, json_incref(context))
                                 : NULL;
         s->title = "erase, children before parents";
-    } else if (collection[0] != '\0' && custody_text(context, "node")[0] != '\0') {
-        s->node = dr_arena_strdup(p->arena, custody_text(context, "node"));
+    } else if (collection[0] != '\0' && dr_json_get_string(context, "node")[0] != '\0') {
+        s->node = dr_arena_strdup(p->arena, dr_json_get_string(context, "node"));
         s->query = command[0] != '\0' ? dr_arena_strdup(p->arena, command)
                                       : keep_json(p, guess_command(p, context));
         s->rollback_query = undo_restore;
-        s->title =
-            dr_arena_printf(p->arena, "erase %s on %s", collection, custody_text(context, "node"));
+        s->title = dr_arena_printf(p->arena, "erase %s on %s", collection,
+                                   dr_json_get_string(context, "node"));
     }
     return s->node != NULL && s->query != NULL && s->rollback_query != NULL && s->title != NULL;
 }

@@ -82,12 +82,6 @@ static json_t *parse_stored(const char *text)
     return rc == DR_OK ? j : rc == DR_NOMEM ? NULL : json_null();
 }
 
-static json_t *when_json(dr_wall_ms at)
-{
-    char text[WHEN_BYTES];
-    return at == 0 ? json_null() : json_string(dr_wall_text(at, text, sizeof text));
-}
-
 /* A name that was cut inside a character is left out. */
 static json_t *name_json(const char *name)
 {
@@ -99,14 +93,15 @@ static json_t *describe_op(const struct dr_op *op, const struct dr_store_identit
 {
     char url[DR_URL_BYTES];
     const dr_wall_ms expiry = op->ended_at == 0 ? 0 : op->archive_until;
-    return json_pack(
-        "{s:s, s:o, s:s, s:o, s:o, s:o, s:I, s:I, s:I, s:I, s:o, s:o, s:o}", "kind", op->kind,
-        "target", name_json(op->target), "status", dr_op_status_name(op->status), "created_at",
-        when_json(op->created_at), "ended_at", when_json(op->ended_at), "expires_at",
-        when_json(expiry), "ended_ms", (json_int_t)op->ended_at, "expires_ms", (json_int_t)expiry,
-        "items_done", (json_int_t)op->items_done, "items_undone", (json_int_t)op->items_undone,
-        "store", name_json(dr_secret_hide_url(op->store_url, url, sizeof url)), "database",
-        name_json(store->database), "hosts", name_json(store->hosts));
+    return json_pack("{s:s, s:o, s:s, s:o, s:o, s:o, s:I, s:I, s:I, s:I, s:o, s:o, s:o}", "kind",
+                     op->kind, "target", name_json(op->target), "status",
+                     dr_op_status_name(op->status), "created_at", dr_json_time(op->created_at),
+                     "ended_at", dr_json_time(op->ended_at), "expires_at", dr_json_time(expiry),
+                     "ended_ms", (json_int_t)op->ended_at, "expires_ms", (json_int_t)expiry,
+                     "items_done", (json_int_t)op->items_done, "items_undone",
+                     (json_int_t)op->items_undone, "store",
+                     name_json(dr_secret_hide_url(op->store_url, url, sizeof url)), "database",
+                     name_json(store->database), "hosts", name_json(store->hosts));
 }
 
 static void add_texts(json_t **facts, const char *request, const char *summary, bool has_key)
@@ -170,7 +165,7 @@ static enum dr_code gather_facts(struct dr_queue *q, const struct dr_op *op, jso
     if (rc == DR_OK) {
         *out = describe_op(op, &undo.store);
         add_texts(out, request, summary, key != NULL);
-        dr_json_put(out, "started_at", when_json(op->started_at));
+        dr_json_put(out, "started_at", dr_json_time(op->started_at));
         dr_json_put(out, "items_conflict", json_integer((json_int_t)op->items_conflict));
         rc = *out != NULL && hide_secrets(*out) ? DR_OK : dr_fail_nomem(err);
     }

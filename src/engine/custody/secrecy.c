@@ -39,7 +39,7 @@ static enum dr_code seal_step(const struct dr_cipher_key *key, bool is_private,
         return dr_fail_nomem(err);
     }
     const json_t *range = json_object_get(command, "range");
-    const char *collection = json_string_value(json_object_get(range, "collection"));
+    const char *collection = dr_json_get_text(range, "collection");
     const bool has_bounds = collection != NULL && (json_object_get(range, "from") != NULL ||
                                                    json_object_get(range, "upto") != NULL);
     if (has_bounds) {
@@ -233,8 +233,8 @@ static enum dr_code open_command(const struct dr_cipher_key *key, const char *st
     if (dr_json_parse_upto("step", stored, strlen(stored), strlen(stored), &j, NULL) == DR_NOMEM) {
         return dr_fail_nomem(err);
     }
-    const enum dr_code rc = dr_cipher_open_text(
-        key, "command", json_string_value(json_object_get(j, "sealed")), out, err);
+    const enum dr_code rc =
+        dr_cipher_open_text(key, "command", dr_json_get_text(j, "sealed"), out, err);
     json_decref(j);
     return rc;
 }

@@ -8,6 +8,7 @@
 
 #include "base/json_build.h"
 #include "base/str.h"
+#include "base/words.h"
 #include "engine/custody/custody_private.h"
 #include "engine/queue/erasures.h"
 
@@ -94,7 +95,7 @@ enum dr_code custody_seal_private(struct dr_queue *q, const struct dr_cipher_key
     json_t *whole = NULL;
     json_t *stored = json_object();
     enum dr_code rc = parse_request(text, &whole, err);
-    const char *asked = json_string_value(json_object_get(whole, DR_ASKED_KEY));
+    const char *asked = dr_json_get_text(whole, DR_ASKED_KEY);
     for (size_t i = 0; i < sizeof public_keys / sizeof public_keys[0]; i++) {
         json_t *value = json_object_get(whole, public_keys[i]);
         if (value != NULL) {
@@ -115,7 +116,7 @@ enum dr_code custody_seal_private(struct dr_queue *q, const struct dr_cipher_key
 
 static const char *sealed_in(const json_t *job, const char *member)
 {
-    return json_string_value(json_object_get(json_object_get(job, member), "sealed"));
+    return dr_json_get_text(json_object_get(job, member), "sealed");
 }
 
 /* The readable members win, because a rollback may have given the job a new URL. */
@@ -262,7 +263,7 @@ const char *custody_seal_error(const struct dr_lease *l, const struct dr_finish 
 
 static bool is_sealed(const char *error)
 {
-    return strncmp(error, error_mark, strlen(error_mark)) == 0 && strchr(error, ' ') == NULL;
+    return dr_starts_with(error, error_mark) && strchr(error, ' ') == NULL;
 }
 
 const char *dr_secrecy_conceal(const char *error)

@@ -39,7 +39,6 @@ static enum dr_code each_of_family(struct dr_queue *q, int64_t op_id, family_vis
 static enum dr_code guard_archive(struct dr_queue *q, const struct dr_op *op, void *arg,
                                   struct dr_err *err)
 {
-    (void)arg;
     return op->has_children ? DR_OK : dr_legal_hold_guard_archive(q, op, err);
 }
 
@@ -66,7 +65,7 @@ struct removal {
     uint64_t bytes;
 };
 
-static enum dr_code guard_expiry(struct dr_queue *q, const struct dr_op *op, DR_UNUSED void *arg,
+static enum dr_code guard_expiry(struct dr_queue *q, const struct dr_op *op, void *arg,
                                  struct dr_err *err)
 {
     return op->has_children ? DR_OK : dr_legal_hold_guard_expiry(q, op, err);
@@ -76,7 +75,6 @@ static enum dr_code destroy_key(struct dr_queue *q, const struct dr_op *op, void
                                 struct dr_err *err)
 {
     const struct dr_archive_place place = dr_custody_place(q, op);
-    (void)arg;
     const enum dr_code rc = dr_data_key_destroy(&place, err);
     dr_fault_mark("erasure.key_destroyed");
     return rc;

@@ -16,7 +16,6 @@ static enum dr_code check_step(void *arg, const struct dr_step *step, bool *more
                                struct dr_err *err)
 {
     bool *is_plain = arg;
-    (void)err;
     *is_plain = *more =
         step->kind == DR_STEP_ERASE || step->kind == DR_STEP_VERIFY || step->kind == DR_STEP_COPY;
     return DR_OK;

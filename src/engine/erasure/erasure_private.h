@@ -51,7 +51,7 @@ static inline bool erasure_sets_have(const json_t *sets, const char *name, const
 }
 static inline dr_wall_ms erasure_sets_time(const json_t *sets, const char *name, const char *hash)
 {
-    return json_integer_value(json_object_get(json_object_get(sets, name), hash)); /* or 0 */
+    return dr_json_get_integer(json_object_get(sets, name), hash); /* or 0 */
 }
 DR_MUST bool erasure_sets_merge(json_t *sets, json_t *more); /* false when memory is short */
 void erasure_sets_remove(json_t *sets, const char *name, json_t *hashes);

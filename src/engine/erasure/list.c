@@ -24,12 +24,6 @@ bool dr_erasure_is_overdue(const struct dr_erasure *e, dr_wall_ms now)
     return e->state == DR_ERASURE_OPEN && e->due_at < now;
 }
 
-static json_t *when_json(dr_wall_ms at)
-{
-    char text[WHEN_BYTES];
-    return at == 0 ? json_null() : json_string(dr_wall_text(at, text, sizeof text));
-}
-
 json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e)
 {
     struct dr_op op;
@@ -49,10 +43,10 @@ json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e)
     dr_json_put(&j, "state", json_string(dr_erasure_state_name(e->state)));
     dr_json_put(&j, "status", has_op ? json_string(dr_op_status_name(op.status)) : json_null());
     dr_json_put(&j, "people", json_integer((json_int_t)e->people));
-    dr_json_put(&j, "received_at", when_json(e->received_at));
-    dr_json_put(&j, "due_at", when_json(e->due_at));
-    dr_json_put(&j, "done_at", when_json(erasure_is_done(e) ? e->done_at : 0));
-    dr_json_put(&j, "final_at", when_json(erasure_is_done(e) ? e->final_at : 0));
+    dr_json_put(&j, "received_at", dr_json_time(e->received_at));
+    dr_json_put(&j, "due_at", dr_json_time(e->due_at));
+    dr_json_put(&j, "done_at", dr_json_time(erasure_is_done(e) ? e->done_at : 0));
+    dr_json_put(&j, "final_at", dr_json_time(erasure_is_done(e) ? e->final_at : 0));
     dr_json_put(&j, "overdue", json_boolean(dr_erasure_is_overdue(e, dr_queue_now(q))));
     dr_json_put(&j, "waits_because", is_waiting ? dr_show_text_json(why.msg) : json_null());
     return j;
@@ -170,7 +164,7 @@ static enum dr_code list_erasure(void *arg, const struct dr_erasure *e, struct d
     return l->list == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
-static enum dr_code list_match(void *arg, DR_UNUSED size_t person, const struct dr_erasure *e,
+static enum dr_code list_match(void *arg, size_t person, const struct dr_erasure *e,
                                struct dr_err *err)
 {
     return list_erasure(arg, e, err);
@@ -269,8 +263,7 @@ enum dr_code dr_erasure_import(struct dr_queue *q, const json_t *exported, uint6
 {
     const json_t *list = json_object_get(exported, "erasures");
     const dr_wall_ms now = dr_queue_now(q);
-    bool is_valid = json_is_array(list) &&
-                    json_integer_value(json_object_get(exported, "format")) == EXPORT_FORMAT;
+    bool is_valid = json_is_array(list) && dr_json_get_integer(exported, "format") == EXPORT_FORMAT;
     *added_out = 0;
     for (size_t i = 0; is_valid && i < json_array_size(list); i++) {
         is_valid = read_entry(json_array_get(list, i), NULL);

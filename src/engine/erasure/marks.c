@@ -189,7 +189,7 @@ static char *hide_places(const json_t *places)
     json_t *hidden = json_array();
     for (size_t i = 0; i < json_array_size(places); i++) {
         json_t *place = json_copy(json_array_get(places, i));
-        const char *store = json_string_value(json_object_get(place, "store"));
+        const char *store = dr_json_get_text(place, "store");
         if (store != NULL) {
             dr_json_put(&place, "store", json_string(dr_secret_hide_url(store, url, sizeof url)));
         }
@@ -219,13 +219,13 @@ static dr_wall_ms one_month_after(dr_wall_ms at)
 enum dr_code dr_erasure_draft(struct dr_queue *q, const json_t *erasure,
                               struct dr_erasure_draft *out, struct dr_err *err)
 {
-    const dr_wall_ms given = json_integer_value(json_object_get(erasure, "received_ms"));
+    const dr_wall_ms given = dr_json_get_integer(erasure, "received_ms");
     *out = (struct dr_erasure_draft){0};
     const enum dr_code rc = dr_queue_hash_key(q, true, out->key, err);
     if (rc != DR_OK) {
         return rc;
     }
-    out->record.people = (uint64_t)json_integer_value(json_object_get(erasure, "people"));
+    out->record.people = dr_json_get_count(erasure, "people");
     out->record.received_at = given > 0 ? given : dr_queue_now(q);
     out->record.due_at = one_month_after(out->record.received_at);
     out->places = hide_places(json_object_get(erasure, "places"));
@@ -376,8 +376,8 @@ void erasure_marks_destroy(struct erasure_marks *list)
 /* User 42 of another database is somebody else. */
 static bool is_nearby(const json_t *place, const struct erasure_origin *origin)
 {
-    const char *url = json_string_value(json_object_get(place, "store"));
-    const char *id = json_string_value(json_object_get(place, "database_id"));
+    const char *url = dr_json_get_text(place, "store");
+    const char *id = dr_json_get_text(place, "database_id");
     return (url != NULL && origin->url != NULL && dr_url_is_same_place(url, origin->url)) ||
            (id != NULL && origin->database_id != NULL &&
             dr_identity_shares_word(id, origin->database_id));
@@ -418,9 +418,8 @@ enum dr_code erasure_marks_aim_at(struct erasure_marks *list, struct dr_queue *q
 static bool has_place(const json_t *places, const json_t *wanted, json_t *match)
 {
     const json_t *table = json_object_get(wanted, "table");
-    const struct erasure_origin origin = {
-        .url = json_string_value(json_object_get(wanted, "store")),
-        .database_id = json_string_value(json_object_get(wanted, "database_id"))};
+    const struct erasure_origin origin = {.url = dr_json_get_text(wanted, "store"),
+                                          .database_id = dr_json_get_text(wanted, "database_id")};
     const char *path = NULL;
     json_t *template = NULL;
     bool has = false;
@@ -464,7 +463,7 @@ enum dr_code dr_erasure_read_plan(struct dr_queue *q, int64_t op_id, const char 
     *out = (struct dr_address_plan){.op_id = op_id, .at = op.created_at};
     for (size_t i = 0; out->identity.database[0] == '\0' && i < json_array_size(places); i++) {
         const json_t *place = json_array_get(places, i);
-        const char *id = json_string_value(json_object_get(place, "database_id"));
+        const char *id = dr_json_get_text(place, "database_id");
         if (id != NULL && is_nearby(place, &(struct erasure_origin){.url = url})) {
             dr_copy_text(out->identity.database, sizeof out->identity.database, id);
         }

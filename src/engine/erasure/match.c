@@ -5,32 +5,28 @@
 
 #include "archive/cell.h"
 #include "base/json_build.h"
+#include "base/words.h"
 #include "engine/erasure/erasure_private.h"
 #include "engine/subject/guess.h"
 
 enum { NAME_BYTES = 512, NUMBER_BYTES = 40, UUID_BYTES = 16, BINARY_BYTES_MAX = 256 };
 
-static const char *member(const json_t *object, const char *key)
-{
-    return json_string_value(json_object_get(object, key));
-}
-
 bool erasure_place_does(const json_t *place, const char *action)
 {
-    const char *own = member(place, "action");
+    const char *own = dr_json_get_text(place, "action");
     return own != NULL && strcmp(own, action) == 0;
 }
 
 bool erasure_place_has_table(const json_t *place, const struct dr_archived_table *table)
 {
-    const char *name = member(place, "table");
+    const char *name = dr_json_get_text(place, "table");
     const char *schema = table->shape.schema != NULL ? table->shape.schema : "";
     const size_t bytes = strlen(schema);
     if (name == NULL) {
         return table->kind != DR_ARCHIVED_SQL_ROW && table->kind != DR_ARCHIVED_DOCUMENT &&
                table->kind != DR_ARCHIVED_POINT;
     }
-    const char *former = member(place, "archived_as");
+    const char *former = dr_json_get_text(place, "archived_as");
     return strcmp(name, table->shape.table) == 0 ||
            (former != NULL && strcmp(former, table->shown) == 0) ||
            (strncmp(name, schema, bytes) == 0 && name[bytes] == '.' &&
@@ -52,8 +48,8 @@ static bool take_binary(const json_t *binary, erasure_take take, void *arg)
 {
     uint8_t bytes[BINARY_BYTES_MAX];
     char text[2 * BINARY_BYTES_MAX + NUMBER_BYTES] = "\\x";
-    const char *encoded = member(binary, "base64");
-    const char *subtype = member(binary, "subType");
+    const char *encoded = dr_json_get_text(binary, "base64");
+    const char *subtype = dr_json_get_text(binary, "subType");
     const size_t count = encoded == NULL ? 0 : dr_base64_decode(encoded, bytes, sizeof bytes);
     const bool is_uuid = count == UUID_BYTES && subtype != NULL && strcmp(subtype, "04") == 0;
     size_t length = is_uuid ? 0 : strlen(text);
@@ -85,7 +81,7 @@ bool erasure_json_value(const json_t *value, erasure_take take, void *arg)
         return take(arg, number, strlen(number));
     }
     for (size_t i = 0; i < sizeof wrappers / sizeof wrappers[0]; i++) {
-        const char *text = member(value, wrappers[i]);
+        const char *text = dr_json_get_text(value, wrappers[i]);
         const char *point = text == NULL ? NULL : strchr(text, '.');
         if (text != NULL) {
             const bool is_whole = point != NULL && point[1 + strspn(point + 1, "0")] == '\0';
@@ -212,7 +208,7 @@ static bool take_cell(struct erasure_item *item, uint32_t column, erasure_take t
         return take_elements(text, take, arg);
     }
     size_t bytes = text->len;
-    const bool is_padded = strncmp(type, "character(", strlen("character(")) == 0;
+    const bool is_padded = dr_starts_with(type, "character(");
     while (is_padded && bytes > 0 && text->data[bytes - 1] == ' ') {
         bytes--;
     }
@@ -364,7 +360,7 @@ bool erasure_join(const json_t *place, const json_t *values, struct dr_str *name
     const json_t *names = json_object_get(place, "together");
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *own = json_string_value(json_array_get(names, i));
-        const char *text = member(values, own);
+        const char *text = dr_json_get_text(values, own);
         if (text == NULL) {
             return false;
         }
@@ -387,7 +383,7 @@ static bool is_one_person(const struct attempt *a, const json_t *place)
     return is_so;
 }
 
-static bool take_any(DR_UNUSED void *arg, DR_UNUSED const char *value, size_t bytes)
+static bool take_any(void *arg, const char *value, size_t bytes)
 {
     return bytes > 0;
 }
@@ -434,13 +430,13 @@ static bool take_member(void *arg, const char *value, size_t bytes)
 static bool has_other_key(struct attempt a, const json_t *place)
 {
     char name[NAME_BYTES], hash[DR_KEYED_HASH_BYTES];
-    const char *key = member(place, "key");
-    const json_t *bound = json_object_get(a.marks->bound, member(place, "name"));
+    const char *key = dr_json_get_text(place, "key");
+    const json_t *bound = json_object_get(a.marks->bound, dr_json_get_text(place, "name"));
     const json_t *value = json_object_iter_value(json_object_iter(a.item->fitting));
     if (bound == NULL || key == NULL || a.item->at == 0) {
         return false;
     }
-    (void)snprintf(name, sizeof name, "%s.%s", member(place, "name"), key);
+    (void)snprintf(name, sizeof name, "%s.%s", dr_json_get_text(place, "name"), key);
     (void)erasure_hash(a.marks->stored.key, json_string_value(value), json_string_length(value),
                        hash);
     a.template = name;

@@ -13,7 +13,7 @@ static json_int_t distance_of(const json_t *place)
 
 static bool has_sharing(const json_t *place, const char *decision)
 {
-    const char *own = json_string_value(json_object_get(place, "sharing"));
+    const char *own = dr_json_get_text(place, "sharing");
     return own != NULL && strcmp(own, decision) == 0;
 }
 
@@ -33,10 +33,10 @@ enum erasure_owner erasure_item_owner(struct erasure_item *item, const struct er
         const json_t *way = json_array_get(m->nearby, i), *owner = json_object_get(way, "owner");
         if (way == place || erasure_item_fits(item, m, way)) {
             own = distance_of(way) < own ? distance_of(way) : own;
-            is_orphan |= json_is_true(json_object_get(way, "needs_parent"));
+            is_orphan |= dr_json_get_flag(way, "needs_parent");
         }
         const bool names_guest =
-            json_is_true(json_object_get(way, "guests")) && distance_of(way) < distance_of(place);
+            dr_json_get_flag(way, "guests") && distance_of(way) < distance_of(place);
         if ((json_is_true(owner) || names_guest ||
              json_equal(owner, json_object_get(place, "owner"))) &&
             distance_of(way) < distance_of(other) && erasure_item_names_other(item, list, way)) {

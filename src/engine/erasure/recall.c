@@ -93,7 +93,7 @@ static json_t *read_key(const struct dr_recall_place *place, struct erasure_item
     bool is_whole = json_array_size(place->key) > 0;
     for (size_t i = 0; is_whole && i < json_array_size(place->key); i++) {
         const char *column = json_string_value(json_array_get(place->key, i));
-        part.name = json_string_value(json_object_get(gives, column));
+        part.name = dr_json_get_text(gives, column);
         is_whole = part.name != NULL && erasure_item_values(item, column, take_part, &part);
     }
     item->is_short |= part.is_short;
@@ -215,8 +215,7 @@ enum dr_code dr_recall_offer(struct dr_recall *r, const struct dr_recall_place *
     if (!is_theirs && (is_new || is_spared)) {
         const json_t *value =
             json_object_size(key) == 1 ? json_object_iter_value(json_object_iter(key)) : NULL;
-        erasure_listing_add(&r->spared, json_string_value(json_object_get(first, "name")),
-                            json_string_value(value));
+        erasure_listing_add(&r->spared, dr_json_get_text(first, "name"), json_string_value(value));
     }
     json_decref(key);
     item.is_short |= r->is_short;
@@ -235,7 +234,7 @@ static void forget_value(struct dr_recall *r, const char *name, const char *valu
     }
     json_object_foreach_safe(r->found, next, id, fitting)
     {
-        const char *own = json_string_value(json_object_get(fitting, name));
+        const char *own = dr_json_get_text(fitting, name);
         if (own != NULL && strcmp(own, value) == 0) {
             (void)json_object_del(r->found, id);
         }
@@ -336,9 +335,8 @@ static void pick_from(struct dr_recall *r, const struct erasure_marks *m, const 
 enum dr_code dr_recall_pick(struct dr_recall *r, const json_t *at, bool is_shared, json_t *values,
                             json_t *picked, struct dr_err *err)
 {
-    const struct erasure_origin origin = {
-        .url = json_string_value(json_object_get(at, "store")),
-        .database_id = json_string_value(json_object_get(at, "database_id"))};
+    const struct erasure_origin origin = {.url = dr_json_get_text(at, "store"),
+                                          .database_id = dr_json_get_text(at, "database_id")};
     struct dr_str name = {0};
     bool is_any = false;
     const enum dr_code rc = erasure_marks_aim(r->list, &origin, &is_any, err);

@@ -6,6 +6,7 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "base/words.h"
 #include "engine/erasure/erasure_private.h"
 #include "engine/operation/certificate.h"
 #include "engine/queue/passwords.h"
@@ -82,7 +83,7 @@ static void replace_words(const json_t *words, const char *text, struct dr_str *
         size_t bytes = 0;
         json_object_foreach((json_t *)words, word, unused)
         {
-            bytes = strncmp(text, word, strlen(word)) == 0 ? strlen(word) : bytes;
+            bytes = dr_starts_with(text, word) ? strlen(word) : bytes;
         }
         dr_str_addn(out, bytes > 0 ? DR_ERASED_TEXT : text, bytes > 0 ? strlen(DR_ERASED_TEXT) : 1);
         text += bytes > 0 ? bytes : 1;

@@ -14,7 +14,7 @@ enum { TRIES_MAX = 8 };
 
 static bool leads_to_items(const json_t *place)
 {
-    return json_is_true(json_object_get(place, "person")) &&
+    return dr_json_get_flag(place, "person") &&
            json_object_size(json_object_get(place, "gives")) > 0;
 }
 
@@ -38,7 +38,7 @@ static void take_conflict(void *list, const json_t *line)
 
 static void take_key_conflict(void *list, const json_t *line)
 {
-    const char *cause = json_string_value(json_object_get(line, "cause"));
+    const char *cause = dr_json_get_text(line, "cause");
     if (cause != NULL && strcmp(cause, dr_reject_cause_name(DR_REJECT_KEY_TAKEN)) == 0) {
         take_conflict(list, line);
     }

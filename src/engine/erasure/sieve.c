@@ -384,11 +384,10 @@ static enum dr_code learn_files(struct sieve *s, struct dr_rows *rows, struct dr
 static struct erasure_origin origin_in_manifest(const json_t *facts)
 {
     struct dr_date date = {0};
-    const char *created = json_string_value(json_object_get(facts, "created_at"));
+    const char *created = dr_json_get_text(facts, "created_at");
     const bool has_date = created != NULL && dr_parse_date(created, &date);
-    return (struct erasure_origin){.url = json_string_value(json_object_get(facts, "store")),
-                                   .database_id =
-                                       json_string_value(json_object_get(facts, "database")),
+    return (struct erasure_origin){.url = dr_json_get_text(facts, "store"),
+                                   .database_id = dr_json_get_text(facts, "database"),
                                    .at = has_date ? date.seconds * DR_SECOND_MS : 0};
 }
 

@@ -49,7 +49,7 @@ bool erasure_may_have_items(const struct dr_op *op)
            op->source_op == 0 && op->started_at != 0 && !op->has_children;
 }
 
-static enum dr_code note_archive(void *arg, const struct dr_op *op, DR_UNUSED struct dr_err *err)
+static enum dr_code note_archive(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     dr_wall_ms *oldest = arg;
     if (erasure_may_have_items(op) && (*oldest == 0 || op->started_at < *oldest)) {
@@ -164,7 +164,7 @@ static void add_combinations(struct gift *g)
 
 static void note_live(struct gift *g, json_t *live, const char *name, int64_t op_id)
 {
-    const char *key = json_string_value(json_object_get(g->values, name));
+    const char *key = dr_json_get_text(g->values, name);
     if (key != NULL) {
         json_t *more = json_pack("{s:{s:I}}", name, key, (json_int_t)op_id);
         (void)json_object_update_recursive(live, more);
@@ -176,13 +176,13 @@ static void take_gifts(const struct tracing *t, const struct dr_op *op, struct e
                        struct erasure_item *item, const json_t *place)
 {
     json_t *gives = json_object_get(place, "gives");
-    const char *key = json_string_value(json_object_get(place, "key"));
+    const char *key = dr_json_get_text(place, "key");
     struct gift g = {.marks = m,
                      .plain = t->plain,
                      .rivals = t->noticed.rivals,
                      .shared = t->noticed.shared,
-                     .name = json_string_value(json_object_get(gives, key)),
-                     .place = json_string_value(json_object_get(place, "name")),
+                     .name = dr_json_get_text(gives, key),
+                     .place = dr_json_get_text(place, "name"),
                      .pass = t->pass,
                      .at = item->at,
                      .values = json_object()};
@@ -199,8 +199,8 @@ static void take_gifts(const struct tracing *t, const struct dr_op *op, struct e
         }
     }
     add_combinations(&g);
-    if (t->is_live && op->parent_id == 0 && json_is_true(json_object_get(place, "person"))) {
-        note_live(&g, t->noticed.live, json_string_value(json_object_get(gives, key)), op->id);
+    if (t->is_live && op->parent_id == 0 && dr_json_get_flag(place, "person")) {
+        note_live(&g, t->noticed.live, dr_json_get_text(gives, key), op->id);
     }
     item->is_short |= g.is_short;
     json_decref(g.values);
@@ -245,8 +245,7 @@ static bool take_rival(void *set, const char *value, size_t bytes)
 static bool may_have_rivals(const struct tracing *t, const json_t *place)
 {
     return json_object_size(t->noticed.rivals) > 0 && t->pass == PASS_OWN &&
-           json_object_get(place, "distance") != NULL &&
-           !json_is_true(json_object_get(place, "owner"));
+           json_object_get(place, "distance") != NULL && !dr_json_get_flag(place, "owner");
 }
 
 static void note_rivals(struct tracing *t, const struct erasure_marks *m, struct erasure_item *item)

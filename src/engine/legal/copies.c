@@ -11,6 +11,7 @@
 
 #include "archive/remote/remote.h"
 #include "base/json_build.h"
+#include "base/words.h"
 #include "engine/custody/mark.h"
 #include "engine/legal/legal_private.h"
 #include "engine/queue/policies.h"
@@ -47,7 +48,7 @@ static enum dr_code take_entry(void *arg, const struct dr_repository_entry *entr
 {
     struct shelf *s = arg;
     const char *name = entry->name + strlen(FOLDER);
-    if (strlen(name) > ID_AT && strncmp(name, s->installation, strlen(s->installation)) == 0) {
+    if (strlen(name) > ID_AT && dr_starts_with(name, s->installation)) {
         dr_json_put(&s->sizes, name, json_integer((json_int_t)entry->bytes));
     }
     return s->sizes == NULL ? dr_fail_nomem(err) : DR_OK;
@@ -69,7 +70,7 @@ static enum dr_code put_back(struct dr_queue *q, const struct shelf *s, const ch
     char shown[DR_REPOSITORY_PATH_BYTES];
     const struct dr_repository *r = &s->repository;
     struct dr_legal_row row = {0};
-    size_t bytes = (size_t)json_integer_value(json_object_get(s->sizes, name));
+    size_t bytes = (size_t)dr_json_get_integer(s->sizes, name);
     char *text = bytes > COPY_BYTES_MAX ? NULL : dr_malloc(bytes + 1);
     (void)snprintf(path, sizeof path, FOLDER "%s", name);
     enum dr_code rc =
@@ -148,7 +149,7 @@ static enum dr_code fill_shelf(const struct dr_queue *q, const struct shelf *s, 
                 return s->confirmed == NULL ? DR_OK : rc;
             }
         }
-        is_confirmed = is_confirmed || (strcmp(dr_legal_text(row, "name"), s->confirmed) == 0 &&
+        is_confirmed = is_confirmed || (strcmp(dr_json_get_text(row, "name"), s->confirmed) == 0 &&
                                         strcmp(strrchr(id, '.'), ".added") == 0);
     }
     return is_confirmed ? DR_OK : dr_fail(err, DR_BUSY, "it was released or lost meanwhile");

@@ -138,8 +138,8 @@ static enum dr_code check_holds(struct check *c, struct dr_err *err)
     for (size_t i = 0; rc == DR_OK && i < json_array_size(active); i++) {
         const json_t *one = json_array_get(active, i);
         const json_t *hold = find_hold(c->store, one);
-        c->name = dr_legal_text(one, "name");
-        c->mark = dr_legal_text(one, "mark");
+        c->name = dr_json_get_text(one, "name");
+        c->mark = dr_json_get_text(one, "mark");
         rc = hold == NULL ? DR_OK : check_hold(c, hold, err);
     }
     json_decref(active);
@@ -212,27 +212,22 @@ static enum dr_code connect_to(struct dr_queue *q, const char *url, struct conne
     return err->code;
 }
 
-static json_int_t number(const json_t *object, const char *key)
-{
-    return json_integer_value(json_object_get(object, key));
-}
-
 static void recount(struct dr_queue *q, struct connection *c, const json_t *active, json_t **state)
 {
     struct dr_err why = {0};
     struct dr_legal_count count = {0};
     char when[WHEN_BYTES];
-    const dr_wall_ms age_ms = dr_queue_now(q) - number(*state, "tried_ms");
-    if (age_ms >= 0 && age_ms < number(*state, "rest_ms")) {
+    const dr_wall_ms age_ms = dr_queue_now(q) - dr_json_get_integer(*state, "tried_ms");
+    if (age_ms >= 0 && age_ms < dr_json_get_integer(*state, "rest_ms")) {
         return;
     }
-    enum dr_code rc = connect_to(q, dr_legal_text(active, "store"), c, &why);
+    enum dr_code rc = connect_to(q, dr_json_get_text(active, "store"), c, &why);
     const json_t *hold = rc == DR_OK ? find_hold(c->store, active) : NULL;
     /* Version 0.3 counted in other ways, so the first recount sets the size of its holds. */
-    const bool is_comparable = json_is_true(json_object_get(hold, "is_exact"));
-    uint64_t most =
-        (uint64_t)(number(*state, "most") == 0 && is_comparable ? number(active, "items")
-                                                                : number(*state, "most"));
+    const bool is_comparable = dr_json_get_flag(hold, "is_exact");
+    uint64_t most = (uint64_t)(dr_json_get_integer(*state, "most") == 0 && is_comparable
+                                   ? dr_json_get_integer(active, "items")
+                                   : dr_json_get_integer(*state, "most"));
     const dr_mono_ms begin = dr_mono_now();
     if (rc == DR_OK) {
         rc = hold == NULL ? dr_fail(&why, DR_STALE, "the holds have just changed")
@@ -266,12 +261,12 @@ enum dr_code dr_legal_recount(struct dr_queue *q, bool asks_stores, json_t **out
     for (size_t i = 0; rc == DR_OK && i < json_array_size(active); i++) {
         const json_t *one = json_array_get(active, i);
         json_t *state = json_object();
-        (void)json_object_update(state, json_object_get(saved, dr_legal_text(one, "mark")));
-        dr_json_put(&state, "hold", json_string(dr_legal_text(one, "name")));
+        (void)json_object_update(state, json_object_get(saved, dr_json_get_text(one, "mark")));
+        dr_json_put(&state, "hold", json_string(dr_json_get_text(one, "name")));
         if (asks_stores) {
             recount(q, &c, one, &state);
         }
-        dr_json_put(out, dr_legal_text(one, "mark"), state);
+        dr_json_put(out, dr_json_get_text(one, "mark"), state);
     }
     char *text =
         rc == DR_OK && asks_stores && json_object_size(*out) > 0 ? dr_json_text(*out) : NULL;

@@ -215,7 +215,7 @@ enum dr_code dr_legal_hold_guard_table(struct dr_queue *q, const char *url, cons
         const json_t *hold = json_array_get(list, i);
         if (dr_legal_names(hold, NULL, table)) {
             rc = dr_fail(err, DR_REFUSED, "%s may have rows under legal hold %s", table,
-                         dr_legal_text(hold, "name"));
+                         dr_json_get_text(hold, "name"));
         }
     }
     json_decref(list);

@@ -21,7 +21,7 @@ enum dr_code dr_legal_hold_guard_session(const struct dr_session *s, struct dr_e
         return dr_fail(err, DR_REFUSED,
                        "legal hold %s is on this store, and this kind of operation cannot leave "
                        "held items out",
-                       dr_legal_text(first, "name"));
+                       dr_json_get_text(first, "name"));
     }
     return dr_store_guard_legal(s->store, err);
 }
@@ -54,9 +54,10 @@ enum dr_code dr_legal_hold_plan(struct dr_plan *p, struct dr_store *store, struc
     p->legal_holds = json_array();
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *hold = json_array_get(list, i);
-        dr_str_addf(&names, "%s%s", i > 0 ? ", " : "", dr_legal_text(hold, "name"));
-        dr_json_push(&p->legal_holds, json_pack("{s:s, s:s}", "name", dr_legal_text(hold, "name"),
-                                                "added_at", dr_legal_text(hold, "added_at")));
+        dr_str_addf(&names, "%s%s", i > 0 ? ", " : "", dr_json_get_text(hold, "name"));
+        dr_json_push(&p->legal_holds,
+                     json_pack("{s:s, s:s}", "name", dr_json_get_text(hold, "name"), "added_at",
+                               dr_json_get_text(hold, "added_at")));
     }
     for (uint32_t i = 0; i < p->part_count; i++) {
         p->held += p->part[i]->surveyed != NULL ? p->part[i]->surveyed->rows_held : 0;
@@ -85,7 +86,7 @@ enum dr_code dr_legal_hold_count_left(struct dr_queue *q, int64_t op_id, uint64_
         return rc;
     }
     rc = dr_job_read_summary(q, op_id, &summary, err);
-    const uint64_t planned = (uint64_t)json_integer_value(json_object_get(summary, "held"));
+    const uint64_t planned = dr_json_get_count(summary, "held");
     *out = planned > *out ? planned : *out;
     json_decref(summary);
     return rc;
@@ -129,8 +130,8 @@ static bool has_table(const json_t *entries, const char *key, const json_t *hold
 {
     bool is_so = false;
     for (size_t i = 0; !is_so && i < json_array_size(entries); i++) {
-        const char *shown = dr_legal_text(json_array_get(entries, i), key);
-        is_so = shown == NULL || is_named(shown, dr_legal_text(hold, "table")) ||
+        const char *shown = dr_json_get_text(json_array_get(entries, i), key);
+        is_so = shown == NULL || is_named(shown, dr_json_get_text(hold, "table")) ||
                 is_among(shown, json_object_get(hold, "kin")) ||
                 is_among(shown, json_object_get(hold, "archive_names"));
     }
@@ -141,7 +142,7 @@ static bool has_database(const json_t *parts, const char *database)
 {
     bool is_so = database == NULL || json_array_size(parts) == 0;
     for (size_t i = 0; !is_so && i < json_array_size(parts); i++) {
-        const char *shown = dr_legal_text(json_array_get(parts, i), "collection");
+        const char *shown = dr_json_get_text(json_array_get(parts, i), "collection");
         is_so = shown == NULL || (strncasecmp(shown, database, strlen(database)) == 0 &&
                                   shown[strlen(database)] == '.');
     }
@@ -156,8 +157,8 @@ static bool may_contain(const json_t *summary, const json_t *hold)
     if (was_obeyed(hold, summary)) {
         return false;
     }
-    if (dr_legal_text(hold, "table") == NULL) {
-        return has_database(parts, dr_legal_text(hold, "database"));
+    if (dr_json_get_text(hold, "table") == NULL) {
+        return has_database(parts, dr_json_get_text(hold, "database"));
     }
     return json_array_size(parts) + json_array_size(tree) == 0 ||
            has_table(parts, "collection", hold) || has_table(tree, "table", hold);
@@ -172,7 +173,7 @@ struct archives {
 static void note_tables(const json_t *entries, const char *key, json_t **tables)
 {
     for (size_t i = 0; i < json_array_size(entries); i++) {
-        const char *shown = dr_legal_text(json_array_get(entries, i), key);
+        const char *shown = dr_json_get_text(json_array_get(entries, i), key);
         if (shown != NULL) {
             dr_json_put(tables, shown, json_true());
         }
@@ -235,7 +236,7 @@ enum dr_code dr_legal_hold_guard_archive(struct dr_queue *q, const struct dr_op 
             rc = dr_fail(err, DR_REFUSED,
                          "the archive of operation %lld may contain items under legal hold %s, and "
                          "stays until that is released",
-                         (long long)op->id, dr_legal_text(hold, "name"));
+                         (long long)op->id, dr_json_get_text(hold, "name"));
         }
     }
     json_decref(summary);

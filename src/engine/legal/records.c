@@ -6,6 +6,7 @@
 #include "base/backoff.h"
 #include "base/json_build.h"
 #include "base/url.h"
+#include "base/words.h"
 #include "data/mongosh.h"
 #include "engine/legal/legal_private.h"
 #include "engine/operation/logins.h"
@@ -48,8 +49,8 @@ static json_t *written_part(const json_t *selection)
 static json_t *describe(const json_t *selection)
 {
     enum { KEYS_SHOWN_MAX = 5 };
-    const char *database = dr_legal_text(selection, "database");
-    const char *table = dr_legal_text(selection, "table");
+    const char *database = dr_json_get_text(selection, "database");
+    const char *table = dr_json_get_text(selection, "table");
     struct dr_str text = {0};
     dr_str_addf(&text, "%s%s%s", database != NULL ? database : "",
                 database != NULL && table != NULL ? "." : "", table != NULL ? table : "");
@@ -123,7 +124,7 @@ static enum dr_code find_record(struct dr_queue *q, const char *name, json_t **o
     *out = NULL;
     for (size_t i = json_array_size(list); *out == NULL && i-- > 0;) {
         json_t *record = json_array_get(list, i);
-        *out = strcmp(dr_legal_text(record, "name"), name) == 0 ? json_incref(record) : NULL;
+        *out = strcmp(dr_json_get_text(record, "name"), name) == 0 ? json_incref(record) : NULL;
     }
     json_decref(list);
     return rc == DR_OK && *out == NULL ? dr_fail(err, DR_NOT_FOUND, "no legal hold %s", name) : rc;
@@ -170,11 +171,6 @@ struct addition {
     struct dr_legal_row row;
 };
 
-static int order_texts(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 /* One text or a list of them, as a sorted list. NULL if it is anything else. */
 static json_t *sorted_names(const json_t *value)
 {
@@ -187,7 +183,7 @@ static json_t *sorted_names(const json_t *value)
     }
     json_t *list = is_good ? json_array() : NULL;
     if (is_good) {
-        qsort(name, count, sizeof *name, order_texts);
+        qsort(name, count, sizeof *name, dr_compare_texts);
     }
     for (size_t i = 0; is_good && i < count; i++) {
         dr_json_push(&list, json_string(name[i]));
@@ -228,7 +224,7 @@ static enum dr_code read_selection(struct dr_jr *jr, json_t *selection, struct d
 static enum dr_code read_query(json_t *request, struct dr_err *err)
 {
     const json_t *given = json_object_get(request, "filter");
-    const char *url = dr_legal_text(request, "store");
+    const char *url = dr_json_get_text(request, "store");
     json_t *query = NULL;
     if (given == NULL || url == NULL || !dr_url_is_same_engine(url, "mongodb://")) {
         return DR_OK;
@@ -307,9 +303,9 @@ static enum dr_code check_repeat(struct dr_queue *q, const struct addition *a, s
     for (size_t i = 0; !is_same && i < json_array_size(holds); i++) {
         const json_t *hold = json_array_get(holds, i);
         json_t *other = written_part(hold);
-        is_same = strcmp(dr_legal_text(hold, "name"), a->row.name) == 0 && json_equal(own, other) &&
-                  (json_is_true(json_object_get(hold, "certain")) ||
-                   json_is_true(json_object_get(hold, "sharded")));
+        is_same = strcmp(dr_json_get_text(hold, "name"), a->row.name) == 0 &&
+                  json_equal(own, other) &&
+                  (dr_json_get_flag(hold, "certain") || dr_json_get_flag(hold, "sharded"));
         json_decref(other);
     }
     json_decref(own);
@@ -353,7 +349,7 @@ static enum dr_code await_batches(struct dr_queue *q, const struct addition *a, 
     enum dr_code rc = dr_queue_deleting_steps(q, a->row.name, &steps, err);
     for (size_t i = 0; rc == DR_OK && i < json_array_size(steps);) {
         const json_t *step = json_array_get(steps, i);
-        const char *url = dr_legal_text(step, "store");
+        const char *url = dr_json_get_text(step, "store");
         bool is_busy = false;
         if (dr_url_engine(url) == NULL || legal_is_same_kind(a->url, url)) {
             rc = dr_queue_is_still_deleting(q, step, &is_busy, err);
@@ -364,7 +360,7 @@ static enum dr_code await_batches(struct dr_queue *q, const struct addition *a, 
             (void)dr_wait_ms(POLL_MS, NULL, NULL);
         } else {
             rc = dr_fail(err, DR_BUSY, "operation %lld is still in a batch that began without it",
-                         (long long)json_integer_value(json_object_get(step, "operation")));
+                         dr_json_get_integer(step, "operation"));
         }
     }
     json_decref(steps);

@@ -122,14 +122,14 @@ static void add_table(struct dr_str *out, const json_t *rows)
 
 static const char *verdict_of(const json_t *facts)
 {
-    if (json_is_true(json_object_get(facts, "amended"))) {
+    if (dr_json_get_flag(facts, "amended")) {
         return "AMENDED. The rows counted below were deleted, but those listed under Restores have "
                "been put back or copied since. They are not gone.";
     }
     if (json_is_string(json_object_get(facts, "result"))) {
-        return json_string_value(json_object_get(facts, "result"));
+        return dr_json_get_text(facts, "result");
     }
-    return json_is_true(json_object_get(facts, "verified"))
+    return dr_json_get_flag(facts, "verified")
                ? "Verified. The rows counted below were deleted, and a check afterwards found no "
                  "remaining rows or orphans."
                : "NOT VERIFIED. The check afterwards found remaining rows or orphans.";

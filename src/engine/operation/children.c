@@ -27,7 +27,7 @@
 int64_t dr_plan_add_child(struct dr_plan *p, const struct dr_child *child)
 {
     json_t *job = json_copy((json_t *)child->job);
-    if (!p->request->irreversible && !json_is_true(json_object_get(job, "irreversible"))) {
+    if (!p->request->irreversible && !dr_json_get_flag(job, "irreversible")) {
         p->is_short |=
             json_object_set_new(job, "archive_days", json_integer(p->request->archive_days)) != 0;
     } else {
@@ -94,7 +94,7 @@ bool dr_child_is_step(const struct dr_lease *lease)
 json_t *dr_child_repeated_job(const struct dr_lease *lease)
 {
     json_t *command = json_loads(lease->query, 0, NULL);
-    json_t *job = json_is_true(json_object_get(command, REPEAT_KEY))
+    json_t *job = dr_json_get_flag(command, REPEAT_KEY)
                       ? json_incref(json_object_get(command, JOB_KEY))
                       : NULL;
     json_decref(command);
@@ -208,8 +208,8 @@ static enum dr_code confirm_store(const struct call *c, const json_t *job,
                                   const struct dr_prepared *p, struct dr_err *err)
 {
     struct dr_address_plan plan;
-    const enum dr_code rc = dr_erasure_read_plan(
-        c->queue, c->lease->op_id, json_string_value(json_object_get(job, "store")), &plan, err);
+    const enum dr_code rc =
+        dr_erasure_read_plan(c->queue, c->lease->op_id, dr_json_get_text(job, "store"), &plan, err);
     return rc == DR_OK ? dr_address_compare(&plan, &p->identity, err) : rc;
 }
 
@@ -260,7 +260,7 @@ static enum dr_code run_forward(const struct call *c, json_t **summary_out, stru
         return explain_stop(c, err);
     }
     enum dr_code rc = dr_json_parse_upto("step", text, strlen(text), strlen(text), &command, err);
-    const bool is_repeated = json_is_true(json_object_get(command, REPEAT_KEY));
+    const bool is_repeated = dr_json_get_flag(command, REPEAT_KEY);
     if (rc == DR_OK && is_repeated && c->newest.id != 0) {
         rc = dr_queue_late(c->queue, c->newest.id, &late, err);
     }

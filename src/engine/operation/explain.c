@@ -39,7 +39,6 @@ static enum dr_code tell_step(void *arg, const struct dr_step *s, bool *more, st
 {
     struct telling *t = arg;
     char when[TEXT_BYTES];
-    (void)err;
     if (t->only_leased && s->lease_owner[0] == '\0') {
         return DR_OK;
     }
@@ -239,7 +238,6 @@ static enum dr_code tell_occupant(void *arg, const struct dr_step *s, bool *more
                                   struct dr_err *err)
 {
     struct telling *t = arg;
-    (void)err;
     dr_str_addf(t->out, "Steps on %s wait for step %lld of operation %lld: %s\n", s->node,
                 (long long)s->id, (long long)s->op_id, s->title);
     *more = true;

@@ -154,8 +154,7 @@ static enum dr_code warn_of_files(struct dr_request *r, struct dr_err *err)
                                "this job keeps records in the data folder, which is not shared; "
                                "only a drover with this folder can run it or roll it back");
     }
-    return strncmp(r->store_url, "sqlite:", strlen("sqlite:")) != 0 &&
-                   json_object_get(r->json, "log_deleted") == NULL
+    return !dr_url_is_file(r->store_url) && json_object_get(r->json, "log_deleted") == NULL
                ? DR_OK
                : dr_request_warn(r, err,
                                  "this job uses files of this host; daemons on other hosts will "
@@ -407,7 +406,7 @@ static enum dr_code check_same(struct dr_queue *q, int64_t op_id, const char *ke
     if (rc == DR_OK) {
         rc = dr_secrecy_hash(q, asked, hashed, err);
     }
-    const char *before = json_string_value(json_object_get(summary, DR_ASKED_KEY));
+    const char *before = dr_json_get_text(summary, DR_ASKED_KEY);
     if (rc == DR_OK &&
         (before == NULL || (strcmp(before, asked) != 0 && strcmp(before, hashed) != 0))) {
         rc =

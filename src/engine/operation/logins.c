@@ -22,7 +22,7 @@ struct visitor {
 /* An option such as --remove NODE may hold a URL, but a word there does not name a store. */
 static bool is_url_key(const json_t *job, const char *key, bool *takes_names_out)
 {
-    const char *name = json_string_value(json_object_get(job, "kind"));
+    const char *name = dr_json_get_text(job, "kind");
     const struct dr_kind *kind = name != NULL ? dr_kinds_find(name) : NULL;
     const struct dr_option *o = kind == NULL || kind->form == NULL ? NULL : kind->form->options;
     for (; o != NULL && o->name != NULL; o++) {
@@ -107,8 +107,8 @@ static bool has_password(const char *url, char hidden[URL_BYTES])
 }
 
 /* Stops at the first URL with a password that is in the visitor's text, if it has one. */
-static enum dr_code find_password(const struct visitor *v, const char *url, DR_UNUSED char **out,
-                                  DR_UNUSED struct dr_err *err)
+static enum dr_code find_password(const struct visitor *v, const char *url, char **out,
+                                  struct dr_err *err)
 {
     char hidden[URL_BYTES];
     return has_password(url, hidden) && (v->text == NULL || strstr(v->text, url) != NULL)
@@ -128,14 +128,12 @@ bool dr_logins_are_in(const json_t *job, const char *text)
     return text != NULL && strstr(text, "://") != NULL && each_url(job, NULL, &v, NULL) != DR_OK;
 }
 
-static enum dr_code lend(DR_UNUSED const struct visitor *v, const char *url, char **out,
-                         struct dr_err *err)
+static enum dr_code lend(const struct visitor *v, const char *url, char **out, struct dr_err *err)
 {
     return dr_named_lend(url, out, err);
 }
 
-static enum dr_code hide(DR_UNUSED const struct visitor *v, const char *url, char **out,
-                         struct dr_err *err)
+static enum dr_code hide(const struct visitor *v, const char *url, char **out, struct dr_err *err)
 {
     char hidden[URL_BYTES];
     if (!has_password(url, hidden)) {
@@ -151,8 +149,7 @@ enum dr_code dr_logins_hide(json_t *job, bool is_lent, struct dr_err *err)
     return each_url(job, job, &v, err);
 }
 
-static enum dr_code check(DR_UNUSED const struct visitor *v, const char *url, DR_UNUSED char **out,
-                          struct dr_err *err)
+static enum dr_code check(const struct visitor *v, const char *url, char **out, struct dr_err *err)
 {
     return dr_named_check(url, err);
 }

@@ -9,10 +9,10 @@
 
 #include "base/named.h"
 #include "base/text.h"
+#include "base/url.h"
+#include "base/words.h"
 #include "engine/option.h"
 #include "sql/db/sqldb.h"
-
-static const char sqlite_scheme[] = "sqlite:";
 
 /* The path that follows `prefix`, if it is relative; otherwise NULL. */
 static const char *relative_path(const char *text, const char *prefix)
@@ -26,13 +26,13 @@ static const char *relative_path(const char *text, const char *prefix)
 
 bool dr_url_is_relative(const char *url)
 {
-    return relative_path(url, sqlite_scheme) != NULL;
+    return relative_path(url, DR_URL_FILE) != NULL;
 }
 
 static enum dr_code resolve(json_t *object, const char *key, const char *prefix, struct dr_err *err)
 {
     char directory[PATH_MAX];
-    const char *path = relative_path(json_string_value(json_object_get(object, key)), prefix);
+    const char *path = relative_path(dr_json_get_text(object, key), prefix);
     if (path == NULL) {
         return DR_OK;
     }
@@ -52,11 +52,10 @@ static enum dr_code resolve(json_t *object, const char *key, const char *prefix,
 static const char *foreign_file(const char *url)
 {
     const char *slashes = strstr(url, ":///");
-    if (strncmp(url, "jdbc:sqlite:", strlen("jdbc:sqlite:")) == 0) {
+    if (dr_starts_with(url, "jdbc:sqlite:")) {
         return url + strlen("jdbc:sqlite:");
     }
-    if (strncmp(url, "sqlite", strlen("sqlite")) != 0 || slashes != strchr(url, ':') ||
-        slashes == NULL) {
+    if (!dr_starts_with(url, "sqlite") || slashes != strchr(url, ':') || slashes == NULL) {
         return NULL;
     }
     const char *path = slashes + strlen(":///");
@@ -69,19 +68,19 @@ static const char *foreign_file(const char *url)
 static enum dr_code resolve_url(json_t *object, const char *key, struct dr_err *err)
 {
     char name[DR_NAMED_NAME_BYTES];
-    const char *url = json_string_value(json_object_get(object, key));
+    const char *url = dr_json_get_text(object, key);
     if (url == NULL || dr_named_is_name(url) || dr_named_name_of(url, name) != NULL) {
         return DR_OK;
     }
     const char *file = foreign_file(url);
-    char *whole = file == NULL ? NULL : dr_asprintf("%s%s", sqlite_scheme, file);
+    char *whole = file == NULL ? NULL : dr_asprintf("%s%s", DR_URL_FILE, file);
     enum dr_code rc = file == NULL ? dr_sqldb_complete_url(url, &whole, err) : DR_OK;
     if ((file != NULL || whole != NULL) &&
         json_object_set_new(object, key, json_string(whole)) != 0) {
         rc = dr_fail_nomem(err);
     }
     dr_text_wipe(whole);
-    return rc == DR_OK ? resolve(object, key, sqlite_scheme, err) : rc;
+    return rc == DR_OK ? resolve(object, key, DR_URL_FILE, err) : rc;
 }
 
 /* A file's name, or a list of them. The list is replaced, because others may share it. */
@@ -110,7 +109,7 @@ static enum dr_code resolve_files(json_t *job, const char *key, struct dr_err *e
 
 static const struct dr_kind *kind_of(const json_t *job)
 {
-    const char *name = json_string_value(json_object_get(job, "kind"));
+    const char *name = dr_json_get_text(job, "kind");
     return name != NULL ? dr_kinds_find(name) : NULL;
 }
 
@@ -144,13 +143,13 @@ static enum dr_code resolve_nodes(json_t *nodes, struct dr_err *err)
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < json_array_size(nodes); i++) {
         json_t *node = json_array_get(nodes, i);
-        const char *url = json_string_value(json_object_get(node, "url"));
-        const char *path = relative_path(url, sqlite_scheme);
+        const char *url = dr_json_get_text(node, "url");
+        const char *path = relative_path(url, DR_URL_FILE);
         if (path != NULL && json_object_get(node, "name") == NULL &&
             json_object_set_new(node, "name", json_string(path)) != 0) {
             return dr_fail_nomem(err);
         }
-        rc = resolve(node, "url", sqlite_scheme, err);
+        rc = resolve(node, "url", DR_URL_FILE, err);
     }
     return rc;
 }

@@ -113,8 +113,8 @@ static bool may_go_on(struct dr_sample *s)
 }
 
 /* A value that is too big for a batch is shown without its contents. */
-static enum dr_code discard_part(void *arg, DR_UNUSED const void *data, DR_UNUSED size_t bytes,
-                                 uint64_t *number_out, DR_UNUSED struct dr_err *err)
+static enum dr_code discard_part(void *arg, const void *data, size_t bytes, uint64_t *number_out,
+                                 struct dr_err *err)
 {
     uint64_t *count = arg;
     *number_out = (*count)++;

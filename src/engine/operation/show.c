@@ -180,8 +180,8 @@ static int add_when(json_t *j, const char *key, dr_wall_ms at)
 
 static json_t *items_json(struct dr_queue *q, const struct dr_op *op, const json_t *details)
 {
-    uint64_t late = (uint64_t)json_integer_value(json_object_get(details, "late"));
-    uint64_t held = (uint64_t)json_integer_value(json_object_get(details, "held"));
+    uint64_t late = dr_json_get_count(details, "late");
+    uint64_t held = dr_json_get_count(details, "held");
     struct dr_err ignored = {0};
     const bool is_given = op->id == 0 || details != NULL;
     const bool is_known = is_given || dr_queue_late(q, op->id, &late, &ignored) == DR_OK;
@@ -341,7 +341,6 @@ static void add_undo(const struct dr_op *op, struct dr_str *out)
 static enum dr_code add_child_line(void *arg, const struct dr_op *child, struct dr_err *err)
 {
     char items[COUNT_BYTES];
-    (void)err;
     dr_str_addf(arg, "part:      %lld, %s of %s: %s, %s %s\n", (long long)child->id, child->kind,
                 child->target, dr_op_status_name(child->status),
                 dr_human_count(child->items_done, items, sizeof items),

@@ -45,7 +45,7 @@ json_t *dr_space_json(const json_t *summary, const struct dr_op *op)
         return NULL;
     }
     const double share = (double)(op->items_done - op->items_undone) / (double)op->items_estimated;
-    const double planned = (double)json_integer_value(json_object_get(space, "free_bytes"));
+    const double planned = (double)dr_json_get_integer(space, "free_bytes");
     return json_pack("{s:I, s:O}", "free_bytes", (json_int_t)(planned * share), "remedy",
                      json_object_get(space, "remedy"));
 }
@@ -56,11 +56,11 @@ void dr_space_print(const json_t *summary, const struct dr_op *op, const char *l
     char bytes[32];
     json_t *space = dr_space_json(summary, op);
     if (space != NULL) {
-        const json_int_t free_bytes = json_integer_value(json_object_get(space, "free_bytes"));
+        const json_int_t free_bytes = dr_json_get_integer(space, "free_bytes");
         dr_str_addf(out,
                     "%sabout %s is now free inside the tables, whose files keep their size; %s\n",
                     label, dr_human_bytes((uint64_t)free_bytes, bytes, sizeof bytes),
-                    json_string_value(json_object_get(space, "remedy")));
+                    dr_json_get_text(space, "remedy"));
     }
     json_decref(space);
 }

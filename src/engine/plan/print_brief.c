@@ -16,7 +16,7 @@ enum { SLOW_ITEMS_S = 10000, FAST_ITEMS_S = 200000, TEXT_BYTES = 48, URL_BYTES =
 static bool is_detail(const json_t *line)
 {
     static const char *const labels[] = {"selected at", "evaluated as", "archive", "rehearsal"};
-    const char *label = json_string_value(json_object_get(line, "label"));
+    const char *label = dr_json_get_text(line, "label");
     for (size_t i = 0; i < sizeof labels / sizeof labels[0]; i++) {
         if (strcmp(labels[i], label) == 0) {
             return true;

@@ -11,12 +11,6 @@
 #include "base/units.h"
 #include "engine/plan/columns.h"
 
-static const char *text_of(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-    return text != NULL ? text : "";
-}
-
 /* Names from a store need not be valid UTF-8; then only their ASCII is kept. */
 static json_t *text_to_json(char *text)
 {
@@ -189,10 +183,11 @@ void dr_plan_print_scope(const json_t *scope, const char *only_label, struct dr_
 {
     for (size_t i = 0; i < json_array_size(scope); i++) {
         const json_t *line = json_array_get(scope, i);
-        const char *label = text_of(line, "label");
+        const char *label = dr_json_get_string(line, "label");
         if (only_label == NULL || strcmp(label, only_label) == 0) {
             print_after("", label, out);
-            print_after(strcmp(label, "where") == 0 ? " " : ": ", text_of(line, "text"), out);
+            print_after(strcmp(label, "where") == 0 ? " " : ": ", dr_json_get_string(line, "text"),
+                        out);
             dr_str_addc(out, '\n');
         }
     }
@@ -202,15 +197,15 @@ void dr_plan_print_nothing_due(const json_t *summary, struct dr_str *out)
 {
     const json_t *parts = json_object_get(summary, "parts");
     const json_t *scope = json_object_get(summary, "scope");
-    print_after("nothing due: ", text_of(summary, "kind"), out);
-    print_after(" of ", text_of(summary, "target"), out);
-    print_after("; ", text_of(json_array_get(parts, 0), "warning"), out);
+    print_after("nothing due: ", dr_json_get_string(summary, "kind"), out);
+    print_after(" of ", dr_json_get_string(summary, "target"), out);
+    print_after("; ", dr_json_get_string(json_array_get(parts, 0), "warning"), out);
     for (size_t i = 0; i < json_array_size(scope); i++) {
         const json_t *line = json_array_get(scope, i);
-        if (strcmp(text_of(line, "label"), "warning") == 0) {
-            print_after("; warning: ", text_of(line, "text"), out);
-        } else if (strcmp(text_of(line, "label"), "held") == 0) {
-            print_after("; ", text_of(line, "text"), out);
+        if (strcmp(dr_json_get_string(line, "label"), "warning") == 0) {
+            print_after("; warning: ", dr_json_get_string(line, "text"), out);
+        } else if (strcmp(dr_json_get_string(line, "label"), "held") == 0) {
+            print_after("; ", dr_json_get_string(line, "text"), out);
         }
     }
 }

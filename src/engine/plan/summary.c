@@ -151,7 +151,7 @@ static enum dr_code fill_step_list(const struct dr_plan *p, json_t *list, struct
 
 static bool is_rehearsed(const struct dr_plan *p)
 {
-    bool is_so = json_integer_value(json_object_get(p->facts, "rehearsed_rows")) > 0;
+    bool is_so = dr_json_get_integer(p->facts, "rehearsed_rows") > 0;
     for (uint32_t i = 0; i < p->part_count; i++) {
         is_so = is_so || p->part[i]->rehearsed > 0;
     }

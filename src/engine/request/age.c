@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include "base/words.h"
+
 enum { BLOCK_BYTES = 16 * 1024 };
 
 enum dr_code dr_age_read(struct dr_jr *jr, struct dr_request *r, unsigned abilities,
@@ -24,11 +26,6 @@ bool dr_age_is_key(const char *name)
 {
     return strcmp(name, "older_than") == 0 || strcmp(name, "keep_newest") == 0 ||
            strcmp(name, "field") == 0 || strcmp(name, "field_type") == 0;
-}
-
-static bool is_same(const char *a, const char *b)
-{
-    return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
 }
 
 static uint64_t length_ms(struct dr_age_span span, uint64_t year_days, uint64_t month_days)
@@ -86,10 +83,10 @@ static bool is_limit_wider(const struct dr_age *before, const struct dr_age *aft
     if (!before->has_limit || !after->has_limit) {
         return before->has_limit;
     }
-    return !is_same(before->column, after->column) || before->type != after->type ||
-           !is_same(before->zone, after->zone) ||
+    return !dr_is_same_text(before->column, after->column) || before->type != after->type ||
+           !dr_is_same_text(before->zone, after->zone) ||
            (before->tenant != NULL && after->tenant != NULL &&
-            !is_same(before->tenant, after->tenant)) ||
+            !dr_is_same_text(before->tenant, after->tenant)) ||
            can_be_shorter(after->span, before->span) || has_shorter_tenant(after, before, true) ||
            has_shorter_tenant(before, after, false);
 }
@@ -97,11 +94,11 @@ static bool is_limit_wider(const struct dr_age *before, const struct dr_age *aft
 /* A further column only splits the parents, so more items are kept. */
 static bool is_newest_wider(const struct dr_newest *before, const struct dr_newest *after)
 {
-    bool is_so = after->count < before->count || !is_same(before->by, after->by);
+    bool is_so = after->count < before->count || !dr_is_same_text(before->by, after->by);
     for (uint32_t i = 0; !is_so && i < before->per_count; i++) {
         is_so = true;
         for (uint32_t k = 0; k < after->per_count; k++) {
-            is_so = is_so && !is_same(before->per[i], after->per[k]);
+            is_so = is_so && !dr_is_same_text(before->per[i], after->per[k]);
         }
     }
     return before->count > 0 && is_so;

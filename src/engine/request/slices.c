@@ -13,7 +13,7 @@ enum dr_code dr_slices_count(const char *request, uint64_t *out, struct dr_err *
     enum dr_code rc = dr_json_scan_has_key(request, "slices")
                           ? dr_json_parse("request", request, strlen(request), &job, err)
                           : DR_OK;
-    *out = (uint64_t)json_integer_value(json_object_get(job, "slices"));
+    *out = dr_json_get_count(job, "slices");
     json_decref(job);
     return rc;
 }

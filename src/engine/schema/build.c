@@ -76,7 +76,7 @@ static json_t *keys_of(const json_t *parts, const struct dr_kind *kind)
 {
     const json_t *own = json_object_get(parts, kind->name);
     const json_t *without = json_object_get(own, "without");
-    const char *like = json_string_value(json_object_get(own, "like"));
+    const char *like = dr_json_get_text(own, "like");
     const struct dr_kind *model = like != NULL ? dr_kinds_find(like) : NULL;
     json_t *keys = model != NULL ? keys_of(parts, model) : json_copy(json_object_get(parts, "job"));
     if (kind->fixed_store != NULL) {

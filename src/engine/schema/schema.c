@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include "base/words.h"
+
 static void remove_extras(json_t *root)
 {
     const char *key;
@@ -11,7 +13,7 @@ static void remove_extras(json_t *root)
     void *next;
     json_object_foreach_safe(root, next, key, value)
     {
-        if (strncmp(key, "x-", 2) == 0 || strcmp(key, "$schema") == 0) {
+        if (dr_starts_with(key, "x-") || strcmp(key, "$schema") == 0) {
             (void)json_object_del(root, key);
         }
     }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "archive/remote/remote.h"
+#include "base/url.h"
 #include "engine/step/step_private.h"
 #include "store/legal_hold.h"
 
@@ -131,7 +132,7 @@ static void open_second_store(struct dr_step_run *run)
     struct ahead *a = run->early;
     struct dr_err ignored = {0};
     if (a->store == NULL && !a->has_tried_store && a->from >= BATCHES_ALONE &&
-        strncmp(run->lease->store_url, "sqlite:", strlen("sqlite:")) != 0) {
+        !dr_url_is_file(run->lease->store_url)) {
         a->has_tried_store = true;
         a->store =
             dr_store_open(run->lease->store_url, &a->store, &ignored) == DR_OK ? a->store : NULL;

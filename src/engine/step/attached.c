@@ -11,6 +11,7 @@
 #include "base/array.h"
 #include "base/backoff.h"
 #include "base/fault.h"
+#include "base/words.h"
 #include "data/document.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/step/step_private.h"
@@ -85,7 +86,7 @@ enum dr_code dr_step_erase_orphans(struct dr_store *store, const struct dr_range
 
 bool dr_step_is_orphans_cleanup(const struct dr_cleanup *c)
 {
-    return strncmp(c->command, orphans_of, strlen(orphans_of)) == 0;
+    return dr_starts_with(c->command, orphans_of);
 }
 
 /* Items come back before their owners, so they look like orphans for a moment. */

@@ -148,7 +148,7 @@ enum dr_code dr_step_judge_range(struct dr_step_run *run, struct dr_archive_read
                                  struct dr_err *err)
 {
     json_t *context = json_loads(dr_archive_context(reader), 0, NULL);
-    const bool has_verdicts = json_is_true(json_object_get(context, "verdicts"));
+    const bool has_verdicts = dr_json_get_flag(context, "verdicts");
     struct probing p = {run, reader};
     const struct dr_step_doubt doubt = {run->env, run->lease, reader, run->writer, probe_frame, &p};
     json_decref(context);

@@ -65,9 +65,9 @@ enum dr_code dr_step_guard_history(struct dr_step_run *run, struct dr_err *err)
                           ? dr_fail_nomem(err)
                           : dr_legal_hold_version(run->env->queue, &run->legal_version, err);
     if (rc == DR_OK) {
-        rc = dr_legal_hold_guard_sql_table(run->env->queue, dr_legal_text(job, "dest"),
-                                           dr_legal_text(job, "dest_database"),
-                                           dr_legal_text(job, "dest_table"), err);
+        rc = dr_legal_hold_guard_sql_table(run->env->queue, dr_json_get_text(job, "dest"),
+                                           dr_json_get_text(job, "dest_database"),
+                                           dr_json_get_text(job, "dest_table"), err);
     }
     json_decref(job);
     return rc;

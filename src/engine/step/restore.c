@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/fault.h"
+#include "base/url.h"
 #include "data/document.h"
 #include "engine/erasure/sieve.h"
 #include "engine/step/step_private.h"
@@ -128,7 +129,7 @@ static bool empties_history(const struct dr_step_run *run)
     const struct dr_undo *undo = run->env->undo;
     return run->spec.range.is_moved && undo->choice == NULL &&
            undo->restore.mode != DR_RESTORE_COMPARE && dr_archive_frame_count(run->reader) > 0 &&
-           !json_is_true(json_object_get(undo->restore.fit, "keep_dest"));
+           !dr_json_get_flag(undo->restore.fit, "keep_dest");
 }
 
 /* Whether an item of a frame is to come back, but for erasures. */
@@ -199,7 +200,7 @@ static enum dr_code begin_restore(struct dr_step_run *run, struct dr_err *err)
         rc = dr_undo_resume(run->env->undo, l->mark.undo_position, err);
     }
     dr_step_offer_parts(run);
-    if (rc == DR_OK && l->op_uid[0] == '\0' && strncmp(l->store_url, "sqlite:", 7) == 0) {
+    if (rc == DR_OK && l->op_uid[0] == '\0' && dr_url_is_file(l->store_url)) {
         rc = show_restored_frames(run, err);
     }
     run->spec.range.restore = &run->env->undo->restore;

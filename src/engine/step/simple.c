@@ -158,7 +158,6 @@ static enum dr_code batch_command(struct dr_step_run *run, const struct dr_budge
                                   struct dr_step_report *report, struct dr_err *err)
 {
     struct dr_lease *l = run->lease;
-    (void)budget;
     const struct dr_session *s = &run->env->session;
     bool is_undone = false;
     enum dr_code rc = run->env->still_mine(run->env->arg, err);

@@ -3,6 +3,7 @@
  * none of these items does. Runs on the step's thread. */
 #include <string.h>
 
+#include "base/words.h"
 #include "data/document.h"
 #include "engine/step/step_private.h"
 #include "engine/undo/later.h"
@@ -143,7 +144,7 @@ static enum dr_code count_attached(struct dr_step_run *run, uint64_t n, json_t *
 
 static bool has_owners(const struct dr_batch *b)
 {
-    return b->schema != NULL && strncmp(b->schema, DR_STEP_OWNERS, strlen(DR_STEP_OWNERS)) == 0;
+    return b->schema != NULL && dr_starts_with(b->schema, DR_STEP_OWNERS);
 }
 
 /* The batch has the owners of frame `n`. If somebody else has erased some, their attached items may

@@ -15,8 +15,6 @@ enum { ARENA_BLOCK_BYTES = 16 * 1024 };
 static enum dr_code do_nothing(struct dr_step_run *run, const struct dr_budget *budget,
                                struct dr_step_report *report, struct dr_err *err)
 {
-    (void)budget;
-    (void)err;
     if (run->lease->kind == DR_STEP_COPY || run->lease->kind == DR_STEP_VERIFY) {
         run->lease->mark.cursor_len = 0; /* if it runs again, it starts from the beginning */
     }
@@ -32,7 +30,6 @@ static enum dr_code report_loss(struct dr_step_run *run, const struct dr_budget 
 {
     struct dr_progress_mark *m = &run->lease->mark;
     const uint64_t items = m->done > 0 ? m->done : 1;
-    (void)budget;
     enum dr_code rc = dr_undo_resume(run->env->undo, 0, err);
     if (rc == DR_OK) {
         dr_undo_list_damage(run->env->undo, 0, NULL, items,

@@ -30,7 +30,7 @@ static const char personal_values[] =
 
 static const char *name_of(const json_t *column)
 {
-    return json_string_value(json_object_get(column, "name"));
+    return dr_json_get_text(column, "name");
 }
 
 const char *dr_guess_singular(const char *table, char buf[DR_GUESS_WORD_BYTES])
@@ -163,7 +163,7 @@ bool dr_guess_is_own_address(const char *table, const char *name, bool is_people
 
 bool dr_guess_has_class(const json_t *column, const char *classes)
 {
-    return dr_outline_has_word(json_string_value(json_object_get(column, "class")), classes);
+    return dr_outline_has_word(dr_json_get_text(column, "class"), classes);
 }
 
 bool dr_guess_is_email(const json_t *table, const json_t *column)
@@ -230,8 +230,7 @@ bool dr_guess_is_personal(const char *table, const json_t *column)
 
 bool dr_guess_is_list(const json_t *column)
 {
-    return json_is_true(json_object_get(column, "is_list")) ||
-           dr_outline_has_word(name_of(column), "ids");
+    return dr_json_get_flag(column, "is_list") || dr_outline_has_word(name_of(column), "ids");
 }
 
 json_t *dr_guess_link(const json_t *table, const json_t *column)

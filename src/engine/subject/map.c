@@ -12,6 +12,7 @@
 #include "base/str.h"
 #include "base/text.h"
 #include "base/url.h"
+#include "base/words.h"
 #include "engine/operation/paths.h"
 #include "engine/schema/schema.h"
 #include "obs/log.h"
@@ -61,7 +62,7 @@ static bool read_kind(const char *url, enum dr_subject_store *out)
                  {"postgres", DR_SUBJECT_SQL}, {"mongodb", DR_SUBJECT_MONGODB},
                  {"redis", DR_SUBJECT_REDIS},  {"qdrant", DR_SUBJECT_QDRANT},
                  {"s3", DR_SUBJECT_OBJECTS}};
-    const char *engine = strncmp(url, "s3://", strlen("s3://")) == 0 ? "s3" : dr_url_engine(url);
+    const char *engine = dr_starts_with(url, "s3://") ? "s3" : dr_url_engine(url);
     for (size_t i = 0; engine != NULL && i < sizeof kinds / sizeof kinds[0]; i++) {
         if (strcmp(engine, kinds[i].engine) == 0) {
             *out = kinds[i].kind;
@@ -78,7 +79,7 @@ static const char *copy_url(struct map_reader *r, const char *url)
     const char *slash = strrchr(name, '/');
     return slash != NULL && dr_url_is_relative(url)
                ? dr_arena_printf(r->map->arena, "sqlite:%.*s/%s", (int)(slash - name), name,
-                                 url + strlen("sqlite:"))
+                                 dr_url_file(url))
                : dr_arena_strdup(r->map->arena, url);
 }
 
@@ -87,7 +88,7 @@ static enum dr_code read_store(struct map_reader *r, const json_t *node, const c
 {
     char shown[URL_BYTES];
     char *record = NULL;
-    const char *own = json_string_value(json_object_get(r->stores, given));
+    const char *own = dr_json_get_text(r->stores, given);
     const char *url = own != NULL ? own : given;
     if (dr_named_record(url, &record, r->err) != DR_OK) {
         const struct dr_err cause = *r->err;

@@ -9,44 +9,33 @@
 
 enum { POSITIONS_SHOWN = 10, WIDTH_MAX = 40 };
 
-static const char *member(const json_t *object, const char *key)
-{
-    return json_is_string(json_object_get(object, key))
-               ? json_string_value(json_object_get(object, key))
-               : "";
-}
-
-static uint64_t count_in(const json_t *object, const char *key)
-{
-    return (uint64_t)json_integer_value(json_object_get(object, key));
-}
-
 /* ---- the terminal ---- */
 
 static bool fill_place(void *places, uint64_t row, struct dr_str *cell)
 {
     static const char *const staying[] = {"held", "shared"};
     const json_t *place = json_array_get(places, row);
-    const char *database = member(place, "database");
-    dr_str_addf(&cell[0], "%s%s", *member(place, "child_of") != '\0' ? "  " : "",
-                member(place, "place"));
-    dr_str_add(&cell[1], member(place, "store"));
+    const char *database = dr_json_get_string(place, "database");
+    dr_str_addf(&cell[0], "%s%s", *dr_json_get_string(place, "child_of") != '\0' ? "  " : "",
+                dr_json_get_string(place, "place"));
+    dr_str_add(&cell[1], dr_json_get_string(place, "store"));
     dr_str_addf(&cell[2], "%s%s%s", database, *database != '\0' ? "." : "",
-                *member(place, "table") != '\0' ? member(place, "table") : "-");
-    if (json_is_true(json_object_get(place, "searched"))) {
-        dr_print_count(&cell[3], count_in(place, "count"));
+                *dr_json_get_string(place, "table") != '\0' ? dr_json_get_string(place, "table")
+                                                            : "-");
+    if (dr_json_get_flag(place, "searched")) {
+        dr_print_count(&cell[3], dr_json_get_count(place, "count"));
     } else {
         dr_str_addc(&cell[3], '-');
     }
-    dr_str_add(&cell[4], member(place, "action"));
+    dr_str_add(&cell[4], dr_json_get_string(place, "action"));
     for (size_t i = 0; i < sizeof staying / sizeof staying[0]; i++) {
-        if (count_in(place, staying[i]) > 0) {
+        if (dr_json_get_count(place, staying[i]) > 0) {
             dr_str_addf(&cell[4], ", %s ", staying[i]);
-            dr_print_count(&cell[4], count_in(place, staying[i]));
+            dr_print_count(&cell[4], dr_json_get_count(place, staying[i]));
         }
     }
-    dr_str_addf(&cell[4], "%s%s", *member(place, "reason") != '\0' ? ": " : "",
-                member(place, "reason"));
+    dr_str_addf(&cell[4], "%s%s", *dr_json_get_string(place, "reason") != '\0' ? ": " : "",
+                dr_json_get_string(place, "reason"));
     return true;
 }
 
@@ -66,7 +55,7 @@ void dr_subject_print_not_found(const json_t *found, struct dr_str *out)
 {
     const json_t *missing = json_object_get(found, "not_found");
     const size_t count = json_array_size(missing);
-    if (count > 0 && count_in(found, "people") == 1) {
+    if (count > 0 && dr_json_get_count(found, "people") == 1) {
         dr_str_add(out, "the person is in no place of the map; check the spelling");
     } else if (count > 0) {
         dr_print_count(out, count);
@@ -92,7 +81,7 @@ static bool add_wrapped(const json_t *value, struct dr_str *out)
     if (only == NULL || json_object_iter_key(only)[0] != '$') {
         return false;
     }
-    if (dr_parse_i64(member(json_object_get(value, "$date"), "$numberLong"), &ms)) {
+    if (dr_parse_i64(dr_json_get_string(json_object_get(value, "$date"), "$numberLong"), &ms)) {
         dr_str_add(out, dr_wall_text(ms, when, sizeof when));
     } else {
         add_value(json_object_iter_value(only), out);
@@ -144,17 +133,17 @@ static void add_value(const json_t *value, struct dr_str *out)
 static void add_place(const json_t *place, struct dr_str *out)
 {
     const json_t *items = json_object_get(place, "items");
-    dr_html_add_element(out, "h2", member(place, "place"));
+    dr_html_add_element(out, "h2", dr_json_get_string(place, "place"));
     dr_str_add(out, "\n<p>");
-    if (!json_is_true(json_object_get(place, "searched"))) {
+    if (!dr_json_get_flag(place, "searched")) {
         dr_str_add(out, "Not searched.");
     } else {
-        dr_print_count(out, count_in(place, "count"));
-        dr_str_add(out, count_in(place, "count") == 1 ? " item." : " items.");
+        dr_print_count(out, dr_json_get_count(place, "count"));
+        dr_str_add(out, dr_json_get_count(place, "count") == 1 ? " item." : " items.");
     }
-    if (*member(place, "reason") != '\0' && count_in(place, "count") > 0) {
+    if (*dr_json_get_string(place, "reason") != '\0' && dr_json_get_count(place, "count") > 0) {
         dr_str_add(out, " Retained after an erasure: ");
-        dr_html_add_element(out, "span", member(place, "reason"));
+        dr_html_add_element(out, "span", dr_json_get_string(place, "reason"));
     }
     dr_str_add(out, "</p>\n");
     for (size_t i = 0; i < json_array_size(items); i++) {
@@ -176,7 +165,7 @@ void dr_subject_print_page(const json_t *report, struct dr_str *out)
                     "td,th{text-align:left;vertical-align:top;padding:.1em .6em;"
                     "white-space:pre-wrap;overflow-wrap:anywhere}\n"
                     "</style>\n<h1>Personal data</h1>\n<p>What was stored on ");
-    dr_html_add_element(out, "span", member(report, "created_at"));
+    dr_html_add_element(out, "span", dr_json_get_string(report, "created_at"));
     dr_str_add(out, " about:</p>\n");
     add_value(json_object_get(report, "about"), out);
     for (size_t i = 0; i < json_array_size(places); i++) {

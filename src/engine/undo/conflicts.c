@@ -77,7 +77,7 @@ char *dr_conflicts_line_text(const struct dr_cipher_key *key, const json_t *line
 json_t *dr_conflicts_line_parse(const struct dr_cipher_key *key, const char *text, size_t bytes)
 {
     json_t *line = json_loadb(text, bytes, JSON_ALLOW_NUL, NULL);
-    const char *sealed = json_string_value(json_object_get(line, "sealed"));
+    const char *sealed = dr_json_get_text(line, "sealed");
     char *plain = NULL;
     if (line == NULL || (sealed == NULL && !key->is_set)) {
         return line;
@@ -293,25 +293,19 @@ enum dr_code dr_conflicts_each(struct dr_queue *q, int64_t op_id,
     return rc == DR_OK ? dr_each_child(q, op_id, walk_child, &f, err) : rc;
 }
 
-static const char *text_of(const json_t *line, const char *key, const char *absent)
-{
-    const char *text = json_string_value(json_object_get(line, key));
-    return text == NULL ? absent : text;
-}
-
 static bool fill_row(void *lines, uint64_t row, struct dr_str *cell)
 {
     const json_t *line = json_array_get(lines, row);
     const json_t *key = json_object_get(line, "key");
-    json_int_t items = json_integer_value(json_object_get(line, "items"));
-    dr_str_add(&cell[0], text_of(line, "table", ""));
+    json_int_t items = dr_json_get_integer(line, "items");
+    dr_str_add(&cell[0], dr_json_get_text_or(line, "table", ""));
     if (key != NULL && !json_is_null(key)) {
         add_json(&cell[1], key);
     } else if (items > 1) {
         dr_str_addf(&cell[1], "(%lld items)", (long long)items);
     }
-    dr_str_add(&cell[2], text_of(line, "fate", "conflict"));
-    dr_str_add(&cell[3], text_of(line, "reason", ""));
+    dr_str_add(&cell[2], dr_json_get_text_or(line, "fate", "conflict"));
+    dr_str_add(&cell[3], dr_json_get_text_or(line, "reason", ""));
     return true;
 }
 
@@ -329,11 +323,11 @@ void dr_conflicts_print_rows(json_t *lines, size_t rows_max, struct dr_str *out)
 void dr_conflicts_print(const json_t *list, size_t rows_max, struct dr_str *out)
 {
     dr_conflicts_print_rows(json_object_get(list, "first"), rows_max, out);
-    if (json_is_true(json_object_get(list, "encrypted"))) {
+    if (dr_json_get_flag(list, "encrypted")) {
         dr_str_add(out, "the whole list is encrypted; drover archive conflicts OP prints it\n");
     } else if (json_is_null(json_object_get(list, "path"))) {
         dr_str_add(out, "drover archive conflicts OP prints the whole list\n");
     } else {
-        dr_str_addf(out, "the whole list is in %s\n", text_of(list, "path", ""));
+        dr_str_addf(out, "the whole list is in %s\n", dr_json_get_text_or(list, "path", ""));
     }
 }

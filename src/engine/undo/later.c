@@ -13,6 +13,7 @@
 #include "base/array.h"
 #include "base/hash.h"
 #include "base/url.h"
+#include "base/words.h"
 #include "engine/custody/inventory.h"
 #include "engine/custody/look.h"
 #include "engine/custody/secrecy.h"
@@ -87,7 +88,7 @@ void dr_later_destroy(struct dr_later *later)
 
 static bool is_catalog(const char *url)
 {
-    return strncmp(url, "catalog:", strlen("catalog:")) == 0;
+    return dr_starts_with(url, "catalog:");
 }
 
 /* A sharded table is reached through the catalog or through a front, under any schema. */
@@ -210,7 +211,7 @@ static bool is_named_in(struct look *k, const struct dr_archived_table *own, con
     json_t *value;
     bool is_so = false;
     for (size_t i = 0; i < sizeof naming / sizeof naming[0]; i++) {
-        const char *text = json_string_value(json_object_get(j, naming[i]));
+        const char *text = dr_json_get_text(j, naming[i]);
         is_so = is_so || (text != NULL && is_name_of(k, own, schema, text));
     }
     for (size_t i = 0; i < json_array_size(j); i++) {
@@ -431,7 +432,6 @@ static enum dr_code read_section(void *arg, struct dr_rows *rows, struct dr_arch
 {
     const struct reference_search *s = arg;
     const struct dr_archived_table *other = dr_rows_table_at(rows, 0);
-    (void)first;
     for (uint32_t i = 0; i < other->shape.column_count; i++) {
         if (is_reset_column(s->look, s->own, other->shape.column[i].name)) {
             return read_table(s->look, s->own, rows, other, s->taken, err);
@@ -682,8 +682,7 @@ static enum dr_code begin_look(struct look *k, struct dr_err *err)
 {
     struct dr_undo *undo = k->env->undo;
     const struct dr_lease *l = k->lease;
-    const dr_wall_ms until =
-        json_integer_value(json_object_get(undo->restore.fit, DR_LATER_OPTION));
+    const dr_wall_ms until = dr_json_get_integer(undo->restore.fit, DR_LATER_OPTION);
     const enum dr_code rc = dr_queue_later_ops(k->env->queue, l->op_id, until, &k->found, err);
     const uint64_t round = dr_fnv1a_numbers(
         dr_fnv1a(DR_FNV_START, l->op_uid, strlen(l->op_uid)),

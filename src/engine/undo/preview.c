@@ -45,8 +45,6 @@ static enum dr_code give_request(void *arg, const char **text_out, struct dr_err
 
 static enum dr_code always_mine(void *arg, struct dr_err *err)
 {
-    (void)arg;
-    (void)err;
     return DR_OK;
 }
 
@@ -57,9 +55,9 @@ static void take_lines(void *arg, const struct dr_str *lines)
     dr_conflicts_take(list, dr_str_text(lines), SIZE_MAX);
     for (size_t i = 0; i < json_array_size(list); i++) {
         json_t *line = json_array_get(list, i);
-        const char *cause = json_string_value(json_object_get(line, "cause"));
-        json_int_t items = json_integer_value(json_object_get(line, "items")) +
-                           json_integer_value(json_object_get(p->causes, cause));
+        const char *cause = dr_json_get_text(line, "cause");
+        json_int_t items =
+            dr_json_get_integer(line, "items") + dr_json_get_integer(p->causes, cause);
         dr_json_put(&p->causes, cause, json_integer(items));
         if (json_array_size(p->lines) < LINES_MAX) {
             dr_json_push(&p->lines, json_incref(line));
@@ -72,8 +70,6 @@ static enum dr_code count_step(void *arg, const struct dr_step *step, bool *more
                                struct dr_err *err)
 {
     struct preview *p = arg;
-    (void)more;
-    (void)err;
     if (step->id > p->rollback->to_step && step->status != DR_S_CREATED &&
         step->status != DR_S_CANCELLED) {
         p->steps++;
@@ -104,8 +100,7 @@ static enum dr_code await_health(struct preview *p, const char *node, struct dr_
 static bool is_compared(struct preview *p, const struct dr_lease *l)
 {
     json_t *query = json_loads(l->query, 0, NULL);
-    const char *name =
-        json_string_value(json_object_get(json_object_get(query, "range"), "collection"));
+    const char *name = dr_json_get_text(json_object_get(query, "range"), "collection");
     bool is_known = name != NULL && json_object_get(p->compared, name) != NULL;
     if (l->mark.archive_frames > 0) {
         (void)json_object_set_new(p->compared, name, json_true());
@@ -209,10 +204,10 @@ static void forget_missing_tables(json_t *differences, bool is_copy)
 {
     for (size_t i = json_array_size(differences); i-- > 0;) {
         const json_t *d = json_array_get(differences, i);
-        const char *kind = json_string_value(json_object_get(d, "kind"));
+        const char *kind = dr_json_get_text(d, "kind");
         if (strcmp(kind, dr_difference_name(DR_TABLE_MISSING)) == 0 ||
             (is_copy && strcmp(kind, dr_difference_name(DR_TABLE_RENAMED)) == 0 &&
-             !json_is_true(json_object_get(d, "settled")))) {
+             !dr_json_get_flag(d, "settled"))) {
             (void)json_array_remove(differences, i);
         }
     }

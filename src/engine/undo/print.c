@@ -8,19 +8,14 @@
 
 enum { ROWS_SHOWN = 20, COUNT_BYTES = 32 };
 
-static const char *text_of(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-    return text == NULL ? "" : text;
-}
-
 /* Options are written so that they can be pasted into a shell. */
 static void add_option(struct dr_str *line, const json_t *d, const char *option, const char *value)
 {
     static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-";
-    const char *column = text_of(d, "column");
+    const char *column = dr_json_get_string(d, "column");
     struct dr_str name = {0};
-    dr_str_addf(&name, "%s%s%s", text_of(d, "table"), column[0] == '\0' ? "" : ".", column);
+    dr_str_addf(&name, "%s%s%s", dr_json_get_string(d, "table"), column[0] == '\0' ? "" : ".",
+                column);
     const char *quote = strspn(dr_str_text(&name), plain) == name.len ? "" : "'";
     dr_str_addf(line, "%s %s", option, quote);
     for (const char *c = dr_str_text(&name); *c != '\0'; c++) {
@@ -32,17 +27,17 @@ static void add_option(struct dr_str *line, const json_t *d, const char *option,
 
 static void describe_column(const json_t *d, const char *kind, bool is_settled, struct dr_str *line)
 {
-    dr_str_addf(line, "column %s ", text_of(d, "column"));
+    dr_str_addf(line, "column %s ", dr_json_get_string(d, "column"));
     if (strcmp(kind, "column_renamed") == 0) {
-        dr_str_addf(line, "goes into %s", text_of(d, "to"));
+        dr_str_addf(line, "goes into %s", dr_json_get_string(d, "to"));
     } else if (strcmp(kind, "column_retyped") == 0) {
         dr_str_addf(line, "was %s and is %s now; a value that a plain ALTER TABLE changes needs ",
-                    text_of(d, "from"), text_of(d, "to"));
+                    dr_json_get_string(d, "from"), dr_json_get_string(d, "to"));
         add_option(line, d, "--convert-column", "");
     } else if (strcmp(kind, "column_added") == 0 && json_is_string(json_object_get(d, "from"))) {
-        const char *quote = strcmp(text_of(d, "from"), "NULL") == 0 ? "" : "'";
+        const char *quote = strcmp(dr_json_get_string(d, "from"), "NULL") == 0 ? "" : "'";
         dr_str_addf(line, "is new, and gets %s%s%s like the rows that were there when it was added",
-                    quote, text_of(d, "from"), quote);
+                    quote, dr_json_get_string(d, "from"), quote);
     } else if (strcmp(kind, "column_added") == 0 && is_settled) {
         dr_str_add(line, "is new, and gets its value from its default, a trigger or --fill-column");
     } else if (strcmp(kind, "column_added") == 0) {
@@ -51,8 +46,8 @@ static void describe_column(const json_t *d, const char *kind, bool is_settled, 
     } else if (is_settled) {
         dr_str_add(line, "is left out");
     } else {
-        const char *to = text_of(d, "to"); /* its own name if a new column has that */
-        const bool is_replaced = strcmp(to, text_of(d, "column")) == 0;
+        const char *to = dr_json_get_string(d, "to"); /* its own name if a new column has that */
+        const bool is_replaced = strcmp(to, dr_json_get_string(d, "column")) == 0;
         dr_str_addf(line, "%s%s; the rows need ",
                     is_replaced     ? "was replaced by a new column "
                     : to[0] != '\0' ? "was renamed to "
@@ -66,20 +61,20 @@ static void describe_column(const json_t *d, const char *kind, bool is_settled, 
 
 static void describe(const json_t *d, bool is_settled, struct dr_str *line)
 {
-    const char *kind = text_of(d, "kind");
-    dr_str_addf(line, "%s: ", text_of(d, "table"));
+    const char *kind = dr_json_get_string(d, "kind");
+    dr_str_addf(line, "%s: ", dr_json_get_string(d, "table"));
     if (strcmp(kind, "table_missing") == 0) {
         dr_str_add(line, "is gone; create it again, or give ");
         add_option(line, d, "--rename-table", "=NEW");
     } else if (strcmp(kind, "table_renamed") == 0) {
-        dr_str_addf(line, "goes into %s", text_of(d, "to"));
+        dr_str_addf(line, "goes into %s", dr_json_get_string(d, "to"));
     } else if (strcmp(kind, "trigger_effects") == 0) {
         dr_str_addf(line,
                     "its triggers write to %s; that may not end as it was before the purge, so "
                     "check it afterwards",
-                    text_of(d, "to"));
+                    dr_json_get_string(d, "to"));
     } else if (strcmp(kind, "table_triggers") == 0) {
-        dr_str_addf(line, "these triggers will fire: %s", text_of(d, "to"));
+        dr_str_addf(line, "these triggers will fire: %s", dr_json_get_string(d, "to"));
     } else {
         describe_column(d, kind, is_settled, line);
     }
@@ -91,10 +86,10 @@ void dr_rollback_print_differences(const json_t *preview, bool with_settled, str
     struct dr_str line = {0};
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *d = json_array_get(list, i);
-        bool is_settled = json_is_true(json_object_get(d, "settled"));
+        bool is_settled = dr_json_get_flag(d, "settled");
         if (json_object_get(d, "warning") != NULL) {
             dr_str_add(out, "warning: ");
-            dr_print_cell(out, text_of(d, "warning"), 0, false);
+            dr_print_cell(out, dr_json_get_string(d, "warning"), 0, false);
             dr_str_addc(out, '\n');
         } else if (with_settled || !is_settled) {
             dr_str_clear(&line);
@@ -110,8 +105,7 @@ void dr_rollback_print_differences(const json_t *preview, bool with_settled, str
 
 static const char *count_of(const json_t *object, const char *key, char buf[COUNT_BYTES])
 {
-    return dr_human_count((uint64_t)json_integer_value(json_object_get(object, key)), buf,
-                          COUNT_BYTES);
+    return dr_human_count(dr_json_get_count(object, key), buf, COUNT_BYTES);
 }
 
 void dr_rollback_print_counts(const json_t *preview, struct dr_str *out)
@@ -128,7 +122,7 @@ void dr_rollback_print_counts(const json_t *preview, struct dr_str *out)
     dr_str_addf(out, "conflicts: %s\n", count_of(items, "conflicts", a));
     dr_str_addf(out, "misfits:   %s\n", count_of(items, "misfits", a));
     dr_str_addf(out, "damaged:   %s\n", count_of(items, "damaged", a));
-    if (json_integer_value(json_object_get(items, "left_out")) > 0) {
+    if (dr_json_get_integer(items, "left_out") > 0) {
         dr_str_addf(out, "left out:  %s of erased people\n", count_of(items, "left_out", a));
     }
     json_object_foreach((json_t *)causes, cause, count)
@@ -146,8 +140,8 @@ void dr_rollback_print_later(const json_t *causes, int64_t op_id, struct dr_str 
 {
     char count[COUNT_BYTES];
     const json_int_t items =
-        json_integer_value(json_object_get(causes, dr_reject_cause_name(DR_REJECT_LATER))) +
-        json_integer_value(json_object_get(causes, dr_reject_cause_name(DR_REJECT_LATER_UNKNOWN)));
+        dr_json_get_integer(causes, dr_reject_cause_name(DR_REJECT_LATER)) +
+        dr_json_get_integer(causes, dr_reject_cause_name(DR_REJECT_LATER_UNKNOWN));
     if (items > 0) {
         dr_str_addf(out,
                     "%s items were left alone, because a later operation has or may have deleted "
@@ -160,10 +154,10 @@ void dr_rollback_print_preview(const json_t *preview, struct dr_str *out)
 {
     char steps[COUNT_BYTES];
     dr_str_addf(out, "dry run of the rollback of operation %lld; nothing was written\n",
-                (long long)json_integer_value(json_object_get(preview, "operation")));
+                dr_json_get_integer(preview, "operation"));
     dr_rollback_print_differences(preview, true, out);
     dr_str_addf(out, "steps:     %s to undo\n", count_of(preview, "steps", steps));
     dr_rollback_print_counts(preview, out);
     dr_rollback_print_later(json_object_get(preview, "causes"),
-                            json_integer_value(json_object_get(preview, "operation")), out);
+                            dr_json_get_integer(preview, "operation"), out);
 }

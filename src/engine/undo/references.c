@@ -8,7 +8,7 @@ static enum dr_code visit_section(const json_t *schema, const json_t *section,
                                   struct dr_references_visitor visitor, struct dr_err *err)
 {
     struct dr_rows *rows = NULL;
-    const size_t entry = (size_t)json_integer_value(json_object_get(section, "entry"));
+    const size_t entry = (size_t)dr_json_get_integer(section, "entry");
     json_t *plain = json_pack("{s:s, s:O*, s:[O*]}", "encoding", "sql-row", "engine",
                               json_object_get(schema, "engine"), "tables",
                               json_array_get(json_object_get(schema, "tables"), entry));
@@ -51,9 +51,7 @@ static enum dr_code visit_frame(struct dr_archive_reader *reader, struct dr_arch
     *is_family_out = schema == NULL || sections != NULL;
     for (size_t i = 0; rc == DR_OK && i < json_array_size(sections); i++) {
         const json_t *s = json_array_get(sections, i);
-        const uint64_t rows = json_is_true(json_object_get(s, "stored"))
-                                  ? (uint64_t)json_integer_value(json_object_get(s, "rows"))
-                                  : 0;
+        const uint64_t rows = dr_json_get_flag(s, "stored") ? dr_json_get_count(s, "rows") : 0;
         if (rows > count - at.item) {
             break;
         }

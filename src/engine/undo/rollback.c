@@ -255,7 +255,7 @@ enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
         return rc;
     }
     if (home != NULL) {
-        stored.url = json_string_value(json_object_get(home, "url"));
+        stored.url = dr_json_get_text(home, "url");
         stored.fit = json_object_get(home, "options");
         stored.is_same_database |= !dr_url_is_same_place(stored.url, op->store_url);
     }
@@ -265,8 +265,8 @@ enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
     if (rc == DR_OK && dr_queue_is_shared(q)) {
         rc = dr_logins_hide(urls, true, err);
     }
-    stored.url = json_string_value(json_object_get(urls, "store"));
-    stored.dest_url = json_string_value(json_object_get(urls, "dest"));
+    stored.url = dr_json_get_text(urls, "store");
+    stored.dest_url = dr_json_get_text(urls, "dest");
     if (rc == DR_OK) {
         rc = check_request(r, &stored, place_out, err);
     }
@@ -306,8 +306,7 @@ enum dr_code dr_rollback_ask(const struct dr_rollback *r, const char *by, const 
                                           .fit_json = fit,
                                           .store_url = r->has_new_url ? r->op.store_url : NULL,
                                           .identity = r->words,
-                                          .dest_url =
-                                              json_string_value(json_object_get(r->job, "dest")),
+                                          .dest_url = dr_json_get_text(r->job, "dest"),
                                           .by = by,
                                           .reason = reason};
     rc = dr_queue_rollback(r->queue, r->op.id, &wish, err);

@@ -13,7 +13,7 @@
 
 static const char *fact_of(const json_t *summary, const char *key)
 {
-    return json_string_value(json_object_get(json_object_get(summary, "layout"), key));
+    return dr_json_get_text(json_object_get(summary, "layout"), key);
 }
 
 static bool is_in_place(const json_t *map, const char *name, const char *url)
@@ -22,7 +22,7 @@ static bool is_in_place(const json_t *map, const char *name, const char *url)
     for (size_t i = 0; i < json_array_size(shards); i++) {
         const json_t *shard = json_array_get(shards, i);
         const json_t *urls = json_object_get(shard, "urls");
-        if (strcmp(json_string_value(json_object_get(shard, "table")), name) == 0) {
+        if (strcmp(dr_json_get_text(shard, "table"), name) == 0) {
             return json_array_size(urls) == 1 &&
                    dr_url_is_same_place(json_string_value(json_array_get(urls, 0)), url);
         }
@@ -86,7 +86,7 @@ static enum dr_code find_home(struct dr_queue *q, const struct dr_op *op, const 
         rc = find_later(q, op, "into", table, &found, err);
         url = fact_of(found, "into");
     } else if (rc == DR_OK && !is_in_place(found, purged, op->store_url)) {
-        url = json_string_value(json_object_get(found, "front"));
+        url = dr_json_get_text(found, "front");
         url = url != NULL                                  ? url
               : strcmp(op->store_url, DR_SHARDED_URL) == 0 ? NULL
                                                            : DR_SHARDED_URL;

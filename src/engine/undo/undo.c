@@ -154,11 +154,6 @@ enum dr_code dr_undo_save(struct dr_undo *u, struct dr_err *err)
 
 /* ---- resuming ---- */
 
-static json_int_t number_of(const json_t *line, const char *key)
-{
-    return json_integer_value(json_object_get(line, key));
-}
-
 /* Overwrites a line with spaces in place, which no crash can turn into the loss of another. */
 static enum dr_code blank(int fd, const char *path, off_t offset, char *line, size_t bytes,
                           struct dr_err *err)
@@ -179,9 +174,10 @@ static enum dr_code drop_lines(const struct dr_undo *u, FILE *file, const char *
     for (ssize_t bytes; rc == DR_OK && (bytes = getline(&text, &room, file)) > 0; offset += bytes) {
         json_t *line = json_loadb(text, (size_t)bytes, JSON_ALLOW_NUL, NULL);
         bool has_round = json_object_get(line, "round") != NULL; /* not in version 0.2 */
-        bool is_old = line != NULL && (!has_round || number_of(line, "round") != u->round);
-        bool is_repeated =
-            number_of(line, "step") == u->step_id && (uint64_t)number_of(line, "batch") >= position;
+        bool is_old =
+            line != NULL && (!has_round || dr_json_get_integer(line, "round") != u->round);
+        bool is_repeated = dr_json_get_integer(line, "step") == u->step_id &&
+                           (uint64_t)dr_json_get_integer(line, "batch") >= position;
         bool is_valid = line != NULL;
         json_decref(line);
         if (is_old) {
@@ -235,7 +231,7 @@ struct recall {
 static void recall_line(void *arg, const json_t *line)
 {
     const struct recall *r = arg;
-    if (number_of(line, "step") == r->step_id) {
+    if (dr_json_get_integer(line, "step") == r->step_id) {
         r->take(r->arg, line);
     }
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/named.h"
+#include "base/url.h"
 #include "engine/custody/secrecy.h"
 #include "engine/kind.h"
 #include "engine/operation/logins.h"
@@ -12,7 +13,7 @@
 
 static bool is_file_url(const char *url)
 {
-    return url != NULL && strncmp(url, "sqlite:", strlen("sqlite:")) == 0;
+    return url != NULL && dr_url_is_file(url);
 }
 
 /* On another machine, the same path is another file. */
@@ -23,7 +24,7 @@ static enum dr_code check_place(struct dr_queue *q, const struct dr_op *op,
     const bool needs_folder = (kind->runner != NULL && kind->runner->needs_folder) ||
                               strcmp(op->store_url, DR_SHARDED_URL) == 0;
     if (!needs_folder && !is_file_url(op->store_url) &&
-        !is_file_url(json_string_value(json_object_get(job, "dest"))) &&
+        !is_file_url(dr_json_get_text(job, "dest")) &&
         !json_is_string(json_object_get(job, "log_deleted"))) {
         return DR_OK;
     }

@@ -40,10 +40,10 @@ static enum dr_code keep_halted(struct pool *p, const struct dr_op *op, struct d
     }
     const struct dr_archive_place place = dr_custody_place(q, op);
     enum dr_code rc = dr_manifest_load(&place, &manifest, err);
-    const char *status = json_string_value(json_object_get(manifest.facts, "status"));
-    const bool was_halted =
-        rc == DR_OK && status != NULL && strcmp(status, dr_op_status_name(DR_O_DONE)) != 0 &&
-        json_integer_value(json_object_get(manifest.facts, "ended_ms")) > op->wanted_since;
+    const char *status = dr_json_get_text(manifest.facts, "status");
+    const bool was_halted = rc == DR_OK && status != NULL &&
+                            strcmp(status, dr_op_status_name(DR_O_DONE)) != 0 &&
+                            dr_json_get_integer(manifest.facts, "ended_ms") > op->wanted_since;
     dr_manifest_fini(&manifest);
     if (was_halted) {
         dr_log(p->config->log, DR_LOG_WARN, "operation paused", "op=%lld why=%s", (long long)op->id,

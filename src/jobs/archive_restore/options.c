@@ -27,7 +27,7 @@ static const struct dr_option options[] = {
 
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 {
-    const char *word = restore_string(d->job, "operation");
+    const char *word = dr_json_get_text(d->job, "operation");
     int64_t id = 0;
     if (!dr_parse_i64(word, &id) || id <= 0) {
         return dr_fail(err, DR_USAGE,

@@ -18,7 +18,6 @@ static json_t *preview_of(const struct dr_plan *p)
 
 static bool add_preview(const struct dr_plan *p, bool with_steps, json_t *summary)
 {
-    (void)with_steps;
     return json_object_set_new(summary, "preview", preview_of(p)) == 0;
 }
 
@@ -29,7 +28,8 @@ static const char *rows_text(struct dr_plan *p, const json_t *tables)
     for (size_t i = 0; i < json_array_size(tables) && i < NAMED_MAX; i++) {
         const json_t *t = json_array_get(tables, i);
         dr_str_addf(&text, "%s%s of %s", i > 0 ? ", " : "",
-                    dr_plan_count_text(p, restore_count(t, "rows")), restore_string(t, "table"));
+                    dr_plan_count_text(p, dr_json_get_count(t, "rows")),
+                    dr_json_get_text(t, "table"));
     }
     dr_str_add(&text, json_array_size(tables) > NAMED_MAX ? ", and more" : "");
     return dr_plan_take_text(p, &text);
@@ -41,7 +41,7 @@ static void add_selection(struct dr_plan *p)
     json_t *filter = json_object_get(p->request->json, "filter");
     struct dr_str keys = {0};
     dr_plan_add_scope(p, "from", "the archive of operation %" PRId64 " (%s)", p->request->source_op,
-                      restore_string(p->extra, "source"));
+                      dr_json_get_text(p->extra, "source"));
     for (size_t i = 0; i < job->key_count && i < NAMED_MAX; i++) {
         dr_str_addf(&keys, "%s%s", i > 0 ? "; " : "", job->key[i]);
     }
@@ -74,7 +74,7 @@ static void add_findings(struct dr_plan *p)
     dr_rollback_print_differences(preview, true, &about);
     if (p->request->is_dry_run) {
         dr_rollback_print_counts(preview, &about);
-        p->is_incomplete = !json_is_true(json_object_get(preview, "complete"));
+        p->is_incomplete = !dr_json_get_flag(preview, "complete");
         p->add_details = add_preview;
     }
     p->about = dr_plan_take_text(p, &about);
@@ -85,8 +85,8 @@ static void add_target(struct dr_plan *p, const json_t *tables)
 {
     const struct restore_job *job = p->request->details;
     if (job->into != NULL) {
-        dr_plan_add_scope(p, "into", "%s", restore_string(json_array_get(tables, 0), "to"));
-    } else if (json_is_true(json_object_get(json_object_get(p->extra, "aim"), "copy"))) {
+        dr_plan_add_scope(p, "into", "%s", dr_json_get_text(json_array_get(tables, 0), "to"));
+    } else if (dr_json_get_flag(json_object_get(p->extra, "aim"), "copy")) {
         dr_plan_add_scope(p, "into", "another database");
     }
 }
@@ -98,10 +98,10 @@ static void add_creations(struct dr_plan *p)
     const char *named = "";
     for (size_t i = 0; i < json_array_size(creations); i++) {
         const json_t *c = json_array_get(creations, i);
-        const char *table = restore_string(c, "table");
+        const char *table = dr_json_get_text(c, "table");
         const struct dr_plan_step step = {.kind = DR_STEP_COMMAND,
-                                          .node = restore_string(c, "node"),
-                                          .query = restore_string(c, "command"),
+                                          .node = dr_json_get_text(c, "node"),
+                                          .query = dr_json_get_text(c, "command"),
                                           .wait_for = (int64_t)i,
                                           .is_estimate_known = true,
                                           .title = dr_plan_text(p, "create %s", table)};

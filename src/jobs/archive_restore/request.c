@@ -117,7 +117,7 @@ static enum dr_code follow_shard(struct dr_request *r, struct dr_op *source, str
     enum dr_code rc = dr_undo_follow_shard(job->context->queue, source, NULL,
                                            json_object_get(r->json, "options"), &home, err);
     if (home != NULL) {
-        const char *url = json_string_value(json_object_get(home, "url"));
+        const char *url = dr_json_get_text(home, "url");
         job->is_same_database |= strcmp(url, source->store_url) != 0;
         dr_copy_text(source->store_url, sizeof source->store_url, url);
         if (json_object_set(r->json, "options", json_object_get(home, "options")) != 0) {

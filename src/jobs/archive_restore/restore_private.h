@@ -44,16 +44,6 @@ struct restore_selection { /* zeroed it is empty */
     bool has_children; /* the source's runner decides which other rows come along */
 };
 
-static inline const char *restore_string(const json_t *object, const char *key)
-{
-    return json_string_value(json_object_get(object, key));
-}
-
-static inline uint64_t restore_count(const json_t *object, const char *key)
-{
-    return (uint64_t)json_integer_value(json_object_get(object, key));
-}
-
 /* ---- select.c ---- */
 
 DR_MUST enum dr_code restore_check_archive(const struct dr_op *op, struct dr_err *err);

@@ -135,7 +135,7 @@ static enum dr_code check_source(struct restorer *x, struct dr_err *err)
     if (rc == DR_OK) {
         rc = restore_check_archive(source, err);
     }
-    if (rc == DR_OK && source->items_done != restore_count(x->command, "erased")) {
+    if (rc == DR_OK && source->items_done != dr_json_get_count(x->command, "erased")) {
         rc = dr_fail(err, DR_CONFLICT,
                      "operation %" PRId64 " has gone on since this restore was planned; stop the "
                      "restore and run it again",
@@ -171,7 +171,7 @@ static enum dr_code amend(struct restorer *x, bool is_done, struct dr_err *err)
     json_t *entry = json_pack(
         "{s:I, s:s, s:s, s:s, s:o}", "operation", (json_int_t)x->op_id, "at",
         dr_wall_text(dr_wall_now(), when, sizeof when), "to", is_copy ? "a copy" : "their tables",
-        "selected", restore_string(x->command, "rows"), "restored",
+        "selected", dr_json_get_text(x->command, "rows"), "restored",
         is_done ? json_integer((json_int_t)x->lease->mark.done) : json_null());
     enum dr_code rc = entry == NULL
                           ? dr_fail_nomem(err)
@@ -184,7 +184,7 @@ static enum dr_code amend(struct restorer *x, bool is_done, struct dr_err *err)
         rc = dr_custody_record_certificate(x->context->queue, &x->selection.source, err);
     }
     (void)snprintf(note, sizeof note, "operation %" PRId64 " %s from this archive: %.400s",
-                   x->op_id, is_copy ? "copies" : "restores", restore_string(x->command, "rows"));
+                   x->op_id, is_copy ? "copies" : "restores", dr_json_get_text(x->command, "rows"));
     dr_fault_mark("restore.amended");
     return rc == DR_OK && !is_done
                ? dr_queue_note(x->context->queue, source, DR_NOTE_PLAIN, note, err)
@@ -236,10 +236,10 @@ static enum dr_code begin_step(struct restorer *x, const struct dr_cursor *curso
         return rc;
     }
     const json_t *aim = json_object_get(x->command, RESTORE_RUNNER);
-    x->selection.choice.aim = (struct dr_aim){.is_copy = json_is_true(json_object_get(aim, "copy")),
-                                              .node = restore_string(aim, "node"),
-                                              .schema = restore_string(aim, "schema"),
-                                              .table = restore_string(aim, "table")};
+    x->selection.choice.aim = (struct dr_aim){.is_copy = dr_json_get_flag(aim, "copy"),
+                                              .node = dr_json_get_text(aim, "node"),
+                                              .schema = dr_json_get_text(aim, "schema"),
+                                              .table = dr_json_get_text(aim, "table")};
     undo->choice = &x->selection.choice;
     undo->restore.fit = json_object_get(x->request->json, "options");
     undo->is_repeat_possible |= l->token > 1;
@@ -251,7 +251,6 @@ static enum dr_code begin_step(struct restorer *x, const struct dr_cursor *curso
 
 static enum dr_code give_request(void *arg, const char **text_out, struct dr_err *err)
 {
-    (void)err;
     *text_out = ((const struct restorer *)arg)->source_request;
     return DR_OK;
 }

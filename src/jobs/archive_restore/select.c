@@ -127,7 +127,7 @@ static enum dr_code add_step(struct restore_selection *s, const struct dr_lease 
                        l->op_id);
     }
     json_t *query = json_loads(l->query, 0, NULL);
-    const char *name = restore_string(json_object_get(query, "range"), "collection");
+    const char *name = dr_json_get_text(json_object_get(query, "range"), "collection");
     const struct restore_step step = {.node = dr_arena_strdup(s->arena, l->node),
                                       .collection =
                                           dr_arena_strdup(s->arena, name == NULL ? "" : name),
@@ -185,7 +185,7 @@ static enum dr_code keep_wanted_steps(struct restore_selection *s, struct dr_err
         }
         c->step[kept] = c->step[i];
         s->step[kept++] = step;
-        const uint64_t items = restore_count(c->counts, step.collection) + step.items;
+        const uint64_t items = dr_json_get_count(c->counts, step.collection) + step.items;
         if (!s->has_children && !s->has_groups &&
             json_object_set_new(c->counts, step.collection, json_integer((json_int_t)items)) != 0) {
             return dr_fail_nomem(err);
@@ -212,7 +212,7 @@ static enum dr_code join_group(struct restore_selection *s, const struct dr_arch
     }
     dr_str_clear(&text);
     dr_str_addf(&text, "%s.%s", row->table->shape.schema, row->table->shape.table);
-    const uint64_t items = restore_count(s->choice.counts, text.data) + *is_chosen_out;
+    const uint64_t items = dr_json_get_count(s->choice.counts, text.data) + *is_chosen_out;
     failure |= json_object_set_new(s->choice.counts, text.data, json_integer((json_int_t)items));
     dr_str_fini(&text);
     return failure == 0 ? DR_OK : dr_fail_nomem(err);

@@ -87,10 +87,10 @@ static enum dr_code add_table(struct surveyor *v, const struct dr_archived_table
     enum dr_code rc = restore_place(v->request, &v->selection, &v->target, t, &to, &create, err);
     for (size_t i = 0; rc == DR_OK && i < json_array_size(v->tables); i++) {
         const json_t *other = json_array_get(v->tables, i);
-        if (strcmp(restore_string(other, "to"), to) == 0) {
+        if (strcmp(dr_json_get_text(other, "to"), to) == 0) {
             rc = dr_fail(err, DR_REFUSED,
                          "%s and %s would both go into %s; restore them one by one with \"into\"",
-                         restore_string(other, "table"), t->shown, to);
+                         dr_json_get_text(other, "table"), t->shown, to);
         }
     }
     if (rc == DR_OK) {
@@ -175,7 +175,7 @@ static json_t *nodes_json(const struct surveyor *v)
     for (size_t i = 0; i < s->choice.step_count; i++) {
         const char *node = s->choice.aim.node != NULL ? s->choice.aim.node : s->step[i].node;
         const uint64_t items =
-            s->has_children ? v->items : restore_count(nodes, node) + s->step[i].items;
+            s->has_children ? v->items : dr_json_get_count(nodes, node) + s->step[i].items;
         dr_json_put(&nodes, node, json_integer((json_int_t)items));
     }
     return nodes;

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/url.h"
+#include "base/words.h"
 #include "data/document.h"
 #include "engine/queue/archives.h"
 #include "engine/undo/address.h"
@@ -36,8 +37,7 @@ static bool has_same_engine(const char *a, const char *b)
 static enum dr_code judge_stranger(const struct restore_selection *s, const char *planned,
                                    bool is_other, struct restore_target *t, struct dr_err *err)
 {
-    if (strncmp(planned, "mariadb:", strlen("mariadb:")) == 0 && !is_other &&
-        strchr(planned, '-') == NULL) {
+    if (dr_starts_with(planned, "mariadb:") && !is_other && strchr(planned, '-') == NULL) {
         t->warning = "the server has been restarted or replaced since the purge, and only its "
                      "address shows that this is the same database";
         return DR_OK;
@@ -102,7 +102,7 @@ static enum dr_code aim_at_table(const char *into, struct restore_selection *s,
     const char *dot = strchr(into, '.');
     const bool is_sqlite = info->dialect == DR_SQL_SQLITE;
     aim->table = into;
-    if (dot == NULL || (is_sqlite && strncmp(into, "main.", strlen("main.")) != 0)) {
+    if (dot == NULL || (is_sqlite && !dr_starts_with(into, "main."))) {
         return DR_OK;
     }
     if (dot == into || dot[1] == '\0') {
@@ -130,9 +130,7 @@ static enum dr_code aim_at_sql(const struct dr_request *r, struct restore_select
                        "job.into: cannot add a table to a sharded database; name a plain file "
                        "with --url");
     }
-    enum dr_code rc = is_engine(url, "sqlite")
-                          ? dr_sqldb_open_file(url + strlen("sqlite:"), &t->db, err)
-                          : dr_sqldb_open(url, &t->db, err);
+    enum dr_code rc = dr_sqldb_open_any(url, &t->db, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -401,9 +399,9 @@ static const char *find_missing(const struct restore_selection *s, const json_t 
                            : dr_arena_printf(s->arena, "%s.%s", drop->schema, drop->table);
     for (size_t i = 0; name != NULL && i < json_array_size(differences); i++) {
         const json_t *d = json_array_get(differences, i);
-        const char *table = restore_string(d, "table");
+        const char *table = dr_json_get_text(d, "table");
         const char *dot = drop->schema == NULL ? strchr(table, '.') : NULL;
-        if (strcmp(restore_string(d, "kind"), dr_difference_name(DR_TABLE_MISSING)) == 0 &&
+        if (strcmp(dr_json_get_text(d, "kind"), dr_difference_name(DR_TABLE_MISSING)) == 0 &&
             (strcmp(table, name) == 0 || (dot != NULL && strcmp(dot + 1, name) == 0))) {
             return table;
         }
@@ -421,14 +419,14 @@ enum dr_code restore_list_dropped(struct dr_queue *q, const struct restore_selec
         struct dr_store_command *drop = NULL;
         struct dr_err ignored = {0}; /* a runner's command is not the store's */
         const bool is_drop =
-            dr_store_command_decode(restore_string(step, "command"), DR_LEGACY_NONE, s->arena,
+            dr_store_command_decode(dr_json_get_text(step, "command"), DR_LEGACY_NONE, s->arena,
                                     &drop, &ignored) == DR_OK &&
             drop->action == DR_DO_DROP_TABLE;
         const char *table = is_drop ? find_missing(s, differences, drop) : NULL;
         if (table != NULL &&
             json_array_append_new(creations, json_pack("{s:s, s:s, s:s}", "table", table, "node",
-                                                       restore_string(step, "node"), "command",
-                                                       restore_string(step, "rollback"))) != 0) {
+                                                       dr_json_get_text(step, "node"), "command",
+                                                       dr_json_get_text(step, "rollback"))) != 0) {
             rc = dr_fail_nomem(err);
         }
     }

@@ -39,7 +39,7 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 {
     const json_t *filter = json_object_get(d->job, "filter");
     const bool has_age = json_object_get(d->job, "older_than") != NULL;
-    if (!dr_purge_is_on_mongodb(json_string_value(json_object_get(d->job, "store"))) ||
+    if (!dr_purge_is_on_mongodb(dr_json_get_text(d->job, "store")) ||
         !(has_age || (filter != NULL && needs_mongodb(filter)))) {
         return dr_age_need_filter(d, err);
     }

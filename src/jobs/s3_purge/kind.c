@@ -33,7 +33,7 @@ static const struct dr_option options[] = {
 static enum dr_code add_file(struct dr_draft *d, const char *option, const char *key,
                              struct dr_err *err)
 {
-    const char *path = json_string_value(json_object_get(d->given, option));
+    const char *path = dr_json_get_text(d->given, option);
     char *text = NULL;
     if (path == NULL) {
         return DR_OK;

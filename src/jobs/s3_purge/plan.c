@@ -59,23 +59,23 @@ static void show_entries(struct dr_plan *p, const struct dr_objects_selection *s
 static void add_scope(struct dr_plan *p, const struct dr_s3_purge *d)
 {
     char size[NUMBER_BYTES];
-    const char *spared = json_string_value(json_object_get(p->request->json, "spared"));
-    const json_int_t bytes = json_integer_value(json_object_get(p->extra, "bytes"));
-    const json_int_t versions = json_integer_value(json_object_get(p->extra, "versions"));
-    const char *endpoint = json_string_value(json_object_get(p->extra, "planned_on"));
+    const char *spared = dr_json_get_text(p->request->json, "spared");
+    const json_int_t bytes = dr_json_get_integer(p->extra, "bytes");
+    const json_int_t versions = dr_json_get_integer(p->extra, "versions");
+    const char *endpoint = dr_json_get_text(p->extra, "planned_on");
     dr_plan_add_scope(p, "server", "%s", endpoint[0] == '\0' ? "Amazon S3" : endpoint);
     show_entries(p, &d->selection, true);
     show_entries(p, &d->selection, false);
     if (spared != NULL) {
         dr_plan_add_scope(p, "except", "drover's archives in %s", spared);
     }
-    const json_int_t others = json_integer_value(json_object_get(p->extra, "of_archives"));
+    const json_int_t others = dr_json_get_integer(p->extra, "of_archives");
     if (others > 0) {
         dr_plan_add_scope(p, "left out", "%s objects that belong to archives of drover",
                           dr_plan_count_text(p, (uint64_t)others));
     }
     dr_plan_add_scope(p, "size", "%s", dr_human_bytes((uint64_t)bytes, size, sizeof size));
-    if (json_is_true(json_object_get(p->extra, "versioned"))) {
+    if (dr_json_get_flag(p->extra, "versioned")) {
         dr_plan_add_scope(p, "versions", "all %s versions and delete markers of these objects",
                           dr_plan_count_text(p, (uint64_t)versions));
     }
@@ -100,7 +100,7 @@ enum dr_code dr_s3_purge_plan(struct dr_plan *p, struct dr_err *err)
     s->part.estimated = c->rows_matched;
     dr_plan_select_by(p, selecting);
     add_scope(p, s->job);
-    if (json_is_true(json_object_get(p->extra, "suspended")) && !p->request->irreversible) {
+    if (dr_json_get_flag(p->extra, "suspended") && !p->request->irreversible) {
         dr_plan_warn(p, &s->part,
                      "the bucket's versioning is suspended; old versions come back only after it "
                      "is enabled again");

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/url.h"
+#include "base/words.h"
 #include "engine/queue/queue.h"
 #include "engine/request/age.h"
 #include "engine/request/parse.h"
@@ -31,7 +32,7 @@ enum dr_code dr_s3_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr
         !dr_jr_string(jr, "store", true, &url)) { /* `locate` makes it optional */
         return jr->rc;
     }
-    if (r->store_url == NULL || strncmp(r->store_url, "s3://", strlen("s3://")) != 0 ||
+    if (r->store_url == NULL || !dr_starts_with(r->store_url, "s3://") ||
         strcspn(after_scheme(r->store_url), "/?") == 0) {
         return dr_fail(err, DR_INPUT, "%s.store: expected a bucket, such as s3://uploads",
                        jr->path);
@@ -85,7 +86,7 @@ static enum dr_code spare_archives(struct dr_request *r, const char *place, stru
         return dr_fail_nomem(err);
     }
     for (size_t i = 0; i < d->selection.count; i++) {
-        if (strncmp(d->selection.entry[i].text, spared, strlen(spared)) == 0) {
+        if (dr_starts_with(d->selection.entry[i].text, spared)) {
             return dr_fail(
                 err, DR_REFUSED,
                 "s3://%s/%s holds drover's archives, which only drover's own cleanup removes",
@@ -121,8 +122,7 @@ enum dr_code dr_s3_purge_resolve(struct dr_request *r, const struct dr_survey *s
         rc = dr_fail_nomem(err);
     }
     if (r->age != NULL && s->collection->rows_matched > 0) {
-        dr_age_note_oldest(r->age, json_integer_value(json_object_get(extra, "oldest_ms")),
-                           r->age->span);
+        dr_age_note_oldest(r->age, dr_json_get_integer(extra, "oldest_ms"), r->age->span);
     }
     json_decref(extra);
     return rc;

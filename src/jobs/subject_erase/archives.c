@@ -16,7 +16,7 @@ static void identify_stores(struct subject_search *s, json_t *known, const json_
 {
     for (size_t i = 0; subject_ok(s) && i < json_array_size(places); i++) {
         json_t *place = json_array_get(places, i);
-        const char *url = json_string_value(json_object_get(place, "store"));
+        const char *url = dr_json_get_text(place, "store");
         struct dr_store_identity identity = {0};
         struct dr_store *store = NULL;
         struct dr_err ignored = {0};
@@ -128,9 +128,8 @@ static bool add_unowned(struct subject_search *s, const json_t *place, const cha
         subject_push(s, list, json_string_nocheck(id));
     }
     for (size_t i = 0; json_array_size(list) > 0 && i < s->map->place_count; i++) {
-        if (strcmp(s->site[i]->name, json_string_value(json_object_get(place, "name"))) == 0) {
-            subject_drop_taken(s, s->site[i], json_string_value(json_object_get(place, "key")),
-                               list);
+        if (strcmp(s->site[i]->name, dr_json_get_text(place, "name")) == 0) {
+            subject_drop_taken(s, s->site[i], dr_json_get_text(place, "key"), list);
         }
     }
     const bool is_any =
@@ -151,9 +150,9 @@ static bool note_unowned(struct subject_search *s, struct subject_archives *a, j
     bool is_any = false;
     for (size_t i = 0; i < json_array_size(places); i++) {
         const json_t *place = json_array_get(places, i);
-        const char *key = json_string_value(json_object_get(place, "key"));
-        const char *name = json_string_value(json_object_get(json_object_get(place, "gives"), key));
-        if (name != NULL && json_is_true(json_object_get(place, "person"))) {
+        const char *key = dr_json_get_text(place, "key");
+        const char *name = dr_json_get_text(json_object_get(place, "gives"), key);
+        if (name != NULL && dr_json_get_flag(place, "person")) {
             is_any |= add_unowned(s, place, name, json_object_get(rivals, name));
             subject_put(s, rivals, name, json_object());
         }
@@ -227,7 +226,7 @@ const char *subject_find_joined(const struct dr_sql_table *t)
 static dr_wall_ms joined_at(const struct subject_site *site, const json_t *row)
 {
     const struct dr_sql_column *c = dr_sql_table_column(site->table, site->joined);
-    const char *text = json_string_value(json_object_get(row, site->joined));
+    const char *text = dr_json_get_text(row, site->joined);
     struct dr_date date;
     if (text == NULL || !dr_parse_date(text, &date)) {
         return 0;
@@ -246,16 +245,15 @@ static void note_former(struct subject_search *s, const struct subject_site *sit
     json_t *times = json_object();
     for (size_t n = 0; n < json_array_size(site->rows); n++) {
         const json_t *row = json_array_get(site->rows, n);
-        const char *id = json_string_value(json_object_get(row, key));
+        const char *id = dr_json_get_text(row, key);
         if (id != NULL && joined_at(site, row) > oldest) {
             subject_put(s, times, id, json_integer(joined_at(site, row) - 1));
         }
     }
     for (size_t i = 0; json_object_size(times) > 0 && i < json_array_size(places); i++) {
         const json_t *place = json_array_get(places, i);
-        const char *name = json_string_value(json_object_get(json_object_get(place, "gives"), key));
-        if (name != NULL &&
-            strcmp(json_string_value(json_object_get(place, "name")), site->name) == 0) {
+        const char *name = dr_json_get_text(json_object_get(place, "gives"), key);
+        if (name != NULL && strcmp(dr_json_get_text(place, "name"), site->name) == 0) {
             subject_put(s, s->archives->former, name, json_incref(times));
         }
     }

@@ -33,7 +33,7 @@ static enum dr_code read_map(const json_t *given, const char *name, struct dr_su
 /* The note goes into the certificate. A short number in it is more likely that of a ticket. */
 static enum dr_code check_note(const json_t *job, const json_t *people, struct dr_err *err)
 {
-    const char *note = json_string_value(json_object_get(job, "note"));
+    const char *note = dr_json_get_text(job, "note");
     const char *name;
     json_t *value;
     for (size_t i = 0; note != NULL && i < json_array_size(people); i++) {

@@ -328,7 +328,7 @@ void subject_links_follow(struct subject_search *s)
     for (size_t i = 0; subject_ok(s) && i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
         if (site->table != NULL && site->table->may_hide_rows &&
-            !json_is_true(json_object_get(site->place->option, "allow_row_security"))) {
+            !dr_json_get_flag(site->place->option, "allow_row_security")) {
             subject_fail(s, DR_REFUSED,
                          "%s: row security may hide the person's rows of %s from this login; use "
                          "another, or set allow_row_security under \"options\"",
@@ -350,7 +350,7 @@ struct check {
 
 /* A row is out of the way if a site of its table deletes it, or masks the reference. One that would
  * go together with its parent must go before it. */
-static void count_stranger(void *arg, DR_UNUSED json_t *row, const char *id, size_t bytes)
+static void count_stranger(void *arg, json_t *row, const char *id, size_t bytes)
 {
     struct check *c = arg;
     for (size_t i = 0; i < c->search->site_count; i++) {

@@ -30,10 +30,9 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 {
     json_t *people = NULL;
     char *text = NULL;
-    const char *path = json_string_value(json_object_get(d->given, "map"));
+    const char *path = dr_json_get_text(d->given, "map");
     enum dr_code rc = dr_subject_people_given(
-        json_object_get(d->job, "people"),
-        json_string_value(json_object_get(d->given, "people-from")), &people, err);
+        json_object_get(d->job, "people"), dr_json_get_text(d->given, "people-from"), &people, err);
     if (rc == DR_OK && json_object_set_new(d->job, "people", people) != 0) {
         rc = dr_fail_nomem(err);
     }

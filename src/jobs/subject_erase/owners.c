@@ -429,9 +429,9 @@ static void note_own_parents(struct subject_search *s, struct edge *e)
 /* A short cut for most rows: one column that refers to a row of the people. */
 static bool is_plainly_own(const struct edge *e, const json_t *row)
 {
-    const char *value = json_string_value(json_object_get(row, e->from[0]));
+    const char *value = dr_json_get_text(row, e->from[0]);
     return e->count == 1 && (e->lookup == NULL || e->lookup->term_count == 1) && value != NULL &&
-           json_is_true(json_object_get(e->owners, value));
+           dr_json_get_flag(e->owners, value);
 }
 
 static void weigh_row(struct judge *j, const struct edge *e, const json_t *row, struct verdict *v)

@@ -332,7 +332,7 @@ static void take_key(struct resolver *r, const struct tie *t)
 {
     const char *identity = subject_key_lookup(t->people)->term[0].piece[0].text;
     json_t *person = json_array_get(r->led, t->person);
-    const char *known = json_string_value(json_object_get(person, identity));
+    const char *known = dr_json_get_text(person, identity);
     if (t->key != NULL && known == NULL) {
         subject_put(r->search, person, identity, json_incref(t->key));
     } else if (t->key != NULL) {

@@ -103,8 +103,7 @@ static size_t add_searches(struct dr_plan *p, struct subject_search *s)
     const size_t count = json_array_size(commands);
     for (size_t i = 0; i < count; i++) {
         json_t *command = json_array_get(commands, i);
-        const char *store =
-            dr_plan_text(p, "%.100s", json_string_value(json_object_get(command, "name")));
+        const char *store = dr_plan_text(p, "%.100s", dr_json_get_text(command, "name"));
         add_own_step(p, SUBJECT_STAGE_VERIFY, store, "search for what is left",
                      json_incref(command));
     }
@@ -197,7 +196,7 @@ static void add_scope(struct dr_plan *p, const struct subject_erasure *e)
     }
 }
 
-static bool print_places(const struct dr_plan *p, DR_UNUSED uint64_t rows_max, struct dr_str *out)
+static bool print_places(const struct dr_plan *p, uint64_t rows_max, struct dr_str *out)
 {
     dr_subject_print_places(p->facts, out);
     return !out->is_short;

@@ -77,8 +77,8 @@ static bool has_value(const json_t *value, const char *path)
 }
 
 /* Stops at a point that uses one of the spellings, and moves that spelling to the front. */
-static enum dr_code find_use(void *spellings, DR_UNUSED const struct dr_batch *batch,
-                             struct dr_rows *rows, struct dr_err *err)
+static enum dr_code find_use(void *spellings, const struct dr_batch *batch, struct dr_rows *rows,
+                             struct dr_err *err)
 {
     const struct dr_archived_row *row = NULL;
     enum dr_code rc = DR_OK;
@@ -237,11 +237,11 @@ static void add_relatives(struct subject_search *s, const json_t *reshards, json
         known = json_object_size(names);
         for (size_t i = 0; i < json_array_size(reshards); i++) {
             const json_t *reshard = json_array_get(reshards, i);
-            const char *pair[] = {json_string_value(json_object_get(reshard, "old")),
-                                  json_string_value(json_object_get(reshard, "new"))};
+            const char *pair[] = {dr_json_get_text(reshard, "old"),
+                                  dr_json_get_text(reshard, "new")};
             for (size_t k = 0; k < 2; k++) {
                 if (json_object_get(names, pair[k]) != NULL &&
-                    json_integer_value(json_object_get(names, pair[1 - k])) == 0) {
+                    dr_json_get_integer(names, pair[1 - k]) == 0) {
                     subject_put(s, names, pair[1 - k], json_incref(json_object_get(reshard, "op")));
                 }
             }
@@ -264,7 +264,7 @@ static enum dr_code resolve(struct subject_search *s, const struct dr_subject_pl
     return rc;
 }
 
-static void note_point(void *ids, DR_UNUSED json_t *row, const char *id, size_t bytes)
+static void note_point(void *ids, json_t *row, const char *id, size_t bytes)
 {
     (void)json_object_setn_nocheck(ids, id, bytes, json_true());
 }

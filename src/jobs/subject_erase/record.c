@@ -473,9 +473,9 @@ void subject_record_traces(struct subject_search *s, json_t *record)
         for (size_t k = 0; table != NULL && k < json_array_size(places); k++) {
             json_t *place = json_array_get(places, k);
             if (json_equal(json_object_get(place, "table"), table) &&
-                strcmp(json_string_value(json_object_get(place, "name")), site->name) == 0 &&
-                strcmp(json_string_value(json_object_get(place, "action")),
-                       dr_subject_action_name(site->action)) == 0) {
+                strcmp(dr_json_get_text(place, "name"), site->name) == 0 &&
+                strcmp(dr_json_get_text(place, "action"), dr_subject_action_name(site->action)) ==
+                    0) {
                 add_traces(s, site, place);
             }
         }

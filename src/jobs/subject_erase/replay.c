@@ -35,7 +35,7 @@ static void read_columns(struct walk *w, json_t *paths)
     }
 }
 
-static enum dr_code take_row(void *arg, const struct dr_value *value, DR_UNUSED uint32_t count,
+static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t count,
                              struct dr_err *err)
 {
     struct walk *w = arg;
@@ -97,7 +97,7 @@ static json_t *prefixes_of(const struct walk *w)
     json_t *list = json_array();
     for (size_t i = 0; i < json_array_size(w->place.places); i++) {
         const json_t *match = json_object_get(json_array_get(w->place.places, i), "match");
-        const char *template = json_string_value(json_object_get(match, "key"));
+        const char *template = dr_json_get_text(match, "key");
         size_t bytes = strcspn(template, "{*?\\");
         while (bytes > 0 && template[bytes - 1] != '/') {
             bytes--;
@@ -186,7 +186,7 @@ static void walk_site(struct walk *w, const struct subject_site *site, const jso
     json_t *key = json_array();
     for (size_t i = 0; i < json_array_size(all); i++) {
         json_t *place = json_array_get(all, i);
-        if (strcmp(json_string_value(json_object_get(place, "name")), site->name) == 0 &&
+        if (strcmp(dr_json_get_text(place, "name"), site->name) == 0 &&
             (site->root == site || json_object_size(json_object_get(place, "gives")) > 0)) {
             subject_push(s, places, json_incref(place));
         }
@@ -267,7 +267,7 @@ static void walk_all(struct walk *w, struct dr_request *r)
         }
     }
     json_t *result = dr_recall_result(w->recall);
-    const json_int_t spared = json_integer_value(json_object_get(result, "spared"));
+    const json_int_t spared = dr_json_get_integer(result, "spared");
     if (subject_have(s, result != NULL)) {
         take_found(s, r->details, json_object_get(result, "found"));
         subject_put(s, r->json, "people_count",
@@ -279,7 +279,7 @@ static void walk_all(struct walk *w, struct dr_request *r)
             "items that have an identifier of an erased person, but stay because they seem to be "
             "somebody else's: %" JSON_INTEGER_FORMAT
             ", such as %s. Check them, and use drover subject erase if it is the same person",
-            spared, json_string_value(json_object_get(result, "first_spared")));
+            spared, dr_json_get_text(result, "first_spared"));
     }
     json_decref(result);
     json_decref(record);

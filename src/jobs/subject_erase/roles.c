@@ -305,16 +305,6 @@ bool subject_names_guests(const struct subject_search *s, const struct subject_s
 
 /* ---- masks that only clear mentions ---- */
 
-static bool has_text(const json_t *list, const char *text)
-{
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        if (strcmp(json_string_value(json_array_get(list, i)), text) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 bool subject_is_within(const char *field, const char *name)
 {
     const size_t bytes = strlen(name);
@@ -344,7 +334,7 @@ static bool is_mentioning_field(const struct subject_search *s, const struct sub
 {
     const struct dr_subject_place *p = site->place;
     const char *people = s->site[0]->place->table != NULL ? s->site[0]->place->table : "";
-    const bool is_called_so = has_text(p->mentions, name) || dr_guess_is_mention(name);
+    const bool is_called_so = dr_json_lists(p->mentions, name) || dr_guess_is_mention(name);
     bool is_found = false;
     for (uint32_t i = 0; i < p->lookup_count; i++) {
         is_found = is_found || (has_field(site, &p->lookup[i], name) &&
@@ -355,7 +345,7 @@ static bool is_mentioning_field(const struct subject_search *s, const struct sub
         is_found = is_found || (r->table == site->table && has_column(r->table, r->key, name) &&
                                 (is_called_so || !subject_role_owns(s, r)));
     }
-    return is_found && !has_text(p->owners, name) &&
+    return is_found && !dr_json_lists(p->owners, name) &&
            (is_called_so || !dr_guess_is_owner(name, people));
 }
 

@@ -202,7 +202,7 @@ static void keep_row(struct query *q, json_t *row, const struct dr_value *value)
     }
 }
 
-static enum dr_code take_row(void *arg, const struct dr_value *value, DR_UNUSED uint32_t count,
+static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t count,
                              struct dr_err *err)
 {
     struct query *q = arg;
@@ -476,8 +476,8 @@ static void run_query(struct query *q, const json_t *tuples, size_t first)
     dr_str_fini(&sql);
 }
 
-static enum dr_code stop_at_row(DR_UNUSED void *arg, DR_UNUSED const struct dr_value *value,
-                                DR_UNUSED uint32_t count, DR_UNUSED struct dr_err *err)
+static enum dr_code stop_at_row(void *arg, const struct dr_value *value, uint32_t count,
+                                struct dr_err *err)
 {
     return DR_EXISTS;
 }
@@ -490,14 +490,12 @@ bool subject_rows_are_gone(const json_t *job)
     struct dr_sql_table *t = NULL;
     struct dr_str sql = {0};
     struct dr_err ignored = {0};
-    bool is_gone =
-        columns != NULL && subject_tables_open(json_string_value(json_object_get(job, "store")),
-                                               &db, &ignored) == DR_OK;
+    bool is_gone = columns != NULL &&
+                   dr_sqldb_open_any(dr_json_get_text(job, "store"), &db, &ignored) == DR_OK;
     if (is_gone) {
         (void)dr_sqldb_catalog_begin_recent(db);
-        is_gone = dr_sql_table_describe(db, json_string_value(json_object_get(job, "database")),
-                                        json_string_value(json_object_get(job, "table")), &t,
-                                        &ignored) == DR_OK &&
+        is_gone = dr_sql_table_describe(db, dr_json_get_text(job, "database"),
+                                        dr_json_get_text(job, "table"), &t, &ignored) == DR_OK &&
                   !t->may_hide_rows;
         dr_sqldb_catalog_end();
     }

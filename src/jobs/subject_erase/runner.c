@@ -20,17 +20,6 @@ enum { BLOCK_BYTES = 1024, NAME_BYTES = 96, WHEN_BYTES = 40 };
 
 static const char *const counts[] = {"deleted", "masked", "kept", "held", "shared"};
 
-static json_int_t number_in(const json_t *object, const char *key)
-{
-    return json_integer_value(json_object_get(object, key));
-}
-
-static void add_to(json_t *row, const char *key, json_int_t more)
-{
-    json_t *number = json_object_get(row, key);
-    (void)json_integer_set(number, json_integer_value(number) + more);
-}
-
 /* ---- what a step has left ---- */
 
 static const char *left_name(int64_t op_id, int64_t step_id, char name[NAME_BYTES])
@@ -43,8 +32,8 @@ static const char *left_name(int64_t op_id, int64_t step_id, char name[NAME_BYTE
 /* {"held", "remaining"} from the summary of a plan. Rows remain if others still refer to them. */
 static json_t *left_json(const json_t *summary)
 {
-    return json_pack("{s:I, s:I}", "held", number_in(summary, "held"), "remaining",
-                     number_in(json_object_get(summary, "layout"), "kept"));
+    return json_pack("{s:I, s:I}", "held", dr_json_get_integer(summary, "held"), "remaining",
+                     dr_json_get_integer(json_object_get(summary, "layout"), "kept"));
 }
 
 /* Whether the step has started no child, and need not. */
@@ -76,7 +65,8 @@ static enum dr_code run_child(const struct dr_context *context, const struct dr_
     json_t *left = left_json(summary);
     char *text = left == NULL ? NULL : dr_json_text(left);
     if (rc == DR_OK &&
-        (text == NULL || number_in(left, "held") + number_in(left, "remaining") > 0)) {
+        (text == NULL ||
+         dr_json_get_integer(left, "held") + dr_json_get_integer(left, "remaining") > 0)) {
         rc = text == NULL
                  ? dr_fail_nomem(err)
                  : dr_queue_save_document(env->queue, left_name(lease->op_id, lease->step_id, name),
@@ -107,8 +97,7 @@ static enum dr_code run_search(struct dr_queue *q, const struct dr_lease *lease,
 {
     char name[NAME_BYTES];
     json_t *left = NULL;
-    enum dr_code rc =
-        confirm_store(q, lease->op_id, json_string_value(json_object_get(command, "store")), err);
+    enum dr_code rc = confirm_store(q, lease->op_id, dr_json_get_text(command, "store"), err);
     if (rc == DR_OK) {
         rc = subject_verify(command, &left, err);
     }
@@ -149,26 +138,25 @@ static json_t *row_json(const char *place, const char *store)
 /* A purge with children has a certificate of its own, with the rows of each table. */
 static enum dr_code add_child(struct certifier *c, const json_t *step, const struct dr_op *child)
 {
-    const size_t site = (size_t)number_in(step, "site");
-    const char *action =
-        json_string_value(json_object_get(json_array_get(c->sites, site), "action"));
+    const size_t site = (size_t)dr_json_get_integer(step, "site");
+    const char *action = dr_json_get_text(json_array_get(c->sites, site), "action");
     json_t *own = NULL;
     const enum dr_code rc = dr_certificate_read(c->queue, child->id, &own, c->err);
     const json_t *tables = json_object_get(own, "tables");
     json_int_t rest = (json_int_t)child->items_done;
     for (size_t i = 0; i < json_array_size(tables); i++) {
         const json_t *table = json_array_get(tables, i);
-        const json_t *other = json_object_get(json_object_get(step, "tables"),
-                                              json_string_value(json_object_get(table, "table")));
-        c->cleared += number_in(table, "changed");
+        const json_t *other =
+            json_object_get(json_object_get(step, "tables"), dr_json_get_text(table, "table"));
+        c->cleared += dr_json_get_integer(table, "changed");
         if (other != NULL) {
-            add_to(json_array_get(c->places, (size_t)json_integer_value(other)), "deleted",
-                   number_in(table, "deleted"));
-            rest -= number_in(table, "deleted");
+            dr_json_increase(json_array_get(c->places, (size_t)json_integer_value(other)),
+                             "deleted", dr_json_get_integer(table, "deleted"));
+            rest -= dr_json_get_integer(table, "deleted");
         }
     }
-    add_to(json_array_get(c->places, site), strcmp(action, "mask") == 0 ? "masked" : "deleted",
-           rest);
+    dr_json_increase(json_array_get(c->places, site),
+                     strcmp(action, "mask") == 0 ? "masked" : "deleted", rest);
     json_decref(own);
     return rc;
 }
@@ -188,11 +176,12 @@ static enum dr_code add_left(struct certifier *c, json_t *row, int64_t step_id,
             rc = dr_legal_hold_count_left(c->queue, last->id, &held, c->err);
         }
         left = left_json(summary);
-        add_to(left, "held", (json_int_t)held - number_in(left, "held"));
+        dr_json_increase(left, "held", (json_int_t)held - dr_json_get_integer(left, "held"));
     }
     /* Rows that held rows refer to count as both. */
-    const json_int_t remaining = number_in(left, "remaining") - number_in(left, "held");
-    add_to(row, "held", number_in(left, "held"));
+    const json_int_t remaining =
+        dr_json_get_integer(left, "remaining") - dr_json_get_integer(left, "held");
+    dr_json_increase(row, "held", dr_json_get_integer(left, "held"));
     if (remaining > 0) {
         c->remaining += remaining;
         (void)json_object_set(row, "verified", json_false());
@@ -211,9 +200,9 @@ static enum dr_code add_step(struct certifier *c, const json_t *step, int64_t st
            child.id != 0 && (rc = add_child(c, step, &child)) == DR_OK) {
         last = child;
     }
-    return rc == DR_OK && json_is_true(json_object_get(step, "again"))
-               ? add_left(c, json_array_get(c->places, (size_t)number_in(step, "site")), step_id,
-                          &last)
+    return rc == DR_OK && dr_json_get_flag(step, "again")
+               ? add_left(c, json_array_get(c->places, (size_t)dr_json_get_integer(step, "site")),
+                          step_id, &last)
                : rc;
 }
 
@@ -243,7 +232,7 @@ static bool is_listed(const struct certifier *c, const json_t *store, const json
         for (size_t i = 0; i < json_array_size(lists[k]); i++) {
             const json_t *row = json_array_get(lists[k], i), *own = json_object_get(row, "table");
             if (json_equal(json_object_get(row, "store"), store) &&
-                !json_is_true(json_object_get(row, "not_personal")) &&
+                !dr_json_get_flag(row, "not_personal") &&
                 (table == NULL || json_equal(own, table) ||
                  strstr(json_string_value(own), ".*") != NULL)) {
                 return true;
@@ -269,7 +258,8 @@ static json_t *stores_json(const struct certifier *c)
             dr_json_push(&stores, row_json(NULL, json_string_value(store)));
         }
         for (size_t n = 0; n < sizeof counts / sizeof counts[0]; n++) {
-            add_to(json_array_get(stores, k), counts[n], number_in(place, counts[n]));
+            dr_json_increase(json_array_get(stores, k), counts[n],
+                             dr_json_get_integer(place, counts[n]));
         }
         if (json_is_false(json_object_get(place, "verified")) || is_listed(c, store, NULL)) {
             (void)json_object_set(json_array_get(stores, k), "verified", json_false());
@@ -284,23 +274,25 @@ static json_t *finish_places(struct certifier *c, json_int_t *unsearched_out)
     json_t *reasons = json_array();
     for (size_t i = 0; i < json_array_size(c->sites); i++) {
         const json_t *site = json_array_get(c->sites, i);
-        const json_t *root = json_array_get(c->places, (size_t)number_in(site, "root"));
+        const json_t *root = json_array_get(c->places, (size_t)dr_json_get_integer(site, "root"));
         json_t *row = json_array_get(c->places, i);
-        const bool is_searched = json_is_true(json_object_get(site, "searched"));
-        const char *action = json_string_value(json_object_get(site, "action"));
-        const json_int_t rest = number_in(site, "count") - number_in(row, "deleted");
+        const bool is_searched = dr_json_get_flag(site, "searched");
+        const char *action = dr_json_get_text(site, "action");
+        const json_int_t rest =
+            dr_json_get_integer(site, "count") - dr_json_get_integer(row, "deleted");
         if (strcmp(action, "keep") == 0) {
-            add_to(row, "kept", rest);
-        } else if (strcmp(action, "delete") == 0 && number_in(root, "held") > 0 &&
-                   number_in(row, "held") == 0 && rest > 0) {
-            add_to(row, "held", rest); /* a held row keeps its whole family */
+            dr_json_increase(row, "kept", rest);
+        } else if (strcmp(action, "delete") == 0 && dr_json_get_integer(root, "held") > 0 &&
+                   dr_json_get_integer(row, "held") == 0 && rest > 0) {
+            dr_json_increase(row, "held", rest); /* a held row keeps its whole family */
         }
-        const json_int_t left = rest - number_in(row, "masked");
-        if (left > 0 &&
-            number_in(row, "held") > left) { /* several lookups have found the same items */
-            add_to(row, "held", left - number_in(row, "held"));
+        const json_int_t left = rest - dr_json_get_integer(row, "masked");
+        if (left > 0 && dr_json_get_integer(row, "held") >
+                            left) { /* several lookups have found the same items */
+            dr_json_increase(row, "held", left - dr_json_get_integer(row, "held"));
         }
-        if (json_is_string(json_object_get(site, "reason")) && number_in(site, "count") > 0) {
+        if (json_is_string(json_object_get(site, "reason")) &&
+            dr_json_get_integer(site, "count") > 0) {
             dr_json_push(&reasons,
                          json_pack("{s:O, s:O, s:O}", "place", json_object_get(site, "place"),
                                    "action", json_object_get(site, "action"), "reason",
@@ -313,11 +305,11 @@ static json_t *finish_places(struct certifier *c, json_int_t *unsearched_out)
     }
     for (size_t i = 0; i < json_array_size(c->sites); i++) {
         const json_t *site = json_array_get(c->sites, i), *table = json_object_get(site, "table");
-        const json_int_t shared = number_in(site, "shared");
+        const json_int_t shared = dr_json_get_integer(site, "shared");
         const bool is_undecided =
             shared > 0 && json_is_false(json_object_get(site, "keeps_shared"));
         json_t *row = json_array_get(c->places, i);
-        add_to(row, "shared", shared);
+        dr_json_increase(row, "shared", shared);
         c->undecided += is_undecided;
         if (is_undecided ||
             (table != NULL && is_listed(c, json_object_get(site, "store"), table))) {
@@ -339,14 +331,14 @@ static const char *doubt_of(const struct certifier *c, const json_t *facts)
     bool is_all_kept = true, is_all_email = true;
     for (size_t i = 0; i < json_array_size(c->found); i++) {
         const json_t *row = json_array_get(c->found, i);
-        is_all_kept = is_all_kept && json_is_true(json_object_get(row, "kept"));
-        is_all_email = is_all_email && strcmp(json_string_value(json_object_get(row, "holds")),
-                                              SUBJECT_ADDRESSES) == 0;
+        is_all_kept = is_all_kept && dr_json_get_flag(row, "kept");
+        is_all_email =
+            is_all_email && strcmp(dr_json_get_text(row, "holds"), SUBJECT_ADDRESSES) == 0;
     }
     if (c->remaining > 0) {
         return "NOT VERIFIED. Rows remain, because other rows refer to them.";
     }
-    if (json_array_size(json_object_get(facts, "refused")) > 0) {
+    if (dr_json_get_length(facts, "refused") > 0) {
         return "NOT VERIFIED. Some lines of the request were refused, because their identifiers "
                "lead to two people. Nothing was erased for those lines.";
     }
@@ -375,7 +367,7 @@ static const char *doubt_of(const struct certifier *c, const json_t *facts)
                    "\"not_personal\".";
         }
     }
-    if (number_in(facts, "places_not_searched") > 0) {
+    if (dr_json_get_integer(facts, "places_not_searched") > 0) {
         return "NOT VERIFIED EVERYWHERE. Some places need an identity that the request lacked. "
                "The others were erased, and a second search found nothing more in them.";
     }
@@ -386,7 +378,7 @@ static const char *doubt_of(const struct certifier *c, const json_t *facts)
     if (json_array_size(c->found) == 0) {
         return NULL;
     }
-    if (number_in(facts, "held") > 0) {
+    if (dr_json_get_integer(facts, "held") > 0) {
         return "Erased, except what is listed as held or kept, which still identifies the person. "
                "Erase again when the legal hold is released.";
     }
@@ -397,14 +389,16 @@ static const char *doubt_of(const struct certifier *c, const json_t *facts)
 
 static const char *result_of(const json_t *facts)
 {
-    if (number_in(facts, "held") > 0) {
+    if (dr_json_get_integer(facts, "held") > 0) {
         return "Verified, except for items under a legal hold. Erase again when it is released.";
     }
-    if (json_array_size(json_object_get(facts, "partly_searched")) > 0) {
+    if (dr_json_get_length(facts, "partly_searched") > 0) {
         return "Verified, except what is listed as kept, and free text that the map "
                "calls not personal.";
     }
-    return number_in(facts, "deleted") + number_in(facts, "masked") + number_in(facts, "kept") == 0
+    return dr_json_get_integer(facts, "deleted") + dr_json_get_integer(facts, "masked") +
+                       dr_json_get_integer(facts, "kept") ==
+                   0
                ? "Verified. Two searches found nothing to erase in any place of the map."
                : "Verified. A second search found nothing more in any place of the map, except "
                  "what is listed as kept.";
@@ -426,17 +420,17 @@ static json_t *facts_json(struct certifier *c, const json_t *command,
     const dr_wall_ms now = dr_wall_now();
     json_int_t unsearched = 0;
     json_t *reasons = finish_places(c, &unsearched);
-    json_t *facts =
-        json_pack("{s:n, s:I, s:O, s:O, s:O, s:o, s:o, s:s, s:o}", "result", "operation",
-                  (json_int_t)c->lease->op_id, "note", json_object_get(command, "note"), "people",
-                  json_object_get(command, "people"), "people_found",
-                  json_object_get(command, "found"), "received_on", day_json(record->received_at),
-                  "due_on", day_json(record->due_at), "ended", dr_wall_text(now, when, sizeof when),
-                  "final_on", day_json(now + number_in(command, "undo_days") * DR_DAY_MS));
+    json_t *facts = json_pack(
+        "{s:n, s:I, s:O, s:O, s:O, s:o, s:o, s:s, s:o}", "result", "operation",
+        (json_int_t)c->lease->op_id, "note", json_object_get(command, "note"), "people",
+        json_object_get(command, "people"), "people_found", json_object_get(command, "found"),
+        "received_on", day_json(record->received_at), "due_on", day_json(record->due_at), "ended",
+        dr_wall_text(now, when, sizeof when), "final_on",
+        day_json(now + dr_json_get_integer(command, "undo_days") * DR_DAY_MS));
     for (size_t n = 0; n < sizeof counts / sizeof counts[0]; n++) {
         json_int_t sum = 0;
         for (size_t i = 0; i < json_array_size(c->places); i++) {
-            sum += number_in(json_array_get(c->places, i), counts[n]);
+            sum += dr_json_get_integer(json_array_get(c->places, i), counts[n]);
         }
         dr_json_put(&facts, counts[n], json_integer(sum));
     }
@@ -446,7 +440,7 @@ static json_t *facts_json(struct certifier *c, const json_t *command,
     dr_json_put(&facts, "older_archives", json_integer((json_int_t)c->older_archives));
     dr_json_put(&facts, "older_archives_until",
                 c->older_archives > 0 ? day_json(c->older_until) : json_null());
-    dr_json_put(&facts, "others", json_integer(number_in(command, "others")));
+    dr_json_put(&facts, "others", json_integer(dr_json_get_integer(command, "others")));
     dr_json_put(&facts, "refused", positions_json(json_object_get(command, "refused")));
     const char *doubt = doubt_of(c, facts);
     dr_json_put(&facts, "verified", json_boolean(doubt == NULL));
@@ -472,13 +466,13 @@ static void push_all(json_t **list, const json_t *rows)
 static enum dr_code certify(struct certifier *c, const json_t *command)
 {
     const json_t *steps = json_object_get(command, "steps");
-    const int64_t first_search = c->lease->step_id - number_in(command, "searches");
+    const int64_t first_search = c->lease->step_id - dr_json_get_integer(command, "searches");
     const int64_t first = first_search - (int64_t)json_array_size(steps);
     struct dr_erasure record;
     for (size_t i = 0; i < json_array_size(c->sites); i++) {
         const json_t *site = json_array_get(c->sites, i);
-        dr_json_push(&c->places, row_json(json_string_value(json_object_get(site, "place")),
-                                          json_string_value(json_object_get(site, "store"))));
+        dr_json_push(&c->places,
+                     row_json(dr_json_get_text(site, "place"), dr_json_get_text(site, "store")));
     }
     json_t *parents = json_object_get(command, "left_parents");
     c->left_parents = json_array_size(parents);
@@ -518,9 +512,8 @@ static enum dr_code certify(struct certifier *c, const json_t *command)
 /* ---- the runner ---- */
 
 static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct dr_lease *lease,
-                              DR_UNUSED const struct dr_budget *budget,
-                              DR_UNUSED struct dr_cursor *cursor, struct dr_step_report *report,
-                              struct dr_err *err)
+                              const struct dr_budget *budget, struct dr_cursor *cursor,
+                              struct dr_step_report *report, struct dr_err *err)
 {
     const size_t bytes = strlen(lease->query);
     json_t *command = NULL;
@@ -553,7 +546,7 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
     return rc;
 }
 
-static enum dr_code open_runner(const struct dr_context *context, DR_UNUSED struct dr_store *store,
+static enum dr_code open_runner(const struct dr_context *context, struct dr_store *store,
                                 void **impl_out, struct dr_err *err)
 {
     const struct dr_context none = {0};
@@ -562,8 +555,7 @@ static enum dr_code open_runner(const struct dr_context *context, DR_UNUSED stru
 }
 
 /* The search has surveyed the stores already. */
-static enum dr_code survey(DR_UNUSED void *impl, DR_UNUSED const char *spec, struct dr_survey **out,
-                           struct dr_err *err)
+static enum dr_code survey(void *impl, const char *spec, struct dr_survey **out, struct dr_err *err)
 {
     *out = dr_calloc(1, sizeof **out);
     if (*out == NULL) {
@@ -574,8 +566,7 @@ static enum dr_code survey(DR_UNUSED void *impl, DR_UNUSED const char *spec, str
 }
 
 /* Each child has the brakes of its own store. */
-static enum dr_code health(DR_UNUSED void *impl, DR_UNUSED const char *node, struct dr_health *out,
-                           DR_UNUSED struct dr_err *err)
+static enum dr_code health(void *impl, const char *node, struct dr_health *out, struct dr_err *err)
 {
     out->is_ok = true;
     return DR_OK;

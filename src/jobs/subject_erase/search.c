@@ -168,7 +168,7 @@ void subject_site_stand_in(struct subject_search *s, const struct subject_site *
     dr_free(copy.values);
 }
 
-static void avoid(void *site, DR_UNUSED json_t *row, const char *id, size_t bytes)
+static void avoid(void *site, json_t *row, const char *id, size_t bytes)
 {
     (void)json_object_setn_nocheck(((struct subject_site *)site)->avoided, id, bytes, json_true());
 }

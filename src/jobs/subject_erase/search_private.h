@@ -310,7 +310,6 @@ bool subject_owners_judge(struct subject_search *s);
 
 /* Describes the places' tables and those that refer to them. */
 void subject_tables_describe(struct subject_search *s);
-enum dr_code subject_tables_open(const char *url, struct dr_sqldb **out, struct dr_err *err);
 void subject_tables_close(struct subject_search *s); /* the connections */
 /* Its position in s->table. */
 size_t subject_table_index(const struct subject_search *s, const struct dr_sql_table *t);

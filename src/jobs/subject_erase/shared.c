@@ -193,7 +193,7 @@ static void check_stem(void *arg, json_t *row, const char *id, size_t bytes)
 {
     const struct stems *c = arg;
     struct dr_str value = {0};
-    const char *text = json_string_value(json_object_get(row, c->column));
+    const char *text = dr_json_get_text(row, c->column);
     dr_str_add(&value, text != NULL ? text : "");
     (void)subject_decode_bytes(c->site, c->column, &value);
     for (size_t n = 1; n <= value.len; n++) {

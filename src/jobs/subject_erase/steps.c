@@ -48,9 +48,9 @@ static void warn(struct preparer *p, const struct subject_site *site, const char
 static void count_child(struct preparer *p, const struct subject_site *head, const json_t *line)
 {
     struct subject_search *s = p->search;
-    const char *table = json_string_value(json_object_get(line, "table"));
-    const char *action = json_string_value(json_object_get(line, "action"));
-    const uint64_t rows = (uint64_t)json_integer_value(json_object_get(line, "rows"));
+    const char *table = dr_json_get_text(line, "table");
+    const char *action = dr_json_get_text(line, "action");
+    const uint64_t rows = dr_json_get_count(line, "rows");
     bool is_masked = false;
     for (size_t i = 0; i < s->site_count; i++) {
         struct subject_site *site = s->site[i];
@@ -72,7 +72,7 @@ static void take_summary(struct preparer *p, struct subject_site *site, const st
 {
     const json_t *tree = json_object_get(json_object_get(summary, "layout"), "tree");
     const json_t *scope = dr_plan_scope(plan);
-    const uint64_t held = (uint64_t)json_integer_value(json_object_get(summary, "held"));
+    const uint64_t held = dr_json_get_count(summary, "held");
     site->held += held;
     site->count += site->is_read ? 0 : dr_plan_estimated(plan) + held;
     for (size_t i = 1; site->table != NULL && i < json_array_size(tree); i++) {
@@ -80,8 +80,8 @@ static void take_summary(struct preparer *p, struct subject_site *site, const st
     }
     for (size_t i = 0; i < json_array_size(scope); i++) {
         const json_t *line = json_array_get(scope, i);
-        if (strcmp(json_string_value(json_object_get(line, "label")), "warning") == 0) {
-            warn(p, site, json_string_value(json_object_get(line, "text")));
+        if (strcmp(dr_json_get_text(line, "label"), "warning") == 0) {
+            warn(p, site, dr_json_get_text(line, "text"));
         }
     }
 }
@@ -298,11 +298,10 @@ static bool may_have_rest(const json_t *certificate, const struct subject_site *
 {
     const json_t *places = json_object_get(certificate, "places");
     const json_t *found = json_object_get(certificate, "still_found");
-    bool may = site->root != site ||
-               (site->index == 0 && site->is_person &&
-                json_integer_value(json_object_get(certificate, "places_not_searched")) > 0);
+    bool may = site->root != site || (site->index == 0 && site->is_person &&
+                                      dr_json_get_integer(certificate, "places_not_searched") > 0);
     for (size_t i = 0; site->index == 0 && i < json_array_size(found); i++) {
-        const char *kind = json_string_value(json_object_get(json_array_get(found, i), "holds"));
+        const char *kind = dr_json_get_text(json_array_get(found, i), "holds");
         may |= kind != NULL && strcmp(kind, SUBJECT_ADDRESSES) != 0;
     }
     for (uint32_t i = 0; i < site->place->lookup_count; i++) {

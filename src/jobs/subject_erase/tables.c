@@ -6,6 +6,7 @@
 
 #include "base/array.h"
 #include "base/named.h"
+#include "base/url.h"
 #include "jobs/subject_erase/search_private.h"
 #include "sql/db/sqldb_catalog.h"
 
@@ -24,13 +25,6 @@ static bool remember(struct subject_search *s, struct subject_table entry)
     return true;
 }
 
-enum dr_code subject_tables_open(const char *url, struct dr_sqldb **out, struct dr_err *err)
-{
-    static const char file[] = "sqlite:";
-    return strncmp(url, file, strlen(file)) == 0 ? dr_sqldb_open_file(url + strlen(file), out, err)
-                                                 : dr_sqldb_open(url, out, err);
-}
-
 static struct dr_sqldb *connect_to(struct subject_search *s, const struct subject_site *site)
 {
     const char *url = site->place->url;
@@ -40,7 +34,7 @@ static struct dr_sqldb *connect_to(struct subject_search *s, const struct subjec
             return s->table[i].db;
         }
     }
-    const enum dr_code rc = subject_tables_open(url, &db, &s->err);
+    const enum dr_code rc = dr_sqldb_open_any(url, &db, &s->err);
     return subject_check(s, site, rc) && remember(s, (struct subject_table){.url = url, .db = db})
                ? db
                : NULL;
@@ -237,12 +231,12 @@ static uint32_t read_columns(struct subject_search *s, const struct subject_site
 static void add_relation(struct subject_search *s, const struct subject_site *site,
                          const json_t *relation)
 {
-    const char *child = json_string_value(json_object_get(relation, "table"));
+    const char *child = dr_json_get_text(relation, "table");
     struct dr_sql_foreign_key *k = dr_arena_alloc(s->arena, sizeof *k);
     struct subject_reference r = {.table = site->table, .key = k};
     if (!subject_have(s, k != NULL) ||
-        !describe_named(s, site, site->table->schema,
-                        json_string_value(json_object_get(relation, "of")), &r.parent) ||
+        !describe_named(s, site, site->table->schema, dr_json_get_text(relation, "of"),
+                        &r.parent) ||
         (child != NULL && !describe_named(s, site, site->table->schema, child, &r.table))) {
         return;
     }

@@ -389,9 +389,9 @@ static void add_addresses(struct subject_search *s, const struct subject_site *s
         }
         for (size_t i = 0; json_is_true(use) && i < json_array_size(site->rows); i++) {
             const json_t *row = json_array_get(site->rows, i);
-            const char *key = field != NULL ? json_string_value(json_object_get(row, field)) : NULL;
+            const char *key = field != NULL ? dr_json_get_text(row, field) : NULL;
             if (field == NULL || (key != NULL && json_object_get(keys, key) != NULL)) {
-                add_address(s, json_string_value(json_object_get(row, name)));
+                add_address(s, dr_json_get_text(row, name));
             }
         }
     }
@@ -472,7 +472,7 @@ static void drop_accounts(struct subject_search *s, const struct subject_site *s
     const struct dr_sql_table *t = site->table;
     for (uint32_t i = 0; t != NULL && i < t->column_count; i++) {
         const char *name = t->column[i].name;
-        if (site->traced != NULL && json_is_true(json_object_get(site->traced, name)) &&
+        if (site->traced != NULL && dr_json_get_flag(site->traced, name) &&
             (site->is_person || dr_guess_is_further_address(t->listed_name, name))) {
             drop_taken_addresses(s, site, name);
         }
@@ -480,7 +480,7 @@ static void drop_accounts(struct subject_search *s, const struct subject_site *s
     for (uint32_t i = 0; site->is_person && i < site->place->lookup_count; i++) {
         const struct dr_subject_term *term = subject_identity_term(&site->place->lookup[i]);
         if (term != NULL && dr_outline_has_word(term->piece[0].text, "email mail") &&
-            !json_is_true(json_object_get(site->traced, term->field))) {
+            !dr_json_get_flag(site->traced, term->field)) {
             drop_taken_addresses(s, site, term->field);
         }
     }

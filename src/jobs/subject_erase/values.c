@@ -106,8 +106,8 @@ static void add_binary(struct subject_search *s, const json_t *binary, json_t *t
 {
     uint8_t bytes[BINARY_BYTES_MAX];
     struct dr_str text = {0};
-    const char *base64 = json_string_value(json_object_get(binary, "base64"));
-    const char *subtype = json_string_value(json_object_get(binary, "subType"));
+    const char *base64 = dr_json_get_text(binary, "base64");
+    const char *subtype = dr_json_get_text(binary, "subType");
     const size_t len = base64 == NULL ? 0 : dr_base64_decode(base64, bytes, sizeof bytes);
     if (len > 0 && subtype != NULL) {
         dr_str_add(&text, "\\x");
@@ -136,7 +136,7 @@ static void add_leaf(struct subject_search *s, const json_t *value, json_t *text
         subject_push(s, texts, json_string(json_is_true(value) ? "true" : "false"));
     }
     for (size_t i = 0; json_is_object(value) && i < sizeof wrappers / sizeof wrappers[0]; i++) {
-        text = json_string_value(json_object_get(value, wrappers[i]));
+        text = dr_json_get_text(value, wrappers[i]);
         if (text != NULL) {
             const char *point = strchr(text, '.');
             const bool is_whole = point != NULL && strcmp(point, ".0") == 0;

@@ -60,11 +60,13 @@ static void count_item(struct verifier *v, json_t *probe, const json_t *item, co
     }
     dr_str_clear(&v->text);
     dr_json_write_hex(&v->text, id, id_bytes);
-    const bool is_kept = is_set(kept, dr_str_text(&v->text));
+    const bool is_kept = dr_json_get_flag(kept, dr_str_text(&v->text));
     if (is_met && !(is_kept && json_is_true(of_kind(v, probe, "is_id")))) {
-        (void)json_integer_set(json_object_get(probe, "items"), number_in(probe, "items") + 1);
+        (void)json_integer_set(json_object_get(probe, "items"),
+                               dr_json_get_integer(probe, "items") + 1);
         (void)json_integer_set(json_object_get(probe, "strays"),
-                               number_in(probe, "strays") + (json_is_object(kept) && !is_kept));
+                               dr_json_get_integer(probe, "strays") +
+                                   (json_is_object(kept) && !is_kept));
     }
 }
 
@@ -118,17 +120,17 @@ static void add_column(const char *lead, const char *name, const char *const aro
 
 static void add_table(const struct target *t, struct dr_str *sql)
 {
-    dr_sql_quote_name(sql, text_in(t->table, "database"));
+    dr_sql_quote_name(sql, dr_json_get_string(t->table, "database"));
     dr_str_addc(sql, '.');
-    dr_sql_quote_name(sql, text_in(t->table, "name"));
+    dr_sql_quote_name(sql, dr_json_get_string(t->table, "name"));
 }
 
 static void add_values(struct verifier *v, const json_t *probe, struct dr_str *sql)
 {
     const bool is_many = json_object_size(of_kind(v, probe, "set")) > NARROWED_VALUES_MAX;
-    const char *value, *column = text_in(probe, "column");
+    const char *value, *column = dr_json_get_string(probe, "column");
     const char *const *lower =
-        is_set(probe, "is_binary") ? dialect_of(v)->lower_bytes : dialect_of(v)->lower;
+        dr_json_get_flag(probe, "is_binary") ? dialect_of(v)->lower_bytes : dialect_of(v)->lower;
     json_t *ignored;
     json_object_foreach(of_kind(v, probe, "set"), value, ignored)
     {
@@ -155,17 +157,19 @@ static void add_candidates(struct verifier *v, const struct target *t, bool is_a
     dr_str_add(sql, "1 = 0");
     for (size_t i = 0; i < json_array_size(t->probes); i++) {
         const json_t *probe = json_array_get(t->probes, i);
-        const bool needs_sign = is_anybody || is_set(probe, "is_free");
-        const int id_bytes = (int)number_in(probe, "id_bytes");
-        const bool is_binary = is_set(probe, "is_binary"), is_exact = is_anybody || is_binary;
-        if (id_bytes > 0 && !(is_anybody && dr_guess_is_key(t->table, text_in(probe, "column")))) {
-            add_column(" OR length(", text_in(probe, "column"),
+        const bool needs_sign = is_anybody || dr_json_get_flag(probe, "is_free");
+        const int id_bytes = (int)dr_json_get_integer(probe, "id_bytes");
+        const bool is_binary = dr_json_get_flag(probe, "is_binary"),
+                   is_exact = is_anybody || is_binary;
+        if (id_bytes > 0 &&
+            !(is_anybody && dr_guess_is_key(t->table, dr_json_get_string(probe, "column")))) {
+            add_column(" OR length(", dr_json_get_string(probe, "column"),
                        is_binary ? as_it_is : dialect_of(v)->read, sql);
             dr_str_addf(sql, is_exact ? ") = %d" : ") >= %d", is_exact ? id_bytes : RARE_BYTES_MIN);
         } else if (needs_sign) {
-            add_column(" OR ", text_in(probe, "column"), dialect_of(v)->is_text, sql);
-            add_column(" AND replace(replace(", text_in(probe, "column"), dialect_of(v)->lower,
-                       sql);
+            add_column(" OR ", dr_json_get_string(probe, "column"), dialect_of(v)->is_text, sql);
+            add_column(" AND replace(replace(", dr_json_get_string(probe, "column"),
+                       dialect_of(v)->lower, sql);
             dr_str_add(sql, ", '%2540', '@'), '%40', '@') LIKE '%_@_%'");
         }
         if (!is_anybody) {
@@ -176,8 +180,8 @@ static void add_candidates(struct verifier *v, const struct target *t, bool is_a
     }
 }
 
-static enum dr_code take_sample(void *targets, const struct dr_value *value,
-                                DR_UNUSED uint32_t count, DR_UNUSED struct dr_err *err)
+static enum dr_code take_sample(void *targets, const struct dr_value *value, uint32_t count,
+                                struct dr_err *err)
 {
     struct target *t = (struct target *)targets + (uint64_t)value[0].i % TABLES_PER_SAMPLE;
     t->is_large = value[1].i > SAMPLE_ROWS;
@@ -221,7 +225,7 @@ static enum dr_code sample_rows(struct verifier *v, size_t from, size_t upto, st
 
 /* A row has the columns of the probes, those of the conditions, and its id. */
 static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t count,
-                             DR_UNUSED struct dr_err *err)
+                             struct dr_err *err)
 {
     struct verifier *v = arg;
     const json_t *probes = v->current->probes;
@@ -248,14 +252,14 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
         if (cell->type == DR_V_INT) {
             dr_str_addf(&v->text, "%" PRId64, cell->i);
         } else if (cell->type == DR_V_BLOB &&
-                   (!is_set(probe, "is_free") || is_set(probe, "is_binary"))) {
+                   (!dr_json_get_flag(probe, "is_free") || dr_json_get_flag(probe, "is_binary"))) {
             dr_str_add(&v->text, "\\x");
             dr_json_write_hex(&v->text, cell->data, cell->len);
         }
         if ((v->text.len > 0 && verify_holds(v, probe, v->text.data, v->text.len)) ||
             ((cell->type == DR_V_TEXT || cell->type == DR_V_BLOB) &&
              (verify_holds(v, probe, cell->data, cell->len) ||
-              ((json_is_true(of_kind(v, probe, "is_id")) ? is_set(probe, "is_list")
+              ((json_is_true(of_kind(v, probe, "is_id")) ? dr_json_get_flag(probe, "is_list")
                                                          : cell->type == DR_V_BLOB) &&
                verify_holds_entry(v, probe, cell->data, cell->len))))) {
             count_item(v, probe, v->current->conditions, v->id.data, v->id.len);
@@ -273,8 +277,8 @@ static enum dr_code read_rows(struct verifier *v, struct dr_err *err)
     struct dr_str sql = {0};
     for (size_t i = 0; i < json_array_size(t->probes); i++) {
         const json_t *probe = json_array_get(t->probes, i);
-        add_column(i > 0 ? ", " : "SELECT ", text_in(probe, "column"),
-                   is_set(probe, "is_binary") ? as_it_is : dialect_of(v)->read, &sql);
+        add_column(i > 0 ? ", " : "SELECT ", dr_json_get_string(probe, "column"),
+                   dr_json_get_flag(probe, "is_binary") ? as_it_is : dialect_of(v)->read, &sql);
     }
     json_object_foreach(v->current->conditions, name, ignored)
     {
@@ -298,7 +302,8 @@ static enum dr_code read_rows(struct verifier *v, struct dr_err *err)
 
 static json_t *candidates_json(struct verifier *v, const json_t *probe)
 {
-    const bool is_id = json_is_true(of_kind(v, probe, "is_id")) && !is_set(probe, "is_free");
+    const bool is_id =
+        json_is_true(of_kind(v, probe, "is_id")) && !dr_json_get_flag(probe, "is_free");
     json_t *list = json_array(), *set = of_kind(v, probe, "set"), *given;
     const char *value;
     json_object_foreach(set, value, given)
@@ -325,8 +330,8 @@ static json_t *candidates_json(struct verifier *v, const json_t *probe)
     return json_pack("{s:o}", "$in", list);
 }
 
-static enum dr_code take_documents(void *arg, DR_UNUSED const struct dr_batch *batch,
-                                   struct dr_rows *rows, struct dr_err *err)
+static enum dr_code take_documents(void *arg, const struct dr_batch *batch, struct dr_rows *rows,
+                                   struct dr_err *err)
 {
     struct verifier *v = arg;
     const struct dr_archived_row *row = NULL;
@@ -339,7 +344,7 @@ static enum dr_code take_documents(void *arg, DR_UNUSED const struct dr_batch *b
         for (size_t i = 0; i < json_array_size(v->current->probes); i++) {
             json_t *probe = json_array_get(v->current->probes, i), *texts = json_array();
             bool is_found = false;
-            subject_extract(&v->memory, document, text_in(probe, "column"), texts);
+            subject_extract(&v->memory, document, dr_json_get_string(probe, "column"), texts);
             for (size_t k = 0; !is_found && k < json_array_size(texts); k++) {
                 const json_t *text = json_array_get(texts, k);
                 is_found =
@@ -364,16 +369,18 @@ static enum dr_code read_documents(struct verifier *v, struct dr_err *err)
     json_t *any = json_array();
     for (size_t i = 0; i < json_array_size(v->current->probes); i++) {
         const json_t *probe = json_array_get(v->current->probes, i);
-        const char *path = text_in(probe, "column"); /* a filter cannot name every field */
+        const char *path =
+            dr_json_get_string(probe, "column"); /* a filter cannot name every field */
         dr_json_push(&any, path[0] == '\0' || strchr(path, '$') != NULL
                                ? json_pack("{s:{s:b}}", "_id", "$exists", true)
                                : json_pack("{s:o}", path, candidates_json(v, probe)));
     }
-    json_t *job = json_pack(
-        "{s:s, s:s, s:s, s:[s], s:{s:o}, s:b, s:b, s:b, s:b}", "kind", "mongodb.purge", "store",
-        text_in(v->command, "store"), "database", text_in(v->current->table, "database"),
-        "collections", text_in(v->current->table, "name"), "filter", "$or", any, "exact_types",
-        true, "allow_scan", true, "whole_collection", true, "irreversible", true);
+    json_t *job = json_pack("{s:s, s:s, s:s, s:[s], s:{s:o}, s:b, s:b, s:b, s:b}", "kind",
+                            "mongodb.purge", "store", dr_json_get_string(v->command, "store"),
+                            "database", dr_json_get_string(v->current->table, "database"),
+                            "collections", dr_json_get_string(v->current->table, "name"), "filter",
+                            "$or", any, "exact_types", true, "allow_scan", true, "whole_collection",
+                            true, "irreversible", true);
     enum dr_code rc = job == NULL ? dr_fail_nomem(err)
                                   : dr_job_prepare(&no_rules, NULL, job, "job", &p, &place, err);
     if (rc == DR_OK) {
@@ -388,8 +395,9 @@ static enum dr_code read_documents(struct verifier *v, struct dr_err *err)
 /* Adds a row about the table to a list of the result. Takes `facts`. */
 static void report(struct verifier *v, const char *list, const json_t *table, json_t *facts)
 {
-    json_t *row = json_pack("{s:s, s:s++}", "store", text_in(v->command, "name"), "table",
-                            text_in(table, "database"), ".", text_in(table, "name"));
+    json_t *row =
+        json_pack("{s:s, s:s++}", "store", dr_json_get_string(v->command, "name"), "table",
+                  dr_json_get_string(table, "database"), ".", dr_json_get_string(table, "name"));
     (void)subject_have(
         &v->memory,
         json_object_update_new(row, facts) == 0 &&
@@ -424,12 +432,14 @@ static enum dr_code note_failure(struct verifier *v, const json_t *table, enum d
 static bool is_excused(const struct verifier *v, const struct target *t)
 {
     const json_t *excused = json_object_get(v->command, "not_personal");
-    const char *database = text_in(t->table, "database"), *table = text_in(t->table, "name");
+    const char *database = dr_json_get_string(t->table, "database"),
+               *table = dr_json_get_string(t->table, "name");
     bool is_so = true;
     for (size_t i = 0; is_so && i < json_array_size(t->probes); i++) {
         const json_t *probe = json_array_get(t->probes, i);
-        is_so = !is_set(probe, "is_free") || subject_is_excused(excused, database, table, NULL) ||
-                subject_is_excused(excused, database, table, text_in(probe, "column"));
+        is_so = !dr_json_get_flag(probe, "is_free") ||
+                subject_is_excused(excused, database, table, NULL) ||
+                subject_is_excused(excused, database, table, dr_json_get_string(probe, "column"));
     }
     return is_so;
 }
@@ -438,7 +448,7 @@ static enum dr_code check_huge(struct verifier *v, const struct target *t, bool 
                                struct dr_err *err)
 {
     struct dr_str sql = {0};
-    *is_huge_out = number_in(t->table, "rows") > FREE_TEXT_ROWS_MAX || is_excused(v, t);
+    *is_huge_out = dr_json_get_integer(t->table, "rows") > FREE_TEXT_ROWS_MAX || is_excused(v, t);
     if (*is_huge_out || v->db == NULL) {
         return DR_OK;
     }
@@ -459,9 +469,11 @@ static void drop_free_probes(struct verifier *v, const struct target *t)
     for (size_t i = json_array_size(t->probes); i-- > 0;) {
         const json_t *probe = json_array_get(t->probes, i),
                      *next = json_array_get(t->probes, i - 1);
-        const bool is_repeat = is_set(next, "is_free") &&
-                               strcmp(text_in(next, "column"), text_in(probe, "column")) == 0;
-        count += is_set(probe, "is_free") && json_array_remove(t->probes, i) == 0 && !is_repeat;
+        const bool is_repeat =
+            dr_json_get_flag(next, "is_free") &&
+            strcmp(dr_json_get_string(next, "column"), dr_json_get_string(probe, "column")) == 0;
+        count += dr_json_get_flag(probe, "is_free") && json_array_remove(t->probes, i) == 0 &&
+                 !is_repeat;
     }
     if (count > 0) {
         report(v, "partly_searched", t->table,
@@ -473,7 +485,7 @@ static enum dr_code search_target(struct verifier *v, const struct target *t, st
 {
     bool is_huge = false;
     v->current = t;
-    if (v->db == NULL && is_set(t->table, "is_missing")) {
+    if (v->db == NULL && dr_json_get_flag(t->table, "is_missing")) {
         return DR_NOT_FOUND;
     }
     enum dr_code rc = t->is_large && !t->has_anybody ? check_huge(v, t, &is_huge, err) : DR_OK;
@@ -485,13 +497,13 @@ static enum dr_code search_target(struct verifier *v, const struct target *t, st
     }
     for (size_t i = 0; i < json_array_size(t->probes); i++) {
         const json_t *probe = json_array_get(t->probes, i);
-        const json_int_t items = number_in(probe, "items");
+        const json_int_t items = dr_json_get_integer(probe, "items");
         if (items > 0) {
             report(v, "still_found", t->table,
-                   json_pack("{s:s, s:s, s:I, s:b}", "column", text_in(probe, "column"), "holds",
-                             text_in(probe, "kind"), "items", items, "kept",
-                             number_in(probe, "strays") == 0 &&
-                                 items <= number_in(t->mapped, "kept")));
+                   json_pack("{s:s, s:s, s:I, s:b}", "column", dr_json_get_string(probe, "column"),
+                             "holds", dr_json_get_string(probe, "kind"), "items", items, "kept",
+                             dr_json_get_integer(probe, "strays") == 0 &&
+                                 items <= dr_json_get_integer(t->mapped, "kept")));
         }
     }
     return rc == DR_OK && t->may_hide_rows ? DR_REFUSED : rc;
@@ -502,7 +514,7 @@ static bool is_unlikely(const struct target *t)
 {
     bool is_so = t->mapped == NULL;
     for (size_t i = 0; i < json_array_size(t->probes); i++) {
-        is_so = is_so && is_set(json_array_get(t->probes, i), "is_free");
+        is_so = is_so && dr_json_get_flag(json_array_get(t->probes, i), "is_free");
     }
     return is_so;
 }
@@ -536,8 +548,8 @@ static enum dr_code search_targets(struct verifier *v, struct dr_err *err)
     return rc;
 }
 
-static enum dr_code take_content_type(void *arg, const struct dr_value *value,
-                                      DR_UNUSED uint32_t count, DR_UNUSED struct dr_err *err)
+static enum dr_code take_content_type(void *arg, const struct dr_value *value, uint32_t count,
+                                      struct dr_err *err)
 {
     struct verifier *v = arg;
     dr_str_clear(&v->text);
@@ -556,7 +568,7 @@ static enum dr_code read_content_types(struct verifier *v, struct dr_err *err)
     (void)json_object_clear(v->content_types);
     for (size_t i = 0; v->db != NULL && i < json_array_size(v->tables); i++) {
         const struct target t = {.table = json_array_get(v->tables, i)};
-        if (strcmp(text_in(t.table, "name"), "django_content_type") == 0) {
+        if (strcmp(dr_json_get_string(t.table, "name"), "django_content_type") == 0) {
             struct dr_str sql = {0};
             dr_str_add(&sql, "SELECT id, app_label, model FROM ");
             add_table(&t, &sql);
@@ -575,11 +587,13 @@ static enum dr_code search_database(struct verifier *v, const char *database, js
                                     struct dr_err *err)
 {
     json_t *outline = NULL;
-    enum dr_code rc = dr_outline_read(text_in(v->command, "store"), database, false, &outline, err);
+    enum dr_code rc =
+        dr_outline_read(dr_json_get_string(v->command, "store"), database, false, &outline, err);
     json_t *tables = json_object_get(outline, "tables");
-    json_t *blank = json_pack("{s:s, s:s, s:[], s:b}", "database",
-                              database[0] != '\0' ? database : text_in(outline, "database"), "name",
-                              "*", "columns", "is_missing", true);
+    json_t *blank =
+        json_pack("{s:s, s:s, s:[], s:b}", "database",
+                  database[0] != '\0' ? database : dr_json_get_string(outline, "database"), "name",
+                  "*", "columns", "is_missing", true);
     rc = note_failure(v, blank, rc, err);
     verify_add_missing(v, tables, tables != NULL ? mapped : NULL, blank);
     const size_t count = json_array_size(tables);
@@ -591,7 +605,7 @@ static enum dr_code search_database(struct verifier *v, const char *database, js
     for (size_t i = 0; rc == DR_OK && i < 2 * count; i++) {
         const json_t *table = json_array_get(tables, i % count);
         v->is_excluding = i < count;
-        verify_add_target(v, table, json_object_get(mapped, text_in(table, "name")));
+        verify_add_target(v, table, json_object_get(mapped, dr_json_get_string(table, "name")));
         if (v->target_count == TABLES_PER_SAMPLE || i + 1 == count || i + 1 == 2 * count) {
             rc = search_targets(v, err);
         }
@@ -607,7 +621,7 @@ enum dr_code subject_verify(json_t *command, json_t **out, struct dr_err *err)
                          .content_types = json_object(),
                          .result = json_pack("{s:[], s:[], s:[]}", "still_found", "not_searched",
                                              "partly_searched")};
-    const bool is_sql = json_is_true(json_object_get(command, "is_sql"));
+    const bool is_sql = dr_json_get_flag(command, "is_sql");
     const char *name;
     json_t *member;
     dr_fault_mark("subject.searching");
@@ -615,7 +629,8 @@ enum dr_code subject_verify(json_t *command, json_t **out, struct dr_err *err)
     {
         verify_fold_values(&v, member);
     }
-    enum dr_code rc = is_sql ? subject_tables_open(text_in(command, "store"), &v.db, err) : DR_OK;
+    enum dr_code rc =
+        is_sql ? dr_sqldb_open_any(dr_json_get_string(command, "store"), &v.db, err) : DR_OK;
     json_object_foreach(json_object_get(command, "databases"), name, member)
     {
         if (rc != DR_OK) {

@@ -12,13 +12,14 @@ static bool is_missed_key(const struct verifier *v, const json_t *table, const j
                           const char *identity)
 {
     const json_t *best = NULL;
-    if (!dr_guess_is_key(table, text_in(column, "name")) || strchr(identity, '.') != NULL ||
-        !dr_guess_is_id_of(identity, text_in(table, "name"))) {
+    if (!dr_guess_is_key(table, dr_json_get_string(column, "name")) ||
+        strchr(identity, '.') != NULL ||
+        !dr_guess_is_id_of(identity, dr_json_get_string(table, "name"))) {
         return false;
     }
     for (size_t i = 0; i < json_array_size(v->tables); i++) {
         const json_t *other = json_array_get(v->tables, i);
-        const char *name = text_in(other, "name");
+        const char *name = dr_json_get_string(other, "name");
         if (!dr_guess_is_id_of(identity, name) || !dr_guess_holds_people(name) ||
             dr_guess_is_membership(other)) {
             continue;
@@ -26,7 +27,8 @@ static bool is_missed_key(const struct verifier *v, const json_t *table, const j
         if (json_object_get(json_object_get(v->mapped, name), "columns") != NULL) {
             return false;
         }
-        best = best == NULL || strlen(name) < strlen(text_in(best, "name")) ? other : best;
+        best =
+            best == NULL || strlen(name) < strlen(dr_json_get_string(best, "name")) ? other : best;
     }
     return best == table;
 }
@@ -34,22 +36,23 @@ static bool is_missed_key(const struct verifier *v, const json_t *table, const j
 static bool may_hold(const struct verifier *v, const struct target *t, const json_t *column,
                      const char *name, const json_t *kind)
 {
-    const char *own = text_in(column, "name");
+    const char *own = dr_json_get_string(column, "name");
     const json_t *compared = json_object_get(json_object_get(t->mapped, "columns"), own);
-    if (json_is_true(json_object_get(kind, "is_id"))) {
+    if (dr_json_get_flag(kind, "is_id")) {
         return compared != NULL ? json_object_get(compared, name) != NULL
                : json_object_get(kind, "of") == NULL
                    ? is_missed_key(v, t->table, column, name)
-                   : dr_guess_is_loose_reference(v->tables, t->table, column, text_in(kind, "of"));
+                   : dr_guess_is_loose_reference(v->tables, t->table, column,
+                                                 dr_json_get_string(kind, "of"));
     }
     return json_object_get(compared, name) != NULL ||
            (strcmp(name, SUBJECT_ADDRESSES) == 0
                 ? (dr_guess_has_class(column, "text other") &&
                    dr_outline_has_word(own, "email emails e_mail")) ||
-                      (is_set(column, "is_binary") &&
+                      (dr_json_get_flag(column, "is_binary") &&
                        dr_outline_has_word(own, "text body comment message description")) ||
                       dr_guess_is_email(t->table, column) ||
-                      dr_guess_may_hide_values(text_in(t->table, "name"), column)
+                      dr_guess_may_hide_values(dr_json_get_string(t->table, "name"), column)
                 : dr_outline_has_word(own, name) && !dr_guess_is_about_value(own) &&
                       dr_guess_has_class(column, "text number other"));
 }
@@ -77,10 +80,10 @@ static json_t *guess_when(struct verifier *v, const struct target *t, const json
 /* The length of the kind's rare ids, if the column can hold them and has no foreign key; or 0. */
 static size_t rare_bytes(const struct target *t, const json_t *column, const json_t *kind)
 {
-    const char *id = text_in(kind, "rare");
+    const char *id = dr_json_get_string(kind, "rare");
     const bool is_binary = id[0] == '\\'; /* \x and two digits for each byte */
     const bool fits = dr_guess_has_class(column, "text id json other") &&
-                      is_binary == is_set(column, "is_binary") &&
+                      is_binary == dr_json_get_flag(column, "is_binary") &&
                       dr_guess_link(t->table, column) == NULL;
     return !fits ? 0 : is_binary ? strlen(id) / 2 - 1 : strlen(id);
 }
@@ -88,30 +91,32 @@ static size_t rare_bytes(const struct target *t, const json_t *column, const jso
 static void add_probe(struct verifier *v, const struct target *t, const json_t *column,
                       const char *name, const json_t *kind)
 {
-    const char *own = text_in(column, "name");
+    const char *own = dr_json_get_string(column, "name");
     const json_t *compared = json_object_get(json_object_get(t->mapped, "columns"), own);
     json_t *when = NULL;
     bool is_suggested = false, is_free = false;
     size_t id_bytes = 0;
     if (v->is_excluding) {
-        is_suggested = strcmp(text_in(t->mapped, "key"), own) == 0 &&
-                       strcmp(text_in(t->mapped, "ids"), name) == 0;
-    } else if (!is_set(kind, "is_id") || number_in(t->mapped, "kept") == 0 ||
+        is_suggested = strcmp(dr_json_get_string(t->mapped, "key"), own) == 0 &&
+                       strcmp(dr_json_get_string(t->mapped, "ids"), name) == 0;
+    } else if (!dr_json_get_flag(kind, "is_id") || dr_json_get_integer(t->mapped, "kept") == 0 ||
                json_is_object(json_object_get(t->mapped, "kept_ids"))) {
         is_suggested = may_hold(v, t, column, name, kind);
-        when = is_suggested || compared != NULL ? json_incref(json_object_get(compared, name))
-                                                : guess_when(v, t, column, text_in(kind, "of"));
+        when = is_suggested || compared != NULL
+                   ? json_incref(json_object_get(compared, name))
+                   : guess_when(v, t, column, dr_json_get_string(kind, "of"));
         id_bytes = is_suggested || when != NULL ? 0 : rare_bytes(t, column, kind);
         is_free = id_bytes > 0 || (!is_suggested && strcmp(name, SUBJECT_ADDRESSES) == 0 &&
                                    dr_guess_has_class(column, "text other"));
     }
-    const bool is_binary = is_set(column, "is_binary") && (!is_free || id_bytes > 0);
+    const bool is_binary = dr_json_get_flag(column, "is_binary") && (!is_free || id_bytes > 0);
     if (is_suggested || is_free || when != NULL) {
         subject_push(&v->memory, t->probes,
                      json_pack("{s:s, s:s, s:s, s:o?, s:b, s:b, s:b, s:i, s:i, s:i}", "column", own,
-                               "class", text_in(column, "class"), "kind", name, "when", when,
-                               "is_free", is_free, "is_list", dr_guess_is_list(column), "is_binary",
-                               is_binary, "id_bytes", (int)id_bytes, "items", 0, "strays", 0));
+                               "class", dr_json_get_string(column, "class"), "kind", name, "when",
+                               when, "is_free", is_free, "is_list", dr_guess_is_list(column),
+                               "is_binary", is_binary, "id_bytes", (int)id_bytes, "items", 0,
+                               "strays", 0));
     }
 }
 
@@ -121,7 +126,7 @@ void verify_add_missing(struct verifier *v, json_t *list, json_t *mapped, json_t
     const char *name;
     (void)subject_have(&v->memory, missing != NULL || mapped == NULL);
     for (size_t i = 0; i < json_array_size(list); i++) {
-        (void)json_object_del(missing, text_in(json_array_get(list, i), "name"));
+        (void)json_object_del(missing, dr_json_get_string(json_array_get(list, i), "name"));
     }
     json_object_foreach(missing, name, ignored)
     {
@@ -138,7 +143,7 @@ void verify_add_target(struct verifier *v, const json_t *table, const json_t *ma
                              .mapped = mapped,
                              .probes = json_array(),
                              .conditions = json_object(),
-                             .is_large = number_in(table, "rows") > SAMPLE_ROWS,
+                             .is_large = dr_json_get_integer(table, "rows") > SAMPLE_ROWS,
                              .has_candidates = true};
     json_t *columns = json_object_get(table, "columns"), *kind;
     const char *name;
@@ -153,7 +158,7 @@ void verify_add_target(struct verifier *v, const json_t *table, const json_t *ma
             }
         }
     }
-    if (!is_set(table, "is_unfilled") &&
+    if (!dr_json_get_flag(table, "is_unfilled") &&
         (json_array_size(t.probes) > 0 || (mapped != NULL && !v->is_excluding))) {
         v->target[v->target_count++] = t;
     } else {

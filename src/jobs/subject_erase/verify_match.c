@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "base/unicode.h"
+#include "base/words.h"
 #include "jobs/subject_erase/verify_private.h"
 
 enum { UUID_DIGITS = 32, UUID_BYTES = 36 };
@@ -63,11 +64,11 @@ static bool holds(struct verifier *v, const json_t *probe, const char *data, siz
         (void)json_object_del(set, text);
         (void)json_object_del(set, respell(text, (char[UUID_BYTES + 1]){0}));
     }
-    if (number_in(probe, "id_bytes") > 0) {
+    if (dr_json_get_integer(probe, "id_bytes") > 0) {
         return has_rare_word(set, text);
     }
     return json_object_get(set, text) != NULL ||
-           (strcmp(text_in(probe, "kind"), SUBJECT_ADDRESSES) == 0 &&
+           (strcmp(dr_json_get_string(probe, "kind"), SUBJECT_ADDRESSES) == 0 &&
             subject_has_address(set, text));
 }
 
@@ -81,8 +82,8 @@ static char read_reference(const char *data, size_t bytes, size_t *bytes_out)
     const long code = text[1] == '#' ? strtol(text + 2 + is_hex, &end, is_hex ? 16 : 10) : 0;
     *bytes_out = strcspn(text, ";") + 1;
     return (char)(*end == ';' && code > 0 && isascii(code) ? code
-                  : strncmp(text, "&apos;", 6) == 0        ? '\''
-                  : strncmp(text, "&amp;", 5) == 0         ? '&'
+                  : dr_starts_with(text, "&apos;")         ? '\''
+                  : dr_starts_with(text, "&amp;")          ? '&'
                                                            : 0);
 }
 

@@ -170,7 +170,7 @@ static void add_term(struct planner *p, const struct subject_site *site,
     json_t *kinds = member(s, member(s, table, "columns"), column);
     for (uint32_t i = 0; i < t->piece_count; i++) {
         const char *name = name_of(s, l->source != NULL ? l->source->name : NULL, t->piece[i].text);
-        const char *kind = json_string_value(json_object_get(p->kind_of, name));
+        const char *kind = dr_json_get_text(p->kind_of, name);
         if (!t->piece[i].is_reference || kind == NULL) {
             continue;
         }
@@ -212,9 +212,8 @@ static void add_kept(struct planner *p, const struct dr_sql_table *t, json_t *it
     }
     subject_put(s, table, "kept_ids", is_known ? json_incref(ids) : json_null());
     subject_put(s, table, "id_columns", columns);
-    subject_put(
-        s, table, "kept",
-        json_integer(json_integer_value(json_object_get(table, "kept")) + (json_int_t)count));
+    subject_put(s, table, "kept",
+                json_integer(dr_json_get_integer(table, "kept") + (json_int_t)count));
 }
 
 static void add_site(struct planner *p, const struct subject_site *site, json_t *databases)

@@ -34,25 +34,9 @@ struct verifier {
     struct dr_str text, folded, id;
 };
 
-static inline const char *text_in(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-    return text != NULL ? text : "";
-}
-
-static inline bool is_set(const json_t *object, const char *key)
-{
-    return json_is_true(json_object_get(object, key));
-}
-
-static inline json_int_t number_in(const json_t *object, const char *key)
-{
-    return json_integer_value(json_object_get(object, key));
-}
-
 static inline json_t *of_kind(const struct verifier *v, const json_t *probe, const char *key)
 {
-    return json_object_get(json_object_get(v->kinds, text_in(probe, "kind")), key);
+    return json_object_get(json_object_get(v->kinds, dr_json_get_string(probe, "kind")), key);
 }
 
 /* Gives the kind its "set" and "rare". */

@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "base/url.h"
+#include "base/words.h"
 #include "net/s3/s3_private.h"
 
 #define LOWER_AND_DIGITS "abcdefghijklmnopqrstuvwxyz0123456789"
@@ -52,7 +53,7 @@ static const struct partition {
 static const struct partition *partition_of(const char *region)
 {
     const struct partition *p = partitions;
-    while (strncmp(region, p->region_prefix, strlen(p->region_prefix)) != 0) {
+    while (!dr_starts_with(region, p->region_prefix)) {
         p++;
     }
     return p;
@@ -61,7 +62,7 @@ static const struct partition *partition_of(const char *region)
 char *s3_amazon_sts(const struct dr_s3 *s3, const char *region, char url[S3_AMAZON_URL_BYTES])
 {
     const struct partition *p = partition_of(region);
-    const bool is_fips_anyway = !s3->is_sts_dualstack && strncmp(region, "us-gov-", 7) == 0;
+    const bool is_fips_anyway = !s3->is_sts_dualstack && dr_starts_with(region, "us-gov-");
     (void)snprintf(url, S3_AMAZON_URL_BYTES, "https://sts%s.%s.%s/",
                    s3->is_fips && !is_fips_anyway ? "-fips" : "", region,
                    s3->is_sts_dualstack ? p->dualstack_domain : p->domain);
@@ -224,7 +225,7 @@ static enum dr_code read_variants(struct dr_s3 *s3, const struct s3_profile *pro
     s3->is_fips = is_on(s3_setting(profile, "AWS_USE_FIPS_ENDPOINT", "use_fips_endpoint"));
     s3->is_sts_dualstack = is_on(s3_setting(profile, dualstack, "use_dualstack_endpoint"));
     s3->is_dualstack = for_s3 != NULL ? is_on(for_s3) : s3->is_sts_dualstack;
-    if (s3->is_fips && s3->endpoint == NULL && strncmp(s3->region, "cn-", 3) == 0) {
+    if (s3->is_fips && s3->endpoint == NULL && dr_starts_with(s3->region, "cn-")) {
         return dr_fail(err, DR_INPUT, "AWS_USE_FIPS_ENDPOINT: %s has no such endpoint", s3->region);
     }
     /* Either server may have a bucket of this name, so do not guess. */

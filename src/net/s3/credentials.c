@@ -10,6 +10,7 @@
 #include "base/instant.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "base/words.h"
 #include "net/s3/s3_private.h"
 
 enum {
@@ -153,10 +154,9 @@ static enum dr_code fetch_json(struct search *s, const char *source, struct dr_h
     if (body == NULL || dr_json_parse(source, body, strlen(body), &json, &unshown) != DR_OK) {
         rc = dr_fail(err, DR_UNREACHABLE, "the answer of %s is not JSON", source);
     } else {
-        rc = keep(s->found, source, json_string_value(json_object_get(json, "AccessKeyId")),
-                  json_string_value(json_object_get(json, "SecretAccessKey")),
-                  json_string_value(json_object_get(json, "Token")),
-                  json_string_value(json_object_get(json, "Expiration")), err);
+        rc = keep(s->found, source, dr_json_get_text(json, "AccessKeyId"),
+                  dr_json_get_text(json, "SecretAccessKey"), dr_json_get_text(json, "Token"),
+                  dr_json_get_text(json, "Expiration"), err);
     }
     json_decref(json);
     dr_text_wipe(body);
@@ -274,7 +274,7 @@ static bool is_container_address(const char *url)
     static const char *const starts[] = {"https://", "http://169.254.170.2/",
                                          "http://169.254.170.23/", "http://[fd00:ec2::23]/"};
     for (size_t i = 0; i < sizeof starts / sizeof starts[0]; i++) {
-        if (strncmp(url, starts[i], strlen(starts[i])) == 0) {
+        if (dr_starts_with(url, starts[i])) {
             return true;
         }
     }

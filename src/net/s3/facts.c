@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/json_build.h"
+#include "base/words.h"
 #include "net/s3/s3_private.h"
 
 #define METADATA "x-amz-meta-"
@@ -26,7 +27,7 @@ static bool is_copied(const char *name)
             return true;
         }
     }
-    return strncmp(name, METADATA, strlen(METADATA)) == 0;
+    return dr_starts_with(name, METADATA);
 }
 
 static json_t *value_json(const char *value)

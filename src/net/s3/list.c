@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/instant.h"
+#include "base/words.h"
 #include "net/s3/s3_private.h"
 
 enum { ONE_NAME_KEYS = 8, BUCKETS_LIMIT_MS = 3000 };
@@ -46,7 +47,7 @@ static enum dr_code visit_entry(struct walk *w, const struct s3_xml *entry, stru
         return DR_OK;
     }
     const char *key = read_key(w, entry, is_folder ? "Prefix" : "Key");
-    if (key == NULL || strncmp(key, w->prefix, strlen(w->prefix)) != 0) {
+    if (key == NULL || !dr_starts_with(key, w->prefix)) {
         return w->prefix[0] != '/'
                    ? fail_listing(w, "a key outside the prefix", err)
                    : dr_fail(err, DR_INPUT,

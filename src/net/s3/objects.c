@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/words.h"
 #include "net/s3/s3_private.h"
 
 enum { STATUS_WHOLE = 200, STATUS_PAST_THE_END = 416 };
@@ -48,7 +49,7 @@ static bool read_content_range(const struct s3_reply *reply, uint64_t offset, st
         *out = (struct range){0, reply->http.body_bytes};
         return true;
     }
-    if (slash == NULL || strncmp(text, "bytes ", 6) != 0) {
+    if (slash == NULL || !dr_starts_with(text, "bytes ")) {
         return false;
     }
     out->from = strtoull(text + 6, NULL, 10);

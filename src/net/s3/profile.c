@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/text.h"
+#include "base/words.h"
 #include "net/s3/s3_private.h"
 
 struct s3_setting {
@@ -43,7 +44,7 @@ static bool is_section(char *heading, const char *kind, const char *name)
     if (strcmp(heading, "default") == 0 && strcmp(kind, "services") != 0) {
         return strcmp(name, "default") == 0;
     }
-    if (strncmp(heading, kind, strlen(kind)) != 0) {
+    if (!dr_starts_with(heading, kind)) {
         return false;
     }
     return strcmp(unquote(trim(heading + strlen(kind))), name) == 0;
@@ -116,7 +117,7 @@ static enum dr_code read_file(struct s3_profile *p, const char *kind, const char
     if (path == NULL) {
         path = is_config ? "~/.aws/config" : "~/.aws/credentials";
     }
-    if (strncmp(path, "~/", 2) == 0 && home != NULL) {
+    if (dr_starts_with(path, "~/") && home != NULL) {
         path = dr_arena_printf(p->arena, "%s%s", home, path + 1);
     }
     if (path == NULL) {

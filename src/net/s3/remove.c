@@ -8,6 +8,7 @@
 
 #include "base/array.h"
 #include "base/discreet.h"
+#include "base/words.h"
 #include "net/s3/s3_private.h"
 
 enum { BULK_MAX = 1000, SETTING_BYTES = 32 };
@@ -205,15 +206,10 @@ static enum dr_code add_version(struct removal *r, struct versions *list,
     return DR_OK;
 }
 
-static int compare_names(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 static enum dr_code note_version(void *arg, const struct dr_s3_object *v, struct dr_err *err)
 {
     struct removal *r = arg;
-    const char **name = bsearch(&v->name, r->names, r->count, sizeof *r->names, compare_names);
+    const char **name = bsearch(&v->name, r->names, r->count, sizeof *r->names, dr_compare_texts);
     if (name == NULL) {
         return DR_OK;
     }
@@ -306,7 +302,7 @@ enum dr_code dr_s3_remove(struct dr_s3 *s3, const char *const *names, size_t cou
     if (r.arena == NULL || r.names == NULL) {
         rc = dr_fail_nomem(err);
     } else {
-        qsort(r.names, count, sizeof *r.names, compare_names);
+        qsort(r.names, count, sizeof *r.names, dr_compare_texts);
         rc = remove_names(&r, err);
     }
     dr_free(r.names);

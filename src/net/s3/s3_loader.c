@@ -9,7 +9,7 @@ static struct dr_module module = {.name = "s3", .package = "drover"};
 
 #define CALL(function) DR_MODULE_FUNCTION(&module, function)
 
-enum dr_code dr_s3_create(DR_UNUSED const char *url, struct dr_s3 **out, struct dr_err *err)
+enum dr_code dr_s3_create(const char *url, struct dr_s3 **out, struct dr_err *err)
 {
     *out = NULL;
 #ifdef DROVER_S3

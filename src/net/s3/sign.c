@@ -9,6 +9,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/hex.h"
 #include "net/s3/s3_private.h"
 
 enum { DIGEST_BYTES = 32 };
@@ -47,13 +48,6 @@ static int compare_names(const void *a, const void *b)
     return order != 0 ? order : (x_bytes > y_bytes) - (x_bytes < y_bytes);
 }
 
-static void add_hex(const unsigned char digest[DIGEST_BYTES], struct dr_str *out)
-{
-    for (size_t i = 0; i < DIGEST_BYTES; i++) {
-        dr_str_addf(out, "%02x", digest[i]);
-    }
-}
-
 /* Adds the hash of the canonical request to `out`, and the signed names to `names`. */
 static bool add_request_hash(const struct s3_signing *s, struct dr_str *names, struct dr_str *out)
 {
@@ -84,7 +78,7 @@ static bool add_request_hash(const struct s3_signing *s, struct dr_str *names, s
     dr_str_addf(&text, "\n%s\n%s", dr_str_text(names), s->body_sha256);
     const bool is_done = !text.is_short && !names->is_short &&
                          EVP_Digest(text.data, text.len, digest, NULL, EVP_sha256(), NULL);
-    add_hex(digest, out);
+    dr_str_add_hex(out, digest, DIGEST_BYTES);
     dr_str_fini(&text);
     return is_done;
 }
@@ -116,7 +110,7 @@ const char *s3_sign(struct s3_signing *s)
     }
     explicit_bzero(secret, sizeof secret);
     dr_str_clear(&text);
-    add_hex(digest, &text);
+    dr_str_add_hex(&text, digest, DIGEST_BYTES);
     const char *authorization =
         !is_done || text.is_short
             ? NULL

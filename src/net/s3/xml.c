@@ -21,7 +21,7 @@ static void give_up(struct builder *b)
     (void)XML_StopParser(b->parser, XML_FALSE);
 }
 
-static void begin_element(void *arg, const char *name, DR_UNUSED const char **attributes)
+static void begin_element(void *arg, const char *name, const char **attributes)
 {
     struct builder *b = arg;
     struct s3_xml *element = dr_arena_alloc(b->arena, sizeof *element);
@@ -46,7 +46,7 @@ static void add_text(void *arg, const char *text, int bytes)
     dr_str_addn(&((struct builder *)arg)->text, text, (size_t)bytes);
 }
 
-static void end_element(void *arg, DR_UNUSED const char *name)
+static void end_element(void *arg, const char *name)
 {
     struct builder *b = arg;
     const char *text = dr_arena_strdup(b->arena, dr_str_text(&b->text));

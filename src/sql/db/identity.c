@@ -142,8 +142,8 @@ static enum dr_code take_identity(void *arg, const struct dr_value *v, uint32_t 
     return DR_OK;
 }
 
-static enum dr_code take_any(void *has_row, DR_UNUSED const struct dr_value *v,
-                             DR_UNUSED uint32_t count, DR_UNUSED struct dr_err *err)
+static enum dr_code take_any(void *has_row, const struct dr_value *v, uint32_t count,
+                             struct dr_err *err)
 {
     *(bool *)has_row = true;
     return DR_OK;

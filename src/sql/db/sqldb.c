@@ -268,7 +268,6 @@ enum dr_code dr_sqldb_complete_url(const char *url, char **out, struct dr_err *e
 
 enum dr_code dr_sqldb_open_file(const char *path, struct dr_sqldb **out, struct dr_err *err)
 {
-    static const char scheme[] = "sqlite:";
     char name[DR_NAMED_NAME_BYTES];
     char *url = NULL;
     *out = NULL;
@@ -277,12 +276,18 @@ enum dr_code dr_sqldb_open_file(const char *path, struct dr_sqldb **out, struct 
     }
     enum dr_code rc = dr_named_resolve(name, &url, err);
     if (rc == DR_OK) {
-        rc = strncmp(url, scheme, strlen(scheme)) == 0
-                 ? open_as(DR_SQL_SQLITE, url + strlen(scheme), out, err)
+        rc = dr_url_is_file(url)
+                 ? open_as(DR_SQL_SQLITE, dr_url_file(url), out, err)
                  : dr_fail(err, DR_INPUT, "store %s is no longer an SQLite file", name);
     }
     dr_text_wipe(url);
     return rc;
+}
+
+enum dr_code dr_sqldb_open_any(const char *url, struct dr_sqldb **out, struct dr_err *err)
+{
+    return dr_url_is_file(url) ? dr_sqldb_open_file(dr_url_file(url), out, err)
+                               : dr_sqldb_open(url, out, err);
 }
 
 enum dr_code dr_sqldb_wrap(const struct dr_sqldb_driver *driver, void *impl,

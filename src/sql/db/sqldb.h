@@ -43,6 +43,8 @@ DR_MUST enum dr_code dr_sqldb_open(const char *url, struct dr_sqldb **out, struc
  * fixed by sqlclock.h work. Its schema is "main", and dr_sqldb_begin() takes the write lock. */
 DR_MUST enum dr_code dr_sqldb_open_file(const char *path, struct dr_sqldb **out,
                                         struct dr_err *err);
+/* One of the two, by the scheme of the URL. */
+DR_MUST enum dr_code dr_sqldb_open_any(const char *url, struct dr_sqldb **out, struct dr_err *err);
 /* Writes into `url` what this process's variables and client files say about where it leads and as
  * whom, so that it means the same in another process. Adds no password, and does not connect.
  * *out (dr_free) is NULL if there is nothing to add, or if `url` is not an SQL server's. */

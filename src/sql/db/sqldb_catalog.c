@@ -9,6 +9,7 @@
 
 #include <string.h>
 
+#include "base/words.h"
 #include "sql/db/sqldb_memory_private.h"
 
 enum { TABLES_PER_STATEMENT = 200, COLUMNS_MAX = 32, OTHER_PARAMS_MAX = 2 };
@@ -64,7 +65,7 @@ static enum form form_of(const struct dr_sqldb *db, const char *sql)
     if (strstr(sql, each_mark) != NULL) {
         return LISTED;
     }
-    return strstr(sql, name_mark) != NULL && strncmp(sql, "SELECT", 6) == 0 ? UNITED : SINGLE;
+    return strstr(sql, name_mark) != NULL && dr_starts_with(sql, "SELECT") ? UNITED : SINGLE;
 }
 
 struct batch {
@@ -122,7 +123,7 @@ static size_t list_item_bytes(const char *sql)
 static void add_listed(const char *sql, struct batch *b, struct dr_str *out)
 {
     for (size_t marks_before = 0, marks = 0; *sql != '\0'; marks_before = marks) {
-        const bool is_item = strncmp(sql, each_mark, strlen(each_mark)) == 0;
+        const bool is_item = dr_starts_with(sql, each_mark);
         sql += is_item ? strlen(each_mark) : 0;
         const size_t bytes = is_item ? list_item_bytes(sql) : 1;
         for (size_t n = 0; n < (is_item ? b->table_count : 1); n++) {
@@ -393,8 +394,7 @@ static bool is_spelled_alike(const struct dr_sqldb *db, const struct dr_value *n
     return mode == 0 || (mode == 1 && is_lower);
 }
 
-static enum dr_code expect(void *db, const struct dr_value *v, DR_UNUSED uint32_t count,
-                           DR_UNUSED struct dr_err *err)
+static enum dr_code expect(void *db, const struct dr_value *v, uint32_t count, struct dr_err *err)
 {
     const struct dr_value table[] = {{.type = DR_V_TEXT, .data = v[0].data, .len = v[0].len},
                                      {.type = DR_V_TEXT, .data = v[1].data, .len = v[1].len}};
@@ -435,7 +435,7 @@ static json_t *answers_to(struct dr_sqldb *db, const char *sql)
 void dr_sqldb_catalog_expect_answers(struct dr_sqldb *db, const char *sql)
 {
     json_t *answers = answers_to(db, sql), *notes = dr_sqldb_catalog_notes(db);
-    const json_int_t seen = json_integer_value(json_object_get(notes, sql));
+    const json_int_t seen = dr_json_get_integer(notes, sql);
     json_int_t count = 0;
     const char *table;
     json_t *rows;

@@ -24,13 +24,8 @@ static _Thread_local unsigned depth;
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static json_t *spares[SPARES_MAX];
 
-static int64_t number_of(const json_t *memory, const char *key)
-{
-    return json_integer_value(json_object_get(memory, key));
-}
-
-static enum dr_code take_version(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
-                                 DR_UNUSED struct dr_err *err)
+static enum dr_code take_version(void *arg, const struct dr_value *v, uint32_t count,
+                                 struct dr_err *err)
 {
     uint64_t *hash = arg;
     *hash = v->type == DR_V_TEXT ? dr_fnv1a(*hash, v->data, v->len) : 0;
@@ -56,7 +51,7 @@ void sqldb_memory_sweep(void)
 {
     (void)pthread_mutex_lock(&mutex);
     for (size_t i = 0; i < SPARES_MAX; i++) {
-        if (dr_mono_now() - number_of(spares[i], "since") >= AGE_MS_MAX) {
+        if (dr_mono_now() - dr_json_get_integer(spares[i], "since") >= AGE_MS_MAX) {
             json_decref(spares[i]);
             spares[i] = NULL;
         }
@@ -72,7 +67,7 @@ static json_t *swap_spare(int64_t version, json_t *memory)
     (void)pthread_mutex_lock(&mutex);
     for (size_t i = 0; i < SPARES_MAX; i++) {
         json_t *spare = spares[i];
-        if (number_of(spare, "version") == version) {
+        if (dr_json_get_integer(spare, "version") == version) {
             spares[i] = memory;
             memory = spare;
             break;
@@ -101,7 +96,7 @@ bool dr_sqldb_catalog_begin_recent(struct dr_sqldb *db)
     dr_sqldb_catalog_begin();
     json_t *spare =
         depth == 1 && is_shared(db, DR_SQL_MARIADB) ? swap_spare(hash_url(db), NULL) : NULL;
-    if (spare == NULL || dr_mono_now() - number_of(spare, "since") >= RECENT_MS_MAX) {
+    if (spare == NULL || dr_mono_now() - dr_json_get_integer(spare, "since") >= RECENT_MS_MAX) {
         json_decref(spare);
         return false;
     }
@@ -117,7 +112,7 @@ void dr_sqldb_catalog_end(void)
     json_t *memory;
     json_object_foreach(memories, url, memory)
     {
-        if (number_of(memory, "version") != 0 &&
+        if (dr_json_get_integer(memory, "version") != 0 &&
             json_object_set_new(memory, "is_inherited", json_true()) == 0) {
             json_incref(memory); /* only one thread at a time may count its references */
             (void)json_object_iter_set_new(memories, json_object_key_to_iter(url), json_null());
@@ -157,7 +152,7 @@ bool sqldb_memory_confirm(struct dr_sqldb *db)
     json_t *memory = json_object_get(memories, sqldb_url_of(db));
     if (json_object_get(memory, "is_inherited") == NULL ||
         dr_sqldb_info(db)->dialect != DR_SQL_POSTGRES ||
-        read_version(db) == number_of(memory, "version")) {
+        read_version(db) == dr_json_get_integer(memory, "version")) {
         return true;
     }
     (void)json_object_clear(memory);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "base/words.h"
 #include "sql/db/sqldb_memory_private.h"
 #include "sql/text/sqltext.h"
 
@@ -60,7 +61,7 @@ void sqldb_spare_note(struct sqldb_spare *spare, const char *sql, bool is_in_tra
     static const char *const reading[] = {
         "SELECT", "WITH", "EXPLAIN", "SHOW", "START TRANSACTION", "ROLLBACK", NULL};
     static const char *const lasting[] = {"COMMIT", "PREPARE", NULL};
-    while (strncmp(sql, "--", 2) == 0 && strchr(sql, '\n') != NULL) {
+    while (dr_starts_with(sql, "--") && strchr(sql, '\n') != NULL) {
         sql = strchr(sql, '\n') + 1;
     }
     const bool is_undone = is_in_transaction && spare->info.dialect == DR_SQL_POSTGRES &&

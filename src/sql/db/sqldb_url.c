@@ -12,6 +12,7 @@
 #include "base/named.h"
 #include "base/text.h"
 #include "base/url.h"
+#include "base/words.h"
 
 enum {
     PORT_MARIADB = 3306,
@@ -355,7 +356,7 @@ static enum dr_code set_option(struct reader *r, const char *name, char *value)
             return apply_rule(r, &rules[i], name, value);
         }
     }
-    if (strncmp(name, "drover.", 7) == 0 || (r->is_jdbc && is_harmless_to_skip(name))) {
+    if (dr_starts_with(name, "drover.") || (r->is_jdbc && is_harmless_to_skip(name))) {
         return DR_OK;
     }
     return r->u->dialect == DR_SQL_POSTGRES
@@ -567,7 +568,7 @@ bool dr_sqldb_url_ignores(const char *text, const char *name)
             return rules[i].action == SKIP;
         }
     }
-    return strncasecmp(text, "jdbc:", 5) == 0 && strncmp(name, "drover.", 7) != 0 &&
+    return strncasecmp(text, "jdbc:", 5) == 0 && !dr_starts_with(name, "drover.") &&
            is_harmless_to_skip(name);
 }
 

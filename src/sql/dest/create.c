@@ -11,9 +11,8 @@
 
 const char *dest_file_of(const char *url, char path[PATH_MAX])
 {
-    static const char scheme[] = "sqlite:";
-    const size_t skip = strlen(scheme);
-    if (strncmp(url, scheme, skip) != 0) {
+    const size_t skip = strlen(DR_URL_FILE);
+    if (!dr_url_is_file(url)) {
         return NULL;
     }
     (void)snprintf(path, PATH_MAX, "%.*s", (int)(dr_named_url_bytes(url) - skip), url + skip);
@@ -48,8 +47,8 @@ enum dr_code dest_connect(const char *url, struct dr_sqldb **out, struct dr_err 
     return file != NULL ? dr_sqldb_open_file(file, out, err) : dr_sqldb_open(url, out, err);
 }
 
-static enum dr_code take_answer(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
-                                DR_UNUSED struct dr_err *err)
+static enum dr_code take_answer(void *arg, const struct dr_value *v, uint32_t count,
+                                struct dr_err *err)
 {
     *(bool *)arg = v->type == DR_V_INT && v->i != 0;
     return DR_OK;
@@ -86,7 +85,7 @@ enum dr_code dest_read_shape(const json_t *schema, struct dr_arena *a, struct dr
 {
     enum dr_code rc =
         dr_sql_shape_parse(json_array_get(json_object_get(schema, "tables"), 0), a, out, err);
-    out->engine = json_string_value(json_object_get(schema, "engine"));
+    out->engine = dr_json_get_text(schema, "engine");
     return rc;
 }
 
@@ -111,7 +110,7 @@ static enum dr_code add_history_create(struct dr_sqldb *db, const struct dr_sql_
     json_t *own = dr_sql_schema_json(db, json_array());
     struct dr_sql_create create = {.shape = shape,
                                    .from_engine = shape->engine,
-                                   .to_engine = json_string_value(json_object_get(own, "engine")),
+                                   .to_engine = dr_json_get_text(own, "engine"),
                                    .schema = shape->schema,
                                    .table = shape->table,
                                    .has_key = true};

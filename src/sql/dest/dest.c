@@ -33,9 +33,9 @@ enum dr_code dr_dest_create(const char *job, const char *op_uid, struct dr_dest 
     }
     enum dr_code rc = dr_json_parse_upto("stored job", job, strlen(job), strlen(job), &d->job, err);
     d->op_uid = op_uid;
-    d->to = (struct dr_dest_table){json_string_value(json_object_get(d->job, "dest")),
-                                   json_string_value(json_object_get(d->job, "dest_database")),
-                                   json_string_value(json_object_get(d->job, "dest_table"))};
+    d->to = (struct dr_dest_table){dr_json_get_text(d->job, "dest"),
+                                   dr_json_get_text(d->job, "dest_database"),
+                                   dr_json_get_text(d->job, "dest_table")};
     if (rc == DR_OK && (d->to.url == NULL || d->to.schema == NULL || d->to.table == NULL)) {
         rc = dr_fail(err, DR_INPUT, "the operation has no history table");
     }
@@ -191,8 +191,8 @@ static enum dr_code mark_destination(const struct dr_dest *d, struct dr_err *err
 static enum dr_code check_planned(const struct dr_dest *d, struct dr_err *err)
 {
     const json_t *moment = json_object_get(d->job, "moment");
-    const char *planned = json_string_value(json_object_get(moment, "dest_identity"));
-    const dr_wall_ms planned_at = json_integer_value(json_object_get(moment, "at_us")) / 1000;
+    const char *planned = dr_json_get_text(moment, "dest_identity");
+    const dr_wall_ms planned_at = dr_json_get_integer(moment, "at_us") / 1000;
     struct dr_store_identity found = {0};
     if (planned == NULL || d->is_recognised) {
         return DR_OK;
@@ -309,8 +309,7 @@ static enum dr_code begin_change(struct dr_dest *d, uint64_t frame, const struct
 }
 
 static enum dr_code end_change(const struct dr_dest *d, struct change *c, enum dr_code rc,
-                               DR_UNUSED const char *written, DR_UNUSED const char *committed,
-                               struct dr_err *err)
+                               const char *written, const char *committed, struct dr_err *err)
 {
     if (rc == DR_OK) {
         rc = dest_entry_save(&c->entry, err);

@@ -46,7 +46,7 @@ static void add_where(const struct dest_entry *e, struct dr_str *sql)
                 e->frame, e->checksum);
 }
 
-static enum dr_code take_runs(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+static enum dr_code take_runs(void *arg, const struct dr_value *v, uint32_t count,
                               struct dr_err *err)
 {
     const struct dest_entry *e = arg;

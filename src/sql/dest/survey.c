@@ -236,30 +236,24 @@ static enum dr_code check_apart(struct survey *x, struct dr_err *err)
 
 /* ---- its columns and keys ---- */
 
-static const char *text_of(const json_t *difference, const char *key)
-{
-    const char *text = json_string_value(json_object_get(difference, key));
-    return text == NULL ? "" : text;
-}
-
 static enum dr_code judge_difference(struct survey *x, const json_t *d, struct dr_err *err)
 {
-    const char *column = text_of(d, "column");
-    const char *kind = text_of(d, "kind");
+    const char *column = dr_json_get_string(d, "column");
+    const char *kind = dr_json_get_string(d, "kind");
     if (strcmp(kind, dr_difference_name(DR_COLUMN_RETYPED)) == 0 &&
         x->dialect == x->from->dialect) {
         begin_warning(x);
         dr_str_addf(
             &x->warning,
             "column %s is %s in the history table, not %s, and rows that it would alter stay",
-            column, text_of(d, "to"), text_of(d, "from"));
+            column, dr_json_get_string(d, "to"), dr_json_get_string(d, "from"));
     }
     if (!json_is_false(json_object_get(d, "settled"))) {
         return DR_OK;
     }
     return strcmp(kind, dr_difference_name(DR_COLUMN_DROPPED)) == 0
                ? dr_fail(err, DR_REFUSED, "it has no column %s (%s); add it", column,
-                         text_of(d, "from"))
+                         dr_json_get_string(d, "from"))
                : dr_fail(err, DR_REFUSED,
                          "its column %s is NOT NULL, has no default and is not in the purged "
                          "table; give it a default",

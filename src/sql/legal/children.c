@@ -61,8 +61,8 @@ static enum dr_code widen(json_t *to, const json_t *from, const struct dr_sql_ta
 {
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < FORMS; i++) {
-        const char *before = dr_legal_text(to, forms[i]);
-        const char *given = dr_legal_text(from, forms[i]);
+        const char *before = dr_json_get_text(to, forms[i]);
+        const char *given = dr_json_get_text(from, forms[i]);
         struct dr_str text = {0};
         dr_str_addf(&text, before != NULL ? "(%s) OR " : "%.0s", before != NULL ? before : "");
         if (k == NULL) {
@@ -132,8 +132,8 @@ static enum dr_code descend(struct descent *d, json_t *rows, struct dr_err *err)
         : ++d->depth > DEPTH_MAX
             ? dr_fail(err, DR_INPUT, "more than %d levels of tables depend on each other",
                       DEPTH_MAX)
-            : dr_sql_table_read(d->db, dr_legal_text(rows, "database"),
-                                dr_legal_text(rows, "table"), DR_SQL_CHILDREN, &t, err);
+            : dr_sql_table_read(d->db, dr_json_get_text(rows, "database"),
+                                dr_json_get_text(rows, "table"), DR_SQL_CHILDREN, &t, err);
     for (uint32_t i = 0; rc == DR_OK && t != NULL && i < t->child_count; i++) {
         const struct dr_sql_foreign_key *k = &t->child[i];
         if (!k->is_self && children_of(d->found, k) == NULL) {
@@ -142,7 +142,7 @@ static enum dr_code descend(struct descent *d, json_t *rows, struct dr_err *err)
             rc = dr_fail(err, DR_DENIED, "%s.%s refers to %s, and this login cannot read it",
                          k->child_schema, k->child_table, t->name);
         } else if (is_visible(k) && k->on_delete != DR_SQL_SET_NULL &&
-                   !hold_is(children_of(d->owned, k), "is_seen")) {
+                   !dr_json_get_flag(children_of(d->owned, k), "is_seen")) {
             rc = descend(d, children_of(d->owned, k), err);
         }
     }
@@ -160,7 +160,8 @@ static enum dr_code pass_on(struct descent *d, const struct dr_sql_table *t, jso
                             struct dr_err *err)
 {
     const struct dr_sql_foreign_key *const end = t->child + t->child_count;
-    const bool needs_tree = json_object_get(rows, "own") != NULL && !hold_is(rows, "is_tree");
+    const bool needs_tree =
+        json_object_get(rows, "own") != NULL && !dr_json_get_flag(rows, "is_tree");
     enum dr_code rc = DR_OK;
     for (const struct dr_sql_foreign_key *k = t->child; rc == DR_OK && needs_tree && k < end; k++) {
         if (k->is_self && is_visible(k)) {
@@ -173,8 +174,8 @@ static enum dr_code pass_on(struct descent *d, const struct dr_sql_table *t, jso
     }
     for (const struct dr_sql_foreign_key *k = t->child; rc == DR_OK && k < end; k++) {
         if (!k->is_self && is_visible(k) && !is_repeated(t, k)) {
-            const bool is_part =
-                k->on_delete != DR_SQL_SET_NULL && hold_is(children_of(d->owned, k), "is_seen");
+            const bool is_part = k->on_delete != DR_SQL_SET_NULL &&
+                                 dr_json_get_flag(children_of(d->owned, k), "is_seen");
             rc = widen(children_of(is_part ? d->owned : d->found, k), rows, t, k, err);
         }
     }
@@ -200,13 +201,14 @@ static enum dr_code write_conditions(struct descent *d, json_t *hold, struct dr_
 
 enum dr_code hold_find_children(struct dr_sqldb *db, json_t *hold, json_t **out, struct dr_err *err)
 {
-    const bool is_held = hold_is(hold, "with_children");
+    const bool is_held = dr_json_get_flag(hold, "with_children");
     struct descent d = {.db = db,
                         .is_strict = is_held && json_object_get(hold, "children") == NULL,
                         .found = json_object(),
                         .owned = json_object()};
     enum dr_code rc = descend(
-        &d, rows_of(d.owned, dr_legal_text(hold, "database"), dr_legal_text(hold, "table")), err);
+        &d, rows_of(d.owned, dr_json_get_text(hold, "database"), dr_json_get_text(hold, "table")),
+        err);
     if (rc == DR_OK && is_held) {
         rc = write_conditions(&d, hold, err);
     }
@@ -249,7 +251,7 @@ static bool is_recorded(const json_t *hold, const json_t *child, size_t count)
  * hold's table cannot be found, the recorded children are all that is known. */
 static enum dr_code find_later(struct dr_sqldb *db, json_t *hold, struct dr_err *err)
 {
-    const json_int_t until = json_integer_value(json_object_get(hold, "later_until"));
+    const json_int_t until = dr_json_get_integer(hold, "later_until");
     json_t *found = NULL;
     if (json_object_get(hold, "children") == NULL ||
         ((json_int_t)dr_mono_now() < until && dr_sqldb_info(db)->dialect != DR_SQL_SQLITE)) {
@@ -293,7 +295,7 @@ enum dr_code hold_list_entries(struct dr_sqldb *db, json_t *hold, json_t *out, s
             bad |= json_object_update_new(
                 child, json_pack("{s:O*, s:O*, s:b, s:b}", "name", json_object_get(hold, "name"),
                                  "zone", json_object_get(hold, "zone"), "certain",
-                                 hold_is(hold, "certain"), "is_child", true));
+                                 dr_json_get_flag(hold, "certain"), "is_child", true));
             bad |= json_array_append_new(out, child);
         }
     }

@@ -15,7 +15,7 @@ struct relation {
     bool is_named;       /* it does so because of the hold's own table, and not of a former one */
 };
 
-static enum dr_code take_table(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+static enum dr_code take_table(void *arg, const struct dr_value *v, uint32_t count,
                                struct dr_err *err)
 {
     struct relation *r = arg;
@@ -32,8 +32,7 @@ static enum dr_code take_table(void *arg, const struct dr_value *v, DR_UNUSED ui
 
 static bool is_alike(const json_t *hold, const struct dr_sql_table *t)
 {
-    return hold_has_columns(hold, t) &&
-           json_array_size(json_object_get(hold, "columns")) == t->column_count;
+    return hold_has_columns(hold, t) && dr_json_get_length(hold, "columns") == t->column_count;
 }
 
 static enum dr_code look_for_table(struct dr_sqldb *db, const json_t *hold,
@@ -41,7 +40,7 @@ static enum dr_code look_for_table(struct dr_sqldb *db, const json_t *hold,
                                    struct dr_err *err)
 {
     struct dr_str sql = {0};
-    hold_add_table(&sql, dr_legal_text(hold, "database"), dr_legal_text(hold, "table"));
+    hold_add_table(&sql, dr_json_get_text(hold, "database"), dr_json_get_text(hold, "table"));
     const enum dr_code rc = sql.is_short ? dr_fail_nomem(err) : hold_probe(db, sql.data, err);
     dr_str_fini(&sql);
     r->is_missing = hold_is_rejection(rc);
@@ -53,19 +52,19 @@ static enum dr_code look_for_table(struct dr_sqldb *db, const json_t *hold,
         return DR_OK;
     }
     /* Any partition may have been exchanged with a table like it. */
-    r->covers =
-        hold_is(hold, "is_partitioned") && t->partitions.count == 0 &&
-        (dr_legal_names(hold, t->schema, NULL) || (hold_is(hold, "certain") && is_alike(hold, t)));
+    r->covers = dr_json_get_flag(hold, "is_partitioned") && t->partitions.count == 0 &&
+                (dr_legal_names(hold, t->schema, NULL) ||
+                 (dr_json_get_flag(hold, "certain") && is_alike(hold, t)));
     return r->covers ? DR_OK : hold_has_moved_to(db, hold, t->schema, t->name, &r->covers, err);
 }
 
 static enum dr_code relate(struct dr_sqldb *db, const json_t *hold, const struct dr_sql_table *t,
                            struct relation *r, struct dr_err *err)
 {
-    const char *table = dr_legal_text(hold, "table");
+    const char *table = dr_json_get_text(hold, "table");
     if (t->shard_of != NULL && table != NULL && strcmp(t->shard_of, table) == 0) {
         r->covers = true;
-    } else if (hold_is(hold, "sharded")) {
+    } else if (dr_json_get_flag(hold, "sharded")) {
         r->covers = t->shard_of != NULL ? table == NULL : dr_legal_names(hold, NULL, t->name);
     } else if (t->dialect == DR_SQL_POSTGRES) {
         r->is_missing = true;
@@ -84,7 +83,7 @@ static bool may_be_renamed(const json_t *hold, const struct dr_sql_table *t,
                            const struct relation *r)
 {
     const bool is_near = dr_legal_names(hold, t->schema, NULL);
-    const bool is_certain = hold_is(hold, "certain");
+    const bool is_certain = dr_json_get_flag(hold, "certain");
     return r->is_missing && !r->covers && (is_near || is_certain) &&
            (is_alike(hold, t) || (is_near && is_certain && !r->is_hidden));
 }
@@ -113,9 +112,9 @@ static enum dr_code refuse(struct reading *g, const char *text, struct dr_err *e
  * may have the name of the hold's table in front of its columns. */
 static void add_held(const json_t *hold, const char *table, struct dr_str *out)
 {
-    const char *held = dr_legal_text(hold, "held");
+    const char *held = dr_json_get_text(hold, "held");
     const char *text = held != NULL ? held : hold_own_condition(hold);
-    const char *own = dr_legal_text(hold, "table");
+    const char *own = dr_json_get_text(hold, "table");
     const bool is_renamed =
         own != NULL && strcmp(own, table) != 0 && !dr_sql_reads_table(text, own);
     struct dr_str renamed = {0};
@@ -141,7 +140,7 @@ static void add_held(const json_t *hold, const char *table, struct dr_str *out)
 static void add_reader(struct reading *g, const json_t *hold)
 {
     const struct dr_sql_table *t = g->table;
-    const char *where = dr_legal_text(hold, "where");
+    const char *where = dr_json_get_text(hold, "where");
     bool is_parent = false;
     if (where == NULL || !dr_sql_reads_table(hold_own_condition(hold), t->name)) {
         return;
@@ -161,21 +160,21 @@ static void add_reader(struct reading *g, const json_t *hold)
         dr_str_add(&g->terms, ")) IS TRUE");
         is_parent = true;
     }
-    *(is_parent ? &g->out->name : &g->reader) = dr_legal_text(hold, "name");
+    *(is_parent ? &g->out->name : &g->reader) = dr_json_get_text(hold, "name");
 }
 
 static enum dr_code note_risk(struct reading *g, const json_t *hold, struct dr_err *err)
 {
     const char *before = g->out->at_risk;
     g->out->at_risk = dr_arena_printf(g->arena, "%s%s%s", before != NULL ? before : "",
-                                      before != NULL ? " " : "", dr_legal_text(hold, "name"));
+                                      before != NULL ? " " : "", dr_json_get_text(hold, "name"));
     return g->out->at_risk == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 /* With another search path, the condition may find other operators. */
 static enum dr_code compare_paths(struct reading *g, const json_t *hold, struct dr_err *err)
 {
-    const char *own = dr_legal_text(hold, "path");
+    const char *own = dr_json_get_text(hold, "path");
     const char *path = NULL;
     enum dr_code rc = own == NULL ? DR_OK : dr_sql_read_path(g->db, g->arena, &path, err);
     return rc == DR_OK && path != NULL && strcmp(path, own) != 0 ? note_risk(g, hold, err) : rc;
@@ -209,8 +208,8 @@ static enum dr_code add_pins(struct reading *g, const json_t *hold, struct dr_er
     return DR_OK;
 }
 
-static enum dr_code ignore_row(DR_UNUSED void *arg, DR_UNUSED const struct dr_value *v,
-                               DR_UNUSED uint32_t count, DR_UNUSED struct dr_err *err)
+static enum dr_code ignore_row(void *arg, const struct dr_value *v, uint32_t count,
+                               struct dr_err *err)
 {
     return DR_OK;
 }
@@ -242,7 +241,7 @@ static enum dr_code check_sight(const struct reading *g, const json_t *hold, str
 static enum dr_code add_term(struct reading *g, const json_t *hold, const struct relation *r,
                              struct dr_err *err)
 {
-    const char *name = dr_legal_text(hold, "name");
+    const char *name = dr_json_get_text(hold, "name");
     struct dr_str sql = {0};
     dr_str_add(&g->terms, g->terms.len > 0 ? " OR " : "");
     const size_t from = g->terms.len;
@@ -278,18 +277,18 @@ static enum dr_code add_term(struct reading *g, const json_t *hold, const struct
 static enum dr_code add_related(struct reading *g, const json_t *hold, const struct relation *r,
                                 struct dr_err *err)
 {
-    const char *name = dr_legal_text(hold, "name");
-    const char *table = dr_legal_text(hold, "table");
+    const char *name = dr_json_get_text(hold, "name");
+    const char *table = dr_json_get_text(hold, "table");
     bool is_read = false;
     if (may_be_renamed(hold, g->table, r)) {
         g->out->name = name;
-        return refuse(g,
-                      dr_arena_printf(g->arena,
-                                      "legal hold %s is on %s, which this login cannot find; if it "
-                                      "was renamed, hold it under its new name and release %s",
-                                      name, table != NULL ? table : dr_legal_text(hold, "database"),
-                                      name),
-                      err);
+        return refuse(
+            g,
+            dr_arena_printf(g->arena,
+                            "legal hold %s is on %s, which this login cannot find; if it "
+                            "was renamed, hold it under its new name and release %s",
+                            name, table != NULL ? table : dr_json_get_text(hold, "database"), name),
+            err);
     }
     enum dr_code rc = DR_OK;
     if (r->covers || r->parts.len > 0) {
@@ -298,7 +297,7 @@ static enum dr_code add_related(struct reading *g, const json_t *hold, const str
         add_reader(g, hold);
     }
     /* Children only look up their parents, which are held themselves. */
-    if (rc == DR_OK && dr_legal_text(hold, "where") != NULL) {
+    if (rc == DR_OK && dr_json_get_text(hold, "where") != NULL) {
         rc = hold_looks_up(g->db, hold_own_condition(hold), g->table, &is_read, err);
     }
     g->out->reader = is_read ? name : g->out->reader;
@@ -313,7 +312,7 @@ static enum dr_code add_holds(struct reading *g, const json_t *holds, struct dr_
     for (size_t i = 0; rc == DR_OK && g->out->refusal == NULL && i < json_array_size(holds); i++) {
         const json_t *hold = json_array_get(holds, i);
         struct relation r = {0};
-        near = dr_legal_names(hold, t->schema, NULL) ? dr_legal_text(hold, "name") : near;
+        near = dr_legal_names(hold, t->schema, NULL) ? dr_json_get_text(hold, "name") : near;
         rc = relate(g->db, hold, t, &r, err);
         if (rc == DR_OK) {
             rc = add_related(g, hold, &r, err);
@@ -408,7 +407,7 @@ static enum dr_code find_obstacle(struct dr_sqldb *db, const struct dr_sql_table
         dr_sql_table_fires_users(t, DR_SQL_ON_TRUNCATE)) {
         return dr_fail(err, DR_REFUSED,
                        "emptying %s runs a trigger, which could change rows under legal hold %s",
-                       t->name, dr_legal_text(json_array_get(l->holds->list, 0), "name"));
+                       t->name, dr_json_get_text(json_array_get(l->holds->list, 0), "name"));
     }
     return rc;
 }

@@ -21,11 +21,6 @@ struct examining {
     struct dr_legal_count *count;
 };
 
-static enum dr_code put(json_t *hold, const char *key, json_t *value, struct dr_err *err)
-{
-    return json_object_set_new(hold, key, value) == 0 ? DR_OK : dr_fail_nomem(err);
-}
-
 static enum dr_code warn(const struct examining *x, json_t *text, struct dr_err *err)
 {
     return json_array_append_new(x->count->warnings, text) == 0 ? DR_OK : dr_fail_nomem(err);
@@ -33,8 +28,8 @@ static enum dr_code warn(const struct examining *x, json_t *text, struct dr_err 
 
 /* ---- counts ---- */
 
-static enum dr_code take_counts(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
-                                DR_UNUSED struct dr_err *err)
+static enum dr_code take_counts(void *arg, const struct dr_value *v, uint32_t count,
+                                struct dr_err *err)
 {
     struct dr_legal_count *c = arg;
     c->items += (uint64_t)v[0].i;
@@ -79,7 +74,7 @@ static enum dr_code record_path(const struct examining *x, const struct dr_sql_t
         (rc = dr_sql_read_path(x->db, x->arena, &path, err)) != DR_OK) {
         return rc;
     }
-    return put(hold, "path", json_string(path), err);
+    return dr_json_set(hold, "path", json_string(path), err);
 }
 
 /* A condition that reads the clock holds what it selects now, and what it selects at any later
@@ -97,11 +92,11 @@ static enum dr_code find_moving(const struct examining *x, const struct dr_sql_m
 static enum dr_code record_condition(const struct examining *x, const struct dr_sql_table *t,
                                      json_t *hold, struct dr_err *err)
 {
-    const char *where = dr_legal_text(hold, "where");
+    const char *where = dr_json_get_text(hold, "where");
     struct dr_sql_moment m = {
         .db = x->db, .from = t->quoted, .written = where != NULL ? where : DR_SQL_EVERY_ROW};
     enum dr_code rc = dr_sql_moment_fix(&m, x->arena, err);
-    if (rc != DR_OK || (rc = put(hold, "zone", json_string(m.clock.zone), err)) != DR_OK ||
+    if (rc != DR_OK || (rc = dr_json_set(hold, "zone", json_string(m.clock.zone), err)) != DR_OK ||
         where == NULL) {
         return rc;
     }
@@ -125,7 +120,7 @@ static enum dr_code record_condition(const struct examining *x, const struct dr_
 enum dr_code dr_sql_legal_settle(struct dr_sqldb *db, const char *schema, const char *table,
                                  json_t *hold, struct dr_err *err)
 {
-    const char *where = dr_legal_text(hold, "where");
+    const char *where = dr_json_get_text(hold, "where");
     if (where != NULL && dr_sql_has_name(where, "select")) {
         return dr_sql_check_where("where", where, dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES,
                                   err);
@@ -147,10 +142,10 @@ static enum dr_code record_keys(const struct examining *x, json_t *hold, const c
                                 uint64_t rows_max, bool with_values, struct dr_err *err)
 {
     const struct dr_sql_selection s = {
-        .schema = dr_legal_text(hold, "database"),
-        .table = dr_legal_text(hold, "table"),
+        .schema = dr_json_get_text(hold, "database"),
+        .table = dr_json_get_text(hold, "table"),
         .where = dr_arena_printf(x->arena, "(%s) IS NOT FALSE", hold_own_condition(hold)),
-        .zone = dr_legal_text(hold, "zone"),
+        .zone = dr_json_get_text(hold, "zone"),
         .pinned_max = rows_max,
         .pins_values = with_values};
     struct dr_spool *slices = dr_spool_create();
@@ -170,8 +165,8 @@ static enum dr_code record_keys(const struct examining *x, json_t *hold, const c
         dr_free(slice);
     }
     if (rc == DR_OK && bytes > 0 && bytes <= PINNED_BYTES_MAX) {
-        rc = put(hold, key, json_incref(rows_max > SAMPLE_ROWS ? texts : json_array_get(texts, 0)),
-                 err);
+        rc = dr_json_set(
+            hold, key, json_incref(rows_max > SAMPLE_ROWS ? texts : json_array_get(texts, 0)), err);
     }
     json_decref(texts);
     dr_spool_destroy(slices);
@@ -196,7 +191,7 @@ static enum dr_code pin(const struct examining *x, json_t *hold, uint64_t rows, 
     return warn(x,
                 json_sprintf("the keys of the %llu rows in %s cannot be kept, so your application "
                              "would release them by changing the rows that they are found by",
-                             (unsigned long long)rows, dr_legal_text(hold, "table")),
+                             (unsigned long long)rows, dr_json_get_text(hold, "table")),
                 err);
 }
 
@@ -208,7 +203,7 @@ static enum dr_code record_sample(const struct examining *x, json_t *hold, struc
     }
     json_t *copies = json_array();
     if ((rc = hold_find_sampled(x->db, hold, copies, err)) == DR_OK &&
-        (rc = put(hold, "copies", json_incref(copies), err)) == DR_OK) {
+        (rc = dr_json_set(hold, "copies", json_incref(copies), err)) == DR_OK) {
         rc = record_keys(x, hold, "sample_keys", SAMPLE_ROWS, false, err);
     }
     json_decref(copies);
@@ -217,7 +212,7 @@ static enum dr_code record_sample(const struct examining *x, json_t *hold, struc
 
 /* ---- tables ---- */
 
-static enum dr_code take_kin(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+static enum dr_code take_kin(void *arg, const struct dr_value *v, uint32_t count,
                              struct dr_err *err)
 {
     return json_object_update_new(arg, json_loadb(v[0].data, v[0].len, 0, NULL)) == 0
@@ -227,8 +222,8 @@ static enum dr_code take_kin(void *arg, const struct dr_value *v, DR_UNUSED uint
 
 static enum dr_code record_kin(const struct examining *x, json_t *hold, struct dr_err *err)
 {
-    const struct dr_value param[] = {hold_parameter(dr_legal_text(hold, "database")),
-                                     hold_parameter(dr_legal_text(hold, "table"))};
+    const struct dr_value param[] = {hold_parameter(dr_json_get_text(hold, "database")),
+                                     hold_parameter(dr_json_get_text(hold, "table"))};
     return dr_sqldb_info(x->db)->dialect != DR_SQL_POSTGRES
                ? DR_OK
                : dr_sqldb_query(x->db, postgres_kin_sql, param, 2, take_kin, hold, err);
@@ -263,7 +258,7 @@ static enum dr_code record_nulls(const struct examining *x, const struct dr_sql_
             nulls = dr_arena_printf(x->arena, "%s OR %s IS NULL", nulls, c->quoted);
         }
     }
-    return is_plain ? put(hold, "nulls", json_string(nulls), err) : DR_OK;
+    return is_plain ? dr_json_set(hold, "nulls", json_string(nulls), err) : DR_OK;
 }
 
 /* Counts the rows of a recorded table and condition, and notes how to find them again. */
@@ -271,8 +266,8 @@ static enum dr_code record_rows(const struct examining *x, const struct dr_sql_t
                                 json_t *hold, struct dr_err *err)
 {
     struct dr_legal_count own = {0};
-    enum dr_code rc = dr_sql_legal_count(x->db, dr_legal_text(hold, "database"),
-                                         dr_legal_text(hold, "table"), hold, &own, err);
+    enum dr_code rc = dr_sql_legal_count(x->db, dr_json_get_text(hold, "database"),
+                                         dr_json_get_text(hold, "table"), hold, &own, err);
     x->count->items += own.items;
     x->count->undecided += own.undecided;
     if (rc != DR_OK || (rc = record_kin(x, hold, err)) != DR_OK ||
@@ -289,7 +284,7 @@ static enum dr_code record_rows(const struct examining *x, const struct dr_sql_t
 static enum dr_code add_former_names(const struct examining *x, const json_t *archived,
                                      const json_t *hold, json_t *kin, struct dr_err *err)
 {
-    const char *schema = dr_legal_text(hold, "database");
+    const char *schema = dr_json_get_text(hold, "database");
     const size_t bytes = strlen(schema);
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < json_array_size(archived); i++) {
@@ -301,7 +296,7 @@ static enum dr_code add_former_names(const struct examining *x, const json_t *ar
             rc = dr_sql_table_read(x->db, schema, name, 0, &t, err);
         }
         if (hold_is_rejection(rc) || (t != NULL && hold_has_columns(hold, t) &&
-                                      strcasestr(dr_legal_text(hold, "table"), name) != NULL)) {
+                                      strcasestr(dr_json_get_text(hold, "table"), name) != NULL)) {
             rc = json_array_append_new(kin, json_string(name)) == 0 ? DR_OK : dr_fail_nomem(err);
         }
         dr_sql_table_destroy(t);
@@ -314,10 +309,11 @@ static enum dr_code record_child(const struct examining *x, json_t *hold, json_t
 {
     struct dr_sql_table *t = NULL;
     json_t *names = json_object_get(hold, "archive_names");
-    enum dr_code rc = dr_sql_table_read(x->db, dr_legal_text(child, "database"),
-                                        dr_legal_text(child, "table"), DR_SQL_STORAGE, &t, err);
+    enum dr_code rc = dr_sql_table_read(x->db, dr_json_get_text(child, "database"),
+                                        dr_json_get_text(child, "table"), DR_SQL_STORAGE, &t, err);
     if (rc == DR_OK && (rc = record_table(t, child, err)) == DR_OK &&
-        (rc = put(child, "zone", json_incref(json_object_get(hold, "zone")), err)) == DR_OK) {
+        (rc = dr_json_set(child, "zone", json_incref(json_object_get(hold, "zone")), err)) ==
+            DR_OK) {
         rc = record_rows(x, t, child, err);
     }
     dr_sql_table_destroy(t);
@@ -338,8 +334,8 @@ static enum dr_code warn_of_children(const struct examining *x, const json_t *ch
     dr_str_add(&text, "the rows that refer to held rows are not held, in ");
     for (size_t i = 0; i < count && i < NAMES_SHOWN_MAX; i++) {
         const json_t *child = json_array_get(children, i);
-        dr_str_addf(&text, "%s%s.%s", i > 0 ? ", " : "", dr_legal_text(child, "database"),
-                    dr_legal_text(child, "table"));
+        dr_str_addf(&text, "%s%s.%s", i > 0 ? ", " : "", dr_json_get_text(child, "database"),
+                    dr_json_get_text(child, "table"));
     }
     if (count > NAMES_SHOWN_MAX) {
         dr_str_addf(&text, " and %zu more tables", count - NAMES_SHOWN_MAX);
@@ -355,18 +351,18 @@ static enum dr_code record_family(const struct examining *x, const struct dr_sql
                                   json_t *hold, json_t *children, struct dr_err *err)
 {
     json_t *names = json_array();
-    enum dr_code rc = put(hold, "archive_names", names, err);
+    enum dr_code rc = dr_json_set(hold, "archive_names", names, err);
     if (rc != DR_OK || (rc = record_rows(x, t, hold, err)) != DR_OK ||
         (rc = add_former_names(x, json_object_get(hold, "archived"), hold, names, err)) != DR_OK) {
         return rc;
     }
-    if (!hold_is(hold, "with_children")) {
+    if (!dr_json_get_flag(hold, "with_children")) {
         return warn_of_children(x, children, err);
     }
     for (size_t i = 0; rc == DR_OK && i < json_array_size(children); i++) {
         rc = record_child(x, hold, json_array_get(children, i), err);
     }
-    return rc == DR_OK ? put(hold, "children", json_incref(children), err) : rc;
+    return rc == DR_OK ? dr_json_set(hold, "children", json_incref(children), err) : rc;
 }
 
 /* A table with a dot in its name wins over "schema.table". */
@@ -411,11 +407,11 @@ static enum dr_code examine_schema(const struct examining *x, const char *schema
                                    struct dr_err *err)
 {
     json_t *tables = json_array();
-    enum dr_code rc = put(hold, "database", json_string(schema), err);
+    enum dr_code rc = dr_json_set(hold, "database", json_string(schema), err);
     if (rc == DR_OK && (rc = hold_list_tables(x->db, hold, tables, err)) == DR_OK &&
         json_array_size(tables) == 0) {
         rc = dr_fail(err, DR_NOT_FOUND, "%s has no tables that this login can see",
-                     dr_legal_text(hold, "database"));
+                     dr_json_get_text(hold, "database"));
     }
     json_decref(tables);
     if (rc != DR_OK || (rc = record_kin(x, hold, err)) != DR_OK) {
@@ -427,12 +423,12 @@ static enum dr_code examine_schema(const struct examining *x, const char *schema
 enum dr_code dr_sql_legal_examine(struct dr_sqldb *db, json_t *selection,
                                   struct dr_legal_count *out, struct dr_err *err)
 {
-    const char *table = dr_legal_text(selection, "table");
-    const char *schema = dr_legal_text(selection, "database");
+    const char *table = dr_json_get_text(selection, "table");
+    const char *schema = dr_json_get_text(selection, "database");
     struct dr_sql_table *t = NULL;
     schema = schema != NULL ? schema : dr_sqldb_info(db)->schema;
     if (table == NULL && (schema == NULL || json_object_get(selection, "where") != NULL ||
-                          hold_is(selection, "with_children"))) {
+                          dr_json_get_flag(selection, "with_children"))) {
         return dr_fail(err, DR_INPUT, "name the %s",
                        schema == NULL ? "database with --database" : "table with --table");
     }

@@ -9,11 +9,6 @@
 
 enum { HOLD_BLOCK_BYTES = 4096 };
 
-static inline bool hold_is(const json_t *hold, const char *key)
-{
-    return json_is_true(json_object_get(hold, key));
-}
-
 /* A failure that says something about the statement, rather than about the connection. */
 static inline bool hold_is_rejection(enum dr_code rc)
 {

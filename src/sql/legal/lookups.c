@@ -31,7 +31,7 @@ static bool has_query(const char *text)
     return false;
 }
 
-static enum dr_code take_definition(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+static enum dr_code take_definition(void *arg, const struct dr_value *v, uint32_t count,
                                     struct dr_err *err)
 {
     enum { NAME, IS_FUNCTION, TEXT };

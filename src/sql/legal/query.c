@@ -12,8 +12,7 @@ struct dr_value hold_parameter(const char *text)
                              .len = text == NULL ? 0 : strlen(text)};
 }
 
-enum dr_code hold_take_name(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
-                            struct dr_err *err)
+enum dr_code hold_take_name(void *arg, const struct dr_value *v, uint32_t count, struct dr_err *err)
 {
     return json_array_append_new(arg, json_stringn_nocheck(v[0].data, v[0].len)) == 0
                ? DR_OK
@@ -35,8 +34,8 @@ void hold_add_names(struct dr_str *sql, const char *const *name, uint32_t count)
     }
 }
 
-static enum dr_code add_number(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
-                               DR_UNUSED struct dr_err *err)
+static enum dr_code add_number(void *arg, const struct dr_value *v, uint32_t count,
+                               struct dr_err *err)
 {
     *(uint64_t *)arg += (uint64_t)v[0].i;
     return DR_OK;
@@ -46,8 +45,8 @@ enum dr_code hold_ask(struct dr_sqldb *db, const json_t *hold, struct dr_str *sq
                       dr_sqldb_row_fn row, void *arg, struct dr_err *err)
 {
     enum dr_code rc = sql->is_short ? dr_fail_nomem(err)
-                                    : dr_sql_query_in(db, dr_legal_text(hold, "zone"),
-                                                      dr_legal_text(hold, "path"), sql->data,
+                                    : dr_sql_query_in(db, dr_json_get_text(hold, "zone"),
+                                                      dr_json_get_text(hold, "path"), sql->data,
                                                       row != NULL ? row : add_number, arg, err);
     dr_str_fini(sql);
     return rc;
@@ -63,14 +62,13 @@ enum dr_code hold_probe(struct dr_sqldb *db, const char *table, struct dr_err *e
 /* A handle of SQLite keeps what it knows of a table until the schema changes. */
 bool hold_has_many_pins(const struct dr_sqldb *db, const json_t *hold)
 {
-    return json_array_size(json_object_get(hold, "pinned")) > 1 &&
-           dr_sqldb_info(db)->dialect != DR_SQL_SQLITE;
+    return dr_json_get_length(hold, "pinned") > 1 && dr_sqldb_info(db)->dialect != DR_SQL_SQLITE;
 }
 
 const char *hold_own_condition(const json_t *hold)
 {
-    const char *own = dr_legal_text(hold, "own");
-    const char *written = dr_legal_text(hold, "where");
+    const char *own = dr_json_get_text(hold, "own");
+    const char *written = dr_json_get_text(hold, "where");
     return own != NULL ? own : written != NULL ? written : "1 = 1";
 }
 
@@ -87,16 +85,16 @@ bool hold_has_columns(const json_t *hold, const struct dr_sql_table *t)
 enum dr_code hold_find_tables(struct dr_sqldb *db, const json_t *hold, const struct dr_sql_table *t,
                               dr_sqldb_row_fn row, void *arg, struct dr_err *err)
 {
-    const char *oid = hold_is(hold, "certain") ? dr_legal_text(hold, "oid") : NULL;
+    const char *oid = dr_json_get_flag(hold, "certain") ? dr_json_get_text(hold, "oid") : NULL;
     json_t *names =
         json_pack("[O?O?]", json_object_get(hold, "kin"), json_object_get(hold, "columns"));
     char *kin = names == NULL ? NULL : dr_json_text(names);
     const struct dr_value param[] = {
-        hold_parameter(dr_legal_text(hold, "database")),
-        hold_parameter(dr_legal_text(hold, "table")),
+        hold_parameter(dr_json_get_text(hold, "database")),
+        hold_parameter(dr_json_get_text(hold, "table")),
         hold_parameter(oid),
-        hold_parameter(oid == NULL ? NULL : dr_legal_text(hold, "parts")),
-        hold_parameter(oid == NULL ? NULL : dr_legal_text(hold, "newest")),
+        hold_parameter(oid == NULL ? NULL : dr_json_get_text(hold, "parts")),
+        hold_parameter(oid == NULL ? NULL : dr_json_get_text(hold, "newest")),
         hold_parameter(kin),
         hold_parameter(t == NULL ? NULL : t->schema),
         hold_parameter(t == NULL ? NULL : t->name)};
@@ -142,8 +140,8 @@ static bool was_copy(const json_t *hold, const char *schema, const char *table)
 enum dr_code hold_has_moved_to(struct dr_sqldb *db, const json_t *hold, const char *schema,
                                const char *table, bool *out, struct dr_err *err)
 {
-    const char *const sample[] = {dr_legal_text(hold, "sample"),
-                                  dr_legal_text(hold, "sample_keys")};
+    const char *const sample[] = {dr_json_get_text(hold, "sample"),
+                                  dr_json_get_text(hold, "sample_keys")};
     const bool is_near = dr_legal_names(hold, schema, NULL);
     enum dr_code rc = DR_OK;
     *out = false;
@@ -155,8 +153,8 @@ enum dr_code hold_has_moved_to(struct dr_sqldb *db, const json_t *hold, const ch
         uint64_t there = 0;
         if ((rc = count_where(db, hold, schema, table, sample[i], &here, err)) == DR_OK &&
             here > 0) {
-            rc = count_where(db, hold, dr_legal_text(hold, "database"),
-                             dr_legal_text(hold, "table"), sample[is_near ? i : 1], &there, err);
+            rc = count_where(db, hold, dr_json_get_text(hold, "database"),
+                             dr_json_get_text(hold, "table"), sample[is_near ? i : 1], &there, err);
         }
         *out = here > there;
     }
@@ -177,8 +175,8 @@ static enum dr_code add_table(json_t *list, const char *schema, const char *tabl
 enum dr_code hold_find_sampled(struct dr_sqldb *db, const json_t *hold, json_t *out,
                                struct dr_err *err)
 {
-    const char *schema = dr_legal_text(hold, "database");
-    const char *sample = dr_legal_text(hold, "sample");
+    const char *schema = dr_json_get_text(hold, "database");
+    const char *sample = dr_json_get_text(hold, "sample");
     const struct dr_value param = hold_parameter(schema);
     enum dr_code rc = dr_sqldb_query(
         db,
@@ -202,9 +200,9 @@ enum dr_code hold_find_sampled(struct dr_sqldb *db, const json_t *hold, json_t *
 enum dr_code hold_list_tables(struct dr_sqldb *db, const json_t *hold, json_t *out,
                               struct dr_err *err)
 {
-    const char *schema = dr_legal_text(hold, "database");
-    const char *table = dr_legal_text(hold, "table");
-    const char *sample = dr_legal_text(hold, "sample");
+    const char *schema = dr_json_get_text(hold, "database");
+    const char *table = dr_json_get_text(hold, "table");
+    const char *sample = dr_json_get_text(hold, "sample");
     uint64_t found = table != NULL && sample == NULL;
     if (dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES) {
         return hold_find_tables(db, hold, NULL, take_top, out, err);

@@ -18,8 +18,7 @@ enum counting {
     SUM_VALUES,     /* a checksum of the rows of COUNT_NOW */
 };
 
-static enum dr_code add_row(void *arg, const struct dr_value *v, uint32_t count,
-                            DR_UNUSED struct dr_err *err)
+static enum dr_code add_row(void *arg, const struct dr_value *v, uint32_t count, struct dr_err *err)
 {
     uint64_t hash = 0;
     for (uint32_t i = 0; i < count; i++) {
@@ -32,7 +31,7 @@ static enum dr_code add_row(void *arg, const struct dr_value *v, uint32_t count,
 static void add_count(const json_t *hold, const char *what, const char *table, const char *among,
                       const char *condition, const char *test, struct dr_str *sql)
 {
-    const char *name = dr_legal_text(hold, "table");
+    const char *name = dr_json_get_text(hold, "table");
     dr_str_addf(sql, "%sSELECT %s FROM %s ", sql->len > 0 ? " UNION ALL " : "", what, table);
     if (name != NULL && !dr_sql_has_name(table, name)) { /* it may stand in front of a column */
         dr_sql_quote_name(sql, name);
@@ -53,8 +52,8 @@ static enum dr_code count_place(struct dr_sqldb *db, const json_t *place, enum c
     const json_t *hold = json_array_get(place, 0);
     const char *table = json_string_value(json_array_get(place, 1));
     const json_t *pinned = how == COUNT_SELECTED ? NULL : json_object_get(hold, "pinned");
-    const char *nulls = how == COUNT_LASTING ? NULL : dr_legal_text(hold, "nulls");
-    const char *moving = how == COUNT_LASTING ? NULL : dr_legal_text(hold, "moving");
+    const char *nulls = how == COUNT_LASTING ? NULL : dr_json_get_text(hold, "nulls");
+    const char *moving = how == COUNT_LASTING ? NULL : dr_json_get_text(hold, "moving");
     const char *condition = moving != NULL ? moving : hold_own_condition(hold);
     const char *what = how == SUM_VALUES ? "*" : "count(*)";
     struct dr_str sql = {0};
@@ -114,14 +113,14 @@ static bool may_age(const json_t *hold)
 enum dr_code dr_sql_legal_recount(struct dr_sqldb *db, const json_t *hold,
                                   struct dr_legal_count *out, struct dr_err *err)
 {
-    if (hold_is(hold, "sharded")) {
+    if (dr_json_get_flag(hold, "sharded")) {
         return dr_fail(err, DR_UNSUPPORTED, "a sharded table is counted through its catalog");
     }
     json_t *places = json_array();
     enum dr_code rc = locate(db, hold, places, err);
     for (size_t i = 0; rc == DR_OK && i < json_array_size(places); i++) {
         const json_t *place = json_array_get(places, i);
-        rc = hold_is(json_array_get(place, 0), "is_again")
+        rc = dr_json_get_flag(json_array_get(place, 0), "is_again")
                  ? DR_OK
                  : count_place(db, place, COUNT_LASTING, &out->items, err);
     }
@@ -143,8 +142,8 @@ static enum dr_code guard_engine(struct dr_sqldb *db, const json_t *hold, struct
     static const char sql[] =
         "SELECT TABLE_NAME FROM information_schema.TABLES JOIN information_schema.ENGINES USING "
         "(ENGINE) WHERE TABLE_SCHEMA = ? AND ? IN ('', TABLE_NAME) AND TRANSACTIONS = 'NO'";
-    const struct dr_value param[] = {hold_parameter(dr_legal_text(hold, "database")),
-                                     hold_parameter(dr_legal_text(hold, "table"))};
+    const struct dr_value param[] = {hold_parameter(dr_json_get_text(hold, "database")),
+                                     hold_parameter(dr_json_get_text(hold, "table"))};
     json_t *names = json_array();
     enum dr_code rc = dr_sqldb_query(db, sql, param, 2, hold_take_name, names, err);
     if (rc == DR_OK && json_array_size(names) > 0) {
@@ -162,15 +161,16 @@ static enum dr_code note_count(struct dr_sqldb *db, const json_t *watched, json_
     uint64_t rows = 0;
     uint64_t sum = 0;
     enum dr_code rc = count_place(db, place, how, &rows, err);
-    const bool is_summed = how == COUNT_NOW && hold_is(watched, "fires") && rows <= SUMMED_ROWS_MAX;
+    const bool is_summed =
+        how == COUNT_NOW && dr_json_get_flag(watched, "fires") && rows <= SUMMED_ROWS_MAX;
     if (rc != DR_OK || rows == 0 ||
         (is_summed && (rc = count_place(db, place, SUM_VALUES, &sum, err)) != DR_OK)) {
         return rc;
     }
     dr_json_push(counts, json_pack("{s:s, s:s, s:O, s:i, s:I, s:o*}", "name",
-                                   dr_legal_text(json_array_get(place, 0), "name"), "table",
-                                   dr_legal_text(watched, "table"), "place", place, "how", (int)how,
-                                   "rows", (json_int_t)rows, "sum",
+                                   dr_json_get_text(json_array_get(place, 0), "name"), "table",
+                                   dr_json_get_text(watched, "table"), "place", place, "how",
+                                   (int)how, "rows", (json_int_t)rows, "sum",
                                    is_summed ? json_integer((json_int_t)sum) : NULL));
     return DR_OK;
 }
@@ -181,8 +181,8 @@ static enum dr_code count_hold(struct dr_sqldb *db, const json_t *watched, json_
                                struct dr_err *err)
 {
     const json_t *hold = json_object_get(watched, "hold");
-    const bool fires = hold_is(watched, "fires");
-    const bool may_fire = fires || !hold_is(watched, "is_known");
+    const bool fires = dr_json_get_flag(watched, "fires");
+    const bool may_fire = fires || !dr_json_get_flag(watched, "is_known");
     json_t *places = json_array();
     enum dr_code rc =
         fires && dr_sqldb_info(db)->dialect == DR_SQL_MARIADB ? guard_engine(db, hold, err) : DR_OK;
@@ -191,7 +191,7 @@ static enum dr_code count_hold(struct dr_sqldb *db, const json_t *watched, json_
     }
     for (size_t i = 0; rc == DR_OK && i < json_array_size(places); i++) {
         json_t *place = json_array_get(places, i);
-        const bool is_child = hold_is(json_array_get(place, 0), "is_child");
+        const bool is_child = dr_json_get_flag(json_array_get(place, 0), "is_child");
         const bool is_large = !is_child && hold_has_many_pins(db, json_array_get(place, 0));
         if (may_fire || (!is_large && !is_child)) {
             rc = note_count(db, watched, place, COUNT_NOW, counts, err);
@@ -214,14 +214,14 @@ static enum dr_code count_before(struct dr_sqldb *db, json_t *state, struct dr_e
         struct dr_err why = {0};
         const enum dr_code rc = count_hold(db, watched, &counts, &why);
         const bool is_sure =
-            hold_is(watched, "is_known") &&
-            (rc == DR_REFUSED || hold_is(json_object_get(watched, "hold"), "certain"));
+            dr_json_get_flag(watched, "is_known") &&
+            (rc == DR_REFUSED || dr_json_get_flag(json_object_get(watched, "hold"), "certain"));
         if (rc != DR_OK && (is_sure || !hold_is_rejection(rc))) {
             json_decref(counts);
             return dr_fail(err, hold_is_rejection(rc) ? DR_REFUSED : rc,
                            "changing %s could reach the rows of legal hold %s, and that cannot be "
                            "checked: %s",
-                           dr_legal_text(watched, "table"), name, why.msg);
+                           dr_json_get_text(watched, "table"), name, why.msg);
         }
     }
     return json_object_set_new(state, "before", counts) == 0 ? DR_OK : dr_fail_nomem(err);
@@ -233,8 +233,8 @@ static enum dr_code find_loss(struct dr_sqldb *db, const json_t *counted, bool w
 {
     const json_t *place = json_object_get(counted, "place");
     const json_t *summed = json_object_get(counted, "sum");
-    const enum counting how = (enum counting)json_integer_value(json_object_get(counted, "how"));
-    const uint64_t before = (uint64_t)json_integer_value(json_object_get(counted, "rows"));
+    const enum counting how = (enum counting)dr_json_get_integer(counted, "how");
+    const uint64_t before = dr_json_get_count(counted, "rows");
     uint64_t rows = 0;
     uint64_t sum = 0;
     enum dr_code rc = count_place(db, place, how, &rows, err);
@@ -269,7 +269,8 @@ static enum dr_code may_have_changed(struct dr_sqldb *db, const json_t *place, b
     const struct dr_value param = hold_parameter(
         dialect == DR_SQL_POSTGRES
             ? json_string_value(json_array_get(place, 1))
-            : dr_legal_text(hold, json_object_get(hold, "table") != NULL ? "table" : "database"));
+            : dr_json_get_text(hold,
+                               json_object_get(hold, "table") != NULL ? "table" : "database"));
     json_t *found = json_array();
     const enum dr_code rc = dr_sqldb_query(db, sql[dialect], &param, 1, hold_take_name, found, err);
     *out = json_array_size(found) > 0;
@@ -280,7 +281,7 @@ static enum dr_code may_have_changed(struct dr_sqldb *db, const json_t *place, b
 /* The application may have changed rows meanwhile. Then that still shows after a rollback. */
 static enum dr_code count_after(struct dr_sqldb *db, const json_t *counted, struct dr_err *err)
 {
-    const char *name = dr_legal_text(counted, "name");
+    const char *name = dr_json_get_text(counted, "name");
     bool is_lost = false;
     bool with_values = json_object_get(counted, "sum") != NULL;
     enum dr_code rc =
@@ -304,7 +305,7 @@ static enum dr_code count_after(struct dr_sqldb *db, const json_t *counted, stru
                    "a batch of %s was rolled back, because it would have deleted, changed or "
                    "released rows of %s under legal hold %s; a trigger, a rule or the hold's own "
                    "condition connects the two, so leave those rows out of the job",
-                   dr_legal_text(counted, "table"),
+                   dr_json_get_text(counted, "table"),
                    json_string_value(json_array_get(json_object_get(counted, "place"), 1)), name);
 }
 
@@ -332,10 +333,10 @@ enum dr_code dr_sql_legal_watch(struct dr_sqldb *db, const struct dr_sql_legal *
     const bool fires = dr_sql_table_fires_users(t, events);
     for (size_t i = 0; l->holds != NULL && i < json_array_size(l->holds->list); i++) {
         json_t *hold = json_array_get(l->holds->list, i);
-        const char *name = dr_legal_text(hold, "name");
+        const char *name = dr_json_get_text(hold, "name");
         const bool is_known = fires || (l->at_risk != NULL && dr_is_listed(name, l->at_risk));
-        if (hold_is(hold, "sharded") ||
-            (!is_known && !(l->may_miss_triggers && hold_is(hold, "certain")))) {
+        if (dr_json_get_flag(hold, "sharded") ||
+            (!is_known && !(l->may_miss_triggers && dr_json_get_flag(hold, "certain")))) {
             continue;
         }
         if (is_known && !t->is_transactional) {
@@ -349,7 +350,7 @@ enum dr_code dr_sql_legal_watch(struct dr_sqldb *db, const struct dr_sql_legal *
         }
         json_t *holds = json_object_get(dr_sqldb_watched(db), "holds");
         const json_t *old = json_object_get(holds, name);
-        if (!hold_is(old, "fires") && (is_known || old == NULL) &&
+        if (!dr_json_get_flag(old, "fires") && (is_known || old == NULL) &&
             json_object_set_new(holds, name,
                                 json_pack("{s:O, s:s, s:b, s:b}", "hold", hold, "table", t->name,
                                           "fires", fires, "is_known", is_known)) != 0) {

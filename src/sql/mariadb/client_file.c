@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/words.h"
 #include "sql/mariadb/mariadb_private.h"
 
 enum { FILE_BYTES_MAX = 1024 * 1024, INCLUDE_DEPTH_MAX = 10, BLOCK_BYTES = 4096, PORT = 3306 };
@@ -114,7 +115,7 @@ static const char *cut_prefix(char **name)
         {"loose-", NULL}, {"skip-", "0"}, {"disable-", "0"}, {"enable-", "1"}};
     const char *value = NULL;
     for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
-        if (strncmp(*name, prefixes[i][0], strlen(prefixes[i][0])) == 0) {
+        if (dr_starts_with(*name, prefixes[i][0])) {
             *name += strlen(prefixes[i][0]);
             value = prefixes[i][1];
         }
@@ -131,7 +132,7 @@ static bool take_setting(struct settings *s, enum group group, char *line)
         *at = '-';
     }
     const char *flag = cut_prefix(&name);
-    const bool is_tls = strncmp(name, "ssl-", 4) == 0 || strncmp(name, "tls-", 4) == 0;
+    const bool is_tls = dr_starts_with(name, "ssl-") || dr_starts_with(name, "tls-");
     const bool is_vague = strcmp(name, key_names[VERIFY]) == 0;
     s->expects_tls |= is_tls && strcmp(name, key_names[MODE]) != 0 &&
                       (is_vague ? group == DROVER_GROUP : value != NULL && trim(value)[0] != '\0');
@@ -205,9 +206,9 @@ static enum dr_code read_file(struct settings *s, const char *path, unsigned dep
     char *rest = data == NULL ? NULL : data + (strncmp(data, "\xef\xbb\xbf", 3) == 0 ? 3 : 0);
     while (rc == DR_OK && rest != NULL) {
         char *line = trim(strsep(&rest, "\n"));
-        if (strncmp(line, "!includedir", strlen("!includedir")) == 0) {
+        if (dr_starts_with(line, "!includedir")) {
             rc = read_folder(s, trim(line + strlen("!includedir")), depth + 1, err);
-        } else if (strncmp(line, "!include", strlen("!include")) == 0) {
+        } else if (dr_starts_with(line, "!include")) {
             rc = read_if_safe(s, trim(line + strlen("!include")), depth + 1, err);
         } else if (line[0] == '[') {
             group = group_of(s, line);
@@ -225,7 +226,7 @@ static enum dr_code read_file(struct settings *s, const char *path, unsigned dep
 static enum dr_code read_files(struct settings *s, const char *named, struct dr_err *err)
 {
     const char *home = getenv("HOME") == NULL ? "" : getenv("HOME");
-    const bool is_at_home = named != NULL && strncmp(named, "~/", 2) == 0;
+    const bool is_at_home = named != NULL && dr_starts_with(named, "~/");
     const char *own = named == NULL ? dr_arena_printf(s->arena, "%s/.my.cnf", home)
                       : is_at_home  ? dr_arena_printf(s->arena, "%s%s", home, named + 1)
                                     : dr_arena_strdup(s->arena, named);

@@ -135,7 +135,7 @@ struct server_facts {
 };
 
 static enum dr_code note_facts(void *arg, const struct dr_value *value, uint32_t count,
-                               DR_UNUSED struct dr_err *err)
+                               struct dr_err *err)
 {
     struct server_facts *facts = arg;
     assert(count == 5);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/discreet.h"
+#include "base/words.h"
 #include "sql/mariadb/mariadb_private.h"
 
 /* MariaDB's own numbers above 4000 and MySQL's above 3000 overlap nowhere in this list. */
@@ -219,9 +220,9 @@ static void copy_name(const char *text, const char *before, struct dr_sqldb_refu
 
 static struct dr_sqldb_refusal refusal_of(unsigned number, const char *state, const char *text)
 {
-    struct dr_sqldb_refusal refusal = {.kind = strncmp(state, "22", 2) == 0   ? DR_REFUSAL_VALUE
-                                               : strncmp(state, "45", 2) == 0 ? DR_REFUSAL_TRIGGER
-                                                                              : DR_REFUSAL_NONE};
+    struct dr_sqldb_refusal refusal = {.kind = dr_starts_with(state, "22")   ? DR_REFUSAL_VALUE
+                                               : dr_starts_with(state, "45") ? DR_REFUSAL_TRIGGER
+                                                                             : DR_REFUSAL_NONE};
     for (size_t i = 0; i < sizeof refusals / sizeof refusals[0]; i++) {
         if (refusals[i].number == number && refusal.kind != DR_REFUSAL_TRIGGER) {
             refusal.kind = refusals[i].kind;
@@ -239,7 +240,7 @@ static bool quotes_no_rows(unsigned number, const char *state, enum dr_code code
     static const unsigned numbers[] = {1030, 1047, 1050, 1052, 1060, 1061, 1064, 1093, 1111,
                                        1118, 1129, 1153, 1175, 1197, 1206, 1223, 1241, 1242,
                                        1264, 1265, 1267, 1406, 1442, 1582, 3159};
-    if (number == 1644 || strncmp(state, "45", 2) == 0) {
+    if (number == 1644 || dr_starts_with(state, "45")) {
         return false; /* SIGNAL */
     }
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {

@@ -122,7 +122,6 @@ static void fill(struct feed *f, size_t bytes)
 
 static int begin_feed(void **state, const char *name, void *arg)
 {
-    (void)name;
     *state = arg;
     return arg == NULL;
 }
@@ -146,12 +145,10 @@ static int read_feed(void *state, char *buf, unsigned bytes)
 
 static void end_feed(void *state)
 {
-    (void)state;
 }
 
 static int tell_feed(void *state, char *buf, unsigned bytes)
 {
-    (void)state;
     (void)snprintf(buf, bytes, "drover gives no files");
     return ER_NOT_ALLOWED;
 }
@@ -174,7 +171,6 @@ static enum dr_code note_warning(void *arg, const struct dr_value *value, uint32
                                  struct dr_err *err)
 {
     struct dr_str *text = arg;
-    (void)err;
     if (text->len == 0 && count == 3 && value[2].type == DR_V_TEXT) {
         dr_str_addn(text, value[2].data, value[2].len);
     }

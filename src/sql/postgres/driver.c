@@ -26,8 +26,8 @@ static const char *const settings[][2] = {
 };
 
 /* A pooler greets its clients with a process id of its own. */
-static enum dr_code note_pooler(void *arg, const struct dr_value *value, DR_UNUSED uint32_t count,
-                                DR_UNUSED struct dr_err *err)
+static enum dr_code note_pooler(void *arg, const struct dr_value *value, uint32_t count,
+                                struct dr_err *err)
 {
     struct pg_conn *c = arg;
     c->is_pooled = c->is_pooled || value[0].i != PQbackendPID(c->pq);

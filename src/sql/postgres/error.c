@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/discreet.h"
+#include "base/words.h"
 #include "sql/postgres/postgres_private.h"
 
 enum { STATE_BYTES = 5, MESSAGE_BYTES = 700 };
@@ -62,7 +63,7 @@ static const struct {
 static enum dr_code code_of(const char *state)
 {
     for (size_t i = 0; i < sizeof known / sizeof known[0]; i++) {
-        if (strncmp(state, known[i].state, strlen(known[i].state)) == 0) {
+        if (dr_starts_with(state, known[i].state)) {
             return known[i].code;
         }
     }
@@ -118,7 +119,7 @@ static enum dr_refusal_kind refusal_of(const PGresult *result, const char *state
     };
     const char *function = PQresultErrorField(result, PG_DIAG_SOURCE_FUNCTION);
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
-        if (strncmp(state, kinds[i].state, strlen(kinds[i].state)) == 0 &&
+        if (dr_starts_with(state, kinds[i].state) &&
             (kinds[i].function == NULL ||
              (function != NULL && strcmp(function, kinds[i].function) == 0))) {
             return kinds[i].kind;
@@ -152,11 +153,11 @@ static bool quotes_no_rows(const PGresult *result, const char *state)
         return true;
     }
     for (size_t i = 0; i < sizeof states / sizeof states[0]; i++) {
-        if (strncmp(state, states[i], strlen(states[i])) == 0) {
+        if (dr_starts_with(state, states[i])) {
             return true;
         }
     }
-    return strncmp(state, "42", 2) == 0 &&
+    return dr_starts_with(state, "42") &&
            PQresultErrorField(result, PG_DIAG_STATEMENT_POSITION) != NULL &&
            PQresultErrorField(result, PG_DIAG_CONTEXT) == NULL;
 }

@@ -81,7 +81,7 @@ static enum dr_code decode_rows(struct dr_sql_batch *b, struct dr_err *err)
         strcmp(shape.schema, b->shape.schema) != 0 || strcmp(shape.table, b->shape.table) != 0;
     shape.schema = b->shape.schema; /* the range says where the rows go */
     shape.table = b->shape.table;
-    shape.engine = json_string_value(json_object_get(b->schema, "engine"));
+    shape.engine = dr_json_get_text(b->schema, "engine");
     b->shape = shape;
     for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
         rc = dr_sql_row_decode(&b->shape, batch->item[i].value, batch->item[i].value_len, b->arena,

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "data/value.h"
 #include "sql/rows/rows_private.h"
 
 struct sql_slot {
@@ -73,9 +74,9 @@ void sql_rows_add_canonical(const struct sql_run *r, const struct sql_pair *p,
     if (p->is_foreign && sql_rows_read_float(p->to, v, &real)) {
         v = &real;
     }
-    if (sql_rows_has_bytes(v) && v->len > 0 && is_parsed_json(r, p)) {
+    if (dr_value_has_bytes(v) && v->len > 0 && is_parsed_json(r, p)) {
         add_trimmed_json(v->data, v->len, out);
-    } else if (sql_rows_has_bytes(v)) {
+    } else if (dr_value_has_bytes(v)) {
         dr_str_addn(out, v->len == 0 ? "" : v->data,
                     p->ignores_zeros ? sql_rows_trim(v).len : v->len);
     } else if (v->type == DR_V_INT && p->is_loose) {
@@ -101,7 +102,7 @@ static bool is_identical(const struct dr_value *a, const struct dr_value *b)
     if (a->type != b->type) {
         return false;
     }
-    if (sql_rows_has_bytes(a)) {
+    if (dr_value_has_bytes(a)) {
         return a->len == b->len && (a->len == 0 || memcmp(a->data, b->data, a->len) == 0);
     }
     uint64_t bits[2] = {0, 0}; /* 0.0 and -0.0 differ */

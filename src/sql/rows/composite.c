@@ -4,6 +4,7 @@
  * Runs on the thread of the connection. */
 #include <string.h>
 
+#include "data/value.h"
 #include "sql/rows/rows_private.h"
 
 enum { ATTRIBUTES_MAX = 1600 };
@@ -105,7 +106,7 @@ void sql_rows_follow_attributes(struct sql_run *r, struct sql_target *t, uint32_
                            m.old_count <= ATTRIBUTES_MAX && match(old, now, has_numbers, source);
     for (struct sql_item *item = t->item; has_moved && item < t->item + t->item_count; item++) {
         const struct dr_value *v = &item->value[pair]; /* an array may have no such value */
-        if (item->state == SQL_TODO && sql_rows_has_bytes(v) && v->len > 0 &&
+        if (item->state == SQL_TODO && dr_value_has_bytes(v) && v->len > 0 &&
             memchr(v->data, '(', v->len) != NULL) {
             move_fields(r, item, &m);
         }

@@ -8,6 +8,7 @@
 #include <text/sql/rows/postgres_old_type.sql.h>
 
 #include "base/words.h"
+#include "data/value.h"
 #include "sql/rows/rows_private.h"
 
 enum { CHUNK_ITEMS = 500, CHUNK_BYTES = 256 * 1024, LABEL_BYTES_MAX = 1024 };
@@ -91,7 +92,7 @@ static void rename_labels(struct sql_run *r, struct sql_target *t, uint32_t pair
     const bool is_enum =
         p->to->logical == DR_LOGICAL_OTHER || strcmp(p->to->base_type, "enum") == 0;
     for (struct sql_item *item = t->item; is_enum && item < t->item + t->item_count; item++) {
-        if (item->state != SQL_TODO || !sql_rows_has_bytes(&item->value[pair]) ||
+        if (item->state != SQL_TODO || !dr_value_has_bytes(&item->value[pair]) ||
             (item->value[pair].len > LABEL_BYTES_MAX && p->reused == NULL)) {
             continue;
         }
@@ -131,8 +132,8 @@ static void reject_altered(const struct conversion *c, struct sql_item *item)
 }
 
 /* Takes a number, the new value, the same in the archived form, and whether nothing is lost. */
-static enum dr_code take_converted(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
-                                   DR_UNUSED struct dr_err *err)
+static enum dr_code take_converted(void *arg, const struct dr_value *v, uint32_t count,
+                                   struct dr_err *err)
 {
     struct conversion *c = arg;
     struct sql_run *r = c->run;
@@ -145,7 +146,7 @@ static enum dr_code take_converted(void *arg, const struct dr_value *v, DR_UNUSE
         reject_altered(c, item);
         return r->rc;
     }
-    if (sql_rows_has_bytes(&value) && value.len > 0) {
+    if (dr_value_has_bytes(&value) && value.len > 0) {
         value.data = dr_arena_memdup(r->arena, value.data, value.len);
         (void)sql_rows_have(r, value.data != NULL);
     }
@@ -361,7 +362,7 @@ static void check_size(struct sql_run *r, struct sql_item *item)
     const struct sql_target *t = item->target;
     for (uint32_t k = 0; k < t->written.count; k++) {
         const struct dr_value *v = &item->value[t->written.at[k]];
-        size_t bytes = sql_rows_has_bytes(v) ? v->len : 0;
+        size_t bytes = dr_value_has_bytes(v) ? v->len : 0;
         item->bytes += bytes + sizeof v->i;
         if (r->packet_bytes > 0 && bytes > r->packet_bytes) {
             sql_rows_reject(item, DR_REJECT_REFUSED,

@@ -7,6 +7,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/words.h"
+
 enum engine { POSTGRES, MARIADB, MYSQL, SQLITE, UNKNOWN };
 
 enum {
@@ -194,7 +196,7 @@ static bool is_user_type(const char *type)
 /* The catalog shows ? for a character of four bytes, so such a list may not be the real one. */
 static bool is_member_list(const char *type)
 {
-    if ((strncmp(type, "enum(", 5) != 0 && strncmp(type, "set(", 4) != 0) ||
+    if ((!dr_starts_with(type, "enum(") && !dr_starts_with(type, "set(")) ||
         strchr(type, '?') != NULL) {
         return false;
     }
@@ -367,8 +369,8 @@ static bool is_in_key(const struct dr_sql_create *create, uint32_t column)
 static void add_charset(const struct creation *x, const struct choice *type, bool is_key,
                         struct dr_str *sql)
 {
-    bool is_list = strncmp(type->type, "enum(", 5) == 0 || strncmp(type->type, "set(", 4) == 0;
-    bool keeps_spaces = strncmp(type->type, "varchar", 7) == 0;
+    bool is_list = dr_starts_with(type->type, "enum(") || dr_starts_with(type->type, "set(");
+    bool keeps_spaces = dr_starts_with(type->type, "varchar");
     dr_str_addf(sql, " CHARACTER SET %s", type->charset);
     if (strcmp(type->charset, "binary") == 0 || !(is_key || is_list)) {
         return;
@@ -392,7 +394,7 @@ static void add_column(const struct creation *x, uint32_t at, struct dr_str *sql
     if (type.charset != NULL) {
         add_charset(x, &type, is_key, sql);
     }
-    if (is_mariadb_family(x->to) && !is_key && strncmp(type.type, "timestamp", 9) == 0) {
+    if (is_mariadb_family(x->to) && !is_key && dr_starts_with(type.type, "timestamp")) {
         dr_str_add(sql, " NULL"); /* or it may get a default and ON UPDATE */
     }
 }

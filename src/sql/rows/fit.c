@@ -5,6 +5,7 @@
 
 #include <text/sql/rows/postgres_ancestors.sql.h>
 
+#include "base/words.h"
 #include "sql/rows/rows_private.h"
 
 struct fitting {
@@ -66,8 +67,8 @@ const struct dr_sql_table *sql_rows_find_table(struct sql_run *r, const char *sc
     return k == NULL ? NULL : k->table;
 }
 
-static enum dr_code take_ancestor(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
-                                  DR_UNUSED struct dr_err *err)
+static enum dr_code take_ancestor(void *arg, const struct dr_value *v, uint32_t count,
+                                  struct dr_err *err)
 {
     struct fitting *f = arg;
     struct dr_fit_place *p = sql_rows_alloc(f->run, 1, sizeof *p);
@@ -158,11 +159,6 @@ static void pair_columns(struct fitting *f)
     }
 }
 
-static bool is_same_text(const char *a, const char *b)
-{
-    return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
-}
-
 static bool has_fraction(enum dr_logical_type type)
 {
     return type == DR_LOGICAL_INTEGER || type == DR_LOGICAL_DECIMAL || type == DR_LOGICAL_FLOAT ||
@@ -185,7 +181,7 @@ static void compare_types(struct fitting *f, struct sql_pair *p)
     p->charset = from->charset;
     p->is_foreign = is_typed && sql_rows_is_foreign(f->run->dialect, f->shape->engine);
     p->is_retyped = is_typed && (p->is_foreign || strcmp(from->type, to->type) != 0 ||
-                                 !is_same_text(from->charset, to->charset));
+                                 !dr_is_same_text(from->charset, to->charset));
     p->fill = to->is_nullable ? NULL : dr_fit_fill(&f->place, to->name);
     p->is_loose = p->is_retyped || !is_typed || p->fill != NULL;
     p->ignores_zeros =

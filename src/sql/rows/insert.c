@@ -2,7 +2,9 @@
 /* Writes items: with COPY or LOAD DATA where the rows allow it, and otherwise with INSERT. */
 #include <string.h>
 
+#include "base/hex.h"
 #include "base/words.h"
+#include "data/value.h"
 #include "sql/rows/rows_private.h"
 
 enum {
@@ -55,12 +57,12 @@ static void add_line(const struct sql_item *item, struct dr_str *out)
             sql_rows_add_integer(v->i, out);
         } else if (v->type == DR_V_REAL) {
             dr_str_addf(out, "%.17g", v->r);
-        } else if (!sql_rows_has_bytes(v)) {
+        } else if (!dr_value_has_bytes(v)) {
             dr_str_addn(out, "\\N", 2);
         } else if (v->type == DR_V_BLOB && t->table->dialect == DR_SQL_POSTGRES &&
                    t->pair[t->written.at[k]].charset == NULL) {
             dr_str_addn(out, "\\\\x", 3);
-            sql_rows_add_hex(v, out);
+            dr_str_add_hex(out, v->data, v->len);
         } else {
             add_escaped(v, out);
         }

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/hex.h"
+#include "data/value.h"
 #include "sql/rows/rows_private.h"
 
 enum { NUMBER_BYTES = 32, REAL_DIGITS_MIN = 15, REAL_DIGITS_MAX = 17 };
@@ -15,7 +17,7 @@ bool sql_rows_read_integer(const struct dr_value *v, int64_t *out)
 {
     char text[NUMBER_BYTES] = "";
     char *end = text;
-    if (sql_rows_has_bytes(v) && v->len > 0 && v->len < sizeof text) {
+    if (dr_value_has_bytes(v) && v->len > 0 && v->len < sizeof text) {
         memcpy(text, v->data, v->len);
     }
     *out = v->type == DR_V_INT ? v->i : strtoll(text, &end, 10);
@@ -47,26 +49,11 @@ void sql_rows_add_real(double number, struct dr_str *out)
     dr_str_add(out, text);
 }
 
-void sql_rows_add_hex(const struct dr_value *v, struct dr_str *out)
-{
-    const unsigned char *byte = v->data;
-    char chunk[256];
-    size_t used = 0;
-    for (size_t i = 0; i < v->len; i++) {
-        chunk[used++] = hex_digits[byte[i] >> 4];
-        chunk[used++] = hex_digits[byte[i] & 15];
-        if (used == sizeof chunk || i + 1 == v->len) {
-            dr_str_addn(out, chunk, used);
-            used = 0;
-        }
-    }
-}
-
 static void add_hex_between(const char *open, const struct dr_value *v, const char *close,
                             struct dr_str *sql)
 {
     dr_str_add(sql, open);
-    sql_rows_add_hex(v, sql);
+    dr_str_add_hex(sql, v->data, v->len);
     dr_str_add(sql, close);
 }
 
@@ -194,7 +181,7 @@ static void add_sqlite_literal(const struct dr_value *v, struct dr_str *sql)
 void sql_rows_add_literal(const struct dr_sql_table *t, const struct dr_sql_column *c,
                           const char *charset, const struct dr_value *v, struct dr_str *sql)
 {
-    if (v->type != DR_V_INT && v->type != DR_V_REAL && !sql_rows_has_bytes(v)) {
+    if (v->type != DR_V_INT && v->type != DR_V_REAL && !dr_value_has_bytes(v)) {
         dr_str_add(sql, "NULL");
         return;
     }

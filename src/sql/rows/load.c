@@ -413,7 +413,7 @@ void sql_rows_clear_mentions(struct sql_run *r, const struct dr_sql_part *part,
     json_t *mention;
     json_object_foreach(mentions, name, mention)
     {
-        const char *table = json_string_value(json_object_get(mention, "table"));
+        const char *table = dr_json_get_text(mention, "table");
         if (table == NULL || strcmp(table, part->shape->table) == 0) {
             clear_mention(r, part, mention);
         }

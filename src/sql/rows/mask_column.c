@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/hex.h"
 #include "base/words.h"
 #include "sql/rows/mask_private.h"
 
@@ -80,7 +81,7 @@ static void add_not_text(const struct dr_sql_table *t, const struct dr_sql_colum
     const struct dr_value v = {.type = DR_V_TEXT, .data = text, .len = strlen(text)};
     const bool is_parsed = strcmp(c->base_type, "json") == 0; /* MySQL's */
     struct dr_str digits = {0};
-    sql_rows_add_hex(&v, &digits);
+    dr_str_add_hex(&digits, v.data, v.len);
     const char *hex = dr_str_text(&digits);
     if (t->dialect == DR_SQL_POSTGRES) {
         dr_str_addf(sql,

@@ -3,6 +3,7 @@
  * under a savepoint; a refusal halves the rows until the one to blame is found. */
 #include <string.h>
 
+#include "data/value.h"
 #include "sql/rows/mask_private.h"
 
 /* A CASE takes quadratic time. SQLite runs one prepared statement for each row instead. */
@@ -39,8 +40,8 @@ bool sql_mask_is_other(const struct masking *m, uint32_t pair)
     return is_so;
 }
 
-static enum dr_code take_row(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
-                             DR_UNUSED struct dr_err *err)
+static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count,
+                             struct dr_err *err)
 {
     struct reading *x = arg;
     struct masking *m = x->masking;
@@ -54,7 +55,7 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, DR_UNUSED uint
     for (struct masked_cell *c = row->cell; c < row->cell + m->count; c++, v += 2) {
         c->now = v[0];
         c->has_no_value = v[1].i == 0;
-        if (sql_rows_has_bytes(v) && v->len > 0) {
+        if (dr_value_has_bytes(v) && v->len > 0) {
             c->now.data = dr_arena_memdup(m->run.arena, v->data, v->len);
             (void)sql_rows_have(&m->run, c->now.data != NULL);
         }
@@ -70,7 +71,7 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, DR_UNUSED uint
             !sql_rows_is_equal(&m->run, &m->target.pair[i], &item->value[i], now);
         if (row->now != NULL) {
             row->now[i] = *now;
-            row->now[i].data = sql_rows_has_bytes(now) ? sql_rows_text(&m->run, now) : now->data;
+            row->now[i].data = dr_value_has_bytes(now) ? sql_rows_text(&m->run, now) : now->data;
         }
     }
     return m->run.rc;

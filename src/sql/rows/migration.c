@@ -10,6 +10,7 @@
 #include <text/sql/rows/postgres_reused_labels.sql.h>
 
 #include "base/text.h"
+#include "base/words.h"
 #include "sql/rows/rows_private.h"
 
 enum { SAMPLE_ROWS = 100, FIRST_ROWS = 10, NEARLY_ALL_PERCENT = 90 };
@@ -87,7 +88,7 @@ static const char *match_value(struct sql_run *r, const struct sql_target *t,
         const struct dr_value v = {.type = DR_V_TEXT, .data = first, .len = strlen(first)};
         sql_rows_add_literal(t->table, c, NULL, &v, &literal);
         value = sql_rows_take(r, &literal);
-    } else if (value == NULL || strncmp(value, "NULL", 4) == 0) {
+    } else if (value == NULL || dr_starts_with(value, "NULL")) {
         return sql_rows_format(r, "%s IS NULL", c->quoted);
     } else if (sql_rows_has_computed_default(c) || strcmp(value, "DEFAULT") == 0) {
         return NULL;
@@ -118,7 +119,7 @@ static bool was_left_null(struct sql_run *r, const struct sql_target *t,
                           const struct dr_sql_column *c, const char **doubt_out)
 {
     const struct dr_sql_table *table = t->table;
-    if (!c->is_nullable || c->default_sql == NULL || strncmp(c->default_sql, "NULL", 4) == 0) {
+    if (!c->is_nullable || c->default_sql == NULL || dr_starts_with(c->default_sql, "NULL")) {
         return false;
     }
     const char *change =
@@ -266,8 +267,8 @@ struct labelling {
     struct sql_pair *pair;
 };
 
-static enum dr_code take_label(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
-                               DR_UNUSED struct dr_err *err)
+static enum dr_code take_label(void *arg, const struct dr_value *v, uint32_t count,
+                               struct dr_err *err)
 {
     const struct labelling *l = arg;
     struct sql_run *r = l->run;

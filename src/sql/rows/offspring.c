@@ -24,7 +24,7 @@ struct tree {
 };
 
 static enum dr_code add_number(void *arg, const struct dr_value *v, uint32_t count,
-                               DR_UNUSED struct dr_err *err)
+                               struct dr_err *err)
 {
     int64_t *sum = arg;
     int64_t number = 0;

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "data/value.h"
 #include "sql/rows/rows_private.h"
 #include "sql/text/sqltext.h"
 
@@ -33,9 +34,8 @@ struct sql_watch {
 static const char *todays_name(const struct sql_run *r, const json_t *entry)
 {
     const struct dr_fit_place place = {.fit = r->load->restore->fit,
-                                       .schema =
-                                           json_string_value(json_object_get(entry, "schema")),
-                                       .table = json_string_value(json_object_get(entry, "table"))};
+                                       .schema = dr_json_get_text(entry, "schema"),
+                                       .table = dr_json_get_text(entry, "table")};
     const char *name = dr_fit_table_name(&place);
     return name == NULL ? place.table : strchr(name, '.') == NULL ? name : strchr(name, '.') + 1;
 }
@@ -204,7 +204,7 @@ bool sql_rows_is_only_touched(struct sql_run *r, const struct sql_item *item)
 }
 
 static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count,
-                             DR_UNUSED struct dr_err *err)
+                             struct dr_err *err)
 {
     struct sql_watch *w = arg;
     struct sql_run *r = w->run;
@@ -212,7 +212,7 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
     struct dr_value *value = sql_rows_alloc(r, t->pair_count, sizeof *value);
     for (uint32_t i = 0; value != NULL && i < count && i < t->pair_count; i++) {
         value[i] = v[i];
-        if (sql_rows_has_bytes(&v[i])) {
+        if (dr_value_has_bytes(&v[i])) {
             value[i].data = sql_rows_text(r, &v[i]);
         }
     }

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "data/value.h"
 #include "sql/rows/rows_private.h"
 
 static void add_mariadb_locator(const struct dr_sql_table *t, struct dr_str *sql)
@@ -85,8 +86,8 @@ static void add_condition(struct sql_run *r, struct sql_list items)
     }
 }
 
-static enum dr_code count_row(void *run, DR_UNUSED const struct dr_value *v,
-                              DR_UNUSED uint32_t count, DR_UNUSED struct dr_err *err)
+static enum dr_code count_row(void *run, const struct dr_value *v, uint32_t count,
+                              struct dr_err *err)
 {
     ((struct sql_run *)run)->rows_seen++;
     return DR_OK;
@@ -151,7 +152,7 @@ static void delete_all(struct sql_run *r, const struct sql_target *t, struct sql
 
 static bool is_same_locator(const struct sql_copy *a, const struct sql_copy *b)
 {
-    return a->locator.len == b->locator.len && sql_rows_has_bytes(&a->locator) &&
+    return a->locator.len == b->locator.len && dr_value_has_bytes(&a->locator) &&
            memcmp(a->locator.data, b->locator.data, a->locator.len) == 0;
 }
 

@@ -24,17 +24,12 @@ bool sql_rows_is_foreign(enum dr_dialect dialect, const char *engine); /* accept
 
 /* ---- literal.c ---- */
 
-static inline bool sql_rows_has_bytes(const struct dr_value *v)
-{
-    return v->type == DR_V_TEXT || v->type == DR_V_BLOB;
-}
 /* `charset` is that of a BLOB that holds text, or NULL. */
 void sql_rows_add_literal(const struct dr_sql_table *t, const struct dr_sql_column *c,
                           const char *charset, const struct dr_value *v, struct dr_str *sql);
 bool sql_rows_read_integer(const struct dr_value *v, int64_t *out); /* also from text */
 void sql_rows_add_integer(int64_t number, struct dr_str *out);
 void sql_rows_add_real(double number, struct dr_str *out); /* the shortest exact form */
-void sql_rows_add_hex(const struct dr_value *v, struct dr_str *out);
 
 /* ---- one call of the loader ---- */
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "data/value.h"
 #include "sql/rows/rows_private.h"
 
 enum { ZONE_ITEMS_MAX = 500 };
@@ -64,7 +65,7 @@ const char *sql_rows_format(struct sql_run *r, const char *fmt, ...)
 
 const char *sql_rows_text(struct sql_run *r, const struct dr_value *v)
 {
-    char *copy = sql_rows_has_bytes(v) && v->len > 0 ? sql_rows_alloc(r, v->len + 1, 1) : NULL;
+    char *copy = dr_value_has_bytes(v) && v->len > 0 ? sql_rows_alloc(r, v->len + 1, 1) : NULL;
     return copy == NULL ? "" : memcpy(copy, v->data, v->len);
 }
 
@@ -86,7 +87,7 @@ void sql_rows_add_value(struct sql_run *r, const struct dr_sql_table *t,
                         const struct dr_sql_column *c, const char *charset,
                         const struct dr_value *v)
 {
-    bool is_long = sql_rows_has_bytes(v) && v->len > LITERAL_BYTES_MAX;
+    bool is_long = dr_value_has_bytes(v) && v->len > LITERAL_BYTES_MAX;
     if (r->dialect == DR_SQL_POSTGRES || (r->dialect == DR_SQL_MARIADB && !is_long)) {
         r->is_lenient = r->is_lenient || dr_sql_is_enum_error(c, v);
         sql_rows_add_literal(t, c, charset, v, &r->text);
@@ -94,7 +95,7 @@ void sql_rows_add_value(struct sql_run *r, const struct dr_sql_table *t,
     }
     if (sql_rows_have(r, DR_ARRAY_GROW(r->param, r->param_count, r->param_room))) {
         r->param[r->param_count++] = *v;
-        r->param_bytes += sql_rows_has_bytes(v) ? v->len : 0;
+        r->param_bytes += dr_value_has_bytes(v) ? v->len : 0;
     }
     if (charset != NULL && v->type == DR_V_BLOB && r->dialect == DR_SQL_MARIADB) {
         dr_str_addf(&r->text, "CONVERT(CAST(? AS BINARY) USING %s)", charset);
@@ -245,8 +246,8 @@ enum dr_code sql_rows_attempt(struct sql_run *r, dr_sqldb_row_fn row, void *arg)
     return rc;
 }
 
-static enum dr_code take_text(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
-                              DR_UNUSED struct dr_err *err)
+static enum dr_code take_text(void *arg, const struct dr_value *v, uint32_t count,
+                              struct dr_err *err)
 {
     if (v->type == DR_V_TEXT) {
         dr_str_addn(arg, v->data, v->len);

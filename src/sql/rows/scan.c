@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/words.h"
+#include "data/value.h"
 #include "sql/rows/rows_private.h"
 
 enum {
@@ -117,7 +118,7 @@ static void count_copy(struct scan *s, struct sql_item *item)
         *copy = (struct sql_copy){item->copy, *s->locator};
         item->copy = copy;
     }
-    if (copy != NULL && sql_rows_has_bytes(s->locator)) {
+    if (copy != NULL && dr_value_has_bytes(s->locator)) {
         copy->locator.data = dr_arena_memdup(r->arena, s->locator->data, s->locator->len);
         (void)sql_rows_have(r, copy->locator.data != NULL);
     }
@@ -144,7 +145,7 @@ static void compare_row(struct scan *s, struct sql_item *item, const struct dr_v
 }
 
 static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t count,
-                             DR_UNUSED struct dr_err *err)
+                             struct dr_err *err)
 {
     struct scan *s = arg;
     struct sql_item *item = s->only != NULL ? s->only : find_identity(s, value, NULL);

@@ -83,7 +83,7 @@ struct parser {
 
 static const char *copy_field(struct parser *p, const json_t *j, const char *key, bool is_required)
 {
-    const char *text = json_string_value(json_object_get(j, key));
+    const char *text = dr_json_get_text(j, key);
     const char *copy = text == NULL ? NULL : dr_arena_strdup(p->arena, text);
     p->is_short = p->is_short || (text != NULL && copy == NULL);
     p->is_malformed = p->is_malformed || (text == NULL && is_required);
@@ -104,13 +104,13 @@ static const char *copy_json(struct parser *p, const json_t *j, const char *key)
 static struct dr_sql_column parse_column(struct parser *p, const json_t *j)
 {
     static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_";
-    const char *logical = json_string_value(json_object_get(j, "logical"));
+    const char *logical = dr_json_get_text(j, "logical");
     struct dr_sql_column c = {.name = copy_field(p, j, "name", true),
                               .type = copy_field(p, j, "type", false),
                               .charset = copy_field(p, j, "charset", false),
-                              .number = json_integer_value(json_object_get(j, "number")),
-                              .is_generated = json_is_true(json_object_get(j, "generated")),
-                              .is_rowid = json_is_true(json_object_get(j, "rowid"))};
+                              .number = dr_json_get_integer(j, "number"),
+                              .is_generated = dr_json_get_flag(j, "generated"),
+                              .is_rowid = dr_json_get_flag(j, "rowid")};
     for (size_t i = 0; logical != NULL && i < sizeof logical_names / sizeof logical_names[0]; i++) {
         c.logical = strcmp(logical, logical_names[i]) == 0 ? (enum dr_logical_type)i : c.logical;
     }

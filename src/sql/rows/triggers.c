@@ -40,8 +40,8 @@ static const char *keep(struct reader *x, const char *from, const char *upto)
 }
 
 /* Takes a name, the words that say when the code runs, and the code. */
-static enum dr_code take_piece(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
-                               DR_UNUSED struct dr_err *err)
+static enum dr_code take_piece(void *arg, const struct dr_value *v, uint32_t count,
+                               struct dr_err *err)
 {
     struct reader *x = arg;
     struct piece p = {.name = sql_rows_text(x->run, &v[0]), .code = sql_rows_text(x->run, &v[2])};

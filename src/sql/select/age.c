@@ -187,7 +187,7 @@ static void add_number_probes(struct writing *w, struct probes *p)
 }
 
 static enum dr_code take_probes(void *arg, const struct dr_value *v, uint32_t count,
-                                DR_UNUSED struct dr_err *err)
+                                struct dr_err *err)
 {
     struct probes *p = arg;
     for (uint32_t i = 0; i < count && i < p->count; i++) {
@@ -229,8 +229,8 @@ static double number_of(const struct dr_value *v)
     return v->type == DR_V_INT ? (double)v->i : v->type == DR_V_REAL ? v->r : strtod(text, NULL);
 }
 
-static enum dr_code take_clock(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
-                               DR_UNUSED struct dr_err *err)
+static enum dr_code take_clock(void *arg, const struct dr_value *v, uint32_t count,
+                               struct dr_err *err)
 {
     struct dr_sql_age *x = arg;
     const dr_wall_ms now = (dr_wall_ms)number_of(&v[0]);
@@ -387,9 +387,6 @@ static enum dr_code choose_type(const struct writing *w, struct dr_sql_age *x, s
 static enum dr_code count_row(void *arg, const struct dr_value *value, uint32_t count,
                               struct dr_err *err)
 {
-    (void)value;
-    (void)count;
-    (void)err;
     ++*(int *)arg;
     return DR_OK;
 }
@@ -452,8 +449,8 @@ enum dr_code dr_sql_age_settle(struct dr_sqldb *db, struct dr_sql_age *x, dr_wal
 
 /* ---- the oldest row ---- */
 
-static enum dr_code take_oldest(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
-                                DR_UNUSED struct dr_err *err)
+static enum dr_code take_oldest(void *arg, const struct dr_value *v, uint32_t count,
+                                struct dr_err *err)
 {
     const struct writing *w = arg;
     const struct dr_sql_age *x = w->x;

@@ -43,8 +43,8 @@ static void add_select(struct fixing *x, const char *what, const char *where)
     dr_sql_add_where(&x->sql, where);
 }
 
-static enum dr_code add_count(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
-                              DR_UNUSED struct dr_err *err)
+static enum dr_code add_count(void *arg, const struct dr_value *v, uint32_t count,
+                              struct dr_err *err)
 {
     *(uint64_t *)arg += (uint64_t)v[0].i;
     return DR_OK;
@@ -464,8 +464,8 @@ static enum dr_code judge(struct fixing *x, struct dr_err *err)
     return rc == DR_OK && s->list != NULL ? read_list(x, err) : rc;
 }
 
-static enum dr_code take_any(void *arg, DR_UNUSED const struct dr_value *v,
-                             DR_UNUSED uint32_t count, DR_UNUSED struct dr_err *err)
+static enum dr_code take_any(void *arg, const struct dr_value *v, uint32_t count,
+                             struct dr_err *err)
 {
     *(enum dr_extent *)arg = DR_EXTENT_PART;
     return DR_OK;

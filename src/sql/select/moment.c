@@ -21,8 +21,8 @@ static bool is_rejected(enum dr_code rc)
     return rc == DR_INPUT || rc == DR_NOT_FOUND;
 }
 
-static enum dr_code ignore_row(DR_UNUSED void *arg, DR_UNUSED const struct dr_value *v,
-                               DR_UNUSED uint32_t count, DR_UNUSED struct dr_err *err)
+static enum dr_code ignore_row(void *arg, const struct dr_value *v, uint32_t count,
+                               struct dr_err *err)
 {
     return DR_OK;
 }

@@ -51,10 +51,10 @@ static enum dr_code read_key(const json_t *j, struct dr_arena *a, struct dr_purg
 static enum dr_code read_table(const char *schema, const json_t *job, struct dr_arena *a,
                                struct dr_purge_spec *out, struct dr_err *err)
 {
-    const char *table = json_string_value(json_object_get(job, "table"));
-    const char *database = json_string_value(json_object_get(job, "database"));
+    const char *table = dr_json_get_text(job, "table");
+    const char *database = dr_json_get_text(job, "database");
     if (table == NULL) {
-        table = json_string_value(json_object_get(job, "collection"));
+        table = dr_json_get_text(job, "collection");
     }
     if (table == NULL) {
         return DR_OK;
@@ -70,7 +70,7 @@ static enum dr_code read_table(const char *schema, const json_t *job, struct dr_
 static enum dr_code read_where(const json_t *object, const char *key, bool is_postgres,
                                struct dr_arena *a, const char **out, struct dr_err *err)
 {
-    const char *where = json_string_value(json_object_get(object, key));
+    const char *where = dr_json_get_text(object, key);
     if (where == NULL) {
         return DR_OK;
     }
@@ -85,7 +85,7 @@ static enum dr_code read_expression(const json_t *job, enum dr_dialect dialect, 
 {
     const bool is_postgres = dialect == DR_SQL_POSTGRES;
     const json_t *moment = json_object_get(job, "moment");
-    const char *written = json_string_value(json_object_get(job, "where"));
+    const char *written = dr_json_get_text(job, "where");
     out->is_slice = json_object_get(job, "slice") != NULL;
     if (out->is_slice) {
         return read_where(job, "slice", is_postgres, a, &out->where, err);
@@ -108,7 +108,7 @@ static enum dr_code read_expression(const json_t *job, enum dr_dialect dialect, 
 static enum dr_code read_zone(const json_t *object, const char *key, struct dr_arena *a,
                               const char **out, struct dr_err *err)
 {
-    const char *zone = json_string_value(json_object_get(object, key));
+    const char *zone = dr_json_get_text(object, key);
     if (zone == NULL) {
         return DR_OK;
     }
@@ -154,11 +154,11 @@ static enum dr_code read_selection(const json_t *job, enum dr_dialect dialect, s
     if (rc != DR_OK) {
         return rc;
     }
-    const char *index = json_string_value(json_object_get(moment, "listed_index"));
+    const char *index = dr_json_get_text(moment, "listed_index");
     if (index != NULL && (out->listed_index = dr_arena_strdup(a, index)) == NULL) {
         return dr_fail_nomem(err);
     }
-    out->must_not_sort = json_is_true(json_object_get(moment, "must_not_sort"));
+    out->must_not_sort = dr_json_get_flag(moment, "must_not_sort");
     out->zone = dr_purge_zone(zone);
     return json_array_size(last_row) == 0 ? DR_OK
                                           : dr_bound_from_json(last_row, a, &out->last_row, err);
@@ -191,10 +191,10 @@ static enum dr_code read_spec(const char *schema, const json_t *job, enum dr_dia
             dr_wrap(err, "last_key");
         }
     }
-    const char *mode = json_string_value(json_object_get(job, "mode"));
+    const char *mode = dr_json_get_text(job, "mode");
     out->drops_table = mode != NULL && strcmp(mode, "drop") == 0;
-    out->drops_partitions = json_is_true(json_object_get(job, "drop_partitions"));
-    out->allow_no_key = json_is_true(json_object_get(job, "allow_no_key"));
+    out->drops_partitions = dr_json_get_flag(job, "drop_partitions");
+    out->allow_no_key = dr_json_get_flag(job, "allow_no_key");
     return rc;
 }
 

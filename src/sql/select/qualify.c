@@ -57,7 +57,7 @@ struct qualifying {
     unsigned tries;
 };
 
-static enum dr_code take_visible(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+static enum dr_code take_visible(void *arg, const struct dr_value *v, uint32_t count,
                                  struct dr_err *err)
 {
     return json_array_append_new(arg, json_pack("[s%s%]", v[0].data, (size_t)v[0].len, v[1].data,
@@ -121,8 +121,8 @@ static enum dr_code qualify_name(struct qualifying *x, long i, struct dr_str *te
     return rc;
 }
 
-static enum dr_code take_time(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
-                              DR_UNUSED struct dr_err *err)
+static enum dr_code take_time(void *arg, const struct dr_value *v, uint32_t count,
+                              struct dr_err *err)
 {
     if (v[0].type == DR_V_TEXT) {
         dr_str_addn(arg, v[0].data, v[0].len);

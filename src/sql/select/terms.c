@@ -335,7 +335,7 @@ static void judge_terms(struct judge *j, struct term all, int nesting)
 
 /* ---- the catalog ---- */
 
-static enum dr_code take_doubt(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+static enum dr_code take_doubt(void *arg, const struct dr_value *v, uint32_t count,
                                struct dr_err *err)
 {
     char what[sizeof "function"] = "";

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/words.h"
 #include "sql/select/select_private.h"
 
 enum { VERSION_DIGITS_MIN = 5, MYSQL_ONLY_FROM = 50700, MYSQL_ONLY_UPTO = 100000 };
@@ -30,7 +31,7 @@ static bool is_in(const struct translation *x, enum dr_dialect dialect)
 
 static bool begins(const struct translation *x, const char *text)
 {
-    return strncmp(x->at, text, strlen(text)) == 0;
+    return dr_starts_with(x->at, text);
 }
 
 /* ---- comments ---- */

@@ -246,8 +246,7 @@ enum dr_code dr_sql_guard(const struct dr_sql_obstacle *list, const char *shown,
     return rc;
 }
 
-static bool covers_all(DR_UNUSED const void *arg, DR_UNUSED const char *schema,
-                       DR_UNUSED const char *table)
+static bool covers_all(const void *arg, const char *schema, const char *table)
 {
     return true;
 }

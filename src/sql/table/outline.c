@@ -152,8 +152,8 @@ struct sample {
     unsigned seen;
 };
 
-static enum dr_code take_time(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
-                              DR_UNUSED struct dr_err *err)
+static enum dr_code take_time(void *arg, const struct dr_value *v, uint32_t count,
+                              struct dr_err *err)
 {
     const double number = v->type == DR_V_INT ? (double)v->i : v->type == DR_V_REAL ? v->r : 0;
     struct sample *s = arg;
@@ -162,8 +162,8 @@ static enum dr_code take_time(void *arg, const struct dr_value *v, DR_UNUSED uin
     return DR_OK;
 }
 
-static enum dr_code take_count(void *rows, const struct dr_value *v, DR_UNUSED uint32_t count,
-                               DR_UNUSED struct dr_err *err)
+static enum dr_code take_count(void *rows, const struct dr_value *v, uint32_t count,
+                               struct dr_err *err)
 {
     *(uint64_t *)rows = (uint64_t)v->i;
     return DR_OK;
@@ -380,13 +380,10 @@ static enum dr_code add_sql_table(struct dr_sqldb *db, const json_t *name, bool 
 static enum dr_code read_sql(const char *url, const char *database, bool is_measured,
                              json_t *outline, struct dr_err *err)
 {
-    static const char file[] = "sqlite:";
     const struct dr_value schema = {.type = DR_V_TEXT, .data = database, .len = strlen(database)};
     struct dr_sqldb *db = NULL;
     json_t *names = json_array();
-    enum dr_code rc = strncmp(url, file, strlen(file)) == 0
-                          ? dr_sqldb_open_file(url + strlen(file), &db, err)
-                          : dr_sqldb_open(url, &db, err);
+    enum dr_code rc = dr_sqldb_open_any(url, &db, err);
     if (rc == DR_OK) {
         const struct dr_sqldb_info *info = dr_sqldb_info(db);
         rc =

@@ -21,7 +21,7 @@ static bool has_empty_member(const struct dr_sql_column *c)
 
 bool dr_sql_is_enum_error(const struct dr_sql_column *c, const struct dr_value *v)
 {
-    if ((v->type != DR_V_TEXT && v->type != DR_V_BLOB) || v->len > 1 || !is_enum(c)) {
+    if (!dr_value_has_bytes(v) || v->len > 1 || !is_enum(c)) {
         return false;
     }
     return v->len == 0 ? !has_empty_member(c) : *(const char *)v->data == ' ';

@@ -67,8 +67,8 @@ struct asking {
     sql_take_fn take;
 };
 
-static enum dr_code take_row(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
-                             DR_UNUSED struct dr_err *err)
+static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count,
+                             struct dr_err *err)
 {
     const struct asking *asking = arg;
     if (asking->take != NULL) {

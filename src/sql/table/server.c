@@ -138,7 +138,7 @@ const char *dr_sql_table_zone_for(const struct dr_sqldb *db, const struct dr_sql
     return zone;
 }
 
-static void take_readable(struct sql_reading *r, DR_UNUSED const struct dr_value *v)
+static void take_readable(struct sql_reading *r, const struct dr_value *v)
 {
     r->is_readable = true;
 }

@@ -20,7 +20,7 @@ static void take_mark(struct sql_reading *r, const struct dr_value *v)
     }
 }
 
-static void take_ledger(struct sql_reading *r, DR_UNUSED const struct dr_value *v)
+static void take_ledger(struct sql_reading *r, const struct dr_value *v)
 {
     r->has_shard_ledger = true;
 }

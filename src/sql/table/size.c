@@ -23,8 +23,8 @@ static const struct {
                        "VACUUM gives it back to the disk, and locks the file meanwhile"},
 };
 
-static enum dr_code take_size(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
-                              DR_UNUSED struct dr_err *err)
+static enum dr_code take_size(void *arg, const struct dr_value *v, uint32_t count,
+                              struct dr_err *err)
 {
     struct dr_table_size *size = arg;
     size->bytes = v[0].type == DR_V_INT ? (uint64_t)v[0].i : 0;

@@ -6,6 +6,7 @@
 #include <text/sql/table/catalog/postgres_stamp.sql.h>
 
 #include "base/hash.h"
+#include "base/words.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/table/table_private.h"
 
@@ -33,7 +34,7 @@ static enum dr_code show_create(struct dr_sqldb *db, const char *schema, const c
 
 /* Sums, since the rows come in any order. The next AUTO_INCREMENT is left out. */
 static enum dr_code add_to_stamp(void *arg, const struct dr_value *v, uint32_t count,
-                                 DR_UNUSED struct dr_err *err)
+                                 struct dr_err *err)
 {
     static const char counter[] = " AUTO_INCREMENT=";
     for (uint32_t i = 0; i < count; i++) {
@@ -80,8 +81,8 @@ static void add_line(struct dr_str *out, const char *line, size_t len)
     if (len > 0 && line[len - 1] == ',') {
         len--;
     }
-    if (strncmp(line, "KEY ", 4) == 0 || strncmp(line, "FULLTEXT KEY ", 13) == 0 ||
-        strncmp(line, "SPATIAL KEY ", 12) == 0) {
+    if (dr_starts_with(line, "KEY ") || dr_starts_with(line, "FULLTEXT KEY ") ||
+        dr_starts_with(line, "SPATIAL KEY ")) {
         return;
     }
     const char *at = line[0] == ')' ? memmem(line, len, counter, sizeof counter - 1) : NULL;
@@ -101,7 +102,7 @@ static void add_line(struct dr_str *out, const char *line, size_t len)
 }
 
 static enum dr_code take_create(void *arg, const struct dr_value *v, uint32_t count,
-                                DR_UNUSED struct dr_err *err)
+                                struct dr_err *err)
 {
     const char *at = v[1].data;
     const char *end = at + v[1].len;
@@ -115,8 +116,8 @@ static enum dr_code take_create(void *arg, const struct dr_value *v, uint32_t co
     return DR_OK;
 }
 
-static enum dr_code take_definition(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
-                                    DR_UNUSED struct dr_err *err)
+static enum dr_code take_definition(void *arg, const struct dr_value *v, uint32_t count,
+                                    struct dr_err *err)
 {
     if (v[0].type == DR_V_TEXT) {
         dr_str_addn(arg, v[0].data, v[0].len);

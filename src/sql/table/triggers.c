@@ -14,7 +14,7 @@ static const char *skip_token(const char *at)
     static const char *const pairs[][2] = {{"--", "\n"}, {"/*", "*/"}, {"'", "'"},
                                            {"\"", "\""}, {"`", "`"},   {"[", "]"}};
     for (size_t i = 0; i < sizeof pairs / sizeof pairs[0]; i++) {
-        if (strncmp(at, pairs[i][0], strlen(pairs[i][0])) == 0) {
+        if (dr_starts_with(at, pairs[i][0])) {
             const char *end = strstr(at + strlen(pairs[i][0]), pairs[i][1]);
             return end == NULL ? at + strlen(at) : end + strlen(pairs[i][1]);
         }

@@ -9,6 +9,7 @@
 #include <strings.h>
 
 #include "base/mem.h"
+#include "base/words.h"
 #include "sql/text/sqltext.h"
 
 enum { DEPTH_MAX = 32, BLOCK_BYTES = 4096 };
@@ -309,7 +310,7 @@ static bool is_readable(const char *at)
     bool is_so = strstr(at, "\\'") == NULL && is_nested_plainly(at);
     for (; is_so && *at != '\0'; at = next_token(at)) {
         is_so = !is_word(at, "select") && !is_word(at, "table") && strchr("#$", *at) == NULL &&
-                strncmp(at, "--", 2) != 0 && strncmp(at, "/*", 2) != 0;
+                !dr_starts_with(at, "--") && !dr_starts_with(at, "/*");
     }
     return is_so;
 }

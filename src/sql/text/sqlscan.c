@@ -6,6 +6,8 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "base/words.h"
+
 static const char *skip_quoted(const char *at, bool has_escapes)
 {
     const char quote = *at++;
@@ -35,7 +37,7 @@ static const char *skip_comment(enum dr_dialect dialect, const char *at)
         (is_mysql && *at == '#')) {
         return at + strcspn(at, dialect == DR_SQL_POSTGRES ? "\r\n" : "\n");
     }
-    if (is_mysql && (strncmp(at, "/*!", 3) == 0 || strncmp(at, "/*M!", 4) == 0)) {
+    if (is_mysql && (dr_starts_with(at, "/*!") || dr_starts_with(at, "/*M!"))) {
         at = strchr(at, '!') + 1;
         return at + strspn(at, "0123456789");
     }

@@ -85,7 +85,7 @@ static enum dr_code end_terms(struct terms *terms, enum dr_code rc, const char *
     return rc == DR_OK && is_short ? dr_fail_nomem(err) : rc;
 }
 
-static enum dr_code take_constraint(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+static enum dr_code take_constraint(void *arg, const struct dr_value *v, uint32_t count,
                                     struct dr_err *err)
 {
     struct terms *terms = arg;
@@ -100,7 +100,7 @@ static enum dr_code take_constraint(void *arg, const struct dr_value *v, DR_UNUS
     return DR_OK;
 }
 
-static enum dr_code take_large_column(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+static enum dr_code take_large_column(void *arg, const struct dr_value *v, uint32_t count,
                                       struct dr_err *err)
 {
     struct terms *terms = arg;
@@ -150,8 +150,8 @@ enum dr_code dr_sql_promise_restorable(const struct dr_sql_promise_table *t,
     return end_terms(&terms, rc, reason, out, err);
 }
 
-static enum dr_code take_object_column(void *arg, const struct dr_value *v,
-                                       DR_UNUSED uint32_t count, DR_UNUSED struct dr_err *err)
+static enum dr_code take_object_column(void *arg, const struct dr_value *v, uint32_t count,
+                                       struct dr_err *err)
 {
     struct terms *terms = arg;
     dr_str_addf(&terms->names, "%s%.*s", terms->names.len > 0 ? ", " : "", (int)v[0].len,

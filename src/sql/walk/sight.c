@@ -23,15 +23,15 @@ static enum dr_code ask(struct dr_sqldb *db, const char *sql, const char *schema
                : DR_OK;
 }
 
-static enum dr_code take_sight(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
-                               DR_UNUSED struct dr_err *err)
+static enum dr_code take_sight(void *arg, const struct dr_value *v, uint32_t count,
+                               struct dr_err *err)
 {
     (void)snprintf(arg, SIGHT_BYTES, "%.*s", (int)v->len, (const char *)v->data);
     return DR_OK;
 }
 
-static enum dr_code take_condition(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
-                                   DR_UNUSED struct dr_err *err)
+static enum dr_code take_condition(void *arg, const struct dr_value *v, uint32_t count,
+                                   struct dr_err *err)
 {
     dr_str_addn(arg, v->data, v->len);
     return DR_OK;
@@ -64,7 +64,7 @@ struct subqueries {
     json_t *moment;
 };
 
-static enum dr_code warn_if_read(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+static enum dr_code warn_if_read(void *arg, const struct dr_value *v, uint32_t count,
                                  struct dr_err *err)
 {
     const struct subqueries *s = arg;
@@ -73,7 +73,7 @@ static enum dr_code warn_if_read(void *arg, const struct dr_value *v, DR_UNUSED 
     if (strcmp(name, s->table) == 0 || !dr_sql_reads_table(s->where, name)) {
         return DR_OK;
     }
-    const char *before = json_string_value(json_object_get(s->moment, "warning"));
+    const char *before = dr_json_get_text(s->moment, "warning");
     json_t *warning = json_sprintf(
         "%s%srow security applies to %.*s, which the expression reads: it finds only the rows that "
         "this login sees, so NOT EXISTS or NOT IN may select too much",
@@ -103,7 +103,7 @@ enum dr_code dr_sql_sight_check(struct dr_sqldb *db, const struct dr_sql_table *
                                 const json_t *moment, struct dr_err *err)
 {
     char sight[SIGHT_BYTES] = "";
-    const char *planned = json_string_value(json_object_get(moment, "sight"));
+    const char *planned = dr_json_get_text(moment, "sight");
     const enum dr_code rc = ask(db, sight_policies_sql, t->schema, t->name, take_sight, sight, err);
     const bool is_lost = planned != NULL ? strcmp(sight, planned) != 0 : strcmp(sight, "none") == 0;
     if (rc != DR_OK || sight[0] == '\0' || !is_lost) {

@@ -352,8 +352,8 @@ static bool is_same_change(const struct dr_table_info *info, const json_t *add,
     }
     bool is_same = coming == json_array_size(add) && leaving == json_array_size(remove);
     for (size_t i = 0; is_same && i < coming; i++) {
-        const char *name = json_string_value(json_object_get(json_array_get(add, i), "name"));
-        const char *url = json_string_value(json_object_get(json_array_get(add, i), "url"));
+        const char *name = dr_json_get_text(json_array_get(add, i), "name");
+        const char *url = dr_json_get_text(json_array_get(add, i), "url");
         uint32_t at = name == NULL || url == NULL ? UINT32_MAX : table_apply_find_node(info, name);
         is_same =
             at != UINT32_MAX && info->node[at].is_coming && strcmp(info->node[at].url, url) == 0;

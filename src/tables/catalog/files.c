@@ -57,7 +57,7 @@ static enum dr_code load_file(const char *path, json_t **out, struct dr_err *err
 
 static uint64_t index_of(const json_t *file)
 {
-    json_int_t index = json_integer_value(json_object_get(file, "log_index"));
+    json_int_t index = dr_json_get_integer(file, "log_index");
     return index > 0 ? (uint64_t)index : 0;
 }
 

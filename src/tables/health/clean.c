@@ -6,22 +6,17 @@
 #include "shards/admin.h"
 #include "tables/health/health_private.h"
 
-static enum dr_code add(json_t *list, json_t *one, struct dr_err *err)
-{
-    return json_array_append_new(list, one) != 0 ? dr_fail_nomem(err) : DR_OK;
-}
-
 static enum dr_code add_error(json_t *list, const char *what, const char *why, struct dr_err *err)
 {
-    return add(list, json_pack("{s:s, s:s}", "what", what, "error", why), err);
+    return dr_json_add(list, json_pack("{s:s, s:s}", "what", what, "error", why), err);
 }
 
 static struct dr_shard_id id_of(const json_t *orphan)
 {
-    return (struct dr_shard_id){.name = dr_record_text(orphan, "name"),
-                                .table = dr_record_text(orphan, "table"),
-                                .owner = dr_record_text(orphan, "owner"),
-                                .operation = dr_record_text(orphan, "operation")};
+    return (struct dr_shard_id){.name = dr_json_get_string(orphan, "name"),
+                                .table = dr_json_get_string(orphan, "table"),
+                                .owner = dr_json_get_string(orphan, "owner"),
+                                .operation = dr_json_get_string(orphan, "operation")};
 }
 
 /* Sets *why_left to "" if the orphan may be dropped. One with rows must be known to be retired or
@@ -32,12 +27,12 @@ static enum dr_code decide(const struct dr_seen *seen, const json_t *orphan, str
     struct dr_shard_facts facts = {0};
     const struct dr_shard_id id = id_of(orphan);
     const json_t *table = dr_record_find(seen->tables, "name", id.table);
-    bool is_gone = strcmp(dr_record_text(table, "uuid"), id.owner) != 0;
-    bool is_held = strcmp(dr_record_text(orphan, "role"), "held") == 0;
+    bool is_gone = strcmp(dr_json_get_string(table, "uuid"), id.owner) != 0;
+    bool is_held = strcmp(dr_json_get_string(orphan, "role"), "held") == 0;
     why_left[0] = '\0';
-    if (strcmp(dr_record_text(orphan, "role"), "log") == 0 ||
-        !json_is_true(json_object_get(orphan, "exists")) || (is_held && is_gone) ||
-        json_is_true(json_object_get(orphan, "is_copy"))) {
+    if (strcmp(dr_json_get_string(orphan, "role"), "log") == 0 ||
+        !dr_json_get_flag(orphan, "exists") || (is_held && is_gone) ||
+        dr_json_get_flag(orphan, "is_copy")) {
         return DR_OK;
     }
     enum dr_code rc = is_held ? DR_OK : dr_shard_facts(store, &id, &facts, err);
@@ -56,7 +51,7 @@ static enum dr_code is_still_orphan(const struct dr_table_sweep *w, const json_t
     json_t *busy = NULL;
     json_t *table = NULL;
     const struct dr_catalog_port *port = w->context->catalog;
-    enum dr_code rc = port->read(port->arg, dr_record_text(orphan, "table"), &table, err);
+    enum dr_code rc = port->read(port->arg, dr_json_get_string(orphan, "table"), &table, err);
     if (rc == DR_NOT_FOUND) {
         dr_err_clear(err);
         rc = DR_OK;
@@ -64,9 +59,9 @@ static enum dr_code is_still_orphan(const struct dr_table_sweep *w, const json_t
     if (rc == DR_OK) {
         rc = dr_busy_read(w->queue, &busy, err);
     }
-    *out = rc == DR_OK && json_object_get(busy, dr_record_text(orphan, "operation")) == NULL &&
-           dr_record_text(table, "operation")[0] == '\0'; /* it may run at another peer */
-    if (*out && strcmp(dr_record_text(orphan, "role"), "shard") == 0) {
+    *out = rc == DR_OK && json_object_get(busy, dr_json_get_string(orphan, "operation")) == NULL &&
+           dr_json_get_string(table, "operation")[0] == '\0'; /* it may run at another peer */
+    if (*out && strcmp(dr_json_get_string(orphan, "role"), "shard") == 0) {
         const struct dr_shard_id id = id_of(orphan);
         bool is_holder = false;
         rc = dr_identity_is_holder(table, store, &id, &is_holder, err);
@@ -80,10 +75,10 @@ static enum dr_code is_still_orphan(const struct dr_table_sweep *w, const json_t
 static enum dr_code remove_orphan(const json_t *orphan, struct dr_store *store, struct dr_err *err)
 {
     const struct dr_shard_id id = id_of(orphan);
-    if (strcmp(dr_record_text(orphan, "role"), "log") == 0) {
+    if (strcmp(dr_json_get_string(orphan, "role"), "log") == 0) {
         return dr_shard_capture(store, &id, false, err);
     }
-    return dr_shard_drop(store, &id, strcmp(dr_record_text(orphan, "role"), "held") == 0, err);
+    return dr_shard_drop(store, &id, strcmp(dr_json_get_string(orphan, "role"), "held") == 0, err);
 }
 
 static enum dr_code clean_orphan(const struct dr_table_sweep *w, const struct dr_seen *seen,
@@ -94,30 +89,30 @@ static enum dr_code clean_orphan(const struct dr_table_sweep *w, const struct dr
     char why_left[DR_REASON_BYTES] = "";
     char what[2 * DR_NAME_BYTES];
     bool is_orphan = true;
-    enum dr_code did = dr_shard_open(dr_record_text(orphan, "url"), &store, NULL, &failure);
+    enum dr_code did = dr_shard_open(dr_json_get_string(orphan, "url"), &store, NULL, &failure);
     did = did == DR_OK ? decide(seen, orphan, store, why_left, sizeof why_left, &failure) : did;
     if (did == DR_OK && why_left[0] == '\0' && !w->is_dry_run) {
         did = is_still_orphan(w, orphan, store, &is_orphan, &failure);
         did = did == DR_OK && is_orphan ? remove_orphan(orphan, store, &failure) : did;
     }
     dr_store_close(store);
-    (void)snprintf(what, sizeof what, "%.100s on %.100s", dr_record_text(orphan, "name"),
-                   dr_record_text(orphan, "node"));
+    (void)snprintf(what, sizeof what, "%.100s on %.100s", dr_json_get_string(orphan, "name"),
+                   dr_json_get_string(orphan, "node"));
     if (did != DR_OK) {
         return add_error(w->errors, what, failure.msg, err);
     }
     if (why_left[0] != '\0') {
         return add_error(w->left, what, why_left, err);
     }
-    return !is_orphan
-               ? DR_OK
-               : add(w->items,
-                     json_pack(
-                         "{s:s, s:s, s:s, s:s, s:s, s:s}", "kind", "shard", "node",
-                         dr_record_text(orphan, "node"), "name", dr_record_text(orphan, "name"),
-                         "role", dr_record_text(orphan, "role"), "operation",
-                         dr_record_text(orphan, "operation"), "why", dr_record_text(orphan, "why")),
-                     err);
+    return !is_orphan ? DR_OK
+                      : dr_json_add(w->items,
+                                    json_pack("{s:s, s:s, s:s, s:s, s:s, s:s}", "kind", "shard",
+                                              "node", dr_json_get_string(orphan, "node"), "name",
+                                              dr_json_get_string(orphan, "name"), "role",
+                                              dr_json_get_string(orphan, "role"), "operation",
+                                              dr_json_get_string(orphan, "operation"), "why",
+                                              dr_json_get_string(orphan, "why")),
+                                    err);
 }
 
 enum dr_code dr_table_clean_orphans(const struct dr_table_sweep *w, struct dr_err *err)
@@ -131,13 +126,13 @@ enum dr_code dr_table_clean_orphans(const struct dr_table_sweep *w, struct dr_er
     enum dr_code rc = dr_seen_look(w->queue, w->context, w->wait_ms, &seen, err);
     json_array_foreach(seen.orphans, i, one)
     {
-        json_int_t made = json_integer_value(json_object_get(one, "created_at"));
+        json_int_t made = dr_json_get_integer(one, "created_at");
         if (rc != DR_OK || made > w->made_before) {
             continue;
         }
-        rc = strcmp(dr_record_text(one, "kind"), "shard") == 0
+        rc = strcmp(dr_json_get_string(one, "kind"), "shard") == 0
                  ? clean_orphan(w, &seen, one, err)
-                 : add_error(w->left, dr_record_text(one, "name"),
+                 : add_error(w->left, dr_json_get_string(one, "name"),
                              "a cluster has no record of its owner; check it, then run DELETE "
                              "CLUSTER by hand",
                              err);

@@ -13,7 +13,7 @@ enum { NODE_WAIT_MS = 5000 };
 static void keep_manticore(json_t *tables)
 {
     for (size_t i = json_array_size(tables); i > 0; i--) {
-        if (strcmp(dr_record_text(json_array_get(tables, i - 1), "engine"), "manticore") != 0) {
+        if (strcmp(dr_json_get_string(json_array_get(tables, i - 1), "engine"), "manticore") != 0) {
             (void)json_array_remove(tables, i - 1);
         }
     }

@@ -232,7 +232,7 @@ static json_t *model_of(const json_t *table, const char *node)
     const json_t *shards = json_object_get(table, "shards");
     bool has_front = false;
     for (size_t i = 0; i < json_array_size(nodes); i++) {
-        has_front = has_front || dr_record_flag(json_array_get(nodes, i), "front");
+        has_front = has_front || dr_json_get_flag(json_array_get(nodes, i), "front");
     }
     for (size_t i = 0; has_front && i < json_array_size(shards); i++) {
         const json_t *shard = json_array_get(shards, i);
@@ -249,15 +249,15 @@ static json_t *model_of(const json_t *table, const char *node)
 static enum dr_code note_front(struct one_node *n, const json_t *table, const json_t *node,
                                struct dr_err *err)
 {
-    const bool is_front = dr_record_flag(node, "front");
-    const bool is_ready = strcmp(dr_record_text(table, "state"), "ready") == 0;
-    const json_t *value =
-        is_front ? json_object_get(table, "uuid") : model_of(table, dr_record_text(node, "name"));
+    const bool is_front = dr_json_get_flag(node, "front");
+    const bool is_ready = strcmp(dr_json_get_string(table, "state"), "ready") == 0;
+    const json_t *value = is_front ? json_object_get(table, "uuid")
+                                   : model_of(table, dr_json_get_string(node, "name"));
     n->has_shards = n->has_shards || !is_front;
     if (value == NULL || !is_ready) { /* an operation may hold the tables' locks for long */
         return DR_OK;
     }
-    return json_object_set_new(is_front ? n->fronts : n->models, dr_record_text(table, "name"),
+    return json_object_set_new(is_front ? n->fronts : n->models, dr_json_get_string(table, "name"),
                                json_deep_copy(value)) == 0
                ? DR_OK
                : dr_fail_nomem(err);
@@ -266,7 +266,7 @@ static enum dr_code note_front(struct one_node *n, const json_t *table, const js
 static enum dr_code add_node(struct round *r, size_t *room, const json_t *table, const json_t *node,
                              struct dr_err *err)
 {
-    const char *url = dr_record_text(node, "url");
+    const char *url = dr_json_get_string(node, "url");
     struct one_node *n = find_node(r, url);
     if (url[0] == '\0' || n != NULL) {
         return n == NULL ? DR_OK : note_front(n, table, node, err);
@@ -275,12 +275,12 @@ static enum dr_code add_node(struct round *r, size_t *room, const json_t *table,
         return dr_fail_nomem(err);
     }
     n = &r->node[r->count++];
-    *n = (struct one_node){.name = dr_strdup(dr_record_text(node, "name")),
+    *n = (struct one_node){.name = dr_strdup(dr_json_get_string(node, "name")),
                            .url = dr_strdup(url),
                            .fronts = json_object(),
                            .models = json_object(),
                            .is_manticore =
-                               strcmp(dr_record_text(table, "engine"), "manticore") == 0};
+                               strcmp(dr_json_get_string(table, "engine"), "manticore") == 0};
     return n->name == NULL || n->url == NULL ? dr_fail_nomem(err) : note_front(n, table, node, err);
 }
 

@@ -10,31 +10,31 @@ static void look_at_shard(const struct dr_seen *seen, struct dr_table_health *h,
                           const json_t *table, const json_t *shard, bool is_steady)
 {
     const json_t *holders = json_object_get(shard, "holders");
-    const char *name = dr_record_text(shard, "table");
-    bool is_ready = strcmp(dr_record_text(table, "state"), "ready") == 0;
-    json_int_t wanted = json_integer_value(json_object_get(table, "rf"));
+    const char *name = dr_json_get_string(shard, "table");
+    bool is_ready = strcmp(dr_json_get_string(table, "state"), "ready") == 0;
+    json_int_t wanted = dr_json_get_integer(table, "rf");
     json_int_t live = 0;
     for (size_t i = 0; i < json_array_size(holders); i++) {
         const char *holder = json_string_value(json_array_get(holders, i));
         const char *url = holder == NULL ? NULL : dr_record_node_url(table, holder);
         const json_t *node = url == NULL ? NULL : dr_record_find(seen->nodes, "url", url);
         bool has_just_joined = node == NULL && !is_steady;
-        if (!dr_record_flag(node, "answered") && !has_just_joined) {
+        if (!dr_json_get_flag(node, "answered") && !has_just_joined) {
             continue;
         }
         if (!is_steady || dr_node_has_shard(node, table, name)) {
             live++;
         } else if (is_ready) {
             (void)json_array_append_new(h->missing, json_pack("{s:s, s:s, s:s, s:s}", "table",
-                                                              dr_record_text(table, "name"),
+                                                              dr_json_get_string(table, "name"),
                                                               "shard", name, "node", holder, "why",
                                                               "the node has no such shard"));
         }
     }
     if (live < wanted) {
         (void)json_array_append_new(h->few, json_pack("{s:s, s:s, s:I, s:I}", "table",
-                                                      dr_record_text(table, "name"), "shard", name,
-                                                      "copies", live, "wanted", wanted));
+                                                      dr_json_get_string(table, "name"), "shard",
+                                                      name, "copies", live, "wanted", wanted));
     }
 }
 
@@ -42,13 +42,13 @@ static void look_at_shard(const struct dr_seen *seen, struct dr_table_health *h,
 static void look_at_holder(const struct dr_seen *seen, struct dr_table_health *h,
                            const json_t *table)
 {
-    const char *operation = dr_record_text(table, "operation");
+    const char *operation = dr_json_get_string(table, "operation");
     if (operation[0] != '\0' && json_object_get(seen->busy, operation) == NULL) {
         json_t *list = dr_identity_is_peer(&seen->identity) ? h->foreign : h->missing;
         (void)json_array_append_new(
-            list, json_pack("{s:s, s:s, s:s, s:s}", "table", dr_record_text(table, "name"), "state",
-                            dr_record_text(table, "state"), "operation", operation, "why",
-                            "it is held by an operation that is not in this queue"));
+            list, json_pack("{s:s, s:s, s:s, s:s}", "table", dr_json_get_string(table, "name"),
+                            "state", dr_json_get_string(table, "state"), "operation", operation,
+                            "why", "it is held by an operation that is not in this queue"));
     }
 }
 
@@ -57,11 +57,10 @@ static void look_at_lock(struct dr_queue *q, const struct dr_seen *seen, struct 
 {
     struct dr_op op;
     struct dr_err ignored = {0};
-    json_int_t id =
-        json_integer_value(json_object_get(seen->busy, dr_record_text(table, "operation")));
+    json_int_t id = dr_json_get_integer(seen->busy, dr_json_get_string(table, "operation"));
     if (id != 0 && dr_queue_op(q, id, &op, &ignored) == DR_OK && op.status == DR_O_STOPPED) {
         (void)json_array_append_new(
-            h->locked, json_pack("{s:s, s:I, s:o}", "table", dr_record_text(table, "name"),
+            h->locked, json_pack("{s:s, s:I, s:o}", "table", dr_json_get_string(table, "name"),
                                  "operation", id, "command",
                                  json_sprintf("drover %s %lld",
                                               op.is_past_no_return ? "run" : "rollback", id)));
@@ -70,9 +69,9 @@ static void look_at_lock(struct dr_queue *q, const struct dr_seen *seen, struct 
 
 static void tell(json_t *list, const json_t *table, const char *node, json_t *why)
 {
-    (void)json_array_append_new(list,
-                                json_pack("{s:s, s:s, s:o}", "table", dr_record_text(table, "name"),
-                                          "node", node, "why", why));
+    (void)json_array_append_new(list, json_pack("{s:s, s:s, s:o}", "table",
+                                                dr_json_get_string(table, "name"), "node", node,
+                                                "why", why));
 }
 
 static const json_t *facts_of(const struct dr_seen *seen, const json_t *table, const char *node,
@@ -87,20 +86,20 @@ static const json_t *facts_of(const struct dr_seen *seen, const json_t *table, c
 static void look_at_front(const struct dr_seen *seen, struct dr_table_health *h,
                           const json_t *table, const char *node)
 {
-    const char *name = dr_record_text(table, "name");
+    const char *name = dr_json_get_string(table, "name");
     const json_t *shards = json_object_get(table, "shards");
     const json_t *front = facts_of(seen, table, node, name);
     for (size_t i = 0; front != NULL && i < json_array_size(shards); i++) {
         const json_t *shard = json_array_get(shards, i);
         const char *holder =
             json_string_value(json_array_get(json_object_get(shard, "holders"), 0));
-        const json_t *facts = facts_of(seen, table, holder, dr_record_text(shard, "table"));
+        const json_t *facts = facts_of(seen, table, holder, dr_json_get_string(shard, "table"));
         struct dr_err difference = {0};
-        if (strcmp(dr_record_text(table, "engine"), "postgres") == 0 &&
-            !dr_record_lists(front, "shards", dr_record_text(shard, "table"))) {
+        if (strcmp(dr_json_get_string(table, "engine"), "postgres") == 0 &&
+            !dr_record_lists(front, "shards", dr_json_get_string(shard, "table"))) {
             tell(h->missing, table, node,
                  json_sprintf("the front leaves out the rows of %s: run drover table node up %s",
-                              dr_record_text(shard, "table"), node));
+                              dr_json_get_string(shard, "table"), node));
             break;
         }
         if (facts != NULL && dr_front_compare(front, facts, true, &difference) != DR_OK) {
@@ -108,7 +107,7 @@ static void look_at_front(const struct dr_seen *seen, struct dr_table_health *h,
                  json_sprintf(
                      "it differs from %s: %s. If a migration ran on the front, repeat it "
                      "on the shards: drover table exec %s --on-fronts never --do ... --undo ...",
-                     dr_record_text(shard, "table"), difference.msg, name));
+                     dr_json_get_string(shard, "table"), difference.msg, name));
             break;
         }
     }
@@ -129,23 +128,24 @@ static void look_at_front(const struct dr_seen *seen, struct dr_table_health *h,
 static void look_at_node(const struct dr_seen *seen, struct dr_table_health *h, const json_t *table,
                          const json_t *node)
 {
-    const char *name = dr_record_text(node, "name");
-    const char *table_name = dr_record_text(table, "name");
-    const json_t *said = dr_record_find(seen->nodes, "url", dr_record_text(node, "url"));
-    if (!dr_record_flag(said, "answered")) {
+    const char *name = dr_json_get_string(node, "name");
+    const char *table_name = dr_json_get_string(table, "name");
+    const json_t *said = dr_record_find(seen->nodes, "url", dr_json_get_string(node, "url"));
+    if (!dr_json_get_flag(said, "answered")) {
         return;
     }
-    if (dr_record_flag(node, "down") && dr_record_find(h->silent, "node", name) == NULL) {
+    if (dr_json_get_flag(node, "down") && dr_record_find(h->silent, "node", name) == NULL) {
         json_t *why = json_sprintf(
             "it was declared down and answers again: run drover table node up %s", name);
         (void)json_array_append_new(h->silent, json_pack("{s:s, s:o}", "node", name, "why", why));
-    } else if (!dr_record_flag(node, "down") && dr_record_lists(said, "lost_fronts", table_name) &&
-               strcmp(dr_record_text(table, "state"), "ready") == 0) {
+    } else if (!dr_json_get_flag(node, "down") &&
+               dr_record_lists(said, "lost_fronts", table_name) &&
+               strcmp(dr_json_get_string(table, "state"), "ready") == 0) {
         json_t *why = json_sprintf("the front lacks the table: run drover table node down %s, then "
                                    "drover table node up %s",
                                    name, name);
         tell(h->missing, table, name, why);
-    } else if (dr_record_flag(node, "front") && !dr_record_flag(node, "down")) {
+    } else if (dr_json_get_flag(node, "front") && !dr_json_get_flag(node, "down")) {
         look_at_front(seen, h, table, name);
     }
 }
@@ -155,8 +155,8 @@ static void look_at_table(struct dr_queue *q, const struct dr_seen *seen, struct
 {
     const json_t *shards = json_object_get(table, "shards");
     const json_t *nodes = json_object_get(table, "nodes");
-    const char *state = dr_record_text(table, "state");
-    bool is_steady = dr_seen_is_steady(seen, dr_record_text(table, "name"));
+    const char *state = dr_json_get_string(table, "state");
+    bool is_steady = dr_seen_is_steady(seen, dr_json_get_string(table, "name"));
     bool is_in_use = strcmp(state, "making") != 0 && strcmp(state, "dropping") != 0;
     if (is_steady) {
         dr_copies_diagnose(table, seen->nodes, h->clusters, h->orphans);
@@ -192,12 +192,12 @@ enum dr_code dr_table_health_look(struct dr_queue *q, const struct dr_context *c
                                     .orphans = json_incref(seen.orphans)};
     json_array_foreach(seen.nodes, i, one)
     {
-        if (!json_is_true(json_object_get(one, "answered"))) {
-            (void)json_array_append_new(out->silent,
-                                        json_pack("{s:s, s:s}", "node", dr_record_text(one, "name"),
-                                                  "why", dr_record_text(one, "why")));
-        } else if (dr_record_flag(one, "hosts_changed")) {
-            const char *name = dr_record_text(one, "name");
+        if (!dr_json_get_flag(one, "answered")) {
+            (void)json_array_append_new(
+                out->silent, json_pack("{s:s, s:s}", "node", dr_json_get_string(one, "name"), "why",
+                                       dr_json_get_string(one, "why")));
+        } else if (dr_json_get_flag(one, "hosts_changed")) {
+            const char *name = dr_json_get_string(one, "name");
             json_t *why = json_sprintf(
                 "a host is gone, or another one is the primary: run drover table node failover %s",
                 name);

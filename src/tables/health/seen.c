@@ -9,6 +9,7 @@
 #include <strings.h>
 
 #include "base/mem.h"
+#include "base/words.h"
 #include "engine/operation/steer.h"
 #include "tables/health/health_private.h"
 
@@ -24,10 +25,10 @@ bool dr_node_has_shard(const json_t *node, const json_t *table, const char *shar
     }
     for (size_t i = 0; i < json_array_size(records); i++) {
         const json_t *r = json_array_get(records, i);
-        if (strcmp(dr_record_text(r, "name"), shard) == 0 &&
-            strcmp(dr_record_text(r, "role"), "shard") == 0 &&
-            strcmp(dr_record_text(r, "owner"), dr_record_text(table, "uuid")) == 0 &&
-            json_is_true(json_object_get(r, "exists"))) {
+        if (strcmp(dr_json_get_string(r, "name"), shard) == 0 &&
+            strcmp(dr_json_get_string(r, "role"), "shard") == 0 &&
+            strcmp(dr_json_get_string(r, "owner"), dr_json_get_string(table, "uuid")) == 0 &&
+            dr_json_get_flag(r, "exists")) {
             return true;
         }
     }
@@ -55,7 +56,7 @@ static enum dr_code add_busy(void *arg, const struct dr_op *op, struct dr_err *e
     char *text = NULL;
     json_t *j = NULL;
     /* A stopped operation can be resumed, so it keeps what it created. */
-    if (strncmp(op->kind, "table.", 6) != 0 || op->status == DR_O_DONE ||
+    if (!dr_starts_with(op->kind, "table.") || op->status == DR_O_DONE ||
         op->status == DR_O_ROLLED_BACK) {
         return DR_OK;
     }
@@ -63,7 +64,7 @@ static enum dr_code add_busy(void *arg, const struct dr_op *op, struct dr_err *e
     if (rc == DR_OK && text != NULL) {
         rc = dr_json_parse("stored request", text, strlen(text), &j, err);
     }
-    const char *uuid = dr_record_text(j, "operation");
+    const char *uuid = dr_json_get_string(j, "operation");
     if (rc == DR_OK && uuid[0] != '\0' &&
         json_object_set_new(b->map, uuid, json_integer(op->id)) != 0) {
         rc = dr_fail_nomem(err);
@@ -105,7 +106,7 @@ static enum dr_code read_recorded(struct dr_queue *q, json_t **out, struct dr_er
             continue; /* a truncated command, or one for another store, names no shard */
         }
         (void)snprintf(key, sizeof key, "%.128s %.128s", c[i].node,
-                       dr_record_text(json_object_get(j, "shard"), "name"));
+                       dr_json_get_string(json_object_get(j, "shard"), "name"));
         rc = json_object_set_new(map, key, json_true()) != 0 ? dr_fail_nomem(err) : DR_OK;
         json_decref(j);
     }
@@ -144,7 +145,7 @@ static bool is_held_elsewhere(const struct dr_seen *s, const json_t *table, cons
         const char *holder = json_string_value(json_array_get(holders, i));
         const char *url = holder == NULL ? NULL : dr_record_node_url(table, holder);
         const json_t *node = url == NULL ? NULL : dr_record_find(s->nodes, "url", url);
-        if (node == NULL || !dr_node_has_shard(node, table, dr_record_text(shard, "table"))) {
+        if (node == NULL || !dr_node_has_shard(node, table, dr_json_get_string(shard, "table"))) {
             return false;
         }
     }
@@ -157,13 +158,13 @@ static bool looks_like_holder(const struct dr_seen *s, const json_t *table, cons
                               const json_t *node)
 {
     const json_t *own =
-        dr_record_find(json_object_get(table, "nodes"), "url", dr_record_text(node, "url"));
-    if (own != NULL && !dr_record_flag(own, "front")) {
+        dr_record_find(json_object_get(table, "nodes"), "url", dr_json_get_string(node, "url"));
+    if (own != NULL && !dr_json_get_flag(own, "front")) {
         return false;
     }
     for (size_t i = 0; i < json_array_size(s->nodes); i++) {
         const json_t *other = json_array_get(s->nodes, i);
-        if (is_placed(table, shard, dr_record_text(other, "url")) &&
+        if (is_placed(table, shard, dr_json_get_string(other, "url")) &&
             json_equal(json_object_get(other, "records"), json_object_get(node, "records"))) {
             return true;
         }
@@ -180,18 +181,19 @@ static bool is_busy(const struct dr_seen *s, const char *operation)
 static const char *why_orphan(const struct dr_seen *s, const json_t *node, const json_t *record,
                               bool *is_copy)
 {
-    const json_t *table = dr_record_find(s->tables, "name", dr_record_text(record, "table"));
-    bool is_same = strcmp(dr_record_text(table, "uuid"), dr_record_text(record, "owner")) == 0;
-    const char *url = dr_record_text(node, "url");
+    const json_t *table = dr_record_find(s->tables, "name", dr_json_get_string(record, "table"));
+    bool is_same =
+        strcmp(dr_json_get_string(table, "uuid"), dr_json_get_string(record, "owner")) == 0;
+    const char *url = dr_json_get_string(node, "url");
     const char *claim =
-        dr_record_text(json_object_get(node, "owners"), dr_record_text(record, "owner"));
+        dr_json_get_string(json_object_get(node, "owners"), dr_json_get_string(record, "owner"));
     *is_copy = false;
     /* Shards without a claim are known to be ours only by the catalog's record. */
     if (claim[0] == '\0' ? !is_same : !dr_identity_owns(&s->identity, claim, is_same)) {
         return NULL;
     }
-    if (is_busy(s, dr_record_text(record, "operation")) ||
-        !dr_seen_is_steady(s, dr_record_text(record, "table"))) {
+    if (is_busy(s, dr_json_get_string(record, "operation")) ||
+        !dr_seen_is_steady(s, dr_json_get_string(record, "table"))) {
         return NULL;
     }
     if (table == NULL) {
@@ -200,16 +202,16 @@ static const char *why_orphan(const struct dr_seen *s, const json_t *node, const
     if (!is_same) {
         return "it belongs to an earlier table of this name";
     }
-    if (dr_record_text(table, "operation")[0] != '\0') { /* it may run at another peer */
+    if (dr_json_get_string(table, "operation")[0] != '\0') { /* it may run at another peer */
         return NULL;
     }
-    const json_t *shard = dr_record_shard(table, dr_record_text(record, "name"));
-    if (strcmp(dr_record_text(record, "role"), "log") == 0) {
+    const json_t *shard = dr_record_shard(table, dr_json_get_string(record, "name"));
+    if (strcmp(dr_json_get_string(record, "role"), "log") == 0) {
         return "a change log that no operation reads";
     }
     if (shard != NULL &&
         (is_placed(table, shard, url) || looks_like_holder(s, table, shard, node)) &&
-        strcmp(dr_record_text(record, "role"), "held") != 0) {
+        strcmp(dr_json_get_string(record, "role"), "held") != 0) {
         return NULL;
     }
     *is_copy = shard != NULL && is_held_elsewhere(s, table, shard);
@@ -221,8 +223,8 @@ static enum dr_code add_orphan(struct dr_seen *s, const json_t *node, const json
 {
     json_t *j = json_copy((json_t *)record);
     if (j == NULL || json_object_set_new(j, "kind", json_string("shard")) != 0 ||
-        json_object_set_new(j, "node", json_string(dr_record_text(node, "name"))) != 0 ||
-        json_object_set_new(j, "url", json_string(dr_record_text(node, "url"))) != 0 ||
+        json_object_set_new(j, "node", json_string(dr_json_get_string(node, "name"))) != 0 ||
+        json_object_set_new(j, "url", json_string(dr_json_get_string(node, "url"))) != 0 ||
         json_object_set_new(j, "why", json_string(why)) != 0 ||
         json_object_set_new(j, "is_copy", json_boolean(is_copy)) != 0) {
         json_decref(j);
@@ -240,8 +242,8 @@ static enum dr_code add_records(struct dr_seen *s, const json_t *node, const jso
         const json_t *record = json_array_get(list, i);
         char key[NAME_BYTES * 2];
         bool is_copy = false;
-        (void)snprintf(key, sizeof key, "%.128s %.128s", dr_record_text(node, "name"),
-                       dr_record_text(record, "name"));
+        (void)snprintf(key, sizeof key, "%.128s %.128s", dr_json_get_string(node, "name"),
+                       dr_json_get_string(record, "name"));
         const char *why =
             json_object_get(recorded, key) != NULL ? NULL : why_orphan(s, node, record, &is_copy);
         rc = why == NULL ? DR_OK : add_orphan(s, node, record, why, is_copy, err);
@@ -310,7 +312,7 @@ static const char *why_cluster(const struct dr_seen *s, const char *url, const c
     }
     const json_t *known =
         split_shard(name, table, sizeof table) ? dr_record_find(s->tables, "name", table) : NULL;
-    if (known == NULL || dr_record_text(known, "operation")[0] != '\0' ||
+    if (known == NULL || dr_json_get_string(known, "operation")[0] != '\0' ||
         !dr_seen_is_steady(s, table)) {
         return NULL;
     }
@@ -327,13 +329,14 @@ static enum dr_code add_clusters(struct dr_seen *s, const json_t *node, struct d
     const json_t *list = json_object_get(node, "clusters");
     for (size_t i = 0; i < json_array_size(list); i++) {
         const char *name = json_string_value(json_array_get(list, i));
-        const char *why = name == NULL ? NULL : why_cluster(s, dr_record_text(node, "url"), name);
+        const char *why =
+            name == NULL ? NULL : why_cluster(s, dr_json_get_string(node, "url"), name);
         if (why == NULL) {
             continue;
         }
         json_t *j = json_pack("{s:s, s:s, s:s, s:s, s:s}", "kind", "cluster", "node",
-                              dr_record_text(node, "name"), "url", dr_record_text(node, "url"),
-                              "name", name, "why", why);
+                              dr_json_get_string(node, "name"), "url",
+                              dr_json_get_string(node, "url"), "name", name, "why", why);
         if (json_array_append_new(s->orphans, j) != 0) {
             return dr_fail_nomem(err);
         }
@@ -347,7 +350,7 @@ static enum dr_code find_orphans(struct dr_queue *q, struct dr_seen *s, struct d
     enum dr_code rc = read_recorded(q, &recorded, err);
     for (size_t i = 0; rc == DR_OK && i < json_array_size(s->nodes); i++) {
         const json_t *node = json_array_get(s->nodes, i);
-        if (!json_is_true(json_object_get(node, "answered"))) {
+        if (!dr_json_get_flag(node, "answered")) {
             continue;
         }
         rc = add_records(s, node, recorded, err);

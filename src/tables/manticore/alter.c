@@ -6,14 +6,15 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/words.h"
 #include "tables/manticore/site_private.h"
 
 /* "OPERATION HASH" */
 static struct site_name fingerprint(const struct dr_copies_command *c, const json_t *definition)
 {
     struct site_name out;
-    const char *columns = dr_record_text(definition, "columns");
-    const char *options = dr_record_text(definition, "options");
+    const char *columns = dr_json_get_string(definition, "columns");
+    const char *options = dr_json_get_string(definition, "options");
     uint64_t hash =
         dr_fnv1a(dr_fnv1a(DR_FNV_START, columns, strlen(columns)), options, strlen(options));
     (void)snprintf(out.text, sizeof out.text, "%.64s %016" PRIx64, c->operation, hash);
@@ -30,7 +31,7 @@ static struct site_name key_of(size_t shard, bool is_undo)
 
 static bool has_run(const struct dr_copies_command *c, const char *before, const char *now)
 {
-    return strncmp(before, c->operation, strlen(c->operation)) == 0 && strcmp(before, now) != 0;
+    return dr_starts_with(before, c->operation) && strcmp(before, now) != 0;
 }
 
 static enum dr_code alter_once(struct manticore_site *s, const struct dr_copies_command *c,
@@ -65,7 +66,8 @@ enum dr_code site_alter(struct manticore_site *s, const struct dr_copies_command
     }
     for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) { /* for all later wrappers */
         if (site_is_serving(&s->node[i])) {
-            rc = site_note(s, &s->node[i], "columns", dr_record_text(definition, "columns"), err);
+            rc = site_note(s, &s->node[i], "columns", dr_json_get_string(definition, "columns"),
+                           err);
         }
     }
     json_decref(definition);

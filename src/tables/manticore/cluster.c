@@ -7,6 +7,7 @@
 #include "base/backoff.h"
 #include "base/hash.h"
 #include "base/str.h"
+#include "base/words.h"
 #include "tables/manticore/site_private.h"
 
 enum { QUORUM_LOOKS = 20, QUORUM_STEP_MS = 100 };
@@ -40,12 +41,7 @@ const json_t *site_cluster(const struct site_node *n, const char *name)
 
 bool site_has_status(const json_t *cluster, const char *status)
 {
-    return strcmp(dr_record_text(cluster, "status"), status) == 0;
-}
-
-size_t site_count(const json_t *cluster, const char *list)
-{
-    return json_array_size(json_object_get(cluster, list));
+    return strcmp(dr_json_get_string(cluster, "status"), status) == 0;
 }
 
 /* Members are matched by their views, because a node's address there may differ from ours. */
@@ -68,8 +64,8 @@ bool site_in_sync(const struct manticore_site *s, const struct site_node *a,
 {
     const struct site_name name = site_cluster_of(s, a, shard);
     return site_in_one_cluster(s, a, b, shard) &&
-           strcmp(dr_record_text(site_cluster(a, name.text), "node_state"), "joining") != 0 &&
-           strcmp(dr_record_text(site_cluster(b, name.text), "node_state"), "joining") != 0;
+           strcmp(dr_json_get_string(site_cluster(a, name.text), "node_state"), "joining") != 0 &&
+           strcmp(dr_json_get_string(site_cluster(b, name.text), "node_state"), "joining") != 0;
 }
 
 bool site_misses_member(const struct manticore_site *s, const struct site_node *n,
@@ -79,7 +75,7 @@ bool site_misses_member(const struct manticore_site *s, const struct site_node *
     for (size_t i = 0; i < s->node_count; i++) {
         answering += site_cluster(&s->node[i], cluster) != NULL;
     }
-    return answering < site_count(site_cluster(n, cluster), "nodes_view");
+    return answering < dr_json_get_length(site_cluster(n, cluster), "nodes_view");
 }
 
 /* --- quorum --- */
@@ -99,8 +95,7 @@ static bool misses_only_down_nodes(const struct manticore_site *s, const struct 
         members += !other->is_down && site_cluster(other, cluster) != NULL;
     }
     return has_down &&
-           (members == 1 ||
-            members == json_integer_value(json_object_get(site_cluster(n, cluster), "size")));
+           (members == 1 || members == dr_json_get_integer(site_cluster(n, cluster), "size"));
 }
 
 enum dr_code site_need_quorum(struct manticore_site *s, struct site_node *n, const char *cluster,
@@ -149,7 +144,7 @@ static enum dr_code await_applied(struct manticore_site *s, struct site_node *n,
         if (other != n &&
             site_is_one_component(site_cluster(n, cluster), site_cluster(other, cluster))) {
             rc = site_send(is_ahead ? other : n, err, .verb = DR_MC_WAIT_APPLIED,
-                           .node = dr_record_text((is_ahead ? n : other)->facts, "sql"));
+                           .node = dr_json_get_string((is_ahead ? n : other)->facts, "sql"));
         }
     }
     return rc;
@@ -190,7 +185,7 @@ struct site_name site_cluster_prefix(const struct manticore_site *s)
 static bool is_ours(const struct manticore_site *s, const char *cluster, const json_t *names)
 {
     const struct site_name prefix = site_cluster_prefix(s);
-    bool is = strncmp(cluster, prefix.text, strlen(prefix.text)) == 0;
+    bool is = dr_starts_with(cluster, prefix.text);
     for (size_t i = 0; !is && i < json_array_size(names); i++) {
         is = strcmp(json_string_value(json_array_get(names, i)), cluster) == 0;
     }
@@ -201,7 +196,7 @@ static bool is_empty(const struct manticore_site *s, const char *cluster)
 {
     bool is = true;
     for (size_t i = 0; is && i < s->node_count; i++) {
-        is = site_count(site_cluster(&s->node[i], cluster), "tables") == 0;
+        is = dr_json_get_length(site_cluster(&s->node[i], cluster), "tables") == 0;
     }
     return is;
 }

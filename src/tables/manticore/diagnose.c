@@ -17,7 +17,7 @@ enum dr_code site_init_seen(struct manticore_site *s, const struct dr_catalog_po
         s->node[i].facts =
             json_incref(json_object_get(dr_record_find(nodes, "url", s->node[i].url), "facts"));
     }
-    return strcmp(dr_record_text(record, "engine"), "manticore") == 0 ? rc : DR_UNSUPPORTED;
+    return strcmp(dr_json_get_string(record, "engine"), "manticore") == 0 ? rc : DR_UNSUPPORTED;
 }
 
 void site_add_failure(json_t *failed, const struct manticore_site *s, const struct dr_err *why)
@@ -50,7 +50,7 @@ const char *site_flaw(const struct manticore_site *s, const struct site_node *n,
         return NULL;
     }
     if (cluster != NULL && !site_has_status(cluster, "primary")) {
-        return dr_record_text(cluster, "status");
+        return dr_json_get_string(cluster, "status");
     }
     if (holders.count < 2 || site_is_in_state(s, "making") ||
         (cluster == NULL && site_is_in_state(s, "dropping"))) {
@@ -99,7 +99,7 @@ static void list_flaws(const struct manticore_site *s, const struct site_node *n
     const char *flaw = site_wrapper_flaw(s, n);
     if (flaw != NULL) {
         (void)json_array_append_new(flaws, json_pack("{s:s,s:s,s:s}", "table",
-                                                     dr_record_text(s->record, "name"), "node",
+                                                     dr_json_get_string(s->record, "name"), "node",
                                                      n->name, "status", flaw));
     }
     for (size_t shard = 0; shard < s->shard_count; shard++) {
@@ -108,7 +108,7 @@ static void list_flaws(const struct manticore_site *s, const struct site_node *n
         if (flaw != NULL) {
             (void)json_array_append_new(
                 flaws,
-                json_pack("{s:s,s:s,s:s*,s:s}", "shard", dr_record_text(entry, "table"), "node",
+                json_pack("{s:s,s:s,s:s*,s:s}", "shard", dr_json_get_string(entry, "table"), "node",
                           n->name, "cluster",
                           dr_copies_cluster(n->facts, site_shard(s, shard).text), "status", flaw));
         }

@@ -80,7 +80,7 @@ static enum dr_code fence_if_down(struct manticore_site *seen, struct site_node 
     }
     enum dr_code rc = site_lock(catalog, &lock, err);
     if (rc == DR_OK) {
-        rc = catalog->read(catalog->arg, dr_record_text(seen->record, "name"), &record, err);
+        rc = catalog->read(catalog->arg, dr_json_get_string(seen->record, "name"), &record, err);
     }
     if (rc != DR_OK || !dr_record_is_down(record, n->name)) {
         goto out;

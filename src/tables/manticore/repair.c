@@ -78,7 +78,7 @@ static int rank_of(const struct manticore_site *s, const struct site_node *n, si
     if (site_is_behind(s, n, shard)) {
         return 0;
     }
-    return 1 + (site_has_status(cluster, "primary") && dr_record_flag(cluster, "took_writes"));
+    return 1 + (site_has_status(cluster, "primary") && dr_json_get_flag(cluster, "took_writes"));
 }
 
 /* Of equal copies the first node's is chosen, so that shards of one set are replicated together. */
@@ -92,14 +92,14 @@ static enum dr_code choose_copy(struct manticore_site *s, size_t shard, struct d
         const json_t *cluster = site_cluster(n, site_cluster_of(s, n, shard).text);
         json_t *size = NULL;
         if (site_has_status(cluster, "primary") &&
-            strcmp(dr_record_text(cluster, "node_state"), "joining") == 0) {
+            strcmp(dr_json_get_string(cluster, "node_state"), "joining") == 0) {
             return dr_fail(err, DR_BUSY, "%s is still catching up; try again later", n->name);
         }
         if (!site_has_copy(s, n, shard)) {
             continue;
         }
         enum dr_code rc = site_ask(n, "size_of", site_shard(s, shard).text, &size, err);
-        json_int_t rows = json_integer_value(json_object_get(size, "rows"));
+        json_int_t rows = dr_json_get_integer(size, "rows");
         int rank = rank_of(s, n, shard);
         json_decref(size);
         if (rc != DR_OK) {
@@ -118,7 +118,6 @@ static enum dr_code choose_copy(struct manticore_site *s, size_t shard, struct d
 static enum dr_code use_best_copies(struct repair *r, struct manticore_site *s, struct dr_err *err)
 {
     enum dr_code rc = site_look_all(s, err);
-    (void)r;
     for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
         /* The plans of older versions change wrappers ahead of the catalog, and write no notes. */
         if (site_is_serving(&s->node[i]) && site_is_in_state(s, "changing") &&
@@ -139,12 +138,12 @@ static bool has_one_writer(const struct repair *r, const char *shard)
     const json_t *record = site_record_of(r->records, shard, &entry);
     for (size_t t = 0; record != NULL && t < json_array_size(r->records); t++) {
         if (r->site[t].record == record &&
-            r->site[t].only[json_integer_value(json_object_get(entry, "shard"))] != NULL) {
+            r->site[t].only[dr_json_get_integer(entry, "shard")] != NULL) {
             return true;
         }
     }
-    return json_array_size(json_object_get(entry, "holders")) == 1 ||
-           strcmp(dr_record_text(record, "state"), "making") == 0;
+    return dr_json_get_length(entry, "holders") == 1 ||
+           strcmp(dr_json_get_string(record, "state"), "making") == 0;
 }
 
 /* True when the copies that exist are fine, and others are only missing. */
@@ -205,7 +204,7 @@ static enum dr_code absorb(struct manticore_site *s, struct site_node *other, si
     enum dr_code rc = DR_OK;
     if (!site_in_sync(s, s->only[shard], other, shard)) {
         rc = site_send(s->only[shard], err, .verb = DR_MC_MERGE, .table = table.text,
-                       .node = dr_record_text(other->facts, "sql"),
+                       .node = dr_json_get_string(other->facts, "sql"),
                        .aside = site_aside(s, shard).text);
     }
     return rc == DR_OK ? site_send(other, err, .verb = DR_MC_DROP_SHARD, .table = table.text) : rc;
@@ -214,7 +213,6 @@ static enum dr_code absorb(struct manticore_site *s, struct site_node *other, si
 static enum dr_code merge_copies(struct repair *r, struct manticore_site *s, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
-    (void)r;
     for (size_t shard = 0; shard < s->shard_count; shard++) {
         const struct site_set holders = site_holders(s, shard);
         bool is_needed = s->only[shard] != NULL && !only_lacks_copies(s, shard);

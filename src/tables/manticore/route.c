@@ -75,7 +75,7 @@ static void add_part(struct dr_str *out, const struct manticore_site *s, const s
         s->only[shard] != NULL ? (struct site_set){1, {s->only[shard]}} : site_holders(s, shard);
     uint32_t listed = 0;
     /* A local part must have exactly the wrapper's settings, which an ALTER may have changed. */
-    if (holders.node[0] == n && json_integer_value(json_object_get(s->record, "rf")) == 1 &&
+    if (holders.node[0] == n && dr_json_get_integer(s->record, "rf") == 1 &&
         site_altered_columns(s)[0] == '\0' && site_has_copy(s, n, shard)) {
         dr_str_addf(out, " local='%s'", table.text);
         return;
@@ -103,7 +103,7 @@ static enum dr_code publish(const struct manticore_site *s, struct site_node *n,
                             struct dr_str *parts, struct dr_err *err)
 {
     const char *altered = site_altered_columns(s);
-    const char *extra = dr_record_text(s->record, "extra");
+    const char *extra = dr_json_get_string(s->record, "extra");
     char *options = parts->is_short ? NULL
                                     : dr_asprintf("type='shard'%s%s%s", dr_str_text(parts),
                                                   extra[0] == '\0' ? "" : " ", extra);
@@ -112,7 +112,7 @@ static enum dr_code publish(const struct manticore_site *s, struct site_node *n,
             ? dr_fail_nomem(err)
             : site_send(n, err, .verb = DR_MC_PUBLISH, .table = name,
                         .columns =
-                            altered[0] != '\0' ? altered : dr_record_text(s->record, "columns"),
+                            altered[0] != '\0' ? altered : dr_json_get_string(s->record, "columns"),
                         .options = options);
     dr_free(options);
     dr_str_fini(parts);

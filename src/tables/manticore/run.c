@@ -42,8 +42,8 @@ static enum dr_code make(struct manticore_site *s, const struct dr_copies_comman
     for (size_t k = 0; rc == DR_OK && k < json_array_size(c->shards); k++) {
         rc = site_send(site_find(s, c->source), err, .verb = DR_MC_CREATE_TABLE,
                        .table = site_shard(s, site_number_at(c->shards, k)).text,
-                       .columns = dr_record_text(s->record, "columns"),
-                       .options = dr_record_text(s->record, "extra"));
+                       .columns = dr_json_get_string(s->record, "columns"),
+                       .options = dr_json_get_string(s->record, "extra"));
     }
     return rc == DR_OK ? replicate(s, c, err) : rc;
 }
@@ -51,7 +51,6 @@ static enum dr_code make(struct manticore_site *s, const struct dr_copies_comman
 static enum dr_code publish(struct manticore_site *s, const struct dr_copies_command *c,
                             struct dr_err *err)
 {
-    (void)c;
     return site_route(s, true, err);
 }
 
@@ -86,7 +85,7 @@ static enum dr_code compare(struct manticore_site *s, const struct dr_copies_com
             if (nodes.node[i] != source) {
                 rc = site_send(nodes.node[i], err, .verb = DR_MC_SAME_COUNT,
                                .table = site_shard(s, site_number_at(c->shards, k)).text,
-                               .node = dr_record_text(source->facts, "sql"));
+                               .node = dr_json_get_string(source->facts, "sql"));
             }
         }
     }
@@ -125,7 +124,8 @@ static enum dr_code take_over(struct manticore_site *s, const struct dr_copies_c
     for (size_t i = 0; i < s->node_count; i++) {
         struct site_node *n = &s->node[i];
         const struct site_name cluster = site_cluster_of(s, n, shard);
-        if (strcmp(dr_record_text(site_cluster(n, cluster.text), "node_state"), "synced") == 0) {
+        if (strcmp(dr_json_get_string(site_cluster(n, cluster.text), "node_state"), "synced") ==
+            0) {
             enum dr_code rc = site_need_quorum(s, n, cluster.text, err);
             return rc == DR_OK ? switch_to(s, c, shard, &(struct site_set){1, {n}}, err) : rc;
         }
@@ -234,7 +234,7 @@ static enum dr_code open_site(struct manticore_site *s, const struct dr_catalog_
     enum dr_code rc = catalog->read(catalog->arg, c->table, &record, err);
     if (c->verb == DR_COPIES_EVICT &&
         (rc == DR_NOT_FOUND ||
-         (rc == DR_OK && strcmp(dr_record_text(record, "uuid"), c->uuid) != 0))) {
+         (rc == DR_OK && strcmp(dr_json_get_string(record, "uuid"), c->uuid) != 0))) {
         json_decref(record);
         return site_init(s, catalog, json_pack("{s:s,s:s}", "name", c->table, "uuid", c->uuid),
                          err);
@@ -245,10 +245,10 @@ static enum dr_code open_site(struct manticore_site *s, const struct dr_catalog_
     if (rc != DR_OK) {
         return rc;
     }
-    bool fits = strcmp(dr_record_text(record, "uuid"), c->uuid) == 0 &&
+    bool fits = strcmp(dr_json_get_string(record, "uuid"), c->uuid) == 0 &&
                 (c->source == NULL || site_find(s, c->source) != NULL) &&
                 ((verbs[c->verb].traits & HELD) == 0 ||
-                 strcmp(dr_record_text(record, "operation"), c->operation) == 0);
+                 strcmp(dr_json_get_string(record, "operation"), c->operation) == 0);
     for (size_t k = 0; k < json_array_size(c->shards); k++) {
         fits = fits && site_number_at(c->shards, k) < s->shard_count;
     }
@@ -279,7 +279,7 @@ static enum dr_code run(struct manticore_site *s, const struct dr_copies_command
                         struct dr_err *err)
 {
     unsigned traits = verbs[c->verb].traits;
-    bool is_held = strcmp(dr_record_text(s->record, "operation"), c->operation) == 0;
+    bool is_held = strcmp(dr_json_get_string(s->record, "operation"), c->operation) == 0;
     enum dr_code rc = (traits & TOLERANT) != 0 && !is_held ? look_where_possible(s, c, err)
                                                            : site_look_all(s, err);
     if (rc != DR_OK) {

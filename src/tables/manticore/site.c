@@ -28,8 +28,8 @@ enum dr_code site_init(struct manticore_site *s, const struct dr_catalog_port *c
     *s = (struct manticore_site){.catalog = catalog,
                                  .identity = dr_identity_of(catalog),
                                  .record = record,
-                                 .table = lower_case(dr_record_text(record, "name")),
-                                 .shard_count = json_array_size(json_object_get(record, "shards"))};
+                                 .table = lower_case(dr_json_get_string(record, "name")),
+                                 .shard_count = dr_json_get_length(record, "shards")};
     s->node = dr_calloc(json_array_size(nodes) + 1, sizeof *s->node);
     s->only = dr_calloc(s->shard_count + 1, sizeof(struct site_node *));
     if (record == NULL || s->node == NULL || s->only == NULL) {
@@ -37,9 +37,9 @@ enum dr_code site_init(struct manticore_site *s, const struct dr_catalog_port *c
     }
     for (; s->node_count < json_array_size(nodes); s->node_count++) {
         const json_t *one = json_array_get(nodes, s->node_count);
-        s->node[s->node_count] = (struct site_node){.name = dr_record_text(one, "name"),
-                                                    .url = dr_record_text(one, "url"),
-                                                    .is_down = dr_record_flag(one, "down")};
+        s->node[s->node_count] = (struct site_node){.name = dr_json_get_string(one, "name"),
+                                                    .url = dr_json_get_string(one, "url"),
+                                                    .is_down = dr_json_get_flag(one, "down")};
     }
     return DR_OK;
 }
@@ -119,8 +119,8 @@ enum dr_code site_look(struct manticore_site *s, struct site_node *n, struct dr_
         return rc;
     }
     return dr_copies_check_owner(s->is_adopting ? NULL : &s->identity, n->facts,
-                                 dr_record_text(s->record, "name"),
-                                 dr_record_text(s->record, "uuid"), err);
+                                 dr_json_get_string(s->record, "name"),
+                                 dr_json_get_string(s->record, "uuid"), err);
 }
 
 enum dr_code site_look_all(struct manticore_site *s, struct dr_err *err)
@@ -160,7 +160,7 @@ const json_t *dr_copies_notes(const json_t *facts, const char *table)
 
 const char *site_noted(const struct manticore_site *s, const struct site_node *n, const char *key)
 {
-    return dr_record_text(dr_copies_notes(n->facts, s->table.text), key);
+    return dr_json_get_string(dr_copies_notes(n->facts, s->table.text), key);
 }
 
 enum dr_code site_note(const struct manticore_site *s, struct site_node *n, const char *key,
@@ -176,11 +176,11 @@ enum dr_code site_note(const struct manticore_site *s, struct site_node *n, cons
 enum dr_code dr_copies_check_owner(const struct dr_identity *self, const json_t *facts,
                                    const char *table, const char *uuid, struct dr_err *err)
 {
-    const char *noted = dr_record_text(dr_copies_notes(facts, table), "uuid");
-    const char *claim = dr_record_text(dr_copies_notes(facts, table), "catalog");
+    const char *noted = dr_json_get_string(dr_copies_notes(facts, table), "uuid");
+    const char *claim = dr_json_get_string(dr_copies_notes(facts, table), "catalog");
     if (noted[0] != '\0' && strcmp(noted, uuid) != 0) {
         return dr_fail(err, DR_REFUSED, "%s has another sharded table named %s",
-                       dr_record_text(facts, "sql"), table);
+                       dr_json_get_string(facts, "sql"), table);
     }
     if (self != NULL && claim[0] != '\0' && !dr_identity_owns(self, claim, true)) {
         return dr_fail(err, DR_REFUSED,
@@ -202,7 +202,7 @@ struct site_name site_shard(const struct manticore_site *s, size_t shard)
 
 bool site_is_in_state(const struct manticore_site *s, const char *state)
 {
-    return strcmp(dr_record_text(s->record, "state"), state) == 0;
+    return strcmp(dr_json_get_string(s->record, "state"), state) == 0;
 }
 
 bool site_is_serving(const struct site_node *n)
@@ -217,7 +217,7 @@ bool site_has_copy(const struct manticore_site *s, const struct site_node *n, si
 
 const char *site_binary(const struct site_node *n)
 {
-    return dr_record_text(n->facts, "binary");
+    return dr_json_get_string(n->facts, "binary");
 }
 
 struct site_node *site_find(const struct manticore_site *s, const char *name)

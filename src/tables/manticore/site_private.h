@@ -86,7 +86,6 @@ struct site_name site_cluster_of(const struct manticore_site *s, const struct si
 const json_t *site_cluster(const struct site_node *n, const char *name); /* its state, or NULL */
 struct site_name site_cluster_prefix(const struct manticore_site *s); /* of this catalog's names */
 bool site_has_status(const json_t *cluster, const char *status);
-size_t site_count(const json_t *cluster, const char *list); /* "tables" or "nodes_view" */
 /* Whether two nodes' states of a cluster are both primary, with the same members. */
 bool site_is_one_component(const json_t *a, const json_t *b);
 /* Whether the copies are in sync, or will be once one of them has caught up. */

@@ -46,11 +46,11 @@ const json_t *site_record_of(const json_t *records, const char *shard, const jso
     for (size_t t = 0; dot != NULL && t < json_array_size(records); t++) {
         const json_t *record = json_array_get(records, t);
         const json_t *shards = json_object_get(record, "shards");
-        for (size_t i = 0; strcmp(dr_record_text(record, "engine"), "manticore") == 0 &&
+        for (size_t i = 0; strcmp(dr_json_get_string(record, "engine"), "manticore") == 0 &&
                            i < json_array_size(shards);
              i++) {
             *entry_out = json_array_get(shards, i);
-            if (strcasecmp(dr_record_text(*entry_out, "table"), dot + 1) == 0) {
+            if (strcasecmp(dr_json_get_string(*entry_out, "table"), dot + 1) == 0) {
                 return record;
             }
         }
@@ -66,9 +66,9 @@ static const char *name_in(const json_t *record, const char *url)
     const struct dr_url_part host = dr_url_split(url, true).hosts;
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
-        const struct dr_url_part other = dr_url_split(dr_record_text(node, "url"), true).hosts;
+        const struct dr_url_part other = dr_url_split(dr_json_get_string(node, "url"), true).hosts;
         if (other.len == host.len && memcmp(other.at, host.at, host.len) == 0) {
-            return dr_record_text(node, "name");
+            return dr_json_get_string(node, "name");
         }
     }
     return NULL;
@@ -82,10 +82,10 @@ static enum dr_code take_out_of_use(const struct manticore_site *s, const struct
     const json_t *entry = NULL;
     const json_t *record = site_record_of(records, shard, &entry);
     const char *name = name_in(record, n->url);
-    bool is_shared = json_array_size(json_object_get(entry, "holders")) > 1;
+    bool is_shared = dr_json_get_length(entry, "holders") > 1;
     if (name == NULL
             ? is_primary
-            : is_shared && dr_record_is_holder(record, dr_record_text(entry, "table"), name)) {
+            : is_shared && dr_record_is_holder(record, dr_json_get_string(entry, "table"), name)) {
         return dr_fail(err, DR_BUSY,
                        "%s cannot leave its cluster, because %s still needs it; see drover health",
                        n->name, shard);
@@ -105,8 +105,8 @@ static enum dr_code leave_cluster(struct manticore_site *s, struct site_node *n,
         return DR_OK;
     }
     /* A node that starts while no peer has a working cluster becomes a cluster of its own. */
-    bool has_peers = site_has_status(cluster, "primary") &&
-                     json_array_size(json_object_get(cluster, "nodes_view")) > 1;
+    bool has_peers =
+        site_has_status(cluster, "primary") && dr_json_get_length(cluster, "nodes_view") > 1;
     enum dr_code rc = s->catalog->list(s->catalog->arg, &records, err);
     for (size_t i = 0; rc == DR_OK && i < json_array_size(tables); i++) {
         rc = take_out_of_use(s, n, records, json_string_value(json_array_get(tables, i)), has_peers,
@@ -163,7 +163,7 @@ static enum dr_code save_rows_in_doubt(struct manticore_site *s, struct site_nod
     }
     enum dr_code rc =
         site_send(keeper, err, .verb = DR_MC_SET_ASIDE, .table = site_shard(s, shard).text,
-                  .node = dr_record_text(n->facts, "sql"), .aside = site_aside(s, shard).text);
+                  .node = dr_json_get_string(n->facts, "sql"), .aside = site_aside(s, shard).text);
     if (rc == DR_OK) {
         rc = site_note(s, n, site_stray_key(shard).text, "", err);
     }
@@ -180,7 +180,7 @@ static enum dr_code await_late_writes(struct manticore_site *s, const struct sit
     }
     enum dr_code rc = site_wait_unused(s, err);
     return rc == DR_OK ? site_send(n, err, .verb = DR_MC_WAIT_APPLIED,
-                                   .node = dr_record_text(keeper->facts, "sql"))
+                                   .node = dr_json_get_string(keeper->facts, "sql"))
                        : rc;
 }
 
@@ -289,9 +289,8 @@ static enum dr_code note_doubts(struct manticore_site *s, const struct site_node
                                 struct dr_err *err)
 {
     const json_t *cluster = site_cluster(n, site_cluster_of(s, n, shard).text);
-    size_t size = (size_t)json_integer_value(json_object_get(cluster, "size"));
-    bool is_proven =
-        size > 0 && 2 * size >= json_array_size(json_object_get(cluster, "nodes_view"));
+    size_t size = (size_t)dr_json_get_integer(cluster, "size");
+    bool is_proven = size > 0 && 2 * size >= dr_json_get_length(cluster, "nodes_view");
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && cluster != NULL && !is_proven && i < s->node_count; i++) {
         if (s->node[i].is_down) {
@@ -320,7 +319,6 @@ enum dr_code site_notice(struct manticore_site *s, const struct dr_copies_comman
 {
     dr_mono_ms end = dr_mono_now() + NOTICE_MS;
     enum dr_code rc = DR_OK;
-    (void)c;
     for (size_t shard = 0; rc == DR_OK && shard < s->shard_count; shard++) {
         rc = await_loss(s, shard, end, err);
     }
@@ -359,8 +357,8 @@ enum dr_code site_down(struct manticore_site *s, const struct dr_copies_command 
         rc = site_withdraw(s, gone, err);
     }
     if (rc == DR_OK) {
-        rc = site_route(s, !is_ending(s) && strcmp(dr_record_text(s->record, "what"), "exec") != 0,
-                        err);
+        rc = site_route(
+            s, !is_ending(s) && strcmp(dr_json_get_string(s->record, "what"), "exec") != 0, err);
     }
     for (size_t shard = 0; rc == DR_OK && shard < s->shard_count; shard++) {
         rc = go_on_without(s, shard, err);

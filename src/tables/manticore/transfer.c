@@ -52,7 +52,7 @@ static uint32_t count_joined(const struct transfer *t, const char *name)
     for (uint32_t i = 0; i < t->members->count; i++) {
         joined += site_is_one_component(cluster, site_cluster(t->members->node[i], name));
     }
-    return joined == site_count(cluster, "nodes_view") ? joined : 0;
+    return joined == dr_json_get_length(cluster, "nodes_view") ? joined : 0;
 }
 
 static bool is_placed(const struct transfer *t, size_t shard)
@@ -64,13 +64,13 @@ bool dr_copies_fit_fence(const json_t *size, uint64_t fence_ms)
 {
     const json_int_t ms = (json_int_t)fence_ms;
     return fence_ms > DR_TABLE_FENCE_MS_MIN &&
-           json_integer_value(json_object_get(size, "rows")) / SENT_ROWS_PER_MS <= ms &&
-           json_integer_value(json_object_get(size, "bytes")) / SENT_BYTES_PER_MS <= ms;
+           dr_json_get_integer(size, "rows") / SENT_ROWS_PER_MS <= ms &&
+           dr_json_get_integer(size, "bytes") / SENT_BYTES_PER_MS <= ms;
 }
 
 bool dr_copies_takes_updates(const json_t *facts)
 {
-    return dr_record_flag(facts, "takes_updates");
+    return dr_json_get_flag(facts, "takes_updates");
 }
 
 static bool has_updates(const struct manticore_site *s)
@@ -114,7 +114,7 @@ static bool is_free(const struct transfer *t, const char *name)
                        name) == 0;
     }
     return knowing == count_joined(t, name) &&
-           ours == site_count(site_cluster(t->source, name), "tables") &&
+           ours == dr_json_get_length(site_cluster(t->source, name), "tables") &&
            (knowing < 2 || ours == json_array_size(t->shards));
 }
 
@@ -180,7 +180,7 @@ static enum dr_code await_members(const struct transfer *t, struct dr_err *err)
     for (uint32_t i = 0; rc == DR_OK && i < t->members->count; i++) {
         if (t->members->node[i] != t->source) {
             rc = site_send(t->members->node[i], err, .verb = DR_MC_WAIT_APPLIED,
-                           .node = dr_record_text(t->source->facts, "sql"));
+                           .node = dr_json_get_string(t->source->facts, "sql"));
         }
     }
     return rc;

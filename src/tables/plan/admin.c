@@ -24,7 +24,7 @@ static void add_final(struct table_plan_planner *p, const char *node, const char
 static bool has_copy(struct table_plan_planner *p, uint32_t shard, uint32_t node)
 {
     const json_t *seen = table_plan_seen(p, shard, node);
-    return dr_record_flag(seen, "exists") && dr_record_flag(seen, "owned");
+    return dr_json_get_flag(seen, "exists") && dr_json_get_flag(seen, "owned");
 }
 
 bool table_plan_accepts(const struct dr_table_job *job, const char *name)
@@ -45,8 +45,8 @@ void table_plan_add_warnings(struct table_plan_planner *p)
     }
     const json_t *limits = json_object_get(p->plan->extra, "limits");
     for (size_t i = 0; p->plan->step_count > 0 && i < json_array_size(limits); i++) {
-        const char *name = dr_record_text(json_array_get(limits, i), "name");
-        const char *effect = dr_record_text(json_array_get(limits, i), "effect");
+        const char *name = dr_json_get_string(json_array_get(limits, i), "name");
+        const char *effect = dr_json_get_string(json_array_get(limits, i), "effect");
         if (name[0] == '\0') {
             dr_plan_add_scope(p->plan, "warning", "%s", effect);
         } else if (table_plan_accepts(p->job, name)) {
@@ -158,7 +158,7 @@ enum dr_code table_plan_hold(struct table_plan_planner *p, struct dr_err *err)
         return table_plan_check_exists(p, err);
     }
     p->to = p->from;
-    p->operation = dr_record_text(p->record, "operation");
+    p->operation = dr_json_get_string(p->record, "operation");
     json_int_t from = dr_record_hold(json_object_get(p->record, "options"), p->operation);
     json_int_t until = p->now + (int64_t)p->job->hold_s * 1000;
     if (from == DR_HOLD_NONE || from == DR_HOLD_OVER) {
@@ -174,7 +174,7 @@ enum dr_code table_plan_hold(struct table_plan_planner *p, struct dr_err *err)
 
 enum dr_code table_plan_adopt(struct table_plan_planner *p, struct dr_err *err)
 {
-    bool is_ready = strcmp(dr_record_text(p->record, "state"), "ready") == 0;
+    bool is_ready = strcmp(dr_json_get_string(p->record, "state"), "ready") == 0;
     enum dr_code rc = table_plan_check_exists(p, err);
     p->to = p->from;
     for (uint32_t n = 0; rc == DR_OK && n < p->node_count; n++) {
@@ -300,7 +300,7 @@ static enum dr_code plan_update(struct table_plan_planner *p, uint32_t front, st
 static enum dr_code plan_failover(struct table_plan_planner *p, uint32_t node, struct dr_err *err)
 {
     const struct table_plan_node *to = &p->node[node];
-    const char *state = dr_record_text(p->record, "state");
+    const char *state = dr_json_get_string(p->record, "state");
     bool is_in_use = strcmp(state, "ready") == 0 || strcmp(state, "changing") == 0;
     if (strcmp(p->engine, "postgres") != 0 && strcmp(p->engine, "mysql") != 0) {
         return dr_fail(err, DR_REFUSED, "%s: only PostgreSQL and MariaDB nodes have standbys",
@@ -344,7 +344,7 @@ static enum dr_code read_table(struct dr_plan *plan, const json_t *survey,
     *out = (struct table_plan_planner){
         .plan = plan,
         .job = plan->request->details,
-        .table = dr_record_text(json_object_get(survey, "record"), "name")};
+        .table = dr_json_get_string(json_object_get(survey, "record"), "name")};
     return table_plan_read_survey(out, survey, err);
 }
 

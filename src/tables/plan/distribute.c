@@ -44,7 +44,7 @@ static struct course course_of(struct table_plan_planner *p)
     const json_t *facts = json_object_get(p->plan->extra, "plain");
     return (struct course){.p = p,
                            .facts = facts,
-                           .home = dr_record_text(facts, "node"),
+                           .home = dr_json_get_string(facts, "node"),
                            .parked_plain = dr_shard_stem(p->table, DR_PARKED_PLAIN),
                            .parked_front = dr_shard_stem(p->table, DR_FRONT_SPARE)};
 }
@@ -65,13 +65,14 @@ static size_t list_open(const struct course *c, bool with_effects, struct dr_str
     for (size_t i = 0; i < json_array_size(all); i++) {
         const json_t *one = json_array_get(all, i);
         const bool is_told = with_effects || !can_be_accepted(one);
-        if (can_be_accepted(one) && table_plan_accepts(c->p->job, dr_record_text(one, "name"))) {
+        if (can_be_accepted(one) &&
+            table_plan_accepts(c->p->job, dr_json_get_string(one, "name"))) {
             continue;
         }
         const char *line =
             table_plan_text(c->p, "\n  %s%s%s%s", can_be_accepted(one) ? "--accept " : "",
-                            dr_record_text(one, "name"), is_told ? "  -- " : "",
-                            is_told ? dr_record_text(one, "effect") : "");
+                            dr_json_get_string(one, "name"), is_told ? "  -- " : "",
+                            is_told ? dr_json_get_string(one, "effect") : "");
         if (out->len + strlen(line) > LIST_BYTES_MAX) {
             left_out++;
         } else {
@@ -98,8 +99,8 @@ static enum dr_code check_obstacles(const struct course *c, struct dr_err *err)
     }
     for (size_t i = 0; i < json_array_size(all); i++) {
         const json_t *one = json_array_get(all, i);
-        dr_plan_add_scope(c->p->plan, "accepted", "%s: %s", dr_record_text(one, "name"),
-                          dr_record_text(one, "effect"));
+        dr_plan_add_scope(c->p->plan, "accepted", "%s: %s", dr_json_get_string(one, "name"),
+                          dr_json_get_string(one, "effect"));
     }
     return DR_OK;
 }
@@ -145,7 +146,8 @@ static void add_detach(const struct course *c, bool is_early)
     json_t *list = json_array();
     for (size_t i = 0; i < json_array_size(all); i++) {
         json_t *one = json_array_get(all, i);
-        if (dr_record_text(one, "off")[0] != '\0' && dr_record_flag(one, "early") == is_early) {
+        if (dr_json_get_string(one, "off")[0] != '\0' &&
+            dr_json_get_flag(one, "early") == is_early) {
             dr_json_push(&list, json_incref(one));
         }
     }
@@ -201,7 +203,7 @@ static const char *front_command(const struct course *c, enum dr_table_verb verb
 static void add_distribution(const struct course *c)
 {
     struct table_plan_planner *p = c->p;
-    const uint64_t rows = (uint64_t)json_integer_value(json_object_get(c->facts, "rows"));
+    const uint64_t rows = dr_json_get_count(c->facts, "rows");
     table_plan_add_first(p);
     add_make(c, c->home, p->table, NULL, NULL);
     add_make(c, c->home, c->parked_plain.text, NULL, NULL);
@@ -231,8 +233,7 @@ static void add_gathering(const struct course *c)
     const char *first = table_plan_shard_name(p, 0);
     uint64_t rows[DR_TABLE_SHARDS_MAX];
     for (uint32_t s = 0; s < p->from.shard_count; s++) {
-        rows[s] = (uint64_t)json_integer_value(
-            json_object_get(table_plan_seen(p, s, p->from.holder[s][0]), "rows"));
+        rows[s] = dr_json_get_count(table_plan_seen(p, s, p->from.holder[s][0]), "rows");
     }
     table_plan_add_first(p);
     add_make(c, c->home, c->parked_plain.text, first, p->node[p->from.holder[0][0]].name);
@@ -277,9 +278,9 @@ enum dr_code table_plan_distribute(struct table_plan_planner *p, struct dr_err *
     const struct course c = course_of(p);
     if (p->record != NULL) {
         return dr_fail(err, DR_EXISTS, "the sharded table \"%s\" exists already (%s)", p->table,
-                       dr_record_text(p->record, "state"));
+                       dr_json_get_string(p->record, "state"));
     }
-    p->columns = dr_record_text(c.facts, "columns");
+    p->columns = dr_json_get_string(c.facts, "columns");
     p->extra = "";
     p->rf = 1;
     enum dr_code rc = table_plan_check_alive(p, err);
@@ -291,7 +292,7 @@ enum dr_code table_plan_distribute(struct table_plan_planner *p, struct dr_err *
         rc = check_names_free(p, err);
     }
     if (rc == DR_OK) {
-        dr_plan_add_scope(p->plan, "shard key", "%s", dr_record_text(c.facts, "key"));
+        dr_plan_add_scope(p->plan, "shard key", "%s", dr_json_get_string(c.facts, "key"));
         rc = check_obstacles(&c, err);
     }
     if (rc == DR_OK) {

@@ -326,8 +326,8 @@ static void describe_size(struct table_plan_planner *p)
         const uint32_t shard = manticore_plan_shard_at(shards, i);
         const json_t *size =
             table_plan_seen(p, shard, manticore_plan_move_of(p, shard).source.node[0]);
-        rows += (uint64_t)json_integer_value(json_object_get(size, "rows"));
-        bytes += (uint64_t)json_integer_value(json_object_get(size, "bytes"));
+        rows += dr_json_get_count(size, "rows");
+        bytes += dr_json_get_count(size, "bytes");
     }
     json_decref(shards);
     if (rows > 0) {

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/words.h"
 #include "shards/manticore_command.h"
 #include "tables/manticore/copies.h"
 #include "tables/plan/manticore_private.h"
@@ -41,10 +42,10 @@ static enum dr_code check_names(struct table_plan_planner *p, uint32_t node, str
 
 static enum dr_code check_address(struct table_plan_planner *p, uint32_t node, struct dr_err *err)
 {
-    const char *address = dr_record_text(p->node[node].manticore, "binary");
+    const char *address = dr_json_get_string(p->node[node].manticore, "binary");
     bool is_own = address[0] != '\0';
     for (uint32_t n = 0; is_own && n < node; n++) {
-        is_own = strcmp(dr_record_text(p->node[n].manticore, "binary"), address) != 0;
+        is_own = strcmp(dr_json_get_string(p->node[n].manticore, "binary"), address) != 0;
     }
     return is_own
                ? DR_OK
@@ -73,8 +74,8 @@ static bool has_cluster(const struct table_plan_planner *p, const struct table_p
     json_t *cluster;
     json_object_foreach((json_t *)clusters_of(p, members->node[0]), name, cluster)
     {
-        bool fits = strncmp(name, DR_MC_CLUSTER_PREFIX, strlen(DR_MC_CLUSTER_PREFIX)) == 0 &&
-                    json_array_size(json_object_get(cluster, "nodes_view")) == members->count;
+        bool fits = dr_starts_with(name, DR_MC_CLUSTER_PREFIX) &&
+                    dr_json_get_length(cluster, "nodes_view") == members->count;
         for (uint32_t i = 0; fits && i < members->count; i++) {
             fits = json_object_get(clusters_of(p, members->node[i]), name) != NULL;
         }
@@ -143,7 +144,7 @@ static enum dr_code check_node_ports(struct table_plan_planner *p, uint32_t node
                                      const struct added *added, struct dr_err *err)
 {
     const struct table_plan_node *n = &p->node[node];
-    size_t ports = (size_t)json_integer_value(json_object_get(n->manticore, "replication_ports"));
+    size_t ports = (size_t)dr_json_get_integer(n->manticore, "replication_ports");
     size_t clusters = json_object_size(clusters_of(p, node)) + added->forward;
     size_t with_rollback = (clusters + added->back) * PORTS_PER_CLUSTER;
     if (ports > 0 && added->forward > 0 && clusters * PORTS_PER_CLUSTER > ports) {

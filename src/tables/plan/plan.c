@@ -42,16 +42,15 @@ static enum dr_code read_nodes(struct table_plan_planner *p, const json_t *list,
     }
     for (size_t i = 0; i < count; i++) {
         const json_t *one = json_array_get(list, i);
-        p->node[i] =
-            (struct table_plan_node){.name = dr_record_text(one, "name"),
-                                     .url = dr_record_text(one, "url"),
-                                     .is_alive = json_is_true(json_object_get(one, "is_alive")),
-                                     .why = dr_record_text(one, "why"),
-                                     .is_new = json_is_true(json_object_get(one, "is_new")),
-                                     .shards = json_object_get(one, "shards"),
-                                     .manticore = json_object_get(one, "manticore")};
+        p->node[i] = (struct table_plan_node){.name = dr_json_get_string(one, "name"),
+                                              .url = dr_json_get_string(one, "url"),
+                                              .is_alive = dr_json_get_flag(one, "is_alive"),
+                                              .why = dr_json_get_string(one, "why"),
+                                              .is_new = dr_json_get_flag(one, "is_new"),
+                                              .shards = json_object_get(one, "shards"),
+                                              .manticore = json_object_get(one, "manticore")};
         p->node[i].is_down = dr_record_is_down(p->record, p->node[i].name);
-        p->node[i].is_front = dr_record_flag(one, "is_front");
+        p->node[i].is_front = dr_json_get_flag(one, "is_front");
         p->front_count += p->node[i].is_front;
         if (!json_is_object(p->node[i].manticore)) {
             p->node[i].manticore = NULL;
@@ -104,17 +103,17 @@ enum dr_code table_plan_read_survey(struct table_plan_planner *p, const json_t *
                                     struct dr_err *err)
 {
     const json_t *record = json_object_get(extra, "record");
-    p->operation = dr_record_text(extra, "operation");
-    p->uuid = dr_record_text(extra, "uuid");
-    p->engine = dr_record_text(extra, "engine");
-    p->now = json_integer_value(json_object_get(extra, "now"));
+    p->operation = dr_json_get_string(extra, "operation");
+    p->uuid = dr_json_get_string(extra, "uuid");
+    p->engine = dr_json_get_string(extra, "engine");
+    p->now = dr_json_get_integer(extra, "now");
     p->record = json_is_object(record) ? record : NULL;
     if (p->record != NULL) {
-        p->uuid = dr_record_text(record, "uuid");
-        p->engine = dr_record_text(record, "engine");
-        p->columns = dr_record_text(record, "columns");
-        p->extra = dr_record_text(record, "extra");
-        p->rf = (uint32_t)json_integer_value(json_object_get(record, "rf"));
+        p->uuid = dr_json_get_string(record, "uuid");
+        p->engine = dr_json_get_string(record, "engine");
+        p->columns = dr_json_get_string(record, "columns");
+        p->extra = dr_json_get_string(record, "extra");
+        p->rf = (uint32_t)dr_json_get_integer(record, "rf");
     }
     enum dr_code rc = read_nodes(p, json_object_get(extra, "nodes"), err);
     return rc == DR_OK && p->record != NULL ? read_layout(p, err) : rc;
@@ -137,12 +136,13 @@ enum dr_code table_plan_check_ready(const struct table_plan_planner *p, struct d
     if (p->record == NULL) {
         return table_plan_check_exists(p, err);
     }
-    if (strcmp(dr_record_text(p->record, "state"), "ready") != 0) {
+    if (strcmp(dr_json_get_string(p->record, "state"), "ready") != 0) {
         return dr_fail(err, DR_REFUSED,
                        "%s is %s: another operation (%s, \"%s\") holds it; wait for its end, or "
                        "roll it back. If it waits for a dead node: drover table node down NODE",
-                       p->table, dr_record_text(p->record, "state"),
-                       dr_record_text(p->record, "operation"), dr_record_text(p->record, "what"));
+                       p->table, dr_json_get_string(p->record, "state"),
+                       dr_json_get_string(p->record, "operation"),
+                       dr_json_get_string(p->record, "what"));
     }
     return DR_OK;
 }
@@ -340,7 +340,7 @@ static enum dr_code make_facts(struct table_plan_planner *p, struct dr_err *err)
     if (p->job->what == DR_TABLE_DROP) { /* this and "into" are for engine/undo/shard.h */
         dr_json_put(&p->plan->facts, "dropped", json_string(p->job->table));
     }
-    const char *home = dr_record_text(json_object_get(p->plan->extra, "plain"), "node");
+    const char *home = dr_json_get_string(json_object_get(p->plan->extra, "plain"), "node");
     for (uint32_t n = 0; p->job->what == DR_TABLE_UNDISTRIBUTE && n < p->node_count; n++) {
         char url[PATH_MAX];
         if (strcmp(p->node[n].name, home) == 0) {
@@ -366,7 +366,7 @@ static enum dr_code plan_create(struct table_plan_planner *p, struct dr_err *err
     }
     if (p->record != NULL) {
         return dr_fail(err, DR_EXISTS, "the sharded table \"%s\" exists already (%s)", p->table,
-                       dr_record_text(p->record, "state"));
+                       dr_json_get_string(p->record, "state"));
     }
     enum dr_code rc = table_plan_check_alive(p, err);
     if (rc == DR_OK) {

@@ -72,9 +72,8 @@ static enum dr_code check_node_name(const char *where, const char *name, struct 
 static enum dr_code read_node(struct dr_request *r, const char *where, const json_t *j,
                               struct dr_table_job_node *out, struct dr_err *err)
 {
-    const char *url =
-        json_is_string(j) ? json_string_value(j) : json_string_value(json_object_get(j, "url"));
-    const char *name = json_string_value(json_object_get(j, "name"));
+    const char *url = json_is_string(j) ? json_string_value(j) : dr_json_get_text(j, "url");
+    const char *name = dr_json_get_text(j, "name");
     const char *key;
     const json_t *value;
     if (url == NULL || strlen(url) > NODE_URL_BYTES_MAX || dr_table_engine_of(url) == NULL) {
@@ -191,8 +190,8 @@ static bool is_for_manticore(struct dr_jr *jr)
     const json_t *nodes = NULL;
     (void)dr_jr_array(jr, "nodes", false, DR_TABLE_NODES_PER_JOB_MAX, &nodes);
     const json_t *first = json_array_get(nodes, 0);
-    const char *engine = dr_table_engine_of(json_is_string(first) ? json_string_value(first)
-                                                                  : dr_record_text(first, "url"));
+    const char *engine = dr_table_engine_of(
+        json_is_string(first) ? json_string_value(first) : dr_json_get_string(first, "url"));
     return engine != NULL && strcmp(engine, "manticore") == 0;
 }
 

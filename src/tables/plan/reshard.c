@@ -52,7 +52,7 @@ static enum dr_code check_old_shards(struct table_plan_planner *p, struct dr_err
         for (uint32_t i = 0; i < p->from.count[s]; i++) {
             const uint32_t node = p->from.holder[s][i];
             const json_t *seen = table_plan_seen(p, s, node);
-            if (!dr_record_flag(seen, "exists") || !dr_record_flag(seen, "owned")) {
+            if (!dr_json_get_flag(seen, "exists") || !dr_json_get_flag(seen, "owned")) {
                 return dr_fail(err, DR_REFUSED, "%s: node %s lacks %s; see drover health", p->table,
                                p->node[node].name, table_plan_shard_name(p, s));
             }
@@ -105,7 +105,7 @@ static void clear_the_way(struct table_plan_planner *p, const json_t *to)
             const struct table_plan_node *node = &p->node[p->to.holder[s][i]];
             const struct dr_table_command drop = {
                 .verb = DR_TC_RETIRE, .drop = table_plan_names(p, &p->to.holder[s][i], 1)};
-            if (dr_record_flag(dr_record_find(node->shards, "name", name), "owned")) {
+            if (dr_json_get_flag(dr_record_find(node->shards, "name", name), "owned")) {
                 table_plan_add_command(
                     p, STAGE_CLEAR, node->name, table_plan_named(p, name, drop),
                     DR_PLAN_UNDO_NOTHING,
@@ -161,8 +161,7 @@ static void add_steps(struct table_plan_planner *p, json_t *from, json_t *to)
     struct dr_table_command back = there;
     back.verb = DR_TC_SWITCH_BACK;
     for (uint32_t s = 0; s < p->from.shard_count; s++) {
-        rows[s] = (uint64_t)json_integer_value(
-            json_object_get(table_plan_seen(p, s, p->from.holder[s][0]), "rows"));
+        rows[s] = dr_json_get_count(table_plan_seen(p, s, p->from.holder[s][0]), "rows");
     }
     table_plan_add_first(p);
     clear_the_way(p, to);

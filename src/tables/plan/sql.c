@@ -73,7 +73,6 @@ static void drop_fronts(struct table_plan_planner *p)
 
 static enum dr_code plan_create(struct table_plan_planner *p, struct dr_err *err)
 {
-    (void)err;
     table_plan_add_first(p);
     for (uint32_t s = 0; s < p->to.shard_count; s++) {
         for (uint32_t i = 0; i < p->to.count[s]; i++) {
@@ -139,7 +138,7 @@ static const char *switch_command(struct table_plan_planner *p, const struct mov
 static bool has_leftover(struct table_plan_planner *p, uint32_t shard, uint32_t node)
 {
     const json_t *seen = table_plan_seen(p, shard, node);
-    return dr_record_flag(seen, "owned") || dr_record_flag(seen, "held");
+    return dr_json_get_flag(seen, "owned") || dr_json_get_flag(seen, "held");
 }
 
 /* What an earlier change left on the node would be in the way of the new copy. Dropping it needs

@@ -77,7 +77,7 @@ const char *table_plan_shard_name(struct table_plan_planner *p, uint32_t shard)
 {
     const json_t *known = json_array_get(json_object_get(p->record, "shards"), shard);
     if (json_object_get(known, "table") != NULL) {
-        return dr_record_text(known, "table");
+        return dr_json_get_string(known, "table");
     }
     return shard == TABLE_PLAN_WHOLE
                ? p->table

@@ -39,7 +39,7 @@ enum dr_code table_agree(struct fleet *f, json_t *entry, bool (*has_happened)(vo
             rc = dr_fail(err, DR_BUSY,
                          "the catalog has not said whether table %s is switched; its writes wait "
                          "until it does",
-                         dr_record_text(entry, "name"));
+                         dr_json_get_string(entry, "name"));
         } else {
             rc = DR_UNKNOWN;
             (void)dr_wait_ms(AGREE_PAUSE_MS, NULL, NULL);

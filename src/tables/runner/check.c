@@ -91,13 +91,14 @@ static enum dr_code check_all_on(struct fleet *f, const struct dr_table_command 
 static enum dr_code check_record(struct fleet *f, const json_t *entry, struct dr_err *err)
 {
     json_t *record = NULL;
-    if (strcmp(dr_record_text(entry, "op"), "table_reserve") == 0) {
+    if (strcmp(dr_json_get_string(entry, "op"), "table_reserve") == 0) {
         return DR_OK;
     }
-    enum dr_code rc = fleet_read_record(f, dr_record_text(entry, "name"), &record, err);
-    if (rc == DR_OK && strcmp(dr_record_text(record, "uuid"), dr_record_text(entry, "uuid")) != 0) {
+    enum dr_code rc = fleet_read_record(f, dr_json_get_string(entry, "name"), &record, err);
+    if (rc == DR_OK &&
+        strcmp(dr_json_get_string(record, "uuid"), dr_json_get_string(entry, "uuid")) != 0) {
         rc = dr_fail(err, DR_NOT_FOUND, "table %s has been replaced by another of that name",
-                     dr_record_text(entry, "name"));
+                     dr_json_get_string(entry, "name"));
     }
     json_decref(record);
     return rc;

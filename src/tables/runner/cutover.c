@@ -85,17 +85,18 @@ static enum dr_code read_place(struct fleet *f, const struct dr_table_command *c
     }
     json_array_foreach(json_object_get(record, "shards"), i, one)
     {
-        if (strcmp(dr_record_text(one, "table"), c->shard.name) == 0 &&
-            (uint64_t)json_integer_value(json_object_get(one, "shard")) == c->number) {
+        if (strcmp(dr_json_get_string(one, "table"), c->shard.name) == 0 &&
+            dr_json_get_count(one, "shard") == c->number) {
             holders = json_object_get(one, "holders");
         }
     }
-    if (strcmp(dr_record_text(record, "uuid"), c->shard.owner) != 0 ||
-        strcmp(dr_record_text(record, "operation"), c->shard.operation) != 0) {
-        rc = dr_fail(
-            err, DR_CONFLICT, "table %s is not held by this operation any more: %s", c->shard.table,
-            dr_record_text(record, "operation")[0] == '\0' ? "nobody holds it"
-                                                           : dr_record_text(record, "operation"));
+    if (strcmp(dr_json_get_string(record, "uuid"), c->shard.owner) != 0 ||
+        strcmp(dr_json_get_string(record, "operation"), c->shard.operation) != 0) {
+        rc = dr_fail(err, DR_CONFLICT, "table %s is not held by this operation any more: %s",
+                     c->shard.table,
+                     dr_json_get_string(record, "operation")[0] == '\0'
+                         ? "nobody holds it"
+                         : dr_json_get_string(record, "operation"));
     } else if (are_holders(holders, &c->to)) {
         *out = PLACE_TO;
     } else if (!are_holders(holders, &c->from) && !are_holders(holders, &living)) {

@@ -136,10 +136,10 @@ bool fleet_creation_meets_down(struct fleet *f, const char *node)
     }
     for (size_t i = 0; i < json_array_size(all); i++) {
         const json_t *record = json_array_get(all, i);
-        const char *state = dr_record_text(record, "state");
+        const char *state = dr_json_get_string(record, "state");
         if (dr_record_node_url(record, node) != NULL && strcmp(state, "ready") != 0) {
             held++;
-            meeting += strcmp(dr_record_text(record, "engine"), "manticore") == 0 &&
+            meeting += strcmp(dr_json_get_string(record, "engine"), "manticore") == 0 &&
                        strcmp(state, "making") == 0 && dr_record_is_down(record, node);
         }
     }

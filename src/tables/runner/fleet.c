@@ -131,7 +131,7 @@ static enum dr_code find_table_of(struct fleet *f, const char *node, char **tabl
     json_array_foreach(all, i, one)
     {
         if (dr_record_node_url(one, node) != NULL) {
-            *table_out = dr_strdup(dr_record_text(one, "name"));
+            *table_out = dr_strdup(dr_json_get_string(one, "name"));
             rc = *table_out == NULL ? dr_fail_nomem(err) : DR_OK;
             break;
         }
@@ -166,7 +166,7 @@ static enum dr_code open_by_record(struct fleet *f, const char *table, const cha
 static enum dr_code claim(struct fleet *f, const char *table, struct dr_store *store,
                           struct dr_err *err)
 {
-    const char *uuid = dr_record_text(f->seen.record, "uuid");
+    const char *uuid = dr_json_get_string(f->seen.record, "uuid");
     const struct dr_shard_id id = {.name = table, .table = table, .owner = uuid, .operation = uuid};
     struct fleet_node *n = f->node;
     bool is_claimed = false;
@@ -184,7 +184,7 @@ static enum dr_code claim(struct fleet *f, const char *table, struct dr_store *s
         if (rc != DR_OK && dr_code_retry(rc) == DR_RETRY_NEVER) {
             return DR_OK; /* nothing can be made there either, and the rollback must get through */
         }
-        json_int_t version = json_integer_value(json_object_get(f->seen.record, "version"));
+        json_int_t version = dr_json_get_integer(f->seen.record, "version");
         if (rc == DR_OK && version > 1) { /* older maps may name a node that was wiped since */
             rc = dr_shard_publish(store, &id, version, err);
         }
@@ -221,7 +221,7 @@ enum dr_code fleet_publish(struct fleet *f, const struct dr_shard_id *id, const 
     }
     fleet_forget_record(f);
     enum dr_code rc = fleet_open_node(f, id->table, node, &s, err);
-    json_int_t version = json_integer_value(json_object_get(f->seen.record, "version"));
+    json_int_t version = dr_json_get_integer(f->seen.record, "version");
     if (rc != DR_OK || !dr_shard_is_supported(s)) {
         return rc;
     }
@@ -243,7 +243,6 @@ static void close_fleet(void *impl)
 static enum dr_code open_fleet(const struct dr_context *context, struct dr_store *store,
                                void **impl_out, struct dr_err *err)
 {
-    (void)store;
     if (context == NULL || context->catalog == NULL) {
         return dr_fail(err, DR_REFUSED,
                        "sharded tables need the catalog, which this process does not have; use "

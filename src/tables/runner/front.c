@@ -13,17 +13,18 @@ enum { UPDATE_WAIT_MS = 20000 };
 
 static bool is_front_in_use(const json_t *node)
 {
-    return dr_record_flag(node, "front") && !dr_record_flag(node, "down");
+    return dr_json_get_flag(node, "front") && !dr_json_get_flag(node, "down");
 }
 
 static bool is_new(const json_t *record, const json_t *node)
 {
-    return dr_record_flag(node, "coming") || strcmp(dr_record_text(record, "state"), "making") == 0;
+    return dr_json_get_flag(node, "coming") ||
+           strcmp(dr_json_get_string(record, "state"), "making") == 0;
 }
 
 static const char *shard_name(const json_t *record, size_t shard)
 {
-    return dr_record_text(json_array_get(json_object_get(record, "shards"), shard), "table");
+    return dr_json_get_string(json_array_get(json_object_get(record, "shards"), shard), "table");
 }
 
 static const char *first_holder(const json_t *record, size_t shard)
@@ -48,16 +49,16 @@ static struct dr_front describe(const json_t *record, const struct dr_shard_id *
                              .is_alone = true};
     const json_t *nodes = json_object_get(record, "nodes");
     front.id.name = table_of_front(id);
-    for (size_t i = 0; i < json_array_size(json_object_get(record, "shards")); i++) {
+    for (size_t i = 0; i < dr_json_get_length(record, "shards"); i++) {
         dr_json_push(&front.tables, json_string(shard_name(record, i)));
         dr_json_push(&front.urls, json_string(dr_record_node_url(record, first_holder(record, i))));
     }
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
-        if (!dr_record_flag(node, "front")) {
-            dr_json_push(&front.node_urls, json_string(dr_record_text(node, "url")));
-        } else if (strcmp(dr_record_text(node, "name"), name) != 0 &&
-                   !(dr_record_flag(node, "down") && dr_record_flag(node, "leaving"))) {
+        if (!dr_json_get_flag(node, "front")) {
+            dr_json_push(&front.node_urls, json_string(dr_json_get_string(node, "url")));
+        } else if (strcmp(dr_json_get_string(node, "name"), name) != 0 &&
+                   !(dr_json_get_flag(node, "down") && dr_json_get_flag(node, "leaving"))) {
             front.is_alone = false;
         }
     }
@@ -133,8 +134,8 @@ enum dr_code fleet_fronts_lock(struct fleet *f, const struct dr_shard_id *id, dr
         if (f->locked.count == DR_TABLE_NAMES_MAX) {
             return dr_fail(err, DR_CORRUPT, "table %s has too many fronts", id->table);
         }
-        f->locked.name[f->locked.count++] = dr_record_text(node, "name");
-        rc = act(f, id, dr_record_text(node, "name"), LOCK, until - dr_mono_now(), err);
+        f->locked.name[f->locked.count++] = dr_json_get_string(node, "name");
+        rc = act(f, id, dr_json_get_string(node, "name"), LOCK, until - dr_mono_now(), err);
     }
     return rc;
 }
@@ -169,10 +170,10 @@ static enum dr_code reach(struct fleet *f, const struct dr_shard_id *id, const c
     const struct dr_front front = {.id = *id};
     enum dr_code rc = fleet_open_node(f, id->table, front_name, &s, err);
     if (rc == DR_OK) {
-        rc = dr_front_reach(s, &front, dr_record_text(node, "url"), err);
+        rc = dr_front_reach(s, &front, dr_json_get_string(node, "url"), err);
     }
     if (rc != DR_OK) {
-        dr_wrap(err, "%s cannot reach node %s", front_name, dr_record_text(node, "name"));
+        dr_wrap(err, "%s cannot reach node %s", front_name, dr_json_get_string(node, "name"));
         fleet_close_node(f, front_name);
     }
     return rc;
@@ -186,8 +187,8 @@ enum dr_code fleet_fronts_reach(struct fleet *f, const json_t *record, const str
     for (size_t i = 0; rc == DR_OK && i < json_array_size(nodes); i++) {
         const json_t *front = json_array_get(nodes, i);
         if (is_front_in_use(front)) {
-            rc = reach(f, id, dr_record_text(front, "name"), dr_record_find(nodes, "name", node),
-                       err);
+            rc = reach(f, id, dr_json_get_string(front, "name"),
+                       dr_record_find(nodes, "name", node), err);
         }
     }
     return rc;
@@ -244,7 +245,7 @@ enum dr_code fleet_fronts_accept(struct fleet *f, const json_t *record,
         json_decref(facts);
         facts = NULL;
         dr_err_clear(err);
-        rc = facts_on(f, id, dr_record_text(front, "name"), id->table, &facts, err);
+        rc = facts_on(f, id, dr_json_get_string(front, "name"), id->table, &facts, err);
         if (rc == DR_OK) {
             rc = match(f, id, facts, node, id->name, err);
         }
@@ -261,7 +262,7 @@ static enum dr_code check_new(struct fleet *f, const json_t *record, const struc
     json_t *compared = json_object();
     bool is_whole = true;
     enum dr_code rc = facts_on(f, id, name, table_of_front(id), &facts, err);
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(json_object_get(record, "shards")); i++) {
+    for (size_t i = 0; rc == DR_OK && i < dr_json_get_length(record, "shards"); i++) {
         const char *node = first_holder(record, i);
         if (dr_record_is_down(record, node)) {
             is_whole = false;
@@ -286,10 +287,10 @@ static enum dr_code complete_new(struct fleet *f, const json_t *record,
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
-        if (!dr_record_flag(node, "front") && !dr_record_flag(node, "down")) {
+        if (!dr_json_get_flag(node, "front") && !dr_json_get_flag(node, "down")) {
             rc = reach(f, id, name, node, err);
         } else if (model == NULL && is_front_in_use(node) && !is_new(record, node)) {
-            rc = fleet_open_node(f, id->table, dr_record_text(node, "name"), &model, err);
+            rc = fleet_open_node(f, id->table, dr_json_get_string(node, "name"), &model, err);
         }
     }
     if (rc == DR_OK) {

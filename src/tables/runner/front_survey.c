@@ -18,8 +18,8 @@ struct front_survey {
 static enum dr_code try_columns(struct front_survey *v, struct dr_store *node, struct dr_err *err)
 {
     json_t *facts = NULL;
-    enum dr_code rc = dr_front_try_columns(node, dr_record_text(v->request, "columns"),
-                                           dr_record_text(v->request, "extra"), &facts, err);
+    enum dr_code rc = dr_front_try_columns(node, dr_json_get_string(v->request, "columns"),
+                                           dr_json_get_string(v->request, "extra"), &facts, err);
     const json_t *loose = json_object_get(facts, "loose");
     for (size_t i = 0; i < json_array_size(loose); i++) {
         dr_json_push(
@@ -49,8 +49,8 @@ static enum dr_code try_change(struct front_survey *v, struct dr_store *s, const
                                const char *node, struct dr_err *err)
 {
     v->id.name = table;
-    enum dr_code rc =
-        dr_front_try_change(s, &v->id, dr_record_text(v->request, "do"), v->front_count == 1, err);
+    enum dr_code rc = dr_front_try_change(s, &v->id, dr_json_get_string(v->request, "do"),
+                                          v->front_count == 1, err);
     if (rc == DR_BUSY) {
         dr_json_push(&v->warnings,
                      json_sprintf("the statement could not be tried on %s: %s", node, err->msg));
@@ -63,20 +63,21 @@ static enum dr_code try_change(struct front_survey *v, struct dr_store *s, const
 static enum dr_code look_at(struct front_survey *v, const json_t *node, bool is_first,
                             struct dr_err *err)
 {
-    const char *name = dr_record_text(node, "name");
+    const char *name = dr_json_get_string(node, "name");
     const char *shard =
-        dr_record_text(json_array_get(json_object_get(v->record, "shards"), 0), "table");
-    const bool is_front = dr_record_flag(node, "is_front");
-    const bool is_new = dr_record_flag(node, "is_new");
-    const bool is_tried = strcmp(dr_record_text(v->request, "kind"), "table.exec") == 0 &&
-                          strcmp(dr_record_text(v->record, "state"), "ready") == 0 &&
-                          (is_front ? strcmp(dr_record_text(v->request, "on_fronts"), "never") != 0
-                                    : dr_record_is_holder(v->record, shard, name));
+        dr_json_get_string(json_array_get(json_object_get(v->record, "shards"), 0), "table");
+    const bool is_front = dr_json_get_flag(node, "is_front");
+    const bool is_new = dr_json_get_flag(node, "is_new");
+    const bool is_tried =
+        strcmp(dr_json_get_string(v->request, "kind"), "table.exec") == 0 &&
+        strcmp(dr_json_get_string(v->record, "state"), "ready") == 0 &&
+        (is_front ? strcmp(dr_json_get_string(v->request, "on_fronts"), "never") != 0
+                  : dr_record_is_holder(v->record, shard, name));
     struct dr_store *s = NULL;
-    if (!dr_record_flag(node, "is_alive") || (!is_new && !is_tried)) {
+    if (!dr_json_get_flag(node, "is_alive") || (!is_new && !is_tried)) {
         return DR_OK;
     }
-    enum dr_code rc = dr_shard_open(dr_record_text(node, "url"), &s, NULL, err);
+    enum dr_code rc = dr_shard_open(dr_json_get_string(node, "url"), &s, NULL, err);
     if (rc == DR_OK && is_tried) {
         rc = try_change(v, s, is_front ? v->id.table : shard, name, err);
     }
@@ -95,17 +96,17 @@ static enum dr_code look_at(struct front_survey *v, const json_t *node, bool is_
 static enum dr_code check_replication(struct front_survey *v, const json_t *node,
                                       struct dr_err *err)
 {
-    const char *kind = dr_record_text(v->request, "kind");
-    const char *name = dr_record_text(node, "name");
-    const bool is_front = dr_record_flag(node, "is_front");
-    const bool is_new = dr_record_flag(node, "is_new");
+    const char *kind = dr_json_get_string(v->request, "kind");
+    const char *name = dr_json_get_string(node, "name");
+    const bool is_front = dr_json_get_flag(node, "is_front");
+    const bool is_new = dr_json_get_flag(node, "is_new");
     struct dr_replication_risk risk = {0};
     struct dr_store *s = NULL;
-    if (!dr_record_flag(node, "is_alive") ||
+    if (!dr_json_get_flag(node, "is_alive") ||
         !(is_new || (is_front && strcmp(kind, "table.undistribute") == 0))) {
         return DR_OK;
     }
-    enum dr_code rc = dr_shard_open(dr_record_text(node, "url"), &s, NULL, err);
+    enum dr_code rc = dr_shard_open(dr_json_get_string(node, "url"), &s, NULL, err);
     if (rc == DR_OK) {
         rc = dr_front_replication_risk(s, is_front && is_new, strcmp(kind, "table.distribute") == 0,
                                        &risk, err);
@@ -124,19 +125,19 @@ static enum dr_code check_replication(struct front_survey *v, const json_t *node
 
 enum dr_code fleet_fronts_survey(const json_t *request, json_t *survey, struct dr_err *err)
 {
-    const char *engine = dr_record_text(survey, "engine");
+    const char *engine = dr_json_get_string(survey, "engine");
     const json_t *record = json_object_get(survey, "record");
     struct front_survey v = {.request = request,
                              .record = json_is_object(record) ? record : NULL,
                              .nodes = json_object_get(survey, "nodes"),
-                             .id = {.table = dr_record_text(request, "table"),
-                                    .owner = dr_record_text(survey, "uuid"),
-                                    .operation = dr_record_text(survey, "operation")}};
+                             .id = {.table = dr_json_get_string(request, "table"),
+                                    .owner = dr_json_get_string(survey, "uuid"),
+                                    .operation = dr_json_get_string(survey, "operation")}};
     bool has_new_front = false;
     for (size_t i = 0; i < json_array_size(v.nodes); i++) {
         const json_t *node = json_array_get(v.nodes, i);
-        v.front_count += dr_record_flag(node, "is_front");
-        has_new_front |= dr_record_flag(node, "is_front") && dr_record_flag(node, "is_new");
+        v.front_count += dr_json_get_flag(node, "is_front");
+        has_new_front |= dr_json_get_flag(node, "is_front") && dr_json_get_flag(node, "is_new");
     }
     if (v.front_count == 0 || (strcmp(engine, "postgres") != 0 && strcmp(engine, "mysql") != 0)) {
         return DR_OK;
@@ -156,7 +157,7 @@ enum dr_code fleet_fronts_survey(const json_t *request, json_t *survey, struct d
     for (int turn = 0; turn < 2; turn++) { /* a shard's refusal is the clearer one */
         for (size_t i = 0; rc == DR_OK && i < json_array_size(v.nodes); i++) {
             const json_t *node = json_array_get(v.nodes, i);
-            if (dr_record_flag(node, "is_front") == (turn == 1)) {
+            if (dr_json_get_flag(node, "is_front") == (turn == 1)) {
                 rc = look_at(&v, node, i == 0, err);
             }
         }

@@ -54,7 +54,8 @@ static enum dr_code open_layout(struct transfer *t, const json_t *record, const 
         return dr_fail(err, DR_REFUSED, "node %s is down; start the job again after the rollback",
                        down);
     }
-    out->route = strcmp(dr_record_text(record, "routing"), "front") == 0 ? NULL : dr_table_route;
+    out->route =
+        strcmp(dr_json_get_string(record, "routing"), "front") == 0 ? NULL : dr_table_route;
     out->shard_count = dr_layout_count(layout);
     out->shard = dr_arena_alloc(t->arena, out->shard_count * sizeof *out->shard);
     enum dr_code rc = out->shard == NULL ? dr_fail_nomem(err) : DR_OK;
@@ -83,8 +84,8 @@ static enum dr_code open_transfer(struct transfer *t, struct dr_err *err)
     t->arena = dr_arena_create(ARENA_BYTES);
     enum dr_code rc =
         t->arena == NULL ? dr_fail_nomem(err) : fleet_read_record(t->f, t->id->table, &record, err);
-    if (rc == DR_OK && (strcmp(dr_record_text(record, "uuid"), t->id->owner) != 0 ||
-                        strcmp(dr_record_text(record, "operation"), t->id->operation) != 0)) {
+    if (rc == DR_OK && (strcmp(dr_json_get_string(record, "uuid"), t->id->owner) != 0 ||
+                        strcmp(dr_json_get_string(record, "operation"), t->id->operation) != 0)) {
         rc = dr_fail(err, DR_CONFLICT, "table %s is not held by this operation any more",
                      t->id->table);
     }

@@ -39,8 +39,8 @@ static enum dr_code open_node(const struct task *t, const char *node, struct dr_
 static enum dr_code make(struct task *t, struct dr_store *s, struct dr_err *err)
 {
     const struct dr_shard_id *id = &t->c->shard;
-    const struct dr_shard_id model = named(t, dr_record_text(t->c->entry, "model"));
-    const char *model_node = dr_record_text(t->c->entry, "model_node");
+    const struct dr_shard_id model = named(t, dr_json_get_string(t->c->entry, "model"));
+    const char *model_node = dr_json_get_string(t->c->entry, "model_node");
     const bool is_plain = dr_plain_is_named(id);
     struct dr_store *source = NULL;
     json_t *definition = NULL;
@@ -50,8 +50,8 @@ static enum dr_code make(struct task *t, struct dr_store *s, struct dr_err *err)
                         dr_plain_definition(source, &model, id->name, &definition, err));
     }
     if (rc == DR_OK) {
-        rc = dr_shard_ensure_as(s, id, dr_record_text(t->record, "columns"),
-                                dr_record_text(t->record, "extra"), definition, err);
+        rc = dr_shard_ensure_as(s, id, dr_json_get_string(t->record, "columns"),
+                                dr_json_get_string(t->record, "extra"), definition, err);
     }
     if (rc == DR_OK && is_plain && definition != NULL) {
         rc = dr_plain_name_indexes(s, id, err);
@@ -102,7 +102,7 @@ static enum dr_code is_on_record(struct dr_store *s, const struct dr_shard_id *i
 /* The catalog names the shards as holders, so this asks the plain table's database instead. */
 static enum dr_code drop(struct task *t, struct dr_store *s, struct dr_err *err)
 {
-    const char *home_node = dr_record_text(t->c->entry, "home");
+    const char *home_node = dr_json_get_string(t->c->entry, "home");
     struct dr_store *home = NULL;
     bool is_ours = false;
     bool is_plain = false;
@@ -126,7 +126,7 @@ static enum dr_code drop(struct task *t, struct dr_store *s, struct dr_err *err)
 
 static enum dr_code attach(struct task *t, struct dr_store *s, struct dr_err *err)
 {
-    const bool is_on = strcmp(dr_record_text(t->c->entry, "action"), "attach") == 0;
+    const bool is_on = strcmp(dr_json_get_string(t->c->entry, "action"), "attach") == 0;
     return dr_plain_attach(s, &t->id, json_object_get(t->c->entry, "obstacles"), is_on, err);
 }
 
@@ -178,7 +178,7 @@ static enum dr_code check_unchanged(const struct passage *p, struct dr_err *err)
         if (json_string_length(json_object_get(found, "off")) > 0 ||
             json_object_get(found, "off") == NULL) {
             rc = dr_fail(err, DR_CONFLICT, "%s was given %s during the copy", t->id.table,
-                         dr_record_text(found, "name"));
+                         dr_json_get_string(found, "name"));
         }
     }
     json_decref(one);
@@ -200,11 +200,11 @@ static enum dr_code check_unbound(const struct task *t, const json_t *obstacles,
 {
     for (size_t i = 0; i < json_array_size(obstacles); i++) {
         const json_t *one = json_array_get(obstacles, i);
-        if (dr_record_flag(one, "bound") || (!t->has_front && dr_record_flag(one, "follows"))) {
+        if (dr_json_get_flag(one, "bound") || (!t->has_front && dr_json_get_flag(one, "follows"))) {
             return dr_fail(err, DR_CONFLICT,
                            "%s would keep using the old table; drop it, repeat the rollback, and "
                            "create it again",
-                           dr_record_text(one, "name"));
+                           dr_json_get_string(one, "name"));
         }
     }
     return DR_OK;
@@ -237,7 +237,7 @@ static enum dr_code note_losses(const struct passage *p, struct dr_err *err)
         const json_t *off = json_object_get(one, "off");
         if ((off == NULL || json_string_length(off) > 0) &&
             !(t->has_front && dr_plain_is_carried(one))) {
-            rc = note_loss(t, dr_record_text(one, "name"), err);
+            rc = note_loss(t, dr_json_get_string(one, "name"), err);
         }
     }
 out:
@@ -316,14 +316,14 @@ static enum dr_code settle_without_front(struct passage *p, struct dr_err *err)
 
 static enum dr_code swap(struct task *t, struct dr_store *s, struct dr_err *err)
 {
-    const bool is_to_plain = dr_record_flag(t->c->entry, "to_plain");
+    const bool is_to_plain = dr_json_get_flag(t->c->entry, "to_plain");
     const json_t *shards = json_object_get(t->c->entry, "shards");
     json_t *plain = json_pack("{s:s,s:[[s]]}", "table", is_to_plain ? t->parked.text : t->id.table,
                               "holders", t->node);
     struct passage p = {.task = t,
                         .swap = {.id = t->id,
                                  .is_to_plain = is_to_plain,
-                                 .is_undo = dr_record_flag(t->c->entry, "undo"),
+                                 .is_undo = dr_json_get_flag(t->c->entry, "undo"),
                                  .has_front = t->has_front,
                                  .drain = drain},
                         .shards = shards,
@@ -393,7 +393,7 @@ enum dr_code table_plain_run(struct fleet *f, const struct dr_table_command *c, 
     struct task t = {.f = f, .c = c, .node = node, .id = c->shard};
     const struct action *a = NULL;
     for (size_t i = 0; i < sizeof actions / sizeof *actions; i++) {
-        a = strcmp(actions[i].name, dr_record_text(c->entry, "action")) == 0 ? &actions[i] : a;
+        a = strcmp(actions[i].name, dr_json_get_string(c->entry, "action")) == 0 ? &actions[i] : a;
     }
     if (a == NULL) {
         return dr_fail(err, DR_INPUT, "command.entry.action is not known");
@@ -403,12 +403,12 @@ enum dr_code table_plain_run(struct fleet *f, const struct dr_table_command *c, 
     t.parked = dr_shard_stem(t.id.table, DR_PARKED_PLAIN);
     t.spare = dr_shard_stem(t.id.table, DR_FRONT_SPARE);
     enum dr_code rc = fleet_read_record(f, t.id.table, &t.record, err);
-    if (rc == DR_OK && strcmp(dr_record_text(t.record, "operation"), t.id.operation) != 0) {
+    if (rc == DR_OK && strcmp(dr_json_get_string(t.record, "operation"), t.id.operation) != 0) {
         rc = dr_fail(err, DR_CONFLICT, "table %s is not held by this operation any more",
                      t.id.table);
     }
     if (rc == DR_OK) {
-        t.has_front = strcmp(dr_record_text(t.record, "routing"), "front") == 0;
+        t.has_front = strcmp(dr_json_get_string(t.record, "routing"), "front") == 0;
         rc = run_action(&t, a, err);
     }
     json_decref(t.record);

@@ -14,7 +14,7 @@
 
 static bool is_kind(const json_t *request, const char *kind)
 {
-    return strcmp(dr_record_text(request, "kind"), kind) == 0;
+    return strcmp(dr_json_get_string(request, "kind"), kind) == 0;
 }
 
 static bool is_plain_kind(const json_t *request)
@@ -25,8 +25,8 @@ static bool is_plain_kind(const json_t *request)
 /* The job's URL, with the schema of SCHEMA.TABLE. On MariaDB that is the database. */
 static const char *url_in_schema(struct dr_arena *a, const json_t *request)
 {
-    const char *url = dr_record_text(request, "url");
-    const char *table = dr_record_text(request, "table");
+    const char *url = dr_json_get_string(request, "url");
+    const char *table = dr_json_get_string(request, "table");
     const char *dot = strrchr(table, '.');
     const struct dr_url parts = dr_url_split(url, true);
     const char *schema = "";
@@ -54,7 +54,7 @@ static const json_t *find_front(const json_t *nodes, const char *flag, size_t *c
     const json_t *front = NULL;
     *count_out = 0;
     for (size_t i = 0; i < json_array_size(nodes); i++) {
-        if (dr_record_flag(json_array_get(nodes, i), flag)) {
+        if (dr_json_get_flag(json_array_get(nodes, i), flag)) {
             front = json_array_get(nodes, i);
             (*count_out)++;
         }
@@ -64,8 +64,8 @@ static const json_t *find_front(const json_t *nodes, const char *flag, size_t *c
 
 static enum dr_code check_gathering(const json_t *request, const json_t *record, struct dr_err *err)
 {
-    const char *table = dr_record_text(record, "name");
-    const char *engine = dr_record_text(record, "engine");
+    const char *table = dr_json_get_string(record, "name");
+    const char *engine = dr_json_get_string(record, "engine");
     const bool has_url = json_object_get(request, "url") != NULL;
     size_t fronts = 0;
     (void)find_front(json_object_get(record, "nodes"), "front", &fronts);
@@ -108,7 +108,7 @@ static enum dr_code check_node(const json_t *node, struct dr_store *front, const
                                struct dr_err *err)
 {
     struct dr_store *s = NULL;
-    enum dr_code rc = dr_shard_open(dr_record_text(node, "url"), &s, NULL, err);
+    enum dr_code rc = dr_shard_open(dr_json_get_string(node, "url"), &s, NULL, err);
     if (rc == DR_OK) {
         rc = dr_plain_check_node(s, front, definition, err);
     }
@@ -118,7 +118,7 @@ static enum dr_code check_node(const json_t *node, struct dr_store *front, const
     }
     const struct dr_err why = *err;
     return dr_fail(err, DR_REFUSED, "the table cannot be made on %s: %s",
-                   dr_record_text(node, "name"), why.msg);
+                   dr_json_get_string(node, "name"), why.msg);
 }
 
 static bool can_all_be_accepted(const json_t *obstacles)
@@ -142,7 +142,7 @@ static enum dr_code check_shardable(struct dr_store *s, const struct dr_shard_id
     }
     for (size_t i = 0; rc == DR_OK && i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
-        if (dr_record_flag(node, "is_alive") && !dr_record_flag(node, "is_front")) {
+        if (dr_json_get_flag(node, "is_alive") && !dr_json_get_flag(node, "is_front")) {
             rc = check_node(node, s, definition, err);
         }
     }
@@ -157,7 +157,7 @@ static enum dr_code read_facts(struct dr_store *s, const struct dr_shard_id *id,
     json_t *obstacles = NULL;
     const char *dot = strrchr(asked, '.');
     enum dr_code rc = dr_plain_describe(s, id, out, err);
-    const char *schema = dr_record_text(*out, "schema");
+    const char *schema = dr_json_get_string(*out, "schema");
     if (rc == DR_OK && dot != NULL &&
         (strlen(schema) != (size_t)(dot - asked) || strncmp(schema, asked, strlen(schema)) != 0)) {
         rc = dr_fail(err, DR_NOT_FOUND, "there is no table %s; %s is in %s", asked, id->table,
@@ -175,12 +175,12 @@ static enum dr_code read_facts(struct dr_store *s, const struct dr_shard_id *id,
 static enum dr_code look(struct dr_store *s, const json_t *request, const json_t *survey,
                          const json_t *home, json_t **out, struct dr_err *err)
 {
-    const char *asked = dr_record_text(request, "table");
+    const char *asked = dr_json_get_string(request, "table");
     const char *table = dr_table_without_schema(asked);
     const struct dr_shard_id id = {.name = table,
                                    .table = table,
-                                   .owner = dr_record_text(survey, "uuid"),
-                                   .operation = dr_record_text(survey, "operation")};
+                                   .owner = dr_json_get_string(survey, "uuid"),
+                                   .operation = dr_json_get_string(survey, "operation")};
     enum dr_code rc = dr_plain_check_server(s, is_kind(request, "table.distribute"), err);
     if (rc == DR_OK) {
         rc = dr_plain_check_free(s, dr_shard_stem(table, DR_PARKED_PLAIN).text, err);
@@ -188,14 +188,14 @@ static enum dr_code look(struct dr_store *s, const json_t *request, const json_t
     if (rc == DR_OK) {
         rc = dr_plain_check_free(s, dr_shard_stem(table, DR_FRONT_SPARE).text, err);
     }
-    if (rc == DR_OK && !dr_record_flag(home, "is_front")) {
+    if (rc == DR_OK && !dr_json_get_flag(home, "is_front")) {
         *out = json_object();
         return dr_plain_check_free(s, table, err);
     }
     if (rc == DR_OK) {
         rc = read_facts(s, &id, asked, out, err);
     }
-    if (rc == DR_OK && dr_record_flag(home, "is_new") &&
+    if (rc == DR_OK && dr_json_get_flag(home, "is_new") &&
         can_all_be_accepted(json_object_get(*out, "obstacles"))) {
         rc = check_shardable(s, &id, survey, err);
     }
@@ -211,24 +211,24 @@ enum dr_code table_plain_survey(const json_t *request, json_t **survey, struct d
     home = home != NULL ? home : find_front(nodes, "is_new", &count);
     const bool is_ready = json_is_object(record)
                               ? is_kind(request, "table.undistribute") &&
-                                    strcmp(dr_record_text(record, "state"), "ready") == 0
+                                    strcmp(dr_json_get_string(record, "state"), "ready") == 0
                               : is_kind(request, "table.distribute");
-    if (!is_ready || !dr_record_flag(home, "is_alive")) {
+    if (!is_ready || !dr_json_get_flag(home, "is_alive")) {
         return DR_OK; /* the planner says why */
     }
     struct dr_store *s = NULL;
     json_t *facts = NULL;
-    enum dr_code rc = dr_shard_open(dr_record_text(home, "url"), &s, NULL, err);
+    enum dr_code rc = dr_shard_open(dr_json_get_string(home, "url"), &s, NULL, err);
     if (rc == DR_OK) {
         rc = look(s, request, *survey, home, &facts, err);
     }
     dr_store_close(s);
     if (rc != DR_OK) {
         json_decref(facts);
-        dr_wrap(err, "%s", dr_record_text(home, "name"));
+        dr_wrap(err, "%s", dr_json_get_string(home, "name"));
         return rc;
     }
-    dr_json_put(&facts, "node", json_string(dr_record_text(home, "name")));
+    dr_json_put(&facts, "node", json_string(dr_json_get_string(home, "name")));
     dr_json_put(survey, "plain", facts);
     return *survey == NULL ? dr_fail_nomem(err) : DR_OK;
 }

@@ -33,8 +33,8 @@ static enum dr_code make_table(const struct rebuild *r, struct dr_store *s,
     }
     if (rc == DR_OK) {
         const json_t *record = r->f->seen.record;
-        rc = dr_shard_ensure_as(s, marked, dr_record_text(record, "columns"),
-                                dr_record_text(record, "extra"), definition, err);
+        rc = dr_shard_ensure_as(s, marked, dr_json_get_string(record, "columns"),
+                                dr_json_get_string(record, "extra"), definition, err);
     }
     json_decref(definition);
     return rc == DR_OK ? dr_shard_fence(s, &r->id, true, DR_SHARD_FENCE_WAIT_MS, err) : rc;

@@ -10,7 +10,7 @@
 
 static bool is_of(const json_t *record, const char *key, const char *text)
 {
-    return strcmp(dr_record_text(record, key), text) == 0;
+    return strcmp(dr_json_get_string(record, key), text) == 0;
 }
 
 /* Whether this operation is dropping the whole table, holders included. */
@@ -246,7 +246,7 @@ static bool is_held_at(const json_t *record, const struct dr_table_command *c)
     json_array_foreach(json_object_get(record, "nodes"), i, one)
     {
         if (is_of(one, "url", c->url) &&
-            dr_record_is_holder(record, c->shard.name, dr_record_text(one, "name"))) {
+            dr_record_is_holder(record, c->shard.name, dr_json_get_string(one, "name"))) {
             return true;
         }
     }
@@ -266,8 +266,7 @@ static enum dr_code clean_at_url(struct fleet *f, const struct dr_table_command 
         rc = dr_identity_check(&self, s, &c->shard, &is_claimed, err);
     }
     if (rc == DR_OK && is_claimed && is_same && dr_shard_is_supported(s)) {
-        rc = dr_shard_publish(s, &c->shard, json_integer_value(json_object_get(record, "version")),
-                              err);
+        rc = dr_shard_publish(s, &c->shard, dr_json_get_integer(record, "version"), err);
     }
     if (rc == DR_OK) {
         rc = clean_node(c, s, record, is_same && is_held_at(record, c), err);

@@ -64,7 +64,7 @@ static enum dr_code ensure(struct fleet *f, struct dr_store *s, const char *node
     json_t *record = json_incref(f->seen.record);
     json_t *definition = NULL;
     const json_t *holders = json_object_get(dr_record_shard(record, c->shard.name), "holders");
-    bool is_move = strcmp(dr_record_text(record, "state"), "changing") == 0 &&
+    bool is_move = strcmp(dr_json_get_string(record, "state"), "changing") == 0 &&
                    !dr_record_is_holder(record, c->shard.name, node);
     enum dr_code rc = c->like == NULL ? DR_OK : read_model(f, c, &definition, err);
     for (size_t i = 0; is_move && definition == NULL && i < json_array_size(holders); i++) {
@@ -267,7 +267,7 @@ static enum dr_code pass_verb(const struct dr_table_command *c, const char *behi
 {
     char point[64];
     (void)snprintf(point, sizeof point, "fleet.%.32s%s",
-                   c->verb == DR_TC_CATALOG ? dr_record_text(c->entry, "op")
+                   c->verb == DR_TC_CATALOG ? dr_json_get_string(c->entry, "op")
                                             : dr_table_verb_name(c->verb),
                    behind);
     return dr_fault_pass(point, err);
@@ -367,7 +367,6 @@ enum dr_code fleet_copy(void *impl, const struct dr_step_env *env, struct dr_lea
                         struct dr_step_report *out, struct dr_err *err)
 {
     struct dr_table_command c = {0};
-    (void)env;
     enum dr_code rc = dr_table_command_decode(lease->query, &c, err);
     const bool is_move = c.verb == DR_TC_COPY || c.verb == DR_TC_FOLLOW || c.verb == DR_TC_VERIFY;
     const bool is_spread =

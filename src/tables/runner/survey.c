@@ -48,7 +48,7 @@ static void make_uuid(char *out)
 
 static void take_uuid(const json_t *from, const char *key, char *out)
 {
-    const char *text = dr_record_text(from, key);
+    const char *text = dr_json_get_string(from, key);
     if (strlen(text) == UUID_BYTES - 1) {
         dr_copy_text(out, UUID_BYTES, text);
     } else {
@@ -57,11 +57,6 @@ static void take_uuid(const json_t *from, const char *key, char *out)
 }
 
 /* ---- one node ---- */
-
-static enum dr_code set(json_t *object, const char *key, json_t *value, struct dr_err *err)
-{
-    return json_object_set_new(object, key, value) == 0 ? DR_OK : dr_fail_nomem(err);
-}
 
 /* Takes the list. */
 static void put_unless_empty(json_t **object, const char *key, json_t *list)
@@ -118,9 +113,8 @@ static enum dr_code list_shards(struct prober *p, struct dr_store *s, json_t *in
             rc = add_shard(p, s, r[i].name, into, err);
         }
     }
-    json_int_t wanted = p->is_create && p->record == NULL
-                            ? json_integer_value(json_object_get(p->request, "shards"))
-                            : 0;
+    json_int_t wanted =
+        p->is_create && p->record == NULL ? dr_json_get_integer(p->request, "shards") : 0;
     for (json_int_t i = 0; rc == DR_OK && i < wanted && i < NAMES_TRIED_MAX; i++) {
         (void)snprintf(name, sizeof name, "%s%d", dr_shard_stem(p->table, "_s").text, (int)i);
         rc = is_listed(into, name) ? DR_OK : add_shard(p, s, name, into, err);
@@ -145,7 +139,7 @@ static enum dr_code ask_store(struct prober *p, struct dr_store *s, json_t *node
         rc = json_object_set(node, "shards", shards) == 0 ? DR_OK : dr_fail_nomem(err);
     }
     if (rc == DR_OK) {
-        rc = set(node, p->engine, json_incref(facts), err);
+        rc = dr_json_set(node, p->engine, json_incref(facts), err);
     }
     json_decref(facts);
     return rc;
@@ -161,15 +155,15 @@ static enum dr_code look_at_sql(struct prober *p, struct dr_store *s, json_t *no
 {
     const struct dr_shard_id id = {.table = p->table, .owner = p->uuid};
     bool is_claimed = false;
-    bool is_promoted = fails_over(p, dr_record_text(node, "name"));
+    bool is_promoted = fails_over(p, dr_json_get_string(node, "name"));
     enum dr_code rc =
-        dr_record_flag(node, "is_new") || is_promoted ? dr_shard_check_writable(s, err) : DR_OK;
+        dr_json_get_flag(node, "is_new") || is_promoted ? dr_shard_check_writable(s, err) : DR_OK;
     if (rc == DR_OK && strcmp(p->kind, "table.adopt") != 0) {
         rc = dr_identity_check(&p->identity, s, &id, &is_claimed, err);
         p->is_foreign = rc == DR_REFUSED;
     }
     /* Counting rows takes time, and writes wait until a dead node is down. */
-    if (rc != DR_OK || dr_record_flag(node, "is_front") ||
+    if (rc != DR_OK || dr_json_get_flag(node, "is_front") ||
         strcmp(p->kind, "table.node-down") == 0 || (p->is_failover && !is_promoted)) {
         return rc;
     }
@@ -181,7 +175,7 @@ static enum dr_code look_at(struct prober *p, const char *url, json_t *node, str
     struct dr_store *s = NULL;
     char *current = NULL;
     if (json_object_get(p->silent, url) != NULL) {
-        return dr_fail(err, DR_UNREACHABLE, "%s", dr_record_text(p->silent, url));
+        return dr_fail(err, DR_UNREACHABLE, "%s", dr_json_get_string(p->silent, url));
     }
     enum dr_code rc = dr_shard_open(url, &s, &current, err);
     if (rc == DR_UNREACHABLE) { /* without the note it is only tried again */
@@ -190,9 +184,9 @@ static enum dr_code look_at(struct prober *p, const char *url, json_t *node, str
     if (rc != DR_OK) {
         return rc;
     }
-    if (fails_over(p, dr_record_text(node, "name"))) {
-        rc = set(node, "url", json_string(current), err);
-    } else if (dr_record_flag(node, "is_new") && strcmp(current, url) != 0) {
+    if (fails_over(p, dr_json_get_string(node, "name"))) {
+        rc = dr_json_set(node, "url", json_string(current), err);
+    } else if (dr_json_get_flag(node, "is_new") && strcmp(current, url) != 0) {
         rc = dr_fail(err, DR_INPUT, "all of its hosts must answer, and the primary must be first");
     }
     if (rc == DR_OK) {
@@ -242,8 +236,8 @@ static enum dr_code probe(struct prober *p, const char *name, const char *url, b
     if (is_new && is_mistake(rc)) {
         return dr_fail(err, rc, "node %s: %s", name, why.msg);
     }
-    enum dr_code set_rc = set(node, "is_alive", json_boolean(rc == DR_OK), err);
-    return set_rc == DR_OK ? set(node, "why", json_string(why.msg), err) : set_rc;
+    enum dr_code set_rc = dr_json_set(node, "is_alive", json_boolean(rc == DR_OK), err);
+    return set_rc == DR_OK ? dr_json_set(node, "why", json_string(why.msg), err) : set_rc;
 }
 
 /* ---- all of them ---- */
@@ -255,8 +249,9 @@ static enum dr_code probe_job(struct prober *p, const char *key, struct dr_err *
     enum dr_code rc = DR_OK;
     json_array_foreach(json_object_get(p->request, key), i, one)
     {
-        const char *url = json_is_string(one) ? json_string_value(one) : dr_record_text(one, "url");
-        const char *given = dr_record_text(one, "name");
+        const char *url =
+            json_is_string(one) ? json_string_value(one) : dr_json_get_string(one, "url");
+        const char *given = dr_json_get_string(one, "name");
         if (strchr(url, ':') == NULL) {
             return dr_fail(err, DR_INPUT, "%s: \"%.64s\" is not the URL of a node", key, url);
         }
@@ -280,10 +275,10 @@ static enum dr_code probe_record(struct prober *p, struct dr_err *err)
     enum dr_code rc = DR_OK;
     json_array_foreach(json_object_get(p->record, "nodes"), i, one)
     {
-        const char *name = dr_record_text(one, "name");
+        const char *name = dr_json_get_string(one, "name");
         bool is_given = fails_over(p, name) && json_object_get(p->request, "url") != NULL;
-        rc = probe(p, name, dr_record_text(is_given ? p->request : one, "url"), false,
-                   dr_record_flag(one, "front"), err);
+        rc = probe(p, name, dr_json_get_string(is_given ? p->request : one, "url"), false,
+                   dr_json_get_flag(one, "front"), err);
         if (rc != DR_OK) {
             break;
         }
@@ -300,7 +295,7 @@ static json_t *copy_record(const json_t *record)
     json_t *copy = record == NULL ? json_null() : json_deep_copy(record);
     json_array_foreach(json_object_get(copy, "nodes"), i, one)
     {
-        const char *url = dr_url_redact(dr_record_text(one, "url"), shown, sizeof shown);
+        const char *url = dr_url_redact(dr_json_get_string(one, "url"), shown, sizeof shown);
         if (json_object_set_new(one, "url", json_string(url)) != 0) {
             json_decref(copy);
             return NULL;
@@ -320,8 +315,8 @@ static uint64_t rows_of(const struct prober *p, const char *shard)
     {
         json_array_foreach(json_object_get(node, "shards"), k, one)
         {
-            json_int_t here = json_integer_value(json_object_get(one, "rows"));
-            bool is_it = strcmp(dr_record_text(one, "name"), shard) == 0;
+            json_int_t here = dr_json_get_integer(one, "rows");
+            bool is_it = strcmp(dr_json_get_string(one, "name"), shard) == 0;
             rows = is_it && here > rows ? here : rows;
         }
     }
@@ -343,15 +338,15 @@ static enum dr_code fill(const struct prober *p, struct dr_survey *out, struct d
     }
     json_array_foreach(p->nodes, i, one)
     {
-        out->node[out->node_count] = dr_arena_strdup(a, dr_record_text(one, "name"));
+        out->node[out->node_count] = dr_arena_strdup(a, dr_json_get_string(one, "name"));
         if (out->node[out->node_count++] == NULL) {
             return dr_fail_nomem(err);
         }
     }
     json_array_foreach(shards, i, one)
     {
-        uint64_t rows = rows_of(p, dr_record_text(one, "table"));
-        const char *name = dr_arena_printf(a, "%s.%s", p->table, dr_record_text(one, "table"));
+        uint64_t rows = rows_of(p, dr_json_get_string(one, "table"));
+        const char *name = dr_arena_printf(a, "%s.%s", p->table, dr_json_get_string(one, "table"));
         if (name == NULL) {
             return dr_fail_nomem(err);
         }
@@ -403,7 +398,7 @@ static enum dr_code survey_node(struct fleet *f, struct prober *p, json_t **out,
     for (size_t i = 0; rc == DR_OK && i < json_array_size(all); i++) {
         json_t *one = NULL;
         p->record = json_array_get(all, i);
-        p->table = dr_record_text(p->record, "name");
+        p->table = dr_json_get_string(p->record, "name");
         if (dr_record_node_url(p->record, p->named) != NULL) {
             rc = survey_table(p, &one, err);
         }
@@ -419,9 +414,9 @@ static enum dr_code survey_node(struct fleet *f, struct prober *p, json_t **out,
 
 static enum dr_code survey_job(struct fleet *f, struct prober *p, json_t **out, struct dr_err *err)
 {
-    p->table = dr_table_without_schema(dr_record_text(p->request, "table"));
-    p->kind = dr_record_text(p->request, "kind");
-    p->named = dr_record_text(p->request, "node");
+    p->table = dr_table_without_schema(dr_json_get_string(p->request, "table"));
+    p->kind = dr_json_get_string(p->request, "kind");
+    p->named = dr_json_get_string(p->request, "node");
     p->is_create = strcmp(p->kind, "table.create") == 0 || strcmp(p->kind, "table.distribute") == 0;
     p->is_failover = strcmp(p->kind, "table.node-failover") == 0;
     p->identity = dr_identity_of(f->catalog);
@@ -434,8 +429,7 @@ static enum dr_code survey_job(struct fleet *f, struct prober *p, json_t **out, 
     }
     enum dr_code rc = fleet_read_record(f, p->table, &p->record, err);
     if (rc == DR_OK && (strcmp(p->kind, "table.drop") == 0 || strcmp(p->kind, "table.exec") == 0)) {
-        rc = table_guard_legal(f, p->table, json_string_value(json_object_get(p->request, "do")),
-                               err);
+        rc = table_guard_legal(f, p->table, dr_json_get_text(p->request, "do"), err);
     }
     return rc == DR_OK || rc == DR_NOT_FOUND ? survey_table(p, out, err) : rc;
 }

@@ -29,8 +29,8 @@ static enum dr_code read_record(struct turn *t, struct dr_err *err)
     const struct dr_shard_id *id = &t->c->shard;
     json_decref(t->record);
     enum dr_code rc = fleet_read_record(t->f, id->table, &t->record, err);
-    if (rc == DR_OK && (strcmp(dr_record_text(t->record, "uuid"), id->owner) != 0 ||
-                        strcmp(dr_record_text(t->record, "operation"), id->operation) != 0 ||
+    if (rc == DR_OK && (strcmp(dr_json_get_string(t->record, "uuid"), id->owner) != 0 ||
+                        strcmp(dr_json_get_string(t->record, "operation"), id->operation) != 0 ||
                         is_in_use(t->record, t->from) == is_in_use(t->record, t->to))) {
         return dr_fail(err, DR_CONFLICT, "table %s is not held by this operation any more",
                        id->table);
@@ -49,7 +49,7 @@ static json_t *make_entry(const struct turn *t, const json_t *from, const json_t
     const struct dr_shard_id *id = &t->c->shard;
     return json_pack("{s:i, s:s, s:s, s:s, s:s, s:s, s:s, s:O, s:O}", "v", 1, "op", "table_layout",
                      "name", id->table, "uuid", id->owner, "operation", id->operation, "from",
-                     dr_record_text(from, "stem"), "to", dr_record_text(to, "stem"), "rf",
+                     dr_json_get_string(from, "stem"), "to", dr_json_get_string(to, "stem"), "rf",
                      json_object_get(to, "rf"), "holders", json_object_get(to, "holders"));
 }
 
@@ -135,8 +135,8 @@ static enum dr_code publish(const struct turn *t, struct dr_err *err)
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
-        if (!dr_record_flag(node, "front") && !dr_record_flag(node, "down")) {
-            rc = fleet_publish(t->f, &t->c->shard, dr_record_text(node, "name"), err);
+        if (!dr_json_get_flag(node, "front") && !dr_json_get_flag(node, "down")) {
+            rc = fleet_publish(t->f, &t->c->shard, dr_json_get_string(node, "name"), err);
         }
     }
     return rc;

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/str.h"
+#include "base/words.h"
 #include "engine/queue/db/queue_private.h"
 
 /* As stored in audit.event. */
@@ -21,19 +22,14 @@ struct audit_work {
     struct dr_audit_event event;
 };
 
-static const char *or_empty(const char *text)
-{
-    return text == NULL ? "" : text;
-}
-
 static enum dr_code insert_line(struct dr_queue *q, const struct audit_work *w, struct dr_err *err)
 {
     static const char sql[] = "INSERT INTO audit(op_id, at, by, what, event, step_id, items, mark)"
                               " VALUES(?,?,?,?,?,?,?,?)";
     const struct dr_audit_event *e = &w->event;
-    return dr_q_run(&q->w, err, sql, "iisssiis", w->op_id, dr_queue_now(q), or_empty(w->by),
+    return dr_q_run(&q->w, err, sql, "iisssiis", w->op_id, dr_queue_now(q), dr_or_empty(w->by),
                     w->what, event_names[e->type], e->step_id, (int64_t)e->items,
-                    or_empty(e->mark));
+                    dr_or_empty(e->mark));
 }
 
 enum dr_code dr_q_audit(struct dr_queue *q, int64_t op_id, const char *by, const char *what,
@@ -71,7 +67,7 @@ enum dr_code dr_queue_count_events(struct dr_queue *q, int64_t op_id,
         "SELECT count(*) FROM audit WHERE op_id=? AND event=? AND step_id=? AND mark=?";
     int64_t count = 0;
     enum dr_code rc = dr_q_int(&q->r, &count, 0, err, sql, "isis", op_id, event_names[event->type],
-                               event->step_id, or_empty(event->mark));
+                               event->step_id, dr_or_empty(event->mark));
     *count_out = (uint64_t)count;
     return rc;
 }

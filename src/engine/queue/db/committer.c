@@ -215,9 +215,6 @@ void dr_q_post(struct dr_queue *q, struct queue_job *job)
 
 static enum dr_code run_nothing(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
-    (void)q;
-    (void)job;
-    (void)err;
     return DR_OK;
 }
 

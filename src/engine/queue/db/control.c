@@ -475,8 +475,8 @@ enum dr_code dr_queue_tune(struct dr_queue *q, int64_t op_id, const char *tuning
         .op_id = op_id, .tuning_json = tuning_json, .priority = priority, .by = by};
     enum dr_code rc = dr_json_parse("tuning", tuning_json, strlen(tuning_json), &j, err);
     if (rc == DR_OK) {
-        w.per_node = (int64_t)json_integer_value(json_object_get(j, "per_node"));
-        w.lanes = (int64_t)json_integer_value(json_object_get(j, "lanes"));
+        w.per_node = (int64_t)dr_json_get_integer(j, "per_node");
+        w.lanes = (int64_t)dr_json_get_integer(j, "lanes");
         rc = dr_q_commit(q, run_tune, &w, err);
     }
     json_decref(j);

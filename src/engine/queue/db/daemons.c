@@ -72,8 +72,7 @@ static enum dr_code elect(struct dr_queue *q, struct dr_err *err)
     return rc == DR_OK ? dr_q_run(&q->w, err, lead, "ii", self, rank) : rc;
 }
 
-static enum dr_code run_tend(struct dr_queue *q, DR_UNUSED struct queue_job *job,
-                             struct dr_err *err)
+static enum dr_code run_tend(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     static const char end_dead[] =
         "UPDATE daemons SET ending='died' FROM clock c CROSS JOIN election e WHERE ending=''"
@@ -90,8 +89,7 @@ enum dr_code dr_queue_tend(struct dr_queue *q, struct dr_err *err)
     return dr_q_commit(q, run_tend, NULL, err);
 }
 
-static enum dr_code run_adopted(struct dr_queue *q, DR_UNUSED struct queue_job *job,
-                                struct dr_err *err)
+static enum dr_code run_adopted(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     static const char sql[] =
         "UPDATE election e SET is_adoption_due=0 FROM clock c WHERE e.leader=? AND"
@@ -164,8 +162,7 @@ enum dr_code dr_queue_join(struct dr_queue *q, int64_t only_op, uint32_t threads
     return DR_OK;
 }
 
-static enum dr_code run_leave(struct dr_queue *q, DR_UNUSED struct queue_job *job,
-                              struct dr_err *err)
+static enum dr_code run_leave(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     static const char sql[] = "UPDATE daemons SET ending='left' WHERE id=?";
     enum dr_code rc = dr_q_run(&q->w, err, sql, "i", atomic_load(&q->owner));

@@ -143,11 +143,6 @@ struct conflicts_work {
     int64_t round, step_id, from_batch;
 };
 
-static int64_t number_of(const json_t *line, const char *key)
-{
-    return json_integer_value(json_object_get(line, key));
-}
-
 static enum dr_code add_conflict(struct dr_queue *q, int64_t op_id, const char *text, size_t bytes,
                                  struct dr_err *err)
 {
@@ -159,8 +154,9 @@ static enum dr_code add_conflict(struct dr_queue *q, int64_t op_id, const char *
         return DR_OK; /* a file can have blank or torn lines */
     }
     enum dr_code rc =
-        dr_q_run(&q->w, err, sql, "iiibii", number_of(line, "round"), number_of(line, "step"),
-                 number_of(line, "batch"), text, bytes, op_id, atomic_load(&q->owner));
+        dr_q_run(&q->w, err, sql, "iiibii", dr_json_get_integer(line, "round"),
+                 dr_json_get_integer(line, "step"), dr_json_get_integer(line, "batch"), text, bytes,
+                 op_id, atomic_load(&q->owner));
     json_decref(line);
     return rc;
 }

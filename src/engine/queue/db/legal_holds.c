@@ -217,9 +217,8 @@ enum dr_code dr_queue_is_still_deleting(struct dr_queue *q, const json_t *step, 
         "SELECT 1 FROM steps WHERE id=? AND lease_token=? AND status={leased} AND lease_until>?";
     int64_t found = 0;
     enum dr_code rc =
-        dr_q_int(&q->r, &found, 0, err, sql, "iii",
-                 (int64_t)json_integer_value(json_object_get(step, "step")),
-                 (int64_t)json_integer_value(json_object_get(step, "token")), dr_queue_now(q));
+        dr_q_int(&q->r, &found, 0, err, sql, "iii", (int64_t)dr_json_get_integer(step, "step"),
+                 (int64_t)dr_json_get_integer(step, "token"), dr_queue_now(q));
     *out = found != 0;
     return rc;
 }

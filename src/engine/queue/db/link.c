@@ -330,8 +330,7 @@ enum dr_code dr_q_link_start(struct queue_statement *st, const struct dr_value *
     }
 }
 
-enum dr_code dr_q_link_step(struct queue_statement *st, bool *has_row_out,
-                            DR_UNUSED struct dr_err *err)
+enum dr_code dr_q_link_step(struct queue_statement *st, bool *has_row_out, struct dr_err *err)
 {
     struct rows *rows = st->impl;
     rows->present = rows->first;

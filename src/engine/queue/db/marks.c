@@ -143,8 +143,7 @@ enum { TABLE_UNKNOWN, TABLE_SAME, TABLE_OTHER };
 static const char compare_table[] = "SELECT CASE WHEN value=" TABLE_NUMBER
                                     " THEN 1 ELSE 2 END FROM policy_facts WHERE name='table'";
 
-static enum dr_code run_notice(struct dr_queue *q, DR_UNUSED struct queue_job *job,
-                               struct dr_err *err)
+static enum dr_code run_notice(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     static const char record[] =
         "INSERT INTO policy_facts(name, value) VALUES('table', " TABLE_NUMBER

@@ -66,8 +66,7 @@ static enum dr_code run_close(struct dr_queue *q, struct queue_job *job, struct 
                        : rc;
 }
 
-static enum dr_code run_reopen(struct dr_queue *q, DR_UNUSED struct queue_job *job,
-                               struct dr_err *err)
+static enum dr_code run_reopen(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     return dr_sql_execf(&q->w.file, err,
                         "DROP TABLE migration; DROP TRIGGER closed_to_audit;"

@@ -3,6 +3,7 @@
  * reads the tables and columns from the file, so a new column needs no change here. */
 #include <string.h>
 
+#include "base/words.h"
 #include "engine/queue/db/queue_private.h"
 
 enum { COLUMNS_MAX = 128 };
@@ -47,7 +48,7 @@ struct table_copy {
 static const char *neutral_name(const char *column)
 {
     for (const struct queue_word *word = dr_q_sqlite.words; word->from != NULL; word++) {
-        if (strncmp(word->from, "steps_", strlen("steps_")) == 0 && strcmp(word->to, column) == 0) {
+        if (dr_starts_with(word->from, "steps_") && strcmp(word->to, column) == 0) {
             return word->from;
         }
     }

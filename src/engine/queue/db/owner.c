@@ -13,6 +13,7 @@
 
 #include "base/file.h"
 #include "base/str.h"
+#include "base/words.h"
 #include "engine/queue/daemons.h"
 #include "engine/queue/db/queue_private.h"
 
@@ -21,8 +22,7 @@
 #define DAEMON_AT DAEMON " at "
 
 /* The leases of earlier owners: their processes are gone, what they did last is not known. */
-static enum dr_code run_take_over(struct dr_queue *q, DR_UNUSED struct queue_job *job,
-                                  struct dr_err *err)
+static enum dr_code run_take_over(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     static const char find[] = "SELECT op_id FROM steps WHERE " QUEUE_HELD " AND status={leased}";
     static const char forget_owners[] =
@@ -117,7 +117,7 @@ void dr_queue_announce_daemon(struct dr_queue *q, const char *url)
 /* What follows `key` in the field; NULL if the field has another key. */
 static const char *value_of(const char *field, const char *key)
 {
-    return strncmp(field, key, strlen(key)) == 0 ? field + strlen(key) : NULL;
+    return dr_starts_with(field, key) ? field + strlen(key) : NULL;
 }
 
 void dr_queue_owner(const struct dr_queue *q, struct dr_owner *out)

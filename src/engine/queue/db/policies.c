@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/array.h"
+#include "base/words.h"
 #include "engine/queue/db/queue_private.h"
 
 enum { ARENA_BLOCK_BYTES = 16384 };
@@ -196,11 +197,6 @@ enum dr_code dr_queue_has_policy_run(struct dr_queue *q, int64_t lineage, dr_wal
 
 /* --- writing ---------------------------------------------------------------------------------- */
 
-static const char *or_empty(const char *text)
-{
-    return text == NULL ? "" : text;
-}
-
 /* Versions follow the clock, so that a restored state cannot catch up by counting. */
 static enum dr_code write_policy(struct dr_queue *q, const struct dr_policy_row *p, dr_wall_ms now,
                                  struct dr_err *err)
@@ -210,10 +206,10 @@ static enum dr_code write_policy(struct dr_queue *q, const struct dr_policy_row 
         "?13,?14,?15,?16,?17,?18, greatest(?19, " NEXT_VERSION ")) ON CONFLICT(name) DO UPDATE SET"
         " (" POLICY_COLUMNS ")=(?1,?2,?3,?4,?5,?6,?7,?8,?9,?10,?11,?12,?13,?14,?15,?16,?17,?18,"
         " excluded.version)";
-    return dr_q_run(&q->w, err, sql, "ssssssssiiiiiiiiiii", p->name, or_empty(p->source),
-                    or_empty(p->text), or_empty(p->job), or_empty(p->accepted), or_empty(p->halt),
-                    or_empty(p->halt_by), or_empty(p->halt_reason), p->lineage,
-                    (int64_t)p->is_removed, p->first_seen_at, p->due_upto, p->halt_at,
+    return dr_q_run(&q->w, err, sql, "ssssssssiiiiiiiiiii", p->name, dr_or_empty(p->source),
+                    dr_or_empty(p->text), dr_or_empty(p->job), dr_or_empty(p->accepted),
+                    dr_or_empty(p->halt), dr_or_empty(p->halt_by), dr_or_empty(p->halt_reason),
+                    p->lineage, (int64_t)p->is_removed, p->first_seen_at, p->due_upto, p->halt_at,
                     p->success_at, p->waiting_since, p->oldest_overdue, p->overdue_since,
                     p->measured_at, p->version > now ? p->version : now);
 }
@@ -225,12 +221,12 @@ static enum dr_code write_run(struct dr_queue *q, const struct dr_policy_run *n,
     static const char set[] =
         "UPDATE policy_runs SET (" RUN_COLUMNS ")=(" RUN_PARAMS ") WHERE id=?26";
     return dr_q_run(&q->w, err, n->id == 0 ? add : set, "ssssssssssiiiiiiiiiiiiiiii",
-                    status_names[n->status], n->policy, or_empty(n->by), or_empty(n->text),
-                    or_empty(n->job), or_empty(n->cause), or_empty(n->code), or_empty(n->reason),
-                    or_empty(n->approved_by), or_empty(n->holder), n->lineage, n->op_id,
-                    (int64_t)n->is_manual, (int64_t)n->is_success, n->due_at, n->started_at,
-                    n->ended_at, n->seen_at, n->cutoff, n->oldest_overdue, n->planned, n->items,
-                    n->held, n->allowed, n->tries, n->id);
+                    status_names[n->status], n->policy, dr_or_empty(n->by), dr_or_empty(n->text),
+                    dr_or_empty(n->job), dr_or_empty(n->cause), dr_or_empty(n->code),
+                    dr_or_empty(n->reason), dr_or_empty(n->approved_by), dr_or_empty(n->holder),
+                    n->lineage, n->op_id, (int64_t)n->is_manual, (int64_t)n->is_success, n->due_at,
+                    n->started_at, n->ended_at, n->seen_at, n->cutoff, n->oldest_overdue,
+                    n->planned, n->items, n->held, n->allowed, n->tries, n->id);
 }
 
 static enum dr_code add_run(struct dr_queue *q, struct dr_policy_changes *w,

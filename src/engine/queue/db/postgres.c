@@ -16,6 +16,7 @@
 
 #include "base/file.h"
 #include "base/text.h"
+#include "base/words.h"
 #include "engine/queue/db/link_private.h"
 #include "engine/queue/shared.h"
 #include "sql/db/sqldb_url.h"
@@ -397,7 +398,7 @@ static enum dr_code open_state(struct dr_queue *q, bool must_exist, struct dr_er
     struct dr_sqldb_url u;
     enum dr_code rc = dr_sqldb_url_read(q->state_url, &u, err);
     if (rc != DR_OK || u.dialect != DR_SQL_POSTGRES) {
-        if (rc == DR_OK || strncmp(q->state_url, "postgres", strlen("postgres")) != 0) {
+        if (rc == DR_OK || !dr_starts_with(q->state_url, "postgres")) {
             rc = dr_fail(err, DR_INPUT, "it must be a URL such as postgres://user@host/database");
         }
         dr_wrap(err, "--state");

@@ -9,6 +9,7 @@
 #include "base/fault.h"
 #include "base/spool.h"
 #include "base/str.h"
+#include "base/words.h"
 #include "engine/queue/db/queue_private.h"
 
 struct put_work {
@@ -24,11 +25,6 @@ struct put_work {
     dr_wall_ms now;
 };
 
-static const char *or_empty(const char *text)
-{
-    return text == NULL ? "" : text;
-}
-
 /* "per_node" or "lanes" of a tuning text; 0 when it says nothing. */
 static int64_t number_of(const char *tuning_json, const char *key)
 {
@@ -36,7 +32,7 @@ static int64_t number_of(const char *tuning_json, const char *key)
     int64_t n = 0;
     if (tuning_json != NULL &&
         dr_json_parse("tuning", tuning_json, strlen(tuning_json), &j, NULL) == DR_OK) {
-        n = json_integer_value(json_object_get(j, key));
+        n = dr_json_get_integer(j, key);
     }
     json_decref(j);
     return n > 0 ? n : 0;
@@ -114,17 +110,17 @@ enum dr_code dr_q_insert_operation(struct dr_queue *q, const struct dr_put *p, i
     enum dr_code rc =
         dr_q_run(&q->w, err, add, "isssiiiisiiiisiiis", op_id, p->kind, p->target, p->store_url,
                  (int64_t)p->priority, number_of(p->tuning_json, "per_node"),
-                 number_of(p->tuning_json, "lanes"), (int64_t)p->wish, or_empty(p->by),
+                 number_of(p->tuning_json, "lanes"), (int64_t)p->wish, dr_or_empty(p->by),
                  (int64_t)p->is_irreversible, (int64_t)p->plan_hash, (int64_t)p->archive_days,
                  until, p->idempotency_key, now, (int64_t)p->is_atomic, (int64_t)p->give_up_s,
-                 or_empty(p->archive_url));
+                 dr_or_empty(p->archive_url));
     if (rc != DR_OK) {
         return rc;
     }
     (void)snprintf(group, sizeof group, "%.60s-%.50s-%" PRId64, p->kind, p->target, op_id);
     rc = dr_q_run(&q->w, err, name, "ssi", group, p->uid, op_id);
     if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, texts, "isssss", op_id, or_empty(p->request_json),
+        rc = dr_q_run(&q->w, err, texts, "isssss", op_id, dr_or_empty(p->request_json),
                       p->summary_json, p->tuning_json, p->store == NULL ? "" : p->store->database,
                       p->store == NULL ? "" : p->store->hosts);
     }
@@ -163,7 +159,7 @@ static enum dr_code check_step(struct put_work *w, const struct dr_plan_step *s,
                        "step %" PRId64
                        " (%s) has no rollback command; only an operation that says it is "
                        "irreversible, or has a point of no return before it, may hold such a step",
-                       s->number, or_empty(s->title));
+                       s->number, dr_or_empty(s->title));
     }
     if (s->wait_for < 0 || s->wait_for >= s->number || s->rollback_wait_for < 0 ||
         s->rollback_wait_for == s->number) {
@@ -195,7 +191,7 @@ static enum dr_code insert_step(struct dr_queue *q, struct put_work *w,
         dr_q_run(&q->w, err, add, "iiiiiisssssiiiii", w->base + s->number, w->op_id,
                  (int64_t)s->kind, (int64_t)(s->wait_for == 0), (int64_t)s->stage,
                  (int64_t)s->priority, s->node, s->query, s->rollback_query, s->cleanup,
-                 or_empty(s->title), s->wait_for > 0 ? w->base + s->wait_for : 0,
+                 dr_or_empty(s->title), s->wait_for > 0 ? w->base + s->wait_for : 0,
                  s->rollback_wait_for > 0 ? w->base + s->rollback_wait_for : 0,
                  (int64_t)s->estimated, w->now, w->now);
     if (rc == DR_OK && s->stage != w->stage) {

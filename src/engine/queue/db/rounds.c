@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/str.h"
+#include "base/url.h"
 #include "engine/queue/archives.h"
 #include "engine/queue/db/queue_private.h"
 #include "obs/log.h"
@@ -254,7 +255,7 @@ static enum dr_code set_url(struct dr_queue *q, int64_t op_id, const struct dr_r
     if (rc == DR_OK && w->identity != NULL) {
         rc = dr_q_run(&q->w, err, set_identity, "is", op_id, w->identity);
     }
-    if (rc == DR_OK && strncmp(w->store_url, "sqlite:", strlen("sqlite:")) == 0) {
+    if (rc == DR_OK && dr_url_is_file(w->store_url)) {
         rc = dr_q_note_home(q, op_id, err);
     }
     (void)snprintf(what, sizeof what, "store: %s",

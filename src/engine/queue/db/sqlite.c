@@ -243,7 +243,7 @@ static enum dr_code begin(struct dr_queue *q, struct dr_err *err)
     return dr_sql_begin(&q->w.file, err);
 }
 
-static enum dr_code commit(struct dr_queue *q, DR_UNUSED bool is_quiet, struct dr_err *err)
+static enum dr_code commit(struct dr_queue *q, bool is_quiet, struct dr_err *err)
 {
     return dr_sql_commit(&q->w.file, err);
 }

@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "base/units.h"
 #include "base/url.h"
+#include "base/words.h"
 #include "jobs/mongodb/drop/config.h"
 
 enum {
@@ -77,7 +78,7 @@ static enum dr_code read_uri(struct dr_jr *jr, const struct uri_keys *key, bool 
 
 static bool is_mongodb_uri(const char *uri)
 {
-    return strncmp(uri, "mongodb://", 10) == 0 || strncmp(uri, "mongodb+srv://", 14) == 0;
+    return dr_starts_with(uri, "mongodb://") || dr_starts_with(uri, "mongodb+srv://");
 }
 
 /* --- the file -------------------------------------------------------------------------------- */

@@ -83,7 +83,7 @@ static enum dr_code read_file(struct dr_draft *d, const char *path, struct dr_mo
 
 static bool copy_option(const struct dr_draft *d, const char *option, char **out)
 {
-    const char *text = json_string_value(json_object_get(d->given, option));
+    const char *text = dr_json_get_text(d->given, option);
     *out = text == NULL ? NULL : dr_strdup(text);
     return text == NULL || *out != NULL;
 }
@@ -97,8 +97,8 @@ static enum dr_code read_options(const struct dr_draft *d, struct dr_mongodb_ord
             "--live overrides dry_run of a --config file; without one leave out --dry-run");
     }
     o->write_concern = json_object_get(d->given, "write-concern");
-    o->config_db = json_string_value(json_object_get(d->given, "config-database"));
-    o->rebalance_s = (uint64_t)json_integer_value(json_object_get(d->given, "rebalance-check"));
+    o->config_db = dr_json_get_text(d->given, "config-database");
+    o->rebalance_s = dr_json_get_count(d->given, "rebalance-check");
     if (is_given(d, "rebalance-check") &&
         (o->rebalance_s < 1 || o->rebalance_s > SECONDS_PER_DAY)) {
         return dr_fail(err, DR_USAGE, "--rebalance-check: from 1 second to 1 day");
@@ -112,7 +112,7 @@ static enum dr_code read_options(const struct dr_draft *d, struct dr_mongodb_ord
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 {
     struct dr_mongodb_order o = {.job = d->job};
-    const char *path = json_string_value(json_object_get(d->given, "config"));
+    const char *path = dr_json_get_text(d->given, "config");
     enum dr_code rc = path != NULL ? read_file(d, path, &o, err) : read_options(d, &o, err);
     if (rc == DR_OK) {
         rc = dr_mongodb_order_finish(&o, path != NULL ? path : "options", err);

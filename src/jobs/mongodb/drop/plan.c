@@ -7,6 +7,7 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "base/words.h"
 #include "data/document.h"
 #include "engine/plan/walk.h"
 #include "jobs/mongodb/drop/chunk_table.h"
@@ -14,11 +15,6 @@
 #include "jobs/mongodb/drop/remains.h"
 
 enum { NAMES_SHOWN = 6 };
-
-static const char *text_of(const json_t *object, const char *key)
-{
-    return json_string_value(json_object_get(object, key));
-}
 
 static const struct dr_mongodb_drop *wants(const struct dr_plan *p)
 {
@@ -97,7 +93,7 @@ static void leave_out_completed(struct dr_plan *p, struct dr_walk *w)
         if (json_object_get(completed, shard) == NULL) {
             open[w->count++] = i;
         } else {
-            note_completed(shard, text_of(completed, shard), &names, &name_count);
+            note_completed(shard, dr_json_get_text(completed, shard), &names, &name_count);
         }
     }
     const char *why =
@@ -275,8 +271,8 @@ static enum dr_code plan_surveyed(struct dr_plan *p, struct dr_walk *w, const ch
                                   const json_t *evidence, struct dr_err *err)
 {
     const struct dr_collection *c = w->part.surveyed;
-    const char *index = text_of(evidence, "index");
-    const char *why = text_of(evidence, "why");
+    const char *index = dr_json_get_text(evidence, "index");
+    const char *why = dr_json_get_text(evidence, "why");
     bool is_sharded = c->sharding != DR_UNSHARDED;
     bool is_scan = strcmp(use, "scan") == 0;
     if (strcmp(use, "shard-range") == 0 && c->sharding == DR_SHARDED_RANGE) {
@@ -299,8 +295,8 @@ static enum dr_code plan_filtered(struct dr_plan *p, struct dr_walk *w, struct d
 {
     const struct dr_collection *c = w->part.surveyed;
     const json_t *evidence = fact(p, c, "filter");
-    const char *use = text_of(evidence, "use");
-    if (use == NULL || text_of(evidence, "why") == NULL || p->survey->node_count == 0 ||
+    const char *use = dr_json_get_text(evidence, "use");
+    if (use == NULL || dr_json_get_text(evidence, "why") == NULL || p->survey->node_count == 0 ||
         (c->sharding == DR_UNSHARDED && c->chunk_count != 1)) {
         return fail_facts(c, use == NULL ? "none" : use, err);
     }
@@ -309,10 +305,10 @@ static enum dr_code plan_filtered(struct dr_plan *p, struct dr_walk *w, struct d
         return rc;
     }
     w->range.is_spec_of_request = true;
-    bool is_served = json_is_true(json_object_get(evidence, "has_index")) ||
-                     strncmp(use, "shard-", strlen("shard-")) == 0 || strcmp(use, "indexed") == 0;
+    bool is_served = dr_json_get_flag(evidence, "has_index") || dr_starts_with(use, "shard-") ||
+                     strcmp(use, "indexed") == 0;
     if (is_series(p, c)) {
-        walk_once(p, w, NULL, text_of(evidence, "why"));
+        walk_once(p, w, NULL, dr_json_get_text(evidence, "why"));
     } else {
         rc = wants(p)->temp_index && !is_served ? plan_temp_index(p, w, err)
                                                 : plan_surveyed(p, w, use, evidence, err);
@@ -459,7 +455,7 @@ static void attach_chunks(struct dr_plan *p, struct dr_walk *files, struct dr_wa
     const char *name = dr_plan_short_name(p, chunks->part.surveyed);
     const bool is_whole = !wants(p)->has_filter && files->count > 0 && chunks->count > 0 &&
                           is_indexed_by_file(chunks->part.surveyed);
-    if (is_whole || text_of(json_object_get(facts, name), "chunks_of") != NULL) {
+    if (is_whole || dr_json_get_text(json_object_get(facts, name), "chunks_of") != NULL) {
         files->attached = chunks->part.estimated;
         files->range.spec = is_whole ? DR_DOCUMENT_WITH_ATTACHED : files->range.spec;
         chunks->is_attached = true;

@@ -19,19 +19,17 @@ static bool is_emptied(const struct dr_plan *p, const struct dr_walk *w, const j
 
 static bool is_series(const json_t *facts)
 {
-    const char *kind = json_string_value(json_object_get(facts, "kind"));
+    const char *kind = dr_json_get_text(facts, "kind");
     return kind != NULL && strcmp(kind, "timeseries") == 0;
 }
 
 static bool plan_series(struct dr_plan *p, struct dr_walk *w, const json_t *facts)
 {
-    (void)w;
     return is_series(facts) && !dr_mongodb_drop_of(p->request)->takes_time_series;
 }
 
 static bool plan_undropped(struct dr_plan *p, struct dr_walk *w, const json_t *facts)
 {
-    (void)facts;
     return dr_mongodb_drop_of(p->request)->drop_when_empty && !w->is_dropped;
 }
 
@@ -40,7 +38,6 @@ static bool plan_files(struct dr_plan *p, struct dr_walk *w, const json_t *facts
 {
     const char *ns = w->part.collection;
     const char *suffix = strrchr(dr_plan_short_name(p, w->part.surveyed), '.');
-    (void)facts;
     if (dr_mongodb_drop_of(p->request)->is_purge || w->count == 0 || suffix == NULL ||
         strcmp(suffix, ".files") != 0) {
         return false;
@@ -59,7 +56,7 @@ static bool plan_files(struct dr_plan *p, struct dr_walk *w, const json_t *facts
 
 static bool plan_kept(struct dr_plan *p, struct dr_walk *w, const json_t *facts)
 {
-    const char *kind = json_string_value(json_object_get(facts, "kind"));
+    const char *kind = dr_json_get_text(facts, "kind");
     const struct dr_collection *c = w->part.surveyed;
     if (json_object_get(facts, "why_not") == NULL || c->is_system || kind == NULL ||
         strcmp(kind, "view") == 0 || plan_series(p, w, facts)) {
@@ -116,7 +113,7 @@ static bool plan_orphans(struct dr_plan *p, struct dr_walk *w, const json_t *fac
 static bool plan_storage(struct dr_plan *p, struct dr_walk *w, const json_t *facts)
 {
     char size[NUMBER_BYTES];
-    uint64_t bytes = (uint64_t)json_integer_value(json_object_get(facts, "storage_bytes"));
+    uint64_t bytes = dr_json_get_count(facts, "storage_bytes");
     if (w->count == 0 || !is_emptied(p, w, facts) || bytes < STORAGE_BYTES_MIN) {
         return false;
     }
@@ -132,7 +129,7 @@ static bool plan_storage(struct dr_plan *p, struct dr_walk *w, const json_t *fac
 
 static bool plan_ttl(struct dr_plan *p, struct dr_walk *w, const json_t *facts)
 {
-    const char *index = json_string_value(json_object_get(facts, "ttl_index"));
+    const char *index = dr_json_get_text(facts, "ttl_index");
     if (index == NULL || w->count == 0 || p->request->irreversible) {
         return false;
     }

@@ -146,7 +146,7 @@ static enum dr_code read_status(struct dr_jr *jr, struct dr_err *err)
 static enum dr_code guard_status(const struct dr_request *r, struct dr_err *err)
 {
     static const char *const reserved[] = {"admin", "local", "config"};
-    const char *name = json_string_value(json_object_get(r->json, "status_database"));
+    const char *name = dr_json_get_text(r->json, "status_database");
     if (name == NULL) {
         return DR_OK;
     }

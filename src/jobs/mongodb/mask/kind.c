@@ -28,7 +28,7 @@ static enum dr_code resolve(struct dr_request *r, const struct dr_survey *s, str
     enum dr_code rc = dr_mongodb_purge_resolve(r, s, err);
     json_object_foreach(json_object_get(json_object_get(extra, "selection"), "facts"), name, facts)
     {
-        const char *field = json_string_value(json_object_get(facts, "absent_field"));
+        const char *field = dr_json_get_text(facts, "absent_field");
         if (rc == DR_OK && field != NULL) {
             rc = dr_request_warn(
                 r, err, "%s: no document with the field %s was found; check its name", name, field);

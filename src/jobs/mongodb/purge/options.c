@@ -58,10 +58,9 @@ static enum dr_code separate_age(json_t *job, struct dr_err *err)
 
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 {
-    const char *tenant = json_string_value(json_object_get(d->given, "tenant-field"));
+    const char *tenant = dr_json_get_text(d->given, "tenant-field");
     struct dr_mongodb_order o = {.job = d->job,
-                                 .uri =
-                                     dr_strdup(json_string_value(json_object_get(d->given, "url"))),
+                                 .uri = dr_strdup(dr_json_get_text(d->given, "url")),
                                  .write_concern = json_object_get(d->given, "write-concern")};
     enum dr_code rc =
         o.uri == NULL ? dr_fail_nomem(err) : dr_mongodb_order_finish(&o, "options", err);

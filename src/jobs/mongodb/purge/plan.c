@@ -3,27 +3,22 @@
 #include "engine/plan/builder.h"
 #include "jobs/mongodb/purge/kind.h"
 
-static const char *text_of(const json_t *object, const char *key)
-{
-    return json_string_value(json_object_get(object, key));
-}
-
 static void describe_collection(struct dr_plan *p, const char *name, const json_t *facts)
 {
     json_t *where = json_object_get(facts, "where");
     const json_t *notes = json_object_get(facts, "notes");
-    const char *age = text_of(facts, "age");
+    const char *age = dr_json_get_text(facts, "age");
     if (where != NULL) {
         dr_plan_add_scope(p, "where", "%s%s: %s", name,
                           age == NULL ? "" : dr_plan_text(p, ", by %s", age),
                           dr_plan_json_text(p, json_incref(where)));
     }
-    if (text_of(facts, "chunks_of") != NULL) {
+    if (dr_json_get_text(facts, "chunks_of") != NULL) {
         dr_plan_add_scope(p, "where", "%s: the chunks of the files selected in %s", name,
-                          text_of(facts, "chunks_of"));
+                          dr_json_get_text(facts, "chunks_of"));
     }
-    if (text_of(facts, "warning") != NULL) {
-        dr_plan_add_scope(p, "warning", "%s", text_of(facts, "warning"));
+    if (dr_json_get_text(facts, "warning") != NULL) {
+        dr_plan_add_scope(p, "warning", "%s", dr_json_get_text(facts, "warning"));
     }
     for (size_t i = 0; i < json_array_size(notes); i++) {
         dr_plan_add_scope(p, "note", "%s.%s: %s", p->request->database, name,

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/json_build.h"
+#include "base/words.h"
 #include "engine/request/age.h"
 #include "engine/request/parse.h"
 #include "jobs/mongodb/purge/kind.h"
@@ -132,9 +133,9 @@ enum dr_code dr_mongodb_purge_guard(const struct dr_request *r, struct dr_err *e
     /* Each of these would be taken for text, match nothing, and look like success. */
     static const char *const wrappers[] = {"\"",    "'",           "{",         "ObjectId(",
                                            "UUID(", "NumberLong(", "NumberInt("};
-    const char *tenant = json_string_value(json_object_get(r->json, "tenant"));
+    const char *tenant = dr_json_get_text(r->json, "tenant");
     for (size_t i = 0; tenant != NULL && i < sizeof wrappers / sizeof wrappers[0]; i++) {
-        if (strncmp(tenant, wrappers[i], strlen(wrappers[i])) == 0) {
+        if (dr_starts_with(tenant, wrappers[i])) {
             return dr_fail(err, DR_INPUT,
                            "write the tenant's value without %s: it matches the string, number, "
                            "ObjectId or UUID that is written this way",
@@ -154,11 +155,11 @@ static enum dr_code resolve_age(struct dr_request *r, const struct dr_survey *s,
     enum dr_code rc = dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err);
     const json_t *selection = json_object_get(extra, "selection");
     json_t *among = json_object();
-    dr_age_fix(age, json_integer_value(json_object_get(selection, "now_ms")), 0);
+    dr_age_fix(age, dr_json_get_integer(selection, "now_ms"), 0);
     json_object_foreach(json_object_get(selection, "facts"), name, facts)
     {
-        const int64_t overdue_s = json_integer_value(json_object_get(facts, "overdue_s"));
-        dr_age_note_oldest(age, json_integer_value(json_object_get(facts, "oldest_ms")),
+        const int64_t overdue_s = dr_json_get_integer(facts, "overdue_s");
+        dr_age_note_oldest(age, dr_json_get_integer(facts, "oldest_ms"),
                            (struct dr_age_span){.is_forever = true});
         age->overdue_s = overdue_s > age->overdue_s ? overdue_s : age->overdue_s;
         if (json_object_get(facts, "among") != NULL) {

@@ -29,14 +29,14 @@ static enum dr_code get(struct dr_qdrant *client, const char *path, json_t **out
 static enum dr_code check_raft(const char *peer, const json_t *raft, const json_t *thread,
                                struct dr_err *err)
 {
-    if (strcmp(promote_text(thread, "consensus_thread_status"), "working") != 0) {
+    if (strcmp(dr_json_get_string(thread, "consensus_thread_status"), "working") != 0) {
         return dr_fail(err, DR_REFUSED, "consensus has stopped on peer %s; restart it", peer);
     }
-    if (!json_is_true(json_object_get(raft, "is_voter"))) {
+    if (!dr_json_get_flag(raft, "is_voter")) {
         return dr_fail(err, DR_REFUSED, "peer %s is still joining the cluster", peer);
     }
-    if (promote_number(raft, "pending_operations") > 0 ||
-        promote_number(raft, "num_pending_operations") > 0) {
+    if (dr_json_get_integer(raft, "pending_operations") > 0 ||
+        dr_json_get_integer(raft, "num_pending_operations") > 0) {
         return dr_fail(err, DR_STALE, "peer %s is still applying changes", peer);
     }
     return DR_OK;
@@ -48,7 +48,7 @@ static enum dr_code check_consensus(json_t *cluster, const char *peer, struct dr
     const json_t *raft = json_object_get(cluster, "raft_info");
     const char *address =
         json_object_iter_key(json_object_iter(json_object_get(cluster, "message_send_failures")));
-    if (strcmp(promote_text(cluster, "status"), "enabled") != 0) {
+    if (strcmp(dr_json_get_string(cluster, "status"), "enabled") != 0) {
         return dr_fail(err, DR_REFUSED,
                        "this Qdrant runs without consensus, and so cannot create shard keys; "
                        "restart it with cluster.enabled and --uri first");
@@ -73,7 +73,7 @@ static enum dr_code add_replicas(const json_t *list, const char *own_peer, json_
         char peer[PROMOTE_ID_BYTES];
         char place[PLACE_BYTES];
         const json_t *replica = json_array_get(list, i);
-        const char *state = promote_text(replica, "state");
+        const char *state = dr_json_get_string(replica, "state");
         (void)promote_id(json_object_get(replica, "peer_id"), peer);
         (void)snprintf(place, sizeof place, "shard %s on peer %s",
                        promote_id(json_object_get(replica, "shard_id"), shard),
@@ -94,20 +94,20 @@ static enum dr_code add_replicas(const json_t *list, const char *own_peer, json_
 static enum dr_code add_collection(const struct dr_qdrant_collection *c, json_t *view,
                                    struct dr_err *err)
 {
-    const char *peer = promote_text(view, "peer");
+    const char *peer = dr_json_get_string(view, "peer");
     /* A peer may answer with the configuration of another, but the shards' keys are its own. */
     const bool is_custom = c->is_custom && (json_array_size(c->keys) > 0 ||
-                                            promote_number(c->cluster, "shard_count") == 0);
-    if (json_array_size(json_object_get(c->cluster, "resharding_operations")) > 0) {
+                                            dr_json_get_integer(c->cluster, "shard_count") == 0);
+    if (dr_json_get_length(c->cluster, "resharding_operations") > 0) {
         return dr_fail(err, DR_REFUSED, "the collection is being resharded; wait for the end");
     }
-    if (json_array_size(json_object_get(c->cluster, "shard_transfers")) > 0) {
+    if (dr_json_get_length(c->cluster, "shard_transfers") > 0) {
         return dr_fail(err, DR_REFUSED, "a shard is being transferred; wait for the end");
     }
     if (json_object_update_new(view, json_pack("{s:s, s:I, s:{}, s:{}}", "method",
                                                is_custom ? "custom" : "auto", "shard_number",
-                                               promote_number(c->params, "shard_number"), "shards",
-                                               "replicas")) != 0) {
+                                               dr_json_get_integer(c->params, "shard_number"),
+                                               "shards", "replicas")) != 0) {
         return dr_fail_nomem(err);
     }
     enum dr_code rc = add_replicas(json_object_get(c->cluster, "local_shards"), peer, view, err);
@@ -148,7 +148,7 @@ static enum dr_code view_peer(struct dr_qdrant *client, const char *name, json_t
     json_t *cluster = NULL;
     enum dr_code rc = get(client, "/", &root, err);
     if (rc == DR_OK) {
-        rc = promote_check_version(promote_text(root, "version"), err);
+        rc = promote_check_version(dr_json_get_string(root, "version"), err);
     }
     if (rc == DR_OK) {
         rc = get(client, "/cluster", &cluster, err);
@@ -164,8 +164,9 @@ static enum dr_code view_peer(struct dr_qdrant *client, const char *name, json_t
     }
     if (rc == DR_OK) {
         *out = json_pack("{s:s, s:s, s:O?, s:I}", "peer", peer, "version",
-                         promote_text(root, "version"), "peers", json_object_get(cluster, "peers"),
-                         "commit", promote_number(json_object_get(cluster, "raft_info"), "commit"));
+                         dr_json_get_string(root, "version"), "peers",
+                         json_object_get(cluster, "peers"), "commit",
+                         dr_json_get_integer(json_object_get(cluster, "raft_info"), "commit"));
         rc = *out == NULL ? dr_fail_nomem(err) : add_collection(&collection, *out, err);
     }
     dr_qdrant_collection_fini(&collection);
@@ -178,16 +179,16 @@ static enum dr_code check_reported(const char *peer, const json_t *report, const
                                    struct dr_err *err)
 {
     const json_t *details = json_object_get(report, "details");
-    if (!json_is_true(json_object_get(report, "responsive")) || !json_is_object(details)) {
+    if (!dr_json_get_flag(report, "responsive") || !json_is_object(details)) {
         return dr_fail(err, DR_REFUSED,
                        "peer %s (%s) does not answer; start it, or remove it from the cluster",
-                       peer, promote_text(report, "uri"));
+                       peer, dr_json_get_string(report, "uri"));
     }
-    if (promote_number(details, "commit") != promote_number(view, "commit")) {
+    if (dr_json_get_integer(details, "commit") != dr_json_get_integer(view, "commit")) {
         return dr_fail(err, DR_STALE, "the peers %s and %s disagree on the last Raft entry",
-                       promote_text(view, "peer"), peer);
+                       dr_json_get_string(view, "peer"), peer);
     }
-    enum dr_code rc = promote_check_version(promote_text(details, "version"), err);
+    enum dr_code rc = promote_check_version(dr_json_get_string(details, "version"), err);
     return rc == DR_OK
                ? check_raft(peer, details, json_object_get(details, "consensus_thread_status"), err)
                : rc;
@@ -226,19 +227,19 @@ static enum dr_code compare(const json_t *a, const json_t *b, struct dr_err *err
         return dr_fail(err, DR_REFUSED,
                        "peer %s has %s sharding and peer %s has %s, which can destroy the "
                        "collection; stop all peers now, and promote the remaining ones",
-                       promote_text(a, "peer"), promote_text(a, "method"), promote_text(b, "peer"),
-                       promote_text(b, "method"));
+                       dr_json_get_string(a, "peer"), dr_json_get_string(a, "method"),
+                       dr_json_get_string(b, "peer"), dr_json_get_string(b, "method"));
     }
     if ((json_object_get(json_object_get(a, "shards"), "0") == NULL) !=
         (json_object_get(json_object_get(b, "shards"), "0") == NULL)) {
         return dr_fail(err, DR_STALE,
                        "the peers %s and %s number the shards differently" AFTER_RESTORE,
-                       promote_text(a, "peer"), promote_text(b, "peer"));
+                       dr_json_get_string(a, "peer"), dr_json_get_string(b, "peer"));
     }
     for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
         if (!json_equal(json_object_get(a, keys[i]), json_object_get(b, keys[i]))) {
             return dr_fail(err, DR_STALE, "the peers %s and %s disagree on \"%s\"",
-                           promote_text(a, "peer"), promote_text(b, "peer"), keys[i]);
+                           dr_json_get_string(a, "peer"), dr_json_get_string(b, "peer"), keys[i]);
         }
     }
     return DR_OK;
@@ -248,7 +249,7 @@ static bool is_log_cut(struct dr_qdrant *client, const json_t *view)
 {
     json_t *note = NULL;
     const bool is_cut =
-        promote_number(view, "commit") > COMPACTED_ENTRIES ||
+        dr_json_get_integer(view, "commit") > COMPACTED_ENTRIES ||
         (get(client, "/cluster/metadata/keys/" PROMOTE_CUT_KEY, &note, NULL) == DR_OK &&
          json_is_true(note));
     json_decref(note);
@@ -277,7 +278,7 @@ static enum dr_code ask_url(const struct promote_question *q, size_t i, struct r
         r->has_whole_log = r->has_whole_log || !is_log_cut(client, view);
         rc = compare(r->first, view, err);
     }
-    if (rc == DR_OK && (json_object_set(r->asked, promote_text(view, "peer"), view) != 0 ||
+    if (rc == DR_OK && (json_object_set(r->asked, dr_json_get_string(view, "peer"), view) != 0 ||
                         json_object_update(r->reached, r->asked) != 0)) {
         rc = dr_fail_nomem(err);
     }
@@ -301,13 +302,14 @@ static enum dr_code ask_all(const struct promote_question *q, json_t **out, stru
         rc = ask_url(q, i, &r, err);
     }
     if (rc == DR_OK) {
-        *out = json_pack(
-            "{s:s, s:I, s:I, s:I, s:s, s:I, s:O}", "version", promote_text(r.first, "version"),
-            "peers", (json_int_t)json_object_size(json_object_get(r.first, "peers")), "peers_asked",
-            (json_int_t)json_object_size(r.asked), "peers_reached",
-            (json_int_t)json_object_size(r.reached), "method", promote_text(r.first, "method"),
-            "shard_number", promote_number(r.first, "shard_number"), "shards",
-            json_object_get(r.first, "shards"));
+        *out = json_pack("{s:s, s:I, s:I, s:I, s:s, s:I, s:O}", "version",
+                         dr_json_get_string(r.first, "version"), "peers",
+                         (json_int_t)json_object_size(json_object_get(r.first, "peers")),
+                         "peers_asked", (json_int_t)json_object_size(r.asked), "peers_reached",
+                         (json_int_t)json_object_size(r.reached), "method",
+                         dr_json_get_string(r.first, "method"), "shard_number",
+                         dr_json_get_integer(r.first, "shard_number"), "shards",
+                         json_object_get(r.first, "shards"));
         dr_json_put(out, "log_is_cut", json_boolean(!r.has_whole_log));
         rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
     }

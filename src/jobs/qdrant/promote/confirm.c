@@ -50,7 +50,7 @@ static void compare_with_files(const struct promote_question *q, const char *sto
     promote_folder_init(&f, storage, q->name);
     const bool is_read = promote_folder_read(&f, NULL) == DR_OK;
     if (strcmp(promote_id(json_object_get(f.raft, "this_peer_id"), peer),
-               promote_text(*receipt, "peer")) == 0) {
+               dr_json_get_string(*receipt, "peer")) == 0) {
         if (!is_read || !promote_folder_is_done(&f, q->is_rollback ? NULL : q->key)) {
             dr_json_put(receipt, "method", json_string("other"));
         }
@@ -77,13 +77,13 @@ static enum dr_code read_receipt(const struct promote_question *q, const char *p
         return dr_fail(err, DR_INPUT, "%s is not a receipt; each peer has one in STORAGE/%s/%s/%s",
                        path, PROMOTE_SAVED, q->name, PROMOTE_RECEIPT);
     }
-    if (strcmp(promote_text(*out, "collection"), q->name) != 0) {
+    if (strcmp(dr_json_get_string(*out, "collection"), q->name) != 0) {
         return dr_fail(err, DR_REFUSED, "%s is a receipt for the collection \"%s\"", path,
-                       promote_text(*out, "collection"));
+                       dr_json_get_string(*out, "collection"));
     }
     char storage[PATH_MAX];
     char around[PATH_MAX];
-    dr_copy_text(storage, sizeof storage, promote_text(*out, "storage"));
+    dr_copy_text(storage, sizeof storage, dr_json_get_string(*out, "storage"));
     compare_with_files(q, storage, out);
     dr_copy_text(storage, sizeof storage, path);
     compare_with_files(q, promote_path(dirname(storage), "../..", around), out);
@@ -93,12 +93,12 @@ static enum dr_code read_receipt(const struct promote_question *q, const char *p
 static enum dr_code check_method(const struct promote_question *q, const json_t *receipt,
                                  const char *source, struct dr_err *err)
 {
-    if (strcmp(promote_text(receipt, "method"), q->is_rollback ? "auto" : "custom") == 0 &&
+    if (strcmp(dr_json_get_string(receipt, "method"), q->is_rollback ? "auto" : "custom") == 0 &&
         (q->is_rollback || json_equal(json_object_get(receipt, "shard_key"), q->key))) {
         return DR_OK;
     }
     return dr_fail(err, DR_REFUSED, "peer %s (%s) is not %s" DO_NOT_START,
-                   promote_text(receipt, "peer"), source,
+                   dr_json_get_string(receipt, "peer"), source,
                    q->is_rollback ? "rolled back" : "promoted under this shard key");
 }
 
@@ -133,7 +133,8 @@ static bool has_only_receipt(const struct promote_question *q, const json_t *rec
 static bool is_older(const json_t *receipt, dr_wall_ms moment)
 {
     char text[TIME_BYTES];
-    return strcmp(promote_text(receipt, "written_at"), dr_wall_text(moment, text, sizeof text)) < 0;
+    return strcmp(dr_json_get_string(receipt, "written_at"),
+                  dr_wall_text(moment, text, sizeof text)) < 0;
 }
 
 /* All peers are stopped when a receipt is written. If one has run or was edited since, the receipt
@@ -141,9 +142,9 @@ static bool is_older(const json_t *receipt, dr_wall_ms moment)
 static bool is_outdated(const json_t *receipt, const json_t *other)
 {
     return json_object_get(receipt, "outdated") != NULL ||
-           is_older(receipt, promote_number(other, "edited_ms")) ||
-           (promote_number(other, "applied") != promote_number(receipt, "applied") &&
-            is_older(receipt, promote_number(other, "ran_ms")));
+           is_older(receipt, dr_json_get_integer(other, "edited_ms")) ||
+           (dr_json_get_integer(other, "applied") != dr_json_get_integer(receipt, "applied") &&
+            is_older(receipt, dr_json_get_integer(other, "ran_ms")));
 }
 
 static enum dr_code check_fresh(const struct promote_question *q, const json_t *receipts,
@@ -157,7 +158,7 @@ static enum dr_code check_fresh(const struct promote_question *q, const json_t *
                                "the receipt of peer %s is older than the cluster's files; on its "
                                "machine, run this command with --storage, which reads the files "
                                "and renews the receipt, then copy it again" DO_NOT_START,
-                               promote_text(receipt, "peer"));
+                               dr_json_get_string(receipt, "peer"));
             }
         }
     }
@@ -186,10 +187,11 @@ static void print(const struct promote_question *q, const json_t *receipts, stru
         const json_t *receipt = json_array_get(receipts, i);
         const bool is_folder = !has_only_receipt(q, receipts, i);
         dr_str_add(out, "peer ");
-        dr_print_cell(out, promote_text(receipt, "peer"), 0, false);
+        dr_print_cell(out, dr_json_get_string(receipt, "peer"), 0, false);
         dr_str_addf(out, ": %s, according to %s ", state,
                     is_folder ? "its folder" : "its receipt of");
-        dr_print_cell(out, promote_text(receipt, is_folder ? "storage" : "written_at"), 0, false);
+        dr_print_cell(out, dr_json_get_string(receipt, is_folder ? "storage" : "written_at"), 0,
+                      false);
         dr_str_add(out, is_folder ? "\n" : "; its files must not have changed since\n");
     }
     dr_str_addf(out, "Every peer of the cluster is %s. You can start them now.\n", state);

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/json_build.h"
+#include "base/words.h"
 
 enum { MINOR_MIN = 14, MINOR_MAX = 19, NAME_BYTES = 64 };
 
@@ -22,7 +23,7 @@ enum { MINOR_MIN = 14, MINOR_MAX = 19, NAME_BYTES = 64 };
 
 enum dr_code promote_check_version(const char *version, struct dr_err *err)
 {
-    const long minor = strncmp(version, "1.", 2) == 0 ? strtol(version + 2, NULL, 10) : 0;
+    const long minor = dr_starts_with(version, "1.") ? strtol(version + 2, NULL, 10) : 0;
     if (minor < MINOR_MIN || minor > MINOR_MAX) {
         return dr_fail(err, DR_REFUSED,
                        "drover knows the files of Qdrant 1.%d to 1.%d, and this is \"%.40s\"; "
@@ -134,7 +135,7 @@ static const json_t *raft_state(const struct promote_folder *f, const char *part
 
 static uint64_t committed(const struct promote_folder *f)
 {
-    return (uint64_t)promote_number(raft_state(f, "hard_state"), "commit");
+    return (uint64_t)dr_json_get_integer(raft_state(f, "hard_state"), "commit");
 }
 
 static enum dr_code load_files(struct promote_folder *f, struct dr_err *err)
@@ -182,13 +183,13 @@ static dr_wall_ms changed_at(const char *folder, const char *name)
 
 static void read_times(struct promote_folder *f)
 {
-    const bool was_custom = strcmp(promote_text(f->receipt, "method"), "custom") == 0;
-    const bool has_run = promote_number(f->receipt, "applied") != (json_int_t)f->applied;
+    const bool was_custom = strcmp(dr_json_get_string(f->receipt, "method"), "custom") == 0;
+    const bool has_run = dr_json_get_integer(f->receipt, "applied") != (json_int_t)f->applied;
     f->ran_ms =
-        has_run ? changed_at(f->storage, PROMOTE_RAFT) : promote_number(f->receipt, "ran_ms");
+        has_run ? changed_at(f->storage, PROMOTE_RAFT) : dr_json_get_integer(f->receipt, "ran_ms");
     f->edited_ms = f->receipt != NULL && was_custom != f->is_custom
                        ? changed_at(f->path, PROMOTE_CONFIG)
-                       : promote_number(f->receipt, "edited_ms");
+                       : dr_json_get_integer(f->receipt, "edited_ms");
 }
 
 enum dr_code promote_folder_read(struct promote_folder *f, struct dr_err *err)
@@ -199,8 +200,8 @@ enum dr_code promote_folder_read(struct promote_folder *f, struct dr_err *err)
         return rc;
     }
     const json_t *params = json_object_get(f->config, "params");
-    const char *method = promote_text(params, "sharding_method");
-    const json_int_t shards = promote_number(params, "shard_number");
+    const char *method = dr_json_get_string(params, "sharding_method");
+    const json_int_t shards = dr_json_get_integer(params, "shard_number");
     const json_int_t next =
         json_integer_value(json_array_get(json_object_get(f->raft, "apply_progress_queue"), 0));
     (void)promote_id(json_object_get(f->raft, "this_peer_id"), f->peer);
@@ -295,7 +296,7 @@ static enum dr_code check_versions(const struct promote_folder *f, struct dr_err
     json_object_foreach(peers, id, metadata)
     {
         if (rc == DR_OK) {
-            rc = promote_check_version(promote_text(metadata, "version"), err);
+            rc = promote_check_version(dr_json_get_string(metadata, "version"), err);
         }
     }
     return rc;
@@ -306,7 +307,7 @@ static enum dr_code check_versions(const struct promote_folder *f, struct dr_err
 static enum dr_code check_log(const struct promote_folder *f, struct dr_err *err)
 {
     const uint64_t snapshot =
-        (uint64_t)promote_number(json_object_get(f->raft, "latest_snapshot_meta"), "index");
+        (uint64_t)dr_json_get_integer(json_object_get(f->raft, "latest_snapshot_meta"), "index");
     if (f->log.has_segments && f->log.last < committed(f) && snapshot < committed(f)) {
         return dr_fail(err, DR_CORRUPT, "its Raft log ends before the committed entry %" PRIu64,
                        committed(f));
@@ -352,8 +353,8 @@ static enum dr_code check_membership(const struct promote_folder *f, struct dr_e
                        "this Qdrant runs without consensus, and so cannot create shard keys; run "
                        "it once with cluster.enabled and --uri first");
     }
-    if (json_array_size(json_object_get(members, "learners")) > 0 ||
-        json_array_size(json_object_get(members, "voters_outgoing")) > 0) {
+    if (dr_json_get_length(members, "learners") > 0 ||
+        dr_json_get_length(members, "voters_outgoing") > 0) {
         return dr_fail(err, DR_REFUSED, "a peer was joining or leaving the cluster; " RUN_AGAIN);
     }
     return DR_OK;
@@ -374,7 +375,7 @@ static enum dr_code check_shard(const struct promote_folder *f, uint32_t id, jso
     }
     json_object_foreach(replicas, peer, value)
     {
-        const char *state = promote_text(replicas, peer);
+        const char *state = dr_json_get_string(replicas, peer);
         if (strcmp(state, "Active") != 0 && strcmp(state, "Listener") != 0) {
             return dr_fail(err, DR_REFUSED, "shard %" PRIu32 " is %s on peer %s; " RUN_AGAIN, id,
                            state, peer);

@@ -33,7 +33,7 @@ static enum dr_code take_sample(const struct promote_question *q, const json_t *
 /* Whether the key (json_null: none) has exactly the shards 0 to shard_number - 1. */
 static bool has_first_shards(const json_t *cluster, const json_t *key)
 {
-    const json_int_t count = promote_number(cluster, "shard_number");
+    const json_int_t count = dr_json_get_integer(cluster, "shard_number");
     const char *id;
     json_t *own;
     json_int_t found = 0;
@@ -55,7 +55,7 @@ static enum dr_code load_baseline(const struct promote_question *q, json_t **out
                                   struct dr_err *err)
 {
     enum dr_code rc = dr_json_load(q->baseline, out, err);
-    if (rc == DR_OK && (strcmp(promote_text(*out, "collection"), q->name) != 0 ||
+    if (rc == DR_OK && (strcmp(dr_json_get_string(*out, "collection"), q->name) != 0 ||
                         !json_is_integer(json_object_get(*out, "points")) ||
                         !json_is_array(json_object_get(*out, "sample")))) {
         rc = dr_fail(err, DR_INPUT, "%s is not a baseline of the collection \"%s\"", q->baseline,
@@ -71,7 +71,8 @@ static enum dr_code save_baseline(const struct promote_question *q, const json_t
     json_t *earlier = NULL;
     json_t *baseline = json_deep_copy(points);
     dr_json_put(&baseline, "collection", json_string(q->name));
-    dr_json_put(&baseline, "shard_number", json_integer(promote_number(cluster, "shard_number")));
+    dr_json_put(&baseline, "shard_number",
+                json_integer(dr_json_get_integer(cluster, "shard_number")));
     char *text = baseline != NULL ? dr_json_text(baseline) : NULL;
     enum dr_code rc = access(q->baseline, F_OK) == 0 ? load_baseline(q, &earlier, err) : DR_OK;
     if (rc == DR_OK) {
@@ -107,7 +108,7 @@ static enum dr_code check(const struct promote_question *q, const json_t *cluste
 /* One peer does not know the sharding method of another. */
 static bool has_seen_all(const json_t *cluster)
 {
-    return promote_number(cluster, "peers_asked") >= promote_number(cluster, "peers");
+    return dr_json_get_integer(cluster, "peers_asked") >= dr_json_get_integer(cluster, "peers");
 }
 
 static enum dr_code verify(const struct promote_question *q, const json_t *cluster,
@@ -117,18 +118,20 @@ static enum dr_code verify(const struct promote_question *q, const json_t *clust
         return dr_fail(err, DR_REFUSED,
                        "the URLs lead to only %lld of the cluster's %lld peers, and a forgotten "
                        "peer can destroy the collection; give a --url for each",
-                       promote_number(cluster, "peers_asked"), promote_number(cluster, "peers"));
+                       dr_json_get_integer(cluster, "peers_asked"),
+                       dr_json_get_integer(cluster, "peers"));
     }
     if (!has_first_shards(cluster, q->key)) {
         return dr_fail(err, DR_REFUSED,
                        "\"%s\" has custom sharding already, but this key does not have the shards "
                        "0 to %lld; if it was promoted under another, pass --default-shard-key",
-                       q->name, promote_number(cluster, "shard_number") - 1);
+                       q->name, dr_json_get_integer(cluster, "shard_number") - 1);
     }
     enum dr_code rc = q->baseline != NULL ? load_baseline(q, points_out, err)
                                           : take_sample(q, q->key, points_out, err);
     if (rc == DR_OK && q->baseline != NULL &&
-        promote_number(*points_out, "shard_number") != promote_number(cluster, "shard_number")) {
+        dr_json_get_integer(*points_out, "shard_number") !=
+            dr_json_get_integer(cluster, "shard_number")) {
         rc = dr_fail(err, DR_REFUSED, "the number of shards differs from that in %s", q->baseline);
     }
     for (size_t i = 0; rc == DR_OK && i < json_array_size(q->urls); i++) {
@@ -208,23 +211,25 @@ static void print(const struct promote_question *q, const json_t *result, bool i
 {
     char points[COUNT_BYTES];
     char *key = dr_json_text(q->key);
-    const json_int_t peers = promote_number(result, "peers");
-    const json_int_t seen = promote_number(result, is_custom ? "peers_asked" : "peers_reached");
+    const json_int_t peers = dr_json_get_integer(result, "peers");
+    const json_int_t seen =
+        dr_json_get_integer(result, is_custom ? "peers_asked" : "peers_reached");
     if (key == NULL) {
         out->is_short = true;
         return;
     }
-    dr_str_addf(out, "collection: %s\nsharding: %s\nshards: %lld\npoints: %s\npeers: %lld\n",
-                q->name, promote_text(result, "method"), promote_number(result, "shard_number"),
-                dr_human_count((uint64_t)promote_number(result, "points"), points, sizeof points),
-                peers);
+    dr_str_addf(
+        out, "collection: %s\nsharding: %s\nshards: %lld\npoints: %s\npeers: %lld\n", q->name,
+        dr_json_get_string(result, "method"), dr_json_get_integer(result, "shard_number"),
+        dr_human_count((uint64_t)dr_json_get_integer(result, "points"), points, sizeof points),
+        peers);
     if (seen < peers) {
         dr_str_addf(out, "warning: only %lld of them could be checked; give a --url for each\n",
                     seen);
     }
     if (!is_custom) {
         dr_str_add(out, "clients: " PROMOTE_CLIENTS "\nsnapshots: " PROMOTE_SNAPSHOTS "\n");
-    } else if (!json_is_true(json_object_get(result, "log_is_cut"))) {
+    } else if (!dr_json_get_flag(result, "log_is_cut")) {
         dr_str_add(out, "warning: the Raft state has no trace of the promotion, as after a restore "
                         "from a storage snapshot. A new peer would then get other shard numbers. "
                         "Before you add one, stop all peers, and run:\n  ");
@@ -239,7 +244,7 @@ static void print(const struct promote_question *q, const json_t *result, bool i
                     "The promotion is verified%s. %lld sampled points were found under the key%s.\n"
                     "Every write must now send \"shard_key\": %s.\n",
                     q->baseline != NULL ? ", and the count equals the baseline" : "",
-                    promote_number(result, "sampled"),
+                    dr_json_get_integer(result, "sampled"),
                     q->is_dry_run ? "" : ", and writes reach them", key);
     } else {
         print_procedure(q, key, out);
@@ -253,20 +258,19 @@ enum dr_code promote_ask_cluster(const struct promote_question *q, json_t **out,
     json_t *result = NULL;
     json_t *points = NULL;
     enum dr_code rc = promote_survey_cluster(q, &result, err);
-    const bool is_custom = strcmp(promote_text(result, "method"), "custom") == 0;
+    const bool is_custom = strcmp(dr_json_get_string(result, "method"), "custom") == 0;
     if (rc == DR_OK) {
         rc = is_custom ? verify(q, result, &points, err) : check(q, result, &points, err);
     }
     if (rc == DR_OK &&
-        json_object_update_new(
-            result, json_pack("{s:s, s:s, s:O, s:I, s:I}", "result",
-                              !is_custom             ? "ready"
-                              : has_seen_all(result) ? "verified"
-                                                     : "incomplete",
-                              "collection", q->name, "shard_key", q->key, "points",
-                              promote_number(points, "points"), "sampled",
-                              (json_int_t)json_array_size(json_object_get(points, "sample")))) !=
-            0) {
+        json_object_update_new(result,
+                               json_pack("{s:s, s:s, s:O, s:I, s:I}", "result",
+                                         !is_custom             ? "ready"
+                                         : has_seen_all(result) ? "verified"
+                                                                : "incomplete",
+                                         "collection", q->name, "shard_key", q->key, "points",
+                                         dr_json_get_integer(points, "points"), "sampled",
+                                         (json_int_t)dr_json_get_length(points, "sample"))) != 0) {
         rc = dr_fail_nomem(err);
     }
     if (rc == DR_OK) {

@@ -58,7 +58,7 @@ static bool has(const struct dr_draft *d, const char *option)
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 {
     const char *key =
-        has(d, "default-shard-key") ? promote_text(d->given, "default-shard-key") : "default";
+        has(d, "default-shard-key") ? dr_json_get_string(d->given, "default-shard-key") : "default";
     if (json_object_set_new(d->job, "default_shard_key", key_of(key)) != 0 ||
         (has(d, "no-peer-check") && json_object_set_new(d->job, "peer_check", json_false()) != 0)) {
         return dr_fail_nomem(err);
@@ -102,12 +102,12 @@ static enum dr_code answer(const struct dr_draft *d, json_t **out, struct dr_str
                            struct dr_err *err)
 {
     const struct promote_question q = {
-        .name = promote_text(d->job, "collection"),
+        .name = dr_json_get_string(d->job, "collection"),
         .key = json_object_get(d->job, "default_shard_key"),
         .urls = json_object_get(d->given, "url"),
         .storages = json_object_get(d->job, "storage"),
         .receipts = json_object_get(d->given, "receipt"),
-        .baseline = json_string_value(json_object_get(d->given, "baseline")),
+        .baseline = dr_json_get_text(d->given, "baseline"),
         .is_verify = has(d, "verify"),
         .is_rollback = has(d, "confirm-rollback"),
         .is_dry_run = d->is_dry_run,

@@ -47,25 +47,25 @@ enum dr_code promote_check_agreement(const json_t *receipts, struct dr_err *err)
 {
     for (size_t i = 0; i < json_array_size(receipts); i++) {
         const json_t *own = json_array_get(receipts, i);
-        const char *peer = promote_text(own, "peer");
+        const char *peer = dr_json_get_string(own, "peer");
         const char *what = find_difference(json_array_get(receipts, 0), own);
         if (json_object_get(json_object_get(own, "peers"), peer) == NULL) {
             return dr_fail(err, DR_REFUSED, "peer %s (%s) is not a member of its cluster", peer,
-                           promote_text(own, "storage"));
+                           dr_json_get_string(own, "storage"));
         }
         if (what != NULL) {
             return dr_fail(err, DR_REFUSED,
                            "the peers %s (%s) and %s (%s) disagree on %s; they belong to different "
                            "clusters, or one of them has missed changes",
-                           promote_text(json_array_get(receipts, 0), "peer"),
-                           promote_text(json_array_get(receipts, 0), "storage"), peer,
-                           promote_text(own, "storage"), what);
+                           dr_json_get_string(json_array_get(receipts, 0), "peer"),
+                           dr_json_get_string(json_array_get(receipts, 0), "storage"), peer,
+                           dr_json_get_string(own, "storage"), what);
         }
         for (size_t k = 0; k < i; k++) {
-            if (strcmp(peer, promote_text(json_array_get(receipts, k), "peer")) == 0) {
+            if (strcmp(peer, dr_json_get_string(json_array_get(receipts, k), "peer")) == 0) {
                 return dr_fail(err, DR_REFUSED, "peer %s is given twice: %s and %s", peer,
-                               promote_text(json_array_get(receipts, k), "storage"),
-                               promote_text(own, "storage"));
+                               dr_json_get_string(json_array_get(receipts, k), "storage"),
+                               dr_json_get_string(own, "storage"));
             }
         }
     }
@@ -76,7 +76,7 @@ json_t *promote_other_peers(const json_t *receipts)
 {
     json_t *others = json_deep_copy(json_object_get(json_array_get(receipts, 0), "peers"));
     for (size_t i = 0; i < json_array_size(receipts); i++) {
-        (void)json_object_del(others, promote_text(json_array_get(receipts, i), "peer"));
+        (void)json_object_del(others, dr_json_get_string(json_array_get(receipts, i), "peer"));
     }
     return others;
 }
@@ -92,7 +92,7 @@ void promote_print_peers(const json_t *peers, struct dr_str *out)
             dr_str_addf(out, " and %zu more", json_object_size(peers) - shown);
             return;
         }
-        dr_str_addf(out, "%s%s (%s)", shown++ > 0 ? ", " : "", id, promote_text(peers, id));
+        dr_str_addf(out, "%s%s (%s)", shown++ > 0 ? ", " : "", id, dr_json_get_string(peers, id));
     }
 }
 
@@ -124,7 +124,7 @@ enum dr_code promote_check_stopped(const json_t *peers, struct dr_err *err)
     json_object_foreach((json_t *)peers, id, address)
     {
         if (rc == DR_OK) {
-            rc = start_probe(http, id, promote_text(peers, id), err);
+            rc = start_probe(http, id, dr_json_get_string(peers, id), err);
         }
     }
     while (rc == DR_OK && dr_http_open_count(http) > 0) {
@@ -136,7 +136,7 @@ enum dr_code promote_check_stopped(const json_t *peers, struct dr_err *err)
             rc = dr_fail(err, DR_REFUSED,
                          "peer %s still listens at %s, and a cluster of mixed peers can destroy "
                          "the collection; stop all peers first",
-                         id, promote_text(peers, id));
+                         id, dr_json_get_string(peers, id));
         }
     }
     dr_http_destroy(http);

@@ -13,8 +13,8 @@ static void add_peers(struct dr_plan *p)
     struct dr_str names = {0};
     for (size_t i = 0; i < json_array_size(folders); i++) {
         const json_t *folder = json_array_get(folders, i);
-        dr_plan_add_scope(p, "peer", "%s in %s", promote_text(folder, "peer"),
-                          promote_text(folder, "storage"));
+        dr_plan_add_scope(p, "peer", "%s in %s", dr_json_get_string(folder, "peer"),
+                          dr_json_get_string(folder, "storage"));
     }
     if (json_object_size(others) == 0) {
         dr_plan_add_scope(p, "cluster", "these are all of its peers; start them afterwards");
@@ -31,10 +31,9 @@ static void add_peers(struct dr_plan *p)
 enum dr_code promote_plan(struct dr_plan *p, struct dr_err *err)
 {
     const json_t *folders = json_object_get(p->extra, "folders");
-    const json_int_t shards = promote_number(json_array_get(folders, 0), "shards");
-    const json_int_t due = promote_number(p->extra, "due");
+    const json_int_t shards = dr_json_get_integer(json_array_get(folders, 0), "shards");
+    const json_int_t due = dr_json_get_integer(p->extra, "due");
     const char *key = dr_plan_json_text(p, json_incref(json_object_get(p->extra, "shard_key")));
-    (void)err;
     p->is_atomic = true;
     p->give_up_s = GIVE_UP_S;
     p->facts = json_incref(p->extra);

@@ -128,7 +128,7 @@ static enum dr_code write_sample(struct dr_qdrant *client, const struct promote_
     if (rc == DR_NOT_FOUND) {
         dr_wrap(err, "a write does not reach the shard that holds its point");
         rc = err->code = DR_REFUSED;
-    } else if (rc == DR_OK && strcmp(promote_text(result, "status"), "completed") != 0) {
+    } else if (rc == DR_OK && strcmp(dr_json_get_string(result, "status"), "completed") != 0) {
         rc = dr_fail(err, DR_UNREACHABLE, "the write to the sample has not completed; try again");
     }
     json_decref(result);
@@ -142,8 +142,8 @@ static enum dr_code fit_sample(struct dr_qdrant *client, const struct promote_qu
 {
     struct dr_qdrant_collection c = {0};
     enum dr_code rc = dr_qdrant_describe(client, q->name, &c, err);
-    const bool has_rate = promote_number(c.strict, "write_rate_limit") > 0 ||
-                          promote_number(c.strict, "read_rate_limit") > 0;
+    const bool has_rate = dr_json_get_integer(c.strict, "write_rate_limit") > 0 ||
+                          dr_json_get_integer(c.strict, "read_rate_limit") > 0;
     while (has_rate && json_array_size(ids) > 1 &&
            json_array_size(ids) * json_array_size(q->urls) > c.batch_points) {
         (void)json_array_remove(ids, json_array_size(ids) - 1);
@@ -167,11 +167,11 @@ enum dr_code promote_verify_points(struct dr_qdrant *client, const struct promot
     if (rc == DR_OK) {
         rc = count(client, q->name, q->key, &points, err);
     }
-    if (rc == DR_OK && points != promote_number(expected, "points")) {
+    if (rc == DR_OK && points != dr_json_get_integer(expected, "points")) {
         rc = dr_fail(err, DR_REFUSED,
                      "the key has %lld points instead of %lld; this comparison needs the writers "
                      "to be stopped",
-                     points, promote_number(expected, "points"));
+                     points, dr_json_get_integer(expected, "points"));
     }
     return rc;
 }

@@ -56,17 +56,6 @@ enum dr_code promote_guard_rollback(const json_t *facts, const char *op_uid, str
 
 /* ---- files.c ---- */
 
-static inline const char *promote_text(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-    return text != NULL ? text : "";
-}
-
-static inline json_int_t promote_number(const json_t *object, const char *key)
-{
-    return json_integer_value(json_object_get(object, key));
-}
-
 /* A peer's id as digits, from a value of dr_qdrant_parse; "" if it is not one. Returns buf. */
 const char *promote_id(const json_t *id, char buf[PROMOTE_ID_BYTES]);
 /* "folder/name". Returns buf. */

@@ -77,8 +77,6 @@ enum dr_code promote_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err
 enum dr_code promote_locate(struct dr_request *r, const struct dr_context *context,
                             struct dr_err *err)
 {
-    (void)context;
-    (void)err;
     r->store_url = PROMOTE_RUNNER ":local";
     return DR_OK;
 }

@@ -48,8 +48,8 @@ static enum dr_code open_set(const json_t *facts, struct folder_set *out, struct
     }
     for (; out->count < json_array_size(out->planned); out->count++) {
         promote_folder_init(&out->folder[out->count],
-                            promote_text(json_array_get(out->planned, out->count), "storage"),
-                            promote_text(facts, "collection"));
+                            dr_json_get_string(json_array_get(out->planned, out->count), "storage"),
+                            dr_json_get_string(facts, "collection"));
     }
     return DR_OK;
 }
@@ -97,8 +97,8 @@ static enum dr_code check_identity(const struct promote_folder *f, const json_t 
                                    struct dr_err *err)
 {
     const json_t *uuid = json_object_get(f->config, "uuid");
-    if (strcmp(f->peer, promote_text(planned, "peer")) != 0 ||
-        f->shards != promote_number(planned, "shards") ||
+    if (strcmp(f->peer, dr_json_get_string(planned, "peer")) != 0 ||
+        f->shards != dr_json_get_integer(planned, "shards") ||
         !json_equal(uuid != NULL ? uuid : json_null(), json_object_get(planned, "uuid"))) {
         return dr_fail(err, DR_REFUSED,
                        "the peer, the collection or its number of shards is not the planned one");
@@ -120,9 +120,9 @@ static enum dr_code in_folder(const struct promote_folder *f, enum dr_code rc, s
 static bool is_superseded(const struct folder_set *s, size_t i)
 {
     const json_t *claim = s->folder[i].claim;
-    return claim != NULL && strcmp(promote_text(claim, "uid"), s->op_uid) != 0 &&
-           strcmp(promote_text(claim, "turn"),
-                  promote_text(json_array_get(s->planned, i), "follows")) != 0;
+    return claim != NULL && strcmp(dr_json_get_string(claim, "uid"), s->op_uid) != 0 &&
+           strcmp(dr_json_get_string(claim, "turn"),
+                  dr_json_get_string(json_array_get(s->planned, i), "follows")) != 0;
 }
 
 static enum dr_code check_claims(const struct folder_set *s, const json_t *key, struct dr_err *err)
@@ -133,7 +133,7 @@ static enum dr_code check_claims(const struct folder_set *s, const json_t *key, 
             return dr_fail(err, DR_REFUSED,
                            "%s: operation %lld, of this or another data folder, has changed the "
                            "collection since and supersedes this one; %s",
-                           f->storage, promote_number(f->claim, "id"),
+                           f->storage, dr_json_get_integer(f->claim, "id"),
                            key != NULL ? "plan again" : "roll back that one");
         }
     }
@@ -146,9 +146,8 @@ static bool has_nothing_to_undo(const struct folder_set *s)
     size_t count = 0;
     for (size_t i = 0; i < s->count; i++) {
         const struct promote_folder *f = &s->folder[i];
-        const bool is_earlier =
-            json_is_true(json_object_get(json_array_get(s->planned, i), "was_custom")) &&
-            strcmp(promote_text(f->claim, "uid"), s->op_uid) != 0;
+        const bool is_earlier = dr_json_get_flag(json_array_get(s->planned, i), "was_custom") &&
+                                strcmp(dr_json_get_string(f->claim, "uid"), s->op_uid) != 0;
         count += is_due(f, NULL) && (is_earlier || is_superseded(s, i));
     }
     return count > 0 && count == count_due(s, NULL);
@@ -176,7 +175,7 @@ static enum dr_code describe(const struct promote_folder *f, const json_t *key, 
         dr_json_put(&receipt, "was_custom", json_true());
     }
     if (f->claim != NULL) {
-        dr_json_put(&receipt, "follows", json_string(promote_text(f->claim, "turn")));
+        dr_json_put(&receipt, "follows", json_string(dr_json_get_string(f->claim, "turn")));
     }
     dr_json_push(receipts, receipt);
     return rc == DR_OK && *receipts == NULL ? dr_fail_nomem(err) : rc;
@@ -240,7 +239,7 @@ static json_t *facts_of_job(const json_t *job)
     for (size_t i = 0; i < json_array_size(storages); i++) {
         dr_json_push(&folders, json_pack("{s:O}", "storage", json_array_get(storages, i)));
     }
-    return json_pack("{s:s, s:o, s:b, s:o}", "collection", promote_text(job, "collection"),
+    return json_pack("{s:s, s:o, s:b, s:o}", "collection", dr_json_get_string(job, "collection"),
                      "shard_key", key != NULL ? json_incref(key) : json_string("default"),
                      "peer_check", !json_is_false(json_object_get(job, "peer_check")), "folders",
                      folders);
@@ -265,7 +264,6 @@ static enum dr_code make_survey(const json_t *facts, struct dr_survey **out, str
 static enum dr_code survey(void *impl, const char *spec, struct dr_survey **out, struct dr_err *err)
 {
     json_t *job = NULL;
-    (void)impl;
     enum dr_code rc = dr_json_parse("job", spec, strlen(spec), &job, err);
     json_t *facts = rc == DR_OK ? facts_of_job(job) : NULL;
     if (rc == DR_OK) {
@@ -287,7 +285,7 @@ static enum dr_code check_unchanged(const struct folder_set *s, size_t i, const 
     const struct promote_folder *f = &s->folder[i];
     const json_t *planned = json_array_get(s->planned, i);
     enum dr_code rc = check_identity(f, planned, err);
-    if (rc == DR_OK && f->applied != (uint64_t)promote_number(planned, "applied")) {
+    if (rc == DR_OK && f->applied != (uint64_t)dr_json_get_integer(planned, "applied")) {
         rc = dr_fail(err, DR_REFUSED, "the peer has run since the plan was made; plan again");
     }
     if (rc == DR_OK && is_due(f, s->key)) {
@@ -357,7 +355,7 @@ static enum dr_code read_remaining(const struct folder_set *s, struct dr_err *er
     for (size_t i = 0; i < s->count; i++) {
         const struct promote_folder *f = &s->folder[i];
         if (f->config == NULL &&
-            !has_left(s, promote_text(json_array_get(s->planned, i), "peer"))) {
+            !has_left(s, dr_json_get_string(json_array_get(s->planned, i), "peer"))) {
             return dr_fail(err, DR_REFUSED, "%s no longer holds the collection \"%s\"", f->storage,
                            f->name);
         }
@@ -448,10 +446,6 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
         json_pack("{s:I, s:s, s:o}", "id", (json_int_t)lease->op_id, "uid", lease->op_uid, "turn",
                   json_sprintf("%s-%s-%u", lease->op_uid, lease->is_undo ? "revert" : "promote",
                                lease->undo_round));
-    (void)impl;
-    (void)env;
-    (void)budget;
-    (void)cursor;
     enum dr_code rc =
         claim == NULL ? dr_fail_nomem(err)
                       : dr_json_parse("command", lease->query, strlen(lease->query), &command, err);
@@ -459,7 +453,8 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
         rc = open_set(json_object_get(command, PROMOTE_RUNNER), &s, err);
     }
     if (rc == DR_OK) {
-        const uint64_t shards = (uint64_t)promote_number(json_array_get(s.planned, 0), "shards");
+        const uint64_t shards =
+            (uint64_t)dr_json_get_integer(json_array_get(s.planned, 0), "shards");
         const struct dr_progress_mark *m = &lease->mark;
         s.op_uid = lease->op_uid;
         rc = lease->is_undo ? revert_all(&s, claim, &report->note, err)
@@ -477,9 +472,6 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
 static enum dr_code check_command(void *impl, const char *node, const char *text, bool is_now,
                                   struct dr_err *err)
 {
-    (void)impl;
-    (void)node;
-    (void)is_now;
     return dr_json_scan_has_key(text, PROMOTE_RUNNER)
                ? DR_OK
                : dr_fail(err, DR_INPUT, "this is not the command of a promotion");
@@ -488,9 +480,6 @@ static enum dr_code check_command(void *impl, const char *node, const char *text
 static enum dr_code ask_health(void *impl, const char *node, struct dr_health *out,
                                struct dr_err *err)
 {
-    (void)impl;
-    (void)node;
-    (void)err;
     *out = (struct dr_health){.is_ok = true};
     return DR_OK;
 }
@@ -498,7 +487,6 @@ static enum dr_code ask_health(void *impl, const char *node, struct dr_health *o
 static enum dr_code open_runner(const struct dr_context *context, struct dr_store *store,
                                 void **impl_out, struct dr_err *err)
 {
-    (void)context;
     *impl_out = NULL;
     return store == NULL ? DR_OK : dr_fail(err, DR_INPUT, "a promotion takes no store");
 }

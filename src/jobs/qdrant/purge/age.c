@@ -95,7 +95,7 @@ static enum dr_code read_index(struct aging *a, struct dr_err *err)
     const enum dr_code rc = dr_qdrant_describe(a->client, a->collection, &c, err);
     const json_t *index =
         json_object_get(json_object_get(c.info, "payload_schema"), a->age->column);
-    const char *type = json_string_value(json_object_get(index, "data_type"));
+    const char *type = dr_json_get_text(index, "data_type");
     if (type != NULL && json_is_false(json_object_get(c.strict, "unindexed_filtering_retrieve"))) {
         a->refuses_numbers = strcmp(type, "datetime") == 0;
         a->refuses_texts = strcmp(type, "integer") == 0 || strcmp(type, "float") == 0;
@@ -238,7 +238,7 @@ static enum dr_code settle_age(const struct dr_request *r, struct dr_store *stor
     struct dr_qdrant_purge *d = r->details;
     struct aging a = {.collection = d->collection,
                       .age = r->age,
-                      .is_policy = json_is_true(json_object_get(r->json, "is_policy"))};
+                      .is_policy = dr_json_get_flag(r->json, "is_policy")};
     dr_age_fix(r->age, r->planned_at, 0);
     enum dr_code rc = dr_qdrant_open(r->store_url, &a.client, err);
     if (rc == DR_OK && (rc = read_index(&a, err)) == DR_OK &&

@@ -92,14 +92,14 @@ enum dr_code dr_qdrant_purge_plan(struct dr_plan *p, struct dr_err *err)
     if (rc != DR_OK) {
         return rc;
     }
-    const char *lossy = json_string_value(json_object_get(p->extra, "lossy"));
+    const char *lossy = dr_json_get_text(p->extra, "lossy");
     if (lossy != NULL && !p->request->irreversible && c->rows_matched > 0) {
         return dr_fail(err, DR_REFUSED,
                        "%s: a rollback would change vectors of the datatype %s; set "
                        "\"irreversible\": true to purge without an archive",
                        p->target, lossy);
     }
-    if (json_is_true(json_object_get(p->extra, "full_filter"))) {
+    if (dr_json_get_flag(p->extra, "full_filter")) {
         dr_plan_add_scope(
             p, "warning",
             "strict mode leaves no room to repeat the filter in a delete, so a point that stops "

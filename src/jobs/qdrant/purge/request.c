@@ -52,7 +52,7 @@ enum dr_code dr_qdrant_purge_resolve(struct dr_request *r, const struct dr_surve
                  : dr_request_check_name("collection", d->resolved, err);
     }
     (void)json_object_del(r->json, "ids_repeat");
-    if (json_is_true(json_object_get(extra, "ids_repeat")) &&
+    if (dr_json_get_flag(extra, "ids_repeat") &&
         json_object_set_new(r->json, "ids_repeat", json_true()) != 0) {
         rc = dr_fail_nomem(err);
     }

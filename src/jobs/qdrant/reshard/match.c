@@ -123,7 +123,7 @@ static bool choose_strict_mode(const struct reshard_run *run, json_t *settings[2
     if (!is_on) {
         (void)json_object_update_missing(wanted, other);
     }
-    if (json_is_true(json_object_get(wanted, "enabled"))) {
+    if (dr_json_get_flag(wanted, "enabled")) {
         dr_json_put(&wanted, "enabled", json_false());
     }
     return json_object_set_new(config_of(settings[run->from]), name, wanted) == 0;

@@ -22,7 +22,7 @@ static bool is_at_start(const struct reshard_pass *pass)
 static bool has_queued_writes(const struct dr_qdrant_collection *c)
 {
     const json_t *queue = json_object_get(c->info, "update_queue");
-    return json_integer_value(json_object_get(queue, "length")) > 0;
+    return dr_json_get_integer(queue, "length") > 0;
 }
 
 /* The engine asks only about the collection that the step names as its node. */

@@ -34,8 +34,7 @@ static json_t *list_shards(const struct dr_qdrant_collection *c, const json_t *k
             if (key != NULL && !json_equal(key, json_object_get(replica, "shard_key"))) {
                 continue;
             }
-            const struct dr_json_span state =
-                reshard_span(json_string_value(json_object_get(replica, "state")));
+            const struct dr_json_span state = reshard_span(dr_json_get_text(replica, "state"));
             const char *shard = id_text(json_object_get(replica, "shard_id"), id);
             json_t *peers = json_object_get(shards, shard);
             peers = peers != NULL ? json_incref(peers) : json_object();
@@ -282,12 +281,11 @@ static void find_repair(const struct reshard_run *run, const struct placement *p
                            "{\"drop_replica\":{\"shard_id\":%s,\"peer_id\":%s}}", shard, stray);
         } else if (vacant != NULL && count_ready(replicas) > 0 &&
                    (stray != NULL || json_object_size(replicas) < p->replicas)) {
-            (void)snprintf(
-                out->request, sizeof out->request,
-                "{\"%s_shard\":{\"shard_id\":%s,\"from_peer_id\":%s,\"to_peer_id\":%s}}",
-                json_is_true(json_object_get(replicas, stray)) ? "move" : "replicate", shard,
-                json_is_true(json_object_get(replicas, stray)) ? stray : find_peer(replicas, NULL),
-                vacant);
+            (void)snprintf(out->request, sizeof out->request,
+                           "{\"%s_shard\":{\"shard_id\":%s,\"from_peer_id\":%s,\"to_peer_id\":%s}}",
+                           dr_json_get_flag(replicas, stray) ? "move" : "replicate", shard,
+                           dr_json_get_flag(replicas, stray) ? stray : find_peer(replicas, NULL),
+                           vacant);
         } else if (stray == NULL && count_ready(replicas) >= p->ready) {
             continue;
         }
@@ -305,8 +303,7 @@ static enum dr_code find_first_repair(const struct reshard_run *run, struct repa
     const size_t count = target->is_custom ? json_array_size(target->keys) : 1;
     enum dr_code rc = DR_OK;
     for (size_t side = 0; side < 2; side++) {
-        if (json_array_size(json_object_get(run->collection[side].cluster, "shard_transfers")) >
-            0) {
+        if (dr_json_get_length(run->collection[side].cluster, "shard_transfers") > 0) {
             dr_copy_text(out->reason, sizeof out->reason, "a shard is being transferred");
         }
     }

@@ -8,7 +8,7 @@ enum { NAMED_MAX = 30 };
 
 static uint64_t count_of(const struct dr_plan *p, const char *key)
 {
-    return (uint64_t)json_integer_value(json_object_get(p->extra, key));
+    return dr_json_get_count(p->extra, key);
 }
 
 static const char *list_text(struct dr_plan *p, const json_t *list)
@@ -25,8 +25,7 @@ static void describe_tenants(struct dr_plan *p, const struct reshard_task *t)
 {
     const json_t *unseen = json_object_get(p->extra, "unseen");
     const char *sample = dr_plan_text(
-        p, "%s %s points",
-        json_is_true(json_object_get(p->extra, "is_sample_whole")) ? "all" : "the first",
+        p, "%s %s points", dr_json_get_flag(p->extra, "is_sample_whole") ? "all" : "the first",
         dr_plan_count_text(p, count_of(p, "sampled")));
     dr_plan_add_scope(p, "shard keys", "one for %s of %s%s%s; all other points go to %s",
                       t->dedicated == NULL ? "each value" : "each of these values", t->field,
@@ -42,7 +41,7 @@ static void describe_tenants(struct dr_plan *p, const struct reshard_task *t)
 
 static void describe_effects(struct dr_plan *p, const struct reshard_task *t)
 {
-    const bool had_keys = json_is_true(json_object_get(p->extra, "is_custom"));
+    const bool had_keys = dr_json_get_flag(p->extra, "is_custom");
     if (had_keys && t->default_key != NULL) {
         dr_plan_add_scope(p, "warning",
                           "points that change their key can move to any peer that holds a part of "
@@ -53,7 +52,7 @@ static void describe_effects(struct dr_plan *p, const struct reshard_task *t)
                           had_keys ? "and each key stays on the peers that hold it"
                                    : "on peers that Qdrant chooses");
     }
-    if (json_is_true(json_object_get(p->extra, "has_idf"))) {
+    if (dr_json_get_flag(p->extra, "has_idf")) {
         dr_plan_add_scope(p, "warning",
                           "Qdrant computes IDF for each shard, so the scores and the order of "
                           "sparse searches will change");
@@ -69,8 +68,7 @@ static void describe_effects(struct dr_plan *p, const struct reshard_task *t)
 static void describe(struct dr_plan *p, const struct reshard_task *t)
 {
     const char *old = t->name[RESHARD_OLD], *new = t->name[RESHARD_NEW];
-    const bool has_keys =
-        t->default_key != NULL || json_is_true(json_object_get(p->extra, "is_custom"));
+    const bool has_keys = t->default_key != NULL || dr_json_get_flag(p->extra, "is_custom");
     dr_plan_add_scope(p, "copy", "%s into %s, with %lld shard%s%s", old, new, (long long)t->shards,
                       t->shards == 1 ? "" : "s", has_keys ? " for each key" : "");
     if (t->field != NULL) {
@@ -159,7 +157,7 @@ enum dr_code reshard_plan(struct dr_plan *p, struct dr_err *err)
         return rc;
     }
     if (t.default_key == NULL && (uint64_t)t.shards == count_of(p, "shard_number") &&
-        !json_is_true(json_object_get(p->extra, "is_custom"))) {
+        !dr_json_get_flag(p->extra, "is_custom")) {
         dr_plan_add_scope(p, "warning", "%s has that number of shards already",
                           t.name[RESHARD_OLD]);
         return DR_OK;

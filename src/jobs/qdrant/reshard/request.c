@@ -112,7 +112,6 @@ enum dr_code reshard_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err
 enum dr_code reshard_resolve(struct dr_request *r, const struct dr_survey *s, struct dr_err *err)
 {
     struct reshard_job *job = r->details;
-    (void)err;
     job->name[RESHARD_OLD] = s->node[RESHARD_OLD];
     job->name[RESHARD_NEW] = s->node[RESHARD_NEW];
     r->guarded = (struct dr_names){.count = 2, .name = job->name};

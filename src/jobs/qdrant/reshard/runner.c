@@ -108,7 +108,7 @@ static enum dr_code step_compare(struct reshard_run *run, struct dr_err *err)
 
 static bool is_optimizing(const struct dr_qdrant_collection *c)
 {
-    const char *status = json_string_value(json_object_get(c->info, "status"));
+    const char *status = dr_json_get_text(c->info, "status");
     return status != NULL && strcmp(status, "yellow") == 0;
 }
 
@@ -341,7 +341,7 @@ static const struct verb {
 static enum dr_code read_command(struct reshard_run *run, const char *text, struct dr_err *err)
 {
     enum dr_code rc = dr_json_parse("step", text, strlen(text), &run->command, err);
-    const char *verb = json_string_value(json_object_get(run->command, RESHARD_RUNNER));
+    const char *verb = dr_json_get_text(run->command, RESHARD_RUNNER);
     run->verb = verb == NULL ? "" : verb;
     return rc == DR_OK ? reshard_task_read(run->command, &run->task, err) : rc;
 }
@@ -384,7 +384,6 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
                               struct dr_step_report *report, struct dr_err *err)
 {
     struct reshard_run *run = impl;
-    (void)cursor;
     run->env = env;
     run->lease = lease;
     run->budget = budget;
@@ -406,7 +405,6 @@ static enum dr_code run_command(void *impl, const char *node, const char *text, 
 {
     struct reshard_run *run = impl;
     char date[DATE_BYTES];
-    (void)node;
     enum dr_code rc = read_command(run, text, err);
     if (rc == DR_OK) {
         rc = open_ledger(run, false, err);
@@ -424,8 +422,6 @@ static enum dr_code run_command(void *impl, const char *node, const char *text, 
 static enum dr_code check_command(void *impl, const char *node, const char *text, bool is_now,
                                   struct dr_err *err)
 {
-    (void)node;
-    (void)is_now;
     enum dr_code rc = read_command(impl, text, err);
     end_step(impl);
     return rc;
@@ -435,7 +431,6 @@ static enum dr_code open_runner(const struct dr_context *context, struct dr_stor
                                 void **impl_out, struct dr_err *err)
 {
     struct reshard_run *run = dr_calloc(1, sizeof *run);
-    (void)store;
     if (run == NULL) {
         return dr_fail_nomem(err);
     }

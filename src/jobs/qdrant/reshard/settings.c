@@ -30,19 +30,13 @@ static json_t *neutral_value(const char *name)
     return NULL;
 }
 
-static json_t *member(const json_t *object, const char *name)
-{
-    json_t *value = json_object_get(object, name);
-    return json_is_null(value) ? NULL : value;
-}
-
 /* `is_literal`: these are the user's own names, so no value is neutral. */
 static bool differs(json_t *wanted, json_t *found, bool is_literal, struct dr_str *path_out);
 
 static bool member_differs(json_t *wanted, json_t *found, const char *name, bool is_literal,
                            struct dr_str *path_out)
 {
-    json_t *a = member(wanted, name), *b = member(found, name);
+    json_t *a = dr_json_get_present(wanted, name), *b = dr_json_get_present(found, name);
     json_t *neutral = is_literal || (a == NULL) == (b == NULL) ? NULL : neutral_value(name);
     struct dr_str rest = {0};
     const bool is_different =
@@ -100,7 +94,7 @@ json_t *reshard_settings_of(const struct dr_qdrant_collection *c)
     static const char *const measured[] = {"status", "optimizer_status", "warnings",
                                            "update_queue"};
     json_t *all = json_deep_copy(c->info), *value;
-    json_t *params = member(member(all, "config"), "params");
+    json_t *params = dr_json_get_present(dr_json_get_present(all, "config"), "params");
     const char *name;
     for (size_t i = 0; i < sizeof measured / sizeof measured[0]; i++) {
         (void)json_object_del(all, measured[i]);
@@ -111,16 +105,16 @@ json_t *reshard_settings_of(const struct dr_qdrant_collection *c)
             (void)json_object_del(all, name);
         }
     }
-    json_object_foreach(member(all, "payload_schema"), name, value)
+    json_object_foreach(dr_json_get_present(all, "payload_schema"), name, value)
     {
         (void)json_object_del(value, "points");
     }
     (void)json_object_del(params, "shard_number");
     (void)json_object_del(params, "sharding_method");
     /* An update addresses the unnamed vector as "". */
-    if (json_is_integer(member(member(params, "vectors"), "size")) &&
-        json_object_set_new(params, "vectors", json_pack("{s:O}", "", member(params, "vectors"))) !=
-            0) {
+    if (json_is_integer(dr_json_get_present(dr_json_get_present(params, "vectors"), "size")) &&
+        json_object_set_new(params, "vectors",
+                            json_pack("{s:O}", "", dr_json_get_present(params, "vectors"))) != 0) {
         json_decref(all);
         return NULL;
     }
@@ -138,7 +132,8 @@ static json_t *update_value(const char *name, json_t *wanted, json_t *found)
     json_object_foreach(found, key, value)
     {
         if (!json_is_null(value)) {
-            (void)json_object_set_new(update, key, update_value(key, member(wanted, key), value));
+            (void)json_object_set_new(update, key,
+                                      update_value(key, dr_json_get_present(wanted, key), value));
         }
     }
     return update;
@@ -152,7 +147,7 @@ static json_t *list_changes(json_t *wanted, json_t *found, bool is_literal)
     for (int side = 0; side < 2; side++) {
         json_object_foreach(side == 0 ? wanted : found, name, value)
         {
-            json_t *a = member(wanted, name), *b = member(found, name);
+            json_t *a = dr_json_get_present(wanted, name), *b = dr_json_get_present(found, name);
             const bool is_metadata = strcmp(name, "metadata") == 0;
             if (member_differs(wanted, found, name, is_literal, NULL)) {
                 (void)json_object_set_new(changes, name,
@@ -175,9 +170,10 @@ static void move_member(json_t *from, const char *name, json_t *to, const char *
 
 json_t *reshard_settings_update(json_t *wanted, json_t *found)
 {
-    json_t *update = list_changes(member(wanted, "config"), member(found, "config"), false);
+    json_t *update = list_changes(dr_json_get_present(wanted, "config"),
+                                  dr_json_get_present(found, "config"), false);
     move_member(update, "optimizer_config", update, "optimizers_config");
-    move_member(member(update, "params"), "vectors", update, "vectors");
-    move_member(member(update, "params"), "sparse_vectors", update, "sparse_vectors");
+    move_member(dr_json_get_present(update, "params"), "vectors", update, "vectors");
+    move_member(dr_json_get_present(update, "params"), "sparse_vectors", update, "sparse_vectors");
     return update;
 }

@@ -38,8 +38,7 @@ static enum dr_code read_list(struct dr_qdrant *q, const char *path, const char 
     *out = rc == DR_OK ? json_object() : NULL;
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *entry = json_array_get(list, i);
-        dr_json_put(out, json_string_value(json_object_get(entry, key)),
-                    json_string(json_string_value(json_object_get(entry, value))));
+        dr_json_put(out, dr_json_get_text(entry, key), json_string(dr_json_get_text(entry, value)));
     }
     if (rc == DR_OK && !json_is_array(list)) {
         rc = dr_fail(err, DR_UNSUPPORTED, "the server does not list %s as Qdrant does", path);
@@ -94,7 +93,7 @@ enum dr_code reshard_add_alias(struct reshard_run *run, const char *alias, enum 
 {
     json_t *aliases = NULL;
     enum dr_code rc = reshard_list_aliases(run->client, &aliases, err);
-    const char *target = json_string_value(json_object_get(aliases, alias));
+    const char *target = dr_json_get_text(aliases, alias);
     if (rc == DR_OK && target == NULL) {
         rc = send_actions(run, json_pack("[o]", alias_action(alias, run->task.name[side])), err);
     } else if (rc == DR_OK && strcmp(target, run->task.name[side]) != 0) {
@@ -147,7 +146,7 @@ enum dr_code reshard_describe(struct reshard_run *run, struct dr_err *err)
  */
 static uint64_t page_points_max(const struct dr_qdrant_collection *c)
 {
-    const json_int_t limit = json_integer_value(json_object_get(c->strict, "max_query_limit"));
+    const json_int_t limit = dr_json_get_integer(c->strict, "max_query_limit");
     if (c->batch_points >= PAGE_POINTS ||
         json_is_integer(json_object_get(c->strict, "read_rate_limit"))) {
         return c->batch_points;

@@ -67,7 +67,7 @@ static enum dr_code check_alias(const struct surveyor *v, struct dr_err *err)
     if (alias == NULL) {
         return DR_OK;
     }
-    const char *target = json_string_value(json_object_get(v->aliases, alias));
+    const char *target = dr_json_get_text(v->aliases, alias);
     bool exists = false;
     enum dr_code rc = reshard_exists(v->client, alias, &exists, err);
     if (rc == DR_OK && (exists || (target != NULL && strcmp(target, old) != 0))) {
@@ -90,7 +90,7 @@ static enum dr_code check_cluster(const struct surveyor *v, struct dr_err *err)
     }
     enum dr_code rc = dr_qdrant_ask(
         v->client, &(struct dr_qdrant_call){.method = "GET", .path = "/cluster"}, &cluster, err);
-    const char *status = json_string_value(json_object_get(cluster, "status"));
+    const char *status = dr_json_get_text(cluster, "status");
     if (status != NULL && strcmp(status, "disabled") == 0) {
         rc = dr_fail(err, DR_REFUSED,
                      "this Qdrant runs without a cluster, so it cannot have shard keys; restart it "
@@ -133,7 +133,7 @@ static enum dr_code sample_tenants(struct surveyor *v, struct dr_err *err)
 {
     const struct dr_qdrant_call call = {
         .method = "POST", .collection = v->name[RESHARD_OLD], .path = "/points/scroll"};
-    const int64_t rate = json_integer_value(json_object_get(v->old.strict, "read_rate_limit"));
+    const int64_t rate = dr_json_get_integer(v->old.strict, "read_rate_limit");
     const uint64_t wanted =
         rate > 0 && rate < SAMPLE_POINTS ? (uint64_t)rate / 4 + 1 : SAMPLE_POINTS;
     const uint64_t limit = wanted < v->old.batch_points ? wanted : v->old.batch_points;
@@ -209,7 +209,7 @@ static json_t *make_task(const struct surveyor *v, json_t **unseen)
 {
     const struct dr_request *r = v->request;
     const struct reshard_job *job = v->job;
-    const json_int_t had = json_integer_value(json_object_get(v->old.cluster, "shard_count"));
+    const json_int_t had = dr_json_get_integer(v->old.cluster, "shard_count");
     const json_int_t shards = job->shards > 0                 ? (json_int_t)job->shards
                               : job->field != NULL || had < 1 ? 1
                                                               : had;
@@ -255,9 +255,8 @@ static enum dr_code fill_survey(const struct surveyor *v, struct dr_survey *s, s
     json_t *extra =
         json_pack("{s:o, s:o, s:o, s:I, s:b, s:I, s:I, s:I, s:I, s:b}", "task", task, "unseen",
                   unseen, "aliases", list_aliases(v), "points",
-                  json_integer_value(json_object_get(v->old.info, "points_count")), "is_custom",
-                  v->old.is_custom, "shard_number",
-                  json_integer_value(json_object_get(v->old.params, "shard_number")), "tenants",
+                  dr_json_get_integer(v->old.info, "points_count"), "is_custom", v->old.is_custom,
+                  "shard_number", dr_json_get_integer(v->old.params, "shard_number"), "tenants",
                   (json_int_t)json_object_size(v->tenants), "sampled", (json_int_t)v->sampled,
                   "untagged", (json_int_t)v->untagged, "is_sample_whole", v->is_sample_whole);
     if (has_idf(v)) {
@@ -282,7 +281,7 @@ static enum dr_code find_collection(struct surveyor *v, struct dr_err *err)
     if (rc != DR_OK) {
         return rc;
     }
-    const char *target = json_string_value(json_object_get(v->aliases, v->job->collection));
+    const char *target = dr_json_get_text(v->aliases, v->job->collection);
     const char *old = dr_arena_strdup(v->arena, target != NULL ? target : v->job->collection);
     v->name[RESHARD_OLD] = old;
     rc = old == NULL ? dr_fail_nomem(err) : dr_request_check_name("the collection", old, err);
@@ -317,7 +316,6 @@ enum dr_code reshard_survey(const struct dr_request *r, struct dr_store *store,
 {
     struct surveyor v = {.request = r, .job = r->details, .tenants = json_object()};
     struct dr_survey *s = dr_calloc(1, sizeof *s);
-    (void)store;
     if (s != NULL) {
         v.arena = s->arena = dr_arena_create(BLOCK_BYTES);
     }

@@ -83,7 +83,7 @@ static enum dr_code load_keys(const char *path, json_t *job, struct dr_err *err)
 
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 {
-    const char *path = json_string_value(json_object_get(d->given, "keys-from"));
+    const char *path = dr_json_get_text(d->given, "keys-from");
     const bool is_expiring = json_object_get(d->job, "expire") != NULL;
     if (!is_expiring && json_object_get(d->job, "spread") != NULL) {
         return dr_fail(err, DR_USAGE, "--spread needs --expire");

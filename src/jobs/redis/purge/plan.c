@@ -37,7 +37,7 @@ static enum dr_code cut_list(struct dr_plan *p, struct steps *s, struct dr_err *
 {
     const struct dr_redis_purge *d = p->request->details;
     const struct dr_collection *c = s->part.surveyed;
-    const bool is_cluster = json_is_true(json_object_get(p->extra, "cluster"));
+    const bool is_cluster = dr_json_get_flag(p->extra, "cluster");
     enum dr_code rc = DR_OK;
     for (size_t first = 0, upto = 0; rc == DR_OK && !p->is_short && first < d->listed_count;
          first = upto) {
@@ -132,9 +132,9 @@ enum dr_code dr_redis_purge_plan(struct dr_plan *p, struct dr_err *err)
     const struct dr_redis_purge *d = p->request->details;
     const struct dr_collection *c = p->survey->collection;
     json_t *census = json_object_get(p->extra, "census");
-    const uint64_t asked = (uint64_t)json_integer_value(json_object_get(census, "asked"));
-    const bool is_exact = json_is_true(json_object_get(census, "exact")) &&
-                          (!d->is_listed || asked == d->listed_count);
+    const uint64_t asked = dr_json_get_count(census, "asked");
+    const bool is_exact =
+        dr_json_get_flag(census, "exact") && (!d->is_listed || asked == d->listed_count);
     struct steps *s = dr_plan_alloc(p, sizeof *s);
     if (s == NULL) {
         return dr_fail_nomem(err);
@@ -151,7 +151,7 @@ enum dr_code dr_redis_purge_plan(struct dr_plan *p, struct dr_err *err)
     }
     p->is_upper_bound = !is_exact;
     s->part.is_estimate_known = is_exact;
-    s->part.estimated = is_exact ? (uint64_t)json_integer_value(json_object_get(census, "keys"))
+    s->part.estimated = is_exact       ? dr_json_get_count(census, "keys")
                         : d->is_listed ? d->listed_count
                                        : c->rows_total;
     dr_plan_select_by(p, selecting);

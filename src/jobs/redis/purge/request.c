@@ -320,8 +320,8 @@ enum dr_code dr_redis_purge_survey(const struct dr_request *r, struct dr_store *
 static enum dr_code resolve_age(struct dr_request *r, const json_t *found, struct dr_err *err)
 {
     struct dr_age *age = r->age;
-    dr_age_fix(age, r->planned_at, json_integer_value(json_object_get(found, "now_ms")));
-    dr_age_note_oldest(age, json_integer_value(json_object_get(found, "oldest_ms")), age->span);
+    dr_age_fix(age, r->planned_at, dr_json_get_integer(found, "now_ms"));
+    dr_age_note_oldest(age, dr_json_get_integer(found, "oldest_ms"), age->span);
     age->reading = age->type == DR_TIME_UNKNOWN ? "epoch numbers, and ISO 8601 texts"
                                                 : dr_time_type_words(age->type);
     if (age->type < DR_TIME_SECONDS) {
@@ -331,7 +331,7 @@ static enum dr_code resolve_age(struct dr_request *r, const json_t *found, struc
     if (json_object_set_new(r->json, "planned_age", planned_age(age->now)) != 0) {
         return dr_fail_nomem(err);
     }
-    return json_is_true(json_object_get(found, "lacks_times"))
+    return dr_json_get_flag(found, "lacks_times")
                ? dr_request_warn(r, err, "no key that was read has a time in %s; check the name",
                                  age->column != NULL ? age->column : "its value")
                : DR_OK;
@@ -344,8 +344,7 @@ enum dr_code dr_redis_purge_resolve(struct dr_request *r, const struct dr_survey
     const struct dr_redis_purge *d = r->details;
     json_t *extra = NULL;
     enum dr_code rc = dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err);
-    const json_int_t now_ms =
-        json_integer_value(json_object_get(json_object_get(extra, "census"), "now_ms"));
+    const json_int_t now_ms = dr_json_get_integer(json_object_get(extra, "census"), "now_ms");
     if (rc == DR_OK &&
         (json_object_set(r->json, "planned_on", json_object_get(extra, "planned_on")) != 0 ||
          (is_expiring(r) &&

@@ -8,11 +8,6 @@
 
 enum { TEXT_BYTES = 40 };
 
-static uint64_t number_of(const json_t *object, const char *key)
-{
-    return (uint64_t)json_integer_value(json_object_get(object, key));
-}
-
 static void add_list(struct dr_plan *p, const char *label, const char *key)
 {
     const json_t *list = json_object_get(p->request->json, key);
@@ -30,7 +25,7 @@ static void add_conditions(struct dr_plan *p)
     const struct dr_redis_purge *d = p->request->details;
     const json_t *job = p->request->json;
     const json_t *expiry = json_object_get(job, "planned_expiry");
-    const dr_wall_ms from = (dr_wall_ms)number_of(expiry, "from_ms");
+    const dr_wall_ms from = (dr_wall_ms)dr_json_get_count(expiry, "from_ms");
     char text[2][TEXT_BYTES];
     if (d->is_listed) {
         dr_plan_add_scope(p, "listed", "%s keys", dr_plan_count_text(p, d->listed_count));
@@ -40,15 +35,16 @@ static void add_conditions(struct dr_plan *p)
     add_list(p, "match", "match");
     add_list(p, "except", "except");
     add_list(p, "type", "types");
-    if (json_is_true(json_object_get(job, "no_ttl"))) {
+    if (dr_json_get_flag(job, "no_ttl")) {
         dr_plan_add_scope(p, "ttl", "only keys without an expiry");
     }
     if (d->idle_ms > 0) {
         dr_plan_add_scope(p, "idle", "at least %s", dr_human_ms(d->idle_ms, text[0], TEXT_BYTES));
     }
-    if (number_of(job, "larger_than") > 0) {
-        dr_plan_add_scope(p, "size", "more than %s of memory",
-                          dr_human_bytes(number_of(job, "larger_than"), text[0], TEXT_BYTES));
+    if (dr_json_get_count(job, "larger_than") > 0) {
+        dr_plan_add_scope(
+            p, "size", "more than %s of memory",
+            dr_human_bytes(dr_json_get_count(job, "larger_than"), text[0], TEXT_BYTES));
     }
     if (expiry != NULL) {
         dr_plan_add_scope(p, "expiry", "between %s and %s; keys that expire by then keep theirs",
@@ -76,9 +72,10 @@ static void add_top(const json_t *list, const char *head, struct dr_str *out)
         const bool is_key = json_object_get(entry, "key") != NULL;
         dr_str_add(out, i == 0 ? head : "");
         dr_str_addf(out, "  %12s  %s\n",
-                    is_key ? dr_human_bytes(number_of(entry, "bytes"), number, sizeof number)
-                           : dr_human_count(number_of(entry, "keys"), number, sizeof number),
-                    json_string_value(json_object_get(entry, is_key ? "key" : "prefix")));
+                    is_key
+                        ? dr_human_bytes(dr_json_get_count(entry, "bytes"), number, sizeof number)
+                        : dr_human_count(dr_json_get_count(entry, "keys"), number, sizeof number),
+                    dr_json_get_text(entry, is_key ? "key" : "prefix"));
     }
 }
 
@@ -87,10 +84,10 @@ static void add_census(struct dr_plan *p)
 {
     const struct dr_redis_purge *d = p->request->details;
     const json_t *census = json_object_get(p->extra, "census");
-    const uint64_t asked = number_of(census, "asked");
+    const uint64_t asked = dr_json_get_count(census, "asked");
     const double factor = d->is_listed && asked > 0 ? (double)d->listed_count / (double)asked : 1;
-    const uint64_t keys = (uint64_t)((double)number_of(census, "keys") * factor);
-    const uint64_t bytes = (uint64_t)((double)number_of(census, "bytes") * factor);
+    const uint64_t keys = (uint64_t)((double)dr_json_get_count(census, "keys") * factor);
+    const uint64_t bytes = (uint64_t)((double)dr_json_get_count(census, "bytes") * factor);
     const double share = json_number_value(json_object_get(census, "share")) / factor;
     struct dr_str about = {0};
     char memory[TEXT_BYTES];

@@ -64,13 +64,12 @@ static bool has_key(const void *state, const char *key, size_t bytes)
            !matches_any(&s->except, key, bytes) && !is_temporary(key, bytes);
 }
 
-static bool is_unclear(DR_UNUSED const void *state, DR_UNUSED const char *key,
-                       DR_UNUSED size_t bytes)
+static bool is_unclear(const void *state, const char *key, size_t bytes)
 {
     return false;
 }
 
-static bool generate_keys(const void *state, uint64_t offset, DR_UNUSED struct dr_arena *a,
+static bool generate_keys(const void *state, uint64_t offset, struct dr_arena *a,
                           struct dr_item *items, size_t *count)
 {
     const struct names *keys = &((const struct selection *)state)->keys;

@@ -77,7 +77,7 @@ static enum dr_code read_lists(const json_t *job, const char *path, struct dr_ke
     bool is_marked = false;
     (void)dr_jr_bool(&r, "marked", false, &is_marked);
     s->takes_all_services = !is_marked && json_object_get(job, "services") == NULL &&
-                            json_is_true(json_object_get(job, "zero_values"));
+                            dr_json_get_flag(job, "zero_values");
     if (r.rc == DR_OK && s->list[LIST_SERVICE].count == 0 && !is_marked && !s->takes_all_services) {
         r.rc = dr_fail(err, DR_INPUT,
                        "%s.services: no service is named; name one, or say \"marked\": true", path);

@@ -41,7 +41,7 @@ static const struct dr_option options[] = {
 static int convert_time(json_t *job, const char *key)
 {
     struct dr_date date;
-    const char *text = json_string_value(json_object_get(job, key));
+    const char *text = dr_json_get_text(job, key);
     bool is_number = text != NULL && text[0] != '@' && dr_parse_date(text, &date) && date.is_unix;
     return is_number ? json_object_set_new(job, key, json_integer(date.seconds)) : 0;
 }

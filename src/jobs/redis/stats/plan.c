@@ -223,7 +223,7 @@ static enum dr_code plan_unmarking(struct dr_plan *p, const struct dr_collection
 static struct facts read_facts(const struct dr_plan *p, const struct dr_collection *c,
                                const struct dr_keyseq *seq)
 {
-    struct facts f = {.is_cluster = json_is_true(json_object_get(p->extra, "cluster")),
+    struct facts f = {.is_cluster = dr_json_get_flag(p->extra, "cluster"),
                       .has_scan = !json_is_false(json_object_get(p->extra, "scan")),
                       .generated = dr_keyseq_count(seq)};
     uint64_t servers = f.is_cluster ? 1 : c->chunk_count;

@@ -10,6 +10,7 @@
 
 #include "base/str.h"
 #include "base/url.h"
+#include "base/words.h"
 #include "engine/request/parse.h"
 #include "jobs/redis/purge/servers.h"
 #include "jobs/redis/stats/keyseq.h"
@@ -61,7 +62,7 @@ static enum dr_code normalise_time(const char *path, const char *key, json_t *js
 /* A number that normalise_time could not use as a date must not pass as a moment in 1970. */
 static enum dr_code guard_time(const struct dr_request *r, const char *key, struct dr_err *err)
 {
-    const long long number = json_integer_value(json_object_get(r->json, key));
+    const long long number = dr_json_get_integer(r->json, key);
     if (number < DATE_NUMBER_MIN || number > DATE_NUMBER_MAX) {
         return DR_OK;
     }
@@ -243,11 +244,6 @@ enum dr_code dr_redis_stats_parse(struct dr_jr *jr, struct dr_request *r, struct
 
 /* --- marked services ------------------------------------------------------------------------- */
 
-static int compare_names(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 /* The names of the set, sorted (a set has no order, but equal jobs shall make equal plans), once.
  */
 static enum dr_code list_marked(const json_t *marked, struct dr_arena *a, const char ***name_out,
@@ -266,7 +262,7 @@ static enum dr_code list_marked(const json_t *marked, struct dr_arena *a, const 
             return dr_fail(err, DR_CORRUPT, "survey: a marked service is not a string");
         }
     }
-    qsort(name, size, sizeof *name, compare_names);
+    qsort(name, size, sizeof *name, dr_compare_texts);
     for (size_t i = 0; i < size; i++) {
         if (*count_out == 0 || strcmp(name[*count_out - 1], name[i]) != 0) {
             name[(*count_out)++] = name[i];
@@ -280,7 +276,7 @@ static enum dr_code check_marked(const struct dr_redis_stats *p, const char **na
                                  struct dr_err *err)
 {
     for (uint32_t i = 0; i < p->service_count; i++) {
-        if (bsearch(&p->service[i], name, count, sizeof *name, compare_names) == NULL) {
+        if (bsearch(&p->service[i], name, count, sizeof *name, dr_compare_texts) == NULL) {
             return dr_fail(err, DR_REFUSED,
                            "service %s is not marked for deletion; leave out \"marked\" or the "
                            "service",
@@ -359,7 +355,7 @@ static enum dr_code take_usable(struct dr_request *r, const char **name, size_t 
 static enum dr_code take_none(struct dr_request *r, const json_t *extra, struct dr_err *err)
 {
     const char *down = json_string_value(json_array_get(json_object_get(extra, "down"), 0));
-    if (down != NULL && !json_is_true(json_object_get(extra, "cluster"))) {
+    if (down != NULL && !dr_json_get_flag(extra, "cluster")) {
         return dr_fail(
             err, DR_UNREACHABLE,
             "%s does not answer and may hold the set of marked services; try again when it is back",
@@ -457,7 +453,7 @@ static enum dr_code guard_list(const struct dr_request *r, const char *key, cons
 {
     const json_t *list = json_object_get(r->json, key);
     if (list == NULL || json_array_size(list) > 0 ||
-        (counterpart != NULL && json_array_size(json_object_get(r->json, counterpart)) > 0)) {
+        (counterpart != NULL && dr_json_get_length(r->json, counterpart) > 0)) {
         return DR_OK;
     }
     return dr_fail(err, DR_INPUT,

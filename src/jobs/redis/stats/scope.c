@@ -75,8 +75,7 @@ static void add_period(struct dr_plan *p, const json_t *job)
     dr_plan_add_scope(p, "period", "%s UTC to %s UTC, both included",
                       time_text(json_object_get(job, "from"), from),
                       time_text(json_object_get(job, "to"), to));
-    dr_plan_add_scope(p,
-                      json_is_true(json_object_get(job, "overlapping")) ? "also deleted" : "kept",
+    dr_plan_add_scope(p, dr_json_get_flag(job, "overlapping") ? "also deleted" : "kept",
                       "lifetime totals, and any year, month, week, day or hour that lies partly "
                       "outside the period");
 }

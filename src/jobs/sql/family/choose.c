@@ -25,7 +25,7 @@ static bool has_parent_in(struct family_run *r, const struct family_counts *pare
 {
     for (const struct family_reference *ref = s->parents; ref != NULL; ref = ref->next) {
         if (family_counts_get(parents, family_parent_hash(&r->db, s, ref, row)) > 0 &&
-            (s->reset != NULL || !family_flag(ref->link, "resets"))) {
+            (s->reset != NULL || !dr_json_get_flag(ref->link, "resets"))) {
             return true;
         }
     }
@@ -219,7 +219,7 @@ static void spread(struct family_run *r)
 /* Call for each frame, newest first. */
 static bool is_void(struct family_run *r, const struct family_entry *e)
 {
-    const bool has_rows = json_array_size(json_object_get(e->manifest, "sections")) > 0;
+    const bool has_rows = dr_json_get_length(e->manifest, "sections") > 0;
     if (family_state_progress(json_object_get(e->manifest, "after")) > r->chosen.progress) {
         return true;
     }
@@ -234,7 +234,7 @@ static void note_needs(struct family_run *r, const struct family_section *s,
     struct family_chosen *c = &r->chosen;
     for (const struct family_reference *ref = s->parents; ref != NULL; ref = ref->next) {
         const uint64_t hash = family_parent_hash(&r->db, s, ref, row);
-        if (family_counts_get(&c->parents, hash) == 0 && family_flag(ref->link, "purged")) {
+        if (family_counts_get(&c->parents, hash) == 0 && dr_json_get_flag(ref->link, "purged")) {
             family_counts_set(&r->db, &c->needed, hash, 1);
         }
     }
@@ -247,7 +247,7 @@ static void count_section(struct family_run *r, struct family_section *s, bool i
 {
     const struct dr_choice *c = choice_of(r);
     const char *name = family_text(&r->db, "%s.%s", s->shape.schema, s->shape.table);
-    const uint64_t total = family_count_of(c->counts, name) + s->count;
+    const uint64_t total = dr_json_get_count(c->counts, name) + s->count;
     for (size_t i = 0; c->is_partial && !c->aim.is_copy && i < s->count; i++) {
         note_needs(r, s, &s->row[i]);
     }

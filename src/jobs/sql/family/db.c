@@ -7,6 +7,7 @@
 
 #include "base/array.h"
 #include "base/backoff.h"
+#include "base/url.h"
 #include "sql/table/table.h"
 
 enum { BLOCK_BYTES = 256 * 1024, SKIP_LOCKED_MARIADB = 100600, SKIP_LOCKED_MYSQL = 80001 };
@@ -34,17 +35,16 @@ static void open_server(struct family_db *db, const char *url)
 
 void family_db_open(struct family_db *db, const char *url)
 {
-    static const char file[] = "sqlite:";
     *db = (struct family_db){.sql = family_dialect_of(DR_SQL_SQLITE),
                              .arena = dr_arena_create(BLOCK_BYTES)};
     if (!family_have(db, db->arena != NULL)) {
         return;
     }
-    if (strncmp(url, file, strlen(file)) != 0) {
+    if (!dr_url_is_file(url)) {
         open_server(db, url);
         return;
     }
-    db->rc = dr_sqldb_open_file(url + strlen(file), &db->server, &db->err);
+    db->rc = dr_sqldb_open_file(dr_url_file(url), &db->server, &db->err);
     family_set(db, "PRAGMA cache_size = -32000");
     family_set(db, "PRAGMA wal_autocheckpoint = 0"); /* see let_writers_in */
     db->data_version = family_number(db, "PRAGMA data_version");

@@ -116,11 +116,11 @@ static uint64_t count_frame(struct family_run *r)
     uint64_t deleted = 0;
     for (size_t i = 0; i < json_array_size(r->frame.sections); i++) {
         const json_t *section = json_array_get(r->frame.sections, i);
-        const char *table = family_string(section, "shown");
+        const char *table = dr_json_get_text(section, "shown");
         bool is_deleted = json_object_get(section, "reset") == NULL;
         json_t **counts = is_deleted ? &r->state.deleted : &r->state.changed;
-        uint64_t rows = family_count_of(section, "rows");
-        uint64_t total = family_count_of(*counts, table) + rows;
+        uint64_t rows = dr_json_get_count(section, "rows");
+        uint64_t total = dr_json_get_count(*counts, table) + rows;
         dr_json_put(counts, table, json_integer((json_int_t)total));
         deleted += is_deleted ? rows : 0;
     }

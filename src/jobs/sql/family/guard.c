@@ -45,7 +45,7 @@ static void guard_table(const struct family_model *m, const json_t *job,
     struct dr_sql_obstacle *obstacles = NULL;
     const struct dr_sql_intent intent = {.events = events,
                                          .children = DR_CHILDREN_FOLLOWED,
-                                         .allows_triggers = family_flag(job, "allow_triggers"),
+                                         .allows_triggers = dr_json_get_flag(job, "allow_triggers"),
                                          .covers = covers,
                                          .arg = &(struct guarded){m, t}};
     if (t->described->has_unreadable_column && t->is_purged) {
@@ -151,7 +151,8 @@ static void guard_zone(const struct family_model *m, const struct family_table *
 void family_model_guard(const struct family_model *m, const json_t *job)
 {
     bool is_tenant = m->is_whole || json_object_get(job, "tenant") != NULL;
-    unsigned events = DR_SQL_ON_DELETE | (family_flag(job, "irreversible") ? 0 : DR_SQL_ON_INSERT);
+    unsigned events =
+        DR_SQL_ON_DELETE | (dr_json_get_flag(job, "irreversible") ? 0 : DR_SQL_ON_INSERT);
     for (size_t i = 0; i < m->table_count; i++) { /* no consent allows orphans */
         const struct family_table *t = m->table[i];
         if (t->links_up != NULL && t->described->may_hide_rows) {
@@ -174,17 +175,12 @@ void family_model_guard(const struct family_model *m, const json_t *job)
     }
 }
 
-static uint64_t hash_text(uint64_t hash, const char *text)
-{
-    return dr_fnv1a(hash, text, strlen(text) + 1);
-}
-
 static uint64_t hash_columns(uint64_t hash, const struct family_columns *list)
 {
     for (size_t i = 0; i < list->count; i++) {
-        hash = hash_text(hash, list->at[i]->name);
+        hash = dr_fnv1a_text(hash, list->at[i]->name);
     }
-    return hash_text(hash, "");
+    return dr_fnv1a_text(hash, "");
 }
 
 const char *family_model_shape(const struct family_model *m)
@@ -192,12 +188,12 @@ const char *family_model_shape(const struct family_model *m)
     uint64_t hash = DR_FNV_START;
     for (size_t i = 0; i < m->order_count; i++) {
         const struct family_table *t = m->order[i];
-        hash = hash_columns(hash_text(hash, t->quoted), &t->handle) + (t->seed != NULL);
+        hash = hash_columns(dr_fnv1a_text(hash, t->quoted), &t->handle) + (t->seed != NULL);
         for (const struct family_link *l = t->links; l != NULL; l = l->next) {
             if (l->is_guard) {
                 continue;
             }
-            hash = hash_text(hash + l->action, l->child->quoted);
+            hash = dr_fnv1a_text(hash + l->action, l->child->quoted);
             hash = hash_columns(hash_columns(hash, &l->from), &l->to);
         }
     }

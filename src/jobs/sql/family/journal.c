@@ -38,7 +38,7 @@ json_t *family_state_json(struct family_run *r)
 
 uint64_t family_state_progress(const json_t *state)
 {
-    uint64_t rows = family_count_of(state, "done");
+    uint64_t rows = dr_json_get_count(state, "done");
     const char *table;
     json_t *count;
     json_object_foreach(json_object_get(state, "changed"), table, count)
@@ -143,7 +143,7 @@ bool family_journal_inspect(struct family_run *r)
     bool has_end = e.manifest != NULL && n + 1 == r->frame_count;
     load_state(r, json_object_get(e.manifest, "after"));
     r->state.first_frame = e.manifest == NULL ? 0 : r->state.first_frame;
-    r->history = json_integer_value(json_object_get(e.manifest, "history"));
+    r->history = dr_json_get_integer(e.manifest, "history");
     json_decref(e.manifest);
     return has_end && family_ok(&r->db);
 }
@@ -177,8 +177,8 @@ void family_journal_begin(struct family_run *r)
 
 static bool touches(const json_t *link, const json_t *entry)
 {
-    const char *schema = family_string(entry, "schema");
-    const char *table = family_string(entry, "table");
+    const char *schema = dr_json_get_text(entry, "schema");
+    const char *table = dr_json_get_text(entry, "table");
     return family_end_is(json_object_get(link, "child"), schema, table) ||
            family_end_is(json_object_get(link, "parent"), schema, table);
 }
@@ -260,7 +260,7 @@ static void note_committed(struct family_run *r, uint64_t n, enum dr_archive_cer
         const json_t *s = json_array_get(sections, i);
         enum dr_archive_outcome outcome =
             json_object_get(s, "reset") == NULL ? DR_ARCHIVE_DELETED : DR_ARCHIVE_STAYED;
-        for (uint64_t k = family_flag(s, "stored") ? family_count_of(s, "rows") : 0;
+        for (uint64_t k = dr_json_get_flag(s, "stored") ? dr_json_get_count(s, "rows") : 0;
              k > 0 && at < count; k--) {
             item[at++].outcome = outcome;
         }

@@ -38,7 +38,7 @@ static void enter_slice(struct family_model *m, struct family_table *t, uint64_t
 
 void family_slices_attach_stored(struct family_run *r)
 {
-    r->model->slices.count = family_count_of(r->job, "slices");
+    r->model->slices.count = dr_json_get_count(r->job, "slices");
     r->model->slices.env = r->env;
 }
 
@@ -125,7 +125,7 @@ void family_slices_fix(struct family_model *m, const struct dr_request *request,
             "a list of keys, or an expression whose keys must be fixed, cannot choose rows in "
             "tables that inherit; purge each of them under its own name");
     } else if (chosen != NULL && dr_sql_purge_of(request)->fixed.why != NULL) {
-        chosen->seed = family_string(moment, "where");
+        chosen->seed = dr_json_get_text(moment, "where");
         family_slices_attach(m, request->slices);
     }
     json_decref(tables);
@@ -137,9 +137,9 @@ json_t *family_selection_json(const struct family_run *r)
 {
     const json_t *moment = json_object_get(r->job, "moment");
     const char *where =
-        family_string(moment, family_count_of(r->job, "slices") > 0 ? "fixed_where" : "where");
-    const uint64_t listed = family_count_of(r->job, "listed_keys");
-    const char *table = family_string(r->job, "table");
+        dr_json_get_text(moment, dr_json_get_count(r->job, "slices") > 0 ? "fixed_where" : "where");
+    const uint64_t listed = dr_json_get_count(r->job, "listed_keys");
+    const char *table = dr_json_get_text(r->job, "table");
     return listed == 0 ? json_sprintf("%s where %s", table, where)
                        : json_sprintf("%s by a list of %" PRIu64 " keys%s%s", table, listed,
                                       where != NULL ? ", where " : "", where != NULL ? where : "");

@@ -30,8 +30,8 @@ static uint64_t hash_name(uint64_t hash, const char *name)
 static uint64_t salt_of(const json_t *parent)
 {
     const json_t *names = json_object_get(parent, "columns");
-    uint64_t salt = hash_name(hash_name(DR_FNV_START, family_string(parent, "schema")),
-                              family_string(parent, "table"));
+    uint64_t salt = hash_name(hash_name(DR_FNV_START, dr_json_get_text(parent, "schema")),
+                              dr_json_get_text(parent, "table"));
     for (size_t i = 0; i < json_array_size(names); i++) {
         const json_t *name = json_array_get(names, i);
         salt = hash_caseless(salt, json_string_value(name), json_string_length(name));
@@ -52,7 +52,7 @@ static void add_reference(struct family_db *db, const struct family_section *s, 
                                        family_alloc(db, json_array_size(names), sizeof(uint32_t)),
                                    .salt = salt_of(json_object_get(link, "parent")),
                                    .link = link,
-                                   .ignores_case = family_flag(link, "ignores_case"),
+                                   .ignores_case = dr_json_get_flag(link, "ignores_case"),
                                    .next = *list};
     for (size_t i = 0; ref.columns.at != NULL && i < json_array_size(names); i++) {
         uint32_t at = family_shape_find(db, &s->shape, json_string_value(json_array_get(names, i)));
@@ -109,8 +109,8 @@ void family_section_link(struct family_restorer *x, struct family_section *s, co
 
 static bool has_columns_of(struct family_restorer *x, const json_t *end, struct dr_sql_shape shape)
 {
-    shape.schema = family_string(end, "schema");
-    shape.table = family_string(end, "table");
+    shape.schema = dr_json_get_text(end, "schema");
+    shape.table = dr_json_get_text(end, "table");
     const struct dr_sql_place place = family_place(x, &shape);
     uint32_t found = 0;
     while (place.table != NULL && found < shape.column_count && place.column[found] != NULL) {
@@ -127,8 +127,8 @@ void family_follow_rename(struct family_restorer *x, const struct dr_sql_shape *
     }
     for (size_t i = 0; family_ok(x->db) && i < json_array_size(links); i++) {
         json_t *end = json_object_get(json_array_get(links, i), "parent");
-        const char *table = family_string(end, "table");
-        const char *qualified = family_text(x->db, "%s.%s", family_string(end, "schema"), table);
+        const char *table = dr_json_get_text(end, "table");
+        const char *qualified = family_text(x->db, "%s.%s", dr_json_get_text(end, "schema"), table);
         if (json_object_get(archived, table) == NULL &&
             json_object_get(archived, qualified) == NULL && has_columns_of(x, end, *shape)) {
             family_have(x->db,
@@ -206,8 +206,8 @@ static struct dr_sql_shape shape_of_parent(struct family_db *db, const json_t *l
     const json_t *end = json_object_get(link, "parent");
     const json_t *names = json_object_get(end, "columns");
     struct dr_sql_shape shape = {
-        .schema = family_string(end, "schema"),
-        .table = family_string(end, "table"),
+        .schema = dr_json_get_text(end, "schema"),
+        .table = dr_json_get_text(end, "table"),
         .column = family_alloc(db, json_array_size(names), sizeof *shape.column)};
     for (size_t i = 0; shape.column != NULL && i < json_array_size(names); i++) {
         shape.column[shape.column_count++].name = json_string_value(json_array_get(names, i));
@@ -281,8 +281,8 @@ void family_find_parents(struct family_restorer *x, const struct family_section 
                          bool also_purged)
 {
     for (const struct family_reference *ref = s->parents; ref != NULL; ref = ref->next) {
-        if (family_flag(ref->link, "enforced") ||
-            (also_purged && family_flag(ref->link, "purged"))) {
+        if (dr_json_get_flag(ref->link, "enforced") ||
+            (also_purged && dr_json_get_flag(ref->link, "purged"))) {
             find_parents_of(x, s, ref);
         }
     }
@@ -308,10 +308,10 @@ bool family_is_orphan(struct family_restorer *x, const struct family_section *s,
         }
         if (fate == FAMILY_LOST_UNCHOSEN) {
             reason = family_text(x->db, "its parent in %s is still deleted; restore that row too",
-                                 family_string(json_object_get(ref->link, "parent"), "table"));
+                                 dr_json_get_text(json_object_get(ref->link, "parent"), "table"));
         } else if (fate != 0) {
             reason = "its parent was not put back";
-        } else if (hash != 0 && x->is_root_damaged && family_flag(ref->link, "purged")) {
+        } else if (hash != 0 && x->is_root_damaged && dr_json_get_flag(ref->link, "purged")) {
             reason = "it belonged to a row in a damaged part of the archive";
         } else if (hash != 0 && family_counts_get(&x->missing, hash) > 0) {
             reason = "its parent is missing";

@@ -77,12 +77,12 @@ static json_t *relation_end(struct family_model *m, const char *table, const jso
 
 static json_t *relation_json(struct family_model *m, const json_t *relation)
 {
-    const char *of = family_string(relation, "of");
+    const char *of = dr_json_get_text(relation, "of");
     json_t *parent = relation_end(m, of, json_object_get(relation, "references"));
     bool is_caseless = ignores_case(family_model_table(m, of), json_object_get(parent, "columns"));
     return json_pack(
         "{s:o, s:o, s:b, s:b, s:b, s:O*}", "child",
-        relation_end(m, family_string(relation, "table"), json_object_get(relation, "column")),
+        relation_end(m, dr_json_get_text(relation, "table"), json_object_get(relation, "column")),
         "parent", parent, "enforced", false, "purged", may_be_purged(m, family_model_table(m, of)),
         "ignores_case", is_caseless, "when", json_object_get(relation, "when"));
 }
@@ -90,7 +90,7 @@ static json_t *relation_json(struct family_model *m, const json_t *relation)
 /* A relation's action also replaces that of a foreign key on the same columns. */
 static void set_resets(struct family_db *db, json_t *links, const json_t *relation)
 {
-    const char *action = family_string(relation, "on_delete");
+    const char *action = dr_json_get_text(relation, "on_delete");
     const json_t *own = json_array_get(links, json_array_size(links) - 1);
     json_t *resets = json_boolean(action != NULL && strcmp(action, "set null") == 0);
     for (size_t i = 0; i < json_array_size(links); i++) {
@@ -124,8 +124,8 @@ json_t *family_links_json(struct family_model *m, const json_t *job)
 
 bool family_end_is(const json_t *end, const char *schema, const char *table)
 {
-    const char *own_schema = family_string(end, "schema");
-    const char *own_table = family_string(end, "table");
+    const char *own_schema = dr_json_get_text(end, "schema");
+    const char *own_table = dr_json_get_text(end, "table");
     return own_schema != NULL && own_table != NULL && strcmp(own_table, table) == 0 &&
            strcmp(own_schema, schema) == 0;
 }
@@ -145,7 +145,7 @@ static void rename_table_back(struct family_db *db, json_t *end, const json_t *f
     json_object_foreach(json_object_get(fit, "rename_table"), old_name, new_name)
     {
         const char *wanted = json_string_value(new_name);
-        if (strcmp(last_part(wanted), family_string(end, "table")) == 0) {
+        if (strcmp(last_part(wanted), dr_json_get_text(end, "table")) == 0) {
             family_have(db,
                         json_object_set_new(end, "table", json_string(last_part(old_name))) == 0);
             return;
@@ -155,8 +155,8 @@ static void rename_table_back(struct family_db *db, json_t *end, const json_t *f
 
 static void rename_columns_back(struct family_db *db, json_t *end, const json_t *fit)
 {
-    const struct dr_fit_place place = {fit, family_string(end, "schema"),
-                                       family_string(end, "table"), NULL};
+    const struct dr_fit_place place = {fit, dr_json_get_text(end, "schema"),
+                                       dr_json_get_text(end, "table"), NULL};
     json_t *columns = json_object_get(end, "columns");
     const char *old_name;
     json_t *new_name;

@@ -94,8 +94,8 @@ static void read_patch(struct family_restorer *x, const json_t *group,
     struct family_section *s = &p->section;
     const json_t *rows = json_object_get(group, "rows");
     const size_t count = json_array_size(rows);
-    *p = (struct family_patch){.section.shown = family_string(group, "shown"),
-                               .is_one_to_one = family_flag(group, "one_to_one")};
+    *p = (struct family_patch){.section.shown = dr_json_get_text(group, "shown"),
+                               .is_one_to_one = dr_json_get_flag(group, "one_to_one")};
     db->rc = dr_sql_shape_parse(json_object_get(group, "table"), db->arena, &p->whole, &db->err);
     const uint32_t width = p->whole.column_count;
     const struct dr_sql_columns kept =

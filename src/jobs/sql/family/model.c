@@ -109,17 +109,17 @@ static void seed(struct family_model *m, const json_t *job)
         return;
     }
     if (tenant != NULL) {
-        seed_tenant(m, family_string(tenant, "column"), family_string(tenant, "value"));
+        seed_tenant(m, dr_json_get_text(tenant, "column"), dr_json_get_text(tenant, "value"));
         return;
     }
-    struct family_table *t = need_table(m, family_string(job, "table"));
+    struct family_table *t = need_table(m, dr_json_get_text(job, "table"));
     if (t != NULL && t->is_kept) {
         family_fail(m->db, DR_INPUT, "\"keep\" names %s, the table to purge", t->shown);
     } else if (t != NULL) {
         struct dr_str where = {0};
-        dr_sql_add_where(&where, family_string(moment, "where"));
+        dr_sql_add_where(&where, dr_json_get_text(moment, "where"));
         t->seed = family_take(m->db, &where);
-        m->zone = dr_purge_zone(family_string(moment, "timezone"));
+        m->zone = dr_purge_zone(dr_json_get_text(moment, "timezone"));
         family_heirs_seed(m, t);
     }
 }
@@ -192,8 +192,9 @@ static enum family_action action_of(const struct family_model *m, const json_t *
     if (k->on_delete == DR_SQL_SET_NULL || k->on_delete == DR_SQL_SET_DEFAULT) {
         return k->on_delete == DR_SQL_SET_NULL ? FAMILY_SET_NULL : FAMILY_SET_DEFAULT;
     }
-    return k->on_delete != DR_SQL_CASCADE && family_flag(job, "skip_referenced") ? FAMILY_KEEP
-                                                                                 : FAMILY_DELETE;
+    return k->on_delete != DR_SQL_CASCADE && dr_json_get_flag(job, "skip_referenced")
+               ? FAMILY_KEEP
+               : FAMILY_DELETE;
 }
 
 static void add_foreign_key(struct family_model *m, const json_t *job, struct family_table *parent,
@@ -245,11 +246,11 @@ static void add_relation(struct family_model *m, struct family_table *parent,
 {
     struct family_db *db = m->db;
     const json_t *references = json_object_get(relation, "references");
-    const char *rule = family_string(relation, "on_delete");
+    const char *rule = dr_json_get_text(relation, "on_delete");
     const char *name;
     json_t *value;
     struct family_link l = {.parent = parent,
-                            .child = need_table(m, family_string(relation, "table")),
+                            .child = need_table(m, dr_json_get_text(relation, "table")),
                             .action = FAMILY_DELETE,
                             .when = "",
                             .when_values = json_object_get(relation, "when")};
@@ -292,11 +293,11 @@ static void add_to_handle(struct family_db *db, struct family_table *t,
 /* Children that belong to another tenant keep their parent, in whichever schema they are. */
 static void add_boundary(struct family_db *db, const json_t *tenant, struct family_link *l)
 {
-    const char *column = family_string(tenant, "column");
+    const char *column = dr_json_get_text(tenant, "column");
     if (family_column_find(l->child, column) == NULL) {
         return;
     }
-    l->of_tenant = has_value(db, l->child, column, family_string(tenant, "value"));
+    l->of_tenant = has_value(db, l->child, column, dr_json_get_text(tenant, "value"));
     struct family_link boundary = *l;
     boundary.action = FAMILY_KEEP;
     boundary.is_boundary = true;
@@ -410,7 +411,7 @@ static void add_links(struct family_model *m, const json_t *job, struct family_t
         }
     }
     for (size_t i = 0; i < json_array_size(relations); i++) {
-        if (need_table(m, family_string(json_array_get(relations, i), "of")) == t) {
+        if (need_table(m, dr_json_get_text(json_array_get(relations, i), "of")) == t) {
             add_relation(m, t, json_array_get(relations, i));
         }
     }
@@ -459,10 +460,10 @@ static void reach(struct family_model *m, struct family_table *t)
 
 void family_model_expect(const struct family_db *db, const json_t *job)
 {
-    const char *table = family_string(job, "table");
-    if (table != NULL && !family_flag(job, "skip_referenced") &&
+    const char *table = dr_json_get_text(job, "table");
+    if (table != NULL && !dr_json_get_flag(job, "skip_referenced") &&
         !json_is_false(json_object_get(job, "with_children"))) {
-        dr_sql_table_expect_family(db->server, family_string(job, "database"), table);
+        dr_sql_table_expect_family(db->server, dr_json_get_text(job, "database"), table);
     }
 }
 
@@ -470,9 +471,10 @@ void family_model_expect(const struct family_db *db, const json_t *job)
 static void expect_relations(const struct family_model *m, const json_t *relations)
 {
     for (size_t i = 0; i < json_array_size(relations); i++) {
-        const char *of = family_string(json_array_get(relations, i), "of"), *dot = strchr(of, '.');
+        const char *of = dr_json_get_text(json_array_get(relations, i), "of"),
+                   *dot = strchr(of, '.');
         dr_sqldb_catalog_expect(m->db->server, m->database,
-                                family_string(json_array_get(relations, i), "table"));
+                                dr_json_get_text(json_array_get(relations, i), "table"));
         dr_sqldb_catalog_expect(m->db->server, m->database, of);
         if (dot != NULL) {
             dr_sqldb_catalog_expect(m->db->server, family_text(m->db, "%.*s", (int)(dot - of), of),
@@ -497,7 +499,7 @@ static void follow(struct family_model *m, const json_t *job)
         }
     }
     const bool takes_misfits =
-        family_flag(job, "irreversible") || family_flag(job, "allow_misfits");
+        dr_json_get_flag(job, "irreversible") || dr_json_get_flag(job, "allow_misfits");
     for (size_t i = 0; !takes_misfits && i < m->order_count; i++) {
         find_restorable(m, m->order[i]);
     }
@@ -529,7 +531,7 @@ static struct family_model *create(struct family_db *db, const json_t *job, bool
         return NULL;
     }
     m->db = db;
-    m->database = family_string(job, "database");
+    m->database = dr_json_get_text(job, "database");
     m->arena = dr_arena_create(BLOCK_BYTES);
     m->entries = json_array();
     m->qualified = json_object();

@@ -134,21 +134,6 @@ static inline bool family_has_own_key(const struct family_table *t)
     return t->key.count > 0 && !t->key.at[0]->described->is_rowid;
 }
 
-static inline const char *family_string(const json_t *object, const char *key)
-{
-    return json_string_value(json_object_get(object, key));
-}
-
-static inline uint64_t family_count_of(const json_t *object, const char *key)
-{
-    return (uint64_t)json_integer_value(json_object_get(object, key));
-}
-
-static inline bool family_flag(const json_t *object, const char *key)
-{
-    return json_is_true(json_object_get(object, key));
-}
-
 static inline const char *family_cell(const struct dr_value *v) /* "" unless it is a text */
 {
     return v->data == NULL ? "" : v->data;

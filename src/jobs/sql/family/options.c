@@ -58,8 +58,8 @@ enum dr_code dr_sql_family_adopt(struct dr_draft *d, const char *option, struct 
     static const struct dr_option own[] = {DR_OPTIONS_FAMILY, {0}};
     const json_t *given = json_object_get(d->given, option);
     given = json_is_false(given) ? NULL : given;
-    bool is_skipping = json_is_true(json_object_get(d->job, "skip_referenced")) &&
-                       json_object_get(d->job, "table") != NULL;
+    bool is_skipping =
+        dr_json_get_flag(d->job, "skip_referenced") && json_object_get(d->job, "table") != NULL;
     if (given == NULL && !is_skipping && json_object_get(d->job, "cut_chain") == NULL) {
         for (const struct dr_option *o = own; o->name != NULL; o++) {
             if (json_object_get(d->given, o->name) != NULL) {

@@ -177,7 +177,7 @@ void family_originals_note(struct family_run *r, const struct family_table *t,
     note(r, t, value, true);
 }
 
-static void take_survivor(void *arg, const struct dr_value *value, DR_UNUSED uint32_t count)
+static void take_survivor(void *arg, const struct dr_value *value, uint32_t count)
 {
     const struct reading *x = arg;
     note(x->run, x->rows->table, value, false);

@@ -13,19 +13,20 @@ enum { INDENT_MAX = 16, TABLES_NAMED_MAX = 30 };
 
 static bool has_action(const json_t *line, const char *action)
 {
-    return strcmp(family_string(line, "action"), action) == 0;
+    return strcmp(dr_json_get_text(line, "action"), action) == 0;
 }
 
 static bool fill_line(void *tree, uint64_t row, struct dr_str *cell)
 {
     const json_t *line = json_array_get(tree, row);
-    const char *index = family_string(line, "index");
-    int depth = (int)family_count_of(line, "depth");
+    const char *index = dr_json_get_text(line, "index");
+    int depth = (int)dr_json_get_count(line, "depth");
     dr_str_addf(&cell[0], "%*s%s", 2 * (depth < INDENT_MAX ? depth : INDENT_MAX), "",
-                family_string(line, "table"));
-    dr_str_add(&cell[1], family_string(line, "via"));
-    dr_str_add(&cell[2], has_action(line, "keep") ? "parents stay" : family_string(line, "action"));
-    dr_print_count(&cell[3], family_count_of(line, "rows"));
+                dr_json_get_text(line, "table"));
+    dr_str_add(&cell[1], dr_json_get_text(line, "via"));
+    dr_str_add(&cell[2],
+               has_action(line, "keep") ? "parents stay" : dr_json_get_text(line, "action"));
+    dr_print_count(&cell[3], dr_json_get_count(line, "rows"));
     dr_str_add(&cell[4], depth == 0 ? "-" : index != NULL ? index : "MISSING");
     return true;
 }
@@ -43,10 +44,10 @@ static void add_tree(struct dr_plan *p, json_t *tree)
     p->about = dr_plan_take_text(p, &text);
     for (size_t i = 0; i < json_array_size(tree); i++) {
         const json_t *line = json_array_get(tree, i);
-        if (family_string(line, "advice") != NULL) {
+        if (dr_json_get_text(line, "advice") != NULL) {
             dr_plan_add_scope(p, "warning",
                               "each batch may read all of %s; this index would help: %s",
-                              family_string(line, "table"), family_string(line, "advice"));
+                              dr_json_get_text(line, "table"), dr_json_get_text(line, "advice"));
         }
     }
 }
@@ -58,11 +59,11 @@ static void add_tables(struct dr_plan *p, const json_t *tree)
     size_t count = 0;
     for (size_t i = 0; i < json_array_size(tree); i++) {
         const json_t *line = json_array_get(tree, i);
-        if (has_action(line, "delete") && family_count_of(line, "rows") > 0 &&
+        if (has_action(line, "delete") && dr_json_get_count(line, "rows") > 0 &&
             ++count <= TABLES_NAMED_MAX) {
             dr_str_addf(&text, "%s%s of %s", count > 1 ? ", " : "",
-                        dr_plan_count_text(p, family_count_of(line, "rows")),
-                        family_string(line, "table"));
+                        dr_plan_count_text(p, dr_json_get_count(line, "rows")),
+                        dr_json_get_text(line, "table"));
         }
     }
     if (count > 0) {
@@ -77,7 +78,7 @@ static void add_selection(struct dr_plan *p)
     const json_t *tenant = json_object_get(job, "tenant");
     if (tenant != NULL) {
         dr_plan_add_scope(p, "tenant", "%s = %s, in every table that has the column",
-                          family_string(tenant, "column"), family_string(tenant, "value"));
+                          dr_json_get_text(tenant, "column"), dr_json_get_text(tenant, "value"));
         return;
     }
     dr_sql_purge_tell_selection(p);
@@ -85,27 +86,27 @@ static void add_selection(struct dr_plan *p)
 
 static void add_warnings(struct dr_plan *p)
 {
-    if (family_string(p->extra, "spellings") != NULL) {
-        dr_plan_add_scope(p, "warning", "%s", family_string(p->extra, "spellings"));
+    if (dr_json_get_text(p->extra, "spellings") != NULL) {
+        dr_plan_add_scope(p, "warning", "%s", dr_json_get_text(p->extra, "spellings"));
     }
-    if (family_flag(p->extra, "may_miss_links")) {
+    if (dr_json_get_flag(p->extra, "may_miss_links")) {
         dr_plan_add_scope(
             p, "warning",
             "children in tables that this user may not see are not found; with the PROCESS "
             "privilege, drover checks for such tables and runs faster");
     }
-    if (family_count_of(p->facts, "kept") > p->held) {
+    if (dr_json_get_count(p->facts, "kept") > p->held) {
         dr_plan_add_scope(
             p, "warning",
             "%s of the %s chosen rows stay, because rows that are kept depend on them",
-            dr_plan_count_text(p, family_count_of(p->facts, "kept") - p->held),
-            dr_plan_count_text(p, family_count_of(p->facts, "chosen")));
+            dr_plan_count_text(p, dr_json_get_count(p->facts, "kept") - p->held),
+            dr_plan_count_text(p, dr_json_get_count(p->facts, "chosen")));
     }
-    if (family_count_of(p->extra, "unchosen") > 0) {
+    if (dr_json_get_count(p->extra, "unchosen") > 0) {
         dr_plan_add_scope(
             p, "warning",
             "%s rows of %s that were not chosen go too, because they depend on chosen rows",
-            dr_plan_count_text(p, family_count_of(p->extra, "unchosen")), p->target);
+            dr_plan_count_text(p, dr_json_get_count(p->extra, "unchosen")), p->target);
     }
 }
 
@@ -116,13 +117,13 @@ static void add_promise(struct dr_plan *p)
     for (size_t i = 0; i < json_array_size(warnings); i++) {
         dr_plan_add_scope(p, "warning", "%s", json_string_value(json_array_get(warnings, i)));
     }
-    if (family_count_of(promise, "rehearsed") > 0) {
+    if (dr_json_get_count(promise, "rehearsed") > 0) {
         dr_plan_add_scope(p, "rehearsal",
                           "rehearsed on %s of the rows: deleted, restored and found equal in a "
                           "transaction that was rolled back",
-                          dr_plan_count_text(p, family_count_of(promise, "rehearsed")));
-    } else if (family_string(promise, "obstacle") != NULL) {
-        dr_plan_add_scope(p, "rehearsal", "none (%s)", family_string(promise, "obstacle"));
+                          dr_plan_count_text(p, dr_json_get_count(promise, "rehearsed")));
+    } else if (dr_json_get_text(promise, "obstacle") != NULL) {
+        dr_plan_add_scope(p, "rehearsal", "none (%s)", dr_json_get_text(promise, "obstacle"));
     }
 }
 
@@ -133,8 +134,8 @@ static const char *command(struct dr_plan *p, const char *what)
                            ? json_object_get(p->extra, "changing")
                            : NULL;
     return dr_plan_json_text(p, json_pack("{s:s, s:s, s:{s:s}, s:O*}", "family", what, "shape",
-                                          family_string(p->extra, "shape"), "range", "collection",
-                                          p->target, "changing", changing));
+                                          dr_json_get_text(p->extra, "shape"), "range",
+                                          "collection", p->target, "changing", changing));
 }
 
 /* The runner finds the files of earlier steps by these positions. Other steps may follow those
@@ -149,7 +150,7 @@ static void add_steps(struct dr_plan *p, bool is_one_stage)
         {.kind = DR_STEP_ERASE,
          .query = command(p, "erase"),
          .rollback_query = p->request->irreversible ? NULL : command(p, "restore"),
-         .estimated = family_count_of(p->extra, "rows"),
+         .estimated = dr_json_get_count(p->extra, "rows"),
          .title = "erase, children before parents"},
         {.kind = DR_STEP_VERIFY,
          .query = command(p, "verify"),
@@ -157,7 +158,7 @@ static void add_steps(struct dr_plan *p, bool is_one_stage)
          .title = is_one_stage ? "verify the linked tables" : "verify and write the certificate"},
     };
     int64_t before = 0;
-    const bool is_dropped = json_is_true(json_object_get(p->request->json, "drop_when_empty"));
+    const bool is_dropped = dr_json_get_flag(p->request->json, "drop_when_empty");
     const json_t *tables = json_object_get(p->extra, "tables");
     for (size_t i = 0; !is_dropped && i < json_array_size(tables); i++) {
         const json_t *t = json_array_get(tables, i);
@@ -183,14 +184,14 @@ enum dr_code dr_sql_family_plan(struct dr_plan *p, struct dr_err *err)
         "list_hash", "older_than",     "keep_newest", NULL};
     p->facts = json_incref(json_object_get(p->extra, "layout"));
     json_t *tree = json_object_get(p->facts, "tree");
-    p->held = family_count_of(p->extra, "held");
+    p->held = dr_json_get_count(p->extra, "held");
     dr_plan_select_by(p, selecting);
     add_selection(p);
     add_tables(p, tree);
     add_warnings(p);
     add_promise(p);
     add_tree(p, tree);
-    if (family_count_of(p->extra, "rows") > 0) {
+    if (dr_json_get_count(p->extra, "rows") > 0) {
         add_steps(p, false);
     }
     const bool is_tenant = json_object_get(p->request->json, "tenant") != NULL;
@@ -202,7 +203,7 @@ enum dr_code dr_sql_family_plan(struct dr_plan *p, struct dr_err *err)
 void dr_sql_family_plan_linked(struct dr_plan *p)
 {
     if (json_object_get(p->extra, DR_LINKED_TABLES) != NULL &&
-        family_count_of(p->extra, "rows") > 0) {
+        dr_json_get_count(p->extra, "rows") > 0) {
         add_warnings(p);
         add_promise(p);
         add_steps(p, true);

@@ -41,7 +41,7 @@ bool family_probe_begin(const struct family_model *m, const struct family_table 
            !family_has_triggers(m); /* either could make a child meanwhile */
 }
 
-static void take_counts(void *table, const struct dr_value *value, DR_UNUSED uint32_t count)
+static void take_counts(void *table, const struct dr_value *value, uint32_t count)
 {
     for (struct family_link *l = ((struct family_table *)table)->links; l != NULL; l = l->next) {
         if (can_probe(l)) {

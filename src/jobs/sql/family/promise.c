@@ -105,10 +105,10 @@ struct rehearsal {
 };
 
 static void take_misfit(void *arg, const struct family_section *s, const struct dr_reject *reject,
-                        DR_UNUSED json_t *marks)
+                        json_t *marks)
 {
     struct rehearsal *h = arg;
-    if (!family_flag(h->run->job, "allow_misfits")) {
+    if (!dr_json_get_flag(h->run->job, "allow_misfits")) {
         family_fail(&h->run->db, DR_REFUSED,
                     "a rollback could not put the row %.200s of %s back, as a rehearsal has shown: "
                     "%s; correct such rows, " DR_SQL_MISFIT_OPTIONS,
@@ -207,7 +207,7 @@ json_t *family_promise(struct family_run *r)
     struct family_table *root = first_chosen(m);
     const char *obstacle = NULL;
     json_t *warnings = json_array();
-    bool with_archive = !family_flag(r->job, "irreversible");
+    bool with_archive = !dr_json_get_flag(r->job, "irreversible");
     dr_sqldb_catalog_begin();
     for (size_t i = 0; i < m->table_count; i++) {
         if (m->table[i]->rows > 0 || is_changed(m->table[i])) {
@@ -215,13 +215,13 @@ json_t *family_promise(struct family_run *r)
         }
     }
     for (size_t i = 0; i < m->table_count; i++) {
-        const char *own =
-            with_archive ? check_table(m->db, m->table[i], family_flag(r->job, "drop_when_empty"))
-                         : NULL;
+        const char *own = with_archive ? check_table(m->db, m->table[i],
+                                                     dr_json_get_flag(r->job, "drop_when_empty"))
+                                       : NULL;
         obstacle = obstacle != NULL ? obstacle : own;
         warn_of_doubtful(m, m->table[i], &warnings);
         warn_of_unrestorable(m->table[i], &warnings);
-        if (with_archive && family_flag(r->job, "allow_misfits")) {
+        if (with_archive && dr_json_get_flag(r->job, "allow_misfits")) {
             warn_of_misfits(m, m->table[i], &warnings);
         }
     }

@@ -192,11 +192,11 @@ static enum dr_code guard_newest(const struct dr_request *r, const json_t *tree,
          i++) {
         const json_t *line = json_array_get(tree, i);
         if (json_equal(json_object_get(line, "table"), root) &&
-            strcmp(family_string(line, "action"), "delete") == 0) {
+            strcmp(dr_json_get_text(line, "action"), "delete") == 0) {
             return dr_fail(err, DR_REFUSED,
                            "%s: the newest rows could be deleted as children (%s); use "
                            "\"cut_chain\", or leave out \"keep_newest\"",
-                           r->target, family_string(line, "via"));
+                           r->target, dr_json_get_text(line, "via"));
         }
     }
     return DR_OK;

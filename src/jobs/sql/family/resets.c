@@ -134,7 +134,7 @@ static void write_texts(const struct undoing *u, struct dr_sql_row *const *row, 
         dr_str_addf(&t->is_back, " AND %s %s ", column, u->db->sql->same);
         add_old_value(u, k, row, count, &t->is_back);
         dr_str_addf(&t->is_unchanged, " AND %s %s (%s)", column, u->db->sql->same,
-                    family_string(u->reset, u->section->shape.column[k].name));
+                    dr_json_get_text(u->reset, u->section->shape.column[k].name));
     }
     for (uint32_t k = 0; k < table->column_count; k++) {
         if (table->column[k].is_stamped) {

@@ -47,16 +47,16 @@ static void add_relations(struct family_restorer *x, struct dr_sql_load *request
         const json_t *link = json_array_get(x->links, i);
         const json_t *child = json_object_get(link, "child");
         const json_t *parent = json_object_get(link, "parent");
-        if (!family_flag(link, "enforced") && !family_flag(link, "resets") &&
+        if (!dr_json_get_flag(link, "enforced") && !dr_json_get_flag(link, "resets") &&
             json_object_size(json_object_get(link, "when")) == 0) {
             k[request->relation_count++] = (struct dr_sql_foreign_key){
-                .child_schema = family_string(child, "schema"),
-                .child_table = family_string(child, "table"),
+                .child_schema = dr_json_get_text(child, "schema"),
+                .child_table = dr_json_get_text(child, "table"),
                 .child_column = columns_of(x->db, child),
-                .parent_schema = family_string(parent, "schema"),
-                .parent_table = family_string(parent, "table"),
+                .parent_schema = dr_json_get_text(parent, "schema"),
+                .parent_table = dr_json_get_text(parent, "table"),
                 .parent_column = columns_of(x->db, parent),
-                .columns.count = (uint32_t)json_array_size(json_object_get(child, "columns"))};
+                .columns.count = (uint32_t)dr_json_get_length(child, "columns")};
         }
     }
 }

@@ -8,6 +8,7 @@
 
 #include "base/array.h"
 #include "base/hash.h"
+#include "data/value.h"
 
 enum { NUMBER_BYTES = 32 };
 
@@ -19,17 +20,12 @@ void family_rows_add(struct family_db *db, struct family_rows *rows, struct dr_v
     }
 }
 
-static bool has_bytes(const struct dr_value *v)
-{
-    return v->type == DR_V_TEXT || v->type == DR_V_BLOB;
-}
-
 void family_rows_copy(struct family_db *db, struct family_rows *rows, const struct dr_value *value,
                       uint32_t count)
 {
     struct dr_value *row = family_alloc(db, count, sizeof *row);
     for (uint32_t i = 0; row != NULL && i < count; i++) {
-        char *bytes = has_bytes(&value[i]) ? family_alloc(db, value[i].len + 1, 1) : NULL;
+        char *bytes = dr_value_has_bytes(&value[i]) ? family_alloc(db, value[i].len + 1, 1) : NULL;
         if (bytes != NULL && value[i].len > 0) {
             memcpy(bytes, value[i].data, value[i].len);
         }
@@ -89,7 +85,7 @@ uint64_t family_value_hash(uint64_t hash, const struct dr_value *v)
 {
     char number[NUMBER_BYTES];
     uint64_t length = UINT64_MAX;
-    if (has_bytes(v)) {
+    if (dr_value_has_bytes(v)) {
         length = v->len;
         hash = dr_fnv1a(hash, v->data, v->len);
     } else if (v->type == DR_V_INT || v->type == DR_V_REAL) {

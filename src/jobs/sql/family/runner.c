@@ -13,7 +13,6 @@ enum { MODEL_VALID_MS = 5000, MODEL_VALID_FACTOR = 50 };
 static enum dr_code open_runner(const struct dr_context *context, struct dr_store *store,
                                 void **impl_out, struct dr_err *err)
 {
-    (void)context;
     if (store == NULL) {
         return dr_fail(err, DR_INPUT, "this kind of operation needs an SQL database");
     }
@@ -67,7 +66,7 @@ static void begin_step(struct family_run *r, const struct dr_step_env *env, stru
     if (db->sql->engine == DR_SQL_MARIADB && l->tries <= 1) {
         db->changing = json_object_get(r->command, "changing");
     }
-    r->with_archive = !family_flag(r->job, "irreversible");
+    r->with_archive = !dr_json_get_flag(r->job, "irreversible");
     if (family_ok(db) && l->is_undo) {
         family_undo_open(r);
     } else if (family_ok(db) && r->step == FAMILY_ERASE) {
@@ -77,7 +76,7 @@ static void begin_step(struct family_run *r, const struct dr_step_env *env, stru
 
 static void read_model(struct family_run *r)
 {
-    const char *planned = family_string(r->command, "shape");
+    const char *planned = dr_json_get_text(r->command, "shape");
     dr_mono_ms start = dr_mono_now();
     family_model_destroy(r->model);
     r->model = family_model_create(&r->db, r->job);

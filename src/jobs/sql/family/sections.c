@@ -9,8 +9,8 @@
 static void parse_names(struct family_db *db, const json_t *described, struct dr_sql_shape *shape)
 {
     const json_t *names = json_object_get(described, "columns");
-    shape->schema = family_string(described, "schema");
-    shape->table = family_string(described, "table");
+    shape->schema = dr_json_get_text(described, "schema");
+    shape->table = dr_json_get_text(described, "table");
     shape->column = family_alloc(db, json_array_size(names), sizeof *shape->column);
     for (size_t i = 0; shape->column != NULL && i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
@@ -28,20 +28,21 @@ struct family_sections family_sections_parse(struct family_db *db, const json_t 
     struct family_sections all = {family_alloc(db, json_array_size(list), sizeof *all.at), 0};
     for (size_t i = 0; all.at != NULL && family_ok(db) && i < json_array_size(list); i++) {
         const json_t *described = json_array_get(list, i);
-        struct family_section s = {.shown = family_string(described, "shown"),
-                                   .count = family_count_of(described, "rows"),
+        struct family_section s = {.shown = dr_json_get_text(described, "shown"),
+                                   .count = dr_json_get_count(described, "rows"),
                                    .reset = json_object_get(described, "reset"),
-                                   .is_joined = family_flag(described, "joined")};
-        if (!family_flag(described, "stored")) {
+                                   .is_joined = dr_json_get_flag(described, "joined")};
+        if (!dr_json_get_flag(described, "stored")) {
             continue;
         }
         if (tables == NULL) {
             parse_names(db, described, &s.shape);
         } else {
-            db->rc = dr_sql_shape_parse(json_array_get(tables, family_count_of(described, "entry")),
-                                        db->arena, &s.shape, &db->err);
+            db->rc =
+                dr_sql_shape_parse(json_array_get(tables, dr_json_get_count(described, "entry")),
+                                   db->arena, &s.shape, &db->err);
         }
-        s.shape.engine = family_string(schema, "engine");
+        s.shape.engine = dr_json_get_text(schema, "engine");
         if (s.shown == NULL || s.shape.schema == NULL || s.shape.table == NULL) {
             family_fail(db, DR_CORRUPT, "a frame of the archive does not name its tables");
         }

@@ -111,11 +111,11 @@ static void add_children(struct tree *tree, const struct family_table *t, int de
 static const char *warn_of_spellings(const struct family_model *m, const json_t *tenant)
 {
     struct family_db *db = m->db;
-    const char *warning = NULL, *value = family_string(tenant, "value");
+    const char *warning = NULL, *value = dr_json_get_text(tenant, "value");
     const bool has_letters = value != NULL && value[strspn(value, "0123456789-")] != '\0';
     for (size_t i = 0; has_letters && warning == NULL && family_ok(db) && i < m->order_count; i++) {
         const struct family_column *c =
-            family_column_find(m->order[i], family_string(tenant, "column"));
+            family_column_find(m->order[i], dr_json_get_text(tenant, "column"));
         if (c != NULL) {
             db->rc = dr_sql_warn_of_spellings(db->server, c->table, c->described, m->arena,
                                               &warning, &db->err);
@@ -170,9 +170,9 @@ static json_t *describe(const struct family_model *m, const json_t *job, json_t 
     return json_pack(
         "{s:I, s:{s:I, s:I, s:o, s:I}, s:o, s:o, s:I, s:I, s:o, s:s, s:b, s:O*, s:s*, s:o}", "held",
         (json_int_t)family_legal_total(m), "layout", "chosen", chosen, "kept", kept, "tree",
-        tree.lines, "rehearsed_rows", (json_int_t)family_count_of(promise, "rehearsed"), "promise",
-        promise, "tables", tree.tables, "rows", rows, "unchosen", unchosen, "names", tree.names,
-        "shape", family_model_shape(m), "may_miss_links", m->may_miss_links, "moment",
+        tree.lines, "rehearsed_rows", (json_int_t)dr_json_get_count(promise, "rehearsed"),
+        "promise", promise, "tables", tree.tables, "rows", rows, "unchosen", unchosen, "names",
+        tree.names, "shape", family_model_shape(m), "may_miss_links", m->may_miss_links, "moment",
         json_object_get(job, "moment"), "spellings",
         warn_of_spellings(m, json_object_get(job, "tenant")), "changing", changing_json(m));
 }
@@ -189,9 +189,9 @@ static enum dr_code survey_table(struct dr_store *store, json_t *job, struct dr_
         rc = dr_json_parse("survey", (*out)->extra, strlen((*out)->extra), &extra, err);
     }
     json_t *moment = json_object_get(extra, "moment");
-    if (rc == DR_OK && family_string(moment, "where") == NULL) {
+    if (rc == DR_OK && dr_json_get_text(moment, "where") == NULL) {
         rc = dr_fail(err, DR_REFUSED, "%s is not a table with a primary key",
-                     family_string(job, "table"));
+                     dr_json_get_text(job, "table"));
     }
     if (rc == DR_OK && json_object_set(job, "moment", moment) != 0) {
         rc = dr_fail_nomem(err);

@@ -67,7 +67,7 @@ static void survey_section(struct family_restorer *x, struct family_section *s)
 
 bool family_twins_are_scattered(struct family_run *r, const struct family_entry *e)
 {
-    const char *chosen = family_string(r->job, "table"); /* NULL: any table may be */
+    const char *chosen = dr_json_get_text(r->job, "table"); /* NULL: any table may be */
     if (r->db.sql->engine != DR_SQL_SQLITE) {
         return false;
     }
@@ -83,7 +83,7 @@ bool family_twins_are_scattered(struct family_run *r, const struct family_entry 
 
 static bool survey_frame(struct family_run *r, const struct family_entry *e)
 {
-    if (family_flag(json_object_get(e->manifest, "after"), "begun") ||
+    if (dr_json_get_flag(json_object_get(e->manifest, "after"), "begun") ||
         family_twins_are_scattered(r, e)) {
         struct family_sections all = family_frame_sections(r, e);
         r->walk.has_split_family = true;
@@ -119,8 +119,8 @@ static json_t *seal_left(const struct dr_cipher_key *key, json_t *left)
 static void open_left(struct family_run *r, json_t **saved)
 {
     char *text = NULL;
-    r->db.rc = dr_cipher_open_text(&r->lease->key, "list of twins", family_string(*saved, "sealed"),
-                                   &text, &r->db.err);
+    r->db.rc = dr_cipher_open_text(&r->lease->key, "list of twins",
+                                   dr_json_get_text(*saved, "sealed"), &text, &r->db.err);
     json_decref(*saved);
     *saved = NULL;
     if (family_ok(&r->db)) {
@@ -140,8 +140,8 @@ static bool load_left(struct family_run *r)
         open_left(r, &saved);
     }
     const bool is_valid = saved != NULL &&
-                          family_count_of(saved, "done") == (uint64_t)r->state.done &&
-                          family_count_of(saved, "first") == (uint64_t)r->state.first_frame;
+                          dr_json_get_count(saved, "done") == (uint64_t)r->state.done &&
+                          dr_json_get_count(saved, "first") == (uint64_t)r->state.first_frame;
     if (is_valid) {
         family_counts_from_json(&r->db, json_object_get(saved, "twins"), &r->restorer.twins);
     }

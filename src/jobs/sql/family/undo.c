@@ -50,7 +50,7 @@ static void recall_line(void *arg, const json_t *line)
 {
     struct family_run *r = arg;
     const json_t *hashes = json_object_get(line, "hashes");
-    const char *fate = family_string(line, "fate");
+    const char *fate = dr_json_get_text(line, "fate");
     bool is_conflict = fate != NULL && strcmp(fate, dr_fate_name(DR_FATE_CONFLICT)) == 0;
     for (size_t i = 0; i < json_array_size(hashes); i++) {
         const char *text = json_string_value(json_array_get(hashes, i));
@@ -109,7 +109,7 @@ static struct family_sections sections_of(struct family_run *r, const struct fam
 
 static bool has_flag(const struct family_entry *e, const char *state, const char *flag)
 {
-    return family_flag(json_object_get(e->manifest, state), flag);
+    return dr_json_get_flag(json_object_get(e->manifest, state), flag);
 }
 
 /* Reads a frame, and tells the restorer of the tables that it deleted from. */
@@ -120,9 +120,9 @@ static struct family_entry meet_frame(struct family_run *r, uint64_t n)
     for (size_t i = 0; r->restorer.earlier != NULL && i < json_array_size(sections); i++) {
         const json_t *s = json_array_get(sections, i);
         json_t *entry =
-            json_array_get(json_object_get(e.manifest, "tables"), family_count_of(s, "entry"));
-        const char *table = family_string(s, "shown");
-        if (table != NULL && family_string(entry, "table") != NULL &&
+            json_array_get(json_object_get(e.manifest, "tables"), dr_json_get_count(s, "entry"));
+        const char *table = dr_json_get_text(s, "shown");
+        if (table != NULL && dr_json_get_text(entry, "table") != NULL &&
             json_object_get(s, "reset") == NULL) {
             family_have(&r->db, json_object_set(r->restorer.earlier, table, entry) == 0);
         }
@@ -168,7 +168,7 @@ static bool note_resets(struct family_run *r, const struct family_entry *e)
         }
     }
     family_mend_note(&r->restorer, json_object_get(e->manifest, "originals"));
-    return json_object_size(changed) > 0 || family_flag(r->job, "allow_triggers");
+    return json_object_size(changed) > 0 || dr_json_get_flag(r->job, "allow_triggers");
 }
 
 static bool has_reset_and_deleted_rows(const struct family_state *s)
@@ -198,16 +198,16 @@ static void list_gap(struct family_run *r, const json_t *after)
     const struct family_walk *w = &r->walk;
     const char *table;
     json_t *count;
-    uint64_t rows = difference(w->done, family_count_of(after, "done"));
+    uint64_t rows = difference(w->done, dr_json_get_count(after, "done"));
     if (rows == 0 && w->state != NULL) {
         rows = difference(family_state_progress(w->state), family_state_progress(after));
     } else if (rows == 0) {
-        rows = w->has_damage && family_flag(after, "begun");
+        rows = w->has_damage && dr_json_get_flag(after, "begun");
     } else if (w->state != NULL) {
         json_object_foreach(json_object_get(w->state, "deleted"), table, count)
         {
             uint64_t own = difference((uint64_t)json_integer_value(count),
-                                      family_count_of(json_object_get(after, "deleted"), table));
+                                      dr_json_get_count(json_object_get(after, "deleted"), table));
             if (own > 0 && own <= rows) {
                 list_damage(r, table, own);
                 rows -= own;
@@ -225,7 +225,7 @@ static void count_unknown_tail(struct family_run *r, const json_t *after)
 {
     struct dr_progress_mark *m = &r->lease->mark;
     struct family_walk *w = &r->walk;
-    uint64_t done = family_count_of(after, "done") + w->tail_rows;
+    uint64_t done = dr_json_get_count(after, "done") + w->tail_rows;
     m->done = w->done = done > m->done ? done : m->done;
 }
 
@@ -246,7 +246,7 @@ static void reach(struct family_run *r, const struct family_entry *e)
     struct family_walk *w = &r->walk;
     struct family_restorer *x = &r->restorer;
     json_t *after = json_object_get(e->manifest, "after");
-    bool has_rows = json_array_size(json_object_get(e->manifest, "sections")) > 0;
+    bool has_rows = dr_json_get_length(e->manifest, "sections") > 0;
     if (!is_copying(r)) {
         family_counts_from_json(&r->db, json_object_get(e->manifest, "twins"), &x->twins);
     }
@@ -261,11 +261,11 @@ static void reach(struct family_run *r, const struct family_entry *e)
     list_gap(r, after);
     bool has_gap = w->rejected[DR_FATE_DAMAGED] > damaged;
     x->follows_damage |= has_gap;
-    x->is_root_damaged = family_flag(after, "begun") &&
-                         (x->is_root_damaged || (has_gap && !family_flag(w->state, "begun")));
+    x->is_root_damaged = dr_json_get_flag(after, "begun") &&
+                         (x->is_root_damaged || (has_gap && !dr_json_get_flag(w->state, "begun")));
     json_decref(w->state);
     w->state = json_incref(has_rows ? json_object_get(e->manifest, "before") : after);
-    w->done = family_count_of(w->state, "done");
+    w->done = dr_json_get_count(w->state, "done");
     w->has_damage = false;
 }
 
@@ -276,15 +276,15 @@ static void count_twins(struct family_run *r, const struct family_entry *e,
 {
     struct family_restorer *x = &r->restorer;
     const json_t *before = json_object_get(e->manifest, "before");
-    bool is_late = family_flag(before, "sweep") || family_count_of(before, "pass") > 0 ||
+    bool is_late = dr_json_get_flag(before, "sweep") || dr_json_get_count(before, "pass") > 0 ||
                    family_twins_are_scattered(r, e);
     if (x->is_void) {
         return;
     }
-    if (!family_flag(before, "begun")) {
+    if (!dr_json_get_flag(before, "begun")) {
         family_counts_clear(&x->family_twins);
     }
-    if (!is_late && !family_flag(before, "begun")) {
+    if (!is_late && !dr_json_get_flag(before, "begun")) {
         return;
     }
     if (all->at == NULL) {
@@ -299,7 +299,7 @@ static void count_twins(struct family_run *r, const struct family_entry *e,
  * frame. */
 static void foresee_parents(struct family_run *r, const json_t *before)
 {
-    struct family_entry source = family_journal_try(r, family_count_of(before, "frame"));
+    struct family_entry source = family_journal_try(r, dr_json_get_count(before, "frame"));
     struct family_sections all = sections_of(r, &source);
     for (size_t n = 0; n < all.count; n++) {
         struct family_section *s = &all.at[n];
@@ -364,7 +364,7 @@ static struct family_sections restore_chosen(struct family_run *r, const struct 
     const bool has_children = !is_copying(r) || r->env->undo->choice->aim.table == NULL;
     x->links = json_object_get(e->manifest, "links");
     x->is_part = has_flag(e, "after", "begun");
-    x->had_triggers = family_flag(r->job, "allow_triggers") &&
+    x->had_triggers = dr_json_get_flag(r->job, "allow_triggers") &&
                       !json_is_false(json_object_get(e->manifest, "triggers"));
     family_mend_begin(x, has_children ? json_object_get(e->manifest, "originals") : NULL, &all);
     *awaiting_out = family_choose_rows(r, e, &all);
@@ -448,7 +448,7 @@ static uint64_t step(struct family_run *r, bool is_done_already)
     reach(r, &e);
     if (!family_is_frame_chosen(r, n) || (r->restorer.is_void && family_witness_has_voided(r, n))) {
         e.item_count = 0;
-    } else if (json_array_size(json_object_get(e.manifest, "sections")) > 0) {
+    } else if (dr_json_get_length(e.manifest, "sections") > 0) {
         all = is_done_already ? all : put_back(r, n, &e);
         count_twins(r, &e, &all);
     }
@@ -548,7 +548,7 @@ void family_undo_open(struct family_run *r)
         r->walk.state = family_state_json(r);
         r->walk.done = m->done = (uint64_t)r->state.done;
     }
-    if (has_reset_and_deleted_rows(&r->state) || family_flag(r->job, "allow_triggers")) {
+    if (has_reset_and_deleted_rows(&r->state) || dr_json_get_flag(r->job, "allow_triggers")) {
         family_each_frame(r, note_resets);
     }
     family_choose(r);

@@ -29,7 +29,7 @@ static void check_sight(struct family_run *r, const struct family_table *t, bool
 {
     const json_t *moment = json_object_get(r->job, "moment");
     const bool is_chosen =
-        moment != NULL && t == family_model_table(r->model, family_string(r->job, "table"));
+        moment != NULL && t == family_model_table(r->model, dr_json_get_text(r->job, "table"));
     if (t->described->has_row_security && (is_chosen || had_rows) && family_ok(&r->db)) {
         r->db.rc =
             dr_sql_sight_check(r->db.server, t->described, is_chosen ? moment : NULL, &r->db.err);
@@ -70,11 +70,12 @@ static json_t *tables_json(const struct family_run *r)
     json_t *tables = json_array();
     for (size_t i = 0; i < r->model->table_count; i++) {
         const struct family_table *t = r->model->table[i];
-        json_int_t changed = (json_int_t)family_count_of(r->state.changed, t->shown);
+        json_int_t changed = (json_int_t)dr_json_get_count(r->state.changed, t->shown);
         if (t->is_purged || changed > 0) {
-            dr_json_push(&tables, json_pack("{s:s, s:I, s:I}", "table", t->shown, "deleted",
-                                            (json_int_t)family_count_of(r->state.deleted, t->shown),
-                                            "changed", changed));
+            dr_json_push(&tables,
+                         json_pack("{s:s, s:I, s:I}", "table", t->shown, "deleted",
+                                   (json_int_t)dr_json_get_count(r->state.deleted, t->shown),
+                                   "changed", changed));
         }
     }
     return tables;
@@ -89,12 +90,12 @@ static json_t *head_json(const struct family_run *r)
         schema != NULL ? dr_sqldb_info(r->db.server)->database : r->model->database;
     const bool is_private = dr_uid_is_private(r->lease->op_uid);
     json_t *facts = json_pack("{s:I, s:s*, s:s, s:s*}", "operation", (json_int_t)r->lease->op_id,
-                              "note", is_private ? NULL : family_string(r->job, "note"), "database",
-                              database, "schema", schema);
+                              "note", is_private ? NULL : dr_json_get_text(r->job, "note"),
+                              "database", database, "schema", schema);
     dr_json_put(&facts, "selection",
                 is_private       ? json_string("the rows of an erased person")
-                : tenant != NULL ? json_sprintf("%s = %s", family_string(tenant, "column"),
-                                                family_string(tenant, "value"))
+                : tenant != NULL ? json_sprintf("%s = %s", dr_json_get_text(tenant, "column"),
+                                                dr_json_get_text(tenant, "value"))
                                  : family_selection_json(r));
     dr_json_put(&facts, "started",
                 json_string(dr_wall_text(r->state.started_at, when, sizeof when)));
@@ -200,7 +201,7 @@ static bool is_certified(struct family_run *r)
                family_result(&r->db, NULL) != DR_OK;
     }
     r->db.rc = dr_certificate_read(r->env->queue, r->lease->op_id, &facts, &r->db.err);
-    bool is_there = family_flag(facts, "verified");
+    bool is_there = dr_json_get_flag(facts, "verified");
     json_decref(facts);
     return is_there;
 }

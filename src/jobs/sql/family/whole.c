@@ -101,7 +101,7 @@ static void guard_whole(struct family_db *db, const json_t *job, const struct fa
     }
     for (const struct family_link *l = t->links; l != NULL; l = l->next) {
         if (l->action == FAMILY_KEEP && !l->is_guard &&
-            (family_flag(job, "drop_when_empty") ||
+            (dr_json_get_flag(job, "drop_when_empty") ||
              has_row(db, l->child,
                      family_text(db, "(%s) IN (SELECT %s FROM %s)", l->from.text, l->to.text,
                                  t->quoted)))) {
@@ -110,7 +110,7 @@ static void guard_whole(struct family_db *db, const json_t *job, const struct fa
                 "%s refers to %s but is not part of this job; name it with --collection, or "
                 "remove its %s first",
                 l->child->shown, t->shown,
-                family_flag(job, "drop_when_empty") ? "foreign key" : "references");
+                dr_json_get_flag(job, "drop_when_empty") ? "foreign key" : "references");
         }
     }
 }
@@ -125,7 +125,7 @@ static json_t *survey_linked(struct family_run *r, const json_t *wanted)
     family_model_guard(m, r->job);
     for (size_t i = 0; i < m->order_count; i++) {
         struct family_table *t = m->order[i];
-        t->rows = t->chosen = t->seed == NULL ? 0 : family_count_of(wanted, t->name);
+        t->rows = t->chosen = t->seed == NULL ? 0 : dr_json_get_count(wanted, t->name);
         rows += t->rows;
         guard_whole(&r->db, r->job, t);
     }

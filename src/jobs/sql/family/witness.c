@@ -141,7 +141,7 @@ static enum dr_code probe_frame(void *arg, uint64_t n, struct dr_tally *tally, s
     family_sections_fill(&r->db, &all, e.item, e.item_count);
     family_restorer_init(&x, &r->db, &(struct dr_restore){0});
     family_begin(&r->db);
-    for (size_t i = 0; family_flag(e.manifest, "verdicts") && i < all.count; i++) {
+    for (size_t i = 0; dr_json_get_flag(e.manifest, "verdicts") && i < all.count; i++) {
         if (all.at[i].reset == NULL) {
             probe_section(&x, &all.at[i], tally);
         }

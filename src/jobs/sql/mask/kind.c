@@ -37,7 +37,7 @@ static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
     struct dr_sqldb *db = NULL;
     enum dr_code rc = dr_sql_purge_find_table(r, store, err);
     if (rc == DR_OK) {
-        rc = dr_sql_purge_connect(r->store_url, &db, err);
+        rc = dr_sqldb_open_any(r->store_url, &db, err);
     }
     m->survey.schema = r->database;
     m->survey.table = m->purge.table;

@@ -6,6 +6,7 @@
 
 #include <string.h>
 
+#include "base/url.h"
 #include "jobs/sql/purge/kind.h"
 #include "sql/select/purge_spec.h"
 #include "store/sharded.h"
@@ -28,13 +29,6 @@ enum dr_code dr_sql_purge_read_age(struct dr_jr *jr, struct dr_request *r, struc
     return DR_OK;
 }
 
-enum dr_code dr_sql_purge_connect(const char *url, struct dr_sqldb **out, struct dr_err *err)
-{
-    static const char file[] = "sqlite:";
-    return strncmp(url, file, strlen(file)) == 0 ? dr_sqldb_open_file(url + strlen(file), out, err)
-                                                 : dr_sqldb_open(url, out, err);
-}
-
 struct visit {
     const struct dr_request *request;
     const char *where, *zone; /* to find the oldest row; NULL: to settle the condition */
@@ -45,7 +39,7 @@ static enum dr_code visit_one(const struct visit *v, const char *url, const char
 {
     struct dr_sql_purge *p = v->request->details;
     struct dr_sqldb *db = NULL;
-    enum dr_code rc = dr_sql_purge_connect(url, &db, err);
+    enum dr_code rc = dr_sqldb_open_any(url, &db, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -78,7 +72,7 @@ static enum dr_code visit_all(const struct visit *v, struct dr_err *err)
         const json_t *shard = json_array_get(shards, i);
         const char *url = json_string_value(json_array_get(json_object_get(shard, "urls"), 0));
         rc = url == NULL ? dr_fail(err, DR_UNREACHABLE, "%s: shard %zu has no node", p->table, i)
-                         : visit_one(v, url, json_string_value(json_object_get(shard, "table")),
+                         : visit_one(v, url, dr_json_get_text(shard, "table"),
                                      i + 1 == json_array_size(shards), err);
     }
     json_decref(map);
@@ -107,11 +101,10 @@ enum dr_code dr_sql_purge_find_oldest(const struct dr_request *r, const struct d
 {
     const struct dr_sql_purge *p = r->details;
     const json_t *moment = json_object_get(r->json, "moment");
-    const char *zone = json_string_value(json_object_get(moment, "timezone"));
-    struct dr_purge_spec due = {
-        .where = p->fixed.why != NULL ? p->fixed.chosen
-                                      : json_string_value(json_object_get(moment, "where")),
-        .unmasked = json_string_value(json_object_get(r->json, "unmasked"))};
+    const char *zone = dr_json_get_text(moment, "timezone");
+    struct dr_purge_spec due = {.where = p->fixed.why != NULL ? p->fixed.chosen
+                                                              : dr_json_get_text(moment, "where"),
+                                .unmasked = dr_json_get_text(r->json, "unmasked")};
     if (dr_purge_spec_narrow(&due, r->arena, err) != DR_OK) {
         return DR_NOMEM;
     }

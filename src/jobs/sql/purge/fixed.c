@@ -17,11 +17,6 @@
 
 enum { SCAN_ITEMS = 10000, SCAN_BYTES = 4 * 1024 * 1024, SCAN_MS = 1000 };
 
-static const char *text_of(const json_t *object, const char *key)
-{
-    return json_string_value(json_object_get(object, key));
-}
-
 /* ---- the job ---- */
 
 enum dr_code dr_sql_purge_read_list(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
@@ -79,7 +74,7 @@ json_t *dr_sql_purge_first_spec(const struct dr_request *r)
 
 static bool is_file(const char *url)
 {
-    return strncmp(url, "sqlite:", strlen("sqlite:")) == 0;
+    return dr_url_is_file(url);
 }
 
 static enum dr_code guard_fixed(const struct dr_request *r, const struct dr_collection *c,
@@ -87,7 +82,7 @@ static enum dr_code guard_fixed(const struct dr_request *r, const struct dr_coll
 {
     const struct dr_sql_fixed *f = &dr_sql_purge_of(r)->fixed;
     const bool has_last = json_object_get(r->json, "last_key") != NULL;
-    if (has_last || json_is_true(json_object_get(r->json, "drop_partitions"))) {
+    if (has_last || dr_json_get_flag(r->json, "drop_partitions")) {
         return dr_fail(err, DR_REFUSED,
                        "%s: the keys are fixed by the plan, because %s; leave out \"%s\"", c->name,
                        f->why, has_last ? "last_key" : "drop_partitions");
@@ -105,17 +100,17 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
     }
     s->schema = r->database;
     s->table = p->table;
-    s->where = p->where == NULL && r->age == NULL ? NULL : text_of(moment, "where");
+    s->where = p->where == NULL && r->age == NULL ? NULL : dr_json_get_text(moment, "where");
     s->newest = r->age != NULL && r->age->newest.count > 0 ? &r->age->newest : NULL;
-    s->among = text_of(moment, "written_where");
-    s->zone = dr_purge_zone(text_of(moment, "timezone"));
+    s->among = dr_json_get_text(moment, "written_where");
+    s->zone = dr_purge_zone(dr_json_get_text(moment, "timezone"));
     s->list = p->list;
-    s->unmasked = text_of(r->json, "unmasked");
+    s->unmasked = dr_json_get_text(r->json, "unmasked");
     s->list_columns = json_object_get(r->json, "keys_columns");
     s->allows_triggers = r->allow_triggers;
     s->allows_scan = r->allow_scan;
     s->asks_extent = c->selected != DR_EXTENT_COUNTED;
-    enum dr_code rc = dr_sql_purge_connect(r->store_url, &db, err);
+    enum dr_code rc = dr_sqldb_open_any(r->store_url, &db, err);
     if (rc == DR_OK) {
         rc = dr_sql_selection_fix(db, s, r->slices, r->arena, &p->fixed, err);
     }
@@ -186,7 +181,7 @@ static enum dr_code count_referenced(const struct dr_request *r, struct dr_store
     uint64_t free_rows = 0;
     enum dr_code rc = DR_OK;
     if (json_string_length(json_object_get(references, "tables")) == 0 ||
-        json_is_true(json_object_get(references, "is_tree")) || dr_spool_count(r->slices) < 2) {
+        dr_json_get_flag(references, "is_tree") || dr_spool_count(r->slices) < 2) {
         return DR_OK;
     }
     for (uint64_t n = 0; rc == DR_OK && n < dr_spool_count(r->slices); n++) {
@@ -303,10 +298,10 @@ static enum dr_code examine_on_shard(const struct dr_request *r, const json_t *m
     struct dr_sql_purge details = *dr_sql_purge_of(r);
     struct dr_sql_selection selection = {0};
     struct dr_collection unused = {.name = r->target};
-    shard.store_url = text_of(model, "url");
-    shard.database = text_of(model, "schema");
+    shard.store_url = dr_json_get_text(model, "url");
+    shard.database = dr_json_get_text(model, "schema");
     shard.details = &details;
-    details.table = text_of(model, "table");
+    details.table = dr_json_get_text(model, "table");
     enum dr_code rc = dr_sql_purge_fix(&shard, &selection, moment, &unused, err);
     if (details.fixed.why != NULL) {
         return dr_fail(err, DR_REFUSED,
@@ -356,7 +351,7 @@ enum dr_code dr_sql_purge_resolve_fixed(struct dr_request *r, const struct dr_su
                                         struct dr_err *err)
 {
     const struct dr_sql_purge *p = r->details;
-    const char *warnings[] = {text_of(json_object_get(r->json, "moment"), "warning"),
+    const char *warnings[] = {dr_json_get_text(json_object_get(r->json, "moment"), "warning"),
                               p->fixed.warning, p->age.warning, p->age.tenant_warning,
                               p->fixed.why != NULL && p->key_count > 0
                                   ? "fixed keys are deleted in the order of the table's own key"
@@ -392,20 +387,20 @@ void dr_sql_purge_tell_selection(struct dr_plan *plan)
     const struct dr_sql_purge *p = plan->request->details;
     const struct dr_sql_fixed *f = &p->fixed;
     const json_t *moment = json_object_get(plan->request->json, "moment");
-    const char *named = text_of(plan->request->json, "where_timezone");
-    const char *evaluated = text_of(moment, plan->request->age != NULL ? "written_where"
-                                            : f->why != NULL           ? "fixed_where"
-                                                                       : "where");
+    const char *named = dr_json_get_text(plan->request->json, "where_timezone");
+    const char *evaluated = dr_json_get_text(moment, plan->request->age != NULL ? "written_where"
+                                                     : f->why != NULL           ? "fixed_where"
+                                                                                : "where");
     if (p->where != NULL) {
         dr_plan_add_scope(plan, "where", "%s", p->where);
     }
     if (p->where != NULL && evaluated != NULL) {
         dr_plan_add_scope(plan, "time zone", "%s (%s)",
-                          named != NULL ? named : text_of(moment, "timezone"),
+                          named != NULL ? named : dr_json_get_text(moment, "timezone"),
                           named != NULL ? "named by the job" : owner);
         dr_plan_add_scope(plan, "selected at",
                           "%s by %s clock; rows that fall due later belong to the next run",
-                          text_of(moment, "local"), owner);
+                          dr_json_get_text(moment, "local"), owner);
         if (strcmp(evaluated, p->where) != 0) {
             dr_plan_add_scope(plan, "evaluated as", "%s", evaluated);
         }

@@ -94,8 +94,8 @@ static enum dr_code load_keys(const char *path, json_t *job, struct dr_err *err)
 
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 {
-    const char *mode = json_string_value(json_object_get(d->job, "mode"));
-    const char *list = json_string_value(json_object_get(d->given, "keys-from"));
+    const char *mode = dr_json_get_text(d->job, "mode");
+    const char *list = dr_json_get_text(d->given, "keys-from");
     if ((mode == NULL || strcmp(mode, "rows") == 0) && json_object_get(d->job, "where") == NULL &&
         list == NULL && json_object_get(d->job, "older_than") == NULL &&
         json_object_get(d->job, "keep_newest") == NULL) {

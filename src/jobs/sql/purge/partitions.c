@@ -17,16 +17,11 @@ enum dr_code dr_sql_purge_read_partitions(struct dr_jr *jr, struct dr_request *r
                    p->mode == DR_SQL_ROWS ? "dest" : "mode");
 }
 
-static const char *text_of(const json_t *object, const char *key)
-{
-    return json_string_value(json_object_get(object, key));
-}
-
 static uint64_t add_step(struct dr_plan *p, struct dr_walk *w, const json_t *found,
                          struct dr_str *names)
 {
     json_t *partition = json_object_get(found, "partition");
-    const char *name = text_of(partition, "name");
+    const char *name = dr_json_get_text(partition, "name");
     struct dr_plan_step step = dr_walk_step(p, DR_STEP_ERASE, DR_STAGE_PREPARE);
     struct dr_range range = w->range;
     struct dr_str query = {0};
@@ -34,7 +29,7 @@ static uint64_t add_step(struct dr_plan *p, struct dr_walk *w, const json_t *fou
     range.is_spec_of_request = true;
     range.partition = dr_plan_json_text(p, json_incref(partition));
     step.node = range.node;
-    step.estimated = (uint64_t)json_integer_value(json_object_get(found, "rows"));
+    step.estimated = dr_json_get_count(found, "rows");
     step.title = dr_plan_text(p, "drop partition %s of %s on %s", name, p->target, range.node);
     dr_walk_print_query(&step, &range, &query);
     step.query = dr_plan_take_text(p, &query);
@@ -49,8 +44,8 @@ static void tell_kept(struct dr_plan *p, struct dr_walk *w, const json_t *kept)
 {
     for (size_t i = 0; i < json_array_size(kept); i++) {
         const json_t *one = json_array_get(kept, i);
-        dr_plan_add_scope(p, "row by row", "partition %s, because %s", text_of(one, "name"),
-                          text_of(one, "why"));
+        dr_plan_add_scope(p, "row by row", "partition %s, because %s",
+                          dr_json_get_text(one, "name"), dr_json_get_text(one, "why"));
     }
     if (json_array_size(kept) > 0) {
         dr_plan_warn(p, &w->part, "some partitions are selected whole, but cannot be dropped");
@@ -75,7 +70,7 @@ bool dr_sql_purge_plan_partitions(struct dr_plan *p, struct dr_walk *w)
     }
     const char *why = survey == NULL              ? "SQLite has no partitions"
                       : json_array_size(kept) > 0 ? "see below"
-                                                  : text_of(survey, "why_none");
+                                                  : dr_json_get_text(survey, "why_none");
     if (names.len > 0) {
         dr_plan_add_scope(p, "partitions", "dropped whole: %s", dr_plan_take_text(p, &names));
     } else {
@@ -83,11 +78,11 @@ bool dr_sql_purge_plan_partitions(struct dr_plan *p, struct dr_walk *w)
                           why != NULL ? why : "the expression covers no partition's bounds");
     }
     tell_kept(p, w, kept);
-    if (text_of(survey, "detached") != NULL) {
+    if (dr_json_get_text(survey, "detached") != NULL) {
         dr_plan_add_scope(p, "warning",
                           "%s holds the rows of a partition that an unfinished operation has "
                           "detached; resume that operation, or roll it back",
-                          text_of(survey, "detached"));
+                          dr_json_get_text(survey, "detached"));
     }
     return json_array_size(dropped) > 0 && rest->rows == 0 && rest->is_rows_known;
 }

@@ -41,15 +41,14 @@ static const struct dr_sql_purge *wants(const struct dr_plan *p)
 static const char *expression_of(const struct dr_plan *p)
 {
     const json_t *moment = json_object_get(p->request->json, "moment");
-    return p->request->age == NULL ? wants(p)->where
-                                   : json_string_value(json_object_get(moment, "where"));
+    return p->request->age == NULL ? wants(p)->where : dr_json_get_text(moment, "where");
 }
 
 /* --- facts ----------------------------------------------------------------------------------- */
 
 static const char *text_of(const json_t *object, const char *key, const char *absent)
 {
-    const char *text = json_string_value(json_object_get(object, key));
+    const char *text = dr_json_get_text(object, key);
     return text == NULL || text[0] == '\0' ? absent : text;
 }
 
@@ -78,12 +77,12 @@ static enum dr_code read_facts(struct dr_plan *p, struct facts *f, struct dr_err
     f->key_index = text_of(p->extra, "key_index", NULL);
     f->plan = text_of(p->extra, "plan", "?");
     f->advice = text_of(p->extra, "advice", NULL);
-    f->is_unique = json_is_true(json_object_get(p->extra, "key_is_unique"));
-    f->uses_index = json_is_true(json_object_get(p->extra, "uses_index"));
+    f->is_unique = dr_json_get_flag(p->extra, "key_is_unique");
+    f->uses_index = dr_json_get_flag(p->extra, "uses_index");
     f->references = json_object_get(p->extra, "references");
-    f->referenced = (uint64_t)json_integer_value(json_object_get(f->references, "rows"));
+    f->referenced = dr_json_get_count(f->references, "rows");
     enum dr_code rc = list_key(p, f, err);
-    f->serves = json_is_true(json_object_get(p->extra, "serves")) ||
+    f->serves = dr_json_get_flag(p->extra, "serves") ||
                 (f->uses_index && where != NULL && f->first_column != NULL &&
                  dr_sql_has_name(where, f->first_column));
     return rc;
@@ -271,13 +270,13 @@ static void tell_tree(struct dr_plan *p, const struct facts *f, struct dr_plan_p
 {
     const json_t *counted = json_object_get(f->references, "chained");
     const uint64_t chained = (uint64_t)json_integer_value(counted);
-    const uint64_t levels = (uint64_t)json_integer_value(json_object_get(f->references, "levels"));
+    const uint64_t levels = dr_json_get_count(f->references, "levels");
     const char *remedy =
         dr_plan_text(p, "--cut-chain %s sets the references to purged rows to NULL instead",
                      text_of(f->references, "column", "COLUMN"));
     dr_plan_add_scope(p, "order", "leaves first, one pass for each level");
     /* Of fixed keys, the survey has seen only the first slice. */
-    if (counted == NULL || json_integer_value(json_object_get(p->request->json, "slices")) > 1) {
+    if (counted == NULL || dr_json_get_integer(p->request->json, "slices") > 1) {
         dr_plan_warn(p, part,
                      dr_plan_text(p,
                                   "rows in a cycle or above a row that stays will stay, and "
@@ -307,7 +306,7 @@ static void tell_references(struct dr_plan *p, const struct facts *f, struct dr_
                                   dr_plan_count_text(p, f->referenced),
                                   text_of(f->references, "tables", "other tables")));
     }
-    if (json_is_true(json_object_get(f->references, "is_tree"))) {
+    if (dr_json_get_flag(f->references, "is_tree")) {
         tell_tree(p, f, part);
     }
 }

@@ -271,7 +271,7 @@ static enum dr_code normalise(const struct dr_jr *jr, struct dr_request *r, stru
     if (r->json == NULL) {
         return dr_fail_nomem(err);
     }
-    if (strcmp(json_string_value(json_object_get(r->json, "store")), DR_SHARDED_URL) == 0 &&
+    if (strcmp(dr_json_get_text(r->json, "store"), DR_SHARDED_URL) == 0 &&
         json_object_set_new(r->json, "store", json_string(r->store_url)) != 0) { /* its front */
         return dr_fail_nomem(err);
     }

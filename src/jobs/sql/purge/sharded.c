@@ -22,7 +22,7 @@ enum dr_code dr_sql_purge_read_sharded(const struct dr_jr *jr, struct dr_request
         dr_sharded_map(dr_sql_purge_of(r)->table, &map, NULL) != DR_OK) {
         return DR_OK; /* the survey says what is wrong */
     }
-    const char *front = json_string_value(json_object_get(map, "front"));
+    const char *front = dr_json_get_text(map, "front");
     r->store_url = front == NULL ? r->store_url : dr_arena_strdup(r->arena, front);
     json_decref(map);
     if (r->store_url == NULL) {
