@@ -41,7 +41,7 @@ module(DROVER_S3 s3 drover "^src/net/s3/" src/net/s3/s3_loader.c)
 module(DROVER_TOKENSERVER tokenserver drover "^src/tokenserver/" src/tokenserver/purge_loader.c)
 if(DROVER_RAFT)
     module(DROVER_API daemon drover "^src/(api/|${RAFT_SOURCES})"
-        src/api/serve_loader.c src/collections/peer/cluster_loader.c)
+        src/api/serve_loader.c src/collections/cluster/cluster_loader.c)
 endif()
 
 add_executable(core EXCLUDE_FROM_ALL src/drover/main.c)

@@ -42,7 +42,7 @@ THREADS = {
     "src/care/notify.c": "test_api",
     "src/care/policy/runner.c": "test_policy_runner",
     "src/care/schedule.c": "test_alerts",
-    "src/collections/peer/cluster.c": "test_cluster test_consistency test_promotions test_shard_store",
+    "src/collections/cluster/cluster.c": "test_cluster test_consistency test_promotions test_shard_store",
     "src/engine/queue/db/committer.c": "test_queue",
     "src/engine/step/ahead.c": "test_move_threads",
     "src/engine/step/move.c": "test_move_threads",

@@ -8,7 +8,7 @@
 #include "archive/remote/remote.h"
 #include "base/json_build.h"
 #include "base/mem.h"
-#include "engine/custody/import.h"
+#include "engine/import/import.h"
 
 enum { ROWS_DEFAULT = 100, ACTION_BYTES = 64 };
 

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "api/api_private.h"
-#include "engine/custody/look.h"
+#include "engine/look/look.h"
 
 /* A request's "table", "filter" and "keys". Zeroed it is empty. */
 struct dr_api_selection {

@@ -8,7 +8,7 @@
 
 #include "api/api.h"
 #include "base/json.h"
-#include "collections/peer/cluster.h"
+#include "collections/cluster/cluster.h"
 
 enum {
     DR_CATALOG_API_TEXT_BYTES = 512,

@@ -6,9 +6,9 @@
 #include "api/api_private.h"
 #include "base/mem.h"
 #include "care/health.h"
-#include "engine/custody/secrecy.h"
+#include "engine/address/address.h"
 #include "engine/queue/daemons.h"
-#include "engine/undo/address.h"
+#include "engine/secrecy/secrecy.h"
 
 enum { RUNS_DEFAULT = 50, RUNS_MAX = 200, WHATS_MAX = 8 };
 

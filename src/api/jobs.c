@@ -8,8 +8,8 @@
 #include "base/json_build.h"
 #include "base/mem.h"
 #include "care/access/access.h"
-#include "engine/operation/job.h"
-#include "engine/operation/sample.h"
+#include "engine/job/job.h"
+#include "engine/job/sample.h"
 #include "engine/operation/show.h"
 
 /* Answer with the operation: 202 when it is new, 200 when the key was used for it before. */

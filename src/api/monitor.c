@@ -10,7 +10,7 @@
 #include "base/version.h"
 #include "care/health.h"
 #include "care/policy/policy.h"
-#include "collections/peer/cluster.h"
+#include "collections/cluster/cluster.h"
 #include "engine/operation/steer.h"
 
 enum { READY_MS = 500, RUNS_SEEN = 256 };

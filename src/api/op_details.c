@@ -5,10 +5,11 @@
 
 #include "api/api_private.h"
 #include "archive/keys/keys.h"
-#include "engine/operation/certificate.h"
-#include "engine/operation/job.h"
+#include "engine/custody/certificate.h"
+#include "engine/job/job.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
+#include "engine/operation/stored.h"
 #include "engine/undo/conflicts.h"
 
 enum dr_code dr_api_op_plan(struct dr_call *c, struct dr_err *err)

@@ -7,11 +7,11 @@
 #include "base/mem.h"
 #include "base/secret.h"
 #include "engine/custody/mark.h"
-#include "engine/custody/secrecy.h"
 #include "engine/operation/explain.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
-#include "engine/undo/rollback.h"
+#include "engine/rollback/rollback.h"
+#include "engine/secrecy/secrecy.h"
 
 enum { OPS_DEFAULT = 50, OPS_MAX = 200, STEPS_DEFAULT = 100, STEPS_MAX = 500 };
 

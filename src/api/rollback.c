@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "api/api_private.h"
-#include "engine/undo/rollback.h"
+#include "engine/rollback/rollback.h"
 
 struct body {
     struct dr_rollback_request request;

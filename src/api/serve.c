@@ -11,6 +11,7 @@
 #include "care/mirror.h"
 #include "care/notify.h"
 #include "care/policy/runner.h"
+#include "care/policy_start.h"
 #include "engine/worker/worker.h"
 
 static enum dr_code run_pool(struct dr_api *api, struct dr_err *err)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Encodes and decodes the bytes of a segment. All numbers are little-endian. Pure; any thread. */
-#include "archive/archive_private.h"
+#include "archive/segment.h"
 
 #include <string.h>
 #include <xxhash.h>

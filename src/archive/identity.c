@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads a segment's file header, and decides whether the segment belongs to the place where it was
  * found. One thread per segment. */
-#include "archive/archive_private.h"
+#include "archive/segment.h"
 
 #include <string.h>
 #include <xxhash.h>

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <xxhash.h>
 
-#include "archive/archive_private.h"
+#include "archive/segment.h"
 #include "base/json_build.h"
 
 enum { MANIFEST_BYTES_MAX = 1024 * 1024 * 1024, HEX_BYTES = 17 };

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Lists folders and segments, and reads a segment's totals. No state; any thread. */
-#include "archive/archive_private.h"
+#include "archive/segment.h"
 
 #include <stdlib.h>
 #include <string.h>

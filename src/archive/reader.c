@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads the frames of a segment with their schemas and outcomes. One thread per handle. */
-#include "archive/archive_private.h"
+#include "archive/segment.h"
 
 #include <assert.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Removes what belongs to an operation, and nothing else. No state; any thread. */
-#include "archive/archive_private.h"
+#include "archive/segment.h"
 
 #include <string.h>
 

@@ -5,7 +5,7 @@
  * carry frame numbers, so lost frames keep their places. A put is synced before the next begins, so
  * a crash can only tear what follows both the acknowledged bytes and the last whole record.
  * One thread per segment. */
-#include "archive/archive_private.h"
+#include "archive/segment.h"
 
 #include "base/array.h"
 #include "base/bytes.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Encrypts and decrypts the records and the context of a segment. Each message is bound to its
  * installation, operation and step, and to the header of its record. One thread per sealer. */
-#include "archive/archive_private.h"
+#include "archive/segment.h"
 
 #include <stdio.h>
 #include <string.h>

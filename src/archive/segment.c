@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Names a segment, and reads its records from the repository. One thread per segment. */
-#include "archive/archive_private.h"
+#include "archive/segment.h"
 
 #include <assert.h>
 #include <stdio.h>

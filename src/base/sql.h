@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* SQLite wrapper: opening, prepared statements, transactions, one translation of result codes.
  *
- * Used by queue/ for drover's own data and by store/sqlite. A struct dr_sql belongs to one thread
- * at a time. SQLITE_BUSY waits up to busy_ms, then is DR_BUSY; SQLITE_FULL is DR_FULL,
+ * Used by queue/ for drover's own data and by adapters/sqlite. A struct dr_sql belongs to one
+ * thread at a time. SQLITE_BUSY waits up to busy_ms, then is DR_BUSY; SQLITE_FULL is DR_FULL,
  * SQLITE_CORRUPT and NOTADB DR_CORRUPT, READONLY DR_READONLY, IOERR DR_IO, CANTOPEN DR_UNREACHABLE,
  * NOMEM DR_NOMEM, CONSTRAINT DR_CONFLICT, other DR_INPUT. Messages hold path, SQLite's text and a
  * remedy. */

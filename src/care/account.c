@@ -6,9 +6,9 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "engine/custody/secrecy.h"
 #include "engine/operation/show.h"
 #include "engine/plan/nouns.h"
+#include "engine/secrecy/secrecy.h"
 
 enum { FACTS = 128, ROOM_FIRST = 16, NUMBER_BYTES = 32, PAIR_BYTES = 72, ERROR_BYTES = 640 };
 

@@ -3,7 +3,7 @@
  * collections/ runs the log, and neither knows the other. Any thread. */
 #pragma once
 
-#include "collections/peer/cluster.h"
+#include "collections/cluster/cluster.h"
 #include "tables/catalog/table.h"
 #include "tables/port.h"
 

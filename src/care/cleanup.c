@@ -8,10 +8,12 @@
 #include "base/mem.h"
 #include "care/health_private.h"
 #include "care/policy/runner.h"
+#include "engine/address/address.h"
 #include "engine/custody/custody.h"
+#include "engine/expiry/expiry.h"
 #include "engine/operation/steer.h"
-#include "engine/undo/address.h"
-#include "engine/undo/rollback.h"
+#include "engine/rollback/rollback.h"
+#include "engine/step/cleanup.h"
 #include "tables/health/health.h"
 
 enum { RECORDS_MAX = 1024 };

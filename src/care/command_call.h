@@ -4,7 +4,7 @@
 #pragma once
 
 #include "care/serve.h"
-#include "engine/operation/job.h"
+#include "engine/job/job.h"
 
 /* Up to ADMIN each role includes those before it. ROWS and HOLDS are given in addition. */
 enum dr_api_role {
@@ -15,9 +15,6 @@ enum dr_api_role {
     DR_ROLE_ROWS,
     DR_ROLE_HOLDS
 };
-
-/* The values of the header Drover-Place, in the order of enum dr_place. */
-#define DR_PLACE_NAMES "request", "state", "store", "archive"
 
 struct dr_call; /* the API's */
 

@@ -8,9 +8,9 @@
 #include "base/mem.h"
 #include "care/health_private.h"
 #include "engine/custody/mark.h"
-#include "engine/custody/secrecy.h"
 #include "engine/operation/steer.h"
 #include "engine/queue/daemons.h"
+#include "engine/secrecy/secrecy.h"
 
 enum { HELD_STEPS_MAX = 64, HEARTBEATS_MAX = 256, DETAILS_MAX = 1000, HOLDER_BYTES = 256 };
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reports what the daemon that started last leaves open to tokens below admin. Any thread. */
-#include "care/access/access.h"
 #include "care/health_private.h"
+#include "care/serve.h"
 #include "engine/queue/documents.h"
 
 enum dr_code dr_findings_of_access(struct dr_queue *q, struct dr_health_report *r,

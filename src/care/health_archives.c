@@ -14,14 +14,15 @@
 #include "base/file.h"
 #include "base/json_build.h"
 #include "care/health_private.h"
-#include "engine/custody/census.h"
-#include "engine/custody/import.h"
 #include "engine/custody/inventory.h"
-#include "engine/custody/secrecy.h"
+#include "engine/expiry/expiry.h"
+#include "engine/import/import.h"
 #include "engine/legal/legal_hold.h"
+#include "engine/look/census.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
 #include "engine/queue/documents.h"
+#include "engine/secrecy/secrecy.h"
 
 enum {
     DETAILS_MAX = 1000,

@@ -2,7 +2,8 @@
 /* Finds erasures that are not done by their due date, or not final after their undo period. */
 #include "base/json_build.h"
 #include "care/health_private.h"
-#include "engine/erasure/erasure.h"
+#include "engine/expiry/erasures.h"
+#include "engine/privacy/erasure/erasure.h"
 
 static const dr_wall_ms grace_ms = 60LL * 60 * 1000;
 

@@ -2,7 +2,7 @@
 /* Reports the old versions of data keys that a bucket has kept. Asks only the queue. Any thread. */
 #include "base/json_build.h"
 #include "care/health_private.h"
-#include "engine/custody/keys.h"
+#include "engine/expiry/keys.h"
 #include "engine/queue/documents.h"
 #include "engine/queue/policies.h"
 

@@ -8,8 +8,8 @@
 #include "base/mem.h"
 #include "care/health_private.h"
 #include "engine/custody/custody.h"
-#include "engine/custody/secrecy.h"
 #include "engine/operation/steer.h"
+#include "engine/secrecy/secrecy.h"
 #include "tables/health/manticore.h"
 
 enum { RETRIES_MAX = 3, STEPS_MAX = 256 };

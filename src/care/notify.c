@@ -14,12 +14,13 @@
 #include "care/hook.h"
 #include "care/outbox.h"
 #include "care/policy/policy.h"
-#include "engine/custody/secrecy.h"
-#include "engine/erasure/erasure.h"
+#include "engine/expiry/erasures.h"
 #include "engine/operation/show.h"
+#include "engine/privacy/erasure/erasure.h"
 #include "engine/queue/daemons.h"
 #include "engine/queue/documents.h"
 #include "engine/queue/watch.h"
+#include "engine/secrecy/secrecy.h"
 
 enum {
     LOOK_MS = 1000,

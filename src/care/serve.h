@@ -15,8 +15,9 @@
 #include "obs/metrics.h"
 
 #define DR_SERVE_LISTEN "127.0.0.1:8350"
+#define DR_ACCESS_DOCUMENT "open-access.json" /* care/access writes it, and health reads it */
 
-struct dr_cluster;      /* collections/peer/cluster.h */
+struct dr_cluster;      /* collections/cluster/cluster.h */
 struct dr_command_call; /* care/command_call.h */
 
 struct dr_serve {

@@ -8,12 +8,13 @@
 #include "base/mem.h"
 #include "cli/erasure_cmd.h"
 #include "cli/look_cmd.h"
-#include "engine/custody/census.h"
 #include "engine/custody/inventory.h"
-#include "engine/custody/secrecy.h"
+#include "engine/expiry/expiry.h"
 #include "engine/legal/legal_hold.h"
+#include "engine/look/census.h"
 #include "engine/queue/documents.h"
 #include "engine/queue/import.h"
+#include "engine/secrecy/secrecy.h"
 
 enum { WHEN_BYTES = 40, COUNT_BYTES = 32, WHAT_BYTES = DR_NAME_BYTES + 160, TARGET_UPTO = 31 };
 enum { OPENED_MAX = 8 }; /* with more archives in buckets, the list is made from the census */

@@ -7,7 +7,7 @@
 
 #include "care/catalog.h"
 #include "cli/cli_private.h"
-#include "tables/record.h"
+#include "tables/catalog/record.h"
 
 enum { PATH_BYTES = 4096 };
 

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "cli/served.h"
+#include "engine/operation/stored.h"
 
 enum { ANSWER_BYTES = 512, WHAT_BYTES = 512, STEPS_SHOWN = 6 };
 

@@ -11,10 +11,12 @@
 #include "cli/served.h"
 #include "engine/custody/custody.h"
 #include "engine/draft.h"
-#include "engine/erasure/erasure.h"
+#include "engine/expiry/erasures.h"
+#include "engine/expiry/expiry.h"
 #include "engine/option_shared.h"
 #include "engine/plan/columns.h"
-#include "engine/subject/subject.h"
+#include "engine/privacy/erasure/erasure.h"
+#include "engine/privacy/subject/subject.h"
 
 enum { DAY_BYTES = 10, WHAT_BYTES = 256, WHEN_BYTES = 40, BACKUP_BYTES_MAX = 1024 * 1024 * 1024 };
 

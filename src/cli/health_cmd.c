@@ -8,9 +8,9 @@
 #include "care/health.h"
 #include "cli/erasure_cmd.h"
 #include "cli/served.h"
-#include "engine/custody/secrecy.h"
 #include "engine/queue/marks.h"
 #include "engine/queue/policies.h"
+#include "engine/secrecy/secrecy.h"
 
 enum { RUNS_PAGE = 64, WHEN_BYTES = 40 };
 

@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "archive/bare.h"
-#include "engine/custody/import.h"
+#include "archive/transfer/bare.h"
+#include "engine/import/import.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/plan/columns.h"
 

@@ -6,8 +6,8 @@
 #include "cli/job_private.h"
 #include "cli/look_cmd.h"
 #include "cli/served.h"
-#include "engine/custody/secrecy.h"
-#include "engine/operation/sample.h"
+#include "engine/job/sample.h"
+#include "engine/secrecy/secrecy.h"
 
 enum { STEPS_SHOWN_DEFAULT = 20 };
 

@@ -4,6 +4,7 @@
  * a client's connection. */
 #include "cli/job_private.h"
 #include "cli/served.h"
+#include "engine/operation/stored.h"
 
 static enum dr_code end_with_nothing_due(struct dr_cli *c, json_t *result, dr_mono_ms begin,
                                          struct dr_err *err)

@@ -13,7 +13,7 @@
 
 #include "base/file.h"
 #include "base/json_build.h"
-#include "engine/custody/keys.h"
+#include "engine/expiry/keys.h"
 
 static json_t *note; /* of the data folder, or NULL; the keyring borrows from it */
 

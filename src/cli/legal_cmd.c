@@ -6,9 +6,9 @@
 
 #include "cli/served.h"
 #include "engine/legal/legal_hold.h"
-#include "engine/operation/paths.h"
 #include "engine/plan/columns.h"
 #include "engine/queue/shared.h"
+#include "engine/request/paths.h"
 
 const struct dr_option dr_cli_legal_add_options[] = {
     {"url", "URL", "the database or bucket, or its name in the configuration", DR_OPT_TEXT,

@@ -2,9 +2,9 @@
 /* What the commands that read an archive's rows share. Main thread. */
 #pragma once
 
-#include "archive/bare.h"
+#include "archive/transfer/bare.h"
 #include "cli/served.h"
-#include "engine/custody/look.h"
+#include "engine/look/look.h"
 
 /* clang-format off */
 #define DR_OPTIONS_LOOK \

@@ -16,9 +16,10 @@
 #include "care/mirror.h"
 #include "cli/cli_private.h"
 #include "engine/custody/custody.h"
-#include "engine/operation/paths.h"
+#include "engine/expiry/expiry.h"
 #include "engine/queue/archives.h"
 #include "engine/queue/daemons.h"
+#include "engine/request/paths.h"
 
 enum { TURN_MS_MAX = 5 * 60 * 1000, TURN_SILENT_MS = 1000, TURN_PAUSE_MS = 20 };
 

@@ -6,7 +6,8 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "cli/erasure_cmd.h"
-#include "engine/undo/address.h"
+#include "engine/address/address.h"
+#include "engine/step/cleanup.h"
 
 enum { CLEANUPS_MAX = 256, HOLDER_BYTES = 256 };
 

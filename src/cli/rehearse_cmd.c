@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "cli/cli_private.h"
-#include "tables/rehearse.h"
+#include "tables/rehearse/rehearse.h"
 
 static void print_lines(const json_t *one, const char *key, const char *head)
 {

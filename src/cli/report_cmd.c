@@ -7,9 +7,10 @@
 #include "care/account.h"
 #include "care/report.h"
 #include "cli/served.h"
-#include "engine/operation/certificate.h"
-#include "engine/operation/job.h"
+#include "engine/custody/certificate.h"
+#include "engine/job/job.h"
 #include "engine/operation/space.h"
+#include "engine/operation/stored.h"
 #include "engine/undo/conflicts.h"
 
 enum { ROWS_SHOWN = 60, HMS_BYTES = 40 };

@@ -8,9 +8,9 @@
 #include "cli/remote_private.h"
 #include "cli/served.h"
 #include "engine/draft.h"
-#include "engine/operation/paths.h"
+#include "engine/request/paths.h"
+#include "engine/rollback/rollback.h"
 #include "engine/undo/conflicts.h"
-#include "engine/undo/rollback.h"
 
 /* ---- options ---- */
 

@@ -7,8 +7,8 @@
 #include "cli/remote_private.h"
 #include "cli/served.h"
 #include "engine/custody/mark.h"
-#include "engine/custody/secrecy.h"
-#include "engine/operation/paths.h"
+#include "engine/request/paths.h"
+#include "engine/secrecy/secrecy.h"
 
 /* Only the owner of the folder can read the catalog, so a daemon plans table jobs itself. */
 static bool is_planned_by_daemon(struct dr_cli *c, const json_t *job)

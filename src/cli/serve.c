@@ -12,7 +12,7 @@
 #include "cli/remote_private.h"
 #include "cli/served.h"
 #ifdef DROVER_RAFT
-#include "collections/peer/cluster.h"
+#include "collections/cluster/cluster.h"
 #endif
 #include "sql/db/sqldb_url.h"
 #include "tables/identity.h"

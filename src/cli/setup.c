@@ -15,7 +15,7 @@
 #include "base/yaml.h"
 #include "cli/cli_private.h"
 #include "cli/key_cmd.h"
-#include "engine/subject/map.h"
+#include "engine/privacy/subject/map.h"
 #include "tables/map.h"
 
 enum { PATH_BYTES = 4096, HOST_BYTES = 64, USER_BYTES = 60, PASSWD_BYTES = 1024 };

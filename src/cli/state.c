@@ -7,7 +7,7 @@
 #include "base/named.h"
 #include "base/text.h"
 #include "cli/cli_private.h"
-#include "engine/operation/migrate.h"
+#include "engine/import/migrate.h"
 #include "engine/queue/legal_holds.h"
 #include "engine/queue/migrate.h"
 #include "engine/queue/shared.h"

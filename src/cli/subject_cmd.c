@@ -14,7 +14,7 @@
 #include "cli/served.h"
 #include "engine/option_shared.h"
 #include "engine/plan/columns.h"
-#include "engine/subject/subject.h"
+#include "engine/privacy/subject/subject.h"
 
 enum { WHEN_BYTES = 40, FORMAT_COUNT = 2 };
 

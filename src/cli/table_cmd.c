@@ -5,8 +5,8 @@
 
 #include "cli/names.h"
 #include "cli/remote_private.h"
+#include "tables/catalog/record.h"
 #include "tables/catalog/table.h"
-#include "tables/record.h"
 
 static const char *text_in(const json_t *o, const char *key)
 {

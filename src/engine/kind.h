@@ -86,7 +86,7 @@ struct dr_kind {
 
     /* Whether the job puts archived items where its sender chooses, who can then read them. */
     bool (*reveals_rows)(const struct dr_request *r);
-    /* Reads some of the selected items, for a kind with a runner (engine/operation/sample.h). */
+    /* Reads some of the selected items, for a kind with a runner (engine/job/sample.h). */
     enum dr_code (*sample)(const struct dr_prepared *p, struct dr_sample *sample,
                            struct dr_err *err);
     /* Refuses a rollback before its wish is stored, for a kind whose undo must not be retried at

@@ -2,7 +2,7 @@
 /* Checks and dispatches the calls between two layouts, and compares layouts for all adapters. */
 #include "shards/layout.h"
 
-#include "store/store_private.h"
+#include "store/handle.h"
 
 enum { ARENA_BYTES = 256 * 1024, LOG_ENTRIES_MAX = 100000, LATE_ROWS_FACTOR = 2 };
 

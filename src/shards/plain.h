@@ -15,7 +15,7 @@
 
 #define DR_PARKED_PLAIN "_dr_plain" /* the front's suffix is DR_FRONT_SPARE */
 
-/* --- shard_admin/plain.c --- */
+/* --- plain.c --- */
 
 /* Whether id->name is one of the two names of the plain table. */
 bool dr_plain_is_named(const struct dr_shard_id *id);
@@ -59,7 +59,7 @@ DR_MUST enum dr_code dr_plain_carry(struct dr_store *s, const struct dr_shard_id
 DR_MUST enum dr_code dr_plain_name_indexes(struct dr_store *s, const struct dr_shard_id *id,
                                            struct dr_err *err);
 
-/* --- shard_admin/replication.c --- */
+/* --- replication.c --- */
 
 struct dr_replication_risk {
     bool is_known;      /* there is such a replica, as opposed to one that may come */
@@ -72,7 +72,7 @@ DR_MUST enum dr_code dr_front_replication_risk(struct dr_store *s, bool is_new_f
                                                bool has_table, struct dr_replication_risk *out,
                                                struct dr_err *err);
 
-/* --- shard_admin/swap.c --- */
+/* --- swap.c --- */
 
 /* A try to get a lock keeps writers waiting for this part of the time that a switch may take. */
 enum { DR_SWAP_LOCK_SHARE = 4 };

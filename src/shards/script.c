@@ -7,7 +7,7 @@
 
 #include "shards/privileges.h"
 #include "shards/script.h"
-#include "store/store_private.h"
+#include "store/handle.h"
 
 struct admin_script admin_begin(struct dr_store *s, const struct dr_shard_id *id,
                                 struct dr_err *err)

@@ -9,7 +9,7 @@
 
 #include "base/hash.h"
 #include "shards/admin.h"
-#include "store/store_private.h"
+#include "store/handle.h"
 
 enum { OWNER_BYTES_MAX = 64, STEM_KEPT_BYTES = 24, LOOKS_MAX = 4 };
 

@@ -41,14 +41,12 @@
 #include "base/err.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "store/sharded.h"
 #include "store/store.h"
 
 enum { DR_SHARD_NAME_BYTES_MAX = 50, DR_SHARD_FENCE_WAIT_MS = 2000, DR_SHARD_TARGETS_MAX = 16 };
 /* The longest name of a sharded table, and the longest that derived names repeat in full. */
 enum { DR_SHARD_TABLE_BYTES_MAX = 64, DR_SHARD_STEM_BYTES_MAX = 40 };
-
-/* Followed by the owner, this begins the comment of every table that drover makes on a server. */
-#define DR_SHARD_STAMP "drover:"
 
 struct dr_shard_id {
     const char *name;      /* of the shard's table: "users_s0"; [A-Za-z_][A-Za-z0-9_]* */
@@ -141,7 +139,7 @@ struct dr_shard_ops {
     /* All records on this node; texts into the arena. */
     enum dr_code (*records)(void *impl, struct dr_arena *a, struct dr_shard_record **out,
                             uint32_t *count_out, struct dr_err *err);
-    /* Runs one statement for shard_admin/, and appends the last column of each row to `texts`
+    /* Runs one statement for , and appends the last column of each row to `texts`
      * (NULL: it has no rows). NULL values are left out. "BEGIN", "COMMIT" and "ROLLBACK" work
      * everywhere. */
     enum dr_code (*sql)(void *impl, const char *statement, json_t *texts, struct dr_err *err);

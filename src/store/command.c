@@ -7,7 +7,7 @@
 
 #include "base/json.h"
 #include "base/json_scan.h"
-#include "store/store_private.h"
+#include "store/handle.h"
 
 enum { DATE_BYTES = 40 };
 

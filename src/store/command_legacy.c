@@ -6,7 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "store/store_private.h"
+#include "store/handle.h"
 
 struct reader {
     const char *at;

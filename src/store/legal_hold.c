@@ -8,7 +8,7 @@
 #include "base/json_scan.h"
 #include "base/str.h"
 #include "base/words.h"
-#include "store/store_private.h"
+#include "store/handle.h"
 
 enum { BLOCK_BYTES = 4096 };
 

@@ -9,7 +9,7 @@
 #include "base/text.h"
 #include "base/url.h"
 #include "obs/log.h"
-#include "store/store_private.h"
+#include "store/handle.h"
 
 enum { ADAPTERS_MAX = 24, SCHEME_BYTES_MAX = 32, URL_BYTES_MAX = 4096 };
 

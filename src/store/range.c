@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "store/store_private.h"
+#include "store/handle.h"
 
 static const char *const access_names[] = {"shard-range", "shard-hashed", "index", "scan", "keys"};
 enum { ACCESSES = sizeof access_names / sizeof access_names[0] };

@@ -9,6 +9,9 @@
 #define DR_SHARDED_SCHEME "catalog"
 #define DR_SHARDED_URL DR_SHARDED_SCHEME ":tables"
 
+/* Followed by the owner, this begins the comment of every table that drover makes on a server. */
+#define DR_SHARD_STAMP "drover:"
+
 struct dr_sharded_catalog {
     /* As dr_sharded_map. Any thread. */
     enum dr_code (*read)(const char *table, json_t **out, struct dr_err *err);

@@ -5,9 +5,9 @@
 #include <assert.h>
 #include <string.h>
 
+#include "store/handle.h"
 #include "store/mask.h"
 #include "store/partition.h"
-#include "store/store_private.h"
 
 enum { SURVEY_BLOCK_BYTES = 64 * 1024, COMMAND_BLOCK_BYTES = 4 * 1024 };
 

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "base/json_scan.h"
+#include "tables/catalog/record.h"
 #include "tables/catalog/table.h"
-#include "tables/record.h"
 
 enum { LEFT_MAX = 1000000, FENCE_MS_MAX = 600000, SHARDS_MAX = 100000 };
 

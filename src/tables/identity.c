@@ -13,7 +13,7 @@
 #include "base/file.h"
 #include "base/str.h"
 #include "shards/admin.h"
-#include "tables/record.h"
+#include "tables/catalog/record.h"
 
 static bool is_peer(const char *data_dir)
 {

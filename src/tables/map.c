@@ -7,8 +7,8 @@
 
 #include "base/json_build.h"
 #include "store/sharded.h"
+#include "tables/catalog/record.h"
 #include "tables/catalog/table.h"
-#include "tables/record.h"
 
 static const char *folder;
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Stands in for a peer: the tests of the API see what was asked, and say what is answered.
- * Every function of collections/peer/cluster.h, and the verbs about tables, are here, so that the
- * library's own is not linked. Include it in one file of a program. */
+ * Every function of collections/cluster/cluster.h, and the verbs about tables, are here, so that
+ * the library's own is not linked. Include it in one file of a program. */
 #pragma once
 
 #include <pthread.h>
@@ -12,7 +12,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "care/catalog.h"
-#include "collections/peer/cluster.h"
+#include "collections/cluster/cluster.h"
 
 struct dr_cluster {
     pthread_mutex_t mutex;

@@ -21,6 +21,7 @@
 
 #include "base/backoff.h"
 #include "base/fault.h"
+#include "collections/cluster/tuned.h"
 #include "collections/points/points.h"
 #include "obs/metrics.h"
 #include "support/names.h"

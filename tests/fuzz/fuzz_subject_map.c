@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Any text as the map of an erasure. Each place can be found, comes after those that it needs, and
  * has what its action needs. The map's own JSON gives the same places. */
-#include "engine/subject/map.h"
+#include "engine/privacy/subject/map.h"
 #include "fuzz/harness.h"
 
 static void check_place(const struct dr_subject_place *p)

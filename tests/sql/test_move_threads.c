@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A move writes its history table in a second thread while it deletes. A partition is read in one
  * while it is archived, and so are the batches for a bucket. This runs under TSan. */
-#include "engine/operation/job.h"
+#include "engine/job/job.h"
 #include "s3_server.h"
 #include "sql/sql_help.h"
 #include "worker/pool_help.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Values through store/sqldb on both servers: every column type comes out as promised and goes back
+/* Values through sql/db on both servers: every column type comes out as promised and goes back
  * exactly; parameters, statements, addresses. Troubles are in test_sqldb_trouble.c. */
 #include "sql/sql_help.h"
 

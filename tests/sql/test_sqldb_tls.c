@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* store/sqldb over TLS: what each mode accepts, and that an encrypted connection behaves like a
+/* sql/db over TLS: what each mode accepts, and that an encrypted connection behaves like a
  * plain one. The certificates are made here. */
 #include "sql/sql_help.h"
 

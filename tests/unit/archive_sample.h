@@ -16,6 +16,7 @@
 #include <cmocka.h>
 
 #include "archive/archive.h"
+#include "archive/writer/writer.h"
 #include "base/err.h"
 #include "base/fault.h"
 #include "base/file.h"

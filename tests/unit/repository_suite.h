@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "archive/repository.h"
+#include "archive/repository/repository.h"
 
 static void suite_put(const struct dr_repository *r, const char *name, const char *text)
 {

@@ -22,7 +22,7 @@
 #include "base/file.h"
 #include "base/json.h"
 #include "base/sql.h"
-#include "store/store_private.h"
+#include "store/handle.h"
 #include "support/asserts.h"
 
 static char folder[64];

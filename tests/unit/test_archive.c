@@ -6,6 +6,7 @@
 #include "unit/archive_sample.h"
 
 #include "archive/manifest.h"
+#include "archive/writer/writer.h"
 
 /* ---- reading back ---- */
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The promises of archive/ on damage and mix-ups, in both formats: damage costs only what it hits,
  * nothing but a torn tail is cut off, and another operation's segment is left alone. */
+#include "archive/writer/writer.h"
 #include "unit/archive_sample.h"
 
 enum { ALL = (1U << FRAMES) - 1, FORMATS = 2 };

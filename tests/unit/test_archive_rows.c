@@ -6,6 +6,7 @@
 #include "unit/archive_sample.h"
 
 #include "archive/rows/rows.h"
+#include "archive/writer/writer.h"
 #include "support/names.h"
 
 #define COLUMN(name, type, logical) "{'name':'" name "','type':'" type "','logical':'" logical "'}"

@@ -2,6 +2,7 @@
 /* Encrypted segments keep the promises of plain ones: damage costs only what it hits, a torn tail
  * is cut off, and a failed allocation is never taken for damage or for a wrong key. */
 #include "archive/keys/keys.h"
+#include "archive/writer/writer.h"
 #include "unit/archive_sample.h"
 
 enum { ALL = (1U << FRAMES) - 1, TRIALS_MAX = 1000 };

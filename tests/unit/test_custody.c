@@ -3,8 +3,10 @@
  * tests/e2e/test_archive.sh covers the rest of engine/custody. */
 #include "unit/queue_help.h"
 
+#include "archive/writer/writer.h"
 #include "care/health.h"
 #include "engine/custody/inventory.h"
+#include "engine/expiry/expiry.h"
 
 enum { HOUR_MS = 3600 * 1000, FAILURES_MAX = 2000 };
 

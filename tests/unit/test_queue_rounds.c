@@ -3,8 +3,8 @@
 #include <sys/wait.h>
 
 #include "base/url.h"
-#include "engine/operation/certificate.h"
-#include "engine/undo/address.h"
+#include "engine/address/address.h"
+#include "engine/custody/certificate.h"
 #include "unit/queue_help.h"
 
 static int set_up(void **state)

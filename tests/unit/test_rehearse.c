@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The promises of tables/rehearse.h, on real nodes and a real catalog: what was made is gone at the
- * end, a rollback command that leaves something behind is named, and nobody goes past the point of
- * no return. */
+/* The promises of tables/rehearse/rehearse.h, on real nodes and a real catalog: what was made is
+ * gone at the end, a rollback command that leaves something behind is named, and nobody goes past
+ * the point of no return. */
 #include "engine/worker/worker.h"
-#include "tables/rehearse.h"
+#include "tables/rehearse/rehearse.h"
 #include "unit/health_help.h"
 
 #ifdef DROVER_RAFT

@@ -2,7 +2,7 @@
 /* The S3 client and its repository on a real server, SeaweedFS. */
 #include <pthread.h>
 
-#include "archive/bucket.h"
+#include "archive/repository/bucket.h"
 #include "base/mem.h"
 #include "base/str.h"
 #include "s3_server.h"

@@ -8,6 +8,7 @@
 
 #include "archive/manifest.h"
 #include "archive/remote/remote_private.h"
+#include "archive/writer/writer.h"
 #include "base/str.h"
 #include "s3_server.h"
 

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Operations with children, run by the whole pool on stores in memory. */
-#include "engine/operation/children.h"
+#include "engine/expiry/expiry.h"
+#include "engine/job/children.h"
 #include "engine/operation/steer.h"
 #include "engine/plan/builder.h"
 #include "engine/queue/children.h"
+#include "engine/rollback/rollback.h"
 #include "engine/undo/conflicts.h"
-#include "engine/undo/rollback.h"
 #include "worker/pool_help.h"
 
 enum { ROWS = 200, STORES = 3 };

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Masks (../mask.h) on documents. The archive holds each document whole, as it was. */
+/* Masks (store/mask.h) on documents. The archive holds each document whole, as it was. */
 #pragma once
 
 #include "adapters/mongodb/restore_private.h"

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Legal holds (../legal_hold.h) as a part of every filter. A hold on an alias covers the collection
- * that it stood for then ("kin"), and the one that it stands for now. Runs on the store's thread.
+/* Legal holds (store/legal_hold.h) as a part of every filter. A hold on an alias covers the
+ * collection that it stood for then ("kin"), and the one that it stands for now. Runs on the
+ * store's thread.
  */
 #include <string.h>
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Legal holds (../legal_hold.h): scan.c never picks a key that they name. A hold's "database" is
+/* Legal holds (store/legal_hold.h): scan.c never picks a key that they name. A hold's "database" is
  * db0, db1 and so on. Runs on the handle's thread. */
 #include <inttypes.h>
 #include <stdio.h>

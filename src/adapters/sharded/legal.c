@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Legal holds (../legal_hold.h). sharded_open passes them on to each node, whose adapter knows the
- * table of a shard. Runs on the handle's thread. */
+/* Legal holds (store/legal_hold.h). sharded_open passes them on to each node, whose adapter knows
+ * the table of a shard. Runs on the handle's thread. */
 #include "sql/legal/legal.h"
 #include "adapters/sharded/sharded_private.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Derives from a table's description (../sql_table.h) what statements need: how columns are
+/* Derives from a table's description (sql/table/table.h) what statements need: how columns are
  * compared, which indexes can be walked, the key, and the joins to its children. Pure. */
 #include <string.h>
 #include <strings.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Legal holds (../sql_legal.h). Their condition is a part of a table's description, and of every
+/* Legal holds (sql/legal/legal.h). Their condition is a part of a table's description, and of every
  * walk's selection. Runs on the handle's thread. */
 #include <string.h>
 

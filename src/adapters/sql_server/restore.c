@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Restores and probes archived rows with the loader of ../sql_rows.h. Also decodes the rows of
+/* Restores and probes archived rows with the loader of sql/rows/rows.h. Also decodes the rows of
  * format 1: [count, names ..., values ...], and then the twins of a row without a key. */
 #include <string.h>
 

@@ -266,7 +266,7 @@ struct sql_store_walk {
     uint32_t ref_count;                  /* columns rows are ordered by, identity last */
     int ref[2 * DR_KEY_PARTS_MAX];
     bool is_by_key;         /* the order is the identity's own, and `index` gives it */
-    bool is_listed;         /* `index` only finds the rows: see ../key_list.h */
+    bool is_listed;         /* `index` only finds the rows: see sql/walk/key_list.h */
     bool checks_references; /* rows that a foreign key refers to are left out */
     bool is_tree;           /* one of those keys is the table's own */
     bool allows_misfits;    /* as its range */
@@ -322,7 +322,7 @@ enum dr_code sql_store_survey_references(struct sql_store *s, const struct sql_s
                                          struct dr_str *warning, struct dr_err *err);
 
 /* ---- rows.c: identities and encoded rows ---- */
-/* A row is encoded as ../sql_rows.h says. A key is the values of its columns as plain SQL reads
+/* A row is encoded as sql/rows/rows.h says. A key is the values of its columns as plain SQL reads
  * them, or without a usable key the whole row. */
 /* Whether the archived value of the column is what plain SQL reads. */
 bool sql_store_is_archived_plainly(const struct sql_store_column *c);

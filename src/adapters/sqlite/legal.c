@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Legal holds (../sql_legal.h) in a plain file. Their condition is a part of a table's facts, and
- * follows every walk's expression. Runs on the handle's thread. */
+/* Legal holds (sql/legal/legal.h) in a plain file. Their condition is a part of a table's facts,
+ * and follows every walk's expression. Runs on the handle's thread. */
 #include "adapters/sqlite/sqlite_private.h"
 
 static enum dr_code open_main(struct sqlite_store *s, struct sqlite_node **out, struct dr_err *err)

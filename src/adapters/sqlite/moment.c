@@ -73,7 +73,7 @@ static uint64_t hash_number(uint64_t hash, uint64_t number)
     return dr_fnv1a(hash, bytes, sizeof bytes);
 }
 
-/* drover_hash(value, ...), for store/sql_selection. Stored slices hold its results. */
+/* drover_hash(value, ...), for sql/select. Stored slices hold its results. */
 static void hash_values(sqlite3_context *context, int count, sqlite3_value **argument)
 {
     uint64_t hash = DR_FNV_START;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The moment and the time zone of an expression. Private to store/sqlite. */
+/* The moment and the time zone of an expression. Private to adapters/sqlite. */
 #pragma once
 
 #include "base/json.h"

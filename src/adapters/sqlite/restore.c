@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Restores and probes archived rows with the loader of ../sql_rows.h, and rehearses that for a
+/* Restores and probes archived rows with the loader of sql/rows/rows.h, and rehearses that for a
  * plan. Each call is one transaction. */
 #include "adapters/sqlite/sqlite_private.h"
 #include "base/fault.h"

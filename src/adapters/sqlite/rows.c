@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Converts values to and from SQLite, and encodes identities and rows. A row is encoded as
- * ../sql_rows.h says; its identity is the rowid, or the primary key of a table WITHOUT ROWID. */
+ * sql/rows/rows.h says; its identity is the rowid, or the primary key of a table WITHOUT ROWID. */
 #include <string.h>
 
 #include "adapters/sqlite/sqlite_private.h"

@@ -209,7 +209,7 @@ struct sqlite_walk {
     const char *index;      /* INDEXED BY, quoted; NULL: the table's own tree or the planner */
     const char *index_name; /* the same without quotes */
     bool is_own_tree;       /* NOT INDEXED: the order is the table's own */
-    bool is_listed;         /* the index only finds the rows: see ../key_list.h */
+    bool is_listed;         /* the index only finds the rows: see sql/walk/key_list.h */
     uint32_t ref_count;     /* what rows are ordered by, identity last */
     uint32_t key_count;     /* how many of them are the range's key */
     struct sqlite_ref *ref;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Keeps the descriptions of tables (../sql_table.h), with the identity and the indexes that a walk
- * can follow. They are read again whenever the file's schema has changed. */
+/* Keeps the descriptions of tables (sql/table/table.h), with the identity and the indexes that a
+ * walk can follow. They are read again whenever the file's schema has changed. */
 #include <string.h>
 
 #include "adapters/sqlite/sqlite_private.h"

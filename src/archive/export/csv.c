@@ -2,8 +2,8 @@
 /* CSV with a header: for spreadsheets, or exact, for the database's own loader. */
 #include <strings.h>
 
-#include "archive/cell.h"
 #include "archive/export/format_private.h"
+#include "archive/rows/cell.h"
 #include "base/append.h"
 
 enum { SPREADSHEET_DIGITS_MAX = 15 };

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* JSON Lines: one object for each row. */
-#include "archive/cell.h"
 #include "archive/export/format_private.h"
+#include "archive/rows/cell.h"
 
 static void destroy(void *state)
 {

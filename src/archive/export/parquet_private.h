@@ -5,8 +5,8 @@
 
 #include <zstd.h>
 
-#include "archive/cell.h"
 #include "archive/export/format_private.h"
+#include "archive/rows/cell.h"
 
 /* ---- parquet_thrift.c: Thrift's compact protocol ---- */
 

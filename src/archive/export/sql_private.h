@@ -6,7 +6,7 @@
  * same place whatever the session says about backslashes. */
 #pragma once
 
-#include "archive/cell.h"
+#include "archive/rows/cell.h"
 
 typedef void export_literal_fn(struct dr_cells *cells, uint32_t column,
                                const struct dr_value *value, struct dr_str *out);

@@ -4,9 +4,10 @@
  * docs/archive-format.md has the bytes. Calls block; any thread. */
 #pragma once
 
-#include "archive/archive.h"
+#include "archive/repository/place.h"
 #include "base/cipher.h"
 #include "base/json.h"
+#include "base/mem.h"
 
 enum { DR_KEYS_MAX = 256 }; /* in a key file, and recipients of an archive */
 enum { DR_PUBLIC_KEY_BYTES = 32, DR_KEY_ID_BYTES = 17, DR_PUBLIC_KEY_TEXT_BYTES = 88 };

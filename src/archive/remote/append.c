@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "archive/writer/writer.h"
 #include "base/backoff.h"
 #include "base/fault.h"
 #include "base/str.h"

@@ -4,7 +4,7 @@
  * In a bucket, a mark is one object that is replaced and never removed, which Object Lock allows.
  * In a data folder it is the file mark-GENERATION, so a backup that is copied over the folder
  * leaves it there. If it is removed too, the backup's own mark comes back as a new file. */
-#include "archive/mark.h"
+#include "archive/remote/mark.h"
 
 #include <dirent.h>
 #include <errno.h>

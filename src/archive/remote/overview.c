@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Groups folders by the start of their names, and lists several groups at once. Any thread. */
-#include "archive/overview.h"
+#include "archive/remote/overview.h"
 
 #include <stdio.h>
 #include <string.h>

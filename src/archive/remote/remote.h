@@ -4,7 +4,7 @@
  * that the bucket is slow or absent, and says nothing about an archive. */
 #pragma once
 
-#include "archive/archive.h"
+#include "archive/writer/writer.h"
 
 enum { DR_REMOTE_URL_BYTES = 512, DR_REMOTE_UPLOADS_MAX = 8 };
 
@@ -59,7 +59,3 @@ DR_MUST enum dr_code dr_remote_await(struct dr_archive_writer *w, uint64_t bytes
                                      struct dr_err *err);
 /* Makes the notes durable, and reports an earlier failure. */
 DR_MUST enum dr_code dr_remote_flush(struct dr_archive_writer *w, struct dr_err *err);
-
-/* For this folder's files: the writer's appender, and its repository's calls. */
-struct dr_appender *dr_archive_appender(struct dr_archive_writer *w,
-                                        const struct dr_repository_ops **ops_out);

@@ -91,7 +91,7 @@ struct remote_segment {
 DR_MUST enum dr_code remote_segment_find(const struct dr_repository *r, const char *name,
                                          struct remote_segment *out, struct dr_err *err);
 
-/* --- append.c and view.c: see archive/repository.h --- */
+/* --- append.c and view.c: see archive/repository/repository.h --- */
 
 enum dr_code remote_open(const struct dr_repository *r, const char *name, bool may_create,
                          struct dr_appender **out, struct dr_err *err);

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "archive/bucket.h"
+#include "archive/repository/bucket.h"
 
 static const char segment_suffix[] = ".dra";
 

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "archive/cell.h"
+#include "archive/rows/cell.h"
 
 struct rows_walk {
     struct dr_arena *arena; /* owns the matches */

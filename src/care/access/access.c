@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "care/access/access_private.h"
-#include "engine/subject/map.h"
+#include "engine/privacy/subject/map.h"
 
 enum { WHAT_BYTES = 160 };
 

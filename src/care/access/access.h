@@ -5,8 +5,6 @@
 #include "care/command_call.h"
 #include "engine/option.h"
 
-#define DR_ACCESS_DOCUMENT "open-access.json"
-
 enum { DR_ACCESS_NAME_BYTES = 64 };
 
 struct dr_access_mark {

@@ -16,9 +16,9 @@
 #include "base/yaml.h"
 #include "care/access/access_private.h"
 #include "care/policy/file.h"
-#include "engine/operation/paths.h"
+#include "engine/privacy/subject/map.h"
 #include "engine/queue/documents.h"
-#include "engine/subject/map.h"
+#include "engine/request/paths.h"
 #include "sql/db/sqldb_url.h"
 #include "store/sharded.h"
 

@@ -4,8 +4,8 @@
 #pragma once
 
 #include "base/str.h"
+#include "engine/privacy/subject/map.h"
 #include "engine/request/request.h"
-#include "engine/subject/map.h"
 
 struct dr_draft_source {
     const char *url;      /* or a store's name */

@@ -7,7 +7,7 @@
 
 #include "base/json_build.h"
 #include "care/draft/draft.h"
-#include "engine/subject/guess.h"
+#include "engine/privacy/subject/guess.h"
 #include "sql/table/outline.h"
 
 static inline const char *name_of(const json_t *table_or_column)

@@ -9,7 +9,7 @@
 #include "base/secret.h"
 #include "base/url.h"
 #include "care/draft/draft_private.h"
-#include "engine/operation/paths.h"
+#include "engine/request/paths.h"
 
 static bool is_simple_word(const char *name)
 {

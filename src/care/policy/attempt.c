@@ -12,10 +12,10 @@
 
 #include "base/fault.h"
 #include "base/instant.h"
-#include "care/command_call.h"
 #include "care/policy/policy_private.h"
-#include "engine/custody/secrecy.h"
-#include "engine/operation/job.h"
+#include "engine/job/job.h"
+#include "engine/operation/place.h"
+#include "engine/secrecy/secrecy.h"
 
 enum { TRIES_MAX = 5 };
 

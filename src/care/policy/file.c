@@ -10,8 +10,8 @@
 #include "base/array.h"
 #include "base/named.h"
 #include "care/policy/policy_private.h"
-#include "engine/operation/paths.h"
 #include "engine/operation/show.h"
+#include "engine/request/paths.h"
 #include "engine/schema/schema.h"
 
 enum { FACTOR_MAX = 1000000, SPAN_DAYS_MAX = 3650 };

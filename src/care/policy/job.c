@@ -8,7 +8,7 @@
 #include "base/url.h"
 #include "base/words.h"
 #include "care/policy/policy_private.h"
-#include "engine/operation/job.h"
+#include "engine/job/job.h"
 #include "engine/operation/logins.h"
 #include "sql/table/table.h"
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "care/policy/runner.h"
-#include "engine/operation/job.h"
+#include "engine/job/job.h"
 #include "engine/queue/policies.h"
 
 enum { POLICY_ARENA_BYTES = 65536, POLICY_ID_BYTES = 9 };

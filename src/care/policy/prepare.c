@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Plans the job of a policy. Any thread. */
 #include "care/policy/policy_private.h"
-#include "engine/operation/job.h"
+#include "engine/job/job.h"
 
 /* The survey reads "is_policy". It is not a key of jobs, so it must not be stored. */
 enum dr_code dr_policy_plan_parsed(const struct dr_job_rules *rules,

@@ -5,9 +5,9 @@
 
 #include <stdatomic.h>
 
-#include "care/config.h"
 #include "care/policy/file.h"
 #include "engine/operation/place.h"
+#include "engine/request/request.h"
 #include "engine/runner.h"
 #include "obs/log.h"
 
@@ -68,11 +68,6 @@ struct dr_policy_runner_config {
 struct dr_policy_runner;
 DR_MUST enum dr_code dr_policy_runner_start(const struct dr_policy_runner_config *c,
                                             struct dr_policy_runner **out, struct dr_err *err);
-/* That of a daemon. NULL if `config` is, or after a failure, which is logged. */
-struct dr_policy_runner *dr_policy_daemon_start(struct dr_queue *q,
-                                                const struct dr_context *context,
-                                                const struct dr_config *config, struct dr_log *log,
-                                                atomic_bool *is_loading);
 /* Accepts NULL. A plan that does not end within a moment is abandoned, and made again later. */
 void dr_policy_runner_stop(struct dr_policy_runner *r);
 /* Whether the thread of an abandoned plan still uses the queue and the configuration. The process

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The internals of a peer, shared by peer/ and points/. Other folders use cluster.h.
+/* The internals of a peer, shared by peer/, points/ and cluster/. Others use cluster.h.
  *
  * Threads: any caller's thread, the node's thread (only in on_change, which wakes the keeper and
  * does nothing else), the keeper, which announces, joins, copies shards and clears away files,
@@ -14,8 +14,8 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/str.h"
-#include "collections/peer/cluster.h"
-#include "collections/points/shards.h"
+#include "collections/peer/calls.h"
+#include "collections/shards/shards.h"
 #include "net/http/http.h"
 
 enum {
@@ -62,9 +62,6 @@ struct cluster_tuning {
     bool is_not_healing;       /* leave dead replicas dead, and compare only at the start */
     uint32_t announced_format; /* UINT32_MAX: none; 0: this program's */
 };
-DR_MUST enum dr_code dr_cluster_start_tuned(const struct dr_cluster_config *config,
-                                            const struct cluster_tuning *tuning,
-                                            struct dr_cluster **out, struct dr_err *err);
 
 /* --- the peer --- */
 enum promotion_phase {
@@ -189,9 +186,6 @@ void dr_folder_answer(struct dr_cluster *c, const json_t *body, struct dr_cluste
 /* --- gauges.c --- */
 void dr_gauges_update(struct dr_cluster *c);
 
-/* --- keeper.c --- */
-void *dr_keeper_main(void *cluster);
-
 /* --- members.c --- */
 enum dr_code dr_member_announce(struct dr_cluster *c, struct dr_err *err);
 enum dr_code dr_member_join(struct dr_cluster *c, struct dr_err *err);
@@ -271,14 +265,3 @@ const struct dr_collection_info *dr_reply_find(const struct dr_catalog *cat, con
                                                struct dr_cluster_reply *r);
 /* Set j[name], taking the reference; false when memory is short. */
 bool dr_shape_set(json_t *j, const char *name, json_t *value);
-
-/* --- shapes.c: Qdrant's JSON --- */
-json_t *dr_shape_collection(struct dr_cluster *c, const struct dr_catalog *cat,
-                            const struct dr_collection_info *info);
-json_t *dr_shape_collection_cluster(struct dr_cluster *c, const struct dr_collection_info *info);
-
-/* --- index_shape.c --- */
-#define PEER_INDEX_PREFIX "payload_index:"
-/* A schema is the name of a type, or an object with "type" and parameters. NULL: neither. */
-const char *dr_shape_index_type(const json_t *schema);
-json_t *dr_shape_payload_schema(const struct dr_collection_info *info);

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "collections/peer/peer.h"
+#include "collections/points/verbs.h"
 
 /* --- points: who gets what (route.c) --- */
 /* The body's ids and selector, routed: ids grouped by shard. */

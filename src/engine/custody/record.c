@@ -8,10 +8,10 @@
 #include "base/fault.h"
 #include "base/json_build.h"
 #include "base/secret.h"
-#include "engine/custody/custody_private.h"
+#include "engine/custody/certificate.h"
+#include "engine/custody/custody.h"
 #include "engine/custody/inventory.h"
 #include "engine/custody/mark.h"
-#include "engine/operation/certificate.h"
 #include "engine/queue/archives.h"
 
 enum { WHEN_BYTES = 32, HIDING_ROOM_BYTES = 64 };

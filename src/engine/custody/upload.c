@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Changes the recorded place of an archive: into a bucket, and out of it when it expires.
  * Any thread. */
-#include "archive/copy.h"
 #include "archive/remote/remote.h"
-#include "engine/custody/custody_private.h"
+#include "archive/transfer/copy.h"
+#include "engine/custody/custody.h"
 #include "engine/queue/archives.h"
 
 enum dr_code dr_custody_upload(struct dr_queue *q, const struct dr_op *op, const char *url,

@@ -7,8 +7,8 @@
 #include "base/named.h"
 #include "base/url.h"
 #include "base/words.h"
+#include "engine/address/address.h"
 #include "engine/legal/legal_private.h"
-#include "engine/undo/address.h"
 #include "sql/table/table.h"
 #include "store/sharded.h"
 

@@ -5,9 +5,10 @@
 
 #include "base/json_build.h"
 #include "engine/legal/legal_private.h"
-#include "engine/operation/job.h"
 #include "engine/operation/steer.h"
+#include "engine/operation/stored.h"
 #include "engine/plan/builder.h"
+#include "engine/runner.h"
 
 /* ---- plans ---- */
 

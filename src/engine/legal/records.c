@@ -9,7 +9,7 @@
 #include "data/mongosh.h"
 #include "engine/legal/legal_private.h"
 #include "engine/operation/logins.h"
-#include "engine/operation/paths.h"
+#include "engine/request/paths.h"
 #include "obs/log.h"
 
 enum {

@@ -8,3 +8,6 @@ enum dr_place {
     DR_AT_STORE,   /* the database */
     DR_AT_ARCHIVE, /* segment files in the data folder */
 };
+
+/* The values of the header Drover-Place, in the order of enum dr_place. */
+#define DR_PLACE_NAMES "request", "state", "store", "archive"

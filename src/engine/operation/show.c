@@ -8,8 +8,8 @@
 
 #include "archive/keys/keys.h"
 #include "base/named.h"
+#include "engine/custody/certificate.h"
 #include "engine/operation/cause.h"
-#include "engine/operation/certificate.h"
 #include "engine/operation/selection.h"
 #include "engine/operation/steer.h"
 #include "engine/queue/history.h"

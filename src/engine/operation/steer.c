@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "engine/custody/secrecy.h"
 #include "engine/queue/children.h"
 #include "engine/queue/history.h"
+#include "engine/secrecy/secrecy.h"
 
 bool dr_op_is_approved(const struct dr_op *op)
 {

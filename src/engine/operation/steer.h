@@ -11,7 +11,6 @@
 #include "engine/queue/queue.h"
 #include "engine/request/tuning.h"
 
-enum { DR_PAGE = 64 };       /* operations, steps and audit rows read at a time */
 enum { DR_WALK_PAGE = 256 }; /* operations, when all are read */
 
 /* Whether somebody approved it. Pausing or stopping a plan does not approve it. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The stored records of erasures; engine/erasure/erasure.h says what they mean. Calls block, and
- * those that write are durable; any thread. */
+/* The stored records of erasures; engine/privacy/erasure/erasure.h says what they mean. Calls
+ * block, and those that write are durable; any thread. */
 #pragma once
 
 #include "base/keyed_hash.h"

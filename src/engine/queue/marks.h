@@ -3,7 +3,7 @@
  * the fact `name` (policies.h). Any thread. Blocks. */
 #pragma once
 
-#include "archive/mark.h"
+#include "archive/remote/mark.h"
 #include "engine/queue/queue.h"
 
 /* Facts: when the state was last found to be restored, the operation that it had reached, how

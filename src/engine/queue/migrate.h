@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Carries the queue of a data folder into shared state, for engine/operation/migrate.h. Blocks.
+/* Carries the queue of a data folder into shared state, for engine/import/migrate.h. Blocks.
  *
  *   close the folder ──> copy all rows, with a receipt ──> copy documents ──> complete the receipt
  *

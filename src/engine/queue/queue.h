@@ -28,6 +28,8 @@
 #include "engine/plan/plan.h"
 #include "engine/queue/cause.h"
 
+enum { DR_PAGE = 64 }; /* operations, steps and audit rows read at a time */
+
 enum { DR_QUEUE_SCHEMA = 10, DR_NAME_BYTES = 128, DR_REASON_BYTES = 512, DR_URL_BYTES = 4097 };
 enum { DR_BRAKE_NAME_BYTES = 32, DR_UID_BYTES = 33, DR_ARCHIVE_URL_BYTES = 512 };
 
@@ -234,7 +236,7 @@ struct dr_put {
     const char *by;              /* user@host */
     const char *idempotency_key; /* or NULL: a second put with the same key gives the first's id */
     const struct dr_spool *slices; /* engine/request/slices.h; or NULL */
-    /* An encrypted operation has both before it is stored (engine/custody/secrecy.h). */
+    /* An encrypted operation has both before it is stored (engine/secrecy/secrecy.h). */
     int64_t op_id;           /* from dr_queue_reserve_number; 0: the next */
     const char *uid;         /* NULL: a random one */
     const char *archive_url; /* NULL: the data folder */

@@ -48,7 +48,7 @@ struct dr_request {
     const char *why_alone;
     struct dr_spool *slices; /* slices.h; owned. Made by `parse` and filled by `survey`, or NULL */
 
-    json_t *erasure; /* engine/erasure/erasure.h; owned. NULL unless it erases people */
+    json_t *erasure; /* engine/privacy/erasure/erasure.h; owned. NULL unless it erases people */
 
     bool allow_scan;
     /* See dr_request_read_sql_consent. */

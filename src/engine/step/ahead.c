@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "archive/remote/remote.h"
+#include "archive/writer/writer.h"
 #include "engine/step/step_private.h"
 #include "store/legal_hold.h"
 

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "archive/writer/writer.h"
 #include "base/fault.h"
 #include "base/json_build.h"
 #include "engine/step/step_private.h"

@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "archive/writer/writer.h"
 #include "base/bell.h"
 #include "base/discreet.h"
 #include "base/fault.h"

@@ -13,6 +13,7 @@
 #include <pthread.h>
 #include <string.h>
 
+#include "archive/writer/writer.h"
 #include "base/backoff.h"
 #include "base/bytes.h"
 #include "base/fault.h"

@@ -9,7 +9,7 @@
 
 #include "base/fault.h"
 #include "data/document.h"
-#include "engine/erasure/sieve.h"
+#include "engine/privacy/erasure/sieve.h"
 #include "engine/step/step_private.h"
 #include "engine/step/verdict.h"
 #include "engine/undo/later.h"

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "archive/writer/writer.h"
 #include "base/bytes.h"
 #include "base/json.h"
 #include "base/json_scan.h"

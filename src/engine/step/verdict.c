@@ -3,6 +3,7 @@
  * step's thread. */
 #include "engine/step/verdict.h"
 
+#include "archive/writer/writer.h"
 #include "engine/undo/later.h"
 
 /* The application may have inserted a few deleted rows again, exactly as they were. */

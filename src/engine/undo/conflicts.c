@@ -14,11 +14,11 @@
 #include "base/file.h"
 #include "base/json_build.h"
 #include "base/mem.h"
-#include "engine/custody/secrecy.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
 #include "engine/plan/columns.h"
 #include "engine/queue/documents.h"
+#include "engine/secrecy/secrecy.h"
 
 enum { HEAD_BYTES = 256 * 1024, KEY_WIDTH_MAX = 60 };
 

@@ -9,17 +9,16 @@
 #include <string.h>
 #include <strings.h>
 
-#include "archive/cell.h"
+#include "archive/rows/cell.h"
 #include "base/array.h"
 #include "base/hash.h"
 #include "base/url.h"
+#include "engine/address/address.h"
 #include "engine/custody/inventory.h"
-#include "engine/custody/look.h"
-#include "engine/custody/secrecy.h"
-#include "engine/operation/job.h"
+#include "engine/operation/stored.h"
 #include "engine/queue/later.h"
-#include "engine/step/step.h"
-#include "engine/undo/address.h"
+#include "engine/queue/step_env.h"
+#include "engine/secrecy/secrecy.h"
 #include "engine/undo/identity.h"
 #include "engine/undo/references.h"
 
@@ -476,7 +475,7 @@ static enum dr_code read_archive(struct look *k, const struct dr_archived_table 
 }
 
 /* The archive of an operation that is deleting right now is not complete. An erasure needs none:
- * its record keeps its people out (engine/erasure/sieve.h). */
+ * its record keeps its people out (engine/privacy/erasure/sieve.h). */
 static enum dr_code read_op(struct look *k, const struct dr_archived_table *own, struct taken *t,
                             bool *is_unknown_out, struct dr_err *err)
 {

@@ -7,7 +7,7 @@
 
 #include "base/json_build.h"
 #include "base/url.h"
-#include "engine/operation/job.h"
+#include "engine/operation/stored.h"
 #include "sql/db/sqldb.h"
 #include "store/sharded.h"
 

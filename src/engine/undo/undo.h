@@ -31,7 +31,7 @@ struct dr_undo {
     /* A dry run has not undone the steps that dropped tables, so a missing table is no misfit. */
     bool creates_tables;
     uint64_t written;    /* the step adds the items that were missing and are back now */
-    uint64_t left_out;   /* and those of erased people (engine/erasure/sieve.h) */
+    uint64_t left_out;   /* and those of erased people (engine/privacy/erasure/sieve.h) */
     struct dr_str lines; /* listed, but not saved yet */
     struct dr_str
         personal; /* the quoted columns by which erasures find or clear items of the step */

@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "base/named.h"
-#include "engine/custody/secrecy.h"
 #include "engine/kind.h"
 #include "engine/operation/logins.h"
+#include "engine/secrecy/secrecy.h"
 #include "engine/worker/worker_private.h"
 #include "store/sharded.h"
 

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "base/str.h"
-#include "engine/custody/secrecy.h"
+#include "engine/secrecy/secrecy.h"
 #include "engine/worker/worker_private.h"
 
 enum { DRIFT_SLACK = 1000, LANE_FORGET_MS = 300000, LOOK_BACK_OPS = 32 };

@@ -8,9 +8,11 @@
 
 #include "base/file.h"
 #include "base/str.h"
+#include "engine/address/address.h"
 #include "engine/custody/custody.h"
+#include "engine/expiry/expiry.h"
 #include "engine/operation/logins.h"
-#include "engine/undo/address.h"
+#include "engine/step/cleanup.h"
 #include "engine/worker/worker_private.h"
 #include "sql/db/sqldb_spare.h"
 

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "archive/manifest.h"
-#include "engine/custody/import.h"
 #include "engine/custody/mark.h"
+#include "engine/import/import.h"
 #include "engine/worker/worker_private.h"
 
 enum { PAGE_OPS = 64, RECOVER_AGAIN_MS = 10000 };

@@ -6,10 +6,10 @@
 
 #include "archive/remote/remote.h"
 #include "base/bell.h"
+#include "engine/address/address.h"
 #include "engine/queue/daemons.h"
 #include "engine/request/request.h"
 #include "engine/step/step.h"
-#include "engine/undo/address.h"
 #include "engine/worker/worker.h"
 
 enum {

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "engine/plan/builder.h"
-#include "engine/undo/rollback.h"
+#include "engine/rollback/rollback.h"
 
 enum { NAMED_MAX = 30 };
 

@@ -5,8 +5,8 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "engine/address/address.h"
 #include "engine/request/parse.h"
-#include "engine/undo/address.h"
 #include "engine/undo/shard.h"
 
 enum { KEYS_BYTES_MAX = DR_JSON_BYTES_MAX - 64 * 1024 }; /* workers must read the stored job */

@@ -9,9 +9,10 @@
 
 #include "base/fault.h"
 #include "base/hash.h"
-#include "engine/custody/secrecy.h"
-#include "engine/erasure/erasure.h"
-#include "engine/operation/certificate.h"
+#include "engine/custody/certificate.h"
+#include "engine/expiry/erasures.h"
+#include "engine/privacy/erasure/erasure.h"
+#include "engine/secrecy/secrecy.h"
 #include "engine/step/step.h"
 
 enum { RESTARTS_MAX = 8, SKIPPING_MS_MAX = 200, WHEN_BYTES = 40 };

@@ -9,11 +9,11 @@
 #include "base/array.h"
 #include "data/document.h"
 #include "engine/custody/inventory.h"
-#include "engine/custody/secrecy.h"
-#include "engine/erasure/erasure.h"
-#include "engine/erasure/sieve.h"
-#include "engine/operation/sample.h"
+#include "engine/job/sample.h"
 #include "engine/operation/steer.h"
+#include "engine/privacy/erasure/erasure.h"
+#include "engine/privacy/erasure/sieve.h"
+#include "engine/secrecy/secrecy.h"
 
 enum { BLOCK_BYTES = 16 * 1024 };
 

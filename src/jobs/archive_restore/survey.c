@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "base/json_build.h"
-#include "engine/undo/rollback.h"
+#include "engine/rollback/rollback.h"
 
 enum { BLOCK_BYTES = 4096 };
 

@@ -8,8 +8,8 @@
 
 #include "base/url.h"
 #include "data/document.h"
+#include "engine/address/address.h"
 #include "engine/queue/archives.h"
-#include "engine/undo/address.h"
 #include "sql/dest/dest.h"
 #include "sql/rows/create.h"
 #include "store/sharded.h"

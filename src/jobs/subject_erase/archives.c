@@ -5,8 +5,8 @@
 
 #include "base/date.h"
 #include "base/words.h"
-#include "engine/erasure/erasure.h"
-#include "engine/erasure/recall.h"
+#include "engine/privacy/erasure/erasure.h"
+#include "engine/privacy/erasure/recall.h"
 #include "jobs/subject_erase/kind_private.h"
 
 enum { ZONE_AHEAD_S_MAX = 14 * 3600 };

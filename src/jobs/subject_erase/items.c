@@ -3,8 +3,8 @@
  * walks through what that selects. The plan has no queue, so legal holds hide nothing from it. */
 #include <string.h>
 
-#include "archive/cell.h"
-#include "engine/operation/sample.h"
+#include "archive/rows/cell.h"
+#include "engine/job/sample.h"
 #include "jobs/redis/purge/names.h"
 #include "jobs/subject_erase/search_private.h"
 

@@ -47,7 +47,7 @@ struct subject_archives {
     json_t *shared;    /* {IDENTIFIER: [VALUE]}: what was recalled, but live items of others have */
     json_t *reused;    /* the same, of unique values that were given out again */
     json_t *unowned;   /* the same, of ids in archived items that no person has */
-    json_t *former;    /* see engine/erasure/erasure.h */
+    json_t *former;    /* see engine/privacy/erasure/erasure.h */
     json_t *recalled;  /* for subject_search.recalled */
     struct dr_recall *undoable; /* the erasures that can still be rolled back */
 };

@@ -6,7 +6,7 @@
 #include <strings.h>
 
 #include "base/unicode.h"
-#include "engine/subject/guess.h"
+#include "engine/privacy/subject/guess.h"
 #include "jobs/subject_erase/search_private.h"
 
 static const char *const person_fields[] = {"name",      "surname",    "first_name",  "last_name",

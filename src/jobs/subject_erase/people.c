@@ -5,7 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "engine/subject/guess.h"
+#include "engine/privacy/subject/guess.h"
 #include "jobs/subject_erase/search_private.h"
 
 enum { NOTE_BYTES = 300 };

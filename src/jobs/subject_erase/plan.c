@@ -2,7 +2,7 @@
 /* Adds the children and the certificate's step to the plan, and says what it does. Pure. */
 #include <string.h>
 
-#include "engine/operation/children.h"
+#include "engine/job/children.h"
 #include "engine/plan/builder.h"
 #include "jobs/subject_erase/kind_private.h"
 

@@ -7,8 +7,9 @@
  * other could cost a full scan, or be refused by strict mode. */
 #include <string.h>
 
-#include "archive/cell.h"
-#include "engine/operation/sample.h"
+#include "archive/rows/cell.h"
+#include "engine/job/sample.h"
+#include "engine/operation/stored.h"
 #include "jobs/subject_erase/kind_private.h"
 
 enum { SPELLINGS_MAX = 256, READ_POINTS_MAX = 10000 };

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Describes a search for the record of its erasure (engine/erasure/erasure.h): every identifier,
- * and how each site is matched. Pure. */
+/* Describes a search for the record of its erasure (engine/privacy/erasure/erasure.h): every
+ * identifier, and how each site is matched. Pure. */
 #include <string.h>
 
 #include "jobs/subject_erase/kind_private.h"

@@ -4,8 +4,8 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "engine/erasure/recall.h"
-#include "engine/operation/sample.h"
+#include "engine/job/sample.h"
+#include "engine/privacy/erasure/recall.h"
 #include "engine/queue/erasures.h"
 #include "jobs/subject_erase/kind_private.h"
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/words.h"
-#include "engine/subject/guess.h"
+#include "engine/privacy/subject/guess.h"
 #include "jobs/subject_erase/search_private.h"
 #include "sql/table/outline.h"
 

@@ -6,7 +6,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "archive/cell.h"
+#include "archive/rows/cell.h"
 #include "base/array.h"
 #include "base/json_write.h"
 #include "jobs/subject_erase/search_private.h"

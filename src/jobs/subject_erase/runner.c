@@ -6,14 +6,15 @@
 #include <string.h>
 
 #include "base/fault.h"
-#include "engine/erasure/erasure.h"
+#include "engine/address/address.h"
+#include "engine/custody/certificate.h"
+#include "engine/job/children.h"
 #include "engine/legal/legal_hold.h"
-#include "engine/operation/certificate.h"
-#include "engine/operation/children.h"
+#include "engine/operation/stored.h"
+#include "engine/privacy/erasure/erasure.h"
 #include "engine/queue/children.h"
 #include "engine/queue/documents.h"
 #include "engine/step/step.h"
-#include "engine/undo/address.h"
 #include "jobs/subject_erase/kind_private.h"
 
 enum { BLOCK_BYTES = 1024, NAME_BYTES = 96, WHEN_BYTES = 40 };

@@ -5,7 +5,7 @@
 
 #include "base/json_build.h"
 #include "base/str.h"
-#include "engine/subject/subject.h"
+#include "engine/privacy/subject/subject.h"
 #include "sql/table/table.h"
 
 /* How near a lookup or link brings an item to the people. subject_owners_judge sets it. */

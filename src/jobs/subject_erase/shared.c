@@ -3,7 +3,7 @@
  * shared address, that of all guests, or the name of a default avatar. */
 #include <string.h>
 
-#include "engine/subject/guess.h"
+#include "engine/privacy/subject/guess.h"
 #include "jobs/subject_erase/search_private.h"
 
 enum { STRANGERS_MAX = 10000 };

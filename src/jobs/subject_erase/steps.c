@@ -5,10 +5,11 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "engine/erasure/erasure.h"
+#include "engine/custody/certificate.h"
+#include "engine/expiry/erasures.h"
+#include "engine/job/children.h"
 #include "engine/legal/legal_hold.h"
-#include "engine/operation/certificate.h"
-#include "engine/operation/children.h"
+#include "engine/privacy/erasure/erasure.h"
 #include "jobs/subject_erase/kind_private.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/db/sqldb_spare.h"

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/unicode.h"
-#include "engine/subject/guess.h"
+#include "engine/privacy/subject/guess.h"
 #include "jobs/subject_erase/search_private.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/table/outline.h"

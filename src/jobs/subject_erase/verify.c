@@ -14,12 +14,12 @@
 #include <string.h>
 #include <strings.h>
 
-#include "archive/cell.h"
+#include "archive/rows/cell.h"
 #include "base/fault.h"
 #include "base/json_write.h"
 #include "base/unicode.h"
-#include "engine/operation/sample.h"
-#include "engine/subject/guess.h"
+#include "engine/job/sample.h"
+#include "engine/privacy/subject/guess.h"
 #include "jobs/subject_erase/verify_private.h"
 #include "sql/table/outline.h"
 

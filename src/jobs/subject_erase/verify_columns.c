@@ -2,7 +2,7 @@
 /* Chooses the columns in which the independent search looks for each kind of value. Pure. */
 #include <string.h>
 
-#include "engine/subject/guess.h"
+#include "engine/privacy/subject/guess.h"
 #include "jobs/subject_erase/verify_private.h"
 #include "sql/table/outline.h"
 

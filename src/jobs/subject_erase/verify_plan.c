@@ -5,7 +5,7 @@
 
 #include "base/json_write.h"
 #include "base/unicode.h"
-#include "engine/subject/guess.h"
+#include "engine/privacy/subject/guess.h"
 #include "jobs/subject_erase/kind_private.h"
 #include "sql/table/outline.h"
 #include "store/mask.h"

@@ -2,6 +2,7 @@
 /* Describes the command `drover tenant drop`. */
 #include "engine/option_shared.h"
 #include "jobs/sql/family/kind.h"
+#include "jobs/sql/family_options.h"
 
 static const struct dr_option options[] = {
     {"collection", "NAME", "only this collection; repeat it, or - for standard input", DR_OPT_NAME,

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Shared by the files of store/dest. */
+/* Shared by the files of sql/dest. */
 #pragma once
 
 #include <string.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements sql_batch.h, on the thread of the store's handle. */
+/* Implements sql/rows/batch.h, on the thread of the store's handle. */
 #include "sql/rows/batch.h"
 
 #include <string.h>

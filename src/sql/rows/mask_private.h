@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Shared by the files that implement ../sql_mask.h. */
+/* Shared by the files that implement sql/rows/mask.h. */
 #pragma once
 
 #include "base/charset.h"

@@ -9,7 +9,7 @@ struct dr_purge_spec {
     const char *collection; /* schema.table, NULL when the spec names none */
     const char *written;   /* the expression as the job has it, unchecked; NULL also with a slice */
     const char *where;     /* the same at the moment of the plan, or a slice; NULL: everything */
-    const char *age_where; /* for a survey: what the ages add to `written` (sql_age.h) */
+    const char *age_where; /* for a survey: what the ages add to `written` (sql/age/age.h) */
     const char *unmasked;  /* of a job that masks: a part of `where`. Otherwise NULL */
     const char *named_zone;   /* what the job asks for; NULL: the server's */
     const char *zone;         /* of `where`; NULL: UTC, also for a request without a moment */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements sql_guard.h. Pure. */
+/* Implements guard.h. Pure. */
 #include "sql/table/guard.h"
 
 /* ---- listing ---- */

@@ -12,7 +12,7 @@
 #include "base/words.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/table/table.h"
-#include "store/store_private.h"
+#include "store/handle.h"
 
 enum {
     PARTITIONS_MAX = 8,

@@ -2,7 +2,6 @@
 /* Finds out whether a table is a shard that drover made. */
 #include <string.h>
 
-#include "shards/shard.h"
 #include "sql/table/table_private.h"
 #include "store/sharded.h"
 

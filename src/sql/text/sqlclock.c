@@ -269,7 +269,8 @@ static void close_call(struct rewrite *r)
 }
 
 /* SQLite's 'localtime' and 'utc' follow the zone of whichever process runs the statement, so
- * f(x, y, 'localtime') becomes f(drover_localtime('zone', julianday(x, y))): see sqlite/moment.c.
+ * f(x, y, 'localtime') becomes f(drover_localtime('zone', julianday(x, y))): see
+ * adapters/sqlite/moment.c.
  */
 static enum dr_code name_zone(struct rewrite *r, bool is_to_utc, struct dr_err *err)
 {

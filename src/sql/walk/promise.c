@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements sql_promise.h. Nothing here changes a row. */
+/* Implements sql/walk/promise.h. Nothing here changes a row. */
 #include "sql/walk/promise.h"
 
 #include <inttypes.h>

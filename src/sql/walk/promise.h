@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a plan must know before it promises that the rows of a table on an SQL server can be put
- * back. Shared by all purges; sql_rows.h does the restoring. Calls block, on the caller's thread.
+ * back. Shared by all purges; sql/rows/rows.h does the restoring. Calls block, on the caller's
+ * thread.
  */
 #pragma once
 

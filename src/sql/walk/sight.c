@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements sql_sight.h. */
+/* Implements sql/walk/sight.h. */
 #include "sql/walk/sight.h"
 
 #include <stdio.h>

@@ -4,7 +4,7 @@
 
 #include "base/json_build.h"
 #include "tables/catalog/apply_private.h"
-#include "tables/record.h"
+#include "tables/catalog/record.h"
 
 static enum dr_code remove_holder(struct dr_table_draft *d, uint32_t node, struct dr_err *err)
 {

@@ -3,10 +3,10 @@
  * the URLs of nodes stay in these lists and never get into a report. */
 #pragma once
 
+#include "tables/catalog/record.h"
 #include "tables/health/health.h"
 #include "tables/identity.h"
 #include "tables/port.h"
-#include "tables/record.h"
 
 /* What was read from the catalog and the nodes. */
 struct dr_seen {

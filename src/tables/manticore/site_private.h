@@ -4,8 +4,8 @@
 #pragma once
 
 #include "shards/manticore_command.h"
+#include "tables/catalog/record.h"
 #include "tables/manticore/copies.h"
-#include "tables/record.h"
 
 enum { SITE_NAME_BYTES = 112, SITE_SET_MAX = DR_SHARD_TARGETS_MAX + 1 };
 

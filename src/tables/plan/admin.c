@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "sql/text/sqltext.h"
+#include "tables/catalog/record.h"
 #include "tables/plan/manticore_private.h"
-#include "tables/record.h"
 
 enum { STAGE_FIRST = 1, STAGE_SECOND, STAGE_HOLD, STAGE_END };
 

@@ -11,8 +11,8 @@
 
 #include "base/json_build.h"
 #include "shards/plain.h"
+#include "tables/catalog/record.h"
 #include "tables/plan/plan_private.h"
-#include "tables/record.h"
 
 enum {
     STAGE_MAKE = 1,

@@ -4,8 +4,8 @@
  *   0 log the changes of each old shard    1 copy each one    2 apply the logs, then compare
  *   3 log the changes of each new shard, for the way back */
 #include "base/json_build.h"
+#include "tables/catalog/record.h"
 #include "tables/plan/plan_private.h"
-#include "tables/record.h"
 
 enum { STAGE_CAPTURE, STAGE_COPY, STAGE_VERIFY, STAGE_CAPTURE_NEW };
 

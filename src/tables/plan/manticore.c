@@ -8,9 +8,9 @@
 
 #include "base/json_build.h"
 #include "base/str.h"
+#include "tables/catalog/record.h"
 #include "tables/manticore/copies.h"
 #include "tables/plan/manticore_private.h"
-#include "tables/record.h"
 
 enum { WORK = 1, HOLD, CHECK, FINAL, END }; /* stages; FINAL is the point of no return */
 enum { TITLE_SHARDS_MAX = 6, NUMBER_BYTES = 32 };

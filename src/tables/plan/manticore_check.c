@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "shards/manticore_command.h"
+#include "tables/catalog/record.h"
 #include "tables/manticore/copies.h"
 #include "tables/plan/manticore_private.h"
-#include "tables/record.h"
 
 enum { PORTS_PER_CLUSTER = 2 };
 

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "tables/record.h"
+#include "tables/catalog/record.h"
 
 enum { ABOUT_HOLDERS_MAX = 40 };
 

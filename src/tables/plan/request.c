@@ -8,8 +8,8 @@
 
 #include "engine/request/parse.h"
 #include "sql/text/sqltext.h"
+#include "tables/catalog/record.h"
 #include "tables/plan/plan_private.h"
-#include "tables/record.h"
 #include "tables/runner/runner.h"
 
 enum {

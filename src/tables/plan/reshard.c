@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "base/json_build.h"
+#include "tables/catalog/record.h"
 #include "tables/plan/plan_private.h"
-#include "tables/record.h"
 
 enum {
     STAGE_CLEAR = 1,

@@ -12,8 +12,8 @@
  * over. */
 #include <inttypes.h>
 
+#include "tables/catalog/record.h"
 #include "tables/plan/plan_private.h"
-#include "tables/record.h"
 
 enum { STAGE_WORK = 1, STAGE_HOLD, STAGE_RETIRE, STAGE_END };
 enum { STAGE_READY = STAGE_HOLD, LEFT_MAX = 1000 };

@@ -3,8 +3,8 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "tables/catalog/record.h"
 #include "tables/plan/plan_private.h"
-#include "tables/record.h"
 
 /* --- layouts --- */
 

@@ -5,11 +5,11 @@
 #include "base/json.h"
 #include "engine/step/step.h"
 #include "shards/admin.h"
+#include "tables/catalog/record.h"
 #include "tables/catalog/table.h"
 #include "tables/command.h"
 #include "tables/identity.h"
 #include "tables/port.h"
-#include "tables/record.h"
 #include "tables/runner/runner.h"
 
 #define FLEET_INNER_NODE "main" /* what a node's own store calls itself */

@@ -4,8 +4,8 @@
 
 #include <string.h>
 
-#include "engine/operation/paths.h"
 #include "engine/option_shared.h"
+#include "engine/request/paths.h"
 
 static const struct dr_option options[] = {
     {"collection", "NAME", "the collection; not an alias", DR_OPT_TEXT, .key = "collection",

@@ -12,7 +12,7 @@
 
 #include "jobs/sql/family/run_private.h"
 
-#include "engine/erasure/sieve.h"
+#include "engine/privacy/erasure/sieve.h"
 #include "engine/undo/later.h"
 
 static const struct dr_choice *choice_of(const struct family_run *r)

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "archive/remote/remote.h"
+#include "archive/writer/writer.h"
 #include "base/fault.h"
 #include "base/hash.h"
 #include "base/json_build.h"

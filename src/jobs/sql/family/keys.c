@@ -7,6 +7,7 @@
 
 #include <inttypes.h>
 
+#include "archive/writer/writer.h"
 #include "base/bytes.h"
 #include "base/fault.h"
 #include "base/json_build.h"

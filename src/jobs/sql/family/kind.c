@@ -4,6 +4,7 @@
 
 #include <text/jobs/sql/family/schema.yaml.h>
 
+#include "jobs/sql/family_options.h"
 #include "jobs/sql/purge/kind.h"
 
 static const struct dr_kind_key selecting[] = {
@@ -25,7 +26,7 @@ static const struct dr_kind_key selecting[] = {
 };
 
 const struct dr_kind dr_sql_family_kind = {
-    .name = "sql.purge-family",
+    .name = DR_SQL_FAMILY_NAME,
     .schema = schema_yaml,
     .summary = "Erase chosen rows of an SQL database with everything that belongs to them",
     .say = {"erase", "erases", "erased", "rows"},

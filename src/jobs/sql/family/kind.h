@@ -5,22 +5,6 @@
 #include "engine/option.h"
 #include "engine/request/request.h"
 
-/* The kind has no command of its own. Other commands include these options and call
- * dr_sql_family_adopt from their `finish`. */
-/* clang-format off */
-#define DR_OPTIONS_FAMILY \
-    {"keep", "TABLE", "never touch this table, so its parents stay; may be repeated", \
-     DR_OPT_TEXT, .key = "keep", .is_many = true}, \
-    {"relation", "TABLE.COL=PARENT", "a foreign key that is not declared; may be repeated", \
-     DR_OPT_TEXT, .is_many = true}, \
-    {"skip-referenced", NULL, "leave and count rows that something still refers to", \
-     DR_OPT_FLAG, .key = "skip_referenced"}
-/* clang-format on */
-
-/* Makes the draft a job of this kind if its options ask for that. `option` is the command's switch
- * for it: "with-children" or "tenant-column". */
-enum dr_code dr_sql_family_adopt(struct dr_draft *d, const char *option, struct dr_err *err);
-
 enum dr_code dr_sql_family_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
 enum dr_code dr_sql_family_survey(const struct dr_request *r, struct dr_store *store,
                                   struct dr_survey **out, struct dr_err *err);

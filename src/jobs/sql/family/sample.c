@@ -4,7 +4,7 @@
 
 #include <inttypes.h>
 
-#include "engine/operation/sample.h"
+#include "engine/job/sample.h"
 #include "jobs/sql/family/model_private.h"
 
 struct reading {

@@ -14,7 +14,7 @@
 #include "base/fault.h"
 #include "base/hash.h"
 #include "base/json_build.h"
-#include "engine/operation/certificate.h"
+#include "engine/custody/certificate.h"
 #include "engine/step/verdict.h"
 #include "engine/undo/later.h"
 

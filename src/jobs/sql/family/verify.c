@@ -9,7 +9,7 @@
 #include "archive/keys/keys.h"
 #include "base/fault.h"
 #include "base/json_build.h"
-#include "engine/operation/certificate.h"
+#include "engine/custody/certificate.h"
 #include "engine/queue/legal_holds.h"
 #include "sql/walk/sight.h"
 

@@ -3,8 +3,8 @@
 #pragma once
 
 #include "engine/request/request.h"
+#include "sql/age/age.h"
 #include "sql/dest/dest.h"
-#include "sql/select/age.h"
 #include "sql/select/select.h"
 
 enum dr_sql_mode { DR_SQL_ROWS, DR_SQL_TRUNCATE, DR_SQL_DROP };

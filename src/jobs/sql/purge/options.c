@@ -6,7 +6,7 @@
 #include "engine/draft.h"
 #include "engine/option_shared.h"
 #include "engine/request/age.h"
-#include "jobs/sql/family/kind.h"
+#include "jobs/sql/family_options.h"
 #include "store/sharded.h"
 
 static const struct dr_option options[] = {

@@ -4,7 +4,7 @@
 ALTER TABLE operations ADD COLUMN parent_id INTEGER NOT NULL DEFAULT 0;
 ALTER TABLE operations ADD COLUMN parent_step INTEGER NOT NULL DEFAULT 0;
 CREATE INDEX operations_children ON operations(parent_id, parent_step) WHERE parent_id > 0;
--- Erasures: see engine/erasure/erasure.h. The first key is the installation's. Until final_at is
+-- Erasures: see engine/privacy/erasure/erasure.h. The first key is the installation's. Until final_at is
 -- set, a record's state and times are its operation's.
 CREATE TABLE erasure_keys(id INTEGER PRIMARY KEY, hash_key TEXT NOT NULL);
 CREATE TABLE erasures(

@@ -1,0 +1,241 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds the archives below a path, and reads whose they are. No state; any thread. */
+#include "archive/transfer/bare.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "archive/remote/remote.h"
+#include "archive/segment.h"
+#include "base/array.h"
+#include "base/str.h"
+
+enum {
+    ARENA_BLOCK_BYTES = 4096,
+    PATH_BYTES_MAX = DR_REPOSITORY_PATH_BYTES - DR_REPOSITORY_NAME_BYTES,
+};
+
+void dr_bare_archives_fini(struct dr_bare_archives *list)
+{
+    dr_arena_destroy(list->arena);
+    *list = (struct dr_bare_archives){0};
+}
+
+static const char *get_id(const json_t *identity, const char *key)
+{
+    const char *id = json_string_value(json_object_get(identity, key));
+    const size_t length = id == NULL ? 0 : strspn(id, "0123456789abcdefk"); /* k: keys.h */
+    return id != NULL && id[length] == '\0' && length < DR_ARCHIVE_ID_BYTES ? id : NULL;
+}
+
+/* False if the manifest or file header does not name an operation. */
+static bool take_identity(struct dr_archive_place *place, const json_t *identity)
+{
+    const char *installation = get_id(identity, "installation");
+    const char *uid = get_id(identity, "uid");
+    const json_int_t op_id = json_integer_value(json_object_get(identity, "operation"));
+    if (installation == NULL || uid == NULL || op_id <= 0) {
+        return false;
+    }
+    dr_copy_text(place->installation, sizeof place->installation, installation);
+    dr_copy_text(place->op_uid, sizeof place->op_uid, uid);
+    place->written_op_id = op_id;
+    place->op_id = place->op_id != 0 ? place->op_id : op_id;
+    return true;
+}
+
+static enum dr_code read_header(struct dr_archive_place place, int64_t step_id, json_t **out)
+{
+    struct archive_segment s;
+    place.step_id = step_id;
+    archive_segment_init(&s, &place, &(struct dr_archive_known){0});
+    enum dr_code rc = archive_segment_stat(&s, NULL);
+    if (rc == DR_OK) {
+        rc = archive_read_identity(&s, out, NULL);
+    }
+    archive_segment_fini(&s);
+    return rc;
+}
+
+/* A folder that cannot be read counts as an archive, so that its reader reports the error. */
+static enum dr_code identify(struct dr_archive_place *place, bool *is_archive_out)
+{
+    struct dr_manifest manifest;
+    struct dr_archive_objects segments = {0};
+    enum dr_code rc = dr_manifest_load(place, &manifest, NULL);
+    bool is_known = take_identity(place, manifest.facts);
+    dr_manifest_fini(&manifest);
+    *is_archive_out = rc != DR_NOT_FOUND;
+    if (rc != DR_NOMEM && !is_known) {
+        rc = dr_archive_list_segments(place, &segments, NULL);
+    }
+    for (size_t i = 0; rc != DR_NOMEM && !is_known && i < segments.count; i++) {
+        json_t *header = NULL;
+        rc = read_header(*place, segments.at[i].id, &header);
+        is_known = take_identity(place, header);
+        json_decref(header);
+        *is_archive_out = true;
+    }
+    dr_free(segments.at);
+    return rc == DR_NOMEM ? rc : DR_OK;
+}
+
+enum dr_code dr_bare_identify_remote(struct dr_archive_place *place, bool *is_archive_out,
+                                     struct dr_err *err)
+{
+    struct dr_manifest manifest;
+    struct dr_archive_objects segments = {0};
+    enum dr_code rc = dr_manifest_load(place, &manifest, err);
+    *is_archive_out = take_identity(place, manifest.facts);
+    dr_manifest_fini(&manifest);
+    if (rc == DR_NOT_FOUND || rc == DR_CORRUPT || rc == DR_CONFLICT || rc == DR_UNSUPPORTED) {
+        dr_err_clear(err);
+        rc = *is_archive_out ? DR_OK : dr_archive_list_segments(place, &segments, err);
+    }
+    dr_free(segments.at);
+    if (rc == DR_OK && segments.count > 0) {
+        rc = identify(place, is_archive_out) == DR_OK ? DR_OK : dr_fail_nomem(err);
+        *is_archive_out = true;
+    }
+    return rc;
+}
+
+struct gathering {
+    struct dr_bare_archives *list;
+    size_t room;
+    const json_t *known;
+};
+
+static enum dr_code add_remote(void *arg, const struct dr_archive_place *found, struct dr_err *err)
+{
+    struct gathering *g = arg;
+    struct dr_archive_place place = *found;
+    bool is_archive = false;
+    if (json_object_get(g->known, place.op_uid) != NULL) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_bare_identify_remote(&place, &is_archive, err);
+    if (rc != DR_OK || !is_archive) {
+        return rc;
+    }
+    if (!DR_ARRAY_GROW_IN(g->list->arena, g->list->at, g->list->count, g->room)) {
+        return dr_fail_nomem(err);
+    }
+    g->list->at[g->list->count++] = place;
+    return DR_OK;
+}
+
+static int compare_places(const void *a, const void *b)
+{
+    const struct dr_archive_place *x = a;
+    const struct dr_archive_place *y = b;
+    return x->op_id != y->op_id ? (x->op_id > y->op_id) - (x->op_id < y->op_id)
+                                : strcmp(x->repository.folder, y->repository.folder);
+}
+
+static enum dr_code search_bucket(struct dr_bare_archives *list, const char *url,
+                                  const json_t *known, struct dr_err *err)
+{
+    enum dr_code rc =
+        dr_remote_each_folder(url, add_remote, &(struct gathering){list, 0, known}, err);
+    if (rc != DR_OK || list->count == 0) {
+        return rc != DR_OK ? rc : dr_fail(err, DR_NOT_FOUND, "%s: no archive found", url);
+    }
+    qsort(list->at, list->count, sizeof *list->at, compare_places);
+    return DR_OK;
+}
+
+enum dr_code dr_bare_archives_find_others(const char *url, const json_t *known,
+                                          struct dr_bare_archives *out, struct dr_err *err)
+{
+    *out = (struct dr_bare_archives){.arena = dr_arena_create(ARENA_BLOCK_BYTES)};
+    return out->arena == NULL ? dr_fail_nomem(err) : search_bucket(out, url, known, err);
+}
+
+/* `path` is in the list's arena, or NULL when memory is short. The list must have room. */
+static enum dr_code add_folder(struct dr_bare_archives *list, const char *path, int64_t op_id,
+                               struct dr_err *err)
+{
+    bool is_archive = false;
+    struct dr_archive_place place = {.repository = dr_repository_single(path), .op_id = op_id};
+    if (path == NULL || identify(&place, &is_archive) != DR_OK) {
+        return dr_fail_nomem(err);
+    }
+    if (is_archive) {
+        list->at[list->count++] = place;
+    }
+    return DR_OK;
+}
+
+static enum dr_code make_room(struct dr_bare_archives *list, size_t count, struct dr_err *err)
+{
+    list->at = dr_arena_alloc(list->arena, count * sizeof *list->at);
+    return list->at == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+static enum dr_code add_repository(struct dr_bare_archives *list, const char *path,
+                                   struct dr_err *err)
+{
+    struct dr_archive_objects folders = {0};
+    const struct dr_repository root = dr_repository_single(path);
+    enum dr_code rc =
+        path == NULL ? dr_fail_nomem(err) : dr_archive_list_folders(&root, &folders, err);
+    if (rc == DR_OK) {
+        rc = make_room(list, folders.count + 1, err);
+    }
+    for (size_t i = 0; rc == DR_OK && i < folders.count; i++) {
+        const int64_t id = folders.at[i].id;
+        rc = add_folder(list, dr_arena_printf(list->arena, "%s/op-%" PRId64, path, id), id, err);
+    }
+    dr_free(folders.at);
+    return rc;
+}
+
+static int64_t number_in_name(const char *path)
+{
+    char name[DR_REPOSITORY_NAME_BYTES];
+    const char *slash = strrchr(path, '/');
+    (void)snprintf(name, sizeof name, "%s/", slash == NULL ? path : slash + 1);
+    return archive_op_of(name);
+}
+
+static enum dr_code search(struct dr_bare_archives *list, const char *path, struct dr_err *err)
+{
+    /* Listing comes first, since it says best why a path cannot be read. */
+    enum dr_code rc = add_repository(list, path, err);
+    if (rc == DR_OK && list->count == 0) {
+        rc = add_folder(list, path, number_in_name(path), err);
+    }
+    if (rc == DR_OK && list->count == 0) {
+        rc = add_repository(list, dr_arena_printf(list->arena, "%s/archive", path), err);
+    }
+    return rc;
+}
+
+enum dr_code dr_bare_archives_find(const char *path, struct dr_bare_archives *out,
+                                   struct dr_err *err)
+{
+    size_t length = strlen(path);
+    *out = (struct dr_bare_archives){0};
+    if (length == 0 || length > PATH_BYTES_MAX) {
+        return dr_fail(err, DR_INPUT, "the path of an archive must be 1 to %d bytes long",
+                       PATH_BYTES_MAX);
+    }
+    while (length > 1 && path[length - 1] == '/') {
+        length--;
+    }
+    out->arena = dr_arena_create(ARENA_BLOCK_BYTES);
+    const char *kept =
+        out->arena == NULL ? NULL : dr_arena_printf(out->arena, "%.*s", (int)length, path);
+    enum dr_code rc = kept == NULL             ? dr_fail_nomem(err)
+                      : dr_remote_is_url(path) ? search_bucket(out, path, NULL, err)
+                                               : search(out, kept, err);
+    if (rc == DR_OK && out->count == 0) {
+        rc = dr_fail(err, DR_NOT_FOUND,
+                     "%s: no archive found; name a folder such as op-7, the folder that holds "
+                     "those, or a data folder",
+                     kept);
+    }
+    return rc;
+}

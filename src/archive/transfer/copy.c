@@ -1,0 +1,185 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Copies an operation's folder from one repository to another. No state; any thread. */
+#include "archive/transfer/copy.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "archive/remote/remote.h"
+#include "archive/segment.h"
+#include "base/fault.h"
+#include "base/str.h"
+
+#define STAGE "import"
+
+enum { PIECE_BYTES = 4 * 1024 * 1024, NUMBER_BYTES = 32 };
+
+static enum dr_code remove_entry(void *arg, const struct dr_repository_entry *entry,
+                                 struct dr_err *err)
+{
+    const struct dr_repository *r = arg;
+    return r->ops->remove(r, entry->name, err);
+}
+
+enum dr_code dr_archive_copy_drop(const struct dr_repository *r, struct dr_err *err)
+{
+    struct dr_repository own = *r;
+    enum dr_code rc = r->ops->list(r, STAGE "/", remove_entry, &own, err);
+    return rc == DR_OK ? r->ops->remove(r, STAGE "/", err) : rc;
+}
+
+/* An object that grows meanwhile is copied as it was at the start. A bucket ignores the folder's
+ * name, and gets a piece with each sync. */
+static enum dr_code copy_object(const struct dr_repository *from, const char *name,
+                                const struct dr_repository *to, struct dr_err *err)
+{
+    char staged[DR_REPOSITORY_NAME_BYTES];
+    struct dr_appender *a = NULL;
+    uint64_t bytes = 0;
+    size_t got = 1;
+    void *piece = dr_malloc(PIECE_BYTES);
+    (void)snprintf(staged, sizeof staged, STAGE "%s", strchr(name, '/'));
+    enum dr_code rc = piece == NULL ? dr_fail_nomem(err) : from->ops->stat(from, name, &bytes, err);
+    if (rc == DR_OK) {
+        rc = to->ops->open(to, staged, true, &a, err);
+    }
+    if (rc == DR_OK) {
+        rc = to->ops->resize(a, 0, err);
+    }
+    for (uint64_t at = 0; rc == DR_OK && at < bytes && got > 0; at += got) {
+        const size_t wanted = bytes - at < PIECE_BYTES ? (size_t)(bytes - at) : PIECE_BYTES;
+        rc = from->ops->get(from, name, at, piece, wanted, &got, err);
+        if (rc == DR_OK) {
+            rc = to->ops->append(a, piece, got, err);
+        }
+        if (rc == DR_OK && dr_remote_is_repository(to)) {
+            rc = to->ops->sync(a, err);
+        }
+    }
+    if (rc == DR_OK) {
+        rc = to->ops->sync(a, err);
+    }
+    to->ops->close(a);
+    dr_free(piece);
+    dr_fault_mark("import.copied");
+    return rc;
+}
+
+static enum dr_code check_space(const struct dr_repository *r,
+                                const struct dr_archive_objects *segments, uint64_t bytes,
+                                struct dr_err *err)
+{
+    char needed[NUMBER_BYTES];
+    char left[NUMBER_BYTES];
+    uint64_t free_bytes = UINT64_MAX;
+    for (size_t i = 0; i < segments->count; i++) {
+        bytes += segments->at[i].bytes;
+    }
+    enum dr_code rc = r->ops->space == NULL ? DR_OK : r->ops->space(r, &free_bytes, err);
+    if (rc == DR_OK && free_bytes < bytes) {
+        rc = dr_fail(err, DR_FULL, "%s: has %s free, and the copy needs %s; make room", r->location,
+                     dr_human_bytes(free_bytes, left, sizeof left),
+                     dr_human_bytes(bytes, needed, sizeof needed));
+    }
+    return rc;
+}
+
+static enum dr_code copy_segment(const struct dr_archive_place *from,
+                                 const struct dr_repository *to, struct dr_err *err)
+{
+    char name[DR_REPOSITORY_NAME_BYTES];
+    enum dr_code rc = dr_archive_check_owner(from, err);
+    if (rc == DR_CONFLICT) {
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    return rc == DR_OK ? copy_object(&from->repository, archive_segment_name(from, name), to, err)
+                       : rc;
+}
+
+/* The manifest is copied first, so it is never newer than the segments. */
+enum dr_code dr_archive_copy(const struct dr_archive_place *from, const struct dr_repository *to,
+                             uint64_t spare_bytes, struct dr_err *err)
+{
+    char name[DR_REPOSITORY_NAME_BYTES];
+    struct dr_archive_objects segments = {0};
+    struct dr_archive_place place = *from;
+    enum dr_code rc = dr_archive_copy_drop(to, err);
+    if (rc == DR_OK) {
+        rc = copy_object(&from->repository, archive_manifest_name(from->op_id, name), to, err);
+    }
+    if (rc == DR_OK && dr_uid_is_encrypted(from->op_uid)) {
+        rc = copy_object(&from->repository, dr_data_key_name(from->op_id, name), to, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_archive_list_segments(from, &segments, err);
+    }
+    if (rc == DR_OK) {
+        rc = check_space(to, &segments, spare_bytes, err);
+    }
+    for (size_t i = 0; rc == DR_OK && i < segments.count; i++) {
+        place.step_id = segments.at[i].id;
+        rc = copy_segment(&place, to, err);
+    }
+    dr_free(segments.at);
+    return rc;
+}
+
+/* A missing object is fine. */
+static enum dr_code put_whole(const struct dr_archive_place *from, const char *file,
+                              const struct dr_repository *to, struct dr_err *err)
+{
+    char name[DR_REPOSITORY_NAME_BYTES];
+    const struct dr_repository *r = &from->repository;
+    uint64_t bytes = 0;
+    size_t got = 0;
+    (void)snprintf(name, sizeof name, "op-%" PRId64 "/%s", from->op_id, file);
+    enum dr_code rc = r->ops->stat(r, name, &bytes, err);
+    if (rc == DR_NOT_FOUND) {
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    void *data = dr_malloc((size_t)bytes + 1);
+    if (rc == DR_OK) {
+        rc = data == NULL ? dr_fail_nomem(err)
+                          : r->ops->get(r, name, 0, data, (size_t)bytes, &got, err);
+    }
+    if (rc == DR_OK) {
+        rc = to->ops->put(to, name, data, got, err);
+    }
+    dr_free(data);
+    return rc;
+}
+
+enum dr_code dr_archive_upload(const struct dr_archive_place *from, const struct dr_repository *to,
+                               struct dr_err *err)
+{
+    struct dr_archive_objects segments = {0};
+    struct dr_archive_place place = *from;
+    enum dr_code rc = put_whole(from, "key", to, err);
+    if (rc == DR_OK) {
+        rc = dr_archive_list_segments(from, &segments, err);
+    }
+    for (size_t i = 0; rc == DR_OK && i < segments.count; i++) {
+        place.step_id = segments.at[i].id;
+        rc = copy_segment(&place, to, err);
+    }
+    dr_free(segments.at);
+    return rc == DR_OK ? put_whole(from, "manifest.json", to, err) : rc;
+}
+
+struct dr_archive_place dr_archive_copy_place(const struct dr_archive_place *from,
+                                              const struct dr_repository *to,
+                                              char path[DR_REPOSITORY_PATH_BYTES])
+{
+    struct dr_archive_place place = *from;
+    place.repository =
+        dr_repository_single(to->ops->locate(to, STAGE, path, DR_REPOSITORY_PATH_BYTES));
+    return place;
+}
+
+enum dr_code dr_archive_copy_keep(const struct dr_repository *r, int64_t op_id, struct dr_err *err)
+{
+    char folder[DR_REPOSITORY_NAME_BYTES];
+    return r->ops->move(r, STAGE "/", archive_folder_name(op_id, folder), err);
+}

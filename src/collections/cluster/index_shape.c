@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Payload indexes as the collection's metadata keeps them. Pure. */
+#include <string.h>
+
+#include "base/json_build.h"
+#include "collections/cluster/cluster_private.h"
+
+static const char prefix[] = PEER_INDEX_PREFIX;
+
+const char *dr_shape_index_type(const json_t *schema)
+{
+    static const char *const types[] = {"keyword", "integer", "float",    "geo",
+                                        "text",    "bool",    "datetime", "uuid"};
+    const char *type =
+        json_string_value(json_is_object(schema) ? json_object_get(schema, "type") : schema);
+    for (size_t i = 0; type != NULL && i < sizeof types / sizeof types[0]; i++) {
+        if (strcmp(type, types[i]) == 0) {
+            return type;
+        }
+    }
+    return NULL;
+}
+
+json_t *dr_shape_payload_schema(const struct dr_collection_info *info)
+{
+    json_t *all = json_object();
+    const char *key = NULL;
+    json_t *schema = NULL;
+    json_object_foreach((json_t *)info->metadata, key, schema)
+    {
+        if (strncmp(key, prefix, strlen(prefix)) == 0 && dr_shape_index_type(schema) != NULL) {
+            dr_json_put(&all, key + strlen(prefix),
+                        json_pack("{s:s, s:O*, s:i}", "data_type", dr_shape_index_type(schema),
+                                  "params", json_is_object(schema) ? schema : NULL, "points", 0));
+        }
+    }
+    return all;
+}

@@ -1,0 +1,289 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Ends the undo period of erasures. The queue refuses rollbacks first; then the keys and archives
+ * go; only then is the erasure called final. A crash in between leaves it closing, and the next
+ * sweep goes on. No state; any thread. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "archive/keys/keys.h"
+#include "base/fault.h"
+#include "base/json_build.h"
+#include "engine/custody/certificate.h"
+#include "engine/custody/custody.h"
+#include "engine/custody/mark.h"
+#include "engine/expiry/expiry_private.h"
+#include "engine/legal/legal_hold.h"
+#include "engine/queue/passwords.h"
+
+enum { WHEN_BYTES = 32 };
+
+typedef enum dr_code (*family_visit)(struct dr_queue *q, const struct dr_op *op, void *arg,
+                                     struct dr_err *err);
+
+static enum dr_code each_of_family(struct dr_queue *q, int64_t op_id, family_visit visit, void *arg,
+                                   struct dr_err *err)
+{
+    struct dr_op op = {0};
+    int64_t id = 0;
+    enum dr_code rc = DR_OK;
+    while (rc == DR_OK && (rc = dr_queue_next_of_family(q, op_id, id, &id, err)) == DR_OK &&
+           id != 0) {
+        rc = dr_queue_op(q, id, &op, err);
+        if (rc == DR_OK) {
+            rc = visit(q, &op, arg, err);
+        }
+    }
+    return rc;
+}
+
+static enum dr_code guard_archive(struct dr_queue *q, const struct dr_op *op, void *arg,
+                                  struct dr_err *err)
+{
+    (void)arg;
+    return op->has_children ? DR_OK : dr_legal_hold_guard_archive(q, op, err);
+}
+
+enum dr_code dr_erasure_check_final(struct dr_queue *q, const struct dr_erasure *e,
+                                    struct dr_err *err)
+{
+    struct dr_op op;
+    if (e->is_closed) {
+        return DR_OK;
+    }
+    if (e->state != DR_ERASURE_OPEN) {
+        return each_of_family(q, e->op_id, guard_archive, NULL, err);
+    }
+    const enum dr_code rc = dr_queue_op(q, e->op_id, &op, err);
+    return rc != DR_OK ? rc
+                       : dr_fail(err, DR_REFUSED,
+                                 "erasure %" PRId64 " is %s, and cannot become final before it is "
+                                 "done; drover status %" PRId64 " says what it needs",
+                                 op.id, dr_op_status_name(op.status), op.id);
+}
+
+struct removal {
+    const char *by;
+    uint64_t bytes;
+};
+
+static enum dr_code guard_expiry(struct dr_queue *q, const struct dr_op *op, DR_UNUSED void *arg,
+                                 struct dr_err *err)
+{
+    return op->has_children ? DR_OK : dr_legal_hold_guard_expiry(q, op, err);
+}
+
+static enum dr_code destroy_key(struct dr_queue *q, const struct dr_op *op, void *arg,
+                                struct dr_err *err)
+{
+    const struct dr_archive_place place = dr_custody_place(q, op);
+    (void)arg;
+    const enum dr_code rc = dr_data_key_destroy(&place, err);
+    dr_fault_mark("erasure.key_destroyed");
+    return rc;
+}
+
+static enum dr_code remove_archive(struct dr_queue *q, const struct dr_op *op, void *arg,
+                                   struct dr_err *err)
+{
+    struct removal *r = arg;
+    uint64_t bytes = 0;
+    const enum dr_code rc = dr_custody_expire(q, op, r->by, &bytes, err);
+    r->bytes += bytes;
+    return rc;
+}
+
+/* It has named the day on which the undo period would end. */
+static enum dr_code date_certificate(struct dr_queue *q, int64_t op_id, struct dr_err *err)
+{
+    char when[WHEN_BYTES];
+    json_t *facts = NULL;
+    enum dr_code rc = dr_certificate_read(q, op_id, &facts, err);
+    if (json_object_get(facts, "final_on") != NULL) {
+        (void)dr_wall_text(dr_queue_now(q), when, sizeof when);
+        dr_json_put(&facts, "final_on", json_stringn(when, strcspn(when, "T")));
+        rc = facts == NULL ? dr_fail_nomem(err) : dr_certificate_write(q, op_id, facts, err);
+    }
+    json_decref(facts);
+    return rc;
+}
+
+static enum dr_code destroy_family(struct dr_queue *q, const struct dr_erasure *e,
+                                   struct removal *r, struct dr_err *err)
+{
+    enum dr_code rc = each_of_family(q, e->op_id, guard_expiry, NULL, err);
+    if (rc == DR_OK && !e->is_closing) {
+        rc = erasure_trace_now(q, err); /* needs the erasure's own archives */
+    }
+    if (rc == DR_OK && !e->is_closing) {
+        rc = dr_queue_begin_closing(q, e->op_id, r->by, err);
+        dr_custody_leave_mark(q);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    dr_fault_mark("erasure.closing");
+    rc = each_of_family(q, e->op_id, destroy_key, NULL, err);
+    if (rc == DR_OK) {
+        rc = each_of_family(q, e->op_id, remove_archive, r, err);
+    }
+    dr_fault_mark("erasure.removed");
+    return rc;
+}
+
+enum dr_code dr_erasure_give_up(struct dr_queue *q, int64_t op_id, const char *by,
+                                uint64_t *bytes_out, struct dr_err *err)
+{
+    struct removal r = {.by = by};
+    struct dr_erasure e;
+    struct dr_op op;
+    enum dr_code rc = dr_queue_op(q, op_id, &op, err);
+    if (rc == DR_OK && op.status != DR_O_STOPPED && op.status != DR_O_ROLLED_BACK) {
+        rc = dr_fail(err, DR_REFUSED,
+                     "the archives of erasure %" PRId64 " go when it becomes final; to end its "
+                     "undo period now, use drover subject finalize %" PRId64,
+                     op_id, op_id);
+    }
+    if (rc == DR_OK) {
+        rc = dr_queue_erasure(q, op_id, &e, err);
+    }
+    if (rc == DR_OK) {
+        rc = destroy_family(q, &e, &r, err);
+    }
+    *bytes_out = r.bytes;
+    return rc == DR_OK ? dr_queue_end_closing(q, op_id, err) : rc;
+}
+
+struct succession {
+    struct dr_queue *queue;
+    struct erasure_marks *marks; /* of the erasure that becomes final */
+    const char *by;
+};
+
+/* An identity's name has no dot. */
+static bool has_all_identities(const struct erasure_marks *m, const struct erasure_marks *other)
+{
+    const char *name = NULL;
+    json_t *set = NULL;
+    size_t count = 0;
+    json_object_foreach(other->sets, name, set)
+    {
+        const json_t *own = json_object_get(m->sets, name);
+        for (void *at = strchr(name, '.') == NULL ? json_object_iter(set) : NULL; at != NULL;
+             at = json_object_iter_next(set, at), count++) {
+            if (json_object_get(own, json_object_iter_key(at)) == NULL) {
+                return false;
+            }
+        }
+    }
+    return count > 0;
+}
+
+static bool is_half_removed(struct dr_queue *q, int64_t op_id)
+{
+    struct dr_erasure e;
+    return dr_queue_erasure(q, op_id, &e, NULL) != DR_OK || (e.is_closing && !e.is_closed);
+}
+
+/* An earlier attempt for the same people has them in its archives. */
+static enum dr_code give_up_attempt(void *arg, const struct dr_erasure *e, struct dr_err *err)
+{
+    const struct succession *s = arg;
+    struct erasure_marks *other = NULL;
+    struct dr_err why = {0};
+    uint64_t bytes = 0;
+    if (e->id >= s->marks->stored.record.id || erasure_is_done(e) || e->is_closed) {
+        return DR_OK;
+    }
+    enum dr_code rc = erasure_marks_add(s->queue, e, false, &other, err);
+    if (rc == DR_OK && has_all_identities(s->marks, other) &&
+        erasure_marks_cover(s->marks, other) &&
+        dr_erasure_give_up(s->queue, e->op_id, s->by, &bytes, &why) != DR_OK &&
+        (why.code != DR_REFUSED || is_half_removed(s->queue, e->op_id))) {
+        rc = dr_fail(err, why.code, "%s", why.msg);
+    }
+    erasure_marks_destroy(other);
+    return rc;
+}
+
+static enum dr_code close_erasure(struct dr_queue *q, const struct dr_erasure *e, struct removal *r,
+                                  struct dr_err *err)
+{
+    struct succession s = {.queue = q, .by = r->by};
+    enum dr_code rc = dr_erasure_check_final(q, e, err);
+    if (rc == DR_OK) {
+        rc = destroy_family(q, e, r, err);
+    }
+    if (rc == DR_OK && erasure_is_done(e)) {
+        rc = erasure_marks_add(q, e, false, &s.marks, err);
+    }
+    if (rc == DR_OK && erasure_is_done(e)) {
+        rc = dr_queue_each_erasure(q, INT64_MAX, give_up_attempt, &s, err);
+    }
+    if (rc == DR_OK && erasure_is_done(e)) {
+        rc = erasure_expire_emptied(q, s.marks, r->by, err);
+    }
+    erasure_marks_destroy(s.marks);
+    if (rc == DR_OK) {
+        rc = date_certificate(q, e->op_id, err);
+    }
+    (void)dr_queue_empty_log(q);
+    return rc == DR_OK ? dr_queue_end_closing(q, e->op_id, err) : rc;
+}
+
+enum dr_code dr_erasure_finalize(struct dr_queue *q, int64_t op_id, const char *by,
+                                 struct dr_err *err)
+{
+    struct dr_erasure e;
+    enum dr_code rc = dr_queue_erasure(q, op_id, &e, err);
+    if (rc == DR_OK && !e.is_closed) {
+        rc = close_erasure(q, &e, &(struct removal){.by = by}, err);
+    }
+    return rc == DR_OK ? dr_erasure_redact(q, err) : rc;
+}
+
+enum dr_code dr_erasure_keeps(struct dr_queue *q, const struct dr_op *op, int64_t *erasure_out,
+                              struct dr_err *err)
+{
+    struct dr_erasure e;
+    struct dr_err why = {0};
+    *erasure_out = 0;
+    if (!dr_uid_is_private(op->uid) || op->is_archive_expired) {
+        return DR_OK;
+    }
+    const enum dr_code rc =
+        dr_queue_erasure(q, op->parent_id != 0 ? op->parent_id : op->id, &e, &why);
+    *erasure_out = rc == DR_OK && !e.is_closing ? e.op_id : 0;
+    return rc == DR_OK || rc == DR_NOT_FOUND ? DR_OK : dr_fail(err, rc, "%s", why.msg);
+}
+
+struct sweep {
+    struct dr_queue *queue;
+    const struct dr_expiry *expiry;
+};
+
+static enum dr_code sweep_erasure(void *arg, const struct dr_erasure *e, struct dr_err *err)
+{
+    const struct sweep *s = arg;
+    const struct dr_expiry *x = s->expiry;
+    struct removal r = {.by = x->by};
+    struct dr_err failure = {0};
+    struct dr_op op;
+    const bool is_due = e->state != DR_ERASURE_OPEN && e->final_at <= x->now &&
+                        e->op_id != x->spared_op &&
+                        !(x->is_automatic && x->now - e->final_at > DR_CUSTODY_OVERDUE_MS_MAX);
+    if (e->is_closed || !(is_due || e->is_closing)) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_queue_op(s->queue, e->op_id, &op, err);
+    if (rc != DR_OK || dr_erasure_check_final(s->queue, e, NULL) == DR_REFUSED) {
+        return rc; /* the list and health say why it waits */
+    }
+    rc = x->is_dry_run ? DR_OK : close_erasure(s->queue, e, &r, &failure);
+    return x->tell(x->arg, &op, r.bytes, rc == DR_OK ? NULL : &failure, err);
+}
+
+enum dr_code dr_erasure_close_due(struct dr_queue *q, const struct dr_expiry *expiry,
+                                  struct dr_err *err)
+{
+    return dr_queue_each_erasure(q, INT64_MAX, sweep_erasure, &(struct sweep){q, expiry}, err);
+}

@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Removes the older archives that hold nothing but the items of a finally erased person. Nothing
+ * could come back from them, and their jobs often name that person. No state; any thread. */
+#include "engine/expiry/expiry_private.h"
+#include "engine/operation/steer.h"
+#include "engine/operation/stored.h"
+
+struct search {
+    struct dr_queue *queue;
+    struct erasure_marks *marks;
+    const char *by;
+};
+
+/* A rollback of any other step has work of its own, such as making a table again. */
+static enum dr_code check_step(void *arg, const struct dr_step *step, bool *more,
+                               struct dr_err *err)
+{
+    bool *is_plain = arg;
+    (void)err;
+    *is_plain = *more =
+        step->kind == DR_STEP_ERASE || step->kind == DR_STEP_VERIFY || step->kind == DR_STEP_COPY;
+    return DR_OK;
+}
+
+/* The row is at a place that deletes, and at none of those with a value that is not the person's.
+ * An id that may have been given out again is not enough. */
+static enum dr_code judge_row(const struct erasure_marks *m, struct erasure_item item,
+                              bool *is_theirs_out, struct dr_err *err)
+{
+    bool is_theirs = false, is_shared = false;
+    for (size_t i = 0; i < json_array_size(m->nearby); i++) {
+        const json_t *place = json_array_get(m->nearby, i);
+        const char *path = json_object_iter_key(json_object_iter(json_object_get(place, "match")));
+        if (erasure_item_fits(&item, m, place)) {
+            is_theirs = is_theirs || erasure_place_does(place, "delete");
+            is_shared = is_shared || erasure_item_names_other(&item, m, place);
+        } else if (json_object_get(place, "table") != NULL && !erasure_place_does(place, "clear") &&
+                   erasure_place_has_table(place, item.row->table) && path != NULL &&
+                   erasure_item_has(&item, path)) {
+            is_shared = true;
+        }
+    }
+    *is_theirs_out = is_theirs && !is_shared && !item.is_late;
+    return erasure_item_fini(&item, err);
+}
+
+static bool has_only_theirs(const struct search *s, const struct dr_op *op)
+{
+    struct dr_err ignored = {0};
+    const struct dr_archived_row *row = NULL;
+    struct dr_rows *rows = NULL;
+    uint64_t count = 0;
+    bool is_theirs = true;
+    enum dr_code rc = dr_look_open_whole(s->queue, op, &rows, &ignored);
+    while (rc == DR_OK && is_theirs && (rc = dr_rows_next(rows, &row, &ignored)) == DR_OK &&
+           row != NULL) {
+        const struct erasure_item item = {
+            .row = row, .at = row->archived_at != 0 ? row->archived_at : op->created_at};
+        rc = judge_row(s->marks, item, &is_theirs, &ignored);
+        count += row->position.part <= 1;
+    }
+    const struct dr_rows_gaps gaps = rc == DR_OK ? dr_rows_gaps(rows) : (struct dr_rows_gaps){0};
+    dr_rows_close(rows);
+    return rc == DR_OK && is_theirs && count == op->items_done &&
+           gaps.damaged_frames + gaps.damaged_items == 0;
+}
+
+static enum dr_code look_at_op(void *arg, const struct dr_op *op, struct dr_err *err)
+{
+    const struct search *s = arg;
+    struct dr_err ignored = {0};
+    bool is_candidate = false;
+    uint64_t bytes = 0;
+    if (!erasure_may_have_items(op) || op->items_done == 0 || op->parent_id != 0 || op->is_atomic ||
+        (op->status != DR_O_DONE && op->status != DR_O_ROLLED_BACK)) {
+        return DR_OK;
+    }
+    enum dr_code rc = erasure_marks_aim_at(s->marks, s->queue, op, &is_candidate, err);
+    is_candidate = is_candidate && has_only_theirs(s, op);
+    if (is_candidate) {
+        rc = dr_each_step(s->queue, op->id, DR_S_COUNT, check_step, &is_candidate, err);
+    }
+    /* After a failure, such as a legal hold, it expires when its time has come. */
+    if (rc == DR_OK && is_candidate &&
+        dr_custody_expire(s->queue, op, s->by, &bytes, &ignored) == DR_OK) {
+        rc = dr_queue_audit(s->queue, op->id, s->by, "its archive held only erased people", err);
+    }
+    return rc;
+}
+
+enum dr_code erasure_expire_emptied(struct dr_queue *q, struct erasure_marks *marks, const char *by,
+                                    struct dr_err *err)
+{
+    return dr_each_op(q, look_at_op, &(struct search){q, marks, by}, err);
+}

@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Shows the records of erasures (engine/privacy/erasure/erasure.h), and makes them final. Calls
+ * block; any thread. */
+#pragma once
+
+#include "engine/expiry/expiry.h"
+#include "engine/privacy/erasure/erasure.h"
+
+/* Calls `visit` with the position of each of `people`, [{IDENTITY: VALUE}], and each erasure of
+ * that person, newest first. It may visit a pair twice. */
+typedef enum dr_code (*dr_erasure_person_visit)(void *arg, size_t person,
+                                                const struct dr_erasure *e, struct dr_err *err);
+DR_MUST enum dr_code dr_erasure_each_of_people(struct dr_queue *q, const json_t *people,
+                                               dr_erasure_person_visit visit, void *arg,
+                                               struct dr_err *err);
+
+/* --- showing ---------------------------------------------------------------------------------- */
+
+const char *dr_erasure_state_name(enum dr_erasure_state state);
+/* Whether it is still open after its due date. Pure. */
+bool dr_erasure_is_overdue(const struct dr_erasure *e, dr_wall_ms now);
+
+/* {"operation", "state", "status", "people", "received_at", "due_at", "done_at", "final_at",
+ * "overdue", "waits_because"}. `status` is the operation's, and `final_at` lies ahead while it is
+ * done. NULL when memory is short. */
+json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e);
+/* An array of those, newest first. With `identity`, such as {"email": "ann@example.com"}, only the
+ * erasures of that person. */
+DR_MUST enum dr_code dr_erasure_list(struct dr_queue *q, const json_t *identity, json_t **out,
+                                     struct dr_err *err);
+
+/* The hashes of all erasures that are done, with their keys. An import takes them as final, and
+ * skips those that it knows. */
+DR_MUST enum dr_code dr_erasure_export(struct dr_queue *q, json_t **out, struct dr_err *err);
+DR_MUST enum dr_code dr_erasure_import(struct dr_queue *q, const json_t *exported,
+                                       uint64_t *added_out, struct dr_err *err);
+
+/* --- becoming final --------------------------------------------------------------------------- */
+
+/* DR_REFUSED with the reason if it cannot become final now. */
+DR_MUST enum dr_code dr_erasure_check_final(struct dr_queue *q, const struct dr_erasure *e,
+                                            struct dr_err *err);
+/* The erasure that still needs an operation's archive for its undo, or 0. */
+DR_MUST enum dr_code dr_erasure_keeps(struct dr_queue *q, const struct dr_op *op,
+                                      int64_t *erasure_out, struct dr_err *err);
+/* Destroys the keys and archives of an erasure that was stopped or rolled back. DR_REFUSED for
+ * any other. */
+DR_MUST enum dr_code dr_erasure_give_up(struct dr_queue *q, int64_t op_id, const char *by,
+                                        uint64_t *bytes_out, struct dr_err *err);
+/* A part of dr_custody_expire_due: finalizes the erasures whose undo period has ended. */
+DR_MUST enum dr_code dr_erasure_close_due(struct dr_queue *q, const struct dr_expiry *expiry,
+                                          struct dr_err *err);
+/* Makes the erasure of this operation final now, or destroys what is left of one that was rolled
+ * back. DR_REFUSED says why it cannot. May be repeated. */
+DR_MUST enum dr_code dr_erasure_finalize(struct dr_queue *q, int64_t op_id, const char *by,
+                                         struct dr_err *err);

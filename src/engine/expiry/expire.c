@@ -1,0 +1,272 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Decides when an archive expires, and removes it. Any thread. */
+#include "engine/expiry/expiry.h"
+
+#include "archive/keys/keys.h"
+#include "base/fault.h"
+#include "engine/custody/inventory.h"
+#include "engine/custody/mark.h"
+#include "engine/expiry/erasures.h"
+#include "engine/expiry/keys.h"
+#include "engine/legal/legal_hold.h"
+#include "engine/operation/logins.h"
+#include "engine/operation/steer.h"
+#include "engine/privacy/erasure/erasure.h"
+
+static const int64_t jump_ms_min = 60LL * 60 * 1000;
+static const dr_mono_ms distrust_ms = DR_DAY_MS;
+
+bool dr_custody_has_ended(const struct dr_op *op)
+{
+    return dr_op_status_is_final(op->status) || dr_op_is_incomplete(op);
+}
+
+bool dr_custody_is_due(const struct dr_op *op, dr_wall_ms now)
+{
+    return op->archive_until > 0 && op->archive_until <= now && dr_custody_has_ended(op) &&
+           op->needed_by == 0;
+}
+
+bool dr_custody_is_left_in_bucket(const struct dr_op *op, dr_wall_ms ended_before)
+{
+    return op->origin.archive_url[0] != '\0' &&
+           (op->is_archive_expired ||
+            (op->archive_until == 0 && op->status == DR_O_DONE && op->ended_at < ended_before));
+}
+
+/* Segments of format 1 do not name their operation, but those of other steps are not its own. */
+static enum dr_code remove_own_steps(const struct dr_inventory *v, uint64_t *bytes_out,
+                                     struct dr_err *err)
+{
+    struct dr_archive_place place = v->place;
+    for (size_t i = 0; i < v->expected.count; i++) {
+        place.step_id = v->expected.at[i].id;
+        const struct dr_archive_object *found = dr_archive_objects_find(&v->found, place.step_id);
+        enum dr_code rc = dr_archive_discard(&place, err);
+        if (rc != DR_OK && rc != DR_CONFLICT) {
+            return rc;
+        }
+        *bytes_out += rc == DR_OK && found != NULL ? found->bytes : 0;
+    }
+    dr_err_clear(err);
+    return DR_OK;
+}
+
+/* The queue forbids rollbacks first. A crash after that only leaves files for the next time. The
+ * data key goes before the rest, so that whatever cannot be removed is unreadable. */
+static enum dr_code expire(struct dr_queue *q, const struct dr_op *op, const struct dr_inventory *v,
+                           const char *by, uint64_t *bytes_out, struct dr_err *err)
+{
+    enum dr_code rc = dr_legal_hold_guard_expiry(q, op, err);
+    if (rc == DR_OK && !op->is_archive_expired) {
+        rc = dr_erasure_trace(q, err);
+    }
+    if (rc == DR_OK && !op->is_archive_expired) {
+        rc = dr_queue_archive_expire(q, op->id, by, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (!op->is_archive_expired) {
+        dr_custody_leave_mark(q);
+    }
+    dr_fault_mark("archive.expired");
+    rc = dr_data_key_destroy(&v->place, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    dr_fault_mark("key.destroyed");
+    dr_logins_wipe_unneeded(q);
+    custody_lock();
+    rc = op->uid[0] == '\0' && v->strangers > 0 ? remove_own_steps(v, bytes_out, err)
+                                                : dr_archive_remove(&v->place, bytes_out, err);
+    custody_unlock();
+    return rc == DR_OK ? custody_leave_bucket(q, op, err) : rc;
+}
+
+enum dr_code dr_custody_expire(struct dr_queue *q, const struct dr_op *op, const char *by,
+                               uint64_t *bytes_out, struct dr_err *err)
+{
+    struct dr_inventory v = {0};
+    int64_t erasure = 0;
+    *bytes_out = 0;
+    enum dr_code rc = dr_erasure_keeps(q, op, &erasure, err);
+    if (rc == DR_OK && erasure == op->id) {
+        return dr_erasure_give_up(q, erasure, by, bytes_out, err);
+    }
+    if (rc == DR_OK && erasure != 0) {
+        rc = dr_fail(err, DR_REFUSED,
+                     "operation %" PRId64 " is part of erasure %" PRId64
+                     ", and their archives go together",
+                     op->id, erasure);
+    }
+    if (rc == DR_OK) {
+        rc = dr_inventory_take(q, op, &v, err);
+    }
+    if (rc == DR_OK) {
+        rc = expire(q, op, &v, by, bytes_out, err);
+    }
+    dr_inventory_fini(&v);
+    return rc == DR_OK && !dr_uid_is_private(op->uid) ? dr_erasure_redact(q, err) : rc;
+}
+
+struct sweep {
+    struct dr_queue *queue;
+    const struct dr_expiry *expiry;
+    struct dr_archive_objects folders;
+    bool is_bucket_away;     /* so each further archive there would only cost another timeout */
+    bool has_freed_children; /* which are newer, and so were passed before */
+};
+
+static bool is_chosen(const struct sweep *s, const struct dr_op *op)
+{
+    const struct dr_expiry *x = s->expiry;
+    if (op->is_archive_expired) {
+        return op->origin.archive_url[0] != '\0' ||
+               dr_archive_objects_find(&s->folders, op->id) != NULL;
+    }
+    /* A change that was stopped half way still needs its rollback. */
+    const bool needs_person = x->now - op->archive_until > DR_CUSTODY_OVERDUE_MS_MAX ||
+                              (op->is_atomic && op->status == DR_O_STOPPED);
+    return dr_custody_is_due(op, x->now) && op->id != x->spared_op &&
+           !(x->is_automatic && needs_person);
+}
+
+/* A queue from a backup may have an expiry that was put off since. */
+static bool is_put_off(const struct sweep *s, const struct dr_inventory *v)
+{
+    return v->is_queue_behind &&
+           json_integer_value(json_object_get(v->manifest.facts, "expires_ms")) > s->expiry->now;
+}
+
+/* An operation without an archive has a key for its progress, or a journal in a bucket. */
+static bool has_spent_key(const struct sweep *s, const struct dr_op *op)
+{
+    const bool has_remains =
+        op->origin.archive_url[0] != '\0' ||
+        (dr_uid_is_encrypted(op->uid) && dr_archive_objects_find(&s->folders, op->id) != NULL);
+    return has_remains && op->archive_until == 0 && !op->is_archive_expired &&
+           op->status == DR_O_DONE;
+}
+
+static enum dr_code remove_spent_key(struct sweep *s, const struct dr_op *op, struct dr_err *err)
+{
+    const struct dr_archive_place place = dr_custody_place(s->queue, op);
+    struct dr_err failure = {0};
+    enum dr_code rc = dr_custody_check_removal(s->queue, op, &failure);
+    if (rc == DR_OK) {
+        rc = dr_data_key_destroy(&place, &failure);
+    }
+    if (rc == DR_OK) {
+        rc = dr_archive_remove(&place, NULL, &failure);
+    }
+    if (rc == DR_OK) {
+        rc = custody_leave_bucket(s->queue, op, &failure);
+    }
+    s->is_bucket_away |= rc == DR_UNREACHABLE;
+    return rc == DR_OK ? DR_OK : s->expiry->tell(s->expiry->arg, op, 0, &failure, err);
+}
+
+static enum dr_code sweep_op(void *arg, const struct dr_op *listed, struct dr_err *err)
+{
+    struct sweep *s = arg;
+    const struct dr_expiry *x = s->expiry;
+    struct dr_inventory v = {0};
+    struct dr_err failure = {0};
+    struct dr_op op;
+    uint64_t bytes = 0;
+    int64_t erasure = 0;
+    if ((s->is_bucket_away && listed->origin.archive_url[0] != '\0') ||
+        dr_erasure_keeps(s->queue, listed, &erasure, NULL) != DR_OK || erasure != 0) {
+        return DR_OK;
+    }
+    if (!x->is_dry_run && has_spent_key(s, listed)) {
+        return remove_spent_key(s, listed, err);
+    }
+    /* Read again: removing the archives before it may have taken long. */
+    if (!is_chosen(s, listed) || dr_queue_op(s->queue, listed->id, &op, NULL) != DR_OK ||
+        !is_chosen(s, &op) || dr_legal_hold_guard_archive(s->queue, &op, NULL) == DR_REFUSED) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_inventory_take(s->queue, &op, &v, &failure);
+    const bool is_kept = rc == DR_OK && !op.is_archive_expired && is_put_off(s, &v);
+    const bool is_news = !op.is_archive_expired || v.found.count > v.strangers;
+    if (rc == DR_OK && !is_kept && !x->is_dry_run) {
+        rc = expire(s->queue, &op, &v, x->by, &bytes, &failure);
+        s->has_freed_children |= op.has_children;
+    }
+    dr_inventory_fini(&v);
+    s->is_bucket_away |= rc == DR_UNREACHABLE;
+    if (rc == DR_OK && (is_kept || !is_news)) {
+        return DR_OK;
+    }
+    return x->tell(x->arg, &op, bytes, rc == DR_OK ? NULL : &failure, err);
+}
+
+static enum dr_code sweep_child(void *arg, const struct dr_op *listed, struct dr_err *err)
+{
+    return listed->parent_id != 0 && !listed->is_archive_expired ? sweep_op(arg, listed, err)
+                                                                 : DR_OK;
+}
+
+enum dr_code dr_custody_expire_due(struct dr_queue *q, const struct dr_expiry *expiry,
+                                   struct dr_err *err)
+{
+    const struct dr_repository repository = dr_custody_repository(q);
+    struct sweep s = {.queue = q, .expiry = expiry};
+    enum dr_code rc = dr_erasure_close_due(q, expiry, err);
+    if (rc == DR_OK) {
+        rc = dr_archive_list_folders(&repository, &s.folders, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_each_op(q, sweep_op, &s, err);
+    }
+    if (rc == DR_OK && s.has_freed_children) {
+        rc = dr_each_op(q, sweep_child, &s, err);
+    }
+    dr_free(s.folders.at);
+    if (rc != DR_OK || expiry->is_dry_run) {
+        return rc;
+    }
+    rc = dr_erasure_redact(q, err);
+    return rc == DR_OK && !s.is_bucket_away ? dr_custody_remove_old_keys(q, expiry, err) : rc;
+}
+
+bool dr_custody_trusts_clock(struct dr_clock_watch *watch, dr_wall_ms wall, dr_mono_ms mono)
+{
+    const int64_t offset = wall - mono;
+    if (!watch->is_set || offset - watch->offset < jump_ms_min ||
+        (watch->jumped_at != 0 && mono - watch->jumped_at >= distrust_ms)) {
+        *watch = (struct dr_clock_watch){.is_set = true, .offset = offset};
+        return true;
+    }
+    watch->jumped_at = watch->jumped_at == 0 ? mono : watch->jumped_at;
+    return false;
+}
+
+static enum dr_code log_expiry(void *arg, const struct dr_op *op, uint64_t bytes,
+                               const struct dr_err *failure, struct dr_err *err)
+{
+    (void)err;
+    if (failure != NULL) {
+        dr_log(arg, DR_LOG_WARN, "an expired archive could not be removed", "op=%" PRId64 " why=%s",
+               op->id, failure->msg);
+    } else {
+        dr_log(arg, DR_LOG_INFO, "archive expired", "op=%" PRId64 " bytes=%" PRIu64, op->id, bytes);
+    }
+    return DR_OK;
+}
+
+void dr_custody_expire_on_time(struct dr_queue *q, int64_t spared_op, struct dr_log *log)
+{
+    struct dr_err err = {0};
+    const struct dr_expiry expiry = {.now = dr_wall_now(),
+                                     .by = DR_BY_GUARD,
+                                     .is_automatic = true,
+                                     .spared_op = spared_op,
+                                     .tell = log_expiry,
+                                     .arg = log};
+    if (dr_custody_expire_due(q, &expiry, &err) != DR_OK) {
+        dr_log_err(log, DR_LOG_WARN, "expired archives could not be removed", &err);
+    }
+}

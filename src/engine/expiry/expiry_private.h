@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the files of this folder share. */
+#pragma once
+
+#include "engine/expiry/erasures.h"
+#include "engine/expiry/expiry.h"
+#include "engine/privacy/erasure/trace.h"
+
+/* ---- emptied.c ---- */
+
+DR_MUST enum dr_code erasure_expire_emptied(struct dr_queue *q, struct erasure_marks *marks,
+                                            const char *by, struct dr_err *err);

@@ -1,0 +1,294 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Shows erasures, and copies their hashes out of the state and into it. No state; any thread. */
+#include <string.h>
+
+#include "base/json_build.h"
+#include "engine/expiry/expiry_private.h"
+#include "engine/operation/show.h"
+#include "engine/queue/marks.h"
+
+enum { WHEN_BYTES = 32, EXPORT_FORMAT = 1, DIGITS = DR_KEYED_HASH_BYTES - 1 };
+
+const char *dr_erasure_state_name(enum dr_erasure_state state)
+{
+    static const char *const names[] = {[DR_ERASURE_OPEN] = "open",
+                                        [DR_ERASURE_DONE] = "done",
+                                        [DR_ERASURE_FINAL] = "final",
+                                        [DR_ERASURE_ROLLED_BACK] = "rolled back",
+                                        [DR_ERASURE_GIVEN_UP] = "given up"};
+    return names[state];
+}
+
+bool dr_erasure_is_overdue(const struct dr_erasure *e, dr_wall_ms now)
+{
+    return e->state == DR_ERASURE_OPEN && e->due_at < now;
+}
+
+static json_t *when_json(dr_wall_ms at)
+{
+    char text[WHEN_BYTES];
+    return at == 0 ? json_null() : json_string(dr_wall_text(at, text, sizeof text));
+}
+
+json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e)
+{
+    struct dr_op op;
+    struct dr_err why = {0};
+    const bool has_op = e->op_id != 0 && dr_queue_op(q, e->op_id, &op, NULL) == DR_OK;
+    bool is_waiting =
+        e->state != DR_ERASURE_ROLLED_BACK && dr_erasure_check_final(q, e, &why) == DR_REFUSED;
+    if (!is_waiting && e->is_closing && !e->is_closed) {
+        is_waiting = true;
+        (void)dr_fail(&why, DR_REFUSED,
+                      "the archives of erasure %" PRId64 " are not removed yet; drover subject "
+                      "finalize %" PRId64 " removes them, or says why not",
+                      e->op_id, e->op_id);
+    }
+    json_t *j = json_object();
+    dr_json_put(&j, "operation", e->op_id != 0 ? json_integer(e->op_id) : json_null());
+    dr_json_put(&j, "state", json_string(dr_erasure_state_name(e->state)));
+    dr_json_put(&j, "status", has_op ? json_string(dr_op_status_name(op.status)) : json_null());
+    dr_json_put(&j, "people", json_integer((json_int_t)e->people));
+    dr_json_put(&j, "received_at", when_json(e->received_at));
+    dr_json_put(&j, "due_at", when_json(e->due_at));
+    dr_json_put(&j, "done_at", when_json(erasure_is_done(e) ? e->done_at : 0));
+    dr_json_put(&j, "final_at", when_json(erasure_is_done(e) ? e->final_at : 0));
+    dr_json_put(&j, "overdue", json_boolean(dr_erasure_is_overdue(e, dr_queue_now(q))));
+    dr_json_put(&j, "waits_because", is_waiting ? dr_show_text_json(why.msg) : json_null());
+    return j;
+}
+
+/* ---- the erasures of some people ---- */
+
+struct comparison {
+    const json_t *people;
+    dr_erasure_person_visit visit;
+    void *arg;
+    char key[DR_HASH_KEY_BYTES], hash[DR_KEYED_HASH_BYTES];
+    json_t *index;   /* for that key: {IDENTITY: {HASH: [POSITION]}} */
+    json_t *matches; /* by the bytes of a record's id: [POSITION] */
+    bool is_short;
+};
+
+static json_t *member_of(json_t *object, const void *key, size_t bytes, json_t *(*create)(void))
+{
+    if (json_object_getn(object, key, bytes) == NULL) {
+        (void)json_object_setn_new_nocheck(object, key, bytes, create());
+    }
+    return json_object_getn(object, key, bytes);
+}
+
+static bool take_hash(void *arg, const char *value, size_t bytes)
+{
+    struct comparison *c = arg;
+    return erasure_hash(c->key, value, bytes, c->hash) != NULL;
+}
+
+static void index_people(struct comparison *c, const char *key)
+{
+    const char *name = NULL;
+    json_t *value = NULL;
+    (void)json_object_clear(c->index);
+    dr_copy_text(c->key, sizeof c->key, key);
+    for (size_t i = 0; i < json_array_size(c->people); i++) {
+        json_object_foreach(json_array_get(c->people, i), name, value)
+        {
+            json_t *set = member_of(c->index, name, strlen(name), json_object);
+            c->is_short |= erasure_json_value(value, take_hash, c) &&
+                           json_array_append_new(member_of(set, c->hash, DIGITS, json_array),
+                                                 json_integer((json_int_t)i)) != 0;
+        }
+    }
+}
+
+/* Records are kept for ever, so their places are not read, and their sets are not unpacked. */
+static void compare_people(void *arg, int64_t id, const char *key, const char *hashes)
+{
+    struct comparison *c = arg;
+    const char *name = NULL;
+    json_t *set = NULL, *packed = json_loads(hashes, 0, NULL);
+    c->is_short |= packed == NULL;
+    if (strcmp(c->key, key) != 0) {
+        index_people(c, key);
+    }
+    json_object_foreach(c->index, name, set)
+    {
+        const json_t *all = json_object_get(packed, name);
+        for (size_t at = 0; at + DIGITS <= json_string_length(all); at += DIGITS) {
+            json_t *people = json_object_getn(set, json_string_value(all) + at, DIGITS);
+            c->is_short |=
+                people != NULL &&
+                json_array_extend(member_of(c->matches, &id, sizeof id, json_array), people) != 0;
+        }
+    }
+    json_decref(packed);
+}
+
+static enum dr_code visit_matches(void *arg, const struct dr_erasure *e, struct dr_err *err)
+{
+    const struct comparison *c = arg;
+    const json_t *people = json_object_getn(c->matches, (const char *)&e->id, sizeof e->id);
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(people); i++) {
+        rc = c->visit(c->arg, (size_t)json_integer_value(json_array_get(people, i)), e, err);
+    }
+    return rc;
+}
+
+enum dr_code dr_erasure_each_of_people(struct dr_queue *q, const json_t *people,
+                                       dr_erasure_person_visit visit, void *arg, struct dr_err *err)
+{
+    struct comparison c = {.people = people,
+                           .visit = visit,
+                           .arg = arg,
+                           .index = json_object(),
+                           .matches = json_object()};
+    enum dr_code rc = dr_queue_scan_hashes(q, compare_people, &c, err);
+    if (rc == DR_OK && json_object_size(c.matches) > 0) {
+        rc = dr_queue_each_erasure(q, 0, visit_matches, &c, err);
+    }
+    json_decref(c.index);
+    json_decref(c.matches);
+    return c.is_short ? dr_fail_nomem(err) : rc;
+}
+
+/* ---- lists ---- */
+
+struct listing {
+    struct dr_queue *queue;
+    json_t *list;
+    int64_t last_id;
+};
+
+static enum dr_code list_erasure(void *arg, const struct dr_erasure *e, struct dr_err *err)
+{
+    struct listing *l = arg;
+    if (e->id != l->last_id) {
+        dr_json_push(&l->list, dr_erasure_json(l->queue, e));
+    }
+    l->last_id = e->id;
+    return l->list == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+static enum dr_code list_match(void *arg, DR_UNUSED size_t person, const struct dr_erasure *e,
+                               struct dr_err *err)
+{
+    return list_erasure(arg, e, err);
+}
+
+enum dr_code dr_erasure_list(struct dr_queue *q, const json_t *identity, json_t **out,
+                             struct dr_err *err)
+{
+    struct listing l = {.queue = q, .list = json_array()};
+    json_t *people = json_pack("[O?]", identity);
+    const enum dr_code rc = people == NULL || l.list == NULL ? dr_fail_nomem(err)
+                            : identity == NULL
+                                ? dr_queue_each_erasure(q, 0, list_erasure, &l, err)
+                                : dr_erasure_each_of_people(q, people, list_match, &l, err);
+    *out = rc == DR_OK ? json_incref(l.list) : NULL;
+    json_decref(l.list);
+    json_decref(people);
+    return rc;
+}
+
+/* ---- a copy outside the state ---- */
+
+static enum dr_code export_erasure(void *arg, const struct dr_erasure *e, struct dr_err *err)
+{
+    struct listing *l = arg;
+    struct dr_erasure_draft d = {0};
+    const enum dr_code rc =
+        !erasure_is_done(e) ? DR_OK : dr_queue_erasure_hashes(l->queue, e->id, &d, err);
+    if (rc == DR_OK && erasure_is_done(e)) {
+        dr_json_push(&l->list,
+                     json_pack("{s:I, s:I, s:I, s:I, s:I, s:s, s:o, s:o}", "people",
+                               (json_int_t)e->people, "received_ms", (json_int_t)e->received_at,
+                               "due_ms", (json_int_t)e->due_at, "done_ms", (json_int_t)e->done_at,
+                               "final_ms", (json_int_t)e->final_at, "key", d.key, "places",
+                               json_loads(d.places, 0, NULL), "hashes",
+                               json_loads(d.hashes, 0, NULL)));
+    }
+    dr_erasure_draft_fini(&d);
+    return rc;
+}
+
+enum dr_code dr_erasure_export(struct dr_queue *q, json_t **out, struct dr_err *err)
+{
+    struct listing l = {.queue = q, .list = json_array()};
+    enum dr_code rc = dr_erasure_trace(q, err);
+    if (rc == DR_OK) {
+        rc = dr_queue_each_erasure(q, 0, export_erasure, &l, err);
+    }
+    *out =
+        rc == DR_OK ? json_pack("{s:i, s:O}", "format", EXPORT_FORMAT, "erasures", l.list) : NULL;
+    json_decref(l.list);
+    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+}
+
+static bool is_hexadecimal(const char *text, size_t unit)
+{
+    return text != NULL && text[strspn(text, "0123456789abcdef")] == '\0' &&
+           strlen(text) % unit == 0;
+}
+
+/* With `out` NULL it only checks. */
+static bool read_entry(json_t *entry, struct dr_erasure_draft *out)
+{
+    json_int_t n[5] = {0};
+    const char *key = NULL;
+    const char *name = NULL;
+    json_t *places = NULL;
+    json_t *hashes = NULL;
+    json_t *all = NULL;
+    bool is_valid = json_unpack(entry, "{s:I, s:I, s:I, s:I, s:I, s:s, s:o, s:o}", "people", &n[0],
+                                "received_ms", &n[1], "due_ms", &n[2], "done_ms", &n[3], "final_ms",
+                                &n[4], "key", &key, "places", &places, "hashes", &hashes) == 0 &&
+                    n[0] >= 0 && n[3] > 0 && n[4] >= n[3] && strlen(key) == DR_HASH_KEY_BYTES - 1 &&
+                    is_hexadecimal(key, 1) && json_is_array(places) && json_is_object(hashes);
+    json_object_foreach(hashes, name, all)
+    {
+        is_valid = is_valid && (strcmp(name, ERASURE_OTHERS) == 0
+                                    ? json_is_object(all)
+                                    : is_hexadecimal(json_string_value(all), DIGITS));
+    }
+    if (is_valid && out != NULL) {
+        out->record = (struct dr_erasure){.people = (uint64_t)n[0],
+                                          .received_at = n[1],
+                                          .due_at = n[2],
+                                          .done_at = n[3],
+                                          .final_at = n[4]};
+        dr_copy_text(out->key, sizeof out->key, key);
+        out->places = dr_json_text(places);
+        out->hashes = dr_json_text(hashes);
+    }
+    return is_valid;
+}
+
+enum dr_code dr_erasure_import(struct dr_queue *q, const json_t *exported, uint64_t *added_out,
+                               struct dr_err *err)
+{
+    const json_t *list = json_object_get(exported, "erasures");
+    const dr_wall_ms now = dr_queue_now(q);
+    bool is_valid = json_is_array(list) &&
+                    json_integer_value(json_object_get(exported, "format")) == EXPORT_FORMAT;
+    *added_out = 0;
+    for (size_t i = 0; is_valid && i < json_array_size(list); i++) {
+        is_valid = read_entry(json_array_get(list, i), NULL);
+    }
+    enum dr_code rc =
+        is_valid
+            ? DR_OK
+            : dr_fail(err, DR_INPUT, "this is not a file that drover subject backup has written");
+    for (size_t i = json_array_size(list); rc == DR_OK && i-- > 0;) {
+        struct dr_erasure_draft d = {0};
+        struct dr_erasure *e = &d.record;
+        bool is_new = false;
+        (void)read_entry(json_array_get(list, i), &d);
+        e->final_at = e->final_at > now && now > e->done_at ? now : e->final_at;
+        rc = d.places == NULL || d.hashes == NULL ? dr_fail_nomem(err)
+                                                  : dr_queue_import_erasure(q, &d, &is_new, err);
+        *added_out += rc == DR_OK && is_new;
+        dr_erasure_draft_fini(&d);
+    }
+    return rc == DR_OK ? dr_queue_note_found_erasures(q, *added_out, err) : rc;
+}

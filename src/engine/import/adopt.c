@@ -1,0 +1,143 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds the operations that a bucket has and the queue lacks, and imports them. Any thread. */
+#include "engine/import/import.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "archive/transfer/bare.h"
+#include "engine/custody/mark.h"
+#include "engine/import/past_private.h"
+#include "engine/queue/marks.h"
+#include "engine/queue/policies.h"
+
+enum { OPENED_MAX = 8 }; /* each costs a few requests */
+
+struct adoption {
+    struct dr_queue *queue;
+    struct dr_log *log;
+    uint64_t count;
+};
+
+static enum dr_code adopt_folder(struct adoption *a, const char *path, struct dr_err *err)
+{
+    json_t *answer = NULL;
+    const struct dr_import request = {.path = path, .by = DR_BY_GUARD};
+    enum dr_code rc = dr_custody_import(a->queue, &request, &answer, err);
+    const json_t *result = json_array_get(json_object_get(answer, "archives"), 0);
+    const json_t *error = json_object_get(result, "error");
+    if (custody_count(answer, "imported") > 0) {
+        a->count++;
+        dr_log(a->log, DR_LOG_WARN, "a lost operation was found in the bucket",
+               "op=%" PRIu64 " was=%" PRIu64 " path=%s", custody_count(result, "operation"),
+               custody_count(result, "was_operation"), path);
+    } else if (strcmp(custody_text(error, "code"), dr_code_name(DR_UNREACHABLE)) == 0) {
+        rc = dr_fail(err, DR_UNREACHABLE, "%s", custody_text(error, "message"));
+    } else if (json_is_object(error)) {
+        dr_log(a->log, DR_LOG_WARN, "an archive in the bucket could not be imported", "why=%s",
+               custody_text(error, "message"));
+    }
+    json_decref(answer);
+    return rc;
+}
+
+static enum dr_code adopt_place(void *arg, const struct dr_archive_place *place, struct dr_err *err)
+{
+    char path[DR_REPOSITORY_PATH_BYTES];
+    const enum dr_code rc =
+        adopt_folder(arg, dr_archive_folder_path(place, path, sizeof path), err);
+    if (rc == DR_NOT_FOUND) { /* it has archived nothing yet */
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    return rc;
+}
+
+struct search {
+    struct dr_queue *queue;
+    dr_remote_visit visit;
+    void *arg;
+};
+
+/* An operation is stored before its manifest is written, and an import asks the queue again after
+ * it has read that. */
+static enum dr_code visit_folder(void *arg, const struct dr_archive_place *place,
+                                 struct dr_err *err)
+{
+    const struct search *s = arg;
+    const struct dr_past_op past = {.uid = place->op_uid, .put = {.kind = "", .target = ""}};
+    int64_t op_id = 0;
+    const enum dr_code rc = dr_queue_find_past(s->queue, &past, &op_id, err);
+    return rc == DR_OK && op_id == 0 ? s->visit(s->arg, place, err) : rc;
+}
+
+static enum dr_code each_unknown_folder(struct search *s, const char *archive_url,
+                                        struct dr_err *err)
+{
+    char url[DR_ARCHIVE_URL_BYTES + DR_UID_BYTES];
+    (void)snprintf(url, sizeof url, "%s/%s", archive_url, dr_queue_installation(s->queue));
+    return dr_remote_each_folder(url, visit_folder, s, err);
+}
+
+enum dr_code dr_custody_adopt(struct dr_queue *q, const char *archive_url, struct dr_log *log,
+                              uint64_t *count_out, struct dr_err *err)
+{
+    struct adoption a = {.queue = q, .log = log};
+    enum dr_code rc = each_unknown_folder(&(struct search){q, adopt_place, &a}, archive_url, err);
+    *count_out = a.count;
+    return rc;
+}
+
+struct losses {
+    dr_remote_visit visit;
+    void *arg;
+    uint64_t count;
+};
+
+static enum dr_code tell_loss(void *arg, const struct dr_archive_place *found, struct dr_err *err)
+{
+    struct losses *l = arg;
+    struct dr_archive_place place = *found;
+    bool is_archive = true;
+    const enum dr_code rc =
+        l->count < OPENED_MAX ? dr_bare_identify_remote(&place, &is_archive, err) : DR_OK;
+    if (rc != DR_OK || !is_archive) {
+        return rc;
+    }
+    l->count++;
+    return l->visit(l->arg, &place, err);
+}
+
+enum dr_code dr_custody_each_lost(struct dr_queue *q, const json_t *unreachable,
+                                  dr_remote_visit visit, void *arg, struct dr_err *err)
+{
+    static const char fact[] = "complete_after_restore_at";
+    char restored_at[DR_ERR_BYTES];
+    char complete_after[DR_ERR_BYTES];
+    char is_copy[DR_ERR_BYTES];
+    struct losses l = {.visit = visit, .arg = arg};
+    json_t *urls = NULL;
+    bool has_failed = false;
+    enum dr_code rc = dr_queue_policy_fact(q, DR_FACT_RESTORED_AT, restored_at, err);
+    if (rc != DR_OK || restored_at[0] == '\0' ||
+        (rc = dr_queue_policy_fact(q, fact, complete_after, err)) != DR_OK ||
+        strcmp(restored_at, complete_after) == 0 ||
+        (rc = dr_queue_policy_fact(q, DR_FACT_IS_COPY, is_copy, err)) != DR_OK ||
+        is_copy[0] == '1') { /* they may be the original's */
+        return rc;
+    }
+    rc = dr_queue_marked_buckets(q, &urls, err);
+    for (size_t i = 0; i < json_array_size(urls); i++) {
+        const char *url = json_string_value(json_array_get(urls, i));
+        struct dr_err why = {0};
+        has_failed |= json_object_get(unreachable, url) != NULL ||
+                      dr_custody_check_bucket(q, url, &why) != DR_OK ||
+                      each_unknown_folder(&(struct search){q, tell_loss, &l}, url, &why) != DR_OK;
+    }
+    json_decref(urls);
+    if (rc == DR_OK && !has_failed && l.count == 0) {
+        const enum dr_code ignored = dr_queue_set_policy_fact(q, fact, restored_at, NULL);
+        (void)ignored; /* the next check searches again */
+    }
+    return rc;
+}

@@ -1,0 +1,190 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Takes stock of a data folder, and moves its archives and then its queue. Main thread. */
+#include "engine/import/migrate.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "archive/remote/remote.h"
+#include "base/fault.h"
+#include "base/json_build.h"
+#include "base/named.h"
+#include "engine/custody/custody.h"
+#include "engine/legal/legal_hold.h"
+#include "engine/operation/logins.h"
+#include "engine/operation/steer.h"
+#include "engine/queue/daemons.h"
+#include "engine/queue/legal_holds.h"
+#include "engine/queue/migrate.h"
+
+struct stock {
+    const struct dr_migration *migration;
+    json_int_t operations, unfinished, archives;
+    json_t *replacements; /* URL with a password -> the same with *** */
+    json_t *needs_login;  /* a set of the latter */
+};
+
+/* A URL is stored as it is, and inside JSON. */
+static bool add_replacement(struct stock *s, const json_t *url, const json_t *hidden)
+{
+    char *from = json_dumps(url, JSON_ENCODE_ANY);
+    char *to = json_dumps(hidden, JSON_ENCODE_ANY);
+    const bool is_added =
+        from != NULL && to != NULL &&
+        json_object_set(s->replacements, json_string_value(url), (json_t *)hidden) == 0 &&
+        json_object_setn_new(s->replacements, from + 1, strlen(from) - 2,
+                             json_stringn(to + 1, strlen(to) - 2)) == 0;
+    free(from);
+    free(to);
+    return is_added;
+}
+
+/* The two have the same shape, and differ only in passwords. False when memory is short. */
+static bool compare(struct stock *s, const json_t *given, const json_t *hidden, bool is_needed)
+{
+    const char *key;
+    json_t *value;
+    if (json_equal(given, hidden)) {
+        return true;
+    }
+    if (json_is_string(given)) {
+        const char *url = json_string_value(hidden);
+        return add_replacement(s, given, hidden) &&
+               (!is_needed || dr_named_check(url, NULL) == DR_OK ||
+                json_object_set_new(s->needs_login, url, json_true()) == 0);
+    }
+    bool is_whole = true;
+    for (size_t i = 0; is_whole && i < json_array_size(given); i++) {
+        is_whole = compare(s, json_array_get(given, i), json_array_get(hidden, i), is_needed);
+    }
+    json_object_foreach((json_t *)given, key, value)
+    {
+        is_whole = is_whole && compare(s, value, json_object_get(hidden, key), is_needed);
+    }
+    return is_whole;
+}
+
+static enum dr_code find_passwords(struct stock *s, const json_t *job, bool is_needed,
+                                   struct dr_err *err)
+{
+    json_t *hidden = json_copy((json_t *)job);
+    enum dr_code rc = hidden == NULL ? dr_fail_nomem(err) : dr_logins_hide(hidden, false, err);
+    if (rc == DR_OK && !compare(s, job, hidden, is_needed)) {
+        rc = dr_fail_nomem(err);
+    }
+    json_decref(hidden);
+    return rc;
+}
+
+static bool has_archive(const struct dr_op *op)
+{
+    return op->archive_until != 0 && !op->is_archive_expired && op->started_at != 0;
+}
+
+static enum dr_code take_stock(void *arg, const struct dr_op *op, struct dr_err *err)
+{
+    struct stock *s = arg;
+    char *text = NULL;
+    json_t *job = NULL;
+    json_t *store = json_pack("{s:o}", "store", json_string_nocheck(op->store_url));
+    const bool is_needed = op->ended_at == 0 || has_archive(op);
+    s->operations++;
+    s->unfinished += op->ended_at == 0;
+    s->archives += has_archive(op);
+    enum dr_code rc = find_passwords(s, store, is_needed, err);
+    if (rc == DR_OK) {
+        rc = dr_queue_texts(s->migration->from, op->id, &text, NULL, NULL, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_json_parse_upto("stored job", text, strlen(text), strlen(text), &job, err);
+    }
+    if (rc == DR_OK) {
+        rc = find_passwords(s, job, is_needed, err);
+    }
+    json_decref(job);
+    json_decref(store);
+    dr_free(text);
+    return rc;
+}
+
+static enum dr_code upload(void *arg, const struct dr_op *op, struct dr_err *err)
+{
+    const struct dr_migration *m = ((const struct stock *)arg)->migration;
+    enum dr_code rc = dr_custody_upload(m->from, op, m->archive_url, err);
+    if (rc != DR_OK) {
+        dr_wrap(err, "the archive of operation %lld", (long long)op->id);
+    }
+    dr_fault_mark("migrate.uploaded");
+    return rc;
+}
+
+/* Archives of 0.2 and before get their manifests here. */
+static enum dr_code upload_archives(struct stock *s, struct dr_err *err)
+{
+    struct dr_queue *from = s->migration->from;
+    if (dr_queue_is_closed(from)) {
+        return DR_OK;
+    }
+    dr_queue_legal_watch(from)->archive_url = s->migration->archive_url;
+    enum dr_code rc = dr_legal_hold_compare(from, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    rc = dr_custody_record(from, err);
+    return rc == DR_OK ? dr_each_op(from, upload, s, err) : rc;
+}
+
+static json_t *result_json(const struct stock *s, const struct dr_queue_migration *moved)
+{
+    const char *url;
+    json_t *value;
+    json_t *stores = json_array();
+    json_object_foreach(s->needs_login, url, value)
+    {
+        dr_json_push(&stores, json_string(url));
+    }
+    return json_pack("{s:I, s:I, s:I, s:I, s:b, s:b, s:o}", "operations", s->operations,
+                     "unfinished", s->unfinished, "archives", s->archives, "number_shift",
+                     (json_int_t)moved->op_shift, "was_complete", moved->was_complete, "dry_run",
+                     s->migration->is_dry_run, "needs_login", stores);
+}
+
+static enum dr_code run_stages(struct stock *s, struct dr_queue_migration *moved,
+                               struct dr_err *err)
+{
+    const struct dr_migration *m = s->migration;
+    enum dr_code rc = m->is_dry_run                 ? DR_OK
+                      : dr_queue_is_closed(m->from) ? dr_queue_lock_folder(m->from, err)
+                                                    : dr_queue_own(m->from, err);
+    if (rc == DR_OK && m->to != NULL) { /* refuses before anything is uploaded */
+        rc = dr_queue_migrate(m->from, m->to, moved, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_remote_check(m->archive_url, err);
+    }
+    if (rc == DR_OK && !m->is_dry_run) {
+        rc = upload_archives(s, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_each_op(m->from, take_stock, s, err);
+    }
+    moved->is_dry_run = false;
+    if (rc != DR_OK || m->is_dry_run) {
+        return rc;
+    }
+    rc = dr_queue_migrate(m->from, m->to, moved, err);
+    return rc == DR_OK ? dr_legal_hold_compare(m->to, err) : rc;
+}
+
+enum dr_code dr_migrate(const struct dr_migration *m, json_t **out, struct dr_err *err)
+{
+    struct stock s = {.migration = m, .replacements = json_object(), .needs_login = json_object()};
+    struct dr_queue_migration moved = {
+        .by = m->by, .replacements = s.replacements, .is_dry_run = true};
+    enum dr_code rc = s.replacements == NULL || s.needs_login == NULL ? dr_fail_nomem(err)
+                                                                      : run_stages(&s, &moved, err);
+    *out = rc == DR_OK ? result_json(&s, &moved) : NULL;
+    json_decref(s.replacements);
+    json_decref(s.needs_login);
+    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+}

@@ -1,0 +1,281 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Turns a manifest, which may come from anywhere, into what the queue keeps about an operation.
+ * Any thread. */
+#include "engine/custody/custody.h"
+#include "engine/import/past_private.h"
+#include "engine/secrecy/secrecy.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/date.h"
+#include "base/json_build.h"
+#include "base/named.h"
+#include "base/url.h"
+#include "engine/operation/show.h"
+
+enum { ARENA_BLOCK_BYTES = 16 * 1024, WHEN_BYTES = 40, GRACE_DAYS = 7 };
+
+static const json_int_t count_max = 1000LL * 1000 * 1000 * 1000 * 10;
+static const char stars[] = "***";
+
+const char *custody_text(const json_t *object, const char *key)
+{
+    const char *text = json_string_value(json_object_get(object, key));
+    return text == NULL ? "" : text;
+}
+
+uint64_t custody_count(const json_t *object, const char *key)
+{
+    const json_int_t count = json_integer_value(json_object_get(object, key));
+    return count < 0 ? 0 : (uint64_t)(count < count_max ? count : count_max);
+}
+
+void custody_past_warn(struct custody_past *p, const char *code, const char *fmt, ...)
+{
+    char text[DR_ERR_BYTES];
+    va_list args;
+    va_start(args, fmt);
+    (void)vsnprintf(text, sizeof text, fmt, args);
+    va_end(args);
+    dr_json_push(&p->warnings,
+                 json_pack("{s:s, s:o}", "code", code, "message", dr_show_text_json(text)));
+}
+
+enum dr_code custody_past_refuse(const struct custody_past *p, const char *member,
+                                 struct dr_err *err)
+{
+    return dr_fail(err, DR_CORRUPT, "%s/manifest.json: \"%s\" is not valid", p->shown, member);
+}
+
+void custody_past_fini(struct custody_past *p)
+{
+    dr_manifest_fini(&p->manifest);
+    dr_arena_destroy(p->arena);
+    json_decref(p->warnings);
+    dr_free(p->step);
+    *p = (struct custody_past){0};
+}
+
+/* ---- the job ---- */
+
+/* Without the stars, a client library can still find the password in its own files or variables. */
+static json_t *strip_passwords(const char *url)
+{
+    const struct dr_url u = dr_url_split(url, true);
+    struct dr_str out = {0};
+    const char *rest = url;
+    if (dr_url_part_is(u.user, stars) || dr_url_part_is(u.password, stars)) {
+        const bool has_user = u.user.len > 0 && !dr_url_part_is(u.user, stars);
+        dr_str_addf(&out, "%.*s://%.*s%s", (int)u.scheme.len, u.scheme.at,
+                    has_user ? (int)u.user.len : 0, has_user ? u.user.at : "", has_user ? "@" : "");
+        rest = strstr(url, "***@") + strlen("***@");
+    }
+    dr_str_addn(&out, rest,
+                u.options.at == NULL ? strlen(rest) : (size_t)(u.options.at - 1 - rest));
+    char separator = '?';
+    for (struct dr_url_part options = u.options; options.at != NULL;) {
+        const struct dr_url_part option = dr_url_next(&options, '&');
+        if (memmem(option.at, option.len, stars, strlen(stars)) == NULL) {
+            dr_str_addf(&out, "%c%.*s", separator, (int)option.len, option.at);
+            separator = '&';
+        }
+    }
+    json_t *text = out.is_short ? NULL : json_string(dr_str_text(&out));
+    dr_str_fini(&out);
+    return text;
+}
+
+static bool take_url(struct custody_past *p, json_t *job, const char *key, const char *option)
+{
+    const char *url = custody_text(job, key);
+    char name[DR_NAMED_NAME_BYTES];
+    if (strstr(url, stars) == NULL || strstr(url, "://") == NULL ||
+        dr_named_name_of(url, name) != NULL) {
+        return true;
+    }
+    custody_past_warn(
+        p, "no_password",
+        "archives do not hold passwords; give the rollback the whole URL of %s with %s", url,
+        option);
+    return json_object_set_new(job, key, strip_passwords(url)) == 0;
+}
+
+/* A condition that looked like a password is no longer valid SQL. A rollback does not evaluate it,
+ * and the plan's scope still shows the rest. */
+static bool replace_hidden_condition(json_t *object)
+{
+    return strstr(custody_text(object, "where"), stars) == NULL ||
+           json_object_set_new(object, "where", json_string("'hidden in the manifest' IS NULL")) ==
+               0;
+}
+
+/* Returns a copy in the arena, or NULL when memory is short. */
+static const char *keep_text(struct custody_past *p, const json_t *j)
+{
+    char *text = j == NULL ? NULL : dr_json_text(j);
+    const char *kept = text == NULL ? NULL : dr_arena_strdup(p->arena, text);
+    dr_free(text);
+    return kept;
+}
+
+static enum dr_code take_request(struct custody_past *p, struct dr_request *r, struct dr_err *err)
+{
+    const json_t *plan = json_object_get(p->manifest.facts, "plan");
+    struct dr_put *put = &p->op.put;
+    if (r->kind->fixed_store != NULL || r->irreversible || r->archive_days == 0 ||
+        strlen(r->store_url) >= DR_URL_BYTES) {
+        return custody_past_refuse(p, "job", err);
+    }
+    /* Without the stages, only the order of the steps brings parents back before children. */
+    if (!json_is_array(json_object_get(p->manifest.facts, "ranges")) &&
+        json_array_size(json_object_get(plan, "parts")) > 1) {
+        r->tuning.per_node = 1;
+    }
+    json_t *tuning = dr_tuning_to_json(&r->tuning);
+    put->kind = r->kind->name;
+    put->priority = r->tuning.priority;
+    put->archive_days = r->archive_days;
+    put->plan_hash = strtoull(custody_text(plan, "hash"), NULL, 16);
+    put->tuning_json = keep_text(p, tuning);
+    put->summary_json = json_is_object(plan) ? keep_text(p, plan) : "{}";
+    json_decref(tuning);
+    return put->tuning_json == NULL || put->summary_json == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+static enum dr_code take_job(struct custody_past *p, struct dr_err *err)
+{
+    json_t *job = json_object_get(p->manifest.facts, "job");
+    struct dr_request *request = NULL;
+    if (!json_is_object(job)) {
+        return custody_past_refuse(p, "job", err);
+    }
+    /* A daemon would connect by itself to write status records. */
+    (void)json_object_del(job, "status_database");
+    (void)json_object_del(job, "status_store");
+    if (!take_url(p, job, "store", "--url") || !take_url(p, job, "dest", "--dest") ||
+        !replace_hidden_condition(job) ||
+        !replace_hidden_condition(json_object_get(job, "moment"))) {
+        return dr_fail_nomem(err);
+    }
+    json_t *whole = NULL;
+    enum dr_code rc = custody_open_job(&p->place, job, &whole, err);
+    if (rc == DR_OK) {
+        rc = dr_request_parse(whole, "job", &request, err);
+    }
+    json_decref(whole);
+    if (rc == DR_OK) {
+        rc = take_request(p, request, err);
+    } else if (rc != DR_NOMEM) {
+        dr_wrap(err, "%s/manifest.json", p->shown);
+    }
+    dr_request_destroy(request);
+    p->op.put.store_url = custody_text(job, "store");
+    p->op.put.request_json = keep_text(p, job);
+    return rc == DR_OK && p->op.put.request_json == NULL ? dr_fail_nomem(err) : rc;
+}
+
+/* ---- times and status ---- */
+
+/* 0 if it is missing. */
+static dr_wall_ms read_time(const json_t *facts, const char *key)
+{
+    const char *text = custody_text(facts, key);
+    const char *fraction = strchr(text, '.');
+    struct dr_date date;
+    if (!dr_parse_date(text, &date) || date.seconds <= 0 || date.is_unix) {
+        return 0;
+    }
+    const bool has_ms = fraction != NULL && strspn(fraction + 1, "0123456789") == 3;
+    return date.seconds * 1000 + (has_ms ? strtol(fraction + 1, NULL, 10) : 0);
+}
+
+static void take_status(struct custody_past *p)
+{
+    static const enum dr_op_status kept[] = {DR_O_DONE, DR_O_STOPPED, DR_O_ROLLED_BACK};
+    const char *status = custody_text(p->manifest.facts, "status");
+    for (size_t i = 0; p->has_ended && i < sizeof kept / sizeof kept[0]; i++) {
+        if (strcmp(status, dr_op_status_name(kept[i])) == 0) {
+            p->op.status = kept[i];
+            return;
+        }
+    }
+    p->op.status = DR_O_STOPPED;
+    custody_past_warn(p, "unfinished",
+                      "it was \"%.20s\" when its manifest was written; it is stopped now, and can "
+                      "only be rolled back",
+                      status);
+}
+
+static void take_times(struct custody_past *p, dr_wall_ms now)
+{
+    char when[WHEN_BYTES];
+    const json_t *facts = p->manifest.facts;
+    struct dr_past_op *op = &p->op;
+    const int64_t days = op->put.archive_days;
+    const dr_wall_ms earliest = now + (days < GRACE_DAYS ? days : GRACE_DAYS) * DR_DAY_MS;
+    const dr_wall_ms latest = now + days * DR_DAY_MS;
+    const dr_wall_ms started_at = read_time(facts, "started_at");
+    const dr_wall_ms ended_at = read_time(facts, "ended_at");
+    const dr_wall_ms expiry = read_time(facts, "expires_at");
+    p->has_ended = ended_at != 0;
+    op->started_at = started_at != 0 ? started_at : op->created_at;
+    op->ended_at = p->has_ended ? ended_at : now;
+    op->archive_until = expiry == 0 || expiry > latest ? latest
+                        : expiry > earliest            ? expiry
+                                                       : earliest;
+    if (expiry != 0 && expiry <= now) {
+        custody_past_warn(p, "was_expired", "it was to expire at %s, and is kept a little longer",
+                          dr_show_when(expiry, when, sizeof when));
+    }
+}
+
+/* ---- the whole ---- */
+
+static enum dr_code load_manifest(struct custody_past *p, struct dr_err *err)
+{
+    enum dr_code rc = dr_manifest_load(&p->place, &p->manifest, err);
+    if (rc == DR_NOT_FOUND || rc == DR_CORRUPT) {
+        return dr_fail(err, DR_CORRUPT,
+                       "%s: %s, so it cannot be imported; drover archive export can still read its "
+                       "rows from this folder",
+                       p->shown, rc == DR_CORRUPT ? "has a damaged manifest" : "has no manifest");
+    }
+    if (rc == DR_CONFLICT || (rc == DR_OK && p->place.written_op_id == 0)) {
+        return custody_past_refuse(p, "uid", err);
+    }
+    return rc;
+}
+
+enum dr_code custody_past_init(struct custody_past *p, const struct dr_archive_place *place,
+                               const char *shown, struct dr_err *err)
+{
+    *p = (struct custody_past){.place = *place,
+                               .shown = shown,
+                               .arena = dr_arena_create(ARENA_BLOCK_BYTES),
+                               .warnings = json_array()};
+    enum dr_code rc = p->arena == NULL ? dr_fail_nomem(err) : load_manifest(p, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    const json_t *facts = p->manifest.facts;
+    dr_copy_text(p->store.database, sizeof p->store.database, custody_text(facts, "database"));
+    dr_copy_text(p->store.hosts, sizeof p->store.hosts, custody_text(facts, "hosts"));
+    p->op =
+        (struct dr_past_op){.put = {.target = custody_text(facts, "target"), .store = &p->store},
+                            .uid = p->place.op_uid,
+                            .installation = p->place.installation,
+                            .written_op_id = place->written_op_id,
+                            .created_at = read_time(facts, "created_at")};
+    rc = p->op.created_at == 0 ? custody_past_refuse(p, "created_at", err) : take_job(p, err);
+    if (rc == DR_OK) {
+        take_times(p, dr_wall_now());
+        take_status(p);
+    }
+    if (p->op.status == DR_O_ROLLED_BACK) {
+        p->op.items_conflict = custody_count(facts, "items_conflict");
+    }
+    return rc;
+}

@@ -1,0 +1,386 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds the steps of an imported operation: those that the manifest lists, and one for each other
+ * segment, from its header. The segments say how far each has come, since the manifest may be from
+ * the start of the run. Any thread. */
+#include "engine/import/past_private.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "archive/remote/remote.h"
+#include "base/array.h"
+#include "engine/custody/inventory.h"
+#include "engine/plan/walk.h"
+#include "engine/secrecy/secrecy.h"
+
+enum {
+    STAGE_MAX = 1000,
+    STEP_SPAN_MAX = 100 * 1000 * 1000,
+    LOST_FRAMES_MAX = 1000 * 1000, /* of a segment; each costs a reader memory */
+    FRAME_BYTES_MIN = 40,
+};
+
+static const char undo_restore[] = "{\"do\":\"restore\"}";
+static const char undo_lost[] = "{\"do\":\"lost\"}";
+
+static enum dr_code add_step(struct custody_past *p, const struct dr_past_step *s,
+                             struct dr_err *err)
+{
+    if (!DR_ARRAY_GROW(p->step, p->op.step_count, p->step_room)) {
+        return dr_fail_nomem(err);
+    }
+    p->step[p->op.step_count++] = *s;
+    return DR_OK;
+}
+
+static int compare_steps(const void *a, const void *b)
+{
+    const int64_t x = ((const struct dr_past_step *)a)->plan.number;
+    const int64_t y = ((const struct dr_past_step *)b)->plan.number;
+    return (x > y) - (x < y);
+}
+
+static enum dr_code sort_steps(struct custody_past *p, struct dr_err *err)
+{
+    const size_t count = p->op.step_count;
+    if (count > 0) {
+        qsort(p->step, count, sizeof *p->step, compare_steps);
+    }
+    for (size_t i = 0; i < count; i++) {
+        const int64_t number = p->step[i].plan.number;
+        if (number <= (i == 0 ? 0 : p->step[i - 1].plan.number) ||
+            number - p->step[0].plan.number >= STEP_SPAN_MAX) {
+            return custody_past_refuse(p, "step", err);
+        }
+    }
+    return DR_OK;
+}
+
+/* ---- from the manifest ---- */
+
+/* Unless the operation is done, nothing says which commands have run. Their undo is harmless if
+ * they have not. */
+static enum dr_code take_listed(struct custody_past *p, const char *member, struct dr_err *err)
+{
+    const json_t *list = json_object_get(p->manifest.facts, member);
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(list); i++) {
+        const json_t *j = json_array_get(list, i);
+        const char *kind = custody_text(j, "kind");
+        struct dr_past_step s = {.plan = {.number = json_integer_value(json_object_get(j, "step")),
+                                          .kind = DR_STEP_COMMAND,
+                                          .node = custody_text(j, "node"),
+                                          .query = custody_text(j, "command"),
+                                          .rollback_query = custody_text(j, "rollback"),
+                                          .title = custody_text(j, "title"),
+                                          .stage = (uint32_t)custody_count(j, "stage"),
+                                          .estimated = custody_count(j, "estimated")},
+                                 .done = custody_count(j, "done"),
+                                 .undone = custody_count(j, "undone"),
+                                 .frames = custody_count(j, "frames")};
+        if ((kind[0] != '\0' && !dr_step_kind_parse(kind, &s.plan.kind)) ||
+            custody_count(j, "stage") > STAGE_MAX || s.plan.rollback_query[0] == '\0' ||
+            s.plan.node[0] == '\0' || strlen(s.plan.node) >= DR_NAME_BYTES) {
+            return custody_past_refuse(p, member, err);
+        }
+        if (kind[0] == '\0' && strstr(s.plan.rollback_query, "***") != NULL) {
+            custody_past_warn(
+                p, "hidden_command",
+                "the manifest hides a part of the command that undoes \"%.200s\" as if "
+                "it were a password; do that by hand before the rollback",
+                s.plan.title);
+            s.plan.rollback_query = DR_PLAN_UNDO_NOTHING;
+        }
+        s.has_begun = p->op.status == DR_O_DONE || s.done > 0 || s.plan.kind == DR_STEP_COMMAND;
+        s.frames = s.frames < LOST_FRAMES_MAX ? s.frames : LOST_FRAMES_MAX;
+        rc = add_step(p, &s, err);
+    }
+    return rc;
+}
+
+/* ---- from a segment's header ---- */
+
+/* Takes the reference to `j`. NULL when memory is short. */
+static const char *keep_json(struct custody_past *p, json_t *j)
+{
+    char *text = j == NULL ? NULL : dr_json_text_in_order(j);
+    const char *kept = text == NULL ? NULL : dr_arena_strdup(p->arena, text);
+    dr_free(text);
+    json_decref(j);
+    return kept;
+}
+
+/* Format 1 and very long commands leave the command out. A rollback needs little of it. */
+static json_t *guess_command(const struct custody_past *p, const json_t *context)
+{
+    const json_t *job = json_object_get(p->manifest.facts, "job");
+    const bool has_spec = json_object_get(job, "where") != NULL ||
+                          json_object_get(json_object_get(job, "moment"), "written_where") != NULL;
+    return json_pack("{s:{s:s, s:s, s:s, s:i, s:s*}}", "range", "access", "scan", "collection",
+                     custody_text(context, "collection"), "node", custody_text(context, "node"),
+                     "epoch", 0, "spec", has_spec ? "request" : NULL);
+}
+
+/* The forms of a context are in docs/archive-format.md. False when memory is short. */
+static bool describe_step(struct custody_past *p, json_t *context, struct dr_plan_step *s)
+{
+    const char *collection = custody_text(context, "collection");
+    const char *command = custody_text(context, "command");
+    if (strcmp(custody_text(context, "family"), "erase") == 0) {
+        s->query = keep_json(p, json_incref(context));
+        s->rollback_query = json_object_set_new(context, "family", json_string("restore")) == 0
+                                ? keep_json(p, json_incref(context))
+                                : NULL;
+        s->title = "erase, children before parents";
+    } else if (collection[0] != '\0' && custody_text(context, "node")[0] != '\0') {
+        s->node = dr_arena_strdup(p->arena, custody_text(context, "node"));
+        s->query = command[0] != '\0' ? dr_arena_strdup(p->arena, command)
+                                      : keep_json(p, guess_command(p, context));
+        s->rollback_query = undo_restore;
+        s->title =
+            dr_arena_printf(p->arena, "erase %s on %s", collection, custody_text(context, "node"));
+    }
+    return s->node != NULL && s->query != NULL && s->rollback_query != NULL && s->title != NULL;
+}
+
+static enum dr_code read_step(struct custody_past *p, const char *context_text,
+                              struct dr_plan_step *s, struct dr_err *err)
+{
+    json_t *context = NULL;
+    enum dr_code rc = dr_json_parse("context", context_text, strlen(context_text), &context, NULL);
+    const bool is_short = rc == DR_NOMEM || !describe_step(p, context, s);
+    json_decref(context);
+    return is_short ? dr_fail_nomem(err) : DR_OK;
+}
+
+/* ---- from a segment's frames ---- */
+
+/* What a frame without a certain note may have deleted. */
+static enum dr_code count_doubtful(struct dr_archive_reader *r, uint64_t n, uint64_t *sum,
+                                   struct dr_err *err)
+{
+    const struct dr_archive_item *item = NULL;
+    uint64_t count = 0;
+    enum dr_code rc = dr_archive_read(r, n, &item, &count, err);
+    const char *schema = dr_archive_schema(r);
+    if (rc == DR_CORRUPT) {
+        *sum += dr_archive_frame_at(r, n).count;
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    if (schema == NULL || strcmp(schema, "{\"encoding\":\"part\"}") != 0) {
+        for (uint64_t i = 0; i < count; i++) {
+            *sum += item[i].guess != DR_ARCHIVE_STAYED;
+        }
+    }
+    return rc;
+}
+
+/* The frames after the last certain one are left in doubt, and the rollback asks the store. */
+static enum dr_code count_items(struct dr_archive_reader *r, uint64_t known_frames,
+                                struct dr_past_step *s, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    s->done = 0;
+    s->frames = known_frames;
+    for (uint64_t n = known_frames; n < dr_archive_frame_count(r); n++) {
+        const struct dr_archive_frame f = dr_archive_frame_at(r, n);
+        s->frames = f.deleted + f.stayed > 0 ? n + 1 : s->frames;
+    }
+    for (uint64_t n = 0; rc == DR_OK && s->plan.kind == DR_STEP_ERASE && n < s->frames; n++) {
+        const struct dr_archive_frame f = dr_archive_frame_at(r, n);
+        s->done += f.deleted;
+        rc = f.deleted + f.stayed == 0 ? count_doubtful(r, n, &s->done, err) : DR_OK;
+    }
+    s->undone = 0;
+    return rc;
+}
+
+/* ---- segments ---- */
+
+struct survey {
+    struct custody_past *past;
+    struct dr_inventory inventory; /* only its place and `found` */
+    struct dr_cipher_key key;
+    size_t listed_count; /* of steps; they are sorted */
+    bool has_ranges;
+    int64_t first_damaged; /* the number of an erase step, or 0 */
+};
+
+static struct dr_past_step *find_step(const struct custody_past *p, size_t count, int64_t number)
+{
+    const struct dr_past_step key = {.plan.number = number};
+    return count == 0 ? NULL : bsearch(&key, p->step, count, sizeof key, compare_steps);
+}
+
+static enum dr_code read_segment(struct survey *v, const struct dr_archive_object *known,
+                                 bool is_listed, struct dr_past_step *s, struct dr_err *err)
+{
+    struct dr_archive_reader *r = NULL;
+    struct dr_archive_place place = v->past->place;
+    place.step_id = known->id;
+    enum dr_code rc = dr_archive_read_open(
+        &place, &(struct dr_archive_known){.frames = known->frames, .bytes = known->bytes}, &r,
+        err);
+    if (r == NULL) {
+        return rc;
+    }
+    s->bytes = dr_archive_summary(r).bytes;
+    if (!is_listed) {
+        rc = read_step(v->past, dr_archive_context(r), &s->plan, err);
+    }
+    if (rc == DR_OK &&
+        !(is_listed && v->has_ranges && v->past->has_ended && s->bytes == known->bytes)) {
+        rc = count_items(r, known->frames, s, err);
+    }
+    dr_archive_read_close(r);
+    return rc;
+}
+
+static void note_damage(struct survey *v, const struct dr_past_step *s, const struct dr_err *why)
+{
+    struct custody_past *p = v->past;
+    const char *name = strstr(why->msg, "/step-");
+    if (!p->is_damaged) { /* the message may name the copy */
+        custody_past_warn(p, "damaged", "%s%s", name != NULL ? p->shown : "",
+                          name != NULL ? name : why->msg);
+    }
+    p->is_damaged = true;
+    if (v->first_damaged == 0 && s->plan.kind == DR_STEP_ERASE) {
+        v->first_damaged = s->plan.number;
+    }
+}
+
+static enum dr_code take_segment(struct survey *v, const struct dr_archive_object *known,
+                                 struct dr_err *err)
+{
+    struct custody_past *p = v->past;
+    /* A bucket has checked its objects, and reading them all could take hours. */
+    struct dr_archive_portion all = {
+        .bytes = dr_remote_is_repository(&p->place.repository) ? 0 : UINT64_MAX};
+    struct dr_archive_summary found;
+    struct dr_err why = {0};
+    struct dr_past_step other = {.plan = {.number = known->id,
+                                          .kind = DR_STEP_ERASE,
+                                          .stage = DR_STAGE_ERASE,
+                                          .node = "main",
+                                          .query = "{}",
+                                          .rollback_query = undo_lost,
+                                          .title = "erase; the segment's header is lost"}};
+    struct dr_past_step *listed = find_step(p, v->listed_count, known->id);
+    struct dr_past_step *s = listed != NULL ? listed : &other;
+    const enum dr_code checked = dr_inventory_check(&v->inventory, known, &all, &found, &why);
+    if (checked != DR_OK && checked != DR_CORRUPT && checked != DR_CONFLICT) {
+        return dr_fail(err, checked, "%s", why.msg);
+    }
+    /* Another operation's, or a crash at its creation has left nothing. */
+    if (known->bytes == 0 && (checked == DR_CONFLICT || (checked == DR_OK && found.frames == 0))) {
+        return DR_OK;
+    }
+    enum dr_code rc = DR_OK;
+    s->has_begun = true;
+    s->bytes = known->bytes;
+    if (checked != DR_CONFLICT) {
+        rc = read_segment(v, known, listed != NULL, s, err);
+    }
+    if (checked != DR_OK) {
+        note_damage(v, s, &why);
+    }
+    p->bytes += found.is_missing ? 0 : found.bytes;
+    s->plan.estimated = listed != NULL ? s->plan.estimated : s->done;
+    if (rc == DR_OK && listed == NULL) { /* the manifest's commands are sealed already */
+        rc = dr_secrecy_seal_step(&v->key, p->arena, &s->plan, err);
+    }
+    return rc == DR_OK && listed == NULL ? add_step(p, s, err) : rc;
+}
+
+static enum dr_code take_segments(struct survey *v, struct dr_err *err)
+{
+    const struct dr_archive_objects *listed = &v->past->manifest.objects;
+    const struct dr_archive_objects *found = &v->inventory.found;
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; i < listed->count; i++) {
+        const struct dr_archive_object *o = &listed->at[i];
+        const struct dr_archive_object *file = dr_archive_objects_find(found, o->id);
+        if (o->id <= (i == 0 ? 0 : o[-1].id) || o->bytes > INT64_MAX / 2 ||
+            o->frames > LOST_FRAMES_MAX + (file == NULL ? 0 : file->bytes / FRAME_BYTES_MIN)) {
+            return custody_past_refuse(v->past, "objects", err);
+        }
+    }
+    for (size_t i = 0; rc == DR_OK && i < listed->count; i++) {
+        rc = take_segment(v, &listed->at[i], err);
+    }
+    for (size_t i = 0; rc == DR_OK && i < found->count; i++) {
+        if (dr_archive_objects_find(listed, found->at[i].id) == NULL) {
+            rc = take_segment(v, &(struct dr_archive_object){.id = found->at[i].id}, err);
+        }
+    }
+    return rc;
+}
+
+/* Where the manifest has only totals: what no frame accounts for was in a damaged segment. */
+static void settle_counts(const struct survey *v)
+{
+    struct custody_past *p = v->past;
+    const uint64_t done = custody_count(p->manifest.facts, "items_done");
+    const bool is_rolled_back = p->op.status == DR_O_ROLLED_BACK;
+    uint64_t undone = custody_count(p->manifest.facts, "items_undone");
+    struct dr_past_step *damaged = find_step(p, p->op.step_count, v->first_damaged);
+    for (size_t i = 0; i < p->op.step_count; i++) {
+        p->items += p->step[i].done;
+    }
+    if (damaged != NULL && !v->has_ranges && done > p->items && (undone == 0 || is_rolled_back)) {
+        damaged->done += done - p->items;
+        p->items = done;
+    }
+    for (size_t i = 0; i < p->op.step_count; i++) {
+        struct dr_past_step *s = &p->step[i];
+        if (!is_rolled_back || !v->has_ranges) {
+            s->undone = !is_rolled_back ? 0 : s->done < undone ? s->done : undone;
+            undone -= s->undone;
+        }
+    }
+}
+
+enum dr_code custody_past_survey(struct custody_past *p, struct dr_err *err)
+{
+    struct survey v = {.past = p,
+                       .inventory.place = p->place,
+                       .has_ranges = json_is_array(json_object_get(p->manifest.facts, "ranges"))};
+    enum dr_code rc = dr_data_key_load(&p->place, &v.key, err);
+    if (rc == DR_OK) {
+        rc = take_listed(p, "commands", err);
+    }
+    if (rc == DR_OK) {
+        rc = take_listed(p, "ranges", err);
+    }
+    if (rc == DR_OK) {
+        rc = sort_steps(p, err);
+    }
+    v.listed_count = p->op.step_count;
+    if (rc == DR_OK) {
+        rc = dr_archive_list_segments(&p->place, &v.inventory.found, err);
+    }
+    if (rc == DR_OK) {
+        rc = take_segments(&v, err);
+    }
+    if (rc == DR_OK) {
+        rc = sort_steps(p, err);
+    }
+    if (rc == DR_OK && p->op.step_count == 0) { /* nothing was deleted, and no step is listed */
+        const struct dr_past_step none = {.plan = {.number = 1,
+                                                   .kind = DR_STEP_COMMAND,
+                                                   .node = "main",
+                                                   .query = "{}",
+                                                   .rollback_query = DR_PLAN_UNDO_NOTHING,
+                                                   .title = "nothing was archived"}};
+        rc = add_step(p, &none, err);
+    }
+    if (rc == DR_OK) {
+        settle_counts(&v);
+    }
+    p->op.step = p->step;
+    dr_inventory_fini(&v.inventory);
+    dr_cipher_key_wipe(&v.key);
+    return rc;
+}

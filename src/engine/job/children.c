@@ -1,0 +1,320 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Starts the children of a step, waits for them and rolls them back. A worker's thread. */
+#include "engine/job/children.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/fault.h"
+#include "base/json_scan.h"
+#include "engine/address/address.h"
+#include "engine/custody/custody.h"
+#include "engine/operation/logins.h"
+#include "engine/plan/builder.h"
+#include "engine/privacy/marks/record.h"
+#include "engine/queue/children.h"
+#include "engine/queue/step_env.h"
+#include "engine/secrecy/secrecy.h"
+#include "sql/db/sqldb_catalog.h"
+
+#define JOB_KEY "child"
+#define REPEAT_KEY "repeats"
+#define UNDO_COMMAND "{\"" JOB_KEY "\":\"rollback\"}"
+
+/* ---- planning ---- */
+
+int64_t dr_plan_add_child(struct dr_plan *p, const struct dr_child *child)
+{
+    json_t *job = json_copy((json_t *)child->job);
+    if (!p->request->irreversible && !json_is_true(json_object_get(job, "irreversible"))) {
+        p->is_short |=
+            json_object_set_new(job, "archive_days", json_integer(p->request->archive_days)) != 0;
+    } else {
+        p->is_short |= json_object_set_new(job, "irreversible", json_true()) != 0;
+    }
+    json_t *command = json_pack("{s:o, s:b}", JOB_KEY, job, REPEAT_KEY, child->is_repeated);
+    const struct dr_plan_step step = {.kind = DR_STEP_COPY,
+                                      .node = child->node,
+                                      .query = dr_plan_json_text(p, command),
+                                      .rollback_query =
+                                          p->request->irreversible ? NULL : UNDO_COMMAND,
+                                      .stage = child->stage,
+                                      .wait_for = child->wait_for,
+                                      .estimated = child->estimated,
+                                      .is_estimate_known = true,
+                                      .title = child->title};
+    return dr_plan_add_step(p, &step);
+}
+
+enum purpose { TO_PREVIEW, TO_RUN_AS_PREVIEWED, TO_RUN };
+
+/* `tuning` replaces the configuration's, unless it is NULL. */
+static enum dr_code prepare(const struct dr_context *context, const json_t *job,
+                            const json_t *tuning, enum purpose purpose, struct dr_prepared *out,
+                            struct dr_err *err)
+{
+    struct dr_job_rules rules = {0};
+    enum dr_place place = DR_AT_NOTHING;
+    *out = (struct dr_prepared){0};
+    if (context != NULL && context->queue != NULL && dr_queue_is_shared(context->queue) &&
+        dr_logins_have_password(job)) {
+        return dr_fail(err, DR_REFUSED,
+                       "this job would bring a password into the shared state; name its stores "
+                       "under \"stores\" in the configuration");
+    }
+    if (context != NULL && context->rules != NULL) {
+        rules = *context->rules;
+    }
+    rules.defaults = tuning != NULL ? tuning : rules.defaults;
+    json_t *copy = json_deep_copy(job);
+    enum dr_code rc =
+        copy == NULL ? dr_fail_nomem(err) : dr_job_parse(&rules, copy, "job", out, err);
+    if (rc == DR_OK && out->request != NULL) {
+        out->request->is_preview = purpose == TO_PREVIEW;
+        out->request->is_rehearsed = purpose == TO_RUN_AS_PREVIEWED;
+        dr_sqldb_catalog_begin();
+        rc = dr_job_plan(&rules, context, out, &place, err);
+        dr_sqldb_catalog_end();
+    }
+    return rc;
+}
+
+enum dr_code dr_child_preview(const struct dr_context *context, const json_t *job,
+                              struct dr_prepared *out, struct dr_err *err)
+{
+    return prepare(context, job, NULL, TO_PREVIEW, out, err);
+}
+
+bool dr_child_is_step(const struct dr_lease *lease)
+{
+    return dr_json_scan_has_key(lease->query, JOB_KEY);
+}
+
+json_t *dr_child_repeated_job(const struct dr_lease *lease)
+{
+    json_t *command = json_loads(lease->query, 0, NULL);
+    json_t *job = json_is_true(json_object_get(command, REPEAT_KEY))
+                      ? json_incref(json_object_get(command, JOB_KEY))
+                      : NULL;
+    json_decref(command);
+    return job;
+}
+
+/* ---- what a step's children have done ---- */
+
+struct call {
+    const struct dr_context *context;
+    struct dr_queue *queue;
+    struct dr_lease *lease;
+    struct dr_op newest;  /* id 0: there is no child */
+    struct dr_op unasked; /* the newest that this round has not rolled back yet, or id 0 */
+    struct dr_op busy;    /* one that has not ended, or id 0 */
+};
+
+/* mark.undo_position is the last child whose rollback this round has begun. */
+static enum dr_code add_up(struct call *c, struct dr_err *err)
+{
+    struct dr_lease *l = c->lease;
+    struct dr_progress_mark sum = l->mark;
+    struct dr_op child = {0};
+    sum.done = sum.undone = sum.conflicts = sum.misfits = sum.damaged = 0;
+    for (;;) {
+        enum dr_code rc =
+            dr_queue_next_child(c->queue, l->op_id, l->step_id, child.id, &child, err);
+        if (rc != DR_OK || child.id == 0) {
+            l->mark = rc == DR_OK ? sum : l->mark;
+            return rc;
+        }
+        const bool is_asked = sum.undo_position != 0 && (uint64_t)child.id >= sum.undo_position;
+        c->newest = child;
+        if (!is_asked && !child.is_irreversible) {
+            c->unasked = child;
+        }
+        if (child.ended_at == 0 && (is_asked || !l->is_undo || child.is_irreversible)) {
+            c->busy = child;
+        }
+        sum.done += child.items_done;
+        sum.undone += is_asked ? child.items_undone : 0;
+        sum.conflicts += is_asked ? child.items_conflict : 0;
+        sum.misfits += is_asked ? child.items_misfit : 0;
+        sum.damaged += is_asked ? child.items_damaged : 0;
+    }
+}
+
+static enum dr_code wait_for(const struct call *c, const struct dr_op *child, struct dr_err *err)
+{
+    if (child->status != DR_O_BLOCKED && child->status != DR_O_ROLLBACK_BLOCKED) {
+        c->lease->is_child_waiting = child->waiting[0] != '\0';
+        return dr_fail(err, DR_BRAKED, "operation %" PRId64 "%s%s", child->id,
+                       c->lease->is_child_waiting ? ": " : " is at work", child->waiting);
+    }
+    struct dr_step failed = {0};
+    uint32_t count = 0;
+    enum dr_code rc =
+        dr_queue_steps(c->queue, child->id, c->lease->is_undo ? DR_S_UNDO_FAILED : DR_S_FAILED, 0,
+                       &failed, 1, &count, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (c->lease->key.is_set) { /* which seals it again */
+        dr_secrecy_reveal(c->queue, child->id, failed.last_error);
+    }
+    /* The child has used up its own tries. */
+    rc = dr_code_retry(failed.last_error_code) == DR_RETRY_NEVER && failed.last_error_code != DR_OK
+             ? failed.last_error_code
+             : DR_CONFLICT;
+    return dr_fail(err, rc, "operation %" PRId64 " is blocked: %s", child->id,
+                   dr_secrecy_conceal(failed.last_error));
+}
+
+/* ---- forward ---- */
+
+static enum dr_code read_tuning(const struct call *c, json_t **out, struct dr_err *err)
+{
+    char *text = NULL;
+    enum dr_code rc = dr_queue_texts(c->queue, c->lease->op_id, NULL, NULL, &text, err);
+    if (rc == DR_OK && text != NULL && text[0] != '\0') {
+        rc = dr_json_parse("tuning", text, strlen(text), out, err);
+    }
+    (void)json_object_del(*out, "max_items");
+    dr_free(text);
+    return rc;
+}
+
+static enum dr_code store_child(const struct call *c, const struct dr_prepared *p,
+                                struct dr_err *err)
+{
+    char by[DR_NAME_BYTES];
+    struct dr_op child = {.status = DR_O_QUEUED};
+    enum dr_place place = DR_AT_NOTHING;
+    const struct dr_job_put put = {.wish = DR_WISH_RUN,
+                                   .by = by,
+                                   .parent_id = c->lease->op_id,
+                                   .parent_step = c->lease->step_id};
+    (void)snprintf(by, sizeof by, "operation %" PRId64, c->lease->op_id);
+    dr_fault_mark("child.planned");
+    enum dr_code rc = dr_job_store(c->queue, p, &put, &child.id, NULL, &place, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    dr_fault_mark("child.stored");
+    c->lease->mark.pass++;
+    return wait_for(c, &child, err);
+}
+
+/* The job names items that its parent has found, and another database may have the same ids. */
+static enum dr_code confirm_store(const struct call *c, const json_t *job,
+                                  const struct dr_prepared *p, struct dr_err *err)
+{
+    struct dr_address_plan plan;
+    const enum dr_code rc = dr_erasure_read_plan(
+        c->queue, c->lease->op_id, json_string_value(json_object_get(job, "store")), &plan, err);
+    return rc == DR_OK ? dr_address_compare(&plan, &p->identity, err) : rc;
+}
+
+/* DR_OK if nothing is due. mark.pass counts the children since the step last failed. */
+static enum dr_code start_child(const struct call *c, const json_t *job, enum purpose purpose,
+                                json_t **summary_out, struct dr_err *err)
+{
+    struct dr_prepared p = {0};
+    json_t *tuning = NULL;
+    enum dr_code rc = read_tuning(c, &tuning, err);
+    if (rc == DR_OK) {
+        rc = prepare(c->context, job, tuning, purpose, &p, err);
+    }
+    if (rc == DR_OK) {
+        rc = confirm_store(c, job, &p, err);
+    }
+    if (rc == DR_OK && dr_job_is_nothing_due(&p)) {
+        rc = summary_out == NULL ? DR_OK : dr_plan_to_json(p.plan, false, summary_out, err);
+    } else if (rc == DR_OK && c->lease->mark.pass >= DR_CHILD_ROUNDS_MAX) {
+        c->lease->mark.pass = 0;
+        rc = dr_fail(err, DR_CONFLICT,
+                     "new items were found in each of %d rounds; stop what writes them, then retry",
+                     DR_CHILD_ROUNDS_MAX);
+    } else if (rc == DR_OK) {
+        rc = store_child(c, &p, err);
+    }
+    dr_prepared_fini(&p);
+    json_decref(tuning);
+    return rc;
+}
+
+/* Children stop and resume with their parent, so the wish has changed since the step was leased. */
+static enum dr_code explain_stop(const struct call *c, struct dr_err *err)
+{
+    struct dr_op op;
+    enum dr_code rc = dr_queue_op(c->queue, c->lease->op_id, &op, err);
+    return rc != DR_OK ? rc
+                       : dr_fail(err, op.wish == DR_WISH_RUN ? DR_BRAKED : DR_STOPPED,
+                                 "operation %" PRId64 " is stopped", c->newest.id);
+}
+
+static enum dr_code run_forward(const struct call *c, json_t **summary_out, struct dr_err *err)
+{
+    const char *text = c->lease->query;
+    json_t *command = NULL;
+    uint64_t late = 0;
+    if (c->newest.id != 0 && c->newest.status != DR_O_DONE) {
+        return explain_stop(c, err);
+    }
+    enum dr_code rc = dr_json_parse_upto("step", text, strlen(text), strlen(text), &command, err);
+    const bool is_repeated = json_is_true(json_object_get(command, REPEAT_KEY));
+    if (rc == DR_OK && is_repeated && c->newest.id != 0) {
+        rc = dr_queue_late(c->queue, c->newest.id, &late, err);
+    }
+    if (rc == DR_OK && (c->newest.id == 0 || (is_repeated && c->newest.items_done + late > 0))) {
+        rc = start_child(c, json_object_get(command, JOB_KEY),
+                         is_repeated ? TO_RUN : TO_RUN_AS_PREVIEWED, summary_out, err);
+    }
+    json_decref(command);
+    return rc;
+}
+
+/* ---- back, the newest child first ---- */
+
+static enum dr_code run_back(struct call *c, struct dr_err *err)
+{
+    if (c->unasked.id == 0) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_custody_catch_up(c->queue, &c->unasked, err);
+    if (rc == DR_OK) {
+        rc = dr_queue_roll_back_child(c->queue, c->unasked.id, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    dr_fault_mark("child.turned_back");
+    c->lease->mark.undo_position = (uint64_t)c->unasked.id;
+    return dr_fail(err, DR_BRAKED, "operation %" PRId64 " is rolling back", c->unasked.id);
+}
+
+enum dr_code dr_child_batch(const struct dr_context *context, const struct dr_step_env *env,
+                            struct dr_lease *lease, struct dr_step_report *report,
+                            json_t **summary_out, struct dr_err *err)
+{
+    struct dr_context own = context != NULL ? *context : (struct dr_context){0};
+    struct call *c = dr_calloc(1, sizeof *c);
+    if (summary_out != NULL) {
+        *summary_out = NULL;
+    }
+    if (c == NULL) {
+        return dr_fail_nomem(err);
+    }
+    own.queue = env->queue;
+    c->context = &own;
+    c->queue = env->queue;
+    c->lease = lease;
+    lease->is_for_child = true;
+    enum dr_code rc = add_up(c, err);
+    if (rc == DR_OK && c->busy.id != 0) {
+        rc = wait_for(c, &c->busy, err);
+    } else if (rc == DR_OK) {
+        rc = lease->is_undo ? run_back(c, err) : run_forward(c, summary_out, err);
+    }
+    report->is_done = rc == DR_OK;
+    dr_free(c);
+    return rc;
+}

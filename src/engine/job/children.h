@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Steps that run an ordinary job as an operation of its own, a child (docs/operations.md).
+ *
+ * The parent's kind adds them in its `plan`, and its runner hands them to dr_child_batch. The job
+ * is planned when its stage is reached, so it sees what earlier stages have done. */
+#pragma once
+
+#include "engine/job/job.h"
+
+enum { DR_CHILD_ROUNDS_MAX = 4 };
+
+struct dr_child {
+    const char *node;  /* steps of one stage run side by side if their nodes differ */
+    const char *title; /* it must live as long as the plan, as must `node` */
+    uint32_t stage;
+    int64_t wait_for;   /* the number of an earlier step of that stage, or 0 */
+    const json_t *job;  /* without "archive_days", which is the parent's */
+    uint64_t estimated; /* items */
+    /* The job is run until nothing is due or a child finds nothing. So when the step is done,
+     * drover has looked and found nothing. It fails after DR_CHILD_ROUNDS_MAX children.
+     * Any other job needs dr_child_preview, because its rollback is not rehearsed again. */
+    bool is_repeated;
+};
+/* Returns the step's number, as dr_plan_add_step does. */
+int64_t dr_plan_add_child(struct dr_plan *p, const struct dr_child *child);
+
+/* Plans `job` as its step would, for a parent's own plan. Only reads; blocks. Release *out with
+ * dr_prepared_fini, also on failure. */
+DR_MUST enum dr_code dr_child_preview(const struct dr_context *context, const json_t *job,
+                                      struct dr_prepared *out, struct dr_err *err);
+
+bool dr_child_is_step(const struct dr_lease *lease);
+/* The job of a step with is_repeated; else NULL. Release it with json_decref. */
+json_t *dr_child_repeated_job(const struct dr_lease *lease);
+/* A runner's `batch` for such a step and for its undo. DR_BRAKED while the child is at work: the
+ * thread is free then, and the child's end wakes the step. If the step is done because nothing was
+ * due, *summary_out is the summary of that plan, and otherwise NULL. Release it with json_decref;
+ * `summary_out` may be NULL. */
+DR_MUST enum dr_code dr_child_batch(const struct dr_context *context, const struct dr_step_env *env,
+                                    struct dr_lease *lease, struct dr_step_report *report,
+                                    json_t **summary_out, struct dr_err *err);

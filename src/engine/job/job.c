@@ -1,0 +1,525 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Turns a job's JSON into a stored plan. */
+#include "engine/job/job.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/hash.h"
+#include "base/json_scan.h"
+#include "base/mem.h"
+#include "base/named.h"
+#include "base/url.h"
+#include "engine/custody/mark.h"
+#include "engine/job/promise.h"
+#include "engine/legal/legal_hold.h"
+#include "engine/operation/logins.h"
+#include "engine/operation/selection.h"
+#include "engine/operation/show.h"
+#include "engine/operation/space.h"
+#include "engine/operation/steer.h"
+#include "engine/operation/stored.h"
+#include "engine/request/paths.h"
+#include "engine/secrecy/secrecy.h"
+#include "obs/log.h"
+#include "store/sharded.h"
+
+enum { URL_BYTES = 512, HASH_BYTES = 17 };
+
+/* A copy of the job, with the configuration's tuning as defaults. The parser reports wrong types
+ * later. */
+static json_t *with_defaults(const struct dr_job_rules *rules, json_t *job)
+{
+    json_t *own = json_object_get(job, "tuning");
+    if (rules->defaults == NULL || !json_is_object(job) || (own != NULL && !json_is_object(own))) {
+        return json_copy(job);
+    }
+    json_t *merged = json_copy(job);
+    json_t *tuning = json_copy((json_t *)rules->defaults);
+    if (merged == NULL || tuning == NULL || (own != NULL && json_object_update(tuning, own) != 0)) {
+        json_decref(tuning);
+        json_decref(merged);
+        return NULL;
+    }
+    if (json_object_set_new(merged, "tuning", tuning) != 0) {
+        json_decref(merged);
+        return NULL;
+    }
+    return merged;
+}
+
+enum dr_code dr_job_parse(const struct dr_job_rules *rules, json_t *job, const char *name,
+                          struct dr_prepared *out, struct dr_err *err)
+{
+    memset(out, 0, sizeof *out);
+    out->job = job;
+    json_t *effective = with_defaults(rules, job);
+    if (effective == NULL) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = dr_job_resolve_paths(effective, err);
+    if (rc == DR_OK) {
+        rc = dr_logins_record_names(effective, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_request_parse(effective, name, &out->request, err);
+    }
+    if (rc == DR_OK && dr_logins_have_password(effective)) {
+        rc = dr_request_warn(out->request, err,
+                             "the URL has a password, which a data folder keeps in clear text "
+                             "while it is needed, and shared state never; name the store under "
+                             "\"stores\" in the configuration instead");
+    }
+    json_decref(effective);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    out->request->planned_at = dr_wall_now();
+    return dr_request_guard(out->request, &rules->protect, err);
+}
+
+static enum dr_code open_session(const struct dr_context *context, struct dr_prepared *p,
+                                 struct dr_err *err)
+{
+    const struct dr_request *r = p->request;
+    enum dr_code rc = dr_session_open(context, r->kind->runner, r->store_url, &p->session, err);
+    if (rc == DR_OK && context != NULL) {
+        rc = dr_legal_hold_compare(context->queue, err);
+    }
+    if (rc == DR_OK && context != NULL && p->session.store != NULL) {
+        rc = dr_legal_hold_apply(context->queue, r->store_url, p->session.store, err);
+    }
+    return rc == DR_OK ? dr_legal_hold_guard_session(&p->session, err) : rc;
+}
+
+static enum dr_code survey(struct dr_prepared *p, struct dr_err *err)
+{
+    const struct dr_session *s = &p->session;
+    if (s->store != NULL) {
+        return dr_request_survey(p->request, s->store, &p->survey, err);
+    }
+    char *spec = dr_request_json_text(p->request);
+    enum dr_code rc =
+        spec == NULL ? dr_fail_nomem(err) : s->runner->survey(s->impl, spec, &p->survey, err);
+    dr_free(spec);
+    return rc;
+}
+
+/* Checks that the store understands a command before it is stored. */
+static enum dr_code check_command(const struct dr_session *s, const struct dr_plan_step *step,
+                                  const char *text, const char *what, struct dr_err *err)
+{
+    if (text == NULL || dr_json_scan_has_key(text, "do")) { /* the engine's own rollback command */
+        return DR_OK;
+    }
+    enum dr_code rc = dr_session_check(s, step->node, text, false, err);
+    if (rc != DR_OK) {
+        dr_wrap(err, "step %lld, %s", (long long)step->number, what);
+    }
+    return rc;
+}
+
+/* Checks the rollback commands of an atomic operation now, so that none turns out invalid when it
+ * is needed. */
+static enum dr_code check_commands(struct dr_prepared *p, struct dr_err *err)
+{
+    struct dr_plan_iter *it = NULL;
+    struct dr_plan_step step;
+    bool has = true;
+    if (!dr_plan_is_atomic(p->plan)) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_plan_begin(p->plan, &it, err);
+    while (rc == DR_OK && has) {
+        rc = dr_plan_next(it, &step, &has, err);
+        if (rc == DR_OK && has) {
+            rc = check_command(&p->session, &step, step.query, "command", err);
+        }
+        if (rc == DR_OK && has) {
+            rc = check_command(&p->session, &step, step.rollback_query, "rollback command", err);
+        }
+        if (rc == DR_OK && has) {
+            rc = check_command(&p->session, &step, step.cleanup, "cleanup command", err);
+        }
+    }
+    dr_plan_end(it);
+    return rc;
+}
+
+/* Under shared state, only the machine that has the files runs such a job (worker/ability.c). */
+static enum dr_code warn_of_files(struct dr_request *r, struct dr_err *err)
+{
+    if ((r->kind->runner != NULL && r->kind->runner->needs_folder) ||
+        strcmp(r->store_url, DR_SHARDED_URL) == 0) {
+        return dr_request_warn(r, err,
+                               "this job keeps records in the data folder, which is not shared; "
+                               "only a drover with this folder can run it or roll it back");
+    }
+    return strncmp(r->store_url, "sqlite:", strlen("sqlite:")) != 0 &&
+                   json_object_get(r->json, "log_deleted") == NULL
+               ? DR_OK
+               : dr_request_warn(r, err,
+                                 "this job uses files of this host; daemons on other hosts will "
+                                 "not run it or roll it back");
+}
+
+static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
+                                    const struct dr_context *context, struct dr_prepared *p,
+                                    enum dr_place *place_out, struct dr_err *err)
+{
+    char shown[URL_BYTES];
+    *place_out = DR_AT_STORE;
+    const struct dr_kind *kind = p->request->kind;
+    enum dr_code rc = kind->locate == NULL ? DR_OK : kind->locate(p->request, context, err);
+    if (rc == DR_OK && context != NULL && context->queue != NULL &&
+        dr_queue_is_shared(context->queue)) {
+        rc = warn_of_files(p->request, err);
+    }
+    if (rc == DR_OK) {
+        rc = open_session(context, p, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    rc = survey(p, err);
+    const char *colon = strchr(p->request->store_url, ':');
+    const bool has_address = colon == NULL || colon[1] != '\0';
+    if (rc != DR_OK && rc != DR_INPUT && kind->locate == NULL && has_address) {
+        dr_wrap(err, "survey of %s", dr_url_redact(p->request->store_url, shown, sizeof shown));
+    }
+    if (rc == DR_OK && p->session.store != NULL) {
+        rc = dr_store_identify(p->session.store, NULL, &p->identity, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    *place_out = DR_AT_NOTHING;
+    rc = dr_request_resolve(p->request, p->survey, err);
+    if (rc == DR_OK) {
+        rc = dr_request_guard(p->request, &rules->protect, err); /* the survey may bring names */
+    }
+    if (rc == DR_OK) {
+        uint32_t can = p->session.store == NULL ? 0 : dr_store_can(p->session.store);
+        rc = dr_plan_make(p->request, p->survey, can, &p->plan, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_legal_hold_plan(p->plan, p->session.store, err);
+    }
+    if (rc == DR_OK && context != NULL && context->archive_url != NULL) {
+        rc = dr_promise_bucket(context->queue, p->plan, context->archive_url, &p->archive_url, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_secrecy_plan(context == NULL ? NULL : context->queue, p->plan, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_promise_check(p->plan, p->session.store, err);
+    }
+    if (rc == DR_OK && !p->request->is_preview) {
+        rc = dr_space_measure(p->plan, p->session.store, err);
+    }
+    return rc == DR_OK ? check_commands(p, err) : rc;
+}
+
+enum dr_code dr_job_plan(const struct dr_job_rules *rules, const struct dr_context *context,
+                         struct dr_prepared *p, enum dr_place *place_out, struct dr_err *err)
+{
+    enum dr_code rc = survey_and_plan(rules, context, p, place_out, err);
+    if (rc != DR_OK) {
+        dr_request_explain(p->request, rc, err);
+    }
+    return rc;
+}
+
+enum dr_code dr_job_prepare(const struct dr_job_rules *rules, const struct dr_context *context,
+                            json_t *job, const char *name, struct dr_prepared *out,
+                            enum dr_place *place_out, struct dr_err *err)
+{
+    *place_out = DR_AT_NOTHING;
+    enum dr_code rc = dr_job_parse(rules, job, name, out, err);
+    return rc == DR_OK ? dr_job_plan(rules, context, out, place_out, err) : rc;
+}
+
+void dr_prepared_fini(struct dr_prepared *p)
+{
+    dr_plan_destroy(p->plan);
+    dr_survey_destroy(p->survey);
+    dr_session_close(&p->session);
+    dr_request_destroy(p->request);
+    json_decref(p->job);
+    memset(p, 0, sizeof *p);
+}
+
+bool dr_job_is_nothing_due(const struct dr_prepared *p)
+{
+    return dr_plan_step_count(p->plan) == 0;
+}
+
+/* An operation that was done as soon as it was planned. */
+static json_t *empty_op_json(const struct dr_prepared *p)
+{
+    const dr_wall_ms now = dr_wall_now();
+    const struct dr_op op = {.status = DR_O_DONE,
+                             .wish = DR_WISH_RUN,
+                             .priority = p->request->tuning.priority,
+                             .is_atomic = dr_plan_is_atomic(p->plan),
+                             .created_at = now,
+                             .started_at = now,
+                             .ended_at = now};
+    return dr_show_op_brief_json(NULL, &op);
+}
+
+json_t *dr_job_nothing_due_json(const struct dr_prepared *p)
+{
+    json_t *summary = NULL;
+    struct dr_err ignored = {0};
+    if (dr_plan_to_json(p->plan, false, &summary, &ignored) != DR_OK) {
+        return NULL;
+    }
+    (void)json_object_del(summary, "steps"); /* a number in a plan, an object in an operation */
+    json_t *result = empty_op_json(p);
+    int bad = json_object_update_new(result, summary);
+    bad |= json_object_update_new(result, dr_selection_of_job(p->request->kind, p->request->json));
+    bad |= json_object_set_new(result, "id", json_null());
+    bad |= json_object_set_new(result, "operation", json_null());
+    bad |= json_object_set_new(result, "verdict", json_null());
+    if (bad != 0) {
+        json_decref(result);
+        return NULL;
+    }
+    return result;
+}
+
+/* The stored texts of a put. */
+struct texts {
+    char *request, *summary, *tuning;
+    char *store_url; /* NULL: the request's */
+};
+
+static void free_texts(struct texts *t)
+{
+    dr_free(t->request);
+    dr_free(t->summary);
+    dr_free(t->tuning);
+    dr_free(t->store_url);
+}
+
+/* Tells two jobs of one sender apart. It is not a cryptographic hash, so in shared state it leaves
+ * out the passwords. */
+static enum dr_code hash_asked(const struct dr_queue *q, const json_t *asked, char *buf,
+                               size_t buf_bytes, struct dr_err *err)
+{
+    json_t *copy = json_copy((json_t *)asked);
+    const bool is_ready = !dr_queue_is_shared(q) || dr_logins_hide(copy, false, err) == DR_OK;
+    char *text = copy != NULL && is_ready ? dr_json_text(copy) : NULL;
+    json_decref(copy);
+    if (text == NULL) {
+        return dr_fail_nomem(err);
+    }
+    uint64_t hash = dr_fnv1a(DR_FNV_START, text, strlen(text));
+    (void)snprintf(buf, buf_bytes, "%016llx", (unsigned long long)hash);
+    dr_free(text);
+    return DR_OK;
+}
+
+/* `asked` is the hash of what was asked for; it stays beside the plan's summary. */
+static enum dr_code make_texts(const struct dr_prepared *p, const char *asked, struct texts *t,
+                               struct dr_err *err)
+{
+    json_t *summary = NULL;
+    enum dr_code rc = dr_plan_to_json(p->plan, false, &summary, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    bool is_short = json_object_set_new(summary, DR_ASKED_KEY, json_string(asked)) != 0;
+    json_t *tuning = dr_tuning_to_json(&p->request->tuning);
+    t->request = dr_request_json_text(p->request);
+    t->summary = dr_json_text(summary);
+    t->tuning = tuning != NULL ? dr_json_text(tuning) : NULL;
+    json_decref(tuning);
+    json_decref(summary);
+    is_short = is_short || t->request == NULL || t->summary == NULL || t->tuning == NULL;
+    return is_short ? dr_fail_nomem(err) : DR_OK;
+}
+
+/* Shared state gets *** for each password, which stays in this process's memory. */
+static enum dr_code lend_passwords(const struct dr_request *r, struct texts *t, struct dr_err *err)
+{
+    struct dr_request hidden = *r;
+    hidden.json = json_copy(r->json);
+    enum dr_code rc =
+        hidden.json == NULL ? dr_fail_nomem(err) : dr_logins_hide(hidden.json, true, err);
+    if (rc == DR_OK) {
+        dr_free(t->request);
+        t->request = dr_request_json_text(&hidden);
+        rc = t->request == NULL ? dr_fail_nomem(err)
+                                : dr_named_lend(r->store_url, &t->store_url, err);
+    }
+    json_decref(hidden.json);
+    return rc;
+}
+
+/* The queue asks for steps only when it inserts the operation, not for a known key. */
+struct feed {
+    struct dr_plan_iter *steps;
+    bool is_asked;
+    const json_t *secret_job; /* its passwords must not be stored; or NULL */
+};
+
+static enum dr_code next_step(void *arg, struct dr_plan_step *step, bool *has_out,
+                              struct dr_err *err)
+{
+    struct feed *f = arg;
+    f->is_asked = true;
+    enum dr_code rc = dr_plan_next(f->steps, step, has_out, err);
+    if (rc == DR_OK && *has_out && f->secret_job != NULL &&
+        (dr_logins_are_in(f->secret_job, step->query) ||
+         dr_logins_are_in(f->secret_job, step->rollback_query) ||
+         dr_logins_are_in(f->secret_job, step->cleanup))) {
+        return dr_fail(err, DR_REFUSED,
+                       "the steps of this job would bring a password into the shared state; name "
+                       "its stores under \"stores\" in the configuration");
+    }
+    return rc;
+}
+
+/* Checks that operation `op_id` was stored with `key` for the same request. */
+static enum dr_code check_same(struct dr_queue *q, int64_t op_id, const char *key,
+                               const char *asked, struct dr_err *err)
+{
+    char hashed[DR_SECRECY_HASH_BYTES] = "";
+    json_t *summary = NULL;
+    enum dr_code rc = dr_job_read_summary(q, op_id, &summary, err);
+    if (rc == DR_OK) {
+        rc = dr_secrecy_hash(q, asked, hashed, err);
+    }
+    const char *before = json_string_value(json_object_get(summary, DR_ASKED_KEY));
+    if (rc == DR_OK &&
+        (before == NULL || (strcmp(before, asked) != 0 && strcmp(before, hashed) != 0))) {
+        rc =
+            dr_fail(err, DR_EXISTS,
+                    "the key \"%.100s\" was used for another job (operation %lld); a new job needs "
+                    "a new key",
+                    key, (long long)op_id);
+    }
+    json_decref(summary);
+    return rc;
+}
+
+enum dr_code dr_job_find(struct dr_queue *q, const char *key, const json_t *asked,
+                         int64_t *op_id_out, struct dr_err *err)
+{
+    char hash[HASH_BYTES];
+    char hashed_key[DR_SECRECY_HASH_BYTES] = "";
+    enum dr_code rc = dr_queue_find_key(q, key, op_id_out, err);
+    if (rc == DR_OK && *op_id_out == 0) {
+        rc = dr_secrecy_hash(q, key, hashed_key, err);
+    }
+    if (hashed_key[0] != '\0') {
+        rc = dr_queue_find_key(q, hashed_key, op_id_out, err);
+    }
+    if (rc != DR_OK || *op_id_out == 0) {
+        return rc;
+    }
+    rc = hash_asked(q, asked, hash, sizeof hash, err);
+    return rc == DR_OK ? check_same(q, *op_id_out, key, hash, err) : rc;
+}
+
+static enum dr_code refuse_unfinished(void *arg, const struct dr_op *op, struct dr_err *err)
+{
+    const struct dr_request *r = arg;
+    if (op->ended_at != 0 || op->status == DR_O_PLANNED || strcmp(op->kind, r->kind->name) != 0 ||
+        strcmp(op->target, dr_request_target(r)) != 0 ||
+        !dr_url_is_same_place(op->store_url, r->store_url)) {
+        return DR_OK;
+    }
+    return dr_fail(err, DR_REFUSED,
+                   "operation %lld on %s has not ended, and %s; finish it with drover run %lld, or "
+                   "roll it back",
+                   (long long)op->id, op->target, r->why_alone, (long long)op->id);
+}
+
+/* The number is new, and in the mark before anybody sees it. A child's worker marks its number. */
+static enum dr_code put_marked(struct dr_queue *q, const struct dr_plan *plan,
+                               const struct dr_put *put, void *feed, int64_t *op_id_out,
+                               struct dr_err *err)
+{
+    const bool is_child = put->parent_id != 0;
+    enum dr_code rc = is_child ? DR_OK : dr_custody_check_mark(q, put->archive_url, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    rc = dr_secrecy_put(q, plan, put, next_step, feed, op_id_out, err);
+    if (rc == DR_OK && !is_child) {
+        dr_custody_leave_mark(q);
+    }
+    return rc;
+}
+
+enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *p,
+                          const struct dr_job_put *put, int64_t *op_id_out, bool *is_repeated_out,
+                          enum dr_place *place_out, struct dr_err *err)
+{
+    const struct dr_request *r = p->request;
+    struct texts t = {0};
+    struct feed feed = {0};
+    char asked[HASH_BYTES];
+    bool is_irreversible = dr_plan_is_irreversible(p->plan);
+    *place_out = DR_AT_NOTHING;
+    enum dr_code rc =
+        hash_asked(q, put->asked != NULL ? put->asked : p->job, asked, sizeof asked, err);
+    if (rc == DR_OK && r->why_alone != NULL) {
+        rc = dr_each_unsettled_op(q, refuse_unfinished, p->request, err);
+    }
+    if (rc == DR_OK) {
+        rc = make_texts(p, asked, &t, err);
+    }
+    if (rc == DR_OK && dr_queue_is_shared(q) && dr_logins_have_password(r->json)) {
+        feed.secret_job = r->json;
+        rc = lend_passwords(r, &t, err);
+    }
+    if (rc != DR_OK) {
+        goto out;
+    }
+    rc = dr_plan_begin(p->plan, &feed.steps, err);
+    if (rc != DR_OK) {
+        goto out;
+    }
+    const struct dr_put fields = {
+        .kind = r->kind->name,
+        .target = dr_request_target(r),
+        .store_url = t.store_url != NULL ? t.store_url : r->store_url,
+        .store = &p->identity,
+        .request_json = t.request,
+        .summary_json = t.summary,
+        .tuning_json = t.tuning,
+        .priority = r->tuning.priority,
+        .wish = put->wish,
+        .is_irreversible = is_irreversible,
+        .plan_hash = dr_plan_hash(p->plan),
+        .archive_days = is_irreversible ? 0 : r->archive_days,
+        .is_atomic = dr_plan_is_atomic(p->plan),
+        .give_up_s = dr_plan_give_up_s(p->plan),
+        .no_return_from = is_irreversible ? 0 : dr_plan_no_return(p->plan),
+        .source_op = r->source_op,
+        .by = put->by,
+        .idempotency_key = put->key,
+        .slices = r->slices,
+        .archive_url = p->archive_url,
+        .parent_id = put->parent_id,
+        .parent_step = put->parent_step,
+    };
+    *place_out = DR_AT_DATA;
+    rc = put_marked(q, p->plan, &fields, &feed, op_id_out, err);
+    if (rc == DR_OK && !feed.is_asked) {
+        rc = check_same(q, *op_id_out, put->key, asked, err);
+    }
+    if (is_repeated_out != NULL) {
+        *is_repeated_out = !feed.is_asked;
+    }
+out:
+    if (feed.steps != NULL) {
+        dr_plan_end(feed.steps);
+    }
+    free_texts(&t);
+    return rc;
+}

@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The way from a job's JSON to a stored plan, the same for the command line and the API: parse,
+ * guard, survey, plan, put. Up to the put nothing is written anywhere. A struct dr_prepared belongs
+ * to one thread; any thread may have one. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/err.h"
+#include "base/json.h"
+#include "engine/operation/place.h"
+#include "engine/plan/plan.h"
+#include "engine/queue/queue.h"
+#include "engine/request/request.h"
+#include "engine/runner.h"
+
+struct dr_prepared {
+    json_t *job; /* as given; kept for the record */
+    struct dr_request *request;
+    struct dr_store_identity identity;
+    struct dr_session session;
+    struct dr_survey *survey;
+    struct dr_plan *plan;
+    const char *archive_url; /* the context's, if the operation needs it */
+};
+
+/* Parses `job` with the configuration's defaults, then guards, surveys and plans. Only reads;
+ * blocks for the survey. Always takes the reference to `job`. `name` appears in messages, and
+ * *place_out says where a failure happened. Release with dr_prepared_fini, also on failure. */
+DR_MUST enum dr_code dr_job_prepare(const struct dr_job_rules *rules,
+                                    const struct dr_context *context, json_t *job, const char *name,
+                                    struct dr_prepared *out, enum dr_place *place_out,
+                                    struct dr_err *err);
+/* The first half alone: parse and guard, no store is touched. */
+DR_MUST enum dr_code dr_job_parse(const struct dr_job_rules *rules, json_t *job, const char *name,
+                                  struct dr_prepared *out, struct dr_err *err);
+/* The second half: opens the store (`context` may be NULL), surveys, guards again and plans. For an
+ * atomic operation the store also checks every command and rollback command. */
+DR_MUST enum dr_code dr_job_plan(const struct dr_job_rules *rules, const struct dr_context *context,
+                                 struct dr_prepared *p, enum dr_place *place_out,
+                                 struct dr_err *err);
+void dr_prepared_fini(struct dr_prepared *p); /* fine on a zeroed one */
+
+/* A plan without steps is a success that is not stored and uses up no idempotency key. */
+bool dr_job_is_nothing_due(const struct dr_prepared *p);
+/* Its result: every field of a finished operation, with null for its number, and those of the
+ * plan's summary. NULL when memory is short. */
+json_t *dr_job_nothing_due_json(const struct dr_prepared *p);
+
+struct dr_job_put {
+    enum dr_wish wish;
+    const char *by;  /* user@host, or api:NAME */
+    const char *key; /* idempotency key, or NULL */
+    /* What the key stands for: a second put with it must ask for the same. NULL: the job. */
+    const json_t *asked;
+    int64_t parent_id, parent_step; /* of a child (children.h), or 0 */
+};
+/* Stores the plan durably. If the key was used before, sets *is_repeated_out (may be NULL) and
+ * returns the first operation. DR_EXISTS if the key was used for a different request. */
+DR_MUST enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *p,
+                                  const struct dr_job_put *put, int64_t *op_id_out,
+                                  bool *is_repeated_out, enum dr_place *place_out,
+                                  struct dr_err *err);
+/* The operation that `key` was used for: *op_id_out 0 when none was; DR_EXISTS when something else
+ * was asked for. Called before the survey: a repeat must not be refused because the first one has
+ * done its work. */
+DR_MUST enum dr_code dr_job_find(struct dr_queue *q, const char *key, const json_t *asked,
+                                 int64_t *op_id_out, struct dr_err *err);

@@ -1,0 +1,121 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Asks the store whether the undo that a plan promises can be kept, and adds its answers to the
+ * plan. Runs on the planning thread. */
+#include "engine/job/promise.h"
+
+#include <inttypes.h>
+
+#include "archive/remote/remote.h"
+#include "engine/plan/builder.h"
+#include "engine/request/slices.h"
+#include "engine/secrecy/secrecy.h"
+
+enum { REHEARSED_PARTS_MAX = 25 }; /* a tenant may have hundreds of tables */
+
+struct rehearsals {
+    uint32_t asked, done;
+    uint64_t items;
+    const char *obstacle; /* the first one, with its collection */
+};
+
+static enum dr_code check_part(struct dr_plan *p, struct dr_store *store, const char *request,
+                               struct dr_plan_part *part, struct rehearsals *r, struct dr_err *err)
+{
+    struct dr_range range = *part->first_range;
+    struct dr_undo_check check = {.is_recreated = part->is_dropped,
+                                  .may_rehearse =
+                                      !p->request->is_rehearsed && r->asked < REHEARSED_PARTS_MAX};
+    range.spec = range.is_spec_of_request ? request : range.spec;
+    enum dr_code rc = dr_store_check_undo(store, &range, &check, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (check.warning[0] != '\0') {
+        dr_plan_warn(p, part, check.warning);
+    }
+    if (check.misfit[0] != '\0') {
+        dr_plan_add_scope(p, "warning", "rows of %s will be misfits in a rollback: %s",
+                          part->collection, check.misfit);
+    }
+    if (check.obstacle[0] != '\0' && r->obstacle == NULL) {
+        r->obstacle = dr_plan_text(p, "%s: %s", part->collection, check.obstacle);
+    }
+    part->rehearsed = check.rehearsed;
+    r->asked++;
+    r->done += check.rehearsed > 0;
+    r->items += check.rehearsed;
+    return DR_OK;
+}
+
+static void tell_rehearsals(struct dr_plan *p, const struct rehearsals *r)
+{
+    if (r->done == 0) {
+        if (r->obstacle != NULL) {
+            dr_plan_add_scope(p, "rehearsal", "none (%s)", r->obstacle);
+        }
+        return;
+    }
+    const char *share =
+        r->asked == 1 ? ""
+                      : dr_plan_text(p, " of %" PRIu32 " of %" PRIu32 " tables", r->done, r->asked);
+    dr_plan_add_scope(
+        p, "rehearsal",
+        "rehearsed on %" PRIu64 " row%s%s: %s, restored and found equal in a "
+        "transaction that was rolled back%s%s",
+        r->items, r->items == 1 ? "" : "s", share, p->request->mask != NULL ? "masked" : "deleted",
+        r->obstacle == NULL ? "" : "; not on ", r->obstacle == NULL ? "" : r->obstacle);
+}
+
+/* A runner that erases keeps its journal in the archive, even if it keeps no rows there. */
+static enum dr_code needs_archive(const struct dr_plan *p, bool *is_out, struct dr_err *err)
+{
+    struct dr_plan_iter *steps = NULL;
+    struct dr_plan_step step;
+    *is_out = (!dr_plan_is_irreversible(p) && p->request->archive_days > 0) ||
+              p->request->erasure != NULL;
+    bool has_step = !*is_out && p->request->kind->runner != NULL;
+    enum dr_code rc = has_step ? dr_plan_begin(p, &steps, err) : DR_OK;
+    while (rc == DR_OK && has_step && !*is_out) {
+        rc = dr_plan_next(steps, &step, &has_step, err);
+        *is_out = rc == DR_OK && has_step && step.kind == DR_STEP_ERASE;
+    }
+    if (steps != NULL) {
+        dr_plan_end(steps);
+    }
+    return rc;
+}
+
+enum dr_code dr_promise_bucket(struct dr_queue *q, struct dr_plan *p, const char *url,
+                               const char **url_out, struct dr_err *err)
+{
+    bool is_needed = false;
+    enum dr_code rc = needs_archive(p, &is_needed, err);
+    if (rc == DR_OK && !is_needed) {
+        rc = dr_secrecy_decide(q, p, &is_needed, err);
+    }
+    if (rc != DR_OK || !is_needed) {
+        return rc;
+    }
+    *url_out = url;
+    dr_plan_add_scope(p, "bucket", "%s", url);
+    return dr_remote_check(url, err);
+}
+
+enum dr_code dr_promise_check(struct dr_plan *p, struct dr_store *store, struct dr_err *err)
+{
+    struct rehearsals r = {0};
+    if (store == NULL || p->request->irreversible) {
+        return DR_OK;
+    }
+    char *request = NULL;
+    enum dr_code rc =
+        p->request->kind->needs_spec ? dr_slices_spec(p->request, 0, &request, err) : DR_OK;
+    for (uint32_t i = 0; rc == DR_OK && i < p->part_count; i++) {
+        if (p->part[i]->first_range != NULL) {
+            rc = check_part(p, store, request, p->part[i], &r, err);
+        }
+    }
+    dr_free(request);
+    tell_rehearsals(p, &r);
+    return rc == DR_OK && p->is_short ? dr_fail_nomem(err) : rc;
+}

@@ -1,0 +1,246 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Searches many archives for the rows with a key. Any thread. */
+#include "engine/look/look.h"
+
+#include <string.h>
+
+#include "base/json_build.h"
+#include "engine/custody/inventory.h"
+#include "engine/operation/show.h"
+#include "engine/operation/steer.h"
+
+struct search {
+    struct dr_queue *queue;
+    const struct dr_look *look;
+    json_t *filter;
+    json_t *found, *gaps;
+    uint64_t limit, searched, without_archive, bytes;
+    bool has_more;
+    struct dr_err misfit; /* why the first table could not be asked */
+};
+
+/* One archive. */
+struct visit {
+    struct dr_rows *rows;
+    json_t *about;
+    bool is_searched;
+    struct dr_err misfit;
+};
+
+static void add_gap(struct search *s, const json_t *about, const char *code, const char *message)
+{
+    dr_json_push(&s->gaps,
+                 json_pack("{s:O, s:s, s:o}", "operation", json_object_get(about, "operation"),
+                           "code", code, "message", dr_show_text_json(message)));
+}
+
+static void add_hit(struct search *s, const struct visit *v, const struct dr_archived_row *row)
+{
+    json_t *hit = json_copy(v->about);
+    if (json_object_update_new(hit, dr_look_row_json(row, s->look->wants_cells)) != 0) {
+        json_decref(hit);
+        hit = NULL;
+    }
+    if (s->look->wants_cells) {
+        json_t *table = dr_look_table_json(row->table, 0);
+        dr_json_put(&hit, "columns", json_incref(json_object_get(table, "columns")));
+        json_decref(table);
+    }
+    dr_json_push(&s->found, hit);
+    s->bytes += dr_look_row_bytes(row, s->look->wants_cells);
+}
+
+static enum dr_code search_table(struct search *s, struct visit *v,
+                                 const struct dr_archived_table *table, struct dr_err *err)
+{
+    const struct dr_rows_query query = {
+        .table = table, .filter = s->filter, .key = s->look->key, .key_count = s->look->key_count};
+    const struct dr_archived_row *row = NULL;
+    enum dr_code rc = dr_rows_select(v->rows, &query, err);
+    if (rc == DR_INPUT) { /* another archive may know the table with other columns */
+        v->misfit = v->misfit.code == DR_OK ? *err : v->misfit;
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    v->is_searched = true;
+    while (rc == DR_OK && !s->has_more) {
+        rc = dr_rows_next(v->rows, &row, err);
+        if (rc != DR_OK || row == NULL) {
+            break;
+        }
+        if (row->position.part > 1) { /* a big key is one match */
+            continue;
+        }
+        s->has_more = json_array_size(s->found) >= s->limit || s->bytes >= DR_LOOK_PAGE_BYTES;
+        if (!s->has_more) {
+            add_hit(s, v, row);
+        }
+    }
+    return rc;
+}
+
+static bool is_named(const struct dr_rows *rows, const struct dr_archived_table *table,
+                     const char *name)
+{
+    const struct dr_archived_table *named = NULL;
+    struct dr_err ignored = {0};
+    if (name == NULL || strcmp(table->shape.table, name) == 0) { /* in any schema */
+        return true;
+    }
+    return dr_rows_find_table(rows, name, &named, &ignored) == DR_OK && named == table;
+}
+
+/* Damage can hide a whole table, so it counts in every archive. */
+static void add_gaps(struct search *s, const struct visit *v)
+{
+    json_t *gaps = dr_look_gaps(v->rows);
+    if (gaps == NULL) {
+        dr_json_push(&s->gaps, NULL);
+    }
+    for (size_t i = 0; i < json_array_size(gaps); i++) {
+        const json_t *gap = json_array_get(gaps, i);
+        const char *code = json_string_value(json_object_get(gap, "code"));
+        if (v->is_searched || strcmp(code, DR_LOOK_DAMAGED) == 0) {
+            add_gap(s, v->about, code, json_string_value(json_object_get(gap, "message")));
+        }
+    }
+    json_decref(gaps);
+    if (!v->is_searched && v->misfit.code != DR_OK && s->look->table != NULL) {
+        add_gap(s, v->about, "not_searched", v->misfit.msg);
+    }
+}
+
+/* `rc` is the result of opening the archive. Closes the visit. */
+static enum dr_code search_archive(struct search *s, struct visit *v,
+                                   const struct dr_repository *repository, enum dr_code rc,
+                                   struct dr_err *err)
+{
+    rc = v->about == NULL ? dr_fail_nomem(err) : rc;
+    if (rc == DR_OK) {
+        dr_rows_stop_when(v->rows, s->look->ask_stop);
+    }
+    for (uint32_t i = 0; rc == DR_OK && i < dr_rows_table_count(v->rows); i++) {
+        const struct dr_archived_table *table = dr_rows_table_at(v->rows, i);
+        if (is_named(v->rows, table, s->look->table)) {
+            rc = search_table(s, v, table, err);
+        }
+    }
+    if (rc == DR_OK) {
+        add_gaps(s, v);
+    } else if (rc == DR_REFUSED) {
+        add_gap(s, v->about, DR_LOOK_LOCKED, err->msg);
+        dr_err_clear(err);
+        rc = DR_OK;
+    } else if (rc != DR_STOPPED && (rc == DR_INPUT || dr_inventory_is_damage(repository, rc))) {
+        /* It does not hold up the other archives. */
+        add_gap(s, v->about, DR_LOOK_DAMAGED, err->msg);
+        dr_err_clear(err);
+        rc = DR_OK;
+    }
+    s->searched += v->is_searched;
+    s->misfit = s->misfit.code == DR_OK ? v->misfit : s->misfit;
+    dr_rows_close(v->rows);
+    json_decref(v->about);
+    return rc;
+}
+
+static enum dr_code search_op(void *arg, const struct dr_op *op, struct dr_err *err)
+{
+    struct search *s = arg;
+    if (op->is_irreversible || op->is_archive_expired) {
+        s->without_archive++;
+        return DR_OK;
+    }
+    if (s->has_more || op->has_children) { /* its parts have the archives */
+        return DR_OK;
+    }
+    struct visit v = {.about = dr_look_about(s->queue, op)};
+    const enum dr_code rc = dr_look_open(s->queue, op, &v.rows, err);
+    const struct dr_archive_place place = dr_custody_place(s->queue, op);
+    return search_archive(s, &v, &place.repository, rc, err);
+}
+
+static enum dr_code begin_search(const struct dr_look *look, struct search *s, struct dr_err *err)
+{
+    *s = (struct search){
+        .look = look, .found = json_array(), .gaps = json_array(), .limit = dr_look_limit(look)};
+    if (look->key_count == 0 && look->filter == NULL) {
+        return dr_fail(err, DR_INPUT, "a search needs a key or a filter");
+    }
+    return look->filter == NULL
+               ? DR_OK
+               : dr_json_parse("filter", look->filter, strlen(look->filter), &s->filter, err);
+}
+
+static bool has_unread(const json_t *gaps)
+{
+    for (size_t i = 0; i < json_array_size(gaps); i++) {
+        const char *code = json_string_value(json_object_get(json_array_get(gaps, i), "code"));
+        if (strcmp(code, DR_LOOK_DAMAGED) == 0 || strcmp(code, DR_LOOK_LOCKED) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A mistyped table or key must not look like a row that was never deleted. */
+static enum dr_code check_searched(const struct search *s, struct dr_err *err)
+{
+    if (s->searched > 0 || has_unread(s->gaps)) {
+        return DR_OK;
+    }
+    if (s->misfit.code != DR_OK) {
+        *err = s->misfit;
+        return err->code;
+    }
+    if (s->look->table == NULL) {
+        return DR_OK;
+    }
+    return dr_fail(err, DR_NOT_FOUND,
+                   "no archive has the table \"%.200s\"; drover archive show OP lists the tables "
+                   "of an archive",
+                   s->look->table);
+}
+
+static enum dr_code end_search(struct search *s, enum dr_code rc, json_t **out, struct dr_err *err)
+{
+    *out = NULL;
+    if (rc == DR_OK) {
+        rc = check_searched(s, err);
+    }
+    if (rc == DR_OK) {
+        *out = json_pack("{s:O, s:b, s:I, s:I, s:O}", "found", s->found, "more", s->has_more,
+                         "searched", (json_int_t)s->searched, "without_archive",
+                         (json_int_t)s->without_archive, "gaps", s->gaps);
+        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    json_decref(s->filter);
+    json_decref(s->found);
+    json_decref(s->gaps);
+    return rc;
+}
+
+enum dr_code dr_look_find(struct dr_queue *q, const struct dr_look *look, json_t **out,
+                          struct dr_err *err)
+{
+    struct search s;
+    enum dr_code rc = begin_search(look, &s, err);
+    s.queue = q;
+    if (rc == DR_OK) {
+        rc = dr_each_op(q, search_op, &s, err);
+    }
+    return end_search(&s, rc, out, err);
+}
+
+enum dr_code dr_look_find_bare(struct dr_queue *q, const struct dr_bare_archives *list,
+                               const struct dr_look *look, json_t **out, struct dr_err *err)
+{
+    struct search s;
+    enum dr_code rc = begin_search(look, &s, err);
+    for (size_t i = list->count; rc == DR_OK && !s.has_more && i-- > 0;) {
+        struct visit v = {.about = dr_look_about_bare(&list->at[i])};
+        rc = dr_look_open_bare(q, &list->at[i], &v.rows, err);
+        rc = search_archive(&s, &v, &list->at[i].repository, rc, err);
+    }
+    return end_search(&s, rc, out, err);
+}

@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Opens an operation's summary and its archive. Any thread. */
+#include "engine/operation/stored.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "archive/rows/rows.h"
+#include "engine/custody/inventory.h"
+#include "engine/operation/steer.h"
+#include "engine/secrecy/secrecy.h"
+
+enum dr_code dr_job_read_summary(struct dr_queue *q, int64_t op_id, json_t **out,
+                                 struct dr_err *err)
+{
+    char *text = NULL;
+    *out = NULL;
+    enum dr_code rc = dr_queue_texts(q, op_id, NULL, &text, NULL, err);
+    if (rc == DR_OK) {
+        rc = dr_secrecy_complete(q, op_id, &text, NULL, err);
+    }
+    if (rc == DR_OK && text != NULL && text[0] != '\0') {
+        rc = dr_json_parse_upto("stored summary", text, strlen(text), strlen(text), out, err);
+    }
+    dr_free(text);
+    return rc;
+}
+
+enum dr_code dr_look_open_whole(struct dr_queue *q, const struct dr_op *op, struct dr_rows **out,
+                                struct dr_err *err)
+{
+    struct dr_inventory v;
+    *out = NULL;
+    if (op->is_archive_expired) {
+        return dr_fail(err, DR_REFUSED,
+                       "the archive of operation %" PRId64 " has expired and is removed", op->id);
+    }
+    if (op->is_irreversible) {
+        return dr_fail(err, DR_REFUSED,
+                       "operation %" PRId64 " was irreversible, and kept no archive", op->id);
+    }
+    enum dr_code rc = dr_op_check_own_archive(op, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    rc = dr_inventory_take(q, op, &v, err);
+    if (rc == DR_OK) {
+        rc = dr_rows_open(&v.place, &v.expected, out, err);
+    }
+    if (rc == DR_OK) {
+        dr_rows_name_store(*out, op->store_url);
+    }
+    dr_inventory_fini(&v);
+    return rc;
+}

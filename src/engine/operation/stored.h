@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads what an operation has left: the summary of its plan, and its archive. Calls block; any
+ * thread. */
+#pragma once
+
+#include "engine/queue/queue.h"
+
+struct dr_rows;
+
+/* The summary stored with an operation, or NULL if it has none. Release with json_decref. */
+DR_MUST enum dr_code dr_job_read_summary(struct dr_queue *q, int64_t op_id, json_t **out,
+                                         struct dr_err *err);
+
+/* Opens an operation's archive with the rows of erased people, which must not be shown. DR_REFUSED
+ * if it has expired, or the operation kept none. */
+DR_MUST enum dr_code dr_look_open_whole(struct dr_queue *q, const struct dr_op *op,
+                                        struct dr_rows **out, struct dr_err *err);

@@ -1,0 +1,98 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The record of a request to erase people. It outlasts its operation, and knows the people only by
+ * keyed hashes. Calls block; any thread.
+ *
+ *   open ──> done ──> final          the keys of its operations are destroyed
+ *     ├───────┴─────> rolled back    it no longer keeps anybody out of older archives
+ *     └─────────────> given up       it was stopped, and its keys are destroyed
+ *
+ * A kind makes its operation an erasure by setting request->erasure before the plan. The record is
+ * then stored in the transaction of the operation. That operation and its children are *private*
+ * (engine/secrecy/secrecy.h). The JSON, which is never stored as it is:
+ *
+ *   {"people": 1, "received_ms": 1700000000000,                            received_ms is optional
+ *    "identifiers": {"email": ["ann@example.com"], "users.id": ["42"]},    strings or integers
+ *    "shared": {"users.avatar": ["default.png"]},                          optional
+ *    "places": [{"name": "users", "store": "postgresql://...", "database_id": "...",
+ *                "table": "public.users", "action": "delete",
+ *                "match": {"email": "{email}"}, "gives": {"id": "users.id"}}]}
+ *
+ * - shared: values that somebody else has too. Archives never make them identifiers.
+ * - reused: like `shared`, for unique values of archived items that another's live item has now.
+ * - bound: like `shared`, but by the name of a place: the identities in the people's live items.
+ *   They do not claim an item of that place with another key.
+ * - again: like `shared`, the identities of people whose earlier erasure this one completes.
+ * - unowned: like `shared`, ids in archived items that no live or archived person has.
+ * - former: {IDENTIFIER: {VALUE: TIME}}, until when a key was not the person's.
+ * - key: the column of the primary key, if that has only one.
+ * - store: the URL as a parsed job has it. Its password is not kept.
+ * - database_id: dr_store_identity.database; optional. It finds archives made through another URL.
+ * - table: a table or collection, with or without its schema; none for keys and objects.
+ * - action: delete, mask, keep, or clear: the row is somebody else's, and only gets NULL in the
+ *   columns that are the keys of `clears`. A number there says that the subdocument is cleared
+ * whose path, with its dot, has so many bytes.
+ * - agrees: {COLUMN: IDENTITY}, where a person's row is matched by its key; optional. If the row
+ *   has such values and the record has too, one must be the same. Otherwise the row is somebody
+ *   else's. Also for an identity that two people may have, such as a phone number.
+ * - match: columns or dotted paths, of which all must fit their template. Keys and objects have the
+ *   column "key". In a template, {NAME} is a value of that identifier, * is any text, ? is any
+ *   byte, and \ quotes the next character. Alternatives are further places.
+ * - columns: all of an SQLite table, in their order. Its archives of format 1 have no names.
+ * - together: the identifiers of `match`, if it has several. Their values, joined by line breaks,
+ *   must then be a value of the identifier whose name is their names joined likewise.
+ * - gives: the columns of a matching row whose values are identifiers too; optional. The record
+ *   finds the values that only archives have, so their list may be empty.
+ * - shares: the part of `gives` whose values need not be unique.
+ * - person: whether each item is a person; optional.
+ * - distance: how far the match is from the people. Without it, an item has no other owner.
+ * - owner: another value in `match` names another owner. With true, that counts against every match
+ *   that is not nearer; with the name of an identity, only against matches by that identity.
+ * - guests: another value in `match` also counts against every match that is further away.
+ * - sharing: "erase" or "keep", if the map decides on items with another owner.
+ * - needs_parent: `match` is a foreign key to a row that is deleted.
+ *
+ * Values are the texts of archive/rows/cell.h. An ObjectId is its 24 digits, and a UUID has
+ * hyphens. */
+#pragma once
+
+#include "engine/privacy/marks/record.h"
+
+struct dr_rows;
+
+/* Adds to the records what only archives know of their people. Call it before an archive goes. It
+ * reads every archive that can have such identifiers, once for each erasure. */
+DR_MUST enum dr_code dr_erasure_trace(struct dr_queue *q, struct dr_err *err);
+/* When the oldest archive began that dr_erasure_recollect might read; 0 if there is none. */
+DR_MUST enum dr_code dr_erasure_oldest_archive(struct dr_queue *q, dr_wall_ms *at_out,
+                                               struct dr_err *err);
+/* What dr_erasure_recollect notices on its way. The caller owns the objects; each may be NULL. */
+struct dr_recollection {
+    json_t *leads; /* gets the values that have led to further ones, as keys */
+    /* Is {IDENTIFIER: {}}, and gets as keys the ids of other owners of the people's items, except
+     * those whose own item is in an archive. */
+    json_t *rivals;
+    /* Gets {IDENTIFIER: {KEY: OPERATION}} of own items that were only masked, or have come back. */
+    json_t *live;
+    json_t *shared;  /* gets {IDENTIFIER: {VALUE: true}} that items of others have too */
+    bool has_unread; /* an archive could not be read */
+};
+/* Follows the people of that JSON through the archives, and stores nothing. *out has the
+ * identifiers that only archives know, as {IDENTIFIER: [VALUE]}; release it also after a failure.
+ */
+DR_MUST enum dr_code dr_erasure_recollect(struct dr_queue *q, const json_t *erasure,
+                                          struct dr_recollection *r, json_t **out,
+                                          struct dr_err *err);
+/* Takes people off the record whose own items are back. `restored` selects those items in the
+ * archive of `part`, which is a child of the erasure. Those that the operation `restore_id` has
+ * listed as conflicts do not count. May be repeated. */
+DR_MUST enum dr_code dr_erasure_release(struct dr_queue *q, const struct dr_op *part,
+                                        int64_t restore_id, struct dr_rows *restored,
+                                        struct dr_err *err);
+/* The archives of other operations in its databases, which may still hold its people: how many
+ * there are, and when the last of them expires. */
+DR_MUST enum dr_code dr_erasure_older_archives(struct dr_queue *q, const struct dr_erasure *e,
+                                               uint64_t *count_out, dr_wall_ms *until_out,
+                                               struct dr_err *err);
+/* A part of dr_custody_expire_due: takes the names of finally erased people out of the texts of
+ * operations without an archive. */
+DR_MUST enum dr_code dr_erasure_redact(struct dr_queue *q, struct dr_err *err);

@@ -1,0 +1,358 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Compares live items with the hashes of erased people. Runs on the planning thread. */
+#include "engine/privacy/erasure/recall.h"
+
+#include <string.h>
+
+#include "base/json_build.h"
+#include "engine/privacy/erasure/erasure_private.h"
+
+struct dr_recall {
+    struct dr_queue *queue;
+    dr_wall_ms since;
+    struct erasure_marks *list;
+    uint64_t erasures;
+    struct erasure_listing spared; /* items of new people */
+    json_t *found;                 /* by their text: {IDENTIFIER: VALUE} */
+    /* Of the current table, as {IDENTIFIER: {VALUE: true}}. */
+    json_t *taken;     /* by new people */
+    json_t *confirmed; /* by an item of the erased person */
+    bool is_short;
+};
+
+static enum dr_code add_erasure(void *arg, const struct dr_erasure *e, struct dr_err *err)
+{
+    struct dr_recall *r = arg;
+    if (!erasure_is_done(e) || e->done_at < r->since) {
+        return DR_OK;
+    }
+    r->erasures++;
+    return erasure_marks_add(r->queue, e, true, &r->list, err);
+}
+
+enum dr_code dr_recall_create(struct dr_queue *q, dr_wall_ms since, struct dr_recall **out,
+                              struct dr_err *err)
+{
+    struct dr_recall *r = *out = dr_malloc(sizeof *r);
+    if (r == NULL) {
+        return dr_fail_nomem(err);
+    }
+    *r = (struct dr_recall){.queue = q,
+                            .since = since,
+                            .found = json_object(),
+                            .taken = json_object(),
+                            .confirmed = json_object()};
+    const enum dr_code rc = dr_erasure_trace(q, err);
+    return rc == DR_OK ? dr_queue_each_erasure(q, since, add_erasure, r, err) : rc;
+}
+
+void dr_recall_destroy(struct dr_recall *r)
+{
+    if (r != NULL) {
+        erasure_marks_destroy(r->list);
+        dr_str_fini(&r->spared.first);
+        json_decref(r->found);
+        json_decref(r->taken);
+        json_decref(r->confirmed);
+        dr_free(r);
+    }
+}
+
+bool dr_recall_is_needed(const struct dr_recall *r, const struct dr_recall_place *place)
+{
+    for (const struct erasure_marks *m = r->list; m != NULL; m = m->next) {
+        for (size_t i = 0; i < json_array_size(place->places); i++) {
+            if (erasure_place_may_fit(json_array_get(place->places, i), m)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* ---- an item's key ---- */
+
+struct key_part {
+    const char *name;
+    json_t *values;
+    bool is_short;
+};
+
+static bool take_part(void *arg, const char *value, size_t bytes)
+{
+    struct key_part *p = arg;
+    p->is_short |= json_object_set_new(p->values, p->name, json_stringn_nocheck(value, bytes)) != 0;
+    return true;
+}
+
+/* {IDENTIFIER: VALUE} for the columns of the key. NULL unless all of them are identifiers. */
+static json_t *read_key(const struct dr_recall_place *place, struct erasure_item *item)
+{
+    const json_t *gives = json_object_get(json_array_get(place->places, 0), "gives");
+    struct key_part part = {.values = json_object()};
+    bool is_whole = json_array_size(place->key) > 0;
+    for (size_t i = 0; is_whole && i < json_array_size(place->key); i++) {
+        const char *column = json_string_value(json_array_get(place->key, i));
+        part.name = json_string_value(json_object_get(gives, column));
+        is_whole = part.name != NULL && erasure_item_values(item, column, take_part, &part);
+    }
+    item->is_short |= part.is_short;
+    if (!is_whole) {
+        json_decref(part.values);
+    }
+    return is_whole ? part.values : NULL;
+}
+
+static bool has_value(const struct erasure_marks *m, const char *name, const json_t *value)
+{
+    char hash[DR_KEYED_HASH_BYTES];
+    (void)erasure_hash(m->stored.key, json_string_value(value), json_string_length(value), hash);
+    return json_object_get(json_object_get(m->sets, name), hash) != NULL;
+}
+
+static bool has_values(const struct erasure_marks *m, json_t *values)
+{
+    const char *name = NULL;
+    json_t *value = NULL;
+    json_object_foreach(values, name, value)
+    {
+        if (!has_value(m, name, value)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* An older record, or one of another map, may not have collected the keys of this table. */
+static bool collects(const struct erasure_marks *m, json_t *key)
+{
+    const char *column = NULL;
+    json_t *name = NULL;
+    bool does = false;
+    for (size_t i = 0; i < json_array_size(m->places); i++) {
+        json_object_foreach(json_object_get(json_array_get(m->places, i), "gives"), column, name)
+        {
+            does |= json_object_get(key, json_string_value(name)) != NULL;
+        }
+    }
+    return does;
+}
+
+static void note_values(struct dr_recall *r, json_t *sets, json_t *values)
+{
+    const char *name = NULL;
+    json_t *value = NULL;
+    json_object_foreach(values, name, value)
+    {
+        if (json_object_get(sets, name) == NULL) {
+            (void)json_object_set_new(sets, name, json_object());
+        }
+        r->is_short |= json_object_set_new_nocheck(json_object_get(sets, name),
+                                                   json_string_value(value), json_true()) != 0;
+    }
+}
+
+/* ---- items ---- */
+
+static void note_found(struct dr_recall *r, json_t *fitting)
+{
+    struct dr_str id = {0};
+    const char *name = NULL;
+    json_t *value = NULL;
+    json_object_foreach(fitting, name, value)
+    {
+        dr_str_addf(&id, "%s\n%s\n", name, json_string_value(value));
+    }
+    r->is_short |= id.is_short ||
+                   json_object_set_new_nocheck(r->found, dr_str_text(&id), json_copy(fitting)) != 0;
+    dr_str_fini(&id);
+}
+
+/* Returns whether the item is an erased person's. */
+static bool judge_fit(struct dr_recall *r, const struct dr_recall_place *place,
+                      const struct erasure_marks *m, struct erasure_item *item, json_t *key,
+                      bool *is_spared_out)
+{
+    bool is_theirs = false;
+    for (size_t i = 0; i < json_array_size(place->places); i++) {
+        const json_t *way = json_array_get(place->places, i);
+        if (!erasure_item_fits(item, m, way) && !item->is_successor) {
+            continue;
+        }
+        if (item->is_successor || item->is_unconfirmed ||
+            (place->starts_at_identity && !has_values(m, key) && collects(m, key))) {
+            note_values(r, r->taken, item->fitting);
+            *is_spared_out = true;
+            continue;
+        }
+        is_theirs = true;
+        note_values(r, r->confirmed, item->fitting);
+        if (!erasure_place_does(way, "keep")) {
+            note_found(r, item->fitting);
+        }
+    }
+    return is_theirs;
+}
+
+enum dr_code dr_recall_offer(struct dr_recall *r, const struct dr_recall_place *place,
+                             const struct dr_archived_row *row, struct dr_err *err)
+{
+    const json_t *first = json_array_get(place->places, 0);
+    const bool was_deleted = erasure_place_does(first, "delete");
+    struct erasure_item item = {.row = row};
+    json_t *key = read_key(place, &item);
+    bool is_theirs = false;
+    bool is_new = false, is_spared = false;
+    for (const struct erasure_marks *m = r->list; m != NULL; m = m->next) {
+        is_theirs = judge_fit(r, place, m, &item, key, &is_spared) || is_theirs;
+        is_new = is_new || (key != NULL && has_values(m, key) &&
+                            (was_deleted || (erasure_place_does(first, "keep") &&
+                                             erasure_item_names_other(&item, m, first))));
+    }
+    if (is_theirs || is_new) {
+        note_values(r, is_theirs ? r->confirmed : r->taken, key);
+    }
+    if (!is_theirs && (is_new || is_spared)) {
+        const json_t *value =
+            json_object_size(key) == 1 ? json_object_iter_value(json_object_iter(key)) : NULL;
+        erasure_listing_add(&r->spared, json_string_value(json_object_get(first, "name")),
+                            json_string_value(value));
+    }
+    json_decref(key);
+    item.is_short |= r->is_short;
+    return erasure_item_fini(&item, err);
+}
+
+static void forget_value(struct dr_recall *r, const char *name, const char *value)
+{
+    char hash[DR_KEYED_HASH_BYTES];
+    const char *id = NULL;
+    json_t *fitting = NULL;
+    void *next = NULL;
+    for (struct erasure_marks *m = r->list; m != NULL; m = m->next) {
+        (void)json_object_del(json_object_get(m->sets, name),
+                              erasure_hash(m->stored.key, value, strlen(value), hash));
+    }
+    json_object_foreach_safe(r->found, next, id, fitting)
+    {
+        const char *own = json_string_value(json_object_get(fitting, name));
+        if (own != NULL && strcmp(own, value) == 0) {
+            (void)json_object_del(r->found, id);
+        }
+    }
+}
+
+void dr_recall_end_place(struct dr_recall *r)
+{
+    const char *name = NULL;
+    json_t *values = NULL;
+    json_object_foreach(r->taken, name, values)
+    {
+        const json_t *confirmed = json_object_get(r->confirmed, name);
+        for (void *at = json_object_iter(values); at != NULL;
+             at = json_object_iter_next(values, at)) {
+            if (json_object_get(confirmed, json_object_iter_key(at)) == NULL) {
+                forget_value(r, name, json_object_iter_key(at));
+            }
+        }
+    }
+    (void)json_object_clear(r->taken);
+    (void)json_object_clear(r->confirmed);
+}
+
+json_t *dr_recall_result(const struct dr_recall *r)
+{
+    const char *id = NULL;
+    json_t *fitting = NULL;
+    json_t *found = json_array();
+    json_object_foreach(r->found, id, fitting)
+    {
+        dr_json_push(&found, json_incref(fitting));
+    }
+    return json_pack("{s:I, s:I, s:s, s:o}", "erasures", (json_int_t)r->erasures, "spared",
+                     (json_int_t)r->spared.count, "first_spared", dr_str_text(&r->spared.first),
+                     "found", found);
+}
+
+/* ---- people who may come back ---- */
+
+static enum dr_code add_undoable(void *arg, const struct dr_erasure *e, struct dr_err *err)
+{
+    struct dr_recall *r = arg;
+    return erasure_is_in_force(e) && !e->is_closing
+               ? erasure_marks_add(r->queue, e, true, &r->list, err)
+               : DR_OK;
+}
+
+enum dr_code dr_recall_create_undoable(struct dr_queue *q, struct dr_recall **out,
+                                       struct dr_err *err)
+{
+    *out = dr_memdup(&(struct dr_recall){.queue = q}, sizeof **out);
+    return *out == NULL ? dr_fail_nomem(err)
+                        : dr_queue_each_erasure(q, INT64_MAX, add_undoable, *out, err);
+}
+
+bool dr_recall_is_empty(const struct dr_recall *r)
+{
+    return r == NULL || r->list == NULL;
+}
+
+/* The identifier under which a place records those columns. Another map may have named it. */
+static const char *name_columns(const json_t *place, const json_t *columns, struct dr_str *name)
+{
+    dr_str_clear(name);
+    for (size_t i = 0; i < json_array_size(columns); i++) {
+        const char *column = json_string_value(json_array_get(columns, i));
+        const json_t *given = json_object_get(json_object_get(place, "gives"), column);
+        const json_t *match = json_object_get(json_object_get(place, "match"), column);
+        dr_str_add(name, i > 0 ? "\n" : "");
+        if (json_is_string(given)) {
+            dr_str_add(name, json_string_value(given));
+        } else if (json_string_length(match) > 2) { /* {NAME} */
+            dr_str_addn(name, json_string_value(match) + 1, json_string_length(match) - 2);
+        }
+    }
+    return dr_str_text(name);
+}
+
+/* A shared value that has a time comes from an archive or a restore, and not from a live item. */
+static void pick_from(struct dr_recall *r, const struct erasure_marks *m, const char *name,
+                      bool is_shared, json_t *values, json_t *picked)
+{
+    char hash[DR_KEYED_HASH_BYTES];
+    const json_t *set = json_object_get(is_shared ? m->shared : m->sets, name);
+    const char *value = NULL;
+    json_t *ignored = NULL;
+    json_object_foreach(set != NULL ? values : NULL, value, ignored)
+    {
+        const json_t *at =
+            json_object_get(set, erasure_hash(m->stored.key, value, strlen(value), hash));
+        if (at != NULL && (!is_shared || json_integer_value(at) == 0)) {
+            r->is_short |= json_object_set_nocheck(picked, value, json_true()) != 0;
+        }
+    }
+}
+
+enum dr_code dr_recall_pick(struct dr_recall *r, const json_t *at, bool is_shared, json_t *values,
+                            json_t *picked, struct dr_err *err)
+{
+    const struct erasure_origin origin = {
+        .url = json_string_value(json_object_get(at, "store")),
+        .database_id = json_string_value(json_object_get(at, "database_id"))};
+    struct dr_str name = {0};
+    bool is_any = false;
+    const enum dr_code rc = erasure_marks_aim(r->list, &origin, &is_any, err);
+    for (const struct erasure_marks *m = r->list; rc == DR_OK && m != NULL; m = m->next) {
+        for (size_t i = 0; i < json_array_size(m->nearby); i++) {
+            const json_t *place = json_array_get(m->nearby, i);
+            if (json_equal(json_object_get(place, "table"), json_object_get(at, "table")) &&
+                (is_shared || erasure_place_does(place, "delete"))) {
+                pick_from(r, m, name_columns(place, json_object_get(at, "columns"), &name),
+                          is_shared, values, picked);
+                r->is_short |= name.is_short;
+            }
+        }
+    }
+    dr_str_fini(&name);
+    return r->is_short ? dr_fail_nomem(err) : rc;
+}

@@ -1,0 +1,151 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds the names of finally erased people in the texts of other operations, such as an old
+ * --where, and replaces them. A text is cut into words, and each word's hash is looked up. An
+ * operation that can still be rolled back needs its job, so it has its turn when its archive has
+ * expired. No state; any thread. */
+#include <ctype.h>
+#include <string.h>
+
+#include "engine/custody/certificate.h"
+#include "engine/privacy/erasure/erasure_private.h"
+#include "engine/queue/passwords.h"
+
+/* A shorter word, or a shorter number, could just as well be a count or a name of drover's. */
+enum { WORD_BYTES_MIN = 6, WORD_BYTES_MAX = 320, NUMBER_DIGITS_MIN = 14, PIECES_MAX = 12 };
+
+struct redaction {
+    struct dr_queue *queue;
+    struct erasure_marks *list;
+    json_t *words;
+    bool is_short;
+};
+
+static enum dr_code add_final(void *arg, const struct dr_erasure *e, struct dr_err *err)
+{
+    struct redaction *r = arg;
+    return e->state == DR_ERASURE_FINAL ? erasure_marks_add(r->queue, e, true, &r->list, err)
+                                        : DR_OK;
+}
+
+static bool is_letter(char c)
+{
+    return isalnum((unsigned char)c) || (unsigned char)c >= 0x80;
+}
+
+/* In SQL a quote is doubled. Replacing a word must leave JSON valid, so a number may not be bare.
+ */
+static void try_word(struct redaction *r, const char *word, size_t bytes, bool is_quoted)
+{
+    char plain[WORD_BYTES_MAX];
+    size_t length = 0;
+    const bool is_number = strspn(word, "0123456789.-+eE") >= bytes;
+    if (bytes < WORD_BYTES_MIN || (is_number && (!is_quoted || bytes < NUMBER_DIGITS_MIN))) {
+        return;
+    }
+    for (size_t i = 0; i < bytes; i++) {
+        plain[length++] = word[i];
+        i += word[i] == '\'' && word[i + 1] == '\'';
+    }
+    if (erasure_marks_have(r->list, plain, length)) {
+        r->is_short |= json_object_setn_new_nocheck(r->words, word, bytes, json_true()) != 0;
+    }
+}
+
+/* A word begins and ends where letters do, and may have a few other characters between them. */
+static void take_text(void *arg, const char *text)
+{
+    struct redaction *r = arg;
+    for (const char *from = text; *from != '\0'; from++) {
+        const bool is_inside = from > text && is_letter(from[-1]);
+        const bool is_quoted = from > text && (from[-1] == '\'' || from[-1] == '"');
+        unsigned pieces = 0;
+        if (is_inside || (!is_letter(*from) && *from != '+' && *from != '_')) {
+            continue;
+        }
+        for (size_t n = 1; n <= WORD_BYTES_MAX && pieces < PIECES_MAX; n++) {
+            if (is_letter(from[n - 1]) && !is_letter(from[n])) {
+                try_word(r, from, n, is_quoted);
+                pieces++;
+            }
+            if (from[n] == '\0' || strchr("\"\\,(){}", from[n]) != NULL) {
+                break;
+            }
+        }
+    }
+}
+
+static void replace_words(const json_t *words, const char *text, struct dr_str *out)
+{
+    while (*text != '\0') {
+        const char *word = NULL;
+        json_t *unused = NULL;
+        size_t bytes = 0;
+        json_object_foreach((json_t *)words, word, unused)
+        {
+            bytes = strncmp(text, word, strlen(word)) == 0 ? strlen(word) : bytes;
+        }
+        dr_str_addn(out, bytes > 0 ? DR_ERASED_TEXT : text, bytes > 0 ? strlen(DR_ERASED_TEXT) : 1);
+        text += bytes > 0 ? bytes : 1;
+    }
+}
+
+static enum dr_code redact_certificate(struct redaction *r, int64_t op_id, struct dr_err *err)
+{
+    json_t *facts = NULL;
+    json_t *clean = NULL;
+    struct dr_str replaced = {0};
+    enum dr_code rc = dr_certificate_read(r->queue, op_id, &facts, err);
+    char *text = facts == NULL ? NULL : dr_json_text_in_order(facts);
+    r->is_short |= facts != NULL && text == NULL;
+    if (text != NULL) {
+        take_text(r, text);
+        replace_words(r->words, text, &replaced);
+    }
+    if (text != NULL && strcmp(text, dr_str_text(&replaced)) != 0) {
+        rc = dr_json_parse("certificate", dr_str_text(&replaced), replaced.len, &clean, err);
+    }
+    if (clean != NULL) {
+        rc = dr_certificate_write(r->queue, op_id, clean, err);
+    }
+    json_decref(clean);
+    json_decref(facts);
+    dr_free(text);
+    dr_str_fini(&replaced);
+    return rc;
+}
+
+static enum dr_code redact_op(struct redaction *r, int64_t op_id, dr_wall_ms at, struct dr_err *err)
+{
+    (void)json_object_clear(r->words);
+    enum dr_code rc = dr_queue_quoting_texts(r->queue, op_id, take_text, r, err);
+    if (rc == DR_OK) {
+        rc = redact_certificate(r, op_id, err);
+    }
+    if (rc == DR_OK && r->is_short) {
+        rc = dr_fail_nomem(err);
+    }
+    return rc == DR_OK ? dr_queue_redact(r->queue, op_id, r->words, at, err) : rc;
+}
+
+enum dr_code dr_erasure_redact(struct dr_queue *q, struct dr_err *err)
+{
+    const dr_wall_ms at = dr_queue_now(q);
+    struct redaction r = {.queue = q};
+    int64_t op_id = 0;
+    enum dr_code rc = dr_queue_next_to_redact(q, 0, &op_id, err);
+    if (rc != DR_OK || op_id == 0) {
+        return rc;
+    }
+    r.words = json_object();
+    rc = r.words == NULL ? dr_fail_nomem(err) : dr_queue_each_erasure(q, 0, add_final, &r, err);
+    while (rc == DR_OK && op_id != 0) {
+        rc = redact_op(&r, op_id, at, err);
+        if (rc == DR_OK) {
+            rc = dr_queue_next_to_redact(q, op_id, &op_id, err);
+        }
+    }
+    (void)dr_queue_empty_log(q);
+    json_decref(r.words);
+    erasure_marks_destroy(r.list);
+    return rc;
+}

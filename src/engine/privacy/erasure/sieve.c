@@ -1,0 +1,657 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds the items of erased people in an archive. No state; any thread. */
+#include "engine/privacy/erasure/sieve.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/date.h"
+#include "base/json_build.h"
+#include "data/document.h"
+#include "engine/operation/stored.h"
+#include "engine/privacy/erasure/erasure_private.h"
+#include "engine/queue/marks.h"
+#include "engine/queue/policies.h"
+#include "engine/queue/step_env.h"
+#include "engine/undo/undo.h"
+
+enum { NAME_BYTES = 32, DIGEST_BYTES = 16, LISTED_BYTES_MAX = 200 };
+
+struct sieve {
+    struct dr_queue *queue;
+    const struct dr_op *op; /* while it is loaded; or NULL */
+    struct erasure_origin origin;
+    struct erasure_marks *list;
+    struct dr_erasure own; /* the erasure that the archive belongs to, or zeroed */
+    bool needs_trace, is_rollback;
+    json_t *mentions;  /* in an undo: for dr_restore.mentions, by their place or document */
+    const json_t *fit; /* its options */
+    json_t *files;     /* by the key of a GridFS file: whether it is left out, and so its chunks */
+    bool has_damage;   /* so files may be missing there */
+    bool is_aimed;     /* the rows go to another table */
+    bool is_copy;      /* or to another database */
+    struct erasure_listing shared; /* items that the undo leaves, although others own them too */
+    struct erasure_listing mentioning; /* items that it puts back without a mention */
+    struct dr_archive_item cleared;    /* the last document that has lost a mention */
+    struct dr_str bson, json;          /* its two forms */
+};
+
+static void destroy(void *arg)
+{
+    struct sieve *s = arg;
+    if (s != NULL) {
+        erasure_marks_destroy(s->list);
+        json_decref(s->mentions);
+        json_decref(s->files);
+        dr_str_fini(&s->shared.first);
+        dr_str_fini(&s->mentioning.first);
+        dr_str_fini(&s->bson);
+        dr_str_fini(&s->json);
+        dr_free(s);
+    }
+}
+
+/* An erasure's own archives are its undo. */
+static enum dr_code add_erasure(void *arg, const struct dr_erasure *e, struct dr_err *err)
+{
+    struct sieve *s = arg;
+    const bool is_own =
+        s->op != NULL && e->op_id != 0 && (e->op_id == s->op->id || e->op_id == s->op->parent_id);
+    s->own = is_own ? *e : s->own;
+    if (is_own || !erasure_is_in_force(e) || (e->done_at != 0 && e->done_at < s->origin.at)) {
+        return DR_OK;
+    }
+    s->needs_trace |= !e->is_traced;
+    return erasure_marks_add(s->queue, e, true, &s->list, err);
+}
+
+/* A finished erasure has judged its items while they were live, so no other claims its people.
+ * After a stop or a rollback, a later erasure is more likely a second attempt. */
+static enum dr_code spare_own_people(struct sieve *s, struct dr_err *err)
+{
+    struct erasure_marks *own = NULL;
+    struct dr_op op;
+    const char *name = NULL;
+    json_t *set = NULL;
+    enum dr_code rc = dr_queue_op(s->queue, s->own.op_id, &op, err);
+    if (rc != DR_OK || op.status == DR_O_ROLLED_BACK || op.undo_round + s->op->undo_round > 0 ||
+        op.count[DR_S_CREATED] + op.count[DR_S_CANCELLED] > 0) {
+        return rc;
+    }
+    rc = erasure_marks_add(s->queue, &s->own, false, &own, err);
+    json_t *all = json_object();
+    if (rc == DR_OK &&
+        !(erasure_sets_merge(all, own->sets) && erasure_sets_merge(all, own->shared))) {
+        rc = dr_fail_nomem(err);
+    }
+    for (struct erasure_marks *m = s->list; rc == DR_OK && m != NULL; m = m->next) {
+        if (m->stored.record.is_closing && erasure_marks_complete(m, own)) {
+            continue;
+        }
+        json_object_foreach(all, name, set)
+        {
+            erasure_sets_remove(m->sets, name, set);
+        }
+        rc = erasure_sets_merge(m->shared, all) ? DR_OK : dr_fail_nomem(err);
+    }
+    json_decref(all);
+    erasure_marks_destroy(own);
+    return rc;
+}
+
+static enum dr_code load_marks(struct sieve *s, bool *is_any_out, struct dr_err *err)
+{
+    erasure_marks_destroy(s->list);
+    s->list = NULL;
+    enum dr_code rc = dr_queue_each_erasure(s->queue, s->origin.at, add_erasure, s, err);
+    if (rc == DR_OK && s->op != NULL && s->own.op_id != 0 && s->list != NULL) {
+        rc = spare_own_people(s, err);
+    }
+    if (rc == DR_OK && s->op != NULL && s->own.op_id != 0 && s->is_rollback) {
+        rc = erasure_add_stranded(s->queue, &s->own, s->op->id, &s->list, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    return s->op != NULL ? erasure_marks_aim_at(s->list, s->queue, s->op, is_any_out, err)
+                         : erasure_marks_aim(s->list, &s->origin, is_any_out, err);
+}
+
+/* *out is NULL if no erasure concerns the archive. */
+static enum dr_code create(struct sieve wanted, struct sieve **out, struct dr_err *err)
+{
+    bool is_any = false;
+    struct sieve *s = dr_malloc(sizeof *s);
+    *out = NULL;
+    if (s == NULL) {
+        return dr_fail_nomem(err);
+    }
+    *s = wanted;
+    enum dr_code rc = load_marks(s, &is_any, err);
+    if (rc == DR_OK && is_any && s->needs_trace) {
+        rc = dr_erasure_trace(s->queue, err);
+    }
+    if (rc == DR_OK && is_any && s->needs_trace) {
+        rc = load_marks(s, &is_any, err);
+    }
+    if (rc == DR_OK && is_any) {
+        *out = s;
+    } else {
+        destroy(s);
+    }
+    return rc;
+}
+
+static bool has_place(const struct sieve *s, const struct dr_archived_table *table)
+{
+    for (const struct erasure_marks *m = s->list; m != NULL; m = m->next) {
+        for (size_t i = 0; i < json_array_size(m->nearby); i++) {
+            const json_t *place = json_array_get(m->nearby, i);
+            if (!erasure_place_does(place, "keep") && erasure_place_has_table(place, table)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* Chunks are concerned with their files, which a damaged archive may not list. */
+static bool concerns(void *arg, const struct dr_archived_table *table)
+{
+    char name[DR_NAME_BYTES * 2];
+    struct dr_archived_table files = *table;
+    if (!dr_rows_is_attached(table)) {
+        return has_place(arg, table);
+    }
+    (void)snprintf(name, sizeof name, "%.*sfiles",
+                   (int)(strlen(table->shape.table) - strlen("chunks")), table->shape.table);
+    files.shape.table = files.shown = name;
+    return has_place(arg, table) || has_place(arg, &files);
+}
+
+/* The names that an archive has for the columns. Their values are added to `id`. */
+static json_t *columns_json(const struct erasure_item *item, json_t *paths, struct dr_str *id)
+{
+    const char *path = NULL;
+    json_t *ignored = NULL;
+    json_t *names = json_array();
+    json_object_foreach(paths, path, ignored)
+    {
+        uint32_t at = 0;
+        const struct dr_value *value = erasure_item_column(item, path, &at);
+        if (value != NULL) {
+            dr_json_push(&names, json_string(item->row->table->shape.column[at].name));
+            dr_values_encode(value, 1, id);
+        }
+    }
+    return names;
+}
+
+/* A reader gets the row without the mention. An undo has frames of its own, so it gets a note. */
+static void clear_mention(struct sieve *s, struct erasure_item *item, const json_t *place)
+{
+    char name[NAME_BYTES];
+    struct dr_str id = {0}, unused = {0};
+    json_t *clears = json_object_get(place, "clears");
+    const char *path = NULL;
+    json_t *ignored = NULL;
+    (void)snprintf(name, sizeof name, "%p", (const void *)place);
+    json_t *columns = columns_json(item, json_object_get(place, "match"), &id);
+    if (s->mentions != NULL && json_object_get(s->mentions, name) == NULL) {
+        (void)json_object_set_new(s->mentions, name,
+                                  json_pack("{s:s*, s:O, s:o, s:{}}", "table",
+                                            s->is_aimed ? NULL : item->row->table->shape.table,
+                                            "columns", columns, "clears",
+                                            columns_json(item, clears, &unused), "values"));
+    }
+    json_t *values = json_object_get(json_object_get(s->mentions, name), "values");
+    item->is_short |=
+        s->mentions != NULL && (id.is_short || json_object_setn_nocheck(values, dr_str_text(&id),
+                                                                        id.len, json_true()) != 0);
+    json_object_foreach(clears, path, ignored)
+    {
+        uint32_t at = 0;
+        struct dr_value *value = (struct dr_value *)erasure_item_column(item, path, &at);
+        if (value != NULL) {
+            *value = (struct dr_value){.type = DR_V_NULL};
+        }
+    }
+    json_decref(columns);
+    dr_str_fini(&id);
+    dr_str_fini(&unused);
+}
+
+static const char *digest_of(const void *document, size_t bytes, uint8_t out[DIGEST_BYTES])
+{
+    dr_keyed_hash_raw(NULL, 0, document, bytes, out, DIGEST_BYTES);
+    return (const char *)out;
+}
+
+static void clear_document(struct sieve *s, struct erasure_item *item, json_t *paths)
+{
+    const struct dr_document_ops *ops = dr_document_ops(NULL); /* it has decoded the row */
+    const struct dr_archive_item *whole = item->row->item;
+    uint8_t digest[DIGEST_BYTES];
+    uint32_t at = 0;
+    if (s->mentions != NULL) {
+        item->is_short |=
+            json_object_setn_nocheck(s->mentions, digest_of(whole->value, whole->value_len, digest),
+                                     sizeof digest, paths) != 0;
+        return;
+    }
+    dr_str_clear(&s->bson);
+    dr_str_clear(&s->json);
+    ops->add_cleared(whole->value, whole->value_len, paths, &s->bson);
+    item->is_short |=
+        s->bson.is_short || !ops->add_json(s->bson.data, s->bson.len, &s->json) || s->json.is_short;
+    s->cleared = *whole;
+    s->cleared.value = s->bson.data;
+    s->cleared.value_len = (uint32_t)s->bson.len;
+    ((struct dr_archived_row *)item->row)->item = &s->cleared;
+    *(struct dr_value *)erasure_item_column(item, "document", &at) =
+        (struct dr_value){.type = DR_V_TEXT, .data = s->json.data, .len = s->json.len};
+}
+
+/* A message outlasts the erasure, so it has no key that could be a name or an address. */
+void erasure_listing_add(struct erasure_listing *l, const char *table, const char *key)
+{
+    const bool is_plain =
+        key != NULL && key[0] != '\0' && key[strspn(key, "0123456789abcdef-[], ")] == '\0';
+    if (l->first.len < LISTED_BYTES_MAX) {
+        dr_str_addf(&l->first, "%s%s %s", l->count > 0 ? "; " : "", table,
+                    is_plain ? key : "(key not shown)");
+    }
+    l->count++;
+}
+
+static void list_row(struct erasure_listing *l, const struct dr_archived_row *row)
+{
+    struct dr_str key = {0};
+    dr_rows_add_key(row, &key);
+    erasure_listing_add(l, row->table->shown, key.data);
+    dr_str_fini(&key);
+}
+
+/* Returns whether there were any. */
+static bool clear_mentions(struct sieve *s, struct erasure_item *item)
+{
+    bool has_any = false;
+    const bool is_document = item->row->table->kind == DR_ARCHIVED_DOCUMENT;
+    json_t *paths = is_document ? json_array() : NULL;
+    for (const struct erasure_marks *m = s->list; m != NULL; m = m->next) {
+        for (size_t i = 0; i < json_array_size(m->nearby); i++) {
+            const json_t *place = json_array_get(m->nearby, i);
+            const bool fits =
+                erasure_place_does(place, "clear") && erasure_item_fits(item, m, place);
+            has_any |= fits;
+            if (fits && is_document) {
+                erasure_item_locate(item, m, place, paths);
+            } else if (fits) {
+                clear_mention(s, item, place);
+            }
+        }
+    }
+    if (json_array_size(paths) > 0) {
+        clear_document(s, item, paths);
+    }
+    json_decref(paths);
+    return has_any;
+}
+
+/* Notes whether a file is the person's, and gives its chunks the same owner. If it may have been in
+ * a damaged frame, they stay out too. False: no memory. */
+static bool join_file(struct sieve *s, const struct dr_archived_row *row, enum erasure_owner *owner)
+{
+    const char *name = row->table->shape.table;
+    const bool is_chunk = dr_rows_is_attached(row->table);
+    if (row->table->kind != DR_ARCHIVED_DOCUMENT ||
+        !(is_chunk || dr_glob_match("?*.files", name)) || !concerns(s, row->table)) {
+        return true;
+    }
+    const struct dr_document_ops *ops = dr_document_ops(NULL); /* it has decoded the row */
+    struct dr_str key = {0};
+    dr_str_addn(&key, name, (size_t)(strrchr(name, '.') - name));
+    dr_str_addc(&key, '\0');
+    (void)(is_chunk ? ops->add_owner_key : ops->add_key)(row->item->value, row->item->value_len,
+                                                         &key);
+    s->files = s->files != NULL ? s->files : json_object();
+    const json_t *known = json_object_getn(s->files, dr_str_text(&key), key.len);
+    bool is_whole = !key.is_short;
+    if (is_chunk && (known != NULL ? json_is_true(known) : s->has_damage)) {
+        *owner = ERASURE_THEIRS;
+    } else if (is_whole && !is_chunk && !json_is_true(known)) {
+        is_whole = json_object_setn_nocheck(s->files, key.data, key.len,
+                                            json_boolean(*owner == ERASURE_THEIRS)) == 0;
+    }
+    dr_str_fini(&key);
+    return is_whole;
+}
+
+/* Mentions are cleared afterwards, because a row may be the person's by the same column. */
+static enum dr_code judge(struct sieve *s, const struct dr_archived_row *row,
+                          enum erasure_owner *out, struct dr_err *err)
+{
+    struct erasure_item item = {
+        .row = row, .fit = s->fit, .at = row->archived_at != 0 ? row->archived_at : s->origin.at};
+    *out = ERASURE_OTHER;
+    for (const struct erasure_marks *m = s->list; m != NULL; m = m->next) {
+        for (size_t i = 0; i < json_array_size(m->nearby) && *out != ERASURE_THEIRS; i++) {
+            const json_t *place = json_array_get(m->nearby, i);
+            if (!erasure_place_does(place, "keep") && !erasure_place_does(place, "clear")) {
+                const enum erasure_owner owner = erasure_item_owner(&item, s->list, m, place);
+                *out = owner > *out ? owner : *out;
+            }
+        }
+    }
+    item.is_short |= !join_file(s, row, out);
+    if (*out != ERASURE_THEIRS && clear_mentions(s, &item) && *out == ERASURE_OTHER) {
+        list_row(&s->mentioning, row);
+    }
+    return erasure_item_fini(&item, err);
+}
+
+static enum dr_code rejects(void *arg, const struct dr_archived_row *row, bool *is_out,
+                            struct dr_err *err)
+{
+    enum erasure_owner owner = ERASURE_OTHER;
+    const enum dr_code rc = judge(arg, row, &owner, err);
+    *is_out = owner == ERASURE_THEIRS;
+    return rc;
+}
+
+/* For a reader that may ask for chunks alone. Leaves everything selected. */
+static enum dr_code learn_files(struct sieve *s, struct dr_rows *rows, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (uint32_t i = 0; rc == DR_OK && i < dr_rows_table_count(rows); i++) {
+        const struct dr_archived_table *table = dr_rows_table_at(rows, i);
+        const struct dr_archived_row *row = NULL;
+        if (dr_rows_find_attached(rows, table) == NULL || !concerns(s, table)) {
+            continue;
+        }
+        rc = dr_rows_select(rows, &(struct dr_rows_query){.table = table}, err);
+        while (rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK && row != NULL) {
+            rc = rejects(s, row, &(bool){false}, err);
+        }
+        if (rc == DR_OK) {
+            rc = dr_rows_select(rows, &(struct dr_rows_query){0}, err);
+        }
+    }
+    s->has_damage |= dr_rows_gaps(rows).damaged_frames > 0;
+    return rc;
+}
+
+static struct erasure_origin origin_in_manifest(const json_t *facts)
+{
+    struct dr_date date = {0};
+    const char *created = json_string_value(json_object_get(facts, "created_at"));
+    const bool has_date = created != NULL && dr_parse_date(created, &date);
+    return (struct erasure_origin){.url = json_string_value(json_object_get(facts, "store")),
+                                   .database_id =
+                                       json_string_value(json_object_get(facts, "database")),
+                                   .at = has_date ? date.seconds * DR_SECOND_MS : 0};
+}
+
+enum dr_code dr_erasure_sift(struct dr_queue *q, const struct dr_op *op, struct dr_rows *rows,
+                             struct dr_err *err)
+{
+    struct sieve wanted = {.queue = q, .op = op};
+    struct sieve *s = NULL;
+    if (op != NULL) {
+        wanted.origin.at = op->created_at;
+    } else {
+        wanted.origin = origin_in_manifest(dr_rows_manifest(rows));
+    }
+    enum dr_code rc = dr_erasure_check_none_lost(q, err);
+    if (rc == DR_OK) {
+        rc = create(wanted, &s, err);
+    }
+    if (s != NULL) {
+        rc = learn_files(s, rows, err);
+        dr_rows_sift(rows, (struct dr_rows_sieve){concerns, rejects, destroy, s});
+    }
+    return rc;
+}
+
+/* ---- undoing ---- */
+
+static enum dr_code report(const struct dr_step_env *env, int64_t op_id,
+                           const struct erasure_listing *l, const char *what, const char *advice,
+                           struct dr_err *err)
+{
+    char note[DR_REASON_BYTES];
+    if (l->count == 0) {
+        return DR_OK;
+    }
+    (void)snprintf(note, sizeof note, "%s: %" PRIu64 ", such as %s. %s", what, l->count,
+                   dr_str_text(&l->first), advice);
+    if (env->undo->restore.mode == DR_RESTORE_COMPARE) { /* shown before the confirmation */
+        (void)json_array_append_new(env->undo->restore.differences,
+                                    json_pack("{s:s, s:s}", "kind", "erasure", "warning", note));
+    }
+    return env->undo->restore.mode == DR_RESTORE_WRITE
+               ? dr_queue_note(env->queue, op_id, DR_NOTE_PLAIN, note, err)
+               : DR_OK;
+}
+
+/* The user knows an erasure by its own number, and not by those of its parts. */
+static enum dr_code report_all(const struct sieve *s, const struct dr_step_env *env,
+                               struct dr_err *err)
+{
+    const int64_t op_id =
+        env->undo->choice == NULL && s->own.op_id != 0 ? s->own.op_id : env->undo->op_id;
+    const enum dr_code rc = report(env, op_id, &s->shared,
+                                   "items that stay in the archive, because they belong to both an "
+                                   "erased person and somebody else",
+                                   "Copy them with drover archive restore --into", err);
+    return rc != DR_OK
+               ? rc
+               : report(env, op_id, &s->mentioning,
+                        "archived items that can only come back without their reference to an "
+                        "erased person",
+                        "To keep it, that erasure must be rolled back first", err);
+}
+
+/* An erasure that came after a migration knows the table by its new name. */
+static bool follow_rename(const struct sieve *s, const struct dr_archived_table *table)
+{
+    struct dr_archived_table today = *table;
+    const char *name = table->shape.schema == NULL
+                           ? NULL
+                           : dr_fit_table_name(&(struct dr_fit_place){s->fit, table->shape.schema,
+                                                                      table->shape.table, NULL});
+    bool is_good = true;
+    for (const struct erasure_marks *m = s->list; name != NULL && m != NULL; m = m->next) {
+        for (size_t i = 0; i < json_array_size(m->nearby); i++) {
+            json_t *place = json_array_get(m->nearby, i);
+            today.shape.table = name;
+            const bool is_named = erasure_place_has_table(place, &today);
+            today.shape.table = strchr(name, '.') != NULL ? strchr(name, '.') + 1 : name;
+            if (is_named || erasure_place_has_table(place, &today)) {
+                is_good &=
+                    json_object_set_new(place, "archived_as", json_string(table->shown)) == 0;
+            }
+        }
+    }
+    return is_good;
+}
+
+static enum dr_code list_rejected(struct sieve *s, struct dr_rows *rows, struct dr_choice *out,
+                                  struct dr_err *err)
+{
+    const struct dr_archived_row *row = NULL;
+    bool is_concerned = false;
+    enum dr_code rc = DR_OK;
+    for (uint32_t i = 0; i < dr_rows_table_count(rows); i++) {
+        if (!follow_rename(s, dr_rows_table_at(rows, i))) {
+            return dr_fail_nomem(err);
+        }
+        is_concerned = is_concerned || concerns(s, dr_rows_table_at(rows, i));
+    }
+    while (is_concerned && rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK &&
+           row != NULL) {
+        const struct dr_archived_position *at = &row->position;
+        enum erasure_owner owner = ERASURE_OTHER;
+        s->has_damage |= dr_rows_is_attached(row->table) && dr_rows_gaps(rows).damaged_frames > 0;
+        rc = at->part <= 1 ? judge(s, row, &owner, err) : DR_OK;
+        const bool is_listed = owner == ERASURE_SHARED && !s->is_copy;
+        if (is_listed) {
+            list_row(&s->shared, row);
+        }
+        if (rc == DR_OK && (owner == ERASURE_THEIRS || is_listed) &&
+            !dr_choice_add_item(out, at->step_id, at->frame, at->item)) {
+            rc = dr_fail_nomem(err);
+        }
+    }
+    return rc;
+}
+
+static void add_columns(json_t *paths, struct dr_str *out)
+{
+    const char *path = NULL;
+    json_t *ignored = NULL;
+    json_object_foreach(paths, path, ignored)
+    {
+        dr_str_addf(out, "\"%s\" \"%.*s\" ", path, (int)strcspn(path, "."), path);
+    }
+}
+
+static bool list_personal(const struct sieve *s, struct dr_str *out)
+{
+    dr_str_clear(out);
+    for (const struct erasure_marks *m = s->list; m != NULL; m = m->next) {
+        for (size_t i = 0; i < json_array_size(m->nearby); i++) {
+            add_columns(json_object_get(json_array_get(m->nearby, i), "match"), out);
+            add_columns(json_object_get(json_array_get(m->nearby, i), "clears"), out);
+        }
+    }
+    return !out->is_short;
+}
+
+enum dr_code dr_erasure_check_none_lost(struct dr_queue *q, struct dr_err *err)
+{
+    char count[DR_ERR_BYTES] = "";
+    const enum dr_code rc = dr_queue_policy_fact(q, DR_FACT_LOST_ERASURES, count, err);
+    return rc != DR_OK || count[0] == '\0' || count[0] == '0'
+               ? rc
+               : dr_fail(err, DR_REFUSED,
+                         "the state has gone back in time and lost erasures, so this could bring "
+                         "erased people back; use drover subject import, or repeat them and run "
+                         "drover health --recover --yes");
+}
+
+/* Version 0.3 erased the chunks in steps of their own. */
+static enum dr_code learn_files_of_other_steps(struct sieve *s, const struct dr_step_env *env,
+                                               const struct dr_rows *own, struct dr_err *err)
+{
+    struct dr_rows *rows = NULL;
+    if (dr_rows_table_count(own) != 1 || !dr_rows_is_attached(dr_rows_table_at(own, 0))) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_look_open_whole(env->queue, s->op, &rows, err);
+    if (rc == DR_OK) {
+        rc = learn_files(s, rows, err);
+    }
+    s->mentioning.count = 0;
+    dr_rows_close(rows);
+    return rc;
+}
+
+static enum dr_code sift_step(const struct dr_step_env *env, const struct dr_lease *l,
+                              struct dr_choice *out, struct dr_err *err)
+{
+    const struct dr_archive_object known = {
+        .id = l->step_id, .bytes = l->mark.archive_bytes, .frames = l->mark.archive_frames};
+    struct dr_rows *rows = NULL;
+    struct sieve *s = NULL;
+    struct dr_op op;
+    bool is_any = false;
+    if (env->queue == NULL) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_erasure_check_none_lost(env->queue, err);
+    if (rc != DR_OK || (rc = dr_queue_has_erasures(env->queue, &is_any, err)) != DR_OK || !is_any) {
+        return rc;
+    }
+    rc = dr_queue_op(env->queue, l->op_id, &op, err);
+    if (rc == DR_OK) {
+        rc = create((struct sieve){.queue = env->queue,
+                                   .op = &op,
+                                   .origin.at = op.created_at,
+                                   .is_rollback = env->undo->choice == NULL &&
+                                                  env->undo->restore.mode == DR_RESTORE_WRITE},
+                    &s, err);
+    }
+    if (s != NULL && (rc = dr_rows_open_for_undo(&env->archive, &known, &rows, err)) == DR_OK) {
+        rc = learn_files_of_other_steps(s, env, rows, err);
+    }
+    if (rc == DR_OK && rows != NULL) {
+        dr_rows_name_store(rows, op.store_url);
+        s->mentions = json_object();
+        s->fit = env->undo->restore.fit;
+        s->is_aimed = env->undo->choice != NULL && env->undo->choice->aim.table != NULL;
+        s->is_copy = env->undo->choice != NULL && env->undo->choice->aim.is_copy;
+        rc = s->mentions == NULL || !list_personal(s, &env->undo->personal)
+                 ? dr_fail_nomem(err)
+                 : list_rejected(s, rows, out, err);
+        if (rc == DR_OK) {
+            rc = report_all(s, env, err);
+        }
+    }
+    json_decref(env->undo->restore.mentions);
+    env->undo->restore.mentions = json_incref(s != NULL ? s->mentions : NULL);
+    dr_rows_close(rows);
+    destroy(s);
+    return rc;
+}
+
+enum dr_code dr_erasure_find_left_out(const struct dr_step_env *env, const struct dr_lease *l,
+                                      struct dr_choice *out, struct dr_err *err)
+{
+    return env->undo->restore.mode == DR_RESTORE_COMPARE ? DR_OK : sift_step(env, l, out, err);
+}
+
+enum dr_code dr_erasure_warn(const struct dr_step_env *env, const struct dr_lease *l,
+                             struct dr_err *err)
+{
+    struct dr_choice left_out = {0};
+    const enum dr_code rc = l->mark.archive_frames > 0 ? sift_step(env, l, &left_out, err) : DR_OK;
+    dr_choice_fini(&left_out);
+    return rc;
+}
+
+enum dr_code dr_erasure_count_left_out(const struct dr_step_env *env, const struct dr_lease *l,
+                                       uint64_t items, struct dr_err *err)
+{
+    struct dr_undo *undo = env->undo;
+    undo->left_out += items;
+    return env->queue == NULL || undo->restore.mode != DR_RESTORE_WRITE ||
+                   (items == 0 && undo->round == 0)
+               ? DR_OK
+               : dr_queue_note_left_out(env->queue, undo->op_id, l->step_id, items, err);
+}
+
+enum dr_code dr_erasure_clear_documents(const struct dr_step_env *env, struct dr_err *err)
+{
+    const json_t *mentions = env->undo->restore.mentions;
+    uint8_t digest[DIGEST_BYTES];
+    for (uint64_t i = 0; json_object_size(mentions) > 0 && i < env->batch->count; i++) {
+        struct dr_item *item = &env->batch->item[i];
+        const json_t *paths = json_object_getn(
+            mentions, digest_of(item->value, item->value_len, digest), sizeof digest);
+        if (paths == NULL) {
+            continue;
+        }
+        struct dr_str bson = {0};
+        dr_document_ops(NULL)->add_cleared(item->value, item->value_len, paths, &bson);
+        void *copy = bson.is_short ? NULL : dr_arena_alloc(env->batch->arena, bson.len);
+        item->value = copy != NULL ? memcpy(copy, bson.data, bson.len) : NULL;
+        item->value_len = (uint32_t)bson.len;
+        dr_str_fini(&bson);
+        if (copy == NULL) {
+            return dr_fail_nomem(err);
+        }
+    }
+    return DR_OK;
+}

@@ -1,0 +1,507 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Follows erased people through the archives. An order that was purged last week is known only to
+ * its archive, and so are the identifiers by which its items belong to the person. Their hashes are
+ * added to the record, until a pass finds no more. Any thread. */
+#include <string.h>
+
+#include "base/hash.h"
+#include "engine/operation/steer.h"
+#include "engine/operation/stored.h"
+#include "engine/privacy/erasure/erasure_private.h"
+
+enum { REST_FACTOR = 10 };
+
+enum pass {
+    PASS_OWN,    /* finds the people's further identifiers */
+    PASS_OTHERS, /* finds those of them that archived items of others have too */
+};
+
+struct tracing {
+    struct dr_queue *queue;
+    struct erasure_marks *list;
+    uint64_t work; /* a hash of the erasures in the list */
+    json_t *plain; /* for dr_erasure_recollect: {IDENTIFIER: [VALUE]} of what is added */
+    struct dr_recollection noticed; /* with an unread archive, it is tried again the next time */
+    bool is_live;                   /* the table's rows were only masked, or have come back */
+    enum pass pass;
+    bool has_added;
+};
+
+bool erasure_is_in_force(const struct dr_erasure *e)
+{
+    return e->state != DR_ERASURE_ROLLED_BACK && e->started_at != 0;
+}
+
+static enum dr_code add_untraced(void *arg, const struct dr_erasure *e, struct dr_err *err)
+{
+    struct tracing *t = arg;
+    const int64_t facts[] = {e->id, e->received_at, e->done_at};
+    if (e->is_traced || !erasure_is_in_force(e)) {
+        return DR_OK;
+    }
+    t->work = dr_fnv1a_numbers(t->work, facts, sizeof facts / sizeof facts[0]);
+    return erasure_marks_add(t->queue, e, false, &t->list, err);
+}
+
+bool erasure_may_have_items(const struct dr_op *op)
+{
+    return op->archive_until != 0 && !op->is_archive_expired && !op->is_irreversible &&
+           op->source_op == 0 && op->started_at != 0 && !op->has_children;
+}
+
+static enum dr_code note_archive(void *arg, const struct dr_op *op, DR_UNUSED struct dr_err *err)
+{
+    dr_wall_ms *oldest = arg;
+    if (erasure_may_have_items(op) && (*oldest == 0 || op->started_at < *oldest)) {
+        *oldest = op->started_at;
+    }
+    return DR_OK;
+}
+
+enum dr_code dr_erasure_oldest_archive(struct dr_queue *q, dr_wall_ms *at_out, struct dr_err *err)
+{
+    *at_out = 0;
+    return dr_each_op(q, note_archive, at_out, err);
+}
+
+struct gift {
+    struct erasure_marks *marks;
+    json_t *plain, *rivals, *shared;
+    enum pass pass;
+    dr_wall_ms at; /* when the row was archived */
+    const char *name, *place;
+    json_t *values; /* the row's, by their identifiers */
+    bool is_short;
+};
+
+static void add_to(struct gift *g, json_t *sets, const char *name, const char *value, size_t bytes,
+                   dr_wall_ms at)
+{
+    g->is_short |= !erasure_sets_add(sets, name, g->marks->stored.key, value, bytes, at);
+}
+
+/* Somebody else's item had this key, before the person's item or after it. */
+static bool take_key(void *arg, const char *value, size_t bytes)
+{
+    struct gift *g = arg;
+    struct erasure_marks *m = g->marks;
+    char hash[DR_KEYED_HASH_BYTES];
+    const dr_wall_ms seen =
+        erasure_sets_time(m->seen, g->name, erasure_hash(m->stored.key, value, bytes, hash));
+    json_t *sets = seen != 0 && seen < g->at ? m->reused : m->former;
+    (void)json_object_deln(json_object_get(g->rivals, g->name), value, bytes);
+    if (erasure_sets_time(m->sets, g->name, hash) >= g->at &&
+        erasure_sets_time(sets, g->name, hash) < g->at) {
+        add_to(g, sets, g->name, value, bytes, g->at);
+        m->added++;
+    }
+    return false;
+}
+
+static void add_value(struct gift *g, const char *name, const char *value, size_t bytes)
+{
+    struct erasure_marks *m = g->marks;
+    char hash[DR_KEYED_HASH_BYTES];
+    const bool is_known =
+        erasure_sets_have(m->sets, name, erasure_hash(m->stored.key, value, bytes, hash));
+    const dr_wall_ms seen = erasure_sets_time(m->seen, name, hash);
+    const bool is_news =
+        g->pass == PASS_OTHERS ? is_known : !is_known || (seen != 0 && seen < g->at);
+    if (!is_news || bytes == 0 || bytes > ERASURE_VALUE_BYTES_MAX ||
+        erasure_sets_have(m->shared, name, hash)) {
+        return;
+    }
+    m->added++;
+    add_to(g, g->pass == PASS_OWN ? m->seen : m->shared, name, value, bytes, g->at);
+    if (g->pass == PASS_OTHERS && g->shared != NULL) {
+        json_t *set = json_object_get(g->shared, name);
+        g->is_short |=
+            (set == NULL && json_object_set_new(g->shared, name, set = json_object()) != 0) ||
+            json_object_setn_nocheck(set, value, bytes, json_true()) != 0;
+    }
+    if (is_known) {
+        return;
+    }
+    add_to(g, m->sets, name, value, bytes, m->until);
+    if (g->place != NULL && strchr(name, '.') == NULL) {
+        add_to(g, m->bound, g->place, value, bytes, 0);
+    }
+    if (erasure_sets_have(m->reused, name, hash)) { /* live items may be the next owner's */
+        return;
+    }
+    if (g->plain != NULL && json_object_get(g->plain, name) == NULL) {
+        (void)json_object_set_new(g->plain, name, json_array());
+    }
+    g->is_short |=
+        g->plain != NULL && json_array_append_new(json_object_get(g->plain, name),
+                                                  json_stringn_nocheck(value, bytes)) != 0;
+}
+
+static bool take_gift(void *arg, const char *value, size_t bytes)
+{
+    struct gift *g = arg;
+    if (g->pass == PASS_OTHERS && strchr(g->name, '.') == NULL) { /* identities stay on record */
+        (void)take_key(g, value, bytes);
+    }
+    add_value(g, g->name, value, bytes);
+    g->is_short |= json_object_set_new(g->values, g->name, json_stringn_nocheck(value, bytes)) != 0;
+    return false;
+}
+
+static void add_combinations(struct gift *g)
+{
+    for (size_t i = 0; i < json_array_size(g->marks->places); i++) {
+        struct dr_str name = {0};
+        struct dr_str value = {0};
+        if (erasure_join(json_array_get(g->marks->places, i), g->values, &name, &value)) {
+            add_value(g, dr_str_text(&name), dr_str_text(&value), value.len);
+        }
+        g->is_short |= name.is_short || value.is_short;
+        dr_str_fini(&name);
+        dr_str_fini(&value);
+    }
+}
+
+static void note_live(struct gift *g, json_t *live, const char *name, int64_t op_id)
+{
+    const char *key = json_string_value(json_object_get(g->values, name));
+    if (key != NULL) {
+        json_t *more = json_pack("{s:{s:I}}", name, key, (json_int_t)op_id);
+        (void)json_object_update_recursive(live, more);
+        json_decref(more);
+    }
+}
+
+static void take_gifts(const struct tracing *t, const struct dr_op *op, struct erasure_marks *m,
+                       struct erasure_item *item, const json_t *place)
+{
+    json_t *gives = json_object_get(place, "gives");
+    const char *key = json_string_value(json_object_get(place, "key"));
+    struct gift g = {.marks = m,
+                     .plain = t->plain,
+                     .rivals = t->noticed.rivals,
+                     .shared = t->noticed.shared,
+                     .name = json_string_value(json_object_get(gives, key)),
+                     .place = json_string_value(json_object_get(place, "name")),
+                     .pass = t->pass,
+                     .at = item->at,
+                     .values = json_object()};
+    const char *path = NULL;
+    json_t *name = NULL;
+    if (t->pass == PASS_OTHERS && g.name != NULL) {
+        (void)erasure_item_values(item, key, take_key, &g);
+    }
+    json_object_foreach(t->pass == PASS_OWN ? gives : json_object_get(place, "shares"), path, name)
+    {
+        g.name = json_string_value(name);
+        if (g.name != NULL) {
+            (void)erasure_item_values(item, path, take_gift, &g);
+        }
+    }
+    add_combinations(&g);
+    if (t->is_live && op->parent_id == 0 && json_is_true(json_object_get(place, "person"))) {
+        note_live(&g, t->noticed.live, json_string_value(json_object_get(gives, key)), op->id);
+    }
+    item->is_short |= g.is_short;
+    json_decref(g.values);
+}
+
+static bool has_gifts(const json_t *place)
+{
+    return json_object_size(json_object_get(place, "gives")) > 0;
+}
+
+static bool is_own_part(const struct dr_op *op, const struct erasure_marks *m)
+{
+    return op->parent_id != 0 && op->parent_id == m->stored.record.op_id;
+}
+
+/* What is in the erasure's own archives was judged while it was live. */
+static bool is_theirs(const struct dr_op *op, const struct erasure_marks *m,
+                      struct erasure_item *item, const json_t *place)
+{
+    struct erasure_marks alone = *m;
+    alone.next = NULL;
+    return is_own_part(op, m) ? erasure_item_fits(item, m, place)
+                              : erasure_item_owner(item, &alone, m, place) == ERASURE_THEIRS;
+}
+
+static void note_lead(json_t *leads, struct erasure_item *item, const struct erasure_marks *m,
+                      const json_t *place)
+{
+    if (leads != NULL && erasure_item_fits(item, m, place)) {
+        const json_t *value = json_object_iter_value(json_object_iter(item->fitting));
+        item->is_short |=
+            json_object_set_nocheck(leads, json_string_value(value), json_true()) != 0;
+    }
+}
+
+static bool take_rival(void *set, const char *value, size_t bytes)
+{
+    return json_object_setn_nocheck(set, value, bytes, json_true()) != 0;
+}
+
+/* Whether the place finds items by an identity, although an id may name another owner. */
+static bool may_have_rivals(const struct tracing *t, const json_t *place)
+{
+    return json_object_size(t->noticed.rivals) > 0 && t->pass == PASS_OWN &&
+           json_object_get(place, "distance") != NULL &&
+           !json_is_true(json_object_get(place, "owner"));
+}
+
+static void note_rivals(struct tracing *t, const struct erasure_marks *m, struct erasure_item *item)
+{
+    const char *path = NULL;
+    json_t *template = NULL;
+    for (size_t i = 0; i < json_array_size(m->nearby); i++) {
+        const json_t *way = json_array_get(m->nearby, i);
+        json_object_foreach(json_object_get(way, "match"), path, template)
+        {
+            const char *text = json_string_value(template);
+            json_t *set = text[0] == '{'
+                              ? json_object_getn(t->noticed.rivals, text + 1, strlen(text) - 2)
+                              : NULL;
+            if (set != NULL && erasure_item_names_other(item, m, way)) {
+                item->is_short |= erasure_item_values(item, path, take_rival, set);
+            }
+        }
+    }
+}
+
+static void follow_row(struct tracing *t, const struct dr_op *op, struct erasure_marks *m,
+                       struct erasure_item *item)
+{
+    const uint64_t before = m->added;
+    bool is_stranger = t->pass == PASS_OTHERS && !is_own_part(op, m);
+    for (size_t i = 0; is_stranger && i < json_array_size(m->nearby); i++) {
+        const json_t *place = json_array_get(m->nearby, i);
+        is_stranger = erasure_place_does(place, "clear") || !is_theirs(op, m, item, place);
+    }
+    for (size_t i = 0; i < json_array_size(m->nearby); i++) {
+        const json_t *place = json_array_get(m->nearby, i);
+        if (may_have_rivals(t, place) && erasure_item_fits(item, m, place)) {
+            note_rivals(t, m, item);
+        }
+        if (has_gifts(place) && erasure_place_has_table(place, item->row->table) &&
+            (is_stranger || (t->pass == PASS_OWN && is_theirs(op, m, item, place)))) {
+            take_gifts(t, op, m, item, place);
+            note_lead(is_stranger ? NULL : t->noticed.leads, item, m, place);
+        }
+    }
+    t->has_added |= m->added > before;
+}
+
+static bool gives_identifiers(const struct tracing *t, const struct dr_archived_table *table)
+{
+    for (const struct erasure_marks *m = t->list; m != NULL; m = m->next) {
+        for (size_t i = 0; i < json_array_size(m->nearby); i++) {
+            const json_t *place = json_array_get(m->nearby, i);
+            if ((has_gifts(place) || may_have_rivals(t, place)) &&
+                erasure_place_has_table(place, table)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static bool is_masked(const struct dr_archived_row *row)
+{
+    json_t *schema = row->schema != NULL ? json_loads(row->schema, JSON_ALLOW_NUL, NULL) : NULL;
+    const bool is_so = json_object_get(schema, "mask") != NULL;
+    json_decref(schema);
+    return is_so;
+}
+
+/* A row that was masked or rolled back is still live, so it is not taken for another person. */
+static enum dr_code follow_table(struct tracing *t, const struct dr_op *op, struct dr_rows *rows,
+                                 const struct dr_archived_table *table, struct dr_err *err)
+{
+    const struct dr_archived_row *row = NULL;
+    enum dr_code rc = dr_rows_select(rows, &(struct dr_rows_query){.table = table}, err);
+    for (uint64_t n = 0;
+         rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK && row != NULL; n++) {
+        t->is_live = n == 0 ? op->status == DR_O_ROLLED_BACK || is_masked(row) : t->is_live;
+        if (t->is_live && t->pass != PASS_OWN) {
+            break;
+        }
+        struct erasure_item item = {
+            .row = row, .at = row->archived_at != 0 ? row->archived_at : op->created_at};
+        for (struct erasure_marks *m = t->list; m != NULL; m = m->next) {
+            follow_row(t, op, m, &item);
+        }
+        rc = erasure_item_fini(&item, err);
+    }
+    return rc;
+}
+
+static enum dr_code follow_op(void *arg, const struct dr_op *op, struct dr_err *err)
+{
+    struct tracing *t = arg;
+    struct dr_rows *rows = NULL;
+    bool is_concerned = false;
+    if (!erasure_may_have_items(op)) {
+        return DR_OK;
+    }
+    enum dr_code rc = erasure_marks_aim_at(t->list, t->queue, op, &is_concerned, err);
+    if (rc != DR_OK || !is_concerned) {
+        return rc;
+    }
+    rc = dr_look_open_whole(t->queue, op, &rows, err);
+    for (uint32_t i = 0; rc == DR_OK && i < dr_rows_table_count(rows); i++) {
+        const struct dr_archived_table *table = dr_rows_table_at(rows, i);
+        rc = gives_identifiers(t, table) ? follow_table(t, op, rows, table, err) : DR_OK;
+    }
+    dr_rows_close(rows);
+    if (rc != DR_OK && rc != DR_NOMEM) { /* a key or a bucket that is missing here */
+        t->noticed.has_unread |= rc != DR_CORRUPT;
+        dr_err_clear(err);
+        rc = DR_OK;
+    }
+    return rc;
+}
+
+static enum dr_code run_pass(struct tracing *t, enum pass pass, struct dr_err *err)
+{
+    bool is_needed = false;
+    for (const struct erasure_marks *m = t->list; m != NULL; m = m->next) {
+        for (size_t i = 0; i < json_array_size(m->places); i++) {
+            is_needed |= has_gifts(json_array_get(m->places, i));
+        }
+    }
+    t->pass = pass;
+    t->has_added = false;
+    return is_needed ? dr_each_op(t->queue, follow_op, t, err) : DR_OK;
+}
+
+static enum dr_code follow_own(struct tracing *t, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    do {
+        rc = run_pass(t, PASS_OWN, err);
+    } while (rc == DR_OK && t->has_added);
+    return rc;
+}
+
+void erasure_trace_fit(struct erasure_marks *m, struct erasure_item *item)
+{
+    struct gift g = {.marks = m, .pass = PASS_OWN, .values = item->fitting};
+    const char *name = NULL;
+    json_t *value = NULL;
+    json_object_foreach(item->fitting, name, value)
+    {
+        add_value(&g, name, json_string_value(value), json_string_length(value));
+    }
+    add_combinations(&g);
+    item->is_short |= g.is_short;
+}
+
+enum dr_code erasure_trace_marks(struct dr_queue *q, struct erasure_marks *m, struct dr_err *err)
+{
+    return follow_own(&(struct tracing){.queue = q, .list = m}, err);
+}
+
+/* A value that turns out to be another's may have led to further ones, so tracing starts again. */
+static enum dr_code follow_all(struct tracing *t, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    while (rc == DR_OK && (rc = follow_own(t, err)) == DR_OK &&
+           (rc = run_pass(t, PASS_OTHERS, err)) == DR_OK && t->has_added) {
+        (void)json_object_clear(t->plain);
+        for (struct erasure_marks *m = t->list; rc == DR_OK && m != NULL; m = m->next) {
+            rc = erasure_marks_reset(m, err);
+        }
+    }
+    return rc;
+}
+
+static enum dr_code trace(struct tracing *t, struct dr_err *err)
+{
+    enum dr_code rc = follow_all(t, err);
+    for (const struct erasure_marks *m = t->list; rc == DR_OK && m != NULL; m = m->next) {
+        const bool is_complete = !t->noticed.has_unread && m->stored.record.done_at != 0;
+        rc = m->added > 0 || is_complete ? erasure_marks_store(t->queue, m, is_complete, err)
+                                         : DR_OK;
+    }
+    return rc;
+}
+
+enum dr_code dr_erasure_recollect(struct dr_queue *q, const json_t *erasure,
+                                  struct dr_recollection *r, json_t **out, struct dr_err *err)
+{
+    struct tracing t = {.queue = q, .noticed = *r, .plain = *out = json_object()};
+    enum dr_code rc =
+        *out == NULL ? dr_fail_nomem(err) : erasure_marks_draft(erasure, &t.list, err);
+    if (rc == DR_OK) {
+        rc = follow_all(&t, err);
+    }
+    r->has_unread = t.noticed.has_unread;
+    erasure_marks_destroy(t.list);
+    return rc;
+}
+
+/* An open erasure, or one with an archive that cannot be read, never becomes traced. Each step of a
+ * rollback would then read all archives again, so the same work rests for a multiple of its time.
+ */
+static enum dr_code trace_unless_fresh(struct dr_queue *q, bool may_rest, struct dr_err *err)
+{
+    static _Atomic uint64_t last_work;
+    static _Atomic dr_mono_ms rests_until;
+    const dr_mono_ms begin = dr_mono_now();
+    struct tracing t = {.queue = q, .work = DR_FNV_START};
+    enum dr_code rc = dr_queue_each_erasure(q, 0, add_untraced, &t, err);
+    if (rc == DR_OK && !(may_rest && t.work == last_work && begin < rests_until)) {
+        rc = trace(&t, err);
+        rests_until = rc == DR_OK ? dr_mono_now() + (dr_mono_now() - begin) * REST_FACTOR : 0;
+        last_work = t.work;
+    }
+    erasure_marks_destroy(t.list);
+    return rc;
+}
+
+enum dr_code dr_erasure_trace(struct dr_queue *q, struct dr_err *err)
+{
+    return trace_unless_fresh(q, true, err);
+}
+
+enum dr_code erasure_trace_now(struct dr_queue *q, struct dr_err *err)
+{
+    return trace_unless_fresh(q, false, err);
+}
+
+/* ---- what remains ---- */
+
+struct census {
+    struct dr_queue *queue;
+    struct erasure_marks *marks;
+    uint64_t count;
+    dr_wall_ms until;
+};
+
+static enum dr_code count_archive(void *arg, const struct dr_op *op, struct dr_err *err)
+{
+    struct census *c = arg;
+    bool is_concerned = false;
+    const enum dr_code rc =
+        erasure_may_have_items(op) && op->parent_id != c->marks->stored.record.op_id
+            ? erasure_marks_aim_at(c->marks, c->queue, op, &is_concerned, err)
+            : DR_OK;
+    c->count += is_concerned;
+    c->until = is_concerned && op->archive_until > c->until ? op->archive_until : c->until;
+    return rc;
+}
+
+enum dr_code dr_erasure_older_archives(struct dr_queue *q, const struct dr_erasure *e,
+                                       uint64_t *count_out, dr_wall_ms *until_out,
+                                       struct dr_err *err)
+{
+    struct census c = {.queue = q};
+    enum dr_code rc = erasure_marks_add(q, e, false, &c.marks, err);
+    if (rc == DR_OK) {
+        rc = dr_each_op(q, count_archive, &c, err);
+    }
+    erasure_marks_destroy(c.marks);
+    *count_out = c.count;
+    *until_out = c.until;
+    return rc;
+}

@@ -1,0 +1,132 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The keyed hashes by which drover knows erased people, and the matching of items against them.
+ * For engine/privacy and engine/expiry. One thread per list of marks. */
+#pragma once
+
+#include "archive/rows/rows.h"
+#include "base/str.h"
+#include "engine/privacy/marks/record.h"
+
+enum { ERASURE_VALUE_BYTES_MAX = 4096 }; /* a longer text is not an identifier */
+
+#define ERASURE_OTHERS "/others" /* the member of the stored hashes with `others` */
+
+/* One erasure, or all that have the same key and places. */
+struct erasure_marks {
+    struct erasure_marks *next;
+    struct dr_erasure_draft stored; /* the first of them */
+    json_t *places;
+    json_t *sets;   /* {IDENTIFIER: {HASH: when the last erasure with it was done}} */
+    json_t *others; /* owns the next seven, which have the form of `sets` */
+    json_t *former; /* until when a key was that of somebody else's item */
+    json_t *seen;   /* of a traced value: when the people's last item with it was archived */
+    json_t *reused; /* values that were given out again after that */
+    json_t *shared; /* values that somebody else has too */
+    json_t *bound;  /* by the name of a place: identities whose item there has a known key */
+    json_t *again, *unowned; /* see erasure.h */
+    json_t *nearby;          /* the places in the store that erasure_marks_aim has named */
+    dr_wall_ms until;        /* the latest of those times */
+    uint64_t added;          /* hashes that tracing has found */
+};
+/* Adds an erasure to a list. With `may_merge` it joins marks that have its key and places. */
+DR_MUST enum dr_code erasure_marks_add(struct dr_queue *q, const struct dr_erasure *e,
+                                       bool may_merge, struct erasure_marks **list,
+                                       struct dr_err *err);
+void erasure_marks_destroy(struct erasure_marks *list); /* accepts NULL */
+/* Whether `m` has the earlier erasure's first place. Otherwise the same id is somebody else. */
+bool erasure_marks_cover(const struct erasure_marks *m, const struct erasure_marks *earlier);
+/* Whether `m` has erased more of a person of the earlier erasure. */
+bool erasure_marks_complete(const struct erasure_marks *m, const struct erasure_marks *earlier);
+/* Marks for a record that is not stored yet. */
+DR_MUST enum dr_code erasure_marks_draft(const json_t *erasure, struct erasure_marks **out,
+                                         struct dr_err *err);
+/* Forgets what tracing has added to `sets`, and the shared values but for identities. */
+DR_MUST enum dr_code erasure_marks_reset(struct erasure_marks *m, struct dr_err *err);
+/* Replaces the stored hashes of one erasure, unless they have changed since they were loaded. */
+DR_MUST enum dr_code erasure_marks_store(struct dr_queue *q, const struct erasure_marks *m,
+                                         bool is_traced, struct dr_err *err);
+static inline bool erasure_sets_have(const json_t *sets, const char *name, const char *hash)
+{
+    return json_object_get(json_object_get(sets, name), hash) != NULL;
+}
+static inline dr_wall_ms erasure_sets_time(const json_t *sets, const char *name, const char *hash)
+{
+    return json_integer_value(json_object_get(json_object_get(sets, name), hash)); /* or 0 */
+}
+DR_MUST bool erasure_sets_merge(json_t *sets, json_t *more); /* false when memory is short */
+void erasure_sets_remove(json_t *sets, const char *name, json_t *hashes);
+/* An e-mail address has the same hash in any case. */
+char *erasure_hash(const char *key, const char *value, size_t bytes, char out[DR_KEYED_HASH_BYTES]);
+/* Whether any set of the list has the value. */
+bool erasure_marks_have(const struct erasure_marks *list, const char *value, size_t bytes);
+/* Adds a value to a set, unless it is empty or too long. False when memory is short. */
+DR_MUST bool erasure_sets_add(json_t *sets, const char *name, const char *key, const char *value,
+                              size_t bytes, dr_wall_ms until);
+
+/* Where an archive's items come from, and when their operation was planned. */
+struct erasure_origin {
+    const char *url, *database_id;
+    dr_wall_ms at;
+};
+/* Sets `nearby` in each of the list. *is_any_out: whether any erasure can concern that archive. */
+DR_MUST enum dr_code erasure_marks_aim(struct erasure_marks *list,
+                                       const struct erasure_origin *origin, bool *is_any_out,
+                                       struct dr_err *err);
+DR_MUST enum dr_code erasure_marks_aim_at(struct erasure_marks *list, struct dr_queue *q,
+                                          const struct dr_op *op, bool *is_any_out,
+                                          struct dr_err *err);
+
+/* ---- match.c ---- */
+
+struct erasure_item { /* zeroed but for the first members; release it with erasure_item_fini */
+    const struct dr_archived_row *row;
+    dr_wall_ms at;         /* only erasures that were done after this count */
+    const json_t *fit;     /* the options of an undo, or NULL */
+    json_t *fitting;       /* after a fit: {IDENTIFIER: VALUE} */
+    const json_t *columns; /* of the place that was tried last */
+    json_t *document;
+    struct dr_str text;
+    /* After a try of a place with "agrees": its key fits, but the other identities do not; or none
+     * of them is on record. Only the first is no fit. */
+    bool is_successor, is_unconfirmed;
+    bool is_late; /* it has matched a traced value, but was archived after the source of that */
+    bool is_short;
+};
+DR_MUST enum dr_code erasure_item_fini(struct erasure_item *item, struct dr_err *err);
+bool erasure_place_has_table(const json_t *place, const struct dr_archived_table *table);
+bool erasure_place_does(const json_t *place, const char *action);
+/* The item's value in that column, or NULL. */
+const struct dr_value *erasure_item_column(const struct erasure_item *item, const char *name,
+                                           uint32_t *column_out);
+bool erasure_item_fits(struct erasure_item *item, const struct erasure_marks *marks,
+                       const json_t *place);
+/* Calls `take` for each value of a column or path until it returns true, and returns that. */
+typedef bool (*erasure_take)(void *arg, const char *value, size_t bytes);
+bool erasure_item_values(struct erasure_item *item, const char *path, erasure_take take, void *arg);
+bool erasure_json_value(const json_t *value, erasure_take take, void *arg); /* of a scalar */
+bool erasure_item_has(struct erasure_item *item, const char *path);
+
+/* After a fit of a document: appends the exact paths of the values that the place clears. */
+void erasure_item_locate(struct erasure_item *item, const struct erasure_marks *marks,
+                         const json_t *place, json_t *paths);
+/* Whether the record has a value of every identifier that the place compares. */
+bool erasure_place_may_fit(const json_t *place, const struct erasure_marks *m);
+/* Whether the item has a value at the place that is nobody's of the list. */
+bool erasure_item_names_other(struct erasure_item *item, const struct erasure_marks *list,
+                              const json_t *place);
+
+/* Joins the names of place.together, and their members of `values`. False if one is missing. */
+bool erasure_join(const json_t *place, const json_t *values, struct dr_str *name,
+                  struct dr_str *value);
+
+/* ---- owner.c ---- */
+
+enum erasure_owner {                 /* of several matches, the last of these counts */
+                     ERASURE_OTHER,  /* somebody else's, or shared and kept by the map */
+                     ERASURE_SHARED, /* also somebody else's; the map does not decide, or its parent
+                                        is erased */
+                     ERASURE_THEIRS,
+};
+/* Whose an item is, by one of m->nearby. People of `list` do not count as other owners. */
+enum erasure_owner erasure_item_owner(struct erasure_item *item, const struct erasure_marks *list,
+                                      const struct erasure_marks *m, const json_t *place);

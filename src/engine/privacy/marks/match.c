@@ -1,0 +1,558 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Decides whether an item of any store is at a place of an erased person. Pure. */
+#include <string.h>
+#include <strings.h>
+
+#include "archive/rows/cell.h"
+#include "base/json_build.h"
+#include "engine/privacy/marks/marks.h"
+#include "engine/privacy/subject/guess.h"
+
+enum { NAME_BYTES = 512, NUMBER_BYTES = 40, UUID_BYTES = 16, BINARY_BYTES_MAX = 256 };
+
+static const char *member(const json_t *object, const char *key)
+{
+    return json_string_value(json_object_get(object, key));
+}
+
+bool erasure_place_does(const json_t *place, const char *action)
+{
+    const char *own = member(place, "action");
+    return own != NULL && strcmp(own, action) == 0;
+}
+
+bool erasure_place_has_table(const json_t *place, const struct dr_archived_table *table)
+{
+    const char *name = member(place, "table");
+    const char *schema = table->shape.schema != NULL ? table->shape.schema : "";
+    const size_t bytes = strlen(schema);
+    if (name == NULL) {
+        return table->kind != DR_ARCHIVED_SQL_ROW && table->kind != DR_ARCHIVED_DOCUMENT &&
+               table->kind != DR_ARCHIVED_POINT;
+    }
+    const char *former = member(place, "archived_as");
+    return strcmp(name, table->shape.table) == 0 ||
+           (former != NULL && strcmp(former, table->shown) == 0) ||
+           (strncmp(name, schema, bytes) == 0 && name[bytes] == '.' &&
+            strcmp(name + bytes + 1, table->shape.table) == 0);
+}
+
+enum dr_code erasure_item_fini(struct erasure_item *item, struct dr_err *err)
+{
+    const bool is_short = item->is_short || item->text.is_short;
+    json_decref(item->document);
+    json_decref(item->fitting);
+    dr_str_fini(&item->text);
+    return is_short ? dr_fail_nomem(err) : DR_OK;
+}
+
+/* ---- values ---- */
+
+static bool take_binary(const json_t *binary, erasure_take take, void *arg)
+{
+    uint8_t bytes[BINARY_BYTES_MAX];
+    char text[2 * BINARY_BYTES_MAX + NUMBER_BYTES] = "\\x";
+    const char *encoded = member(binary, "base64");
+    const char *subtype = member(binary, "subType");
+    const size_t count = encoded == NULL ? 0 : dr_base64_decode(encoded, bytes, sizeof bytes);
+    const bool is_uuid = count == UUID_BYTES && subtype != NULL && strcmp(subtype, "04") == 0;
+    size_t length = is_uuid ? 0 : strlen(text);
+    for (size_t i = 0; i < count; i++) {
+        const bool has_hyphen = is_uuid && (i == 4 || i == 6 || i == 8 || i == 10);
+        length += (size_t)snprintf(text + length, sizeof text - length, "%s%02x",
+                                   has_hyphen ? "-" : "", bytes[i]);
+    }
+    return count > 0 && take(arg, text, length);
+}
+
+/* Also of Extended JSON. 42.0 is 42. */
+bool erasure_json_value(const json_t *value, erasure_take take, void *arg)
+{
+    static const char *const wrappers[] = {"$oid", "$numberInt", "$numberLong", "$numberDouble",
+                                           "$numberDecimal"};
+    char number[NUMBER_BYTES];
+    if (json_is_string(value)) {
+        return take(arg, json_string_value(value), json_string_length(value));
+    }
+    if (json_is_integer(value)) {
+        (void)snprintf(number, sizeof number, "%lld", (long long)json_integer_value(value));
+    } else if (json_is_real(value)) {
+        (void)snprintf(number, sizeof number, "%.17g", json_real_value(value));
+    } else {
+        dr_copy_text(number, sizeof number, json_is_true(value) ? "true" : "false");
+    }
+    if (json_is_number(value) || json_is_boolean(value)) {
+        return take(arg, number, strlen(number));
+    }
+    for (size_t i = 0; i < sizeof wrappers / sizeof wrappers[0]; i++) {
+        const char *text = member(value, wrappers[i]);
+        const char *point = text == NULL ? NULL : strchr(text, '.');
+        if (text != NULL) {
+            const bool is_whole = point != NULL && point[1 + strspn(point + 1, "0")] == '\0';
+            return take(arg, text, is_whole ? (size_t)(point - text) : strlen(text));
+        }
+    }
+    return take_binary(json_object_get(value, "$binary"), take, arg);
+}
+
+/* Copies the first name of a path without the [] that it may have, and returns the rest. */
+static const char *split_path(const char *path, char name[NAME_BYTES])
+{
+    const size_t bytes = strcspn(path, ".");
+    const size_t own = bytes > 2 && memcmp(path + bytes - 2, "[]", 2) == 0 ? bytes - 2 : bytes;
+    dr_copy_text(name, own < NAME_BYTES ? own + 1 : NAME_BYTES, path);
+    return path + bytes + (path[bytes] == '.');
+}
+
+/* Any element of an array counts. The parser limits the depth. */
+// NOLINTNEXTLINE(misc-no-recursion)
+static bool take_path(const json_t *value, const char *path, erasure_take take, void *arg)
+{
+    char name[NAME_BYTES];
+    for (size_t i = 0; i < json_array_size(value); i++) {
+        if (take_path(json_array_get(value, i), path, take, arg)) {
+            return true;
+        }
+    }
+    if (value == NULL || json_is_array(value) || path[0] == '\0') {
+        return value != NULL && erasure_json_value(value, take, arg);
+    }
+    if (json_object_get(value, path) != NULL) { /* a name may have dots */
+        return take_path(json_object_get(value, path), "", take, arg);
+    }
+    const char *rest = split_path(path, name);
+    return take_path(json_object_get(value, name), rest, take, arg);
+}
+
+/* SQLite and MariaDB ignore the case of a name. NULL if the row has no such value. */
+const struct dr_value *erasure_item_column(const struct erasure_item *item, const char *name,
+                                           uint32_t *column_out)
+{
+    const struct dr_archived_row *row = item->row;
+    const struct dr_sql_shape *shape = &row->table->shape;
+    const struct dr_value *found = NULL;
+    const struct dr_fit_place fit = {item->fit, shape->schema, shape->table, NULL};
+    const bool is_nameless = shape->column_count > 0 && shape->column[0].type == NULL &&
+                             strcmp(shape->column[0].name, "column_1") == 0;
+    for (uint32_t i = 0; i < shape->column_count; i++) {
+        const char *listed = json_string_value(json_array_get(item->columns, i));
+        const char *own = is_nameless && listed != NULL ? listed : shape->column[i].name;
+        const char *renamed =
+            item->fit == NULL || shape->schema == NULL ? NULL : dr_fit_column_name(&fit, own);
+        const bool is_like =
+            strcasecmp(own, name) == 0 || (renamed != NULL && strcasecmp(renamed, name) == 0);
+        if (strcmp(own, name) == 0 || (found == NULL && is_like)) {
+            found = &row->value[i];
+            *column_out = i;
+        }
+    }
+    return found == NULL || found->type == DR_V_NULL ? NULL : found;
+}
+
+static json_t *parse_column(struct erasure_item *item, const char *name)
+{
+    uint32_t column = 0;
+    json_error_t error;
+    const struct dr_value *v = erasure_item_column(item, name, &column);
+    if (v == NULL || v->type != DR_V_TEXT) {
+        return NULL;
+    }
+    json_t *value = json_loadb(v->data, v->len, JSON_DECODE_ANY | JSON_ALLOW_NUL, &error);
+    if (value == NULL && json_error_code(&error) == json_error_numeric_overflow) {
+        value = json_loadb(v->data, v->len,
+                           JSON_DECODE_ANY | JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, &error);
+    }
+    item->is_short |= value == NULL && json_error_code(&error) == json_error_out_of_memory;
+    return value;
+}
+
+/* Of a JSON column, or of a point's "id" or "payload". */
+static bool take_from_json(struct erasure_item *item, const char *path, erasure_take take,
+                           void *arg)
+{
+    char name[NAME_BYTES];
+    const char *rest = split_path(path, name);
+    json_t *value = parse_column(item, name);
+    const bool is_taken = take_path(value, rest, take, arg);
+    json_decref(value);
+    return is_taken;
+}
+
+/* PostgreSQL writes an array as {1,2} or {"a b",c}. */
+static bool take_elements(struct dr_str *text, erasure_take take, void *arg)
+{
+    char *to = text->data;
+    bool is_quoted = false;
+    for (const char *at = text->data; *at != '\0'; at++) {
+        if (!is_quoted && strchr("{,}", *at) != NULL) {
+            if (to > text->data && take(arg, text->data, (size_t)(to - text->data))) {
+                return true;
+            }
+            to = text->data;
+        } else if (*at == '"') {
+            is_quoted = !is_quoted;
+        } else {
+            at += at[0] == '\\' && at[1] != '\0';
+            *to++ = *at;
+        }
+    }
+    return false;
+}
+
+static bool take_cell(struct erasure_item *item, uint32_t column, erasure_take take, void *arg)
+{
+    const struct dr_archived_table *table = item->row->table;
+    const char *type =
+        table->shape.column[column].type != NULL ? table->shape.column[column].type : "";
+    struct dr_str *text = &item->text;
+    item->is_short |= text->is_short;
+    dr_str_clear(text);
+    dr_cell_add_text(table, column, &item->row->value[column], text);
+    if (strstr(type, "[]") != NULL && dr_str_text(text)[0] == '{') {
+        return take_elements(text, take, arg);
+    }
+    size_t bytes = text->len;
+    const bool is_padded = strncmp(type, "character(", strlen("character(")) == 0;
+    while (is_padded && bytes > 0 && text->data[bytes - 1] == ' ') {
+        bytes--;
+    }
+    return take(arg, dr_str_text(text), bytes);
+}
+
+bool erasure_item_values(struct erasure_item *item, const char *path, erasure_take take, void *arg)
+{
+    const struct dr_archived_table *table = item->row->table;
+    char name[NAME_BYTES];
+    uint32_t column = 0;
+    if (table->kind == DR_ARCHIVED_DOCUMENT) {
+        item->document = item->document != NULL ? item->document : parse_column(item, "document");
+        return take_path(item->document, path, take, arg);
+    }
+    if (table->kind == DR_ARCHIVED_POINT) {
+        return take_from_json(item, path, take, arg) ||
+               (strcmp(path, "id") == 0 && take_from_json(item, "payload.id", take, arg));
+    }
+    const bool is_column =
+        erasure_item_column(item, path, &column) != NULL ||
+        (*split_path(path, name) == '\0' && erasure_item_column(item, name, &column) != NULL);
+    return is_column && table->shape.column[column].logical != DR_LOGICAL_JSON
+               ? take_cell(item, column, take, arg)
+               : take_from_json(item, path, take, arg);
+}
+
+/* ---- templates ---- */
+
+static bool has_sets_for(const struct erasure_marks *m, const char *template)
+{
+    for (const char *at = template; at != NULL && *at != '\0'; at++) {
+        const size_t bytes = strcspn(at + 1, "}");
+        if (*at == '{' && json_object_size(json_object_getn(m->sets, at + 1, bytes)) == 0 &&
+            json_object_getn(m->shared, at + 1, bytes) == NULL) {
+            return false;
+        }
+        at += *at == '{' ? bytes : at[0] == '\\' && at[1] != '\0';
+    }
+    return true;
+}
+
+bool erasure_place_may_fit(const json_t *place, const struct erasure_marks *m)
+{
+    const char *path = NULL;
+    json_t *template = NULL;
+    json_object_foreach(json_object_get(place, "match"), path, template)
+    {
+        if (!has_sets_for(m, json_string_value(template))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+struct attempt {
+    struct erasure_item *item;
+    const struct erasure_marks *marks;
+    const char *template;
+    bool is_part; /* of a combination, so it may be a shared value such as a tenant */
+};
+
+/* A key is the person's only while their item held it. A live item has no time. */
+static bool was_held(const struct attempt *a, const char *name, const char *hash)
+{
+    const dr_wall_ms at = a->item->at, seen = erasure_sets_time(a->marks->seen, name, hash);
+    const bool is_late = seen != 0 && seen < at;
+    a->item->is_late |= is_late;
+    return at == 0 || (erasure_sets_time(a->marks->former, name, hash) < at &&
+                       !(is_late && erasure_sets_have(a->marks->reused, name, hash)));
+}
+
+static bool is_member(const struct attempt *a, const char *name, const char *value, size_t bytes)
+{
+    char hash[DR_KEYED_HASH_BYTES];
+    const json_t *set = json_object_get(a->marks->sets, name);
+    if ((set == NULL && !a->is_part) || bytes > ERASURE_VALUE_BYTES_MAX) {
+        return false;
+    }
+    const json_t *until =
+        json_object_get(set, erasure_hash(a->marks->stored.key, value, bytes, hash));
+    if (a->is_part && erasure_sets_have(a->marks->shared, name, hash)) {
+        return true;
+    }
+    return until != NULL && json_integer_value(until) >= a->item->at && was_held(a, name, hash);
+}
+
+static void note_fit(struct erasure_item *item, const char *name, const char *value, size_t bytes)
+{
+    item->fitting = item->fitting != NULL ? item->fitting : json_object();
+    item->is_short |=
+        json_object_set_new(item->fitting, name, json_stringn_nocheck(value, bytes)) != 0;
+}
+
+static bool fits(const struct attempt *a, const char *template, const char *text, size_t bytes);
+
+/* A hash does not say how long its value is, so each length is tried that the rest allows. */
+// NOLINTNEXTLINE(misc-no-recursion)
+static bool fits_identifier(const struct attempt *a, const char *template, const char *text,
+                            size_t bytes)
+{
+    char name[NAME_BYTES];
+    const size_t length = strcspn(template, "}");
+    const char *rest = template + length + (template[length] == '}');
+    dr_copy_text(name, length < sizeof name ? length + 1 : sizeof name, template);
+    for (size_t n = rest[0] == '\0' && bytes > 0 ? bytes : 1; n <= bytes; n++) {
+        const bool may_end = rest[0] == '\0' || strchr("{*?\\", rest[0]) != NULL ||
+                             (n < bytes && text[n] == rest[0]);
+        if (may_end && is_member(a, name, text, n) && fits(a, rest, text + n, bytes - n)) {
+            note_fit(a->item, name, text, n);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The depth is limited by the template's wildcards and identifiers. */
+// NOLINTNEXTLINE(misc-no-recursion)
+static bool fits(const struct attempt *a, const char *template, const char *text, size_t bytes)
+{
+    for (; *template != '\0' && *template != '{' && *template != '*';
+         template ++, text++, bytes--) {
+        const bool is_any = *template == '?';
+        template += template[0] == '\\' && template[1] != '\0';
+        if (bytes == 0 || (!is_any && *text != *template)) {
+            return false;
+        }
+    }
+    if (*template != '*') {
+        return *template == '{' ? fits_identifier(a, template + 1, text, bytes) : bytes == 0;
+    }
+    for (size_t n = template[1] == '\0' ? bytes : 0; n <= bytes; n++) {
+        if (fits(a, template + 1, text + n, bytes - n)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool take_attempt(void *arg, const char *value, size_t bytes)
+{
+    const struct attempt *a = arg;
+    return fits(a, a->template, value, bytes);
+}
+
+bool erasure_join(const json_t *place, const json_t *values, struct dr_str *name,
+                  struct dr_str *value)
+{
+    const json_t *names = json_object_get(place, "together");
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const char *own = json_string_value(json_array_get(names, i));
+        const char *text = member(values, own);
+        if (text == NULL) {
+            return false;
+        }
+        dr_str_addf(name, "%s%s", i > 0 ? "\n" : "", own);
+        dr_str_addf(value, "%s%s", i > 0 ? "\n" : "", text);
+    }
+    return json_array_size(names) > 0;
+}
+
+/* One person's tenant with another's id is a third person. */
+static bool is_one_person(const struct attempt *a, const json_t *place)
+{
+    struct dr_str name = {0};
+    struct dr_str value = {0};
+    const bool is_so = !erasure_join(place, a->item->fitting, &name, &value) ||
+                       is_member(a, dr_str_text(&name), dr_str_text(&value), value.len);
+    a->item->is_short |= name.is_short || value.is_short;
+    dr_str_fini(&name);
+    dr_str_fini(&value);
+    return is_so;
+}
+
+static bool take_any(DR_UNUSED void *arg, DR_UNUSED const char *value, size_t bytes)
+{
+    return bytes > 0;
+}
+
+bool erasure_item_has(struct erasure_item *item, const char *path)
+{
+    return erasure_item_values(item, path, take_any, NULL);
+}
+
+/* Keys are given out again, so one of the item's other identities must be the person's too. */
+static bool agrees(struct attempt *a, const json_t *place)
+{
+    struct erasure_item *item = a->item;
+    const char *path = NULL;
+    json_t *name = NULL;
+    bool has_value = false, has_record = false;
+    json_object_foreach(json_object_get(place, "agrees"), path, name)
+    {
+        char template[NAME_BYTES];
+        (void)snprintf(template, sizeof template, "{%s}", json_string_value(name));
+        a->template = template;
+        if (erasure_item_values(item, path, take_attempt, a)) {
+            a->template = NULL;
+            return true;
+        }
+        a->template = NULL;
+        if (erasure_item_has(item, path)) {
+            has_value = true;
+            has_record |= json_object_get(a->marks->sets, json_string_value(name)) != NULL;
+        }
+    }
+    item->is_unconfirmed = has_value && !has_record;
+    item->is_successor = has_record;
+    return !has_record;
+}
+
+static bool take_member(void *arg, const char *value, size_t bytes)
+{
+    const struct attempt *a = arg;
+    return is_member(a, a->template, value, bytes);
+}
+
+/* Two people may have one address. Once the person's own item is known, its key decides. */
+static bool has_other_key(struct attempt a, const json_t *place)
+{
+    char name[NAME_BYTES], hash[DR_KEYED_HASH_BYTES];
+    const char *key = member(place, "key");
+    const json_t *bound = json_object_get(a.marks->bound, member(place, "name"));
+    const json_t *value = json_object_iter_value(json_object_iter(a.item->fitting));
+    if (bound == NULL || key == NULL || a.item->at == 0) {
+        return false;
+    }
+    (void)snprintf(name, sizeof name, "%s.%s", member(place, "name"), key);
+    (void)erasure_hash(a.marks->stored.key, json_string_value(value), json_string_length(value),
+                       hash);
+    a.template = name;
+    return json_object_get(bound, hash) != NULL && json_object_get(a.marks->sets, name) != NULL &&
+           !erasure_item_values(a.item, key, take_member, &a);
+}
+
+bool erasure_item_fits(struct erasure_item *item, const struct erasure_marks *marks,
+                       const json_t *place)
+{
+    struct attempt a = {
+        .item = item, .marks = marks, .is_part = json_object_get(place, "together") != NULL};
+    json_t *match = json_object_get(place, "match");
+    const char *path = NULL;
+    json_t *template = NULL;
+    item->is_successor = item->is_unconfirmed = false;
+    if (!erasure_place_has_table(place, item->row->table)) {
+        return false;
+    }
+    (void)json_object_clear(item->fitting);
+    item->columns = json_object_get(place, "columns");
+    json_object_foreach(match, path, template)
+    {
+        a.template = json_string_value(template);
+        if (a.template == NULL || !erasure_item_values(item, path, take_attempt, &a)) {
+            return false;
+        }
+    }
+    a.is_part = false;
+    return json_object_size(item->fitting) > 0 && is_one_person(&a, place) &&
+           !has_other_key(a, place) && agrees(&a, place);
+}
+
+static bool is_unowned(const struct attempt *a, const char *value, size_t bytes)
+{
+    char hash[DR_KEYED_HASH_BYTES];
+    const json_t *set =
+        json_object_getn(a->marks->unowned, a->template + 1, strcspn(a->template + 1, "}"));
+    return set != NULL && json_array_size(a->marks->nearby) > 0 && a->item->at <= a->marks->until &&
+           json_object_get(set, erasure_hash(a->marks->stored.key, value, bytes, hash)) != NULL;
+}
+
+static bool take_stranger(void *arg, const char *value, size_t bytes)
+{
+    struct attempt a = *(const struct attempt *)arg;
+    while (a.marks != NULL && !take_attempt(&a, value, bytes) && !is_unowned(&a, value, bytes)) {
+        a.marks = a.marks->next;
+    }
+    return a.marks == NULL && !dr_guess_is_placeholder(value, bytes);
+}
+
+bool erasure_item_names_other(struct erasure_item *item, const struct erasure_marks *list,
+                              const json_t *place)
+{
+    const bool is_combined = json_object_get(place, "together") != NULL;
+    bool is_so = erasure_place_has_table(place, item->row->table);
+    const char *path = NULL;
+    json_t *template = NULL;
+    json_object_foreach(json_object_get(place, "match"), path, template)
+    {
+        struct attempt a = {.item = item, .marks = list, .template = json_string_value(template)};
+        const erasure_take take = is_combined ? take_any : take_stranger;
+        is_so = is_so && a.template != NULL &&
+                erasure_item_values(item, path,
+                                    strchr(a.template, '{') != NULL ? take : take_attempt, &a);
+    }
+    for (const struct erasure_marks *m = list; is_so && is_combined && m != NULL; m = m->next) {
+        is_so = !erasure_item_fits(item, m, place);
+    }
+    return is_so;
+}
+
+/* item->text is the way to `value`, with a dot before each name. What is cleared ends where `path`
+ * reaches `end`, which may be NULL; the way had `cut` bytes then. */
+// NOLINTNEXTLINE(misc-no-recursion)
+static void locate(struct attempt *a, const json_t *value, const char *path, const char *end,
+                   size_t cut, json_t *paths)
+{
+    char name[NAME_BYTES];
+    struct dr_str *way = &a->item->text;
+    const size_t bytes = way->len;
+    cut = cut == 0 && path == end ? bytes : cut;
+    for (size_t i = 0; i < json_array_size(value); i++) {
+        way->len = bytes;
+        dr_str_addf(way, ".%zu", i);
+        locate(a, json_array_get(value, i), path, end, cut, paths);
+    }
+    if (json_is_object(value) && path[0] != '\0') {
+        const char *rest = split_path(path, name);
+        dr_str_addf(way, ".%s", name);
+        locate(a, json_object_get(value, name), rest, end, cut, paths);
+    } else if (path[0] == '\0' && bytes > 0 && erasure_json_value(value, take_attempt, a)) {
+        a->item->is_short |=
+            json_array_append_new(paths,
+                                  json_stringn(way->data + 1, (cut != 0 ? cut : bytes) - 1)) != 0;
+    }
+}
+
+void erasure_item_locate(struct erasure_item *item, const struct erasure_marks *marks,
+                         const json_t *place, json_t *paths)
+{
+    const char *path = NULL;
+    json_t *template = NULL;
+    json_object_foreach(json_object_get(place, "match"), path, template)
+    {
+        struct attempt a = {.item = item, .marks = marks, .template = json_string_value(template)};
+        item->text.len = 0;
+        const json_t *cleared = json_object_get(json_object_get(place, "clears"), path);
+        const size_t end = (size_t)json_integer_value(cleared);
+        if (cleared != NULL) {
+            locate(&a, item->document, path, end > 0 && end < strlen(path) ? path + end : NULL, 0,
+                   paths);
+        }
+    }
+}

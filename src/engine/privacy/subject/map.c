@@ -1,0 +1,635 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads a map's identities, stores and places, and puts the places in order. Any thread. */
+#include "engine/privacy/subject/map_private.h"
+
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/array.h"
+#include "base/named.h"
+#include "base/str.h"
+#include "base/text.h"
+#include "base/url.h"
+#include "engine/request/paths.h"
+#include "engine/schema/schema.h"
+#include "obs/log.h"
+#include "store/mask.h"
+
+enum { BLOCK_BYTES = 16 * 1024, URL_BYTES = 512, NAME_BYTES_MAX = 240, REASON_BYTES_MAX = 1000 };
+
+static char default_path[PATH_MAX], default_folder[PATH_MAX];
+
+const char *dr_subject_action_name(enum dr_subject_action action)
+{
+    static const char *const names[] = {"delete", "mask", "keep"};
+    return names[action];
+}
+
+const char *map_where(struct map_reader *r, const json_t *node, const char *key)
+{
+    struct dr_err place = {0};
+    (void)dr_yaml_fail(r->document, node, key, &place, "-");
+    return dr_arena_printf(r->map->arena, "%.*s", (int)(strlen(place.msg) - strlen(": -")),
+                           place.msg);
+}
+
+static enum dr_code finish_object(struct map_reader *r, struct dr_jr *jr)
+{
+    const enum dr_code rc = dr_jr_finish(jr);
+    if (rc != DR_OK) {
+        dr_yaml_locate(r->document, jr->object, jr->path, r->err);
+    }
+    return rc;
+}
+
+static bool is_name(const char *text)
+{
+    return text != NULL && text[0] != '\0' && strlen(text) <= NAME_BYTES_MAX &&
+           strpbrk(text, "{}\n\r\t") == NULL;
+}
+
+/* ---- stores ---- */
+
+static bool read_kind(const char *url, enum dr_subject_store *out)
+{
+    static const struct {
+        const char *engine;
+        enum dr_subject_store kind;
+    } kinds[] = {{"sqlite", DR_SUBJECT_SQL},   {"mysql", DR_SUBJECT_SQL},
+                 {"postgres", DR_SUBJECT_SQL}, {"mongodb", DR_SUBJECT_MONGODB},
+                 {"redis", DR_SUBJECT_REDIS},  {"qdrant", DR_SUBJECT_QDRANT},
+                 {"s3", DR_SUBJECT_OBJECTS}};
+    const char *engine = strncmp(url, "s3://", strlen("s3://")) == 0 ? "s3" : dr_url_engine(url);
+    for (size_t i = 0; engine != NULL && i < sizeof kinds / sizeof kinds[0]; i++) {
+        if (strcmp(engine, kinds[i].engine) == 0) {
+            *out = kinds[i].kind;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* An SQLite file is named from the map's folder. */
+static const char *copy_url(struct map_reader *r, const char *url)
+{
+    const char *name = dr_yaml_name(r->document);
+    const char *slash = strrchr(name, '/');
+    return slash != NULL && dr_url_is_relative(url)
+               ? dr_arena_printf(r->map->arena, "sqlite:%.*s/%s", (int)(slash - name), name,
+                                 url + strlen("sqlite:"))
+               : dr_arena_strdup(r->map->arena, url);
+}
+
+static enum dr_code read_store(struct map_reader *r, const json_t *node, const char *given,
+                               struct dr_subject_place *p)
+{
+    char shown[URL_BYTES];
+    char *record = NULL;
+    const char *own = json_string_value(json_object_get(r->stores, given));
+    const char *url = own != NULL ? own : given;
+    if (dr_named_record(url, &record, r->err) != DR_OK) {
+        const struct dr_err cause = *r->err;
+        return cause.code == DR_NOMEM
+                   ? DR_NOMEM
+                   : dr_yaml_fail(r->document, node, "store", r->err, "%s", cause.msg);
+    }
+    p->url = copy_url(r, record != NULL ? record : url);
+    p->store = own != NULL || record != NULL
+                   ? given
+                   : dr_arena_strdup(r->map->arena, dr_url_redact(url, shown, sizeof shown));
+    dr_free(record);
+    if (p->url == NULL || p->store == NULL) {
+        return dr_fail_nomem(r->err);
+    }
+    return read_kind(p->url, &p->kind)
+               ? DR_OK
+               : dr_yaml_fail(r->document, node, "store", r->err,
+                              "expected the name or URL of an SQL database, MongoDB, Redis, S3 or "
+                              "Qdrant");
+}
+
+/* The database in a MongoDB URL, or NULL. */
+static const char *database_of(struct map_reader *r, const char *url)
+{
+    struct dr_url_part path = dr_url_split(url, true).path;
+    const size_t slash = path.len > 0 && path.at[0] == '/';
+    return path.len <= slash
+               ? NULL
+               : dr_arena_printf(r->map->arena, "%.*s", (int)(path.len - slash), path.at + slash);
+}
+
+/* ---- places ---- */
+
+static enum dr_code read_action(struct map_reader *r, const char *action,
+                                struct dr_subject_place *p)
+{
+    action = action != NULL ? action : p->mask != NULL ? "mask" : "delete";
+    while (p->action < DR_SUBJECT_KEEP && strcmp(action, dr_subject_action_name(p->action)) != 0) {
+        p->action++;
+    }
+    const bool is_masked = p->action == DR_SUBJECT_MASK;
+    const char *mistake = NULL;
+    if (strcmp(action, dr_subject_action_name(p->action)) != 0) {
+        mistake = "the action must be delete, mask or keep";
+    } else if (is_masked && p->kind != DR_SUBJECT_SQL && p->kind != DR_SUBJECT_MONGODB) {
+        mistake = "only SQL tables and MongoDB collections can be masked";
+    } else if (is_masked != (p->mask != NULL)) {
+        mistake = "the action mask and the key \"mask\" are needed together";
+    } else if (p->reason != NULL ? p->reason[strspn(p->reason, " \t\n")] == '\0'
+                                 : p->action == DR_SUBJECT_KEEP) {
+        mistake = "say under \"reason\" why it is kept; the certificate quotes that";
+    } else if (p->reason != NULL && strlen(p->reason) > REASON_BYTES_MAX) {
+        mistake = "a reason has at most 1,000 bytes";
+    }
+    return mistake == NULL ? DR_OK : dr_fail(r->err, DR_INPUT, "%s: %s", p->where, mistake);
+}
+
+static enum dr_code check_table(struct map_reader *r, struct dr_subject_place *p)
+{
+    if (p->kind == DR_SUBJECT_REDIS || p->kind == DR_SUBJECT_OBJECTS) {
+        return p->table == NULL && p->database == NULL
+                   ? DR_OK
+                   : dr_fail(r->err, DR_INPUT, "%s: Redis and S3 have no table or database here",
+                             p->where);
+    }
+    p->table = p->table != NULL ? p->table : p->name;
+    if (p->kind == DR_SUBJECT_MONGODB && p->database == NULL) {
+        p->database = database_of(r, p->url);
+    }
+    return p->kind != DR_SUBJECT_MONGODB || p->database != NULL
+               ? DR_OK
+               : dr_fail(r->err, DR_INPUT, "%s: name its \"database\"", p->where);
+}
+
+static enum dr_code check_options(struct map_reader *r, const json_t *options)
+{
+    struct dr_jr jr;
+    bool flag = false;
+    const json_t *tuning = NULL;
+    dr_jr_init(&jr, options, "options", r->err);
+    (void)dr_jr_bool(&jr, "allow_triggers", false, &flag);
+    (void)dr_jr_bool(&jr, "allow_row_security", false, &flag);
+    (void)dr_jr_bool(&jr, "allow_misfits", false, &flag);
+    (void)dr_jr_object(&jr, "tuning", false, &tuning);
+    return finish_object(r, &jr);
+}
+
+static enum dr_code check_mask(struct map_reader *r, const json_t *mask)
+{
+    struct dr_masks masks;
+    const enum dr_code rc = dr_masks_parse(mask, "mask", r->map->arena, &masks, r->err);
+    if (rc == DR_INPUT) {
+        dr_yaml_locate(r->document, mask, "mask", r->err);
+    }
+    return rc;
+}
+
+/* Replaces one name by a list of it. */
+static const json_t *read_names(struct dr_jr *jr, const char *key, bool is_required)
+{
+    const json_t *given = NULL;
+    if (dr_jr_any(jr, key, is_required, &given) && !json_is_array(given) &&
+        json_object_set_new((json_t *)jr->object, key, json_pack("[O]", given)) != 0) {
+        jr->rc = dr_fail_nomem(jr->err);
+    }
+    given = json_object_get(jr->object, key);
+    for (size_t i = 0; jr->rc == DR_OK && i < json_array_size(given); i++) {
+        if (json_string_length(json_array_get(given, i)) == 0) {
+            jr->rc = dr_fail(jr->err, DR_INPUT, "%s.%s: expected names of columns", jr->path, key);
+        }
+    }
+    return given;
+}
+
+static enum dr_code check_relation(struct map_reader *r, const json_t *relation)
+{
+    struct dr_jr jr;
+    const char *name = NULL;
+    dr_jr_init(&jr, relation, "relation", r->err);
+    (void)dr_jr_string(&jr, "table", false, &name);
+    (void)dr_jr_string(&jr, "of", true, &name);
+    (void)read_names(&jr, "column", true);
+    (void)read_names(&jr, "references", false);
+    return finish_object(r, &jr);
+}
+
+/* The keys that say whose an item is. */
+static void read_ownership(struct dr_jr *jr, struct dr_subject_place *p)
+{
+    const char *shared = NULL;
+    bool flag = false;
+    if (dr_jr_string(jr, "shared", false, &shared)) {
+        p->sharing = strcmp(shared, "keep") == 0 ? DR_SUBJECT_SHARED_KEEP : DR_SUBJECT_SHARED_ERASE;
+        if (p->sharing == DR_SUBJECT_SHARED_ERASE && strcmp(shared, "erase") != 0) {
+            jr->rc = dr_fail(jr->err, DR_INPUT, "%s.shared: expected erase or keep", jr->path);
+        }
+    }
+    p->people = dr_jr_bool(jr, "people", false, &flag) ? json_boolean(flag) : NULL;
+    (void)dr_jr_string(jr, "review", false, &p->review);
+    p->owners = read_names(jr, "owners", false);
+    p->mentions = read_names(jr, "mentions", false);
+    (void)dr_jr_array(jr, "relations", false, DR_SUBJECT_PLACES_MAX, &p->relations);
+}
+
+static enum dr_code check_sql_keys(struct map_reader *r, const json_t *node,
+                                   const struct dr_subject_place *p)
+{
+    static const char *const keys[] = {"children", "owners", "mentions", "relations"};
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; p->kind != DR_SUBJECT_SQL && i < sizeof keys / sizeof keys[0]; i++) {
+        if (json_object_get(node, keys[i]) != NULL) {
+            return dr_yaml_fail(r->document, node, keys[i], r->err, "only SQL tables have %s",
+                                keys[i]);
+        }
+    }
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(p->relations); i++) {
+        rc = check_relation(r, json_array_get(p->relations, i));
+    }
+    return rc;
+}
+
+static enum dr_code add_places(struct map_reader *r, const json_t *places,
+                               const struct dr_subject_place *parent);
+
+/* A child is in its parent's store. With "find" it is a place like any other. */
+static void inherit(const struct dr_subject_place *parent, bool has_lookup,
+                    struct dr_subject_place *p)
+{
+    p->kind = parent->kind;
+    p->store = parent->store;
+    p->url = parent->url;
+    p->database = p->database != NULL ? p->database : parent->database;
+    p->option = p->option != NULL ? p->option : parent->option;
+    p->sharing = p->sharing != DR_SUBJECT_UNDECIDED ? p->sharing : parent->sharing;
+    p->root = has_lookup ? NULL : parent->root != NULL ? parent->root : parent;
+}
+
+static enum dr_code read_place(struct map_reader *r, const json_t *node,
+                               const struct dr_subject_place *parent, struct dr_subject_place *p)
+{
+    static const char *const lookups[] = {"find", "when", "keys", "patterns", "prefixes"};
+    struct dr_jr jr;
+    const char *store = NULL, *action = NULL;
+    const json_t *children = NULL, *ignored = NULL;
+    bool has_lookup = false;
+    dr_jr_init(&jr, node, "place", r->err);
+    if (parent == NULL) {
+        (void)dr_jr_string(&jr, "store", true, &store);
+    }
+    (void)dr_jr_string(&jr, "database", false, &p->database);
+    if (!dr_jr_string(&jr, "table", false, &p->table)) {
+        (void)dr_jr_string(&jr, "collection", false, &p->table);
+    }
+    for (size_t i = 0; i < sizeof lookups / sizeof lookups[0]; i++) {
+        has_lookup = dr_jr_any(&jr, lookups[i], false, &ignored) || has_lookup;
+    }
+    (void)dr_jr_string(&jr, "action", false, &action);
+    (void)dr_jr_string(&jr, "reason", false, &p->reason);
+    (void)dr_jr_object(&jr, "mask", false, &p->mask);
+    (void)dr_jr_object(&jr, "options", false, &p->option);
+    (void)dr_jr_object(&jr, "children", false, &children);
+    read_ownership(&jr, p);
+    enum dr_code rc = finish_object(r, &jr);
+    if (rc == DR_OK && p->option != NULL) {
+        rc = check_options(r, p->option);
+    }
+    if (rc == DR_OK && parent != NULL) {
+        inherit(parent, has_lookup, p);
+    } else if (rc == DR_OK) {
+        rc = read_store(r, node, store, p);
+    }
+    if (rc == DR_OK) {
+        rc = check_table(r, p);
+    }
+    if (rc == DR_OK) {
+        rc = read_action(r, action, p);
+    }
+    p->only_lists_mentions = p->root != NULL && p->mentions != NULL && p->owners == NULL &&
+                             action == NULL && p->mask == NULL;
+    if (rc == DR_OK && p->mask != NULL) {
+        rc = check_mask(r, p->mask);
+    }
+    if (rc == DR_OK) {
+        rc = check_sql_keys(r, node, p);
+    }
+    return rc == DR_OK ? add_places(r, children, p) : rc;
+}
+
+static enum dr_code add_place(struct map_reader *r, const json_t *places, const char *name,
+                              const struct dr_subject_place *parent)
+{
+    struct dr_subject_map *m = r->map;
+    json_t *node = json_object_get(places, name);
+    if (!is_name(name) || json_object_get(r->indexes, name) != NULL) {
+        return dr_yaml_fail(r->document, places, name, r->err,
+                            "each place needs a name of its own, without braces; give the table's "
+                            "name under \"table\"");
+    }
+    if (m->place_count == DR_SUBJECT_PLACES_MAX) {
+        return dr_yaml_fail(r->document, places, name, r->err, "a map has at most %d places",
+                            DR_SUBJECT_PLACES_MAX);
+    }
+    struct dr_subject_place *p = dr_arena_alloc(m->arena, sizeof *p);
+    const char *where = map_where(r, places, name);
+    if (p == NULL || where == NULL ||
+        !DR_ARRAY_GROW_IN(m->arena, m->place, m->place_count, r->place_room) ||
+        json_object_set_new(r->indexes, name, json_integer(m->place_count)) != 0 ||
+        json_array_append(r->nodes, node) != 0) {
+        return dr_fail_nomem(r->err);
+    }
+    *p = (struct dr_subject_place){.name = name, .where = where, .index = m->place_count};
+    m->place[m->place_count++] = p;
+    if (parent != NULL && json_is_string(node)) {
+        inherit(parent, false, p);
+        p->table = name;
+        return read_action(r, json_string_value(node), p);
+    }
+    return json_is_object(node)
+               ? read_place(r, node, parent, p)
+               : dr_fail(r->err, DR_INPUT, "%s: expected the keys of a place", where);
+}
+
+static enum dr_code add_places(struct map_reader *r, const json_t *places,
+                               const struct dr_subject_place *parent)
+{
+    const char *name;
+    json_t *node;
+    enum dr_code rc = DR_OK;
+    json_object_foreach((json_t *)places, name, node)
+    {
+        if (rc == DR_OK) {
+            rc = add_place(r, places, name, parent);
+        }
+    }
+    return rc;
+}
+
+/* ---- order ---- */
+
+/* A place that `p` needs and that is not among the first `count`, or NULL. */
+static const struct dr_subject_place *first_missing(const struct dr_subject_place *p,
+                                                    uint32_t count)
+{
+    for (uint32_t i = 0; i < p->lookup_count; i++) {
+        if (p->lookup[i].source != NULL && p->lookup[i].source->index >= count) {
+            return p->lookup[i].source;
+        }
+    }
+    return p->root != NULL && p->root->index >= count ? p->root : NULL;
+}
+
+static enum dr_code refuse_cycle(struct map_reader *r, uint32_t count)
+{
+    struct dr_str names = {0};
+    const struct dr_subject_place *first = r->map->place[count];
+    for (uint32_t i = count; i < r->map->place_count; i++) { /* this ends inside the cycle */
+        first = first_missing(first, count);
+    }
+    const struct dr_subject_place *p = first;
+    do {
+        p = first_missing(p, count);
+        dr_str_addf(&names, ", which needs %s", p->name);
+    } while (p != first);
+    const enum dr_code rc =
+        dr_fail(r->err, DR_INPUT, "%s: the places form a cycle: %s%s; start one at an identity",
+                first->where, first->name, dr_str_text(&names));
+    dr_str_fini(&names);
+    return rc;
+}
+
+static enum dr_code sort_places(struct map_reader *r)
+{
+    struct dr_subject_place **place = r->map->place;
+    for (uint32_t count = 0; count < r->map->place_count; count++) {
+        uint32_t i = count;
+        while (i < r->map->place_count && first_missing(place[i], count) != NULL) {
+            i++;
+        }
+        if (i == r->map->place_count) {
+            return refuse_cycle(r, count);
+        }
+        struct dr_subject_place *next = place[i];
+        for (; i > count; i--) {
+            place[i] = place[i - 1];
+            place[i]->index = i;
+        }
+        place[count] = next;
+        next->index = count;
+    }
+    return DR_OK;
+}
+
+static bool needs(const struct dr_subject_place *p, const struct dr_subject_place *source,
+                  bool *is_seen)
+{
+    if (p == NULL || p == source || is_seen[p->index]) {
+        return p == source;
+    }
+    is_seen[p->index] = true;
+    bool is_needed = needs(p->root, source, is_seen);
+    for (uint32_t i = 0; !is_needed && i < p->lookup_count; i++) {
+        is_needed = needs(p->lookup[i].source, source, is_seen);
+    }
+    return is_needed;
+}
+
+bool dr_subject_place_needs(const struct dr_subject_place *place,
+                            const struct dr_subject_place *source)
+{
+    bool is_seen[DR_SUBJECT_PLACES_MAX] = {0};
+    return place != source && needs(place, source, is_seen);
+}
+
+static bool is_single(const struct dr_subject_lookup *l)
+{
+    return l->by == DR_SUBJECT_BY_FIELDS && l->term[0].piece_count == 1 &&
+           (l->term_count == 1 || l->term[1].is_constant);
+}
+
+/* Whether it compares `field` with one value of `source`, or with an identity. NULL: any field. */
+static bool compares(const struct dr_subject_place *p, const char *field,
+                     const struct dr_subject_place *source)
+{
+    bool does = false;
+    for (uint32_t i = 0; i < p->lookup_count; i++) {
+        const struct dr_subject_lookup *l = &p->lookup[i];
+        does |= is_single(l) && l->source == source &&
+                (field == NULL || strcmp(l->term[0].field, field) == 0);
+    }
+    return does;
+}
+
+static void split_leads(struct dr_subject_place *p)
+{
+    for (uint32_t i = p->lookup_count; i-- > 0;) {
+        const struct dr_subject_lookup l = p->lookup[i];
+        if (l.source != NULL && l.source != p && is_single(&l) && !json_is_true(l.source->people) &&
+            compares(p, l.term[0].field, NULL) && compares(l.source, NULL, NULL) &&
+            compares(l.source, l.term[0].piece[0].text, p)) {
+            memmove(&p->lookup[i], &p->lookup[i + 1], (--p->lookup_count - i) * sizeof l);
+            p->lookup[p->lookup_count] = l;
+            p->lead_count++;
+        }
+    }
+}
+
+/* ---- the map ---- */
+
+static enum dr_code read_identities(struct map_reader *r, const json_t *list)
+{
+    struct dr_subject_map *m = r->map;
+    bool is_good = json_array_size(list) > 0;
+    for (size_t i = 0; is_good && i < json_array_size(list); i++) {
+        const char *name = json_string_value(json_array_get(list, i));
+        is_good = is_name(name) && strpbrk(name, ".=") == NULL;
+        for (size_t k = 0; is_good && k < i; k++) {
+            is_good = strcmp(m->identity[k], name) != 0;
+        }
+        m->identity[m->identity_count++] = name;
+    }
+    return is_good ? DR_OK
+                   : dr_yaml_fail(r->document, NULL, "identities", r->err,
+                                  "expected different names without dots, such as [email, "
+                                  "user_id]");
+}
+
+static enum dr_code check_not_personal(struct map_reader *r)
+{
+    const char *store, *table;
+    json_t *tables, *reason;
+    json_object_foreach((json_t *)r->map->not_personal, store, tables)
+    {
+        if (!json_is_object(tables)) {
+            return dr_yaml_fail(r->document, r->map->not_personal, store, r->err,
+                                "expected tables, each with a reason");
+        }
+        json_object_foreach(tables, table, reason)
+        {
+            const char *text = json_string_value(reason);
+            if (text == NULL || text[strspn(text, " \t\n")] == '\0') {
+                return dr_yaml_fail(r->document, tables, table, r->err,
+                                    "say why the table holds no personal data");
+            }
+        }
+    }
+    return DR_OK;
+}
+
+static enum dr_code read_map(struct map_reader *r)
+{
+    struct dr_subject_map *m = r->map;
+    struct dr_jr jr;
+    const json_t *identities = NULL, *places = NULL;
+    const char *name = NULL;
+    json_t *url = NULL;
+    dr_jr_init(&jr, m->json, "map", r->err);
+    (void)dr_jr_string(&jr, "$schema", false, &name);
+    (void)dr_jr_array(&jr, "identities", true, DR_SUBJECT_IDENTITIES_MAX, &identities);
+    (void)dr_jr_object(&jr, "stores", false, &r->stores);
+    (void)dr_jr_object(&jr, "places", true, &places);
+    (void)dr_jr_object(&jr, "not_personal", false, &m->not_personal);
+    enum dr_code rc = finish_object(r, &jr);
+    json_object_foreach((json_t *)r->stores, name, url)
+    {
+        if (rc == DR_OK && json_string_length(url) == 0) {
+            rc = dr_yaml_fail(r->document, r->stores, name, r->err, "expected a URL");
+        }
+    }
+    if (rc == DR_OK) {
+        rc = check_not_personal(r);
+    }
+    if (rc == DR_OK && json_object_size(places) == 0) {
+        rc = dr_yaml_fail(r->document, NULL, "places", r->err, "name at least one place");
+    }
+    if (rc == DR_OK) {
+        rc = read_identities(r, identities);
+    }
+    if (rc == DR_OK) {
+        rc = add_places(r, places, NULL);
+    }
+    for (uint32_t i = 0; rc == DR_OK && i < m->place_count; i++) {
+        if (m->place[i]->root == NULL) {
+            rc = map_read_lookups(r, json_array_get(r->nodes, i), m->place[i]);
+        }
+    }
+    for (uint32_t i = 0; rc == DR_OK && i < m->place_count; i++) {
+        split_leads(m->place[i]);
+    }
+    return rc == DR_OK ? sort_places(r) : rc;
+}
+
+enum dr_code dr_subject_map_parse(const char *name, const char *text, struct dr_subject_map **out,
+                                  struct dr_err *err)
+{
+    struct dr_subject_map *m = dr_calloc(1, sizeof *m);
+    struct map_reader r = {.map = m, .indexes = json_object(), .nodes = json_array(), .err = err};
+    enum dr_code rc = m == NULL ? dr_fail_nomem(err)
+                                : dr_schema_parse(DR_SCHEMA_MAP, name, text, &r.document, err);
+    if (rc == DR_OK) {
+        m->json = json_incref(dr_yaml_root(r.document));
+        m->arena = dr_arena_create(BLOCK_BYTES);
+        rc = m->arena == NULL ? dr_fail_nomem(err) : read_map(&r);
+    }
+    dr_yaml_destroy(r.document);
+    json_decref(r.indexes);
+    json_decref(r.nodes);
+    if (rc != DR_OK) {
+        dr_subject_map_destroy(m);
+    }
+    *out = rc == DR_OK ? m : NULL;
+    return rc;
+}
+
+static const char *find_default(char path[PATH_MAX])
+{
+    static const char *const endings[] = {"yaml", "yml", "json"};
+    for (size_t i = 0; default_path[0] == '\0' && i < sizeof endings / sizeof endings[0]; i++) {
+        (void)snprintf(path, PATH_MAX, "%.4000s/subject-map.%s", default_folder, endings[i]);
+        if (default_folder[0] != '\0' && access(path, F_OK) == 0) {
+            return path;
+        }
+    }
+    return default_path[0] != '\0' ? default_path : NULL;
+}
+
+bool dr_subject_map_has_default(void)
+{
+    char found[PATH_MAX];
+    return find_default(found) != NULL;
+}
+
+enum dr_code dr_subject_map_load(const char *path, struct dr_subject_map **out, struct dr_err *err)
+{
+    char found[PATH_MAX];
+    char *text = NULL;
+    *out = NULL;
+    path = path != NULL ? path : find_default(found);
+    if (path == NULL) {
+        return dr_fail(err, DR_INPUT,
+                       "there is no map; give --map FILE, or save it as %s/subject-map.yaml",
+                       default_folder);
+    }
+    enum dr_code rc = dr_text_load(path, DR_YAML_BYTES_MAX, &text, err);
+    if (rc == DR_OK) {
+        rc = dr_subject_map_parse(dr_text_source(path), text, out, err);
+    }
+    dr_text_wipe(text);
+    return rc == DR_NOT_FOUND ? DR_INPUT : rc;
+}
+
+void dr_subject_map_destroy(struct dr_subject_map *m)
+{
+    if (m != NULL) {
+        dr_arena_destroy(m->arena);
+        json_decref(m->json);
+        dr_free(m);
+    }
+}
+
+void dr_subject_map_set_default(const char *configured, const char *data_dir)
+{
+    dr_copy_text(default_path, sizeof default_path, configured != NULL ? configured : "");
+    dr_copy_text(default_folder, sizeof default_folder, data_dir);
+}

@@ -1,0 +1,375 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads how a place finds its items, and refuses templates that could reach somebody else's. Any
+ * thread. */
+#include <ctype.h>
+#include <string.h>
+
+#include "base/array.h"
+#include "base/str.h"
+#include "engine/privacy/subject/map_private.h"
+
+enum { CHOICES_MAX = 100 };
+
+struct lookup_reader {
+    struct map_reader *reader;
+    struct dr_subject_place *place;
+    size_t room;
+    struct dr_subject_lookup *lookup; /* the last one */
+    bool has_source;
+    size_t choice; /* which combination of the lists under "when" it has */
+};
+
+static enum dr_code refuse(const struct lookup_reader *l, const struct dr_subject_term *t,
+                           const char *what)
+{
+    return dr_fail(l->reader->err, DR_INPUT, "%s: %s", t->where, what);
+}
+
+/* ---- templates ---- */
+
+static enum dr_code add_piece(const struct lookup_reader *l, struct dr_subject_term *t,
+                              const char *text, bool is_reference)
+{
+    if (t->piece_count == DR_SUBJECT_PIECES_MAX) {
+        return refuse(l, t, "the template has too many values");
+    }
+    const char *copy = dr_arena_strdup(l->reader->map->arena, text);
+    t->piece[t->piece_count++] = (struct dr_subject_piece){copy, is_reference};
+    return copy == NULL ? dr_fail_nomem(l->reader->err) : DR_OK;
+}
+
+/* The place with the longest name that `name` begins with, before a dot. */
+static const struct dr_subject_place *find_source(const struct map_reader *r, const char *name)
+{
+    for (size_t len = strlen(name); len-- > 1;) {
+        const json_t *index = name[len] == '.' && name[len + 1] != '\0'
+                                  ? json_object_getn(r->indexes, name, len)
+                                  : NULL;
+        if (index != NULL) {
+            return r->map->place[json_integer_value(index)];
+        }
+    }
+    return NULL;
+}
+
+static enum dr_code add_reference(struct lookup_reader *l, struct dr_subject_term *t,
+                                  const char *name)
+{
+    const struct dr_subject_map *m = l->reader->map;
+    const struct dr_subject_place *source = find_source(l->reader, name);
+    bool is_known = source != NULL;
+    for (uint32_t i = 0; i < m->identity_count; i++) {
+        is_known = is_known || strcmp(m->identity[i], name) == 0;
+    }
+    if (!is_known) {
+        return dr_fail(l->reader->err, DR_INPUT,
+                       "%s: \"%.100s\" is neither an identity nor PLACE.FIELD of a place in this "
+                       "map",
+                       t->where, name);
+    }
+    if (l->has_source && source != l->lookup->source) {
+        return refuse(l, t,
+                      "values that are used together must all be identities, or all come from one "
+                      "place; for alternatives, write a list");
+    }
+    l->has_source = true;
+    l->lookup->source = source;
+    return add_piece(l, t, source == NULL ? name : name + strlen(source->name) + 1, true);
+}
+
+/* "{{" and "}}" are braces. */
+static enum dr_code read_template(struct lookup_reader *l, struct dr_subject_term *t,
+                                  const char *at)
+{
+    struct dr_str text = {0};
+    enum dr_code rc = DR_OK;
+    for (; rc == DR_OK && *at != '\0'; at++) {
+        if ((*at != '{' && *at != '}') || at[1] == *at) {
+            at += *at == '{' || *at == '}';
+            dr_str_addc(&text, *at);
+            continue;
+        }
+        const size_t len = strcspn(at + 1, "{}");
+        if (*at == '}' || at[len + 1] != '}') {
+            rc = refuse(l, t, "a brace is not paired; write {{ and }} for braces in a key");
+            break;
+        }
+        rc = text.len > 0 ? add_piece(l, t, text.data, false) : DR_OK;
+        dr_str_clear(&text);
+        dr_str_addn(&text, at + 1, len);
+        if (rc == DR_OK) {
+            rc = text.is_short ? dr_fail_nomem(l->reader->err)
+                               : add_reference(l, t, dr_str_text(&text));
+        }
+        dr_str_clear(&text);
+        at += len + 1;
+    }
+    if (rc == DR_OK && (text.len > 0 || text.is_short)) {
+        rc = text.is_short ? dr_fail_nomem(l->reader->err) : add_piece(l, t, text.data, false);
+    }
+    dr_str_fini(&text);
+    return rc;
+}
+
+static bool is_separator(char c)
+{
+    return !isalnum((unsigned char)c) && (unsigned char)c < 0x80 && strchr("*?[]\\", c) == NULL;
+}
+
+/* A value must be set apart from whatever else varies: another value, or a wildcard. */
+static enum dr_code check_bounds(const struct lookup_reader *l, const struct dr_subject_term *t)
+{
+    const bool is_pattern = l->lookup->by == DR_SUBJECT_BY_PATTERN;
+    for (uint32_t i = 0; i < t->piece_count; i++) {
+        const struct dr_subject_piece *p = &t->piece[i];
+        if (p->is_reference) {
+            if (i > 0 && p[-1].is_reference) {
+                return refuse(l, t, "put a separator between two values, or 4 and 21 are 42 and 1");
+            }
+            continue;
+        }
+        const char *first = is_pattern ? strpbrk(p->text, "*?[") : NULL;
+        const char *end = p->text + strlen(p->text);
+        bool is_bounded = i == 0 || first == NULL || (first > p->text && is_separator(p->text[0]));
+        if (first != NULL && i + 1 < t->piece_count) {
+            while (isalnum((unsigned char)end[-1])) { /* *:u{id} is bounded, but *u{id} is not */
+                end--;
+            }
+            is_bounded = is_bounded && is_separator(end[-1]);
+        }
+        if (!is_bounded || (is_pattern && i + 1 < t->piece_count && end[-1] == '\\')) {
+            return refuse(l, t,
+                          "for the id 4, this pattern would also match the keys of 42 or 14; put "
+                          "a separator between the value and the wildcard, as in user:{id}:*");
+        }
+    }
+    return DR_OK;
+}
+
+/* A prefix is a folder, so that users/4 does not reach users/42. */
+static enum dr_code close_prefix(const struct lookup_reader *l, struct dr_subject_term *t)
+{
+    const struct dr_subject_piece *last = &t->piece[t->piece_count - 1];
+    if (last->is_reference) {
+        return add_piece(l, t, "/", false);
+    }
+    return last->text[strlen(last->text) - 1] == '/'
+               ? DR_OK
+               : refuse(l, t, "a prefix must end with a value or with /");
+}
+
+/* ---- terms ---- */
+
+static enum dr_code read_long_form(const struct lookup_reader *l, const json_t *value,
+                                   struct dr_subject_term *t, const char **text_out)
+{
+    static const char *const types[] = {"any", "string", "integer", "objectid", "uuid", "hex"};
+    struct dr_jr jr;
+    const char *type = types[DR_SUBJECT_ANY];
+    if (json_object_get(value, "from") == NULL) {
+        return refuse(l, t,
+                      "expected an identity, PLACE.FIELD, a template in quotes, or {from: ..., as: "
+                      "...}");
+    }
+    dr_jr_init(&jr, value, "value", l->reader->err);
+    (void)dr_jr_string(&jr, "from", true, text_out);
+    (void)dr_jr_string(&jr, "as", false, &type);
+    (void)dr_jr_bool(&jr, "ignore_case", false, &t->ignores_case);
+    const enum dr_code rc = dr_jr_finish(&jr);
+    if (rc != DR_OK) {
+        dr_yaml_locate(l->reader->document, value, "value", l->reader->err);
+        return rc;
+    }
+    while (t->type < DR_SUBJECT_HEX && strcmp(types[t->type], type) != 0) {
+        t->type++;
+    }
+    if (t->ignores_case && l->place->kind != DR_SUBJECT_SQL &&
+        l->place->kind != DR_SUBJECT_MONGODB) {
+        return refuse(l, t, "\"ignore_case\" works in SQL and MongoDB");
+    }
+    return strcmp(types[t->type], type) == 0
+               ? DR_OK
+               : refuse(l, t, "\"as\" must be string, integer, objectid, uuid or hex");
+}
+
+/* `key` is the field's name in `node`, or else the name of the list that holds `value`. */
+static enum dr_code add_term(struct lookup_reader *l, const json_t *node, const char *key,
+                             struct dr_subject_term **out)
+{
+    const bool is_field = l->lookup->by == DR_SUBJECT_BY_FIELDS;
+    const char *where = map_where(l->reader, node, key);
+    if (where == NULL) {
+        return dr_fail_nomem(l->reader->err);
+    }
+    const char *mistake = NULL;
+    if (l->lookup->term_count == DR_SUBJECT_TERMS_MAX) {
+        mistake = "at most 8 fields can be compared at once";
+    } else if (key[0] == '\0' ||
+               (l->place->kind != DR_SUBJECT_SQL && (key[0] == '$' || strstr(key, ".$") != NULL))) {
+        mistake = "expected the name of a field";
+    }
+    for (uint32_t i = 0; is_field && i < l->lookup->term_count; i++) {
+        mistake = strcmp(l->lookup->term[i].field, key) == 0 ? "it is compared twice" : mistake;
+    }
+    if (mistake != NULL) {
+        (void)dr_fail(l->reader->err, DR_INPUT, "%s: %s", where, mistake);
+        return DR_INPUT;
+    }
+    *out = &l->lookup->term[l->lookup->term_count++];
+    **out = (struct dr_subject_term){.field = is_field ? key : NULL, .where = where};
+    return DR_OK;
+}
+
+static enum dr_code read_term(struct lookup_reader *l, const json_t *node, const char *key,
+                              const json_t *value)
+{
+    struct dr_subject_term *t = NULL;
+    const char *text = json_string_value(value);
+    enum dr_code rc = add_term(l, node, key, &t);
+    if (rc == DR_OK && text == NULL) {
+        rc = read_long_form(l, value, t, &text);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    const bool is_bare = strpbrk(text, "{}") == NULL;
+    rc = is_bare && (t->field != NULL || l->place->kind == DR_SUBJECT_QDRANT)
+             ? add_reference(l, t, text)
+             : read_template(l, t, text);
+    if (rc == DR_OK &&
+        (t->piece_count == 0 || (t->piece_count == 1 && !t->piece[0].is_reference))) {
+        return refuse(l, t, "no identity reaches this; use a value, such as {users.id}");
+    }
+    if (rc == DR_OK && l->lookup->by == DR_SUBJECT_BY_PREFIX) {
+        rc = close_prefix(l, t);
+    }
+    return rc == DR_OK ? check_bounds(l, t) : rc;
+}
+
+static enum dr_code read_constant(struct lookup_reader *l, const json_t *when, const char *field)
+{
+    struct dr_subject_term *t = NULL;
+    const json_t *value = json_object_get(when, field);
+    const enum dr_code rc = add_term(l, when, field, &t);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (json_array_size(value) > 0) {
+        const size_t count = json_array_size(value);
+        value = json_array_get(value, l->choice % count);
+        l->choice /= count;
+    }
+    t->is_constant = true;
+    if (json_is_boolean(value)) {
+        t->type = DR_SUBJECT_BOOLEAN;
+        return add_piece(l, t, json_is_true(value) ? "true" : "false", false);
+    }
+    if (json_is_integer(value)) {
+        const char *digits = dr_arena_printf(l->reader->map->arena, "%" JSON_INTEGER_FORMAT,
+                                             json_integer_value(value));
+        t->type = DR_SUBJECT_INTEGER;
+        return digits == NULL ? dr_fail_nomem(l->reader->err) : add_piece(l, t, digits, false);
+    }
+    t->type = DR_SUBJECT_STRING;
+    return json_string_length(value) > 0
+               ? add_piece(l, t, json_string_value(value), false)
+               : refuse(l, t, "expected a text, a whole number, true or false, or a list of them");
+}
+
+/* ---- lookups ---- */
+
+static enum dr_code read_fields(struct lookup_reader *l, const json_t *node, const json_t *fields)
+{
+    const json_t *when = json_object_get(node, "when");
+    const char *field;
+    json_t *value;
+    enum dr_code rc = DR_OK;
+    if (json_object_size(fields) == 0 || (when != NULL && !json_is_object(when))) {
+        return dr_yaml_fail(l->reader->document, node,
+                            json_object_size(fields) == 0 ? "find" : "when", l->reader->err,
+                            "expected fields with their values, such as {user_id: users.id}");
+    }
+    json_object_foreach((json_t *)fields, field, value)
+    {
+        if (rc == DR_OK) {
+            rc = read_term(l, fields, field, value);
+        }
+    }
+    json_object_foreach((json_t *)when, field, value)
+    {
+        if (rc == DR_OK) {
+            rc = read_constant(l, when, field);
+        }
+    }
+    return rc;
+}
+
+static size_t count_choices(const json_t *when)
+{
+    const char *field;
+    json_t *value;
+    size_t count = 1;
+    json_object_foreach((json_t *)when, field, value)
+    {
+        count *= count <= CHOICES_MAX && json_array_size(value) > 0 ? json_array_size(value) : 1;
+    }
+    return count;
+}
+
+/* The value of `key` is one lookup, or a list of them. Lists under "when" multiply them. */
+static enum dr_code read_list(struct lookup_reader *l, const json_t *node, const char *key,
+                              enum dr_subject_by by)
+{
+    struct dr_subject_place *p = l->place;
+    struct dr_arena *a = l->reader->map->arena;
+    const json_t *given = json_object_get(node, key);
+    const size_t count = json_is_array(given) ? json_array_size(given) : given != NULL;
+    const size_t choices = count_choices(json_object_get(node, "when"));
+    enum dr_code rc = choices <= CHOICES_MAX
+                          ? DR_OK
+                          : dr_yaml_fail(l->reader->document, node, "when", l->reader->err,
+                                         "its lists allow more than %d combinations", CHOICES_MAX);
+    for (size_t i = 0; rc == DR_OK && i < count * choices; i++) {
+        const json_t *one = json_is_array(given) ? json_array_get(given, i / choices) : given;
+        const size_t terms = by == DR_SUBJECT_BY_FIELDS ? DR_SUBJECT_TERMS_MAX : 1;
+        struct dr_subject_term *term = dr_arena_alloc(a, terms * sizeof *term);
+        if (term == NULL || !DR_ARRAY_GROW_IN(a, p->lookup, p->lookup_count, l->room)) {
+            return dr_fail_nomem(l->reader->err);
+        }
+        l->lookup = &p->lookup[p->lookup_count++];
+        *l->lookup = (struct dr_subject_lookup){.by = by, .term = term};
+        l->has_source = false;
+        l->choice = i % choices;
+        rc = by == DR_SUBJECT_BY_FIELDS ? read_fields(l, node, one) : read_term(l, node, key, one);
+    }
+    return rc;
+}
+
+enum dr_code map_read_lookups(struct map_reader *r, const json_t *node, struct dr_subject_place *p)
+{
+    static const char *const keys[] = {"find", "keys", "patterns", "prefixes"}; /* by `by` */
+    static const char *const usable[] = {
+        [DR_SUBJECT_SQL] = "\"find\"",
+        [DR_SUBJECT_MONGODB] = "\"find\"",
+        [DR_SUBJECT_REDIS] = "\"keys\" or \"patterns\"",
+        [DR_SUBJECT_OBJECTS] = "\"keys\" or \"prefixes\"",
+        [DR_SUBJECT_QDRANT] = "\"find\" or \"keys\"",
+    };
+    struct lookup_reader l = {.reader = r, .place = p};
+    enum dr_code rc = DR_OK;
+    for (enum dr_subject_by by = 0; rc == DR_OK && by <= DR_SUBJECT_BY_PREFIX; by++) {
+        rc = json_object_get(node, keys[by]) == NULL || strstr(usable[p->kind], keys[by]) != NULL
+                 ? read_list(&l, node, keys[by], by)
+                 : dr_yaml_fail(r->document, node, keys[by], r->err, "this store takes %s",
+                                usable[p->kind]);
+    }
+    if (rc == DR_OK && p->lookup_count == 0) {
+        return dr_fail(r->err, DR_INPUT, "%s: no identity reaches this place; give it %s", p->where,
+                       usable[p->kind]);
+    }
+    if (rc == DR_OK && json_object_get(node, "when") != NULL &&
+        p->lookup[p->lookup_count - 1].by != DR_SUBJECT_BY_FIELDS) {
+        return dr_yaml_fail(r->document, node, "when", r->err, "it applies only to \"find\"");
+    }
+    return rc;
+}

@@ -1,0 +1,171 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Makes the file names in a job absolute, and completes its SQL servers' URLs. Any thread. */
+#include "engine/request/paths.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/named.h"
+#include "base/text.h"
+#include "engine/option.h"
+#include "sql/db/sqldb.h"
+
+static const char sqlite_scheme[] = "sqlite:";
+
+/* The path that follows `prefix`, if it is relative; otherwise NULL. */
+static const char *relative_path(const char *text, const char *prefix)
+{
+    size_t skip = strlen(prefix);
+    if (text == NULL || strncmp(text, prefix, skip) != 0) {
+        return NULL;
+    }
+    return text[skip] == '/' || text[skip] == '\0' ? NULL : text + skip;
+}
+
+bool dr_url_is_relative(const char *url)
+{
+    return relative_path(url, sqlite_scheme) != NULL;
+}
+
+static enum dr_code resolve(json_t *object, const char *key, const char *prefix, struct dr_err *err)
+{
+    char directory[PATH_MAX];
+    const char *path = relative_path(json_string_value(json_object_get(object, key)), prefix);
+    if (path == NULL) {
+        return DR_OK;
+    }
+    if (getcwd(directory, sizeof directory) == NULL) {
+        return dr_fail_errno(err, errno, "find the working directory for", path);
+    }
+    const char *parent = strcmp(directory, "/") == 0 ? "" : directory;
+    if (json_object_set_new(object, key, json_sprintf("%s%s/%s", prefix, parent, path)) != 0) {
+        return dr_fail(err, DR_INPUT, "%s: the full path is not valid UTF-8, or out of memory",
+                       key);
+    }
+    return DR_OK;
+}
+
+/* The file of a URL as SQLAlchemy or JDBC write it, or NULL. SQLAlchemy's sqlite:///app.db is
+ * relative. It is also the plain form of /app.db, which comes first if that exists. */
+static const char *foreign_file(const char *url)
+{
+    const char *slashes = strstr(url, ":///");
+    if (strncmp(url, "jdbc:sqlite:", strlen("jdbc:sqlite:")) == 0) {
+        return url + strlen("jdbc:sqlite:");
+    }
+    if (strncmp(url, "sqlite", strlen("sqlite")) != 0 || slashes != strchr(url, ':') ||
+        slashes == NULL) {
+        return NULL;
+    }
+    const char *path = slashes + strlen(":///");
+    const char kind = url[strlen("sqlite")];
+    return kind == '+' || (kind == ':' && access(path - 1, F_OK) != 0 && access(path, F_OK) == 0)
+               ? path
+               : NULL;
+}
+
+static enum dr_code resolve_url(json_t *object, const char *key, struct dr_err *err)
+{
+    char name[DR_NAMED_NAME_BYTES];
+    const char *url = json_string_value(json_object_get(object, key));
+    if (url == NULL || dr_named_is_name(url) || dr_named_name_of(url, name) != NULL) {
+        return DR_OK;
+    }
+    const char *file = foreign_file(url);
+    char *whole = file == NULL ? NULL : dr_asprintf("%s%s", sqlite_scheme, file);
+    enum dr_code rc = file == NULL ? dr_sqldb_complete_url(url, &whole, err) : DR_OK;
+    if ((file != NULL || whole != NULL) &&
+        json_object_set_new(object, key, json_string(whole)) != 0) {
+        rc = dr_fail_nomem(err);
+    }
+    dr_text_wipe(whole);
+    return rc == DR_OK ? resolve(object, key, sqlite_scheme, err) : rc;
+}
+
+/* A file's name, or a list of them. The list is replaced, because others may share it. */
+static enum dr_code resolve_files(json_t *job, const char *key, struct dr_err *err)
+{
+    const json_t *given = json_object_get(job, key);
+    if (!json_is_array(given)) {
+        return resolve(job, key, "", err);
+    }
+    json_t *list = json_array();
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(given); i++) {
+        json_t *one = json_pack("{s:O}", key, json_array_get(given, i));
+        rc = one == NULL ? dr_fail_nomem(err) : resolve(one, key, "", err);
+        if (rc == DR_OK && json_array_append(list, json_object_get(one, key)) != 0) {
+            rc = dr_fail_nomem(err);
+        }
+        json_decref(one);
+    }
+    if (rc == DR_OK && json_object_set(job, key, list) != 0) {
+        rc = dr_fail_nomem(err);
+    }
+    json_decref(list);
+    return rc;
+}
+
+static const struct dr_kind *kind_of(const json_t *job)
+{
+    const char *name = json_string_value(json_object_get(job, "kind"));
+    return name != NULL ? dr_kinds_find(name) : NULL;
+}
+
+static bool takes_store_as_url(const struct dr_kind *kind)
+{
+    const struct dr_option *o = kind == NULL || kind->form == NULL ? NULL : kind->form->options;
+    while (o != NULL && o->name != NULL && strcmp(o->name, "url") != 0) {
+        o++;
+    }
+    return o != NULL && o->key != NULL && strcmp(o->key, "store") == 0;
+}
+
+enum dr_code dr_job_resolve_paths(json_t *job, struct dr_err *err)
+{
+    const struct dr_kind *kind = kind_of(job);
+    bool has_file = kind != NULL && kind->file_key != NULL;
+    json_t *url = json_object_get(job, "url"); /* "store" under the name of its option */
+    if (url != NULL && takes_store_as_url(kind) && json_object_get(job, "store") == NULL &&
+        (json_object_set(job, "store", url) != 0 || json_object_del(job, "url") != 0)) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = resolve_url(job, "store", err);
+    if (rc == DR_OK) {
+        rc = resolve_url(job, "dest", err);
+    }
+    return rc == DR_OK && has_file ? resolve_files(job, kind->file_key, err) : rc;
+}
+
+static enum dr_code resolve_nodes(json_t *nodes, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(nodes); i++) {
+        json_t *node = json_array_get(nodes, i);
+        const char *url = json_string_value(json_object_get(node, "url"));
+        const char *path = relative_path(url, sqlite_scheme);
+        if (path != NULL && json_object_get(node, "name") == NULL &&
+            json_object_set_new(node, "name", json_string(path)) != 0) {
+            return dr_fail_nomem(err);
+        }
+        rc = resolve(node, "url", sqlite_scheme, err);
+    }
+    return rc;
+}
+
+enum dr_code dr_job_resolve_node_paths(json_t *job, struct dr_err *err)
+{
+    const struct dr_kind *kind = kind_of(job);
+    enum dr_code rc = DR_OK;
+    if (kind == NULL || kind->form == NULL) {
+        return DR_OK;
+    }
+    for (const struct dr_option *o = kind->form->options; rc == DR_OK && o->name != NULL; o++) {
+        if (o->is_url && o->is_many && o->key != NULL) {
+            rc = resolve_nodes(json_object_get(job, o->key), err);
+        }
+    }
+    return rc;
+}

@@ -1,0 +1,324 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Runs the undo of each erase step without a lease and without writing, for a dry run or to compare
+ * the archive with today's tables. Runs on the caller's thread, beside any owner of the folder. */
+#include <string.h>
+
+#include "base/backoff.h"
+#include "base/json_build.h"
+#include "engine/address/address.h"
+#include "engine/operation/steer.h"
+#include "engine/plan/walk.h"
+#include "engine/privacy/erasure/sieve.h"
+#include "engine/rollback/rollback.h"
+#include "engine/secrecy/secrecy.h"
+#include "engine/step/step.h"
+#include "engine/undo/conflicts.h"
+#include "engine/undo/later.h"
+
+enum { LINES_MAX = 1000, HEALTH_WAIT_MS = 1000, HEALTH_WAITS_MAX = 60 };
+
+struct preview {
+    const struct dr_rollback *rollback;
+    struct dr_step_env env;
+    struct dr_undo undo;
+    struct dr_budget budget;
+    struct dr_progress_mark sum;
+    char *request;
+    uint64_t steps;
+    dr_mono_ms healthy_until;
+    json_t *compared; /* the names of collections, as keys */
+    json_t *causes, *lines;
+};
+
+static enum dr_code give_request(void *arg, const char **text_out, struct dr_err *err)
+{
+    struct preview *p = arg;
+    const struct dr_rollback *r = p->rollback;
+    if (p->request == NULL && r->job != NULL && (p->request = dr_json_text(r->job)) == NULL) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc =
+        p->request != NULL ? DR_OK : dr_secrecy_request(r->queue, r->op.id, &p->request, err);
+    *text_out = p->request;
+    return rc;
+}
+
+static enum dr_code always_mine(void *arg, struct dr_err *err)
+{
+    (void)arg;
+    (void)err;
+    return DR_OK;
+}
+
+static void take_lines(void *arg, const struct dr_str *lines)
+{
+    struct preview *p = arg;
+    json_t *list = json_array();
+    dr_conflicts_take(list, dr_str_text(lines), SIZE_MAX);
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        json_t *line = json_array_get(list, i);
+        const char *cause = json_string_value(json_object_get(line, "cause"));
+        json_int_t items = json_integer_value(json_object_get(line, "items")) +
+                           json_integer_value(json_object_get(p->causes, cause));
+        dr_json_put(&p->causes, cause, json_integer(items));
+        if (json_array_size(p->lines) < LINES_MAX) {
+            dr_json_push(&p->lines, json_incref(line));
+        }
+    }
+    json_decref(list);
+}
+
+static enum dr_code count_step(void *arg, const struct dr_step *step, bool *more,
+                               struct dr_err *err)
+{
+    struct preview *p = arg;
+    (void)more;
+    (void)err;
+    if (step->id > p->rollback->to_step && step->status != DR_S_CREATED &&
+        step->status != DR_S_CANCELLED) {
+        p->steps++;
+        p->undo.creates_tables |= step->kind == DR_STEP_COMMAND && step->stage >= DR_STAGE_DROP;
+    }
+    return DR_OK;
+}
+
+/* A dry run loads the store as a rollback does, so the same brakes apply. */
+static enum dr_code await_health(struct preview *p, const char *node, struct dr_err *err)
+{
+    struct dr_health health = {0};
+    if (p->undo.restore.mode == DR_RESTORE_COMPARE || dr_mono_now() < p->healthy_until) {
+        return DR_OK;
+    }
+    for (int waits = 0; waits < HEALTH_WAITS_MAX; waits++) {
+        enum dr_code rc = dr_session_health(&p->env.session, node, &health, err);
+        if (rc != DR_OK || health.is_ok) {
+            p->healthy_until = dr_mono_now() + health.valid_ms;
+            return rc;
+        }
+        (void)dr_wait_ms(HEALTH_WAIT_MS, NULL, NULL);
+    }
+    return dr_fail(err, DR_BUSY, "the dry run has waited a minute for %s: %s", node, health.reason);
+}
+
+/* One step with archived items is enough to compare a collection. */
+static bool is_compared(struct preview *p, const struct dr_lease *l)
+{
+    json_t *query = json_loads(l->query, 0, NULL);
+    const char *name =
+        json_string_value(json_object_get(json_object_get(query, "range"), "collection"));
+    bool is_known = name != NULL && json_object_get(p->compared, name) != NULL;
+    if (l->mark.archive_frames > 0) {
+        (void)json_object_set_new(p->compared, name, json_true());
+    }
+    json_decref(query);
+    return is_known;
+}
+
+static enum dr_code try_step(struct preview *p, struct dr_lease *l, struct dr_err *err)
+{
+    const struct dr_rollback *r = p->rollback;
+    struct dr_step_run *run = NULL;
+    struct dr_step_report report = {0};
+    const char *node =
+        r->choice != NULL && r->choice->aim.node != NULL ? r->choice->aim.node : l->node;
+    enum dr_code rc = DR_OK;
+    l->has_new_url = l->has_new_url || r->choice != NULL;
+    if (p->env.session.store == NULL) {
+        rc = dr_address_open(r->queue, r->context, l, &p->env.session, err);
+        if (rc == DR_OK && !r->has_new_url && r->choice == NULL) { /* those were checked */
+            struct dr_address_plan plan;
+            rc = dr_address_read_plan(r->queue, r->op.id, &plan, err);
+            rc = rc != DR_OK ? rc : dr_address_confirm(&plan, p->env.session.store, err);
+        }
+    }
+    p->env.archive = dr_custody_step_place(r->queue, l);
+    p->undo.step_id = l->step_id;
+    p->undo.round = l->undo_round;
+    p->healthy_until = 0;
+    if (rc == DR_OK) {
+        rc = dr_step_begin(&p->env, l, &run, err);
+    }
+    while (rc == DR_OK && !report.is_done) {
+        rc = await_health(p, node, err);
+        if (rc == DR_OK) {
+            rc = dr_step_batch(run, &p->budget, &report, err);
+        }
+    }
+    dr_step_end(run);
+    if (rc == DR_OK && p->undo.restore.mode == DR_RESTORE_COMPARE && r->choice == NULL &&
+        r->op.parent_id != 0) {
+        rc = dr_erasure_warn(&p->env, l, err); /* a purge's archive may be too big for that */
+    }
+    p->sum.done += l->mark.done;
+    p->sum.undone += l->mark.undone;
+    p->sum.conflicts += l->mark.conflicts;
+    p->sum.misfits += l->mark.misfits;
+    p->sum.damaged += l->mark.damaged;
+    return rc;
+}
+
+static enum dr_code try_steps(struct preview *p, struct dr_err *err)
+{
+    const struct dr_rollback *r = p->rollback;
+    const bool is_comparing = p->undo.restore.mode == DR_RESTORE_COMPARE;
+    enum dr_code rc = DR_OK;
+    int64_t after = r->to_step;
+    do {
+        struct dr_lease lease;
+        rc = dr_secrecy_peek_undo(r->queue, &r->op, after, &lease, err);
+        after = lease.step_id;
+        if (rc == DR_OK && after != 0 && lease.rollback_query != NULL &&
+            (r->choice == NULL || dr_choice_has_step(r->choice, after)) &&
+            !(is_comparing && is_compared(p, &lease))) {
+            rc = try_step(p, &lease, err);
+        }
+        dr_lease_fini(&lease);
+    } while (rc == DR_OK && after != 0);
+    return rc;
+}
+
+static enum dr_code prepare(struct preview *p, struct dr_err *err)
+{
+    const struct dr_rollback *r = p->rollback;
+    struct dr_tuning tuning;
+    if (p->compared == NULL || p->causes == NULL || p->lines == NULL ||
+        p->undo.restore.differences == NULL) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = r->choice != NULL ? DR_OK : dr_queue_check_rollback(r->queue, r->op.id, err);
+    if (rc == DR_OK) {
+        rc = dr_steer_read_tuning(r->queue, r->op.id, &tuning, err);
+    }
+    if (rc == DR_OK) {
+        p->budget = (struct dr_budget){.items_max = tuning.batch_items_max,
+                                       .bytes_max = tuning.batch_bytes_max,
+                                       .ms_max = tuning.batch_target_ms};
+        rc = dr_each_step(r->queue, r->op.id, DR_S_COUNT, count_step, p, err);
+    }
+    if (r->choice != NULL) {
+        p->undo.creates_tables = r->choice->creates_tables;
+    }
+    if (rc == DR_OK) {
+        rc = dr_layout_create(&p->env.layout, err);
+    }
+    return rc == DR_OK ? dr_batch_create(&p->env.batch, err) : rc;
+}
+
+/* A store takes a copy that is not there yet for a former name of the original. */
+static void forget_missing_tables(json_t *differences, bool is_copy)
+{
+    for (size_t i = json_array_size(differences); i-- > 0;) {
+        const json_t *d = json_array_get(differences, i);
+        const char *kind = json_string_value(json_object_get(d, "kind"));
+        if (strcmp(kind, dr_difference_name(DR_TABLE_MISSING)) == 0 ||
+            (is_copy && strcmp(kind, dr_difference_name(DR_TABLE_RENAMED)) == 0 &&
+             !json_is_true(json_object_get(d, "settled")))) {
+            (void)json_array_remove(differences, i);
+        }
+    }
+}
+
+static json_t *result_of(const struct preview *p)
+{
+    const struct dr_progress_mark *m = &p->sum;
+    const uint64_t missing = p->undo.written < m->undone ? p->undo.written : m->undone;
+    if (p->undo.creates_tables) {
+        forget_missing_tables(p->undo.restore.differences,
+                              p->undo.choice != NULL && p->undo.choice->aim.is_copy);
+    }
+    return json_pack("{s:I, s:b, s:b, s:I, s:{s:I, s:I, s:I, s:I, s:I, s:I, s:I}, s:O, s:O, s:O}",
+                     "operation", (json_int_t)p->rollback->op.id, "dry_run", true, "complete",
+                     m->misfits + m->damaged == 0, "steps", (json_int_t)p->steps, "items", "done",
+                     (json_int_t)m->done, "undone", (json_int_t)m->undone, "missing",
+                     (json_int_t)missing, "conflicts", (json_int_t)m->conflicts, "misfits",
+                     (json_int_t)m->misfits, "damaged", (json_int_t)m->damaged, "left_out",
+                     (json_int_t)p->undo.left_out, "differences", p->undo.restore.differences,
+                     "causes", p->causes, "not_restored", p->lines);
+}
+
+static void fini(struct preview *p)
+{
+    dr_batch_destroy(p->env.batch);
+    dr_layout_destroy(p->env.layout);
+    dr_session_close(&p->env.session);
+    dr_undo_fini(&p->undo);
+    dr_free(p->request);
+    json_decref(p->undo.restore.differences);
+    json_decref(p->compared);
+    json_decref(p->causes);
+    json_decref(p->lines);
+}
+
+/* Each child is tried against today's stores, without what the others would have put back. */
+static enum dr_code try_child(void *arg, const struct dr_op *child, struct dr_err *err)
+{
+    struct preview *p = arg;
+    const struct dr_rollback *parent = p->rollback;
+    struct dr_rollback r = {.queue = parent->queue, .context = parent->context, .op = *child};
+    struct dr_undo_facts facts = {0};
+    if (child->is_irreversible) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_queue_undo_facts(r.queue, child->id, &facts, err);
+    json_t *until = json_object_get(parent->fit, DR_LATER_OPTION);
+    if (until != NULL) { /* a dry run has not stored it */
+        facts.fit = facts.fit != NULL ? facts.fit : json_object();
+        dr_json_put(&facts.fit, DR_LATER_OPTION, json_incref(until));
+    }
+    dr_session_close(&p->env.session);
+    dr_layout_destroy(p->env.layout);
+    dr_free(p->request);
+    (void)json_object_clear(p->compared);
+    p->env.layout = NULL;
+    p->request = NULL;
+    p->rollback = &r;
+    p->undo.op_id = child->id;
+    p->undo.restore.fit = facts.fit;
+    if (rc == DR_OK) {
+        rc = dr_layout_create(&p->env.layout, err);
+    }
+    if (rc == DR_OK) {
+        rc = try_steps(p, err);
+    }
+    if (rc != DR_OK) {
+        dr_wrap(err, "operation %lld", (long long)child->id);
+    }
+    p->rollback = parent;
+    p->undo.restore.fit = NULL;
+    json_decref(facts.fit);
+    return rc;
+}
+
+enum dr_code dr_rollback_preview(const struct dr_rollback *r, enum dr_restore_mode mode,
+                                 json_t **out, enum dr_place *place_out, struct dr_err *err)
+{
+    struct preview p = {
+        .rollback = r, .compared = json_object(), .causes = json_object(), .lines = json_array()};
+    p.undo = (struct dr_undo){.restore = {.mode = mode, .fit = r->fit, .differences = json_array()},
+                              .choice = r->choice,
+                              .data_dir = dr_queue_data_dir(r->queue),
+                              .shared = dr_queue_is_shared(r->queue) ? r->queue : NULL,
+                              .op_id = r->op.id,
+                              .show = take_lines,
+                              .arg = &p};
+    p.env = (struct dr_step_env){.data_dir = p.undo.data_dir,
+                                 .undo = &p.undo,
+                                 .request = give_request,
+                                 .queue = r->queue,
+                                 .still_mine = always_mine,
+                                 .arg = &p};
+    *out = NULL;
+    *place_out = DR_AT_DATA;
+    enum dr_code rc = prepare(&p, err);
+    if (rc == DR_OK) {
+        *place_out = DR_AT_STORE;
+        rc = r->op.has_children ? dr_each_child(r->queue, r->op.id, try_child, &p, err)
+                                : try_steps(&p, err);
+    }
+    if (rc == DR_OK) {
+        *out = result_of(&p);
+        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    fini(&p);
+    return rc;
+}

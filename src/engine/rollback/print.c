@@ -1,0 +1,169 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Prints the preview of a rollback for a terminal. Pure. */
+#include <string.h>
+
+#include "engine/plan/columns.h"
+#include "engine/rollback/rollback.h"
+#include "engine/undo/conflicts.h"
+
+enum { ROWS_SHOWN = 20, COUNT_BYTES = 32 };
+
+static const char *text_of(const json_t *object, const char *key)
+{
+    const char *text = json_string_value(json_object_get(object, key));
+    return text == NULL ? "" : text;
+}
+
+/* Options are written so that they can be pasted into a shell. */
+static void add_option(struct dr_str *line, const json_t *d, const char *option, const char *value)
+{
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-";
+    const char *column = text_of(d, "column");
+    struct dr_str name = {0};
+    dr_str_addf(&name, "%s%s%s", text_of(d, "table"), column[0] == '\0' ? "" : ".", column);
+    const char *quote = strspn(dr_str_text(&name), plain) == name.len ? "" : "'";
+    dr_str_addf(line, "%s %s", option, quote);
+    for (const char *c = dr_str_text(&name); *c != '\0'; c++) {
+        dr_str_addf(line, "%.1s%s", c, *c == '\'' ? "\\''" : "");
+    }
+    dr_str_addf(line, "%s%s", quote, value);
+    dr_str_fini(&name);
+}
+
+static void describe_column(const json_t *d, const char *kind, bool is_settled, struct dr_str *line)
+{
+    dr_str_addf(line, "column %s ", text_of(d, "column"));
+    if (strcmp(kind, "column_renamed") == 0) {
+        dr_str_addf(line, "goes into %s", text_of(d, "to"));
+    } else if (strcmp(kind, "column_retyped") == 0) {
+        dr_str_addf(line, "was %s and is %s now; a value that a plain ALTER TABLE changes needs ",
+                    text_of(d, "from"), text_of(d, "to"));
+        add_option(line, d, "--convert-column", "");
+    } else if (strcmp(kind, "column_added") == 0 && json_is_string(json_object_get(d, "from"))) {
+        const char *quote = strcmp(text_of(d, "from"), "NULL") == 0 ? "" : "'";
+        dr_str_addf(line, "is new, and gets %s%s%s like the rows that were there when it was added",
+                    quote, text_of(d, "from"), quote);
+    } else if (strcmp(kind, "column_added") == 0 && is_settled) {
+        dr_str_add(line, "is new, and gets its value from its default, a trigger or --fill-column");
+    } else if (strcmp(kind, "column_added") == 0) {
+        dr_str_add(line, "is new and has no default; the rows need ");
+        add_option(line, d, "--fill-column", "=VALUE");
+    } else if (is_settled) {
+        dr_str_add(line, "is left out");
+    } else {
+        const char *to = text_of(d, "to"); /* its own name if a new column has that */
+        const bool is_replaced = strcmp(to, text_of(d, "column")) == 0;
+        dr_str_addf(line, "%s%s; the rows need ",
+                    is_replaced     ? "was replaced by a new column "
+                    : to[0] != '\0' ? "was renamed to "
+                                    : "is gone",
+                    to);
+        add_option(line, d, "--drop-column", "");
+        dr_str_add(line, " or ");
+        add_option(line, d, "--rename-column", "=NEW");
+    }
+}
+
+static void describe(const json_t *d, bool is_settled, struct dr_str *line)
+{
+    const char *kind = text_of(d, "kind");
+    dr_str_addf(line, "%s: ", text_of(d, "table"));
+    if (strcmp(kind, "table_missing") == 0) {
+        dr_str_add(line, "is gone; create it again, or give ");
+        add_option(line, d, "--rename-table", "=NEW");
+    } else if (strcmp(kind, "table_renamed") == 0) {
+        dr_str_addf(line, "goes into %s", text_of(d, "to"));
+    } else if (strcmp(kind, "trigger_effects") == 0) {
+        dr_str_addf(line,
+                    "its triggers write to %s; that may not end as it was before the purge, so "
+                    "check it afterwards",
+                    text_of(d, "to"));
+    } else if (strcmp(kind, "table_triggers") == 0) {
+        dr_str_addf(line, "these triggers will fire: %s", text_of(d, "to"));
+    } else {
+        describe_column(d, kind, is_settled, line);
+    }
+}
+
+void dr_rollback_print_differences(const json_t *preview, bool with_settled, struct dr_str *out)
+{
+    const json_t *list = json_object_get(preview, "differences");
+    struct dr_str line = {0};
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *d = json_array_get(list, i);
+        bool is_settled = json_is_true(json_object_get(d, "settled"));
+        if (json_object_get(d, "warning") != NULL) {
+            dr_str_add(out, "warning: ");
+            dr_print_cell(out, text_of(d, "warning"), 0, false);
+            dr_str_addc(out, '\n');
+        } else if (with_settled || !is_settled) {
+            dr_str_clear(&line);
+            describe(d, is_settled, &line);
+            dr_str_add(out, "changed:   ");
+            dr_print_cell(out, dr_str_text(&line), 0, false);
+            dr_str_addc(out, '\n');
+        }
+    }
+    out->is_short = out->is_short || line.is_short;
+    dr_str_fini(&line);
+}
+
+static const char *count_of(const json_t *object, const char *key, char buf[COUNT_BYTES])
+{
+    return dr_human_count((uint64_t)json_integer_value(json_object_get(object, key)), buf,
+                          COUNT_BYTES);
+}
+
+void dr_rollback_print_counts(const json_t *preview, struct dr_str *out)
+{
+    char a[COUNT_BYTES];
+    char b[COUNT_BYTES];
+    const json_t *items = json_object_get(preview, "items");
+    const json_t *causes = json_object_get(preview, "causes");
+    const char *separator = "causes:    ";
+    const char *cause;
+    json_t *count;
+    dr_str_addf(out, "restored:  %s, of which %s are missing now\n", count_of(items, "undone", a),
+                count_of(items, "missing", b));
+    dr_str_addf(out, "conflicts: %s\n", count_of(items, "conflicts", a));
+    dr_str_addf(out, "misfits:   %s\n", count_of(items, "misfits", a));
+    dr_str_addf(out, "damaged:   %s\n", count_of(items, "damaged", a));
+    if (json_integer_value(json_object_get(items, "left_out")) > 0) {
+        dr_str_addf(out, "left out:  %s of erased people\n", count_of(items, "left_out", a));
+    }
+    json_object_foreach((json_t *)causes, cause, count)
+    {
+        dr_str_addf(out, "%s%s %s", separator, count_of(causes, cause, a), cause);
+        separator = ", ";
+    }
+    if (json_object_size(causes) > 0) {
+        dr_str_addc(out, '\n');
+        dr_conflicts_print_rows(json_object_get(preview, "not_restored"), ROWS_SHOWN, out);
+    }
+}
+
+void dr_rollback_print_later(const json_t *causes, int64_t op_id, struct dr_str *out)
+{
+    char count[COUNT_BYTES];
+    const json_int_t items =
+        json_integer_value(json_object_get(causes, dr_reject_cause_name(DR_REJECT_LATER))) +
+        json_integer_value(json_object_get(causes, dr_reject_cause_name(DR_REJECT_LATER_UNKNOWN)));
+    if (items > 0) {
+        dr_str_addf(out,
+                    "%s items were left alone, because a later operation has or may have deleted "
+                    "or masked them; to put them back too: drover rollback %lld --undo-later\n",
+                    dr_human_count((uint64_t)items, count, sizeof count), (long long)op_id);
+    }
+}
+
+void dr_rollback_print_preview(const json_t *preview, struct dr_str *out)
+{
+    char steps[COUNT_BYTES];
+    dr_str_addf(out, "dry run of the rollback of operation %lld; nothing was written\n",
+                (long long)json_integer_value(json_object_get(preview, "operation")));
+    dr_rollback_print_differences(preview, true, out);
+    dr_str_addf(out, "steps:     %s to undo\n", count_of(preview, "steps", steps));
+    dr_rollback_print_counts(preview, out);
+    dr_rollback_print_later(json_object_get(preview, "causes"),
+                            json_integer_value(json_object_get(preview, "operation")), out);
+}

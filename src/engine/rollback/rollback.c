@@ -1,0 +1,320 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Checks a request for a rollback, and stores it. */
+#include "engine/rollback/rollback.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/named.h"
+#include "base/str.h"
+#include "base/url.h"
+#include "engine/address/address.h"
+#include "engine/custody/custody.h"
+#include "engine/custody/mark.h"
+#include "engine/job/job.h"
+#include "engine/operation/logins.h"
+#include "engine/operation/stored.h"
+#include "engine/privacy/erasure/sieve.h"
+#include "engine/request/paths.h"
+#include "engine/secrecy/secrecy.h"
+#include "engine/undo/later.h"
+#include "engine/undo/shard.h"
+#include "sql/dest/dest.h"
+
+enum { FIT_BYTES_MAX = 256 * 1024 };
+
+static bool has_member(const json_t *list, const json_t *wanted)
+{
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        if (json_equal(json_array_get(list, i), wanted)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Lists are joined, and in maps the new value wins. Returns 0, or -1 when memory is short. */
+static int add_option(json_t *fit, const char *key, json_t *value)
+{
+    json_t *own = json_object_get(fit, key);
+    if (own == NULL) {
+        return json_object_set(fit, key, value);
+    }
+    if (json_is_object(own)) {
+        return json_object_update(own, value);
+    }
+    int bad = 0;
+    for (size_t i = 0; i < json_array_size(value); i++) {
+        json_t *name = json_array_get(value, i);
+        bad |= has_member(own, name) ? 0 : json_array_append(own, name);
+    }
+    return bad;
+}
+
+static enum dr_code merge_fit(struct dr_rollback *r, const struct dr_rollback_request *request,
+                              struct dr_err *err)
+{
+    const char *key;
+    json_t *value;
+    r->has_new_fit = request->resets_fit || request->keeps_dest || request->dest_url != NULL ||
+                     request->undoes_later || json_object_size(request->fit) > 0;
+    if (!r->has_new_fit) {
+        return DR_OK;
+    }
+    if (r->fit == NULL || request->resets_fit) {
+        json_decref(r->fit);
+        r->fit = json_object();
+    }
+    if (json_dumpb(request->fit, NULL, 0, 0) + json_dumpb(r->fit, NULL, 0, 0) > FIT_BYTES_MAX) {
+        return dr_fail(err, DR_INPUT, "the options of a rollback may have at most %d KiB",
+                       FIT_BYTES_MAX / 1024);
+    }
+    enum dr_code rc = dr_fit_check(request->fit, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    int bad = r->fit == NULL;
+    if (request->keeps_dest) {
+        bad |= json_object_set_new(r->fit, "keep_dest", json_true());
+    } else if (request->dest_url != NULL) {
+        (void)json_object_del(r->fit, "keep_dest");
+    }
+    if (request->undoes_later) {
+        bad |= json_object_set_new(r->fit, DR_LATER_OPTION, json_integer(dr_queue_now(r->queue)));
+    }
+    json_object_foreach((json_t *)request->fit, key, value)
+    {
+        bad |= add_option(r->fit, key, value);
+    }
+    return bad != 0 ? dr_fail_nomem(err) : DR_OK;
+}
+
+/* A name or a password that is missing here would otherwise only show as a blocked rollback. */
+static enum dr_code check_own_url(const struct dr_rollback *r,
+                                  const struct dr_store_identity *planned, enum dr_place *place_out,
+                                  struct dr_err *err)
+{
+    if (r->op.is_archive_expired || r->op.is_irreversible) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_named_check(r->op.store_url, err);
+    if (rc != DR_OK) {
+        dr_wrap(err, "operation %" PRId64 " needs --url, or its store", r->op.id);
+        return rc;
+    }
+    *place_out = DR_AT_STORE;
+    rc = dr_address_check_name(r->op.store_url, planned, err);
+    return rc == DR_OK && r->op.origin.op_id != 0 ? dr_address_check_login(&r->op, err) : rc;
+}
+
+static enum dr_code refuse_options(const struct dr_op *parent, struct dr_err *err)
+{
+    return dr_fail(err, DR_REFUSED,
+                   "operation %" PRId64 " takes no rollback options; roll it back without, then "
+                   "give them to the rollback of the part that needs them",
+                   parent->id);
+}
+
+static enum dr_code take_url(struct dr_rollback *r, const struct dr_rollback_request *request,
+                             const struct dr_store_identity *planned, enum dr_place *place_out,
+                             struct dr_err *err)
+{
+    if (request->url == NULL) {
+        return request->is_same_database ? dr_fail(err, DR_INPUT, "same_database: needs a url")
+                                         : check_own_url(r, planned, place_out, err);
+    }
+    if (r->op.has_children) {
+        return refuse_options(&r->op, err);
+    }
+    if (dr_runner_find(r->op.store_url, NULL) != NULL) {
+        return dr_fail(err, DR_REFUSED,
+                       "operation %" PRId64 " takes its nodes from the catalog, not from a URL",
+                       r->op.id);
+    }
+    if (dr_url_is_relative(request->url)) {
+        return dr_fail(err, DR_INPUT, "url: an SQLite file needs its full path");
+    }
+    *place_out = DR_AT_STORE;
+    enum dr_code rc =
+        dr_address_check(&r->op, planned, request->url, request->is_same_database, r->words, err);
+    if (rc == DR_OK) {
+        dr_copy_text(r->op.store_url, sizeof r->op.store_url, request->url);
+        r->has_new_url = true;
+    }
+    return rc;
+}
+
+/* An operation that has moved nothing may never have reached its destination. */
+static enum dr_code check_dest(const struct dr_rollback *r, struct dr_err *err)
+{
+    struct dr_dest *dest = NULL;
+    char *text = dr_json_text(r->job);
+    enum dr_code rc =
+        text == NULL ? dr_fail_nomem(err) : dr_dest_create(text, r->op.uid, &dest, err);
+    if (rc == DR_OK && r->op.items_done > 0) {
+        rc = dr_dest_recognise(dest, err);
+    }
+    dr_dest_destroy(dest);
+    dr_free(text);
+    return rc;
+}
+
+static enum dr_code take_dest(struct dr_rollback *r, const struct dr_rollback_request *request,
+                              enum dr_place *place_out, struct dr_err *err)
+{
+    const char *url = request->dest_url;
+    char *text = NULL;
+    json_t *job = NULL;
+    if (url == NULL && !request->keeps_dest) {
+        return DR_OK;
+    }
+    if (url != NULL && (request->keeps_dest || dr_url_is_relative(url))) {
+        return dr_fail(err, DR_INPUT, "dest: %s",
+                       request->keeps_dest ? "cannot be used with keep_dest"
+                                           : "an SQLite file needs its full path");
+    }
+    enum dr_code rc = dr_secrecy_request(r->queue, r->op.id, &text, err);
+    if (rc == DR_OK && text != NULL) {
+        rc = dr_json_parse_upto("stored job", text, strlen(text), strlen(text), &job, err);
+    }
+    dr_free(text);
+    if (rc == DR_OK && json_object_get(job, "dest") == NULL) {
+        rc = dr_fail(err, DR_INPUT, "%s: operation %" PRId64 " has no history table",
+                     url != NULL ? "dest" : "keep_dest", r->op.id);
+    }
+    if (rc != DR_OK || url == NULL) {
+        json_decref(job);
+        return rc;
+    }
+    r->job = job;
+    *place_out = DR_AT_STORE;
+    return json_object_set_new(job, "dest", json_string(url)) == 0 ? check_dest(r, err)
+                                                                   : dr_fail_nomem(err);
+}
+
+static enum dr_code ask_kind(const struct dr_rollback *r, struct dr_err *err)
+{
+    const struct dr_kind *kind = dr_kinds_find(r->op.kind);
+    json_t *summary = NULL;
+    if (kind == NULL || kind->guard_rollback == NULL || r->op.status == DR_O_ROLLED_BACK ||
+        r->op.started_at == 0) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_job_read_summary(r->queue, r->op.id, &summary, err);
+    if (rc == DR_OK) {
+        rc = kind->guard_rollback(json_object_get(summary, "layout"), r->op.uid, err);
+    }
+    json_decref(summary);
+    return rc;
+}
+
+static enum dr_code check_request(struct dr_rollback *r, const struct dr_rollback_request *request,
+                                  enum dr_place *place_out, struct dr_err *err)
+{
+    struct dr_undo_facts facts;
+    const struct dr_op *op = &r->op;
+    *place_out = DR_AT_DATA;
+    if (op->source_op != 0) {
+        return dr_fail(err, DR_REFUSED,
+                       "operation %" PRId64 " is a restore, which cannot be rolled back; to delete "
+                       "what it has restored, run a new purge",
+                       op->id);
+    }
+    enum dr_code rc = dr_queue_undo_facts(r->queue, op->id, &facts, err);
+    r->fit = facts.fit;
+    if (rc == DR_OK) {
+        *place_out = DR_AT_NOTHING;
+        rc = merge_fit(r, request, err);
+    }
+    if (rc == DR_OK && op->archive_until != 0 && !op->is_archive_expired) {
+        rc = dr_secrecy_check(r->queue, op, err);
+    }
+    if (rc == DR_OK) {
+        rc = ask_kind(r, err);
+    }
+    if (rc == DR_OK) {
+        rc = take_dest(r, request, place_out, err);
+    }
+    return rc == DR_OK ? take_url(r, request, &facts.store, place_out, err) : rc;
+}
+
+enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
+                              const struct dr_context *context, const struct dr_op *op,
+                              const struct dr_rollback_request *request, enum dr_place *place_out,
+                              struct dr_err *err)
+{
+    struct dr_rollback_request stored = *request;
+    json_t *home = NULL;
+    *r = (struct dr_rollback){.queue = q,
+                              .context = context,
+                              .op = *op,
+                              .to_step = request->to_step,
+                              .is_stop = request->is_stop};
+    *place_out = DR_AT_STORE;
+    enum dr_code rc = dr_undo_follow_shard(q, op, request->url, request->fit, &home, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (home != NULL) {
+        stored.url = json_string_value(json_object_get(home, "url"));
+        stored.fit = json_object_get(home, "options");
+        stored.is_same_database |= !dr_url_is_same_place(stored.url, op->store_url);
+    }
+    json_t *urls = json_pack("{s:s*, s:s*}", "store", stored.url, "dest", request->dest_url);
+    *place_out = DR_AT_NOTHING;
+    rc = urls == NULL ? dr_fail_nomem(err) : dr_logins_record_names(urls, err);
+    if (rc == DR_OK && dr_queue_is_shared(q)) {
+        rc = dr_logins_hide(urls, true, err);
+    }
+    stored.url = json_string_value(json_object_get(urls, "store"));
+    stored.dest_url = json_string_value(json_object_get(urls, "dest"));
+    if (rc == DR_OK) {
+        rc = check_request(r, &stored, place_out, err);
+    }
+    json_decref(urls);
+    json_decref(home);
+    return rc;
+}
+
+void dr_rollback_fini(struct dr_rollback *r)
+{
+    json_decref(r->fit);
+    json_decref(r->job);
+    r->fit = NULL;
+    r->job = NULL;
+}
+
+enum dr_code dr_rollback_ask(const struct dr_rollback *r, const char *by, const char *reason,
+                             struct dr_err *err)
+{
+    if (r->is_stop && (r->op.status == DR_O_ROLLED_BACK || dr_op_is_incomplete(&r->op))) {
+        return dr_fail(err, DR_REFUSED, "operation %" PRId64 " is rolled back already", r->op.id);
+    }
+    if (r->op.has_children &&
+        json_object_size(r->fit) > (json_object_get(r->fit, DR_LATER_OPTION) != NULL)) {
+        return refuse_options(&r->op, err);
+    }
+    dr_custody_compare_mark(r->queue, true);
+    enum dr_code rc = r->op.archive_until == 0 ? DR_OK : dr_erasure_check_none_lost(r->queue, err);
+    if (rc != DR_OK || (rc = dr_custody_catch_up(r->queue, &r->op, err)) != DR_OK) {
+        return rc;
+    }
+    char *fit = r->has_new_fit ? dr_json_text(r->fit) : NULL;
+    if (r->has_new_fit && fit == NULL) {
+        return dr_fail_nomem(err);
+    }
+    const struct dr_rollback_wish wish = {.to_step = r->to_step,
+                                          .fit_json = fit,
+                                          .store_url = r->has_new_url ? r->op.store_url : NULL,
+                                          .identity = r->words,
+                                          .dest_url =
+                                              json_string_value(json_object_get(r->job, "dest")),
+                                          .by = by,
+                                          .reason = reason};
+    rc = dr_queue_rollback(r->queue, r->op.id, &wish, err);
+    if (rc == DR_OK) {
+        dr_custody_leave_mark(r->queue);
+    }
+    dr_free(fit);
+    return rc;
+}

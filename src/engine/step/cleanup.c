@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Runs a recorded clean-up in the database of its operation's plan. Any thread. */
+#include "engine/step/cleanup.h"
+
+#include <inttypes.h>
+
+#include "engine/address/address.h"
+#include "engine/step/step.h"
+
+enum dr_code dr_address_clean_up(struct dr_queue *q, const struct dr_context *context,
+                                 const struct dr_cleanup *c, struct dr_err *err)
+{
+    struct dr_address_plan plan;
+    struct dr_session s = {0};
+    struct dr_op op = {0};
+    const bool is_for_orphans = dr_step_is_orphans_cleanup(c);
+    enum dr_code rc = is_for_orphans ? dr_queue_op(q, c->op_id, &op, err) : DR_OK;
+    if (rc != DR_OK || (is_for_orphans && op.status != DR_O_STOPPED)) {
+        return rc;
+    }
+    if (op.is_archive_expired) {
+        return dr_queue_note(q, op.id, DR_NOTE_PLAIN,
+                             "the archive has expired before the cleanup; chunks of the last "
+                             "batch's files may remain",
+                             err);
+    }
+    rc = dr_address_read_plan(q, c->op_id, &plan, err);
+    if (rc != DR_OK || (rc = dr_session_open(context, dr_runner_find(c->store_url, c->command),
+                                             c->store_url, &s, err)) != DR_OK) {
+        return rc;
+    }
+    rc = dr_address_confirm(&plan, s.store, err);
+    if (rc == DR_REFUSED) {
+        rc = dr_fail(err, rc,
+                     "the address of operation %" PRId64
+                     " leads to another database now; correct that. If this is the copy that "
+                     "replaces the first one, run drover cleanup --same-database %" PRId64,
+                     c->op_id, c->op_id);
+    }
+    if (rc == DR_OK) {
+        rc = is_for_orphans ? dr_step_clean_up_orphans(q, &op, s.store, c, err)
+                            : dr_session_command(&s, c->node, c->command, err);
+    }
+    dr_session_close(&s);
+    return rc;
+}

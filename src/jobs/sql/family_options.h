@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The options by which a command asks for the kind "sql.purge-family". */
+#pragma once
+
+#include "engine/option.h"
+
+#define DR_SQL_FAMILY_NAME "sql.purge-family"
+
+/* The kind has no command of its own. Other commands include these options and call
+ * dr_sql_family_adopt from their `finish`. */
+/* clang-format off */
+#define DR_OPTIONS_FAMILY \
+    {"keep", "TABLE", "never touch this table, so its parents stay; may be repeated", \
+     DR_OPT_TEXT, .key = "keep", .is_many = true}, \
+    {"relation", "TABLE.COL=PARENT", "a foreign key that is not declared; may be repeated", \
+     DR_OPT_TEXT, .is_many = true}, \
+    {"skip-referenced", NULL, "leave and count rows that something still refers to", \
+     DR_OPT_FLAG, .key = "skip_referenced"}
+/* clang-format on */
+
+/* Makes the draft a job of this kind if its options ask for that. `option` is the command's switch
+ * for it: "with-children" or "tenant-column". */
+enum dr_code dr_sql_family_adopt(struct dr_draft *d, const char *option, struct dr_err *err);

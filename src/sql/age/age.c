@@ -1,0 +1,526 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Turns "older_than" into a condition. It begins with a plain range of the column, which an index
+ * or a partition can serve. Planning thread. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/instant.h"
+#include "base/zone.h"
+#include "sql/age/age.h"
+#include "sql/legal/legal.h"
+#include "sql/select/columns.h"
+
+enum { DAY_S = 86400, DAY_BYTES = 10, PROBES_MAX = 8, PLACEHOLDER = DR_TIME_TYPES };
+
+static const double julian_day_of_1970 = 2440587.5;
+
+#define DAY DR_TIME_DAY_FORM
+#define MOMENT DR_TIME_MOMENT_FORM
+#define IN_UTC "(Z|UTC|[+]00|[+]0000)"
+#define WITH_OFFSET "[+-](0[0-9]|1[0-2]):[0-5][0-9]"
+#define SQLITE_DAY "[0-9][0-9][0-9][0-9]-[0-9][0-9]-[0-9][0-9]*"
+
+/* In a template, @c is the column, @u the cutoff in UTC, @l the same on a clock without a zone, @d
+ * that clock's day, and @s the cutoff in seconds. */
+static const struct dialect {
+    const char *clock; /* gives milliseconds, and the least offset of the server's zone */
+    const char *is_text, *text_before, *instant_before, *instant;
+} dialects[] = {
+    [DR_SQL_POSTGRES] =
+        {
+            "SELECT (extract(epoch FROM now()) * 1000)::bigint, min(extract(epoch FROM (t AT TIME "
+            "ZONE reset_val) - (t AT TIME ZONE 'UTC')))::bigint FROM pg_catalog.pg_settings, "
+            "generate_series(now() - interval '9 months', now(), '3 months') t WHERE name = "
+            "'TimeZone'",
+            "@c ~ '" DAY "$|" MOMENT "(" IN_UTC "|" WITH_OFFSET "){0,1}$'",
+            "CASE WHEN @c ~ '" DAY "$' THEN @c < '@d' ELSE replace(left(@c, 19), 'T', ' ') < CASE "
+            "WHEN @c ~ '" MOMENT "$' THEN '@l' WHEN @c ~ '" MOMENT IN_UTC "$' THEN '@u' WHEN @c ~ "
+            "'" MOMENT WITH_OFFSET "$' THEN to_char(timestamp '@u' + right(@c, 6)::interval, "
+            "'YYYY-MM-DD HH24:MI:SS') END END",
+            "@c < '@u+00'",
+            "floor(extract(epoch FROM min(@c)))::bigint",
+        },
+    [DR_SQL_MARIADB] =
+        {
+            "SELECT UNIX_TIMESTAMP() * 1000, MIN(TIMESTAMPDIFF(SECOND, t, CONVERT_TZ(t, '+00:00', "
+            "@@global.time_zone))) FROM (SELECT UTC_TIMESTAMP() t UNION SELECT UTC_TIMESTAMP() - "
+            "INTERVAL 4 MONTH UNION SELECT UTC_TIMESTAMP() - INTERVAL 8 MONTH) seasons",
+            "@c REGEXP '" DAY "$|" MOMENT "(" IN_UTC "|" WITH_OFFSET "){0,1}$'",
+            "CASE WHEN @c REGEXP '" DAY "$' THEN @c < '@d' WHEN @c REGEXP '" MOMENT "$' THEN "
+            "REPLACE(LEFT(@c, 19), 'T', ' ') < '@l' WHEN @c REGEXP '" MOMENT IN_UTC "$' THEN "
+            "REPLACE(LEFT(@c, 19), 'T', ' ') < '@u' WHEN @c REGEXP '" MOMENT WITH_OFFSET "$' THEN "
+            "CAST(REPLACE(LEFT(@c, 19), 'T', ' ') AS BINARY) < DATE_FORMAT(CONVERT_TZ('@u', "
+            "'+00:00', RIGHT(@c, 6)), '%Y-%m-%d %H:%i:%s') END",
+            /* The first compares local times, of which an hour is repeated each autumn. */
+            "@c < FROM_UNIXTIME(@s) AND UNIX_TIMESTAMP(@c) < @s",
+            "FLOOR(UNIX_TIMESTAMP(min(@c)))",
+        },
+    [DR_SQL_SQLITE] =
+        {
+            NULL,
+            "@c GLOB '" SQLITE_DAY "' AND julianday(@c) IS NOT NULL",
+            "@c GLOB '" SQLITE_DAY "' AND julianday(@c) < julianday(CASE WHEN length(@c) = 10 THEN "
+            "'@d' WHEN substr(@c, 11) GLOB '*[Zz+-]*' THEN '@u' ELSE '@l' END)",
+            NULL,
+            NULL,
+        },
+};
+
+struct writing {
+    const struct dr_sql_age *x;
+    struct dr_sql_table *table;
+    const struct dr_sql_column *column;
+    const struct dialect *dialect;
+    struct dr_str sql;
+};
+
+static enum dr_code begin(struct dr_sqldb *db, const struct dr_sql_age *x, struct writing *w,
+                          struct dr_err *err)
+{
+    *w = (struct writing){.x = x, .dialect = &dialects[dr_sqldb_info(db)->dialect]};
+    enum dr_code rc = dr_sql_table_describe(db, x->schema, x->table, &w->table, err);
+    return rc == DR_OK
+               ? selection_find_column(w->table, "older_than", x->age->column, &w->column, err)
+               : rc;
+}
+
+static enum dr_code end(struct writing *w, enum dr_code rc, struct dr_err *err)
+{
+    const bool is_short = w->sql.is_short;
+    dr_str_fini(&w->sql);
+    dr_sql_table_destroy(w->table);
+    return rc == DR_OK && is_short ? dr_fail_nomem(err) : rc;
+}
+
+static enum dr_code query(struct dr_sqldb *db, struct writing *w, dr_sqldb_row_fn row, void *arg,
+                          struct dr_err *err)
+{
+    return w->sql.is_short ? dr_fail_nomem(err)
+                           : dr_sqldb_query(db, w->sql.data, NULL, 0, row, arg, err);
+}
+
+static void add_template(struct writing *w, const char *text, int64_t cutoff_s)
+{
+    char utc[DR_AGE_TEXT_BYTES];
+    char local[DR_AGE_TEXT_BYTES];
+    (void)dr_age_clock_text(cutoff_s, ' ', utc);
+    (void)dr_age_clock_text(dr_age_local_s(w->x->age, cutoff_s, w->x->usual_s), ' ', local);
+    for (const char *at = text; *at != '\0'; at++) {
+        if (*at != '@') {
+            dr_str_addc(&w->sql, *at);
+        } else if (*++at == 's') {
+            dr_str_addf(&w->sql, "%" PRId64, cutoff_s);
+        } else if (*at == 'd') {
+            dr_str_addn(&w->sql, local, DAY_BYTES);
+        } else {
+            dr_str_add(&w->sql, *at == 'c' ? w->column->quoted : *at == 'u' ? utc : local);
+        }
+    }
+}
+
+/* ---- what the column holds ---- */
+
+static bool is_date(const struct writing *w)
+{
+    const enum dr_logical_type t = w->column->logical;
+    return t == DR_LOGICAL_DATE || t == DR_LOGICAL_TIMESTAMP || t == DR_LOGICAL_TIMESTAMPTZ;
+}
+
+/* SQLite's columns hold anything, but those for text turn numbers into text. */
+static bool may_hold_text(const struct writing *w)
+{
+    return w->table->dialect == DR_SQL_SQLITE || w->column->logical == DR_LOGICAL_TEXT;
+}
+
+static bool may_hold_number(const struct writing *w)
+{
+    const enum dr_logical_type t = w->column->logical;
+    return w->table->dialect == DR_SQL_SQLITE
+               ? t != DR_LOGICAL_TEXT
+               : t == DR_LOGICAL_INTEGER || t == DR_LOGICAL_DECIMAL || t == DR_LOGICAL_FLOAT;
+}
+
+static bool may_hold(const struct writing *w, enum dr_time_type type)
+{
+    return type == DR_TIME_UNKNOWN ? is_date(w) || may_hold_text(w) || may_hold_number(w)
+           : type == DR_TIME_DATE  ? is_date(w)
+           : type == DR_TIME_TEXT  ? may_hold_text(w)
+                                   : type != DR_TIME_OBJECT_ID && may_hold_number(w);
+}
+
+struct probes {
+    bool is_indexed;
+    uint32_t count;
+    unsigned finds[PROBES_MAX]; /* a type, or PLACEHOLDER */
+    unsigned found;
+};
+
+/* With an index each probe is one look-up. Without, they share one scan. */
+static void add_probe(struct writing *w, struct probes *p, unsigned finds, const char *condition)
+{
+    dr_str_add(&w->sql, p->count == 0 ? "SELECT " : ", ");
+    if (p->is_indexed) {
+        dr_str_addf(&w->sql, "(SELECT 1 FROM %s WHERE ", w->table->quoted);
+    } else {
+        dr_str_add(&w->sql, "max(CASE WHEN ");
+    }
+    w->sql.is_short |= condition == NULL;
+    add_template(w, condition == NULL ? "" : condition, 0);
+    dr_str_add(&w->sql, p->is_indexed ? " LIMIT 1)" : " THEN 1 END)");
+    p->finds[p->count++] = finds;
+}
+
+static void add_number_probes(struct writing *w, struct probes *p)
+{
+    const struct dr_age *age = w->x->age;
+    add_probe(w, p, DR_TIME_UNKNOWN, "@c > 0 AND @c < 1e30");
+    add_probe(w, p, PLACEHOLDER, "@c > 0 AND @c < 315532800");
+    for (enum dr_time_type t = DR_TIME_SECONDS; t < DR_TIME_TYPES; t++) {
+        if (t != DR_TIME_NANOSECONDS || age->type == t) {
+            add_probe(w, p, t,
+                      dr_arena_printf(w->x->arena, "@c >= %" PRId64 " AND @c < %" PRId64,
+                                      DR_TIME_PLAUSIBLE_FROM_S * dr_time_per_second(t),
+                                      DR_TIME_PLAUSIBLE_UPTO_S * dr_time_per_second(t)));
+        }
+    }
+}
+
+static enum dr_code take_probes(void *arg, const struct dr_value *v, uint32_t count,
+                                DR_UNUSED struct dr_err *err)
+{
+    struct probes *p = arg;
+    for (uint32_t i = 0; i < count && i < p->count; i++) {
+        p->found |= v[i].type != DR_V_NULL ? 1U << p->finds[i] : 0;
+    }
+    return DR_OK;
+}
+
+static enum dr_code probe(struct dr_sqldb *db, struct writing *w, struct dr_sql_age *x,
+                          struct dr_err *err)
+{
+    struct probes p = {.is_indexed = selection_leads_index(w->table, w->column)};
+    if (is_date(w) && x->drops_partitions) {
+        add_probe(w, &p, PLACEHOLDER, "@c < '1970-01-02'");
+    }
+    if (may_hold_number(w)) {
+        add_number_probes(w, &p);
+    }
+    if (may_hold_text(w)) {
+        add_probe(w, &p, DR_TIME_UNKNOWN, "@c > '' AND @c <> '0' AND @c NOT LIKE '0000-00-00%'");
+        add_probe(w, &p, DR_TIME_TEXT,
+                  dr_arena_printf(x->arena, "@c > '1970' AND %s", w->dialect->is_text));
+    }
+    if (!p.is_indexed) {
+        dr_str_addf(&w->sql, " FROM %s", w->table->quoted);
+    }
+    enum dr_code rc = p.count == 0 ? DR_OK : query(db, w, take_probes, &p, err);
+    x->seen |= (p.found & ~(1U << PLACEHOLDER)) | (is_date(w) ? 1U << DR_TIME_DATE : 0);
+    x->has_placeholder |= (p.found >> PLACEHOLDER & 1) != 0;
+    return rc;
+}
+
+static double number_of(const struct dr_value *v)
+{
+    char text[DR_AGE_TEXT_BYTES * 2] = "";
+    if (v->type == DR_V_TEXT && v->len < sizeof text) {
+        memcpy(text, v->data, v->len);
+    }
+    return v->type == DR_V_INT ? (double)v->i : v->type == DR_V_REAL ? v->r : strtod(text, NULL);
+}
+
+static enum dr_code take_clock(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+                               DR_UNUSED struct dr_err *err)
+{
+    struct dr_sql_age *x = arg;
+    const dr_wall_ms now = (dr_wall_ms)number_of(&v[0]);
+    const int32_t offset_s = (int32_t)number_of(&v[1]);
+    x->now = x->now == 0 || now < x->now ? now : x->now;
+    x->usual_s = offset_s < x->usual_s ? offset_s : x->usual_s;
+    return DR_OK;
+}
+
+enum dr_code dr_sql_age_examine(struct dr_sqldb *db, struct dr_sql_age *x, struct dr_err *err)
+{
+    struct writing w;
+    enum dr_code rc = begin(db, x, &w, err);
+    if (rc == DR_OK && !may_hold(&w, x->age->type)) {
+        rc = dr_fail(err, DR_INPUT, "%s.%s has the type %s, which cannot hold %s", x->table,
+                     w.column->name, w.column->type,
+                     x->age->type == DR_TIME_UNKNOWN ? "a time" : dr_time_type_words(x->age->type));
+    }
+    if (rc == DR_OK && w.dialect->clock == NULL) {
+        x->usual_s = dr_age_offset_here_s(dr_wall_now());
+    } else if (rc == DR_OK) {
+        rc = dr_sqldb_query(db, w.dialect->clock, NULL, 0, take_clock, x, err);
+    }
+    return end(&w, rc == DR_OK ? probe(db, &w, x, err) : rc, err);
+}
+
+/* ---- the condition ---- */
+
+static void add_number(struct writing *w, const char *sign, int64_t seconds)
+{
+    if (w->x->type == DR_TIME_JULIAN) {
+        dr_str_addf(&w->sql, "%s %s %.8f", w->column->quoted, sign,
+                    julian_day_of_1970 + (double)seconds / DAY_S);
+    } else {
+        dr_str_addf(&w->sql, "%s %s %" PRId64, w->column->quoted, sign,
+                    seconds * dr_time_per_second(w->x->type));
+    }
+}
+
+static void add_before(struct writing *w, struct dr_age_span span)
+{
+    const int64_t cutoff_s = dr_age_cutoff_s(w->x->age, span);
+    const enum dr_logical_type logical = w->column->logical;
+    if (cutoff_s == 0) {
+        dr_str_add(&w->sql, "1 = 0");
+    } else if (w->x->type >= DR_TIME_JULIAN) {
+        add_number(w, "<", cutoff_s);
+    } else {
+        add_template(w,
+                     w->x->type == DR_TIME_TEXT          ? w->dialect->text_before
+                     : logical == DR_LOGICAL_TIMESTAMPTZ ? w->dialect->instant_before
+                     : logical == DR_LOGICAL_DATE        ? "@c < '@d'"
+                                                         : "@c < '@l'",
+                     cutoff_s);
+    }
+}
+
+/* A lower end would keep the first partition from being dropped. */
+static void add_lower_end(struct writing *w)
+{
+    const struct dr_sql_age *x = w->x;
+    if (x->type >= DR_TIME_JULIAN) {
+        add_number(w, ">=", dr_age_first_s(x->age, x->type));
+        dr_str_add(&w->sql, " AND ");
+    } else if (x->type == DR_TIME_TEXT || !x->drops_partitions || x->has_placeholder) {
+        add_template(w, "@c >= '1970-01-02' AND ", 0);
+    }
+    if (x->type == DR_TIME_TEXT) { /* a text's offset is less than a day */
+        add_template(w, "@c < '@d' AND ", x->age->cutoff / DR_SECOND_MS + 3 * (int64_t)DAY_S);
+    }
+}
+
+/* "CASE WHEN tenant IN (...) THEN ... END", with each group's condition or its number. The longest
+ * age is first, in case the server takes two of the names for the same. */
+static enum dr_code add_case(struct writing *w, bool is_numbered, struct dr_err *err)
+{
+    const struct dr_age *age = w->x->age;
+    struct selection_list l = {.table = w->table, .arena = w->x->arena, .parts = 1};
+    enum dr_code rc =
+        selection_find_column(w->table, "older_than.tenant", age->tenant, &l.column[0], err);
+    dr_str_add(&w->sql, "CASE");
+    for (size_t g = 0; rc == DR_OK && g <= age->group_count; g++) {
+        const struct dr_age_group *group = g < age->group_count ? &age->group[g] : NULL;
+        dr_str_addf(&w->sql, group == NULL ? " ELSE " : " WHEN %s IN (", l.column[0]->quoted);
+        for (size_t i = 0; rc == DR_OK && group != NULL && i < group->count; i++) {
+            const char *doubt = dr_sql_key_doubt(l.table, l.column[0], group->tenant[i]);
+            rc = doubt == NULL ? selection_list_add(&l, &group->tenant[i], "tenant", i, err)
+                               : dr_fail(err, DR_INPUT, "older_than.ages: %s \"%.60s\" %s",
+                                         age->tenant, group->tenant[i], doubt);
+            dr_str_addf(&w->sql, "%s%s", rc == DR_OK ? l.literal[l.literal_count - 1] : "",
+                        i + 1 < group->count ? "," : ") THEN ");
+        }
+        if (is_numbered) {
+            dr_str_addf(&w->sql, "%zu", g);
+        } else {
+            add_before(w, group == NULL ? age->span : group->span);
+        }
+    }
+    dr_str_add(&w->sql, " END");
+    dr_free(l.literal);
+    return rc;
+}
+
+static enum dr_code add_condition(struct writing *w, struct dr_err *err)
+{
+    const struct dr_age *age = w->x->age;
+    const dr_wall_ms latest = age->cutoff < 0 ? 0 : age->cutoff;
+    add_lower_end(w);
+    add_before(w, (struct dr_age_span){.ms = (uint64_t)(age->now / 1000 * 1000 - latest)});
+    if (age->group_count == 0) {
+        return DR_OK;
+    }
+    dr_str_add(&w->sql, " AND ");
+    return add_case(w, false, err);
+}
+
+static const char *describe(const struct writing *w)
+{
+    const struct dr_sql_age *x = w->x;
+    const char *words = dr_time_type_words(x->type);
+    if (x->type >= DR_TIME_JULIAN || w->column->logical == DR_LOGICAL_TIMESTAMPTZ) {
+        return x->seen == 0 ? "no row has a time" : words;
+    }
+    return dr_age_zone_words(x->age, words, x->usual_s, x->arena);
+}
+
+static enum dr_code choose_type(const struct writing *w, struct dr_sql_age *x, struct dr_err *err)
+{
+    const char *place = dr_arena_printf(x->arena, "%s.%s", x->table, w->column->name);
+    if (place == NULL) {
+        return dr_fail_nomem(err);
+    }
+    if (!may_hold_number(w) && x->seen == 1) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s holds no time such as 2026-01-31 or 2026-01-31T10:00:00Z; select its "
+                       "rows with \"where\"",
+                       place);
+    }
+    enum dr_code rc = dr_age_choose_type(x->age, place, x->seen, &x->type, err);
+    if (x->type == DR_TIME_UNKNOWN) {
+        x->type = may_hold_number(w) ? DR_TIME_SECONDS : DR_TIME_TEXT;
+    }
+    const bool is_epoch = x->type >= DR_TIME_SECONDS;
+    if ((x->seen & ~1U & ~(1U << x->type)) != 0 ||
+        (is_epoch && dr_age_first_s(x->age, x->type) > 1 && x->has_placeholder) ||
+        (is_epoch && x->seen == 1 && !x->has_placeholder)) {
+        x->warning = dr_arena_printf(x->arena, "rows stay if %s does not hold plausible %s", place,
+                                     dr_time_type_words(x->type));
+        return x->warning == NULL ? dr_fail_nomem(err) : rc;
+    }
+    return rc;
+}
+
+static enum dr_code count_row(void *arg, const struct dr_value *value, uint32_t count,
+                              struct dr_err *err)
+{
+    (void)value;
+    (void)count;
+    (void)err;
+    ++*(int *)arg;
+    return DR_OK;
+}
+
+/* A UNION compares as its column does, whether a type or a collation decides that. */
+enum dr_code dr_sql_warn_of_spellings(struct dr_sqldb *db, const struct dr_sql_table *t,
+                                      const struct dr_sql_column *c, struct dr_arena *a,
+                                      const char **warning_out, struct dr_err *err)
+{
+    int rows = 0;
+    if (c->logical != DR_LOGICAL_TEXT && !c->ignores_case &&
+        dr_sqldb_info(db)->dialect != DR_SQL_SQLITE) {
+        return DR_OK;
+    }
+    const char *sql = dr_arena_printf(
+        a, "SELECT %s FROM %s WHERE 1 = 0 UNION SELECT 'a' UNION SELECT 'A'", c->quoted, t->quoted);
+    const enum dr_code rc =
+        sql == NULL ? dr_fail_nomem(err) : dr_sqldb_query(db, sql, NULL, 0, count_row, &rows, err);
+    if (rc == DR_OK && rows == 1) {
+        *warning_out = dr_arena_printf(
+            a,
+            "the collation of %s.%s ignores case, so a tenant's value also selects other spellings",
+            t->name, c->name);
+    }
+    return rc;
+}
+
+enum dr_code dr_sql_age_settle(struct dr_sqldb *db, struct dr_sql_age *x, dr_wall_ms here,
+                               struct dr_err *err)
+{
+    const struct dr_sql_reading own = {.dialect = dr_sqldb_info(db)->dialect,
+                                       .quotes_enclose_names = true};
+    struct writing w;
+    dr_age_fix(x->age, here, x->now);
+    enum dr_code rc = begin(db, x, &w, err);
+    if (rc == DR_OK) {
+        rc = choose_type(&w, x, err);
+    }
+    if (rc == DR_OK) {
+        x->age->reading = describe(&w);
+        rc = add_condition(&w, err);
+    }
+    const struct dr_sql_column *tenant = NULL;
+    if (rc == DR_OK && x->age->group_count > 0 &&
+        (rc = selection_find_column(w.table, "older_than.tenant", x->age->tenant, &tenant, err)) ==
+            DR_OK) {
+        rc = dr_sql_warn_of_spellings(db, w.table, tenant, x->arena, &x->tenant_warning, err);
+    }
+    if (rc == DR_OK && w.sql.len > (size_t)DR_SQL_EXPRESSION_BYTES_MAX / 4 * 3) {
+        rc = dr_fail(err, DR_INPUT,
+                     "older_than.ages: the condition would exceed %d bytes; use fewer different "
+                     "ages, or leave out the tenants that have the default",
+                     DR_SQL_EXPRESSION_BYTES_MAX / 4 * 3);
+    }
+    if (rc == DR_OK && !w.sql.is_short) {
+        rc = dr_sql_translate(&own, "older_than", w.sql.data, x->arena, &x->condition, err);
+    }
+    return end(&w, rc, err);
+}
+
+/* ---- the oldest row ---- */
+
+static enum dr_code take_oldest(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+                                DR_UNUSED struct dr_err *err)
+{
+    const struct writing *w = arg;
+    const struct dr_sql_age *x = w->x;
+    const size_t group = (size_t)number_of(&v[0]);
+    char text[2 * DR_AGE_TEXT_BYTES] = "";
+    dr_wall_ms at = 0;
+    if (x->type == DR_TIME_JULIAN) {
+        at = (dr_wall_ms)((number_of(&v[1]) - julian_day_of_1970) * DR_DAY_MS + 0.5);
+    } else if (x->type >= DR_TIME_SECONDS) {
+        at = (dr_wall_ms)(number_of(&v[1]) * DR_SECOND_MS / (double)dr_time_per_second(x->type));
+    } else if (w->column->logical == DR_LOGICAL_TIMESTAMPTZ) {
+        at = (dr_wall_ms)number_of(&v[1]) * DR_SECOND_MS;
+    } else if (v[1].type == DR_V_TEXT && v[1].len < sizeof text) {
+        memcpy(text, v[1].data, v[1].len);
+        at = dr_age_read_text(x->age, text, x->usual_s);
+    }
+    dr_age_note_oldest(x->age, at,
+                       group < x->age->group_count ? x->age->group[group].span : x->age->span);
+    return DR_OK;
+}
+
+static enum dr_code add_unheld(struct dr_sqldb *db, struct writing *w, struct dr_err *err)
+{
+    const struct dr_sql_age *x = w->x;
+    struct dr_sql_table *t = NULL;
+    struct dr_sql_legal legal = {0};
+    if (!dr_legal_has_holds(x->holds)) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_sql_table_read(db, x->schema, x->table, DR_SQL_FOR_GUARDS, &t, err);
+    if (rc == DR_OK) {
+        rc = dr_sql_legal_read(db, x->holds, t, x->arena, &legal, err);
+    }
+    dr_sql_legal_add(&legal, &w->sql, &(bool){false});
+    dr_sql_table_destroy(t);
+    return rc;
+}
+
+enum dr_code dr_sql_age_find_oldest(struct dr_sqldb *db, const struct dr_sql_age *x,
+                                    const char *where, const char *zone, struct dr_err *err)
+{
+    struct writing w;
+    const bool has_groups = x->age->group_count > 0;
+    enum dr_code rc = begin(db, x, &w, err);
+    dr_str_add(&w.sql, has_groups ? "SELECT " : "SELECT 0");
+    if (rc == DR_OK && has_groups) {
+        rc = add_case(&w, true, err);
+    }
+    if (rc == DR_OK) {
+        dr_str_add(&w.sql, ", ");
+        add_template(
+            &w, w.column->logical == DR_LOGICAL_TIMESTAMPTZ ? w.dialect->instant : "min(@c)", 0);
+        dr_str_addf(&w.sql, " FROM %s WHERE ", w.table->quoted);
+        dr_sql_add_where(&w.sql, where);
+        rc = add_unheld(db, &w, err);
+    }
+    if (rc == DR_OK) {
+        dr_str_add(&w.sql, has_groups ? " GROUP BY 1" : "");
+        rc = selection_enter_zone(db, zone, x->arena, err);
+    }
+    if (rc == DR_OK) {
+        rc = query(db, &w, take_oldest, &w, err);
+    }
+    dr_sqldb_rollback(db);
+    if (rc == DR_UNREACHABLE || rc == DR_BUSY) { /* it timed out, as the survey's count may */
+        dr_err_clear(err);
+        rc = DR_OK;
+    }
+    return end(&w, rc, err);
+}
