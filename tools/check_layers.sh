@@ -1,112 +1,98 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Fails where an #include goes up or sideways between folders, reaches into another folder's private header,
-# or brings in a client library outside its store. The floors are those of ARCHITECTURE.md.
+# Fails where an #include goes up or sideways between folders (tools/layers.txt has their ranks), reaches into
+# another folder's private header or into an adapter, or brings in a client library outside its folder.
 # `tools/check_layers.sh DIR` checks another tree (the checker's own test does that).
 set -eu
 root=${1:-src}
-fail=0
 
-find_rank() {
-    case "$1" in
-    base) rank=0 ;;
-    obs) rank=1 ;;
-    store) rank=2 ;;
-    archive | raft) rank=3 ;;
-    engine) rank=4 ;;
-    jobs | tables | collections | tokenserver) rank=5 ;;
-    care) rank=6 ;;
-    api | cli) rank=7 ;;
-    drover) rank=8 ;;
-    *) rank=none ;;
-    esac
+find "$root" -name '*.[ch]' | LC_ALL=C sort | awk -v root="$root" -v table="$(dirname "$0")/layers.txt" '
+function complain(what) { print file ": " what; bad = 1 }
+function folder_of(name) { return sub(/\/[^\/]*$/, "", name) ? name : "" }
+function top_of(name) { sub(/\/.*/, "", name); return name }
+
+function read_ranks(    line, names, n, ranks, floors) {
+    while ((getline line <table) > 0) {
+        if (line ~ /^#/) continue
+        if (line == "") floors++
+        ranks++
+        for (n = split(line, names); n > 0; n--) {
+            rank[names[n]] = ranks
+            floor[names[n]] = floors
+        }
+    }
 }
 
-complain() {
-    echo "$1" >&2
-    fail=1
+# A library header that matches `names` may only be included by the files that match `users`.
+function library(names, users) { users_of["^(" names ")"] = users }
+
+function may_use_adapter(header) {
+    return folder == "adapters" ||
+        (path == "drover/main.c" && header == "adapters/adapters.h") ||
+        # These kinds manage Qdrant itself, which needs no client library.
+        (path ~ /^jobs\/qdrant\// && header ~ /^adapters\/qdrant\//) ||
+        # These share the form of an archived object with its adapter.
+        (path ~ /^(jobs\/s3_purge\/|archive\/rows\/objects\.c)/ && header == "adapters/objects/objects.h")
 }
 
-check_own_header() {
-    other=${include%%/*}
-    find_rank "$other"
-    theirs=$rank
-    case "$include" in
-    */*) ;;
-    *) complain "$file: \"$include\" has no folder; write it from src/" ; return ;;
-    esac
-    if [ "$theirs" = none ]; then
-        complain "$file: \"$include\" is in no known folder"
-    elif [ "$other" != "$folder" ] && [ "$theirs" -ge "$own" ]; then
-        complain "$file: $folder (rank $own) must not include \"$include\" (rank $theirs)"
-    fi
-    case "$include" in
-    *_private.h)
-        [ "${include%/*}" = "${path%/*}" ] ||
-            complain "$file: \"$include\" is private to ${include%/*}/"
-        ;;
-    esac
-    case "$include" in
-    store/*/*)
-        case "$path:$include" in
-        *:store/values/* | *:store/selection/* | *:store/sql_text/* | *:store/connection/* | *:store/sql_walk/*) ;; # no adapters
-        store/adapters*.c:* | "${include%/*}"/*) ;;
-        jobs/qdrant_*:store/qdrant/*) ;; # kinds that manage Qdrant itself; it needs no client library
-        *) complain "$file: adapters are reached through store/store.h, not \"$include\"" ;;
-        esac
-        ;;
-    esac
+function check_own(header,    other) {
+    other = folder_of(header)
+    if (other == folder) return
+    if (other == "") {
+        complain("\"" header "\" has no folder; write it from src/")
+    } else if (!(other in rank)) {
+        complain("\"" header "\" is not in a folder of tools/layers.txt")
+    } else if (header ~ /_private\.h$/) {
+        complain("\"" header "\" is private to " other "/")
+    } else if (rank[other] >= rank[folder]) {
+        complain(folder " must not include \"" header "\", whose rank is not lower (tools/layers.txt)")
+    } else if (top_of(other) == "adapters") {
+        if (!may_use_adapter(header)) complain("adapters are reached through store/store.h, not \"" header "\"")
+    } else if (floor[other] == floor[folder] && top_of(other) != top_of(folder)) {
+        complain(top_of(folder) " must not include \"" header "\", which is on the same floor")
+    }
 }
 
-check_library_header() {
-    case "$include" in
-    sqlite3.h) case "$path" in base/sql.[ch] | store/sqlite/* | engine/queue/db/*) ;;
-        *) complain "$file: <sqlite3.h> belongs behind base/sql.h, store/sqlite and queue/db" ;; esac ;;
-    jansson.h) case "$path" in base/json.[ch]) ;;
-        *) complain "$file: <jansson.h> comes through base/json.h" ;; esac ;;
-    yaml.h) case "$path" in base/yaml_read.c) ;;
-        *) complain "$file: <yaml.h> belongs to base/yaml_read.c" ;; esac ;;
-    zstd.h) case "$path" in archive/*) ;;
-        *) complain "$file: <zstd.h> belongs to archive/" ;; esac ;;
-    sodium.h) case "$path" in base/cipher.c | archive/keys/*) ;;
-        *) complain "$file: <sodium.h> belongs to base/cipher.c and archive/keys/" ;; esac ;;
-    grpc/* | protobuf-c/*) case "$path" in api/*) ;;
-        *) complain "$file: <$include> belongs to api/" ;; esac ;;
-    raft.h | raft/* | uv.h) case "$path" in raft/*) ;;
-        *) complain "$file: <$include> belongs to raft/*" ;; esac ;;
-    microhttpd.h) case "$path" in api/*) ;;
-        *) complain "$file: <microhttpd.h> belongs to api/" ;; esac ;;
-    openssl/*) case "$path" in tokenserver/* | store/mongodb/* | store/s3/* | store/redis/tls.c | raft/transport*) ;;
-        *) complain "$file: <$include> belongs to tokenserver/, store/mongodb/, store/s3/, store/redis/tls.c and raft/transport*" ;; esac ;;
-    mongoc*|bson*|hiredis*|mysql*|mariadb*|libpq*|curl/*|expat.h) case "$path" in
-        store/values/* | store/selection/* | store/sql_text/* | store/connection/* | store/sql_walk/*)
-            complain "$file: <$include> belongs to an adapter" ;;
-        store/*/*) ;;
-        *) complain "$file: <$include> belongs to its folder in store/" ;; esac ;;
-    esac
+function check_library(header,    names) {
+    for (names in users_of) {
+        if (header ~ names && path !~ "^(" users_of[names] ")") complain("<" header "> belongs to " users_of[names])
+    }
 }
 
-# Lines of "FILE file", "FILE own HEADER" and "FILE library HEADER".
-list_includes() {
-    find "$root" -name '*.[ch]' -exec awk -F '["<>]' '
-        FNR == 1 { print FILENAME, "file" }
-        /^ *# *include *"/ { print FILENAME, "own", $2 }
-        /^ *# *include *</ { print FILENAME, "library", $2 }' {} + | sort
+BEGIN {
+    read_ranks()
+    library("sqlite3.h", "base/sql[.]|adapters/sqlite/|engine/queue/db/")
+    library("jansson.h", "base/json[.]")
+    library("yaml.h", "base/yaml_read.c")
+    library("zstd.h", "archive/")
+    library("sodium.h", "base/cipher.c|archive/keys/")
+    library("grpc/|protobuf-c/|microhttpd.h", "api/")
+    library("raft.h|raft/|uv.h", "raft/")
+    library("openssl/", "tokenserver/|adapters/mongodb/|net/s3/|adapters/redis/tls.c|raft/transport")
+    library("mongoc|bson", "adapters/mongodb/")
+    library("hiredis", "adapters/redis/")
+    library("mysql|mariadb|errmsg.h", "sql/mariadb/|adapters/manticore/")
+    library("libpq", "sql/postgres/")
+    library("curl/", "net/http/")
+    library("expat.h", "net/s3/")
 }
 
-while read -r file kind include; do
-    path=${file#"$root"/}
-    folder=${path%%/*}
-    find_rank "$folder"
-    own=$rank
-    case "$own,$kind" in
-    none,file) complain "$file: folder '$folder' has no rank (see ARCHITECTURE.md)" ;;
-    none,*) ;;
-    *,own) check_own_header ;;
-    *,library) check_library_header ;;
-    esac
-done <<LIST
-$(list_includes)
-LIST
-[ "$fail" = 0 ] && echo "layers: every include goes down"
-exit "$fail"
+{
+    file = $0
+    path = substr(file, length(root) + 2)
+    folder = folder_of(path)
+    if (!(folder in rank)) {
+        complain("the folder \"" folder "\" has no rank; add it to tools/layers.txt")
+        next
+    }
+    while ((getline line <file) > 0) {
+        if (line !~ /^ *# *include *["<]/) continue
+        split(line, part, /["<>]/)
+        if (line ~ /include *"/) check_own(part[2])
+        else check_library(part[2])
+    }
+    close(file)
+}
+
+END { exit bad }' >&2
+echo "layers: every include goes down"
