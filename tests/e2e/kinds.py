@@ -145,7 +145,8 @@ def test_only_their_folders_name_the_kinds(kinds):
     names = [kind["name"] for kind in kinds]
     words = [rf"(?<![\w.>]){re.escape(name)}\b" for name in names if "." in name]
     words += [re.escape('"' + "".join(name.partition(".")[:2]) + '"') for name in names]
-    words += [rf'"jobs/{path.name}/|&dr_{path.name}_(kind|form)\b' for path in (SOURCES / "jobs").iterdir()]
+    folders = [path.relative_to(SOURCES / "jobs") for path in (SOURCES / "jobs").rglob("*") if path.is_dir()]
+    words += [rf'"jobs/{folder}/|&dr_{"_".join(folder.parts)}_(kind|form)\b' for folder in folders]
     pattern = re.compile("|".join(words))
     inside, outside = [], []
     for path in sorted(SOURCES.rglob("*.[ch]")):
