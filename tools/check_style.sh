@@ -29,8 +29,9 @@ LC_ALL=C awk '
     /rc = rc == DR_OK/ { complain(FNR, "write the condition as an if, or leave with goto out") }
     /^extern [^"(]*[;=]/ && !/^extern const / { complain(FNR, "no extern variables") }
     END { exit bad }' "$@" >&2 || fail=1
-for folder in src/*/; do
-    if [ "$folder" != src/drover/ ] && [ ! -f "$folder/README.md" ]; then
+# Every folder of src/ that has C files in it or below it.
+for folder in $(printf '%s\n' "$@" | awk '/^src\// { while (sub(/\/[^\/]*$/, "") && /\//) if (!seen[$0]++) print }'); do
+    if [ ! -f "$folder/README.md" ]; then
         echo "$folder: has no README.md" >&2
         fail=1
     fi
