@@ -5,8 +5,8 @@
 
 #include "cli/names.h"
 #include "cli/remote_private.h"
+#include "tables/catalog/record.h"
 #include "tables/catalog/table.h"
-#include "tables/record.h"
 
 /* The length of a list, which a daemon may send as just a number. */
 static long long how_many(const json_t *t, const char *key)

@@ -8,7 +8,7 @@
 #include "base/words.h"
 #include "shards/privileges.h"
 #include "shards/script.h"
-#include "store/store_private.h"
+#include "store/handle.h"
 
 struct admin_script admin_begin(struct dr_store *s, const struct dr_shard_id *id,
                                 struct dr_err *err)

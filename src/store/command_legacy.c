@@ -7,7 +7,7 @@
 #include <strings.h>
 
 #include "base/words.h"
-#include "store/store_private.h"
+#include "store/handle.h"
 
 struct reader {
     const char *at;

@@ -5,9 +5,9 @@
 
 #include "base/named.h"
 #include "base/url.h"
-#include "engine/custody/secrecy.h"
 #include "engine/kind.h"
 #include "engine/operation/logins.h"
+#include "engine/secrecy/secrecy.h"
 #include "engine/worker/worker_private.h"
 #include "store/sharded.h"
 
