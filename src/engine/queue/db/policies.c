@@ -326,11 +326,12 @@ enum dr_code dr_q_suspend_policy(struct dr_queue *q, int64_t op_id, const char *
     char reason[DR_NAME_BYTES];
     const dr_wall_ms now = dr_queue_now(q);
     (void)snprintf(reason, sizeof reason, "%s of operation %lld", what, (long long)op_id);
-    enum dr_code rc = dr_q_run(&q->w, err, suspend, "issi", op_id, or_empty(by), reason, now);
+    enum dr_code rc = dr_q_run(&q->w, err, suspend, "issi", op_id, dr_or_empty(by), reason, now);
     if (rc == DR_OK) {
         rc = dr_q_run(&q->w, err, reopen, "i", op_id);
     }
-    return rc == DR_OK ? dr_q_run(&q->w, err, audit, "issi", op_id, or_empty(by), reason, now) : rc;
+    return rc == DR_OK ? dr_q_run(&q->w, err, audit, "issi", op_id, dr_or_empty(by), reason, now)
+                       : rc;
 }
 
 /* --- facts and marks -------------------------------------------------------------------------- */
