@@ -47,6 +47,16 @@ enum dr_code {
         DR_CODE_COUNT
 };
 
+/* Returns the code unless it is DR_OK. Never use it while the function holds a lock, a transaction
+ * or anything else that DR_AUTO does not release; write `goto out` there. */
+#define DR_TRY(...)                                                                                \
+    do {                                                                                           \
+        const enum dr_code dr_tried = (__VA_ARGS__);                                               \
+        if (dr_tried != DR_OK) {                                                                   \
+            return dr_tried;                                                                       \
+        }                                                                                          \
+    } while (0)
+
 enum { DR_ERR_BYTES = 1024 };
 
 struct dr_err {

@@ -10,6 +10,7 @@
 #include "base/date.h"
 #include "base/err.h"
 #include "base/units.h"
+#include "base/mem.h"
 
 enum { DR_JSON_KEYS_MAX = 64, DR_JSON_BYTES_MAX = 4 * 1024 * 1024, DR_JSON_DEPTH_MAX = 32 };
 
@@ -99,3 +100,8 @@ bool dr_jr_date(struct dr_jr *r, const char *key, bool is_required, struct dr_da
 const char *dr_jr_spelling(struct dr_jr *r, const char *key, const char *old);
 /* Refuse unknown keys (naming the nearest known one) and return the first mistake's code. */
 DR_MUST enum dr_code dr_jr_finish(struct dr_jr *r);
+
+static inline void dr_auto_json(json_t **p)
+{
+    json_decref(*p);
+}

@@ -6,6 +6,7 @@
 
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 #include "base/err.h"
 
@@ -19,6 +20,20 @@ void *dr_memdup(const void *data, size_t bytes); /* bytes 0 gives a valid 1-byte
 char *dr_asprintf(const char *fmt, ...) DR_PRINTF(1, 2);
 void dr_free(void *p);
 
+/* Releases a local variable's memory when its block ends, by calling dr_auto_KIND with its address:
+ *
+ *     DR_AUTO(free) char *name = dr_strdup(text);
+ *
+ * The variable needs an initialiser, and no goto or case may jump past it. */
+#define DR_AUTO(kind) __attribute__((cleanup(dr_auto_##kind)))
+
+static inline void dr_auto_free(void *address)
+{
+    void *p = NULL;
+    memcpy(&p, address, sizeof p); /* the variable may point to any type */
+    dr_free(p);
+}
+
 /* Make the n-th allocation from now fail, once (n = 1 is the next); 0 switches it off. Returns how
  * many allocations were made since the last call. For tests. */
 uint64_t dr_mem_fail_at(uint64_t n);
@@ -28,6 +43,12 @@ struct dr_arena;
 struct dr_arena *dr_arena_create(size_t block_bytes);
 void dr_arena_reset(struct dr_arena *a);
 void dr_arena_destroy(struct dr_arena *a);
+
+static inline void dr_auto_arena(struct dr_arena **p)
+{
+    dr_arena_destroy(*p);
+}
+
 void *dr_arena_alloc(struct dr_arena *a,
                      size_t bytes); /* 16-byte aligned, not zeroed; NULL: short */
 void *dr_arena_memdup(struct dr_arena *a, const void *data, size_t bytes);

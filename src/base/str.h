@@ -8,6 +8,7 @@
 #include <stdint.h>
 
 #include "base/err.h"
+#include "base/mem.h"
 
 struct dr_str {
     char *data; /* NUL-terminated whenever it is not NULL */
@@ -18,6 +19,12 @@ struct dr_str {
 
 void dr_str_init(struct dr_str *s);
 void dr_str_fini(struct dr_str *s);
+
+static inline void dr_auto_str(struct dr_str *p)
+{
+    dr_str_fini(p);
+}
+
 void dr_str_clear(struct dr_str *s); /* keeps the memory, forgets a failure */
 void dr_str_add(struct dr_str *s, const char *text);
 void dr_str_addn(struct dr_str *s, const void *data, size_t bytes);

@@ -7,6 +7,7 @@
 #include <stddef.h>
 
 #include "base/err.h"
+#include "base/mem.h"
 
 /* Whether `data` begins with a byte-order mark or like UTF-16 or UTF-32 without one. */
 bool dr_text_needs_decoding(const char *data, size_t bytes);
@@ -28,3 +29,8 @@ const char *dr_text_source(const char *path);
 void dr_text_keep_first_line(char *text);
 /* Overwrites and frees a secret. Accepts NULL. */
 void dr_text_wipe(char *text);
+
+static inline void dr_auto_secret(char **p)
+{
+    dr_text_wipe(*p);
+}

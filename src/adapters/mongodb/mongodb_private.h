@@ -371,3 +371,8 @@ DR_MUST enum dr_code mongodb_identify(void *impl, const char *node, struct dr_st
                                       struct dr_err *err);
 DR_MUST enum dr_code mongodb_publish(void *impl, const char *spec, const char *state,
                                      struct dr_err *err);
+
+static inline void dr_auto_bson(bson_t **p)
+{
+    bson_destroy(*p);
+}

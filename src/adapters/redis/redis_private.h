@@ -586,3 +586,8 @@ DR_MUST enum dr_code redis_outline(void *impl, const char *database, json_t *tab
 extern const struct dr_legal_ops redis_legal_ops;
 /* For a store with holds: whether a key may be picked. */
 bool redis_legal_admits(const struct redis_store *s, const struct dr_item *item);
+
+static inline void dr_auto_reply(redisReply **p)
+{
+    freeReplyObject(*p);
+}

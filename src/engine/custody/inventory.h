@@ -22,6 +22,12 @@ DR_MUST enum dr_code dr_inventory_take(struct dr_queue *q, const struct dr_op *o
 DR_MUST enum dr_code dr_inventory_take_bare(const struct dr_archive_place *place,
                                             struct dr_inventory *out, struct dr_err *err);
 void dr_inventory_fini(struct dr_inventory *v);
+
+static inline void dr_auto_inventory(struct dr_inventory *p)
+{
+    dr_inventory_fini(p);
+}
+
 /* Whether a failure of dr_inventory_check is about the segment, and not about this process or
  * its access to a bucket. */
 bool dr_inventory_is_damage(const struct dr_repository *r, enum dr_code rc);
