@@ -36,11 +36,10 @@ static enum dr_code copy_keys(const json_t *keys, struct dr_api_selection *s, st
     }
     s->look.key = (const char *const *)s->key;
     s->look.key_count = count;
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = copy_key(json_array_get(keys, i), i, &s->key[i], err);
+    for (size_t i = 0; i < count; i++) {
+        DR_TRY(copy_key(json_array_get(keys, i), i, &s->key[i], err));
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_api_selection_read(struct dr_jr *r, struct dr_api_selection *out,
@@ -51,13 +50,15 @@ enum dr_code dr_api_selection_read(struct dr_jr *r, struct dr_api_selection *out
     (void)dr_jr_string(r, "table", false, &out->look.table);
     (void)dr_jr_object(r, "filter", false, &filter);
     (void)dr_jr_array(r, "keys", false, DR_ROWS_KEYS_MAX, &keys);
-    enum dr_code rc = dr_jr_finish(r);
-    if (rc == DR_OK && filter != NULL) {
+    DR_TRY(dr_jr_finish(r));
+    if (filter != NULL) {
         out->filter = dr_json_text_in_order(filter);
         out->look.filter = out->filter;
-        rc = out->filter == NULL ? dr_fail_nomem(err) : DR_OK;
+        if (out->filter == NULL) {
+            return dr_fail_nomem(err);
+        }
     }
-    return rc == DR_OK && keys != NULL ? copy_keys(keys, out, err) : rc;
+    return keys != NULL ? copy_keys(keys, out, err) : DR_OK;
 }
 
 void dr_api_selection_fini(struct dr_api_selection *s)
@@ -113,15 +114,11 @@ enum dr_code dr_api_open_archive(struct dr_call *c, struct dr_rows **out, struct
     struct dr_op op;
     struct dr_queue *q = c->api->serve->queue;
     c->place = DR_AT_DATA;
-    enum dr_code rc = dr_queue_op(q, c->op_id, &op, err);
-    if (rc == DR_OK) {
-        rc = dr_look_open(q, &op, out, err);
-    }
-    if (rc == DR_OK) {
-        dr_rows_stop_when(*out, &c->api->is_stopping);
-        c->place = DR_AT_NOTHING; /* a table that is not found now is a mistake in the request */
-    }
-    return rc;
+    DR_TRY(dr_queue_op(q, c->op_id, &op, err));
+    DR_TRY(dr_look_open(q, &op, out, err));
+    dr_rows_stop_when(*out, &c->api->is_stopping);
+    c->place = DR_AT_NOTHING; /* a table that is not found now is a mistake in the request */
+    return DR_OK;
 }
 
 typedef enum dr_code read_fn(struct dr_call *c, const struct dr_look *look, struct dr_err *err);
@@ -190,15 +187,15 @@ static enum dr_code audit_search(struct dr_call *c, const struct dr_look *look, 
 {
     const json_t *found = json_object_get(c->reply, "found");
     int64_t last = 0;
-    enum dr_code rc = dr_api_audit_rows(c, 0, "searched all archives", look, err);
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(found); i++) {
+    DR_TRY(dr_api_audit_rows(c, 0, "searched all archives", look, err));
+    for (size_t i = 0; i < json_array_size(found); i++) {
         const int64_t op_id = dr_json_get_integer(json_array_get(found, i), "operation");
         if (op_id != last) {
-            rc = dr_api_audit_rows(c, op_id, "found archived rows", look, err);
+            DR_TRY(dr_api_audit_rows(c, op_id, "found archived rows", look, err));
         }
         last = op_id;
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code search(struct dr_call *c, const struct dr_look *look, struct dr_err *err)
@@ -206,8 +203,8 @@ static enum dr_code search(struct dr_call *c, const struct dr_look *look, struct
     if (look->key_count == 0 && look->filter == NULL) {
         return dr_fail(err, DR_INPUT, "body.keys: is missing; a search needs keys or a filter");
     }
-    enum dr_code rc = dr_look_find(c->api->serve->queue, look, &c->reply, err);
-    return rc == DR_OK ? audit_search(c, look, err) : rc;
+    DR_TRY(dr_look_find(c->api->serve->queue, look, &c->reply, err));
+    return audit_search(c, look, err);
 }
 
 static enum dr_code answer_rows(struct dr_call *c, read_fn *run, bool has_pages, struct dr_err *err)
@@ -258,17 +255,13 @@ enum dr_code dr_api_archives_import(struct dr_call *c, struct dr_err *err)
     dr_jr_init(&r, c->json, "body", err);
     (void)dr_jr_string(&r, "path", false, &request.path);
     (void)dr_jr_bool(&r, "dry_run", false, &request.is_dry_run);
-    enum dr_code rc = dr_jr_finish(&r);
-    if (rc == DR_OK && request.path != NULL) {
-        rc = check_path(request.path, err);
+    DR_TRY(dr_jr_finish(&r));
+    if (request.path != NULL) {
+        DR_TRY(check_path(request.path, err));
     }
     request.path = request.path != NULL ? request.path : request.archive_url;
-    if (rc == DR_OK) {
-        rc = dr_api_begin_plan(c->api, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_custody_import(c->api->serve->queue, &request, &c->reply, err);
-        dr_api_end_plan(c->api);
-    }
+    DR_TRY(dr_api_begin_plan(c->api, err));
+    enum dr_code rc = dr_custody_import(c->api->serve->queue, &request, &c->reply, err);
+    dr_api_end_plan(c->api);
     return rc;
 }

@@ -147,9 +147,9 @@ enum dr_code dr_rest_point(struct dr_call *c, struct dr_err *err)
 enum dr_code dr_rest_index(struct dr_call *c, struct dr_err *err)
 {
     struct dr_cluster_reply reply = {0};
+    DR_AUTO(json)
     json_t *body = json_pack("{s:s}", "field_name", c->param2); /* the verb refuses NULL */
     bool is_asked = ask_points(c, body, &reply);
-    json_decref(body);
     return is_asked ? dr_rest_answer(c, &reply, err) : DR_OK;
 }
 

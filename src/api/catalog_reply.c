@@ -30,7 +30,7 @@ char *dr_rest_text(json_t *reply, bool has_numeric_ids)
         seconds[--length] = '\0';
     }
     (void)json_object_del(reply, "time");
-    char *text = dr_json_text(reply);
+    DR_AUTO(free) char *text = dr_json_text(reply);
     if (text == NULL) {
         return NULL;
     }
@@ -39,7 +39,6 @@ char *dr_rest_text(json_t *reply, bool has_numeric_ids)
     dr_str_init(&s);
     dr_str_addn(&s, text, bytes - 1);
     dr_str_addf(&s, ",\"time\":%s}", seconds);
-    dr_free(text);
     if (has_numeric_ids) {
         (void)dr_rest_respell_ids(&s, false);
     }

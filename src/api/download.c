@@ -35,7 +35,7 @@ struct download {
 
 static void destroy_download(void *arg)
 {
-    struct download *d = arg;
+    DR_AUTO(free) struct download *d = arg;
     dr_export_close(d->export);
     dr_rows_close(d->rows);
     dr_str_fini(&d->head);
@@ -43,7 +43,6 @@ static void destroy_download(void *arg)
     dr_str_fini(&d->frame);
     json_decref(d->warning_list);
     (void)atomic_fetch_sub(&d->api->exports, 1);
-    dr_free(d);
 }
 
 /* Puts the length in front of a piece. The end gets the length 0, and the summary after it. */
@@ -54,17 +53,16 @@ static enum dr_code frame_piece(struct download *d, struct dr_err *err)
     if (d->unsent_bytes > 0) {
         dr_str_addn(&d->frame, d->unsent, d->unsent_bytes);
     } else {
+        DR_AUTO(json)
         json_t *summary =
             json_pack("{s:I, s:O, s:o, s:o}", "rows", (json_int_t)dr_export_count(d->export),
                       "warnings", d->warning_list, "gaps", dr_look_gaps(d->rows), "missing_key",
                       dr_show_text_json(dr_rows_missing_key(d->rows)));
-        char *text = summary != NULL ? dr_json_text_in_order(summary) : NULL;
-        json_decref(summary);
+        DR_AUTO(free) char *text = summary != NULL ? dr_json_text_in_order(summary) : NULL;
         if (text == NULL) {
             return dr_fail_nomem(err);
         }
         dr_str_add(&d->frame, text);
-        dr_free(text);
         d->has_summary = true;
     }
     d->unsent = dr_str_text(&d->frame);
@@ -101,10 +99,7 @@ static enum dr_code make_piece(struct download *d, struct dr_err *err)
 static enum dr_code make_head(struct download *d, struct dr_err *err)
 {
     while (!d->has_ended && d->head.len < HEAD_BYTES) {
-        enum dr_code rc = make_piece(d, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(make_piece(d, err));
         if (!d->has_ended) {
             dr_str_addn(&d->head, d->unsent, d->unsent_bytes);
         }
@@ -179,12 +174,8 @@ static enum dr_code begin(struct dr_call *c, struct download *d, struct dr_look 
         rc = dr_export_open(d->rows, &query, &options, &d->export, err);
     }
     dr_look_query_fini(&query);
-    if (rc == DR_OK) {
-        rc = make_head(d, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
+    DR_TRY(make_head(d, err));
     if (look.table == NULL && dr_rows_table_count(d->rows) == 1) {
         look.table = dr_rows_table_at(d->rows, 0)->shown;
     }
@@ -194,18 +185,16 @@ static enum dr_code begin(struct dr_call *c, struct download *d, struct dr_look 
 
 static void add_disposition(struct MHD_Response *response, const char *name)
 {
-    char *value = dr_asprintf("attachment; filename=\"%s\"", name);
+    DR_AUTO(free) char *value = dr_asprintf("attachment; filename=\"%s\"", name);
     (void)MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_DISPOSITION,
                                   value != NULL ? value : "attachment");
-    dr_free(value);
 }
 
 /* The codes of the gaps that are known before the first byte is sent. */
 static void add_gaps(struct MHD_Response *response, const struct dr_rows *rows)
 {
-    struct dr_str codes;
-    json_t *gaps = dr_look_gaps(rows);
-    dr_str_init(&codes);
+    DR_AUTO(str) struct dr_str codes = {0};
+    DR_AUTO(json) json_t *gaps = dr_look_gaps(rows);
     for (size_t i = 0; i < json_array_size(gaps); i++) {
         dr_str_addf(&codes, "%s%s", i > 0 ? ", " : "",
                     dr_json_get_text(json_array_get(gaps, i), "code"));
@@ -213,8 +202,6 @@ static void add_gaps(struct MHD_Response *response, const struct dr_rows *rows)
     if (codes.len > 0) {
         (void)MHD_add_response_header(response, "Drover-Gaps", dr_str_text(&codes));
     }
-    dr_str_fini(&codes);
-    json_decref(gaps);
 }
 
 static enum dr_code answer(struct dr_call *c, const struct dr_look *look,

@@ -54,16 +54,13 @@ enum dr_code dr_api_erasure_submit(struct dr_call *c, struct dr_err *err)
         rc = dr_api_submit_job(c, job, err);
     }
     json_decref(job);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    json_t *operation = c->reply;
+    DR_TRY(rc);
+    DR_AUTO(json) json_t *operation = c->reply;
     const int64_t op_id = dr_json_get_integer(operation, "id");
     if ((rc = read_erasure(c, op_id, &c->reply, err)) == DR_OK) {
         dr_json_put(&c->reply, "repeated", json_incref(json_object_get(operation, "repeated")));
         (void)snprintf(c->location, sizeof c->location, "/erasures/%lld", (long long)op_id);
     }
-    json_decref(operation);
     return rc == DR_OK && c->reply == NULL ? dr_fail_nomem(err) : rc;
 }
 
@@ -88,7 +85,8 @@ static enum dr_code add_erasure(void *arg, const struct dr_erasure *e, struct dr
 enum dr_code dr_api_erasures(struct dr_call *c, struct dr_err *err)
 {
     struct listing l = {.queue = c->api->serve->queue, .before = INT64_MAX, .limit = LISTED};
-    enum dr_code rc = dr_call_query_i64(c, "before", 1, INT64_MAX, &l.before, err);
+    DR_TRY(dr_call_query_i64(c, "before", 1, INT64_MAX, &l.before, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK ||
         (rc = dr_call_query_i64(c, "limit", 1, LISTED_MAX, &l.limit, err)) != DR_OK) {
         return rc;

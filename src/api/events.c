@@ -90,27 +90,23 @@ static enum dr_code read_list(const struct stream *s, json_t **out, struct dr_er
 static enum dr_code read_one(const struct stream *s, json_t **out, struct dr_err *err)
 {
     struct dr_op op;
-    enum dr_code rc = dr_queue_op(s->api->serve->queue, s->op_id, &op, err);
-    if (rc == DR_OK) {
-        /* The charts of an ended operation stop where it ended. */
-        const dr_mono_ms until =
-            dr_mono_now() - (op.ended_at != 0 ? dr_wall_now() - op.ended_at : 0);
-        *out = json_pack("{s:o, s:o}", "operation", live_json(s->api, &op), "timeline",
-                         dr_timeline_json(s->api->timeline, until, op.id));
-    }
-    return rc;
+    DR_TRY(dr_queue_op(s->api->serve->queue, s->op_id, &op, err));
+    /* The charts of an ended operation stop where it ended. */
+    const dr_mono_ms until = dr_mono_now() - (op.ended_at != 0 ? dr_wall_now() - op.ended_at : 0);
+    *out = json_pack("{s:o, s:o}", "operation", live_json(s->api, &op), "timeline",
+                     dr_timeline_json(s->api->timeline, until, op.id));
+    return DR_OK;
 }
 
 static enum dr_code next_event(struct stream *s, struct dr_err *err)
 {
-    json_t *state = NULL;
+    DR_AUTO(json) json_t *state = NULL;
     enum dr_code rc = s->op_id != 0 ? read_one(s, &state, err) : read_list(s, &state, err);
     char *text = rc == DR_OK && state != NULL
                      ? json_dumps(state, JSON_COMPACT | JSON_REAL_PRECISION(4))
                      : NULL;
     char *event = text != NULL ? dr_asprintf("data: %s\n\n", text) : NULL;
     free(text);
-    json_decref(state);
     if (event == NULL) {
         return rc != DR_OK ? rc : dr_fail_nomem(err);
     }
@@ -143,10 +139,9 @@ static ssize_t read_stream(void *arg, uint64_t position, char *buf, size_t buf_b
 
 static void destroy_stream(void *arg)
 {
-    struct stream *s = arg;
+    DR_AUTO(free) struct stream *s = arg;
     (void)atomic_fetch_sub(&s->api->streams, 1);
     dr_free(s->event);
-    dr_free(s);
 }
 
 static enum dr_code read_query(const struct dr_call *c, struct stream *s, struct dr_err *err)
@@ -157,8 +152,8 @@ static enum dr_code read_query(const struct dr_call *c, struct stream *s, struct
     }
     dr_copy_text(s->search, sizeof s->search, search != NULL ? search : "");
     (void)MHD_http_unescape(s->search);
-    enum dr_code rc = dr_call_query_i64(c, "operation", 1, INT64_MAX, &s->op_id, err);
-    return rc == DR_OK ? dr_call_query_i64(c, "offset", 0, INT32_MAX, &s->offset, err) : rc;
+    DR_TRY(dr_call_query_i64(c, "operation", 1, INT64_MAX, &s->op_id, err));
+    return dr_call_query_i64(c, "offset", 0, INT32_MAX, &s->offset, err);
 }
 
 enum dr_code dr_api_events(struct dr_call *c, struct dr_err *err)

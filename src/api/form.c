@@ -23,11 +23,10 @@ static enum dr_code give_option(const struct dr_option *o, const json_t *value, 
     if (!o->is_many || json_array_size(value) == 0) {
         return give_value(o, value, given, err);
     }
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(value); i++) {
-        rc = give_value(o, json_array_get(value, i), given, err);
+    for (size_t i = 0; i < json_array_size(value); i++) {
+        DR_TRY(give_value(o, json_array_get(value, i), given, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static const char *name_in(const json_t *options, const char *name)
@@ -45,15 +44,14 @@ static enum dr_code read_options(const struct dr_form *form, const json_t *optio
 {
     struct dr_jr r;
     const json_t *value = NULL;
-    enum dr_code rc = DR_OK;
     dr_jr_init(&r, options, "body.options", err);
-    for (const struct dr_option *o = form->options; rc == DR_OK && o->name != NULL; o++) {
+    for (const struct dr_option *o = form->options; o->name != NULL; o++) {
         if (o->type != DR_OPT_ALIAS && !dr_access_is_cli_only(o) &&
             dr_jr_any(&r, name_in(options, o->name), o->is_required, &value)) {
-            rc = give_option(o, value, given, err);
+            DR_TRY(give_option(o, value, given, err));
         }
     }
-    return rc == DR_OK ? dr_jr_finish(&r) : rc;
+    return dr_jr_finish(&r);
 }
 
 enum dr_code dr_api_job_of_form(const char *kind_name, const char *name, const json_t *options,

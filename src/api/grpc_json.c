@@ -242,13 +242,12 @@ static bool is_map(const ProtobufCFieldDescriptor *f)
 
 static bool add_entry(json_t *map, const ProtobufCMessage *entry)
 {
-    json_t *pair = dr_pb_to_json(entry); /* {"key", "value"} */
+    DR_AUTO(json) json_t *pair = dr_pb_to_json(entry); /* {"key", "value"} */
     const char *key = dr_json_get_text(pair, "key");
     json_t *value = json_object_get(pair, "value");
     bool is_added =
         pair != NULL && json_object_set_new(map, key != NULL ? key : "",
                                             value != NULL ? json_incref(value) : json_null()) == 0;
-    json_decref(pair);
     return is_added;
 }
 

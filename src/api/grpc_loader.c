@@ -8,8 +8,8 @@ static struct dr_module grpc = {.name = "collections", .package = "drover-collec
 enum dr_code dr_grpc_start(struct dr_api *api, struct dr_grpc **out, struct dr_err *err)
 {
     *out = NULL;
-    enum dr_code rc = dr_module_load(&grpc, err);
-    return rc == DR_OK ? DR_MODULE_FUNCTION(&grpc, dr_grpc_start)(api, out, err) : rc;
+    DR_TRY(dr_module_load(&grpc, err));
+    return DR_MODULE_FUNCTION(&grpc, dr_grpc_start)(api, out, err);
 }
 
 uint16_t dr_grpc_port(const struct dr_grpc *g)

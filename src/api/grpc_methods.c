@@ -477,7 +477,7 @@ static void ask(struct dr_cluster *cluster, const struct dr_grpc_method *m,
         fail_fault(out, &f);
         return;
     }
-    json_t *body = m->body(request);
+    DR_AUTO(json) json_t *body = m->body(request);
     if (body == NULL) {
         fail(out, GRPC_STATUS_INTERNAL, "Service internal error: ", "out of memory");
     } else if (!take_timeout(request, deadline_ms, &who->timeout_ms, &f) ||
@@ -489,7 +489,6 @@ static void ask(struct dr_cluster *cluster, const struct dr_grpc_method *m,
             fail(out, dr_class_grpc(reply->class), "", reply->message);
         }
     }
-    json_decref(body);
 }
 
 void dr_grpc_run(struct dr_cluster *cluster, const struct dr_grpc_method *m, const char *who,
@@ -499,16 +498,14 @@ void dr_grpc_run(struct dr_cluster *cluster, const struct dr_grpc_method *m, con
     struct dr_cluster_reply reply = {0};
     struct dr_cluster_caller caller = {.who = who};
     int64_t begin_us = dr_mono_us();
-    json_t *request = unpack(m, data, bytes, out);
+    DR_AUTO(json) json_t *request = unpack(m, data, bytes, out);
     if (request != NULL && m->verb != NULL) {
         ask(cluster, m, &caller, timeout_ms, request, &reply, out);
     }
     if (request != NULL && out->status == GRPC_STATUS_OK) {
-        json_t *shaped = m->shape(reply.result);
+        DR_AUTO(json) json_t *shaped = m->shape(reply.result);
         pack(m, shaped, begin_us, out);
-        json_decref(shaped);
     }
-    json_decref(request);
     dr_cluster_reply_fini(&reply);
 }
 #endif

@@ -450,10 +450,7 @@ enum dr_code dr_grpc_start(struct dr_api *api, struct dr_grpc **out, struct dr_e
 {
     const char *where = api->serve->grpc_listen;
     *out = NULL;
-    enum dr_code rc = dr_listen_check("--grpc-listen", where, api->tokens == NULL, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_listen_check("--grpc-listen", where, api->tokens == NULL, err));
     struct dr_grpc *g = dr_calloc(1, sizeof *g);
     if (g == NULL) {
         return dr_fail_nomem(err);
@@ -467,7 +464,7 @@ enum dr_code dr_grpc_start(struct dr_api *api, struct dr_grpc **out, struct dr_e
         g->slot[i].server = g;
         (void)pthread_mutex_init(&g->slot[i].mutex, NULL);
     }
-    rc = listen_at(g, where, err);
+    enum dr_code rc = listen_at(g, where, err);
     if (rc == DR_OK) {
         grpc_server_start(g->server);
         g->active = SLOTS;

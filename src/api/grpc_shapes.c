@@ -65,9 +65,8 @@ static json_t *selector_json(const Qdrant__ShardKeySelector *s)
 
 static json_t *inner_json(const ProtobufCMessage *m, const char *key)
 {
-    json_t *object = dr_pb_to_json(m);
+    DR_AUTO(json) json_t *object = dr_pb_to_json(m);
     json_t *inner = json_incref(json_object_get(object, key));
-    json_decref(object);
     return inner;
 }
 

@@ -37,57 +37,51 @@ static enum dr_code look(struct dr_call *c, struct dr_health_report *out, struct
 
 enum dr_code dr_api_health(struct dr_call *c, struct dr_err *err)
 {
-    struct dr_health_report r = {0};
-    enum dr_code rc = look(c, &r, err);
-    if (rc == DR_OK) {
-        c->reply = dr_health_json(&r);
-        rc = c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
+    DR_AUTO(health_report) struct dr_health_report r = {0};
+    DR_TRY(look(c, &r, err));
+    c->reply = dr_health_json(&r);
+    if (c->reply == NULL) {
+        return dr_fail_nomem(err);
     }
-    dr_health_report_fini(&r);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_api_recover(struct dr_call *c, struct dr_err *err)
 {
-    struct dr_health_report r = {0};
-    enum dr_code rc = look(c, &r, err);
-    if (rc == DR_OK) {
-        rc = dr_health_recover(c->api->serve->queue, c->api->serve->context, &r, c->who, &c->reply,
-                               err);
-    }
-    dr_health_report_fini(&r);
-    return rc;
+    DR_AUTO(health_report) struct dr_health_report r = {0};
+    DR_TRY(look(c, &r, err));
+    return dr_health_recover(c->api->serve->queue, c->api->serve->context, &r, c->who, &c->reply,
+                             err);
 }
 
 enum dr_code dr_api_alerts(struct dr_call *c, struct dr_err *err)
 {
-    struct dr_health_report r = {0};
+    DR_AUTO(health_report) struct dr_health_report r = {0};
     struct dr_alert_rules rules;
     struct dr_alert alert[DR_ALERT_COUNT];
-    json_t *list = json_array();
-    enum dr_code rc = list == NULL ? dr_fail_nomem(err) : look(c, &r, err);
-    if (rc == DR_OK) {
-        rc = dr_alert_rules_parse(json_object_get(config_of(c), "alerts"), &rules, err);
+    DR_AUTO(json) json_t *list = json_array();
+    if (list == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        dr_alerts_judge(&rules, &r, alert);
-    }
-    for (int i = 0; rc == DR_OK && i < DR_ALERT_COUNT; i++) {
+    DR_TRY(look(c, &r, err));
+    DR_TRY(dr_alert_rules_parse(json_object_get(config_of(c), "alerts"), &rules, err));
+    dr_alerts_judge(&rules, &r, alert);
+    for (int i = 0; i < DR_ALERT_COUNT; i++) {
         json_t *one = json_pack("{s:s, s:s, s:b, s:f, s:f, s:s}", "alert", alert[i].name, "state",
                                 alert[i].limit <= 0  ? "off"
                                 : alert[i].is_firing ? "firing"
                                                      : "quiet",
                                 "unknown", (int)alert[i].is_unknown, "value", alert[i].value,
                                 "limit", alert[i].limit, "text", alert[i].text);
-        rc = json_array_append_new(list, one) != 0 ? dr_fail_nomem(err) : DR_OK;
+        if (json_array_append_new(list, one) != 0) {
+            return dr_fail_nomem(err);
+        }
     }
-    if (rc == DR_OK) {
-        c->reply = json_pack("{s:O}", "alerts", list);
-        rc = c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
+    c->reply = json_pack("{s:O}", "alerts", list);
+    if (c->reply == NULL) {
+        return dr_fail_nomem(err);
     }
-    json_decref(list);
-    dr_health_report_fini(&r);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_api_daemons(struct dr_call *c, struct dr_err *err)
@@ -95,10 +89,7 @@ enum dr_code dr_api_daemons(struct dr_call *c, struct dr_err *err)
     json_t *list = NULL;
     struct dr_queue *q = c->api->serve->queue;
     c->place = DR_AT_DATA;
-    enum dr_code rc = dr_queue_daemons(q, &list, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_queue_daemons(q, &list, err));
     c->reply = json_pack("{s:b, s:o}", "shared", (int)dr_queue_is_shared(q), "daemons", list);
     return c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
 }
@@ -158,21 +149,17 @@ enum dr_code dr_api_cleanup(struct dr_call *c, struct dr_err *err)
     bool is_dry_run = false;
     struct dr_cleanup_ages ages;
     int64_t replaced_op = 0;
-    enum dr_code rc = read_cleanup(c, &what, &is_dry_run, &replaced_op, err);
-    if (rc == DR_OK && !is_dry_run) {
-        rc = dr_call_need(c, DR_ROLE_ADMIN, "a cleanup that is not a dry run", err);
+    DR_TRY(read_cleanup(c, &what, &is_dry_run, &replaced_op, err));
+    if (!is_dry_run) {
+        DR_TRY(dr_call_need(c, DR_ROLE_ADMIN, "a cleanup that is not a dry run", err));
     }
-    if (rc == DR_OK && !is_dry_run && replaced_op != 0) {
-        rc = dr_address_accept(c->api->serve->queue, replaced_op, c->who, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
+    if (!is_dry_run && replaced_op != 0) {
+        DR_TRY(dr_address_accept(c->api->serve->queue, replaced_op, c->who, err));
     }
     c->place = DR_AT_DATA;
-    rc = dr_cleanup_ages_of(config_of(c), &ages, err);
-    return rc == DR_OK ? dr_cleanup_run(c->api->serve->queue, c->api->serve->context, what, &ages,
-                                        is_dry_run, c->who, &c->reply, err)
-                       : rc;
+    DR_TRY(dr_cleanup_ages_of(config_of(c), &ages, err));
+    return dr_cleanup_run(c->api->serve->queue, c->api->serve->context, what, &ages, is_dry_run,
+                          c->who, &c->reply, err);
 }
 
 /* --- history of rollbacks ----------------------------------------------------------------------
@@ -201,31 +188,28 @@ static enum dr_code answer_runs(struct dr_call *c, int64_t op_id, struct dr_err 
     int64_t before = 0;
     int64_t limit = RUNS_DEFAULT;
     uint32_t count = 0;
-    enum dr_code rc = dr_call_query_i64(c, "before", 1, INT64_MAX, &before, err);
-    if (rc == DR_OK) {
-        rc = dr_call_query_i64(c, "limit", 1, RUNS_MAX, &limit, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
-    json_t *list = json_array();
-    struct dr_rollback_run *run = dr_calloc((size_t)limit, sizeof *run);
+    DR_TRY(dr_call_query_i64(c, "before", 1, INT64_MAX, &before, err));
+    DR_TRY(dr_call_query_i64(c, "limit", 1, RUNS_MAX, &limit, err));
+    DR_AUTO(json) json_t *list = json_array();
+    DR_AUTO(free) struct dr_rollback_run *run = dr_calloc((size_t)limit, sizeof *run);
     c->place = DR_AT_DATA;
-    rc = run == NULL || list == NULL ? dr_fail_nomem(err)
-                                     : dr_queue_rollbacks(c->api->serve->queue, op_id, before, run,
-                                                          (uint32_t)limit, &count, err);
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = json_array_append_new(list, run_json(&run[i])) != 0 ? dr_fail_nomem(err) : DR_OK;
+    if (run == NULL || list == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        bool may_be_more = count == (uint32_t)limit;
-        c->reply = json_pack("{s:O, s:o}", "rollbacks", list, "next",
-                             may_be_more ? json_integer(run[count - 1].id) : json_null());
-        rc = c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
+    DR_TRY(
+        dr_queue_rollbacks(c->api->serve->queue, op_id, before, run, (uint32_t)limit, &count, err));
+    for (uint32_t i = 0; i < count; i++) {
+        if (json_array_append_new(list, run_json(&run[i])) != 0) {
+            return dr_fail_nomem(err);
+        }
     }
-    json_decref(list);
-    dr_free(run);
-    return rc;
+    bool may_be_more = count == (uint32_t)limit;
+    c->reply = json_pack("{s:O, s:o}", "rollbacks", list, "next",
+                         may_be_more ? json_integer(run[count - 1].id) : json_null());
+    if (c->reply == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return DR_OK;
 }
 
 enum dr_code dr_api_rollbacks(struct dr_call *c, struct dr_err *err)

@@ -18,10 +18,7 @@ static enum dr_code answer_op(struct dr_call *c, int64_t op_id, bool is_repeated
 {
     struct dr_op op;
     c->place = DR_AT_DATA;
-    enum dr_code rc = dr_queue_op(c->api->serve->queue, op_id, &op, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_queue_op(c->api->serve->queue, op_id, &op, err));
     c->reply = dr_show_op_json(c->api->serve->queue, &op);
     if (c->reply == NULL ||
         json_object_set_new(c->reply, "repeated", json_boolean(is_repeated)) != 0) {
@@ -78,15 +75,15 @@ static enum dr_code may_choose_destination(const struct dr_call *c, const struct
 static enum dr_code may_send(struct dr_call *c, const struct dr_prepared *p, const json_t *asked,
                              struct dr_err *err)
 {
-    const enum dr_code rc = dr_access_check_job(DR_API_CALLER(c), asked, err);
-    return rc == DR_OK ? may_choose_destination(c, p->request, err) : rc;
+    DR_TRY(dr_access_check_job(DR_API_CALLER(c), asked, err));
+    return may_choose_destination(c, p->request, err);
 }
 
 static enum dr_code parse_job(struct dr_call *c, json_t *job, const json_t *asked,
                               struct dr_prepared *p, struct dr_err *err)
 {
-    enum dr_code rc = dr_job_parse(&c->api->serve->config->rules, job, "job", p, err);
-    return rc == DR_OK ? may_send(c, p, asked, err) : rc;
+    DR_TRY(dr_job_parse(&c->api->serve->config->rules, job, "job", p, err));
+    return may_send(c, p, asked, err);
 }
 
 /* Comes before planning, since a dry run already tries rows at the destination. */
@@ -107,23 +104,23 @@ static enum dr_code audit_destination(struct dr_call *c, const struct dr_request
 
 enum dr_code dr_api_may_plan(struct dr_call *c, const struct dr_prepared *p, struct dr_err *err)
 {
-    enum dr_code rc = may_send(c, p, p->job, err);
-    return rc == DR_OK && reveals_rows(p->request) ? audit_destination(c, p->request, err) : rc;
+    DR_TRY(may_send(c, p, p->job, err));
+    return reveals_rows(p->request) ? audit_destination(c, p->request, err) : DR_OK;
 }
 
 enum dr_code dr_api_may_approve(struct dr_call *c, const struct dr_op *op, struct dr_err *err)
 {
     const struct dr_kind *kind = dr_kinds_find(op->kind);
     struct dr_prepared p = {0};
-    char *text = NULL;
+    DR_AUTO(free) char *text = NULL;
     c->place = DR_AT_NOTHING;
-    enum dr_code rc = op->is_irreversible ? dr_call_need(c, DR_ROLE_ADMIN,
-                                                         "approving an irreversible operation", err)
-                                          : DR_OK;
-    if (rc != DR_OK || c->has_rows || kind == NULL || kind->reveals_rows == NULL) {
-        return rc;
+    if (op->is_irreversible) {
+        DR_TRY(dr_call_need(c, DR_ROLE_ADMIN, "approving an irreversible operation", err));
     }
-    rc = dr_queue_texts(c->api->serve->queue, op->id, &text, NULL, NULL, err);
+    if (c->has_rows || kind == NULL || kind->reveals_rows == NULL) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_queue_texts(c->api->serve->queue, op->id, &text, NULL, NULL, err);
     if (rc == DR_OK && text != NULL) {
         rc = dr_json_parse_upto("stored job", text, strlen(text), strlen(text), &p.job, err);
     }
@@ -134,7 +131,6 @@ enum dr_code dr_api_may_approve(struct dr_call *c, const struct dr_op *op, struc
         rc = may_choose_destination(c, p.request, err);
     }
     dr_prepared_fini(&p);
-    dr_free(text);
     return rc;
 }
 
@@ -155,21 +151,18 @@ void dr_api_end_plan(struct dr_api *api)
 
 static enum dr_code plan_in_turn(struct dr_call *c, struct dr_prepared *p, struct dr_err *err)
 {
-    enum dr_code rc = reveals_rows(p->request) ? audit_destination(c, p->request, err) : DR_OK;
-    if (rc == DR_OK) {
-        rc = dr_api_begin_plan(c->api, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_job_plan(&c->api->serve->config->rules, c->api->serve->context, p, &c->place, err);
-        dr_api_end_plan(c->api);
-    }
+    DR_TRY(reveals_rows(p->request) ? audit_destination(c, p->request, err) : DR_OK);
+    DR_TRY(dr_api_begin_plan(c->api, err));
+    enum dr_code rc =
+        dr_job_plan(&c->api->serve->config->rules, c->api->serve->context, p, &c->place, err);
+    dr_api_end_plan(c->api);
     return rc;
 }
 
 /* The sender has not seen the plan, so the answer repeats its warnings. */
 static enum dr_code add_warnings(struct dr_call *c, const json_t *scope, struct dr_err *err)
 {
-    json_t *warnings = json_array();
+    DR_AUTO(json) json_t *warnings = json_array();
     for (size_t i = 0; i < json_array_size(scope); i++) {
         const json_t *line = json_array_get(scope, i);
         if (strcmp(dr_json_get_text(line, "label"), "warning") == 0) {
@@ -179,7 +172,6 @@ static enum dr_code add_warnings(struct dr_call *c, const json_t *scope, struct 
     if (warnings == NULL || json_array_size(warnings) > 0) {
         dr_json_put(&c->reply, "warnings", json_incref(warnings));
     }
-    json_decref(warnings);
     return c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
@@ -189,25 +181,23 @@ static enum dr_code plan_and_store(struct dr_call *c, struct dr_prepared *p,
 {
     int64_t op_id = 0;
     bool is_repeated = false;
-    enum dr_code rc = plan_in_turn(c, p, err);
-    if (rc == DR_OK && dr_job_is_nothing_due(p)) {
+    DR_TRY(plan_in_turn(c, p, err));
+    if (dr_job_is_nothing_due(p)) {
         c->status = MHD_HTTP_OK;
         c->reply = dr_job_nothing_due_json(p);
         return json_object_set_new(c->reply, "repeated", json_false()) != 0 ? dr_fail_nomem(err)
                                                                             : DR_OK;
     }
-    if (rc == DR_OK && dr_plan_is_irreversible(p->plan)) {
-        rc = may_be_irreversible(c, is_configured, err);
+    if (dr_plan_is_irreversible(p->plan)) {
+        DR_TRY(may_be_irreversible(c, is_configured, err));
     }
-    if (rc == DR_OK) {
-        int64_t begin = dr_mono_us();
-        rc = dr_job_store(c->api->serve->queue, p, put, &op_id, &is_repeated, &c->place, err);
-        dr_api_count_commit(c->api, begin);
-    }
-    if (rc == DR_OK) {
-        rc = answer_op(c, op_id, is_repeated, err);
-    }
-    return rc == DR_OK ? add_warnings(c, dr_plan_scope(p->plan), err) : rc;
+    int64_t begin = dr_mono_us();
+    enum dr_code rc =
+        dr_job_store(c->api->serve->queue, p, put, &op_id, &is_repeated, &c->place, err);
+    dr_api_count_commit(c->api, begin);
+    DR_TRY(rc);
+    DR_TRY(answer_op(c, op_id, is_repeated, err));
+    return add_warnings(c, dr_plan_scope(p->plan), err);
 }
 
 /* Takes the reference to `job`. `asked` is what the sender asked for, which an idempotency key
@@ -276,8 +266,8 @@ static enum dr_code read_plan_body(const struct dr_call *c, json_t **job_out,
     (void)dr_jr_string(&r, "kind", true, &kind);
     (void)dr_jr_string(&r, "name", false, &name);
     (void)dr_jr_object(&r, "options", true, &options);
-    enum dr_code rc = dr_jr_finish(&r);
-    return rc == DR_OK ? dr_api_job_of_form(kind, name, options, job_out, err) : rc;
+    DR_TRY(dr_jr_finish(&r));
+    return dr_api_job_of_form(kind, name, options, job_out, err);
 }
 
 static enum dr_code add_sample(struct dr_call *c, const struct dr_prepared *p,
@@ -285,16 +275,11 @@ static enum dr_code add_sample(struct dr_call *c, const struct dr_prepared *p,
 {
     char line[DR_REASON_BYTES];
     json_t *sample = NULL;
-    enum dr_code rc = dr_api_begin_plan(c->api, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_api_begin_plan(c->api, err));
     c->place = DR_AT_STORE;
-    rc = dr_sample_take(p, options->sample_rows, options->wants_cells, &sample, err);
+    enum dr_code rc = dr_sample_take(p, options->sample_rows, options->wants_cells, &sample, err);
     dr_api_end_plan(c->api);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     (void)snprintf(line, sizeof line, "read a sample of rows (%zu) for %s of %s",
                    dr_json_get_length(sample, "rows"), p->request->kind->name,
                    dr_request_target(p->request));
@@ -307,11 +292,9 @@ static enum dr_code dry_run(struct dr_call *c, struct dr_prepared *p,
                             const struct plan_options *options, struct dr_err *err)
 {
     p->request->is_dry_run = true;
-    enum dr_code rc = plan_in_turn(c, p, err);
-    if (rc == DR_OK) {
-        rc = dr_plan_to_json(p->plan, false, &c->reply, err);
-    }
-    return rc == DR_OK && options->sample_rows > 0 ? add_sample(c, p, options, err) : rc;
+    DR_TRY(plan_in_turn(c, p, err));
+    DR_TRY(dr_plan_to_json(p->plan, false, &c->reply, err));
+    return options->sample_rows > 0 ? add_sample(c, p, options, err) : DR_OK;
 }
 
 /* A dry run, or with "keep" a stored plan that runs only when somebody resumes it. */
@@ -358,8 +341,8 @@ static enum dr_code read_form(const struct dr_call *c, const struct dr_kind *kin
             bad |= json_object_set(*out, *key, (json_t *)value);
         }
     }
-    enum dr_code rc = dr_jr_finish(&r);
-    return rc == DR_OK && bad != 0 ? dr_fail_nomem(err) : rc;
+    DR_TRY(dr_jr_finish(&r));
+    return bad != 0 ? dr_fail_nomem(err) : DR_OK;
 }
 
 enum dr_code dr_api_submit_form(struct dr_call *c, struct dr_err *err)
@@ -372,7 +355,8 @@ enum dr_code dr_api_submit_form(struct dr_call *c, struct dr_err *err)
                        "the configuration of this drover names no store for this route (key %s)",
                        route->config_key);
     }
-    json_t *asked = NULL;
+    DR_AUTO(json) json_t *asked = NULL;
+    DR_AUTO(json)
     json_t *job = json_pack("{s:b, s:b}", "allow_scan", route->allows_scan, "must_exist", true);
     enum dr_code rc = read_form(c, kind, &asked, err);
     if (rc == DR_OK &&
@@ -386,7 +370,5 @@ enum dr_code dr_api_submit_form(struct dr_call *c, struct dr_err *err)
     if (rc == DR_NOT_FOUND) {
         c->place = DR_AT_DATA; /* the path names what is missing: 404 */
     }
-    json_decref(job);
-    json_decref(asked);
     return rc;
 }

@@ -105,10 +105,7 @@ enum dr_code dr_listen_open(const char *where, bool must_be_loopback, int *fd_ou
     struct address a = {0};
     int on = 1;
     *fd_out = -1;
-    enum dr_code rc = take_where("--listen", where, must_be_loopback, &a, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(take_where("--listen", where, must_be_loopback, &a, err));
     int fd = socket(a.u.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0) {
         return fail_listen(where, "no socket", errno, err);
@@ -117,6 +114,7 @@ enum dr_code dr_listen_open(const char *where, bool must_be_loopback, int *fd_ou
     if (a.u.any.sa_family == AF_INET6) {
         (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof on);
     }
+    enum dr_code rc = DR_OK;
     if (bind(fd, &a.u.any, a.bytes) != 0 || listen(fd, BACKLOG) != 0 ||
         getsockname(fd, &a.u.any, &a.bytes) != 0) {
         rc = fail_listen(where, "cannot listen", errno, err);

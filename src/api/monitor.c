@@ -332,21 +332,19 @@ static enum dr_code see_rollbacks(struct dr_api *api, struct dr_err *err)
     uint32_t count = 0;
     dr_wall_ms from = api->counted.ended_at;
     dr_wall_ms upto = dr_wall_now();
-    struct dr_rollback_run *run = dr_calloc(RUNS_SEEN, sizeof *run);
-    enum dr_code rc =
-        run == NULL ? dr_fail_nomem(err)
-                    : dr_queue_rollbacks(api->serve->queue, 0, 0, run, RUNS_SEEN, &count, err);
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+    DR_AUTO(free) struct dr_rollback_run *run = dr_calloc(RUNS_SEEN, sizeof *run);
+    if (run == NULL) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(dr_queue_rollbacks(api->serve->queue, 0, 0, run, RUNS_SEEN, &count, err));
+    for (uint32_t i = 0; i < count; i++) {
         if (run[i].ended_at >= from && run[i].ended_at < upto && run[i].ended_at != 0) {
             dr_metric_see(dr_metrics_get(api->metrics, &rollback_seconds, NULL),
                           (double)run[i].worked_ms / 1000);
         }
     }
-    if (rc == DR_OK) {
-        api->counted.ended_at = upto;
-    }
-    dr_free(run);
-    return rc;
+    api->counted.ended_at = upto;
+    return DR_OK;
 }
 
 static double count_of(const struct dr_health_report *r, const char *type)
@@ -364,41 +362,33 @@ static double count_of(const struct dr_health_report *r, const char *type)
 static enum dr_code set_health(struct dr_api *api, struct dr_err *err)
 {
     struct dr_health_rules rules;
-    struct dr_health_report r = {0};
+    DR_AUTO(health_report) struct dr_health_report r = {0};
     struct dr_queue_facts all;
     struct dr_queue *q = api->serve->queue;
     const struct dr_config *config = api->serve->config;
     enum dr_code rc = dr_health_rules_of(config == NULL ? NULL : config->json, &rules, err);
     rules.asks_nodes = rules.counts_holds = false;
     rules.archive_bytes = 0;
-    if (rc == DR_OK) {
-        rc = dr_health_look(q, NULL, &rules, &r, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_queue_numbers(q, r.at, 0, &all, err);
-    }
-    if (rc == DR_OK) {
-        rc = see_rollbacks(api, err);
-    }
-    if (rc == DR_OK) {
-        count_up(api->metrics, &rollbacks, all.rollbacks, &api->counted.begun);
-        count_up(api->metrics, &rollback_failures, all.rollbacks_failed, &api->counted.failed);
-        set_gauge(api->metrics, &queue_depth, NULL, (double)r.numbers.depth);
-        set_gauge(api->metrics, &failed, NULL, (double)r.numbers.failed_last_hour);
-        set_gauge(api->metrics, &stuck, NULL,
-                  count_of(&r, "stuck_operations") + count_of(&r, "owner_missing"));
-        set_gauge(api->metrics, &dead, NULL, count_of(&r, "dead_workers"));
-        set_gauge(api->metrics, &shrunken, NULL, count_of(&r, "shrunken_holds"));
-    }
-    dr_health_report_fini(&r);
-    return rc;
+    DR_TRY(rc);
+    DR_TRY(dr_health_look(q, NULL, &rules, &r, err));
+    DR_TRY(dr_queue_numbers(q, r.at, 0, &all, err));
+    DR_TRY(see_rollbacks(api, err));
+    count_up(api->metrics, &rollbacks, all.rollbacks, &api->counted.begun);
+    count_up(api->metrics, &rollback_failures, all.rollbacks_failed, &api->counted.failed);
+    set_gauge(api->metrics, &queue_depth, NULL, (double)r.numbers.depth);
+    set_gauge(api->metrics, &failed, NULL, (double)r.numbers.failed_last_hour);
+    set_gauge(api->metrics, &stuck, NULL,
+              count_of(&r, "stuck_operations") + count_of(&r, "owner_missing"));
+    set_gauge(api->metrics, &dead, NULL, count_of(&r, "dead_workers"));
+    set_gauge(api->metrics, &shrunken, NULL, count_of(&r, "shrunken_holds"));
+    return DR_OK;
 }
 
 enum dr_code dr_api_metrics(struct dr_call *c, struct dr_err *err)
 {
     char why[DR_REASON_BYTES];
     struct dr_api *api = c->api;
-    struct sums *s = dr_calloc(1, sizeof *s);
+    DR_AUTO(free) struct sums *s = dr_calloc(1, sizeof *s);
     if (s == NULL) {
         return dr_fail_nomem(err);
     }
@@ -420,6 +410,5 @@ enum dr_code dr_api_metrics(struct dr_call *c, struct dr_err *err)
         rc = c->text.is_short ? dr_fail_nomem(err) : DR_OK;
     }
     (void)pthread_mutex_unlock(&api->scrape);
-    dr_free(s);
     return rc;
 }

@@ -17,13 +17,8 @@ enum dr_code dr_api_op_plan(struct dr_call *c, struct dr_err *err)
     struct dr_tuning tuning;
     json_t *summary = NULL;
     c->place = DR_AT_DATA;
-    enum dr_code rc = dr_steer_read_tuning(c->api->serve->queue, c->op_id, &tuning, err);
-    if (rc == DR_OK) {
-        rc = dr_job_read_summary(c->api->serve->queue, c->op_id, &summary, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_steer_read_tuning(c->api->serve->queue, c->op_id, &tuning, err));
+    DR_TRY(dr_job_read_summary(c->api->serve->queue, c->op_id, &summary, err));
     (void)json_object_del(summary, "asked_hash"); /* of a job that may hold a password */
     c->reply = json_pack("{s:o?, s:o}", "plan", summary, "tuning", dr_tuning_to_json(&tuning));
     return c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
@@ -34,8 +29,8 @@ enum dr_code dr_api_op_map(struct dr_call *c, struct dr_err *err)
     struct dr_op op;
     struct dr_queue *q = c->api->serve->queue;
     c->place = DR_AT_DATA;
-    enum dr_code rc = dr_queue_op(q, c->op_id, &op, err);
-    return rc == DR_OK ? dr_step_map_read(c->api->maps, q, &op, &c->reply, err) : rc;
+    DR_TRY(dr_queue_op(q, c->op_id, &op, err));
+    return dr_step_map_read(c->api->maps, q, &op, &c->reply, err);
 }
 
 enum dr_code dr_call_wants_html(const struct dr_call *c, bool *is_html_out, struct dr_err *err)
@@ -56,20 +51,17 @@ void dr_call_answer_html(struct dr_call *c)
 enum dr_code dr_api_op_certificate(struct dr_call *c, struct dr_err *err)
 {
     bool is_html = false;
-    enum dr_code rc = dr_call_wants_html(c, &is_html, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_call_wants_html(c, &is_html, err));
     c->place = DR_AT_DATA;
-    rc = dr_certificate_read(c->api->serve->queue, c->op_id, &c->reply, err);
-    if (rc == DR_OK && c->reply == NULL) {
-        rc = dr_fail(err, DR_NOT_FOUND, "operation %lld has no certificate", (long long)c->op_id);
+    DR_TRY(dr_certificate_read(c->api->serve->queue, c->op_id, &c->reply, err));
+    if (c->reply == NULL) {
+        return dr_fail(err, DR_NOT_FOUND, "operation %lld has no certificate", (long long)c->op_id);
     }
-    if (rc == DR_OK && is_html) {
+    if (is_html) {
         dr_certificate_page(c->reply, &c->text);
         dr_call_answer_html(c);
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_api_op_conflicts(struct dr_call *c, struct dr_err *err)
@@ -77,14 +69,16 @@ enum dr_code dr_api_op_conflicts(struct dr_call *c, struct dr_err *err)
     struct dr_op op;
     struct dr_queue *q = c->api->serve->queue;
     c->place = DR_AT_DATA;
-    enum dr_code rc = dr_queue_op(q, c->op_id, &op, err);
-    if (rc == DR_OK && dr_show_not_restored(&op) > 0) {
-        rc = dr_conflicts_read(q, c->op_id, &c->reply, err);
+    DR_TRY(dr_queue_op(q, c->op_id, &op, err));
+    if (dr_show_not_restored(&op) > 0) {
+        DR_TRY(dr_conflicts_read(q, c->op_id, &c->reply, err));
     }
-    if (rc == DR_OK && c->reply == NULL) {
+    if (c->reply == NULL) {
         c->reply = json_pack("{s:n, s:b, s:[]}", "path", "encrypted", dr_uid_is_encrypted(op.uid),
                              "first");
-        rc = c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
+        if (c->reply == NULL) {
+            return dr_fail_nomem(err);
+        }
     }
-    return rc;
+    return DR_OK;
 }

@@ -34,47 +34,37 @@ enum dr_code dr_api_list(struct dr_call *c, struct dr_err *err)
     int64_t before = 0;
     int64_t limit = OPS_DEFAULT;
     uint32_t count = 0;
-    struct dr_op *page = NULL;
-    json_t *list = NULL;
-    enum dr_code rc = dr_call_query_i64(c, "before", 1, INT64_MAX, &before, err);
-    if (rc == DR_OK) {
-        rc = dr_call_query_i64(c, "limit", 1, OPS_MAX, &limit, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_AUTO(free) struct dr_op *page = NULL;
+    DR_AUTO(json) json_t *list = NULL;
+    DR_TRY(dr_call_query_i64(c, "before", 1, INT64_MAX, &before, err));
+    DR_TRY(dr_call_query_i64(c, "limit", 1, OPS_MAX, &limit, err));
     page = dr_calloc((size_t)limit, sizeof *page);
     list = json_array();
-    rc = page == NULL || list == NULL ? dr_fail_nomem(err) : DR_OK;
-    if (rc == DR_OK) {
-        c->place = DR_AT_DATA;
-        rc = dr_queue_ops(queue_of(c), before, page, (uint32_t)limit, &count, err);
+    if (page == NULL || list == NULL) {
+        return dr_fail_nomem(err);
     }
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = json_array_append_new(list, dr_show_op_json(queue_of(c), &page[i])) != 0
-                 ? dr_fail_nomem(err)
-                 : DR_OK;
+    c->place = DR_AT_DATA;
+    DR_TRY(dr_queue_ops(queue_of(c), before, page, (uint32_t)limit, &count, err));
+    for (uint32_t i = 0; i < count; i++) {
+        if (json_array_append_new(list, dr_show_op_json(queue_of(c), &page[i])) != 0) {
+            return dr_fail_nomem(err);
+        }
     }
-    if (rc == DR_OK) {
-        bool may_be_more = count == (uint32_t)limit;
-        rc = answer_page(c, "operations", json_incref(list), may_be_more ? page[count - 1].id : 0,
-                         err);
-    }
-    json_decref(list);
-    dr_free(page);
-    return rc;
+    bool may_be_more = count == (uint32_t)limit;
+    return answer_page(c, "operations", json_incref(list), may_be_more ? page[count - 1].id : 0,
+                       err);
 }
 
 enum dr_code dr_api_get(struct dr_call *c, struct dr_err *err)
 {
     struct dr_op op;
     c->place = DR_AT_DATA;
-    enum dr_code rc = dr_queue_op(queue_of(c), c->op_id, &op, err);
-    if (rc == DR_OK) {
-        c->reply = dr_show_op_json(queue_of(c), &op);
-        rc = c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
+    DR_TRY(dr_queue_op(queue_of(c), c->op_id, &op, err));
+    c->reply = dr_show_op_json(queue_of(c), &op);
+    if (c->reply == NULL) {
+        return dr_fail_nomem(err);
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code query_status(const struct dr_call *c, enum dr_step_status *out,
@@ -99,46 +89,35 @@ enum dr_code dr_api_steps(struct dr_call *c, struct dr_err *err)
     int64_t limit = STEPS_DEFAULT;
     uint32_t count = 0;
     enum dr_step_status status = DR_S_COUNT;
-    struct dr_step *page = NULL;
-    json_t *list = NULL;
-    enum dr_code rc = dr_call_query_i64(c, "after", 0, INT64_MAX, &after, err);
-    if (rc == DR_OK) {
-        rc = dr_call_query_i64(c, "limit", 1, STEPS_MAX, &limit, err);
-    }
-    if (rc == DR_OK) {
-        rc = query_status(c, &status, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_AUTO(free) struct dr_step *page = NULL;
+    DR_AUTO(json) json_t *list = NULL;
+    DR_TRY(dr_call_query_i64(c, "after", 0, INT64_MAX, &after, err));
+    DR_TRY(dr_call_query_i64(c, "limit", 1, STEPS_MAX, &limit, err));
+    DR_TRY(query_status(c, &status, err));
     page = dr_calloc((size_t)limit, sizeof *page);
     list = json_array();
     c->place = DR_AT_DATA;
-    rc = page == NULL || list == NULL ? dr_fail_nomem(err)
-                                      : dr_queue_op(queue_of(c), c->op_id, &op, err);
-    if (rc == DR_OK) {
-        rc = dr_secrecy_steps(queue_of(c), c->op_id, status, after, page, (uint32_t)limit, &count,
-                              err);
+    if (page == NULL || list == NULL) {
+        return dr_fail_nomem(err);
     }
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = json_array_append_new(list, dr_show_step_json(&page[i])) != 0 ? dr_fail_nomem(err)
-                                                                           : DR_OK;
+    DR_TRY(dr_queue_op(queue_of(c), c->op_id, &op, err));
+    DR_TRY(
+        dr_secrecy_steps(queue_of(c), c->op_id, status, after, page, (uint32_t)limit, &count, err));
+    for (uint32_t i = 0; i < count; i++) {
+        if (json_array_append_new(list, dr_show_step_json(&page[i])) != 0) {
+            return dr_fail_nomem(err);
+        }
     }
-    if (rc == DR_OK) {
-        bool may_be_more = count == (uint32_t)limit;
-        rc = answer_page(c, "steps", json_incref(list), may_be_more ? page[count - 1].id : 0, err);
-    }
-    json_decref(list);
-    dr_free(page);
-    return rc;
+    bool may_be_more = count == (uint32_t)limit;
+    return answer_page(c, "steps", json_incref(list), may_be_more ? page[count - 1].id : 0, err);
 }
 
 enum dr_code dr_api_explain(struct dr_call *c, struct dr_err *err)
 {
     struct dr_op op;
     c->place = DR_AT_DATA;
-    enum dr_code rc = dr_queue_op(queue_of(c), c->op_id, &op, err);
-    return rc == DR_OK ? dr_explain_op_json(queue_of(c), &op, &c->reply, err) : rc;
+    DR_TRY(dr_queue_op(queue_of(c), c->op_id, &op, err));
+    return dr_explain_op_json(queue_of(c), &op, &c->reply, err);
 }
 
 /* --- steering ------------------------------------------------------------------------------------
@@ -157,11 +136,11 @@ static enum dr_code read_wish_body(const struct dr_call *c, const char **reason,
     if (now != NULL) {
         (void)dr_jr_bool(&r, "now", false, now);
     }
-    enum dr_code rc = dr_jr_finish(&r);
-    if (rc == DR_OK && strlen(*reason) >= DR_REASON_BYTES) {
-        rc = dr_fail(err, DR_INPUT, "body.reason: is longer than %d bytes", DR_REASON_BYTES - 1);
+    DR_TRY(dr_jr_finish(&r));
+    if (strlen(*reason) >= DR_REASON_BYTES) {
+        return dr_fail(err, DR_INPUT, "body.reason: is longer than %d bytes", DR_REASON_BYTES - 1);
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_api_answer_wish(struct dr_call *c, enum dr_wish wish,
@@ -176,20 +155,17 @@ enum dr_code dr_api_answer_wish(struct dr_call *c, enum dr_wish wish,
                           ? dr_rollback_ask(rollback, c->who, shown, err)
                           : dr_custody_wish(queue_of(c), c->op_id, wish, c->who, shown, err);
     dr_api_count_commit(c->api, begin);
-    if (rc == DR_OK) {
-        rc = dr_api_get(c, err);
-    }
-    if (rc == DR_OK) {
-        c->status = MHD_HTTP_ACCEPTED;
-    }
-    return rc;
+    DR_TRY(rc);
+    DR_TRY(dr_api_get(c, err));
+    c->status = MHD_HTTP_ACCEPTED;
+    return DR_OK;
 }
 
 static enum dr_code wish_of_body(struct dr_call *c, enum dr_wish wish, struct dr_err *err)
 {
     const char *reason = "";
-    enum dr_code rc = read_wish_body(c, &reason, NULL, err);
-    return rc == DR_OK ? dr_api_answer_wish(c, wish, NULL, reason, err) : rc;
+    DR_TRY(read_wish_body(c, &reason, NULL, err));
+    return dr_api_answer_wish(c, wish, NULL, reason, err);
 }
 
 enum dr_code dr_api_pause(struct dr_call *c, struct dr_err *err)
@@ -202,24 +178,18 @@ enum dr_code dr_api_resume(struct dr_call *c, struct dr_err *err)
 {
     struct dr_op op;
     c->place = DR_AT_DATA;
-    enum dr_code rc = dr_queue_op(queue_of(c), c->op_id, &op, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_queue_op(queue_of(c), c->op_id, &op, err));
     if (!dr_op_is_approved(&op)) {
-        rc = dr_api_may_approve(c, &op, err);
+        DR_TRY(dr_api_may_approve(c, &op, err));
     }
-    return rc == DR_OK ? wish_of_body(c, DR_WISH_RUN, err) : rc;
+    return wish_of_body(c, DR_WISH_RUN, err);
 }
 
 enum dr_code dr_api_stop_op(struct dr_call *c, struct dr_err *err)
 {
     const char *reason = "";
     bool now = false;
-    enum dr_code rc = read_wish_body(c, &reason, &now, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(read_wish_body(c, &reason, &now, err));
     return now ? dr_api_stop_now(c, reason, err)
                : dr_api_answer_wish(c, DR_WISH_STOP, NULL, reason, err);
 }
@@ -229,8 +199,8 @@ enum dr_code dr_api_retry(struct dr_call *c, struct dr_err *err)
     uint64_t count = 0;
     c->place = DR_AT_DATA;
     c->status = MHD_HTTP_ACCEPTED;
-    enum dr_code rc = dr_queue_redrive(queue_of(c), c->op_id, 0, c->who, &count, err);
-    return rc == DR_OK ? dr_api_get(c, err) : rc;
+    DR_TRY(dr_queue_redrive(queue_of(c), c->op_id, 0, c->who, &count, err));
+    return dr_api_get(c, err);
 }
 
 enum dr_code dr_api_tune(struct dr_call *c, struct dr_err *err)
@@ -238,17 +208,13 @@ enum dr_code dr_api_tune(struct dr_call *c, struct dr_err *err)
     struct dr_op op;
     struct dr_tuning checked;
     dr_tuning_default(&checked);
-    enum dr_code rc = dr_tuning_parse(c->json, "body", &checked, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_tuning_parse(c->json, "body", &checked, err));
     c->place = DR_AT_DATA;
-    rc = dr_queue_op(queue_of(c), c->op_id, &op, err);
-    if (rc == DR_OK) {
-        int64_t begin = dr_mono_us();
-        rc = dr_steer_tune(queue_of(c), c->op_id, json_object_size(c->json) > 0 ? c->json : NULL,
-                           "body", c->who, &c->reply, err);
-        dr_api_count_commit(c->api, begin);
-    }
+    DR_TRY(dr_queue_op(queue_of(c), c->op_id, &op, err));
+    int64_t begin = dr_mono_us();
+    enum dr_code rc =
+        dr_steer_tune(queue_of(c), c->op_id, json_object_size(c->json) > 0 ? c->json : NULL, "body",
+                      c->who, &c->reply, err);
+    dr_api_count_commit(c->api, begin);
     return rc;
 }

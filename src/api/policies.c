@@ -31,7 +31,8 @@ enum dr_code dr_api_policy_runs(struct dr_call *c, struct dr_err *err)
     struct dr_policy_runs_query query = {0};
     char name[API_TEXT_BYTES];
     int64_t limit = RUNS_LISTED;
-    enum dr_code rc = dr_call_query_i64(c, "before", 1, INT64_MAX, &query.before, err);
+    DR_TRY(dr_call_query_i64(c, "before", 1, INT64_MAX, &query.before, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || (rc = read_query(c, "policy", name, &query.name, err)) != DR_OK ||
         (rc = dr_call_query_i64(c, "limit", 1, RUNS_LISTED_MAX, &limit, err)) != DR_OK) {
         return rc;
@@ -46,7 +47,8 @@ enum dr_code dr_api_policy_days(struct dr_call *c, struct dr_err *err)
     int64_t days = DR_POLICY_REPORT_DAYS, east = 0;
     char buf[API_TEXT_BYTES];
     const char *name = NULL;
-    enum dr_code rc = dr_call_query_i64(c, "days", 1, DR_POLICY_DAYS_MAX, &days, err);
+    DR_TRY(dr_call_query_i64(c, "days", 1, DR_POLICY_DAYS_MAX, &days, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || (rc = read_query(c, "policy", buf, &name, err)) != DR_OK ||
         (rc = dr_call_query_i64(c, "utc_offset", -EAST_MINUTES_MAX, EAST_MINUTES_MAX, &east,
                                 err)) != DR_OK) {
@@ -62,7 +64,8 @@ enum dr_code dr_api_policy_report(struct dr_call *c, struct dr_err *err)
     bool is_html = false;
     char from_buf[API_TEXT_BYTES], to_buf[API_TEXT_BYTES];
     const char *from = NULL, *to = NULL;
-    enum dr_code rc = dr_call_wants_html(c, &is_html, err);
+    DR_TRY(dr_call_wants_html(c, &is_html, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || (rc = read_query(c, "from", from_buf, &from, err)) != DR_OK ||
         (rc = read_query(c, "to", to_buf, &to, err)) != DR_OK ||
         (rc = dr_api_begin_plan(c->api, err)) != DR_OK) {
@@ -71,11 +74,12 @@ enum dr_code dr_api_policy_report(struct dr_call *c, struct dr_err *err)
     rc = dr_policy_report(c->api->serve->queue, from, to, &c->reply, err);
     dr_api_end_plan(c->api);
     c->place = rc == DR_INPUT ? DR_AT_NOTHING : DR_AT_DATA;
-    if (rc == DR_OK && is_html) {
+    DR_TRY(rc);
+    if (is_html) {
         dr_policy_report_page(c->reply, &c->text);
         dr_call_answer_html(c);
     }
-    return rc;
+    return DR_OK;
 }
 
 /* The verb is the last word of the route. */

@@ -183,13 +183,12 @@ static char *body_text(struct dr_call *c)
     if (c->content_type != NULL) {
         return dr_str_take(&c->text);
     }
-    char *text = NULL;
+    DR_AUTO(free) char *text = NULL;
     if (c->reply != NULL) {
         text =
             c->is_catalog ? dr_rest_text(c->reply, c->wants_numeric_ids) : dr_json_text(c->reply);
     }
     char *line = text != NULL ? dr_asprintf("%s\n", text) : NULL;
-    dr_free(text);
     return line;
 }
 

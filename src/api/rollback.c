@@ -29,22 +29,20 @@ static enum dr_code read_body(const struct dr_call *c, struct body *b, struct dr
     (void)dr_jr_bool(&r, "undo_later", false, &b->request.undoes_later);
     (void)dr_jr_object(&r, "options", false, &b->request.fit);
     (void)dr_jr_bool(&r, "reset_options", false, &b->request.resets_fit);
-    enum dr_code rc = dr_jr_finish(&r);
-    if (rc == DR_OK && strlen(b->reason) >= DR_REASON_BYTES) {
-        rc = dr_fail(err, DR_INPUT, "body.reason: is longer than %d bytes", DR_REASON_BYTES - 1);
+    DR_TRY(dr_jr_finish(&r));
+    if (strlen(b->reason) >= DR_REASON_BYTES) {
+        return dr_fail(err, DR_INPUT, "body.reason: is longer than %d bytes", DR_REASON_BYTES - 1);
     }
-    return rc;
+    return DR_OK;
 }
 
 /* It is as heavy as a plan, and waits in the same line. */
 static enum dr_code dry_run(struct dr_call *c, const struct dr_rollback *r, struct dr_err *err)
 {
     c->place = DR_AT_NOTHING;
-    enum dr_code rc = dr_api_begin_plan(c->api, err);
-    if (rc == DR_OK) {
-        rc = dr_rollback_preview(r, DR_RESTORE_DRY_RUN, &c->reply, &c->place, err);
-        dr_api_end_plan(c->api);
-    }
+    DR_TRY(dr_api_begin_plan(c->api, err));
+    enum dr_code rc = dr_rollback_preview(r, DR_RESTORE_DRY_RUN, &c->reply, &c->place, err);
+    dr_api_end_plan(c->api);
     return rc;
 }
 
@@ -69,8 +67,8 @@ static enum dr_code answer(struct dr_call *c, const struct body *b, struct dr_er
 enum dr_code dr_api_rollback(struct dr_call *c, struct dr_err *err)
 {
     struct body b = {.reason = ""};
-    enum dr_code rc = read_body(c, &b, err);
-    return rc == DR_OK ? answer(c, &b, err) : rc;
+    DR_TRY(read_body(c, &b, err));
+    return answer(c, &b, err);
 }
 
 enum dr_code dr_api_stop_now(struct dr_call *c, const char *reason, struct dr_err *err)

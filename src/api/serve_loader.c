@@ -7,6 +7,6 @@ static struct dr_module module = {.name = "daemon", .package = "drover", .is_sha
 
 enum dr_code dr_api_serve(const struct dr_serve *s, struct dr_err *err)
 {
-    enum dr_code rc = dr_module_load(&module, err);
-    return rc == DR_OK ? DR_MODULE_FUNCTION(&module, dr_api_serve)(s, err) : rc;
+    DR_TRY(dr_module_load(&module, err));
+    return DR_MODULE_FUNCTION(&module, dr_api_serve)(s, err);
 }

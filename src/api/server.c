@@ -332,10 +332,11 @@ static enum dr_code parse_body(struct dr_call *c, struct dr_err *err)
                                           body_bytes_max(c), &c->json, err);
     dr_str_fini(&c->body); /* it may be large, and the work may take long */
     dr_str_init(&c->body);
-    if (rc == DR_OK && !json_is_object(c->json)) {
-        rc = dr_fail(err, DR_INPUT, "body: must be a JSON object");
+    DR_TRY(rc);
+    if (!json_is_object(c->json)) {
+        return dr_fail(err, DR_INPUT, "body: must be a JSON object");
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum MHD_Result answer(struct dr_call *c)
@@ -418,7 +419,7 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, 
 static void on_completed(void *arg, struct MHD_Connection *connection, void **call,
                          enum MHD_RequestTerminationCode how)
 {
-    struct dr_call *c = *call;
+    DR_AUTO(free) struct dr_call *c = *call;
     if (c == NULL) {
         return;
     }
@@ -439,7 +440,6 @@ static void on_completed(void *arg, struct MHD_Connection *connection, void **ca
     (void)atomic_fetch_sub(&c->api->large_bytes, c->large_bytes);
     dr_free(c->param);
     dr_free(c->param2);
-    dr_free(c);
 }
 
 /* --- starting and ending -------------------------------------------------------------------------

@@ -149,9 +149,8 @@ static enum dr_code parse_lines(struct dr_tokens *t, const char *path, char *tex
                                 struct dr_err *err)
 {
     char where[API_TEXT_BYTES];
-    enum dr_code rc = DR_OK;
     unsigned number = 0;
-    for (char *line = text; rc == DR_OK && line != NULL;) {
+    for (char *line = text; line != NULL;) {
         char *end = strchr(line, '\n');
         if (end != NULL) {
             *end++ = '\0';
@@ -159,18 +158,18 @@ static enum dr_code parse_lines(struct dr_tokens *t, const char *path, char *tex
         line += strspn(line, " \t");
         (void)snprintf(where, sizeof where, "%.400s:%u", path, ++number);
         if (line[0] != '\0' && line[0] != '#') {
-            rc = add_line(t, where, number, line, err);
+            DR_TRY(add_line(t, where, number, line, err));
         }
         line = end;
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code parse_json(struct dr_tokens *t, const char *path, const char *text,
                                struct dr_err *err)
 {
     char where[API_TEXT_BYTES];
-    json_t *list = NULL;
+    DR_AUTO(json) json_t *list = NULL;
     json_t *item;
     size_t i;
     enum dr_code rc = dr_json_parse(path, text, strlen(text), &list, err);
@@ -186,14 +185,9 @@ static enum dr_code parse_json(struct dr_tokens *t, const char *path, const char
         (void)dr_jr_string(&r, "name", true, &name);
         (void)dr_jr_string(&r, "token", true, &token);
         rc = dr_jr_finish(&r);
-        if (rc == DR_OK) {
-            rc = add_token(t, where, role, name, token, err);
-        }
-        if (rc != DR_OK) {
-            break;
-        }
+        DR_TRY(rc);
+        DR_TRY(add_token(t, where, role, name, token, err));
     }
-    json_decref(list);
     return rc;
 }
 

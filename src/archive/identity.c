@@ -80,7 +80,7 @@ static bool is_same_member(const char *key, const json_t *one, const json_t *oth
 static enum dr_code check_context(const struct archive_segment *s, const json_t *stored,
                                   const char *context, struct dr_err *err)
 {
-    json_t *expected = NULL;
+    DR_AUTO(json) json_t *expected = NULL;
     const char *key = NULL;
     json_t *value = NULL;
     enum dr_code rc = context == NULL ? DR_OK : parse(context, strlen(context), &expected, err);
@@ -90,7 +90,6 @@ static enum dr_code check_context(const struct archive_segment *s, const json_t 
             rc = archive_refuse_foreign(s, err);
         }
     }
-    json_decref(expected);
     return rc;
 }
 
@@ -114,7 +113,7 @@ static enum dr_code take_text(struct archive_segment *s, uint64_t version, const
                               size_t bytes, const char *context, struct dr_err *err)
 {
     const bool has_uid = s->place.op_uid[0] != '\0';
-    json_t *header = NULL;
+    DR_AUTO(json) json_t *header = NULL;
     enum dr_code rc = parse(text, bytes, &header, err);
     const json_t *stored = version == 1 ? header : json_object_get(header, "context");
     if (rc == DR_OK && (version == 1 ? has_uid : !is_own(&s->place, header))) {
@@ -129,7 +128,6 @@ static enum dr_code take_text(struct archive_segment *s, uint64_t version, const
         s->context = json_is_object(stored) ? dr_json_text_in_order(stored) : dr_strdup("");
         rc = s->context == NULL ? dr_fail_nomem(err) : DR_OK;
     }
-    json_decref(header);
     if (rc == DR_CORRUPT) { /* a changed header is a damaged one */
         s->header_bytes = 0;
         return DR_OK;
@@ -142,10 +140,11 @@ static enum dr_code try_seeds(struct archive_segment *s, const uint64_t *seed, s
                               struct dr_err *err)
 {
     uint64_t at = 0;
-    enum dr_code rc = archive_search(s, 0, &at, err);
-    for (int trial = 0; rc == DR_OK && trial < SEED_TRIALS_MAX && at < s->size; trial++) {
+    DR_TRY(archive_search(s, 0, &at, err));
+    enum dr_code rc = DR_OK;
+    for (int trial = 0; trial < SEED_TRIALS_MAX && at < s->size; trial++) {
         struct archive_record record;
-        rc = archive_peek(s, at, &record, err);
+        DR_TRY(archive_peek(s, at, &record, err));
         for (size_t i = 0; rc == DR_OK && record.version == 1 && i < count; i++) {
             const uint8_t *whole = NULL;
             s->seed = seed[i];
@@ -155,11 +154,10 @@ static enum dr_code try_seeds(struct archive_segment *s, const uint64_t *seed, s
                 return DR_OK;
             }
         }
-        if (rc == DR_OK) {
-            rc = archive_search(s, at + 1, &at, err);
-        }
+        DR_TRY(rc);
+        DR_TRY(archive_search(s, at + 1, &at, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Frames of format 1 need the checksum of their file header. If that header is damaged, the right
@@ -175,11 +173,8 @@ static enum dr_code recover_seed(struct archive_segment *s, const uint8_t *view,
         seed[count++] = XXH3_64bits(view, end - ARCHIVE_CHECKSUM_BYTES);
     }
     if (context != NULL) {
-        enum dr_code rc = archive_reserve(
-            &s->raw, ARCHIVE_FIXED_BYTES + strlen(context) + ARCHIVE_CHECKSUM_BYTES, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(archive_reserve(
+            &s->raw, ARCHIVE_FIXED_BYTES + strlen(context) + ARCHIVE_CHECKSUM_BYTES, err));
         end = archive_header_encode(s->raw.data, 1, context);
         seed[count++] = dr_get_le(s->raw.data + end - ARCHIVE_CHECKSUM_BYTES, 8);
     }

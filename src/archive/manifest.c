@@ -35,17 +35,15 @@ static json_t *hex_json(uint64_t number)
 /* Of the compact text with sorted keys, so that reformatting does not change it. */
 static json_t *checksum_json(const json_t *manifest)
 {
-    char *text = manifest == NULL ? NULL : dr_json_text(manifest);
+    DR_AUTO(free) char *text = manifest == NULL ? NULL : dr_json_text(manifest);
     json_t *checksum = text == NULL ? NULL : hex_json(XXH3_64bits(text, strlen(text)));
-    dr_free(text);
     return checksum;
 }
 
 static void add_mac(const struct dr_cipher_key *key, json_t **manifest)
 {
-    char *text = *manifest == NULL ? NULL : dr_json_text(*manifest);
+    DR_AUTO(free) char *text = *manifest == NULL ? NULL : dr_json_text(*manifest);
     dr_json_put(manifest, "mac", text == NULL ? NULL : dr_data_key_sign(key, text));
-    dr_free(text);
 }
 
 static json_t *object_json(const struct dr_archive_place *place, const struct dr_archive_object *o)
@@ -63,14 +61,12 @@ enum dr_code dr_manifest_save(const struct dr_archive_place *place, const struct
 {
     char name[DR_REPOSITORY_NAME_BYTES];
     struct dr_cipher_key key;
-    enum dr_code rc = dr_data_key_load(place, &key, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_data_key_load(place, &key, err));
     json_t *objects = json_array();
     for (size_t i = 0; i < m->objects.count; i++) {
         dr_json_push(&objects, object_json(place, &m->objects.at[i]));
     }
+    DR_AUTO(json)
     json_t *j = json_pack("{s:i, s:s, s:s, s:I}", "format", DR_ARCHIVE_VERSION, "installation",
                           place->installation, "uid", place->op_uid, "operation",
                           (json_int_t)archive_written_op(place));
@@ -81,17 +77,14 @@ enum dr_code dr_manifest_save(const struct dr_archive_place *place, const struct
         dr_cipher_key_wipe(&key);
     }
     dr_json_put(&j, "checksum", checksum_json(j));
-    char *text = j == NULL || is_short ? NULL : dr_json_text_in_order(j);
-    json_decref(j);
+    DR_AUTO(free) char *text = j == NULL || is_short ? NULL : dr_json_text_in_order(j);
     if (text == NULL) {
         return dr_fail_nomem(err);
     }
     const size_t bytes = strlen(text);
     text[bytes] = '\n';
-    rc = place->repository.ops->put(&place->repository, archive_manifest_name(place->op_id, name),
-                                    text, bytes + 1, err);
-    dr_free(text);
-    return rc;
+    return place->repository.ops->put(&place->repository, archive_manifest_name(place->op_id, name),
+                                      text, bytes + 1, err);
 }
 
 /* DR_CORRUPT comes without a message. */
@@ -100,36 +93,33 @@ static enum dr_code fetch(const struct dr_repository *r, const char *name, json_
 {
     uint64_t bytes = 0;
     size_t got = 0;
-    enum dr_code rc = r->ops->stat(r, name, &bytes, err);
-    if (rc != DR_OK || bytes > MANIFEST_BYTES_MAX) {
-        return rc != DR_OK ? rc : DR_CORRUPT;
+    DR_TRY(r->ops->stat(r, name, &bytes, err));
+    if (bytes > MANIFEST_BYTES_MAX) {
+        return DR_CORRUPT;
     }
-    char *text = dr_malloc((size_t)bytes + 1);
+    DR_AUTO(free) char *text = dr_malloc((size_t)bytes + 1);
     if (text == NULL) {
         return dr_fail_nomem(err);
     }
-    rc = r->ops->get(r, name, 0, text, (size_t)bytes + 1, &got, err);
+    enum dr_code rc = r->ops->get(r, name, 0, text, (size_t)bytes + 1, &got, err);
     if (rc == DR_OK && got != bytes) {
         rc = dr_fail(err, DR_BUSY, "%s: was replaced while it was read; try again", name);
     }
     if (rc == DR_OK) {
         rc = dr_json_parse_upto(name, text, got, MANIFEST_BYTES_MAX, out, err);
     }
-    dr_free(text);
     return rc == DR_INPUT ? DR_CORRUPT : rc;
 }
 
 static enum dr_code check_checksum(json_t *manifest, struct dr_err *err)
 {
-    json_t *stored = json_incref(json_object_get(manifest, "checksum"));
+    DR_AUTO(json) json_t *stored = json_incref(json_object_get(manifest, "checksum"));
     (void)json_object_del(manifest, "checksum");
-    json_t *computed = checksum_json(manifest);
+    DR_AUTO(json) json_t *computed = checksum_json(manifest);
     enum dr_code rc = json_equal(stored, computed) ? DR_OK : DR_CORRUPT;
     if (computed == NULL) {
-        rc = dr_fail_nomem(err);
+        return dr_fail_nomem(err);
     }
-    json_decref(stored);
-    json_decref(computed);
     return rc;
 }
 
@@ -139,7 +129,7 @@ static enum dr_code check_mac(const struct dr_archive_place *place, json_t *mani
                               struct dr_err *err)
 {
     struct dr_cipher_key key = {0};
-    json_t *mac = json_incref(json_object_get(manifest, "mac"));
+    DR_AUTO(json) json_t *mac = json_incref(json_object_get(manifest, "mac"));
     (void)json_object_del(manifest, "mac");
     enum dr_code rc =
         archive_is_of_operation(place, manifest) ? dr_data_key_load(place, &key, err) : DR_OK;
@@ -148,14 +138,12 @@ static enum dr_code check_mac(const struct dr_archive_place *place, json_t *mani
         rc = DR_OK;
     }
     if (key.is_set) {
-        char *text = dr_json_text(manifest);
+        DR_AUTO(free) char *text = dr_json_text(manifest);
         rc = text == NULL                              ? dr_fail_nomem(err)
              : dr_data_key_has_signed(&key, text, mac) ? DR_OK
                                                        : DR_CORRUPT;
-        dr_free(text);
     }
     dr_cipher_key_wipe(&key);
-    json_decref(mac);
     return rc;
 }
 

@@ -122,20 +122,20 @@ enum dr_code dr_archive_read_sections(struct dr_archive_reader *r, uint64_t n, s
 static enum dr_code take_sections(struct dr_archive_reader *r, struct dr_err *err)
 {
     const size_t bytes = r->segment.sections.bytes;
-    enum dr_code rc = bytes == 0 ? DR_OK : archive_reserve(&r->sections, bytes, err);
-    if (rc == DR_OK && bytes > 0) {
+    DR_TRY(bytes == 0 ? DR_OK : archive_reserve(&r->sections, bytes, err));
+    if (bytes > 0) {
         memcpy(r->sections.data, r->segment.sections.data, bytes);
         r->section_bytes = bytes;
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code load_at(struct archive_segment *s, uint64_t offset,
                             struct archive_record *record_out, const uint8_t **whole_out,
                             struct dr_err *err)
 {
-    enum dr_code rc = archive_peek(s, offset, record_out, err);
-    return rc == DR_OK ? archive_load(s, offset, record_out, whole_out, err) : rc;
+    DR_TRY(archive_peek(s, offset, record_out, err));
+    return archive_load(s, offset, record_out, whole_out, err);
 }
 
 /* Copies the schema out of the unpacked frame. *bytes_out is where the items begin. */
@@ -145,14 +145,14 @@ static enum dr_code take_schema(struct dr_archive_reader *r, const struct archiv
     const uint8_t *raw = r->segment.raw.data;
     const size_t length = (size_t)dr_get_le(raw, ARCHIVE_SCHEMA_HEADER_BYTES);
     *bytes_out = (uint64_t)ARCHIVE_SCHEMA_HEADER_BYTES + length;
-    enum dr_code rc =
-        *bytes_out > record->raw_bytes ? DR_CORRUPT : archive_reserve(&r->schema, length + 1, err);
-    if (rc == DR_OK) {
-        memcpy(r->schema.data, raw + ARCHIVE_SCHEMA_HEADER_BYTES, length);
-        r->schema.data[length] = '\0';
-        r->has_schema = length > 0;
+    if (*bytes_out > record->raw_bytes) {
+        return DR_CORRUPT;
     }
-    return rc;
+    DR_TRY(archive_reserve(&r->schema, length + 1, err));
+    memcpy(r->schema.data, raw + ARCHIVE_SCHEMA_HEADER_BYTES, length);
+    r->schema.data[length] = '\0';
+    r->has_schema = length > 0;
+    return DR_OK;
 }
 
 static struct dr_archive_item *items_of(const struct dr_archive_reader *r)
@@ -168,12 +168,9 @@ static enum dr_code take_items(struct dr_archive_reader *r, const struct archive
     if (archive_items_decode(data, bytes, NULL) != record->count) {
         return DR_CORRUPT;
     }
-    enum dr_code rc =
-        archive_reserve(&r->items, (size_t)record->count * sizeof(struct dr_archive_item), err);
-    if (rc == DR_OK) {
-        (void)archive_items_decode(data, bytes, items_of(r));
-    }
-    return rc;
+    DR_TRY(archive_reserve(&r->items, (size_t)record->count * sizeof(struct dr_archive_item), err));
+    (void)archive_items_decode(data, bytes, items_of(r));
+    return DR_OK;
 }
 
 /* DR_CORRUPT comes without a message. */
@@ -184,10 +181,7 @@ static enum dr_code unpack_frame(struct dr_archive_reader *r, uint64_t n, struct
     struct archive_record record;
     const uint8_t *whole = NULL;
     uint64_t from = 0;
-    enum dr_code rc = load_at(s, frame->offset, &record, &whole, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(load_at(s, frame->offset, &record, &whole, err));
     if (whole == NULL || record.type != ARCHIVE_FRAME || record.sequence != n ||
         record.count != frame->count || (record.version != 1 && record.owner != s->owner)) {
         return DR_CORRUPT;
@@ -199,14 +193,12 @@ static enum dr_code unpack_frame(struct dr_archive_reader *r, uint64_t n, struct
     if (archive_is_locked(s)) { /* it is being verified, and the checksums have to do */
         return DR_OK;
     }
-    rc = take_sections(r, err);
-    if (rc == DR_OK) {
-        rc = archive_unpack(s, &record, s->payload, err);
+    DR_TRY(take_sections(r, err));
+    DR_TRY(archive_unpack(s, &record, s->payload, err));
+    if (record.version != 1) {
+        DR_TRY(take_schema(r, &record, &from, err));
     }
-    if (rc == DR_OK && record.version != 1) {
-        rc = take_schema(r, &record, &from, err);
-    }
-    return rc == DR_OK ? take_items(r, &record, from, err) : rc;
+    return take_items(r, &record, from, err);
 }
 
 static enum dr_code apply_note(struct dr_archive_reader *r, const struct archive_entry *e,

@@ -24,10 +24,9 @@ enum dr_code dr_archive_check_owner(const struct dr_archive_place *place, struct
 enum dr_code dr_archive_discard(const struct dr_archive_place *place, struct dr_err *err)
 {
     char name[DR_REPOSITORY_NAME_BYTES];
-    enum dr_code rc = dr_archive_check_owner(place, err);
-    return rc == DR_OK ? place->repository.ops->remove(&place->repository,
-                                                       archive_segment_name(place, name), err)
-                       : rc;
+    DR_TRY(dr_archive_check_owner(place, err));
+    return place->repository.ops->remove(&place->repository, archive_segment_name(place, name),
+                                         err);
 }
 
 struct removal {

@@ -61,16 +61,14 @@ static enum dr_code extend(struct walk *w, uint64_t frames, struct dr_err *err)
 static enum dr_code take_frame(struct walk *w, uint64_t at, const struct archive_record *record,
                                bool is_damaged, struct dr_err *err)
 {
-    enum dr_code rc = extend(w, record->sequence + 1, err);
-    if (rc == DR_OK) {
-        w->s->entry[record->sequence].section_bytes = (uint32_t)record->section_bytes;
-        w->s->entry[record->sequence].frame =
-            (struct dr_archive_frame){.offset = at,
-                                      .bytes = archive_record_bytes(record),
-                                      .count = record->count,
-                                      .is_damaged = is_damaged};
-    }
-    return rc;
+    DR_TRY(extend(w, record->sequence + 1, err));
+    w->s->entry[record->sequence].section_bytes = (uint32_t)record->section_bytes;
+    w->s->entry[record->sequence].frame =
+        (struct dr_archive_frame){.offset = at,
+                                  .bytes = archive_record_bytes(record),
+                                  .count = record->count,
+                                  .is_damaged = is_damaged};
+    return DR_OK;
 }
 
 static void count_outcomes(struct dr_archive_frame *frame, const uint8_t *run, uint64_t bytes)
@@ -100,9 +98,9 @@ void archive_set_verdict(struct archive_entry *e, enum dr_archive_verdict verdic
 static enum dr_code take_note(struct walk *w, uint64_t at, const struct archive_record *record,
                               struct dr_err *err)
 {
-    enum dr_code rc = extend(w, record->sequence + 1, err);
-    if (rc != DR_OK || archive_has_unknown_flags(w->s, record)) {
-        return rc;
+    DR_TRY(extend(w, record->sequence + 1, err));
+    if (archive_has_unknown_flags(w->s, record)) {
+        return DR_OK;
     }
     struct archive_entry *e = &w->s->entry[record->sequence];
     if (e->frame.count == 0) {
@@ -184,8 +182,8 @@ static enum dr_code take_broken(struct walk *w, uint64_t at, struct archive_reco
         return DR_OK;
     }
     w->due = at + archive_record_bytes(record);
-    enum dr_code rc = record->version == 1 ? recount(w->s, at, record, err) : DR_OK;
-    return rc == DR_OK ? take_frame(w, at, record, true, err) : rc;
+    DR_TRY(record->version == 1 ? recount(w->s, at, record, err) : DR_OK);
+    return take_frame(w, at, record, true, err);
 }
 
 static bool is_own(struct walk *w, const struct archive_record *record)
@@ -213,7 +211,8 @@ static enum dr_code check_body(struct walk *w, uint64_t at, struct archive_recor
         rc = archive_peek(w->s, at + archive_record_bytes(record), &next, err);
     }
     *is_whole_out = next.version != 0 && next.owner == record->owner;
-    if (rc == DR_OK && !*is_whole_out) {
+    DR_TRY(rc);
+    if (!*is_whole_out) {
         rc = archive_load(w->s, at, record, &whole, err);
         *is_whole_out = whole != NULL;
     }
@@ -304,7 +303,7 @@ enum dr_code archive_scan(struct archive_segment *s, const char *context, enum a
     struct walk w = {.s = s, .depth = depth, .end = s->header_bytes, .due = s->header_bytes};
     s->summary.known_checksum = s->summary.checksum;
     for (uint64_t at = w.end; rc == DR_OK && at < s->size;) {
-        rc = advance(&w, &at, err);
+        DR_TRY(advance(&w, &at, err));
     }
     return rc == DR_OK ? conclude(&w, err) : rc;
 }

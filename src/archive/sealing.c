@@ -89,10 +89,7 @@ static enum dr_code open_part(const struct archive_segment *s, const char *name,
                               struct archive_part *part, struct dr_err *err)
 {
     char label[LABEL_BYTES];
-    const enum dr_code rc = archive_reserve(buffer, part->bytes, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(archive_reserve(buffer, part->bytes, err));
     if (!dr_cipher_open(&s->key, label, make_label(&s->place, name, header, label), part->data,
                         part->bytes, buffer->data)) {
         return DR_CORRUPT;
@@ -126,8 +123,8 @@ enum dr_code archive_open_record(struct archive_segment *s, const struct archive
         s->sections.bytes = s->payload.bytes = 0;
         return DR_OK;
     }
-    const enum dr_code rc = archive_open_sections(s, whole, &s->sections, err);
-    return rc == DR_OK ? open_part(s, "payload", whole, &s->plain_payload, &s->payload, err) : rc;
+    DR_TRY(archive_open_sections(s, whole, &s->sections, err));
+    return open_part(s, "payload", whole, &s->plain_payload, &s->payload, err);
 }
 
 bool archive_has_unknown_flags(const struct archive_segment *s, const struct archive_record *record)

@@ -145,15 +145,10 @@ enum dr_code archive_view(struct archive_segment *s, uint64_t offset, size_t byt
         const size_t wanted = bytes < READ_BYTES_MIN ? READ_BYTES_MIN : bytes;
         size_t got = 0;
         s->window_bytes = 0;
-        enum dr_code rc = archive_reserve(&s->window, wanted, err);
-        if (rc == DR_OK) {
-            rc = s->view != NULL
-                     ? r->ops->view_get(s->view, offset, s->window.data, wanted, &got, err)
-                     : r->ops->get(r, s->name, offset, s->window.data, wanted, &got, err);
-        }
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(archive_reserve(&s->window, wanted, err));
+        DR_TRY(s->view != NULL
+                   ? r->ops->view_get(s->view, offset, s->window.data, wanted, &got, err)
+                   : r->ops->get(r, s->name, offset, s->window.data, wanted, &got, err));
         if (got < bytes) {
             (void)dr_fail(err, DR_IO, "%s: became shorter while it was read, at offset %" PRIu64,
                           s->path, offset + got);
@@ -207,10 +202,7 @@ enum dr_code archive_search(struct archive_segment *s, uint64_t from, uint64_t *
     for (; from < s->size; from += SEARCH_BYTES - MAGIC_OVERLAP_BYTES) {
         const uint8_t *view = NULL;
         const size_t bytes = bytes_from(s, from, SEARCH_BYTES);
-        enum dr_code rc = archive_view(s, from, bytes, &view, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(archive_view(s, from, bytes, &view, err));
         const size_t at = archive_find_magic(view, bytes);
         if (at < bytes) {
             *offset_out = from + at;
@@ -230,10 +222,10 @@ enum dr_code archive_unpack(struct archive_segment *s, const struct archive_reco
     if (s->unpacker == NULL) {
         s->unpacker = ZSTD_createDCtx();
     }
-    enum dr_code rc = s->unpacker == NULL ? dr_fail_nomem(err) : archive_reserve(&s->raw, raw, err);
-    if (rc != DR_OK) {
-        return rc;
+    if (s->unpacker == NULL) {
+        return dr_fail_nomem(err);
     }
+    DR_TRY(archive_reserve(&s->raw, raw, err));
     const size_t got =
         ZSTD_decompressDCtx(s->unpacker, s->raw.data, raw, payload.data, payload.bytes);
     return got == raw ? DR_OK : DR_CORRUPT;

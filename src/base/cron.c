@@ -148,11 +148,7 @@ enum dr_code dr_cron_parse(const char *text, struct dr_cron *out, struct dr_err 
                        "@hourly, @daily, @weekly, @monthly or @yearly");
     }
     for (int i = 0; i < DR_CRON_FIELDS; i++) {
-        enum dr_code rc =
-            read_field(&fields[i], word[i], strcspn(word[i], blanks), &out->bits[i], err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(read_field(&fields[i], word[i], strcspn(word[i], blanks), &out->bits[i], err));
     }
     out->is_either_day =
         strspn(word[DR_CRON_DAY], "*?") == 0 && strspn(word[DR_CRON_WEEKDAY], "*?") == 0;

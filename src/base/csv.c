@@ -99,7 +99,7 @@ bool dr_csv_is_heading(const char *cell, const char *name)
 
 json_t *dr_csv_text_json(const char *text)
 {
-    struct dr_str valid = {0};
+    DR_AUTO(str) struct dr_str valid = {0};
     for (size_t at = 0, len = strlen(text); at < len; at++) {
         const size_t bytes = dr_unicode_valid_bytes(text + at, len - at);
         dr_str_addn(&valid, text + at, bytes);
@@ -107,6 +107,5 @@ json_t *dr_csv_text_json(const char *text)
         dr_str_add(&valid, at < len ? "\xef\xbf\xbd" : "");
     }
     json_t *j = valid.is_short ? NULL : json_string(dr_str_text(&valid));
-    dr_str_fini(&valid);
     return j;
 }

@@ -107,7 +107,7 @@ enum dr_code dr_dir_make(const char *path, struct dr_err *err)
     if (path[0] == '\0') {
         return dr_fail_errno(err, ENOENT, "make folder", "(empty path)");
     }
-    char *part = dr_strdup(path);
+    DR_AUTO(free) char *part = dr_strdup(path);
     if (part == NULL) {
         return dr_fail_nomem(err);
     }
@@ -119,11 +119,8 @@ enum dr_code dr_dir_make(const char *path, struct dr_err *err)
             *at = '/';
         }
     }
-    if (rc == DR_OK) {
-        rc = make_one_dir(part, err);
-    }
-    dr_free(part);
-    return rc;
+    DR_TRY(rc);
+    return make_one_dir(part, err);
 }
 
 enum dr_code dr_dir_sync(const char *path, struct dr_err *err)
@@ -270,11 +267,8 @@ enum dr_code dr_file_load(const char *path, size_t bytes_max, char **data_out, s
     *data_out = NULL;
     *bytes_out = 0;
     int fd = -1;
-    enum dr_code rc = dr_file_open(path, O_RDONLY, &fd, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_file_read_whole(fd, path, bytes_max, data_out, bytes_out, err);
+    DR_TRY(dr_file_open(path, O_RDONLY, &fd, err));
+    enum dr_code rc = dr_file_read_whole(fd, path, bytes_max, data_out, bytes_out, err);
     close_fd(fd);
     return rc;
 }
@@ -283,11 +277,8 @@ static enum dr_code write_and_sync(const char *path, const void *data, size_t by
                                    struct dr_err *err)
 {
     int fd = -1;
-    enum dr_code rc = dr_file_open(path, O_WRONLY | O_CREAT | O_TRUNC, &fd, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_file_write_all(fd, path, data, bytes, err);
+    DR_TRY(dr_file_open(path, O_WRONLY | O_CREAT | O_TRUNC, &fd, err));
+    enum dr_code rc = dr_file_write_all(fd, path, data, bytes, err);
     if (rc == DR_OK) {
         rc = dr_file_sync(fd, path, err);
     }
@@ -302,19 +293,18 @@ static enum dr_code sync_parent(const char *path, struct dr_err *err)
     if (slash == NULL) {
         return dr_dir_sync(".", err);
     }
-    char *folder = dr_strndup(path, slash == path ? 1 : (size_t)(slash - path));
+    DR_AUTO(free) char *folder = dr_strndup(path, slash == path ? 1 : (size_t)(slash - path));
     if (folder == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = dr_dir_sync(folder, err);
-    dr_free(folder);
-    return rc;
+    return dr_dir_sync(folder, err);
 }
 
 enum dr_code dr_file_replace(const char *path, const void *data, size_t bytes, struct dr_err *err)
 {
     /* A name per process and call, so that two writers cannot mix their bytes in one file. */
     static _Atomic unsigned calls;
+    DR_AUTO(free)
     char *beside = dr_asprintf("%s.%ld-%u.new", path, (long)getpid(), atomic_fetch_add(&calls, 1));
     if (beside == NULL) {
         return dr_fail_nomem(err);
@@ -329,9 +319,8 @@ enum dr_code dr_file_replace(const char *path, const void *data, size_t bytes, s
     if (rc != DR_OK) {
         (void)unlink(beside);
     } else {
-        rc = sync_parent(path, err);
+        DR_TRY(sync_parent(path, err));
     }
-    dr_free(beside);
     return rc;
 }
 
@@ -377,11 +366,9 @@ enum dr_code dr_file_lock(const char *path, const char *content, int *fd_out, ch
         holder[0] = '\0';
     }
     int fd = -1;
-    enum dr_code rc = dr_file_open(path, O_RDWR | O_CREAT, &fd, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_file_open(path, O_RDWR | O_CREAT, &fd, err));
     int failure = lock_with_retry(fd);
+    enum dr_code rc = DR_OK;
     if (failure == EWOULDBLOCK) {
         char who[128];
         read_holder(fd, holder, holder_bytes);

@@ -115,10 +115,7 @@ enum dr_code dr_json_parse_upto(const char *name, const char *text, size_t bytes
         return dr_fail(err, DR_INPUT, "%s: JSON text of %zu bytes; at most %zu are accepted", name,
                        bytes, bytes_max);
     }
-    enum dr_code rc = check_depth(name, text, bytes, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(check_depth(name, text, bytes, err));
 
     json_error_t error;
     json_t *parsed = json_loadb(text, bytes, JSON_REJECT_DUPLICATES | JSON_DECODE_ANY, &error);
@@ -143,17 +140,13 @@ enum dr_code dr_json_parse_upto(const char *name, const char *text, size_t bytes
 enum dr_code dr_json_parse_saved(const char *name, const char *data, size_t bytes, size_t bytes_max,
                                  json_t **out, struct dr_err *err)
 {
-    char *text = NULL;
+    DR_AUTO(free) char *text = NULL;
     if (bytes > bytes_max || !dr_text_needs_decoding(data, bytes)) {
         return dr_json_parse_upto(name, data, bytes, bytes_max, out, err);
     }
     *out = NULL;
-    enum dr_code rc = dr_text_decode(name, data, bytes, &text, err);
-    if (rc == DR_OK) {
-        rc = dr_json_parse_upto(name, text, strlen(text), bytes_max, out, err);
-    }
-    dr_free(text);
-    return rc;
+    DR_TRY(dr_text_decode(name, data, bytes, &text, err));
+    return dr_json_parse_upto(name, text, strlen(text), bytes_max, out, err);
 }
 
 enum dr_code dr_json_load(const char *path, json_t **out, struct dr_err *err)

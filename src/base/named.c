@@ -115,10 +115,7 @@ static enum dr_code read_store(const json_t *given, const char *where, const cha
     (void)dr_jr_string(&r, "url_env", false, &url_env);
     (void)dr_jr_string(&r, "password_env", false, &password_env);
     (void)dr_jr_string(&r, "password_file", false, &file);
-    enum dr_code rc = dr_jr_finish(&r);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_jr_finish(&r));
     if ((url == NULL) == (url_env == NULL)) {
         return dr_fail(err, DR_INPUT, "%s: needs either url or url_env", where);
     }
@@ -152,13 +149,13 @@ static enum dr_code add_store(json_t *list, const char *name, const json_t *give
     }
     (void)snprintf(where, sizeof where, "%s.stores.%s", path, name);
     json_t *store = json_object();
+    DR_AUTO(json)
     json_t *whole =
         json_is_string(given) ? json_pack("{s:O}", "url", given) : json_incref((json_t *)given);
-    enum dr_code rc = json_object_set_new(list, name, store) != 0 || whole == NULL
-                          ? dr_fail_nomem(err)
-                          : read_store(whole, where, folder, store, err);
-    json_decref(whole);
-    return rc;
+    if (json_object_set_new(list, name, store) != 0 || whole == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return read_store(whole, where, folder, store, err);
 }
 
 static void replace(json_t **list, json_t *by)
@@ -249,15 +246,14 @@ static enum dr_code find_url(const char *name, const json_t **store_out, struct 
     }
     if (url == NULL) {
         const char *variable = dr_json_get_text(store, "url_env");
-        enum dr_code rc = read_variable(name, variable, &url, err);
-        const char *mistake = rc == DR_OK ? find_mistake(url, json_object_size(store) > 1) : NULL;
-        if (rc == DR_OK && mistake == NULL && is_file(url) && url[strlen(DR_URL_FILE)] != '/') {
+        DR_TRY(read_variable(name, variable, &url, err));
+        const char *mistake = find_mistake(url, json_object_size(store) > 1);
+        if (mistake == NULL && is_file(url) && url[strlen(DR_URL_FILE)] != '/') {
             mistake = "needs the file's full path";
         }
-        if (rc != DR_OK || mistake != NULL) {
-            return rc != DR_OK ? rc
-                               : dr_fail(err, DR_INPUT, "store %s: the value of %.64s %s", name,
-                                         variable, mistake);
+        if (mistake != NULL) {
+            return dr_fail(err, DR_INPUT, "store %s: the value of %.64s %s", name, variable,
+                           mistake);
         }
     }
     dr_str_addn(url_out, url, dr_named_url_bytes(url));
@@ -346,7 +342,7 @@ static enum dr_code add_password(const char *name, const json_t *store, struct d
 {
     const char *file = dr_json_get_text(store, "password_file");
     const char *password = NULL;
-    char *loaded = NULL;
+    DR_AUTO(secret) char *loaded = NULL;
     enum dr_code rc =
         file == NULL ? read_variable(name, dr_json_get_text(store, "password_env"), &password, err)
                      : dr_text_load(file, PASSWORD_BYTES_MAX, &loaded, err);
@@ -359,9 +355,8 @@ static enum dr_code add_password(const char *name, const json_t *store, struct d
         dr_str_add_percent(out, password);
     } else if (file != NULL && rc != DR_NOMEM) {
         dr_wrap(err, "store %s: password_file", name);
-        rc = DR_INPUT;
+        return DR_INPUT;
     }
-    dr_text_wipe(loaded);
     return rc;
 }
 
@@ -413,11 +408,10 @@ static const char *find_twin(const char *url)
     json_t *store;
     json_object_foreach(configured, name, store)
     {
-        char *record = NULL;
+        DR_AUTO(free) char *record = NULL;
         const bool is_twin =
             make_record(name, name, &record, NULL) == DR_OK && dr_url_is_same_place(url, record) &&
             dr_url_part_equals(dr_url_split(url, true).user, dr_url_split(record, true).user);
-        dr_free(record);
         if (is_twin) {
             return name;
         }
@@ -467,22 +461,20 @@ json_t *dr_named_list(void)
 {
     const char *name;
     json_t *store;
-    json_t *list = json_array();
+    DR_AUTO(json) json_t *list = json_array();
     int bad = 0;
     (void)pthread_mutex_lock(&mutex);
     json_object_foreach(configured, name, store)
     {
-        char *record = NULL;
+        DR_AUTO(free) char *record = NULL;
         bad |= make_record(name, name, &record, NULL) == DR_NOMEM;
         if (record != NULL) {
             record[dr_named_url_bytes(record)] = '\0';
         }
         bad |= json_array_append_new(list, json_pack("{s:s, s:s?}", "name", name, "url", record));
-        dr_free(record);
     }
     (void)pthread_mutex_unlock(&mutex);
     json_t *answer = bad != 0 ? NULL : json_pack("{s:O}", "stores", list);
-    json_decref(list);
     return answer;
 }
 
@@ -507,14 +499,13 @@ enum dr_code dr_named_lend(const char *url, char **out, struct dr_err *err)
 
 enum dr_code dr_named_check(const char *url, struct dr_err *err)
 {
-    char *resolved = NULL;
-    enum dr_code rc = dr_named_resolve(url, &resolved, err);
-    if (rc == DR_OK && resolved == NULL && lacks_password(url)) {
-        rc = dr_fail(err, DR_INPUT,
-                     "the password of %s is not stored; add a store with this address and user "
-                     "to the configuration",
-                     url);
+    DR_AUTO(secret) char *resolved = NULL;
+    DR_TRY(dr_named_resolve(url, &resolved, err));
+    if (resolved == NULL && lacks_password(url)) {
+        return dr_fail(err, DR_INPUT,
+                       "the password of %s is not stored; add a store with this address and user "
+                       "to the configuration",
+                       url);
     }
-    dr_text_wipe(resolved);
-    return rc;
+    return DR_OK;
 }

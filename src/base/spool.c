@@ -78,22 +78,18 @@ enum dr_code dr_spool_add(struct dr_spool *s, const char *text, struct dr_err *e
 {
     const size_t length = strlen(text);
     const size_t bytes = length + DR_CIPHER_OVERHEAD_BYTES;
+    DR_AUTO(free)
     uint8_t *message = DR_ARRAY_GROW(s->upto, s->count, s->room) ? dr_malloc(bytes) : NULL;
     if (message == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = s->fd < 0 ? open_file(s, err) : DR_OK;
-    if (rc == DR_OK) {
-        memcpy(message + DR_CIPHER_NONCE_BYTES, text, length + 1); /* the tag replaces the NUL */
-        dr_cipher_seal(&s->key, NULL, 0, message, length);
-        rc = dr_file_write_all(s->fd, s->path, message, bytes, err);
-    }
-    if (rc == DR_OK) {
-        s->upto[s->count] = start_of(s, s->count) + bytes;
-        s->count++;
-    }
-    dr_free(message);
-    return rc;
+    DR_TRY(s->fd < 0 ? open_file(s, err) : DR_OK);
+    memcpy(message + DR_CIPHER_NONCE_BYTES, text, length + 1); /* the tag replaces the NUL */
+    dr_cipher_seal(&s->key, NULL, 0, message, length);
+    DR_TRY(dr_file_write_all(s->fd, s->path, message, bytes, err));
+    s->upto[s->count] = start_of(s, s->count) + bytes;
+    s->count++;
+    return DR_OK;
 }
 
 enum dr_code dr_spool_read(const struct dr_spool *s, uint64_t n, char **out, struct dr_err *err)
@@ -101,7 +97,7 @@ enum dr_code dr_spool_read(const struct dr_spool *s, uint64_t n, char **out, str
     assert(n < s->count);
     const size_t bytes = s->upto[n] - start_of(s, n);
     size_t got = 0;
-    uint8_t *message = dr_malloc(bytes);
+    DR_AUTO(free) uint8_t *message = dr_malloc(bytes);
     *out = message == NULL ? NULL : dr_calloc(bytes, 1);
     enum dr_code rc =
         *out == NULL ? dr_fail_nomem(err)
@@ -109,7 +105,6 @@ enum dr_code dr_spool_read(const struct dr_spool *s, uint64_t n, char **out, str
     if (rc == DR_OK && !dr_cipher_open(&s->key, NULL, 0, message, got, *out)) {
         rc = dr_fail(err, DR_CORRUPT, "the temporary file %s is damaged", s->path);
     }
-    dr_free(message);
     if (rc != DR_OK) {
         dr_free(*out);
         *out = NULL;

@@ -268,12 +268,9 @@ enum dr_code dr_sql_int(struct dr_sql *s, const char *sql, int64_t absent, int64
 {
     *out = absent;
     sqlite3_stmt *st = NULL;
-    enum dr_code rc = dr_sql_prepare(s, sql, &st, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_sql_prepare(s, sql, &st, err));
     bool is_row = false;
-    rc = dr_sql_step(s, st, &is_row, err);
+    enum dr_code rc = dr_sql_step(s, st, &is_row, err);
     if (rc == DR_OK && is_row && sqlite3_column_type(st, 0) != SQLITE_NULL) {
         *out = sqlite3_column_int64(st, 0);
     }

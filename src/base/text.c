@@ -116,11 +116,8 @@ static enum dr_code read_text(int fd, const char *name, size_t bytes_max, char *
 {
     char *data = NULL;
     size_t bytes = 0;
-    enum dr_code rc = dr_file_read_whole(fd, name, bytes_max, &data, &bytes, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_text_decode(name, data, bytes, out, err);
+    DR_TRY(dr_file_read_whole(fd, name, bytes_max, &data, &bytes, err));
+    enum dr_code rc = dr_text_decode(name, data, bytes, out, err);
     explicit_bzero(data, bytes);
     dr_free(data);
     return rc;
@@ -138,11 +135,9 @@ enum dr_code dr_text_load(const char *path, size_t bytes_max, char **out, struct
     if (strcmp(path, "-") == 0) {
         return read_text(STDIN_FILENO, dr_text_source(path), bytes_max, out, err);
     }
-    enum dr_code rc = dr_file_open(path, O_RDONLY, &fd, err);
-    if (rc == DR_OK) {
-        rc = read_text(fd, path, bytes_max, out, err);
-        (void)close(fd);
-    }
+    DR_TRY(dr_file_open(path, O_RDONLY, &fd, err));
+    enum dr_code rc = read_text(fd, path, bytes_max, out, err);
+    (void)close(fd);
     return rc;
 }
 

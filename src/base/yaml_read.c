@@ -150,10 +150,7 @@ static enum dr_code check_scalar(struct reader *r)
 static enum dr_code read_scalar(struct reader *r, struct node *out)
 {
     const char *text = (const char *)r->event.data.scalar.value;
-    const enum dr_code rc = check_scalar(r);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(check_scalar(r));
     const bool is_unquoted = is_plain(&r->event, NULL);
     out->value = is_unquoted ? dr_yaml_plain_value(text) : json_string(text);
     out->inside = is_unquoted ? json_string(text) : json_null();
@@ -253,14 +250,12 @@ static enum dr_code read_pair(struct reader *r, unsigned depth, bool is_flow, js
     if (r->event.type != YAML_SCALAR_EVENT) {
         return refuse(r, "a key must be text; put a value that begins with { or [ in quotes");
     }
-    enum dr_code rc = check_scalar(r);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(check_scalar(r));
     struct node value = {0};
     yaml_event_t key = r->event;
     const char *name = (const char *)key.data.scalar.value;
     memset(&r->event, 0, sizeof r->event);
+    enum dr_code rc = DR_OK;
     if (json_object_get(written, name) != NULL) {
         rc = refuse_key(r, &key, "is given twice");
         goto out;
@@ -290,23 +285,22 @@ static enum dr_code read_collection(struct reader *r, unsigned depth, struct nod
 {
     const bool is_list = r->event.type == YAML_SEQUENCE_START_EVENT;
     const bool is_flow = !is_list && r->event.data.mapping_start.style == YAML_FLOW_MAPPING_STYLE;
-    enum dr_code rc = is_list ? check_tag(r, r->event.data.sequence_start.tag, YAML_SEQ_TAG)
-                              : check_tag(r, r->event.data.mapping_start.tag, YAML_MAP_TAG);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    json_t *written = json_object();
+    DR_TRY(is_list ? check_tag(r, r->event.data.sequence_start.tag, YAML_SEQ_TAG)
+                   : check_tag(r, r->event.data.mapping_start.tag, YAML_MAP_TAG));
+    DR_AUTO(json) json_t *written = json_object();
     out->value = is_list ? json_array() : json_object();
     out->inside = is_list ? json_array() : json_object();
     out->height = 1;
-    rc = written == NULL || out->value == NULL || out->inside == NULL ? dr_fail_nomem(r->err)
-                                                                      : check_depth(r, depth + 1);
+    if (written == NULL || out->value == NULL || out->inside == NULL) {
+        return dr_fail_nomem(r->err);
+    }
+    DR_TRY(check_depth(r, depth + 1));
+    enum dr_code rc = DR_OK;
     while (rc == DR_OK && (rc = advance(r)) == DR_OK &&
            r->event.type != (is_list ? YAML_SEQUENCE_END_EVENT : YAML_MAPPING_END_EVENT)) {
         rc =
             is_list ? read_item(r, depth + 1, out) : read_pair(r, depth + 1, is_flow, written, out);
     }
-    json_decref(written);
     return rc;
 }
 
@@ -355,9 +349,7 @@ static enum dr_code read_stream(struct reader *r, struct node *root, size_t *lin
         }
         *line_out = r->event.start_mark.line + 1;
         rc = read_node(r, 0, root);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(rc);
     }
     if (root->value == NULL) {
         *root = (struct node){.value = json_null(), .inside = json_null()};
@@ -369,6 +361,7 @@ enum dr_code dr_yaml_read(struct dr_yaml *d, const char *text, struct dr_err *er
 {
     /* A block of text at the end reads the same with and without a final line end. */
     const size_t length = strlen(text);
+    DR_AUTO(free)
     char *whole = dr_asprintf("%s%s", text, length > 0 && text[length - 1] == '\n' ? "" : "\n");
     struct reader r = {.name = d->name, .text = whole, .anchors = json_object(), .err = err};
     struct node root = {0};
@@ -391,6 +384,5 @@ enum dr_code dr_yaml_read(struct dr_yaml *d, const char *text, struct dr_err *er
 out:
     node_fini(&root);
     json_decref(r.anchors);
-    dr_free(whole);
     return rc;
 }

@@ -200,15 +200,13 @@ static enum dr_code apply_to_member(struct dr_yaml *d, json_t *node, const char 
 static enum dr_code apply(struct dr_yaml *d, json_t *node, const json_t *places,
                           const struct rules *rules, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(node); i++) {
-        rc = apply_to_member(d, node, NULL, i, places, rules, err);
+    for (size_t i = 0; i < json_array_size(node); i++) {
+        DR_TRY(apply_to_member(d, node, NULL, i, places, rules, err));
     }
-    for (void *at = json_object_iter(node); rc == DR_OK && at != NULL;
-         at = json_object_iter_next(node, at)) {
-        rc = apply_to_member(d, node, json_object_iter_key(at), 0, places, rules, err);
+    for (void *at = json_object_iter(node); at != NULL; at = json_object_iter_next(node, at)) {
+        DR_TRY(apply_to_member(d, node, json_object_iter_key(at), 0, places, rules, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_yaml_apply_types(struct dr_yaml *d, const json_t *schema, struct dr_err *err)

@@ -154,10 +154,7 @@ static enum dr_code add_texts(struct dr_account_row *r, const struct dr_step_fac
 static enum dr_code add_fact(struct dr_account *a, const struct dr_step_fact *f, struct dr_err *err)
 {
     uint32_t at = 0;
-    enum dr_code rc = find_row(a, f, &at) ? DR_OK : add_row(a, f, at, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(find_row(a, f, &at) ? DR_OK : add_row(a, f, at, err));
     add_numbers(&a->row[at], f);
     add_numbers(&a->total, f);
     return add_texts(&a->row[at], f, err);
@@ -186,18 +183,17 @@ static void conclude(struct dr_account *a)
 static enum dr_code read_facts(struct dr_account *a, struct dr_queue *q, int64_t op_id,
                                struct dr_step_fact *page, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     int64_t after = 0;
     uint32_t count = 0;
     do {
-        rc = dr_queue_facts(q, op_id, after, page, FACTS, &count, err);
-        for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+        DR_TRY(dr_queue_facts(q, op_id, after, page, FACTS, &count, err));
+        for (uint32_t i = 0; i < count; i++) {
             after = page[i].id;
             dr_secrecy_reveal(q, op_id, page[i].last_error);
-            rc = add_fact(a, &page[i], err);
+            DR_TRY(add_fact(a, &page[i], err));
         }
-    } while (rc == DR_OK && count == FACTS);
-    return rc;
+    } while (count == FACTS);
+    return DR_OK;
 }
 
 enum dr_code dr_account_make(struct dr_queue *q, int64_t op_id, struct dr_account **out,
@@ -206,7 +202,7 @@ enum dr_code dr_account_make(struct dr_queue *q, int64_t op_id, struct dr_accoun
     enum dr_code rc = DR_OK;
     *out = NULL;
     struct dr_account *a = dr_calloc(1, sizeof *a);
-    struct dr_step_fact *page = dr_calloc(FACTS, sizeof *page);
+    DR_AUTO(free) struct dr_step_fact *page = dr_calloc(FACTS, sizeof *page);
     if (a == NULL || page == NULL) {
         rc = dr_fail_nomem(err);
         goto out;
@@ -219,7 +215,6 @@ enum dr_code dr_account_make(struct dr_queue *q, int64_t op_id, struct dr_accoun
     }
 out:
     dr_account_destroy(a);
-    dr_free(page);
     return rc;
 }
 
@@ -229,14 +224,11 @@ out:
 static enum dr_code read_collection(const char *query, char *buf, size_t buf_bytes,
                                     struct dr_err *err)
 {
-    json_t *j = NULL;
-    enum dr_code rc = dr_json_parse("step", query, strlen(query), &j, err);
-    if (rc == DR_OK) {
-        const char *name = dr_json_get_text(json_object_get(j, "range"), "collection");
-        dr_copy_text(buf, buf_bytes, name == NULL ? "" : name);
-    }
-    json_decref(j);
-    return rc;
+    DR_AUTO(json) json_t *j = NULL;
+    DR_TRY(dr_json_parse("step", query, strlen(query), &j, err));
+    const char *name = dr_json_get_text(json_object_get(j, "range"), "collection");
+    dr_copy_text(buf, buf_bytes, name == NULL ? "" : name);
+    return DR_OK;
 }
 
 static enum dr_code add_planned(struct dr_account *a, const struct dr_plan_step *s,
@@ -247,8 +239,8 @@ static enum dr_code add_planned(struct dr_account *a, const struct dr_plan_step 
     }
     struct dr_step_fact f = {.kind = s->kind, .status = DR_S_CREATED, .estimated = s->estimated};
     dr_copy_text(f.node, sizeof f.node, s->node);
-    enum dr_code rc = read_collection(s->query, f.collection, sizeof f.collection, err);
-    return rc == DR_OK ? add_fact(a, &f, err) : rc;
+    DR_TRY(read_collection(s->query, f.collection, sizeof f.collection, err));
+    return add_fact(a, &f, err);
 }
 
 enum dr_code dr_account_of_plan(const struct dr_plan *p, struct dr_account **out,
@@ -442,8 +434,7 @@ json_t *dr_account_json(const struct dr_account *a)
 
 char *dr_account_state(const struct dr_account *a)
 {
-    json_t *list = list_json(a, record_json);
+    DR_AUTO(json) json_t *list = list_json(a, record_json);
     char *text = list == NULL ? NULL : dr_json_text(list);
-    json_decref(list);
     return text;
 }

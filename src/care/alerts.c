@@ -72,8 +72,8 @@ enum dr_code dr_alert_rules_parse(const json_t *j, struct dr_alert_rules *out, s
     (void)dr_jr_string(&r, "webhook", false, &out->webhook);
     (void)dr_jr_string(&r, "command", false, &out->command);
     (void)dr_jr_duration(&r, "repeat", false, &out->repeat_ms);
-    enum dr_code rc = dr_jr_finish(&r);
-    return rc == DR_OK ? dr_hook_check("alerts", out->webhook, out->command, err) : rc;
+    DR_TRY(dr_jr_finish(&r));
+    return dr_hook_check("alerts", out->webhook, out->command, err);
 }
 
 /* --- judging -----------------------------------------------------------------------------------

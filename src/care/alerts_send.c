@@ -67,7 +67,7 @@ static dr_wall_ms reported_in_version_1(const json_t *j)
 static void load_memory(struct dr_alerter *a)
 {
     struct dr_err err = {0};
-    json_t *j = NULL;
+    DR_AUTO(json) json_t *j = NULL;
     if (dr_queue_load_document(a->queue, DR_DOCUMENT_ALERTS, &j, &err) != DR_OK) {
         dr_log_err(a->log, DR_LOG_WARN, "cannot read the record of sent alerts", &err);
     }
@@ -80,20 +80,19 @@ static void load_memory(struct dr_alerter *a)
     if (j != NULL) {
         dr_outbox_load(&a->outbox, j);
     }
-    json_decref(j);
 }
 
 static void save_memory(struct dr_alerter *a)
 {
     struct dr_err err = {0};
-    json_t *j = json_pack("{s:i, s:{}}", "v", 2, "alerts");
+    DR_AUTO(json) json_t *j = json_pack("{s:i, s:{}}", "v", 2, "alerts");
     int bad = dr_outbox_store(&a->outbox, j);
     for (const struct memory *m = a->memory; m < a->memory + DR_ALERT_COUNT; m++) {
         bad |= json_object_set_new(json_object_get(j, "alerts"), m->name,
                                    json_pack("{s:I, s:I}", "since", (json_int_t)m->since,
                                              "reported", (json_int_t)m->reported));
     }
-    char *text = bad != 0 ? NULL : dr_json_text(j);
+    DR_AUTO(free) char *text = bad != 0 ? NULL : dr_json_text(j);
     enum dr_code rc = text == NULL
                           ? dr_fail_nomem(&err)
                           : dr_queue_save_document(a->queue, DR_DOCUMENT_ALERTS, text, &err);
@@ -101,8 +100,6 @@ static void save_memory(struct dr_alerter *a)
         dr_log_err(a->log, DR_LOG_WARN, "cannot save the record of sent alerts", &err);
     }
     a->is_unsaved = false;
-    dr_free(text);
-    json_decref(j);
 }
 
 /* --- sending --- */

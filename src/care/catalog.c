@@ -16,11 +16,9 @@ static enum dr_code read_table(void *arg, const char *table, json_t **out, struc
 {
     struct dr_catalog *cat = NULL;
     *out = NULL;
-    enum dr_code rc = dr_cluster_read(arg, NULL, &cat, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_cluster_read(arg, NULL, &cat, err));
     const struct dr_table_info *t = dr_table_set_find(dr_catalog_section(cat), table);
+    enum dr_code rc = DR_OK;
     if (t == NULL) {
         rc = dr_fail(err, DR_NOT_FOUND, "there is no sharded table `%.64s`", table);
     } else {
@@ -35,10 +33,7 @@ static enum dr_code list_tables(void *arg, json_t **out, struct dr_err *err)
 {
     struct dr_catalog *cat = NULL;
     *out = NULL;
-    enum dr_code rc = dr_cluster_read(arg, NULL, &cat, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_cluster_read(arg, NULL, &cat, err));
     json_t *list = json_array();
     for (uint32_t i = 0; list != NULL && i < dr_table_set_count(dr_catalog_section(cat)); i++) {
         if (json_array_append_new(
@@ -132,48 +127,38 @@ struct dr_port {
 /* Reads the id of the peer that the folder belongs to; 0 for a new folder. */
 static enum dr_code look_at_folder(const char *dir, uint64_t *id_out, struct dr_err *err)
 {
-    json_t *peer = NULL;
-    enum dr_code rc = DR_OK;
-    char *path = dr_asprintf("%s/peer.json", dir);
+    DR_AUTO(json) json_t *peer = NULL;
+    DR_AUTO(free) char *path = dr_asprintf("%s/peer.json", dir);
     *id_out = 0;
     if (path == NULL) {
         return dr_fail_nomem(err);
     }
     if (access(path, F_OK) != 0) {
-        goto out; /* or unreadable, which the peer reports when it starts */
+        return DR_OK; /* or unreadable, which the peer reports when it starts */
     }
-    rc = dr_json_load(path, &peer, err);
-    if (rc != DR_OK) {
-        goto out;
-    }
+    DR_TRY(dr_json_load(path, &peer, err));
     json_int_t id = dr_json_get_integer(peer, "id");
     const char *raft = dr_json_get_text(peer, "raft");
     *id_out = id > 0 ? (uint64_t)id : 0;
     /* A peer without a listener stores this value in place of its address. */
     if (raft != NULL && strcmp(raft, "embedded") != 0) {
-        rc = dr_fail(err, DR_REFUSED,
-                     "the catalog in %s belongs to a peer of a cluster (%s): run drover serve and "
-                     "send the request there",
-                     dir, raft);
+        return dr_fail(
+            err, DR_REFUSED,
+            "the catalog in %s belongs to a peer of a cluster (%s): run drover serve and "
+            "send the request there",
+            dir, raft);
     }
-out:
-    json_decref(peer);
-    dr_free(path);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code start_peer(struct dr_port *p, struct dr_err *err)
 {
     struct dr_cluster_config config = {
         .dir = p->dir, .is_bootstrap = true, .section = dr_tables_section(), .log = p->log};
-    enum dr_code rc = look_at_folder(p->dir, &config.raft_id, err);
-    if (rc == DR_OK) {
-        rc = dr_cluster_start(&config, &p->cluster, err);
-    }
-    if (rc == DR_OK) {
-        dr_cluster_port(p->cluster, &p->inner);
-    }
-    return rc;
+    DR_TRY(look_at_folder(p->dir, &config.raft_id, err));
+    DR_TRY(dr_cluster_start(&config, &p->cluster, err));
+    dr_cluster_port(p->cluster, &p->inner);
+    return DR_OK;
 }
 
 /* Returns the peer's port, starting the peer if needed. The next call retries a failed start. */
@@ -208,8 +193,8 @@ static enum dr_code list_lazily(void *arg, json_t **out, struct dr_err *err)
 static enum dr_code change_lazily(void *arg, const json_t *entry, struct dr_err *err)
 {
     struct dr_catalog_port inner;
-    enum dr_code rc = take_inner(arg, &inner, err);
-    return rc == DR_OK ? inner.change(inner.arg, entry, err) : rc;
+    DR_TRY(take_inner(arg, &inner, err));
+    return inner.change(inner.arg, entry, err);
 }
 
 enum dr_code dr_port_create(const char *data_dir, struct dr_log *log, struct dr_port **out,

@@ -62,10 +62,7 @@ static enum dr_code run_record(struct dr_queue *q, const struct dr_context *cont
     enum dr_code did = dr_address_clean_up(q, context, c, &failure);
     if (did != DR_OK) {
         (void)snprintf(what, sizeof what, "operation %lld on %s", (long long)c->op_id, c->node);
-        enum dr_code rc = add_error(errors, what, failure.msg, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(add_error(errors, what, failure.msg, err));
     }
     return dr_queue_cleanup_done(q, c->id, did == DR_OK ? NULL : failure.msg, err);
 }
@@ -79,25 +76,26 @@ enum dr_code dr_cleanup_records(struct dr_queue *q, const struct dr_context *con
         return DR_OK; /* a daemon claims the operation for that, so that nobody resumes it meanwhile
                        */
     }
-    struct dr_cleanup *c = dr_calloc(RECORDS_MAX, sizeof *c);
-    enum dr_code rc =
-        c == NULL ? dr_fail_nomem(err) : dr_queue_cleanups(q, true, c, RECORDS_MAX, &count, err);
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+    DR_AUTO(free) struct dr_cleanup *c = dr_calloc(RECORDS_MAX, sizeof *c);
+    if (c == NULL) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(dr_queue_cleanups(q, true, c, RECORDS_MAX, &count, err));
+    for (uint32_t i = 0; i < count; i++) {
         size_t failed = json_array_size(errors);
         if (!is_dry_run) {
-            rc = run_record(q, context, &c[i], errors, err);
+            DR_TRY(run_record(q, context, &c[i], errors, err));
         }
-        if (rc == DR_OK && json_array_size(errors) == failed) {
-            rc = dr_json_add(items,
-                             json_pack("{s:s, s:I, s:I, s:s, s:s}", "kind", "cleanup record",
-                                       "operation", (json_int_t)c[i].op_id, "step",
-                                       (json_int_t)c[i].step_id, "node", c[i].node, "command",
-                                       c[i].command),
-                             err);
+        if (json_array_size(errors) == failed) {
+            DR_TRY(dr_json_add(items,
+                               json_pack("{s:s, s:I, s:I, s:s, s:s}", "kind", "cleanup record",
+                                         "operation", (json_int_t)c[i].op_id, "step",
+                                         (json_int_t)c[i].step_id, "node", c[i].node, "command",
+                                         c[i].command),
+                               err));
         }
     }
-    dr_free(c);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code clean_clusters(struct sweep *w, struct dr_err *err)
@@ -162,9 +160,9 @@ static enum dr_code turn_back(struct sweep *w, const struct dr_op *op, struct dr
 {
     struct dr_err failure = {0};
     dr_wall_ms touched = 0;
-    enum dr_code rc = dr_last_touched(w->queue, op, &touched, err);
-    if (rc != DR_OK || touched > before(w, w->ages.groups)) {
-        return rc;
+    DR_TRY(dr_last_touched(w->queue, op, &touched, err));
+    if (touched > before(w, w->ages.groups)) {
+        return DR_OK;
     }
     if (op->is_irreversible || op->is_past_no_return || op->is_archive_expired) {
         return add_error(w->left, op->group,
@@ -191,11 +189,10 @@ static enum dr_code was_failed(struct sweep *w, const struct dr_op *op, bool *ou
                                struct dr_err *err)
 {
     uint32_t count = 0;
-    struct dr_rollback_run *run = dr_calloc(1, sizeof *run);
+    DR_AUTO(free) struct dr_rollback_run *run = dr_calloc(1, sizeof *run);
     enum dr_code rc = run == NULL ? dr_fail_nomem(err)
                                   : dr_queue_rollbacks(w->queue, op->id, 0, run, 1, &count, err);
     *out = rc == DR_OK && count > 0 && (strcmp(run->trigger, "failure") == 0 || run->is_cleanup);
-    dr_free(run);
     return rc;
 }
 
@@ -207,16 +204,15 @@ static enum dr_code forget(struct sweep *w, const struct dr_op *op, struct dr_er
     if (op->ended_at > before(w, w->ages.groups) || is_the_queues) {
         return DR_OK;
     }
-    enum dr_code rc = was_failed(w, op, &is_failed, err);
-    if (rc == DR_OK && is_failed) {
-        rc = dr_queue_forget_op(w->queue, op->id, w->is_dry_run, &did, err);
+    DR_TRY(was_failed(w, op, &is_failed, err));
+    if (is_failed) {
+        DR_TRY(dr_queue_forget_op(w->queue, op->id, w->is_dry_run, &did, err));
     }
-    return rc != DR_OK || !did
-               ? rc
-               : dr_json_add(w->items,
-                             json_pack("{s:s, s:I, s:s}", "kind", "forget", "operation",
-                                       (json_int_t)op->id, "group", op->group),
-                             err);
+    return !did ? DR_OK
+                : dr_json_add(w->items,
+                              json_pack("{s:s, s:I, s:s}", "kind", "forget", "operation",
+                                        (json_int_t)op->id, "group", op->group),
+                              err);
 }
 
 static enum dr_code clean_groups(struct sweep *w, struct dr_err *err)
@@ -252,23 +248,22 @@ static enum dr_code clean_queue(struct sweep *w, struct dr_err *err)
 static enum dr_code clean_state(struct sweep *w, struct dr_err *err)
 {
     struct dr_queue_traces t;
-    enum dr_code rc =
-        dr_queue_forget_traces(w->queue, before(w, w->ages.state), w->is_dry_run, &t, err);
+    DR_TRY(dr_queue_forget_traces(w->queue, before(w, w->ages.state), w->is_dry_run, &t, err));
     const struct {
         const char *kind;
         uint64_t count;
     } part[] = {
         {"audit lines", t.audits}, {"rollback history", t.rollbacks}, {"workers", t.heartbeats}};
-    for (size_t i = 0; rc == DR_OK && i < sizeof part / sizeof part[0]; i++) {
+    for (size_t i = 0; i < sizeof part / sizeof part[0]; i++) {
         if (part[i].count > 0) {
             w->cleaned += part[i].count;
-            rc = dr_json_add(
+            DR_TRY(dr_json_add(
                 w->items,
                 json_pack("{s:s, s:I}", "kind", part[i].kind, "count", (json_int_t)part[i].count),
-                err);
+                err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* --- archives ----------------------------------------------------------------------------------
@@ -364,32 +359,26 @@ enum dr_code dr_cleanup_run(struct dr_queue *q, const struct dr_context *context
                       .by = by,
                       .now = dr_queue_now(q)};
     *out = NULL;
-    enum dr_code rc = is_dry_run ? DR_OK : dr_queue_own(q, err);
-    if (rc == DR_OK && !is_dry_run) {
-        rc = dr_policy_settle(q, err); /* while the operations of its runs are still there */
+    DR_TRY(is_dry_run ? DR_OK : dr_queue_own(q, err));
+    if (!is_dry_run) {
+        DR_TRY(dr_policy_settle(q, err)); /* while the operations of its runs are still there */
     }
-    if (rc != DR_OK) {
-        return rc;
+    DR_AUTO(json) json_t *actions = json_array();
+    DR_AUTO(json) json_t *errors = json_array();
+    if (actions == NULL || errors == NULL) {
+        return dr_fail_nomem(err);
     }
-    json_t *actions = json_array();
-    json_t *errors = json_array();
-    rc = actions == NULL || errors == NULL ? dr_fail_nomem(err) : DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < sizeof parts / sizeof parts[0]; i++) {
+    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
         if ((what & (uint32_t)parts[i].what) != 0) {
-            rc = run_part(&w, &parts[i], actions, errors, &total, err);
+            DR_TRY(run_part(&w, &parts[i], actions, errors, &total, err));
         }
     }
-    if (rc == DR_OK) {
-        rc = note(&w, total, err);
+    DR_TRY(note(&w, total, err));
+    *out = json_pack("{s:s, s:b, s:O, s:I, s:O}", "timestamp", dr_wall_text(w.now, at, sizeof at),
+                     "dry_run", (int)is_dry_run, "actions_taken", actions, "resources_cleaned",
+                     (json_int_t)total, "errors", errors);
+    if (*out == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        *out =
-            json_pack("{s:s, s:b, s:O, s:I, s:O}", "timestamp", dr_wall_text(w.now, at, sizeof at),
-                      "dry_run", (int)is_dry_run, "actions_taken", actions, "resources_cleaned",
-                      (json_int_t)total, "errors", errors);
-        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
-    }
-    json_decref(actions);
-    json_decref(errors);
-    return rc;
+    return DR_OK;
 }

@@ -48,12 +48,11 @@ enum dr_code dr_config_check_host(const char *where, const char *name, struct dr
 static enum dr_code check_hosts(const json_t *list, const char *name, struct dr_err *err)
 {
     char path[PATH_BYTES + 48];
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(list); i++) {
+    for (size_t i = 0; i < json_array_size(list); i++) {
         (void)snprintf(path, sizeof path, "%s.allowed_hosts[%zu]", name, i);
-        rc = dr_config_check_host(path, json_string_value(json_array_get(list, i)), err);
+        DR_TRY(dr_config_check_host(path, json_string_value(json_array_get(list, i)), err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code check_defaults(const struct dr_config *c, const char *name, struct dr_err *err)
@@ -75,13 +74,13 @@ static enum dr_code read_encryption(struct dr_config *c, const json_t *section, 
     dr_jr_init(&r, section, path, err);
     (void)dr_jr_string(&r, "key_file", false, &c->key_file);
     (void)dr_jr_array(&r, "recipients", false, DR_KEYS_MAX - 1, &c->recipients);
-    enum dr_code rc = dr_jr_finish(&r);
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(c->recipients); i++) {
+    DR_TRY(dr_jr_finish(&r));
+    for (size_t i = 0; i < json_array_size(c->recipients); i++) {
         (void)snprintf(path, sizeof path, "%s.encryption.recipients[%zu]", name, i);
-        rc = dr_public_key_parse(path, json_string_value(json_array_get(c->recipients, i)), &key,
-                                 err);
+        DR_TRY(dr_public_key_parse(path, json_string_value(json_array_get(c->recipients, i)), &key,
+                                   err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* The section that a kind's route starts its jobs from. Its other keys are checked with each job.
@@ -106,15 +105,15 @@ static enum dr_code check_route_section(const json_t *section, const struct dr_f
 static enum dr_code read_route_sections(struct dr_jr *r, const char *name, struct dr_err *err)
 {
     const struct dr_kind *kind;
-    enum dr_code rc = r->rc;
-    for (size_t i = 0; rc == DR_OK && (kind = dr_kinds_at(i)) != NULL; i++) {
+    DR_TRY(r->rc);
+    for (size_t i = 0; (kind = dr_kinds_at(i)) != NULL; i++) {
         const struct dr_form_route *route = dr_kind_route(kind);
         const json_t *section = NULL;
         if (route != NULL && dr_jr_object(r, route->config_key, false, &section)) {
-            rc = check_route_section(section, route, name, err);
+            DR_TRY(check_route_section(section, route, name, err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* JSON has no comments, so a key that starts with // is one. */

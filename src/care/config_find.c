@@ -100,8 +100,8 @@ static bool is_ours(const char *path, bool has_other)
     struct votes v = {0};
     struct dr_err ignored = {0};
     struct dr_yaml *file = NULL;
-    json_t *schema = NULL;
-    char *text = NULL;
+    DR_AUTO(json) json_t *schema = NULL;
+    DR_AUTO(free) char *text = NULL;
     if (dr_schema_create(DR_SCHEMA_CONFIG, &schema, &ignored) == DR_OK &&
         dr_text_load(path, DR_YAML_BYTES_MAX, &text, &ignored) == DR_OK) {
         const json_t *known = json_object_get(schema, "properties");
@@ -112,8 +112,6 @@ static bool is_ours(const char *path, bool has_other)
         }
     }
     dr_yaml_destroy(file);
-    dr_free(text);
-    json_decref(schema);
     return v.is_certain || (v.own > 0 && v.own >= v.foreign) || (v.foreign == 0 && !has_other);
 }
 

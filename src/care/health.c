@@ -60,11 +60,8 @@ static enum dr_code read_held(struct ops_look *l, const struct dr_op *op, struct
         if (op->count[looked_at[i]] == 0) {
             continue;
         }
-        enum dr_code rc =
-            dr_queue_steps(l->queue, op->id, looked_at[i], 0, l->step, HELD_STEPS_MAX, &count, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(dr_queue_steps(l->queue, op->id, looked_at[i], 0, l->step, HELD_STEPS_MAX, &count,
+                              err));
         for (uint32_t n = 0; n < count; n++) {
             const struct dr_step *s = &l->step[n];
             /* Braking counts as one try, however often it happens. A step that has been failing for
@@ -106,19 +103,18 @@ enum dr_code dr_last_touched(struct dr_queue *q, const struct dr_op *op, dr_wall
     uint32_t count = 0;
     int64_t after = 0;
     *out = later(later(op->progress_at, op->started_at), later(op->created_at, op->ended_at));
-    struct dr_audit *page = dr_calloc(DR_PAGE, sizeof *page);
-    enum dr_code rc = page == NULL ? dr_fail_nomem(err) : DR_OK;
+    DR_AUTO(free) struct dr_audit *page = dr_calloc(DR_PAGE, sizeof *page);
+    if (page == NULL) {
+        return dr_fail_nomem(err);
+    }
     do {
-        if (rc == DR_OK) {
-            rc = dr_queue_audits(q, op->id, after, page, DR_PAGE, &count, err);
-        }
-        for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+        DR_TRY(dr_queue_audits(q, op->id, after, page, DR_PAGE, &count, err));
+        for (uint32_t i = 0; i < count; i++) {
             after = page[i].id;
             *out = later(*out, page[i].at);
         }
-    } while (rc == DR_OK && count == DR_PAGE);
-    dr_free(page);
-    return rc;
+    } while (count == DR_PAGE);
+    return DR_OK;
 }
 
 static json_t *op_json(const struct dr_op *op)
@@ -145,15 +141,11 @@ static enum dr_code look_if_stuck(struct ops_look *l, const struct dr_op *op, st
     if (l->now - since < (dr_wall_ms)l->rules->stuck_ms) {
         return DR_OK;
     }
-    enum dr_code rc = dr_last_touched(l->queue, op, &since, err);
-    if (rc == DR_OK) {
-        rc = dr_queue_can_move(l->queue, op->id, &can_move, err);
-    }
-    if (rc == DR_OK) {
-        rc = read_held(l, op, &held, err);
-    }
-    if (rc != DR_OK || l->now - since < (dr_wall_ms)l->rules->stuck_ms) {
-        return rc;
+    DR_TRY(dr_last_touched(l->queue, op, &since, err));
+    DR_TRY(dr_queue_can_move(l->queue, op->id, &can_move, err));
+    DR_TRY(read_held(l, op, &held, err));
+    if (l->now - since < (dr_wall_ms)l->rules->stuck_ms) {
+        return DR_OK;
     }
     bool is_ownerless = !l->is_owned && can_move;
     if (!is_ownerless && is_braked(op, &held)) {
@@ -177,10 +169,7 @@ static enum dr_code add_failed(struct ops_look *l, const struct dr_op *op,
                                enum dr_step_status status, json_t *list, struct dr_err *err)
 {
     uint32_t count = 0;
-    enum dr_code rc = dr_queue_steps(l->queue, op->id, status, 0, l->step, 1, &count, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_queue_steps(l->queue, op->id, status, 0, l->step, 1, &count, err));
     json_t *one = op_json(op);
     int bad = one == NULL;
     bad |= bad != 0
@@ -211,7 +200,6 @@ static enum dr_code add_incomplete(struct ops_look *l, const struct dr_op *op, s
 static enum dr_code look_at_op(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     struct ops_look *l = arg;
-    enum dr_code rc = DR_OK;
     bool is_failed = op->status == DR_O_BLOCKED;
     if (dr_op_is_incomplete(op) && op->source_op != 0) {
         return DR_OK; /* a new restore brings the rest, so this one would never recover */
@@ -221,15 +209,12 @@ static enum dr_code look_at_op(void *arg, const struct dr_op *op, struct dr_err 
     }
     if (op->count[DR_S_UNDO_FAILED] > 0) {
         l->rollback_count++;
-        rc = add_failed(l, op, DR_S_UNDO_FAILED, l->rollbacks, err);
+        DR_TRY(add_failed(l, op, DR_S_UNDO_FAILED, l->rollbacks, err));
     }
-    if (rc == DR_OK && op->count[DR_S_FAILED] > 0) {
+    if (op->count[DR_S_FAILED] > 0) {
         l->failed_count += is_failed;
         l->quarantine_count += is_failed ? 0 : op->count[DR_S_FAILED];
-        rc = add_failed(l, op, DR_S_FAILED, is_failed ? l->failed : l->quarantine, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
+        DR_TRY(add_failed(l, op, DR_S_FAILED, is_failed ? l->failed : l->quarantine, err));
     }
     switch (op->status) {
     case DR_O_QUEUED:
@@ -270,13 +255,12 @@ static enum dr_code tell_ops(const struct ops_look *l, struct dr_health_report *
          "drover quarantine list shows the steps; fix the cause, then drover quarantine retry "
          "OPERATION"},
     };
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < sizeof found / sizeof found[0]; i++) {
+    for (size_t i = 0; i < sizeof found / sizeof found[0]; i++) {
         const struct dr_finding *f = &found[i];
-        rc = dr_finding_add(r, f->type, f->is_issue, f->count, json_incref(f->details), f->advice,
-                            err);
+        DR_TRY(dr_finding_add(r, f->type, f->is_issue, f->count, json_incref(f->details), f->advice,
+                              err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code look_at_ops(struct dr_queue *q, const struct dr_health_rules *rules,
@@ -320,7 +304,7 @@ static enum dr_code look_at_workers(struct dr_queue *q, const struct dr_health_r
     uint32_t count = 0;
     uint64_t dead = 0;
     json_t *list = json_array();
-    struct dr_heartbeat *h = dr_calloc(HEARTBEATS_MAX, sizeof *h);
+    DR_AUTO(free) struct dr_heartbeat *h = dr_calloc(HEARTBEATS_MAX, sizeof *h);
     enum dr_code rc = h == NULL || list == NULL
                           ? dr_fail_nomem(err)
                           : dr_queue_heartbeats(q, h, HEARTBEATS_MAX, &count, err);
@@ -336,7 +320,6 @@ static enum dr_code look_at_workers(struct dr_queue *q, const struct dr_health_r
                               (json_int_t)(r->at - h[i].seen_at)),
                     err);
     }
-    dr_free(h);
     if (rc != DR_OK) {
         json_decref(list);
         return rc;
@@ -350,10 +333,7 @@ static enum dr_code look_at_daemons(struct dr_queue *q, struct dr_health_report 
                                     struct dr_err *err)
 {
     json_t *all = NULL;
-    enum dr_code rc = dr_queue_daemons(q, &all, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_queue_daemons(q, &all, err));
     json_t *dead = json_array();
     for (size_t i = 0; i < json_array_size(all); i++) {
         const json_t *d = json_array_get(all, i);
@@ -378,18 +358,16 @@ static enum dr_code look_at_numbers(const struct dr_health_rules *rules, struct 
 {
     const struct dr_queue_facts *n = &r->numbers;
     bool is_deep = rules->queue_depth > 0 && n->depth > rules->queue_depth;
-    enum dr_code rc = dr_finding_add(r, "high_queue_depth", false, is_deep ? n->depth : 0,
-                                     json_pack("[{s:I, s:I}]", "depth", (json_int_t)n->depth,
-                                               "threshold", (json_int_t)rules->queue_depth),
-                                     "use more threads or more steps per node (drover tune "
-                                     "--per-node), if the nodes can take it",
-                                     err);
-    return rc != DR_OK ? rc
-                       : dr_finding_add(
-                             r, "cleanup_failing", false, n->cleanups_failing,
-                             json_pack("[{s:I, s:I}]", "failing", (json_int_t)n->cleanups_failing,
-                                       "due", (json_int_t)n->cleanups_due),
-                             "drover cleanup --dry-run lists them with their last error", err);
+    DR_TRY(dr_finding_add(r, "high_queue_depth", false, is_deep ? n->depth : 0,
+                          json_pack("[{s:I, s:I}]", "depth", (json_int_t)n->depth, "threshold",
+                                    (json_int_t)rules->queue_depth),
+                          "use more threads or more steps per node (drover tune "
+                          "--per-node), if the nodes can take it",
+                          err));
+    return dr_finding_add(r, "cleanup_failing", false, n->cleanups_failing,
+                          json_pack("[{s:I, s:I}]", "failing", (json_int_t)n->cleanups_failing,
+                                    "due", (json_int_t)n->cleanups_due),
+                          "drover cleanup --dry-run lists them with their last error", err);
 }
 
 enum dr_code dr_health_look(struct dr_queue *q, const struct dr_context *context,

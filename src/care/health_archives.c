@@ -271,7 +271,7 @@ static enum dr_code judge_archive(struct look *l, const struct dr_op *op,
 
 static enum dr_code open_archive(struct look *l, const struct dr_op *op, struct dr_err *err)
 {
-    struct dr_inventory v;
+    DR_AUTO(inventory) struct dr_inventory v = {0};
     struct harm harm = {0};
     enum dr_code rc = dr_inventory_take(l->queue, op, &v, &harm.error);
     if (rc == DR_OK) {
@@ -280,7 +280,6 @@ static enum dr_code open_archive(struct look *l, const struct dr_op *op, struct 
         tell_harm(l, &v.place, &harm);
         rc = DR_OK;
     }
-    dr_inventory_fini(&v);
     if (rc != DR_OK && rc != DR_NOMEM && op->origin.archive_url[0] != '\0') {
         dr_census_note_failure(&l->census, op->origin.archive_url, &harm.error);
         return DR_OK;
@@ -459,16 +458,14 @@ static enum dr_code look_at_archives(struct look *l, struct dr_err *err)
         dr_err_clear(err);
         rc = DR_OK;
     }
-    if (rc == DR_OK) {
-        rc = dr_each_op(l->queue, look_at_op, l, err);
-    }
-    for (size_t i = 0; rc == DR_OK && i < l->folders.count; i++) {
+    DR_TRY(rc);
+    DR_TRY(dr_each_op(l->queue, look_at_op, l, err));
+    for (size_t i = 0; i < l->folders.count; i++) {
         if (l->folders.at[i].items == 0) {
             tell_orphan(l, l->folders.at[i].id);
         }
     }
-    return rc == DR_OK ? dr_custody_each_lost(l->queue, l->census.unreachable, tell_lost, l, err)
-                       : rc;
+    return dr_custody_each_lost(l->queue, l->census.unreachable, tell_lost, l, err);
 }
 
 /* --- the rotation ----------------------------------------------------------------------------- */
@@ -478,7 +475,7 @@ static enum dr_code look_at_archives(struct look *l, struct dr_err *err)
 /* The share grows with the time since the last check, so that a rotation takes about a week. */
 static void load_state(struct look *l)
 {
-    json_t *state = NULL;
+    DR_AUTO(json) json_t *state = NULL;
     json_int_t bytes = 0;
     if (dr_queue_load_document(l->queue, DR_DOCUMENT_ARCHIVE_CHECK, &state, NULL) == DR_OK &&
         json_unpack(state, STATE_FORMAT, "at", &l->share_at, "bytes", &bytes, "operation",
@@ -491,7 +488,6 @@ static void load_state(struct look *l)
             l->budget_bytes = share < SHARE_BYTES_MAX ? (uint64_t)share : SHARE_BYTES_MAX;
         }
     }
-    json_decref(state);
 }
 
 /* A folder that is full or read-only is still checked, always from the same position. */
@@ -505,12 +501,11 @@ static void save_state(const struct look *l)
         json_pack(STATE_FORMAT, "at", l->is_brief ? l->share_at : (json_int_t)l->now, "bytes",
                   (json_int_t)l->total_bytes, "operation", l->next.op_id, "step", l->next.step_id,
                   "frame", l->next.frame, "damaged", l->is_damaged);
-    char *text = state == NULL ? NULL : dr_json_text(state);
+    DR_AUTO(free) char *text = state == NULL ? NULL : dr_json_text(state);
     enum dr_code ignored =
         text == NULL ? DR_NOMEM
                      : dr_queue_save_document(l->queue, DR_DOCUMENT_ARCHIVE_CHECK, text, NULL);
     (void)ignored;
-    dr_free(text);
     json_decref(state);
 }
 

@@ -41,7 +41,7 @@ static json_t *details_of(const struct topic *t, const json_t *policies)
 enum dr_code dr_findings_of_policies(struct dr_queue *q, struct dr_health_report *r,
                                      struct dr_err *err)
 {
-    json_t *all = NULL;
+    DR_AUTO(json) json_t *all = NULL;
     enum dr_code rc = dr_policy_list(q, &all, err);
     json_t *file = json_object_get(all, "file");
     if (json_is_string(json_object_get(file, "error"))) {
@@ -52,9 +52,8 @@ enum dr_code dr_findings_of_policies(struct dr_queue *q, struct dr_health_report
     }
     for (size_t i = 0; rc == DR_OK && i < sizeof topics / sizeof topics[0]; i++) {
         json_t *details = details_of(&topics[i], json_object_get(all, "policies"));
-        rc = dr_finding_add(r, topics[i].type, topics[i].is_issue, json_array_size(details),
-                            details, topics[i].advice, err);
+        DR_TRY(dr_finding_add(r, topics[i].type, topics[i].is_issue, json_array_size(details),
+                              details, topics[i].advice, err));
     }
-    json_decref(all);
     return rc;
 }

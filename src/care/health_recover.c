@@ -66,12 +66,8 @@ static enum dr_code put_back(struct recovery *v, const struct dr_step *s, struct
     }
     /* Write the audit entry first, so that a crash can lose a try but never add one. */
     (void)snprintf(note, sizeof note, "recovery: step %" PRId64 " put back", s->id);
-    if (rc == DR_OK) {
-        rc = dr_queue_audit_event(v->queue, s->op_id, v->by, note, &retry, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
+    DR_TRY(dr_queue_audit_event(v->queue, s->op_id, v->by, note, &retry, err));
     if (dr_queue_redrive(v->queue, s->op_id, s->id, v->by, &count, &failure) != DR_OK) {
         return fail(v, what, failure.msg, err);
     }
@@ -91,32 +87,32 @@ static enum dr_code put_steps_back(struct recovery *v, const struct dr_op *op,
     if (op->count[status] == 0) {
         return DR_OK;
     }
-    struct dr_step *step = dr_calloc(STEPS_MAX, sizeof *step);
-    enum dr_code rc =
-        step == NULL ? dr_fail_nomem(err)
-                     : dr_queue_steps(v->queue, op->id, status, 0, step, STEPS_MAX, &count, err);
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = put_back(v, &step[i], err);
+    DR_AUTO(free) struct dr_step *step = dr_calloc(STEPS_MAX, sizeof *step);
+    if (step == NULL) {
+        return dr_fail_nomem(err);
     }
-    dr_free(step);
-    return rc;
+    DR_TRY(dr_queue_steps(v->queue, op->id, status, 0, step, STEPS_MAX, &count, err));
+    for (uint32_t i = 0; i < count; i++) {
+        DR_TRY(put_back(v, &step[i], err));
+    }
+    return DR_OK;
 }
 
 static enum dr_code heal_op(struct recovery *v, int64_t op_id, struct dr_err *err)
 {
-    struct dr_op *op = dr_calloc(1, sizeof *op);
+    DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
     enum dr_code rc = op == NULL ? dr_fail_nomem(err) : dr_queue_op(v->queue, op_id, op, err);
     if (rc == DR_NOT_FOUND) { /* removed since the check */
         dr_err_clear(err);
         rc = DR_OK;
-    } else if (rc == DR_OK && is_wanted(op)) { /* the wish may have changed since the check */
-        rc = put_steps_back(v, op, DR_S_FAILED, err);
-        if (rc == DR_OK) {
-            rc = put_steps_back(v, op, DR_S_UNDO_FAILED, err);
+    } else {
+        DR_TRY(rc);
+        if (is_wanted(op)) { /* the wish may have changed since the check */
+            DR_TRY(put_steps_back(v, op, DR_S_FAILED, err));
+            DR_TRY(put_steps_back(v, op, DR_S_UNDO_FAILED, err));
         }
     }
-    dr_free(op);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code heal_ops(struct recovery *v, const struct dr_finding *f, struct dr_err *err)
@@ -140,79 +136,74 @@ static enum dr_code sweep_leases(struct recovery *v, struct dr_err *err)
 {
     uint64_t moved = 0;
     char what[64];
-    enum dr_code rc = dr_queue_sweep(v->queue, &moved, err);
-    if (rc == DR_OK && moved > 0) {
+    DR_TRY(dr_queue_sweep(v->queue, &moved, err));
+    if (moved > 0) {
         (void)snprintf(what, sizeof what, "%" PRIu64 " dead leases", moved);
-        rc = dr_json_add(v->recovered, json_string(what), err);
+        DR_TRY(dr_json_add(v->recovered, json_string(what), err));
     }
-    return rc == DR_OK ? act(v, "dead leases were swept", err) : rc;
+    return act(v, "dead leases were swept", err);
 }
 
 static enum dr_code clean(struct recovery *v, struct dr_err *err)
 {
     struct dr_cleanup_ages ages;
     struct dr_err failure = {0};
-    json_t *result = NULL;
+    DR_AUTO(json) json_t *result = NULL;
     char what[64];
     dr_cleanup_ages_default(&ages);
     enum dr_code did = dr_cleanup_run(v->queue, v->context, DR_CLEAN_CLUSTERS, &ages, false, v->by,
                                       &result, &failure);
-    enum dr_code rc = act(v, "leftovers were cleaned up", err);
-    if (rc == DR_OK && did != DR_OK) {
-        rc = fail(v, "cleanup", failure.msg, err);
+    DR_TRY(act(v, "leftovers were cleaned up", err));
+    if (did != DR_OK) {
+        DR_TRY(fail(v, "cleanup", failure.msg, err));
     }
     json_int_t count = dr_json_get_integer(result, "resources_cleaned");
-    if (rc == DR_OK && count > 0) {
+    if (count > 0) {
         (void)snprintf(what, sizeof what, "%lld leftovers", (long long)count);
-        rc = dr_json_add(v->recovered, json_string(what), err);
+        DR_TRY(dr_json_add(v->recovered, json_string(what), err));
     }
     const json_t *left =
         json_object_get(json_array_get(json_object_get(result, "actions_taken"), 0), "left");
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(left); i++) {
+    for (size_t i = 0; i < json_array_size(left); i++) {
         const json_t *one = json_array_get(left, i);
-        rc = ask_person(v, dr_json_get_text(one, "what"), dr_json_get_text(one, "error"), err);
+        DR_TRY(ask_person(v, dr_json_get_text(one, "what"), dr_json_get_text(one, "error"), err));
     }
-    if (rc == DR_OK && json_array_extend(v->failed, json_object_get(result, "errors")) != 0 &&
-        result != NULL) {
-        rc = dr_fail_nomem(err);
+    if (json_array_extend(v->failed, json_object_get(result, "errors")) != 0 && result != NULL) {
+        return dr_fail_nomem(err);
     }
-    json_decref(result);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code revive(struct recovery *v, const struct dr_finding *f, struct dr_err *err)
 {
     size_t first = json_array_size(v->recovered);
     size_t failures = json_array_size(v->failed);
-    enum dr_code rc = dr_table_repair_clusters(v->context, v->recovered, v->failed, err);
-    for (size_t i = first; rc == DR_OK && i < json_array_size(v->recovered); i++) {
-        rc = act(v, json_string_value(json_array_get(v->recovered, i)), err);
+    DR_TRY(dr_table_repair_clusters(v->context, v->recovered, v->failed, err));
+    for (size_t i = first; i < json_array_size(v->recovered); i++) {
+        DR_TRY(act(v, json_string_value(json_array_get(v->recovered, i)), err));
     }
-    return rc == DR_OK && json_array_size(v->failed) > failures
-               ? ask_person(v, f->type, f->advice, err)
-               : rc;
+    return json_array_size(v->failed) > failures ? ask_person(v, f->type, f->advice, err) : DR_OK;
 }
 
 /* A manifest can be written again from the queue. A segment needs a backup. */
 static enum dr_code repair_manifests(struct recovery *v, const struct dr_finding *f,
                                      struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(f->details); i++) {
+    for (size_t i = 0; i < json_array_size(f->details); i++) {
         char what[64];
         struct dr_err failure = {0};
         const json_t *one = json_array_get(f->details, i);
         const int64_t op_id = dr_json_get_integer(one, "operation");
         (void)snprintf(what, sizeof what, "the archive of operation %" PRId64, op_id);
         if (dr_json_get_integer(one, "segments") > 0) {
-            rc = ask_person(v, what, f->advice, err);
+            DR_TRY(ask_person(v, what, f->advice, err));
         } else if (dr_custody_repair(v->queue, op_id, &failure) != DR_OK) {
-            rc = fail(v, what, failure.msg, err);
+            DR_TRY(fail(v, what, failure.msg, err));
         } else {
-            rc = dr_json_add(v->recovered, json_string(what), err);
+            DR_TRY(dr_json_add(v->recovered, json_string(what), err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Chooses the remedy for a type of finding. */
@@ -243,36 +234,36 @@ static enum dr_code answer_all(struct recovery *v, const struct dr_health_report
                                struct dr_err *err)
 {
     bool is_clean = false;
-    enum dr_code rc = r->count == 0 ? DR_OK : sweep_leases(v, err);
-    for (uint32_t i = 0; rc == DR_OK && i < r->count; i++) {
+    DR_TRY(r->count == 0 ? DR_OK : sweep_leases(v, err));
+    for (uint32_t i = 0; i < r->count; i++) {
         const struct dr_finding *f = &r->finding[i];
-        for (size_t n = 0; rc == DR_OK && n < sizeof answers / sizeof answers[0]; n++) {
+        for (size_t n = 0; n < sizeof answers / sizeof answers[0]; n++) {
             if (strcmp(answers[n].type, f->type) != 0) {
                 continue;
             }
             switch (answers[n].how) {
             case HEAL_OPS:
-                rc = heal_ops(v, f, err);
+                DR_TRY(heal_ops(v, f, err));
                 break;
             case CLEAN:
-                rc = is_clean ? DR_OK : clean(v, err);
+                DR_TRY(is_clean ? DR_OK : clean(v, err));
                 is_clean = true;
                 break;
             case REVIVE:
-                rc = revive(v, f, err);
+                DR_TRY(revive(v, f, err));
                 break;
             case REPAIR:
-                rc = repair_manifests(v, f, err);
+                DR_TRY(repair_manifests(v, f, err));
                 break;
             case SWEEP:
                 break;
             case TELL:
-                rc = ask_person(v, f->type, f->advice, err);
+                DR_TRY(ask_person(v, f->type, f->advice, err));
                 break;
             }
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_health_recover(struct dr_queue *q, const struct dr_context *context,

@@ -17,7 +17,8 @@ enum dr_code dr_findings_of_state(struct dr_queue *q, struct dr_health_report *r
 {
     char reached[DR_ERR_BYTES];
     char erasures[DR_ERR_BYTES];
-    enum dr_code rc = dr_queue_policy_fact(q, DR_FACT_LOST_ERASURES, erasures, err);
+    DR_TRY(dr_queue_policy_fact(q, DR_FACT_LOST_ERASURES, erasures, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || erasures[0] == '\0' ||
         (rc = dr_queue_policy_fact(q, DR_FACT_REACHED, reached, err)) != DR_OK) {
         return rc;

@@ -176,20 +176,18 @@ enum dr_code dr_hook_run(const char *command, const char *text, struct dr_err *e
 {
     char *word[WORDS_MAX];
     pid_t pid = 0;
-    char *copy = dr_strdup(command);
+    DR_AUTO(free) char *copy = dr_strdup(command);
     int input = copy == NULL ? -1 : make_input(text);
     if (copy == NULL || input < 0) {
-        dr_free(copy);
         return dr_fail_nomem(err);
     }
     split_words(copy, word, WORDS_MAX);
     int failed = word[0] == NULL ? ENOENT : start_program(word, input, &pid);
     (void)close(input);
-    enum dr_code rc = failed != 0
-                          ? dr_fail(err, DR_NOT_FOUND, "%s: %s", word[0], strerrordesc_np(failed))
-                          : await(pid, word[0], err);
-    dr_free(copy);
-    return rc;
+    if (failed != 0) {
+        return dr_fail(err, DR_NOT_FOUND, "%s: %s", word[0], strerrordesc_np(failed));
+    }
+    return await(pid, word[0], err);
 }
 
 enum dr_code dr_hook_check(const char *section, const char *webhook, const char *command,

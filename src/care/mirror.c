@@ -95,7 +95,7 @@ static void drop_wish(struct wish_of_request *w)
 static enum dr_code read_wish(struct dr_mirror *m, const struct dr_op *op,
                               struct wish_of_request *w, struct dr_err *err)
 {
-    json_t *j = NULL;
+    DR_AUTO(json) json_t *j = NULL;
     *w = (struct wish_of_request){0};
     enum dr_code rc = dr_queue_texts(m->config.queue, op->id, &w->text, NULL, NULL, err);
     if (rc == DR_OK && dr_json_scan_has_key(w->text, "status_database")) {
@@ -113,7 +113,6 @@ static enum dr_code read_wish(struct dr_mirror *m, const struct dr_op *op,
             w->place = dr_fnv1a(w->place, target, strlen(target) + 1);
         }
     }
-    json_decref(j);
     if (rc != DR_OK) {
         drop_wish(w);
     }
@@ -173,10 +172,7 @@ static enum dr_code track(struct dr_mirror *m, const struct dr_op *op, struct tr
                           struct dr_err *err)
 {
     struct wish_of_request w;
-    enum dr_code rc = read_wish(m, op, &w, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(read_wish(m, op, &w, err));
     struct tracked fresh = {.id = op->id, .is_wanted = w.url != NULL, .place = w.place};
     drop_wish(&w);
     if (fresh.is_wanted && op->ended_at != 0 && was_written(m, op->id, mark_of(op))) {
@@ -265,7 +261,7 @@ static enum dr_code write_state(struct tracked *t, const struct wish_of_request 
                                 const struct dr_account *a, bool *did_out, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
-    char *state = dr_account_state(a);
+    DR_AUTO(free) char *state = dr_account_state(a);
     if (state == NULL) {
         return dr_fail_nomem(err);
     }
@@ -276,7 +272,6 @@ static enum dr_code write_state(struct tracked *t, const struct wish_of_request 
     }
     t->has_state = rc == DR_OK; /* after a failure their content is unknown */
     t->state = hash;
-    dr_free(state);
     return rc;
 }
 

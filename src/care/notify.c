@@ -55,8 +55,8 @@ static enum dr_code read_hooks(const json_t *config, const char **webhook_out,
     dr_jr_init(&r, section, "notify", err);
     (void)dr_jr_string(&r, "webhook", false, webhook_out);
     (void)dr_jr_string(&r, "command", false, command_out);
-    enum dr_code rc = dr_jr_finish(&r);
-    return rc == DR_OK ? dr_hook_check("notify", *webhook_out, *command_out, err) : rc;
+    DR_TRY(dr_jr_finish(&r));
+    return dr_hook_check("notify", *webhook_out, *command_out, err);
 }
 
 enum dr_code dr_notifier_check(const json_t *config, struct dr_err *err)
@@ -147,12 +147,12 @@ static enum dr_code find_cause(struct dr_notifier *n, const struct dr_op *op, st
         return DR_OK;
     }
     const enum dr_step_status failed = op->status == DR_O_BLOCKED ? DR_S_FAILED : DR_S_UNDO_FAILED;
-    enum dr_code rc = dr_queue_steps(n->queue, op->id, failed, 0, &step, 1, &count, err);
-    if (rc == DR_OK && count > 0) {
+    DR_TRY(dr_queue_steps(n->queue, op->id, failed, 0, &step, 1, &count, err));
+    if (count > 0) {
         out->at = step.updated_at;
         dr_copy_text(out->text, sizeof out->text, dr_secrecy_conceal(step.last_error));
     }
-    return rc;
+    return DR_OK;
 }
 
 static json_t *payload_json(struct dr_notifier *n, const struct dr_op *op, const char *event,
@@ -234,23 +234,23 @@ static enum dr_code look_at_policies(struct dr_notifier *n, json_t *seen, struct
 {
     char at[32];
     char host[DR_NAME_BYTES] = "";
-    json_t *events = NULL;
+    DR_AUTO(json) json_t *events = NULL;
     enum dr_code rc = dr_policy_events(n->queue, n->since - OVERLAP_MS, &events, err);
     (void)gethostname(host, sizeof host - 1);
     for (size_t i = 0; rc == DR_OK && i < json_array_size(events); i++) {
         const char *id = dr_json_get_text(json_array_get(events, i), "id");
         if (json_object_set_new(seen, id, json_true()) != 0) {
-            rc = dr_fail_nomem(err);
-        } else if (json_object_get(n->seen, id) == NULL) {
+            return dr_fail_nomem(err);
+        }
+        if (json_object_get(n->seen, id) == NULL) {
             json_t *payload = json_copy(json_array_get(events, i));
             dr_json_put(&payload, "at", json_string(dr_wall_text(dr_wall_now(), at, sizeof at)));
             dr_json_put(&payload, "host", dr_show_text_json(host));
             dr_json_put(&payload, "data", dr_show_text_json(dr_queue_data_dir(n->queue)));
             dr_json_put(&payload, "operation", json_null());
-            rc = enqueue(n, payload, err);
+            DR_TRY(enqueue(n, payload, err));
         }
     }
-    json_decref(events);
     return rc;
 }
 
@@ -371,10 +371,7 @@ static void destroy(struct dr_notifier *n)
 static enum dr_code start(struct dr_notifier *n, const json_t *config, struct dr_err *err)
 {
     const char *webhook, *command;
-    enum dr_code rc = read_hooks(config, &webhook, &command, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(read_hooks(config, &webhook, &command, err));
     dr_outbox_init(&n->outbox, webhook, command, "notification", n->log);
     n->since = dr_queue_now(n->queue);
     if (!dr_queue_is_shared(n->queue) && load(n)) {

@@ -95,9 +95,8 @@ static json_t *notes_of(const json_t *summary)
 
 static int set_account(json_t *j, const struct dr_account *a)
 {
-    json_t *account = dr_account_json(a);
+    DR_AUTO(json) json_t *account = dr_account_json(a);
     int bad = account == NULL ? -1 : json_object_update(j, account);
-    json_decref(account);
     return bad;
 }
 
@@ -220,11 +219,9 @@ enum dr_code dr_report_op(struct dr_queue *q, int64_t op_id, json_t **out, struc
 {
     struct sources s;
     *out = NULL;
-    enum dr_code rc = read_sources(q, op_id, &s, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(read_sources(q, op_id, &s, err));
     json_t *j = json_object();
+    enum dr_code rc = DR_OK;
     if (fill_op(j, q, &s) != 0) {
         json_decref(j);
         rc = dr_fail_nomem(err);
@@ -271,10 +268,7 @@ enum dr_code dr_report_text(struct dr_queue *q, int64_t op_id, uint32_t rows_max
     struct sources s;
     char path[PATH_BYTES];
     char bytes[NUMBER_BYTES];
-    enum dr_code rc = read_sources(q, op_id, &s, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(read_sources(q, op_id, &s, err));
     print_head(q, &s.op, out);
     if (archive_of(q, &s.op, s.account, path, sizeof path) != NULL) {
         dr_str_addf(out, "archive:   %s, %s\n", path,
@@ -300,7 +294,7 @@ enum dr_code dr_report_text(struct dr_queue *q, int64_t op_id, uint32_t rows_max
         dr_str_addc(out, '\n');
     }
     drop_sources(&s);
-    return rc;
+    return DR_OK;
 }
 
 /* --- of a dry run ------------------------------------------------------------------------------
@@ -354,7 +348,7 @@ enum dr_code dr_report_plan(const struct dr_plan *p, uint64_t took_ms, json_t **
                             struct dr_err *err)
 {
     struct dr_account *a = NULL;
-    json_t *summary = NULL;
+    DR_AUTO(json) json_t *summary = NULL;
     *out = NULL;
     enum dr_code rc = dr_plan_to_json(p, false, &summary, err);
     if (rc == DR_OK) {
@@ -370,7 +364,6 @@ enum dr_code dr_report_plan(const struct dr_plan *p, uint64_t took_ms, json_t **
         }
     }
     dr_account_destroy(a);
-    json_decref(summary);
     return rc;
 }
 
@@ -417,14 +410,12 @@ void dr_report_print(const json_t *report, struct dr_str *out)
 
 enum dr_code dr_report_write(const char *path, const json_t *report, struct dr_err *err)
 {
-    struct dr_str text;
-    dr_str_init(&text);
+    DR_AUTO(str) struct dr_str text = {0};
     dr_report_print(report, &text);
     enum dr_code rc = text.is_short ? dr_fail_nomem(err)
                                     : dr_file_replace(path, dr_str_text(&text), text.len, err);
     if (rc != DR_OK) {
         dr_wrap(err, "report");
     }
-    dr_str_fini(&text);
     return rc;
 }

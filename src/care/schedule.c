@@ -145,7 +145,6 @@ static enum dr_code parse_schedule(const json_t *config, struct schedule *out, s
                              .clusters_ms = 60ULL * MINUTE_MS,
                              .node_wait_ms = 5000};
     dr_cleanup_ages_default(&out->ages);
-    enum dr_code rc = DR_OK;
     if (j != NULL) {
         dr_jr_init(&r, j, section, err);
         (void)dr_jr_bool(&r, "enabled", false, &out->is_enabled);
@@ -160,18 +159,14 @@ static enum dr_code parse_schedule(const json_t *config, struct schedule *out, s
         (void)dr_jr_object(&r, "ages", false, &ages);
         out->expires_archives = out->is_enabled && strcmp(weekly, "off") != 0;
         (void)dr_jr_bool(&r, "expire_archives", false, &out->expires_archives);
-        rc = dr_jr_finish(&r);
+        DR_TRY(dr_jr_finish(&r));
     }
-    if (rc == DR_OK && out->node_wait_ms > MINUTE_MS) {
-        rc = dr_fail(err, DR_INPUT, "%s.node_wait: must be at most a minute", section);
+    if (out->node_wait_ms > MINUTE_MS) {
+        return dr_fail(err, DR_INPUT, "%s.node_wait: must be at most a minute", section);
     }
-    if (rc == DR_OK) {
-        rc = parse_ages(ages, section, &out->ages, err);
-    }
-    if (rc == DR_OK) {
-        rc = parse_time(section, "daily_at", daily, false, &out->daily, err);
-    }
-    return rc == DR_OK ? parse_time(section, "weekly_at", weekly, true, &out->weekly, err) : rc;
+    DR_TRY(parse_ages(ages, section, &out->ages, err));
+    DR_TRY(parse_time(section, "daily_at", daily, false, &out->daily, err));
+    return parse_time(section, "weekly_at", weekly, true, &out->weekly, err);
 }
 
 enum dr_code dr_health_rules_of(const json_t *config, struct dr_health_rules *out,
@@ -180,13 +175,8 @@ enum dr_code dr_health_rules_of(const json_t *config, struct dr_health_rules *ou
     struct schedule schedule;
     struct dr_alert_rules alerts;
     dr_health_rules_default(out);
-    enum dr_code rc = parse_schedule(config, &schedule, err);
-    if (rc == DR_OK) {
-        rc = dr_alert_rules_parse(json_object_get(config, "alerts"), &alerts, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(parse_schedule(config, &schedule, err));
+    DR_TRY(dr_alert_rules_parse(json_object_get(config, "alerts"), &alerts, err));
     out->stuck_ms = alerts.stuck_ms > 0 ? alerts.stuck_ms : out->stuck_ms;
     out->queue_depth = alerts.queue_depth;
     out->asks_nodes = schedule.asks_nodes;
@@ -459,21 +449,16 @@ static enum dr_code prepare(struct dr_scheduler *t, struct dr_err *err)
 {
     struct dr_alert_rules alerts;
     const json_t *config = t->config.config;
-    enum dr_code rc = parse_schedule(config, &t->schedule, err);
-    if (rc == DR_OK) {
-        rc = dr_health_rules_of(config, &t->rules, err);
-        t->rules.is_scheduled = true;
-    }
-    if (rc == DR_OK) {
-        rc = dr_alert_rules_parse(json_object_get(config, "alerts"), &alerts, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_alerter_create(t->config.queue, &alerts, t->config.log, &t->alerter, err);
-    }
-    for (int r = 0; rc == DR_OK && r < ROUNDS; r++) {
+    DR_TRY(parse_schedule(config, &t->schedule, err));
+    enum dr_code rc = dr_health_rules_of(config, &t->rules, err);
+    t->rules.is_scheduled = true;
+    DR_TRY(rc);
+    DR_TRY(dr_alert_rules_parse(json_object_get(config, "alerts"), &alerts, err));
+    DR_TRY(dr_alerter_create(t->config.queue, &alerts, t->config.log, &t->alerter, err));
+    for (int r = 0; r < ROUNDS; r++) {
         plan_round(t, (enum round)r);
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_scheduler_start(const struct dr_scheduler_config *c, struct dr_scheduler **out,

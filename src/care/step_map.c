@@ -147,7 +147,7 @@ static enum dr_code remake(struct kept_map *k, struct dr_queue *q, const struct 
     const dr_mono_ms begin = dr_mono_now();
     int64_t after = 0;
     enum dr_code rc;
-    struct scan *scan = dr_calloc(1, sizeof *scan);
+    DR_AUTO(free) struct scan *scan = dr_calloc(1, sizeof *scan);
     if (scan == NULL) {
         return dr_fail_nomem(err);
     }
@@ -156,16 +156,14 @@ static enum dr_code remake(struct kept_map *k, struct dr_queue *q, const struct 
         add_page(scan);
         after = scan->page.step[scan->page.count - 1].id;
     }
-    if (rc == DR_OK) {
-        json_decref(k->json);
-        k->json = json_pack("{s:o, s:o}", "nodes", grid_json(&scan->nodes), "stages",
-                            grid_json(&scan->stages));
-        k->op_id = k->json != NULL ? op->id : 0;
-        memcpy(k->count, op->count, sizeof k->count);
-        k->fresh_until = begin + (dr_mono_now() - begin) * REUSE_FACTOR;
-    }
-    dr_free(scan);
-    return rc;
+    DR_TRY(rc);
+    json_decref(k->json);
+    k->json = json_pack("{s:o, s:o}", "nodes", grid_json(&scan->nodes), "stages",
+                        grid_json(&scan->stages));
+    k->op_id = k->json != NULL ? op->id : 0;
+    memcpy(k->count, op->count, sizeof k->count);
+    k->fresh_until = begin + (dr_mono_now() - begin) * REUSE_FACTOR;
+    return DR_OK;
 }
 
 enum dr_code dr_step_map_read(struct dr_step_maps *maps, struct dr_queue *q, const struct dr_op *op,

@@ -94,15 +94,16 @@ static enum dr_code check_segments(struct segments *s, const struct dr_inventory
         s->items += found.items;
         s->damaged_frames += found.damaged_frames;
     }
-    if (rc == DR_OK && v->manifest_error.code != DR_OK && needs_manifest) {
+    DR_TRY(rc);
+    if (v->manifest_error.code != DR_OK && needs_manifest) {
         note_damage(s, &v->manifest_error);
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code check_op(struct segments *s, const struct dr_op *op, struct dr_err *err)
 {
-    struct dr_inventory v;
+    DR_AUTO(inventory) struct dr_inventory v = {0};
     s->c->place = DR_AT_ARCHIVE;
     enum dr_code rc = dr_inventory_take(s->c->queue, op, &v, err);
     bool is_lost = false;
@@ -111,11 +112,11 @@ static enum dr_code check_op(struct segments *s, const struct dr_op *op, struct 
         rc = check_key(s, op, &is_lost, err);
     }
     s->files += is_lost ? v.expected.count : 0;
-    if (rc == DR_OK && !is_lost) {
-        rc = check_segments(s, &v, op->archive_until != 0, err);
+    DR_TRY(rc);
+    if (!is_lost) {
+        DR_TRY(check_segments(s, &v, op->archive_until != 0, err));
     }
-    dr_inventory_fini(&v);
-    return rc;
+    return DR_OK;
 }
 
 /* `until` is a text or NULL. */
@@ -213,14 +214,12 @@ static enum dr_code list_op(void *arg, const struct dr_op *op, struct dr_err *er
     }
     const struct dr_census_entry *e =
         all->census == NULL ? NULL : dr_census_find(all->census, op->id);
-    enum dr_code rc = DR_OK;
     if (e != NULL && !is_worth_opening(all, e)) {
         take_entry(&s, e);
     } else if (all->census == NULL || op->archive_until != 0 || op->ended_at == 0) {
-        rc = check_op(&s, op, err);
+        DR_TRY(check_op(&s, op, err));
     }
-    return rc != DR_OK || s.files == 0 ? rc
-                                       : add_line(all, op_json(op, &s), op->archive_until, &s, err);
+    return s.files == 0 ? DR_OK : add_line(all, op_json(op, &s), op->archive_until, &s, err);
 }
 
 static enum dr_code list_ops(struct segments *all, struct dr_err *err)
@@ -258,21 +257,18 @@ static enum dr_code list_stranger(struct segments *all, const struct dr_archive_
 {
     struct segments s = {
         .c = all->c, .is_stranger = true, .is_encrypted = dr_uid_is_encrypted(place->op_uid)};
-    struct dr_inventory v;
-    enum dr_code rc = dr_inventory_take_bare(place, &v, err);
-    if (rc == DR_OK) {
-        rc = check_segments(&s, &v, true, err);
-    }
-    if (rc == DR_OK && s.files > 0) {
+    DR_AUTO(inventory) struct dr_inventory v = {0};
+    DR_TRY(dr_inventory_take_bare(place, &v, err));
+    DR_TRY(check_segments(&s, &v, true, err));
+    if (s.files > 0) {
         const char *status = get_fact(&v, "status", "");
         const bool is_word = status[strspn(status, "abcdefghijklmnopqrstuvwxyz ")] == '\0';
-        rc = add_line(all,
-                      archive_json(place, get_fact(&v, "target", ""), is_word ? status : "",
-                                   get_fact(&v, "expires_at", NULL), &s),
-                      dr_json_get_integer(v.manifest.facts, "expires_ms"), &s, err);
+        DR_TRY(add_line(all,
+                        archive_json(place, get_fact(&v, "target", ""), is_word ? status : "",
+                                     get_fact(&v, "expires_at", NULL), &s),
+                        dr_json_get_integer(v.manifest.facts, "expires_ms"), &s, err));
     }
-    dr_inventory_fini(&v);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code list_bucket(struct segments *all, struct dr_err *err)
@@ -345,20 +341,13 @@ enum dr_code dr_cli_archive_verify(struct dr_cli *c, int *exit_out, struct dr_er
     struct segments s = {.c = c, .is_verify = true};
     char bytes[COUNT_BYTES];
     char items[COUNT_BYTES];
-    enum dr_code rc = dr_cli_op(c, &op, err);
-    if (rc == DR_OK && op.is_archive_expired) {
-        rc = dr_fail(err, DR_REFUSED, "the archive of operation %lld has expired and is removed",
-                     (long long)op.id);
+    DR_TRY(dr_cli_op(c, &op, err));
+    if (op.is_archive_expired) {
+        return dr_fail(err, DR_REFUSED, "the archive of operation %lld has expired and is removed",
+                       (long long)op.id);
     }
-    if (rc == DR_OK) {
-        rc = check_op(&s, &op, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_each_child(c->queue, op.id, verify_child, &s, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(check_op(&s, &op, err));
+    DR_TRY(dr_each_child(c->queue, op.id, verify_child, &s, err));
     if (s.damaged > 0) {
         return dr_fail(err, DR_CORRUPT,
                        "%llu files of operation %lld are damaged or missing, with %llu of %llu "
@@ -406,16 +395,15 @@ static enum dr_code expire_due(struct expiry *x, struct dr_err *err)
 {
     const struct dr_expiry expiry = {
         .now = x->now, .by = x->c->who, .tell = count_expiry, .arg = x};
-    enum dr_code rc = dr_cli_queue(x->c, true, err);
-    if (rc == DR_OK) {
-        rc = dr_custody_expire_due(x->c->queue, &expiry, err);
-        dr_cli_notify_final(x->c);
-    }
-    if (rc == DR_OK && x->failure.code != DR_OK) {
+    DR_TRY(dr_cli_queue(x->c, true, err));
+    enum dr_code rc = dr_custody_expire_due(x->c->queue, &expiry, err);
+    dr_cli_notify_final(x->c);
+    DR_TRY(rc);
+    if (x->failure.code != DR_OK) {
         *err = x->failure;
-        rc = err->code;
+        DR_TRY(err->code);
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code expire_one(struct expiry *x, struct dr_err *err)
@@ -423,29 +411,25 @@ static enum dr_code expire_one(struct expiry *x, struct dr_err *err)
     struct dr_op op;
     char what[WHAT_BYTES];
     char when[WHEN_BYTES];
-    enum dr_code rc = dr_cli_op(x->c, &op, err);
-    if (rc == DR_OK && !dr_custody_has_ended(&op)) {
-        rc = dr_fail(err, DR_REFUSED,
-                     "operation %lld is %s; its archive can be removed only after it has ended",
-                     (long long)op.id, dr_op_status_name(op.status));
+    DR_TRY(dr_cli_op(x->c, &op, err));
+    if (!dr_custody_has_ended(&op)) {
+        return dr_fail(err, DR_REFUSED,
+                       "operation %lld is %s; its archive can be removed only after it has ended",
+                       (long long)op.id, dr_op_status_name(op.status));
     }
-    if (rc == DR_OK) {
-        rc = dr_legal_hold_guard_archive(x->c->queue, &op, err);
-    }
-    if (rc == DR_OK && op.archive_until > x->now && !op.is_archive_expired) {
+    DR_TRY(dr_legal_hold_guard_archive(x->c->queue, &op, err));
+    if (op.archive_until > x->now && !op.is_archive_expired) {
         (void)snprintf(what, sizeof what,
                        "The archive of operation %lld is to be kept until %s; without it %s cannot "
                        "be rolled back.",
                        (long long)op.id, dr_show_when(op.archive_until, when, sizeof when),
                        op.target);
-        rc = dr_cli_confirm(x->c, what, op.target, err);
+        DR_TRY(dr_cli_confirm(x->c, what, op.target, err));
     }
     uint64_t bytes = 0;
-    if (rc == DR_OK) {
-        x->c->place = DR_AT_DATA;
-        rc = dr_custody_expire(x->c->queue, &op, x->c->who, &bytes, err);
-    }
-    return rc == DR_OK ? count_expiry(x, &op, bytes, NULL, err) : rc;
+    x->c->place = DR_AT_DATA;
+    DR_TRY(dr_custody_expire(x->c->queue, &op, x->c->who, &bytes, err));
+    return count_expiry(x, &op, bytes, NULL, err);
 }
 
 enum dr_code dr_cli_archive_expire(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -457,10 +441,7 @@ enum dr_code dr_cli_archive_expire(struct dr_cli *c, int *exit_out, struct dr_er
         return dr_fail(err, DR_USAGE,
                        "drover archive expire needs the number of an operation or --due");
     }
-    enum dr_code rc = is_due ? expire_due(&x, err) : expire_one(&x, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(is_due ? expire_due(&x, err) : expire_one(&x, err));
     if (c->is_json) {
         return dr_cli_put_json(
             json_pack("{s:I, s:I}", "archives", (json_int_t)x.count, "bytes", (json_int_t)x.bytes),

@@ -31,14 +31,14 @@ static enum dr_code list_files(void *arg, json_t **out, struct dr_err *err)
 
 static enum dr_code read_file(void *arg, const char *table, json_t **out, struct dr_err *err)
 {
-    json_t *all = NULL;
+    DR_AUTO(json) json_t *all = NULL;
     enum dr_code rc = list_files(arg, &all, err);
     *out = json_incref((json_t *)dr_record_find(all, "name", table));
-    json_decref(all);
-    if (rc == DR_OK && *out == NULL) {
+    DR_TRY(rc);
+    if (*out == NULL) {
         return dr_fail(err, DR_NOT_FOUND, "there is no sharded table \"%s\"", table);
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code change_nothing(void *arg, const json_t *entry, struct dr_err *err)
@@ -65,17 +65,13 @@ enum dr_code dr_cli_open_catalog(struct dr_cli *c, bool is_looking, struct dr_er
         dr_cli_view_catalog(c);
         return DR_OK;
     }
-    enum dr_code rc = dr_cli_queue(c, false, err);
-    if (rc == DR_OK) {
-        rc = dr_cli_own_folder(c, err);
+    DR_TRY(dr_cli_queue(c, false, err));
+    DR_TRY(dr_cli_own_folder(c, err));
+    if (c->port == NULL) {
+        DR_TRY(dr_port_create(c->data_dir, c->log, &c->port, err));
     }
-    if (rc == DR_OK && c->port == NULL) {
-        rc = dr_port_create(c->data_dir, c->log, &c->port, err);
-    }
-    if (rc == DR_OK) {
-        c->context.catalog = dr_port_catalog(c->port);
-    }
-    return rc;
+    c->context.catalog = dr_port_catalog(c->port);
+    return DR_OK;
 }
 
 void dr_cli_close_catalog(struct dr_cli *c)

@@ -38,15 +38,15 @@ enum dr_code dr_cli_audit_rows(struct dr_cli *c, int64_t op_id, struct dr_err *e
 enum dr_code dr_cli_audit_search(struct dr_cli *c, const json_t *found, struct dr_err *err)
 {
     int64_t last = 0;
-    enum dr_code rc = dr_cli_audit_rows(c, 0, err);
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(found); i++) {
+    DR_TRY(dr_cli_audit_rows(c, 0, err));
+    for (size_t i = 0; i < json_array_size(found); i++) {
         const int64_t op_id = dr_json_get_integer(json_array_get(found, i), "operation");
         if (op_id != last) {
-            rc = dr_cli_audit_rows(c, op_id, err);
+            DR_TRY(dr_cli_audit_rows(c, op_id, err));
         }
         last = op_id;
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_served_confirm(struct dr_served *s, const char *what, const char *target,

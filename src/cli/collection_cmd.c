@@ -33,14 +33,10 @@ static enum dr_code make_path(const struct dr_cli *c, const char *behind, char *
 static enum dr_code ask(struct dr_cli *c, const char *method, const char *behind,
                         const json_t *body, json_t **result_out, struct dr_err *err)
 {
-    char *path = NULL;
+    DR_AUTO(free) char *path = NULL;
     *result_out = NULL;
-    enum dr_code rc = make_path(c, behind, &path, err);
-    if (rc == DR_OK) {
-        rc = dr_cli_remote(c, method, path, body, result_out, err);
-    }
-    dr_free(path);
-    return rc;
+    DR_TRY(make_path(c, behind, &path, err));
+    return dr_cli_remote(c, method, path, body, result_out, err);
 }
 
 /* 12 is a number. "12" in quotes, and anything else, is a string. */
@@ -84,9 +80,9 @@ enum dr_code dr_cli_collection_list(struct dr_cli *c, int *exit_out, struct dr_e
     json_t *result = NULL;
     json_t *item;
     size_t i;
-    enum dr_code rc = dr_cli_remote(c, "GET", "/collections", NULL, &result, err);
-    if (rc != DR_OK || c->is_json) {
-        return rc == DR_OK ? dr_cli_put_json(result, err) : rc;
+    DR_TRY(dr_cli_remote(c, "GET", "/collections", NULL, &result, err));
+    if (c->is_json) {
+        return dr_cli_put_json(result, err);
     }
     json_array_foreach(json_object_get(result, "collections"), i, item)
     {
@@ -118,41 +114,37 @@ static enum dr_code fill_create(const struct dr_cli *c, json_t *body, struct dr_
     const char *method = dr_args_text(c->args, "sharding-method", NULL);
     const char *vectors = dr_args_text(c->args, "vectors", NULL);
     json_t *parsed = NULL;
-    enum dr_code rc = add_number(c, "shard-number", "shard_number", body, err);
-    if (rc == DR_OK) {
-        rc = add_number(c, "replication-factor", "replication_factor", body, err);
-    }
-    if (rc == DR_OK) {
-        rc = add_number(c, "write-consistency", "write_consistency_factor", body, err);
-    }
-    if (rc == DR_OK && method != NULL) {
+    DR_TRY(add_number(c, "shard-number", "shard_number", body, err));
+    DR_TRY(add_number(c, "replication-factor", "replication_factor", body, err));
+    DR_TRY(add_number(c, "write-consistency", "write_consistency_factor", body, err));
+    if (method != NULL) {
         if (strcmp(method, "auto") != 0 && strcmp(method, "custom") != 0) {
             return dr_fail(err, DR_USAGE, "--sharding-method must be auto or custom, not \"%.40s\"",
                            method);
         }
-        rc = json_object_set_new(body, "sharding_method", json_string(method)) != 0
-                 ? dr_fail_nomem(err)
-                 : DR_OK;
-    }
-    if (rc == DR_OK && vectors != NULL) {
-        rc = dr_json_parse("--vectors", vectors, strlen(vectors), &parsed, err);
-        if (rc == DR_OK && json_object_set_new(body, "vectors", parsed) != 0) {
-            rc = dr_fail_nomem(err);
+        if (json_object_set_new(body, "sharding_method", json_string(method)) != 0) {
+            return dr_fail_nomem(err);
         }
     }
-    return rc;
+    if (vectors != NULL) {
+        DR_TRY(dr_json_parse("--vectors", vectors, strlen(vectors), &parsed, err));
+        if (json_object_set_new(body, "vectors", parsed) != 0) {
+            return dr_fail_nomem(err);
+        }
+    }
+    return DR_OK;
 }
 
 enum dr_code dr_cli_collection_create(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     json_t *result = NULL;
-    json_t *body = json_object();
-    enum dr_code rc = body == NULL ? dr_fail_nomem(err) : fill_create(c, body, err);
-    if (rc == DR_OK) {
-        rc = ask(c, "PUT", "", body, &result, err);
+    DR_AUTO(json) json_t *body = json_object();
+    if (body == NULL) {
+        return dr_fail_nomem(err);
     }
-    json_decref(body);
-    return rc == DR_OK ? conclude(c, result, "created", err) : rc;
+    DR_TRY(fill_create(c, body, err));
+    DR_TRY(ask(c, "PUT", "", body, &result, err));
+    return conclude(c, result, "created", err);
 }
 
 /* --- show ----------------------------------------------------------------------------------------
@@ -196,27 +188,22 @@ static void print_show(const char *name, const json_t *info, const json_t *clust
 
 enum dr_code dr_cli_collection_show(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    json_t *info = NULL;
-    json_t *cluster = NULL;
-    json_t *promotions = NULL;
-    enum dr_code rc = ask(c, "GET", "", NULL, &info, err);
-    if (rc == DR_OK) {
-        rc = ask(c, "GET", "/cluster", NULL, &cluster, err);
+    DR_AUTO(json) json_t *info = NULL;
+    DR_AUTO(json) json_t *cluster = NULL;
+    DR_AUTO(json) json_t *promotions = NULL;
+    DR_TRY(ask(c, "GET", "", NULL, &info, err));
+    DR_TRY(ask(c, "GET", "/cluster", NULL, &cluster, err));
+    if (c->is_json) {
+        DR_TRY(ask(c, "GET", "/sharding/promotions", NULL, &promotions, err));
     }
-    if (rc == DR_OK && c->is_json) {
-        rc = ask(c, "GET", "/sharding/promotions", NULL, &promotions, err);
-    }
-    if (rc == DR_OK && c->is_json) {
-        rc = dr_cli_put_json(json_pack("{s:O, s:O, s:O}", "info", info, "cluster", cluster,
-                                       "promotions", promotions),
-                             err);
-    } else if (rc == DR_OK) {
+    if (c->is_json) {
+        DR_TRY(dr_cli_put_json(json_pack("{s:O, s:O, s:O}", "info", info, "cluster", cluster,
+                                         "promotions", promotions),
+                               err));
+    } else {
         print_show(c->word[0], info, cluster);
     }
-    json_decref(info);
-    json_decref(cluster);
-    json_decref(promotions);
-    return rc;
+    return DR_OK;
 }
 
 /* --- delete, promote -----------------------------------------------------------------------------
@@ -225,15 +212,10 @@ enum dr_code dr_cli_collection_show(struct dr_cli *c, int *exit_out, struct dr_e
 enum dr_code dr_cli_collection_delete(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     json_t *result = NULL;
-    enum dr_code rc = dr_cli_confirm(
+    DR_TRY(dr_cli_confirm(
         c, "This permanently deletes the collection with all its points, on every peer.",
-        c->word[0], err);
-    if (rc == DR_OK) {
-        rc = ask(c, "DELETE", "", NULL, &result, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+        c->word[0], err));
+    DR_TRY(ask(c, "DELETE", "", NULL, &result, err));
     if (json_is_false(result)) {
         json_decref(result);
         return dr_fail(err, DR_NOT_FOUND, "there is no collection \"%s\"", c->word[0]);
@@ -260,17 +242,16 @@ enum dr_code dr_cli_collection_promote(struct dr_cli *c, int *exit_out, struct d
 {
     json_t *result = NULL;
     const char *key = dr_args_text(c->args, "default-shard-key", NULL);
-    enum dr_code rc = dr_cli_confirm(
-        c, "This turns auto sharding into custom sharding. There is no way back.", c->word[0], err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_cli_confirm(c, "This turns auto sharding into custom sharding. There is no way back.",
+                          c->word[0], err));
+    DR_AUTO(json)
     json_t *body =
         key != NULL ? json_pack("{s:o}", "default_shard_key", key_of(key)) : json_object();
-    rc = body == NULL ? dr_fail(err, DR_USAGE, "--default-shard-key is not valid UTF-8")
-                      : ask(c, "POST", "/sharding/promote_to_custom", body, &result, err);
-    json_decref(body);
-    return rc == DR_OK ? print_promoted(c, result, err) : rc;
+    if (body == NULL) {
+        return dr_fail(err, DR_USAGE, "--default-shard-key is not valid UTF-8");
+    }
+    DR_TRY(ask(c, "POST", "/sharding/promote_to_custom", body, &result, err));
+    return print_promoted(c, result, err);
 }
 
 /* --- route ---------------------------------------------------------------------------------------
@@ -305,29 +286,25 @@ enum dr_code dr_cli_collection_route(struct dr_cli *c, int *exit_out, struct dr_
     json_t *result = NULL;
     json_t *ids = NULL;
     const char *key = dr_args_text(c->args, "shard-key", NULL);
-    enum dr_code rc = dr_cli_ids(c, &ids, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_cli_ids(c, &ids, err));
     int rc_json = 0;
     for (size_t i = 0; rc_json == 0 && i < json_array_size(ids); i++) {
         rc_json = json_array_set_new(ids, i, key_of(json_string_value(json_array_get(ids, i))));
     }
-    json_t *body = json_pack("{s:o}", "ids", ids);
+    DR_AUTO(json) json_t *body = json_pack("{s:o}", "ids", ids);
     if (rc_json == 0 && body != NULL && key != NULL) {
         rc_json = json_object_set_new(body, "shard_key", key_of(key));
     }
-    rc = rc_json != 0 || body == NULL ? dr_fail(err, DR_USAGE, "an id or key is not valid UTF-8")
-                                      : ask(c, "POST", "/route", body, &result, err);
-    json_decref(body);
-    if (rc == DR_OK && c->is_json) {
+    if (rc_json != 0 || body == NULL) {
+        return dr_fail(err, DR_USAGE, "an id or key is not valid UTF-8");
+    }
+    DR_TRY(ask(c, "POST", "/route", body, &result, err));
+    if (c->is_json) {
         return dr_cli_put_json(result, err);
     }
-    if (rc == DR_OK) {
-        print_routes(result);
-        json_decref(result);
-    }
-    return rc;
+    print_routes(result);
+    json_decref(result);
+    return DR_OK;
 }
 
 /* --- keys ----------------------------------------------------------------------------------------
@@ -336,33 +313,30 @@ enum dr_code dr_cli_collection_route(struct dr_cli *c, int *exit_out, struct dr_
 static enum dr_code create_key(struct dr_cli *c, const char *key, struct dr_err *err)
 {
     json_t *result = NULL;
-    json_t *body = json_pack("{s:o}", "shard_key", key_of(key));
-    enum dr_code rc = body == NULL ? dr_fail(err, DR_USAGE, "--create is not valid UTF-8")
-                                   : add_number(c, "shards", "shards_number", body, err);
-    if (rc == DR_OK) {
-        rc = ask(c, "PUT", "/shards", body, &result, err);
+    DR_AUTO(json) json_t *body = json_pack("{s:o}", "shard_key", key_of(key));
+    if (body == NULL) {
+        return dr_fail(err, DR_USAGE, "--create is not valid UTF-8");
     }
-    json_decref(body);
-    return rc == DR_OK ? conclude(c, result, "created", err) : rc;
+    DR_TRY(add_number(c, "shards", "shards_number", body, err));
+    DR_TRY(ask(c, "PUT", "/shards", body, &result, err));
+    return conclude(c, result, "created", err);
 }
 
 static enum dr_code drop_key(struct dr_cli *c, const char *key, struct dr_err *err)
 {
     json_t *result = NULL;
     bool is_promoted = dr_args_has(c->args, "confirm-drop-promoted");
-    enum dr_code rc =
-        dr_cli_confirm(c, "This permanently deletes the shard key with all its points.", key, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    json_t *body = json_pack("{s:o}", "shard_key", key_of(key));
+    DR_TRY(
+        dr_cli_confirm(c, "This permanently deletes the shard key with all its points.", key, err));
+    DR_AUTO(json) json_t *body = json_pack("{s:o}", "shard_key", key_of(key));
     if (body != NULL && is_promoted) {
         (void)json_object_set_new(body, "confirm_drop_promoted", json_true());
     }
-    rc = body == NULL ? dr_fail(err, DR_USAGE, "--drop is not valid UTF-8")
-                      : ask(c, "POST", "/shards/delete", body, &result, err);
-    json_decref(body);
-    return rc == DR_OK ? conclude(c, result, "dropped", err) : rc;
+    if (body == NULL) {
+        return dr_fail(err, DR_USAGE, "--drop is not valid UTF-8");
+    }
+    DR_TRY(ask(c, "POST", "/shards/delete", body, &result, err));
+    return conclude(c, result, "dropped", err);
 }
 
 enum dr_code dr_cli_collection_keys(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -382,9 +356,9 @@ enum dr_code dr_cli_collection_keys(struct dr_cli *c, int *exit_out, struct dr_e
     if (drop != NULL) {
         return drop_key(c, drop, err);
     }
-    enum dr_code rc = ask(c, "GET", "/shards", NULL, &result, err);
-    if (rc != DR_OK || c->is_json) {
-        return rc == DR_OK ? dr_cli_put_json(result, err) : rc;
+    DR_TRY(ask(c, "GET", "/shards", NULL, &result, err));
+    if (c->is_json) {
+        return dr_cli_put_json(result, err);
     }
     json_array_foreach(json_object_get(result, "shard_keys"), i, item)
     {

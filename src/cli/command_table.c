@@ -195,6 +195,6 @@ enum dr_code dr_cli_read_command(struct dr_cli *c, int argc, const char *const *
                                  const struct dr_option *global, struct dr_args *args,
                                  struct dr_err *err)
 {
-    enum dr_code rc = dr_args_parse(argc, argv, global, options_of_words, NULL, args, err);
-    return rc == DR_OK ? choose_command(c, err) : rc;
+    DR_TRY(dr_args_parse(argc, argv, global, options_of_words, NULL, args, err));
+    return choose_command(c, err);
 }

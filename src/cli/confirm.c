@@ -53,12 +53,10 @@ static bool will_ask(const struct dr_cli *c)
 enum dr_code dr_cli_confirm_scope(struct dr_cli *c, const json_t *scope, const char *what,
                                   const char *target, struct dr_err *err)
 {
-    struct dr_str lines;
-    dr_str_init(&lines);
+    DR_AUTO(str) struct dr_str lines = {0};
     dr_plan_print_scope(scope, will_ask(c) ? NULL : "warning", &lines);
     bool is_short = lines.is_short;
     (void)fputs(dr_str_text(&lines), stderr);
-    dr_str_fini(&lines);
     return is_short ? dr_fail_nomem(err) : dr_cli_confirm(c, what, target, err);
 }
 
@@ -83,8 +81,8 @@ static enum dr_code check_accepted(const struct dr_cli *c, const json_t *scope, 
 static enum dr_code scope_of_stored_job(struct dr_cli *c, const struct dr_op *op, json_t **out,
                                         struct dr_err *err)
 {
-    char *text = NULL;
-    json_t *job = NULL;
+    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(json) json_t *job = NULL;
     struct dr_request *request = NULL;
     enum dr_code rc = dr_queue_texts(c->queue, op->id, &text, NULL, NULL, err);
     if (rc == DR_OK && text != NULL) {
@@ -101,18 +99,15 @@ static enum dr_code scope_of_stored_job(struct dr_cli *c, const struct dr_op *op
         rc = dr_plan_scope_of_request(request, out, err);
     }
     dr_request_destroy(request);
-    json_decref(job);
-    dr_free(text);
     return rc;
 }
 
 static enum dr_code read_scope(struct dr_cli *c, const struct dr_op *op, json_t **out,
                                struct dr_err *err)
 {
-    json_t *summary = NULL;
+    DR_AUTO(json) json_t *summary = NULL;
     enum dr_code rc = dr_job_read_summary(c->queue, op->id, &summary, err);
     *out = json_incref(json_object_get(summary, "scope"));
-    json_decref(summary);
     return rc == DR_OK && *out == NULL && will_ask(c) ? scope_of_stored_job(c, op, out, err) : rc;
 }
 
@@ -152,16 +147,9 @@ enum dr_code dr_cli_approve(struct dr_cli *c, const struct dr_prepared *p, struc
     }
     const bool shows_plan = will_ask(c) && !c->is_quiet;
     if (shows_plan) {
-        struct dr_str out;
-        dr_str_init(&out);
-        enum dr_code rc = dr_cli_format_plan(c, p->plan, false, STEPS_SHOWN, &out, err);
-        if (rc == DR_OK) {
-            (void)fprintf(stderr, "%s\n", dr_str_text(&out));
-        }
-        dr_str_fini(&out);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_AUTO(str) struct dr_str out = {0};
+        DR_TRY(dr_cli_format_plan(c, p->plan, false, STEPS_SHOWN, &out, err));
+        (void)fprintf(stderr, "%s\n", dr_str_text(&out));
     }
     struct dr_op op = {.steps = dr_plan_step_count(p->plan),
                        .items_estimated = dr_plan_estimated(p->plan),
@@ -174,7 +162,7 @@ enum dr_code dr_cli_approve(struct dr_cli *c, const struct dr_prepared *p, struc
 enum dr_code dr_cli_approve_op(struct dr_cli *c, const struct dr_op *op, struct dr_err *err)
 {
     char what[WHAT_BYTES];
-    json_t *scope = NULL;
+    DR_AUTO(json) json_t *scope = NULL;
     if (dr_op_is_approved(op)) {
         return DR_OK;
     }
@@ -184,15 +172,9 @@ enum dr_code dr_cli_approve_op(struct dr_cli *c, const struct dr_op *op, struct 
         return err->code;
     }
     describe(op, op->target, what, sizeof what);
-    enum dr_code rc = read_scope(c, op, &scope, err);
-    if (rc == DR_OK) {
-        rc = check_accepted(c, scope, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_cli_confirm_scope(c, scope, what, op->target, err);
-    }
-    json_decref(scope);
-    return rc;
+    DR_TRY(read_scope(c, op, &scope, err));
+    DR_TRY(check_accepted(c, scope, err));
+    return dr_cli_confirm_scope(c, scope, what, op->target, err);
 }
 
 enum dr_code dr_cli_approve_rollback(struct dr_cli *c, const struct dr_op *op, int64_t to_step,
@@ -200,7 +182,7 @@ enum dr_code dr_cli_approve_rollback(struct dr_cli *c, const struct dr_op *op, i
 {
     char what[WHAT_BYTES];
     char count[32];
-    json_t *scope = NULL;
+    DR_AUTO(json) json_t *scope = NULL;
     const struct dr_kind *kind = dr_kinds_find(op->kind);
     struct dr_err ignored = {0}; /* a scope that cannot be read must not prevent a rollback */
     if (to_step != 0) {
@@ -219,7 +201,5 @@ enum dr_code dr_cli_approve_rollback(struct dr_cli *c, const struct dr_op *op, i
     if (will_ask(c) && read_scope(c, op, &scope, &ignored) == DR_OK) {
         (void)fprintf(stderr, "Operation %lld was planned as:\n", (long long)op->id);
     }
-    enum dr_code rc = dr_cli_confirm_scope(c, scope, what, op->target, err);
-    json_decref(scope);
-    return rc;
+    return dr_cli_confirm_scope(c, scope, what, op->target, err);
 }

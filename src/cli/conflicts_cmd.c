@@ -15,10 +15,10 @@ static void print_line(void *arg, const json_t *line)
 enum dr_code dr_cli_archive_conflicts(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_op op;
-    enum dr_code rc = dr_cli_op(c, &op, err);
-    if (rc == DR_OK && op.is_archive_expired) {
-        rc = dr_fail(err, DR_REFUSED, "the list of operation %lld has expired with its archive",
-                     (long long)op.id);
+    DR_TRY(dr_cli_op(c, &op, err));
+    if (op.is_archive_expired) {
+        return dr_fail(err, DR_REFUSED, "the list of operation %lld has expired with its archive",
+                       (long long)op.id);
     }
-    return rc == DR_OK ? dr_conflicts_each(c->queue, op.id, print_line, NULL, err) : rc;
+    return dr_conflicts_each(c->queue, op.id, print_line, NULL, err);
 }

@@ -123,11 +123,9 @@ enum dr_code dr_cli_id(const struct dr_cli *c, uint32_t n, int64_t *out, struct 
 enum dr_code dr_cli_op(struct dr_cli *c, struct dr_op *op, struct dr_err *err)
 {
     int64_t id = 0;
-    enum dr_code rc = dr_cli_id(c, 0, &id, err);
-    if (rc == DR_OK) {
-        rc = dr_cli_queue(c, true, err);
-    }
-    return rc == DR_OK ? dr_queue_op(c->queue, id, op, err) : rc;
+    DR_TRY(dr_cli_id(c, 0, &id, err));
+    DR_TRY(dr_cli_queue(c, true, err));
+    return dr_queue_op(c->queue, id, op, err);
 }
 
 bool dr_cli_has_kind_config(const struct dr_cli *c)

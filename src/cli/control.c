@@ -16,10 +16,7 @@ static enum dr_code show_after(struct dr_cli *c, int64_t op_id, const char *what
 {
     char holder[HOLDER_BYTES];
     struct dr_op op;
-    enum dr_code rc = dr_queue_op(c->queue, op_id, &op, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_queue_op(c->queue, op_id, &op, err));
     if (c->is_json) {
         return dr_cli_put_json(dr_show_op_json(c->queue, &op), err);
     }
@@ -43,11 +40,9 @@ static enum dr_code wish_and_show(struct dr_cli *c, enum dr_wish wish, const cha
                                   struct dr_err *err)
 {
     struct dr_op op;
-    enum dr_code rc = dr_cli_op(c, &op, err);
-    if (rc == DR_OK) {
-        rc = dr_custody_wish(c->queue, op.id, wish, c->who, dr_cli_reason(c).text, err);
-    }
-    return rc == DR_OK ? show_after(c, op.id, what, "run", err) : rc;
+    DR_TRY(dr_cli_op(c, &op, err));
+    DR_TRY(dr_custody_wish(c->queue, op.id, wish, c->who, dr_cli_reason(c).text, err));
+    return show_after(c, op.id, what, "run", err);
 }
 
 enum dr_code dr_cli_pause(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -59,14 +54,10 @@ enum dr_code dr_cli_pause(struct dr_cli *c, int *exit_out, struct dr_err *err)
 enum dr_code dr_cli_resume(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_op op;
-    enum dr_code rc = dr_cli_op(c, &op, err);
-    if (rc == DR_OK) {
-        rc = dr_cli_approve_op(c, &op, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_custody_wish(c->queue, op.id, DR_WISH_RUN, c->who, dr_cli_reason(c).text, err);
-    }
-    return rc == DR_OK ? show_after(c, op.id, "it continues", "run", err) : rc;
+    DR_TRY(dr_cli_op(c, &op, err));
+    DR_TRY(dr_cli_approve_op(c, &op, err));
+    DR_TRY(dr_custody_wish(c->queue, op.id, DR_WISH_RUN, c->who, dr_cli_reason(c).text, err));
+    return show_after(c, op.id, "it continues", "run", err);
 }
 
 enum dr_code dr_cli_stop_op(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -101,13 +92,12 @@ static enum dr_code print_tuning(struct dr_cli *c, int64_t op_id, const json_t *
             dr_str_addf(&out, "  %-18s%s\n", key, json_string_value(value));
             continue;
         }
-        char *text = json_is_array(value) ? dr_json_text(value) : NULL;
+        DR_AUTO(free) char *text = json_is_array(value) ? dr_json_text(value) : NULL;
         if (json_is_array(value)) {
             dr_str_addf(&out, "  %-18s%s\n", key, text != NULL ? text : "?");
         } else {
             dr_str_addf(&out, "  %-18s%.10g\n", key, json_number_value(value));
         }
-        dr_free(text);
     }
     return dr_cli_put_text(&out, err);
 }
@@ -115,19 +105,10 @@ static enum dr_code print_tuning(struct dr_cli *c, int64_t op_id, const json_t *
 enum dr_code dr_cli_tune(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_op op;
-    json_t *changes = NULL;
-    json_t *whole = NULL;
-    enum dr_code rc = dr_cli_tuning_options(c, &changes, err);
-    if (rc == DR_OK) {
-        rc = dr_cli_op(c, &op, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_steer_tune(c->queue, op.id, changes, "tune", c->who, &whole, err);
-    }
-    if (rc == DR_OK) {
-        rc = print_tuning(c, op.id, whole, err);
-    }
-    json_decref(whole);
-    json_decref(changes);
-    return rc;
+    DR_AUTO(json) json_t *changes = NULL;
+    DR_AUTO(json) json_t *whole = NULL;
+    DR_TRY(dr_cli_tuning_options(c, &changes, err));
+    DR_TRY(dr_cli_op(c, &op, err));
+    DR_TRY(dr_steer_tune(c->queue, op.id, changes, "tune", c->who, &whole, err));
+    return print_tuning(c, op.id, whole, err);
 }

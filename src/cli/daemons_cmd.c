@@ -58,18 +58,15 @@ static enum dr_code print_table(struct dr_cli *c, json_t *list, struct dr_err *e
 
 enum dr_code dr_cli_daemons(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    json_t *list = NULL;
-    enum dr_code rc = dr_cli_queue(c, true, err);
-    if (rc == DR_OK) {
-        rc = dr_queue_daemons(c->queue, &list, err);
-    }
-    if (rc == DR_OK && c->is_json) {
-        rc = dr_cli_put_json(
+    DR_AUTO(json) json_t *list = NULL;
+    DR_TRY(dr_cli_queue(c, true, err));
+    DR_TRY(dr_queue_daemons(c->queue, &list, err));
+    if (c->is_json) {
+        DR_TRY(dr_cli_put_json(
             json_pack("{s:b, s:O}", "shared", (int)dr_queue_is_shared(c->queue), "daemons", list),
-            err);
-    } else if (rc == DR_OK) {
-        rc = print_table(c, list, err);
+            err));
+    } else {
+        DR_TRY(print_table(c, list, err));
     }
-    json_decref(list);
-    return rc;
+    return DR_OK;
 }

@@ -62,10 +62,7 @@ static enum dr_code make_body(const struct dr_download *d, json_t **out, struct 
         json_pack("{s:s, s:b, s:b, s:b, s:s*}", "format", d->options->format, "exact",
                   (int)d->options->is_exact, "allow_damage", 1, "framed", 1, "table", look->table);
     if (look->filter != NULL) {
-        enum dr_code rc = dr_json_parse("filter", look->filter, strlen(look->filter), &filter, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(dr_json_parse("filter", look->filter, strlen(look->filter), &filter, err));
         dr_json_put(out, "filter", filter);
     }
     if (look->key_count > 0) {
@@ -84,8 +81,8 @@ enum dr_code dr_cli_download(struct dr_cli *c, const struct dr_download *downloa
 {
     char path[PATH_BYTES];
     int64_t op_id = 0;
-    json_t *body = NULL;
-    json_t *answer = NULL;
+    DR_AUTO(json) json_t *body = NULL;
+    DR_AUTO(json) json_t *answer = NULL;
     struct reader r = {.download = download};
     *summary_out = NULL;
     enum dr_code rc = dr_cli_id(c, 0, &op_id, err);
@@ -114,7 +111,5 @@ enum dr_code dr_cli_download(struct dr_cli *c, const struct dr_download *downloa
                      "the export was cut off; see the daemon's log, and run the command again");
     }
     dr_str_fini(&r.summary);
-    json_decref(answer);
-    json_decref(body);
     return rc;
 }

@@ -48,8 +48,8 @@ enum dr_code dr_cli_schema(struct dr_cli *c, int *exit_out, struct dr_err *err)
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         if (strcmp(c->word[0], names[i]) == 0) {
             json_t *schema = NULL;
-            const enum dr_code rc = dr_schema_create((enum dr_schema)i, &schema, err);
-            return rc == DR_OK ? dr_cli_put_json(schema, err) : rc;
+            DR_TRY(dr_schema_create((enum dr_schema)i, &schema, err));
+            return dr_cli_put_json(schema, err);
         }
     }
     return dr_fail(err, DR_USAGE, "the schemas are policies, job, config and map, not \"%.40s\"",
@@ -74,7 +74,7 @@ static enum dr_code put_draft(const struct dr_cli *c, struct dr_str *text, struc
 
 static enum dr_code draft(struct dr_cli *c, bool is_map, struct dr_err *err)
 {
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     const uint64_t limit = dr_args_u64(c->args, "limit", TABLES_DEFAULT);
     if (!dr_args_has(c->args, "url")) {
         return dr_fail(err, DR_USAGE, "drover %s needs --url", c->command->name);
@@ -82,20 +82,16 @@ static enum dr_code draft(struct dr_cli *c, bool is_map, struct dr_err *err)
     if (limit == 0 || limit > DR_POLICIES_MAX) {
         return dr_fail(err, DR_USAGE, "--limit must be 1 to %d", DR_POLICIES_MAX);
     }
-    char *url = dr_strdup(dr_args_text(c->args, "url", ""));
+    DR_AUTO(secret) char *url = dr_strdup(dr_args_text(c->args, "url", ""));
     const struct dr_draft_source source = {url, dr_args_text(c->args, "database", NULL)};
     dr_cli_hide_urls(c->args);
     c->place = DR_AT_STORE;
-    enum dr_code rc = url == NULL ? dr_fail_nomem(err)
-                      : is_map
-                          ? dr_draft_map(&source, &text, err)
-                          : dr_draft_policies(&source, limit, &c->config.rules.protect, &text, err);
-    if (rc == DR_OK) {
-        rc = put_draft(c, &text, err);
+    if (url == NULL) {
+        return dr_fail_nomem(err);
     }
-    dr_str_fini(&text);
-    dr_text_wipe(url);
-    return rc;
+    DR_TRY(is_map ? dr_draft_map(&source, &text, err)
+                  : dr_draft_policies(&source, limit, &c->config.rules.protect, &text, err));
+    return put_draft(c, &text, err);
 }
 
 enum dr_code dr_cli_policy_suggest(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -111,8 +107,8 @@ enum dr_code dr_cli_subject_map(struct dr_cli *c, int *exit_out, struct dr_err *
 static enum dr_code put_findings(struct dr_cli *c, const struct dr_coverage_query *query,
                                  int *exit_out, struct dr_err *err)
 {
-    struct dr_str text = {0};
-    json_t *result = NULL;
+    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(json) json_t *result = NULL;
     dr_cli_hide_urls(c->args);
     c->place = DR_AT_STORE;
     enum dr_code rc = dr_draft_check_maps(query, &result, &text, err);
@@ -127,8 +123,6 @@ static enum dr_code put_findings(struct dr_cli *c, const struct dr_coverage_quer
             "correct the map, or say why a table or TABLE.COLUMN stays out: not_personal: {STORE: "
             "{TABLE: REASON}}");
     }
-    json_decref(result);
-    dr_str_fini(&text);
     return rc;
 }
 

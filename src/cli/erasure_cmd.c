@@ -108,23 +108,16 @@ static enum dr_code read_identity(const struct dr_cli *c, json_t **out, struct d
 
 enum dr_code dr_cli_subject_list(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    json_t *identity = NULL;
+    DR_AUTO(json) json_t *identity = NULL;
     json_t *list = NULL;
-    enum dr_code rc = c->word_count > 0 ? read_identity(c, &identity, err) : DR_OK;
-    if (rc == DR_OK && identity != NULL) {
-        rc = dr_cli_need(c, DR_ROLE_ROWS, "asking about a person", err);
+    DR_TRY(c->word_count > 0 ? read_identity(c, &identity, err) : DR_OK);
+    if (identity != NULL) {
+        DR_TRY(dr_cli_need(c, DR_ROLE_ROWS, "asking about a person", err));
     }
-    if (rc == DR_OK) {
-        rc = dr_cli_queue(c, true, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_erasure_list(c->queue, identity, &list, err);
-    }
-    json_decref(identity);
-    return rc != DR_OK
-               ? rc
-               : put_list(c, list,
-                          c->word_count > 0 ? "no erasure has this identity" : "no erasures", err);
+    DR_TRY(dr_cli_queue(c, true, err));
+    DR_TRY(dr_erasure_list(c->queue, identity, &list, err));
+    return put_list(c, list, c->word_count > 0 ? "no erasure has this identity" : "no erasures",
+                    err);
 }
 
 /* ---- finalize ---- */
@@ -144,10 +137,8 @@ void dr_cli_notify_final(struct dr_cli *c)
 static enum dr_code add_record(struct dr_queue *q, int64_t op_id, json_t *list, struct dr_err *err)
 {
     struct dr_erasure e;
-    const enum dr_code rc = dr_queue_erasure(q, op_id, &e, err);
-    return rc == DR_OK && json_array_append_new(list, dr_erasure_json(q, &e)) != 0
-               ? dr_fail_nomem(err)
-               : rc;
+    DR_TRY(dr_queue_erasure(q, op_id, &e, err));
+    return json_array_append_new(list, dr_erasure_json(q, &e)) != 0 ? dr_fail_nomem(err) : DR_OK;
 }
 
 struct closing {
@@ -176,11 +167,12 @@ enum dr_code dr_cli_finalize_due(struct dr_cli *c, json_t *list, struct dr_err *
         rc = dr_erasure_redact(c->queue, err);
     }
     dr_cli_notify_final(c);
-    if (rc == DR_OK && x.failure.code != DR_OK) {
+    DR_TRY(rc);
+    if (x.failure.code != DR_OK) {
         *err = x.failure;
-        rc = err->code;
+        DR_TRY(err->code);
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code finalize_one(struct dr_cli *c, json_t *list, struct dr_err *err)
@@ -189,26 +181,18 @@ static enum dr_code finalize_one(struct dr_cli *c, json_t *list, struct dr_err *
     char when[WHEN_BYTES];
     struct dr_erasure e = {0};
     struct dr_op op;
-    enum dr_code rc = dr_cli_op(c, &op, err);
-    if (rc == DR_OK) {
-        rc = dr_queue_erasure(c->queue, op.id, &e, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_erasure_check_final(c->queue, &e, err);
-    }
-    if (rc == DR_OK && e.state == DR_ERASURE_DONE && !e.is_closing &&
-        e.final_at > dr_queue_now(c->queue)) {
+    DR_TRY(dr_cli_op(c, &op, err));
+    DR_TRY(dr_queue_erasure(c->queue, op.id, &e, err));
+    DR_TRY(dr_erasure_check_final(c->queue, &e, err));
+    if (e.state == DR_ERASURE_DONE && !e.is_closing && e.final_at > dr_queue_now(c->queue)) {
         (void)snprintf(what, sizeof what,
                        "Erasure %lld can be rolled back until %s; this destroys its keys now, and "
                        "cannot be undone.",
                        (long long)op.id, dr_show_when(e.final_at, when, sizeof when));
-        rc = dr_cli_confirm(c, what, op.target, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
+        DR_TRY(dr_cli_confirm(c, what, op.target, err));
     }
     c->place = DR_AT_DATA;
-    rc = dr_erasure_finalize(c->queue, op.id, c->who, err);
+    enum dr_code rc = dr_erasure_finalize(c->queue, op.id, c->who, err);
     dr_cli_notify_final(c);
     return rc == DR_OK ? add_record(c->queue, op.id, list, err) : rc;
 }
@@ -237,17 +221,13 @@ enum dr_code dr_cli_subject_finalize(struct dr_cli *c, int *exit_out, struct dr_
 /* A job holds the map's text, so that a daemon opens no file that a sender names. */
 static enum dr_code add_map(const char *path, json_t **job, struct dr_err *err)
 {
-    char *text = NULL;
-    const enum dr_code rc = dr_draft_load_list(path, &text, err);
-    if (rc == DR_OK) {
-        dr_json_put(job, "map", json_string(text));
-        dr_json_put(job, "map_name", json_string(dr_text_source(path)));
-    }
-    dr_text_wipe(text);
-    return rc == DR_OK && *job == NULL
-               ? dr_fail(err, DR_INPUT, "%s: the map or its name is not UTF-8",
-                         dr_text_source(path))
-               : rc;
+    DR_AUTO(secret) char *text = NULL;
+    DR_TRY(dr_draft_load_list(path, &text, err));
+    dr_json_put(job, "map", json_string(text));
+    dr_json_put(job, "map_name", json_string(dr_text_source(path)));
+    return *job == NULL ? dr_fail(err, DR_INPUT, "%s: the map or its name is not UTF-8",
+                                  dr_text_source(path))
+                        : DR_OK;
 }
 
 enum dr_code dr_cli_subject_replay(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -282,28 +262,24 @@ static enum dr_code put_count(const struct dr_cli *c, const char *verb, uint64_t
 
 enum dr_code dr_cli_subject_backup(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    json_t *all = NULL;
-    char *text = NULL;
-    enum dr_code rc = dr_cli_queue(c, true, err);
-    if (rc == DR_OK) {
-        rc = dr_erasure_export(c->queue, &all, err);
+    DR_AUTO(json) json_t *all = NULL;
+    DR_AUTO(free) char *text = NULL;
+    DR_TRY(dr_cli_queue(c, true, err));
+    DR_TRY(dr_erasure_export(c->queue, &all, err));
+    text = dr_json_text_in_order(all);
+    c->place = DR_AT_NOTHING;
+    if (text == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        text = dr_json_text_in_order(all);
-        c->place = DR_AT_NOTHING;
-        rc = text == NULL ? dr_fail_nomem(err)
-                          : dr_file_replace(c->word[0], text, strlen(text), err);
-    }
+    DR_TRY(dr_file_replace(c->word[0], text, strlen(text), err));
     const size_t count = dr_json_get_length(all, "erasures");
-    dr_free(text);
-    json_decref(all);
-    return rc == DR_OK ? put_count(c, "saved", count, err) : rc;
+    return put_count(c, "saved", count, err);
 }
 
 enum dr_code dr_cli_subject_import(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    json_t *all = NULL;
-    char *text = NULL;
+    DR_AUTO(json) json_t *all = NULL;
+    DR_AUTO(free) char *text = NULL;
     size_t bytes = 0;
     uint64_t added = 0;
     c->place = DR_AT_NOTHING;
@@ -318,7 +294,5 @@ enum dr_code dr_cli_subject_import(struct dr_cli *c, int *exit_out, struct dr_er
         rc = dr_erasure_import(c->queue, all, &added, err);
     }
     c->place = rc == DR_INPUT ? DR_AT_NOTHING : c->place;
-    dr_free(text);
-    json_decref(all);
     return rc == DR_OK ? put_count(c, "imported", added, err) : rc;
 }

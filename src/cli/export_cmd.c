@@ -62,10 +62,9 @@ static void add_printable(const char *text, size_t bytes, struct dr_str *out)
 static void warn(void *arg, const char *message)
 {
     struct job *job = arg;
-    struct dr_str line = {0};
+    DR_AUTO(str) struct dr_str line = {0};
     add_printable(message, strlen(message), &line);
     (void)fprintf(stderr, "drover: warning: %s\n", dr_str_text(&line));
-    dr_str_fini(&line);
     dr_json_push(&job->warnings, dr_show_text_json(message));
 }
 
@@ -90,7 +89,7 @@ static enum dr_code at_output(struct job *job, enum dr_code rc)
 static enum dr_code write_piece(struct sink *sink, const char *data, size_t bytes,
                                 struct dr_err *err)
 {
-    struct dr_str shown = {0};
+    DR_AUTO(str) struct dr_str shown = {0};
     if (sink->is_terminal) {
         add_printable(data, bytes, &shown);
         data = shown.data;
@@ -101,7 +100,6 @@ static enum dr_code write_piece(struct sink *sink, const char *data, size_t byte
                           ? dr_s3_upload_write(sink->upload, data, bytes, err)
                           : dr_file_write_all(sink->fd, sink->name, data, bytes, err);
     sink->bytes += bytes;
-    dr_str_fini(&shown);
     return rc;
 }
 
@@ -140,14 +138,13 @@ static enum dr_code write_fetched(void *arg, const char *data, size_t bytes, str
 
 static enum dr_code fetch_export(struct job *job, struct sink *sink, struct dr_err *err)
 {
-    json_t *summary = NULL;
+    DR_AUTO(json) json_t *summary = NULL;
     struct dr_look look = job->archive.look;
     const struct dr_download download = {&look, &job->options, write_fetched, sink};
     look.table = sink->table != NULL ? sink->table : look.table;
     enum dr_code rc = dr_cli_download(job->c, &download, &summary, err);
     sink->rows = dr_json_get_count(summary, "rows");
     take_remarks(job, summary);
-    json_decref(summary);
     return sink->has_failed ? at_output(job, rc) : rc;
 }
 
@@ -162,15 +159,17 @@ static enum dr_code write_export(struct job *job, struct dr_export *x, struct si
             return dr_fail(err, DR_STOPPED, "interrupted; %s was not written", sink->name);
         }
         sink->rows = dr_export_count(x);
-        if (rc == DR_OK && bytes > 0) {
+        DR_TRY(rc);
+        if (bytes > 0) {
             rc = at_output(job, write_piece(sink, data, bytes, err));
             dr_fault_mark("export.piece");
         }
-        if (rc == DR_OK && bytes == 0) {
+        DR_TRY(rc);
+        if (bytes == 0) {
             warn_of_missing_key(job, dr_rows_missing_key(job->archive.rows));
         }
-        if (rc != DR_OK || bytes == 0) {
-            return rc;
+        if (bytes == 0) {
+            return DR_OK;
         }
     }
 }
@@ -251,20 +250,19 @@ static enum dr_code write_file(struct job *job, struct dr_export *x, struct sink
         return write_object(job, x, sink, err);
     }
     const char *name = strrchr(sink->name, '/') + 1;
-    char *folder = dr_strndup(sink->name, (size_t)(name - sink->name));
+    DR_AUTO(free) char *folder = dr_strndup(sink->name, (size_t)(name - sink->name));
+    DR_AUTO(free)
     char *partial =
         folder == NULL ? NULL : dr_asprintf("%s.%.*s.XXXXXX", folder, PARTIAL_NAME_BYTES_MAX, name);
-    enum dr_code rc =
-        partial == NULL ? dr_fail_nomem(err) : at_output(job, dr_dir_make(folder, err));
-    if (rc != DR_OK) {
-        goto out;
+    if (partial == NULL) {
+        return dr_fail_nomem(err);
     }
+    DR_TRY(at_output(job, dr_dir_make(folder, err)));
     sink->fd = mkostemp(partial, O_CLOEXEC);
     if (sink->fd < 0) {
-        rc = at_output(job, dr_fail_errno(err, errno, "create", sink->name));
-        goto out;
+        return at_output(job, dr_fail_errno(err, errno, "create", sink->name));
     }
-    rc = fill_file(job, x, sink, err);
+    enum dr_code rc = fill_file(job, x, sink, err);
     if (rc == DR_OK) {
         rc = at_output(job, dr_file_sync(sink->fd, sink->name, err));
     }
@@ -273,13 +271,8 @@ static enum dr_code write_file(struct job *job, struct dr_export *x, struct sink
     }
     (void)close(sink->fd);
     (void)unlink(partial);
-    if (rc == DR_OK) {
-        rc = at_output(job, dr_dir_sync(folder, err));
-    }
-out:
-    dr_free(partial);
-    dr_free(folder);
-    return rc;
+    DR_TRY(rc);
+    return at_output(job, dr_dir_sync(folder, err));
 }
 
 static enum dr_code check_free(struct job *job, const json_t *file, const char *path,
@@ -316,9 +309,7 @@ static enum dr_code export_table(struct job *job, const json_t *file, const char
         rc = write_file(job, x, &sink, err);
     }
     dr_export_close(x);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     job->rows += sink.rows;
     dr_json_push(&job->files, json_pack("{s:s, s:o, s:I, s:I}", "table", sink.table, "path",
                                         dr_show_text_json(path), "rows", (json_int_t)sink.rows,
@@ -361,16 +352,17 @@ static void add_path(const struct job *job, const char *name, struct dr_str *pat
 
 static enum dr_code for_each_file(struct job *job, file_fn *visit, struct dr_err *err)
 {
-    struct dr_str path = {0};
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(job->tables); i++) {
+    DR_AUTO(str) struct dr_str path = {0};
+    for (size_t i = 0; i < json_array_size(job->tables); i++) {
         const json_t *file = json_array_get(job->tables, i);
         dr_str_clear(&path);
         add_path(job, dr_json_get_string(file, "name"), &path);
-        rc = path.is_short ? dr_fail_nomem(err) : visit(job, file, path.data, err);
+        if (path.is_short) {
+            return dr_fail_nomem(err);
+        }
+        DR_TRY(visit(job, file, path.data, err));
     }
-    dr_str_fini(&path);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code put_companions(struct job *job, bool is_check, struct dr_err *err)
@@ -382,15 +374,12 @@ static enum dr_code put_companions(struct job *job, bool is_check, struct dr_err
         struct dr_str made = {0};
         add_folder(job, &made);
         dr_str_add(&made, name);
-        char *path = dr_str_take(&made);
+        DR_AUTO(free) char *path = dr_str_take(&made);
         struct sink sink = {.fd = -1, .name = path, .text = json_string_value(text)};
-        enum dr_code rc = path == NULL ? dr_fail_nomem(err)
-                          : is_check   ? check_free(job, NULL, path, err)
-                                       : write_file(job, NULL, &sink, err);
-        dr_free(path);
-        if (rc != DR_OK) {
-            return rc;
+        if (path == NULL) {
+            return dr_fail_nomem(err);
         }
+        DR_TRY(is_check ? check_free(job, NULL, path, err) : write_file(job, NULL, &sink, err));
     }
     return DR_OK;
 }
@@ -418,7 +407,7 @@ static enum dr_code name_operation(struct job *job, struct dr_err *err)
 static enum dr_code list_files(struct job *job, struct dr_err *err)
 {
     struct dr_rows *rows = job->archive.rows;
-    struct dr_str name = {0};
+    DR_AUTO(str) struct dr_str name = {0};
     enum dr_code rc =
         job->folder != NULL && dr_remote_is_url(job->folder) ? name_operation(job, err) : DR_OK;
     if (rc == DR_OK) {
@@ -439,17 +428,13 @@ static enum dr_code list_files(struct job *job, struct dr_err *err)
         }
     }
     const bool is_short = name.is_short || job->tables == NULL;
-    dr_str_fini(&name);
     return rc == DR_OK && is_short ? dr_fail_nomem(err) : rc;
 }
 
 /* A daemon writes no file. It tells its client which ones to fetch. */
 static enum dr_code list_for_client(struct job *job, struct dr_err *err)
 {
-    enum dr_code rc = list_files(job, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(list_files(job, err));
     job->c->served->export =
         json_pack("{s:O, s:O, s:O, s:b, s:s, s:s}", "tables", job->tables, "companions",
                   job->companions, "warnings", job->warnings, "empty", (int)job->is_empty, "day",
@@ -483,8 +468,8 @@ static enum dr_code check_names(const struct job *job, struct dr_err *err)
 
 static enum dr_code fetch_list(struct job *job, struct dr_err *err)
 {
-    json_t *body = NULL;
-    json_t *output = NULL;
+    DR_AUTO(json) json_t *body = NULL;
+    DR_AUTO(json) json_t *output = NULL;
     int exit_code = 0;
     enum dr_code rc = dr_cli_call_body(job->c, &body, err);
     if (rc == DR_OK) {
@@ -497,38 +482,28 @@ static enum dr_code fetch_list(struct job *job, struct dr_err *err)
     (void)json_array_extend(job->warnings, json_object_get(list, "warnings"));
     dr_copy_text(job->day, sizeof job->day, dr_json_get_string(list, "day"));
     dr_copy_text(job->operation, sizeof job->operation, dr_json_get_string(list, "operation"));
-    json_decref(output);
-    json_decref(body);
     return rc == DR_OK ? check_names(job, err) : rc;
 }
 
 static enum dr_code export_to_folder(struct job *job, struct dr_err *err)
 {
-    enum dr_code rc = job->c->server != NULL ? fetch_list(job, err) : list_files(job, err);
-    if (rc == DR_OK && dr_remote_is_url(job->folder)) {
-        rc = dr_s3_create(job->folder, &job->bucket, err);
+    DR_TRY(job->c->server != NULL ? fetch_list(job, err) : list_files(job, err));
+    if (dr_remote_is_url(job->folder)) {
+        DR_TRY(dr_s3_create(job->folder, &job->bucket, err));
     }
-    if (rc == DR_OK) {
-        rc = put_companions(job, true, err);
+    DR_TRY(put_companions(job, true, err));
+    DR_TRY(for_each_file(job, check_free, err));
+    dr_cli_become_graceful(job->c); /* to remove a partial file */
+    if (job->archive.rows != NULL) {
+        dr_rows_stop_when(job->archive.rows, &job->c->stop->is_asked);
     }
-    if (rc == DR_OK) {
-        rc = for_each_file(job, check_free, err);
-    }
-    if (rc == DR_OK) {
-        dr_cli_become_graceful(job->c); /* to remove a partial file */
-        if (job->archive.rows != NULL) {
-            dr_rows_stop_when(job->archive.rows, &job->c->stop->is_asked);
-        }
-        rc = for_each_file(job, export_table, err);
-    }
-    if (rc == DR_OK) {
-        rc = put_companions(job, false, err);
-    }
-    if (rc == DR_OK && job->is_empty && json_object_size(job->companions) == 0) {
+    DR_TRY(for_each_file(job, export_table, err));
+    DR_TRY(put_companions(job, false, err));
+    if (job->is_empty && json_object_size(job->companions) == 0) {
         dr_cli_say(job->c, "The archive has no rows, so no file was written.");
     }
-    if (rc != DR_OK || !job->c->is_json) {
-        return rc;
+    if (!job->c->is_json) {
+        return DR_OK;
     }
     return dr_cli_put_json(json_pack("{s:s, s:I, s:O, s:O, s:o}", "format", job->options.format,
                                      "rows", (json_int_t)job->rows, "files", job->files, "warnings",

@@ -258,18 +258,14 @@ static enum dr_code work(struct dr_cli *c, int64_t op_id, bool is_forever,
     struct watcher w;
     dr_mono_ms begin = dr_mono_now();
     c->place = DR_AT_DATA;
-    enum dr_code rc = dr_cli_log(c, op_id != 0 ? DR_LOG_WARN : DR_LOG_INFO, err);
-    if (rc == DR_OK) {
-        rc = dr_cli_open_catalog(c, false, err); /* opened lazily */
-        /* Without a catalog it still runs all other kinds. */
-        if (rc == DR_UNSUPPORTED || dr_queue_is_shared(c->queue)) {
-            dr_err_clear(err);
-            rc = DR_OK;
-        }
+    DR_TRY(dr_cli_log(c, op_id != 0 ? DR_LOG_WARN : DR_LOG_INFO, err));
+    enum dr_code rc = dr_cli_open_catalog(c, false, err); /* opened lazily */
+    /* Without a catalog it still runs all other kinds. */
+    if (rc == DR_UNSUPPORTED || dr_queue_is_shared(c->queue)) {
+        dr_err_clear(err);
+        rc = DR_OK;
     }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     start_watcher(&w, c, op_id);
     w.choice = choice;
     dr_cli_become_graceful(c);
@@ -285,7 +281,7 @@ static enum dr_code work(struct dr_cli *c, int64_t op_id, bool is_forever,
         dr_cli_say_account(c, op_id);
     }
     if (rc == DR_STOPPED || (rc == DR_OK && is_forever && atomic_load(&c->stop->is_asked))) {
-        rc = fail_interrupted(c, op_id, err);
+        return fail_interrupted(c, op_id, err);
     }
     return rc;
 }
@@ -341,7 +337,6 @@ enum dr_code dr_cli_follow(struct dr_cli *c, int64_t op_id, bool waits_in_pause,
 {
     struct watcher w;
     char holder[DR_NAME_BYTES];
-    enum dr_code rc = DR_OK;
     start_watcher(&w, c, op_id);
     *ended_out = false;
     dr_cli_become_graceful(c);
@@ -357,9 +352,9 @@ enum dr_code dr_cli_follow(struct dr_cli *c, int64_t op_id, bool waits_in_pause,
              dr_queue_is_owned(c->queue, holder, sizeof holder));
     close_line(&w);
     if (atomic_load(&c->stop->is_asked)) {
-        rc = fail_unwatched(op_id, err);
+        return fail_unwatched(op_id, err);
     }
-    return rc;
+    return DR_OK;
 }
 
 static void say_late(struct dr_cli *c, const struct dr_op *op)
@@ -383,7 +378,7 @@ static void say_late(struct dr_cli *c, const struct dr_op *op)
 static void say_losses(struct dr_cli *c, const struct dr_op *op)
 {
     bool has_loss = false;
-    json_t *notes = json_array();
+    DR_AUTO(json) json_t *notes = json_array();
     struct dr_err ignored = {0};
     if (dr_queue_has_note(c->queue, op->id, DR_NOTE_LOSS, &has_loss, &ignored) == DR_OK &&
         has_loss && dr_queue_notes(c->queue, op->id, notes, &ignored) == DR_OK) {
@@ -391,15 +386,13 @@ static void say_losses(struct dr_cli *c, const struct dr_op *op)
             dr_cli_say(c, "%s", json_string_value(json_array_get(notes, i)));
         }
     }
-    json_decref(notes);
 }
 
 static void say_incomplete(struct dr_cli *c, const struct dr_op *op)
 {
-    struct dr_str advice = {0};
+    DR_AUTO(str) struct dr_str advice = {0};
     dr_show_incomplete(op, &advice);
     dr_cli_say(c, "%s", dr_str_text(&advice));
-    dr_str_fini(&advice);
 }
 
 static void say_undo(struct dr_cli *c, const struct dr_op *op)
@@ -466,8 +459,8 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
 /* Also with --quiet. A list with refused lines is done only in part. */
 static void warn_unless_verified(struct dr_cli *c, int64_t op_id, int *exit_out)
 {
-    struct dr_str text = {0};
-    json_t *verdict = dr_certificate_verdict(c->queue, op_id);
+    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(json) json_t *verdict = dr_certificate_verdict(c->queue, op_id);
     if (json_is_false(json_object_get(verdict, "verified"))) {
         dr_certificate_print_verdict(verdict, &text);
         (void)fprintf(stderr,
@@ -477,8 +470,6 @@ static void warn_unless_verified(struct dr_cli *c, int64_t op_id, int *exit_out)
     if (dr_json_get_length(verdict, "refused") > 0) {
         *exit_out = DR_EXIT_BLOCKED;
     }
-    dr_str_fini(&text);
-    json_decref(verdict);
 }
 
 enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_undo_asked, int *exit_out,
@@ -486,10 +477,7 @@ enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_undo_asked
 {
     struct dr_op op;
     c->place = DR_AT_DATA;
-    enum dr_code rc = dr_queue_op(c->queue, op_id, &op, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_queue_op(c->queue, op_id, &op, err));
     *exit_out = (int)dr_exit_of_op(&op, is_undo_asked);
     say_ending(c, &op);
     if (!dr_op_status_is_resting(op.status) && *exit_out == DR_EXIT_FAILED) {

@@ -117,14 +117,14 @@ enum dr_code dr_cli_answer_question(struct dr_cli *c, const json_t *output, stru
 enum dr_code dr_cli_call_about(struct dr_cli *c, json_t *body, const char *stage, int64_t op_id,
                                int *exit_out, struct dr_err *err)
 {
-    json_t *output = NULL;
+    DR_AUTO(json) json_t *output = NULL;
+    DR_AUTO(json)
     json_t *about = json_pack("{s:O, s:I}", "arguments", json_object_get(body, "arguments"), stage,
                               (json_int_t)op_id);
-    enum dr_code rc =
-        about == NULL ? dr_fail_nomem(err) : dr_cli_call(c, about, &output, exit_out, err);
-    json_decref(about);
-    json_decref(output);
-    return rc;
+    if (about == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return dr_cli_call(c, about, &output, exit_out, err);
 }
 
 /* --- following -------------------------------------------------------------------------------- */
@@ -151,9 +151,9 @@ static enum dr_code call_and_ask(struct dr_cli *c, json_t *body, json_t **output
 enum dr_code dr_cli_forward(struct dr_cli *c, bool *is_moving_out, int *exit_out,
                             struct dr_err *err)
 {
-    json_t *body = NULL;
-    json_t *output = NULL;
-    json_t *op = NULL;
+    DR_AUTO(json) json_t *body = NULL;
+    DR_AUTO(json) json_t *output = NULL;
+    DR_AUTO(json) json_t *op = NULL;
     enum dr_code rc = dr_cli_call_body(c, &body, err);
     if (rc == DR_OK) {
         rc = call_and_ask(c, body, &output, exit_out, err);
@@ -168,8 +168,5 @@ enum dr_code dr_cli_forward(struct dr_cli *c, bool *is_moving_out, int *exit_out
     if (is_moving_out != NULL) {
         *is_moving_out = dr_json_get_flag(output, "moving");
     }
-    json_decref(op);
-    json_decref(output);
-    json_decref(body);
     return rc;
 }

@@ -30,16 +30,9 @@ static enum dr_code recover(struct dr_cli *c, const struct dr_health_report *r, 
     json_t *done = NULL;
     size_t i;
     json_t *one;
-    enum dr_code rc = dr_cli_own(c, err);
-    if (rc == DR_OK) {
-        rc = dr_cli_open_catalog(c, false, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_health_recover(c->queue, &c->context, r, c->who, &done, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_cli_own(c, err));
+    DR_TRY(dr_cli_open_catalog(c, false, err));
+    DR_TRY(dr_health_recover(c->queue, &c->context, r, c->who, &done, err));
     if (c->is_json) {
         return dr_cli_put_json(done, err);
     }
@@ -75,7 +68,8 @@ static bool has_broken_clusters(const struct dr_health_report *r)
 static enum dr_code accept_restore(struct dr_cli *c, struct dr_err *err)
 {
     char erasures[DR_ERR_BYTES];
-    enum dr_code rc = dr_queue_policy_fact(c->queue, DR_FACT_LOST_ERASURES, erasures, err);
+    DR_TRY(dr_queue_policy_fact(c->queue, DR_FACT_LOST_ERASURES, erasures, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || erasures[0] == '\0' ||
         (rc = dr_cli_need(c, DR_ROLE_ADMIN, "accepting a restored state", err)) != DR_OK) {
         return rc;
@@ -86,38 +80,36 @@ static enum dr_code accept_restore(struct dr_cli *c, struct dr_err *err)
 enum dr_code dr_cli_health(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_health_rules rules;
-    struct dr_health_report report = {0};
+    DR_AUTO(health_report) struct dr_health_report report = {0};
     bool recovers = dr_args_has(c->args, "recover");
     dr_health_rules_default(&rules);
     rules.is_scheduled = recovers;
-    enum dr_code rc = dr_cli_queue(c, true, err);
-    if (rc == DR_OK && recovers && c->is_yes) {
-        rc = accept_restore(c, err);
+    DR_TRY(dr_cli_queue(c, true, err));
+    if (recovers && c->is_yes) {
+        DR_TRY(accept_restore(c, err));
     }
-    if (rc == DR_OK) {
-        rc = dr_health_look(c->queue, context_of(c), &rules, &report, err);
-    }
-    if (rc == DR_OK && (!recovers || !c->is_json)) {
+    DR_TRY(dr_health_look(c->queue, context_of(c), &rules, &report, err));
+    if (!recovers || !c->is_json) {
         if (c->is_json) {
-            rc = dr_cli_put_json(dr_health_json(&report), err);
+            DR_TRY(dr_cli_put_json(dr_health_json(&report), err));
         } else {
             struct dr_str out;
             dr_str_init(&out);
             dr_health_print(&report, &out);
-            rc = dr_cli_put_text(&out, err);
+            DR_TRY(dr_cli_put_text(&out, err));
         }
     }
-    if (rc == DR_OK && recovers) {
-        rc = recover(c, &report, err);
-        if (rc == DR_OK && has_broken_clusters(&report)) { /* applications may still get errors */
+    enum dr_code rc = DR_OK;
+    if (recovers) {
+        DR_TRY(recover(c, &report, err));
+        if (has_broken_clusters(&report)) { /* applications may still get errors */
             dr_health_report_fini(&report);
             rc = dr_health_look(c->queue, &c->context, &rules, &report, err);
             *exit_out = has_broken_clusters(&report) ? DR_EXIT_UNHEALTHY : *exit_out;
         }
-    } else if (rc == DR_OK && !report.is_healthy) {
+    } else if (!report.is_healthy) {
         *exit_out = DR_EXIT_UNHEALTHY;
     }
-    dr_health_report_fini(&report);
     return rc;
 }
 
@@ -134,10 +126,7 @@ enum dr_code dr_cli_alerts_rules(struct dr_cli *c, int *exit_out, struct dr_err 
 {
     struct dr_alert_rules rules;
     struct dr_str out;
-    enum dr_code rc = rules_of(c, &rules, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rules_of(c, &rules, err));
     dr_str_init(&out);
     dr_alerts_prometheus(&rules, &out);
     return dr_cli_put_text(&out, err);
@@ -176,7 +165,7 @@ enum dr_code dr_cli_alerts_check(struct dr_cli *c, int *exit_out, struct dr_err 
 {
     struct dr_alert_rules rules;
     struct dr_health_rules looked;
-    struct dr_health_report report = {0};
+    DR_AUTO(health_report) struct dr_health_report report = {0};
     struct dr_alert alert[DR_ALERT_COUNT];
     struct dr_alerter *alerter = NULL;
     bool any = false;
@@ -210,11 +199,11 @@ enum dr_code dr_cli_alerts_check(struct dr_cli *c, int *exit_out, struct dr_err 
         rc = put_alerts(c, alert, &any, err);
     }
     dr_alerter_destroy(alerter);
-    dr_health_report_fini(&report);
-    if (rc == DR_OK && any) {
+    DR_TRY(rc);
+    if (any) {
         *exit_out = DR_EXIT_UNHEALTHY;
     }
-    return rc;
+    return DR_OK;
 }
 
 /* --- the history of rollbacks ---------------------------------------------------------------- */
@@ -249,7 +238,7 @@ static void print_run(const struct dr_rollback_run *r)
 enum dr_code dr_cli_rollbacks(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_op op = {.id = 0};
-    struct dr_rollback_run *run = dr_calloc(RUNS_PAGE, sizeof *run);
+    DR_AUTO(free) struct dr_rollback_run *run = dr_calloc(RUNS_PAGE, sizeof *run);
     json_t *list = c->is_json ? json_array() : NULL;
     uint32_t count = RUNS_PAGE;
     int64_t before = 0;
@@ -267,7 +256,6 @@ enum dr_code dr_cli_rollbacks(struct dr_cli *c, int *exit_out, struct dr_err *er
             }
         }
     }
-    dr_free(run);
     if (rc != DR_OK) {
         json_decref(list);
         return rc;
@@ -346,9 +334,7 @@ enum dr_code dr_cli_cleanup_named(struct dr_cli *c, uint32_t what, int *exit_out
     if (!is_dry_run) {
         dr_cli_notify_final(c);
     }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     if (dr_json_get_length(done, "errors") > 0) {
         *exit_out = DR_EXIT_UNHEALTHY;
     }

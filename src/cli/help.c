@@ -130,7 +130,7 @@ static void add_examples(const struct dr_command *command, struct dr_str *out)
 
 static void add_global_names(struct dr_str *out)
 {
-    struct dr_str names = {0};
+    DR_AUTO(str) struct dr_str names = {0};
     for (const struct dr_option *o = dr_global_options(); o->name != NULL; o++) {
         dr_str_addf(&names, "--%s ", o->name);
     }
@@ -138,7 +138,6 @@ static void add_global_names(struct dr_str *out)
     dr_str_add(out, "\noptions of all commands:\n");
     add_filled(dr_str_text(&names), out);
     out->is_short |= names.is_short;
-    dr_str_fini(&names);
 }
 
 void dr_help_command(const struct dr_command *command, struct dr_str *out)

@@ -65,10 +65,9 @@ static enum dr_code print_table(json_t *answer, struct dr_err *err)
 
 static void print_remark(const char *prefix, const json_t *remark)
 {
-    struct dr_str line = {0};
+    DR_AUTO(str) struct dr_str line = {0};
     dr_print_cell(&line, dr_json_get_text_or(remark, "message", "-"), 0, false);
     (void)fprintf(stderr, "drover: %s%s\n", prefix, dr_str_text(&line));
-    dr_str_fini(&line);
 }
 
 static void print_remarks(const struct dr_cli *c, const json_t *a)
@@ -138,16 +137,12 @@ enum dr_code dr_cli_archive_import(struct dr_cli *c, int *exit_out, struct dr_er
                                 .by = c->who,
                                 .is_dry_run = dr_args_has(c->args, "dry-run")};
     json_t *answer = NULL;
-    enum dr_code rc = open_queue(c, &request, err);
-    if (rc == DR_OK) {
-        rc = dr_custody_import(c->queue, &request, &answer, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(open_queue(c, &request, err));
+    DR_TRY(dr_custody_import(c->queue, &request, &answer, err));
     const json_t *list = json_object_get(answer, "archives");
     *exit_out = (int)exit_of(answer);
-    rc = c->is_json ? dr_cli_put_json(json_incref(answer), err) : print_table(answer, err);
+    enum dr_code rc =
+        c->is_json ? dr_cli_put_json(json_incref(answer), err) : print_table(answer, err);
     (void)fflush(stdout);
     for (size_t i = 0; i < json_array_size(list); i++) {
         print_remarks(c, json_array_get(list, i));

@@ -16,34 +16,26 @@ enum dr_code dr_cli_prepare(struct dr_cli *c, json_t *job, const char *name,
 {
     const bool is_dry_run =
         c->is_dry_run || (dr_command_is(c->command, "plan") && !dr_args_has(c->args, "save"));
-    enum dr_code rc = dr_cli_parse_job(c, job, name, out, err);
-    if (rc == DR_OK) {
-        rc = dr_cli_check_state(c, is_dry_run, err);
-    }
-    if (rc == DR_OK && c->served != NULL) {
+    DR_TRY(dr_cli_parse_job(c, job, name, out, err));
+    DR_TRY(dr_cli_check_state(c, is_dry_run, err));
+    if (c->served != NULL) {
         out->request->is_dry_run = is_dry_run;
-        rc = c->served->call->may_plan(c->served->call->call, out, err);
+        DR_TRY(c->served->call->may_plan(c->served->call->call, out, err));
     }
-    if (rc == DR_OK && dr_cli_needs_catalog(out->job)) {
-        rc = dr_cli_open_catalog(c, c->is_dry_run || dr_command_is(c->command, "plan"), err);
+    if (dr_cli_needs_catalog(out->job)) {
+        DR_TRY(dr_cli_open_catalog(c, c->is_dry_run || dr_command_is(c->command, "plan"), err));
     }
-    if (rc == DR_OK && out->request->source_op != 0) {
-        rc = dr_cli_queue(c, true, err);
+    if (out->request->source_op != 0) {
+        DR_TRY(dr_cli_queue(c, true, err));
     }
-    if (rc == DR_OK) {
-        /* It has the legal holds, and its archives show whether a key is right. Storing the plan
-         * reports any failure. */
-        const enum dr_code ignored = dr_cli_queue(c, true, NULL);
-        (void)ignored;
-    }
-    if (rc == DR_OK) {
-        out->request->is_dry_run = is_dry_run;
-        rc = dr_job_plan(&c->config.rules, &c->context, out, &c->place, err);
-    }
-    if (rc == DR_OK) {
-        dr_cli_log_plan(c, out->plan);
-    }
-    return rc;
+    /* It has the legal holds, and its archives show whether a key is right. Storing the plan
+     * reports any failure. */
+    const enum dr_code ignored = dr_cli_queue(c, true, NULL);
+    (void)ignored;
+    out->request->is_dry_run = is_dry_run;
+    DR_TRY(dr_job_plan(&c->config.rules, &c->context, out, &c->place, err));
+    dr_cli_log_plan(c, out->plan);
+    return DR_OK;
 }
 
 /* The fields that --save and --rehearse add to a plan. A rehearsal prints its plan only when
@@ -76,13 +68,13 @@ static enum dr_code print_plan(struct dr_cli *c, const struct dr_prepared *p, in
 {
     if (c->is_json) {
         json_t *j = NULL;
-        enum dr_code rc = dr_plan_to_json(p->plan, true, &j, err);
-        if (rc == DR_OK && (json_object_update_new(j, outcome_json(c, op_id)) != 0 ||
-                            (sample != NULL && json_object_set(j, "sample", sample) != 0))) {
+        DR_TRY(dr_plan_to_json(p->plan, true, &j, err));
+        if (json_object_update_new(j, outcome_json(c, op_id)) != 0 ||
+            (sample != NULL && json_object_set(j, "sample", sample) != 0)) {
             json_decref(j);
-            rc = dr_fail_nomem(err);
+            return dr_fail_nomem(err);
         }
-        return rc == DR_OK ? dr_cli_put_json(j, err) : rc;
+        return dr_cli_put_json(j, err);
     }
     struct dr_str out;
     dr_str_init(&out);
@@ -105,10 +97,7 @@ static enum dr_code take_sample(struct dr_cli *c, const struct dr_prepared *p, j
     if (!dr_args_has(c->args, "sample")) {
         return DR_OK;
     }
-    enum dr_code rc = dr_cli_audit_rows(c, p->request->source_op, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_cli_audit_rows(c, p->request->source_op, err));
     c->place = DR_AT_STORE;
     return dr_sample_take(p, dr_args_u64(c->args, "sample", 0), !c->is_json, out, err);
 }
@@ -137,7 +126,7 @@ enum dr_code dr_cli_show_plan(struct dr_cli *c, json_t *job, const char *name, s
     struct dr_prepared p;
     int64_t op_id = 0;
     uint64_t steps_max = dr_args_u64(c->args, "steps", STEPS_SHOWN_DEFAULT);
-    json_t *sample = NULL;
+    DR_AUTO(json) json_t *sample = NULL;
     enum dr_code rc = dr_cli_prepare(c, job, name, &p, err);
     if (rc == DR_OK) {
         rc = take_sample(c, &p, &sample, err);
@@ -151,7 +140,6 @@ enum dr_code dr_cli_show_plan(struct dr_cli *c, json_t *job, const char *name, s
     if (rc == DR_OK) {
         rc = print_plan(c, &p, op_id, steps_max, sample, err);
     }
-    json_decref(sample);
     if (rc == DR_OK && op_id != 0) {
         if (!c->is_json) {
             (void)printf("stored as operation %lld\n", (long long)op_id);

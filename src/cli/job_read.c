@@ -28,27 +28,26 @@ static enum dr_code read_option(const struct dr_args *a, const struct dr_given *
 enum dr_code dr_cli_fill_job(const struct dr_cli *c, json_t *values, json_t *job,
                              struct dr_err *err)
 {
-    enum dr_code rc = values == NULL || job == NULL ? dr_fail_nomem(err) : DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < c->args->given_count; i++) {
-        rc = read_option(c->args, &c->args->given[i], values, err);
+    if (values == NULL || job == NULL) {
+        return dr_fail_nomem(err);
     }
-    return rc == DR_OK ? dr_draft_set_keys(c->command->options, values, job, err) : rc;
+    for (uint32_t i = 0; i < c->args->given_count; i++) {
+        DR_TRY(read_option(c->args, &c->args->given[i], values, err));
+    }
+    return dr_draft_set_keys(c->command->options, values, job, err);
 }
 
 enum dr_code dr_cli_add_options(const struct dr_cli *c, json_t *job, struct dr_err *err)
 {
-    json_t *values = json_object();
-    enum dr_code rc = dr_cli_fill_job(c, values, job, err);
-    json_decref(values);
-    return rc;
+    DR_AUTO(json) json_t *values = json_object();
+    return dr_cli_fill_job(c, values, job, err);
 }
 
 enum dr_code dr_cli_tuning_options(const struct dr_cli *c, json_t **out, struct dr_err *err)
 {
-    json_t *job = json_object();
+    DR_AUTO(json) json_t *job = json_object();
     enum dr_code rc = dr_cli_add_options(c, job, err);
     *out = rc == DR_OK ? json_incref(json_object_get(job, "tuning")) : NULL;
-    json_decref(job);
     return rc;
 }
 
@@ -95,9 +94,7 @@ enum dr_code dr_cli_parse_job(struct dr_cli *c, json_t *job, const char *name,
     if (rc == DR_INPUT) {
         dr_yaml_locate(c->job_file, NULL, name, err);
     }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     struct dr_request *r = out->request;
     for (uint32_t i = 0; i < r->warning_count; i++) {
         r->warning[i] =

@@ -12,8 +12,8 @@ static enum dr_code end_with_nothing_due(struct dr_cli *c, json_t *result, dr_mo
     if (result == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = dr_cli_report_nothing_due(c, result, (uint64_t)(dr_mono_now() - begin), err);
-    return rc == DR_OK ? dr_cli_say_nothing_due(c, result, err) : rc;
+    DR_TRY(dr_cli_report_nothing_due(c, result, (uint64_t)(dr_mono_now() - begin), err));
+    return dr_cli_say_nothing_due(c, result, err);
 }
 
 /* Leaves c->queue NULL when there is no data folder yet. */
@@ -35,15 +35,15 @@ static enum dr_code find_repeat(struct dr_cli *c, const json_t *job, int64_t *op
     if (key == NULL) {
         return DR_OK;
     }
-    enum dr_code rc = open_existing_queue(c, err);
-    if (rc == DR_OK && c->queue != NULL) {
-        rc = dr_job_find(c->queue, key, job, op_id_out, err);
+    DR_TRY(open_existing_queue(c, err));
+    if (c->queue != NULL) {
+        DR_TRY(dr_job_find(c->queue, key, job, op_id_out, err));
     }
-    if (rc == DR_OK && *op_id_out != 0) {
+    if (*op_id_out != 0) {
         dr_cli_say(c, "this idempotency key belongs to operation %lld; nothing new is planned",
                    (long long)*op_id_out);
     }
-    return rc;
+    return DR_OK;
 }
 
 static void say_stored(const struct dr_cli *c, int64_t op_id)
@@ -54,37 +54,32 @@ static void say_stored(const struct dr_cli *c, int64_t op_id)
 
 enum dr_code dr_cli_say_stored(struct dr_cli *c, int64_t op_id, struct dr_err *err)
 {
-    json_t *summary = NULL;
+    DR_AUTO(json) json_t *summary = NULL;
     c->place = DR_AT_DATA;
-    enum dr_code rc = dr_job_read_summary(c->queue, op_id, &summary, err);
-    if (rc == DR_OK && c->is_yes) {
-        rc = dr_cli_confirm_scope(c, json_object_get(summary, "scope"), "", "", err);
+    DR_TRY(dr_job_read_summary(c->queue, op_id, &summary, err));
+    if (c->is_yes) {
+        DR_TRY(dr_cli_confirm_scope(c, json_object_get(summary, "scope"), "", "", err));
     }
     const bool is_detached = c->command->kind != NULL && c->command->kind->form->is_detached;
-    if (rc == DR_OK && !dr_command_is(c->command, "submit") && !is_detached) {
+    if (!dr_command_is(c->command, "submit") && !is_detached) {
         say_stored(c, op_id);
     }
-    json_decref(summary);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code store_approved(struct dr_cli *c, const struct dr_prepared *p, bool will_run,
                                    int64_t *op_id_out, struct dr_err *err)
 {
-    enum dr_code rc = dr_cli_approve(c, p, err);
-    if (rc == DR_OK) {
-        rc = dr_cli_queue(c, false, err);
+    DR_TRY(dr_cli_approve(c, p, err));
+    DR_TRY(dr_cli_queue(c, false, err));
+    if (will_run) {
+        DR_TRY(dr_cli_own_or_join(c, NULL, err));
     }
-    if (rc == DR_OK && will_run) {
-        rc = dr_cli_own_or_join(c, NULL, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_cli_store_plan(c, p, DR_WISH_RUN, op_id_out, err);
-    }
-    if (rc == DR_OK && will_run) {
+    DR_TRY(dr_cli_store_plan(c, p, DR_WISH_RUN, op_id_out, err));
+    if (will_run) {
         say_stored(c, *op_id_out);
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_cli_store_here(struct dr_cli *c, json_t *job, const char *name, bool will_run,
@@ -92,15 +87,14 @@ enum dr_code dr_cli_store_here(struct dr_cli *c, json_t *job, const char *name, 
 {
     struct dr_prepared p;
     dr_mono_ms begin = dr_mono_now();
-    enum dr_code rc = find_repeat(c, job, op_id_out, err);
-    if (rc != DR_OK || *op_id_out != 0) {
-        return rc;
+    DR_TRY(find_repeat(c, job, op_id_out, err));
+    if (*op_id_out != 0) {
+        return DR_OK;
     }
-    rc = dr_cli_prepare(c, json_incref(job), name, &p, err);
+    enum dr_code rc = dr_cli_prepare(c, json_incref(job), name, &p, err);
     if (rc == DR_OK && dr_job_is_nothing_due(&p)) {
-        json_t *result = dr_job_nothing_due_json(&p);
+        DR_AUTO(json) json_t *result = dr_job_nothing_due_json(&p);
         rc = end_with_nothing_due(c, result, begin, err);
-        json_decref(result);
     } else if (rc == DR_OK) {
         rc = store_approved(c, &p, will_run, op_id_out, err);
     }

@@ -35,18 +35,18 @@ static enum dr_code read_note(const struct dr_cli *c, struct dr_err *err)
     if (access(note_path(c, path), F_OK) != 0) {
         return DR_OK;
     }
-    const enum dr_code rc = dr_json_load(path, &note, err);
-    if (rc == DR_OK && json_object_get(note, "key_file") == NULL &&
+    DR_TRY(dr_json_load(path, &note, err));
+    if (json_object_get(note, "key_file") == NULL &&
         json_object_size(note) + json_array_size(note) > (json_object_get(note, "key") != NULL)) {
         json_decref(note); /* another program's */
         note = NULL;
         return DR_OK;
     }
-    if (rc == DR_OK && (noted("key_file") == NULL || noted("key") == NULL)) {
+    if (noted("key_file") == NULL || noted("key") == NULL) {
         return dr_fail(err, DR_INPUT, "%s: is damaged; remove it, and name the key with --key-file",
                        path);
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_cli_keyring_init(struct dr_cli *c, struct dr_err *err)
@@ -81,16 +81,16 @@ static enum dr_code write_note(const struct dr_cli *c, const char *key_file,
                                const struct dr_public_key *key, struct dr_err *err)
 {
     char path[PATH_MAX];
-    json_t *j = json_pack("{s:s, s:s}", "key_file", key_file, "key", key->id);
-    char *text = j == NULL ? NULL : dr_json_text_in_order(j);
-    enum dr_code rc = text == NULL ? dr_fail(err, DR_INPUT, "the path of a key file must be UTF-8")
-                                   : dr_dir_make(c->data_dir, err);
-    if (rc == DR_OK && text != NULL) {
-        rc = dr_file_replace(note_path(c, path), text, strlen(text), err);
+    DR_AUTO(json) json_t *j = json_pack("{s:s, s:s}", "key_file", key_file, "key", key->id);
+    DR_AUTO(free) char *text = j == NULL ? NULL : dr_json_text_in_order(j);
+    if (text == NULL) {
+        return dr_fail(err, DR_INPUT, "the path of a key file must be UTF-8");
     }
-    dr_free(text);
-    json_decref(j);
-    return rc;
+    DR_TRY(dr_dir_make(c->data_dir, err));
+    if (text != NULL) {
+        DR_TRY(dr_file_replace(note_path(c, path), text, strlen(text), err));
+    }
+    return DR_OK;
 }
 
 static json_t *key_json(const struct dr_public_key *key, const char *path)
@@ -174,19 +174,12 @@ enum dr_code dr_cli_key_create(struct dr_cli *c, int *exit_out, struct dr_err *e
     enum dr_code rc = path == NULL ? choose_path(chosen, err) : DR_OK;
     path = path == NULL ? chosen : path;
     const bool is_noted = !is_recovery && (note == NULL || access(noted("key_file"), F_OK) != 0);
-    if (rc == DR_OK) {
-        c->place = DR_AT_DATA;
-        rc = dr_key_file_create(path, &key, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
+    c->place = DR_AT_DATA;
+    DR_TRY(dr_key_file_create(path, &key, err));
     path = realpath(path, full) != NULL ? full : path;
     dr_cli_say(c, "The key %s is in %s.", key.id, path);
-    rc = is_noted ? write_note(c, path, &key, err) : DR_OK;
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(is_noted ? write_note(c, path, &key, err) : DR_OK);
     advise(c, path, is_noted);
     return print_key(c, &key, path, err);
 }
@@ -197,9 +190,8 @@ enum dr_code dr_cli_key_show(struct dr_cli *c, int *exit_out, struct dr_err *err
     if (c->word_count > 0) {
         dr_keyring_set(&(struct dr_key_settings){.key_file = c->word[0]});
     }
-    const enum dr_code rc = dr_keyring_own(&own, err);
-    return rc == DR_OK ? print_key(c, &own.at[own.count - 1], dr_keyring_settings().key_file, err)
-                       : rc;
+    DR_TRY(dr_keyring_own(&own, err));
+    return print_key(c, &own.at[own.count - 1], dr_keyring_settings().key_file, err);
 }
 
 /* ---- list ---- */
@@ -262,8 +254,8 @@ static void print_rows(const struct dr_cli *c, const json_t *rows)
 
 enum dr_code dr_cli_key_list(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    json_t *counts = NULL;
-    json_t *rows = json_array();
+    DR_AUTO(json) json_t *counts = NULL;
+    DR_AUTO(json) json_t *rows = json_array();
     struct dr_err why = {0};
     enum dr_code rc = open_queue_if_any(c, err);
     if (rc == DR_OK && c->queue != NULL) {
@@ -276,14 +268,13 @@ enum dr_code dr_cli_key_list(struct dr_cli *c, int *exit_out, struct dr_err *err
     while (rows != NULL && json_object_size(counts) > 0) {
         add_row(&rows, counts, json_object_iter_key(json_object_iter(counts)), NULL, "other");
     }
-    if (rc == DR_OK && (c->is_json || rows == NULL)) {
-        rc = dr_cli_put_json(json_incref(rows), err);
-    } else if (rc == DR_OK) {
+    DR_TRY(rc);
+    if (c->is_json || rows == NULL) {
+        DR_TRY(dr_cli_put_json(json_incref(rows), err));
+    } else {
         print_rows(c, rows);
     }
-    json_decref(rows);
-    json_decref(counts);
-    return rc;
+    return DR_OK;
 }
 
 /* ---- rotate and reseal ---- */
@@ -291,23 +282,23 @@ enum dr_code dr_cli_key_list(struct dr_cli *c, int *exit_out, struct dr_err *err
 static enum dr_code reseal(struct dr_cli *c, struct dr_resealing *r, struct dr_err *err)
 {
     r->by = c->who;
-    enum dr_code rc = c->queue == NULL ? DR_OK : dr_custody_reseal(c->queue, r, err);
-    if (rc == DR_OK && c->is_json) {
+    DR_TRY(c->queue == NULL ? DR_OK : dr_custody_reseal(c->queue, r, err));
+    if (c->is_json) {
         json_t *j = key_json(&r->added.at[0], dr_keyring_settings().key_file);
         dr_json_put(&j, "resealed", json_integer((json_int_t)r->changed));
         dr_json_put(&j, "unchanged", json_integer((json_int_t)r->unchanged));
         dr_json_put(&j, "failed", json_integer((json_int_t)r->failed));
-        rc = dr_cli_put_json(j, err);
-    } else if (rc == DR_OK) {
+        DR_TRY(dr_cli_put_json(j, err));
+    } else {
         (void)printf("operations: %" PRIu64 " resealed, %" PRIu64 " unchanged, %" PRIu64
                      " failed\n",
                      r->changed, r->unchanged, r->failed);
     }
-    if (rc == DR_OK && r->failed > 0) {
-        rc =
-            dr_fail(err, r->failure.code, "the change of keys is not complete: %s", r->failure.msg);
+    if (r->failed > 0) {
+        DR_TRY(dr_fail(err, r->failure.code, "the change of keys is not complete: %s",
+                       r->failure.msg));
     }
-    return rc;
+    return DR_OK;
 }
 
 static bool is_noted_file(const char *path)
@@ -323,46 +314,35 @@ enum dr_code dr_cli_key_rotate(struct dr_cli *c, int *exit_out, struct dr_err *e
     struct dr_resealing r = {0};
     struct dr_public_keys old;
     struct dr_public_key key;
-    json_t *removed = json_array();
+    DR_AUTO(json) json_t *removed = json_array();
     enum dr_code rc = dr_keyring_own(&old, err);
     for (size_t i = 0; i < old.count; i++) {
         dr_json_push(&removed, json_string(old.at[i].id));
     }
-    if (rc == DR_OK) {
-        rc = removed == NULL ? dr_fail_nomem(err) : open_queue_if_any(c, err);
+    DR_TRY(rc);
+    if (removed == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        rc = dr_key_file_extend(path, &key, err);
-    }
-    if (rc == DR_OK) {
-        dr_cli_say(c, "The new key %s is in %s. Update every copy of that file.", key.id, path);
-        rc = is_noted_file(path) ? write_note(c, noted("key_file"), &key, err) : DR_OK;
-    }
-    if (rc == DR_OK) {
-        rc = dr_keyring_recipients(&r.added, err);
-    }
-    if (rc == DR_OK) {
-        r.removed = removed;
-        rc = reseal(c, &r, err);
-    }
-    json_decref(removed);
-    return rc;
+    DR_TRY(open_queue_if_any(c, err));
+    DR_TRY(dr_key_file_extend(path, &key, err));
+    dr_cli_say(c, "The new key %s is in %s. Update every copy of that file.", key.id, path);
+    DR_TRY(is_noted_file(path) ? write_note(c, noted("key_file"), &key, err) : DR_OK);
+    DR_TRY(dr_keyring_recipients(&r.added, err));
+    r.removed = removed;
+    return reseal(c, &r, err);
 }
 
 static enum dr_code read_added(const struct dr_cli *c, struct dr_public_keys *added,
                                struct dr_err *err)
 {
     const char *text;
-    enum dr_code rc = dr_keyring_recipients(added, err);
-    for (uint32_t i = 0; rc == DR_OK && (text = dr_args_nth(c->args, "recipient", i)) != NULL;
-         i++) {
+    DR_TRY(dr_keyring_recipients(added, err));
+    for (uint32_t i = 0; (text = dr_args_nth(c->args, "recipient", i)) != NULL; i++) {
         struct dr_public_key key;
-        rc = dr_public_key_parse("--recipient", text, &key, err);
-        if (rc == DR_OK) {
-            rc = dr_public_keys_add(added, &key, err);
-        }
+        DR_TRY(dr_public_key_parse("--recipient", text, &key, err));
+        DR_TRY(dr_public_keys_add(added, &key, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* A mistyped id must not look like a key that was revoked. */
@@ -370,9 +350,11 @@ static enum dr_code read_revoked(const struct dr_cli *c, const struct dr_public_
                                  json_t **ids, struct dr_err *err)
 {
     const char *id;
-    json_t *counts = NULL;
-    enum dr_code rc =
-        dr_args_has(c->args, "revoke") ? dr_custody_count_keys(c->queue, &counts, err) : DR_OK;
+    DR_AUTO(json) json_t *counts = NULL;
+    if (dr_args_has(c->args, "revoke")) {
+        DR_TRY(dr_custody_count_keys(c->queue, &counts, err));
+    }
+    enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && (id = dr_args_nth(c->args, "revoke", i)) != NULL; i++) {
         if (dr_public_keys_have(added, id)) {
             rc = dr_fail(err, DR_REFUSED,
@@ -385,26 +367,16 @@ static enum dr_code read_revoked(const struct dr_cli *c, const struct dr_public_
         }
         dr_json_push(ids, json_string(id));
     }
-    json_decref(counts);
     return rc == DR_OK && *ids == NULL ? dr_fail_nomem(err) : rc;
 }
 
 enum dr_code dr_cli_key_reseal(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_resealing r = {0};
-    json_t *removed = json_array();
-    enum dr_code rc = read_added(c, &r.added, err);
-    if (rc == DR_OK) {
-        rc =
-            dr_args_has(c->args, "revoke") ? dr_cli_queue(c, true, err) : open_queue_if_any(c, err);
-    }
-    if (rc == DR_OK) {
-        rc = read_revoked(c, &r.added, &removed, err);
-    }
-    if (rc == DR_OK) {
-        r.removed = removed;
-        rc = reseal(c, &r, err);
-    }
-    json_decref(removed);
-    return rc;
+    DR_AUTO(json) json_t *removed = json_array();
+    DR_TRY(read_added(c, &r.added, err));
+    DR_TRY(dr_args_has(c->args, "revoke") ? dr_cli_queue(c, true, err) : open_queue_if_any(c, err));
+    DR_TRY(read_revoked(c, &r.added, &removed, err));
+    r.removed = removed;
+    return reseal(c, &r, err);
 }

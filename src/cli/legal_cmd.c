@@ -79,39 +79,32 @@ static enum dr_code print_added(struct dr_cli *c, const json_t *record, struct d
 static enum dr_code open_state(struct dr_cli *c, struct dr_err *err)
 {
     const bool is_new = dr_cli_queue(c, true, &(struct dr_err){0}) == DR_NOT_FOUND;
-    const enum dr_code rc = dr_cli_queue(c, false, err);
-    if (rc == DR_OK && is_new) {
+    DR_TRY(dr_cli_queue(c, false, err));
+    if (is_new) {
         dr_cli_say(c,
                    "warning: this command has created the state in %s; jobs with another --data "
                    "or --state do not obey its holds",
                    dr_queue_place(c->queue));
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_cli_legal_add(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    json_t *record = NULL;
-    json_t *request = json_pack("{s:s}", "name", c->word[0]);
-    enum dr_code rc = request == NULL ? dr_fail(err, DR_INPUT, "the name is not valid UTF-8")
-                                      : check_address(c, dr_args_text(c->args, "url", NULL), err);
-    if (rc == DR_OK) {
-        rc = dr_cli_add_options(c, request, err);
+    DR_AUTO(json) json_t *record = NULL;
+    DR_AUTO(json) json_t *request = json_pack("{s:s}", "name", c->word[0]);
+    if (request == NULL) {
+        return dr_fail(err, DR_INPUT, "the name is not valid UTF-8");
     }
-    if (rc == DR_OK) {
-        rc = open_state(c, err);
-    }
-    if (rc == DR_OK) {
-        c->place = DR_AT_STORE;
-        rc = dr_legal_hold_add(c->queue, request, c->who, &record, err);
-    }
-    if (rc == DR_OK) {
-        rc = c->is_json ? dr_cli_put_json(json_incref(record), err) : print_added(c, record, err);
-        (void)fflush(stdout);
-        dr_cli_say(c, "it is kept in %s", dr_queue_place(c->queue));
-    }
-    json_decref(record);
-    json_decref(request);
+    DR_TRY(check_address(c, dr_args_text(c->args, "url", NULL), err));
+    DR_TRY(dr_cli_add_options(c, request, err));
+    DR_TRY(open_state(c, err));
+    c->place = DR_AT_STORE;
+    DR_TRY(dr_legal_hold_add(c->queue, request, c->who, &record, err));
+    enum dr_code rc =
+        c->is_json ? dr_cli_put_json(json_incref(record), err) : print_added(c, record, err);
+    (void)fflush(stdout);
+    dr_cli_say(c, "it is kept in %s", dr_queue_place(c->queue));
     return rc;
 }
 
@@ -166,34 +159,29 @@ static enum dr_code print_list(json_t *list, struct dr_err *err)
 
 enum dr_code dr_cli_legal_list(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    json_t *list = NULL;
+    DR_AUTO(json) json_t *list = NULL;
     enum dr_code rc = dr_cli_queue(c, true, err);
     if (rc == DR_NOT_FOUND) {
         dr_cli_say(c, "nothing is stored in %s yet",
                    c->state_url != NULL ? "the state" : c->data_dir);
         list = json_array();
         rc = DR_OK;
-    } else if (rc == DR_OK) {
-        rc = dr_legal_hold_list(c->queue, dr_args_has(c->args, "all"), &list, err);
+    } else {
+        DR_TRY(rc);
+        DR_TRY(dr_legal_hold_list(c->queue, dr_args_has(c->args, "all"), &list, err));
     }
-    if (rc == DR_OK) {
-        rc = c->is_json ? dr_cli_put_json(json_pack("{s:O}", "legal_holds", list), err)
-                        : print_list(list, err);
-    }
-    json_decref(list);
-    return rc;
+    return c->is_json ? dr_cli_put_json(json_pack("{s:O}", "legal_holds", list), err)
+                      : print_list(list, err);
 }
 
 enum dr_code dr_cli_legal_release(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     json_t *record = NULL;
-    enum dr_code rc = dr_cli_queue(c, true, err);
-    if (rc == DR_OK) {
-        rc = dr_legal_hold_release(c->queue, c->word[0], dr_args_text(c->args, "reason", NULL),
-                                   c->who, &record, err);
-    }
-    if (rc != DR_OK || c->is_json) {
-        return rc == DR_OK ? dr_cli_put_json(record, err) : rc;
+    DR_TRY(dr_cli_queue(c, true, err));
+    DR_TRY(dr_legal_hold_release(c->queue, c->word[0], dr_args_text(c->args, "reason", NULL),
+                                 c->who, &record, err));
+    if (c->is_json) {
+        return dr_cli_put_json(record, err);
     }
     (void)printf("legal hold %s is released; the next run may delete what it held\n",
                  dr_json_get_text(record, "name"));

@@ -62,22 +62,17 @@ static enum dr_code open_folder(struct dr_cli *c, const char *path, int64_t op_i
 {
     char example[DR_REPOSITORY_PATH_BYTES];
     c->place = DR_AT_NOTHING;
-    enum dr_code rc = dr_bare_archives_find(path, &r->bare, err);
-    if (rc == DR_OK && op_id != 0) {
-        rc = keep_number(&r->bare, path, op_id, err);
+    DR_TRY(dr_bare_archives_find(path, &r->bare, err));
+    if (op_id != 0) {
+        DR_TRY(keep_number(&r->bare, path, op_id, err));
     }
-    if (rc == DR_OK && r->bare.count > 1) {
-        rc = dr_fail(
+    if (r->bare.count > 1) {
+        return dr_fail(
             err, DR_INPUT, "%s holds %zu archives%s; name one of their folders, such as %s", path,
             r->bare.count, op_id != 0 ? " with that number" : "",
             dr_archive_folder_path(&r->bare.at[r->bare.count - 1], example, sizeof example));
     }
-    if (rc == DR_OK) {
-        rc = try_queue(c, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(try_queue(c, err));
     r->about = dr_look_about_bare(&r->bare.at[0]);
     return dr_look_open_bare(c->queue, &r->bare.at[0], &r->rows, err);
 }
@@ -92,8 +87,8 @@ static enum dr_code open_operation(struct dr_cli *c, struct dr_cli_rows *r, stru
     if (rc == DR_OK) {
         r->about = dr_look_about(c->queue, &op);
         c->place = DR_AT_NOTHING;
-        rc = dr_look_open(c->queue, &op, &r->rows, err);
-        return rc == DR_OK ? dr_cli_audit_rows(c, op.id, err) : rc;
+        DR_TRY(dr_look_open(c->queue, &op, &r->rows, err));
+        return dr_cli_audit_rows(c, op.id, err);
     }
     if (rc == DR_NOT_FOUND && c->queue == NULL && dr_cli_id(c, 0, &op.id, &ignored) == DR_OK) {
         if (c->context.archive_url != NULL) {
@@ -112,12 +107,10 @@ static enum dr_code open_operation(struct dr_cli *c, struct dr_cli_rows *r, stru
 enum dr_code dr_cli_open_rows(struct dr_cli *c, struct dr_cli_rows *out, struct dr_err *err)
 {
     const char *word = c->word[0];
-    enum dr_code rc = dr_cli_read_look(c, out, err);
-    if (rc == DR_OK) {
-        rc = word[strspn(word, "0123456789")] == '\0' ? open_operation(c, out, err)
-                                                      : open_folder(c, word, 0, out, err);
-    }
-    return rc == DR_OK && out->about == NULL ? dr_fail_nomem(err) : rc;
+    DR_TRY(dr_cli_read_look(c, out, err));
+    DR_TRY(word[strspn(word, "0123456789")] == '\0' ? open_operation(c, out, err)
+                                                    : open_folder(c, word, 0, out, err));
+    return out->about == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 void dr_cli_close_rows(struct dr_cli_rows *r)
@@ -132,7 +125,7 @@ void dr_cli_close_rows(struct dr_cli_rows *r)
 enum dr_code dr_cli_report_gaps(json_t *gaps, struct dr_err *err)
 {
     enum dr_code rc = gaps == NULL ? dr_fail_nomem(err) : DR_OK;
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     (void)fflush(stdout);
     for (size_t i = 0; i < json_array_size(gaps); i++) {
         const json_t *gap = json_array_get(gaps, i);
@@ -152,7 +145,6 @@ enum dr_code dr_cli_report_gaps(json_t *gaps, struct dr_err *err)
             (void)fprintf(stderr, "drover: warning: %s\n", dr_str_text(&text));
         }
     }
-    dr_str_fini(&text);
     json_decref(gaps);
     return rc;
 }
@@ -191,12 +183,11 @@ static void put_members(const json_t *object)
 /* Takes the text of "row" out of the object. */
 static void put_row(json_t *row)
 {
-    json_t *text = json_incref(json_object_get(row, "row"));
+    DR_AUTO(json) json_t *text = json_incref(json_object_get(row, "row"));
     (void)json_object_del(row, "row");
     (void)fputs("{", stdout);
     put_members(row);
     (void)printf(", \"row\": %s}", json_string_value(text));
-    json_decref(text);
 }
 
 static enum dr_code put_head(struct showing *s, struct dr_err *err)
@@ -238,21 +229,19 @@ static enum dr_code put_page(struct showing *s, const json_t *rows, struct dr_er
 
 static enum dr_code show_pages(struct showing *s, struct dr_look look, struct dr_err *err)
 {
-    json_t *page = NULL;
+    DR_AUTO(json) json_t *page = NULL;
     enum dr_code rc = DR_OK;
     do {
-        json_t *last = page;
+        DR_AUTO(json) json_t *last = page;
         look.limit = s->left;
         look.wants_text = true;
         rc = dr_look_rows(s->source->rows, &look, &page, err);
-        json_decref(last);
         if (rc == DR_OK) {
             rc = put_page(s, json_object_get(page, "rows"), err);
         }
         look.after = dr_json_get_text(page, "next");
     } while (rc == DR_OK && look.after != NULL && s->left > 0 && ferror(stdout) == 0);
     s->has_more = look.after != NULL;
-    json_decref(page);
     return rc;
 }
 
@@ -260,20 +249,19 @@ static enum dr_code show_pages(struct showing *s, struct dr_look look, struct dr
 static enum dr_code show_rows(struct showing *s, struct dr_err *err)
 {
     struct dr_look look = s->source->look;
-    enum dr_code rc = DR_OK;
     if (look.table != NULL || look.filter != NULL || look.key_count > 0) {
         return show_pages(s, look, err);
     }
-    for (size_t i = 0; rc == DR_OK && !s->has_more && i < json_array_size(s->tables); i++) {
+    for (size_t i = 0; !s->has_more && i < json_array_size(s->tables); i++) {
         look.table = dr_rows_table_at(s->source->rows, (uint32_t)i)->shown;
         if (s->left > 0) {
-            rc = show_pages(s, look, err);
+            DR_TRY(show_pages(s, look, err));
         } else {
             const json_t *table = json_array_get(s->tables, i);
             s->has_more = dr_json_get_integer(table, "rows") > 0;
         }
     }
-    return rc == DR_OK && !s->is_begun ? put_head(s, err) : rc;
+    return !s->is_begun ? put_head(s, err) : DR_OK;
 }
 
 static enum dr_code put_end(const struct showing *s, struct dr_err *err)
@@ -369,8 +357,8 @@ static enum dr_code search(struct dr_cli *c, struct dr_cli_rows *r, json_t **out
     enum dr_code rc = c->word_count > 0 ? DR_NOT_FOUND : dr_cli_queue(c, true, err);
     if (rc == DR_OK) {
         c->place = DR_AT_NOTHING;
-        rc = dr_look_find(c->queue, &r->look, out, err);
-        return rc == DR_OK ? dr_cli_audit_search(c, json_object_get(*out, "found"), err) : rc;
+        DR_TRY(dr_look_find(c->queue, &r->look, out, err));
+        return dr_cli_audit_search(c, json_object_get(*out, "found"), err);
     }
     if (rc == DR_NOT_FOUND) {
         c->place = DR_AT_NOTHING;
@@ -378,16 +366,15 @@ static enum dr_code search(struct dr_cli *c, struct dr_cli_rows *r, json_t **out
         const char *own = c->context.archive_url != NULL ? c->context.archive_url : c->data_dir;
         rc = dr_bare_archives_find(c->word_count > 0 ? c->word[0] : own, &r->bare, err);
     }
-    if (rc == DR_OK) {
-        rc = try_queue(c, err);
-    }
-    return rc == DR_OK ? dr_look_find_bare(c->queue, &r->bare, &r->look, out, err) : rc;
+    DR_TRY(rc);
+    DR_TRY(try_queue(c, err));
+    return dr_look_find_bare(c->queue, &r->bare, &r->look, out, err);
 }
 
 enum dr_code dr_cli_archive_find(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_cli_rows r;
-    json_t *result = NULL;
+    DR_AUTO(json) json_t *result = NULL;
     enum dr_code rc = dr_cli_read_look(c, &r, err);
     r.look.limit = dr_args_u64(c->args, "limit", HITS_SHOWN_DEFAULT);
     if (rc == DR_OK && r.look.key_count == 0 && r.look.filter == NULL) {
@@ -402,7 +389,6 @@ enum dr_code dr_cli_archive_find(struct dr_cli *c, int *exit_out, struct dr_err 
     if (rc == DR_OK) {
         rc = dr_cli_report_gaps(json_incref(json_object_get(result, "gaps")), err);
     }
-    json_decref(result);
     dr_cli_close_rows(&r);
     return rc;
 }

@@ -19,21 +19,19 @@ enum dr_code dr_cli_status(struct dr_cli *c, int *exit_out, struct dr_err *err)
         return rc == DR_OK ? dr_cli_print_ops(c, "", NULL, err) : rc;
     }
     rc = dr_cli_op(c, &op, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     if (c->is_json) {
         return dr_cli_put_json(dr_show_op_json(c->queue, &op), err);
     }
     dr_str_init(&out);
     dr_show_op(c->queue, &op, &out);
-    rc = dr_cli_put_text(&out, err);
+    DR_TRY(dr_cli_put_text(&out, err));
     /* After a crash, the last owner's steps still appear to be running. */
-    if (rc == DR_OK && !dr_op_status_is_resting(op.status) &&
+    if (!dr_op_status_is_resting(op.status) &&
         !dr_queue_is_owned(c->queue, holder, sizeof holder)) {
         dr_cli_say_unowned(c, op.wish == DR_WISH_ROLLBACK ? "rollback" : "run", op.id);
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code parse_status(const struct dr_cli *c, enum dr_step_status *out,
@@ -93,13 +91,8 @@ enum dr_code dr_cli_steps(struct dr_cli *c, int *exit_out, struct dr_err *err)
     struct dr_op op;
     enum dr_step_status status;
     struct step_list l = {.count_max = dr_args_u64(c->args, "limit", STEPS_DEFAULT)};
-    enum dr_code rc = parse_status(c, &status, err);
-    if (rc == DR_OK) {
-        rc = dr_cli_op(c, &op, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(parse_status(c, &status, err));
+    DR_TRY(dr_cli_op(c, &op, err));
     if (c->is_json) {
         l.list = json_array();
         if (l.list == NULL) {
@@ -109,7 +102,7 @@ enum dr_code dr_cli_steps(struct dr_cli *c, int *exit_out, struct dr_err *err)
         (void)printf("%7s  %-11s %-8s %5s  %-18s %12s %12s  %s\n", "STEP", "STATUS", "KIND",
                      "STAGE", "NODE", "ESTIMATED", "DONE", "WHAT");
     }
-    rc = dr_each_step(c->queue, op.id, status, list_step, &l, err);
+    enum dr_code rc = dr_each_step(c->queue, op.id, status, list_step, &l, err);
     if (rc != DR_OK) {
         json_decref(l.list);
         return rc;
@@ -144,7 +137,7 @@ static enum dr_code list_audits(struct dr_cli *c, int64_t op_id, struct dr_audit
                 (void)printf("%s  op %-5lld %-24s %s\n", dr_show_when(a->at, when, sizeof when),
                              (long long)a->op_id, a->by, a->what);
             } else if (json_array_append_new(list, audit_json(a)) != 0) {
-                rc = dr_fail_nomem(err);
+                return dr_fail_nomem(err);
             }
         }
     } while (rc == DR_OK && count == DR_PAGE);
@@ -154,26 +147,19 @@ static enum dr_code list_audits(struct dr_cli *c, int64_t op_id, struct dr_audit
 enum dr_code dr_cli_audit(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_op op = {.id = 0};
-    json_t *list = NULL;
-    struct dr_audit *page = NULL;
-    enum dr_code rc = c->word_count > 0 ? dr_cli_op(c, &op, err) : dr_cli_queue(c, true, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_AUTO(json) json_t *list = NULL;
+    DR_AUTO(free) struct dr_audit *page = NULL;
+    DR_TRY(c->word_count > 0 ? dr_cli_op(c, &op, err) : dr_cli_queue(c, true, err));
     page = dr_calloc(DR_PAGE, sizeof *page);
     list = c->is_json ? json_array() : NULL;
     if (page == NULL || (c->is_json && list == NULL)) {
-        rc = dr_fail_nomem(err);
-        goto out;
+        return dr_fail_nomem(err);
     }
-    rc = list_audits(c, op.id, page, list, err);
-    if (rc == DR_OK && list != NULL) {
-        rc = dr_cli_put_json(json_incref(list), err);
+    DR_TRY(list_audits(c, op.id, page, list, err));
+    if (list != NULL) {
+        DR_TRY(dr_cli_put_json(json_incref(list), err));
     }
-out:
-    json_decref(list);
-    dr_free(page);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_cli_explain(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -181,16 +167,13 @@ enum dr_code dr_cli_explain(struct dr_cli *c, int *exit_out, struct dr_err *err)
     struct dr_op op;
     struct dr_str out;
     json_t *j = NULL;
-    enum dr_code rc = dr_cli_op(c, &op, err);
-    if (rc == DR_OK && c->is_json) {
-        rc = dr_explain_op_json(c->queue, &op, &j, err);
-        return rc == DR_OK ? dr_cli_put_json(j, err) : rc;
-    }
-    if (rc != DR_OK) {
-        return rc;
+    DR_TRY(dr_cli_op(c, &op, err));
+    if (c->is_json) {
+        DR_TRY(dr_explain_op_json(c->queue, &op, &j, err));
+        return dr_cli_put_json(j, err);
     }
     dr_str_init(&out);
-    rc = dr_explain_op(c->queue, &op, &out, err);
+    enum dr_code rc = dr_explain_op(c->queue, &op, &out, err);
     if (rc != DR_OK) {
         dr_str_fini(&out);
         return rc;

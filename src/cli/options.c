@@ -232,10 +232,7 @@ static enum dr_code keep_option(struct dr_args *a, const struct dr_option *o, co
                        DR_ARGS_OPTIONS_MAX);
     }
     if (text != NULL) {
-        enum dr_code rc = check_value(o, text, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(check_value(o, text, err));
     }
     a->given[a->given_count++] = (struct dr_given){.option = o, .text = text};
     return DR_OK;
@@ -324,16 +321,15 @@ enum dr_code dr_args_parse(int argc, const char *const *argv, const struct dr_op
         const struct dr_option *letter = find_letter(global, own, text);
         if (letter != NULL) {
             rc = keep_option(out, letter, NULL, err);
-        } else if (text[1] != '-') {
-            rc =
-                dr_fail(err, DR_USAGE,
-                        "unknown option %.40s; options are written --name (see drover help)", text);
         } else {
+            if (text[1] != '-') {
+                return dr_fail(err, DR_USAGE,
+                               "unknown option %.40s; options are written --name (see drover help)",
+                               text);
+            }
             rc = take_option(argc, argv, &i, global, own, out, err);
         }
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(rc);
     }
     return DR_OK;
 }

@@ -30,7 +30,7 @@ static void await_turn(struct dr_cli *c)
     char holder[DR_NAME_BYTES];
     bool is_announced = false;
     const dr_mono_ms begin = dr_mono_now();
-    char *path = dr_asprintf("%s/turn.lock", c->data_dir);
+    DR_AUTO(free) char *path = dr_asprintf("%s/turn.lock", c->data_dir);
     (void)snprintf(self, sizeof self, "drover %s (pid %ld)", c->command->name, (long)getpid());
     while (path != NULL && dr_mono_now() - begin < TURN_MS_MAX &&
            dr_file_lock(path, self, &c->turn_fd, holder, sizeof holder, NULL) == DR_BUSY) {
@@ -40,7 +40,6 @@ static void await_turn(struct dr_cli *c)
         }
         (void)dr_wait_ms(TURN_PAUSE_MS, NULL, NULL);
     }
-    dr_free(path);
 }
 
 static void end_turn(struct dr_cli *c)

@@ -23,6 +23,7 @@ enum dr_code dr_cli_policy_load(struct dr_cli *c, json_t *mistakes, struct dr_po
 {
     const bool is_named = dr_command_is(c->command, "policy check") && c->word_count > 0;
     const char *given = is_named ? c->word[0] : c->config.policies;
+    DR_AUTO(free)
     char *path = given != NULL ? dr_strdup(given) : dr_policy_default_path(c->data_dir);
     *out = NULL;
     c->place = DR_AT_NOTHING;
@@ -34,7 +35,6 @@ enum dr_code dr_cli_policy_load(struct dr_cli *c, json_t *mistakes, struct dr_po
                       "it with --policies FILE",
                       path);
     }
-    dr_free(path);
     return rc;
 }
 
@@ -47,7 +47,7 @@ static enum dr_code load_needed(struct dr_cli *c, json_t *mistakes, struct dr_po
 
 static bool has_daemon(struct dr_cli *c)
 {
-    json_t *list = NULL;
+    DR_AUTO(json) json_t *list = NULL;
     dr_queue_owner(c->queue, &c->owner);
     bool has = !dr_queue_is_shared(c->queue) && c->owner.is_daemon;
     if (dr_queue_is_shared(c->queue) && dr_queue_daemons(c->queue, &list, NULL) == DR_OK) {
@@ -57,7 +57,6 @@ static bool has_daemon(struct dr_cli *c)
                           strcmp(dr_json_get_string(one, "role"), "serve") == 0);
         }
     }
-    json_decref(list);
     return has;
 }
 
@@ -79,8 +78,8 @@ static enum dr_code record_draft(const struct dr_policy_set *set, struct dr_cli_
         look->dir[0] = '\0';
         return dr_fail(err, DR_IO, "cannot make a temporary folder; set $TMPDIR");
     }
-    const enum dr_code rc = dr_queue_open(look->dir, false, &look->draft, err);
-    return rc == DR_OK ? record(look->draft, set, err) : rc;
+    DR_TRY(dr_queue_open(look->dir, false, &look->draft, err));
+    return record(look->draft, set, err);
 }
 
 /* Opens the queue, and records the file in it unless a daemon does that. With `look`, a named file
@@ -140,8 +139,8 @@ void dr_cli_policy_look_fini(struct dr_cli_look *look)
 enum dr_code dr_cli_policy_check(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_policy_set *set = NULL;
-    json_t *mistakes = json_array();
-    json_t *names = json_array();
+    DR_AUTO(json) json_t *mistakes = json_array();
+    DR_AUTO(json) json_t *names = json_array();
     bool has_guess = false;
     enum dr_code rc = mistakes == NULL ? dr_fail_nomem(err) : load_needed(c, mistakes, &set, err);
     for (size_t i = 0; i < json_array_size(mistakes); i++) {
@@ -165,8 +164,6 @@ enum dr_code dr_cli_policy_check(struct dr_cli *c, int *exit_out, struct dr_err 
         (void)printf("%s: %zu %s, no mistakes\n", set->path, set->count,
                      set->count == 1 ? "policy" : "policies");
     }
-    json_decref(names);
-    json_decref(mistakes);
     dr_policy_set_destroy(set);
     return rc;
 }
@@ -255,10 +252,9 @@ static enum dr_code summarise(struct dr_cli *c, const struct dr_policy *policy,
                                err);
     }
     if (rc == DR_OK && !c->is_json && c->word_count == 1) {
-        struct dr_str text = {0};
+        DR_AUTO(str) struct dr_str text = {0};
         rc = dr_plan_print(p.plan, true, 0, &text, err);
         (void)printf("%s\n", dr_str_text(&text));
-        dr_str_fini(&text);
     }
     dr_prepared_fini(&p);
     return rc;
@@ -270,7 +266,7 @@ static json_t *plan_json(struct dr_cli *c, const struct dr_policy *policy, int *
     struct dr_err why = {0};
     json_t *summary = NULL;
     json_t *error = json_null();
-    char *objection = NULL;
+    DR_AUTO(free) char *objection = NULL;
     const enum dr_code rc = summarise(c, policy, &summary, &objection, &why);
     if (rc != DR_OK) {
         *exit_out = *exit_out != DR_EXIT_DONE ? *exit_out : (int)dr_exit_of(rc, c->place);
@@ -280,7 +276,6 @@ static json_t *plan_json(struct dr_cli *c, const struct dr_policy *policy, int *
     json_t *j = json_pack("{s:s, s:b, s:s, s:o?, s:o, s:o}", "name", policy->name, "enabled",
                           policy->is_enabled, "timezone", dr_zone_name(policy->zone), "plan",
                           summary, "needs_approval", dr_show_text_json(objection), "error", error);
-    dr_free(objection);
     return j;
 }
 
@@ -389,7 +384,7 @@ static enum dr_code measure(struct dr_cli *c, const json_t *list, int *exit_out,
     for (size_t i = 0; rc == DR_OK && i < json_array_size(list); i++) {
         const struct dr_policy *p =
             dr_policy_find(set, dr_json_get_string(json_array_get(list, i), "name"));
-        json_t *planned = p != NULL ? plan_json(c, p, exit_out) : NULL;
+        DR_AUTO(json) json_t *planned = p != NULL ? plan_json(c, p, exit_out) : NULL;
         const json_t *error = json_object_get(planned, "error");
         if (json_is_object(error)) {
             (void)fprintf(stderr, "drover: policy %s: %s\n", dr_json_get_string(planned, "name"),
@@ -397,7 +392,6 @@ static enum dr_code measure(struct dr_cli *c, const json_t *list, int *exit_out,
         } else if (planned != NULL) {
             add_measurement(json_array_get(list, i), json_object_get(planned, "plan"));
         }
-        json_decref(planned);
     }
     dr_policy_set_destroy(set);
     return rc;
@@ -414,13 +408,12 @@ static enum dr_code list_policies(struct dr_cli *c, json_t **out, struct dr_err 
     json_t *list = json_object_get(*out, "policies");
     for (size_t i = 0; look.draft != NULL && rc == DR_OK && i < json_array_size(list); i++) {
         const json_t *drafted = json_array_get(list, i);
-        json_t *real = NULL;
+        DR_AUTO(json) json_t *real = NULL;
         rc = dr_policy_show(look.queue, dr_json_get_string(drafted, "name"), &real, err);
         rc = rc == DR_NOT_FOUND ? DR_OK : rc;
         if (json_equal(json_object_get(real, "text"), json_object_get(drafted, "text"))) {
             (void)json_array_set(list, i, real);
         }
-        json_decref(real);
     }
     if (rc == DR_OK && look.draft != NULL) {
         dr_cli_say(c, "note: %s has not run here yet; it is shown, but not recorded",
@@ -504,7 +497,7 @@ enum dr_code dr_cli_policy_runs(struct dr_cli *c, int *exit_out, struct dr_err *
 
 static void say_state(const struct dr_cli *c, const json_t *policy)
 {
-    struct dr_str next = {0};
+    DR_AUTO(str) struct dr_str next = {0};
     const char *name = dr_json_get_string(policy, "name");
     const json_t *run = json_object_get(policy, "last_run");
     const json_int_t op_id = dr_json_get_integer(run, "operation");
@@ -527,7 +520,6 @@ static void say_state(const struct dr_cli *c, const json_t *policy)
     if (dr_policy_has_trouble(policy, DR_POLICY_WAITING)) {
         dr_cli_say(c, "it needs an approval: drover policy approve %s", name);
     }
-    dr_str_fini(&next);
 }
 
 /* Adds the policy to `changed`. */
@@ -540,12 +532,10 @@ static enum dr_code steer(struct dr_cli *c, enum dr_policy_verb verb, const char
                                           .reason = dr_args_text(c->args, "reason", NULL),
                                           .approval_id = approval_id};
     json_t *policy = NULL;
-    enum dr_code rc = dr_policy_steer(c->queue, &order, &policy, err);
-    if (rc == DR_OK) {
-        say_state(c, policy);
-        dr_json_push(changed, policy);
-    }
-    return rc;
+    DR_TRY(dr_policy_steer(c->queue, &order, &policy, err));
+    say_state(c, policy);
+    dr_json_push(changed, policy);
+    return DR_OK;
 }
 
 /* Takes `changed`. */
@@ -561,7 +551,7 @@ static enum dr_code conclude(struct dr_cli *c, enum dr_code rc, json_t *changed,
 /* --all leaves what a rollback has suspended: each of those needs a decision of its own. */
 static enum dr_code pause_or_resume(struct dr_cli *c, enum dr_policy_verb verb, struct dr_err *err)
 {
-    json_t *all = NULL;
+    DR_AUTO(json) json_t *all = NULL;
     if (dr_args_has(c->args, "all") == (c->word_count > 0)) {
         return dr_fail(err, DR_USAGE, "drover %s needs either a policy's name or --all",
                        c->command->name);
@@ -582,7 +572,6 @@ static enum dr_code pause_or_resume(struct dr_cli *c, enum dr_policy_verb verb, 
             rc = steer(c, verb, name, NULL, &changed, err);
         }
     }
-    json_decref(all);
     return conclude(c, rc, changed, err);
 }
 
@@ -634,7 +623,7 @@ static enum dr_code decide(struct dr_cli *c, enum dr_policy_verb verb, struct dr
 {
     char name[DR_NAME_BYTES];
     const char *at = strchr(c->word[0], '@');
-    json_t *policy = NULL;
+    DR_AUTO(json) json_t *policy = NULL;
     json_t *changed = json_array();
     (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(c->word[0], "@"), c->word[0]);
     enum dr_code rc = open_state(c, NULL, err);
@@ -651,7 +640,6 @@ static enum dr_code decide(struct dr_cli *c, enum dr_policy_verb verb, struct dr
     if (rc == DR_OK) {
         rc = steer(c, verb, name, at != NULL ? at + 1 : id, &changed, err);
     }
-    json_decref(policy);
     return conclude(c, rc, changed, err);
 }
 

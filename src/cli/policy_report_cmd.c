@@ -9,10 +9,9 @@ static enum dr_code write_report(struct dr_cli *c, const json_t *report, const c
 {
     struct dr_str text = {0};
     if (c->is_json) {
-        char *json = dr_json_text_in_order(report);
+        DR_AUTO(free) char *json = dr_json_text_in_order(report);
         dr_str_addf(&text, "%s\n", json == NULL ? "" : json);
         text.is_short = text.is_short || json == NULL;
-        dr_free(json);
     } else {
         dr_policy_report_page(report, &text);
     }
@@ -31,7 +30,7 @@ static enum dr_code write_report(struct dr_cli *c, const json_t *report, const c
 enum dr_code dr_cli_policy_report(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     const char *path = dr_args_text(c->args, "output", NULL);
-    json_t *report = NULL;
+    DR_AUTO(json) json_t *report = NULL;
     if (path != NULL && c->served != NULL) {
         return dr_fail(err, DR_USAGE, "--output does not work with --server; write > FILE instead");
     }
@@ -45,6 +44,5 @@ enum dr_code dr_cli_policy_report(struct dr_cli *c, int *exit_out, struct dr_err
         rc = write_report(c, report, path, err);
     }
     dr_cli_policy_look_fini(&look);
-    json_decref(report);
     return rc;
 }

@@ -116,20 +116,18 @@ static enum dr_code report(struct dr_cli *c, json_t *runs, int *exit_out, struct
 static enum dr_code read_run(struct dr_cli *c, int64_t id, json_t **out, struct dr_err *err)
 {
     const struct dr_policy_runs_query query = {.before = id + 1, .limit = 1};
-    json_t *answer = NULL;
+    DR_AUTO(json) json_t *answer = NULL;
     enum dr_code rc = dr_policy_runs(c->queue, &query, &answer, err);
     *out = json_incref(json_array_get(json_object_get(answer, "runs"), 0));
-    json_decref(answer);
     return rc;
 }
 
 static enum dr_code ask_for_run(struct dr_cli *c, int64_t *id_out, struct dr_err *err)
 {
     const struct dr_policy_order order = {.verb = DR_POLICY_RUN, .name = c->word[0], .by = c->who};
-    json_t *policy = NULL;
+    DR_AUTO(json) json_t *policy = NULL;
     enum dr_code rc = dr_policy_steer(c->queue, &order, &policy, err);
     *id_out = dr_json_get_integer(json_object_get(policy, "last_run"), "id");
-    json_decref(policy);
     return rc;
 }
 
@@ -140,36 +138,34 @@ enum dr_code dr_cli_policy_conclude(struct dr_cli *c, int64_t op_id, int *exit_o
 {
     const struct dr_policy_runs_query query = {.name = c->word_count > 0 ? c->word[0] : NULL,
                                                .limit = RUNS_SEARCHED};
-    json_t *answer = NULL;
+    DR_AUTO(json) json_t *answer = NULL;
     json_t *run = NULL;
-    enum dr_code rc = dr_policy_runs(c->queue, &query, &answer, err);
+    DR_TRY(dr_policy_runs(c->queue, &query, &answer, err));
     const json_t *list = json_object_get(answer, "runs");
     for (size_t i = 0; i < json_array_size(list); i++) {
         run = dr_json_get_integer(json_array_get(list, i), "operation") == op_id
                   ? json_array_get(list, i)
                   : run;
     }
-    if (rc == DR_OK) {
-        rc = run != NULL
-                 ? report(c, json_pack("[O]", run), exit_out, err)
-                 : dr_fail(err, DR_NOT_FOUND, "operation %lld is not a recent run of this policy",
-                           (long long)op_id);
+    if (run == NULL) {
+        return dr_fail(err, DR_NOT_FOUND, "operation %lld is not a recent run of this policy",
+                       (long long)op_id);
     }
-    json_decref(answer);
-    return rc;
+    return report(c, json_pack("[O]", run), exit_out, err);
 }
 
 /* The leader plans it, and the client follows its operation. */
 static enum dr_code run_for_client(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     const dr_mono_ms begin = dr_mono_now();
-    json_t *run = NULL;
+    DR_AUTO(json) json_t *run = NULL;
     int64_t id = 0;
     if (c->word_count == 0) {
         return dr_fail(err, DR_USAGE,
                        "--due cannot be used with a daemon, which runs due policies by itself");
     }
-    enum dr_code rc = ask_for_run(c, &id, err);
+    DR_TRY(ask_for_run(c, &id, err));
+    enum dr_code rc = DR_OK;
     while (rc == DR_OK && (rc = read_run(c, id, &run, err)) == DR_OK &&
            !atomic_load(c->served->call->serve->ask_stop) &&
            (has_status(run, "planning") ||
@@ -178,13 +174,13 @@ static enum dr_code run_for_client(struct dr_cli *c, int *exit_out, struct dr_er
         run = NULL;
         (void)dr_wait_ms(OWNER_POLL_MS, NULL, NULL);
     }
-    if (rc == DR_OK && has_status(run, "running")) {
+    DR_TRY(rc);
+    if (has_status(run, "running")) {
         c->served->follow_id = dr_json_get_integer(run, "operation");
-    } else if (rc == DR_OK) {
-        rc = report(c, json_pack("[O]", run), exit_out, err);
+    } else {
+        DR_TRY(report(c, json_pack("[O]", run), exit_out, err));
     }
-    json_decref(run);
-    return rc;
+    return DR_OK;
 }
 
 /* --- here ------------------------------------------------------------------------------------- */
@@ -262,11 +258,12 @@ static enum dr_code work_in_folder(struct session *s, int64_t op_id, struct dr_e
     enum dr_code rc = s->has_worked ? DR_OK : dr_cli_own(c, err);
     s->has_worked = rc == DR_OK;
     struct dr_op op;
-    if (rc == DR_OK && c->word_count > 0) {
-        rc = dr_queue_op(c->queue, op_id, &op, err);
-        return rc != DR_OK || dr_op_status_is_resting(op.status) ? rc : run_pool(s, op_id, err);
+    DR_TRY(rc);
+    if (c->word_count > 0) {
+        DR_TRY(dr_queue_op(c->queue, op_id, &op, err));
+        return dr_op_status_is_resting(op.status) ? DR_OK : run_pool(s, op_id, err);
     }
-    return rc == DR_OK ? run_pool(s, 0, err) : rc;
+    return run_pool(s, 0, err);
 }
 
 /* DR_BUSY: a daemon or another command has it. */
@@ -276,12 +273,10 @@ static enum dr_code work_on_shared_state(struct session *s, const json_t *active
     char owner[DR_NAME_BYTES];
     const int64_t op_id = dr_json_get_integer(active, "operation");
     struct dr_op op = {0};
-    enum dr_code rc = dr_queue_owner_of(s->c->queue, op_id, owner, err);
-    if (rc == DR_OK) {
-        rc = dr_queue_op(s->c->queue, op_id, &op, err);
-    }
-    if (rc != DR_OK || owner[0] != '\0' || dr_op_status_is_resting(op.status)) {
-        return rc != DR_OK ? rc : DR_BUSY;
+    DR_TRY(dr_queue_owner_of(s->c->queue, op_id, owner, err));
+    DR_TRY(dr_queue_op(s->c->queue, op_id, &op, err));
+    if (owner[0] != '\0' || dr_op_status_is_resting(op.status)) {
+        return DR_BUSY;
     }
     adopt(s, dr_json_get_integer(active, "run"));
     s->has_worked = true;
@@ -336,7 +331,7 @@ static enum dr_code work(struct session *s, struct dr_err *err)
 static enum dr_code find_held_back(struct session *s, const struct dr_policy_set *set,
                                    int *exit_out, struct dr_err *err)
 {
-    json_t *all = NULL;
+    DR_AUTO(json) json_t *all = NULL;
     enum dr_code rc = dr_policy_list(s->c->queue, &all, err);
     const json_t *list = json_object_get(all, "policies");
     for (size_t i = 0; i < json_array_size(list); i++) {
@@ -358,7 +353,6 @@ static enum dr_code find_held_back(struct session *s, const struct dr_policy_set
             adopt(s, dr_json_get_integer(run, "id"));
         }
     }
-    json_decref(all);
     return rc;
 }
 
@@ -391,7 +385,8 @@ static enum dr_code run_set(struct session *s, const struct dr_policy_set *set, 
                                                    .due_at = now,
                                                    .name = is_due ? NULL : c->word[0]};
     int64_t id = 0;
-    enum dr_code rc = dr_policy_sync(c->queue, set, &sight, err);
+    DR_TRY(dr_policy_sync(c->queue, set, &sight, err));
+    enum dr_code rc = DR_OK;
     if (rc == DR_OK && !is_due && (rc = ask_for_run(c, &id, err)) == DR_OK) {
         adopt(s, id);
     }
@@ -399,11 +394,10 @@ static enum dr_code run_set(struct session *s, const struct dr_policy_set *set, 
         rc = work(s, err);
         dr_policy_runner_stop(s->runner);
     }
-    if (rc == DR_OK) {
-        tend(s);
-        c->place = DR_AT_DATA;
-    }
-    return rc == DR_OK && is_due ? find_held_back(s, set, exit_out, err) : rc;
+    DR_TRY(rc);
+    tend(s);
+    c->place = DR_AT_DATA;
+    return is_due ? find_held_back(s, set, exit_out, err) : DR_OK;
 }
 
 /* A wrong file becomes an alert too, if there is a state to keep it. */
@@ -438,7 +432,7 @@ enum dr_code dr_cli_policy_run(struct dr_cli *c, int *exit_out, struct dr_err *e
     if (rc == DR_OK && (rc = dr_cli_log(c, DR_LOG_WARN, err)) == DR_OK) {
         rc = run_set(&s, set, exit_out, err);
     }
-    json_t *runs = s.mine != NULL ? json_array() : NULL;
+    DR_AUTO(json) json_t *runs = s.mine != NULL ? json_array() : NULL;
     for (size_t i = 0; rc == DR_OK && i < json_array_size(s.mine); i++) {
         json_t *run = NULL;
         rc = read_run(c, json_integer_value(json_array_get(s.mine, i)), &run, err);
@@ -447,7 +441,6 @@ enum dr_code dr_cli_policy_run(struct dr_cli *c, int *exit_out, struct dr_err *e
     if (rc == DR_OK) {
         rc = report(c, json_incref(runs), exit_out, err);
     }
-    json_decref(runs);
     json_decref(s.mine);
     json_decref(s.progress.started);
     json_decref(s.progress.active);

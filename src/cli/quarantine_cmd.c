@@ -38,7 +38,6 @@ static enum dr_code list_step(void *arg, const struct dr_step *s, bool *more, st
 static enum dr_code list_op(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     struct quarantine *q = arg;
-    enum dr_code rc = DR_OK;
     if (q->only != 0 && q->only != op->id) {
         return DR_OK;
     }
@@ -48,28 +47,25 @@ static enum dr_code list_op(void *arg, const struct dr_op *op, struct dr_err *er
                    (long long)op->id);
     }
     if (op->count[DR_S_FAILED] > 0) {
-        rc = dr_each_step(q->c->queue, op->id, DR_S_FAILED, list_step, q, err);
+        DR_TRY(dr_each_step(q->c->queue, op->id, DR_S_FAILED, list_step, q, err));
     }
-    if (rc == DR_OK && op->count[DR_S_UNDO_FAILED] > 0) {
-        rc = dr_each_step(q->c->queue, op->id, DR_S_UNDO_FAILED, list_step, q, err);
+    if (op->count[DR_S_UNDO_FAILED] > 0) {
+        DR_TRY(dr_each_step(q->c->queue, op->id, DR_S_UNDO_FAILED, list_step, q, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_cli_quarantine_list(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_op op = {.id = 0};
     struct quarantine q = {.c = c};
-    enum dr_code rc = c->word_count > 0 ? dr_cli_op(c, &op, err) : dr_cli_queue(c, true, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(c->word_count > 0 ? dr_cli_op(c, &op, err) : dr_cli_queue(c, true, err));
     q.only = op.id;
     q.list = c->is_json ? json_array() : NULL;
     if (c->is_json && q.list == NULL) {
         return dr_fail_nomem(err);
     }
-    rc = op.id != 0 ? list_op(&q, &op, err) : dr_each_op(c->queue, list_op, &q, err);
+    enum dr_code rc = op.id != 0 ? list_op(&q, &op, err) : dr_each_op(c->queue, list_op, &q, err);
     if (rc != DR_OK) {
         json_decref(q.list);
         return rc;
@@ -86,16 +82,9 @@ enum dr_code dr_cli_quarantine_retry(struct dr_cli *c, int *exit_out, struct dr_
     int64_t step_id = 0;
     uint64_t count = 0;
     char holder[HOLDER_BYTES];
-    enum dr_code rc = c->word_count > 1 ? dr_cli_id(c, 1, &step_id, err) : DR_OK;
-    if (rc == DR_OK) {
-        rc = dr_cli_op(c, &op, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_queue_redrive(c->queue, op.id, step_id, c->who, &count, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(c->word_count > 1 ? dr_cli_id(c, 1, &step_id, err) : DR_OK);
+    DR_TRY(dr_cli_op(c, &op, err));
+    DR_TRY(dr_queue_redrive(c->queue, op.id, step_id, c->who, &count, err));
     if (count > 0 && !dr_queue_is_owned(c->queue, holder, sizeof holder)) {
         dr_cli_say_unowned(c, op.wish == DR_WISH_ROLLBACK ? "rollback" : "run", op.id);
     }
@@ -144,20 +133,19 @@ static enum dr_code do_cleanups(struct dr_cli *c, bool is_dry_run, struct tally 
 {
     uint32_t count = 0;
     uint64_t done_before;
-    enum dr_code rc = DR_OK;
-    struct dr_cleanup *page = dr_calloc(CLEANUPS_MAX, sizeof *page);
+    DR_AUTO(free) struct dr_cleanup *page = dr_calloc(CLEANUPS_MAX, sizeof *page);
     if (page == NULL) {
         return dr_fail_nomem(err);
     }
     do {
         done_before = t->done;
-        rc = dr_queue_cleanups(c->queue, true, page, CLEANUPS_MAX, &count, err);
-        for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+        DR_TRY(dr_queue_cleanups(c->queue, true, page, CLEANUPS_MAX, &count, err));
+        for (uint32_t i = 0; i < count; i++) {
             if (page[i].is_done) {
                 continue;
             }
             if (!is_dry_run) {
-                rc = do_cleanup(c, &page[i], t, err);
+                DR_TRY(do_cleanup(c, &page[i], t, err));
                 continue;
             }
             t->done++;
@@ -165,10 +153,8 @@ static enum dr_code do_cleanups(struct dr_cli *c, bool is_dry_run, struct tally 
                 list_cleanup(&page[i], true);
             }
         }
-    } while (rc == DR_OK && !is_dry_run && count == CLEANUPS_MAX && t->done > done_before &&
-             t->failed == 0);
-    dr_free(page);
-    return rc;
+    } while (!is_dry_run && count == CLEANUPS_MAX && t->done > done_before && t->failed == 0);
+    return DR_OK;
 }
 
 /* The owner cleans up by itself, and a second cleanup would conflict with it. */
@@ -197,11 +183,9 @@ static enum dr_code may_clean(struct dr_cli *c, bool is_dry_run, bool *may_out, 
 
 static enum dr_code accept_database(struct dr_cli *c, struct dr_err *err)
 {
-    const enum dr_code rc = dr_cli_queue(c, true, err);
-    return rc == DR_OK
-               ? dr_address_accept(c->queue, (int64_t)dr_args_u64(c->args, "same-database", 0),
-                                   c->who, err)
-               : rc;
+    DR_TRY(dr_cli_queue(c, true, err));
+    return dr_address_accept(c->queue, (int64_t)dr_args_u64(c->args, "same-database", 0), c->who,
+                             err);
 }
 
 enum dr_code dr_cli_cleanup(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -214,31 +198,22 @@ enum dr_code dr_cli_cleanup(struct dr_cli *c, int *exit_out, struct dr_err *err)
     uint64_t age_ms = older_than_ms_default;
     dr_wall_ms now = dr_wall_now();
     (void)dr_parse_duration_ms(dr_args_text(c->args, "older-than", "30d"), &age_ms);
-    enum dr_code rc =
-        dr_args_has(c->args, "same-database") && !is_dry_run ? accept_database(c, err) : DR_OK;
-    if (rc != DR_OK) {
-        return rc;
+    if (dr_args_has(c->args, "same-database") && !is_dry_run) {
+        DR_TRY(accept_database(c, err));
     }
     if (dr_cli_cleanup_parts(c->args) != 0) {
         return dr_cli_cleanup_named(c, dr_cli_cleanup_parts(c->args), exit_out, err);
     }
-    rc = dr_cli_queue(c, true, err);
-    if (rc == DR_OK) {
-        rc = may_clean(c, is_dry_run, &may, err);
+    DR_TRY(dr_cli_queue(c, true, err));
+    DR_TRY(may_clean(c, is_dry_run, &may, err));
+    if (may) {
+        DR_TRY(do_cleanups(c, is_dry_run, &t, err));
     }
-    if (rc == DR_OK && may) {
-        rc = do_cleanups(c, is_dry_run, &t, err);
+    if (!is_dry_run) {
+        DR_TRY(dr_cli_finalize_due(c, NULL, err));
     }
-    if (rc == DR_OK && !is_dry_run) {
-        rc = dr_cli_finalize_due(c, NULL, err);
-    }
-    if (rc == DR_OK) {
-        dr_wall_ms before = age_ms > (uint64_t)now ? 0 : now - (dr_wall_ms)age_ms;
-        rc = dr_queue_retain(c->queue, before, is_dry_run, &ops, &steps, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    dr_wall_ms before = age_ms > (uint64_t)now ? 0 : now - (dr_wall_ms)age_ms;
+    DR_TRY(dr_queue_retain(c->queue, before, is_dry_run, &ops, &steps, err));
     if (t.failed > 0) {
         *exit_out = (int)dr_exit_of(t.first_code, DR_AT_STORE);
     }

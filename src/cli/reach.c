@@ -178,20 +178,21 @@ enum dr_code dr_reach_check_roles(struct dr_cli *c, struct dr_args *args, struct
 {
     char what[WHAT_BYTES];
     (void)snprintf(what, sizeof what, "drover %s", c->command->name);
-    enum dr_code rc = dr_cli_need(c, dr_reach_of(c->command)->role, what, err);
-    if (rc == DR_OK && dr_command_is(c->command, "cleanup") && !c->is_dry_run) {
-        rc = dr_cli_need(c, DR_ROLE_ADMIN, "a cleanup that is not a dry run", err);
+    DR_TRY(dr_cli_need(c, dr_reach_of(c->command)->role, what, err));
+    if (dr_command_is(c->command, "cleanup") && !c->is_dry_run) {
+        DR_TRY(dr_cli_need(c, DR_ROLE_ADMIN, "a cleanup that is not a dry run", err));
     }
     /* A path reaches the archives of every data folder that the daemon's user can read. */
-    if (rc == DR_OK && dr_command_is(c->command, "archive import") && c->word_count > 0) {
-        rc = dr_cli_need(c, DR_ROLE_ROWS, "an import from a path", err);
-        if (rc == DR_OK && c->word[0][0] != '/' && strstr(c->word[0], "://") == NULL) {
-            rc = dr_fail(err, DR_USAGE,
-                         "with a daemon, PATH must be an absolute path on its machine, or an s3:// "
-                         "URL");
+    if (dr_command_is(c->command, "archive import") && c->word_count > 0) {
+        DR_TRY(dr_cli_need(c, DR_ROLE_ROWS, "an import from a path", err));
+        if (c->word[0][0] != '/' && strstr(c->word[0], "://") == NULL) {
+            return dr_fail(
+                err, DR_USAGE,
+                "with a daemon, PATH must be an absolute path on its machine, or an s3:// "
+                "URL");
         }
     }
-    return rc == DR_OK ? check_options(c, args, err) : rc;
+    return check_options(c, args, err);
 }
 
 /* A command may have an option of the same name. */

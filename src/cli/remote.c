@@ -69,13 +69,9 @@ static enum dr_code make_authorization(const struct dr_cli *c, char **out, struc
     const char *file = dr_args_text(c->args, "token-file", NULL);
     const char *variable = getenv("DROVER_TOKEN");
     char *token = NULL;
-    enum dr_code rc = DR_OK;
     *out = NULL;
     if (file != NULL) {
-        rc = dr_cli_read_token("token-file", file, &token, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(dr_cli_read_token("token-file", file, &token, err));
     }
     if (token == NULL && (variable == NULL || variable[0] == '\0')) {
         return DR_OK;
@@ -115,12 +111,13 @@ static enum dr_code wait_for(struct dr_cli *c, struct dr_http *h, struct dr_http
                              struct dr_err *err)
 {
     bool has = false;
-    enum dr_code rc = DR_OK;
-    while (rc == DR_OK && !has) { /* the request's own timeout ends it */
-        rc = is_asked(c) ? dr_fail(err, DR_STOPPED, "interrupted")
-                         : dr_http_wait(h, WAIT_MS, answer, &has, err);
+    while (!has) { /* the request's own timeout ends it */
+        if (is_asked(c)) {
+            return dr_fail(err, DR_STOPPED, "interrupted");
+        }
+        DR_TRY(dr_http_wait(h, WAIT_MS, answer, &has, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code code_of(uint32_t status, const char *text)
@@ -246,12 +243,11 @@ static bool is_http_spoken(struct dr_http *h, const struct exchange *x)
     struct dr_err ignored = {0};
     struct dr_http_answer answer = {0};
     const int base_bytes = (int)(strlen(x->http.url) - strlen(x->request->path));
-    char *url = dr_asprintf("%.*s/healthz", base_bytes, x->http.url);
+    DR_AUTO(free) char *url = dr_asprintf("%.*s/healthz", base_bytes, x->http.url);
     const struct dr_http_request probe = {.method = "GET", .url = url, .timeout_ms = AGAIN_MS_MAX};
     const bool is_spoken = url != NULL && dr_http_start(h, &probe, &ignored) == DR_OK &&
                            wait_for(x->c, h, &answer, &ignored) == DR_OK &&
                            (answer.failure == DR_HTTP_NONE || answer.failure == DR_HTTP_CONNECT);
-    dr_free(url);
     return is_spoken;
 }
 
@@ -314,8 +310,8 @@ static enum dr_code attempt_patiently(struct exchange *x, json_t **out, struct d
     if (x->is_in_doubt && (x->may_pass || rc == DR_UNKNOWN) && strcmp(x->http.method, "GET") != 0 &&
         x->request->take == NULL) {
         const struct dr_err last = *err;
-        rc = dr_fail(err, DR_UNKNOWN, "%.*s; the outcome is not known, so check before you retry",
-                     SHOWN_BYTES, last.msg);
+        return dr_fail(err, DR_UNKNOWN, "%.*s; the outcome is not known, so check before you retry",
+                       SHOWN_BYTES, last.msg);
     }
     return rc;
 }
@@ -336,9 +332,10 @@ enum dr_code dr_cli_request(struct dr_cli *c, const struct dr_cli_request *reque
                             json_t **answer_out, struct dr_err *err)
 {
     char own_key[KEY_BYTES];
-    char *authorization = NULL;
+    DR_AUTO(secret) char *authorization = NULL;
+    DR_AUTO(secret)
     char *text = request->body != NULL ? dr_json_text_in_order(request->body) : NULL;
-    char *url = url_of(c, request->path);
+    DR_AUTO(free) char *url = url_of(c, request->path);
     const char *key = dr_cli_idempotency_key(c);
     *answer_out = NULL;
     c->place = DR_AT_STORE;
@@ -363,27 +360,22 @@ enum dr_code dr_cli_request(struct dr_cli *c, const struct dr_cli_request *reque
         .take = request->take != NULL ? take_piece : NULL,
         .tag = &x,
     };
-    if (rc == DR_OK) {
-        rc = attempt_patiently(&x, answer_out, err);
-    }
-    dr_text_wipe(authorization);
-    dr_text_wipe(text);
-    dr_free(url);
-    return rc;
+    DR_TRY(rc);
+    return attempt_patiently(&x, answer_out, err);
 }
 #endif
 
 enum dr_code dr_cli_remote(struct dr_cli *c, const char *method, const char *path,
                            const json_t *body, json_t **result_out, struct dr_err *err)
 {
-    json_t *answer = NULL;
+    DR_AUTO(json) json_t *answer = NULL;
     const struct dr_cli_request request = {
         .method = method, .path = path, .body = body, .is_repeatable = strcmp(method, "GET") == 0};
     enum dr_code rc = dr_cli_request(c, &request, &answer, err);
     *result_out = rc == DR_OK ? json_incref(json_object_get(answer, "result")) : NULL;
-    json_decref(answer);
-    if (rc == DR_OK && *result_out == NULL) {
+    DR_TRY(rc);
+    if (*result_out == NULL) {
         return dr_fail(err, DR_UNREACHABLE, "%s: this is not an answer from drover", path);
     }
-    return rc;
+    return DR_OK;
 }

@@ -36,18 +36,14 @@ static enum dr_code put_report(struct dr_cli *c, const char *path, json_t *repor
 enum dr_code dr_cli_report_plan(struct dr_cli *c, const struct dr_plan *plan, uint64_t took_ms,
                                 struct dr_err *err)
 {
-    json_t *report = NULL;
+    DR_AUTO(json) json_t *report = NULL;
     const char *path = dr_args_text(c->args, "report", NULL);
     c->place = DR_AT_NOTHING;
     if (path == NULL) {
         return DR_OK;
     }
-    enum dr_code rc = dr_report_plan(plan, took_ms, &report, err);
-    if (rc == DR_OK) {
-        rc = put_report(c, path, report, err);
-    }
-    json_decref(report);
-    return rc;
+    DR_TRY(dr_report_plan(plan, took_ms, &report, err));
+    return put_report(c, path, report, err);
 }
 
 enum dr_code dr_cli_report_nothing_due(struct dr_cli *c, const json_t *summary, uint64_t took_ms,
@@ -58,27 +54,24 @@ enum dr_code dr_cli_report_nothing_due(struct dr_cli *c, const json_t *summary, 
     if (path == NULL) {
         return DR_OK;
     }
-    json_t *report = dr_report_nothing_due(summary, took_ms);
-    enum dr_code rc = report == NULL ? dr_fail_nomem(err) : put_report(c, path, report, err);
-    json_decref(report);
-    return rc;
+    DR_AUTO(json) json_t *report = dr_report_nothing_due(summary, took_ms);
+    if (report == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return put_report(c, path, report, err);
 }
 
 static enum dr_code write_report(struct dr_cli *c, int64_t op_id, struct dr_err *err)
 {
-    json_t *report = NULL;
+    DR_AUTO(json) json_t *report = NULL;
     const char *path = dr_args_text(c->args, "report", NULL);
     if (path == NULL) {
         return DR_OK;
     }
     c->place = DR_AT_DATA;
-    enum dr_code rc = dr_report_op(c->queue, op_id, &report, err);
-    if (rc == DR_OK) {
-        c->place = DR_AT_NOTHING;
-        rc = put_report(c, path, report, err);
-    }
-    json_decref(report);
-    return rc;
+    DR_TRY(dr_report_op(c->queue, op_id, &report, err));
+    c->place = DR_AT_NOTHING;
+    return put_report(c, path, report, err);
 }
 
 enum dr_code dr_cli_report_op(struct dr_cli *c, int64_t op_id, enum dr_code rc, int exit_code,
@@ -106,14 +99,12 @@ enum dr_code dr_cli_report(struct dr_cli *c, int *exit_out, struct dr_err *err)
     struct dr_op op;
     struct dr_str out;
     json_t *report = NULL;
-    enum dr_code rc = dr_cli_op(c, &op, err);
-    if (rc == DR_OK && dr_show_not_restored(&op) > 0) {
-        rc = dr_cli_need(c, DR_ROLE_OPERATE, "a report that lists keys", err);
-    }
-    if (rc != DR_OK) {
-        return rc;
+    DR_TRY(dr_cli_op(c, &op, err));
+    if (dr_show_not_restored(&op) > 0) {
+        DR_TRY(dr_cli_need(c, DR_ROLE_OPERATE, "a report that lists keys", err));
     }
     dr_str_init(&out);
+    enum dr_code rc = DR_OK;
     if (c->is_json) {
         rc = dr_report_op(c->queue, op.id, &report, err);
         if (rc == DR_OK) {
@@ -133,12 +124,11 @@ enum dr_code dr_cli_report(struct dr_cli *c, int *exit_out, struct dr_err *err)
 void dr_cli_say_account(struct dr_cli *c, int64_t op_id)
 {
     struct dr_err err = {0};
-    struct dr_str out;
+    DR_AUTO(str) struct dr_str out = {0};
     struct dr_account *a = NULL;
     if (c->is_quiet || c->is_json) {
         return;
     }
-    dr_str_init(&out);
     /* Errors are ignored here, because the final status line follows anyway. */
     struct dr_op op;
     const bool has_op = dr_queue_op(c->queue, op_id, &op, &err) == DR_OK;
@@ -150,7 +140,7 @@ void dr_cli_say_account(struct dr_cli *c, int64_t op_id)
                dr_account_make(c->queue, op_id, &a, &err) == DR_OK && a->row_count > 0) {
         dr_account_print(a, has_op ? op.store_url : NULL, has_op ? op.kind : "", ROWS_SHOWN, &out);
     }
-    json_t *summary = NULL;
+    DR_AUTO(json) json_t *summary = NULL;
     if (dr_job_read_summary(c->queue, op_id, &summary, &err) == DR_OK) {
         dr_plan_print_scope(json_object_get(summary, "scope"), "note", &out);
     }
@@ -158,9 +148,7 @@ void dr_cli_say_account(struct dr_cli *c, int64_t op_id)
         dr_space_print(summary, &op, "", &out);
     }
     (void)fputs(dr_str_text(&out), stderr);
-    json_decref(summary);
     dr_account_destroy(a);
-    dr_str_fini(&out);
 }
 
 void dr_cli_log_begin(struct dr_cli *c, const char *kind, const char *target, int64_t op_id)
@@ -201,13 +189,12 @@ static void log_chunks(struct dr_cli *c, const json_t *chunks)
     json_t *row;
     json_array_foreach(json_object_get(chunks, "list"), i, row)
     {
-        char *range = dr_json_text(json_object_get(row, "min"));
+        DR_AUTO(free) char *range = dr_json_text(json_object_get(row, "min"));
         dr_log(c->log, DR_LOG_DEBUG, "chunk",
                "collection=%s shard=%s chunk=%lld bytes=%lld documents=%lld min=%s",
                dr_json_get_text(row, "collection"), dr_json_get_text(row, "shard"),
                dr_json_get_integer(row, "chunk"), dr_json_get_integer(row, "bytes"),
                dr_json_get_integer(row, "documents"), range == NULL ? "?" : range);
-        dr_free(range);
     }
     json_array_foreach(json_object_get(chunks, "shards"), i, row)
     {
@@ -238,8 +225,7 @@ void dr_cli_log_plan(struct dr_cli *c, const struct dr_plan *plan)
 
 enum dr_code dr_cli_say_nothing_due(struct dr_cli *c, json_t *result, struct dr_err *err)
 {
-    struct dr_str line;
-    dr_str_init(&line);
+    DR_AUTO(str) struct dr_str line = {0};
     if (c->is_json || c->is_quiet) {
         dr_plan_print_scope(json_object_get(result, "scope"), "warning", &line);
     } else {
@@ -247,6 +233,5 @@ enum dr_code dr_cli_say_nothing_due(struct dr_cli *c, json_t *result, struct dr_
         dr_str_addc(&line, '\n');
     }
     (void)fputs(dr_str_text(&line), stderr);
-    dr_str_fini(&line);
     return c->is_json ? dr_cli_put_json(json_incref(result), err) : DR_OK;
 }

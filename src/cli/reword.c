@@ -118,12 +118,11 @@ static const char *reword_key(const struct dr_command *command, const char *text
 
 char *dr_cli_reword(const struct dr_command *command, const char *text, char *buf, size_t buf_bytes)
 {
-    struct dr_str out;
+    DR_AUTO(str) struct dr_str out = {0};
     if (command == NULL || strstr(command->args, "JOB") != NULL) {
         dr_copy_text(buf, buf_bytes, text);
         return buf;
     }
-    dr_str_init(&out);
     for (const char *at = reword_place(command, text, &out); *at != '\0';) {
         const char *rest = *at == '"' ? reword_key(command, text, at, &out) : NULL;
         if (rest != NULL) {
@@ -133,6 +132,5 @@ char *dr_cli_reword(const struct dr_command *command, const char *text, char *bu
         }
     }
     dr_copy_text(buf, buf_bytes, out.is_short ? text : dr_str_text(&out));
-    dr_str_fini(&out);
     return buf;
 }

@@ -16,18 +16,16 @@
 
 static enum dr_code read_fit(const struct dr_args *a, json_t *fit, struct dr_err *err)
 {
-    json_t *given = json_object();
-    enum dr_code rc = given == NULL ? dr_fail_nomem(err) : DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < a->given_count; i++) {
+    DR_AUTO(json) json_t *given = json_object();
+    if (given == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (uint32_t i = 0; i < a->given_count; i++) {
         if (a->given[i].option->is_many) {
-            rc = dr_draft_give(given, a->given[i].option, a->given[i].text, err);
+            DR_TRY(dr_draft_give(given, a->given[i].option, a->given[i].text, err));
         }
     }
-    if (rc == DR_OK) {
-        rc = dr_draft_fit(given, fit, err);
-    }
-    json_decref(given);
-    return rc;
+    return dr_draft_fit(given, fit, err);
 }
 
 /* `given` keeps what the request points to. */
@@ -73,10 +71,7 @@ static enum dr_code dry_run(struct dr_cli *c, const struct dr_rollback *r, int *
 {
     json_t *preview = NULL;
     struct dr_str out = {0};
-    enum dr_code rc = dr_rollback_preview(r, DR_RESTORE_DRY_RUN, &preview, &c->place, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_rollback_preview(r, DR_RESTORE_DRY_RUN, &preview, &c->place, err));
     *exit_out = dr_json_get_flag(preview, "complete") ? DR_EXIT_DONE : DR_EXIT_BLOCKED;
     if (c->is_json) {
         return dr_cli_put_json(preview, err);
@@ -90,8 +85,8 @@ static enum dr_code dry_run(struct dr_cli *c, const struct dr_rollback *r, int *
  * not prevent the wish. Rows that need an option are never written without it. */
 static void show_differences(const struct dr_cli *c, const struct dr_rollback *r)
 {
-    json_t *preview = NULL;
-    struct dr_str lines = {0};
+    DR_AUTO(json) json_t *preview = NULL;
+    DR_AUTO(str) struct dr_str lines = {0};
     struct dr_err ignored = {0};
     enum dr_place place = DR_AT_NOTHING;
     if (dr_op_status_is_resting(r->op.status) && r->op.items_done > 0 &&
@@ -99,31 +94,27 @@ static void show_differences(const struct dr_cli *c, const struct dr_rollback *r
         dr_rollback_print_differences(preview, !c->is_quiet, &lines);
         (void)fputs(dr_str_text(&lines), stderr);
     }
-    dr_str_fini(&lines);
-    json_decref(preview);
 }
 
 /* Also with --quiet, since a script would otherwise take these items to be back. */
 static void say_later(const json_t *causes, int64_t op_id)
 {
-    struct dr_str line = {0};
+    DR_AUTO(str) struct dr_str line = {0};
     dr_rollback_print_later(causes, op_id, &line);
     (void)fputs(dr_str_text(&line), stderr);
-    dr_str_fini(&line);
 }
 
 /* Whether a new round would change neither the store nor the result. */
 static enum dr_code is_all_back(struct dr_cli *c, const struct dr_rollback *r, bool *is_out,
                                 struct dr_err *err)
 {
-    json_t *preview = NULL;
+    DR_AUTO(json) json_t *preview = NULL;
     enum dr_code rc = dr_rollback_preview(r, DR_RESTORE_DRY_RUN, &preview, &c->place, err);
     *is_out = dr_json_get_flag(preview, "complete") &&
               dr_json_get_integer(json_object_get(preview, "items"), "missing") == 0;
     if (*is_out) {
         say_later(json_object_get(preview, "causes"), r->op.id);
     }
-    json_decref(preview);
     return rc;
 }
 
@@ -139,9 +130,10 @@ static enum dr_code is_needless(struct dr_cli *c, const struct dr_rollback *r, b
     }
     enum dr_code rc = dr_queue_can_repeat(c->queue, r->op.id, &can_repeat, err);
     *is_out = r->is_stop || !can_repeat;
-    if (rc != DR_OK || *is_out || r->op.status != DR_O_ROLLED_BACK || r->has_new_fit ||
-        r->has_new_url || c->is_yes || dr_cli_has_terminal(c)) {
-        return rc;
+    DR_TRY(rc);
+    if (*is_out || r->op.status != DR_O_ROLLED_BACK || r->has_new_fit || r->has_new_url ||
+        c->is_yes || dr_cli_has_terminal(c)) {
+        return DR_OK;
     }
     return is_all_back(c, r, is_out, err);
 }
@@ -152,15 +144,13 @@ static enum dr_code is_needless(struct dr_cli *c, const struct dr_rollback *r, b
  * and the purge never runs at the rollback's rate. */
 static enum dr_code throttle_undo(struct dr_cli *c, int64_t op_id, struct dr_err *err)
 {
-    json_t *whole = NULL;
-    json_t *changes = NULL;
-    enum dr_code rc = dr_cli_tuning_options(c, &changes, err);
-    if (rc == DR_OK && changes != NULL) {
-        rc = dr_steer_tune(c->queue, op_id, changes, "rollback", c->who, &whole, err);
+    DR_AUTO(json) json_t *whole = NULL;
+    DR_AUTO(json) json_t *changes = NULL;
+    DR_TRY(dr_cli_tuning_options(c, &changes, err));
+    if (changes != NULL) {
+        DR_TRY(dr_steer_tune(c->queue, op_id, changes, "rollback", c->who, &whole, err));
     }
-    json_decref(whole);
-    json_decref(changes);
-    return rc;
+    return DR_OK;
 }
 
 static void say_if_owner_is_busy(struct dr_cli *c, int64_t op_id)
@@ -177,11 +167,12 @@ static void say_if_owner_is_busy(struct dr_cli *c, int64_t op_id)
 static enum dr_code undo_to_the_end(struct dr_cli *c, int64_t op_id, struct dr_err *err)
 {
     bool is_ended = false;
-    enum dr_code rc = throttle_undo(c, op_id, err);
-    if (rc == DR_OK && c->served != NULL) {
+    DR_TRY(throttle_undo(c, op_id, err));
+    if (c->served != NULL) {
         c->served->follow_id = op_id;
         return DR_OK;
     }
+    enum dr_code rc = DR_OK;
     while (rc == DR_OK && !is_ended) {
         c->place = DR_AT_DATA;
         rc = dr_queue_own(c->queue, err);
@@ -201,11 +192,11 @@ static enum dr_code undo_to_the_end(struct dr_cli *c, int64_t op_id, struct dr_e
 static enum dr_code judge_part(struct dr_cli *c, int64_t op_id, int *exit_out, struct dr_err *err)
 {
     struct dr_op op;
-    enum dr_code rc = dr_queue_op(c->queue, op_id, &op, err);
-    if (rc == DR_OK && *exit_out == DR_EXIT_EARLY) {
+    DR_TRY(dr_queue_op(c->queue, op_id, &op, err));
+    if (*exit_out == DR_EXIT_EARLY) {
         *exit_out = op.items_misfit + op.items_damaged > 0 ? DR_EXIT_BLOCKED : DR_EXIT_DONE;
     }
-    return rc;
+    return DR_OK;
 }
 
 static void count_cause(void *causes, const json_t *line)
@@ -220,13 +211,12 @@ enum dr_code dr_cli_conclude_rollback(struct dr_cli *c, int64_t op_id, int *exit
                                       struct dr_err *err)
 {
     struct dr_err ignored = {0};
-    json_t *causes = json_object();
-    enum dr_code rc = dr_cli_conclude(c, op_id, true, exit_out, err);
-    if (rc == DR_OK && dr_conflicts_each(c->queue, op_id, count_cause, causes, &ignored) == DR_OK) {
+    DR_AUTO(json) json_t *causes = json_object();
+    DR_TRY(dr_cli_conclude(c, op_id, true, exit_out, err));
+    if (dr_conflicts_each(c->queue, op_id, count_cause, causes, &ignored) == DR_OK) {
         say_later(causes, op_id);
     }
-    json_decref(causes);
-    return rc == DR_OK && dr_args_has(c->args, "to") ? judge_part(c, op_id, exit_out, err) : rc;
+    return dr_args_has(c->args, "to") ? judge_part(c, op_id, exit_out, err) : DR_OK;
 }
 
 static enum dr_code roll_back(struct dr_cli *c, const struct dr_rollback *r, int *exit_out,
@@ -235,29 +225,22 @@ static enum dr_code roll_back(struct dr_cli *c, const struct dr_rollback *r, int
     const struct dr_op *op = &r->op;
     const struct dr_cli_reason reason = dr_cli_reason(c);
     bool is_over = false;
-    enum dr_code rc = is_needless(c, r, &is_over, err);
-    if (rc == DR_OK && is_over) {
+    DR_TRY(is_needless(c, r, &is_over, err));
+    if (is_over) {
         dr_cli_catch_up_records(c);
         return dr_cli_conclude(c, op->id, true, exit_out, err);
     }
-    if (rc == DR_OK) {
-        show_differences(c, r);
-    }
+    show_differences(c, r);
     bool is_approved = op->wish == DR_WISH_ROLLBACK && op->status != DR_O_ROLLED_BACK &&
                        r->to_step == 0 && !r->has_new_fit && !r->has_new_url;
-    if (rc == DR_OK && !is_approved) {
-        rc = dr_cli_approve_rollback(c, op, r->to_step, err);
+    if (!is_approved) {
+        DR_TRY(dr_cli_approve_rollback(c, op, r->to_step, err));
     }
-    if (rc == DR_OK) {
-        c->place = DR_AT_DATA;
-        rc = dr_rollback_ask(
-            r, c->who, reason.text[0] == '\0' && r->is_stop ? "stop --now" : reason.text, err);
-    }
-    if (rc == DR_OK) {
-        rc = undo_to_the_end(c, op->id, err);
-    }
-    return rc == DR_OK && c->served == NULL ? dr_cli_conclude_rollback(c, op->id, exit_out, err)
-                                            : rc;
+    c->place = DR_AT_DATA;
+    DR_TRY(dr_rollback_ask(r, c->who,
+                           reason.text[0] == '\0' && r->is_stop ? "stop --now" : reason.text, err));
+    DR_TRY(undo_to_the_end(c, op->id, err));
+    return c->served == NULL ? dr_cli_conclude_rollback(c, op->id, exit_out, err) : DR_OK;
 }
 
 static enum dr_code run(struct dr_cli *c, bool is_stop, int *exit_out, struct dr_err *err)
@@ -265,7 +248,7 @@ static enum dr_code run(struct dr_cli *c, bool is_stop, int *exit_out, struct dr
     struct dr_rollback_request request;
     struct dr_rollback r = {0};
     struct dr_op op;
-    json_t *given = json_object();
+    DR_AUTO(json) json_t *given = json_object();
     enum dr_code rc = read_request(c->args, given, &request, err);
     request.is_stop = is_stop;
     if (rc == DR_OK) {
@@ -279,7 +262,6 @@ static enum dr_code run(struct dr_cli *c, bool is_stop, int *exit_out, struct dr
                                              : roll_back(c, &r, exit_out, err);
     }
     dr_rollback_fini(&r);
-    json_decref(given);
     return rc;
 }
 

@@ -24,7 +24,7 @@ static bool is_planned_by_daemon(struct dr_cli *c, const json_t *job)
 static enum dr_code plan_at_daemon(struct dr_cli *c, json_t *job, const char *name,
                                    int64_t *op_id_out, struct dr_err *err)
 {
-    json_t *op = NULL;
+    DR_AUTO(json) json_t *op = NULL;
     enum dr_code rc = dr_job_resolve_node_paths(job, err);
     if (rc == DR_OK) {
         rc = dr_cli_send_job(c, job, name, &op, err);
@@ -34,7 +34,6 @@ static enum dr_code plan_at_daemon(struct dr_cli *c, json_t *job, const char *na
                 c->owner.url);
     }
     *op_id_out = dr_json_get_integer(op, "id");
-    json_decref(op);
     return rc;
 }
 
@@ -56,16 +55,13 @@ enum dr_code dr_cli_submit(struct dr_cli *c, int *exit_out, struct dr_err *err)
     char holder[DR_NAME_BYTES];
     json_t *job = NULL;
     int64_t op_id = 0;
-    enum dr_code rc = dr_cli_load_job(c, c->word[0], &job, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_cli_load_job(c, c->word[0], &job, err));
     if (c->server != NULL) {
         return dr_cli_submit_there(c, job, c->word[0], err);
     }
-    rc = enqueue(c, job, c->word[0], false, &op_id, err);
-    if (rc != DR_OK || op_id == 0) {
-        return rc;
+    DR_TRY(enqueue(c, job, c->word[0], false, &op_id, err));
+    if (op_id == 0) {
+        return DR_OK;
     }
     if (!dr_queue_is_owned(c->queue, holder, sizeof holder)) {
         dr_cli_say_unowned(c, "run", op_id);
@@ -80,13 +76,8 @@ enum dr_code dr_cli_submit(struct dr_cli *c, int *exit_out, struct dr_err *err)
 enum dr_code dr_cli_plan(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     json_t *job = NULL;
-    enum dr_code rc = dr_cli_check_sample(c, true, err);
-    if (rc == DR_OK) {
-        rc = dr_cli_load_job(c, c->word[0], &job, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_cli_check_sample(c, true, err));
+    DR_TRY(dr_cli_load_job(c, c->word[0], &job, err));
     return c->server != NULL ? dr_cli_plan_there(c, job, c->word[0], exit_out, err)
                              : dr_cli_show_plan(c, job, c->word[0], err);
 }
@@ -100,11 +91,9 @@ static enum dr_code follow_owner(struct dr_cli *c, int64_t op_id, struct dr_err 
                c->owner.is_daemon
                    ? ". To return at once use drover submit; from another machine, --server URL"
                    : "");
-    enum dr_code rc = dr_cli_follow(c, op_id, true, &is_ended, err);
-    if (rc == DR_OK) {
-        dr_cli_say_account(c, op_id);
-    }
-    return rc;
+    DR_TRY(dr_cli_follow(c, op_id, true, &is_ended, err));
+    dr_cli_say_account(c, op_id);
+    return DR_OK;
 }
 
 /* Runs the operation to its end, prints the result, and always writes the report. */
@@ -141,17 +130,17 @@ enum dr_code dr_cli_run_job(struct dr_cli *c, json_t *job, const char *name, int
     if (c->is_dry_run || dr_args_has(c->args, "rehearse")) {
         return dr_cli_try_job(c, job, name, exit_out, err);
     }
-    rc = enqueue(c, job, name, true, &op_id, err);
-    if (rc == DR_OK && op_id == 0) {
+    DR_TRY(enqueue(c, job, name, true, &op_id, err));
+    if (op_id == 0) {
         dr_cli_tend_archives(c);
     }
-    if (rc != DR_OK || op_id == 0) {
-        return rc;
+    if (op_id == 0) {
+        return DR_OK;
     }
     if (!c->is_following) { /* a repeat, or a job that the daemon planned, has not asked yet */
-        rc = dr_cli_own_or_join(c, NULL, err);
+        DR_TRY(dr_cli_own_or_join(c, NULL, err));
     }
-    return rc == DR_OK ? work_on(c, op_id, exit_out, err) : rc;
+    return work_on(c, op_id, exit_out, err);
 }
 
 static bool is_over(const struct dr_op *op)
@@ -172,39 +161,32 @@ static enum dr_code run_op(struct dr_cli *c, int *exit_out, struct dr_err *err)
                            job_only[i], c->word[0]);
         }
     }
-    enum dr_code rc = dr_cli_check_report(c, err);
-    if (rc == DR_OK && c->server != NULL) {
+    DR_TRY(dr_cli_check_report(c, err));
+    if (c->server != NULL) {
         return dr_cli_forward(c, NULL, exit_out, err);
     }
-    if (rc == DR_OK) {
-        rc = dr_cli_op(c, &op, err);
-    }
-    if (rc == DR_OK && is_over(&op)) {
+    DR_TRY(dr_cli_op(c, &op, err));
+    enum dr_code rc = DR_OK;
+    if (is_over(&op)) {
         dr_cli_catch_up_records(c);
         rc = dr_cli_conclude(c, op.id, false, exit_out, err);
         return dr_cli_report_op(c, op.id, rc, *exit_out, err);
     }
-    if (rc == DR_OK && !op.is_archive_expired) {
-        rc = dr_secrecy_check(c->queue, &op, err);
+    if (!op.is_archive_expired) {
+        DR_TRY(dr_secrecy_check(c->queue, &op, err));
     }
-    if (rc == DR_OK) {
-        rc = dr_cli_approve_op(c, &op, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_cli_own_or_join(c, &op, err);
-    }
-    if (rc == DR_OK) {
-        dr_custody_compare_mark(c->queue, true);
-        rc = dr_queue_op(c->queue, op.id, &op,
-                         err); /* its state may have changed during the prompt */
-    }
-    if (rc == DR_OK && op.wish == DR_WISH_ROLLBACK) {
+    DR_TRY(dr_cli_approve_op(c, &op, err));
+    DR_TRY(dr_cli_own_or_join(c, &op, err));
+    dr_custody_compare_mark(c->queue, true);
+    DR_TRY(
+        dr_queue_op(c->queue, op.id, &op, err)); /* its state may have changed during the prompt */
+    if (op.wish == DR_WISH_ROLLBACK) {
         dr_cli_say(c, "operation %lld is being rolled back (asked by %s); continuing the rollback",
                    (long long)op.id, op.wish_by);
-    } else if (rc == DR_OK && op.wish != DR_WISH_RUN) {
-        rc = dr_queue_wish(c->queue, op.id, DR_WISH_RUN, c->who, "drover run", err);
+    } else if (op.wish != DR_WISH_RUN) {
+        DR_TRY(dr_queue_wish(c->queue, op.id, DR_WISH_RUN, c->who, "drover run", err));
     }
-    return rc == DR_OK ? work_on(c, op.id, exit_out, err) : rc;
+    return work_on(c, op.id, exit_out, err);
 }
 
 enum dr_code dr_cli_run(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -213,16 +195,14 @@ enum dr_code dr_cli_run(struct dr_cli *c, int *exit_out, struct dr_err *err)
     if (dr_cli_names_operation(c)) {
         return run_op(c, exit_out, err);
     }
-    enum dr_code rc = dr_cli_load_job(c, c->word[0], &job, err);
-    return rc == DR_OK ? dr_cli_run_job(c, job, c->word[0], exit_out, err) : rc;
+    DR_TRY(dr_cli_load_job(c, c->word[0], &job, err));
+    return dr_cli_run_job(c, job, c->word[0], exit_out, err);
 }
 
 enum dr_code dr_cli_work(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     bool is_forever = dr_args_has(c->args, "forever");
-    enum dr_code rc = dr_cli_queue(c, !is_forever, err);
-    if (rc == DR_OK) {
-        rc = dr_cli_own(c, err);
-    }
-    return rc == DR_OK ? dr_cli_pool(c, 0, is_forever, err) : rc;
+    DR_TRY(dr_cli_queue(c, !is_forever, err));
+    DR_TRY(dr_cli_own(c, err));
+    return dr_cli_pool(c, 0, is_forever, err);
 }

@@ -31,10 +31,9 @@ static bool has_open_ended_url(const json_t *job)
 static bool names_a_store(json_t *job)
 {
     struct dr_err unknown = {0};
-    json_t *copy = json_copy(job);
+    DR_AUTO(json) json_t *copy = json_copy(job);
     dr_named_clear();
     const bool has_name = json_is_object(copy) && dr_logins_record_names(copy, &unknown) != DR_OK;
-    json_decref(copy);
     return has_name;
 }
 
@@ -71,7 +70,7 @@ static enum dr_code confirm_job(struct dr_cli *c, json_t *job, const char *name,
 {
     char what[WHAT_BYTES];
     struct dr_prepared p;
-    json_t *scope = NULL;
+    DR_AUTO(json) json_t *scope = NULL;
     enum dr_code rc = dr_cli_parse_job(c, json_incref(job), name, &p, err);
     if (rc == DR_OK) {
         rc = dr_plan_scope_of_request(p.request, &scope, err);
@@ -82,7 +81,6 @@ static enum dr_code confirm_job(struct dr_cli *c, json_t *job, const char *name,
                        target);
         rc = dr_cli_confirm_scope(c, scope, what, target, err);
     }
-    json_decref(scope);
     dr_prepared_fini(&p);
     return rc;
 }
@@ -91,26 +89,24 @@ static enum dr_code confirm_job(struct dr_cli *c, json_t *job, const char *name,
 static enum dr_code call_with_job(struct dr_cli *c, json_t *job, const char *name,
                                   json_t **output_out, int *exit_out, struct dr_err *err)
 {
-    json_t *body = NULL;
-    enum dr_code rc = dr_cli_call_body(c, &body, err);
-    if (rc == DR_OK) {
-        dr_json_put(&body, "job", json_incref(job));
-        dr_json_put(&body, "job_name", dr_show_text_json(name));
-        rc = body == NULL ? dr_fail_nomem(err) : dr_cli_call(c, body, output_out, exit_out, err);
+    DR_AUTO(json) json_t *body = NULL;
+    DR_TRY(dr_cli_call_body(c, &body, err));
+    dr_json_put(&body, "job", json_incref(job));
+    dr_json_put(&body, "job_name", dr_show_text_json(name));
+    if (body == NULL) {
+        return dr_fail_nomem(err);
     }
-    json_decref(body);
-    return rc;
+    return dr_cli_call(c, body, output_out, exit_out, err);
 }
 
 enum dr_code dr_cli_plan_there(struct dr_cli *c, json_t *job, const char *name, int *exit_out,
                                struct dr_err *err)
 {
-    json_t *output = NULL;
+    DR_AUTO(json) json_t *output = NULL;
     enum dr_code rc = check_job(c, job, name, err);
     if (rc == DR_OK) {
         rc = call_with_job(c, job, name, &output, exit_out, err);
     }
-    json_decref(output);
     json_decref(job);
     return rc;
 }
@@ -120,7 +116,7 @@ enum dr_code dr_cli_plan_there(struct dr_cli *c, json_t *job, const char *name, 
 static enum dr_code confirm_plan(struct dr_cli *c, json_t *job, const char *name, bool *is_due_out,
                                  struct dr_err *err)
 {
-    json_t *output = NULL;
+    DR_AUTO(json) json_t *output = NULL;
     int exit_code = 0;
     enum dr_code rc = call_with_job(c, job, name, &output, &exit_code, err);
     if (json_is_object(json_object_get(output, "question"))) {
@@ -131,13 +127,12 @@ static enum dr_code confirm_plan(struct dr_cli *c, json_t *job, const char *name
     } else {
         *is_due_out = json_is_integer(json_object_get(output, "follow")); /* a repeat */
     }
-    json_decref(output);
     return rc;
 }
 
 static enum dr_code say_stored(struct dr_cli *c, int64_t op_id, struct dr_err *err)
 {
-    json_t *body = NULL;
+    DR_AUTO(json) json_t *body = NULL;
     int exit_code = 0;
     enum dr_code rc = dr_cli_call_body(c, &body, err);
     if (rc == DR_OK) {
@@ -146,7 +141,6 @@ static enum dr_code say_stored(struct dr_cli *c, int64_t op_id, struct dr_err *e
     if (rc != DR_OK) {
         dr_wrap(err, "operation %lld is stored", (long long)op_id);
     }
-    json_decref(body);
     return rc;
 }
 
@@ -163,10 +157,7 @@ static enum dr_code post_job(struct dr_cli *c, json_t *job, json_t **op_out, str
                                            .is_repeatable = true,
                                            .is_slow = true};
     const dr_mono_ms begin = dr_mono_now();
-    enum dr_code rc = dr_cli_request(c, &request, op_out, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_cli_request(c, &request, op_out, err));
     if (json_object_get(*op_out, "target") == NULL) {
         return dr_fail(err, DR_UNREACHABLE, "POST /operations: this is not an answer from drover");
     }
@@ -177,8 +168,8 @@ static enum dr_code post_job(struct dr_cli *c, json_t *job, json_t **op_out, str
     if (id_of(*op_out) != 0) {
         return c->has_commands ? say_stored(c, id_of(*op_out), err) : DR_OK;
     }
-    rc = dr_cli_report_nothing_due(c, *op_out, (uint64_t)(dr_mono_now() - begin), err);
-    return rc == DR_OK ? dr_cli_say_nothing_due(c, *op_out, err) : rc;
+    DR_TRY(dr_cli_report_nothing_due(c, *op_out, (uint64_t)(dr_mono_now() - begin), err));
+    return dr_cli_say_nothing_due(c, *op_out, err);
 }
 
 enum dr_code dr_cli_send_job(struct dr_cli *c, json_t *job, const char *name, json_t **op_out,
@@ -186,17 +177,17 @@ enum dr_code dr_cli_send_job(struct dr_cli *c, json_t *job, const char *name, js
 {
     bool is_due = true;
     *op_out = NULL;
-    enum dr_code rc = check_job(c, job, name, err);
-    if (rc == DR_OK && !c->is_yes) {
-        rc = confirm_plan(c, job, name, &is_due, err);
+    DR_TRY(check_job(c, job, name, err));
+    if (!c->is_yes) {
+        DR_TRY(confirm_plan(c, job, name, &is_due, err));
     }
-    return rc == DR_OK && is_due ? post_job(c, job, op_out, err) : rc;
+    return is_due ? post_job(c, job, op_out, err) : DR_OK;
 }
 
 enum dr_code dr_cli_submit_there(struct dr_cli *c, json_t *job, const char *name,
                                  struct dr_err *err)
 {
-    json_t *op = NULL;
+    DR_AUTO(json) json_t *op = NULL;
     enum dr_code rc = dr_cli_send_job(c, job, name, &op, err);
     const int64_t id = id_of(op);
     if (rc == DR_OK && id != 0 && c->is_json) {
@@ -205,7 +196,6 @@ enum dr_code dr_cli_submit_there(struct dr_cli *c, json_t *job, const char *name
     } else if (rc == DR_OK && id != 0) {
         (void)printf("operation %lld\n", (long long)id);
     }
-    json_decref(op);
     json_decref(job);
     return rc;
 }
@@ -216,27 +206,24 @@ static enum dr_code conclude_here(struct dr_cli *c, json_t *answer, int *exit_ou
 {
     char count[32];
     struct dr_op op;
-    enum dr_code rc = dr_cli_op_of_json(answer, &op, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_cli_op_of_json(answer, &op, err));
     dr_cli_say(c, "operation %lld at the daemon is %s: %s %s done%s%s", (long long)op.id,
                dr_op_status_name(op.status), dr_human_count(op.items_done, count, sizeof count),
                dr_kinds_words(dr_json_get_string(answer, "kind"))->items,
                op.wish_reason[0] != '\0' ? "; " : "", op.wish_reason);
     *exit_out = (int)dr_exit_of_op(&op, false);
-    rc = c->is_json ? dr_cli_put_json(json_incref(answer), err) : DR_OK;
-    if (rc == DR_OK && dr_args_has(c->args, "report")) {
-        rc = dr_fail(err, DR_UNSUPPORTED, "--report: this daemon is too old to send a report");
+    DR_TRY(c->is_json ? dr_cli_put_json(json_incref(answer), err) : DR_OK);
+    if (dr_args_has(c->args, "report")) {
+        return dr_fail(err, DR_UNSUPPORTED, "--report: this daemon is too old to send a report");
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_cli_run_there(struct dr_cli *c, json_t *job, const char *name, int *exit_out,
                               struct dr_err *err)
 {
-    json_t *op = NULL;
-    json_t *body = NULL;
+    DR_AUTO(json) json_t *op = NULL;
+    DR_AUTO(json) json_t *body = NULL;
     enum dr_code rc = dr_cli_send_job(c, job, name, &op, err);
     const int64_t id = id_of(op);
     if (rc != DR_OK || id == 0) {
@@ -254,8 +241,6 @@ enum dr_code dr_cli_run_there(struct dr_cli *c, json_t *job, const char *name, i
         rc = dr_cli_call_about(c, body, "ended", id, exit_out, err);
     }
 out:
-    json_decref(body);
-    json_decref(op);
     json_decref(job);
     return rc;
 }

@@ -273,23 +273,18 @@ static enum dr_code own_folder(struct dr_cli *c, bool *has_catalog_out, struct d
     const size_t count = sizeof catalog_options / sizeof catalog_options[0];
     struct dr_err lack = {0};
     *has_catalog_out = !dr_args_has(c->args, "no-catalog");
-    enum dr_code rc = dr_cli_queue(c, false, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_cli_queue(c, false, err));
     if (!dr_queue_is_shared(c->queue) || given_of(c->args, catalog_options, count) != NULL) {
-        rc = dr_cli_own_folder(c, err);
+        DR_TRY(dr_cli_own_folder(c, err));
     } else if (*has_catalog_out) {
         *has_catalog_out = dr_cli_own_folder(c, &lack) == DR_OK;
     }
-    if (rc == DR_OK) {
-        c->place = DR_AT_NOTHING;
-        rc = dr_cli_log(c, DR_LOG_INFO, err);
-    }
-    if (rc == DR_OK && lack.code != DR_OK) {
+    c->place = DR_AT_NOTHING;
+    DR_TRY(dr_cli_log(c, DR_LOG_INFO, err));
+    if (lack.code != DR_OK) {
         dr_log_err(c->log, DR_LOG_WARN, "this daemon has no catalog of sharded tables", &lack);
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code read_tls(const struct dr_args *a, char **cert_out, char **key_out,
@@ -308,8 +303,8 @@ static enum dr_code read_tls(const struct dr_args *a, char **cert_out, char **ke
     if (cert == NULL) {
         return DR_OK;
     }
-    enum dr_code rc = dr_file_load(cert, PEM_BYTES_MAX, cert_out, &bytes, err);
-    return rc == DR_OK ? dr_file_load(key, PEM_BYTES_MAX, key_out, &bytes, err) : rc;
+    DR_TRY(dr_file_load(cert, PEM_BYTES_MAX, cert_out, &bytes, err));
+    return dr_file_load(key, PEM_BYTES_MAX, key_out, &bytes, err);
 }
 
 /* What is read before the data folder is touched. */
@@ -322,11 +317,11 @@ struct access {
 static enum dr_code read_access(const struct dr_args *a, struct access *out, struct dr_err *err)
 {
     const char *token_file = dr_args_text(a, "peer-token-file", NULL);
-    enum dr_code rc = read_allowed_hosts(a, &out->allowed_hosts, err);
-    if (rc == DR_OK && token_file != NULL) {
-        rc = dr_cli_read_token("peer-token-file", token_file, &out->peer_token, err);
+    DR_TRY(read_allowed_hosts(a, &out->allowed_hosts, err));
+    if (token_file != NULL) {
+        DR_TRY(dr_cli_read_token("peer-token-file", token_file, &out->peer_token, err));
     }
-    return rc == DR_OK ? read_tls(a, &out->tls_cert, &out->tls_key, err) : rc;
+    return read_tls(a, &out->tls_cert, &out->tls_key, err);
 }
 
 static void forget_access(struct access *given)

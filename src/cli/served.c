@@ -147,13 +147,8 @@ static enum dr_code run(struct request *r, int *exit_out, struct dr_err *err)
     struct dr_cli *c = &r->cli;
     const struct dr_command_call *call = r->served.call;
     const struct dr_reach *reach = dr_reach_of(c->command);
-    enum dr_code rc = check_way(r, err);
-    if (rc == DR_OK) {
-        rc = dr_reach_check_roles(c, &r->args, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(check_way(r, err));
+    DR_TRY(dr_reach_check_roles(c, &r->args, err));
     if (r->ended_id != 0) {
         return conclude(c, r->ended_id, exit_out, err);
     }
@@ -161,10 +156,7 @@ static enum dr_code run(struct request *r, int *exit_out, struct dr_err *err)
         return dr_cli_say_stored(c, r->stored_id, err);
     }
     if ((reach->is_heavy || c->is_dry_run) && !dr_cli_names_operation(c)) {
-        rc = call->take_turn(call->call, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
+        DR_TRY(call->take_turn(call->call, err));
     }
     return r->job != NULL ? dr_cli_plan_for_client(c, json_incref((json_t *)r->job), r->job_name,
                                                    exit_out, err)
@@ -242,7 +234,7 @@ enum dr_code dr_cli_serve_command(const struct dr_command_call *call, json_t **o
                                   struct dr_err *err)
 {
     int exit_code = DR_EXIT_DONE;
-    struct request *r = dr_calloc(1, sizeof *r);
+    DR_AUTO(free) struct request *r = dr_calloc(1, sizeof *r);
     *out = NULL;
     if (r == NULL) {
         return dr_fail_nomem(err);
@@ -268,6 +260,5 @@ enum dr_code dr_cli_serve_command(const struct dr_command_call *call, json_t **o
     json_decref(r->served.question);
     json_decref(r->served.report);
     json_decref(r->served.export);
-    dr_free(r);
     return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
 }

@@ -34,16 +34,12 @@ static enum dr_code check_required(const struct dr_cli *c, struct dr_err *err)
 static enum dr_code build_job(const struct dr_cli *c, struct dr_draft *d, struct dr_err *err)
 {
     const struct dr_form *form = c->command->kind->form;
-    enum dr_code rc = dr_cli_has_kind_config(c)
-                          ? load_config(dr_args_text(c->args, "config", ""), &d->config, err)
-                          : check_required(c, err);
-    if (rc == DR_OK) {
-        rc = dr_cli_fill_job(c, d->given, d->job, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_cli_has_kind_config(c)
+               ? load_config(dr_args_text(c->args, "config", ""), &d->config, err)
+               : check_required(c, err));
+    DR_TRY(dr_cli_fill_job(c, d->given, d->job, err));
     json_t *words = NULL;
+    enum dr_code rc = DR_OK;
     if (form->takes_words && (rc = dr_cli_take_words(c, &words, err)) != DR_OK) {
         return rc;
     }
@@ -130,21 +126,19 @@ static enum dr_code answer_or_run(struct dr_cli *c, const struct dr_draft *d, in
                                   struct dr_err *err)
 {
     const struct dr_form *form = c->command->kind->form;
-    struct dr_str text = {0};
-    json_t *answer = NULL;
-    enum dr_code rc = DR_OK;
+    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(json) json_t *answer = NULL;
     if (form->answer != NULL) {
         dr_cli_hide_urls(c->args);
-        rc = form->answer(d, &answer, &text, err);
+        DR_TRY(form->answer(d, &answer, &text, err));
     }
-    if (rc == DR_OK && answer == NULL) {
-        rc = run_draft(c, d, exit_out, err);
-    } else if (rc == DR_OK) {
-        rc = c->is_json ? dr_cli_put_json(json_incref(answer), err) : dr_cli_put_text(&text, err);
+    if (answer == NULL) {
+        DR_TRY(run_draft(c, d, exit_out, err));
+    } else {
+        DR_TRY(c->is_json ? dr_cli_put_json(json_incref(answer), err)
+                          : dr_cli_put_text(&text, err));
     }
-    json_decref(answer);
-    dr_str_fini(&text);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_cli_short_form(struct dr_cli *c, int *exit_out, struct dr_err *err)

@@ -43,18 +43,17 @@ static enum dr_code refuse_local_archives(const struct dr_cli *c, struct dr_err 
 
 enum dr_code dr_cli_open_state(struct dr_cli *c, bool must_exist, struct dr_err *err)
 {
-    char *resolved = NULL;
+    DR_AUTO(secret) char *resolved = NULL;
     c->place = DR_AT_STORE;
-    enum dr_code rc = must_exist ? DR_OK : refuse_local_archives(c, err);
-    if (rc != DR_OK || c->queue != NULL) {
-        return rc;
+    DR_TRY(must_exist ? DR_OK : refuse_local_archives(c, err));
+    if (c->queue != NULL) {
+        return DR_OK;
     }
-    rc = dr_named_resolve(c->state_url, &resolved, err);
+    enum dr_code rc = dr_named_resolve(c->state_url, &resolved, err);
     if (rc == DR_OK) {
         rc = dr_queue_open_shared(resolved != NULL ? resolved : c->state_url, c->data_dir,
                                   must_exist, &c->queue, err);
     }
-    dr_text_wipe(resolved);
     c->context.queue = c->queue;
     if (rc == DR_OK) {
         dr_queue_legal_watch(c->queue)->archive_url = c->context.archive_url;

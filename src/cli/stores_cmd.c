@@ -51,7 +51,7 @@ enum dr_code dr_cli_stores(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     size_t i;
     json_t *store;
-    json_t *answer = dr_named_list();
+    DR_AUTO(json) json_t *answer = dr_named_list();
     json_t *list = json_object_get(answer, "stores");
     enum dr_code rc = list == NULL ? dr_fail_nomem(err) : DR_OK;
     json_array_foreach(list, i, store)
@@ -68,9 +68,6 @@ enum dr_code dr_cli_stores(struct dr_cli *c, int *exit_out, struct dr_err *err)
             rc = dr_fail_nomem(err);
         }
     }
-    if (rc == DR_OK) {
-        rc = c->is_json ? dr_cli_put_json(json_incref(answer), err) : print_table(list, err);
-    }
-    json_decref(answer);
-    return rc;
+    DR_TRY(rc);
+    return c->is_json ? dr_cli_put_json(json_incref(answer), err) : print_table(list, err);
 }

@@ -57,7 +57,7 @@ static enum dr_code search(struct dr_cli *c, enum dr_subject_detail detail, json
 static void warn(const struct dr_cli *c, const json_t *found)
 {
     const json_t *warnings = json_object_get(found, "warnings");
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     dr_subject_print_not_found(found, &text);
     if (text.len > 0) {
         dr_cli_say(c, "%s", text.data);
@@ -67,7 +67,6 @@ static void warn(const struct dr_cli *c, const json_t *found)
         dr_print_cell(&text, json_string_value(json_array_get(warnings, i)), 0, false);
         dr_cli_say(c, "warning: %s", dr_str_text(&text));
     }
-    dr_str_fini(&text);
 }
 
 static enum dr_code find(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -109,12 +108,11 @@ static void render(const json_t *report, const char *format, struct dr_str *out)
 static enum dr_code write_new(const char *path, const struct dr_str *text, struct dr_err *err)
 {
     int fd = -1;
-    enum dr_code rc = text->is_short ? dr_fail_nomem(err)
-                                     : dr_file_open(path, O_WRONLY | O_CREAT | O_EXCL, &fd, err);
-    if (rc != DR_OK) {
-        return rc;
+    if (text->is_short) {
+        return dr_fail_nomem(err);
     }
-    rc = dr_file_write_all(fd, path, text->data, text->len, err);
+    DR_TRY(dr_file_open(path, O_WRONLY | O_CREAT | O_EXCL, &fd, err));
+    enum dr_code rc = dr_file_write_all(fd, path, text->data, text->len, err);
     if (rc == DR_OK) {
         rc = dr_file_sync(fd, path, err);
     }
@@ -138,20 +136,17 @@ static enum dr_code write_files(struct dr_cli *c, const json_t *report, const ch
                            formats[i]);
         }
     }
-    enum dr_code rc = dr_dir_make(folder, err);
-    for (size_t i = 0; rc == DR_OK && i < FORMAT_COUNT; i++) {
-        struct dr_str text = {0};
+    DR_TRY(dr_dir_make(folder, err));
+    for (size_t i = 0; i < FORMAT_COUNT; i++) {
+        DR_AUTO(str) struct dr_str text = {0};
         render(report, formats[i], &text);
-        rc = write_new(path[i], &text, err);
-        dr_str_fini(&text);
+        DR_TRY(write_new(path[i], &text, err));
     }
-    if (rc == DR_OK && c->is_json) {
+    if (c->is_json) {
         return dr_cli_put_json(json_pack("{s:[s, s]}", "files", path[0], path[1]), err);
     }
-    if (rc == DR_OK) {
-        dr_cli_say(c, "wrote %s and %s", path[0], path[1]);
-    }
-    return rc;
+    dr_cli_say(c, "wrote %s and %s", path[0], path[1]);
+    return DR_OK;
 }
 
 static enum dr_code export_report(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -169,6 +164,7 @@ static enum dr_code export_report(struct dr_cli *c, int *exit_out, struct dr_err
         json_decref(people);
         return rc;
     }
+    DR_AUTO(json)
     json_t *report = json_pack("{s:O, s:s, s:O}", "about", json_array_get(people, 0), "created_at",
                                dr_wall_text(dr_wall_now(), when, sizeof when), "places",
                                json_object_get(found, "places"));
@@ -180,7 +176,6 @@ static enum dr_code export_report(struct dr_cli *c, int *exit_out, struct dr_err
         render(report, format, &text);
         rc = dr_cli_put_text(&text, err);
     }
-    json_decref(report);
     json_decref(found);
     json_decref(people);
     return rc;

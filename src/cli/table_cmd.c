@@ -75,24 +75,21 @@ static const json_t *find(const json_t *list, const char *name)
 /* A daemon returns full details for one table, but only summaries in the list. */
 static enum dr_code read_there(struct dr_cli *c, json_t **out, struct dr_err *err)
 {
-    struct dr_str path;
-    json_t *answer = NULL;
+    DR_AUTO(str) struct dr_str path = {0};
+    DR_AUTO(json) json_t *answer = NULL;
     bool is_one = c->word_count > 0;
     *out = NULL;
-    dr_str_init(&path);
     dr_str_add(&path, is_one ? "/tables/" : "/tables");
     dr_str_add_percent(&path, is_one ? c->word[0] : "");
-    enum dr_code rc = path.is_short
-                          ? dr_fail_nomem(err)
-                          : dr_cli_remote(c, "GET", dr_str_text(&path), NULL, &answer, err);
-    if (rc == DR_OK) {
-        *out = is_one ? json_pack("[O]", answer) : json_incref(json_object_get(answer, "tables"));
-        rc =
-            *out == NULL ? dr_fail(err, DR_INTERNAL, "the daemon's answer lists no tables") : DR_OK;
+    if (path.is_short) {
+        return dr_fail_nomem(err);
     }
-    json_decref(answer);
-    dr_str_fini(&path);
-    return rc;
+    DR_TRY(dr_cli_remote(c, "GET", dr_str_text(&path), NULL, &answer, err));
+    *out = is_one ? json_pack("[O]", answer) : json_incref(json_object_get(answer, "tables"));
+    if (*out == NULL) {
+        return dr_fail(err, DR_INTERNAL, "the daemon's answer lists no tables");
+    }
+    return DR_OK;
 }
 
 static enum dr_code read_tables(struct dr_cli *c, json_t **out, struct dr_err *err)
@@ -139,21 +136,17 @@ static enum dr_code show(struct dr_cli *c, const json_t *list, struct dr_err *er
 
 enum dr_code dr_cli_table_status(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    json_t *list = NULL;
-    enum dr_code rc = read_tables(c, &list, err);
-    if (rc == DR_OK) {
-        c->place = DR_AT_NOTHING;
-        rc = show(c, list, err);
-    }
-    json_decref(list);
-    return rc;
+    DR_AUTO(json) json_t *list = NULL;
+    DR_TRY(read_tables(c, &list, err));
+    c->place = DR_AT_NOTHING;
+    return show(c, list, err);
 }
 
 /* Prints where rows live, according to the data folder or a daemon. */
 static enum dr_code route_here(struct dr_cli *c, const json_t *ids, json_t **out,
                                struct dr_err *err)
 {
-    json_t *list = NULL;
+    DR_AUTO(json) json_t *list = NULL;
     enum dr_code rc = read_tables(c, &list, err);
     const json_t *t = rc == DR_OK ? find(list, c->word[0]) : NULL;
     c->place = DR_AT_NOTHING;
@@ -179,7 +172,6 @@ static enum dr_code route_here(struct dr_cli *c, const json_t *ids, json_t **out
             rc = dr_fail_nomem(err);
         }
     }
-    json_decref(list);
     if (rc != DR_OK) {
         json_decref(answer);
         return rc;
@@ -191,18 +183,15 @@ static enum dr_code route_here(struct dr_cli *c, const json_t *ids, json_t **out
 static enum dr_code route_there(struct dr_cli *c, const json_t *ids, json_t **out,
                                 struct dr_err *err)
 {
-    struct dr_str path;
-    json_t *body = json_pack("{s:O}", "ids", ids);
-    dr_str_init(&path);
+    DR_AUTO(str) struct dr_str path = {0};
+    DR_AUTO(json) json_t *body = json_pack("{s:O}", "ids", ids);
     dr_str_add(&path, "/tables/");
     dr_str_add_percent(&path, c->word[0]);
     dr_str_add(&path, "/route");
-    enum dr_code rc = body == NULL || path.is_short
-                          ? dr_fail_nomem(err)
-                          : dr_cli_remote(c, "POST", dr_str_text(&path), body, out, err);
-    dr_str_fini(&path);
-    json_decref(body);
-    return rc;
+    if (body == NULL || path.is_short) {
+        return dr_fail_nomem(err);
+    }
+    return dr_cli_remote(c, "POST", dr_str_text(&path), body, out, err);
 }
 
 static const char *holder_text(const json_t *holder)
@@ -222,9 +211,7 @@ enum dr_code dr_cli_table_route(struct dr_cli *c, int *exit_out, struct dr_err *
                                : route_here(c, ids, &answer, err);
     }
     json_decref(ids);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     if (c->is_json) {
         return dr_cli_put_json(answer, err);
     }

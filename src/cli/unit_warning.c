@@ -38,13 +38,12 @@ enum dr_code dr_cli_add_unit_warnings(const struct dr_cli *c, struct dr_request 
                                       struct dr_err *err)
 {
     char text[DR_UNIT_WARNING_BYTES];
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < c->args->given_count; i++) {
+    for (uint32_t i = 0; i < c->args->given_count; i++) {
         if (dr_cli_unit_warning(&c->args->given[i], text, sizeof text)) {
-            rc = dr_request_warn(r, err, "%s", text);
+            DR_TRY(dr_request_warn(r, err, "%s", text));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 static void print_section(const json_t *section, const char *path, const char *const *key)

@@ -15,8 +15,8 @@ enum dr_code dr_cli_conclude_watch(struct dr_cli *c, int64_t op_id, int *exit_ou
 {
     struct dr_op op;
     c->place = DR_AT_DATA;
-    enum dr_code rc = dr_queue_op(c->queue, op_id, &op, err);
-    return rc == DR_OK ? dr_cli_conclude(c, op_id, op.wish == DR_WISH_ROLLBACK, exit_out, err) : rc;
+    DR_TRY(dr_queue_op(c->queue, op_id, &op, err));
+    return dr_cli_conclude(c, op_id, op.wish == DR_WISH_ROLLBACK, exit_out, err);
 }
 
 static enum dr_code watch_one(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -27,19 +27,19 @@ static enum dr_code watch_one(struct dr_cli *c, int *exit_out, struct dr_err *er
     if (c->server != NULL) {
         return dr_cli_forward(c, NULL, exit_out, err);
     }
-    enum dr_code rc = dr_cli_op(c, &op, err);
-    if (rc == DR_OK && c->served != NULL) {
+    DR_TRY(dr_cli_op(c, &op, err));
+    if (c->served != NULL) {
         c->served->follow_id = op.id;
         return DR_OK;
     }
-    while (rc == DR_OK && !is_ended) {
-        rc = dr_cli_follow(c, op.id, false, &is_ended, err);
-        if (rc == DR_OK && !is_ended && !is_told) {
+    while (!is_ended) {
+        DR_TRY(dr_cli_follow(c, op.id, false, &is_ended, err));
+        if (!is_ended && !is_told) {
             is_told = true;
             dr_cli_say_unowned(c, "run", op.id);
         }
     }
-    return rc == DR_OK ? dr_cli_conclude_watch(c, op.id, exit_out, err) : rc;
+    return dr_cli_conclude_watch(c, op.id, exit_out, err);
 }
 
 struct table {
@@ -69,10 +69,9 @@ static enum dr_code add_to_table(void *arg, const struct dr_op *op, struct dr_er
         dr_show_op_line(op, t->now, &t->text);
         return DR_OK;
     }
-    json_t *one = dr_show_listed_op_json(t->queue, op, &t->page);
+    DR_AUTO(json) json_t *one = dr_show_listed_op_json(t->queue, op, &t->page);
     dr_str_add(&t->text, t->text.len == 0 ? "[\n  " : ",\n  ");
     const int bad = json_dump_callback(one, add_indented, &t->text, JSON_INDENT(2));
-    json_decref(one);
     return bad != 0 ? dr_fail_nomem(err) : DR_OK;
 }
 
@@ -110,7 +109,8 @@ static enum dr_code watch_all(struct dr_cli *c, int *exit_out, struct dr_err *er
     if (c->served != NULL) {
         return dr_cli_print_ops(c, "", &c->served->is_moving, err);
     }
-    enum dr_code rc = c->server != NULL ? DR_OK : dr_cli_queue(c, true, err);
+    DR_TRY(c->server != NULL ? DR_OK : dr_cli_queue(c, true, err));
+    enum dr_code rc = DR_OK;
     while (rc == DR_OK) {
         if (c->server != NULL) {
             (void)fputs(clear, stdout); /* it stays in the buffer until the table follows */

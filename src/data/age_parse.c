@@ -184,10 +184,7 @@ static enum dr_code read_groups(const char *path, const json_t *ages, struct dr_
     if (entry == NULL || names == NULL || age->group == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = read_entries(path, ages, a, entry, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(read_entries(path, ages, a, entry, err));
     qsort(entry, count, sizeof *entry, compare_tenants);
     for (size_t i = 1; i < count; i++) {
         if (compare_tenants(&entry[i - 1], &entry[i]) == 0) {
@@ -293,20 +290,19 @@ static enum dr_code read_limit(const json_t *object, const char *path, unsigned 
     }
     read_tenants(&jr, abilities, a, age);
     read_span(&jr, "age", a, age);
-    enum dr_code rc = dr_jr_finish(&jr);
-    if (rc == DR_OK && age->column == NULL && (abilities & DR_AGE_COLUMN) != 0) {
+    DR_TRY(dr_jr_finish(&jr));
+    if (age->column == NULL && (abilities & DR_AGE_COLUMN) != 0) {
         return dr_fail(err, DR_INPUT, "%s.column: missing; name the column with the time", path);
     }
-    if (rc == DR_OK && (abilities & DR_AGE_PLAIN_TYPES) != 0 &&
+    if ((abilities & DR_AGE_PLAIN_TYPES) != 0 &&
         (age->type == DR_TIME_OBJECT_ID || age->type == DR_TIME_JULIAN)) {
         return dr_fail(err, DR_INPUT, "%s.type: %s does not apply to this kind of job", path,
                        dr_time_type_name(age->type));
     }
-    if (rc == DR_OK && age->tenant != NULL && age->column != NULL &&
-        strcmp(age->tenant, age->column) == 0) {
+    if (age->tenant != NULL && age->column != NULL && strcmp(age->tenant, age->column) == 0) {
         return dr_fail(err, DR_INPUT, "%s.tenant: must differ from the column with the time", path);
     }
-    return rc;
+    return DR_OK;
 }
 
 /* "older_than": "30d" with "field" beside it. A number is seconds, and "m" is minutes. */

@@ -75,10 +75,7 @@ static enum dr_code add_term(struct dr_filter *f, const char *field, enum dr_fil
         }
         t->op = json_is_false(j) ? DR_F_NOT_NULL : DR_F_IS_NULL;
     } else {
-        enum dr_code rc = parse_values(j, a, t, where, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(parse_values(j, a, t, where, err));
     }
     f->term_count++;
     return DR_OK;
@@ -117,10 +114,7 @@ static enum dr_code parse_field(struct dr_filter *f, const char *field, const js
                 "filter.%s: unknown comparison \"%s\"; use one of eq ne lt le gt ge in is_null",
                 field, name);
         }
-        enum dr_code rc = add_term(f, field, op, value, a, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(add_term(f, field, op, value, a, err));
     }
     return DR_OK;
 }
@@ -145,10 +139,7 @@ enum dr_code dr_filter_parse(const json_t *j, struct dr_arena *a, const struct d
     json_t *value;
     json_object_foreach((json_t *)j, field, value)
     {
-        enum dr_code rc = parse_field(f, field, value, a, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(parse_field(f, field, value, a, err));
     }
     *out = f;
     return DR_OK;

@@ -124,7 +124,7 @@ static bool add_escape(struct parser *p, struct dr_str *to)
 static json_t *parse_string(struct parser *p)
 {
     const char quote = *p->at++;
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     bool is_valid = true;
     while (is_valid && *p->at != quote && *p->at != '\0' && *p->at != '\n') {
         if (*p->at++ == '\\') {
@@ -142,7 +142,6 @@ static json_t *parse_string(struct parser *p)
         p->at++;
         value = made(p, text.is_short ? NULL : json_string(dr_str_text(&text)));
     }
-    dr_str_fini(&text);
     return value;
 }
 
@@ -216,7 +215,7 @@ static json_t *parse_key(struct parser *p)
 
 static bool add_member(struct parser *p, json_t *object)
 {
-    json_t *key = parse_key(p);
+    DR_AUTO(json) json_t *key = parse_key(p);
     const char *name = json_string_value(key);
     json_t *value = NULL;
     if (name != NULL && json_object_get(object, name) != NULL) {
@@ -229,7 +228,6 @@ static bool add_member(struct parser *p, json_t *object)
     const bool is_added =
         value != NULL &&
         made(p, json_object_set_new(object, name, value) == 0 ? object : NULL) != NULL;
-    json_decref(key);
     return is_added;
 }
 
@@ -443,6 +441,7 @@ enum dr_code dr_mongosh_read(const char *name, const json_t *filter, dr_wall_ms 
                              struct dr_err *err)
 {
     const char *text = json_string_value(filter);
+    DR_AUTO(json)
     json_t *query = text != NULL ? parse_text(name, text, now, err) : json_deep_copy(filter);
     *out = NULL;
     if (query == NULL) {
@@ -455,6 +454,5 @@ enum dr_code dr_mongosh_read(const char *name, const json_t *filter, dr_wall_ms 
         rc = dr_fail_nomem(err);
     }
     *out = rc == DR_OK ? json_incref(query) : NULL;
-    json_decref(query);
     return rc;
 }

@@ -65,15 +65,17 @@ static enum dr_code convert_operand(const json_t *j, json_t **out, struct dr_err
         return convert_value(j, out, err);
     }
     *out = json_array();
-    enum dr_code rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(j); i++) {
+    if (*out == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (size_t i = 0; i < json_array_size(j); i++) {
         json_t *value = NULL;
-        rc = convert_value(json_array_get(j, i), &value, err);
-        if (rc == DR_OK && json_array_append_new(*out, value) != 0) {
-            rc = dr_fail_nomem(err);
+        DR_TRY(convert_value(json_array_get(j, i), &value, err));
+        if (json_array_append_new(*out, value) != 0) {
+            return dr_fail_nomem(err);
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* NULL if there is none. $ne has none, because it also selects documents without the field. */
@@ -102,7 +104,7 @@ static enum dr_code convert_field(const json_t *j, json_t **out, struct dr_err *
     json_object_foreach((json_t *)j, key, operand)
     {
         const char *name = neutral_operator(key);
-        json_t *value = NULL;
+        DR_AUTO(json) json_t *value = NULL;
         if (rc == DR_OK && name != NULL && json_object_get(*out, name) != NULL) {
             rc = dr_fail(err, DR_INPUT, "filter: the comparison %.40s appears twice", name);
         } else if (rc == DR_OK) {
@@ -111,20 +113,19 @@ static enum dr_code convert_field(const json_t *j, json_t **out, struct dr_err *
         if (rc == DR_OK && json_object_set(*out, name, value) != 0) {
             rc = dr_fail_nomem(err);
         }
-        json_decref(value);
     }
     return rc;
 }
 
 enum dr_code dr_mongosh_to_neutral(const json_t *query, json_t **out, struct dr_err *err)
 {
-    json_t *filter = json_object();
+    DR_AUTO(json) json_t *filter = json_object();
     enum dr_code rc = filter == NULL ? dr_fail_nomem(err) : DR_OK;
     const char *field;
     json_t *condition;
     json_object_foreach((json_t *)query, field, condition)
     {
-        json_t *value = NULL;
+        DR_AUTO(json) json_t *value = NULL;
         if (rc == DR_OK) {
             rc = field[0] == '$' ? fail_unsupported(field, err)
                                  : convert_field(condition, &value, err);
@@ -132,9 +133,7 @@ enum dr_code dr_mongosh_to_neutral(const json_t *query, json_t **out, struct dr_
         if (rc == DR_OK && json_object_set(filter, field, value) != 0) {
             rc = dr_fail_nomem(err);
         }
-        json_decref(value);
     }
     *out = rc == DR_OK ? json_incref(filter) : NULL;
-    json_decref(filter);
     return rc;
 }

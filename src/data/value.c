@@ -124,13 +124,12 @@ static json_t *wrap_one(const char *key, json_t *value)
 
 static json_t *hex_json(const char *key, const struct dr_value *v)
 {
-    char *text = dr_malloc(v->len * 2 + 1);
+    DR_AUTO(free) char *text = dr_malloc(v->len * 2 + 1);
     if (text == NULL) {
         return NULL;
     }
     dr_hex_write(v->data, v->len, text);
     json_t *j = wrap_one(key, json_stringn(text, v->len * 2));
-    dr_free(text);
     return j;
 }
 
@@ -280,10 +279,7 @@ enum dr_code dr_bound_from_json(const json_t *j, struct dr_arena *a, struct dr_b
         return dr_fail(err, DR_INPUT, "a bound is an array of at most %d values", DR_KEY_PARTS_MAX);
     }
     for (size_t i = 0; i < json_array_size(j); i++) {
-        enum dr_code rc = dr_value_from_json(json_array_get(j, i), a, &out->part[i], err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(dr_value_from_json(json_array_get(j, i), a, &out->part[i], err));
         out->parts++;
     }
     return DR_OK;

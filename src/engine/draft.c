@@ -113,7 +113,6 @@ enum dr_code dr_draft_give(json_t *given, const struct dr_option *o, const char 
     char name[NAME_BYTES];
     json_t *value = NULL;
     json_t *list = o->is_many ? dr_draft_list(given, o) : NULL;
-    enum dr_code rc = DR_OK;
     (void)snprintf(name, sizeof name, "--%s", o->name);
     if (list != NULL && o->skips_empty && text[0] == '\0') {
         return DR_OK;
@@ -122,12 +121,9 @@ enum dr_code dr_draft_give(json_t *given, const struct dr_option *o, const char 
         return dr_fail(err, DR_INPUT, "%s: the value is not valid UTF-8; convert it", name);
     }
     if (o->type == DR_OPT_JSON) {
-        rc = dr_json_parse(name, text, strlen(text), &value, err);
+        DR_TRY(dr_json_parse(name, text, strlen(text), &value, err));
     } else {
         value = value_of(o, text);
-    }
-    if (rc != DR_OK) {
-        return rc;
     }
     int failed = o->is_many ? json_array_append_new(list, value)
                             : json_object_set_new(given, o->name, value);
@@ -156,13 +152,12 @@ static enum dr_code set_key(const struct dr_option *o, const json_t *values, jso
 enum dr_code dr_draft_set_keys(const struct dr_option *options, const json_t *given, json_t *job,
                                struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (const struct dr_option *o = options; rc == DR_OK && o->name != NULL; o++) {
+    for (const struct dr_option *o = options; o->name != NULL; o++) {
         if (o->key != NULL && json_object_get(given, o->name) != NULL) {
-            rc = set_key(o, given, job, err);
+            DR_TRY(set_key(o, given, job, err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_draft_load_list(const char *path, char **text_out, struct dr_err *err)
@@ -200,18 +195,19 @@ static enum dr_code add_value(json_t *values, const struct fit_option *o, const 
 
 enum dr_code dr_draft_fit(const json_t *given, json_t *fit, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < sizeof fit_options / sizeof fit_options[0]; i++) {
+    for (size_t i = 0; i < sizeof fit_options / sizeof fit_options[0]; i++) {
         const struct fit_option *o = &fit_options[i];
         const json_t *texts = json_object_get(given, o->name);
         if (texts == NULL) {
             continue;
         }
         json_t *values = o->pair == NULL ? json_array() : json_object();
-        rc = json_object_set_new(fit, o->key, values) == 0 ? DR_OK : dr_fail_nomem(err);
-        for (size_t n = 0; rc == DR_OK && n < json_array_size(texts); n++) {
-            rc = add_value(values, o, json_string_value(json_array_get(texts, n)), err);
+        if (json_object_set_new(fit, o->key, values) != 0) {
+            return dr_fail_nomem(err);
+        }
+        for (size_t n = 0; n < json_array_size(texts); n++) {
+            DR_TRY(add_value(values, o, json_string_value(json_array_get(texts, n)), err));
         }
     }
-    return rc;
+    return DR_OK;
 }

@@ -50,9 +50,8 @@ void dr_metrics_destroy(struct dr_metrics *m)
     }
     for (uint32_t i = 0; i < m->family_count; i++) {
         for (struct dr_metric *s = m->family[i].first; s != NULL;) {
-            struct dr_metric *gone = s;
+            DR_AUTO(free) struct dr_metric *gone = s;
             s = s->next;
-            dr_free(gone);
         }
     }
     (void)pthread_mutex_destroy(&m->mutex);

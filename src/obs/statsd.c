@@ -114,10 +114,7 @@ enum dr_code dr_statsd_connect(struct dr_statsd *s, struct dr_err *err)
     if (s == NULL || s->host == NULL) {
         return DR_OK;
     }
-    enum dr_code rc = connect_to(s->host, s->port, &fd, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(connect_to(s->host, s->port, &fd, err));
     if (s->fd >= 0) {
         (void)close(s->fd);
     }

@@ -295,9 +295,8 @@ void dr_ask_end_all(struct dr_node *n)
 
 static void on_batch(struct raft_apply *req, int status, void *result)
 {
-    struct node_batch *batch = req->data;
+    DR_AUTO(free) struct node_batch *batch = req->data;
     (void)status; /* the outcome is known from the token, not from losing leadership */
-    dr_free(batch);
 }
 
 /* One raft_apply() for several proposals: libraft writes and sends them in one go. */

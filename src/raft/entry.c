@@ -51,15 +51,13 @@ enum dr_code dr_entry_parse(const char *text, size_t bytes, json_t **out, struct
     if (*out == NULL && is_short_of_memory(&error)) {
         return dr_fail_nomem(err);
     }
-    json_t *again = json_loadb(text, bytes, flags, &error);
+    DR_AUTO(json) json_t *again = json_loadb(text, bytes, flags, &error);
     bool is_same = (*out == NULL && again == NULL && !is_short_of_memory(&error)) ||
                    (*out != NULL && again != NULL && json_equal(*out, again));
     if (is_same && *out != NULL) { /* valid, but not canonical */
-        json_decref(again);
         return DR_OK;
     }
     json_decref(*out);
-    json_decref(again);
     *out = NULL;
     return is_same ? dr_fail(err, DR_INPUT, "it is not JSON at byte %d", error.position)
                    : dr_fail_nomem(err);
@@ -67,13 +65,12 @@ enum dr_code dr_entry_parse(const char *text, size_t bytes, json_t **out, struct
 
 void dr_snapshot_add(struct dr_str *s, json_t *j)
 {
-    char *text = j == NULL ? NULL : dr_json_text(j);
+    DR_AUTO(free) char *text = j == NULL ? NULL : dr_json_text(j);
     if (text == NULL) {
         s->is_short = true;
     } else {
         dr_str_add(s, text);
     }
-    dr_free(text);
     json_decref(j);
 }
 

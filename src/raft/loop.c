@@ -293,10 +293,7 @@ static void close_handles(struct dr_node *n)
 
 static enum dr_code open_raft(struct dr_node *n, struct dr_err *err)
 {
-    enum dr_code rc = open_transport(n, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(open_transport(n, err));
     int failure = raft_uv_init(&n->io, &n->loop, n->raft_dir, &n->transport);
     if (failure != 0) {
         (void)fail_raft(err, failure, n->raft_dir, n->io.errmsg);
@@ -359,14 +356,10 @@ static enum dr_code write_alone(struct dr_node *n,
 
 static enum dr_code start_raft(struct dr_node *n, bool is_recovery, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     if (is_recovery) {
-        rc = write_alone(n, raft_recover, "write the new address", err);
+        DR_TRY(write_alone(n, raft_recover, "write the new address", err));
     } else if (n->is_fresh && n->config.is_bootstrap) {
-        rc = write_alone(n, raft_bootstrap, "bootstrap", err);
-    }
-    if (rc != DR_OK) {
-        return rc;
+        DR_TRY(write_alone(n, raft_bootstrap, "bootstrap", err));
     }
     int failure = raft_start(&n->raft);
     if (failure != 0 && n->status.state != DR_NODE_FAILED) {
@@ -428,9 +421,7 @@ static enum dr_code find_alone(struct dr_node *n, struct dr_err *err)
     n->is_peeking = true;
     enum dr_code rc = bring_up_once(n, false, err);
     n->is_peeking = false;
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     const struct raft_configuration *c = libraft_members(&n->raft);
     if (c->n != 1 || c->servers[0].id != n->config.id) {
         rc = dr_fail(err, DR_CONFLICT,
@@ -451,13 +442,11 @@ static enum dr_code find_alone(struct dr_node *n, struct dr_err *err)
 static enum dr_code bring_up(struct dr_node *n, struct dr_err *err)
 {
     if (n->is_moved) {
-        enum dr_code rc = find_alone(n, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(find_alone(n, err));
     }
-    enum dr_code rc = bring_up_once(n, n->is_moved, err);
-    if (rc == DR_OK && n->is_moved) {
+    DR_TRY(bring_up_once(n, n->is_moved, err));
+    enum dr_code rc = DR_OK;
+    if (n->is_moved) {
         rc = dr_node_note_address(n, err); /* until it is recorded, every start repeats the move */
         if (rc != DR_OK) {
             bring_down(n);

@@ -116,7 +116,7 @@ static int write_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsi
 {
     struct dr_node *n = fsm->data;
     struct dr_err err = {0};
-    char *text = NULL;
+    DR_AUTO(free) char *text = NULL;
     size_t bytes = 0;
     enum dr_code rc = n->fsm.snapshot_encode(n->fsm.arg, n->held, &text, &bytes, &err);
     if (rc == DR_OK && bytes > DR_SNAPSHOT_BYTES_MAX) {
@@ -133,7 +133,6 @@ static int write_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsi
     } else {
         dr_log_err(n->config.log, DR_LOG_WARN, "raft snapshot not made", &err);
     }
-    dr_free(text);
     if (rc != DR_OK && !LIBRAFT_ENDS_FAILED_WORK) {
         (void)end_snapshot(fsm, bufs, n_bufs);
         n->no_snapshot_until = dr_mono_now() + SNAPSHOT_RETRY_MS; /* not after every message */

@@ -64,14 +64,14 @@ bool dr_node_has_log(const char *dir)
 static enum dr_code write_peer(const char *path, uint64_t id, const char *address,
                                struct dr_err *err)
 {
+    DR_AUTO(json)
     json_t *j =
         json_pack("{s:i, s:I, s:s}", "v", PEER_FORMAT, "id", (json_int_t)id, "raft", address);
-    char *text = j == NULL ? NULL : dr_json_text(j);
-    enum dr_code rc =
-        text == NULL ? dr_fail_nomem(err) : dr_file_replace(path, text, strlen(text), err);
-    dr_free(text);
-    json_decref(j);
-    return rc;
+    DR_AUTO(free) char *text = j == NULL ? NULL : dr_json_text(j);
+    if (text == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return dr_file_replace(path, text, strlen(text), err);
 }
 
 static enum dr_code compare_peer(const char *path, uint64_t id, const char *address,
@@ -82,15 +82,12 @@ static enum dr_code compare_peer(const char *path, uint64_t id, const char *addr
     uint64_t version = 0;
     uint64_t old_id = 0;
     const char *old_address = "";
-    enum dr_code rc = dr_json_load(path, &j, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_json_load(path, &j, err));
     dr_jr_init(&r, j, path, err);
     (void)dr_jr_u64(&r, "v", true, 1, PEER_FORMAT, &version);
     (void)dr_jr_u64(&r, "id", true, 1, ID_MAX, &old_id);
     (void)dr_jr_string(&r, "raft", true, &old_address);
-    rc = dr_jr_finish(&r);
+    enum dr_code rc = dr_jr_finish(&r);
     if (rc == DR_OK && old_id != id) {
         rc = dr_fail(err, DR_CONFLICT, "%s: this folder belongs to raft peer %llu, not %llu", path,
                      (unsigned long long)old_id, (unsigned long long)id);
@@ -102,59 +99,49 @@ static enum dr_code compare_peer(const char *path, uint64_t id, const char *addr
 
 enum dr_code dr_node_note_address(struct dr_node *n, struct dr_err *err)
 {
-    char *path = dr_asprintf("%s/peer.json", n->dir);
-    enum dr_code rc =
-        path == NULL ? dr_fail_nomem(err) : write_peer(path, n->config.id, n->address, err);
-    dr_free(path);
-    return rc;
+    DR_AUTO(free) char *path = dr_asprintf("%s/peer.json", n->dir);
+    if (path == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return write_peer(path, n->config.id, n->address, err);
 }
 
 /* Checks the folder's peer id, or writes it before the first log entry. */
 static enum dr_code settle_identity(struct dr_node *n, struct dr_err *err)
 {
-    char *path = dr_asprintf("%s/peer.json", n->dir);
+    DR_AUTO(free) char *path = dr_asprintf("%s/peer.json", n->dir);
     const char *folder = n->fsm.folder;
-    char *files = dr_asprintf("%s/%s", n->dir, folder == NULL ? "" : folder);
-    enum dr_code rc = DR_OK;
+    DR_AUTO(free) char *files = dr_asprintf("%s/%s", n->dir, folder == NULL ? "" : folder);
     if (path == NULL || files == NULL) {
-        rc = dr_fail_nomem(err);
-        goto out;
+        return dr_fail_nomem(err);
     }
     n->is_fresh = is_empty_folder(n->raft_dir);
     if (n->is_fresh && folder != NULL && !is_empty_folder(files)) {
-        rc = dr_fail(err, DR_CONFLICT,
-                     "%s has %s but %s has no log: either bring the log back, or move the "
-                     "%s away",
-                     files, folder, n->raft_dir, folder);
-        goto out;
+        return dr_fail(err, DR_CONFLICT,
+                       "%s has %s but %s has no log: either bring the log back, or move the "
+                       "%s away",
+                       files, folder, n->raft_dir, folder);
     }
-    rc = access(path, F_OK) == 0 ? compare_peer(path, n->config.id, n->address, &n->is_moved, err)
-                                 : write_peer(path, n->config.id, n->address, err);
-    if (rc == DR_OK && n->is_moved && n->is_fresh) { /* no other peer knows the old address */
+    DR_TRY(access(path, F_OK) == 0 ? compare_peer(path, n->config.id, n->address, &n->is_moved, err)
+                                   : write_peer(path, n->config.id, n->address, err));
+    if (n->is_moved && n->is_fresh) { /* no other peer knows the old address */
         n->is_moved = false;
-        rc = write_peer(path, n->config.id, n->address, err);
+        DR_TRY(write_peer(path, n->config.id, n->address, err));
     }
-out:
-    dr_free(path);
-    dr_free(files);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code take_folder(struct dr_node *n, struct dr_err *err)
 {
-    enum dr_code rc = dr_dir_make(n->raft_dir, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    char *path = dr_asprintf("%s/peer.lock", n->dir);
+    DR_TRY(dr_dir_make(n->raft_dir, err));
+    DR_AUTO(free) char *path = dr_asprintf("%s/peer.lock", n->dir);
     if (path == NULL) {
         return dr_fail_nomem(err);
     }
     char text[64];
     (void)snprintf(text, sizeof text, "pid %ld\n", (long)getpid());
-    rc = dr_file_lock(path, text, &n->lock_fd, NULL, 0, err);
-    dr_free(path);
-    return rc == DR_OK ? settle_identity(n, err) : rc;
+    DR_TRY(dr_file_lock(path, text, &n->lock_fd, NULL, 0, err));
+    return settle_identity(n, err);
 }
 
 /* --- create and destroy --- */
@@ -193,10 +180,7 @@ static enum dr_code check_config(const struct dr_node_config *c, struct dr_err *
     }
     const char *addresses[] = {c->listen, c->bind};
     for (unsigned i = 0; i < 2; i++) {
-        enum dr_code rc = addresses[i] == NULL ? DR_OK : check_address(c, addresses[i], err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(addresses[i] == NULL ? DR_OK : check_address(c, addresses[i], err));
     }
     if (c->listen != NULL && dr_starts_with(c->listen, "0.")) {
         return dr_fail(err, DR_INPUT, "raft address %s: no other peer could reach that", c->listen);

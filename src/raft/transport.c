@@ -103,13 +103,12 @@ static void end_if_closed(struct transport *t)
 
 static void on_link_closed(uv_handle_t *handle)
 {
-    struct link *l = handle->data;
+    DR_AUTO(free) struct link *l = handle->data;
     struct transport *t = l->t;
     raft_free(l->tcp);
     if (!l->is_incoming) {
         l->req->cb(l->req, NULL, t->is_closing ? RAFT_CANCELED : l->status);
     }
-    dr_free(l);
     t->dropped_count--;
     end_if_closed(t);
 }
@@ -249,20 +248,12 @@ static enum dr_code take_answer(struct link *l, struct dr_err *err)
 static enum dr_code take_challenge(struct link *l, struct dr_err *err)
 {
     unsigned char nonce[HELLO_NONCE_BYTES];
-    enum dr_code rc = dr_hello_check_challenge(l->challenge, err);
-    if (rc == DR_OK) {
-        rc = dr_hello_nonce(nonce, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_hello_put_answer(&l->t->secret, l->challenge, &l->ends, nonce, l->answer, err);
-    }
-    if (rc == DR_OK) {
-        rc = write_message(l, l->answer, sizeof l->answer, err);
-    }
-    if (rc == DR_OK) {
-        read_next(l, l->welcome, sizeof l->welcome);
-    }
-    return rc;
+    DR_TRY(dr_hello_check_challenge(l->challenge, err));
+    DR_TRY(dr_hello_nonce(nonce, err));
+    DR_TRY(dr_hello_put_answer(&l->t->secret, l->challenge, &l->ends, nonce, l->answer, err));
+    DR_TRY(write_message(l, l->answer, sizeof l->answer, err));
+    read_next(l, l->welcome, sizeof l->welcome);
+    return DR_OK;
 }
 
 static enum dr_code take_message(struct link *l, struct dr_err *err)
@@ -583,7 +574,7 @@ enum dr_code dr_transport_open(struct raft_uv_transport *base, uv_loop_t *loop,
 
 void dr_transport_fini(struct raft_uv_transport *base)
 {
-    struct transport *t = base->impl;
+    DR_AUTO(free) struct transport *t = base->impl;
     if (t == NULL) {
         return;
     }
@@ -595,6 +586,5 @@ void dr_transport_fini(struct raft_uv_transport *base)
     dr_free(t->secret_text);
     dr_free(t->bind);
     dr_free(t->address);
-    dr_free(t);
     base->impl = NULL;
 }

@@ -161,15 +161,13 @@ enum dr_code dr_hello_check_answer(const struct hello_secret *s, const unsigned 
                                    struct hello_ends *ends_out, struct dr_err *err)
 {
     unsigned char mac[HELLO_MAC_BYTES];
-    enum dr_code rc = dr_hello_check_head(answer, err);
-    if (rc == DR_OK) {
-        rc = make_mac(s, connector_label, challenge, answer, MAC_AT, mac, err);
-    }
-    if (rc == DR_OK && CRYPTO_memcmp(mac, answer + MAC_AT, sizeof mac) != 0) {
-        rc = dr_fail(err, DR_DENIED, "this peer has another secret");
+    DR_TRY(dr_hello_check_head(answer, err));
+    DR_TRY(make_mac(s, connector_label, challenge, answer, MAC_AT, mac, err));
+    if (CRYPTO_memcmp(mac, answer + MAC_AT, sizeof mac) != 0) {
+        return dr_fail(err, DR_DENIED, "this peer has another secret");
     }
     /* The fields are read only after the MAC is verified. */
-    return rc == DR_OK ? check_ends(answer, id, address, ends_out, err) : rc;
+    return check_ends(answer, id, address, ends_out, err);
 }
 
 enum dr_code dr_hello_put_welcome(const struct hello_secret *s, const unsigned char *challenge,
@@ -186,12 +184,10 @@ enum dr_code dr_hello_check_welcome(const struct hello_secret *s, const unsigned
                                     struct dr_err *err)
 {
     unsigned char mac[HELLO_MAC_BYTES];
-    enum dr_code rc = check_head(welcome, welcome_mark, "welcome", err);
-    if (rc == DR_OK) {
-        rc = make_mac(s, listener_label, challenge, answer, HELLO_ANSWER_BYTES, mac, err);
+    DR_TRY(check_head(welcome, welcome_mark, "welcome", err));
+    DR_TRY(make_mac(s, listener_label, challenge, answer, HELLO_ANSWER_BYTES, mac, err));
+    if (CRYPTO_memcmp(mac, welcome + HELLO_HEAD_BYTES, sizeof mac) != 0) {
+        return dr_fail(err, DR_DENIED, "the listener has another secret");
     }
-    if (rc == DR_OK && CRYPTO_memcmp(mac, welcome + HELLO_HEAD_BYTES, sizeof mac) != 0) {
-        rc = dr_fail(err, DR_DENIED, "the listener has another secret");
-    }
-    return rc;
+    return DR_OK;
 }

@@ -22,7 +22,7 @@ static void put_server(struct admin_script *x, const char *name, const char *nod
     struct dr_sqldb_url url = {0};
     const struct dr_url_part hosts = dr_url_split(node_url, true).hosts;
     struct dr_url_part rest = hosts;
-    char *first = admin_url_at(node_url, dr_url_next(&rest, ','), "");
+    DR_AUTO(free) char *first = admin_url_at(node_url, dr_url_next(&rest, ','), "");
     x->rc = first == NULL ? dr_fail_nomem(x->err) : dr_sqldb_url_parse(first, &url, x->err);
     if (x->rc == DR_OK && !exists) {
         engine_of(x)->add_server(x, name, &url, hosts);
@@ -30,7 +30,6 @@ static void put_server(struct admin_script *x, const char *name, const char *nod
         engine_of(x)->set_password(x, name, url.password);
     }
     dr_sqldb_url_fini(&url);
-    dr_free(first);
 }
 
 /* The names of the servers at `urls`. Anyone may read a name, so the password is not part of its

@@ -90,13 +90,9 @@ static enum dr_code refuse_flaw(const json_t *facts, const json_t *before, struc
 
 enum dr_code dr_front_check_table(struct dr_store *s, const char *table, struct dr_err *err)
 {
-    json_t *facts = NULL;
-    enum dr_code rc = dr_front_describe(s, table, &facts, err);
-    if (rc == DR_OK) {
-        rc = refuse_flaw(facts, NULL, err);
-    }
-    json_decref(facts);
-    return rc;
+    DR_AUTO(json) json_t *facts = NULL;
+    DR_TRY(dr_front_describe(s, table, &facts, err));
+    return refuse_flaw(facts, NULL, err);
 }
 
 enum dr_code dr_front_slow_deadlock_s(struct dr_store *node, uint32_t *out, struct dr_err *err)

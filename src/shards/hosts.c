@@ -46,9 +46,8 @@ static enum dr_code ask_host(struct search *s, struct dr_url_part host, struct d
     struct dr_err why = {0};
     /* A dead standby must not hold up the work for long, unless the URL sets a limit of its own. */
     bool is_patient = s->primary == NULL || strstr(s->url, "connect_timeout=") != NULL;
-    char *url = admin_url_at(s->url, host, is_patient ? "" : "connect_timeout=2");
+    DR_AUTO(free) char *url = admin_url_at(s->url, host, is_patient ? "" : "connect_timeout=2");
     enum dr_code rc = url == NULL ? dr_fail_nomem(&why) : dr_store_open(url, &store, &why);
-    dr_free(url);
     if (rc == DR_OK) {
         rc = dr_shard_check_writable(store, &why);
     }
@@ -78,10 +77,7 @@ static enum dr_code ask_host(struct search *s, struct dr_url_part host, struct d
 static enum dr_code find_primary(struct search *s, struct dr_err *err)
 {
     for (struct dr_url_part rest = dr_url_split(s->url, true).hosts; rest.at != NULL;) {
-        enum dr_code rc = ask_host(s, dr_url_next(&rest, ','), err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(ask_host(s, dr_url_next(&rest, ','), err));
     }
     if (s->primary == NULL) {
         return dr_fail(err, DR_UNREACHABLE, "none of its hosts takes writes (%s)",
@@ -130,7 +126,7 @@ static enum dr_code open_url(const char *url, struct dr_store **out, char **curr
 enum dr_code dr_shard_open(const char *url, struct dr_store **out, char **current_url_out,
                            struct dr_err *err)
 {
-    char *resolved = NULL;
+    DR_AUTO(secret) char *resolved = NULL;
     *out = NULL;
     enum dr_code rc = dr_named_resolve(url, &resolved, err);
     if (resolved == NULL) {
@@ -144,6 +140,5 @@ enum dr_code dr_shard_open(const char *url, struct dr_store **out, char **curren
         dr_free(*current_url_out);
         *current_url_out = NULL;
     }
-    dr_text_wipe(resolved);
     return rc;
 }

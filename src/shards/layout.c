@@ -14,32 +14,31 @@ static const struct dr_shard_layout_ops *ops_of(const struct dr_shard_layout *la
 static enum dr_code check_layout(const struct dr_shard_layout *layout, const struct dr_store *model,
                                  struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     for (uint32_t s = 0; s < layout->shard_count; s++) {
-        for (uint32_t i = 0; rc == DR_OK && i < layout->shard[s].count; i++) {
+        for (uint32_t i = 0; i < layout->shard[s].count; i++) {
             struct dr_shard_place *p = &layout->shard[s].place[i];
             p->impl = p->store->impl;
             p->shown_url = p->store->shown_url;
-            rc = dr_shard_check_id(p->store, &p->id, err);
-            if (rc == DR_OK && p->store->ops->shard != model->ops->shard) {
-                rc = dr_fail(err, DR_INPUT, "%s and %s are not of one kind", model->shown_url,
-                             p->store->shown_url);
+            DR_TRY(dr_shard_check_id(p->store, &p->id, err));
+            if (p->store->ops->shard != model->ops->shard) {
+                return dr_fail(err, DR_INPUT, "%s and %s are not of one kind", model->shown_url,
+                               p->store->shown_url);
             }
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code check_layouts(const struct dr_shard_layout *from,
                                   const struct dr_shard_layout *to, struct dr_err *err)
 {
     const struct dr_store *model = from->shard[0].place[0].store;
-    enum dr_code rc = check_layout(from, model, err);
-    if (rc == DR_OK && ops_of(from) == NULL) {
-        rc = dr_fail(err, DR_UNSUPPORTED, "%s: this store cannot change a table's layout",
-                     model->shown_url);
+    DR_TRY(check_layout(from, model, err));
+    if (ops_of(from) == NULL) {
+        return dr_fail(err, DR_UNSUPPORTED, "%s: this store cannot change a table's layout",
+                       model->shown_url);
     }
-    return rc == DR_OK ? check_layout(to, model, err) : rc;
+    return check_layout(to, model, err);
 }
 
 bool dr_shard_spread_merges(const struct dr_shard_spread *x)
@@ -82,8 +81,8 @@ enum dr_code dr_shard_spread(struct dr_shard_spread *x, struct dr_cursor *cursor
 
 enum dr_code dr_shard_spread_log(struct dr_shard_spread *x, struct dr_err *err)
 {
-    enum dr_code rc = check_layouts(x->from, x->to, err);
-    return rc == DR_OK ? wrap_source(x, "follow", ops_of(x->from)->spread_log(x, err), err) : rc;
+    DR_TRY(check_layouts(x->from, x->to, err));
+    return wrap_source(x, "follow", ops_of(x->from)->spread_log(x, err), err);
 }
 
 /* ---- comparing ---- */
@@ -104,12 +103,11 @@ static const struct dr_shard_place *place_of(const struct dr_shard_layout *layou
 static enum dr_code sum_layout(struct comparison *c, const struct dr_shard_layout *layout,
                                uint32_t copy, struct dr_shard_sum *out, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     *out = (struct dr_shard_sum){0};
-    for (uint32_t s = 0; rc == DR_OK && s < layout->shard_count; s++) {
-        rc = ops_of(layout)->sum(place_of(layout, s, copy), &c->span, out, err);
+    for (uint32_t s = 0; s < layout->shard_count; s++) {
+        DR_TRY(ops_of(layout)->sum(place_of(layout, s, copy), &c->span, out, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* The sides are the source, the target and the source's logs. */
@@ -119,12 +117,11 @@ static enum dr_code list_side(void *arg, uint32_t side, struct dr_shard_rows *ou
     struct comparison *c = arg;
     const struct dr_shard_layout *layout = side == 1 ? c->to : c->from;
     const uint64_t rows_max = side == 2 ? LOG_ENTRIES_MAX : c->rows_max + 1;
-    enum dr_code rc = DR_OK;
-    for (uint32_t s = 0; rc == DR_OK && s < layout->shard_count && out->count < rows_max; s++) {
-        rc = ops_of(layout)->list(place_of(layout, s, side == 1 ? c->copy : 0), &c->span, side == 2,
-                                  rows_max - out->count, out, err);
+    for (uint32_t s = 0; s < layout->shard_count && out->count < rows_max; s++) {
+        DR_TRY(ops_of(layout)->list(place_of(layout, s, side == 1 ? c->copy : 0), &c->span,
+                                    side == 2, rows_max - out->count, out, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static uint32_t most_copies(const struct dr_shard_layout *layout)

@@ -157,8 +157,7 @@ const char *dr_manticore_statement(const struct dr_manticore_command *c, struct 
 {
     static const char letters[] = "ctloa";
     const char *const field[] = {c->cluster, c->table, c->columns, c->options, c->at};
-    struct dr_str sql;
-    dr_str_init(&sql);
+    DR_AUTO(str) struct dr_str sql = {0};
     for (const char *at = verbs[c->verb].form; *at != '\0'; at++) {
         if (*at != '%') {
             dr_str_addc(&sql, *at);
@@ -172,6 +171,5 @@ const char *dr_manticore_statement(const struct dr_manticore_command *c, struct 
         }
     }
     const char *text = sql.is_short ? NULL : dr_arena_strdup(a, dr_str_text(&sql));
-    dr_str_fini(&sql);
     return text;
 }

@@ -38,9 +38,7 @@ enum dr_code dr_shard_definition_as(struct dr_store *s, const struct dr_shard_id
     json_t *definition = NULL;
     enum dr_code rc = dr_shard_definition(s, id, &definition, err);
     *out = NULL;
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     struct admin_script x = admin_begin(s, id, err);
     (void)admin_keep(&x, definition);
     for (size_t i = 0; x.rc == DR_OK && i < json_array_size(definition); i++) {

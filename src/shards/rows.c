@@ -88,8 +88,7 @@ enum dr_code dr_shard_rows_are_late(dr_shard_rows_reader *read_side, void *arg,
 
 void dr_shard_name_range(struct dr_str *after, struct dr_str *upto, struct dr_shard_compared *out)
 {
-    struct dr_str text;
-    dr_str_init(&text);
+    DR_AUTO(str) struct dr_str text = {0};
     if (after->len > 0) {
         dr_str_addf(&text, "behind %s", dr_str_text(after));
     }
@@ -98,7 +97,6 @@ void dr_shard_name_range(struct dr_str *after, struct dr_str *upto, struct dr_sh
     }
     dr_copy_text(out->range, sizeof out->range,
                  text.len == 0 ? "all" : dr_discreet(dr_str_text(&text)));
-    dr_str_fini(&text);
     dr_str_fini(after);
     dr_str_fini(upto);
 }

@@ -101,10 +101,7 @@ enum dr_code dr_shard_check_id(const struct dr_store *s, const struct dr_shard_i
     if (s->ops->shard == NULL) {
         return dr_fail(err, DR_UNSUPPORTED, "%s: this store holds no shards", s->shown_url);
     }
-    enum dr_code rc = dr_shard_check_name(id->name, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_shard_check_name(id->name, err));
     if (!is_name(id->table, DR_SHARD_TABLE_BYTES_MAX)) {
         return dr_fail(err, DR_INPUT, "shard %s: \"%.80s\" is not a valid name for a table",
                        id->name, id->table == NULL ? "" : id->table);
@@ -138,61 +135,49 @@ enum dr_code dr_shard_ensure_as(struct dr_store *s, const struct dr_shard_id *id
                                 const char *columns, const char *extra, const json_t *definition,
                                 struct dr_err *err)
 {
-    enum dr_code rc = dr_shard_check_id(s, id, err);
-    if (rc == DR_OK && (columns == NULL || columns[0] == '\0')) {
-        rc = dr_fail(err, DR_INPUT, "shard %s: a table needs columns", id->name);
+    DR_TRY(dr_shard_check_id(s, id, err));
+    if (columns == NULL || columns[0] == '\0') {
+        return dr_fail(err, DR_INPUT, "shard %s: a table needs columns", id->name);
     }
-    if (rc != DR_OK) {
-        return rc;
-    }
-    char *own = dr_shard_own_columns(s, id, columns);
+    DR_AUTO(free) char *own = dr_shard_own_columns(s, id, columns);
     if (own == NULL) {
         return dr_fail_nomem(err);
     }
-    rc = s->ops->shard->ensure(s->impl, id, own, extra == NULL ? "" : extra, definition, err);
-    dr_free(own);
+    enum dr_code rc =
+        s->ops->shard->ensure(s->impl, id, own, extra == NULL ? "" : extra, definition, err);
     return wrap_shard(s, id, "make", rc, err);
 }
 
 enum dr_code dr_shard_drop(struct dr_store *s, const struct dr_shard_id *id, bool is_held,
                            struct dr_err *err)
 {
-    enum dr_code rc = dr_shard_check_id(s, id, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = s->ops->shard->drop(s->impl, id, is_held, err);
+    DR_TRY(dr_shard_check_id(s, id, err));
+    enum dr_code rc = s->ops->shard->drop(s->impl, id, is_held, err);
     return wrap_shard(s, id, is_held ? "drop held" : "drop", rc, err);
 }
 
 enum dr_code dr_shard_capture(struct dr_store *s, const struct dr_shard_id *id, bool is_on,
                               struct dr_err *err)
 {
-    enum dr_code rc = dr_shard_check_id(s, id, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = s->ops->shard->capture(s->impl, id, is_on, err);
+    DR_TRY(dr_shard_check_id(s, id, err));
+    enum dr_code rc = s->ops->shard->capture(s->impl, id, is_on, err);
     return wrap_shard(s, id, is_on ? "capture" : "stop capturing", rc, err);
 }
 
 enum dr_code dr_shard_fence(struct dr_store *s, const struct dr_shard_id *id, bool is_on,
                             uint32_t wait_ms, struct dr_err *err)
 {
-    enum dr_code rc = dr_shard_check_id(s, id, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = s->ops->shard->fence(s->impl, id, is_on, wait_ms, err);
+    DR_TRY(dr_shard_check_id(s, id, err));
+    enum dr_code rc = s->ops->shard->fence(s->impl, id, is_on, wait_ms, err);
     return wrap_shard(s, id, is_on ? "fence" : "unfence", rc, err);
 }
 
 enum dr_code dr_shard_arm_fence(struct dr_store *s, const struct dr_shard_id *id,
                                 struct dr_err *err)
 {
-    enum dr_code rc = dr_shard_check_id(s, id, err);
-    if (rc != DR_OK || s->ops->shard->arm_fence == NULL) {
-        return rc == DR_OK ? dr_shard_fence(s, id, false, DR_SHARD_FENCE_WAIT_MS, err) : rc;
+    DR_TRY(dr_shard_check_id(s, id, err));
+    if (s->ops->shard->arm_fence == NULL) {
+        return dr_shard_fence(s, id, false, DR_SHARD_FENCE_WAIT_MS, err);
     }
     return wrap_shard(s, id, "prepare the fence of", s->ops->shard->arm_fence(s->impl, id, err),
                       err);
@@ -201,11 +186,8 @@ enum dr_code dr_shard_arm_fence(struct dr_store *s, const struct dr_shard_id *id
 enum dr_code dr_shard_hold(struct dr_store *s, const struct dr_shard_id *id, bool is_on,
                            struct dr_err *err)
 {
-    enum dr_code rc = dr_shard_check_id(s, id, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = s->ops->shard->hold(s->impl, id, is_on, err);
+    DR_TRY(dr_shard_check_id(s, id, err));
+    enum dr_code rc = s->ops->shard->hold(s->impl, id, is_on, err);
     return wrap_shard(s, id, is_on ? "hold" : "unhold", rc, err);
 }
 
@@ -214,10 +196,7 @@ static enum dr_code take_targets(struct dr_store *source, struct dr_store *const
                                  uint32_t target_count, const struct dr_shard_id *id, void **impl,
                                  struct dr_err *err)
 {
-    enum dr_code rc = dr_shard_check_id(source, id, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_shard_check_id(source, id, err));
     if (target_count == 0 || target_count > DR_SHARD_TARGETS_MAX) {
         return dr_fail(err, DR_INPUT, "shard %s: %u targets; 1 to %d are possible", id->name,
                        target_count, DR_SHARD_TARGETS_MAX);
@@ -245,12 +224,9 @@ enum dr_code dr_shard_copy(struct dr_store *source, struct dr_store *const *targ
     *rows_out = 0;
     *bytes_out = 0;
     *is_end_out = false;
-    enum dr_code rc = take_targets(source, target, target_count, id, impl, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = source->ops->shard->copy(source->impl, impl, target_count, id, budget, cursor, rows_out,
-                                  bytes_out, is_end_out, err);
+    DR_TRY(take_targets(source, target, target_count, id, impl, err));
+    enum dr_code rc = source->ops->shard->copy(source->impl, impl, target_count, id, budget, cursor,
+                                               rows_out, bytes_out, is_end_out, err);
     assert(cursor->len <= DR_CURSOR_BYTES_MAX);
     return wrap_shard(source, id, "copy", rc, err);
 }
@@ -263,13 +239,10 @@ enum dr_code dr_shard_follow(struct dr_store *source, struct dr_store *const *ta
     void *impl[DR_SHARD_TARGETS_MAX];
     *applied_out = 0;
     *left_out = 0;
-    enum dr_code rc = target_count == 0 ? dr_shard_check_id(source, id, err)
-                                        : take_targets(source, target, target_count, id, impl, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = source->ops->shard->follow(source->impl, impl, target_count, id, budget, applied_out,
-                                    left_out, err);
+    DR_TRY(target_count == 0 ? dr_shard_check_id(source, id, err)
+                             : take_targets(source, target, target_count, id, impl, err));
+    enum dr_code rc = source->ops->shard->follow(source->impl, impl, target_count, id, budget,
+                                                 applied_out, left_out, err);
     return wrap_shard(source, id, "follow", rc, err);
 }
 
@@ -277,11 +250,8 @@ enum dr_code dr_shard_digest(struct dr_store *s, const struct dr_shard_id *id,
                              struct dr_shard_digest *out, struct dr_err *err)
 {
     *out = (struct dr_shard_digest){0};
-    enum dr_code rc = dr_shard_check_id(s, id, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = s->ops->shard->digest(s->impl, id, out, err);
+    DR_TRY(dr_shard_check_id(s, id, err));
+    enum dr_code rc = s->ops->shard->digest(s->impl, id, out, err);
     return wrap_shard(s, id, "digest", rc, err);
 }
 
@@ -292,11 +262,8 @@ enum dr_code dr_shard_compare(struct dr_store *source, struct dr_store *const *t
 {
     void *impl[DR_SHARD_TARGETS_MAX];
     *out = (struct dr_shard_compared){0};
-    enum dr_code rc = take_targets(source, target, target_count, id, impl, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc =
+    DR_TRY(take_targets(source, target, target_count, id, impl, err));
+    enum dr_code rc =
         source->ops->shard->compare(source->impl, impl, target_count, id, budget, cursor, out, err);
     assert(cursor->len <= DR_CURSOR_BYTES_MAX);
     return wrap_shard(source, id, "compare", rc, err);
@@ -306,11 +273,8 @@ enum dr_code dr_shard_facts(struct dr_store *s, const struct dr_shard_id *id,
                             struct dr_shard_facts *out, struct dr_err *err)
 {
     *out = (struct dr_shard_facts){0};
-    enum dr_code rc = dr_shard_check_id(s, id, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = s->ops->shard->facts(s->impl, id, out, err);
+    DR_TRY(dr_shard_check_id(s, id, err));
+    enum dr_code rc = s->ops->shard->facts(s->impl, id, out, err);
     /* Another step may drop or rename a table after it was found and before it is counted. */
     for (int looks = 1; rc == DR_NOT_FOUND && looks < LOOKS_MAX; looks++) {
         *out = (struct dr_shard_facts){0};
@@ -340,11 +304,9 @@ enum dr_code dr_shard_node_facts(struct dr_store *s, const char *spec, json_t **
 {
     struct dr_survey *survey = NULL;
     *out = NULL;
-    enum dr_code rc = dr_store_survey_spec(s, spec, &survey, err);
-    if (rc == DR_OK) {
-        const char *text = survey->extra == NULL ? "{}" : survey->extra;
-        rc = dr_json_parse("survey of a node", text, strlen(text), out, err);
-        dr_survey_destroy(survey);
-    }
+    DR_TRY(dr_store_survey_spec(s, spec, &survey, err));
+    const char *text = survey->extra == NULL ? "{}" : survey->extra;
+    enum dr_code rc = dr_json_parse("survey of a node", text, strlen(text), out, err);
+    dr_survey_destroy(survey);
     return rc;
 }

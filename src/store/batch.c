@@ -90,11 +90,10 @@ enum dr_code dr_batch_add(struct dr_batch *b, const void *key, size_t key_len, c
 enum dr_code dr_batch_reject(const struct dr_batch *b, uint64_t i, enum dr_reject_cause cause,
                              json_t *key, const char *reason, struct dr_err *err)
 {
-    char *text = key == NULL ? NULL : dr_json_text_in_order(key);
+    DR_AUTO(free) char *text = key == NULL ? NULL : dr_json_text_in_order(key);
     const struct dr_reject reject = {.cause = cause,
                                      .key = text == NULL ? NULL : dr_arena_strdup(b->arena, text),
                                      .reason = dr_arena_strdup(b->arena, reason)};
-    dr_free(text);
     json_decref(key);
     b->item[i].reject = reject.key == NULL || reject.reason == NULL
                             ? NULL

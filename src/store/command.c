@@ -36,8 +36,8 @@ static void encode_text(struct dr_str *out, const char *key, const char *text)
     if (text == NULL) {
         return;
     }
-    json_t *string = json_string(text);
-    char *quoted = string == NULL ? NULL : dr_json_text(string);
+    DR_AUTO(json) json_t *string = json_string(text);
+    DR_AUTO(free) char *quoted = string == NULL ? NULL : dr_json_text(string);
     if (quoted != NULL) {
         dr_str_addf(out, ",\"%s\":%s", key, quoted);
     } else if (string != NULL) {
@@ -47,8 +47,6 @@ static void encode_text(struct dr_str *out, const char *key, const char *text)
         dr_str_add_percent(out, text);
         dr_str_add(out, "\"}");
     }
-    dr_free(quoted);
-    json_decref(string);
 }
 
 void dr_store_command_encode(const struct dr_store_command *c, struct dr_str *out)
@@ -73,11 +71,9 @@ void dr_store_command_encode(const struct dr_store_command *c, struct dr_str *ou
 
 const char *dr_store_command_text(const struct dr_store_command *c, struct dr_arena *a)
 {
-    struct dr_str text;
-    dr_str_init(&text);
+    DR_AUTO(str) struct dr_str text = {0};
     dr_store_command_encode(c, &text);
     const char *kept = text.is_short ? NULL : dr_arena_strdup(a, dr_str_text(&text));
-    dr_str_fini(&text);
     return kept;
 }
 
@@ -104,9 +100,9 @@ const char *dr_store_read_document(struct dr_jr *r, const char *key, struct dr_a
     if (!dr_jr_object(r, key, false, &value) || json_object_size(value) == 0) {
         return NULL;
     }
+    DR_AUTO(free)
     char *text = dr_json_text_in_order(value); /* the first key is the command's name */
     const char *kept = text == NULL ? NULL : dr_arena_strdup(a, text);
-    dr_free(text);
     if (kept == NULL) {
         r->rc = dr_fail_nomem(r->err);
     }
@@ -145,10 +141,7 @@ static enum dr_code read_line(const char **at, enum dr_legacy_form legacy, struc
     json_t *line = NULL;
     struct dr_jr r;
     size_t bytes = strcspn(*at, "\n");
-    enum dr_code rc = dr_json_parse("command", *at, bytes, &line, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_json_parse("command", *at, bytes, &line, err));
     *at += bytes;
     dr_jr_init(&r, line, "command", err);
     if (legacy == DR_LEGACY_MONGODB) {
@@ -156,7 +149,7 @@ static enum dr_code read_line(const char **at, enum dr_legacy_form legacy, struc
     } else {
         read_fields(&r, a, c);
     }
-    rc = dr_jr_finish(&r);
+    enum dr_code rc = dr_jr_finish(&r);
     json_decref(line);
     return rc;
 }
@@ -221,12 +214,9 @@ enum dr_code dr_store_command_decode(const char *text, enum dr_legacy_form legac
     for (const char *at = text + strspn(text, between); *at != '\0'; at += strspn(at, between)) {
         const char *start = at;
         struct dr_store_command c = {0};
-        enum dr_code rc = legacy == DR_LEGACY_NONE || legacy == DR_LEGACY_MONGODB
-                              ? read_line(&at, legacy, a, &c, err)
-                              : dr_store_legacy_text(&at, legacy, a, &c, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(legacy == DR_LEGACY_NONE || legacy == DR_LEGACY_MONGODB
+                   ? read_line(&at, legacy, a, &c, err)
+                   : dr_store_legacy_text(&at, legacy, a, &c, err));
         if (!is_valid(&c)) {
             return dr_fail(err, DR_INPUT, "command %.120s: a name is missing or not allowed for %s",
                            start, action_names[c.action]);

@@ -40,14 +40,13 @@ static bool text_to_number(struct dr_value *v)
     if (v->type != DR_V_TEXT || v->len == 0) {
         return false;
     }
-    json_t *j = json_loadb(v->data, v->len, JSON_DECODE_ANY, NULL);
+    DR_AUTO(json) json_t *j = json_loadb(v->data, v->len, JSON_DECODE_ANY, NULL);
     if (json_is_integer(j)) {
         *v = (struct dr_value){.type = DR_V_INT, .i = json_integer_value(j)};
     } else if (json_is_real(j) && v->len <= DBL_DIG + 1 && memchr(v->data, 'e', v->len) == NULL &&
                memchr(v->data, 'E', v->len) == NULL) {
         *v = (struct dr_value){.type = DR_V_REAL, .r = json_real_value(j)};
     }
-    json_decref(j);
     return v->type != DR_V_TEXT;
 }
 
@@ -74,14 +73,10 @@ static enum dr_code integer_to_text(struct dr_arena *a, struct dr_value *v, stru
 static enum dr_code refuse(const char *field, const struct dr_field_type *type,
                            const struct dr_value *v, struct dr_err *err)
 {
-    struct dr_str shown;
-    dr_str_init(&shown);
+    DR_AUTO(str) struct dr_str shown = {0};
     dr_value_print(v, &shown);
-    enum dr_code rc =
-        dr_fail(err, DR_INPUT, "column \"%s\" is of type %s and cannot be compared with %s; %s",
-                field, type->name, dr_str_text(&shown), remedies[type->class]);
-    dr_str_fini(&shown);
-    return rc;
+    return dr_fail(err, DR_INPUT, "column \"%s\" is of type %s and cannot be compared with %s; %s",
+                   field, type->name, dr_str_text(&shown), remedies[type->class]);
 }
 
 enum dr_code dr_filter_fit_value(const char *field, enum dr_filter_op op,
@@ -143,11 +138,10 @@ static enum dr_code fit_term(struct dr_term *t, const struct dr_field_type *type
         return dr_fail_nomem(err);
     }
     t->value = value;
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < t->value_count; i++) {
-        rc = dr_filter_fit_value(t->field, t->op, type, a, &value[i], err);
+    for (uint32_t i = 0; i < t->value_count; i++) {
+        DR_TRY(dr_filter_fit_value(t->field, t->op, type, a, &value[i], err));
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_filter_fit(const struct dr_filter *f, const struct dr_field_type *type,

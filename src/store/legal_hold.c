@@ -62,11 +62,10 @@ enum dr_code dr_store_examine_legal(struct dr_store *s, json_t *selection,
                            key, s->shown_url, s->ops->legal->keys);
         }
     }
-    const enum dr_code rc = s->ops->legal->examine(s->impl, selection, out, err);
+    DR_TRY(s->ops->legal->examine(s->impl, selection, out, err));
     /* Later counts can be compared with this one. Holds of version 0.3 lack the key. */
-    return rc == DR_OK && json_object_set_new(selection, "is_exact", json_true()) != 0
-               ? dr_fail_nomem(err)
-               : rc;
+    return json_object_set_new(selection, "is_exact", json_true()) != 0 ? dr_fail_nomem(err)
+                                                                        : DR_OK;
 }
 
 enum dr_code dr_store_count_legal(struct dr_store *s, const json_t *hold,
@@ -217,17 +216,16 @@ enum dr_code dr_store_guard_legal_table(struct dr_store *s, const char *database
                                         struct dr_err *err)
 {
     const char *name = NULL;
-    enum dr_code rc = dr_store_guard_legal(s, err);
+    DR_TRY(dr_store_guard_legal(s, err));
     for (size_t i = 0; name == NULL && i < json_array_size(s->holds.list); i++) {
         const json_t *hold = json_array_get(s->holds.list, i);
         name = dr_legal_names(hold, database, table) ? dr_json_get_text(hold, "name") : NULL;
     }
-    if (rc == DR_OK && name == NULL && s->holds.list != NULL && table != NULL &&
-        s->ops->legal->find != NULL) {
-        rc = s->ops->legal->find(s->impl, database, table, &name, err);
+    if (name == NULL && s->holds.list != NULL && table != NULL && s->ops->legal->find != NULL) {
+        DR_TRY(s->ops->legal->find(s->impl, database, table, &name, err));
     }
-    if (rc != DR_OK || name == NULL) {
-        return rc;
+    if (name == NULL) {
+        return DR_OK;
     }
     return dr_fail(err, DR_REFUSED,
                    "%s is under legal hold %s, and this job cannot leave held items out",
@@ -240,10 +238,7 @@ static enum dr_code guard_renamed(struct dr_store *s, const struct dr_store_comm
 {
     const char *former =
         dr_arena_printf(a, "%.*s", (int)(strlen(c->table) - strlen(DR_HOLD_SUFFIX)), c->table);
-    enum dr_code rc = dr_store_guard_legal_table(s, c->schema, c->table, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_store_guard_legal_table(s, c->schema, c->table, err));
     return former == NULL ? dr_fail_nomem(err)
                           : dr_store_guard_legal_table(s, c->schema, former, err);
 }
@@ -293,15 +288,17 @@ static enum dr_code guard_command(struct dr_store *s, const struct dr_store_comm
 enum dr_code dr_store_guard_legal_commands(struct dr_store *s, const char *text, struct dr_err *err)
 {
     struct dr_store_command *c = NULL;
-    enum dr_code rc = dr_store_guard_legal(s, err);
-    if (rc != DR_OK || s->holds.list == NULL) {
-        return rc;
+    DR_TRY(dr_store_guard_legal(s, err));
+    if (s->holds.list == NULL) {
+        return DR_OK;
     }
-    struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
-    rc = a == NULL ? dr_fail_nomem(err) : dr_store_command_decode(text, s->ops->legacy, a, &c, err);
-    for (; rc == DR_OK && c != NULL; c = c->next) {
-        rc = guard_command(s, c, a, err);
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
+    if (a == NULL) {
+        return dr_fail_nomem(err);
     }
-    dr_arena_destroy(a);
-    return rc;
+    DR_TRY(dr_store_command_decode(text, s->ops->legacy, a, &c, err));
+    for (; c != NULL; c = c->next) {
+        DR_TRY(guard_command(s, c, a, err));
+    }
+    return DR_OK;
 }

@@ -129,10 +129,7 @@ enum dr_code dr_masks_parse(const json_t *j, const char *path, struct dr_arena *
     json_object_foreach((json_t *)j, name, value)
     {
         out->mask[out->count] = (struct dr_mask){.name = name};
-        enum dr_code rc = read_mask(value, path, a, &out->mask[out->count++], err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(read_mask(value, path, a, &out->mask[out->count++], err));
     }
     qsort(out->mask, count, sizeof *out->mask, compare_names);
     return DR_OK;
@@ -141,13 +138,9 @@ enum dr_code dr_masks_parse(const json_t *j, const char *path, struct dr_arena *
 enum dr_code dr_masks_read(const char *text, struct dr_arena *a, struct dr_masks *out,
                            struct dr_err *err)
 {
-    json_t *j = NULL;
-    enum dr_code rc = dr_json_parse("mask", text, strlen(text), &j, err);
-    if (rc == DR_OK) {
-        rc = dr_masks_parse(j, "mask", a, out, err);
-    }
-    json_decref(j);
-    return rc;
+    DR_AUTO(json) json_t *j = NULL;
+    DR_TRY(dr_json_parse("mask", text, strlen(text), &j, err));
+    return dr_masks_parse(j, "mask", a, out, err);
 }
 
 /* ---- writing ---- */
@@ -166,14 +159,12 @@ static json_t *mask_json(enum dr_mask_kind kind, const char *text)
 
 const char *dr_masks_text(const struct dr_masks *m, struct dr_arena *a)
 {
-    json_t *j = json_object();
+    DR_AUTO(json) json_t *j = json_object();
     for (uint32_t i = 0; i < m->count; i++) {
         dr_json_put(&j, m->mask[i].name, mask_json(m->mask[i].kind, m->mask[i].text));
     }
-    char *text = j == NULL ? NULL : dr_json_text(j);
+    DR_AUTO(free) char *text = j == NULL ? NULL : dr_json_text(j);
     const char *copy = text == NULL ? NULL : dr_arena_strdup(a, text);
-    dr_free(text);
-    json_decref(j);
     return copy;
 }
 

@@ -90,14 +90,10 @@ static enum dr_code open_url(const char *url, struct dr_store **out, struct dr_e
 
 enum dr_code dr_store_open(const char *url, struct dr_store **out, struct dr_err *err)
 {
-    char *resolved = NULL;
+    DR_AUTO(secret) char *resolved = NULL;
     *out = NULL;
-    enum dr_code rc = dr_named_resolve(url, &resolved, err);
-    if (rc == DR_OK) {
-        rc = open_url(resolved != NULL ? resolved : url, out, err);
-    }
-    dr_text_wipe(resolved);
-    return rc;
+    DR_TRY(dr_named_resolve(url, &resolved, err));
+    return open_url(resolved != NULL ? resolved : url, out, err);
 }
 
 void dr_store_close(struct dr_store *s)

@@ -97,9 +97,8 @@ static enum dr_code read_spec(struct dr_jr *r, struct dr_arena *a, struct dr_ran
     if (!json_is_object(spec)) {
         return dr_fail(err, DR_INPUT, "range.spec: an object or \"request\" is needed");
     }
-    char *text = dr_json_text(spec);
+    DR_AUTO(free) char *text = dr_json_text(spec);
     out->spec = text == NULL ? NULL : dr_arena_strdup(a, text);
-    dr_free(text);
     return out->spec == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
@@ -163,14 +162,8 @@ enum dr_code dr_range_from_json(const json_t *j, struct dr_arena *a, struct dr_r
     const json_t *filter = NULL;
     *out = (struct dr_range){0};
     dr_jr_init(&r, j, "range", err);
-    enum dr_code rc = r.rc == DR_OK ? read_texts(&r, a, out, err) : r.rc;
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = read_spec(&r, a, out, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(r.rc == DR_OK ? read_texts(&r, a, out, err) : r.rc);
+    DR_TRY(read_spec(&r, a, out, err));
     (void)dr_jr_array(&r, "key", false, DR_KEY_PARTS_MAX, &key);
     (void)dr_jr_array(&r, "from", false, DR_KEY_PARTS_MAX, &from);
     (void)dr_jr_array(&r, "upto", false, DR_KEY_PARTS_MAX, &upto);
@@ -181,18 +174,18 @@ enum dr_code dr_range_from_json(const json_t *j, struct dr_arena *a, struct dr_r
     (void)dr_jr_bool(&r, "moved", false, &out->is_moved);
     out->partition = dr_store_read_document(&r, "partition", a);
     out->mask = dr_store_read_document(&r, "mask", a);
-    rc = dr_jr_finish(&r);
-    if (rc == DR_OK && key != NULL) {
-        rc = copy_names(key, a, out, err);
+    DR_TRY(dr_jr_finish(&r));
+    if (key != NULL) {
+        DR_TRY(copy_names(key, a, out, err));
     }
-    if (rc == DR_OK && from != NULL) {
-        rc = dr_bound_from_json(from, a, &out->from, err);
+    if (from != NULL) {
+        DR_TRY(dr_bound_from_json(from, a, &out->from, err));
     }
-    if (rc == DR_OK && upto != NULL) {
-        rc = dr_bound_from_json(upto, a, &out->upto, err);
+    if (upto != NULL) {
+        DR_TRY(dr_bound_from_json(upto, a, &out->upto, err));
     }
-    if (rc == DR_OK && filter != NULL) {
-        rc = dr_filter_parse(filter, a, &out->filter, err);
+    if (filter != NULL) {
+        DR_TRY(dr_filter_parse(filter, a, &out->filter, err));
     }
-    return rc;
+    return DR_OK;
 }

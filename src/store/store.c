@@ -128,11 +128,9 @@ enum dr_code dr_store_count(struct dr_store *s, const struct dr_range *range, ui
                             struct dr_err *err)
 {
     *rows_out = 0;
-    enum dr_code rc = need(s, DR_CAN_COUNT, "count a range", err);
-    if (rc == DR_OK) {
-        rc = check_range(s, range, err);
-    }
-    return rc == DR_OK ? s->ops->count(s->impl, range, rows_out, err) : rc;
+    DR_TRY(need(s, DR_CAN_COUNT, "count a range", err));
+    DR_TRY(check_range(s, range, err));
+    return s->ops->count(s->impl, range, rows_out, err);
 }
 
 enum dr_code dr_store_scan(struct dr_store *s, const struct dr_range *range,
@@ -170,11 +168,10 @@ enum dr_code dr_store_erase(struct dr_store *s, const struct dr_range *range,
                             struct dr_err *err)
 {
     *tally_out = (struct dr_tally){0};
-    enum dr_code rc = check_range(s, range, err);
-    if (rc == DR_OK) {
-        rc = dr_store_guard_legal(s, err);
-    }
-    if (rc == DR_OK && batch->count > 0) {
+    DR_TRY(check_range(s, range, err));
+    DR_TRY(dr_store_guard_legal(s, err));
+    enum dr_code rc = DR_OK;
+    if (batch->count > 0) {
         clear_results(batch);
         rc = s->ops->erase(s->impl, range, batch, tally_out, err);
         assert(rc != DR_OK ||
@@ -191,8 +188,8 @@ enum dr_code dr_store_take(struct dr_store *s, const struct dr_range *range, str
         return DR_OK;
     }
     dr_batch_reset(take->batch);
-    enum dr_code rc = check_range(s, range, err);
-    return rc == DR_OK ? s->ops->take(s->impl, range, take, err) : rc;
+    DR_TRY(check_range(s, range, err));
+    return s->ops->take(s->impl, range, take, err);
 }
 
 enum dr_code dr_store_open_partition(struct dr_store *s, const struct dr_range *range,
@@ -232,8 +229,9 @@ enum dr_code dr_store_probe(struct dr_store *s, const struct dr_range *range,
                             struct dr_err *err)
 {
     *tally_out = (struct dr_tally){0};
-    enum dr_code rc = check_range(s, range, err);
-    if (rc == DR_OK && batch->count > 0) {
+    DR_TRY(check_range(s, range, err));
+    enum dr_code rc = DR_OK;
+    if (batch->count > 0) {
         clear_results(batch);
         rc = s->ops->probe(s->impl, range, batch, tally_out, err);
         assert(rc != DR_OK ||
@@ -247,8 +245,9 @@ enum dr_code dr_store_restore(struct dr_store *s, const struct dr_range *range,
                               struct dr_err *err)
 {
     *tally_out = (struct dr_tally){0};
-    enum dr_code rc = need(s, DR_CAN_RESTORE, "put items back", err);
-    if (rc == DR_OK && batch->count > 0) {
+    DR_TRY(need(s, DR_CAN_RESTORE, "put items back", err));
+    enum dr_code rc = DR_OK;
+    if (batch->count > 0) {
         clear_results(batch);
         rc = s->ops->restore(s->impl, range, batch, tally_out, err);
         assert(rc != DR_OK ||
@@ -295,38 +294,35 @@ enum dr_code dr_store_command(struct dr_store *s, const char *node, const char *
 enum dr_code dr_store_recreate(struct dr_store *s, const char *node, const char *text,
                                const struct dr_recreate *how, struct dr_err *err)
 {
-    struct dr_arena *a = NULL;
+    DR_AUTO(arena) struct dr_arena *a = NULL;
     struct dr_store_command *c = NULL;
-    enum dr_code rc = need(s, DR_CAN_COMMAND, "run commands", err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(need(s, DR_CAN_COMMAND, "run commands", err));
     if (s->ops->run == NULL) {
         return s->ops->command(s->impl, node, text, err);
     }
-    rc = decode(s, text, &a, &c, err);
-    for (; rc == DR_OK && c != NULL && c->action == DR_DO_HOLD; c = c->next) {
-        rc = dr_store_hold_until(c->until, dr_wall_now(), err);
+    DR_TRY(decode(s, text, &a, &c, err));
+    for (; c != NULL && c->action == DR_DO_HOLD; c = c->next) {
+        DR_TRY(dr_store_hold_until(c->until, dr_wall_now(), err));
     }
-    if (rc == DR_OK && c != NULL) {
-        rc = how != NULL && s->ops->recreate != NULL ? s->ops->recreate(s->impl, c, how, err)
-                                                     : s->ops->run(s->impl, node, c, err);
+    if (c != NULL) {
+        DR_TRY(how != NULL && s->ops->recreate != NULL ? s->ops->recreate(s->impl, c, how, err)
+                                                       : s->ops->run(s->impl, node, c, err));
     }
-    dr_arena_destroy(a);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code check_commands(struct dr_store *s, const char *node, const char *text,
                                    bool is_now, struct dr_err *err)
 {
-    struct dr_arena *a = NULL;
+    DR_AUTO(arena) struct dr_arena *a = NULL;
     struct dr_store_command *c = NULL;
-    enum dr_code rc = decode(s, text, &a, &c, err);
-    for (; rc == DR_OK && c != NULL && s->ops->can_run != NULL; c = c->next) {
-        rc = c->action == DR_DO_HOLD ? DR_OK : s->ops->can_run(s->impl, node, c, is_now, err);
+    DR_TRY(decode(s, text, &a, &c, err));
+    for (; c != NULL && s->ops->can_run != NULL; c = c->next) {
+        if (c->action != DR_DO_HOLD) {
+            DR_TRY(s->ops->can_run(s->impl, node, c, is_now, err));
+        }
     }
-    dr_arena_destroy(a);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_store_publish(struct dr_store *s, const char *spec, const char *state,
@@ -338,13 +334,12 @@ enum dr_code dr_store_publish(struct dr_store *s, const char *spec, const char *
 enum dr_code dr_store_check(struct dr_store *s, const char *node, const char *text, bool is_now,
                             struct dr_err *err)
 {
-    enum dr_code rc = need(s, DR_CAN_COMMAND, "run commands", err);
-    if (rc == DR_OK && (node == NULL || node[0] == '\0' || text == NULL || text[0] == '\0')) {
-        rc = dr_fail(err, DR_INPUT, "%s: a command needs a node and a text", s->shown_url);
+    DR_TRY(need(s, DR_CAN_COMMAND, "run commands", err));
+    if (node == NULL || node[0] == '\0' || text == NULL || text[0] == '\0') {
+        return dr_fail(err, DR_INPUT, "%s: a command needs a node and a text", s->shown_url);
     }
-    if (rc == DR_OK && s->ops->run != NULL) {
+    if (s->ops->run != NULL) {
         return check_commands(s, node, text, is_now, err);
     }
-    return rc != DR_OK || s->ops->check == NULL ? rc
-                                                : s->ops->check(s->impl, node, text, is_now, err);
+    return s->ops->check == NULL ? DR_OK : s->ops->check(s->impl, node, text, is_now, err);
 }

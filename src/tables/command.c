@@ -395,10 +395,7 @@ enum dr_code dr_table_command_decode(const char *text, struct dr_table_command *
     struct dr_jr r;
     const char *name = NULL;
     *out = (struct dr_table_command){.verb = DR_TC_COUNT};
-    enum dr_code rc = dr_json_parse("command", text, strlen(text), &out->root, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_json_parse("command", text, strlen(text), &out->root, err));
     dr_jr_init(&r, out->root, "command", err);
     if (dr_jr_string(&r, "fleet", true, &name)) {
         r.rc = find_verb(name, &out->verb, err);

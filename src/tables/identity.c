@@ -19,10 +19,9 @@ static bool is_peer(const char *data_dir)
 {
     char path[PATH_MAX];
     (void)snprintf(path, sizeof path, "%s/cluster/peer.json", data_dir);
-    json_t *peer = json_load_file(path, 0, NULL);
+    DR_AUTO(json) json_t *peer = json_load_file(path, 0, NULL);
     const char *raft = dr_json_get_string(peer, "raft");
     bool has_address = raft[0] != '\0' && strcmp(raft, "embedded") != 0;
-    json_decref(peer);
     return has_address;
 }
 
@@ -33,7 +32,7 @@ static bool is_original(const char *data_dir, const char *identity)
 {
     char path[PATH_MAX];
     (void)snprintf(path, sizeof path, ORIGIN, data_dir);
-    json_t *note = json_load_file(path, 0, NULL);
+    DR_AUTO(json) json_t *note = json_load_file(path, 0, NULL);
     if (note == NULL) {
         char text[2 * DR_IDENTITY_BYTES];
         (void)snprintf(text, sizeof text, "{\"folder\": \"%s\"}\n", identity);
@@ -42,7 +41,6 @@ static bool is_original(const char *data_dir, const char *identity)
         return true;
     }
     bool is_same = strcmp(dr_json_get_string(note, "folder"), identity) == 0;
-    json_decref(note);
     return is_same;
 }
 
@@ -93,17 +91,17 @@ enum dr_code dr_identity_check(const struct dr_identity *self, struct dr_store *
                                const struct dr_shard_id *id, bool *is_claimed_out,
                                struct dr_err *err)
 {
-    json_t *owners = NULL;
+    DR_AUTO(json) json_t *owners = NULL;
     enum dr_code rc = dr_shard_is_supported(node) ? dr_shard_owners(node, &owners, err) : DR_OK;
     const char *claim = dr_json_get_string(owners, id->owner);
     *is_claimed_out = claim[0] != '\0';
     if (*is_claimed_out && !dr_identity_owns(self, claim, true)) {
-        rc = dr_fail(err, DR_REFUSED,
-                     "table %s belongs to another data folder, of which this one is a copy. If the "
-                     "other folder is gone for good: drover table adopt %s",
-                     id->table, id->table);
+        return dr_fail(
+            err, DR_REFUSED,
+            "table %s belongs to another data folder, of which this one is a copy. If the "
+            "other folder is gone for good: drover table adopt %s",
+            id->table, id->table);
     }
-    json_decref(owners);
     return rc;
 }
 

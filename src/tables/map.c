@@ -46,23 +46,23 @@ static const char *find_front(const json_t *record)
 
 static enum dr_code read_map(const char *table, json_t **out, struct dr_err *err)
 {
-    json_t *record = NULL;
-    enum dr_code rc = dr_port_read_file_with_secrets(folder, table, &record, err);
+    DR_AUTO(json) json_t *record = NULL;
+    DR_TRY(dr_port_read_file_with_secrets(folder, table, &record, err));
     const char *state = dr_json_get_string(record, "state");
-    if (rc == DR_OK && strcmp(dr_json_get_string(record, "engine"), "manticore") == 0) {
-        rc = dr_fail(err, DR_UNSUPPORTED, "%s is on Manticore, whose rows drover does not purge",
-                     table);
-    } else if (rc == DR_OK && strcmp(state, "ready") != 0 && strcmp(state, "changing") != 0) {
-        rc = dr_fail(err, DR_BUSY, "%s is being created or dropped", table);
+    if (strcmp(dr_json_get_string(record, "engine"), "manticore") == 0) {
+        return dr_fail(err, DR_UNSUPPORTED, "%s is on Manticore, whose rows drover does not purge",
+                       table);
     }
-    if (rc == DR_OK) {
-        *out = json_pack("{s:O, s:b, s:s?, s:o}", "version", json_object_get(record, "version"),
-                         "is_changing", strcmp(state, "changing") == 0, "front", find_front(record),
-                         "shards", list_shards(record));
-        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    if (strcmp(state, "ready") != 0 && strcmp(state, "changing") != 0) {
+        return dr_fail(err, DR_BUSY, "%s is being created or dropped", table);
     }
-    json_decref(record);
-    return rc;
+    *out = json_pack("{s:O, s:b, s:s?, s:o}", "version", json_object_get(record, "version"),
+                     "is_changing", strcmp(state, "changing") == 0, "front", find_front(record),
+                     "shards", list_shards(record));
+    if (*out == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return DR_OK;
 }
 
 void dr_table_map_use_folder(const char *data_dir)

@@ -35,8 +35,8 @@ struct account {
 static enum dr_code compare_key(const struct account *a, const struct dr_value *v, struct record *r,
                                 struct dr_err *err)
 {
-    char *state = dr_purge_copy_text(&v[4]);
-    char *key_id = NULL;
+    DR_AUTO(free) char *state = dr_purge_copy_text(&v[4]);
+    DR_AUTO(free) char *key_id = NULL;
     struct dr_token_user u = {
         .generation = r->generation, .has_keys_changed_at = true, .client_state = state};
     if (state == NULL) {
@@ -47,8 +47,6 @@ static enum dr_code compare_key(const struct account *a, const struct dr_value *
         rc = dr_token_key_id(&u, &key_id, err);
     }
     r->has_same_key = rc == DR_OK && strcmp(key_id, a->key_id) == 0;
-    dr_free(key_id);
-    dr_free(state);
     return rc;
 }
 

@@ -87,11 +87,10 @@ void dr_purge_release_claims(struct dr_tokenserver *t)
     const struct lock_calls *call = &calls[dr_sqldb_info(t->db)->dialect];
     struct dr_purge_claims *c = &t->claims;
     struct dr_err err = {0};
-    struct dr_str s;
+    DR_AUTO(str) struct dr_str s = {0};
     if (c->dropped_count == 0) {
         return;
     }
-    dr_str_init(&s);
     for (size_t i = 0; i < c->dropped_count; i++) {
         dr_str_addf(&s, "%s%s%" PRId64 "%s", i == 0 ? "SELECT " : ", ", call->unlock_before,
                     c->dropped[i], call->unlock_after);
@@ -103,5 +102,4 @@ void dr_purge_release_claims(struct dr_tokenserver *t)
         dr_log_err(t->log, DR_LOG_WARN, "claims stay until the end of the run", &err);
         c->is_off = true;
     }
-    dr_str_fini(&s);
 }

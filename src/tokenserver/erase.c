@@ -58,8 +58,7 @@ static enum dr_code delete_unchanged(struct dr_tokenserver *t, struct erasure *e
 {
     /* Without the hints MariaDB scans a small table, and deadlocks on other purgers' rows. */
     const bool is_postgres = dr_sqldb_info(t->db)->dialect == DR_SQL_POSTGRES;
-    struct dr_str s;
-    dr_str_init(&s);
+    DR_AUTO(str) struct dr_str s = {0};
     dr_str_addf(&s, "SELECT uid, replaced_at, nodeid FROM users%s WHERE uid IN (",
                 is_postgres ? "" : " FORCE INDEX (PRIMARY)");
     for (uint32_t i = 0; i < e->gone_count; i++) {
@@ -67,18 +66,22 @@ static enum dr_code delete_unchanged(struct dr_tokenserver *t, struct erasure *e
     }
     dr_str_add(&s, ") ORDER BY nodeid, uid FOR UPDATE");
     e->count = 0;
-    enum dr_code rc = s.is_short ? dr_fail_nomem(err)
-                                 : dr_sqldb_query(t->db, s.data, NULL, 0, take_locked, e, err);
-    if (rc == DR_OK && e->count > 0) {
+    if (s.is_short) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(dr_sqldb_query(t->db, s.data, NULL, 0, take_locked, e, err));
+    if (e->count > 0) {
         dr_str_clear(&s);
         dr_str_add(&s, is_postgres
                            ? "DELETE FROM users WHERE uid IN "
                            : "DELETE FROM users USING users FORCE INDEX (PRIMARY) WHERE uid IN ");
         dr_purge_add_uids(&s, e->uid, e->count);
-        rc = s.is_short ? dr_fail_nomem(err) : dr_sqldb_exec(t->db, s.data, NULL, 0, NULL, err);
+        if (s.is_short) {
+            return dr_fail_nomem(err);
+        }
+        DR_TRY(dr_sqldb_exec(t->db, s.data, NULL, 0, NULL, err));
     }
-    dr_str_fini(&s);
-    return rc;
+    return DR_OK;
 }
 
 /* Goes through the nodes in the order of their ids, so that purgers do not deadlock. */
@@ -195,10 +198,7 @@ enum dr_code dr_purge_erase_gone(struct dr_tokenserver *t, struct dr_err *err)
     }
     for (unsigned kind = 0; kind < DR_PURGE_KINDS; kind++) {
         while (t->gone_count[kind] > 0) {
-            enum dr_code rc = erase_some(t, (enum dr_purge_kind)kind, err);
-            if (rc != DR_OK) {
-                return rc;
-            }
+            DR_TRY(erase_some(t, (enum dr_purge_kind)kind, err));
         }
     }
     return DR_OK;

@@ -91,12 +91,8 @@ enum dr_code dr_hawk_normalize(const char *method, const char *url, int64_t ts, 
 {
     *out = NULL;
     struct url_parts p = {0};
-    enum dr_code rc = split_url(url, &p, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    struct dr_str s;
-    dr_str_init(&s);
+    DR_TRY(split_url(url, &p, err));
+    DR_AUTO(str) struct dr_str s = {0};
     dr_str_addf(&s, "hawk.1.header\n%lld\n%s\n%s\n", (long long)ts, nonce, method);
     if (p.path_len == 0 || p.path[0] == '?') {
         dr_str_addc(&s, '/'); /* what a client sends for an empty path */
@@ -111,7 +107,6 @@ enum dr_code dr_hawk_normalize(const char *method, const char *url, int64_t ts, 
     dr_str_addn(&s, p.port, p.port_len);
     dr_str_add(&s, "\n\n\n"); /* no payload hash, no ext */
     *out = dr_str_take(&s);
-    dr_str_fini(&s);
     return *out == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 

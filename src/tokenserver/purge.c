@@ -114,17 +114,14 @@ enum dr_code dr_tokenserver_create(const struct dr_tokenserver_options *o, struc
         .erase_wait_ms = ERASE_WAIT_MS,
     };
     *out = NULL;
-    enum dr_code rc = check_options(o, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(check_options(o, err));
     struct dr_tokenserver *t = dr_calloc(1, sizeof *t);
     if (t == NULL) {
         return dr_fail_nomem(err);
     }
     t->log = log;
     t->statsd = statsd;
-    rc = copy_options(t, o, err);
+    enum dr_code rc = copy_options(t, o, err);
     if (rc == DR_OK) {
         rc = open_http(t, err);
     }
@@ -145,10 +142,9 @@ static void reset_run(struct dr_tokenserver *t)
         t->http = NULL;
     }
     while (t->flying != NULL) {
-        struct dr_purge_row *row = t->flying;
+        DR_AUTO(free) struct dr_purge_row *row = t->flying;
         t->flying = row->next;
         row->node->in_flight--;
-        dr_free(row);
     }
     dr_purge_reset_nodes(t);
     dr_purge_scan_fini(&t->scan);
@@ -191,32 +187,23 @@ static uint64_t choose_offset(const struct dr_tokenserver *t)
 
 static enum dr_code prepare_run(struct dr_tokenserver *t, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     if (dr_statsd_connect(t->statsd, err) != DR_OK) {
         dr_log_err(t->log, DR_LOG_WARN, "the metrics server was not found", err);
         dr_err_clear(err);
     }
     if (t->http == NULL) {
-        rc = open_http(t, err);
+        DR_TRY(open_http(t, err));
     }
-    if (rc == DR_OK) {
-        rc = dr_sqldb_open(t->database_url, &t->db, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_sqldb_open(t->database_url, &t->db, err));
     t->cutoff = dr_wall_now() - t->o.grace_period_s * 1000;
     t->scan.offset = choose_offset(t);
     t->scan.is_turning = t->scan.offset > 0;
-    rc = dr_purge_survey(t, err);
-    if (rc == DR_OK) {
-        dr_statsd_gauge(t->statsd, "purge.backlog.size", (int64_t)t->result.backlog, NULL);
-        dr_log(t->log, DR_LOG_INFO, "purging old user records",
-               "backlog=%llu on_downed_nodes=%llu dry_run=%d",
-               (unsigned long long)t->result.backlog, (unsigned long long)t->result.skipped_downed,
-               t->o.is_dry_run);
-    }
-    return rc;
+    DR_TRY(dr_purge_survey(t, err));
+    dr_statsd_gauge(t->statsd, "purge.backlog.size", (int64_t)t->result.backlog, NULL);
+    dr_log(t->log, DR_LOG_INFO, "purging old user records",
+           "backlog=%llu on_downed_nodes=%llu dry_run=%d", (unsigned long long)t->result.backlog,
+           (unsigned long long)t->result.skipped_downed, t->o.is_dry_run);
+    return DR_OK;
 }
 
 static enum dr_code finish_run(struct dr_tokenserver *t, enum dr_code rc, struct dr_err *err)

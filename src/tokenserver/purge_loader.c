@@ -10,10 +10,8 @@ enum dr_code dr_tokenserver_create(const struct dr_tokenserver_options *o, struc
                                    struct dr_err *err)
 {
     *out = NULL;
-    enum dr_code rc = dr_module_load(&module, err);
-    return rc == DR_OK
-               ? DR_MODULE_FUNCTION(&module, dr_tokenserver_create)(o, log, statsd, out, err)
-               : rc;
+    DR_TRY(dr_module_load(&module, err));
+    return DR_MODULE_FUNCTION(&module, dr_tokenserver_create)(o, log, statsd, out, err);
 }
 
 void dr_tokenserver_destroy(struct dr_tokenserver *t)

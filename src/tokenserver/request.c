@@ -136,23 +136,19 @@ static enum dr_code sign_request(const struct dr_tokenserver *t, const struct dr
 static enum dr_code send_request(struct dr_tokenserver *t, struct dr_purge_row *row,
                                  bool *is_node_out, struct dr_err *err)
 {
-    char *url = dr_token_data_url(row->node->url, row->uid);
-    char *header = NULL;
-    enum dr_code rc = url == NULL ? dr_fail_nomem(err) : DR_OK;
-    if (rc == DR_OK) {
-        rc = sign_request(t, row, url, &header, is_node_out, err);
+    DR_AUTO(free) char *url = dr_token_data_url(row->node->url, row->uid);
+    DR_AUTO(free) char *header = NULL;
+    if (url == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        const struct dr_http_request request = {.method = "DELETE",
-                                                .url = url,
-                                                .authorization = header,
-                                                .timeout_ms = t->o.request_timeout_s * 1000,
-                                                .tag = row};
-        rc = dr_http_start(t->http, &request, err);
-        *is_node_out = rc == DR_INPUT;
-    }
-    dr_free(header);
-    dr_free(url);
+    DR_TRY(sign_request(t, row, url, &header, is_node_out, err));
+    const struct dr_http_request request = {.method = "DELETE",
+                                            .url = url,
+                                            .authorization = header,
+                                            .timeout_ms = t->o.request_timeout_s * 1000,
+                                            .tag = row};
+    enum dr_code rc = dr_http_start(t->http, &request, err);
+    *is_node_out = rc == DR_INPUT;
     return rc;
 }
 

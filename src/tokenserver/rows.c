@@ -126,22 +126,18 @@ static enum dr_code find_service(struct dr_tokenserver *t, struct dr_err *err)
         .type = DR_V_TEXT, .data = DR_PURGE_SERVICE, .len = strlen(DR_PURGE_SERVICE)};
     struct dr_value id = {0};
     bool is_found = false;
-    struct dr_arena *a = dr_arena_create(256);
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(256);
     if (a == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = dr_sqldb_value(t->db, "SELECT id FROM services WHERE service = ?", &name, 1,
-                                     a, &id, &is_found, err);
-    if (rc == DR_OK && !is_found) {
-        rc = dr_fail(err, DR_NOT_FOUND,
-                     "table services has no service \"%s\"; is this the token server's database?",
-                     DR_PURGE_SERVICE);
+    DR_TRY(dr_sqldb_value(t->db, "SELECT id FROM services WHERE service = ?", &name, 1, a, &id,
+                          &is_found, err));
+    if (!is_found) {
+        return dr_fail(err, DR_NOT_FOUND,
+                       "table services has no service \"%s\"; is this the token server's database?",
+                       DR_PURGE_SERVICE);
     }
-    if (rc == DR_OK) {
-        rc = dr_purge_read_int(&id, "services.id", &t->service_id, err);
-    }
-    dr_arena_destroy(a);
-    return rc;
+    return dr_purge_read_int(&id, "services.id", &t->service_id, err);
 }
 
 static enum dr_code note_found(void *arg, const struct dr_value *value, uint32_t count,
@@ -156,15 +152,15 @@ static enum dr_code check_spanner_node(struct dr_tokenserver *t, struct dr_err *
 {
     const struct dr_value id = {.type = DR_V_INT, .i = t->o.spanner_node_id};
     bool is_found = false;
-    enum dr_code rc = dr_sqldb_query(t->db, "SELECT id FROM nodes WHERE id = ?", &id, 1, note_found,
-                                     &is_found, err);
-    if (rc == DR_OK && !is_found) {
+    DR_TRY(dr_sqldb_query(t->db, "SELECT id FROM nodes WHERE id = ?", &id, 1, note_found, &is_found,
+                          err));
+    if (!is_found) {
         return dr_fail(err, DR_INPUT,
                        "$SYNC_TOKENSERVER__SPANNER_NODE_ID is %" PRId64
                        ", but table nodes has no such id",
                        id.i);
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_purge_survey(struct dr_tokenserver *t, struct dr_err *err)
@@ -280,26 +276,18 @@ static enum dr_code route_row(struct dr_tokenserver *t, struct dr_purge_row *row
 {
     int64_t node_id = 0, downed = 0;
     struct dr_purge_node *node = NULL;
-    enum dr_code rc = dr_purge_read_int(&v[6], "nodeid", &node_id, err);
-    if (rc == DR_OK) {
-        rc = dr_purge_read_int(&v[8], "downed", &downed, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_purge_read_int(&v[6], "nodeid", &node_id, err));
+    DR_TRY(dr_purge_read_int(&v[8], "downed", &downed, err));
     row->is_forced = downed != 0;
     bool is_override = row->is_forced && t->override_node != NULL;
-    char *url = is_override ? dr_strdup(t->override_node) : dr_purge_copy_text(&v[7]);
+    DR_AUTO(free) char *url = is_override ? dr_strdup(t->override_node) : dr_purge_copy_text(&v[7]);
     if (url == NULL) {
         return dr_fail_nomem(err);
     }
-    rc = dr_purge_find_node(t, node_id, url, is_override, &node, err);
-    dr_free(url);
-    if (rc == DR_OK) {
-        row->node = node;
-        dr_purge_list_push(&node->fresh, row);
-    }
-    return rc;
+    DR_TRY(dr_purge_find_node(t, node_id, url, is_override, &node, err));
+    row->node = node;
+    dr_purge_list_push(&node->fresh, row);
+    return DR_OK;
 }
 
 static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t count,
@@ -308,10 +296,7 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
     struct fetch *f = arg;
     struct dr_purge_row *row = NULL;
     assert(count == FETCH_COLUMNS);
-    enum dr_code rc = read_row(value, &row, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(read_row(value, &row, err));
     if (f->queued.count == DR_PURGE_BATCH_ROWS_MAX) {
         dr_free(row);
         return dr_fail(err, DR_CORRUPT, "users.uid or nodes.id is not unique");
@@ -320,7 +305,7 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
     if (value[9].type == DR_V_NULL) { /* no such node any more */
         return dr_purge_confirm(f->t, row, DR_PURGE_NODELESS, err);
     }
-    rc = route_row(f->t, row, value, err);
+    enum dr_code rc = route_row(f->t, row, value, err);
     if (rc != DR_OK) {
         dr_free(row);
     }
@@ -590,11 +575,10 @@ enum dr_code dr_purge_fetch_spread(struct dr_tokenserver *t, struct dr_purge_nod
         batch.uid[i] = rest.page.key[(i + 1) * listed / batch.count - 1].uid;
     }
     dr_free(rest.page.key);
-    if (rc == DR_OK) {
-        rc = dr_purge_claim(t, &batch, err);
-    }
-    for (size_t i = 0; rc == DR_OK && i < batch.count; i++) {
+    DR_TRY(rc);
+    DR_TRY(dr_purge_claim(t, &batch, err));
+    for (size_t i = 0; i < batch.count; i++) {
         dr_purge_pass_over(t, batch.uid[i]);
     }
-    return rc == DR_OK && batch.count > 0 ? read_batch(t, node, &batch, err) : rc;
+    return batch.count > 0 ? read_batch(t, node, &batch, err) : DR_OK;
 }

@@ -45,8 +45,7 @@ enum dr_code dr_token_hkdf(const char *secret, const void *salt, size_t salt_byt
                            const char *info, uint8_t out[DR_MAC_BYTES], struct dr_err *err)
 {
     uint8_t extracted[DR_MAC_BYTES] = {0};
-    struct dr_str block;
-    dr_str_init(&block);
+    DR_AUTO(str) struct dr_str block = {0};
     enum dr_code rc = dr_token_mac(salt, salt_bytes, secret, strlen(secret), extracted, err);
     if (rc != DR_OK) {
         goto out;
@@ -60,7 +59,6 @@ enum dr_code dr_token_hkdf(const char *secret, const void *salt, size_t salt_byt
     rc = dr_token_mac(extracted, sizeof extracted, block.data, block.len, out, err);
 out:
     OPENSSL_cleanse(extracted, sizeof extracted);
-    dr_str_fini(&block);
     return rc;
 }
 
@@ -133,23 +131,19 @@ static enum dr_code read_hex(const char *hex, uint8_t **bytes_out, size_t *count
 enum dr_code dr_token_key_id(const struct dr_token_user *u, char **out, struct dr_err *err)
 {
     *out = NULL;
-    uint8_t *state = NULL;
-    char *encoded = NULL;
+    DR_AUTO(free) uint8_t *state = NULL;
+    DR_AUTO(free) char *encoded = NULL;
     size_t bytes = 0;
-    enum dr_code rc = read_hex(u->client_state, &state, &bytes, err);
-    if (rc != DR_OK) {
-        goto out;
-    }
+    DR_TRY(read_hex(u->client_state, &state, &bytes, err));
     encoded = dr_token_base64(state, bytes, true, false);
     /* The Python script has "keys_changed_at or generation", so a zero counts as absent. */
     bool is_changed = u->has_keys_changed_at && u->keys_changed_at != 0;
     long long stamp = is_changed ? u->keys_changed_at : u->generation;
     *out = encoded == NULL ? NULL : dr_asprintf("%013lld-%s", stamp, encoded);
-    rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
-out:
-    dr_free(encoded);
-    dr_free(state);
-    return rc;
+    if (*out == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return DR_OK;
 }
 
 /* One UTF-8 character at text[0..len): its length, or 0 if it is invalid. */
@@ -217,31 +211,20 @@ enum dr_code dr_token_payload(const struct dr_token_user *u, const char *salt,
                               const char *expires_text, char **out, struct dr_err *err)
 {
     *out = NULL;
-    char *key_id = NULL;
-    struct dr_str s;
-    dr_str_init(&s);
-    enum dr_code rc = dr_token_key_id(u, &key_id, err);
-    if (rc != DR_OK) {
-        goto out;
-    }
+    DR_AUTO(free) char *key_id = NULL;
+    DR_AUTO(str) struct dr_str s = {0};
+    DR_TRY(dr_token_key_id(u, &key_id, err));
     dr_str_addf(&s, "{\"uid\": %lld, \"node\": ", (long long)u->uid);
-    rc = add_json_string(&s, "node", u->node, strlen(u->node), err);
-    if (rc != DR_OK) {
-        goto out;
-    }
+    DR_TRY(add_json_string(&s, "node", u->node, strlen(u->node), err));
     dr_str_add(&s, ", \"fxa_uid\": ");
-    rc = add_json_string(&s, "email", u->email, strcspn(u->email, "@"), err);
-    if (rc != DR_OK) {
-        goto out;
-    }
+    DR_TRY(add_json_string(&s, "email", u->email, strcspn(u->email, "@"), err));
     dr_str_addf(&s, ", \"fxa_kid\": \"%s\", \"salt\": \"%s\", \"expires\": %s}", key_id, salt,
                 expires_text);
     *out = dr_str_take(&s);
-    rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
-out:
-    dr_str_fini(&s);
-    dr_free(key_id);
-    return rc;
+    if (*out == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return DR_OK;
 }
 
 enum dr_code dr_token_signing_key(const char *master_secret, uint8_t out[DR_MAC_BYTES],
@@ -256,8 +239,7 @@ static enum dr_code sign_payload(const char *master_secret, const char *payload,
 {
     uint8_t key[DR_MAC_BYTES] = {0};
     uint8_t mac[DR_MAC_BYTES];
-    struct dr_str s;
-    dr_str_init(&s);
+    DR_AUTO(str) struct dr_str s = {0};
     enum dr_code rc = dr_token_signing_key(master_secret, key, err);
     if (rc != DR_OK) {
         goto out;
@@ -272,7 +254,6 @@ static enum dr_code sign_payload(const char *master_secret, const char *payload,
     rc = *token_out == NULL ? dr_fail_nomem(err) : DR_OK;
 out:
     OPENSSL_cleanse(key, sizeof key);
-    dr_str_fini(&s);
     return rc;
 }
 
@@ -280,7 +261,7 @@ static enum dr_code derive_secret(const char *master_secret, const char *salt, c
                                   char **out, struct dr_err *err)
 {
     uint8_t derived[DR_MAC_BYTES] = {0};
-    char *info = dr_asprintf("%s%s", INFO_DERIVE, token);
+    DR_AUTO(free) char *info = dr_asprintf("%s%s", INFO_DERIVE, token);
     if (info == NULL) {
         return dr_fail_nomem(err);
     }
@@ -290,18 +271,15 @@ static enum dr_code derive_secret(const char *master_secret, const char *salt, c
         rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     OPENSSL_cleanse(derived, sizeof derived);
-    dr_free(info);
     return rc;
 }
 
 static enum dr_code make_salt(char *digits, size_t room, struct dr_err *err)
 {
     uint8_t bytes[SALT_BYTES];
-    enum dr_code rc = dr_token_random(bytes, sizeof bytes, err);
-    if (rc == DR_OK) {
-        (void)snprintf(digits, room, "%02x%02x%02x", bytes[0], bytes[1], bytes[2]);
-    }
-    return rc;
+    DR_TRY(dr_token_random(bytes, sizeof bytes, err));
+    (void)snprintf(digits, room, "%02x%02x%02x", bytes[0], bytes[1], bytes[2]);
+    return DR_OK;
 }
 
 enum dr_code dr_token_make(const char *master_secret, const struct dr_token_user *u,
@@ -309,7 +287,7 @@ enum dr_code dr_token_make(const char *master_secret, const struct dr_token_user
                            struct dr_token *out, struct dr_err *err)
 {
     *out = (struct dr_token){0};
-    char *payload = NULL;
+    DR_AUTO(free) char *payload = NULL;
     char own_salt[SALT_DIGITS + 1];
     char own_expires[32];
     enum dr_code rc = DR_OK;
@@ -339,7 +317,6 @@ out:
         dr_token_fini(out);
         dr_wrap(err, "token of uid %lld", (long long)u->uid);
     }
-    dr_free(payload);
     return rc;
 }
 

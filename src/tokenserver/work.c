@@ -86,31 +86,30 @@ static bool wants_own(const struct dr_tokenserver *t, const struct dr_purge_node
 
 static enum dr_code fetch_main(struct dr_tokenserver *t, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     dr_mono_ms now = dr_mono_now();
-    for (unsigned i = 0; i < FETCHES_MAX && rc == DR_OK && wants_main(t, now); i++) {
+    for (unsigned i = 0; i < FETCHES_MAX && wants_main(t, now); i++) {
         split_off_blocked(t, now);
-        rc = dr_purge_fetch(t, NULL, &t->scan, err);
+        DR_TRY(dr_purge_fetch(t, NULL, &t->scan, err));
         if (t->gone_count[DR_PURGE_NODELESS] >= t->tuning.erase_rows_max) {
             break; /* these need no node: delete them before there are more */
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code fetch_wanted(struct dr_tokenserver *t, struct dr_err *err)
 {
     dr_mono_ms now = dr_mono_now();
-    enum dr_code rc = fetch_main(t, err);
-    for (size_t i = 0; rc == DR_OK && i < t->node_count; i++) {
+    DR_TRY(fetch_main(t, err));
+    for (size_t i = 0; i < t->node_count; i++) {
         struct dr_purge_node *n = t->node[i];
         if (n->trial.wanted > 0) {
-            rc = dr_purge_call_witnesses(t, n, err);
+            DR_TRY(dr_purge_call_witnesses(t, n, err));
         } else if (wants_own(t, n) && !dr_purge_node_is_blocked(n, now)) {
-            rc = dr_purge_fetch(t, n, &n->scan, err);
+            DR_TRY(dr_purge_fetch(t, n, &n->scan, err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- starting ---- */
@@ -185,10 +184,7 @@ static enum dr_code start_ready(struct dr_tokenserver *t, struct dr_err *err)
             continue;
         }
         idle = 0;
-        enum dr_code rc = dr_purge_start_row(t, row, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(dr_purge_start_row(t, row, err));
     }
     return DR_OK;
 }
@@ -247,14 +243,11 @@ static enum dr_code take_answers(struct dr_tokenserver *t, uint64_t wait_ms, str
     for (;;) {
         struct dr_http_answer a;
         bool has = false;
-        enum dr_code rc = dr_http_wait(t->http, wait_ms, &a, &has, err);
-        if (rc != DR_OK || !has) {
-            return rc;
+        DR_TRY(dr_http_wait(t->http, wait_ms, &a, &has, err));
+        if (!has) {
+            return DR_OK;
         }
-        rc = dr_purge_take_answer(t, &a, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(dr_purge_take_answer(t, &a, err));
         wait_ms = 0; /* then take all others that have arrived */
     }
 }
@@ -304,30 +297,21 @@ static bool is_over(struct dr_tokenserver *t)
 
 static enum dr_code work_one_pass(struct dr_tokenserver *t, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     for (;;) {
         t->is_stopping = t->is_stopping || (t->should_stop != NULL && t->should_stop(t->stop_arg));
         if (!t->is_stopping && !is_limit_reached(t)) {
-            rc = fetch_wanted(t, err);
-            if (rc == DR_OK) {
-                rc = start_ready(t, err);
-            }
+            DR_TRY(fetch_wanted(t, err));
+            DR_TRY(start_ready(t, err));
         }
-        bool is_last = rc == DR_OK && is_over(t);
-        if (rc == DR_OK && (is_last || is_erase_due(t))) {
-            rc = dr_purge_erase_gone(t, err);
-        }
-        if (rc != DR_OK) {
-            return rc;
+        bool is_last = is_over(t);
+        if (is_last || is_erase_due(t)) {
+            DR_TRY(dr_purge_erase_gone(t, err));
         }
         dr_purge_release_claims(t);
         if (is_last) {
             return DR_OK;
         }
-        rc = take_answers(t, choose_wait(t), err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(take_answers(t, choose_wait(t), err));
         dr_log_tick(t->log);
     }
 }

@@ -23,11 +23,11 @@ enum dr_code manticore_send(struct manticore_store *s, const struct dr_manticore
         return manticore_begin_change(s, sql, JOIN_WAIT_MS, err);
     }
     if (c->verb != DR_MC_DELETE_CLUSTER) {
-        enum dr_code rc = manticore_change(s, sql, err);
-        if (rc == DR_OK && c->verb == DR_MC_DROP_TABLE) {
+        DR_TRY(manticore_change(s, sql, err));
+        if (c->verb == DR_MC_DROP_TABLE) {
             manticore_folder_remove(s, c->table, a);
         }
-        return rc;
+        return DR_OK;
     }
     (void)pthread_mutex_lock(&deleting);
     enum dr_code rc = manticore_change(s, sql, err);
@@ -52,10 +52,7 @@ static enum dr_code need_cluster(struct manticore_store *s, const char *name, bo
                                  struct dr_arena *a, struct manticore_cluster **out,
                                  struct dr_err *err)
 {
-    enum dr_code rc = manticore_cluster_read(s, name, a, out, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(manticore_cluster_read(s, name, a, out, err));
     if (*out == NULL) {
         return dr_fail(err, DR_NOT_FOUND, "Manticore node %s is in no cluster %s", s->shown, name);
     }
@@ -69,13 +66,16 @@ enum dr_code manticore_table_wanted(const struct dr_manticore_command *c, struct
 {
     bool is_wrapper = c->verb != DR_MC_CREATE_TABLE;
     const char *sql = dr_manticore_statement(c, a);
-    enum dr_code rc = sql == NULL ? dr_fail_nomem(err) : manticore_table_parse(sql, a, out, err);
-    if (rc == DR_OK && (!manticore_is_blank(out->rest) || out->is_wrapper != is_wrapper ||
-                        (out->part_count > 0) != is_wrapper)) {
-        rc = dr_fail(err, DR_INPUT, "Manticore command \"%.200s\": not understood at \"%.60s\"",
-                     sql, manticore_is_blank(out->rest) ? out->options : out->rest);
+    if (sql == NULL) {
+        return dr_fail_nomem(err);
     }
-    return rc;
+    DR_TRY(manticore_table_parse(sql, a, out, err));
+    if (!manticore_is_blank(out->rest) || out->is_wrapper != is_wrapper ||
+        (out->part_count > 0) != is_wrapper) {
+        return dr_fail(err, DR_INPUT, "Manticore command \"%.200s\": not understood at \"%.60s\"",
+                       sql, manticore_is_blank(out->rest) ? out->options : out->rest);
+    }
+    return DR_OK;
 }
 
 static enum dr_code create_table(struct manticore_store *s, const struct dr_manticore_command *c,
@@ -83,13 +83,8 @@ static enum dr_code create_table(struct manticore_store *s, const struct dr_mant
 {
     const struct manticore_table *there = NULL;
     struct manticore_table wanted;
-    enum dr_code rc = manticore_table_wanted(c, a, &wanted, err);
-    if (rc == DR_OK) {
-        rc = manticore_table_read(s, c->table, a, &there, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(manticore_table_wanted(c, a, &wanted, err));
+    DR_TRY(manticore_table_read(s, c->table, a, &there, err));
     if (there == NULL) {
         return manticore_send(s, c, a, err);
     }
@@ -105,8 +100,8 @@ static enum dr_code drop_table(struct manticore_store *s, const struct dr_mantic
                                struct dr_arena *a, struct dr_err *err)
 {
     const struct manticore_table *there = NULL;
-    enum dr_code rc = manticore_table_read(s, c->table, a, &there, err);
-    return rc != DR_OK || there == NULL ? rc : manticore_send(s, c, a, err);
+    DR_TRY(manticore_table_read(s, c->table, a, &there, err));
+    return there == NULL ? DR_OK : manticore_send(s, c, a, err);
 }
 
 /* --- clusters ----------------------------------------------------------------------------------
@@ -157,9 +152,9 @@ static enum dr_code alter_tables(struct manticore_store *s, const struct dr_mant
 {
     bool is_add = c->verb == DR_MC_ALTER_ADD;
     struct manticore_cluster *there = NULL;
-    enum dr_code rc = manticore_cluster_read(s, c->cluster, a, &there, err);
-    if (rc != DR_OK || (there == NULL && !is_add)) {
-        return rc; /* a cluster that is not there has no tables */
+    DR_TRY(manticore_cluster_read(s, c->cluster, a, &there, err));
+    if (there == NULL && !is_add) {
+        return DR_OK; /* a cluster that is not there has no tables */
     }
     if (there == NULL) {
         return dr_fail(err, DR_NOT_FOUND, "Manticore node %s is in no cluster %s", s->shown,
@@ -183,22 +178,20 @@ static enum dr_code delete_cluster(struct manticore_store *s, const struct dr_ma
                                    struct dr_arena *a, struct dr_err *err)
 {
     struct manticore_cluster *there = NULL;
-    enum dr_code rc = manticore_cluster_read(s, c->cluster, a, &there, err);
-    if (rc == DR_OK && there != NULL) {
-        rc = manticore_send(s, c, a, err);
+    DR_TRY(manticore_cluster_read(s, c->cluster, a, &there, err));
+    if (there != NULL) {
+        DR_TRY(manticore_send(s, c, a, err));
     }
-    if (rc == DR_OK) {
-        manticore_folder_sweep(s, c, a);
-    }
-    return rc;
+    manticore_folder_sweep(s, c, a);
+    return DR_OK;
 }
 
 enum dr_code manticore_exit_cluster(struct manticore_store *s, const struct dr_manticore_command *c,
                                     struct dr_arena *a, struct dr_err *err)
 {
     struct manticore_cluster *there = NULL;
-    enum dr_code rc = manticore_cluster_read(s, c->cluster, a, &there, err);
-    if (rc == DR_OK && there != NULL) {
+    DR_TRY(manticore_cluster_read(s, c->cluster, a, &there, err));
+    if (there != NULL) {
         /* A cluster that did not start allows only DELETE, which goes to every node in the view. */
         bool is_orphan =
             strcmp(there->status, "recovery-required") == 0 && there->nodes_view[0] == '\0';
@@ -210,29 +203,27 @@ enum dr_code manticore_exit_cluster(struct manticore_store *s, const struct dr_m
                            "that lasts, restart the node",
                            s->shown, c->cluster, there->status, there->node_state);
         }
-        rc = manticore_send(s, &end, a, err);
+        DR_TRY(manticore_send(s, &end, a, err));
     }
-    if (rc == DR_OK) {
-        manticore_folder_sweep(s, c, a);
-    }
-    return rc;
+    manticore_folder_sweep(s, c, a);
+    return DR_OK;
 }
 
 static enum dr_code update_nodes(struct manticore_store *s, const struct dr_manticore_command *c,
                                  struct dr_arena *a, struct dr_err *err)
 {
     struct manticore_cluster *there = NULL;
-    enum dr_code rc = need_cluster(s, c->cluster, true, a, &there, err);
-    return rc == DR_OK ? manticore_send(s, c, a, err) : rc;
+    DR_TRY(need_cluster(s, c->cluster, true, a, &there, err));
+    return manticore_send(s, c, a, err);
 }
 
 static enum dr_code bootstrap(struct manticore_store *s, const struct dr_manticore_command *c,
                               struct dr_arena *a, struct dr_err *err)
 {
     struct manticore_cluster *there = NULL;
-    enum dr_code rc = need_cluster(s, c->cluster, false, a, &there, err);
-    if (rc != DR_OK || strcmp(there->status, "primary") == 0) {
-        return rc;
+    DR_TRY(need_cluster(s, c->cluster, false, a, &there, err));
+    if (strcmp(there->status, "primary") == 0) {
+        return DR_OK;
     }
     /* A peer that is only cut off could be made primary later, without the writes made here. */
     if (c->node != NULL && !manticore_is_stopped(s, c->node)) {
@@ -253,9 +244,9 @@ static enum dr_code revive(struct manticore_store *s, const struct dr_manticore_
     struct manticore_cluster *there = NULL;
     uint64_t members = 0;
     uint64_t stopped = 0;
-    enum dr_code rc = need_cluster(s, c->cluster, false, a, &there, err);
-    if (rc != DR_OK || strcmp(there->status, "non-primary") != 0) {
-        return rc;
+    DR_TRY(need_cluster(s, c->cluster, false, a, &there, err));
+    if (strcmp(there->status, "non-primary") != 0) {
+        return DR_OK;
     }
     char *rest = dr_arena_strdup(a, there->nodes_view);
     if (rest == NULL) {
@@ -285,10 +276,7 @@ static enum dr_code run_one(struct manticore_store *s, const struct dr_manticore
     /* A bootstrap does not wait: it may be what the running statement needs. */
     if (c->cluster != NULL && c->verb != DR_MC_BOOTSTRAP && c->verb != DR_MC_REVIVE &&
         c->verb != DR_MC_WAIT_SYNCED) {
-        enum dr_code rc = manticore_wait_turn(s, a, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(manticore_wait_turn(s, a, err));
     }
     switch (c->verb) {
     case DR_MC_CREATE_TABLE:
@@ -347,27 +335,26 @@ static enum dr_code check_there(struct manticore_store *s, const struct dr_manti
                                 struct dr_arena *a, struct dr_err *err)
 {
     struct manticore_cluster *cluster = NULL;
-    enum dr_code rc = DR_OK;
     if (c->verb == DR_MC_ALTER_ADD || c->verb == DR_MC_ALTER_UPDATE || c->verb == DR_MC_BOOTSTRAP ||
         c->verb == DR_MC_WAIT_SYNCED) {
-        rc = need_cluster(s, c->cluster, false, a, &cluster, err);
+        DR_TRY(need_cluster(s, c->cluster, false, a, &cluster, err));
     }
-    if (rc == DR_OK && c->verb == DR_MC_ALTER_ADD) {
+    if (c->verb == DR_MC_ALTER_ADD) {
         const struct manticore_table *there = NULL;
-        rc = manticore_table_read(s, c->table, a, &there, err);
-        if (rc == DR_OK && there == NULL) {
-            rc = dr_fail(err, DR_NOT_FOUND, "Manticore node %s has no table %s to add", s->shown,
-                         c->table);
+        DR_TRY(manticore_table_read(s, c->table, a, &there, err));
+        if (there == NULL) {
+            return dr_fail(err, DR_NOT_FOUND, "Manticore node %s has no table %s to add", s->shown,
+                           c->table);
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* A step has one command per line. Moves *text behind the next one. */
 static enum dr_code read_next(const char **text, struct dr_arena *a,
                               struct dr_manticore_command *out, struct dr_err *err)
 {
-    json_t *j = NULL;
+    DR_AUTO(json) json_t *j = NULL;
     enum dr_code rc;
     *text += strspn(*text, " \t\r\n");
     if (**text == '{') {
@@ -377,25 +364,24 @@ static enum dr_code read_next(const char **text, struct dr_arena *a,
     } else {
         rc = manticore_legacy_statement(text, a, &j, err);
     }
-    if (rc == DR_OK) {
-        rc = manticore_legacy_publish(&j, a, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_manticore_decode(j, a, out, err);
-    }
-    json_decref(j);
+    DR_TRY(rc);
+    DR_TRY(manticore_legacy_publish(&j, a, err));
+    DR_TRY(dr_manticore_decode(j, a, out, err));
     struct manticore_table checked;
-    return rc == DR_OK && out->columns != NULL ? manticore_table_wanted(out, a, &checked, err) : rc;
+    return out->columns != NULL ? manticore_table_wanted(out, a, &checked, err) : DR_OK;
 }
 
 static enum dr_code for_each(struct manticore_store *s, const char *text, bool is_check,
                              bool is_now, struct dr_err *err)
 {
     struct dr_manticore_command c;
-    struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
     const char *rest = text;
     uint32_t count = 0;
-    enum dr_code rc = a == NULL ? dr_fail_nomem(err) : DR_OK;
+    if (a == NULL) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = DR_OK;
     while (rc == DR_OK && !manticore_is_blank(rest) &&
            (rc = read_next(&rest, a, &c, err)) == DR_OK) {
         count++;
@@ -403,16 +389,15 @@ static enum dr_code for_each(struct manticore_store *s, const char *text, bool i
             rc = run_one(s, &c, a, err);
         } else if (is_now) {
             rc = manticore_ask(s, "SHOW STATUS LIKE 'uptime'", NULL, NULL, err);
-            if (rc == DR_OK) {
-                rc = check_there(s, &c, a, err);
-            }
+            DR_TRY(rc);
+            DR_TRY(check_there(s, &c, a, err));
         }
     }
-    if (rc == DR_OK && count == 0) {
-        rc = dr_fail(err, DR_INPUT, "an empty command for Manticore node %s", s->shown);
+    DR_TRY(rc);
+    if (count == 0) {
+        return dr_fail(err, DR_INPUT, "an empty command for Manticore node %s", s->shown);
     }
-    dr_arena_destroy(a);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code manticore_command(void *impl, const char *node, const char *text, struct dr_err *err)
@@ -420,8 +405,8 @@ enum dr_code manticore_command(void *impl, const char *node, const char *text, s
     struct dr_err mine;
     (void)node; /* a handle is one node */
     /* A later command of several must not run because an earlier one was misread. */
-    enum dr_code rc = for_each(impl, text, true, false, err);
-    return rc == DR_OK ? for_each(impl, text, false, false, err == NULL ? &mine : err) : rc;
+    DR_TRY(for_each(impl, text, true, false, err));
+    return for_each(impl, text, false, false, err == NULL ? &mine : err);
 }
 
 enum dr_code manticore_check(void *impl, const char *node, const char *text, bool is_now,

@@ -173,16 +173,12 @@ static struct range next_range(const struct compare *c, struct range done)
 static enum dr_code read_both(struct compare *c, struct dr_err *err)
 {
     for (struct range ids = {INT64_MIN, INT64_MAX};; ids = next_range(c, ids)) {
-        enum dr_code rc = read_page(c, 0, ids, err);
-        if (rc == DR_OK) {
-            rc = read_page(c, 1, ids, err);
-        }
-        if (rc == DR_OK) {
-            ids = covered(c, ids);
-            rc = merge_pages(c, ids.last, err);
-        }
-        if (rc != DR_OK || ids.last == INT64_MAX) {
-            return rc;
+        DR_TRY(read_page(c, 0, ids, err));
+        DR_TRY(read_page(c, 1, ids, err));
+        ids = covered(c, ids);
+        DR_TRY(merge_pages(c, ids.last, err));
+        if (ids.last == INT64_MAX) {
+            return DR_OK;
         }
     }
 }
@@ -203,16 +199,9 @@ static enum dr_code look_again(struct compare *c, struct doubt *d, bool *is_same
                                struct dr_err *err)
 {
     uint64_t before, theirs = 0, after = 0;
-    enum dr_code rc = read_row(c, 0, d->id, &before, err);
-    if (rc == DR_OK) {
-        rc = read_row(c, 1, d->id, &theirs, err);
-    }
-    if (rc == DR_OK) {
-        rc = read_row(c, 0, d->id, &after, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(read_row(c, 0, d->id, &before, err));
+    DR_TRY(read_row(c, 1, d->id, &theirs, err));
+    DR_TRY(read_row(c, 0, d->id, &after, err));
     *is_same = theirs == before || theirs == after;
     if (before != d->ours || after != d->ours || theirs != d->theirs) {
         d->ours = after;
@@ -238,15 +227,13 @@ static enum dr_code await_replication(struct compare *c, struct dr_err *err)
     const dr_mono_ms start = dr_mono_now();
     for (int side = 0; side < 2; side++) {
         struct manticore_cluster *in = NULL;
-        enum dr_code rc = manticore_cluster_of(c->store[side], c->table, c->arena, &in, err);
-        if (rc == DR_OK && in != NULL) {
-            rc = strcmp(in->node_state, "joining") == 0
-                     ? dr_fail(err, DR_BUSY, "Manticore node %s is still catching up",
-                               c->store[side]->shown)
-                     : manticore_catch_up(c->store[side], c->store[1 - side], c->arena, err);
-        }
-        if (rc != DR_OK) {
-            return rc;
+        DR_TRY(manticore_cluster_of(c->store[side], c->table, c->arena, &in, err));
+        if (in != NULL) {
+            if (strcmp(in->node_state, "joining") == 0) {
+                return dr_fail(err, DR_BUSY, "Manticore node %s is still catching up",
+                               c->store[side]->shown);
+            }
+            DR_TRY(manticore_catch_up(c->store[side], c->store[1 - side], c->arena, err));
         }
     }
     c->applied_until = start;
@@ -277,9 +264,9 @@ static enum dr_code settle_doubts(struct compare *c, struct dr_err *err)
     bool is_last = false;
     for (;;) {
         dr_mono_ms oldest = 0;
-        enum dr_code rc = review_doubts(c, &oldest, err);
-        if (rc != DR_OK || c->doubts == 0) {
-            return rc;
+        DR_TRY(review_doubts(c, &oldest, err));
+        if (c->doubts == 0) {
+            return DR_OK;
         }
         if (is_last) {
             return dr_fail(err, DR_BUSY,
@@ -289,10 +276,7 @@ static enum dr_code settle_doubts(struct compare *c, struct dr_err *err)
         }
         (void)dr_wait_ms(STEP_MS, NULL, NULL);
         is_last = dr_mono_now() >= end;
-        rc = dr_mono_now() >= oldest + SETTLE_MS ? await_replication(c, err) : DR_OK;
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(dr_mono_now() >= oldest + SETTLE_MS ? await_replication(c, err) : DR_OK);
     }
 }
 
@@ -300,10 +284,7 @@ static enum dr_code add_doubt(void *arg, int64_t id, uint64_t ours, uint64_t the
                               struct dr_err *err)
 {
     struct compare *c = arg;
-    enum dr_code rc = c->doubts == DOUBTS_MAX ? settle_doubts(c, err) : DR_OK;
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(c->doubts == DOUBTS_MAX ? settle_doubts(c, err) : DR_OK);
     if (!DR_ARRAY_GROW_IN(c->arena, c->doubt, c->doubts, c->room)) {
         return dr_fail_nomem(err);
     }
@@ -327,12 +308,14 @@ static struct page *make_page(struct dr_arena *a, uint64_t table_rows)
 static enum dr_code find_differences(struct compare *c, struct dr_err *err)
 {
     uint64_t rows = 0;
-    enum dr_code rc = manticore_count_rows(c->store[0], c->table, &rows, err);
-    for (int side = 0; rc == DR_OK && side < 2; side++) {
+    DR_TRY(manticore_count_rows(c->store[0], c->table, &rows, err));
+    for (int side = 0; side < 2; side++) {
         c->page[side] = make_page(c->arena, rows);
-        rc = c->page[side] == NULL ? dr_fail_nomem(err) : DR_OK;
+        if (c->page[side] == NULL) {
+            return dr_fail_nomem(err);
+        }
     }
-    return rc == DR_OK ? read_both(c, err) : rc;
+    return read_both(c, err);
 }
 
 enum dr_code manticore_each_difference(struct manticore_store *s, struct manticore_store *other,

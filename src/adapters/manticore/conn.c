@@ -42,16 +42,12 @@ static enum dr_code parse_host(struct manticore_store *s, struct dr_url_part add
 static enum dr_code parse_option(struct manticore_store *s, struct dr_url_part option,
                                  struct dr_err *err)
 {
-    char *text = NULL;
+    DR_AUTO(free) char *text = NULL;
     uint64_t n = 0;
-    enum dr_code rc = dr_url_decode(option, &text, err);
-    char *value = rc == DR_OK ? strchr(text, '=') : NULL;
-    if (rc != DR_OK) {
-        goto out;
-    }
+    DR_TRY(dr_url_decode(option, &text, err));
+    char *value = strchr(text, '=');
     if (value == NULL) {
-        rc = fail_url(err, "an option without a value");
-        goto out;
+        return fail_url(err, "an option without a value");
     }
     *value++ = '\0';
     bool is_limit = strcmp(text, "connect_timeout") == 0 || strcmp(text, "read_timeout") == 0;
@@ -60,14 +56,14 @@ static enum dr_code parse_option(struct manticore_store *s, struct dr_url_part o
     } else if (strcmp(text, "binary") == 0 && strchr(value, ':') != NULL) {
         dr_free(s->binary);
         s->binary = dr_strdup(value);
-        rc = s->binary == NULL ? dr_fail_nomem(err) : DR_OK;
+        if (s->binary == NULL) {
+            return dr_fail_nomem(err);
+        }
     } else {
-        rc = fail_url(err, "an option that is none of binary=host:port, connect_timeout=S, "
-                           "read_timeout=S");
+        return fail_url(err, "an option that is none of binary=host:port, connect_timeout=S, "
+                             "read_timeout=S");
     }
-out:
-    dr_free(text);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code parse_url(struct manticore_store *s, const char *text, struct dr_err *err)
@@ -79,17 +75,13 @@ static enum dr_code parse_url(struct manticore_store *s, const char *text, struc
     if (url.path.len > 0 && strspn(url.path.at, "/") < url.path.len) {
         return fail_url(err, "a node has no databases, there is nothing to name behind the host");
     }
-    enum dr_code rc = parse_host(s, url.hosts, err);
-    if (rc == DR_OK) {
-        rc = dr_url_decode(url.user, &s->user, err);
+    DR_TRY(parse_host(s, url.hosts, err));
+    DR_TRY(dr_url_decode(url.user, &s->user, err));
+    DR_TRY(dr_url_decode(url.password, &s->password, err));
+    while (url.options.at != NULL) {
+        DR_TRY(parse_option(s, dr_url_next(&url.options, '&'), err));
     }
-    if (rc == DR_OK) {
-        rc = dr_url_decode(url.password, &s->password, err);
-    }
-    while (rc == DR_OK && url.options.at != NULL) {
-        rc = parse_option(s, dr_url_next(&url.options, '&'), err);
-    }
-    return rc;
+    return DR_OK;
 }
 
 static void wipe(char *text)
@@ -186,8 +178,7 @@ enum dr_code manticore_open(const char *url, struct manticore_store **out, struc
 enum dr_code manticore_open_other(const struct manticore_store *s, const char *address,
                                   struct manticore_store **out, struct dr_err *err)
 {
-    struct dr_str url;
-    dr_str_init(&url);
+    DR_AUTO(str) struct dr_str url = {0};
     *out = NULL;
     dr_str_add(&url, "manticore://");
     if (s->user != NULL) {
@@ -202,7 +193,6 @@ enum dr_code manticore_open_other(const struct manticore_store *s, const char *a
     if (url.data != NULL) {
         explicit_bzero(url.data, url.len);
     }
-    dr_str_fini(&url);
     return rc;
 }
 
@@ -336,7 +326,6 @@ static enum dr_code read_rows(MYSQL_RES *result, manticore_row_fn row, void *arg
     const char *name[COLUMNS_MAX];
     uint32_t count = mysql_num_fields(result);
     MYSQL_ROW cells;
-    enum dr_code rc = DR_OK;
     if (count > COLUMNS_MAX) {
         return dr_fail(err, DR_UNSUPPORTED, "a table with more than 256 columns");
     }
@@ -344,23 +333,21 @@ static enum dr_code read_rows(MYSQL_RES *result, manticore_row_fn row, void *arg
     for (uint32_t i = 0; i < count; i++) {
         name[i] = fields[i].name;
     }
-    while (rc == DR_OK && (cells = mysql_fetch_row(result)) != NULL) {
-        rc = row == NULL ? DR_OK : row(arg, (const char *const *)cells, name, count, err);
+    while ((cells = mysql_fetch_row(result)) != NULL) {
+        DR_TRY(row == NULL ? DR_OK : row(arg, (const char *const *)cells, name, count, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code send_statement(struct manticore_store *s, const char *sql, bool is_change,
                                    struct dr_err *err)
 {
     if (!is_alive(s)) {
-        enum dr_code rc =
-            s->holds_lock
-                ? dr_fail(err, DR_UNREACHABLE, "Manticore node %s closed the connection", s->shown)
-                : reconnect(s, err);
-        if (rc != DR_OK) {
-            return rc;
+        if (s->holds_lock) {
+            return dr_fail(err, DR_UNREACHABLE, "Manticore node %s closed the connection",
+                           s->shown);
         }
+        DR_TRY(reconnect(s, err));
     }
     return mysql_send_query(s->mysql, sql, strlen(sql)) == 0
                ? DR_OK
@@ -387,30 +374,25 @@ static enum dr_code read_reply(struct manticore_store *s, const char *sql, bool 
 enum dr_code manticore_ask(struct manticore_store *s, const char *sql, manticore_row_fn row,
                            void *arg, struct dr_err *err)
 {
-    enum dr_code rc = send_statement(s, sql, false, err);
-    return rc == DR_OK ? read_reply(s, sql, false, row, arg, err) : rc;
+    DR_TRY(send_statement(s, sql, false, err));
+    return read_reply(s, sql, false, row, arg, err);
 }
 
 enum dr_code manticore_begin_change(struct manticore_store *s, const char *sql, int wait_ms,
                                     struct dr_err *err)
 {
-    enum dr_code rc = dr_fault_pass("manticore.change", err);
-    if (rc == DR_OK) {
-        rc = send_statement(s, sql, true, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_fault_pass("manticore.change", err));
+    DR_TRY(send_statement(s, sql, true, err));
     struct pollfd reply = {.fd = (int)mysql_get_socket(s->mysql), .events = POLLIN};
     if ((unsigned)wait_ms < s->read_s * 1000 && poll(&reply, 1, wait_ms) == 0) {
         disconnect(s);
         return dr_fail(err, DR_UNKNOWN, "Manticore node %s is still running %.120s", s->shown, sql);
     }
-    rc = read_reply(s, sql, true, NULL, NULL, err);
-    if (rc == DR_OK && dr_fault_pass("manticore.change.done", err) != DR_OK) {
-        rc = dr_fail(err, DR_UNKNOWN, "fault point: the answer to \"%.160s\" was lost", sql);
+    DR_TRY(read_reply(s, sql, true, NULL, NULL, err));
+    if (dr_fault_pass("manticore.change.done", err) != DR_OK) {
+        return dr_fail(err, DR_UNKNOWN, "fault point: the answer to \"%.160s\" was lost", sql);
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code manticore_change(struct manticore_store *s, const char *sql, struct dr_err *err)
@@ -423,12 +405,9 @@ enum dr_code manticore_change_locked(struct manticore_store *s, const char *tabl
 {
     char lock[MANTICORE_SHOWN_BYTES];
     (void)snprintf(lock, sizeof lock, "LOCK TABLES %s READ", table);
-    enum dr_code rc = manticore_ask(s, lock, NULL, NULL, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(manticore_ask(s, lock, NULL, NULL, err));
     s->holds_lock = true;
-    rc = manticore_change(s, sql, err);
+    enum dr_code rc = manticore_change(s, sql, err);
     if (manticore_ask(s, "UNLOCK TABLES", NULL, NULL, NULL) != DR_OK) {
         disconnect(s);
     }
@@ -459,12 +438,13 @@ enum dr_code manticore_ask_number(struct manticore_store *s, const char *sql, ui
                                   struct dr_err *err)
 {
     *out = 0;
-    enum dr_code rc = manticore_ask(s, sql, note_number, out, err);
-    if (rc == DR_OK && s->warnings > 0) {
-        rc = dr_fail(err, DR_BUSY,
-                     "Manticore node %s: \"%.160s\": the answer is partial: a node with a part of "
-                     "the table does not answer",
-                     s->shown, sql);
+    DR_TRY(manticore_ask(s, sql, note_number, out, err));
+    if (s->warnings > 0) {
+        return dr_fail(
+            err, DR_BUSY,
+            "Manticore node %s: \"%.160s\": the answer is partial: a node with a part of "
+            "the table does not answer",
+            s->shown, sql);
     }
-    return rc;
+    return DR_OK;
 }

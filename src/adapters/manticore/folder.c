@@ -90,13 +90,11 @@ void manticore_folder_sweep(struct manticore_store *s, const struct dr_manticore
     if (at == NULL && manticore_settings(s, a, &data_dir, &at, NULL) != DR_OK) {
         return;
     }
-    struct dr_str sql;
-    dr_str_init(&sql);
+    DR_AUTO(str) struct dr_str sql = {0};
     dr_str_add(&sql, "JOIN CLUSTER " DR_MC_CLUSTER_PREFIX "none AT ");
     manticore_add_literal(&sql, at);
     dr_str_addf(&sql, " '%s' as path", c->cluster);
     if (!sql.is_short && manticore_ask(s, dr_str_text(&sql), NULL, NULL, NULL) != DR_OK) {
         manticore_folder_remove(s, c->cluster, a);
     }
-    dr_str_fini(&sql);
 }

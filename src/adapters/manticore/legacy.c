@@ -17,10 +17,7 @@ static enum dr_code convert_create(const char **text, bool is_publish, struct dr
                                    json_t **out, struct dr_err *err)
 {
     struct manticore_table t;
-    enum dr_code rc = manticore_table_parse(*text, a, &t, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(manticore_table_parse(*text, a, &t, err));
     const char *end = t.rest + strspn(t.rest, " \t\r");
     if (*end != '\0' && *end != '\n') {
         return fail_form(*text, err);

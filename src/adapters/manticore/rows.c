@@ -18,20 +18,18 @@ enum dr_code manticore_note(struct manticore_store *s, const struct dr_manticore
 {
     const struct dr_manticore_command create = {
         .verb = DR_MC_CREATE_TABLE, .table = c->table, .columns = "id bigint, k string, v string"};
-    struct dr_str sql;
-    dr_str_init(&sql);
+    DR_AUTO(str) struct dr_str sql = {0};
     dr_str_addf(&sql, "REPLACE INTO %s (id, k, v) VALUES (%" PRIu64 ", ", c->table,
                 dr_fnv1a(DR_FNV_START, c->key, strlen(c->key)) / 4 + 1);
     manticore_add_literal(&sql, c->key);
     dr_str_add(&sql, ", ");
     manticore_add_literal(&sql, c->value);
     dr_str_add(&sql, ")");
-    enum dr_code rc = sql.is_short ? dr_fail_nomem(err) : manticore_send(s, &create, a, err);
-    if (rc == DR_OK) {
-        rc = manticore_change(s, dr_str_text(&sql), err);
+    if (sql.is_short) {
+        return dr_fail_nomem(err);
     }
-    dr_str_fini(&sql);
-    return rc;
+    DR_TRY(manticore_send(s, &create, a, err));
+    return manticore_change(s, dr_str_text(&sql), err);
 }
 
 static enum dr_code add_note(void *arg, const char *const *cell, const char *const *name,
@@ -128,13 +126,11 @@ static enum dr_code prepare(struct merge *m, struct dr_err *err)
 
 static enum dr_code insert_row(struct merge *m, const char *table, struct dr_err *err)
 {
-    struct dr_str sql;
-    dr_str_init(&sql);
+    DR_AUTO(str) struct dr_str sql = {0};
     dr_str_addf(&sql, "INSERT INTO %s ", table);
     dr_str_add(&sql, dr_str_text(&m->row));
     enum dr_code rc =
         sql.is_short ? dr_fail_nomem(err) : manticore_change(m->ours, dr_str_text(&sql), err);
-    dr_str_fini(&sql);
     return rc == DR_EXISTS ? DR_OK : rc; /* an application has just written a newer one */
 }
 
@@ -147,16 +143,15 @@ static enum dr_code rescue_row(void *arg, int64_t id, uint64_t ours, uint64_t th
     }
     enum dr_code rc = m->types == NULL ? prepare(m, err) : DR_OK;
     dr_str_clear(&m->row);
-    if (rc == DR_OK) {
-        rc = manticore_ask_row(m->theirs, m->command->table, id, format_row, m, err);
+    DR_TRY(rc);
+    DR_TRY(manticore_ask_row(m->theirs, m->command->table, id, format_row, m, err));
+    if (!(m->row.len > 0)) {
+        return dr_fail(err, DR_BUSY, "%s on %s is still being written to", m->command->table,
+                       m->theirs->shown);
     }
-    if (rc == DR_OK) {
-        rc = m->row.len > 0 ? insert_row(m, m->command->aside, err)
-                            : dr_fail(err, DR_BUSY, "%s on %s is still being written to",
-                                      m->command->table, m->theirs->shown);
-    }
+    DR_TRY(insert_row(m, m->command->aside, err));
     bool is_added = ours == 0 && m->command->verb == DR_MC_MERGE;
-    return rc == DR_OK && is_added ? insert_row(m, m->command->table, err) : rc;
+    return is_added ? insert_row(m, m->command->table, err) : DR_OK;
 }
 
 enum dr_code manticore_merge(struct manticore_store *s, const struct dr_manticore_command *c,

@@ -27,14 +27,14 @@ static enum dr_code drop_wrapper(struct manticore_store *s, const char *table, s
 static enum dr_code need_empty(struct manticore_store *s, const char *table, struct dr_err *err)
 {
     uint64_t rows = 0;
-    enum dr_code rc = manticore_count_rows(s, table, &rows, err);
-    if (rc == DR_OK && rows > 0) {
-        rc = dr_fail(err, DR_REFUSED,
-                     "Manticore node %s: %s has %llu rows already: making it is not undone; use "
-                     "\"drover table drop\"",
-                     s->shown, table, (unsigned long long)rows);
+    DR_TRY(manticore_count_rows(s, table, &rows, err));
+    if (rows > 0) {
+        return dr_fail(err, DR_REFUSED,
+                       "Manticore node %s: %s has %llu rows already: making it is not undone; use "
+                       "\"drover table drop\"",
+                       s->shown, table, (unsigned long long)rows);
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code manticore_publish(struct manticore_store *s, const struct dr_manticore_command *c,
@@ -42,35 +42,31 @@ enum dr_code manticore_publish(struct manticore_store *s, const struct dr_mantic
 {
     const struct manticore_table *there = NULL;
     struct manticore_table wanted;
-    enum dr_code rc = manticore_table_wanted(c, a, &wanted, err);
-    if (rc == DR_OK) {
-        rc = manticore_table_read(s, c->table, a, &there, err);
-    }
-    if (rc == DR_OK && there != NULL) {
-        rc = need_wrapper(s, there, c->table, err);
-        if (rc == DR_OK && manticore_tables_equal(there, &wanted)) {
+    DR_TRY(manticore_table_wanted(c, a, &wanted, err));
+    DR_TRY(manticore_table_read(s, c->table, a, &there, err));
+    if (there != NULL) {
+        DR_TRY(need_wrapper(s, there, c->table, err));
+        if (manticore_tables_equal(there, &wanted)) {
             return DR_OK;
         }
-        if (rc == DR_OK) {
-            rc = drop_wrapper(s, c->table, a, err);
-        }
+        DR_TRY(drop_wrapper(s, c->table, a, err));
     }
-    return rc == DR_OK ? manticore_send(s, c, a, err) : rc;
+    return manticore_send(s, c, a, err);
 }
 
 enum dr_code manticore_withdraw(struct manticore_store *s, const struct dr_manticore_command *c,
                                 struct dr_arena *a, struct dr_err *err)
 {
     const struct manticore_table *there = NULL;
-    enum dr_code rc = manticore_table_read(s, c->table, a, &there, err);
-    if (rc != DR_OK || there == NULL) {
-        return rc;
+    DR_TRY(manticore_table_read(s, c->table, a, &there, err));
+    if (there == NULL) {
+        return DR_OK;
     }
-    rc = need_wrapper(s, there, c->table, err);
-    if (rc == DR_OK && c->is_only_empty) {
-        rc = need_empty(s, c->table, err);
+    DR_TRY(need_wrapper(s, there, c->table, err));
+    if (c->is_only_empty) {
+        DR_TRY(need_empty(s, c->table, err));
     }
-    return rc == DR_OK ? drop_wrapper(s, c->table, a, err) : rc;
+    return drop_wrapper(s, c->table, a, err);
 }
 
 /* The other node has the table; in its cluster, primary and synced, where `cluster` is named. Rows
@@ -81,28 +77,26 @@ static enum dr_code look_at_other(struct manticore_store *s, struct manticore_st
 {
     struct manticore_cluster *there = NULL;
     uint64_t ours = 0, theirs = 0;
-    enum dr_code rc = manticore_count_rows(other, table, &theirs, err);
-    if (rc == DR_OK) {
-        rc = manticore_count_rows(s, table, &ours, err);
-    }
-    if (rc == DR_OK && ours > 0 && theirs == 0) {
+    DR_TRY(manticore_count_rows(other, table, &theirs, err));
+    DR_TRY(manticore_count_rows(s, table, &ours, err));
+    if (ours > 0 && theirs == 0) {
         return dr_fail(err, DR_REFUSED,
                        "Manticore node %s keeps its copy of %s: it has %llu rows, the copy on %s "
                        "has none",
                        s->shown, table, (unsigned long long)ours, other->shown);
     }
-    if (rc == DR_OK && cluster != NULL) {
-        rc = manticore_cluster_read(other, cluster, a, &there, err);
-        if (rc == DR_OK && (there == NULL || !manticore_cluster_is_ready(there) ||
-                            !manticore_list_has(there->tables, table))) {
-            rc =
-                dr_fail(err, DR_REFUSED,
-                        "Manticore node %s keeps its copy of %s: the one on %s is not in a cluster "
-                        "%s that is primary and synced",
-                        s->shown, table, other->shown, cluster);
+    if (cluster != NULL) {
+        DR_TRY(manticore_cluster_read(other, cluster, a, &there, err));
+        if (there == NULL || !manticore_cluster_is_ready(there) ||
+            !manticore_list_has(there->tables, table)) {
+            return dr_fail(
+                err, DR_REFUSED,
+                "Manticore node %s keeps its copy of %s: the one on %s is not in a cluster "
+                "%s that is primary and synced",
+                s->shown, table, other->shown, cluster);
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code need_other_copy(struct manticore_store *s, const char *node, const char *table,
@@ -123,26 +117,26 @@ static enum dr_code drop_copy(struct manticore_store *s, const struct dr_mantico
 {
     const struct manticore_table *there = NULL;
     struct manticore_cluster *in = NULL;
-    enum dr_code rc = manticore_table_read(s, c->table, a, &there, err);
-    if (rc != DR_OK || there == NULL) {
-        return rc;
+    DR_TRY(manticore_table_read(s, c->table, a, &there, err));
+    if (there == NULL) {
+        return DR_OK;
     }
     if (there->is_wrapper) {
         return dr_fail(err, DR_REFUSED, "Manticore node %s: %s is not a shard", s->shown, c->table);
     }
-    rc = manticore_cluster_of(s, c->table, a, &in, err);
-    if (rc == DR_OK && in != NULL) {
+    DR_TRY(manticore_cluster_of(s, c->table, a, &in, err));
+    if (in != NULL) {
         return dr_fail(err, DR_CONFLICT,
                        "Manticore node %s: %s is in cluster %s and cannot be dropped", s->shown,
                        c->table, in->name);
     }
-    if (rc == DR_OK && c->is_only_empty) {
-        rc = need_empty(s, c->table, err);
-    } else if (rc == DR_OK && c->node != NULL) {
-        rc = need_other_copy(s, c->node, c->table, cluster, a, err);
+    if (c->is_only_empty) {
+        DR_TRY(need_empty(s, c->table, err));
+    } else if (c->node != NULL) {
+        DR_TRY(need_other_copy(s, c->node, c->table, cluster, a, err));
     }
     const struct dr_manticore_command drop = {.verb = DR_MC_DROP_TABLE, .table = c->table};
-    return rc == DR_OK ? manticore_send(s, &drop, a, err) : rc;
+    return manticore_send(s, &drop, a, err);
 }
 
 enum dr_code manticore_drop_shard(struct manticore_store *s, const struct dr_manticore_command *c,
@@ -162,17 +156,13 @@ enum dr_code manticore_leave(struct manticore_store *s, const struct dr_manticor
         return dr_fail(err, DR_INPUT,
                        "\"leave\" needs \"node\", a member that stays, or \"only_empty\"");
     }
-    enum dr_code rc = manticore_cluster_read(s, c->cluster, a, &there, err);
-    if (rc == DR_OK) {
-        rc = manticore_table_read(s, c->table, a, &table, err);
-    }
+    DR_TRY(manticore_cluster_read(s, c->cluster, a, &there, err));
+    DR_TRY(manticore_table_read(s, c->table, a, &table, err));
     /* Before leaving, too: once outside this copy grows old. */
-    if (rc == DR_OK && there != NULL && table != NULL &&
-        manticore_list_has(there->tables, c->table) && c->node != NULL) {
-        rc = need_other_copy(s, c->node, c->table, c->cluster, a, err);
+    if (there != NULL && table != NULL && manticore_list_has(there->tables, c->table) &&
+        c->node != NULL) {
+        DR_TRY(need_other_copy(s, c->node, c->table, c->cluster, a, err));
     }
-    if (rc == DR_OK) {
-        rc = manticore_exit_cluster(s, c, a, err);
-    }
-    return rc == DR_OK ? drop_copy(s, c, c->node == NULL ? NULL : c->cluster, a, err) : rc;
+    DR_TRY(manticore_exit_cluster(s, c, a, err));
+    return drop_copy(s, c, c->node == NULL ? NULL : c->cluster, a, err);
 }

@@ -108,10 +108,7 @@ enum dr_code manticore_clusters_read(struct manticore_store *s, struct dr_arena 
     struct clusters all = {.arena = a};
     *out = NULL;
     *count_out = 0;
-    enum dr_code rc = manticore_ask(s, "SHOW STATUS LIKE 'cluster%'", note_counter, &all, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(manticore_ask(s, "SHOW STATUS LIKE 'cluster%'", note_counter, &all, err));
     /* Some of Galera's counters have the same endings. Only a name with a state is a cluster. */
     for (uint32_t i = 0; i < all.count; i++) {
         if (all.cluster[i].node_state[0] != '\0') {
@@ -131,12 +128,14 @@ enum dr_code manticore_cluster_read(struct manticore_store *s, const char *name,
     struct clusters all = {.arena = a, .only = name};
     *out = NULL;
     char *sql = dr_arena_printf(a, "SHOW STATUS LIKE 'cluster_%s_%%'", name);
-    enum dr_code rc =
-        sql == NULL ? dr_fail_nomem(err) : manticore_ask(s, sql, note_counter, &all, err);
-    if (rc == DR_OK && all.count > 0 && all.cluster[0].node_state[0] != '\0') {
+    if (sql == NULL) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(manticore_ask(s, sql, note_counter, &all, err));
+    if (all.count > 0 && all.cluster[0].node_state[0] != '\0') {
         *out = all.cluster; /* the arena has it */
     }
-    return rc;
+    return DR_OK;
 }
 
 bool manticore_cluster_is_ready(const struct manticore_cluster *c)
@@ -150,13 +149,13 @@ enum dr_code manticore_cluster_of(struct manticore_store *s, const char *table, 
     struct manticore_cluster *all = NULL;
     uint32_t count = 0;
     *out = NULL;
-    enum dr_code rc = manticore_clusters_read(s, a, &all, &count, err);
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+    DR_TRY(manticore_clusters_read(s, a, &all, &count, err));
+    for (uint32_t i = 0; i < count; i++) {
         if (manticore_list_has(all[i].tables, table)) {
             *out = &all[i];
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 struct shown {
@@ -173,15 +172,14 @@ static enum dr_code note_shown(void *arg, const char *const *cell, const char *c
     }
     char *text = dr_arena_strdup(shown->arena, cell[1]);
     struct manticore_table *table = dr_arena_alloc(shown->arena, sizeof *table);
-    enum dr_code rc = text == NULL || table == NULL
-                          ? dr_fail_nomem(err)
-                          : manticore_table_parse(text, shown->arena, table, err);
-    if (rc == DR_OK) {
-        /* Wrappers are dropped by force, so only what is fully understood counts as one. */
-        table->is_wrapper = table->is_wrapper && manticore_is_blank(table->rest);
-        shown->table = table;
+    if (text == NULL || table == NULL) {
+        return dr_fail_nomem(err);
     }
-    return rc;
+    DR_TRY(manticore_table_parse(text, shown->arena, table, err));
+    /* Wrappers are dropped by force, so only what is fully understood counts as one. */
+    table->is_wrapper = table->is_wrapper && manticore_is_blank(table->rest);
+    shown->table = table;
+    return DR_OK;
 }
 
 struct described {

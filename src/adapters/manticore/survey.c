@@ -18,7 +18,7 @@ enum dr_code manticore_health(void *impl, const char *node, struct dr_health *ou
     struct manticore_cluster *all = NULL;
     uint32_t count = 0;
     *out = (struct dr_health){.is_ok = true, .valid_ms = HEALTH_VALID_MS};
-    struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
     enum dr_code rc =
         a == NULL ? dr_fail_nomem(err) : manticore_clusters_read(s, a, &all, &count, err);
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
@@ -34,7 +34,6 @@ enum dr_code manticore_health(void *impl, const char *node, struct dr_health *ou
         }
     }
     out->wait_hint_ms = out->is_ok ? 0 : HEALTH_WAIT_MS;
-    dr_arena_destroy(a);
     return rc;
 }
 
@@ -113,41 +112,39 @@ static enum dr_code add_size(const struct inquiry *q, const char *shard, json_t 
     uint64_t bytes = 0;
     const char *sql =
         dr_arena_printf(q->arena, "SELECT * FROM %s.@files LIMIT %d", shard, MANTICORE_PAGE_ROWS);
-    enum dr_code rc =
-        sql == NULL ? dr_fail_nomem(err) : manticore_count_rows(q->store, shard, &rows, err);
-    if (rc == DR_OK) {
-        rc = manticore_ask(q->store, sql, add_last_cell, &bytes, err);
+    if (sql == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        rc = dr_json_set(into, "rows", json_integer((json_int_t)rows), err);
-    }
-    return rc == DR_OK ? dr_json_set(into, "bytes", json_integer((json_int_t)bytes), err) : rc;
+    DR_TRY(manticore_count_rows(q->store, shard, &rows, err));
+    DR_TRY(manticore_ask(q->store, sql, add_last_cell, &bytes, err));
+    DR_TRY(dr_json_set(into, "rows", json_integer((json_int_t)rows), err));
+    return dr_json_set(into, "bytes", json_integer((json_int_t)bytes), err);
 }
 
 static enum dr_code add_shards(const struct inquiry *q, const char *table, struct dr_err *err)
 {
     const json_t *names = json_object_get(q->facts, "system_tables");
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(names); i++) {
+    for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
         const char *shard = shard_of(name, table);
         if (shard != NULL) {
             json_t *j = json_pack("{s:s+,s:b,s:b,s:b}", "name", table, shard + strlen(table),
                                   "exists", 1, "owned", 1, "held", 0);
-            rc = json_array_append_new(json_object_get(q->facts, "shards"), j) != 0
-                     ? dr_fail_nomem(err)
-                     : add_size(q, name, j, err);
+            if (json_array_append_new(json_object_get(q->facts, "shards"), j) != 0) {
+                return dr_fail_nomem(err);
+            }
+            DR_TRY(add_size(q, name, j, err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code gather_updates(const struct inquiry *q, struct dr_err *err)
 {
     uint64_t count = 0;
-    enum dr_code rc =
-        manticore_ask(q->store, "SHOW STATUS LIKE 'command_update'", add_last_cell, &count, err);
-    return rc == DR_OK ? dr_json_set(q->facts, "takes_updates", json_boolean(count > 0), err) : rc;
+    DR_TRY(
+        manticore_ask(q->store, "SHOW STATUS LIKE 'command_update'", add_last_cell, &count, err));
+    return dr_json_set(q->facts, "takes_updates", json_boolean(count > 0), err);
 }
 
 static enum dr_code gather_settings(const struct inquiry *q, struct dr_err *err)
@@ -155,65 +152,58 @@ static enum dr_code gather_settings(const struct inquiry *q, struct dr_err *err)
     const char *data_dir = NULL;
     const char *binary = NULL;
     uint32_t ports = 0;
-    enum dr_code rc = manticore_replication_ports(q->store, &ports, err);
-    if (rc == DR_OK) {
-        rc = manticore_settings(q->store, q->arena, &data_dir, &binary, err);
-    }
-    if (rc == DR_OK &&
-        json_object_update_new(
+    DR_TRY(manticore_replication_ports(q->store, &ports, err));
+    DR_TRY(manticore_settings(q->store, q->arena, &data_dir, &binary, err));
+    if (json_object_update_new(
             q->facts, json_pack("{s:s,s:s,s:s,s:I,s:{},s:{},s:{},s:[],s:[],s:[]}", "data_dir",
                                 data_dir, "binary", binary, "sql", q->store->shown,
                                 "replication_ports", (json_int_t)ports, "clusters", "wrappers",
                                 "notes", "tables", "system_tables", "shards")) != 0) {
-        rc = dr_fail_nomem(err);
+        return dr_fail_nomem(err);
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code gather_clusters(const struct inquiry *q, struct dr_err *err)
 {
     struct manticore_cluster *all = NULL;
     uint32_t count = 0;
-    enum dr_code rc = manticore_clusters_read(q->store, q->arena, &all, &count, err);
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = add_cluster(json_object_get(q->facts, "clusters"), &all[i], err);
+    DR_TRY(manticore_clusters_read(q->store, q->arena, &all, &count, err));
+    for (uint32_t i = 0; i < count; i++) {
+        DR_TRY(add_cluster(json_object_get(q->facts, "clusters"), &all[i], err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code gather_tables(const struct inquiry *q, struct dr_err *err)
 {
     json_t *system = json_object_get(q->facts, "system_tables");
     const char *table = asked(q, "table");
-    enum dr_code rc =
-        manticore_table_names(q->store, false, NULL, json_object_get(q->facts, "tables"), err);
-    if (rc == DR_OK) {
-        rc = manticore_table_names(q->store, true, NULL, system, err);
-    }
-    return rc == DR_OK && table != NULL ? add_shards(q, table, err) : rc;
+    DR_TRY(manticore_table_names(q->store, false, NULL, json_object_get(q->facts, "tables"), err));
+    DR_TRY(manticore_table_names(q->store, true, NULL, system, err));
+    return table != NULL ? add_shards(q, table, err) : DR_OK;
 }
 
 static enum dr_code gather_wrappers(const struct inquiry *q, struct dr_err *err)
 {
-    json_t *names = json_array();
+    DR_AUTO(json) json_t *names = json_array();
     const char *only = asked(q, "only");
-    enum dr_code rc = manticore_table_names(q->store, false, "shard", names, err);
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(names); i++) {
+    DR_TRY(manticore_table_names(q->store, false, "shard", names, err));
+    for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
         const struct manticore_table *wrapper = NULL;
         if (only == NULL || strcasecmp(name, only) == 0) {
-            rc = manticore_table_read(q->store, name, q->arena, &wrapper, err);
+            DR_TRY(manticore_table_read(q->store, name, q->arena, &wrapper, err));
         }
-        if (rc == DR_OK && wrapper != NULL) {
+        if (wrapper != NULL) {
             json_t *parts = json_array();
             for (uint32_t k = 0; k < wrapper->part_count; k++) {
                 dr_json_push(&parts, json_string(wrapper->part[k]));
             }
-            rc = dr_json_set(json_object_get(q->facts, "wrappers"), name, parts, err);
+            DR_TRY(dr_json_set(json_object_get(q->facts, "wrappers"), name, parts, err));
         }
     }
-    json_decref(names);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code gather_notes(const struct inquiry *q, struct dr_err *err)
@@ -222,7 +212,10 @@ static enum dr_code gather_notes(const struct inquiry *q, struct dr_err *err)
     const char *only = asked(q, "only");
     const char *pattern =
         dr_arena_printf(q->arena, "system.%s" DR_MC_NOTES_SUFFIX, only == NULL ? "*" : only);
-    enum dr_code rc = pattern == NULL ? dr_fail_nomem(err) : DR_OK;
+    if (pattern == NULL) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < json_array_size(tables); i++) {
         const char *name = json_string_value(json_array_get(tables, i));
         if (!dr_glob_match(pattern, name)) {
@@ -243,8 +236,7 @@ static enum dr_code gather_notes(const struct inquiry *q, struct dr_err *err)
 /* The node prints one column per line, and does not quote reserved words. */
 static json_t *quoted_columns(const char *columns)
 {
-    struct dr_str out;
-    dr_str_init(&out);
+    DR_AUTO(str) struct dr_str out = {0};
     while (!manticore_is_blank(columns)) {
         const char *name = columns + strspn(columns, "\n `");
         const char *rest = name + strcspn(name, " ");
@@ -253,7 +245,6 @@ static json_t *quoted_columns(const char *columns)
                     rest);
     }
     json_t *text = out.is_short ? NULL : json_string(dr_str_text(&out));
-    dr_str_fini(&out);
     return text;
 }
 
@@ -265,22 +256,18 @@ static enum dr_code gather_definition(const struct inquiry *q, const char *shard
                                               .table = DR_MC_CLUSTER_PREFIX "definition"};
     const struct manticore_table *like = NULL;
     const char *sql = dr_arena_printf(q->arena, "CREATE TABLE %s LIKE %s", drop.table, shard);
-    enum dr_code rc =
-        sql == NULL ? dr_fail_nomem(err) : manticore_send(q->store, &drop, q->arena, err);
-    if (rc == DR_OK) {
-        rc = manticore_change(q->store, sql, err);
+    if (sql == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        rc = manticore_table_read(q->store, drop.table, q->arena, &like, err);
+    DR_TRY(manticore_send(q->store, &drop, q->arena, err));
+    DR_TRY(manticore_change(q->store, sql, err));
+    DR_TRY(manticore_table_read(q->store, drop.table, q->arena, &like, err));
+    if (like == NULL) {
+        return dr_fail(err, DR_BUSY, "%s was dropped meanwhile", drop.table);
     }
-    if (rc != DR_OK || like == NULL) {
-        return rc != DR_OK ? rc : dr_fail(err, DR_BUSY, "%s was dropped meanwhile", drop.table);
-    }
-    rc = dr_json_set(q->facts, "columns", quoted_columns(like->columns), err);
-    if (rc == DR_OK) {
-        rc = dr_json_set(q->facts, "options", json_string(like->options), err);
-    }
-    return rc == DR_OK ? manticore_send(q->store, &drop, q->arena, err) : rc;
+    DR_TRY(dr_json_set(q->facts, "columns", quoted_columns(like->columns), err));
+    DR_TRY(dr_json_set(q->facts, "options", json_string(like->options), err));
+    return manticore_send(q->store, &drop, q->arena, err);
 }
 
 static enum dr_code gather(const struct inquiry *q, struct dr_err *err)
@@ -294,11 +281,11 @@ static enum dr_code gather(const struct inquiry *q, struct dr_err *err)
     if (asked(q, "definition_of") != NULL) {
         return gather_definition(q, asked(q, "definition_of"), err);
     }
-    enum dr_code rc = manticore_check_version(q->store, err);
-    for (size_t i = 0; rc == DR_OK && i < sizeof parts / sizeof parts[0]; i++) {
-        rc = parts[i](q, err);
+    DR_TRY(manticore_check_version(q->store, err));
+    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
+        DR_TRY(parts[i](q, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* The facts are the survey's extra. */
@@ -307,7 +294,7 @@ enum dr_code manticore_survey_spec(void *impl, const char *spec, struct dr_surve
 {
     struct manticore_store *s = impl;
     json_t *request = NULL, *facts = json_object();
-    char *text = NULL;
+    DR_AUTO(free) char *text = NULL;
     enum dr_code rc = dr_json_parse("request", spec, strlen(spec), &request, err);
     if (rc == DR_OK) {
         rc = gather(&(struct inquiry){s, survey->arena, request, facts}, err);
@@ -326,7 +313,6 @@ enum dr_code manticore_survey_spec(void *impl, const char *spec, struct dr_surve
     survey->node[0] = dr_arena_strdup(survey->arena, s->shown);
     rc = survey->node[0] == NULL ? dr_fail_nomem(err) : DR_OK;
 out:
-    dr_free(text);
     json_decref(facts);
     json_decref(request);
     return rc;

@@ -23,10 +23,7 @@ enum dr_code manticore_wait_synced(struct manticore_store *s, const struct dr_ma
     dr_mono_ms end = dr_mono_now() + WAIT_MS;
     for (;;) {
         struct manticore_cluster *there = NULL;
-        enum dr_code rc = manticore_cluster_read(s, c->cluster, a, &there, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(manticore_cluster_read(s, c->cluster, a, &there, err));
         bool is_out = there == NULL || c->without == NULL ||
                       !manticore_list_has(there->nodes_view, c->without);
         if (there != NULL && manticore_cluster_is_ready(there) && there->size >= c->size &&
@@ -55,12 +52,12 @@ static enum dr_code catch_up(struct manticore_store *s, const struct manticore_c
     dr_mono_ms end = dr_mono_now() + WAIT_MS;
     for (;;) {
         struct manticore_cluster *ours = NULL;
-        enum dr_code rc = manticore_cluster_read(s, theirs->name, a, &ours, err);
-        if (rc != DR_OK || ours == NULL || strcmp(ours->status, "primary") != 0 ||
+        DR_TRY(manticore_cluster_read(s, theirs->name, a, &ours, err));
+        if (ours == NULL || strcmp(ours->status, "primary") != 0 ||
             strcmp(ours->node_state, "joining") == 0 ||
             strcmp(ours->nodes_view, theirs->nodes_view) != 0 ||
             ours->committed >= theirs->committed) {
-            return rc;
+            return DR_OK;
         }
         if (dr_mono_now() >= end) {
             return dr_fail(err, DR_BUSY, "Manticore node %s has yet to apply writes of cluster %s",
@@ -75,11 +72,11 @@ enum dr_code manticore_catch_up(struct manticore_store *s, struct manticore_stor
 {
     struct manticore_cluster *theirs = NULL;
     uint32_t count = 0;
-    enum dr_code rc = manticore_clusters_read(other, a, &theirs, &count, err);
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = catch_up(s, &theirs[i], a, err);
+    DR_TRY(manticore_clusters_read(other, a, &theirs, &count, err));
+    for (uint32_t i = 0; i < count; i++) {
+        DR_TRY(catch_up(s, &theirs[i], a, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code manticore_wait_applied(struct manticore_store *s, const struct dr_manticore_command *c,
@@ -224,7 +221,8 @@ enum dr_code manticore_wait_unused(struct manticore_store *s, const struct dr_ma
 {
     struct sessions first;
     dr_mono_ms start = dr_mono_now();
-    enum dr_code rc = read_sessions(s, c->table, a, &first, err);
+    DR_TRY(read_sessions(s, c->table, a, &first, err));
+    enum dr_code rc = DR_OK;
     while (rc == DR_OK && first.count > 0) {
         struct sessions now;
         uint32_t statements = 0;

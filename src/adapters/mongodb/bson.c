@@ -173,7 +173,7 @@ static bool append_raw(bson_t *to, const char *field, uint8_t type, const uint8_
     size_t total = 4 + 1 + 1 + bytes + 1; /* length, type, empty name, value, end */
     bson_t doc;
     bson_iter_t it;
-    uint8_t *buffer = total > INT32_MAX ? NULL : dr_malloc(total);
+    DR_AUTO(free) uint8_t *buffer = total > INT32_MAX ? NULL : dr_malloc(total);
     if (buffer == NULL) {
         return false;
     }
@@ -188,7 +188,6 @@ static bool append_raw(bson_t *to, const char *field, uint8_t type, const uint8_
     buffer[total - 1] = 0;
     bool is_ok = bson_init_static(&doc, buffer, total) && bson_iter_init(&it, &doc) &&
                  bson_iter_next(&it) && bson_append_iter(to, field, -1, &it);
-    dr_free(buffer);
     return is_ok;
 }
 
@@ -259,18 +258,17 @@ bool mongodb_value_append(bson_t *to, const char *field, const struct dr_value *
 enum dr_code mongodb_bound_from(const bson_t *doc, const struct mongodb_coll *c, struct dr_arena *a,
                                 struct dr_bound *out, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     *out = (struct dr_bound){.parts = c->key_count};
-    for (uint32_t i = 0; rc == DR_OK && i < c->key_count; i++) {
+    for (uint32_t i = 0; i < c->key_count; i++) {
         bson_iter_t it;
         if (!bson_iter_init_find(&it, doc, c->key[i])) {
             return dr_fail(err, DR_STALE,
                            "%s: a chunk's bound has no field %s: the shard key is changing", c->ns,
                            c->key[i]);
         }
-        rc = mongodb_value_from(&it, a, &out->part[i], err);
+        DR_TRY(mongodb_value_from(&it, a, &out->part[i], err));
     }
-    return rc;
+    return DR_OK;
 }
 
 bool mongodb_bound_to(const struct dr_bound *b, const struct mongodb_coll *c, bson_t *out)
@@ -418,41 +416,35 @@ enum dr_code mongodb_query_from_filter(const struct dr_filter *f, bson_t **out, 
 static enum dr_code query_from_spec(struct mongodb_store *s, const struct dr_range *r, bson_t **out,
                                     struct dr_err *err)
 {
+    DR_AUTO(json)
     json_t *job = json_loads(r->spec, JSON_ALLOW_NUL, NULL); /* as the _id of a file may have */
     *out = NULL;
     enum dr_code rc =
         job != NULL ? DR_OK : dr_json_parse("job", r->spec, strlen(r->spec), &job, err);
     if (rc == DR_OK && mongodb_is_purge(job)) {
-        rc = mongodb_selected_query(s, job, r->collection, out, err);
-        json_decref(job);
-        return rc;
+        return mongodb_selected_query(s, job, r->collection, out, err);
     }
     const json_t *filter = rc == DR_OK ? json_object_get(job, "filter") : NULL;
     if (filter == NULL || json_is_null(filter)) {
-        json_decref(job);
         return rc;
     }
     if (!json_is_object(filter) || json_object_size(filter) == 0) {
-        json_decref(job);
         return dr_fail(err, DR_REFUSED, "filter: an empty filter matches all");
     }
     rc = mongodb_filter_from_json(filter, out, err);
-    json_decref(job);
     return rc;
 }
 
 /* What the query depends on. */
 static char *filter_text(const struct mongodb_store *s, const struct dr_range *r)
 {
-    json_t *j = r->filter == NULL ? NULL : dr_filter_to_json(r->filter);
-    char *json = j == NULL ? NULL : dr_json_text(j);
+    DR_AUTO(json) json_t *j = r->filter == NULL ? NULL : dr_filter_to_json(r->filter);
+    DR_AUTO(free) char *json = j == NULL ? NULL : dr_json_text(j);
     const char *own = r->filter != NULL ? json : r->spec != NULL ? r->spec : "";
     char *text = own == NULL ? NULL
                              : dr_asprintf("%s %d %s %s", r->filter != NULL ? "filter" : "spec",
                                            s->holds != NULL && s->holds->is_inverted,
                                            r->collection == NULL ? "" : r->collection, own);
-    json_decref(j);
-    dr_free(json);
     return text;
 }
 

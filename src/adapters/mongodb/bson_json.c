@@ -43,19 +43,18 @@ static enum dr_code parse(const char *text, bson_t **out, struct dr_err *err)
 
 enum dr_code mongodb_append_json(bson_t *to, const char *name, const json_t *j, struct dr_err *err)
 {
-    bson_t *doc = NULL;
+    DR_AUTO(bson) bson_t *doc = NULL;
     bson_iter_t it;
-    json_t *wrapped = json_pack("{s:O}", "value", j);
-    char *text = wrapped == NULL ? NULL : dr_json_text_in_order(wrapped);
-    enum dr_code rc = text == NULL ? dr_fail_nomem(err) : parse(text, &doc, err);
-    if (rc == DR_OK &&
-        !(bson_iter_init_find(&it, doc, "value") && bson_append_iter(to, name, -1, &it))) {
-        rc = dr_fail_nomem(err);
+    DR_AUTO(json) json_t *wrapped = json_pack("{s:O}", "value", j);
+    DR_AUTO(free) char *text = wrapped == NULL ? NULL : dr_json_text_in_order(wrapped);
+    if (text == NULL) {
+        return dr_fail_nomem(err);
     }
-    bson_destroy(doc);
-    dr_free(text);
-    json_decref(wrapped);
-    return rc;
+    DR_TRY(parse(text, &doc, err));
+    if (!(bson_iter_init_find(&it, doc, "value") && bson_append_iter(to, name, -1, &it))) {
+        return dr_fail_nomem(err);
+    }
+    return DR_OK;
 }
 
 static enum dr_code append_members(bson_t *to, const json_t *j, bool is_filter, struct dr_err *err);
@@ -90,7 +89,7 @@ static enum dr_code append_members(bson_t *to, const json_t *j, bool is_filter, 
     for (uint32_t i = 0; rc == DR_OK && i < json_array_size(j); i++) {
         char digits[16];
         (void)bson_uint32_to_string(i, &key, digits, sizeof digits);
-        rc = append_value(to, key, json_array_get(j, i), is_filter, err);
+        DR_TRY(append_value(to, key, json_array_get(j, i), is_filter, err));
     }
     return rc;
 }
@@ -114,8 +113,6 @@ enum dr_code mongodb_filter_from_json(const json_t *filter, bson_t **out, struct
 
 enum dr_code mongodb_command_from_text(const char *text, bson_t **out, struct dr_err *err)
 {
-    json_t *j = json_loads(text, JSON_ALLOW_NUL, NULL);
-    enum dr_code rc = json_is_object(j) ? convert(j, false, out, err) : parse(text, out, err);
-    json_decref(j);
-    return rc;
+    DR_AUTO(json) json_t *j = json_loads(text, JSON_ALLOW_NUL, NULL);
+    return json_is_object(j) ? convert(j, false, out, err) : parse(text, out, err);
 }

@@ -66,7 +66,7 @@ enum dr_code mongodb_run_command(struct mongodb_store *s, const char *database, 
 {
     char what[WHAT_BYTES];
     bson_t reply;
-    bson_t *command = bson_copy(given);
+    DR_AUTO(bson) bson_t *command = bson_copy(given);
     const char *name = mongodb_command_name(given);
     if (takes_write_concern(name) && !bson_has_field(given, "writeConcern")) {
         mongodb_append_write_concern(s, command);
@@ -80,7 +80,6 @@ enum dr_code mongodb_run_command(struct mongodb_store *s, const char *database, 
                  : mongodb_fail(s, NULL, &reply, true, what, err);
     }
     bson_destroy(&reply);
-    bson_destroy(command);
     return rc;
 }
 
@@ -93,9 +92,9 @@ enum dr_code mongodb_dispatch(struct mongodb_store *s, const char *database, con
         return mongodb_remove_orphans(s, mongodb_text(command, name), err);
     }
     if (is_move || strcmp(name, "updateZoneKeyRange") == 0) {
-        enum dr_code rc = mongodb_coll_use(s, mongodb_text(command, name), err);
-        if (rc != DR_OK || !mongodb_is_bound_of(&s->coll, command)) {
-            return rc; /* somebody has created the collection again, with another shard key */
+        DR_TRY(mongodb_coll_use(s, mongodb_text(command, name), err));
+        if (!mongodb_is_bound_of(&s->coll, command)) {
+            return DR_OK; /* somebody has created the collection again, with another shard key */
         }
     }
     return is_move ? mongodb_place_range(s, command, err)
@@ -105,25 +104,19 @@ enum dr_code mongodb_dispatch(struct mongodb_store *s, const char *database, con
 static enum dr_code run_document(struct mongodb_store *s, const char *database, const char *text,
                                  struct dr_err *err)
 {
-    bson_t *command = NULL;
-    enum dr_code rc = mongodb_command_from_text(text, &command, err);
-    if (rc == DR_OK) {
-        rc = mongodb_dispatch(s, database, command, err);
-    }
-    bson_destroy(command);
-    return rc;
+    DR_AUTO(bson) bson_t *command = NULL;
+    DR_TRY(mongodb_command_from_text(text, &command, err));
+    return mongodb_dispatch(s, database, command, err);
 }
 
 enum dr_code mongodb_is_empty(struct mongodb_store *s, bool *is_empty_out, struct dr_err *err)
 {
     bson_t query = BSON_INITIALIZER;
-    bson_t *found = NULL;
-    bson_t *opts = BCON_NEW("projection", "{", "_id", BCON_INT32(1), "}");
+    DR_AUTO(bson) bson_t *found = NULL;
+    DR_AUTO(bson) bson_t *opts = BCON_NEW("projection", "{", "_id", BCON_INT32(1), "}");
     enum dr_code rc =
         mongodb_find_one(s, s->coll.database, s->coll.name, &query, opts, &found, err);
     *is_empty_out = found == NULL;
-    bson_destroy(opts);
-    bson_destroy(found);
     return rc;
 }
 
@@ -132,7 +125,7 @@ static enum dr_code check_fingerprints(struct mongodb_store *s, const char *plan
                                        struct dr_err *err)
 {
     bson_t *listed = NULL, *indexes = NULL;
-    struct dr_str now = {0};
+    DR_AUTO(str) struct dr_str now = {0};
     enum dr_code rc = mongodb_read_definition(s, &listed, &indexes, err);
     if (rc == DR_OK) {
         mongodb_print_fingerprints(&s->coll, listed, indexes, &now);
@@ -148,7 +141,6 @@ static enum dr_code check_fingerprints(struct mongodb_store *s, const char *plan
         }
         word += bytes + (word[bytes] == ' ');
     }
-    dr_str_fini(&now);
     bson_destroy(listed);
     bson_destroy(indexes);
     return rc;
@@ -159,30 +151,25 @@ static enum dr_code drop_if_empty(struct mongodb_store *s, const char *ns, const
                                   struct dr_err *err)
 {
     bool is_empty = false;
-    enum dr_code rc = mongodb_coll_use(s, ns, err);
-    if (rc != DR_OK || !s->coll.is_there) {
-        return rc;
+    DR_TRY(mongodb_coll_use(s, ns, err));
+    if (!s->coll.is_there) {
+        return DR_OK;
     }
     if (s->coll.kind == MONGODB_SYSTEM || s->coll.kind == MONGODB_VIEW) {
         return dr_fail(err, DR_REFUSED, "mongodb: %s is a %s and is not dropped", ns,
                        s->coll.kind == MONGODB_VIEW ? "view" : "system collection");
     }
-    rc = fingerprints == NULL ? DR_OK : check_fingerprints(s, fingerprints, err);
-    if (rc == DR_OK) {
-        rc = mongodb_is_empty(s, &is_empty, err);
+    DR_TRY(fingerprints == NULL ? DR_OK : check_fingerprints(s, fingerprints, err));
+    DR_TRY(mongodb_is_empty(s, &is_empty, err));
+    if (!is_empty) {
+        return dr_fail(
+            err, DR_REFUSED,
+            "mongodb: %s is not empty: documents were added since it was erased; run the "
+            "job again, or leave the collection",
+            ns);
     }
-    if (rc == DR_OK && !is_empty) {
-        rc = dr_fail(err, DR_REFUSED,
-                     "mongodb: %s is not empty: documents were added since it was erased; run the "
-                     "job again, or leave the collection",
-                     ns);
-    }
-    if (rc == DR_OK) {
-        bson_t *command = BCON_NEW("drop", BCON_UTF8(s->coll.name));
-        rc = mongodb_run_command(s, s->coll.database, command, err);
-        bson_destroy(command);
-    }
-    return rc;
+    DR_AUTO(bson) bson_t *command = BCON_NEW("drop", BCON_UTF8(s->coll.name));
+    return mongodb_run_command(s, s->coll.database, command, err);
 }
 
 static enum dr_code drop_database_if_empty(struct mongodb_store *s, const char *database,
@@ -209,31 +196,31 @@ static enum dr_code drop_database_if_empty(struct mongodb_store *s, const char *
                      mongodb_document(&list, key, &first) ? mongodb_text(&first, "name") : "");
     }
     bson_destroy(&reply);
-    if (rc == DR_OK) {
-        command = BCON_NEW("dropDatabase", BCON_INT32(1));
-        rc = mongodb_run_command(s, database, command, err);
-        bson_destroy(command);
-    }
+    DR_TRY(rc);
+    command = BCON_NEW("dropDatabase", BCON_INT32(1));
+    rc = mongodb_run_command(s, database, command, err);
+    bson_destroy(command);
     return rc;
 }
 
 enum dr_code mongodb_command(void *impl, const char *node, const struct dr_store_command *first,
                              struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     (void)node; /* the router knows where; commands concern the whole collection */
-    for (const struct dr_store_command *c = first; rc == DR_OK && c != NULL; c = c->next) {
+    for (const struct dr_store_command *c = first; c != NULL; c = c->next) {
         if (c->action == DR_DO_DOCUMENT) {
-            rc = run_document(impl, c->schema, c->document, err);
+            DR_TRY(run_document(impl, c->schema, c->document, err));
         } else if (c->action == DR_DO_DROP_DATABASE) {
-            rc = drop_database_if_empty(impl, c->schema, err);
+            DR_TRY(drop_database_if_empty(impl, c->schema, err));
         } else if (c->action == DR_DO_DROP_TABLE && c->schema != NULL) {
-            char *ns = dr_asprintf("%s.%s", c->schema, c->table);
-            rc = ns == NULL ? dr_fail_nomem(err) : drop_if_empty(impl, ns, c->statement, err);
-            dr_free(ns);
+            DR_AUTO(free) char *ns = dr_asprintf("%s.%s", c->schema, c->table);
+            if (ns == NULL) {
+                return dr_fail_nomem(err);
+            }
+            DR_TRY(drop_if_empty(impl, ns, c->statement, err));
         } else {
-            rc = dr_store_command_unsupported(c, "MongoDB", err);
+            return dr_store_command_unsupported(c, "MongoDB", err);
         }
     }
-    return rc;
+    return DR_OK;
 }

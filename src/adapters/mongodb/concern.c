@@ -91,12 +91,11 @@ enum dr_code mongodb_check_concern(struct mongodb_store *s, struct mongodb_shard
                        "of a replica set; use \"majority\" or 1");
     }
     enum dr_code rc = DR_OK;
-    bson_t *command = BCON_NEW("replSetGetConfig", BCON_INT32(1));
+    DR_AUTO(bson) bson_t *command = BCON_NEW("replSetGetConfig", BCON_INT32(1));
     if (mongodb_run_on_shard(s, shard, "admin", command, &config, &unreadable) == DR_OK) {
         rc = check_config(shard, &config, w, mode, err);
     }
     bson_destroy(&config);
-    bson_destroy(command);
     return rc;
 }
 
@@ -115,6 +114,7 @@ static enum dr_code delete_nothing(struct mongodb_store *s, const bson_t *on_id,
     bson_t statement = BSON_INITIALIZER;
     BCON_APPEND(&statement, "q", "{", "_id", BCON_DOCUMENT(on_id), "$expr", "{", "$ne", "[", "$_id",
                 "$_id", "]", "}", "$comment", BCON_UTF8(comment), "}", "limit", BCON_INT32(0));
+    DR_AUTO(bson)
     bson_t *command =
         BCON_NEW("delete", BCON_UTF8(s->coll.name), "deletes", "[", BCON_DOCUMENT(&statement), "]");
     mongodb_append_write_concern(s, command);
@@ -131,7 +131,6 @@ static enum dr_code delete_nothing(struct mongodb_store *s, const bson_t *on_id,
                            s->coll.ns, said);
     }
     bson_destroy(&reply);
-    bson_destroy(command);
     bson_destroy(&statement);
     return rc;
 }
@@ -157,9 +156,8 @@ static enum dr_code confirm_by_chunks(struct mongodb_store *s, struct dr_err *er
     enum dr_code rc = mongodb_chunks(s, &open, &open, note_first_id, &ids, err);
     (void)bson_iter_init(&it, &ids);
     while (rc == DR_OK && bson_iter_next(&it)) {
-        bson_t *on_id = BCON_NEW("$eq", BCON_ITER(&it));
+        DR_AUTO(bson) bson_t *on_id = BCON_NEW("$eq", BCON_ITER(&it));
         rc = delete_nothing(s, on_id, err);
-        bson_destroy(on_id);
     }
     bson_destroy(&ids);
     return rc;
@@ -170,10 +168,8 @@ static enum dr_code confirm_by_broadcast(struct mongodb_store *s, struct dr_err 
 {
     bson_oid_t low = {{0}};
     bson_oid_t high = {{[11] = 1}};
-    bson_t *on_id = BCON_NEW("$gt", BCON_OID(&low), "$lt", BCON_OID(&high));
-    enum dr_code rc = delete_nothing(s, on_id, err);
-    bson_destroy(on_id);
-    return rc;
+    DR_AUTO(bson) bson_t *on_id = BCON_NEW("$gt", BCON_OID(&low), "$lt", BCON_OID(&high));
+    return delete_nothing(s, on_id, err);
 }
 
 enum dr_code mongodb_confirm_writes(struct mongodb_store *s, struct dr_err *err)
@@ -184,10 +180,8 @@ enum dr_code mongodb_confirm_writes(struct mongodb_store *s, struct dr_err *err)
         return DR_OK;
     }
     bool is_ranged_by_id = c->sharding == DR_SHARDED_RANGE && strcmp(c->key[0], "_id") == 0;
-    enum dr_code rc = is_ranged_by_id ? confirm_by_chunks(s, err) : confirm_by_broadcast(s, err);
-    if (rc == DR_OK) {
-        s->confirmed_failures = failed;
-        dr_copy_text(s->confirmed_ns, sizeof s->confirmed_ns, c->ns);
-    }
-    return rc;
+    DR_TRY(is_ranged_by_id ? confirm_by_chunks(s, err) : confirm_by_broadcast(s, err));
+    s->confirmed_failures = failed;
+    dr_copy_text(s->confirmed_ns, sizeof s->confirmed_ns, c->ns);
+    return DR_OK;
 }

@@ -43,9 +43,7 @@ static enum dr_code parse_uri(const char *text, const char *what, mongoc_uri_t *
         rc = mongodb_url_add_password(resolved != NULL ? resolved : text, &whole, err);
     }
     dr_text_wipe(resolved);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     *out = is_unclear ? NULL : mongoc_uri_new_with_error(whole, &e);
     dr_free(whole);
     if (*out == NULL) { /* the library's text may quote parts of the URI, so it is not shown */
@@ -77,10 +75,7 @@ enum dr_code mongodb_connect(const char *text, const char *what, mongoc_client_t
     bson_error_t e;
     mongoc_uri_t *uri = NULL;
     *out = NULL;
-    enum dr_code rc = parse_uri(text, what, &uri, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(parse_uri(text, what, &uri, err));
     const mongoc_write_concern_t *wc = mongoc_uri_get_write_concern(uri);
     if (wc != NULL && !mongoc_write_concern_is_acknowledged(wc)) {
         mongoc_uri_destroy(uri);
@@ -147,10 +142,8 @@ enum dr_code mongodb_run(struct mongodb_store *s, const char *database, const bs
 enum dr_code mongodb_ask(struct mongodb_store *s, const char *name, bson_t *reply,
                          struct dr_err *err)
 {
-    bson_t *command = BCON_NEW(name, BCON_INT32(1));
-    enum dr_code rc = mongodb_run(s, "admin", command, false, false, reply, name, err);
-    bson_destroy(command);
-    return rc;
+    DR_AUTO(bson) bson_t *command = BCON_NEW(name, BCON_INT32(1));
+    return mongodb_run(s, "admin", command, false, false, reply, name, err);
 }
 
 enum dr_code mongodb_find_one(struct mongodb_store *s, const char *database, const char *collection,
@@ -234,7 +227,7 @@ static enum dr_code read_shards(struct mongodb_store *s, struct mongodb_shard *f
 {
     bson_error_t e;
     bson_t query = BSON_INITIALIZER;
-    bson_t *opts = BCON_NEW("sort", "{", "_id", BCON_INT32(1), "}");
+    DR_AUTO(bson) bson_t *opts = BCON_NEW("sort", "{", "_id", BCON_INT32(1), "}");
     const bson_t *doc = NULL;
     const bson_t *reply = NULL;
     enum dr_code rc = DR_OK;
@@ -253,7 +246,6 @@ static enum dr_code read_shards(struct mongodb_store *s, struct mongodb_shard *f
     }
     mongoc_cursor_destroy(cursor);
     mongoc_collection_destroy(c);
-    bson_destroy(opts);
     bson_destroy(&query);
     return rc;
 }
@@ -395,9 +387,8 @@ static enum dr_code refuse_shard(struct mongodb_store *s, struct dr_err *err)
 {
     struct dr_err own;
     bson_t *found = NULL;
-    bson_t *query = BCON_NEW("_id", BCON_UTF8("shardIdentity"));
+    DR_AUTO(bson) bson_t *query = BCON_NEW("_id", BCON_UTF8("shardIdentity"));
     enum dr_code rc = mongodb_find_one(s, "admin", "system.version", query, NULL, &found, &own);
-    bson_destroy(query);
     if (rc != DR_OK && rc != DR_DENIED) {
         dr_fail(err, rc, "%s", own.msg);
         return rc;
@@ -433,11 +424,8 @@ static enum dr_code learn_replica_set(struct mongodb_store *s, const bson_t *hel
 {
     const char *set = mongodb_text(hello, "setName");
     s->is_standalone = set[0] == '\0';
-    enum dr_code rc =
-        set_only_shard(s, s->is_standalone ? "standalone" : set, mongodb_text(hello, "me"), err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(
+        set_only_shard(s, s->is_standalone ? "standalone" : set, mongodb_text(hello, "me"), err));
     s->shard->direct = s->client;
     return refuse_shard(s, err);
 }
@@ -454,18 +442,18 @@ static enum dr_code learn_cluster(struct mongodb_store *s, struct dr_err *err)
     fini_shards(s);
     s->is_config_hidden = true;
     rc = set_only_shard(s, MONGODB_WHOLE_CLUSTER, "", err);
-    if (rc == DR_OK) {
-        dr_copy_text(s->shard->why_unreadable, sizeof s->shard->why_unreadable,
-                     "the login may not read the config database, so the cluster counts as one "
-                     "server, without chunks, migrations, orphans or stop_balancer");
-    }
-    return rc;
+    DR_TRY(rc);
+    dr_copy_text(s->shard->why_unreadable, sizeof s->shard->why_unreadable,
+                 "the login may not read the config database, so the cluster counts as one "
+                 "server, without chunks, migrations, orphans or stop_balancer");
+    return DR_OK;
 }
 
 static enum dr_code learn_kind(struct mongodb_store *s, struct dr_err *err)
 {
     bson_t hello;
     bson_iter_t it;
+    DR_AUTO(bson)
     bson_t *command = BCON_NEW("isMaster", BCON_INT32(1)); /* 4.0 does not have hello */
     enum dr_code rc = mongodb_run(s, "admin", command, false, false, &hello, "connect", err);
     if (rc == DR_OK) {
@@ -482,7 +470,6 @@ static enum dr_code learn_kind(struct mongodb_store *s, struct dr_err *err)
     if (rc == DR_OK) {
         rc = s->is_router ? learn_cluster(s, err) : learn_replica_set(s, &hello, err);
     }
-    bson_destroy(command);
     bson_destroy(&hello);
     return rc;
 }
@@ -491,10 +478,7 @@ enum dr_code mongodb_open(const char *url, void **impl_out, struct dr_err *err)
 {
     struct mongodb_url parts;
     *impl_out = NULL;
-    enum dr_code rc = mongodb_url_parse(url, &parts, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(mongodb_url_parse(url, &parts, err));
     struct mongodb_store *s = dr_calloc(1, sizeof *s);
     if (s == NULL) {
         mongodb_url_fini(&parts);
@@ -504,7 +488,7 @@ enum dr_code mongodb_open(const char *url, void **impl_out, struct dr_err *err)
     parts.config_db = NULL;
     s->rebalance_ms = parts.rebalance_ms;
     s->scratch = dr_arena_create(SCRATCH_BLOCK_BYTES);
-    rc = s->scratch == NULL ? dr_fail_nomem(err) : DR_OK;
+    enum dr_code rc = s->scratch == NULL ? dr_fail_nomem(err) : DR_OK;
     if (rc == DR_OK) {
         rc = mongodb_connect(parts.uri, "the store's URL", &s->client, err);
         s->config = s->client;
@@ -530,7 +514,7 @@ enum dr_code mongodb_open(const char *url, void **impl_out, struct dr_err *err)
 
 void mongodb_close(void *impl)
 {
-    struct mongodb_store *s = impl;
+    DR_AUTO(free) struct mongodb_store *s = impl;
     if (s == NULL) {
         return;
     }
@@ -550,5 +534,4 @@ void mongodb_close(void *impl)
     mongoc_client_destroy(s->client);
     dr_arena_destroy(s->scratch);
     dr_free(s->config_db);
-    dr_free(s);
 }

@@ -101,11 +101,10 @@ static enum dr_code add_term(struct dr_document_filter *f, const char *path, enu
     if (json_array_size(value) == 0 || json_array_size(value) > DR_FILTER_IN_MAX) {
         return dr_fail(err, DR_INPUT, "in needs an array of 1 to %d values", DR_FILTER_IN_MAX);
     }
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(value); i++) {
-        rc = add_value(t, json_array_get(value, i), err);
+    for (size_t i = 0; i < json_array_size(value); i++) {
+        DR_TRY(add_value(t, json_array_get(value, i), err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code add_field(struct dr_document_filter *f, const char *path, const json_t *j,
@@ -126,11 +125,10 @@ static enum dr_code add_field(struct dr_document_filter *f, const char *path, co
     }
     json_object_foreach((json_t *)j, name, value)
     {
-        enum dr_code rc =
-            find_operator(name, &op) ? add_term(f, path, op, value, err) : fail_operator(name, err);
-        if (rc != DR_OK) {
-            return rc;
+        if (!find_operator(name, &op)) {
+            return fail_operator(name, err);
         }
+        DR_TRY(add_term(f, path, op, value, err));
     }
     return DR_OK;
 }

@@ -87,7 +87,7 @@ double mongodb_document_count_attached(const void *document, size_t bytes)
 enum dr_code mongodb_give_keys(const bson_t *list, const struct dr_document_keys *keys,
                                struct dr_err *err)
 {
-    struct dr_str key = {0};
+    DR_AUTO(str) struct dr_str key = {0};
     bson_iter_t it;
     bool is_ok = bson_iter_init(&it, list);
     while (is_ok && bson_iter_next(&it)) {
@@ -96,7 +96,6 @@ enum dr_code mongodb_give_keys(const bson_t *list, const struct dr_document_keys
             is_ok = !key.is_short && keys->add(keys->arg, key.data, key.len);
         }
     }
-    dr_str_fini(&key);
     return is_ok ? DR_OK : dr_fail_nomem(err);
 }
 
@@ -153,12 +152,11 @@ enum dr_code mongodb_append_meanings(bson_t *to, const json_t *value, struct dr_
     if (json_is_string(value) && strlen(json_string_value(value)) == json_string_length(value)) {
         append_spelled(to, json_string_value(value));
     } else if (json_is_real(value)) {
-        struct dr_str text = {0};
+        DR_AUTO(str) struct dr_str text = {0};
         dr_json_write_real(&text, json_real_value(value));
         if (!append_decimal(to, dr_str_text(&text))) {
-            rc = dr_fail_nomem(err);
+            return dr_fail_nomem(err);
         }
-        dr_str_fini(&text);
     }
     return rc;
 }
@@ -166,7 +164,7 @@ enum dr_code mongodb_append_meanings(bson_t *to, const json_t *value, struct dr_
 /* A string in quotes and an object are exact. Any other text may also be a string. */
 static enum dr_code append_key_meanings(bson_t *to, const char *text, struct dr_err *err)
 {
-    json_t *json = json_loads(text, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
+    DR_AUTO(json) json_t *json = json_loads(text, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
     enum dr_code rc = json == NULL ? DR_OK : mongodb_append_json(to, "", json, err);
     if (!json_is_string(json) && !json_is_object(json)) {
         BSON_APPEND_UTF8(to, "", text);
@@ -176,7 +174,6 @@ static enum dr_code append_key_meanings(bson_t *to, const char *text, struct dr_
             (void)append_decimal(to, text);
         }
     }
-    json_decref(json);
     return rc;
 }
 

@@ -49,13 +49,15 @@ static enum dr_code check_place(const struct eraser *e, const bson_t *key, struc
     (void)mongodb_index_key(c->pattern, key, true, &index_key);
     enum dr_code rc = mongodb_key_in_range(c, e->range, &index_key, &is_in, err);
     bson_destroy(&index_key);
-    if (rc == DR_OK && !is_in) {
-        rc = dr_fail(err, DR_CORRUPT,
-                     "%s: an item to erase does not lie in its chunk by its shard key; nothing was "
-                     "erased",
-                     c->ns);
+    DR_TRY(rc);
+    if (!is_in) {
+        return dr_fail(
+            err, DR_CORRUPT,
+            "%s: an item to erase does not lie in its chunk by its shard key; nothing was "
+            "erased",
+            c->ns);
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code check_item(const struct eraser *e, const struct dr_item *item,
@@ -64,20 +66,18 @@ static enum dr_code check_item(const struct eraser *e, const struct dr_item *ite
     const struct mongodb_coll *c = &e->s->coll;
     bson_t key, value;
     bson_iter_t it;
-    enum dr_code rc = mongodb_item_key(c, item, &key, err);
-    for (uint32_t i = 0; rc == DR_OK && c->kind == MONGODB_SHARDED && i < c->key_count; i++) {
+    DR_TRY(mongodb_item_key(c, item, &key, err));
+    for (uint32_t i = 0; c->kind == MONGODB_SHARDED && i < c->key_count; i++) {
         if (!bson_iter_init_find(&it, &key, c->key[i])) {
-            rc = dr_fail(err, DR_CORRUPT, "%s: the key of an item lacks the shard key field %s",
-                         c->ns, c->key[i]);
+            return dr_fail(err, DR_CORRUPT, "%s: the key of an item lacks the shard key field %s",
+                           c->ns, c->key[i]);
         }
     }
-    if (rc == DR_OK) {
-        rc = check_place(e, &key, err);
+    DR_TRY(check_place(e, &key, err));
+    if (e->with_values) {
+        DR_TRY(mongodb_item_value(c, item, &value, err));
     }
-    if (rc == DR_OK && e->with_values) {
-        rc = mongodb_item_value(c, item, &value, err);
-    }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code check_layout(struct eraser *e, struct dr_err *err)
@@ -85,18 +85,13 @@ static enum dr_code check_layout(struct eraser *e, struct dr_err *err)
     struct mongodb_store *s = e->s;
     const struct dr_range *r = e->range;
     uint32_t shards = 1;
-    enum dr_code rc = mongodb_node_use(s, r->node, err);
-    if (rc == DR_OK) {
-        rc = mongodb_coll_use(s, r->collection, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(mongodb_node_use(s, r->node, err));
+    DR_TRY(mongodb_coll_use(s, r->collection, err));
     if (!s->coll.is_there || s->coll.epoch != r->epoch) {
         return dr_fail(err, DR_STALE, "%s: its chunks have changed; nothing was erased",
                        r->collection);
     }
-    rc = mongodb_check_kind(s, &s->coll, err);
+    enum dr_code rc = mongodb_check_kind(s, &s->coll, err);
     if (rc == DR_OK && (r->access == DR_BY_SHARD_RANGE || r->access == DR_BY_SHARD_HASHED)) {
         rc = mongodb_check_key(&s->coll, r, err);
     }
@@ -109,19 +104,16 @@ static enum dr_code check_layout(struct eraser *e, struct dr_err *err)
 
 static enum dr_code prepare(struct eraser *e, struct dr_err *err)
 {
-    enum dr_code rc = check_layout(e, err);
-    if (rc == DR_OK) {
-        rc = mongodb_filter_use(e->s, e->range, &e->query, err);
-    }
-    for (uint64_t i = 0; rc == DR_OK && i < e->batch->count; i++) {
-        rc = check_item(e, &e->batch->item[i], err);
+    DR_TRY(check_layout(e, err));
+    DR_TRY(mongodb_filter_use(e->s, e->range, &e->query, err));
+    for (uint64_t i = 0; i < e->batch->count; i++) {
+        DR_TRY(check_item(e, &e->batch->item[i], err));
     }
     /* The lists of a compound key also name combinations that other shards own. */
-    if (rc == DR_OK && e->is_spread && e->range->access == DR_BY_INDEX &&
-        e->s->coll.key_count == 1) {
-        rc = mongodb_find_owners(e->s, e->range, e->batch, &e->owner, err);
+    if (e->is_spread && e->range->access == DR_BY_INDEX && e->s->coll.key_count == 1) {
+        DR_TRY(mongodb_find_owners(e->s, e->range, e->batch, &e->owner, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- statements ---- */
@@ -392,7 +384,7 @@ static enum dr_code send_delete(struct eraser *e, const uint32_t *pick, uint32_t
                                 uint32_t *named_out, struct dr_err *err)
 {
     bson_t reply = BSON_INITIALIZER;
-    bson_t *command = make_command(e, pick, count, named_out);
+    DR_AUTO(bson) bson_t *command = make_command(e, pick, count, named_out);
     enum dr_code rc =
         mongodb_run(e->s, e->s->coll.database, command, true, false, &reply, "delete", err);
     uint64_t erased = reply_count(&reply);
@@ -407,7 +399,6 @@ static enum dr_code send_delete(struct eraser *e, const uint32_t *pick, uint32_t
                      e->s->coll.ns, *named_out, (unsigned long long)erased);
     }
     bson_destroy(&reply);
-    bson_destroy(command);
     return rc;
 }
 
@@ -467,33 +458,28 @@ static enum dr_code erase_slice(struct eraser *e, uint64_t from, uint64_t upto,
     uint32_t count = (uint32_t)(upto - from);
     uint32_t left = count;
     uint64_t before = e->erased, erased = 0, gone = 0;
-    enum dr_code rc = DR_OK;
     for (uint32_t i = 0; i < count; i++) {
         pick[i] = (uint32_t)(from + i);
     }
-    for (int round = 0; rc == DR_OK && left > 0 && round < ROUNDS_MAX; round++) {
+    for (int round = 0; left > 0 && round < ROUNDS_MAX; round++) {
         e->is_retry = round > 0;
         if (e->owner != NULL) {
             qsort_r(pick, left, sizeof *pick, compare_owners, e->owner);
         }
-        for (uint32_t at = 0, named = 0; rc == DR_OK && at < left; at += named) {
-            rc = send_delete(e, pick + at, left - at, &named, err);
+        for (uint32_t at = 0, named = 0; at < left; at += named) {
+            DR_TRY(send_delete(e, pick + at, left - at, &named, err));
         }
         erased = e->erased - before;
-        if (rc != DR_OK || erased >= count) {
+        if (erased >= count) {
             break;
         }
-        rc = mongodb_look(e->s, e->batch, from, upto, e->query, seen, err);
-        if (rc == DR_OK) {
-            gone = count_gone(seen, count);
-            left = pick_same(seen, from, count, pick);
-        }
+        DR_TRY(mongodb_look(e->s, e->batch, from, upto, e->query, seen, err));
+        gone = count_gone(seen, count);
+        left = pick_same(seen, from, count, pick);
     }
-    if (rc == DR_OK) {
-        count_slice(count, erased, gone, tally);
-        mark_stayed(e->batch->item + from, seen, count, erased, gone);
-    }
-    return rc;
+    count_slice(count, erased, gone, tally);
+    mark_stayed(e->batch->item + from, seen, count, erased, gone);
+    return DR_OK;
 }
 
 enum dr_code mongodb_erase(void *impl, const struct dr_range *range, const struct dr_batch *batch,

@@ -212,11 +212,7 @@ static bool has_answer(const bson_t *reply)
 static enum dr_code decide(const bson_error_t *e, const bson_t *reply, bool is_write)
 {
     int32_t number = mongodb_reply_code(reply);
-    enum dr_code rc =
-        e == NULL || e->code == 0 || has_answer(reply) ? DR_OK : code_of_driver(e, is_write);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(e == NULL || e->code == 0 || has_answer(reply) ? DR_OK : code_of_driver(e, is_write));
     if (reply != NULL && (mongoc_error_has_label(reply, "RetryableWriteError") ||
                           mongoc_error_has_label(reply, "RetryableError") ||
                           mongoc_error_has_label(reply, "SystemOverloadedError"))) {

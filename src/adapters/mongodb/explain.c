@@ -69,6 +69,7 @@ enum dr_code mongodb_explain(struct mongodb_store *s, const bson_t *query, const
     bson_t reply, planner;
     bson_iter_t it;
     *out = (struct mongodb_explained){0};
+    DR_AUTO(bson)
     bson_t *find = BCON_NEW("find", BCON_UTF8(s->coll.name), "filter", BCON_DOCUMENT(query));
     if (hint != NULL) {
         BSON_APPEND_UTF8(find, "hint", hint);
@@ -77,6 +78,7 @@ enum dr_code mongodb_explain(struct mongodb_store *s, const bson_t *query, const
         BSON_APPEND_DOCUMENT(find, "sort", sort);
     }
     mongodb_append_collation(&s->coll, find);
+    DR_AUTO(bson)
     bson_t *command = BCON_NEW("explain", BCON_DOCUMENT(find), "verbosity", "queryPlanner");
     if (hint == NULL) {
         BSON_APPEND_INT32(command, "maxTimeMS", TRIAL_MS);
@@ -89,8 +91,6 @@ enum dr_code mongodb_explain(struct mongodb_store *s, const bson_t *query, const
     } else if (hint == NULL && mongodb_reply_code(&reply) == TIME_EXCEEDED) {
         rc = DR_OK;
     }
-    bson_destroy(command);
-    bson_destroy(find);
     bson_destroy(&reply);
     return rc;
 }
@@ -150,8 +150,9 @@ enum dr_code mongodb_index_covers(struct mongodb_store *s, const bson_t *query, 
                                   bool *does_out, struct dr_err *err)
 {
     struct mongodb_explained f;
-    enum dr_code rc = mongodb_index_narrows(s, query, index, does_out, err);
-    if (rc == DR_OK && !*does_out) { /* $exists on a sparse index has no bounds, and needs none */
+    DR_TRY(mongodb_index_narrows(s, query, index, does_out, err));
+    enum dr_code rc = DR_OK;
+    if (!*does_out) { /* $exists on a sparse index has no bounds, and needs none */
         rc = mongodb_explain(s, query, NULL, NULL, &f, err);
         *does_out =
             rc == DR_OK && is_single(&f) && strcmp(f.index, mongodb_text(index, "name")) == 0;
@@ -182,10 +183,7 @@ enum dr_code mongodb_index_choose(struct mongodb_store *s, const bson_t *query,
     struct mongodb_explained f;
     bson_t index;
     *out = (struct mongodb_choice){0};
-    enum dr_code rc = mongodb_explain(s, query, NULL, NULL, &f, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(mongodb_explain(s, query, NULL, NULL, &f, err));
     bool is_listed = is_single(&f) && mongodb_index_by_name(indexes, f.index, &index);
     if (is_listed && mongodb_index_is_ordered(&index)) {
         out->index = mongodb_text(&index, "name");

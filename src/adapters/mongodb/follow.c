@@ -36,23 +36,21 @@ static bool hold_turn(const char *node, dr_mono_ms ms)
 /* Was the last change of s->coll one of its key, and not a drop? */
 static enum dr_code ask_changelog(struct mongodb_store *s, bool *is_rekeyed_out, struct dr_err *err)
 {
-    bson_t *last = NULL;
+    DR_AUTO(bson) bson_t *last = NULL;
     *is_rekeyed_out = s->rekeyed_epoch == s->coll.epoch;
     if (*is_rekeyed_out) {
         return DR_OK;
     }
+    DR_AUTO(bson)
     bson_t *query = BCON_NEW("ns", "{", "$in", "[", BCON_UTF8(s->coll.ns),
                              BCON_UTF8(s->coll.database), "]", "}", "$or", "[", "{", "what",
                              BCON_REGEX("^(drop|shardCollection|refineCollectionShardKey)", ""),
                              "}", "{", "what", "resharding.coordinator.transition",
                              "details.newState", "committing", "}", "]");
-    bson_t *opts = BCON_NEW("sort", "{", "time", BCON_INT32(-1), "}");
+    DR_AUTO(bson) bson_t *opts = BCON_NEW("sort", "{", "time", BCON_INT32(-1), "}");
     enum dr_code rc = mongodb_find_one(s, "config", "changelog", query, opts, &last, err);
     *is_rekeyed_out = last != NULL && dr_starts_with(mongodb_text(last, "what"), "re");
     s->rekeyed_epoch = *is_rekeyed_out ? s->coll.epoch : 0;
-    bson_destroy(last);
-    bson_destroy(opts);
-    bson_destroy(query);
     return rc;
 }
 
@@ -120,15 +118,15 @@ enum dr_code mongodb_follow_scan(void *impl, const struct dr_range *range,
 {
     struct mongodb_store *s = impl;
     struct dr_range now;
-    enum dr_code rc = mongodb_follow(s, range, &now, err);
-    if (rc == DR_OK && s->watch.is_erasing) { /* the engine may have found a new epoch since */
+    DR_TRY(mongodb_follow(s, range, &now, err));
+    if (s->watch.is_erasing) { /* the engine may have found a new epoch since */
         s->watch.is_erasing = false;
-        rc = mongodb_watch(s, &now, err);
+        DR_TRY(mongodb_watch(s, &now, err));
     }
-    if (rc != DR_OK || now.access != range->access) {
-        return rc == DR_OK ? scan_whole(s, &now, budget, from, batch, err) : rc;
+    if (now.access != range->access) {
+        return scan_whole(s, &now, budget, from, batch, err);
     }
-    rc = mongodb_scan(s, range, budget, from, batch, err);
+    enum dr_code rc = mongodb_scan(s, range, budget, from, batch, err);
     /* The key may have changed just now. The scan of one shard names no key, so there only the
      * position shows it. */
     if (rc != DR_CONFLICT || !s->is_router || s->is_config_hidden ||
@@ -137,8 +135,9 @@ enum dr_code mongodb_follow_scan(void *impl, const struct dr_range *range,
     }
     bool is_rekeyed = false;
     rc = ask_changelog(s, &is_rekeyed, err);
-    if (rc != DR_OK || !is_rekeyed) {
-        return rc != DR_OK ? rc : DR_CONFLICT;
+    DR_TRY(rc);
+    if (!is_rekeyed) {
+        return DR_CONFLICT;
     }
     dr_err_clear(err);
     widen(&now);
@@ -168,11 +167,11 @@ enum dr_code mongodb_follow_count(void *impl, const struct dr_range *range, uint
     struct mongodb_store *s = impl;
     struct dr_range now;
     bool has_any = true;
-    enum dr_code rc = mongodb_follow(s, range, &now, err);
-    if (rc == DR_OK && s->holds != NULL && s->holds->is_inverted) {
-        rc = mongodb_legal_concerns(s, range->collection, &has_any, err);
+    DR_TRY(mongodb_follow(s, range, &now, err));
+    if (s->holds != NULL && s->holds->is_inverted) {
+        DR_TRY(mongodb_legal_concerns(s, range->collection, &has_any, err));
     }
-    return rc == DR_OK && has_any ? mongodb_count(s, &now, rows_out, err) : rc;
+    return has_any ? mongodb_count(s, &now, rows_out, err) : DR_OK;
 }
 
 /* Every batch of an erase begins here, before anything is read. */

@@ -34,6 +34,7 @@ static enum dr_code read_ids(struct mongodb_store *s, const char *ns, const bson
     const char *field = dr_glob_match("*.chunks", ns) ? "files_id" : "_id";
     size_t dot = strcspn(ns, ".");
     (void)snprintf(database, sizeof database, "%.*s", (int)dot, ns);
+    DR_AUTO(bson)
     bson_t *opts = BCON_NEW("projection", "{", field, BCON_INT32(1), "}", "limit",
                             BCON_INT64(FILES_MAX + 1), "readConcern", "{", "level", "local", "}");
     mongoc_read_prefs_t *primary = mongoc_read_prefs_new(MONGOC_READ_PRIMARY);
@@ -50,25 +51,23 @@ static enum dr_code read_ids(struct mongodb_store *s, const char *ns, const bson
     mongoc_cursor_destroy(cursor);
     mongoc_collection_destroy(files);
     mongoc_read_prefs_destroy(primary);
-    bson_destroy(opts);
     return rc;
 }
 
 static json_t *ids_to_json(const bson_t *ids)
 {
-    bson_t *wrapped = BCON_NEW("$in", BCON_ARRAY(ids));
+    DR_AUTO(bson) bson_t *wrapped = BCON_NEW("$in", BCON_ARRAY(ids));
     char *text = bson_as_canonical_extended_json(wrapped, NULL);
     json_t *in = text == NULL ? NULL : json_loads(text, 0, NULL);
     bson_free(text);
-    bson_destroy(wrapped);
     return in;
 }
 
 enum dr_code mongodb_gridfs_choose(struct mongodb_scope *c, json_t **chunks_out, struct dr_err *err)
 {
-    bson_t *query = NULL;
+    DR_AUTO(bson) bson_t *query = NULL;
     bson_t ids = BSON_INITIALIZER;
-    json_t *in = NULL;
+    DR_AUTO(json) json_t *in = NULL;
     const char *ns = c->s->coll.ns;
     *chunks_out = NULL;
     enum dr_code rc = mongodb_filter_from_json(c->query, &query, err);
@@ -90,9 +89,7 @@ enum dr_code mongodb_gridfs_choose(struct mongodb_scope *c, json_t **chunks_out,
         rc = *chunks_out == NULL ? dr_fail_nomem(err)
                                  : mongodb_scope_require(c, json_pack("{s:O}", "_id", in), err);
     }
-    json_decref(in);
     bson_destroy(&ids);
-    bson_destroy(query);
     return rc;
 }
 
@@ -104,13 +101,12 @@ enum dr_code mongodb_gridfs_spare(struct mongodb_store *s, const char *files_ns,
     if (!mongodb_document(query, "files_id", &in)) {
         return dr_fail(err, DR_CORRUPT, "%s: the job does not list the files", files_ns);
     }
-    bson_t *listed = BCON_NEW("_id", BCON_DOCUMENT(&in));
+    DR_AUTO(bson) bson_t *listed = BCON_NEW("_id", BCON_DOCUMENT(&in));
     enum dr_code rc = read_ids(s, files_ns, listed, &left, err);
     if (rc == DR_OK && !bson_empty(&left)) {
         BCON_APPEND(query, "$and", "[", "{", "files_id", "{", "$nin", BCON_ARRAY(&left), "}", "}",
                     "]");
     }
-    bson_destroy(listed);
     bson_destroy(&left);
     return rc;
 }
@@ -160,11 +156,11 @@ static enum dr_code aim_at_chunks(struct mongodb_store *s, const char *ns, struc
                                   struct dr_range *out, struct dr_err *err)
 {
     bson_t indexes = BSON_INITIALIZER, key;
-    enum dr_code rc = mongodb_coll_use(s, ns, err);
-    if (rc != DR_OK || !s->coll.is_there) {
-        return rc;
+    DR_TRY(mongodb_coll_use(s, ns, err));
+    if (!s->coll.is_there) {
+        return DR_OK;
     }
-    rc = mongodb_read_indexes(s, &indexes, err);
+    enum dr_code rc = mongodb_read_indexes(s, &indexes, err);
     const struct mongodb_coll by_file = {.pattern = BCON_NEW("files_id", BCON_INT32(1))};
     const char *index = mongodb_find_key_index(&by_file, &indexes, &key);
     out->collection = dr_arena_strdup(a, ns);
@@ -194,6 +190,7 @@ enum dr_code mongodb_gridfs_attached(void *impl, const struct dr_range *range,
         !selects(range->spec, chunks)) {
         return DR_OK;
     }
+    DR_AUTO(bson)
     bson_t *query =
         list_files("files_id", batch->item, batch->count, dr_document_is_attached(batch->schema));
     const enum dr_code rc =
@@ -204,10 +201,7 @@ enum dr_code mongodb_gridfs_attached(void *impl, const struct dr_range *range,
         .access = DR_BY_INDEX,
         .spec = text == NULL ? NULL : dr_arena_printf(batch->arena, "{\"filter\":%s}", text)};
     bson_free(text);
-    bson_destroy(query);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     return out->spec == NULL ? dr_fail_nomem(err)
                              : aim_at_chunks(impl, chunks, batch->arena, out, err);
 }
@@ -226,13 +220,13 @@ static enum dr_code is_complete(struct mongodb_store *s, const char *files_ns,
     if (file != NULL && mongodb_number(file, "length", &length) &&
         mongodb_number(file, "chunkSize", &size) && size > 0) {
         bson_t reply;
+        DR_AUTO(bson)
         bson_t *command =
             BCON_NEW("count", BCON_UTF8(c->name), "query", "{", "files_id", "{", "$eq",
                      BCON_ITER(id), "}", "n", "{", "$lt", BCON_DOUBLE(length / size), "}", "}");
         rc = mongodb_run(s, c->database, command, false, false, &reply, "count", err);
         *is_out = rc == DR_OK && mongodb_number(&reply, "n", &count) && count * size >= length;
         bson_destroy(&reply);
-        bson_destroy(command);
     }
     bson_destroy(file);
     bson_destroy(query);
@@ -254,7 +248,7 @@ static enum dr_code pick_surplus(struct mongodb_restorer *r, const char *files, 
 {
     bson_t present = BSON_INITIALIZER;
     bson_iter_t id;
-    bson_t *query = list_files("_id", r->item, r->count, true);
+    DR_AUTO(bson) bson_t *query = list_files("_id", r->item, r->count, true);
     enum dr_code rc = read_ids(r->s, files, query, &present, err);
     for (bool is_open = bson_iter_init(&id, &present);
          rc == DR_OK && is_open && bson_iter_next(&id);) {
@@ -264,7 +258,6 @@ static enum dr_code pick_surplus(struct mongodb_restorer *r, const char *files, 
             pick_parts(r, &id, true);
         }
     }
-    bson_destroy(query);
     bson_destroy(&present);
     return rc;
 }
@@ -275,7 +268,7 @@ static enum dr_code pick_surplus(struct mongodb_restorer *r, const char *files, 
 static enum dr_code pick_uploaded(struct mongodb_restorer *r, const char *chunks, bool is_chunk,
                                   struct dr_err *err)
 {
-    struct dr_item *first = dr_calloc(r->count, sizeof *first);
+    DR_AUTO(free) struct dr_item *first = dr_calloc(r->count, sizeof *first);
     bson_t found = BSON_INITIALIZER, doc;
     bson_iter_t id;
     uint32_t count = 0;
@@ -288,16 +281,14 @@ static enum dr_code pick_uploaded(struct mongodb_restorer *r, const char *chunks
         first[count] = r->item[k];
         count += mongodb_number(&doc, is_chunk ? "n" : "length", &number) && number == 0;
     }
-    bson_t *query = list_files("files_id", first, count, is_chunk);
+    DR_AUTO(bson) bson_t *query = list_files("files_id", first, count, is_chunk);
     BCON_APPEND(query, "n", BCON_INT32(0), "data", "{", "$ne",
                 BCON_BIN(BSON_SUBTYPE_BINARY, (const uint8_t *)"", 0), "}");
     const enum dr_code rc = count == 0 ? DR_OK : read_ids(r->s, chunks, query, &found, err);
     for (bool is_open = bson_iter_init(&id, &found); is_open && bson_iter_next(&id);) {
         pick_parts(r, &id, is_chunk);
     }
-    bson_destroy(query);
     bson_destroy(&found);
-    dr_free(first);
     return rc;
 }
 
@@ -312,12 +303,10 @@ enum dr_code mongodb_reject_other_files(struct mongodb_restorer *r, struct dr_er
         return DR_OK;
     }
     memset(r->is_picked, 0, sizeof r->is_picked);
-    enum dr_code rc = pick_uploaded(r, is_chunk ? ns : sibling, is_chunk, err);
-    if (rc == DR_OK && is_chunk) {
-        rc = pick_surplus(r, sibling, err);
+    DR_TRY(pick_uploaded(r, is_chunk ? ns : sibling, is_chunk, err));
+    if (is_chunk) {
+        DR_TRY(pick_surplus(r, sibling, err));
     }
-    return rc != DR_OK
-               ? rc
-               : mongodb_restorer_reject_picked(r, DR_REJECT_PARENT_CONFLICT,
-                                                "another file has the _id of its file", err);
+    return mongodb_restorer_reject_picked(r, DR_REJECT_PARENT_CONFLICT,
+                                          "another file has the _id of its file", err);
 }

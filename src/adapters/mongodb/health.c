@@ -232,12 +232,10 @@ static enum dr_code hash_range(const struct dr_range *r, uint64_t *out, struct d
     struct dr_range place = *r;
     place.filter = NULL;
     place.spec = NULL;
-    json_t *j = dr_range_to_json(&place);
-    char *text = j == NULL ? NULL : dr_json_text(j);
+    DR_AUTO(json) json_t *j = dr_range_to_json(&place);
+    DR_AUTO(free) char *text = j == NULL ? NULL : dr_json_text(j);
     enum dr_code rc = text == NULL ? dr_fail_nomem(err) : DR_OK;
     *out = text == NULL ? 0 : dr_fnv1a(DR_FNV_START, text, strlen(text)) | 1;
-    dr_free(text);
-    json_decref(j);
     return rc;
 }
 
@@ -248,19 +246,16 @@ enum dr_code mongodb_watch(struct mongodb_store *s, const struct dr_range *r, st
     if (!s->is_router || s->is_config_hidden) {
         return DR_OK;
     }
-    enum dr_code rc = hash_range(r, &hash, err);
-    if (rc != DR_OK || hash == s->watch.range_hash) {
-        return rc;
+    DR_TRY(hash_range(r, &hash, err));
+    if (hash == s->watch.range_hash) {
+        return DR_OK;
     }
     s->watch.range_hash = 0;
     dr_copy_text(s->watch.node, sizeof s->watch.node, r->node);
-    rc = strcmp(s->coll.ns, r->collection) == 0 ? DR_OK : mongodb_coll_use(s, r->collection, err);
-    if (rc == DR_OK) {
-        rc = find_written(s, r, err);
+    if (strcmp(s->coll.ns, r->collection) != 0) {
+        DR_TRY(mongodb_coll_use(s, r->collection, err));
     }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(find_written(s, r, err));
     check_other_shards(s, r->node, &health);
     if (!health.is_ok) {
         return dr_fail(err, DR_BRAKED, "%s", health.reason);
@@ -306,13 +301,12 @@ enum dr_code mongodb_health(void *impl, const char *node, struct dr_health *out,
     if (!s->is_router && s->shard->why_unreadable[0] != '\0') {
         struct dr_err own; /* without a router, an unreachable server stops the work */
         bson_t reply;
-        bson_t *ping = BCON_NEW("ping", BCON_INT32(1));
+        DR_AUTO(bson) bson_t *ping = BCON_NEW("ping", BCON_INT32(1));
         rc = mongodb_run(s, "admin", ping, false, false, &reply, "ping", &own);
-        bson_destroy(ping);
         bson_destroy(&reply);
         if (rc != DR_OK) {
             return dr_fail(err, rc, "%s", own.msg);
         }
     }
-    return rc;
+    return DR_OK;
 }

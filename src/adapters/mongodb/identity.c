@@ -97,13 +97,12 @@ static enum dr_code add_cluster(struct mongodb_store *s, char *words, struct dr_
 {
     bson_t reply;
     /* Not through drover.configUri, which may be left over from another cluster. */
-    bson_t *command = BCON_NEW("find", "version");
+    DR_AUTO(bson) bson_t *command = BCON_NEW("find", "version");
     if (mongoc_client_read_command_with_opts(s->client, "config", command, NULL, NULL, &reply,
                                              NULL)) {
         add_id(words, "mongodb-cluster:", &reply, "cursor.firstBatch.0.clusterId");
     }
     bson_destroy(&reply);
-    bson_destroy(command);
     return words[0] != '\0' ? DR_OK : add_own_collections(s, words, err);
 }
 
@@ -113,10 +112,10 @@ static enum dr_code add_server(struct mongodb_store *s, char *words, struct dr_e
     enum dr_code rc = ask(s, "admin", BCON_NEW("replSetGetConfig", BCON_INT32(1)), &reply, err);
     add_id(words, "mongodb-set:", &reply, "config.settings.replicaSetId");
     bson_destroy(&reply);
-    if (rc == DR_OK) { /* a server creates this collection once, at its first start */
-        rc = add_collections(s, "admin", BCON_NEW("name", "system.version"), words, err);
-    }
-    return rc != DR_OK || words[0] != '\0' ? rc : add_own_collections(s, words, err);
+    DR_TRY(rc);
+    DR_TRY(add_collections(s, "admin", BCON_NEW("name", "system.version"), words,
+                           err)); /* a server creates this collection once, at its first start */
+    return words[0] != '\0' ? DR_OK : add_own_collections(s, words, err);
 }
 
 /* ---- its members ---- */
@@ -166,7 +165,7 @@ static void add_shard_history(struct mongodb_store *s, const char *node, char *h
     if (shard == NULL || shard->is_out_of_reach) {
         return;
     }
-    bson_t *command = BCON_NEW("isMaster", BCON_INT32(1));
+    DR_AUTO(bson) bson_t *command = BCON_NEW("isMaster", BCON_INT32(1));
     if (mongodb_run_on_shard(s, shard, "admin", command, &hello, &unreadable) == DR_OK) {
         shard->has_history = true;
         add_history(&hello, history);
@@ -174,7 +173,6 @@ static void add_shard_history(struct mongodb_store *s, const char *node, char *h
         shard->is_out_of_reach = !shard->has_history;
     }
     bson_destroy(&hello);
-    bson_destroy(command);
 }
 
 static enum dr_code learn_deployment(struct mongodb_store *s, const bson_t *hello,
@@ -185,8 +183,8 @@ static enum dr_code learn_deployment(struct mongodb_store *s, const bson_t *hell
         add_members(hello, "passives", out->hosts);
         return add_server(s, out->database, err);
     }
-    enum dr_code rc = add_routers(s, hello, out->hosts, err);
-    return rc == DR_OK ? add_cluster(s, out->database, err) : rc;
+    DR_TRY(add_routers(s, hello, out->hosts, err));
+    return add_cluster(s, out->database, err);
 }
 
 enum dr_code mongodb_identify(void *impl, const char *node, struct dr_store_identity *out,

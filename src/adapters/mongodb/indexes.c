@@ -33,6 +33,7 @@ enum dr_code mongodb_read_definition(struct mongodb_store *s, bson_t **listed_ou
 {
     const struct mongodb_coll *c = &s->coll;
     bson_t reply, listed;
+    DR_AUTO(bson)
     bson_t *command =
         BCON_NEW("listCollections", BCON_INT32(1), "filter", "{", "name", BCON_UTF8(c->name), "}");
     enum dr_code rc =
@@ -41,12 +42,12 @@ enum dr_code mongodb_read_definition(struct mongodb_store *s, bson_t **listed_ou
                       ? bson_copy(&listed)
                       : NULL;
     bson_destroy(&reply);
-    bson_destroy(command);
-    if (rc == DR_OK && *listed_out == NULL) {
-        rc = dr_fail(err, DR_STALE, "mongodb: %s has just been dropped or renamed", c->ns);
+    DR_TRY(rc);
+    if (*listed_out == NULL) {
+        return dr_fail(err, DR_STALE, "mongodb: %s has just been dropped or renamed", c->ns);
     }
-    if (rc != DR_OK || indexes_out == NULL) {
-        return rc;
+    if (indexes_out == NULL) {
+        return DR_OK;
     }
     *indexes_out = bson_new();
     return mongodb_read_indexes(s, *indexes_out, err);

@@ -96,10 +96,9 @@ static void append_owner(const struct mongodb_coll *c, bson_t *query)
 static enum dr_code newest_chunk(struct mongodb_store *s, bson_t **out, struct dr_err *err)
 {
     bson_t query = BSON_INITIALIZER;
-    bson_t *opts = BCON_NEW("sort", "{", "lastmod", BCON_INT32(-1), "}");
+    DR_AUTO(bson) bson_t *opts = BCON_NEW("sort", "{", "lastmod", BCON_INT32(-1), "}");
     append_owner(&s->coll, &query);
     enum dr_code rc = mongodb_find_one(s, "config", "chunks", &query, opts, out, err);
-    bson_destroy(opts);
     bson_destroy(&query);
     return rc;
 }
@@ -116,18 +115,18 @@ static enum dr_code find_chunks(struct mongodb_store *s, const bson_t *entry, bs
         bson_value_copy(bson_iter_value(&it), &c->uuid);
     }
     c->has_uuid = may_be_uuid && bson_has_field(entry, "timestamp");
-    enum dr_code rc = newest_chunk(s, newest, err);
-    if (rc == DR_OK && *newest == NULL && may_be_uuid) {
+    DR_TRY(newest_chunk(s, newest, err));
+    if (*newest == NULL && may_be_uuid) {
         c->has_uuid = !c->has_uuid;
-        rc = newest_chunk(s, newest, err);
+        DR_TRY(newest_chunk(s, newest, err));
     }
-    if (rc == DR_OK && *newest == NULL) {
-        rc = dr_fail(err, DR_STALE,
-                     "mongodb: %s is sharded but has no chunks: it is being dropped or made at "
-                     "this moment, or drover.configUri names another cluster",
-                     c->ns);
+    if (*newest == NULL) {
+        return dr_fail(err, DR_STALE,
+                       "mongodb: %s is sharded but has no chunks: it is being dropped or made at "
+                       "this moment, or drover.configUri names another cluster",
+                       c->ns);
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code use_sharded(struct mongodb_store *s, const bson_t *entry, const bson_t *key,
@@ -135,13 +134,8 @@ static enum dr_code use_sharded(struct mongodb_store *s, const bson_t *entry, co
 {
     struct mongodb_coll *c = &s->coll;
     bson_t *newest = NULL;
-    enum dr_code rc = take_key(c, key, err);
-    if (rc == DR_OK) {
-        rc = find_chunks(s, entry, &newest, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(take_key(c, key, err));
+    DR_TRY(find_chunks(s, entry, &newest, err));
     c->is_there = true;
     c->is_no_balance = mongodb_is_true(entry, "noBalance");
     c->is_resharding = bson_has_field(entry, "reshardingFields");
@@ -194,12 +188,10 @@ enum dr_code mongodb_read_primary(struct mongodb_store *s, char *to, size_t to_b
         dr_copy_text(to, to_bytes, s->shard[0].name);
         return DR_OK;
     }
-    bson_t *found = NULL;
-    bson_t *query = BCON_NEW("_id", BCON_UTF8(s->coll.database));
+    DR_AUTO(bson) bson_t *found = NULL;
+    DR_AUTO(bson) bson_t *query = BCON_NEW("_id", BCON_UTF8(s->coll.database));
     enum dr_code rc = mongodb_find_one(s, "config", "databases", query, NULL, &found, err);
     dr_copy_text(to, to_bytes, found == NULL ? "" : mongodb_text(found, "primary"));
-    bson_destroy(found);
-    bson_destroy(query);
     return rc;
 }
 
@@ -242,15 +234,14 @@ static enum dr_code use_listed(struct mongodb_store *s, struct dr_err *err)
 
 enum dr_code mongodb_coll_use(struct mongodb_store *s, const char *ns, struct dr_err *err)
 {
-    bson_t *entry = NULL;
+    DR_AUTO(bson) bson_t *entry = NULL;
     bson_t key;
     mongodb_coll_fini(&s->coll);
     enum dr_code rc = take_name(&s->coll, ns, err);
     assert(rc != DR_OK || s->coll.name != NULL);
     if (rc == DR_OK && s->is_router && !s->is_config_hidden) {
-        bson_t *query = BCON_NEW("_id", BCON_UTF8(s->coll.ns));
+        DR_AUTO(bson) bson_t *query = BCON_NEW("_id", BCON_UTF8(s->coll.ns));
         rc = mongodb_find_one(s, "config", "collections", query, NULL, &entry, err);
-        bson_destroy(query);
     }
     if (rc == DR_OK) {
         rc = entry != NULL && !mongodb_is_true(entry, "dropped") &&
@@ -261,7 +252,6 @@ enum dr_code mongodb_coll_use(struct mongodb_store *s, const char *ns, struct dr
     if (rc == DR_OK && dr_starts_with(s->coll.name, "system.")) {
         s->coll.kind = MONGODB_SYSTEM;
     }
-    bson_destroy(entry);
     if (rc != DR_OK) {
         mongodb_coll_fini(&s->coll);
         dr_wrap(err, "layout of %.128s", ns);
@@ -312,6 +302,7 @@ mongodb_chunks(struct mongodb_store *s, const struct dr_bound *from, const struc
         bson_destroy(&query);
         return dr_fail(err, DR_CORRUPT, "mongodb: %s: a planned bound cannot be read", s->coll.ns);
     }
+    DR_AUTO(bson)
     bson_t *opts =
         BCON_NEW("sort", "{", "min", BCON_INT32(1), "}", "batchSize", BCON_INT32(CHUNK_PAGE));
     mongoc_collection_t *c = mongoc_client_get_collection(s->config, s->config_db, "chunks");
@@ -324,7 +315,6 @@ mongodb_chunks(struct mongodb_store *s, const struct dr_bound *from, const struc
     }
     mongoc_cursor_destroy(cursor);
     mongoc_collection_destroy(c);
-    bson_destroy(opts);
     bson_destroy(&query);
     return rc;
 }
@@ -359,7 +349,7 @@ static enum dr_code is_one_chunk(struct mongodb_store *s, const struct dr_range 
                                  struct dr_err *err)
 {
     bson_t query = BSON_INITIALIZER;
-    bson_t *found = NULL;
+    DR_AUTO(bson) bson_t *found = NULL;
     enum dr_code rc = DR_OK;
     append_owner(&s->coll, &query);
     if (r->from.parts > 0 && r->upto.parts > 0 &&
@@ -368,7 +358,6 @@ static enum dr_code is_one_chunk(struct mongodb_store *s, const struct dr_range 
         rc = mongodb_find_one(s, "config", "chunks", &query, NULL, &found, err);
     }
     *out = found != NULL;
-    bson_destroy(found);
     bson_destroy(&query);
     return rc;
 }
@@ -382,11 +371,11 @@ enum dr_code mongodb_shards_of_range(struct mongodb_store *s, const struct dr_ra
         return DR_OK;
     }
     bool is_one = false;
-    enum dr_code rc = is_one_chunk(s, r, &is_one, err);
-    if (rc != DR_OK || is_one) {
-        return rc;
+    DR_TRY(is_one_chunk(s, r, &is_one, err));
+    if (is_one) {
+        return DR_OK;
     }
-    rc = mongodb_chunks(s, &r->from, &r->upto, add_to_set, &set, err);
+    enum dr_code rc = mongodb_chunks(s, &r->from, &r->upto, add_to_set, &set, err);
     if (rc == DR_OK && set.count == 0) {
         rc = dr_fail(err, DR_STALE, "mongodb: %s: no chunk holds the range", s->coll.ns);
     }

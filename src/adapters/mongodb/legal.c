@@ -43,6 +43,7 @@ static enum dr_code look_up(struct mongodb_store *s, const char *database, const
 {
     bson_t reply, listed;
     bson_iter_t it;
+    DR_AUTO(bson)
     bson_t *command =
         BCON_NEW("listCollections", BCON_INT32(1), "filter", "{", "name", BCON_UTF8(name), "}");
     enum dr_code rc =
@@ -53,7 +54,6 @@ static enum dr_code look_up(struct mongodb_store *s, const char *database, const
                                                    : (struct entry){.is_missing = true};
     }
     bson_destroy(&reply);
-    bson_destroy(command);
     return rc;
 }
 
@@ -96,7 +96,8 @@ static enum dr_code check_collation(struct mongodb_store *s, const struct entry 
     if (!e->has_collation || (c->kind != MONGODB_SHARDED && c->kind != MONGODB_TIMESERIES)) {
         return DR_OK;
     }
-    enum dr_code rc = count(s, c->database, c->name, query, NULL, &collated, err);
+    DR_TRY(count(s, c->database, c->name, query, NULL, &collated, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK ||
         (rc = count(s, c->database, c->name, query, "simple", &exact, err)) != DR_OK) {
         return rc;
@@ -174,12 +175,12 @@ static enum dr_code query_of(const json_t *hold, bson_t **out, struct dr_err *er
     if (*out != NULL) {
         return DR_OK;
     }
-    json_t *filter = json_deep_copy(given);
+    DR_AUTO(json) json_t *filter = json_deep_copy(given);
     add_twins(filter);
-    const enum dr_code rc =
-        filter == NULL ? dr_fail_nomem(err) : mongodb_filter_from_json(filter, out, err);
-    json_decref(filter);
-    return rc;
+    if (filter == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return mongodb_filter_from_json(filter, out, err);
 }
 
 /* ---- the holds on one collection ---- */
@@ -243,11 +244,11 @@ static enum dr_code find_holds(struct mongodb_store *s, const char *ns, struct t
     if (!mongodb_gridfs_sibling(ns, ".chunks", ".files", t->files)) {
         t->files[0] = '\0';
     }
-    enum dr_code rc = look_up(s, t->database, t->name, &t->entry, err);
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(s->holds->list); i++) {
-        rc = add_hold(t, json_array_get(s->holds->list, i), err);
+    DR_TRY(look_up(s, t->database, t->name, &t->entry, err));
+    for (size_t i = 0; i < json_array_size(s->holds->list); i++) {
+        DR_TRY(add_hold(t, json_array_get(s->holds->list, i), err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static bson_t *join(const bson_t *query, const char *op, const bson_t *held)
@@ -287,14 +288,12 @@ enum dr_code mongodb_legal_survey(struct mongodb_store *s, const bson_t *query,
     struct target t;
     enum dr_code rc = find_holds(s, s->coll.ns, &t, err);
     if (rc == DR_OK && !bson_empty(&t.held)) {
-        bson_t *held = join(query, "$or", &t.held);
+        DR_AUTO(bson) bson_t *held = join(query, "$or", &t.held);
         rc = count(s, t.database, t.name, held, NULL, &c->rows_held, err);
-        bson_destroy(held);
     }
     if (rc == DR_OK && !bson_empty(&t.held)) {
-        bson_t *held = join(NULL, "$or", &t.held);
+        DR_AUTO(bson) bson_t *held = join(NULL, "$or", &t.held);
         rc = check_collation(s, &t.entry, held, DR_REFUSED, err);
-        bson_destroy(held);
     }
     bson_destroy(&t.held);
     return rc;
@@ -307,7 +306,7 @@ static enum dr_code warn_of_expiry(struct mongodb_store *s, const char *database
 {
     bson_t reply, index;
     bson_iter_t it;
-    bson_t *command = BCON_NEW("listIndexes", BCON_UTF8(name));
+    DR_AUTO(bson) bson_t *command = BCON_NEW("listIndexes", BCON_UTF8(name));
     const enum dr_code rc =
         mongodb_run(s, database, command, false, true, &reply, "list indexes", err);
     const bool is_listed = rc == DR_OK && mongodb_list(&reply, "cursor.firstBatch", &it);
@@ -325,7 +324,6 @@ static enum dr_code warn_of_expiry(struct mongodb_store *s, const char *database
                          database, name, cause));
     }
     bson_destroy(&reply);
-    bson_destroy(command);
     return rc;
 }
 
@@ -351,20 +349,15 @@ static enum dr_code count_collection(struct mongodb_store *s, const json_t *hold
 {
     const char *database = dr_json_get_text(hold, "database");
     char chunks[MONGODB_NS_BYTES];
-    bson_t *query = NULL;
+    DR_AUTO(bson) bson_t *query = NULL;
     const bool has_chunks = dr_json_get_text(hold, "table") != NULL &&
                             mongodb_gridfs_sibling(name, ".files", ".chunks", chunks) &&
                             (!s->is_router || s->wire >= WIRE_OF_SHARDED_LOOKUP);
-    enum dr_code rc = query_of(hold, &query, err);
-    if (rc == DR_OK) {
-        rc = has_chunks ? add_result(s, database, count_files_command(name, chunks, query),
-                                     &out->items, err)
-                        : count(s, database, name, query, NULL, &out->items, err);
-    }
-    bson_destroy(query);
-    return rc != DR_OK || out->warnings == NULL
-               ? rc
-               : warn_of_expiry(s, database, name, e, out->warnings, err);
+    DR_TRY(query_of(hold, &query, err));
+    DR_TRY(has_chunks
+               ? add_result(s, database, count_files_command(name, chunks, query), &out->items, err)
+               : count(s, database, name, query, NULL, &out->items, err));
+    return out->warnings == NULL ? DR_OK : warn_of_expiry(s, database, name, e, out->warnings, err);
 }
 
 /* After a renaming, a new collection under the old name is held as well. */
@@ -405,29 +398,28 @@ static enum dr_code fit_filter(struct mongodb_store *s, json_t *selection, struc
 {
     const json_t *filter = json_object_get(selection, "filter");
     struct dr_collection fitted = {.name = s->coll.ns};
-    struct dr_arena *a = dr_arena_create(MONGODB_NS_BYTES);
-    bson_t *unused = NULL;
-    enum dr_code rc =
-        a == NULL ? dr_fail_nomem(err) : mongodb_fit_native(s, filter, a, &fitted, &unused, err);
-    if (rc == DR_OK && fitted.filter_error != NULL) {
-        rc = dr_fail(err, DR_INPUT, "%s: %s", fitted.name, fitted.filter_error);
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(MONGODB_NS_BYTES);
+    DR_AUTO(bson) bson_t *unused = NULL;
+    if (a == NULL) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(mongodb_fit_native(s, filter, a, &fitted, &unused, err));
+    if (fitted.filter_error != NULL) {
+        return dr_fail(err, DR_INPUT, "%s: %s", fitted.name, fitted.filter_error);
     }
     static const char *const changing[] = {"\"$rand\":",        "\"$sampleRate\":",
                                            "\"$currentDate\":", "\"$$CLUSTER_TIME\"",
                                            "\"$$USER_ROLES",    NULL};
-    for (const char *const *word = changing; rc == DR_OK && *word != NULL; word++) {
+    for (const char *const *word = changing; *word != NULL; word++) {
         if (strstr(fitted.filter_text, *word) != NULL) {
-            rc = dr_fail(err, DR_INPUT, "filter: %.*s would select other documents in each job",
-                         (int)strcspn(*word + 1, "\""), *word + 1);
+            return dr_fail(err, DR_INPUT, "filter: %.*s would select other documents in each job",
+                           (int)strcspn(*word + 1, "\""), *word + 1);
         }
     }
-    if (rc == DR_OK &&
-        json_object_set_new(selection, "filter", json_loads(fitted.filter_text, 0, NULL)) != 0) {
-        rc = dr_fail_nomem(err);
+    if (json_object_set_new(selection, "filter", json_loads(fitted.filter_text, 0, NULL)) != 0) {
+        return dr_fail_nomem(err);
     }
-    bson_destroy(unused);
-    dr_arena_destroy(a);
-    return rc;
+    return DR_OK;
 }
 
 /* An archive of a collection that is gone may be from before this one was renamed. */
@@ -465,7 +457,8 @@ static enum dr_code examine_collection(struct mongodb_store *s, json_t *selectio
                        files);
     }
     (void)snprintf(ns, sizeof ns, "%s.%s", database, name);
-    enum dr_code rc = mongodb_coll_use(s, ns, err);
+    DR_TRY(mongodb_coll_use(s, ns, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || (rc = look_up(s, database, name, &e, err)) != DR_OK) {
         return rc;
     }

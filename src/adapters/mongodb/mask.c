@@ -127,6 +127,7 @@ static enum dr_code send_waiting(struct masking *m, struct dr_err *err)
     if (m->masker.path.is_short || m->masker.text.is_short || m->masker.token.is_short) {
         return dr_fail_nomem(err);
     }
+    DR_AUTO(bson)
     bson_t *command = BCON_NEW("update", BCON_UTF8(c->name), "updates", BCON_ARRAY(m->updates),
                                "ordered", BCON_BOOL(false));
     if (m->bypasses_validation) {
@@ -142,7 +143,6 @@ static enum dr_code send_waiting(struct masking *m, struct dr_err *err)
         mongodb_doubt_writes();
     }
     bson_destroy(&reply);
-    bson_destroy(command);
     bson_reinit(m->updates);
     m->waiting_count = 0;
     return rc;
@@ -219,11 +219,12 @@ static enum dr_code mask_slice(struct masking *m, struct dr_tally *tally, struct
         rc = send_waiting(m, err);
     }
     tally->erased += m->matched;
-    for (uint32_t k = 0; rc == DR_OK && k < m->count; k++) {
-        rc = m->refusal[k] == 0 ? DR_OK : refuse(m, k, err);
+    DR_TRY(rc);
+    for (uint32_t k = 0; k < m->count; k++) {
+        DR_TRY(m->refusal[k] == 0 ? DR_OK : refuse(m, k, err));
     }
-    if (rc != DR_OK || m->matched == m->count) {
-        return rc;
+    if (m->matched == m->count) {
+        return DR_OK;
     }
     /* The reply gives only a number. The marks are believed only if they agree with it. */
     rc = fetch(m, err);
@@ -333,21 +334,21 @@ static enum dr_code undo_slice(struct masking *m, struct mongodb_restorer *r, st
     struct dr_err invalid;
     bson_t document;
     bool is_done = false;
-    enum dr_code rc = DR_OK;
-    for (uint32_t k = 0; rc == DR_OK && k < m->count; k++) {
+    for (uint32_t k = 0; k < m->count; k++) {
         if (mongodb_item_value(&m->s->coll, item_at(m, k), &document, &invalid) != DR_OK) {
-            rc = mongodb_restorer_reject(r, m->from + k, DR_REJECT_DAMAGED, invalid.msg, err);
+            DR_TRY(mongodb_restorer_reject(r, m->from + k, DR_REJECT_DAMAGED, invalid.msg, err));
         }
     }
-    for (int round = 0; rc == DR_OK && !is_done; round++) {
-        rc = round < ROUNDS_MAX
-                 ? undo_round(m, r->is_dry, overwritten, &is_done, err)
-                 : dr_fail(err, DR_BUSY, "%s: masked documents change all the time", m->s->coll.ns);
+    for (int round = 0; !is_done; round++) {
+        if (!(round < ROUNDS_MAX)) {
+            return dr_fail(err, DR_BUSY, "%s: masked documents change all the time", m->s->coll.ns);
+        }
+        DR_TRY(undo_round(m, r->is_dry, overwritten, &is_done, err));
     }
-    for (uint32_t k = 0; rc == DR_OK && k < m->count; k++) {
-        rc = item_at(m, k)->reject != NULL ? DR_OK : settle(m, r, k, overwritten[k], err);
+    for (uint32_t k = 0; k < m->count; k++) {
+        DR_TRY(item_at(m, k)->reject != NULL ? DR_OK : settle(m, r, k, overwritten[k], err));
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code mongodb_mask_restore(struct mongodb_restorer *r, const struct dr_range *range,

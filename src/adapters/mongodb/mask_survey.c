@@ -110,6 +110,7 @@ static enum dr_code note_absence(struct mongodb_scope *c, const struct dr_mask *
 {
     const struct mongodb_coll *coll = &c->s->coll;
     bson_t reply;
+    DR_AUTO(bson)
     bson_t *command =
         BCON_NEW("find", BCON_UTF8(coll->name), "filter", "{", m->name, "{", "$exists",
                  BCON_BOOL(true), "}", "}", "projection", "{", "_id", BCON_INT32(1), "}", "limit",
@@ -122,7 +123,6 @@ static enum dr_code note_absence(struct mongodb_scope *c, const struct dr_mask *
                  : dr_fail_nomem(err);
     }
     bson_destroy(&reply);
-    bson_destroy(command);
     return rc;
 }
 
@@ -135,17 +135,15 @@ enum dr_code mongodb_mask_scope(struct mongodb_scope *c, struct dr_arena *a, str
                        "%s is %s, whose documents cannot be masked; delete them instead", coll->ns,
                        coll->kind == MONGODB_CAPPED ? "capped" : "a time series");
     }
-    enum dr_code rc = dr_masks_parse(json_object_get(c->job, "mask"), "mask", a, &masks, err);
-    for (uint32_t i = 0; rc == DR_OK && i < masks.count; i++) {
-        rc = check_path(coll, &masks, &masks.mask[i], err);
-        if (rc == DR_OK && c->is_named) {
-            rc = note_absence(c, &masks.mask[i], err);
+    DR_TRY(dr_masks_parse(json_object_get(c->job, "mask"), "mask", a, &masks, err));
+    for (uint32_t i = 0; i < masks.count; i++) {
+        DR_TRY(check_path(coll, &masks, &masks.mask[i], err));
+        if (c->is_named) {
+            DR_TRY(note_absence(c, &masks.mask[i], err));
         }
     }
-    if (rc == DR_OK) {
-        rc = check_indexes(c->s, &masks, err);
-    }
-    return rc == DR_OK ? mongodb_scope_require(c, mongodb_mask_query(&masks), err) : rc;
+    DR_TRY(check_indexes(c->s, &masks, err));
+    return mongodb_scope_require(c, mongodb_mask_query(&masks), err);
 }
 
 /* ---- the validator ---- */
@@ -198,24 +196,21 @@ static enum dr_code check_sample(struct mongodb_restorer *r, const struct dr_ran
 {
     struct dr_masks masks = {0};
     bool is_valid = true;
-    enum dr_code rc = dr_masks_read(range->mask, r->batch->arena, &masks, err);
-    if (rc == DR_OK) {
-        rc = keep_valid(r, validator, err);
-    }
-    if (rc == DR_OK) {
-        rc = try_masks(r, masks, validator, &is_valid, err);
-    }
-    for (uint32_t count = 1; rc == DR_OK && !is_valid && count <= masks.count; count++) {
+    DR_TRY(dr_masks_read(range->mask, r->batch->arena, &masks, err));
+    DR_TRY(keep_valid(r, validator, err));
+    DR_TRY(try_masks(r, masks, validator, &is_valid, err));
+    for (uint32_t count = 1; !is_valid && count <= masks.count; count++) {
         bool are_valid = true;
-        rc = try_masks(r, (struct dr_masks){count, masks.mask}, validator, &are_valid, err);
-        if (rc == DR_OK && !are_valid) {
-            rc = refuse(&r->s->coll, &masks.mask[count - 1],
-                        "the collection's validator rejects the mask; choose one that it accepts, "
-                        "such as random with a suffix",
-                        err);
+        DR_TRY(try_masks(r, (struct dr_masks){count, masks.mask}, validator, &are_valid, err));
+        if (!are_valid) {
+            return refuse(
+                &r->s->coll, &masks.mask[count - 1],
+                "the collection's validator rejects the mask; choose one that it accepts, "
+                "such as random with a suffix",
+                err);
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code mongodb_mask_check(struct mongodb_store *s, const struct dr_range *range,
@@ -227,10 +222,10 @@ enum dr_code mongodb_mask_check(struct mongodb_store *s, const struct dr_range *
                                             .with_values = true,
                                             .is_sample = true};
     static const struct dr_cursor start = {0};
-    struct dr_batch *batch = NULL;
+    DR_AUTO(batch) struct dr_batch *batch = NULL;
     struct dr_err unread; /* the plan may have yet to create its index */
     bson_t validator;
-    struct mongodb_restorer *r = dr_calloc(1, sizeof *r);
+    DR_AUTO(free) struct mongodb_restorer *r = dr_calloc(1, sizeof *r);
     if (r == NULL) {
         return dr_fail_nomem(err);
     }
@@ -249,7 +244,5 @@ enum dr_code mongodb_mask_check(struct mongodb_store *s, const struct dr_range *
     }
     mongodb_live_close(s);
     bson_destroy(r->listed);
-    dr_batch_destroy(batch);
-    dr_free(r);
     return rc;
 }

@@ -307,7 +307,7 @@ void mongodb_document_add_cleared(const void *document, size_t bytes, const json
                                   struct dr_str *out)
 {
     bson_t set = BSON_INITIALIZER, copy = BSON_INITIALIZER;
-    struct dr_str path = {0};
+    DR_AUTO(str) struct dr_str path = {0};
     bson_iter_t it;
     for (size_t i = 0; i < json_array_size(paths); i++) {
         (void)bson_append_null(&set, json_string_value(json_array_get(paths, i)), -1);
@@ -317,7 +317,6 @@ void mongodb_document_add_cleared(const void *document, size_t bytes, const json
     }
     dr_str_addn(out, bson_get_data(&copy), copy.len);
     out->is_short |= path.is_short;
-    dr_str_fini(&path);
     bson_destroy(&copy);
     bson_destroy(&set);
 }
@@ -327,7 +326,7 @@ void mongodb_document_add_cleared(const void *document, size_t bytes, const json
 /* Matches every string that the mask replaces. */
 static json_t *make_pattern(const struct dr_mask *mask)
 {
-    struct dr_str quoted = {0};
+    DR_AUTO(str) struct dr_str quoted = {0};
     if (dr_mask_makes_token(mask)) {
         return json_sprintf("^(?!%s[%s]{%d})", DR_MASK_PREFIX, DR_MASK_ALPHABET,
                             DR_MASK_DIGITS_MIN);
@@ -336,7 +335,6 @@ static json_t *make_pattern(const struct dr_mask *mask)
         dr_str_addf(&quoted, (unsigned char)*c < 0x80 ? "\\x%02x" : "%c", (unsigned char)*c);
     }
     json_t *pattern = quoted.is_short ? NULL : json_sprintf("^(?!%s\\z)", dr_str_text(&quoted));
-    dr_str_fini(&quoted);
     return pattern;
 }
 

@@ -60,10 +60,9 @@ static enum dr_code each_lock(struct mongodb_store *s, take_move take, void *arg
     if (!mongodb_dialect(s)->has_migration_locks) {
         return DR_OK;
     }
+    DR_AUTO(bson)
     bson_t *query = BCON_NEW("state", BCON_INT32(LOCK_TAKEN), "why", BCON_REGEX("^Migrating", ""));
-    enum dr_code rc = each_document(s, "locks", query, read_lock, take, arg, err);
-    bson_destroy(query);
-    return rc;
+    return each_document(s, "locks", query, read_lock, take, arg, err);
 }
 
 static bool contains(const char *text, const char *word)
@@ -101,12 +100,14 @@ static enum dr_code each_operation(struct mongodb_store *s, take_move take, void
     bson_t reply;
     bson_t list;
     bson_iter_t it;
-    bson_t *command = BCON_NEW(
-        "currentOp", BCON_INT32(1), "$or", "[", "{", "command.moveChunk", "{", "$exists",
-        BCON_BOOL(true), "}", "}", "{", "command._shardsvrMoveRange", "{", "$exists",
-        BCON_BOOL(true), "}", "}", "{", "command.moveRange", "{", "$exists", BCON_BOOL(true), "}",
-        "}", "{", "command._recvChunkStart", "{", "$exists", BCON_BOOL(true), "}", "}", "{", "desc",
-        BCON_REGEX("moveChunk|migrat", "i"), "}", "]");
+    DR_AUTO(bson)
+    bson_t *command =
+        BCON_NEW("currentOp", BCON_INT32(1), "$or", "[", "{", "command.moveChunk", "{", "$exists",
+                 BCON_BOOL(true), "}", "}", "{", "command._shardsvrMoveRange", "{", "$exists",
+                 BCON_BOOL(true), "}", "}", "{", "command.moveRange", "{", "$exists",
+                 BCON_BOOL(true), "}", "}", "{", "command._recvChunkStart", "{", "$exists",
+                 BCON_BOOL(true), "}", "}", "{", "desc", BCON_REGEX("moveChunk|migrat", "i"), "}",
+                 "]");
     enum dr_code rc = mongodb_run(s, "admin", command, false, false, &reply,
                                   "look for moving chunks by currentOp", err);
     bool has_list =
@@ -124,7 +125,6 @@ static enum dr_code each_operation(struct mongodb_store *s, take_move take, void
             rc = take(arg, &move, err);
         }
     }
-    bson_destroy(command);
     bson_destroy(&reply);
     return rc;
 }
@@ -140,12 +140,8 @@ enum dr_code mongodb_each_move(struct mongodb_store *s, take_move take, void *ar
     }
     enum dr_code rc = each_document(s, "migrations", &all, read_migration, take, arg, err);
     bson_destroy(&all);
-    if (rc == DR_OK) {
-        rc = each_lock(s, take, arg, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
+    DR_TRY(each_lock(s, take, arg, err));
     rc = each_operation(s, take, arg, &own);
     if (rc == DR_DENIED) {
         dr_copy_text(note, note_bytes,
@@ -200,10 +196,7 @@ enum dr_code mongodb_is_moving(struct mongodb_store *s, const char *ns, bool *is
     struct search f = {.ns = ns, .what = what, .what_bytes = what_bytes};
     *is_moving_out = false;
     what[0] = '\0';
-    enum dr_code rc = mongodb_each_move(s, match_move, &f, note, sizeof note, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(mongodb_each_move(s, match_move, &f, note, sizeof note, err));
     *is_moving_out = f.is_found;
     if (!f.is_found) {
         dr_copy_text(what, what_bytes, note);

@@ -29,26 +29,25 @@ static enum dr_code guard(struct mongodb_scope *c, struct dr_err *err)
     const struct mongodb_coll *coll = &c->s->coll;
     char unused[MONGODB_NS_BYTES];
     bool is_indexed = dr_json_get_flag(c->job, "allow_scan");
-    enum dr_code rc = DR_OK;
     if (coll->kind == MONGODB_TIMESERIES ||
         mongodb_gridfs_sibling(coll->name, ".files", "", unused)) {
         return dr_fail(err, DR_REFUSED,
                        "%s: \"keep_newest\" does not apply to time series or GridFS", coll->ns);
     }
-    for (uint32_t i = 0; rc == DR_OK && i <= rule->per_count; i++) {
+    for (uint32_t i = 0; i <= rule->per_count; i++) {
         const char *field = i < rule->per_count ? rule->per[i] : rule->by;
         struct mongodb_sample sample;
-        rc = mongodb_sample_field(c->s, field, c->now_s, &sample, err);
-        if (rc == DR_OK && sample.total == 0 && !sample.is_empty && !sample.is_partial) {
-            rc = mongodb_scope_lacks(c, field, err);
+        DR_TRY(mongodb_sample_field(c->s, field, c->now_s, &sample, err));
+        if (sample.total == 0 && !sample.is_empty && !sample.is_partial) {
+            DR_TRY(mongodb_scope_lacks(c, field, err));
         }
         is_indexed = is_indexed || sample.is_empty;
-        if (rc == DR_OK && !is_indexed && (i < rule->per_count || i == 0)) {
-            rc = mongodb_is_indexed(c->s, field, &is_indexed, err);
+        if (!is_indexed && (i < rule->per_count || i == 0)) {
+            DR_TRY(mongodb_is_indexed(c->s, field, &is_indexed, err));
         }
     }
-    return rc != DR_OK || is_indexed
-               ? rc
+    return is_indexed
+               ? DR_OK
                : dr_fail(err, DR_REFUSED,
                          "%s: no index begins with %s, so the collection would be read again for "
                          "every parent; create an index, or set \"allow_scan\": true",
@@ -72,17 +71,15 @@ static enum dr_code require_plain(struct mongodb_scope *c, const char *field, js
 static enum dr_code find_nth(struct mongodb_store *s, const bson_t *query, const char *by,
                              uint64_t skip, bson_t **out, struct dr_err *err)
 {
-    bson_t *order = BCON_NEW(by, BCON_INT32(-1));
+    DR_AUTO(bson) bson_t *order = BCON_NEW(by, BCON_INT32(-1));
     if (strcmp(by, "_id") != 0) {
         BSON_APPEND_INT32(order, "_id", -1);
     }
+    DR_AUTO(bson)
     bson_t *opts =
         BCON_NEW("sort", BCON_DOCUMENT(order), "skip", BCON_INT64((int64_t)skip), "projection", "{",
                  by, BCON_INT32(1), "}", "collation", "{", "locale", "simple", "}");
-    enum dr_code rc = mongodb_find_one(s, s->coll.database, s->coll.name, query, opts, out, err);
-    bson_destroy(opts);
-    bson_destroy(order);
-    return rc;
+    return mongodb_find_one(s, s->coll.database, s->coll.name, query, opts, out, err);
 }
 
 /* {"$lte": the greatest value}. It also leaves out values of other types, which have no order. */
@@ -92,11 +89,10 @@ static json_t *upper_end(const bson_t *top, const char *by)
     if (top == NULL || !mongodb_find_path(top, by, &it)) {
         return json_pack("{s:[]}", "$in");
     }
-    bson_t *end = BCON_NEW("$lte", BCON_ITER(&it));
+    DR_AUTO(bson) bson_t *end = BCON_NEW("$lte", BCON_ITER(&it));
     char *text = bson_as_canonical_extended_json(end, NULL);
     json_t *j = text == NULL ? NULL : json_loads(text, JSON_ALLOW_NUL, NULL);
     bson_free(text);
-    bson_destroy(end);
     return j;
 }
 
@@ -144,8 +140,8 @@ enum dr_code mongodb_newest_count(struct mongodb_store *s, const struct dr_age *
                                   struct dr_err *err)
 {
     bson_t *first = NULL, *ranking = NULL;
-    json_t *stage = ranking_stage(&age->newest);
-    char *time = dr_asprintf("$%s", age->has_limit ? age->column : age->newest.by);
+    DR_AUTO(json) json_t *stage = ranking_stage(&age->newest);
+    DR_AUTO(free) char *time = dr_asprintf("$%s", age->has_limit ? age->column : age->newest.by);
     enum dr_code rc = stage == NULL || time == NULL ? dr_fail_nomem(err)
                                                     : mongodb_filter_from_json(among, &first, err);
     if (rc == DR_OK) {
@@ -153,6 +149,7 @@ enum dr_code mongodb_newest_count(struct mongodb_store *s, const struct dr_age *
     }
     bson_init(reply);
     if (rc == DR_OK) {
+        DR_AUTO(bson)
         bson_t *command =
             BCON_NEW("aggregate", BCON_UTF8(s->coll.name), "pipeline", "[", "{", "$match",
                      BCON_DOCUMENT(first), "}", BCON_DOCUMENT(ranking), "{", "$match", "{",
@@ -164,12 +161,9 @@ enum dr_code mongodb_newest_count(struct mongodb_store *s, const struct dr_age *
         bson_destroy(reply);
         rc = mongodb_run(s, s->coll.database, command, false, false, reply,
                          "rank the documents (needs MongoDB 5.0)", err);
-        bson_destroy(command);
     }
     bson_destroy(first);
     bson_destroy(ranking);
-    dr_free(time);
-    json_decref(stage);
     return rc;
 }
 
@@ -193,27 +187,23 @@ enum dr_code mongodb_newest_open(const struct mongodb_store *s, const struct dr_
                                  struct mongodb_newest **out, struct dr_err *err)
 {
     struct dr_age *age = NULL;
-    json_t *job = NULL;
+    DR_AUTO(json) json_t *job = NULL;
     *out = NULL;
     if (r->spec == NULL || !dr_json_scan_has_key(r->spec, "keep_newest")) {
         return DR_OK;
     }
     struct mongodb_newest *n = *out = dr_calloc(1, sizeof *n);
-    enum dr_code rc = n == NULL || (n->arena = dr_arena_create(BLOCK_BYTES)) == NULL
-                          ? dr_fail_nomem(err)
-                          : dr_json_parse("job", r->spec, strlen(r->spec), &job, err);
-    if (rc == DR_OK) {
-        rc = dr_age_of_job(job, n->arena, &age, err);
+    if (n == NULL || (n->arena = dr_arena_create(BLOCK_BYTES)) == NULL) {
+        return dr_fail_nomem(err);
     }
+    DR_TRY(dr_json_parse("job", r->spec, strlen(r->spec), &job, err));
+    DR_TRY(dr_age_of_job(job, n->arena, &age, err));
     const json_t *among = json_object_get(json_object_get(job, "among"), s->coll.name);
-    if (rc == DR_OK && (age == NULL || json_object_size(among) == 0)) {
-        rc = dr_fail(err, DR_CORRUPT, "the stored job does not say which documents to rank");
-    } else if (rc == DR_OK) {
-        n->rule = &age->newest;
-        rc = mongodb_filter_from_json(among, &n->among, err);
+    if (age == NULL || json_object_size(among) == 0) {
+        return dr_fail(err, DR_CORRUPT, "the stored job does not say which documents to rank");
     }
-    json_decref(job);
-    return rc;
+    n->rule = &age->newest;
+    return mongodb_filter_from_json(among, &n->among, err);
 }
 
 static enum dr_code find_parent(struct mongodb_store *s, struct mongodb_newest *n,
@@ -238,10 +228,9 @@ static enum dr_code find_parent(struct mongodb_store *s, struct mongodb_newest *
     bson_destroy(p->query);
     bson_destroy(p->last);
     *p = (struct parent){.query = query};
+    DR_AUTO(bson)
     bson_t *both = BCON_NEW("$and", "[", BCON_DOCUMENT(query), BCON_DOCUMENT(n->among), "]");
-    enum dr_code rc = find_nth(s, both, n->rule->by, n->rule->count - 1, &p->last, err);
-    bson_destroy(both);
-    return rc;
+    return find_nth(s, both, n->rule->by, n->rule->count - 1, &p->last, err);
 }
 
 /* 0 if one of them lacks the field. */
@@ -259,9 +248,10 @@ enum dr_code mongodb_newest_keeps(struct mongodb_store *s, struct mongodb_newest
     const struct parent *p = NULL;
     enum dr_code rc = n == NULL ? DR_OK : find_parent(s, n, doc, &p, err);
     *is_kept_out = n != NULL;
-    if (rc == DR_OK && p != NULL && p->last != NULL) {
+    DR_TRY(rc);
+    if (p != NULL && p->last != NULL) {
         const int order = compare_field(doc, p->last, n->rule->by);
         *is_kept_out = (order != 0 ? order : compare_field(doc, p->last, "_id")) >= 0;
     }
-    return rc;
+    return DR_OK;
 }

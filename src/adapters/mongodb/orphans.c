@@ -26,6 +26,7 @@ static enum dr_code count_gap(struct counter *n, struct dr_err *err)
     if (n->from == NULL || n->upto == NULL) {
         return DR_OK;
     }
+    DR_AUTO(bson)
     bson_t *command = BCON_NEW("dataSize", BCON_UTF8(c->ns), "keyPattern",
                                BCON_DOCUMENT(c->pattern), "min", BCON_DOCUMENT(n->from), "max",
                                BCON_DOCUMENT(n->upto), "estimate", BCON_BOOL(true));
@@ -34,7 +35,6 @@ static enum dr_code count_gap(struct counter *n, struct dr_err *err)
         n->orphans += (uint64_t)documents;
     }
     bson_destroy(&reply);
-    bson_destroy(command);
     mongodb_clear_doc(&n->from);
     return rc == DR_NOT_FOUND ? DR_OK : rc; /* the shard has never had the collection */
 }
@@ -93,6 +93,7 @@ static enum dr_code run_cleanup(struct mongodb_store *s, struct mongodb_shard *s
     uint32_t ranges = 0;
     do {
         bson_t reply;
+        DR_AUTO(bson)
         bson_t *command =
             BCON_NEW("cleanupOrphaned", BCON_UTF8(s->coll.ns), "maxTimeMS", BCON_INT32(CLEANUP_MS));
         if (from != NULL) {
@@ -110,7 +111,6 @@ static enum dr_code run_cleanup(struct mongodb_store *s, struct mongodb_shard *s
         mongodb_clear_doc(&from);
         from = mongodb_copy_part(&reply, "stoppedAtKey");
         bson_destroy(&reply);
-        bson_destroy(command);
     } while (rc == DR_OK && from != NULL && ++ranges < RANGES_MAX);
     mongodb_clear_doc(&from);
     return rc;
@@ -120,32 +120,31 @@ static enum dr_code clean_shard(struct mongodb_store *s, struct mongodb_shard *s
                                 struct dr_err *err)
 {
     uint64_t orphans = 0;
-    enum dr_code rc = count_on(s, shard, &orphans, err);
-    if (rc != DR_OK || orphans == 0) {
-        return rc;
+    DR_TRY(count_on(s, shard, &orphans, err));
+    if (orphans == 0) {
+        return DR_OK;
     }
-    rc = run_cleanup(s, shard, orphans, err);
-    if (rc == DR_OK) {
-        rc = count_on(s, shard, &orphans, err);
+    DR_TRY(run_cleanup(s, shard, orphans, err));
+    DR_TRY(count_on(s, shard, &orphans, err));
+    if (orphans > 0) { /* retried a few times: a chunk may be arriving */
+        return dr_fail(err, DR_IO,
+                       "%s: shard %s keeps %" PRIu64
+                       " orphans that cleanupOrphaned does not remove; "
+                       "dropping the collection does",
+                       s->coll.ns, shard->name, orphans);
     }
-    if (rc == DR_OK && orphans > 0) { /* retried a few times: a chunk may be arriving */
-        rc = dr_fail(err, DR_IO,
-                     "%s: shard %s keeps %" PRIu64 " orphans that cleanupOrphaned does not remove; "
-                     "dropping the collection does",
-                     s->coll.ns, shard->name, orphans);
-    }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code mongodb_remove_orphans(struct mongodb_store *s, const char *ns, struct dr_err *err)
 {
-    enum dr_code rc = mongodb_coll_use(s, ns, err);
-    if (rc != DR_OK || s->coll.kind != MONGODB_SHARDED) {
-        return rc;
+    DR_TRY(mongodb_coll_use(s, ns, err));
+    if (s->coll.kind != MONGODB_SHARDED) {
+        return DR_OK;
     }
-    rc = mongodb_learn_shards(s, err);
-    for (uint32_t i = 0; rc == DR_OK && i < s->shard_count; i++) {
-        rc = clean_shard(s, &s->shard[i], err);
+    DR_TRY(mongodb_learn_shards(s, err));
+    for (uint32_t i = 0; i < s->shard_count; i++) {
+        DR_TRY(clean_shard(s, &s->shard[i], err));
     }
-    return rc;
+    return DR_OK;
 }

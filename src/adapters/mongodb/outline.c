@@ -75,7 +75,7 @@ static enum dr_code sample(struct mongodb_store *s, int direction, json_t **fiel
     bson_iter_t it;
     const bson_t *doc = NULL;
     const bson_t everything = BSON_INITIALIZER;
-    bson_t *options = BCON_NEW("limit", BCON_INT64(DR_OUTLINE_SAMPLE_ROWS));
+    DR_AUTO(bson) bson_t *options = BCON_NEW("limit", BCON_INT64(DR_OUTLINE_SAMPLE_ROWS));
     if (direction < 0) {
         BCON_APPEND(options, "sort", "{", "_id", BCON_INT32(-1), "}");
     }
@@ -90,7 +90,6 @@ static enum dr_code sample(struct mongodb_store *s, int direction, json_t **fiel
                                 : DR_OK;
     mongoc_cursor_destroy(cursor);
     mongoc_collection_destroy(c);
-    bson_destroy(options);
     return rc == DR_OK && *fields == NULL ? dr_fail_nomem(err) : rc;
 }
 
@@ -130,9 +129,9 @@ static enum dr_code add_collection(struct mongodb_store *s, json_t *tables, stru
     bson_t reply;
     double rows = 0, bytes = 0;
     struct dr_err ignored = {0}; /* the sizes only decide the order */
-    json_t *fields = json_object();
-    bson_t *indexes = bson_new();
-    bson_t *command = BCON_NEW("collStats", BCON_UTF8(s->coll.name));
+    DR_AUTO(json) json_t *fields = json_object();
+    DR_AUTO(bson) bson_t *indexes = bson_new();
+    DR_AUTO(bson) bson_t *command = BCON_NEW("collStats", BCON_UTF8(s->coll.name));
     if (mongodb_run(s, s->coll.database, command, false, false, &reply, "collStats", &ignored) ==
         DR_OK) {
         (void)mongodb_number(&reply, "count", &rows);
@@ -154,9 +153,6 @@ static enum dr_code add_collection(struct mongodb_store *s, json_t *tables, stru
             err);
     }
     bson_destroy(&reply);
-    bson_destroy(command);
-    bson_destroy(indexes);
-    json_decref(fields);
     return rc;
 }
 

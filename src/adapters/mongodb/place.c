@@ -38,21 +38,20 @@ static enum dr_code place_piece(void *arg, const bson_t *chunk, struct dr_err *e
     struct placement *p = arg;
     bson_t min, max;
     const bson_t *from = &min, *upto = &max;
-    enum dr_code rc = DR_OK;
     if (!mongodb_document(chunk, "min", &min) || !mongodb_document(chunk, "max", &max)) {
         return dr_fail(err, DR_CORRUPT, "mongodb: %s: a chunk has no bounds", p->s->coll.ns);
     }
     p->pieces++;
     if (mongodb_key_compare(from, p->min) < 0) {
         from = p->min;
-        rc = split_at(p->s, from, err);
+        DR_TRY(split_at(p->s, from, err));
     }
-    if (rc == DR_OK && mongodb_key_compare(upto, p->max) > 0) {
+    if (mongodb_key_compare(upto, p->max) > 0) {
         upto = p->max;
-        rc = split_at(p->s, upto, err);
+        DR_TRY(split_at(p->s, upto, err));
     }
-    if (rc != DR_OK || strcmp(mongodb_text(chunk, "shard"), p->shard) == 0) {
-        return rc;
+    if (strcmp(mongodb_text(chunk, "shard"), p->shard) == 0) {
+        return DR_OK;
     }
     return change(p->s,
                   BCON_NEW("moveChunk", BCON_UTF8(p->s->coll.ns), "bounds", "[",
@@ -66,15 +65,11 @@ static enum dr_code place(struct placement *p, struct dr_err *err)
     struct mongodb_store *s = p->s;
     struct dr_bound from, upto;
     dr_arena_reset(s->scratch);
-    enum dr_code rc = mongodb_bound_from(p->min, &s->coll, s->scratch, &from, err);
-    if (rc == DR_OK) {
-        rc = mongodb_bound_from(p->max, &s->coll, s->scratch, &upto, err);
-    }
-    if (rc == DR_OK) {
-        rc = mongodb_chunks(s, &from, &upto, place_piece, p, err);
-    }
-    if (rc != DR_OK || p->pieces < 2) {
-        return rc;
+    DR_TRY(mongodb_bound_from(p->min, &s->coll, s->scratch, &from, err));
+    DR_TRY(mongodb_bound_from(p->max, &s->coll, s->scratch, &upto, err));
+    DR_TRY(mongodb_chunks(s, &from, &upto, place_piece, p, err));
+    if (p->pieces < 2) {
+        return DR_OK;
     }
     /* A new hashed collection starts with bounds that the old one may not have had. */
     return change(s,
@@ -96,15 +91,15 @@ bool mongodb_is_bound_of(const struct mongodb_coll *c, const bson_t *command)
 enum dr_code mongodb_place_range(struct mongodb_store *s, const bson_t *command, struct dr_err *err)
 {
     struct placement p = {.s = s, .shard = mongodb_text(command, "toShard")};
-    enum dr_code rc = mongodb_learn_shards(s, err);
-    if (rc != DR_OK || mongodb_shard_find(s, p.shard) == NULL) {
-        return rc; /* the range of a removed shard stays where it is */
+    DR_TRY(mongodb_learn_shards(s, err));
+    if (mongodb_shard_find(s, p.shard) == NULL) {
+        return DR_OK; /* the range of a removed shard stays where it is */
     }
     p.min = mongodb_copy_part(command, "min");
     p.max = mongodb_copy_part(command, "max");
-    rc = p.min != NULL && p.max != NULL
-             ? place(&p, err)
-             : dr_fail(err, DR_INPUT, "mongodb: moveRange needs min and max");
+    enum dr_code rc = p.min != NULL && p.max != NULL
+                          ? place(&p, err)
+                          : dr_fail(err, DR_INPUT, "mongodb: moveRange needs min and max");
     mongodb_clear_doc(&p.min);
     mongodb_clear_doc(&p.max);
     return rc;

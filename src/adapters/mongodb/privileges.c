@@ -79,6 +79,7 @@ static bool is_enforced(struct mongodb_store *s, const bson_t *login)
 static enum dr_code read_login(struct mongodb_store *s, bson_t **out, struct dr_err *err)
 {
     bson_t reply;
+    DR_AUTO(bson)
     bson_t *command =
         BCON_NEW("connectionStatus", BCON_INT32(1), "showPrivileges", BCON_BOOL(true));
     enum dr_code rc =
@@ -87,17 +88,15 @@ static enum dr_code read_login(struct mongodb_store *s, bson_t **out, struct dr_
                ? bson_copy(&reply)
                : NULL;
     bson_destroy(&reply);
-    bson_destroy(command);
     return rc;
 }
 
 static enum dr_code ask_may(struct mongodb_store *s, const char *action, bool *may_out,
                             struct dr_err *err)
 {
-    bson_t *login = NULL;
+    DR_AUTO(bson) bson_t *login = NULL;
     enum dr_code rc = read_login(s, &login, err);
     *may_out = may_here(s, login, action) || !is_enforced(s, login);
-    bson_destroy(login);
     return rc;
 }
 
@@ -110,9 +109,9 @@ enum dr_code mongodb_may_bypass_validation(struct mongodb_store *s, bool *may_ou
 enum dr_code mongodb_check_may_insert(struct mongodb_store *s, struct dr_err *err)
 {
     bool may_insert = true;
-    enum dr_code rc = ask_may(s, "insert", &may_insert, err);
-    return rc != DR_OK || may_insert
-               ? rc
+    DR_TRY(ask_may(s, "insert", &may_insert, err));
+    return may_insert
+               ? DR_OK
                : dr_fail(err, DR_DENIED,
                          "mongodb: the login may not insert into %s; grant readWrite", s->coll.ns);
 }
@@ -145,12 +144,11 @@ static bool may_be_sharded(struct mongodb_store *s)
 {
     struct dr_err unused;
     bson_t reply;
-    bson_t *command = BCON_NEW("collStats", BCON_UTF8(s->coll.name));
+    DR_AUTO(bson) bson_t *command = BCON_NEW("collStats", BCON_UTF8(s->coll.name));
     bool is_possible = mongodb_run(s, s->coll.database, command, false, false, &reply, "collStats",
                                    &unused) != DR_OK ||
                        mongodb_is_true(&reply, "sharded");
     bson_destroy(&reply);
-    bson_destroy(command);
     return is_possible;
 }
 
@@ -187,10 +185,11 @@ static enum dr_code find_invalid(struct promise *p, const bson_t *validator, con
 {
     const struct mongodb_coll *c = &p->s->coll;
     bson_t reply;
-    bson_t *filter = BCON_NEW("$nor", "[", BCON_DOCUMENT(validator), "]");
+    DR_AUTO(bson) bson_t *filter = BCON_NEW("$nor", "[", BCON_DOCUMENT(validator), "]");
     if (query != NULL) {
         BCON_APPEND(filter, "$and", "[", BCON_DOCUMENT(query), "]");
     }
+    DR_AUTO(bson)
     bson_t *command = BCON_NEW("find", BCON_UTF8(c->name), "filter", BCON_DOCUMENT(filter),
                                "projection", "{", "_id", BCON_INT32(1), "}", "limit", BCON_INT32(1),
                                "singleBatch", BCON_BOOL(true), "maxTimeMS", BCON_INT32(SEARCH_MS));
@@ -201,8 +200,6 @@ static enum dr_code find_invalid(struct promise *p, const bson_t *validator, con
                      "rejects";
     }
     bson_destroy(&reply);
-    bson_destroy(command);
-    bson_destroy(filter);
     return rc;
 }
 
@@ -213,15 +210,10 @@ static enum dr_code find_missing(struct promise *p, const struct dr_range *range
     struct mongodb_store *s = p->s;
     const bson_t *query = NULL;
     bson_t validator;
-    enum dr_code rc = mongodb_coll_use(s, range->collection, err);
-    if (rc == DR_OK) {
-        rc = mongodb_read_definition(s, &p->listed, &p->indexes, err);
-    }
-    if (rc == DR_OK && is_recreated && s->coll.kind == MONGODB_SHARDED) {
-        rc = mongodb_chunks(s, &open, &open, count_chunk, p, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
+    DR_TRY(mongodb_coll_use(s, range->collection, err));
+    DR_TRY(mongodb_read_definition(s, &p->listed, &p->indexes, err));
+    if (is_recreated && s->coll.kind == MONGODB_SHARDED) {
+        DR_TRY(mongodb_chunks(s, &open, &open, count_chunk, p, err));
     }
     const bool is_mask = range->mask != NULL;
     p->missing = !may_here(s, p->login, is_mask ? "update" : "insert")
@@ -232,8 +224,8 @@ static enum dr_code find_missing(struct promise *p, const struct dr_range *range
         may_here(s, p->login, "bypassDocumentValidation")) {
         return DR_OK;
     }
-    rc = mongodb_filter_use(s, range, &query, err);
-    return rc == DR_OK ? find_invalid(p, &validator, query, err) : rc;
+    DR_TRY(mongodb_filter_use(s, range, &query, err));
+    return find_invalid(p, &validator, query, err);
 }
 
 enum dr_code mongodb_check_undo(void *impl, const struct dr_range *range,

@@ -19,11 +19,11 @@ enum dr_code mongodb_node_use(struct mongodb_store *s, const char *node, struct 
         (s->is_router && strcmp(node, MONGODB_WHOLE_CLUSTER) == 0)) {
         return DR_OK;
     }
-    enum dr_code rc = mongodb_learn_shards(s, err);
-    if (rc == DR_OK && mongodb_shard_find(s, node) == NULL) {
-        rc = dr_fail(err, DR_NOT_FOUND, "this cluster has no shard \"%.100s\"", node);
+    DR_TRY(mongodb_learn_shards(s, err));
+    if (mongodb_shard_find(s, node) == NULL) {
+        return dr_fail(err, DR_NOT_FOUND, "this cluster has no shard \"%.100s\"", node);
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code mongodb_check_kind(const struct mongodb_store *s, const struct mongodb_coll *c,
@@ -77,10 +77,7 @@ enum dr_code mongodb_item_value(const struct mongodb_coll *c, const struct dr_it
 {
     bson_t key;
     bson_iter_t id, other;
-    enum dr_code rc = mongodb_item_key(c, item, &key, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(mongodb_item_key(c, item, &key, err));
     if (!is_valid_doc(item->value, item->value_len, out) || !bson_iter_init_find(&id, out, "_id") ||
         !bson_iter_init_find(&other, &key, "_id") || mongodb_compare(&id, &other) != 0) {
         return dr_fail(err, DR_CORRUPT, "%s: an item's value is not the document its key names",
@@ -211,10 +208,7 @@ static enum dr_code name_items(struct look *look, bson_t *ids, struct dr_err *er
     bson_iter_t it;
     for (uint32_t i = 0; i < look->count; i++) {
         const struct dr_item *item = &look->batch->item[look->from + i];
-        enum dr_code rc = mongodb_item_key(&look->s->coll, item, &key, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(mongodb_item_key(&look->s->coll, item, &key, err));
         look->named[i] = (struct named){.key = item->key, .key_len = item->key_len, .at = i};
         (void)bson_iter_init_find(&it, &key, "_id");
         (void)bson_uint32_to_string(i, &name, digits, sizeof digits);
@@ -329,24 +323,20 @@ enum dr_code mongodb_probe(void *impl, const struct dr_range *range, const struc
     if (batch->count > 0 && mongodb_is_measurement(&batch->item[0])) {
         return mongodb_series_probe(s, range, batch, tally, err);
     }
-    enum dr_code rc = mongodb_node_use(s, range->node, err);
-    if (rc == DR_OK) {
-        rc = mongodb_coll_use(s, range->collection, err);
-    }
-    if (rc == DR_OK) {
-        rc = mongodb_filter_use(s, range, &query, err);
-    }
+    DR_TRY(mongodb_node_use(s, range->node, err));
+    DR_TRY(mongodb_coll_use(s, range->collection, err));
+    DR_TRY(mongodb_filter_use(s, range, &query, err));
     /* Without an archive the step has waited as long as it can, and must count the batch now. */
-    if (rc == DR_OK && batch->count > 0 && batch->item[0].value != NULL) {
-        rc = mongodb_confirm_writes(s, err);
+    if (batch->count > 0 && batch->item[0].value != NULL) {
+        DR_TRY(mongodb_confirm_writes(s, err));
     }
-    if (rc == DR_OK && range->mask != NULL) {
+    if (range->mask != NULL) {
         return mongodb_mask_probe(s, range, batch, tally, err);
     }
-    for (uint64_t from = 0, upto = 0; rc == DR_OK && from < batch->count; from = upto) {
+    for (uint64_t from = 0, upto = 0; from < batch->count; from = upto) {
         upto = mongodb_slice_end(batch, from, MONGODB_STATEMENT_ITEMS, MONGODB_STATEMENT_BYTES);
-        rc = mongodb_look(s, batch, from, upto, query, seen, err);
-        for (uint64_t i = 0; rc == DR_OK && i < upto - from; i++) {
+        DR_TRY(mongodb_look(s, batch, from, upto, query, seen, err));
+        for (uint64_t i = 0; i < upto - from; i++) {
             /* Under another shard key it may be another document, and then this one is gone. */
             batch->item[from + i].has_stayed =
                 seen[i] == MONGODB_SEEN_SAME || seen[i] == MONGODB_SEEN_CHANGED;
@@ -364,5 +354,5 @@ enum dr_code mongodb_probe(void *impl, const struct dr_range *range, const struc
             }
         }
     }
-    return rc;
+    return DR_OK;
 }

@@ -37,12 +37,11 @@ static enum dr_code connect_place(struct mongodb_store *s, const char *store, st
         p->client = s->client;
         return DR_OK;
     }
-    char *resolved = NULL;
+    DR_AUTO(secret) char *resolved = NULL;
     enum dr_code rc = dr_named_resolve(store, &resolved, err);
     if (rc == DR_OK) {
         rc = mongodb_url_parse(resolved != NULL ? resolved : store, &parts, err);
     }
-    dr_text_wipe(resolved);
     if (rc != DR_OK) {
         dr_wrap(err, "status_store");
         return rc;
@@ -58,10 +57,7 @@ static enum dr_code open_place(struct mongodb_store *s, const char *spec, struct
 {
     json_t *job = NULL;
     *p = (struct place){0};
-    enum dr_code rc = dr_json_parse("job", spec, strlen(spec), &job, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_json_parse("job", spec, strlen(spec), &job, err));
     const char *database = dr_json_get_text(job, "status_database");
     const char *tenant = dr_json_get_text(job, "database");
     if (database == NULL || tenant == NULL) {
@@ -71,7 +67,7 @@ static enum dr_code open_place(struct mongodb_store *s, const char *spec, struct
     dr_copy_text(p->database, sizeof p->database, database);
     dr_copy_text(p->tenant, sizeof p->tenant, tenant);
     (void)snprintf(p->collection, sizeof p->collection, "%s_decomm_status_tracking", p->tenant);
-    rc = connect_place(s, dr_json_get_text(job, "status_store"), p, err);
+    enum dr_code rc = connect_place(s, dr_json_get_text(job, "status_store"), p, err);
     json_decref(job);
     return rc;
 }
@@ -174,12 +170,12 @@ enum dr_code mongodb_publish(void *impl, const char *spec, const char *state, st
 {
     struct mongodb_store *s = impl;
     struct place p;
-    json_t *entries = NULL;
-    enum dr_code rc = open_place(s, spec, &p, err);
-    if (rc != DR_OK || p.client == NULL) {
-        return rc;
+    DR_AUTO(json) json_t *entries = NULL;
+    DR_TRY(open_place(s, spec, &p, err));
+    if (p.client == NULL) {
+        return DR_OK;
     }
-    rc = dr_json_parse("status", state, strlen(state), &entries, err);
+    enum dr_code rc = dr_json_parse("status", state, strlen(state), &entries, err);
     if (rc == DR_OK && !json_is_array(entries)) {
         rc = dr_fail(err, DR_INPUT, "status documents: the state is not an array");
     }
@@ -188,7 +184,6 @@ enum dr_code mongodb_publish(void *impl, const char *spec, const char *state, st
         size_t upto = from + UPDATES_MAX < count ? from + UPDATES_MAX : count;
         rc = send_updates(s, &p, entries, from, upto, err);
     }
-    json_decref(entries);
     close_place(&p);
     return rc;
 }
@@ -224,13 +219,14 @@ enum dr_code mongodb_completed(struct mongodb_store *s, const char *spec, json_t
     bson_error_t e;
     const bson_t *doc = NULL;
     const bson_t *reply = NULL;
-    enum dr_code rc = open_place(s, spec, &p, err);
-    if (rc != DR_OK || p.client == NULL) {
-        return rc;
+    DR_TRY(open_place(s, spec, &p, err));
+    if (p.client == NULL) {
+        return DR_OK;
     }
-    bson_t *query = BCON_NEW("status", BCON_UTF8("completed"));
+    DR_AUTO(bson) bson_t *query = BCON_NEW("status", BCON_UTF8("completed"));
     mongoc_collection_t *c = mongoc_client_get_collection(p.client, p.database, p.collection);
     mongoc_cursor_t *cursor = mongoc_collection_find_with_opts(c, query, NULL, NULL);
+    enum dr_code rc = DR_OK;
     while (rc == DR_OK && mongoc_cursor_next(cursor, &doc)) {
         rc = add_completed(doc, out, err);
     }
@@ -239,7 +235,6 @@ enum dr_code mongodb_completed(struct mongodb_store *s, const char *spec, json_t
     }
     mongoc_cursor_destroy(cursor);
     mongoc_collection_destroy(c);
-    bson_destroy(query);
     close_place(&p);
     return rc;
 }

@@ -35,13 +35,11 @@ static void differ(const struct recreation *r, const char *what, const char *nam
     va_start(args, fmt);
     (void)vsnprintf(reason, sizeof reason, fmt, args);
     va_end(args);
-    json_t *key = json_pack("{s:s}", what, name);
-    char *text = key == NULL ? NULL : dr_json_text(key);
+    DR_AUTO(json) json_t *key = json_pack("{s:s}", what, name);
+    DR_AUTO(free) char *text = key == NULL ? NULL : dr_json_text(key);
     const struct dr_reject reject = {
         .cause = DR_REJECT_DEFINITION, .key = text == NULL ? "null" : text, .reason = reason};
     r->how->differ(r->how->arg, r->archived_ns, &reject);
-    dr_free(text);
-    json_decref(key);
 }
 
 static bool is_temporary(enum dr_code rc)
@@ -151,7 +149,7 @@ static enum dr_code add_options(struct recreation *r, const bson_t *wanted, cons
     static const char *const fields[] = {"validator", "validationLevel", "validationAction",
                                          "changeStreamPreAndPostImages"};
     bson_iter_t it;
-    bson_t *command = BCON_NEW("collMod", BCON_UTF8(r->s->coll.name));
+    DR_AUTO(bson) bson_t *command = BCON_NEW("collMod", BCON_UTF8(r->s->coll.name));
     for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
         bool is_of_validator = dr_starts_with(fields[i], "validat");
         if (is_unset(found, is_of_validator ? "validator" : fields[i]) &&
@@ -160,11 +158,10 @@ static enum dr_code add_options(struct recreation *r, const bson_t *wanted, cons
             (void)bson_append_iter(command, NULL, 0, &it);
         }
     }
-    enum dr_code rc = bson_count_keys(command) > 1
-                          ? mongodb_run_command(r->s, r->s->coll.database, command, why)
-                          : DR_OK;
-    bson_destroy(command);
-    return rc;
+    if (bson_count_keys(command) > 1) {
+        DR_TRY(mongodb_run_command(r->s, r->s->coll.database, command, why));
+    }
+    return DR_OK;
 }
 
 static enum dr_code read_options(struct recreation *r, bson_t **out, struct dr_err *err)
@@ -246,10 +243,11 @@ static enum dr_code create_index(struct recreation *r, const bson_t *wanted, boo
 {
     struct dr_err why = {0};
     bson_t indexes = BSON_INITIALIZER;
-    bson_t *index = bson_copy(wanted);
+    DR_AUTO(bson) bson_t *index = bson_copy(wanted);
     if (has_collation && !bson_has_field(index, "collation")) {
         BCON_APPEND(index, "collation", "{", "locale", "simple", "}");
     }
+    DR_AUTO(bson)
     bson_t *command = BCON_NEW("createIndexes", BCON_UTF8(r->s->coll.name), "indexes", "[",
                                BCON_DOCUMENT(index), "]");
     enum dr_code rc =
@@ -260,8 +258,6 @@ static enum dr_code create_index(struct recreation *r, const bson_t *wanted, boo
     if (rc == DR_OK) {
         check_index(r, wanted, &indexes, why.msg);
     }
-    bson_destroy(command);
-    bson_destroy(index);
     bson_destroy(&indexes);
     return rc;
 }
@@ -290,9 +286,8 @@ static bool has_shard_key(const struct mongodb_coll *c, const bson_t *command)
     if (c->kind != MONGODB_SHARDED || !bson_iter_init_find(&wanted, command, "key")) {
         return false;
     }
-    bson_t *own = BCON_NEW("key", BCON_DOCUMENT(c->pattern));
+    DR_AUTO(bson) bson_t *own = BCON_NEW("key", BCON_DOCUMENT(c->pattern));
     bool is_same = bson_iter_init_find(&found, own, "key") && mongodb_compare(&wanted, &found) == 0;
-    bson_destroy(own);
     return is_same;
 }
 
@@ -311,11 +306,12 @@ static enum dr_code shard_collection(struct recreation *r, const bson_t *command
         rc = mongodb_coll_use(r->s, r->ns, err);
     }
     r->has_shard_key = has_shard_key(&r->s->coll, command);
-    if (rc == DR_OK && !r->has_shard_key) {
+    DR_TRY(rc);
+    if (!r->has_shard_key) {
         differ(r, "option", "shard key", "the collection could not be sharded by %s: %s",
                print_field(command, "key", key, sizeof key), why.msg);
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Runs a command that restores a part of the layout. */
@@ -326,11 +322,11 @@ static enum dr_code lay_out(struct recreation *r, const char *database, const bs
     if (!r->has_shard_key) {
         return DR_OK;
     }
-    enum dr_code rc = tolerate(mongodb_dispatch(r->s, database, command, &why), &why, err);
-    if (rc == DR_OK && why.msg[0] != '\0') {
+    DR_TRY(tolerate(mongodb_dispatch(r->s, database, command, &why), &why, err));
+    if (why.msg[0] != '\0') {
         differ(r, what, name, "it could not be restored: %s", why.msg);
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code add_zone(struct recreation *r, const bson_t *command, struct dr_err *err)
@@ -347,10 +343,8 @@ static enum dr_code place_chunk(struct recreation *r, const bson_t *command, str
 
 static enum dr_code stop_balancing(struct recreation *r, struct dr_err *err)
 {
-    bson_t *command = mongodb_no_balance_command(r->ns);
-    enum dr_code rc = lay_out(r, "config", command, "option", "noBalance", err);
-    bson_destroy(command);
-    return rc;
+    DR_AUTO(bson) bson_t *command = mongodb_no_balance_command(r->ns);
+    return lay_out(r, "config", command, "option", "noBalance", err);
 }
 
 /* ---- the list of commands ---- */
@@ -368,17 +362,16 @@ static const struct part {
 static enum dr_code make_part(struct recreation *r, const struct part *part, const bson_t *stored,
                               struct dr_err *err)
 {
-    enum dr_code rc = mongodb_coll_use(r->s, r->ns, err);
+    DR_TRY(mongodb_coll_use(r->s, r->ns, err));
     bool is_other_kind = r->s->coll.kind == MONGODB_VIEW || r->s->coll.kind == MONGODB_TIMESERIES;
-    if (rc != DR_OK || (is_other_kind && part->make != create_collection)) {
-        return rc; /* its options are reported, and it is left alone */
+    if (is_other_kind && part->make != create_collection) {
+        return DR_OK; /* its options are reported, and it is left alone */
     }
+    DR_AUTO(bson)
     bson_t *command =
         BCON_NEW(part->command, BCON_UTF8(part->names_database ? r->ns : r->s->coll.name));
     bson_copy_to_excluding_noinit(stored, command, part->command, NULL);
-    rc = part->make(r, command, err);
-    bson_destroy(command);
-    return rc;
+    return part->make(r, command, err);
 }
 
 static enum dr_code find_name(struct recreation *r, const char *database, const bson_t *create,
@@ -396,10 +389,7 @@ static enum dr_code run_one(struct recreation *r, const char *database, const bs
 {
     struct dr_err why = {0};
     const char *name = mongodb_command_name(command);
-    enum dr_code rc = strcmp(name, "create") == 0 ? find_name(r, database, command, err) : DR_OK;
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(strcmp(name, "create") == 0 ? find_name(r, database, command, err) : DR_OK);
     if (strcmp(name, "enableSharding") == 0) { /* shardCollection shows whether it was needed */
         return tolerate(mongodb_dispatch(r->s, database, command, &why), &why, err);
     }
@@ -419,17 +409,15 @@ enum dr_code mongodb_recreate(void *impl, const struct dr_store_command *first,
                               const struct dr_recreate *how, struct dr_err *err)
 {
     struct recreation r = {.s = impl, .how = how};
-    enum dr_code rc = DR_OK;
-    for (const struct dr_store_command *c = first; rc == DR_OK && c != NULL; c = c->next) {
+    for (const struct dr_store_command *c = first; c != NULL; c = c->next) {
         struct dr_store_command alone = *c;
-        bson_t *command = NULL;
+        DR_AUTO(bson) bson_t *command = NULL;
         alone.next = NULL;
-        rc = c->action == DR_DO_DOCUMENT ? mongodb_command_from_text(c->document, &command, err)
-                                         : mongodb_command(impl, NULL, &alone, err);
-        if (rc == DR_OK && command != NULL) {
-            rc = run_one(&r, c->schema, command, err);
+        DR_TRY(c->action == DR_DO_DOCUMENT ? mongodb_command_from_text(c->document, &command, err)
+                                           : mongodb_command(impl, NULL, &alone, err));
+        if (command != NULL) {
+            DR_TRY(run_one(&r, c->schema, command, err));
         }
-        bson_destroy(command);
     }
-    return rc;
+    return DR_OK;
 }

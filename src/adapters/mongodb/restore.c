@@ -58,17 +58,16 @@ static enum dr_code open_slice(struct mongodb_restorer *r, uint64_t from, uint64
 {
     struct dr_err invalid;
     bson_t doc;
-    enum dr_code rc = DR_OK;
     r->count = 0;
-    for (uint64_t i = from; rc == DR_OK && i < upto; i++) {
+    for (uint64_t i = from; i < upto; i++) {
         if (mongodb_item_value(&r->s->coll, &r->batch->item[i], &doc, &invalid) != DR_OK) {
-            rc = mongodb_restorer_reject(r, i, DR_REJECT_DAMAGED, invalid.msg, err);
+            DR_TRY(mongodb_restorer_reject(r, i, DR_REJECT_DAMAGED, invalid.msg, err));
         } else {
             r->at[r->count] = i;
             r->item[r->count++] = r->batch->item[i];
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Settles the documents whose key is in use. The same _id under another shard key stays open,
@@ -107,11 +106,10 @@ static enum dr_code screen(struct mongodb_restorer *r, struct dr_err *err)
     static enum dr_code (*const stages[])(struct mongodb_restorer *, struct dr_err *) = {
         settle_present, mongodb_reject_other_files, reject_late_ids, mongodb_reject_expired,
         predict,        mongodb_reject_overflow};
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < sizeof stages / sizeof stages[0]; i++) {
-        rc = stages[i](r, err);
+    for (size_t i = 0; i < sizeof stages / sizeof stages[0]; i++) {
+        DR_TRY(stages[i](r, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Looking first is needless while all documents are missing. */
@@ -154,7 +152,7 @@ static enum dr_code note_refusals(struct mongodb_restorer *r, const bson_t *repl
 {
     bson_iter_t it;
     bson_t error;
-    bson_t *general = NULL;
+    DR_AUTO(bson) bson_t *general = NULL;
     if (!mongodb_is_true(reply, "ok") || bson_has_field(reply, "writeConcernError")) {
         general = bson_new();
         bson_copy_to_excluding_noinit(reply, general, "writeErrors", NULL);
@@ -171,10 +169,7 @@ static enum dr_code note_refusals(struct mongodb_restorer *r, const bson_t *repl
             r->is_id_taken[(uint32_t)k] = bson_has_field(&error, "keyPattern._id");
         }
     }
-    enum dr_code rc =
-        general == NULL ? DR_OK : mongodb_fail(r->s, NULL, general, true, "insert", err);
-    bson_destroy(general);
-    return rc;
+    return general == NULL ? DR_OK : mongodb_fail(r->s, NULL, general, true, "insert", err);
 }
 
 /* For a server that replaces empty timestamps in any case. */
@@ -208,7 +203,7 @@ static enum dr_code try_insert(struct mongodb_restorer *r, struct insert_options
                                bool *is_repeated_out, struct dr_err *err)
 {
     bson_t reply;
-    bson_t *command = make_command(r, options);
+    DR_AUTO(bson) bson_t *command = make_command(r, options);
     enum dr_code rc =
         mongodb_run(r->s, r->s->coll.database, command, true, true, &reply, "insert", err);
     int32_t code = rc == DR_OK && !mongodb_is_true(&reply, "ok") ? mongodb_reply_code(&reply) : 0;
@@ -223,7 +218,6 @@ static enum dr_code try_insert(struct mongodb_restorer *r, struct insert_options
         rc = note_refusals(r, &reply, err);
     }
     bson_destroy(&reply);
-    bson_destroy(command);
     return rc;
 }
 
@@ -274,14 +268,12 @@ static enum dr_code judge(struct mongodb_restorer *r, uint32_t k, struct dr_err 
 
 static enum dr_code write_open(struct mongodb_restorer *r, struct dr_err *err)
 {
-    enum dr_code rc = insert(r, err);
-    if (rc == DR_OK) {
-        rc = mongodb_restorer_look(r, err);
+    DR_TRY(insert(r, err));
+    DR_TRY(mongodb_restorer_look(r, err));
+    for (uint32_t k = 0; k < r->count; k++) {
+        DR_TRY(judge(r, k, err));
     }
-    for (uint32_t k = 0; rc == DR_OK && k < r->count; k++) {
-        rc = judge(r, k, err);
-    }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code restore_slice(struct mongodb_restorer *r, uint64_t from, uint64_t upto,
@@ -306,29 +298,29 @@ static enum dr_code restore_batch(struct mongodb_restorer *r, const struct dr_ra
 {
     char why_not[MONGODB_REASON_BYTES];
     enum dr_restore_mode mode = range->restore == NULL ? DR_RESTORE_WRITE : range->restore->mode;
-    enum dr_code rc = mongodb_restorer_aim(r, range, why_not, err);
-    if (rc != DR_OK || mode == DR_RESTORE_COMPARE) {
-        return rc;
+    DR_TRY(mongodb_restorer_aim(r, range, why_not, err));
+    if (mode == DR_RESTORE_COMPARE) {
+        return DR_OK;
     }
     if (why_not[0] != '\0') {
-        for (uint64_t i = 0; rc == DR_OK && i < r->batch->count; i++) {
-            rc = mongodb_restorer_reject(r, i, DR_REJECT_TABLE_MISSING, why_not, err);
+        for (uint64_t i = 0; i < r->batch->count; i++) {
+            DR_TRY(mongodb_restorer_reject(r, i, DR_REJECT_TABLE_MISSING, why_not, err));
         }
-        return rc;
+        return DR_OK;
     }
     r->is_dry = mode == DR_RESTORE_DRY_RUN;
     if (range->mask != NULL) {
         return mongodb_mask_restore(r, range, err);
     }
-    rc = r->is_dry ? mongodb_check_may_insert(r->s, err) : mongodb_confirm_writes(r->s, err);
-    if (rc == DR_OK && r->s->coll.kind == MONGODB_TIMESERIES) {
+    DR_TRY(r->is_dry ? mongodb_check_may_insert(r->s, err) : mongodb_confirm_writes(r->s, err));
+    if (r->s->coll.kind == MONGODB_TIMESERIES) {
         return mongodb_series_restore(r, err);
     }
-    for (uint64_t from = 0, upto = 0; rc == DR_OK && from < r->batch->count; from = upto) {
+    for (uint64_t from = 0, upto = 0; from < r->batch->count; from = upto) {
         upto = mongodb_slice_end(r->batch, from, MONGODB_RESTORE_ITEMS, SLICE_BYTES);
-        rc = restore_slice(r, from, upto, err);
+        DR_TRY(restore_slice(r, from, upto, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code mongodb_restore(void *impl, const struct dr_range *range, const struct dr_batch *batch,
@@ -340,7 +332,7 @@ enum dr_code mongodb_restore(void *impl, const struct dr_range *range, const str
                            range->collection);
         }
     }
-    struct mongodb_restorer *r = dr_calloc(1, sizeof *r);
+    DR_AUTO(free) struct mongodb_restorer *r = dr_calloc(1, sizeof *r);
     if (r == NULL) {
         return dr_fail_nomem(err);
     }
@@ -352,6 +344,5 @@ enum dr_code mongodb_restore(void *impl, const struct dr_range *range, const str
     }
     bson_destroy(r->listed);
     bson_destroy(r->indexes);
-    dr_free(r);
     return rc;
 }

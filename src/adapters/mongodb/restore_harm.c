@@ -83,8 +83,9 @@ static enum dr_code reject_before(struct mongodb_restorer *r, const bson_t *inde
     }
     enum dr_code rc = mongodb_restorer_match(r, filter, err);
     bson_destroy(filter);
-    if (rc != DR_OK || !mongodb_restorer_has_picked(r) || is_monitor_off(r->s)) {
-        return rc;
+    DR_TRY(rc);
+    if (!mongodb_restorer_has_picked(r) || is_monitor_off(r->s)) {
+        return DR_OK;
     }
     (void)snprintf(reason, sizeof reason,
                    "it has expired, and the TTL index %.200s would delete it within a minute; "
@@ -109,7 +110,7 @@ enum dr_code mongodb_reject_expired(struct mongodb_restorer *r, struct dr_err *e
                            ? mongodb_number(r->listed, "options.expireAfterSeconds", &seconds)
                            : mongodb_number(&index, "expireAfterSeconds", &seconds);
         if (expires && seconds >= 0 && seconds < EXPIRY_S_MAX) {
-            rc = reject_before(r, &index, now_ms - (int64_t)(seconds * 1000), err);
+            DR_TRY(reject_before(r, &index, now_ms - (int64_t)(seconds * 1000), err));
         }
     }
     return rc;
@@ -124,7 +125,7 @@ struct room {
 static enum dr_code read_room(struct mongodb_store *s, struct room *out, struct dr_err *err)
 {
     bson_t reply;
-    bson_t *command = BCON_NEW("collStats", BCON_UTF8(s->coll.name));
+    DR_AUTO(bson) bson_t *command = BCON_NEW("collStats", BCON_UTF8(s->coll.name));
     enum dr_code rc =
         mongodb_run(s, s->coll.database, command, false, false, &reply, "collStats", err);
     if (rc == DR_OK && !(mongodb_number(&reply, "size", &out->bytes) &&
@@ -135,7 +136,6 @@ static enum dr_code read_room(struct mongodb_store *s, struct room *out, struct 
     }
     (void)mongodb_number(&reply, "max", &out->documents_max);
     bson_destroy(&reply);
-    bson_destroy(command);
     return rc;
 }
 

@@ -10,10 +10,9 @@ enum { LOCATION_CODE_MIN = 10000 };
 
 static json_t *hex_key(const struct dr_item *item)
 {
-    struct dr_str hex = {0};
+    DR_AUTO(str) struct dr_str hex = {0};
     dr_str_add_hex(&hex, item->key, item->key == NULL ? 0 : item->key_len);
     json_t *key = hex.is_short ? NULL : json_pack("{s:s}", "bson", dr_str_text(&hex));
-    dr_str_fini(&hex);
     return key;
 }
 
@@ -148,7 +147,7 @@ enum dr_code mongodb_restorer_match(struct mongodb_restorer *r, const bson_t *fi
     if (!mongodb_restorer_has_picked(r)) {
         return DR_OK;
     }
-    bson_t *pipeline = make_pipeline(r, filter);
+    DR_AUTO(bson) bson_t *pipeline = make_pipeline(r, filter);
     mongoc_collection_t *collection =
         mongoc_client_get_collection(r->s->client, c->database, c->name);
     mongoc_cursor_t *cursor =
@@ -166,7 +165,6 @@ enum dr_code mongodb_restorer_match(struct mongodb_restorer *r, const bson_t *fi
                           : DR_OK;
     mongoc_cursor_destroy(cursor);
     mongoc_collection_destroy(collection);
-    bson_destroy(pipeline);
     return rc;
 }
 

@@ -75,8 +75,10 @@ static enum dr_code scan(struct mongodb_restorer *r, const char *field, struct s
     const bson_t *doc = NULL, *reply = NULL;
     bson_error_t e;
     int64_t limit = (int64_t)r->count * SPAN_SLACK;
+    DR_AUTO(bson)
     bson_t *filter =
         BCON_NEW(field, "{", "$gte", BCON_ITER(&p->first), "$lte", BCON_ITER(&p->last), "}");
+    DR_AUTO(bson)
     bson_t *opts = BCON_NEW("limit", BCON_INT64(limit), "batchSize", BCON_INT64(limit),
                             "readConcern", "{", "level", "local", "}");
     mongodb_append_collation(c, opts);
@@ -94,8 +96,6 @@ static enum dr_code scan(struct mongodb_restorer *r, const char *field, struct s
                           : DR_OK;
     mongoc_cursor_destroy(cursor);
     mongoc_collection_destroy(collection);
-    bson_destroy(opts);
-    bson_destroy(filter);
     return rc;
 }
 
@@ -144,6 +144,6 @@ enum dr_code mongodb_restorer_look(struct mongodb_restorer *r, struct dr_err *er
         return DR_OK;
     }
     memset(r->seen, MONGODB_SEEN_NOTHING, r->count);
-    enum dr_code rc = scan_span(r, err);
-    return rc == DR_OK ? look_up_rest(r, err) : rc;
+    DR_TRY(scan_span(r, err));
+    return look_up_rest(r, err);
 }

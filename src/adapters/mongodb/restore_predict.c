@@ -42,18 +42,15 @@ static enum dr_code predict_validator(struct mongodb_restorer *r, struct dr_err 
     if (!mongodb_active_validator(r->listed, &validator)) {
         return DR_OK;
     }
-    enum dr_code rc = mongodb_may_bypass_validation(r->s, &may_bypass, err);
-    if (rc != DR_OK || may_bypass) {
-        return rc;
+    DR_TRY(mongodb_may_bypass_validation(r->s, &may_bypass, err));
+    if (may_bypass) {
+        return DR_OK;
     }
-    bson_t *failing = BCON_NEW("$nor", "[", BCON_DOCUMENT(&validator), "]");
+    DR_AUTO(bson) bson_t *failing = BCON_NEW("$nor", "[", BCON_DOCUMENT(&validator), "]");
     pick_all(r);
-    rc = mongodb_restorer_match(r, failing, err);
-    bson_destroy(failing);
-    return rc != DR_OK
-               ? rc
-               : mongodb_restorer_reject_picked(
-                     r, DR_REJECT_REFUSED, mongodb_refusal_reason(MONGODB_VALIDATION_FAILED), err);
+    DR_TRY(mongodb_restorer_match(r, failing, err));
+    return mongodb_restorer_reject_picked(r, DR_REJECT_REFUSED,
+                                          mongodb_refusal_reason(MONGODB_VALIDATION_FAILED), err);
 }
 
 static enum dr_code predict_shard_key(struct mongodb_restorer *r, struct dr_err *err)
@@ -108,13 +105,12 @@ static enum dr_code predict_arrays(struct mongodb_restorer *r, const bson_t *ind
                                    struct dr_err *err)
 {
     bson_t doc;
-    enum dr_code rc = DR_OK;
-    for (uint32_t k = 0; rc == DR_OK && k < r->count; k++) {
+    for (uint32_t k = 0; k < r->count; k++) {
         mongodb_restorer_document(r, k, &doc);
         int32_t code = r->is_picked[k] ? check_arrays(&doc, index) : 0;
-        rc = code != 0 ? reject_as(r, k, code, err) : DR_OK;
+        DR_TRY(code != 0 ? reject_as(r, k, code, err) : DR_OK);
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- questions to the server ---- */
@@ -205,7 +201,7 @@ static void append_clauses(const struct question *q, uint32_t from, uint32_t upt
 static bson_t *make_find(const struct question *q, const bson_t *clauses)
 {
     bson_t part;
-    bson_t *filter = BCON_NEW("$or", BCON_ARRAY(clauses));
+    DR_AUTO(bson) bson_t *filter = BCON_NEW("$or", BCON_ARRAY(clauses));
     bson_t *command =
         BCON_NEW("find", BCON_UTF8(q->r->s->coll.name), "limit", BCON_INT32(1), "singleBatch",
                  BCON_BOOL(true), "projection", "{", "_id", BCON_INT32(1), "}");
@@ -222,7 +218,6 @@ static bson_t *make_find(const struct question *q, const bson_t *clauses)
     } else {
         BCON_APPEND(command, "collation", "{", "locale", "simple", "}");
     }
-    bson_destroy(filter);
     return command;
 }
 
@@ -235,7 +230,7 @@ static enum dr_code ask(const struct question *q, uint32_t from, uint32_t upto, 
     *has_fault_out = false;
     append_clauses(q, from, upto, &clauses);
     if (!bson_empty(&clauses)) {
-        bson_t *command = make_find(q, &clauses);
+        DR_AUTO(bson) bson_t *command = make_find(q, &clauses);
         rc = mongodb_run(s, s->coll.database, command, false, true, &reply, s->coll.ns, err);
         *has_fault_out = q->geometry != NULL ? mongodb_reply_code(&reply) == BAD_VALUE
                                              : bson_has_field(&reply, "cursor.firstBatch.0");
@@ -243,7 +238,6 @@ static enum dr_code ask(const struct question *q, uint32_t from, uint32_t upto, 
             rc = mongodb_fail(s, NULL, &reply, false, s->coll.ns, err);
         }
         bson_destroy(&reply);
-        bson_destroy(command);
     }
     bson_destroy(&clauses);
     return rc;
@@ -253,14 +247,14 @@ static enum dr_code find_faults(const struct question *q, uint32_t from, uint32_
                                 struct dr_err *err)
 {
     bool has_fault = true;
-    enum dr_code rc = upto - from > CLAUSES_MAX ? DR_OK : ask(q, from, upto, &has_fault, err);
-    if (rc != DR_OK || !has_fault) {
-        return rc;
+    DR_TRY(upto - from > CLAUSES_MAX ? DR_OK : ask(q, from, upto, &has_fault, err));
+    if (!has_fault) {
+        return DR_OK;
     }
     if (upto - from > 1) {
         uint32_t middle = from + (upto - from) / 2;
-        rc = find_faults(q, from, middle, err);
-        return rc == DR_OK ? find_faults(q, middle, upto, err) : rc;
+        DR_TRY(find_faults(q, from, middle, err));
+        return find_faults(q, middle, upto, err);
     }
     return q->geometry != NULL ? reject_as(q->r, from, MONGODB_BAD_GEOMETRY, err)
                                : mongodb_restorer_reject_taken(
@@ -300,7 +294,7 @@ enum dr_code mongodb_predict_refusals(struct mongodb_restorer *r, struct dr_err 
     }
     (void)bson_iter_init(&it, r->indexes);
     while (rc == DR_OK && r->count > 0 && mongodb_next_document(&it, &index)) {
-        rc = predict_index(r, &index, err);
+        DR_TRY(predict_index(r, &index, err));
     }
     return rc;
 }

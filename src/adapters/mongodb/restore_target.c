@@ -17,14 +17,13 @@ enum dr_code mongodb_describe_batch(const struct mongodb_coll *c, struct dr_batc
             dr_json_push(&key, json_string(c->key[i]));
         }
     }
+    DR_AUTO(json)
     json_t *schema =
         json_pack("{s:s, s:s, s:[{s:s, s:s, s:o, s:[], s:s*}]}", "engine", "mongodb", "encoding",
                   "bson", "tables", "schema", c->database, "table", c->name, "key", key, "columns",
                   "uuid", mongodb_uuid_text(&c->uuid, uuid));
-    char *text = schema == NULL ? NULL : dr_json_text_in_order(schema);
+    DR_AUTO(free) char *text = schema == NULL ? NULL : dr_json_text_in_order(schema);
     batch->schema = text == NULL ? NULL : dr_arena_strdup(batch->arena, text);
-    dr_free(text);
-    json_decref(schema);
     return batch->schema == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
@@ -83,17 +82,17 @@ enum dr_code mongodb_coll_use_renamed(struct mongodb_store *s, const char *ns, c
     }
     /* Names of collections may contain dots, so "a.b" is first looked for in the same database. */
     (void)snprintf(renamed, sizeof renamed, "%s.%s", database, name);
-    enum dr_code rc = mongodb_coll_use(s, renamed, err);
-    if (rc != DR_OK || s->coll.is_there || strchr(name, '.') == NULL) {
-        return rc;
+    DR_TRY(mongodb_coll_use(s, renamed, err));
+    if (s->coll.is_there || strchr(name, '.') == NULL) {
+        return DR_OK;
     }
-    rc = mongodb_coll_use(s, name, err);
-    if (rc == DR_OK && is_built_in(&s->coll)) {
+    DR_TRY(mongodb_coll_use(s, name, err));
+    if (is_built_in(&s->coll)) {
         return dr_fail(err, DR_REFUSED, "--rename-table: the database %s belongs to the server",
                        s->coll.database);
     }
-    return rc != DR_OK || s->coll.is_there || strcmp(s->coll.database, database) == 0
-               ? rc
+    return s->coll.is_there || strcmp(s->coll.database, database) == 0
+               ? DR_OK
                : mongodb_coll_use(s, renamed, err);
 }
 
@@ -138,13 +137,8 @@ enum dr_code mongodb_restorer_aim(struct mongodb_restorer *r, const struct dr_ra
     const json_t *fit = range->restore == NULL ? NULL : range->restore->fit;
     why_not[0] = '\0';
     r->place = place_of(range->collection, fit, r->database);
-    enum dr_code rc = mongodb_node_use(r->s, range->node, err);
-    if (rc == DR_OK) {
-        rc = mongodb_coll_use_renamed(r->s, range->collection, fit, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(mongodb_node_use(r->s, range->node, err));
+    DR_TRY(mongodb_coll_use_renamed(r->s, range->collection, fit, err));
     bool fits =
         r->batch->count > 0 && mongodb_is_measurement(&r->batch->item[0])
             ? c->kind == MONGODB_TIMESERIES
@@ -158,7 +152,7 @@ enum dr_code mongodb_restorer_aim(struct mongodb_restorer *r, const struct dr_ra
                                         .from = range->collection,
                                         .to = c->ns,
                                         .is_settled = true};
-        rc = dr_restore_differ(range->restore, &d, err);
+        DR_TRY(dr_restore_differ(range->restore, &d, err));
     }
-    return rc == DR_OK ? mongodb_read_definition(r->s, &r->listed, &r->indexes, err) : rc;
+    return mongodb_read_definition(r->s, &r->listed, &r->indexes, err);
 }

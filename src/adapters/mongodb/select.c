@@ -68,7 +68,7 @@ enum dr_code mongodb_scope_lacks(struct mongodb_scope *c, const char *field, str
 enum dr_code mongodb_scope_compare(struct mongodb_scope *c, const char *field, json_t *condition,
                                    struct dr_err *err)
 {
-    json_t *no_array = json_pack("{s:{s:s}}", "$not", "$type", "array");
+    DR_AUTO(json) json_t *no_array = json_pack("{s:{s:s}}", "$not", "$type", "array");
     bool is_ok = no_array != NULL && condition != NULL &&
                  (strcmp(field, "_id") == 0 || json_object_update(condition, no_array) == 0) &&
                  json_object_set(c->query, field, condition) == 0;
@@ -79,7 +79,6 @@ enum dr_code mongodb_scope_compare(struct mongodb_scope *c, const char *field, j
                                    err);
     }
     json_decref(condition);
-    json_decref(no_array);
     return rc;
 }
 
@@ -87,20 +86,17 @@ static enum dr_code add_filter(struct selector *w, struct mongodb_scope *c, cons
                                struct dr_err *err)
 {
     struct dr_collection fitted = {.name = w->s->coll.ns};
-    bson_t *unused = NULL;
+    DR_AUTO(bson) bson_t *unused = NULL;
     json_t *query = NULL;
     if (dr_json_get_flag(w->job, "exact_types")) {
         return mongodb_scope_require(c, json_deep_copy(filter), err);
     }
-    enum dr_code rc = mongodb_fit_native(w->s, filter, w->arena, &fitted, &unused, err);
-    bson_destroy(unused);
-    if (rc == DR_OK && fitted.filter_error != NULL) {
-        rc = dr_fail(err, DR_INPUT, "%s: %s", fitted.name, fitted.filter_error);
+    DR_TRY(mongodb_fit_native(w->s, filter, w->arena, &fitted, &unused, err));
+    if (fitted.filter_error != NULL) {
+        return dr_fail(err, DR_INPUT, "%s: %s", fitted.name, fitted.filter_error);
     }
-    if (rc == DR_OK) {
-        rc = dr_json_parse("filter", fitted.filter_text, strlen(fitted.filter_text), &query, err);
-    }
-    return rc == DR_OK ? mongodb_scope_require(c, query, err) : rc;
+    DR_TRY(dr_json_parse("filter", fitted.filter_text, strlen(fitted.filter_text), &query, err));
+    return mongodb_scope_require(c, query, err);
 }
 
 /* ---- the collections ---- */
@@ -117,12 +113,11 @@ static bool is_there(const struct selector *w, const char *name)
 static enum dr_code add_conditions(struct selector *w, struct mongodb_scope *c, struct dr_err *err)
 {
     const json_t *filter = json_object_get(w->job, "filter");
-    enum dr_code rc = DR_OK;
     if (json_object_get(w->job, "tenant_field") != NULL) {
-        rc = mongodb_scope_tenant(c, err);
+        DR_TRY(mongodb_scope_tenant(c, err));
     }
-    if (rc != DR_OK || c->is_left_out) {
-        return rc;
+    if (c->is_left_out) {
+        return DR_OK;
     }
     if (c->is_misfit) {
         dr_copy_text(w->misfit, sizeof w->misfit, w->s->coll.name);
@@ -133,15 +128,15 @@ static enum dr_code add_conditions(struct selector *w, struct mongodb_scope *c, 
      * for a temporary index. */
     const bool is_ranked = w->age != NULL && w->age->newest.count > 0;
     if (w->age != NULL && !is_ranked) {
-        rc = mongodb_scope_age(c, err);
+        DR_TRY(mongodb_scope_age(c, err));
     }
-    if (rc == DR_OK && filter != NULL) {
-        rc = add_filter(w, c, filter, err);
+    if (filter != NULL) {
+        DR_TRY(add_filter(w, c, filter, err));
     }
-    if (rc == DR_OK && is_ranked) {
-        rc = mongodb_scope_newest(c, err);
+    if (is_ranked) {
+        DR_TRY(mongodb_scope_newest(c, err));
     }
-    return rc == DR_OK && is_ranked && w->age->has_limit ? mongodb_scope_age(c, err) : rc;
+    return is_ranked && w->age->has_limit ? mongodb_scope_age(c, err) : DR_OK;
 }
 
 static json_t *shown_query(const struct mongodb_scope *c)
@@ -212,10 +207,7 @@ static enum dr_code visit(struct selector *w, const char *name, bool is_named, s
                                    "chunks go with them",
                                    ns, files);
     }
-    enum dr_code rc = mongodb_coll_use(w->s, ns, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(mongodb_coll_use(w->s, ns, err));
     if (c->is_there && c->kind != MONGODB_VIEW && c->kind != MONGODB_SYSTEM) {
         return choose(w, name, is_named, err);
     }
@@ -235,15 +227,14 @@ static enum dr_code visit(struct selector *w, const char *name, bool is_named, s
 static enum dr_code visit_all(struct selector *w, struct dr_err *err)
 {
     const json_t *named = json_object_get(w->job, "collections");
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(named); i++) {
-        rc = visit(w, json_string_value(json_array_get(named, i)), true, err);
+    for (size_t i = 0; i < json_array_size(named); i++) {
+        DR_TRY(visit(w, json_string_value(json_array_get(named, i)), true, err));
     }
-    for (char **name = w->names; rc == DR_OK && named == NULL && *name != NULL; name++) {
-        rc = visit(w, *name, false, err);
+    for (char **name = w->names; named == NULL && *name != NULL; name++) {
+        DR_TRY(visit(w, *name, false, err));
     }
-    if (rc != DR_OK || w->fitting > 0) {
-        return rc;
+    if (w->fitting > 0) {
+        return DR_OK;
     }
     if (w->misfit[0] == '\0') {
         return dr_fail(err, DR_REFUSED, "%s: no collection has the field %s; check the name",
@@ -319,10 +310,9 @@ enum dr_code mongodb_selection_use(const struct mongodb_store *s, const json_t *
 {
     const json_t *query = json_object_get(json_object_get(selection, "queries"), s->coll.name);
     const json_t *facts = json_object_get(json_object_get(selection, "facts"), s->coll.name);
-    char *text = dr_json_text_in_order(query);
+    DR_AUTO(free) char *text = dr_json_text_in_order(query);
     c->filter_text = text == NULL ? NULL : dr_arena_strdup(a, text);
     c->has_reference = json_object_get(facts, "chunks_of") != NULL;
-    dr_free(text);
     return c->filter_text == NULL ? dr_fail_nomem(err)
                                   : mongodb_filter_from_json(query, query_out, err);
 }

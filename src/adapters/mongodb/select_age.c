@@ -185,25 +185,25 @@ static enum dr_code add_tenants(struct mongodb_scope *c, enum dr_time_type type,
     struct mongodb_sample sample;
     struct mongodb_scope part = {0};
     bool can_match = false;
-    enum dr_code rc = mongodb_sample_field(c->s, age->tenant, c->now_s, &sample, err);
+    DR_TRY(mongodb_sample_field(c->s, age->tenant, c->now_s, &sample, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || (rc = mongodb_warn_of_spellings(c, &sample, err)) != DR_OK) {
         return rc;
     }
     json_t *all = json_array();
     json_t *branches = json_pack("[{s:{s:[]}}]", age->tenant, "$in"); /* $or must not be empty */
     for (size_t g = 0; rc == DR_OK && g < age->group_count; g++) {
-        json_t *values = json_array();
+        DR_AUTO(json) json_t *values = json_array();
         for (size_t i = 0; rc == DR_OK && i < age->group[g].count; i++) {
             uint32_t fitting = 0;
+            DR_AUTO(json)
             json_t *forms = mongodb_tenant_values(age->group[g].tenant[i], &sample, &fitting);
             rc = json_array_extend(values, forms) == 0 && json_array_extend(all, forms) == 0
                      ? DR_OK
                      : dr_fail_nomem(err);
             can_match = can_match || fitting > 0;
-            json_decref(forms);
         }
         add_branch(age, type, age->group[g].span, "$in", values, &branches);
-        json_decref(values);
     }
     add_branch(age, type, age->span, "$nin", all, &branches);
     json_decref(all);
@@ -237,18 +237,16 @@ static enum dr_code add_range(struct mongodb_scope *c, enum dr_time_type type, s
     const int64_t cutoff_s = age->cutoff < 0 ? 0 : age->cutoff / DR_SECOND_MS;
     const int64_t slack_s = type == DR_TIME_TEXT ? 2 * DAY_S : 0; /* for its offset */
     json_t *earlier = json_object_get(c->query, age->column);
-    enum dr_code rc = earlier == NULL
-                          ? DR_OK
-                          : mongodb_scope_require(c, json_pack("{s:O}", age->column, earlier), err);
-    if (rc == DR_OK) {
-        rc = mongodb_scope_compare(c, age->column,
-                                   json_pack("{s:o, s:o}", "$gte",
-                                             time_json(type, first_s(age, type)), "$lt",
-                                             time_json(type, cutoff_s + slack_s)),
-                                   err);
+    if (earlier != NULL) {
+        DR_TRY(mongodb_scope_require(c, json_pack("{s:O}", age->column, earlier), err));
     }
-    if (rc != DR_OK || (age->group_count == 0 && type != DR_TIME_TEXT)) {
-        return rc;
+    DR_TRY(
+        mongodb_scope_compare(c, age->column,
+                              json_pack("{s:o, s:o}", "$gte", time_json(type, first_s(age, type)),
+                                        "$lt", time_json(type, cutoff_s + slack_s)),
+                              err));
+    if (age->group_count == 0 && type != DR_TIME_TEXT) {
+        return DR_OK;
     }
     return age->group_count > 0 ? add_tenants(c, type, err)
                                 : mongodb_scope_require(c, query_before(age, type, cutoff_s), err);
@@ -288,20 +286,13 @@ enum dr_code mongodb_scope_age(struct mongodb_scope *c, struct dr_err *err)
 {
     struct mongodb_sample sample;
     enum dr_time_type type = DR_TIME_UNKNOWN;
-    enum dr_code rc = mongodb_sample_field(c->s, c->age->column, c->now_s, &sample, err);
-    if (rc == DR_OK && sample.is_partial && dr_json_get_flag(c->job, "is_policy") &&
+    DR_TRY(mongodb_sample_field(c->s, c->age->column, c->now_s, &sample, err));
+    if (sample.is_partial && dr_json_get_flag(c->job, "is_policy") &&
         (dr_json_get_flag(c->job, "allow_scan") || dr_json_get_flag(c->job, "temp_index"))) {
-        rc = mongodb_search_field(c->s, c->age->column, c->now_s, &sample, err);
+        DR_TRY(mongodb_search_field(c->s, c->age->column, c->now_s, &sample, err));
     }
-    if (rc == DR_OK) {
-        rc = settle(c, &sample, &type, err);
-    }
-    if (rc == DR_OK) {
-        rc = add_range(c, type, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(settle(c, &sample, &type, err));
+    DR_TRY(add_range(c, type, err));
     const char *words = dr_time_type_words(type);
     if (type == DR_TIME_TEXT) {
         words = dr_age_zone_words(c->age, words, dr_age_offset_here_s(c->age->now), c->arena);

@@ -57,7 +57,7 @@ static void find_oldest(struct mongodb_store *s, struct dr_age *age, enum dr_tim
                         const bson_t *query)
 {
     struct dr_err ignored = {0};
-    bson_t *doc = NULL;
+    DR_AUTO(bson) bson_t *doc = NULL;
     bson_iter_t v;
     bson_t *opts = BCON_NEW("sort", "{", age->column, BCON_INT32(1), "}", "maxTimeMS",
                             BCON_INT32(OLDEST_MS_MAX));
@@ -66,7 +66,6 @@ static void find_oldest(struct mongodb_store *s, struct dr_age *age, enum dr_tim
         doc != NULL && mongodb_find_path(doc, age->column, &v)) {
         dr_age_note_oldest(age, time_of(age, type, &v), span_of(age, doc));
     }
-    bson_destroy(doc);
     bson_destroy(opts);
 }
 
@@ -117,19 +116,18 @@ enum dr_code mongodb_selection_measure(struct mongodb_store *s, const json_t *se
     if (json_object_get(facts, "where") == NULL) { /* the chunks of files */
         return DR_OK;
     }
-    enum dr_code rc = dr_age_of_job(json_object_get(selection, "job"), a, &age, err);
-    if (rc != DR_OK || age == NULL) {
-        return rc;
+    DR_TRY(dr_age_of_job(json_object_get(selection, "job"), a, &age, err));
+    if (age == NULL) {
+        return DR_OK;
     }
     dr_age_fix(age, dr_json_get_integer(selection, "now_ms"), 0);
-    bson_t *unheld = bson_copy(query);
-    rc = mongodb_legal_narrow(s, s->coll.ns, &unheld, err);
+    DR_AUTO(bson) bson_t *unheld = bson_copy(query);
+    enum dr_code rc = mongodb_legal_narrow(s, s->coll.ns, &unheld, err);
     if (rc == DR_OK && age->newest.count > 0) {
         rc = correct_counts(s, age, facts, query, unheld, use, c, err);
     } else if (rc == DR_OK && use->matched > 0 && (use->has_index || may_scan)) {
         find_oldest(s, age, dr_json_get_integer(facts, "type"), unheld);
     }
-    bson_destroy(unheld);
     json_t *found = json_pack("{s:I, s:I}", "oldest_ms", (json_int_t)age->oldest_overdue,
                               "overdue_s", (json_int_t)age->overdue_s);
     return json_object_update_new(facts, found) != 0 && rc == DR_OK ? dr_fail_nomem(err) : rc;

@@ -60,6 +60,7 @@ static enum dr_code count_values(struct mongodb_store *s, bson_t *first, const c
     bson_t reply, doc;
     bson_iter_t it, v;
     (void)snprintf(path, sizeof path, "$%s", field);
+    DR_AUTO(bson)
     bson_t *value =
         BCON_NEW("$switch", "{", "branches", "[", "{", "case", "{", "$isArray", BCON_UTF8(path),
                  "}", "then", "[", "]", "}", "{", "case", "{", "$eq", "[", "{", "$type",
@@ -67,6 +68,7 @@ static enum dr_code count_values(struct mongodb_store *s, bson_t *first, const c
                  BCON_UTF8(path), BCON_INT32(0), BCON_INT32(TEXT_CHARACTERS), "]", "}", "}", "{",
                  "case", "{", "$eq", "[", "{", "$type", BCON_UTF8(path), "}", "object", "]", "}",
                  "then", BCON_BOOL(true), "}", "]", "default", BCON_UTF8(path), "}");
+    DR_AUTO(bson)
     bson_t *command =
         BCON_NEW("aggregate", BCON_UTF8(s->coll.name), "pipeline", "[", BCON_DOCUMENT(first), "{",
                  "$match", "{", field, "{", "$ne", BCON_NULL, "}", "}", "}", "{", "$limit",
@@ -87,8 +89,6 @@ static enum dr_code count_values(struct mongodb_store *s, bson_t *first, const c
         }
     }
     bson_destroy(&reply);
-    bson_destroy(command);
-    bson_destroy(value);
     bson_destroy(first);
     return rc;
 }
@@ -97,13 +97,12 @@ static enum dr_code has_more_than(struct mongodb_store *s, int32_t count, bool *
                                   struct dr_err *err)
 {
     bson_t all = BSON_INITIALIZER;
-    bson_t *found = NULL;
+    DR_AUTO(bson) bson_t *found = NULL;
+    DR_AUTO(bson)
     bson_t *opts =
         BCON_NEW("skip", BCON_INT64(count), "projection", "{", "_id", BCON_INT32(1), "}");
     enum dr_code rc = mongodb_find_one(s, s->coll.database, s->coll.name, &all, opts, &found, err);
     *has_out = found != NULL;
-    bson_destroy(found);
-    bson_destroy(opts);
     return rc;
 }
 
@@ -128,34 +127,30 @@ enum dr_code mongodb_sample_field(struct mongodb_store *s, const char *field, in
 {
     bool has_index = false;
     *out = (struct mongodb_sample){0};
-    enum dr_code rc =
-        count_values(s, BCON_NEW("$sample", "{", "size", BCON_INT32(SAMPLE_DOCUMENTS), "}"), field,
-                     now_s, out, err);
-    if (rc != DR_OK || out->total > 0) {
-        return rc;
+    DR_TRY(count_values(s, BCON_NEW("$sample", "{", "size", BCON_INT32(SAMPLE_DOCUMENTS), "}"),
+                        field, now_s, out, err));
+    if (out->total > 0) {
+        return DR_OK;
     }
-    rc = mongodb_is_empty(s, &out->is_empty, err);
-    if (rc != DR_OK || out->is_empty) {
-        return rc;
+    DR_TRY(mongodb_is_empty(s, &out->is_empty, err));
+    if (out->is_empty) {
+        return DR_OK;
     }
-    rc = mongodb_is_indexed(s, field, &has_index, err);
-    if (rc == DR_OK) {
-        rc = count_values(s,
-                          has_index ? BCON_NEW("$match", "{", "}")
-                                    : BCON_NEW("$limit", BCON_INT32(SEARCH_DOCUMENTS)),
-                          field, now_s, out, err);
-    }
-    return rc == DR_OK && out->total == 0 && !has_index
-               ? has_more_than(s, SEARCH_DOCUMENTS, &out->is_partial, err)
-               : rc;
+    DR_TRY(mongodb_is_indexed(s, field, &has_index, err));
+    DR_TRY(count_values(s,
+                        has_index ? BCON_NEW("$match", "{", "}")
+                                  : BCON_NEW("$limit", BCON_INT32(SEARCH_DOCUMENTS)),
+                        field, now_s, out, err));
+    return out->total == 0 && !has_index ? has_more_than(s, SEARCH_DOCUMENTS, &out->is_partial, err)
+                                         : DR_OK;
 }
 
 enum dr_code mongodb_search_field(struct mongodb_store *s, const char *field, int64_t now_s,
                                   struct mongodb_sample *sample, struct dr_err *err)
 {
-    bson_t *found = NULL;
+    DR_AUTO(bson) bson_t *found = NULL;
     bson_iter_t v;
-    bson_t *query = BCON_NEW(field, "{", "$ne", BCON_NULL, "}");
+    DR_AUTO(bson) bson_t *query = BCON_NEW(field, "{", "$ne", BCON_NULL, "}");
     enum dr_code rc =
         s->coll.kind == MONGODB_TIMESERIES
             ? mongodb_find_one(s, s->coll.database, s->coll.name, query, NULL, &found, err)
@@ -166,8 +161,6 @@ enum dr_code mongodb_search_field(struct mongodb_store *s, const char *field, in
             ->count[mongodb_find_path(found, field, &v) ? shape_of(&v, now_s) : MONGODB_IS_ARRAY]++;
         sample->total++;
     }
-    bson_destroy(found);
-    bson_destroy(query);
     return rc;
 }
 

@@ -93,10 +93,11 @@ enum dr_code mongodb_scope_tenant(struct mongodb_scope *c, struct dr_err *err)
     uint32_t fitting = 0;
     const char *field = dr_json_get_text(c->job, "tenant_field");
     const char *text = dr_json_get_text(c->job, "tenant");
-    enum dr_code rc = mongodb_sample_field(c->s, field, c->now_s, &sample, err);
-    if (rc == DR_OK && sample.is_partial && dr_json_get_flag(c->job, "allow_scan")) {
-        rc = mongodb_search_field(c->s, field, c->now_s, &sample, err);
+    DR_TRY(mongodb_sample_field(c->s, field, c->now_s, &sample, err));
+    if (sample.is_partial && dr_json_get_flag(c->job, "allow_scan")) {
+        DR_TRY(mongodb_search_field(c->s, field, c->now_s, &sample, err));
     }
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || (rc = mongodb_warn_of_spellings(c, &sample, err)) != DR_OK) {
         return rc;
     }

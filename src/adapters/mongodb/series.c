@@ -46,10 +46,7 @@ enum dr_code mongodb_series_create(struct mongodb_store *s, const struct dr_batc
     }
     t->s = s;
     t->batch = batch;
-    enum dr_code rc = mongodb_read_definition(s, &t->listed, NULL, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(mongodb_read_definition(s, &t->listed, NULL, err));
     t->time_field = mongodb_text(t->listed, "options.timeseries.timeField");
     t->meta_field = mongodb_text(t->listed, "options.timeseries.metaField");
     return t->time_field[0] != '\0'
@@ -134,7 +131,7 @@ enum dr_code mongodb_series_look(struct mongodb_series *t, struct dr_err *err)
     const struct mongodb_coll *c = &t->s->coll;
     const bson_t *doc = NULL, *reply = NULL;
     bson_error_t e;
-    bson_t *opts = BCON_NEW("readConcern", "{", "level", "local", "}");
+    DR_AUTO(bson) bson_t *opts = BCON_NEW("readConcern", "{", "level", "local", "}");
     mongodb_series_append_collation(t, opts);
     forget_found(t);
     mongoc_read_prefs_t *primary = mongoc_read_prefs_new(MONGOC_READ_PRIMARY);
@@ -149,7 +146,6 @@ enum dr_code mongodb_series_look(struct mongodb_series *t, struct dr_err *err)
     mongoc_cursor_destroy(cursor);
     mongoc_collection_destroy(series);
     mongoc_read_prefs_destroy(primary);
-    bson_destroy(opts);
     return rc;
 }
 
@@ -280,9 +276,7 @@ static enum dr_code set_key(const struct mongodb_series *t, struct dr_batch *bat
 static enum dr_code number_copies(struct mongodb_series *t, struct dr_batch *batch,
                                   struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (const struct mongodb_measurement *m = t->item; rc == DR_OK && m < t->item + t->count;
-         m++) {
+    for (const struct mongodb_measurement *m = t->item; m < t->item + t->count; m++) {
         struct mongodb_measurement other;
         int64_t ms = 0;
         uint32_t copy = m->copies;
@@ -290,9 +284,9 @@ static enum dr_code number_copies(struct mongodb_series *t, struct dr_batch *bat
             copy -= read_key(&batch->item[i], &other, &ms) &&
                     memcmp(other.hash, m->hash, sizeof m->hash) == 0;
         }
-        rc = copy > 1 ? set_key(t, batch, m->at, copy, err) : DR_OK;
+        DR_TRY(copy > 1 ? set_key(t, batch, m->at, copy, err) : DR_OK);
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code mongodb_series_name(struct mongodb_store *s, struct dr_batch *batch, bool keeps_values,

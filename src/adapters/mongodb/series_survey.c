@@ -8,13 +8,13 @@ static enum dr_code count(struct mongodb_store *s, const bson_t *query, uint64_t
 {
     bson_t reply;
     double n = 0;
+    DR_AUTO(bson)
     bson_t *command =
         BCON_NEW("aggregate", BCON_UTF8(s->coll.name), "pipeline", "[", "{", "$match",
                  BCON_DOCUMENT(query), "}", "{", "$count", "n", "}", "]", "cursor", "{", "}");
     enum dr_code rc =
         mongodb_run(s, s->coll.database, command, false, false, &reply, "count measurements", err);
     *out = rc == DR_OK && mongodb_number(&reply, "cursor.firstBatch.0.n", &n) ? (uint64_t)n : 0;
-    bson_destroy(command);
     bson_destroy(&reply);
     return rc;
 }
@@ -28,6 +28,6 @@ enum dr_code mongodb_series_count(struct mongodb_store *s, const bson_t *query,
         .use = MONGODB_USE_SCAN,
         .why = "a time series: the server skips buckets by time and meta value"};
     to->is_counted = true;
-    enum dr_code rc = count(s, &all, &to->rows_total, err);
-    return rc != DR_OK || query == NULL ? rc : count(s, query, &use->matched, err);
+    DR_TRY(count(s, &all, &to->rows_total, err));
+    return query == NULL ? DR_OK : count(s, query, &use->matched, err);
 }

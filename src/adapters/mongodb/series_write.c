@@ -16,8 +16,8 @@ static bool is_there(const struct mongodb_measurement *m)
 static enum dr_code use_series(struct mongodb_store *s, const struct dr_range *range,
                                struct dr_err *err)
 {
-    enum dr_code rc = mongodb_node_use(s, range->node, err);
-    return rc == DR_OK ? mongodb_coll_use(s, range->collection, err) : rc;
+    DR_TRY(mongodb_node_use(s, range->node, err));
+    return mongodb_coll_use(s, range->collection, err);
 }
 
 /* Takes the command, and adds the reply's count to *count. */
@@ -43,11 +43,11 @@ static enum dr_code send_write(struct mongodb_store *s, bson_t *command, uint64_
 static enum dr_code send_delete(const struct mongodb_series *t, const bson_t *query, int32_t limit,
                                 uint64_t *erased, struct dr_err *err)
 {
+    DR_AUTO(bson)
     bson_t *statement = BCON_NEW("q", BCON_DOCUMENT(query), "limit", BCON_INT32(limit));
     mongodb_series_append_collation(t, statement);
     bson_t *command = BCON_NEW("delete", BCON_UTF8(t->s->coll.name), "deletes", "[",
                                BCON_DOCUMENT(statement), "]");
-    bson_destroy(statement);
     return send_write(t->s, command, erased, err);
 }
 
@@ -90,13 +90,12 @@ static enum dr_code delete_one(const struct mongodb_series *t, const bson_t *doc
             is_ok = require_field(t, doc, bson_iter_key(&it), &list);
         }
     }
-    bson_t *query = BCON_NEW("$and", BCON_ARRAY(&list));
+    DR_AUTO(bson) bson_t *query = BCON_NEW("$and", BCON_ARRAY(&list));
     enum dr_code rc = is_ok ? send_delete(t, query, 1, erased, err)
                             : dr_fail(err, DR_UNSUPPORTED,
                                       "%s: measurements with the same time and _id cannot be told "
                                       "apart, because a field's name has a dot or begins with $",
                                       t->s->coll.ns);
-    bson_destroy(query);
     bson_destroy(&list);
     return rc;
 }
@@ -114,25 +113,26 @@ static enum dr_code erase_slice(struct mongodb_series *t, uint64_t *erased, stru
             rc = delete_one(t, t->item[k].found, erased, err);
         }
     }
-    if (rc == DR_OK && present > 0 && t->other_fields == NULL) {
-        rc = send_delete(t, t->query, 0, erased, err);
+    DR_TRY(rc);
+    if (present > 0 && t->other_fields == NULL) {
+        DR_TRY(send_delete(t, t->query, 0, erased, err));
     }
-    if (rc == DR_OK && *erased - before > present) {
+    if (*erased - before > present) {
         return dr_fail(err, DR_CORRUPT,
                        "%s: a delete also took measurements that were just written with the time "
                        "and _id of others; check the collection before retrying",
                        t->s->coll.ns);
     }
     bool is_short = *erased - before < present;
-    if (rc == DR_OK && is_short) {
-        rc = mongodb_series_look(t, err);
+    if (is_short) {
+        DR_TRY(mongodb_series_look(t, err));
     }
-    for (uint32_t k = 0; rc == DR_OK && k < t->count; k++) {
+    for (uint32_t k = 0; k < t->count; k++) {
         bool is_left = is_short && is_there(&t->item[k]);
         t->batch->item[t->item[k].at].has_stayed = is_left || !was_there[k];
         *(is_left ? &tally->changed : was_there[k] ? &tally->erased : &tally->absent) += 1;
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code mongodb_series_erase(struct mongodb_store *s, const struct dr_range *range,

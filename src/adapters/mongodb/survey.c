@@ -217,14 +217,13 @@ static enum dr_code read_stats(struct work *w, uint64_t *rows, uint64_t *bytes, 
     struct mongodb_store *s = w->s;
     bson_t reply;
     double n = 0;
-    bson_t *command = BCON_NEW("collStats", BCON_UTF8(s->coll.name));
+    DR_AUTO(bson) bson_t *command = BCON_NEW("collStats", BCON_UTF8(s->coll.name));
     enum dr_code rc =
         mongodb_run(s, s->coll.database, command, false, false, &reply, "collStats", err);
     *rows = rc == DR_OK && mongodb_number(&reply, "count", &n) && n > 0 ? (uint64_t)n : 0;
     *bytes = rc == DR_OK && mongodb_number(&reply, "size", &n) && n > 0 ? (uint64_t)n : 0;
     w->storage_bytes = mongodb_number(&reply, "storageSize", &n) && n > 0 ? (uint64_t)n : 0;
     w->storage_bytes += mongodb_number(&reply, "totalIndexSize", &n) && n > 0 ? (uint64_t)n : 0;
-    bson_destroy(command);
     bson_destroy(&reply);
     return rc;
 }
@@ -307,10 +306,7 @@ static enum dr_code fill_sharded(struct work *w, const struct mongodb_use *use, 
             return dr_fail_nomem(err);
         }
     }
-    enum dr_code rc = mongodb_survey_chunks(w->s, &wish, w->survey->arena, to, warning, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(mongodb_survey_chunks(w->s, &wish, w->survey->arena, to, warning, err));
     if (w->may_drop && to->chunk_count > MONGODB_PLACED_CHUNKS_MAX) {
         add_warning(warning, "it has too many chunks for a rollback to restore chunks and zones");
     }
@@ -322,9 +318,11 @@ static enum dr_code fill_sharded(struct work *w, const struct mongodb_use *use, 
         one.rows = use != NULL ? use->matched : to->rows_total;
         one.is_rows_known = use != NULL ? use->sampled == 0 : to->rows_total > 0;
         to->chunk = dr_arena_memdup(w->survey->arena, &one, sizeof one);
-        rc = to->chunk == NULL ? dr_fail_nomem(err) : DR_OK;
+        if (to->chunk == NULL) {
+            return dr_fail_nomem(err);
+        }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- one collection ---- */
@@ -363,15 +361,12 @@ static enum dr_code fit_query(struct work *w, struct dr_collection *to, struct d
 {
     struct dr_arena *a = w->survey->arena;
     bson_t *query = NULL;
-    enum dr_code rc =
-        w->selection != NULL ? mongodb_selection_use(w->s, w->selection, a, to, &query, err)
-        : w->neutral != NULL ? mongodb_fit_neutral(w->s, w->neutral, a, to, &query, err)
-                             : mongodb_fit_native(w->s, w->native, a, to, &query, err);
-    if (rc == DR_OK) {
-        bson_destroy(w->fitted);
-        w->query = w->fitted = query;
-    }
-    return rc;
+    DR_TRY(w->selection != NULL ? mongodb_selection_use(w->s, w->selection, a, to, &query, err)
+           : w->neutral != NULL ? mongodb_fit_neutral(w->s, w->neutral, a, to, &query, err)
+                                : mongodb_fit_native(w->s, w->native, a, to, &query, err));
+    bson_destroy(w->fitted);
+    w->query = w->fitted = query;
+    return DR_OK;
 }
 
 static enum dr_code fill_rows(struct work *w, const bson_t *listed, const bson_t *indexes,
@@ -469,7 +464,7 @@ static enum dr_code fill_texts(struct work *w, const bson_t *listed, const bson_
     bool with_layout = w->may_drop && to->chunk_count <= MONGODB_PLACED_CHUNKS_MAX;
     enum dr_code rc =
         mongodb_create_text(w->s, listed, indexes, with_layout, a, &to->create_text, err);
-    struct dr_str fingerprints = {0};
+    DR_AUTO(str) struct dr_str fingerprints = {0};
     if (w->may_drop && w->is_undoable) {
         mongodb_print_fingerprints(c, listed, indexes, &fingerprints);
     }
@@ -478,7 +473,6 @@ static enum dr_code fill_texts(struct work *w, const bson_t *listed, const bson_
                                           .table = c->name,
                                           .statement = fingerprints.data};
     to->drop_text = fingerprints.is_short ? NULL : dr_store_command_text(&drop, a);
-    dr_str_fini(&fingerprints);
     return rc == DR_OK && to->drop_text == NULL ? dr_fail_nomem(err) : rc;
 }
 
@@ -486,16 +480,9 @@ static enum dr_code fill_contents(struct work *w, const bson_t *listed, bson_t *
                                   struct mongodb_use *use, struct dr_collection *to,
                                   struct dr_str *warning, struct dr_err *err)
 {
-    enum dr_code rc = mongodb_read_indexes(w->s, indexes, err);
-    if (rc == DR_OK) {
-        rc = fill_rows(w, listed, indexes, use, to, warning, err);
-    }
-    if (rc == DR_OK) {
-        rc = fill_indexes(w, indexes, to, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(mongodb_read_indexes(w->s, indexes, err));
+    DR_TRY(fill_rows(w, listed, indexes, use, to, warning, err));
+    DR_TRY(fill_indexes(w, indexes, to, err));
     add_warning(warning, dr_str_text(&w->unreadable));
     dr_str_clear(&w->unreadable);
     return fill_texts(w, listed, indexes, to, err);
@@ -507,14 +494,13 @@ static enum dr_code survey_one(struct work *w, const bson_t *listed, struct dr_c
     struct mongodb_store *s = w->s;
     struct dr_arena *a = w->survey->arena;
     struct mongodb_use use = {0};
-    struct dr_str warning;
+    DR_AUTO(str) struct dr_str warning = {0};
     bson_t indexes = BSON_INITIALIZER;
     bool is_series = s->coll.kind == MONGODB_TIMESERIES && w->takes_series &&
                      mongodb_dialect(s)->deletes_from_time_series;
     bool has_documents = is_series || s->coll.kind == MONGODB_PLAIN ||
                          s->coll.kind == MONGODB_SHARDED || s->coll.kind == MONGODB_CAPPED;
     enum dr_code rc = DR_OK;
-    dr_str_init(&warning);
     *to = (struct dr_collection){.epoch = s->coll.epoch,
                                  .is_view = s->coll.kind == MONGODB_VIEW ||
                                             (s->coll.kind == MONGODB_TIMESERIES && !is_series),
@@ -542,7 +528,6 @@ static enum dr_code survey_one(struct work *w, const bson_t *listed, struct dr_c
         rc = dr_fail_nomem(err);
     }
     bson_destroy(&indexes);
-    dr_str_fini(&warning);
     return rc;
 }
 
@@ -562,8 +547,8 @@ static enum dr_code survey_all(struct work *w, struct dr_err *err)
         if (bytes < 0 || (size_t)bytes >= sizeof ns) {
             return dr_fail(err, DR_UNSUPPORTED, "mongodb: a collection's name is too long");
         }
-        rc = mongodb_coll_use(w->s, ns, err);
-        if (rc == DR_OK && w->s->coll.is_there) {
+        DR_TRY(mongodb_coll_use(w->s, ns, err));
+        if (w->s->coll.is_there) {
             rc =
                 survey_one(w, w->listed[i].doc, &survey->collection[survey->collection_count], err);
             survey->collection_count++;
@@ -577,10 +562,7 @@ static enum dr_code survey_all(struct work *w, struct dr_err *err)
 static enum dr_code fill_nodes(struct work *w, struct dr_err *err)
 {
     struct mongodb_store *s = w->s;
-    enum dr_code rc = mongodb_learn_shards(s, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(mongodb_learn_shards(s, err));
     w->survey->node = dr_arena_alloc(w->survey->arena, (s->shard_count + 1) * sizeof(char *));
     for (uint32_t i = 0; w->survey->node != NULL && i < s->shard_count; i++) {
         struct dr_health unused = {.is_ok = true};
@@ -614,13 +596,12 @@ static bool holds_data(const struct dr_survey *survey, const char *shard)
 
 static enum dr_code check_concerns(struct work *w, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < w->s->shard_count; i++) {
+    for (uint32_t i = 0; i < w->s->shard_count; i++) {
         if (holds_data(w->survey, w->s->shard[i].name)) {
-            rc = mongodb_check_concern(w->s, &w->s->shard[i], err);
+            DR_TRY(mongodb_check_concern(w->s, &w->s->shard[i], err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code note_move(void *arg, const struct mongodb_move *move, struct dr_err *err)
@@ -636,20 +617,19 @@ static enum dr_code read_balancer(struct work *w, json_t **out, struct dr_err *e
     struct dr_err own = {0};
     char note[256];
     bson_t reply = BSON_INITIALIZER;
-    json_t *moving = json_array();
+    DR_AUTO(json) json_t *moving = json_array();
     enum dr_code rc = moving == NULL ? dr_fail_nomem(err) : DR_OK;
     *out = NULL;
     if (rc == DR_OK) {
         rc = mongodb_each_move(w->s, note_move, moving, note, sizeof note, err);
     }
     if (rc == DR_OK && w->s->is_router) {
-        bson_t *command = BCON_NEW("balancerStatus", BCON_INT32(1));
+        DR_AUTO(bson) bson_t *command = BCON_NEW("balancerStatus", BCON_INT32(1));
         bson_destroy(&reply);
         if (mongodb_run(w->s, "admin", command, false, false, &reply, "balancerStatus", &own) !=
             DR_OK) {
             bson_reinit(&reply);
         }
-        bson_destroy(command);
     }
     if (rc == DR_OK) {
         const char *mode = mongodb_text(&reply, "mode");
@@ -666,12 +646,12 @@ static enum dr_code read_balancer(struct work *w, json_t **out, struct dr_err *e
                  : DR_OK;
     }
     bson_destroy(&reply);
-    json_decref(moving);
     return rc;
 }
 
 static enum dr_code finish_extra(struct work *w, json_t *balancer, struct dr_err *err)
 {
+    DR_AUTO(json)
     json_t *extra = json_pack("{s:s, s:i, s:b, s:O, s:O}", "version", w->s->version, "wire",
                               w->s->wire, "is_router", (int)w->s->is_router, "balancer", balancer,
                               "collections", w->collections);
@@ -690,10 +670,8 @@ static enum dr_code finish_extra(struct work *w, json_t *balancer, struct dr_err
         is_ok =
             is_ok && json_object_set_new(all, shard->name, json_string(shard->why_unreadable)) == 0;
     }
-    char *text = is_ok ? dr_json_text(extra) : NULL;
+    DR_AUTO(free) char *text = is_ok ? dr_json_text(extra) : NULL;
     w->survey->extra = text == NULL ? NULL : dr_arena_strdup(w->survey->arena, text);
-    dr_free(text);
-    json_decref(extra);
     return w->survey->extra == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
@@ -701,7 +679,7 @@ static enum dr_code run_survey(struct work *w, struct dr_err *err)
 {
     static enum dr_code (*const stages[])(struct work *, struct dr_err *) = {
         fill_nodes, list_collections, survey_all, check_concerns};
-    json_t *balancer = NULL;
+    DR_AUTO(json) json_t *balancer = NULL;
     w->s->is_planning = true;
     dr_str_init(&w->unreadable);
     w->collections = json_object();
@@ -720,33 +698,29 @@ static enum dr_code run_survey(struct work *w, struct dr_err *err)
     dr_free(w->listed);
     dr_str_fini(&w->unreadable);
     json_decref(w->collections);
-    json_decref(balancer);
     return rc;
 }
 
 enum dr_code mongodb_survey(void *impl, const char *database, const struct dr_filter *filter,
                             struct dr_survey *survey, struct dr_err *err)
 {
-    bson_t *query = NULL;
+    DR_AUTO(bson) bson_t *query = NULL;
     struct work w = {.s = impl,
                      .survey = survey,
                      .neutral = filter,
                      .wants_sizes = true,
                      .may_drop = filter == NULL};
-    enum dr_code rc = DR_OK;
     if (survey->database == NULL) {
         survey->database = dr_arena_strdup(survey->arena, database);
-        rc = survey->database == NULL ? dr_fail_nomem(err) : DR_OK;
+        if (survey->database == NULL) {
+            return dr_fail_nomem(err);
+        }
     }
-    if (rc == DR_OK && filter != NULL) {
-        rc = mongodb_query_from_filter(filter, &query, err);
+    if (filter != NULL) {
+        DR_TRY(mongodb_query_from_filter(filter, &query, err));
     }
     w.query = query;
-    if (rc == DR_OK) {
-        rc = run_survey(&w, err);
-    }
-    bson_destroy(query);
-    return rc;
+    return run_survey(&w, err);
 }
 
 enum dr_code mongodb_survey_spec(void *impl, const char *spec, struct dr_survey *survey,
@@ -754,8 +728,8 @@ enum dr_code mongodb_survey_spec(void *impl, const char *spec, struct dr_survey 
 {
     struct work w = {.s = impl, .survey = survey};
     const struct dr_range whole = {.spec = spec};
-    json_t *job = NULL;
-    json_t *completed = json_object();
+    DR_AUTO(json) json_t *job = NULL;
+    DR_AUTO(json) json_t *completed = json_object();
     enum dr_code rc = completed == NULL ? dr_fail_nomem(err)
                                         : dr_json_parse("job", spec, strlen(spec), &job, err);
     if (rc == DR_OK) {
@@ -781,8 +755,6 @@ enum dr_code mongodb_survey_spec(void *impl, const char *spec, struct dr_survey 
     if (rc == DR_OK) {
         rc = run_survey(&w, err);
     }
-    json_decref(job);
-    json_decref(completed);
     json_decref(w.selection);
     return rc;
 }

@@ -60,10 +60,7 @@ static enum dr_code take_chunk(void *arg, const bson_t *doc, struct dr_err *err)
         !mongodb_chunk_can_match(c, t->wish->query, t->wish->has_collation, doc)) {
         return DR_OK;
     }
-    enum dr_code rc = grow(t, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(grow(t, err));
     struct dr_chunk *to = &t->chunk[t->count];
     *to = (struct dr_chunk){.node = node_name(t, mongodb_text(doc, "shard"))};
     if (to->node == NULL) {
@@ -73,7 +70,7 @@ static enum dr_code take_chunk(void *arg, const bson_t *doc, struct dr_err *err)
         !mongodb_document(doc, "max", &max)) {
         return dr_fail(err, DR_CORRUPT, "mongodb: %s: a chunk without shard or bounds", c->ns);
     }
-    rc = mongodb_bound_from(&min, c, t->a, &to->from, err);
+    enum dr_code rc = mongodb_bound_from(&min, c, t->a, &to->from, err);
     if (rc == DR_OK) {
         rc = mongodb_bound_from(&max, c, t->a, &to->upto, err);
     }

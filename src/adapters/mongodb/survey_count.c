@@ -30,6 +30,7 @@ static enum dr_code aggregate(struct mongodb_store *s, bson_t *stages, const bso
     uint32_t at = bson_count_keys(stages);
     BCON_APPEND(stages, place[at], "{", "$match", BCON_DOCUMENT(query), "}", place[at + 1],
                 BCON_DOCUMENT(last));
+    DR_AUTO(bson)
     bson_t *command = BCON_NEW("aggregate", BCON_UTF8(s->coll.name), "pipeline", BCON_ARRAY(stages),
                                "cursor", "{", "}");
     if (is_as_walked) {
@@ -37,7 +38,6 @@ static enum dr_code aggregate(struct mongodb_store *s, bson_t *stages, const bso
     }
     enum dr_code rc = mongodb_run(s, s->coll.database, command, false, false, reply,
                                   "see what the filter matches", err);
-    bson_destroy(command);
     bson_destroy(stages);
     bson_destroy(last);
     return rc;
@@ -107,25 +107,26 @@ static enum dr_code search(struct mongodb_store *s, const bson_t *query, const b
 enum dr_code mongodb_find_match(struct mongodb_store *s, const bson_t *query, bool is_thorough,
                                 bson_t **out, struct dr_err *err)
 {
-    enum dr_code rc = find_among(s, oldest_stages(MONGODB_WINDOW_ITEMS), query, out, err);
-    if (rc != DR_OK || *out != NULL || s->coll.kind == MONGODB_TIMESERIES) {
-        return rc;
+    DR_TRY(find_among(s, oldest_stages(MONGODB_WINDOW_ITEMS), query, out, err));
+    if (*out != NULL || s->coll.kind == MONGODB_TIMESERIES) {
+        return DR_OK;
     }
     bson_t indexes = BSON_INITIALIZER;
     struct mongodb_tally t = {.until = is_thorough ? 0 : dr_mono_now() + SEARCH_MS, .first = out};
-    rc = mongodb_read_indexes(s, &indexes, err);
+    enum dr_code rc = mongodb_read_indexes(s, &indexes, err);
     if (rc == DR_OK) {
         rc = search(s, query, &indexes, is_thorough, &t, err);
     }
     bson_destroy(&indexes);
-    if (rc == DR_OK && *out == NULL && !t.is_complete) {
-        rc = find_among(s, newest_stages(), query, out, err);
+    DR_TRY(rc);
+    if (*out == NULL && !t.is_complete) {
+        DR_TRY(find_among(s, newest_stages(), query, out, err));
     }
-    if (rc == DR_OK && *out == NULL && !t.is_complete) {
+    if (*out == NULL && !t.is_complete) {
         struct dr_err ignored = {0}; /* see SAMPLE_TRIES */
         (void)find_among(s, sample_stages(GLANCE_ITEMS), query, out, &ignored);
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Looks for a document that stays, first among the newest. */
@@ -133,13 +134,12 @@ static enum dr_code find_survivor(struct mongodb_store *s, const struct mongodb_
                                   bool *is_found_out, struct dr_err *err)
 {
     struct mongodb_tally t = {.until = dr_mono_now() + SEARCH_MS};
-    bson_t *others = BCON_NEW("$nor", "[", BCON_DOCUMENT(wish->query), "]");
+    DR_AUTO(bson) bson_t *others = BCON_NEW("$nor", "[", BCON_DOCUMENT(wish->query), "]");
     enum dr_code rc = count_among(s, newest_stages(), others, false, &t.count, err);
     if (rc == DR_OK && t.count == 0) {
         rc = search(s, others, wish->indexes, true, &t, err);
     }
     *is_found_out = t.count > 0;
-    bson_destroy(others);
     return rc;
 }
 

@@ -47,19 +47,19 @@ enum dr_code mongodb_warn_of_missing(struct mongodb_store *s, const struct mongo
 {
     struct fields f = {0};
     bson_iter_t it;
-    enum dr_code rc = DR_OK;
     if (bson_iter_init(&it, wish->query)) {
         find_paths(&it, false, 0, &f);
     }
-    for (uint32_t i = 0; rc == DR_OK && i < f.count; i++) {
+    for (uint32_t i = 0; i < f.count; i++) {
         char number[32];
         struct mongodb_use use = {0};
         struct mongodb_count_wish lacking = *wish;
+        DR_AUTO(bson)
         bson_t *query = BCON_NEW("$and", "[", BCON_DOCUMENT(wish->query), "{", f.name[i], "{",
                                  "$exists", BCON_BOOL(false), "}", "}", "]");
         lacking.query = query;
-        rc = mongodb_use_choose(s, &lacking, &use, err);
-        if (rc == DR_OK && use.matched > 0) {
+        DR_TRY(mongodb_use_choose(s, &lacking, &use, err));
+        if (use.matched > 0) {
             dr_str_addf(
                 warning,
                 "%s$expr also selects documents that lack %s: %s%s; require {$exists: true} "
@@ -67,7 +67,6 @@ enum dr_code mongodb_warn_of_missing(struct mongodb_store *s, const struct mongo
                 warning->len > 0 ? "; " : "", f.name[i], use.sampled > 0 ? "about " : "",
                 dr_human_count(use.matched, number, sizeof number));
         }
-        bson_destroy(query);
     }
-    return rc;
+    return DR_OK;
 }

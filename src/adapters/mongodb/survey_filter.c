@@ -295,10 +295,7 @@ enum dr_code mongodb_use_choose(struct mongodb_store *s, const struct mongodb_co
     struct found f = {0};
     struct mongodb_choice choice;
     *out = (struct mongodb_use){0};
-    enum dr_code rc = mongodb_index_choose(s, wish->query, wish->indexes, &choice, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(mongodb_index_choose(s, wish->query, wish->indexes, &choice, err));
     if (s->coll.kind == MONGODB_SHARDED) {
         look_at(wish->query, s->coll.key[0], wish->has_collation, note_comparison, &f);
     }

@@ -73,8 +73,9 @@ static enum dr_code learn_type(struct mongodb_store *s, struct field *f, struct 
         bson_destroy(doc);
         doc = NULL;
     }
-    if (rc != DR_OK || f->is_confirmed || !disagrees(f, own)) {
-        return rc;
+    DR_TRY(rc);
+    if (f->is_confirmed || !disagrees(f, own)) {
+        return DR_OK;
     }
     f->is_confirmed = true;
     /* $type also matches the elements of an array, which can be of any type. */
@@ -109,9 +110,9 @@ static enum dr_code check_typed(struct mongodb_store *s, struct field *f, bson_t
     if (own.class == DR_FIELD_ANY || (f->is_searched && !f->is_sampled)) {
         return DR_OK;
     }
-    enum dr_code rc = learn_type(s, f, own, true, err);
-    if (rc != DR_OK || !disagrees(f, own)) {
-        return rc;
+    DR_TRY(learn_type(s, f, own, true, err));
+    if (!disagrees(f, own)) {
+        return DR_OK;
     }
     const bool is_age_of_id = type == BSON_TYPE_DATE_TIME && strcmp(f->type.name, "objectId") == 0;
     return dr_fail(err, DR_INPUT,
@@ -165,7 +166,7 @@ enum dr_code mongodb_fit_neutral(struct mongodb_store *s, const struct dr_filter
         }
     }
     if (rc == DR_OK) {
-        rc = dr_filter_fit(f, type, a, c, err);
+        DR_TRY(dr_filter_fit(f, type, a, c, err));
     } else {
         c->filter = f;
         rc = dr_filter_keep_error(rc, a, c, err);
@@ -200,9 +201,7 @@ static enum dr_code read_clock(struct rewrite *w, struct dr_err *err)
         rc == DR_OK && bson_iter_init_find(&it, &reply, "localTime") ? bson_iter_date_time(&it) : 0;
     bson_destroy(command);
     bson_destroy(&reply);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     char text[32];
     struct tm parts;
     time_t seconds = (time_t)(ms / 1000);
@@ -219,16 +218,9 @@ static enum dr_code fit_operand(struct rewrite *w, struct place at, const json_t
                                 struct dr_err *err)
 {
     struct dr_value v;
-    enum dr_code rc = dr_value_from_json(j, w->arena, &v, err);
-    if (rc == DR_OK) {
-        rc = learn_for_plain(w->store, at.field, &v, at.is_negated, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_filter_fit_value(at.field->name, at.op, &at.field->type, w->arena, &v, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_value_from_json(j, w->arena, &v, err));
+    DR_TRY(learn_for_plain(w->store, at.field, &v, at.is_negated, err));
+    DR_TRY(dr_filter_fit_value(at.field->name, at.op, &at.field->type, w->arena, &v, err));
     *out = at.field->type.class == DR_FIELD_BOOL ? json_boolean(json_integer_value(j) != 0)
                                                  : dr_value_to_json(&v);
     return *out == NULL ? dr_fail_nomem(err) : DR_OK;
@@ -317,8 +309,9 @@ static enum dr_code rewrite(struct rewrite *w, struct place at, json_t *j, json_
         *out = json_incref(w->now);
         return rc;
     }
-    if (rc == DR_OK && at.kind == IN_FIELD && json_object_get(j, "$regex") != NULL) {
-        rc = check_typed(w->store, at.field, BSON_TYPE_REGEX, err);
+    DR_TRY(rc);
+    if (at.kind == IN_FIELD && json_object_get(j, "$regex") != NULL) {
+        DR_TRY(check_typed(w->store, at.field, BSON_TYPE_REGEX, err));
     }
     json_t *changed = NULL;
     bool is_list = at.field == NULL || at.op == DR_F_IN;
@@ -345,21 +338,19 @@ enum dr_code mongodb_fit_native(struct mongodb_store *s, const json_t *filter, s
                                 struct dr_collection *c, bson_t **query_out, struct dr_err *err)
 {
     struct rewrite w = {.store = s, .arena = a};
-    json_t *copy = json_deep_copy(filter);
+    DR_AUTO(json) json_t *copy = json_deep_copy(filter);
     json_t *unused = NULL;
     if (copy == NULL) {
         return dr_fail_nomem(err);
     }
     enum dr_code rc = rewrite(&w, (struct place){.kind = IN_QUERY}, copy, &unused, err);
     rc = dr_filter_keep_error(rc, a, c, err);
-    char *text = dr_json_text_in_order(copy);
+    DR_AUTO(free) char *text = dr_json_text_in_order(copy);
     c->filter_text = text == NULL ? NULL : dr_arena_strdup(a, text);
-    dr_free(text);
     if (rc == DR_OK) {
         rc = c->filter_text == NULL ? dr_fail_nomem(err)
                                     : mongodb_filter_from_json(copy, query_out, err);
     }
-    json_decref(copy);
     json_decref(w.now);
     return rc;
 }

@@ -84,7 +84,7 @@ static enum dr_code add_sharding(struct dr_str *to, const struct mongodb_coll *c
 {
     bson_t options;
     bson_t collation;
-    bson_t *enable = BCON_NEW("enableSharding", BCON_UTF8(c->database));
+    DR_AUTO(bson) bson_t *enable = BCON_NEW("enableSharding", BCON_UTF8(c->database));
     bson_t command = BSON_INITIALIZER;
     enum dr_code rc = add_line(to, "admin", enable, err);
     BSON_APPEND_UTF8(&command, "shardCollection", c->ns);
@@ -103,7 +103,6 @@ static enum dr_code add_sharding(struct dr_str *to, const struct mongodb_coll *c
         rc = add_line(to, "admin", &command, err);
     }
     bson_destroy(&command);
-    bson_destroy(enable);
     return rc;
 }
 
@@ -117,10 +116,8 @@ bson_t *mongodb_no_balance_command(const char *ns)
 static enum dr_code add_no_balance(struct dr_str *to, const struct mongodb_coll *c,
                                    struct dr_err *err)
 {
-    bson_t *command = mongodb_no_balance_command(c->ns);
-    enum dr_code rc = add_line(to, "config", command, err);
-    bson_destroy(command);
-    return rc;
+    DR_AUTO(bson) bson_t *command = mongodb_no_balance_command(c->ns);
+    return add_line(to, "config", command, err);
 }
 
 static bool is_shard_key_unique(const bson_t *indexes, const struct mongodb_coll *c)
@@ -151,11 +148,10 @@ static enum dr_code add_range(const struct layout_text *t, const char *name, con
     if (!mongodb_document(range, "min", &min) || !mongodb_document(range, "max", &max)) {
         return dr_fail(err, DR_CORRUPT, "mongodb: %s: a chunk or zone has no bounds", t->ns);
     }
+    DR_AUTO(bson)
     bson_t *command = BCON_NEW(name, BCON_UTF8(t->ns), "min", BCON_DOCUMENT(&min), "max",
                                BCON_DOCUMENT(&max), key, BCON_UTF8(value));
-    enum dr_code rc = add_line(t->to, "admin", command, err);
-    bson_destroy(command);
-    return rc;
+    return add_line(t->to, "admin", command, err);
 }
 
 static enum dr_code add_chunk(void *arg, const bson_t *chunk, struct dr_err *err)
@@ -171,7 +167,7 @@ static enum dr_code add_layout(struct dr_str *to, struct mongodb_store *s, struc
     const bson_t *zone = NULL, *reply = NULL;
     bson_error_t e;
     enum dr_code rc = mongodb_chunks(s, &open, &open, add_chunk, &t, err);
-    bson_t *query = BCON_NEW("ns", BCON_UTF8(t.ns));
+    DR_AUTO(bson) bson_t *query = BCON_NEW("ns", BCON_UTF8(t.ns));
     mongoc_collection_t *tags = mongoc_client_get_collection(s->config, s->config_db, "tags");
     mongoc_cursor_t *cursor = mongoc_collection_find_with_opts(tags, query, NULL, NULL);
     while (rc == DR_OK && mongoc_cursor_next(cursor, &zone)) {
@@ -182,22 +178,20 @@ static enum dr_code add_layout(struct dr_str *to, struct mongodb_store *s, struc
     }
     mongoc_cursor_destroy(cursor);
     mongoc_collection_destroy(tags);
-    bson_destroy(query);
     return rc;
 }
 
 static enum dr_code add_database(struct dr_str *to, struct mongodb_store *s, struct dr_err *err)
 {
     char primary[MONGODB_NAME_BYTES];
-    enum dr_code rc = mongodb_read_primary(s, primary, sizeof primary, err);
-    if (rc != DR_OK || primary[0] == '\0') {
-        return rc;
+    DR_TRY(mongodb_read_primary(s, primary, sizeof primary, err));
+    if (primary[0] == '\0') {
+        return DR_OK;
     }
+    DR_AUTO(bson)
     bson_t *command =
         BCON_NEW("enableSharding", BCON_UTF8(s->coll.database), "primaryShard", BCON_UTF8(primary));
-    rc = add_line(to, "admin", command, err);
-    bson_destroy(command);
-    return rc;
+    return add_line(to, "admin", command, err);
 }
 
 enum dr_code mongodb_create_text(struct mongodb_store *s, const bson_t *listed,
@@ -205,34 +199,27 @@ enum dr_code mongodb_create_text(struct mongodb_store *s, const bson_t *listed,
                                  const char **out, struct dr_err *err)
 {
     const struct mongodb_coll *c = &s->coll;
-    struct dr_str text;
-    enum dr_code rc = DR_OK;
-    dr_str_init(&text);
+    DR_AUTO(str) struct dr_str text = {0};
     if (with_layout && s->is_router && !s->is_config_hidden &&
         mongodb_dialect(s)->has_primary_shard) {
-        rc = add_database(&text, s, err);
+        DR_TRY(add_database(&text, s, err));
     }
-    if (rc == DR_OK) {
-        rc = add_create(&text, c, listed, err);
+    DR_TRY(add_create(&text, c, listed, err));
+    DR_TRY(add_indexes(&text, c, listed, indexes, err));
+    if (c->kind == MONGODB_SHARDED) {
+        DR_TRY(add_sharding(&text, c, listed, is_shard_key_unique(indexes, c), err));
     }
-    if (rc == DR_OK) {
-        rc = add_indexes(&text, c, listed, indexes, err);
+    if (c->kind == MONGODB_SHARDED && c->is_no_balance) {
+        DR_TRY(add_no_balance(&text, c, err));
     }
-    if (rc == DR_OK && c->kind == MONGODB_SHARDED) {
-        rc = add_sharding(&text, c, listed, is_shard_key_unique(indexes, c), err);
+    if (c->kind == MONGODB_SHARDED && with_layout) {
+        DR_TRY(add_layout(&text, s, err));
     }
-    if (rc == DR_OK && c->kind == MONGODB_SHARDED && c->is_no_balance) {
-        rc = add_no_balance(&text, c, err);
+    *out = dr_arena_strdup(a, dr_str_text(&text));
+    if (*out == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK && c->kind == MONGODB_SHARDED && with_layout) {
-        rc = add_layout(&text, s, err);
-    }
-    if (rc == DR_OK) {
-        *out = dr_arena_strdup(a, dr_str_text(&text));
-        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
-    }
-    dr_str_fini(&text);
-    return rc;
+    return DR_OK;
 }
 
 /* A sum over the fields, because shards may list them in different orders. */

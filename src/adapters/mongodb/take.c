@@ -46,18 +46,19 @@ static enum dr_code find_start(struct span *p, struct dr_take *take, struct dr_e
     one.items_max = 1;
     enum dr_code rc = mongodb_scan(p->s, p->range, &one, take->from, take->batch, err);
     mongodb_live_close(p->s);
-    if (rc != DR_OK || batch->count == 0 || c->epoch != p->range->epoch ||
+    DR_TRY(rc);
+    if (batch->count == 0 || c->epoch != p->range->epoch ||
         c->kind != (is_sharded ? MONGODB_SHARDED : MONGODB_PLAIN)) {
-        return rc;
+        return DR_OK;
     }
     p->field = is_sharded ? p->range->key[0] : "_id";
-    rc = mongodb_shards_of_range(p->s, p->range, &shards, err);
-    if (rc == DR_OK && shards == 1 &&
+    DR_TRY(mongodb_shards_of_range(p->s, p->range, &shards, err));
+    if (shards == 1 &&
         bson_iter_init_from_data(&p->first, batch->item[0].key, batch->item[0].key_len) &&
         bson_iter_find(&p->first, p->field) && mongodb_has_plain_order(&p->first)) {
         p->pattern = BCON_NEW(p->field, BCON_INT32(1));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* From the first key up to `upto`. $gte stays within its type, so a later type needs no bound. */
@@ -74,7 +75,7 @@ static bson_t *make_query(const struct span *p, const bson_t *upto)
 /* Asks the index alone for the keys that follow the first `skip`. */
 static bson_t *make_find(const struct span *p, const bson_t *query, uint64_t skip)
 {
-    bson_t *fields = bson_copy(p->pattern);
+    DR_AUTO(bson) bson_t *fields = bson_copy(p->pattern);
     if (!dr_starts_with(p->field, "_id")) {
         BSON_APPEND_INT32(fields, "_id", 0);
     }
@@ -84,7 +85,6 @@ static bson_t *make_find(const struct span *p, const bson_t *query, uint64_t ski
                                "limit", BCON_INT32(TAIL_KEYS), "singleBatch", BCON_BOOL(true));
     mongodb_append_key_hint(p->s, command);
     mongodb_append_collation(&p->s->coll, command);
-    bson_destroy(fields);
     return command;
 }
 
@@ -118,15 +118,13 @@ static enum dr_code find_end(struct span *p, uint64_t items_max, struct dr_err *
         bson_destroy(&bound);
         return dr_fail(err, DR_INPUT, "%s: the range's upper bound is not valid", c->ns);
     }
-    bson_t *query = make_query(p, &bound);
-    bson_t *command = make_find(p, query, skip);
+    DR_AUTO(bson) bson_t *query = make_query(p, &bound);
+    DR_AUTO(bson) bson_t *command = make_find(p, query, skip);
     enum dr_code rc = mongodb_run(p->s, c->database, command, false, false, &reply, c->ns, err);
     if (rc == DR_OK) {
         choose_end(p, &reply, skip);
     }
     bson_destroy(&reply);
-    bson_destroy(command);
-    bson_destroy(query);
     bson_destroy(&bound);
     return rc;
 }
@@ -153,12 +151,13 @@ static enum dr_code delete_span(const struct span *p, struct dr_take *take, stru
     const struct mongodb_coll *c = &p->s->coll;
     bson_t reply;
     double erased = 0;
-    bson_t *query = make_query(p, p->upto);
-    bson_t *statement = BCON_NEW("q", BCON_DOCUMENT(query), "limit", BCON_INT32(0));
+    DR_AUTO(bson) bson_t *query = make_query(p, p->upto);
+    DR_AUTO(bson) bson_t *statement = BCON_NEW("q", BCON_DOCUMENT(query), "limit", BCON_INT32(0));
     if (mongodb_dialect(p->s)->has_delete_hint) {
         mongodb_append_key_hint(p->s, statement);
     }
     mongodb_append_collation(c, statement);
+    DR_AUTO(bson)
     bson_t *command =
         BCON_NEW("delete", BCON_UTF8(c->name), "deletes", "[", BCON_DOCUMENT(statement), "]");
     mongodb_append_write_concern(p->s, command);
@@ -174,9 +173,6 @@ static enum dr_code delete_span(const struct span *p, struct dr_take *take, stru
         rc = mongodb_fail_partly(rc, take->count, err);
     }
     bson_destroy(&reply);
-    bson_destroy(command);
-    bson_destroy(statement);
-    bson_destroy(query);
     return rc;
 }
 
@@ -185,12 +181,11 @@ enum dr_code mongodb_take(void *impl, const struct dr_range *range, struct dr_ta
 {
     struct span p = {.s = impl, .range = range};
     const bson_t *filter = NULL;
-    enum dr_code rc = mongodb_filter_use(p.s, range, &filter, err);
-    if (rc != DR_OK || filter != NULL || range->mask != NULL ||
-        !is_worth_trying(p.s, range, take)) {
-        return rc;
+    DR_TRY(mongodb_filter_use(p.s, range, &filter, err));
+    if (filter != NULL || range->mask != NULL || !is_worth_trying(p.s, range, take)) {
+        return DR_OK;
     }
-    rc = find_start(&p, take, err);
+    enum dr_code rc = find_start(&p, take, err);
     if (rc != DR_OK || p.pattern == NULL) {
         goto out;
     }

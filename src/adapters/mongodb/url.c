@@ -74,32 +74,27 @@ static enum dr_code take_part(struct mongodb_url *u, const char *part, size_t by
         }
         return DR_OK;
     }
-    char *copy = dr_strndup(part + prefix_bytes, bytes - prefix_bytes);
+    DR_AUTO(free) char *copy = dr_strndup(part + prefix_bytes, bytes - prefix_bytes);
     if (copy == NULL) {
         return dr_fail_nomem(err);
     }
     char *value = strchr(copy, '=');
-    enum dr_code rc = DR_OK;
     if (value == NULL) {
-        rc = dr_fail(err, DR_INPUT, "mongodb URL: an option drover.* has no value");
-    } else {
-        *value++ = '\0';
-        rc = dr_percent_decode(value)
-                 ? take_option(u, copy, value, err)
-                 : dr_fail(err, DR_INPUT, "mongodb URL: drover.%.64s holds a broken %%-escape",
-                           copy);
+        return dr_fail(err, DR_INPUT, "mongodb URL: an option drover.* has no value");
     }
-    dr_free(copy);
-    return rc;
+    *value++ = '\0';
+    if (!dr_percent_decode(value)) {
+        return dr_fail(err, DR_INPUT, "mongodb URL: drover.%.64s holds a broken %%-escape", copy);
+    }
+    return take_option(u, copy, value, err);
 }
 
 enum dr_code mongodb_url_parse(const char *url, struct mongodb_url *out, struct dr_err *err)
 {
     *out = (struct mongodb_url){.rebalance_ms = MONGODB_REBALANCE_S * UINT64_C(1000)};
-    struct dr_str rest;
+    DR_AUTO(str) struct dr_str rest = {0};
     bool has_rest = false;
     enum dr_code rc = DR_OK;
-    dr_str_init(&rest);
     if (!is_mongodb_uri(url)) {
         rc = dr_fail(err, DR_INPUT, "not a mongodb:// or mongodb+srv:// URL");
         goto out;
@@ -118,7 +113,6 @@ enum dr_code mongodb_url_parse(const char *url, struct mongodb_url *out, struct 
         rc = out->uri == NULL || out->config_db == NULL ? dr_fail_nomem(err) : DR_OK;
     }
 out:
-    dr_str_fini(&rest);
     if (rc != DR_OK) {
         mongodb_url_fini(out);
     }
@@ -139,18 +133,17 @@ void mongodb_url_fini(struct mongodb_url *u)
 static enum dr_code split_options(struct dr_url_part options, struct dr_str *others,
                                   char **name_out, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    while (rc == DR_OK && options.len > 0) {
+    while (options.len > 0) {
         const struct dr_url_part option = dr_url_next(&options, '&');
         struct dr_url_part value = option;
         if (dr_url_part_is(dr_url_next(&value, '='), "password_env") && value.at != NULL) {
-            rc = dr_url_decode(value, name_out, err);
+            DR_TRY(dr_url_decode(value, name_out, err));
         } else {
             dr_str_addc(others, others->len > 0 ? '&' : '?');
             dr_str_addn(others, option.at, option.len);
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code print_with_password(const char *uri, const char *name, struct dr_str *out,
@@ -180,7 +173,7 @@ static enum dr_code print_with_password(const char *uri, const char *name, struc
 enum dr_code mongodb_url_add_password(const char *uri, char **out, struct dr_err *err)
 {
     struct dr_str others = {0}, whole = {0};
-    char *name = NULL;
+    DR_AUTO(free) char *name = NULL;
     *out = NULL;
     enum dr_code rc = split_options(dr_url_split(uri, true).options, &others, &name, err);
     if (rc == DR_OK && name != NULL) {
@@ -193,7 +186,6 @@ enum dr_code mongodb_url_add_password(const char *uri, char **out, struct dr_err
         *out = others.is_short ? NULL : dr_str_take(&whole);
         rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
     }
-    dr_free(name);
     dr_str_fini(&others);
     dr_str_fini(&whole);
     return rc;

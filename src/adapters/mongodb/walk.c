@@ -64,7 +64,7 @@ static enum dr_code end_leg(struct mongodb_walk *w, struct dr_err *err)
         close_cursor(w);
         return mongodb_sieve_end_window(w, err);
     }
-    bson_t *missed = mongodb_walk_missed_key(w);
+    DR_AUTO(bson) bson_t *missed = mongodb_walk_missed_key(w);
     w->is_end = missed == NULL && ((!w->has_legs && !w->is_window) || w->leg_upto == NULL);
     w->looked += w->is_window ? MONGODB_WINDOW_ITEMS : 0;
     /* An index with further fields may have returned some documents of the missed key. */
@@ -73,7 +73,6 @@ static enum dr_code end_leg(struct mongodb_walk *w, struct dr_err *err)
     if (!w->is_end && !is_reached) {
         rc = mongodb_position_jump(&w->at, missed != NULL ? missed : w->leg_upto, err);
     }
-    bson_destroy(missed);
     close_cursor(w);
     return rc;
 }
@@ -82,16 +81,15 @@ static enum dr_code end_leg(struct mongodb_walk *w, struct dr_err *err)
  * a window when time is up. */
 static enum dr_code next_doc(struct mongodb_walk *w, const bson_t **out, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     *out = NULL;
-    while (rc == DR_OK && !w->is_end) {
+    while (!w->is_end) {
         if (w->reader == NULL) {
             if (w->looked >= MONGODB_WINDOW_ITEMS && w->until > 0 && dr_mono_now() >= w->until &&
                 !w->must_find) {
                 break;
             }
-            rc = mongodb_walk_open(w, err);
-            if (rc != DR_OK || w->is_end) {
+            DR_TRY(mongodb_walk_open(w, err));
+            if (w->is_end) {
                 break;
             }
         }
@@ -100,12 +98,10 @@ static enum dr_code next_doc(struct mongodb_walk *w, const bson_t **out, struct 
             w->looked += w->sieve == NULL ? 1 : 0;
             return DR_OK;
         }
-        rc = mongodb_reader_status(w->reader, w->s, err);
-        if (rc == DR_OK) {
-            rc = end_leg(w, err);
-        }
+        DR_TRY(mongodb_reader_status(w->reader, w->s, err));
+        DR_TRY(end_leg(w, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- one document ---- */
@@ -244,13 +240,11 @@ out:
 
 static char *range_text(const struct mongodb_walk *w)
 {
-    json_t *j = dr_range_to_json(w->range);
-    char *text = j == NULL ? NULL : dr_json_text(j);
-    json_decref(j);
+    DR_AUTO(json) json_t *j = dr_range_to_json(w->range);
+    DR_AUTO(free) char *text = j == NULL ? NULL : dr_json_text(j);
     char *all = text == NULL ? NULL
                              : dr_asprintf("%s %s %s", w->with_values ? "values" : "keys", text,
                                            w->range->spec == NULL ? "" : w->range->spec);
-    dr_free(text);
     return all;
 }
 
@@ -284,10 +278,9 @@ bool mongodb_live_is_at(const struct mongodb_store *s, const struct dr_cursor *p
 static void take_live(struct mongodb_walk *w, const struct dr_cursor *from)
 {
     struct mongodb_live *live = &w->s->live;
-    char *text = mongodb_live_is_at(w->s, from) ? range_text(w) : NULL;
+    DR_AUTO(free) char *text = mongodb_live_is_at(w->s, from) ? range_text(w) : NULL;
     bool is_ours =
         text != NULL && strcmp(text, live->range_text) == 0 && live->epoch == w->s->coll.epoch;
-    dr_free(text);
     if (is_ours) {
         w->reader = live->reader;
         w->sieve = live->sieve;
@@ -325,19 +318,12 @@ static enum dr_code walk_create(struct mongodb_store *s, const struct dr_range *
                                 bool with_values, struct mongodb_walk **out, struct dr_err *err)
 {
     *out = NULL;
-    enum dr_code rc = mongodb_node_use(s, range->node, err);
-    if (rc == DR_OK) {
-        rc = mongodb_coll_use(s, range->collection, err);
+    DR_TRY(mongodb_node_use(s, range->node, err));
+    DR_TRY(mongodb_coll_use(s, range->collection, err));
+    if (!s->coll.is_there) {
+        return dr_fail(err, DR_NOT_FOUND, "there is no collection %s", range->collection);
     }
-    if (rc == DR_OK && !s->coll.is_there) {
-        rc = dr_fail(err, DR_NOT_FOUND, "there is no collection %s", range->collection);
-    }
-    if (rc == DR_OK) {
-        rc = mongodb_check_kind(s, &s->coll, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(mongodb_check_kind(s, &s->coll, err));
     struct mongodb_walk *w = dr_calloc(1, sizeof *w);
     if (w == NULL) {
         return dr_fail_nomem(err);
@@ -346,7 +332,7 @@ static enum dr_code walk_create(struct mongodb_store *s, const struct dr_range *
     w->range = range;
     w->with_values = with_values || s->coll.kind == MONGODB_TIMESERIES; /* its keys need them */
     w->reply_items = REPLY_ITEMS_MAX;
-    rc = mongodb_filter_use(s, range, &w->query, err);
+    enum dr_code rc = mongodb_filter_use(s, range, &w->query, err);
     if (rc == DR_OK) {
         rc = mongodb_newest_open(s, range, &w->newest, err);
     }
@@ -371,8 +357,8 @@ static enum dr_code fill_batch(struct mongodb_walk *w, const struct dr_budget *b
     enum dr_code rc = DR_OK;
     w->until = begun + (dr_mono_ms)(budget->ms_max < UINT32_MAX ? budget->ms_max : UINT32_MAX);
     while (rc == DR_OK && !is_full && batch->count < budget->items_max) {
-        rc = next_doc(w, &doc, err);
-        if (rc != DR_OK || doc == NULL) {
+        DR_TRY(next_doc(w, &doc, err));
+        if (doc == NULL) {
             break;
         }
         rc = give_doc(w, doc, batch, budget->bytes_max, &is_given, &is_full, err);
@@ -467,6 +453,7 @@ static enum dr_code count_by_server(struct mongodb_walk *w, uint64_t *rows_out, 
     bson_t reply = BSON_INITIALIZER;
     bson_iter_t it;
     const bson_t *query = w->query == NULL ? &everything : w->query;
+    DR_AUTO(bson)
     bson_t *command = BCON_NEW("aggregate", BCON_UTF8(c->name), "pipeline", "[", "{", "$match",
                                BCON_DOCUMENT(query), "}", "{", "$group", "{", "_id", BCON_NULL, "n",
                                "{", "$sum", BCON_INT32(1), "}", "}", "}", "]", "cursor", "{", "}");
@@ -478,7 +465,6 @@ static enum dr_code count_by_server(struct mongodb_walk *w, uint64_t *rows_out, 
         *rows_out = (uint64_t)bson_iter_as_int64(&it);
     }
     bson_destroy(&reply);
-    bson_destroy(command);
     return rc;
 }
 

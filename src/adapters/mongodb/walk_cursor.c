@@ -175,10 +175,7 @@ enum dr_code mongodb_position_move(struct mongodb_position *p, const bson_t *key
 {
     p->given++;
     if (p->kind != MONGODB_AT_KEY || mongodb_key_compare(p->key, key) != 0) {
-        enum dr_code rc = mongodb_position_jump(p, key, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(mongodb_position_jump(p, key, err));
     }
     if (p->id_count == MONGODB_IDS_MAX) {
         p->is_list_short = true;

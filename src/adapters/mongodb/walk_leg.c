@@ -29,10 +29,7 @@ static enum dr_code find_index(struct mongodb_walk *w, struct dr_err *err)
     const struct dr_range *r = w->range;
     bson_t index;
     w->indexes = bson_new();
-    enum dr_code rc = mongodb_read_indexes(w->s, w->indexes, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(mongodb_read_indexes(w->s, w->indexes, err));
     if (!mongodb_index_by_name(w->indexes, r->index, &index)) {
         return dr_fail(err, DR_NOT_FOUND, "%s has no index %s any more; plan again", r->collection,
                        r->index);
@@ -90,10 +87,7 @@ enum dr_code mongodb_walk_choose(struct mongodb_walk *w, struct dr_err *err)
         return rc;
     }
     if (is_by_key) {
-        enum dr_code rc = mongodb_check_key(c, w->range, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(mongodb_check_key(c, w->range, err));
     }
     if (c->kind == MONGODB_TIMESERIES) {
         return DR_OK;
@@ -336,12 +330,11 @@ void mongodb_append_collation(const struct mongodb_coll *c, bson_t *to)
 static void append_bound(const struct mongodb_walk *w, const char *name, const bson_t *key,
                          bson_t *opts)
 {
-    bson_t *bound = bson_copy(key);
+    DR_AUTO(bson) bson_t *bound = bson_copy(key);
     if (w->is_sharded) {
         (void)bson_concat(bound, w->s->key_padding);
     }
     (void)bson_append_document(opts, name, -1, bound);
-    bson_destroy(bound);
 }
 
 mongoc_cursor_t *mongodb_walk_find(const struct mongodb_walk *w, const bson_t *query,
@@ -431,13 +424,15 @@ enum dr_code mongodb_walk_open(struct mongodb_walk *w, struct dr_err *err)
     if (mongodb_walk_is_sieved(w)) {
         return mongodb_sieve_open(w, err);
     }
-    enum dr_code rc = set_leg(w, err);
-    if (rc == DR_OK && !w->is_end && w->query != NULL && w->has_positions && !is_top_leg(w)) {
-        rc = cut_window(w, err);
+    DR_TRY(set_leg(w, err));
+    if (!w->is_end && w->query != NULL && w->has_positions && !is_top_leg(w)) {
+        DR_TRY(cut_window(w, err));
     }
-    if (rc == DR_OK && !w->is_end) {
+    if (!w->is_end) {
         w->reader = mongodb_reader_create(find_here(w, 0));
-        rc = w->reader == NULL ? dr_fail_nomem(err) : DR_OK;
+        if (w->reader == NULL) {
+            return dr_fail_nomem(err);
+        }
     }
-    return rc;
+    return DR_OK;
 }

@@ -160,15 +160,13 @@ static bool keep_branches(const bson_iter_t *term, const bson_t *pattern, struct
         loosen(&branch, pattern, NULL, false, &inner);
         is_bound = !bson_empty(inner.terms);
         l->is_wider = l->is_wider || inner.is_wider;
-        bson_t *all = BCON_NEW("$and", BCON_ARRAY(inner.terms));
+        DR_AUTO(bson) bson_t *all = BCON_NEW("$and", BCON_ARRAY(inner.terms));
         push(&branches, i, all);
-        bson_destroy(all);
         bson_destroy(inner.terms);
     }
     if (is_bound) {
-        bson_t *any = BCON_NEW("$or", BCON_ARRAY(&branches));
+        DR_AUTO(bson) bson_t *any = BCON_NEW("$or", BCON_ARRAY(&branches));
         push(l->terms, 0, any);
-        bson_destroy(any);
     }
     bson_destroy(&branches);
     return is_bound;
@@ -195,11 +193,11 @@ static void loosen(const bson_t *query, const bson_t *pattern, const bson_t *con
 static enum dr_code check_cover(struct mongodb_walk *w, const bson_t *index, struct dr_err *err)
 {
     bool covers = true;
-    enum dr_code rc = mongodb_index_has_holes(index)
-                          ? mongodb_index_covers(w->s, w->query, index, &covers, err)
-                          : DR_OK;
-    return rc != DR_OK || covers
-               ? rc
+    if (mongodb_index_has_holes(index)) {
+        DR_TRY(mongodb_index_covers(w->s, w->query, index, &covers, err));
+    }
+    return covers
+               ? DR_OK
                : dr_fail(err, DR_CONFLICT,
                          "%s: the index %s is sparse or partial and may lack documents that match "
                          "the filter; plan again",
@@ -231,11 +229,12 @@ static enum dr_code open_candidates(struct mongodb_walk *w, bson_t *terms, bson_
     }
     if (field != NULL && w->at.kind == MONGODB_AT_KEY &&
         bson_iter_init_find(&from, w->at.key, field)) {
-        bson_t *rest = BCON_NEW(field, "{", "$gte", BCON_ITER(&from), "}");
+        DR_AUTO(bson) bson_t *rest = BCON_NEW(field, "{", "$gte", BCON_ITER(&from), "}");
         push(terms, bson_count_keys(terms), rest);
-        bson_destroy(rest);
     }
+    DR_AUTO(bson)
     bson_t *query = bson_empty(terms) ? bson_new() : BCON_NEW("$and", BCON_ARRAY(terms));
+    DR_AUTO(bson)
     bson_t *opts =
         BCON_NEW("hint", BCON_UTF8(w->range->index), "batchSize", BCON_INT32(MONGODB_WINDOW_ITEMS));
     if (field != NULL) {
@@ -243,8 +242,6 @@ static enum dr_code open_candidates(struct mongodb_walk *w, bson_t *terms, bson_
     }
     w->sieve->order = order;
     w->sieve->candidates = mongodb_walk_find(w, query, false, opts);
-    bson_destroy(opts);
-    bson_destroy(query);
     return DR_OK;
 }
 
@@ -260,6 +257,7 @@ static enum dr_code choose_sieve(struct mongodb_walk *w, const bson_t *index, st
     if (is_partial) {
         push(l.terms, bson_count_keys(l.terms), &condition);
     }
+    DR_AUTO(bson)
     bson_t *query = is_whole ? bson_copy(w->query) : BCON_NEW("$and", BCON_ARRAY(l.terms));
     bson_t *order = is_whole || l.field == NULL ? NULL : BCON_NEW(l.field, BCON_INT32(1));
     enum dr_code rc = mongodb_explain(w->s, query, w->range->index, order, &f, err);
@@ -274,7 +272,6 @@ static enum dr_code choose_sieve(struct mongodb_walk *w, const bson_t *index, st
     } else {
         bson_destroy(order);
     }
-    bson_destroy(query);
     bson_destroy(l.terms);
     return rc;
 }
@@ -324,31 +321,27 @@ static enum dr_code open_reader(struct mongodb_walk *w, const bson_t *query, bso
 
 static enum dr_code open_window(struct mongodb_walk *w, struct dr_err *err)
 {
-    bson_t *ids = bson_new();
+    DR_AUTO(bson) bson_t *ids = bson_new();
     enum dr_code rc = read_window(w, ids, err);
     w->is_end = rc == DR_OK && w->sieve->count == 0;
-    if (rc == DR_OK && !w->is_end) {
+    DR_TRY(rc);
+    if (!w->is_end) {
+        DR_AUTO(bson)
         bson_t *query = BCON_NEW("$and", "[", "{", "_id", "{", "$in", BCON_ARRAY(ids), "}", "}",
                                  BCON_DOCUMENT(w->query), "]");
-        rc = open_reader(w, query, BCON_NEW("hint", "{", "_id", BCON_INT32(1), "}"), err);
-        bson_destroy(query);
+        DR_TRY(open_reader(w, query, BCON_NEW("hint", "{", "_id", BCON_INT32(1), "}"), err));
     }
-    bson_destroy(ids);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code mongodb_sieve_open(struct mongodb_walk *w, struct dr_err *err)
 {
     bson_t index;
-    enum dr_code rc = DR_OK;
     if (w->sieve == NULL && mongodb_index_by_name(w->indexes, w->range->index, &index)) {
-        rc = check_cover(w, &index, err);
-        if (rc == DR_OK && can_fetch_by_id(w, &index)) {
-            rc = choose_sieve(w, &index, err);
+        DR_TRY(check_cover(w, &index, err));
+        if (can_fetch_by_id(w, &index)) {
+            DR_TRY(choose_sieve(w, &index, err));
         }
-    }
-    if (rc != DR_OK) {
-        return rc;
     }
     return w->sieve != NULL
                ? open_window(w, err)

@@ -68,12 +68,12 @@ static enum dr_code look_at(void *arg, size_t i, struct dr_err *err)
     json_decref(l->today[i]);
     l->today[i] = reading.history;
     l->state[i] = ABSENT;
-    if (rc != DR_OK || json_array_size(reading.history) == 0) {
-        return rc;
+    DR_TRY(rc);
+    if (json_array_size(reading.history) == 0) {
+        return DR_OK;
     }
-    json_t *read = dr_objects_history(item->value, item->value_len);
+    DR_AUTO(json) json_t *read = dr_objects_history(item->value, item->value_len);
     l->state[i] = item->value == NULL ? SAME : compare(read, reading.history);
-    json_decref(read);
     if (l->state[i] == SAME && (rc = is_still_selected(l, i, &is_selected, err)) == DR_OK &&
         !is_selected) {
         l->state[i] = CHANGED;
@@ -89,7 +89,8 @@ static enum dr_code look_init(struct look *l, const struct dr_range *range, stru
     if (l->today == NULL || l->state == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = objects_begin(l->store, range->spec, err);
+    DR_TRY(objects_begin(l->store, range->spec, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || (rc = objects_names(l->batch, &l->name, err)) != DR_OK) {
         return rc;
     }
@@ -152,7 +153,8 @@ static enum dr_code delete_unchanged(struct look *l, struct dr_err *err)
 {
     struct dr_s3_version *older = NULL, *latest = NULL;
     size_t older_count = 0, latest_count = 0;
-    enum dr_code rc = list_doomed(l, false, &older, &older_count, err);
+    DR_TRY(list_doomed(l, false, &older, &older_count, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || (rc = list_doomed(l, true, &latest, &latest_count, err)) != DR_OK ||
         (rc = dr_s3_delete(l->store->s3, older, older_count, err)) != DR_OK ||
         (rc = dr_fault_pass("objects.older", err)) != DR_OK ||

@@ -86,11 +86,11 @@ static enum dr_code keep_piece(const struct objects_reading *r, const struct dr_
     if (r->parts == NULL) {
         return DR_OK;
     }
-    const enum dr_code rc = r->parts->put(r->parts->arg, piece->data, piece->bytes, &number, err);
-    return rc == DR_OK && piece->offset == 0 &&
+    DR_TRY(r->parts->put(r->parts->arg, piece->data, piece->bytes, &number, err));
+    return piece->offset == 0 &&
                    json_object_set_new(version, "first_part", json_integer((json_int_t)number)) != 0
                ? dr_fail_nomem(err)
-               : rc;
+               : DR_OK;
 }
 
 /* Adds the facts, and the hash if that is wanted. DR_CONFLICT if the object changes. */
@@ -133,7 +133,7 @@ static enum dr_code read_version(const struct objects_store *s, const struct obj
 static enum dr_code read_only_version(const struct objects_store *s, struct objects_reading *r,
                                       struct dr_err *err)
 {
-    json_t *version = json_pack("{s:b}", "marker", false);
+    DR_AUTO(json) json_t *version = json_pack("{s:b}", "marker", false);
     enum dr_code rc = version == NULL ? dr_fail_nomem(err) : read_version(s, r, version, err);
     bool exists = rc == DR_OK;
     if (exists && dr_json_get_count(version, "bytes") == 0) {
@@ -145,11 +145,11 @@ static enum dr_code read_only_version(const struct objects_store *s, struct obje
         dr_err_clear(err);
         rc = DR_OK;
     }
-    if (rc == DR_OK && exists && json_array_append(r->history, version) != 0) {
-        rc = dr_fail_nomem(err);
+    DR_TRY(rc);
+    if (exists && json_array_append(r->history, version) != 0) {
+        return dr_fail_nomem(err);
     }
-    json_decref(version);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code objects_read(const struct objects_store *s, struct objects_reading *r,

@@ -75,17 +75,17 @@ static void forget_spec(struct objects_store *s)
 
 enum dr_code objects_begin(struct objects_store *s, const char *spec, struct dr_err *err)
 {
-    enum dr_code rc = dr_s3_versioning(s->s3, &s->versioning, err);
-    if (rc != DR_OK || spec == NULL || (s->spec != NULL && strcmp(s->spec, spec) == 0)) {
-        return rc;
+    DR_TRY(dr_s3_versioning(s->s3, &s->versioning, err));
+    if (spec == NULL || (s->spec != NULL && strcmp(s->spec, spec) == 0)) {
+        return DR_OK;
     }
     forget_spec(s);
-    json_t *json = json_loads(spec, 0, NULL);
+    DR_AUTO(json) json_t *json = json_loads(spec, 0, NULL);
     s->arena = dr_arena_create(OBJECTS_BLOCK_BYTES);
-    rc = json == NULL || s->arena == NULL ? dr_fail_nomem(err)
-                                          : dr_objects_select(json, s->arena, &s->selection, err);
+    enum dr_code rc = json == NULL || s->arena == NULL
+                          ? dr_fail_nomem(err)
+                          : dr_objects_select(json, s->arena, &s->selection, err);
     s->spec = rc == DR_OK ? dr_strdup(spec) : NULL;
-    json_decref(json);
     return rc;
 }
 

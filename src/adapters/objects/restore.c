@@ -96,7 +96,10 @@ static enum dr_code send_content(const struct restore *r, const struct object *o
                    ? DR_CORRUPT
                    : dr_s3_upload_write(upload, value + at, left, err);
     }
-    enum dr_code rc = r->parts == NULL || r->parts->get == NULL ? DR_CORRUPT : DR_OK;
+    if (r->parts == NULL || r->parts->get == NULL) {
+        return DR_CORRUPT;
+    }
+    enum dr_code rc = DR_OK;
     for (uint64_t part = dr_json_get_count(version, "first_part"); rc == DR_OK && left > 0;
          part++) {
         const void *data = NULL;
@@ -147,14 +150,15 @@ static enum dr_code restore_object(const struct restore *r, struct object *o, st
 {
     size_t k = 0;
     bool is_new = false;
-    enum dr_code rc = o->outcome == PENDING ? look(r, o, &k, &is_new, err) : DR_OK;
-    if (rc != DR_OK || o->outcome != PENDING) {
-        return rc;
+    DR_TRY(o->outcome == PENDING ? look(r, o, &k, &is_new, err) : DR_OK);
+    if (o->outcome != PENDING) {
+        return DR_OK;
     }
     if (r->is_dry) {
         o->outcome = RESTORED;
         return DR_OK;
     }
+    enum dr_code rc = DR_OK;
     for (; rc == DR_OK && k < json_array_size(o->history); k++, is_new = false) {
         rc = write_version(r, o, k, is_new, err);
     }
@@ -231,7 +235,8 @@ enum dr_code objects_restore(void *impl, const struct dr_range *range, const str
         range->restore == NULL ? DR_RESTORE_WRITE : range->restore->mode;
     struct restore r = {.store = impl, .parts = range->parts, .is_dry = mode == DR_RESTORE_DRY_RUN};
     const char **name = NULL;
-    enum dr_code rc = objects_begin(impl, NULL, err);
+    DR_TRY(objects_begin(impl, NULL, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || mode == DR_RESTORE_COMPARE ||
         (rc = objects_names(batch, &name, err)) != DR_OK) {
         return rc;

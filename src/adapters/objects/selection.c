@@ -110,7 +110,8 @@ enum dr_code dr_objects_select(const json_t *spec, struct dr_arena *arena,
         (spared != NULL && (out->spared = dr_arena_strdup(arena, spared)) == NULL)) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = add_entries(spec, "keys", arena, out, err);
+    DR_TRY(add_entries(spec, "keys", arena, out, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || (rc = add_entries(spec, "prefixes", arena, out, err)) != DR_OK) {
         return rc;
     }

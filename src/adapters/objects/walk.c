@@ -116,10 +116,7 @@ static enum dr_code visit(void *arg, const struct dr_s3_object *object, struct d
         return DR_OK;
     }
     if (strcmp(object->name, l->name) != 0) {
-        const enum dr_code rc = take_current(l, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(take_current(l, err));
         dr_copy_text(l->name, sizeof l->name, object->name);
         *f = (struct found){.entry = l->entry, .is_deleted = object->is_marker};
     }
@@ -155,7 +152,7 @@ static enum dr_code list_entries(const struct listing *first, size_t count,
                                                       struct dr_err *err),
                                  void *arg, struct dr_err *err)
 {
-    struct listing *l = dr_calloc(count, sizeof *l);
+    DR_AUTO(free) struct listing *l = dr_calloc(count, sizeof *l);
     if (l == NULL) {
         return dr_fail_nomem(err);
     }
@@ -171,27 +168,25 @@ static enum dr_code list_entries(const struct listing *first, size_t count,
         }
         listing_fini(&l[i]);
     }
-    dr_free(l);
     return rc;
 }
 
 static enum dr_code begin_range(struct objects_store *s, const struct dr_range *range,
                                 struct dr_err *err)
 {
-    const enum dr_code rc = objects_begin(s, range->spec, err);
+    DR_TRY(objects_begin(s, range->spec, err));
     const char *planned = s->selection.endpoint;
     /* Another server may have a bucket of the same name. */
-    if (rc == DR_OK && planned != NULL && strcmp(planned, dr_s3_endpoint(s->s3)) != 0) {
+    if (planned != NULL && strcmp(planned, dr_s3_endpoint(s->s3)) != 0) {
         return dr_fail(err, DR_REFUSED,
                        "the purge of %s was planned at %s; set AWS_ENDPOINT_URL as it was then and "
                        "retry, or stop it and plan again",
                        s->bucket, planned[0] == '\0' ? "Amazon" : planned);
     }
-    return rc == DR_OK && (range->access != DR_BY_KEYS ||
-                           range->offset + range->length > s->selection.count)
+    return range->access != DR_BY_KEYS || range->offset + range->length > s->selection.count
                ? dr_fail(err, DR_INPUT, "%s: the step does not fit the job's keys and prefixes",
                          s->bucket)
-               : rc;
+               : DR_OK;
 }
 
 /* ---- count and survey ---- */
@@ -206,14 +201,14 @@ enum dr_code objects_count(void *impl, const struct dr_range *range, uint64_t *c
                            struct dr_err *err)
 {
     const struct listing first = {.store = impl, .entry = range->offset};
-    const enum dr_code rc = begin_range(impl, range, err);
-    return rc == DR_OK ? list_entries(&first, range->length, add_count, count_out, err) : rc;
+    DR_TRY(begin_range(impl, range, err));
+    return list_entries(&first, range->length, add_count, count_out, err);
 }
 
 /* Rules that also ask for tags or sizes are taken to apply. */
 static void warn_of_rules(const struct objects_store *s, json_t *warnings)
 {
-    json_t *rules = json_array();
+    DR_AUTO(json) json_t *rules = json_array();
     struct dr_err why = {0};
     if (dr_s3_expiring_prefixes(s->s3, rules, &why) != DR_OK) {
         (void)json_array_append_new(
@@ -235,7 +230,6 @@ static void warn_of_rules(const struct objects_store *s, json_t *warnings)
                                        prefix));
         }
     }
-    json_decref(rules);
 }
 
 enum dr_code objects_count_hold(void *impl, const json_t *hold, struct dr_legal_count *out,
@@ -254,10 +248,11 @@ enum dr_code objects_count_hold(void *impl, const json_t *hold, struct dr_legal_
                           &out->items, err);
     }
     s->holds = holds;
-    if (rc == DR_OK && out->warnings != NULL) {
+    DR_TRY(rc);
+    if (out->warnings != NULL) {
         warn_of_rules(s, out->warnings);
     }
-    return rc;
+    return DR_OK;
 }
 
 /* A hold's prefixes become folders, as a job's do. */
@@ -265,15 +260,15 @@ enum dr_code objects_examine(void *impl, json_t *selection, struct dr_legal_coun
                              struct dr_err *err)
 {
     json_t *prefixes = json_object_get(selection, "prefixes");
-    enum dr_code rc = objects_count_hold(impl, selection, out, err);
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(prefixes); i++) {
+    DR_TRY(objects_count_hold(impl, selection, out, err));
+    for (size_t i = 0; i < json_array_size(prefixes); i++) {
         const char *text = json_string_value(json_array_get(prefixes, i));
         if (text[strlen(text) - 1] != '/' &&
             json_array_set_new(prefixes, i, json_sprintf("%s/", text)) != 0) {
-            rc = dr_fail_nomem(err);
+            return dr_fail_nomem(err);
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 struct census {
@@ -326,9 +321,8 @@ static const char *describe_census(const struct objects_store *s, const struct c
                   (json_int_t)c->versions, "versioned", objects_has_versions(s), "suspended",
                   s->versioning == DR_S3_VERSIONING_SUSPENDED, "oldest_ms", (json_int_t)c->oldest,
                   "planned_on", dr_s3_endpoint(s->s3), "of_archives", (json_int_t)c->spared);
-    char *text = json == NULL ? NULL : dr_json_text(json);
+    DR_AUTO(free) char *text = json == NULL ? NULL : dr_json_text(json);
     const char *kept = text == NULL ? NULL : dr_arena_strdup(c->arena, text);
-    dr_free(text);
     json_decref(json);
     return kept;
 }
@@ -341,10 +335,7 @@ enum dr_code objects_survey(void *impl, const char *spec, struct dr_survey *surv
     struct census c = {.arena = survey->arena,
                        .is_archived = !dr_json_get_flag(job, "irreversible")};
     json_decref(job);
-    enum dr_code rc = objects_begin(s, spec, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(objects_begin(s, spec, err));
     const size_t chunks = (s->selection.count + DR_OBJECTS_SLICE - 1) / DR_OBJECTS_SLICE;
     const char *name = dr_arena_printf(c.arena, "s3.%s", s->bucket);
     c.chunk = dr_arena_alloc(c.arena, chunks * sizeof *c.chunk);
@@ -354,6 +345,7 @@ enum dr_code objects_survey(void *impl, const char *spec, struct dr_survey *surv
     }
     *c.collection = (struct dr_collection){
         .name = name, .chunk = c.chunk, .chunk_count = chunks, .is_counted = true};
+    enum dr_code rc = DR_OK;
     for (size_t k = 0; rc == DR_OK && k < chunks; k++) {
         const struct listing first = {.store = s, .entry = k * DR_OBJECTS_SLICE};
         const size_t left = s->selection.count - first.entry;
@@ -431,20 +423,18 @@ static enum dr_code add_item(const struct scan *s, struct found *f, struct dr_ba
     if (!s->budget->with_values) {
         return dr_batch_add(batch, f->name, strlen(f->name), NULL, 0, err);
     }
-    enum dr_code rc = is_big(f) ? read_big(s, f, err) : DR_OK;
-    if (rc != DR_OK || json_array_size(f->reading.history) == 0) {
-        return rc;
+    DR_TRY(is_big(f) ? read_big(s, f, err) : DR_OK);
+    if (json_array_size(f->reading.history) == 0) {
+        return DR_OK;
     }
-    struct dr_str value = {0};
-    char *text = dr_json_text(f->reading.history);
+    DR_AUTO(str) struct dr_str value = {0};
+    DR_AUTO(free) char *text = dr_json_text(f->reading.history);
     dr_str_addf(&value, "%s\n", text == NULL ? "" : text);
     dr_str_addn(&value, dr_str_text(&f->content), f->content.len);
-    rc = text == NULL || value.is_short || f->content.is_short
-             ? dr_fail_nomem(err)
-             : dr_batch_add(batch, f->name, strlen(f->name), value.data, value.len, err);
-    dr_free(text);
-    dr_str_fini(&value);
-    return rc;
+    if (text == NULL || value.is_short || f->content.is_short) {
+        return dr_fail_nomem(err);
+    }
+    return dr_batch_add(batch, f->name, strlen(f->name), value.data, value.len, err);
 }
 
 /* A cursor is an entry's number, and perhaps the last name that was taken from the entry. */

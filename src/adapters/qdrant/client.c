@@ -94,13 +94,14 @@ static enum dr_code read_url(struct dr_qdrant *q, const char *text, struct dr_er
         dr_str_addf(&base, "/%.*s", (int)u.path.len, u.path.at);
     }
     q->base = dr_str_take(&base);
-    enum dr_code rc =
-        q->base == NULL ? dr_fail_nomem(err)
-                        : dr_url_decode(u.password.at != NULL ? u.password : u.user, &q->key, err);
-    while (rc == DR_OK && u.options.len > 0) {
-        rc = read_option(q, dr_url_next(&u.options, '&'), err);
+    if (q->base == NULL) {
+        return dr_fail_nomem(err);
     }
-    return rc == DR_OK ? choose_key(q, err) : rc;
+    DR_TRY(dr_url_decode(u.password.at != NULL ? u.password : u.user, &q->key, err));
+    while (u.options.len > 0) {
+        DR_TRY(read_option(q, dr_url_next(&u.options, '&'), err));
+    }
+    return choose_key(q, err);
 }
 
 #ifdef DROVER_HTTP
@@ -164,12 +165,11 @@ enum dr_code dr_qdrant_open(const char *url, struct dr_qdrant **out, struct dr_e
         return dr_fail_nomem(err);
     }
     q->timeout_s = TIMEOUT_S;
-    char *resolved = NULL;
+    DR_AUTO(secret) char *resolved = NULL;
     enum dr_code rc = dr_named_resolve(url, &resolved, err);
     if (rc == DR_OK) {
         rc = read_url(q, resolved != NULL ? resolved : url, err);
     }
-    dr_text_wipe(resolved);
     if (rc == DR_OK) {
         rc = create_http(q, err);
     }
@@ -216,6 +216,7 @@ static enum dr_code explain_refusal(const struct dr_qdrant *q, const struct dr_h
     const struct dr_json_span status =
         dr_json_scan_member(dr_json_scan_value(a->body, a->body_bytes), "status");
     const struct dr_json_span error = dr_json_scan_member(status, "error");
+    DR_AUTO(json)
     json_t *text = error.at == NULL ? NULL : json_loadb(error.at, error.len, JSON_DECODE_ANY, NULL);
     const char *advice = a->status == 401 && q->authorization == NULL
                              ? "; set QDRANT_API_KEY, or add ?password_env=NAME to the URL"
@@ -223,7 +224,6 @@ static enum dr_code explain_refusal(const struct dr_qdrant *q, const struct dr_h
     const char *said = json_is_string(text) ? json_string_value(text) : a->detail;
     (void)dr_fail(err, code, "%s answered %u: %.600s%s", q->base, a->status,
                   has_points && code == DR_INPUT ? dr_discreet(said) : said, advice);
-    json_decref(text);
     return code;
 }
 
@@ -337,7 +337,7 @@ static bool is_huge_integer(struct dr_json_span word)
 
 enum dr_code dr_qdrant_parse(struct dr_json_span text, json_t **out, struct dr_err *err)
 {
-    struct dr_str quoted = {0};
+    DR_AUTO(str) struct dr_str quoted = {0};
     for (size_t at = 0; at < text.len;) {
         struct dr_json_span word = {text.at + at, 1};
         if (strchr("{}[],: \t\r\n", text.at[at]) == NULL) {
@@ -356,7 +356,6 @@ enum dr_code dr_qdrant_parse(struct dr_json_span text, json_t **out, struct dr_e
     *out = json_loadb(dr_str_text(&quoted), quoted.len, JSON_DECODE_ANY | JSON_ALLOW_NUL, &why);
     const bool is_short =
         quoted.is_short || (*out == NULL && json_error_code(&why) == json_error_out_of_memory);
-    dr_str_fini(&quoted);
     if (is_short) {
         json_decref(*out);
         *out = NULL;

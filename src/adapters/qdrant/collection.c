@@ -16,7 +16,7 @@ static const char *const shard_lists[] = {"local_shards", "remote_shards"};
 /* The keys are taken from the text, where 7 and "7" differ even above 2^63. */
 static json_t *list_keys(struct dr_json_span cluster)
 {
-    json_t *seen = json_object();
+    DR_AUTO(json) json_t *seen = json_object();
     json_t *keys = seen == NULL ? NULL : json_array();
     for (size_t i = 0; i < sizeof shard_lists / sizeof shard_lists[0]; i++) {
         struct dr_json_span shards = dr_json_scan_member(cluster, shard_lists[i]), shard;
@@ -29,7 +29,6 @@ static json_t *list_keys(struct dr_json_span cluster)
             }
         }
     }
-    json_decref(seen);
     return keys;
 }
 
@@ -93,10 +92,10 @@ bool dr_qdrant_has_key(const struct dr_qdrant_collection *c, struct dr_json_span
 enum dr_code dr_qdrant_resolve(struct dr_qdrant *q, const char *name, char **out,
                                struct dr_err *err)
 {
-    json_t *result = NULL;
+    DR_AUTO(json) json_t *result = NULL;
     *out = NULL;
-    enum dr_code rc = dr_qdrant_ask(
-        q, &(struct dr_qdrant_call){.method = "GET", .path = "/aliases"}, &result, err);
+    DR_TRY(dr_qdrant_ask(q, &(struct dr_qdrant_call){.method = "GET", .path = "/aliases"}, &result,
+                         err));
     const json_t *aliases = json_object_get(result, "aliases");
     const char *found = name;
     for (size_t i = 0; i < json_array_size(aliases); i++) {
@@ -104,12 +103,11 @@ enum dr_code dr_qdrant_resolve(struct dr_qdrant *q, const char *name, char **out
             found = dr_json_get_string(json_array_get(aliases, i), "collection_name");
         }
     }
-    if (rc == DR_OK) {
-        *out = dr_strdup(found);
-        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    *out = dr_strdup(found);
+    if (*out == NULL) {
+        return dr_fail_nomem(err);
     }
-    json_decref(result);
-    return rc;
+    return DR_OK;
 }
 
 void dr_qdrant_add_member(struct dr_str *out, const char *name, struct dr_json_span value)
@@ -209,14 +207,13 @@ enum dr_code dr_qdrant_count(struct dr_qdrant *q, const char *name, struct dr_js
     if (rc == DR_OK && !dr_parse_u64(digits, count_out)) {
         rc = dr_fail(err, DR_UNSUPPORTED, "%s: the server's answer has no count", name);
     }
-    struct dr_qdrant_collection c = {0};
+    DR_AUTO(qdrant_collection) struct dr_qdrant_collection c = {0};
     if (rc == DR_INPUT && dr_qdrant_describe(q, name, &c, NULL) == DR_OK &&
         qdrant_forbids_count(&c)) {
         const struct dr_qdrant_walk w = {.collection = name, .filter = filter, .key = key};
         dr_err_clear(err);
         rc = qdrant_count_by_reading(q, &c, w, UINT64_MAX, count_out, err);
     }
-    dr_qdrant_collection_fini(&c);
     dr_qdrant_answer_fini(&answer);
     return rc;
 }

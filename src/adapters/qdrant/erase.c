@@ -96,7 +96,7 @@ enum dr_code qdrant_count(void *impl, const struct dr_range *range, uint64_t *co
 static json_t *describe_keys(struct qdrant_store *s, const struct selection *chosen,
                              const struct dr_qdrant_collection *c, const struct dr_batch *batch)
 {
-    struct dr_str ids = {0};
+    DR_AUTO(str) struct dr_str ids = {0};
     for (uint64_t i = 0; i < batch->count; i++) {
         dr_str_addc(&ids, i == 0 ? '[' : ',');
         dr_str_addn(&ids, batch->item[i].key, batch->item[i].key_len);
@@ -106,7 +106,6 @@ static json_t *describe_keys(struct qdrant_store *s, const struct selection *cho
         chosen->repeats_ids ||
         (batch->count > 0 && qdrant_repeats_ids(s->client, chosen->group.collection, c,
                                                 chosen->group.key, dr_str_text(&ids)));
-    dr_str_fini(&ids);
     return json_pack("{s:O, s:O*, s:b}", "collection", chosen->resolved, "keys",
                      json_array_size(c->keys) <= LISTED_KEYS_MAX ? c->keys : NULL, "ids_repeat",
                      repeats);
@@ -116,15 +115,14 @@ static enum dr_code describe_batch(struct qdrant_store *s, const struct selectio
                                    const struct dr_qdrant_collection *c, struct dr_batch *batch,
                                    struct dr_err *err)
 {
+    DR_AUTO(json)
     json_t *schema = json_pack("{s:s, s:s, s:[{s:s, s:O, s:[s], s:[], s:O*, s:o}]}", "engine",
                                "qdrant", "encoding", "qdrant-point", "tables", "schema",
                                DR_QDRANT_DATABASE, "table", chosen->name, "key", "id", "columns",
                                "vectors", json_object_get(c->params, "vectors"), "sharding",
                                describe_keys(s, chosen, c, batch));
-    char *text = schema == NULL ? NULL : dr_json_text(schema);
+    DR_AUTO(free) char *text = schema == NULL ? NULL : dr_json_text(schema);
     batch->schema = text == NULL ? NULL : dr_arena_strdup(batch->arena, text);
-    dr_free(text);
-    json_decref(schema);
     return batch->schema == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
@@ -165,17 +163,16 @@ static enum dr_code fill_batch(struct dr_json_span page, bool is_archived,
 static enum dr_code check_alias(struct qdrant_store *s, const struct selection *chosen,
                                 struct dr_err *err)
 {
-    char *today = NULL;
+    DR_AUTO(free) char *today = NULL;
     const char *name = json_string_value(chosen->name);
-    enum dr_code rc = dr_qdrant_resolve(s->client, name, &today, err);
-    if (rc == DR_OK && strcmp(today, chosen->group.collection) != 0) {
-        rc = dr_fail(err, DR_CONFLICT,
-                     "%s stood for %s when the job was planned, and now stands for %s; stop this "
-                     "operation and run the job again",
-                     name, chosen->group.collection, today);
+    DR_TRY(dr_qdrant_resolve(s->client, name, &today, err));
+    if (strcmp(today, chosen->group.collection) != 0) {
+        return dr_fail(err, DR_CONFLICT,
+                       "%s stood for %s when the job was planned, and now stands for %s; stop this "
+                       "operation and run the job again",
+                       name, chosen->group.collection, today);
     }
-    dr_free(today);
-    return rc;
+    return DR_OK;
 }
 
 static uint64_t choose_limit(const struct qdrant_store *s, const struct dr_qdrant_collection *c,
@@ -221,7 +218,7 @@ enum dr_code qdrant_scan(void *impl, const struct dr_range *range, const struct 
                          const struct dr_cursor *from, struct dr_batch *batch, struct dr_err *err)
 {
     struct qdrant_store *s = impl;
-    struct dr_qdrant_collection c = {0};
+    DR_AUTO(qdrant_collection) struct dr_qdrant_collection c = {0};
     struct selection chosen;
     enum dr_code rc = select_points(impl, range, NULL, &chosen, err);
     if (rc == DR_OK) {
@@ -252,7 +249,6 @@ enum dr_code qdrant_scan(void *impl, const struct dr_range *range, const struct 
     if (rc == DR_OK && budget->with_values) {
         rc = describe_batch(s, &chosen, &c, batch, err);
     }
-    dr_qdrant_collection_fini(&c);
     release(&chosen);
     return rc;
 }

@@ -62,11 +62,10 @@ static enum dr_code note_field(const struct walk *w, const json_t *holder)
         return dr_fail(w->err, DR_INPUT, "%s: \"key\" must be the name of a payload field",
                        w->path);
     }
-    char *whole = dr_asprintf("%s%s", w->prefix, key);
+    DR_AUTO(free) char *whole = dr_asprintf("%s%s", w->prefix, key);
     const bool is_noted =
         whole != NULL &&
         (w->fields == NULL || json_object_set_new(w->fields, whole, json_true()) == 0);
-    dr_free(whole);
     return is_noted ? DR_OK : dr_fail_nomem(w->err);
 }
 
@@ -89,17 +88,17 @@ static enum dr_code check_field(const struct walk *w, const json_t *c)
 {
     const json_t *range =
         dr_json_get_present(c, dr_json_get_present(c, "range") != NULL ? "range" : "values_count");
-    enum dr_code rc = check_members(w, c, "a condition on a field",
-                                    "key, match, range, values_count, geo_bounding_box, "
-                                    "geo_radius, geo_polygon, is_empty, is_null",
-                                    2, 2);
-    if (rc == DR_OK && range != NULL) {
-        rc = check_members(w, range, "a range", "lt, lte, gt, gte", 1, 4);
+    DR_TRY(check_members(w, c, "a condition on a field",
+                         "key, match, range, values_count, geo_bounding_box, "
+                         "geo_radius, geo_polygon, is_empty, is_null",
+                         2, 2));
+    if (range != NULL) {
+        DR_TRY(check_members(w, range, "a range", "lt, lte, gt, gte", 1, 4));
     }
-    if (rc == DR_OK && dr_json_get_present(c, "match") != NULL) {
-        rc = check_match(w, dr_json_get_present(c, "match"));
+    if (dr_json_get_present(c, "match") != NULL) {
+        DR_TRY(check_match(w, dr_json_get_present(c, "match")));
     }
-    return rc == DR_OK ? note_field(w, c) : rc;
+    return note_field(w, c);
 }
 
 static enum dr_code check_filter(const struct walk *w, const json_t *filter);
@@ -107,17 +106,17 @@ static enum dr_code check_filter(const struct walk *w, const json_t *filter);
 static enum dr_code check_nested(const struct walk *w, const json_t *nested)
 {
     const char *key = json_string_value(dr_json_get_present(nested, "key"));
-    enum dr_code rc = check_members(w, nested, "\"nested\"", "key, filter", 2, 2);
-    if (rc != DR_OK || key == NULL) {
-        return rc != DR_OK ? rc : note_field(w, nested);
+    DR_TRY(check_members(w, nested, "\"nested\"", "key, filter", 2, 2));
+    if (key == NULL) {
+        return note_field(w, nested);
     }
     const bool has_brackets = strlen(key) > 2 && strcmp(key + strlen(key) - 2, "[]") == 0;
-    char *prefix = dr_asprintf("%s%s%s.", w->prefix, key, has_brackets ? "" : "[]");
+    DR_AUTO(free) char *prefix = dr_asprintf("%s%s%s.", w->prefix, key, has_brackets ? "" : "[]");
     const struct walk inner = {w->path, prefix, w->fields, w->err};
-    rc = prefix == NULL ? dr_fail_nomem(w->err)
-                        : check_filter(&inner, dr_json_get_present(nested, "filter"));
-    dr_free(prefix);
-    return rc;
+    if (prefix == NULL) {
+        return dr_fail_nomem(w->err);
+    }
+    return check_filter(&inner, dr_json_get_present(nested, "filter"));
 }
 
 static enum dr_code check_condition(const struct walk *w, const json_t *c)
@@ -132,14 +131,14 @@ static enum dr_code check_condition(const struct walk *w, const json_t *c)
         dr_json_get_present(c, "slice") == NULL) {
         return check_filter(w, c);
     }
-    enum dr_code rc = check_members(w, c, "a condition without \"key\"",
-                                    "has_id, has_vector, is_empty, is_null, nested, slice", 1, 1);
-    if (rc == DR_OK && test != NULL) {
-        rc = note_field(w, test);
+    DR_TRY(check_members(w, c, "a condition without \"key\"",
+                         "has_id, has_vector, is_empty, is_null, nested, slice", 1, 1));
+    if (test != NULL) {
+        DR_TRY(note_field(w, test));
     }
-    return rc == DR_OK && dr_json_get_present(c, "nested") != NULL
+    return dr_json_get_present(c, "nested") != NULL
                ? check_nested(w, dr_json_get_present(c, "nested"))
-               : rc;
+               : DR_OK;
 }
 
 static enum dr_code check_list(const struct walk *w, const char *clause, const json_t *list)
@@ -147,36 +146,36 @@ static enum dr_code check_list(const struct walk *w, const char *clause, const j
     if (json_is_object(list)) {
         return check_condition(w, list);
     }
-    enum dr_code rc = json_array_size(list) > 0
-                          ? DR_OK
-                          : dr_fail(w->err, DR_INPUT,
-                                    "%s: \"%s\" needs one or more conditions; an empty list would "
-                                    "match every point",
-                                    w->path, clause);
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(list); i++) {
-        rc = check_condition(w, json_array_get(list, i));
+    if (!(json_array_size(list) > 0)) {
+        return dr_fail(w->err, DR_INPUT,
+                       "%s: \"%s\" needs one or more conditions; an empty list would "
+                       "match every point",
+                       w->path, clause);
     }
-    return rc;
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        DR_TRY(check_condition(w, json_array_get(list, i)));
+    }
+    return DR_OK;
 }
 
 static enum dr_code check_filter(const struct walk *w, const json_t *filter)
 {
     static const char *const lists[] = {"must", "should", "must_not"};
     const json_t *some = dr_json_get_present(filter, "min_should");
-    enum dr_code rc = check_members(w, filter, "a filter", clauses, 1, 4);
-    for (size_t i = 0; rc == DR_OK && i < sizeof lists / sizeof lists[0]; i++) {
+    DR_TRY(check_members(w, filter, "a filter", clauses, 1, 4));
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
         if (dr_json_get_present(filter, lists[i]) != NULL) {
-            rc = check_list(w, lists[i], dr_json_get_present(filter, lists[i]));
+            DR_TRY(check_list(w, lists[i], dr_json_get_present(filter, lists[i])));
         }
     }
-    if (rc != DR_OK || some == NULL) {
-        return rc;
+    if (some == NULL) {
+        return DR_OK;
     }
-    rc = check_members(w, some, "\"min_should\"", "conditions, min_count", 2, 2);
-    if (rc == DR_OK && json_integer_value(dr_json_get_present(some, "min_count")) < 1) {
-        rc = dr_fail(w->err, DR_INPUT, "%s: \"min_count\" must be 1 or more", w->path);
+    DR_TRY(check_members(w, some, "\"min_should\"", "conditions, min_count", 2, 2));
+    if (json_integer_value(dr_json_get_present(some, "min_count")) < 1) {
+        return dr_fail(w->err, DR_INPUT, "%s: \"min_count\" must be 1 or more", w->path);
     }
-    return rc == DR_OK ? check_list(w, "conditions", dr_json_get_present(some, "conditions")) : rc;
+    return check_list(w, "conditions", dr_json_get_present(some, "conditions"));
 }
 
 enum dr_code dr_qdrant_filter_check(const json_t *filter, const char *path, json_t *fields,

@@ -13,12 +13,11 @@ static enum dr_code concerns(struct qdrant_store *s, const json_t *hold, const c
 {
     const char *table = dr_json_get_text(hold, "table");
     const char *then = json_string_value(json_array_get(json_object_get(hold, "kin"), 0));
-    char *today = NULL;
+    DR_AUTO(free) char *today = NULL;
     *out = table == NULL || then == NULL || strcmp(table, collection) == 0 ||
            strcmp(then, collection) == 0;
     enum dr_code rc = *out ? DR_OK : dr_qdrant_resolve(s->client, table, &today, err);
     *out = *out || (today != NULL && strcmp(today, collection) == 0);
-    dr_free(today);
     return rc == DR_NOT_FOUND ? DR_OK : rc;
 }
 
@@ -26,20 +25,19 @@ static enum dr_code concerns(struct qdrant_store *s, const json_t *hold, const c
 static void add_held(const json_t *hold, struct dr_json_span filter, struct dr_str *list)
 {
     const json_t *own = json_object_get(hold, "filter");
-    char *text = own == NULL ? NULL : dr_json_text_in_order(own);
+    DR_AUTO(free) char *text = own == NULL ? NULL : dr_json_text_in_order(own);
     dr_str_add(list, list->len > 0 ? "," : "");
     if (text == NULL) {
         dr_str_addn(list, filter.at, filter.len);
     } else {
         dr_str_add(list, text);
     }
-    dr_free(text);
 }
 
 enum dr_code qdrant_narrow(struct qdrant_store *s, const char *collection, bool is_inverted,
                            struct dr_json_span *filter, struct dr_str *buffer, struct dr_err *err)
 {
-    struct dr_str held = {0};
+    DR_AUTO(str) struct dr_str held = {0};
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && s->holds != NULL && i < json_array_size(s->holds->list);
          i++) {
@@ -55,7 +53,6 @@ enum dr_code qdrant_narrow(struct qdrant_store *s, const char *collection, bool 
         *filter = (struct dr_json_span){dr_str_text(buffer), buffer->len};
     }
     rc = held.is_short || buffer->is_short ? dr_fail_nomem(err) : rc;
-    dr_str_fini(&held);
     return rc;
 }
 
@@ -63,29 +60,27 @@ enum dr_code qdrant_count_held(struct qdrant_store *s, const char *collection,
                                struct dr_json_span filter, struct dr_json_span key, uint64_t *out,
                                struct dr_err *err)
 {
-    struct dr_str buffer = {0};
+    DR_AUTO(str) struct dr_str buffer = {0};
     enum dr_code rc = qdrant_narrow(s, collection, true, &filter, &buffer, err);
     *out = 0;
-    if (rc == DR_OK && buffer.len > 0) {
-        rc = dr_qdrant_count(s->client, collection, filter, key, out, err);
+    DR_TRY(rc);
+    if (buffer.len > 0) {
+        DR_TRY(dr_qdrant_count(s->client, collection, filter, key, out, err));
     }
-    dr_str_fini(&buffer);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code count_in(const struct qdrant_store *s, const json_t *hold,
                              const char *collection, uint64_t *out, struct dr_err *err)
 {
     const json_t *filter = json_object_get(hold, "filter");
-    char *text = filter == NULL ? NULL : dr_json_text_in_order(filter);
-    const enum dr_code rc =
-        filter != NULL && text == NULL
-            ? dr_fail_nomem(err)
-            : dr_qdrant_count(s->client, collection,
-                              (struct dr_json_span){text, text == NULL ? 0 : strlen(text)},
-                              (struct dr_json_span){0}, out, err);
-    dr_free(text);
-    return rc;
+    DR_AUTO(free) char *text = filter == NULL ? NULL : dr_json_text_in_order(filter);
+    if (filter != NULL && text == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return dr_qdrant_count(s->client, collection,
+                           (struct dr_json_span){text, text == NULL ? 0 : strlen(text)},
+                           (struct dr_json_span){0}, out, err);
 }
 
 /* The old collection's name may have become an alias too. */
@@ -117,21 +112,17 @@ static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count
     const struct qdrant_store *s = impl;
     const json_t *filter = json_object_get(selection, "filter");
     const char *name = dr_json_get_text(selection, "table");
-    char *resolved = NULL;
-    enum dr_code rc = name == NULL ? dr_fail(err, DR_INPUT, "name the collection with --collection")
-                      : filter == NULL ? DR_OK
-                                       : dr_qdrant_filter_check(filter, "filter", NULL, err);
-    if (rc == DR_OK) {
-        rc = dr_qdrant_resolve(s->client, name, &resolved, err);
+    DR_AUTO(free) char *resolved = NULL;
+    if (name == NULL) {
+        return dr_fail(err, DR_INPUT, "name the collection with --collection");
     }
-    if (rc == DR_OK) {
-        rc = count_in(s, selection, resolved, &out->items, err);
+    DR_TRY(filter == NULL ? DR_OK : dr_qdrant_filter_check(filter, "filter", NULL, err));
+    DR_TRY(dr_qdrant_resolve(s->client, name, &resolved, err));
+    DR_TRY(count_in(s, selection, resolved, &out->items, err));
+    if (json_object_set_new(selection, "kin", json_pack("[s]", resolved)) != 0) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK && json_object_set_new(selection, "kin", json_pack("[s]", resolved)) != 0) {
-        rc = dr_fail_nomem(err);
-    }
-    dr_free(resolved);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code find(void *impl, const char *database, const char *collection,

@@ -45,7 +45,7 @@ enum dr_code qdrant_look_up(struct qdrant_store *s, const struct qdrant_group *g
     dr_qdrant_add_member(&body, "shard_key", g->key);
     dr_str_addc(&body, '}');
     enum dr_code rc = dr_qdrant_send_built(s->client, call, &body, &answer, err);
-    struct found *found = dr_calloc(g->count, sizeof *found);
+    DR_AUTO(free) struct found *found = dr_calloc(g->count, sizeof *found);
     if (rc == DR_OK && (found == NULL || answer.result.at[0] != '[')) {
         rc = found == NULL ? dr_fail_nomem(err)
                            : dr_fail(err, DR_UNSUPPORTED, "%s: the answer is not a list of points",
@@ -66,7 +66,6 @@ enum dr_code qdrant_look_up(struct qdrant_store *s, const struct qdrant_group *g
         visit(arg, g->item[i], today == NULL ? absent : today->point);
     }
 out:
-    dr_free(found);
     dr_qdrant_answer_fini(&answer);
     return rc;
 }

@@ -52,17 +52,15 @@ static enum dr_code read_health(void *impl, const char *node, struct dr_health *
                                 struct dr_err *err)
 {
     const struct qdrant_store *s = impl;
-    struct dr_qdrant_collection c;
+    DR_AUTO(qdrant_collection) struct dr_qdrant_collection c = {0};
     enum dr_code rc = dr_qdrant_describe(s->client, node, &c, err);
     if (rc == DR_NOT_FOUND) {
         dr_err_clear(err);
         rc = DR_OK;
     }
-    if (rc == DR_OK) {
-        *out = dr_qdrant_health(&c);
-    }
-    dr_qdrant_collection_fini(&c);
-    return rc;
+    DR_TRY(rc);
+    *out = dr_qdrant_health(&c);
+    return DR_OK;
 }
 
 static void add_peer(struct dr_store_identity *out, struct dr_json_span id)
@@ -80,7 +78,7 @@ static enum dr_code identify_alone(struct dr_qdrant *q, struct dr_store_identity
 {
     struct dr_qdrant_answer answer = {0};
     struct dr_qdrant_call call = {.method = "GET", .path = "/collections"};
-    json_t *list = NULL;
+    DR_AUTO(json) json_t *list = NULL;
     enum dr_code rc = dr_qdrant_ask(q, &call, &list, err);
     const json_t *first = json_array_get(json_object_get(list, "collections"), 0);
     call.collection = dr_json_get_text(first, "name");
@@ -90,7 +88,6 @@ static enum dr_code identify_alone(struct dr_qdrant *q, struct dr_store_identity
         add_peer(out, dr_json_scan_member(answer.result, "peer_id"));
     }
     dr_qdrant_answer_fini(&answer);
-    json_decref(list);
     return rc;
 }
 

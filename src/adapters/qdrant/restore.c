@@ -137,7 +137,7 @@ static bool add_without_dropped(struct restore *r, const char *table, struct dr_
 
 static void drop_vectors(struct restore *r, const char *table)
 {
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     for (size_t i = 0; r->rc == DR_OK && r->how->fit != NULL && i < r->group.count; i++) {
         struct dr_item *item = r->group.item[i];
         if (add_without_dropped(r, table, qdrant_point_of(item), &text)) {
@@ -146,7 +146,6 @@ static void drop_vectors(struct restore *r, const char *table)
             r->rc = item->value == NULL ? dr_fail_nomem(r->err) : r->rc;
         }
     }
-    dr_str_fini(&text);
 }
 
 static const json_t *sharding_then(const struct restore *r, const char *name)
@@ -158,10 +157,9 @@ static const json_t *sharding_then(const struct restore *r, const char *name)
 static bool is_copy_of_collection(struct restore *r)
 {
     const char *then = json_string_value(sharding_then(r, "collection"));
-    char *now = NULL;
+    DR_AUTO(free) char *now = NULL;
     r->rc = dr_qdrant_resolve(r->store->client, r->group.collection, &now, r->err);
     const bool is_so = then != NULL && now != NULL && strcmp(then, now) != 0;
-    dr_free(now);
     return is_so;
 }
 
@@ -185,7 +183,7 @@ static struct dr_json_span choose_key(struct restore *r, const char *given)
 
 static void find_copies(struct restore *r, const char *table)
 {
-    char *now = NULL;
+    DR_AUTO(free) char *now = NULL;
     if (r->rc == DR_OK && r->how->find_copies != NULL &&
         (r->rc = dr_qdrant_resolve(r->store->client, r->group.collection, &now, r->err)) == DR_OK) {
         r->rc = r->how->find_copies(r->how->arg, now, &r->copies, r->err);
@@ -201,7 +199,6 @@ static void find_copies(struct restore *r, const char *table)
         r->rc = text == NULL ? dr_fail_nomem(r->err)
                              : dr_restore_warn(r->how, table, NULL, text, r->err);
     }
-    dr_free(now);
 }
 
 /* Without a reshard, a point that was not under a key at its purge does not belong
@@ -269,9 +266,7 @@ static enum dr_code fit(struct restore *r, const char *table)
         reject_all(r, DR_REJECT_TABLE_MISSING, "the collection does not exist");
         return r->rc;
     }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     fit_vectors(r, table);
     drop_vectors(r, table);
     find_copies(r, table);
@@ -341,8 +336,8 @@ static enum dr_code write_points(struct restore *r, struct qdrant_group g)
 {
     enum dr_code rc = insert(r, &g);
     if (rc == DR_OK) {
-        rc = qdrant_look_up(r->store, &g, false, see_after, r, r->err);
-        return rc == DR_OK ? r->rc : rc;
+        DR_TRY(qdrant_look_up(r->store, &g, false, see_after, r, r->err));
+        return r->rc;
     }
     if (rc != DR_INPUT) {
         return rc;
@@ -375,7 +370,7 @@ static void see_elsewhere(void *arg, struct dr_item *item, struct dr_json_span t
 /* An id must be free under all keys, unless the application has used ids under several before. */
 static enum dr_code look_elsewhere(struct restore *r, struct qdrant_group g)
 {
-    struct dr_str others = {0};
+    DR_AUTO(str) struct dr_str others = {0};
     const bool is_unique =
         r->former_key.at == NULL || json_is_false(sharding_then(r, "ids_repeat"));
     if (json_array_size(r->today.keys) < 2 || dr_fit_converts(&r->place, "id") ||
@@ -386,23 +381,20 @@ static enum dr_code look_elsewhere(struct restore *r, struct qdrant_group g)
     g.key = is_unique ? qdrant_other_keys(&r->today, g.key, &others) : r->former_key;
     g.count = r->missing_count;
     r->missing_count = 0;
-    const enum dr_code rc = others.is_short
-                                ? dr_fail_nomem(r->err)
-                                : qdrant_look_up(r->store, &g, false, see_elsewhere, r, r->err);
-    dr_str_fini(&others);
-    return rc;
+    if (others.is_short) {
+        return dr_fail_nomem(r->err);
+    }
+    return qdrant_look_up(r->store, &g, false, see_elsewhere, r, r->err);
 }
 
 static enum dr_code restore_slice(struct restore *r, struct qdrant_group g)
 {
     r->missing = g.item;
     r->missing_count = 0;
-    enum dr_code rc = qdrant_look_up(r->store, &g, false, see_before, r, r->err);
-    if (rc == DR_OK) {
-        rc = look_elsewhere(r, g);
-    }
-    if (rc != DR_OK || r->rc != DR_OK || r->missing_count == 0) {
-        return rc != DR_OK ? rc : r->rc;
+    DR_TRY(qdrant_look_up(r->store, &g, false, see_before, r, r->err));
+    DR_TRY(look_elsewhere(r, g));
+    if (r->rc != DR_OK || r->missing_count == 0) {
+        return r->rc;
     }
     if (r->how->mode == DR_RESTORE_DRY_RUN) {
         r->tally->restored += r->missing_count;
@@ -437,8 +429,7 @@ static enum dr_code restore_open(struct restore *r)
     const bool is_paced = l.per_minute[1] > 0 && r->how->mode == DR_RESTORE_WRITE;
     const dr_mono_ms yield_at = dr_mono_now() + PACED_CALL_MS;
     struct qdrant_group open = r->group;
-    enum dr_code rc = DR_OK;
-    while (rc == DR_OK && open.count > 0) {
+    while (open.count > 0) {
         if (is_paced && l.per_minute[0] == 0 && r->tally->restored > 0 &&
             dr_mono_now() > yield_at) {
             return dr_fail(r->err, DR_BRAKED, "%s has a write rate limit", open.collection);
@@ -446,10 +437,10 @@ static enum dr_code restore_open(struct restore *r)
         if (is_paced) {
             dr_qdrant_await_write(r->store->client, open.collection);
         }
-        rc = restore_slice(r,
-                           take_slice(r, &open, is_paced ? l.paced_points : r->today.batch_points));
+        DR_TRY(restore_slice(
+            r, take_slice(r, &open, is_paced ? l.paced_points : r->today.batch_points)));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* An archive is input: its text must not reach beyond its place in a request. */

@@ -141,7 +141,8 @@ static enum dr_code weigh(const struct qdrant_router *r, const json_t *found, co
     bool is_known = false;
     *out = json_equal(json_object_get(shared, path), name) ? compare_fields(r, shared, name, found)
                                                            : STAYS;
-    if (rc == DR_OK && json_is_null(shared) && r->are_new) {
+    DR_TRY(rc);
+    if (json_is_null(shared) && r->are_new) {
         rc = ask_tenant_field(r, path, &is_known, err);
         /* Any field may happen to hold the number of an empty key. */
         *out = is_known                   ? AGREES

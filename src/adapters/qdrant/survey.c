@@ -49,7 +49,7 @@ static enum dr_code list_unindexed(const struct survey *s, const json_t *filter,
 {
     const json_t *indexes = json_object_get(s->today.info, "payload_schema"), *ignored = NULL;
     const char *field = NULL;
-    json_t *fields = json_object();
+    DR_AUTO(json) json_t *fields = json_object();
     enum dr_code rc =
         fields == NULL ? dr_fail_nomem(err) : dr_qdrant_filter_check(filter, "filter", fields, err);
     *out = json_array();
@@ -59,7 +59,6 @@ static enum dr_code list_unindexed(const struct survey *s, const json_t *filter,
             dr_json_push(out, json_string(field));
         }
     }
-    json_decref(fields);
     return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
 }
 
@@ -150,14 +149,13 @@ static enum dr_code fill(struct survey *s, const json_t *spec, struct dr_survey 
     if (rc == DR_OK) {
         rc = count_all(s, c, err);
     }
+    DR_AUTO(json)
     json_t *extra = json_pack(
         "{s:s, s:o, s:b, s:b, s:s*}", "resolved", s->name, "unindexed", unindexed, "full_filter",
         qdrant_is_filter_full(s->filter, qdrant_limits_of(s->client, s->name)), "ids_repeat",
         rc == DR_OK && repeats_ids(s, c), "lossy", dr_qdrant_lossy_datatype(s->today.params));
-    char *text = extra == NULL ? NULL : dr_json_text(extra);
+    DR_AUTO(free) char *text = extra == NULL ? NULL : dr_json_text(extra);
     survey->extra = text == NULL ? NULL : dr_arena_strdup(s->arena, text);
-    dr_free(text);
-    json_decref(extra);
     return rc == DR_OK && (survey->extra == NULL || c->name == NULL) ? dr_fail_nomem(err) : rc;
 }
 
@@ -169,8 +167,8 @@ enum dr_code qdrant_survey(void *impl, const char *spec, struct dr_survey *surve
                        .arena = survey->arena,
                        .filter_key = qdrant_filter_key(text),
                        .filter = dr_json_scan_member(text, qdrant_filter_key(text))};
-    json_t *job = NULL;
-    struct dr_str narrowed = {0};
+    DR_AUTO(json) json_t *job = NULL;
+    DR_AUTO(str) struct dr_str narrowed = {0};
     enum dr_code rc = dr_json_parse("job", spec, strlen(spec), &job, err);
     const char *name = dr_json_get_text(job, "collection");
     if (rc == DR_OK) {
@@ -190,9 +188,7 @@ enum dr_code qdrant_survey(void *impl, const char *spec, struct dr_survey *surve
     if (rc == DR_OK) {
         rc = fill(&s, job, survey, err);
     }
-    dr_str_fini(&narrowed);
     dr_qdrant_collection_fini(&s.today);
     dr_free(s.name);
-    json_decref(job);
     return rc;
 }

@@ -21,14 +21,11 @@ enum dr_code redis_read_expiry(struct redis_store *s, const char *node, const st
         const bool is_relative = s->lacks_pexpiretime;
         const char *command = is_relative ? "PTTL" : "PEXPIRETIME";
         struct redis_call *call = NULL;
-        enum dr_code rc =
-            redis_ask_each(s, node, REDIS_WORDS(command, REDIS_THE_KEY), key, 1, &call, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(redis_ask_each(s, node, REDIS_WORDS(command, REDIS_THE_KEY), key, 1, &call, err));
         const redisReply *r = call->reply;
         const bool is_repeated = !is_relative && redis_is_unknown_command(r);
         *expires_ms_out = r->integer + (is_relative && r->integer >= 0 ? dr_wall_now() : 0);
+        enum dr_code rc = DR_OK;
         if (r->type != REDIS_REPLY_INTEGER && !is_repeated) {
             rc = redis_fail_reply(call->to, r, command, err);
         }
@@ -167,16 +164,11 @@ void redis_explain_kept(const struct dr_item *key, struct dr_err *err)
 static enum dr_code add_item(struct taking *t, const struct dr_item *key, struct dr_batch *batch,
                              struct dr_err *err)
 {
-    struct dr_str text;
-    dr_str_init(&text);
+    DR_AUTO(str) struct dr_str text = {0};
     t->value.payload = t->pieces.data;
     t->value.payload_bytes = t->pieces.len;
-    enum dr_code rc = redis_value_encode(&t->value, &text, err);
-    if (rc == DR_OK) {
-        rc = dr_batch_add(batch, key->key, key->key_len, text.data, text.len, err);
-    }
-    dr_str_fini(&text);
-    return rc;
+    DR_TRY(redis_value_encode(&t->value, &text, err));
+    return dr_batch_add(batch, key->key, key->key_len, text.data, text.len, err);
 }
 
 enum dr_code redis_big_take(struct redis_store *s, const struct dr_range *range,
@@ -191,8 +183,9 @@ enum dr_code redis_big_take(struct redis_store *s, const struct dr_range *range,
     bool may_use = false;
     enum dr_code rc = may_use_pieces(s, node, key, t.type, &may_use, err);
     *needs_whole_out = !may_use;
-    if (rc != DR_OK || !may_use) {
-        return rc;
+    DR_TRY(rc);
+    if (!may_use) {
+        return DR_OK;
     }
     dr_str_init(&t.pieces);
     rc = redis_big_read(s, node, key, t.type, keep_piece, &t, err);

@@ -186,11 +186,12 @@ static enum dr_code read_chunk(struct reading *r, struct redis_call *c, struct d
     char last[TEXT_BYTES];
     (void)snprintf(from, sizeof from, "%" PRIu64, r->bytes);
     (void)snprintf(last, sizeof last, "%" PRIu64, r->bytes + REDIS_CHUNK_BYTES - 1);
-    enum dr_code rc = ask(r, 4, (const char *[]){"GETRANGE", NULL, from, last}, c, err);
-    if (rc != DR_OK || c->reply->type != REDIS_REPLY_STRING) {
-        return rc != DR_OK ? rc : fail_page(r, c, err);
+    DR_TRY(ask(r, 4, (const char *[]){"GETRANGE", NULL, from, last}, c, err));
+    if (c->reply->type != REDIS_REPLY_STRING) {
+        return fail_page(r, c, err);
     }
     r->is_end = c->reply->len < REDIS_CHUNK_BYTES;
+    enum dr_code rc = DR_OK;
     if (c->reply->len > 0) {
         rc = begin_element(r, 1, c->reply->len, err);
         dr_element_add(&r->piece, c->reply->str, c->reply->len);
@@ -205,9 +206,9 @@ static enum dr_code read_by_rank(struct reading *r, struct redis_call *c, struct
     const char *words[] = {r->type->read_command, NULL, from, last, "WITHSCORES"};
     (void)snprintf(from, sizeof from, "%" PRIu64, r->elements);
     (void)snprintf(last, sizeof last, "%" PRIu64, r->elements + r->page_elements - 1);
-    enum dr_code rc = ask(r, r->type->kind == REDIS_BIG_ZSET ? 5 : 4, words, c, err);
-    if (rc != DR_OK || !is_list_of_strings(c->reply, r->type->strings)) {
-        return rc != DR_OK ? rc : fail_page(r, c, err);
+    DR_TRY(ask(r, r->type->kind == REDIS_BIG_ZSET ? 5 : 4, words, c, err));
+    if (!is_list_of_strings(c->reply, r->type->strings)) {
+        return fail_page(r, c, err);
     }
     r->is_end = c->reply->elements / r->type->strings < r->page_elements;
     return add_elements(r, c->reply, NULL, err);
@@ -218,10 +219,9 @@ static enum dr_code read_by_scan(struct reading *r, struct redis_call *c, struct
     char count[TEXT_BYTES];
     const char *words[] = {r->type->read_command, NULL, r->cursor, "COUNT", count};
     (void)snprintf(count, sizeof count, "%" PRIu64, r->page_elements);
-    enum dr_code rc = ask(r, 5, words, c, err);
-    if (rc != DR_OK || !is_pair(c->reply) ||
-        !is_list_of_strings(c->reply->element[1], r->type->strings)) {
-        return rc != DR_OK ? rc : fail_page(r, c, err);
+    DR_TRY(ask(r, 5, words, c, err));
+    if (!is_pair(c->reply) || !is_list_of_strings(c->reply->element[1], r->type->strings)) {
+        return fail_page(r, c, err);
     }
     const redisReply *list = c->reply->element[1];
     dr_copy_text(r->cursor, sizeof r->cursor, c->reply->element[0]->str);
@@ -236,18 +236,18 @@ static enum dr_code read_entries(struct reading *r, struct redis_call *c, struct
     char count[TEXT_BYTES];
     const char *words[] = {"XRANGE", NULL, r->cursor, "+", "COUNT", count};
     (void)snprintf(count, sizeof count, "%" PRIu64, r->page_elements);
-    enum dr_code rc = ask(r, 6, words, c, err);
-    if (rc != DR_OK || c->reply->type != REDIS_REPLY_ARRAY) {
-        return rc != DR_OK ? rc : fail_page(r, c, err);
+    DR_TRY(ask(r, 6, words, c, err));
+    if (c->reply->type != REDIS_REPLY_ARRAY) {
+        return fail_page(r, c, err);
     }
     r->is_end = c->reply->elements < r->page_elements;
-    for (size_t i = 0; rc == DR_OK && i < c->reply->elements; i++) {
+    for (size_t i = 0; i < c->reply->elements; i++) {
         const redisReply *entry = c->reply->element[i];
-        rc = is_pair(entry) && is_list_of_strings(entry->element[1], 2)
-                 ? add_entry(r, entry->element[0], entry->element[1], err)
-                 : fail_page(r, c, err);
+        DR_TRY(is_pair(entry) && is_list_of_strings(entry->element[1], 2)
+                   ? add_entry(r, entry->element[0], entry->element[1], err)
+                   : fail_page(r, c, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code read_page(struct reading *r, struct redis_call *c, struct dr_err *err)

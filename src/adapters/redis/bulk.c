@@ -26,20 +26,17 @@ static enum dr_code note_values(const struct redis_call *c, struct redis_value *
 static enum dr_code read_values(struct redis_store *s, const char *node, const struct dr_item *item,
                                 size_t per_command, struct redis_look *l, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     redis_calls_free(l->call, l->call_count);
     l->call_count = 0;
-    for (size_t i = 0, run = 0; rc == DR_OK && i < l->count; i += run) {
+    for (size_t i = 0, run = 0; i < l->count; i += run) {
         run = redis_run_length(s, item, i, l->count, per_command);
-        rc = redis_call_make(s, &l->call[l->call_count++], "MGET", &item[i], run, err);
+        DR_TRY(redis_call_make(s, &l->call[l->call_count++], "MGET", &item[i], run, err));
     }
-    if (rc == DR_OK) {
-        rc = redis_exchange(s, node, l->call, l->call_count, NULL, err);
+    DR_TRY(redis_exchange(s, node, l->call, l->call_count, NULL, err));
+    for (size_t c = 0, i = 0; c < l->call_count; i += l->call[c++].keys) {
+        DR_TRY(note_values(&l->call[c], &l->value[i], err));
     }
-    for (size_t c = 0, i = 0; rc == DR_OK && c < l->call_count; i += l->call[c++].keys) {
-        rc = note_values(&l->call[c], &l->value[i], err);
-    }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code read_expiries(struct redis_store *s, const char *node,
@@ -65,7 +62,7 @@ static enum dr_code read_expiries(struct redis_store *s, const char *node,
         }
         const struct redis_call *c = &l->call[at++];
         if (c->reply->type != REDIS_REPLY_INTEGER) {
-            rc = redis_fail_reply(c->to, c->reply, command, err);
+            DR_TRY(redis_fail_reply(c->to, c->reply, command, err));
         } else if (c->reply->integer == -2) {
             l->value[i].payload = NULL; /* gone in between */
         } else {
@@ -82,7 +79,7 @@ static enum dr_code note_expiries(const struct redis_store *s, struct redis_node
     static const char *words[] = {"INFO", "keyspace"};
     char db[16];
     char line[128];
-    redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = NULL;
     if (n->expiries_mark == s->mark) {
         return DR_OK;
     }
@@ -92,29 +89,25 @@ static enum dr_code note_expiries(const struct redis_store *s, struct redis_node
     n->has_no_expiries =
         reply != NULL && reply->type == REDIS_REPLY_STRING &&
         strstr(redis_info_field(reply->str, db, line, sizeof line), ",expires=0,") != NULL;
-    freeReplyObject(reply);
     return rc;
 }
 
 static enum dr_code read_dumps(struct redis_store *s, const char *node, const struct dr_item *item,
                                struct redis_look *l, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < l->count; i++) {
-        rc = redis_call_make(s, &l->call[l->call_count++], "DUMP", &item[i], 1, err);
+    for (size_t i = 0; i < l->count; i++) {
+        DR_TRY(redis_call_make(s, &l->call[l->call_count++], "DUMP", &item[i], 1, err));
     }
-    if (rc == DR_OK) {
-        rc = redis_exchange(s, node, l->call, l->call_count, NULL, err);
-    }
-    for (size_t i = 0; rc == DR_OK && i < l->count; i++) {
+    DR_TRY(redis_exchange(s, node, l->call, l->call_count, NULL, err));
+    for (size_t i = 0; i < l->count; i++) {
         const redisReply *r = l->call[i].reply;
         l->value[i] =
             (struct redis_value){.expires_ms = -1, .payload = r->str, .payload_bytes = r->len};
         if (r->type != REDIS_REPLY_STRING && r->type != REDIS_REPLY_NIL) {
-            rc = redis_fail_reply(l->call[i].to, r, "DUMP", err);
+            DR_TRY(redis_fail_reply(l->call[i].to, r, "DUMP", err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code read_strings(struct redis_store *s, const char *node,

@@ -30,14 +30,13 @@ struct census {
 
 static json_t *printable(const struct dr_item *key, size_t bytes)
 {
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     for (size_t i = 0; i < bytes && i < SHOWN_BYTES; i++) {
         const unsigned char c = ((const unsigned char *)key->key)[i];
         dr_str_addf(&text, c < ' ' || c > '~' ? "\\x%02x" : "%c", c);
     }
     dr_str_add(&text, bytes > SHOWN_BYTES ? "..." : "");
     json_t *j = text.is_short ? NULL : json_string(dr_str_text(&text));
-    dr_str_fini(&text);
     return j;
 }
 
@@ -131,7 +130,7 @@ static enum dr_code read_server(struct census *c, uint64_t keys_max, uint64_t ms
                                      .looked_max = BATCH_KEYS,
                                      .is_check = true,
                                      .is_in_doubt = true};
-    struct dr_cursor *at = dr_calloc(1, sizeof *at);
+    DR_AUTO(free) struct dr_cursor *at = dr_calloc(1, sizeof *at);
     uint64_t looked = 0;
     enum dr_code rc = at == NULL ? dr_fail_nomem(err) : DR_OK;
     *share_out = 0;
@@ -139,17 +138,14 @@ static enum dr_code read_server(struct census *c, uint64_t keys_max, uint64_t ms
     while (rc == DR_OK && *share_out < 1 &&
            (looked == 0 || (looked < keys_max && dr_mono_now() < until))) {
         dr_batch_reset(c->batch);
-        rc = redis_scan(c->s, &c->range, &budget, at, c->batch, err);
-        if (rc == DR_OK) {
-            *at = c->batch->after;
-            looked += c->batch->looked;
-            *share_out = c->batch->is_end                ? 1
-                         : c->range.access == DR_BY_KEYS ? (double)looked / (double)c->range.length
-                                                         : c->batch->scanned;
-            rc = note_batch(c, err);
-        }
+        DR_TRY(redis_scan(c->s, &c->range, &budget, at, c->batch, err));
+        *at = c->batch->after;
+        looked += c->batch->looked;
+        *share_out = c->batch->is_end                ? 1
+                     : c->range.access == DR_BY_KEYS ? (double)looked / (double)c->range.length
+                                                     : c->batch->scanned;
+        DR_TRY(note_batch(c, err));
     }
-    dr_free(at);
     return rc;
 }
 
@@ -203,7 +199,7 @@ static dr_wall_ms read_clock(struct redis_store *s)
          now == 0 && (s->spec->expiry_from_ms > 0 || s->spec->age != NULL) && i < s->node_count;
          i++) {
         struct dr_err ignored;
-        redisReply *r = NULL;
+        DR_AUTO(reply) redisReply *r = NULL;
         uint64_t seconds = 0;
         if (s->node[i]->c != NULL &&
             redis_ask(s->node[i], &r, &ignored, 1, (const char *[]){"TIME"}) == DR_OK &&
@@ -211,7 +207,6 @@ static dr_wall_ms read_clock(struct redis_store *s)
             dr_parse_u64(r->element[0]->str, &seconds)) {
             now = (dr_wall_ms)(seconds + 1) * 1000;
         }
-        freeReplyObject(r);
     }
     return now != 0 ? now : dr_wall_now();
 }

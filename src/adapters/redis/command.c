@@ -42,11 +42,11 @@ static enum dr_code change_set(struct redis_store *s, const char *node,
 enum dr_code redis_command(void *impl, const char *node, const struct dr_store_command *first,
                            struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (const struct dr_store_command *c = first; rc == DR_OK && c != NULL; c = c->next) {
-        rc = c->action == DR_DO_ADD_MEMBER || c->action == DR_DO_REMOVE_MEMBER
-                 ? change_set(impl, node, c, err)
-                 : dr_store_command_unsupported(c, "Redis", err);
+    for (const struct dr_store_command *c = first; c != NULL; c = c->next) {
+        if (c->action != DR_DO_ADD_MEMBER && c->action != DR_DO_REMOVE_MEMBER) {
+            return dr_store_command_unsupported(c, "Redis", err);
+        }
+        DR_TRY(change_set(impl, node, c, err));
     }
-    return rc;
+    return DR_OK;
 }

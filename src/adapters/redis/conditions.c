@@ -97,12 +97,12 @@ enum dr_code redis_check_conditions(struct redis_store *s, const char *node, uin
         {idle_s > 0, true, REDIS_WORDS("OBJECT", "REFCOUNT", REDIS_THE_KEY), 1, OWN_REFERENCES_MAX,
          1},
     };
-    enum dr_code rc = DR_OK;
     memset(fits_out, true, count * sizeof *fits_out);
-    for (size_t i = 0; rc == DR_OK && count > 0 && i < sizeof tests / sizeof tests[0]; i++) {
-        rc = tests[i].is_wanted ? run_test(s, node, &tests[i], item, count, fits_out, err) : DR_OK;
+    for (size_t i = 0; count > 0 && i < sizeof tests / sizeof tests[0]; i++) {
+        if (tests[i].is_wanted) {
+            DR_TRY(run_test(s, node, &tests[i], item, count, fits_out, err));
+        }
     }
-    return rc == DR_OK && count > 0 && p->age != NULL
-               ? redis_age_check(s, node, item, count, fits_out, err)
-               : rc;
+    return count > 0 && p->age != NULL ? redis_age_check(s, node, item, count, fits_out, err)
+                                       : DR_OK;
 }

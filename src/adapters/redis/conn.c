@@ -224,8 +224,8 @@ enum dr_code redis_ask(struct redis_node *n, redisReply **out, struct dr_err *er
                        const char **argv)
 {
     *out = NULL;
-    enum dr_code rc = redis_append(n, argc, argv, NULL, err);
-    return rc == DR_OK ? redis_receive(n, false, out, err) : rc;
+    DR_TRY(redis_append(n, argc, argv, NULL, err));
+    return redis_receive(n, false, out, err);
 }
 
 const char *redis_info_field(const char *info, const char *field, char *buf, size_t buf_bytes)

@@ -43,17 +43,14 @@ enum dr_code redis_compare_contents(struct redis_store *s, const char *node,
     if (was->payload_bytes > DUMP_BYTES_MAX) {
         return DR_OK;
     }
-    enum dr_code rc = redis_temporary_name(s, item, "trash", dr_random(), &name, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(redis_temporary_name(s, item, "trash", dr_random(), &name, err));
     const char *argv[] = {"EVAL", script, "2", item->key, name.key, was->payload};
     size_t bytes[] = {4, sizeof script - 1, 1, item->key_len, name.key_len, was->payload_bytes};
     struct redis_call call = {.argc = 6,
                               .argv = argv,
                               .bytes = bytes,
                               .slot = redis_slot_of(s, item->key, item->key_len)};
-    rc = redis_exchange(s, node, &call, 1, NULL, err);
+    enum dr_code rc = redis_exchange(s, node, &call, 1, NULL, err);
     if (rc == DR_OK && call.reply->type == REDIS_REPLY_INTEGER && call.reply->integer >= 0) {
         *out = call.reply->integer == 1 ? REDIS_ALIKE : REDIS_UNLIKE;
     }

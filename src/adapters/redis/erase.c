@@ -43,20 +43,12 @@ static enum dr_code append_rename(struct redis_erase_run *run, struct redis_node
 {
     static const char keep_ms[] = "3600000";
     struct redis_call call;
-    enum dr_code rc = redis_call_make(run->s, &call, "RENAME", item, 1, err);
-    if (rc == DR_OK) {
-        rc = redis_call_add(run->s, &call, trash->key, trash->key_len, err);
-    }
-    if (rc == DR_OK) {
-        rc = append_call(n, &call, sent, err);
-    }
-    if (rc == DR_OK) {
-        rc = redis_call_make(run->s, &call, "PEXPIRE", trash, 1, err);
-    }
-    if (rc == DR_OK) {
-        rc = redis_call_add(run->s, &call, keep_ms, sizeof keep_ms - 1, err);
-    }
-    return rc == DR_OK ? append_call(n, &call, sent, err) : rc;
+    DR_TRY(redis_call_make(run->s, &call, "RENAME", item, 1, err));
+    DR_TRY(redis_call_add(run->s, &call, trash->key, trash->key_len, err));
+    DR_TRY(append_call(n, &call, sent, err));
+    DR_TRY(redis_call_make(run->s, &call, "PEXPIRE", trash, 1, err));
+    DR_TRY(redis_call_add(run->s, &call, keep_ms, sizeof keep_ms - 1, err));
+    return append_call(n, &call, sent, err);
 }
 
 /* Big values first and apart, the others many to a command. */
@@ -65,10 +57,9 @@ static enum dr_code append_group(struct redis_erase_run *run, struct redis_node 
                                  struct dr_err *err)
 {
     struct redis_call call;
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < g->count;) {
+    for (size_t i = 0; i < g->count;) {
         if (g->more[i].trash.key != NULL) {
-            rc = append_rename(run, n, &g->item[i], &g->more[i].trash, sent, err);
+            DR_TRY(append_rename(run, n, &g->item[i], &g->more[i].trash, sent, err));
             i++;
             continue;
         }
@@ -77,13 +68,11 @@ static enum dr_code append_group(struct redis_erase_run *run, struct redis_node 
                g->more[i + some].trash.key == NULL) {
             some++;
         }
-        rc = redis_call_make(run->s, &call, redis_erase_command(run->s), &g->item[i], some, err);
-        if (rc == DR_OK) {
-            rc = append_call(n, &call, sent, err);
-        }
+        DR_TRY(redis_call_make(run->s, &call, redis_erase_command(run->s), &g->item[i], some, err));
+        DR_TRY(append_call(n, &call, sent, err));
         i += some;
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Count what EXEC says, in the order of append_group. */
@@ -170,14 +159,14 @@ static enum dr_code erase_when_full(struct redis_erase_run *run, const struct re
     if (redis_item_is_big(g.item)) {
         return redis_erase_big_when_full(run, &g, err);
     }
-    enum dr_code rc = redis_erase_by_script(run, &g, err);
-    if (rc == DR_OK && g.count > 0) {
+    DR_TRY(redis_erase_by_script(run, &g, err));
+    if (g.count > 0) {
         return dr_fail(err, DR_FULL,
                        "redis %s: is out of memory (OOM) and refuses both transactions and "
                        "scripts; grant the user +eval, or raise maxmemory",
                        n->name);
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code run_transaction(struct redis_erase_run *run, const struct redis_target *to,
@@ -188,8 +177,8 @@ static enum dr_code run_transaction(struct redis_erase_run *run, const struct re
     static const char *multi[] = {"MULTI"};
     static const char *exec_word[] = {"EXEC"};
     struct redis_node *n = to->node;
-    redisReply *refusal = NULL;
-    redisReply *exec = NULL;
+    DR_AUTO(reply) redisReply *refusal = NULL;
+    DR_AUTO(reply) redisReply *exec = NULL;
     size_t sent = 0;
     *out = OUT_DONE;
     enum dr_code rc = to->is_asking ? append_words(n, err, 1, asking, &sent) : DR_OK;
@@ -217,8 +206,6 @@ static enum dr_code run_transaction(struct redis_erase_run *run, const struct re
     if (rc == DR_OK) {
         rc = judge_exec(run, n, g, refusal, exec, out, err);
     }
-    freeReplyObject(refusal);
-    freeReplyObject(exec);
     if (rc == DR_OK && *out == OUT_DONE) {
         empty_trash(run, n, g);
     }
@@ -339,13 +326,14 @@ static enum dr_code erase_one(struct redis_erase_run *run, const struct redis_er
     struct redis_target to = {0};
     int tries = 0;
     uint32_t slot = redis_slot_of(run->s, g->item[0].key, g->item[0].key_len);
-    enum dr_code rc = redis_route(run->s, run->range->node, slot, &to.node, err);
-    for (int hop = 0; rc == DR_OK && hop < REDIS_HOPS_MAX; hop++) {
+    DR_TRY(redis_route(run->s, run->range->node, slot, &to.node, err));
+    for (int hop = 0; hop < REDIS_HOPS_MAX; hop++) {
         enum redis_verdict verdict = REDIS_ELSEWHERE;
         enum outcome outcome = OUT_ELSEWHERE;
-        rc = redis_item_is_big(g->item) ? redis_erase_look_at_big(run, &to, g->item, &verdict, err)
-                                        : look_at_one(run, &to, g->item, &verdict, err);
-        if (rc != DR_OK || verdict == REDIS_ELSEWHERE) {
+        DR_TRY(redis_item_is_big(g->item)
+                   ? redis_erase_look_at_big(run, &to, g->item, &verdict, err)
+                   : look_at_one(run, &to, g->item, &verdict, err));
+        if (verdict == REDIS_ELSEWHERE) {
             continue;
         }
         if (verdict != REDIS_UNCHANGED || tries == TRIES_MAX) {
@@ -354,17 +342,17 @@ static enum dr_code erase_one(struct redis_erase_run *run, const struct redis_er
             to.node->watch_mark = REDIS_WATCH_STRAY;
             return DR_OK;
         }
-        rc = run_transaction(run, &to, g, &outcome, err);
-        if (rc == DR_OK && outcome == OUT_DONE) {
+        DR_TRY(run_transaction(run, &to, g, &outcome, err));
+        if (outcome == OUT_DONE) {
             return DR_OK;
         }
         tries += outcome == OUT_ABORTED;
-        if (rc == DR_OK && outcome == OUT_ELSEWHERE) {
+        if (outcome == OUT_ELSEWHERE) {
             to.is_asking = false;
-            rc = redis_route(run->s, run->range->node, slot, &to.node, err);
+            DR_TRY(redis_route(run->s, run->range->node, slot, &to.node, err));
         }
     }
-    return rc != DR_OK ? rc : dr_fail(err, DR_BUSY, "redis: a key was redirected too often");
+    return dr_fail(err, DR_BUSY, "redis: a key was redirected too often");
 }
 
 /* ---- groups ---- */
@@ -383,13 +371,11 @@ static enum dr_code compare_group(struct redis_erase_run *run, struct redis_eras
     struct redis_look look = {0};
     uint64_t redirects = run->s->redirects;
     size_t kept = 0;
-    enum dr_code rc = redis_look(run->s, run->range->node, g->item, g->count, true, &look, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(redis_look(run->s, run->range->node, g->item, g->count, true, &look, err));
     *node_out = look.call[0].to;
     (*node_out)->watch_mark = REDIS_WATCH_STRAY;
     *is_split = redirects != run->s->redirects;
+    enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && !*is_split && i < g->count; i++) {
         struct redis_value was;
         rc = redis_value_decode(&g->item[i], &was, err);
@@ -417,28 +403,27 @@ static enum dr_code erase_compared(struct redis_erase_run *run, struct redis_era
     enum outcome outcome = OUT_ELSEWHERE;
     bool is_split = false;
     if (g.count == 1 || g.item[0].value == NULL) {
-        enum dr_code rc = DR_OK;
-        for (size_t i = 0; rc == DR_OK && i < g.count; i++) {
+        for (size_t i = 0; i < g.count; i++) {
             struct redis_erase_group one = part_of(&g, i, 1);
-            rc = erase_one(run, &one, err);
+            DR_TRY(erase_one(run, &one, err));
         }
-        return rc;
+        return DR_OK;
     }
-    enum dr_code rc = compare_group(run, &g, &to.node, &is_split, err);
-    if (rc != DR_OK || g.count == 0) {
-        return rc;
+    DR_TRY(compare_group(run, &g, &to.node, &is_split, err));
+    if (g.count == 0) {
+        return DR_OK;
     }
     if (!is_split) {
-        rc = run_transaction(run, &to, &g, &outcome, err);
+        DR_TRY(run_transaction(run, &to, &g, &outcome, err));
     }
-    if (rc != DR_OK || outcome == OUT_DONE) {
-        return rc;
+    if (outcome == OUT_DONE) {
+        return DR_OK;
     }
     size_t half = g.count / 2;
     struct redis_erase_group first = part_of(&g, 0, half);
     struct redis_erase_group second = part_of(&g, half, g.count - half);
-    rc = half > 0 ? erase_compared(run, first, err) : DR_OK;
-    return rc == DR_OK ? erase_compared(run, second, err) : rc;
+    DR_TRY(half > 0 ? erase_compared(run, first, err) : DR_OK);
+    return erase_compared(run, second, err);
 }
 
 /* The WATCHes of the read are still in force: nothing need be read again. */
@@ -447,22 +432,21 @@ static enum dr_code erase_watched(struct redis_erase_run *run, struct redis_eras
 {
     struct redis_target to = {0};
     enum outcome outcome = OUT_ELSEWHERE;
-    enum dr_code rc =
-        redis_route(run->s, run->range->node,
-                    redis_slot_of(run->s, g.item[0].key, g.item[0].key_len), &to.node, err);
-    if (rc == DR_OK && to.node->watch_mark == run->s->mark) {
-        rc = run_transaction(run, &to, &g, &outcome, err);
-        if (rc != DR_OK || outcome == OUT_DONE) {
-            return rc;
+    DR_TRY(redis_route(run->s, run->range->node,
+                       redis_slot_of(run->s, g.item[0].key, g.item[0].key_len), &to.node, err));
+    if (to.node->watch_mark == run->s->mark) {
+        DR_TRY(run_transaction(run, &to, &g, &outcome, err));
+        if (outcome == OUT_DONE) {
+            return DR_OK;
         }
     }
-    for (size_t i = 0; rc == DR_OK && i < g.count; i += REDIS_KEYS_PER_COMMAND) {
+    for (size_t i = 0; i < g.count; i += REDIS_KEYS_PER_COMMAND) {
         size_t left = g.count - i;
-        rc = erase_compared(
+        DR_TRY(erase_compared(
             run, part_of(&g, i, left < REDIS_KEYS_PER_COMMAND ? left : REDIS_KEYS_PER_COMMAND),
-            err);
+            err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* The comparison that follows covers all conditions but the idle time. */
@@ -504,18 +488,19 @@ static enum dr_code erase_values(struct redis_erase_run *run, struct dr_err *err
     bool is_read_here = run->batch->read_mark != 0 && run->batch->read_mark == run->s->mark;
     uint64_t watched = is_read_here ? run->s->watched : 0;
     bool are_strings = all->item[0].value == NULL || redis_item_is_plain(&all->item[0]);
-    enum dr_code rc =
-        are_strings && !run->s->lacks_eval ? redis_erase_by_script(run, &run->all, err) : DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < all->count;) {
+    if (are_strings && !run->s->lacks_eval) {
+        DR_TRY(redis_erase_by_script(run, &run->all, err));
+    }
+    for (size_t i = 0; i < all->count;) {
         size_t upto = i < watched ? (size_t)watched : all->count;
         upto = upto > all->count ? all->count : upto;
         size_t most = i < watched ? REDIS_WATCHED_MAX : REDIS_KEYS_PER_COMMAND;
         size_t some = redis_run_length(run->s, all->item, i, upto, most);
         struct redis_erase_group g = part_of(all, i, some);
-        rc = i < watched ? erase_watched(run, g, err) : erase_compared(run, g, err);
+        DR_TRY(i < watched ? erase_watched(run, g, err) : erase_compared(run, g, err));
         i += some;
     }
-    return rc;
+    return DR_OK;
 }
 
 /* A job on any keys has strings and dumps in one batch, and watches nothing while it reads. */
@@ -536,7 +521,7 @@ static enum dr_code erase_mixed(struct redis_erase_run *run, struct dr_err *err)
         for (size_t k = 0, n = 0; rc == DR_OK && !run->checks_conditions && k < left.count;
              k += n) {
             n = redis_run_length(run->s, left.item, k, left.count, REDIS_KEYS_PER_COMMAND);
-            rc = erase_compared(run, part_of(&left, k, n), err);
+            DR_TRY(erase_compared(run, part_of(&left, k, n), err));
         }
     }
     return rc;
@@ -556,9 +541,9 @@ static enum dr_code erase_all(struct redis_erase_run *run, struct dr_err *err)
     if (!has_values && !p->zero_values && !run->checks_conditions) {
         return redis_erase_unlink(run, err);
     }
-    enum dr_code rc = erase_big_keys(run, err);
-    if (rc != DR_OK || run->all.count == 0) {
-        return rc;
+    DR_TRY(erase_big_keys(run, err));
+    if (run->all.count == 0) {
+        return DR_OK;
     }
     return p->keys.is_general ? erase_mixed(run, err) : erase_values(run, err);
 }

@@ -12,28 +12,23 @@ enum dr_code redis_erase_look_at_big(struct redis_erase_run *run, struct redis_t
     struct redis_store *s = run->s;
     struct redis_call *watch = NULL;
     struct redis_value was;
-    enum dr_code rc = redis_value_decode(item, &was, err);
-    if (rc == DR_OK) {
-        rc = redis_ask_each(s, run->range->node, REDIS_WORDS("WATCH", REDIS_THE_KEY), item, 1,
-                            &watch, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(redis_value_decode(item, &was, err));
+    DR_TRY(redis_ask_each(s, run->range->node, REDIS_WORDS("WATCH", REDIS_THE_KEY), item, 1, &watch,
+                          err));
     to->node = watch->to;
     to->is_asking = s->is_cluster && redis_owner(s, watch->slot) != to->node;
     to->node->watch_mark = REDIS_WATCH_STRAY;
+    enum dr_code rc = DR_OK;
     if (watch->reply->type != REDIS_REPLY_STATUS) {
         rc = redis_fail_reply(to->node, watch->reply, "WATCH", err);
     }
     redis_calls_free(watch, 1);
-    if (rc == DR_OK) {
-        rc = redis_big_compare(s, run->range->node, item, &was, 0, out, err);
-    }
-    if (rc == DR_OK && to->node->watch_mark != REDIS_WATCH_STRAY) {
+    DR_TRY(rc);
+    DR_TRY(redis_big_compare(s, run->range->node, item, &was, 0, out, err));
+    if (to->node->watch_mark != REDIS_WATCH_STRAY) {
         *out = REDIS_ELSEWHERE; /* the WATCH has ended with its connection */
     }
-    return rc == DR_OK ? dr_fault_pass("store.redis.erase.compared", err) : rc;
+    return dr_fault_pass("store.redis.erase.compared", err);
 }
 
 /* Sends `command` with `key`, and with `other` if that is given. *is_done_out: the reply is OK
@@ -67,16 +62,10 @@ enum dr_code redis_erase_big_when_full(struct redis_erase_run *run,
     struct redis_value was;
     enum redis_verdict verdict = REDIS_ABSENT;
     bool is_done = false;
-    enum dr_code rc = redis_value_decode(g->item, &was, err);
-    if (rc == DR_OK) {
-        rc = redis_temporary_name(run->s, g->item, "aside", dr_random(), &aside, err);
-    }
-    if (rc == DR_OK) {
-        rc = change_key(run, "RENAME", g->item, &aside, &is_done, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(redis_value_decode(g->item, &was, err));
+    DR_TRY(redis_temporary_name(run->s, g->item, "aside", dr_random(), &aside, err));
+    DR_TRY(change_key(run, "RENAME", g->item, &aside, &is_done, err));
+    enum dr_code rc = DR_OK;
     if (is_done) {
         rc = redis_big_compare(run->s, run->range->node, &aside, &was, 0, &verdict, err);
     }

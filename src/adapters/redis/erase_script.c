@@ -93,10 +93,7 @@ static enum dr_code add_values(struct redis_store *s, struct redis_call *c,
     uint8_t *at = pack(start, PACK_ARRAY, c->keys);
     for (size_t i = 0; i < c->keys; i++) {
         struct redis_value was = {.payload = "0", .payload_bytes = 1, .expires_ms = -1};
-        enum dr_code rc = item[i].value == NULL ? DR_OK : redis_value_decode(&item[i], &was, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(item[i].value == NULL ? DR_OK : redis_value_decode(&item[i], &was, err));
         at = mempcpy(pack(at, PACK_STRING, was.payload_bytes), was.payload, was.payload_bytes);
         expires_ms[i] = was.expires_ms;
         expiring += was.expires_ms >= 0;
@@ -130,10 +127,7 @@ static enum dr_code make_call(const struct redis_erase_run *run, struct redis_ca
                              .slot = redis_slot_of(s, item->key, item->key_len),
                              .argv = dr_arena_alloc(s->scratch, words * sizeof *c->argv),
                              .bytes = dr_arena_alloc(s->scratch, words * sizeof *c->bytes)};
-    enum dr_code rc = redis_route(s, run->range->node, c->slot, &c->to, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(redis_route(s, run->range->node, c->slot, &c->to, err));
     bool is_made = c->argv != NULL && c->bytes != NULL && add_text(c, "EVAL") &&
                    add_text(c, run->checks_conditions ? conditional_script : script) &&
                    add_number(s, c, (int64_t)count);
@@ -147,12 +141,14 @@ static enum dr_code make_call(const struct redis_erase_run *run, struct redis_ca
         add_number(s, c, is_relative ? dr_wall_now() : 0) &&
         add_number(s, c, is_relative ? REDIS_EXPIRY_SLACK_MS : 0) &&
         add_number(s, c, c->to->has_no_expiries && count >= INFO_WORTH_KEYS ? (int64_t)s->db : -1);
-    rc = is_made ? add_values(s, c, item, err) : dr_fail_nomem(err);
-    if (rc == DR_OK && run->checks_conditions &&
-        !add_text(c, redis_conditions_text(s, item->value != NULL))) {
-        rc = dr_fail_nomem(err);
+    if (!is_made) {
+        return dr_fail_nomem(err);
     }
-    return rc;
+    DR_TRY(add_values(s, c, item, err));
+    if (run->checks_conditions && !add_text(c, redis_conditions_text(s, item->value != NULL))) {
+        return dr_fail_nomem(err);
+    }
+    return DR_OK;
 }
 
 /* Counts the reply for the items from `first` on, or moves them to the front, where `left` counts

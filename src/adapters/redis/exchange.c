@@ -120,18 +120,18 @@ static enum dr_code follow(struct redis_store *s, struct redis_call *call, bool 
                            struct dr_err *err)
 {
     bool is_out = !call->is_pinned;
-    enum dr_code rc = DR_OK;
-    for (int hop = 0; rc == DR_OK && is_out && hop < REDIS_HOPS_MAX; hop++) {
+    for (int hop = 0; is_out && hop < REDIS_HOPS_MAX; hop++) {
         struct redis_target to = {.node = call->to};
-        rc = redis_redirect(s, call->reply, &to, &is_out, err);
-        if (rc == DR_OK && is_out) {
-            rc = send_again(call, &to, is_write, err);
+        DR_TRY(redis_redirect(s, call->reply, &to, &is_out, err));
+        if (is_out) {
+            DR_TRY(send_again(call, &to, is_write, err));
         }
     }
-    if (rc == DR_OK && is_out) {
-        rc = dr_fail(err, DR_BUSY, "redis: slot %" PRIu32 " was redirected too often", call->slot);
+    if (is_out) {
+        return dr_fail(err, DR_BUSY, "redis: slot %" PRIu32 " was redirected too often",
+                       call->slot);
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Commands that were buffered or sent without their replies being read: the connections on which
@@ -149,15 +149,14 @@ static void drop_all(struct redis_call *call, size_t count)
 static enum dr_code route_all(struct redis_store *s, const char *node, struct redis_call *call,
                               size_t count, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < count; i++) {
+    for (size_t i = 0; i < count; i++) {
         if (i > 0 && call[i].slot == call[i - 1].slot) {
             call[i].to = call[i - 1].to;
         } else {
-            rc = redis_route(s, node, call[i].slot, &call[i].to, err);
+            DR_TRY(redis_route(s, node, call[i].slot, &call[i].to, err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 struct packet {
@@ -182,10 +181,7 @@ static enum dr_code send_packet(struct packet *p, const char *write_point, struc
 {
     for (const struct redis_call *c = p->call; c < p->call + p->count; c++) {
         assert(c->to != NULL);
-        enum dr_code rc = redis_append(c->to, c->argc, c->argv, c->bytes, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(redis_append(c->to, c->argc, c->argv, c->bytes, err));
     }
     p->sent_us = dr_mono_us();
     for (size_t i = 0; i < p->count; i++) {
@@ -203,10 +199,7 @@ static enum dr_code receive_packet(const struct redis_store *s, struct redis_pac
                                    const struct packet *p, bool is_write, struct dr_err *err)
 {
     for (struct redis_call *c = p->call; c < p->call + p->count; c++) {
-        enum dr_code rc = redis_receive(c->to, is_write, &c->reply, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(redis_receive(c->to, is_write, &c->reply, err));
     }
     redis_pace_note(s, pace, p->call->to, p->keys, dr_mono_us() - p->sent_us);
     return DR_OK;
@@ -216,13 +209,13 @@ enum dr_code redis_exchange(struct redis_store *s, const char *node, struct redi
                             size_t count, const char *write_point, struct dr_err *err)
 {
     const bool is_write = write_point != NULL;
-    enum dr_code rc = route_all(s, node, call, count, err);
-    if (rc != DR_OK || count == 0) {
-        return rc;
+    DR_TRY(route_all(s, node, call, count, err));
+    if (count == 0) {
+        return DR_OK;
     }
     struct redis_pace *pace = redis_pace_of(s, call->argv[0]);
     struct packet oldest = cut_packet(pace, call, count);
-    rc = send_packet(&oldest, write_point, err);
+    enum dr_code rc = send_packet(&oldest, write_point, err);
     const bool has_written = is_write && rc == DR_OK;
     for (size_t sent = oldest.count; rc == DR_OK && oldest.count > 0; sent += oldest.count) {
         struct packet next = cut_packet(pace, call + sent, count - sent);

@@ -184,10 +184,9 @@ enum dr_code redis_undo_expiries(struct redis_store *s, const struct dr_range *r
                                  bool *is_left_out, struct dr_err *err)
 {
     struct undo u = {s, range, batch, tally, is_left_out};
-    enum dr_code rc = DR_OK;
-    for (uint64_t i = 0; rc == DR_OK && i < batch->count; i += CALLS_MAX) {
+    for (uint64_t i = 0; i < batch->count; i += CALLS_MAX) {
         dr_arena_reset(s->scratch);
-        rc = undo_some(&u, i, batch->count - i < CALLS_MAX ? batch->count - i : CALLS_MAX, err);
+        DR_TRY(undo_some(&u, i, batch->count - i < CALLS_MAX ? batch->count - i : CALLS_MAX, err));
     }
-    return rc;
+    return DR_OK;
 }

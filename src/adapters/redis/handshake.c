@@ -14,15 +14,14 @@ static enum dr_code log_in(struct redis_node *n, const char *user, const char *p
                            struct dr_err *err)
 {
     const char *words[] = {"AUTH", user != NULL ? user : password, password};
-    redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = NULL;
     enum dr_code rc = redis_ask(n, &reply, err, user != NULL ? 3 : 2, words);
     if (redis_is_error(reply, "")) {
         rc = redis_fail_reply(n, reply, "AUTH", err);
         if (rc == DR_UNSUPPORTED) {
-            rc = dr_fail(err, DR_DENIED, "redis %s: AUTH: %.200s", n->name, reply->str);
+            return dr_fail(err, DR_DENIED, "redis %s: AUTH: %.200s", n->name, reply->str);
         }
     }
-    freeReplyObject(reply);
     return rc;
 }
 
@@ -79,13 +78,12 @@ static void note_info(struct redis_node *n, const char *info)
 static enum dr_code ask_hello(struct redis_node *n, struct dr_err *err)
 {
     static const char *words[] = {"HELLO", "2"};
-    redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = NULL;
     enum dr_code rc = redis_ask(n, &reply, err, 2, words);
     (void)snprintf(n->run_id, sizeof n->run_id, "%016" PRIx64, dr_random());
     dr_copy_text(n->version, sizeof n->version, redis_reply_field(reply, "version"));
     n->is_replica = strcmp(redis_reply_field(reply, "role"), "replica") == 0;
     n->is_cluster = strcmp(redis_reply_field(reply, "mode"), "cluster") == 0;
-    freeReplyObject(reply);
     return rc;
 }
 
@@ -93,10 +91,8 @@ static enum dr_code ask_info(struct redis_node *n, struct dr_err *err)
 {
     static const char *words[] = {"INFO"};
     redisReply *reply = NULL;
-    enum dr_code rc = redis_ask(n, &reply, err, 1, words);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(redis_ask(n, &reply, err, 1, words));
+    enum dr_code rc = DR_OK;
     if (reply->type != REDIS_REPLY_STRING) {
         rc = redis_is_unavailable(reply) ? ask_hello(n, err)
                                          : redis_fail_reply(n, reply, "INFO", err);
@@ -114,14 +110,13 @@ static enum dr_code ask_info(struct redis_node *n, struct dr_err *err)
 static enum dr_code ping(struct redis_node *n, struct dr_err *err)
 {
     static const char *words[] = {"PING"};
-    redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = NULL;
     const int64_t start = dr_mono_us();
     enum dr_code rc = redis_ask(n, &reply, err, 1, words);
     n->idle_us = dr_mono_us() - start;
     if (n->is_proxy && redis_is_error(reply, "")) {
         rc = redis_fail_reply(n, reply, "PING", err);
     }
-    freeReplyObject(reply);
     return rc;
 }
 
@@ -132,8 +127,9 @@ static enum dr_code identify(struct redis_store *s, struct redis_node *n, struct
     n->lacks_info = true;
     for (int i = 0;; i++) {
         n->is_proxy = i == INFO_TRIES;
-        enum dr_code rc = redis_node_open(s, n, s->user, s->password, err);
-        if (rc == DR_OK && !n->is_proxy) {
+        DR_TRY(redis_node_open(s, n, s->user, s->password, err));
+        enum dr_code rc = DR_OK;
+        if (!n->is_proxy) {
             rc = ask_info(n, err);
             if (n->has_hung_up) {
                 continue;
@@ -148,16 +144,15 @@ static enum dr_code select_database(const struct redis_store *s, struct redis_no
 {
     char db[16];
     const char *words[] = {"SELECT", db};
-    redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = NULL;
     if (n->is_proxy) {
         return dr_fail(err, DR_INPUT, "redis %s: a proxy has only database 0", n->name);
     }
     (void)snprintf(db, sizeof db, "%u", s->db);
     enum dr_code rc = redis_ask(n, &reply, err, 2, words);
     if (redis_is_error(reply, "")) {
-        rc = dr_fail(err, DR_INPUT, "redis %s: database %u: %.200s", n->name, s->db, reply->str);
+        return dr_fail(err, DR_INPUT, "redis %s: database %u: %.200s", n->name, s->db, reply->str);
     }
-    freeReplyObject(reply);
     return rc;
 }
 
@@ -191,14 +186,13 @@ enum dr_code redis_node_connect(struct redis_store *s, struct redis_node *n, str
 /* From 7.2 on, a connection can read values without resetting their idle time. */
 static enum dr_code ask_no_touch(struct redis_store *s, struct redis_node *n, struct dr_err *err)
 {
-    redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = NULL;
     enum dr_code rc =
         !n->is_proxy && strverscmp(n->version, "7.2") >= 0
             ? redis_ask(n, &reply, err, 3, (const char *[]){"CLIENT", "NO-TOUCH", "ON"})
             : DR_OK;
     n->has_asked_no_touch = rc == DR_OK;
     s->reading_touches = s->reading_touches || reply == NULL || reply->type != REDIS_REPLY_STATUS;
-    freeReplyObject(reply);
     return rc;
 }
 
@@ -220,10 +214,7 @@ static enum dr_code fail_replica(const struct redis_store *s, struct redis_node 
 
 enum dr_code redis_node_use(struct redis_store *s, struct redis_node *n, struct dr_err *err)
 {
-    enum dr_code rc = redis_node_connect(s, n, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(redis_node_connect(s, n, err));
     if (n->is_loading || n->is_replica) { /* look again the next time */
         redis_node_drop(n);
         return n->is_loading ? dr_fail(err, DR_BUSY, "redis %s: is loading its data set", n->name)

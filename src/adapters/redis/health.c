@@ -73,41 +73,40 @@ static enum dr_code ask_info(const struct redis_store *s, struct redis_node *n,
                              struct dr_health *out, struct dr_err *err)
 {
     static const char *words[] = {"INFO"};
-    redisReply *reply = NULL;
-    enum dr_code rc = redis_ask(n, &reply, err, 1, words);
-    if (rc == DR_OK && reply->type != REDIS_REPLY_STRING) {
-        rc = redis_fail_reply(n, reply, "INFO", err);
-    } else if (rc == DR_OK) {
+    DR_AUTO(reply) redisReply *reply = NULL;
+    DR_TRY(redis_ask(n, &reply, err, 1, words));
+    if (reply->type != REDIS_REPLY_STRING) {
+        DR_TRY(redis_fail_reply(n, reply, "INFO", err));
+    } else {
         check_info(s, n, reply->str, out);
     }
-    freeReplyObject(reply);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code check_node(struct redis_store *s, struct redis_node *n, struct dr_health *out,
                                struct dr_err *err)
 {
     static const char *words[] = {"PING"};
-    redisReply *reply = NULL;
-    enum dr_code rc = redis_node_connect(s, n, err);
-    if (rc == DR_OK && !n->lacks_info) {
-        rc = ask_info(s, n, out, err);
+    DR_AUTO(reply) redisReply *reply = NULL;
+    DR_TRY(redis_node_connect(s, n, err));
+    if (!n->lacks_info) {
+        DR_TRY(ask_info(s, n, out, err));
     }
-    if (rc != DR_OK || !out->is_ok) {
-        return rc;
+    if (!out->is_ok) {
+        return DR_OK;
     }
     const int64_t limit_ms = (int64_t)s->number[REDIS_MAX_PING_MS];
     int64_t start = dr_mono_us();
-    rc = redis_ask(n, &reply, err, 1, words);
+    enum dr_code rc = redis_ask(n, &reply, err, 1, words);
     int64_t spent_ms = (dr_mono_us() - start) / 1000;
-    if (rc == DR_OK && reply->type == REDIS_REPLY_ERROR && !redis_is_unavailable(reply)) {
-        rc = redis_fail_reply(n, reply, "PING", err);
-    } else if (rc == DR_OK && limit_ms > 0 && spent_ms > limit_ms) {
+    DR_TRY(rc);
+    if (reply->type == REDIS_REPLY_ERROR && !redis_is_unavailable(reply)) {
+        DR_TRY(redis_fail_reply(n, reply, "PING", err));
+    } else if (limit_ms > 0 && spent_ms > limit_ms) {
         say(out, DR_BRAKE_LATENCY, n, "PING took %" PRId64 " ms, max_ping_ms is %" PRId64, spent_ms,
             limit_ms);
     }
-    freeReplyObject(reply);
-    return rc;
+    return DR_OK;
 }
 
 /* A lane whose primary has failed over works on whoever owns its slots now, so these are asked. */
@@ -126,15 +125,16 @@ static enum dr_code check_cluster(struct redis_store *s, const char *node, struc
             return rc;
         }
         rc = redis_refresh(s, err);
-        if (rc == DR_OK && redis_is_primary(s, node)) {
+        DR_TRY(rc);
+        if (redis_is_primary(s, node)) {
             return dr_fail(err, DR_UNREACHABLE, "redis %s: does not answer", node);
         }
     }
-    uint32_t count = rc == DR_OK ? redis_primaries(s, primary) : 0;
-    for (uint32_t i = 0; rc == DR_OK && out->is_ok && i < count; i++) {
-        rc = check_node(s, s->node[primary[i]], out, err);
+    uint32_t count = redis_primaries(s, primary);
+    for (uint32_t i = 0; out->is_ok && i < count; i++) {
+        DR_TRY(check_node(s, s->node[primary[i]], out, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code redis_health(void *impl, const char *node, struct dr_health *out, struct dr_err *err)

@@ -81,7 +81,7 @@ static enum dr_code read_facts(struct redis_store *s, struct redis_node *n,
                                struct server_facts *out, struct dr_err *err)
 {
     char path[PATH_MAX];
-    redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = NULL;
     enum dr_code rc = ask_anew(s, n, 1, (const char *[]){"INFO"}, &reply, err);
     const char *info = reply != NULL && reply->type == REDIS_REPLY_STRING ? reply->str : "";
     (void)redis_info_field(info, "run_id", out->run_id, REDIS_RUN_ID_BYTES);
@@ -91,7 +91,6 @@ static enum dr_code read_facts(struct redis_store *s, struct redis_node *n,
     out->place = dr_fnv1a(out->place, &n->port, sizeof n->port);
     out->place =
         dr_fnv1a_text(out->place, redis_info_field(info, "config_file", path, sizeof path));
-    freeReplyObject(reply);
     return rc;
 }
 
@@ -131,7 +130,7 @@ static void add_sentinels(const struct redis_store *s, struct dr_store_identity 
     const uint64_t seed = dr_fnv1a_text(DR_FNV_START, name);
     struct dr_err ignored; /* the login may lack these commands */
     struct redis_node *n = NULL;
-    redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = NULL;
     for (uint32_t i = 0; n == NULL && i < s->sentinel_count; i++) {
         n = s->sentinel[i]->c != NULL ? s->sentinel[i] : NULL;
     }
@@ -153,7 +152,6 @@ static void add_sentinels(const struct redis_store *s, struct dr_store_identity 
             add_host(out, redis_reply_field(other, "ip"), redis_reply_field(other, "port"));
         }
     }
-    freeReplyObject(reply);
 }
 
 /* A line of CLUSTER NODES begins with "ID IP:PORT@BUS". */
@@ -173,7 +171,7 @@ static void add_cluster_node(const struct redis_store *s, const char *line,
 static enum dr_code add_cluster(struct redis_store *s, struct dr_store_identity *out,
                                 struct dr_err *err)
 {
-    redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = NULL;
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; reply == NULL && i < s->node_count; i++) {
         if (s->node[i]->c != NULL) {
@@ -186,7 +184,6 @@ static enum dr_code add_cluster(struct redis_store *s, struct dr_store_identity 
         line = strchrnul(line, '\n');
         line += *line == '\n';
     }
-    freeReplyObject(reply);
     return rc;
 }
 
@@ -232,13 +229,10 @@ enum dr_code redis_identify(void *impl, const char *node, struct dr_store_identi
         s->is_kind_known = false;
     }
     s->is_table_fresh = false;
-    enum dr_code rc = redis_learn(s, err);
+    DR_TRY(redis_learn(s, err));
     /* A question about one of several servers does not wait for the others. */
-    if (rc == DR_OK && (node == NULL || s->is_cluster || s->seed_count == 1)) {
-        rc = s->is_cluster ? add_cluster(s, out, err) : add_servers(s, out, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
+    if (node == NULL || s->is_cluster || s->seed_count == 1) {
+        DR_TRY(s->is_cluster ? add_cluster(s, out, err) : add_servers(s, out, err));
     }
     if (s->sentinel_count > 0) {
         add_sentinels(s, out);

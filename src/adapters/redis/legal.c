@@ -77,16 +77,15 @@ static enum dr_code take_listed(struct census *c, const struct redis_node *n, co
                                 struct dr_err *err)
 {
     struct dr_item key[PAGE_KEYS];
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(keys); i++) {
+    for (size_t i = 0; i < json_array_size(keys); i++) {
         const json_t *name = json_array_get(keys, i);
         key[i % PAGE_KEYS] = (struct dr_item){.key = json_string_value(name),
                                               .key_len = (uint32_t)json_string_length(name)};
         if ((i + 1) % PAGE_KEYS == 0 || i + 1 == json_array_size(keys)) {
-            rc = take_keys(c, n, key, i % PAGE_KEYS + 1, false, err);
+            DR_TRY(take_keys(c, n, key, i % PAGE_KEYS + 1, false, err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code take_page(struct census *c, const struct redis_node *n, const redisReply *page,
@@ -106,27 +105,25 @@ static enum dr_code scan_node(struct census *c, struct redis_node *n, const char
                               struct dr_err *err)
 {
     char cursor[NAME_BYTES] = "0";
-    enum dr_code rc = DR_OK;
     do {
-        redisReply *r = NULL;
-        rc = redis_ask(n, &r, err, 6,
-                       (const char *[]){"SCAN", cursor, "MATCH", pattern, "COUNT", "1000"});
-        if (rc == DR_OK && (r->type != REDIS_REPLY_ARRAY || r->elements != 2 ||
-                            r->element[0]->type != REDIS_REPLY_STRING)) {
-            rc = redis_fail_reply(n, r, "SCAN", err);
-        } else if (rc == DR_OK) {
+        DR_AUTO(reply) redisReply *r = NULL;
+        DR_TRY(redis_ask(n, &r, err, 6,
+                         (const char *[]){"SCAN", cursor, "MATCH", pattern, "COUNT", "1000"}));
+        if (r->type != REDIS_REPLY_ARRAY || r->elements != 2 ||
+            r->element[0]->type != REDIS_REPLY_STRING) {
+            DR_TRY(redis_fail_reply(n, r, "SCAN", err));
+        } else {
             dr_copy_text(cursor, sizeof cursor, r->element[0]->str);
-            rc = take_page(c, n, r->element[1], err);
+            DR_TRY(take_page(c, n, r->element[1], err));
         }
-        freeReplyObject(r);
-    } while (rc == DR_OK && strcmp(cursor, "0") != 0);
-    return rc;
+    } while (strcmp(cursor, "0") != 0);
+    return DR_OK;
 }
 
 /* The other policies evict only keys that have an expiry. */
 static enum dr_code check_eviction(struct census *c, struct redis_node *n, struct dr_err *err)
 {
-    redisReply *r = NULL;
+    DR_AUTO(reply) redisReply *r = NULL;
     const enum dr_code rc = c->warnings == NULL || n->lacks_info
                                 ? DR_OK
                                 : redis_ask(n, &r, err, 2, (const char *[]){"INFO", "memory"});
@@ -135,7 +132,6 @@ static enum dr_code check_eviction(struct census *c, struct redis_node *n, struc
         warn(c, "the server evicts any key when its memory is full, held or not; change "
                 "maxmemory-policy");
     }
-    freeReplyObject(r);
     return rc;
 }
 

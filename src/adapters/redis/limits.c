@@ -56,11 +56,10 @@ enum dr_code redis_sizes(struct redis_store *s, const char *node, const struct d
 enum dr_code redis_read_setting(struct redis_node *n, const char *name, char *value_out,
                                 size_t value_bytes, struct dr_err *err)
 {
-    redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = NULL;
     enum dr_code rc =
         n->is_proxy ? DR_OK : redis_ask(n, &reply, err, 3, (const char *[]){"CONFIG", "GET", name});
     dr_copy_text(value_out, value_bytes, redis_reply_field(reply, name));
-    freeReplyObject(reply);
     return rc;
 }
 
@@ -107,12 +106,10 @@ enum dr_code redis_check_limits(struct redis_store *s, const char *node, const s
     if (longest <= REDIS_SAFE_BYTES) {
         return DR_OK;
     }
-    enum dr_code rc = redis_route(s, node, redis_slot_of(s, item->key, item->key_len), &n, err);
-    if (rc == DR_OK) {
-        rc = check_setting(n, "proto-max-bulk-len", longest, &is_known, err);
-    }
-    if (rc != DR_OK || !is_known) {
-        return rc == DR_OK ? try_offset(s, node, item, longest, err) : rc;
+    DR_TRY(redis_route(s, node, redis_slot_of(s, item->key, item->key_len), &n, err));
+    DR_TRY(check_setting(n, "proto-max-bulk-len", longest, &is_known, err));
+    if (!is_known) {
+        return try_offset(s, node, item, longest, err);
     }
     return check_setting(n, "client-query-buffer-limit",
                          wanted.argument_bytes + item->key_len + FRAMING_BYTES, &is_known, err);

@@ -37,34 +37,31 @@ static enum dr_code note_key(struct redis_node *n, const redisReply *key, json_t
     if (add_to(group, SEEN, 1) > ASKED_MAX) {
         return DR_OK;
     }
-    redisReply *r = NULL;
-    const enum dr_code rc = redis_ask(n, &r, err, 2, (const char *[]){"PTTL", key->str});
-    if (rc == DR_OK && r->type == REDIS_REPLY_INTEGER) {
+    DR_AUTO(reply) redisReply *r = NULL;
+    DR_TRY(redis_ask(n, &r, err, 2, (const char *[]){"PTTL", key->str}));
+    if (r->type == REDIS_REPLY_INTEGER) {
         (void)add_to(group, ASKED, 1);
         (void)add_to(group, LASTING, r->integer == -1);
     }
-    freeReplyObject(r);
-    return rc;
+    return DR_OK;
 }
 
 /* Moves `cursor` on, and adds the page's keys to *count. */
 static enum dr_code read_page(struct redis_node *n, char cursor[PREFIX_BYTES], json_t *groups,
                               size_t *count, struct dr_err *err)
 {
-    redisReply *r = NULL;
-    enum dr_code rc = redis_ask(n, &r, err, 4, (const char *[]){"SCAN", cursor, "COUNT", "500"});
-    if (rc == DR_OK &&
-        (r->type != REDIS_REPLY_ARRAY || r->elements != 2 || r->element[0]->str == NULL)) {
-        rc = redis_fail_reply(n, r, "SCAN", err);
-    } else if (rc == DR_OK) {
+    DR_AUTO(reply) redisReply *r = NULL;
+    DR_TRY(redis_ask(n, &r, err, 4, (const char *[]){"SCAN", cursor, "COUNT", "500"}));
+    if (r->type != REDIS_REPLY_ARRAY || r->elements != 2 || r->element[0]->str == NULL) {
+        DR_TRY(redis_fail_reply(n, r, "SCAN", err));
+    } else {
         dr_copy_text(cursor, PREFIX_BYTES, r->element[0]->str);
         *count += r->element[1]->elements;
-        for (size_t i = 0; rc == DR_OK && i < r->element[1]->elements; i++) {
-            rc = note_key(n, r->element[1]->element[i], groups, err);
+        for (size_t i = 0; i < r->element[1]->elements; i++) {
+            DR_TRY(note_key(n, r->element[1]->element[i], groups, err));
         }
     }
-    freeReplyObject(r);
-    return rc;
+    return DR_OK;
 }
 
 /* Adds the server's keys to *total, and those that it has looked at to *count. */
@@ -72,7 +69,7 @@ static enum dr_code sample_server(struct redis_store *s, struct redis_node *n, j
                                   size_t *count, double *total, struct dr_err *err)
 {
     char cursor[PREFIX_BYTES] = "0";
-    redisReply *r = NULL;
+    DR_AUTO(reply) redisReply *r = NULL;
     size_t own = 0;
     enum dr_code rc = redis_node_use(s, n, err);
     for (unsigned page = 0; rc == DR_OK && page < PAGES_MAX && own < KEYS_MAX &&
@@ -85,7 +82,6 @@ static enum dr_code sample_server(struct redis_store *s, struct redis_node *n, j
     }
     *count += own;
     *total += rc == DR_OK && r->type == REDIS_REPLY_INTEGER ? (double)r->integer : (double)own;
-    freeReplyObject(r);
     return rc;
 }
 
@@ -95,7 +91,7 @@ enum dr_code redis_outline(void *impl, const char *database, json_t *tables, str
     uint16_t index[REDIS_NODES_MAX];
     const char *prefix;
     json_t *group;
-    json_t *groups = json_object();
+    DR_AUTO(json) json_t *groups = json_object();
     size_t count = 0;
     double total = 0;
     s->is_planning = true;
@@ -116,6 +112,5 @@ enum dr_code redis_outline(void *impl, const char *database, json_t *tables, str
                 err);
         }
     }
-    json_decref(groups);
     return rc;
 }

@@ -21,11 +21,10 @@ static enum dr_code listen_to(struct redis_store *s, struct redis_node *n, bool 
 {
     struct redis_traffic *t = &n->traffic;
     const dr_mono_ms now = dr_mono_now();
-    redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = NULL;
     enum dr_code rc = redis_ask(n, &reply, err, 2, (const char *[]){"INFO", "stats"});
     const bool has_text = rc == DR_OK && reply->type == REDIS_REPLY_STRING;
     const uint64_t received = has_text ? redis_info_number(reply->str, "total_net_input_bytes") : 0;
-    freeReplyObject(reply);
     const bool is_silent =
         received > 0 && t->read_at != 0 && received - t->sent_bytes == t->others_bytes;
     /* Between two ranges the traffic may be another worker's, which need not be remembered. */
@@ -45,15 +44,14 @@ static enum dr_code listen_to(struct redis_store *s, struct redis_node *n, bool 
 enum dr_code redis_pace_listen(struct redis_store *s, bool is_new_range, struct dr_err *err)
 {
     const dr_mono_ms now = dr_mono_now();
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < s->node_count; i++) {
+    for (uint32_t i = 0; i < s->node_count; i++) {
         struct redis_node *n = s->node[i];
         if (n->c != NULL && !n->lacks_info && n->traffic.is_paced &&
             now - n->traffic.read_at >= LISTEN_MS) {
-            rc = listen_to(s, n, is_new_range, err);
+            DR_TRY(listen_to(s, n, is_new_range, err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 bool redis_pace_overlaps(const struct redis_store *s, const struct redis_node *n)

@@ -93,13 +93,10 @@ static enum dr_code receive_page(struct redis_store *s, struct redis_node *n, re
         freeReplyObject(*out);
         *out = NULL;
         rc = ask_page(s, n, err);
-        if (rc == DR_OK) {
-            rc = redis_receive(n, false, out, err);
-        }
+        DR_TRY(rc);
+        DR_TRY(redis_receive(n, false, out, err));
     }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     const redisReply *r = *out;
     if (redis_is_unknown_command(r)) {
         return dr_fail(err, DR_UNSUPPORTED,
@@ -134,7 +131,7 @@ enum dr_code redis_read_pages(struct redis_store *s, struct redis_node *n, const
     enum dr_code rc = ask_page(s, n, err);
     bool has_next = true;
     for (int pages = 1; rc == DR_OK && has_next; pages++) {
-        redisReply *reply = NULL;
+        DR_AUTO(reply) redisReply *reply = NULL;
         rc = receive_page(s, n, &reply, err);
         if (rc == DR_OK) {
             const int64_t now_us = dr_mono_us();
@@ -149,7 +146,6 @@ enum dr_code redis_read_pages(struct redis_store *s, struct redis_node *n, const
         if (rc == DR_OK) {
             rc = keep_selected(s, reply->element[1], batch, err);
         }
-        freeReplyObject(reply);
     }
     if (rc != DR_OK) {
         redis_node_drop(n); /* a page may still be on its way */

@@ -98,18 +98,20 @@ enum dr_code redis_pieces_visit(const struct redis_value *v, const struct dr_par
     if (type == NULL || is_out_of_reach) {
         return fail_malformed(err);
     }
-    enum dr_code rc = DR_OK;
-    for (uint64_t i = 0; rc == DR_OK && i <= v->big.part_count; i++) {
+    for (uint64_t i = 0; i <= v->big.part_count; i++) {
         const void *data = v->payload;
         size_t bytes = v->payload_bytes;
         if (i < v->big.part_count) {
-            rc = parts->get(parts->arg, v->big.first_part + i, &data, &bytes, err);
+            DR_TRY(parts->get(parts->arg, v->big.first_part + i, &data, &bytes, err));
         }
-        for (struct dr_span rest = {data, bytes}, piece; rc == DR_OK && rest.bytes > 0;) {
-            rc = cut_piece(type, &rest, &piece) ? visit(arg, piece, err) : fail_malformed(err);
+        for (struct dr_span rest = {data, bytes}, piece; rest.bytes > 0;) {
+            if (!cut_piece(type, &rest, &piece)) {
+                return fail_malformed(err);
+            }
+            DR_TRY(visit(arg, piece, err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- the digest ---- */

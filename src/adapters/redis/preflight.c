@@ -21,14 +21,13 @@ struct trial {
 static enum dr_code is_allowed(struct redis_node *n, const char **words, bool *is_out,
                                struct dr_err *err)
 {
-    redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = NULL;
     int count = 0;
     while (words[count] != NULL) {
         count++;
     }
     enum dr_code rc = redis_ask(n, &reply, err, count, words);
     *is_out = !redis_is_unavailable(reply);
-    freeReplyObject(reply);
     return rc;
 }
 
@@ -38,18 +37,19 @@ static enum dr_code has_transactions(struct redis_store *s, struct redis_node *n
 {
     enum dr_code rc = is_allowed(n, (const char *[]){"UNWATCH", NULL}, has_out, err);
     n->watch_mark = 0;
-    if (rc == DR_OK && *has_out) {
-        rc = is_allowed(n, (const char *[]){"MULTI", NULL}, has_out, err);
+    DR_TRY(rc);
+    if (*has_out) {
+        DR_TRY(is_allowed(n, (const char *[]){"MULTI", NULL}, has_out, err));
     }
-    if (rc != DR_OK || !*has_out) {
-        return rc;
+    if (!*has_out) {
+        return DR_OK;
     }
-    rc = is_allowed(n, (const char *[]){"EXEC", NULL}, has_out, err);
-    if (rc == DR_OK && !*has_out) {
+    DR_TRY(is_allowed(n, (const char *[]){"EXEC", NULL}, has_out, err));
+    if (!*has_out) {
         redis_node_drop(n); /* it may still be inside the transaction */
-        rc = redis_node_use(s, n, err);
+        DR_TRY(redis_node_use(s, n, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static const char *make_absent_key(struct redis_store *s, const char *pattern)
@@ -82,8 +82,7 @@ static enum dr_code list_missing(struct redis_store *s, struct redis_node *n, co
     /* Of the default user, only what keeps the data safe is asked. */
     const bool is_named = s->user != NULL;
     bool has_eval = false;
-    enum dr_code rc =
-        is_allowed(n, (const char *[]){"EVAL", "return 1", "0", NULL}, &has_eval, err);
+    DR_TRY(is_allowed(n, (const char *[]){"EVAL", "return 1", "0", NULL}, &has_eval, err));
     const bool needs_multi = has_dumps || (!has_eval && (has_undo || p->zero_values));
     const bool has_strings =
         has_undo && (!has_dumps || (p->keys.is_general && !p->are_types_given));
@@ -119,6 +118,7 @@ static enum dr_code list_missing(struct redis_store *s, struct redis_node *n, co
         {is_named && s->is_cluster, "cluster|nodes", {"CLUSTER", "NODES"}},
         {is_named && s->is_cluster, "asking", {"ASKING"}},
     };
+    enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < sizeof trials / sizeof trials[0]; i++) {
         bool is_fine = true;
         if (trials[i].is_needed) {
@@ -139,14 +139,14 @@ enum dr_code redis_check_rights(struct redis_store *s, struct redis_node *n, con
                                 const json_t *job, const char *marked_set, struct dr_err *err)
 {
     struct redis_spec *p = NULL;
-    struct dr_str missing;
-    enum dr_code rc = redis_spec_use(s, spec, &p, err);
-    if (rc == DR_OK && n->is_proxy && redis_spec_has_collections(p)) {
+    DR_AUTO(str) struct dr_str missing = {0};
+    DR_TRY(redis_spec_use(s, spec, &p, err));
+    if (n->is_proxy && redis_spec_has_collections(p)) {
         return dr_fail(err, DR_UNSUPPORTED, "redis %s: only strings can be deleted through a proxy",
                        n->name);
     }
-    if (rc != DR_OK || n->is_proxy) {
-        return rc;
+    if (n->is_proxy) {
+        return DR_OK;
     }
     const char *key = make_absent_key(s, p->keys.first_pattern);
     if (key == NULL) {
@@ -155,22 +155,20 @@ enum dr_code redis_check_rights(struct redis_store *s, struct redis_node *n, con
     /* The default user's key patterns may be narrower than the name that is tried. */
     bool may_try = true;
     if (s->user == NULL) {
-        rc = is_allowed(n, (const char *[]){"EXISTS", key, NULL}, &may_try, err);
+        DR_TRY(is_allowed(n, (const char *[]){"EXISTS", key, NULL}, &may_try, err));
     }
-    if (rc != DR_OK || !may_try) {
-        return rc;
+    if (!may_try) {
+        return DR_OK;
     }
-    dr_str_init(&missing);
-    rc = list_missing(s, n, job, marked_set, key, &missing, err);
-    if (rc == DR_OK && missing.len > 0) {
-        rc = dr_fail(
+    DR_TRY(list_missing(s, n, job, marked_set, key, &missing, err));
+    if (missing.len > 0) {
+        return dr_fail(
             err, DR_DENIED,
             "redis %s: the user lacks%s, or access to the keys ~%s; grant that with ACL SETUSER, "
             "and check that no rename-command hides it",
             n->name, missing.data, p->keys.pattern);
     }
-    dr_str_fini(&missing);
-    return rc;
+    return DR_OK;
 }
 
 /* ---- big keys ---- */
@@ -180,7 +178,7 @@ static enum dr_code try_command(struct redis_store *s, struct redis_node *n,
                                 const char **missing, struct dr_err *err)
 {
     struct redis_call call;
-    redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = NULL;
     enum dr_code rc = redis_call_words(s, &call, name, words, err);
     if (rc == DR_OK) {
         rc = redis_append(n, call.argc, call.argv, call.bytes, err);
@@ -193,7 +191,6 @@ static enum dr_code try_command(struct redis_store *s, struct redis_node *n,
     if (redis_is_unavailable(reply) && !(is_optional && redis_is_unknown_command(reply))) {
         *missing = words[0];
     }
-    freeReplyObject(reply);
     return rc;
 }
 
@@ -239,22 +236,20 @@ enum dr_code redis_check_piece_rights(struct redis_store *s, const char *node,
     struct redis_node *n = NULL;
     const char *missing = "MULTI, EXEC or WATCH";
     bool is_fine = false;
-    enum dr_code rc = redis_temporary_name(s, key, "restore", dr_random(), &name, err);
-    if (rc == DR_OK) {
-        rc = redis_route(s, node, redis_slot_of(s, key->key, key->key_len), &n, err);
+    DR_TRY(redis_temporary_name(s, key, "restore", dr_random(), &name, err));
+    DR_TRY(redis_route(s, node, redis_slot_of(s, key->key, key->key_len), &n, err));
+    if (!n->is_proxy) {
+        DR_TRY(has_transactions(s, n, &is_fine, err));
     }
-    if (rc == DR_OK && !n->is_proxy) {
-        rc = has_transactions(s, n, &is_fine, err);
-    }
-    if (rc == DR_OK && is_fine) {
+    if (is_fine) {
         missing = NULL;
-        rc = try_command(s, n, &name, REDIS_WORDS("WATCH", REDIS_THE_KEY), &missing, err);
+        DR_TRY(try_command(s, n, &name, REDIS_WORDS("WATCH", REDIS_THE_KEY), &missing, err));
     }
-    if (rc == DR_OK && is_fine) {
-        rc = find_missing(s, n, &name, type, &missing, err);
+    if (is_fine) {
+        DR_TRY(find_missing(s, n, &name, type, &missing, err));
     }
-    return rc != DR_OK || missing == NULL
-               ? rc
+    return missing == NULL
+               ? DR_OK
                : dr_fail(err, DR_DENIED,
                          "redis %s: a big %s is written in pieces as KEY:drover-restore-..., for "
                          "which the user lacks %s; grant that with ACL SETUSER",
@@ -293,7 +288,7 @@ static enum dr_code find_statistics(struct redis_node *n, const char *pattern, s
     const char *words[] = {"SCAN", cursor, "MATCH", pattern, "COUNT", "500"};
     bool has_page = !n->is_proxy;
     for (int i = 0; has_page && !t->is_known && i < SEARCH_PAGES_MAX; i++) {
-        redisReply *r = NULL;
+        DR_AUTO(reply) redisReply *r = NULL;
         enum dr_code rc = redis_ask(n, &r, err, 6, words);
         has_page = rc == DR_OK && r->type == REDIS_REPLY_ARRAY && r->elements == 2 &&
                    r->element[0]->type == REDIS_REPLY_STRING;
@@ -301,9 +296,9 @@ static enum dr_code find_statistics(struct redis_node *n, const char *pattern, s
             dr_copy_text(cursor, sizeof cursor, r->element[0]->str);
             t->is_known = r->element[1]->elements > 0;
         }
-        freeReplyObject(r);
-        if (rc != DR_OK || (has_page && strcmp(cursor, "0") == 0)) {
-            return rc;
+        DR_TRY(rc);
+        if (has_page && strcmp(cursor, "0") == 0) {
+            return DR_OK;
         }
     }
     t->is_search_cut = true;
@@ -322,22 +317,19 @@ enum dr_code redis_check_service(struct redis_store *s, const char *spec, const 
         return DR_OK;
     }
     const char *key = dr_arena_printf(s->scratch, "service/id:%s/provider_key", id);
-    enum dr_code rc = key == NULL ? dr_fail_nomem(err) : redis_spec_use(s, spec, &p, err);
-    for (uint32_t i = 0; rc == DR_OK && !t.is_known && i < count; i++) {
-        struct redis_node *n = s->node[primary[i]];
-        rc = find_key(s, n->name, key, &t.is_known, err);
-        if (rc == DR_OK) {
-            rc = find_key(s, n->name, "services_set", &t.has_registry, err);
-        }
-        if (rc == DR_OK) {
-            rc = redis_node_use(s, n, err);
-        }
-        if (rc == DR_OK) {
-            rc = find_statistics(n, p->keys.first_pattern, &t, err);
-        }
+    if (key == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc != DR_OK || t.is_known || (t.is_search_cut && !t.has_registry)) {
-        return rc;
+    DR_TRY(redis_spec_use(s, spec, &p, err));
+    for (uint32_t i = 0; !t.is_known && i < count; i++) {
+        struct redis_node *n = s->node[primary[i]];
+        DR_TRY(find_key(s, n->name, key, &t.is_known, err));
+        DR_TRY(find_key(s, n->name, "services_set", &t.has_registry, err));
+        DR_TRY(redis_node_use(s, n, err));
+        DR_TRY(find_statistics(n, p->keys.first_pattern, &t, err));
+    }
+    if (t.is_known || (t.is_search_cut && !t.has_registry)) {
+        return DR_OK;
     }
     return dr_fail(err, DR_NOT_FOUND,
                    "service not found: %s is not registered, and no statistics of it were found",

@@ -19,11 +19,11 @@ static enum dr_code mark_archived(struct redis_erase_run *run, size_t i, struct 
 {
     struct redis_erase_more *more = &run->all.more[i];
     struct redis_value v;
-    enum dr_code rc = redis_value_decode(&run->all.item[i], &v, err);
+    DR_TRY(redis_value_decode(&run->all.item[i], &v, err));
     const struct redis_big_type *type = redis_big_type_of(v.type, v.type_bytes);
-    if (rc != DR_OK || !v.is_big || type == NULL || type->kind == REDIS_BIG_STRING ||
+    if (!v.is_big || type == NULL || type->kind == REDIS_BIG_STRING ||
         redis_big_memory(&v) < BIG_BYTES) {
-        return rc;
+        return DR_OK;
     }
     more->type = type->name;
     return redis_temporary_name(run->s, &run->all.item[i], "trash", dr_random(), &more->trash, err);
@@ -39,23 +39,20 @@ static enum dr_code shrink_in_place(struct redis_erase_run *run, struct dr_err *
     if (type == NULL || size == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = redis_types(s, run->range->node, run->spec, run->all.item, count, type, err);
-    if (rc == DR_OK) {
-        rc = redis_sizes(s, run->range->node, run->all.item, type, count, size, err);
-    }
-    for (size_t i = 0; rc == DR_OK && i < count; i++) {
+    DR_TRY(redis_types(s, run->range->node, run->spec, run->all.item, count, type, err));
+    DR_TRY(redis_sizes(s, run->range->node, run->all.item, type, count, size, err));
+    for (size_t i = 0; i < count; i++) {
         const struct dr_item *item = &run->all.item[i];
         struct redis_node *n = NULL;
         if (size[i] < BIG_BYTES || strcmp(type[i], "string") == 0 ||
             !redis_spec_has_type(run->spec, type[i])) {
             continue;
         }
-        rc = redis_route(s, run->range->node, redis_slot_of(s, item->key, item->key_len), &n, err);
-        if (rc == DR_OK) {
-            rc = redis_shrink(s, n, item->key, item->key_len, type[i], err);
-        }
+        DR_TRY(
+            redis_route(s, run->range->node, redis_slot_of(s, item->key, item->key_len), &n, err));
+        DR_TRY(redis_shrink(s, n, item->key, item->key_len, type[i], err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code handle_big(struct redis_erase_run *run, struct dr_err *err)
@@ -63,11 +60,11 @@ static enum dr_code handle_big(struct redis_erase_run *run, struct dr_err *err)
     const bool is_archived = run->all.item[0].value != NULL;
     /* Looking for big keys would cost a job on any keys more than UNLINK does. */
     const bool shrinks = !is_archived && !run->spec->keys.is_general;
-    enum dr_code rc = shrinks ? shrink_in_place(run, err) : DR_OK;
-    for (size_t i = 0; rc == DR_OK && is_archived && i < run->all.count; i++) {
-        rc = mark_archived(run, i, err);
+    DR_TRY(shrinks ? shrink_in_place(run, err) : DR_OK);
+    for (size_t i = 0; is_archived && i < run->all.count; i++) {
+        DR_TRY(mark_archived(run, i, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- the log ---- */
@@ -173,12 +170,11 @@ enum dr_code redis_erase_prepare(struct redis_erase_run *run, struct dr_err *err
     if (run->spec->log_path != NULL) { /* opened first: what cannot be logged is not erased */
         rc = dr_file_open(run->spec->log_path, O_WRONLY | O_CREAT | O_APPEND, &run->log_fd, err);
         run->has_log = rc == DR_OK;
-        if (rc == DR_OK) {
-            rc = read_logged(run, err);
-        }
+        DR_TRY(rc);
+        DR_TRY(read_logged(run, err));
     }
-    if (rc != DR_OK || !redis_spec_has_collections(run->spec)) {
-        return rc;
+    if (!redis_spec_has_collections(run->spec)) {
+        return DR_OK;
     }
     return handle_big(run, err);
 }

@@ -70,12 +70,10 @@ enum dr_code redis_probe(void *impl, const struct dr_range *range, const struct 
     const bool has_values = batch->item[0].value != NULL;
     const size_t most = has_values ? LOOK_KEYS : REDIS_PIPE_CALLS;
     struct redis_spec *p = NULL;
-    enum dr_code rc = range->spec == NULL ? DR_OK : redis_spec_use(s, range->spec, &p, err);
+    DR_TRY(range->spec == NULL ? DR_OK : redis_spec_use(s, range->spec, &p, err));
     const bool sets_expiry = p != NULL && p->expiry_from_ms > 0;
-    if (rc == DR_OK) {
-        rc = redis_prepare(s, range->node, err);
-    }
-    for (uint64_t i = 0; rc == DR_OK && i < batch->count;) {
+    DR_TRY(redis_prepare(s, range->node, err));
+    for (uint64_t i = 0; i < batch->count;) {
         struct dr_item *item = &batch->item[i];
         size_t some = 0;
         while (some < most && i + some < batch->count && !redis_item_is_big(&item[some])) {
@@ -83,13 +81,13 @@ enum dr_code redis_probe(void *impl, const struct dr_range *range, const struct 
         }
         dr_arena_reset(s->scratch);
         if (sets_expiry) {
-            rc = redis_probe_expiries(s, range->node, item, some == 0 ? 1 : some, tally, err);
+            DR_TRY(redis_probe_expiries(s, range->node, item, some == 0 ? 1 : some, tally, err));
         } else {
-            rc = some == 0    ? probe_big(s, range->node, item, tally, err)
-                 : has_values ? probe_values(s, range->node, item, some, tally, err)
-                              : probe_names(s, range->node, item, some, tally, err);
+            DR_TRY(some == 0    ? probe_big(s, range->node, item, tally, err)
+                   : has_values ? probe_values(s, range->node, item, some, tally, err)
+                                : probe_names(s, range->node, item, some, tally, err));
         }
         i += some == 0 ? 1 : some;
     }
-    return rc;
+    return DR_OK;
 }

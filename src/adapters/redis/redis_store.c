@@ -10,7 +10,7 @@ enum { SCRATCH_BLOCK_BYTES = 256 * 1024 };
 
 static void close_store(void *impl)
 {
-    struct redis_store *s = impl;
+    DR_AUTO(free) struct redis_store *s = impl;
     if (s == NULL) {
         return;
     }
@@ -29,7 +29,6 @@ static void close_store(void *impl)
     dr_arena_destroy(s->scratch);
     dr_free(s->user);
     dr_free(s->password);
-    dr_free(s);
 }
 
 /* hiredis writes to sockets without MSG_NOSIGNAL: a server that goes away would kill the process. A

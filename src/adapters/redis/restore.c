@@ -90,26 +90,24 @@ enum dr_code redis_judge_refusal(struct redis_restoring *run, struct redis_entry
 enum dr_code redis_read_clock(const struct redis_store *s, struct redis_node *n,
                               int64_t *now_ms_out, struct dr_err *err)
 {
-    redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = NULL;
     if (s->lacks_pexpiretime) { /* expiries are then computed from drover's clock, and back */
         *now_ms_out = dr_wall_now();
         return DR_OK;
     }
     *now_ms_out = REDIS_CLOCK_UNKNOWN;
-    enum dr_code rc = n->lacks_info
-                          ? redis_ask(n, &reply, err, 1, (const char *[]){"TIME"})
-                          : redis_ask(n, &reply, err, 2, (const char *[]){"INFO", "server"});
-    if (rc == DR_OK && reply->type == REDIS_REPLY_STRING) {
+    DR_TRY(n->lacks_info ? redis_ask(n, &reply, err, 1, (const char *[]){"TIME"})
+                         : redis_ask(n, &reply, err, 2, (const char *[]){"INFO", "server"}));
+    if (reply->type == REDIS_REPLY_STRING) {
         const uint64_t us = redis_info_number(reply->str, "server_time_usec");
         *now_ms_out = us > 0 ? (int64_t)(us / 1000) : REDIS_CLOCK_UNKNOWN;
-    } else if (rc == DR_OK && reply->type == REDIS_REPLY_ARRAY && reply->elements == 2 &&
+    } else if (reply->type == REDIS_REPLY_ARRAY && reply->elements == 2 &&
                reply->element[0]->type == REDIS_REPLY_STRING &&
                reply->element[1]->type == REDIS_REPLY_STRING) {
         *now_ms_out = strtoll(reply->element[0]->str, NULL, 10) * 1000 +
                       strtoll(reply->element[1]->str, NULL, 10) / 1000;
     }
-    freeReplyObject(reply);
-    return rc;
+    return DR_OK;
 }
 
 /* Had such a key never been erased, it would be gone by now: the server is as it should be. If the
@@ -194,7 +192,7 @@ static enum dr_code handle_shortage(struct redis_restoring *run, const struct re
     select_fitting(g, &run->part);
     const uint64_t shown = bytes_needed(run, g);
     for (size_t i = 0; rc == DR_OK && run->part.count == 0 && i < g->count; i++) {
-        rc = redis_reject_for_room(run, g->entry[i], shown, err);
+        DR_TRY(redis_reject_for_room(run, g->entry[i], shown, err));
     }
     return rc;
 }
@@ -221,20 +219,15 @@ static enum dr_code advance_group(struct redis_restoring *run, struct redis_grou
                                   struct dr_err *err)
 {
     struct redis_node *n = g->entry[0]->node;
-    enum dr_code rc = redis_node_use(run->s, n, err);
-    if (rc == DR_OK) {
-        rc = drop_expired(run, g, err);
-    }
-    if (rc != DR_OK || g->count == 0) {
-        return rc;
+    DR_TRY(redis_node_use(run->s, n, err));
+    DR_TRY(drop_expired(run, g, err));
+    if (g->count == 0) {
+        return DR_OK;
     }
     if (g->entry[0]->value.is_big) {
         return redis_restore_big(run, g->entry[0], err);
     }
-    rc = redis_room_read(run->s, n, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(redis_room_read(run->s, n, err));
     select_fitting(g, &run->part);
     /* A key that is there already needs no room, and no limit refuses it. */
     const bool is_doubtful =
@@ -247,16 +240,16 @@ static enum dr_code advance_group(struct redis_restoring *run, struct redis_grou
         select_fitting(g, &run->part);
     }
     if (run->part.count == 0) {
-        rc = handle_shortage(run, g, err);
+        DR_TRY(handle_shortage(run, g, err));
     }
-    if (rc != DR_OK || run->part.count == 0) {
-        return rc;
+    if (run->part.count == 0) {
+        return DR_OK;
     }
     if (run->is_dry_run) {
         return redis_rehearse_group(run, &run->part, err);
     }
-    rc = redis_write_group(run, &run->part, err);
-    return rc == DR_OK ? redis_check_group(run, &run->part, err) : rc;
+    DR_TRY(redis_write_group(run, &run->part, err));
+    return redis_check_group(run, &run->part, err);
 }
 
 /* The first pending entry, and those that can go with it. */
@@ -342,8 +335,8 @@ static enum dr_code restore_batch(struct redis_restoring *run, struct dr_err *er
     }
     for (uint64_t i = 0; rc == DR_OK && i < batch->count; i += REDIS_GROUP_KEYS) {
         const uint64_t left = batch->count - i;
-        rc = restore_items(run, &batch->item[i], left < REDIS_GROUP_KEYS ? left : REDIS_GROUP_KEYS,
-                           err);
+        DR_TRY(restore_items(run, &batch->item[i],
+                             left < REDIS_GROUP_KEYS ? left : REDIS_GROUP_KEYS, err));
     }
     return rc == DR_OK ? redis_sentinel_confirm(run->s, err) : rc;
 }
@@ -353,11 +346,11 @@ static enum dr_code undo_expiries(struct redis_restoring *run, const struct dr_r
                                   struct dr_err *err)
 {
     run->is_wanted = dr_calloc(run->batch->count + 1, sizeof *run->is_wanted);
-    enum dr_code rc =
-        run->is_wanted == NULL ? dr_fail_nomem(err) : redis_prepare(run->s, run->node, err);
-    return rc == DR_OK
-               ? redis_undo_expiries(run->s, range, run->batch, run->tally, run->is_wanted, err)
-               : rc;
+    if (run->is_wanted == NULL) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(redis_prepare(run->s, run->node, err));
+    return redis_undo_expiries(run->s, range, run->batch, run->tally, run->is_wanted, err);
 }
 
 enum dr_code redis_restore(void *impl, const struct dr_range *range, const struct dr_batch *batch,
@@ -371,7 +364,7 @@ enum dr_code redis_restore(void *impl, const struct dr_range *range, const struc
         return DR_OK; /* keys have no columns that could differ */
     }
     enum dr_code rc = range->spec == NULL ? DR_OK : redis_spec_use(s, range->spec, &p, err);
-    struct redis_restoring *run = rc == DR_OK ? dr_malloc(sizeof *run) : NULL;
+    DR_AUTO(free) struct redis_restoring *run = rc == DR_OK ? dr_malloc(sizeof *run) : NULL;
     if (run == NULL) {
         return rc != DR_OK ? rc : dr_fail_nomem(err);
     }
@@ -390,6 +383,5 @@ enum dr_code redis_restore(void *impl, const struct dr_range *range, const struc
         rc = restore_batch(run, err);
     }
     dr_free(run->is_wanted);
-    dr_free(run);
     return rc;
 }

@@ -122,18 +122,17 @@ static enum dr_code judge_error(struct building *b, const redisReply *r, struct 
         return dr_fail(err, DR_NOT_FOUND, "redis %s: a big key vanished while it was put together",
                        b->n->name);
     }
-    enum dr_code rc =
-        redis_is_unknown_command(r) /* the rights were checked, but for HPEXPIREAT */
-            ? redis_reject(b->run, b->e, DR_REJECT_REFUSED,
-                           "fields of the hash expire, which this server cannot do", err)
-            : redis_judge_refusal(b->run, b->e, b->n, r, b->type->write_command, err);
-    return rc == DR_OK ? DR_STOPPED : rc;
+    DR_TRY(redis_is_unknown_command(r) /* the rights were checked, but for HPEXPIREAT */
+               ? redis_reject(b->run, b->e, DR_REJECT_REFUSED,
+                              "fields of the hash expire, which this server cannot do", err)
+               : redis_judge_refusal(b->run, b->e, b->n, r, b->type->write_command, err));
+    return DR_STOPPED;
 }
 
 /* *exec_out is the caller's. */
 static enum dr_code commit(struct building *b, redisReply **exec_out, struct dr_err *err)
 {
-    redisReply *refusal = NULL;
+    DR_AUTO(reply) redisReply *refusal = NULL;
     add_text(b, "EXEC");
     end_command(b, err);
     *exec_out = NULL;
@@ -146,15 +145,14 @@ static enum dr_code commit(struct building *b, redisReply **exec_out, struct dr_
         return dr_fail(err, DR_UNKNOWN, "redis: a change was sent, but its reply was not read");
     }
     b->n->watch_mark = 0;
-    enum dr_code rc = redis_receive_transaction(b->n, b->commands, &refusal, exec_out, err);
-    if (rc == DR_OK) {
-        const redisReply *error = refusal != NULL ? refusal : find_error(*exec_out);
-        rc = error != NULL                            ? judge_error(b, error, err)
-             : (*exec_out)->type != REDIS_REPLY_ARRAY ? fail_disturbed(b, err)
-                                                      : DR_OK;
+    DR_TRY(redis_receive_transaction(b->n, b->commands, &refusal, exec_out, err));
+    const redisReply *error = refusal != NULL ? refusal : find_error(*exec_out);
+    if (error != NULL) {
+        DR_TRY(judge_error(b, error, err));
+    } else if ((*exec_out)->type != REDIS_REPLY_ARRAY) {
+        return fail_disturbed(b, err);
     }
-    freeReplyObject(refusal);
-    return rc;
+    return DR_OK;
 }
 
 /* ---- pieces ---- */
@@ -240,16 +238,13 @@ static void send_field_expiries(struct building *b, struct dr_span piece, struct
 
 static enum dr_code send_piece(struct building *b, struct dr_span piece, struct dr_err *err)
 {
-    redisReply *exec = NULL;
+    DR_AUTO(reply) redisReply *exec = NULL;
     size_t words = 0;
     struct dr_element e;
     for (struct dr_span rest = piece; dr_element_next(&rest, &e);) {
         words += e.string_count;
     }
-    enum dr_code rc = begin_transaction(b, words, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(begin_transaction(b, words, err));
     if (b->type->kind == REDIS_BIG_STRING) {
         send_chunks(b, piece, err);
     } else if (b->type->kind == REDIS_BIG_STREAM) {
@@ -261,9 +256,7 @@ static enum dr_code send_piece(struct building *b, struct dr_span piece, struct 
         send_field_expiries(b, piece, err);
     }
     send_command(b, "PEXPIRE", TEMPORARY_MS_TEXT, err);
-    rc = commit(b, &exec, err);
-    freeReplyObject(exec);
-    return rc;
+    return commit(b, &exec, err);
 }
 
 /* DR_STOPPED: there is no room for the rest of the key, and the entry is settled. */
@@ -273,26 +266,25 @@ static enum dr_code check_room(struct building *b, struct dr_err *err)
     const double done = b->string_bytes > 0 ? 1 : (double)b->raw_bytes / (double)e->value.big.bytes;
     const uint64_t need = (uint64_t)((double)e->memory_bytes * (1 - done)) + REDIS_PIECE_BYTES +
                           2 * b->wanted.argument_bytes + redis_room_growth(b->n, 1, 1);
-    enum dr_code rc = DR_OK;
     if (b->raw_bytes == 0 || b->n->room.kind != REDIS_ROOM_UNLIMITED) {
-        rc = redis_room_read(b->run->s, b->n, err);
+        DR_TRY(redis_room_read(b->run->s, b->n, err));
     }
-    if (rc == DR_OK && !b->run->is_dry_run) {
-        rc = redis_room_await(b->run->s, b->n, need, err);
+    if (!b->run->is_dry_run) {
+        DR_TRY(redis_room_await(b->run->s, b->n, need, err));
     }
-    if (rc != DR_OK || redis_room_spare(b->n) >= need) {
-        return rc;
+    if (redis_room_spare(b->n) >= need) {
+        return DR_OK;
     }
-    rc = redis_reject_for_room(b->run, b->e, need, err);
-    return rc == DR_OK ? DR_STOPPED : rc;
+    DR_TRY(redis_reject_for_room(b->run, b->e, need, err));
+    return DR_STOPPED;
 }
 
 static enum dr_code write_piece(void *arg, struct dr_span piece, struct dr_err *err)
 {
     static const char *size_words[] = {"DBSIZE"};
     struct building *b = arg;
-    redisReply *before = NULL;
-    redisReply *after = NULL;
+    DR_AUTO(reply) redisReply *before = NULL;
+    DR_AUTO(reply) redisReply *after = NULL;
     enum dr_code rc = b->raw_bytes > 0 ? check_room(b, err) : DR_OK;
     const bool is_blind = b->n->room.kind == REDIS_ROOM_UNKNOWN;
     if (rc == DR_OK && is_blind) {
@@ -307,8 +299,6 @@ static enum dr_code write_piece(void *arg, struct dr_span piece, struct dr_err *
     if (rc == DR_OK && is_blind) {
         redis_room_note_sizes(b->n, before, after, 0);
     }
-    freeReplyObject(before);
-    freeReplyObject(after);
     b->raw_bytes += piece.bytes;
     return rc;
 }
@@ -339,14 +329,14 @@ static enum dr_code judge_existing(struct building *b, struct dr_err *err)
 {
     struct redis_restoring *run = b->run;
     enum redis_verdict verdict = REDIS_ABSENT;
-    enum dr_code rc = redis_big_compare(run->s, run->node, b->e->item, &b->e->value, b->horizon_ms,
-                                        &verdict, err);
-    if (rc == DR_OK && verdict == REDIS_UNCHANGED) {
+    DR_TRY(redis_big_compare(run->s, run->node, b->e->item, &b->e->value, b->horizon_ms, &verdict,
+                             err));
+    if (verdict == REDIS_UNCHANGED) {
         redis_settle(b->e, &run->tally->same);
-    } else if (rc == DR_OK && verdict == REDIS_CHANGED && !run->overwrite) {
-        rc = redis_reject_taken(run, b->e, err);
+    } else if (verdict == REDIS_CHANGED && !run->overwrite) {
+        DR_TRY(redis_reject_taken(run, b->e, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* One transaction sets the final expiry and the name. If the name is taken, it removes the copy. */
@@ -355,11 +345,8 @@ static enum dr_code publish(struct building *b, bool *is_renamed_out, struct dr_
     const bool is_relative = b->run->s->lacks_pexpiretime;
     const int64_t expires_ms = b->e->value.expires_ms;
     char time[24];
-    redisReply *exec = NULL;
-    enum dr_code rc = begin_transaction(b, 0, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_AUTO(reply) redisReply *exec = NULL;
+    DR_TRY(begin_transaction(b, 0, err));
     (void)snprintf(time, sizeof time, "%" PRId64, expires_ms - (is_relative ? dr_wall_now() : 0));
     if (b->run->overwrite) {
         add_text(b, unlink_command(b));
@@ -375,10 +362,9 @@ static enum dr_code publish(struct building *b, bool *is_renamed_out, struct dr_
     add_key(b, b->e->item);
     end_command(b, err);
     send_command(b, unlink_command(b), NULL, err);
-    rc = commit(b, &exec, err);
+    enum dr_code rc = commit(b, &exec, err);
     *is_renamed_out = rc == DR_OK && exec != NULL && exec->elements >= 2 &&
                       exec->element[exec->elements - 2]->integer == 1;
-    freeReplyObject(exec);
     return rc;
 }
 
@@ -389,14 +375,12 @@ static enum dr_code verify_and_publish(struct building *b, struct dr_err *err)
     bool is_renamed = false;
     enum dr_code rc = send_alone(b, "WATCH", err);
     b->n->watch_mark = REDIS_WATCH_STRAY;
-    if (rc == DR_OK) {
-        rc = redis_big_has_contents(run->s, run->node, &b->name, &b->e->value, b->horizon_ms,
-                                    &is_equal, err);
-    }
-    if (rc != DR_OK || !is_equal) {
-        return rc != DR_OK ? rc
-                           : redis_reject(run, b->e, DR_REJECT_ALTERED,
-                                          "the key was not read back as it was written", err);
+    DR_TRY(rc);
+    DR_TRY(redis_big_has_contents(run->s, run->node, &b->name, &b->e->value, b->horizon_ms,
+                                  &is_equal, err));
+    if (!is_equal) {
+        return redis_reject(run, b->e, DR_REJECT_ALTERED,
+                            "the key was not read back as it was written", err);
     }
     dr_fault_mark("store.redis.restore.built");
     rc = b->n->watch_mark == REDIS_WATCH_STRAY ? publish(b, &is_renamed, err)
@@ -404,7 +388,7 @@ static enum dr_code verify_and_publish(struct building *b, struct dr_err *err)
     if (rc == DR_OK && is_renamed) {
         redis_settle(b->e, &run->tally->restored);
     } else if (rc == DR_OK) {
-        rc = judge_existing(b, err);
+        DR_TRY(judge_existing(b, err));
     } else if (rc == DR_NOT_FOUND) { /* the key, or its last field, has expired meanwhile */
         redis_settle(b->e, &run->tally->same);
         rc = DR_OK;
@@ -464,17 +448,16 @@ static enum dr_code prepare(struct building *b, struct dr_err *err)
     int64_t now_ms = 0;
     enum dr_code rc = redis_read_clock(run->s, b->n, &now_ms, err);
     b->horizon_ms = (now_ms == REDIS_CLOCK_UNKNOWN ? dr_wall_now() : now_ms) + TEMPORARY_MS;
-    if (rc == DR_OK) {
-        rc = measure(b, err);
+    DR_TRY(rc);
+    DR_TRY(measure(b, err));
+    if (b->e->state != REDIS_SETTLED) {
+        DR_TRY(judge_existing(b, err));
     }
-    if (rc == DR_OK && b->e->state != REDIS_SETTLED) {
-        rc = judge_existing(b, err);
+    if (b->e->state == REDIS_SETTLED) {
+        return DR_OK;
     }
-    if (rc != DR_OK || b->e->state == REDIS_SETTLED) {
-        return rc;
-    }
-    rc = redis_check_piece_rights(run->s, run->node, b->e->item, b->type, err);
-    return rc == DR_OK ? redis_reject_beyond_limits(run, b->e, b->wanted, err) : rc;
+    DR_TRY(redis_check_piece_rights(run->s, run->node, b->e->item, b->type, err));
+    return redis_reject_beyond_limits(run, b->e, b->wanted, err);
 }
 
 enum dr_code redis_restore_big(struct redis_restoring *run, struct redis_entry *e,

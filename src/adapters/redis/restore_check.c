@@ -56,10 +56,8 @@ static enum dr_code settle_absent(struct redis_restoring *run, struct redis_entr
                    : redis_reject(run, e, DR_REJECT_KEY_TAKEN,
                                   "another client keeps creating and deleting the key", err);
     }
-    enum dr_code rc =
-        e->value.expires_ms < 0 ? DR_OK : redis_read_clock(run->s, e->node, &now_ms, err);
-    if (rc != DR_OK) {
-        return rc;
+    if (!(e->value.expires_ms < 0)) {
+        DR_TRY(redis_read_clock(run->s, e->node, &now_ms, err));
     }
     if (e->value.expires_ms >= 0 &&
         (now_ms == REDIS_CLOCK_UNKNOWN || e->value.expires_ms <= now_ms)) {
@@ -110,14 +108,15 @@ static enum dr_code check_sizes(struct redis_restoring *run, const struct checke
         type[i] = known != NULL ? known->name : "other";
         has_taken = has_taken || c->entry[i]->state == REDIS_TAKEN;
     }
-    enum dr_code rc =
-        has_taken ? redis_sizes(run->s, run->node, c->item, type, c->count, bytes, err) : DR_OK;
-    for (size_t i = 0; rc == DR_OK && has_taken && i < c->count; i++) {
+    if (has_taken) {
+        DR_TRY(redis_sizes(run->s, run->node, c->item, type, c->count, bytes, err));
+    }
+    for (size_t i = 0; has_taken && i < c->count; i++) {
         if (bytes[i] > REDIS_BIG_BYTES + GROWN_FACTOR * c->entry[i]->memory_bytes) {
-            rc = settle_different(run, c->entry[i], err);
+            DR_TRY(settle_different(run, c->entry[i], err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* A big key that was archived whole has just held the server once, and is not dumped again. RESTORE
@@ -126,9 +125,9 @@ static enum dr_code check_expiry(struct redis_restoring *run, struct redis_entry
                                  struct dr_err *err)
 {
     struct redis_value is = {0};
-    enum dr_code rc = redis_read_expiry(run->s, run->node, e->item, &is.expires_ms, err);
-    if (rc != DR_OK || is.expires_ms == -2) {
-        return rc != DR_OK ? rc : settle_absent(run, e, err);
+    DR_TRY(redis_read_expiry(run->s, run->node, e->item, &is.expires_ms, err));
+    if (is.expires_ms == -2) {
+        return settle_absent(run, e, err);
     }
     if (!redis_expiry_same(run->s, &e->value, &is)) {
         return settle_different(run, e, err);
@@ -193,15 +192,14 @@ enum dr_code redis_check_group(struct redis_restoring *run, const struct redis_g
 {
     static enum dr_code (*const checks[])(struct redis_restoring *, const struct checked *,
                                           struct dr_err *) = {check_big, check_in_bulk, check_each};
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < sizeof checks / sizeof checks[0]; i++) {
+    for (size_t i = 0; i < sizeof checks / sizeof checks[0]; i++) {
         struct checked open;
-        rc = select_open(run->s, g, &open, err);
-        if (rc == DR_OK && open.count > 0) {
-            rc = checks[i](run, &open, err);
+        DR_TRY(select_open(run->s, g, &open, err));
+        if (open.count > 0) {
+            DR_TRY(checks[i](run, &open, err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code redis_find_taken(struct redis_restoring *run, const struct redis_group *g,

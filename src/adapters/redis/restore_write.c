@@ -208,22 +208,21 @@ enum dr_code redis_write_group(struct redis_restoring *run, const struct redis_g
         n->room.kind == REDIS_ROOM_UNKNOWN && !n->is_proxy && !first->is_redirected;
     struct redis_call *all = dr_arena_alloc(s->scratch, (g->count + SIZE_CALLS) * sizeof *all);
     struct writing w = {.first = dr_arena_alloc(s->scratch, (g->count + 1) * sizeof *w.first)};
-    enum dr_code rc =
-        all == NULL || w.first == NULL ? dr_fail_nomem(err) : check_length(run, first, err);
-    if (rc != DR_OK || first->state == REDIS_SETTLED) {
-        return rc;
+    if (all == NULL || w.first == NULL) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(check_length(run, first, err));
+    if (first->state == REDIS_SETTLED) {
+        return DR_OK;
     }
     w.call = all + 1;
-    rc = make_calls(run, g, &w, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(make_calls(run, g, &w, err));
     struct redis_call *sent = is_blind ? all : w.call;
     const size_t sent_count = w.count + (is_blind ? SIZE_CALLS : 0);
     if (is_blind) {
         add_size_calls(&w);
     }
-    rc = redis_exchange(s, run->node, sent, sent_count, REDIS_POINT_RESTORE_SENT, err);
+    enum dr_code rc = redis_exchange(s, run->node, sent, sent_count, REDIS_POINT_RESTORE_SENT, err);
     const bool is_lost = rc == DR_UNKNOWN;
     for (size_t i = 0; rc == DR_OK && i < w.count; i++) {
         rc = note_reply(run, &w.call[i], &g->entry[w.first[i]], w.first[i + 1] - w.first[i], err);
@@ -244,19 +243,15 @@ static enum dr_code make_trial(struct redis_store *s, const struct redis_entry *
                                struct redis_call *c, struct dr_err *err)
 {
     struct dr_item name;
-    enum dr_code rc = redis_temporary_name(s, e->item, "trial", dr_random(), &name, err);
-    if (rc != DR_OK || e->value.is_plain) {
-        return rc != DR_OK ? rc
-                           : redis_call_words(s, c, &name,
-                                              REDIS_WORDS("SET", REDIS_THE_KEY, "", "XX"), err);
+    DR_TRY(redis_temporary_name(s, e->item, "trial", dr_random(), &name, err));
+    if (e->value.is_plain) {
+        return redis_call_words(s, c, &name, REDIS_WORDS("SET", REDIS_THE_KEY, "", "XX"), err);
     }
-    rc = redis_call_make(s, c, "RESTORE", &name, 1, err);
-    if (rc == DR_OK) {
-        push_text(c, "1");
-        push_word(c, e->value.payload, e->value.payload_bytes);
-        push_text(c, "ABSTTL");
-    }
-    return rc;
+    DR_TRY(redis_call_make(s, c, "RESTORE", &name, 1, err));
+    push_text(c, "1");
+    push_word(c, e->value.payload, e->value.payload_bytes);
+    push_text(c, "ABSTTL");
+    return DR_OK;
 }
 
 enum dr_code redis_rehearse_group(struct redis_restoring *run, const struct redis_group *g,
@@ -265,17 +260,17 @@ enum dr_code redis_rehearse_group(struct redis_restoring *run, const struct redi
     struct redis_entry *first = g->entry[0];
     const size_t count = first->value.is_plain ? 1 : g->count; /* strings are all alike */
     struct redis_call *call = dr_arena_alloc(run->s->scratch, count * sizeof *call);
-    enum dr_code rc = call == NULL ? dr_fail_nomem(err) : check_length(run, first, err);
-    if (rc != DR_OK || first->state == REDIS_SETTLED) {
-        return rc;
+    if (call == NULL) {
+        return dr_fail_nomem(err);
     }
-    for (size_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = make_trial(run->s, g->entry[i], &call[i], err);
+    DR_TRY(check_length(run, first, err));
+    if (first->state == REDIS_SETTLED) {
+        return DR_OK;
     }
-    if (rc != DR_OK) {
-        return rc;
+    for (size_t i = 0; i < count; i++) {
+        DR_TRY(make_trial(run->s, g->entry[i], &call[i], err));
     }
-    rc = redis_exchange(run->s, run->node, call, count, NULL, err);
+    enum dr_code rc = redis_exchange(run->s, run->node, call, count, NULL, err);
     for (size_t i = 0; rc == DR_OK && i < g->count; i++) {
         const struct redis_call *c = &call[i < count ? i : 0];
         struct redis_entry *e = g->entry[i];

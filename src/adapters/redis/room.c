@@ -56,12 +56,13 @@ static enum dr_code read_without_info(struct redis_node *n, struct dr_err *err)
     struct redis_room *room = &n->room;
     char limit[32];
     char policy[32];
-    redisReply *stats = NULL;
+    DR_AUTO(reply) redisReply *stats = NULL;
     enum dr_code rc = redis_read_setting(n, "maxmemory", limit, sizeof limit, err);
     room->kind = REDIS_ROOM_UNKNOWN;
     room->may_evict = true;
-    if (rc != DR_OK || !dr_parse_u64(limit, &room->limit_bytes)) {
-        return rc;
+    DR_TRY(rc);
+    if (!dr_parse_u64(limit, &room->limit_bytes)) {
+        return DR_OK;
     }
     if (room->limit_bytes == 0) {
         room->kind = REDIS_ROOM_UNLIMITED;
@@ -80,14 +81,13 @@ static enum dr_code read_without_info(struct redis_node *n, struct dr_err *err)
     } else if (!room->may_evict) {
         room->kind = REDIS_ROOM_UNLIMITED; /* until the server answers OOM */
     }
-    freeReplyObject(stats);
     return rc;
 }
 
 enum dr_code redis_room_read(const struct redis_store *s, struct redis_node *n, struct dr_err *err)
 {
     struct redis_room *room = &n->room;
-    redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = NULL;
     enum dr_code rc = n->is_proxy ? DR_OK : redis_ask(n, &reply, err, 1, (const char *[]){"INFO"});
     if (reply != NULL && reply->type == REDIS_REPLY_STRING &&
         strstr(reply->str, "\nmaxmemory:") != NULL) {
@@ -102,7 +102,6 @@ enum dr_code redis_room_read(const struct redis_store *s, struct redis_node *n, 
         room->is_evicting = room->suspicion > SUSPICION_STEP;
     }
     room->read_at = dr_mono_now();
-    freeReplyObject(reply);
     return rc;
 }
 

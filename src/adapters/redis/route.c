@@ -66,41 +66,34 @@ static enum dr_code note_slots(struct redis_store *s, const struct redis_node *f
     const char *text = host_of(r->element[2], from);
     (void)snprintf(name, sizeof name, strchr(text, ':') != NULL ? "[%s]:%lld" : "%s:%lld", text,
                    r->element[2]->element[1]->integer);
-    enum dr_code rc = redis_node_find(s, name, true, &n, err);
-    for (long long slot = first; rc == DR_OK && slot <= last && slot >= 0 && slot < REDIS_SLOTS;
-         slot++) {
+    DR_TRY(redis_node_find(s, name, true, &n, err));
+    for (long long slot = first; slot <= last && slot >= 0 && slot < REDIS_SLOTS; slot++) {
         owner[slot] = index_of(s, n);
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code read_slots(struct redis_store *s, struct redis_node *n, struct dr_err *err)
 {
     static const char *words[] = {"CLUSTER", "SLOTS"};
-    uint16_t *owner = NULL;
-    redisReply *reply = NULL;
-    enum dr_code rc = redis_node_connect(s, n, err);
-    if (rc == DR_OK) {
-        rc = redis_ask(n, &reply, err, 2, words);
+    DR_AUTO(free) uint16_t *owner = NULL;
+    DR_AUTO(reply) redisReply *reply = NULL;
+    DR_TRY(redis_node_connect(s, n, err));
+    DR_TRY(redis_ask(n, &reply, err, 2, words));
+    if (reply->type != REDIS_REPLY_ARRAY) {
+        DR_TRY(redis_fail_reply(n, reply, "CLUSTER SLOTS", err));
     }
-    if (rc == DR_OK && reply->type != REDIS_REPLY_ARRAY) {
-        rc = redis_fail_reply(n, reply, "CLUSTER SLOTS", err);
+    owner = dr_calloc(REDIS_SLOTS, sizeof *owner);
+    if (owner == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        owner = dr_calloc(REDIS_SLOTS, sizeof *owner);
-        rc = owner == NULL ? dr_fail_nomem(err) : DR_OK;
+    for (size_t i = 0; i < reply->elements; i++) {
+        DR_TRY(note_slots(s, n, reply->element[i], owner, err));
     }
-    for (size_t i = 0; rc == DR_OK && i < reply->elements; i++) {
-        rc = note_slots(s, n, reply->element[i], owner, err);
-    }
-    if (rc == DR_OK) {
-        memcpy(s->owner, owner, sizeof s->owner);
-        hash_table(s);
-        s->is_table_fresh = true;
-    }
-    dr_free(owner);
-    freeReplyObject(reply);
-    return rc;
+    memcpy(s->owner, owner, sizeof s->owner);
+    hash_table(s);
+    s->is_table_fresh = true;
+    return DR_OK;
 }
 
 enum dr_code redis_refresh(struct redis_store *s, struct dr_err *err)
@@ -189,9 +182,7 @@ static enum dr_code route_by_slot(struct redis_store *s, uint32_t slot, struct r
     enum dr_code rc = DR_OK;
     for (int attempt = 0; attempt < 2; attempt++) {
         rc = s->is_table_fresh ? DR_OK : redis_refresh(s, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(rc);
         if (s->owner[slot] == 0) {
             s->is_table_fresh = false;
             return dr_fail(err, DR_BUSY, "redis: slot %" PRIu32 " has no server now", slot);
@@ -204,7 +195,7 @@ static enum dr_code route_by_slot(struct redis_store *s, uint32_t slot, struct r
         s->is_table_fresh = false; /* a failover: somebody else owns the slot, or soon will */
     }
     if (rc == DR_REFUSED) {
-        rc = dr_fail(err, DR_BUSY, "redis: slot %" PRIu32 " is failing over", slot);
+        return dr_fail(err, DR_BUSY, "redis: slot %" PRIu32 " is failing over", slot);
     }
     return rc;
 }
@@ -227,8 +218,8 @@ enum dr_code redis_route(struct redis_store *s, const char *node, uint32_t slot,
 enum dr_code redis_prepare(struct redis_store *s, const char *node, struct dr_err *err)
 {
     struct redis_node *n = NULL;
-    enum dr_code rc = redis_learn(s, err);
-    return rc != DR_OK || s->is_cluster ? rc : redis_route(s, node, 0, &n, err);
+    DR_TRY(redis_learn(s, err));
+    return s->is_cluster ? DR_OK : redis_route(s, node, 0, &n, err);
 }
 
 enum dr_code redis_redirect(struct redis_store *s, const redisReply *r, struct redis_target *to,
@@ -255,9 +246,6 @@ enum dr_code redis_redirect(struct redis_store *s, const redisReply *r, struct r
     s->redirects++;
     to->is_asking = !is_moved;
     s->is_table_fresh = s->is_table_fresh && !is_moved;
-    enum dr_code rc = redis_node_find(s, name, true, &to->node, err);
-    if (rc == DR_OK) {
-        rc = redis_node_connect(s, to->node, err);
-    }
-    return rc;
+    DR_TRY(redis_node_find(s, name, true, &to->node, err));
+    return redis_node_connect(s, to->node, err);
 }

@@ -100,18 +100,17 @@ static enum dr_code pick_existing(struct redis_store *s, const char *node, const
     struct redis_call *call = dr_arena_alloc(s->scratch, count * sizeof *call);
     size_t *first = dr_arena_alloc(s->scratch, (count + 1) * sizeof *first);
     size_t calls = 0;
-    enum dr_code rc = call == NULL || first == NULL ? dr_fail_nomem(err) : DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < count;) {
+    if (call == NULL || first == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (size_t i = 0; i < count;) {
         size_t run = redis_run_length(s, item, i, count, most);
         first[calls] = i;
-        rc = redis_call_make(s, &call[calls++], command, &item[i], run, err);
+        DR_TRY(redis_call_make(s, &call[calls++], command, &item[i], run, err));
         i += run;
     }
-    if (rc != DR_OK) {
-        return rc;
-    }
     first[calls] = count;
-    rc = redis_exchange(s, node, call, calls, NULL, err);
+    enum dr_code rc = redis_exchange(s, node, call, calls, NULL, err);
     for (size_t c = 0; rc == DR_OK && c < calls; c++) {
         rc = pick_run(&call[c], item, first[c], first[c + 1] - first[c], out, err);
     }
@@ -186,14 +185,13 @@ static enum dr_code pick_general(struct redis_store *s, const struct dr_range *r
         budget->with_values ? redis_spec_has_collections(p) && !reads_strings_first(p)
                             : range->access == DR_BY_KEYS ||
                                   (p->are_types_given && (p->type_count > 1 || s->lacks_scan_type));
-    enum dr_code rc = DR_OK;
     for (size_t i = 0; i < count; i++) {
         pick(out, &item[i], p->type[0], i);
     }
     if (needs_types || budget->is_sample) {
-        rc = keep_types(s, range->node, p, out, err);
+        DR_TRY(keep_types(s, range->node, p, out, err));
     }
-    return rc == DR_OK && redis_has_conditions(p) ? keep_fitting(s, range->node, out, err) : rc;
+    return redis_has_conditions(p) ? keep_fitting(s, range->node, out, err) : DR_OK;
 }
 
 static enum dr_code pick_matching(struct redis_store *s, const struct dr_range *range,
@@ -205,9 +203,9 @@ static enum dr_code pick_matching(struct redis_store *s, const struct dr_range *
     bool needs_types =
         is_scan ? p->type_count > 1 || s->lacks_scan_type
                 : budget->with_values || budget->is_check || p->are_types_given || p->zero_values;
-    enum dr_code rc = make_picked(s, count, out, err);
-    if (rc != DR_OK || p->keys.is_general) {
-        return rc == DR_OK ? pick_general(s, range, budget, item, count, out, err) : rc;
+    DR_TRY(make_picked(s, count, out, err));
+    if (p->keys.is_general) {
+        return pick_general(s, range, budget, item, count, out, err);
     }
     /* Reading the values of strings shows which keys exist and are strings; so may erasing. */
     const bool is_seen_later = budget->with_values
@@ -216,20 +214,20 @@ static enum dr_code pick_matching(struct redis_store *s, const struct dr_range *
                                          redis_unlink_checks_types(s, range);
     needs_types = needs_types && !is_seen_later;
     if (needs_types && !is_scan) {
-        rc = pick_existing(s, range->node, "EXISTS", item, count, out, err);
+        DR_TRY(pick_existing(s, range->node, "EXISTS", item, count, out, err));
     } else if (!is_scan && !is_seen_later && !p->keys.takes_any_type) {
         /* Only strings, as in a scan. MGET is much cheaper than one TYPE per counter. */
-        rc = pick_existing(s, range->node, "MGET", item, count, out, err);
+        DR_TRY(pick_existing(s, range->node, "MGET", item, count, out, err));
     } else {
         out->needs_types = needs_types;
         for (size_t i = 0; i < count; i++) {
             pick(out, &item[i], p->type[0], i);
         }
     }
-    if (rc == DR_OK && out->needs_types) {
-        rc = keep_types(s, range->node, p, out, err);
+    if (out->needs_types) {
+        DR_TRY(keep_types(s, range->node, p, out, err));
     }
-    return rc == DR_OK && p->zero_values ? keep_zeroes(s, range->node, out, err) : rc;
+    return p->zero_values ? keep_zeroes(s, range->node, out, err) : DR_OK;
 }
 
 static enum dr_code pick_selected(struct redis_store *s, const struct dr_range *range,
@@ -237,9 +235,9 @@ static enum dr_code pick_selected(struct redis_store *s, const struct dr_range *
                                   const struct dr_item *item, size_t count, struct picked *out,
                                   struct dr_err *err)
 {
-    enum dr_code rc = pick_matching(s, range, p, budget, item, count, out, err);
-    if (rc != DR_OK || !dr_legal_has_holds(s->holds)) {
-        return rc;
+    DR_TRY(pick_matching(s, range, p, budget, item, count, out, err));
+    if (!dr_legal_has_holds(s->holds)) {
+        return DR_OK;
     }
     const size_t matching = out->count;
     out->count = 0;
@@ -329,7 +327,6 @@ static enum dr_code add_value(struct fetching *f, struct redis_value *v, struct 
     const struct dr_item *key = &f->picked->item[f->done];
     const struct redis_limits wanted = {.argument_bytes = v->payload_bytes};
     bool needs_whole = true;
-    enum dr_code rc = DR_OK;
     if (v->payload == NULL && f->others != NULL) {
         pick(f->others, key, NULL, f->picked->index[f->done]);
     }
@@ -338,23 +335,20 @@ static enum dr_code add_value(struct fetching *f, struct redis_value *v, struct 
     }
     if (v->payload_bytes >= REDIS_BIG_BYTES &&
         f->size[f->done] < REDIS_BIG_BYTES) { /* a surprise */
-        rc = add_pieces(f, &needs_whole, err);
+        DR_TRY(add_pieces(f, &needs_whole, err));
     }
-    if (rc != DR_OK || !needs_whole) {
-        return rc;
+    if (!needs_whole) {
+        return DR_OK;
     }
-    rc = redis_check_limits(f->s, f->range->node, key, wanted, err);
+    enum dr_code rc = redis_check_limits(f->s, f->range->node, key, wanted, err);
     if (rc == DR_REFUSED) {
         redis_explain_kept(key, err);
     }
     v->type = f->picked->type[f->done];
     v->type_bytes = strlen(v->type);
-    if (rc == DR_OK) {
-        rc = redis_value_encode(v, &f->text, err);
-    }
-    return rc == DR_OK
-               ? dr_batch_add(f->batch, key->key, key->key_len, f->text.data, f->text.len, err)
-               : rc;
+    DR_TRY(rc);
+    DR_TRY(redis_value_encode(v, &f->text, err));
+    return dr_batch_add(f->batch, key->key, key->key_len, f->text.data, f->text.len, err);
 }
 
 /* Reads the next `count` values whole, in one exchange. */
@@ -402,8 +396,8 @@ static enum dr_code add_values(struct fetching *f, struct dr_err *err)
     const struct dr_batch *batch = f->batch;
     size_t most = batch->count == 0 ? LOOK_FIRST
                                     : look_size(f->s, f->are_strings, batch->bytes / batch->count);
-    enum dr_code rc = read_sizes(f, err);
-    while (rc == DR_OK && f->done < f->picked->count && !is_batch_full(f)) {
+    DR_TRY(read_sizes(f, err));
+    while (f->done < f->picked->count && !is_batch_full(f)) {
         const uint64_t bytes = batch->bytes;
         size_t count = 0;
         while (count < most && f->done + count < f->picked->count &&
@@ -411,16 +405,16 @@ static enum dr_code add_values(struct fetching *f, struct dr_err *err)
             count++;
         }
         if (count > 0) {
-            rc = add_whole(f, count, err);
+            DR_TRY(add_whole(f, count, err));
             most = look_size(f->s, f->are_strings, (batch->bytes - bytes) / count);
         } else if (batch->count > 0 && (f->done > 0 || !f->needs_one) &&
                    bytes + f->size[f->done] > f->budget->bytes_max) {
             break; /* it begins the next batch */
         } else {
-            rc = add_big(f, err);
+            DR_TRY(add_big(f, err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Lowers *taken to the first candidate that the batch had no room for. */
@@ -439,27 +433,22 @@ static enum dr_code fetch_strings_first(struct fetching f, size_t *taken, struct
 {
     struct picked others;
     struct fetching rest = f;
-    enum dr_code rc = make_picked(f.s, f.picked->count + 1, &others, err);
+    DR_TRY(make_picked(f.s, f.picked->count + 1, &others, err));
     f.are_strings = true;
     f.others = &others;
-    if (rc == DR_OK) {
-        rc = fetch(f, taken, err);
-    }
-    if (rc == DR_OK) {
-        rc = keep_types(f.s, f.range->node, f.s->spec, &others, err);
-    }
+    DR_TRY(fetch(f, taken, err));
+    DR_TRY(keep_types(f.s, f.range->node, f.s->spec, &others, err));
     rest.picked = &others;
     rest.needs_one = true;
-    return rc == DR_OK && others.count > 0 ? fetch(rest, taken, err) : rc;
+    return others.count > 0 ? fetch(rest, taken, err) : DR_OK;
 }
 
 /* Items whose value is a part that nobody has, where reading it would end the key's idle time. */
 static enum dr_code add_unread(struct redis_store *s, const char *node, const struct picked *picked,
                                struct dr_batch *batch, struct dr_err *err)
 {
-    struct dr_str text = {0};
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < picked->count; i++) {
+    DR_AUTO(str) struct dr_str text = {0};
+    for (size_t i = 0; i < picked->count; i++) {
         const struct dr_item *key = &picked->item[i];
         struct redis_value v = {.is_big = true,
                                 .big = {.part_count = 1},
@@ -467,16 +456,11 @@ static enum dr_code add_unread(struct redis_store *s, const char *node, const st
                                 .payload_bytes = 1,
                                 .type = picked->type[i],
                                 .type_bytes = strlen(picked->type[i])};
-        rc = redis_read_expiry(s, node, key, &v.expires_ms, err);
-        if (rc == DR_OK) {
-            rc = redis_value_encode(&v, &text, err);
-        }
-        if (rc == DR_OK) {
-            rc = dr_batch_add(batch, key->key, key->key_len, text.data, text.len, err);
-        }
+        DR_TRY(redis_read_expiry(s, node, key, &v.expires_ms, err));
+        DR_TRY(redis_value_encode(&v, &text, err));
+        DR_TRY(dr_batch_add(batch, key->key, key->key_len, text.data, text.len, err));
     }
-    dr_str_fini(&text);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code redis_take(struct redis_store *s, const struct dr_range *range,
@@ -489,15 +473,12 @@ enum dr_code redis_take(struct redis_store *s, const struct dr_range *range,
     if (count == 0) {
         return DR_OK;
     }
-    enum dr_code rc = pick_selected(s, range, p, budget, item, count, &picked, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(pick_selected(s, range, p, budget, item, count, &picked, err));
     if (!budget->with_values) {
-        for (size_t i = 0; rc == DR_OK && i < picked.count; i++) {
-            rc = dr_batch_add(batch, picked.item[i].key, picked.item[i].key_len, NULL, 0, err);
+        for (size_t i = 0; i < picked.count; i++) {
+            DR_TRY(dr_batch_add(batch, picked.item[i].key, picked.item[i].key_len, NULL, 0, err));
         }
-        return rc;
+        return DR_OK;
     }
     if (budget->is_sample && p->idle_s > 0 && s->reading_touches) {
         return add_unread(s, range->node, &picked, batch, err);
@@ -566,10 +547,7 @@ enum dr_code redis_scan_keys(struct redis_store *s, const struct dr_range *range
 {
     uint64_t done = 0;
     dr_mono_ms start = dr_mono_now();
-    enum dr_code rc = read_offset(range, from, &done, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(read_offset(range, from, &done, err));
     for (int page = 0; page < PAGES_MAX && (page == 0 || !is_spent(budget, batch, start)); page++) {
         struct dr_item *item = NULL;
         size_t count = 0;
@@ -581,13 +559,8 @@ enum dr_code redis_scan_keys(struct redis_store *s, const struct dr_range *range
             break;
         }
         dr_arena_reset(s->scratch);
-        rc = generate(s, p, range->offset + done, (size_t)most, &item, &count, err);
-        if (rc == DR_OK) {
-            rc = redis_take(s, range, p, budget, item, count, batch, &taken, err);
-        }
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(generate(s, p, range->offset + done, (size_t)most, &item, &count, err));
+        DR_TRY(redis_take(s, range, p, budget, item, count, batch, &taken, err));
         done = count < most && taken == count
                    ? range->length
                    : done + taken; /* a slice may end behind the last key */
@@ -610,21 +583,16 @@ enum dr_code redis_scan(void *impl, const struct dr_range *range, const struct d
         return dr_fail(err, DR_UNSUPPORTED, "redis: keys are walked by a scan or by generation");
     }
     dr_arena_reset(s->scratch);
-    enum dr_code rc = redis_spec_use(s, range->spec, &p, err);
-    if (rc == DR_OK) {
-        rc = redis_prepare(s, range->node, err);
-    }
-    if (rc == DR_OK) {
-        rc = redis_pace_listen(s, from->len == 0, err);
-    }
-    if (rc == DR_OK && budget->with_values) {
+    DR_TRY(redis_spec_use(s, range->spec, &p, err));
+    DR_TRY(redis_prepare(s, range->node, err));
+    DR_TRY(redis_pace_listen(s, from->len == 0, err));
+    enum dr_code rc = DR_OK;
+    if (budget->with_values) {
         rc = unwatch_all(s, err);
         batch->read_mark = s->mark;
         batch->schema = redis_schema(p);
     }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     /* A spot check reads the start of the range, which has had the most time to collect late
      * writes. If it finds any, the walk goes on and counts them all. */
     struct dr_budget own = *budget;
@@ -676,14 +644,18 @@ static enum dr_code count_keys(struct redis_store *s, const struct dr_range *ran
 static enum dr_code count_scan(struct redis_store *s, const struct dr_range *range, uint64_t *rows,
                                struct dr_err *err)
 {
-    struct dr_batch *batch = NULL;
-    struct dr_cursor *at = dr_calloc(1, sizeof *at);
+    DR_AUTO(batch) struct dr_batch *batch = NULL;
+    DR_AUTO(free) struct dr_cursor *at = dr_calloc(1, sizeof *at);
     const struct dr_budget budget = {.items_max = 10000, .bytes_max = UINT64_MAX};
-    enum dr_code rc = at == NULL ? dr_fail_nomem(err) : dr_batch_create(&batch, err);
-    bool is_end = false;
-    if (rc == DR_OK && s->is_cluster) { /* what a new primary holds counts too */
-        rc = redis_scan_whole(s, at, err);
+    if (at == NULL) {
+        return dr_fail_nomem(err);
     }
+    DR_TRY(dr_batch_create(&batch, err));
+    bool is_end = false;
+    if (s->is_cluster) { /* what a new primary holds counts too */
+        DR_TRY(redis_scan_whole(s, at, err));
+    }
+    enum dr_code rc = DR_OK;
     while (rc == DR_OK && !is_end) {
         dr_batch_reset(batch);
         rc = redis_scan(s, range, &budget, at, batch, err);
@@ -691,8 +663,6 @@ static enum dr_code count_scan(struct redis_store *s, const struct dr_range *ran
         is_end = batch->is_end;
         *at = batch->after;
     }
-    dr_batch_destroy(batch);
-    dr_free(at);
     return rc;
 }
 
@@ -703,13 +673,8 @@ enum dr_code redis_count(void *impl, const struct dr_range *range, uint64_t *row
     struct redis_spec *p = NULL;
     *rows_out = 0;
     dr_arena_reset(s->scratch);
-    enum dr_code rc = redis_spec_use(s, range->spec, &p, err);
-    if (rc == DR_OK) {
-        rc = redis_prepare(s, range->node, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(redis_spec_use(s, range->spec, &p, err));
+    DR_TRY(redis_prepare(s, range->node, err));
     return range->access == DR_BY_KEYS ? count_keys(s, range, p, rows_out, err)
                                        : count_scan(s, range, rows_out, err);
 }

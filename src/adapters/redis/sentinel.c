@@ -23,10 +23,8 @@ static enum dr_code ask_one(struct redis_store *s, struct redis_node *sentinel,
     redisReply *reply = NULL;
     uint64_t port = 0;
     uint64_t epoch = 0;
-    enum dr_code rc = redis_ask(sentinel, &reply, err, 3, words);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(redis_ask(sentinel, &reply, err, 3, words));
+    enum dr_code rc = DR_OK;
     if (redis_is_error(reply, "NOAUTH")) {
         rc = dr_fail(err, DR_DENIED, "sentinel %s: add sentinel_password to the URL",
                      sentinel->name);
@@ -78,10 +76,7 @@ enum dr_code redis_sentinel_locate(struct redis_store *s, struct dr_err *err)
 {
     struct redis_node *n = s->node[0];
     struct primary now;
-    enum dr_code rc = ask_all(s, true, &now, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(ask_all(s, true, &now, err));
     char *host = dr_strdup(now.host);
     if (host == NULL) {
         return dr_fail_nomem(err);

@@ -37,14 +37,12 @@ static enum dr_code ask_key(struct redis_node *n, int argc, const char *const *w
         argv[i] = words[i] == NULL ? key : words[i];
         bytes[i] = words[i] == NULL ? key_bytes : strlen(words[i]);
     }
-    enum dr_code rc = redis_append(n, argc, argv, bytes, err);
-    if (rc == DR_OK) {
-        rc = redis_receive(n, true, out, err);
+    DR_TRY(redis_append(n, argc, argv, bytes, err));
+    DR_TRY(redis_receive(n, true, out, err));
+    if ((*out)->type == REDIS_REPLY_ERROR) {
+        DR_TRY(redis_fail_reply(n, *out, words[0], err));
     }
-    if (rc == DR_OK && (*out)->type == REDIS_REPLY_ERROR) {
-        rc = redis_fail_reply(n, *out, words[0], err);
-    }
-    return rc;
+    return DR_OK;
 }
 
 /* HSCAN names some fields, HDEL removes them. The cursor is carried on: from the start HSCAN would
@@ -54,17 +52,18 @@ static enum dr_code cut_hash(struct redis_node *n, const void *key, size_t key_b
                              struct dr_err *err)
 {
     const char *const words[] = {"HSCAN", NULL, cursor, "COUNT", "1000"};
-    redisReply *page = NULL;
-    redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *page = NULL;
+    DR_AUTO(reply) redisReply *reply = NULL;
     enum dr_code rc = ask_key(n, 5, words, key, key_bytes, &page, err);
     bool is_page = rc == DR_OK && page->type == REDIS_REPLY_ARRAY && page->elements == 2;
     size_t fields = is_page ? page->element[1]->elements / 2 : 0;
     const char **argv = dr_arena_alloc(scratch, (fields + 2) * sizeof *argv);
     size_t *bytes = dr_arena_alloc(scratch, (fields + 2) * sizeof *bytes);
-    if (rc == DR_OK && (argv == NULL || bytes == NULL)) {
-        rc = dr_fail_nomem(err);
+    DR_TRY(rc);
+    if (argv == NULL || bytes == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK && fields > 0) {
+    if (fields > 0) {
         argv[0] = "HDEL";
         bytes[0] = 4;
         argv[1] = key;
@@ -73,17 +72,11 @@ static enum dr_code cut_hash(struct redis_node *n, const void *key, size_t key_b
             argv[i + 2] = page->element[1]->element[2 * i]->str;
             bytes[i + 2] = page->element[1]->element[2 * i]->len;
         }
-        rc = redis_append(n, (int)fields + 2, argv, bytes, err);
-        if (rc == DR_OK) {
-            rc = redis_receive(n, true, &reply, err);
-        }
+        DR_TRY(redis_append(n, (int)fields + 2, argv, bytes, err));
+        DR_TRY(redis_receive(n, true, &reply, err));
     }
-    if (rc == DR_OK) {
-        dr_copy_text(cursor, cursor_bytes, is_page ? page->element[0]->str : "0");
-    }
-    freeReplyObject(page);
-    freeReplyObject(reply);
-    return rc;
+    dr_copy_text(cursor, cursor_bytes, is_page ? page->element[0]->str : "0");
+    return DR_OK;
 }
 
 static enum dr_code cut_stream(struct redis_node *n, const void *key, size_t key_bytes,
@@ -91,11 +84,9 @@ static enum dr_code cut_stream(struct redis_node *n, const void *key, size_t key
 {
     char keep[24];
     const char *const words[] = {"XTRIM", NULL, "MAXLEN", keep};
-    redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = NULL;
     (void)snprintf(keep, sizeof keep, "%lld", length - STEP);
-    enum dr_code rc = ask_key(n, 4, words, key, key_bytes, &reply, err);
-    freeReplyObject(reply);
-    return rc;
+    return ask_key(n, 4, words, key, key_bytes, &reply, err);
 }
 
 enum dr_code redis_shrink(struct redis_store *s, struct redis_node *n, const void *key,

@@ -50,7 +50,6 @@ static enum dr_code add_type(struct redis_spec *p, const char *type, struct dr_e
 static enum dr_code read_types(struct redis_spec *p, const json_t *types, struct dr_err *err)
 {
     static const char *known = " string list set zset hash stream ";
-    enum dr_code rc = DR_OK;
     if (types == NULL) {
         return add_type(p, "string", err);
     }
@@ -59,16 +58,16 @@ static enum dr_code read_types(struct redis_spec *p, const json_t *types, struct
         json_array_size(types) > REDIS_TYPES_MAX) {
         return dr_fail(err, DR_INPUT, "types: a list of 1 to %d type names", REDIS_TYPES_MAX);
     }
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(types); i++) {
+    for (size_t i = 0; i < json_array_size(types); i++) {
         const char *type = json_string_value(json_array_get(types, i));
         const char *at = type == NULL || type[0] == '\0' ? NULL : strstr(known, type);
         if (at == NULL || at[-1] != ' ' || at[strlen(type)] != ' ') {
             return dr_fail(err, DR_INPUT,
                            "types: expected string, list, set, zset, hash or stream");
         }
-        rc = redis_spec_has_type(p, type) ? DR_OK : add_type(p, type, err);
+        DR_TRY(redis_spec_has_type(p, type) ? DR_OK : add_type(p, type, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static void read_planned(const json_t *job, const char *key, char out[REDIS_HASH_BYTES])
@@ -81,11 +80,10 @@ static void read_planned(const json_t *job, const char *key, char out[REDIS_HASH
 static enum dr_code add_all_types(struct redis_spec *p, struct dr_err *err)
 {
     static const char *const all[] = {"string", "list", "set", "zset", "hash", "stream", "other"};
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < sizeof all / sizeof all[0]; i++) {
-        rc = add_type(p, all[i], err);
+    for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
+        DR_TRY(add_type(p, all[i], err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static uint64_t read_number(const json_t *object, const char *key)
@@ -127,18 +125,15 @@ static enum dr_code read_spec(struct redis_spec *p, const json_t *job, struct dr
     if (types == NULL) {
         types = json_object_get(json_object_get(job, "layout"), "types");
     }
-    enum dr_code rc = dr_key_selection_open(job, &p->keys, err);
-    if (rc == DR_OK) {
-        rc =
-            types == NULL && p->keys.is_general ? add_all_types(p, err) : read_types(p, types, err);
-    }
-    return rc == DR_OK && p->keys.is_general ? read_conditions(p, job, err) : rc;
+    DR_TRY(dr_key_selection_open(job, &p->keys, err));
+    DR_TRY(types == NULL && p->keys.is_general ? add_all_types(p, err) : read_types(p, types, err));
+    return p->keys.is_general ? read_conditions(p, job, err) : DR_OK;
 }
 
 enum dr_code redis_spec_use(struct redis_store *s, const char *text, struct redis_spec **out,
                             struct dr_err *err)
 {
-    json_t *job = NULL;
+    DR_AUTO(json) json_t *job = NULL;
     *out = NULL;
     if (text == NULL) {
         return dr_fail(err, DR_INPUT, "redis: a walk needs the job's description of the keys");
@@ -157,7 +152,6 @@ enum dr_code redis_spec_use(struct redis_store *s, const char *text, struct redi
     if (rc == DR_OK) {
         rc = read_spec(p, job, err);
     }
-    json_decref(job);
     if (rc != DR_OK) {
         redis_spec_destroy(p);
         return rc;

@@ -32,10 +32,7 @@ struct facts {
 static enum dr_code read_wishes(const char *spec, struct facts *f, struct dr_err *err)
 {
     json_t *job = NULL;
-    enum dr_code rc = dr_json_parse("job", spec, strlen(spec), &job, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_json_parse("job", spec, strlen(spec), &job, err));
     const char *set = dr_json_get_text(json_object_get(job, "layout"), "marked_set");
     f->wants_marked = dr_json_get_flag(job, "marked");
     f->marked_set = dr_strdup(set == NULL ? REDIS_MARKED_SET : set);
@@ -55,32 +52,30 @@ static enum dr_code read_wishes(const char *spec, struct facts *f, struct dr_err
 static enum dr_code read_size(struct redis_node *n, struct dr_chunk *chunk, struct dr_err *err)
 {
     static const char *words[] = {"DBSIZE"};
-    redisReply *reply = NULL;
-    enum dr_code rc = redis_ask(n, &reply, err, 1, words);
-    if (rc == DR_OK && reply->type == REDIS_REPLY_INTEGER) {
+    DR_AUTO(reply) redisReply *reply = NULL;
+    DR_TRY(redis_ask(n, &reply, err, 1, words));
+    if (reply->type == REDIS_REPLY_INTEGER) {
         chunk->rows = (uint64_t)reply->integer;
         chunk->is_rows_known = true;
-    } else if (rc == DR_OK && !redis_is_unknown_command(reply)) {
-        rc = redis_fail_reply(n, reply, "DBSIZE", err);
+    } else if (!redis_is_unknown_command(reply)) {
+        DR_TRY(redis_fail_reply(n, reply, "DBSIZE", err));
     }
-    freeReplyObject(reply);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code try_scan(struct redis_node *n, bool *has_scan, struct dr_err *err)
 {
     static const char *words[] = {"SCAN", "0", "COUNT", "1"};
-    redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = NULL;
     enum dr_code rc = redis_ask(n, &reply, err, 4, words);
     if (rc == DR_OK && redis_is_unavailable(reply)) {
         *has_scan = false;
     } else if (rc == DR_OK && reply->type == REDIS_REPLY_ERROR) {
-        rc = redis_fail_reply(n, reply, "SCAN", err);
+        DR_TRY(redis_fail_reply(n, reply, "SCAN", err));
     } else if (rc == DR_UNREACHABLE && n->lacks_info) {
         *has_scan = false; /* some proxies hang up on what they do not know */
         rc = DR_OK;
     }
-    freeReplyObject(reply);
     return rc;
 }
 
@@ -111,16 +106,9 @@ static enum dr_code read_marked(struct redis_store *s, const char *node, struct 
     for (int page = 0; rc == DR_OK && page < MARKED_PAGES_MAX; page++) {
         struct redis_call call;
         dr_arena_reset(s->scratch);
-        rc = redis_call_make(s, &call, "SSCAN", &set, 1, err);
-        if (rc == DR_OK) {
-            rc = redis_call_add(s, &call, cursor, strlen(cursor), err);
-        }
-        if (rc == DR_OK) {
-            rc = redis_exchange(s, node, &call, 1, NULL, err);
-        }
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(redis_call_make(s, &call, "SSCAN", &set, 1, err));
+        DR_TRY(redis_call_add(s, &call, cursor, strlen(cursor), err));
+        DR_TRY(redis_exchange(s, node, &call, 1, NULL, err));
         const redisReply *r = call.reply;
         bool is_page = r->type == REDIS_REPLY_ARRAY && r->elements == 2 &&
                        r->element[0]->type == REDIS_REPLY_STRING;
@@ -183,11 +171,11 @@ static enum dr_code survey_node(struct redis_store *s, uint16_t index, struct fa
         chunk->is_rows_known = false;
         rc = json_array_append_new(f->down, json_string(n->name)) == 0 ? DR_OK : dr_fail_nomem(err);
     }
-    if (rc == DR_OK && s->is_cluster &&
-        json_object_set_new(f->slots, n->name, slot_ranges(s, index)) != 0) {
-        rc = dr_fail_nomem(err);
+    DR_TRY(rc);
+    if (s->is_cluster && json_object_set_new(f->slots, n->name, slot_ranges(s, index)) != 0) {
+        return dr_fail_nomem(err);
     }
-    return rc;
+    return DR_OK;
 }
 
 /* The set's members in order: SSCAN gives them in any. */
@@ -220,23 +208,21 @@ static json_t *list_marked(const struct facts *f, struct dr_arena *a)
 static enum dr_code add_extra(struct redis_store *s, struct facts *f, struct dr_survey *survey,
                               struct dr_err *err)
 {
-    json_t *names = list_marked(f, survey->arena);
+    DR_AUTO(json) json_t *names = list_marked(f, survey->arena);
     char slots[REDIS_HASH_BYTES];
     char servers[REDIS_HASH_BYTES] = "";
     redis_slots_hash(s, slots);
     if (survey->collection[0].rows_total > ALWAYS_REREAD_KEYS) {
         redis_servers_hash(s, servers);
     }
+    DR_AUTO(json)
     json_t *extra =
         json_pack("{s:b, s:O, s:b, s:O, s:O, s:O, s:b, s:{s:s, s:s}, s:O*}", "cluster",
                   s->is_cluster, "marked", names, "scan", f->has_scan, "down", f->down, "slots",
                   f->slots, "unreadable", f->unreadable, "info", !f->lacks_info, "planned_on",
                   "slots", slots, "servers", servers, "census", f->census);
-    char *text = extra == NULL ? NULL : dr_json_text(extra);
+    DR_AUTO(free) char *text = extra == NULL ? NULL : dr_json_text(extra);
     survey->extra = text == NULL ? NULL : dr_arena_strdup(survey->arena, text);
-    dr_free(text);
-    json_decref(extra);
-    json_decref(names);
     return survey->extra == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
@@ -272,29 +258,30 @@ static enum dr_code survey_nodes(struct redis_store *s, struct facts *f, struct 
     c->chunk_count = count;
     survey->collection = c;
     survey->collection_count = 1;
-    if (rc == DR_OK && f->up == 0) {
-        rc = dr_fail(err, DR_UNREACHABLE, "redis: none of %" PRIu32 " servers answers (%s%s)",
-                     count, s->node[0]->name, count > 1 ? ", ..." : "");
+    DR_TRY(rc);
+    if (f->up == 0) {
+        return dr_fail(err, DR_UNREACHABLE, "redis: none of %" PRIu32 " servers answers (%s%s)",
+                       count, s->node[0]->name, count > 1 ? ", ..." : "");
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Without SCAN only a list can be counted; the plan refuses the rest. */
 static enum dr_code take_census(struct redis_store *s, struct facts *f,
                                 const struct dr_survey *survey, struct dr_err *err)
 {
-    json_t *held = NULL;
+    DR_AUTO(json) json_t *held = NULL;
     if (!f->has_scan && json_object_get(f->job, "keys") == NULL) {
         return DR_OK;
     }
-    enum dr_code rc = redis_census(s, f->spec, f->job, survey->collection, &f->census, err);
-    if (rc == DR_OK && dr_legal_has_holds(s->holds)) {
+    DR_TRY(redis_census(s, f->spec, f->job, survey->collection, &f->census, err));
+    enum dr_code rc = DR_OK;
+    if (dr_legal_has_holds(s->holds)) {
         s->holds->is_inverted = true;
         rc = redis_census(s, f->spec, f->job, survey->collection, &held, err);
         s->holds->is_inverted = false;
         survey->collection->rows_held = dr_json_get_count(held, "keys");
     }
-    json_decref(held);
     return rc;
 }
 

@@ -40,17 +40,17 @@ static enum dr_code unlink_some(struct redis_erase_run *run, const struct dr_ite
     struct redis_call *call = dr_arena_alloc(run->s->scratch, count * sizeof *call);
     size_t calls = 0;
     size_t at = 0;
-    enum dr_code rc = call == NULL ? dr_fail_nomem(err) : DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < count;) {
+    if (call == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (size_t i = 0; i < count;) {
         size_t some = redis_run_length(run->s, item, i, count, keys_per_command);
-        rc = redis_call_make(run->s, &call[calls++], redis_erase_command(run->s), &item[i], some,
-                             err);
+        DR_TRY(redis_call_make(run->s, &call[calls++], redis_erase_command(run->s), &item[i], some,
+                               err));
         i += some;
     }
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = redis_exchange(run->s, run->range->node, call, calls, REDIS_ERASE_POINT_SENT, err);
+    enum dr_code rc =
+        redis_exchange(run->s, run->range->node, call, calls, REDIS_ERASE_POINT_SENT, err);
     for (size_t c = 0; rc == DR_OK && c < calls; c++) {
         rc = count_unlink(run, &call[c], &item[at], err);
         at += (size_t)call[c].argc - 1;
@@ -102,7 +102,7 @@ static enum dr_code send_round(struct stream *st, struct round *r, struct dr_err
 
 static enum dr_code receive_unlink(struct stream *st, struct round *r, struct dr_err *err)
 {
-    redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = NULL;
     enum dr_code rc = redis_receive(st->node, true, &reply, err);
     if (rc == DR_OK && reply->type == REDIS_REPLY_INTEGER &&
         (uint64_t)reply->integer <= r->unlink.keys) {
@@ -111,7 +111,6 @@ static enum dr_code receive_unlink(struct stream *st, struct round *r, struct dr
         st->is_refused = true;
     }
     r->unlink.keys = 0;
-    freeReplyObject(reply);
     return rc;
 }
 
@@ -119,10 +118,7 @@ static enum dr_code receive_unlink(struct stream *st, struct round *r, struct dr
 static enum dr_code receive_mget(struct stream *st, struct round *r, struct dr_err *err)
 {
     redisReply *reply = NULL;
-    enum dr_code rc = redis_receive(st->node, false, &reply, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(redis_receive(st->node, false, &reply, err));
     redis_pace_note(st->run->s, st->pace, st->node, r->mget.keys, dr_mono_us() - r->sent_us);
     st->is_refused =
         st->is_refused || reply->type != REDIS_REPLY_ARRAY || reply->elements != r->mget.keys;

@@ -129,10 +129,7 @@ static enum dr_code parse_option(struct redis_store *s, struct dr_url_part value
             "socket, db, sentinel, sentinel_user, sentinel_password, password_env, "
             "sentinel_password_env, max_ping_ms, max_lag_bytes, wait_for_fork and hold_us");
     }
-    enum dr_code rc = dr_url_decode(value, &s->option[i], err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_url_decode(value, &s->option[i], err));
     if (i <= REDIS_SOCKET &&
         s->option[i][0] != '/') { /* another process may resume the operation */
         return dr_fail(err, DR_INPUT, "redis URL: %s must be an absolute path", options[i].name);
@@ -172,9 +169,9 @@ static enum dr_code parse_servers(struct redis_store *s, const char *url, struct
                              "write redis:///0?socket=/path")
                    : add_named_node(s, s->option[REDIS_SOCKET], err);
     }
-    enum dr_code rc = parse_hosts(s, url, hosts, err);
-    if (rc != DR_OK || s->option[REDIS_SENTINEL] == NULL) {
-        return rc;
+    DR_TRY(parse_hosts(s, url, hosts, err));
+    if (s->option[REDIS_SENTINEL] == NULL) {
+        return DR_OK;
     }
     if (s->node_count > REDIS_SENTINELS_MAX) {
         return dr_fail(err, DR_INPUT, "redis URL: more than %d sentinels", REDIS_SENTINELS_MAX);
@@ -211,14 +208,14 @@ static enum dr_code parse_address(struct redis_store *s, const char *url, struct
         return fail_url(err, url, "the path and the option db name different databases");
     }
     s->db = (uint32_t)db;
-    enum dr_code rc = dr_url_decode(parts.password, &s->password, err);
-    if (rc == DR_OK && parts.user.len > 0) {
-        rc = dr_url_decode(parts.user, &s->user, err);
+    DR_TRY(dr_url_decode(parts.password, &s->password, err));
+    if (parts.user.len > 0) {
+        DR_TRY(dr_url_decode(parts.user, &s->user, err));
     }
-    if (rc == DR_OK && is_tls) {
-        rc = redis_tls_create(s, err);
+    if (is_tls) {
+        DR_TRY(redis_tls_create(s, err));
     }
-    return rc == DR_OK ? parse_servers(s, url, parts.hosts, err) : rc;
+    return parse_servers(s, url, parts.hosts, err);
 }
 
 /* Replaces *password if the URL names a variable for it. */
@@ -244,25 +241,17 @@ enum dr_code redis_url_parse(struct redis_store *s, const char *url, struct dr_e
     const char *hosts = dr_url_split(url, false).hosts.at; /* a password may contain a plain "?" */
     const char *end = strchrnul(hosts == NULL ? url : hosts, '?');
     struct dr_url_part rest = {end, strlen(end)};
-    char *address = dr_strndup(url, (size_t)(end - url));
+    DR_AUTO(free) char *address = dr_strndup(url, (size_t)(end - url));
     enum dr_code rc = address == NULL ? dr_fail_nomem(err) : DR_OK;
     for (int i = 0; i < REDIS_OPTION_COUNT; i++) {
         s->number[i] = options[i].preset;
     }
     (void)dr_url_next(&rest, '?');
-    while (rc == DR_OK && rest.at != NULL) {
-        rc = parse_option(s, dr_url_next(&rest, '&'), err);
+    DR_TRY(rc);
+    while (rest.at != NULL) {
+        DR_TRY(parse_option(s, dr_url_next(&rest, '&'), err));
     }
-    if (rc == DR_OK) {
-        rc = parse_address(s, address, err);
-    }
-    if (rc == DR_OK) {
-        rc = read_password(s, REDIS_PASSWORD_ENV, &s->password, err);
-    }
-    if (rc == DR_OK) {
-        rc =
-            read_password(s, REDIS_SENTINEL_PASSWORD_ENV, &s->option[REDIS_SENTINEL_PASSWORD], err);
-    }
-    dr_free(address);
-    return rc;
+    DR_TRY(parse_address(s, address, err));
+    DR_TRY(read_password(s, REDIS_PASSWORD_ENV, &s->password, err));
+    return read_password(s, REDIS_SENTINEL_PASSWORD_ENV, &s->option[REDIS_SENTINEL_PASSWORD], err);
 }

@@ -58,10 +58,7 @@ enum dr_code redis_value_decode(const struct dr_item *item, struct redis_value *
     struct dr_value part[BIG_PARTS];
     uint32_t count = 0;
     *out = (struct redis_value){0};
-    enum dr_code rc = dr_values_decode(item->value, item->value_len, part, BIG_PARTS, &count, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_values_decode(item->value, item->value_len, part, BIG_PARTS, &count, err));
     if (count == PLAIN_PARTS && part[0].type == DR_V_INT && part[0].i == PLAIN_FORM &&
         part[1].type == DR_V_BLOB && (part[2].type == DR_V_INT || part[2].type == DR_V_NULL)) {
         *out = (struct redis_value){.is_plain = true,
@@ -198,22 +195,17 @@ static enum dr_code make_look(struct redis_store *s, const struct dr_item *item,
 {
     const char *expiry = s->lacks_pexpiretime ? "PTTL" : "PEXPIRETIME";
     size_t run_end = 0;
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < count; i++) {
+    for (size_t i = 0; i < count; i++) {
         if (watch && i == run_end) {
             size_t run = redis_run_length(s, item, i, count, REDIS_KEYS_PER_COMMAND);
-            rc = redis_call_make(s, &out->call[out->call_count++], "WATCH", &item[i], run, err);
+            DR_TRY(redis_call_make(s, &out->call[out->call_count++], "WATCH", &item[i], run, err));
             run_end = i + run;
         }
-        if (rc == DR_OK) {
-            rc = redis_call_make(s, &out->call[out->call_count++],
-                                 redis_item_is_plain(&item[i]) ? "GET" : "DUMP", &item[i], 1, err);
-        }
-        if (rc == DR_OK) {
-            rc = redis_call_make(s, &out->call[out->call_count++], expiry, &item[i], 1, err);
-        }
+        DR_TRY(redis_call_make(s, &out->call[out->call_count++],
+                               redis_item_is_plain(&item[i]) ? "GET" : "DUMP", &item[i], 1, err));
+        DR_TRY(redis_call_make(s, &out->call[out->call_count++], expiry, &item[i], 1, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code read_one(struct redis_store *s, const struct redis_call *dump,

@@ -40,7 +40,7 @@ static void copy_value(char *buf, size_t buf_bytes, const struct dr_value *v)
 static enum dr_code save_position(const struct position *p, struct dr_cursor *out,
                                   struct dr_err *err)
 {
-    struct dr_str text;
+    DR_AUTO(str) struct dr_str text = {0};
     struct dr_value part[POSITION_PARTS] = {
         {.type = DR_V_INT, .i = POSITION_VERSION},
         {.type = DR_V_INT, .i = p->is_whole},
@@ -52,16 +52,14 @@ static enum dr_code save_position(const struct position *p, struct dr_cursor *ou
         {.type = DR_V_INT, .i = (int64_t)p->looked},
         {.type = DR_V_INT, .i = (int64_t)p->size},
     };
-    dr_str_init(&text);
     dr_values_encode(part, POSITION_PARTS, &text);
-    enum dr_code rc = text.is_short ? dr_fail_nomem(err) : DR_OK;
-    if (rc == DR_OK) {
-        assert(text.len <= DR_CURSOR_BYTES_MAX);
-        memcpy(out->data, text.data, text.len);
-        out->len = (uint32_t)text.len;
+    if (text.is_short) {
+        return dr_fail_nomem(err);
     }
-    dr_str_fini(&text);
-    return rc;
+    assert(text.len <= DR_CURSOR_BYTES_MAX);
+    memcpy(out->data, text.data, text.len);
+    out->len = (uint32_t)text.len;
+    return DR_OK;
 }
 
 static enum dr_code load_position(const struct dr_cursor *from, struct position *p,
@@ -72,10 +70,7 @@ static enum dr_code load_position(const struct dr_cursor *from, struct position 
                                                               DR_V_INT,  DR_V_INT,  DR_V_INT};
     struct dr_value part[POSITION_PARTS] = {0};
     uint32_t count = 0;
-    enum dr_code rc = dr_values_decode(from->data, from->len, part, POSITION_PARTS, &count, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_values_decode(from->data, from->len, part, POSITION_PARTS, &count, err));
     bool is_right = count >= POSITION_PARTS_MIN;
     for (uint32_t i = 0; is_right && i < count; i++) {
         is_right = part[i].type == wanted[i];
@@ -115,8 +110,8 @@ static enum dr_code begin_walk(struct redis_store *s, const char *node, bool is_
 enum dr_code redis_scan_whole(struct redis_store *s, struct dr_cursor *out, struct dr_err *err)
 {
     struct position p;
-    enum dr_code rc = begin_walk(s, NULL, true, &p, err);
-    return rc == DR_OK ? save_position(&p, out, err) : rc;
+    DR_TRY(begin_walk(s, NULL, true, &p, err));
+    return save_position(&p, out, err);
 }
 
 /* The next primary behind the one just walked; false: it was the last. */
@@ -140,10 +135,7 @@ static enum dr_code check_layout(struct redis_store *s, const struct dr_range *r
                                  const struct dr_cursor *from, bool is_check, struct position *p,
                                  struct dr_err *err)
 {
-    enum dr_code rc = s->is_cluster ? redis_refresh(s, err) : DR_OK;
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(s->is_cluster ? redis_refresh(s, err) : DR_OK);
     if (from->len == 0) {
         /* A slot that moved since the plan may now lie on a node whose lane has ended. */
         char slots[REDIS_HASH_BYTES];
@@ -153,19 +145,18 @@ static enum dr_code check_layout(struct redis_store *s, const struct dr_range *r
         bool is_whole = s->is_cluster && (may_have_moved || !redis_is_primary(s, range->node));
         return begin_walk(s, range->node, is_whole, p, err);
     }
-    rc = load_position(from, p, err);
-    if (rc == DR_OK && s->is_cluster && p->table_hash != s->table_hash) {
-        rc = begin_walk(s, NULL, true, p, err);
+    DR_TRY(load_position(from, p, err));
+    if (s->is_cluster && p->table_hash != s->table_hash) {
+        DR_TRY(begin_walk(s, NULL, true, p, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code read_size(struct redis_node *n, uint64_t *keys_out, struct dr_err *err)
 {
-    redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = NULL;
     enum dr_code rc = redis_ask(n, &reply, err, 1, (const char *[]){"DBSIZE"});
     *keys_out = rc == DR_OK && reply->type == REDIS_REPLY_INTEGER ? (uint64_t)reply->integer : 0;
-    freeReplyObject(reply);
     return rc;
 }
 
@@ -180,15 +171,16 @@ static enum dr_code use_server(struct redis_store *s, struct position *p, struct
     if (rc == DR_REFUSED && s->is_cluster) {
         return dr_fail(err, DR_BUSY, "redis %s: is failing over", p->node);
     }
-    if (rc == DR_OK && strcmp(p->run_id, (*out)->run_id) != 0) {
+    DR_TRY(rc);
+    if (strcmp(p->run_id, (*out)->run_id) != 0) {
         dr_copy_text(p->run_id, sizeof p->run_id, (*out)->run_id);
         dr_copy_text(p->page, sizeof p->page, at_start);
         p->rest_mark = p->looked = 0;
         if (s->is_cluster && s->has_slot_cursors) {
-            rc = read_size(*out, &p->size, err);
+            DR_TRY(read_size(*out, &p->size, err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* In CLUSTER NODES a server's own line lists its open slots as [slot->-other] or [slot-<-other]. */
@@ -200,7 +192,7 @@ static enum dr_code check_no_open_slot(struct redis_store *s, struct dr_err *err
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
         struct redis_node *n = s->node[primary[i]];
-        redisReply *reply = NULL;
+        DR_AUTO(reply) redisReply *reply = NULL;
         rc = redis_node_use(s, n, err);
         if (rc == DR_OK) {
             rc = redis_ask(n, &reply, err, 2, words);
@@ -212,12 +204,11 @@ static enum dr_code check_no_open_slot(struct redis_store *s, struct dr_err *err
         size_t length = own == NULL ? 0 : strcspn(own, "\n");
         const char *open = own == NULL ? NULL : strstr(own, " [");
         if (open != NULL && open < own + length && !dr_starts_with(open, " [-")) {
-            rc = dr_fail(err, DR_BUSY,
-                         "redis %s: a slot is being moved (%.40s); the scan ends when it has "
-                         "arrived (an abandoned move: redis-cli --cluster fix)",
-                         n->name, open + 1);
+            return dr_fail(err, DR_BUSY,
+                           "redis %s: a slot is being moved (%.40s); the scan ends when it has "
+                           "arrived (an abandoned move: redis-cli --cluster fix)",
+                           n->name, open + 1);
         }
-        freeReplyObject(reply);
     }
     return rc;
 }
@@ -341,21 +332,16 @@ enum dr_code redis_scan_all(struct redis_store *s, const struct dr_range *range,
                             struct dr_err *err)
 {
     struct position at = {0};
-    enum dr_code rc = check_layout(s, range, from, budget->is_check, &at, err);
-    if (rc == DR_OK) {
-        rc = read_pages(s, range, p, budget, &at, batch, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(check_layout(s, range, from, budget->is_check, &at, err));
+    DR_TRY(read_pages(s, range, p, budget, &at, batch, err));
     batch->scanned = share_scanned(s, &at);
     if (strcmp(at.page, at_end) == 0) {
         /* In a cluster the last items are handed over before the end is judged. */
         batch->is_end = !s->is_cluster || (batch->count == 0 && batch->looked == 0);
-        rc = batch->is_end && s->is_cluster ? check_no_open_slot(s, err) : DR_OK;
+        DR_TRY(batch->is_end && s->is_cluster ? check_no_open_slot(s, err) : DR_OK);
     }
-    if (rc == DR_OK && !batch->is_end && batch->count == 0 && batch->looked == 0) {
+    if (!batch->is_end && batch->count == 0 && batch->looked == 0) {
         batch->looked = 1; /* the rest of a page of which nothing is left */
     }
-    return rc == DR_OK ? save_position(&at, &batch->after, err) : rc;
+    return save_position(&at, &batch->after, err);
 }

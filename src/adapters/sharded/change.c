@@ -25,15 +25,16 @@ static enum dr_code decode(struct sharded_store *s, const struct dr_batch *batch
         rc = dr_fail(err, DR_CORRUPT, "%s: the rows have no key", s->table);
     }
     out->row = dr_arena_alloc(s->arena, (batch->count + 1) * sizeof *out->row);
-    if (rc == DR_OK && out->row == NULL) {
+    DR_TRY(rc);
+    if (out->row == NULL) {
         return dr_fail_nomem(err);
     }
-    for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
+    for (uint64_t i = 0; i < batch->count; i++) {
         out->row[i] = (struct dr_sql_row){0};
-        rc = dr_sql_row_decode(&out->shape, batch->item[i].value, batch->item[i].value_len,
-                               s->arena, &out->row[i], err);
+        DR_TRY(dr_sql_row_decode(&out->shape, batch->item[i].value, batch->item[i].value_len,
+                                 s->arena, &out->row[i], err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- erasing ---- */
@@ -66,25 +67,25 @@ static enum dr_code add_key(const struct dr_sql_table *t, const struct rows *row
 static enum dr_code delete_keys(const struct erasure *e, struct dr_sqldb *db,
                                 const struct dr_sql_table *t, struct dr_err *err)
 {
-    struct dr_str sql = {0};
-    enum dr_code rc = DR_OK;
-    for (uint64_t i = 0; rc == DR_OK && i < e->batch->count;) {
+    DR_AUTO(str) struct dr_str sql = {0};
+    for (uint64_t i = 0; i < e->batch->count;) {
         uint32_t keys = 0;
         dr_str_clear(&sql);
         dr_str_addf(&sql, "DELETE FROM %s WHERE ", t->quoted);
-        for (; rc == DR_OK && i < e->batch->count && keys < KEYS_PER_STATEMENT; i++) {
+        for (; i < e->batch->count && keys < KEYS_PER_STATEMENT; i++) {
             if (!e->batch->item[i].has_stayed) {
                 dr_str_add(&sql, keys++ == 0 ? "" : " OR ");
-                rc = add_key(t, &e->rows, i, &sql, err);
+                DR_TRY(add_key(t, &e->rows, i, &sql, err));
             }
         }
-        if (rc == DR_OK && keys > 0) {
-            rc = sql.is_short ? dr_fail_nomem(err)
-                              : dr_sqldb_exec(db, dr_str_text(&sql), NULL, 0, NULL, err);
+        if (keys > 0) {
+            if (sql.is_short) {
+                return dr_fail_nomem(err);
+            }
+            DR_TRY(dr_sqldb_exec(db, dr_str_text(&sql), NULL, 0, NULL, err));
         }
     }
-    dr_str_fini(&sql);
-    return rc;
+    return DR_OK;
 }
 
 /* Runs inside the first holder's transaction. All copies delete before any of them commits. */
@@ -98,7 +99,7 @@ static enum dr_code erase_copies(void *arg, struct dr_err *err)
     uint32_t begun = 1;
     for (; rc == DR_OK && begun < count; begun++) {
         struct sharded_copy *c = &copy[begun];
-        struct dr_sql_table *t = NULL;
+        DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
         rc = sharded_open(s, e->shard, begun, NULL, c, err);
         if (rc != DR_OK) {
             break;
@@ -110,7 +111,6 @@ static enum dr_code erase_copies(void *arg, struct dr_err *err)
         if (rc == DR_OK) {
             rc = delete_keys(e, c->node->db, t, err);
         }
-        dr_sql_table_destroy(t);
     }
     for (uint32_t i = 1; i < begun; i++) {
         if (rc == DR_OK) {
@@ -137,13 +137,8 @@ static enum dr_code erase(struct sharded_store *s, const struct dr_range *range,
     if (!is_known || (has_copies && batch->schema == NULL)) {
         return dr_fail(err, DR_BUSY, "%s: its shards have just changed", s->table);
     }
-    enum dr_code rc = has_copies ? decode(s, batch, &e.rows, err) : DR_OK;
-    if (rc == DR_OK) {
-        rc = sharded_open(s, e.shard, 0, range, &first, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(has_copies ? decode(s, batch, &e.rows, err) : DR_OK);
+    DR_TRY(sharded_open(s, e.shard, 0, range, &first, err));
     struct dr_batch own = *batch;
     own.read_mark = 0; /* it may be that of a copy which has been replaced since */
     first.range.before_commit = erase_copies;
@@ -192,14 +187,14 @@ static enum dr_code find_shards(struct sharded_store *s, const char *collection,
         is_known = strcmp(sharded_name(s, i), dot + 1) == 0;
         origin = i;
     }
-    enum dr_code rc = is_known ? DR_OK : decode(s, batch, &rows, err);
-    for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
+    DR_TRY(is_known ? DR_OK : decode(s, batch, &rows, err));
+    for (uint64_t i = 0; i < batch->count; i++) {
         const struct dr_value *value = is_known ? NULL : rows.row[i].value;
         shard_of[i] = is_known        ? origin
                       : value == NULL ? 0 /* which rejects it as damaged */
                                       : sharded_route(s, &value[rows.shape.key.at[0]]);
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code each_part(struct sharded_store *s, const struct dr_range *range,
@@ -211,7 +206,8 @@ static enum dr_code each_part(struct sharded_store *s, const struct dr_range *ra
     if (shard_of == NULL || item == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = find_shards(s, range->collection, batch, shard_of, err);
+    DR_TRY(find_shards(s, range->collection, batch, shard_of, err));
+    enum dr_code rc = DR_OK;
     for (uint32_t shard = 0; rc == DR_OK && shard < sharded_count(s); shard++) {
         struct dr_batch part = {.arena = batch->arena, .item = item, .schema = batch->schema};
         struct dr_tally one = {0};
@@ -243,24 +239,21 @@ static enum dr_code restore_to_others(struct sharded_store *s, uint32_t shard,
                                       const struct dr_range *range, const struct dr_batch *part,
                                       struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 1; rc == DR_OK && part->count > 0 && i < sharded_copies(s, shard); i++) {
+    for (uint32_t i = 1; part->count > 0 && i < sharded_copies(s, shard); i++) {
         struct sharded_copy copy;
         struct dr_tally tally = {0};
-        rc = sharded_open(s, shard, i, range, &copy, err);
-        if (rc == DR_OK) {
-            rc = dr_store_restore(copy.node->store, &copy.range, part, &tally, err);
-        }
-        for (uint64_t k = 0; rc == DR_OK && k < part->count; k++) {
+        DR_TRY(sharded_open(s, shard, i, range, &copy, err));
+        DR_TRY(dr_store_restore(copy.node->store, &copy.range, part, &tally, err));
+        for (uint64_t k = 0; k < part->count; k++) {
             const struct dr_reject *reject = part->item[k].reject;
             if (reject != NULL && reject->cause != DR_REJECT_KEY_TAKEN) {
-                rc = dr_fail(err, DR_CONFLICT,
-                             "copy %u of %s refuses a row that the first takes: %s", i + 1,
-                             copy.table, reject->reason);
+                return dr_fail(err, DR_CONFLICT,
+                               "copy %u of %s refuses a row that the first takes: %s", i + 1,
+                               copy.table, reject->reason);
             }
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* The items of `part` that `is_wanted`, as a batch of their own. */
@@ -296,14 +289,10 @@ static enum dr_code probe_part(struct sharded_store *s, uint32_t shard,
 {
     struct sharded_copy first;
     struct dr_batch kept = {0};
-    enum dr_code rc = sharded_open(s, shard, 0, range, &first, err);
-    if (rc == DR_OK) {
-        rc = dr_store_probe(first.node->store, &first.range, part, tally, err);
-    }
-    if (rc == DR_OK) {
-        rc = choose(s, part, is_there, &kept, err);
-    }
-    return rc == DR_OK ? restore_to_others(s, shard, range, &kept, err) : rc;
+    DR_TRY(sharded_open(s, shard, 0, range, &first, err));
+    DR_TRY(dr_store_probe(first.node->store, &first.range, part, tally, err));
+    DR_TRY(choose(s, part, is_there, &kept, err));
+    return restore_to_others(s, shard, range, &kept, err);
 }
 
 enum dr_code sharded_probe(void *impl, const struct dr_range *range, const struct dr_batch *batch,
@@ -333,23 +322,17 @@ static enum dr_code restore_part(struct sharded_store *s, uint32_t shard,
     if (range->restore != NULL) {
         trial = *range->restore;
     }
-    enum dr_code rc = sharded_open(s, shard, 0, range, &first, err);
-    if (rc == DR_OK && trial.mode == DR_RESTORE_WRITE && sharded_copies(s, shard) > 1) {
+    DR_TRY(sharded_open(s, shard, 0, range, &first, err));
+    if (trial.mode == DR_RESTORE_WRITE && sharded_copies(s, shard) > 1) {
         struct dr_range tried = first.range;
         trial.mode = DR_RESTORE_DRY_RUN;
         tried.restore = &trial;
-        rc = dr_store_restore(first.node->store, &tried, part, tally, err);
-        if (rc == DR_OK) {
-            rc = choose(s, part, is_accepted, &accepted, err);
-        }
-        if (rc == DR_OK) {
-            rc = restore_to_others(s, shard, range, &accepted, err);
-        }
-        if (rc == DR_OK) {
-            rc = dr_fault_pass("store.sharded.copies_restored", err);
-        }
+        DR_TRY(dr_store_restore(first.node->store, &tried, part, tally, err));
+        DR_TRY(choose(s, part, is_accepted, &accepted, err));
+        DR_TRY(restore_to_others(s, shard, range, &accepted, err));
+        DR_TRY(dr_fault_pass("store.sharded.copies_restored", err));
     }
-    return rc == DR_OK ? dr_store_restore(first.node->store, &first.range, part, tally, err) : rc;
+    return dr_store_restore(first.node->store, &first.range, part, tally, err);
 }
 
 enum dr_code sharded_restore(void *impl, const struct dr_range *range, const struct dr_batch *batch,

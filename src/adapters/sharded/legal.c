@@ -35,14 +35,15 @@ static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count
                             struct dr_err *err)
 {
     struct sharded_store *s = impl;
-    enum dr_code rc = dr_json_get_text(selection, "table") == NULL
-                          ? dr_fail(err, DR_INPUT, "name the table with --table")
-                          : count_shards(s, selection, selection, out, err);
-    if (rc == DR_OK && json_object_update_new(selection, json_pack("{s:s, s:b}", "table", s->table,
-                                                                   "sharded", true)) != 0) {
-        rc = dr_fail_nomem(err);
+    if (dr_json_get_text(selection, "table") == NULL) {
+        return dr_fail(err, DR_INPUT, "name the table with --table");
     }
-    return rc;
+    DR_TRY(count_shards(s, selection, selection, out, err));
+    if (json_object_update_new(selection,
+                               json_pack("{s:s, s:b}", "table", s->table, "sharded", true)) != 0) {
+        return dr_fail_nomem(err);
+    }
+    return DR_OK;
 }
 
 static void use(void *impl, struct dr_legal_holds *holds)

@@ -62,31 +62,29 @@ enum dr_code sharded_begin(struct sharded_store *s, const char *collection, stru
                        "ordinary table, use drover restore with --url",
                        s->table);
     }
-    if (rc == DR_OK && json_is_string(json_object_get(s->map, "front"))) {
+    DR_TRY(rc);
+    if (json_is_string(json_object_get(s->map, "front"))) {
         return dr_fail(err, DR_REFUSED, "%s has a front; give the front's URL with --url",
                        s->table);
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code sharded_check_map(const struct sharded_store *s, struct dr_err *err)
 {
-    json_t *now = NULL;
-    enum dr_code rc = dr_sharded_map(s->table, &now, err);
-    if (rc == DR_OK &&
-        !json_equal(json_object_get(now, "shards"), json_object_get(s->map, "shards"))) {
-        rc = dr_fail(err, DR_BUSY, "%s: a shard has just moved", s->table);
+    DR_AUTO(json) json_t *now = NULL;
+    DR_TRY(dr_sharded_map(s->table, &now, err));
+    if (!json_equal(json_object_get(now, "shards"), json_object_get(s->map, "shards"))) {
+        return dr_fail(err, DR_BUSY, "%s: a shard has just moved", s->table);
     }
-    json_decref(now);
-    return rc;
+    return DR_OK;
 }
 
 static bool may_be_moving(const struct sharded_store *s)
 {
-    json_t *now = NULL;
+    DR_AUTO(json) json_t *now = NULL;
     const bool is_so = dr_sharded_map(s->table, &now, NULL) == DR_OK &&
                        (dr_json_get_flag(now, "is_changing") || !json_equal(now, s->map));
-    json_decref(now);
     return is_so;
 }
 
@@ -126,7 +124,7 @@ void sharded_disconnect(struct sharded_store *s)
 static enum dr_code find_node(struct sharded_store *s, const char *url, struct sharded_node **out,
                               struct dr_err *err)
 {
-    char *primary = NULL;
+    DR_AUTO(secret) char *primary = NULL;
     for (*out = s->nodes; *out != NULL; *out = (*out)->next) {
         if (strcmp((*out)->url, url) == 0) {
             return DR_OK;
@@ -143,7 +141,6 @@ static enum dr_code find_node(struct sharded_store *s, const char *url, struct s
         rc = dr_url_is_file(url) ? dr_sqldb_open_file(dr_url_file(url), &n->db, err)
                                  : dr_sqldb_open(primary, &n->db, err);
     }
-    dr_text_wipe(primary);
     if (rc != DR_OK) {
         close_node(n);
         return rc;
@@ -157,15 +154,11 @@ enum dr_code sharded_spec(struct sharded_store *s, const struct sharded_copy *c,
                           const char **out, struct dr_err *err)
 {
     json_t *job = NULL;
-    enum dr_code rc = dr_json_parse_upto("job", spec, strlen(spec), strlen(spec), &job, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_json_parse_upto("job", spec, strlen(spec), strlen(spec), &job, err));
     const int bad = json_object_update_new(
         job, json_pack("{s:s, s:s}", "database", c->schema, "table", c->table));
-    char *text = bad != 0 ? NULL : dr_json_text(job);
+    DR_AUTO(free) char *text = bad != 0 ? NULL : dr_json_text(job);
     *out = text == NULL ? NULL : dr_arena_strdup(s->arena, text);
-    dr_free(text);
     json_decref(job);
     return *out == NULL ? dr_fail_nomem(err) : DR_OK;
 }
@@ -176,13 +169,10 @@ enum dr_code sharded_open(struct sharded_store *s, uint32_t shard, uint32_t copy
 {
     const char *url = json_string_value(json_array_get(shard_at(s, shard, "urls"), copy));
     *out = (struct sharded_copy){.table = sharded_name(s, shard)};
-    enum dr_code rc =
-        url == NULL || out->table == NULL
-            ? dr_fail(err, DR_UNREACHABLE, "%s: shard %u has no node", s->table, shard)
-            : find_node(s, url, &out->node, err);
-    if (rc != DR_OK) {
-        return rc;
+    if (url == NULL || out->table == NULL) {
+        return dr_fail(err, DR_UNREACHABLE, "%s: shard %u has no node", s->table, shard);
     }
+    DR_TRY(find_node(s, url, &out->node, err));
     if (s->holds != NULL) {
         dr_store_set_legal_holds(out->node->store, s->holds->list);
         dr_store_legal_holds(out->node->store)->is_inverted = s->holds->is_inverted;
@@ -196,9 +186,9 @@ enum dr_code sharded_open(struct sharded_store *s, uint32_t shard, uint32_t copy
     if (out->range.collection == NULL) {
         return dr_fail_nomem(err);
     }
-    rc = range->spec == NULL ? DR_OK : sharded_spec(s, out, range->spec, &out->range.spec, err);
+    if (range->spec != NULL) {
+        DR_TRY(sharded_spec(s, out, range->spec, &out->range.spec, err));
+    }
     /* A move's triggers change the shard's epoch, but not what the job selects. */
-    return rc == DR_OK
-               ? dr_store_epoch(out->node->store, out->range.collection, &out->range.epoch, err)
-               : rc;
+    return dr_store_epoch(out->node->store, out->range.collection, &out->range.epoch, err);
 }

@@ -73,34 +73,20 @@ static enum dr_code survey_shard(struct sharded_store *s, uint32_t shard, const 
                                  struct sum *sum, struct dr_err *err)
 {
     struct sharded_copy copy;
-    struct dr_survey *one = NULL;
-    json_t *extra = NULL;
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = sharded_copies(s, shard); rc == DR_OK && i > 1; i--) {
-        rc = sharded_open(s, shard, i - 1, NULL, &copy, err);
+    DR_AUTO(survey) struct dr_survey *one = NULL;
+    DR_AUTO(json) json_t *extra = NULL;
+    for (uint32_t i = sharded_copies(s, shard); i > 1; i--) {
+        DR_TRY(sharded_open(s, shard, i - 1, NULL, &copy, err));
     }
-    if (rc == DR_OK) {
-        rc = sharded_open(s, shard, 0, NULL, &copy, err);
+    DR_TRY(sharded_open(s, shard, 0, NULL, &copy, err));
+    DR_TRY(sharded_spec(s, &copy, spec, &spec, err));
+    DR_TRY(dr_store_survey_spec(copy.node->store, spec, &one, err));
+    if (one->collection_count != 1 || one->collection->chunk_count != 1 || one->extra == NULL) {
+        return dr_fail(err, DR_NOT_FOUND, "the shard %s is missing; see drover health", copy.table);
     }
-    if (rc == DR_OK) {
-        rc = sharded_spec(s, &copy, spec, &spec, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_store_survey_spec(copy.node->store, spec, &one, err);
-    }
-    if (rc == DR_OK &&
-        (one->collection_count != 1 || one->collection->chunk_count != 1 || one->extra == NULL)) {
-        rc = dr_fail(err, DR_NOT_FOUND, "the shard %s is missing; see drover health", copy.table);
-    }
-    if (rc == DR_OK) {
-        rc = dr_json_parse("survey", one->extra, strlen(one->extra), &extra, err);
-    }
-    if (rc == DR_OK) {
-        add_shard(sum, shard, &one, extra);
-    }
-    json_decref(extra);
-    dr_survey_destroy(one);
-    return rc;
+    DR_TRY(dr_json_parse("survey", one->extra, strlen(one->extra), &extra, err));
+    add_shard(sum, shard, &one, extra);
+    return DR_OK;
 }
 
 static int set_bound(json_t *object, const char *key, json_t *bound)
@@ -115,19 +101,15 @@ static enum dr_code write_extra(struct sharded_store *s, const struct sum *sum,
 {
     struct sharded_copy copy;
     json_t *moment = json_object_get(sum->extra, "moment");
-    enum dr_code rc = sharded_open(s, sum->model_shard, 0, NULL, &copy, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(sharded_open(s, sum->model_shard, 0, NULL, &copy, err));
     (void)json_object_del(moment, "listed_index"); /* an index's name differs between shards */
     int bad = set_bound(sum->extra, "last_key", sum->last_key);
     bad |= json_is_object(moment) ? set_bound(moment, "last_row", sum->last_row) : 0;
     bad |= json_object_update_new(sum->extra, json_pack("{s:n, s:{s:s, s:s, s:s}}", "advice",
                                                         "model", "url", copy.node->url, "schema",
                                                         copy.schema, "table", copy.table));
-    char *text = bad != 0 ? NULL : dr_json_text(sum->extra);
+    DR_AUTO(free) char *text = bad != 0 ? NULL : dr_json_text(sum->extra);
     survey->extra = text == NULL ? NULL : dr_arena_strdup(survey->arena, text);
-    dr_free(text);
     return survey->extra == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 

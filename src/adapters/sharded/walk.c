@@ -57,11 +57,10 @@ bool sharded_origin(const struct sharded_store *s, const struct dr_batch *batch,
         *shard_out = place.shard;
         return is_known;
     }
-    json_t *schema = json_loads(batch->schema, 0, NULL);
+    DR_AUTO(json) json_t *schema = json_loads(batch->schema, 0, NULL);
     const json_t *shard = json_object_get(schema, "shard");
     const json_int_t count = dr_json_get_integer(shard, "of");
     const json_int_t number = dr_json_get_integer(shard, "number");
-    json_decref(schema);
     *shard_out = (uint32_t)number;
     return count == sharded_count(s) && number >= 0 && number < count;
 }
@@ -70,16 +69,14 @@ bool sharded_origin(const struct sharded_store *s, const struct dr_batch *batch,
 static enum dr_code rename_schema(const struct sharded_store *s, uint32_t shard, struct dr_batch *b,
                                   struct dr_err *err)
 {
-    json_t *schema = json_loads(b->schema, 0, NULL);
+    DR_AUTO(json) json_t *schema = json_loads(b->schema, 0, NULL);
     int bad = json_object_update_new(json_array_get(json_object_get(schema, "tables"), 0),
                                      json_pack("{s:s, s:s}", "schema", "main", "table", s->table));
     bad |= json_object_set_new(
         schema, "shard",
         json_pack("{s:I, s:I}", "number", (json_int_t)shard, "of", (json_int_t)sharded_count(s)));
-    char *text = bad != 0 ? NULL : dr_json_text_in_order(schema);
+    DR_AUTO(free) char *text = bad != 0 ? NULL : dr_json_text_in_order(schema);
     b->schema = text == NULL ? NULL : dr_arena_strdup(b->arena, text);
-    dr_free(text);
-    json_decref(schema);
     return b->schema == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 

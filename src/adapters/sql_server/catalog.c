@@ -162,9 +162,9 @@ static bool derive_keys(struct sql_store_table *t)
 
 static bool derive_child(struct sql_store_table *t, const struct dr_sql_foreign_key *k)
 {
-    struct dr_str quoted = {0};
-    struct dr_str columns = {0};
-    struct dr_str join = {0};
+    DR_AUTO(str) struct dr_str quoted = {0};
+    DR_AUTO(str) struct dr_str columns = {0};
+    DR_AUTO(str) struct dr_str join = {0};
     dr_sql_quote_name(&quoted, k->child_schema);
     dr_str_addc(&quoted, '.');
     dr_sql_quote_name(&quoted, k->child_table);
@@ -187,9 +187,6 @@ static bool derive_child(struct sql_store_table *t, const struct dr_sql_foreign_
         .is_readable = k->is_readable,
         .is_indexed = k->is_indexed};
     bool is_short = quoted.is_short || columns.is_short || join.is_short;
-    dr_str_fini(&quoted);
-    dr_str_fini(&columns);
-    dr_str_fini(&join);
     return !is_short && c->name != NULL && c->quoted != NULL && c->columns != NULL &&
            c->join != NULL;
 }

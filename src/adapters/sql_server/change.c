@@ -102,11 +102,8 @@ static enum dr_code decode_keys(struct sql_store_change *c, struct dr_err *err)
     for (uint64_t i = 0; i < count; i++) {
         const struct dr_item *item = &c->batch->item[i];
         c->has_values = c->has_values && item->value != NULL;
-        enum dr_code rc = t->key_count == 0
-                              ? DR_OK
-                              : sql_store_key_decode(t, item, &c->key[i * t->key_count], err);
-        if (rc != DR_OK) {
-            return rc;
+        if (t->key_count != 0) {
+            DR_TRY(sql_store_key_decode(t, item, &c->key[i * t->key_count], err));
         }
     }
     return sql_store_change_sort(c, c->batch, err);
@@ -134,10 +131,8 @@ enum dr_code sql_store_change_init(struct sql_store_change *c, void *impl, const
         rc = plan_change(c, err);
     }
     c->table = c->walk.table;
-    if (rc == DR_OK) {
-        rc = decode_keys(c, err);
-    }
-    return rc;
+    DR_TRY(rc);
+    return decode_keys(c, err);
 }
 
 void sql_store_change_fini(struct sql_store_change *c)
@@ -312,20 +307,20 @@ static enum dr_code look_at_some(struct sql_store_change *c, const uint64_t *pic
     enum dr_code rc = sql_store_query_rows(c->store, &q, sql_store_take_look, c, err);
     sql_store_query_fini(&q);
     uint64_t rest = pick_absent(c, pick, count, left);
-    if (rc == DR_OK && rest > 0 && is_locking) {
+    DR_TRY(rc);
+    if (rest > 0 && is_locking) {
         c->strangers = 0;
         rc =
             mark_rest(c, left, rest, c->has_values ? ANY_ROW : SELECTED_ROW, SQL_STORE_LOCKED, err);
         rest = pick_absent(c, pick, count, left);
     }
-    if (rc == DR_OK && rest > 0 && !c->has_values) {
+    DR_TRY(rc);
+    if (rest > 0 && !c->has_values) {
         c->strangers = 0;
-        rc = mark_rest(c, left, rest, ANY_ROW, SQL_STORE_CHANGED, err);
+        DR_TRY(mark_rest(c, left, rest, ANY_ROW, SQL_STORE_CHANGED, err));
     }
-    if (rc == DR_OK) {
-        note_strangers(c, pick, count);
-    }
-    return rc;
+    note_strangers(c, pick, count);
+    return DR_OK;
 }
 
 /* Locked rows can get no new children. This must be a statement of its own, so that it sees every
@@ -360,9 +355,9 @@ enum dr_code sql_store_look_at(struct sql_store_change *c, const uint64_t *pick,
     }
     for (uint64_t from = 0; rc == DR_OK && from < count; from += each) {
         uint64_t some = count - from < each ? count - from : each;
-        rc = look_at_some(c, pick + from, some, look, left, err);
-        if (rc == DR_OK && look == SQL_STORE_LOOK_LOCK && c->walk.checks_references) {
-            rc = spare_referenced(c, pick + from, some, left, err);
+        DR_TRY(look_at_some(c, pick + from, some, look, left, err));
+        if (look == SQL_STORE_LOOK_LOCK && c->walk.checks_references) {
+            DR_TRY(spare_referenced(c, pick + from, some, left, err));
         }
     }
     return rc;

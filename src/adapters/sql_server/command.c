@@ -88,13 +88,14 @@ static enum dr_code find_index(struct run *r, struct place *out, struct dr_err *
         dr_str_add(&r->sql, is_pg ? " AND n.nspname = ?::text" : " AND TABLE_SCHEMA = ?");
         param[count++] = sql_store_text(r->schema);
     }
-    enum dr_code rc = r->sql.is_short ? dr_fail_nomem(err)
-                                      : dr_sqldb_query(r->s->db, dr_str_text(&r->sql), param, count,
-                                                       take_place, out, err);
-    return rc == DR_OK && out->count > 1
+    if (r->sql.is_short) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(dr_sqldb_query(r->s->db, dr_str_text(&r->sql), param, count, take_place, out, err));
+    return out->count > 1
                ? dr_fail(err, DR_CONFLICT, "%" PRIu32 " indexes are called \"%s\"; name the table",
                          out->count, c->index)
-               : rc;
+               : DR_OK;
 }
 
 /* The statement with the next of `names`, quoted, in the place of each @; NULL: memory is short. */
@@ -139,53 +140,52 @@ static enum dr_code change_index(struct run *r, struct dr_err *err)
     const struct dr_store_command *c = r->c;
     bool is_create = c->action == DR_DO_CREATE_INDEX;
     struct place p;
-    enum dr_code rc = find_index(r, &p, err);
-    if (rc != DR_OK || (is_create && p.is_valid)) {
-        return rc;
+    DR_TRY(find_index(r, &p, err));
+    if (is_create && p.is_valid) {
+        return DR_OK;
     }
     if (p.count > 0) { /* to be dropped, or left half-built by a failure */
         const char *drop = !r->s->is_pg ? SQL(r, "DROP INDEX @ ON @.@", c->index, p.schema, p.table)
                            : p.is_partitioned
                                ? SQL(r, "DROP INDEX @.@", p.schema, c->index)
                                : SQL(r, "DROP INDEX CONCURRENTLY @.@", p.schema, c->index);
-        rc = execute(r, drop, DR_NOT_FOUND, err);
+        DR_TRY(execute(r, drop, DR_NOT_FOUND, err));
     }
-    if (rc != DR_OK || !is_create) {
-        return rc;
+    if (!is_create) {
+        return DR_OK;
     }
     if (c->statement != NULL) {
         return execute(r, c->statement, DR_EXISTS, err);
     }
-    rc = find_table(r, c->table, &p, err);
+    DR_TRY(find_table(r, c->table, &p, err));
     const char *form = r->s->is_pg && !p.is_partitioned ? "CREATE INDEX CONCURRENTLY @ ON @.@(@)"
                                                         : "CREATE INDEX @ ON @.@(@)";
-    return rc != DR_OK
-               ? rc
-               : execute(r, SQL(r, form, c->index, r->schema, c->table, c->column), DR_EXISTS, err);
+    return execute(r, SQL(r, form, c->index, r->schema, c->table, c->column), DR_EXISTS, err);
 }
 
 static enum dr_code check_empty(struct run *r, struct dr_err *err)
 {
     int64_t has_row = 0;
     const char *sql = SQL(r, "SELECT 1 FROM @.@ LIMIT 1", r->schema, r->c->table);
-    enum dr_code rc = sql == NULL
-                          ? dr_fail_nomem(err)
-                          : sql_store_ask_number(r->s->db, sql, NULL, NULL, &has_row, NULL, err);
-    return rc == DR_OK && has_row != 0
+    if (sql == NULL) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(sql_store_ask_number(r->s->db, sql, NULL, NULL, &has_row, NULL, err));
+    return has_row != 0
                ? dr_fail(
                      err, DR_REFUSED,
                      "table %s.%s still has rows; erase them first, so that they can be restored",
                      r->schema, r->c->table)
-               : rc;
+               : DR_OK;
 }
 
 static enum dr_code rename_table(struct run *r, bool has_old, struct dr_err *err)
 {
     const struct dr_store_command *c = r->c;
     struct place to;
-    enum dr_code rc = find_table(r, c->to, &to, err);
-    if (rc != DR_OK || (!has_old && to.is_valid)) {
-        return rc;
+    DR_TRY(find_table(r, c->to, &to, err));
+    if (!has_old && to.is_valid) {
+        return DR_OK;
     }
     if (!has_old) {
         return dr_fail(err, DR_NOT_FOUND, "there is no table %s.%s", c->schema, c->table);
@@ -208,12 +208,12 @@ static enum dr_code change_table(struct run *r, struct dr_err *err)
     const struct dr_store_command *c = r->c;
     bool is_create = c->action == DR_DO_CREATE_TABLE;
     struct place p;
-    enum dr_code rc = find_table(r, c->table, &p, err);
-    if (rc == DR_OK && c->action == DR_DO_RENAME) {
+    DR_TRY(find_table(r, c->table, &p, err));
+    if (c->action == DR_DO_RENAME) {
         return rename_table(r, p.is_valid, err);
     }
-    if (rc != DR_OK || (p.count > 0) == is_create) {
-        return rc;
+    if ((p.count > 0) == is_create) {
+        return DR_OK;
     }
     if (is_create) {
         return execute(r, c->statement, DR_EXISTS, err);
@@ -231,14 +231,14 @@ static void choose(struct run *r, const struct dr_store_command *c)
  * unless all are empty. Moves to the last of these commands. */
 static enum dr_code drop_empty_tables(struct run *r, struct dr_err *err)
 {
-    struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {0};
     enum dr_code rc = DR_OK;
     for (const struct dr_store_command *c = r->c;
          rc == DR_OK && c != NULL && c->action == DR_DO_DROP_TABLE; c = c->next) {
         struct place p;
         choose(r, c);
-        rc = find_table(r, c->table, &p, err);
-        if (rc == DR_OK && p.count > 0) {
+        DR_TRY(find_table(r, c->table, &p, err));
+        if (p.count > 0) {
             rc = check_empty(r, err);
             dr_str_add(&sql, sql.len > 0 ? ", " : "DROP TABLE ");
             dr_sql_quote_name(&sql, r->schema);
@@ -246,12 +246,12 @@ static enum dr_code drop_empty_tables(struct run *r, struct dr_err *err)
             dr_sql_quote_name(&sql, c->table);
         }
     }
-    if (rc == DR_OK && (sql.len > 0 || sql.is_short)) {
-        rc = execute(r, sql.is_short ? NULL : dr_str_text(&sql), r->is_group ? DR_OK : DR_NOT_FOUND,
-                     err);
+    DR_TRY(rc);
+    if (sql.len > 0 || sql.is_short) {
+        DR_TRY(execute(r, sql.is_short ? NULL : dr_str_text(&sql),
+                       r->is_group ? DR_OK : DR_NOT_FOUND, err));
     }
-    dr_str_fini(&sql);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code run_one(struct run *r, struct dr_err *err)
@@ -367,10 +367,9 @@ enum dr_code sql_store_find_drop_refusal(struct sql_store *s, const struct sql_s
         }
         return rc;
     }
-    enum dr_code rc =
-        dr_sqldb_value(s->db, undroppable_postgres_sql, name, 3, a, &reason, &is_found, err);
-    if (rc == DR_OK && is_found && (*out = sql_store_copy(a, &reason)) == NULL) {
+    DR_TRY(dr_sqldb_value(s->db, undroppable_postgres_sql, name, 3, a, &reason, &is_found, err));
+    if (is_found && (*out = sql_store_copy(a, &reason)) == NULL) {
         return dr_fail_nomem(err);
     }
-    return rc;
+    return DR_OK;
 }

@@ -36,9 +36,8 @@ static enum dr_code take_shown(void *arg, const struct dr_value *v, uint32_t cou
                                struct dr_err *err)
 {
     struct shown *s = arg;
-    struct dr_str head;
+    DR_AUTO(str) struct dr_str head = {0};
     static const char create[] = "CREATE TABLE ";
-    dr_str_init(&head);
     dr_str_add(&head, create);
     dr_sql_quote_name(&head, s->table->name);
     bool is_known =
@@ -51,22 +50,19 @@ static enum dr_code take_shown(void *arg, const struct dr_value *v, uint32_t cou
         add_table(s->table, &statement, s->out);
     }
     bool is_short = head.is_short;
-    dr_str_fini(&head);
     return is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
 static enum dr_code create_mariadb(struct sql_store *s, const struct sql_store_table *t,
                                    struct dr_str *out, struct dr_err *err)
 {
-    struct dr_str sql;
+    DR_AUTO(str) struct dr_str sql = {0};
     struct shown shown = {.table = t, .out = out};
-    dr_str_init(&sql);
     dr_str_addf(&sql, "SHOW CREATE TABLE %s", t->quoted);
-    enum dr_code rc =
-        sql.is_short ? dr_fail_nomem(err)
-                     : dr_sqldb_query(s->db, dr_str_text(&sql), NULL, 0, take_shown, &shown, err);
-    dr_str_fini(&sql);
-    return rc;
+    if (sql.is_short) {
+        return dr_fail_nomem(err);
+    }
+    return dr_sqldb_query(s->db, dr_str_text(&sql), NULL, 0, take_shown, &shown, err);
 }
 
 /* ---- PostgreSQL ---- */
@@ -170,11 +166,10 @@ struct pieces {
 static void add_piece(struct dr_str *to, const char *between, const struct dr_value *v)
 {
     if (v->type == DR_V_TEXT && between == NULL) {
-        char *text = dr_strndup(v->data, v->len);
+        DR_AUTO(free) char *text = dr_strndup(v->data, v->len);
         dr_store_command_encode(
             &(struct dr_store_command){.action = DR_DO_STATEMENT, .statement = text}, to);
         to->is_short = to->is_short || text == NULL;
-        dr_free(text);
     } else if (v->type == DR_V_TEXT) {
         dr_str_add(to, to->len > 0 ? between : "");
         dr_str_addn(to, v->data, v->len);
@@ -261,14 +256,12 @@ enum dr_code sql_store_create_text(struct sql_store *s, const struct sql_store_t
                                    struct dr_arena *a, const char **out, struct dr_str *warning,
                                    struct dr_err *err)
 {
-    struct dr_str text;
+    DR_AUTO(str) struct dr_str text = {0};
     *out = NULL;
-    dr_str_init(&text);
-    enum dr_code rc =
-        s->is_pg ? create_postgres(s, t, &text, warning, err) : create_mariadb(s, t, &text, err);
-    if (rc == DR_OK && (text.len > 0 || text.is_short)) {
-        rc = keep(&text, a, out, err);
+    DR_TRY(s->is_pg ? create_postgres(s, t, &text, warning, err)
+                    : create_mariadb(s, t, &text, err));
+    if (text.len > 0 || text.is_short) {
+        DR_TRY(keep(&text, a, out, err));
     }
-    dr_str_fini(&text);
-    return rc;
+    return DR_OK;
 }

@@ -28,13 +28,13 @@ static enum dr_code refuse_code(const struct sql_store_change *c, struct dr_err 
 enum dr_code sql_store_check_epoch(struct sql_store_change *c, struct dr_err *err)
 {
     uint64_t epoch = 0;
-    enum dr_code rc = sql_store_epoch_now(c->store, c->range->collection, &epoch, err);
-    if (rc == DR_OK && epoch != c->range->epoch) {
-        rc = dr_fail(err, DR_STALE,
-                     "%s: its definition has changed since the plan was made; nothing was erased",
-                     c->range->collection);
+    DR_TRY(sql_store_epoch_now(c->store, c->range->collection, &epoch, err));
+    if (epoch != c->range->epoch) {
+        return dr_fail(err, DR_STALE,
+                       "%s: its definition has changed since the plan was made; nothing was erased",
+                       c->range->collection);
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Reports a failure as DR_STALE if the table's definition has changed. */
@@ -218,17 +218,14 @@ static enum dr_code delete_and_look(struct sql_store_change *c, struct dr_err *e
     struct sql_store_query q;
     bool is_first = true;
     c->strangers = 0;
-    enum dr_code rc = sql_store_limit_lock_waits(c->store, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(sql_store_limit_lock_waits(c->store, err));
     sql_store_query_init_in(&q, c->store, &c->walk);
     sql_store_add_delete(c, &q);
     add_span(c, &q, &is_first);
     sql_store_add_delete_order(&q, c->table, c->batch->count + 1); /* one extra reveals a new row */
     dr_str_add(&q.text, " RETURNING ");
     sql_store_add_looked_columns(c, &q);
-    rc = sql_store_query_rows(c->store, &q, sql_store_take_look, c, err);
+    enum dr_code rc = sql_store_query_rows(c->store, &q, sql_store_take_look, c, err);
     sql_store_query_fini(&q);
     return rc;
 }
@@ -275,14 +272,15 @@ static enum dr_code delete_some(struct sql_store_change *c, const uint64_t *pick
     enum dr_code rc = sql_store_query_exec(c->store, &q, &affected, err);
     sql_store_query_fini(&q);
     c->has_yielded = rc == DR_BUSY && can_skip_waits(c->store);
-    if (rc == DR_OK && affected != count) {
-        rc = dr_fail(err, DR_CONFLICT,
-                     "%s: %" PRIu64 " rows were deleted where %" PRIu64
-                     " were locked; something on the server changes what DELETE does, so it was "
-                     "rolled back",
-                     c->table->shown, affected, count);
+    DR_TRY(rc);
+    if (affected != count) {
+        return dr_fail(err, DR_CONFLICT,
+                       "%s: %" PRIu64 " rows were deleted where %" PRIu64
+                       " were locked; something on the server changes what DELETE does, so it was "
+                       "rolled back",
+                       c->table->shown, affected, count);
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code delete_same(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
@@ -294,16 +292,18 @@ static enum dr_code delete_same(struct sql_store_change *c, const uint64_t *pick
     uint64_t each = sql_store_keys_each(c->table);
     uint64_t found = 0;
     uint64_t *same = dr_arena_alloc(c->arena, (count + 1) * sizeof *same);
-    enum dr_code rc = same == NULL ? dr_fail_nomem(err) : DR_OK;
-    for (uint64_t i = 0; rc == DR_OK && i < count; i++) {
+    if (same == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (uint64_t i = 0; i < count; i++) {
         if (c->state[pick[i]] == SQL_STORE_SAME) {
             same[found++] = pick[i];
         }
     }
-    for (uint64_t from = 0; rc == DR_OK && from < found; from += each) {
-        rc = delete_some(c, same + from, found - from < each ? found - from : each, err);
+    for (uint64_t from = 0; from < found; from += each) {
+        DR_TRY(delete_some(c, same + from, found - from < each ? found - from : each, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- one transaction ---- */
@@ -315,19 +315,17 @@ static enum dr_code erase_span(struct sql_store_change *c, bool *is_done_out, st
     if (sql_store_can_delete_first(c->store, c->table)) {
         return take_span(c, is_done_out, err);
     }
-    enum dr_code rc = lock_span(c, &is_whole, err);
-    if (rc != DR_OK || !is_whole) {
-        return rc;
+    DR_TRY(lock_span(c, &is_whole, err));
+    if (!is_whole) {
+        return DR_OK;
     }
-    rc = sql_store_check_epoch(c, err); /* the locks keep the definition as it is now */
-    if (rc == DR_OK) {
-        rc = delete_span(c, is_done_out, err);
-    }
-    if (rc == DR_OK && !*is_done_out) {
+    DR_TRY(sql_store_check_epoch(c, err)); /* the locks keep the definition as it is now */
+    DR_TRY(delete_span(c, is_done_out, err));
+    if (!*is_done_out) {
         dr_sqldb_rollback(c->store->db);
-        rc = dr_sqldb_begin(c->store->db, err);
+        DR_TRY(dr_sqldb_begin(c->store->db, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static void mark_stayers(const struct sql_store_change *c)
@@ -351,11 +349,8 @@ static enum dr_code erase_picked(struct sql_store_change *c, const uint64_t *pic
                                  bool is_span_tried, struct dr_err *err)
 {
     bool is_done = false;
-    enum dr_code rc = dr_sqldb_begin(c->store->db, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_fault_pass("store.sql.erase.begun", err);
+    DR_TRY(dr_sqldb_begin(c->store->db, err));
+    enum dr_code rc = dr_fault_pass("store.sql.erase.begun", err);
     if (rc == DR_OK && is_span_tried) {
         rc = erase_span(c, &is_done, err);
     }
@@ -384,11 +379,11 @@ static enum dr_code erase_picked(struct sql_store_change *c, const uint64_t *pic
         dr_sqldb_rollback(c->store->db);
         return explain_failure(c, rc, err);
     }
-    rc = dr_sqldb_commit(c->store->db, err);
-    if (rc == DR_OK && dr_fault_pass("store.sql.erase.committed", err) != DR_OK) {
-        rc = dr_fail(err, DR_UNKNOWN, "the answer to the commit was lost");
+    DR_TRY(dr_sqldb_commit(c->store->db, err));
+    if (dr_fault_pass("store.sql.erase.committed", err) != DR_OK) {
+        return dr_fail(err, DR_UNKNOWN, "the answer to the commit was lost");
     }
-    return rc;
+    return DR_OK;
 }
 
 /* One transaction, counted. The items of one that failed or gave way count as locked. */
@@ -456,11 +451,8 @@ static enum dr_code erase_keys(struct sql_store_change *c, struct dr_err *err)
             pick[count++] = i;
         }
     }
-    enum dr_code rc = try_erase(c, pick, count, is_span(c), err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = erase_locked(c, pick, err);
+    DR_TRY(try_erase(c, pick, count, is_span(c), err));
+    enum dr_code rc = erase_locked(c, pick, err);
     for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
         c->batch->item[i].has_stayed = c->is_double[i] || c->state[i] != SQL_STORE_SAME;
         c->tally->changed += !c->is_double[i] &&

@@ -137,10 +137,7 @@ static enum dr_code take_plan(void *arg, const struct dr_value *v, uint32_t coun
     if (count < 1 || v[0].type != DR_V_TEXT) {
         return DR_OK;
     }
-    enum dr_code rc = dr_json_parse("EXPLAIN", v[0].data, v[0].len, &j, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_json_parse("EXPLAIN", v[0].data, v[0].len, &j, err));
     read_plan(json_object_get(json_array_get(j, 0), "Plan"), &f);
     const char *name = r->walk->index == NULL ? NULL : r->walk->index->shown.name;
     /* A partitioned table is walked by the indexes of its partitions, which have other names. */
@@ -187,14 +184,11 @@ static enum dr_code ask_postgres_forced(struct sql_store *s, const struct sql_st
         sql_store_text(w->ref_count > 0 ? "enable_bitmapscan" : "enable_indexscan");
     const struct dr_value third =
         sql_store_text(w->ref_count > 0 ? "enable_sort" : "enable_indexonlyscan");
-    enum dr_code rc = dr_sqldb_begin(s->db, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_sqldb_exec(s->db,
-                       "SELECT set_config(name, 'off', true) FROM "
-                       "unnest(ARRAY['enable_seqscan', 'jit', ?::text, ?::text]) name",
-                       (const struct dr_value[]){other, third}, 2, NULL, err);
+    DR_TRY(dr_sqldb_begin(s->db, err));
+    enum dr_code rc = dr_sqldb_exec(s->db,
+                                    "SELECT set_config(name, 'off', true) FROM "
+                                    "unnest(ARRAY['enable_seqscan', 'jit', ?::text, ?::text]) name",
+                                    (const struct dr_value[]){other, third}, 2, NULL, err);
     if (rc == DR_OK) {
         rc = ask_postgres(s, w, at, out, err);
     }
@@ -207,10 +201,10 @@ static enum dr_code explain_postgres(struct sql_store *s, const struct sql_store
                                      const struct dr_value *at, struct sql_store_explained *out,
                                      struct dr_err *err)
 {
-    enum dr_code rc = ask_postgres(s, w, at, out, err);
+    DR_TRY(ask_postgres(s, w, at, out, err));
     bool is_small = w->table->rows_estimate < SMALL_TABLE_ROWS;
-    if (rc != DR_OK || out->uses_index || !is_small) {
-        return rc;
+    if (out->uses_index || !is_small) {
+        return DR_OK;
     }
     if (w->spec.is_slice && w->index != NULL && w->index->is_strict) { /* it can only be this way */
         out->uses_index = true;
@@ -218,13 +212,13 @@ static enum dr_code explain_postgres(struct sql_store *s, const struct sql_store
         return DR_OK;
     }
     struct sql_store_explained large = {0};
-    rc = ask_postgres_forced(s, w, at, &large, err);
-    if (rc == DR_OK && large.uses_index) {
+    DR_TRY(ask_postgres_forced(s, w, at, &large, err));
+    if (large.uses_index) {
         large.estimate = out->estimate;
         large.has_other_index = out->has_other_index;
         *out = large;
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code sql_store_explain(struct sql_store *s, const struct sql_store_walk *w,

@@ -106,25 +106,23 @@ static enum dr_code read_mariadb(struct sql_store *s, struct sql_store_vitals *o
     enum dr_code rc = sql_store_ask_number(s->db, "SELECT @@global.read_only", NULL, NULL,
                                            &is_read_only, NULL, err);
     out->is_read_only = is_read_only != 0;
-    if (rc == DR_OK) {
-        rc = read_vital(s, SQL_STORE_BRAKE_HISTORY,
-                        s->info->is_mysql
-                            ? "SELECT NAME, COUNT FROM information_schema.INNODB_METRICS WHERE "
-                              "NAME = 'trx_rseg_history_len'"
-                            : "SELECT VARIABLE_NAME, CAST(VARIABLE_VALUE AS SIGNED) FROM "
-                              "information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = "
-                              "'INNODB_HISTORY_LIST_LENGTH'",
-                        NULL, &r, err);
-        out->history = r.value;
-    }
-    if (rc == DR_OK) {
-        rc = read_vital(s, SQL_STORE_BRAKE_WAITS,
-                        "SELECT 'waits', count(*) FROM information_schema.INNODB_TRX WHERE "
-                        "trx_state = 'LOCK WAIT' AND trx_wait_started < "
-                        "CONVERT_TZ(NOW() - INTERVAL 5 SECOND, '+00:00', 'SYSTEM')",
-                        NULL, &r, err);
-        out->lock_waits = r.value;
-    }
+    DR_TRY(rc);
+    rc = read_vital(s, SQL_STORE_BRAKE_HISTORY,
+                    s->info->is_mysql
+                        ? "SELECT NAME, COUNT FROM information_schema.INNODB_METRICS WHERE "
+                          "NAME = 'trx_rseg_history_len'"
+                        : "SELECT VARIABLE_NAME, CAST(VARIABLE_VALUE AS SIGNED) FROM "
+                          "information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = "
+                          "'INNODB_HISTORY_LIST_LENGTH'",
+                    NULL, &r, err);
+    out->history = r.value;
+    DR_TRY(rc);
+    rc = read_vital(s, SQL_STORE_BRAKE_WAITS,
+                    "SELECT 'waits', count(*) FROM information_schema.INNODB_TRX WHERE "
+                    "trx_state = 'LOCK WAIT' AND trx_wait_started < "
+                    "CONVERT_TZ(NOW() - INTERVAL 5 SECOND, '+00:00', 'SYSTEM')",
+                    NULL, &r, err);
+    out->lock_waits = r.value;
     return rc == DR_OK ? read_galera(s, out, err) : rc;
 }
 
@@ -209,11 +207,10 @@ static enum dr_code read_vacuum(struct sql_store *s, struct sql_store_vitals *ou
     if (s->last_table == NULL || (s->blind & SQL_STORE_BRAKE_VACUUM) != 0) {
         return DR_OK;
     }
-    struct dr_arena *a = dr_arena_create(256);
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(256);
     enum dr_code rc = a == NULL ? dr_fail_nomem(err)
                                 : sql_store_split_name(s->last_table, a, &schema, &name, err);
-    struct dr_str quoted;
-    dr_str_init(&quoted);
+    DR_AUTO(str) struct dr_str quoted = {0};
     if (rc == DR_OK) {
         dr_sql_quote_name(&quoted, schema);
         dr_str_addc(&quoted, '.');
@@ -229,8 +226,6 @@ static enum dr_code read_vacuum(struct sql_store *s, struct sql_store_vitals *ou
         rc = DR_OK;
     }
     out->is_vacuuming = r.is_found && r.value > 0;
-    dr_str_fini(&quoted);
-    dr_arena_destroy(a);
     return rc;
 }
 
@@ -245,19 +240,16 @@ static enum dr_code read_postgres(struct sql_store *s, struct sql_store_vitals *
                              "current_setting('default_transaction_read_only') = 'on')::int",
                              NULL, NULL, &is_read_only, NULL, err);
     out->is_read_only = is_read_only != 0;
-    if (rc == DR_OK) {
-        rc = read_vital(s, SQL_STORE_BRAKE_SLOTS, slots_sql, NULL, &r, err);
-        out->slot_bytes = r.value;
-        dr_copy_text(out->slot, sizeof out->slot, r.is_found ? r.name : "");
-    }
-    if (rc == DR_OK) {
-        rc = read_vital(s, SQL_STORE_BRAKE_HORIZON, horizon_sql, NULL, &r, err);
-        out->horizon_age = r.value;
-    }
-    if (rc == DR_OK) {
-        rc = read_vital(s, SQL_STORE_BRAKE_WAITS, waits_sql, NULL, &r, err);
-        out->lock_waits = r.value;
-    }
+    DR_TRY(rc);
+    rc = read_vital(s, SQL_STORE_BRAKE_SLOTS, slots_sql, NULL, &r, err);
+    out->slot_bytes = r.value;
+    dr_copy_text(out->slot, sizeof out->slot, r.is_found ? r.name : "");
+    DR_TRY(rc);
+    rc = read_vital(s, SQL_STORE_BRAKE_HORIZON, horizon_sql, NULL, &r, err);
+    out->horizon_age = r.value;
+    DR_TRY(rc);
+    rc = read_vital(s, SQL_STORE_BRAKE_WAITS, waits_sql, NULL, &r, err);
+    out->lock_waits = r.value;
     return rc == DR_OK ? read_vacuum(s, out, err) : rc;
 }
 
@@ -347,19 +339,19 @@ enum dr_code sql_store_read_vitals(struct sql_store *s, struct sql_store_vitals 
 {
     *out = (struct sql_store_vitals){
         .lag_s = -1, .history = -1, .slot_bytes = -1, .horizon_age = -1, .lock_waits = -1};
-    enum dr_code rc = s->is_pg ? read_postgres(s, out, err) : read_mariadb(s, out, err);
+    DR_TRY(s->is_pg ? read_postgres(s, out, err) : read_mariadb(s, out, err));
     struct standbys all = {.store = s, .out = out};
-    if (rc == DR_OK && s->is_pg && s->replica_count > 0 && !out->is_read_only) {
-        rc = sql_store_ask_number(s->db, "SELECT (pg_current_wal_lsn() - '0/0')::bigint", NULL,
-                                  NULL, &all.written, NULL, err);
+    if (s->is_pg && s->replica_count > 0 && !out->is_read_only) {
+        DR_TRY(sql_store_ask_number(s->db, "SELECT (pg_current_wal_lsn() - '0/0')::bigint", NULL,
+                                    NULL, &all.written, NULL, err));
     }
-    for (uint32_t i = 0; rc == DR_OK && i < s->replica_count && !out->is_replica_down; i++) {
+    for (uint32_t i = 0; i < s->replica_count && !out->is_replica_down; i++) {
         read_replica(&s->replica[i], &all);
     }
-    if (rc == DR_OK && s->is_pg && !out->is_replica_down && (s->blind & SQL_STORE_BRAKE_LAG) == 0) {
-        rc = read_senders(&all, err);
+    if (s->is_pg && !out->is_replica_down && (s->blind & SQL_STORE_BRAKE_LAG) == 0) {
+        DR_TRY(read_senders(&all, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code sql_store_health(void *impl, const char *node, struct dr_health *out,
@@ -368,14 +360,10 @@ enum dr_code sql_store_health(void *impl, const char *node, struct dr_health *ou
     struct sql_store *s = impl;
     struct sql_store_vitals vitals;
     *out = (struct dr_health){0};
-    enum dr_code rc = sql_store_find_node(node, err);
-    if (rc == DR_OK) {
-        rc = sql_store_read_vitals(s, &vitals, err);
-    }
-    if (rc == DR_OK) {
-        sql_store_judge(&vitals, s, out);
-    }
-    return rc;
+    DR_TRY(sql_store_find_node(node, err));
+    DR_TRY(sql_store_read_vitals(s, &vitals, err));
+    sql_store_judge(&vitals, s, out);
+    return DR_OK;
 }
 
 void sql_store_add_blind(const struct sql_store *s, struct dr_str *warning)

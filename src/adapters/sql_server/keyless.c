@@ -183,7 +183,10 @@ enum dr_code sql_store_keyless_delete(struct sql_store_change *c, struct dr_err 
         return sql_store_mask_keyless(c, err);
     }
     struct dr_value *row = make_row(c);
-    enum dr_code rc = row == NULL ? dr_fail_nomem(err) : DR_OK;
+    if (row == NULL) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = DR_OK;
     for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
         const struct dr_item *place = c->store->is_pg ? find_ahead(c, i) : NULL;
         uint64_t affected = 0;
@@ -208,11 +211,8 @@ enum dr_code sql_store_keyless_delete(struct sql_store_change *c, struct dr_err 
 
 enum dr_code sql_store_keyless_erase(struct sql_store_change *c, struct dr_err *err)
 {
-    enum dr_code rc = dr_sqldb_begin(c->store->db, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_fault_pass("store.sql.erase.begun", err);
+    DR_TRY(dr_sqldb_begin(c->store->db, err));
+    enum dr_code rc = dr_fault_pass("store.sql.erase.begun", err);
     if (rc == DR_OK) {
         rc = sql_store_keyless_delete(c, err);
     }
@@ -220,10 +220,11 @@ enum dr_code sql_store_keyless_erase(struct sql_store_change *c, struct dr_err *
         rc = sql_store_check_epoch(c, err);
     }
     rc = sql_store_end_change(c, rc, "store.sql.erase.committed", err);
-    if (rc == DR_OK && c->tally->erased == c->batch->count && find_ahead(c, 0) != NULL) {
+    DR_TRY(rc);
+    if (c->tally->erased == c->batch->count && find_ahead(c, 0) != NULL) {
         c->store->ahead->is_erased = true;
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- reading ahead ---- */
@@ -304,14 +305,14 @@ static enum dr_code read_ahead(struct sql_store *s, const struct sql_store_walk 
     sql_store_forget_lists(s);
     struct sql_store_ahead *a = s->ahead = dr_calloc(1, sizeof *a);
     struct reading r = {.walk = w, .ahead = a};
-    enum dr_code rc = a == NULL ? dr_fail_nomem(err) : dr_batch_create(&a->rows, err);
-    if (rc != DR_OK) {
-        return rc;
+    if (a == NULL) {
+        return dr_fail_nomem(err);
     }
+    DR_TRY(dr_batch_create(&a->rows, err));
     sql_store_query_init_in(&q, s, w);
     add_select(&q, w);
     dr_str_addf(&q.text, " LIMIT %" PRIu64, rows_max);
-    rc = sql_store_query_rows(s, &q, take_ahead, &r, err);
+    enum dr_code rc = sql_store_query_rows(s, &q, take_ahead, &r, err);
     a->epoch = w->table->epoch;
     a->rows->is_end = rc == DR_OK && a->rows->count < rows_max;
     if (rc == DR_STOPPED && a->rows->bytes >= AHEAD_BYTES_MAX) {
@@ -407,7 +408,7 @@ enum dr_code sql_store_keyless_scan(struct sql_store *s, const struct dr_range *
                                     struct dr_err *err)
 {
     struct dr_value at[2] = {{.type = DR_V_INT}, {.type = DR_V_INT}};
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     const struct sql_store_ahead *old = s->ahead;
     enum dr_code rc = read_cursor(s, w, from, at, err);
     bool is_fresh = old != NULL && old->mark != 0 && old->mark == dr_key_list_mark(r, from) &&
@@ -438,15 +439,17 @@ enum dr_code sql_store_keyless_scan(struct sql_store *s, const struct dr_range *
     if (rc != DR_OK || batch->count == 0) {
         sql_store_forget_lists(s);
     }
-    dr_str_fini(&text);
     return rc;
 }
 
 enum dr_code sql_store_keyless_probe(struct sql_store_change *c, struct dr_err *err)
 {
     struct dr_value *row = make_row(c);
-    enum dr_code rc = row == NULL ? dr_fail_nomem(err) : DR_OK;
+    if (row == NULL) {
+        return dr_fail_nomem(err);
+    }
     int64_t left = 0;
+    enum dr_code rc = DR_OK;
     for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
         uint64_t at = c->sorted[i];
         if (!c->is_double[at]) {

@@ -44,9 +44,9 @@ const struct dr_legal_ops sql_store_legal_ops = {
 enum dr_code sql_store_guard_legal(struct sql_store *s, const struct sql_store_walk *w,
                                    bool is_mask, struct dr_err *err)
 {
-    const enum dr_code rc = dr_sql_legal_guard(&w->table->legal, err);
-    if (rc != DR_OK || dr_sqldb_in_transaction(s->db)) {
-        return rc;
+    DR_TRY(dr_sql_legal_guard(&w->table->legal, err));
+    if (dr_sqldb_in_transaction(s->db)) {
+        return DR_OK;
     }
     dr_sqldb_set_watch(s->db, NULL, NULL);
     return dr_sql_legal_watch(

@@ -29,11 +29,14 @@ static enum dr_code note_column(struct sql_store *s, const struct sql_store_tabl
                                 const struct dr_batch *batch, uint32_t at, json_t *column,
                                 struct dr_err *err)
 {
-    struct dr_str oids = {0};
-    struct dr_value *row = dr_calloc(t->archived_count + 1, sizeof *row);
-    json_t *existing = json_array();
-    enum dr_code rc = row == NULL || existing == NULL ? dr_fail_nomem(err) : DR_OK;
+    DR_AUTO(str) struct dr_str oids = {0};
+    DR_AUTO(free) struct dr_value *row = dr_calloc(t->archived_count + 1, sizeof *row);
+    DR_AUTO(json) json_t *existing = json_array();
+    if (row == NULL || existing == NULL) {
+        return dr_fail_nomem(err);
+    }
     dr_str_add(&oids, "{0");
+    enum dr_code rc = DR_OK;
     for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
         uint32_t count = 0;
         rc = dr_values_decode(batch->item[i].value, batch->item[i].value_len, row,
@@ -42,28 +45,24 @@ static enum dr_code note_column(struct sql_store *s, const struct sql_store_tabl
     }
     dr_str_addc(&oids, '}');
     const struct dr_value param = sql_store_text(dr_str_text(&oids));
-    if (rc == DR_OK) {
-        rc = oids.is_short
-                 ? dr_fail_nomem(err)
-                 : dr_sqldb_query(s->db,
-                                  "SELECT oid::int8 FROM pg_catalog.pg_largeobject_metadata"
-                                  " WHERE oid = ANY (?::oid[]) ORDER BY 1",
-                                  &param, 1, take_existing, existing, err);
+    DR_TRY(rc);
+    if (oids.is_short) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK && json_array_size(existing) > 0 &&
-        json_object_set(column, list_name, existing) != 0) {
-        rc = dr_fail_nomem(err);
+    DR_TRY(dr_sqldb_query(s->db,
+                          "SELECT oid::int8 FROM pg_catalog.pg_largeobject_metadata"
+                          " WHERE oid = ANY (?::oid[]) ORDER BY 1",
+                          &param, 1, take_existing, existing, err));
+    if (json_array_size(existing) > 0 && json_object_set(column, list_name, existing) != 0) {
+        return dr_fail_nomem(err);
     }
-    json_decref(existing);
-    dr_free(row);
-    dr_str_fini(&oids);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code note_objects(struct sql_store *s, const struct sql_store_table *t,
                                  struct dr_batch *batch, struct dr_err *err)
 {
-    json_t *schema = NULL;
+    DR_AUTO(json) json_t *schema = NULL;
     size_t bytes = strlen(t->schema_text);
     enum dr_code rc = dr_json_parse_upto("schema", t->schema_text, bytes, bytes, &schema, err);
     for (uint32_t i = 0; rc == DR_OK && i < t->column_count; i++) {
@@ -73,10 +72,8 @@ static enum dr_code note_objects(struct sql_store *s, const struct sql_store_tab
                              json_array_get(columns_of(schema), c->archived_at), err);
         }
     }
-    char *text = rc == DR_OK ? dr_json_text_in_order(schema) : NULL;
+    DR_AUTO(free) char *text = rc == DR_OK ? dr_json_text_in_order(schema) : NULL;
     batch->schema = text == NULL ? NULL : dr_arena_strdup(batch->arena, text);
-    dr_free(text);
-    json_decref(schema);
     return rc == DR_OK && batch->schema == NULL ? dr_fail_nomem(err) : rc;
 }
 
@@ -153,12 +150,11 @@ enum dr_code sql_store_reject_lost_objects(struct sql_store *s, struct dr_sql_ba
     const struct dr_restore *restore = b->range->restore;
     const struct dr_fit_place place = {restore == NULL ? NULL : restore->fit, b->shape.schema,
                                        b->shape.table, NULL};
-    enum dr_code rc = DR_OK;
-    for (uint32_t at = 0; rc == DR_OK && s->is_pg && at < b->shape.column_count; at++) {
+    for (uint32_t at = 0; s->is_pg && at < b->shape.column_count; at++) {
         const json_t *list = json_object_get(json_array_get(columns_of(b->schema), at), list_name);
         if (json_array_size(list) > 0 && !dr_fit_drops(&place, b->shape.column[at].name)) {
-            rc = reject_by_column(s, b, at, list, err);
+            DR_TRY(reject_by_column(s, b, at, list, err));
         }
     }
-    return rc;
+    return DR_OK;
 }

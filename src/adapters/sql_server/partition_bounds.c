@@ -261,7 +261,7 @@ static bool take(struct search *s, const struct partition_entry *e, bool must_re
     const char *obstacle = NULL;
     uint64_t strangers = 0;
     uint64_t rows = 0;
-    json_t *definition = p->dialect->define(p, e->id, &obstacle);
+    DR_AUTO(json) json_t *definition = p->dialect->define(p, e->id, &obstacle);
     p->definition = definition;
     if (obstacle == NULL && definition == NULL) {
         obstacle = "its definition cannot be read";
@@ -278,7 +278,6 @@ static bool take(struct search *s, const struct partition_entry *e, bool must_re
                      json_pack("{s:I, s:{s:s, s:b, s:O}}", "rows", (json_int_t)rows, "partition",
                                "name", e->name, "recheck", must_recheck, "definition", definition));
     }
-    json_decref(definition);
     return obstacle == NULL;
 }
 

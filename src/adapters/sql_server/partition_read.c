@@ -201,7 +201,7 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
 static void select_rows(struct dr_partition *p, const char *from, const struct reading *next,
                         dr_sqldb_row_fn row, void *arg)
 {
-    struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {0};
     dr_str_add(&sql, "SELECT ");
     dr_sql_table_add_reads(p->table, &sql);
     dr_str_addf(&sql, " FROM %s AS drover_rows", from);
@@ -212,7 +212,6 @@ static void select_rows(struct dr_partition *p, const char *from, const struct r
         p->rc = sql.is_short ? dr_fail_nomem(p->err)
                              : dr_sqldb_query(p->store->db, sql.data, NULL, 0, row, arg, p->err);
     }
-    dr_str_fini(&sql);
 }
 
 /* The next range of slots is sized to fill most of a batch. One that overflows is read again. */

@@ -43,17 +43,14 @@ static enum dr_code count_selected(struct checking *k, const char *prefix, const
     bool is_first = false;
     struct dr_range scan = k->range;
     scan.access = DR_BY_SCAN;
-    enum dr_code rc = sql_store_walk_plan(k->store, &scan, k->table.arena, &w, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(sql_store_walk_plan(k->store, &scan, k->table.arena, &w, err));
     sql_store_query_init_in(&q, k->store, &w);
     dr_str_addf(&q.text, "SELECT count(*) FROM (SELECT 1 FROM %s WHERE %s%s", w.table->from, prefix,
                 condition);
     sql_store_add_selection(&q, &w, &is_first);
     sql_store_add_unreferenced(&q, &w, &is_first);
     dr_str_addf(&q.text, " LIMIT %" PRIu64 ") drover_found", rows_max);
-    rc = sql_store_query_number(k->store, &q, out, err);
+    enum dr_code rc = sql_store_query_number(k->store, &q, out, err);
     sql_store_query_fini(&q);
     return rc;
 }
@@ -62,22 +59,21 @@ static enum dr_code check_erased(struct checking *k, struct dr_err *err)
 {
     struct sql_store_walk w = {.allows_misfits = k->range.allows_misfits};
     int64_t rows = 0;
-    enum dr_code rc = sql_store_table_get(k->store, k->range.collection, &w.table, err);
-    if (rc == DR_OK) {
-        rc = sql_store_select_restorable(k->store, &w, err); /* as the walk knew it */
-    }
-    if (rc != DR_OK || w.restorable == NULL) {
-        return rc;
+    DR_TRY(sql_store_table_get(k->store, k->range.collection, &w.table, err));
+    DR_TRY(sql_store_select_restorable(k->store, &w, err)); /* as the walk knew it */
+    if (w.restorable == NULL) {
+        return DR_OK;
     }
     /* Copies, because counting may load the table again. */
     const char *condition = dr_arena_strdup(k->table.arena, w.restorable);
     const char *reason = dr_arena_strdup(k->table.arena, w.table->restorable.reason);
     const char *remedy = w.table->restorable.remedy; /* static */
-    rc = condition == NULL || reason == NULL
-             ? dr_fail_nomem(err)
-             : count_selected(k, "NOT ", condition, INT64_MAX, &rows, err);
-    if (rc != DR_OK || rows == 0) {
-        return rc;
+    if (condition == NULL || reason == NULL) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(count_selected(k, "NOT ", condition, INT64_MAX, &rows, err));
+    if (rows == 0) {
+        return DR_OK;
     }
     return dr_fail(err, DR_REFUSED,
                    "%s: the other rows are done, but %" PRId64
@@ -130,14 +126,9 @@ static enum dr_code add_warnings(struct checking *k, struct dr_err *err)
 {
     struct dr_sql_condition condition;
     bool is_met = false;
-    enum dr_code rc = warn_if_met(k, dr_sql_promise_large_objects, err);
-    if (rc == DR_OK) {
-        rc = warn_if_met(k, dr_sql_sight_misfits, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_sql_promise_restorable(&k->table, &condition, err);
+    DR_TRY(warn_if_met(k, dr_sql_promise_large_objects, err));
+    DR_TRY(warn_if_met(k, dr_sql_sight_misfits, err));
+    enum dr_code rc = dr_sql_promise_restorable(&k->table, &condition, err);
     if (rc == DR_OK) {
         rc = may_meet(k, "NOT ", condition.sql, &is_met, err);
     }
@@ -159,22 +150,21 @@ static enum dr_code check_planned(struct checking *k, struct dr_err *err)
     if (obstacle != NULL) {
         dr_copy_text(k->check->obstacle, sizeof k->check->obstacle, obstacle);
     }
-    if (rc == DR_OK) {
-        rc = add_warnings(k, err);
+    DR_TRY(rc);
+    DR_TRY(add_warnings(k, err));
+    if (obstacle == NULL && k->check->may_rehearse) {
+        DR_TRY(sql_store_rehearse(k->store, &k->range, k->check, err));
     }
-    if (rc == DR_OK && obstacle == NULL && k->check->may_rehearse) {
-        rc = sql_store_rehearse(k->store, &k->range, k->check, err);
-    }
-    return rc;
+    return DR_OK;
 }
 
 /* The survey of the masks has checked the privileges. */
 static enum dr_code check_masks(struct checking *k, struct dr_err *err)
 {
     struct sql_store_table *t = NULL;
-    enum dr_code rc = sql_store_table_get(k->store, k->range.collection, &t, err);
-    if (rc != DR_OK || !k->check->may_rehearse) {
-        return rc;
+    DR_TRY(sql_store_table_get(k->store, k->range.collection, &t, err));
+    if (!k->check->may_rehearse) {
+        return DR_OK;
     }
     if (dr_sql_table_fires(t->described, DR_SQL_ON_UPDATE)) {
         dr_copy_text(k->check->obstacle, sizeof k->check->obstacle, "it would run triggers");

@@ -125,25 +125,21 @@ enum dr_code sql_store_query_check(const struct sql_store_query *q, struct dr_er
 enum dr_code sql_store_query_exec(struct sql_store *s, const struct sql_store_query *q,
                                   uint64_t *affected, struct dr_err *err)
 {
-    enum dr_code rc = sql_store_query_check(q, err);
-    if (rc == DR_OK && q->zone != NULL) {
+    DR_TRY(sql_store_query_check(q, err));
+    if (q->zone != NULL) {
         return sql_store_run_in_zone(s, q, affected, NULL, NULL, err);
     }
-    return rc == DR_OK
-               ? dr_sqldb_exec(s->db, dr_str_text(&q->text), q->bind, q->bind_count, affected, err)
-               : rc;
+    return dr_sqldb_exec(s->db, dr_str_text(&q->text), q->bind, q->bind_count, affected, err);
 }
 
 enum dr_code sql_store_query_rows(struct sql_store *s, const struct sql_store_query *q,
                                   dr_sqldb_row_fn row, void *arg, struct dr_err *err)
 {
-    enum dr_code rc = sql_store_query_check(q, err);
-    if (rc == DR_OK && (q->zone != NULL || q->must_not_sort)) {
+    DR_TRY(sql_store_query_check(q, err));
+    if (q->zone != NULL || q->must_not_sort) {
         return sql_store_run_in_zone(s, q, NULL, row, arg, err);
     }
-    return rc == DR_OK
-               ? dr_sqldb_query(s->db, dr_str_text(&q->text), q->bind, q->bind_count, row, arg, err)
-               : rc;
+    return dr_sqldb_query(s->db, dr_str_text(&q->text), q->bind, q->bind_count, row, arg, err);
 }
 
 /* Also reads the leading digits of a text, because counts may arrive as NUMERIC. */
@@ -242,11 +238,9 @@ bool sql_store_is(const struct dr_value *v, const char *text)
 
 char *sql_store_quote(struct dr_arena *a, const char *name)
 {
-    struct dr_str text;
-    dr_str_init(&text);
+    DR_AUTO(str) struct dr_str text = {0};
     dr_sql_quote_name(&text, name);
     char *copy = text.is_short ? NULL : dr_arena_strdup(a, dr_str_text(&text));
-    dr_str_fini(&text);
     return copy;
 }
 

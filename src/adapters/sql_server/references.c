@@ -82,10 +82,9 @@ enum dr_code sql_store_survey_references(struct sql_store *s, const struct sql_s
                                          struct dr_str *warning, struct dr_err *err)
 {
     struct sql_store_query q;
-    struct dr_str names;
+    DR_AUTO(str) struct dr_str names = {0};
     bool is_first = true;
     int64_t rows = 0;
-    dr_str_init(&names);
     sql_store_query_init_in(&q, s, w);
     /* A difference, because only "no child AND no child" can be planned as joins. */
     for (int i = 0; i < 2; i++) {
@@ -124,7 +123,6 @@ enum dr_code sql_store_survey_references(struct sql_store *s, const struct sql_s
         rc = *out == NULL || names.is_short ? dr_fail_nomem(err) : DR_OK;
     }
     sql_store_query_fini(&q);
-    dr_str_fini(&names);
     return rc;
 }
 

@@ -42,14 +42,12 @@ static enum dr_code restore_and_compare(struct rehearsal *r, struct dr_err *err)
 
 static enum dr_code run_rehearsal(struct rehearsal *r, struct dr_err *err)
 {
-    enum dr_code rc = dr_sql_promise_begin(r->store->db, err);
-    if (rc == DR_OK) {
-        rc = read_some(r, err);
+    DR_TRY(dr_sql_promise_begin(r->store->db, err));
+    DR_TRY(read_some(r, err));
+    if (r->batch->count == 0) {
+        return DR_OK;
     }
-    if (rc != DR_OK || r->batch->count == 0) {
-        return rc;
-    }
-    rc = sql_store_delete_for_rehearsal(r->store, &r->range, r->batch, err);
+    enum dr_code rc = sql_store_delete_for_rehearsal(r->store, &r->range, r->batch, err);
     r->is_deleted = rc == DR_OK || (rc == DR_REFUSED && r->range.mask != NULL);
     return rc == DR_OK ? restore_and_compare(r, err) : rc;
 }
@@ -80,19 +78,14 @@ enum dr_code sql_store_rehearse(struct sql_store *s, const struct dr_range *rang
 {
     struct rehearsal r = {.store = s, .range = *range, .check = check};
     struct sql_store_table *t = NULL;
-    enum dr_code rc = sql_store_table_get(s, range->collection, &t, err);
-    if (rc == DR_OK && t->key_count == 0 && t->by_enum == NULL &&
+    DR_TRY(sql_store_table_get(s, range->collection, &t, err));
+    if (t->key_count == 0 && t->by_enum == NULL &&
         t->rows_estimate > DR_REHEARSED_KEYLESS_ROWS_MAX) {
         dr_copy_text(check->obstacle, sizeof check->obstacle, DR_OBSTACLE_KEYLESS);
         return DR_OK;
     }
-    if (rc == DR_OK) {
-        rc = dr_batch_create(&r.batch, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = run_rehearsal(&r, err);
+    DR_TRY(dr_batch_create(&r.batch, err));
+    enum dr_code rc = run_rehearsal(&r, err);
     dr_sql_promise_end(s->db);
     sql_store_table_forget(s, range->collection);
     const char *obstacle = name_obstacle(&r, rc);

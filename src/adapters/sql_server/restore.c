@@ -59,7 +59,10 @@ static bool has_names(const struct dr_sql_shape *shape, const struct dr_value *n
 static enum dr_code decode_format_1(struct dr_sql_batch *b, struct dr_err *err)
 {
     struct dr_value *v = dr_arena_alloc(b->arena, VALUES_MAX * sizeof *v);
-    enum dr_code rc = v == NULL ? dr_fail_nomem(err) : DR_OK;
+    if (v == NULL) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = DR_OK;
     for (uint64_t i = 0; rc == DR_OK && i < b->batch->count; i++) {
         const struct dr_item *item = &b->batch->item[i];
         uint32_t count = 0;
@@ -91,15 +94,13 @@ enum dr_code sql_store_batch_init(struct dr_sql_batch *b, struct sql_store *s,
     s->loader = s->loader != NULL ? s->loader : dr_sql_loader_create(s->db);
     *b = (struct dr_sql_batch){
         .loader = s->loader, .range = range, .batch = batch, .arena = dr_arena_create(BLOCK_BYTES)};
-    enum dr_code rc = b->loader == NULL || b->arena == NULL ? dr_fail_nomem(err)
-                                                            : sql_store_find_node(range->node, err);
-    if (rc == DR_OK) {
-        rc = sql_store_split_name(range->collection, b->arena, &schema, &table, err);
+    if (b->loader == NULL || b->arena == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        rc = dr_sql_batch_decode(b, schema, table, err);
-    }
-    return rc == DR_OK && batch->schema == NULL ? decode_format_1(b, err) : rc;
+    DR_TRY(sql_store_find_node(range->node, err));
+    DR_TRY(sql_store_split_name(range->collection, b->arena, &schema, &table, err));
+    DR_TRY(dr_sql_batch_decode(b, schema, table, err));
+    return batch->schema == NULL ? decode_format_1(b, err) : DR_OK;
 }
 
 void sql_store_batch_fini(struct dr_sql_batch *b)
@@ -111,20 +112,14 @@ void sql_store_batch_fini(struct dr_sql_batch *b)
 static enum dr_code write_rows(struct sql_store *s, struct dr_sql_batch *b, struct dr_tally *tally,
                                struct dr_err *err)
 {
-    enum dr_code rc = dr_fault_pass("store.sql.restore.begun", err);
-    if (rc == DR_OK) {
-        rc = dr_sql_batch_restore(b, tally, err);
+    DR_TRY(dr_fault_pass("store.sql.restore.begun", err));
+    DR_TRY(dr_sql_batch_restore(b, tally, err));
+    DR_TRY(dr_fault_pass("store.sql.restore.inserted", err));
+    DR_TRY(dr_sqldb_commit(s->db, err));
+    if (dr_fault_pass("store.sql.restore.committed", err) != DR_OK) {
+        return dr_fail(err, DR_UNKNOWN, "the answer to the commit was lost");
     }
-    if (rc == DR_OK) {
-        rc = dr_fault_pass("store.sql.restore.inserted", err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_sqldb_commit(s->db, err);
-    }
-    if (rc == DR_OK && dr_fault_pass("store.sql.restore.committed", err) != DR_OK) {
-        rc = dr_fail(err, DR_UNKNOWN, "the answer to the commit was lost");
-    }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code sql_store_restore(void *impl, const struct dr_range *range,
@@ -178,11 +173,11 @@ enum dr_code sql_store_mask_same(struct sql_store_change *c, const uint64_t *pic
 
 enum dr_code sql_store_mask_keyless(struct sql_store_change *c, struct dr_err *err)
 {
-    enum dr_code rc = mask_rows(c, false, err);
-    for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
+    DR_TRY(mask_rows(c, false, err));
+    for (uint64_t i = 0; i < c->batch->count; i++) {
         *(c->batch->item[i].has_stayed ? &c->tally->changed : &c->tally->erased) += 1;
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code sql_store_probe_rows(struct sql_store *s, const struct dr_range *range,

@@ -13,52 +13,49 @@ enum { ROWS_FIRST = 5000, ROW_BYTES_GUESS = 1024, ROUNDS_MAX = 64 };
 enum dr_code sql_shard_cursor_read(const struct dr_cursor *cursor, const struct sql_shard_table *t,
                                    char **text_out, bool *found_out, struct dr_err *err)
 {
-    json_t *list = NULL;
+    DR_AUTO(json) json_t *list = NULL;
     *found_out = cursor->len > 0;
     if (cursor->len == 0) {
         return DR_OK;
     }
-    enum dr_code rc = dr_json_parse("cursor", (const char *)cursor->data, cursor->len, &list, err);
-    if (rc == DR_OK && (!json_is_array(list) || json_array_size(list) != t->key_count)) {
-        rc = dr_fail(err, DR_CORRUPT, "the cursor does not fit the key of %s", t->quoted);
+    DR_TRY(dr_json_parse("cursor", (const char *)cursor->data, cursor->len, &list, err));
+    if (!json_is_array(list) || json_array_size(list) != t->key_count) {
+        return dr_fail(err, DR_CORRUPT, "the cursor does not fit the key of %s", t->quoted);
     }
-    for (uint32_t i = 0; rc == DR_OK && i < t->key_count; i++) {
+    for (uint32_t i = 0; i < t->key_count; i++) {
         const char *text = json_string_value(json_array_get(list, i));
         text_out[i] = text == NULL ? NULL : dr_arena_strdup(t->arena, text);
         if (text_out[i] == NULL) {
-            rc = text == NULL ? dr_fail(err, DR_CORRUPT, "the cursor holds no text")
-                              : dr_fail_nomem(err);
+            return text == NULL ? dr_fail(err, DR_CORRUPT, "the cursor holds no text")
+                                : dr_fail_nomem(err);
         }
     }
-    json_decref(list);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code sql_shard_cursor_write(const struct sql_shard_table *t, char *const *text,
                                     struct dr_cursor *cursor, struct dr_err *err)
 {
-    json_t *list = json_array();
-    char *out = NULL;
-    enum dr_code rc = list == NULL ? dr_fail_nomem(err) : DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < t->key_count; i++) {
+    DR_AUTO(json) json_t *list = json_array();
+    DR_AUTO(free) char *out = NULL;
+    if (list == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (uint32_t i = 0; i < t->key_count; i++) {
         if (json_array_append_new(list, json_string(text[i])) != 0) {
-            rc = dr_fail(err, DR_UNSUPPORTED, "a key of %s is not UTF-8 text", t->quoted);
+            return dr_fail(err, DR_UNSUPPORTED, "a key of %s is not UTF-8 text", t->quoted);
         }
     }
-    if (rc == DR_OK && (out = dr_json_text(list)) == NULL) {
-        rc = dr_fail_nomem(err);
+    if ((out = dr_json_text(list)) == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK && strlen(out) > DR_CURSOR_BYTES_MAX) {
-        rc =
-            dr_fail(err, DR_UNSUPPORTED, "a key of %s is longer than a cursor can hold", t->quoted);
+    if (strlen(out) > DR_CURSOR_BYTES_MAX) {
+        return dr_fail(err, DR_UNSUPPORTED, "a key of %s is longer than a cursor can hold",
+                       t->quoted);
     }
-    if (rc == DR_OK) {
-        cursor->len = (uint32_t)strlen(out);
-        memcpy(cursor->data, out, cursor->len);
-    }
-    dr_free(out);
-    json_decref(list);
-    return rc;
+    cursor->len = (uint32_t)strlen(out);
+    memcpy(cursor->data, out, cursor->len);
+    return DR_OK;
 }
 
 /* ---- where a batch ends ---- */
@@ -88,10 +85,9 @@ enum dr_code shard_narrow_range(struct sql_store *s, const struct sql_shard_tabl
                                 uint64_t rows_max, struct sql_shard_range *range,
                                 struct dr_err *err)
 {
-    struct dr_str sql;
+    DR_AUTO(str) struct dr_str sql = {0};
     struct bound b = {.t = t, .text = range->upto};
     assert(rows_max > 0);
-    dr_str_init(&sql);
     /* Without an alias, "a"::text would be named "a", and ORDER BY would sort the text. */
     dr_str_add(&sql, "SELECT ");
     for (uint32_t i = 0; i < t->key_count; i++) {
@@ -109,7 +105,6 @@ enum dr_code shard_narrow_range(struct sql_store *s, const struct sql_shard_tabl
         rc = sql_shard_rows(s->db, take_bound, &b, err, "%s", sql.data);
     }
     range->has_upto = range->has_upto || b.is_found;
-    dr_str_fini(&sql);
     return rc;
 }
 
@@ -117,16 +112,15 @@ enum dr_code sql_shard_add_range(struct dr_str *to, const struct sql_store *s,
                                  const struct sql_shard_table *t,
                                  const struct sql_shard_range *range, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     if (range->has_after) {
         dr_str_add(to, " WHERE ");
-        rc = sql_shard_add_bound(to, s, t, true, range->after, err);
+        DR_TRY(sql_shard_add_bound(to, s, t, true, range->after, err));
     }
-    if (rc == DR_OK && range->has_upto) {
+    if (range->has_upto) {
         dr_str_add(to, range->has_after ? " AND " : " WHERE ");
-        rc = sql_shard_add_bound(to, s, t, false, range->upto, err);
+        DR_TRY(sql_shard_add_bound(to, s, t, false, range->upto, err));
     }
-    return rc == DR_OK && to->is_short ? dr_fail_nomem(err) : rc;
+    return to->is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
 /* ---- one batch ---- */
@@ -148,8 +142,7 @@ static enum dr_code make_range(struct batch *b, struct dr_err *err)
 static enum dr_code choose_places(struct batch *b, bool is_all_staged, const char **into,
                                   bool *staged, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < b->m->target_count; i++) {
+    for (uint32_t i = 0; i < b->m->target_count; i++) {
         struct sql_store *to = b->m->target[i];
         int64_t in_the_way = is_all_staged;
         into[i] = sql_shard_place(to, b->m->arena, "", b->m->id->name);
@@ -158,18 +151,21 @@ static enum dr_code choose_places(struct batch *b, bool is_all_staged, const cha
             return dr_fail_nomem(err);
         }
         if (to->is_pg && !is_all_staged) {
-            rc = sql_shard_number(to->db, &in_the_way, err,
-                                  "SELECT count(*) FROM (SELECT 1 FROM %s%s LIMIT 1) x", into[i],
-                                  dr_str_text(&b->range));
+            DR_TRY(sql_shard_number(to->db, &in_the_way, err,
+                                    "SELECT count(*) FROM (SELECT 1 FROM %s%s LIMIT 1) x", into[i],
+                                    dr_str_text(&b->range)));
         }
-        if (rc == DR_OK && to->is_pg && in_the_way > 0) {
+        if (to->is_pg && in_the_way > 0) {
             staged[i] = true;
             into[i] =
                 dr_arena_printf(b->m->arena, "pg_temp.\"" SQL_SHARD_ROWS "%s\"", b->m->id->name);
-            rc = into[i] == NULL ? dr_fail_nomem(err) : sql_shard_stage_make(b->m, to, err);
+            if (into[i] == NULL) {
+                return dr_fail_nomem(err);
+            }
+            DR_TRY(sql_shard_stage_make(b->m, to, err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code pass_batch(struct batch *b, bool is_all_staged, uint64_t bytes_max,
@@ -178,24 +174,20 @@ static enum dr_code pass_batch(struct batch *b, bool is_all_staged, uint64_t byt
     struct sql_shard_move *m = b->m;
     const char *into[DR_SHARD_TARGETS_MAX];
     bool staged[DR_SHARD_TARGETS_MAX] = {false};
-    struct dr_str select;
-    enum dr_code rc = choose_places(b, is_all_staged, into, staged, err);
-    dr_str_init(&select);
+    DR_AUTO(str) struct dr_str select = {0};
+    DR_TRY(choose_places(b, is_all_staged, into, staged, err));
     dr_str_addf(&select, "SELECT %s FROM %s%s%s%s ORDER BY %s", m->table.select,
                 m->source->is_pg ? "ONLY " : "", m->table.quoted,
                 m->source->is_pg ? "" : " FORCE INDEX (PRIMARY)", dr_str_text(&b->range),
                 m->table.keys);
-    if (rc == DR_OK && select.is_short) {
-        rc = dr_fail_nomem(err);
+    if (select.is_short) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        rc = sql_shard_pipe(m, select.data, m->table.columns, into, bytes_max, piped, err);
+    DR_TRY(sql_shard_pipe(m, select.data, m->table.columns, into, bytes_max, piped, err));
+    for (uint32_t i = 0; !piped->is_over && i < m->target_count; i++) {
+        DR_TRY(staged[i] ? sql_shard_stage_apply(m, m->target[i], true, err) : DR_OK);
     }
-    for (uint32_t i = 0; rc == DR_OK && !piped->is_over && i < m->target_count; i++) {
-        rc = staged[i] ? sql_shard_stage_apply(m, m->target[i], true, err) : DR_OK;
-    }
-    dr_str_fini(&select);
-    return rc;
+    return DR_OK;
 }
 
 /* ---- the size of a batch ---- */
@@ -247,11 +239,14 @@ static enum dr_code copy_batch(struct batch *b, const struct dr_budget *budget, 
         }
         if (rc == DR_EXISTS && !is_staged && b->m->source->is_pg) {
             is_staged = true;
-        } else if (rc == DR_OK && piped->is_over && rows > 1) {
-            rows = rows / 2;
-            b->m->source->pace.row_bytes *= 2;
         } else {
-            return rc;
+            DR_TRY(rc);
+            if (piped->is_over && rows > 1) {
+                rows = rows / 2;
+                b->m->source->pace.row_bytes *= 2;
+            } else {
+                return DR_OK;
+            }
         }
     }
     return dr_fail(err, DR_BUSY, "the batch does not come to its end; again later");

@@ -15,7 +15,7 @@ static enum dr_code add_key(struct dr_str *sql, const struct sql_shard_move *m,
 {
     const struct sql_shard_table *t = &m->table;
     const char *at = line->values;
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < t->key_count; i++) {
         at = shard_read_field(at, &text);
@@ -26,7 +26,6 @@ static enum dr_code add_key(struct dr_str *sql, const struct sql_shard_move *m,
                            : shard_add_literal(sql, m->source, t->key[i], dr_str_text(&text), err);
     }
     dr_str_add(sql, t->key_count > 1 ? ")" : "");
-    dr_str_fini(&text);
     return rc;
 }
 
@@ -35,32 +34,30 @@ enum dr_code shard_deliver_keys(struct sql_shard_move *m, struct sql_store *to,
 {
     const bool is_composite = m->table.key_count > 1;
     const char *place = sql_shard_place(to, m->arena, "", m->id->name);
-    struct dr_str list = {0};
-    enum dr_code rc = place == NULL ? dr_fail_nomem(err) : DR_OK;
-    while (rc == DR_OK && keys != NULL) {
+    DR_AUTO(str) struct dr_str list = {0};
+    if (place == NULL) {
+        return dr_fail_nomem(err);
+    }
+    while (keys != NULL) {
         dr_str_clear(&list);
-        for (int n = 0;
-             rc == DR_OK && keys != NULL && n < (is_composite ? COMPOSITE_KEYS_MAX : KEYS_MAX);
-             n++) {
+        for (int n = 0; keys != NULL && n < (is_composite ? COMPOSITE_KEYS_MAX : KEYS_MAX); n++) {
             if (n > 0) {
                 dr_str_add(&list, is_composite ? " OR " : ", ");
             }
-            rc = add_key(&list, m, keys, err);
+            DR_TRY(add_key(&list, m, keys, err));
             keys = keys->next;
         }
-        if (rc == DR_OK && list.is_short) {
-            rc = dr_fail_nomem(err);
+        if (list.is_short) {
+            return dr_fail_nomem(err);
         }
-        if (rc == DR_OK) { /* a scan would wait for the rows that other steps are writing */
-            rc = sql_shard_exec(
-                to->db, NULL, err,
-                to->is_pg ? "DELETE FROM %s WHERE %s%s(%s)"
-                          : "DELETE t FROM %s t FORCE INDEX (PRIMARY) WHERE %s%s(%s)",
-                place, is_composite ? "" : m->table.keys, is_composite ? "" : " IN ", list.data);
-        }
+        DR_TRY(sql_shard_exec(
+            to->db, NULL, err,
+            to->is_pg ? "DELETE FROM %s WHERE %s%s(%s)"
+                      : "DELETE t FROM %s t FORCE INDEX (PRIMARY) WHERE %s%s(%s)",
+            place, is_composite ? "" : m->table.keys, is_composite ? "" : " IN ",
+            list.data)); /* a scan would wait for the rows that other steps are writing */
     }
-    dr_str_fini(&list);
-    return rc;
+    return DR_OK;
 }
 
 /* ---- inserting ---- */
@@ -93,14 +90,12 @@ static enum dr_code copy_postgres(struct sql_shard_move *m, struct sql_store *to
         return feed(to, dr_asprintf("COPY %s (%s) FROM STDIN", place, m->table.columns), line, 0,
                     &affected, err);
     }
-    enum dr_code rc = sql_shard_stage_make(m, to, err);
-    if (rc == DR_OK) {
-        rc = feed(to,
-                  dr_asprintf("COPY pg_temp.\"" SQL_SHARD_ROWS "%s\" (%s) FROM STDIN", m->id->name,
-                              m->table.columns),
-                  line, 0, &affected, err);
-    }
-    return rc == DR_OK ? sql_shard_stage_apply(m, to, true, err) : rc;
+    DR_TRY(sql_shard_stage_make(m, to, err));
+    DR_TRY(feed(to,
+                dr_asprintf("COPY pg_temp.\"" SQL_SHARD_ROWS "%s\" (%s) FROM STDIN", m->id->name,
+                            m->table.columns),
+                line, 0, &affected, err));
+    return sql_shard_stage_apply(m, to, true, err);
 }
 
 /* A binary string is converted to the column's type as a field of LOAD DATA is. */
@@ -126,21 +121,23 @@ static void add_values(struct dr_str *sql, const struct shard_line *line, struct
 static enum dr_code insert_values(struct sql_store *to, const char *head,
                                   const struct shard_line *line, struct dr_err *err)
 {
-    struct dr_str sql = {0};
-    struct dr_str field = {0};
-    enum dr_code rc = head == NULL ? dr_fail_nomem(err) : DR_OK;
-    while (rc == DR_OK && line != NULL) {
+    DR_AUTO(str) struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str field = {0};
+    if (head == NULL) {
+        return dr_fail_nomem(err);
+    }
+    while (line != NULL) {
         dr_str_clear(&sql);
         for (; line != NULL && sql.len < PIECE_BYTES; line = line->next) {
             dr_str_add(&sql, sql.len == 0 ? head : ",");
             add_values(&sql, line, &field);
         }
-        rc =
-            sql.is_short ? dr_fail_nomem(err) : dr_sqldb_exec(to->db, sql.data, NULL, 0, NULL, err);
+        if (sql.is_short) {
+            return dr_fail_nomem(err);
+        }
+        DR_TRY(dr_sqldb_exec(to->db, sql.data, NULL, 0, NULL, err));
     }
-    dr_str_fini(&sql);
-    dr_str_fini(&field);
-    return rc;
+    return DR_OK;
 }
 
 /* LOAD DATA LOCAL skips a duplicate with a warning. */

@@ -82,15 +82,10 @@ enum dr_code shard_sum_range(struct sql_store *s, const struct sql_shard_table *
                              const struct sql_shard_range *range, struct dr_shard_sum *sum,
                              struct dr_err *err)
 {
-    struct dr_str sql;
-    dr_str_init(&sql);
+    DR_AUTO(str) struct dr_str sql = {0};
     add_hashes(&sql, s, t, is_hashed);
-    enum dr_code rc = sql_shard_add_range(&sql, s, t, range, err);
-    if (rc == DR_OK) {
-        rc = sql_shard_rows(s->db, take_sum, &(struct summing){sum, s->is_pg}, err, "%s", sql.data);
-    }
-    dr_str_fini(&sql);
-    return rc;
+    DR_TRY(sql_shard_add_range(&sql, s, t, range, err));
+    return sql_shard_rows(s->db, take_sum, &(struct summing){sum, s->is_pg}, err, "%s", sql.data);
 }
 
 enum dr_code sql_shard_digest(void *impl, const struct dr_shard_id *id, struct dr_shard_digest *out,
@@ -101,14 +96,13 @@ enum dr_code sql_shard_digest(void *impl, const struct dr_shard_id *id, struct d
     struct sql_shard_table t;
     struct dr_shard_sum sum = {0};
     struct sql_shard_range piece = {.has_upto = true};
-    struct dr_arena *a = dr_arena_create(ARENA_BYTES);
-    enum dr_code rc = a == NULL ? dr_fail_nomem(err) : DR_OK;
-    if (rc == DR_OK) {
-        rc = sql_shard_need(s, id, SQL_SHARD, false, a, &shard, err);
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(ARENA_BYTES);
+    if (a == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        rc = sql_shard_table_load(s, id->name, a, &t, err);
-    }
+    DR_TRY(sql_shard_need(s, id, SQL_SHARD, false, a, &shard, err));
+    DR_TRY(sql_shard_table_load(s, id->name, a, &t, err));
+    enum dr_code rc = DR_OK;
     while (rc == DR_OK && piece.has_upto) {
         piece.has_upto = false;
         rc = shard_narrow_range(s, &t, PIECE_ROWS, &piece, err);
@@ -118,13 +112,11 @@ enum dr_code sql_shard_digest(void *impl, const struct dr_shard_id *id, struct d
         memcpy(piece.after, piece.upto, sizeof piece.after);
         piece.has_after = piece.has_upto;
     }
-    if (rc == DR_OK) {
-        out->rows = sum.rows;
-        (void)snprintf(out->text, sizeof out->text, "%016llx%016llx", (unsigned long long)sum.rows,
-                       (unsigned long long)sum.hash);
-    }
-    dr_arena_destroy(a);
-    return rc;
+    DR_TRY(rc);
+    out->rows = sum.rows;
+    (void)snprintf(out->text, sizeof out->text, "%016llx%016llx", (unsigned long long)sum.rows,
+                   (unsigned long long)sum.hash);
+    return DR_OK;
 }
 
 /* ---- comparing range by range ---- */
@@ -157,9 +149,8 @@ struct comparing {
 /* Checks whether a target has more rows than the source, without counting all of them. */
 static enum dr_code count_range(struct side *x)
 {
-    struct dr_str sql;
+    DR_AUTO(str) struct dr_str sql = {0};
     int64_t rows = 0;
-    dr_str_init(&sql);
     dr_str_addf(&sql, "SELECT COUNT(*) FROM (SELECT 1 FROM %s%s%s", x->s->is_pg ? "ONLY " : "",
                 x->table.quoted, x->s->is_pg ? "" : " FORCE INDEX (PRIMARY)");
     enum dr_code rc = sql_shard_add_range(&sql, x->s, &x->table, x->at, &x->err);
@@ -171,18 +162,17 @@ static enum dr_code count_range(struct side *x)
         rc = sql_shard_number(x->s->db, &rows, &x->err, "%s", sql.data);
     }
     x->is_over = (uint64_t)rows > x->rows_max;
-    dr_str_fini(&sql);
     return rc;
 }
 
 static enum dr_code load_side(struct side *x)
 {
     x->arena = dr_arena_create(ARENA_BYTES);
-    enum dr_code rc = x->arena == NULL ? dr_fail_nomem(&x->err) : DR_OK;
-    if (rc == DR_OK) {
-        rc = sql_shard_need(x->s, x->id, SQL_SHARD, false, x->arena, &x->shard, &x->err);
+    if (x->arena == NULL) {
+        return dr_fail_nomem(&x->err);
     }
-    return rc == DR_OK ? sql_shard_table_load(x->s, x->id->name, x->arena, &x->table, &x->err) : rc;
+    DR_TRY(sql_shard_need(x->s, x->id, SQL_SHARD, false, x->arena, &x->shard, &x->err));
+    return sql_shard_table_load(x->s, x->id->name, x->arena, &x->table, &x->err);
 }
 
 static enum dr_code sum_side(struct side *x)
@@ -297,7 +287,7 @@ enum dr_code sql_shard_compare(void *source, void *const *target, uint32_t targe
 {
     bool is_same = true;
     bool is_logged = false;
-    struct comparing *c = dr_calloc(1, sizeof *c);
+    DR_AUTO(free) struct comparing *c = dr_calloc(1, sizeof *c);
     if (c == NULL) {
         return dr_fail_nomem(err);
     }
@@ -330,6 +320,5 @@ enum dr_code sql_shard_compare(void *source, void *const *target, uint32_t targe
         dr_arena_destroy(c->target[i].arena);
     }
     dr_arena_destroy(c->source.arena);
-    dr_free(c);
     return rc;
 }

@@ -31,18 +31,14 @@ static enum dr_code set_lifted(struct sql_store *s, const char *table, bool is_l
                                uint32_t wait_ms, struct dr_err *err)
 {
     int64_t exists = 0;
-    enum dr_code rc =
-        sql_shard_number(s->db, &exists, err,
-                         "SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA = "
-                         "DATABASE() AND TABLE_NAME = '" SQL_SHARD_FENCES "'");
-    if (rc == DR_OK && exists == 0) {
-        rc = sql_shard_exec(
+    DR_TRY(sql_shard_number(s->db, &exists, err,
+                            "SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA = "
+                            "DATABASE() AND TABLE_NAME = '" SQL_SHARD_FENCES "'"));
+    if (exists == 0) {
+        DR_TRY(sql_shard_exec(
             s->db, NULL, err,
             "CREATE TABLE IF NOT EXISTS " SQL_SHARD_FENCES
-            " (name VARBINARY(64) PRIMARY KEY, is_lifted BOOL NOT NULL) ENGINE=InnoDB");
-    }
-    if (rc != DR_OK) {
-        return rc;
+            " (name VARBINARY(64) PRIMARY KEY, is_lifted BOOL NOT NULL) ENGINE=InnoDB"));
     }
     return sql_shard_exec_within(s, wait_ms, err,
                                  "INSERT INTO " SQL_SHARD_FENCES
@@ -55,12 +51,10 @@ static enum dr_code raise_fence(struct sql_store *s, const struct dr_shard_id *i
 {
     bool is_all = false;
     bool is_some = false;
-    enum dr_code rc = set_lifted(s, id->name, false, wait_ms, err);
-    if (rc == DR_OK) {
-        rc = sql_shard_trigger_look(s, id->name, SQL_SHARD_FENCE, &is_all, &is_some, err);
-    }
-    if (rc != DR_OK || is_all) {
-        return rc;
+    DR_TRY(set_lifted(s, id->name, false, wait_ms, err));
+    DR_TRY(sql_shard_trigger_look(s, id->name, SQL_SHARD_FENCE, &is_all, &is_some, err));
+    if (is_all) {
+        return DR_OK;
     }
     return sql_shard_trigger_set(s, id, id->name, SQL_SHARD_FENCE, true, NULL, wait_ms, err);
 }
@@ -69,18 +63,13 @@ static enum dr_code lift_fence(struct sql_store *s, const struct dr_shard_id *id
                                struct dr_err *err)
 {
     int64_t legacy = 0; /* triggers of version 0.1 do not read the row */
-    enum dr_code rc = sql_shard_number(s->db, &legacy, err, OBEYING_TRIGGERS, id->name, false);
-    if (rc == DR_OK && legacy > 0) {
+    DR_TRY(sql_shard_number(s->db, &legacy, err, OBEYING_TRIGGERS, id->name, false));
+    if (legacy > 0) {
         return sql_shard_trigger_set(s, id, id->name, SQL_SHARD_FENCE, false, NULL, wait_ms, err);
     }
-    if (rc == DR_OK) {
-        rc = set_lifted(s, id->name, true, wait_ms, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = sql_shard_trigger_set(s, id, id->name, SQL_SHARD_FENCE, false, NULL,
-                               sql_shard_lock_ms(id) / TIDY_SHARE, err);
+    DR_TRY(set_lifted(s, id->name, true, wait_ms, err));
+    enum dr_code rc = sql_shard_trigger_set(s, id, id->name, SQL_SHARD_FENCE, false, NULL,
+                                            sql_shard_lock_ms(id) / TIDY_SHARE, err);
     return rc == DR_BUSY ? DR_OK : rc;
 }
 
@@ -99,11 +88,9 @@ enum dr_code shard_arm_fence(void *impl, const struct dr_shard_id *id, struct dr
     if (s->is_pg) {
         return sql_shard_fence(s, id, false, sql_shard_lock_ms(id), err);
     }
-    enum dr_code rc = set_lifted(s, id->name, true, sql_shard_lock_ms(id), err);
-    if (rc == DR_OK) {
-        rc = sql_shard_trigger_look(s, id->name, SQL_SHARD_FENCE, &is_all, &is_some, err);
-    }
-    return rc == DR_OK && !is_some ? sql_shard_trigger_set(s, id, id->name, SQL_SHARD_FENCE, true,
-                                                           NULL, sql_shard_lock_ms(id), err)
-                                   : rc;
+    DR_TRY(set_lifted(s, id->name, true, sql_shard_lock_ms(id), err));
+    DR_TRY(sql_shard_trigger_look(s, id->name, SQL_SHARD_FENCE, &is_all, &is_some, err));
+    return !is_some ? sql_shard_trigger_set(s, id, id->name, SQL_SHARD_FENCE, true, NULL,
+                                            sql_shard_lock_ms(id), err)
+                    : DR_OK;
 }

@@ -133,33 +133,28 @@ void shard_entries_add_rows(struct dr_str *to, const struct shard_entries *x)
 static enum dr_code make_keys_table(struct sql_shard_move *m, struct sql_store *to,
                                     struct dr_err *err)
 {
-    struct dr_str keys;
-    enum dr_code rc = DR_OK;
-    dr_str_init(&keys);
+    DR_AUTO(str) struct dr_str keys = {0};
     sql_shard_add_definitions(&keys, &m->table);
     if (!to->is_pg) {
-        rc = sql_shard_exec(to->db, NULL, err,
-                            "DROP TEMPORARY TABLE IF EXISTS \"" SQL_SHARD_KEYS "%s\"", m->id->name);
+        DR_TRY(sql_shard_exec(to->db, NULL, err,
+                              "DROP TEMPORARY TABLE IF EXISTS \"" SQL_SHARD_KEYS "%s\"",
+                              m->id->name));
     }
-    if (rc == DR_OK && keys.is_short) {
-        rc = dr_fail_nomem(err);
+    if (keys.is_short) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        rc = sql_shard_exec(
-            to->db, NULL, err, "CREATE TEMPORARY TABLE \"" SQL_SHARD_KEYS "%s\" (%s%s", m->id->name,
-            keys.data,
-            to->is_pg ? ") ON COMMIT DROP"
-                      : ", drover_n BIGINT AUTO_INCREMENT PRIMARY KEY) ENGINE=InnoDB");
-    }
-    dr_str_fini(&keys);
-    return rc;
+    return sql_shard_exec(
+        to->db, NULL, err, "CREATE TEMPORARY TABLE \"" SQL_SHARD_KEYS "%s\" (%s%s", m->id->name,
+        keys.data,
+        to->is_pg ? ") ON COMMIT DROP"
+                  : ", drover_n BIGINT AUTO_INCREMENT PRIMARY KEY) ENGINE=InnoDB");
 }
 
 static enum dr_code send_keys(struct shard_entries *x, struct dr_err *err)
 {
     struct sql_shard_move *m = x->m;
     const char *into[DR_SHARD_TARGETS_MAX];
-    struct dr_str select;
+    DR_AUTO(str) struct dr_str select = {0};
     struct dr_sqldb_piped piped = {0};
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < m->target_count; i++) {
@@ -167,21 +162,17 @@ static enum dr_code send_keys(struct shard_entries *x, struct dr_err *err)
                                   m->source->is_pg ? "pg_temp." : "", m->id->name);
         rc = into[i] == NULL ? dr_fail_nomem(err) : make_keys_table(m, m->target[i], err);
     }
-    dr_str_init(&select);
     dr_str_add(&select, "SELECT ");
     for (uint32_t i = 0; i < m->table.key_count; i++) {
         dr_str_addf(&select, "%s%s", i > 0 ? ", " : "", m->table.key[i]->select);
     }
     dr_str_add(&select, " FROM ");
     shard_entries_add_keys(&select, x, false);
-    if (rc == DR_OK && select.is_short) {
-        rc = dr_fail_nomem(err);
+    DR_TRY(rc);
+    if (select.is_short) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        rc = sql_shard_pipe(m, select.data, m->table.keys, into, UINT64_MAX, &piped, err);
-    }
-    dr_str_fini(&select);
-    return rc;
+    return sql_shard_pipe(m, select.data, m->table.keys, into, UINT64_MAX, &piped, err);
 }
 
 /* Deletes the target's rows with these keys. MariaDB is forced to use the index, because a scan
@@ -189,37 +180,35 @@ static enum dr_code send_keys(struct shard_entries *x, struct dr_err *err)
 static enum dr_code clear_target(struct shard_entries *x, struct sql_store *to, struct dr_err *err)
 {
     struct sql_shard_move *m = x->m;
-    struct dr_str join;
+    DR_AUTO(str) struct dr_str join = {0};
     char *place = sql_shard_place(to, m->arena, "", m->id->name);
-    enum dr_code rc = place == NULL ? dr_fail_nomem(err) : DR_OK;
-    if (rc == DR_OK && x->is_truncated) {
-        rc = sql_shard_exec(to->db, NULL, err, "DELETE FROM %s", place);
+    if (place == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc != DR_OK) {
-        return rc;
+    if (x->is_truncated) {
+        DR_TRY(sql_shard_exec(to->db, NULL, err, "DELETE FROM %s", place));
     }
     if (to->is_pg) {
-        rc = sql_shard_exec(to->db, NULL, err, "ANALYZE pg_temp.\"" SQL_SHARD_KEYS "%s\"",
-                            m->id->name);
-        return rc == DR_OK ? sql_shard_stage_make(m, to, err) : rc;
+        DR_TRY(sql_shard_exec(to->db, NULL, err, "ANALYZE pg_temp.\"" SQL_SHARD_KEYS "%s\"",
+                              m->id->name));
+        return sql_shard_stage_make(m, to, err);
     }
-    dr_str_init(&join);
     sql_shard_add_join(&join, &m->table, "t", "k");
-    rc = join.is_short ? dr_fail_nomem(err)
-                       : sql_shard_exec(to->db, NULL, err,
-                                        "DELETE t FROM \"" SQL_SHARD_KEYS
-                                        "%s\" k STRAIGHT_JOIN %s t FORCE INDEX (PRIMARY) "
-                                        "ON %s",
-                                        m->id->name, place, join.data);
-    dr_str_fini(&join);
-    return rc;
+    if (join.is_short) {
+        return dr_fail_nomem(err);
+    }
+    return sql_shard_exec(to->db, NULL, err,
+                          "DELETE t FROM \"" SQL_SHARD_KEYS
+                          "%s\" k STRAIGHT_JOIN %s t FORCE INDEX (PRIMARY) "
+                          "ON %s",
+                          m->id->name, place, join.data);
 }
 
 static enum dr_code send_rows(struct shard_entries *x, struct dr_err *err)
 {
     struct sql_shard_move *m = x->m;
     const char *into[DR_SHARD_TARGETS_MAX];
-    struct dr_str select;
+    DR_AUTO(str) struct dr_str select = {0};
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < m->target_count; i++) {
         into[i] = m->source->is_pg
@@ -227,21 +216,17 @@ static enum dr_code send_rows(struct shard_entries *x, struct dr_err *err)
                       : sql_shard_place(m->target[i], m->arena, "", m->id->name);
         rc = into[i] == NULL ? dr_fail_nomem(err) : clear_target(x, m->target[i], err);
     }
-    dr_str_init(&select);
     dr_str_addf(&select, "SELECT %s FROM ", m->table.select);
     shard_entries_add_rows(&select, x);
-    if (rc == DR_OK && select.is_short) {
-        rc = dr_fail_nomem(err);
+    DR_TRY(rc);
+    if (select.is_short) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        rc = sql_shard_pipe(m, select.data, m->table.columns, into, x->bytes_max, &x->piped, err);
+    DR_TRY(sql_shard_pipe(m, select.data, m->table.columns, into, x->bytes_max, &x->piped, err));
+    for (uint32_t i = 0; !x->piped.is_over && m->source->is_pg && i < m->target_count; i++) {
+        DR_TRY(sql_shard_stage_apply(m, m->target[i], false, err));
     }
-    for (uint32_t i = 0;
-         rc == DR_OK && !x->piped.is_over && m->source->is_pg && i < m->target_count; i++) {
-        rc = sql_shard_stage_apply(m, m->target[i], false, err);
-    }
-    dr_str_fini(&select);
-    return rc;
+    return DR_OK;
 }
 
 /* ---- one round ---- */
@@ -249,15 +234,13 @@ static enum dr_code send_rows(struct shard_entries *x, struct dr_err *err)
 static enum dr_code take_and_send(struct shard_entries *x, uint64_t entries_max, struct dr_err *err)
 {
     x->piped = (struct dr_sqldb_piped){0};
-    enum dr_code rc = x->m->source->is_pg ? dr_sqldb_begin(x->m->source->db, err) : DR_OK;
-    if (rc == DR_OK) {
-        rc = shard_entries_take(x, entries_max, err);
+    DR_TRY(x->m->source->is_pg ? dr_sqldb_begin(x->m->source->db, err) : DR_OK);
+    DR_TRY(shard_entries_take(x, entries_max, err));
+    if (x->entries == 0 || x->m->target_count == 0) {
+        return DR_OK;
     }
-    if (rc != DR_OK || x->entries == 0 || x->m->target_count == 0) {
-        return rc;
-    }
-    rc = send_keys(x, err);
-    return rc == DR_OK ? send_rows(x, err) : rc;
+    DR_TRY(send_keys(x, err));
+    return send_rows(x, err);
 }
 
 /* Commits. Sequences are advanced before that, and MariaDB's counters afterwards. */
@@ -265,19 +248,14 @@ static enum dr_code finish(struct shard_entries *x, bool is_drained, struct dr_e
 {
     struct sql_shard_move *m = x->m;
     struct dr_sqldb *db = m->source->db;
-    enum dr_code rc = DR_OK;
     if (m->source->is_pg) {
-        rc = is_drained ? sql_shard_sync_numbers(m, err) : DR_OK;
-        if (rc == DR_OK) {
-            rc = sql_shard_move_commit(m, err);
-        }
-        return rc == DR_OK ? dr_sqldb_commit(db, err) : rc;
+        DR_TRY(is_drained ? sql_shard_sync_numbers(m, err) : DR_OK);
+        DR_TRY(sql_shard_move_commit(m, err));
+        return dr_sqldb_commit(db, err);
     }
-    rc = sql_shard_move_commit(m, err);
-    if (rc == DR_OK) {
-        rc = shard_entries_forget(x, err);
-    }
-    return rc == DR_OK && is_drained ? sql_shard_sync_numbers(m, err) : rc;
+    DR_TRY(sql_shard_move_commit(m, err));
+    DR_TRY(shard_entries_forget(x, err));
+    return is_drained ? sql_shard_sync_numbers(m, err) : DR_OK;
 }
 
 static enum dr_code follow_batch(struct shard_entries *x, const struct dr_budget *budget,
@@ -288,11 +266,10 @@ static enum dr_code follow_batch(struct shard_entries *x, const struct dr_budget
     for (int round = 0; round < ROUNDS_MAX; round++) {
         enum dr_code rc = round == 0 ? DR_OK : sql_shard_move_again(x->m, err);
         x->bytes_max = entries_max == 1 ? UINT64_MAX : budget->bytes_max;
-        if (rc == DR_OK) {
-            rc = take_and_send(x, entries_max, err);
-        }
-        if (rc != DR_OK || !x->piped.is_over) {
-            return rc == DR_OK ? finish(x, x->entries < entries_max, err) : rc;
+        DR_TRY(rc);
+        DR_TRY(take_and_send(x, entries_max, err));
+        if (!x->piped.is_over) {
+            return finish(x, x->entries < entries_max, err);
         }
         entries_max = entries_max / 2;
     }

@@ -57,7 +57,7 @@ enum dr_code shard_list_range(struct sql_store *s, const struct sql_shard_table 
                               struct dr_shard_rows *out, struct dr_err *err)
 {
     struct taker x = {.rows = out, .key_count = t->key_count};
-    struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {0};
     dr_str_add(&sql, log == NULL ? "SELECT " : "SELECT DISTINCT ");
     add_key_texts(&sql, t);
     if (log == NULL) {
@@ -77,7 +77,6 @@ enum dr_code shard_list_range(struct sql_store *s, const struct sql_shard_table 
                                            rows_max);
     }
     dr_str_fini(&x.key);
-    dr_str_fini(&sql);
     return rc;
 }
 
@@ -90,10 +89,10 @@ static enum dr_code read_side(void *arg, uint32_t side, struct dr_shard_rows *ou
     if (side < x->node_count) {
         return shard_list_range(n->s, n->t, NULL, x->range, DR_SHARD_ROWS_MAX + 1, out, err);
     }
-    enum dr_code rc = sql_shard_look(n->s, x->id, SQL_SHARD_LOGGED, false, n->t->arena, &log, err);
-    return rc == DR_OK && log.exists && log.is_ours
+    DR_TRY(sql_shard_look(n->s, x->id, SQL_SHARD_LOGGED, false, n->t->arena, &log, err));
+    return log.exists && log.is_ours
                ? shard_list_range(n->s, n->t, log.quoted, x->range, LOG_ENTRIES_MAX, out, err)
-               : rc;
+               : DR_OK;
 }
 
 enum dr_code sql_shard_is_logged(const struct sql_shard_look_at *node, uint32_t count,

@@ -202,7 +202,7 @@ static enum dr_code make_trigger(struct sql_store *s, const struct dr_shard_id *
                                  struct dr_err *err)
 {
     char name[SQL_SHARD_NAME_BYTES];
-    struct dr_str text;
+    DR_AUTO(str) struct dr_str text = {0};
     char *log = sql_shard_place(s, a, SQL_SHARD_LOG, dr_shard_short_name(id).text);
     char *trigger = NULL;
     name_trigger(id, what, event, name, sizeof name);
@@ -210,7 +210,6 @@ static enum dr_code make_trigger(struct sql_store *s, const struct dr_shard_id *
     if (log == NULL || trigger == NULL) {
         return dr_fail_nomem(err);
     }
-    dr_str_init(&text);
     dr_str_addf(&text, "CREATE TRIGGER %s %s %s ON %s FOR EACH ROW BEGIN ", trigger,
                 what == SQL_SHARD_CAPTURE ? "AFTER" : "BEFORE", event_of[event], place);
     if (what == SQL_SHARD_CAPTURE) {
@@ -223,10 +222,10 @@ static enum dr_code make_trigger(struct sql_store *s, const struct dr_shard_id *
                     id->owner, id->name);
     }
     dr_str_add(&text, "END");
-    enum dr_code rc =
-        text.is_short ? dr_fail_nomem(err) : sql_shard_exec(s->db, NULL, err, "%s", text.data);
-    dr_str_fini(&text);
-    return rc;
+    if (text.is_short) {
+        return dr_fail_nomem(err);
+    }
+    return sql_shard_exec(s->db, NULL, err, "%s", text.data);
 }
 
 struct found {
@@ -268,18 +267,18 @@ static enum dr_code change_triggers(struct sql_store *s, const struct dr_shard_i
                                     const struct sql_shard_table *t, struct found *f,
                                     struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (int e = 0; rc == DR_OK && e < EVENTS; e++) {
+    for (int e = 0; e < EVENTS; e++) {
         if (is_on && f->name[e] == NULL) {
-            rc = make_trigger(s, id, place, what, e, t, f->a, err);
+            DR_TRY(make_trigger(s, id, place, what, e, t, f->a, err));
         } else if (!is_on && f->name[e] != NULL) {
             char *trigger = sql_shard_place(s, f->a, "", f->name[e]);
-            rc = trigger == NULL
-                     ? dr_fail_nomem(err)
-                     : sql_shard_exec(s->db, NULL, err, "DROP TRIGGER IF EXISTS %s", trigger);
+            if (trigger == NULL) {
+                return dr_fail_nomem(err);
+            }
+            DR_TRY(sql_shard_exec(s->db, NULL, err, "DROP TRIGGER IF EXISTS %s", trigger));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 static void forget_made(struct sql_store *s, const char *table, enum sql_shard_trigger what,
@@ -323,7 +322,7 @@ enum dr_code sql_shard_trigger_set_mariadb(struct sql_store *s, const struct dr_
                                            bool is_on, const struct sql_shard_table *t,
                                            uint32_t wait_ms, struct dr_err *err)
 {
-    struct dr_arena *a = dr_arena_create(8192);
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(8192);
     struct found before = {.a = a};
     char *place = a == NULL ? NULL : sql_shard_place(s, a, "", table);
     enum dr_code rc = place == NULL ? dr_fail_nomem(err) : lock_table(s, place, what, wait_ms, err);
@@ -338,6 +337,5 @@ enum dr_code sql_shard_trigger_set_mariadb(struct sql_store *s, const struct dr_
     }
     /* Also after a time-out, which may have come just as the lock was granted. */
     enum dr_code unlocked = sql_shard_exec(s->db, NULL, rc == DR_OK ? err : NULL, "UNLOCK TABLES");
-    dr_arena_destroy(a);
     return rc == DR_OK ? unlocked : rc;
 }

@@ -37,23 +37,22 @@ static enum dr_code end_ddl(struct sql_store *s, struct dr_arena *a, enum dr_cod
 static enum dr_code close_table(struct sql_store *s, const char *table, const char *source,
                                 struct dr_err *err)
 {
-    char *sql = dr_shard_closing(table, source);
-    const enum dr_code rc = sql == NULL ? dr_fail_nomem(err) : sql_shard_sql(s, sql, NULL, err);
-    dr_free(sql);
-    return rc;
+    DR_AUTO(free) char *sql = dr_shard_closing(table, source);
+    if (sql == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return sql_shard_sql(s, sql, NULL, err);
 }
 
 /* ---- ensure ---- */
 
 static void hash_columns(const char *columns, const char *extra, char *out)
 {
-    struct dr_str text;
-    dr_str_init(&text);
+    DR_AUTO(str) struct dr_str text = {0};
     dr_str_addf(&text, "%s\n%s", columns, extra);
     XXH128_hash_t h = XXH3_128bits(dr_str_text(&text), text.len);
     (void)snprintf(out, MADE_OF_BYTES, "%016llx%016llx", (unsigned long long)h.high64,
                    (unsigned long long)h.low64);
-    dr_str_fini(&text);
 }
 
 /* What a shard is made of. */
@@ -65,11 +64,10 @@ struct recipe {
 static enum dr_code run_definition(struct sql_store *s, const json_t *definition, size_t from,
                                    struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t i = from; rc == DR_OK && i < json_array_size(definition); i++) {
-        rc = sql_shard_sql(s, json_string_value(json_array_get(definition, i)), NULL, err);
+    for (size_t i = from; i < json_array_size(definition); i++) {
+        DR_TRY(sql_shard_sql(s, json_string_value(json_array_get(definition, i)), NULL, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code create_table(struct sql_store *s, const struct dr_shard_id *id,
@@ -79,16 +77,19 @@ static enum dr_code create_table(struct sql_store *s, const struct dr_shard_id *
     if (r->definition != NULL) {
         return sql_shard_sql(s, json_string_value(json_array_get(r->definition, 0)), NULL, err);
     }
+    DR_AUTO(free)
     char *sql = s->is_pg ? dr_asprintf("CREATE TABLE %s (%s) %s", t->quoted, r->columns, r->extra)
                          : dr_asprintf("CREATE TABLE %s (%s) COMMENT='" SQL_SHARD_STAMP "%s' %s",
                                        t->quoted, r->columns, id->owner, r->extra);
-    enum dr_code rc = sql == NULL ? dr_fail_nomem(err) : sql_shard_sql(s, sql, NULL, err);
-    dr_free(sql);
-    if (rc == DR_OK && s->is_pg) {
-        rc = sql_shard_exec(s->db, NULL, err, "COMMENT ON TABLE %s IS '" SQL_SHARD_STAMP "%s'",
-                            t->quoted, id->owner);
+    if (sql == NULL) {
+        return dr_fail_nomem(err);
     }
-    return rc;
+    DR_TRY(sql_shard_sql(s, sql, NULL, err));
+    if (s->is_pg) {
+        DR_TRY(sql_shard_exec(s->db, NULL, err, "COMMENT ON TABLE %s IS '" SQL_SHARD_STAMP "%s'",
+                              t->quoted, id->owner));
+    }
+    return DR_OK;
 }
 
 /* Is what was made fit to be a shard? */
@@ -98,22 +99,22 @@ static enum dr_code check_table(struct sql_store *s, const struct dr_shard_id *i
     char *flaw = NULL;
     struct sql_shard_thing now;
     struct sql_shard_table table;
-    enum dr_code rc = sql_shard_look(s, id, SQL_SHARD, false, a, &now, err);
-    if (rc == DR_OK && !now.is_ours) {
+    DR_TRY(sql_shard_look(s, id, SQL_SHARD, false, a, &now, err));
+    if (!now.is_ours) {
         return dr_fail(err, DR_REFUSED,
                        "the comment of %s is drover's own; take COMMENT out of the table's options",
                        now.quoted);
     }
-    if (rc == DR_OK && s->is_pg) {
-        rc = sql_shard_flaw_postgres(s, id->name, a, &flaw, err);
+    if (s->is_pg) {
+        DR_TRY(sql_shard_flaw_postgres(s, id->name, a, &flaw, err));
     }
-    if (rc == DR_OK && !s->is_pg) {
-        rc = sql_shard_flaw_mariadb(s, id->name, a, &flaw, err);
+    if (!s->is_pg) {
+        DR_TRY(sql_shard_flaw_mariadb(s, id->name, a, &flaw, err));
     }
-    if (rc == DR_OK && flaw != NULL) {
+    if (flaw != NULL) {
         return dr_fail(err, DR_REFUSED, "%s cannot be a shard: %s", now.quoted, flaw);
     }
-    return rc == DR_OK ? sql_shard_table_load(s, id->name, a, &table, err) : rc;
+    return sql_shard_table_load(s, id->name, a, &table, err);
 }
 
 static enum dr_code ensure_inside(struct sql_store *s, const struct dr_shard_id *id,
@@ -122,13 +123,8 @@ static enum dr_code ensure_inside(struct sql_store *s, const struct dr_shard_id 
     struct sql_shard_thing t;
     char made_of[MADE_OF_BYTES];
     hash_columns(r->columns, r->extra, made_of);
-    enum dr_code rc = sql_shard_records_table(s, err);
-    if (rc == DR_OK) {
-        rc = sql_shard_look(s, id, SQL_SHARD, s->is_pg, a, &t, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(sql_shard_records_table(s, err));
+    DR_TRY(sql_shard_look(s, id, SQL_SHARD, s->is_pg, a, &t, err));
     if (dr_plain_is_named(id) && r->definition == NULL && (t.owner == NULL || t.is_ours)) {
         return sql_shard_record_put(s, id, SQL_SHARD, made_of, err);
     }
@@ -143,11 +139,8 @@ static enum dr_code ensure_inside(struct sql_store *s, const struct dr_shard_id 
         return dr_fail(err, DR_EXISTS, "%s is there already and not ours (owner on record: %s)",
                        t.quoted, t.owner == NULL ? "none" : t.owner);
     }
-    rc = sql_shard_record_put(s, id, SQL_SHARD, made_of, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = create_table(s, id, &t, r, err);
+    DR_TRY(sql_shard_record_put(s, id, SQL_SHARD, made_of, err));
+    enum dr_code rc = create_table(s, id, &t, r, err);
     bool is_made = rc == DR_OK;
     if (is_made) {
         rc = run_definition(s, r->definition, 1, err);
@@ -198,7 +191,7 @@ enum dr_code sql_shard_trigger_look(struct sql_store *s, const char *table,
                                     struct dr_err *err)
 {
     int64_t n = 0;
-    struct dr_arena *a = dr_arena_create(1024);
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(1024);
     const char *schema = a == NULL ? NULL : sql_shard_literal(s, a, s->info->schema);
     const char *name = what == SQL_SHARD_CAPTURE ? "drover_capture" : "drover_fence";
     enum dr_code rc = schema == NULL ? dr_fail_nomem(err) : DR_OK;
@@ -224,7 +217,6 @@ enum dr_code sql_shard_trigger_look(struct sql_store *s, const char *table,
     }
     *all_out = n == (s->is_pg ? 2 : 3) && !is_lifted;
     *some_out = n > 0;
-    dr_arena_destroy(a);
     return rc;
 }
 
@@ -247,36 +239,30 @@ static enum dr_code create_log(struct sql_store *s, const struct dr_shard_id *id
                                const struct sql_shard_thing *log, const struct sql_shard_table *t,
                                struct dr_err *err)
 {
-    struct dr_str keys;
-    dr_str_init(&keys);
+    DR_AUTO(str) struct dr_str keys = {0};
     sql_shard_add_definitions(&keys, t);
-    enum dr_code rc = keys.is_short ? dr_fail_nomem(err) : DR_OK;
-    if (rc == DR_OK && s->is_pg) {
-        rc = sql_shard_exec(
+    if (keys.is_short) {
+        return dr_fail_nomem(err);
+    }
+    if (s->is_pg) {
+        DR_TRY(sql_shard_exec(
             s->db, NULL, err,
             "CREATE TABLE %s (drover_at bigint NOT NULL, drover_kind \"char\" NOT NULL, "
             "%s)",
-            log->quoted, keys.data);
-        if (rc == DR_OK) {
-            rc = sql_shard_exec(s->db, NULL, err, "CREATE INDEX ON %s (drover_at)", log->quoted);
-        }
-        if (rc == DR_OK) {
-            rc = sql_shard_exec(s->db, NULL, err, "ALTER TABLE %s REPLICA IDENTITY FULL",
-                                log->quoted);
-        }
-        if (rc == DR_OK) {
-            rc = sql_shard_exec(s->db, NULL, err, "COMMENT ON TABLE %s IS '" SQL_SHARD_STAMP "%s'",
-                                log->quoted, id->owner);
-        }
-    } else if (rc == DR_OK) {
-        rc = sql_shard_exec(
+            log->quoted, keys.data));
+        DR_TRY(sql_shard_exec(s->db, NULL, err, "CREATE INDEX ON %s (drover_at)", log->quoted));
+        DR_TRY(
+            sql_shard_exec(s->db, NULL, err, "ALTER TABLE %s REPLICA IDENTITY FULL", log->quoted));
+        DR_TRY(sql_shard_exec(s->db, NULL, err, "COMMENT ON TABLE %s IS '" SQL_SHARD_STAMP "%s'",
+                              log->quoted, id->owner));
+    } else {
+        DR_TRY(sql_shard_exec(
             s->db, NULL, err,
             "CREATE TABLE %s (drover_id BIGINT UNSIGNED NOT NULL AUTO_INCREMENT PRIMARY "
             "KEY, %s) ENGINE=InnoDB COMMENT='" SQL_SHARD_STAMP "%s'",
-            log->quoted, keys.data, id->owner);
+            log->quoted, keys.data, id->owner));
     }
-    dr_str_fini(&keys);
-    return rc;
+    return DR_OK;
 }
 
 /* The plain table has one log under both of its names. */
@@ -296,45 +282,32 @@ static enum dr_code capture_on(struct sql_store *s, const struct dr_shard_id *id
     struct sql_shard_table t;
     bool is_all = false;
     bool is_some = false;
-    enum dr_code rc = sql_shard_need(s, id, SQL_SHARD, s->is_pg, a, &shard, err);
-    if (rc == DR_OK) {
-        rc = sql_shard_look(s, &log_id, SQL_SHARD_LOGGED, false, a, &log, err);
-    }
-    if (rc == DR_OK) {
-        rc = sql_shard_table_load(s, id->name, a, &t, err);
-    }
-    if (rc == DR_OK) {
-        rc = sql_shard_trigger_look(s, id->name, SQL_SHARD_CAPTURE, &is_all, &is_some, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(sql_shard_need(s, id, SQL_SHARD, s->is_pg, a, &shard, err));
+    DR_TRY(sql_shard_look(s, &log_id, SQL_SHARD_LOGGED, false, a, &log, err));
+    DR_TRY(sql_shard_table_load(s, id->name, a, &t, err));
+    DR_TRY(sql_shard_trigger_look(s, id->name, SQL_SHARD_CAPTURE, &is_all, &is_some, err));
     if (!log.is_ours && (log.exists || log.owner != NULL)) {
         return dr_fail(err, DR_EXISTS, "%s is there already and not ours", log.quoted);
     }
-    rc = sql_shard_record_put(s, &log_id, SQL_SHARD_LOGGED, "", err);
-    if (rc == DR_OK && !log.exists) {
-        rc = create_log(s, &log_id, &log, &t, err);
+    DR_TRY(sql_shard_record_put(s, &log_id, SQL_SHARD_LOGGED, "", err));
+    if (!log.exists) {
+        DR_TRY(create_log(s, &log_id, &log, &t, err));
     }
-    if (rc == DR_OK && !is_all) {
-        rc = sql_shard_trigger_set(s, &log_id, id->name, SQL_SHARD_CAPTURE, true, &t,
-                                   sql_shard_lock_ms(id), err);
+    if (!is_all) {
+        DR_TRY(sql_shard_trigger_set(s, &log_id, id->name, SQL_SHARD_CAPTURE, true, &t,
+                                     sql_shard_lock_ms(id), err));
     }
-    return rc == DR_OK && s->is_pg && !(log.exists && is_all)
-               ? close_table(s, log.table, id->name, err)
-               : rc;
+    return s->is_pg && !(log.exists && is_all) ? close_table(s, log.table, id->name, err) : DR_OK;
 }
 
 static enum dr_code drop_log(struct sql_store *s, const struct dr_shard_id *id,
                              const struct sql_shard_thing *log, struct dr_err *err)
 {
-    enum dr_code rc = s->is_pg ? DR_OK
-                               : sql_shard_exec(s->db, NULL, err,
-                                                "DROP TABLE IF EXISTS \"" SQL_SHARD_ROUTER "%s\"",
-                                                dr_shard_short_name(id).text);
-    return rc == DR_OK && log->exists
-               ? sql_shard_exec(s->db, NULL, err, "DROP TABLE %s", log->quoted)
-               : rc;
+    if (!s->is_pg) {
+        DR_TRY(sql_shard_exec(s->db, NULL, err, "DROP TABLE IF EXISTS \"" SQL_SHARD_ROUTER "%s\"",
+                              dr_shard_short_name(id).text));
+    }
+    return log->exists ? sql_shard_exec(s->db, NULL, err, "DROP TABLE %s", log->quoted) : DR_OK;
 }
 
 /* Triggers first: a writer whose trigger finds no log would fail. */
@@ -346,31 +319,29 @@ static enum dr_code capture_off(struct sql_store *s, const struct dr_shard_id *i
     struct sql_shard_thing log = {0};
     bool is_all = false;
     bool is_some = false;
-    enum dr_code rc = sql_shard_look(s, id, SQL_SHARD, false, a, &shard, err);
-    if (rc == DR_OK) {
-        rc = sql_shard_look(s, &log_id, SQL_SHARD_LOGGED, false, a, &log, err);
-    }
-    if (rc != DR_OK || log.owner == NULL) {
-        return rc;
+    DR_TRY(sql_shard_look(s, id, SQL_SHARD, false, a, &shard, err));
+    DR_TRY(sql_shard_look(s, &log_id, SQL_SHARD_LOGGED, false, a, &log, err));
+    if (log.owner == NULL) {
+        return DR_OK;
     }
     if (!log.is_ours) {
         return dr_fail(err, DR_REFUSED, "%s is not ours; it is left alone", log.quoted);
     }
     if (s->is_pg && log.exists) { /* sends autovacuum away before writers are held */
-        rc = sql_shard_exec(s->db, NULL, err, "LOCK TABLE %s IN SHARE UPDATE EXCLUSIVE MODE",
-                            log.quoted);
+        DR_TRY(sql_shard_exec(s->db, NULL, err, "LOCK TABLE %s IN SHARE UPDATE EXCLUSIVE MODE",
+                              log.quoted));
     }
-    if (rc == DR_OK && shard.exists && shard.is_ours) {
-        rc = sql_shard_trigger_look(s, id->name, SQL_SHARD_CAPTURE, &is_all, &is_some, err);
-        if (rc == DR_OK && is_some) {
-            rc = sql_shard_trigger_set(s, &log_id, id->name, SQL_SHARD_CAPTURE, false, NULL,
-                                       sql_shard_lock_ms(id), err);
+    if (shard.exists && shard.is_ours) {
+        DR_TRY(sql_shard_trigger_look(s, id->name, SQL_SHARD_CAPTURE, &is_all, &is_some, err));
+        if (is_some) {
+            DR_TRY(sql_shard_trigger_set(s, &log_id, id->name, SQL_SHARD_CAPTURE, false, NULL,
+                                         sql_shard_lock_ms(id), err));
         }
     }
-    if (rc == DR_OK && log.exists) {
-        rc = drop_log(s, &log_id, &log, err);
+    if (log.exists) {
+        DR_TRY(drop_log(s, &log_id, &log, err));
     }
-    return rc == DR_OK ? sql_shard_record_drop(s, &log_id, SQL_SHARD_LOGGED, err) : rc;
+    return sql_shard_record_drop(s, &log_id, SQL_SHARD_LOGGED, err);
 }
 
 enum dr_code sql_shard_capture(void *impl, const struct dr_shard_id *id, bool is_on,
@@ -422,16 +393,14 @@ static enum dr_code check_log_empty(struct sql_store *s, const struct sql_shard_
                                     struct dr_err *err)
 {
     int64_t left = 0;
-    enum dr_code rc = DR_OK;
     if (log->exists) {
-        rc = sql_shard_number(s->db, &left, err,
-                              "SELECT COUNT(*) FROM (SELECT 1 FROM %s LIMIT 1) x", log->quoted);
+        DR_TRY(sql_shard_number(s->db, &left, err,
+                                "SELECT COUNT(*) FROM (SELECT 1 FROM %s LIMIT 1) x", log->quoted));
     }
-    return rc == DR_OK && left > 0
-               ? dr_fail(err, DR_CONFLICT,
-                         "%s holds changes that were not followed yet; fence and follow first",
-                         log->quoted)
-               : rc;
+    return left > 0 ? dr_fail(err, DR_CONFLICT,
+                              "%s holds changes that were not followed yet; fence and follow first",
+                              log->quoted)
+                    : DR_OK;
 }
 
 static enum dr_code rename_table(struct sql_store *s, const struct sql_shard_thing *from,
@@ -457,36 +426,24 @@ static enum dr_code hold_inside(struct sql_store *s, const struct dr_shard_id *i
     struct sql_shard_thing log;
     enum sql_shard_role from_role = is_on ? SQL_SHARD : SQL_SHARD_IS_HELD;
     enum sql_shard_role to_role = is_on ? SQL_SHARD_IS_HELD : SQL_SHARD;
-    enum dr_code rc = sql_shard_look(s, id, from_role, s->is_pg, a, &from, err);
-    if (rc == DR_OK) {
-        rc = sql_shard_look(s, id, to_role, s->is_pg, a, &to, err);
-    }
-    if (rc == DR_OK && !from.exists && to.exists && to.is_ours) {
+    DR_TRY(sql_shard_look(s, id, from_role, s->is_pg, a, &from, err));
+    DR_TRY(sql_shard_look(s, id, to_role, s->is_pg, a, &to, err));
+    if (!from.exists && to.exists && to.is_ours) {
         return sql_shard_record_drop(s, id, from_role,
                                      err); /* done already, perhaps not to its end */
     }
-    if (rc == DR_OK) {
-        rc = sql_shard_need(s, id, from_role, false, a, &from, err);
-    }
-    if (rc == DR_OK && (to.exists || (to.owner != NULL && !to.is_ours))) {
+    DR_TRY(sql_shard_need(s, id, from_role, false, a, &from, err));
+    if (to.exists || (to.owner != NULL && !to.is_ours)) {
         return dr_fail(err, DR_EXISTS, "%s is there already; drop it first", to.quoted);
     }
-    if (rc == DR_OK && is_on) {
-        rc = sql_shard_look(s, id, SQL_SHARD_LOGGED, false, a, &log, err);
-        if (rc == DR_OK) {
-            rc = check_log_empty(s, &log, err);
-        }
-        if (rc == DR_OK) {
-            rc = capture_off(s, id, a, err);
-        }
+    if (is_on) {
+        DR_TRY(sql_shard_look(s, id, SQL_SHARD_LOGGED, false, a, &log, err));
+        DR_TRY(check_log_empty(s, &log, err));
+        DR_TRY(capture_off(s, id, a, err));
     }
-    if (rc == DR_OK) {
-        rc = sql_shard_record_put(s, id, to_role, from.made_of, err);
-    }
-    if (rc == DR_OK) {
-        rc = rename_table(s, &from, &to, sql_shard_lock_ms(id), err);
-    }
-    return rc == DR_OK ? sql_shard_record_drop(s, id, from_role, err) : rc;
+    DR_TRY(sql_shard_record_put(s, id, to_role, from.made_of, err));
+    DR_TRY(rename_table(s, &from, &to, sql_shard_lock_ms(id), err));
+    return sql_shard_record_drop(s, id, from_role, err);
 }
 
 enum dr_code sql_shard_hold(void *impl, const struct dr_shard_id *id, bool is_on,
@@ -509,12 +466,9 @@ static enum dr_code drop_inside(struct sql_store *s, const struct dr_shard_id *i
     struct sql_shard_thing t;
     struct sql_shard_thing log = {0};
     enum sql_shard_role role = is_held ? SQL_SHARD_IS_HELD : SQL_SHARD;
-    enum dr_code rc = sql_shard_look(s, id, role, s->is_pg, a, &t, err);
-    if (rc == DR_OK && !is_held) {
-        rc = sql_shard_look(s, id, SQL_SHARD_LOGGED, s->is_pg, a, &log, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
+    DR_TRY(sql_shard_look(s, id, role, s->is_pg, a, &t, err));
+    if (!is_held) {
+        DR_TRY(sql_shard_look(s, id, SQL_SHARD_LOGGED, s->is_pg, a, &log, err));
     }
     if ((t.exists || t.owner != NULL) && !t.is_ours) {
         return dr_fail(err, DR_REFUSED, "%s is not on record as ours; it is left alone", t.quoted);
@@ -527,17 +481,17 @@ static enum dr_code drop_inside(struct sql_store *s, const struct dr_shard_id *i
         return log.exists ? dr_fail(err, DR_CONFLICT, "changes of %s are still logged", t.quoted)
                           : sql_shard_record_drop(s, id, role, err);
     }
-    rc = t.exists ? sql_shard_exec(s->db, NULL, err, "DROP TABLE %s", t.quoted) : DR_OK;
-    if (rc == DR_OK && (t.exists || log.exists) && !is_held) {
-        rc = drop_log(s, id, &log, err);
+    DR_TRY(t.exists ? sql_shard_exec(s->db, NULL, err, "DROP TABLE %s", t.quoted) : DR_OK);
+    if ((t.exists || log.exists) && !is_held) {
+        DR_TRY(drop_log(s, id, &log, err));
     }
-    if (rc == DR_OK && s->is_pg) {
-        rc = sql_shard_functions_drop(s, id, err);
+    if (s->is_pg) {
+        DR_TRY(sql_shard_functions_drop(s, id, err));
     }
-    if (rc == DR_OK && !is_held) {
-        rc = sql_shard_record_drop(s, id, SQL_SHARD_LOGGED, err);
+    if (!is_held) {
+        DR_TRY(sql_shard_record_drop(s, id, SQL_SHARD_LOGGED, err));
     }
-    return rc == DR_OK ? sql_shard_record_drop(s, id, role, err) : rc;
+    return sql_shard_record_drop(s, id, role, err);
 }
 
 enum dr_code sql_shard_drop(void *impl, const struct dr_shard_id *id, bool is_held,
@@ -606,23 +560,17 @@ enum dr_code sql_shard_facts(void *impl, const struct dr_shard_id *id, struct dr
     bool has_triggers = false;
     bool is_some = false;
     int64_t left = 0;
-    struct dr_arena *a = dr_arena_create(ARENA_BYTES);
-    enum dr_code rc = a == NULL ? dr_fail_nomem(err) : DR_OK;
-    if (rc == DR_OK) {
-        rc = sql_shard_look(s, id, SQL_SHARD, false, a, &shard, err);
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(ARENA_BYTES);
+    if (a == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        rc = sql_shard_look(s, id, SQL_SHARD_IS_HELD, false, a, &held, err);
-    }
-    if (rc == DR_OK) {
-        rc = sql_shard_look(s, &log_id, SQL_SHARD_LOGGED, false, a, &log, err);
-    }
-    if (rc != DR_OK) {
-        goto out;
-    }
+    DR_TRY(sql_shard_look(s, id, SQL_SHARD, false, a, &shard, err));
+    DR_TRY(sql_shard_look(s, id, SQL_SHARD_IS_HELD, false, a, &held, err));
+    DR_TRY(sql_shard_look(s, &log_id, SQL_SHARD_LOGGED, false, a, &log, err));
     out->exists = shard.exists;
     out->is_owned = shard.is_ours || held.is_ours;
     out->is_held = held.exists && held.is_ours;
+    enum dr_code rc = DR_OK;
     if (shard.exists && shard.is_ours) {
         rc = sql_shard_trigger_look(s, id->name, SQL_SHARD_FENCE, &out->is_fenced, &is_some, err);
         if (rc == DR_OK) {
@@ -634,14 +582,13 @@ enum dr_code sql_shard_facts(void *impl, const struct dr_shard_id *id, struct dr
         }
         out->is_captured = has_triggers && log.exists && log.is_ours;
     }
-    if (rc == DR_OK && log.exists && log.is_ours) {
+    DR_TRY(rc);
+    if (log.exists && log.is_ours) {
         rc = sql_shard_number(s->db, &left, err,
                               "SELECT COUNT(*) FROM (SELECT 1 FROM %s LIMIT %d) x", log.quoted,
                               ROWS_EXACT_MAX);
         out->log_rows = (uint64_t)left;
     }
-out:
-    dr_arena_destroy(a);
     return rc;
 }
 

@@ -71,7 +71,7 @@ enum dr_code sql_shard_load_postgres(struct sql_store *s, const char *table,
     }
     t->is_binary = true;
     t->is_hashed = true;
-    enum dr_code rc = sql_shard_rows(
+    DR_TRY(sql_shard_rows(
         s->db, take_column, t, err,
         "SELECT a.attname::text, pg_catalog.format_type(a.atttypid, a.atttypmod) || CASE WHEN "
         "a.attcollation <> 0 AND a.attcollation <> y.typcollation THEN (SELECT ' COLLATE ' || "
@@ -89,10 +89,7 @@ enum dr_code sql_shard_load_postgres(struct sql_store *s, const char *table,
         "a.attcollation AND NOT d.collisdeterministic))::int FROM "
         "pg_catalog.pg_attribute a JOIN pg_catalog.pg_type y ON y.oid = a.atttypid WHERE "
         "a.attrelid = " RELATION " AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum",
-        schema, name);
-    if (rc != DR_OK) {
-        return rc;
-    }
+        schema, name));
     return sql_shard_rows(
         s->db, take_unique, t, err,
         "SELECT (SELECT string_agg('(' || pg_catalog.pg_get_indexdef(i.indexrelid, "
@@ -181,36 +178,32 @@ static enum dr_code make_function(struct sql_store *s, const struct dr_shard_id 
                                   struct dr_arena *a, struct dr_err *err)
 {
     int64_t strangers = 0;
-    struct dr_str text;
+    DR_AUTO(str) struct dr_str text = {0};
     char *log = sql_shard_place(s, a, SQL_SHARD_LOG, dr_shard_short_name(id).text);
     char *function = sql_shard_place(s, a, function_of[what], dr_shard_short_name(id).text);
     char *schema = sql_shard_literal(s, a, s->info->schema);
     if (log == NULL || function == NULL || schema == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc =
-        sql_shard_number(s->db, &strangers, err,
-                         "SELECT count(*) FROM pg_catalog.pg_proc p JOIN "
-                         "pg_catalog.pg_namespace n ON n.oid = p.pronamespace WHERE "
-                         "n.nspname = %s AND p.proname = '%s%s' AND strpos(p.prosrc, "
-                         "'" SQL_SHARD_STAMP "%s') = 0",
-                         schema, function_of[what], dr_shard_short_name(id).text, id->owner);
-    if (rc == DR_OK && strangers > 0) {
-        rc = dr_fail(err, DR_EXISTS, "function %s is not ours; it is left alone", function);
+    DR_TRY(sql_shard_number(s->db, &strangers, err,
+                            "SELECT count(*) FROM pg_catalog.pg_proc p JOIN "
+                            "pg_catalog.pg_namespace n ON n.oid = p.pronamespace WHERE "
+                            "n.nspname = %s AND p.proname = '%s%s' AND strpos(p.prosrc, "
+                            "'" SQL_SHARD_STAMP "%s') = 0",
+                            schema, function_of[what], dr_shard_short_name(id).text, id->owner));
+    if (strangers > 0) {
+        return dr_fail(err, DR_EXISTS, "function %s is not ours; it is left alone", function);
     }
-    if (rc != DR_OK) {
-        return rc;
-    }
-    dr_str_init(&text);
     dr_str_addf(&text, "CREATE OR REPLACE FUNCTION %s", function);
     if (what == SQL_SHARD_CAPTURE) {
         add_capture_body(&text, id, log, t);
     } else {
         add_fence_body(&text, id);
     }
-    rc = text.is_short ? dr_fail_nomem(err) : sql_shard_exec(s->db, NULL, err, "%s", text.data);
-    dr_str_fini(&text);
-    return rc;
+    if (text.is_short) {
+        return dr_fail_nomem(err);
+    }
+    return sql_shard_exec(s->db, NULL, err, "%s", text.data);
 }
 
 /* They may still be there, switched off. */
@@ -255,67 +248,62 @@ enum dr_code sql_shard_trigger_set_postgres(struct sql_store *s, const struct dr
                                             bool is_on, const struct sql_shard_table *t,
                                             uint32_t wait_ms, struct dr_err *err)
 {
-    struct dr_arena *a = dr_arena_create(4096);
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(4096);
     char *place = a == NULL ? NULL : sql_shard_place(s, a, "", table);
-    enum dr_code rc = place == NULL ? dr_fail_nomem(err) : DR_OK;
+    if (place == NULL) {
+        return dr_fail_nomem(err);
+    }
     /* Waiting for readers while writers are held would be a deadlock for a transaction that reads
      * and then writes. So that wait comes first. */
-    if (rc == DR_OK && !is_on) {
-        rc = sql_shard_exec(
+    if (!is_on) {
+        DR_TRY(sql_shard_exec(
             s->db, NULL, err,
             "DO $$BEGIN SET LOCAL lock_timeout = %d; LOCK TABLE ONLY %s; EXCEPTION WHEN "
             "lock_not_available OR deadlock_detected THEN END$$",
-            SQL_SHARD_READERS_WAIT_MS, place);
+            SQL_SHARD_READERS_WAIT_MS, place));
     }
     /* One lock for all that follows, taken within the time or not at all. */
-    if (rc == DR_OK) {
-        rc = sql_shard_exec(s->db, NULL, err, "SET LOCAL lock_timeout = %u",
-                            wait_ms == 0 ? 1 : wait_ms);
+    DR_TRY(sql_shard_exec(s->db, NULL, err, "SET LOCAL lock_timeout = %u",
+                          wait_ms == 0 ? 1 : wait_ms));
+    /* On the application's own table, triggers must not stay behind switched off. */
+    const bool is_final = !is_on && strcmp(table, id->table) == 0;
+    DR_TRY(sql_shard_exec(s->db, NULL, err, "LOCK TABLE ONLY %s IN %s EXCLUSIVE MODE", place,
+                          is_final ? "ACCESS" : "SHARE ROW"));
+    if (is_on) {
+        DR_TRY(make_function(s, id, what, t, a, err));
+        DR_TRY(make_triggers(s, id, place, what, a, err));
+    } else {
+        DR_TRY(remove_triggers(s, place, trigger_of[what], err));
+        DR_TRY(sql_shard_functions_drop(s, id, err));
     }
-    if (rc == DR_OK) {
-        /* On the application's own table, triggers must not stay behind switched off. */
-        const bool is_final = !is_on && strcmp(table, id->table) == 0;
-        rc = sql_shard_exec(s->db, NULL, err, "LOCK TABLE ONLY %s IN %s EXCLUSIVE MODE", place,
-                            is_final ? "ACCESS" : "SHARE ROW");
-    }
-    if (rc == DR_OK && is_on) {
-        rc = make_function(s, id, what, t, a, err);
-        if (rc == DR_OK) {
-            rc = make_triggers(s, id, place, what, a, err);
-        }
-    } else if (rc == DR_OK) {
-        rc = remove_triggers(s, place, trigger_of[what], err);
-        if (rc == DR_OK) {
-            rc = sql_shard_functions_drop(s, id, err);
-        }
-    }
-    dr_arena_destroy(a);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code sql_shard_functions_drop(struct sql_store *s, const struct dr_shard_id *id,
                                       struct dr_err *err)
 {
-    struct dr_arena *a = dr_arena_create(2048);
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(2048);
     char *schema = a == NULL ? NULL : sql_shard_literal(s, a, s->info->schema);
-    enum dr_code rc = schema == NULL ? dr_fail_nomem(err) : DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < 2; i++) {
+    if (schema == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (size_t i = 0; i < 2; i++) {
         int64_t unused = 0;
         char *function = sql_shard_place(s, a, function_of[i], dr_shard_short_name(id).text);
-        rc = function == NULL
-                 ? dr_fail_nomem(err)
-                 : sql_shard_number(
-                       s->db, &unused, err,
-                       "SELECT count(*) FROM pg_catalog.pg_proc p JOIN "
-                       "pg_catalog.pg_namespace n ON n.oid = p.pronamespace WHERE n.nspname = "
-                       "%s AND p.proname = '%s%s' AND strpos(p.prosrc, '" SQL_SHARD_STAMP
-                       "%s') > 0 AND NOT EXISTS (SELECT FROM pg_catalog.pg_trigger g WHERE "
-                       "g.tgfoid = p.oid)",
-                       schema, function_of[i], dr_shard_short_name(id).text, id->owner);
-        if (rc == DR_OK && unused > 0) {
-            rc = sql_shard_exec(s->db, NULL, err, "DROP FUNCTION IF EXISTS %s()", function);
+        if (function == NULL) {
+            return dr_fail_nomem(err);
+        }
+        DR_TRY(sql_shard_number(
+            s->db, &unused, err,
+            "SELECT count(*) FROM pg_catalog.pg_proc p JOIN "
+            "pg_catalog.pg_namespace n ON n.oid = p.pronamespace WHERE n.nspname = "
+            "%s AND p.proname = '%s%s' AND strpos(p.prosrc, '" SQL_SHARD_STAMP
+            "%s') > 0 AND NOT EXISTS (SELECT FROM pg_catalog.pg_trigger g WHERE "
+            "g.tgfoid = p.oid)",
+            schema, function_of[i], dr_shard_short_name(id).text, id->owner));
+        if (unused > 0) {
+            DR_TRY(sql_shard_exec(s->db, NULL, err, "DROP FUNCTION IF EXISTS %s()", function));
         }
     }
-    dr_arena_destroy(a);
-    return rc;
+    return DR_OK;
 }

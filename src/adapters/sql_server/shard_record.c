@@ -38,24 +38,26 @@ static enum dr_code has_records(struct sql_store *s, struct dr_arena *a, bool *o
 
 enum dr_code sql_shard_records_table(struct sql_store *s, struct dr_err *err)
 {
-    struct dr_arena *a = dr_arena_create(1024);
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(1024);
     char *place = a == NULL ? NULL : sql_shard_place(s, a, "", SQL_SHARD_RECORDS);
     bool is_there = false;
-    enum dr_code rc = place == NULL ? dr_fail_nomem(err) : has_records(s, a, &is_there, err);
-    if (rc == DR_OK && !is_there && s->info->schema[0] == '\0') {
-        rc = dr_fail(err, DR_INPUT, "the database has no schema to work in; set search_path");
+    if (place == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK && !is_there) {
+    DR_TRY(has_records(s, a, &is_there, err));
+    if (!is_there && s->info->schema[0] == '\0') {
+        return dr_fail(err, DR_INPUT, "the database has no schema to work in; set search_path");
+    }
+    if (!is_there) {
         const char *text = s->is_pg ? "text" : "VARCHAR(64) CHARACTER SET ascii COLLATE ascii_bin";
-        rc = sql_shard_exec(
+        DR_TRY(sql_shard_exec(
             s->db, NULL, err,
             "CREATE TABLE IF NOT EXISTS %s (name %s NOT NULL, role %s NOT NULL, "
             "shard_table %s NOT NULL, owner %s NOT NULL, operation %s NOT NULL, made_of "
             "%s NOT NULL, created_at BIGINT NOT NULL, PRIMARY KEY (name, role))%s",
-            place, text, text, text, text, text, text, s->is_pg ? "" : " ENGINE=InnoDB");
+            place, text, text, text, text, text, text, s->is_pg ? "" : " ENGINE=InnoDB"));
     }
-    dr_arena_destroy(a);
-    return rc;
+    return DR_OK;
 }
 
 /* ---- the thing of a record ---- */
@@ -141,10 +143,7 @@ enum dr_code sql_shard_need(struct sql_store *s, const struct dr_shard_id *id,
                             enum sql_shard_role role, bool is_locked, struct dr_arena *a,
                             struct sql_shard_thing *out, struct dr_err *err)
 {
-    enum dr_code rc = sql_shard_look(s, id, role, is_locked, a, out, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(sql_shard_look(s, id, role, is_locked, a, out, err));
     if (!out->exists) {
         return dr_fail(err, DR_NOT_FOUND, "there is no table %s", out->quoted);
     }
@@ -161,41 +160,41 @@ enum dr_code sql_shard_need(struct sql_store *s, const struct dr_shard_id *id,
 enum dr_code sql_shard_record_put(struct sql_store *s, const struct dr_shard_id *id,
                                   enum sql_shard_role role, const char *made_of, struct dr_err *err)
 {
-    struct dr_arena *a = dr_arena_create(1024);
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(1024);
     char *records = a == NULL ? NULL : sql_shard_place(s, a, "", SQL_SHARD_RECORDS);
-    enum dr_code rc = records == NULL ? dr_fail_nomem(err) : DR_OK;
-    if (rc == DR_OK) {
-        rc = sql_shard_exec(s->db, NULL, err,
-                            "INSERT INTO %s%s (name, role, shard_table, owner, operation, made_of, "
-                            "created_at) VALUES ('%s', '%s', '%s', '%s', '%s', '%s', %lld) %s",
-                            records, s->is_pg ? " AS r" : "", id->name, role_name[role], id->table,
-                            id->owner, id->operation, made_of, (long long)dr_wall_now(),
-                            s->is_pg
-                                ? "ON CONFLICT (name, role) DO UPDATE SET operation = "
-                                  "excluded.operation, made_of = excluded.made_of WHERE r.owner = "
-                                  "excluded.owner"
-                                : "ON DUPLICATE KEY UPDATE operation = IF(owner = VALUES(owner), "
-                                  "VALUES(operation), operation), made_of = IF(owner = "
-                                  "VALUES(owner), VALUES(made_of), made_of)");
+    if (records == NULL) {
+        return dr_fail_nomem(err);
     }
-    dr_arena_destroy(a);
-    return rc;
+    return sql_shard_exec(s->db, NULL, err,
+                          "INSERT INTO %s%s (name, role, shard_table, owner, operation, made_of, "
+                          "created_at) VALUES ('%s', '%s', '%s', '%s', '%s', '%s', %lld) %s",
+                          records, s->is_pg ? " AS r" : "", id->name, role_name[role], id->table,
+                          id->owner, id->operation, made_of, (long long)dr_wall_now(),
+                          s->is_pg
+                              ? "ON CONFLICT (name, role) DO UPDATE SET operation = "
+                                "excluded.operation, made_of = excluded.made_of WHERE r.owner = "
+                                "excluded.owner"
+                              : "ON DUPLICATE KEY UPDATE operation = IF(owner = VALUES(owner), "
+                                "VALUES(operation), operation), made_of = IF(owner = "
+                                "VALUES(owner), VALUES(made_of), made_of)");
 }
 
 enum dr_code sql_shard_record_drop(struct sql_store *s, const struct dr_shard_id *id,
                                    enum sql_shard_role role, struct dr_err *err)
 {
     bool is_there = false;
-    struct dr_arena *a = dr_arena_create(1024);
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(1024);
     char *records = a == NULL ? NULL : sql_shard_place(s, a, "", SQL_SHARD_RECORDS);
-    enum dr_code rc = records == NULL ? dr_fail_nomem(err) : has_records(s, a, &is_there, err);
-    if (rc == DR_OK && is_there) {
-        rc = sql_shard_exec(s->db, NULL, err,
-                            "DELETE FROM %s WHERE name = '%s' AND role = '%s' AND owner = '%s'",
-                            records, id->name, role_name[role], id->owner);
+    if (records == NULL) {
+        return dr_fail_nomem(err);
     }
-    dr_arena_destroy(a);
-    return rc;
+    DR_TRY(has_records(s, a, &is_there, err));
+    if (is_there) {
+        DR_TRY(sql_shard_exec(s->db, NULL, err,
+                              "DELETE FROM %s WHERE name = '%s' AND role = '%s' AND owner = '%s'",
+                              records, id->name, role_name[role], id->owner));
+    }
+    return DR_OK;
 }
 
 /* ---- all of them ---- */

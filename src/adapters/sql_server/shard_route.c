@@ -135,11 +135,12 @@ static enum dr_code take_partition(void *arg, const struct dr_value *v, uint32_t
 static enum dr_code fill_router(const struct sql_shard_move *m, const struct shard_parcel *p,
                                 size_t *at, struct dr_err *err)
 {
-    struct dr_str values = {0};
-    struct dr_str key = {0};
+    DR_AUTO(str) struct dr_str values = {0};
+    DR_AUTO(str) struct dr_str key = {0};
     const size_t upto = *at + ROUTED_KEYS_MAX < p->count ? *at + ROUTED_KEYS_MAX : p->count;
-    enum dr_code rc = sql_shard_exec(m->source->db, NULL, err,
-                                     "DELETE FROM \"" SQL_SHARD_ROUTER "%s\"", m->id->name);
+    DR_TRY(sql_shard_exec(m->source->db, NULL, err, "DELETE FROM \"" SQL_SHARD_ROUTER "%s\"",
+                          m->id->name));
+    enum dr_code rc = DR_OK;
     for (; rc == DR_OK && *at < upto && values.len < STATEMENT_BYTES; (*at)++) {
         (void)shard_read_field(p->line[*at].at, &key);
         dr_str_addf(&values, "%s(%zu,", values.len > 0 ? "," : "", *at);
@@ -148,34 +149,31 @@ static enum dr_code fill_router(const struct sql_shard_move *m, const struct sha
                  : shard_add_literal(&values, m->source, m->table.key[0], dr_str_text(&key), err);
         dr_str_addc(&values, ')');
     }
-    if (rc == DR_OK) {
-        rc = values.is_short ? dr_fail_nomem(err)
-                             : sql_shard_exec(m->source->db, NULL, err,
-                                              "INSERT INTO \"" SQL_SHARD_ROUTER "%s\" VALUES %s",
-                                              m->id->name, values.data);
+    DR_TRY(rc);
+    if (values.is_short) {
+        return dr_fail_nomem(err);
     }
-    dr_str_fini(&values);
-    dr_str_fini(&key);
-    return rc;
+    return sql_shard_exec(m->source->db, NULL, err,
+                          "INSERT INTO \"" SQL_SHARD_ROUTER "%s\" VALUES %s", m->id->name,
+                          values.data);
 }
 
 static enum dr_code ask_router(const struct dr_shard_spread *x, const struct sql_shard_move *m,
                                struct shard_parcel *p, struct dr_err *err)
 {
-    struct dr_str query = {0};
+    DR_AUTO(str) struct dr_str query = {0};
     for (uint32_t s = 0; s < x->to->shard_count; s++) {
         dr_str_addf(&query, "%sSELECT n, %u FROM \"" SQL_SHARD_ROUTER "%s\" PARTITION (p%u)",
                     s > 0 ? " UNION ALL " : "", s, m->id->name, s);
     }
-    enum dr_code rc = query.is_short ? dr_fail_nomem(err) : DR_OK;
-    for (size_t at = 0; rc == DR_OK && at < p->count;) {
-        rc = fill_router(m, p, &at, err);
-        if (rc == DR_OK) {
-            rc = dr_sqldb_query(m->source->db, query.data, NULL, 0, take_partition, p, err);
-        }
+    if (query.is_short) {
+        return dr_fail_nomem(err);
     }
-    dr_str_fini(&query);
-    return rc;
+    for (size_t at = 0; at < p->count;) {
+        DR_TRY(fill_router(m, p, &at, err));
+        DR_TRY(dr_sqldb_query(m->source->db, query.data, NULL, 0, take_partition, p, err));
+    }
+    return DR_OK;
 }
 
 /* ---- parcels ---- */
@@ -205,18 +203,18 @@ static enum dr_code split_lines(struct shard_parcel *p, struct dr_err *err)
 static enum dr_code route_lines(const struct dr_shard_spread *x, const struct sql_shard_move *m,
                                 struct shard_parcel *p, struct dr_err *err)
 {
-    struct dr_str key = {0};
-    enum dr_code rc = DR_OK;
+    DR_AUTO(str) struct dr_str key = {0};
     if (needs_router(x, m)) {
         const struct sql_shard_move router = router_place(x, m);
         return ask_router(x, &router, p, err);
     }
-    for (size_t i = 0; rc == DR_OK && i < p->count; i++) {
+    for (size_t i = 0; i < p->count; i++) {
         p->line[i].shard = needs_key(x) ? shard_of(x->to, &p->line[i], &key) : x->shard;
-        rc = key.is_short ? dr_fail_nomem(err) : DR_OK;
+        if (key.is_short) {
+            return dr_fail_nomem(err);
+        }
     }
-    dr_str_fini(&key);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code link_lines(struct shard_parcel *p, uint32_t shard_count, struct dr_err *err)
@@ -252,29 +250,28 @@ enum dr_code shard_parcel_read(const struct dr_shard_spread *x, const struct sql
                           ? dr_fail_nomem(err)
                           : dr_sqldb_pipe(m->source->db, NULL, NULL, 0, &pipe, &out->piped, err);
     dr_free(select);
-    if (rc != DR_OK || out->piped.is_over) {
-        return rc;
+    DR_TRY(rc);
+    if (out->piped.is_over) {
+        return DR_OK;
     }
-    rc = split_lines(out, err);
-    if (rc == DR_OK) {
-        rc = route_lines(x, m, out, err);
-    }
-    return rc == DR_OK ? link_lines(out, x->to->shard_count, err) : rc;
+    DR_TRY(split_lines(out, err));
+    DR_TRY(route_lines(x, m, out, err));
+    return link_lines(out, x->to->shard_count, err);
 }
 
 enum dr_code shard_parcel_check(const struct dr_shard_spread *x, const struct sql_shard_move *m,
                                 const struct shard_parcel *p, struct dr_err *err)
 {
-    struct dr_str key = {0};
+    DR_AUTO(str) struct dr_str key = {0};
     const bool is_hashed = m->source->is_pg && x->to->shard_count > 1;
     const bool is_known = dr_shard_spread_merges(x) && (x->from->route != NULL || is_hashed);
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; is_known && rc == DR_OK && i < p->count; i++) {
+    for (size_t i = 0; is_known && i < p->count; i++) {
         uint32_t shard = shard_of(x->from, &p->line[i], &key);
-        rc = shard == x->shard ? DR_OK : dr_shard_fail_misplaced(x, shard, err);
+        if (shard != x->shard) {
+            return dr_shard_fail_misplaced(x, shard, err);
+        }
     }
-    dr_str_fini(&key);
-    return rc;
+    return DR_OK;
 }
 
 void shard_parcel_fini(struct shard_parcel *p)

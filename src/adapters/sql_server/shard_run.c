@@ -28,12 +28,12 @@ enum dr_code sql_shard_exec(struct dr_sqldb *db, uint64_t *affected, struct dr_e
 {
     va_list ap;
     va_start(ap, fmt);
-    char *sql = print_statement(fmt, ap);
+    DR_AUTO(free) char *sql = print_statement(fmt, ap);
     va_end(ap);
-    enum dr_code rc =
-        sql == NULL ? dr_fail_nomem(err) : dr_sqldb_exec(db, sql, NULL, 0, affected, err);
-    dr_free(sql);
-    return rc;
+    if (sql == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return dr_sqldb_exec(db, sql, NULL, 0, affected, err);
 }
 
 enum dr_code sql_shard_exec_within(struct sql_store *s, uint32_t wait_ms, struct dr_err *err,
@@ -46,7 +46,7 @@ enum dr_code sql_shard_exec_within(struct sql_store *s, uint32_t wait_ms, struct
     uint32_t ms = wait_ms == 0 ? 1 : wait_ms;
     va_list ap;
     va_start(ap, fmt);
-    char *sql = print_statement(fmt, ap);
+    DR_AUTO(free) char *sql = print_statement(fmt, ap);
     va_end(ap);
     if (sql == NULL) {
         return dr_fail_nomem(err);
@@ -56,13 +56,10 @@ enum dr_code sql_shard_exec_within(struct sql_store *s, uint32_t wait_ms, struct
         "SET @drover_table_wait = @@lock_wait_timeout, @drover_row_wait = "
         "@@innodb_lock_wait_timeout, SESSION lock_wait_timeout = %u, innodb_lock_wait_timeout = %u",
         (ms + 999) / 1000, (ms + 999) / 1000);
-    enum dr_code rc =
-        s->info->is_mysql
-            ? dr_sqldb_run_with(s->db, &limit, sql, NULL, 0, NULL, NULL, NULL, err)
-            : sql_shard_exec(s->db, NULL, err, "SET STATEMENT max_statement_time = %u.%03u FOR %s",
-                             ms / 1000, ms % 1000, sql);
-    dr_free(sql);
-    return rc;
+    return s->info->is_mysql ? dr_sqldb_run_with(s->db, &limit, sql, NULL, 0, NULL, NULL, NULL, err)
+                             : sql_shard_exec(s->db, NULL, err,
+                                              "SET STATEMENT max_statement_time = %u.%03u FOR %s",
+                                              ms / 1000, ms % 1000, sql);
 }
 
 uint32_t sql_shard_lock_ms(const struct dr_shard_id *id)
@@ -75,12 +72,12 @@ enum dr_code sql_shard_rows(struct dr_sqldb *db, dr_sqldb_row_fn row, void *arg,
 {
     va_list ap;
     va_start(ap, fmt);
-    char *sql = print_statement(fmt, ap);
+    DR_AUTO(free) char *sql = print_statement(fmt, ap);
     va_end(ap);
-    enum dr_code rc =
-        sql == NULL ? dr_fail_nomem(err) : dr_sqldb_query(db, sql, NULL, 0, row, arg, err);
-    dr_free(sql);
-    return rc;
+    if (sql == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return dr_sqldb_query(db, sql, NULL, 0, row, arg, err);
 }
 
 struct first {
@@ -113,11 +110,10 @@ enum dr_code sql_shard_number(struct dr_sqldb *db, int64_t *out, struct dr_err *
     struct first f = {0};
     va_list ap;
     va_start(ap, fmt);
-    char *sql = print_statement(fmt, ap);
+    DR_AUTO(free) char *sql = print_statement(fmt, ap);
     va_end(ap);
     enum dr_code rc =
         sql == NULL ? dr_fail_nomem(err) : dr_sqldb_query(db, sql, NULL, 0, take_first, &f, err);
-    dr_free(sql);
     *out = f.number;
     return rc;
 }
@@ -128,11 +124,10 @@ enum dr_code sql_shard_text(struct dr_sqldb *db, struct dr_arena *a, char **out,
     struct first f = {.a = a};
     va_list ap;
     va_start(ap, fmt);
-    char *sql = print_statement(fmt, ap);
+    DR_AUTO(free) char *sql = print_statement(fmt, ap);
     va_end(ap);
     enum dr_code rc =
         sql == NULL ? dr_fail_nomem(err) : dr_sqldb_query(db, sql, NULL, 0, take_first, &f, err);
-    dr_free(sql);
     *out = f.text;
     return rc;
 }
@@ -141,22 +136,19 @@ char *sql_shard_place(const struct sql_store *s, struct dr_arena *a, const char 
                       const char *name)
 {
     char *out = NULL;
-    struct dr_str text;
-    dr_str_init(&text);
+    DR_AUTO(str) struct dr_str text = {0};
     dr_sql_quote_name(&text, s->info->schema);
     dr_str_addf(&text, ".\"%s%s\"", prefix, name);
     if (!text.is_short) {
         out = dr_arena_strdup(a, text.data);
     }
-    dr_str_fini(&text);
     return out;
 }
 
 char *sql_shard_literal(const struct sql_store *s, struct dr_arena *a, const char *text)
 {
     char *out = NULL;
-    struct dr_str to;
-    dr_str_init(&to);
+    DR_AUTO(str) struct dr_str to = {0};
     dr_str_addc(&to, '\'');
     for (; *text != '\0'; text++) {
         if (*text == '\'' || (*text == '\\' && !s->is_pg)) {
@@ -168,7 +160,6 @@ char *sql_shard_literal(const struct sql_store *s, struct dr_arena *a, const cha
     if (!to.is_short) {
         out = dr_arena_strdup(a, to.data);
     }
-    dr_str_fini(&to);
     return out;
 }
 
@@ -195,7 +186,7 @@ static enum dr_code take_trigger(void *arg, const struct dr_value *v, uint32_t c
 enum dr_code sql_shard_sql(void *impl, const char *statement, json_t *texts, struct dr_err *err)
 {
     struct sql_store *s = impl;
-    struct dr_str sql;
+    DR_AUTO(str) struct dr_str sql = {0};
     if (strcmp(statement, "BEGIN") == 0) {
         return dr_sqldb_begin(s->db, err);
     }
@@ -211,12 +202,10 @@ enum dr_code sql_shard_sql(void *impl, const char *statement, json_t *texts, str
     }
     const dr_sqldb_row_fn take =
         strstr(statement, "SHOW CREATE TRIGGER ") == statement ? take_trigger : take_text;
-    dr_str_init(&sql);
     dr_sql_scan_add(&sql, s->info->dialect, statement);
-    enum dr_code rc = sql.is_short ? dr_fail_nomem(err)
-                      : texts == NULL
-                          ? dr_sqldb_exec(s->db, dr_str_text(&sql), NULL, 0, NULL, err)
-                          : dr_sqldb_query(s->db, dr_str_text(&sql), NULL, 0, take, texts, err);
-    dr_str_fini(&sql);
-    return rc;
+    if (sql.is_short) {
+        return dr_fail_nomem(err);
+    }
+    return texts == NULL ? dr_sqldb_exec(s->db, dr_str_text(&sql), NULL, 0, NULL, err)
+                         : dr_sqldb_query(s->db, dr_str_text(&sql), NULL, 0, take, texts, err);
 }

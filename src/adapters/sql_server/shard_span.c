@@ -14,10 +14,7 @@ static enum dr_code open_view(const struct dr_shard_place *p, struct dr_shard_sp
 {
     *v = (struct view){.s = p->impl};
     if (span->shape == NULL) {
-        enum dr_code rc = sql_shard_table_load(v->s, p->id.name, span->arena, &v->table, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(sql_shard_table_load(v->s, p->id.name, span->arena, &v->table, err));
         span->shape = dr_arena_memdup(span->arena, &v->table, sizeof v->table);
     }
     const char *quoted = sql_shard_place(v->s, span->arena, "", p->id.name);
@@ -26,24 +23,19 @@ static enum dr_code open_view(const struct dr_shard_place *p, struct dr_shard_sp
     }
     v->table = *(const struct sql_shard_table *)span->shape;
     v->table.quoted = quoted;
-    enum dr_code rc =
-        sql_shard_cursor_read(&span->after, &v->table, v->range.after, &v->range.has_after, err);
-    return rc == DR_OK ? sql_shard_cursor_read(&span->upto, &v->table, v->range.upto,
-                                               &v->range.has_upto, err)
-                       : rc;
+    DR_TRY(
+        sql_shard_cursor_read(&span->after, &v->table, v->range.after, &v->range.has_after, err));
+    return sql_shard_cursor_read(&span->upto, &v->table, v->range.upto, &v->range.has_upto, err);
 }
 
 static enum dr_code narrow(const struct dr_shard_place *p, struct dr_shard_span *span,
                            uint64_t rows_max, struct dr_err *err)
 {
     struct view v;
-    enum dr_code rc = open_view(p, span, &v, err);
-    if (rc == DR_OK) {
-        rc = shard_narrow_range(v.s, &v.table, rows_max, &v.range, err);
-    }
-    return rc == DR_OK && v.range.has_upto
-               ? sql_shard_cursor_write(&v.table, v.range.upto, &span->upto, err)
-               : rc;
+    DR_TRY(open_view(p, span, &v, err));
+    DR_TRY(shard_narrow_range(v.s, &v.table, rows_max, &v.range, err));
+    return v.range.has_upto ? sql_shard_cursor_write(&v.table, v.range.upto, &span->upto, err)
+                            : DR_OK;
 }
 
 /* Sums of PostgreSQL 13 never equal those of later versions; the rows are then listed. */
@@ -52,9 +44,9 @@ static enum dr_code sum(const struct dr_shard_place *p, struct dr_shard_span *sp
 {
     enum { RECORD_HASH_VERSION = 140000 };
     struct view v;
-    enum dr_code rc = open_view(p, span, &v, err);
+    DR_TRY(open_view(p, span, &v, err));
     const bool is_hashed = v.table.is_hashed && v.s->info->version >= RECORD_HASH_VERSION;
-    return rc == DR_OK ? shard_sum_range(v.s, &v.table, is_hashed, &v.range, total, err) : rc;
+    return shard_sum_range(v.s, &v.table, is_hashed, &v.range, total, err);
 }
 
 static enum dr_code list(const struct dr_shard_place *p, struct dr_shard_span *span, bool is_log,
@@ -63,10 +55,11 @@ static enum dr_code list(const struct dr_shard_place *p, struct dr_shard_span *s
     struct view v;
     const char *log =
         sql_shard_place(p->impl, span->arena, SQL_SHARD_LOG, dr_shard_short_name(&p->id).text);
-    enum dr_code rc = log == NULL ? dr_fail_nomem(err) : open_view(p, span, &v, err);
-    return rc == DR_OK
-               ? shard_list_range(v.s, &v.table, is_log ? log : NULL, &v.range, rows_max, rows, err)
-               : rc;
+    if (log == NULL) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(open_view(p, span, &v, err));
+    return shard_list_range(v.s, &v.table, is_log ? log : NULL, &v.range, rows_max, rows, err);
 }
 
 static void print(const struct dr_cursor *cursor, struct dr_str *out)

@@ -55,20 +55,19 @@ static enum dr_code list_nodes(struct batch *b, struct dr_err *err)
 static enum dr_code lock_node(const struct batch *b, struct sql_store *node, struct dr_err *err)
 {
     int64_t is_locked = 0;
-    enum dr_code rc = dr_sqldb_begin(node->db, err);
-    if (rc == DR_OK && node->is_pg) {
-        rc = sql_shard_number(
+    DR_TRY(dr_sqldb_begin(node->db, err));
+    if (node->is_pg) {
+        DR_TRY(sql_shard_number(
             node->db, &is_locked, err,
             "SELECT 1 FROM pg_advisory_xact_lock(%s + %d), set_config('drover.pass', '%s', true)",
-            b->lock, node == b->m.source, b->m.id->owner);
-    } else if (rc == DR_OK) {
-        rc = sql_shard_number(node->db, &is_locked, err,
-                              "SELECT GET_LOCK(CONCAT(%s, %d), %d), @drover_pass := '%s'", b->lock,
-                              node == b->m.source, LOCK_WAIT_S, b->m.id->owner);
+            b->lock, node == b->m.source, b->m.id->owner));
+    } else {
+        DR_TRY(sql_shard_number(node->db, &is_locked, err,
+                                "SELECT GET_LOCK(CONCAT(%s, %d), %d), @drover_pass := '%s'",
+                                b->lock, node == b->m.source, LOCK_WAIT_S, b->m.id->owner));
     }
-    return rc == DR_OK && is_locked != 1
-               ? dr_fail(err, DR_BUSY, "another worker is copying the same rows")
-               : rc;
+    return is_locked != 1 ? dr_fail(err, DR_BUSY, "another worker is copying the same rows")
+                          : DR_OK;
 }
 
 static void unlock_nodes(const struct batch *b)
@@ -138,39 +137,31 @@ static enum dr_code read_parcel(struct batch *b, struct shard_parcel *p, const s
 static enum dr_code read_range(struct batch *b, uint64_t rows, struct dr_err *err)
 {
     const struct sql_shard_move *m = &b->m;
-    struct dr_str from = {0};
+    DR_AUTO(str) struct dr_str from = {0};
     b->range.has_upto = false;
-    enum dr_code rc = shard_narrow_range(m->source, &m->table, rows, &b->range, err);
+    DR_TRY(shard_narrow_range(m->source, &m->table, rows, &b->range, err));
     dr_str_addf(&from, m->source->is_pg ? "ONLY %s" : "%s FORCE INDEX (PRIMARY)", m->table.quoted);
-    if (rc == DR_OK) {
-        rc = sql_shard_add_range(&from, m->source, &m->table, &b->range, err);
+    DR_TRY(sql_shard_add_range(&from, m->source, &m->table, &b->range, err));
+    if (b->is_second_try) {
+        DR_TRY(read_parcel(b, &b->keys, &from, rows, err));
     }
-    if (rc == DR_OK && b->is_second_try) {
-        rc = read_parcel(b, &b->keys, &from, rows, err);
-    }
-    if (rc == DR_OK) {
-        rc = read_parcel(b, &b->rows, &from, rows, err);
-    }
-    dr_str_fini(&from);
-    return rc == DR_OK ? shard_parcel_check(b->x, m, &b->rows, err) : rc;
+    DR_TRY(read_parcel(b, &b->rows, &from, rows, err));
+    return shard_parcel_check(b->x, m, &b->rows, err);
 }
 
 static enum dr_code read_logged(struct batch *b, uint64_t entries, struct dr_err *err)
 {
-    struct dr_str from = {0};
-    enum dr_code rc = shard_entries_take(&b->taken, entries, err);
-    if (rc != DR_OK || b->taken.entries == 0) {
-        return rc;
+    DR_AUTO(str) struct dr_str from = {0};
+    DR_TRY(shard_entries_take(&b->taken, entries, err));
+    if (b->taken.entries == 0) {
+        return DR_OK;
     }
     shard_entries_add_keys(&from, &b->taken, false);
-    rc = read_parcel(b, &b->keys, &from, entries, err);
+    enum dr_code rc = read_parcel(b, &b->keys, &from, entries, err);
     dr_str_clear(&from);
     shard_entries_add_rows(&from, &b->taken);
-    if (rc == DR_OK) {
-        rc = read_parcel(b, &b->rows, &from, entries, err);
-    }
-    dr_str_fini(&from);
-    return rc;
+    DR_TRY(rc);
+    return read_parcel(b, &b->rows, &from, entries, err);
 }
 
 /* ---- writing ---- */
@@ -221,19 +212,16 @@ static enum dr_code write_place(struct batch *b, uint32_t shard, const struct dr
 static enum dr_code write_all(struct batch *b, struct dr_err *err)
 {
     const struct dr_shard_layout *to = b->x->to;
-    enum dr_code rc = DR_OK;
     for (uint32_t s = 0; s < to->shard_count; s++) {
-        for (uint32_t i = 0; rc == DR_OK && i < to->shard[s].count; i++) {
-            rc = write_place(b, s, &to->shard[s].place[i], err);
+        for (uint32_t i = 0; i < to->shard[s].count; i++) {
+            DR_TRY(write_place(b, s, &to->shard[s].place[i], err));
         }
     }
-    for (uint32_t i = 0; rc == DR_OK && i < b->node_count; i++) {
-        rc = dr_sqldb_commit(b->node[i]->db, err);
-        if (rc == DR_OK) {
-            rc = dr_fault_pass("store.shard.spread.committed", err);
-        }
+    for (uint32_t i = 0; i < b->node_count; i++) {
+        DR_TRY(dr_sqldb_commit(b->node[i]->db, err));
+        DR_TRY(dr_fault_pass("store.shard.spread.committed", err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- one batch ---- */
@@ -259,19 +247,21 @@ static enum dr_code try_batch(struct batch *b, uint64_t items, struct dr_err *er
 /* Tries again with half the rows if they are too large, and once more if others are in the way. */
 static enum dr_code run_batch(struct batch *b, uint64_t items, struct dr_err *err)
 {
-    enum dr_code rc = list_nodes(b, err);
-    if (rc == DR_OK) {
-        rc = shard_route_prepare(b->x, &b->m, err);
-    }
+    DR_TRY(list_nodes(b, err));
+    DR_TRY(shard_route_prepare(b->x, &b->m, err));
+    enum dr_code rc = DR_OK;
     while (rc == DR_OK) {
         rc = try_batch(b, items, err);
         if (rc == DR_EXISTS && !b->is_second_try) {
             b->is_second_try = true;
             rc = find_may_displace(b, err);
-        } else if (rc == DR_OK && b->rows.piped.is_over) {
-            items /= 2;
         } else {
-            break;
+            DR_TRY(rc);
+            if (b->rows.piped.is_over) {
+                items /= 2;
+            } else {
+                break;
+            }
         }
     }
     return rc;

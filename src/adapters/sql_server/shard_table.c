@@ -39,10 +39,8 @@ static enum dr_code keep_text(struct dr_arena *a, struct dr_str *from, const cha
 
 static enum dr_code make_lists(struct sql_shard_table *t, struct dr_err *err)
 {
-    struct dr_str columns;
-    struct dr_str select;
-    dr_str_init(&columns);
-    dr_str_init(&select);
+    DR_AUTO(str) struct dr_str columns = {0};
+    DR_AUTO(str) struct dr_str select = {0};
     for (uint32_t i = 0; i < t->column_count; i++) {
         const struct sql_shard_column *c = &t->column[i];
         if (c->key_at > 0 && c->key_at <= SQL_SHARD_KEYS_MAX) {
@@ -55,23 +53,15 @@ static enum dr_code make_lists(struct sql_shard_table *t, struct dr_err *err)
             dr_str_addf(&select, "%s%s", select.len > 0 ? ", " : "", c->select);
         }
     }
-    enum dr_code rc = keep_text(t->arena, &columns, &t->columns, err);
-    if (rc == DR_OK) {
-        rc = keep_text(t->arena, &select, &t->select, err);
-    }
-    for (uint32_t i = 0; rc == DR_OK && i < t->key_count; i++) {
+    DR_TRY(keep_text(t->arena, &columns, &t->columns, err));
+    DR_TRY(keep_text(t->arena, &select, &t->select, err));
+    for (uint32_t i = 0; i < t->key_count; i++) {
         if (t->key[i] == NULL) {
-            rc = dr_fail(err, DR_REFUSED, "%s: the primary key cannot be read", t->quoted);
-        } else {
-            dr_str_addf(&columns, "%s%s", i > 0 ? ", " : "", t->key[i]->quoted);
+            return dr_fail(err, DR_REFUSED, "%s: the primary key cannot be read", t->quoted);
         }
+        dr_str_addf(&columns, "%s%s", i > 0 ? ", " : "", t->key[i]->quoted);
     }
-    if (rc == DR_OK) {
-        rc = keep_text(t->arena, &columns, &t->keys, err);
-    }
-    dr_str_fini(&columns);
-    dr_str_fini(&select);
-    return rc;
+    return keep_text(t->arena, &columns, &t->keys, err);
 }
 
 enum dr_code sql_shard_table_load(struct sql_store *s, const char *table, struct dr_arena *a,
@@ -81,19 +71,17 @@ enum dr_code sql_shard_table_load(struct sql_store *s, const char *table, struct
     if (out->quoted == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = s->is_pg ? sql_shard_load_postgres(s, table, out, err)
-                               : sql_shard_load_mariadb(s, table, out, err);
-    if (rc == DR_OK && out->column_count == 0) {
-        rc = dr_fail(err, DR_NOT_FOUND, "there is no table %s", out->quoted);
+    DR_TRY(s->is_pg ? sql_shard_load_postgres(s, table, out, err)
+                    : sql_shard_load_mariadb(s, table, out, err));
+    if (out->column_count == 0) {
+        return dr_fail(err, DR_NOT_FOUND, "there is no table %s", out->quoted);
     }
-    if (rc == DR_OK) {
-        rc = make_lists(out, err);
+    DR_TRY(make_lists(out, err));
+    if (out->key_count == 0) {
+        return dr_fail(err, DR_REFUSED, "%s has no primary key of at most %d columns", out->quoted,
+                       SQL_SHARD_KEYS_MAX);
     }
-    if (rc == DR_OK && out->key_count == 0) {
-        rc = dr_fail(err, DR_REFUSED, "%s has no primary key of at most %d columns", out->quoted,
-                     SQL_SHARD_KEYS_MAX);
-    }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- texts ---- */

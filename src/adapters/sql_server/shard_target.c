@@ -26,19 +26,16 @@ static enum dr_code begin_target(struct sql_shard_move *m, struct sql_store *to,
     bool is_other = m->operation != NULL && strcmp(t.operation, m->operation) != 0;
     /* A copy could overwrite newer rows, so it never goes to a shard that takes writes. */
     if (is_other) {
-        rc = sql_shard_trigger_look(to, m->id->name, SQL_SHARD_FENCE, &is_fenced, &is_some, err);
+        DR_TRY(sql_shard_trigger_look(to, m->id->name, SQL_SHARD_FENCE, &is_fenced, &is_some, err));
     }
-    if (rc == DR_OK && is_other && !is_fenced) {
+    if (is_other && !is_fenced) {
         return dr_fail(err, DR_REFUSED,
                        "target %s was made by operation %s, not by this one: its rows are in use",
                        t.quoted, t.operation);
     }
-    if (rc == DR_OK && strcmp(t.made_of, m->shard.made_of) != 0) {
+    if (strcmp(t.made_of, m->shard.made_of) != 0) {
         return dr_fail(err, DR_CONFLICT, "target %s is made of other columns than the source",
                        t.quoted);
-    }
-    if (rc != DR_OK) {
-        return rc;
     }
     return to->is_pg ? sql_shard_number(to->db, &unused, err,
                                         "SELECT 1 FROM (SELECT set_config('drover.pass', "
@@ -49,11 +46,10 @@ static enum dr_code begin_target(struct sql_shard_move *m, struct sql_store *to,
 
 static enum dr_code begin_targets(struct sql_shard_move *m, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < m->target_count; i++) {
-        rc = begin_target(m, m->target[i], err);
+    for (uint32_t i = 0; i < m->target_count; i++) {
+        DR_TRY(begin_target(m, m->target[i], err));
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code sql_shard_move_begin(struct sql_shard_move *m, void *source, void *const *target,
@@ -69,14 +65,12 @@ enum dr_code sql_shard_move_begin(struct sql_shard_move *m, void *source, void *
     for (uint32_t i = 0; i < target_count; i++) {
         m->target[i] = target[i];
     }
-    enum dr_code rc = m->arena == NULL ? dr_fail_nomem(err) : DR_OK;
-    if (rc == DR_OK) {
-        rc = sql_shard_need(m->source, id, SQL_SHARD, false, m->arena, &m->shard, err);
+    if (m->arena == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        rc = sql_shard_table_load(m->source, id->name, m->arena, &m->table, err);
-    }
-    return rc == DR_OK ? begin_targets(m, err) : rc;
+    DR_TRY(sql_shard_need(m->source, id, SQL_SHARD, false, m->arena, &m->shard, err));
+    DR_TRY(sql_shard_table_load(m->source, id->name, m->arena, &m->table, err));
+    return begin_targets(m, err);
 }
 
 enum dr_code sql_shard_move_again(struct sql_shard_move *m, struct dr_err *err)
@@ -90,11 +84,10 @@ enum dr_code sql_shard_move_again(struct sql_shard_move *m, struct dr_err *err)
 
 enum dr_code sql_shard_move_commit(struct sql_shard_move *m, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < m->target_count; i++) {
-        rc = dr_sqldb_commit(m->target[i]->db, err);
+    for (uint32_t i = 0; i < m->target_count; i++) {
+        DR_TRY(dr_sqldb_commit(m->target[i]->db, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 void sql_shard_move_end(struct sql_shard_move *m)
@@ -133,39 +126,39 @@ enum dr_code sql_shard_pipe(struct sql_shard_move *m, const char *select, const 
 
 static enum dr_code sync_sequences(struct sql_shard_move *m, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < m->table.column_count; i++) {
+    for (uint32_t i = 0; i < m->table.column_count; i++) {
         const struct sql_shard_column *c = &m->table.column[i];
         char *last = NULL;
         if (c->sequence == NULL) {
             continue;
         }
-        rc = sql_shard_text(m->source->db, m->arena, &last, err,
-                            "SELECT last_value::text FROM %s WHERE is_called", c->sequence);
-        for (uint32_t k = 0; rc == DR_OK && last != NULL && k < m->target_count; k++) {
+        DR_TRY(sql_shard_text(m->source->db, m->arena, &last, err,
+                              "SELECT last_value::text FROM %s WHERE is_called", c->sequence));
+        for (uint32_t k = 0; last != NULL && k < m->target_count; k++) {
             int64_t unused = 0;
             const struct sql_store *to = m->target[k];
             char *place = sql_shard_place(to, m->arena, "", m->id->name);
             char *table = place == NULL ? NULL : sql_shard_literal(to, m->arena, place);
             char *column = sql_shard_literal(to, m->arena, c->name);
             char *sequence = NULL;
-            rc = table == NULL || column == NULL
-                     ? dr_fail_nomem(err)
-                     : sql_shard_text(to->db, m->arena, &sequence, err,
-                                      "SELECT pg_catalog.pg_get_serial_sequence(%s, %s)", table,
-                                      column);
-            if (rc == DR_OK && sequence != NULL) {
-                rc = sql_shard_number(
+            if (table == NULL || column == NULL) {
+                return dr_fail_nomem(err);
+            }
+            DR_TRY(sql_shard_text(to->db, m->arena, &sequence, err,
+                                  "SELECT pg_catalog.pg_get_serial_sequence(%s, %s)", table,
+                                  column));
+            if (sequence != NULL) {
+                DR_TRY(sql_shard_number(
                     to->db, &unused, err,
                     "SELECT pg_catalog.setval(p.seqrelid::regclass, %s) FROM "
                     "pg_catalog.pg_sequence p, %s q WHERE p.seqrelid = '%s'::regclass "
                     "AND CASE WHEN p.seqincrement > 0 THEN q.last_value < %s ELSE "
                     "q.last_value > %s END",
-                    last, sequence, sequence, last, last);
+                    last, sequence, sequence, last, last));
             }
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 #define COUNTER                                                                                    \
@@ -177,24 +170,26 @@ static enum dr_code sync_counters(struct sql_shard_move *m, struct dr_err *err)
 {
     int64_t next = 0;
     const char *schema = sql_shard_literal(m->source, m->arena, m->source->info->schema);
-    enum dr_code rc =
-        schema == NULL ? dr_fail_nomem(err)
-                       : sql_shard_number(m->source->db, &next, err, COUNTER, schema, m->id->name);
-    for (uint32_t i = 0; rc == DR_OK && next > 1 && i < m->target_count; i++) {
+    if (schema == NULL) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(sql_shard_number(m->source->db, &next, err, COUNTER, schema, m->id->name));
+    for (uint32_t i = 0; next > 1 && i < m->target_count; i++) {
         struct sql_store *to = m->target[i];
         int64_t there = 0;
         const char *place = sql_shard_place(to, m->arena, "", m->id->name);
         schema = sql_shard_literal(to, m->arena, to->info->schema);
-        rc = place == NULL || schema == NULL
-                 ? dr_fail_nomem(err)
-                 : sql_shard_number(to->db, &there, err, COUNTER, schema, m->id->name);
-        if (rc == DR_OK && there < next) {
-            rc = sql_shard_exec_within(to, sql_shard_lock_ms(m->id), err,
-                                       "ALTER TABLE %s AUTO_INCREMENT = %lld", place,
-                                       (long long)next);
+        if (place == NULL || schema == NULL) {
+            return dr_fail_nomem(err);
+        }
+        DR_TRY(sql_shard_number(to->db, &there, err, COUNTER, schema, m->id->name));
+        if (there < next) {
+            DR_TRY(sql_shard_exec_within(to, sql_shard_lock_ms(m->id), err,
+                                         "ALTER TABLE %s AUTO_INCREMENT = %lld", place,
+                                         (long long)next));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code sql_shard_sync_numbers(struct sql_shard_move *m, struct dr_err *err)
@@ -221,56 +216,44 @@ enum dr_code sql_shard_stage_make(struct sql_shard_move *m, struct sql_store *to
 static enum dr_code clear_unique(struct sql_shard_move *m, struct sql_store *to, const char *place,
                                  const struct sql_shard_unique *u, struct dr_err *err)
 {
-    struct dr_str join;
+    DR_AUTO(str) struct dr_str join = {0};
     const char *where = u->where == NULL ? "true" : u->where;
-    dr_str_init(&join);
     for (uint32_t i = 1; i <= u->count; i++) {
         dr_str_addf(&join, "%sa.drover_e%u = b.drover_e%u", i > 1 ? " AND " : "", i, i);
     }
-    enum dr_code rc =
-        join.is_short
-            ? dr_fail_nomem(err)
-            : sql_shard_exec(
-                  to->db, NULL, err,
-                  "DELETE FROM %s WHERE (%s) IN (SELECT %s FROM (SELECT %s, %s FROM %s WHERE "
-                  "%s) a JOIN (SELECT %s FROM pg_temp.\"" SQL_SHARD_ROWS "%s\" WHERE %s) b ON %s)",
-                  place, m->table.keys, m->table.keys, m->table.keys, u->expressions, place, where,
-                  u->expressions, m->id->name, where, join.data);
-    dr_str_fini(&join);
-    return rc;
+    if (join.is_short) {
+        return dr_fail_nomem(err);
+    }
+    return sql_shard_exec(
+        to->db, NULL, err,
+        "DELETE FROM %s WHERE (%s) IN (SELECT %s FROM (SELECT %s, %s FROM %s WHERE "
+        "%s) a JOIN (SELECT %s FROM pg_temp.\"" SQL_SHARD_ROWS "%s\" WHERE %s) b ON %s)",
+        place, m->table.keys, m->table.keys, m->table.keys, u->expressions, place, where,
+        u->expressions, m->id->name, where, join.data);
 }
 
 enum dr_code sql_shard_stage_apply(struct sql_shard_move *m, struct sql_store *to, bool is_own_keys,
                                    struct dr_err *err)
 {
-    struct dr_str join;
+    DR_AUTO(str) struct dr_str join = {0};
     char *place = sql_shard_place(to, m->arena, "", m->id->name);
-    dr_str_init(&join);
     sql_shard_add_join(&join, &m->table, "t", "k");
-    enum dr_code rc = place == NULL || join.is_short ? dr_fail_nomem(err) : DR_OK;
+    if (place == NULL || join.is_short) {
+        return dr_fail_nomem(err);
+    }
     /* Without its size the planner would read the whole target for each handful of rows. */
-    if (rc == DR_OK) {
-        rc = sql_shard_exec(to->db, NULL, err, "ANALYZE pg_temp.\"" SQL_SHARD_ROWS "%s\"",
-                            m->id->name);
+    DR_TRY(
+        sql_shard_exec(to->db, NULL, err, "ANALYZE pg_temp.\"" SQL_SHARD_ROWS "%s\"", m->id->name));
+    DR_TRY(sql_shard_exec(to->db, NULL, err, "DELETE FROM %s t USING pg_temp.\"%s%s\" k WHERE %s",
+                          place, is_own_keys ? SQL_SHARD_ROWS : SQL_SHARD_KEYS, m->id->name,
+                          join.data));
+    for (uint32_t i = 0; i < m->table.unique_count; i++) {
+        DR_TRY(clear_unique(m, to, place, &m->table.unique[i], err));
     }
-    if (rc == DR_OK) {
-        rc = sql_shard_exec(to->db, NULL, err, "DELETE FROM %s t USING pg_temp.\"%s%s\" k WHERE %s",
-                            place, is_own_keys ? SQL_SHARD_ROWS : SQL_SHARD_KEYS, m->id->name,
-                            join.data);
-    }
-    for (uint32_t i = 0; rc == DR_OK && i < m->table.unique_count; i++) {
-        rc = clear_unique(m, to, place, &m->table.unique[i], err);
-    }
-    if (rc == DR_OK) {
-        rc = sql_shard_exec(to->db, NULL, err,
-                            "INSERT INTO %s (%s) OVERRIDING SYSTEM VALUE SELECT %s FROM "
-                            "pg_temp.\"" SQL_SHARD_ROWS "%s\"",
-                            place, m->table.columns, m->table.columns, m->id->name);
-    }
-    if (rc == DR_OK) {
-        rc = sql_shard_exec(to->db, NULL, err, "DROP TABLE pg_temp.\"" SQL_SHARD_ROWS "%s\"",
-                            m->id->name);
-    }
-    dr_str_fini(&join);
-    return rc;
+    DR_TRY(sql_shard_exec(to->db, NULL, err,
+                          "INSERT INTO %s (%s) OVERRIDING SYSTEM VALUE SELECT %s FROM "
+                          "pg_temp.\"" SQL_SHARD_ROWS "%s\"",
+                          place, m->table.columns, m->table.columns, m->id->name));
+    return sql_shard_exec(to->db, NULL, err, "DROP TABLE pg_temp.\"" SQL_SHARD_ROWS "%s\"",
+                          m->id->name);
 }

@@ -13,7 +13,7 @@
 
 static void close_store(void *impl)
 {
-    struct sql_store *s = impl;
+    DR_AUTO(free) struct sql_store *s = impl;
     if (s == NULL) {
         return;
     }
@@ -34,7 +34,6 @@ static void close_store(void *impl)
     sql_store_forget_lists(s);
     dr_sqldb_close(s->db);
     dr_free(s->last_table);
-    dr_free(s);
 }
 
 /* One "name=value" of the URL's query. */
@@ -71,13 +70,12 @@ static enum dr_code read_option(struct sql_store *s, struct dr_url_part option, 
     }
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
         if (dr_url_part_is(name, numbers[i].name)) {
-            char *text = NULL;
-            enum dr_code rc = dr_url_decode(option, &text, err);
-            if (rc == DR_OK && (!dr_parse_u64(text, numbers[i].to) || *numbers[i].to > INT64_MAX)) {
-                rc = dr_fail(err, DR_INPUT, "URL option %s: a number is needed", numbers[i].name);
+            DR_AUTO(free) char *text = NULL;
+            DR_TRY(dr_url_decode(option, &text, err));
+            if (!dr_parse_u64(text, numbers[i].to) || *numbers[i].to > INT64_MAX) {
+                return dr_fail(err, DR_INPUT, "URL option %s: a number is needed", numbers[i].name);
             }
-            dr_free(text);
-            return rc;
+            return DR_OK;
         }
     }
     return dr_fail(err, DR_INPUT,
@@ -90,16 +88,15 @@ static enum dr_code read_option(struct sql_store *s, struct dr_url_part option, 
 static enum dr_code read_options(struct sql_store *s, const char *url, struct dr_err *err)
 {
     struct dr_url_part rest = dr_url_split(url, true).options;
-    enum dr_code rc = DR_OK;
     s->lag_s_max = 10;
     s->history_max = 1000000;
     s->flow_percent_max = 10;
     s->slot_bytes_max = UINT64_C(10) << 30;
     s->horizon_age_max = 10000000;
-    while (rc == DR_OK && rest.len > 0) {
-        rc = read_option(s, dr_url_next(&rest, '&'), err);
+    while (rest.len > 0) {
+        DR_TRY(read_option(s, dr_url_next(&rest, '&'), err));
     }
-    return rc;
+    return DR_OK;
 }
 
 enum { OLDEST_POSTGRES = 120000, OLDEST_MARIADB = 100200, OLDEST_MYSQL = 50700 };
@@ -151,8 +148,8 @@ static enum dr_code identify(void *impl, const char *node, struct dr_store_ident
                              struct dr_err *err)
 {
     struct sql_store *s = impl;
-    const enum dr_code rc = node == NULL ? DR_OK : sql_store_find_node(node, err);
-    return rc == DR_OK ? dr_identity_read_sql(s->db, &s->identity_refusals, out, err) : rc;
+    DR_TRY(node == NULL ? DR_OK : sql_store_find_node(node, err));
+    return dr_identity_read_sql(s->db, &s->identity_refusals, out, err);
 }
 
 static enum dr_code measure(void *impl, struct dr_table_size *size, struct dr_err *err)

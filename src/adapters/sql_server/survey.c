@@ -90,22 +90,22 @@ enum dr_code sql_store_describe(struct sql_store *s, struct sql_store_table *t, 
     warn_of_table(t, warning);
     out->shard_of =
         t->described->shard_of == NULL ? NULL : dr_arena_strdup(a, t->described->shard_of);
-    enum dr_code rc = copy_indexes(t, a, out, err);
-    if (rc == DR_OK) {
-        rc = dr_sql_obstacles(t->described, a, &out->obstacles, err);
-    }
-    if (rc == DR_OK && !t->is_view && !t->is_system) {
+    DR_TRY(copy_indexes(t, a, out, err));
+    DR_TRY(dr_sql_obstacles(t->described, a, &out->obstacles, err));
+    enum dr_code rc = DR_OK;
+    if (!t->is_view && !t->is_system) {
         rc = may_drop ? sql_store_find_drop_refusal(s, t, a, &out->drop_refusal, err) : DR_OK;
         const struct dr_store_command drop = {
             .action = DR_DO_DROP_TABLE, .schema = t->schema, .table = t->name};
         out->drop_text = dr_store_command_text(&drop, a);
         out->schema = dr_arena_strdup(a, t->schema);
         out->table = dr_arena_strdup(a, t->name);
-        if (rc == DR_OK && (out->drop_text == NULL || out->schema == NULL || out->table == NULL)) {
-            rc = dr_fail_nomem(err);
+        DR_TRY(rc);
+        if (out->drop_text == NULL || out->schema == NULL || out->table == NULL) {
+            return dr_fail_nomem(err);
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- counting ---- */
@@ -207,13 +207,10 @@ static enum dr_code count_rows(struct sql_store *s, struct sql_store_table *t, s
     if (missing != NULL && (c->missing_field = dr_arena_strdup(a, missing)) == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc =
-        filter != NULL && missing == NULL ? fit_filter(s, t, filter, a, c, err) : DR_OK;
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(filter != NULL && missing == NULL ? fit_filter(s, t, filter, a, c, err) : DR_OK);
     const struct sql_store_walk w = {.table = t, .filter = c->filter};
-    rc = filter != NULL && missing == NULL ? sql_store_filter_check(t, filter, err) : DR_OK;
+    enum dr_code rc =
+        filter != NULL && missing == NULL ? sql_store_filter_check(t, filter, err) : DR_OK;
     if (rc != DR_OK) {
         c->selected = DR_EXTENT_UNKNOWN;
         return soften(rc, warning, err);
@@ -289,10 +286,11 @@ static enum dr_code list_tables(struct sql_store *s, const char *schema, struct 
                                       : "SELECT TABLE_NAME FROM information_schema.TABLES WHERE "
                                         "TABLE_SCHEMA = ?",
                              &param, 1, take_name, l, err);
-    if (rc == DR_OK && l->count > 1) {
+    DR_TRY(rc);
+    if (l->count > 1) {
         qsort(l->name, l->count, sizeof *l->name, dr_compare_texts);
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Without a filter all rows go, whether they have children or not. */
@@ -320,8 +318,7 @@ static enum dr_code survey_table(struct sql_store *s, const char *name,
                                  struct dr_collection *c, struct dr_err *err)
 {
     struct sql_store_table *t = NULL;
-    struct dr_str warning;
-    dr_str_init(&warning);
+    DR_AUTO(str) struct dr_str warning = {0};
     sql_store_table_forget(s, name);
     enum dr_code rc = sql_store_table_get(s, name, &t, err);
     if (rc == DR_OK) {
@@ -341,7 +338,6 @@ static enum dr_code survey_table(struct sql_store *s, const char *name,
         c->warning = dr_arena_strdup(survey->arena, dr_str_text(&warning));
         rc = warning.is_short || c->warning == NULL ? dr_fail_nomem(err) : DR_OK;
     }
-    dr_str_fini(&warning);
     if (rc != DR_OK) {
         dr_wrap(err, "table %s", name);
     }
@@ -357,15 +353,16 @@ enum dr_code sql_store_survey(void *impl, const char *database, const struct dr_
     static const char *const main_node = "main";
     survey->node = dr_arena_memdup(survey->arena, &main_node, sizeof(const char *));
     survey->node_count = 1;
-    enum dr_code rc = survey->node == NULL ? dr_fail_nomem(err) : list_tables(s, database, &l, err);
-    if (rc == DR_OK) {
-        rc = sql_store_read_vitals(s, &vitals, err);
-    } /* finds the brakes that cannot be read */
-    if (rc == DR_OK) {
-        survey->collection =
-            dr_arena_alloc(survey->arena, (l.count + 1) * sizeof *survey->collection);
-        rc = survey->collection == NULL ? dr_fail_nomem(err) : DR_OK;
+    if (survey->node == NULL) {
+        return dr_fail_nomem(err);
     }
+    DR_TRY(list_tables(s, database, &l, err));
+    DR_TRY(sql_store_read_vitals(s, &vitals, err)); /* finds the brakes that cannot be read */
+    survey->collection = dr_arena_alloc(survey->arena, (l.count + 1) * sizeof *survey->collection);
+    if (survey->collection == NULL) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < l.count; i++) {
         if (survey->only != NULL && strcmp(l.name[i] + strlen(database) + 1, survey->only) != 0) {
             continue;

@@ -98,8 +98,7 @@ static enum dr_code is_whole_partition(struct sql_store *s, const struct sql_sto
     struct sql_store_query q;
     int64_t has_row = 0;
     int64_t has_other = 0;
-    struct dr_str from;
-    dr_str_init(&from);
+    DR_AUTO(str) struct dr_str from = {0};
     if (s->is_pg) {
         dr_str_addf(&from, " FROM %s AS ", dr_json_get_text(partition, "table"));
         dr_sql_quote_name(&from, t->name);
@@ -121,7 +120,6 @@ static enum dr_code is_whole_partition(struct sql_store *s, const struct sql_sto
     }
     *out = has_row != 0 && has_other == 0;
     sql_store_query_fini(&q);
-    dr_str_fini(&from);
     return rc;
 }
 
@@ -311,14 +309,13 @@ static json_t *make_extra(const struct sql_store *s, const struct facts *f,
 
 static enum dr_code read_ends(struct sql_store *s, struct facts *f, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     f->explained = (struct sql_store_explained){.plan = "full table scan", .estimate = -1};
     if (f->walk.ref_count == 0) {
         return DR_OK;
     }
     /* A slice lists its keys, so a batch that continues after one of them is read like the first.
      */
-    rc = f->walk.spec.is_slice ? DR_OK : read_end(s, &f->walk, false, &f->first, err);
+    enum dr_code rc = f->walk.spec.is_slice ? DR_OK : read_end(s, &f->walk, false, &f->first, err);
     if (rc == DR_OK) {
         rc = read_end(s, &f->walk, true, &f->last, err);
     }
@@ -347,7 +344,8 @@ static enum dr_code explain_both(struct sql_store *s, struct facts *f, struct dr
     }
     enum dr_code rc = sql_store_explain(s, &f->walk, NULL, &first, err);
     f->explained = first;
-    if (rc == DR_OK && f->first.count > 0 && f->walk.ref_count > 0) {
+    DR_TRY(rc);
+    if (f->first.count > 0 && f->walk.ref_count > 0) {
         rc = sql_store_explain(s, &f->walk, f->first.value, &f->explained, err);
         f->explained.estimate = first.estimate;
         f->explained.uses_index = f->explained.uses_index && first.uses_index;
@@ -432,10 +430,7 @@ static enum dr_code find_serving(struct sql_store *s, const struct sql_store_wal
              (is_key_given || x->shown.field_count + w->table->key_count > DR_KEY_PARTS_MAX))) {
             continue;
         }
-        enum dr_code rc = sql_store_try_index(s, w, x, &tried, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(sql_store_try_index(s, w, x, &tried, err));
         if (tried.is_narrowed && (tried.cost < least || (tried.cost == least && x == w->index))) {
             least = tried.cost;
             *out = x;
@@ -459,20 +454,18 @@ static enum dr_code change_index(struct sql_store *s, struct facts *f,
     for (uint32_t i = 0; i < x->shown.field_count; i++) {
         f->walk.spec.key[i] = x->shown.field[i];
     }
-    enum dr_code rc = sql_store_walk_by_spec(&f->walk, err); /* as the steps will */
-    if (rc == DR_OK) {
-        rc = read_ends(s, f, err);
-    }
-    return rc == DR_OK ? explain_both(s, f, err) : rc;
+    DR_TRY(sql_store_walk_by_spec(&f->walk, err)); /* as the steps will */
+    DR_TRY(read_ends(s, f, err));
+    return explain_both(s, f, err);
 }
 
 /* Keeps the order of the walk, and takes its keys from an index that gives no such order. */
 static enum dr_code try_listing(struct sql_store *s, struct facts *f, struct dr_err *err)
 {
     const struct sql_store_index *x = NULL;
-    enum dr_code rc = sql_store_find_listing(s, &f->walk, &x, err);
-    if (rc != DR_OK || x == NULL) {
-        return rc;
+    DR_TRY(sql_store_find_listing(s, &f->walk, &x, err));
+    if (x == NULL) {
+        return DR_OK;
     }
     sql_store_walk_listed(&f->walk, x);
     f->serves = true;
@@ -539,18 +532,17 @@ static enum dr_code survey_walk(struct sql_store *s, struct facts *f, struct dr_
     }
     f->serves = serving != NULL;
     bool may_list = !is_key_given || w->is_listed || f->explained.has_other_index;
-    if (rc == DR_OK && f->moment != NULL && !is_key_best && !f->serves && may_list) {
-        rc = try_listing(s, f, err);
+    DR_TRY(rc);
+    if (f->moment != NULL && !is_key_best && !f->serves && may_list) {
+        DR_TRY(try_listing(s, f, err));
     }
-    if (rc == DR_OK) {
-        rc = forbid_sorting(s, f, c->rows_matched, err);
-    }
-    if (rc == DR_OK && !f->explained.uses_index && !f->serves) {
+    DR_TRY(forbid_sorting(s, f, c->rows_matched, err));
+    if (!f->explained.uses_index && !f->serves) {
         sql_store_warn(&f->warning,
                        "the statement does not follow an index: each batch would read or "
                        "sort the whole table");
     }
-    return rc;
+    return DR_OK;
 }
 
 static void hint_at_quotes(enum dr_code rc, const char *where, struct dr_err *err)
@@ -571,14 +563,14 @@ static enum dr_code recall_vitals(struct sql_store *s, struct sql_store_vitals *
         s->blind |= (unsigned)json_integer_value(json_array_get(note, 1));
         return DR_OK;
     }
-    const enum dr_code rc = sql_store_read_vitals(s, out, err);
-    if (rc == DR_OK && notes != NULL) {
+    DR_TRY(sql_store_read_vitals(s, out, err));
+    if (notes != NULL) {
         (void)json_object_set_new(notes, "vitals",
                                   json_pack("[o, i]",
                                             json_stringn_nocheck((const char *)out, sizeof *out),
                                             (int)s->blind));
     }
-    return rc;
+    return DR_OK;
 }
 
 static void warn_of_brake(const struct sql_store *s, const struct sql_store_vitals *vitals,
@@ -600,21 +592,19 @@ static enum dr_code gather(struct sql_store *s, const char *text, struct facts *
     struct sql_store_vitals vitals;
     struct dr_range r = {.node = "main", .access = DR_BY_SCAN, .spec = text};
     struct dr_collection *c = dr_arena_alloc(a, sizeof *c);
-    enum dr_code rc =
-        c == NULL ? dr_fail_nomem(err)
-                  : dr_purge_spec_parse(text, s->info->schema, s->info->dialect, a, &spec, err);
-    if (rc == DR_OK && spec.collection == NULL) {
-        rc = dr_fail(err, DR_INPUT, "the request names no table");
+    if (c == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc != DR_OK) {
-        return rc;
+    DR_TRY(dr_purge_spec_parse(text, s->info->schema, s->info->dialect, a, &spec, err));
+    if (spec.collection == NULL) {
+        return dr_fail(err, DR_INPUT, "the request names no table");
     }
     *c = (struct dr_collection){0};
     r.collection = spec.collection;
     survey->collection = c;
     survey->collection_count = 1;
     sql_store_table_forget(s, r.collection);
-    rc = sql_store_walk_plan(s, &r, a, &f->walk, err);
+    enum dr_code rc = sql_store_walk_plan(s, &r, a, &f->walk, err);
     if (rc == DR_OK) {
         rc = recall_vitals(s, &vitals, err);
     }
@@ -658,21 +648,22 @@ static enum dr_code gather(struct sql_store *s, const char *text, struct facts *
                    "is one step instead of many, without undo");
     }
     sql_store_add_blind(s, &f->warning);
-    if (rc == DR_OK && f->warning.len > 0) {
+    DR_TRY(rc);
+    if (f->warning.len > 0) {
         c->warning = dr_arena_strdup(a, dr_str_text(&f->warning));
-        rc = c->warning == NULL ? dr_fail_nomem(err) : DR_OK;
+        if (c->warning == NULL) {
+            return dr_fail_nomem(err);
+        }
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code add_extra(const struct sql_store *s, const struct facts *f,
                               struct dr_survey *survey, struct dr_err *err)
 {
-    json_t *extra = make_extra(s, f, &survey->collection[0]);
-    char *text = extra == NULL ? NULL : dr_json_text(extra);
+    DR_AUTO(json) json_t *extra = make_extra(s, f, &survey->collection[0]);
+    DR_AUTO(free) char *text = extra == NULL ? NULL : dr_json_text(extra);
     survey->extra = text == NULL ? NULL : dr_arena_strdup(survey->arena, text);
-    dr_free(text);
-    json_decref(extra);
     return survey->extra == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 

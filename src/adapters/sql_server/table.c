@@ -41,14 +41,12 @@ enum dr_code sql_store_epoch_now(struct sql_store *s, const char *collection, ui
 {
     const char *schema = NULL;
     const char *name = NULL;
-    struct dr_arena *a = dr_arena_create(256);
-    enum dr_code rc =
-        a == NULL ? dr_fail_nomem(err) : sql_store_split_name(collection, a, &schema, &name, err);
-    if (rc == DR_OK) {
-        rc = dr_sql_table_epoch(s->db, schema, name, out, err);
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(256);
+    if (a == NULL) {
+        return dr_fail_nomem(err);
     }
-    dr_arena_destroy(a);
-    return rc;
+    DR_TRY(sql_store_split_name(collection, a, &schema, &name, err));
+    return dr_sql_table_epoch(s->db, schema, name, out, err);
 }
 
 /* ---- keeping ---- */
@@ -79,7 +77,7 @@ static enum dr_code load_table(struct sql_store *s, const char *collection,
     uint64_t epoch = 0;
     struct dr_sql_table *described = NULL;
     struct dr_sql_legal legal = {0};
-    struct dr_arena *a = dr_arena_create(256);
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(256);
     enum dr_code rc =
         a == NULL ? dr_fail_nomem(err) : sql_store_split_name(collection, a, &schema, &name, err);
     if (rc == DR_OK) {
@@ -99,7 +97,6 @@ static enum dr_code load_table(struct sql_store *s, const char *collection,
     for (struct sql_store_table *t = *out; t != NULL; t = t->by_enum) {
         t->legal = legal;
     }
-    dr_arena_destroy(a);
     return rc;
 }
 
@@ -119,10 +116,7 @@ enum dr_code sql_store_table_get(struct sql_store *s, const char *collection,
             s->table[i] = NULL;
         }
     }
-    enum dr_code rc = load_table(s, collection, &t, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(load_table(s, collection, &t, err));
     t->loaded_at = dr_mono_now();
     sql_store_table_destroy(s->table[s->table_next]);
     s->table[s->table_next] = t;

@@ -159,8 +159,9 @@ static enum dr_code delete_windows(struct taking *x, struct dr_err *err)
     dr_mono_ms started = dr_mono_now();
     uint64_t keys = 0;
     bool is_pg = x->change.store->is_pg;
-    enum dr_code rc =
-        is_pg ? sql_store_limit_lock_waits(x->change.store, err) : hold_definition(&x->change, err);
+    DR_TRY(is_pg ? sql_store_limit_lock_waits(x->change.store, err)
+                 : hold_definition(&x->change, err));
+    enum dr_code rc = DR_OK;
     for (int i = 0; rc == DR_OK && i < WINDOWS_MAX && x->at < x->last; i++) {
         uint64_t width = x->rows_max - x->rows;
         if (!x->change.has_values && x->rows == 0 && keys + FIRST_WINDOW < width) {
@@ -182,10 +183,11 @@ static enum dr_code delete_windows(struct taking *x, struct dr_err *err)
             break;
         }
     }
-    if (rc == DR_OK && x->rows == 0) {
+    DR_TRY(rc);
+    if (x->rows == 0) {
         return DR_STOPPED;
     }
-    return rc == DR_OK && is_pg ? sql_store_check_epoch(&x->change, err) : rc;
+    return is_pg ? sql_store_check_epoch(&x->change, err) : DR_OK;
 }
 
 static enum dr_code hand_over(struct taking *x, struct dr_err *err)
@@ -205,21 +207,17 @@ static enum dr_code hand_over(struct taking *x, struct dr_err *err)
         rc = sql_store_set_schema(c->store, c->table, batch, err);
     }
     x->take->count = x->rows;
-    if (rc == DR_OK) {
-        rc = dr_fault_pass("store.sql.take.deleted", err);
-    }
-    return rc == DR_OK ? x->take->before_commit(x->take->arg, err) : rc;
+    DR_TRY(rc);
+    DR_TRY(dr_fault_pass("store.sql.take.deleted", err));
+    return x->take->before_commit(x->take->arg, err);
 }
 
 static enum dr_code take_batch(struct taking *x, struct dr_err *err)
 {
     struct sql_store_change *c = &x->change;
-    enum dr_code rc = dr_sqldb_begin(c->store->db, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_sqldb_begin(c->store->db, err));
     sql_store_remember_table(c->store, c->range->collection);
-    rc = delete_windows(x, err);
+    enum dr_code rc = delete_windows(x, err);
     if (rc == DR_OK) {
         return sql_store_end_change(c, hand_over(x, err), "store.sql.erase.committed", err);
     }

@@ -191,57 +191,46 @@ enum dr_code sql_store_walk_plan(struct sql_store *s, const struct dr_range *r, 
                                  struct sql_store_walk *out, struct dr_err *err)
 {
     *out = (struct sql_store_walk){.filter = r->filter, .allows_misfits = r->allows_misfits};
-    enum dr_code rc = sql_store_table_get(s, r->collection, &out->table, err);
-    if (rc == DR_OK) {
-        rc = dr_purge_spec_parse(r->spec, s->info->schema, s->info->dialect, a, &out->spec, err);
-    }
-    if (rc == DR_OK && out->table->by_enum != NULL && !out->spec.allow_no_key) {
+    DR_TRY(sql_store_table_get(s, r->collection, &out->table, err));
+    DR_TRY(dr_purge_spec_parse(r->spec, s->info->schema, s->info->dialect, a, &out->spec, err));
+    if (out->table->by_enum != NULL && !out->spec.allow_no_key) {
         out->table = out->table->by_enum;
     }
-    if (rc == DR_OK) {
-        rc = sql_store_table_usable(out->table, out->spec.allow_no_key, err);
-    }
-    if (rc == DR_OK) {
-        rc = sql_store_guard_legal(s, out, r->mask != NULL, err);
-    }
-    if (rc == DR_OK) {
-        rc = sql_store_filter_check(out->table, r->filter, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(sql_store_table_usable(out->table, out->spec.allow_no_key, err));
+    DR_TRY(sql_store_guard_legal(s, out, r->mask != NULL, err));
+    DR_TRY(sql_store_filter_check(out->table, r->filter, err));
     sql_store_plan_references(out);
     switch (r->access) {
     case DR_BY_INDEX:
-        rc = out->table->key_count == 0
-                 ? dr_fail(err, DR_UNSUPPORTED, "table %s: walking an index needs a unique key",
-                           r->collection)
-                 : plan_index(out, r->index, err);
+        if (out->table->key_count == 0) {
+            return dr_fail(err, DR_UNSUPPORTED, "table %s: walking an index needs a unique key",
+                           r->collection);
+        }
+        DR_TRY(plan_index(out, r->index, err));
         break;
     case DR_BY_SCAN:
-        rc = sql_store_walk_by_spec(out, err);
+        DR_TRY(sql_store_walk_by_spec(out, err));
         break;
     case DR_BY_SHARD_RANGE:
     case DR_BY_SHARD_HASHED:
     case DR_BY_KEYS:
-        rc = dr_fail(err, DR_UNSUPPORTED, "%s: an SQL server has no shards and no generated keys",
-                     r->collection);
-        break;
+        return dr_fail(err, DR_UNSUPPORTED, "%s: an SQL server has no shards and no generated keys",
+                       r->collection);
     }
-    return rc == DR_OK ? check_last(out, err) : rc;
+    return check_last(out, err);
 }
 
 enum dr_code sql_store_walk_plan_current(struct sql_store *s, const struct dr_range *r,
                                          struct dr_arena *a, struct sql_store_walk *out,
                                          struct dr_err *err)
 {
-    enum dr_code rc = sql_store_walk_plan(s, r, a, out, err);
-    if (rc == DR_OK && out->table->epoch != r->epoch) {
+    DR_TRY(sql_store_walk_plan(s, r, a, out, err));
+    if (out->table->epoch != r->epoch) {
         /* Either the plan or the cached description is out of date. */
         sql_store_table_forget(s, r->collection);
-        rc = sql_store_walk_plan(s, r, a, out, err);
+        DR_TRY(sql_store_walk_plan(s, r, a, out, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- conditions ---- */
@@ -411,7 +400,7 @@ enum dr_code sql_store_count(void *impl, const struct dr_range *r, uint64_t *out
     int64_t rows = 0;
     *out = 0;
     sql_store_query_init(&q, s);
-    struct dr_arena *a = dr_arena_create(SCAN_BLOCK_BYTES);
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(SCAN_BLOCK_BYTES);
     enum dr_code rc = a == NULL ? dr_fail_nomem(err) : sql_store_find_node(r->node, err);
     if (rc == DR_OK) {
         rc = sql_store_walk_plan(s, r, a, &w, err);
@@ -432,7 +421,6 @@ enum dr_code sql_store_count(void *impl, const struct dr_range *r, uint64_t *out
         *out = rows < 0 ? 0 : (uint64_t)rows;
     }
     sql_store_query_fini(&q);
-    dr_arena_destroy(a);
     return rc;
 }
 
@@ -732,30 +720,22 @@ static enum dr_code check_empty(struct scan *c, bool *is_empty_out, struct dr_er
 static enum dr_code scan_once(struct scan *c, const struct dr_cursor *from, struct dr_err *err)
 {
     bool is_end = false;
-    enum dr_code rc = sql_store_walk_plan_current(c->store, c->range, c->arena, &c->walk, err);
-    if (rc == DR_OK) {
-        rc = prepare_scan(c, from, err);
-    }
-    if (rc == DR_OK && c->at_count == 0 && c->walk.table->was_walked && c->walk.is_by_key &&
+    DR_TRY(sql_store_walk_plan_current(c->store, c->range, c->arena, &c->walk, err));
+    DR_TRY(prepare_scan(c, from, err));
+    if (c->at_count == 0 && c->walk.table->was_walked && c->walk.is_by_key &&
         !c->walk.checks_references) {
-        rc = check_empty(c, &is_end, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
+        DR_TRY(check_empty(c, &is_end, err));
     }
     struct dr_batch *b = c->batch;
     const struct dr_key_walk listed = {fill_list, read_listed, c, c->walk.ref_count, &c->at_text};
     if (is_end) {
         b->is_end = true;
     } else if (c->walk.table->key_count == 0) {
-        rc = sql_store_keyless_scan(c->store, c->range, &c->walk, c->budget, from, b, err);
+        DR_TRY(sql_store_keyless_scan(c->store, c->range, &c->walk, c->budget, from, b, err));
     } else if (c->walk.is_listed) {
-        rc = dr_key_list_scan(&c->store->keys, &listed, c->range, c->budget, from, b, err);
+        DR_TRY(dr_key_list_scan(&c->store->keys, &listed, c->range, c->budget, from, b, err));
     } else {
-        rc = scan_ranges(c, from, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
+        DR_TRY(scan_ranges(c, from, err));
     }
     c->walk.table->was_walked = b->is_end;
     b->is_layered = c->walk.is_tree;

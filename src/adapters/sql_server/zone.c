@@ -97,7 +97,7 @@ enum dr_code sql_store_run_in_zone(struct sql_store *s, const struct sql_store_q
                                    struct dr_err *err)
 {
     char enter[SETTING_BYTES];
-    struct dr_str sql;
+    DR_AUTO(str) struct dr_str sql = {0};
     struct dr_sqldb_setting setting = {
         .enter = enter, .leave = s->is_pg ? "SET TimeZone = 'UTC'" : "SET time_zone = '+00:00'"};
     const char *zone = q->zone == NULL ? "UTC" : q->zone;
@@ -108,17 +108,16 @@ enum dr_code sql_store_run_in_zone(struct sql_store *s, const struct sql_store_q
         (void)snprintf(enter, sizeof enter, "SET %s = '%s'", s->is_pg ? "TimeZone" : "time_zone",
                        zone);
     }
-    dr_str_init(&sql);
     if (s->is_pg && q->zone != NULL && q->returns_columns) {
         add_printed_in_utc(&sql, dr_str_text(&q->text));
     } else {
         dr_str_add(&sql, dr_str_text(&q->text));
     }
-    enum dr_code rc = sql.is_short ? dr_fail_nomem(err)
-                                   : dr_sqldb_run_with(s->db, &setting, sql.data, q->bind,
-                                                       q->bind_count, affected, row, arg, err);
-    dr_str_fini(&sql);
-    return rc;
+    if (sql.is_short) {
+        return dr_fail_nomem(err);
+    }
+    return dr_sqldb_run_with(s->db, &setting, sql.data, q->bind, q->bind_count, affected, row, arg,
+                             err);
 }
 
 /* ---- the moment of a survey ---- */
@@ -130,10 +129,7 @@ enum dr_code sql_store_fix_moment(struct sql_store *s, struct sql_store_walk *w,
                               .from = w->table->from,
                               .written = w->spec.written,
                               .named_zone = w->spec.named_zone};
-    enum dr_code rc = dr_sql_moment_fix(&m, a, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_sql_moment_fix(&m, a, err));
     w->spec.zone = dr_purge_zone(m.clock.zone);
     w->spec.must_not_sort = false;
     w->spec.last_row.parts = 0;
@@ -142,11 +138,10 @@ enum dr_code sql_store_fix_moment(struct sql_store *s, struct sql_store_walk *w,
     if (m.warning != NULL) {
         dr_json_put(moment_out, "warning", json_string(m.warning));
     }
-    rc = *moment_out == NULL
-             ? dr_fail_nomem(err)
-             : dr_sql_clock_narrow(*moment_out, w->spec.age_where, a, &w->spec.where, err);
-    if (rc == DR_OK) {
-        rc = dr_sql_sight_note(s->db, w->table->described, m.translated, *moment_out, err);
+    if (*moment_out == NULL) {
+        return dr_fail_nomem(err);
     }
-    return rc == DR_OK ? dr_purge_spec_narrow(&w->spec, a, err) : rc;
+    DR_TRY(dr_sql_clock_narrow(*moment_out, w->spec.age_where, a, &w->spec.where, err));
+    DR_TRY(dr_sql_sight_note(s->db, w->table->described, m.translated, *moment_out, err));
+    return dr_purge_spec_narrow(&w->spec, a, err);
 }

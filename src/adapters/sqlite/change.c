@@ -55,13 +55,8 @@ static void fini_change(struct change *c)
 static enum dr_code load_change(struct change *c, struct dr_err *err)
 {
     const char *name = NULL;
-    enum dr_code rc = sqlite_table_name(c->store, c->range->collection, &name, err);
-    if (rc == DR_OK) {
-        rc = sqlite_table_usable(c->node, name, &c->table, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(sqlite_table_name(c->store, c->range->collection, &name, err));
+    DR_TRY(sqlite_table_usable(c->node, name, &c->table, err));
     const struct sqlite_open_table *t = c->table;
     c->id = dr_arena_alloc(c->arena, t->id_count * sizeof *c->id);
     c->value = dr_arena_alloc(c->arena, t->column_count * sizeof *c->value);
@@ -155,18 +150,16 @@ static enum dr_code delete_one(struct change *c, sqlite3_stmt *st, struct dr_err
         rc = dr_sql_step(&c->node->sql, st, &is_row, err);
     }
     (void)sqlite3_reset(st);
-    if (rc == DR_OK) {
-        bool is_gone = sqlite3_changes(c->node->sql.db) > 0;
-        if (!is_gone && dr_sql_table_fires(c->table->described, DR_SQL_ON_DELETE)) {
-            return dr_fail(
-                err, DR_REFUSED,
-                "%s: a trigger kept a row from being deleted, so the batch was rolled back",
-                c->table->name);
-        }
-        c->tally->erased += is_gone;
-        c->tally->absent += !is_gone;
+    DR_TRY(rc);
+    bool is_gone = sqlite3_changes(c->node->sql.db) > 0;
+    if (!is_gone && dr_sql_table_fires(c->table->described, DR_SQL_ON_DELETE)) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s: a trigger kept a row from being deleted, so the batch was rolled back",
+                       c->table->name);
     }
-    return rc;
+    c->tally->erased += is_gone;
+    c->tally->absent += !is_gone;
+    return DR_OK;
 }
 
 static enum dr_code prepare_delete(struct change *c, sqlite3_stmt **out, struct dr_err *err)
@@ -187,13 +180,11 @@ static enum dr_code find_unreferenced(struct change *c, bool **out, struct dr_er
 {
     enum { VALUES_MAX = 10000 };
     struct dr_purge_spec spec;
-    enum dr_code rc = sqlite_spec_parse(c->range->spec, c->arena, &spec, err);
+    DR_TRY(sqlite_spec_parse(c->range->spec, c->arena, &spec, err));
     struct sqlite_walk w = {.table = c->table, .where = spec.where};
-    if (rc == DR_OK) {
-        rc = sqlite_plan_references(&w, c->range->filter != NULL, c->arena, err);
-    }
-    if (rc != DR_OK || w.references.none == NULL) {
-        return rc;
+    DR_TRY(sqlite_plan_references(&w, c->range->filter != NULL, c->arena, err));
+    if (w.references.none == NULL) {
+        return DR_OK;
     }
     uint64_t each = VALUES_MAX / c->table->id_count;
     struct dr_value *id = dr_arena_alloc(c->arena, VALUES_MAX * sizeof *id);
@@ -201,14 +192,14 @@ static enum dr_code find_unreferenced(struct change *c, bool **out, struct dr_er
     if (id == NULL || *out == NULL) {
         return dr_fail_nomem(err);
     }
-    for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
+    for (uint64_t i = 0; i < c->batch->count; i++) {
         uint64_t at = i % each;
-        rc = sqlite_key_decode(c->table, &c->batch->item[i], &id[at * c->table->id_count], err);
-        if (rc == DR_OK && (at + 1 == each || i + 1 == c->batch->count)) {
-            rc = sqlite_find_unreferenced(c->node, &w, id, at + 1, *out + (i - at), err);
+        DR_TRY(sqlite_key_decode(c->table, &c->batch->item[i], &id[at * c->table->id_count], err));
+        if (at + 1 == each || i + 1 == c->batch->count) {
+            DR_TRY(sqlite_find_unreferenced(c->node, &w, id, at + 1, *out + (i - at), err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code erase_carefully(struct change *c, struct dr_err *err)
@@ -276,10 +267,7 @@ static enum dr_code read_rowids(struct change *c, int64_t **out, bool *is_unique
         return dr_fail_nomem(err);
     }
     for (uint64_t i = 0; i < count; i++) {
-        enum dr_code rc = sqlite_key_decode(c->table, &c->batch->item[i], c->id, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(sqlite_key_decode(c->table, &c->batch->item[i], c->id, err));
         rowid[i] = c->id[0].i;
         is_sorted = is_sorted && (i == 0 || rowid[i - 1] < rowid[i]);
     }
@@ -334,13 +322,12 @@ static enum dr_code delete_run(struct change *c, sqlite3_stmt *st, int64_t first
     (void)sqlite3_bind_int64(st, 2, last);
     enum dr_code rc = dr_sql_step(&c->node->sql, st, &is_row, err);
     (void)sqlite3_reset(st);
-    if (rc == DR_OK) {
-        uint64_t gone = (uint64_t)sqlite3_changes(c->node->sql.db);
-        assert(gone <= rows);
-        c->tally->erased += gone;
-        c->tally->absent += rows - gone;
-    }
-    return rc;
+    DR_TRY(rc);
+    uint64_t gone = (uint64_t)sqlite3_changes(c->node->sql.db);
+    assert(gone <= rows);
+    c->tally->erased += gone;
+    c->tally->absent += rows - gone;
+    return DR_OK;
 }
 
 /* Rows of a rowid table in an unchanged file. A run of consecutive rowids holds nothing but items
@@ -416,55 +403,37 @@ static enum dr_code erase_unchanged(struct change *c, struct dr_err *err)
 static enum dr_code check_epoch(const struct change *c, struct dr_err *err)
 {
     uint64_t epoch = 0;
-    enum dr_code rc = sqlite_epoch(c->store, c->range->collection, &epoch, err);
-    if (rc == DR_OK && epoch != c->range->epoch) {
+    DR_TRY(sqlite_epoch(c->store, c->range->collection, &epoch, err));
+    if (epoch != c->range->epoch) {
         return dr_fail(err, DR_STALE,
                        "%s: its layout has epoch %" PRIu64 " now, the plan was made for %" PRIu64
                        "; nothing was erased",
                        c->range->collection, epoch, c->range->epoch);
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Inside the transaction. */
 static enum dr_code run_erase(struct change *c, struct dr_err *err)
 {
     uint64_t mark = 0;
-    enum dr_code rc = dr_fault_pass("store.sqlite.erase.begun", err);
-    if (rc == DR_OK) {
-        rc = check_epoch(c, err);
-    }
-    if (rc == DR_OK) {
-        rc = load_change(c, err);
-    }
-    if (rc == DR_OK) {
-        rc = refuse_triggers(c, err);
-    }
-    if (rc == DR_OK) {
-        rc = sqlite_begin_watch(c->node, c->table, c->range->mask != NULL, err);
-    }
-    if (rc == DR_OK) {
-        rc = sqlite_node_mark(c->node, c->table->name, &mark, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_fault_pass("store.sqlite.erase.begun", err));
+    DR_TRY(check_epoch(c, err));
+    DR_TRY(load_change(c, err));
+    DR_TRY(refuse_triggers(c, err));
+    DR_TRY(sqlite_begin_watch(c->node, c->table, c->range->mask != NULL, err));
+    DR_TRY(sqlite_node_mark(c->node, c->table->name, &mark, err));
     c->node->writes++;
     bool is_unchanged = c->batch->read_mark != 0 && c->batch->read_mark == mark;
-    rc = is_unchanged ? erase_unchanged(c, err) : erase_carefully(c, err);
-    if (rc == DR_OK) {
-        rc = dr_sqldb_watch(c->node->db, true, err);
+    DR_TRY(is_unchanged ? erase_unchanged(c, err) : erase_carefully(c, err));
+    DR_TRY(dr_sqldb_watch(c->node->db, true, err));
+    if (c->range->before_partial_commit != NULL) {
+        DR_TRY(c->range->before_partial_commit(c->range->arg, err));
     }
-    if (rc == DR_OK && c->range->before_partial_commit != NULL) {
-        rc = c->range->before_partial_commit(c->range->arg, err);
+    if (c->range->before_commit != NULL) {
+        DR_TRY(c->range->before_commit(c->range->arg, err));
     }
-    if (rc == DR_OK && c->range->before_commit != NULL) {
-        rc = c->range->before_commit(c->range->arg, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_fault_pass("store.sqlite.erase.deleted", err);
-    }
-    return rc;
+    return dr_fault_pass("store.sqlite.erase.deleted", err);
 }
 
 /* Commits if `rc` is DR_OK, and rolls back otherwise. */
@@ -530,24 +499,18 @@ enum dr_code sqlite_delete_for_rehearsal(struct sqlite_store *s, const struct dr
 
 static enum dr_code run_probe(struct change *c, struct dr_err *err)
 {
-    enum dr_code rc = load_change(c, err);
-    if (rc == DR_OK) {
-        rc = plan_selection(c, err);
-    }
-    for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
+    DR_TRY(load_change(c, err));
+    DR_TRY(plan_selection(c, err));
+    for (uint64_t i = 0; i < c->batch->count; i++) {
         enum row_state state = ROW_ABSENT;
-        rc = sqlite_key_decode(c->table, &c->batch->item[i], c->id, err);
-        if (rc == DR_OK) {
-            rc = look_at_row(c, &c->batch->item[i], &state, err);
-        }
-        if (rc == DR_OK) {
-            c->batch->item[i].has_stayed = state != ROW_ABSENT;
-            c->tally->same += state == ROW_SAME;
-            c->tally->changed += state == ROW_CHANGED;
-            c->tally->absent += state == ROW_ABSENT;
-        }
+        DR_TRY(sqlite_key_decode(c->table, &c->batch->item[i], c->id, err));
+        DR_TRY(look_at_row(c, &c->batch->item[i], &state, err));
+        c->batch->item[i].has_stayed = state != ROW_ABSENT;
+        c->tally->same += state == ROW_SAME;
+        c->tally->changed += state == ROW_CHANGED;
+        c->tally->absent += state == ROW_ABSENT;
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code sqlite_probe(void *impl, const struct dr_range *r, const struct dr_batch *batch,

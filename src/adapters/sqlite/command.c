@@ -59,9 +59,9 @@ static enum dr_code rename_table(struct sqlite_node *n, const struct dr_store_co
                                  bool has_old, struct dr_err *err)
 {
     bool has_new = false;
-    enum dr_code rc = look_up(n, "table", c->to, NULL, &has_new, err);
-    if (rc != DR_OK || (!has_old && has_new)) {
-        return rc;
+    DR_TRY(look_up(n, "table", c->to, NULL, &has_new, err));
+    if (!has_old && has_new) {
+        return DR_OK;
     }
     if (!has_old) {
         return dr_fail(err, DR_NOT_FOUND, "there is no table \"%s\"", c->table);
@@ -112,12 +112,12 @@ static enum dr_code run_one(struct sqlite_node *n, const struct dr_store_command
     bool is_create = c->action == DR_DO_CREATE_TABLE || c->action == DR_DO_CREATE_INDEX;
     const char *type = is_about_index(c) ? "index" : "table";
     const char *name = is_about_index(c) ? c->index : c->table;
-    enum dr_code rc = look_up(n, type, name, is_create ? c->table : NULL, &is_there, err);
-    if (rc == DR_OK && c->action == DR_DO_RENAME) {
+    DR_TRY(look_up(n, type, name, is_create ? c->table : NULL, &is_there, err));
+    if (c->action == DR_DO_RENAME) {
         return rename_table(n, c, is_there, err);
     }
-    if (rc != DR_OK || is_there == is_create) {
-        return rc;
+    if (is_there == is_create) {
+        return DR_OK;
     }
     if (is_create && c->statement != NULL) {
         return dr_sql_exec(&n->sql, c->statement, err);
@@ -131,23 +131,18 @@ static enum dr_code run_one(struct sqlite_node *n, const struct dr_store_command
         return run_text(
             n, sqlite3_mprintf("PRAGMA analysis_limit=10000; ANALYZE main.\"%w\"", name), err);
     }
-    rc = c->action == DR_DO_DROP_TABLE ? check_empty(n, name, err) : DR_OK;
-    return rc != DR_OK ? rc : run_text(n, sqlite3_mprintf("DROP %s \"%w\"", type, name), err);
+    DR_TRY(c->action == DR_DO_DROP_TABLE ? check_empty(n, name, err) : DR_OK);
+    return run_text(n, sqlite3_mprintf("DROP %s \"%w\"", type, name), err);
 }
 
 enum dr_code sqlite_command(void *impl, const char *node, const struct dr_store_command *first,
                             struct dr_err *err)
 {
     struct sqlite_node *n = NULL;
-    enum dr_code rc = sqlite_node_find(impl, node, &n, err);
-    if (rc == DR_OK) {
-        rc = sqlite_begin_write(n, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(sqlite_node_find(impl, node, &n, err));
+    DR_TRY(sqlite_begin_write(n, err));
     n->writes++;
-    rc = dr_fault_pass("store.sqlite.command.begun", err);
+    enum dr_code rc = dr_fault_pass("store.sqlite.command.begun", err);
     for (const struct dr_store_command *c = first; rc == DR_OK && c != NULL; c = c->next) {
         rc = check_allowed(impl, c, err);
         if (rc == DR_OK) {
@@ -159,11 +154,11 @@ enum dr_code sqlite_command(void *impl, const char *node, const struct dr_store_
         dr_wrap(err, "node %s", n->name);
         return rc;
     }
-    rc = sqlite_commit(n, err);
-    if (rc == DR_OK && dr_fault_pass("store.sqlite.command.committed", err) != DR_OK) {
-        rc = dr_fail(err, DR_UNKNOWN, "node %s: the answer to the commit was lost", n->name);
+    DR_TRY(sqlite_commit(n, err));
+    if (dr_fault_pass("store.sqlite.command.committed", err) != DR_OK) {
+        return dr_fail(err, DR_UNKNOWN, "node %s: the answer to the commit was lost", n->name);
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code sqlite_can_run(void *impl, const char *node, const struct dr_store_command *c,

@@ -135,10 +135,7 @@ static enum dr_code run_on_node(void *impl, const char *sql, const struct dr_val
 {
     struct sqlite_node *n = impl;
     *affected = 0;
-    enum dr_code rc = sqlite_node_connect(n, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(sqlite_node_connect(n, err));
     if (strcmp(sql, "START TRANSACTION") == 0) {
         return sqlite_begin_write(n, err);
     }
@@ -149,7 +146,7 @@ static enum dr_code run_on_node(void *impl, const char *sql, const struct dr_val
         dr_sql_rollback(&n->sql);
         return DR_OK;
     }
-    rc = run_statement(n, sql, param, param_count, row, arg, err);
+    enum dr_code rc = run_statement(n, sql, param, param_count, row, arg, err);
     *affected = rc == DR_OK ? (uint64_t)sqlite3_changes(n->sql.db) : 0;
     return rc;
 }
@@ -186,10 +183,7 @@ const struct dr_sqldb_driver *dr_sqldb_sqlite(void)
 enum dr_code sqlite_node_wrap(struct sqlite_node *n, struct dr_sqldb **out, struct dr_err *err)
 {
     *out = NULL;
-    enum dr_code rc = sqlite_node_connect(n, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(sqlite_node_connect(n, err));
     struct dr_sqldb_info info = describe_node(n);
     return dr_sqldb_wrap(dr_sqldb_sqlite(), n, &info, out, err);
 }

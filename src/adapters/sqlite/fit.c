@@ -91,12 +91,9 @@ enum dr_code sqlite_filter_fit(struct sqlite_store *s, const struct dr_survey *s
         for (uint32_t k = 0; k < t->value_count; k++) {
             wanted |= 1U << dr_filter_value_class(&t->value[k]);
         }
-        enum dr_code rc = read_column(s, survey, table, t->field, SAMPLE_ROWS, &facts, err);
-        if (rc == DR_OK && (wanted & ~facts.classes) != 0) {
-            rc = read_column(s, survey, table, t->field, ALL_ROWS, &facts, err);
-        }
-        if (rc != DR_OK) {
-            return rc;
+        DR_TRY(read_column(s, survey, table, t->field, SAMPLE_ROWS, &facts, err));
+        if ((wanted & ~facts.classes) != 0) {
+            DR_TRY(read_column(s, survey, table, t->field, ALL_ROWS, &facts, err));
         }
         type[i] = type_of(&facts);
     }

@@ -177,9 +177,12 @@ static enum dr_code decode_rows(struct dr_sql_batch *b, const struct sqlite_open
                                 const struct dr_fit_place *place, struct dr_err *err)
 {
     struct dr_value *v = dr_arena_alloc(b->arena, (VALUES_MAX + 1) * sizeof *v);
-    enum dr_code rc = v == NULL ? dr_fail_nomem(err) : DR_OK;
+    if (v == NULL) {
+        return dr_fail_nomem(err);
+    }
     uint32_t first_count = 0;
     int64_t first_hash = 0;
+    enum dr_code rc = DR_OK;
     for (uint64_t i = 0; rc == DR_OK && i < b->batch->count; i++) {
         uint32_t count = 0;
         bool is_row = decode_item(&b->batch->item[i], v, &count);
@@ -228,11 +231,9 @@ enum dr_code sqlite_decode_format_1(struct sqlite_node *n, struct dr_sql_batch *
         dr_err_clear(err);
         return reject_all(b, err);
     }
-    if (rc == DR_OK) {
-        rc = decode_rows(b, t, &place, err);
-    }
+    DR_TRY(rc);
+    DR_TRY(decode_rows(b, t, &place, err));
     const uint32_t count = b->shape.column_count;
-    return rc == DR_OK && count > 0 && b->shape.column[count - 1].is_rowid
-               ? sqlite_guess_twins(n, t, b, err)
-               : rc;
+    return count > 0 && b->shape.column[count - 1].is_rowid ? sqlite_guess_twins(n, t, b, err)
+                                                            : DR_OK;
 }

@@ -138,21 +138,20 @@ enum dr_code sqlite_guess_twins(struct sqlite_node *n, const struct sqlite_open_
                                 struct dr_sql_batch *b, struct dr_err *err)
 {
     bool has_gaps = false;
-    struct copies **of = dr_calloc(b->batch->count + 1, sizeof(struct copies *));
-    enum dr_code rc =
-        of == NULL ? dr_fail_nomem(err) : make_room(n, b->range, b->batch->count, err);
-    if (rc == DR_OK) {
-        rc = count_copies(n->old_twins, b, of, err);
+    DR_AUTO(free) struct copies **of = dr_calloc(b->batch->count + 1, sizeof(struct copies *));
+    if (of == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK && t->rowid != NULL && dr_sql_batch_mode(b) != DR_RESTORE_COMPARE) {
-        rc = are_gaps(n, t, b, &has_gaps, err);
+    DR_TRY(make_room(n, b->range, b->batch->count, err));
+    DR_TRY(count_copies(n->old_twins, b, of, err));
+    if (t->rowid != NULL && dr_sql_batch_mode(b) != DR_RESTORE_COMPARE) {
+        DR_TRY(are_gaps(n, t, b, &has_gaps, err));
     }
-    for (uint64_t i = 0; rc == DR_OK && i < b->batch->count; i++) {
+    for (uint64_t i = 0; i < b->batch->count; i++) {
         if (of[i] != NULL) {
             const int64_t others = (int64_t)of[i]->count - of[i]->in_batch;
             b->row[i].twins = has_gaps ? DR_TWINS_UNKNOWN : others > 0 ? others : 0;
         }
     }
-    dr_free(of);
-    return rc;
+    return DR_OK;
 }

@@ -39,14 +39,14 @@ struct surveyor {
 static enum dr_code ask_layout(struct sqlite_store *s, const char *text, const char *first,
                                const char *second, sqlite3_stmt **out, struct dr_err *err)
 {
-    enum dr_code rc = dr_sql_prepare(&s->layout, text, out, err);
-    if (rc == DR_OK && first != NULL) {
+    DR_TRY(dr_sql_prepare(&s->layout, text, out, err));
+    if (first != NULL) {
         (void)sqlite3_bind_text(*out, 1, first, -1, SQLITE_STATIC);
     }
-    if (rc == DR_OK && second != NULL) {
+    if (second != NULL) {
         (void)sqlite3_bind_text(*out, 2, second, -1, SQLITE_STATIC);
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code sqlite_hash_column(struct sqlite_store *s, const char *collection, struct dr_arena *a,
@@ -165,8 +165,7 @@ static enum dr_code read_create_text(struct surveyor *v, struct sqlite_node *n, 
 {
     sqlite3_stmt *st = NULL;
     bool is_row = false;
-    struct dr_str text;
-    dr_str_init(&text);
+    DR_AUTO(str) struct dr_str text = {0};
     enum dr_code rc = sqlite_prepare(
         n,
         "SELECT sql, name, type FROM sqlite_master WHERE tbl_name = ? COLLATE NOCASE "
@@ -185,17 +184,15 @@ static enum dr_code read_create_text(struct surveyor *v, struct sqlite_node *n, 
         dr_store_command_encode(&create, &text);
     }
     sqlite_done(st);
-    if (rc == DR_OK) {
-        const struct dr_store_command drop = {.action = DR_DO_DROP_TABLE, .table = v->table};
-        v->at->create_text = text.is_short ? NULL : dr_arena_strdup(v->arena, dr_str_text(&text));
-        v->at->drop_text = dr_store_command_text(&drop, v->arena);
-        v->at->table = dr_arena_strdup(v->arena, v->table);
-        rc = v->at->table == NULL || v->at->create_text == NULL || v->at->drop_text == NULL
-                 ? dr_fail_nomem(err)
-                 : DR_OK;
+    DR_TRY(rc);
+    const struct dr_store_command drop = {.action = DR_DO_DROP_TABLE, .table = v->table};
+    v->at->create_text = text.is_short ? NULL : dr_arena_strdup(v->arena, dr_str_text(&text));
+    v->at->drop_text = dr_store_command_text(&drop, v->arena);
+    v->at->table = dr_arena_strdup(v->arena, v->table);
+    if (v->at->table == NULL || v->at->create_text == NULL || v->at->drop_text == NULL) {
+        return dr_fail_nomem(err);
     }
-    dr_str_fini(&text);
-    return rc;
+    return DR_OK;
 }
 
 /* A table that refers only to itself can be erased whole, and so can one whose rows have no
@@ -286,19 +283,18 @@ static enum dr_code describe_table(struct surveyor *v, struct sqlite_node *n,
     if (t->is_virtual || is_of_virtual) {
         warn(v, "belongs to a virtual table");
     }
-    if (rc == DR_OK && t->id_count == 1 && t->id[0].sql == NULL) {
+    DR_TRY(rc);
+    if (t->id_count == 1 && t->id[0].sql == NULL) {
         warn(v, "its rows cannot be named: rowid, _rowid_ and oid are columns");
     }
-    if (rc == DR_OK) {
-        rc = copy_indexes(v, t, err);
+    DR_TRY(copy_indexes(v, t, err));
+    if (v->at->sharding != DR_UNSHARDED) {
+        DR_TRY(warn_of_sorting(v, t, err));
     }
-    if (rc == DR_OK && v->at->sharding != DR_UNSHARDED) {
-        rc = warn_of_sorting(v, t, err);
+    if (!t->is_view && !v->at->is_system) {
+        DR_TRY(read_create_text(v, n, err));
     }
-    if (rc == DR_OK && !t->is_view && !v->at->is_system) {
-        rc = read_create_text(v, n, err);
-    }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- counting ---- */
@@ -348,9 +344,7 @@ static enum dr_code count_chunks(struct surveyor *v, const char *node, bool is_m
         *is_known_out = *is_known_out && rc == DR_OK;
         *sum_out += chunk[i].rows;
         rc = soften(v, rc, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(rc);
     }
     return DR_OK;
 }
@@ -403,11 +397,12 @@ static enum dr_code count_node(struct surveyor *v, struct sqlite_node *n,
     }
     v->at->rows_total += total;
     v->at->rows_matched += matched;
-    if (rc == DR_OK && v->filter == NULL && is_known && sum < total && t->legal.holds == NULL) {
+    DR_TRY(rc);
+    if (v->filter == NULL && is_known && sum < total && t->legal.holds == NULL) {
         dr_str_addf(&v->warning, "%snode %s holds %" PRIu64 " rows outside its chunks (orphans)",
                     v->warning.len > 0 ? "; " : "", n->name, total - sum);
     }
-    return rc;
+    return DR_OK;
 }
 
 static bool has_chunk_on(const struct dr_collection *c, const char *node)
@@ -447,9 +442,9 @@ static enum dr_code survey_node(struct surveyor *v, const char *name, struct dr_
                 return dr_fail_nomem(err);
             }
         }
-        rc = describe_table(v, n, t, err);
+        DR_TRY(describe_table(v, n, t, err));
     }
-    return rc == DR_OK ? soften(v, count_node(v, n, t, err), err) : rc;
+    return soften(v, count_node(v, n, t, err), err);
 }
 
 static enum dr_code survey_collection(struct surveyor *v, struct dr_err *err)
@@ -539,9 +534,11 @@ static enum dr_code list_plain_file(struct surveyor *v, struct dr_err *err)
     v->primary = "main";
     v->survey->node = dr_arena_memdup(v->arena, &v->primary, sizeof v->primary);
     v->survey->node_count = 1;
-    enum dr_code rc =
-        v->survey->node == NULL ? dr_fail_nomem(err) : sqlite_node_find(v->store, "main", &n, err);
-    return rc == DR_OK ? list_tables(v, n, err) : rc;
+    if (v->survey->node == NULL) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(sqlite_node_find(v->store, "main", &n, err));
+    return list_tables(v, n, err);
 }
 
 /* ---- layout files ---- */
@@ -579,7 +576,7 @@ static enum dr_code read_json(struct surveyor *v, sqlite3_stmt *st, int column, 
     enum dr_code rc = dr_json_parse(v->at->name, text, strlen(text), out, err);
     if (rc != DR_OK && rc != DR_NOMEM) {
         dr_wrap(err, "%s", v->store->path);
-        rc = DR_CORRUPT;
+        return DR_CORRUPT;
     }
     return rc;
 }
@@ -587,17 +584,14 @@ static enum dr_code read_json(struct surveyor *v, sqlite3_stmt *st, int column, 
 static enum dr_code read_bound(struct surveyor *v, sqlite3_stmt *st, int column,
                                struct dr_bound *out, struct dr_err *err)
 {
-    json_t *j = NULL;
-    enum dr_code rc = read_json(v, st, column, &j, err);
-    if (rc == DR_OK) {
-        rc = dr_bound_from_json(j, v->arena, out, err);
+    DR_AUTO(json) json_t *j = NULL;
+    DR_TRY(read_json(v, st, column, &j, err));
+    DR_TRY(dr_bound_from_json(j, v->arena, out, err));
+    if (out->parts > v->at->key_count) {
+        return dr_fail(err, DR_CORRUPT, "%s: a bound of %s has more parts than its key",
+                       v->store->path, v->at->name);
     }
-    json_decref(j);
-    if (rc == DR_OK && out->parts > v->at->key_count) {
-        rc = dr_fail(err, DR_CORRUPT, "%s: a bound of %s has more parts than its key",
-                     v->store->path, v->at->name);
-    }
-    return rc;
+    return DR_OK;
 }
 
 static int order_chunks(const void *a, const void *b)
@@ -645,10 +639,8 @@ static enum dr_code read_chunks(struct surveyor *v, const char *name, struct dr_
 static enum dr_code read_key(struct surveyor *v, sqlite3_stmt *st, int column, struct dr_err *err)
 {
     json_t *j = NULL;
-    enum dr_code rc = read_json(v, st, column, &j, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(read_json(v, st, column, &j, err));
+    enum dr_code rc = DR_OK;
     if (!json_is_array(j) || json_array_size(j) == 0 || json_array_size(j) > DR_KEY_PARTS_MAX) {
         rc = dr_fail(err, DR_CORRUPT, "%s: the key of %s is not an array of 1 to %d column names",
                      v->store->path, v->at->name, DR_KEY_PARTS_MAX);
@@ -689,8 +681,8 @@ static enum dr_code read_collection(struct surveyor *v, sqlite3_stmt *st, struct
                        v->store->path, v->at->name, sharding);
     }
     v->at->sharding = sharding[0] == 'r' ? DR_SHARDED_RANGE : DR_SHARDED_HASHED;
-    enum dr_code rc = read_key(v, st, 2, err);
-    return rc == DR_OK ? read_chunks(v, dr_sql_text(st, 0), err) : rc;
+    DR_TRY(read_key(v, st, 2, err));
+    return read_chunks(v, dr_sql_text(st, 0), err);
 }
 
 static enum dr_code fail_no_database(struct surveyor *v, struct dr_err *err)
@@ -698,8 +690,7 @@ static enum dr_code fail_no_database(struct surveyor *v, struct dr_err *err)
     sqlite3_stmt *st = NULL;
     bool is_row = false;
     int shown = 0;
-    struct dr_str names;
-    dr_str_init(&names);
+    DR_AUTO(str) struct dr_str names = {0};
     enum dr_code rc =
         ask_layout(v->store, "SELECT DISTINCT database FROM drover_collections ORDER BY database",
                    NULL, NULL, &st, err);
@@ -710,13 +701,9 @@ static enum dr_code fail_no_database(struct surveyor *v, struct dr_err *err)
         shown++;
     }
     (void)sqlite3_finalize(st);
-    if (rc == DR_OK) {
-        rc =
-            dr_fail(err, DR_NOT_FOUND, "%s: there is no database \"%s\"; it has: %s",
-                    v->store->path, v->survey->database, shown == 0 ? "none" : dr_str_text(&names));
-    }
-    dr_str_fini(&names);
-    return rc;
+    DR_TRY(rc);
+    return dr_fail(err, DR_NOT_FOUND, "%s: there is no database \"%s\"; it has: %s", v->store->path,
+                   v->survey->database, shown == 0 ? "none" : dr_str_text(&names));
 }
 
 static enum dr_code list_collections(struct surveyor *v, struct dr_err *err)
@@ -782,8 +769,8 @@ enum dr_code sqlite_survey_one(struct sqlite_store *s, const char *table, struct
 {
     struct surveyor v = {.store = s, .survey = survey, .arena = survey->arena, .only = table};
     survey->database = "main";
-    enum dr_code rc = run_survey(&v, err);
-    return rc == DR_OK && survey->collection_count == 0
+    DR_TRY(run_survey(&v, err));
+    return survey->collection_count == 0
                ? dr_fail(err, DR_NOT_FOUND, "%s: there is no table \"%s\"", s->path, table)
-               : rc;
+               : DR_OK;
 }

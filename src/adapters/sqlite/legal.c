@@ -8,24 +8,24 @@ static enum dr_code open_main(struct sqlite_store *s, struct sqlite_node **out, 
     if (!s->is_plain) {
         return dr_fail(err, DR_UNSUPPORTED, "%s: a sharded layout has no legal holds", s->path);
     }
-    enum dr_code rc = sqlite_node_find(s, "main", out, err);
-    return rc == DR_OK ? sqlite_node_open_loader(*out, err) : rc;
+    DR_TRY(sqlite_node_find(s, "main", out, err));
+    return sqlite_node_open_loader(*out, err);
 }
 
 static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count *out,
                             struct dr_err *err)
 {
     struct sqlite_node *n = NULL;
-    enum dr_code rc = open_main(impl, &n, err);
-    return rc == DR_OK && n != NULL ? dr_sql_legal_examine(n->db, selection, out, err) : rc;
+    DR_TRY(open_main(impl, &n, err));
+    return n != NULL ? dr_sql_legal_examine(n->db, selection, out, err) : DR_OK;
 }
 
 static enum dr_code count(void *impl, const json_t *hold, struct dr_legal_count *out,
                           struct dr_err *err)
 {
     struct sqlite_node *n = NULL;
-    enum dr_code rc = open_main(impl, &n, err);
-    return rc == DR_OK && n != NULL ? dr_sql_legal_recount(n->db, hold, out, err) : rc;
+    DR_TRY(open_main(impl, &n, err));
+    return n != NULL ? dr_sql_legal_recount(n->db, hold, out, err) : DR_OK;
 }
 
 static void use(void *impl, struct dr_legal_holds *holds)
@@ -44,10 +44,8 @@ static enum dr_code find(void *impl, const char *database, const char *table, co
 {
     struct sqlite_store *s = impl;
     struct sqlite_node *n = NULL;
-    enum dr_code rc = s->is_plain ? open_main(s, &n, err) : DR_OK;
-    return rc == DR_OK && n != NULL
-               ? dr_sql_legal_find(n->db, n->holds, "main", table, name_out, err)
-               : rc;
+    DR_TRY(s->is_plain ? open_main(s, &n, err) : DR_OK);
+    return n != NULL ? dr_sql_legal_find(n->db, n->holds, "main", table, name_out, err) : DR_OK;
 }
 
 const struct dr_legal_ops sqlite_legal_ops = {
@@ -59,17 +57,16 @@ enum dr_code sqlite_read_legal(struct sqlite_node *n, struct sqlite_open_table *
     if (!dr_legal_has_holds(n->holds)) {
         return DR_OK;
     }
-    enum dr_code rc = sqlite_node_open_loader(n, err);
-    return rc == DR_OK ? dr_sql_legal_read(n->db, n->holds, t->described, t->arena, &t->legal, err)
-                       : rc;
+    DR_TRY(sqlite_node_open_loader(n, err));
+    return dr_sql_legal_read(n->db, n->holds, t->described, t->arena, &t->legal, err);
 }
 
 enum dr_code sqlite_begin_watch(struct sqlite_node *n, const struct sqlite_open_table *t,
                                 bool is_mask, struct dr_err *err)
 {
-    enum dr_code rc = dr_sql_legal_watch(n->db, &t->legal, t->described,
-                                         is_mask ? DR_SQL_ON_UPDATE : DR_SQL_ON_DELETE, err);
-    return rc == DR_OK ? dr_sqldb_watch(n->db, false, err) : rc;
+    DR_TRY(dr_sql_legal_watch(n->db, &t->legal, t->described,
+                              is_mask ? DR_SQL_ON_UPDATE : DR_SQL_ON_DELETE, err));
+    return dr_sqldb_watch(n->db, false, err);
 }
 
 enum dr_code sqlite_count_held(struct sqlite_node *n, const struct sqlite_walk *w,

@@ -116,12 +116,10 @@ enum dr_code sqlite_fix_moment(json_t *job, struct dr_arena *a, struct dr_err *e
     if (m.written == NULL || json_object_get(job, "slice") != NULL) {
         return DR_OK;
     }
-    enum dr_code rc = dr_sql_moment_fix(&m, a, err);
-    if (rc == DR_OK &&
-        json_object_set_new(job, "moment", dr_sql_clock_to_json(&m.clock, m.fixed)) != 0) {
-        rc = dr_fail_nomem(err);
+    DR_TRY(dr_sql_moment_fix(&m, a, err));
+    if (json_object_set_new(job, "moment", dr_sql_clock_to_json(&m.clock, m.fixed)) != 0) {
+        return dr_fail_nomem(err);
     }
     const char *ages = dr_json_get_text(job, "age_where");
-    return rc == DR_OK ? dr_sql_clock_narrow(json_object_get(job, "moment"), ages, a, &m.fixed, err)
-                       : rc;
+    return dr_sql_clock_narrow(json_object_get(job, "moment"), ages, a, &m.fixed, err);
 }

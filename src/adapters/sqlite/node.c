@@ -22,9 +22,7 @@ enum dr_code sqlite_connect(struct dr_sql *sql, const char *path, struct dr_err 
     if (rc == DR_READONLY) {
         rc = dr_sql_open(sql, path, DR_SQL_READONLY, SQLITE_BUSY_MS, err);
     }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     /* A misspelt name in double quotes must be an error, not a text that may match every row. */
     (void)sqlite3_db_config(sql->db, SQLITE_DBCONFIG_DQS_DML, 0, NULL);
     rc = dr_sql_exec(sql, "PRAGMA foreign_keys=OFF; PRAGMA synchronous=FULL;", err);
@@ -111,12 +109,14 @@ enum dr_code sqlite_node_connect(struct sqlite_node *n, struct dr_err *err)
 
 enum dr_code sqlite_node_open_loader(struct sqlite_node *n, struct dr_err *err)
 {
-    enum dr_code rc = n->db == NULL ? sqlite_node_wrap(n, &n->db, err) : DR_OK;
-    if (rc == DR_OK && n->loader == NULL) {
+    DR_TRY(n->db == NULL ? sqlite_node_wrap(n, &n->db, err) : DR_OK);
+    if (n->loader == NULL) {
         n->loader = dr_sql_loader_create(n->db);
-        rc = n->loader == NULL ? dr_fail_nomem(err) : DR_OK;
+        if (n->loader == NULL) {
+            return dr_fail_nomem(err);
+        }
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code sqlite_node_follow_path(struct sqlite_node *n, struct dr_err *err)
@@ -205,11 +205,9 @@ enum dr_code sqlite_node_find(struct sqlite_store *s, const char *name, struct s
         *out = n;
         return sqlite_node_connect(n, err);
     }
-    enum dr_code rc = read_shard_path(s, name, &path, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(read_shard_path(s, name, &path, err));
     assert(path != NULL);
+    enum dr_code rc = DR_OK;
     if (n == NULL) {
         rc = add_node(s, name, path, &n, err);
     } else if (strcmp(n->path, path) != 0) {
@@ -290,8 +288,8 @@ void sqlite_done(sqlite3_stmt *st)
 static enum dr_code run(struct sqlite_node *n, const char *text, struct dr_err *err)
 {
     sqlite3_stmt *st = NULL;
-    enum dr_code rc = sqlite_prepare(n, text, &st, err);
-    return rc == DR_OK ? dr_sql_run(&n->sql, st, err) : rc;
+    DR_TRY(sqlite_prepare(n, text, &st, err));
+    return dr_sql_run(&n->sql, st, err);
 }
 
 enum dr_code sqlite_begin_read(struct sqlite_node *n, struct dr_err *err)
@@ -355,10 +353,7 @@ enum dr_code sqlite_node_mark(struct sqlite_node *n, const char *table, uint64_t
                               struct dr_err *err)
 {
     int64_t version = 0;
-    enum dr_code rc = query_int(n, "PRAGMA data_version", &version, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(query_int(n, "PRAGMA data_version", &version, err));
     /* data_version counts the commits of others only, `writes` our own. */
     if (version != n->mark_version || n->writes != n->mark_writes) {
         n->mark_version = version;

@@ -102,8 +102,8 @@ static enum dr_code plan_hashed(struct sqlite_store *s, const struct dr_range *r
     if (w->hashed_column < 0) {
         return dr_fail(err, DR_INPUT, "table %s has no column \"%s\"", w->table->name, r->key[0]);
     }
-    enum dr_code rc = sqlite_hash_column(s, r->collection, a, &column, err);
-    return rc == DR_OK ? add_key(w, column, err) : rc;
+    DR_TRY(sqlite_hash_column(s, r->collection, a, &column, err));
+    return add_key(w, column, err);
 }
 
 static enum dr_code plan_index(const struct sqlite_node *n, const struct dr_range *r,
@@ -154,13 +154,10 @@ static enum dr_code plan_spec(const struct dr_range *r, struct dr_arena *a, stru
                               struct dr_err *err)
 {
     struct dr_purge_spec spec;
-    enum dr_code rc = sqlite_spec_parse(r->spec, a, &spec, err);
-    bool is_rowid = rc == DR_OK && sqlite_is_rowid(w->table, &spec);
-    for (uint32_t i = 0; rc == DR_OK && !is_rowid && i < spec.key_count; i++) {
-        rc = add_key(w, spec.key[i], err);
-    }
-    if (rc != DR_OK) {
-        return rc;
+    DR_TRY(sqlite_spec_parse(r->spec, a, &spec, err));
+    bool is_rowid = sqlite_is_rowid(w->table, &spec);
+    for (uint32_t i = 0; !is_rowid && i < spec.key_count; i++) {
+        DR_TRY(add_key(w, spec.key[i], err));
     }
     w->where = spec.where;
     w->last = spec.last;
@@ -194,38 +191,33 @@ enum dr_code sqlite_walk_plan(struct sqlite_store *s, struct sqlite_node *n,
     enum dr_code rc = sqlite_filter_check(t, r->filter, r->collection, err);
     *out = (struct sqlite_walk){.table = t, .hashed_column = -1};
     out->ref = dr_arena_alloc(a, (DR_KEY_PARTS_MAX + t->id_count) * sizeof *out->ref);
-    if (rc == DR_OK && out->ref == NULL) {
-        rc = dr_fail_nomem(err);
+    DR_TRY(rc);
+    if (out->ref == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        rc = dr_sql_legal_guard(&t->legal, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_sql_legal_guard(&t->legal, err));
     assert(out->ref != NULL);
     switch (r->access) {
     case DR_BY_SHARD_RANGE:
     case DR_BY_SHARD_HASHED:
-        rc = plan_keys(s, r, a, out, err);
+        DR_TRY(plan_keys(s, r, a, out, err));
         break;
     case DR_BY_INDEX:
-        rc = plan_index(n, r, a, out, err);
+        DR_TRY(plan_index(n, r, a, out, err));
         break;
     case DR_BY_SCAN:
-        rc = plan_spec(r, a, out, err);
+        DR_TRY(plan_spec(r, a, out, err));
         break;
     case DR_BY_KEYS:
-        rc =
-            dr_fail(err, DR_UNSUPPORTED, "%s: rows are not found by generated keys", r->collection);
-        break;
+        return dr_fail(err, DR_UNSUPPORTED, "%s: rows are not found by generated keys",
+                       r->collection);
     }
-    for (uint32_t i = 0; rc == DR_OK && i < t->id_count; i++) {
+    for (uint32_t i = 0; i < t->id_count; i++) {
         if (!has_ref(out, &t->id[i])) {
             out->ref[out->ref_count++] = t->id[i];
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 struct row_view {

@@ -62,7 +62,7 @@ enum dr_code sqlite_plan_references(struct sqlite_walk *w, bool has_filter, stru
 {
     const struct dr_sql_table *t = w->table->described;
     struct sqlite_references *r = &w->references;
-    struct dr_str test = {0};
+    DR_AUTO(str) struct dr_str test = {0};
     bool is_good = true;
     const bool is_choosy = w->where != NULL || has_filter || w->table->legal.holds != NULL;
     for (uint32_t i = 0; is_good && is_choosy && i < t->child_count; i++) {
@@ -78,7 +78,6 @@ enum dr_code sqlite_plan_references(struct sqlite_walk *w, bool has_filter, stru
                       (is_listed || append(&r->tables, ", ", k->child_table, a));
         }
     }
-    dr_str_fini(&test);
     return is_good ? DR_OK : dr_fail_nomem(err);
 }
 
@@ -112,13 +111,13 @@ enum dr_code sqlite_survey_references(struct sqlite_node *n, const struct sqlite
                                       json_t **out, struct dr_err *err)
 {
     uint64_t rows = 0;
-    enum dr_code rc = sqlite_count_referenced(n, w, NULL, &rows, err);
-    if (rc == DR_OK) {
-        *out = json_pack("{s:s?, s:I, s:b}", "tables", w->references.tables, "rows",
-                         (json_int_t)rows, "is_tree", w->references.is_tree);
-        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    DR_TRY(sqlite_count_referenced(n, w, NULL, &rows, err));
+    *out = json_pack("{s:s?, s:I, s:b}", "tables", w->references.tables, "rows", (json_int_t)rows,
+                     "is_tree", w->references.is_tree);
+    if (*out == NULL) {
+        return dr_fail_nomem(err);
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code sqlite_find_unreferenced(struct sqlite_node *n, const struct sqlite_walk *w,

@@ -16,13 +16,10 @@ static enum dr_code init_batch(struct dr_sql_batch *b, struct sqlite_store *s,
     *b = (struct dr_sql_batch){.range = r, .batch = batch, .arena = dr_arena_create(BLOCK_BYTES)};
     enum dr_code rc = b->arena == NULL ? dr_fail_nomem(err) : sqlite_node_open_loader(n, err);
     b->loader = n->loader;
-    if (rc == DR_OK) {
-        rc = sqlite_table_name(s, r->collection, &name, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_sql_batch_decode(b, "main", name, err);
-    }
-    return rc == DR_OK && batch->schema == NULL ? sqlite_decode_format_1(n, b, err) : rc;
+    DR_TRY(rc);
+    DR_TRY(sqlite_table_name(s, r->collection, &name, err));
+    DR_TRY(dr_sql_batch_decode(b, "main", name, err));
+    return batch->schema == NULL ? sqlite_decode_format_1(n, b, err) : DR_OK;
 }
 
 static void fini_batch(struct dr_sql_batch *b)
@@ -34,20 +31,14 @@ static void fini_batch(struct dr_sql_batch *b)
 static enum dr_code write_rows(struct sqlite_node *n, struct dr_sql_batch *b,
                                struct dr_tally *tally, struct dr_err *err)
 {
-    enum dr_code rc = dr_fault_pass("store.sqlite.restore.begun", err);
-    if (rc == DR_OK) {
-        rc = dr_sql_batch_restore(b, tally, err);
+    DR_TRY(dr_fault_pass("store.sqlite.restore.begun", err));
+    DR_TRY(dr_sql_batch_restore(b, tally, err));
+    DR_TRY(dr_fault_pass("store.sqlite.restore.inserted", err));
+    DR_TRY(sqlite_commit(n, err));
+    if (dr_fault_pass("store.sqlite.restore.committed", err) != DR_OK) {
+        return dr_fail(err, DR_UNKNOWN, "node %s: the answer to the commit was lost", n->name);
     }
-    if (rc == DR_OK) {
-        rc = dr_fault_pass("store.sqlite.restore.inserted", err);
-    }
-    if (rc == DR_OK) {
-        rc = sqlite_commit(n, err);
-    }
-    if (rc == DR_OK && dr_fault_pass("store.sqlite.restore.committed", err) != DR_OK) {
-        rc = dr_fail(err, DR_UNKNOWN, "node %s: the answer to the commit was lost", n->name);
-    }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code sqlite_restore(void *impl, const struct dr_range *r, const struct dr_batch *batch,
@@ -57,16 +48,11 @@ enum dr_code sqlite_restore(void *impl, const struct dr_range *r, const struct d
     struct dr_sql_batch b;
     const enum dr_restore_mode mode = r->restore == NULL ? DR_RESTORE_WRITE : r->restore->mode;
     *tally = (struct dr_tally){0};
-    enum dr_code rc = sqlite_node_find(impl, r->node, &n, err);
-    if (rc == DR_OK) {
-        rc = mode == DR_RESTORE_COMPARE ? sqlite_begin_read(n, err) : sqlite_begin_write(n, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(sqlite_node_find(impl, r->node, &n, err));
+    DR_TRY(mode == DR_RESTORE_COMPARE ? sqlite_begin_read(n, err) : sqlite_begin_write(n, err));
     n->writes++;
     sqlite_twins_forget(n);
-    rc = init_batch(&b, impl, n, r, batch, err);
+    enum dr_code rc = init_batch(&b, impl, n, r, batch, err);
     if (rc == DR_OK) {
         rc = mode == DR_RESTORE_WRITE ? write_rows(n, &b, tally, err)
                                       : dr_sql_batch_restore(&b, tally, err);
@@ -135,10 +121,10 @@ static enum dr_code is_large_and_keyless(struct sqlite_store *s, struct sqlite_n
         rc = sqlite_table_get(n, name, &t, err);
     }
     if (rc == DR_OK && sqlite_has_hidden_rowid(t) && t->declared_key_count == 0) {
+        DR_AUTO(free)
         char *sql = dr_asprintf("SELECT 1 FROM %s LIMIT 1 OFFSET %d", t->quoted,
                                 DR_REHEARSED_KEYLESS_ROWS_MAX);
         rc = sql == NULL ? dr_fail_nomem(err) : dr_sql_int(&n->sql, sql, 0, &is_large, err);
-        dr_free(sql);
     }
     *out = is_large != 0;
     return rc;
@@ -175,7 +161,7 @@ enum dr_code sqlite_check_undo(void *impl, const struct dr_range *range,
                                struct dr_undo_check *check, struct dr_err *err)
 {
     struct dr_range r = *range;
-    struct dr_batch *batch = NULL;
+    DR_AUTO(batch) struct dr_batch *batch = NULL;
     struct sqlite_node *n = NULL;
     bool is_too_large = false;
     if (check->is_erased || !check->may_rehearse) {
@@ -194,13 +180,12 @@ enum dr_code sqlite_check_undo(void *impl, const struct dr_range *range,
     if (is_too_large) {
         dr_copy_text(check->obstacle, sizeof check->obstacle, DR_OBSTACLE_KEYLESS);
     } else if (rc == DR_OK && batch->count > 0) {
-        rc = rehearse(impl, n, &r, batch, check, err);
+        DR_TRY(rehearse(impl, n, &r, batch, check, err));
     } else if (rc != DR_NOMEM) {
         dr_copy_text(check->obstacle, sizeof check->obstacle,
                      rc == DR_OK ? "no row can be changed now" : "its first rows cannot be read");
         dr_err_clear(err);
         rc = DR_OK;
     }
-    dr_batch_destroy(batch);
     return rc;
 }

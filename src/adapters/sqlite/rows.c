@@ -68,11 +68,11 @@ enum dr_code sqlite_query_start(struct sqlite_node *n, const struct sqlite_query
     if (q->is_short || q->text.is_short) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = sqlite_prepare(n, dr_str_text(&q->text), out, err);
-    for (uint32_t i = 0; rc == DR_OK && i < q->bind_count; i++) {
-        rc = sqlite_bind(n, *out, (int)i + 1, &q->bind[i], err);
+    DR_TRY(sqlite_prepare(n, dr_str_text(&q->text), out, err));
+    for (uint32_t i = 0; i < q->bind_count; i++) {
+        DR_TRY(sqlite_bind(n, *out, (int)i + 1, &q->bind[i], err));
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code sqlite_column_value(struct sqlite_node *n, sqlite3_stmt *st, int at,
@@ -189,14 +189,13 @@ enum dr_code sqlite_row_fetch(struct sqlite_node *n, const struct sqlite_open_ta
                               bool *found_out, struct dr_err *err)
 {
     *found_out = true;
-    enum dr_code rc = DR_OK;
-    for (uint32_t from = 0; rc == DR_OK && *found_out && from < t->column_count;) {
+    for (uint32_t from = 0; *found_out && from < t->column_count;) {
         uint32_t upto = t->column_count - from > SQLITE_SLICE_COLUMNS ? from + SQLITE_SLICE_COLUMNS
                                                                       : t->column_count;
-        rc = fetch_slice(n, t, id, from, upto, a, value, found_out, err);
+        DR_TRY(fetch_slice(n, t, id, from, upto, a, value, found_out, err));
         from = upto;
     }
-    return rc;
+    return DR_OK;
 }
 
 void sqlite_row_encode(const struct sqlite_open_table *t, const struct dr_value *id,

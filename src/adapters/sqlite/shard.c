@@ -231,11 +231,8 @@ enum dr_code sqlite_shard_add_record(struct sqs *x, const char *role, const char
                                      const char *extra, struct dr_err *err)
 {
     sqlite3_stmt *st = NULL;
-    enum dr_code rc =
-        sqlite_prepare(x->n, "REPLACE INTO drover_shards VALUES(?, ?, ?, ?, ?, ?, ?, ?)", &st, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(sqlite_prepare(x->n, "REPLACE INTO drover_shards VALUES(?, ?, ?, ?, ?, ?, ?, ?)", &st,
+                          err));
     const char *text[] = {x->id->name,      role,    x->id->table, x->id->owner,
                           x->id->operation, columns, extra};
     for (int i = 0; i < 7; i++) {
@@ -252,10 +249,7 @@ static enum dr_code change_records(struct sqs *x, const char *text, const char *
     if (!x->has_tables) {
         return DR_OK;
     }
-    enum dr_code rc = sqlite_prepare(x->n, text, &st, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(sqlite_prepare(x->n, text, &st, err));
     (void)sqlite3_bind_text(st, 1, x->id->name, -1, SQLITE_STATIC);
     (void)sqlite3_bind_text(st, 2, role, -1, SQLITE_STATIC);
     return dr_sql_run(&x->n->sql, st, err);
@@ -302,10 +296,7 @@ static enum dr_code run_one(struct sqlite_node *n, const char *text, json_t *tex
 enum dr_code sqlite_shard_sql(void *impl, const char *statement, json_t *texts, struct dr_err *err)
 {
     struct sqlite_node *n = NULL;
-    enum dr_code rc = sqlite_node_find(impl, "main", &n, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(sqlite_node_find(impl, "main", &n, err));
     if (strcmp(statement, "ROLLBACK") == 0) {
         dr_sql_rollback(&n->sql);
         return DR_OK;
@@ -320,17 +311,16 @@ enum dr_code sqlite_shard_sql(void *impl, const char *statement, json_t *texts, 
 static enum dr_code create_table(struct sqs *x, const char *columns, const char *extra,
                                  const json_t *definition, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     if (definition == NULL) {
         return run_one(
             x->n,
             dr_arena_printf(x->a, "CREATE TABLE \"%s\" (%s\n) %s", x->id->name, columns, extra),
             NULL, err);
     }
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(definition); i++) {
-        rc = run_one(x->n, json_string_value(json_array_get(definition, i)), NULL, err);
+    for (size_t i = 0; i < json_array_size(definition); i++) {
+        DR_TRY(run_one(x->n, json_string_value(json_array_get(definition, i)), NULL, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code ask_int(struct sqs *x, const char *text, int64_t *out, struct dr_err *err)
@@ -343,20 +333,14 @@ static enum dr_code check_made(struct sqs *x, struct dr_err *err)
 {
     int64_t keys = 0;
     int64_t references = 0;
-    enum dr_code rc =
+    DR_TRY(
         ask_int(x,
                 dr_arena_printf(x->a, "SELECT count(*) FROM pragma_table_xinfo('%s') WHERE pk > 0",
                                 x->id->name),
-                &keys, err);
-    if (rc == DR_OK) {
-        rc = ask_int(x,
-                     dr_arena_printf(x->a, "SELECT count(*) FROM pragma_foreign_key_list('%s')",
-                                     x->id->name),
-                     &references, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+                &keys, err));
+    DR_TRY(ask_int(
+        x, dr_arena_printf(x->a, "SELECT count(*) FROM pragma_foreign_key_list('%s')", x->id->name),
+        &references, err));
     if (keys == 0) {
         return dr_fail(err, DR_REFUSED,
                        "the columns have no PRIMARY KEY: rows without one cannot be moved; add it");
@@ -388,43 +372,39 @@ static enum dr_code make(struct sqs *x, const char *columns, const char *extra,
                        : dr_fail(err, DR_CONFLICT, "%s: \"%s\" exists with other columns",
                                  x->n->path, x->id->name);
     }
-    enum dr_code rc = sqlite_shard_add_record(x, "shard", columns, extra, err);
-    if (rc == DR_OK) {
-        rc = create_table(x, columns, extra, definition, err);
-    }
-    return rc == DR_OK ? check_made(x, err) : rc;
+    DR_TRY(sqlite_shard_add_record(x, "shard", columns, extra, err));
+    DR_TRY(create_table(x, columns, extra, definition, err));
+    return check_made(x, err);
 }
 
 enum dr_code sqlite_shard_ensure(void *impl, const struct dr_shard_id *id, const char *columns,
                                  const char *extra, const json_t *definition, struct dr_err *err)
 {
     struct sqs x;
-    enum dr_code rc = sqlite_shard_begin_write(impl, id, true, &x, err);
-    return rc == DR_OK ? sqlite_shard_end(&x, make(&x, columns, extra, definition, err), err) : rc;
+    DR_TRY(sqlite_shard_begin_write(impl, id, true, &x, err));
+    return sqlite_shard_end(&x, make(&x, columns, extra, definition, err), err);
 }
 
 /* ---- dropping ---- */
 
 enum dr_code sqlite_shard_drop_capture(struct sqs *x, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     if (x->logged.is_there && !x->logged.is_ours) {
         return refuse_foreign(x, err);
     }
-    for (const char *when = "iudrq"; rc == DR_OK && *when != '\0'; when++) {
-        rc = sqlite_shard_run(
+    for (const char *when = "iudrq"; *when != '\0'; when++) {
+        DR_TRY(sqlite_shard_run(
             x,
             dr_arena_printf(x->a, "DROP TRIGGER IF EXISTS \"" SQLITE_SHARD_LOG "%c_%s\"", *when,
                             x->id->name),
-            err);
+            err));
     }
-    if (rc == DR_OK && x->logged.is_there) {
-        rc = sqlite_shard_run(x, dr_arena_printf(x->a, "DROP TABLE IF EXISTS \"%s\"", x->log), err);
-        if (rc == DR_OK) {
-            rc = sqlite_shard_drop_record(x, "log", err);
-        }
+    if (x->logged.is_there) {
+        DR_TRY(
+            sqlite_shard_run(x, dr_arena_printf(x->a, "DROP TABLE IF EXISTS \"%s\"", x->log), err));
+        DR_TRY(sqlite_shard_drop_record(x, "log", err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code drop_form(struct sqs *x, bool is_held, struct dr_err *err)
@@ -439,23 +419,22 @@ static enum dr_code drop_form(struct sqs *x, bool is_held, struct dr_err *err)
     if (!record->is_ours) {
         return refuse_foreign(x, err);
     }
-    enum dr_code rc = DR_OK;
     if (is_there) {
-        rc = sqlite_shard_run(x, dr_arena_printf(x->a, "DROP TABLE \"%s\"", name), err);
+        DR_TRY(sqlite_shard_run(x, dr_arena_printf(x->a, "DROP TABLE \"%s\"", name), err));
     }
     /* The log is of whichever form is left. */
-    if (rc == DR_OK && !is_other_there) {
-        rc = sqlite_shard_drop_capture(x, err);
+    if (!is_other_there) {
+        DR_TRY(sqlite_shard_drop_capture(x, err));
     }
-    return rc == DR_OK ? sqlite_shard_drop_record(x, is_held ? "held" : "shard", err) : rc;
+    return sqlite_shard_drop_record(x, is_held ? "held" : "shard", err);
 }
 
 enum dr_code sqlite_shard_drop(void *impl, const struct dr_shard_id *id, bool is_held,
                                struct dr_err *err)
 {
     struct sqs x;
-    enum dr_code rc = sqlite_shard_begin_write(impl, id, false, &x, err);
-    return rc == DR_OK ? sqlite_shard_end(&x, drop_form(&x, is_held, err), err) : rc;
+    DR_TRY(sqlite_shard_begin_write(impl, id, false, &x, err));
+    return sqlite_shard_end(&x, drop_form(&x, is_held, err), err);
 }
 
 /* ---- holding ---- */
@@ -482,24 +461,22 @@ static enum dr_code change_form(struct sqs *x, bool is_on, struct dr_err *err)
         return dr_fail(err, DR_CONFLICT, "%s: \"%s\" exists already; drop one of the two",
                        x->n->path, to_name);
     }
-    enum dr_code rc = sqlite_shard_run(
-        x, dr_arena_printf(x->a, "ALTER TABLE \"%s\" RENAME TO \"%s\"", from_name, to_name), err);
-    return rc == DR_OK
-               ? change_records(x,
-                                is_on ? "UPDATE drover_shards SET role = 'held' WHERE name = ? "
-                                        "AND role = ?"
-                                      : "UPDATE drover_shards SET role = 'shard' WHERE name = ? "
-                                        "AND role = ?",
-                                is_on ? "shard" : "held", err)
-               : rc;
+    DR_TRY(sqlite_shard_run(
+        x, dr_arena_printf(x->a, "ALTER TABLE \"%s\" RENAME TO \"%s\"", from_name, to_name), err));
+    return change_records(x,
+                          is_on ? "UPDATE drover_shards SET role = 'held' WHERE name = ? "
+                                  "AND role = ?"
+                                : "UPDATE drover_shards SET role = 'shard' WHERE name = ? "
+                                  "AND role = ?",
+                          is_on ? "shard" : "held", err);
 }
 
 enum dr_code sqlite_shard_hold(void *impl, const struct dr_shard_id *id, bool is_on,
                                struct dr_err *err)
 {
     struct sqs x;
-    enum dr_code rc = sqlite_shard_begin_write(impl, id, false, &x, err);
-    return rc == DR_OK ? sqlite_shard_end(&x, change_form(&x, is_on, err), err) : rc;
+    DR_TRY(sqlite_shard_begin_write(impl, id, false, &x, err));
+    return sqlite_shard_end(&x, change_form(&x, is_on, err), err);
 }
 
 /* ---- telling ---- */
@@ -533,8 +510,8 @@ enum dr_code sqlite_shard_facts(void *impl, const struct dr_shard_id *id,
                                 struct dr_shard_facts *out, struct dr_err *err)
 {
     struct sqs x;
-    enum dr_code rc = sqlite_shard_begin_read(impl, id, &x, err);
-    return rc == DR_OK ? give_up(&x, tell(&x, out, err)) : rc;
+    DR_TRY(sqlite_shard_begin_read(impl, id, &x, err));
+    return give_up(&x, tell(&x, out, err));
 }
 
 static bool copy_record(sqlite3_stmt *st, struct dr_arena *a, struct dr_shard_record *r)
@@ -557,12 +534,12 @@ static enum dr_code list_records(struct sqlite_node *n, struct dr_arena *a,
     sqlite3_stmt *st = NULL;
     bool is_row = false;
     int64_t room = 0;
-    enum dr_code rc = dr_sql_int(&n->sql, "SELECT count(*) FROM pragma_table_info('drover_shards')",
-                                 0, &room, err);
-    if (rc != DR_OK || room == 0) {
-        return rc;
+    DR_TRY(dr_sql_int(&n->sql, "SELECT count(*) FROM pragma_table_info('drover_shards')", 0, &room,
+                      err));
+    if (room == 0) {
+        return DR_OK;
     }
-    rc = dr_sql_int(&n->sql, "SELECT count(*) FROM drover_shards", 0, &room, err);
+    enum dr_code rc = dr_sql_int(&n->sql, "SELECT count(*) FROM drover_shards", 0, &room, err);
     room = room > RECORDS_MAX ? RECORDS_MAX : room;
     struct dr_shard_record *r =
         rc == DR_OK ? dr_arena_alloc(a, ((size_t)room + 1) * sizeof *r) : NULL;
@@ -601,13 +578,9 @@ enum dr_code sqlite_shard_records(void *impl, struct dr_arena *a, struct dr_shar
     if (!s->is_plain) {
         return DR_OK; /* a layout file holds no shards of ours */
     }
-    enum dr_code rc = sqlite_node_find(s, "main", &n, err);
-    if (rc == DR_OK) {
-        rc = sqlite_begin_read(n, err);
-    }
-    if (rc == DR_OK) {
-        rc = list_records(n, a, out, count_out, err);
-        sqlite_end_read(n);
-    }
+    DR_TRY(sqlite_node_find(s, "main", &n, err));
+    DR_TRY(sqlite_begin_read(n, err));
+    enum dr_code rc = list_records(n, a, out, count_out, err);
+    sqlite_end_read(n);
     return rc;
 }

@@ -99,8 +99,7 @@ static enum dr_code add_unique(struct dr_str *out, struct sqs *x, const char *ta
 static enum dr_code add_thrown_out(struct dr_str *out, struct sqs *x, const char *table,
                                    const struct sqlite_shard_shape *shape, struct dr_err *err)
 {
-    struct dr_str where;
-    dr_str_init(&where);
+    DR_AUTO(str) struct dr_str where = {0};
     enum dr_code rc = add_unique(&where, x, table, err);
     for (int i = 0; rc == DR_OK && where.len > 0 && i < 2; i++) {
         dr_str_addf(out, "CREATE TRIGGER \"" SQLITE_SHARD_LOG "%c_%s\" BEFORE %s ON \"%s\" BEGIN ",
@@ -110,9 +109,8 @@ static enum dr_code add_thrown_out(struct dr_str *out, struct sqs *x, const char
                     dr_str_text(&where));
     }
     if (where.is_short) {
-        rc = dr_fail_nomem(err);
+        return dr_fail_nomem(err);
     }
-    dr_str_fini(&where);
     return rc;
 }
 
@@ -132,40 +130,31 @@ static enum dr_code start_capture(struct sqs *x, struct dr_err *err)
 {
     const char *name = NULL;
     struct sqlite_shard_shape shape;
-    struct dr_str text;
-    enum dr_code rc = sqlite_shard_thing(x, &name, err);
-    if (rc != DR_OK || (x->is_captured && x->logged.is_ours)) {
-        return rc;
+    DR_AUTO(str) struct dr_str text = {0};
+    DR_TRY(sqlite_shard_thing(x, &name, err));
+    if (x->is_captured && x->logged.is_ours) {
+        return DR_OK;
     }
     if (x->has_log && !x->logged.is_ours) {
         return dr_fail(err, DR_EXISTS, "%s: \"%s\" exists and is not on record as this shard's log",
                        x->n->path, x->log);
     }
-    dr_str_init(&text);
-    rc = sqlite_shard_read_shape(x->n, name, x->a, &shape, err);
-    if (rc == DR_OK) {
-        rc = sqlite_shard_add_record(x, "log", "", "", err);
+    DR_TRY(sqlite_shard_read_shape(x->n, name, x->a, &shape, err));
+    DR_TRY(sqlite_shard_add_record(x, "log", "", "", err));
+    add_log_table(&text, x, &shape);
+    add_triggers(&text, x, name, &shape, shape.quoted);
+    DR_TRY(add_thrown_out(&text, x, name, &shape, err));
+    if (text.is_short) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        add_log_table(&text, x, &shape);
-        add_triggers(&text, x, name, &shape, shape.quoted);
-        rc = add_thrown_out(&text, x, name, &shape, err);
-    }
-    if (rc == DR_OK) {
-        rc = text.is_short ? dr_fail_nomem(err) : sqlite_shard_run(x, dr_str_text(&text), err);
-    }
-    dr_str_fini(&text);
-    return rc;
+    return sqlite_shard_run(x, dr_str_text(&text), err);
 }
 
 enum dr_code sqlite_shard_capture(void *impl, const struct dr_shard_id *id, bool is_on,
                                   struct dr_err *err)
 {
     struct sqs x;
-    enum dr_code rc = sqlite_shard_begin_write(impl, id, is_on, &x, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(sqlite_shard_begin_write(impl, id, is_on, &x, err));
     return sqlite_shard_end(&x, is_on ? start_capture(&x, err) : sqlite_shard_drop_capture(&x, err),
                             err);
 }
@@ -174,15 +163,14 @@ enum dr_code sqlite_shard_capture(void *impl, const struct dr_shard_id *id, bool
 
 static enum dr_code drop_fence(struct sqs *x, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (const char *when = "iud"; rc == DR_OK && *when != '\0'; when++) {
-        rc = sqlite_shard_run(
+    for (const char *when = "iud"; *when != '\0'; when++) {
+        DR_TRY(sqlite_shard_run(
             x,
             dr_arena_printf(x->a, "DROP TRIGGER IF EXISTS \"" SQLITE_SHARD_FENCE "%c_%s\"", *when,
                             x->id->name),
-            err);
+            err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code make_fence(struct sqs *x, struct dr_err *err)
@@ -192,12 +180,12 @@ static enum dr_code make_fence(struct sqs *x, struct dr_err *err)
         const char *event;
     } triggers[] = {{'i', "INSERT"}, {'u', "UPDATE"}, {'d', "DELETE"}};
     const char *name = NULL;
-    enum dr_code rc = sqlite_shard_thing(x, &name, err);
-    if (rc != DR_OK || x->is_fenced) {
-        return rc;
+    DR_TRY(sqlite_shard_thing(x, &name, err));
+    if (x->is_fenced) {
+        return DR_OK;
     }
-    for (size_t i = 0; rc == DR_OK && i < sizeof triggers / sizeof triggers[0]; i++) {
-        rc = sqlite_shard_run(
+    for (size_t i = 0; i < sizeof triggers / sizeof triggers[0]; i++) {
+        DR_TRY(sqlite_shard_run(
             x,
             dr_arena_printf(x->a,
                             "CREATE TRIGGER IF NOT EXISTS \"" SQLITE_SHARD_FENCE
@@ -205,9 +193,9 @@ static enum dr_code make_fence(struct sqs *x, struct dr_err *err)
                             "drover_pass) BEGIN SELECT RAISE(ABORT, 'drover: shard "
                             "moved, ask the catalog'); END",
                             triggers[i].when, x->id->name, triggers[i].event, name),
-            err);
+            err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code stop_fence(struct sqs *x, struct dr_err *err)
@@ -216,8 +204,8 @@ static enum dr_code stop_fence(struct sqs *x, struct dr_err *err)
     if (!x->has_table && !x->has_held) {
         return DR_OK; /* its triggers went with it */
     }
-    enum dr_code rc = sqlite_shard_thing(x, &name, err);
-    return rc == DR_OK ? drop_fence(x, err) : rc;
+    DR_TRY(sqlite_shard_thing(x, &name, err));
+    return drop_fence(x, err);
 }
 
 /* Reads only, so that removing a fence that was never set does not wait for a writer. */
@@ -225,10 +213,7 @@ static enum dr_code look_for_fence(void *impl, const struct dr_shard_id *id, boo
                                    struct dr_err *err)
 {
     struct sqs x;
-    enum dr_code rc = sqlite_shard_begin_read(impl, id, &x, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(sqlite_shard_begin_read(impl, id, &x, err));
     *is_up = x.is_fenced;
     (void)sqlite_shard_end(&x, DR_STOPPED, NULL);
     return DR_OK;
@@ -253,12 +238,12 @@ enum dr_code sqlite_shard_fence(void *impl, const struct dr_shard_id *id, bool i
     struct sqlite_store *s = impl;
     bool is_up = false;
     dr_mono_ms until = dr_mono_now() + wait_ms;
-    enum dr_code rc = look_for_fence(impl, id, &is_up, err);
-    if (rc != DR_OK || (!is_on && !is_up)) {
-        return rc;
+    DR_TRY(look_for_fence(impl, id, &is_up, err));
+    if (!is_on && !is_up) {
+        return DR_OK;
     }
     set_wait(s, wait_ms);
-    rc = sqlite_shard_begin_write(impl, id, is_on, &x, err);
+    enum dr_code rc = sqlite_shard_begin_write(impl, id, is_on, &x, err);
     if (rc == DR_OK) {
         set_wait(s, until - dr_mono_now());
         rc = sqlite_shard_end(&x, is_on ? make_fence(&x, err) : stop_fence(&x, err), err);

@@ -21,10 +21,7 @@ static enum dr_code add_row(struct sqlite_node *n, sqlite3_stmt *st, int first,
                             struct dr_value *value, uint32_t count, struct dr_str *row,
                             struct digest_sum *out, struct dr_err *err)
 {
-    enum dr_code rc = sqlite_shard_read_values(n, st, first, count, value, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(sqlite_shard_read_values(n, st, first, count, value, err));
     dr_str_clear(row);
     dr_values_encode(value, count, row);
     if (row->is_short) {
@@ -44,8 +41,7 @@ static enum dr_code sum_rows(struct sqs *x, const struct sqlite_shard_shape *sha
 {
     sqlite3_stmt *st = NULL;
     bool is_row = false;
-    struct dr_str row;
-    dr_str_init(&row);
+    DR_AUTO(str) struct dr_str row = {0};
     struct dr_value *value = dr_arena_alloc(x->a, shape->column_count * sizeof *value);
     const char *text = dr_arena_printf(x->a, "SELECT %s FROM %s", shape->columns, shape->table);
     enum dr_code rc =
@@ -58,7 +54,6 @@ static enum dr_code sum_rows(struct sqs *x, const struct sqlite_shard_shape *sha
         rc = add_row(x->n, st, 0, value, shape->column_count, &row, out, err);
     }
     sqlite_done(st);
-    dr_str_fini(&row);
     return rc;
 }
 
@@ -69,11 +64,8 @@ enum dr_code sqlite_shard_digest(void *impl, const struct dr_shard_id *id,
     struct sqlite_shard_shape shape;
     struct digest_sum sum = {0};
     const char *name = NULL;
-    enum dr_code rc = sqlite_shard_begin_read(impl, id, &x, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = sqlite_shard_thing(&x, &name, err);
+    DR_TRY(sqlite_shard_begin_read(impl, id, &x, err));
+    enum dr_code rc = sqlite_shard_thing(&x, &name, err);
     if (rc == DR_OK) {
         rc = sqlite_shard_read_shape(x.n, name, x.a, &shape, err);
     }
@@ -138,12 +130,14 @@ static enum dr_code bind_range(struct sqlite_node *n, const struct dr_str *text,
                                const struct dr_value *at, uint32_t count, sqlite3_stmt **out,
                                struct dr_err *err)
 {
-    enum dr_code rc =
-        text->is_short ? dr_fail_nomem(err) : sqlite_prepare(n, dr_str_text(text), out, err);
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = sqlite_bind(n, *out, (int)i + 1, &at[i], err);
+    if (text->is_short) {
+        return dr_fail_nomem(err);
     }
-    return rc;
+    DR_TRY(sqlite_prepare(n, dr_str_text(text), out, err));
+    for (uint32_t i = 0; i < count; i++) {
+        DR_TRY(sqlite_bind(n, *out, (int)i + 1, &at[i], err));
+    }
+    return DR_OK;
 }
 
 /* The keys, then all columns. */
@@ -152,24 +146,19 @@ static enum dr_code start_range(const struct comparing *c, struct sqlite_node *n
 {
     struct dr_value at[2 * DR_KEY_PARTS_MAX];
     uint32_t count = 0;
-    struct dr_str text;
+    DR_AUTO(str) struct dr_str text = {0};
     *out = NULL;
-    dr_str_init(&text);
     dr_str_addf(&text, "SELECT %s, %s FROM %s", c->shape.key_columns, c->shape.columns, table);
-    enum dr_code rc = print_range(c, c->shape.key_columns, is_open, &text, at, &count, err);
+    DR_TRY(print_range(c, c->shape.key_columns, is_open, &text, at, &count, err));
     dr_str_addf(&text, " ORDER BY %s", c->shape.key_columns);
-    if (rc == DR_OK) {
-        rc = bind_range(n, &text, at, count, out, err);
-    }
-    dr_str_fini(&text);
-    return rc;
+    return bind_range(n, &text, at, count, out, err);
 }
 
 static enum dr_code note_key(struct comparing *c, sqlite3_stmt *st, struct dr_err *err)
 {
-    enum dr_code rc = sqlite_shard_note_key(&c->from, st, c->shape.key_count, &c->last, err);
-    return rc != DR_OK || c->last.len <= DR_CURSOR_BYTES_MAX
-               ? rc
+    DR_TRY(sqlite_shard_note_key(&c->from, st, c->shape.key_count, &c->last, err));
+    return c->last.len <= DR_CURSOR_BYTES_MAX
+               ? DR_OK
                : dr_fail(err, DR_UNSUPPORTED, "%s: a primary key of \"%s\" is longer than %d",
                          c->from.n->path, c->from.id->name, DR_CURSOR_BYTES_MAX);
 }
@@ -179,10 +168,9 @@ static enum dr_code sum_source(struct comparing *c, struct dr_err *err)
 {
     sqlite3_stmt *st = NULL;
     bool is_row = false;
-    struct dr_str row;
+    DR_AUTO(str) struct dr_str row = {0};
     dr_mono_ms until = dr_mono_now() + (dr_mono_ms)c->budget->ms_max;
     struct dr_value *value = dr_arena_alloc(c->from.a, c->shape.column_count * sizeof *value);
-    dr_str_init(&row);
     enum dr_code rc = value == NULL ? dr_fail_nomem(err)
                                     : start_range(c, c->from.n, c->shape.table, true, &st, err);
     while (rc == DR_OK && !sqlite_shard_is_spent(c->budget, c->rows, c->bytes, until)) {
@@ -200,7 +188,6 @@ static enum dr_code sum_source(struct comparing *c, struct dr_err *err)
         c->rows++;
     }
     sqlite_done(st);
-    dr_str_fini(&row);
     return rc;
 }
 
@@ -210,9 +197,8 @@ static enum dr_code sum_target(const struct comparing *c, struct sqs *to, const 
 {
     sqlite3_stmt *st = NULL;
     bool is_row = true;
-    struct dr_str row;
+    DR_AUTO(str) struct dr_str row = {0};
     struct dr_value *value = dr_arena_alloc(to->a, c->shape.column_count * sizeof *value);
-    dr_str_init(&row);
     enum dr_code rc =
         value == NULL ? dr_fail_nomem(err) : start_range(c, to->n, table, c->is_end, &st, err);
     while (rc == DR_OK && is_row && out->rows <= c->rows) {
@@ -223,7 +209,6 @@ static enum dr_code sum_target(const struct comparing *c, struct sqs *to, const 
         }
     }
     sqlite_done(st);
-    dr_str_fini(&row);
     return rc;
 }
 
@@ -233,11 +218,8 @@ static enum dr_code open_target(const struct comparing *c, void *impl, struct sq
                                 struct sqlite_shard_shape *shape, struct dr_err *err)
 {
     const char *name = NULL;
-    enum dr_code rc = sqlite_shard_begin_read(impl, c->from.id, to, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = sqlite_shard_thing(to, &name, err);
+    DR_TRY(sqlite_shard_begin_read(impl, c->from.id, to, err));
+    enum dr_code rc = sqlite_shard_thing(to, &name, err);
     if (rc == DR_OK) {
         rc = sqlite_shard_read_shape(to->n, name, to->a, shape, err);
     }
@@ -258,11 +240,8 @@ static enum dr_code compare_target(const struct comparing *c, void *impl, bool *
     struct sqs to;
     struct sqlite_shard_shape shape;
     struct digest_sum sum = {0};
-    enum dr_code rc = open_target(c, impl, &to, &shape, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = sum_target(c, &to, shape.table, &sum, err);
+    DR_TRY(open_target(c, impl, &to, &shape, err));
+    enum dr_code rc = sum_target(c, &to, shape.table, &sum, err);
     *same_out = memcmp(&sum, &c->sum, sizeof sum) == 0;
     (void)sqlite_shard_end(&to, DR_STOPPED, NULL);
     return rc;
@@ -308,13 +287,15 @@ static enum dr_code take_rows(const struct comparing *c, struct sqlite_node *n, 
 {
     bool is_row = true;
     uint32_t keys = c->shape.key_count;
-    struct dr_str text;
+    DR_AUTO(str) struct dr_str text = {0};
     struct dr_value *value = dr_arena_alloc(c->from.a, (keys + columns) * sizeof *value);
-    enum dr_code rc = value == NULL ? dr_fail_nomem(err) : DR_OK;
-    dr_str_init(&text);
-    while (rc == DR_OK && is_row && out->count <= DR_SHARD_ROWS_MAX) {
-        rc = dr_sql_step(&n->sql, st, &is_row, err);
-        if (rc != DR_OK || !is_row) {
+    if (value == NULL) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = DR_OK;
+    while (is_row && out->count <= DR_SHARD_ROWS_MAX) {
+        DR_TRY(dr_sql_step(&n->sql, st, &is_row, err));
+        if (!is_row) {
             break;
         }
         rc = sqlite_shard_read_values(n, st, 0, keys + columns, value, err);
@@ -322,16 +303,14 @@ static enum dr_code take_rows(const struct comparing *c, struct sqlite_node *n, 
         dr_values_encode(value, keys, &text);
         size_t key_bytes = text.len;
         dr_values_encode(value + keys, columns, &text);
-        if (rc == DR_OK && text.is_short) {
-            rc = dr_fail_nomem(err);
+        DR_TRY(rc);
+        if (text.is_short) {
+            return dr_fail_nomem(err);
         }
-        if (rc == DR_OK) {
-            rc = dr_shard_rows_add(out, text.data, key_bytes,
-                                   XXH3_64bits(text.data + key_bytes, text.len - key_bytes), err);
-        }
+        DR_TRY(dr_shard_rows_add(out, text.data, key_bytes,
+                                 XXH3_64bits(text.data + key_bytes, text.len - key_bytes), err));
     }
-    dr_str_fini(&text);
-    return rc;
+    return DR_OK;
 }
 
 /* Keys in the log that are in the range. */
@@ -341,13 +320,11 @@ static enum dr_code read_log(const struct comparing *c, const char *table,
     struct dr_value at[2 * DR_KEY_PARTS_MAX];
     uint32_t count = 0;
     sqlite3_stmt *st = NULL;
-    struct dr_str text;
-    struct dr_str keys;
+    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str keys = {0};
     if (!c->from.has_log) {
         return DR_OK;
     }
-    dr_str_init(&text);
-    dr_str_init(&keys);
     enum dr_code rc = print_log_keys(c, table, &keys, err);
     dr_str_add(&text, "SELECT DISTINCT ");
     for (uint32_t i = 0; i < c->shape.key_count; i++) {
@@ -364,8 +341,6 @@ static enum dr_code read_log(const struct comparing *c, const char *table,
         rc = take_rows(c, c->from.n, st, 0, out, err);
     }
     sqlite_done(st);
-    dr_str_fini(&keys);
-    dr_str_fini(&text);
     return rc;
 }
 
@@ -386,11 +361,8 @@ static enum dr_code read_target(const struct comparing *c, void *impl, struct dr
 {
     struct sqs to;
     struct sqlite_shard_shape shape;
-    enum dr_code rc = open_target(c, impl, &to, &shape, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = read_rows(c, to.n, shape.table, out, err);
+    DR_TRY(open_target(c, impl, &to, &shape, err));
+    enum dr_code rc = read_rows(c, to.n, shape.table, out, err);
     (void)sqlite_shard_end(&to, DR_STOPPED, NULL);
     return rc;
 }
@@ -415,12 +387,9 @@ enum dr_code sqlite_shard_compare(void *source, void *const *target, uint32_t ta
     bool is_logged = false;
     struct comparing c = {
         .target = target, .target_count = target_count, .budget = budget, .cursor = cursor};
-    enum dr_code rc = sqlite_shard_begin_read(source, id, &c.from, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(sqlite_shard_begin_read(source, id, &c.from, err));
     dr_str_init(&c.last);
-    rc = sqlite_shard_thing(&c.from, &c.name, err);
+    enum dr_code rc = sqlite_shard_thing(&c.from, &c.name, err);
     if (rc == DR_OK) {
         rc = sqlite_shard_read_shape(c.from.n, c.name, c.from.a, &c.shape, err);
     }

@@ -61,15 +61,10 @@ enum dr_code sqlite_shard_read_shape(struct sqlite_node *n, const char *table, s
                                      struct sqlite_shard_shape *out, struct dr_err *err)
 {
     const struct sqlite_open_table *t = NULL;
-    struct dr_str all;
-    struct dr_str keys;
+    DR_AUTO(str) struct dr_str all = {0};
+    DR_AUTO(str) struct dr_str keys = {0};
     *out = (struct sqlite_shard_shape){0};
-    enum dr_code rc = sqlite_table_get(n, table, &t, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    dr_str_init(&all);
-    dr_str_init(&keys);
+    DR_TRY(sqlite_table_get(n, table, &t, err));
     const char **name = dr_arena_alloc(a, (t->column_count + 1) * sizeof *name);
     const char **quoted = dr_arena_alloc(a, (t->column_count + 1) * sizeof *quoted);
     bool is_short = name == NULL || quoted == NULL;
@@ -82,7 +77,7 @@ enum dr_code sqlite_shard_read_shape(struct sqlite_node *n, const char *table, s
             out->column_count++;
         }
     }
-    rc = is_short ? dr_fail_nomem(err) : read_key(n, t, out, err);
+    enum dr_code rc = is_short ? dr_fail_nomem(err) : read_key(n, t, out, err);
     for (uint32_t i = 0; rc == DR_OK && i < out->key_count; i++) {
         dr_str_addf(&keys, "%s%s", i == 0 ? "" : ", ", quoted[out->key[i]]);
     }
@@ -91,12 +86,11 @@ enum dr_code sqlite_shard_read_shape(struct sqlite_node *n, const char *table, s
     out->table = sqlite_quote(a, table);
     out->columns = all.is_short ? NULL : dr_arena_strdup(a, dr_str_text(&all));
     out->key_columns = keys.is_short ? NULL : dr_arena_strdup(a, dr_str_text(&keys));
-    if (rc == DR_OK && (out->table == NULL || out->columns == NULL || out->key_columns == NULL)) {
-        rc = dr_fail_nomem(err);
+    DR_TRY(rc);
+    if (out->table == NULL || out->columns == NULL || out->key_columns == NULL) {
+        return dr_fail_nomem(err);
     }
-    dr_str_fini(&all);
-    dr_str_fini(&keys);
-    return rc;
+    return DR_OK;
 }
 
 /* ---- targets ---- */
@@ -118,24 +112,23 @@ void sqlite_shard_add_marks(struct dr_str *out, uint32_t count)
 static enum dr_code prepare_put(struct side *to, const struct sqlite_shard_shape *shape,
                                 const char *name, struct dr_err *err)
 {
-    struct dr_str text;
-    dr_str_init(&text);
+    DR_AUTO(str) struct dr_str text = {0};
     dr_str_addf(&text, "REPLACE INTO \"%s\"(%s) VALUES(", name, shape->columns);
     sqlite_shard_add_marks(&text, shape->column_count);
     dr_str_addc(&text, ')');
-    enum dr_code rc = text.is_short ? dr_fail_nomem(err)
-                                    : sqlite_prepare(to->x.n, dr_str_text(&text), &to->put, err);
+    if (text.is_short) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(sqlite_prepare(to->x.n, dr_str_text(&text), &to->put, err));
     dr_str_clear(&text);
     dr_str_addf(&text, "DELETE FROM \"%s\" WHERE ", name);
     for (uint32_t i = 0; i < shape->key_count; i++) {
         dr_str_addf(&text, "%s%s = ?", i == 0 ? "" : " AND ", shape->quoted[shape->key[i]]);
     }
-    if (rc == DR_OK) {
-        rc = text.is_short ? dr_fail_nomem(err)
-                           : sqlite_prepare(to->x.n, dr_str_text(&text), &to->drop, err);
+    if (text.is_short) {
+        return dr_fail_nomem(err);
     }
-    dr_str_fini(&text);
-    return rc;
+    return sqlite_prepare(to->x.n, dr_str_text(&text), &to->drop, err);
 }
 
 /* The row in drover_pass lets this transaction pass the fence. */
@@ -144,25 +137,19 @@ static enum dr_code open_side(struct side *to, void *impl, const struct dr_shard
                               struct dr_err *err)
 {
     const char *name = NULL;
-    enum dr_code rc = sqlite_shard_begin_write(impl, id, true, &to->x, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(sqlite_shard_begin_write(impl, id, true, &to->x, err));
     to->is_open = true;
-    rc = sqlite_shard_thing(&to->x, &name, err);
-    if (rc == DR_OK && name == to->x.held) {
-        rc = dr_fail(err, DR_REFUSED, "%s: \"%s\" is held out of use", to->x.n->path, id->name);
+    DR_TRY(sqlite_shard_thing(&to->x, &name, err));
+    if (name == to->x.held) {
+        return dr_fail(err, DR_REFUSED, "%s: \"%s\" is held out of use", to->x.n->path, id->name);
     }
     /* A copy could overwrite newer rows, so it never goes to a shard that takes writes. */
-    if (rc == DR_OK && is_copy && strcmp(to->x.in_use.operation, id->operation) != 0 &&
-        !to->x.is_fenced) {
-        rc = dr_fail(err, DR_REFUSED, "%s: \"%s\" was not made by this operation: it is in use",
-                     to->x.n->path, id->name);
+    if (is_copy && strcmp(to->x.in_use.operation, id->operation) != 0 && !to->x.is_fenced) {
+        return dr_fail(err, DR_REFUSED, "%s: \"%s\" was not made by this operation: it is in use",
+                       to->x.n->path, id->name);
     }
-    if (rc == DR_OK) {
-        rc = sqlite_shard_run(&to->x, "INSERT OR IGNORE INTO drover_pass VALUES(1)", err);
-    }
-    return rc == DR_OK ? prepare_put(to, shape, name, err) : rc;
+    DR_TRY(sqlite_shard_run(&to->x, "INSERT OR IGNORE INTO drover_pass VALUES(1)", err));
+    return prepare_put(to, shape, name, err);
 }
 
 static enum dr_code close_sides(struct side *to, uint32_t count, enum dr_code rc,
@@ -185,54 +172,48 @@ static enum dr_code open_sides(struct side *to, void *const *target, uint32_t co
                                const struct dr_shard_id *id, const struct sqlite_shard_shape *shape,
                                bool is_copy, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     memset(to, 0, count * sizeof *to);
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = open_side(&to[i], target[i], id, shape, is_copy, err);
+    for (uint32_t i = 0; i < count; i++) {
+        DR_TRY(open_side(&to[i], target[i], id, shape, is_copy, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* The row under `from` (columns from `first` on) as it is. */
 static enum dr_code put_row(struct side *to, uint32_t count, sqlite3_stmt *from, int first,
                             const struct sqlite_shard_shape *shape, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+    for (uint32_t i = 0; i < count; i++) {
         int bound = SQLITE_OK;
         for (uint32_t k = 0; bound == SQLITE_OK && k < shape->column_count; k++) {
             bound = sqlite3_bind_value(to[i].put, (int)k + 1,
                                        sqlite3_column_value(from, first + (int)k));
         }
-        rc = bound == SQLITE_OK ? dr_sql_run(&to[i].x.n->sql, to[i].put, err)
-                                : dr_sql_fail(&to[i].x.n->sql, bound, "binding a row", err);
+        DR_TRY(bound == SQLITE_OK ? dr_sql_run(&to[i].x.n->sql, to[i].put, err)
+                                  : dr_sql_fail(&to[i].x.n->sql, bound, "binding a row", err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code drop_row(struct side *to, uint32_t count, const struct dr_value *key,
                              uint32_t key_count, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-        for (uint32_t k = 0; rc == DR_OK && k < key_count; k++) {
-            rc = sqlite_bind(to[i].x.n, to[i].drop, (int)k + 1, &key[k], err);
+    for (uint32_t i = 0; i < count; i++) {
+        for (uint32_t k = 0; k < key_count; k++) {
+            DR_TRY(sqlite_bind(to[i].x.n, to[i].drop, (int)k + 1, &key[k], err));
         }
-        if (rc == DR_OK) {
-            rc = dr_sql_run(&to[i].x.n->sql, to[i].drop, err);
-        }
+        DR_TRY(dr_sql_run(&to[i].x.n->sql, to[i].drop, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code sqlite_shard_read_values(struct sqlite_node *n, sqlite3_stmt *st, int first,
                                       uint32_t count, struct dr_value *out, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = sqlite_column_value(n, st, first + (int)i, &out[i], err);
+    for (uint32_t i = 0; i < count; i++) {
+        DR_TRY(sqlite_column_value(n, st, first + (int)i, &out[i], err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* SQLite allows several rows with a NULL key, which could not be told apart. */
@@ -269,7 +250,7 @@ static enum dr_code start_rows(struct copying *c, const struct dr_cursor *cursor
 {
     struct dr_value at[DR_KEY_PARTS_MAX];
     uint32_t count = 0;
-    struct dr_str text;
+    DR_AUTO(str) struct dr_str text = {0};
     *out = NULL;
     enum dr_code rc = DR_OK;
     if (cursor->len > 0) {
@@ -278,7 +259,6 @@ static enum dr_code start_rows(struct copying *c, const struct dr_cursor *cursor
             rc = dr_fail(err, DR_CORRUPT, "the cursor of a copy does not fit the primary key");
         }
     }
-    dr_str_init(&text);
     dr_str_addf(&text, "SELECT %s, %s FROM %s", c->shape.key_columns, c->shape.columns,
                 c->shape.table);
     if (count > 0) {
@@ -287,17 +267,15 @@ static enum dr_code start_rows(struct copying *c, const struct dr_cursor *cursor
         dr_str_addc(&text, ')');
     }
     dr_str_addf(&text, " ORDER BY %s", c->shape.key_columns);
-    if (rc == DR_OK && text.is_short) {
-        rc = dr_fail_nomem(err);
+    DR_TRY(rc);
+    if (text.is_short) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        rc = sqlite_prepare(c->from.n, dr_str_text(&text), out, err);
+    DR_TRY(sqlite_prepare(c->from.n, dr_str_text(&text), out, err));
+    for (uint32_t i = 0; i < count; i++) {
+        DR_TRY(sqlite_bind(c->from.n, *out, (int)i + 1, &at[i], err));
     }
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = sqlite_bind(c->from.n, *out, (int)i + 1, &at[i], err);
-    }
-    dr_str_fini(&text);
-    return rc;
+    return DR_OK;
 }
 
 bool sqlite_shard_is_spent(const struct dr_budget *b, uint64_t rows, uint64_t bytes,
@@ -311,13 +289,8 @@ enum dr_code sqlite_shard_note_key(const struct sqs *x, sqlite3_stmt *st, uint32
                                    struct dr_str *last, struct dr_err *err)
 {
     struct dr_value key[DR_KEY_PARTS_MAX];
-    enum dr_code rc = sqlite_shard_read_values(x->n, st, 0, key_count, key, err);
-    if (rc == DR_OK) {
-        rc = sqlite_shard_check_key(x->n, x->id, key, key_count, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(sqlite_shard_read_values(x->n, st, 0, key_count, key, err));
+    DR_TRY(sqlite_shard_check_key(x->n, x->id, key, key_count, err));
     dr_str_clear(last);
     dr_values_encode(key, key_count, last);
     return last->is_short ? dr_fail_nomem(err) : DR_OK;
@@ -326,10 +299,7 @@ enum dr_code sqlite_shard_note_key(const struct sqs *x, sqlite3_stmt *st, uint32
 static enum dr_code copy_row(struct copying *c, sqlite3_stmt *st, struct dr_err *err)
 {
     int keys = (int)c->shape.key_count;
-    enum dr_code rc = sqlite_shard_note_key(&c->from, st, c->shape.key_count, &c->last, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(sqlite_shard_note_key(&c->from, st, c->shape.key_count, &c->last, err));
     for (int i = 0; i < (int)c->shape.column_count; i++) {
         int type = sqlite3_column_type(st, keys + i);
         bool is_long = type == SQLITE_TEXT || type == SQLITE_BLOB;
@@ -357,13 +327,14 @@ static enum dr_code copy_rows(struct copying *c, const struct dr_cursor *cursor,
         rc = copy_row(c, st, err);
     }
     sqlite_done(st);
-    if (rc == DR_OK && (c->last.is_short || c->last.len > DR_CURSOR_BYTES_MAX)) {
-        rc = c->last.is_short
-                 ? dr_fail_nomem(err)
-                 : dr_fail(err, DR_UNSUPPORTED, "%s: a primary key of \"%s\" is longer than %d",
-                           c->from.n->path, c->from.id->name, DR_CURSOR_BYTES_MAX);
+    DR_TRY(rc);
+    if (c->last.is_short || c->last.len > DR_CURSOR_BYTES_MAX) {
+        return c->last.is_short
+                   ? dr_fail_nomem(err)
+                   : dr_fail(err, DR_UNSUPPORTED, "%s: a primary key of \"%s\" is longer than %d",
+                             c->from.n->path, c->from.id->name, DR_CURSOR_BYTES_MAX);
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code sqlite_shard_copy(void *source, void *const *target, uint32_t target_count,
@@ -374,12 +345,9 @@ enum dr_code sqlite_shard_copy(void *source, void *const *target, uint32_t targe
     const char *name = NULL;
     assert(target_count <= DR_SHARD_TARGETS_MAX);
     struct copying c = {.budget = budget, .to_count = target_count};
-    enum dr_code rc = sqlite_shard_begin_read(source, id, &c.from, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(sqlite_shard_begin_read(source, id, &c.from, err));
     dr_str_init(&c.last);
-    rc = sqlite_shard_thing(&c.from, &name, err);
+    enum dr_code rc = sqlite_shard_thing(&c.from, &name, err);
     if (rc == DR_OK) {
         rc = sqlite_shard_read_shape(c.from.n, name, c.from.a, &c.shape, err);
     }
@@ -422,16 +390,15 @@ struct following {
 
 static enum dr_code start_find(struct following *f, sqlite3_stmt **out, struct dr_err *err)
 {
-    struct dr_str text;
-    dr_str_init(&text);
+    DR_AUTO(str) struct dr_str text = {0};
     dr_str_addf(&text, "SELECT %s FROM %s WHERE ", f->shape.columns, f->shape.table);
     for (uint32_t i = 0; i < f->shape.key_count; i++) {
         dr_str_addf(&text, "%s%s = ?", i == 0 ? "" : " AND ", f->shape.quoted[f->shape.key[i]]);
     }
-    enum dr_code rc = text.is_short ? dr_fail_nomem(err)
-                                    : sqlite_prepare(f->from.n, dr_str_text(&text), out, err);
-    dr_str_fini(&text);
-    return rc;
+    if (text.is_short) {
+        return dr_fail_nomem(err);
+    }
+    return sqlite_prepare(f->from.n, dr_str_text(&text), out, err);
 }
 
 /* Bring one key to what the source has there now. */
@@ -492,10 +459,8 @@ static enum dr_code forget_entries(void *source, const struct dr_shard_id *id, i
 {
     struct sqs x;
     int64_t left = 0;
-    enum dr_code rc = sqlite_shard_begin_write(source, id, false, &x, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(sqlite_shard_begin_write(source, id, false, &x, err));
+    enum dr_code rc = DR_OK;
     if (x.has_log && last > 0) {
         rc = sqlite_shard_run(
             &x, dr_arena_printf(x.a, "DELETE FROM \"%s\" WHERE id <= %" PRId64, x.log, last), err);
@@ -525,11 +490,8 @@ enum dr_code sqlite_shard_follow(void *source, void *const *target, uint32_t tar
     dr_mono_ms until = dr_mono_now() + (dr_mono_ms)budget->ms_max;
     assert(target_count <= DR_SHARD_TARGETS_MAX);
     struct following f = {.to_count = target_count};
-    enum dr_code rc = sqlite_shard_begin_read(source, id, &f.from, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = sqlite_shard_thing(&f.from, &name, err);
+    DR_TRY(sqlite_shard_begin_read(source, id, &f.from, err));
+    enum dr_code rc = sqlite_shard_thing(&f.from, &name, err);
     if (rc == DR_OK) {
         rc = check_log(&f.from, err);
     }

@@ -12,13 +12,11 @@ enum dr_code sqlite_span_select(struct sqlite_node *n, const struct sqlite_shard
 {
     const struct dr_cursor *end[] = {&span->after, &span->upto};
     struct dr_value at[2 * DR_KEY_PARTS_MAX];
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     uint32_t count = 0;
     enum dr_code rc = fields == NULL || tail == NULL ? dr_fail_nomem(err) : DR_OK;
     *out = NULL;
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     dr_str_addf(&text, "SELECT %s FROM %s WHERE 1", fields, shape->table);
     for (int i = 0; rc == DR_OK && i < 2; i++) {
         uint32_t parts = 0;
@@ -32,21 +30,22 @@ enum dr_code sqlite_span_select(struct sqlite_node *n, const struct sqlite_shard
         }
     }
     dr_str_addf(&text, " ORDER BY %s %s", shape->key_columns, tail);
-    if (rc == DR_OK) {
-        rc = text.is_short ? dr_fail_nomem(err) : sqlite_prepare(n, text.data, out, err);
+    DR_TRY(rc);
+    if (text.is_short) {
+        return dr_fail_nomem(err);
     }
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = sqlite_bind(n, *out, (int)i + 1, &at[i], err);
+    DR_TRY(sqlite_prepare(n, text.data, out, err));
+    for (uint32_t i = 0; i < count; i++) {
+        DR_TRY(sqlite_bind(n, *out, (int)i + 1, &at[i], err));
     }
-    dr_str_fini(&text);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code sqlite_span_narrow(const struct sqs *x, const struct sqlite_shard_shape *shape,
                                 struct dr_shard_span *span, uint64_t rows_max, struct dr_err *err)
 {
     sqlite3_stmt *st = NULL;
-    struct dr_str key = {0};
+    DR_AUTO(str) struct dr_str key = {0};
     bool is_row = false;
     const char *tail = dr_arena_printf(x->a, "LIMIT 1 OFFSET %" PRIu64, rows_max - 1);
     enum dr_code rc = sqlite_span_select(x->n, shape, span, shape->key_columns, tail, &st, err);
@@ -57,15 +56,16 @@ enum dr_code sqlite_span_narrow(const struct sqs *x, const struct sqlite_shard_s
         rc = sqlite_shard_note_key(x, st, shape->key_count, &key, err);
     }
     sqlite_done(st);
-    if (rc == DR_OK && key.len > DR_CURSOR_BYTES_MAX) {
-        rc = dr_fail(err, DR_UNSUPPORTED, "%s: a primary key of \"%s\" is longer than %d",
-                     x->n->path, x->id->name, DR_CURSOR_BYTES_MAX);
-    } else if (rc == DR_OK && key.len > 0) {
+    DR_TRY(rc);
+    if (key.len > DR_CURSOR_BYTES_MAX) {
+        return dr_fail(err, DR_UNSUPPORTED, "%s: a primary key of \"%s\" is longer than %d",
+                       x->n->path, x->id->name, DR_CURSOR_BYTES_MAX);
+    }
+    if (key.len > 0) {
         memcpy(span->upto.data, key.data, key.len);
         span->upto.len = (uint32_t)key.len;
     }
-    dr_str_fini(&key);
-    return rc;
+    return DR_OK;
 }
 
 /* What is done with one table inside its transaction. */
@@ -82,48 +82,45 @@ static enum dr_code take_rows(const struct sqs *x, sqlite3_stmt *st, uint32_t ke
 {
     const uint32_t count = (uint32_t)sqlite3_column_count(st);
     struct dr_value *value = dr_arena_alloc(x->a, count * sizeof *value);
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     bool is_row = false;
-    enum dr_code rc =
-        value == NULL ? dr_fail_nomem(err) : dr_sql_step(&x->n->sql, st, &is_row, err);
-    for (uint64_t n = 0; rc == DR_OK && is_row && n < r->rows_max; n++) {
-        rc = sqlite_shard_read_values(x->n, st, 0, count, value, err);
-        if (rc != DR_OK) {
-            break;
-        }
+    if (value == NULL) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(dr_sql_step(&x->n->sql, st, &is_row, err));
+    for (uint64_t n = 0; is_row && n < r->rows_max; n++) {
+        DR_TRY(sqlite_shard_read_values(x->n, st, 0, count, value, err));
         dr_str_clear(&text);
         dr_values_encode(value, key_count, &text);
         const size_t key_bytes = text.len;
         dr_values_encode(value + key_count, count - key_count, &text);
         const uint64_t hash = XXH3_64bits(dr_str_text(&text), text.len);
         if (text.is_short) {
-            rc = dr_fail_nomem(err);
-        } else if (r->sum != NULL) {
+            return dr_fail_nomem(err);
+        }
+        if (r->sum != NULL) {
             *r->sum = (struct dr_shard_sum){.rows = r->sum->rows + 1, .hash = r->sum->hash + hash};
         } else {
-            rc = dr_shard_rows_add(r->rows, text.data, key_bytes, hash, err);
+            DR_TRY(dr_shard_rows_add(r->rows, text.data, key_bytes, hash, err));
         }
-        if (rc == DR_OK) {
-            rc = dr_sql_step(&x->n->sql, st, &is_row, err);
-        }
+        DR_TRY(dr_sql_step(&x->n->sql, st, &is_row, err));
     }
-    dr_str_fini(&text);
-    return rc;
+    return DR_OK;
 }
 
 /* The log is listed whatever the span, because its columns lack the key's collations. */
 static enum dr_code select_log(const struct sqs *x, const struct sqlite_shard_shape *shape,
                                sqlite3_stmt **out, struct dr_err *err)
 {
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     for (uint32_t i = 0; i < shape->key_count; i++) {
         dr_str_addf(&text, "%sk%u", i == 0 ? "SELECT " : ", ", i);
     }
     dr_str_addf(&text, " FROM \"%s\"", x->log);
-    enum dr_code rc =
-        text.is_short ? dr_fail_nomem(err) : sqlite_prepare(x->n, text.data, out, err);
-    dr_str_fini(&text);
-    return rc;
+    if (text.is_short) {
+        return dr_fail_nomem(err);
+    }
+    return sqlite_prepare(x->n, text.data, out, err);
 }
 
 static enum dr_code read_table(const struct dr_shard_place *p, const struct reading *r,
@@ -132,11 +129,8 @@ static enum dr_code read_table(const struct dr_shard_place *p, const struct read
     struct sqs x;
     struct sqlite_shard_shape shape;
     sqlite3_stmt *st = NULL;
-    enum dr_code rc = sqlite_shard_begin_read(p->impl, &p->id, &x, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = sqlite_shard_read_shape(x.n, p->id.name, x.a, &shape, err);
+    DR_TRY(sqlite_shard_begin_read(p->impl, &p->id, &x, err));
+    enum dr_code rc = sqlite_shard_read_shape(x.n, p->id.name, x.a, &shape, err);
     if (rc == DR_OK && r->sum == NULL && r->rows == NULL) {
         rc = sqlite_span_narrow(&x, &shape, r->span, r->rows_max, err);
     } else if (rc == DR_OK) {

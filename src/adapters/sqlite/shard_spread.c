@@ -81,14 +81,14 @@ static enum dr_code lock_files(struct batch *b, struct dr_err *err)
     qsort(b->file, b->file_count, sizeof *b->file, compare_files);
     b->source = &find_file(b, b->from)->x;
     enum dr_code rc = DR_OK;
-    for (struct file *f = b->file; rc == DR_OK && f < b->file + b->file_count; f++) {
+    for (struct file *f = b->file; f < b->file + b->file_count; f++) {
         rc = sqlite_shard_begin_write(f->place->impl, &b->from->id, true, &f->x, err);
         f->is_open = rc == DR_OK;
-        if (rc == DR_OK) { /* lets this transaction pass fences */
-            rc = sqlite_shard_run(&f->x, "INSERT OR IGNORE INTO drover_pass VALUES(1)", err);
-        }
+        DR_TRY(rc);
+        DR_TRY(sqlite_shard_run(&f->x, "INSERT OR IGNORE INTO drover_pass VALUES(1)",
+                                err)); /* lets this transaction pass fences */
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code close_file(struct file *f, enum dr_code rc, struct dr_err *err)
@@ -145,14 +145,11 @@ static enum dr_code begin_batch(struct batch *b, struct dr_shard_spread *x, stru
 {
     const char *name = NULL;
     *b = (struct batch){.x = x, .from = x->from->shard[x->shard].place};
-    enum dr_code rc = lock_files(b, err);
-    if (rc == DR_OK) {
-        rc = sqlite_shard_thing(b->source, &name, err);
-    }
-    if (rc == DR_OK) { /* not under its held name */
-        rc = sqlite_shard_read_shape(b->source->n, b->from->id.name, b->source->a, &b->shape, err);
-    }
-    return rc == DR_OK ? find_may_displace(b, err) : rc;
+    DR_TRY(lock_files(b, err));
+    DR_TRY(sqlite_shard_thing(b->source, &name, err));
+    DR_TRY(sqlite_shard_read_shape(b->source->n, b->from->id.name, b->source->a, &b->shape,
+                                   err)); /* not under its held name */
+    return find_may_displace(b, err);
 }
 
 /* ---- rows ---- */
@@ -176,10 +173,7 @@ static enum dr_code prepare_target(const struct batch *b, struct sqlite_node *n,
                 name, b->shape.columns);
     sqlite_shard_add_marks(&put, b->shape.column_count);
     dr_str_addc(&put, ')');
-    enum dr_code rc = prepare(n, &put, &t->put, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(prepare(n, &put, &t->put, err));
     dr_str_addf(&drop, "DELETE FROM \"%s\" WHERE (%s) = (", name, b->shape.key_columns);
     sqlite_shard_add_marks(&drop, b->shape.key_count);
     dr_str_addc(&drop, ')');
@@ -221,19 +215,20 @@ static enum dr_code write_row(struct batch *b, sqlite3_stmt *row, bool is_delete
 {
     const uint32_t shard = shard_of(b, b->x->to, row);
     const struct dr_shard_copies *copies = &b->x->to->shard[shard];
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < copies->count; i++) {
+    for (uint32_t i = 0; i < copies->count; i++) {
         struct target *t = &b->target[(size_t)shard * DR_SHARD_TARGETS_MAX + i];
         struct sqlite_node *n = find_file(b, &copies->place[i])->x.n;
-        rc = t->put == NULL ? prepare_target(b, n, copies->place[i].id.name, t, err) : DR_OK;
-        if (rc == DR_OK && (is_delete || !b->may_displace)) {
-            rc = run_with(n, t->drop, row, 0, err);
+        if (t->put == NULL) {
+            DR_TRY(prepare_target(b, n, copies->place[i].id.name, t, err));
         }
-        if (rc == DR_OK && !is_delete) {
-            rc = run_with(n, t->put, row, (int)b->shape.key_count, err);
+        if (is_delete || !b->may_displace) {
+            DR_TRY(run_with(n, t->drop, row, 0, err));
+        }
+        if (!is_delete) {
+            DR_TRY(run_with(n, t->put, row, (int)b->shape.key_count, err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code check_row(const struct batch *b, sqlite3_stmt *row, bool is_copy,
@@ -301,10 +296,11 @@ enum dr_code sqlite_spread(struct dr_shard_spread *x, struct dr_cursor *cursor, 
     rc = end_batch(&b, rc, err);
     x->items = rc == DR_OK ? x->items : 0;
     x->is_end = rc == DR_OK && span.upto.len == 0;
-    if (rc == DR_OK && !x->is_end) {
+    DR_TRY(rc);
+    if (!x->is_end) {
         *cursor = span.upto;
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- the log ---- */
@@ -313,9 +309,11 @@ static enum dr_code write_selected(struct batch *b, const char *query, enum pass
                                    struct dr_err *err)
 {
     sqlite3_stmt *rows = NULL;
-    enum dr_code rc =
-        query == NULL ? dr_fail_nomem(err) : sqlite_prepare(b->source->n, query, &rows, err);
-    return rc == DR_OK ? write_rows(b, rows, pass, err) : rc;
+    if (query == NULL) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(sqlite_prepare(b->source->n, query, &rows, err));
+    return write_rows(b, rows, pass, err);
 }
 
 static enum dr_code apply_entries(struct batch *b, struct dr_err *err)
@@ -332,22 +330,16 @@ static enum dr_code apply_entries(struct batch *b, struct dr_err *err)
     if (fields == NULL || first == NULL || keys == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = write_selected(b, dr_arena_printf(a, "SELECT %s, k0 FROM %s", keys, first),
-                                     DELETE_LOGGED, err);
-    if (rc == DR_OK) {
-        rc = write_selected(
-            b,
-            dr_arena_printf(a, "SELECT %s FROM %s WHERE (%s) IN (SELECT %s FROM %s)", fields,
-                            b->shape.table, b->shape.key_columns, keys, first),
-            PUT_LOGGED, err);
-    }
-    return rc == DR_OK
-               ? sqlite_shard_run(
-                     b->source,
-                     dr_arena_printf(a, "DELETE FROM \"%s\" WHERE id IN (SELECT id FROM %s)", log,
-                                     first),
-                     err)
-               : rc;
+    DR_TRY(write_selected(b, dr_arena_printf(a, "SELECT %s, k0 FROM %s", keys, first),
+                          DELETE_LOGGED, err));
+    DR_TRY(
+        write_selected(b,
+                       dr_arena_printf(a, "SELECT %s FROM %s WHERE (%s) IN (SELECT %s FROM %s)",
+                                       fields, b->shape.table, b->shape.key_columns, keys, first),
+                       PUT_LOGGED, err));
+    return sqlite_shard_run(
+        b->source,
+        dr_arena_printf(a, "DELETE FROM \"%s\" WHERE id IN (SELECT id FROM %s)", log, first), err);
 }
 
 enum dr_code sqlite_spread_log(struct dr_shard_spread *x, struct dr_err *err)

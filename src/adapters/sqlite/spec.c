@@ -9,14 +9,14 @@
 enum dr_code sqlite_spec_parse(const char *text, struct dr_arena *a, struct dr_purge_spec *out,
                                struct dr_err *err)
 {
-    enum dr_code rc = dr_purge_spec_parse(text, "main", DR_SQL_SQLITE, a, out, err);
-    for (uint32_t i = 0; rc == DR_OK && i < out->last.parts; i++) {
+    DR_TRY(dr_purge_spec_parse(text, "main", DR_SQL_SQLITE, a, out, err));
+    for (uint32_t i = 0; i < out->last.parts; i++) {
         enum dr_value_type type = out->last.part[i].type;
         if (type == DR_V_NULL || type == DR_V_MIN || type == DR_V_MAX || type == DR_V_TAGGED) {
-            rc = dr_fail(err, DR_INPUT, "last_key: values of the key are needed");
+            return dr_fail(err, DR_INPUT, "last_key: values of the key are needed");
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 bool sqlite_is_rowid(const struct sqlite_open_table *t, const struct dr_purge_spec *spec)

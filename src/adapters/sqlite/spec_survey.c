@@ -240,7 +240,7 @@ static bool list_children(const struct dr_sql_table *t, json_t *list)
 static json_t *make_extra(struct evidence *e, const struct dr_collection *c)
 {
     const struct sqlite_walk *w = &e->walk;
-    json_t *cascades = json_array();
+    DR_AUTO(json) json_t *cascades = json_array();
     bool is_good = list_children(e->table->described, cascades);
     const char *index = w->index != NULL ? w->index_name : "PRIMARY KEY";
     json_t *extra =
@@ -255,35 +255,29 @@ static json_t *make_extra(struct evidence *e, const struct dr_collection *c)
                         (json_int_t)c->rows_matched, "partitioned", false, "partitions", "cascades",
                         cascades, "advice", "warnings", "moment", json_object_get(e->job, "moment"),
                         "references", e->references);
-    json_decref(cascades);
     return extra;
 }
 
 /* Reads e->job as the steps will read it. */
 static enum dr_code reread_job(struct evidence *e, struct dr_range *r, struct dr_err *err)
 {
-    char *text = dr_json_text(e->job);
+    DR_AUTO(free) char *text = dr_json_text(e->job);
     r->spec = text == NULL ? NULL : dr_arena_strdup(e->arena, text);
-    dr_free(text);
     e->last.parts = 0;
-    enum dr_code rc =
-        r->spec == NULL ? dr_fail_nomem(err) : sqlite_spec_parse(r->spec, e->arena, &e->spec, err);
-    return rc == DR_OK ? check_where(e, err) : rc;
+    if (r->spec == NULL) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(sqlite_spec_parse(r->spec, e->arena, &e->spec, err));
+    return check_where(e, err);
 }
 
 static enum dr_code gather(struct evidence *e, struct dr_range *r, struct dr_err *err)
 {
-    enum dr_code rc = reread_job(e, r, err);
-    if (rc == DR_OK) {
-        rc = sqlite_walk_plan(e->store, e->node, e->table, r, e->arena, &e->walk, err);
-    }
-    if (rc == DR_OK) {
-        rc = find_last(e, err);
-    }
-    if (rc == DR_OK) {
-        rc = explain_walk(e, err);
-    }
-    return rc == DR_OK ? explain_where(e, err) : rc;
+    DR_TRY(reread_job(e, r, err));
+    DR_TRY(sqlite_walk_plan(e->store, e->node, e->table, r, e->arena, &e->walk, err));
+    DR_TRY(find_last(e, err));
+    DR_TRY(explain_walk(e, err));
+    return explain_where(e, err);
 }
 
 /* Counts the rows up to the last key, where the walk ends. */
@@ -291,17 +285,15 @@ static enum dr_code count_matches(struct evidence *e, const struct dr_range *r,
                                   struct dr_collection *c, struct dr_err *err)
 {
     struct dr_chunk *chunk = dr_arena_memdup(e->arena, c->chunk, sizeof *chunk);
-    enum dr_code rc =
-        chunk == NULL ? dr_fail_nomem(err) : sqlite_count(e->store, r, &c->rows_matched, err);
-    if (rc == DR_OK) {
-        rc = sqlite_count_held(e->node, &e->walk, NULL, &c->rows_held, err);
+    if (chunk == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        chunk->rows = c->rows_matched;
-        chunk->is_rows_known = true;
-        c->chunk = chunk;
-    }
-    return rc;
+    DR_TRY(sqlite_count(e->store, r, &c->rows_matched, err));
+    DR_TRY(sqlite_count_held(e->node, &e->walk, NULL, &c->rows_held, err));
+    chunk->rows = c->rows_matched;
+    chunk->is_rows_known = true;
+    c->chunk = chunk;
+    return DR_OK;
 }
 
 /* The index that SQLite searches for the selection: of its own accord, or when it is forced, which
@@ -314,8 +306,8 @@ static enum dr_code find_serving(struct evidence *e, const struct dr_filter *fil
         const struct dr_index *x = &e->table->index[i];
         struct evidence unselected = {.node = e->node, .table = e->table};
         char plan[SPEC_PLAN_BYTES];
-        rc = explain_selection(e, filter, is_forced ? x : NULL, plan, err);
-        if (rc != DR_OK || !names_index(plan, x->name)) {
+        DR_TRY(explain_selection(e, filter, is_forced ? x : NULL, plan, err));
+        if (!names_index(plan, x->name)) {
             continue;
         }
         bool is_search = dr_starts_with(plan, "SEARCH ");
@@ -332,9 +324,9 @@ enum dr_code sqlite_survey_listing(struct sqlite_node *n, const struct sqlite_op
 {
     struct evidence e = {.node = n, .table = t};
     const struct dr_index *x = NULL;
-    enum dr_code rc = find_serving(&e, c->filter, false, &x, err);
-    if (rc != DR_OK || x == NULL || !x->is_partial) {
-        return rc;
+    DR_TRY(find_serving(&e, c->filter, false, &x, err));
+    if (x == NULL || !x->is_partial) {
+        return DR_OK;
     }
     c->serving_index = dr_arena_strdup(a, x->name);
     return c->serving_index == NULL ? dr_fail_nomem(err) : DR_OK;
@@ -366,13 +358,12 @@ static enum dr_code choose_index(struct evidence *e, struct dr_range *r,
         (!e->walk.is_listed && (is_given || dr_sql_is_many(c->rows_matched, c->rows_total)))) {
         return DR_OK;
     }
-    enum dr_code rc = find_serving(e, NULL, false, &x, err);
-    if (rc == DR_OK) {
-        rc = find_serving(e, NULL, true, &x, err);
+    DR_TRY(find_serving(e, NULL, false, &x, err));
+    DR_TRY(find_serving(e, NULL, true, &x, err));
+    if (x == NULL) {
+        return DR_OK;
     }
-    if (rc != DR_OK || x == NULL) {
-        return rc;
-    }
+    enum dr_code rc = DR_OK;
     if (!x->is_partial && !is_given) {
         rc = name_key(e, x, err);
     } else if (json_object_set_new(json_object_get(e->job, "moment"), "listed_index",
@@ -396,8 +387,11 @@ static void add_identity(struct dr_str *sql, const struct sqlite_open_table *t, 
 static enum dr_code read_tree(struct evidence *e, const struct dr_str *sql, dr_sqldb_row_fn row,
                               struct dr_sql_tree *tree, struct dr_err *err)
 {
-    enum dr_code rc = sql->is_short ? dr_fail_nomem(err) : sqlite_node_open_loader(e->node, err);
-    return rc == DR_OK ? dr_sqldb_query(e->node->db, sql->data, NULL, 0, row, tree, err) : rc;
+    if (sql->is_short) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(sqlite_node_open_loader(e->node, err));
+    return dr_sqldb_query(e->node->db, sql->data, NULL, 0, row, tree, err);
 }
 
 static enum dr_code survey_tree(struct evidence *e, struct dr_collection *c, struct dr_err *err)
@@ -406,7 +400,7 @@ static enum dr_code survey_tree(struct evidence *e, struct dr_collection *c, str
     const char *elsewhere = e->walk.references.none_elsewhere;
     const char *column = NULL;
     struct dr_sql_tree tree = {.ignores_loops = true};
-    struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {0};
     dr_str_add(&sql, "SELECT ");
     add_identity(&sql, t, t->quoted);
     dr_str_addf(&sql, " FROM %s WHERE (%s\n) AND %s", t->quoted, e->walk.where,
@@ -438,7 +432,6 @@ static enum dr_code survey_tree(struct evidence *e, struct dr_collection *c, str
             rc = read_tree(e, &sql, dr_sql_tree_add_link, &tree, err);
         }
     }
-    dr_str_fini(&sql);
     return dr_sql_tree_finish(&tree, rc, column, e->references, c, err);
 }
 
@@ -448,39 +441,22 @@ static enum dr_code survey_table(struct evidence *e, const char *spec, struct dr
     struct dr_collection *c = &survey->collection[0];
     struct dr_range r = {
         .node = "main", .collection = c->name, .access = DR_BY_SCAN, .spec = spec, .epoch = 1};
-    enum dr_code rc = sqlite_node_find(e->store, "main", &e->node, err);
-    if (rc == DR_OK) {
-        rc = sqlite_table_usable(e->node, e->spec.table, &e->table, err);
+    DR_TRY(sqlite_node_find(e->store, "main", &e->node, err));
+    DR_TRY(sqlite_table_usable(e->node, e->spec.table, &e->table, err));
+    DR_TRY(sqlite_fix_moment(e->job, e->arena, err));
+    DR_TRY(gather(e, &r, err));
+    DR_TRY(count_matches(e, &r, c, err));
+    DR_TRY(choose_index(e, &r, c, err));
+    if (e->spec.unmasked == NULL) {
+        DR_TRY(sqlite_plan_references(&e->walk, false, e->arena, err));
     }
-    if (rc == DR_OK) {
-        rc = sqlite_fix_moment(e->job, e->arena, err);
+    DR_TRY(sqlite_survey_references(e->node, &e->walk, &e->references, err));
+    if (e->walk.references.is_tree && e->walk.where != NULL) {
+        DR_TRY(survey_tree(e, c, err));
     }
-    if (rc == DR_OK) {
-        rc = gather(e, &r, err);
-    }
-    if (rc == DR_OK) {
-        rc = count_matches(e, &r, c, err);
-    }
-    if (rc == DR_OK) {
-        rc = choose_index(e, &r, c, err);
-    }
-    if (rc == DR_OK && e->spec.unmasked == NULL) {
-        rc = sqlite_plan_references(&e->walk, false, e->arena, err);
-    }
-    if (rc == DR_OK) {
-        rc = sqlite_survey_references(e->node, &e->walk, &e->references, err);
-    }
-    if (rc == DR_OK && e->walk.references.is_tree && e->walk.where != NULL) {
-        rc = survey_tree(e, c, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
-    json_t *extra = make_extra(e, c);
-    char *text = extra == NULL ? NULL : dr_json_text(extra);
+    DR_AUTO(json) json_t *extra = make_extra(e, c);
+    DR_AUTO(free) char *text = extra == NULL ? NULL : dr_json_text(extra);
     survey->extra = text == NULL ? NULL : dr_arena_strdup(e->arena, text);
-    dr_free(text);
-    json_decref(extra);
     return survey->extra == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 

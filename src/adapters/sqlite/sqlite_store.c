@@ -24,7 +24,7 @@ static const uint64_t wal_bytes_max = UINT64_C(512) << 20;
 
 static void close_store(void *impl)
 {
-    struct sqlite_store *s = impl;
+    DR_AUTO(free) struct sqlite_store *s = impl;
     if (s == NULL) {
         return;
     }
@@ -34,7 +34,6 @@ static void close_store(void *impl)
     dr_free(s->node);
     dr_sql_close(&s->layout);
     dr_free(s->path);
-    dr_free(s);
 }
 
 /* A plain file has one node, which takes over the open connection. */
@@ -107,18 +106,12 @@ static enum dr_code read_health(void *impl, const char *node, struct dr_health *
     char have[32];
     char limit[32];
     *out = (struct dr_health){0};
-    enum dr_code rc = sqlite_node_find(s, node, &n, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(sqlite_node_find(s, node, &n, err));
     if (access(n->path, F_OK) != 0) { /* an open connection would not notice */
         return dr_fail(err, DR_UNREACHABLE, "node %s: %s: %s; the file has gone", n->name, n->path,
                        strerror(errno));
     }
-    rc = dr_disk_free(n->path, &disk_free, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_disk_free(n->path, &disk_free, err));
     uint64_t wal = bytes_of_wal(n->path);
     out->valid_ms = HEALTH_VALID_MS;
     out->is_ok = disk_free >= disk_free_bytes_min && wal <= wal_bytes_max;
@@ -165,14 +158,13 @@ static enum dr_code identify(void *impl, const char *node, struct dr_store_ident
     if (!is_unique) {
         out->database[0] = '\0';
     }
-    if (rc != DR_OK || node == NULL) {
-        return rc;
+    DR_TRY(rc);
+    if (node == NULL) {
+        return DR_OK;
     }
-    rc = sqlite_node_find(s, node, &n, err);
-    if (rc == DR_OK) {
-        rc = name_file(n->path, out->history, &is_unique, err);
-    }
-    return rc == DR_OK ? sqlite_node_follow_path(n, err) : rc;
+    DR_TRY(sqlite_node_find(s, node, &n, err));
+    DR_TRY(name_file(n->path, out->history, &is_unique, err));
+    return sqlite_node_follow_path(n, err);
 }
 
 static const struct dr_shard_ops shard_ops = {

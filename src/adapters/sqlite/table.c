@@ -175,9 +175,7 @@ static enum dr_code create_table(struct sqlite_node *n, const char *name, int64_
         dr_err_clear(err);
         return dr_fail(err, rc, "node %s (%s): there is no table \"%s\"", n->name, n->path, name);
     }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     *out = derive_table(n->db, described);
     if (*out == NULL) {
         dr_sql_table_destroy(described);
@@ -212,10 +210,7 @@ enum dr_code sqlite_table_get(struct sqlite_node *n, const char *name,
 {
     int64_t version = 0;
     *out = NULL;
-    enum dr_code rc = read_schema_version(n, &version, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(read_schema_version(n, &version, err));
     uint32_t slot = n->table_next % SQLITE_TABLES_MAX;
     for (uint32_t i = 0; i < SQLITE_TABLES_MAX; i++) {
         if (n->table[i] != NULL && strcmp(n->table[i]->name, name) == 0) {
@@ -227,13 +222,12 @@ enum dr_code sqlite_table_get(struct sqlite_node *n, const char *name,
         }
     }
     struct sqlite_open_table *t = NULL;
-    rc = create_table(n, name, version, &t, err);
+    DR_TRY(create_table(n, name, version, &t, err));
+    enum dr_code rc = DR_OK;
     if (rc == DR_OK && (rc = sqlite_read_legal(n, t, err)) != DR_OK) {
         sqlite_table_destroy(t);
     }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     n->table_next += slot == n->table_next % SQLITE_TABLES_MAX;
     sqlite_table_destroy(n->table[slot]);
     n->table[slot] = t;
@@ -246,10 +240,7 @@ enum dr_code sqlite_table_usable(struct sqlite_node *n, const char *name,
 {
     const struct sqlite_open_table *t = NULL;
     *out = NULL;
-    enum dr_code rc = sqlite_table_get(n, name, &t, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(sqlite_table_get(n, name, &t, err));
     if (t->is_view || t->is_virtual) {
         return dr_fail(err, DR_UNSUPPORTED,
                        "node %s: \"%s\" is a %s; only tables have rows of "

@@ -165,9 +165,12 @@ static enum dr_code find_keyless(const struct sqlite_open_table *t, const struct
 static enum dr_code note_batch(struct sqlite_twins *twins, const struct sqlite_open_table *t,
                                struct dr_batch *batch, struct dr_value *row, struct dr_err *err)
 {
-    struct dr_str text = {0};
-    struct twin **found = dr_calloc(batch->count + 1, sizeof(struct twin *));
-    enum dr_code rc = found == NULL ? dr_fail_nomem(err) : DR_OK;
+    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(free) struct twin **found = dr_calloc(batch->count + 1, sizeof(struct twin *));
+    if (found == NULL) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = DR_OK;
     for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
         rc = decode_item(t, &batch->item[i], row, err);
         uint64_t hash = rc == DR_OK ? hash_row(row, t->archived_count, &text) : 0;
@@ -179,12 +182,10 @@ static enum dr_code note_batch(struct sqlite_twins *twins, const struct sqlite_o
     }
     for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
         if (found[i] != NULL && found[i]->count > 0) {
-            rc =
-                dr_sql_batch_note_twins(batch, i, found[i]->count, row, t->archived_count + 1, err);
+            DR_TRY(dr_sql_batch_note_twins(batch, i, found[i]->count, row, t->archived_count + 1,
+                                           err));
         }
     }
-    dr_free(found);
-    dr_str_fini(&text);
     return rc;
 }
 
@@ -208,7 +209,7 @@ enum dr_code sqlite_twins_note(struct sqlite_node *n, const struct sqlite_walk *
     if (!sqlite_has_hidden_rowid(t)) {
         return DR_OK;
     }
-    struct dr_value *row = dr_calloc(t->archived_count + 2, sizeof *row);
+    DR_AUTO(free) struct dr_value *row = dr_calloc(t->archived_count + 2, sizeof *row);
     enum dr_code rc = row == NULL ? dr_fail_nomem(err) : DR_OK;
     if (rc == DR_OK && n->twins == NULL) {
         rc = find_keyless(t, batch, row, &is_needed, err);
@@ -225,6 +226,5 @@ enum dr_code sqlite_twins_note(struct sqlite_node *n, const struct sqlite_walk *
     if (rc != DR_OK || batch->is_end) {
         sqlite_twins_forget(n);
     }
-    dr_free(row);
     return rc;
 }

@@ -166,19 +166,14 @@ enum dr_code sqlite_count(void *impl, const struct dr_range *r, uint64_t *out, s
     struct sqlite_walk w;
     struct sqlite_span span;
     *out = 0;
-    struct dr_arena *a = dr_arena_create(SCAN_BLOCK_BYTES);
-    enum dr_code rc = a == NULL ? dr_fail_nomem(err) : sqlite_node_find(s, r->node, &n, err);
-    if (rc == DR_OK) {
-        rc = sqlite_table_name(s, r->collection, &name, err);
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(SCAN_BLOCK_BYTES);
+    if (a == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc != DR_OK) {
-        goto out;
-    }
-    rc = sqlite_begin_read(n, err);
-    if (rc != DR_OK) {
-        goto out;
-    }
-    rc = sqlite_table_usable(n, name, &t, err);
+    DR_TRY(sqlite_node_find(s, r->node, &n, err));
+    DR_TRY(sqlite_table_name(s, r->collection, &name, err));
+    DR_TRY(sqlite_begin_read(n, err));
+    enum dr_code rc = sqlite_table_usable(n, name, &t, err);
     if (rc == DR_OK) {
         rc = sqlite_walk_plan(s, n, t, r, a, &w, err);
     }
@@ -193,8 +188,6 @@ enum dr_code sqlite_count(void *impl, const struct dr_range *r, uint64_t *out, s
         rc = count_span(n, &w, &span, r->filter, out, err);
     }
     sqlite_end_read(n);
-out:
-    dr_arena_destroy(a);
     return rc;
 }
 
@@ -220,7 +213,8 @@ enum dr_code sqlite_walk_rows(struct sqlite_node *n, const struct sqlite_walk *w
     struct sqlite_span span;
     whole.last.parts = 0;
     whole.where = tells_twins_apart(w->where) ? NULL : w->where;
-    enum dr_code rc = make_span(&whole, r, NULL, NULL, &span, err);
+    DR_TRY(make_span(&whole, r, NULL, NULL, &span, err));
+    enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < sqlite_span_segments(&span); i++) {
         struct sqlite_query q;
         bool is_first = true;
@@ -380,14 +374,11 @@ enum dr_code sqlite_walk_text(const struct sqlite_walk *w, const struct dr_value
     struct dr_range open = {.collection = w->table->name};
     struct dr_cursor from = {0};
     bool is_first = true;
-    enum dr_code rc = make_span(w, &open, &from, NULL, &span, err);
-    if (rc == DR_OK && at != NULL) {
+    DR_TRY(make_span(w, &open, &from, NULL, &span, err));
+    if (at != NULL) {
         span.low = at;
         span.low_count = w->ref_count;
         span.is_low_inside = false;
-    }
-    if (rc != DR_OK) {
-        return rc;
     }
     dr_str_add(&q->text, "EXPLAIN QUERY PLAN SELECT *");
     add_from(q, w);
@@ -401,34 +392,26 @@ enum dr_code sqlite_walk_text(const struct sqlite_walk *w, const struct dr_value
 static enum dr_code fail_hash(const struct scan *c, const struct dr_value *stored, int64_t right,
                               struct dr_err *err)
 {
-    struct dr_str id;
-    struct dr_str shown;
-    dr_str_init(&id);
-    dr_str_init(&shown);
+    DR_AUTO(str) struct dr_str id = {0};
+    DR_AUTO(str) struct dr_str shown = {0};
     for (uint32_t i = 0; i < c->walk.table->id_count; i++) {
         dr_str_add(&id, i == 0 ? "" : ", ");
         dr_value_print(&c->id[i], &id);
     }
     dr_value_print(stored, &shown);
-    enum dr_code rc =
-        dr_fail(err, DR_CORRUPT,
-                "node %s, table %s, row %.200s: the stored hash is %.40s, but %s hashes to %" PRId64
-                "; correct the row before anything is erased by its hash",
-                c->node->name, c->walk.table->name, dr_discreet(dr_str_text(&id)),
-                dr_str_text(&shown), c->walk.table->column[c->walk.hashed_column].name, right);
-    dr_str_fini(&id);
-    dr_str_fini(&shown);
-    return rc;
+    return dr_fail(
+        err, DR_CORRUPT,
+        "node %s, table %s, row %.200s: the stored hash is %.40s, but %s hashes to %" PRId64
+        "; correct the row before anything is erased by its hash",
+        c->node->name, c->walk.table->name, dr_discreet(dr_str_text(&id)), dr_str_text(&shown),
+        c->walk.table->column[c->walk.hashed_column].name, right);
 }
 
 /* `at` is the result column of the hashed field; the stored hash is c->at[0], the row c->id. */
 static enum dr_code check_hash(struct scan *c, sqlite3_stmt *st, int at, struct dr_err *err)
 {
     struct dr_value v;
-    enum dr_code rc = sqlite_column_value(c->node, st, at, &v, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(sqlite_column_value(c->node, st, at, &v, err));
     int64_t right = dr_value_hash(&v);
     const struct dr_value *stored = &c->at[0];
     return stored->type == DR_V_INT && stored->i == right ? DR_OK
@@ -478,21 +461,14 @@ static enum dr_code read_values(struct scan *c, sqlite3_stmt *st, struct dr_err 
     if (c->is_wide) {
         bool is_found = false;
         dr_arena_reset(c->row_arena);
-        enum dr_code rc =
-            sqlite_row_fetch(c->node, t, c->id, c->row_arena, c->value, &is_found, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(sqlite_row_fetch(c->node, t, c->id, c->row_arena, c->value, &is_found, err));
         assert(is_found); /* the same read transaction */
         sqlite_row_encode(t, c->id, c->value, c->row, &c->row_text);
         return DR_OK;
     }
     uint32_t count = 0;
     for (uint32_t i = 0; i < c->stored; i++) {
-        enum dr_code rc = sqlite_column_value(c->node, st, (int)i, &c->row[count++], err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(sqlite_column_value(c->node, st, (int)i, &c->row[count++], err));
     }
     if (sqlite_has_hidden_rowid(t)) {
         c->row[count++] = c->id[0];
@@ -518,11 +494,9 @@ static enum dr_code take_row(struct scan *c, sqlite3_stmt *st, struct dr_err *er
     }
     dr_str_clear(&c->key_text);
     dr_values_encode(c->id, t->id_count, &c->key_text);
-    if (rc == DR_OK && with_values) {
-        rc = read_values(c, st, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
+    DR_TRY(rc);
+    if (with_values) {
+        DR_TRY(read_values(c, st, err));
     }
     if (c->key_text.is_short || c->row_text.is_short) {
         return dr_fail_nomem(err);
@@ -724,40 +698,28 @@ static enum dr_code run_scan(struct sqlite_store *s, struct scan *c, const char 
                              const struct dr_cursor *from, struct dr_err *err)
 {
     const struct sqlite_open_table *t = NULL;
-    enum dr_code rc = sqlite_table_usable(c->node, name, &t, err);
-    if (rc == DR_OK) {
-        rc = sqlite_node_mark(c->node, t->name, &c->batch->read_mark, err);
-    }
-    if (rc == DR_OK) {
-        rc = sqlite_walk_plan(s, c->node, t, c->range, c->arena, &c->walk, err);
-    }
-    if (rc == DR_OK && c->range->mask == NULL) {
-        rc = sqlite_plan_references(&c->walk, c->range->filter != NULL, c->arena, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
+    DR_TRY(sqlite_table_usable(c->node, name, &t, err));
+    DR_TRY(sqlite_node_mark(c->node, t->name, &c->batch->read_mark, err));
+    DR_TRY(sqlite_walk_plan(s, c->node, t, c->range, c->arena, &c->walk, err));
+    if (c->range->mask == NULL) {
+        DR_TRY(sqlite_plan_references(&c->walk, c->range->filter != NULL, c->arena, err));
     }
     c->batch->is_layered = c->walk.references.is_tree;
     struct dr_value *at = dr_arena_alloc(c->arena, c->walk.ref_count * sizeof *at);
-    rc = at == NULL ? dr_fail_nomem(err) : make_span(&c->walk, c->range, from, at, &c->span, err);
-    if (rc == DR_OK) {
-        rc = prepare_scan(c, err);
+    if (at == NULL) {
+        return dr_fail_nomem(err);
     }
+    DR_TRY(make_span(&c->walk, c->range, from, at, &c->span, err));
+    DR_TRY(prepare_scan(c, err));
     if (c->walk.hashed_column >= 0 && (from == NULL || from->len == 0)) {
-        if (rc == DR_OK) {
-            rc = check_unhashed(c, "IS NULL", err);
-        }
-        if (rc == DR_OK) {
-            rc = check_unhashed(c, "> 9223372036854775807", err);
-        }
+        DR_TRY(check_unhashed(c, "IS NULL", err));
+        DR_TRY(check_unhashed(c, "> 9223372036854775807", err));
     }
     const struct dr_key_walk listed = {fill_list, read_listed, c, c->walk.ref_count, &c->at_text};
-    if (rc == DR_OK) {
-        rc = c->walk.is_listed ? dr_key_list_scan(&c->node->keys, &listed, c->range, c->budget,
-                                                  from, c->batch, err)
-                               : scan_segments(c, from, err);
-    }
-    return rc == DR_OK && c->budget->with_values ? describe_batch(c, from, err) : rc;
+    DR_TRY(c->walk.is_listed
+               ? dr_key_list_scan(&c->node->keys, &listed, c->range, c->budget, from, c->batch, err)
+               : scan_segments(c, from, err));
+    return c->budget->with_values ? describe_batch(c, from, err) : DR_OK;
 }
 
 enum dr_code sqlite_scan(void *impl, const struct dr_range *r, const struct dr_budget *budget,

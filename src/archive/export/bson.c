@@ -96,7 +96,7 @@ struct collection {
 /* Sets *files to NULL when memory is short. */
 static void put_metadata(const struct dr_rows *rows, const struct collection *c, json_t **files)
 {
-    struct dr_str path = {0};
+    DR_AUTO(str) struct dr_str path = {0};
     const bool is_name_whole = add_stem(rows, c->database, c->name, &path);
     dr_str_add(&path, ".metadata.json");
     if (c->options != NULL || !is_name_whole) {
@@ -107,7 +107,6 @@ static void put_metadata(const struct dr_rows *rows, const struct collection *c,
         dr_free(text);
         json_decref(metadata);
     }
-    dr_str_fini(&path);
 }
 
 static bool is_wanted(const struct dr_rows *rows, const struct dr_rows_query *query,
@@ -132,7 +131,7 @@ static enum dr_code read_definition(const struct dr_store_command *first, struct
         if (one->action != DR_DO_DOCUMENT || one->document == NULL || one->schema == NULL) {
             continue;
         }
-        json_t *command = json_loads(one->document, JSON_ALLOW_NUL, NULL);
+        DR_AUTO(json) json_t *command = json_loads(one->document, JSON_ALLOW_NUL, NULL);
         const char *created = dr_json_get_text(command, "create");
         bool is_short = command == NULL;
         if (created != NULL && c->options == NULL) {
@@ -144,7 +143,6 @@ static enum dr_code read_definition(const struct dr_store_command *first, struct
         } else if (json_object_get(command, "createIndexes") != NULL && c->indexes == NULL) {
             c->indexes = json_incref(json_object_get(command, "indexes"));
         }
-        json_decref(command);
         if (is_short) {
             return dr_fail_nomem(err);
         }
@@ -157,7 +155,7 @@ static enum dr_code put_dropped(const struct dr_rows *rows, const struct dr_rows
 {
     struct dr_store_command *first = NULL;
     struct collection c = {0};
-    struct dr_arena *a = dr_arena_create(ARENA_BYTES);
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(ARENA_BYTES);
     enum dr_code rc = a == NULL ? dr_fail_nomem(err)
                                 : dr_store_command_decode(undo, DR_LEGACY_MONGODB, a, &first, err);
     if (rc == DR_OK) {
@@ -168,7 +166,6 @@ static enum dr_code put_dropped(const struct dr_rows *rows, const struct dr_rows
     }
     json_decref(c.options);
     json_decref(c.indexes);
-    dr_arena_destroy(a);
     return rc;
 }
 

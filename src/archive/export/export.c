@@ -44,14 +44,13 @@ enum dr_code dr_export_check_format(const char *format, bool *is_binary_out, str
 {
     const struct dr_export_format *found = find_format(format);
     if (found == NULL) {
-        struct dr_str names = {0};
+        DR_AUTO(str) struct dr_str names = {0};
         for (size_t i = 0; i < FORMAT_COUNT; i++) {
             dr_str_add(&names, i == 0 ? "" : i + 1 < FORMAT_COUNT ? ", " : " or ");
             dr_str_add(&names, formats[i]->name);
         }
         (void)dr_fail(err, DR_INPUT, "\"%.40s\" is not a format; choose %s",
                       format == NULL ? "" : format, dr_str_text(&names));
-        dr_str_fini(&names);
         return DR_INPUT;
     }
     if (is_binary_out != NULL) {
@@ -147,13 +146,12 @@ bool dr_export_has_table(const struct dr_rows_query *query, const struct dr_arch
 
 static enum dr_code refuse_several(const struct dr_export *x, struct dr_err *err)
 {
-    struct dr_str names = {0};
+    DR_AUTO(str) struct dr_str names = {0};
     for (uint32_t i = 0; i < x->table_count && names.len < DR_ERR_BYTES; i++) {
         dr_str_addf(&names, "%s%s", i > 0 ? ", " : "", x->table[i]->shown);
     }
     (void)dr_fail(err, DR_INPUT, "a %s file holds one table, and the archive has %u: %.600s",
                   x->format->name, x->table_count, dr_str_text(&names));
-    dr_str_fini(&names);
     return DR_INPUT;
 }
 
@@ -189,11 +187,9 @@ static enum dr_code choose_tables(struct dr_export *x, const struct dr_rows_quer
 static enum dr_code begin_table(struct dr_export *x, struct dr_rows_query query, struct dr_err *err)
 {
     query.table = x->table[x->at];
-    enum dr_code rc = dr_rows_select(x->rows, &query, err);
-    if (rc == DR_OK) {
-        rc = x->format->begin(query.table, x->rows, &x->options, &x->state, &x->piece, err);
-    }
-    return rc == DR_OK ? dr_rows_select(x->rows, &query, err) : rc;
+    DR_TRY(dr_rows_select(x->rows, &query, err));
+    DR_TRY(x->format->begin(query.table, x->rows, &x->options, &x->state, &x->piece, err));
+    return dr_rows_select(x->rows, &query, err);
 }
 
 static enum dr_code end_table(struct dr_export *x, struct dr_err *err)
@@ -201,9 +197,7 @@ static enum dr_code end_table(struct dr_export *x, struct dr_err *err)
     enum dr_code rc = x->format->end == NULL ? DR_OK : x->format->end(x->state, &x->piece, err);
     x->format->destroy(x->state);
     x->state = NULL;
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     if (++x->at < x->table_count) { /* a filter or a key would have chosen one table */
         return begin_table(x, (struct dr_rows_query){0}, err);
     }
@@ -214,17 +208,15 @@ static enum dr_code end_table(struct dr_export *x, struct dr_err *err)
 static enum dr_code start(struct dr_export *x, const struct dr_rows_query *query,
                           struct dr_err *err)
 {
-    enum dr_code rc = dr_rows_select(x->rows, query, err);
-    if (rc == DR_OK) {
-        rc = choose_tables(x, query, err);
-    }
-    if (rc != DR_OK || x->table_count == 0) {
-        return rc;
+    DR_TRY(dr_rows_select(x->rows, query, err));
+    DR_TRY(choose_tables(x, query, err));
+    if (x->table_count == 0) {
+        return DR_OK;
     }
     if (x->format->head != NULL) {
-        rc = x->format->head(x->table, x->table_count, x->rows, &x->piece, err);
+        DR_TRY(x->format->head(x->table, x->table_count, x->rows, &x->piece, err));
     }
-    return rc == DR_OK ? begin_table(x, *query, err) : rc;
+    return begin_table(x, *query, err);
 }
 
 enum dr_code dr_export_open(struct dr_rows *rows, const struct dr_rows_query *query,

@@ -36,7 +36,7 @@ struct parquet {
 
 static void destroy(void *state)
 {
-    struct parquet *f = state;
+    DR_AUTO(free) struct parquet *f = state;
     if (f == NULL) {
         return;
     }
@@ -49,7 +49,6 @@ static void destroy(void *state)
     dr_str_fini(&f->packer.header);
     dr_cells_fini(&f->cells);
     dr_str_fini(&f->groups);
-    dr_free(f);
 }
 
 static struct parquet *create(const struct dr_archived_table *table)
@@ -195,10 +194,7 @@ static enum dr_code add(void *state, const struct dr_archived_row *row, struct d
         return write_huge_row(f, row, out, err);
     }
     for (uint32_t i = 0; i < f->column_count; i++) {
-        enum dr_code rc = add_value(f, i, &row->value[i], &f->column[i].pages, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(add_value(f, i, &row->value[i], &f->column[i].pages, err));
     }
     f->group_rows++;
     bool is_full = f->group_rows == GROUP_ROWS_MAX || f->packer.raw_bytes >= GROUP_RAW_BYTES_MAX ||
@@ -237,10 +233,7 @@ static void add_column_orders(const struct parquet *f, struct thrift *t)
 static enum dr_code end(void *state, struct dr_str *out, struct dr_err *err)
 {
     struct parquet *f = state;
-    enum dr_code rc = write_group(f, out, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(write_group(f, out, err));
     size_t start = out->len;
     struct thrift t = {.out = out};
     thrift_begin(&t, THRIFT_ELEMENT);

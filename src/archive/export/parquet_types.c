@@ -267,22 +267,21 @@ enum dr_code parquet_choose_types(struct dr_cells *cells, struct dr_rows *rows,
 {
     const struct dr_archived_table *table = cells->table;
     uint32_t count = table->shape.column_count;
-    struct choice *choice = dr_calloc(count, sizeof *choice);
+    DR_AUTO(free) struct choice *choice = dr_calloc(count, sizeof *choice);
     if (choice == NULL) {
         return dr_fail_nomem(err);
     }
     for (uint32_t i = 0; i < count; i++) {
         list_candidates(table, &table->shape.column[i], &choice[i]);
     }
-    enum dr_code rc = survey(cells, rows, choice, err);
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+    DR_TRY(survey(cells, rows, choice, err));
+    for (uint32_t i = 0; i < count; i++) {
         columns[i].type = chosen(&choice[i]);
         if (options->warn != NULL) {
             warn_of_change(table, i, &choice[i], options);
         }
     }
-    dr_free(choice);
-    return rc;
+    return DR_OK;
 }
 
 /* ---- the schema ---- */

@@ -175,14 +175,14 @@ static enum dr_code head(const struct dr_archived_table *const *table, uint32_t 
 {
     const struct dialect *dialect = find_dialect(table[0]);
     const char *created = "public";
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = check_table(table[i], dialect, err);
+    for (uint32_t i = 0; i < count; i++) {
+        DR_TRY(check_table(table[i], dialect, err));
     }
-    if (rc != DR_OK || dialect == NULL) {
-        return rc;
+    if (dialect == NULL) {
+        return DR_OK;
     }
     dr_str_add(out, dialect->settings);
+    enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
         const char *schema = schema_of(table[i], rows);
         if (schema != NULL && strcmp(schema, created) != 0) {

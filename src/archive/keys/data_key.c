@@ -75,25 +75,24 @@ static enum dr_code fetch(const struct dr_archive_place *place, json_t **out, st
     char name[DR_REPOSITORY_NAME_BYTES];
     const struct dr_repository *r = &place->repository;
     size_t bytes = 0;
-    char *text = dr_malloc(OBJECT_BYTES_MAX);
+    DR_AUTO(free) char *text = dr_malloc(OBJECT_BYTES_MAX);
     *out = NULL;
     if (text == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = r->ops->get(r, dr_data_key_name(place->op_id, name), 0, text,
-                                  OBJECT_BYTES_MAX, &bytes, err);
-    if (rc == DR_OK && dr_json_parse(name, text, bytes, out, NULL) == DR_NOMEM) {
-        rc = dr_fail_nomem(err);
+    DR_TRY(r->ops->get(r, dr_data_key_name(place->op_id, name), 0, text, OBJECT_BYTES_MAX, &bytes,
+                       err));
+    if (dr_json_parse(name, text, bytes, out, NULL) == DR_NOMEM) {
+        return dr_fail_nomem(err);
     }
-    dr_free(text);
-    return rc;
+    return DR_OK;
 }
 
 /* Its entries: {"key": ID, "sealed": BASE64}, or the only one {"open": BASE64}. */
 static enum dr_code fetch_entries(const struct dr_archive_place *place, json_t **out,
                                   struct dr_err *err)
 {
-    json_t *object = NULL;
+    DR_AUTO(json) json_t *object = NULL;
     enum dr_code rc = fetch(place, &object, err);
     json_t *entries = json_object_get(object, "recipients");
     if (rc == DR_NOT_FOUND) {
@@ -105,7 +104,6 @@ static enum dr_code fetch_entries(const struct dr_archive_place *place, json_t *
         rc = refuse_object(place, "is not this operation's key", err);
     }
     *out = rc == DR_OK ? json_incref(entries) : NULL;
-    json_decref(object);
     return rc;
 }
 
@@ -119,19 +117,16 @@ static enum dr_code store_entries(const struct dr_archive_place *place, json_t *
         json_decref(entries);
         return dr_fail(err, DR_REFUSED, "an archive can have at most %d recipients", DR_KEYS_MAX);
     }
+    DR_AUTO(json)
     json_t *object =
         json_pack("{s:i, s:s, s:o}", "format", FORMAT, "uid", place->op_uid, "recipients", entries);
-    char *text = object == NULL ? NULL : dr_json_text_in_order(object);
-    json_decref(object);
+    DR_AUTO(free) char *text = object == NULL ? NULL : dr_json_text_in_order(object);
     if (text == NULL) {
         return dr_fail_nomem(err);
     }
     const size_t bytes = strlen(text);
     text[bytes] = '\n';
-    const enum dr_code rc =
-        r->ops->put(r, dr_data_key_name(place->op_id, name), text, bytes + 1, err);
-    dr_free(text);
-    return rc;
+    return r->ops->put(r, dr_data_key_name(place->op_id, name), text, bytes + 1, err);
 }
 
 static enum dr_code add_entries(const struct dr_cipher_key *key, const struct dr_public_keys *keys,
@@ -170,16 +165,10 @@ enum dr_code dr_data_key_store(const struct dr_archive_place *place,
         return store_entries(place, open_entries_json(key), err);
     }
     struct dr_public_keys recipients;
-    json_t *entries = json_array();
-    enum dr_code rc = dr_keyring_recipients(&recipients, err);
-    if (rc == DR_OK) {
-        rc = add_entries(key, &recipients, &entries, err);
-    }
-    if (rc == DR_OK) {
-        rc = store_entries(place, json_incref(entries), err);
-    }
-    json_decref(entries);
-    return rc;
+    DR_AUTO(json) json_t *entries = json_array();
+    DR_TRY(dr_keyring_recipients(&recipients, err));
+    DR_TRY(add_entries(key, &recipients, &entries, err));
+    return store_entries(place, json_incref(entries), err);
 }
 
 /* ---- opening ---- */
@@ -217,7 +206,7 @@ static bool open_entry(const json_t *entry, const char *uid, struct dr_cipher_ke
 static enum dr_code refuse_locked(const struct dr_archive_place *place, const json_t *entries,
                                   const struct dr_err *why, struct dr_err *err)
 {
-    struct dr_str ids = {0};
+    DR_AUTO(str) struct dr_str ids = {0};
     for (size_t i = 0; i < json_array_size(entries) && i < IDS_SHOWN_MAX; i++) {
         const char *id = dr_json_get_string(json_array_get(entries, i), "key");
         dr_str_addf(&ids, "%s%.*s", i > 0 ? " or " : "", (int)strspn(id, "0123456789abcdef"), id);
@@ -232,7 +221,6 @@ static enum dr_code refuse_locked(const struct dr_archive_place *place, const js
                       "operation %" PRId64 " is encrypted for the key %.100s, but %s", place->op_id,
                       dr_str_text(&ids), why->msg);
     }
-    dr_str_fini(&ids);
     return DR_REFUSED;
 }
 
@@ -262,20 +250,15 @@ static enum dr_code open_entries(const struct dr_archive_place *place, const jso
 enum dr_code dr_data_key_load(const struct dr_archive_place *place, struct dr_cipher_key *out,
                               struct dr_err *err)
 {
-    json_t *entries = NULL;
+    DR_AUTO(json) json_t *entries = NULL;
     *out = (struct dr_cipher_key){0};
     if (!dr_uid_is_encrypted(place->op_uid) || keyring_recall(place->op_uid, out)) {
         return DR_OK;
     }
-    enum dr_code rc = fetch_entries(place, &entries, err);
-    if (rc == DR_OK) {
-        rc = open_entries(place, entries, out, err);
-    }
-    if (rc == DR_OK) {
-        keyring_remember(place->op_uid, out);
-    }
-    json_decref(entries);
-    return rc;
+    DR_TRY(fetch_entries(place, &entries, err));
+    DR_TRY(open_entries(place, entries, out, err));
+    keyring_remember(place->op_uid, out);
+    return DR_OK;
 }
 
 /* ---- recipients ---- */
@@ -283,14 +266,13 @@ enum dr_code dr_data_key_load(const struct dr_archive_place *place, struct dr_ci
 enum dr_code dr_data_key_recipients(const struct dr_archive_place *place, json_t **out,
                                     struct dr_err *err)
 {
-    json_t *entries = NULL;
+    DR_AUTO(json) json_t *entries = NULL;
     const enum dr_code rc = fetch_entries(place, &entries, err);
     *out = rc == DR_OK ? json_array() : NULL;
     for (size_t i = 0; i < json_array_size(entries) && !is_open(json_array_get(entries, i)); i++) {
         const char *id = dr_json_get_string(json_array_get(entries, i), "key");
         dr_json_push(out, json_stringn(id, strspn(id, "0123456789abcdef")));
     }
-    json_decref(entries);
     return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
 }
 
@@ -299,8 +281,8 @@ enum dr_code dr_data_key_reseal(const struct dr_archive_place *place,
                                 bool *is_changed_out, struct dr_err *err)
 {
     struct dr_cipher_key key = {0};
-    json_t *before = NULL;
-    json_t *after = json_array();
+    DR_AUTO(json) json_t *before = NULL;
+    DR_AUTO(json) json_t *after = json_array();
     size_t unchanged = 0;
     enum dr_code rc = fetch_entries(place, &before, err);
     if (rc == DR_OK) {
@@ -326,8 +308,6 @@ enum dr_code dr_data_key_reseal(const struct dr_archive_place *place,
         rc = store_entries(place, json_incref(after), err);
     }
     dr_cipher_key_wipe(&key);
-    json_decref(before);
-    json_decref(after);
     return rc;
 }
 

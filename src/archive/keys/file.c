@@ -135,7 +135,7 @@ static enum dr_code take_line(const char *path, size_t number, const char *line,
 
 enum dr_code key_file_read(const char *path, struct key_file *out, struct dr_err *err)
 {
-    char *text = NULL;
+    DR_AUTO(free) char *text = NULL;
     struct dr_err why = {0};
     out->public.count = 0;
     enum dr_code rc = dr_text_load(path, FILE_BYTES_MAX, &text, &why);
@@ -149,7 +149,6 @@ enum dr_code key_file_read(const char *path, struct key_file *out, struct dr_err
     if (text != NULL) {
         sodium_memzero(text, bytes);
     }
-    dr_free(text);
     if (rc == DR_NOT_FOUND) {
         return dr_fail(err, DR_REFUSED,
                        "the key file %s does not exist; put it back, or name another with "
@@ -201,14 +200,9 @@ enum dr_code dr_key_file_create(const char *path, struct dr_public_key *out, str
     }
     dr_copy_text(copy, sizeof copy, path);
     const char *folder = dirname(copy);
-    enum dr_code rc = dr_dir_make(folder, err);
-    if (rc == DR_OK) {
-        rc = dr_file_open(path, O_WRONLY | O_CREAT | O_EXCL, &fd, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = append_key(fd, path, heading, out, err);
+    DR_TRY(dr_dir_make(folder, err));
+    DR_TRY(dr_file_open(path, O_WRONLY | O_CREAT | O_EXCL, &fd, err));
+    enum dr_code rc = append_key(fd, path, heading, out, err);
     (void)close(fd);
     if (rc != DR_OK) {
         (void)unlink(path);
@@ -220,7 +214,7 @@ enum dr_code dr_key_file_create(const char *path, struct dr_public_key *out, str
 static enum dr_code check_extensible(const char *path, off_t *bytes_out, struct dr_err *err)
 {
     struct stat status;
-    char *data = NULL;
+    DR_AUTO(secret) char *data = NULL;
     size_t bytes = 0;
     struct key_file *f = dr_malloc(sizeof *f);
     if (f == NULL) {
@@ -241,7 +235,6 @@ static enum dr_code check_extensible(const char *path, off_t *bytes_out, struct 
     if (rc == DR_OK && (strlen(data) != bytes || strchr(data, '\x1a') != NULL)) {
         rc = dr_fail(err, DR_REFUSED, "%s: save it as plain UTF-8 before a key is added", path);
     }
-    dr_text_wipe(data);
     *bytes_out = (off_t)bytes;
     return rc;
 }
@@ -250,14 +243,9 @@ enum dr_code dr_key_file_extend(const char *path, struct dr_public_key *out, str
 {
     int fd = -1;
     off_t bytes = 0;
-    enum dr_code rc = check_extensible(path, &bytes, err);
-    if (rc == DR_OK) {
-        rc = dr_file_open(path, O_WRONLY | O_APPEND, &fd, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = append_key(fd, path, "", out, err);
+    DR_TRY(check_extensible(path, &bytes, err));
+    DR_TRY(dr_file_open(path, O_WRONLY | O_APPEND, &fd, err));
+    enum dr_code rc = append_key(fd, path, "", out, err);
     if (rc != DR_OK && ftruncate(fd, bytes) != 0) { /* half a line would make the file invalid */
         dr_wrap(err, "remove the unfinished key at the end of %s", path);
     }

@@ -81,20 +81,16 @@ enum dr_code dr_keyring_own(struct dr_public_keys *out, struct dr_err *err)
 enum dr_code dr_keyring_recipients(struct dr_public_keys *out, struct dr_err *err)
 {
     const json_t *texts = ring.settings.recipients;
-    enum dr_code rc = dr_keyring_own(out, err);
-    if (rc == DR_OK) {
-        out->at[0] = out->at[out->count - 1];
-        out->count = 1;
-    }
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(texts); i++) {
+    DR_TRY(dr_keyring_own(out, err));
+    out->at[0] = out->at[out->count - 1];
+    out->count = 1;
+    for (size_t i = 0; i < json_array_size(texts); i++) {
         struct dr_public_key key;
-        rc = dr_public_key_parse("encryption.recipients",
-                                 json_string_value(json_array_get(texts, i)), &key, err);
-        if (rc == DR_OK) {
-            rc = dr_public_keys_add(out, &key, err);
-        }
+        DR_TRY(dr_public_key_parse("encryption.recipients",
+                                   json_string_value(json_array_get(texts, i)), &key, err));
+        DR_TRY(dr_public_keys_add(out, &key, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 bool keyring_unseal(const char *id, const uint8_t sealed[KEYS_SEALED_BYTES],

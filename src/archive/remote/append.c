@@ -48,11 +48,9 @@ static enum dr_code check_sound(const struct appender *a, struct dr_err *err)
 static enum dr_code run_upload(struct remote_request *r, struct dr_err *err)
 {
     const struct upload *u = (const struct upload *)r;
-    enum dr_code rc = dr_fault_pass("remote.put.before", err);
-    if (rc == DR_OK) {
-        rc = dr_s3_put(r->s3, u->key, dr_str_text(&u->data), u->data.len, u->limit_ms, err);
-    }
-    return rc == DR_OK ? dr_fault_pass("remote.put.after", err) : rc;
+    DR_TRY(dr_fault_pass("remote.put.before", err));
+    DR_TRY(dr_s3_put(r->s3, u->key, dr_str_text(&u->data), u->data.len, u->limit_ms, err));
+    return dr_fault_pass("remote.put.after", err);
 }
 
 static void finish_oldest(struct appender *a)
@@ -98,8 +96,8 @@ static enum dr_code send_pending(struct appender *a, struct dr_err *err)
 
 static enum dr_code flush(struct appender *a, struct dr_err *err)
 {
-    enum dr_code rc = send_pending(a, err);
-    return rc == DR_OK ? await(a, UINT64_MAX, err) : rc;
+    DR_TRY(send_pending(a, err));
+    return await(a, UINT64_MAX, err);
 }
 
 /* The step is still ours after the claim, so its next holder will see the claim and take a higher
@@ -174,16 +172,15 @@ enum dr_code remote_resize(struct dr_appender *appender, uint64_t bytes, struct 
     if (bytes < a->next.from) {
         dr_str_clear(&a->pending);
     }
-    enum dr_code rc = a->has_sent || a->pending.len > 0 ? flush(a, err) : DR_OK;
-    if (rc == DR_OK && a->has_sent) {
+    DR_TRY(a->has_sent || a->pending.len > 0 ? flush(a, err) : DR_OK);
+    if (a->has_sent) {
         const uint64_t kept = bytes < a->next.from ? bytes : a->next.from;
-        rc = begin_attempt(a, a->next.attempt, a->next.attempt, kept, err);
+        DR_TRY(begin_attempt(a, a->next.attempt, a->next.attempt, kept, err));
     }
-    if (rc == DR_OK) { /* bytes that no piece has are zeros */
-        a->next.base = bytes < a->next.base ? bytes : a->next.base;
-        a->next.from = a->next.durable = bytes;
-    }
-    return rc;
+    /* bytes that no piece has are zeros */
+    a->next.base = bytes < a->next.base ? bytes : a->next.base;
+    a->next.from = a->next.durable = bytes;
+    return DR_OK;
 }
 
 enum dr_code remote_sync(struct dr_appender *appender, struct dr_err *err)
@@ -194,7 +191,7 @@ enum dr_code remote_sync(struct dr_appender *appender, struct dr_err *err)
 
 void remote_close(struct dr_appender *appender)
 {
-    struct appender *a = own(appender);
+    DR_AUTO(free) struct appender *a = own(appender);
     if (a == NULL) {
         return;
     }
@@ -203,7 +200,6 @@ void remote_close(struct dr_appender *appender)
     }
     dr_str_fini(&a->pending);
     dr_free(a->found.map.at);
-    dr_free(a);
 }
 
 /* NULL for a writer in a folder. */

@@ -36,13 +36,12 @@ static size_t encode(const struct dr_mark *m, int64_t birth, char text[TEXT_BYTE
 
 static struct dr_mark decode(const char *text, size_t bytes, int64_t birth)
 {
-    json_t *j = json_loadb(text, bytes, 0, NULL);
+    DR_AUTO(json) json_t *j = json_loadb(text, bytes, 0, NULL);
     const struct dr_mark m = {.generation = dr_json_get_integer(j, "generation"),
                               .last_operation = dr_json_get_integer(j, "last_operation"),
                               .last_rollback = dr_json_get_integer(j, "last_rollback"),
                               .erasures = dr_json_get_integer(j, "erasures"),
                               .is_copy = j != NULL && dr_json_get_integer(j, "birth") != birth};
-    json_decref(j);
     return m;
 }
 
@@ -140,8 +139,8 @@ static enum dr_code run_request(struct remote_request *r, struct dr_err *err)
 static enum dr_code send_request(struct mark_request *m, struct dr_err *err)
 {
     m->request.run = run_request;
-    enum dr_code rc = remote_client(remote_bucket_of(m->place->location), &m->request.s3, err);
-    return rc == DR_OK ? remote_run(&m->request, err) : rc;
+    DR_TRY(remote_client(remote_bucket_of(m->place->location), &m->request.s3, err));
+    return remote_run(&m->request, err);
 }
 
 enum dr_code dr_mark_load(const struct dr_mark_place *place, struct dr_mark *out,

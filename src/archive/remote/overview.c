@@ -97,14 +97,12 @@ static enum dr_code start_group(struct overview *o, struct dr_remote_folder **fo
                                 size_t prefix_bytes, struct dr_err *err)
 {
     struct group *g = &o->group[o->started++ % GROUPS_AT_ONCE];
-    const enum dr_code rc = remote_finish(&g->request, err);
-    if (rc == DR_OK) {
-        *g = (struct group){{.run = list_group, .s3 = o->s3}, folder, count, ""};
-        (void)snprintf(g->prefix, sizeof g->prefix, "%s/", name_of(folder[0]));
-        g->prefix[prefix_bytes] = '\0';
-        remote_start(&g->request);
-    }
-    return rc;
+    DR_TRY(remote_finish(&g->request, err));
+    *g = (struct group){{.run = list_group, .s3 = o->s3}, folder, count, ""};
+    (void)snprintf(g->prefix, sizeof g->prefix, "%s/", name_of(folder[0]));
+    g->prefix[prefix_bytes] = '\0';
+    remote_start(&g->request);
+    return DR_OK;
 }
 
 /* Splits a group that is large, is mostly unwanted, or would cover other installations. */
@@ -127,14 +125,13 @@ static enum dr_code divide(struct overview *o, struct dr_remote_folder **folder,
     if (all <= GROUP_OBJECTS_MAX && all - wanted <= PAGE_OBJECTS && shared > strcspn(first, "/")) {
         return start_group(o, folder, count, shared, err);
     }
-    enum dr_code rc = DR_OK;
-    for (size_t from = 0, i = 1; rc == DR_OK && i <= count; i++) {
+    for (size_t from = 0, i = 1; i <= count; i++) {
         if (i == count || name_of(folder[i])[shared] != name_of(folder[from])[shared]) {
-            rc = divide(o, folder + from, i - from, err);
+            DR_TRY(divide(o, folder + from, i - from, err));
             from = i;
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_remote_overview(struct dr_remote_folder **folder, size_t count, struct dr_err *err)

@@ -86,8 +86,8 @@ static enum dr_code call(const struct dr_repository *r, const char *name, struct
 {
     c->request.run = run_call;
     (void)key_of(r, name, "", c->key);
-    enum dr_code rc = remote_client(r->state, &c->request.s3, err);
-    return rc == DR_OK ? remote_run(&c->request, err) : rc;
+    DR_TRY(remote_client(r->state, &c->request.s3, err));
+    return remote_run(&c->request, err);
 }
 
 static enum dr_code put_object(const struct dr_repository *r, const char *name, const void *data,
@@ -174,7 +174,7 @@ enum dr_code remote_remove_or_hide(struct dr_s3 *s3, const char *const *keys, si
     if (rc != DR_REFUSED) {
         return rc;
     }
-    struct dr_s3_version *current = dr_calloc(count, sizeof *current);
+    DR_AUTO(free) struct dr_s3_version *current = dr_calloc(count, sizeof *current);
     if (current == NULL) {
         return dr_fail_nomem(err);
     }
@@ -182,7 +182,6 @@ enum dr_code remote_remove_or_hide(struct dr_s3 *s3, const char *const *keys, si
         current[i].name = keys[i];
     }
     rc = dr_s3_delete(s3, current, count, err);
-    dr_free(current);
     return rc;
 }
 

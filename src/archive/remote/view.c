@@ -43,11 +43,10 @@ static enum dr_code run_download(struct remote_request *r, struct dr_err *err)
 
 static void drop(struct download **link)
 {
-    struct download *d = *link;
+    DR_AUTO(free) struct download *d = *link;
     *link = d->next;
     (void)remote_finish(&d->request, NULL);
     dr_free(d->data);
-    dr_free(d);
 }
 
 /* The link to the piece's download, or else the last link. */

@@ -57,19 +57,17 @@ static char *locate_parent(const struct dr_repository *r, const char *name, char
 static enum dr_code sync_roots(const struct dr_repository *r, struct dr_err *err)
 {
     char path[PATH_BYTES];
-    enum dr_code rc = dr_dir_sync(r->location, err);
-    return rc == DR_OK ? dr_dir_sync(locate_parent(r, "", path), err) : rc;
+    DR_TRY(dr_dir_sync(r->location, err));
+    return dr_dir_sync(locate_parent(r, "", path), err);
 }
 
 static enum dr_code put_file(const struct dr_repository *r, const char *name, const void *data,
                              size_t bytes, struct dr_err *err)
 {
     char path[PATH_BYTES];
-    enum dr_code rc = dr_dir_make(locate_parent(r, name, path), err);
-    if (rc == DR_OK) {
-        rc = dr_file_replace(locate(r, name, path, sizeof path), data, bytes, err);
-    }
-    return rc == DR_OK ? sync_roots(r, err) : rc;
+    DR_TRY(dr_dir_make(locate_parent(r, name, path), err));
+    DR_TRY(dr_file_replace(locate(r, name, path, sizeof path), data, bytes, err));
+    return sync_roots(r, err);
 }
 
 static enum dr_code get_range(const struct dr_repository *r, const char *name, uint64_t offset,
@@ -78,11 +76,9 @@ static enum dr_code get_range(const struct dr_repository *r, const char *name, u
     char path[PATH_BYTES];
     int fd = -1;
     *got_out = 0;
-    enum dr_code rc = dr_file_open(locate(r, name, path, sizeof path), O_RDONLY, &fd, err);
-    if (rc == DR_OK) {
-        rc = dr_file_read_at(fd, path, offset, data, bytes, got_out, err);
-        (void)close(fd);
-    }
+    DR_TRY(dr_file_open(locate(r, name, path, sizeof path), O_RDONLY, &fd, err));
+    enum dr_code rc = dr_file_read_at(fd, path, offset, data, bytes, got_out, err);
+    (void)close(fd);
     return rc;
 }
 

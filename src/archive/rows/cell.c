@@ -263,7 +263,7 @@ enum { TREE_BYTES_MAX = 2 * 1024 * 1024 }; /* a tree can take 40 times the memor
 
 static json_t *value_tree(struct dr_cells *c, uint32_t column, const struct dr_value *value)
 {
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     json_error_t error = {0};
     dr_cells_add_json(c, column, value, &text);
     bool is_short = text.is_short || c->is_short;
@@ -277,7 +277,6 @@ static json_t *value_tree(struct dr_cells *c, uint32_t column, const struct dr_v
                    ? json_pack("{s:s%}", "$json", text.data, text.len)
                    : json_stringn(text.data, text.len);
     }
-    dr_str_fini(&text);
     return tree;
 }
 

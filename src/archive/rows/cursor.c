@@ -40,10 +40,7 @@ enum dr_code rows_cursor_open(struct dr_rows *r, struct rows_cursor *c,
         struct dr_archive_place place = r->place;
         const struct dr_archive_known known = {segment->known.frames, segment->known.bytes, NULL};
         place.step_id = segment->known.id;
-        enum dr_code rc = dr_archive_read_open(&place, &known, &c->reader, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(dr_archive_read_open(&place, &known, &c->reader, err));
         const char *context = dr_archive_context(c->reader);
         if (dr_json_parse("context", context, strlen(context), &c->context, NULL) == DR_NOMEM) {
             return dr_fail_nomem(err);
@@ -86,17 +83,14 @@ static enum dr_code begin_frame(const struct dr_rows *r, struct rows_cursor *c, 
 enum dr_code rows_cursor_read(struct dr_rows *r, struct rows_cursor *c, uint64_t n,
                               struct dr_err *err)
 {
-    enum dr_code rc = begin_frame(r, c, n, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(begin_frame(r, c, n, err));
     if (r->given_schema != NULL) {
         c->item = r->given_item;
         c->count = r->given_count;
         c->schema = r->given_schema;
         return DR_OK;
     }
-    rc = dr_archive_read(c->reader, n, &c->item, &c->count, err);
+    enum dr_code rc = dr_archive_read(c->reader, n, &c->item, &c->count, err);
     c->schema = dr_archive_schema(c->reader);
     if (rc == DR_OK) {
         size_t bytes = 0;
@@ -134,8 +128,7 @@ static enum dr_code parse_contents(const struct dr_rows *r, struct rows_cursor *
 /* A form that the reader did not find when it opened the archive makes the frame unreadable. */
 static enum dr_code take_runs(struct dr_rows *r, struct rows_cursor *c, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < c->contents.run_count; i++) {
+    for (size_t i = 0; i < c->contents.run_count; i++) {
         struct rows_run run = c->contents.run[i];
         run.count = run.count == 0 ? c->count : run.count;
         if (run.form != NULL) {
@@ -144,19 +137,19 @@ static enum dr_code take_runs(struct dr_rows *r, struct rows_cursor *c, struct d
                 return DR_CORRUPT;
             }
         }
-        rc = add_run(c, run, err);
+        DR_TRY(add_run(c, run, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code rows_cursor_load(struct dr_rows *r, struct rows_cursor *c, uint64_t n, bool learns,
                               struct dr_err *err)
 {
-    enum dr_code rc = rows_cursor_read(r, c, n, err);
-    if (rc != DR_OK || c->count == 0) {
-        return rc;
+    DR_TRY(rows_cursor_read(r, c, n, err));
+    if (c->count == 0) {
+        return DR_OK;
     }
-    rc = parse_contents(r, c, err);
+    enum dr_code rc = parse_contents(r, c, err);
     if (rc == DR_OK && !rows_runs_fit(c->contents.run, c->contents.run_count, c->count)) {
         rc = DR_CORRUPT;
     }
@@ -193,11 +186,11 @@ enum dr_code rows_cursor_peek(struct dr_rows *r, struct rows_cursor *c, uint64_t
                               struct rows_index *index_out, struct dr_err *err)
 {
     *index_out = (struct rows_index){0};
-    enum dr_code rc = begin_frame(r, c, n, err);
-    if (rc != DR_OK || !has_frame(c, n)) {
-        return rc;
+    DR_TRY(begin_frame(r, c, n, err));
+    if (!has_frame(c, n)) {
+        return DR_OK;
     }
-    rc = read_index(c, with_keys ? SIZE_MAX : CONTENTS_BYTES_MAX, index_out, err);
+    enum dr_code rc = read_index(c, with_keys ? SIZE_MAX : CONTENTS_BYTES_MAX, index_out, err);
     if (rc == DR_OK && !with_keys && index_out->run_count == 0) {
         rc = read_index(c, SIZE_MAX, index_out, err);
     }

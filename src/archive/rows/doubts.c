@@ -193,7 +193,8 @@ static enum dr_code pass_segment(struct dr_rows *r, struct rows_segment *s, uint
                                  bool *is_over_out, struct dr_err *err)
 {
     struct rows_doubts *d = &r->doubts;
-    enum dr_code rc = rows_cursor_open(r, &r->side, s, err);
+    DR_TRY(rows_cursor_open(r, &r->side, s, err));
+    enum dr_code rc = DR_OK;
     for (; rc == DR_OK && !*is_over_out && n < s->frames; n++) {
         const bool is_in_window = d->count < WINDOW_DOUBTS;
         if ((s->flags[n] & (ROWS_FRAME_DAMAGED | ROWS_FRAME_EMPTY)) != 0) {
@@ -268,10 +269,7 @@ enum dr_code rows_doubts_settle(struct dr_rows *r, bool *is_hidden_out, struct d
     const struct rows_segment *s = r->cursor.segment;
     const uint64_t frame = s->frames_before + r->cursor.frame;
     if (frame < d->from || frame >= d->upto || (d->table != NULL && d->table != s->table)) {
-        enum dr_code rc = fill_window(r, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(fill_window(r, err));
     }
     mark_items(r, is_hidden_out, true);
     mark_items(r, is_hidden_out, false);

@@ -97,18 +97,16 @@ static enum dr_code add_sql_run(struct rows_contents *c, uint64_t entry, uint64_
     }
     *form = (struct rows_form){.archived = {.engine = dr_json_get_string(c->schema, "engine")}};
     c->run[c->run_count++] = (struct rows_run){form, count};
-    enum dr_code rc =
-        dr_sql_shape_parse(json_array_get(json_object_get(c->schema, "tables"), entry), c->arena,
-                           &form->archived.shape, err);
-    return rc == DR_OK ? rows_form_complete(form, c->arena, err) : rc;
+    DR_TRY(dr_sql_shape_parse(json_array_get(json_object_get(c->schema, "tables"), entry), c->arena,
+                              &form->archived.shape, err));
+    return rows_form_complete(form, c->arena, err);
 }
 
 static enum dr_code add_sections(struct rows_contents *c, const json_t *sections,
                                  struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     c->is_family = true;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(sections); i++) {
+    for (size_t i = 0; i < json_array_size(sections); i++) {
         const json_t *s = json_array_get(sections, i);
         const uint64_t count = rows_number(s, "rows");
         if (count == 0 || !dr_json_get_flag(s, "stored")) {
@@ -117,10 +115,10 @@ static enum dr_code add_sections(struct rows_contents *c, const json_t *sections
         if (json_object_get(s, "reset") != NULL) {
             c->run[c->run_count++] = (struct rows_run){NULL, count};
         } else {
-            rc = add_sql_run(c, rows_number(s, "entry"), count, err);
+            DR_TRY(add_sql_run(c, rows_number(s, "entry"), count, err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code add_decoded_run(struct rows_contents *c, const char *encoding,

@@ -87,7 +87,7 @@ static enum dr_code add_family(struct rows_contents *c, json_t *progress, const 
         if (json_object_get(s, "reset") != NULL) {
             c->run[c->run_count++] = (struct rows_run){NULL, rows_number(s, "rows")};
         } else {
-            rc = add_section(c, s, engine, err);
+            DR_TRY(add_section(c, s, engine, err));
         }
     }
     return rc;
@@ -182,13 +182,11 @@ enum dr_code rows_contents_guess(struct rows_contents *c, const json_t *context,
                                  const struct dr_archive_item *first, struct dr_err *err)
 {
     json_t *progress = NULL;
-    enum dr_code rc = rows_contents_reset(c, 1, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rows_contents_reset(c, 1, err));
     if (json_object_get(context, "collection") != NULL) {
         return add_collection(c, context, url, first, err);
     }
+    enum dr_code rc = DR_OK;
     /* The keys that a purge with children has collected have no progress, and no rows. */
     if (first->key_len > COLLECTED_KEY_BYTES_MAX) {
         rc = dr_json_parse_upto("progress", first->key, first->key_len, first->key_len, &progress,
@@ -196,10 +194,10 @@ enum dr_code rows_contents_guess(struct rows_contents *c, const json_t *context,
         if (rc != DR_OK) {
             return rc == DR_NOMEM ? rc : refuse_malformed(err);
         }
-        rc = add_family(c, progress, rows_engine_of(url), err);
+        DR_TRY(add_family(c, progress, rows_engine_of(url), err));
     }
-    if (rc == DR_OK && c->run_count == 0) {
+    if (c->run_count == 0) {
         c->run[c->run_count++] = (struct rows_run){0};
     }
-    return rc;
+    return DR_OK;
 }

@@ -46,8 +46,8 @@ static bool add_key(const struct dr_archive_item *item, struct dr_str *out)
 static enum dr_code parse_key(const char *text, struct rows_keys *keys, struct dr_err *err)
 {
     struct dr_value key = {.data = text, .len = strlen(text)};
-    struct dr_arena *a = NULL;
-    json_t *json = text[0] == '{' ? json_loads(text, 0, NULL) : NULL;
+    DR_AUTO(arena) struct dr_arena *a = NULL;
+    DR_AUTO(json) json_t *json = text[0] == '{' ? json_loads(text, 0, NULL) : NULL;
     enum dr_code rc = DR_OK;
     if (json_object_get(json, "$blob") != NULL || json_object_get(json, "$text") != NULL) {
         a = dr_arena_create(ARENA_BYTES);
@@ -56,10 +56,8 @@ static enum dr_code parse_key(const char *text, struct rows_keys *keys, struct d
     if (rc != DR_OK) {
         dr_wrap(err, "key %.100s", text);
     } else if (!rows_keys_add(keys, key.data, key.len)) {
-        rc = dr_fail_nomem(err);
+        return dr_fail_nomem(err);
     }
-    dr_arena_destroy(a);
-    json_decref(json);
     return rc;
 }
 
@@ -116,19 +114,19 @@ static enum dr_code start(void *state, const struct dr_archive_item *item,
     const struct dr_span key = {item->key_len > 0 ? item->key : "", item->key_len};
     bool is_match = true;
     s->has_more = false;
-    enum dr_code rc = keys_value_open(&s->value, item, parts, err);
-    if (rc == DR_OK && s->filter != NULL) {
-        rc = keys_filter_match(s->filter, key, &s->value, &is_match, err);
+    DR_TRY(keys_value_open(&s->value, item, parts, err));
+    if (s->filter != NULL) {
+        DR_TRY(keys_filter_match(s->filter, key, &s->value, &is_match, err));
     }
-    if (rc != DR_OK || !is_match) {
-        return rc;
+    if (!is_match) {
+        return DR_OK;
     }
     s->row[KEY] = text_or_null(true, key.at, key.bytes);
     s->row[TYPE] = text_or_null(s->value.type.bytes > 0, s->value.type.at, s->value.type.bytes);
     set_expiry(s);
     s->rows_given = 0;
     dr_str_clear(&s->held);
-    rc = keys_value_rewind(&s->value, err);
+    enum dr_code rc = keys_value_rewind(&s->value, err);
     s->has_more = rc == DR_OK;
     return rc;
 }

@@ -54,11 +54,7 @@ enum dr_code keys_value_open(struct keys_value *v, const struct dr_archive_item 
     if (item->value == NULL) {
         return DR_OK;
     }
-    enum dr_code rc =
-        dr_values_decode(item->value, item->value_len, value, BIG_VALUES, &count, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_values_decode(item->value, item->value_len, value, BIG_VALUES, &count, err));
     v->form = value[0].type == DR_V_INT ? value[0].i : KEYS_NO_FORM;
     const bool is_plain = v->form == KEYS_PLAIN_FORM;
     const struct dr_value *payload = &value[is_plain ? 1 : 2], *expiry = payload + 1;
@@ -147,7 +143,7 @@ enum dr_code keys_value_next(struct keys_value *v, struct dr_element *out, bool 
     if (*has_out &&
         (!dr_element_next(&v->piece, out) || out->string_count < kinds[v->kind].strings_min)) {
         *has_out = false;
-        rc = fail_malformed(err);
+        return fail_malformed(err);
     }
     return rc;
 }

@@ -202,13 +202,11 @@ static const char *add_meanings(struct maker *m)
 static enum dr_code refuse(const struct rows_rule *rule, const struct dr_value *value,
                            const char *wanted, struct dr_err *err)
 {
-    struct dr_str shown = {0};
+    DR_AUTO(str) struct dr_str shown = {0};
     const struct dr_sql_column *c = &rule->table->shape.column[rule->column];
     dr_value_print(value, &shown);
-    enum dr_code rc = dr_fail(err, DR_INPUT, "%s is not %s, as column %s (%s) needs",
-                              dr_str_text(&shown), wanted, c->name, c->type == NULL ? "" : c->type);
-    dr_str_fini(&shown);
-    return rc;
+    return dr_fail(err, DR_INPUT, "%s is not %s, as column %s (%s) needs", dr_str_text(&shown),
+                   wanted, c->name, c->type == NULL ? "" : c->type);
 }
 
 /* Bytes mean what they would mean in the archive. */

@@ -13,7 +13,7 @@ static enum dr_code find_column(const struct dr_archived_table *table, const cha
 {
     int (*const compares[])(const char *, const char *) = {strcmp, strcasecmp};
     const struct dr_sql_shape *shape = &table->shape;
-    struct dr_str list = {0};
+    DR_AUTO(str) struct dr_str list = {0};
     for (size_t k = 0; k < 2; k++) {
         for (*out = 0; *out < shape->column_count; ++*out) {
             if (compares[k](shape->column[*out].name, name) == 0) {
@@ -24,10 +24,8 @@ static enum dr_code find_column(const struct dr_archived_table *table, const cha
     for (uint32_t i = 0; i < shape->column_count; i++) {
         rows_list_name(&list, shape->column[i].name);
     }
-    enum dr_code rc = dr_fail(err, DR_INPUT, "filter: %.200s has no column \"%.200s\"; it has %s",
-                              table->shown, name, dr_str_text(&list));
-    dr_str_fini(&list);
-    return rc;
+    return dr_fail(err, DR_INPUT, "filter: %.200s has no column \"%.200s\"; it has %s",
+                   table->shown, name, dr_str_text(&list));
 }
 
 /* Whether value `i` of the term was written as an object, such as {"$text": "ff"}. */
@@ -72,20 +70,22 @@ static enum dr_code compile_term(const struct rows_table *table, const json_t *j
                                  struct dr_err *err)
 {
     uint32_t column = 0;
-    enum dr_code rc = find_column(&table->shown, term->field, &column, err);
-    for (size_t k = 0; rc == DR_OK && k < table->form_count; k++) {
+    DR_TRY(find_column(&table->shown, term->field, &column, err));
+    for (size_t k = 0; k < table->form_count; k++) {
         struct rows_match *m = table->form[k]->match;
         m->term[m->term_count++] = (struct rows_term){
             .op = term->op,
             .column = table->form[k]->place[column].column,
             .count = term->value_count,
             .literal = dr_arena_alloc(a, (term->value_count + 1) * sizeof(struct rows_literal))};
-        rc = m->term[t].literal == NULL ? dr_fail_nomem(err) : DR_OK;
+        if (m->term[t].literal == NULL) {
+            return dr_fail_nomem(err);
+        }
     }
-    for (uint32_t i = 0; rc == DR_OK && i < term->value_count; i++) {
-        rc = compile_value(table, t, i, &term->value[i], is_exact(json, term, i), a, err);
+    for (uint32_t i = 0; i < term->value_count; i++) {
+        DR_TRY(compile_value(table, t, i, &term->value[i], is_exact(json, term, i), a, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* MongoDB's "$gt" would be taken for a malformed value. */
@@ -250,7 +250,7 @@ static enum dr_code compile_key(const struct rows_table *table, const char *text
 static enum dr_code compile_keys(const struct rows_table *table, const struct dr_rows_query *query,
                                  struct dr_err *err)
 {
-    struct dr_arena *scratch = dr_arena_create(ROWS_ARENA_BYTES);
+    DR_AUTO(arena) struct dr_arena *scratch = dr_arena_create(ROWS_ARENA_BYTES);
     enum dr_code rc = scratch == NULL ? dr_fail_nomem(err) : DR_OK;
     for (size_t k = 0; k < table->form_count; k++) {
         struct rows_match *m = table->form[k]->match;
@@ -261,9 +261,8 @@ static enum dr_code compile_keys(const struct rows_table *table, const struct dr
         }
     }
     for (size_t i = 0; rc == DR_OK && i < query->key_count; i++) {
-        rc = compile_key(table, query->key[i], scratch, err);
+        DR_TRY(compile_key(table, query->key[i], scratch, err));
     }
-    dr_arena_destroy(scratch);
     return rc;
 }
 
@@ -292,15 +291,14 @@ enum dr_code rows_match_compile(struct rows_table *table, const struct dr_rows_q
         *m = (struct rows_match){.keys = &m->own_keys};
         table->form[k]->match = m;
     }
-    enum dr_code rc = query->key_count > 0 ? compile_keys(table, query, err) : DR_OK;
+    DR_TRY(query->key_count > 0 ? compile_keys(table, query, err) : DR_OK);
     if (table->form[0]->decoder == NULL) {
-        return rc == DR_OK && query->filter != NULL ? compile_filter(table, query->filter, a, err)
-                                                    : rc;
+        return query->filter != NULL ? compile_filter(table, query->filter, a, err) : DR_OK;
     }
-    for (size_t k = 0; rc == DR_OK && k < table->form_count; k++) {
-        rc = create_state(table->form[k], query->filter, err);
+    for (size_t k = 0; k < table->form_count; k++) {
+        DR_TRY(create_state(table->form[k], query->filter, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 void rows_match_release(struct rows_form *form)

@@ -201,10 +201,10 @@ enum dr_code rows_table_merge(struct rows_table *table, struct dr_arena *a, stru
     for (size_t i = 0; i < table->form_count; i++) {
         struct rows_form *form = table->form[i];
         form->place = dr_arena_alloc(a, (shape->column_count + 1) * sizeof *form->place);
-        enum dr_code rc = form->place == NULL ? dr_fail_nomem(err) : lend_key(last, form, a, err);
-        if (rc != DR_OK) {
-            return rc;
+        if (form->place == NULL) {
+            return dr_fail_nomem(err);
         }
+        DR_TRY(lend_key(last, form, a, err));
         place_columns(shape, form);
     }
     return DR_OK;

@@ -42,7 +42,7 @@ static enum dr_code read_progress(const struct rows_cursor *c, json_t **out, str
 static enum dr_code follow_progress(const struct rows_cursor *c, struct survey *survey,
                                     struct dr_err *err)
 {
-    json_t *progress = NULL;
+    DR_AUTO(json) json_t *progress = NULL;
     if (survey->progress == NULL) {
         survey->progress = dr_calloc(c->segment->frames, sizeof *survey->progress);
     }
@@ -59,14 +59,13 @@ static enum dr_code follow_progress(const struct rows_cursor *c, struct survey *
     if (c->schema == NULL) {
         survey->progress[c->frame] = count_progress(json_object_get(progress, "after"));
     }
-    json_decref(progress);
     return DR_OK;
 }
 
 /* The last readable frame of a purge with children says where its last run began. */
 static enum dr_code find_first_frame(struct dr_rows *r, struct rows_cursor *c, struct dr_err *err)
 {
-    json_t *progress = NULL;
+    DR_AUTO(json) json_t *progress = NULL;
     enum dr_code rc = DR_OK;
     for (uint64_t n = c->segment->frames; rc == DR_OK && c->count == 0 && n-- > 0;) {
         rc = rows_cursor_read(r, c, n, err);
@@ -75,7 +74,6 @@ static enum dr_code find_first_frame(struct dr_rows *r, struct rows_cursor *c, s
         rc = read_progress(c, &progress, err);
     }
     c->segment->first_frame = rows_number(json_object_get(progress, "after"), "first");
-    json_decref(progress);
     return rc;
 }
 
@@ -129,18 +127,16 @@ static enum dr_code survey_frame(struct dr_rows *r, uint64_t n, struct survey *s
         c->segment->flags[n] |= ROWS_FRAME_EMPTY;
         return DR_OK;
     }
-    enum dr_code rc = rows_cursor_peek(r, c, n, false, &index, err);
-    if (rc == DR_OK && (c->run_count == 0 || survey->progress != NULL)) {
-        rc = rows_cursor_load(r, c, n, true, err);
+    DR_TRY(rows_cursor_peek(r, c, n, false, &index, err));
+    if (c->run_count == 0 || survey->progress != NULL) {
+        DR_TRY(rows_cursor_load(r, c, n, true, err));
     }
-    if (rc == DR_OK && c->count > 0 && c->contents.is_family && !r->is_for_undo &&
+    if (c->count > 0 && c->contents.is_family && !r->is_for_undo &&
         (c->schema == NULL || survey->progress != NULL)) {
-        rc = follow_progress(c, survey, err);
+        DR_TRY(follow_progress(c, survey, err));
     }
-    if (rc == DR_OK) {
-        take_runs(r, c);
-    }
-    return rc;
+    take_runs(r, c);
+    return DR_OK;
 }
 
 /* Another's segment, or a missing one, counts as damage if it should be there. */
@@ -155,8 +151,9 @@ static enum dr_code survey_segment(struct dr_rows *r, struct rows_segment *s, st
         dr_err_clear(err);
         return DR_OK;
     }
-    if (rc != DR_OK || strcmp(dr_json_get_string(c->context, "family"), "collect") == 0) {
-        return rc; /* a purge with children keeps only keys in that segment */
+    DR_TRY(rc);
+    if (strcmp(dr_json_get_string(c->context, "family"), "collect") == 0) {
+        return DR_OK; /* a purge with children keeps only keys in that segment */
     }
     const struct dr_archive_summary summary = dr_archive_summary(c->reader);
     s->flags = dr_calloc(summary.frames + 1, 1);
@@ -245,18 +242,16 @@ static enum dr_code load_manifest(struct dr_rows *r, struct dr_err *err)
 static enum dr_code survey_archive(struct dr_rows *r, const struct dr_archive_objects *known,
                                    struct dr_err *err)
 {
-    enum dr_code rc = r->is_for_undo ? DR_OK : load_manifest(r, err);
-    if (rc == DR_OK) {
-        r->gaps.lacks_manifest = known == NULL && r->manifest.facts == NULL;
-        r->gaps.is_unproven = r->gaps.lacks_manifest && dr_uid_is_encrypted(r->place.op_uid);
-        rc = list_segments(r, known, err);
-    }
-    for (size_t i = 0; rc == DR_OK && i < r->segment_count; i++) {
+    DR_TRY(r->is_for_undo ? DR_OK : load_manifest(r, err));
+    r->gaps.lacks_manifest = known == NULL && r->manifest.facts == NULL;
+    r->gaps.is_unproven = r->gaps.lacks_manifest && dr_uid_is_encrypted(r->place.op_uid);
+    DR_TRY(list_segments(r, known, err));
+    for (size_t i = 0; i < r->segment_count; i++) {
         struct rows_segment *s = &r->segment[i];
         s->frames_before = i == 0 ? 0 : s[-1].frames_before + s[-1].frames;
-        rc = survey_segment(r, s, err);
+        DR_TRY(survey_segment(r, s, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code survey_items(struct dr_rows *r, struct dr_err *err)
@@ -267,21 +262,15 @@ static enum dr_code survey_items(struct dr_rows *r, struct dr_err *err)
     }
     r->segment_count = 1;
     *r->segment = (struct rows_segment){.known.id = 1, .frames = 1, .flags = dr_calloc(1, 1)};
-    enum dr_code rc = r->segment->flags == NULL ? dr_fail_nomem(err)
-                                                : rows_cursor_open(r, &r->cursor, r->segment, err);
-    if (rc == DR_OK) {
-        rc = rows_contents_parse(&r->cursor.contents, r->given_schema, NULL, err);
+    if (r->segment->flags == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) { /* also without items */
-        rc = rows_tables_learn(&r->tables, &r->cursor.contents, "", err);
-    }
-    if (rc == DR_OK) {
-        rc = rows_cursor_load(r, &r->cursor, 0, false, err);
-    }
-    if (rc == DR_OK) {
-        take_runs(r, &r->cursor);
-    }
-    return rc;
+    DR_TRY(rows_cursor_open(r, &r->cursor, r->segment, err));
+    DR_TRY(rows_contents_parse(&r->cursor.contents, r->given_schema, NULL, err));
+    DR_TRY(rows_tables_learn(&r->tables, &r->cursor.contents, "", err)); /* also without items */
+    DR_TRY(rows_cursor_load(r, &r->cursor, 0, false, err));
+    take_runs(r, &r->cursor);
+    return DR_OK;
 }
 
 /* `rc` is the result of the survey. */

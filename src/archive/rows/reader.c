@@ -40,7 +40,7 @@ struct rows_walk {
 
 void rows_walk_destroy(struct dr_rows *r)
 {
-    struct rows_walk *w = r->walk;
+    DR_AUTO(free) struct rows_walk *w = r->walk;
     if (w == NULL) {
         return;
     }
@@ -53,7 +53,6 @@ void rows_walk_destroy(struct dr_rows *r)
     dr_str_fini(&w->texts);
     dr_free(w->is_hidden);
     dr_free(w->value);
-    dr_free(w);
     r->walk = NULL;
 }
 
@@ -61,7 +60,7 @@ void rows_walk_destroy(struct dr_rows *r)
 static enum dr_code find_root(const struct rows_tables *t, struct rows_table **out,
                               struct dr_err *err)
 {
-    struct dr_str list = {0};
+    DR_AUTO(str) struct dr_str list = {0};
     size_t roots = 0;
     for (size_t i = 0; i < t->count; i++) {
         if (t->at[i]->shown.is_root) {
@@ -70,12 +69,11 @@ static enum dr_code find_root(const struct rows_tables *t, struct rows_table **o
         }
         rows_list_name(&list, t->at[i]->shown.shown);
     }
-    enum dr_code rc = roots == 1 || t->count == 0
-                          ? DR_OK
-                          : dr_fail(err, DR_INPUT, "a filter or key needs a table; name one of %s",
-                                    dr_str_text(&list));
-    dr_str_fini(&list);
-    return rc;
+    if (roots != 1 && t->count != 0) {
+        return dr_fail(err, DR_INPUT, "a filter or key needs a table; name one of %s",
+                       dr_str_text(&list));
+    }
+    return DR_OK;
 }
 
 static enum dr_code copy_keys(struct rows_walk *w, const struct dr_rows_query *query,
@@ -104,16 +102,17 @@ static enum dr_code compile(struct dr_rows *r, struct dr_rows_query query, struc
                           : DR_OK;
     w->table = table;
     query.filter = w->filter;
-    for (size_t i = 0; rc == DR_OK && i < r->tables.count; i++) {
+    DR_TRY(rc);
+    for (size_t i = 0; i < r->tables.count; i++) {
         if (table == NULL || table == r->tables.at[i]) {
             r->tables.at[i]->uncertain = r->tables.at[i]->left_out = 0;
-            rc = rows_match_compile(r->tables.at[i], &query, w->arena, err);
+            DR_TRY(rows_match_compile(r->tables.at[i], &query, w->arena, err));
         }
     }
-    for (size_t i = 0; rc == DR_OK && table != NULL && i < table->form_count; i++) {
+    for (size_t i = 0; table != NULL && i < table->form_count; i++) {
         w->has_hints = w->has_hints || table->form[i]->match->has_hints;
     }
-    return rc == DR_OK ? copy_keys(w, &query, err) : rc;
+    return copy_keys(w, &query, err);
 }
 
 static enum dr_code get_part(void *arg, uint64_t number, const void **data_out, size_t *bytes_out,
@@ -123,11 +122,9 @@ static enum dr_code get_part(void *arg, uint64_t number, const void **data_out, 
     struct rows_cursor *c = &r->side;
     enum dr_code rc = rows_cursor_open(r, c, r->cursor.segment, err);
     c->count = 0;
-    if (rc == DR_OK && number < c->segment->frames) {
-        rc = rows_cursor_read(r, c, number, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
+    DR_TRY(rc);
+    if (number < c->segment->frames) {
+        DR_TRY(rows_cursor_read(r, c, number, err));
     }
     if (c->count != 1 || c->schema == NULL || strcmp(c->schema, "{\"encoding\":\"part\"}") != 0) {
         return dr_fail(err, DR_CORRUPT, "frame %" PRIu64 " is not a part of a big value", number);
@@ -442,14 +439,14 @@ enum dr_code dr_rows_next(struct dr_rows *r, const struct dr_archived_row **out,
         if (w->decoding == NULL && !w->has_frame && w->segment == r->segment_count) {
             return finish(r, err);
         }
-        enum dr_code rc = w->decoding != NULL ? go_on_decoding(r, err)
-                          : w->has_frame      ? take_item(r, err)
-                                              : next_frame(r, err);
-        if (rc == DR_OK && w->row.value != NULL && r->sieve.rejects != NULL && !w->is_counting) {
-            rc = sift(r, err);
+        DR_TRY(w->decoding != NULL ? go_on_decoding(r, err)
+               : w->has_frame      ? take_item(r, err)
+                                   : next_frame(r, err));
+        if (w->row.value != NULL && r->sieve.rejects != NULL && !w->is_counting) {
+            DR_TRY(sift(r, err));
         }
-        if (rc != DR_OK || rows_scratch_is_short(&w->scratch)) {
-            return rc != DR_OK ? rc : dr_fail_nomem(err);
+        if (rows_scratch_is_short(&w->scratch)) {
+            return dr_fail_nomem(err);
         }
         if (w->row.value != NULL && !was_given(w)) {
             ((struct rows_table *)w->row.table)->uncertain += w->row.is_uncertain;

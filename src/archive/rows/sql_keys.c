@@ -28,7 +28,7 @@ static void choices_fini(struct choices *c)
 static void add_choices(struct choices *c, uint32_t part, const struct rows_rule *rule,
                         const struct rows_literal *literal)
 {
-    struct dr_str key = {0};
+    DR_AUTO(str) struct dr_str key = {0};
     const bool holds_reals =
         rule->reading == ROWS_AS_FLOAT || (rule->is_loose && literal->meaning[0].class != ROWS_INT);
     for (uint32_t i = 0; i < literal->count; i++) {
@@ -40,7 +40,6 @@ static void add_choices(struct choices *c, uint32_t part, const struct rows_rule
         c->is_short =
             c->is_short || key.is_short || !rows_keys_add(&c->of[part], key.data, key.len);
     }
-    dr_str_fini(&key);
 }
 
 /* It stops counting above `limit`. */
@@ -56,7 +55,7 @@ static size_t count_combinations(const struct choices *c, size_t limit)
 static enum dr_code add_combinations(const struct choices *c, size_t count, struct rows_keys *keys,
                                      struct dr_err *err)
 {
-    struct dr_str key = {0};
+    DR_AUTO(str) struct dr_str key = {0};
     bool is_short = c->is_short;
     for (size_t n = 0; !is_short && n < count; n++) {
         size_t rest = n;
@@ -68,7 +67,6 @@ static enum dr_code add_combinations(const struct choices *c, size_t count, stru
         }
         is_short = key.is_short || !rows_keys_add(keys, key.data, key.len);
     }
-    dr_str_fini(&key);
     return is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
@@ -99,18 +97,15 @@ enum dr_code rows_sql_keys_hint(const struct rows_form *form, struct rows_match 
 static enum dr_code refuse_parts(const struct rows_form *form, const char *text, struct dr_err *err)
 {
     const struct dr_sql_shape *shape = &form->archived.shape;
-    struct dr_str list = {0};
+    DR_AUTO(str) struct dr_str list = {0};
     for (uint32_t i = 0; i < shape->key.count; i++) {
         rows_list_name(&list, shape->column[shape->key.at[i]].name);
     }
-    enum dr_code rc =
-        dr_fail(err, DR_INPUT,
-                "key \"%.200s\": the key of %.200s has %" PRIu32
-                " columns%s%s; write their values with commas between them, or as a JSON array",
-                text, form->table->shown.shown, rows_form_key_parts(form), list.len > 0 ? ": " : "",
-                dr_str_text(&list));
-    dr_str_fini(&list);
-    return rc;
+    return dr_fail(err, DR_INPUT,
+                   "key \"%.200s\": the key of %.200s has %" PRIu32
+                   " columns%s%s; write their values with commas between them, or as a JSON array",
+                   text, form->table->shown.shown, rows_form_key_parts(form),
+                   list.len > 0 ? ": " : "", dr_str_text(&list));
 }
 
 /* A part of a key in JSON, or NULL. */
@@ -197,10 +192,9 @@ enum dr_code rows_sql_keys_parse(const struct rows_form *form, const char *text,
 
 static void add_json(json_t *json, struct dr_str *out)
 {
-    char *text = json == NULL ? NULL : dr_json_text_in_order(json);
+    DR_AUTO(free) char *text = json == NULL ? NULL : dr_json_text_in_order(json);
     out->is_short = out->is_short || text == NULL;
     dr_str_add(out, text == NULL ? "" : text);
-    dr_free(text);
     json_decref(json);
 }
 

@@ -251,10 +251,7 @@ enum dr_code rows_tables_finish(struct rows_tables *t, const char *root, struct 
     bool is_family = false;
     for (size_t i = 0; i < t->count; i++) {
         struct rows_table *table = t->at[i];
-        enum dr_code rc = rows_table_merge(table, t->arena, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(rows_table_merge(table, t->arena, err));
         const uint32_t columns = table->shown.shape.column_count;
         t->columns_max = columns > t->columns_max ? columns : t->columns_max;
         table->shown.is_root = !table->is_in_family;
@@ -323,7 +320,7 @@ enum dr_code dr_rows_find_table(const struct dr_rows *r, const char *name,
                                 const struct dr_archived_table **out, struct dr_err *err)
 {
     const struct rows_tables *t = &r->tables;
-    struct dr_str list = {0};
+    DR_AUTO(str) struct dr_str list = {0};
     enum dr_code rc = DR_OK;
     for (size_t i = 0; i < t->count; i++) {
         if (strcmp(t->at[i]->shown.shown, name) == 0) {
@@ -343,7 +340,6 @@ enum dr_code dr_rows_find_table(const struct dr_rows *r, const char *name,
         rc = dr_fail(err, DR_INPUT, "\"%.200s\" may mean several tables; name one of %s", name,
                      dr_str_text(&list));
     }
-    dr_str_fini(&list);
     if (rc != DR_OK) {
         *out = NULL;
     }

@@ -71,10 +71,9 @@ static enum dr_code identify(struct dr_archive_place *place, bool *is_archive_ou
         rc = dr_archive_list_segments(place, &segments, NULL);
     }
     for (size_t i = 0; rc != DR_NOMEM && !is_known && i < segments.count; i++) {
-        json_t *header = NULL;
+        DR_AUTO(json) json_t *header = NULL;
         rc = read_header(*place, segments.at[i].id, &header);
         is_known = take_identity(place, header);
-        json_decref(header);
         *is_archive_out = true;
     }
     dr_free(segments.at);
@@ -94,7 +93,8 @@ enum dr_code dr_bare_identify_remote(struct dr_archive_place *place, bool *is_ar
         rc = *is_archive_out ? DR_OK : dr_archive_list_segments(place, &segments, err);
     }
     dr_free(segments.at);
-    if (rc == DR_OK && segments.count > 0) {
+    DR_TRY(rc);
+    if (segments.count > 0) {
         rc = identify(place, is_archive_out) == DR_OK ? DR_OK : dr_fail_nomem(err);
         *is_archive_out = true;
     }
@@ -115,9 +115,9 @@ static enum dr_code add_remote(void *arg, const struct dr_archive_place *found, 
     if (json_object_get(g->known, place.op_uid) != NULL) {
         return DR_OK;
     }
-    enum dr_code rc = dr_bare_identify_remote(&place, &is_archive, err);
-    if (rc != DR_OK || !is_archive) {
-        return rc;
+    DR_TRY(dr_bare_identify_remote(&place, &is_archive, err));
+    if (!is_archive) {
+        return DR_OK;
     }
     if (!DR_ARRAY_GROW_IN(g->list->arena, g->list->at, g->list->count, g->room)) {
         return dr_fail_nomem(err);
@@ -137,10 +137,9 @@ static int compare_places(const void *a, const void *b)
 static enum dr_code search_bucket(struct dr_bare_archives *list, const char *url,
                                   const json_t *known, struct dr_err *err)
 {
-    enum dr_code rc =
-        dr_remote_each_folder(url, add_remote, &(struct gathering){list, 0, known}, err);
-    if (rc != DR_OK || list->count == 0) {
-        return rc != DR_OK ? rc : dr_fail(err, DR_NOT_FOUND, "%s: no archive found", url);
+    DR_TRY(dr_remote_each_folder(url, add_remote, &(struct gathering){list, 0, known}, err));
+    if (list->count == 0) {
+        return dr_fail(err, DR_NOT_FOUND, "%s: no archive found", url);
     }
     qsort(list->at, list->count, sizeof *list->at, compare_places);
     return DR_OK;
@@ -203,14 +202,14 @@ static int64_t number_in_name(const char *path)
 static enum dr_code search(struct dr_bare_archives *list, const char *path, struct dr_err *err)
 {
     /* Listing comes first, since it says best why a path cannot be read. */
-    enum dr_code rc = add_repository(list, path, err);
-    if (rc == DR_OK && list->count == 0) {
-        rc = add_folder(list, path, number_in_name(path), err);
+    DR_TRY(add_repository(list, path, err));
+    if (list->count == 0) {
+        DR_TRY(add_folder(list, path, number_in_name(path), err));
     }
-    if (rc == DR_OK && list->count == 0) {
-        rc = add_repository(list, dr_arena_printf(list->arena, "%s/archive", path), err);
+    if (list->count == 0) {
+        DR_TRY(add_repository(list, dr_arena_printf(list->arena, "%s/archive", path), err));
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_bare_archives_find(const char *path, struct dr_bare_archives *out,
@@ -228,14 +227,15 @@ enum dr_code dr_bare_archives_find(const char *path, struct dr_bare_archives *ou
     out->arena = dr_arena_create(ARENA_BLOCK_BYTES);
     const char *kept =
         out->arena == NULL ? NULL : dr_arena_printf(out->arena, "%.*s", (int)length, path);
-    enum dr_code rc = kept == NULL             ? dr_fail_nomem(err)
-                      : dr_remote_is_url(path) ? search_bucket(out, path, NULL, err)
-                                               : search(out, kept, err);
-    if (rc == DR_OK && out->count == 0) {
-        rc = dr_fail(err, DR_NOT_FOUND,
-                     "%s: no archive found; name a folder such as op-7, the folder that holds "
-                     "those, or a data folder",
-                     kept);
+    if (kept == NULL) {
+        return dr_fail_nomem(err);
     }
-    return rc;
+    DR_TRY(dr_remote_is_url(path) ? search_bucket(out, path, NULL, err) : search(out, kept, err));
+    if (out->count == 0) {
+        return dr_fail(err, DR_NOT_FOUND,
+                       "%s: no archive found; name a folder such as op-7, the folder that holds "
+                       "those, or a data folder",
+                       kept);
+    }
+    return DR_OK;
 }

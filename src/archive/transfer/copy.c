@@ -24,8 +24,8 @@ static enum dr_code remove_entry(void *arg, const struct dr_repository_entry *en
 enum dr_code dr_archive_copy_drop(const struct dr_repository *r, struct dr_err *err)
 {
     struct dr_repository own = *r;
-    enum dr_code rc = r->ops->list(r, STAGE "/", remove_entry, &own, err);
-    return rc == DR_OK ? r->ops->remove(r, STAGE "/", err) : rc;
+    DR_TRY(r->ops->list(r, STAGE "/", remove_entry, &own, err));
+    return r->ops->remove(r, STAGE "/", err);
 }
 
 /* An object that grows meanwhile is copied as it was at the start. A bucket ignores the folder's
@@ -37,7 +37,7 @@ static enum dr_code copy_object(const struct dr_repository *from, const char *na
     struct dr_appender *a = NULL;
     uint64_t bytes = 0;
     size_t got = 1;
-    void *piece = dr_malloc(PIECE_BYTES);
+    DR_AUTO(free) void *piece = dr_malloc(PIECE_BYTES);
     (void)snprintf(staged, sizeof staged, STAGE "%s", strchr(name, '/'));
     enum dr_code rc = piece == NULL ? dr_fail_nomem(err) : from->ops->stat(from, name, &bytes, err);
     if (rc == DR_OK) {
@@ -60,7 +60,6 @@ static enum dr_code copy_object(const struct dr_repository *from, const char *na
         rc = to->ops->sync(a, err);
     }
     to->ops->close(a);
-    dr_free(piece);
     dr_fault_mark("import.copied");
     return rc;
 }
@@ -75,13 +74,13 @@ static enum dr_code check_space(const struct dr_repository *r,
     for (size_t i = 0; i < segments->count; i++) {
         bytes += segments->at[i].bytes;
     }
-    enum dr_code rc = r->ops->space == NULL ? DR_OK : r->ops->space(r, &free_bytes, err);
-    if (rc == DR_OK && free_bytes < bytes) {
-        rc = dr_fail(err, DR_FULL, "%s: has %s free, and the copy needs %s; make room", r->location,
-                     dr_human_bytes(free_bytes, left, sizeof left),
-                     dr_human_bytes(bytes, needed, sizeof needed));
+    DR_TRY(r->ops->space == NULL ? DR_OK : r->ops->space(r, &free_bytes, err));
+    if (free_bytes < bytes) {
+        return dr_fail(err, DR_FULL, "%s: has %s free, and the copy needs %s; make room",
+                       r->location, dr_human_bytes(free_bytes, left, sizeof left),
+                       dr_human_bytes(bytes, needed, sizeof needed));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code copy_segment(const struct dr_archive_place *from,
@@ -139,16 +138,13 @@ static enum dr_code put_whole(const struct dr_archive_place *from, const char *f
         dr_err_clear(err);
         return DR_OK;
     }
-    void *data = dr_malloc((size_t)bytes + 1);
-    if (rc == DR_OK) {
-        rc = data == NULL ? dr_fail_nomem(err)
-                          : r->ops->get(r, name, 0, data, (size_t)bytes, &got, err);
+    DR_AUTO(free) void *data = dr_malloc((size_t)bytes + 1);
+    DR_TRY(rc);
+    if (data == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        rc = to->ops->put(to, name, data, got, err);
-    }
-    dr_free(data);
-    return rc;
+    DR_TRY(r->ops->get(r, name, 0, data, (size_t)bytes, &got, err));
+    return to->ops->put(to, name, data, got, err);
 }
 
 enum dr_code dr_archive_upload(const struct dr_archive_place *from, const struct dr_repository *to,

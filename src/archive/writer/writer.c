@@ -38,20 +38,16 @@ struct dr_archive_writer {
 static enum dr_code write_header(struct dr_archive_writer *w, const char *context,
                                  struct dr_err *err)
 {
-    char *text = archive_identity_text(&w->place, &w->key, context);
+    DR_AUTO(free) char *text = archive_identity_text(&w->place, &w->key, context);
     if (text == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = archive_reserve(
-        &w->record, ARCHIVE_FIXED_BYTES + strlen(text) + ARCHIVE_CHECKSUM_BYTES, err);
-    if (rc == DR_OK) {
-        const size_t bytes = archive_header_encode(w->record.data, DR_ARCHIVE_VERSION, text);
-        w->checksum = dr_get_le(w->record.data + bytes - ARCHIVE_CHECKSUM_BYTES, 8);
-        w->length = bytes;
-        rc = w->ops->append(w->appender, w->record.data, bytes, err);
-    }
-    dr_free(text);
-    return rc;
+    DR_TRY(archive_reserve(&w->record, ARCHIVE_FIXED_BYTES + strlen(text) + ARCHIVE_CHECKSUM_BYTES,
+                           err));
+    const size_t bytes = archive_header_encode(w->record.data, DR_ARCHIVE_VERSION, text);
+    w->checksum = dr_get_le(w->record.data + bytes - ARCHIVE_CHECKSUM_BYTES, 8);
+    w->length = bytes;
+    return w->ops->append(w->appender, w->record.data, bytes, err);
 }
 
 /* Cuts off a torn tail. A file that has lost its end is filled up with zeros instead, so that the
@@ -103,15 +99,14 @@ static enum dr_code open_segment(struct dr_archive_writer *w, struct archive_seg
         s->summary.is_missing = true;
         return archive_refuse_damage(s, err);
     }
-    if (rc == DR_OK) {
-        s->appender = w->appender; /* a bucket checks its objects itself */
-        rc = archive_scan(s, context,
-                          w->ops->view == NULL ? ARCHIVE_BY_CHECKSUM : ARCHIVE_BY_HEADER, err);
+    DR_TRY(rc);
+    s->appender = w->appender; /* a bucket checks its objects itself */
+    DR_TRY(archive_scan(s, context, w->ops->view == NULL ? ARCHIVE_BY_CHECKSUM : ARCHIVE_BY_HEADER,
+                        err));
+    if (damage == DR_ARCHIVE_REFUSE_DAMAGE && has_lost_frames(s)) {
+        return archive_refuse_damage(s, err);
     }
-    if (rc == DR_OK && damage == DR_ARCHIVE_REFUSE_DAMAGE && has_lost_frames(s)) {
-        rc = archive_refuse_damage(s, err);
-    }
-    return rc == DR_OK ? adopt(w, s, context, err) : rc;
+    return adopt(w, s, context, err);
 }
 
 enum dr_code dr_archive_open(const struct dr_archive_place *place,
@@ -190,18 +185,16 @@ static enum dr_code append_record(struct dr_archive_writer *w, struct archive_re
                                   struct dr_err *err)
 {
     const bool is_synced = record->type != ARCHIVE_OUTCOMES && record->type != ARCHIVE_GUESSES;
-    enum dr_code rc = cut_leftover(w, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(cut_leftover(w, err));
     record->owner = w->owner;
     if (w->key.is_set && record->type != ARCHIVE_SEAL) {
         archive_seal_record(&w->place, &w->key, record, w->record.data);
     }
     archive_record_encode(w->record.data, record);
     const size_t bytes = (size_t)archive_record_bytes(record);
-    rc = record->type == ARCHIVE_FRAME ? write_frame(w, bytes, err)
-                                       : w->ops->append(w->appender, w->record.data, bytes, err);
+    enum dr_code rc = record->type == ARCHIVE_FRAME
+                          ? write_frame(w, bytes, err)
+                          : w->ops->append(w->appender, w->record.data, bytes, err);
     if (rc == DR_OK && is_synced) {
         rc = w->ops->sync(w->appender, err);
     }
@@ -235,18 +228,11 @@ static enum dr_code pack_frame(struct dr_archive_writer *w, const char *schema,
     const size_t room = ZSTD_compressBound(raw);
     const void *sections = NULL;
     size_t section_bytes = 0;
-    enum dr_code rc = dr_indexer_make(w->indexer, frame->sequence, schema, item, frame->count,
-                                      &sections, &section_bytes, err);
+    DR_TRY(dr_indexer_make(w->indexer, frame->sequence, schema, item, frame->count, &sections,
+                           &section_bytes, err));
     const size_t payload_from = ARCHIVE_RECORD_HEADER_BYTES + section_bytes;
-    if (rc == DR_OK) {
-        rc = archive_reserve(&w->raw, raw, err);
-    }
-    if (rc == DR_OK) {
-        rc = archive_reserve(&w->record, payload_from + room + ARCHIVE_SEALING_BYTES, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(archive_reserve(&w->raw, raw, err));
+    DR_TRY(archive_reserve(&w->record, payload_from + room + ARCHIVE_SEALING_BYTES, err));
     frame->section_bytes = section_bytes;
     memcpy(w->record.data + ARCHIVE_RECORD_HEADER_BYTES, sections, section_bytes);
     dr_put_le(w->raw.data, schema_bytes, ARCHIVE_SCHEMA_HEADER_BYTES);
@@ -265,13 +251,8 @@ enum dr_code dr_archive_put(struct dr_archive_writer *w, const char *schema,
     if (count == 0) {
         return dr_fail(err, DR_INTERNAL, "%s: asked to archive a batch without items", w->path);
     }
-    enum dr_code rc = pack_frame(w, schema == NULL ? "" : schema, item, &frame, err);
-    if (rc == DR_OK) {
-        rc = append_record(w, &frame, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(pack_frame(w, schema == NULL ? "" : schema, item, &frame, err));
+    DR_TRY(append_record(w, &frame, err));
     dr_fault_mark("archive.put.synced");
     w->frames++;
     w->items += count;

@@ -37,9 +37,9 @@ enum dr_code dr_access_check_text(const struct dr_command_call *c,
                                   const char *text, struct dr_err *err)
 {
     const bool is_receiver = dr_access_touches(mark, "receiver");
-    const enum dr_code rc = is_receiver ? DR_OK : c->need(c->call, mark->role, what, err);
-    if (rc != DR_OK || text == NULL || is_admin(c)) {
-        return rc;
+    DR_TRY(is_receiver ? DR_OK : c->need(c->call, mark->role, what, err));
+    if (text == NULL || is_admin(c)) {
+        return DR_OK;
     }
     if (is_receiver || dr_access_touches(mark, "store")) {
         return access_check_url(c, text, mark->role, err);
@@ -63,11 +63,11 @@ static enum dr_code check_value(const struct dr_command_call *c, const struct dr
 {
     const json_t *text = json_is_object(value) ? json_object_get(value, "url") : value;
     const size_t count = dr_access_touches(mark, "nothing") ? 0 : json_array_size(value);
-    enum dr_code rc = dr_access_check_text(c, mark, what, json_string_value(text), err);
-    for (size_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = check_value(c, mark, what, json_array_get(value, i), err);
+    DR_TRY(dr_access_check_text(c, mark, what, json_string_value(text), err));
+    for (size_t i = 0; i < count; i++) {
+        DR_TRY(check_value(c, mark, what, json_array_get(value, i), err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* The map's name matters, because relative paths start at its folder. */
@@ -76,6 +76,7 @@ static enum dr_code check_map(const struct dr_command_call *c, const json_t *job
 {
     struct dr_subject_map *map = NULL;
     const char *name = dr_json_get_text(job, "map_name");
+    DR_AUTO(free)
     char *text =
         json_is_string(given) ? dr_strdup(json_string_value(given)) : dr_json_text_in_order(given);
     enum dr_code rc = text == NULL
@@ -85,7 +86,6 @@ static enum dr_code check_map(const struct dr_command_call *c, const json_t *job
         rc = access_check_url(c, map->place[i]->url, DR_ROLE_NONE, err);
     }
     dr_subject_map_destroy(map);
-    dr_free(text);
     return rc;
 }
 
@@ -104,13 +104,9 @@ static enum dr_code check_keys(const struct dr_command_call *c, const char *kind
         }
         (void)snprintf(what, sizeof what, "the key \"%.64s\"", key);
         (void)snprintf(inner, sizeof inner, "%.64s.%s", scope, mark.name);
-        const enum dr_code rc =
-            dr_access_touches(&mark, "keys")  ? check_keys(c, NULL, inner, value, err)
-            : dr_access_touches(&mark, "map") ? check_map(c, object, value, err)
-                                              : check_value(c, &mark, what, value, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(dr_access_touches(&mark, "keys")  ? check_keys(c, NULL, inner, value, err)
+               : dr_access_touches(&mark, "map") ? check_map(c, object, value, err)
+                                                 : check_value(c, &mark, what, value, err));
     }
     return DR_OK;
 }

@@ -73,7 +73,7 @@ static bool has_wildcard_password(void)
 {
     char path[PATH_MAX], buf[PASSWD_BYTES];
     struct passwd user, *found = NULL;
-    char *text = NULL;
+    DR_AUTO(secret) char *text = NULL;
     (void)getpwuid_r(geteuid(), &user, buf, sizeof buf, &found);
     const char *home = is_set("HOME") ? getenv("HOME") : found != NULL ? found->pw_dir : "";
     (void)snprintf(path, sizeof path, "%s/.pgpass", home);
@@ -81,7 +81,6 @@ static bool has_wildcard_password(void)
     const bool has =
         access(file, R_OK) == 0 && (dr_text_load(file, DR_YAML_BYTES_MAX, &text, NULL) != DR_OK ||
                                     dr_starts_with(text, "*:") || strstr(text, "\n*:") != NULL);
-    dr_text_wipe(text);
     return has;
 }
 
@@ -452,27 +451,27 @@ static enum dr_code check_record(const struct dr_command_call *c, const char *re
     if (added == NULL) {
         return DR_OK;
     }
+    DR_AUTO(secret)
     char *url =
         dr_asprintf("%.*s:///?%s", (int)dr_url_split(record, true).scheme.len, record, added + 1);
-    const enum dr_code rc =
-        url == NULL ? dr_fail_nomem(err) : check_server(c, url, true, DR_ROLE_NONE, err);
-    dr_text_wipe(url);
-    return rc;
+    if (url == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return check_server(c, url, true, DR_ROLE_NONE, err);
 }
 
 /* libpq's keywords, and the forms of an SQLite file, as the job's parser rewrites them. */
 static enum dr_code check_rewritten(const struct dr_command_call *c, const char *url,
                                     enum dr_api_role elsewhere, struct dr_err *err)
 {
-    json_t *job = json_pack("{s:s}", "store", url);
-    enum dr_code rc = job == NULL ? dr_fail_nomem(err) : dr_job_resolve_paths(job, err);
-    if (rc == DR_OK) {
-        url = dr_json_get_text(job, "store");
-        rc = is_engine(url, "sqlite") ? access_check_file(c, strchr(url, ':') + 1, err)
-                                      : check_server(c, url, false, elsewhere, err);
+    DR_AUTO(json) json_t *job = json_pack("{s:s}", "store", url);
+    if (job == NULL) {
+        return dr_fail_nomem(err);
     }
-    json_decref(job);
-    return rc;
+    DR_TRY(dr_job_resolve_paths(job, err));
+    url = dr_json_get_text(job, "store");
+    return is_engine(url, "sqlite") ? access_check_file(c, strchr(url, ':') + 1, err)
+                                    : check_server(c, url, false, elsewhere, err);
 }
 
 enum dr_code access_check_url(const struct dr_command_call *c, const char *url,
@@ -533,17 +532,15 @@ enum dr_code dr_access_record_open(const struct dr_serve *s, bool has_such_calle
     if (!has_such_callers || (is_named_only(s) && !is_state_named)) {
         return dr_queue_remove_document(s->queue, DR_ACCESS_DOCUMENT, err);
     }
-    json_t *list = is_named_only(s) ? json_array() : list_unnamed(s);
+    DR_AUTO(json) json_t *list = is_named_only(s) ? json_array() : list_unnamed(s);
     if (is_state_named) {
         dr_json_push(&list, json_pack("{s:s}", "what",
                                       "the state's database, which is a named store; remove that "
                                       "store, and give the state's URL instead"));
     }
-    char *text = list == NULL ? NULL : dr_json_text(list);
-    const enum dr_code rc = text == NULL
-                                ? dr_fail_nomem(err)
-                                : dr_queue_save_document(s->queue, DR_ACCESS_DOCUMENT, text, err);
-    dr_free(text);
-    json_decref(list);
-    return rc;
+    DR_AUTO(free) char *text = list == NULL ? NULL : dr_json_text(list);
+    if (text == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return dr_queue_save_document(s->queue, DR_ACCESS_DOCUMENT, text, err);
 }

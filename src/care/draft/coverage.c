@@ -151,7 +151,7 @@ static void for_each_place(struct check *c, const struct site *s,
 /* Whether `name`, a key of "not_personal", means this store. */
 static bool names_store(const struct dr_subject_map *m, const char *name, const struct site *s)
 {
-    char *record = NULL;
+    DR_AUTO(free) char *record = NULL;
     bool is_it = strcmp(name, s->name) == 0;
     for (uint32_t i = 0; !is_it && i < m->place_count; i++) {
         is_it = strcmp(m->place[i]->store, name) == 0 && is_same_store(m->place[i]->url, s->url);
@@ -161,7 +161,6 @@ static bool names_store(const struct dr_subject_map *m, const char *name, const 
     if (!is_it && dr_named_record(name, &record, NULL) == DR_OK) {
         is_it = is_same_store(record != NULL ? record : name, s->url);
     }
-    dr_free(record);
     return is_it;
 }
 
@@ -287,44 +286,39 @@ static enum dr_code check_place(struct check *c, const struct dr_subject_place *
     if (p->kind != DR_SUBJECT_SQL) {
         return DR_OK;
     }
-    const enum dr_code rc = check_store(c, p->store, p->url, "", err);
-    return rc == DR_OK && p->database != NULL && strcmp(dr_url_engine(p->url), "mysql") == 0
+    DR_TRY(check_store(c, p->store, p->url, "", err));
+    return p->database != NULL && strcmp(dr_url_engine(p->url), "mysql") == 0
                ? check_store(c, p->store, p->url, p->database, err)
-               : rc;
+               : DR_OK;
 }
 
 static enum dr_code check_source(struct check *c, const struct dr_draft_source *source,
                                  struct dr_err *err)
 {
     char shown[URL_BYTES];
-    char *record = NULL;
-    enum dr_code rc = dr_named_record(source->url, &record, err);
-    if (rc == DR_OK) {
-        rc = check_store(c, dr_url_redact(source->url, shown, sizeof shown),
-                         record != NULL ? record : source->url,
-                         source->database != NULL ? source->database : "", err);
-    }
-    dr_free(record);
-    return rc;
+    DR_AUTO(free) char *record = NULL;
+    DR_TRY(dr_named_record(source->url, &record, err));
+    return check_store(c, dr_url_redact(source->url, shown, sizeof shown),
+                       record != NULL ? record : source->url,
+                       source->database != NULL ? source->database : "", err);
 }
 
 static enum dr_code check_all(struct check *c, struct dr_err *err)
 {
     const struct dr_coverage_query *q = c->query;
-    enum dr_code rc = DR_OK;
     for (size_t i = 0; i < q->map_count; i++) {
-        for (uint32_t k = 0; rc == DR_OK && k < q->map[i]->place_count; k++) {
-            rc = check_place(c, q->map[i]->place[k], err);
+        for (uint32_t k = 0; k < q->map[i]->place_count; k++) {
+            DR_TRY(check_place(c, q->map[i]->place[k], err));
         }
     }
-    for (size_t i = 0; rc == DR_OK && i < q->source_count; i++) {
-        rc = check_source(c, &q->source[i], err);
+    for (size_t i = 0; i < q->source_count; i++) {
+        DR_TRY(check_source(c, &q->source[i], err));
     }
-    return rc == DR_OK && c->tables == 0 && json_array_size(c->findings) == 0
+    return c->tables == 0 && json_array_size(c->findings) == 0
                ? dr_fail(err, DR_NOT_FOUND,
                          "there is nothing to check: no SQL or MongoDB store of the maps has a "
                          "table; name one with --url")
-               : rc;
+               : DR_OK;
 }
 
 enum dr_code dr_draft_check_maps(const struct dr_coverage_query *query, json_t **out,

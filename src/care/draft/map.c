@@ -406,7 +406,7 @@ static bool find_terms(struct drafter *d, const json_t *table, bool is_people, s
 
 static void add_lead(struct drafter *d, const char *place, struct dr_str *review)
 {
-    char *source = dr_asprintf("%s.%s", place, d->addresses_key);
+    DR_AUTO(free) char *source = dr_asprintf("%s.%s", place, d->addresses_key);
     dr_str_add(&d->lead, "      - ");
     draft_add_name(&d->lead, d->people_key);
     dr_str_add(&d->lead, ": ");
@@ -415,7 +415,6 @@ static void add_lead(struct drafter *d, const char *place, struct dr_str *review
     add_doubt(d, review, d->addresses, name_of(own_email(d->addresses)),
               "leads to the account; check that it holds only confirmed addresses");
     d->places.is_short |= source == NULL || d->lead.is_short;
-    dr_free(source);
 }
 
 static void review_lookups(const struct drafter *d, const json_t *table, struct dr_str *review)
@@ -444,7 +443,7 @@ static void add_place(struct drafter *d, json_t *table)
          !dr_json_get_flag(table, "is_placed") && json_object_get(table, "children") != NULL);
     const bool is_owned = find_terms(d, table, is_people, &terms);
     if (terms.len > 0) {
-        json_t *tables = draft_reach(&d->places, d->outline, table, is_owned);
+        DR_AUTO(json) json_t *tables = draft_reach(&d->places, d->outline, table, is_owned);
         add_place_name(d, "  ", table, name);
         draft_add_key(&d->places, "    ", "store", d->store);
         draft_add_address(&d->places, "    ", d->outline, table, name);
@@ -464,7 +463,6 @@ static void add_place(struct drafter *d, json_t *table)
         add_review(&d->places, "    ", &review);
         d->review_at = is_first ? d->places.len : d->review_at;
         add_children(d, tables);
-        json_decref(tables);
     } else if (table == d->people) {
         d->people = NULL;
     }
@@ -525,7 +523,7 @@ static void review_tables(struct drafter *d, const json_t *tables)
     dr_str_add(&d->review, has_guess ? ".\n" : "");
     for (size_t i = 0; i < json_array_size(tables); i++) {
         const json_t *table = json_array_get(tables, i);
-        json_t *columns = draft_personal_columns(table);
+        DR_AUTO(json) json_t *columns = draft_personal_columns(table);
         if (json_array_size(columns) > 0 && !dr_json_get_flag(table, "is_placed")) {
             dr_str_add(&d->review, review_indent);
             draft_add_table(&d->review, d->outline, table);
@@ -539,7 +537,6 @@ static void review_tables(struct drafter *d, const json_t *tables)
             suggest_parent(d, table);
         }
         d->review.is_short |= columns == NULL;
-        json_decref(columns);
     }
     for (size_t i = 0; i < json_array_size(tables); i++) {
         const json_t *table = json_array_get(tables, i);
@@ -588,7 +585,7 @@ enum dr_code dr_draft_map(const struct dr_draft_source *source, struct dr_str *o
 {
     const bool is_named = dr_named_is_name(source->url);
     struct drafter d = {.store = is_named ? source->url : "db", .used = json_object()};
-    json_t *outline = NULL;
+    DR_AUTO(json) json_t *outline = NULL;
     enum dr_code rc = draft_read(source, false, &outline, err);
     if (rc != DR_OK) {
         goto out;
@@ -619,6 +616,5 @@ out:
     dr_str_fini(&d.lead);
     dr_str_fini(&d.places);
     json_decref(d.used);
-    json_decref(outline);
     return rc;
 }

@@ -178,7 +178,7 @@ static bool is_fit_for_job(const char *name)
 static void add_tables(struct dr_str *out, const char *url, const json_t *outline,
                        const json_t *const *table, size_t count, const struct dr_protect *protect)
 {
-    json_t *used = json_object();
+    DR_AUTO(json) json_t *used = json_object();
     for (size_t i = 0; i < count; i++) {
         if (draft_is_engine(outline, "redis")) {
             add_prefix(out, url, table[i], &used);
@@ -205,25 +205,20 @@ static void add_tables(struct dr_str *out, const char *url, const json_t *outlin
         }
     }
     out->is_short = out->is_short || used == NULL;
-    json_decref(used);
 }
 
 enum dr_code dr_draft_policies(const struct dr_draft_source *source, uint64_t tables_max,
                                const struct dr_protect *protect, struct dr_str *out,
                                struct dr_err *err)
 {
-    json_t *outline = NULL;
-    const json_t **table = NULL;
-    enum dr_code rc = draft_read(source, true, &outline, err);
+    DR_AUTO(json) json_t *outline = NULL;
+    DR_AUTO(free) const json_t **table = NULL;
+    DR_TRY(draft_read(source, true, &outline, err));
     const json_t *tables = json_object_get(outline, "tables");
     size_t count = 0;
-    if (rc != DR_OK) {
-        goto out;
-    }
     table = dr_calloc(json_array_size(tables) + 1, sizeof(const json_t *));
     if (table == NULL) {
-        rc = dr_fail_nomem(err);
-        goto out;
+        return dr_fail_nomem(err);
     }
     for (size_t i = 0; i < json_array_size(tables); i++) {
         table[count] = json_array_get(tables, i);
@@ -236,8 +231,5 @@ enum dr_code dr_draft_policies(const struct dr_draft_source *source, uint64_t ta
         dr_str_addf(out, "\n# Smaller tables that are left out: %zu. --limit shows more.\n",
                     count - (size_t)tables_max);
     }
-out:
-    dr_free(table);
-    json_decref(outline);
-    return rc;
+    return DR_OK;
 }

@@ -72,17 +72,17 @@ bool draft_add_child(const json_t *outline, const json_t *table, json_t *link)
 enum dr_code draft_read(const struct dr_draft_source *source, bool is_measured,
                         json_t **outline_out, struct dr_err *err)
 {
-    enum dr_code rc = dr_outline_read(source->url, source->database, is_measured, outline_out, err);
+    DR_TRY(dr_outline_read(source->url, source->database, is_measured, outline_out, err));
     const json_t *tables = json_object_get(*outline_out, "tables");
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(tables); i++) {
+    for (size_t i = 0; i < json_array_size(tables); i++) {
         const json_t *table = json_array_get(tables, i), *links = links_of(table);
-        for (size_t k = 0; rc == DR_OK && k < json_array_size(links); k++) {
-            rc = draft_add_child(*outline_out, table, json_array_get(links, k))
-                     ? DR_OK
-                     : dr_fail_nomem(err);
+        for (size_t k = 0; k < json_array_size(links); k++) {
+            if (!draft_add_child(*outline_out, table, json_array_get(links, k))) {
+                return dr_fail_nomem(err);
+            }
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 bool draft_is_ours(const json_t *table)

@@ -110,20 +110,19 @@ static void add_without_password(struct dr_str *out, const char *text)
     dr_str_addn(out, rest, (size_t)(end - rest));
     for (char separator = '?'; url.options.at != NULL;) {
         const struct dr_url_part option = dr_url_next(&url.options, '&');
-        char *probe = dr_asprintf("x://h/?%.*s", (int)option.len, option.at);
+        DR_AUTO(free) char *probe = dr_asprintf("x://h/?%.*s", (int)option.len, option.at);
         if (probe != NULL && !dr_secret_is_in(probe)) {
             dr_str_addf(out, "%c%.*s", separator, (int)option.len, option.at);
             separator = '&';
         }
         out->is_short = out->is_short || probe == NULL;
-        dr_free(probe);
     }
 }
 
 void draft_add_store(struct dr_str *out, const char *indent, const char *key, const char *url)
 {
     char folder[PATH_MAX];
-    struct dr_str shown = {0};
+    DR_AUTO(str) struct dr_str shown = {0};
     if (dr_url_is_relative(url) && getcwd(folder, sizeof folder) != NULL) {
         dr_str_addf(&shown, "sqlite:%s/%s", folder, dr_url_file(url));
     } else if (dr_secret_is_in(url)) {
@@ -136,5 +135,4 @@ void draft_add_store(struct dr_str *out, const char *indent, const char *key, co
     const bool is_safe = !dr_secret_is_in(dr_str_text(&shown)) && !dr_url_has_stray_password(url);
     draft_add_key(out, indent, key, is_safe ? dr_str_text(&shown) : "NAME-OR-URL");
     out->is_short = out->is_short || shown.is_short;
-    dr_str_fini(&shown);
 }

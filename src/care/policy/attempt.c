@@ -269,13 +269,12 @@ static dr_wall_ms time_in(const json_t *summary, const char *key)
 /* No operation will show them. */
 static void keep_warnings(const json_t *scope, struct outcome *o)
 {
-    struct dr_str lines = {0};
+    DR_AUTO(str) struct dr_str lines = {0};
     dr_plan_print_scope(scope, "warning", &lines);
     (void)snprintf(o->reason, sizeof o->reason, "%s", dr_str_text(&lines));
     for (char *end = o->reason; (end = strchr(end, '\n')) != NULL;) {
         *end = end[1] == '\0' ? '\0' : ' ';
     }
-    dr_str_fini(&lines);
 }
 
 static enum dr_code judge(struct dr_queue *q, struct dr_prepared *p, struct outcome *o,
@@ -283,9 +282,9 @@ static enum dr_code judge(struct dr_queue *q, struct dr_prepared *p, struct outc
 {
     struct dr_policy_rows rows = {0};
     o->place = DR_AT_DATA;
-    enum dr_code rc = dr_queue_policy_of_run(q, o->attempt->run_id, o->verdict.arena, &rows, err);
-    if (rc != DR_OK || rows.count == 0) {
-        return rc != DR_OK ? rc : dr_policy_fail_unknown(o->attempt->policy.name, err);
+    DR_TRY(dr_queue_policy_of_run(q, o->attempt->run_id, o->verdict.arena, &rows, err));
+    if (rows.count == 0) {
+        return dr_policy_fail_unknown(o->attempt->policy.name, err);
     }
     return dr_policy_judge(q, &o->attempt->policy, rows.at, p, &o->verdict, err);
 }
@@ -295,19 +294,19 @@ static enum dr_code plan(const struct dr_policy_runner_config *c, struct dr_prep
 {
     const struct policy_attempt *t = o->attempt;
     json_t *job = NULL;
-    json_t *summary = NULL;
-    enum dr_code rc = t->is_hopeless
-                          ? dr_fail(err, DR_INTERNAL,
-                                    "drover ended %d times while it planned this run", TRIES_MAX)
-                          : dr_policy_job(&t->policy, &job, err);
-    if (rc == DR_OK && t->policy.job[0] == '\0') { /* it could not be compared with the last */
+    DR_AUTO(json) json_t *summary = NULL;
+    if (t->is_hopeless) {
+        return dr_fail(err, DR_INTERNAL, "drover ended %d times while it planned this run",
+                       TRIES_MAX);
+    }
+    DR_TRY(dr_policy_job(&t->policy, &job, err));
+    if (t->policy.job[0] == '\0') { /* it could not be compared with the last */
         json_decref(job);
-        rc = dr_fail(err, DR_INPUT,
-                     "the URL of a store was not known when the policy file was read");
+        return dr_fail(err, DR_INPUT,
+                       "the URL of a store was not known when the policy file was read");
     }
-    if (rc == DR_OK) {
-        rc = dr_policy_prepare(c->rules, c->context, job, false, p, &o->place, err);
-    }
+    DR_TRY(dr_policy_prepare(c->rules, c->context, job, false, p, &o->place, err));
+    enum dr_code rc = DR_OK;
     if (rc == DR_OK && (rc = judge(c->queue, p, o, err)) == DR_OK &&
         (rc = dr_plan_to_json(p->plan, false, &summary, err)) == DR_OK) {
         o->is_nothing_due = dr_job_is_nothing_due(p);
@@ -320,7 +319,6 @@ static enum dr_code plan(const struct dr_policy_runner_config *c, struct dr_prep
             keep_warnings(json_object_get(summary, "scope"), o);
         }
     }
-    json_decref(summary);
     return rc;
 }
 
@@ -351,10 +349,11 @@ static enum dr_code start(struct dr_queue *q, const struct dr_prepared *p, struc
         rc = write_outcome(q, o, err);
     }
     dr_fault_mark("policy.tied");
-    if (rc == DR_OK && !o->may_start) {
+    DR_TRY(rc);
+    if (!o->may_start) {
         dr_policy_discard_try(q, t->run_id, t->lineage, t->tries);
     }
-    return rc; /* settling starts it */
+    return DR_OK; /* settling starts it */
 }
 
 enum dr_code dr_policy_attempt_run(const struct dr_policy_runner_config *c,
@@ -374,15 +373,14 @@ enum dr_code dr_policy_attempt_run(const struct dr_policy_runner_config *c,
         rc = start(c->queue, &p, &o, &failure, err);
     }
     dr_prepared_fini(&p);
-    if (rc == DR_OK) {
-        const bool is_bad = o.status == DR_RUN_FAILED || o.status == DR_RUN_WAITING;
-        dr_log(c->log, is_bad && c->set == NULL ? DR_LOG_WARN : DR_LOG_INFO, "policy",
-               "name=%s run=%lld status=%s planned=%lld operation=%lld reason=%s", t->policy.name,
-               (long long)t->run_id, dr_run_status_name(o.status), (long long)o.verdict.count.due,
-               (long long)o.op_id,
-               o.failure != NULL         ? dr_secrecy_conceal(failure.msg)
-               : o.verdict.cause != NULL ? o.verdict.reason
-                                         : o.reason);
-    }
-    return rc;
+    DR_TRY(rc);
+    const bool is_bad = o.status == DR_RUN_FAILED || o.status == DR_RUN_WAITING;
+    dr_log(c->log, is_bad && c->set == NULL ? DR_LOG_WARN : DR_LOG_INFO, "policy",
+           "name=%s run=%lld status=%s planned=%lld operation=%lld reason=%s", t->policy.name,
+           (long long)t->run_id, dr_run_status_name(o.status), (long long)o.verdict.count.due,
+           (long long)o.op_id,
+           o.failure != NULL         ? dr_secrecy_conceal(failure.msg)
+           : o.verdict.cause != NULL ? o.verdict.reason
+                                     : o.reason);
+    return DR_OK;
 }

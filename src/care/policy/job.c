@@ -83,15 +83,14 @@ static int spell_table(json_t *job, const char *wanted)
 
 static enum dr_code take_database(json_t *job, const char *url, struct dr_err *err)
 {
-    char *name = NULL;
+    DR_AUTO(free) char *name = NULL;
     enum dr_code rc = json_object_get(job, "database") != NULL
                           ? DR_OK
                           : dr_url_decode(dr_url_split(url, true).path, &name, err);
     if (name != NULL && name[0] != '\0' &&
         json_object_set_new(job, "database", json_string(name)) != 0) {
-        rc = dr_fail(err, DR_INPUT, "policy.store: the database's name is not valid UTF-8");
+        return dr_fail(err, DR_INPUT, "policy.store: the database's name is not valid UTF-8");
     }
-    dr_free(name);
     return rc;
 }
 
@@ -103,9 +102,12 @@ static enum dr_code make_job(const json_t *keys, const char *url, json_t **out, 
     for (const char *const *key = dr_policy_own_keys; *key != NULL; key++) {
         (void)json_object_del(job, *key);
     }
-    enum dr_code rc = job == NULL ? dr_fail_nomem(err) : choose_kind(job, url, &kind, err);
-    if (rc != DR_OK || kind == NULL) {
-        return rc;
+    if (job == NULL) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(choose_kind(job, url, &kind, err));
+    if (kind == NULL) {
+        return DR_OK;
     }
     if (json_object_set_new(job, "kind", json_string(kind->name)) != 0 ||
         spell_table(job, kind->policy.table_key) != 0) {
@@ -118,7 +120,7 @@ enum dr_code dr_policy_job(const struct dr_policy *p, json_t **out, struct dr_er
 {
     struct dr_jr jr;
     const char *store = "";
-    char *record = NULL;
+    DR_AUTO(free) char *record = NULL;
     *out = NULL;
     dr_jr_init(&jr, p->keys, "policy", err);
     (void)dr_jr_string(&jr, "store", true, &store);
@@ -129,7 +131,6 @@ enum dr_code dr_policy_job(const struct dr_policy *p, json_t **out, struct dr_er
     if (rc == DR_OK) {
         rc = make_job(p->keys, record != NULL ? record : store, out, err);
     }
-    dr_free(record);
     if (rc != DR_OK) {
         json_decref(*out);
         *out = NULL;
@@ -223,7 +224,7 @@ static enum dr_code hide_in_remark(json_t *keys, const char *key, struct dr_err 
 static enum dr_code store_text(json_t *keys, json_t *kind, struct dr_arena *a, const char **out,
                                struct dr_err *err)
 {
-    json_t *copy = json_copy(keys);
+    DR_AUTO(json) json_t *copy = json_copy(keys);
     enum dr_code rc = json_object_set(copy, "kind", kind) != 0 ? dr_fail_nomem(err)
                                                                : dr_logins_hide(copy, false, err);
     if (rc == DR_OK && (rc = hide_in_remark(copy, "note", err)) == DR_OK) {
@@ -232,10 +233,8 @@ static enum dr_code store_text(json_t *keys, json_t *kind, struct dr_arena *a, c
     if (json_object_get(keys, "kind") == NULL) {
         (void)json_object_del(copy, "kind");
     }
-    char *text = rc == DR_OK ? dr_json_text_in_order(copy) : NULL;
+    DR_AUTO(free) char *text = rc == DR_OK ? dr_json_text_in_order(copy) : NULL;
     *out = text != NULL ? dr_arena_strdup(a, text) : NULL;
-    dr_free(text);
-    json_decref(copy);
     return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
 }
 
@@ -266,39 +265,33 @@ static void add_default_limit(json_t **job, const struct dr_job_rules *rules)
 const char *dr_policy_complete_job(const struct dr_policy_row *row, const char *job,
                                    struct dr_arena *a)
 {
-    json_t *keys = dr_policy_parse_stored(row->text);
-    json_t *current = dr_policy_parse_stored(row->job);
-    json_t *completed = dr_policy_parse_stored(job);
+    DR_AUTO(json) json_t *keys = dr_policy_parse_stored(row->text);
+    DR_AUTO(json) json_t *current = dr_policy_parse_stored(row->job);
+    DR_AUTO(json) json_t *completed = dr_policy_parse_stored(job);
     const bool is_old = add_safeguards(&current, keys) && add_safeguards(&completed, keys);
-    char *text = is_old ? dr_json_text_in_order(completed) : NULL;
+    DR_AUTO(free) char *text = is_old ? dr_json_text_in_order(completed) : NULL;
     const char *kept = text != NULL ? dr_arena_strdup(a, text) : NULL;
-    dr_free(text);
-    json_decref(completed);
-    json_decref(current);
-    json_decref(keys);
     return kept != NULL ? kept : job;
 }
 
 enum dr_code dr_policy_check_job(struct dr_policy *p, const struct dr_job_rules *rules,
                                  const json_t *stores, struct dr_arena *a, struct dr_err *err)
 {
-    json_t *job = NULL;
+    DR_AUTO(json) json_t *job = NULL;
     const bool is_guess = is_unknown_here(json_object_get(p->keys, "store"), stores) ||
                           is_unknown_here(json_object_get(p->keys, "dest"), stores);
     p->job = "";
-    enum dr_code rc = is_guess ? guess_job(p, rules, &job, err) : dr_policy_job(p, &job, err);
-    if (rc == DR_OK && !is_guess) {
-        rc = parse(rules, job, err);
+    DR_TRY(is_guess ? guess_job(p, rules, &job, err) : dr_policy_job(p, &job, err));
+    if (!is_guess) {
+        DR_TRY(parse(rules, job, err));
     }
-    if (rc == DR_OK) {
-        rc = store_text(p->keys, json_object_get(job, "kind"), a, &p->text, err);
-    }
+    DR_TRY(store_text(p->keys, json_object_get(job, "kind"), a, &p->text, err));
+    enum dr_code rc = DR_OK;
     /* With the URL of its store, so that a name which leads elsewhere counts as an edit. */
     if (rc == DR_OK && !is_guess && (rc = dr_logins_record_names(job, err)) == DR_OK) {
         (void)add_safeguards(&job, p->keys);
         add_default_limit(&job, rules);
         rc = store_text(job, json_object_get(job, "kind"), a, &p->job, err);
     }
-    json_decref(job);
     return rc;
 }

@@ -51,7 +51,7 @@ struct policy_count dr_policy_count_with(const struct policy_verdict *v,
 {
     static const char *const unused[] = {"dest", "dest_table", "dest_database", "drop_partitions"};
     struct dr_prepared dry = {0};
-    json_t *job = json_deep_copy(p->job);
+    DR_AUTO(json) json_t *job = json_deep_copy(p->job);
     for (size_t i = 0; i < sizeof unused / sizeof unused[0]; i++) {
         (void)json_object_del(job, unused[i]);
     }
@@ -64,7 +64,6 @@ struct policy_count dr_policy_count_with(const struct policy_verdict *v,
         plan_variant(v, p, bad == 0 ? json_incref(job) : NULL, true, &dry) ? count_plan(v, &dry)
                                                                            : unknown;
     dr_prepared_fini(&dry);
-    json_decref(job);
     return count;
 }
 
@@ -115,14 +114,11 @@ static int64_t ask_store(struct policy_verdict *v, const struct policy_edit *e,
 static void accept_the_rest(struct policy_verdict *v, const struct policy_edit *e,
                             const json_t *approved, const char *job)
 {
-    json_t *edited = dr_policy_parse_stored(job);
-    json_t *accepted = dr_policy_take_back(edited, approved, e);
-    char *text = accepted != NULL ? dr_json_text_in_order(accepted) : NULL;
+    DR_AUTO(json) json_t *edited = dr_policy_parse_stored(job);
+    DR_AUTO(json) json_t *accepted = dr_policy_take_back(edited, approved, e);
+    DR_AUTO(free) char *text = accepted != NULL ? dr_json_text_in_order(accepted) : NULL;
     const char *kept = text != NULL ? dr_arena_strdup(v->arena, text) : NULL;
     v->accepted = kept != NULL ? kept : v->accepted;
-    dr_free(text);
-    json_decref(accepted);
-    json_decref(edited);
 }
 
 static void judge_edit(struct policy_verdict *v, const char *job, struct dr_prepared *p)
@@ -136,12 +132,11 @@ static void judge_edit(struct policy_verdict *v, const char *job, struct dr_prep
         return;
     }
     if (e.scope == POLICY_TO_ASK) {
-        json_t *approved = dr_policy_parse_stored(v->accepted);
+        DR_AUTO(json) json_t *approved = dr_policy_parse_stored(v->accepted);
         added = dr_job_is_nothing_due(p) ? 0 : ask_store(v, &e, approved, p);
         if (added == 0) {
             accept_the_rest(v, &e, approved, job);
         }
-        json_decref(approved);
     }
     if (added == 0 || dr_job_is_nothing_due(p)) {
         return;

@@ -20,10 +20,7 @@ enum dr_code dr_policy_prepare(const struct dr_job_rules *rules, const struct dr
                                enum dr_place *place_out, struct dr_err *err)
 {
     *place_out = DR_AT_NOTHING;
-    enum dr_code rc = dr_job_parse(rules, job, "policy", out, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_job_parse(rules, job, "policy", out, err));
     out->request->is_dry_run = is_dry_run;
     return dr_policy_plan_parsed(rules, context, out, place_out, err);
 }

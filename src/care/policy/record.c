@@ -15,11 +15,11 @@ enum dr_code dr_policy_change(struct dr_queue *q, const char *name, int64_t *run
                                     .runs_kept = DR_POLICY_RUNS_KEPT,
                                     .change = change,
                                     .arg = arg};
-    enum dr_code rc = dr_queue_change_policies(q, &one, err);
-    if (rc == DR_OK && one.new_run_id != 0) {
+    DR_TRY(dr_queue_change_policies(q, &one, err));
+    if (one.new_run_id != 0) {
         *run_id = one.new_run_id;
     }
-    return rc;
+    return DR_OK;
 }
 
 void dr_policy_end_run(struct dr_policy_change *c, enum dr_run_status status, const char *reason)
@@ -74,10 +74,11 @@ enum dr_code dr_policy_end_outage(struct dr_queue *q, int64_t op_id, bool *is_en
     struct dr_op op;
     struct dr_step step = {0};
     uint32_t count = 1;
-    enum dr_code rc = dr_queue_op(q, op_id, &op, err);
-    if (rc != DR_OK || op.status != DR_O_BLOCKED || op.count[DR_S_FAILED] == 0) {
-        return rc;
+    DR_TRY(dr_queue_op(q, op_id, &op, err));
+    if (op.status != DR_O_BLOCKED || op.count[DR_S_FAILED] == 0) {
+        return DR_OK;
     }
+    enum dr_code rc = DR_OK;
     while ((rc = dr_queue_steps(q, op_id, DR_S_FAILED, step.id, &step, 1, &count, err)) == DR_OK &&
            count > 0) {
         /* A server is read-only during a failover. */
@@ -163,11 +164,12 @@ static enum dr_code steer_operation(struct dr_queue *q, const struct dr_policy_r
                                     const struct dr_op *op, struct dr_arena *a, struct dr_err *err)
 {
     struct dr_policy_rows rows = {0};
-    enum dr_code rc = dr_queue_policy_of_run(q, run->id, a, &rows, err);
-    if (rc != DR_OK || rows.count == 0) {
-        return rc;
+    DR_TRY(dr_queue_policy_of_run(q, run->id, a, &rows, err));
+    if (rows.count == 0) {
+        return DR_OK;
     }
     const bool is_held = op->wish == DR_WISH_HOLD;
+    enum dr_code rc = DR_OK;
     if (policy_is_suspended(rows.at) && (is_held || op->wanted_since <= rows.at->halt_at)) {
         rc = dr_queue_wish(q, op->id, DR_WISH_STOP, DR_BY_GUARD, "its policy is suspended", err);
     } else if (is_held) {
@@ -184,8 +186,8 @@ static enum dr_code settle_run(struct dr_queue *q, struct dr_policy_run *run, st
     if (rc == DR_NOT_FOUND) {
         dr_err_clear(err);
         *op = (struct dr_op){.ended_at = dr_queue_now(q), .wish = DR_WISH_RUN};
-    } else if (rc != DR_OK) {
-        return rc;
+    } else {
+        DR_TRY(rc);
     }
     copy_outcome(op, run);
     if (run->status != before.status || run->ended_at != before.ended_at) {
@@ -215,11 +217,10 @@ enum dr_code dr_policy_settle_open(struct dr_queue *q, struct dr_arena *a,
 enum dr_code dr_policy_settle(struct dr_queue *q, struct dr_err *err)
 {
     struct dr_policy_run_list open = {0};
-    struct dr_arena *a = dr_arena_create(POLICY_ARENA_BYTES);
-    enum dr_code rc = a == NULL ? dr_fail_nomem(err) : dr_policy_check_restored(q, err);
-    if (rc == DR_OK) {
-        rc = dr_policy_settle_open(q, a, &open, err);
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(POLICY_ARENA_BYTES);
+    if (a == NULL) {
+        return dr_fail_nomem(err);
     }
-    dr_arena_destroy(a);
-    return rc;
+    DR_TRY(dr_policy_check_restored(q, err));
+    return dr_policy_settle_open(q, a, &open, err);
 }

@@ -26,9 +26,8 @@ static void add_value(struct dr_str *out, const json_t *value)
     } else if (json_is_string(value)) {
         dr_str_add(out, json_string_value(value));
     } else if (count == 0) {
-        char *text = dr_json_text_in_order(value);
+        DR_AUTO(free) char *text = dr_json_text_in_order(value);
         dr_str_add(out, text == NULL ? "" : text);
-        dr_free(text);
     }
 }
 
@@ -151,12 +150,14 @@ static bool explain(json_t *policy)
 
 enum dr_code dr_policy_list_explained(struct dr_queue *q, json_t **out, struct dr_err *err)
 {
-    enum dr_code rc = dr_policy_list(q, out, err);
-    const json_t *policies = rc == DR_OK ? json_object_get(*out, "policies") : NULL;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(policies); i++) {
-        rc = explain(json_array_get(policies, i)) ? DR_OK : dr_fail_nomem(err);
+    DR_TRY(dr_policy_list(q, out, err));
+    const json_t *policies = json_object_get(*out, "policies");
+    for (size_t i = 0; i < json_array_size(policies); i++) {
+        if (!explain(json_array_get(policies, i))) {
+            return dr_fail_nomem(err);
+        }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- the period ---- */
@@ -324,20 +325,20 @@ static bool add_run(struct report *r, json_t *run)
 static enum dr_code add_runs(struct dr_queue *q, struct report *r, struct dr_err *err)
 {
     struct dr_policy_runs_query query = {.since = r->from, .limit = PAGE_RUNS};
-    enum dr_code rc = DR_OK;
-    for (bool has_more = true; rc == DR_OK && has_more;) {
-        json_t *page = NULL;
-        rc = dr_policy_runs(q, &query, &page, err);
+    for (bool has_more = true; has_more;) {
+        DR_AUTO(json) json_t *page = NULL;
+        DR_TRY(dr_policy_runs(q, &query, &page, err));
         const json_t *runs = json_object_get(page, "runs");
-        for (size_t i = 0; rc == DR_OK && i < json_array_size(runs); i++) {
+        for (size_t i = 0; i < json_array_size(runs); i++) {
             json_t *run = json_array_get(runs, i);
             query.before = dr_json_get_integer(run, "id");
-            rc = time_of(run, "started_at") > r->to || add_run(r, run) ? DR_OK : dr_fail_nomem(err);
+            if (!(time_of(run, "started_at") > r->to) && !add_run(r, run)) {
+                return dr_fail_nomem(err);
+            }
         }
         has_more = json_array_size(runs) == PAGE_RUNS;
-        json_decref(page);
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code list_holds(struct dr_queue *q, const struct report *r, json_t **out,

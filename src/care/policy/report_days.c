@@ -47,20 +47,22 @@ static bool add_run(struct sums *s, const struct dr_policy_run *run)
 static enum dr_code add_runs(struct dr_queue *q, struct dr_policy_run_filter filter, struct sums *s,
                              struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (bool has_more = true; rc == DR_OK && has_more;) {
+    for (bool has_more = true; has_more;) {
         struct dr_policy_run_list runs = {0};
-        struct dr_arena *arena = dr_arena_create(BLOCK_BYTES);
-        rc = arena == NULL ? dr_fail_nomem(err)
-                           : dr_queue_policy_runs(q, &filter, arena, &runs, err);
-        for (size_t i = 0; rc == DR_OK && i < runs.count; i++) {
-            rc = add_run(s, &runs.at[i]) ? DR_OK : dr_fail_nomem(err);
+        DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(BLOCK_BYTES);
+        if (arena == NULL) {
+            return dr_fail_nomem(err);
+        }
+        DR_TRY(dr_queue_policy_runs(q, &filter, arena, &runs, err));
+        for (size_t i = 0; i < runs.count; i++) {
+            if (!add_run(s, &runs.at[i])) {
+                return dr_fail_nomem(err);
+            }
             filter.before = runs.at[i].id;
         }
         has_more = runs.count == PAGE_RUNS;
-        dr_arena_destroy(arena);
     }
-    return rc;
+    return DR_OK;
 }
 
 /* A policy that has left the file has no backlog any more. */
@@ -68,21 +70,22 @@ static enum dr_code read_policies(struct dr_queue *q, const char *name, struct s
                                   int64_t *lineage_out, struct dr_err *err)
 {
     struct dr_policy_rows rows = {0};
-    struct dr_arena *arena = dr_arena_create(BLOCK_BYTES);
-    enum dr_code rc =
-        arena == NULL ? dr_fail_nomem(err) : dr_queue_policies(q, name, 0, arena, &rows, err);
-    if (rc == DR_OK && name != NULL && rows.count == 0) {
-        rc = dr_fail(err, DR_NOT_FOUND, "there is no policy %.100s", name);
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(BLOCK_BYTES);
+    if (arena == NULL) {
+        return dr_fail_nomem(err);
     }
-    for (size_t i = 0; rc == DR_OK && i < rows.count; i++) {
+    DR_TRY(dr_queue_policies(q, name, 0, arena, &rows, err));
+    if (name != NULL && rows.count == 0) {
+        return dr_fail(err, DR_NOT_FOUND, "there is no policy %.100s", name);
+    }
+    for (size_t i = 0; i < rows.count; i++) {
         *lineage_out = name != NULL ? rows.at[i].lineage : 0;
         if (rows.at[i].is_removed &&
             json_object_set_new(s->covered, rows.at[i].name, json_integer(0)) != 0) {
-            rc = dr_fail_nomem(err);
+            return dr_fail_nomem(err);
         }
     }
-    dr_arena_destroy(arena);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_policy_days(struct dr_queue *q, const struct dr_policy_days_query *query,
@@ -95,7 +98,7 @@ enum dr_code dr_policy_days(struct dr_queue *q, const struct dr_policy_days_quer
                      .day = dr_calloc(query->count, sizeof *s.day),
                      .covered = json_object()};
     struct dr_policy_run_filter filter = {.since = s.from, .limit = PAGE_RUNS};
-    json_t *days = json_array();
+    DR_AUTO(json) json_t *days = json_array();
     enum dr_code rc = s.day == NULL ? dr_fail_nomem(err)
                                     : read_policies(q, query->name, &s, &filter.lineage, err);
     if (rc == DR_OK) {
@@ -110,7 +113,6 @@ enum dr_code dr_policy_days(struct dr_queue *q, const struct dr_policy_days_quer
                                       d->failed, "items", d->items, "backlog", d->backlog));
     }
     *out = rc == DR_OK ? json_pack("{s:O}", "days", days) : NULL;
-    json_decref(days);
     json_decref(s.covered);
     dr_free(s.day);
     return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;

@@ -201,10 +201,9 @@ static void add_change(struct dr_str *out, const json_t *change)
         json_object_foreach(json_object_get(change, "changed"), key, pair)
         {
             const json_t *value = json_object_get(pair, sides[i]);
-            char *text = dr_json_text_in_order(value);
+            DR_AUTO(free) char *text = dr_json_text_in_order(value);
             dr_html_add(out, "small", key);
             dr_html_add(out, "span", json_is_null(value) || text == NULL ? "not set" : text);
-            dr_free(text);
         }
     }
 }

@@ -31,20 +31,20 @@ static enum dr_code suspend(void *arg, struct dr_policy_change *c, struct dr_err
 static enum dr_code suspend_all(struct dr_queue *q, const char *reason, struct dr_err *err)
 {
     struct dr_policy_rows rows = {0};
-    struct dr_arena *a = dr_arena_create(POLICY_ARENA_BYTES);
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(POLICY_ARENA_BYTES);
     enum dr_code rc = a == NULL ? dr_fail_nomem(err) : dr_queue_policies(q, NULL, 0, a, &rows, err);
+    DR_AUTO(free)
     const char **names = rc == DR_OK ? dr_calloc(rows.count + 1, sizeof *names) : NULL;
     for (size_t i = 0; names != NULL && i < rows.count; i++) {
         names[i] = rows.at[i].name;
     }
     struct dr_policy_changes all = {
         .names = names, .count = rows.count, .change = suspend, .arg = (void *)reason};
-    if (rc == DR_OK) {
-        rc = names == NULL ? dr_fail_nomem(err) : dr_queue_change_policies(q, &all, err);
+    DR_TRY(rc);
+    if (names == NULL) {
+        return dr_fail_nomem(err);
     }
-    dr_free((void *)names);
-    dr_arena_destroy(a);
-    return rc;
+    return dr_queue_change_policies(q, &all, err);
 }
 
 enum dr_code dr_policy_find_restored(struct dr_queue *q, struct policy_restored *out,
@@ -56,7 +56,8 @@ enum dr_code dr_policy_find_restored(struct dr_queue *q, struct policy_restored 
     char accepted_at[DR_ERR_BYTES];
     *out = (struct policy_restored){0};
     dr_custody_compare_mark(q, false); /* the bucket's is compared when a run is stored */
-    enum dr_code rc = dr_queue_policy_fact(q, "copy", copy, err);
+    DR_TRY(dr_queue_policy_fact(q, "copy", copy, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || (rc = dr_queue_policy_fact(q, "imported", imported, err)) != DR_OK ||
         (rc = dr_queue_policy_fact(q, DR_FACT_RESTORED_AT, out->restored_at, err)) != DR_OK ||
         (rc = dr_queue_policy_fact(q, "accepted_restore", accepted_at, err)) != DR_OK ||
@@ -79,12 +80,13 @@ enum dr_code dr_policy_accept_state(struct dr_queue *q, const struct policy_rest
                                     struct dr_err *err)
 {
     char number[NUMBER_BYTES];
-    enum dr_code rc = found->reason != NULL ? suspend_all(q, found->reason, err) : DR_OK;
-    if (rc != DR_OK || (found->reason == NULL && !found->is_first_look)) {
-        return rc;
+    DR_TRY(found->reason != NULL ? suspend_all(q, found->reason, err) : DR_OK);
+    if (found->reason == NULL && !found->is_first_look) {
+        return DR_OK;
     }
     (void)snprintf(number, sizeof number, "%lld", (long long)found->marks.imported_op);
-    rc = dr_queue_set_policy_fact(q, "imported", number, err);
+    DR_TRY(dr_queue_set_policy_fact(q, "imported", number, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK ||
         (rc = dr_queue_set_policy_fact(q, "copy", found->marks.copy, err)) != DR_OK) {
         return rc;
@@ -95,7 +97,7 @@ enum dr_code dr_policy_accept_state(struct dr_queue *q, const struct policy_rest
 enum dr_code dr_policy_check_restored(struct dr_queue *q, struct dr_err *err)
 {
     struct policy_restored found;
-    enum dr_code rc = dr_policy_find_restored(q, &found, err);
+    DR_TRY(dr_policy_find_restored(q, &found, err));
     /* Without policies, it is left for dr_policy_sync to find. */
-    return rc == DR_OK && found.marks.version != 0 ? dr_policy_accept_state(q, &found, err) : rc;
+    return found.marks.version != 0 ? dr_policy_accept_state(q, &found, err) : DR_OK;
 }

@@ -199,13 +199,13 @@ static enum dr_code refresh(struct dr_policy_runner *r, struct dr_err *err)
     struct dr_queue *q = r->config.queue;
     struct dr_policy_rows rows = {0};
     uint64_t version = 0;
-    enum dr_code rc = dr_queue_version(q, &version, err);
-    if (rc != DR_OK || (version == r->queue_version && !r->must_refresh)) {
-        return rc;
+    DR_TRY(dr_queue_version(q, &version, err));
+    if (version == r->queue_version && !r->must_refresh) {
+        return DR_OK;
     }
     dr_arena_reset(r->arena);
     r->open = (struct dr_policy_run_list){0};
-    rc = dr_policy_check_restored(q, err);
+    enum dr_code rc = dr_policy_check_restored(q, err);
     if (rc == DR_OK) {
         rc = dr_policy_settle_open(q, r->arena, &r->open, err);
     }
@@ -389,14 +389,12 @@ static void tell_loaded(struct dr_policy_runner *r)
 /* The command can reach such a store, also if the run is of another file or a newer one. */
 static bool has_store_of(const struct dr_policy_set *set, const struct dr_policy_run *run)
 {
-    json_t *keys = dr_policy_parse_stored(run->text);
+    DR_AUTO(json) json_t *keys = dr_policy_parse_stored(run->text);
     bool has = false;
     for (size_t i = 0; !has && i < set->count; i++) {
-        json_t *own = dr_policy_parse_stored(set->at[i].text);
+        DR_AUTO(json) json_t *own = dr_policy_parse_stored(set->at[i].text);
         has = json_equal(json_object_get(own, "store"), json_object_get(keys, "store")) != 0;
-        json_decref(own);
     }
-    json_decref(keys);
     return has;
 }
 

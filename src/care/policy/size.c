@@ -32,11 +32,7 @@ static enum dr_code read_history(struct dr_queue *q, int64_t lineage, struct dr_
     struct dr_policy_run_filter filter = {.lineage = lineage, .limit = RUNS_COMPARED + 2};
     size_t successes = 0, newest = 0, oldest = 0;
     for (size_t i = 0; successes <= RUNS_COMPARED; i++) {
-        const enum dr_code rc =
-            i < h->runs.count ? DR_OK : dr_queue_policy_runs(q, &filter, a, &h->runs, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(i < h->runs.count ? DR_OK : dr_queue_policy_runs(q, &filter, a, &h->runs, err));
         if (i == h->runs.count) {
             break;
         }
@@ -48,12 +44,11 @@ static enum dr_code read_history(struct dr_queue *q, int64_t lineage, struct dr_
         }
     }
     h->last = successes > 0 ? &h->runs.at[newest] : NULL;
-    json_t *keys = h->last != NULL ? dr_policy_parse_stored(h->last->text) : NULL;
+    DR_AUTO(json) json_t *keys = h->last != NULL ? dr_policy_parse_stored(h->last->text) : NULL;
     const char *schedule = dr_json_get_text(keys, "schedule");
     if (schedule == NULL || dr_cron_parse(schedule, &h->cron, NULL) != DR_OK) {
         h->cron = h->policy->cron;
     }
-    json_decref(keys);
     return DR_OK;
 }
 
@@ -152,8 +147,9 @@ enum dr_code dr_policy_judge_size(struct dr_queue *q, const struct dr_policy *po
     const enum dr_code rc = read_history(q, lineage, v->arena, &h, err);
     const struct objections o = find_objections(&h);
     const bool is_contested = isfinite(o.excess);
-    if (rc != DR_OK || (h.last == NULL && !is_contested)) {
-        return rc;
+    DR_TRY(rc);
+    if (h.last == NULL && !is_contested) {
+        return DR_OK;
     }
     const struct dr_policy_run *run = h.runs.at;
     const bool is_approved =

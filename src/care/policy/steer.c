@@ -19,9 +19,8 @@ static enum dr_code ask_for_run(const struct dr_policy_order *o, struct dr_polic
                                 struct dr_err *err)
 {
     const struct dr_policy_row *row = &c->policy;
-    json_t *keys = dr_policy_parse_stored(row->text);
+    DR_AUTO(json) json_t *keys = dr_policy_parse_stored(row->text);
     const bool is_disabled = json_is_false(json_object_get(keys, "enabled"));
-    json_decref(keys);
     if (is_disabled) {
         return dr_fail(err, DR_REFUSED, "policy %s has \"enabled: false\"", row->name);
     }

@@ -77,12 +77,11 @@ static void remove_policy(const struct sync *s, const struct entry *e, struct dr
 
 static bool has_new_schedule(const struct dr_policy_row *row, const struct dr_policy *p)
 {
-    json_t *old = dr_policy_parse_stored(row->text);
+    DR_AUTO(json) json_t *old = dr_policy_parse_stored(row->text);
     const bool has =
         row->is_removed || (p->is_enabled && json_is_false(json_object_get(old, "enabled"))) ||
         json_equal(json_object_get(old, "schedule"), json_object_get(p->keys, "schedule")) == 0 ||
         json_equal(json_object_get(old, "timezone"), json_object_get(p->keys, "timezone")) == 0;
-    json_decref(old);
     return has;
 }
 
@@ -278,9 +277,8 @@ enum dr_code dr_policy_is_recorded(struct dr_queue *q, const struct dr_policy_se
 enum dr_code dr_policy_note_wrong_file(struct dr_queue *q, const char *path, const char *why,
                                        struct dr_err *err)
 {
-    enum dr_code rc =
-        path == NULL ? DR_OK : dr_queue_set_policy_fact(q, POLICY_FACT_PATH, path, err);
-    return rc == DR_OK ? dr_queue_set_policy_fact(q, POLICY_FACT_ERROR, why, err) : rc;
+    DR_TRY(path == NULL ? DR_OK : dr_queue_set_policy_fact(q, POLICY_FACT_PATH, path, err));
+    return dr_queue_set_policy_fact(q, POLICY_FACT_ERROR, why, err);
 }
 
 enum dr_code dr_policy_sync(struct dr_queue *q, const struct dr_policy_set *set,
@@ -291,20 +289,17 @@ enum dr_code dr_policy_sync(struct dr_queue *q, const struct dr_policy_set *set,
                      .restored = &restored,
                      .new_upto = sight->new_upto,
                      .is_looking = sight->is_looking};
-    struct dr_arena *a = dr_arena_create(POLICY_ARENA_BYTES);
-    enum dr_code rc = a == NULL ? dr_fail_nomem(err) : dr_policy_find_restored(q, &restored, err);
-    if (rc == DR_OK && restored.marks.version != 0) {
-        rc = dr_policy_accept_state(q, &restored, err);
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(POLICY_ARENA_BYTES);
+    if (a == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        rc = write_changes(q, &s, a, err);
+    DR_TRY(dr_policy_find_restored(q, &restored, err));
+    if (restored.marks.version != 0) {
+        DR_TRY(dr_policy_accept_state(q, &restored, err));
     }
-    if (rc == DR_OK && restored.marks.version == 0) { /* only now are there rows to show it */
-        rc = dr_policy_accept_state(q, &restored, err);
+    DR_TRY(write_changes(q, &s, a, err));
+    if (restored.marks.version == 0) { /* only now are there rows to show it */
+        DR_TRY(dr_policy_accept_state(q, &restored, err));
     }
-    if (rc == DR_OK) {
-        rc = dr_policy_note_wrong_file(q, set->path, "", err);
-    }
-    dr_arena_destroy(a);
-    return rc;
+    return dr_policy_note_wrong_file(q, set->path, "", err);
 }

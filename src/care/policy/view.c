@@ -73,9 +73,9 @@ static enum dr_code read_runs(struct dr_queue *q, const struct dr_policy_runs_qu
     struct dr_policy_run_filter filter = {
         .since = query->since, .before = query->before, .limit = query->limit};
     if (query->name != NULL) {
-        enum dr_code rc = dr_queue_policies(q, query->name, 0, a, &rows, err);
-        if (rc != DR_OK || rows.count == 0) {
-            return rc != DR_OK ? rc : dr_policy_fail_unknown(query->name, err);
+        DR_TRY(dr_queue_policies(q, query->name, 0, a, &rows, err));
+        if (rows.count == 0) {
+            return dr_policy_fail_unknown(query->name, err);
         }
         filter.lineage = rows.at->lineage;
     }
@@ -87,12 +87,11 @@ enum dr_code dr_policy_runs(struct dr_queue *q, const struct dr_policy_runs_quer
 {
     struct dr_policy_run_list open = {0};
     struct dr_policy_run_list runs = {0};
-    struct dr_arena *a = dr_arena_create(POLICY_ARENA_BYTES);
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(POLICY_ARENA_BYTES);
     enum dr_code rc = a == NULL ? dr_fail_nomem(err) : dr_policy_check_restored(q, err);
     *out = NULL;
-    if (rc == DR_OK) {
-        rc = dr_policy_settle_open(q, a, &open, err);
-    }
+    DR_TRY(rc);
+    DR_TRY(dr_policy_settle_open(q, a, &open, err));
     if (rc == DR_OK && (rc = read_runs(q, query, a, &runs, err)) == DR_OK) {
         json_t *list = json_array();
         for (size_t i = 0; i < runs.count; i++) {
@@ -100,7 +99,6 @@ enum dr_code dr_policy_runs(struct dr_queue *q, const struct dr_policy_runs_quer
         }
         *out = json_pack("{s:o}", "runs", list);
     }
-    dr_arena_destroy(a);
     return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
 }
 
@@ -109,7 +107,7 @@ enum dr_code dr_policy_events(struct dr_queue *q, dr_wall_ms since, json_t **out
 {
     const struct dr_policy_run_list none = {0};
     struct dr_policy_run_list runs = {0};
-    struct dr_arena *a = dr_arena_create(DR_URL_BYTES);
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(DR_URL_BYTES);
     enum dr_code rc =
         a == NULL ? dr_fail_nomem(err) : dr_queue_troubled_policy_runs(q, since, a, &runs, err);
     *out = rc == DR_OK ? json_array() : NULL;
@@ -127,7 +125,6 @@ enum dr_code dr_policy_events(struct dr_queue *q, dr_wall_ms since, json_t **out
                                                  (long long)run->seen_at),
                                     "event", event, "text", text_json(text), "run", shown));
     }
-    dr_arena_destroy(a);
     return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
 }
 
@@ -246,7 +243,7 @@ static json_t *policy_json(const struct dr_policy *p, const struct dr_policy_row
     const bool has_overdue = row->overdue_since != 0;
     const dr_wall_ms after = row->due_upto > now + DR_DAY_MS ? now : row->due_upto;
     const dr_wall_ms next_at = dr_cron_next(&p->cron, p->zone, after);
-    json_t *job = dr_policy_parse_stored(row->job);
+    DR_AUTO(json) json_t *job = dr_policy_parse_stored(row->job);
     json_t *j = json_pack("{s:o}", "name", text_json(row->name));
     dr_json_put(&j, "description", dr_json_share(p->keys, "description"));
     dr_json_put(&j, "kind", dr_json_share(job, "kind"));
@@ -277,7 +274,6 @@ static json_t *policy_json(const struct dr_policy *p, const struct dr_policy_row
     dr_json_put(&j, "approval", approval_json(row, last, false));
     dr_json_put(&j, "edit", approval_json(row, last, true));
     dr_json_put(&j, "text", json_incref(p->keys));
-    json_decref(job);
     return j;
 }
 
@@ -289,18 +285,15 @@ static enum dr_code list_policies(struct dr_queue *q, const char *name, struct d
     struct dr_policy_run_list open = {0};
     struct dr_policy_run_list last = {0};
     struct dr_policy_rows rows = {0};
-    enum dr_code rc = dr_policy_check_restored(q, err);
-    if (rc == DR_OK) {
-        rc = dr_policy_settle_open(q, set->arena, &open, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_queue_policies(q, name, 0, set->arena, &rows, err);
-    }
-    if (rc == DR_OK && rows.count > 0) {
+    DR_TRY(dr_policy_check_restored(q, err));
+    DR_TRY(dr_policy_settle_open(q, set->arena, &open, err));
+    DR_TRY(dr_queue_policies(q, name, 0, set->arena, &rows, err));
+    if (rows.count > 0) {
         const struct dr_policy_run_filter newest = {.lineage = rows.at->lineage, .limit = 1};
-        rc = name != NULL ? dr_queue_policy_runs(q, &newest, set->arena, &last, err)
-                          : dr_queue_last_policy_runs(q, set->arena, &last, err);
+        DR_TRY(name != NULL ? dr_queue_policy_runs(q, &newest, set->arena, &last, err)
+                            : dr_queue_last_policy_runs(q, set->arena, &last, err));
     }
+    enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < rows.count; i++) {
         const struct dr_policy_run *run = &none;
         for (size_t k = 0; run == &none && k < last.count; k++) {
@@ -317,11 +310,10 @@ static enum dr_code list_policies(struct dr_queue *q, const char *name, struct d
 
 enum dr_code dr_policy_show(struct dr_queue *q, const char *name, json_t **out, struct dr_err *err)
 {
-    json_t *list = json_array();
+    DR_AUTO(json) json_t *list = json_array();
     struct dr_policy_set *set = dr_policy_set_create();
     enum dr_code rc = set == NULL ? dr_fail_nomem(err) : list_policies(q, name, set, &list, err);
     *out = rc == DR_OK ? json_incref(json_array_get(list, 0)) : NULL;
-    json_decref(list);
     dr_policy_set_destroy(set);
     return rc == DR_OK && *out == NULL ? dr_policy_fail_unknown(name, err) : rc;
 }
@@ -330,7 +322,7 @@ enum dr_code dr_policy_list(struct dr_queue *q, json_t **out, struct dr_err *err
 {
     char path[DR_ERR_BYTES];
     char error[DR_ERR_BYTES];
-    json_t *list = json_array();
+    DR_AUTO(json) json_t *list = json_array();
     struct dr_policy_set *set = dr_policy_set_create();
     enum dr_code rc = set == NULL ? dr_fail_nomem(err) : list_policies(q, NULL, set, &list, err);
     *out = NULL;
@@ -341,7 +333,6 @@ enum dr_code dr_policy_list(struct dr_queue *q, json_t **out, struct dr_err *err
         *out = json_pack("{s:{s:o, s:o}, s:O}", "file", "path", text_json(path), "error",
                          text_json(error), "policies", list);
     }
-    json_decref(list);
     dr_policy_set_destroy(set);
     return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
 }

@@ -86,9 +86,9 @@ enum dr_code dr_policy_watch_publish(struct policy_watch *w,
         const struct dr_policy_sight sight = {.new_upto = dr_policy_minute_before(dr_queue_now(q))};
         return w->set == NULL ? DR_OK : dr_policy_sync(q, w->set, &sight, err);
     }
-    enum dr_code rc = w->set != NULL ? DR_OK : recall(w, q, &has_any, err);
+    DR_TRY(w->set != NULL ? DR_OK : recall(w, q, &has_any, err));
     const bool is_needed = !w->is_missing || has_any || (w->set != NULL && w->set->count > 0);
-    return rc == DR_OK && is_needed ? dr_policy_note_wrong_file(q, w->path, w->wrong.msg, err) : rc;
+    return is_needed ? dr_policy_note_wrong_file(q, w->path, w->wrong.msg, err) : DR_OK;
 }
 
 void dr_policy_watch_fini(struct policy_watch *w)

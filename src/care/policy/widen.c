@@ -83,11 +83,9 @@ static bool is_same(const json_t *a, const json_t *b, bool keeps_order)
     if (!keeps_order || !(json_is_object(a) || json_is_array(a))) {
         return true;
     }
-    char *first = dr_json_text_in_order(a);
-    char *second = dr_json_text_in_order(b);
+    DR_AUTO(free) char *first = dr_json_text_in_order(a);
+    DR_AUTO(free) char *second = dr_json_text_in_order(b);
     const bool is = first != NULL && second != NULL && strcmp(first, second) == 0;
-    dr_free(first);
-    dr_free(second);
     return is;
 }
 
@@ -287,8 +285,8 @@ struct policy_edit dr_policy_compare(const char *before, const char *after)
     if (before[0] == '\0' || after[0] == '\0' || strcmp(before, after) == 0) {
         return e; /* a job that is not known cannot run */
     }
-    json_t *old = dr_policy_parse_stored(before);
-    json_t *now = dr_policy_parse_stored(after);
+    DR_AUTO(json) json_t *old = dr_policy_parse_stored(before);
+    DR_AUTO(json) json_t *now = dr_policy_parse_stored(after);
     const char *weaker = old == NULL || now == NULL ? "policy" : find_weaker_key(old, now);
     compare_keys(now, old, now, &e);
     compare_keys(old, old, now, &e);
@@ -296,8 +294,6 @@ struct policy_edit dr_policy_compare(const char *before, const char *after)
         e.scope = POLICY_WEAKER;
         dr_copy_text(e.key, sizeof e.key, weaker);
     }
-    json_decref(old);
-    json_decref(now);
     return e;
 }
 

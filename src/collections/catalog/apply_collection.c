@@ -95,27 +95,27 @@ enum dr_code dr_apply_create_collection(struct dr_apply *a)
     struct dr_shard *shard = NULL;
     uint32_t count = 0;
     bool is_repeat = false;
-    enum dr_code rc = dr_draft_begin(&d, a->arena, NULL, 0, a->err);
-    if (rc != DR_OK || !read_parameters(a, &d)) {
-        return rc;
+    DR_TRY(dr_draft_begin(&d, a->arena, NULL, 0, a->err));
+    if (!read_parameters(a, &d)) {
+        return DR_OK;
     }
     (void)dr_jr_array(&a->fields, "peers", true, DR_PEERS_MAX, &peers);
     (void)dr_jr_array(&a->fields, "placement", true, DR_SHARDS_MAX, &placement);
     if (!dr_apply_fields_end(a) || !check_name_is_free(a, &d, &is_repeat) || is_repeat) {
         return DR_OK;
     }
-    rc = check_extras(a, &d);
-    if (rc != DR_OK || a->result->code != DR_OK) {
-        return rc;
+    DR_TRY(check_extras(a, &d));
+    if (a->result->code != DR_OK) {
+        return DR_OK;
     }
     size_t expected = d.info.method == DR_SHARDING_AUTO ? d.info.shard_number : 0;
     if (json_array_size(placement) != expected) {
         return dr_apply_refuse(a, DR_INPUT, "entry.placement: of %zu shards, expected %zu",
                                json_array_size(placement), expected);
     }
-    rc = dr_apply_placement(a, peers, placement, DR_REPLICA_ACTIVE, &shard, &count);
-    if (rc != DR_OK || shard == NULL) {
-        return rc;
+    DR_TRY(dr_apply_placement(a, peers, placement, DR_REPLICA_ACTIVE, &shard, &count));
+    if (shard == NULL) {
+        return DR_OK;
     }
     for (uint32_t i = 0; i < count; i++) {
         shard[i].id = i;
@@ -249,12 +249,9 @@ enum dr_code dr_apply_update_collection(struct dr_apply *a)
     if (!dr_apply_fields_end(a) || !read_method(a, c, method)) {
         return DR_OK;
     }
-    enum dr_code rc = dr_draft_begin(&d, a->arena, c, 0, a->err);
-    if (rc == DR_OK && metadata != NULL) {
-        rc = merge_metadata(a, c->info.metadata, metadata, &merged);
-    }
-    if (rc != DR_OK) {
-        return rc;
+    DR_TRY(dr_draft_begin(&d, a->arena, c, 0, a->err));
+    if (metadata != NULL) {
+        DR_TRY(merge_metadata(a, c->info.metadata, metadata, &merged));
     }
     d.info.replication_factor = (uint32_t)replicas;
     d.info.write_consistency_factor = (uint32_t)writes;
@@ -262,7 +259,7 @@ enum dr_code dr_apply_update_collection(struct dr_apply *a)
     bool is_same = replicas == c->info.replication_factor &&
                    writes == c->info.write_consistency_factor &&
                    (merged == NULL || json_equal(merged, c->info.metadata));
-    rc = check_extras(a, &d);
+    enum dr_code rc = check_extras(a, &d);
     if (rc == DR_OK && a->result->code == DR_OK && !is_same) {
         rc = dr_apply_finish(a, &d, c);
     }

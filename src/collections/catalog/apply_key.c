@@ -61,34 +61,31 @@ enum dr_code dr_apply_create_key(struct dr_apply *a)
     struct dr_shard *shard = NULL;
     struct dr_draft d;
     uint32_t count = 0;
-    enum dr_code rc = read_create_key(a, &c, &key, &shard, &count);
-    if (rc != DR_OK || shard == NULL) {
-        return rc;
+    DR_TRY(read_create_key(a, &c, &key, &shard, &count));
+    if (shard == NULL) {
+        return DR_OK;
     }
     if (c->next_shard_id > UINT32_MAX - 1 - count) {
         return dr_apply_refuse(a, DR_REFUSED, "Collection `%s` has no shard ids left",
                                c->info.name);
     }
-    rc = dr_draft_begin(&d, a->arena, c, count, a->err);
-    json_t *ids = json_array();
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+    DR_TRY(dr_draft_begin(&d, a->arena, c, count, a->err));
+    DR_AUTO(json) json_t *ids = json_array();
+    for (uint32_t i = 0; i < count; i++) {
         shard[i].id = d.next_shard_id++;
         shard[i].has_key = true;
         shard[i].key = key;
         dr_draft_add_shard(&d, &shard[i]);
         if (json_array_append_new(ids, json_integer(shard[i].id)) != 0) {
-            rc = dr_fail_nomem(a->err);
+            return dr_fail_nomem(a->err);
         }
     }
-    if (rc == DR_OK) {
-        rc = dr_apply_finish(a, &d, c);
+    DR_TRY(dr_apply_finish(a, &d, c));
+    a->result->value = json_pack("{s:O}", "shard_ids", ids);
+    if (a->result->value == NULL) {
+        return dr_fail_nomem(a->err);
     }
-    if (rc == DR_OK) {
-        a->result->value = json_pack("{s:O}", "shard_ids", ids);
-        rc = a->result->value == NULL ? dr_fail_nomem(a->err) : DR_OK;
-    }
-    json_decref(ids);
-    return rc;
+    return DR_OK;
 }
 
 static bool is_in_ring(const struct dr_key_ring *ring, uint32_t shard_id)
@@ -170,10 +167,7 @@ enum dr_code dr_apply_drop_key(struct dr_apply *a)
     if (ring == NULL) {
         return DR_OK;
     }
-    enum dr_code rc = dr_draft_begin(&d, a->arena, c, 0, a->err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_draft_begin(&d, a->arena, c, 0, a->err));
     uint32_t kept = 0;
     for (uint32_t i = 0; i < d.shard_count; i++) {
         if (dr_shard_key_compare(&d.shard[i].key, &key) != 0) {
@@ -300,10 +294,7 @@ static enum dr_code promote(struct dr_apply *a, const struct dr_collection *c,
                             const struct dr_shard_key *key)
 {
     struct dr_draft d;
-    enum dr_code rc = dr_draft_begin(&d, a->arena, c, 0, a->err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_draft_begin(&d, a->arena, c, 0, a->err));
     d.info.method = DR_SHARDING_CUSTOM;
     d.info.is_method_given = true;
     d.info.has_default_key = true;
@@ -313,9 +304,9 @@ static enum dr_code promote(struct dr_apply *a, const struct dr_collection *c,
         d.shard[i].key = *key;
     }
     d.next_shard_id = d.shard[d.shard_count - 1].id + 1;
-    rc = dr_apply_finish(a, &d, c);
-    if (rc != DR_OK || a->result->code != DR_OK) {
-        return rc;
+    DR_TRY(dr_apply_finish(a, &d, c));
+    if (a->result->code != DR_OK) {
+        return DR_OK;
     }
     uint32_t at = 0;
     bool is_there = dr_catalog_position(a->after, c->info.name, &at);

@@ -151,11 +151,8 @@ static enum dr_code end_transfers(struct dr_apply *a, struct dr_draft *d, uint64
             continue;
         }
         if (!t.has_to_shard && t.to != id) {
-            enum dr_code rc = dr_draft_set_replica(d, dr_draft_shard(d, t.shard_id), t.to,
-                                                   DR_REPLICA_DEAD, a->err);
-            if (rc != DR_OK) {
-                return rc;
-            }
+            DR_TRY(dr_draft_set_replica(d, dr_draft_shard(d, t.shard_id), t.to, DR_REPLICA_DEAD,
+                                        a->err));
         }
     }
     d->transfer_count = kept;
@@ -167,11 +164,9 @@ static enum dr_code end_transfers(struct dr_apply *a, struct dr_draft *d, uint64
 static enum dr_code strip_collection(struct dr_apply *a, const struct dr_collection *c, uint64_t id)
 {
     struct dr_draft d;
-    enum dr_code rc = dr_draft_begin(&d, a->arena, c, 0, a->err);
-    if (rc == DR_OK) {
-        rc = end_transfers(a, &d, id);
-    }
-    for (uint32_t i = 0; rc == DR_OK && i < d.shard_count; i++) {
+    DR_TRY(dr_draft_begin(&d, a->arena, c, 0, a->err));
+    DR_TRY(end_transfers(a, &d, id));
+    for (uint32_t i = 0; i < d.shard_count; i++) {
         struct dr_shard *s = &d.shard[i];
         bool has_copy = false;
         for (uint32_t k = 0; k < s->replica_count; k++) {
@@ -179,11 +174,11 @@ static enum dr_code strip_collection(struct dr_apply *a, const struct dr_collect
                        (s->replica[k].peer_id != id && dr_replica_is_source(s->replica[k].state));
         }
         if (dr_shard_replica(s, id) != NULL) {
-            rc = has_copy ? dr_draft_drop_replica(&d, s, id, a->err)
-                          : dr_draft_set_replica(&d, s, id, DR_REPLICA_DEAD, a->err);
+            DR_TRY(has_copy ? dr_draft_drop_replica(&d, s, id, a->err)
+                            : dr_draft_set_replica(&d, s, id, DR_REPLICA_DEAD, a->err));
         }
     }
-    return rc == DR_OK ? dr_apply_finish(a, &d, c) : rc;
+    return dr_apply_finish(a, &d, c);
 }
 
 /* A member other than `leaving` without a replica of the shard, or 0. Shards take turns. */
@@ -234,10 +229,7 @@ static enum dr_code move_orphan(struct dr_apply *a, struct dr_draft *d, struct d
     if (orphan == 0) {
         return DR_OK;
     }
-    enum dr_code rc = dr_draft_drop_replica(d, s, orphan, a->err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_draft_drop_replica(d, s, orphan, a->err));
     return dr_draft_set_replica(d, s, find_spare_peer(a->before, s, leaving), DR_REPLICA_DEAD,
                                 a->err);
 }
@@ -248,19 +240,15 @@ static enum dr_code replace_copies(struct dr_apply *a, const struct dr_collectio
                                    bool is_leaving)
 {
     struct dr_draft d;
-    enum dr_code rc = dr_draft_begin(&d, a->arena, c, 0, a->err);
-    if (rc == DR_OK) {
-        rc = end_transfers(a, &d, lost);
-    }
-    for (uint32_t i = 0; rc == DR_OK && i < d.shard_count; i++) {
+    DR_TRY(dr_draft_begin(&d, a->arena, c, 0, a->err));
+    DR_TRY(end_transfers(a, &d, lost));
+    for (uint32_t i = 0; i < d.shard_count; i++) {
         if (dr_shard_replica(&d.shard[i], lost) != NULL) {
-            rc = dr_draft_set_replica(&d, &d.shard[i], lost, DR_REPLICA_DEAD, a->err);
+            DR_TRY(dr_draft_set_replica(&d, &d.shard[i], lost, DR_REPLICA_DEAD, a->err));
         }
-        if (rc == DR_OK) {
-            rc = move_orphan(a, &d, &d.shard[i], is_leaving ? lost : 0);
-        }
+        DR_TRY(move_orphan(a, &d, &d.shard[i], is_leaving ? lost : 0));
     }
-    return rc == DR_OK ? dr_apply_finish(a, &d, c) : rc;
+    return dr_apply_finish(a, &d, c);
 }
 
 enum dr_code dr_apply_folder(struct dr_apply *a)
@@ -288,9 +276,9 @@ enum dr_code dr_apply_folder(struct dr_apply *a)
     for (uint32_t i = 0; i < before->count; i++) {
         const struct dr_collection *c = before->collection[i];
         if (is_on_peer(&c->info, lost) || has_orphans(before, &c->info)) {
-            enum dr_code rc = replace_copies(a, c, lost, false);
-            if (rc != DR_OK || a->result->code != DR_OK) {
-                return rc;
+            DR_TRY(replace_copies(a, c, lost, false));
+            if (a->result->code != DR_OK) {
+                return DR_OK;
             }
         }
     }
@@ -353,10 +341,10 @@ enum dr_code dr_apply_remove_peer(struct dr_apply *a)
                                    "Cannot remove peer %" PRIu64 " as there are shards on it", id);
         }
         /* A log from before folders were registered must replay as it was first applied. */
-        enum dr_code rc = dr_catalog_cluster_id(a->before) == 0 ? strip_collection(a, c, id)
-                                                                : replace_copies(a, c, id, true);
-        if (rc != DR_OK || a->result->code != DR_OK) {
-            return rc;
+        DR_TRY(dr_catalog_cluster_id(a->before) == 0 ? strip_collection(a, c, id)
+                                                     : replace_copies(a, c, id, true));
+        if (a->result->code != DR_OK) {
+            return DR_OK;
         }
     }
     struct dr_peer *peer = copy_others(a, id, &count);

@@ -123,10 +123,7 @@ enum dr_code dr_apply_start_resharding(struct dr_apply *a)
     if (c == NULL || !read_start(a, &r) || !check_start(a, c, &r)) {
         return DR_OK;
     }
-    enum dr_code rc = dr_draft_begin(&d, a->arena, c, 1, a->err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_draft_begin(&d, a->arena, c, 1, a->err));
     d.is_resharding = true;
     d.resharding = r;
     const struct dr_replica first = {.peer_id = r.peer_id, .state = DR_REPLICA_RESHARDING};
@@ -215,9 +212,9 @@ enum dr_code dr_apply_commit_read(struct dr_apply *a)
 {
     struct dr_draft d;
     const struct dr_collection *c = NULL;
-    enum dr_code rc = begin_step(a, &c, &d);
-    if (rc != DR_OK || c == NULL || d.resharding.stage == DR_RESHARD_READ_COMMITTED) {
-        return rc;
+    DR_TRY(begin_step(a, &c, &d));
+    if (c == NULL || d.resharding.stage == DR_RESHARD_READ_COMMITTED) {
+        return DR_OK;
     }
     if (d.resharding.stage != DR_RESHARD_MIGRATING) {
         return refuse_stage(a, &d, "commit the ring for reads");
@@ -230,22 +227,22 @@ enum dr_code dr_apply_commit_read(struct dr_apply *a)
     if (!check_receivers(a, &c->info)) {
         return DR_OK;
     }
-    for (uint32_t i = 0; rc == DR_OK && d.resharding.is_up && i < s->replica_count; i++) {
+    for (uint32_t i = 0; d.resharding.is_up && i < s->replica_count; i++) {
         if (s->replica[i].state == DR_REPLICA_RESHARDING) {
-            rc = dr_draft_set_replica(&d, s, s->replica[i].peer_id, DR_REPLICA_ACTIVE, a->err);
+            DR_TRY(dr_draft_set_replica(&d, s, s->replica[i].peer_id, DR_REPLICA_ACTIVE, a->err));
         }
     }
     d.resharding.stage = DR_RESHARD_READ_COMMITTED;
-    return rc == DR_OK ? dr_apply_finish(a, &d, c) : rc;
+    return dr_apply_finish(a, &d, c);
 }
 
 enum dr_code dr_apply_commit_write(struct dr_apply *a)
 {
     struct dr_draft d;
     const struct dr_collection *c = NULL;
-    enum dr_code rc = begin_step(a, &c, &d);
-    if (rc != DR_OK || c == NULL || d.resharding.stage == DR_RESHARD_WRITE_COMMITTED) {
-        return rc;
+    DR_TRY(begin_step(a, &c, &d));
+    if (c == NULL || d.resharding.stage == DR_RESHARD_WRITE_COMMITTED) {
+        return DR_OK;
     }
     if (d.resharding.stage != DR_RESHARD_READ_COMMITTED) {
         return refuse_stage(a, &d, "commit the ring for writes");
@@ -261,9 +258,9 @@ enum dr_code dr_apply_finish_resharding(struct dr_apply *a)
 {
     struct dr_draft d;
     const struct dr_collection *c = NULL;
-    enum dr_code rc = begin_step(a, &c, &d);
-    if (rc != DR_OK || c == NULL) {
-        return rc;
+    DR_TRY(begin_step(a, &c, &d));
+    if (c == NULL) {
+        return DR_OK;
     }
     uint32_t shard_id = d.resharding.shard_id;
     if (d.resharding.stage != DR_RESHARD_WRITE_COMMITTED) {
@@ -289,9 +286,9 @@ enum dr_code dr_apply_abort_resharding(struct dr_apply *a)
 {
     struct dr_draft d;
     const struct dr_collection *c = NULL;
-    enum dr_code rc = begin_step(a, &c, &d);
-    if (rc != DR_OK || c == NULL) {
-        return rc;
+    DR_TRY(begin_step(a, &c, &d));
+    if (c == NULL) {
+        return DR_OK;
     }
     uint32_t shard_id = d.resharding.shard_id;
     if (d.resharding.stage != DR_RESHARD_MIGRATING) {

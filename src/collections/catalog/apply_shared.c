@@ -137,9 +137,9 @@ enum dr_code dr_apply_placement(struct dr_apply *a, const json_t *peers, const j
     }
     memset(shard, 0, (count + 1) * sizeof *shard);
     for (size_t i = 0; i < count; i++) {
-        enum dr_code rc = read_replicas(a, peers, json_array_get(placement, i), state, &shard[i]);
-        if (rc != DR_OK || a->result->code != DR_OK) {
-            return rc;
+        DR_TRY(read_replicas(a, peers, json_array_get(placement, i), state, &shard[i]));
+        if (a->result->code != DR_OK) {
+            return DR_OK;
         }
     }
     *out = shard;

@@ -184,13 +184,10 @@ enum dr_code dr_apply_start_transfer(struct dr_apply *a)
     if (!read_method(a, &t) || !check_start(a, &c->info, &t)) {
         return DR_OK;
     }
-    enum dr_code rc = dr_draft_begin(&d, a->arena, c, 0, a->err);
-    if (rc == DR_OK && !t.has_to_shard) {
-        rc = dr_draft_set_replica(&d, dr_draft_shard(&d, t.shard_id), t.to, filling_state(&d, &t),
-                                  a->err);
-    }
-    if (rc != DR_OK) {
-        return rc;
+    DR_TRY(dr_draft_begin(&d, a->arena, c, 0, a->err));
+    if (!t.has_to_shard) {
+        DR_TRY(dr_draft_set_replica(&d, dr_draft_shard(&d, t.shard_id), t.to, filling_state(&d, &t),
+                                    a->err));
     }
     d.transfer[d.transfer_count++] = t;
     return dr_apply_finish_shard(a, &d, c, t.shard_id);
@@ -213,16 +210,13 @@ enum dr_code dr_apply_restart_transfer(struct dr_apply *a)
                                "resharding_stream_records is for transfers to another shard, and "
                                "those have no other method");
     }
-    enum dr_code rc = dr_draft_begin(&d, a->arena, c, 0, a->err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_draft_begin(&d, a->arena, c, 0, a->err));
     dr_copy_text(d.transfer[at].method, sizeof d.transfer[at].method, t.method);
     if (!t.has_to_shard) {
-        rc = dr_draft_set_replica(&d, dr_draft_shard(&d, t.shard_id), t.to, filling_state(&d, &t),
-                                  a->err);
+        DR_TRY(dr_draft_set_replica(&d, dr_draft_shard(&d, t.shard_id), t.to, filling_state(&d, &t),
+                                    a->err));
     }
-    return rc == DR_OK ? dr_apply_finish_shard(a, &d, c, t.shard_id) : rc;
+    return dr_apply_finish_shard(a, &d, c, t.shard_id);
 }
 
 static enum dr_code begin_ending(struct dr_apply *a, const struct dr_collection **c_out,
@@ -237,10 +231,7 @@ static enum dr_code begin_ending(struct dr_apply *a, const struct dr_collection 
     if (at == UINT32_MAX) {
         return DR_OK;
     }
-    enum dr_code rc = dr_draft_begin(d, a->arena, c, 0, a->err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_draft_begin(d, a->arena, c, 0, a->err));
     *t = d->transfer[at];
     d->transfer_count--;
     memmove(d->transfer + at, d->transfer + at + 1, (d->transfer_count - at) * sizeof *d->transfer);
@@ -254,21 +245,21 @@ enum dr_code dr_apply_finish_transfer(struct dr_apply *a)
     struct dr_transfer t;
     struct dr_draft d;
     const struct dr_collection *c = NULL;
-    enum dr_code rc = begin_ending(a, &c, &d, &t);
-    if (rc != DR_OK || c == NULL) {
-        return rc;
+    DR_TRY(begin_ending(a, &c, &d, &t));
+    if (c == NULL) {
+        return DR_OK;
     }
     struct dr_shard *s = dr_draft_shard(&d, t.shard_id);
     if (!t.has_to_shard) {
         enum dr_replica_state state = filling_state(&d, &t) == DR_REPLICA_RESHARDING
                                           ? DR_REPLICA_RESHARDING
                                           : DR_REPLICA_ACTIVE;
-        rc = dr_draft_set_replica(&d, s, t.to, state, a->err);
-        if (rc == DR_OK && !t.is_sync) {
-            rc = dr_draft_drop_replica(&d, s, t.from, a->err);
+        DR_TRY(dr_draft_set_replica(&d, s, t.to, state, a->err));
+        if (!t.is_sync) {
+            DR_TRY(dr_draft_drop_replica(&d, s, t.from, a->err));
         }
     }
-    return rc == DR_OK ? dr_apply_finish_shard(a, &d, c, t.shard_id) : rc;
+    return dr_apply_finish_shard(a, &d, c, t.shard_id);
 }
 
 enum dr_code dr_apply_abort_transfer(struct dr_apply *a)
@@ -276,16 +267,16 @@ enum dr_code dr_apply_abort_transfer(struct dr_apply *a)
     struct dr_transfer t;
     struct dr_draft d;
     const struct dr_collection *c = NULL;
-    enum dr_code rc = begin_ending(a, &c, &d, &t);
-    if (rc != DR_OK || c == NULL) {
-        return rc;
+    DR_TRY(begin_ending(a, &c, &d, &t));
+    if (c == NULL) {
+        return DR_OK;
     }
     struct dr_shard *s = dr_draft_shard(&d, t.shard_id);
     if (!t.has_to_shard) {
-        rc = t.is_sync ? dr_draft_set_replica(&d, s, t.to, DR_REPLICA_DEAD, a->err)
-                       : dr_draft_drop_replica(&d, s, t.to, a->err);
+        DR_TRY(t.is_sync ? dr_draft_set_replica(&d, s, t.to, DR_REPLICA_DEAD, a->err)
+                         : dr_draft_drop_replica(&d, s, t.to, a->err));
     }
-    return rc == DR_OK ? dr_apply_finish_shard(a, &d, c, t.shard_id) : rc;
+    return dr_apply_finish_shard(a, &d, c, t.shard_id);
 }
 
 /* --- replicas --- */
@@ -371,11 +362,9 @@ enum dr_code dr_apply_drop_replica(struct dr_apply *a)
                                " takes part in a transfer: abort that first",
                                shard_id, peer_id);
     }
-    enum dr_code rc = dr_draft_begin(&d, a->arena, c, 0, a->err);
-    if (rc == DR_OK) {
-        rc = dr_draft_drop_replica(&d, dr_draft_shard(&d, shard_id), peer_id, a->err);
-    }
-    return rc == DR_OK ? dr_apply_finish_shard(a, &d, c, shard_id) : rc;
+    DR_TRY(dr_draft_begin(&d, a->arena, c, 0, a->err));
+    DR_TRY(dr_draft_drop_replica(&d, dr_draft_shard(&d, shard_id), peer_id, a->err));
+    return dr_apply_finish_shard(a, &d, c, shard_id);
 }
 
 static bool check_new_state(struct dr_apply *a, const struct dr_collection_info *c,
@@ -439,11 +428,9 @@ enum dr_code dr_apply_replica_state(struct dr_apply *a)
     if (r->state == state || !check_new_state(a, &c->info, s, r, state)) {
         return DR_OK;
     }
-    enum dr_code rc = dr_draft_begin(&d, a->arena, c, 0, a->err);
-    if (rc == DR_OK) {
-        rc = dr_draft_set_replica(&d, dr_draft_shard(&d, shard_id), peer_id, state, a->err);
-    }
-    return rc == DR_OK ? dr_apply_finish_shard(a, &d, c, shard_id) : rc;
+    DR_TRY(dr_draft_begin(&d, a->arena, c, 0, a->err));
+    DR_TRY(dr_draft_set_replica(&d, dr_draft_shard(&d, shard_id), peer_id, state, a->err));
+    return dr_apply_finish_shard(a, &d, c, shard_id);
 }
 
 enum dr_code dr_apply_replicas_dead(struct dr_apply *a)
@@ -461,8 +448,8 @@ enum dr_code dr_apply_replicas_dead(struct dr_apply *a)
     if (!dr_apply_fields_end(a)) {
         return DR_OK;
     }
-    enum dr_code rc = dr_draft_begin(&d, a->arena, c, 0, a->err);
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(ids); i++) {
+    DR_TRY(dr_draft_begin(&d, a->arena, c, 0, a->err));
+    for (size_t i = 0; i < json_array_size(ids); i++) {
         const json_t *id = json_array_get(ids, i);
         if (!json_is_integer(id) || (uint64_t)json_integer_value(id) > UINT32_MAX) {
             return dr_apply_refuse(a, DR_INPUT, "entry.shards: expected shard ids");
@@ -471,9 +458,9 @@ enum dr_code dr_apply_replicas_dead(struct dr_apply *a)
         const struct dr_replica *r = s == NULL ? NULL : dr_shard_replica(s, peer_id);
         if (r != NULL && r->state == DR_REPLICA_ACTIVE &&
             has_other(s, peer_id, dr_replica_is_source)) {
-            rc = dr_draft_set_replica(&d, s, peer_id, DR_REPLICA_DEAD, a->err);
+            DR_TRY(dr_draft_set_replica(&d, s, peer_id, DR_REPLICA_DEAD, a->err));
             is_changed = true;
         }
     }
-    return rc == DR_OK && is_changed ? dr_apply_finish(a, &d, c) : rc;
+    return is_changed ? dr_apply_finish(a, &d, c) : DR_OK;
 }

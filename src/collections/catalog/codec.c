@@ -183,12 +183,9 @@ enum dr_code dr_catalog_encode(const struct dr_catalog *c, char **text_out, size
 
 enum dr_code dr_catalog_hash(const struct dr_catalog *c, uint64_t *out, struct dr_err *err)
 {
-    char *text = NULL;
+    DR_AUTO(free) char *text = NULL;
     size_t bytes = 0;
-    enum dr_code rc = dr_catalog_encode(c, &text, &bytes, err);
-    if (rc == DR_OK) {
-        *out = XXH64(text, bytes, 0);
-    }
-    dr_free(text);
-    return rc;
+    DR_TRY(dr_catalog_encode(c, &text, &bytes, err));
+    *out = XXH64(text, bytes, 0);
+    return DR_OK;
 }

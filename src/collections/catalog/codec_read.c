@@ -103,10 +103,7 @@ static enum dr_code read_transfers(struct reading *r, const json_t *transfers)
         (void)dr_jr_u64(&j, "to", true, 1, (uint64_t)INT64_MAX, &t->to);
         (void)dr_jr_bool(&j, "sync", true, &t->is_sync);
         (void)dr_jr_string(&j, "method", true, &method);
-        enum dr_code rc = dr_jr_finish(&j);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(dr_jr_finish(&j));
         if (!dr_transfer_method_is_known(method)) {
             return dr_fail(r->err, DR_INPUT, "transfer.method: is none there is");
         }
@@ -134,12 +131,9 @@ static enum dr_code read_resharding(struct reading *r, const json_t *object)
     (void)dr_jr_u64(&j, "shard_id", true, 0, UINT32_MAX - 1, &shard_id);
     (void)dr_jr_u64(&j, "peer_id", true, 1, (uint64_t)INT64_MAX, &out->peer_id);
     out->has_key = dr_jr_any(&j, "key", false, &key);
-    enum dr_code rc = dr_jr_finish(&j);
-    if (rc == DR_OK && out->has_key) {
-        rc = dr_shard_key_from_json(key, "resharding.key", &out->key, r->err);
-    }
-    if (rc != DR_OK) {
-        return rc;
+    DR_TRY(dr_jr_finish(&j));
+    if (out->has_key) {
+        DR_TRY(dr_shard_key_from_json(key, "resharding.key", &out->key, r->err));
     }
     out->is_up = strcmp(direction, "up") == 0;
     if ((!out->is_up && strcmp(direction, "down") != 0) || !dr_uuid_text_is_good(uuid) ||
@@ -204,12 +198,9 @@ static enum dr_code read_head(struct reading *r, const json_t *object, const jso
     (void)dr_jr_string(&j, "uuid", true, &uuid);
     (void)dr_jr_any(&j, "vectors", false, &info->vectors);
     (void)dr_jr_u64(&j, "write_consistency_factor", true, 1, DR_FACTOR_MAX, &writes);
-    enum dr_code rc = dr_jr_finish(&j);
-    if (rc == DR_OK && info->has_default_key) {
-        rc = dr_shard_key_from_json(key, "collection.default_key", &info->default_key, r->err);
-    }
-    if (rc != DR_OK) {
-        return rc;
+    DR_TRY(dr_jr_finish(&j));
+    if (info->has_default_key) {
+        DR_TRY(dr_shard_key_from_json(key, "collection.default_key", &info->default_key, r->err));
     }
     info->shard_number = (uint32_t)shards_each;
     info->replication_factor = (uint32_t)replicas;
@@ -226,39 +217,31 @@ static enum dr_code read_collection(struct dr_arena *arena, const json_t *object
     const json_t *shards = NULL;
     const json_t *transfers = NULL;
     const json_t *resharding = NULL;
-    enum dr_code rc = read_head(&r, object, &keys, &shards, &transfers, &resharding);
-    if (rc == DR_OK) {
-        rc = read_shards(&r, keys, shards);
+    DR_TRY(read_head(&r, object, &keys, &shards, &transfers, &resharding));
+    DR_TRY(read_shards(&r, keys, shards));
+    DR_TRY(read_transfers(&r, transfers));
+    if (resharding != NULL) {
+        DR_TRY(read_resharding(&r, resharding));
     }
-    if (rc == DR_OK) {
-        rc = read_transfers(&r, transfers);
-    }
-    if (rc == DR_OK && resharding != NULL) {
-        rc = read_resharding(&r, resharding);
-    }
-    if (rc == DR_OK) {
-        rc = dr_draft_check(&r.d, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_draft_freeze(&r.d, NULL, out, err);
-    }
-    if (rc == DR_OK && r.d.info.has_default_key &&
+    DR_TRY(dr_draft_check(&r.d, err));
+    DR_TRY(dr_draft_freeze(&r.d, NULL, out, err));
+    if (r.d.info.has_default_key &&
         dr_collection_ring(&(*out)->info, &r.d.info.default_key) == NULL) {
-        rc = dr_fail(err, DR_INPUT, "collection.default_key: no shard has it");
+        return dr_fail(err, DR_INPUT, "collection.default_key: no shard has it");
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code read_collections(struct dr_catalog *c, const json_t *list, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
-    struct dr_arena *arena = dr_arena_create(DECODE_BLOCK_BYTES);
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DECODE_BLOCK_BYTES);
     c->room = (uint32_t)json_array_size(list);
     c->collection = dr_calloc(c->room, sizeof(struct dr_collection *));
     if (arena == NULL || c->collection == NULL) {
-        rc = dr_fail_nomem(err);
+        return dr_fail_nomem(err);
     }
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(list); i++) {
+    for (size_t i = 0; i < json_array_size(list); i++) {
         struct dr_collection *made = NULL;
         uint32_t at = 0;
         dr_arena_reset(arena);
@@ -273,19 +256,17 @@ static enum dr_code read_collections(struct dr_catalog *c, const json_t *list, s
         }
         dr_catalog_put(c, made);
     }
-    dr_arena_destroy(arena);
     return rc;
 }
 
 static enum dr_code read_aliases(struct dr_catalog *c, const json_t *list, struct dr_err *err)
 {
     size_t count = json_array_size(list);
-    enum dr_code rc = DR_OK;
-    struct dr_alias *alias = dr_calloc(count, sizeof *alias);
+    DR_AUTO(free) struct dr_alias *alias = dr_calloc(count, sizeof *alias);
     if (alias == NULL) {
         return dr_fail_nomem(err);
     }
-    for (size_t i = 0; rc == DR_OK && i < count; i++) {
+    for (size_t i = 0; i < count; i++) {
         const json_t *pair = json_array_get(list, i);
         uint32_t at = 0;
         alias[i].name = json_string_value(json_array_get(pair, 0));
@@ -294,17 +275,14 @@ static enum dr_code read_aliases(struct dr_catalog *c, const json_t *list, struc
             dr_collection_name_check(alias[i].name, NULL) != DR_OK ||
             dr_catalog_position(c, alias[i].name, &at) ||
             !dr_catalog_position(c, alias[i].collection, &at)) {
-            rc = dr_fail(err, DR_INPUT,
-                         "alias %zu: expected [name, collection], with a free name and an existing "
-                         "collection",
-                         i);
+            return dr_fail(
+                err, DR_INPUT,
+                "alias %zu: expected [name, collection], with a free name and an existing "
+                "collection",
+                i);
         }
     }
-    if (rc == DR_OK) {
-        rc = dr_alias_table_create(alias, (uint32_t)count, &c->aliases, err);
-    }
-    dr_free(alias);
-    return rc;
+    return dr_alias_table_create(alias, (uint32_t)count, &c->aliases, err);
 }
 
 /* A text of the peer into its field of fixed size. */
@@ -324,12 +302,11 @@ static void read_peer_text(struct dr_jr *j, const char *key, bool is_required, c
 static enum dr_code read_peers(struct dr_catalog *c, const json_t *list, struct dr_err *err)
 {
     size_t count = json_array_size(list);
-    enum dr_code rc = DR_OK;
-    struct dr_peer *peer = dr_calloc(count, sizeof *peer);
+    DR_AUTO(free) struct dr_peer *peer = dr_calloc(count, sizeof *peer);
     if (peer == NULL) {
         return dr_fail_nomem(err);
     }
-    for (size_t i = 0; rc == DR_OK && i < count; i++) {
+    for (size_t i = 0; i < count; i++) {
         struct dr_jr j;
         uint64_t format = 0;
         dr_jr_init(&j, json_array_get(list, i), "peer", err);
@@ -345,13 +322,9 @@ static enum dr_code read_peers(struct dr_catalog *c, const json_t *list, struct 
             (void)dr_jr_u64(&j, "generation", true, 1, INT64_MAX, &folder->generation);
         }
         peer[i].format = (uint32_t)format;
-        rc = dr_jr_finish(&j);
+        DR_TRY(dr_jr_finish(&j));
     }
-    if (rc == DR_OK) {
-        rc = dr_peer_table_create(peer, (uint32_t)count, &c->peers, err);
-    }
-    dr_free(peer);
-    return rc;
+    return dr_peer_table_create(peer, (uint32_t)count, &c->peers, err);
 }
 
 static enum dr_code read_state(struct dr_catalog *c, const json_t *object, struct dr_err *err)
@@ -376,17 +349,13 @@ static enum dr_code read_state(struct dr_catalog *c, const json_t *object, struc
     if (c->section != NULL && version > DR_CATALOG_FORMAT_FIRST) {
         (void)dr_jr_any(&j, c->section->key, version < DR_CATALOG_FORMAT_FOLDERS, &section);
     }
-    enum dr_code rc = dr_jr_finish(&j);
-    if (rc == DR_OK && section != NULL) {
-        rc = c->section->decode(section, &c->section_state, err);
+    DR_TRY(dr_jr_finish(&j));
+    if (section != NULL) {
+        DR_TRY(c->section->decode(section, &c->section_state, err));
     }
-    if (rc == DR_OK) {
-        rc = read_collections(c, collections, err);
-    }
-    if (rc == DR_OK) {
-        rc = read_aliases(c, aliases, err);
-    }
-    return rc == DR_OK ? read_peers(c, peers, err) : rc;
+    DR_TRY(read_collections(c, collections, err));
+    DR_TRY(read_aliases(c, aliases, err));
+    return read_peers(c, peers, err);
 }
 
 /* base/json's reader ends at 4 MiB, a snapshot does not; jansson's limit on depth applies here, and
@@ -404,7 +373,7 @@ enum dr_code dr_catalog_decode(const struct dr_section *section, const char *tex
                                struct dr_catalog **out, struct dr_err *err)
 {
     *out = NULL;
-    json_t *object = NULL;
+    DR_AUTO(json) json_t *object = NULL;
     struct dr_catalog *c = NULL;
     struct dr_err why = {0};
     enum dr_code rc = parse_text(text, bytes, &object, &why);
@@ -417,7 +386,6 @@ enum dr_code dr_catalog_decode(const struct dr_section *section, const char *tex
         c->section = section;
         rc = read_state(c, object, &why);
     }
-    json_decref(object);
     if (rc != DR_OK) {
         dr_catalog_unref(c);
         bool is_machine = rc == DR_NOMEM || rc == DR_UNSUPPORTED;

@@ -187,15 +187,13 @@ static enum dr_code fill_rings(const struct dr_draft *d, const struct dr_collect
             next_count = kept;
         }
     }
-    enum dr_code rc = obtain_box(old, key, now, now_count, &c->box[2 * (size_t)at], err);
-    if (rc == DR_OK && is_moving) {
-        rc = obtain_box(old, key, next, next_count, &c->box[2 * (size_t)at + 1], err);
+    DR_TRY(obtain_box(old, key, now, now_count, &c->box[2 * (size_t)at], err));
+    if (is_moving) {
+        DR_TRY(obtain_box(old, key, next, next_count, &c->box[2 * (size_t)at + 1], err));
     }
-    if (rc == DR_OK) {
-        ring->ring = c->box[2 * (size_t)at]->ring;
-        ring->next = is_moving ? c->box[2 * (size_t)at + 1]->ring : NULL;
-    }
-    return rc;
+    ring->ring = c->box[2 * (size_t)at]->ring;
+    ring->next = is_moving ? c->box[2 * (size_t)at + 1]->ring : NULL;
+    return DR_OK;
 }
 
 static int compare_shard_refs(const void *a, const void *b)
@@ -307,8 +305,8 @@ enum dr_code dr_draft_freeze(const struct dr_draft *d, const struct dr_collectio
                              struct dr_collection **out, struct dr_err *err)
 {
     *out = NULL;
-    uint32_t *scratch = NULL;
-    const struct dr_shard **ref = NULL;
+    DR_AUTO(free) uint32_t *scratch = NULL;
+    DR_AUTO(free) const struct dr_shard **ref = NULL;
     enum dr_code rc = DR_OK;
     struct dr_collection *c = dr_calloc(1, sizeof *c);
     if (c == NULL) {
@@ -339,8 +337,6 @@ enum dr_code dr_draft_freeze(const struct dr_draft *d, const struct dr_collectio
         rc = fill_rings(d, old, c, i, scratch, err);
     }
 out:
-    dr_free(ref);
-    dr_free(scratch);
     if (rc != DR_OK) {
         dr_collection_unref(c);
         return rc;

@@ -231,16 +231,13 @@ enum dr_code dr_draft_check(const struct dr_draft *draft, struct dr_err *err)
                        d->info.shard_number, d->shard_count);
     }
     for (uint32_t i = 0; i < d->shard_count; i++) {
-        enum dr_code rc = check_shard(d, i, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(check_shard(d, i, err));
     }
     uint32_t last = d->shard_count == 0 ? 0 : d->shard[d->shard_count - 1].id;
     if (last == UINT32_MAX ||
         (d->shard_count > 0 && d->info.method == DR_SHARDING_CUSTOM && d->next_shard_id <= last)) {
         return dr_fail(err, DR_INPUT, "shard %u leaves no id for the next one", last);
     }
-    enum dr_code rc = d->is_resharding ? check_resharding(d, err) : DR_OK;
-    return rc == DR_OK ? check_transfers(d, err) : rc;
+    DR_TRY(d->is_resharding ? check_resharding(d, err) : DR_OK);
+    return check_transfers(d, err);
 }

@@ -31,11 +31,7 @@ static enum dr_code try_entry(const struct dr_catalog *c, const char *text, stru
 {
     struct dr_catalog *after = NULL;
     struct dr_apply_result result;
-    enum dr_code rc =
-        dr_catalog_apply(c, dr_catalog_index(c) + 1, text, strlen(text), &after, &result, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_catalog_apply(c, dr_catalog_index(c) + 1, text, strlen(text), &after, &result, err));
     dr_catalog_unref(after);
     json_decref(result.value);
     return result.code == DR_OK ? DR_OK : dr_fail(err, result.code, "%s", result.message);
@@ -159,16 +155,9 @@ static enum dr_code fill_create(const struct dr_catalog *c, json_t *entry, const
     }
     uint32_t peers = dr_catalog_peer_count(c);
     uint64_t shards = method == DR_SHARDING_AUTO && peers > 0 ? peers : 1;
-    enum dr_code rc = dr_entry_number(body, "shard_number", 1, DR_SHARDS_MAX, &shards, err);
-    if (rc == DR_OK) {
-        rc = dr_entry_number(body, "replication_factor", 1, DR_FACTOR_MAX, &replicas, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_entry_number(body, "write_consistency_factor", 1, DR_FACTOR_MAX, &writes, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_entry_number(body, "shard_number", 1, DR_SHARDS_MAX, &shards, err));
+    DR_TRY(dr_entry_number(body, "replication_factor", 1, DR_FACTOR_MAX, &replicas, err));
+    DR_TRY(dr_entry_number(body, "write_consistency_factor", 1, DR_FACTOR_MAX, &writes, err));
     if (json_object_set_new(entry, "method", json_string(dr_sharding_method_name(method))) != 0 ||
         json_object_set_new(entry, "is_method_given", json_boolean(method_value != NULL)) != 0 ||
         json_object_set_new(entry, "shard_number", json_integer((json_int_t)shards)) != 0 ||
@@ -179,12 +168,10 @@ static enum dr_code fill_create(const struct dr_catalog *c, json_t *entry, const
         return dr_fail_nomem(err);
     }
     json_t *metadata = json_object();
-    rc = metadata == NULL ? dr_fail_nomem(err)
-                          : keep_rest(metadata, body, create_fields, false, err);
+    enum dr_code rc = metadata == NULL ? dr_fail_nomem(err)
+                                       : keep_rest(metadata, body, create_fields, false, err);
     rc = set_metadata(entry, metadata, rc, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     uint32_t placed = method == DR_SHARDING_AUTO ? (uint32_t)shards : 0;
     return dr_entry_place(c, entry, placed, (uint32_t)replicas, NULL, 0, seed, err);
 }
@@ -194,19 +181,14 @@ enum dr_code dr_entry_create_collection(const struct dr_catalog *c, const char *
                                         char **out, struct dr_err *err)
 {
     *out = NULL;
-    enum dr_code rc = dr_collection_name_check(name, err);
-    if (rc == DR_OK) {
-        rc = dr_entry_check_body(body, err);
-    }
-    if (rc == DR_OK && !dr_uuid_text_is_good(uuid)) {
-        rc = dr_fail(err, DR_INPUT, "uuid: has 1 to 36 letters, digits, hyphens");
-    }
-    if (rc != DR_OK) {
-        return rc;
+    DR_TRY(dr_collection_name_check(name, err));
+    DR_TRY(dr_entry_check_body(body, err));
+    if (!dr_uuid_text_is_good(uuid)) {
+        return dr_fail(err, DR_INPUT, "uuid: has 1 to 36 letters, digits, hyphens");
     }
     json_t *entry = json_pack("{s:i, s:s, s:s, s:s}", "v", (int)DR_CATALOG_FORMAT_FIRST, "op",
                               "create_collection", "name", name, "uuid", uuid);
-    rc = entry == NULL ? dr_fail_nomem(err) : fill_create(c, entry, body, seed, err);
+    enum dr_code rc = entry == NULL ? dr_fail_nomem(err) : fill_create(c, entry, body, seed, err);
     return dr_entry_end(c, entry, rc, out, err);
 }
 
@@ -224,13 +206,11 @@ enum dr_code dr_entry_delete_collection(const struct dr_catalog *c, const char *
             "or the alias by an alias action",
             name, alias->collection);
     }
-    enum dr_code rc = dr_collection_name_check(name, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_collection_name_check(name, err));
     bool is_there = dr_catalog_position(c, name, &at);
     json_t *entry = dr_entry_begin("delete_collection");
-    rc = entry == NULL ? dr_fail_nomem(err) : dr_json_set(entry, "name", json_string(name), err);
+    enum dr_code rc =
+        entry == NULL ? dr_fail_nomem(err) : dr_json_set(entry, "name", json_string(name), err);
     if (rc == DR_OK && is_there) {
         rc = dr_json_set(entry, "uuid", json_string(c->collection[at]->info.uuid), err);
     }
@@ -245,37 +225,35 @@ static enum dr_code fill_update(json_t *entry, const json_t *body, struct dr_err
 {
     const json_t *params = dr_entry_field(body, "params");
     static const char *const numbers[] = {"replication_factor", "write_consistency_factor"};
-    enum dr_code rc = dr_entry_check_body(params, err);
-    for (unsigned i = 0; rc == DR_OK && i < 2; i++) {
+    DR_TRY(dr_entry_check_body(params, err));
+    for (unsigned i = 0; i < 2; i++) {
         uint64_t number = 0;
-        rc = dr_entry_number(params, numbers[i], 1, DR_FACTOR_MAX, &number, err);
-        if (rc == DR_OK && number > 0) {
-            rc = dr_json_set(entry, numbers[i], json_integer((json_int_t)number), err);
+        DR_TRY(dr_entry_number(params, numbers[i], 1, DR_FACTOR_MAX, &number, err));
+        if (number > 0) {
+            DR_TRY(dr_json_set(entry, numbers[i], json_integer((json_int_t)number), err));
         }
     }
     const json_t *method = dr_entry_field(params, "sharding_method");
     if (method == NULL) {
         method = dr_entry_field(body, "sharding_method");
     }
-    if (rc == DR_OK && method != NULL) {
-        rc = json_is_string(method)
-                 ? dr_json_set(entry, "method", json_incref((json_t *)method), err)
-                 : dr_fail(err, DR_INPUT, "sharding_method: expected \"auto\" or \"custom\"");
+    if (method != NULL) {
+        if (!json_is_string(method)) {
+            return dr_fail(err, DR_INPUT, "sharding_method: expected \"auto\" or \"custom\"");
+        }
+        DR_TRY(dr_json_set(entry, "method", json_incref((json_t *)method), err));
     }
-    if (rc == DR_OK && (dr_entry_field(params, "shard_number") != NULL ||
-                        dr_entry_field(body, "shard_number") != NULL)) {
-        rc = dr_fail(err, DR_REFUSED,
-                     "shard_number: cannot be changed here; reshard the collection, or create "
-                     "another shard key");
-    }
-    if (rc != DR_OK) {
-        return rc;
+    if (dr_entry_field(params, "shard_number") != NULL ||
+        dr_entry_field(body, "shard_number") != NULL) {
+        return dr_fail(err, DR_REFUSED,
+                       "shard_number: cannot be changed here; reshard the collection, or create "
+                       "another shard key");
     }
     json_t *metadata = json_object();
     if (metadata == NULL) {
         return dr_fail_nomem(err);
     }
-    rc = keep_rest(metadata, body, update_fields, true, err);
+    enum dr_code rc = keep_rest(metadata, body, update_fields, true, err);
     if (rc == DR_OK) {
         rc = keep_rest(metadata, params, update_params, true, err);
     }
@@ -347,7 +325,7 @@ enum dr_code dr_entry_aliases(const struct dr_catalog *c, const json_t *body, ch
         return dr_fail(err, DR_INPUT, "actions: expected a list of at most %d",
                        DR_ALIAS_ACTIONS_MAX);
     }
-    json_t *actions = json_array();
+    DR_AUTO(json) json_t *actions = json_array();
     json_t *entry = dr_entry_begin("aliases");
     enum dr_code rc = actions == NULL || entry == NULL ? dr_fail_nomem(err) : DR_OK;
     for (size_t i = 0; rc == DR_OK && i < json_array_size(given); i++) {
@@ -356,6 +334,5 @@ enum dr_code dr_entry_aliases(const struct dr_catalog *c, const json_t *body, ch
     if (rc == DR_OK) {
         rc = dr_json_set(entry, "actions", json_incref(actions), err);
     }
-    json_decref(actions);
     return dr_entry_end(c, entry, rc, out, err);
 }

@@ -14,10 +14,7 @@ static enum dr_code copy_number(json_t *entry, const char *field, const json_t *
                                 struct dr_err *err)
 {
     uint64_t number = UINT64_MAX;
-    enum dr_code rc = dr_entry_number(op, op_field, 0, max, &number, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_entry_number(op, op_field, 0, max, &number, err));
     if (number == UINT64_MAX) {
         return is_required ? dr_fail(err, DR_INPUT, "%s: is missing", op_field) : DR_OK;
     }
@@ -32,8 +29,8 @@ static enum dr_code copy_key(json_t *entry, const char *field, const json_t *op,
     if (value == NULL) {
         return is_required ? dr_fail(err, DR_INPUT, "%s: is missing", op_field) : DR_OK;
     }
-    enum dr_code rc = dr_shard_key_from_json(value, op_field, &key, err);
-    return rc == DR_OK ? dr_json_set(entry, field, json_incref((json_t *)value), err) : rc;
+    DR_TRY(dr_shard_key_from_json(value, op_field, &key, err));
+    return dr_json_set(entry, field, json_incref((json_t *)value), err);
 }
 
 /* The peers of "placement"; *count_out stays 0 and *is_given_out false without it. */
@@ -70,33 +67,20 @@ static enum dr_code fill_create_key(const struct dr_catalog *c,
     uint64_t shards = info->shard_number;
     uint64_t replicas = info->replication_factor;
     const json_t *state = dr_entry_field(body, "initial_state");
-    enum dr_code rc = copy_key(entry, "key", body, "shard_key", true, err);
-    if (rc == DR_OK && state != NULL && !json_is_string(state)) {
-        rc = dr_fail(err, DR_INPUT, "initial_state: expected \"Active\" or \"Partial\"");
+    DR_TRY(copy_key(entry, "key", body, "shard_key", true, err));
+    if (state != NULL && !json_is_string(state)) {
+        return dr_fail(err, DR_INPUT, "initial_state: expected \"Active\" or \"Partial\"");
     }
-    if (rc == DR_OK) {
-        rc = dr_json_set(entry, "state",
-                         state == NULL ? json_string(dr_replica_state_name(DR_REPLICA_ACTIVE))
-                                       : json_incref((json_t *)state),
-                         err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_entry_number(body, "shard_number", 1, DR_SHARDS_MAX, &shards, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_entry_number(body, "shards_number", 1, DR_SHARDS_MAX, &shards, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_entry_number(body, "replication_factor", 1, DR_FACTOR_MAX, &replicas, err);
-    }
-    if (rc == DR_OK) {
-        rc = read_pool(body, pool, &pool_count, &is_pool_given, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_entry_place(c, entry, (uint32_t)shards, (uint32_t)replicas,
-                            is_pool_given ? pool : NULL, pool_count, seed, err);
-    }
-    return rc;
+    DR_TRY(dr_json_set(entry, "state",
+                       state == NULL ? json_string(dr_replica_state_name(DR_REPLICA_ACTIVE))
+                                     : json_incref((json_t *)state),
+                       err));
+    DR_TRY(dr_entry_number(body, "shard_number", 1, DR_SHARDS_MAX, &shards, err));
+    DR_TRY(dr_entry_number(body, "shards_number", 1, DR_SHARDS_MAX, &shards, err));
+    DR_TRY(dr_entry_number(body, "replication_factor", 1, DR_FACTOR_MAX, &replicas, err));
+    DR_TRY(read_pool(body, pool, &pool_count, &is_pool_given, err));
+    return dr_entry_place(c, entry, (uint32_t)shards, (uint32_t)replicas,
+                          is_pool_given ? pool : NULL, pool_count, seed, err);
 }
 
 enum dr_code dr_entry_create_key(const struct dr_catalog *c, const char *name, const json_t *body,
@@ -152,12 +136,9 @@ static enum dr_code check_all_understand(const struct dr_catalog *c, struct dr_e
 static enum dr_code fill_promote(const struct dr_collection_info *info, json_t *entry,
                                  const json_t *body, struct dr_err *err)
 {
-    enum dr_code rc = copy_key(entry, "key", body, "default_shard_key", false, err);
-    if (rc == DR_OK && json_object_get(entry, "key") == NULL) {
-        rc = dr_json_set(entry, "key", json_string("default"), err);
-    }
-    if (rc != DR_OK) {
-        return rc;
+    DR_TRY(copy_key(entry, "key", body, "default_shard_key", false, err));
+    if (json_object_get(entry, "key") == NULL) {
+        DR_TRY(dr_json_set(entry, "key", json_string("default"), err));
     }
     json_t *ids = json_array();
     for (uint32_t i = 0; i < info->shard_count; i++) {
@@ -197,18 +178,12 @@ struct cluster_call {
 
 static enum dr_code fill_transfer(const struct cluster_call *k, bool has_method, struct dr_err *err)
 {
-    enum dr_code rc = copy_number(k->entry, "shard_id", k->op, "shard_id", true, UINT32_MAX, err);
-    if (rc == DR_OK) {
-        rc = copy_number(k->entry, "from", k->op, "from_peer_id", true, INT64_MAX, err);
-    }
-    if (rc == DR_OK) {
-        rc = copy_number(k->entry, "to", k->op, "to_peer_id", true, INT64_MAX, err);
-    }
-    if (rc == DR_OK) {
-        rc = copy_number(k->entry, "to_shard_id", k->op, "to_shard_id", false, UINT32_MAX, err);
-    }
-    if (rc != DR_OK || !has_method) {
-        return rc;
+    DR_TRY(copy_number(k->entry, "shard_id", k->op, "shard_id", true, UINT32_MAX, err));
+    DR_TRY(copy_number(k->entry, "from", k->op, "from_peer_id", true, INT64_MAX, err));
+    DR_TRY(copy_number(k->entry, "to", k->op, "to_peer_id", true, INT64_MAX, err));
+    DR_TRY(copy_number(k->entry, "to_shard_id", k->op, "to_shard_id", false, UINT32_MAX, err));
+    if (!has_method) {
+        return DR_OK;
     }
     const json_t *method = dr_entry_field(k->op, "method");
     if (method != NULL && !json_is_string(method)) {
@@ -223,14 +198,14 @@ static enum dr_code fill_transfer(const struct cluster_call *k, bool has_method,
 
 static enum dr_code fill_replicate(const struct cluster_call *k, struct dr_err *err)
 {
-    enum dr_code rc = fill_transfer(k, true, err);
-    return rc == DR_OK ? dr_json_set(k->entry, "sync", json_true(), err) : rc;
+    DR_TRY(fill_transfer(k, true, err));
+    return dr_json_set(k->entry, "sync", json_true(), err);
 }
 
 static enum dr_code fill_move(const struct cluster_call *k, struct dr_err *err)
 {
-    enum dr_code rc = fill_transfer(k, true, err);
-    return rc == DR_OK ? dr_json_set(k->entry, "sync", json_false(), err) : rc;
+    DR_TRY(fill_transfer(k, true, err));
+    return dr_json_set(k->entry, "sync", json_false(), err);
 }
 
 static enum dr_code fill_restart(const struct cluster_call *k, struct dr_err *err)
@@ -245,9 +220,8 @@ static enum dr_code fill_end(const struct cluster_call *k, struct dr_err *err)
 
 static enum dr_code fill_drop_replica(const struct cluster_call *k, struct dr_err *err)
 {
-    enum dr_code rc = copy_number(k->entry, "shard_id", k->op, "shard_id", true, UINT32_MAX, err);
-    return rc == DR_OK ? copy_number(k->entry, "peer_id", k->op, "peer_id", true, INT64_MAX, err)
-                       : rc;
+    DR_TRY(copy_number(k->entry, "shard_id", k->op, "shard_id", true, UINT32_MAX, err));
+    return copy_number(k->entry, "peer_id", k->op, "peer_id", true, INT64_MAX, err);
 }
 
 static enum dr_code fill_nothing(const struct cluster_call *k, struct dr_err *err)
@@ -285,12 +259,8 @@ static enum dr_code set_resharding_shard(const struct cluster_call *k, bool is_u
     struct dr_shard_key key;
     const json_t *given = json_object_get(k->entry, "key");
     uint64_t peer_id = 0;
-    enum dr_code rc = DR_OK;
     if (given != NULL) {
-        rc = dr_shard_key_from_json(given, "shard_key", &key, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(dr_shard_key_from_json(given, "shard_key", &key, err));
     }
     const struct dr_key_ring *ring = dr_collection_ring(k->info, given == NULL ? NULL : &key);
     uint32_t at = 0;
@@ -299,23 +269,19 @@ static enum dr_code set_resharding_shard(const struct cluster_call *k, bool is_u
     if (is_up && is_there) {
         shard_id = k->info->method == DR_SHARDING_CUSTOM ? k->c->collection[at]->next_shard_id
                                                          : k->info->shard_count;
-        rc = dr_entry_pick_peer(k->c, k->seed, &peer_id, err);
+        DR_TRY(dr_entry_pick_peer(k->c, k->seed, &peer_id, err));
     } else if (ring != NULL) {
         shard_id = ring->shard_id[ring->shard_count - 1];
         peer_id = dr_collection_shard(k->info, shard_id)->replica[0].peer_id;
     } else {
-        rc = dr_entry_pick_peer(k->c, k->seed, &peer_id, err);
+        DR_TRY(dr_entry_pick_peer(k->c, k->seed, &peer_id, err));
     }
-    if (rc == DR_OK) {
-        rc = dr_json_set(k->entry, "shard_id", json_integer(shard_id), err);
+    DR_TRY(dr_json_set(k->entry, "shard_id", json_integer(shard_id), err));
+    DR_TRY(copy_number(k->entry, "peer_id", k->op, "peer_id", false, INT64_MAX, err));
+    if (json_object_get(k->entry, "peer_id") == NULL) {
+        DR_TRY(dr_json_set(k->entry, "peer_id", json_integer((json_int_t)peer_id), err));
     }
-    if (rc == DR_OK) {
-        rc = copy_number(k->entry, "peer_id", k->op, "peer_id", false, INT64_MAX, err);
-    }
-    if (rc == DR_OK && json_object_get(k->entry, "peer_id") == NULL) {
-        rc = dr_json_set(k->entry, "peer_id", json_integer((json_int_t)peer_id), err);
-    }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code fill_start_resharding(const struct cluster_call *k, struct dr_err *err)
@@ -324,14 +290,10 @@ static enum dr_code fill_start_resharding(const struct cluster_call *k, struct d
     if (direction == NULL) {
         return dr_fail(err, DR_INPUT, "direction: expected \"up\" or \"down\"");
     }
-    enum dr_code rc = dr_json_set(k->entry, "direction", json_string(direction), err);
-    if (rc == DR_OK) {
-        rc = copy_key(k->entry, "key", k->op, "shard_key", false, err);
-    }
-    if (rc == DR_OK) {
-        rc = set_uuid(k, err);
-    }
-    return rc == DR_OK ? set_resharding_shard(k, strcmp(direction, "up") == 0, err) : rc;
+    DR_TRY(dr_json_set(k->entry, "direction", json_string(direction), err));
+    DR_TRY(copy_key(k->entry, "key", k->op, "shard_key", false, err));
+    DR_TRY(set_uuid(k, err));
+    return set_resharding_shard(k, strcmp(direction, "up") == 0, err);
 }
 
 static const struct {
@@ -364,10 +326,7 @@ enum dr_code dr_entry_cluster(const struct dr_catalog *c, const char *name, cons
     void *only = json_object_iter((json_t *)body);
     const char *wanted = json_object_iter_key(only);
     struct cluster_call k = {.c = c, .op = json_object_iter_value(only), .seed = seed};
-    enum dr_code rc = dr_entry_check_body(k.op, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_entry_check_body(k.op, err));
     if (strcmp(wanted, "create_sharding_key") == 0) {
         return dr_entry_create_key(c, name, k.op, seed, out, err);
     }
@@ -377,6 +336,7 @@ enum dr_code dr_entry_cluster(const struct dr_catalog *c, const char *name, cons
     if (strcmp(wanted, "promote_to_custom_sharding") == 0) {
         return dr_entry_promote(c, name, k.op, out, err);
     }
+    enum dr_code rc = DR_OK;
     for (size_t i = 0; i < sizeof cluster_ops / sizeof cluster_ops[0]; i++) {
         if (strcmp(cluster_ops[i].name, wanted) == 0) {
             rc = dr_entry_begin_collection(c, cluster_ops[i].op, name, &k.info, &k.entry, err);

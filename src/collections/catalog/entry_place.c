@@ -130,40 +130,27 @@ enum dr_code dr_entry_place(const struct dr_catalog *c, json_t *entry, uint32_t 
 {
     struct candidate candidate[DR_PEERS_MAX] = {{0}};
     uint32_t count = 0;
-    enum dr_code rc = DR_OK;
     if (shards > 0) {
-        rc = fill_pool(c, pool, pool_count, candidate, &count, err);
+        DR_TRY(fill_pool(c, pool, pool_count, candidate, &count, err));
     }
     uint32_t each = replicas < count ? replicas : count;
-    if (rc == DR_OK && (uint64_t)shards * each > DR_PLACED_REPLICAS_MAX) {
-        rc = dr_fail(err, DR_INPUT, "%u shards of %u replicas; at most %d replicas at a time",
-                     shards, each, DR_PLACED_REPLICAS_MAX);
+    if ((uint64_t)shards * each > DR_PLACED_REPLICAS_MAX) {
+        return dr_fail(err, DR_INPUT, "%u shards of %u replicas; at most %d replicas at a time",
+                       shards, each, DR_PLACED_REPLICAS_MAX);
     }
-    if (rc != DR_OK) {
-        return rc;
-    }
-    json_t *peers = json_array();
-    json_t *placement = json_array();
+    DR_AUTO(json) json_t *peers = json_array();
+    DR_AUTO(json) json_t *placement = json_array();
     if (peers == NULL || placement == NULL) {
-        rc = dr_fail_nomem(err);
+        return dr_fail_nomem(err);
     }
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+    for (uint32_t i = 0; i < count; i++) {
         if (json_array_append_new(peers, json_integer((json_int_t)candidate[i].id)) != 0) {
-            rc = dr_fail_nomem(err);
+            return dr_fail_nomem(err);
         }
     }
-    if (rc == DR_OK) {
-        rc = add_placement(candidate, count, shards, each, seed, placement, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_json_set(entry, "peers", json_incref(peers), err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_json_set(entry, "placement", json_incref(placement), err);
-    }
-    json_decref(placement);
-    json_decref(peers);
-    return rc;
+    DR_TRY(add_placement(candidate, count, shards, each, seed, placement, err));
+    DR_TRY(dr_json_set(entry, "peers", json_incref(peers), err));
+    return dr_json_set(entry, "placement", json_incref(placement), err);
 }
 
 enum dr_code dr_entry_pick_peer(const struct dr_catalog *c, uint64_t seed, uint64_t *peer_out,
@@ -171,9 +158,7 @@ enum dr_code dr_entry_pick_peer(const struct dr_catalog *c, uint64_t seed, uint6
 {
     struct candidate candidate[DR_PEERS_MAX] = {{0}};
     uint32_t count = 0;
-    enum dr_code rc = fill_pool(c, NULL, 0, candidate, &count, err);
-    if (rc == DR_OK) {
-        *peer_out = candidate[choose(candidate, count, seed, 1)].id;
-    }
-    return rc;
+    DR_TRY(fill_pool(c, NULL, 0, candidate, &count, err));
+    *peer_out = candidate[choose(candidate, count, seed, 1)].id;
+    return DR_OK;
 }

@@ -141,11 +141,8 @@ enum dr_code dr_files_load_json(const char *path, json_t **out, struct dr_err *e
     }
     char *text = NULL;
     size_t bytes = 0;
-    enum dr_code rc = dr_file_load(path, FILE_BYTES_MAX, &text, &bytes, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_json_parse(path, text, bytes, out, err);
+    DR_TRY(dr_file_load(path, FILE_BYTES_MAX, &text, &bytes, err));
+    enum dr_code rc = dr_json_parse(path, text, bytes, out, err);
     if (rc == DR_INPUT) {
         rc = dr_fail(err, DR_CORRUPT,
                      "%s: not JSON; it is rebuilt from the log when this peer starts", path);
@@ -165,9 +162,9 @@ static void forget_facts(struct folder_facts *f)
 static enum dr_code read_folder(const char *folder, struct folder_facts *out, struct dr_err *err)
 {
     *out = (struct folder_facts){0};
-    json_t *raw = NULL;
-    char *config = join_path(folder, CONFIG_NAME);
-    char *mapping = join_path(folder, MAPPING_NAME);
+    DR_AUTO(json) json_t *raw = NULL;
+    DR_AUTO(free) char *config = join_path(folder, CONFIG_NAME);
+    DR_AUTO(free) char *mapping = join_path(folder, MAPPING_NAME);
     enum dr_code rc = DR_OK;
     if (config == NULL || mapping == NULL) {
         rc = dr_fail_nomem(err);
@@ -184,9 +181,6 @@ static enum dr_code read_folder(const char *folder, struct folder_facts *out, st
     json_int_t index = dr_json_get_integer(out->config, "log_index");
     out->log_index = index > 0 ? (uint64_t)index : 0;
 out:
-    json_decref(raw);
-    dr_free(config);
-    dr_free(mapping);
     if (rc != DR_OK) {
         forget_facts(out);
     }
@@ -198,23 +192,18 @@ out:
 static enum dr_code put_json(const char *folder, const char *name, const json_t *value,
                              struct dr_err *err)
 {
-    char *path = join_path(folder, name);
-    char *text = dr_json_text(value);
-    enum dr_code rc = DR_OK;
+    DR_AUTO(free) char *path = join_path(folder, name);
+    DR_AUTO(free) char *text = dr_json_text(value);
     if (path == NULL || text == NULL) {
-        rc = dr_fail_nomem(err);
-    } else {
-        rc = dr_file_replace(path, text, strlen(text), err);
+        return dr_fail_nomem(err);
     }
-    dr_free(text);
-    dr_free(path);
-    return rc;
+    return dr_file_replace(path, text, strlen(text), err);
 }
 
 /* A file that is already missing counts as removed. */
 static enum dr_code drop_file(const char *folder, const char *name, struct dr_err *err)
 {
-    char *path = join_path(folder, name);
+    DR_AUTO(free) char *path = join_path(folder, name);
     if (path == NULL) {
         return dr_fail_nomem(err);
     }
@@ -222,9 +211,10 @@ static enum dr_code drop_file(const char *folder, const char *name, struct dr_er
     if (failure == 0 && unlink(path) != 0 && errno != ENOENT) {
         failure = errno;
     }
-    enum dr_code rc = failure == 0 ? DR_OK : dr_fail_errno(err, failure, "remove", path);
-    dr_free(path);
-    return rc;
+    if (failure != 0) {
+        return dr_fail_errno(err, failure, "remove", path);
+    }
+    return DR_OK;
 }
 
 /* Files that a killed dr_file_replace() left beside the real ones. */
@@ -250,35 +240,24 @@ static enum dr_code drop_leftovers(const char *folder, struct dr_err *err)
 /* The config goes first: a folder without it is not a collection. */
 static enum dr_code drop_folder(const char *root, const char *folder, struct dr_err *err)
 {
-    enum dr_code rc = drop_file(folder, CONFIG_NAME, err);
-    if (rc == DR_OK) {
-        rc = dr_dir_sync(folder, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_fault_pass("catalog.config-removed", err);
-    }
-    if (rc == DR_OK) {
-        rc = drop_file(folder, MAPPING_NAME, err);
-    }
-    if (rc == DR_OK) {
-        rc = drop_leftovers(folder, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_fault_pass("catalog.mapping-removed", err);
-    }
+    DR_TRY(drop_file(folder, CONFIG_NAME, err));
+    DR_TRY(dr_dir_sync(folder, err));
+    DR_TRY(dr_fault_pass("catalog.config-removed", err));
+    DR_TRY(drop_file(folder, MAPPING_NAME, err));
+    DR_TRY(drop_leftovers(folder, err));
+    DR_TRY(dr_fault_pass("catalog.mapping-removed", err));
     /* A file that somebody else put there keeps the folder; it is not ours to delete. */
-    if (rc == DR_OK && rmdir(folder) != 0 && errno != ENOTEMPTY && errno != EEXIST &&
-        errno != ENOENT) {
-        rc = dr_fail_errno(err, errno, "remove folder", folder);
+    if (rmdir(folder) != 0 && errno != ENOTEMPTY && errno != EEXIST && errno != ENOENT) {
+        return dr_fail_errno(err, errno, "remove folder", folder);
     }
-    return rc == DR_OK ? dr_dir_sync(root, err) : rc;
+    return dr_dir_sync(root, err);
 }
 
 static enum dr_code drop_collection(const char *root, const char *name, uint64_t index,
                                     struct dr_err *err)
 {
     struct folder_facts facts = {0};
-    char *folder = join_path(root, name);
+    DR_AUTO(free) char *folder = join_path(root, name);
     enum dr_code rc = DR_OK;
     if (folder == NULL) {
         return dr_fail_nomem(err);
@@ -292,42 +271,30 @@ static enum dr_code drop_collection(const char *root, const char *name, uint64_t
     }
 out:
     forget_facts(&facts);
-    dr_free(folder);
     return rc;
 }
 
 static enum dr_code write_folder(const char *root, const char *folder, bool is_new,
                                  const json_t *mapping, const json_t *config, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     if (is_new) {
-        rc = dr_dir_make(folder, err);
-        if (rc == DR_OK) {
-            rc = dr_dir_sync(root, err);
-        }
-        if (rc == DR_OK) {
-            rc = dr_fault_pass("catalog.folder-made", err);
-        }
+        DR_TRY(dr_dir_make(folder, err));
+        DR_TRY(dr_dir_sync(root, err));
+        DR_TRY(dr_fault_pass("catalog.folder-made", err));
     }
-    if (rc == DR_OK && (mapping != NULL || config != NULL)) {
-        rc = drop_leftovers(folder, err); /* left by a crash during this change */
+    if (mapping != NULL || config != NULL) {
+        DR_TRY(drop_leftovers(folder, err)); /* left by a crash during this change */
     }
-    if (rc == DR_OK && mapping != NULL) {
-        rc = dr_fault_pass("catalog.mapping-due", err);
-        if (rc == DR_OK) {
-            rc = put_json(folder, MAPPING_NAME, mapping, err);
-        }
-        if (rc == DR_OK) {
-            rc = dr_fault_pass("catalog.mapping-written", err);
-        }
+    if (mapping != NULL) {
+        DR_TRY(dr_fault_pass("catalog.mapping-due", err));
+        DR_TRY(put_json(folder, MAPPING_NAME, mapping, err));
+        DR_TRY(dr_fault_pass("catalog.mapping-written", err));
     }
-    if (rc == DR_OK && config != NULL) {
-        rc = put_json(folder, CONFIG_NAME, config, err);
-        if (rc == DR_OK) {
-            rc = dr_fault_pass("catalog.config-written", err);
-        }
+    if (config != NULL) {
+        DR_TRY(put_json(folder, CONFIG_NAME, config, err));
+        DR_TRY(dr_fault_pass("catalog.config-written", err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Bring one folder to what `info` says, unless it is already ahead of the log position `index`. */
@@ -336,10 +303,10 @@ static enum dr_code write_collection(const char *root, const struct dr_collectio
 {
     struct folder_facts facts = {0};
     enum dr_code rc = DR_OK;
-    json_t *mapping = dr_files_render_mapping(info);
-    json_t *config = dr_files_render_config(info);
-    char *name = dr_files_name_folder(info->name, info->uuid);
-    char *folder = name == NULL ? NULL : join_path(root, name);
+    DR_AUTO(json) json_t *mapping = dr_files_render_mapping(info);
+    DR_AUTO(json) json_t *config = dr_files_render_config(info);
+    DR_AUTO(free) char *name = dr_files_name_folder(info->name, info->uuid);
+    DR_AUTO(free) char *folder = name == NULL ? NULL : join_path(root, name);
     if (mapping == NULL || config == NULL || folder == NULL) {
         rc = dr_fail_nomem(err);
         goto out;
@@ -357,10 +324,6 @@ out:
         dr_wrap(err, "files of collection \"%s\"", info->name);
     }
     forget_facts(&facts);
-    json_decref(mapping);
-    json_decref(config);
-    dr_free(name);
-    dr_free(folder);
     return rc;
 }
 
@@ -380,8 +343,7 @@ static const struct dr_collection_info *find_named(const struct dr_catalog *c, c
 static enum dr_code drop_missing(const char *root, const struct dr_catalog *before,
                                  const struct dr_catalog *after, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; i < dr_catalog_collection_count(before) && rc == DR_OK; i++) {
+    for (uint32_t i = 0; i < dr_catalog_collection_count(before); i++) {
         const struct dr_collection_info *old = dr_catalog_collection_at(before, i);
         if (i < dr_catalog_collection_count(after) && dr_catalog_collection_at(after, i) == old) {
             continue;
@@ -389,12 +351,13 @@ static enum dr_code drop_missing(const char *root, const struct dr_catalog *befo
         if (is_same(old, find_named(after, old->name))) {
             continue;
         }
-        char *name = dr_files_name_folder(old->name, old->uuid);
-        rc = name == NULL ? dr_fail_nomem(err)
-                          : drop_collection(root, name, dr_catalog_index(after), err);
-        dr_free(name);
+        DR_AUTO(free) char *name = dr_files_name_folder(old->name, old->uuid);
+        if (name == NULL) {
+            return dr_fail_nomem(err);
+        }
+        DR_TRY(drop_collection(root, name, dr_catalog_index(after), err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Folders on the disk that the state does not know, and leftovers in those it knows. */
@@ -414,9 +377,8 @@ static enum dr_code drop_strangers(const char *root, const struct dr_catalog *af
             rc = drop_collection(root, e->d_name, dr_catalog_index(after), err);
             continue;
         }
-        char *folder = join_path(root, e->d_name);
+        DR_AUTO(free) char *folder = join_path(root, e->d_name);
         rc = folder == NULL ? dr_fail_nomem(err) : drop_leftovers(folder, err);
-        dr_free(folder);
     }
     (void)closedir(d);
     return rc;
@@ -431,25 +393,22 @@ static enum dr_code make_root(const char *dir, char **root_out, struct dr_err *e
     if (access(*root_out, F_OK) == 0) {
         return DR_OK;
     }
-    enum dr_code rc = dr_dir_make(*root_out, err);
-    return rc == DR_OK ? dr_dir_sync(dir, err) : rc;
+    DR_TRY(dr_dir_make(*root_out, err));
+    return dr_dir_sync(dir, err);
 }
 
 enum dr_code dr_catalog_write_files(const char *dir, const struct dr_catalog *before,
                                     const struct dr_catalog *after, struct dr_err *err)
 {
     assert(dir != NULL && after != NULL);
-    char *root = NULL;
-    enum dr_code rc = DR_OK;
+    DR_AUTO(free) char *root = NULL;
     if (before == after) {
         return DR_OK;
     }
-    rc = make_root(dir, &root, err);
-    if (rc == DR_OK) {
-        rc = before == NULL ? drop_strangers(root, after, err)
-                            : drop_missing(root, before, after, err);
-    }
-    for (uint32_t i = 0; i < dr_catalog_collection_count(after) && rc == DR_OK; i++) {
+    DR_TRY(make_root(dir, &root, err));
+    DR_TRY(before == NULL ? drop_strangers(root, after, err)
+                          : drop_missing(root, before, after, err));
+    for (uint32_t i = 0; i < dr_catalog_collection_count(after); i++) {
         const struct dr_collection_info *info = dr_catalog_collection_at(after, i);
         if (before != NULL && i < dr_catalog_collection_count(before) &&
             dr_catalog_collection_at(before, i) == info) {
@@ -458,13 +417,12 @@ enum dr_code dr_catalog_write_files(const char *dir, const struct dr_catalog *be
         if (before != NULL && find_named(before, info->name) == info) {
             continue;
         }
-        rc = write_collection(root, info, dr_catalog_index(after), err);
+        DR_TRY(write_collection(root, info, dr_catalog_index(after), err));
     }
-    if (rc == DR_OK && after->section != NULL) {
-        rc = after->section->write_files(dir, before == NULL,
-                                         before == NULL ? NULL : before->section_state,
-                                         after->section_state, after->index, err);
+    if (after->section != NULL) {
+        DR_TRY(after->section->write_files(dir, before == NULL,
+                                           before == NULL ? NULL : before->section_state,
+                                           after->section_state, after->index, err));
     }
-    dr_free(root);
-    return rc;
+    return DR_OK;
 }

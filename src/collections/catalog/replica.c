@@ -134,9 +134,8 @@ enum dr_code dr_collection_name_check(const char *name, struct dr_err *err)
 
 char *dr_collection_keys_print(const struct dr_collection_info *c, char *buf, size_t buf_bytes)
 {
-    struct dr_str s;
+    DR_AUTO(str) struct dr_str s = {0};
     char one[DR_SHARD_KEY_BYTES_MAX + 3];
-    dr_str_init(&s);
     for (uint32_t i = 0; i < c->key_ring_count && s.len < buf_bytes; i++) {
         dr_str_addf(&s, "%s%s", i == 0 ? "" : ", ",
                     dr_shard_key_print(&c->key_ring[i].key, one, sizeof one));
@@ -149,7 +148,6 @@ char *dr_collection_keys_print(const struct dr_collection_info *c, char *buf, si
         }
         dr_copy_text(buf + at, 4, "...");
     }
-    dr_str_fini(&s);
     return buf;
 }
 

@@ -43,12 +43,12 @@ static enum dr_code add_owner(const struct dr_collection_info *c, const struct d
     bool reads_next = ring->next != NULL && c->resharding->stage == DR_RESHARD_READ_COMMITTED;
     const struct dr_ring *first = !is_write && reads_next ? ring->next : ring->ring;
     uint32_t owner = dr_ring_owner(first, hash);
-    enum dr_code rc = add_shard(t, owner, err);
-    if (rc == DR_OK && is_write && ring->next != NULL) {
+    DR_TRY(add_shard(t, owner, err));
+    if (is_write && ring->next != NULL) {
         uint32_t other = dr_ring_owner(ring->next, hash);
-        rc = other == owner ? DR_OK : add_shard(t, other, err);
+        DR_TRY(other == owner ? DR_OK : add_shard(t, other, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* The shard of this ring that no read may see, or UINT32_MAX. */
@@ -77,10 +77,7 @@ static enum dr_code add_all(const struct dr_collection_info *c, const struct dr_
         if (ring->shard_id[i] == left_out) {
             continue;
         }
-        enum dr_code rc = add_shard(t, ring->shard_id[i], err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(add_shard(t, ring->shard_id[i], err));
     }
     return DR_OK;
 }
@@ -90,10 +87,7 @@ static enum dr_code add_all(const struct dr_collection_info *c, const struct dr_
 static enum dr_code add_key(const json_t *j, struct dr_selector *s, struct dr_err *err)
 {
     struct dr_shard_key *key = &s->key[s->key_count];
-    enum dr_code rc = dr_shard_key_from_json(j, "shard_key", key, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_shard_key_from_json(j, "shard_key", key, err));
     for (uint32_t i = 0; i < s->key_count; i++) {
         if (dr_shard_key_compare(&s->key[i], key) == 0) {
             return DR_OK; /* a repeated key */
@@ -144,11 +138,10 @@ enum dr_code dr_selector_from_json(const json_t *j, struct dr_arena *a, struct d
     if (json_is_object(j)) {
         return read_fallback(j, out, err);
     }
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = add_key(json_is_array(j) ? json_array_get(j, i) : j, out, err);
+    for (size_t i = 0; i < count; i++) {
+        DR_TRY(add_key(json_is_array(j) ? json_array_get(j, i) : j, out, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* --- the rules --- */
@@ -289,12 +282,10 @@ enum dr_code dr_route_point(const struct dr_collection_info *c, const struct dr_
     struct choice choice;
     struct target t = {.shard = shard_out, .max = shard_max};
     *count_out = 0;
-    enum dr_code rc = choose(c, s, is_write, &choice, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(choose(c, s, is_write, &choice, err));
     uint64_t hash = dr_point_hash(id);
     uint32_t rings = choice.is_all ? c->key_ring_count : choice.count;
+    enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < rings; i++) {
         rc = add_owner(c, choice.is_all ? &c->key_ring[i] : choice.one[i], hash, is_write, &t, err);
     }
@@ -309,11 +300,9 @@ enum dr_code dr_route_all(const struct dr_collection_info *c, const struct dr_se
     struct choice choice;
     struct target t = {.shard = shard_out, .max = shard_max};
     *count_out = 0;
-    enum dr_code rc = choose(c, s, is_write, &choice, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(choose(c, s, is_write, &choice, err));
     uint32_t rings = choice.is_all ? c->key_ring_count : choice.count;
+    enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < rings; i++) {
         rc = add_all(c, choice.is_all ? &c->key_ring[i] : choice.one[i], is_write, &t, err);
     }

@@ -110,14 +110,13 @@ enum dr_code dr_catalog_create(const struct dr_section *section, struct dr_catal
                                struct dr_err *err)
 {
     *out = NULL;
-    enum dr_code rc = DR_OK;
     struct dr_catalog *c = dr_calloc(1, sizeof *c);
     if (c == NULL) {
         return dr_fail_nomem(err);
     }
     c->refs = 1;
     c->section = section;
-    rc = dr_alias_table_create(NULL, 0, &c->aliases, err);
+    enum dr_code rc = dr_alias_table_create(NULL, 0, &c->aliases, err);
     if (rc == DR_OK) {
         rc = dr_peer_table_create(NULL, 0, &c->peers, err);
     }
@@ -326,11 +325,8 @@ enum dr_code dr_catalog_check_compatible(const struct dr_catalog *before,
             strcmp(after->collection[at]->info.uuid, old->uuid) != 0) {
             continue; /* deleted or replaced, so there is nothing to compare */
         }
-        enum dr_code rc = dr_catalog_check_method(old->name, old->method,
-                                                  after->collection[at]->info.method, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(dr_catalog_check_method(old->name, old->method, after->collection[at]->info.method,
+                                       err));
     }
     return DR_OK;
 }

@@ -89,15 +89,10 @@ static enum dr_code start_node(struct dr_cluster *c, const struct dr_cluster_con
                                     .fsm = &c->machine,
                                     .on_failed = note_failure,
                                     .on_failed_arg = c};
-    enum dr_code rc = c->is_distributed ? dr_folder_open(c, &config.is_log_stale, err) : DR_OK;
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_catalog_fsm_create(c->section, c->dir, c->log, note_change, c, &c->machine, err);
-    if (rc == DR_OK) {
-        rc = dr_node_create(&config, &c->node, err);
-    }
-    return rc == DR_OK ? dr_node_start(c->node, err) : rc;
+    DR_TRY(c->is_distributed ? dr_folder_open(c, &config.is_log_stale, err) : DR_OK);
+    DR_TRY(dr_catalog_fsm_create(c->section, c->dir, c->log, note_change, c, &c->machine, err));
+    DR_TRY(dr_node_create(&config, &c->node, err));
+    return dr_node_start(c->node, err);
 }
 
 static enum dr_code start_keeper(struct dr_cluster *c, struct dr_err *err)
@@ -293,6 +288,7 @@ json_t *dr_cluster_info(struct dr_cluster *c)
     if (!c->is_distributed) {
         return json_pack("{s:s}", "status", "disabled");
     }
+    DR_AUTO(free)
     struct dr_node_status *s = dr_calloc(1, sizeof *s); /* large: it lists the members */
     if (s == NULL) {
         return NULL;
@@ -305,7 +301,6 @@ json_t *dr_cluster_info(struct dr_cluster *c)
     dr_json_put(&info, "raft_info", shape_raft(s));
     dr_json_put(&info, "consensus_thread_status", shape_thread(s));
     dr_catalog_unref(cat);
-    dr_free(s);
     return info;
 }
 

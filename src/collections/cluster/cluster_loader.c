@@ -9,8 +9,8 @@ enum dr_code dr_cluster_start(const struct dr_cluster_config *config, struct dr_
                               struct dr_err *err)
 {
     *out = NULL;
-    enum dr_code rc = dr_module_load(&module, err);
-    return rc == DR_OK ? DR_MODULE_FUNCTION(&module, dr_cluster_start)(config, out, err) : rc;
+    DR_TRY(dr_module_load(&module, err));
+    return DR_MODULE_FUNCTION(&module, dr_cluster_start)(config, out, err);
 }
 
 void dr_cluster_stop(struct dr_cluster *c)

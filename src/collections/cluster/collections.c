@@ -246,7 +246,7 @@ void dr_cluster_drop_key(struct dr_cluster *c, const struct dr_cluster_caller *w
         return;
     }
     struct dr_catalog *cat = dr_cluster_catalog(c);
-    json_t *translated = translate_drop(cat, collection, body, &err);
+    DR_AUTO(json) json_t *translated = translate_drop(cat, collection, body, &err);
     if (translated == NULL) {
         rc = err.code;
     } else {
@@ -254,7 +254,6 @@ void dr_cluster_drop_key(struct dr_cluster *c, const struct dr_cluster_caller *w
         rc = dr_entry_drop_key(cat, collection, translated, &entry, &err);
     }
     dr_catalog_unref(cat);
-    json_decref(translated);
     finish_change(c, who, entry, rc, &err, false, reply);
     if (reply->class == DR_CLASS_OK) {
         dr_log(c->log, DR_LOG_INFO, "dropped a shard key", "audit=yes collection=%s by=%s",

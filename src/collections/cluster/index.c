@@ -14,13 +14,12 @@ static void set_index(struct dr_cluster *c, const struct dr_cluster_caller *who,
         dr_reply_fail(reply, DR_CLASS_BAD_INPUT, "field_name: expected the name of a field");
         return;
     }
-    json_t *update = json_pack("{s+:O}", PEER_INDEX_PREFIX, field, schema);
+    DR_AUTO(json) json_t *update = json_pack("{s+:O}", PEER_INDEX_PREFIX, field, schema);
     if (update == NULL) {
         dr_reply_give(reply, NULL);
         return;
     }
     dr_cluster_update_collection(c, who, collection, update, reply);
-    json_decref(update);
     if (reply->class == DR_CLASS_OK) {
         dr_reply_completed(c, reply);
     }

@@ -11,7 +11,7 @@
 /* "hello": this peer's id and applied index. */
 static void say_hello(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply)
 {
-    struct dr_node_status *s = dr_calloc(1, sizeof *s);
+    DR_AUTO(free) struct dr_node_status *s = dr_calloc(1, sizeof *s);
     if (s == NULL) {
         dr_reply_give(reply, NULL);
         return;
@@ -25,7 +25,6 @@ static void say_hello(struct dr_cluster *c, const json_t *body, struct dr_cluste
                             "format", (json_int_t)format, "applied", (json_int_t)s->applied_index,
                             "term", (json_int_t)s->term, "is_well", (int)is_well, "is_abstaining",
                             (int)s->is_abstaining, "last_index", (json_int_t)s->last_index));
-    dr_free(s);
 }
 
 /* "commit": wait until `index` is applied here; 0 only asks. */
@@ -45,7 +44,7 @@ static void wait_commit(struct dr_cluster *c, const json_t *body, struct dr_clus
             return;
         }
     }
-    struct dr_node_status *s = dr_calloc(1, sizeof *s);
+    DR_AUTO(free) struct dr_node_status *s = dr_calloc(1, sizeof *s);
     if (s == NULL) {
         dr_reply_give(reply, NULL);
         return;
@@ -53,7 +52,6 @@ static void wait_commit(struct dr_cluster *c, const json_t *body, struct dr_clus
     dr_node_status(c->node, s);
     dr_reply_give(reply, json_pack("{s:I, s:I}", "commit", (json_int_t)s->commit_index, "applied",
                                    (json_int_t)s->applied_index));
-    dr_free(s);
 }
 
 /* "state": the newest state here and its hash, for comparing peers. It costs a snapshot. */

@@ -33,7 +33,7 @@ void dr_bootstrap_note(struct dr_cluster *c, json_t *peers)
         return;
     }
     json_t *note = json_pack("{s:s, s:O}", "raft", c->raft_listen, "peers", peers);
-    char *text = note == NULL ? NULL : dr_json_text(note);
+    DR_AUTO(free) char *text = note == NULL ? NULL : dr_json_text(note);
     enum dr_code rc = text == NULL ? dr_fail_nomem(&err)
                                    : dr_file_replace(c->note_path, text, strlen(text), &err);
     if (rc != DR_OK) {
@@ -41,7 +41,6 @@ void dr_bootstrap_note(struct dr_cluster *c, json_t *peers)
                    "cannot note the other peers: add --peers, or leave --bootstrap out from now on",
                    &err);
     }
-    dr_free(text);
     json_decref(note);
 }
 
@@ -83,29 +82,28 @@ static enum dr_code read_option(const struct dr_cluster *c, const char *list,
 static enum dr_code read_note(const struct dr_cluster *c, struct other_peers *others,
                               struct dr_err *err)
 {
-    json_t *note = NULL;
+    DR_AUTO(json) json_t *note = NULL;
     if (c->note_path == NULL || access(c->note_path, F_OK) != 0) {
         return DR_OK;
     }
-    enum dr_code rc = dr_json_load(c->note_path, &note, err);
+    DR_TRY(dr_json_load(c->note_path, &note, err));
     const char *raft = dr_json_get_text(note, "raft");
     const json_t *peers =
         raft != NULL && strcmp(raft, c->raft_listen) == 0 ? json_object_get(note, "peers") : NULL;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(peers); i++) {
+    for (size_t i = 0; i < json_array_size(peers); i++) {
         const char *uri = dr_json_get_text(json_array_get(peers, i), "uri");
         if (uri == NULL || !add_peer(c, uri, strlen(uri), others)) {
-            rc = dr_fail(err, DR_INPUT, "%s: peers[%zu] has no valid URL", c->note_path, i);
+            return dr_fail(err, DR_INPUT, "%s: peers[%zu] has no valid URL", c->note_path, i);
         }
     }
-    json_decref(note);
-    return rc;
+    return DR_OK;
 }
 
 /* One peer with a log is enough to join. To begin a cluster, all must say that they have none. */
 static enum dr_code ask_others(struct dr_cluster *c, struct other_peers *others, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
-    json_t *body = json_object();
+    DR_AUTO(json) json_t *body = json_object();
     for (uint32_t i = 0; i < others->count; i++) {
         others->call[i].name = "hello";
         others->call[i].body = body;
@@ -131,7 +129,6 @@ static enum dr_code ask_others(struct dr_cluster *c, struct other_peers *others,
         }
     }
     dr_peers_call_fini(others->call, others->count);
-    json_decref(body);
     return rc;
 }
 
@@ -167,24 +164,18 @@ static enum dr_code find_note(struct dr_cluster *c, const struct dr_cluster_conf
 enum dr_code dr_bootstrap_check(struct dr_cluster *c, const struct dr_cluster_config *config,
                                 struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    struct other_peers *others = dr_calloc(1, sizeof *others);
+    DR_AUTO(free) struct other_peers *others = dr_calloc(1, sizeof *others);
     if (others == NULL) {
         return dr_fail_nomem(err);
     }
     if (config->peer_uris != NULL) {
-        rc = read_option(c, config->peer_uris, others, err);
+        DR_TRY(read_option(c, config->peer_uris, others, err));
     } else if (config->data_dir != NULL) {
-        rc = find_note(c, config, err);
+        DR_TRY(find_note(c, config, err));
     }
-    if (rc != DR_OK || !config->is_bootstrap || dr_node_has_log(c->dir)) {
-        goto out;
+    if (!config->is_bootstrap || dr_node_has_log(c->dir)) {
+        return DR_OK;
     }
-    rc = read_note(c, others, err);
-    if (rc == DR_OK) {
-        rc = wait_for_others(c, others, err);
-    }
-out:
-    dr_free(others);
-    return rc;
+    DR_TRY(read_note(c, others, err));
+    return wait_for_others(c, others, err);
 }

@@ -42,7 +42,7 @@ static enum dr_code judge_voter(struct election *e, const struct peer_call *call
 static enum dr_code find_lost(struct dr_cluster *c, struct election *e, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
-    json_t *body = json_object();
+    DR_AUTO(json) json_t *body = json_object();
     for (uint32_t i = 0; i < e->status.member_count; i++) {
         const struct dr_node_member *m = &e->status.member[i];
         if (m->role == DR_NODE_VOTER && m->id != c->id) {
@@ -57,7 +57,6 @@ static enum dr_code find_lost(struct dr_cluster *c, struct election *e, struct d
         rc = judge_voter(e, &e->voter[i], err);
     }
     dr_peers_call_fini(e->voter, e->voter_count);
-    json_decref(body);
     return rc;
 }
 
@@ -69,14 +68,11 @@ static enum dr_code elect(struct dr_cluster *c, const struct dr_cluster_caller *
     if (e->status.is_abstaining || !e->status.is_voter) {
         return dr_fail(err, DR_REFUSED, "this peer cannot lead: ask one that has kept its folder");
     }
-    enum dr_code rc = find_lost(c, e, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(find_lost(c, e, err));
     dr_log(c->log, DR_LOG_WARN, "forcing an election", "audit=yes lost_folders=%u by=%s",
            e->lost_count, who->who == NULL ? "unknown" : who->who);
     dr_node_waive_votes(c->node, e->lost, e->lost_count);
-    rc = dr_node_wait_leader(c->node, DR_CLUSTER_TIMEOUT_MS, &leader, err);
+    enum dr_code rc = dr_node_wait_leader(c->node, DR_CLUSTER_TIMEOUT_MS, &leader, err);
     if (rc == DR_OK) { /* the leader may be one that is gone, until a quorum has confirmed it */
         rc = dr_member_sync(c, err);
     }
@@ -95,9 +91,8 @@ void dr_cluster_force_election(struct dr_cluster *c, const struct dr_cluster_cal
     if (!dr_reply_need_cluster(c, reply)) {
         return;
     }
-    struct election *e = dr_calloc(1, sizeof *e);
+    DR_AUTO(free) struct election *e = dr_calloc(1, sizeof *e);
     enum dr_code rc = e == NULL ? dr_fail_nomem(&err) : elect(c, who, e, &err);
-    dr_free(e);
     if (rc == DR_OK) {
         dr_reply_true(reply);
     } else {

@@ -128,18 +128,16 @@ static enum dr_code ask_others(struct dr_cluster *c, bool *is_stale_out, struct 
 /* Leaves *out alone when there is no file. */
 static enum dr_code load(const struct dr_cluster *c, json_t **out, struct dr_err *err)
 {
-    char *path = dr_asprintf("%s/folder.json", c->dir);
+    DR_AUTO(free) char *path = dr_asprintf("%s/folder.json", c->dir);
     if (path == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = access(path, F_OK) == 0 ? dr_json_load(path, out, err) : DR_OK;
-    dr_free(path);
-    return rc;
+    return access(path, F_OK) == 0 ? dr_json_load(path, out, err) : DR_OK;
 }
 
 void dr_folder_address(struct dr_cluster *c, uint64_t peer_id, struct peer_call *call)
 {
-    json_t *file = NULL;
+    DR_AUTO(json) json_t *file = NULL;
     struct dr_catalog *cat = dr_cluster_catalog(c);
     dr_peers_address(cat, peer_id, call);
     dr_catalog_unref(cat);
@@ -152,7 +150,6 @@ void dr_folder_address(struct dr_cluster *c, uint64_t peer_id, struct peer_call 
             dr_copy_text(call->uri, sizeof call->uri, uri);
         }
     }
-    json_decref(file);
 }
 
 enum dr_code dr_folder_open(struct dr_cluster *c, bool *is_stale_out, struct dr_err *err)
@@ -186,24 +183,20 @@ static enum dr_code save(struct dr_cluster *c, const struct dr_catalog *cat, str
         atomic_store(&c->cluster_id, c->folder.cluster_id);
     }
     dr_bootstrap_note(c, peers);
-    json_t *file = folder_to_json(&c->folder);
+    DR_AUTO(json) json_t *file = folder_to_json(&c->folder);
     dr_json_put(&file, "peers", peers);
     if (json_equal(file, c->folder_file)) {
-        json_decref(file);
         return DR_OK;
     }
-    char *path = dr_asprintf("%s/folder.json", c->dir);
-    char *text = file == NULL ? NULL : dr_json_text(file);
-    enum dr_code rc = path == NULL || text == NULL ? dr_fail_nomem(err)
-                                                   : dr_file_replace(path, text, strlen(text), err);
-    if (rc == DR_OK) {
-        json_decref(c->folder_file);
-        c->folder_file = json_incref(file);
+    DR_AUTO(free) char *path = dr_asprintf("%s/folder.json", c->dir);
+    DR_AUTO(free) char *text = file == NULL ? NULL : dr_json_text(file);
+    if (path == NULL || text == NULL) {
+        return dr_fail_nomem(err);
     }
-    json_decref(file);
-    dr_free(text);
-    dr_free(path);
-    return rc;
+    DR_TRY(dr_file_replace(path, text, strlen(text), err));
+    json_decref(c->folder_file);
+    c->folder_file = json_incref(file);
+    return DR_OK;
 }
 
 /* --- the record --- */
@@ -225,22 +218,15 @@ static enum dr_code next_generation(struct dr_cluster *c, const struct dr_catalo
         c->folder.generation = record->generation;
     }
     c->folder.generation++;
-    enum dr_code rc = save(c, cat, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(save(c, cat, err));
     dr_fault_mark("cluster.folder.before_propose");
     struct dr_folder next = c->folder;
     next.cluster_id = next.cluster_id == 0 ? random_id() : next.cluster_id;
-    rc = dr_entry_folder(c->id, &next, &entry, err);
-    if (rc == DR_OK) {
-        rc = dr_propose_entry(c, entry, err);
-    }
-    if (rc == DR_OK) {
-        c->registered_at = dr_mono_now();
-        c->registered_stamp = stamp;
-    }
-    return rc;
+    DR_TRY(dr_entry_folder(c->id, &next, &entry, err));
+    DR_TRY(dr_propose_entry(c, entry, err));
+    c->registered_at = dr_mono_now();
+    c->registered_stamp = stamp;
+    return DR_OK;
 }
 
 static bool is_due(struct dr_cluster *c)
@@ -263,10 +249,9 @@ enum dr_code dr_folder_register(struct dr_cluster *c, struct dr_err *err)
         rc = next_generation(c, cat, &self->folder, err);
     }
     dr_catalog_unref(cat);
-    if (rc == DR_OK) {
-        cat = dr_cluster_catalog(c);
-        rc = save(c, cat, err);
-        dr_catalog_unref(cat);
-    }
+    DR_TRY(rc);
+    cat = dr_cluster_catalog(c);
+    rc = save(c, cat, err);
+    dr_catalog_unref(cat);
     return rc;
 }

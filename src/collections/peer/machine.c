@@ -39,11 +39,8 @@ static enum dr_code apply_entry(void *arg, uint64_t index, const char *entry, si
 {
     struct catalog_machine *m = arg;
     struct dr_catalog *next = NULL;
-    enum dr_code rc = dr_catalog_apply(m->state, index, entry, bytes, &next, result, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_catalog_write_files(m->dir, m->state, next, err);
+    DR_TRY(dr_catalog_apply(m->state, index, entry, bytes, &next, result, err));
+    enum dr_code rc = dr_catalog_write_files(m->dir, m->state, next, err);
     if (rc != DR_OK) {
         json_decref(result->value);
         result->value = NULL;
@@ -84,10 +81,8 @@ static enum dr_code restore_snapshot(void *arg, uint64_t index, const char *text
 {
     struct catalog_machine *m = arg;
     struct dr_catalog *next = NULL;
-    enum dr_code rc = dr_catalog_decode(m->section, text, bytes, &next, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_catalog_decode(m->section, text, bytes, &next, err));
+    enum dr_code rc = DR_OK;
     if (dr_catalog_index(next) > index) {
         rc = dr_fail(err, DR_CORRUPT, "the snapshot of entry %llu holds a state of entry %llu",
                      (unsigned long long)index, (unsigned long long)dr_catalog_index(next));
@@ -108,14 +103,13 @@ out:
 
 static void destroy_machine(void *arg)
 {
-    struct catalog_machine *m = arg;
+    DR_AUTO(free) struct catalog_machine *m = arg;
     if (m == NULL) {
         return;
     }
     dr_catalog_unref(m->state);
     (void)pthread_mutex_destroy(&m->lock);
     dr_free(m->dir);
-    dr_free(m);
 }
 
 enum dr_code dr_catalog_fsm_create(const struct dr_section *section, const char *dir,

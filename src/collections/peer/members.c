@@ -35,7 +35,7 @@ enum dr_code dr_member_announce(struct dr_cluster *c, struct dr_err *err)
 {
     struct dr_peer self;
     struct proposal p;
-    char *entry = NULL;
+    DR_AUTO(free) char *entry = NULL;
     describe_self(c, &self);
     struct dr_node_status *s = dr_calloc(1, sizeof *s);
     if (s == NULL) {
@@ -60,15 +60,9 @@ enum dr_code dr_member_announce(struct dr_cluster *c, struct dr_err *err)
         return dr_fail(err, DR_BUSY, "not a member yet");
     }
     /* An admitted peer is listed by then; if it is not, it was removed. */
-    enum dr_code rc = is_listed || c->join_uri != NULL ? dr_entry_peer_news(&self, &entry, err)
-                                                       : dr_entry_peer(&self, &entry, err);
-    if (rc == DR_OK) {
-        rc = dr_propose(c, entry, ANNOUNCE_MS, &p, err);
-    }
-    dr_free(entry);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(is_listed || c->join_uri != NULL ? dr_entry_peer_news(&self, &entry, err)
+                                            : dr_entry_peer(&self, &entry, err));
+    DR_TRY(dr_propose(c, entry, ANNOUNCE_MS, &p, err));
     json_decref(p.result.value);
     if (p.result.code == DR_NOT_FOUND) {
         return dr_fail(err, DR_BUSY, "not a member");
@@ -78,13 +72,12 @@ enum dr_code dr_member_announce(struct dr_cluster *c, struct dr_err *err)
 
 static bool is_member(struct dr_cluster *c)
 {
-    struct dr_node_status *s = dr_calloc(1, sizeof *s);
+    DR_AUTO(free) struct dr_node_status *s = dr_calloc(1, sizeof *s);
     if (s == NULL) {
         return false;
     }
     dr_node_status(c->node, s);
     bool is_in = s->is_voter;
-    dr_free(s);
     struct dr_catalog *cat = dr_cluster_catalog(c);
     is_in = is_in && dr_catalog_peer(cat, c->id) != NULL;
     dr_catalog_unref(cat);
@@ -137,10 +130,7 @@ static enum dr_code read_peer(const json_t *body, struct dr_peer *p, struct dr_e
     (void)dr_jr_string(&r, "raft", true, &raft);
     (void)dr_jr_string(&r, "version", true, &version);
     (void)dr_jr_u64(&r, "timeout_ms", false, 1, INT32_MAX, &timeout_ms);
-    enum dr_code rc = dr_jr_finish(&r);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_jr_finish(&r));
     if (raft[0] == '\0' || strlen(raft) >= DR_NODE_ADDRESS_BYTES_MAX ||
         strlen(uri) >= sizeof p->uri || strlen(version) >= sizeof p->version) {
         return dr_fail(err, DR_INPUT, "join: an address is missing or too long");
@@ -156,67 +146,50 @@ static enum dr_code read_peer(const json_t *body, struct dr_peer *p, struct dr_e
 static enum dr_code check_newcomer(struct dr_cluster *c, const struct dr_peer *p,
                                    struct dr_err *err)
 {
-    struct dr_node_status *s = dr_calloc(1, sizeof *s);
-    enum dr_code rc = DR_OK;
+    DR_AUTO(free) struct dr_node_status *s = dr_calloc(1, sizeof *s);
     if (s == NULL) {
         return dr_fail_nomem(err);
     }
     dr_node_status(c->node, s);
-    for (uint32_t i = 0; rc == DR_OK && i < s->member_count; i++) {
+    for (uint32_t i = 0; i < s->member_count; i++) {
         if (s->member[i].id == p->id && strcmp(s->member[i].address, p->raft) != 0) {
-            rc = dr_fail(err, DR_CONFLICT,
-                         "peer %" PRIu64 " is in the cluster with the raft address %s: give the "
-                         "new one another --raft-id",
-                         p->id, s->member[i].address);
+            return dr_fail(err, DR_CONFLICT,
+                           "peer %" PRIu64 " is in the cluster with the raft address %s: give the "
+                           "new one another --raft-id",
+                           p->id, s->member[i].address);
         }
     }
-    if (rc == DR_OK && p->format < DR_CATALOG_FORMAT) {
-        rc =
-            dr_fail(err, DR_REFUSED,
-                    "peer %" PRIu64 " understands entries up to format %u, this cluster writes %d: "
-                    "update its program first",
-                    p->id, p->format, DR_CATALOG_FORMAT);
+    if (p->format < DR_CATALOG_FORMAT) {
+        return dr_fail(err, DR_REFUSED,
+                       "peer %" PRIu64
+                       " understands entries up to format %u, this cluster writes %d: "
+                       "update its program first",
+                       p->id, p->format, DR_CATALOG_FORMAT);
     }
-    dr_free(s);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code lead_join(struct dr_cluster *c, const json_t *body, uint64_t timeout_ms,
                               struct dr_node_answer *answer, struct dr_err *err)
 {
     struct dr_peer p;
-    char *entry = NULL;
+    DR_AUTO(free) char *entry = NULL;
     uint32_t wait_ms = (uint32_t)timeout_ms;
-    enum dr_code rc = read_peer(body, &p, err);
-    if (rc == DR_OK) {
-        rc = dr_lead_barrier(c, NULL, timeout_ms, answer,
-                             err); /* only a confirmed leader may decide */
+    DR_TRY(read_peer(body, &p, err));
+    DR_TRY(
+        dr_lead_barrier(c, NULL, timeout_ms, answer, err)); /* only a confirmed leader may decide */
+    DR_TRY(check_newcomer(c, &p, err));
+    DR_TRY(dr_node_add(c->node, p.id, p.raft, wait_ms, answer, err));
+    DR_TRY(dr_entry_peer(&p, &entry, err));
+    DR_TRY(dr_node_propose(c->node, entry, strlen(entry), wait_ms, answer, err));
+    if (answer->result.code != DR_OK) {
+        DR_TRY(dr_fail(err, answer->result.code, "%s", answer->result.message));
     }
-    if (rc == DR_OK) {
-        rc = check_newcomer(c, &p, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_node_add(c->node, p.id, p.raft, wait_ms, answer, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_entry_peer(&p, &entry, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_node_propose(c->node, entry, strlen(entry), wait_ms, answer, err);
-    }
-    if (rc == DR_OK && answer->result.code != DR_OK) {
-        rc = dr_fail(err, answer->result.code, "%s", answer->result.message);
-    }
-    if (rc == DR_OK) {
-        json_decref(answer->result.value);
-        rc = dr_node_assign(c->node, p.id, DR_NODE_VOTER, wait_ms, answer, err);
-    }
-    dr_free(entry);
-    if (rc == DR_OK) {
-        dr_log(c->log, DR_LOG_INFO, "took a peer in", "peer=%llu raft=%s api=%s",
-               (unsigned long long)p.id, p.raft, p.uri);
-    }
-    return rc;
+    json_decref(answer->result.value);
+    DR_TRY(dr_node_assign(c->node, p.id, DR_NODE_VOTER, wait_ms, answer, err));
+    dr_log(c->log, DR_LOG_INFO, "took a peer in", "peer=%llu raft=%s api=%s",
+           (unsigned long long)p.id, p.raft, p.uri);
+    return DR_OK;
 }
 
 void dr_member_take_in(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply)
@@ -237,7 +210,7 @@ void dr_member_take_in(struct dr_cluster *c, const json_t *body, struct dr_clust
 
 static bool is_raft_member(struct dr_cluster *c, uint64_t id)
 {
-    struct dr_node_status *s = dr_calloc(1, sizeof *s);
+    DR_AUTO(free) struct dr_node_status *s = dr_calloc(1, sizeof *s);
     bool is_in = s == NULL; /* when in doubt, ask the leader */
     if (s != NULL) {
         dr_node_status(c->node, s);
@@ -245,7 +218,6 @@ static bool is_raft_member(struct dr_cluster *c, uint64_t id)
             is_in = is_in || s->member[i].id == id;
         }
     }
-    dr_free(s);
     return is_in;
 }
 
@@ -300,11 +272,10 @@ void dr_cluster_transfer_leader(struct dr_cluster *c, uint64_t id, struct dr_clu
     if (!dr_reply_need_cluster(c, reply)) {
         return;
     }
-    json_t *body = json_pack("{s:I}", "id", (json_int_t)id);
+    DR_AUTO(json) json_t *body = json_pack("{s:I}", "id", (json_int_t)id);
     enum dr_code rc = body == NULL ? dr_fail_nomem(&err)
                                    : dr_lead_or_ask(c, "transfer", body, DR_CLUSTER_TIMEOUT_MS,
                                                     dr_lead_transfer, &err);
-    json_decref(body);
     if (rc != DR_OK) {
         dr_reply_err(reply, &err);
         return;
@@ -316,20 +287,17 @@ void dr_cluster_transfer_leader(struct dr_cluster *c, uint64_t id, struct dr_clu
 static enum dr_code ask_confirmed_commit(struct dr_cluster *c, uint64_t timeout_ms,
                                          uint64_t *index_out, struct dr_err *err)
 {
-    json_t *body = json_object();
-    struct dr_node_status *s = dr_calloc(1, sizeof *s);
-    enum dr_code rc = body == NULL || s == NULL
-                          ? dr_fail_nomem(err)
-                          : dr_lead_or_ask(c, "barrier", body, timeout_ms, dr_lead_barrier, err);
-    if (rc == DR_OK) {
-        dr_node_status(c->node, s);
-        if (!dr_cluster_ask_commit(c, s, index_out)) {
-            rc = dr_fail(err, DR_BUSY, "the leader does not answer");
-        }
+    DR_AUTO(json) json_t *body = json_object();
+    DR_AUTO(free) struct dr_node_status *s = dr_calloc(1, sizeof *s);
+    if (body == NULL || s == NULL) {
+        return dr_fail_nomem(err);
     }
-    dr_free(s);
-    json_decref(body);
-    return rc;
+    DR_TRY(dr_lead_or_ask(c, "barrier", body, timeout_ms, dr_lead_barrier, err));
+    dr_node_status(c->node, s);
+    if (!dr_cluster_ask_commit(c, s, index_out)) {
+        return dr_fail(err, DR_BUSY, "the leader does not answer");
+    }
+    return DR_OK;
 }
 
 /* The leader may change between the two questions; then the new one is asked both. */
@@ -356,8 +324,8 @@ uint64_t dr_member_leader(struct dr_cluster *c)
 enum dr_code dr_member_sync(struct dr_cluster *c, struct dr_err *err)
 {
     uint64_t index = 0;
-    enum dr_code rc = find_commit(c, &index, err);
-    return rc == DR_OK ? dr_node_wait_applied(c->node, index, DR_CLUSTER_TIMEOUT_MS, err) : rc;
+    DR_TRY(find_commit(c, &index, err));
+    return dr_node_wait_applied(c->node, index, DR_CLUSTER_TIMEOUT_MS, err);
 }
 
 /* Catch up with what the cluster has agreed on; the leader sends the log or a snapshot by itself.

@@ -56,10 +56,9 @@ static void return_http(struct dr_cluster *c, struct http_spare *spare)
 void dr_peers_fini(struct dr_cluster *c)
 {
     while (c->http != NULL) {
-        struct http_spare *spare = c->http;
+        DR_AUTO(free) struct http_spare *spare = c->http;
         c->http = spare->next;
         dr_http_destroy(spare->http);
-        dr_free(spare);
     }
 }
 
@@ -84,7 +83,7 @@ static void read_frame(struct peer_call *call, const json_t *frame)
 
 static void read_answer(struct peer_call *call, struct dr_http_answer *a)
 {
-    json_t *j = NULL;
+    DR_AUTO(json) json_t *j = NULL;
     struct dr_err err = {0};
     if (a->failure != DR_HTTP_NONE) {
         fail_call(call, a->failure, a->detail);
@@ -98,7 +97,6 @@ static void read_answer(struct peer_call *call, struct dr_http_answer *a)
     } else {
         read_frame(call, json_object_get(j, "result"));
     }
-    json_decref(j);
     dr_free(a->body);
     a->body = NULL;
 }
@@ -106,12 +104,10 @@ static void read_answer(struct peer_call *call, struct dr_http_answer *a)
 static enum dr_code start_call(struct dr_cluster *c, struct dr_http *http, struct peer_call *call,
                                uint64_t timeout_ms, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    char *url = dr_asprintf("%s/internal/%s", call->uri, call->name);
-    char *text = dr_json_text(call->body);
+    DR_AUTO(free) char *url = dr_asprintf("%s/internal/%s", call->uri, call->name);
+    DR_AUTO(free) char *text = dr_json_text(call->body);
     if (url == NULL || text == NULL) {
-        rc = dr_fail_nomem(err);
-        goto out;
+        return dr_fail_nomem(err);
     }
     const struct dr_http_request request = {.method = "POST",
                                             .url = url,
@@ -123,11 +119,7 @@ static enum dr_code start_call(struct dr_cluster *c, struct dr_http *http, struc
                                             .content_type = "application/json",
                                             .answer_bytes_max = PEER_ANSWER_BYTES_MAX,
                                             .is_once = call->is_once};
-    rc = dr_http_start(http, &request, err);
-out:
-    dr_free(url);
-    dr_free(text);
-    return rc;
+    return dr_http_start(http, &request, err);
 }
 
 static void ask_http(struct dr_cluster *c, struct peer_call *call, uint32_t count,

@@ -27,11 +27,10 @@ static const struct dr_metric_family promotion_seconds = {
 static bool check_quorum(struct dr_cluster *c, uint64_t timeout_ms, struct dr_cluster_reply *reply)
 {
     struct dr_err err = {0};
-    json_t *body = json_object();
+    DR_AUTO(json) json_t *body = json_object();
     enum dr_code rc = body == NULL
                           ? dr_fail_nomem(&err)
                           : dr_lead_or_ask(c, "barrier", body, timeout_ms, dr_lead_barrier, &err);
-    json_decref(body);
     if (rc != DR_OK) {
         dr_reply_fail(reply, DR_CLASS_UNAVAILABLE,
                       "the cluster has no quorum, so nothing can be promoted: %s", err.msg);
@@ -71,7 +70,7 @@ static bool check_peers(struct dr_cluster *c, uint64_t timeout_ms, struct dr_clu
     uint32_t count = 0;
     bool is_good = true;
     uint64_t wait_ms = timeout_ms < PEER_LOOK_MS ? timeout_ms : PEER_LOOK_MS;
-    json_t *body = json_object();
+    DR_AUTO(json) json_t *body = json_object();
     struct peer_call *call =
         body == NULL ? NULL : dr_peers_ask_all(c, "hello", body, wait_ms, &count);
     if (call == NULL) {
@@ -93,7 +92,6 @@ static bool check_peers(struct dr_cluster *c, uint64_t timeout_ms, struct dr_clu
         is_good = judge_hello(&call[i], reply);
     }
     dr_peers_free(call, count);
-    json_decref(body);
     return is_good;
 }
 

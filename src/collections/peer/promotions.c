@@ -108,7 +108,7 @@ static json_t *render_one(const struct promotion *p)
 
 static char *render_all(struct dr_cluster *c)
 {
-    json_t *list = json_array();
+    DR_AUTO(json) json_t *list = json_array();
     bool is_whole = list != NULL;
     (void)pthread_mutex_lock(&c->lock);
     const struct promotion *p = find_before(c, UINT64_MAX);
@@ -118,7 +118,6 @@ static char *render_all(struct dr_cluster *c)
     (void)pthread_mutex_unlock(&c->lock);
     json_t *j =
         is_whole ? json_pack("{s:i, s:O}", "v", (int)RECORD_FORMAT, "promotions", list) : NULL;
-    json_decref(list);
     char *text = j == NULL ? NULL : dr_json_text(j);
     json_decref(j);
     return text;
@@ -129,8 +128,8 @@ static void save(struct dr_cluster *c)
 {
     struct dr_err err = {0};
     (void)pthread_mutex_lock(&c->record_lock);
-    char *path = make_path(c);
-    char *text = render_all(c);
+    DR_AUTO(free) char *path = make_path(c);
+    DR_AUTO(free) char *text = render_all(c);
     enum dr_code rc = path == NULL || text == NULL
                           ? dr_fail_nomem(&err)
                           : dr_file_replace(path, text, strlen(text), &err);
@@ -138,8 +137,6 @@ static void save(struct dr_cluster *c)
     if (rc != DR_OK) {
         dr_log_err(c->log, DR_LOG_WARN, "the record of promotions was not written", &err);
     }
-    dr_free(text);
-    dr_free(path);
 }
 
 static bool parse_phase(const char *name, enum promotion_phase *out)
@@ -208,14 +205,11 @@ static enum dr_code read_all(struct dr_cluster *c, const char *text, size_t byte
     const json_t *list = NULL;
     size_t i = 0;
     json_t *one = NULL;
-    enum dr_code rc = dr_json_parse(RECORD_NAME, text, bytes, &j, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_json_parse(RECORD_NAME, text, bytes, &j, err));
     dr_jr_init(&r, j, RECORD_NAME, err);
     (void)dr_jr_u64(&r, "v", true, 1, RECORD_FORMAT, &format);
     (void)dr_jr_array(&r, "promotions", true, PROMOTIONS_KEPT, &list);
-    rc = dr_jr_finish(&r);
+    enum dr_code rc = dr_jr_finish(&r);
     json_array_foreach((json_t *)list, i, one)
     {
         if (rc == DR_OK) {
@@ -236,10 +230,10 @@ static enum dr_code read_all(struct dr_cluster *c, const char *text, size_t byte
 void dr_promotions_load(struct dr_cluster *c)
 {
     struct dr_err err = {0};
-    char *text = NULL;
+    DR_AUTO(free) char *text = NULL;
     size_t bytes = 0;
     enum dr_code rc = DR_OK;
-    char *path = make_path(c);
+    DR_AUTO(free) char *path = make_path(c);
     if (path == NULL) {
         rc = dr_fail_nomem(&err);
     } else if (access(path, F_OK) == 0 || errno != ENOENT) {
@@ -252,8 +246,6 @@ void dr_promotions_load(struct dr_cluster *c)
         dr_log_err(c->log, DR_LOG_WARN,
                    "the record of promotions cannot be read, a new one is begun", &err);
     }
-    dr_free(text);
-    dr_free(path);
 }
 
 /* --- what is noted --- */

@@ -95,9 +95,7 @@ static enum dr_code try_once(struct dr_cluster *c, const char *entry, dr_mono_ms
         return rc;
     }
     rc = forward(c, answer.leader_id, entry, time_left(until), out, &other, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     enum dr_code waited = dr_node_wait_applied(c->node, out->index, time_left(until), err);
     if (waited != DR_OK) {
         json_decref(out->result.value);
@@ -137,9 +135,7 @@ enum dr_code dr_propose_entry(struct dr_cluster *c, char *entry, struct dr_err *
     struct proposal p;
     enum dr_code rc = dr_propose(c, entry, PEER_WRITE_MS, &p, err);
     dr_free(entry);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     json_decref(p.result.value);
     return p.result.code == DR_OK ? DR_OK : dr_fail(err, p.result.code, "%s", p.result.message);
 }

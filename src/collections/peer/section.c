@@ -68,6 +68,7 @@ enum dr_code dr_cluster_change_section(struct dr_cluster *c, const json_t *entry
     }
     struct proposal made = {0};
     json_t *whole = json_pack("{s:i}", "v", (int)c->section->format);
+    DR_AUTO(free)
     char *text = json_object_update(whole, (json_t *)entry) == 0 ? dr_json_text(whole) : NULL;
     json_decref(whole);
     enum dr_code rc = text == NULL ? dr_fail_nomem(err) : catch_up(c, DR_CLUSTER_TIMEOUT_MS, err);
@@ -81,6 +82,5 @@ enum dr_code dr_cluster_change_section(struct dr_cluster *c, const json_t *entry
         rc = dr_fail(err, made.result.code, "%s", made.result.message);
     }
     json_decref(made.result.value);
-    dr_free(text);
     return rc;
 }

@@ -17,62 +17,51 @@ void dr_change_fini(struct point_change *change)
 static enum dr_code read_id(const json_t *given, const char *where, struct point_op *op,
                             struct dr_err *err)
 {
-    enum dr_code rc = dr_point_id_from_json(given, where, &op->id, err);
-    if (rc == DR_OK) {
-        op->owned_id = json_incref((json_t *)given);
-    }
-    return rc;
+    DR_TRY(dr_point_id_from_json(given, where, &op->id, err));
+    op->owned_id = json_incref((json_t *)given);
+    return DR_OK;
 }
 
 enum dr_code dr_change_make_doc(const json_t *vector, const json_t *payload, struct point_op *op,
                                 struct dr_err *err)
 {
-    json_t *doc = json_object();
-    enum dr_code rc = DR_OK;
+    DR_AUTO(json) json_t *doc = json_object();
     if (payload != NULL && !json_is_null(payload) && !json_is_object(payload)) {
-        rc = dr_fail(err, DR_INPUT, "payload: expected an object");
-        goto out;
+        return dr_fail(err, DR_INPUT, "payload: expected an object");
     }
     if (doc == NULL ||
         (vector != NULL && !json_is_null(vector) &&
          json_object_set(doc, "vector", (json_t *)vector) != 0) ||
         (payload != NULL && !json_is_null(payload) &&
          json_object_set(doc, "payload", (json_t *)payload) != 0)) {
-        rc = dr_fail_nomem(err);
-        goto out;
+        return dr_fail_nomem(err);
     }
     op->owned_doc = dr_json_text(doc);
     op->doc = op->owned_doc;
     if (op->doc == NULL) {
-        rc = dr_fail_nomem(err);
-    } else if (strlen(op->doc) > POINT_BYTES_MAX) {
-        rc = dr_fail(err, DR_INPUT, "the point has %zu bytes; the limit is %d", strlen(op->doc),
-                     POINT_BYTES_MAX);
+        return dr_fail_nomem(err);
     }
-out:
-    json_decref(doc);
-    return rc;
+    if (strlen(op->doc) > POINT_BYTES_MAX) {
+        return dr_fail(err, DR_INPUT, "the point has %zu bytes; the limit is %d", strlen(op->doc),
+                       POINT_BYTES_MAX);
+    }
+    return DR_OK;
 }
 
 static enum dr_code read_points(const struct dr_collection_info *info, const json_t *list,
                                 struct point_op *op, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(list); i++) {
+    for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *p = json_array_get(list, i);
         if (!json_is_object(p) || json_object_get(p, "id") == NULL) {
             return dr_fail(err, DR_INPUT, "points[%zu]: expected an object with an id", i);
         }
-        rc = read_id(json_object_get(p, "id"), "points: id", &op[i], err);
-        if (rc == DR_OK) {
-            rc = dr_vectors_check(info, json_object_get(p, "vector"), err);
-        }
-        if (rc == DR_OK) {
-            rc = dr_change_make_doc(json_object_get(p, "vector"), json_object_get(p, "payload"),
-                                    &op[i], err);
-        }
+        DR_TRY(read_id(json_object_get(p, "id"), "points: id", &op[i], err));
+        DR_TRY(dr_vectors_check(info, json_object_get(p, "vector"), err));
+        DR_TRY(dr_change_make_doc(json_object_get(p, "vector"), json_object_get(p, "payload"),
+                                  &op[i], err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Columns instead of rows. Named vectors come as an object of lists. */
@@ -112,26 +101,18 @@ static enum dr_code read_batch(const struct dr_collection_info *info, const json
 {
     const json_t *ids = json_object_get(batch, "ids");
     const json_t *payloads = json_object_get(batch, "payloads");
-    enum dr_code rc = DR_OK;
     if (payloads != NULL && !json_is_null(payloads) &&
         json_array_size(payloads) != json_array_size(ids)) {
         return dr_fail(err, DR_INPUT, "batch.payloads: expected as many as ids");
     }
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(ids); i++) {
-        json_t *vector = NULL;
-        rc = read_id(json_array_get(ids, i), "batch.ids", &op[i], err);
-        if (rc == DR_OK) {
-            rc = batch_vector(json_object_get(batch, "vectors"), i, &vector, err);
-        }
-        if (rc == DR_OK) {
-            rc = dr_vectors_check(info, vector, err);
-        }
-        if (rc == DR_OK) {
-            rc = dr_change_make_doc(vector, json_array_get(payloads, i), &op[i], err);
-        }
-        json_decref(vector);
+    for (size_t i = 0; i < json_array_size(ids); i++) {
+        DR_AUTO(json) json_t *vector = NULL;
+        DR_TRY(read_id(json_array_get(ids, i), "batch.ids", &op[i], err));
+        DR_TRY(batch_vector(json_object_get(batch, "vectors"), i, &vector, err));
+        DR_TRY(dr_vectors_check(info, vector, err));
+        DR_TRY(dr_change_make_doc(vector, json_array_get(payloads, i), &op[i], err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* An edit is tried on an empty document, so that a bad one is refused before any write. */

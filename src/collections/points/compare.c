@@ -119,6 +119,7 @@ static enum dr_code store_points(struct dr_cluster *c, const struct comparison *
                                  struct dr_err *err)
 {
     struct dr_cluster_reply reply = {0};
+    DR_AUTO(json)
     json_t *body =
         dr_points_write_body(m->info, dr_catalog_index(m->cat), m->shard_id, true, NULL, 0);
     dr_json_put(&body, "points", json_incref(points));
@@ -128,7 +129,6 @@ static enum dr_code store_points(struct dr_cluster *c, const struct comparison *
     dr_points_write_here(c, body, &reply);
     bool is_stored = json_is_false(json_object_get(reply.result, "stale"));
     dr_cluster_reply_fini(&reply);
-    json_decref(body);
     if (!is_stored) {
         return dr_fail(err, DR_IO, "shard %u could not be repaired: %s", m->shard_id,
                        reply.class == DR_CLASS_OK ? "it has left this peer" : reply.message);

@@ -86,15 +86,12 @@ static enum dr_code put_vectors(json_t *doc, json_t *named, struct dr_err *err)
 static enum dr_code update_vectors(const struct point_edit *e, struct dr_err *err)
 {
     json_t *given = json_object_get(e->point, "vector");
-    enum dr_code rc = dr_vectors_check(e->info, given, err);
-    if (rc != DR_OK) {
-        return rc;
+    DR_TRY(dr_vectors_check(e->info, given, err));
+    DR_AUTO(json) json_t *named = by_name(json_object_get(e->doc, "vector"));
+    if (json_object_update_new(named, by_name(given)) != 0) {
+        return dr_fail_nomem(err);
     }
-    json_t *named = by_name(json_object_get(e->doc, "vector"));
-    rc = json_object_update_new(named, by_name(given)) == 0 ? put_vectors(e->doc, named, err)
-                                                            : dr_fail_nomem(err);
-    json_decref(named);
-    return rc;
+    return put_vectors(e->doc, named, err);
 }
 
 static enum dr_code delete_vectors(const struct point_edit *e, struct dr_err *err)
@@ -103,7 +100,7 @@ static enum dr_code delete_vectors(const struct point_edit *e, struct dr_err *er
     if (json_array_size(names) == 0) {
         return dr_fail(err, DR_INPUT, "vector: expected a list of names");
     }
-    json_t *named = by_name(json_object_get(e->doc, "vector"));
+    DR_AUTO(json) json_t *named = by_name(json_object_get(e->doc, "vector"));
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
@@ -111,11 +108,8 @@ static enum dr_code delete_vectors(const struct point_edit *e, struct dr_err *er
                           : dr_vectors_check_name(e->info, name, err);
         (void)json_object_del(named, name);
     }
-    if (rc == DR_OK) {
-        rc = put_vectors(e->doc, named, err);
-    }
-    json_decref(named);
-    return rc;
+    DR_TRY(rc);
+    return put_vectors(e->doc, named, err);
 }
 
 point_edit_fn *dr_edit_find(const char *name)

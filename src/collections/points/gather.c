@@ -47,10 +47,9 @@ static enum dr_code advance(struct read_plan *p, uint32_t target, uint64_t *peer
                        "shard %u: %zu active replicas answered, and this consistency needs %u",
                        s->id, answered, needed);
     }
-    json_t *answer = dr_points_resolve(read->answers, needed);
+    DR_AUTO(json) json_t *answer = dr_points_resolve(read->answers, needed);
     enum dr_code rc =
         answer == NULL ? dr_fail_nomem(err) : p->take(p->arg, &p->r->target[target], answer, err);
-    json_decref(answer);
     json_decref(read->answers);
     read->answers = NULL;
     return rc;
@@ -94,7 +93,6 @@ static json_t *make_body(const struct read_plan *p, uint64_t peer_id, const uint
 static enum dr_code take_answer(struct read_plan *p, const struct peer_call *call,
                                 const uint64_t *chosen, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     size_t at = 0;
     struct dr_err why = {0};
     if (call->failure == DR_HTTP_NONE &&
@@ -118,16 +116,16 @@ static enum dr_code take_answer(struct read_plan *p, const struct peer_call *cal
     if (!is_good) {
         dr_copy_text(p->why, sizeof p->why, why.msg);
     }
-    for (uint32_t i = 0; rc == DR_OK && i < p->r->target_count; i++) {
+    for (uint32_t i = 0; i < p->r->target_count; i++) {
         if (chosen[i] != call->peer_id) {
             continue;
         }
         p->shard[i].tries++;
         if (is_good && json_array_append(p->shard[i].answers, json_array_get(parts, at++)) != 0) {
-            rc = dr_fail_nomem(err);
+            return dr_fail_nomem(err);
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 static void ask_here(struct read_plan *p, struct peer_call *call)
@@ -182,7 +180,7 @@ static enum dr_code ask_chosen(struct read_plan *p, const uint64_t *chosen, stru
 enum dr_code dr_points_gather(struct read_plan *p, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
-    uint64_t *chosen = dr_calloc(p->r->target_count + 1, sizeof *chosen);
+    DR_AUTO(free) uint64_t *chosen = dr_calloc(p->r->target_count + 1, sizeof *chosen);
     p->shard = dr_calloc(p->r->target_count + 1, sizeof *p->shard);
     bool is_over = false;
     if (chosen == NULL || p->shard == NULL) {
@@ -211,7 +209,6 @@ enum dr_code dr_points_gather(struct read_plan *p, struct dr_err *err)
     for (uint32_t i = 0; p->shard != NULL && i < p->r->target_count; i++) {
         json_decref(p->shard[i].answers);
     }
-    dr_free(chosen);
     dr_free(p->shard);
     p->shard = NULL;
     return rc;

@@ -29,7 +29,7 @@ static void probe_if_due(struct dr_cluster *c)
     if (begun < c->silent.probe_at) {
         return;
     }
-    json_t *body = json_object();
+    DR_AUTO(json) json_t *body = json_object();
     struct peer_call *call = dr_peers_ask_all(c, "hello", body, PEER_LOOK_MS, &count);
     for (uint32_t i = 0; i < count; i++) {
         if (!dr_json_get_flag(call[i].reply.result, "is_well")) {
@@ -38,7 +38,6 @@ static void probe_if_due(struct dr_cluster *c)
         }
     }
     dr_peers_free(call, count);
-    json_decref(body);
     now.probe_at = dr_mono_now() + PROBE_PAUSE_MS + PROBE_PAUSE_FACTOR * (dr_mono_now() - begun);
     c->silent = now;
 }

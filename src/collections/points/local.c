@@ -151,24 +151,20 @@ static enum dr_code get_here(struct read_here *h, json_t **out, struct dr_err *e
 static enum dr_code count_here(struct read_here *h, json_t **out, struct dr_err *err)
 {
     uint64_t count = 0;
-    enum dr_code rc = DR_OK;
     if (h->file != NULL) {
-        rc = dr_shard_count(h->file, dr_points_read_ring(h->info, h->shard), &count, err);
+        DR_TRY(dr_shard_count(h->file, dr_points_read_ring(h->info, h->shard), &count, err));
     }
-    if (rc == DR_OK) {
-        *out = json_integer((json_int_t)count);
-        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    *out = json_integer((json_int_t)count);
+    if (*out == NULL) {
+        return dr_fail_nomem(err);
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code read_shard(struct read_here *h, json_t **out, struct dr_err *err)
 {
-    enum dr_code rc =
-        dr_shards_take(&h->c->shards, h->info->uuid, h->shard->id, false, &h->file, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_shards_take(&h->c->shards, h->info->uuid, h->shard->id, false, &h->file, err));
+    enum dr_code rc = DR_OK;
     if (h->file != NULL && atomic_load(&h->file->is_closing)) {
         rc = dr_fail(err, DR_STALE, "shard %u is moving away", h->shard->id);
     } else if (strcmp(h->op, "scroll") == 0) {
@@ -190,12 +186,11 @@ static enum dr_code read_all(struct read_here *h, const char *uuid, json_t *out,
 {
     const json_t *shards = json_object_get(h->body, "shards");
     size_t count = json_array_size(shards);
-    enum dr_code rc = DR_OK;
     if (h->info == NULL || strcmp(h->info->uuid, uuid) != 0) {
         return DR_STALE;
     }
     h->bytes_max = count == 0 ? PAGE_BYTES_MAX : PAGE_BYTES_MAX / count;
-    for (size_t i = 0; rc == DR_OK && i < count; i++) {
+    for (size_t i = 0; i < count; i++) {
         json_t *one = NULL;
         h->at = i;
         h->shard =
@@ -207,12 +202,12 @@ static enum dr_code read_all(struct read_here *h, const char *uuid, json_t *out,
             h->is_starting = true;
             return DR_STALE;
         }
-        rc = read_shard(h, &one, err);
-        if (rc == DR_OK && json_array_append_new(out, one) != 0) {
-            rc = dr_fail_nomem(err);
+        DR_TRY(read_shard(h, &one, err));
+        if (json_array_append_new(out, one) != 0) {
+            return dr_fail_nomem(err);
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 void dr_points_read_here(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply)
@@ -222,9 +217,8 @@ void dr_points_read_here(struct dr_cluster *c, const json_t *body, struct dr_clu
     const char *uuid = dr_json_get_text(body, "uuid");
     const char *op = dr_json_get_text(body, "op");
     uint64_t index = dr_json_get_count(body, "index");
-    json_t *out = json_array();
+    DR_AUTO(json) json_t *out = json_array();
     if (collection == NULL || uuid == NULL || op == NULL || out == NULL) {
-        json_decref(out);
         dr_reply_fail(reply, DR_CLASS_BAD_INPUT, "points/read: collection, uuid, op are needed");
         return;
     }
@@ -249,5 +243,4 @@ void dr_points_read_here(struct dr_cluster *c, const json_t *body, struct dr_clu
     } else {
         dr_reply_err(reply, &err);
     }
-    json_decref(out);
 }

@@ -10,8 +10,8 @@
 static json_t *shape_replica(const struct point_route *r, const struct dr_shard *s,
                              const struct dr_replica *replica)
 {
-    char *store = NULL;
-    char *table = NULL;
+    DR_AUTO(free) char *store = NULL;
+    DR_AUTO(free) char *table = NULL;
     json_t *one = NULL;
     const struct dr_peer *p = dr_catalog_peer(r->cat, replica->peer_id);
     bool is_known = p != NULL && p->store[0] != '\0';
@@ -20,8 +20,6 @@ static json_t *shape_replica(const struct point_route *r, const struct dr_shard 
                         "state", dr_replica_state_name(replica->state), "uri",
                         p == NULL ? NULL : p->uri, "store", store, "table", table);
     }
-    dr_free(store);
-    dr_free(table);
     return one;
 }
 
@@ -53,11 +51,9 @@ static enum dr_code route_one(struct point_route *r, const json_t *given, json_t
                               struct dr_err *err)
 {
     struct dr_point_id id;
-    enum dr_code rc = dr_point_id_from_json(given, "ids", &id, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_points_aim(r, &id, 0, false, err);
+    DR_TRY(dr_point_id_from_json(given, "ids", &id, err));
+    DR_TRY(dr_points_aim(r, &id, 0, false, err));
+    enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < r->target_count; i++) {
         if (r->target[i].count > 0 && !add_place(r, &id, r->target[i].shard_id, list)) {
             rc = dr_fail_nomem(err);

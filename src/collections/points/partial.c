@@ -45,9 +45,7 @@ static enum dr_code edit_point(const struct partial *p, size_t at, json_t *store
                                 op, err);
     }
     json_decref(e.doc);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     /* A nested key can make the document too deep to be read again. */
     e.doc = NULL;
     rc = dr_json_parse("point", op->doc, strlen(op->doc), &e.doc, err);
@@ -69,10 +67,7 @@ static enum dr_code edit_found(const struct partial *p, const json_t *found,
             continue;
         }
         p->is_found[i] = true;
-        enum dr_code rc = edit_point(p, i, stored, &out->op[out->count++], err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(edit_point(p, i, stored, &out->op[out->count++], err));
         bytes += json_string_length(json_object_get(stored, "doc"));
         if (bytes > EDITED_BYTES_MAX) {
             return dr_fail(err, DR_INPUT, "the changed points exceed %d MiB: name fewer at a time",

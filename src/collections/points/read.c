@@ -144,7 +144,7 @@ static enum dr_code note_points(struct read_verb *v, const json_t *points, uint3
     for (size_t i = 0; i < json_array_size(points); i++) {
         const json_t *one = json_array_get(points, i);
         struct point_key key;
-        char *name = key_text(json_array_get(one, 0), &key);
+        DR_AUTO(free) char *name = key_text(json_array_get(one, 0), &key);
         if (name == NULL) {
             return dr_fail_nomem(err);
         }
@@ -157,7 +157,6 @@ static enum dr_code note_points(struct read_verb *v, const json_t *points, uint3
                                     json_pack("{s:I, s:O, s:O, s:I}", "version", version, "id",
                                               json_array_get(one, 0), "doc", json_array_get(one, 1),
                                               "shard_id", (json_int_t)shard_id));
-        dr_free(name);
         if (!is_set) {
             return dr_fail_nomem(err);
         }
@@ -187,10 +186,7 @@ static enum dr_code take_page(void *arg, const struct point_target *t, const jso
     struct point_key key;
     json_t *next = json_object_get(part, "next");
     if (next != NULL && !json_is_null(next)) {
-        enum dr_code rc = dr_point_id_from_json(next, "next", &id, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(dr_point_id_from_json(next, "next", &id, err));
         dr_point_key_make(&id, &key);
         if (v->bound_id == NULL || dr_point_key_compare(&key, &v->bound) < 0) {
             json_decref(v->bound_id);
@@ -312,7 +308,7 @@ void dr_points_get(struct dr_cluster *c, const struct dr_cluster_caller *who,
         json_t *list = json_array();
         for (size_t i = 0; list != NULL && i < json_array_size(p.ids); i++) {
             struct point_key key;
-            char *name = key_text(json_array_get(p.ids, i), &key);
+            DR_AUTO(free) char *name = key_text(json_array_get(p.ids, i), &key);
             json_t *item = name == NULL ? NULL : json_object_get(v.found, name);
             bool is_added = item == NULL || json_array_append_new(list, make_record(&v, item)) == 0;
             if (name == NULL || !is_added) {
@@ -321,7 +317,6 @@ void dr_points_get(struct dr_cluster *c, const struct dr_cluster_caller *who,
             } else if (item != NULL) {
                 (void)json_object_del(v.found, name); /* once, however often it was asked for */
             }
-            dr_free(name);
         }
         dr_reply_give(reply, list);
     }
@@ -343,10 +338,9 @@ void dr_points_newest(struct dr_cluster *c, const struct dr_cluster_caller *who,
         json_t *list = json_array();
         for (size_t i = 0; i < json_array_size(p.ids); i++) {
             struct point_key key;
-            char *name = key_text(json_array_get(p.ids, i), &key);
+            DR_AUTO(free) char *name = key_text(json_array_get(p.ids, i), &key);
             dr_json_push(&list,
                          name == NULL ? NULL : json_pack("O?", json_object_get(v.found, name)));
-            dr_free(name);
         }
         dr_reply_give(reply, list);
     }
@@ -387,7 +381,7 @@ static json_t *make_page(struct read_verb *v, uint64_t limit, json_t **next_out)
     size_t count = json_object_size(v->found);
     size_t used = 0;
     json_t *list = json_array();
-    const char **name = dr_calloc(count + 1, sizeof *name);
+    DR_AUTO(free) const char **name = dr_calloc(count + 1, sizeof *name);
     if (list == NULL || name == NULL) {
         goto fail;
     }
@@ -420,10 +414,8 @@ static json_t *make_page(struct read_verb *v, uint64_t limit, json_t **next_out)
     if (*next_out == NULL && v->bound_id != NULL) {
         *next_out = json_incref(v->bound_id);
     }
-    dr_free(name);
     return list;
 fail:
-    dr_free(name);
     json_decref(list);
     return NULL;
 }

@@ -30,10 +30,10 @@ struct repairer {
 static enum dr_code compare_shard(struct repairer *r, struct comparison *m, struct dr_err *err)
 {
     do {
-        enum dr_code rc = dr_cluster_is_stopping(r->c) ? DR_STOPPED : dr_compare_step(r->c, m, err);
-        if (rc != DR_OK) {
-            return rc;
+        if (dr_cluster_is_stopping(r->c)) {
+            return DR_STOPPED;
         }
+        DR_TRY(dr_compare_step(r->c, m, err));
         r->ranges++;
     } while (m->after.len != 0);
     return DR_OK;

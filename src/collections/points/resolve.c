@@ -24,17 +24,16 @@ static json_t *most_frequent(const json_t *counts)
 static uint32_t vote(json_t *voters, const json_t *point, size_t replica)
 {
     json_t *pair = json_pack("[O, O]", json_array_get(point, 0), json_array_get(point, 1));
-    char *key = pair == NULL ? NULL : dr_json_text(pair);
+    DR_AUTO(free) char *key = pair == NULL ? NULL : dr_json_text(pair);
     uint64_t set = dr_json_get_count(voters, key) | UINT64_C(1) << replica;
     bool is_noted = key != NULL && dr_shape_set(voters, key, json_integer((json_int_t)set));
-    dr_free(key);
     json_decref(pair);
     return is_noted ? (uint32_t)__builtin_popcountll(set) : 0;
 }
 
 static json_t *agreed_points(const json_t *answers, uint32_t agree)
 {
-    json_t *voters = json_object();
+    DR_AUTO(json) json_t *voters = json_object();
     json_t *agreed = json_array();
     for (size_t i = 0; i < json_array_size(answers); i++) {
         const json_t *answer = json_array_get(answers, i);
@@ -47,7 +46,6 @@ static json_t *agreed_points(const json_t *answers, uint32_t agree)
             }
         }
     }
-    json_decref(voters);
     return agreed;
 }
 

@@ -115,18 +115,17 @@ enum dr_code dr_points_aim(struct point_route *r, const struct dr_point_id *id, 
 
 enum dr_code dr_points_aim_all(struct point_route *r, struct dr_err *err)
 {
-    uint32_t *shard = NULL;
+    DR_AUTO(free) uint32_t *shard = NULL;
     uint32_t count = 0;
-    enum dr_code rc = make_room(r, r->info->shard_count, &shard, err);
-    if (rc == DR_OK) {
-        rc = dr_route_all(r->info, &r->selector, false, shard, r->info->shard_count + 1, &count,
-                          err);
+    DR_TRY(make_room(r, r->info->shard_count, &shard, err));
+    DR_TRY(
+        dr_route_all(r->info, &r->selector, false, shard, r->info->shard_count + 1, &count, err));
+    for (uint32_t i = 0; i < count; i++) {
+        if (find_target(r, shard[i]) == NULL) {
+            return dr_fail_nomem(err);
+        }
     }
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = find_target(r, shard[i]) == NULL ? dr_fail_nomem(err) : DR_OK;
-    }
-    dr_free(shard);
-    return rc;
+    return DR_OK;
 }
 
 const struct dr_key_ring *dr_points_key_ring(const struct dr_collection_info *info,

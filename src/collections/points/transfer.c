@@ -69,12 +69,9 @@ static enum dr_code close_source(struct dr_cluster *c, struct shard_copy *copy, 
     if (copy->what.is_sync || copy->what.has_to_shard || copy->closing != NULL) {
         return DR_OK;
     }
-    enum dr_code rc =
-        dr_shards_take(&c->shards, copy->uuid, copy->what.shard_id, true, &copy->closing, err);
-    if (rc == DR_OK) {
-        atomic_store(&copy->closing->is_closing, true);
-    }
-    return rc;
+    DR_TRY(dr_shards_take(&c->shards, copy->uuid, copy->what.shard_id, true, &copy->closing, err));
+    atomic_store(&copy->closing->is_closing, true);
+    return DR_OK;
 }
 
 static void open_source(struct dr_cluster *c, struct shard_copy *copy)
@@ -184,7 +181,7 @@ static enum dr_code stream(struct dr_cluster *c, const struct dr_catalog *cat,
     const struct dr_transfer *t = &copy->what;
     const struct dr_shard *s = dr_collection_shard(info, t->shard_id);
     struct shard_rows *f = NULL;
-    struct copy_page *p = dr_calloc(1, sizeof *p);
+    DR_AUTO(free) struct copy_page *p = dr_calloc(1, sizeof *p);
     *is_even_out = false;
     enum dr_code rc = p == NULL ? dr_fail_nomem(err) : DR_OK;
     if (rc == DR_OK) {
@@ -213,7 +210,6 @@ static enum dr_code stream(struct dr_cluster *c, const struct dr_catalog *cat,
         empty_page(p);
     }
     dr_shards_give(&c->shards, f);
-    dr_free(p);
     return rc;
 }
 
@@ -222,24 +218,22 @@ static enum dr_code stream(struct dr_cluster *c, const struct dr_catalog *cat,
 enum dr_code dr_transfer_end(struct dr_cluster *c, const struct dr_collection_info *info,
                              const char *op, const struct dr_transfer *t, struct dr_err *err)
 {
-
     char *entry = NULL;
     struct dr_catalog *cat = dr_cluster_catalog(c);
     json_t *fields =
         json_pack("{s:I, s:I, s:I}", "shard_id", (json_int_t)t->shard_id, "from_peer_id",
                   (json_int_t)t->from, "to_peer_id", (json_int_t)t->to);
-    json_t *body = NULL;
-    enum dr_code rc = DR_OK;
+    DR_AUTO(json) json_t *body = NULL;
     if (fields != NULL && t->has_to_shard &&
         !dr_shape_set(fields, "to_shard_id", json_integer(t->to_shard_id))) {
         json_decref(fields);
         fields = NULL;
     }
     body = fields == NULL ? NULL : json_pack("{s:o}", op, fields);
-    rc = body == NULL ? dr_fail_nomem(err)
-                      : dr_entry_cluster(cat, info->name, body, dr_random(), &entry, err);
+    enum dr_code rc = body == NULL
+                          ? dr_fail_nomem(err)
+                          : dr_entry_cluster(cat, info->name, body, dr_random(), &entry, err);
     dr_catalog_unref(cat);
-    json_decref(body);
     return rc == DR_OK ? dr_propose_entry(c, entry, err) : rc;
 }
 

@@ -80,7 +80,7 @@ static enum dr_code check_one(const struct dr_collection_info *info, const char 
         return check_numbers(vector, size, err);
     }
     for (size_t i = 0; rc == DR_OK && i < json_array_size(vector); i++) {
-        rc = check_numbers(json_array_get(vector, i), size, err);
+        DR_TRY(check_numbers(json_array_get(vector, i), size, err));
     }
     return rc;
 }
@@ -101,10 +101,7 @@ enum dr_code dr_vectors_check(const struct dr_collection_info *info, const json_
     }
     json_object_foreach((json_t *)vector, name, one)
     {
-        enum dr_code rc = check_one(info, name, one, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(check_one(info, name, one, err));
     }
     return DR_OK;
 }

@@ -28,7 +28,10 @@ static enum dr_code read_changes(struct batch *b, struct dr_err *err)
         return dr_fail(err, DR_INPUT, "operations: expected a list of 1 to %d", OPERATIONS_MAX);
     }
     b->change = dr_calloc(count, sizeof *b->change);
-    enum dr_code rc = b->change == NULL ? dr_fail_nomem(err) : DR_OK;
+    if (b->change == NULL) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = DR_OK;
     for (; rc == DR_OK && b->count < count; b->count++) {
         struct point_change *change = &b->change[b->count];
         rc = dr_change_read(b->route.info, json_array_get(b->operations, b->count), change, err);
@@ -193,7 +196,7 @@ void dr_points_batch(struct dr_cluster *c, const struct dr_cluster_caller *who,
 static void run_one(const char *name, struct dr_cluster *c, const struct dr_cluster_caller *who,
                     const char *collection, const json_t *body, struct dr_cluster_reply *reply)
 {
-    json_t *batch = json_pack("{s:[{s:O?}]}", "operations", name, body);
+    DR_AUTO(json) json_t *batch = json_pack("{s:[{s:O?}]}", "operations", name, body);
     memset(reply, 0, sizeof *reply);
     if (batch != NULL) {
         dr_points_batch(c, who, collection, batch, reply);
@@ -201,7 +204,6 @@ static void run_one(const char *name, struct dr_cluster *c, const struct dr_clus
     if (reply->class == DR_CLASS_OK) {
         dr_reply_give(reply, json_incref(json_array_get(reply->result, 0)));
     }
-    json_decref(batch);
 }
 
 void dr_points_upsert(struct dr_cluster *c, const struct dr_cluster_caller *who,

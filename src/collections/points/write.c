@@ -60,8 +60,7 @@ static enum dr_code choose_replicas(const struct point_route *r, struct shard_wr
 static enum dr_code plan_target(struct write_round *round, const struct point_target *t,
                                 const struct point_op *op, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t at = 0; rc == DR_OK && at < t->count;) {
+    for (size_t at = 0; at < t->count;) {
         if (!DR_ARRAY_GROW(round->write, round->count, round->room)) {
             return dr_fail_nomem(err);
         }
@@ -79,9 +78,9 @@ static enum dr_code plan_target(struct write_round *round, const struct point_ta
             w->part.op[w->part.count++] = *next;
             w->bytes += OP_BYTES + (next->doc == NULL ? 0 : strlen(next->doc));
         }
-        rc = choose_replicas(round->r, w, err);
+        DR_TRY(choose_replicas(round->r, w, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* DR_STALE: some ops need another round. */
@@ -90,11 +89,9 @@ static enum dr_code settle(struct write_request *q, struct write_round *round, s
     for (uint32_t i = 0; i < round->count; i++) {
         round->write[i].confirmed = count_copies(&round->write[i], WRITE_DONE);
     }
-    enum dr_code rc = dr_write_record_failures(round, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_write_record_failures(round, err));
     memset(q->is_done, true, q->count * sizeof *q->is_done);
+    enum dr_code rc = DR_OK;
     for (uint32_t i = 0; i < round->count; i++) {
         const struct shard_write *w = &round->write[i];
         if (!w->is_stale && (w->confirmed < w->needed || w->confirmed == 0)) {

@@ -18,9 +18,7 @@ static enum dr_code propose_dead(struct write_round *round, char *entry, struct 
     struct proposal done;
     enum dr_code rc = dr_propose(round->c, entry, DEAD_MS, &done, err);
     dr_free(entry);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     json_decref(done.result.value);
     round->dead_index = done.index;
     return done.result.code == DR_OK ? DR_OK : DR_STALE;
@@ -44,7 +42,7 @@ static enum dr_code record_peer(struct write_round *round, uint64_t peer_id, str
     char *entry = NULL;
     const char *why = "";
     enum dr_code rc = DR_OK;
-    json_t *ids = json_array();
+    DR_AUTO(json) json_t *ids = json_array();
     for (uint32_t i = 0; i < round->count; i++) {
         if (has_active_missed(&round->write[i], peer_id)) {
             dr_json_push(&ids, json_integer(round->write[i].shard->id));
@@ -67,7 +65,6 @@ static enum dr_code record_peer(struct write_round *round, uint64_t peer_id, str
                json_array_size(ids), (unsigned long long)peer_id, why);
     }
 out:
-    json_decref(ids);
     return rc == DR_STALE ? DR_OK : rc;
 }
 
@@ -97,17 +94,13 @@ static enum dr_code record_replica(struct write_round *round, const struct shard
         enum dr_code ended = dr_transfer_end(round->c, info, "abort_transfer", filling, err);
         return ended == DR_NOT_FOUND ? DR_STALE : ended;
     }
-    enum dr_code rc = dr_entry_replica_state(round->r->cat, info->name, w->shard->id, r->peer_id,
-                                             DR_REPLICA_DEAD, &r->state, &entry, err);
-    if (rc == DR_OK) {
-        rc = propose_dead(round, entry, err);
-    }
-    if (rc == DR_OK) {
-        dr_log(round->c->log, DR_LOG_WARN, "a replica failed a write and is dead now",
-               "collection=%s shard=%u peer=%llu why=%s", info->name, w->shard->id,
-               (unsigned long long)r->peer_id, w->why);
-    }
-    return rc;
+    DR_TRY(dr_entry_replica_state(round->r->cat, info->name, w->shard->id, r->peer_id,
+                                  DR_REPLICA_DEAD, &r->state, &entry, err));
+    DR_TRY(propose_dead(round, entry, err));
+    dr_log(round->c->log, DR_LOG_WARN, "a replica failed a write and is dead now",
+           "collection=%s shard=%u peer=%llu why=%s", info->name, w->shard->id,
+           (unsigned long long)r->peer_id, w->why);
+    return DR_OK;
 }
 
 static enum dr_code record_part(struct write_round *round, struct shard_write *w,

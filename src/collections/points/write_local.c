@@ -93,10 +93,7 @@ enum dr_code dr_write_locally(struct dr_cluster *c, const struct write_batch *b,
     struct write_guard g = {.c = c, .batch = b};
     uint32_t count = 0;
     *result_out = NULL;
-    enum dr_code rc = wait_for_catalog(c, b->index, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(wait_for_catalog(c, b->index, err));
     uint64_t winner = 0;
     dr_mono_ms until = dr_mono_now() + BATCH_MS;
     json_t *outcomes = json_array();
@@ -108,6 +105,7 @@ enum dr_code dr_write_locally(struct dr_cluster *c, const struct write_batch *b,
             break;
         }
     }
+    enum dr_code rc = DR_OK;
     if (count > 0) {
         rc = dr_shards_commit(&c->shards, staged, count, err);
     }

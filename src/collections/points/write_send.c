@@ -108,13 +108,12 @@ static void write_own_parts(struct write_round *round)
     for (uint32_t from = 0; fill_parcel(round, from, round->c->id, &p);
          from = (uint32_t)(p.write[0] - round->write)) {
         struct dr_err err = {0};
-        json_t *result = NULL;
+        DR_AUTO(json) json_t *result = NULL;
         for (b.count = 0; b.count < p.count; b.count++) {
             b.part[b.count] = p.write[b.count]->part;
         }
         (void)dr_write_locally(round->c, &b, &result, &err);
         take_result(round, &p, result, &err);
-        json_decref(result);
     }
 }
 
@@ -213,11 +212,10 @@ static bool send_wave(struct write_round *round, struct wave *wave, uint64_t tim
 enum dr_code dr_write_send(struct write_round *round, uint64_t timeout_ms, struct dr_err *err)
 {
     write_own_parts(round);
-    struct wave *wave = dr_malloc(sizeof *wave);
+    DR_AUTO(free) struct wave *wave = dr_malloc(sizeof *wave);
     bool has_memory = wave != NULL;
     while (has_memory && fill_wave(round, wave)) {
         has_memory = send_wave(round, wave, timeout_ms);
     }
-    dr_free(wave);
     return has_memory ? DR_OK : dr_fail_nomem(err);
 }

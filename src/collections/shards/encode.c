@@ -92,9 +92,8 @@ enum dr_code dr_point_ops_from_json(const json_t *list, struct point_op **out, s
     if (*out == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(list); i++) {
-        rc = read_op(json_array_get(list, i), &(*out)[i], err);
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        DR_TRY(read_op(json_array_get(list, i), &(*out)[i], err));
     }
-    return rc;
+    return DR_OK;
 }

@@ -82,20 +82,19 @@ static enum dr_code insert_write(struct journal *j, const struct staged_write *w
                                  struct dr_err *err)
 {
     json_t *points = dr_point_ops_to_json(w->op, w->count);
-    char *text = points == NULL ? NULL : dr_json_text(points);
+    DR_AUTO(free) char *text = points == NULL ? NULL : dr_json_text(points);
     json_decref(points);
     if (text == NULL || !note_unsynced(j, w->rows)) {
-        dr_free(text);
         return dr_fail_nomem(err);
     }
     j->bytes += strlen(text);
     int failed = sqlite3_bind_text(j->insert, 1, w->rows->uuid, -1, SQLITE_STATIC);
     failed |= sqlite3_bind_int64(j->insert, 2, w->rows->shard_id);
     failed |= sqlite3_bind_text(j->insert, 3, text, -1, SQLITE_STATIC);
-    enum dr_code rc =
-        failed == SQLITE_OK ? dr_sql_run(&j->sql, j->insert, err) : dr_fail_nomem(err);
-    dr_free(text);
-    return rc;
+    if (failed != SQLITE_OK) {
+        return dr_fail_nomem(err);
+    }
+    return dr_sql_run(&j->sql, j->insert, err);
 }
 
 static bool insert_all(struct journal *j, const struct staged_write *write, uint32_t count)
@@ -141,7 +140,7 @@ bool dr_journal_append(struct journal *j, const struct staged_write *write, uint
 static enum dr_code sync_shard(struct journal *j, const char *name, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
-    char *path = dr_asprintf("%s/%s.db-wal", j->set->dir, name);
+    DR_AUTO(free) char *path = dr_asprintf("%s/%s.db-wal", j->set->dir, name);
     if (path == NULL) {
         return dr_fail_nomem(err);
     }
@@ -158,7 +157,6 @@ static enum dr_code sync_shard(struct journal *j, const char *name, struct dr_er
         j->failure = *err;
         (void)pthread_mutex_unlock(&j->lock);
     }
-    dr_free(path);
     return rc;
 }
 
@@ -168,11 +166,7 @@ static enum dr_code drop_flushed(struct journal *j, int64_t last, size_t bytes, 
     const char *name = NULL;
     json_t *has_newer = NULL;
     void *next = NULL;
-    enum dr_code rc =
-        dr_sql_execf(&j->sql, err, "DELETE FROM writes WHERE rowid<=%lld", (long long)last);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_sql_execf(&j->sql, err, "DELETE FROM writes WHERE rowid<=%lld", (long long)last));
     json_object_foreach_safe(j->unsynced, next, name, has_newer)
     {
         if (json_is_false(has_newer)) {
@@ -255,8 +249,8 @@ void dr_journal_trim(struct journal *j)
 
 static enum dr_code replay_record(struct journal *j, sqlite3_stmt *record, struct dr_err *err)
 {
-    json_t *points = NULL;
-    struct point_op *op = NULL;
+    DR_AUTO(json) json_t *points = NULL;
+    DR_AUTO(free) struct point_op *op = NULL;
     struct shard_rows *r = NULL;
     const char *text = dr_sql_text(record, 2);
     enum dr_code rc = dr_json_parse_upto("record", text, strlen(text), BYTES_MAX, &points, err);
@@ -272,8 +266,6 @@ static enum dr_code replay_record(struct journal *j, sqlite3_stmt *record, struc
         rc = note_unsynced(j, r) ? r->ops->write(&w, err) : dr_fail_nomem(err);
     }
     dr_shards_give(j->set, r);
-    dr_free(op);
-    json_decref(points);
     return rc;
 }
 
@@ -318,8 +310,8 @@ enum dr_code dr_journal_open(struct shard_set *s, const char *dir, struct dr_err
     if (j->path == NULL || j->unsynced == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = access(j->path, F_OK) == 0 ? replay(j, err) : DR_OK;
-    return rc == DR_OK ? flush_for(j, NULL, err) : rc;
+    DR_TRY(access(j->path, F_OK) == 0 ? replay(j, err) : DR_OK);
+    return flush_for(j, NULL, err);
 }
 
 void dr_journal_close(struct journal *j)

@@ -64,11 +64,10 @@ static enum dr_code prepare_all(struct file *f, struct dr_err *err)
         {&f->versions,
          "SELECT id,hash,version,seq,NULL FROM points WHERE id>?1 ORDER BY id LIMIT ?2"},
     };
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < sizeof wanted / sizeof wanted[0]; i++) {
-        rc = dr_sql_prepare(&f->sql, wanted[i].sql, wanted[i].out, err);
+    for (size_t i = 0; i < sizeof wanted / sizeof wanted[0]; i++) {
+        DR_TRY(dr_sql_prepare(&f->sql, wanted[i].sql, wanted[i].out, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code open_at(const char *path, bool is_new, struct file **out, struct dr_err *err)
@@ -114,33 +113,28 @@ static enum dr_code make_folder(const struct shard_set *s, const char *folder, s
     if (access(folder, F_OK) == 0) {
         return DR_OK;
     }
-    enum dr_code rc = dr_dir_make(folder, err);
-    return rc == DR_OK ? dr_dir_sync(s->dir, err) : rc;
+    DR_TRY(dr_dir_make(folder, err));
+    return dr_dir_sync(s->dir, err);
 }
 
 static enum dr_code open_rows(struct shard_rows *r, bool is_create, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     struct file *f = NULL;
-    char *folder = dr_asprintf("%s/%s", r->set->dir, r->uuid);
-    char *path = dr_asprintf("%s/%s/%u.db", r->set->dir, r->uuid, r->shard_id);
+    DR_AUTO(free) char *folder = dr_asprintf("%s/%s", r->set->dir, r->uuid);
+    DR_AUTO(free) char *path = dr_asprintf("%s/%s/%u.db", r->set->dir, r->uuid, r->shard_id);
     if (folder == NULL || path == NULL) {
-        rc = dr_fail_nomem(err);
-        goto out;
+        return dr_fail_nomem(err);
     }
     bool is_new = access(path, F_OK) != 0;
     if (is_new && !is_create) {
-        goto out;
+        return DR_OK;
     }
-    rc = make_folder(r->set, folder, err);
+    enum dr_code rc = make_folder(r->set, folder, err);
     if (rc == DR_OK) {
         rc = open_at(path, is_new, &f, err);
     }
     r->own = f;
     r->is_open = rc == DR_OK;
-out:
-    dr_free(folder);
-    dr_free(path);
     return rc;
 }
 
@@ -159,17 +153,16 @@ static enum dr_code remove_rows(struct shard_rows *r, struct dr_err *err)
         close_rows(r);
     }
     for (unsigned i = 0; i < 3; i++) {
+        DR_AUTO(free)
         char *path = dr_asprintf("%s/%s/%u.db%s", r->set->dir, r->uuid, r->shard_id, suffix[i]);
         if (path != NULL) {
             (void)unlink(path);
         }
-        dr_free(path);
     }
-    char *folder = dr_asprintf("%s/%s", r->set->dir, r->uuid);
+    DR_AUTO(free) char *folder = dr_asprintf("%s/%s", r->set->dir, r->uuid);
     if (folder != NULL) {
         (void)rmdir(folder); /* only when it was the last one */
     }
-    dr_free(folder);
     return DR_OK;
 }
 
@@ -205,13 +198,8 @@ static enum dr_code put_op(struct staged_write *w, const struct point_op *op, st
     if (failed != SQLITE_OK) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = dr_fault_pass("cluster.shard.statement", err);
-    if (rc == DR_OK) {
-        rc = dr_sql_run(&f->sql, f->put, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_fault_pass("cluster.shard.statement", err));
+    DR_TRY(dr_sql_run(&f->sql, f->put, err));
     f->last_seq++;
     return sqlite3_changes(f->sql.db) == 0 ? note_winner(w, op, &key, err) : DR_OK;
 }
@@ -240,10 +228,8 @@ static enum dr_code write_rows(struct staged_write *w, struct dr_err *err)
 {
     struct file *f = file_of(w->rows);
     int64_t before = f->last_seq;
-    enum dr_code rc = dr_sql_run(&f->sql, f->begin, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_sql_run(&f->sql, f->begin, err));
+    enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < w->count; i++) {
         rc = put_op(w, &w->op[i], err);
     }
@@ -272,10 +258,8 @@ static enum dr_code sync_rows(struct shard_rows *r, struct dr_err *err)
 static enum dr_code forget_keys(struct file *f, sqlite3_stmt *st, const struct point_key *key,
                                 uint32_t count, struct dr_err *err)
 {
-    enum dr_code rc = dr_sql_run(&f->sql, f->begin, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_sql_run(&f->sql, f->begin, err));
+    enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
         if (sqlite3_bind_blob(st, 1, key[i].data, (int)key[i].len, SQLITE_STATIC) != SQLITE_OK) {
             rc = dr_fail_nomem(err);

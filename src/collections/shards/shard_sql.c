@@ -44,8 +44,8 @@ static struct dr_value text_of(const char *text)
 static enum dr_code run_counting(struct dr_sqldb *db, const char *sql, const struct dr_value *param,
                                  uint32_t count, uint64_t *affected_out, struct dr_err *err)
 {
-    enum dr_code rc = dr_fault_pass("cluster.shard.statement", err);
-    return rc == DR_OK ? dr_sqldb_exec(db, sql, param, count, affected_out, err) : rc;
+    DR_TRY(dr_fault_pass("cluster.shard.statement", err));
+    return dr_sqldb_exec(db, sql, param, count, affected_out, err);
 }
 
 static enum dr_code run(struct dr_sqldb *db, const char *sql, const struct dr_value *param,
@@ -59,10 +59,11 @@ static enum dr_code run_on(struct dr_sqldb *db, const char *name, const char *be
                            const char *after, const struct dr_value *param, uint32_t count,
                            struct dr_err *err)
 {
-    char *sql = dr_asprintf("%s%s%s", before, name, after);
-    enum dr_code rc = sql == NULL ? dr_fail_nomem(err) : run(db, sql, param, count, err);
-    dr_free(sql);
-    return rc;
+    DR_AUTO(free) char *sql = dr_asprintf("%s%s%s", before, name, after);
+    if (sql == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return run(db, sql, param, count, err);
 }
 
 /* --- the shard's row in drover_points_shards --- */
@@ -126,7 +127,8 @@ static enum dr_code create_table(struct dr_sqldb *db, enum dr_dialect dialect, c
     }
     rc = sql == NULL ? dr_fail_nomem(err) : run(db, sql, NULL, 0, err);
     dr_free(sql);
-    if (rc == DR_OK && dialect == DR_SQL_POSTGRES) {
+    DR_TRY(rc);
+    if (dialect == DR_SQL_POSTGRES) {
         sql = dr_asprintf("CREATE INDEX IF NOT EXISTS %s_seq ON %s(seq)", name, name);
         rc = sql == NULL ? dr_fail_nomem(err) : run(db, sql, NULL, 0, err);
         dr_free(sql);
@@ -140,18 +142,12 @@ static enum dr_code create_shard(struct shard_rows *r, struct dr_sqldb *db, cons
                                  struct dr_err *err)
 {
     struct number seq = {0};
-    char *sql = dr_asprintf("SELECT max(seq) FROM %s", name);
-    enum dr_code rc = sql == NULL ? dr_fail_nomem(err) : DR_OK;
-    if (rc == DR_OK) {
-        rc = create_table(db, dr_sql_pool_dialect(r->set->pool), name, err);
+    DR_AUTO(free) char *sql = dr_asprintf("SELECT max(seq) FROM %s", name);
+    if (sql == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        rc = read_number(db, sql, NULL, &seq, err);
-    }
-    dr_free(sql);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(create_table(db, dr_sql_pool_dialect(r->set->pool), name, err));
+    DR_TRY(read_number(db, sql, NULL, &seq, err));
     const struct dr_value param[] = {text_of(name), text_of(r->uuid), int_of(r->shard_id),
                                      int_of(seq.value)};
     return run(db,
@@ -166,19 +162,15 @@ static enum dr_code find_or_create(struct shard_rows *r, struct dr_sqldb *db, bo
     char name[SHARD_TABLE_BYTES];
     struct number n = {0};
     dr_shard_table_name(r->uuid, r->shard_id, name);
-    enum dr_code rc =
-        read_number(db, "SELECT seq FROM drover_points_shards WHERE name = ?", name, &n, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(read_number(db, "SELECT seq FROM drover_points_shards WHERE name = ?", name, &n, err));
+    enum dr_code rc = DR_OK;
     if (!n.is_there) {
         rc = is_create ? create_shard(r, db, name, err) : DR_OK;
         r->is_open = rc == DR_OK && is_create;
         return rc;
     }
-    char *sql = dr_asprintf("SELECT max(seq) FROM %s", name);
+    DR_AUTO(free) char *sql = dr_asprintf("SELECT max(seq) FROM %s", name);
     rc = sql == NULL ? dr_fail_nomem(err) : read_number(db, sql, NULL, &n, err);
-    dr_free(sql);
     r->is_open = rc == DR_OK;
     return rc == DR_NOT_FOUND ? fail_gone(name, err) : rc;
 }
@@ -270,12 +262,11 @@ static enum dr_code note_winners(struct put *p, struct dr_err *err)
         dr_str_add(&sql, i == 0 ? "?" : ",?");
     }
     dr_str_addc(&sql, ')');
-    char *text = dr_str_take(&sql);
-    enum dr_code rc = text == NULL
-                          ? dr_fail_nomem(err)
-                          : dr_sqldb_query(p->db, text, param, p->count, take_version, p, err);
-    dr_free(text);
-    return rc;
+    DR_AUTO(free) char *text = dr_str_take(&sql);
+    if (text == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return dr_sqldb_query(p->db, text, param, p->count, take_version, p, err);
 }
 
 static enum dr_code send_put(struct put *p, struct dr_err *err)
@@ -307,11 +298,10 @@ static enum dr_code send_put(struct put *p, struct dr_err *err)
                          " WHERE excluded.version > t.version");
         break;
     }
-    char *text = dr_str_take(&sql);
+    DR_AUTO(free) char *text = dr_str_take(&sql);
     enum dr_code rc =
         text == NULL ? dr_fail_nomem(err)
                      : run_counting(p->db, text, p->param, p->count * PUT_COLUMNS, &affected, err);
-    dr_free(text);
     if (rc == DR_OK && affected != affected_if_all_won) {
         rc = note_winners(p, err);
     }
@@ -324,26 +314,23 @@ static enum dr_code add_op(struct put *p, const struct point_op *op, struct dr_e
 {
     struct point_key key;
     size_t bytes = op->doc == NULL ? 0 : strlen(op->doc);
-    enum dr_code rc = DR_OK;
     dr_point_key_make(&op->id, &key);
     /* PostgreSQL refuses to touch a row twice in one statement. */
     if (p->count == PUT_ROWS || (p->count > 0 && p->bytes + bytes > PUT_BYTES) ||
         find_op(p, key.data, key.len) != NULL) {
-        rc = send_put(p, err);
+        DR_TRY(send_put(p, err));
     }
-    if (rc == DR_OK) {
-        struct dr_value *v = &p->param[(size_t)p->count * PUT_COLUMNS];
-        p->op[p->count] = op;
-        p->key[p->count] = key;
-        v[0] = blob_of(&p->key[p->count]);
-        v[1] = int_of((int64_t)dr_point_hash(&op->id));
-        v[2] = int_of((int64_t)op->version);
-        v[3] = int_of(++p->seq);
-        v[4] = text_of(op->doc);
-        p->count++;
-        p->bytes += bytes;
-    }
-    return rc;
+    struct dr_value *v = &p->param[(size_t)p->count * PUT_COLUMNS];
+    p->op[p->count] = op;
+    p->key[p->count] = key;
+    v[0] = blob_of(&p->key[p->count]);
+    v[1] = int_of((int64_t)dr_point_hash(&op->id));
+    v[2] = int_of((int64_t)op->version);
+    v[3] = int_of(++p->seq);
+    v[4] = text_of(op->doc);
+    p->count++;
+    p->bytes += bytes;
+    return DR_OK;
 }
 
 /* Between begin and commit. */
@@ -359,17 +346,13 @@ static enum dr_code put_all(struct put *p, struct dr_err *err)
     p->seq = seq.value;
     p->count = 0;
     p->bytes = 0;
-    for (size_t i = 0; rc == DR_OK && i < p->write->count; i++) {
-        rc = add_op(p, &p->write->op[i], err);
+    DR_TRY(rc);
+    for (size_t i = 0; i < p->write->count; i++) {
+        DR_TRY(add_op(p, &p->write->op[i], err));
     }
-    if (rc == DR_OK) {
-        rc = send_put(p, err);
-    }
-    if (rc == DR_OK) {
-        const struct dr_value param[] = {int_of(p->seq), text_of(p->name)};
-        rc = run(p->db, "UPDATE drover_points_shards SET seq = ? WHERE name = ?", param, 2, err);
-    }
-    return rc;
+    DR_TRY(send_put(p, err));
+    const struct dr_value param[] = {int_of(p->seq), text_of(p->name)};
+    return run(p->db, "UPDATE drover_points_shards SET seq = ? WHERE name = ?", param, 2, err);
 }
 
 static enum dr_code end_transaction(struct dr_sqldb *db, enum dr_code rc, struct dr_err *err)
@@ -383,11 +366,8 @@ static enum dr_code end_transaction(struct dr_sqldb *db, enum dr_code rc, struct
 
 static enum dr_code write_once(struct shard_rows *r, struct put *p, struct dr_err *err)
 {
-    enum dr_code rc = dr_sql_pool_lend(r->set->pool, &p->db, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_sqldb_begin(p->db, err);
+    DR_TRY(dr_sql_pool_lend(r->set->pool, &p->db, err));
+    enum dr_code rc = dr_sqldb_begin(p->db, err);
     if (rc == DR_OK) {
         rc = end_transaction(p->db, put_all(p, err), err);
     }
@@ -398,7 +378,7 @@ static enum dr_code write_once(struct shard_rows *r, struct put *p, struct dr_er
 static enum dr_code write_rows(struct staged_write *w, struct dr_err *err)
 {
     struct shard_rows *r = w->rows;
-    struct put *p = dr_calloc(1, sizeof *p);
+    DR_AUTO(free) struct put *p = dr_calloc(1, sizeof *p);
     if (p == NULL) {
         return dr_fail_nomem(err);
     }
@@ -413,7 +393,6 @@ static enum dr_code write_rows(struct staged_write *w, struct dr_err *err)
     if (rc == DR_NOT_FOUND) {
         r->is_open = false; /* the next user checks again whether it exists */
     }
-    dr_free(p);
     return rc;
 }
 
@@ -429,11 +408,11 @@ static enum dr_code forget_some(struct dr_sqldb *db, const char *name, const str
         dr_str_add(&marks, i == 0 ? "?" : ",?");
     }
     dr_str_addc(&marks, ')');
-    char *after = dr_str_take(&marks);
-    enum dr_code rc = after == NULL ? dr_fail_nomem(err)
-                                    : run_on(db, name, "DELETE FROM ", after, param, count, err);
-    dr_free(after);
-    return rc;
+    DR_AUTO(free) char *after = dr_str_take(&marks);
+    if (after == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return run_on(db, name, "DELETE FROM ", after, param, count, err);
 }
 
 static enum dr_code forget_rows(struct shard_rows *r, const struct point_key *key, uint32_t count,
@@ -527,12 +506,13 @@ static enum dr_code read_page(struct dr_sqldb *db, const char *name, const struc
         where = "id > ? AND doc IS NOT NULL ORDER BY id LIMIT ?";
         break;
     }
+    DR_AUTO(free)
     char *sql = dr_asprintf("SELECT id, hash, version, seq, %s FROM %s WHERE %s", doc, name, where);
     p->rows = 0;
-    enum dr_code rc =
-        sql == NULL ? dr_fail_nomem(err) : dr_sqldb_query(db, sql, param, 2, take_row, p, err);
-    dr_free(sql);
-    return rc;
+    if (sql == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return dr_sqldb_query(db, sql, param, 2, take_row, p, err);
 }
 
 /* Pages grow, so short reads are quick and long ones need few queries. */

@@ -47,61 +47,49 @@ struct sql_pool {
 
 static enum dr_code save_mark(const struct sql_pool *p, bool is_claimed, struct dr_err *err)
 {
+    DR_AUTO(json)
     json_t *j = json_pack("{s:s, s:b, s:s}", "data_id", p->data_id, "is_claimed", (int)is_claimed,
                           "store", p->shown);
-    char *text = j == NULL ? NULL : dr_json_text(j);
-    json_decref(j);
+    DR_AUTO(free) char *text = j == NULL ? NULL : dr_json_text(j);
     if (text == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = dr_file_replace(p->mark_path, text, strlen(text), err);
-    dr_free(text);
-    return rc;
+    return dr_file_replace(p->mark_path, text, strlen(text), err);
 }
 
 static enum dr_code read_mark(const char *path, char data_id[DATA_ID_BYTES], bool *is_claimed,
                               struct dr_err *err)
 {
     struct dr_jr r;
-    char *text = NULL;
+    DR_AUTO(free) char *text = NULL;
     size_t bytes = 0;
-    json_t *j = NULL;
+    DR_AUTO(json) json_t *j = NULL;
     const char *id = "";
     const char *store = "";
-    enum dr_code rc = dr_file_load(path, MARK_BYTES_MAX, &text, &bytes, err);
-    if (rc == DR_OK) {
-        rc = dr_json_parse(path, text, bytes, &j, err);
+    DR_TRY(dr_file_load(path, MARK_BYTES_MAX, &text, &bytes, err));
+    DR_TRY(dr_json_parse(path, text, bytes, &j, err));
+    dr_jr_init(&r, j, path, err);
+    (void)dr_jr_string(&r, "data_id", true, &id);
+    (void)dr_jr_bool(&r, "is_claimed", true, is_claimed);
+    (void)dr_jr_string(&r, "store", true, &store);
+    DR_TRY(dr_jr_finish(&r));
+    if (strlen(id) != DATA_ID_BYTES - 1) {
+        return dr_fail(err, DR_CORRUPT, "%s: data_id has %d characters", path, DATA_ID_BYTES - 1);
     }
-    if (rc == DR_OK) {
-        dr_jr_init(&r, j, path, err);
-        (void)dr_jr_string(&r, "data_id", true, &id);
-        (void)dr_jr_bool(&r, "is_claimed", true, is_claimed);
-        (void)dr_jr_string(&r, "store", true, &store);
-        rc = dr_jr_finish(&r);
-    }
-    if (rc == DR_OK && strlen(id) != DATA_ID_BYTES - 1) {
-        rc = dr_fail(err, DR_CORRUPT, "%s: data_id has %d characters", path, DATA_ID_BYTES - 1);
-    }
-    if (rc == DR_OK) {
-        dr_copy_text(data_id, DATA_ID_BYTES, id);
-    }
-    json_decref(j);
-    dr_free(text);
-    return rc;
+    dr_copy_text(data_id, DATA_ID_BYTES, id);
+    return DR_OK;
 }
 
 bool dr_sql_pool_is_used(const char *dir)
 {
     char data_id[DATA_ID_BYTES];
     bool is_claimed = true;
-    char *path = dr_asprintf("%s/points-store.json", dir);
+    DR_AUTO(free) char *path = dr_asprintf("%s/points-store.json", dir);
     if (path == NULL || access(path, F_OK) != 0) {
         bool is_short = path == NULL;
-        dr_free(path);
         return is_short;
     }
     enum dr_code rc = read_mark(path, data_id, &is_claimed, NULL);
-    dr_free(path);
     return rc != DR_OK || is_claimed; /* when in doubt, yes */
 }
 
@@ -292,14 +280,12 @@ enum dr_code dr_sql_pool_lend(struct sql_pool *p, struct dr_sqldb **out, struct 
     struct dr_sqldb *db = NULL;
     struct dr_err why = {0};
     *out = NULL;
-    enum dr_code rc = take_place(p, &db, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(take_place(p, &db, err));
     if (db != NULL && !dr_sqldb_is_alive(db)) { /* connect here, where the owner is proved */
         dr_sqldb_close(db);
         db = NULL;
     }
+    enum dr_code rc = DR_OK;
     if (db == NULL) {
         if (was_refused(p, &why)) {
             rc = why.code;

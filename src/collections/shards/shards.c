@@ -112,12 +112,12 @@ static enum dr_code choose_database(struct shard_set *s, const struct shard_plac
                        s->dir);
     }
     s->ops = dr_shard_sql_ops();
-    enum dr_code rc = dr_sql_pool_create(place, &s->pool, err);
-    if (rc == DR_OK) {
-        s->store = dr_sql_pool_show(s->pool);
-        rc = s->store == NULL ? dr_fail_nomem(err) : DR_OK;
+    DR_TRY(dr_sql_pool_create(place, &s->pool, err));
+    s->store = dr_sql_pool_show(s->pool);
+    if (s->store == NULL) {
+        return dr_fail_nomem(err);
     }
-    return rc;
+    return DR_OK;
 }
 
 /* How many shards may stay open. Raises the soft limit of open files as far as that needs. */
@@ -352,19 +352,18 @@ enum dr_code dr_shards_commit(struct shard_set *s, const struct staged_write *wr
     if (s->ops->sync == NULL || dr_journal_append(s->journal, write, count)) {
         return DR_OK;
     }
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = s->ops->sync(write[i].rows, err);
+    for (uint32_t i = 0; i < count; i++) {
+        DR_TRY(s->ops->sync(write[i].rows, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_shard_write(struct shard_rows *r, const struct point_op *op, size_t count,
                             shard_guard_fn *guard, void *arg, struct dr_err *err)
 {
     struct staged_write write = {.rows = r, .op = op, .count = count};
-    enum dr_code rc = dr_shard_stage(&write, guard, arg, err);
-    return rc == DR_OK ? dr_shards_commit(r->set, &write, 1, err) : rc;
+    DR_TRY(dr_shard_stage(&write, guard, arg, err));
+    return dr_shards_commit(r->set, &write, 1, err);
 }
 
 enum dr_code dr_shard_walk(struct shard_rows *r, const struct point_key *from, point_row_fn *fn,
@@ -505,10 +504,10 @@ enum dr_code dr_shard_clean(struct shard_rows *r, const struct dr_key_ring *ring
     int64_t last = -1;
     int64_t sign = sign_ring(ring);
     int64_t old = (dr_wall_now() - (int64_t)DELETED_KEPT_DAYS * 24 * 3600 * 1000) << COUNTER_BITS;
-    enum dr_code rc = r->ops->get_ring(r, &last, err);
-    if (rc != DR_OK || last == sign) {
-        return rc;
+    DR_TRY(r->ops->get_ring(r, &last, err));
+    if (last == sign) {
+        return DR_OK;
     }
-    rc = clean_rows(r, ring, err);
-    return rc == DR_OK ? r->ops->set_ring(r, sign, old, err) : rc;
+    DR_TRY(clean_rows(r, ring, err));
+    return r->ops->set_ring(r, sign, old, err);
 }

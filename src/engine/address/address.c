@@ -49,17 +49,17 @@ enum dr_code dr_address_confirm(const struct dr_address_plan *plan, struct dr_st
                                 struct dr_err *err)
 {
     struct dr_store_identity found = {0};
-    const enum dr_code rc = store == NULL || plan->identity.database[0] == '\0'
-                                ? DR_OK
-                                : dr_store_identify(store, NULL, &found, err);
-    return rc == DR_OK ? dr_address_compare(plan, &found, err) : rc;
+    if (store != NULL && plan->identity.database[0] != '\0') {
+        DR_TRY(dr_store_identify(store, NULL, &found, err));
+    }
+    return dr_address_compare(plan, &found, err);
 }
 
 enum dr_code dr_address_confirm_sql(const void *plan, struct dr_sqldb *db, struct dr_err *err)
 {
     struct dr_store_identity found = {0};
-    const enum dr_code rc = dr_identity_read_sql(db, &(unsigned){0}, &found, err);
-    return rc == DR_OK ? dr_address_compare(plan, &found, err) : rc;
+    DR_TRY(dr_identity_read_sql(db, &(unsigned){0}, &found, err));
+    return dr_address_compare(plan, &found, err);
 }
 
 /* Legal holds and erasures may still know the operation by its earlier words. */
@@ -96,11 +96,12 @@ enum dr_code dr_address_check(const struct dr_op *op, const struct dr_store_iden
     }
     dr_store_close(store);
     join_words(is_trusted ? found.database : "", planned->database, op->created_at, words_out);
-    if (rc != DR_OK || is_trusted ||
+    DR_TRY(rc);
+    if (is_trusted ||
         (dr_url_is_same_place(op->store_url, url) &&
          !dr_identity_is_other(planned->database, op->created_at, found.database)) ||
         dr_identity_is_same(planned->database, op->created_at, found.database)) {
-        return rc;
+        return DR_OK;
     }
     return dr_fail(err, DR_REFUSED,
                    "nothing shows that %s is the database of operation %" PRId64
@@ -114,11 +115,12 @@ enum dr_code dr_address_accept(struct dr_queue *q, int64_t op_id, const char *by
     char words[DR_STORE_IDENTITY_BYTES];
     struct dr_address_plan plan;
     struct dr_op op;
-    enum dr_code rc = dr_queue_op(q, op_id, &op, err);
-    if (rc == DR_OK && op.ended_at == 0) {
+    DR_TRY(dr_queue_op(q, op_id, &op, err));
+    if (op.ended_at == 0) {
         return dr_fail(err, DR_REFUSED, "operation %" PRId64 " has not ended; stop it first",
                        op_id);
     }
+    enum dr_code rc = DR_OK;
     if (rc == DR_OK && (rc = dr_address_read_plan(q, op_id, &plan, err)) == DR_OK) {
         rc = dr_address_check(&op, &plan.identity, op.store_url, true, words, err);
     }
@@ -146,7 +148,7 @@ enum dr_code dr_address_check_name(const char *url, const struct dr_store_identi
                                    struct dr_err *err)
 {
     char name[DR_NAMED_NAME_BYTES];
-    char *today = NULL;
+    DR_AUTO(free) char *today = NULL;
     struct dr_store *store = NULL;
     struct dr_store_identity found = {0};
     enum dr_code rc = dr_named_record(url, &today, err);
@@ -158,9 +160,9 @@ enum dr_code dr_address_check_name(const char *url, const struct dr_store_identi
         rc = dr_store_identify(store, NULL, &found, err);
     }
     dr_store_close(store);
-    dr_free(today);
-    if (rc != DR_OK || !has_moved || dr_identity_shares_word(planned->database, found.database)) {
-        return rc;
+    DR_TRY(rc);
+    if (!has_moved || dr_identity_shares_word(planned->database, found.database)) {
+        return DR_OK;
     }
     (void)dr_named_name_of(url, name);
     return dr_fail(err, DR_REFUSED,
@@ -237,11 +239,9 @@ static enum dr_code open_any(struct dr_queue *q, const struct dr_context *contex
     if (dr_queue_undo_facts(q, l->op_id, &facts, &ignored) == DR_OK) {
         json_decref(facts.fit);
     }
-    enum dr_code rc = dr_address_check_name(l->store_url, &facts.store, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_session_open(context, dr_runner_find(l->store_url, l->query), l->store_url, out, err);
+    DR_TRY(dr_address_check_name(l->store_url, &facts.store, err));
+    enum dr_code rc =
+        dr_session_open(context, dr_runner_find(l->store_url, l->query), l->store_url, out, err);
     const bool is_silent =
         rc == DR_UNREACHABLE || (rc == DR_OK && out->store != NULL &&
                                  facts.store.hosts[0] != '\0' && !is_answering(out->store));

@@ -178,19 +178,17 @@ enum dr_code dr_certificate_write(struct dr_queue *q, int64_t op_id, const json_
                                   struct dr_err *err)
 {
     char name[WORD_BYTES];
-    struct dr_str page = {0};
-    char *text = dr_json_text_in_order(facts);
+    DR_AUTO(str) struct dr_str page = {0};
+    DR_AUTO(free) char *text = dr_json_text_in_order(facts);
     dr_certificate_page(facts, &page);
-    enum dr_code rc = text == NULL || page.is_short ? dr_fail_nomem(err) : DR_OK;
-    if (rc == DR_OK && !dr_queue_is_shared(q)) {
-        rc = dr_queue_save_document(q, name_of(op_id, "html", name), page.data, err);
+    if (text == NULL || page.is_short) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) { /* last, because it marks the certificate as complete */
-        rc = dr_queue_save_document(q, name_of(op_id, "json", name), text, err);
+    if (!dr_queue_is_shared(q)) {
+        DR_TRY(dr_queue_save_document(q, name_of(op_id, "html", name), page.data, err));
     }
-    dr_str_fini(&page);
-    dr_free(text);
-    return rc;
+    return dr_queue_save_document(q, name_of(op_id, "json", name), text,
+                                  err); /* last, because it marks the certificate as complete */
 }
 
 enum dr_code dr_certificate_read(struct dr_queue *q, int64_t op_id, json_t **out,
@@ -236,9 +234,8 @@ struct restore {
 static char *amend_text(void *arg, const char *text)
 {
     const struct restore *r = arg;
-    json_t *facts = json_loads(text, JSON_ALLOW_NUL, NULL);
+    DR_AUTO(json) json_t *facts = json_loads(text, JSON_ALLOW_NUL, NULL);
     char *amended = add_restore(facts, r->entry, r->is_copy) ? dr_json_text_in_order(facts) : NULL;
-    json_decref(facts);
     return amended;
 }
 
@@ -246,7 +243,7 @@ enum dr_code dr_certificate_amend(struct dr_queue *q, int64_t op_id, json_t *ent
                                   struct dr_err *err)
 {
     char name[WORD_BYTES];
-    json_t *facts = NULL;
+    DR_AUTO(json) json_t *facts = NULL;
     if (dr_queue_is_shared(q)) { /* another daemon may be amending it too */
         return dr_queue_amend_document(q, name_of(op_id, "json", name), amend_text,
                                        &(struct restore){entry, is_copy}, err);
@@ -258,7 +255,6 @@ enum dr_code dr_certificate_amend(struct dr_queue *q, int64_t op_id, json_t *ent
                                                 : dr_fail_nomem(err);
     }
     (void)pthread_mutex_unlock(&changing);
-    json_decref(facts);
     return rc;
 }
 

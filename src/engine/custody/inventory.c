@@ -29,11 +29,8 @@ static enum dr_code load_manifest(struct dr_queue *q, struct dr_inventory *v, st
 {
     int64_t due = 0;
     const int64_t op_id = v->place.op_id;
-    enum dr_code rc = dr_queue_find_manifest_due(q, op_id, op_id + 1, &due, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_manifest_load(&v->place, &v->manifest, &v->manifest_error);
+    DR_TRY(dr_queue_find_manifest_due(q, op_id, op_id + 1, &due, err));
+    enum dr_code rc = dr_manifest_load(&v->place, &v->manifest, &v->manifest_error);
     if (rc == DR_OK) {
         return DR_OK;
     }
@@ -93,15 +90,14 @@ static enum dr_code take_steps(struct dr_queue *q, const struct dr_op *op, struc
 {
     struct dr_queue_segment page[STEPS_PER_PAGE];
     uint32_t count = STEPS_PER_PAGE;
-    enum dr_code rc = DR_OK;
-    for (int64_t after = 0; rc == DR_OK && count == STEPS_PER_PAGE;) {
-        rc = dr_queue_segments(q, op->id, after, page, STEPS_PER_PAGE, &count, err);
-        for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-            rc = take_step(v, op, &page[i], err);
+    for (int64_t after = 0; count == STEPS_PER_PAGE;) {
+        DR_TRY(dr_queue_segments(q, op->id, after, page, STEPS_PER_PAGE, &count, err));
+        for (uint32_t i = 0; i < count; i++) {
+            DR_TRY(take_step(v, op, &page[i], err));
             after = page[i].step_id;
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* The queue is read last, so a step that runs meanwhile does not make it look older. */
@@ -135,7 +131,7 @@ enum dr_code dr_inventory_take_bare(const struct dr_archive_place *place, struct
         const bool is_listed = i < listed->count && listed->at[i].id <= found.id;
         const struct dr_archive_object *next = is_listed ? &listed->at[i++] : &found;
         k += next->id == found.id;
-        rc = dr_archive_objects_add(&out->expected, next, err);
+        DR_TRY(dr_archive_objects_add(&out->expected, next, err));
     }
     return rc;
 }
@@ -149,15 +145,14 @@ enum dr_code dr_inventory_check(const struct dr_inventory *v,
     const struct dr_archive_known known = {.frames = expected->frames, .bytes = expected->bytes};
     struct dr_archive_place place = v->place;
     place.step_id = expected->id;
-    enum dr_code rc = dr_archive_verify_part(&place, &known, portion, summary_out, err);
-    if (rc == DR_OK && expected->has_checksum &&
-        summary_out->known_checksum != expected->checksum) {
-        rc = dr_fail(
+    DR_TRY(dr_archive_verify_part(&place, &known, portion, summary_out, err));
+    if (expected->has_checksum && summary_out->known_checksum != expected->checksum) {
+        return dr_fail(
             err, DR_CORRUPT,
             "%s: does not have the checksum in the manifest; restore the file from a backup",
             dr_archive_path(&place, path, sizeof path));
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_custody_catch_up(struct dr_queue *q, const struct dr_op *op, struct dr_err *err)

@@ -46,12 +46,13 @@ static enum dr_code compare(struct visit *v, struct dr_err *err)
 {
     struct dr_mark own = {0};
     const int64_t found = v->mark.generation;
-    enum dr_code rc = dr_queue_mark(v->queue, v->name, &own, err);
+    DR_TRY(dr_queue_mark(v->queue, v->name, &own, err));
     const bool is_outdated = own.generation > v->mark.generation ||
                              own.last_operation > v->mark.last_operation ||
                              own.last_rollback > v->mark.last_rollback;
     const bool is_due = v->writing == ALWAYS || (v->writing == IF_OUTDATED && is_outdated) ||
                         dr_mark_shows_restore(&v->mark, &own);
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || !is_due ||
         (rc = dr_queue_advance_mark(v->queue, v->name, &v->mark, err)) != DR_OK) {
         return rc;
@@ -92,7 +93,8 @@ static enum dr_code recognize_bucket(const struct visit *v, bool was_marked, str
     struct dr_op op;
     int64_t op_id = 0;
     const char *url = v->place.location;
-    enum dr_code rc = dr_queue_newest_in_bucket(v->queue, url, &op_id, err);
+    DR_TRY(dr_queue_newest_in_bucket(v->queue, url, &op_id, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || (op_id == 0 && !was_marked) ||
         (op_id != 0 && ((rc = dr_queue_op(v->queue, op_id, &op, err)) != DR_OK ||
                         (rc = find_manifest(v->queue, &op, err)) != DR_NOT_FOUND))) {
@@ -117,14 +119,11 @@ static enum dr_code visit_bucket(struct dr_queue *q, const char *url, bool is_ne
     struct visit v = {q, {url, id, is_needed ? PATIENT_MS : BRIEF_MS}, .writing = writing};
     (void)snprintf(v.name, sizeof v.name, "mark %s %.511s", id, url);
     (void)snprintf(fact, sizeof fact, DR_FACT_MARKED_FORMAT, id, url);
-    enum dr_code rc = dr_queue_policy_fact(q, fact, marked, err); /* before the mark is read */
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_queue_policy_fact(q, fact, marked, err)); /* before the mark is read */
     if (writing == NEVER && marked[0] == '\0') {
         return DR_OK;
     }
-    rc = dr_mark_load(&v.place, &v.mark, err);
+    enum dr_code rc = dr_mark_load(&v.place, &v.mark, err);
     const bool is_found = rc == DR_OK;
     if (is_found || rc == DR_NOT_FOUND) {
         dr_mark_name_server(url, server);
@@ -141,27 +140,27 @@ static enum dr_code visit_bucket(struct dr_queue *q, const char *url, bool is_ne
     if (rc != DR_OK || writing == NEVER) {
         return DR_OK;
     }
-    rc = compare(&v, err);
-    return rc == DR_OK && marked[0] == '\0' && (v.is_saved || (is_found && is_needed))
+    DR_TRY(compare(&v, err));
+    return marked[0] == '\0' && (v.is_saved || (is_found && is_needed))
                ? dr_queue_set_policy_fact(q, fact, server, err)
-               : rc;
+               : DR_OK;
 }
 
 /* A bucket without this state's mark says nothing about its age, so the former ones are asked. */
 static enum dr_code visit_with_former(struct dr_queue *q, const char *url, bool is_needed,
                                       enum writing writing, struct dr_err *err)
 {
-    json_t *marked = NULL;
+    DR_AUTO(json) json_t *marked = NULL;
     bool is_new = true;
-    enum dr_code rc = dr_queue_marked_buckets(q, &marked, err);
+    DR_TRY(dr_queue_marked_buckets(q, &marked, err));
     for (size_t i = 0; i < json_array_size(marked); i++) {
         is_new &= strcmp(json_string_value(json_array_get(marked, i)), url) != 0;
     }
-    for (size_t i = 0; rc == DR_OK && is_new && i < json_array_size(marked); i++) {
-        rc = visit_bucket(q, json_string_value(json_array_get(marked, i)), false, IF_RESTORED, err);
+    for (size_t i = 0; is_new && i < json_array_size(marked); i++) {
+        DR_TRY(
+            visit_bucket(q, json_string_value(json_array_get(marked, i)), false, IF_RESTORED, err));
     }
-    json_decref(marked);
-    return rc == DR_OK ? visit_bucket(q, url, is_needed, writing, err) : rc;
+    return visit_bucket(q, url, is_needed, writing, err);
 }
 
 static enum dr_code visit_all(struct dr_queue *q, const char *needed_url, enum writing writing,
@@ -169,7 +168,8 @@ static enum dr_code visit_all(struct dr_queue *q, const char *needed_url, enum w
 {
     char known[DR_ERR_BYTES] = "";
     const char *url = dr_queue_legal_watch(q)->archive_url;
-    enum dr_code rc = visit_folder(q, writing, err);
+    DR_TRY(visit_folder(q, writing, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK ||
         (needed_url[0] != '\0' &&
          (rc = visit_with_former(q, needed_url, true, writing, err)) != DR_OK) ||
@@ -243,8 +243,8 @@ enum dr_code dr_custody_check_owner(struct dr_queue *q, const struct dr_op *op, 
 enum dr_code dr_custody_check_removal(struct dr_queue *q, const struct dr_op *op,
                                       struct dr_err *err)
 {
-    const enum dr_code rc = dr_custody_check_mark_of(q, op, err);
-    return rc == DR_OK ? dr_custody_check_owner(q, op, err) : rc;
+    DR_TRY(dr_custody_check_mark_of(q, op, err));
+    return dr_custody_check_owner(q, op, err);
 }
 
 void dr_custody_compare_mark(struct dr_queue *q, bool asks_bucket)
@@ -265,9 +265,9 @@ enum dr_code dr_custody_wish(struct dr_queue *q, int64_t op_id, enum dr_wish wis
     if (wish == DR_WISH_RUN) {
         dr_custody_compare_mark(q, true);
     }
-    const enum dr_code rc = dr_queue_wish(q, op_id, wish, by, reason, err);
-    if (rc == DR_OK && wish != DR_WISH_RUN) {
+    DR_TRY(dr_queue_wish(q, op_id, wish, by, reason, err));
+    if (wish != DR_WISH_RUN) {
         dr_custody_leave_mark(q);
     }
-    return rc;
+    return DR_OK;
 }

@@ -152,9 +152,9 @@ static enum dr_code gather_facts(struct dr_queue *q, const struct dr_op *op, jso
                                  struct dr_err *err)
 {
     struct dr_undo_facts undo = {0};
-    char *request = NULL;
-    char *summary = NULL;
-    json_t *key = NULL;
+    DR_AUTO(free) char *request = NULL;
+    DR_AUTO(free) char *summary = NULL;
+    DR_AUTO(json) json_t *key = NULL;
     enum dr_code rc = dr_queue_undo_facts(q, op->id, &undo, err);
     if (rc == DR_OK && dr_queue_is_shared(q)) { /* a failover may lose it */
         rc = dr_queue_key_of(q, op->id, &key, err);
@@ -178,10 +178,7 @@ static enum dr_code gather_facts(struct dr_queue *q, const struct dr_op *op, jso
     if (rc == DR_OK && op->origin.archive_url[0] != '\0') {
         rc = add_certificate(q, op, out, err);
     }
-    json_decref(key);
     json_decref(undo.fit);
-    dr_free(request);
-    dr_free(summary);
     return rc;
 }
 
@@ -189,39 +186,32 @@ static enum dr_code gather_facts(struct dr_queue *q, const struct dr_op *op, jso
 static enum dr_code describe_segments(struct dr_inventory *v, struct dr_err *err)
 {
     struct dr_archive_place place = v->place;
-    enum dr_code rc = DR_OK;
     if (dr_remote_is_repository(&place.repository) && v->expected.count > SEALS_IN_BUCKET_MAX) {
         return DR_OK;
     }
-    for (size_t i = 0; rc == DR_OK && i < v->expected.count; i++) {
+    for (size_t i = 0; i < v->expected.count; i++) {
         struct dr_archive_object *object = &v->expected.at[i];
         const struct dr_archive_object *found = dr_archive_objects_find(&v->found, object->id);
         place.step_id = object->id;
         if (found != NULL && (found->bytes > object->bytes || !object->has_checksum)) {
-            rc = dr_archive_describe(&place, object, err);
+            DR_TRY(dr_archive_describe(&place, object, err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code write_manifest(struct dr_queue *q, const struct dr_op *op,
                                    struct dr_inventory *v, struct dr_err *err)
 {
-    json_t *facts = NULL;
+    DR_AUTO(json) json_t *facts = NULL;
     const enum dr_code found = v->manifest_error.code;
     if (found != DR_OK && found != DR_NOT_FOUND && found != DR_CORRUPT) {
         return dr_fail(err, found, "%s", v->manifest_error.msg);
     }
-    enum dr_code rc = op->ended_at == 0 ? DR_OK : describe_segments(v, err);
-    if (rc == DR_OK) {
-        rc = gather_facts(q, op, &facts, err);
-    }
-    if (rc == DR_OK) {
-        dr_fault_mark("manifest.before");
-        rc = dr_manifest_save(&v->place, &(struct dr_manifest){facts, v->expected}, err);
-    }
-    json_decref(facts);
-    return rc;
+    DR_TRY(op->ended_at == 0 ? DR_OK : describe_segments(v, err));
+    DR_TRY(gather_facts(q, op, &facts, err));
+    dr_fault_mark("manifest.before");
+    return dr_manifest_save(&v->place, &(struct dr_manifest){facts, v->expected}, err);
 }
 
 enum occasion {
@@ -235,11 +225,11 @@ static enum dr_code record(struct dr_queue *q, int64_t op_id, enum occasion occa
 {
     struct dr_op op;
     struct dr_inventory v = {0};
-    enum dr_code rc = dr_queue_op(q, op_id, &op, err);
-    if (rc != DR_OK || op.is_archive_expired) {
-        return rc;
+    DR_TRY(dr_queue_op(q, op_id, &op, err));
+    if (op.is_archive_expired) {
+        return DR_OK;
     }
-    rc = dr_inventory_take(q, &op, &v, err);
+    enum dr_code rc = dr_inventory_take(q, &op, &v, err);
     const bool is_empty = v.found.count == 0 && v.manifest.facts == NULL;
     const bool is_wanted =
         occasion == BEFORE_ARCHIVING ||
@@ -262,13 +252,13 @@ static enum dr_code record(struct dr_queue *q, int64_t op_id, enum occasion occa
 static enum dr_code record_next(struct dr_queue *q, int64_t from, int64_t upto,
                                 enum occasion occasion, int64_t *op_id_out, struct dr_err *err)
 {
-    enum dr_code rc = dr_queue_find_manifest_due(q, from, upto, op_id_out, err);
-    if (rc != DR_OK || *op_id_out == 0) {
-        return rc;
+    DR_TRY(dr_queue_find_manifest_due(q, from, upto, op_id_out, err));
+    if (*op_id_out == 0) {
+        return DR_OK;
     }
     int64_t due = 0;
     custody_lock();
-    rc = dr_queue_find_manifest_due(q, *op_id_out, *op_id_out + 1, &due, err);
+    enum dr_code rc = dr_queue_find_manifest_due(q, *op_id_out, *op_id_out + 1, &due, err);
     if (rc == DR_OK && due != 0) { /* no other thread was faster */
         rc = record(q, due, occasion, err);
     }

@@ -14,8 +14,8 @@ enum dr_code dr_custody_upload(struct dr_queue *q, const struct dr_op *op, const
         return DR_OK;
     }
     const struct dr_repository to = dr_remote_repository(url, &from);
-    enum dr_code rc = dr_archive_upload(&from, &to, err);
-    return rc == DR_OK ? dr_queue_set_archive_url(q, op->id, url, err) : rc;
+    DR_TRY(dr_archive_upload(&from, &to, err));
+    return dr_queue_set_archive_url(q, op->id, url, err);
 }
 
 enum dr_code custody_leave_bucket(struct dr_queue *q, const struct dr_op *op, struct dr_err *err)
@@ -26,9 +26,7 @@ enum dr_code custody_leave_bucket(struct dr_queue *q, const struct dr_op *op, st
     }
     const struct dr_repository bucket = local.repository;
     local.repository = dr_custody_repository(q);
-    enum dr_code rc = dr_archive_remove(&local, NULL, err);
-    if (rc == DR_OK) {
-        rc = dr_remote_remove_hidden(&bucket, err);
-    }
-    return rc == DR_OK ? dr_queue_set_archive_url(q, op->id, "", err) : rc;
+    DR_TRY(dr_archive_remove(&local, NULL, err));
+    DR_TRY(dr_remote_remove_hidden(&bucket, err));
+    return dr_queue_set_archive_url(q, op->id, "", err);
 }

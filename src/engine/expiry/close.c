@@ -29,9 +29,8 @@ static enum dr_code each_of_family(struct dr_queue *q, int64_t op_id, family_vis
     while (rc == DR_OK && (rc = dr_queue_next_of_family(q, op_id, id, &id, err)) == DR_OK &&
            id != 0) {
         rc = dr_queue_op(q, id, &op, err);
-        if (rc == DR_OK) {
-            rc = visit(q, &op, arg, err);
-        }
+        DR_TRY(rc);
+        DR_TRY(visit(q, &op, arg, err));
     }
     return rc;
 }
@@ -52,12 +51,11 @@ enum dr_code dr_erasure_check_final(struct dr_queue *q, const struct dr_erasure 
     if (e->state != DR_ERASURE_OPEN) {
         return each_of_family(q, e->op_id, guard_archive, NULL, err);
     }
-    const enum dr_code rc = dr_queue_op(q, e->op_id, &op, err);
-    return rc != DR_OK ? rc
-                       : dr_fail(err, DR_REFUSED,
-                                 "erasure %" PRId64 " is %s, and cannot become final before it is "
-                                 "done; drover status %" PRId64 " says what it needs",
-                                 op.id, dr_op_status_name(op.status), op.id);
+    DR_TRY(dr_queue_op(q, e->op_id, &op, err));
+    return dr_fail(err, DR_REFUSED,
+                   "erasure %" PRId64 " is %s, and cannot become final before it is "
+                   "done; drover status %" PRId64 " says what it needs",
+                   op.id, dr_op_status_name(op.status), op.id);
 }
 
 struct removal {
@@ -94,31 +92,29 @@ static enum dr_code remove_archive(struct dr_queue *q, const struct dr_op *op, v
 static enum dr_code date_certificate(struct dr_queue *q, int64_t op_id, struct dr_err *err)
 {
     char when[WHEN_BYTES];
-    json_t *facts = NULL;
+    DR_AUTO(json) json_t *facts = NULL;
     enum dr_code rc = dr_certificate_read(q, op_id, &facts, err);
     if (json_object_get(facts, "final_on") != NULL) {
         (void)dr_wall_text(dr_queue_now(q), when, sizeof when);
         dr_json_put(&facts, "final_on", json_stringn(when, strcspn(when, "T")));
         rc = facts == NULL ? dr_fail_nomem(err) : dr_certificate_write(q, op_id, facts, err);
     }
-    json_decref(facts);
     return rc;
 }
 
 static enum dr_code destroy_family(struct dr_queue *q, const struct dr_erasure *e,
                                    struct removal *r, struct dr_err *err)
 {
-    enum dr_code rc = each_of_family(q, e->op_id, guard_expiry, NULL, err);
-    if (rc == DR_OK && !e->is_closing) {
-        rc = erasure_trace_now(q, err); /* needs the erasure's own archives */
+    DR_TRY(each_of_family(q, e->op_id, guard_expiry, NULL, err));
+    if (!e->is_closing) {
+        DR_TRY(erasure_trace_now(q, err)); /* needs the erasure's own archives */
     }
-    if (rc == DR_OK && !e->is_closing) {
+    enum dr_code rc = DR_OK;
+    if (!e->is_closing) {
         rc = dr_queue_begin_closing(q, e->op_id, r->by, err);
         dr_custody_leave_mark(q);
     }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     dr_fault_mark("erasure.closing");
     rc = each_of_family(q, e->op_id, destroy_key, NULL, err);
     if (rc == DR_OK) {
@@ -232,11 +228,11 @@ enum dr_code dr_erasure_finalize(struct dr_queue *q, int64_t op_id, const char *
                                  struct dr_err *err)
 {
     struct dr_erasure e;
-    enum dr_code rc = dr_queue_erasure(q, op_id, &e, err);
-    if (rc == DR_OK && !e.is_closed) {
-        rc = close_erasure(q, &e, &(struct removal){.by = by}, err);
+    DR_TRY(dr_queue_erasure(q, op_id, &e, err));
+    if (!e.is_closed) {
+        DR_TRY(close_erasure(q, &e, &(struct removal){.by = by}, err));
     }
-    return rc == DR_OK ? dr_erasure_redact(q, err) : rc;
+    return dr_erasure_redact(q, err);
 }
 
 enum dr_code dr_erasure_keeps(struct dr_queue *q, const struct dr_op *op, int64_t *erasure_out,
@@ -272,11 +268,11 @@ static enum dr_code sweep_erasure(void *arg, const struct dr_erasure *e, struct 
     if (e->is_closed || !(is_due || e->is_closing)) {
         return DR_OK;
     }
-    enum dr_code rc = dr_queue_op(s->queue, e->op_id, &op, err);
-    if (rc != DR_OK || dr_erasure_check_final(s->queue, e, NULL) == DR_REFUSED) {
-        return rc; /* the list and health say why it waits */
+    DR_TRY(dr_queue_op(s->queue, e->op_id, &op, err));
+    if (dr_erasure_check_final(s->queue, e, NULL) == DR_REFUSED) {
+        return DR_OK; /* the list and health say why it waits */
     }
-    rc = x->is_dry_run ? DR_OK : close_erasure(s->queue, e, &r, &failure);
+    enum dr_code rc = x->is_dry_run ? DR_OK : close_erasure(s->queue, e, &r, &failure);
     return x->tell(x->arg, &op, r.bytes, rc == DR_OK ? NULL : &failure, err);
 }
 

@@ -79,12 +79,12 @@ static enum dr_code look_at_op(void *arg, const struct dr_op *op, struct dr_err 
     if (is_candidate) {
         rc = dr_each_step(s->queue, op->id, DR_S_COUNT, check_step, &is_candidate, err);
     }
+    DR_TRY(rc);
     /* After a failure, such as a legal hold, it expires when its time has come. */
-    if (rc == DR_OK && is_candidate &&
-        dr_custody_expire(s->queue, op, s->by, &bytes, &ignored) == DR_OK) {
-        rc = dr_queue_audit(s->queue, op->id, s->by, "its archive held only erased people", err);
+    if (is_candidate && dr_custody_expire(s->queue, op, s->by, &bytes, &ignored) == DR_OK) {
+        DR_TRY(dr_queue_audit(s->queue, op->id, s->by, "its archive held only erased people", err));
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code erasure_expire_emptied(struct dr_queue *q, struct erasure_marks *marks, const char *by,

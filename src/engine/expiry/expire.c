@@ -57,29 +57,24 @@ static enum dr_code remove_own_steps(const struct dr_inventory *v, uint64_t *byt
 static enum dr_code expire(struct dr_queue *q, const struct dr_op *op, const struct dr_inventory *v,
                            const char *by, uint64_t *bytes_out, struct dr_err *err)
 {
-    enum dr_code rc = dr_legal_hold_guard_expiry(q, op, err);
-    if (rc == DR_OK && !op->is_archive_expired) {
-        rc = dr_erasure_trace(q, err);
+    DR_TRY(dr_legal_hold_guard_expiry(q, op, err));
+    if (!op->is_archive_expired) {
+        DR_TRY(dr_erasure_trace(q, err));
     }
-    if (rc == DR_OK && !op->is_archive_expired) {
-        rc = dr_queue_archive_expire(q, op->id, by, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
+    if (!op->is_archive_expired) {
+        DR_TRY(dr_queue_archive_expire(q, op->id, by, err));
     }
     if (!op->is_archive_expired) {
         dr_custody_leave_mark(q);
     }
     dr_fault_mark("archive.expired");
-    rc = dr_data_key_destroy(&v->place, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_data_key_destroy(&v->place, err));
     dr_fault_mark("key.destroyed");
     dr_logins_wipe_unneeded(q);
     custody_lock();
-    rc = op->uid[0] == '\0' && v->strangers > 0 ? remove_own_steps(v, bytes_out, err)
-                                                : dr_archive_remove(&v->place, bytes_out, err);
+    enum dr_code rc = op->uid[0] == '\0' && v->strangers > 0
+                          ? remove_own_steps(v, bytes_out, err)
+                          : dr_archive_remove(&v->place, bytes_out, err);
     custody_unlock();
     return rc == DR_OK ? custody_leave_bucket(q, op, err) : rc;
 }
@@ -225,11 +220,12 @@ enum dr_code dr_custody_expire_due(struct dr_queue *q, const struct dr_expiry *e
         rc = dr_each_op(q, sweep_child, &s, err);
     }
     dr_free(s.folders.at);
-    if (rc != DR_OK || expiry->is_dry_run) {
-        return rc;
+    DR_TRY(rc);
+    if (expiry->is_dry_run) {
+        return DR_OK;
     }
-    rc = dr_erasure_redact(q, err);
-    return rc == DR_OK && !s.is_bucket_away ? dr_custody_remove_old_keys(q, expiry, err) : rc;
+    DR_TRY(dr_erasure_redact(q, err));
+    return !s.is_bucket_away ? dr_custody_remove_old_keys(q, expiry, err) : DR_OK;
 }
 
 bool dr_custody_trusts_clock(struct dr_clock_watch *watch, dr_wall_ms wall, dr_mono_ms mono)

@@ -29,13 +29,12 @@ static enum dr_code count_op(void *arg, const struct dr_op *op, struct dr_err *e
 {
     struct visit *v = arg;
     const struct dr_archive_place place = dr_custody_place(v->queue, op);
-    json_t *ids = NULL;
+    DR_AUTO(json) json_t *ids = NULL;
     const enum dr_code rc = may_have_key(op) ? dr_data_key_recipients(&place, &ids, err) : DR_OK;
     for (size_t i = 0; i < json_array_size(ids); i++) {
         const char *id = json_string_value(json_array_get(ids, i));
         dr_json_put(&v->counts, id, json_integer(dr_json_get_integer(v->counts, id) + 1));
     }
-    json_decref(ids);
     if (rc == DR_CORRUPT) {
         dr_err_clear(err);
         return DR_OK;
@@ -64,14 +63,13 @@ static enum dr_code save_old_keys(struct dr_queue *q, json_t *ids, struct dr_err
     if (json_array_size(ids) == 0) {
         return dr_queue_remove_document(q, DR_DOCUMENT_OLD_KEYS, err);
     }
+    DR_AUTO(json)
     json_t *note = json_pack("{s:I, s:O}", "at", (json_int_t)dr_wall_now(), "operations", ids);
-    char *text = note == NULL ? NULL : dr_json_text(note);
-    const enum dr_code rc = text == NULL
-                                ? dr_fail_nomem(err)
-                                : dr_queue_save_document(q, DR_DOCUMENT_OLD_KEYS, text, err);
-    dr_free(text);
-    json_decref(note);
-    return rc;
+    DR_AUTO(free) char *text = note == NULL ? NULL : dr_json_text(note);
+    if (text == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return dr_queue_save_document(q, DR_DOCUMENT_OLD_KEYS, text, err);
 }
 
 /* If the current version is damaged, an old one may be the only way to the archive. */
@@ -188,9 +186,9 @@ static enum dr_code reseal_op(void *arg, const struct dr_op *op, struct dr_err *
 static enum dr_code note_outcome(struct dr_queue *q, struct dr_resealing *r, struct dr_err *err)
 {
     char reached[DR_ERR_BYTES] = "";
-    const enum dr_code rc = dr_queue_policy_fact(q, DR_FACT_REACHED, reached, err);
-    if (rc != DR_OK || json_array_size(r->removed) == 0) {
-        return rc;
+    DR_TRY(dr_queue_policy_fact(q, DR_FACT_REACHED, reached, err));
+    if (json_array_size(r->removed) == 0) {
+        return DR_OK;
     }
     if (reached[0] != '\0' && r->failed++ == 0) {
         (void)dr_fail(&r->failure, DR_REFUSED,
@@ -207,17 +205,18 @@ enum dr_code dr_custody_reseal(struct dr_queue *q, struct dr_resealing *r, struc
 {
     struct visit v = {.queue = q, .resealing = r};
     struct dr_err failure = {0};
-    json_t *ids = json_array();
+    DR_AUTO(json) json_t *ids = json_array();
     dr_custody_leave_mark(q);
-    enum dr_code rc = dr_each_op(q, list_op, ids, err);
+    DR_TRY(dr_each_op(q, list_op, ids, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || (rc = save_old_keys(q, ids, err)) != DR_OK ||
         (rc = dr_each_op(q, reseal_op, &v, err)) != DR_OK ||
         (rc = note_outcome(q, r, err)) != DR_OK) {
-        goto out;
+        return rc;
     }
     (void)json_array_clear(ids);
     if ((rc = dr_each_op(q, list_op, ids, err)) != DR_OK) {
-        goto out;
+        return rc;
     }
     remove_old_keys(q, ids, &failure);
     if (r->failed == 0 && json_array_size(r->removed) > 0) {
@@ -225,7 +224,5 @@ enum dr_code dr_custody_reseal(struct dr_queue *q, struct dr_resealing *r, struc
         r->failure = failure;
     }
     rc = save_old_keys(q, ids, err);
-out:
-    json_decref(ids);
     return rc;
 }

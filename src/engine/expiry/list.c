@@ -122,11 +122,10 @@ static enum dr_code visit_matches(void *arg, const struct dr_erasure *e, struct 
 {
     const struct comparison *c = arg;
     const json_t *people = json_object_getn(c->matches, (const char *)&e->id, sizeof e->id);
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(people); i++) {
-        rc = c->visit(c->arg, (size_t)json_integer_value(json_array_get(people, i)), e, err);
+    for (size_t i = 0; i < json_array_size(people); i++) {
+        DR_TRY(c->visit(c->arg, (size_t)json_integer_value(json_array_get(people, i)), e, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_erasure_each_of_people(struct dr_queue *q, const json_t *people,
@@ -174,14 +173,13 @@ enum dr_code dr_erasure_list(struct dr_queue *q, const json_t *identity, json_t 
                              struct dr_err *err)
 {
     struct listing l = {.queue = q, .list = json_array()};
-    json_t *people = json_pack("[O?]", identity);
+    DR_AUTO(json) json_t *people = json_pack("[O?]", identity);
     const enum dr_code rc = people == NULL || l.list == NULL ? dr_fail_nomem(err)
                             : identity == NULL
                                 ? dr_queue_each_erasure(q, 0, list_erasure, &l, err)
                                 : dr_erasure_each_of_people(q, people, list_match, &l, err);
     *out = rc == DR_OK ? json_incref(l.list) : NULL;
     json_decref(l.list);
-    json_decref(people);
     return rc;
 }
 
@@ -268,10 +266,10 @@ enum dr_code dr_erasure_import(struct dr_queue *q, const json_t *exported, uint6
     for (size_t i = 0; is_valid && i < json_array_size(list); i++) {
         is_valid = read_entry(json_array_get(list, i), NULL);
     }
-    enum dr_code rc =
-        is_valid
-            ? DR_OK
-            : dr_fail(err, DR_INPUT, "this is not a file that drover subject backup has written");
+    if (!is_valid) {
+        return dr_fail(err, DR_INPUT, "this is not a file that drover subject backup has written");
+    }
+    enum dr_code rc = DR_OK;
     for (size_t i = json_array_size(list); rc == DR_OK && i-- > 0;) {
         struct dr_erasure_draft d = {0};
         struct dr_erasure *e = &d.record;

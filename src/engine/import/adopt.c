@@ -21,7 +21,7 @@ struct adoption {
 
 static enum dr_code adopt_folder(struct adoption *a, const char *path, struct dr_err *err)
 {
-    json_t *answer = NULL;
+    DR_AUTO(json) json_t *answer = NULL;
     const struct dr_import request = {.path = path, .by = DR_BY_GUARD};
     enum dr_code rc = dr_custody_import(a->queue, &request, &answer, err);
     const json_t *result = json_array_get(json_object_get(answer, "archives"), 0);
@@ -31,13 +31,15 @@ static enum dr_code adopt_folder(struct adoption *a, const char *path, struct dr
         dr_log(a->log, DR_LOG_WARN, "a lost operation was found in the bucket",
                "op=%" PRIu64 " was=%" PRIu64 " path=%s", custody_count(result, "operation"),
                custody_count(result, "was_operation"), path);
-    } else if (strcmp(dr_json_get_string(error, "code"), dr_code_name(DR_UNREACHABLE)) == 0) {
-        rc = dr_fail(err, DR_UNREACHABLE, "%s", dr_json_get_string(error, "message"));
-    } else if (json_is_object(error)) {
-        dr_log(a->log, DR_LOG_WARN, "an archive in the bucket could not be imported", "why=%s",
-               dr_json_get_string(error, "message"));
+    } else {
+        if (strcmp(dr_json_get_string(error, "code"), dr_code_name(DR_UNREACHABLE)) == 0) {
+            return dr_fail(err, DR_UNREACHABLE, "%s", dr_json_get_string(error, "message"));
+        }
+        if (json_is_object(error)) {
+            dr_log(a->log, DR_LOG_WARN, "an archive in the bucket could not be imported", "why=%s",
+                   dr_json_get_string(error, "message"));
+        }
     }
-    json_decref(answer);
     return rc;
 }
 
@@ -67,8 +69,8 @@ static enum dr_code visit_folder(void *arg, const struct dr_archive_place *place
     const struct search *s = arg;
     const struct dr_past_op past = {.uid = place->op_uid, .put = {.kind = "", .target = ""}};
     int64_t op_id = 0;
-    const enum dr_code rc = dr_queue_find_past(s->queue, &past, &op_id, err);
-    return rc == DR_OK && op_id == 0 ? s->visit(s->arg, place, err) : rc;
+    DR_TRY(dr_queue_find_past(s->queue, &past, &op_id, err));
+    return op_id == 0 ? s->visit(s->arg, place, err) : DR_OK;
 }
 
 static enum dr_code each_unknown_folder(struct search *s, const char *archive_url,
@@ -99,10 +101,9 @@ static enum dr_code tell_loss(void *arg, const struct dr_archive_place *found, s
     struct losses *l = arg;
     struct dr_archive_place place = *found;
     bool is_archive = true;
-    const enum dr_code rc =
-        l->count < OPENED_MAX ? dr_bare_identify_remote(&place, &is_archive, err) : DR_OK;
-    if (rc != DR_OK || !is_archive) {
-        return rc;
+    DR_TRY(l->count < OPENED_MAX ? dr_bare_identify_remote(&place, &is_archive, err) : DR_OK);
+    if (!is_archive) {
+        return DR_OK;
     }
     l->count++;
     return l->visit(l->arg, &place, err);
@@ -116,9 +117,10 @@ enum dr_code dr_custody_each_lost(struct dr_queue *q, const json_t *unreachable,
     char complete_after[DR_ERR_BYTES];
     char is_copy[DR_ERR_BYTES];
     struct losses l = {.visit = visit, .arg = arg};
-    json_t *urls = NULL;
+    DR_AUTO(json) json_t *urls = NULL;
     bool has_failed = false;
-    enum dr_code rc = dr_queue_policy_fact(q, DR_FACT_RESTORED_AT, restored_at, err);
+    DR_TRY(dr_queue_policy_fact(q, DR_FACT_RESTORED_AT, restored_at, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || restored_at[0] == '\0' ||
         (rc = dr_queue_policy_fact(q, fact, complete_after, err)) != DR_OK ||
         strcmp(restored_at, complete_after) == 0 ||
@@ -134,10 +136,10 @@ enum dr_code dr_custody_each_lost(struct dr_queue *q, const json_t *unreachable,
                       dr_custody_check_bucket(q, url, &why) != DR_OK ||
                       each_unknown_folder(&(struct search){q, tell_loss, &l}, url, &why) != DR_OK;
     }
-    json_decref(urls);
-    if (rc == DR_OK && !has_failed && l.count == 0) {
+    DR_TRY(rc);
+    if (!has_failed && l.count == 0) {
         const enum dr_code ignored = dr_queue_set_policy_fact(q, fact, restored_at, NULL);
         (void)ignored; /* the next check searches again */
     }
-    return rc;
+    return DR_OK;
 }

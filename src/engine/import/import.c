@@ -52,8 +52,8 @@ static enum dr_code survey_at(struct candidate *c, const struct dr_archive_place
                               struct dr_err *err)
 {
     custody_past_fini(&c->past);
-    enum dr_code rc = custody_past_init(&c->past, place, c->path, err);
-    return rc == DR_OK ? custody_past_survey(&c->past, err) : rc;
+    DR_TRY(custody_past_init(&c->past, place, c->path, err));
+    return custody_past_survey(&c->past, err);
 }
 
 static bool is_remote(const struct candidate *c)
@@ -132,12 +132,13 @@ static enum dr_code bring_folder(const struct import *x, struct candidate *c, st
     char path[PATH_MAX];
     enum dr_code rc = copy_in(x, c, err);
     c->result = IMPORTED;
-    if (rc != DR_OK || x->request->is_dry_run) {
-        return rc;
+    DR_TRY(rc);
+    if (x->request->is_dry_run) {
+        return DR_OK;
     }
     (void)snprintf(what, sizeof what, "archive copied from %.400s", full_path(c, path));
-    rc = dr_queue_audit(x->queue, c->op_id, x->request->by, what, err);
-    return rc == DR_OK ? dr_archive_copy_keep(&x->repository, c->op_id, err) : rc;
+    DR_TRY(dr_queue_audit(x->queue, c->op_id, x->request->by, what, err));
+    return dr_archive_copy_keep(&x->repository, c->op_id, err);
 }
 
 /* The queue has the operation. If its archive is no longer where it was, it is in this bucket. */
@@ -157,12 +158,13 @@ static enum dr_code follow_bucket(const struct import *x, struct candidate *c,
     dr_err_clear(err);
     c->result = IMPORTED;
     rc = copy_in(x, c, err);
-    if (rc != DR_OK || x->request->is_dry_run) {
-        return rc;
+    DR_TRY(rc);
+    if (x->request->is_dry_run) {
+        return DR_OK;
     }
     (void)snprintf(what, sizeof what, "archive found in %.400s", url);
-    rc = dr_queue_audit(x->queue, op->id, x->request->by, what, err);
-    return rc == DR_OK ? dr_queue_set_archive_url(x->queue, op->id, url, err) : rc;
+    DR_TRY(dr_queue_audit(x->queue, op->id, x->request->by, what, err));
+    return dr_queue_set_archive_url(x->queue, op->id, url, err);
 }
 
 /* An operation whose archive has expired here is imported anew from another copy. */
@@ -172,13 +174,13 @@ static enum dr_code meet_known(const struct import *x, struct candidate *c, stru
     struct stat folder;
     int64_t op_id = 0;
     bool is_covered = false;
-    enum dr_code rc = dr_queue_find_past(x->queue, &c->past.op, &op_id, err);
-    if (rc != DR_OK || op_id == 0) {
-        return rc;
+    DR_TRY(dr_queue_find_past(x->queue, &c->past.op, &op_id, err));
+    if (op_id == 0) {
+        return DR_OK;
     }
-    rc = dr_queue_op(x->queue, op_id, &op, err);
-    if (rc != DR_OK || (op.is_archive_expired && !is_own_folder(x, c, op_id))) {
-        return rc;
+    DR_TRY(dr_queue_op(x->queue, op_id, &op, err));
+    if (op.is_archive_expired && !is_own_folder(x, c, op_id)) {
+        return DR_OK;
     }
     c->op_id = op_id;
     if (is_remote(c) || op.origin.archive_url[0] != '\0') {
@@ -190,15 +192,15 @@ static enum dr_code meet_known(const struct import *x, struct candidate *c, stru
     }
     const struct dr_archive_place here = {.repository = x->repository, .op_id = op_id};
     c->result = KNOWN;
-    rc = compare_sizes(c, &here, &is_covered, err);
-    if (rc == DR_OK && !is_covered) {
-        rc = dr_fail(err, DR_CONFLICT,
-                     "%s: is operation %" PRId64
-                     " already, but holds more than its archive here; to "
-                     "replace that, use drover archive expire %" PRId64 " and import again",
-                     c->path, op_id, op_id);
+    DR_TRY(compare_sizes(c, &here, &is_covered, err));
+    if (!is_covered) {
+        return dr_fail(err, DR_CONFLICT,
+                       "%s: is operation %" PRId64
+                       " already, but holds more than its archive here; to "
+                       "replace that, use drover archive expire %" PRId64 " and import again",
+                       c->path, op_id, op_id);
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Takes a folder of the data folder that no operation has, if it is the source or as good. A link
@@ -213,14 +215,14 @@ static enum dr_code try_twin(const struct import *x, struct candidate *c,
                        !look_at_folder(x, twin->op_id, &folder) || !S_ISDIR(folder.st_mode))) {
         return DR_OK;
     }
-    enum dr_code rc = dr_queue_is_number_free(x->queue, twin->op_id, true, &is_fit, err);
-    if (rc == DR_OK && is_fit) {
-        rc = compare_sizes(c, twin, &is_fit, err);
+    DR_TRY(dr_queue_is_number_free(x->queue, twin->op_id, true, &is_fit, err));
+    if (is_fit) {
+        DR_TRY(compare_sizes(c, twin, &is_fit, err));
     }
-    if (rc != DR_OK || !is_fit) {
-        return rc;
+    if (!is_fit) {
+        return DR_OK;
     }
-    rc = survey_at(c, twin, err);
+    enum dr_code rc = survey_at(c, twin, err);
     if (is_source || (rc == DR_OK && !c->past.is_damaged)) {
         c->op_id = twin->op_id;
         return rc;
@@ -242,6 +244,7 @@ static enum dr_code bring_certificate(const struct import *x, const struct candi
                                       struct dr_err *err)
 {
     char source_dir[DR_REPOSITORY_PATH_BYTES + sizeof "/../.."];
+    DR_AUTO(json)
     json_t *facts = json_deep_copy(json_object_get(c->past.manifest.facts, "certificate"));
     (void)snprintf(source_dir, sizeof source_dir, "%s/../..", c->path);
     enum dr_code rc = c->past.op.status != DR_O_DONE || facts != NULL || is_remote(c)
@@ -252,12 +255,13 @@ static enum dr_code bring_certificate(const struct import *x, const struct candi
     if (rc == DR_OK && strcmp(ended, dr_json_get_string(manifest, "created_at")) >= 0 &&
         strcmp(ended, dr_json_get_string(manifest, "ended_at")) <= 0 && facts != NULL) {
         dr_json_put(&facts, "operation", json_integer(c->op_id));
-        rc = facts == NULL ? dr_fail_nomem(err)
-                           : dr_certificate_write(x->queue, c->op_id, facts, err);
+        if (facts == NULL) {
+            return dr_fail_nomem(err);
+        }
+        DR_TRY(dr_certificate_write(x->queue, c->op_id, facts, err));
     } else {
         rc = rc == DR_NOMEM ? dr_fail_nomem(err) : DR_OK;
     }
-    json_decref(facts);
     return rc;
 }
 
@@ -288,44 +292,40 @@ static enum dr_code store(const struct import *x, struct candidate *c, bool is_i
 {
     char reason[DR_REASON_BYTES];
     char path[PATH_MAX];
-    enum dr_code rc = dr_queue_reserve_number(x->queue, is_in_place, &c->op_id, err);
-    if (rc == DR_OK && is_in_place && c->op_id != c->past.place.op_id) {
-        rc = dr_fail(err, DR_BUSY, "%s: its number was taken meanwhile; import it again", c->path);
+    DR_TRY(dr_queue_reserve_number(x->queue, is_in_place, &c->op_id, err));
+    if (is_in_place && c->op_id != c->past.place.op_id) {
+        return dr_fail(err, DR_BUSY, "%s: its number was taken meanwhile; import it again",
+                       c->path);
     }
-    if (rc == DR_OK && !is_remote(c)) {
-        rc = is_in_place ? drop_conflicts(x, c->op_id, err)
-                         : dr_archive_copy_keep(&x->repository, c->op_id, err);
+    if (!is_remote(c)) {
+        DR_TRY(is_in_place ? drop_conflicts(x, c->op_id, err)
+                           : dr_archive_copy_keep(&x->repository, c->op_id, err));
     }
-    if (rc == DR_OK) {
-        dr_fault_mark("import.placed");
-        rc = is_own_folder(x, c, c->op_id) ? DR_OK : bring_certificate(x, c, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    dr_fault_mark("import.placed");
+    DR_TRY(is_own_folder(x, c, c->op_id) ? DR_OK : bring_certificate(x, c, err));
     (void)snprintf(reason, sizeof reason, "imported from %.400s", full_path(c, path));
     struct dr_past_op op = c->past.op;
     op.reason = reason;
     op.put.by = x->request->by;
-    rc = bring_key(x, c, &op.put, err);
-    return rc == DR_OK ? dr_queue_import(x->queue, c->op_id, &op, err) : rc;
+    DR_TRY(bring_key(x, c, &op.put, err));
+    return dr_queue_import(x->queue, c->op_id, &op, err);
 }
 
 static enum dr_code take_new(const struct import *x, struct candidate *c, struct dr_err *err)
 {
     struct stat folder;
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && c->op_id == 0 && i < x->own.count; i++) {
-        rc = may_be_twin(c, &x->own.at[i]) ? try_twin(x, c, &x->own.at[i], err) : DR_OK;
+    for (size_t i = 0; c->op_id == 0 && i < x->own.count; i++) {
+        DR_TRY(may_be_twin(c, &x->own.at[i]) ? try_twin(x, c, &x->own.at[i], err) : DR_OK);
     }
     const bool is_in_place = c->op_id != 0;
     bool is_free = x->queue == NULL;
-    if (rc == DR_OK && !is_in_place && !is_free && !look_at_folder(x, c->source->op_id, &folder)) {
-        rc = dr_queue_is_number_free(x->queue, c->source->op_id, false, &is_free, err);
+    if (!is_in_place && !is_free && !look_at_folder(x, c->source->op_id, &folder)) {
+        DR_TRY(dr_queue_is_number_free(x->queue, c->source->op_id, false, &is_free, err));
     }
-    if (rc != DR_OK || (!is_in_place && !is_free && !x->may_renumber)) {
-        return rc;
+    if (!is_in_place && !is_free && !x->may_renumber) {
+        return DR_OK;
     }
+    enum dr_code rc = DR_OK;
     if (!is_in_place) {
         c->op_id = is_free ? c->source->op_id : 0;
         rc = copy_in(x, c, err);
@@ -342,8 +342,8 @@ static enum dr_code share(const struct import *x, const struct candidate *c, str
         !dr_queue_is_shared(x->queue)) {
         return DR_OK;
     }
-    enum dr_code rc = dr_queue_op(x->queue, c->op_id, &op, err);
-    return rc == DR_OK ? dr_custody_upload(x->queue, &op, x->request->archive_url, err) : rc;
+    DR_TRY(dr_queue_op(x->queue, c->op_id, &op, err));
+    return dr_custody_upload(x->queue, &op, x->request->archive_url, err);
 }
 
 /* ---- the answer ---- */
@@ -429,7 +429,7 @@ static enum dr_code import_one(struct import *x, const struct dr_archive_place *
 static enum dr_code import_all(struct import *x, const struct dr_bare_archives *sources,
                                json_t **out, struct dr_err *err)
 {
-    json_t *list = json_array();
+    DR_AUTO(json) json_t *list = json_array();
     for (size_t i = 0; i < sources->count; i++) {
         dr_json_push(&list, json_null());
     }
@@ -442,14 +442,14 @@ static enum dr_code import_all(struct import *x, const struct dr_bare_archives *
             }
         }
     }
-    if (rc == DR_OK) {
-        *out = json_pack("{s:b, s:I, s:I, s:I, s:I, s:O}", "dry_run", x->request->is_dry_run,
-                         "imported", x->count[IMPORTED], "known", x->count[KNOWN], "failed",
-                         x->count[FAILED], "damaged", x->damaged, "archives", list);
-        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    DR_TRY(rc);
+    *out = json_pack("{s:b, s:I, s:I, s:I, s:I, s:O}", "dry_run", x->request->is_dry_run,
+                     "imported", x->count[IMPORTED], "known", x->count[KNOWN], "failed",
+                     x->count[FAILED], "damaged", x->damaged, "archives", list);
+    if (*out == NULL) {
+        return dr_fail_nomem(err);
     }
-    json_decref(list);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code take_lock(const struct dr_queue *q, int *fd_out, struct dr_err *err)
@@ -490,8 +490,9 @@ static enum dr_code find_given(const struct import *x, struct dr_bare_archives *
         dr_err_clear(err);
         rc = DR_OK;
     }
-    if (rc != DR_OK || x->request->is_dry_run) {
-        return rc;
+    DR_TRY(rc);
+    if (x->request->is_dry_run) {
+        return DR_OK;
     }
     rc = dr_legal_hold_adopt(x->queue, path, "", err);
     if (rc == DR_OK && out->count > 0 && dr_remote_is_url(path)) { /* it may be below the prefix */

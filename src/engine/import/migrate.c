@@ -67,13 +67,15 @@ static bool compare(struct stock *s, const json_t *given, const json_t *hidden, 
 static enum dr_code find_passwords(struct stock *s, const json_t *job, bool is_needed,
                                    struct dr_err *err)
 {
-    json_t *hidden = json_copy((json_t *)job);
-    enum dr_code rc = hidden == NULL ? dr_fail_nomem(err) : dr_logins_hide(hidden, false, err);
-    if (rc == DR_OK && !compare(s, job, hidden, is_needed)) {
-        rc = dr_fail_nomem(err);
+    DR_AUTO(json) json_t *hidden = json_copy((json_t *)job);
+    if (hidden == NULL) {
+        return dr_fail_nomem(err);
     }
-    json_decref(hidden);
-    return rc;
+    DR_TRY(dr_logins_hide(hidden, false, err));
+    if (!compare(s, job, hidden, is_needed)) {
+        return dr_fail_nomem(err);
+    }
+    return DR_OK;
 }
 
 static bool has_archive(const struct dr_op *op)
@@ -84,27 +86,17 @@ static bool has_archive(const struct dr_op *op)
 static enum dr_code take_stock(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     struct stock *s = arg;
-    char *text = NULL;
-    json_t *job = NULL;
-    json_t *store = json_pack("{s:o}", "store", json_string_nocheck(op->store_url));
+    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(json) json_t *job = NULL;
+    DR_AUTO(json) json_t *store = json_pack("{s:o}", "store", json_string_nocheck(op->store_url));
     const bool is_needed = op->ended_at == 0 || has_archive(op);
     s->operations++;
     s->unfinished += op->ended_at == 0;
     s->archives += has_archive(op);
-    enum dr_code rc = find_passwords(s, store, is_needed, err);
-    if (rc == DR_OK) {
-        rc = dr_queue_texts(s->migration->from, op->id, &text, NULL, NULL, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_json_parse_upto("stored job", text, strlen(text), strlen(text), &job, err);
-    }
-    if (rc == DR_OK) {
-        rc = find_passwords(s, job, is_needed, err);
-    }
-    json_decref(job);
-    json_decref(store);
-    dr_free(text);
-    return rc;
+    DR_TRY(find_passwords(s, store, is_needed, err));
+    DR_TRY(dr_queue_texts(s->migration->from, op->id, &text, NULL, NULL, err));
+    DR_TRY(dr_json_parse_upto("stored job", text, strlen(text), strlen(text), &job, err));
+    return find_passwords(s, job, is_needed, err);
 }
 
 static enum dr_code upload(void *arg, const struct dr_op *op, struct dr_err *err)
@@ -126,12 +118,9 @@ static enum dr_code upload_archives(struct stock *s, struct dr_err *err)
         return DR_OK;
     }
     dr_queue_legal_watch(from)->archive_url = s->migration->archive_url;
-    enum dr_code rc = dr_legal_hold_compare(from, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_custody_record(from, err);
-    return rc == DR_OK ? dr_each_op(from, upload, s, err) : rc;
+    DR_TRY(dr_legal_hold_compare(from, err));
+    DR_TRY(dr_custody_record(from, err));
+    return dr_each_op(from, upload, s, err);
 }
 
 static json_t *result_json(const struct stock *s, const struct dr_queue_migration *moved)
@@ -169,11 +158,12 @@ static enum dr_code run_stages(struct stock *s, struct dr_queue_migration *moved
         rc = dr_each_op(m->from, take_stock, s, err);
     }
     moved->is_dry_run = false;
-    if (rc != DR_OK || m->is_dry_run) {
-        return rc;
+    DR_TRY(rc);
+    if (m->is_dry_run) {
+        return DR_OK;
     }
-    rc = dr_queue_migrate(m->from, m->to, moved, err);
-    return rc == DR_OK ? dr_legal_hold_compare(m->to, err) : rc;
+    DR_TRY(dr_queue_migrate(m->from, m->to, moved, err));
+    return dr_legal_hold_compare(m->to, err);
 }
 
 enum dr_code dr_migrate(const struct dr_migration *m, json_t **out, struct dr_err *err)

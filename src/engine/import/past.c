@@ -59,7 +59,7 @@ void custody_past_fini(struct custody_past *p)
 static json_t *strip_passwords(const char *url)
 {
     const struct dr_url u = dr_url_split(url, true);
-    struct dr_str out = {0};
+    DR_AUTO(str) struct dr_str out = {0};
     const char *rest = url;
     if (dr_url_part_is(u.user, stars) || dr_url_part_is(u.password, stars)) {
         const bool has_user = u.user.len > 0 && !dr_url_part_is(u.user, stars);
@@ -78,7 +78,6 @@ static json_t *strip_passwords(const char *url)
         }
     }
     json_t *text = out.is_short ? NULL : json_string(dr_str_text(&out));
-    dr_str_fini(&out);
     return text;
 }
 
@@ -109,9 +108,8 @@ static bool replace_hidden_condition(json_t *object)
 /* Returns a copy in the arena, or NULL when memory is short. */
 static const char *keep_text(struct custody_past *p, const json_t *j)
 {
-    char *text = j == NULL ? NULL : dr_json_text(j);
+    DR_AUTO(free) char *text = j == NULL ? NULL : dr_json_text(j);
     const char *kept = text == NULL ? NULL : dr_arena_strdup(p->arena, text);
-    dr_free(text);
     return kept;
 }
 
@@ -128,14 +126,13 @@ static enum dr_code take_request(struct custody_past *p, struct dr_request *r, s
         dr_json_get_length(plan, "parts") > 1) {
         r->tuning.per_node = 1;
     }
-    json_t *tuning = dr_tuning_to_json(&r->tuning);
+    DR_AUTO(json) json_t *tuning = dr_tuning_to_json(&r->tuning);
     put->kind = r->kind->name;
     put->priority = r->tuning.priority;
     put->archive_days = r->archive_days;
     put->plan_hash = strtoull(dr_json_get_string(plan, "hash"), NULL, 16);
     put->tuning_json = keep_text(p, tuning);
     put->summary_json = json_is_object(plan) ? keep_text(p, plan) : "{}";
-    json_decref(tuning);
     return put->tuning_json == NULL || put->summary_json == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
@@ -154,12 +151,11 @@ static enum dr_code take_job(struct custody_past *p, struct dr_err *err)
         !replace_hidden_condition(json_object_get(job, "moment"))) {
         return dr_fail_nomem(err);
     }
-    json_t *whole = NULL;
+    DR_AUTO(json) json_t *whole = NULL;
     enum dr_code rc = custody_open_job(&p->place, job, &whole, err);
     if (rc == DR_OK) {
         rc = dr_request_parse(whole, "job", &request, err);
     }
-    json_decref(whole);
     if (rc == DR_OK) {
         rc = take_request(p, request, err);
     } else if (rc != DR_NOMEM) {
@@ -250,10 +246,10 @@ enum dr_code custody_past_init(struct custody_past *p, const struct dr_archive_p
                                .shown = shown,
                                .arena = dr_arena_create(ARENA_BLOCK_BYTES),
                                .warnings = json_array()};
-    enum dr_code rc = p->arena == NULL ? dr_fail_nomem(err) : load_manifest(p, err);
-    if (rc != DR_OK) {
-        return rc;
+    if (p->arena == NULL) {
+        return dr_fail_nomem(err);
     }
+    DR_TRY(load_manifest(p, err));
     const json_t *facts = p->manifest.facts;
     dr_copy_text(p->store.database, sizeof p->store.database,
                  dr_json_get_string(facts, "database"));
@@ -264,7 +260,8 @@ enum dr_code custody_past_init(struct custody_past *p, const struct dr_archive_p
         .installation = p->place.installation,
         .written_op_id = place->written_op_id,
         .created_at = read_time(facts, "created_at")};
-    rc = p->op.created_at == 0 ? custody_past_refuse(p, "created_at", err) : take_job(p, err);
+    enum dr_code rc =
+        p->op.created_at == 0 ? custody_past_refuse(p, "created_at", err) : take_job(p, err);
     if (rc == DR_OK) {
         take_times(p, dr_wall_now());
         take_status(p);

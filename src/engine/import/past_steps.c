@@ -63,8 +63,7 @@ static enum dr_code sort_steps(struct custody_past *p, struct dr_err *err)
 static enum dr_code take_listed(struct custody_past *p, const char *member, struct dr_err *err)
 {
     const json_t *list = json_object_get(p->manifest.facts, member);
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(list); i++) {
+    for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *j = json_array_get(list, i);
         const char *kind = dr_json_get_string(j, "kind");
         struct dr_past_step s = {.plan = {.number = dr_json_get_integer(j, "step"),
@@ -93,9 +92,9 @@ static enum dr_code take_listed(struct custody_past *p, const char *member, stru
         }
         s.has_begun = p->op.status == DR_O_DONE || s.done > 0 || s.plan.kind == DR_STEP_COMMAND;
         s.frames = s.frames < LOST_FRAMES_MAX ? s.frames : LOST_FRAMES_MAX;
-        rc = add_step(p, &s, err);
+        DR_TRY(add_step(p, &s, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- from a segment's header ---- */
@@ -103,9 +102,8 @@ static enum dr_code take_listed(struct custody_past *p, const char *member, stru
 /* Takes the reference to `j`. NULL when memory is short. */
 static const char *keep_json(struct custody_past *p, json_t *j)
 {
-    char *text = j == NULL ? NULL : dr_json_text_in_order(j);
+    DR_AUTO(free) char *text = j == NULL ? NULL : dr_json_text_in_order(j);
     const char *kept = text == NULL ? NULL : dr_arena_strdup(p->arena, text);
-    dr_free(text);
     json_decref(j);
     return kept;
 }
@@ -147,10 +145,9 @@ static bool describe_step(struct custody_past *p, json_t *context, struct dr_pla
 static enum dr_code read_step(struct custody_past *p, const char *context_text,
                               struct dr_plan_step *s, struct dr_err *err)
 {
-    json_t *context = NULL;
+    DR_AUTO(json) json_t *context = NULL;
     enum dr_code rc = dr_json_parse("context", context_text, strlen(context_text), &context, NULL);
     const bool is_short = rc == DR_NOMEM || !describe_step(p, context, s);
-    json_decref(context);
     return is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
@@ -289,17 +286,17 @@ static enum dr_code take_segment(struct survey *v, const struct dr_archive_objec
     }
     p->bytes += found.is_missing ? 0 : found.bytes;
     s->plan.estimated = listed != NULL ? s->plan.estimated : s->done;
-    if (rc == DR_OK && listed == NULL) { /* the manifest's commands are sealed already */
-        rc = dr_secrecy_seal_step(&v->key, p->arena, &s->plan, err);
+    DR_TRY(rc);
+    if (listed == NULL) { /* the manifest's commands are sealed already */
+        DR_TRY(dr_secrecy_seal_step(&v->key, p->arena, &s->plan, err));
     }
-    return rc == DR_OK && listed == NULL ? add_step(p, s, err) : rc;
+    return listed == NULL ? add_step(p, s, err) : DR_OK;
 }
 
 static enum dr_code take_segments(struct survey *v, struct dr_err *err)
 {
     const struct dr_archive_objects *listed = &v->past->manifest.objects;
     const struct dr_archive_objects *found = &v->inventory.found;
-    enum dr_code rc = DR_OK;
     for (size_t i = 0; i < listed->count; i++) {
         const struct dr_archive_object *o = &listed->at[i];
         const struct dr_archive_object *file = dr_archive_objects_find(found, o->id);
@@ -308,15 +305,15 @@ static enum dr_code take_segments(struct survey *v, struct dr_err *err)
             return custody_past_refuse(v->past, "objects", err);
         }
     }
-    for (size_t i = 0; rc == DR_OK && i < listed->count; i++) {
-        rc = take_segment(v, &listed->at[i], err);
+    for (size_t i = 0; i < listed->count; i++) {
+        DR_TRY(take_segment(v, &listed->at[i], err));
     }
-    for (size_t i = 0; rc == DR_OK && i < found->count; i++) {
+    for (size_t i = 0; i < found->count; i++) {
         if (dr_archive_objects_find(listed, found->at[i].id) == NULL) {
-            rc = take_segment(v, &(struct dr_archive_object){.id = found->at[i].id}, err);
+            DR_TRY(take_segment(v, &(struct dr_archive_object){.id = found->at[i].id}, err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Where the manifest has only totals: what no frame accounts for was in a damaged segment. */

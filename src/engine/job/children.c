@@ -68,9 +68,12 @@ static enum dr_code prepare(const struct dr_context *context, const json_t *job,
     }
     rules.defaults = tuning != NULL ? tuning : rules.defaults;
     json_t *copy = json_deep_copy(job);
-    enum dr_code rc =
-        copy == NULL ? dr_fail_nomem(err) : dr_job_parse(&rules, copy, "job", out, err);
-    if (rc == DR_OK && out->request != NULL) {
+    if (copy == NULL) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(dr_job_parse(&rules, copy, "job", out, err));
+    enum dr_code rc = DR_OK;
+    if (out->request != NULL) {
         out->request->is_preview = purpose == TO_PREVIEW;
         out->request->is_rehearsed = purpose == TO_RUN_AS_PREVIEWED;
         dr_sqldb_catalog_begin();
@@ -93,11 +96,10 @@ bool dr_child_is_step(const struct dr_lease *lease)
 
 json_t *dr_child_repeated_job(const struct dr_lease *lease)
 {
-    json_t *command = json_loads(lease->query, 0, NULL);
+    DR_AUTO(json) json_t *command = json_loads(lease->query, 0, NULL);
     json_t *job = dr_json_get_flag(command, REPEAT_KEY)
                       ? json_incref(json_object_get(command, JOB_KEY))
                       : NULL;
-    json_decref(command);
     return job;
 }
 
@@ -151,19 +153,16 @@ static enum dr_code wait_for(const struct call *c, const struct dr_op *child, st
     }
     struct dr_step failed = {0};
     uint32_t count = 0;
-    enum dr_code rc =
-        dr_queue_steps(c->queue, child->id, c->lease->is_undo ? DR_S_UNDO_FAILED : DR_S_FAILED, 0,
-                       &failed, 1, &count, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_queue_steps(c->queue, child->id, c->lease->is_undo ? DR_S_UNDO_FAILED : DR_S_FAILED,
+                          0, &failed, 1, &count, err));
     if (c->lease->key.is_set) { /* which seals it again */
         dr_secrecy_reveal(c->queue, child->id, failed.last_error);
     }
     /* The child has used up its own tries. */
-    rc = dr_code_retry(failed.last_error_code) == DR_RETRY_NEVER && failed.last_error_code != DR_OK
-             ? failed.last_error_code
-             : DR_CONFLICT;
+    enum dr_code rc =
+        dr_code_retry(failed.last_error_code) == DR_RETRY_NEVER && failed.last_error_code != DR_OK
+            ? failed.last_error_code
+            : DR_CONFLICT;
     return dr_fail(err, rc, "operation %" PRId64 " is blocked: %s", child->id,
                    dr_secrecy_conceal(failed.last_error));
 }
@@ -172,13 +171,12 @@ static enum dr_code wait_for(const struct call *c, const struct dr_op *child, st
 
 static enum dr_code read_tuning(const struct call *c, json_t **out, struct dr_err *err)
 {
-    char *text = NULL;
+    DR_AUTO(free) char *text = NULL;
     enum dr_code rc = dr_queue_texts(c->queue, c->lease->op_id, NULL, NULL, &text, err);
     if (rc == DR_OK && text != NULL && text[0] != '\0') {
         rc = dr_json_parse("tuning", text, strlen(text), out, err);
     }
     (void)json_object_del(*out, "max_items");
-    dr_free(text);
     return rc;
 }
 
@@ -194,10 +192,7 @@ static enum dr_code store_child(const struct call *c, const struct dr_prepared *
                                    .parent_step = c->lease->step_id};
     (void)snprintf(by, sizeof by, "operation %" PRId64, c->lease->op_id);
     dr_fault_mark("child.planned");
-    enum dr_code rc = dr_job_store(c->queue, p, &put, &child.id, NULL, &place, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_job_store(c->queue, p, &put, &child.id, NULL, &place, err));
     dr_fault_mark("child.stored");
     c->lease->mark.pass++;
     return wait_for(c, &child, err);
@@ -208,9 +203,9 @@ static enum dr_code confirm_store(const struct call *c, const json_t *job,
                                   const struct dr_prepared *p, struct dr_err *err)
 {
     struct dr_address_plan plan;
-    const enum dr_code rc =
-        dr_erasure_read_plan(c->queue, c->lease->op_id, dr_json_get_text(job, "store"), &plan, err);
-    return rc == DR_OK ? dr_address_compare(&plan, &p->identity, err) : rc;
+    DR_TRY(dr_erasure_read_plan(c->queue, c->lease->op_id, dr_json_get_text(job, "store"), &plan,
+                                err));
+    return dr_address_compare(&plan, &p->identity, err);
 }
 
 /* DR_OK if nothing is due. mark.pass counts the children since the step last failed. */
@@ -218,7 +213,7 @@ static enum dr_code start_child(const struct call *c, const json_t *job, enum pu
                                 json_t **summary_out, struct dr_err *err)
 {
     struct dr_prepared p = {0};
-    json_t *tuning = NULL;
+    DR_AUTO(json) json_t *tuning = NULL;
     enum dr_code rc = read_tuning(c, &tuning, err);
     if (rc == DR_OK) {
         rc = prepare(c->context, job, tuning, purpose, &p, err);
@@ -237,7 +232,6 @@ static enum dr_code start_child(const struct call *c, const json_t *job, enum pu
         rc = store_child(c, &p, err);
     }
     dr_prepared_fini(&p);
-    json_decref(tuning);
     return rc;
 }
 
@@ -245,31 +239,29 @@ static enum dr_code start_child(const struct call *c, const json_t *job, enum pu
 static enum dr_code explain_stop(const struct call *c, struct dr_err *err)
 {
     struct dr_op op;
-    enum dr_code rc = dr_queue_op(c->queue, c->lease->op_id, &op, err);
-    return rc != DR_OK ? rc
-                       : dr_fail(err, op.wish == DR_WISH_RUN ? DR_BRAKED : DR_STOPPED,
-                                 "operation %" PRId64 " is stopped", c->newest.id);
+    DR_TRY(dr_queue_op(c->queue, c->lease->op_id, &op, err));
+    return dr_fail(err, op.wish == DR_WISH_RUN ? DR_BRAKED : DR_STOPPED,
+                   "operation %" PRId64 " is stopped", c->newest.id);
 }
 
 static enum dr_code run_forward(const struct call *c, json_t **summary_out, struct dr_err *err)
 {
     const char *text = c->lease->query;
-    json_t *command = NULL;
+    DR_AUTO(json) json_t *command = NULL;
     uint64_t late = 0;
     if (c->newest.id != 0 && c->newest.status != DR_O_DONE) {
         return explain_stop(c, err);
     }
-    enum dr_code rc = dr_json_parse_upto("step", text, strlen(text), strlen(text), &command, err);
+    DR_TRY(dr_json_parse_upto("step", text, strlen(text), strlen(text), &command, err));
     const bool is_repeated = dr_json_get_flag(command, REPEAT_KEY);
-    if (rc == DR_OK && is_repeated && c->newest.id != 0) {
-        rc = dr_queue_late(c->queue, c->newest.id, &late, err);
+    if (is_repeated && c->newest.id != 0) {
+        DR_TRY(dr_queue_late(c->queue, c->newest.id, &late, err));
     }
-    if (rc == DR_OK && (c->newest.id == 0 || (is_repeated && c->newest.items_done + late > 0))) {
-        rc = start_child(c, json_object_get(command, JOB_KEY),
-                         is_repeated ? TO_RUN : TO_RUN_AS_PREVIEWED, summary_out, err);
+    if (c->newest.id == 0 || (is_repeated && c->newest.items_done + late > 0)) {
+        DR_TRY(start_child(c, json_object_get(command, JOB_KEY),
+                           is_repeated ? TO_RUN : TO_RUN_AS_PREVIEWED, summary_out, err));
     }
-    json_decref(command);
-    return rc;
+    return DR_OK;
 }
 
 /* ---- back, the newest child first ---- */
@@ -279,13 +271,8 @@ static enum dr_code run_back(struct call *c, struct dr_err *err)
     if (c->unasked.id == 0) {
         return DR_OK;
     }
-    enum dr_code rc = dr_custody_catch_up(c->queue, &c->unasked, err);
-    if (rc == DR_OK) {
-        rc = dr_queue_roll_back_child(c->queue, c->unasked.id, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_custody_catch_up(c->queue, &c->unasked, err));
+    DR_TRY(dr_queue_roll_back_child(c->queue, c->unasked.id, err));
     dr_fault_mark("child.turned_back");
     c->lease->mark.undo_position = (uint64_t)c->unasked.id;
     return dr_fail(err, DR_BRAKED, "operation %" PRId64 " is rolling back", c->unasked.id);
@@ -296,7 +283,7 @@ enum dr_code dr_child_batch(const struct dr_context *context, const struct dr_st
                             json_t **summary_out, struct dr_err *err)
 {
     struct dr_context own = context != NULL ? *context : (struct dr_context){0};
-    struct call *c = dr_calloc(1, sizeof *c);
+    DR_AUTO(free) struct call *c = dr_calloc(1, sizeof *c);
     if (summary_out != NULL) {
         *summary_out = NULL;
     }
@@ -315,6 +302,5 @@ enum dr_code dr_child_batch(const struct dr_context *context, const struct dr_st
         rc = lease->is_undo ? run_back(c, err) : run_forward(c, summary_out, err);
     }
     report->is_done = rc == DR_OK;
-    dr_free(c);
     return rc;
 }

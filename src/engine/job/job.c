@@ -53,26 +53,18 @@ enum dr_code dr_job_parse(const struct dr_job_rules *rules, json_t *job, const c
 {
     memset(out, 0, sizeof *out);
     out->job = job;
-    json_t *effective = with_defaults(rules, job);
+    DR_AUTO(json) json_t *effective = with_defaults(rules, job);
     if (effective == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = dr_job_resolve_paths(effective, err);
-    if (rc == DR_OK) {
-        rc = dr_logins_record_names(effective, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_request_parse(effective, name, &out->request, err);
-    }
-    if (rc == DR_OK && dr_logins_have_password(effective)) {
-        rc = dr_request_warn(out->request, err,
-                             "the URL has a password, which a data folder keeps in clear text "
-                             "while it is needed, and shared state never; name the store under "
-                             "\"stores\" in the configuration instead");
-    }
-    json_decref(effective);
-    if (rc != DR_OK) {
-        return rc;
+    DR_TRY(dr_job_resolve_paths(effective, err));
+    DR_TRY(dr_logins_record_names(effective, err));
+    DR_TRY(dr_request_parse(effective, name, &out->request, err));
+    if (dr_logins_have_password(effective)) {
+        DR_TRY(dr_request_warn(out->request, err,
+                               "the URL has a password, which a data folder keeps in clear text "
+                               "while it is needed, and shared state never; name the store under "
+                               "\"stores\" in the configuration instead"));
     }
     out->request->planned_at = dr_wall_now();
     return dr_request_guard(out->request, &rules->protect, err);
@@ -82,14 +74,14 @@ static enum dr_code open_session(const struct dr_context *context, struct dr_pre
                                  struct dr_err *err)
 {
     const struct dr_request *r = p->request;
-    enum dr_code rc = dr_session_open(context, r->kind->runner, r->store_url, &p->session, err);
-    if (rc == DR_OK && context != NULL) {
-        rc = dr_legal_hold_compare(context->queue, err);
+    DR_TRY(dr_session_open(context, r->kind->runner, r->store_url, &p->session, err));
+    if (context != NULL) {
+        DR_TRY(dr_legal_hold_compare(context->queue, err));
     }
-    if (rc == DR_OK && context != NULL && p->session.store != NULL) {
-        rc = dr_legal_hold_apply(context->queue, r->store_url, p->session.store, err);
+    if (context != NULL && p->session.store != NULL) {
+        DR_TRY(dr_legal_hold_apply(context->queue, r->store_url, p->session.store, err));
     }
-    return rc == DR_OK ? dr_legal_hold_guard_session(&p->session, err) : rc;
+    return dr_legal_hold_guard_session(&p->session, err);
 }
 
 static enum dr_code survey(struct dr_prepared *p, struct dr_err *err)
@@ -98,11 +90,11 @@ static enum dr_code survey(struct dr_prepared *p, struct dr_err *err)
     if (s->store != NULL) {
         return dr_request_survey(p->request, s->store, &p->survey, err);
     }
-    char *spec = dr_request_json_text(p->request);
-    enum dr_code rc =
-        spec == NULL ? dr_fail_nomem(err) : s->runner->survey(s->impl, spec, &p->survey, err);
-    dr_free(spec);
-    return rc;
+    DR_AUTO(free) char *spec = dr_request_json_text(p->request);
+    if (spec == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return s->runner->survey(s->impl, spec, &p->survey, err);
 }
 
 /* Checks that the store understands a command before it is stored. */
@@ -169,54 +161,37 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
     char shown[URL_BYTES];
     *place_out = DR_AT_STORE;
     const struct dr_kind *kind = p->request->kind;
-    enum dr_code rc = kind->locate == NULL ? DR_OK : kind->locate(p->request, context, err);
-    if (rc == DR_OK && context != NULL && context->queue != NULL &&
-        dr_queue_is_shared(context->queue)) {
-        rc = warn_of_files(p->request, err);
+    DR_TRY(kind->locate == NULL ? DR_OK : kind->locate(p->request, context, err));
+    if (context != NULL && context->queue != NULL && dr_queue_is_shared(context->queue)) {
+        DR_TRY(warn_of_files(p->request, err));
     }
-    if (rc == DR_OK) {
-        rc = open_session(context, p, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = survey(p, err);
+    DR_TRY(open_session(context, p, err));
+    enum dr_code rc = survey(p, err);
     const char *colon = strchr(p->request->store_url, ':');
     const bool has_address = colon == NULL || colon[1] != '\0';
     if (rc != DR_OK && rc != DR_INPUT && kind->locate == NULL && has_address) {
         dr_wrap(err, "survey of %s", dr_url_redact(p->request->store_url, shown, sizeof shown));
     }
-    if (rc == DR_OK && p->session.store != NULL) {
-        rc = dr_store_identify(p->session.store, NULL, &p->identity, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
+    DR_TRY(rc);
+    if (p->session.store != NULL) {
+        DR_TRY(dr_store_identify(p->session.store, NULL, &p->identity, err));
     }
     *place_out = DR_AT_NOTHING;
-    rc = dr_request_resolve(p->request, p->survey, err);
-    if (rc == DR_OK) {
-        rc = dr_request_guard(p->request, &rules->protect, err); /* the survey may bring names */
+    DR_TRY(dr_request_resolve(p->request, p->survey, err));
+    DR_TRY(dr_request_guard(p->request, &rules->protect, err)); /* the survey may bring names */
+    uint32_t can = p->session.store == NULL ? 0 : dr_store_can(p->session.store);
+    DR_TRY(dr_plan_make(p->request, p->survey, can, &p->plan, err));
+    DR_TRY(dr_legal_hold_plan(p->plan, p->session.store, err));
+    if (context != NULL && context->archive_url != NULL) {
+        DR_TRY(
+            dr_promise_bucket(context->queue, p->plan, context->archive_url, &p->archive_url, err));
     }
-    if (rc == DR_OK) {
-        uint32_t can = p->session.store == NULL ? 0 : dr_store_can(p->session.store);
-        rc = dr_plan_make(p->request, p->survey, can, &p->plan, err);
+    DR_TRY(dr_secrecy_plan(context == NULL ? NULL : context->queue, p->plan, err));
+    DR_TRY(dr_promise_check(p->plan, p->session.store, err));
+    if (!p->request->is_preview) {
+        DR_TRY(dr_space_measure(p->plan, p->session.store, err));
     }
-    if (rc == DR_OK) {
-        rc = dr_legal_hold_plan(p->plan, p->session.store, err);
-    }
-    if (rc == DR_OK && context != NULL && context->archive_url != NULL) {
-        rc = dr_promise_bucket(context->queue, p->plan, context->archive_url, &p->archive_url, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_secrecy_plan(context == NULL ? NULL : context->queue, p->plan, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_promise_check(p->plan, p->session.store, err);
-    }
-    if (rc == DR_OK && !p->request->is_preview) {
-        rc = dr_space_measure(p->plan, p->session.store, err);
-    }
-    return rc == DR_OK ? check_commands(p, err) : rc;
+    return check_commands(p, err);
 }
 
 enum dr_code dr_job_plan(const struct dr_job_rules *rules, const struct dr_context *context,
@@ -234,8 +209,8 @@ enum dr_code dr_job_prepare(const struct dr_job_rules *rules, const struct dr_co
                             enum dr_place *place_out, struct dr_err *err)
 {
     *place_out = DR_AT_NOTHING;
-    enum dr_code rc = dr_job_parse(rules, job, name, out, err);
-    return rc == DR_OK ? dr_job_plan(rules, context, out, place_out, err) : rc;
+    DR_TRY(dr_job_parse(rules, job, name, out, err));
+    return dr_job_plan(rules, context, out, place_out, err);
 }
 
 void dr_prepared_fini(struct dr_prepared *p)
@@ -307,16 +282,14 @@ static void free_texts(struct texts *t)
 static enum dr_code hash_asked(const struct dr_queue *q, const json_t *asked, char *buf,
                                size_t buf_bytes, struct dr_err *err)
 {
-    json_t *copy = json_copy((json_t *)asked);
+    DR_AUTO(json) json_t *copy = json_copy((json_t *)asked);
     const bool is_ready = !dr_queue_is_shared(q) || dr_logins_hide(copy, false, err) == DR_OK;
-    char *text = copy != NULL && is_ready ? dr_json_text(copy) : NULL;
-    json_decref(copy);
+    DR_AUTO(free) char *text = copy != NULL && is_ready ? dr_json_text(copy) : NULL;
     if (text == NULL) {
         return dr_fail_nomem(err);
     }
     uint64_t hash = dr_fnv1a(DR_FNV_START, text, strlen(text));
     (void)snprintf(buf, buf_bytes, "%016llx", (unsigned long long)hash);
-    dr_free(text);
     return DR_OK;
 }
 
@@ -325,16 +298,12 @@ static enum dr_code make_texts(const struct dr_prepared *p, const char *asked, s
                                struct dr_err *err)
 {
     json_t *summary = NULL;
-    enum dr_code rc = dr_plan_to_json(p->plan, false, &summary, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_plan_to_json(p->plan, false, &summary, err));
     bool is_short = json_object_set_new(summary, DR_ASKED_KEY, json_string(asked)) != 0;
-    json_t *tuning = dr_tuning_to_json(&p->request->tuning);
+    DR_AUTO(json) json_t *tuning = dr_tuning_to_json(&p->request->tuning);
     t->request = dr_request_json_text(p->request);
     t->summary = dr_json_text(summary);
     t->tuning = tuning != NULL ? dr_json_text(tuning) : NULL;
-    json_decref(tuning);
     json_decref(summary);
     is_short = is_short || t->request == NULL || t->summary == NULL || t->tuning == NULL;
     return is_short ? dr_fail_nomem(err) : DR_OK;
@@ -369,8 +338,8 @@ static enum dr_code next_step(void *arg, struct dr_plan_step *step, bool *has_ou
 {
     struct feed *f = arg;
     f->is_asked = true;
-    enum dr_code rc = dr_plan_next(f->steps, step, has_out, err);
-    if (rc == DR_OK && *has_out && f->secret_job != NULL &&
+    DR_TRY(dr_plan_next(f->steps, step, has_out, err));
+    if (*has_out && f->secret_job != NULL &&
         (dr_logins_are_in(f->secret_job, step->query) ||
          dr_logins_are_in(f->secret_job, step->rollback_query) ||
          dr_logins_are_in(f->secret_job, step->cleanup))) {
@@ -378,7 +347,7 @@ static enum dr_code next_step(void *arg, struct dr_plan_step *step, bool *has_ou
                        "the steps of this job would bring a password into the shared state; name "
                        "its stores under \"stores\" in the configuration");
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Checks that operation `op_id` was stored with `key` for the same request. */
@@ -386,22 +355,18 @@ static enum dr_code check_same(struct dr_queue *q, int64_t op_id, const char *ke
                                const char *asked, struct dr_err *err)
 {
     char hashed[DR_SECRECY_HASH_BYTES] = "";
-    json_t *summary = NULL;
-    enum dr_code rc = dr_job_read_summary(q, op_id, &summary, err);
-    if (rc == DR_OK) {
-        rc = dr_secrecy_hash(q, asked, hashed, err);
-    }
+    DR_AUTO(json) json_t *summary = NULL;
+    DR_TRY(dr_job_read_summary(q, op_id, &summary, err));
+    DR_TRY(dr_secrecy_hash(q, asked, hashed, err));
     const char *before = dr_json_get_text(summary, DR_ASKED_KEY);
-    if (rc == DR_OK &&
-        (before == NULL || (strcmp(before, asked) != 0 && strcmp(before, hashed) != 0))) {
-        rc =
-            dr_fail(err, DR_EXISTS,
-                    "the key \"%.100s\" was used for another job (operation %lld); a new job needs "
-                    "a new key",
-                    key, (long long)op_id);
+    if (before == NULL || (strcmp(before, asked) != 0 && strcmp(before, hashed) != 0)) {
+        return dr_fail(
+            err, DR_EXISTS,
+            "the key \"%.100s\" was used for another job (operation %lld); a new job needs "
+            "a new key",
+            key, (long long)op_id);
     }
-    json_decref(summary);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_job_find(struct dr_queue *q, const char *key, const json_t *asked,
@@ -416,11 +381,12 @@ enum dr_code dr_job_find(struct dr_queue *q, const char *key, const json_t *aske
     if (hashed_key[0] != '\0') {
         rc = dr_queue_find_key(q, hashed_key, op_id_out, err);
     }
-    if (rc != DR_OK || *op_id_out == 0) {
-        return rc;
+    DR_TRY(rc);
+    if (*op_id_out == 0) {
+        return DR_OK;
     }
-    rc = hash_asked(q, asked, hash, sizeof hash, err);
-    return rc == DR_OK ? check_same(q, *op_id_out, key, hash, err) : rc;
+    DR_TRY(hash_asked(q, asked, hash, sizeof hash, err));
+    return check_same(q, *op_id_out, key, hash, err);
 }
 
 static enum dr_code refuse_unfinished(void *arg, const struct dr_op *op, struct dr_err *err)
@@ -443,15 +409,12 @@ static enum dr_code put_marked(struct dr_queue *q, const struct dr_plan *plan,
                                struct dr_err *err)
 {
     const bool is_child = put->parent_id != 0;
-    enum dr_code rc = is_child ? DR_OK : dr_custody_check_mark(q, put->archive_url, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_secrecy_put(q, plan, put, next_step, feed, op_id_out, err);
-    if (rc == DR_OK && !is_child) {
+    DR_TRY(is_child ? DR_OK : dr_custody_check_mark(q, put->archive_url, err));
+    DR_TRY(dr_secrecy_put(q, plan, put, next_step, feed, op_id_out, err));
+    if (!is_child) {
         dr_custody_leave_mark(q);
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *p,

@@ -26,10 +26,7 @@ static enum dr_code check_part(struct dr_plan *p, struct dr_store *store, const 
                                   .may_rehearse =
                                       !p->request->is_rehearsed && r->asked < REHEARSED_PARTS_MAX};
     range.spec = range.is_spec_of_request ? request : range.spec;
-    enum dr_code rc = dr_store_check_undo(store, &range, &check, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_store_check_undo(store, &range, &check, err));
     if (check.warning[0] != '\0') {
         dr_plan_warn(p, part, check.warning);
     }
@@ -89,12 +86,12 @@ enum dr_code dr_promise_bucket(struct dr_queue *q, struct dr_plan *p, const char
                                const char **url_out, struct dr_err *err)
 {
     bool is_needed = false;
-    enum dr_code rc = needs_archive(p, &is_needed, err);
-    if (rc == DR_OK && !is_needed) {
-        rc = dr_secrecy_decide(q, p, &is_needed, err);
+    DR_TRY(needs_archive(p, &is_needed, err));
+    if (!is_needed) {
+        DR_TRY(dr_secrecy_decide(q, p, &is_needed, err));
     }
-    if (rc != DR_OK || !is_needed) {
-        return rc;
+    if (!is_needed) {
+        return DR_OK;
     }
     *url_out = url;
     dr_plan_add_scope(p, "bucket", "%s", url);
@@ -107,7 +104,7 @@ enum dr_code dr_promise_check(struct dr_plan *p, struct dr_store *store, struct 
     if (store == NULL || p->request->irreversible) {
         return DR_OK;
     }
-    char *request = NULL;
+    DR_AUTO(free) char *request = NULL;
     enum dr_code rc =
         p->request->kind->needs_spec ? dr_slices_spec(p->request, 0, &request, err) : DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < p->part_count; i++) {
@@ -115,7 +112,6 @@ enum dr_code dr_promise_check(struct dr_plan *p, struct dr_store *store, struct 
             rc = check_part(p, store, request, p->part[i], &r, err);
         }
     }
-    dr_free(request);
     tell_rehearsals(p, &r);
     return rc == DR_OK && p->is_short ? dr_fail_nomem(err) : rc;
 }

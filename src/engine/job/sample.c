@@ -63,16 +63,15 @@ static enum dr_code add_row(struct dr_sample *s, const struct dr_archived_row *r
 
 enum dr_code dr_sample_add_rows(struct dr_sample *s, struct dr_rows *rows, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    while (rc == DR_OK && s->wanted > 0) {
+    while (s->wanted > 0) {
         const struct dr_archived_row *row = NULL;
-        rc = dr_rows_next(rows, &row, err);
-        if (rc != DR_OK || row == NULL) {
+        DR_TRY(dr_rows_next(rows, &row, err));
+        if (row == NULL) {
             break;
         }
-        rc = row->position.part <= 1 ? add_row(s, row, err) : DR_OK;
+        DR_TRY(row->position.part <= 1 ? add_row(s, row, err) : DR_OK);
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_sample_add_batch(struct dr_sample *s, const struct dr_batch *batch,
@@ -85,7 +84,7 @@ enum dr_code dr_sample_add_batch(struct dr_sample *s, const struct dr_batch *bat
     if (s->skips_values) {
         return s->visit(s->arg, batch, NULL, err);
     }
-    struct dr_archive_item *item = dr_calloc(batch->count, sizeof *item);
+    DR_AUTO(free) struct dr_archive_item *item = dr_calloc(batch->count, sizeof *item);
     if (item == NULL) {
         return dr_fail_nomem(err);
     }
@@ -100,7 +99,6 @@ enum dr_code dr_sample_add_batch(struct dr_sample *s, const struct dr_batch *bat
                               : dr_sample_add_rows(s, rows, err);
     }
     dr_rows_close(rows);
-    dr_free(item);
     return rc;
 }
 
@@ -127,23 +125,20 @@ static enum dr_code add_range(struct dr_sample *s, struct dr_store *store, struc
     uint64_t part_count = 0;
     const struct dr_parts parts = {.put = discard_part, .arg = &part_count};
     struct dr_cursor cursor = {0};
-    struct dr_batch *batch = NULL;
+    DR_AUTO(batch) struct dr_batch *batch = NULL;
     range.parts = &parts;
-    enum dr_code rc = dr_batch_create(&batch, err);
-    while (rc == DR_OK && !batch->is_end && may_go_on(s)) {
+    DR_TRY(dr_batch_create(&batch, err));
+    while (!batch->is_end && may_go_on(s)) {
         const struct dr_budget budget = {.items_max = s->wanted,
                                          .bytes_max = SCAN_BYTES,
                                          .ms_max = SCAN_MS,
                                          .is_sample = !s->skips_values,
                                          .with_values = !s->skips_values};
-        rc = dr_store_scan(store, &range, &budget, &cursor, batch, err);
-        if (rc == DR_OK) {
-            cursor = batch->after;
-            rc = dr_sample_add_batch(s, batch, err);
-        }
+        DR_TRY(dr_store_scan(store, &range, &budget, &cursor, batch, err));
+        cursor = batch->after;
+        DR_TRY(dr_sample_add_batch(s, batch, err));
     }
-    dr_batch_destroy(batch);
-    return rc;
+    return DR_OK;
 }
 
 struct walk {
@@ -158,28 +153,21 @@ struct walk {
 static enum dr_code add_slices(struct walk *w, struct dr_range range, struct dr_err *err)
 {
     const struct dr_request *r = w->prepared->request;
-    enum dr_code rc = DR_OK;
     uint64_t n = 0;
     do {
-        char *spec = NULL;
-        rc = dr_slices_spec(r, n, &spec, err);
+        DR_AUTO(free) char *spec = NULL;
+        DR_TRY(dr_slices_spec(r, n, &spec, err));
         range.spec = spec;
-        if (rc == DR_OK) {
-            rc = add_range(w->sample, w->prepared->session.store, range, err);
-        }
-        dr_free(spec);
-    } while (rc == DR_OK && ++n < dr_spool_count(r->slices) && may_go_on(w->sample));
-    return rc;
+        DR_TRY(add_range(w->sample, w->prepared->session.store, range, err));
+    } while (++n < dr_spool_count(r->slices) && may_go_on(w->sample));
+    return DR_OK;
 }
 
 static enum dr_code add_step(struct walk *w, const struct dr_plan_step *step, struct dr_err *err)
 {
     struct dr_erase_spec spec;
     dr_arena_reset(w->arena);
-    enum dr_code rc = dr_erase_spec_parse(step->query, w->arena, &spec, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_erase_spec_parse(step->query, w->arena, &spec, err));
     struct dr_range range = spec.range;
     if (json_object_get(w->walked, range.collection) == NULL) {
         (void)dr_sample_begin_table(w->sample, dr_plan_part_count(w->prepared->plan));

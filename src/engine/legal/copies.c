@@ -71,20 +71,19 @@ static enum dr_code put_back(struct dr_queue *q, const struct shelf *s, const ch
     const struct dr_repository *r = &s->repository;
     struct dr_legal_row row = {0};
     size_t bytes = (size_t)dr_json_get_integer(s->sizes, name);
-    char *text = bytes > COPY_BYTES_MAX ? NULL : dr_malloc(bytes + 1);
+    DR_AUTO(free) char *text = bytes > COPY_BYTES_MAX ? NULL : dr_malloc(bytes + 1);
     (void)snprintf(path, sizeof path, FOLDER "%s", name);
     enum dr_code rc =
         text == NULL ? dr_fail_nomem(err) : r->ops->get(r, path, 0, text, bytes + 1, &bytes, err);
-    json_t *copy = rc == DR_OK ? json_loadb(text, bytes, 0, NULL) : NULL;
+    DR_AUTO(json) json_t *copy = rc == DR_OK ? json_loadb(text, bytes, 0, NULL) : NULL;
     if (json_unpack(copy, COPY_FORMAT, COPY_MEMBERS(&row.)) == 0) {
         rc =
             dr_queue_restore_legal_hold(q, &row, r->ops->locate(r, path, shown, sizeof shown), err);
-    } else if (rc == DR_OK) {
-        rc = dr_fail(err, DR_CORRUPT, "%s: is damaged; add that hold again, and remove this copy",
-                     r->ops->locate(r, path, shown, sizeof shown));
+    } else {
+        DR_TRY(rc);
+        return dr_fail(err, DR_CORRUPT, "%s: is damaged; add that hold again, and remove this copy",
+                       r->ops->locate(r, path, shown, sizeof shown));
     }
-    json_decref(copy);
-    dr_free(text);
     return rc;
 }
 
@@ -139,12 +138,11 @@ static enum dr_code fill_shelf(const struct dr_queue *q, const struct shelf *s, 
     {
         (void)snprintf(path, sizeof path, FOLDER "%s.%s", dr_queue_installation(q), id);
         if (json_object_get(s->sizes, path + strlen(FOLDER)) == NULL) {
-            char *text = dr_json_text_in_order(row);
+            DR_AUTO(free) char *text = dr_json_text_in_order(row);
             const enum dr_code rc =
                 text == NULL ? dr_fail_nomem(err)
                              : s->repository.ops->put(&s->repository, path, text, strlen(text),
                                                       s->confirmed == NULL ? NULL : err);
-            dr_free(text);
             if (rc != DR_OK) {
                 return s->confirmed == NULL ? DR_OK : rc;
             }
@@ -196,7 +194,8 @@ static enum dr_code compare_bucket(struct dr_queue *q, const struct dr_legal_mar
     if (url == NULL && !dr_queue_is_shared(q)) {
         return DR_OK;
     }
-    enum dr_code rc = dr_queue_legal_bucket(q, known, err);
+    DR_TRY(dr_queue_legal_bucket(q, known, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || (url = url != NULL ? url : known)[0] == '\0' ||
         (rc = dr_queue_policy_marks(q, &state, err)) != DR_OK ||
         (rc = dr_queue_policy_fact(q, "legal_compared", before, err)) != DR_OK) {
@@ -209,14 +208,15 @@ static enum dr_code compare_bucket(struct dr_queue *q, const struct dr_legal_mar
         dr_err_clear(err);
         return DR_OK;
     }
-    if (rc == DR_OK && known[0] != '\0' && strcmp(known, url) != 0) {
-        rc = read_former_bucket(q, known, err);
+    DR_TRY(rc);
+    if (known[0] != '\0' && strcmp(known, url) != 0) {
+        DR_TRY(read_former_bucket(q, known, err));
     }
-    if (rc == DR_OK && dr_queue_set_policy_fact(q, "legal_bucket", url, NULL) == DR_OK) {
+    if (dr_queue_set_policy_fact(q, "legal_bucket", url, NULL) == DR_OK) {
         const enum dr_code ignored = dr_queue_set_policy_fact(q, "legal_compared", now, NULL);
         (void)ignored; /* a plan may have only the right to read */
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code legal_compare(struct dr_queue *q, bool is_forced, const char *confirmed,
@@ -229,8 +229,9 @@ enum dr_code legal_compare(struct dr_queue *q, bool is_forced, const char *confi
     enum dr_code rc = dr_queue_legal_marks(q, &before, err);
     const int64_t stamp = 1 + before.version + before.history;
     *version_out = before.version;
-    if (rc != DR_OK || (!is_forced && watch->compared == stamp)) {
-        return rc;
+    DR_TRY(rc);
+    if (!is_forced && watch->compared == stamp) {
+        return DR_OK;
     }
     if ((!dr_queue_is_shared(q) && (rc = use_shelf(q, &s, true, err)) != DR_OK) ||
         (rc = compare_bucket(q, &before, confirmed, err)) != DR_OK ||
@@ -280,12 +281,13 @@ enum dr_code dr_legal_hold_guard_expiry(struct dr_queue *q, const struct dr_op *
                                         struct dr_err *err)
 {
     const struct dr_origin *from = &op->origin;
-    enum dr_code rc = op->is_archive_expired ? DR_OK : dr_legal_hold_compare(q, err);
-    if (rc == DR_OK && !op->is_archive_expired && from->archive_url[0] != '\0') {
+    DR_TRY(op->is_archive_expired ? DR_OK : dr_legal_hold_compare(q, err));
+    if (!op->is_archive_expired && from->archive_url[0] != '\0') {
         const char *writer =
             from->installation[0] != '\0' ? from->installation : dr_queue_installation(q);
-        rc = dr_legal_hold_adopt(q, from->archive_url, writer, err);
+        DR_TRY(dr_legal_hold_adopt(q, from->archive_url, writer, err));
     }
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || (rc = dr_legal_hold_guard_archive(q, op, err)) != DR_OK) {
         return rc;
     }

@@ -27,8 +27,8 @@ static void take_active(void *arg, const struct dr_legal_row *row)
 static enum dr_code list_active(struct dr_queue *q, json_t **out, struct dr_err *err)
 {
     *out = json_array();
-    const enum dr_code rc = dr_queue_legal_holds(q, false, take_active, out, err);
-    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+    DR_TRY(dr_queue_legal_holds(q, false, take_active, out, err));
+    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 static const json_t *find_hold(struct dr_store *store, const json_t *active)
@@ -47,8 +47,8 @@ static const json_t *find_hold(struct dr_store *store, const json_t *active)
 static enum dr_code count_hold(struct dr_store *store, const json_t *hold, uint64_t expected,
                                struct dr_legal_count *out, struct dr_err *err)
 {
-    const enum dr_code rc = dr_store_count_legal(store, hold, out, err);
-    return rc == DR_OK && out->items < expected ? dr_store_count_legal(store, hold, out, err) : rc;
+    DR_TRY(dr_store_count_legal(store, hold, out, err));
+    return out->items < expected ? dr_store_count_legal(store, hold, out, err) : DR_OK;
 }
 
 /* ---- operations ---- */
@@ -80,14 +80,15 @@ static enum dr_code leave_to_health(const struct check *c, enum dr_code code, st
     if (dr_code_retry(code) != DR_RETRY_NEVER && c->record.failures + 1 < TRIES_MAX) {
         (void)snprintf(line, sizeof line, "a count of legal hold %s failed", c->name);
         dr_wrap(err, "%s", line);
-        const enum dr_code rc = note(c, DR_HOLD_FAILURE, 0, line, err);
-        return rc == DR_OK ? code : rc;
+        DR_TRY(note(c, DR_HOLD_FAILURE, 0, line, err));
+        return code;
     }
     dr_err_clear(err);
     const bool is_elsewhere = code == DR_NOT_FOUND && c->record.state == DR_HOLD_UNSEEN;
-    const enum dr_code rc =
-        is_elsewhere ? DR_OK : dr_queue_note(c->queue, c->lease->op_id, DR_NOTE_PLAIN, line, err);
-    return rc == DR_OK ? note(c, DR_HOLD_GIVEN_UP, 0, line, err) : rc;
+    if (!is_elsewhere) {
+        DR_TRY(dr_queue_note(c->queue, c->lease->op_id, DR_NOTE_PLAIN, line, err));
+    }
+    return note(c, DR_HOLD_GIVEN_UP, 0, line, err);
 }
 
 static enum dr_code judge(const struct check *c, uint64_t before, uint64_t items,
@@ -115,14 +116,14 @@ static enum dr_code judge(const struct check *c, uint64_t before, uint64_t items
 static enum dr_code check_hold(struct check *c, const json_t *hold, struct dr_err *err)
 {
     const bool is_before = c->event == DR_HOLD_BEFORE;
-    enum dr_code rc = dr_queue_hold_record(c->queue, c->lease->op_id, c->mark, &c->record, err);
-    if (rc != DR_OK || c->record.state == DR_HOLD_GIVEN_UP ||
+    DR_TRY(dr_queue_hold_record(c->queue, c->lease->op_id, c->mark, &c->record, err));
+    if (c->record.state == DR_HOLD_GIVEN_UP ||
         c->record.state == (is_before ? DR_HOLD_BEFORE : DR_HOLD_UNSEEN)) {
-        return rc;
+        return DR_OK;
     }
     const uint64_t before = is_before ? 0 : c->record.items;
     struct dr_legal_count count = {.warnings = json_array()};
-    rc = count_hold(c->store, hold, before, &count, err);
+    enum dr_code rc = count_hold(c->store, hold, before, &count, err);
     const bool may_expire =
         json_array_size(count.warnings) > 0 && (is_before || count.items < before);
     json_decref(count.warnings);
@@ -133,17 +134,16 @@ static enum dr_code check_hold(struct check *c, const json_t *hold, struct dr_er
 /* A hold that was released meanwhile is no longer listed. */
 static enum dr_code check_holds(struct check *c, struct dr_err *err)
 {
-    json_t *active = NULL;
-    enum dr_code rc = list_active(c->queue, &active, err);
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(active); i++) {
+    DR_AUTO(json) json_t *active = NULL;
+    DR_TRY(list_active(c->queue, &active, err));
+    for (size_t i = 0; i < json_array_size(active); i++) {
         const json_t *one = json_array_get(active, i);
         const json_t *hold = find_hold(c->store, one);
         c->name = dr_json_get_text(one, "name");
         c->mark = dr_json_get_text(one, "mark");
-        rc = hold == NULL ? DR_OK : check_hold(c, hold, err);
+        DR_TRY(hold == NULL ? DR_OK : check_hold(c, hold, err));
     }
-    json_decref(active);
-    return rc;
+    return DR_OK;
 }
 
 static bool is_checked(const struct dr_lease *l, struct dr_store *store)
@@ -159,8 +159,8 @@ enum dr_code dr_legal_count_before(struct dr_queue *q, const struct dr_lease *l,
     if (!is_checked(l, store) || l->kind == DR_STEP_VERIFY) {
         return DR_OK;
     }
-    const enum dr_code rc = dr_queue_op(q, l->op_id, &op, err);
-    return rc != DR_OK || op.source_op != 0 ? rc : check_holds(&c, err);
+    DR_TRY(dr_queue_op(q, l->op_id, &op, err));
+    return op.source_op != 0 ? DR_OK : check_holds(&c, err);
 }
 
 /* Steps that end together cannot tell which is the last, so each of them compares. */
@@ -172,10 +172,7 @@ enum dr_code dr_legal_count_after(struct dr_queue *q, const struct dr_lease *l,
     if (!is_checked(l, store) || (outcome != DR_OK && outcome != DR_STOPPED)) {
         return outcome;
     }
-    enum dr_code rc = dr_queue_op(q, l->op_id, &op, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_queue_op(q, l->op_id, &op, err));
     const bool is_last =
         outcome == DR_OK && op.count[DR_S_LEASED] + op.count[DR_S_PROCESSED] == op.steps;
     if (op.wish != DR_WISH_PAUSE && op.wish != DR_WISH_STOP &&
@@ -183,8 +180,8 @@ enum dr_code dr_legal_count_after(struct dr_queue *q, const struct dr_lease *l,
         return outcome;
     }
     c.event = op.count[DR_S_LEASED] == 1 ? DR_HOLD_AFTER : DR_HOLD_KEPT;
-    rc = check_holds(&c, err);
-    return rc == DR_OK ? outcome : rc;
+    DR_TRY(check_holds(&c, err));
+    return outcome;
 }
 
 /* ---- health ---- */
@@ -268,12 +265,12 @@ enum dr_code dr_legal_recount(struct dr_queue *q, bool asks_stores, json_t **out
         }
         dr_json_put(out, dr_json_get_text(one, "mark"), state);
     }
+    DR_AUTO(free)
     char *text =
         rc == DR_OK && asks_stores && json_object_size(*out) > 0 ? dr_json_text(*out) : NULL;
     if (text != NULL && dr_queue_save_document(q, DR_DOCUMENT_LEGAL_HOLDS, text, err) != DR_OK) {
         dr_err_clear(err); /* a full disk must not hide the report */
     }
-    dr_free(text);
     dr_store_close(c.store);
     json_decref(saved);
     json_decref(active);

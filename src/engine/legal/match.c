@@ -182,44 +182,40 @@ enum dr_code dr_legal_hold_apply(struct dr_queue *q, const char *url, struct dr_
 {
     struct dr_legal_holds *holds = dr_store_legal_holds(store);
     struct dr_store_identity identity;
-    json_t *list = NULL;
+    DR_AUTO(json) json_t *list = NULL;
     int64_t version = 0;
-    enum dr_code rc = dr_legal_hold_version(q, &version, err);
-    if (rc != DR_OK || version == holds->version) {
-        return rc;
+    DR_TRY(dr_legal_hold_version(q, &version, err));
+    if (version == holds->version) {
+        return DR_OK;
     }
     if (version > 0) {
-        rc = dr_store_identify(store, NULL, &identity, err);
+        DR_TRY(dr_store_identify(store, NULL, &identity, err));
     }
-    if (rc == DR_OK && version > 0) {
-        rc = legal_holds_on(q, url, identity.database, &list, err);
+    if (version > 0) {
+        DR_TRY(legal_holds_on(q, url, identity.database, &list, err));
     }
-    if (rc == DR_OK) {
-        dr_store_set_legal_holds(store, list);
-        holds->version = version;
-    }
-    json_decref(list);
-    return rc;
+    dr_store_set_legal_holds(store, list);
+    holds->version = version;
+    return DR_OK;
 }
 
 enum dr_code dr_legal_hold_guard_table(struct dr_queue *q, const char *url, const char *table,
                                        struct dr_err *err)
 {
-    json_t *list = NULL;
+    DR_AUTO(json) json_t *list = NULL;
     int64_t version = 0;
-    enum dr_code rc = dr_legal_hold_version(q, &version, err);
-    if (rc == DR_OK && version > 0) {
-        rc = legal_holds_on(q, url, "", &list, err);
+    DR_TRY(dr_legal_hold_version(q, &version, err));
+    if (version > 0) {
+        DR_TRY(legal_holds_on(q, url, "", &list, err));
     }
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(list); i++) {
+    for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *hold = json_array_get(list, i);
         if (dr_legal_names(hold, NULL, table)) {
-            rc = dr_fail(err, DR_REFUSED, "%s may have rows under legal hold %s", table,
-                         dr_json_get_text(hold, "name"));
+            return dr_fail(err, DR_REFUSED, "%s may have rows under legal hold %s", table,
+                           dr_json_get_text(hold, "name"));
         }
     }
-    json_decref(list);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_legal_hold_guard_sql_table(struct dr_queue *q, const char *url, const char *schema,
@@ -228,10 +224,11 @@ enum dr_code dr_legal_hold_guard_sql_table(struct dr_queue *q, const char *url, 
     struct dr_store *store = NULL;
     struct dr_sqldb *db = NULL;
     int64_t version = 0;
-    enum dr_code rc = dr_legal_hold_version(q, &version, err);
-    if (rc != DR_OK || version == 0) {
-        return rc;
+    DR_TRY(dr_legal_hold_version(q, &version, err));
+    if (version == 0) {
+        return DR_OK;
     }
+    enum dr_code rc = DR_OK;
     if (schema == NULL && (rc = dr_sqldb_open(url, &db, err)) == DR_OK) {
         schema = dr_sqldb_info(db)->schema;
     }

@@ -78,18 +78,15 @@ enum dr_code dr_legal_hold_count_left(struct dr_queue *q, int64_t op_id, uint64_
                                       struct dr_err *err)
 {
     struct dr_op op = {0};
-    json_t *summary = NULL;
-    enum dr_code rc = dr_queue_held(q, op_id, out, err);
-    if (rc == DR_OK) {
-        rc = dr_queue_op(q, op_id, &op, err);
+    DR_AUTO(json) json_t *summary = NULL;
+    DR_TRY(dr_queue_held(q, op_id, out, err));
+    DR_TRY(dr_queue_op(q, op_id, &op, err));
+    if (op.status == DR_O_DONE) {
+        return DR_OK;
     }
-    if (rc != DR_OK || op.status == DR_O_DONE) {
-        return rc;
-    }
-    rc = dr_job_read_summary(q, op_id, &summary, err);
+    enum dr_code rc = dr_job_read_summary(q, op_id, &summary, err);
     const uint64_t planned = dr_json_get_count(summary, "held");
     *out = planned > *out ? planned : *out;
-    json_decref(summary);
     return rc;
 }
 
@@ -215,8 +212,8 @@ enum dr_code dr_legal_hold_guard_archive(struct dr_queue *q, const struct dr_op 
                                          struct dr_err *err)
 {
     struct dr_undo_facts facts = {0};
-    json_t *holds = NULL;
-    json_t *summary = NULL;
+    DR_AUTO(json) json_t *holds = NULL;
+    DR_AUTO(json) json_t *summary = NULL;
     int64_t version = 0;
     if (op->is_archive_expired || op->is_irreversible || op->source_op != 0) {
         return DR_OK;
@@ -240,8 +237,6 @@ enum dr_code dr_legal_hold_guard_archive(struct dr_queue *q, const struct dr_op 
                          (long long)op->id, dr_json_get_text(hold, "name"));
         }
     }
-    json_decref(summary);
-    json_decref(holds);
     json_decref(facts.fit);
     return rc;
 }

@@ -51,7 +51,7 @@ static json_t *describe(const json_t *selection)
     enum { KEYS_SHOWN_MAX = 5 };
     const char *database = dr_json_get_text(selection, "database");
     const char *table = dr_json_get_text(selection, "table");
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     dr_str_addf(&text, "%s%s%s", database != NULL ? database : "",
                 database != NULL && table != NULL ? "." : "", table != NULL ? table : "");
     const size_t place_bytes = text.len;
@@ -72,7 +72,6 @@ static json_t *describe(const json_t *selection)
     }
     dr_str_add(&text, text.len == place_bytes ? ", all of it" : "");
     json_t *result = text.is_short ? NULL : json_string(dr_str_text(&text));
-    dr_str_fini(&text);
     return result;
 }
 
@@ -81,7 +80,7 @@ static void take_record(void *arg, const struct dr_legal_row *row)
     char added[WHEN_BYTES];
     char released[WHEN_BYTES];
     const bool is_active = row->released_at == 0;
-    json_t *selection = json_loads(row->selection, 0, NULL);
+    DR_AUTO(json) json_t *selection = json_loads(row->selection, 0, NULL);
     dr_json_push(
         arg, json_pack("{s:s, s:b, s:s, s:o, s:o, s:s, s:I, s:s, s:s, s:s?, s:s?, s:s?}", "name",
                        row->name, "active", is_active, "store", row->store_url, "selection",
@@ -92,7 +91,6 @@ static void take_record(void *arg, const struct dr_legal_row *row)
                        is_active ? NULL : row->released_by, "released_at",
                        is_active ? NULL : dr_wall_text(row->released_at, released, sizeof released),
                        "release_reason", row->release_reason[0] ? row->release_reason : NULL));
-    json_decref(selection);
 }
 
 /* Holds can be listed, stored and released while their copies are out of reach. */
@@ -119,23 +117,21 @@ enum dr_code dr_legal_hold_list(struct dr_queue *q, bool with_released, json_t *
 static enum dr_code find_record(struct dr_queue *q, const char *name, json_t **out,
                                 struct dr_err *err)
 {
-    json_t *list = NULL;
+    DR_AUTO(json) json_t *list = NULL;
     enum dr_code rc = dr_legal_hold_list(q, true, &list, err);
     *out = NULL;
     for (size_t i = json_array_size(list); *out == NULL && i-- > 0;) {
         json_t *record = json_array_get(list, i);
         *out = strcmp(dr_json_get_text(record, "name"), name) == 0 ? json_incref(record) : NULL;
     }
-    json_decref(list);
     return rc == DR_OK && *out == NULL ? dr_fail(err, DR_NOT_FOUND, "no legal hold %s", name) : rc;
 }
 
 static enum dr_code check_reason(const char *reason, struct dr_err *err)
 {
-    json_t *text = json_string(reason);
+    DR_AUTO(json) json_t *text = json_string(reason);
     const bool is_good = text != NULL && reason[strspn(reason, " \t\r\n")] != '\0' &&
                          strlen(reason) <= REASON_BYTES_MAX;
-    json_decref(text);
     return is_good ? DR_OK
                    : dr_fail(err, DR_INPUT, "reason: expected a text of 1 to %d bytes in UTF-8",
                              REASON_BYTES_MAX);
@@ -146,18 +142,17 @@ enum dr_code dr_legal_hold_release(struct dr_queue *q, const char *name, const c
 {
     const struct dr_legal_row row = {
         .name = name, .released_by = by, .release_reason = reason != NULL ? reason : ""};
+    DR_AUTO(free)
     char *line = dr_asprintf("released legal hold %s%s%s", name, reason != NULL ? ": " : "",
                              row.release_reason);
     enum dr_code rc = line == NULL     ? dr_fail_nomem(err)
                       : reason != NULL ? check_reason(reason, err)
                                        : DR_OK;
     *out = NULL;
-    if (rc == DR_OK) {
-        try_compare(q);
-        rc = dr_queue_release_legal_hold(q, &row, line, err);
-    }
-    dr_free(line);
-    return rc == DR_OK ? find_record(q, name, out, err) : rc;
+    DR_TRY(rc);
+    try_compare(q);
+    DR_TRY(dr_queue_release_legal_hold(q, &row, line, err));
+    return find_record(q, name, out, err);
 }
 
 /* ---- a new hold ---- */
@@ -229,9 +224,8 @@ static enum dr_code read_query(json_t *request, struct dr_err *err)
     if (given == NULL || url == NULL || !dr_url_is_same_engine(url, "mongodb://")) {
         return DR_OK;
     }
-    enum dr_code rc = dr_mongosh_read("filter", given, dr_wall_now(), &query, err);
-    return rc != DR_OK || json_object_set_new(request, "filter", query) == 0 ? rc
-                                                                             : dr_fail_nomem(err);
+    DR_TRY(dr_mongosh_read("filter", given, dr_wall_now(), &query, err));
+    return json_object_set_new(request, "filter", query) == 0 ? DR_OK : dr_fail_nomem(err);
 }
 
 static enum dr_code read_request(struct addition *a, struct dr_err *err)
@@ -239,16 +233,9 @@ static enum dr_code read_request(struct addition *a, struct dr_err *err)
     static const char letters[] =
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.";
     struct dr_jr jr;
-    enum dr_code rc = dr_job_resolve_paths(a->request, err);
-    if (rc == DR_OK) {
-        rc = dr_logins_record_names(a->request, err);
-    }
-    if (rc == DR_OK) {
-        rc = read_query(a->request, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_job_resolve_paths(a->request, err));
+    DR_TRY(dr_logins_record_names(a->request, err));
+    DR_TRY(read_query(a->request, err));
     dr_jr_init(&jr, a->request, "legal hold", err);
     if (!dr_jr_string(&jr, "name", true, &a->row.name) ||
         !dr_jr_string(&jr, "store", true, &a->url) ||
@@ -263,14 +250,14 @@ static enum dr_code read_request(struct addition *a, struct dr_err *err)
                        "case-2024-17",
                        NAME_BYTES_MAX);
     }
-    rc = check_reason(a->row.reason, err);
-    return rc == DR_OK ? read_selection(&jr, a->selection, err) : rc;
+    DR_TRY(check_reason(a->row.reason, err));
+    return read_selection(&jr, a->selection, err);
 }
 
 static enum dr_code examine(struct dr_queue *q, struct addition *a, struct dr_err *err)
 {
     struct dr_store *store = NULL;
-    json_t *archived = json_array();
+    DR_AUTO(json) json_t *archived = json_array();
     enum dr_code rc = dr_store_open(a->url, &store, err);
     if (rc == DR_OK && json_object_get(a->selection, "table") != NULL) {
         rc = legal_list_archived(q, a->url, archived, err);
@@ -282,7 +269,6 @@ static enum dr_code examine(struct dr_queue *q, struct addition *a, struct dr_er
                  : dr_store_examine_legal(store, a->selection, &a->count, err);
     }
     (void)json_object_del(a->selection, "archived");
-    json_decref(archived);
     if (rc == DR_OK) {
         rc = dr_store_identify(store, NULL, &a->identity, err);
     }
@@ -296,20 +282,17 @@ static enum dr_code examine(struct dr_queue *q, struct addition *a, struct dr_er
 /* After DR_EXISTS: DR_OK if the active hold is this very one. */
 static enum dr_code check_repeat(struct dr_queue *q, const struct addition *a, struct dr_err *err)
 {
-    json_t *holds = NULL;
-    json_t *own = written_part(a->selection);
+    DR_AUTO(json) json_t *holds = NULL;
+    DR_AUTO(json) json_t *own = written_part(a->selection);
     bool is_same = false;
     enum dr_code rc = legal_holds_on(q, a->url, a->row.identity, &holds, err);
     for (size_t i = 0; !is_same && i < json_array_size(holds); i++) {
         const json_t *hold = json_array_get(holds, i);
-        json_t *other = written_part(hold);
+        DR_AUTO(json) json_t *other = written_part(hold);
         is_same = strcmp(dr_json_get_text(hold, "name"), a->row.name) == 0 &&
                   json_equal(own, other) &&
                   (dr_json_get_flag(hold, "certain") || dr_json_get_flag(hold, "sharded"));
-        json_decref(other);
     }
-    json_decref(own);
-    json_decref(holds);
     return rc != DR_OK || is_same
                ? rc
                : dr_fail(err, DR_EXISTS,
@@ -320,8 +303,9 @@ static enum dr_code check_repeat(struct dr_queue *q, const struct addition *a, s
 
 static enum dr_code keep(struct dr_queue *q, struct addition *a, struct dr_err *err)
 {
-    char *selection = dr_json_text_in_order(a->selection);
-    json_t *shown = describe(a->selection);
+    DR_AUTO(free) char *selection = dr_json_text_in_order(a->selection);
+    DR_AUTO(json) json_t *shown = describe(a->selection);
+    DR_AUTO(free)
     char *line = shown == NULL ? NULL
                                : dr_asprintf("added legal hold %s on %.*s: %s", a->row.name,
                                              LINE_BYTES, json_string_value(shown), a->row.reason);
@@ -329,9 +313,6 @@ static enum dr_code keep(struct dr_queue *q, struct addition *a, struct dr_err *
     enum dr_code rc = selection == NULL || line == NULL
                           ? dr_fail_nomem(err)
                           : dr_queue_add_legal_hold(q, &a->row, line, err);
-    dr_free(selection);
-    dr_free(line);
-    json_decref(shown);
     return rc == DR_EXISTS ? check_repeat(q, a, err) : rc;
 }
 
@@ -342,7 +323,7 @@ static enum dr_code await_batches(struct dr_queue *q, const struct addition *a, 
 {
     const dr_mono_ms until = dr_mono_now() + WAIT_MS_MAX;
     char holder[DR_NAME_BYTES];
-    json_t *steps = NULL;
+    DR_AUTO(json) json_t *steps = NULL;
     if (!dr_queue_is_shared(q) && !dr_queue_is_owned(q, holder, sizeof holder)) {
         return DR_OK; /* any leases are those of a process that has died */
     }
@@ -363,7 +344,6 @@ static enum dr_code await_batches(struct dr_queue *q, const struct addition *a, 
                          dr_json_get_integer(step, "operation"));
         }
     }
-    json_decref(steps);
     if (rc != DR_OK) {
         dr_wrap(err, "legal hold %s is stored, but not confirmed; add it again", a->row.name);
     }

@@ -246,13 +246,12 @@ enum dr_code dr_census_take(struct dr_queue *q, struct dr_census *out, struct dr
     const struct dr_kept_visitor visitor = {add_archive, add_segment, &(struct reading){q, out}};
     enum dr_code rc = dr_queue_kept_in_buckets(q, &visitor, err);
     if (rc == DR_OK && out->count > 0) {
-        void *scratch = dr_calloc(out->count, sizeof(void *));
+        DR_AUTO(free) void *scratch = dr_calloc(out->count, sizeof(void *));
         rc = scratch == NULL ? dr_fail_nomem(err) : list_folders(q, out, scratch, err);
         if (scratch != NULL) {
             find_locked(out, false, scratch);
             find_locked(out, true, scratch);
         }
-        dr_free(scratch);
     }
     return out->is_short ? dr_fail_nomem(err) : rc;
 }

@@ -42,9 +42,8 @@ static void add_hit(struct search *s, const struct visit *v, const struct dr_arc
         hit = NULL;
     }
     if (s->look->wants_cells) {
-        json_t *table = dr_look_table_json(row->table, 0);
+        DR_AUTO(json) json_t *table = dr_look_table_json(row->table, 0);
         dr_json_put(&hit, "columns", json_incref(json_object_get(table, "columns")));
-        json_decref(table);
     }
     dr_json_push(&s->found, hit);
     s->bytes += dr_look_row_bytes(row, s->look->wants_cells);
@@ -64,8 +63,8 @@ static enum dr_code search_table(struct search *s, struct visit *v,
     }
     v->is_searched = true;
     while (rc == DR_OK && !s->has_more) {
-        rc = dr_rows_next(v->rows, &row, err);
-        if (rc != DR_OK || row == NULL) {
+        DR_TRY(dr_rows_next(v->rows, &row, err));
+        if (row == NULL) {
             break;
         }
         if (row->position.part > 1) { /* a big key is one match */
@@ -93,7 +92,7 @@ static bool is_named(const struct dr_rows *rows, const struct dr_archived_table 
 /* Damage can hide a whole table, so it counts in every archive. */
 static void add_gaps(struct search *s, const struct visit *v)
 {
-    json_t *gaps = dr_look_gaps(v->rows);
+    DR_AUTO(json) json_t *gaps = dr_look_gaps(v->rows);
     if (gaps == NULL) {
         dr_json_push(&s->gaps, NULL);
     }
@@ -104,7 +103,6 @@ static void add_gaps(struct search *s, const struct visit *v)
             add_gap(s, v->about, code, dr_json_get_text(gap, "message"));
         }
     }
-    json_decref(gaps);
     if (!v->is_searched && v->misfit.code != DR_OK && s->look->table != NULL) {
         add_gap(s, v->about, "not_searched", v->misfit.msg);
     }

@@ -32,25 +32,24 @@ static enum dr_code sift(struct dr_queue *q, const struct dr_op *op, struct dr_r
 enum dr_code dr_look_open(struct dr_queue *q, const struct dr_op *op, struct dr_rows **out,
                           struct dr_err *err)
 {
-    const enum dr_code rc = dr_look_open_whole(q, op, out, err);
-    return rc == DR_OK ? sift(q, op, out, err) : rc;
+    DR_TRY(dr_look_open_whole(q, op, out, err));
+    return sift(q, op, out, err);
 }
 
 enum dr_code dr_look_open_bare(struct dr_queue *q, const struct dr_archive_place *place,
                                struct dr_rows **out, struct dr_err *err)
 {
-    const enum dr_code rc = dr_rows_open(place, NULL, out, err);
-    return rc == DR_OK ? sift(q, NULL, out, err) : rc;
+    DR_TRY(dr_rows_open(place, NULL, out, err));
+    return sift(q, NULL, out, err);
 }
 
 json_t *dr_look_about(struct dr_queue *q, const struct dr_op *op)
 {
-    json_t *selection = dr_selection_json(q, op);
+    DR_AUTO(json) json_t *selection = dr_selection_json(q, op);
     json_t *about = json_pack(
         "{s:I, s:s, s:o, s:s, s:O?, s:o}", "operation", (json_int_t)op->id, "kind", op->kind,
         "target", dr_show_text_json(op->target), "status", dr_op_status_name(op->status), "note",
         json_object_get(selection, "note"), "ended_at", dr_json_time(op->ended_at));
-    json_decref(selection);
     return about;
 }
 
@@ -99,15 +98,15 @@ enum dr_code dr_look_query(const struct dr_rows *rows, const struct dr_look *loo
                            struct dr_rows_query *out, struct dr_err *err)
 {
     json_t *filter = NULL;
-    enum dr_code rc = DR_OK;
     *out = (struct dr_rows_query){.key = look->key, .key_count = look->key_count};
     if (look->table != NULL) {
-        rc = dr_rows_find_table(rows, look->table, &out->table, err);
+        DR_TRY(dr_rows_find_table(rows, look->table, &out->table, err));
     }
-    if (rc == DR_OK && look->after != NULL) {
-        rc = parse_position(look->after, &out->after, err);
+    if (look->after != NULL) {
+        DR_TRY(parse_position(look->after, &out->after, err));
     }
-    if (rc == DR_OK && look->filter != NULL) {
+    enum dr_code rc = DR_OK;
+    if (look->filter != NULL) {
         rc = dr_json_parse("filter", look->filter, strlen(look->filter), &filter, err);
         out->filter = filter;
     }
@@ -211,7 +210,7 @@ static json_t *row_text_json(const struct dr_archived_row *row, struct dr_str *t
 
 static json_t *row_json(const struct dr_archived_row *row, bool wants_cells, bool wants_text)
 {
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     json_t *j = json_pack("{s:o, s:o, s:o, s:b}", "table", dr_show_text_json(row->table->shown),
                           "key", key_json(row, &text), "deleted_at", dr_json_time(row->archived_at),
                           "uncertain", row->is_uncertain);
@@ -219,7 +218,6 @@ static json_t *row_json(const struct dr_archived_row *row, bool wants_cells, boo
                 wants_cells  ? cells_json(row, &text)
                 : wants_text ? row_text_json(row, &text)
                              : dr_cell_row_json(row));
-    dr_str_fini(&text);
     return j;
 }
 
@@ -270,12 +268,9 @@ static enum dr_code select_page(struct dr_rows *rows, const struct dr_rows_query
 {
     json_t *next = NULL;
     *out = NULL;
-    enum dr_code rc = dr_rows_select(rows, query, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_rows_select(rows, query, err));
     json_t *list = json_array();
-    rc = read_page(rows, look, &list, &next, err);
+    enum dr_code rc = read_page(rows, look, &list, &next, err);
     json_t *page = json_pack("{s:o, s:o}", "rows", list, "next", next);
     if (rc != DR_OK) {
         json_decref(page);

@@ -68,10 +68,7 @@ enum dr_code dr_cause_add_json(struct dr_queue *q, const struct dr_op *op, json_
 {
     enum dr_cause cause = DR_CAUSE_NONE;
     enum dr_code code = DR_OK;
-    enum dr_code rc = find_cause(q, op, &cause, &code, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(find_cause(q, op, &cause, &code, err));
     int bad = set_name(object, "cause", dr_cause_name(cause));
     bad |= set_name(object, "brake", cause == DR_CAUSE_BRAKE ? op->waiting_brake : "");
     bad |= set_name(object, "error_code", code == DR_OK ? "" : dr_code_name(code));

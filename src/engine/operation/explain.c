@@ -75,8 +75,8 @@ static enum dr_code tell_steps(struct telling *t, enum dr_step_status status, co
     if (t->op->count[status] == 0) {
         return DR_OK;
     }
-    enum dr_code rc = dr_each_step(t->q, t->op->id, status, tell_step, t, err);
-    if (rc == DR_OK && t->op->count[status] > t->shown) {
+    DR_TRY(dr_each_step(t->q, t->op->id, status, tell_step, t, err));
+    if (t->op->count[status] > t->shown) {
         bool is_rest = t->shown > 0;
         const char *name = dr_step_status_name(status);
         dr_str_addf(t->out, "%s%llu %s are %s: drover steps %lld --status %s\n",
@@ -84,7 +84,7 @@ static enum dr_code tell_steps(struct telling *t, enum dr_step_status status, co
                     (unsigned long long)(t->op->count[status] - t->shown),
                     is_rest ? "more that" : "steps", name, (long long)t->op->id, name);
     }
-    return rc;
+    return DR_OK;
 }
 
 static void tell_who(struct telling *t, const char *what)
@@ -289,57 +289,42 @@ static void tell_undo(struct telling *t)
 
 static enum dr_code tell_trouble(struct telling *t, struct dr_err *err)
 {
-    enum dr_code rc = tell_steps(t, DR_S_WAITING, "Retried later:", TROUBLE_SHOWN, true, err);
-    if (rc == DR_OK) {
-        rc = tell_steps(t, DR_S_UNKNOWN, "Outcome unknown, to be checked first:", TROUBLE_SHOWN,
-                        true, err);
-    }
-    if (rc == DR_OK) {
-        rc = tell_steps(t, DR_S_FAILED, "In quarantine:", TROUBLE_SHOWN, true, err);
-    }
-    if (rc == DR_OK) {
-        rc = tell_steps(t, DR_S_UNDO_FAILED, "In quarantine, its undo failed:", TROUBLE_SHOWN, true,
-                        err);
-    }
-    if (rc == DR_OK && t->op->count[DR_S_FAILED] + t->op->count[DR_S_UNDO_FAILED] > 0) {
+    DR_TRY(tell_steps(t, DR_S_WAITING, "Retried later:", TROUBLE_SHOWN, true, err));
+    DR_TRY(tell_steps(t, DR_S_UNKNOWN, "Outcome unknown, to be checked first:", TROUBLE_SHOWN, true,
+                      err));
+    DR_TRY(tell_steps(t, DR_S_FAILED, "In quarantine:", TROUBLE_SHOWN, true, err));
+    DR_TRY(tell_steps(t, DR_S_UNDO_FAILED, "In quarantine, its undo failed:", TROUBLE_SHOWN, true,
+                      err));
+    if (t->op->count[DR_S_FAILED] + t->op->count[DR_S_UNDO_FAILED] > 0) {
         dr_str_addf(t->out,
                     "After fixing the cause: drover quarantine retry %lld, then drover %s "
                     "%lld.\n",
                     (long long)t->op->id, t->op->wish == DR_WISH_ROLLBACK ? "rollback" : "run",
                     (long long)t->op->id);
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code tell_all(struct telling *t, struct dr_err *err)
 {
-    enum dr_code rc = dr_steer_read_tuning(t->q, t->op->id, &t->tuning, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_steer_read_tuning(t->q, t->op->id, &t->tuning, err));
     bool is_over = dr_op_status_is_final(t->op->status) || dr_op_is_incomplete(t->op);
     tell_state(t);
     tell_worker(t);
     dr_show_family(t->q, t->op, t->out);
-    rc = tell_steps(t, DR_S_LEASED, "Now:", NOW_SHOWN, false, err);
-    if (rc == DR_OK) {
-        rc = tell_steps(t, DR_S_UNDOING, "Now putting back:", NOW_SHOWN, false, err);
-    }
-    if (rc == DR_OK && !is_over) {
+    DR_TRY(tell_steps(t, DR_S_LEASED, "Now:", NOW_SHOWN, false, err));
+    DR_TRY(tell_steps(t, DR_S_UNDOING, "Now putting back:", NOW_SHOWN, false, err));
+    if (!is_over) {
         tell_limits(t);
         tell_disk(t);
-        rc = dr_each_op(t->q, tell_if_goes_first, t, err);
+        DR_TRY(dr_each_op(t->q, tell_if_goes_first, t, err));
     }
-    if (rc == DR_OK) {
-        rc = tell_trouble(t, err);
+    DR_TRY(tell_trouble(t, err));
+    if (!is_over && t->op->wish != DR_WISH_ROLLBACK) {
+        DR_TRY(tell_steps(t, DR_S_CREATED, "Next:", NEXT_SHOWN, false, err));
     }
-    if (rc == DR_OK && !is_over && t->op->wish != DR_WISH_ROLLBACK) {
-        rc = tell_steps(t, DR_S_CREATED, "Next:", NEXT_SHOWN, false, err);
-    }
-    if (rc == DR_OK) {
-        tell_undo(t);
-    }
-    return rc;
+    tell_undo(t);
+    return DR_OK;
 }
 
 enum dr_code dr_explain_op(struct dr_queue *q, const struct dr_op *op, struct dr_str *out,
@@ -355,9 +340,9 @@ static json_t *lines_of(const struct dr_str *text)
     int bad = lines == NULL || text->is_short ? -1 : 0;
     for (const char *at = dr_str_text(text); bad == 0 && *at != '\0';) {
         size_t length = strcspn(at, "\n");
+        DR_AUTO(free)
         char *line = dr_asprintf("%.*s", (int)length, at); /* a reason need not be UTF-8 */
         bad |= json_array_append_new(lines, line == NULL ? NULL : dr_show_text_json(line));
-        dr_free(line);
         at += length + (at[length] == '\n' ? 1 : 0);
     }
     if (bad != 0) {
@@ -381,9 +366,8 @@ static json_t *explanation_json(struct dr_queue *q, const struct dr_op *op,
 enum dr_code dr_explain_op_json(struct dr_queue *q, const struct dr_op *op, json_t **out,
                                 struct dr_err *err)
 {
-    struct dr_str text;
+    DR_AUTO(str) struct dr_str text = {0};
     *out = NULL;
-    dr_str_init(&text);
     enum dr_code rc = dr_explain_op(q, op, &text, err);
     if (rc == DR_OK) {
         *out = explanation_json(q, op, &text);
@@ -393,6 +377,5 @@ enum dr_code dr_explain_op_json(struct dr_queue *q, const struct dr_op *op, json
         json_decref(*out);
         *out = NULL;
     }
-    dr_str_fini(&text);
     return rc;
 }

@@ -40,7 +40,7 @@ static bool is_url_key(const json_t *job, const char *key, bool *takes_names_out
 static enum dr_code visit_one(json_t *value, struct visitor *v, struct dr_err *err)
 {
     json_t *url = json_is_object(value) ? json_object_get(value, "url") : value;
-    char *other = NULL;
+    DR_AUTO(free) char *other = NULL;
     enum dr_code rc =
         json_is_string(url) ? v->visit(v, json_string_value(url), &other, err) : DR_OK;
     if (other != NULL && url != value && json_object_get(value, "name") == NULL &&
@@ -49,9 +49,8 @@ static enum dr_code visit_one(json_t *value, struct visitor *v, struct dr_err *e
         rc = dr_fail_nomem(err);
     }
     if (other != NULL && json_string_set(url, other) != 0) {
-        rc = dr_fail(err, DR_INPUT, "a store's URL is not valid UTF-8");
+        return dr_fail(err, DR_INPUT, "a store's URL is not valid UTF-8");
     }
-    dr_free(other);
     return rc;
 }
 
@@ -66,18 +65,17 @@ static enum dr_code each_url(const json_t *job, json_t *changed, struct visitor 
         if (!is_url_key(job, key, &v->takes_names)) {
             continue;
         }
-        json_t *value = json_deep_copy(given);
+        DR_AUTO(json) json_t *value = json_deep_copy(given);
         v->is_node = json_is_array(value);
-        enum dr_code rc = value == NULL ? dr_fail_nomem(err) : visit_one(value, v, err);
-        for (size_t i = 0; rc == DR_OK && i < json_array_size(value); i++) {
-            rc = visit_one(json_array_get(value, i), v, err);
+        if (value == NULL) {
+            return dr_fail_nomem(err);
         }
-        if (rc == DR_OK && changed != NULL && json_object_set(changed, key, value) != 0) {
-            rc = dr_fail_nomem(err);
+        DR_TRY(visit_one(value, v, err));
+        for (size_t i = 0; i < json_array_size(value); i++) {
+            DR_TRY(visit_one(json_array_get(value, i), v, err));
         }
-        json_decref(value);
-        if (rc != DR_OK) {
-            return rc;
+        if (changed != NULL && json_object_set(changed, key, value) != 0) {
+            return dr_fail_nomem(err);
         }
     }
     return DR_OK;

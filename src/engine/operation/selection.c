@@ -73,15 +73,13 @@ json_t *dr_selection_of_job(const struct dr_kind *kind, const json_t *job)
 json_t *dr_selection_json(struct dr_queue *q, const struct dr_op *op)
 {
     struct dr_err err = {0};
-    char *text = NULL;
-    json_t *job = NULL;
+    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(json) json_t *job = NULL;
     enum dr_code rc = dr_queue_texts(q, op->id, &text, NULL, NULL, &err);
     if (rc == DR_OK && text != NULL) {
         rc = dr_json_parse_upto("stored job", text, strlen(text), strlen(text), &job, &err);
     }
     json_t *shown = rc == DR_NOMEM ? NULL : dr_selection_of_job(dr_kinds_find(op->kind), job);
-    json_decref(job);
-    dr_free(text);
     return shown;
 }
 
@@ -91,12 +89,11 @@ static void print_value(const json_t *value, struct dr_str *out)
         dr_str_addf(out, "%zu entries; --json lists them\n", json_array_size(value));
         return;
     }
-    char *text = json_is_string(value) ? NULL : dr_json_text_in_order(value);
+    DR_AUTO(free) char *text = json_is_string(value) ? NULL : dr_json_text_in_order(value);
     const char *shown = text != NULL ? text : json_string_value(value);
     out->is_short = out->is_short || shown == NULL;
     dr_print_cell(out, shown != NULL ? shown : "", 0, false);
     dr_str_addc(out, '\n');
-    dr_free(text);
 }
 
 void dr_selection_print(struct dr_queue *q, const struct dr_op *op, struct dr_str *out)
@@ -104,7 +101,7 @@ void dr_selection_print(struct dr_queue *q, const struct dr_op *op, struct dr_st
     const char *lead = "selection:";
     const char *key = NULL;
     json_t *value = NULL;
-    json_t *shown = dr_selection_json(q, op);
+    DR_AUTO(json) json_t *shown = dr_selection_json(q, op);
     out->is_short = out->is_short || shown == NULL;
     json_object_foreach(json_object_get(shown, "selection"), key, value)
     {
@@ -116,5 +113,4 @@ void dr_selection_print(struct dr_queue *q, const struct dr_op *op, struct dr_st
         dr_str_add(out, "note:      ");
         print_value(json_object_get(shown, "note"), out);
     }
-    json_decref(shown);
 }

@@ -9,8 +9,8 @@ static enum dr_code measure_table(struct dr_plan *p, const struct dr_plan_table 
 {
     struct dr_table_size size = {
         .schema = t->schema, .table = t->table, .asks_analyze = p->request->analyze};
-    enum dr_code rc = dr_store_measure(store, &size, err);
-    if (rc == DR_OK && size.asks_analyze && !size.may_analyze) {
+    DR_TRY(dr_store_measure(store, &size, err));
+    if (size.asks_analyze && !size.may_analyze) {
         return size.remedy == NULL
                    ? dr_fail(err, DR_INPUT, "%s: \"analyze\" needs one SQL database", p->target)
                    : dr_fail(err, DR_REFUSED,
@@ -21,20 +21,19 @@ static enum dr_code measure_table(struct dr_plan *p, const struct dr_plan_table 
     /* Statistics can be missing or old, but the plan has counted at least the selected rows. */
     uint64_t rows = t->rows_total > 0 ? t->rows_total : size.rows;
     rows = size.is_sample ? size.rows : rows > t->rows ? rows : t->rows;
-    if (rc == DR_OK && size.bytes > 0 && t->rows > 0) {
+    if (size.bytes > 0 && t->rows > 0) {
         p->free_bytes += (uint64_t)((double)size.bytes * (double)t->rows / (double)rows);
         p->space_remedy = size.remedy;
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_space_measure(struct dr_plan *p, struct dr_store *store, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && store != NULL && i < p->table_count; i++) {
-        rc = measure_table(p, &p->table[i], store, err);
+    for (size_t i = 0; store != NULL && i < p->table_count; i++) {
+        DR_TRY(measure_table(p, &p->table[i], store, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 json_t *dr_space_json(const json_t *summary, const struct dr_op *op)
@@ -54,7 +53,7 @@ void dr_space_print(const json_t *summary, const struct dr_op *op, const char *l
                     struct dr_str *out)
 {
     char bytes[32];
-    json_t *space = dr_space_json(summary, op);
+    DR_AUTO(json) json_t *space = dr_space_json(summary, op);
     if (space != NULL) {
         const json_int_t free_bytes = dr_json_get_integer(space, "free_bytes");
         dr_str_addf(out,
@@ -62,5 +61,4 @@ void dr_space_print(const json_t *summary, const struct dr_op *op, const char *l
                     label, dr_human_bytes((uint64_t)free_bytes, bytes, sizeof bytes),
                     dr_json_get_text(space, "remedy"));
     }
-    json_decref(space);
 }

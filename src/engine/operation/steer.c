@@ -17,21 +17,15 @@ bool dr_op_is_approved(const struct dr_op *op)
 enum dr_code dr_steer_read_tuning(struct dr_queue *q, int64_t op_id, struct dr_tuning *out,
                                   struct dr_err *err)
 {
-    char *text = NULL;
-    json_t *j = NULL;
+    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(json) json_t *j = NULL;
     dr_tuning_default(out);
-    enum dr_code rc = dr_queue_texts(q, op_id, NULL, NULL, &text, err);
-    if (rc != DR_OK || text == NULL || text[0] == '\0') {
-        goto out;
+    DR_TRY(dr_queue_texts(q, op_id, NULL, NULL, &text, err));
+    if (text == NULL || text[0] == '\0') {
+        return DR_OK;
     }
-    rc = dr_json_parse("stored tuning", text, strlen(text), &j, err);
-    if (rc == DR_OK) {
-        rc = dr_tuning_parse(j, "stored tuning", out, err);
-    }
-out:
-    json_decref(j);
-    dr_free(text);
-    return rc;
+    DR_TRY(dr_json_parse("stored tuning", text, strlen(text), &j, err));
+    return dr_tuning_parse(j, "stored tuning", out, err);
 }
 
 /* Setting a limit during a rollback asks for a throttled rollback. The purge's other limits do not
@@ -46,10 +40,7 @@ static enum dr_code adapt_to_rollback(struct dr_queue *q, int64_t op_id, const j
     if (!sets_limit || tuning->throttle_rollback) {
         return DR_OK;
     }
-    enum dr_code rc = dr_queue_op(q, op_id, &op, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_queue_op(q, op_id, &op, err));
     tuning->throttle_rollback = op.wish == DR_WISH_ROLLBACK || op.count[DR_S_UNDOING] > 0;
     if (tuning->throttle_rollback && op.rollback_to == 0 &&
         json_object_get(changes, "throttle_rollback") == NULL) {
@@ -65,24 +56,19 @@ enum dr_code dr_steer_tune(struct dr_queue *q, int64_t op_id, const json_t *chan
 {
     struct dr_tuning tuning;
     *whole_out = NULL;
-    enum dr_code rc = dr_steer_read_tuning(q, op_id, &tuning, err);
-    if (rc == DR_OK) {
-        rc = adapt_to_rollback(q, op_id, changes, &tuning, err);
-    }
-    if (rc == DR_OK && changes != NULL) {
-        rc = dr_tuning_parse(changes, path, &tuning, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
+    DR_TRY(dr_steer_read_tuning(q, op_id, &tuning, err));
+    DR_TRY(adapt_to_rollback(q, op_id, changes, &tuning, err));
+    if (changes != NULL) {
+        DR_TRY(dr_tuning_parse(changes, path, &tuning, err));
     }
     json_t *whole = dr_tuning_to_json(&tuning);
-    char *text = whole != NULL ? dr_json_text(whole) : NULL;
+    DR_AUTO(free) char *text = whole != NULL ? dr_json_text(whole) : NULL;
+    enum dr_code rc = DR_OK;
     if (text == NULL) {
         rc = dr_fail_nomem(err);
     } else if (changes != NULL) {
         rc = dr_queue_tune(q, op_id, text, tuning.priority, by, err);
     }
-    dr_free(text);
     if (rc != DR_OK) {
         json_decref(whole);
         return rc;
@@ -96,23 +82,21 @@ static enum dr_code walk_ops(struct dr_queue *q, bool skips_settled,
                                                   struct dr_err *err),
                              void *arg, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     uint32_t count = 0;
     int64_t before = 0;
-    struct dr_op *page = dr_malloc(DR_WALK_PAGE * sizeof *page);
+    DR_AUTO(free) struct dr_op *page = dr_malloc(DR_WALK_PAGE * sizeof *page);
     if (page == NULL) {
         return dr_fail_nomem(err);
     }
     do {
-        rc = skips_settled ? dr_queue_unsettled_ops(q, before, page, DR_WALK_PAGE, &count, err)
-                           : dr_queue_ops(q, before, page, DR_WALK_PAGE, &count, err);
-        for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+        DR_TRY(skips_settled ? dr_queue_unsettled_ops(q, before, page, DR_WALK_PAGE, &count, err)
+                             : dr_queue_ops(q, before, page, DR_WALK_PAGE, &count, err));
+        for (uint32_t i = 0; i < count; i++) {
             before = page[i].id;
-            rc = each(arg, &page[i], err);
+            DR_TRY(each(arg, &page[i], err));
         }
-    } while (rc == DR_OK && count == DR_WALK_PAGE);
-    dr_free(page);
-    return rc;
+    } while (count == DR_WALK_PAGE);
+    return DR_OK;
 }
 
 enum dr_code dr_each_op(struct dr_queue *q,
@@ -135,17 +119,18 @@ enum dr_code dr_each_child(struct dr_queue *q, int64_t parent_id,
                                                 struct dr_err *err),
                            void *arg, struct dr_err *err)
 {
-    struct dr_op *child = dr_calloc(1, sizeof *child);
-    enum dr_code rc = child == NULL ? dr_fail_nomem(err) : DR_OK;
-    while (rc == DR_OK) {
-        rc = dr_queue_next_child(q, parent_id, 0, child->id, child, err);
-        if (rc != DR_OK || child->id == 0) {
+    DR_AUTO(free) struct dr_op *child = dr_calloc(1, sizeof *child);
+    if (child == NULL) {
+        return dr_fail_nomem(err);
+    }
+    while (true) {
+        DR_TRY(dr_queue_next_child(q, parent_id, 0, child->id, child, err));
+        if (child->id == 0) {
             break;
         }
-        rc = each(arg, child, err);
+        DR_TRY(each(arg, child, err));
     }
-    dr_free(child);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_op_check_own_archive(const struct dr_op *op, struct dr_err *err)
@@ -163,21 +148,19 @@ enum dr_code dr_each_step(struct dr_queue *q, int64_t op_id, enum dr_step_status
                                                struct dr_err *err),
                           void *arg, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     uint32_t count = 0;
     int64_t after = 0;
     bool more = true;
-    struct dr_step *page = dr_calloc(DR_PAGE, sizeof *page);
+    DR_AUTO(free) struct dr_step *page = dr_calloc(DR_PAGE, sizeof *page);
     if (page == NULL) {
         return dr_fail_nomem(err);
     }
     do {
-        rc = dr_secrecy_steps(q, op_id, status, after, page, DR_PAGE, &count, err);
-        for (uint32_t i = 0; rc == DR_OK && more && i < count; i++) {
+        DR_TRY(dr_secrecy_steps(q, op_id, status, after, page, DR_PAGE, &count, err));
+        for (uint32_t i = 0; more && i < count; i++) {
             after = page[i].id;
-            rc = each(arg, &page[i], &more, err);
+            DR_TRY(each(arg, &page[i], &more, err));
         }
-    } while (rc == DR_OK && more && count == DR_PAGE);
-    dr_free(page);
-    return rc;
+    } while (more && count == DR_PAGE);
+    return DR_OK;
 }

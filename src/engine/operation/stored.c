@@ -13,17 +13,14 @@
 enum dr_code dr_job_read_summary(struct dr_queue *q, int64_t op_id, json_t **out,
                                  struct dr_err *err)
 {
-    char *text = NULL;
+    DR_AUTO(free) char *text = NULL;
     *out = NULL;
-    enum dr_code rc = dr_queue_texts(q, op_id, NULL, &text, NULL, err);
-    if (rc == DR_OK) {
-        rc = dr_secrecy_complete(q, op_id, &text, NULL, err);
+    DR_TRY(dr_queue_texts(q, op_id, NULL, &text, NULL, err));
+    DR_TRY(dr_secrecy_complete(q, op_id, &text, NULL, err));
+    if (text != NULL && text[0] != '\0') {
+        DR_TRY(dr_json_parse_upto("stored summary", text, strlen(text), strlen(text), out, err));
     }
-    if (rc == DR_OK && text != NULL && text[0] != '\0') {
-        rc = dr_json_parse_upto("stored summary", text, strlen(text), strlen(text), out, err);
-    }
-    dr_free(text);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_look_open_whole(struct dr_queue *q, const struct dr_op *op, struct dr_rows **out,
@@ -39,11 +36,8 @@ enum dr_code dr_look_open_whole(struct dr_queue *q, const struct dr_op *op, stru
         return dr_fail(err, DR_REFUSED,
                        "operation %" PRId64 " was irreversible, and kept no archive", op->id);
     }
-    enum dr_code rc = dr_op_check_own_archive(op, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_inventory_take(q, op, &v, err);
+    DR_TRY(dr_op_check_own_archive(op, err));
+    enum dr_code rc = dr_inventory_take(q, op, &v, err);
     if (rc == DR_OK) {
         rc = dr_rows_open(&v.place, &v.expected, out, err);
     }

@@ -17,9 +17,9 @@ static bool needs_store(const struct dr_op *op)
 static enum dr_code wipe(struct dr_queue *q, const struct dr_op *op, struct dr_err *err)
 {
     char url[DR_URL_BYTES];
-    char *stored = NULL;
-    char *hidden = NULL;
-    json_t *job = NULL;
+    DR_AUTO(secret) char *stored = NULL;
+    DR_AUTO(free) char *hidden = NULL;
+    DR_AUTO(json) json_t *job = NULL;
     enum dr_code rc = dr_queue_texts(q, op->id, &stored, NULL, NULL, err);
     if (rc == DR_OK) {
         rc = dr_json_parse_upto("stored job", stored, strlen(stored), strlen(stored), &job, err);
@@ -28,22 +28,18 @@ static enum dr_code wipe(struct dr_queue *q, const struct dr_op *op, struct dr_e
     if (has_password) {
         rc = dr_logins_hide(job, false, err);
     }
-    if (has_password && rc == DR_OK && (hidden = dr_json_text_in_order(job)) == NULL) {
-        rc = dr_fail_nomem(err);
+    DR_TRY(rc);
+    if (has_password && (hidden = dr_json_text_in_order(job)) == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        rc = dr_queue_wipe_password(
-            q, op->id,
-            has_password ? dr_secret_hide_url(op->store_url, url, sizeof url) : op->store_url,
-            has_password ? hidden : stored, err);
-    }
-    if (rc == DR_OK && has_password) {
+    DR_TRY(dr_queue_wipe_password(q, op->id,
+                                  has_password ? dr_secret_hide_url(op->store_url, url, sizeof url)
+                                               : op->store_url,
+                                  has_password ? hidden : stored, err));
+    if (has_password) {
         (void)dr_queue_empty_log(q);
     }
-    json_decref(job);
-    dr_free(hidden);
-    dr_text_wipe(stored);
-    return rc;
+    return DR_OK;
 }
 
 void dr_logins_wipe_unneeded(struct dr_queue *q)

@@ -151,7 +151,7 @@ void dr_plan_warn(struct dr_plan *p, struct dr_plan_part *part, const char *warn
 
 void dr_plan_select_by(struct dr_plan *p, const char *const *keys)
 {
-    json_t *chosen = json_object();
+    DR_AUTO(json) json_t *chosen = json_object();
     for (; *keys != NULL; keys++) {
         json_t *value = json_object_get(p->request->json, *keys);
         if (value != NULL && json_object_set(chosen, *keys, value) != 0) {
@@ -159,5 +159,4 @@ void dr_plan_select_by(struct dr_plan *p, const char *const *keys)
         }
     }
     p->selection = keep_text(p, chosen == NULL ? NULL : dr_json_text(chosen));
-    json_decref(chosen);
 }

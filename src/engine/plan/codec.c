@@ -11,17 +11,14 @@ enum dr_code dr_erase_spec_parse(const char *query, struct dr_arena *a, struct d
 {
     memset(out, 0, sizeof *out);
     json_t *j = NULL;
-    enum dr_code rc = dr_json_parse("step", query, strlen(query), &j, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_json_parse("step", query, strlen(query), &j, err));
     struct dr_jr r;
     const json_t *range = NULL;
     out->with_archive = true;
     dr_jr_init(&r, j, "step", err);
     (void)dr_jr_object(&r, "range", true, &range);
     (void)dr_jr_bool(&r, "archive", false, &out->with_archive);
-    rc = dr_jr_finish(&r);
+    enum dr_code rc = dr_jr_finish(&r);
     if (rc != DR_OK) {
         goto out;
     }
@@ -38,22 +35,20 @@ out:
 static char *write_text(const struct dr_range *range, const bool *with_archive)
 {
     char *text = NULL;
-    json_t *j = json_object();
+    DR_AUTO(json) json_t *j = json_object();
     json_t *inner = dr_range_to_json(range);
     if (j == NULL || inner == NULL) {
         json_decref(inner);
-        goto out;
+        return text;
     }
     if (json_object_set_new(j, "range", inner) != 0) { /* takes the range in any case */
-        goto out;
+        return text;
     }
     if (with_archive != NULL &&
         json_object_set_new(j, "archive", json_boolean(*with_archive)) != 0) {
-        goto out;
+        return text;
     }
     text = dr_json_text(j);
-out:
-    json_decref(j);
     return text;
 }
 

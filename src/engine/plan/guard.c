@@ -170,10 +170,7 @@ enum dr_code dr_plan_guard_collection(const struct dr_plan *p, const struct dr_c
         .allows_triggers = p->request->allow_triggers,
         .covers = is_erased_too,
         .arg = p};
-    enum dr_code rc = dr_sql_guard(c->obstacles, c->name, &intent, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_sql_guard(c->obstacles, c->name, &intent, err));
     if (c->has_triggers && !p->request->allow_triggers) {
         return dr_fail(err, DR_REFUSED,
                        "%s has triggers, and what they change is not archived; set "

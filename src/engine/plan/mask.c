@@ -6,11 +6,13 @@ enum dr_code dr_draft_masks(struct dr_draft *d, struct dr_err *err)
 {
     const json_t *given = json_object_get(d->given, "mask");
     json_t *masks = json_object();
-    enum dr_code rc = json_object_set_new(d->job, "mask", masks) == 0 ? DR_OK : dr_fail_nomem(err);
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(given); i++) {
-        rc = dr_masks_add_option(masks, json_string_value(json_array_get(given, i)), err);
+    if (json_object_set_new(d->job, "mask", masks) != 0) {
+        return dr_fail_nomem(err);
     }
-    return rc;
+    for (size_t i = 0; i < json_array_size(given); i++) {
+        DR_TRY(dr_masks_add_option(masks, json_string_value(json_array_get(given, i)), err));
+    }
+    return DR_OK;
 }
 
 enum dr_code dr_request_read_mask(struct dr_jr *jr, struct dr_request *r,
@@ -29,11 +31,10 @@ enum dr_code dr_request_read_mask(struct dr_jr *jr, struct dr_request *r,
         }
     }
     const char *path = dr_arena_printf(r->arena, "%s.mask", jr->path);
-    enum dr_code rc =
-        path == NULL ? dr_fail_nomem(err) : dr_masks_parse(masks, path, r->arena, out, err);
-    if (rc != DR_OK) {
-        return rc;
+    if (path == NULL) {
+        return dr_fail_nomem(err);
     }
+    DR_TRY(dr_masks_parse(masks, path, r->arena, out, err));
     r->mask = dr_masks_text(out, r->arena);
     return r->mask == NULL ? dr_fail_nomem(err) : DR_OK;
 }

@@ -264,10 +264,7 @@ enum dr_code dr_plan_print(const struct dr_plan *p, bool is_dry_run, uint64_t st
     if (p->print_details != NULL && !p->print_details(p, steps_max, out)) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = add_steps(p, steps_max, out, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(add_steps(p, steps_max, out, err));
     add_totals(p, out);
     return out->is_short ? dr_fail_nomem(err) : DR_OK;
 }

@@ -27,13 +27,12 @@ static bool is_detail(const json_t *line)
 
 static void add_scope(const struct dr_plan *p, struct dr_str *out)
 {
-    json_t *lines = json_array();
+    DR_AUTO(json) json_t *lines = json_array();
     for (size_t i = 0; i < json_array_size(p->scope); i++) {
         json_t *line = json_array_get(p->scope, i);
         out->is_short |= !is_detail(line) && json_array_append(lines, line) != 0;
     }
     dr_plan_print_scope(lines, NULL, out);
-    json_decref(lines);
 }
 
 static void add_what(const struct dr_plan *p, struct dr_str *out)

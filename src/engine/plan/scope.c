@@ -34,7 +34,7 @@ void dr_plan_add_scope(struct dr_plan *p, const char *label, const char *fmt, ..
     va_start(args, fmt);
     int length = vsnprintf(NULL, 0, fmt, args);
     va_end(args);
-    char *text = length < 0 ? NULL : dr_malloc((size_t)length + 1);
+    DR_AUTO(free) char *text = length < 0 ? NULL : dr_malloc((size_t)length + 1);
     if (text == NULL) {
         p->is_short = true;
         return;
@@ -46,7 +46,6 @@ void dr_plan_add_scope(struct dr_plan *p, const char *label, const char *fmt, ..
     if (json_array_append_new(p->scope, line) != 0) {
         p->is_short = true;
     }
-    dr_free(text);
 }
 
 void dr_plan_add_unaccepted(struct dr_plan *p, const char *name, const char *effect)
@@ -154,13 +153,12 @@ enum dr_code dr_plan_scope_of_request(const struct dr_request *r, json_t **out, 
     *out = NULL;
     for (const struct dr_kind_key *k = r->kind->selecting; k != NULL && k->name != NULL; k++) {
         const json_t *value = k->is_in_target ? NULL : json_object_get(r->json, k->name);
-        char *text = value != NULL ? dr_json_text(value) : NULL;
+        DR_AUTO(free) char *text = value != NULL ? dr_json_text(value) : NULL;
         if (text != NULL) {
             dr_plan_add_scope(&p, k->name, "%s", text);
         } else if (value != NULL) {
             p.is_short = true;
         }
-        dr_free(text);
     }
     dr_plan_finish_scope(&p, true);
     if (p.is_short) {

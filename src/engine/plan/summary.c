@@ -71,11 +71,9 @@ static bool set_command(json_t *o, const char *key, const char *text)
     if (rc != DR_OK) {
         return rc != DR_NOMEM && set(o, key, hide_in_text(text));
     }
-    json_t *clean = hide_in_json(command);
-    char *shown = clean == NULL ? NULL : dr_json_text_in_order(clean);
+    DR_AUTO(json) json_t *clean = hide_in_json(command);
+    DR_AUTO(free) char *shown = clean == NULL ? NULL : dr_json_text_in_order(clean);
     const bool is_set = shown != NULL && set_text(o, key, shown);
-    dr_free(shown);
-    json_decref(clean);
     json_decref(command);
     return is_set;
 }
@@ -196,7 +194,7 @@ static json_t *space_json(const struct dr_plan *p)
 enum dr_code dr_plan_to_json(const struct dr_plan *p, bool with_steps, json_t **out,
                              struct dr_err *err)
 {
-    json_t *o = summary_json(p);
+    DR_AUTO(json) json_t *o = summary_json(p);
     bool is_good = o != NULL && (!p->is_atomic || set(o, "atomic", json_true())) &&
                    set(o, "space", space_json(p)) && dr_plan_add_age(p, o) &&
                    (p->facts == NULL || set(o, "layout", json_incref(p->facts))) &&
@@ -207,6 +205,5 @@ enum dr_code dr_plan_to_json(const struct dr_plan *p, bool with_steps, json_t **
         rc = fill_step_list(p, json_object_get(o, "step_list"), err);
     }
     *out = rc == DR_OK ? json_incref(o) : NULL;
-    json_decref(o);
     return rc;
 }

@@ -184,11 +184,9 @@ enum dr_code dr_walk_whole(struct dr_plan *p, struct dr_walk *w, struct dr_err *
     if ((p->can & way->can) == 0) {
         return dr_fail(err, DR_UNSUPPORTED, "%s: this store cannot walk %s", c->name, way->what);
     }
-    enum dr_code rc = dr_walk_check_chunks(p, w, err);
-    if (rc == DR_OK) {
-        dr_walk_choose(p, w, way->strategy, way->access, explain_whole(p, c));
-    }
-    return rc;
+    DR_TRY(dr_walk_check_chunks(p, w, err));
+    dr_walk_choose(p, w, way->strategy, way->access, explain_whole(p, c));
+    return DR_OK;
 }
 
 enum dr_code dr_walk_drop(const struct dr_plan *p, struct dr_walk *w, struct dr_err *err)

@@ -62,7 +62,7 @@ static json_t *index_tenants(const struct dr_age *age)
 static bool has_shorter_tenant(const struct dr_age *listing, const struct dr_age *other,
                                bool is_listing_after)
 {
-    json_t *index = index_tenants(other);
+    DR_AUTO(json) json_t *index = index_tenants(other);
     bool is_so = index == NULL;
     for (size_t g = 0; !is_so && g < listing->group_count; g++) {
         const struct dr_age_group *group = &listing->group[g];
@@ -74,7 +74,6 @@ static bool has_shorter_tenant(const struct dr_age *listing, const struct dr_age
                                      : can_be_shorter(span, group->span);
         }
     }
-    json_decref(index);
     return is_so;
 }
 
@@ -109,11 +108,10 @@ bool dr_age_can_select_more(const json_t *before, const json_t *after)
     struct dr_err ignored = {0};
     struct dr_age *old = NULL;
     struct dr_age *new = NULL;
-    struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
     const bool is_so = a == NULL || dr_age_of_job(before, a, &old, &ignored) != DR_OK ||
                        dr_age_of_job(after, a, &new, &ignored) != DR_OK ||
                        (old != NULL && (new == NULL || is_limit_wider(old, new) ||
                                         is_newest_wider(&old->newest, &new->newest)));
-    dr_arena_destroy(a);
     return is_so;
 }

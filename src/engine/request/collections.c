@@ -25,12 +25,9 @@ read_member(const struct dr_jr *jr, const json_t *array, size_t i, struct dr_are
     if (name == NULL) {
         return dr_fail(err, DR_INPUT, "%s: expected a string, the name of a collection", where);
     }
-    enum dr_code rc = dr_request_check_name(where, name, err);
-    if (rc == DR_OK && check != NULL) {
-        rc = check(where, name, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
+    DR_TRY(dr_request_check_name(where, name, err));
+    if (check != NULL) {
+        DR_TRY(check(where, name, err));
     }
     if (json_object_get(list->seen, name) != NULL) {
         return dr_fail(err, DR_INPUT, "%s: \"%s\" is named twice; name it once", where, name);

@@ -73,13 +73,12 @@ static enum dr_code resolve_url(json_t *object, const char *key, struct dr_err *
         return DR_OK;
     }
     const char *file = foreign_file(url);
-    char *whole = file == NULL ? NULL : dr_asprintf("%s%s", DR_URL_FILE, file);
+    DR_AUTO(secret) char *whole = file == NULL ? NULL : dr_asprintf("%s%s", DR_URL_FILE, file);
     enum dr_code rc = file == NULL ? dr_sqldb_complete_url(url, &whole, err) : DR_OK;
     if ((file != NULL || whole != NULL) &&
         json_object_set_new(object, key, json_string(whole)) != 0) {
-        rc = dr_fail_nomem(err);
+        return dr_fail_nomem(err);
     }
-    dr_text_wipe(whole);
     return rc == DR_OK ? resolve(object, key, DR_URL_FILE, err) : rc;
 }
 
@@ -90,21 +89,21 @@ static enum dr_code resolve_files(json_t *job, const char *key, struct dr_err *e
     if (!json_is_array(given)) {
         return resolve(job, key, "", err);
     }
-    json_t *list = json_array();
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(given); i++) {
-        json_t *one = json_pack("{s:O}", key, json_array_get(given, i));
-        rc = one == NULL ? dr_fail_nomem(err) : resolve(one, key, "", err);
-        if (rc == DR_OK && json_array_append(list, json_object_get(one, key)) != 0) {
-            rc = dr_fail_nomem(err);
+    DR_AUTO(json) json_t *list = json_array();
+    for (size_t i = 0; i < json_array_size(given); i++) {
+        DR_AUTO(json) json_t *one = json_pack("{s:O}", key, json_array_get(given, i));
+        if (one == NULL) {
+            return dr_fail_nomem(err);
         }
-        json_decref(one);
+        DR_TRY(resolve(one, key, "", err));
+        if (json_array_append(list, json_object_get(one, key)) != 0) {
+            return dr_fail_nomem(err);
+        }
     }
-    if (rc == DR_OK && json_object_set(job, key, list) != 0) {
-        rc = dr_fail_nomem(err);
+    if (json_object_set(job, key, list) != 0) {
+        return dr_fail_nomem(err);
     }
-    json_decref(list);
-    return rc;
+    return DR_OK;
 }
 
 static const struct dr_kind *kind_of(const json_t *job)
@@ -131,17 +130,14 @@ enum dr_code dr_job_resolve_paths(json_t *job, struct dr_err *err)
         (json_object_set(job, "store", url) != 0 || json_object_del(job, "url") != 0)) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = resolve_url(job, "store", err);
-    if (rc == DR_OK) {
-        rc = resolve_url(job, "dest", err);
-    }
-    return rc == DR_OK && has_file ? resolve_files(job, kind->file_key, err) : rc;
+    DR_TRY(resolve_url(job, "store", err));
+    DR_TRY(resolve_url(job, "dest", err));
+    return has_file ? resolve_files(job, kind->file_key, err) : DR_OK;
 }
 
 static enum dr_code resolve_nodes(json_t *nodes, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(nodes); i++) {
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
         json_t *node = json_array_get(nodes, i);
         const char *url = dr_json_get_text(node, "url");
         const char *path = relative_path(url, DR_URL_FILE);
@@ -149,22 +145,21 @@ static enum dr_code resolve_nodes(json_t *nodes, struct dr_err *err)
             json_object_set_new(node, "name", json_string(path)) != 0) {
             return dr_fail_nomem(err);
         }
-        rc = resolve(node, "url", DR_URL_FILE, err);
+        DR_TRY(resolve(node, "url", DR_URL_FILE, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_job_resolve_node_paths(json_t *job, struct dr_err *err)
 {
     const struct dr_kind *kind = kind_of(job);
-    enum dr_code rc = DR_OK;
     if (kind == NULL || kind->form == NULL) {
         return DR_OK;
     }
-    for (const struct dr_option *o = kind->form->options; rc == DR_OK && o->name != NULL; o++) {
+    for (const struct dr_option *o = kind->form->options; o->name != NULL; o++) {
         if (o->is_url && o->is_many && o->key != NULL) {
-            rc = resolve_nodes(json_object_get(job, o->key), err);
+            DR_TRY(resolve_nodes(json_object_get(job, o->key), err));
         }
     }
-    return rc;
+    return DR_OK;
 }

@@ -62,10 +62,7 @@ static enum dr_code guard_name(const char *name, const struct dr_protect *protec
 static enum dr_code guard_collection(const char *database, const char *collection,
                                      const struct dr_protect *protect, struct dr_err *err)
 {
-    enum dr_code rc = guard_name(collection, protect, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(guard_name(collection, protect, err));
     char full[2 * DR_REQUEST_NAME_BYTES_MAX + 2];
     const int length = snprintf(full, sizeof full, "%s.%s", database, collection);
     assert(length > 0 && (size_t)length < sizeof full); /* both were checked on parsing */
@@ -76,15 +73,15 @@ static enum dr_code guard_collection(const char *database, const char *collectio
 enum dr_code dr_request_guard(const struct dr_request *r, const struct dr_protect *protect,
                               struct dr_err *err)
 {
-    enum dr_code rc = guard_name(r->database, protect, err);
-    for (uint32_t i = 0; rc == DR_OK && i < r->collections.count; i++) {
-        rc = guard_collection(r->database, r->collections.name[i], protect, err);
+    DR_TRY(guard_name(r->database, protect, err));
+    for (uint32_t i = 0; i < r->collections.count; i++) {
+        DR_TRY(guard_collection(r->database, r->collections.name[i], protect, err));
     }
     /* The built-in patterns are names of databases: a service may well be called "admin". */
-    for (uint32_t i = 0; rc == DR_OK && i < r->guarded.count; i++) {
-        rc = guard_configured(r->guarded.name[i], protect, err);
+    for (uint32_t i = 0; i < r->guarded.count; i++) {
+        DR_TRY(guard_configured(r->guarded.name[i], protect, err));
     }
-    return rc == DR_OK && r->kind->guard != NULL ? r->kind->guard(r, err) : rc;
+    return r->kind->guard != NULL ? r->kind->guard(r, err) : DR_OK;
 }
 
 bool dr_protect_covers(const struct dr_protect *protect, const char *database, const char *table)

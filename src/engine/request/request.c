@@ -205,19 +205,15 @@ static enum dr_code fill_request(const json_t *job, const char *name, struct dr_
     }
     memset(r->details, 0, r->kind->details_bytes);
     read_common(&jr, r);
-    enum dr_code rc = jr.rc == DR_OK ? r->kind->parse(&jr, r, err) : jr.rc;
-    if (rc == DR_OK && r->mask == NULL && json_object_get(job, "mask") != NULL) {
-        rc = dr_fail(err, DR_INPUT,
-                     "%s.mask: the kind %s cannot mask; there are kinds that do for SQL tables and "
-                     "MongoDB collections (docs/masking.md)",
-                     name, r->kind_name);
+    DR_TRY(jr.rc == DR_OK ? r->kind->parse(&jr, r, err) : jr.rc);
+    if (r->mask == NULL && json_object_get(job, "mask") != NULL) {
+        return dr_fail(
+            err, DR_INPUT,
+            "%s.mask: the kind %s cannot mask; there are kinds that do for SQL tables and "
+            "MongoDB collections (docs/masking.md)",
+            name, r->kind_name);
     }
-    if (rc == DR_OK) {
-        rc = dr_jr_finish(&jr);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_jr_finish(&jr));
     if (r->json == NULL) {
         r->json = json_deep_copy(job);
     }
@@ -301,10 +297,7 @@ enum dr_code dr_request_read_query(struct dr_jr *jr, struct dr_request *r, const
         return jr->rc;
     }
     (void)snprintf(where, sizeof where, "%.460s.filter", jr->path);
-    enum dr_code rc = dr_mongosh_read(where, given, dr_wall_now(), &query, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_mongosh_read(where, given, dr_wall_now(), &query, err));
     if (r->json == NULL) {
         r->json = json_deep_copy(jr->object);
     }
@@ -333,11 +326,11 @@ enum dr_code dr_request_survey(const struct dr_request *r, struct dr_store *stor
         return dr_store_survey_of(store, r->database, is_one ? r->collections.name[0] : NULL,
                                   r->filter, out, err);
     }
-    char *spec = dr_request_json_text(r);
-    enum dr_code rc =
-        spec == NULL ? dr_fail_nomem(err) : dr_store_survey_spec(store, spec, out, err);
-    dr_free(spec);
-    return rc;
+    DR_AUTO(free) char *spec = dr_request_json_text(r);
+    if (spec == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return dr_store_survey_spec(store, spec, out, err);
 }
 
 char *dr_request_json_text(const struct dr_request *r)

@@ -9,28 +9,26 @@
 
 enum dr_code dr_slices_count(const char *request, uint64_t *out, struct dr_err *err)
 {
-    json_t *job = NULL;
+    DR_AUTO(json) json_t *job = NULL;
     enum dr_code rc = dr_json_scan_has_key(request, "slices")
                           ? dr_json_parse("request", request, strlen(request), &job, err)
                           : DR_OK;
     *out = dr_json_get_count(job, "slices");
-    json_decref(job);
     return rc;
 }
 
 enum dr_code dr_slices_join(const char *request, const char *slice, char **out, struct dr_err *err)
 {
-    json_t *job = NULL;
+    DR_AUTO(json) json_t *job = NULL;
     enum dr_code rc = dr_json_parse("request", request, strlen(request), &job, err);
     dr_json_put(&job, "slice", json_string(slice));
     *out = job == NULL ? NULL : dr_json_text_in_order(job);
-    json_decref(job);
     return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
 }
 
 enum dr_code dr_slices_spec(const struct dr_request *r, uint64_t n, char **out, struct dr_err *err)
 {
-    char *slice = NULL;
+    DR_AUTO(free) char *slice = NULL;
     char *request = dr_request_json_text(r);
     *out = request;
     if (request == NULL || dr_spool_count(r->slices) == 0) {
@@ -41,7 +39,6 @@ enum dr_code dr_slices_spec(const struct dr_request *r, uint64_t n, char **out, 
     if (rc == DR_OK) {
         rc = dr_slices_join(request, slice, out, err);
     }
-    dr_free(slice);
     dr_free(request);
     return rc;
 }

@@ -42,22 +42,22 @@ static const char *oddity_of(json_t *j, bool is_name)
 
 enum dr_code dr_request_check_spelling(struct dr_request *r, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     const struct dr_kind_key *key = r->kind->selecting;
-    for (; rc == DR_OK && key != NULL && key->name != NULL; key++) {
+    for (; key != NULL && key->name != NULL; key++) {
         const char *found = oddity_of(json_object_get(r->json, key->name), key->holds_names);
         if (found == NULL) {
             continue;
         }
-        rc = dr_request_warn(r, err,
-                             "the text given with \"%s\" has %s and is used exactly so; retype it "
-                             "unless it is stored that way",
-                             key->name, found);
-        if (rc == DR_OK && r->spelling_hint == NULL) {
+        DR_TRY(
+            dr_request_warn(r, err,
+                            "the text given with \"%s\" has %s and is used exactly so; retype it "
+                            "unless it is stored that way",
+                            key->name, found));
+        if (r->spelling_hint == NULL) {
             r->spelling_hint = r->warning[r->warning_count - 1];
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 void dr_request_explain(const struct dr_request *r, enum dr_code rc, struct dr_err *err)

@@ -118,10 +118,7 @@ enum dr_code dr_tuning_parse(const json_t *j, const char *path, struct dr_tuning
     (void)dr_jr_bool(&jr, "throttle_rollback", false, &changed.throttle_rollback);
     read_quiet(&jr, &changed);
     read_timezone(&jr, &changed);
-    enum dr_code rc = dr_jr_finish(&jr);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_jr_finish(&jr));
     if (changed.batch_items_min > changed.batch_items_max) {
         return dr_fail(err, DR_INPUT,
                        "%s.batch_items_min: expected at most batch_items_max (%" PRIu64
@@ -135,8 +132,7 @@ enum dr_code dr_tuning_parse(const json_t *j, const char *path, struct dr_tuning
 static json_t *quiet_to_json(const struct dr_tuning *t)
 {
     json_t *array = json_array();
-    struct dr_str text;
-    dr_str_init(&text);
+    DR_AUTO(str) struct dr_str text = {0};
     for (uint32_t i = 0; array != NULL && i < t->quiet_count; i++) {
         dr_str_clear(&text);
         dr_tuning_print_quiet(&t->quiet[i], &text);
@@ -145,7 +141,6 @@ static json_t *quiet_to_json(const struct dr_tuning *t)
             array = NULL;
         }
     }
-    dr_str_fini(&text);
     return array;
 }
 

@@ -51,7 +51,7 @@ static enum dr_code always_mine(void *arg, struct dr_err *err)
 static void take_lines(void *arg, const struct dr_str *lines)
 {
     struct preview *p = arg;
-    json_t *list = json_array();
+    DR_AUTO(json) json_t *list = json_array();
     dr_conflicts_take(list, dr_str_text(lines), SIZE_MAX);
     for (size_t i = 0; i < json_array_size(list); i++) {
         json_t *line = json_array_get(list, i);
@@ -63,7 +63,6 @@ static void take_lines(void *arg, const struct dr_str *lines)
             dr_json_push(&p->lines, json_incref(line));
         }
     }
-    json_decref(list);
 }
 
 static enum dr_code count_step(void *arg, const struct dr_step *step, bool *more,
@@ -99,13 +98,12 @@ static enum dr_code await_health(struct preview *p, const char *node, struct dr_
 /* One step with archived items is enough to compare a collection. */
 static bool is_compared(struct preview *p, const struct dr_lease *l)
 {
-    json_t *query = json_loads(l->query, 0, NULL);
+    DR_AUTO(json) json_t *query = json_loads(l->query, 0, NULL);
     const char *name = dr_json_get_text(json_object_get(query, "range"), "collection");
     bool is_known = name != NULL && json_object_get(p->compared, name) != NULL;
     if (l->mark.archive_frames > 0) {
         (void)json_object_set_new(p->compared, name, json_true());
     }
-    json_decref(query);
     return is_known;
 }
 
@@ -193,10 +191,9 @@ static enum dr_code prepare(struct preview *p, struct dr_err *err)
     if (r->choice != NULL) {
         p->undo.creates_tables = r->choice->creates_tables;
     }
-    if (rc == DR_OK) {
-        rc = dr_layout_create(&p->env.layout, err);
-    }
-    return rc == DR_OK ? dr_batch_create(&p->env.batch, err) : rc;
+    DR_TRY(rc);
+    DR_TRY(dr_layout_create(&p->env.layout, err));
+    return dr_batch_create(&p->env.batch, err);
 }
 
 /* A store takes a copy that is not there yet for a former name of the original. */

@@ -13,7 +13,7 @@ static void add_option(struct dr_str *line, const json_t *d, const char *option,
 {
     static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-";
     const char *column = dr_json_get_string(d, "column");
-    struct dr_str name = {0};
+    DR_AUTO(str) struct dr_str name = {0};
     dr_str_addf(&name, "%s%s%s", dr_json_get_string(d, "table"), column[0] == '\0' ? "" : ".",
                 column);
     const char *quote = strspn(dr_str_text(&name), plain) == name.len ? "" : "'";
@@ -22,7 +22,6 @@ static void add_option(struct dr_str *line, const json_t *d, const char *option,
         dr_str_addf(line, "%.1s%s", c, *c == '\'' ? "\\''" : "");
     }
     dr_str_addf(line, "%s%s", quote, value);
-    dr_str_fini(&name);
 }
 
 static void describe_column(const json_t *d, const char *kind, bool is_settled, struct dr_str *line)
@@ -83,7 +82,7 @@ static void describe(const json_t *d, bool is_settled, struct dr_str *line)
 void dr_rollback_print_differences(const json_t *preview, bool with_settled, struct dr_str *out)
 {
     const json_t *list = json_object_get(preview, "differences");
-    struct dr_str line = {0};
+    DR_AUTO(str) struct dr_str line = {0};
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *d = json_array_get(list, i);
         bool is_settled = dr_json_get_flag(d, "settled");
@@ -100,7 +99,6 @@ void dr_rollback_print_differences(const json_t *preview, bool with_settled, str
         }
     }
     out->is_short = out->is_short || line.is_short;
-    dr_str_fini(&line);
 }
 
 static const char *count_of(const json_t *object, const char *key, char buf[COUNT_BYTES])

@@ -69,10 +69,7 @@ static enum dr_code merge_fit(struct dr_rollback *r, const struct dr_rollback_re
         return dr_fail(err, DR_INPUT, "the options of a rollback may have at most %d KiB",
                        FIT_BYTES_MAX / 1024);
     }
-    enum dr_code rc = dr_fit_check(request->fit, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_fit_check(request->fit, err));
     int bad = r->fit == NULL;
     if (request->keeps_dest) {
         bad |= json_object_set_new(r->fit, "keep_dest", json_true());
@@ -103,8 +100,8 @@ static enum dr_code check_own_url(const struct dr_rollback *r,
         return rc;
     }
     *place_out = DR_AT_STORE;
-    rc = dr_address_check_name(r->op.store_url, planned, err);
-    return rc == DR_OK && r->op.origin.op_id != 0 ? dr_address_check_login(&r->op, err) : rc;
+    DR_TRY(dr_address_check_name(r->op.store_url, planned, err));
+    return r->op.origin.op_id != 0 ? dr_address_check_login(&r->op, err) : DR_OK;
 }
 
 static enum dr_code refuse_options(const struct dr_op *parent, struct dr_err *err)
@@ -135,27 +132,24 @@ static enum dr_code take_url(struct dr_rollback *r, const struct dr_rollback_req
         return dr_fail(err, DR_INPUT, "url: an SQLite file needs its full path");
     }
     *place_out = DR_AT_STORE;
-    enum dr_code rc =
-        dr_address_check(&r->op, planned, request->url, request->is_same_database, r->words, err);
-    if (rc == DR_OK) {
-        dr_copy_text(r->op.store_url, sizeof r->op.store_url, request->url);
-        r->has_new_url = true;
-    }
-    return rc;
+    DR_TRY(
+        dr_address_check(&r->op, planned, request->url, request->is_same_database, r->words, err));
+    dr_copy_text(r->op.store_url, sizeof r->op.store_url, request->url);
+    r->has_new_url = true;
+    return DR_OK;
 }
 
 /* An operation that has moved nothing may never have reached its destination. */
 static enum dr_code check_dest(const struct dr_rollback *r, struct dr_err *err)
 {
     struct dr_dest *dest = NULL;
-    char *text = dr_json_text(r->job);
+    DR_AUTO(free) char *text = dr_json_text(r->job);
     enum dr_code rc =
         text == NULL ? dr_fail_nomem(err) : dr_dest_create(text, r->op.uid, &dest, err);
     if (rc == DR_OK && r->op.items_done > 0) {
         rc = dr_dest_recognise(dest, err);
     }
     dr_dest_destroy(dest);
-    dr_free(text);
     return rc;
 }
 
@@ -195,17 +189,13 @@ static enum dr_code take_dest(struct dr_rollback *r, const struct dr_rollback_re
 static enum dr_code ask_kind(const struct dr_rollback *r, struct dr_err *err)
 {
     const struct dr_kind *kind = dr_kinds_find(r->op.kind);
-    json_t *summary = NULL;
+    DR_AUTO(json) json_t *summary = NULL;
     if (kind == NULL || kind->guard_rollback == NULL || r->op.status == DR_O_ROLLED_BACK ||
         r->op.started_at == 0) {
         return DR_OK;
     }
-    enum dr_code rc = dr_job_read_summary(r->queue, r->op.id, &summary, err);
-    if (rc == DR_OK) {
-        rc = kind->guard_rollback(json_object_get(summary, "layout"), r->op.uid, err);
-    }
-    json_decref(summary);
-    return rc;
+    DR_TRY(dr_job_read_summary(r->queue, r->op.id, &summary, err));
+    return kind->guard_rollback(json_object_get(summary, "layout"), r->op.uid, err);
 }
 
 static enum dr_code check_request(struct dr_rollback *r, const struct dr_rollback_request *request,
@@ -222,20 +212,15 @@ static enum dr_code check_request(struct dr_rollback *r, const struct dr_rollbac
     }
     enum dr_code rc = dr_queue_undo_facts(r->queue, op->id, &facts, err);
     r->fit = facts.fit;
-    if (rc == DR_OK) {
-        *place_out = DR_AT_NOTHING;
-        rc = merge_fit(r, request, err);
+    DR_TRY(rc);
+    *place_out = DR_AT_NOTHING;
+    DR_TRY(merge_fit(r, request, err));
+    if (op->archive_until != 0 && !op->is_archive_expired) {
+        DR_TRY(dr_secrecy_check(r->queue, op, err));
     }
-    if (rc == DR_OK && op->archive_until != 0 && !op->is_archive_expired) {
-        rc = dr_secrecy_check(r->queue, op, err);
-    }
-    if (rc == DR_OK) {
-        rc = ask_kind(r, err);
-    }
-    if (rc == DR_OK) {
-        rc = take_dest(r, request, place_out, err);
-    }
-    return rc == DR_OK ? take_url(r, request, &facts.store, place_out, err) : rc;
+    DR_TRY(ask_kind(r, err));
+    DR_TRY(take_dest(r, request, place_out, err));
+    return take_url(r, request, &facts.store, place_out, err);
 }
 
 enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
@@ -251,18 +236,16 @@ enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
                               .to_step = request->to_step,
                               .is_stop = request->is_stop};
     *place_out = DR_AT_STORE;
-    enum dr_code rc = dr_undo_follow_shard(q, op, request->url, request->fit, &home, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_undo_follow_shard(q, op, request->url, request->fit, &home, err));
     if (home != NULL) {
         stored.url = dr_json_get_text(home, "url");
         stored.fit = json_object_get(home, "options");
         stored.is_same_database |= !dr_url_is_same_place(stored.url, op->store_url);
     }
+    DR_AUTO(json)
     json_t *urls = json_pack("{s:s*, s:s*}", "store", stored.url, "dest", request->dest_url);
     *place_out = DR_AT_NOTHING;
-    rc = urls == NULL ? dr_fail_nomem(err) : dr_logins_record_names(urls, err);
+    enum dr_code rc = urls == NULL ? dr_fail_nomem(err) : dr_logins_record_names(urls, err);
     if (rc == DR_OK && dr_queue_is_shared(q)) {
         rc = dr_logins_hide(urls, true, err);
     }
@@ -271,7 +254,6 @@ enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
     if (rc == DR_OK) {
         rc = check_request(r, &stored, place_out, err);
     }
-    json_decref(urls);
     json_decref(home);
     return rc;
 }
@@ -295,7 +277,8 @@ enum dr_code dr_rollback_ask(const struct dr_rollback *r, const char *by, const 
         return refuse_options(&r->op, err);
     }
     dr_custody_compare_mark(r->queue, true);
-    enum dr_code rc = r->op.archive_until == 0 ? DR_OK : dr_erasure_check_none_lost(r->queue, err);
+    DR_TRY(r->op.archive_until == 0 ? DR_OK : dr_erasure_check_none_lost(r->queue, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || (rc = dr_custody_catch_up(r->queue, &r->op, err)) != DR_OK) {
         return rc;
     }

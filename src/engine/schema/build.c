@@ -20,7 +20,7 @@ static const char *const option_types[] = {
 /* All parts are one document, so that each can use the anchors of the first ones. */
 static enum dr_code read_parts(struct dr_yaml **out, struct dr_err *err)
 {
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     const struct dr_kind *kind;
     const char *last = NULL;
     dr_str_addf(&text, "%s%s", shared_yaml, files_yaml);
@@ -30,10 +30,10 @@ static enum dr_code read_parts(struct dr_yaml **out, struct dr_err *err)
             last = kind->schema;
         }
     }
-    const enum dr_code rc =
-        text.is_short ? dr_fail_nomem(err) : dr_yaml_parse("schema.yaml", text.data, out, err);
-    dr_str_fini(&text);
-    return rc;
+    if (text.is_short) {
+        return dr_fail_nomem(err);
+    }
+    return dr_yaml_parse("schema.yaml", text.data, out, err);
 }
 
 static json_t *option_schema(const json_t *parts, const struct dr_option *o)
@@ -188,13 +188,12 @@ static json_t *policies_schema(const json_t *parts)
         if (kind->policy.engines == NULL) {
             continue;
         }
-        json_t *own = keys_of(parts, kind);
+        DR_AUTO(json) json_t *own = keys_of(parts, kind);
         dr_json_push(&names, own == NULL ? NULL : json_string(kind->name));
         json_object_foreach(own, key, value)
         {
             add_alternative(&keys, key, value);
         }
-        json_decref(own);
     }
     dr_json_put(&keys, "kind", json_pack("{s:s, s:o}", "type", "string", "enum", names));
     json_t *schema = json_copy(json_object_get(parts, "policies"));
@@ -220,10 +219,7 @@ enum dr_code dr_schema_create(enum dr_schema schema, json_t **out, struct dr_err
     };
     struct dr_yaml *parts = NULL;
     *out = NULL;
-    const enum dr_code rc = read_parts(&parts, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(read_parts(&parts, err));
     *out = build[schema](dr_yaml_root(parts));
     if (schema == DR_SCHEMA_MAP || schema == DR_SCHEMA_JOB) { /* a job may hold a map */
         dr_json_put(out, "definitions",

@@ -21,16 +21,12 @@ static void remove_extras(json_t *root)
 
 static enum dr_code give_types(enum dr_schema which, struct dr_yaml *d, struct dr_err *err)
 {
-    json_t *schema = NULL;
+    DR_AUTO(json) json_t *schema = NULL;
     if (json_is_null(dr_yaml_root(d)) && which != DR_SCHEMA_CONFIG) {
         return dr_yaml_fail(d, NULL, NULL, err, "the text is empty or holds only comments");
     }
-    enum dr_code rc = dr_schema_create(which, &schema, err);
-    if (rc == DR_OK) {
-        rc = dr_yaml_apply_types(d, schema, err);
-    }
-    json_decref(schema);
-    return rc;
+    DR_TRY(dr_schema_create(which, &schema, err));
+    return dr_yaml_apply_types(d, schema, err);
 }
 
 static enum dr_code finish(enum dr_schema schema, struct dr_yaml **d, struct dr_err *err)
@@ -50,13 +46,13 @@ enum dr_code dr_schema_load(enum dr_schema schema, const char *path, struct dr_y
     const size_t bytes_max = schema == DR_SCHEMA_JOB || schema == DR_SCHEMA_CONFIG
                                  ? DR_JSON_BYTES_MAX
                                  : DR_YAML_BYTES_MAX;
-    const enum dr_code rc = dr_yaml_load(path, bytes_max, out, err);
-    return rc == DR_OK ? finish(schema, out, err) : rc;
+    DR_TRY(dr_yaml_load(path, bytes_max, out, err));
+    return finish(schema, out, err);
 }
 
 enum dr_code dr_schema_parse(enum dr_schema schema, const char *name, const char *text,
                              struct dr_yaml **out, struct dr_err *err)
 {
-    const enum dr_code rc = dr_yaml_parse(name, text, out, err);
-    return rc == DR_OK ? finish(schema, out, err) : rc;
+    DR_TRY(dr_yaml_parse(name, text, out, err));
+    return finish(schema, out, err);
 }

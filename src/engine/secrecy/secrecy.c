@@ -46,14 +46,12 @@ static enum dr_code seal_step(const struct dr_cipher_key *key, bool is_private,
         step->title = dr_arena_printf(arena, "%s %s chunk on %s", dr_step_kind_name(step->kind),
                                       collection, step->node);
     }
-    char *sealed = dr_cipher_seal_text(key, "command", step->query);
+    DR_AUTO(free) char *sealed = dr_cipher_seal_text(key, "command", step->query);
+    DR_AUTO(json)
     json_t *stored =
         json_pack("{s:{s:s*}, s:s}", "range", "collection", collection, "sealed", sealed);
-    char *text = stored == NULL ? NULL : dr_json_text(stored);
+    DR_AUTO(free) char *text = stored == NULL ? NULL : dr_json_text(stored);
     step->query = text == NULL ? NULL : dr_arena_strdup(arena, text);
-    dr_free(text);
-    json_decref(stored);
-    dr_free(sealed);
     json_decref(command);
     return step->query == NULL || (has_bounds && step->title == NULL) ? dr_fail_nomem(err) : DR_OK;
 }
@@ -77,9 +75,9 @@ static enum dr_code next_sealed(void *arg, struct dr_plan_step *step, bool *has_
 {
     const struct sealing_feed *f = arg;
     dr_arena_reset(f->arena);
-    const enum dr_code rc = f->next(f->arg, step, has_out, err);
-    if (rc != DR_OK || !*has_out) {
-        return rc;
+    DR_TRY(f->next(f->arg, step, has_out, err));
+    if (!*has_out) {
+        return DR_OK;
     }
     if (f->is_private && f->is_child) { /* its kind does not know that it is private */
         step->title =
@@ -91,20 +89,18 @@ static enum dr_code next_sealed(void *arg, struct dr_plan_step *step, bool *has_
 static enum dr_code seal_slices(const struct dr_cipher_key *key, const struct dr_spool *from,
                                 struct dr_spool *to, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (uint64_t n = 0; rc == DR_OK && n < dr_spool_count(from); n++) {
+    for (uint64_t n = 0; n < dr_spool_count(from); n++) {
         char label[LABEL_BYTES];
-        char *text = NULL;
-        char *sealed = NULL;
-        rc = dr_spool_read(from, n, &text, err);
-        if (rc == DR_OK) {
-            sealed = dr_cipher_seal_text(key, make_label("slice", n, label), text);
-            rc = sealed == NULL ? dr_fail_nomem(err) : dr_spool_add(to, sealed, err);
+        DR_AUTO(free) char *text = NULL;
+        DR_AUTO(free) char *sealed = NULL;
+        DR_TRY(dr_spool_read(from, n, &text, err));
+        sealed = dr_cipher_seal_text(key, make_label("slice", n, label), text);
+        if (sealed == NULL) {
+            return dr_fail_nomem(err);
         }
-        dr_free(sealed);
-        dr_free(text);
+        DR_TRY(dr_spool_add(to, sealed, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* A crash between the key and the put leaves a key that has sealed nothing. */
@@ -117,12 +113,8 @@ static enum dr_code put_with_key(struct dr_queue *q, struct dr_put put, struct s
                  put.archive_url != NULL ? put.archive_url : "");
     enum dr_code rc = dr_queue_reserve_number(q, false, &op.id, err);
     const struct dr_archive_place place = dr_custody_place(q, &op);
-    if (rc == DR_OK) {
-        rc = dr_data_key_store(&place, &feed->key, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
+    DR_TRY(dr_data_key_store(&place, &feed->key, err));
     dr_fault_mark("key.stored");
     put.op_id = op.id;
     rc = dr_queue_put(q, &put, next_sealed, feed, op_id_out, err);
@@ -138,8 +130,8 @@ static enum dr_code put_sealed(struct dr_queue *q, const struct dr_put *put,
 {
     char uid[DR_ARCHIVE_ID_BYTES];
     struct dr_spool *slices = dr_spool_create();
-    char *request = NULL;
-    char *summary = NULL;
+    DR_AUTO(free) char *request = NULL;
+    DR_AUTO(free) char *summary = NULL;
     struct dr_put sealed = *put;
     sealed.uid = uid;
     sealed.slices = slices;
@@ -164,8 +156,6 @@ static enum dr_code put_sealed(struct dr_queue *q, const struct dr_put *put,
         sealed.request_json = request;
         rc = put_with_key(q, sealed, &feed, op_id_out, err);
     }
-    dr_free(request);
-    dr_free(summary);
     dr_cipher_key_wipe(&feed.key);
     dr_arena_destroy(feed.arena);
     dr_spool_destroy(slices);
@@ -200,12 +190,9 @@ enum dr_code dr_secrecy_put(struct dr_queue *q, const struct dr_plan *plan,
     struct dr_op parent = {0};
     bool is_encrypted = false;
     *op_id_out = 0;
-    enum dr_code rc = dr_secrecy_decide(q, plan, &is_encrypted, err);
-    if (rc == DR_OK && feed.is_child) {
-        rc = dr_queue_op(q, put->parent_id, &parent, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
+    DR_TRY(dr_secrecy_decide(q, plan, &is_encrypted, err));
+    if (feed.is_child) {
+        DR_TRY(dr_queue_op(q, put->parent_id, &parent, err));
     }
     if (plan->request->erasure != NULL) {
         return put_erasure(q, plan->request->erasure, *put, feed, op_id_out, err);
@@ -269,7 +256,7 @@ enum dr_code dr_secrecy_open_lease(const struct dr_queue *q, struct dr_lease *l,
 {
     const struct dr_archive_place place = dr_custody_step_place(q, l);
     struct dr_cipher_key key;
-    char *command = NULL;
+    DR_AUTO(free) char *command = NULL;
     enum dr_code rc = dr_data_key_load(&place, &key, err);
     if (key.is_set && has_sealed_command(l->kind, dr_uid_is_private(l->op_uid))) {
         rc = open_command(&key, l->query, &command, err);
@@ -285,7 +272,6 @@ enum dr_code dr_secrecy_open_lease(const struct dr_queue *q, struct dr_lease *l,
     if (rc == DR_OK) {
         l->key = key;
     }
-    dr_free(command);
     dr_cipher_key_wipe(&key);
     return rc;
 }
@@ -293,21 +279,20 @@ enum dr_code dr_secrecy_open_lease(const struct dr_queue *q, struct dr_lease *l,
 enum dr_code dr_secrecy_peek_undo(struct dr_queue *q, const struct dr_op *op, int64_t after,
                                   struct dr_lease *out, struct dr_err *err)
 {
-    const enum dr_code rc = dr_queue_peek_undo(q, op, after, out, err);
-    return rc == DR_OK && out->step_id != 0 ? dr_secrecy_open_lease(q, out, err) : rc;
+    DR_TRY(dr_queue_peek_undo(q, op, after, out, err));
+    return out->step_id != 0 ? dr_secrecy_open_lease(q, out, err) : DR_OK;
 }
 
 enum dr_code dr_secrecy_slice(struct dr_queue *q, const struct dr_lease *l, uint64_t n, char **out,
                               struct dr_err *err)
 {
     char label[LABEL_BYTES];
-    enum dr_code rc = dr_queue_slice(q, l->op_id, n, out, err);
-    if (rc == DR_OK && l->key.is_set) {
-        char *sealed = *out;
-        rc = dr_cipher_open_text(&l->key, make_label("slice", n, label), sealed, out, err);
-        dr_free(sealed);
+    DR_TRY(dr_queue_slice(q, l->op_id, n, out, err));
+    if (l->key.is_set) {
+        DR_AUTO(free) char *sealed = *out;
+        DR_TRY(dr_cipher_open_text(&l->key, make_label("slice", n, label), sealed, out, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- saving ---- */
@@ -320,7 +305,7 @@ static enum dr_code hand_over(struct dr_queue *q, struct dr_lease *l, uint32_t l
     struct dr_progress_mark *m = &l->mark;
     void *cursor = m->cursor;
     const size_t bytes = m->cursor_len;
-    uint8_t *sealed = NULL;
+    DR_AUTO(free) uint8_t *sealed = NULL;
     if (l->key.is_set && bytes > 0) {
         sealed = dr_malloc(bytes + DR_CIPHER_OVERHEAD_BYTES);
         if (sealed == NULL) {
@@ -335,7 +320,6 @@ static enum dr_code hand_over(struct dr_queue *q, struct dr_lease *l, uint32_t l
                                       : dr_queue_save(q, l, lease_ms, is_durable, err);
     m->cursor = cursor;
     m->cursor_len = bytes;
-    dr_free(sealed);
     return rc;
 }
 

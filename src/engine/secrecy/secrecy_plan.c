@@ -28,20 +28,19 @@ static enum dr_code handles_rows(const struct dr_plan *plan, bool *is_out, struc
 static enum dr_code find_encrypted(struct dr_queue *q, struct dr_op *out, struct dr_err *err)
 {
     uint32_t count = 0;
-    struct dr_op *page = dr_malloc(DR_PAGE * sizeof *page);
+    DR_AUTO(free) struct dr_op *page = dr_malloc(DR_PAGE * sizeof *page);
     if (page == NULL) {
         return dr_fail_nomem(err);
     }
-    const enum dr_code rc = dr_queue_ops(q, 0, page, DR_PAGE, &count, err);
-    for (uint32_t i = count; rc == DR_OK && i-- > 0;) {
+    DR_TRY(dr_queue_ops(q, 0, page, DR_PAGE, &count, err));
+    for (uint32_t i = count; i-- > 0;) {
         const struct dr_op *op = &page[i];
         if (dr_uid_is_encrypted(op->uid) && !dr_uid_is_private(op->uid) && op->archive_until != 0 &&
             !op->is_archive_expired && op->origin.op_id == 0) {
             *out = *op;
         }
     }
-    dr_free(page);
-    return rc;
+    return DR_OK;
 }
 
 /* A key is right if it was made for this data folder, or opens the last encrypted archive. */
@@ -50,9 +49,9 @@ static enum dr_code check_key(const struct dr_queue *q, const struct dr_op *last
 {
     const struct dr_key_settings settings = dr_keyring_settings();
     struct dr_public_keys own;
-    enum dr_code rc = dr_keyring_own(&own, err);
-    if (rc != DR_OK || dr_public_keys_have(&own, settings.made_key_id)) {
-        return rc;
+    DR_TRY(dr_keyring_own(&own, err));
+    if (dr_public_keys_have(&own, settings.made_key_id)) {
+        return DR_OK;
     }
     if (last->id == 0) {
         return settings.is_file_remembered
@@ -62,7 +61,7 @@ static enum dr_code check_key(const struct dr_queue *q, const struct dr_op *last
                              settings.key_file, settings.made_key_id)
                    : DR_OK;
     }
-    rc = dr_secrecy_check(q, last, err);
+    enum dr_code rc = dr_secrecy_check(q, last, err);
     if (rc == DR_REFUSED) {
         dr_wrap(err, "wrong key");
     } else if (rc == DR_CORRUPT) { /* says nothing about the key file, and health reports it */
@@ -79,12 +78,12 @@ enum dr_code dr_secrecy_decide(struct dr_queue *q, const struct dr_plan *plan,
     struct dr_op last = {0};
     bool has_rows = false;
     *is_encrypted_out = false;
-    enum dr_code rc = settings.is_off ? DR_OK : handles_rows(plan, &has_rows, err);
-    if (rc == DR_OK && has_rows && q != NULL) {
-        rc = find_encrypted(q, &last, err);
+    DR_TRY(settings.is_off ? DR_OK : handles_rows(plan, &has_rows, err));
+    if (has_rows && q != NULL) {
+        DR_TRY(find_encrypted(q, &last, err));
     }
-    if (rc != DR_OK || !has_rows) {
-        return rc;
+    if (!has_rows) {
+        return DR_OK;
     }
     if (settings.key_file != NULL || json_array_size(settings.recipients) > 0) {
         *is_encrypted_out = true;
@@ -103,11 +102,11 @@ enum dr_code dr_secrecy_plan(struct dr_queue *q, struct dr_plan *plan, struct dr
     struct dr_public_keys recipients;
     struct dr_str ids = {0};
     bool is_encrypted = false;
-    enum dr_code rc = dr_secrecy_decide(q, plan, &is_encrypted, err);
-    if (rc != DR_OK || !is_encrypted || dr_plan_is_irreversible(plan)) {
-        return rc;
+    DR_TRY(dr_secrecy_decide(q, plan, &is_encrypted, err));
+    if (!is_encrypted || dr_plan_is_irreversible(plan)) {
+        return DR_OK;
     }
-    rc = dr_keyring_recipients(&recipients, err);
+    enum dr_code rc = dr_keyring_recipients(&recipients, err);
     for (size_t i = 0; i < recipients.count; i++) {
         dr_str_addf(&ids, "%s%s", i > 0 ? ", " : "", recipients.at[i].id);
     }

@@ -24,10 +24,7 @@ enum dr_code dr_secrecy_key(struct dr_queue *q, int64_t op_id, struct dr_cipher_
 {
     struct dr_op op;
     *out = (struct dr_cipher_key){0};
-    const enum dr_code rc = dr_queue_op(q, op_id, &op, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_queue_op(q, op_id, &op, err));
     const struct dr_archive_place place = dr_custody_place(q, &op);
     return dr_data_key_load(&place, out, err);
 }
@@ -43,8 +40,8 @@ static enum dr_code parse_request(const char *text, json_t **out, struct dr_err 
 enum dr_code custody_seal_request(const struct dr_cipher_key *key, const char *request, char **out,
                                   struct dr_err *err)
 {
-    json_t *job = NULL;
-    json_t *hidden = json_object();
+    DR_AUTO(json) json_t *job = NULL;
+    DR_AUTO(json) json_t *hidden = json_object();
     const enum dr_code rc = parse_request(request, &job, err);
     for (size_t i = 0; i < sizeof surveyed / sizeof surveyed[0]; i++) {
         json_t *value = json_object_get(job, surveyed[i]);
@@ -56,15 +53,11 @@ enum dr_code custody_seal_request(const struct dr_cipher_key *key, const char *r
     if (hidden != NULL && json_object_size(hidden) == 0) {
         *out = dr_strdup(request);
     } else {
-        char *text = hidden == NULL ? NULL : dr_json_text_in_order(hidden);
-        char *sealed = text == NULL ? NULL : dr_cipher_seal_text(key, "moment", text);
+        DR_AUTO(free) char *text = hidden == NULL ? NULL : dr_json_text_in_order(hidden);
+        DR_AUTO(free) char *sealed = text == NULL ? NULL : dr_cipher_seal_text(key, "moment", text);
         dr_json_put(&job, "moment", json_pack("{s:s}", "sealed", sealed));
         *out = job == NULL ? NULL : dr_json_text_in_order(job);
-        dr_free(sealed);
-        dr_free(text);
     }
-    json_decref(hidden);
-    json_decref(job);
     return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
 }
 
@@ -81,19 +74,20 @@ enum dr_code dr_secrecy_hash(struct dr_queue *q, const char *text, char out[DR_S
     char hash[DR_KEYED_HASH_BYTES];
     const enum dr_code rc = dr_queue_hash_key(q, false, key, err);
     out[0] = '\0';
-    if (rc == DR_OK && key[0] != '\0') {
+    DR_TRY(rc);
+    if (key[0] != '\0') {
         (void)snprintf(out, DR_SECRECY_HASH_BYTES, "hashed:%s",
                        dr_keyed_hash(key, text, strlen(text), hash));
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code custody_seal_private(struct dr_queue *q, const struct dr_cipher_key *key,
                                   const char *text, char **out, struct dr_err *err)
 {
     char hash[DR_SECRECY_HASH_BYTES];
-    json_t *whole = NULL;
-    json_t *stored = json_object();
+    DR_AUTO(json) json_t *whole = NULL;
+    DR_AUTO(json) json_t *stored = json_object();
     enum dr_code rc = parse_request(text, &whole, err);
     const char *asked = dr_json_get_text(whole, DR_ASKED_KEY);
     for (size_t i = 0; i < sizeof public_keys / sizeof public_keys[0]; i++) {
@@ -105,12 +99,9 @@ enum dr_code custody_seal_private(struct dr_queue *q, const struct dr_cipher_key
     if (asked != NULL && (rc = dr_secrecy_hash(q, asked, hash, err)) == DR_OK) {
         dr_json_put(&stored, DR_ASKED_KEY, json_string(hash));
     }
-    char *sealed = dr_cipher_seal_text(key, "private", text);
+    DR_AUTO(free) char *sealed = dr_cipher_seal_text(key, "private", text);
     dr_json_put(&stored, "private", json_pack("{s:s}", "sealed", sealed));
     *out = stored == NULL ? NULL : dr_json_text_in_order(stored);
-    dr_free(sealed);
-    json_decref(stored);
-    json_decref(whole);
     return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
 }
 
@@ -122,7 +113,7 @@ static const char *sealed_in(const json_t *job, const char *member)
 /* The readable members win, because a rollback may have given the job a new URL. */
 static enum dr_code open_private(const struct dr_cipher_key *key, json_t **job, struct dr_err *err)
 {
-    char *text = NULL;
+    DR_AUTO(free) char *text = NULL;
     json_t *whole = NULL;
     enum dr_code rc = dr_cipher_open_text(key, "private", sealed_in(*job, "private"), &text, err);
     if (rc == DR_OK) {
@@ -134,7 +125,6 @@ static enum dr_code open_private(const struct dr_cipher_key *key, json_t **job, 
     }
     json_decref(*job);
     *job = whole;
-    dr_free(text);
     return rc;
 }
 
@@ -157,26 +147,25 @@ enum dr_code custody_open_job(const struct dr_archive_place *place, json_t *stor
 static enum dr_code open_moment(const struct dr_cipher_key *key, const char *sealed, json_t *job,
                                 struct dr_err *err)
 {
-    char *text = NULL;
-    json_t *hidden = NULL;
+    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(json) json_t *hidden = NULL;
     enum dr_code rc = dr_cipher_open_text(key, "moment", sealed, &text, err);
     if (rc == DR_OK) {
         rc = parse_request(text, &hidden, err);
     }
     (void)json_object_del(job, "moment");
-    if (rc == DR_OK && json_object_update(job, hidden) != 0) {
-        rc = dr_fail_nomem(err);
+    DR_TRY(rc);
+    if (json_object_update(job, hidden) != 0) {
+        return dr_fail_nomem(err);
     }
-    json_decref(hidden);
-    dr_free(text);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code open_request(struct dr_queue *q, int64_t op_id, char **request,
                                  struct dr_err *err)
 {
     struct dr_cipher_key key = {0};
-    json_t *job = NULL;
+    DR_AUTO(json) json_t *job = NULL;
     enum dr_code rc = parse_request(*request, &job, err);
     const char *sealed = sealed_in(job, "moment");
     if (sealed != NULL || sealed_in(job, "private") != NULL) {
@@ -191,7 +180,6 @@ static enum dr_code open_request(struct dr_queue *q, int64_t op_id, char **reque
         rc = *request == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     dr_cipher_key_wipe(&key);
-    json_decref(job);
     return rc;
 }
 
@@ -255,9 +243,8 @@ const char *custody_seal_error(const struct dr_lease *l, const struct dr_finish 
         bytes--;
     }
     dr_copy_text(head, bytes + 1, f->error);
-    char *sealed = dr_cipher_seal_text(key, "error", head);
+    DR_AUTO(free) char *sealed = dr_cipher_seal_text(key, "error", head);
     (void)snprintf(stored, DR_REASON_BYTES, "%s%s", error_mark, sealed == NULL ? "" : sealed);
-    dr_free(sealed);
     return stored;
 }
 
@@ -275,7 +262,7 @@ const char *dr_secrecy_conceal(const char *error)
 void dr_secrecy_reveal(struct dr_queue *q, int64_t op_id, char error[DR_REASON_BYTES])
 {
     struct dr_cipher_key key;
-    char *plain = NULL;
+    DR_AUTO(free) char *plain = NULL;
     if (!is_sealed(error)) {
         return;
     }
@@ -284,16 +271,15 @@ void dr_secrecy_reveal(struct dr_queue *q, int64_t op_id, char error[DR_REASON_B
         dr_cipher_open_text(&key, "error", error + strlen(error_mark), &plain, NULL) == DR_OK;
     dr_copy_text(error, DR_REASON_BYTES, is_open ? plain : dr_secrecy_conceal(error));
     dr_cipher_key_wipe(&key);
-    dr_free(plain);
 }
 
 enum dr_code dr_secrecy_steps(struct dr_queue *q, int64_t op_id, enum dr_step_status status,
                               int64_t after, struct dr_step *step, uint32_t max,
                               uint32_t *count_out, struct dr_err *err)
 {
-    const enum dr_code rc = dr_queue_steps(q, op_id, status, after, step, max, count_out, err);
-    for (uint32_t i = 0; rc == DR_OK && i < *count_out; i++) {
+    DR_TRY(dr_queue_steps(q, op_id, status, after, step, max, count_out, err));
+    for (uint32_t i = 0; i < *count_out; i++) {
         dr_secrecy_reveal(q, op_id, step[i].last_error);
     }
-    return rc;
+    return DR_OK;
 }

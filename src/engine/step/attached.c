@@ -47,11 +47,10 @@ struct dr_range dr_step_frame_range(const struct dr_step_run *run)
 
 static enum dr_code add_keys(struct dr_batch *to, const struct dr_batch *from, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (uint64_t i = 0; rc == DR_OK && i < from->count; i++) {
-        rc = dr_batch_add(to, from->item[i].key, from->item[i].key_len, NULL, 0, err);
+    for (uint64_t i = 0; i < from->count; i++) {
+        DR_TRY(dr_batch_add(to, from->item[i].key, from->item[i].key_len, NULL, 0, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* `batch` has the owners or their attached items, with values. An item of `keys` has none, and so
@@ -61,24 +60,23 @@ static enum dr_code erase_orphans(struct dr_store *store, const struct dr_range 
                                   struct dr_tally *tally, struct dr_err *err)
 {
     struct dr_range range;
-    const enum dr_code rc = dr_store_attached(store, owners, batch, true, &range, err);
-    return rc == DR_OK && range.collection != NULL ? dr_store_erase(store, &range, keys, tally, err)
-                                                   : rc;
+    DR_TRY(dr_store_attached(store, owners, batch, true, &range, err));
+    return range.collection != NULL ? dr_store_erase(store, &range, keys, tally, err) : DR_OK;
 }
 
 enum dr_code dr_step_erase_orphans(struct dr_store *store, const struct dr_range *owners,
                                    const struct dr_batch *frame, struct dr_err *err)
 {
-    struct dr_batch *keys = NULL;
+    DR_AUTO(batch) struct dr_batch *keys = NULL;
     struct dr_tally ignored;
     if (!dr_document_is_attached(frame->schema)) {
         return DR_OK;
     }
-    enum dr_code rc = dr_batch_create(&keys, err);
+    DR_TRY(dr_batch_create(&keys, err));
+    enum dr_code rc = DR_OK;
     if (rc == DR_OK && (rc = add_keys(keys, frame, err)) == DR_OK) {
         rc = erase_orphans(store, owners, frame, keys, &ignored, err);
     }
-    dr_batch_destroy(keys);
     return rc;
 }
 
@@ -104,7 +102,8 @@ static enum dr_code clean_frame(struct dr_queue *q, struct dr_store *store,
                              .node = c->node,
                              .spec = DR_DOCUMENT_WITH_ATTACHED};
     struct dr_op op;
-    enum dr_code rc = dr_step_erase_orphans(store, &range, frame, err);
+    DR_TRY(dr_step_erase_orphans(store, &range, frame, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || (rc = dr_queue_op(q, c->op_id, &op, err)) != DR_OK || !is_coming_back(&op)) {
         return rc;
     }
@@ -121,7 +120,7 @@ enum dr_code dr_step_clean_up_orphans(struct dr_queue *q, const struct dr_op *op
 {
     struct dr_archive_place place = dr_custody_place(q, op);
     struct dr_archive_reader *reader = NULL;
-    struct dr_batch *frame = NULL;
+    DR_AUTO(batch) struct dr_batch *frame = NULL;
     place.step_id = c->step_id;
     enum dr_code rc = is_coming_back(op) ? dr_fail(err, DR_BUSY, "%s", awaits_undo)
                                          : dr_legal_hold_apply(q, c->store_url, store, err);
@@ -136,7 +135,6 @@ enum dr_code dr_step_clean_up_orphans(struct dr_queue *q, const struct dr_op *op
         rc = clean_frame(q, store, c, frame, err);
     }
     dr_archive_read_close(reader);
-    dr_batch_destroy(frame);
     return rc;
 }
 
@@ -161,29 +159,29 @@ static enum dr_code fit_budget(struct group *g, const struct dr_budget *budget, 
     struct dr_batch *b = run->env->batch;
     struct dr_budget fewer = *budget;
     enum dr_code rc = DR_OK;
-    while (rc == DR_OK) {
-        rc = dr_store_attached(g->store, &run->spec.range, b, false, &g->range, err);
-        if (rc != DR_OK || g->range.collection == NULL) {
-            return rc;
+    while (true) {
+        DR_TRY(dr_store_attached(g->store, &run->spec.range, b, false, &g->range, err));
+        if (g->range.collection == NULL) {
+            return DR_OK;
         }
         rc = dr_store_count(g->store, &g->range, &g->counted, err);
         run->group_items = 1 + (g->counted + b->count - 1) / b->count;
-        if (rc != DR_OK || b->count == 1 || b->count + g->counted <= budget->items_max) {
-            return rc;
+        DR_TRY(rc);
+        if (b->count == 1 || b->count + g->counted <= budget->items_max) {
+            return DR_OK;
         }
         fewer.items_max =
             budget->items_max > run->group_items ? budget->items_max / run->group_items : 1;
-        rc = dr_store_scan(g->store, &run->spec.range, &fewer, &run->cursor, b, err);
+        DR_TRY(dr_store_scan(g->store, &run->spec.range, &fewer, &run->cursor, b, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code secure_frame(struct group *g, const struct dr_batch *b, struct dr_err *err)
 {
     const struct dr_step_env *env = g->run->env;
-    const enum dr_code rc =
-        g->run->spec.with_archive ? dr_step_archive_batch(g->run, b, err) : DR_OK;
-    return rc == DR_OK ? env->still_mine(env->arg, err) : rc;
+    DR_TRY(g->run->spec.with_archive ? dr_step_archive_batch(g->run, b, err) : DR_OK);
+    return env->still_mine(env->arg, err);
 }
 
 static enum dr_code keep_read(struct group *g, struct dr_err *err)
@@ -195,8 +193,8 @@ static enum dr_code keep_read(struct group *g, struct dr_err *err)
         return dr_fail_nomem(err);
     }
     g->frame_items[g->frame_count++] = g->read->count;
-    const enum dr_code rc = add_keys(g->keys, g->read, err);
-    return rc == DR_OK ? secure_frame(g, g->read, err) : rc;
+    DR_TRY(add_keys(g->keys, g->read, err));
+    return secure_frame(g, g->read, err);
 }
 
 static enum dr_code secure(struct group *g, struct dr_budget budget, struct dr_step_report *report,
@@ -210,7 +208,8 @@ static enum dr_code secure(struct group *g, struct dr_budget budget, struct dr_s
                                                                   owners.schema + 1)) == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = secure_frame(g, &owners, err);
+    DR_TRY(secure_frame(g, &owners, err));
+    enum dr_code rc = DR_OK;
     while (rc == DR_OK && !g->read->is_end) {
         rc = dr_store_scan(g->store, &g->range, &budget, &from, g->read, err);
         if (rc == DR_OK && g->read->count > 0) {
@@ -291,8 +290,9 @@ enum dr_code dr_step_erase_groups(struct dr_step_run *run, const struct dr_budge
     struct group g = {.run = run, .store = env->session.store};
     enum dr_code rc = fit_budget(&g, budget, err);
     *is_erased_out = g.range.collection != NULL;
-    if (rc != DR_OK || !*is_erased_out) {
-        return rc;
+    DR_TRY(rc);
+    if (!*is_erased_out) {
+        return DR_OK;
     }
     report->read = env->batch->count + g.counted;
     report->is_full = report->read + env->batch->count + run->group_items > budget->items_max;

@@ -17,27 +17,22 @@ enum { OUTCOME_WAIT_MS_MAX = 10 * 60 * 1000 };
 static enum dr_code begin_erase(struct dr_step_run *run, struct dr_err *err)
 {
     struct dr_lease *l = run->lease;
-    enum dr_code rc = dr_step_parse(run, err);
-    if (rc == DR_OK && run->spec.range.partition != NULL) {
+    DR_TRY(dr_step_parse(run, err));
+    if (run->spec.range.partition != NULL) {
         run->way = dr_step_way_partition();
         return run->way->begin(run, err);
     }
-    if (rc == DR_OK && l->mark.cursor_len > DR_CURSOR_BYTES_MAX) {
-        rc = dr_fail(err, DR_CORRUPT, "step %" PRId64 ": a stored cursor of %zu bytes", l->step_id,
-                     l->mark.cursor_len);
+    if (l->mark.cursor_len > DR_CURSOR_BYTES_MAX) {
+        return dr_fail(err, DR_CORRUPT, "step %" PRId64 ": a stored cursor of %zu bytes",
+                       l->step_id, l->mark.cursor_len);
     }
-    if (rc == DR_OK) {
-        rc = dr_layout_check(run->env->layout, run->env->session.store, &run->spec.range, false,
-                             err);
+    DR_TRY(
+        dr_layout_check(run->env->layout, run->env->session.store, &run->spec.range, false, err));
+    if (run->spec.range.is_moved) {
+        DR_TRY(dr_move_begin(run, err));
     }
-    if (rc == DR_OK && run->spec.range.is_moved) {
-        rc = dr_move_begin(run, err);
-    }
-    if (rc == DR_OK && run->spec.with_archive) {
-        rc = dr_step_open_writer(run, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
+    if (run->spec.with_archive) {
+        DR_TRY(dr_step_open_writer(run, err));
     }
     dr_step_offer_parts(run);
     l->needs_probe = false;
@@ -86,14 +81,11 @@ static bool is_remote(const struct dr_step_run *run)
 static enum dr_code secure_batch(void *arg, struct dr_err *err)
 {
     struct dr_step_run *run = arg;
-    enum dr_code rc = DR_OK;
     if (run->spec.with_archive && !is_remote(run)) {
-        rc = dr_step_archive_batch(run, run->env->batch, err);
+        DR_TRY(dr_step_archive_batch(run, run->env->batch, err));
     }
-    if (rc == DR_OK) {
-        rc = run->env->still_mine(run->env->arg, err);
-    }
-    return rc == DR_OK ? dr_fault_pass("erase.before", err) : rc;
+    DR_TRY(run->env->still_mine(run->env->arg, err));
+    return dr_fault_pass("erase.before", err);
 }
 
 static void note_erased(struct dr_step_run *run, const struct dr_tally *tally,
@@ -141,10 +133,9 @@ static enum dr_code erase_secured(struct dr_step_run *run, struct dr_tally *tall
     dr_err_clear(err);
     dr_ahead_join(run);
     rc = dr_step_note_partial(run, DR_REMOTE_PATIENTLY, err);
-    if (rc == DR_OK) {
-        rc = run->env->still_mine(run->env->arg, err);
-    }
-    return rc == DR_OK ? dr_store_erase(store, &run->spec.range, run->env->batch, tally, err) : rc;
+    DR_TRY(rc);
+    DR_TRY(run->env->still_mine(run->env->arg, err));
+    return dr_store_erase(store, &run->spec.range, run->env->batch, tally, err);
 }
 
 static enum dr_code erase_items(struct dr_step_run *run, struct dr_step_report *report,
@@ -156,21 +147,18 @@ static enum dr_code erase_items(struct dr_step_run *run, struct dr_step_report *
         rc = erase_secured(run, &tally, err);
     }
     dr_ahead_join(run);
-    if (rc == DR_OK) {
-        note_erased(run, &tally, report);
-    }
-    return rc;
+    DR_TRY(rc);
+    note_erased(run, &tally, report);
+    return DR_OK;
 }
 
 static enum dr_code move_items(struct dr_step_run *run, struct dr_step_report *report,
                                struct dr_err *err)
 {
     struct dr_tally tally = {0};
-    enum dr_code rc = dr_move_batch(run, &tally, err);
-    if (rc == DR_OK) {
-        note_erased(run, &tally, report);
-    }
-    return rc;
+    DR_TRY(dr_move_batch(run, &tally, err));
+    note_erased(run, &tally, report);
+    return DR_OK;
 }
 
 /* Reads and erases in one transaction, where the store can. */
@@ -245,26 +233,20 @@ static enum dr_code batch_erase(struct dr_step_run *run, const struct dr_budget 
     if (is_taken) {
         return advance(run, report, err);
     }
-    if (rc == DR_OK) {
-        rc = dr_layout_check(run->env->layout, run->env->session.store, &run->spec.range, false,
-                             err);
-    }
-    const bool is_sent = rc == DR_OK && dr_ahead_take(run, budget, report);
-    if (rc == DR_OK && !is_sent) {
+    DR_TRY(rc);
+    DR_TRY(
+        dr_layout_check(run->env->layout, run->env->session.store, &run->spec.range, false, err));
+    const bool is_sent = dr_ahead_take(run, budget, report);
+    if (!is_sent) {
         struct dr_budget owners = own;
         if (run->group_items > 0) {
             owners.items_max =
                 own.items_max > run->group_items ? own.items_max / run->group_items : 1;
         }
-        rc =
-            dr_store_scan(run->env->session.store, &run->spec.range, &owners, &run->cursor, b, err);
+        DR_TRY(dr_store_scan(run->env->session.store, &run->spec.range, &owners, &run->cursor, b,
+                             err));
     }
-    if (rc == DR_OK) {
-        rc = dr_fault_pass("erase.read", err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_fault_pass("erase.read", err));
     if (is_look && b->count > 0) {
         if (run->spec.range.is_live && dr_passes_is_cleared(&run->passes)) {
             report->is_done = true; /* late items do not need a higher limit */

@@ -50,12 +50,12 @@ static struct dr_archive_known known_of(const struct dr_step_run *run, const cha
 enum dr_code dr_step_open_reader(const struct dr_step_run *run, struct dr_archive_reader **out,
                                  struct dr_err *err)
 {
-    char *context = make_context(run);
+    DR_AUTO(free) char *context = make_context(run);
     const struct dr_archive_known known = known_of(run, context);
-    enum dr_code rc = context == NULL ? dr_fail_nomem(err)
-                                      : dr_archive_read_open(&run->env->archive, &known, out, err);
-    dr_free(context);
-    return rc;
+    if (context == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return dr_archive_read_open(&run->env->archive, &known, out, err);
 }
 
 enum dr_code dr_step_load_items(struct dr_archive_reader *reader, uint64_t n,
@@ -65,19 +65,21 @@ enum dr_code dr_step_load_items(struct dr_archive_reader *reader, uint64_t n,
     const struct dr_archive_item *item = NULL;
     uint64_t count = 0;
     dr_batch_reset(batch);
-    enum dr_code rc = dr_archive_read(reader, n, &item, &count, err);
-    for (uint64_t i = 0; rc == DR_OK && i < count; i++) {
+    DR_TRY(dr_archive_read(reader, n, &item, &count, err));
+    for (uint64_t i = 0; i < count; i++) {
         if (item[i].outcome != DR_ARCHIVE_STAYED && !dr_step_is_part(reader) &&
             (chosen == NULL || dr_choice_has_item(chosen, i))) {
-            rc = dr_batch_add(batch, item[i].key, item[i].key_len, item[i].value, item[i].value_len,
-                              err);
+            DR_TRY(dr_batch_add(batch, item[i].key, item[i].key_len, item[i].value,
+                                item[i].value_len, err));
         }
     }
-    if (rc == DR_OK && dr_archive_schema(reader) != NULL) {
+    if (dr_archive_schema(reader) != NULL) {
         batch->schema = dr_arena_strdup(batch->arena, dr_archive_schema(reader));
-        rc = batch->schema == NULL ? dr_fail_nomem(err) : DR_OK;
+        if (batch->schema == NULL) {
+            return dr_fail_nomem(err);
+        }
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_step_load_frame(struct dr_archive_reader *reader, uint64_t n,
@@ -148,11 +150,10 @@ static enum dr_code probe_frame(void *arg, uint64_t n, struct dr_tally *tally, s
 enum dr_code dr_step_judge_range(struct dr_step_run *run, struct dr_archive_reader *reader,
                                  struct dr_err *err)
 {
-    json_t *context = json_loads(dr_archive_context(reader), 0, NULL);
+    DR_AUTO(json) json_t *context = json_loads(dr_archive_context(reader), 0, NULL);
     const bool has_verdicts = dr_json_get_flag(context, "verdicts");
     struct probing p = {run, reader};
     const struct dr_step_doubt doubt = {run->env, run->lease, reader, run->writer, probe_frame, &p};
-    json_decref(context);
     return has_verdicts ? dr_step_judge_frames(&doubt, err) : DR_OK;
 }
 
@@ -225,18 +226,18 @@ enum dr_code dr_step_resolve_open_frames(struct dr_step_run *run, struct dr_err 
 /* A purge does not go on while a part of its undo is lost. */
 enum dr_code dr_step_open_writer(struct dr_step_run *run, struct dr_err *err)
 {
-    char *context = make_context(run);
+    DR_AUTO(free) char *context = make_context(run);
     const struct dr_archive_known known = known_of(run, context);
-    enum dr_code rc = context == NULL
-                          ? dr_fail_nomem(err)
-                          : dr_archive_open(&run->env->archive, &known, DR_ARCHIVE_REFUSE_DAMAGE,
-                                            &run->writer, err);
-    dr_free(context);
-    if (rc != DR_OK || run->partition != NULL) {
-        return rc;
+    if (context == NULL) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(
+        dr_archive_open(&run->env->archive, &known, DR_ARCHIVE_REFUSE_DAMAGE, &run->writer, err));
+    if (run->partition != NULL) {
+        return DR_OK;
     }
     /* Even a first holder may find frames, if the queue has come back from a backup. */
-    rc = dr_step_resolve_open_frames(run, err);
+    enum dr_code rc = dr_step_resolve_open_frames(run, err);
     if (run->lease->token > 1) {
         dr_fault_mark("worker.probed");
     }
@@ -246,13 +247,10 @@ enum dr_code dr_step_open_writer(struct dr_step_run *run, struct dr_err *err)
 enum dr_code dr_step_archive_batch(struct dr_step_run *run, const struct dr_batch *b,
                                    struct dr_err *err)
 {
-    enum dr_code rc = list_items(run, b, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(list_items(run, b, err));
     run->has_open_frame = true;
     run->frame = (struct open_frame){.number = dr_archive_frames(run->writer)};
-    rc = dr_archive_put(run->writer, b->schema, run->items, b->count, err);
+    enum dr_code rc = dr_archive_put(run->writer, b->schema, run->items, b->count, err);
     run->frame.upto = dr_archive_length(run->writer);
     return rc == DR_OK ? dr_fault_pass("erase.archived", err) : rc;
 }

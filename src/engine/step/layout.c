@@ -57,10 +57,7 @@ static enum dr_code look(struct dr_layout *l, struct dr_store *store, const char
     }
     dr_survey_destroy(l->survey);
     l->survey = NULL;
-    enum dr_code rc = dr_store_survey(store, database, NULL, &l->survey, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_store_survey(store, database, NULL, &l->survey, err));
     dr_copy_text(l->database, sizeof l->database, database);
     *out = find_collection(l, name);
     if (*out == NULL) {
@@ -136,18 +133,15 @@ enum dr_code dr_layout_check(struct dr_layout *l, struct dr_store *store, struct
 {
     const struct dr_collection *c = NULL;
     uint64_t epoch = 0;
-    enum dr_code rc = dr_store_epoch(store, range->collection, &epoch, err);
-    if (rc != DR_OK || epoch == range->epoch) {
-        return rc;
+    DR_TRY(dr_store_epoch(store, range->collection, &epoch, err));
+    if (epoch == range->epoch) {
+        return DR_OK;
     }
     if ((dr_store_can(store) & DR_CAN_ROUTE) != 0) {
         range->epoch = epoch;
         return DR_OK;
     }
-    rc = look(l, store, range->collection, epoch, &c, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(look(l, store, range->collection, epoch, &c, err));
     if (!is_still_there(c, range, is_undo)) {
         return dr_fail(err, DR_CONFLICT,
                        "%s: a part of this range has moved away from %s since the plan was made "

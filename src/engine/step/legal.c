@@ -32,10 +32,9 @@ enum dr_code dr_step_check_legal(const struct dr_step_run *run, struct dr_err *e
 {
     int64_t version = 0;
     const bool is_harmless = !can_destroy(run) && run->move == NULL;
-    enum dr_code rc = dr_legal_hold_version(is_harmless ? NULL : run->env->queue, &version, err);
-    return rc != DR_OK || version == run->legal_version
-               ? rc
-               : dr_fail(err, DR_STOPPED, "the legal holds have changed");
+    DR_TRY(dr_legal_hold_version(is_harmless ? NULL : run->env->queue, &version, err));
+    return version == run->legal_version ? DR_OK
+                                         : dr_fail(err, DR_STOPPED, "the legal holds have changed");
 }
 
 enum dr_code dr_step_await_release(const struct dr_step_run *run, struct dr_err *err)
@@ -60,34 +59,28 @@ enum dr_code dr_step_guard_table(const struct dr_step_run *run, struct dr_err *e
 
 enum dr_code dr_step_guard_history(struct dr_step_run *run, struct dr_err *err)
 {
-    json_t *job = json_loads(run->spec.range.spec, 0, NULL);
-    enum dr_code rc = job == NULL
-                          ? dr_fail_nomem(err)
-                          : dr_legal_hold_version(run->env->queue, &run->legal_version, err);
-    if (rc == DR_OK) {
-        rc = dr_legal_hold_guard_sql_table(run->env->queue, dr_json_get_text(job, "dest"),
-                                           dr_json_get_text(job, "dest_database"),
-                                           dr_json_get_text(job, "dest_table"), err);
+    DR_AUTO(json) json_t *job = json_loads(run->spec.range.spec, 0, NULL);
+    if (job == NULL) {
+        return dr_fail_nomem(err);
     }
-    json_decref(job);
-    return rc;
+    DR_TRY(dr_legal_hold_version(run->env->queue, &run->legal_version, err));
+    return dr_legal_hold_guard_sql_table(run->env->queue, dr_json_get_text(job, "dest"),
+                                         dr_json_get_text(job, "dest_database"),
+                                         dr_json_get_text(job, "dest_table"), err);
 }
 
 enum dr_code dr_step_note_held(struct dr_step_run *run, struct dr_err *err)
 {
     struct dr_store *store = run->env->session.store;
     uint64_t sum = 0;
-    enum dr_code rc = DR_OK;
     if (!dr_legal_has_holds(dr_store_legal_holds(store))) {
         return DR_OK;
     }
     do {
         uint64_t held = 0;
-        rc = dr_step_enter_slice(run, err);
-        if (rc == DR_OK) {
-            rc = dr_store_count_held(store, &run->spec.range, &held, err);
-        }
+        DR_TRY(dr_step_enter_slice(run, err));
+        DR_TRY(dr_store_count_held(store, &run->spec.range, &held, err));
         sum += held;
-    } while (rc == DR_OK && !dr_step_leave_slice(run));
-    return rc == DR_OK ? dr_queue_note_held(run->env->queue, run->lease, sum, err) : rc;
+    } while (!dr_step_leave_slice(run));
+    return dr_queue_note_held(run->env->queue, run->lease, sum, err);
 }

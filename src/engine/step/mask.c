@@ -14,7 +14,7 @@ enum { SECRET_BYTES_MIN = 16, SECRET_BYTES_MAX = 4096 };
 
 static enum dr_code read_key_file(const char *path, struct dr_mask_keys *keys, struct dr_err *err)
 {
-    char *secret = NULL;
+    DR_AUTO(free) char *secret = NULL;
     size_t bytes = 0;
     enum dr_code rc = dr_file_load(path, SECRET_BYTES_MAX, &secret, &bytes, err);
     while (rc == DR_OK && bytes > 0 && isspace((unsigned char)secret[bytes - 1])) {
@@ -29,7 +29,6 @@ static enum dr_code read_key_file(const char *path, struct dr_mask_keys *keys, s
     } else {
         dr_wrap(err, "DROVER_MASK_KEY_FILE");
     }
-    dr_free(secret);
     return rc;
 }
 
@@ -66,6 +65,6 @@ enum dr_code dr_step_prepare_mask(struct dr_step_run *run, struct dr_err *err)
     }
     *keys = (struct dr_mask_keys){.seed = run->lease->op_uid};
     range->mask_keys = keys;
-    enum dr_code rc = dr_masks_read(range->mask, run->arena, &masks, err);
-    return rc == DR_OK && dr_masks_have(&masks, DR_MASK_HASH) ? load_key(run, keys, err) : rc;
+    DR_TRY(dr_masks_read(range->mask, run->arena, &masks, err));
+    return dr_masks_have(&masks, DR_MASK_HASH) ? load_key(run, keys, err) : DR_OK;
 }

@@ -37,14 +37,14 @@ struct move {
 enum dr_code dr_move_begin(struct dr_step_run *run, struct dr_err *err)
 {
     run->move = dr_calloc(1, sizeof *run->move);
-    enum dr_code rc =
-        run->move == NULL ? dr_fail_nomem(err) : dr_batch_create(&run->move->frame, err);
-    if (rc == DR_OK && (!run->spec.with_archive || run->spec.range.spec == NULL)) {
-        rc = dr_fail(err, DR_INPUT, "a step that moves items needs an archive and a job");
+    if (run->move == NULL) {
+        return dr_fail_nomem(err);
     }
-    return rc == DR_OK
-               ? dr_dest_create(run->spec.range.spec, run->lease->op_uid, &run->move->dest, err)
-               : rc;
+    DR_TRY(dr_batch_create(&run->move->frame, err));
+    if (!run->spec.with_archive || run->spec.range.spec == NULL) {
+        return dr_fail(err, DR_INPUT, "a step that moves items needs an archive and a job");
+    }
+    return dr_dest_create(run->spec.range.spec, run->lease->op_uid, &run->move->dest, err);
 }
 
 void dr_move_end(struct move *m)
@@ -180,13 +180,8 @@ static enum dr_code erase_copied(struct dr_step_run *run, struct dr_tally *tally
     struct move *m = run->move;
     const struct dr_batch *b = run->env->batch;
     struct dr_range range = run->spec.range;
-    enum dr_code rc = run->env->still_mine(run->env->arg, err);
-    if (rc == DR_OK) {
-        rc = dr_fault_pass("erase.before", err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(run->env->still_mine(run->env->arg, err));
+    DR_TRY(dr_fault_pass("erase.before", err));
     m->part.count = 0;
     for (uint64_t i = 0; i < b->count; i++) {
         if (b->item[i].reject != NULL) {
@@ -197,6 +192,7 @@ static enum dr_code erase_copied(struct dr_step_run *run, struct dr_tally *tally
         }
     }
     m->is_noted = false;
+    enum dr_code rc = DR_OK;
     if ((rc = note_stayers(run, err)) != DR_OK) {
         return rc;
     }
@@ -204,10 +200,11 @@ static enum dr_code erase_copied(struct dr_step_run *run, struct dr_tally *tally
     range.arg = run;
     rc = dr_store_erase(run->env->session.store, &range, &m->part, tally, err);
     tally->changed += b->count - m->part.count; /* so that they are pending */
-    if (rc == DR_OK && mark_stayers(run) + tally->erased != b->count) {
-        rc = dr_fail(err, DR_UNKNOWN, "the store has not said which items it has erased");
+    DR_TRY(rc);
+    if (mark_stayers(run) + tally->erased != b->count) {
+        return dr_fail(err, DR_UNKNOWN, "the store has not said which items it has erased");
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code take_stayers(struct dr_step_run *run, uint64_t erased, struct dr_err *err)
@@ -225,21 +222,12 @@ enum dr_code dr_move_batch(struct dr_step_run *run, struct dr_tally *tally, stru
 {
     struct copying c = {.run = run, .frame = dr_archive_frames(run->writer)};
     /* Once rows have gone there, the address must still lead to the same destination. */
-    enum dr_code rc = c.frame > 0 ? dr_dest_recognise(run->move->dest, err) : DR_OK;
-    if (rc == DR_OK) {
-        rc = dr_dest_prepare(run->move->dest, run->lease->store_url, run->env->batch->schema, err);
-    }
-    if (rc == DR_OK) {
-        rc = begin_part(run->move, run->env->batch, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_step_archive_batch(run, run->env->batch, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(c.frame > 0 ? dr_dest_recognise(run->move->dest, err) : DR_OK);
+    DR_TRY(dr_dest_prepare(run->move->dest, run->lease->store_url, run->env->batch->schema, err));
+    DR_TRY(begin_part(run->move, run->env->batch, err));
+    DR_TRY(dr_step_archive_batch(run, run->env->batch, err));
     dr_bell_init(&c.ended);
-    rc = copy_and_try(&c, tally, err);
+    enum dr_code rc = copy_and_try(&c, tally, err);
     dr_bell_fini(&c.ended);
     if (c.rc != DR_OK) {
         return dr_fail(err, c.rc, "%s", c.err.msg);
@@ -301,23 +289,23 @@ static enum dr_code find_new_rows(struct dr_step_run *run, const struct dr_archi
     const struct dr_batch *b = run->env->batch;
     struct dr_tally found = {0};
     uint64_t gone = 0;
-    enum dr_code rc = begin_part(m, b, err);
-    for (uint64_t i = 0; rc == DR_OK && i < b->count; i++) {
+    DR_TRY(begin_part(m, b, err));
+    for (uint64_t i = 0; i < b->count; i++) {
         if (item[i].guess != DR_ARCHIVE_STAYED && b->item[i].has_stayed) {
             m->part.item[m->part.count++] = b->item[i];
         }
         gone += item[i].guess != DR_ARCHIVE_STAYED && !b->item[i].has_stayed;
     }
-    if (rc == DR_OK && gone > 0) {
-        rc = dr_store_probe(run->env->session.store, &run->spec.range, &m->part, &found, err);
+    if (gone > 0) {
+        DR_TRY(dr_store_probe(run->env->session.store, &run->spec.range, &m->part, &found, err));
     }
-    for (uint64_t i = 0; rc == DR_OK && gone > 0 && found.same == 0 && i < b->count; i++) {
+    for (uint64_t i = 0; gone > 0 && found.same == 0 && i < b->count; i++) {
         if (item[i].guess != DR_ARCHIVE_STAYED && b->item[i].has_stayed) {
             b->item[i].has_stayed = false;
             tally->absent++;
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_move_settle(struct dr_step_run *run, struct dr_archive_reader *reader, uint64_t n,
@@ -330,10 +318,8 @@ enum dr_code dr_move_settle(struct dr_step_run *run, struct dr_archive_reader *r
     const bool is_certain = frame.deleted + frame.stayed > 0;
     const bool is_last = n + 1 == dr_archive_frame_count(reader);
     uint64_t missing = 0;
-    enum dr_code rc = load_whole(m, reader, n, &item, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(load_whole(m, reader, n, &item, err));
+    enum dr_code rc = DR_OK;
     if (!is_certain && is_last && tally->changed > 0) {
         rc = find_new_rows(run, item, tally, err);
     }
@@ -381,8 +367,8 @@ enum dr_code dr_move_take_restored(struct dr_step_run *run, uint64_t n,
         dr_choice_frame(&run->left_out, run->lease->step_id, n);
     const struct dr_archive_item *item = NULL;
     uint64_t missing = 0;
-    enum dr_code rc = load_whole(m, run->reader, n, &item, err);
-    for (uint64_t i = 0; rc == DR_OK && i < m->frame->count; i++) {
+    DR_TRY(load_whole(m, run->reader, n, &item, err));
+    for (uint64_t i = 0; i < m->frame->count; i++) {
         if (item[i].outcome != DR_ARCHIVE_STAYED && !dr_choice_has_item(left_out, i) &&
             dr_later_reject(run->env->undo, n, i) == NULL) {
             const struct dr_reject *reject = (restored++)->reject;
@@ -392,12 +378,10 @@ enum dr_code dr_move_take_restored(struct dr_step_run *run, uint64_t n,
                  dr_reject_fate(reject->cause) == DR_FATE_CONFLICT);
         }
     }
-    if (rc == DR_OK) {
-        rc = dr_dest_take_out(m->dest, n, m->frame, &missing, err);
-    }
-    if (rc == DR_OK && missing > 0) {
+    DR_TRY(dr_dest_take_out(m->dest, n, m->frame, &missing, err));
+    if (missing > 0) {
         report->note = "some restored rows were not taken out of the history table, because they "
                        "have been changed or removed there, or the table is gone";
     }
-    return rc;
+    return DR_OK;
 }

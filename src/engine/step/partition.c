@@ -100,25 +100,20 @@ static enum dr_code put_frame(struct dr_step_run *run, const struct dr_budget *b
                               const struct dr_batch *b, struct dr_err *err)
 {
     struct dr_progress_mark *m = &run->lease->mark;
-    enum dr_code rc = run->spare == NULL ? dr_batch_create(&run->spare, err) : DR_OK;
+    DR_TRY(run->spare == NULL ? dr_batch_create(&run->spare, err) : DR_OK);
     struct read_ahead next = {run, budget, &b->after,
                               b == run->spare ? run->env->batch : run->spare};
     pthread_t thread;
-    if (rc != DR_OK) {
-        return rc;
-    }
     const bool has_thread = pthread_create(&thread, NULL, read_ahead, &next) == 0;
-    rc = dr_step_archive_batch(run, b, err);
+    enum dr_code rc = dr_step_archive_batch(run, b, err);
     if (has_thread) {
         (void)pthread_join(thread, NULL);
     }
-    if (rc == DR_OK) {
-        m->archive_frames = dr_archive_frames(run->writer);
-        m->archive_bytes = dr_archive_length(run->writer);
-        dr_archive_note_all(run->writer, m->archive_frames - 1, DR_ARCHIVE_PROBABLE,
-                            DR_ARCHIVE_STAYED);
-    }
-    return rc;
+    DR_TRY(rc);
+    m->archive_frames = dr_archive_frames(run->writer);
+    m->archive_bytes = dr_archive_length(run->writer);
+    dr_archive_note_all(run->writer, m->archive_frames - 1, DR_ARCHIVE_PROBABLE, DR_ARCHIVE_STAYED);
+    return DR_OK;
 }
 
 /* Reports no rows only at the end of the partition. */
@@ -130,17 +125,16 @@ static enum dr_code archive_some(struct dr_step_run *run, const struct dr_budget
                           ? DR_OK
                           : run->partition_ops->read(run->partition, budget, &run->cursor, b, err);
     run->ahead = NULL;
-    if (rc == DR_OK && b->count > 0) {
-        rc = put_frame(run, budget, b, err);
+    DR_TRY(rc);
+    if (b->count > 0) {
+        DR_TRY(put_frame(run, budget, b, err));
     }
-    if (rc == DR_OK) {
-        run->cursor = b->after;
-        dr_step_note_cursor(run, false);
-        report->read = b->count;
-        report->bytes = b->bytes;
-        report->is_full = !b->is_end;
-    }
-    return rc;
+    run->cursor = b->after;
+    dr_step_note_cursor(run, false);
+    report->read = b->count;
+    report->bytes = b->bytes;
+    report->is_full = !b->is_end;
+    return DR_OK;
 }
 
 /* ---- the detached rows ---- */
@@ -153,7 +147,7 @@ static enum dr_code archive_again(struct dr_step_run *run, struct dr_err *err)
     run->cursor.len = 0;
     dr_step_note_cursor(run, false);
     for (struct dr_step_report last = {.read = 1}; rc == DR_OK && last.read > 0;) {
-        rc = archive_some(run, &budget, &last, err);
+        DR_TRY(archive_some(run, &budget, &last, err));
     }
     return rc;
 }
@@ -165,46 +159,37 @@ static enum dr_code secure_detached(struct dr_step_run *run, struct dr_err *err)
     struct frame_sums before = {0};
     struct frame_sums after = {0};
     bool is_same = false;
-    enum dr_code rc = DR_OK;
-    for (int copies = 1; rc == DR_OK; copies++) {
-        rc = sum_frames(run, &before, err);
-        if (rc == DR_OK) {
-            rc = ops->compare(run->partition, &run->cursor, before.live, &is_same, err);
-        }
-        if (rc != DR_OK || is_same || copies == COPIES_MAX) {
+    for (int copies = 1;; copies++) {
+        DR_TRY(sum_frames(run, &before, err));
+        DR_TRY(ops->compare(run->partition, &run->cursor, before.live, &is_same, err));
+        if (is_same || copies == COPIES_MAX) {
             break;
         }
-        rc = run->lease->is_undo ? DR_OK : ops->inspect(run->partition, NULL, err);
-        if (rc == DR_OK) {
-            rc = archive_again(run, err);
-        }
+        DR_TRY(run->lease->is_undo ? DR_OK : ops->inspect(run->partition, NULL, err));
+        DR_TRY(archive_again(run, err));
     }
-    if (rc == DR_OK && is_same) {
-        rc = note_frames(run, 0, DR_ARCHIVE_DELETED, err);
+    if (is_same) {
+        DR_TRY(note_frames(run, 0, DR_ARCHIVE_DELETED, err));
     }
-    if (rc == DR_OK) {
-        rc = sum_frames(run, &after, err);
-    }
-    if (rc == DR_OK && !(is_same && after.is_durable && after.deleted == before.live)) {
+    DR_TRY(sum_frames(run, &after, err));
+    if (!(is_same && after.is_durable && after.deleted == before.live)) {
         return dr_fail(err, DR_IO,
                        "partition %s is detached, but is not dropped because its archive could "
                        "not be confirmed",
                        ops->name(run->partition));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Without an archive the cursor holds the number of rows, in case drover dies after the drop. */
 static enum dr_code count_rows(struct dr_step_run *run, struct dr_err *err)
 {
     uint64_t rows = 0;
-    enum dr_code rc = run->partition_ops->inspect(run->partition, &rows, err);
-    if (rc == DR_OK) {
-        dr_put_le(run->cursor.data, rows, sizeof rows);
-        run->cursor.len = sizeof rows;
-        dr_step_note_cursor(run, false);
-    }
-    return rc;
+    DR_TRY(run->partition_ops->inspect(run->partition, &rows, err));
+    dr_put_le(run->cursor.data, rows, sizeof rows);
+    run->cursor.len = sizeof rows;
+    dr_step_note_cursor(run, false);
+    return DR_OK;
 }
 
 static uint64_t counted_rows(const struct dr_step_run *run)
@@ -246,26 +231,22 @@ static enum dr_code finish(struct dr_step_run *run, struct dr_err *err)
         }
         dr_fault_mark("partition.secured");
     }
-    if (rc == DR_OK && with_archive) {
-        rc = sum_frames(run, &sums, err);
+    DR_TRY(rc);
+    if (with_archive) {
+        DR_TRY(sum_frames(run, &sums, err));
     }
-    if (rc == DR_OK && sums.deleted == 0 && sums.live > 0) {
-        rc = note_frames(run, 0, DR_ARCHIVE_STAYED, err);
+    if (sums.deleted == 0 && sums.live > 0) {
+        DR_TRY(note_frames(run, 0, DR_ARCHIVE_STAYED, err));
     }
-    if (rc == DR_OK && run->env->still_mine(run->env->arg, NULL) == DR_LOST) {
-        rc = run->env->still_mine(run->env->arg, err); /* the next holder may not see the notes */
+    if (run->env->still_mine(run->env->arg, NULL) == DR_LOST) {
+        DR_TRY(
+            run->env->still_mine(run->env->arg, err)); /* the next holder may not see the notes */
     }
-    if (rc == DR_OK) {
-        rc = insist(run, run->partition_ops->drop, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_fault_pass("partition.dropped", err);
-    }
-    if (rc == DR_OK) {
-        const bool is_gone = run->partition_state != DR_PARTITION_ATTACHED;
-        run->lease->mark.done = with_archive ? sums.deleted : is_gone ? counted_rows(run) : 0;
-    }
-    return rc;
+    DR_TRY(insist(run, run->partition_ops->drop, err));
+    DR_TRY(dr_fault_pass("partition.dropped", err));
+    const bool is_gone = run->partition_state != DR_PARTITION_ATTACHED;
+    run->lease->mark.done = with_archive ? sums.deleted : is_gone ? counted_rows(run) : 0;
+    return DR_OK;
 }
 
 /* ---- forward ---- */
@@ -282,10 +263,9 @@ static enum dr_code open_partition(struct dr_step_run *run, struct dr_err *err)
         memcpy(run->cursor.data, m->cursor, m->cursor_len);
         run->cursor.len = (uint32_t)m->cursor_len;
     }
-    enum dr_code rc =
-        dr_store_open_partition(run->env->session.store, &run->spec.range, run->lease->op_uid,
-                                &run->partition_ops, &run->partition, err);
-    return rc == DR_OK ? find(run, err) : rc;
+    DR_TRY(dr_store_open_partition(run->env->session.store, &run->spec.range, run->lease->op_uid,
+                                   &run->partition_ops, &run->partition, err));
+    return find(run, err);
 }
 
 /* Frames that the saved cursor does not cover are read again, unless their rows are gone. */
@@ -293,12 +273,10 @@ static enum dr_code open_segment(struct dr_step_run *run, struct dr_err *err)
 {
     const uint64_t saved_frames = run->cursor.len == 0 ? 0 : run->lease->mark.archive_frames;
     struct frame_sums sums = {0};
-    enum dr_code rc = dr_step_open_writer(run, err);
-    if (rc == DR_OK) {
-        rc = sum_frames(run, &sums, err);
-    }
-    if (rc != DR_OK || sums.deleted == 0) {
-        return rc == DR_OK ? note_frames(run, saved_frames, DR_ARCHIVE_STAYED, err) : rc;
+    DR_TRY(dr_step_open_writer(run, err));
+    DR_TRY(sum_frames(run, &sums, err));
+    if (sums.deleted == 0) {
+        return note_frames(run, saved_frames, DR_ARCHIVE_STAYED, err);
     }
     run->is_partition_archived = true;
     return DR_OK;
@@ -317,12 +295,11 @@ static enum dr_code begin_partition(struct dr_step_run *run, struct dr_err *err)
 static enum dr_code check_limit(struct dr_step_run *run, struct dr_err *err)
 {
     struct frame_sums sums = {.live = run->spec.with_archive ? 0 : counted_rows(run)};
-    enum dr_code rc = run->spec.with_archive ? sum_frames(run, &sums, err) : DR_OK;
-    if (rc == DR_OK && run->env->may_erase != NULL &&
-        !run->env->may_erase(run->env->arg, sums.live)) {
+    DR_TRY(run->spec.with_archive ? sum_frames(run, &sums, err) : DR_OK);
+    if (run->env->may_erase != NULL && !run->env->may_erase(run->env->arg, sums.live)) {
         return dr_fail(err, DR_REFUSED, "max_items does not allow its %" PRIu64 " rows", sums.live);
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Each operation archives a partition from its start, so one that outlasts the run time would never
@@ -340,32 +317,25 @@ static enum dr_code check_pace(struct dr_step_run *run, struct dr_err *err)
     enum dr_code rc = dr_queue_op(run->env->queue, run->lease->op_id, &op, err);
     const double spent =
         (double)(dr_queue_now(run->env->queue) - op.wanted_since) / (double)run_time_ms;
-    if (rc != DR_OK || op.items_done > 0 || spent < 0.5) {
-        return rc;
+    DR_TRY(rc);
+    if (op.items_done > 0 || spent < 0.5) {
+        return DR_OK;
     }
-    rc = sum_frames(run, &sums, err);
-    return rc == DR_OK && (double)sums.live < spent * (double)run->lease->estimated
+    DR_TRY(sum_frames(run, &sums, err));
+    return (double)sums.live < spent * (double)run->lease->estimated
                ? dr_fail(err, DR_REFUSED, "--run-time is too short to archive it whole")
-               : rc;
+               : DR_OK;
 }
 
 /* DR_REFUSED if it must stay. */
 static enum dr_code detach(struct dr_step_run *run, struct dr_err *err)
 {
-    enum dr_code rc = dr_fault_pass("partition.archived", err);
-    if (rc == DR_OK) {
-        rc = check_limit(run, err);
-    }
-    if (rc == DR_OK) {
-        rc = run->partition_ops->inspect(run->partition, NULL, err);
-    }
-    if (rc == DR_OK) {
-        rc = run->env->still_mine(run->env->arg, err);
-    }
-    if (rc == DR_OK) {
-        rc = run->partition_ops->detach(run->partition, err);
-    }
-    return rc == DR_OK ? find(run, err) : rc;
+    DR_TRY(dr_fault_pass("partition.archived", err));
+    DR_TRY(check_limit(run, err));
+    DR_TRY(run->partition_ops->inspect(run->partition, NULL, err));
+    DR_TRY(run->env->still_mine(run->env->arg, err));
+    DR_TRY(run->partition_ops->detach(run->partition, err));
+    return find(run, err);
 }
 
 /* One batch while the partition is attached. *is_over_out: only finish() is left to do. */
@@ -379,12 +349,10 @@ static enum dr_code advance(struct dr_step_run *run, const struct dr_budget *bud
         return count_rows(run, err);
     }
     if (run->spec.with_archive) {
-        enum dr_code rc = check_pace(run, err);
-        if (rc == DR_OK) {
-            rc = archive_some(run, budget, report, err);
-        }
-        if (rc != DR_OK || report->read > 0) {
-            return rc;
+        DR_TRY(check_pace(run, err));
+        DR_TRY(archive_some(run, budget, report, err));
+        if (report->read > 0) {
+            return DR_OK;
         }
     }
     *is_over_out = true;
@@ -410,8 +378,9 @@ static enum dr_code batch_partition(struct dr_step_run *run, const struct dr_bud
         report->note = run->partition_state == DR_PARTITION_DETACHED ? NULL : report->note;
         is_over = true;
     }
-    if (rc != DR_OK || !is_over) {
-        return rc;
+    DR_TRY(rc);
+    if (!is_over) {
+        return DR_OK;
     }
     rc = finish(run, err);
     report->items = run->lease->mark.done;

@@ -22,14 +22,9 @@ static enum dr_code put_part(void *arg, const void *data, size_t bytes, uint64_t
 {
     struct dr_step_run *run = arg;
     const struct dr_archive_item item = {.key = "", .value = data, .value_len = (uint32_t)bytes};
-    enum dr_code rc = run->env->still_mine(run->env->arg, err);
-    if (rc == DR_OK) {
-        *number_out = dr_archive_frames(run->writer);
-        rc = dr_archive_put(run->writer, part_schema, &item, 1, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(run->env->still_mine(run->env->arg, err));
+    *number_out = dr_archive_frames(run->writer);
+    DR_TRY(dr_archive_put(run->writer, part_schema, &item, 1, err));
     run->lease->mark.archive_frames = dr_archive_frames(run->writer);
     run->lease->mark.archive_bytes = dr_archive_length(run->writer);
     dr_archive_note_all(run->writer, *number_out, DR_ARCHIVE_CERTAIN, DR_ARCHIVE_STAYED);
@@ -42,12 +37,9 @@ static enum dr_code get_part(void *arg, uint64_t number, const void **data_out, 
     const struct dr_step_run *run = arg;
     const struct dr_archive_item *item = NULL;
     uint64_t count = 0;
-    enum dr_code rc = run->env->still_mine(run->env->arg, err);
-    if (rc == DR_OK && number < dr_archive_frame_count(run->reader)) {
-        rc = dr_archive_read(run->reader, number, &item, &count, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
+    DR_TRY(run->env->still_mine(run->env->arg, err));
+    if (number < dr_archive_frame_count(run->reader)) {
+        DR_TRY(dr_archive_read(run->reader, number, &item, &count, err));
     }
     if (count != 1 || !dr_step_is_part(run->reader)) {
         return dr_fail(err, DR_CORRUPT, "frame %" PRIu64 " is not a part of a big value", number);

@@ -84,16 +84,20 @@ static enum dr_code show_restored_frames(struct dr_step_run *run, struct dr_err 
     struct dr_tally ignored;
     enum dr_code rc = DR_OK;
     range.restore = &comparing;
-    for (uint64_t n = 0; rc == DR_OK && n < run->lease->mark.undo_position && n < frames; n++) {
+    for (uint64_t n = 0; n < run->lease->mark.undo_position && n < frames; n++) {
         rc = dr_step_load_frame(run->reader, frames - 1 - n, run->env->batch, err);
         if (rc == DR_CORRUPT) { /* counted when it had its turn */
             dr_err_clear(err);
             rc = DR_OK;
-        } else if (rc == DR_OK && run->env->batch->schema == NULL) {
-            rc = dr_store_restore(run->env->session.store, &range, run->env->batch, &ignored, err);
+        } else {
+            DR_TRY(rc);
+            if (run->env->batch->schema == NULL) {
+                DR_TRY(dr_store_restore(run->env->session.store, &range, run->env->batch, &ignored,
+                                        err));
+            }
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* A restore never overwrites, whatever the purge's spec allowed. To an SQL store, a range without a
@@ -239,11 +243,11 @@ static enum dr_code count_rejects(struct dr_step_run *run, uint64_t n, struct co
     const char *table = dr_step_frame_range(run).collection;
     const struct dr_archive_item *item = NULL;
     uint64_t count = 0;
-    enum dr_code rc = is_certain ? DR_OK : dr_seen_add_newer(&run->seen, run->reader, n, err);
-    if (rc == DR_OK && !is_certain) {
-        rc = dr_archive_read(run->reader, n, &item, &count, err);
+    DR_TRY(is_certain ? DR_OK : dr_seen_add_newer(&run->seen, run->reader, n, err));
+    if (!is_certain) {
+        DR_TRY(dr_archive_read(run->reader, n, &item, &count, err));
     }
-    for (uint64_t i = 0; rc == DR_OK && i < b->count; i++) {
+    for (uint64_t i = 0; i < b->count; i++) {
         const struct dr_reject *reject = b->item[i].reject;
         if (reject == NULL) {
             continue;
@@ -259,7 +263,7 @@ static enum dr_code count_rejects(struct dr_step_run *run, uint64_t n, struct co
         c->fate[dr_reject_fate(reject->cause)]++;
         dr_undo_list(undo, run->lease->mark.undo_position, table, reject);
     }
-    return rc;
+    return DR_OK;
 }
 
 static uint64_t count_left(const struct dr_progress_mark *m)
@@ -303,19 +307,14 @@ static enum dr_code restore_batch(struct dr_step_run *run, uint64_t n, struct co
         c->back = c->written = run->env->batch->count;
         return DR_OK;
     }
-    enum dr_code rc = run->env->still_mine(run->env->arg, err);
-    if (rc == DR_OK && is_writing) {
-        rc = dr_fault_pass("restore.before", err);
+    DR_TRY(run->env->still_mine(run->env->arg, err));
+    if (is_writing) {
+        DR_TRY(dr_fault_pass("restore.before", err));
     }
-    if (rc == DR_OK) {
-        rc = put_back(run, &tally, err);
-    }
-    if (rc == DR_OK && is_writing) {
+    DR_TRY(put_back(run, &tally, err));
+    if (is_writing) {
         dr_fault_mark("restore.after");
-        rc = run->move == NULL ? DR_OK : dr_move_take_restored(run, n, report, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
+        DR_TRY(run->move == NULL ? DR_OK : dr_move_take_restored(run, n, report, err));
     }
     c->back = tally.restored + tally.same;
     c->written = tally.restored;
@@ -433,7 +432,7 @@ static enum dr_code withhold_spoiled(struct dr_step_run *run, struct withheld gr
 {
     struct dr_batch *b = run->env->batch;
     const bool is_attached = dr_document_is_attached(b->schema);
-    struct dr_str key = {0};
+    DR_AUTO(str) struct dr_str key = {0};
     uint64_t kept = 0;
     enum dr_code rc = dr_step_try_batch(run, err);
     for (uint64_t i = 0; rc == DR_OK && i < b->count; i++) {
@@ -449,7 +448,6 @@ static enum dr_code withhold_spoiled(struct dr_step_run *run, struct withheld gr
         }
     }
     b->count = kept;
-    dr_str_fini(&key);
     return rc;
 }
 
@@ -461,11 +459,8 @@ static enum dr_code restore_frame(struct dr_step_run *run, uint64_t n, struct co
         return DR_OK; /* its rows never left the table */
     }
     struct withheld withheld[4] = {0}; /* two for later operations, two for groups */
-    enum dr_code rc = dr_step_find_spoiled(run, n, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = load_chosen(run, n, err);
+    DR_TRY(dr_step_find_spoiled(run, n, err));
+    enum dr_code rc = load_chosen(run, n, err);
     if (rc == DR_OK) {
         rc = dr_erasure_clear_documents(run->env, err);
     }

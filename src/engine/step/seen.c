@@ -59,8 +59,8 @@ static enum dr_code add_frame(struct seen_keys *s, struct dr_archive_reader *rea
         return DR_OK;
     }
     for (uint64_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = 4 * s->count >= 3 * s->room ? make_room(s, err) : DR_OK;
-        if (rc == DR_OK && item[i].outcome != DR_ARCHIVE_STAYED) {
+        DR_TRY(4 * s->count >= 3 * s->room ? make_room(s, err) : DR_OK);
+        if (item[i].outcome != DR_ARCHIVE_STAYED) {
             const uint64_t hash = hash_of(item[i].key, item[i].key_len);
             uint64_t *slot = find_slot(s, hash);
             s->count += *slot == 0;

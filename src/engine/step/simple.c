@@ -27,15 +27,11 @@ static enum dr_code begin_verify(struct dr_step_run *run, struct dr_err *err)
 static enum dr_code count_slice(struct dr_step_run *run, uint64_t *rows_out, bool *is_end_out,
                                 struct dr_err *err)
 {
-    enum dr_code rc = dr_step_enter_slice(run, err);
-    if (rc == DR_OK) {
-        rc = dr_store_count(run->env->session.store, &run->spec.range, rows_out, err);
-    }
-    if (rc == DR_OK) {
-        *rows_out = run->passes.skipped += *rows_out;
-        *is_end_out = dr_step_leave_slice(run);
-    }
-    return rc;
+    DR_TRY(dr_step_enter_slice(run, err));
+    DR_TRY(dr_store_count(run->env->session.store, &run->spec.range, rows_out, err));
+    *rows_out = run->passes.skipped += *rows_out;
+    *is_end_out = dr_step_leave_slice(run);
+    return DR_OK;
 }
 
 /* A key store can only count by reading, so it does that in batches, between which brakes and more
@@ -54,10 +50,7 @@ static enum dr_code count_some(struct dr_step_run *run, const struct dr_budget *
                                   .ms_max = budget->ms_max,
                                   .is_check = true,
                                   .is_in_doubt = budget->is_in_doubt};
-    enum dr_code rc = dr_store_scan(store, &run->spec.range, &own, &run->cursor, b, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_store_scan(store, &run->spec.range, &own, &run->cursor, b, err));
     run->cursor = b->after;
     run->passes.skipped += b->count;
     *rows_out = run->passes.skipped;
@@ -107,11 +100,11 @@ static enum dr_code batch_verify(struct dr_step_run *run, const struct dr_budget
 static enum dr_code check_undo(const struct dr_step_run *run, bool *is_done, struct dr_err *err)
 {
     const struct dr_lease *l = run->lease;
-    enum dr_code rc = l->undo_round > 0 ? dr_later_has_rerun(run->env, l, is_done, err) : DR_OK;
-    if (rc != DR_OK || *is_done) {
-        return rc;
+    DR_TRY(l->undo_round > 0 ? dr_later_has_rerun(run->env, l, is_done, err) : DR_OK);
+    if (*is_done) {
+        return DR_OK;
     }
-    rc = dr_session_check(&run->env->session, l->node, l->rollback_query, true, err);
+    enum dr_code rc = dr_session_check(&run->env->session, l->node, l->rollback_query, true, err);
     *is_done = rc == DR_NOT_FOUND;
     if (*is_done) {
         dr_err_clear(err);

@@ -11,22 +11,17 @@
 enum dr_code dr_step_enter_slice(struct dr_step_run *run, struct dr_err *err)
 {
     struct slices *s = &run->slices;
-    char *slice = NULL;
+    DR_AUTO(free) char *slice = NULL;
     char *spec = NULL;
     if (s->count == 0 || (s->spec != NULL && s->entered == s->at)) {
         return DR_OK;
     }
-    enum dr_code rc = run->env->slice(run->env->arg, s->at, &slice, err);
-    if (rc == DR_OK) {
-        rc = dr_slices_join(s->request, slice, &spec, err);
-    }
-    dr_free(slice);
-    if (rc == DR_OK) {
-        dr_free(s->spec);
-        run->spec.range.spec = s->spec = spec;
-        s->entered = s->at;
-    }
-    return rc;
+    DR_TRY(run->env->slice(run->env->arg, s->at, &slice, err));
+    DR_TRY(dr_slices_join(s->request, slice, &spec, err));
+    dr_free(s->spec);
+    run->spec.range.spec = s->spec = spec;
+    s->entered = s->at;
+    return DR_OK;
 }
 
 enum dr_code dr_step_resume_slice(struct dr_step_run *run, struct dr_err *err)

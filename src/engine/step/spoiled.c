@@ -30,13 +30,12 @@ enum dr_code dr_step_try_batch(struct dr_step_run *run, struct dr_err *err)
 static enum dr_code spoil(struct dr_step_run *run, const struct dr_item *item, bool is_attached,
                           enum dr_fate fate, struct dr_err *err)
 {
-    struct dr_str key = {0};
+    DR_AUTO(str) struct dr_str key = {0};
     dr_step_read_group(item, is_attached, &key);
     const bool is_noted =
         !key.is_short &&
         (key.len == 0 ||
          json_object_setn_new_nocheck(run->spoiled, key.data, key.len, json_integer(fate)) == 0);
-    dr_str_fini(&key);
     return is_noted ? DR_OK : dr_fail_nomem(err);
 }
 
@@ -44,7 +43,7 @@ static enum dr_code spoil(struct dr_step_run *run, const struct dr_item *item, b
 static enum dr_code note_present(struct dr_step_run *run, bool is_attached, struct dr_err *err)
 {
     const struct dr_batch *b = run->env->batch;
-    struct dr_str key = {0};
+    DR_AUTO(str) struct dr_str key = {0};
     bool is_noted = true;
     for (uint64_t i = 0; is_noted && i < b->count; i++) {
         if (b->item[i].has_stayed) {
@@ -53,7 +52,6 @@ static enum dr_code note_present(struct dr_step_run *run, bool is_attached, stru
                                                                  key.len, json_true()) == 0;
         }
     }
-    dr_str_fini(&key);
     return is_noted ? DR_OK : dr_fail_nomem(err);
 }
 
@@ -66,19 +64,20 @@ static enum dr_code try_frame(struct dr_step_run *run, uint64_t n, bool is_attac
     const struct dr_batch *b = run->env->batch;
     const struct dr_archive_item *item = NULL;
     uint64_t count = 0;
-    enum dr_code rc = erased == NULL && !dr_later_has_frame(run->env->undo, n)
-                          ? DR_OK
-                          : dr_archive_read(run->reader, n, &item, &count, err);
-    for (uint64_t i = 0; rc == DR_OK && i < count; i++) {
+    if (erased != NULL || dr_later_has_frame(run->env->undo, n)) {
+        DR_TRY(dr_archive_read(run->reader, n, &item, &count, err));
+    }
+    for (uint64_t i = 0; i < count; i++) {
         const struct dr_item one = {.value = item[i].value, .value_len = item[i].value_len};
         if (dr_choice_has_item(erased, i) || dr_later_reject(run->env->undo, n, i) != NULL) {
-            rc = spoil(run, &one, is_attached, DR_FATE_CONFLICT, err);
+            DR_TRY(spoil(run, &one, is_attached, DR_FATE_CONFLICT, err));
         }
     }
+    enum dr_code rc = DR_OK;
     if (rc == DR_OK && (rc = dr_step_try_batch(run, err)) == DR_OK) {
         rc = note_present(run, is_attached, err);
     }
-    struct dr_str key = {0};
+    DR_AUTO(str) struct dr_str key = {0};
     for (uint64_t i = 0; rc == DR_OK && i < b->count; i++) {
         const struct dr_reject *reject = b->item[i].reject;
         dr_step_read_group(&b->item[i], is_attached, &key);
@@ -86,14 +85,14 @@ static enum dr_code try_frame(struct dr_step_run *run, uint64_t n, bool is_attac
             !is_attached && json_object_getn(parted, dr_str_text(&key), key.len) != NULL;
         if (is_attached &&
             json_object_setn_nocheck(parted, dr_str_text(&key), key.len, json_true()) != 0) {
-            rc = dr_fail_nomem(err);
-        } else if (reject != NULL &&
-                   !(reject->cause == DR_REJECT_TABLE_MISSING && run->env->undo->creates_tables) &&
-                   !(reject->cause == DR_REJECT_PARENT_CONFLICT && has_parts)) {
-            rc = spoil(run, &b->item[i], is_attached, dr_reject_fate(reject->cause), err);
+            return dr_fail_nomem(err);
+        }
+        if (reject != NULL &&
+            !(reject->cause == DR_REJECT_TABLE_MISSING && run->env->undo->creates_tables) &&
+            !(reject->cause == DR_REJECT_PARENT_CONFLICT && has_parts)) {
+            DR_TRY(spoil(run, &b->item[i], is_attached, dr_reject_fate(reject->cause), err));
         }
     }
-    dr_str_fini(&key);
     return rc;
 }
 
@@ -121,7 +120,7 @@ static enum dr_code count_attached(struct dr_step_run *run, uint64_t n, json_t *
                                    struct dr_err *err)
 {
     const struct dr_archive_item *item = NULL;
-    struct dr_str key = {0};
+    DR_AUTO(str) struct dr_str key = {0};
     uint64_t count = 0;
     enum dr_code rc = dr_archive_read(run->reader, n, &item, &count, err);
     for (uint64_t i = 0; rc == DR_OK && i < count; i++) {
@@ -134,7 +133,6 @@ static enum dr_code count_attached(struct dr_step_run *run, uint64_t n, json_t *
             rc = dr_fail_nomem(err);
         }
     }
-    dr_str_fini(&key);
     if (rc == DR_CORRUPT) {
         dr_err_clear(err);
         return DR_OK;
@@ -158,23 +156,20 @@ static enum dr_code spoil_incomplete(struct dr_step_run *run, uint64_t n, uint64
     if (ops == NULL || frame.deleted + frame.stayed == frame.count || !has_owners(b)) {
         return DR_OK;
     }
-    json_t *counts = json_object();
-    struct dr_str key = {0};
-    enum dr_code rc = DR_OK;
-    for (uint64_t later = n + 1; rc == DR_OK && later < upto; later++) {
-        rc = count_attached(run, later, counts, err);
+    DR_AUTO(json) json_t *counts = json_object();
+    DR_AUTO(str) struct dr_str key = {0};
+    for (uint64_t later = n + 1; later < upto; later++) {
+        DR_TRY(count_attached(run, later, counts, err));
     }
-    for (uint64_t i = 0; rc == DR_OK && i < b->count; i++) {
+    for (uint64_t i = 0; i < b->count; i++) {
         const struct dr_item *owner = &b->item[i];
         dr_step_read_group(owner, false, &key);
         if (json_number_value(json_object_getn(counts, dr_str_text(&key), key.len)) <
             ops->count_attached(owner->value, owner->value_len)) {
-            rc = spoil(run, owner, false, DR_FATE_CONFLICT, err);
+            DR_TRY(spoil(run, owner, false, DR_FATE_CONFLICT, err));
         }
     }
-    dr_str_fini(&key);
-    json_decref(counts);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_step_find_spoiled(struct dr_step_run *run, uint64_t n, struct dr_err *err)
@@ -200,15 +195,13 @@ enum dr_code dr_step_find_spoiled(struct dr_step_run *run, uint64_t n, struct dr
         upto += is_attached;
     }
     run->spoiled_from = run->spoiled_upto = upto;
-    json_t *parted = json_object();
+    DR_AUTO(json) json_t *parted = json_object();
     for (is_attached = true; rc == DR_OK && is_attached && run->spoiled_from > 0;) {
-        rc = load_member(run, --run->spoiled_from, &is_attached, err);
-        if (rc == DR_OK &&
-            (is_attached || run->spoiled_from + 1 < upto || has_owners(run->env->batch))) {
-            rc = try_frame(run, run->spoiled_from, is_attached, parted, err);
+        DR_TRY(load_member(run, --run->spoiled_from, &is_attached, err));
+        if (is_attached || run->spoiled_from + 1 < upto || has_owners(run->env->batch)) {
+            DR_TRY(try_frame(run, run->spoiled_from, is_attached, parted, err));
         }
     }
-    json_decref(parted);
     return rc == DR_OK && !is_attached ? spoil_incomplete(run, run->spoiled_from, upto, err) : rc;
 }
 
@@ -229,8 +222,9 @@ static enum dr_code take_back_frame(struct dr_step_run *run, uint64_t n, const j
     }
     dr_str_fini(&key);
     b->count = kept;
-    if (rc != DR_OK || kept == 0) {
-        return rc;
+    DR_TRY(rc);
+    if (kept == 0) {
+        return DR_OK;
     }
     struct dr_range range = dr_step_frame_range(run);
     range =
@@ -262,8 +256,8 @@ enum dr_code dr_step_take_back(struct dr_step_run *run, uint64_t n, uint64_t *co
         !dr_document_is_attached(b->schema)) {
         return DR_OK;
     }
-    json_t *taken = json_object();
-    struct dr_str key = {0};
+    DR_AUTO(json) json_t *taken = json_object();
+    DR_AUTO(str) struct dr_str key = {0};
     enum dr_code rc = note_present(run, true, err);
     for (uint64_t i = 0; rc == DR_OK && i < b->count; i++) {
         if (b->item[i].reject == NULL ||
@@ -280,9 +274,7 @@ enum dr_code dr_step_take_back(struct dr_step_run *run, uint64_t n, uint64_t *co
     }
     const bool may_erase = json_object_size(taken) > 0 && !is_renamed(run);
     for (; rc == DR_OK && may_erase && n < run->spoiled_upto; n++) {
-        rc = take_back_frame(run, n, taken, count_out, err);
+        DR_TRY(take_back_frame(run, n, taken, count_out, err));
     }
-    json_decref(taken);
-    dr_str_fini(&key);
     return rc;
 }

@@ -67,14 +67,10 @@ static enum dr_code choose_undo(const struct dr_lease *l, const struct step_way 
         *out = is_batched_by_runner(l) ? dr_step_way_copy() : dr_step_way_command();
         return DR_OK;
     }
-    enum dr_code rc =
-        dr_json_parse("rollback", l->rollback_query, strlen(l->rollback_query), &j, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_json_parse("rollback", l->rollback_query, strlen(l->rollback_query), &j, err));
     dr_jr_init(&r, j, "rollback", err);
     (void)dr_jr_string(&r, "do", true, &what);
-    rc = dr_jr_finish(&r);
+    enum dr_code rc = dr_jr_finish(&r);
     if (rc == DR_OK && strcmp(what, "restore") == 0) {
         *out = dr_step_way_restore();
     } else if (rc == DR_OK && strcmp(what, "nothing") == 0) {
@@ -91,18 +87,20 @@ static enum dr_code choose_undo(const struct dr_lease *l, const struct step_way 
 enum dr_code dr_step_parse(struct dr_step_run *run, struct dr_err *err)
 {
     struct dr_range *range = &run->spec.range;
-    enum dr_code rc = dr_erase_spec_parse(run->lease->query, run->arena, &run->spec, err);
-    if (rc == DR_OK && range->is_spec_of_request) {
+    DR_TRY(dr_erase_spec_parse(run->lease->query, run->arena, &run->spec, err));
+    enum dr_code rc = DR_OK;
+    if (range->is_spec_of_request) {
         rc = run->env->request == NULL
                  ? dr_fail(err, DR_INTERNAL, "step %" PRId64 " needs its operation's request",
                            run->lease->step_id)
                  : run->env->request(run->env->arg, &range->spec, err);
         run->slices.request = range->spec;
     }
-    if (rc == DR_OK && range->is_spec_of_request) {
-        rc = dr_slices_count(range->spec, &run->slices.count, err);
+    DR_TRY(rc);
+    if (range->is_spec_of_request) {
+        DR_TRY(dr_slices_count(range->spec, &run->slices.count, err));
     }
-    return rc == DR_OK ? dr_step_prepare_mask(run, err) : rc;
+    return dr_step_prepare_mask(run, err);
 }
 
 static enum dr_code choose_way(const struct dr_lease *l, const struct step_way **out,
@@ -161,16 +159,13 @@ enum dr_code dr_step_begin(const struct dr_step_env *env, struct dr_lease *lease
 /* Fails if items were left because they could not have been put back. */
 static enum dr_code check_left(struct dr_step_run *run, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     run->slices.at = 0;
     do {
         struct dr_undo_check left = {.is_erased = true};
-        rc = dr_step_enter_slice(run, err);
-        if (rc == DR_OK) {
-            rc = dr_store_check_undo(run->env->session.store, &run->spec.range, &left, err);
-        }
-    } while (rc == DR_OK && !dr_step_leave_slice(run));
-    return rc;
+        DR_TRY(dr_step_enter_slice(run, err));
+        DR_TRY(dr_store_check_undo(run->env->session.store, &run->spec.range, &left, err));
+    } while (!dr_step_leave_slice(run));
+    return DR_OK;
 }
 
 enum dr_code dr_step_batch(struct dr_step_run *run, const struct dr_budget *budget,
@@ -178,12 +173,10 @@ enum dr_code dr_step_batch(struct dr_step_run *run, const struct dr_budget *budg
 {
     *report = (struct dr_step_report){.note = run->note};
     run->note = NULL;
-    enum dr_code rc = dr_step_check_legal(run, err);
-    if (rc == DR_OK) {
-        rc = run->way->batch(run, budget, report, err);
-    }
-    if (rc == DR_OK && report->is_done && run->way == dr_step_way_erase() &&
-        run->spec.with_archive) {
+    DR_TRY(dr_step_check_legal(run, err));
+    DR_TRY(run->way->batch(run, budget, report, err));
+    enum dr_code rc = DR_OK;
+    if (report->is_done && run->way == dr_step_way_erase() && run->spec.with_archive) {
         rc = check_left(run, err);
         report->is_done = rc == DR_OK;
     }

@@ -92,16 +92,12 @@ enum dr_code dr_step_judge_frames(const struct dr_step_doubt *d, struct dr_err *
          n-- > 0 && (is_last_try || n >= d->lease->mark.archive_frames);) {
         const struct dr_archive_frame f = dr_archive_frame_at(d->reader, n);
         enum dr_archive_verdict verdict = f.verdict;
-        enum dr_code rc = DR_OK;
         if (verdict == DR_ARCHIVE_UNJUDGED && f.deleted + f.stayed == 0) {
-            rc = find_verdict(d, n, &verdict, err);
+            DR_TRY(find_verdict(d, n, &verdict, err));
         }
-        if (rc != DR_OK) {
-            return rc;
-        }
-        rc = verdict == f.verdict || (undo != NULL && d->lease->origin.op_id != 0)
-                 ? DR_OK
-                 : save_verdict(d, n, verdict, err);
+        enum dr_code rc = verdict == f.verdict || (undo != NULL && d->lease->origin.op_id != 0)
+                              ? DR_OK
+                              : save_verdict(d, n, verdict, err);
         /* An undo goes on with an archive that is damaged, full or read-only. */
         if (rc != DR_OK && (undo == NULL || rc == DR_BUSY || rc == DR_UNREACHABLE)) {
             return rc;
@@ -124,10 +120,7 @@ enum dr_code dr_step_reopen_frames(const struct dr_step_env *env, const struct d
         if (dr_archive_frame_at(reader, n).verdict != DR_ARCHIVE_VOID) {
             continue;
         }
-        const enum dr_code rc = save_verdict(&d, n, DR_ARCHIVE_UNDECIDABLE, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(save_verdict(&d, n, DR_ARCHIVE_UNDECIDABLE, err));
         dr_archive_assume(reader, n, DR_ARCHIVE_UNDECIDABLE);
     }
     return DR_OK;

@@ -44,13 +44,12 @@ const char *dr_conflicts_path(const char *data_dir, int64_t op_id, char path[PAT
 
 static void add_json(struct dr_str *out, const json_t *value)
 {
-    char *text = value == NULL ? NULL : dr_json_text_in_order(value);
+    DR_AUTO(free) char *text = value == NULL ? NULL : dr_json_text_in_order(value);
     if (text == NULL) {
         out->is_short = true;
         return;
     }
     dr_str_add(out, text);
-    dr_free(text);
 }
 
 char *dr_conflicts_line_text(const struct dr_cipher_key *key, const json_t *line)
@@ -61,16 +60,14 @@ char *dr_conflicts_line_text(const struct dr_cipher_key *key, const json_t *line
     if (!key->is_set || text == NULL) {
         return text;
     }
-    json_t *stored = json_object();
+    DR_AUTO(json) json_t *stored = json_object();
     for (size_t i = 0; i < sizeof readable / sizeof readable[0]; i++) {
         dr_json_put(&stored, readable[i], json_incref(json_object_get(line, readable[i])));
     }
-    char *sealed = dr_cipher_seal_text(key, line_label, text);
+    DR_AUTO(free) char *sealed = dr_cipher_seal_text(key, line_label, text);
     dr_json_put(&stored, "sealed", json_string(sealed));
-    dr_free(sealed);
     dr_free(text);
     text = stored == NULL ? NULL : dr_json_text_in_order(stored);
-    json_decref(stored);
     return text;
 }
 
@@ -127,15 +124,16 @@ static json_t *describe_head(struct dr_queue *q, int64_t op_id, const char *path
 
 static enum dr_code read_shared(struct dr_queue *q, int64_t op_id, json_t **out, struct dr_err *err)
 {
-    struct dr_str head = {0};
+    DR_AUTO(str) struct dr_str head = {0};
     int64_t position = 0;
-    enum dr_code rc = dr_queue_conflicts(q, op_id, &position, &head, err);
-    if (rc == DR_OK && head.len > 0) {
+    DR_TRY(dr_queue_conflicts(q, op_id, &position, &head, err));
+    if (head.len > 0) {
         *out = describe_head(q, op_id, NULL, head.data);
-        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+        if (*out == NULL) {
+            return dr_fail_nomem(err);
+        }
     }
-    dr_str_fini(&head);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code read_own(struct dr_queue *q, int64_t op_id, json_t **out, struct dr_err *err)
@@ -151,18 +149,14 @@ static enum dr_code read_own(struct dr_queue *q, int64_t op_id, json_t **out, st
         errno == ENOENT) {
         return DR_OK;
     }
-    enum dr_code rc = dr_file_open(path, O_RDONLY, &fd, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    char *head = dr_calloc(HEAD_BYTES + 1, 1);
-    rc = head == NULL ? dr_fail_nomem(err)
-                      : dr_file_read_at(fd, path, 0, head, HEAD_BYTES, &bytes, err);
+    DR_TRY(dr_file_open(path, O_RDONLY, &fd, err));
+    DR_AUTO(free) char *head = dr_calloc(HEAD_BYTES + 1, 1);
+    enum dr_code rc = head == NULL ? dr_fail_nomem(err)
+                                   : dr_file_read_at(fd, path, 0, head, HEAD_BYTES, &bytes, err);
     if (rc == DR_OK && bytes > 0) {
         *out = describe_head(q, op_id, path, head);
         rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
     }
-    dr_free(head);
     (void)close(fd);
     return rc;
 }
@@ -206,29 +200,26 @@ enum dr_code dr_conflicts_read(struct dr_queue *q, int64_t op_id, json_t **out, 
 
 static void visit_line(const struct dr_conflicts_visit *v, const char *text, size_t bytes)
 {
-    json_t *line = dr_conflicts_line_parse(v->key, text, bytes);
+    DR_AUTO(json) json_t *line = dr_conflicts_line_parse(v->key, text, bytes);
     if (line != NULL) {
         v->visit(v->arg, line);
     }
-    json_decref(line);
 }
 
 static enum dr_code walk_shared(struct dr_queue *q, int64_t op_id,
                                 const struct dr_conflicts_visit *v, struct dr_err *err)
 {
-    struct dr_str page = {0};
+    DR_AUTO(str) struct dr_str page = {0};
     int64_t position = 0;
-    enum dr_code rc = DR_OK;
     do {
         dr_str_clear(&page);
-        rc = dr_queue_conflicts(q, op_id, &position, &page, err);
+        DR_TRY(dr_queue_conflicts(q, op_id, &position, &page, err));
         const char *at = dr_str_text(&page);
-        for (const char *end; rc == DR_OK && (end = strchr(at, '\n')) != NULL; at = end + 1) {
+        for (const char *end; (end = strchr(at, '\n')) != NULL; at = end + 1) {
             visit_line(v, at, (size_t)(end - at));
         }
-    } while (rc == DR_OK && page.len > 0);
-    dr_str_fini(&page);
-    return rc;
+    } while (page.len > 0);
+    return DR_OK;
 }
 
 enum dr_code dr_conflicts_walk(struct dr_queue *shared, const char *data_dir, int64_t op_id,
@@ -263,12 +254,11 @@ static enum dr_code walk_own(const struct list_walk *f, int64_t op_id, struct dr
     struct dr_queue *q = f->queue;
     struct dr_conflicts_visit v = f->visit;
     struct dr_cipher_key key;
-    json_t *head = NULL;
+    DR_AUTO(json) json_t *head = NULL;
     enum dr_code rc = read_own(q, op_id, &head, err);
     if (head == NULL) { /* without a list, the key may be gone */
         return rc;
     }
-    json_decref(head);
     rc = dr_secrecy_key(q, op_id, &key, err);
     if (rc == DR_OK) {
         v.key = &key;
@@ -289,8 +279,8 @@ enum dr_code dr_conflicts_each(struct dr_queue *q, int64_t op_id,
                                struct dr_err *err)
 {
     struct list_walk f = {.queue = q, .visit = {.visit = visit, .arg = arg}};
-    enum dr_code rc = walk_own(&f, op_id, err);
-    return rc == DR_OK ? dr_each_child(q, op_id, walk_child, &f, err) : rc;
+    DR_TRY(walk_own(&f, op_id, err));
+    return dr_each_child(q, op_id, walk_child, &f, err);
 }
 
 static bool fill_row(void *lines, uint64_t row, struct dr_str *cell)

@@ -13,8 +13,8 @@ static enum dr_code note(struct dr_queue *q, struct dr_store *store, int64_t op_
                          const char *node, struct dr_err *err)
 {
     struct dr_store_identity now;
-    enum dr_code rc = dr_store_identify(store, node, &now, err);
-    return rc == DR_OK ? dr_queue_note_history(q, op_id, node, now.history, err) : rc;
+    DR_TRY(dr_store_identify(store, node, &now, err));
+    return dr_queue_note_history(q, op_id, node, now.history, err);
 }
 
 enum dr_code dr_history_begin(struct dr_queue *q, struct dr_store *store, const struct dr_lease *l,
@@ -30,13 +30,13 @@ enum dr_code dr_history_end(struct dr_queue *q, struct dr_store *store, const st
     if (!is_restoring(store, l)) {
         return DR_OK;
     }
-    enum dr_code rc = note(q, store, l->op_id, l->node, err);
-    while (rc == DR_OK) {
-        rc = dr_queue_next_restored_node(q, l->op_id, node, err);
-        if (rc != DR_OK || node[0] == '\0') {
+    DR_TRY(note(q, store, l->op_id, l->node, err));
+    while (true) {
+        DR_TRY(dr_queue_next_restored_node(q, l->op_id, node, err));
+        if (node[0] == '\0') {
             break;
         }
-        rc = strcmp(node, l->node) == 0 ? DR_OK : note(q, store, l->op_id, node, err);
+        DR_TRY(strcmp(node, l->node) == 0 ? DR_OK : note(q, store, l->op_id, node, err));
     }
-    return rc;
+    return DR_OK;
 }

@@ -48,9 +48,8 @@ bool dr_identity_may_be_gone(const char *url, struct dr_sqldb **db,
                              const struct dr_sql_shape *shape)
 {
     struct dr_err ignored = {0};
-    json_t *kin = NULL;
+    DR_AUTO(json) json_t *kin = NULL;
     const enum dr_code rc = dr_identity_kin(url, db, shape->schema, shape->table, &kin, &ignored);
     const bool may = rc != DR_OK || json_object_size(kin) == 0;
-    json_decref(kin);
     return may;
 }

@@ -228,36 +228,32 @@ static enum dr_code is_in_plan(struct look *k, const struct dr_archived_table *o
                                struct dr_err *err)
 {
     char schema[DR_NAME_BYTES];
-    json_t *plan = NULL;
+    DR_AUTO(json) json_t *plan = NULL;
     const enum dr_code rc = dr_job_read_summary(k->env->queue, k->other.id, &plan, err);
     dr_copy_text(schema, sizeof schema, k->other.target);
     schema[strcspn(schema, ".")] = '\0';
     *is_out = json_object_get(plan, "parts") == NULL || is_named_in(k, own, schema, plan);
-    json_decref(plan);
     return rc;
 }
 
 static json_t *read_job_member(const struct look *k, int64_t op_id, const char *key)
 {
-    char *text = NULL;
+    DR_AUTO(free) char *text = NULL;
     struct dr_err ignored = {0};
     json_t *job = dr_secrecy_request(k->env->queue, op_id, &text, &ignored) == DR_OK
                       ? json_loads(text, 0, NULL)
                       : NULL;
     json_t *member = json_incref(json_object_get(job, key));
     json_decref(job);
-    dr_free(text);
     return member;
 }
 
 /* A job on points may name an alias. Its key "resolved" has the collection. */
 static bool is_same_collection(const struct look *k)
 {
-    json_t *own = read_job_member(k, k->lease->op_id, "resolved");
-    json_t *other = read_job_member(k, k->other.id, "resolved");
+    DR_AUTO(json) json_t *own = read_job_member(k, k->lease->op_id, "resolved");
+    DR_AUTO(json) json_t *other = read_job_member(k, k->other.id, "resolved");
     const bool is_same = json_equal(own, other);
-    json_decref(own);
-    json_decref(other);
     return is_same;
 }
 
@@ -303,13 +299,12 @@ static bool masks_other_columns(const struct look *k, const struct dr_archived_t
 {
     const char *name;
     json_t *rule;
-    json_t *mask = read_job_member(k, k->other.id, "mask");
+    DR_AUTO(json) json_t *mask = read_job_member(k, k->other.id, "mask");
     bool is_so = json_object_size(mask) > 0;
     json_object_foreach(mask, name, rule)
     {
         is_so = is_so && !is_reset_column(k, own, name);
     }
-    json_decref(mask);
     return is_so;
 }
 
@@ -370,19 +365,21 @@ static enum dr_code add_keys(struct look *k, const struct dr_archived_table *own
                              struct taken *t, struct dr_err *err)
 {
     const struct dr_archived_row *row = NULL;
-    uint32_t *column = dr_calloc(count_columns(own) + 1, sizeof *column);
-    enum dr_code rc = column == NULL ? dr_fail_nomem(err)
-                      : find_columns(k, own, other, column)
-                          ? dr_rows_select(rows, &(struct dr_rows_query){.table = other}, err)
-                          : dr_fail(err, DR_UNSUPPORTED, "the columns differ");
+    DR_AUTO(free) uint32_t *column = dr_calloc(count_columns(own) + 1, sizeof *column);
+    if (column == NULL) {
+        return dr_fail_nomem(err);
+    }
+    if (!find_columns(k, own, other, column)) {
+        return dr_fail(err, DR_UNSUPPORTED, "the columns differ");
+    }
+    DR_TRY(dr_rows_select(rows, &(struct dr_rows_query){.table = other}, err));
+    enum dr_code rc = DR_OK;
     while (rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK && row != NULL) {
         if (t->count >= KEYS_MAX || !DR_ARRAY_GROW(t->key, t->count, t->room)) {
-            rc = dr_fail(err, DR_UNSUPPORTED, "there are too many keys");
-        } else {
-            t->key[t->count++] = hash_row(k, row, column, count_columns(own));
+            return dr_fail(err, DR_UNSUPPORTED, "there are too many keys");
         }
+        t->key[t->count++] = hash_row(k, row, column, count_columns(own));
     }
-    dr_free(column);
     return rc;
 }
 
@@ -402,20 +399,21 @@ static enum dr_code read_table(struct look *k, const struct dr_archived_table *o
                                struct dr_rows *rows, const struct dr_archived_table *other,
                                struct taken *t, struct dr_err *err)
 {
-    struct dr_str name = {0};
+    DR_AUTO(str) struct dr_str name = {0};
     dr_str_addf(&name, "%s.%s", other->shape.schema, other->shape.table);
     const bool is_named = other->kind == own->kind && is_name_of(k, own, NULL, dr_str_text(&name));
     bool is_same =
         is_named || (k->kin != NULL && !k->is_reference &&
                      other->shape.column_count == own->shape.column_count &&
                      dr_identity_may_be_gone(k->lease->store_url, &k->db, &other->shape));
-    enum dr_code rc = name.is_short ? dr_fail_nomem(err) : DR_OK;
-    dr_str_fini(&name);
-    if (rc == DR_OK && is_same && !is_sharded(k)) {
-        rc = may_be_same_store(k, &is_same, err);
+    if (name.is_short) {
+        return dr_fail_nomem(err);
     }
-    if (rc != DR_OK || !is_same) {
-        return rc;
+    if (is_same && !is_sharded(k)) {
+        DR_TRY(may_be_same_store(k, &is_same, err));
+    }
+    if (!is_same) {
+        return DR_OK;
     }
     return (is_named ? add_keys : add_whole_rows)(k, own, rows, other, t, err);
 }
@@ -442,14 +440,13 @@ static enum dr_code read_section(void *arg, struct dr_rows *rows, struct dr_arch
 /* Adds the rows in which the other operation has reset the same reference. */
 static enum dr_code read_references(struct reference_search *s, struct dr_err *err)
 {
-    struct dr_inventory v;
-    enum dr_code rc = dr_inventory_take(s->look->env->queue, &s->look->other, &v, err);
-    for (size_t i = 0; rc == DR_OK && i < v.expected.count; i++) {
-        rc = dr_references_each(&v.place, &v.expected.at[i],
-                                (struct dr_references_visitor){read_section, s}, err);
+    DR_AUTO(inventory) struct dr_inventory v = {0};
+    DR_TRY(dr_inventory_take(s->look->env->queue, &s->look->other, &v, err));
+    for (size_t i = 0; i < v.expected.count; i++) {
+        DR_TRY(dr_references_each(&v.place, &v.expected.at[i],
+                                  (struct dr_references_visitor){read_section, s}, err));
     }
-    dr_inventory_fini(&v);
-    return rc;
+    return DR_OK;
 }
 
 /* *is_whole_out: the archive has shown all that its operation took from the table. */
@@ -487,17 +484,17 @@ static enum dr_code read_op(struct look *k, const struct dr_archived_table *own,
         return DR_OK;
     }
     k->is_same_collection = own->kind == DR_ARCHIVED_POINT && is_same_collection(k);
-    enum dr_code rc = find_kin(k, own, err);
-    if (rc == DR_OK && k->other.count[DR_S_LEASED] == 0) {
-        rc = read_archive(k, own, t, &is_whole, err);
+    DR_TRY(find_kin(k, own, err));
+    if (k->other.count[DR_S_LEASED] == 0) {
+        DR_TRY(read_archive(k, own, t, &is_whole, err));
     }
-    if (rc == DR_OK && !is_whole && k->other.parent_id == 0) {
-        rc = is_in_plan(k, own, is_unknown_out, err);
+    if (!is_whole && k->other.parent_id == 0) {
+        DR_TRY(is_in_plan(k, own, is_unknown_out, err));
     }
-    if (rc == DR_OK && *is_unknown_out && !is_sharded(k)) {
-        rc = may_be_same_store(k, is_unknown_out, err);
+    if (*is_unknown_out && !is_sharded(k)) {
+        DR_TRY(may_be_same_store(k, is_unknown_out, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static struct taken *find_taken(const struct look *k, const struct dr_archived_table *own)
@@ -617,7 +614,7 @@ static enum dr_code mark_items(struct look *k, struct dr_rows *rows,
         if ((is_known || t->unknown_op != 0) &&
             !dr_choice_add_item(is_known ? &later->known : &later->unknown, later->step_id,
                                 first.frame + at->frame, first.item + at->item)) {
-            rc = dr_fail_nomem(err);
+            return dr_fail_nomem(err);
         }
     }
     return rc;
@@ -633,8 +630,7 @@ static enum dr_code compare_rows(void *look, struct dr_rows *rows,
     for (uint32_t i = 0; rc == DR_OK && i < dr_rows_table_count(rows); i++) {
         struct taken *t = find_taken(k, dr_rows_table_at(rows, i));
         if (t == NULL) {
-            rc = dr_fail_nomem(err);
-            break;
+            return dr_fail_nomem(err);
         }
         rc = catch_up(k, dr_rows_table_at(rows, i), t, err);
         is_any = is_any || t->count > 0 || t->unknown_op != 0;

@@ -9,11 +9,12 @@ static enum dr_code visit_section(const json_t *schema, const json_t *section,
 {
     struct dr_rows *rows = NULL;
     const size_t entry = (size_t)dr_json_get_integer(section, "entry");
+    DR_AUTO(json)
     json_t *plain = json_pack("{s:s, s:O*, s:[O*]}", "encoding", "sql-row", "engine",
                               json_object_get(schema, "engine"), "tables",
                               json_array_get(json_object_get(schema, "tables"), entry));
-    char *text = plain == NULL ? NULL : dr_json_text(plain);
-    struct dr_archive_item *copy = dr_calloc(count, sizeof *copy);
+    DR_AUTO(free) char *text = plain == NULL ? NULL : dr_json_text(plain);
+    DR_AUTO(free) struct dr_archive_item *copy = dr_calloc(count, sizeof *copy);
     for (uint64_t i = 0; copy != NULL && i < count; i++) {
         copy[i] = item[i];
         copy[i].outcome = DR_ARCHIVE_DELETED;
@@ -25,9 +26,6 @@ static enum dr_code visit_section(const json_t *schema, const json_t *section,
         rc = visitor.visit(visitor.arg, rows, first, err);
     }
     dr_rows_close(rows);
-    dr_free(copy);
-    dr_free(text);
-    json_decref(plain);
     return rc;
 }
 
@@ -43,25 +41,25 @@ static enum dr_code visit_frame(struct dr_archive_reader *reader, struct dr_arch
         dr_err_clear(err);
         return DR_OK;
     }
-    if (rc != DR_OK || count == 0 || dr_archive_schema(reader) == NULL) {
-        return rc;
+    DR_TRY(rc);
+    if (count == 0 || dr_archive_schema(reader) == NULL) {
+        return DR_OK;
     }
-    json_t *schema = json_loads(dr_archive_schema(reader), 0, NULL);
+    DR_AUTO(json) json_t *schema = json_loads(dr_archive_schema(reader), 0, NULL);
     const json_t *sections = json_object_get(schema, "sections");
     *is_family_out = schema == NULL || sections != NULL;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(sections); i++) {
+    for (size_t i = 0; i < json_array_size(sections); i++) {
         const json_t *s = json_array_get(sections, i);
         const uint64_t rows = dr_json_get_flag(s, "stored") ? dr_json_get_count(s, "rows") : 0;
         if (rows > count - at.item) {
             break;
         }
         if (rows > 0 && json_object_get(s, "reset") != NULL) {
-            rc = visit_section(schema, s, item + at.item, rows, at, visitor, err);
+            DR_TRY(visit_section(schema, s, item + at.item, rows, at, visitor, err));
         }
         at.item += rows;
     }
-    json_decref(schema);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_references_each(const struct dr_archive_place *place,

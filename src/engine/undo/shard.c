@@ -37,16 +37,16 @@ static enum dr_code find_later(struct dr_queue *q, const struct dr_op *purge, co
     struct dr_op op = {.id = INT64_MAX};
     while (op.id > purge->id) {
         uint32_t count = 0;
-        enum dr_code rc = dr_queue_ops(q, op.id, &op, 1, &count, err);
-        if (rc != DR_OK || count == 0) {
-            return rc;
+        DR_TRY(dr_queue_ops(q, op.id, &op, 1, &count, err));
+        if (count == 0) {
+            return DR_OK;
         }
         if (strcmp(op.target, table) != 0 || op.status != DR_O_DONE) {
             continue;
         }
-        rc = dr_job_read_summary(q, op.id, summary_out, err);
-        if (rc != DR_OK || fact_of(*summary_out, fact) != NULL) {
-            return rc;
+        DR_TRY(dr_job_read_summary(q, op.id, summary_out, err));
+        if (fact_of(*summary_out, fact) != NULL) {
+            return DR_OK;
         }
         json_decref(*summary_out);
         *summary_out = NULL;
@@ -73,14 +73,13 @@ static enum dr_code rename_to(const char *url, const char *purged, const char *t
 static enum dr_code find_home(struct dr_queue *q, const struct dr_op *op, const char *purged,
                               const char *table, char url_out[DR_URL_BYTES], struct dr_err *err)
 {
-    json_t *found = NULL;
+    DR_AUTO(json) json_t *found = NULL;
     const char *url = NULL;
-    enum dr_code rc = find_later(q, op, "dropped", table, &found, err);
-    if (rc != DR_OK || found != NULL) { /* a table of that name is another one */
-        json_decref(found);
-        return rc;
+    DR_TRY(find_later(q, op, "dropped", table, &found, err));
+    if (found != NULL) { /* a table of that name is another one */
+        return DR_OK;
     }
-    rc = dr_sharded_map(table, &found, err);
+    enum dr_code rc = dr_sharded_map(table, &found, err);
     if (rc == DR_NOT_FOUND) {
         dr_err_clear(err);
         rc = find_later(q, op, "into", table, &found, err);
@@ -95,7 +94,6 @@ static enum dr_code find_home(struct dr_queue *q, const struct dr_op *op, const 
                  url == NULL                                ? ""
                  : dr_url_is_same_place(url, op->store_url) ? op->store_url
                                                             : url);
-    json_decref(found);
     return rc;
 }
 
@@ -114,7 +112,7 @@ enum dr_code dr_undo_follow_shard(struct dr_queue *q, const struct dr_op *op, co
     const char *table = fact_of(summary, "sharded_table");
     enum dr_code rc = table == NULL ? DR_OK : find_home(q, op, dot + 1, table, home, err);
     if (rc == DR_OK && home[0] != '\0' && (url == NULL || dr_url_is_same_place(url, home))) {
-        json_t *options = fit == NULL ? json_object() : json_deep_copy(fit);
+        DR_AUTO(json) json_t *options = fit == NULL ? json_object() : json_deep_copy(fit);
         url = url != NULL ? url : home;
         rc = strcmp(url, DR_SHARDED_URL) == 0 ? DR_OK
                                               : rename_to(url, dot + 1, table, &options, err);
@@ -122,7 +120,6 @@ enum dr_code dr_undo_follow_shard(struct dr_queue *q, const struct dr_op *op, co
             (*out = json_pack("{s:s, s:O}", "url", url, "options", options)) == NULL) {
             rc = dr_fail_nomem(err);
         }
-        json_decref(options);
     }
     json_decref(summary);
     return rc;
@@ -132,12 +129,12 @@ enum dr_code dr_undo_find_copies(struct dr_queue *q, int64_t op_id, const char *
                                  json_t **out, struct dr_err *err)
 {
     struct dr_op op = {.id = INT64_MAX};
-    json_t *found = NULL;
+    DR_AUTO(json) json_t *found = NULL;
     uint32_t count = 1;
     enum dr_code rc = DR_OK;
     *out = json_object();
     while (rc == DR_OK && count > 0 && op.id > op_id && fact_of(found, "key_field") == NULL) {
-        json_t *summary = NULL;
+        DR_AUTO(json) json_t *summary = NULL;
         rc = dr_queue_ops(q, op.id, &op, 1, &count, err);
         if (rc == DR_OK && count > 0 && op.started_at != 0 && op.status != DR_O_ROLLED_BACK) {
             rc = dr_job_read_summary(q, op.id, &summary, err);
@@ -152,11 +149,9 @@ enum dr_code dr_undo_find_copies(struct dr_queue *q, int64_t op_id, const char *
             found = json_incref(summary);
             collection = fact_of(found, "old");
         }
-        json_decref(summary);
     }
     if (fact_of(found, "key_field") != NULL) {
         dr_json_put(out, "key_field", json_string(fact_of(found, "key_field")));
     }
-    json_decref(found);
     return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
 }

@@ -58,10 +58,9 @@ static void add_line(struct dr_undo *u, uint64_t position, const char *table,
         "items", (json_int_t)items, "round", (json_int_t)u->round, "step", (json_int_t)u->step_id,
         "batch", (json_int_t)position);
     bool is_whole = line != NULL && (more == NULL || json_object_update_missing(line, more) == 0);
-    char *text = is_whole ? dr_conflicts_line_text(&u->key, line) : NULL;
+    DR_AUTO(free) char *text = is_whole ? dr_conflicts_line_text(&u->key, line) : NULL;
     u->lines.is_short = u->lines.is_short || text == NULL;
     dr_str_addf(&u->lines, "%s\n", text == NULL ? "" : text);
-    dr_free(text);
     json_decref(line);
 }
 
@@ -93,7 +92,8 @@ void dr_undo_list_damage(struct dr_undo *u, uint64_t position, const char *table
 
 static enum dr_code open_locked(const char *path, int flags, int *fd_out, struct dr_err *err)
 {
-    enum dr_code rc = dr_file_open(path, flags, fd_out, err);
+    DR_TRY(dr_file_open(path, flags, fd_out, err));
+    enum dr_code rc = DR_OK;
     while (rc == DR_OK && flock(*fd_out, LOCK_EX) != 0) {
         if (errno != EINTR) {
             rc = dr_fail_errno(err, errno, "lock", path);
@@ -108,9 +108,10 @@ static enum dr_code end_torn_line(int fd, const char *path, off_t bytes, struct 
 {
     char last = '\n';
     size_t count = 0;
-    enum dr_code rc =
-        bytes <= 0 ? DR_OK : dr_file_read_at(fd, path, (uint64_t)bytes - 1, &last, 1, &count, err);
-    return rc == DR_OK && last != '\n' ? dr_file_write_all(fd, path, "\n", 1, err) : rc;
+    if (!(bytes <= 0)) {
+        DR_TRY(dr_file_read_at(fd, path, (uint64_t)bytes - 1, &last, 1, &count, err));
+    }
+    return last != '\n' ? dr_file_write_all(fd, path, "\n", 1, err) : DR_OK;
 }
 
 static enum dr_code append(const struct dr_undo *u, struct dr_err *err)
@@ -118,16 +119,11 @@ static enum dr_code append(const struct dr_undo *u, struct dr_err *err)
     char folder[PATH_MAX];
     char path[PATH_MAX];
     int fd = -1;
-    enum dr_code rc = dr_dir_make(dr_conflicts_folder(u->data_dir, u->op_id, folder), err);
-    if (rc == DR_OK) {
-        rc = open_locked(dr_conflicts_path(u->data_dir, u->op_id, path),
-                         O_RDWR | O_CREAT | O_APPEND, &fd, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_dir_make(dr_conflicts_folder(u->data_dir, u->op_id, folder), err));
+    DR_TRY(open_locked(dr_conflicts_path(u->data_dir, u->op_id, path), O_RDWR | O_CREAT | O_APPEND,
+                       &fd, err));
     off_t bytes = lseek(fd, 0, SEEK_END);
-    rc = end_torn_line(fd, path, bytes, err);
+    enum dr_code rc = end_torn_line(fd, path, bytes, err);
     if (rc == DR_OK) {
         rc = dr_file_write_all(fd, path, dr_str_text(&u->lines), u->lines.len, err);
     }
@@ -208,16 +204,13 @@ enum dr_code dr_undo_resume(struct dr_undo *u, uint64_t position, struct dr_err 
         access(dr_conflicts_path(u->data_dir, u->op_id, path), F_OK) != 0) {
         return DR_OK;
     }
-    enum dr_code rc = open_locked(path, O_RDWR, &fd, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(open_locked(path, O_RDWR, &fd, err));
     FILE *file = fdopen(fd, "r");
     if (file == NULL) {
         (void)close(fd);
         return dr_fail_nomem(err);
     }
-    rc = drop_lines(u, file, path, position, err);
+    enum dr_code rc = drop_lines(u, file, path, position, err);
     (void)fclose(file);
     return rc;
 }

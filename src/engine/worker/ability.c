@@ -28,9 +28,9 @@ static enum dr_code check_place(struct dr_queue *q, const struct dr_op *op,
         !json_is_string(json_object_get(job, "log_deleted"))) {
         return DR_OK;
     }
-    enum dr_code rc = dr_queue_home(q, op->id, &home, err);
-    if (rc != DR_OK || (needs_folder ? home.is_this_folder : home.is_this_host)) {
-        return rc;
+    DR_TRY(dr_queue_home(q, op->id, &home, err));
+    if (needs_folder ? home.is_this_folder : home.is_this_host) {
+        return DR_OK;
     }
     return dr_fail(err, DR_REFUSED, "it needs %s where it was planned, %s",
                    needs_folder ? "the data folder" : "files of the host", home.name);
@@ -45,19 +45,17 @@ static enum dr_code check_job(struct pool *p, const struct dr_op *op, const json
     if (kind == NULL) {
         return dr_fail(err, DR_UNSUPPORTED, "this drover does not know the kind %s", op->kind);
     }
-    enum dr_code rc = check_place(q, op, kind, job, err);
-    if (rc == DR_OK && kind->runner != NULL && kind->runner->needs_catalog &&
+    DR_TRY(check_place(q, op, kind, job, err));
+    if (kind->runner != NULL && kind->runner->needs_catalog &&
         (context == NULL || context->catalog == NULL)) {
-        rc = dr_fail(err, DR_REFUSED, "it needs the catalog, which this process has not opened");
+        return dr_fail(err, DR_REFUSED, "it needs the catalog, which this process has not opened");
     }
-    if (rc == DR_OK) {
-        rc = dr_named_check(op->store_url, err);
+    DR_TRY(dr_named_check(op->store_url, err));
+    if (op->wish == DR_WISH_RUN) { /* a rollback may not need the other URLs */
+        DR_TRY(dr_logins_check(job, err));
     }
-    if (rc == DR_OK && op->wish == DR_WISH_RUN) { /* a rollback may not need the other URLs */
-        rc = dr_logins_check(job, err);
-    }
-    if (rc != DR_OK || op->ended_at != 0) {
-        return rc;
+    if (op->ended_at != 0) {
+        return DR_OK;
     }
     /* A bucket that does not answer, or a damaged key, is for the steps to report. */
     return dr_secrecy_check(q, op, err) == DR_REFUSED ? DR_REFUSED : DR_OK;
@@ -66,19 +64,12 @@ static enum dr_code check_job(struct pool *p, const struct dr_op *op, const json
 enum dr_code dr_claims_check_ability(struct pool *p, int64_t op_id, struct dr_err *err)
 {
     struct dr_op op;
-    char *text = NULL;
-    json_t *job = NULL;
-    enum dr_code rc = dr_queue_op(p->config->queue, op_id, &op, err);
-    if (rc == DR_OK) {
-        rc = dr_queue_texts(p->config->queue, op_id, &text, NULL, NULL, err);
+    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(json) json_t *job = NULL;
+    DR_TRY(dr_queue_op(p->config->queue, op_id, &op, err));
+    DR_TRY(dr_queue_texts(p->config->queue, op_id, &text, NULL, NULL, err));
+    if (text != NULL && text[0] != '\0') {
+        DR_TRY(dr_json_parse_upto("job", text, strlen(text), strlen(text), &job, err));
     }
-    if (rc == DR_OK && text != NULL && text[0] != '\0') {
-        rc = dr_json_parse_upto("job", text, strlen(text), strlen(text), &job, err);
-    }
-    if (rc == DR_OK) {
-        rc = check_job(p, &op, job, err);
-    }
-    json_decref(job);
-    dr_free(text);
-    return rc;
+    return check_job(p, &op, job, err);
 }

@@ -40,18 +40,19 @@ static void log_inability(struct pool *p, int64_t op_id, const char *why)
 static enum dr_code reserve_doubts(struct pool *p, const struct op_control *o, struct dr_err *err)
 {
     uint32_t count = 0;
-    struct dr_step *step = dr_malloc(DOUBTS_MAX * sizeof *step);
-    enum dr_code rc = step == NULL ? dr_fail_nomem(err)
-                                   : dr_queue_steps(p->config->queue, o->op_id, DR_S_UNKNOWN, 0,
-                                                    step, DOUBTS_MAX, &count, err);
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+    DR_AUTO(free) struct dr_step *step = dr_malloc(DOUBTS_MAX * sizeof *step);
+    if (step == NULL) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(
+        dr_queue_steps(p->config->queue, o->op_id, DR_S_UNKNOWN, 0, step, DOUBTS_MAX, &count, err));
+    for (uint32_t i = 0; i < count; i++) {
         const struct dr_lease lease = {.op_id = o->op_id, .step_id = step[i].id};
         if (step[i].kind == DR_STEP_ERASE) {
             dr_control_unseen(p->control, &lease, o->tuning.batch_items_max);
         }
     }
-    dr_free(step);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code load_guards(struct pool *p, int64_t op_id, uint32_t term, struct dr_err *err)
@@ -139,21 +140,21 @@ enum dr_code dr_claims_lease(struct pool *p, const struct dr_lease_rules *rules,
 {
     struct pool_member *m = &p->member;
     struct dr_queue *q = p->config->queue;
-    enum dr_code rc = DR_OK;
     *count_out = 0;
     if (!dr_member_may_work(p, atomic_load(&p->control->term))) {
         return DR_OK;
     }
     if (was_busy || has_pending(p)) {
-        rc = dr_queue_lease(q, rules, lease, 1, count_out, err);
+        DR_TRY(dr_queue_lease(q, rules, lease, 1, count_out, err));
     }
-    if (rc != DR_OK || *count_out > 0 || !(was_busy || atomic_load(&m->has_offer))) {
-        return rc;
+    if (*count_out > 0 || !(was_busy || atomic_load(&m->has_offer))) {
+        return DR_OK;
     }
     /* The lease follows under the mutex, or the next claim would count on the same free node. */
     (void)pthread_mutex_lock(&m->claiming);
     const bool has_claimed = claim(p, is_offer_old(p) ? DR_CLAIM_ANY : DR_CLAIM_FAIR);
     atomic_store(&m->has_offer, has_claimed && p->control->only_op == 0);
+    enum dr_code rc = DR_OK;
     if (has_claimed) {
         rc = dr_queue_lease(q, rules, lease, 1, count_out, err);
     }

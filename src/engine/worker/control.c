@@ -64,23 +64,19 @@ static struct lane_control *find_lane(struct dr_control *c, const char *store_ur
 
 static enum dr_code parse_tuning(const char *text, struct dr_tuning *out, struct dr_err *err)
 {
-    json_t *j = NULL;
+    DR_AUTO(json) json_t *j = NULL;
     dr_tuning_default(out);
     if (text == NULL || text[0] == '\0') {
         return DR_OK;
     }
-    enum dr_code rc = dr_json_parse("tuning", text, strlen(text), &j, err);
-    if (rc == DR_OK) {
-        rc = dr_tuning_parse(j, "tuning", out, err);
-    }
-    json_decref(j);
-    return rc;
+    DR_TRY(dr_json_parse("tuning", text, strlen(text), &j, err));
+    return dr_tuning_parse(j, "tuning", out, err);
 }
 
 /* The job's guards: by how much it may exceed its plan. */
 static enum dr_code parse_guards(const char *text, struct op_control *o, struct dr_err *err)
 {
-    json_t *j = NULL;
+    DR_AUTO(json) json_t *j = NULL;
     struct dr_request *request = NULL;
     o->drift = 0.5;
     if (text == NULL || text[0] == '\0') {
@@ -96,7 +92,6 @@ static enum dr_code parse_guards(const char *text, struct op_control *o, struct 
         o->run_time_ms = (uint64_t)request->run_time_s * DR_SECOND_MS;
     }
     dr_request_destroy(request);
-    json_decref(j);
     return rc;
 }
 
@@ -109,26 +104,19 @@ static uint64_t drift_limit_of(const struct op_control *o)
 /* Read texts only when they are new: tuning by its version, guards once. */
 static enum dr_code load_texts(struct dr_control *c, struct op_control *o, struct dr_err *err)
 {
-    char *request = NULL;
-    char *tuning = NULL;
-    enum dr_code rc =
-        dr_queue_texts(c->queue, o->op_id, o->is_loaded ? NULL : &request, NULL, &tuning, err);
-    if (rc == DR_OK) {
-        rc = parse_tuning(tuning, &o->stored_tuning, err);
-    }
+    DR_AUTO(free) char *request = NULL;
+    DR_AUTO(free) char *tuning = NULL;
+    DR_TRY(dr_queue_texts(c->queue, o->op_id, o->is_loaded ? NULL : &request, NULL, &tuning, err));
+    DR_TRY(parse_tuning(tuning, &o->stored_tuning, err));
     bool is_whole = false; /* if not, the steps will say that the key is missing */
-    if (rc == DR_OK) {
-        rc = dr_secrecy_complete(c->queue, o->op_id, &request, &is_whole, err);
+    DR_TRY(dr_secrecy_complete(c->queue, o->op_id, &request, &is_whole, err));
+    if (!o->is_loaded) {
+        DR_TRY(parse_guards(is_whole ? request : NULL, o, err));
     }
-    if (rc == DR_OK && !o->is_loaded) {
-        rc = parse_guards(is_whole ? request : NULL, o, err);
-    }
-    if (rc == DR_OK && tuning != NULL && tuning[0] != '\0') {
+    if (tuning != NULL && tuning[0] != '\0') {
         o->max_items = o->stored_tuning.max_items; /* an explicit 0 removes the limit */
     }
-    dr_free(request);
-    dr_free(tuning);
-    return rc;
+    return DR_OK;
 }
 
 static void store_claim(struct op_claim *claim, const struct dr_op *op)
@@ -193,9 +181,9 @@ static enum dr_code keep_run_time(struct dr_control *c, const struct op_control 
         dr_queue_now(c->queue) - op->wanted_since < (dr_wall_ms)o->run_time_ms) {
         return DR_OK;
     }
-    enum dr_code rc =
-        dr_queue_pause_at_limit(c->queue, op->id, DR_CAUSE_RUN_TIME, "its run time is over", err);
-    return rc == DR_OK ? dr_queue_op(c->queue, o->op_id, op, err) : rc;
+    DR_TRY(
+        dr_queue_pause_at_limit(c->queue, op->id, DR_CAUSE_RUN_TIME, "its run time is over", err));
+    return dr_queue_op(c->queue, o->op_id, op, err);
 }
 
 /* A resume changes wanted_since. If the operation runs again without that, a failover has lost the
@@ -208,33 +196,29 @@ static enum dr_code keep_halted(struct dr_control *c, const struct op_control *b
         dr_op_status_is_final(op->status)) {
         return DR_OK;
     }
-    enum dr_code rc = dr_queue_wish(c->queue, op->id, DR_WISH_PAUSE, DR_BY_GUARD, LOST_WISH, err);
-    return rc == DR_OK ? dr_queue_op(c->queue, before->op_id, op, err) : rc;
+    DR_TRY(dr_queue_wish(c->queue, op->id, DR_WISH_PAUSE, DR_BY_GUARD, LOST_WISH, err));
+    return dr_queue_op(c->queue, before->op_id, op, err);
 }
 
 static enum dr_code load(struct dr_control *c, int64_t op_id, bool may_add, struct dr_err *err)
 {
     struct op_control fresh = {.op_id = op_id};
     (void)dr_control_get(c, op_id, &fresh);
-    struct dr_op *op = dr_calloc(1, sizeof *op);
-    enum dr_code rc = op == NULL ? dr_fail_nomem(err) : dr_queue_op(c->queue, op_id, op, err);
-    if (rc == DR_OK && (!fresh.is_loaded || fresh.tuning_version != op->tuning_version)) {
-        rc = load_texts(c, &fresh, err);
+    DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
+    if (op == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        rc = keep_halted(c, &fresh, op, err);
+    DR_TRY(dr_queue_op(c->queue, op_id, op, err));
+    if (!fresh.is_loaded || fresh.tuning_version != op->tuning_version) {
+        DR_TRY(load_texts(c, &fresh, err));
     }
-    if (rc == DR_OK) {
-        rc = keep_run_time(c, &fresh, op, err);
-    }
-    if (rc == DR_OK) {
-        fresh.estimated = op->items_estimated;
-        (void)pthread_mutex_lock(&c->mutex);
-        store_op(c, &fresh, op, may_add);
-        (void)pthread_mutex_unlock(&c->mutex);
-    }
-    dr_free(op);
-    return rc;
+    DR_TRY(keep_halted(c, &fresh, op, err));
+    DR_TRY(keep_run_time(c, &fresh, op, err));
+    fresh.estimated = op->items_estimated;
+    (void)pthread_mutex_lock(&c->mutex);
+    store_op(c, &fresh, op, may_add);
+    (void)pthread_mutex_unlock(&c->mutex);
+    return DR_OK;
 }
 
 enum dr_code dr_control_load(struct dr_control *c, int64_t op_id, struct dr_err *err)
@@ -378,7 +362,7 @@ static void load_new(struct dr_control *c)
         (void)rc; /* a queue that fails is noticed by the sweep */
         return;
     }
-    struct dr_op *op = dr_malloc(LOOK_BACK_OPS * sizeof *op);
+    DR_AUTO(free) struct dr_op *op = dr_malloc(LOOK_BACK_OPS * sizeof *op);
     enum dr_code rc =
         op == NULL ? DR_NOMEM : dr_queue_ops(c->queue, 0, op, LOOK_BACK_OPS, &count, &err);
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
@@ -389,7 +373,6 @@ static void load_new(struct dr_control *c)
             rc = dr_control_load(c, op[i].id, &err);
         }
     }
-    dr_free(op);
 }
 
 static void note_stall(struct op_claim *claim, const struct dr_waiting *waiting)

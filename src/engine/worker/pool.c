@@ -120,7 +120,7 @@ static bool run_cleanups(struct pool *p)
     uint32_t count = 0;
     uint32_t done = 0;
     const uint32_t term = atomic_load(&p->control->term);
-    struct dr_cleanup *c = dr_malloc(CLEANUPS_MAX * sizeof *c);
+    DR_AUTO(free) struct dr_cleanup *c = dr_malloc(CLEANUPS_MAX * sizeof *c);
     enum dr_code rc =
         c == NULL ? DR_NOMEM
                   : dr_queue_cleanups(p->config->queue, true, c, CLEANUPS_MAX, &count, &err);
@@ -132,7 +132,6 @@ static bool run_cleanups(struct pool *p)
         rc = dr_queue_cleanup_done(p->config->queue, c[i].id, did == DR_OK ? NULL : err.msg, &err);
         done += rc == DR_OK && did == DR_OK;
     }
-    dr_free(c);
     return done > 0 && count == CLEANUPS_MAX;
 }
 
@@ -301,7 +300,7 @@ static enum dr_code is_end_reached(struct pool *p, bool *out, struct dr_err *err
         return p->control->is_shared ? dr_queue_is_idle_here(c->queue, out, err)
                                      : dr_queue_is_idle(c->queue, out, err);
     }
-    struct dr_op *op = dr_calloc(1, sizeof *op);
+    DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
     enum dr_code rc = op == NULL ? dr_fail_nomem(err) : dr_queue_op(c->queue, c->until_op, op, err);
     *out = rc == DR_OK && dr_op_status_is_resting(op->status) &&
            !(c->waits_in_pause && dr_op_is_paused_by_person(op));
@@ -314,7 +313,6 @@ static enum dr_code is_end_reached(struct pool *p, bool *out, struct dr_err *err
                       op->waiting);
         end_with(p, err);
     }
-    dr_free(op);
     return rc;
 }
 
@@ -430,11 +428,8 @@ static enum dr_code run_alone(struct pool *p, struct dr_err *err)
 static enum dr_code run_among_daemons(struct pool *p, struct dr_err *err)
 {
     struct op_summary op[CONTROL_OPS_MAX];
-    enum dr_code rc = dr_member_start(p, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = run_threads(p, err);
+    DR_TRY(dr_member_start(p, err));
+    enum dr_code rc = run_threads(p, err);
     if (rc == DR_OK && p->fatal.code != DR_OK) {
         rc = p->fatal.code;
         *err = p->fatal;

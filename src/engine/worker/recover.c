@@ -18,7 +18,8 @@ enum dr_code dr_worker_check_mark(struct worker *w, const struct dr_lease *l, st
     if (w->marked_op == l->op_id) {
         return DR_OK;
     }
-    enum dr_code rc = dr_custody_check_mark_of(q, &op, err);
+    DR_TRY(dr_custody_check_mark_of(q, &op, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || (rc = dr_queue_op(q, l->op_id, &op, err)) != DR_OK) {
         return rc;
     }
@@ -57,17 +58,18 @@ static enum dr_code find_lost_wishes(struct pool *p, struct dr_err *err)
 {
     uint32_t count = PAGE_OPS;
     int64_t before = 0;
-    struct dr_op *op = dr_malloc(PAGE_OPS * sizeof *op);
-    enum dr_code rc = op == NULL ? dr_fail_nomem(err) : DR_OK;
-    while (rc == DR_OK && count == PAGE_OPS) {
-        rc = dr_queue_ops(p->config->queue, before, op, PAGE_OPS, &count, err);
-        for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+    DR_AUTO(free) struct dr_op *op = dr_malloc(PAGE_OPS * sizeof *op);
+    if (op == NULL) {
+        return dr_fail_nomem(err);
+    }
+    while (count == PAGE_OPS) {
+        DR_TRY(dr_queue_ops(p->config->queue, before, op, PAGE_OPS, &count, err));
+        for (uint32_t i = 0; i < count; i++) {
             before = op[i].id;
-            rc = keep_halted(p, &op[i], err);
+            DR_TRY(keep_halted(p, &op[i], err));
         }
     }
-    dr_free(op);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code adopt(struct pool *p, struct dr_err *err)
@@ -77,12 +79,9 @@ static enum dr_code adopt(struct pool *p, struct dr_err *err)
     if (c->context == NULL || c->context->archive_url == NULL) {
         return DR_OK; /* it stays due, for a leader that knows the bucket */
     }
-    enum dr_code rc = dr_custody_check_mark(c->queue, c->context->archive_url, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_custody_adopt(c->queue, c->context->archive_url, c->log, &count, err);
-    return rc == DR_OK ? dr_queue_note_adopted(c->queue, err) : rc;
+    DR_TRY(dr_custody_check_mark(c->queue, c->context->archive_url, err));
+    DR_TRY(dr_custody_adopt(c->queue, c->context->archive_url, c->log, &count, err));
+    return dr_queue_note_adopted(c->queue, err);
 }
 
 void dr_member_recover(struct pool *p)

@@ -93,11 +93,11 @@ enum dr_code dr_scan_keep_notes(const struct dr_scan_notes *n, const struct dr_s
 {
     char text[DR_REASON_BYTES];
     const struct dr_step_report *report = last->report;
-    enum dr_code rc = report->note == NULL
-                          ? DR_OK
-                          : dr_queue_note(q, op_id, report->note_code, report->note, err);
-    if (rc != DR_OK || last->batch->unclear == 0 || n->unclear > 0 || last->is_check) {
-        return rc;
+    if (report->note != NULL) {
+        DR_TRY(dr_queue_note(q, op_id, report->note_code, report->note, err));
+    }
+    if (last->batch->unclear == 0 || n->unclear > 0 || last->is_check) {
+        return DR_OK;
     }
     (void)snprintf(
         text, sizeof text,

@@ -118,11 +118,7 @@ static enum dr_code request_of(void *arg, const char **text_out, struct dr_err *
     if (w->request == NULL || w->request_op != a->lease->op_id) {
         dr_free(w->request);
         w->request = NULL;
-        enum dr_code rc =
-            dr_secrecy_request(w->pool->config->queue, a->lease->op_id, &w->request, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(dr_secrecy_request(w->pool->config->queue, a->lease->op_id, &w->request, err));
         w->request_op = a->lease->op_id;
     }
     *text_out = w->request;
@@ -242,9 +238,9 @@ static enum dr_code ask_brakes(struct worker *w, struct worker_store *s, const s
         return DR_LOST;
     }
     if (!dr_control_get(w->pool->control, l->op_id, o)) {
-        enum dr_code rc = dr_control_load(w->pool->control, l->op_id, err);
-        if (rc != DR_OK || !dr_control_get(w->pool->control, l->op_id, o)) {
-            return rc != DR_OK ? rc : dr_fail(err, DR_BUSY, "too many operations at once");
+        DR_TRY(dr_control_load(w->pool->control, l->op_id, err));
+        if (!dr_control_get(w->pool->control, l->op_id, o)) {
+            return dr_fail(err, DR_BUSY, "too many operations at once");
         }
     }
     if (!is_wished(o, l) ||
@@ -254,8 +250,8 @@ static enum dr_code ask_brakes(struct worker *w, struct worker_store *s, const s
     if (!pass_rate(w, l)) {
         return dr_fail(err, DR_STOPPED, "the operation is not meant to be running");
     }
-    enum dr_code rc = ask_health(w, s, l, err);
-    return rc != DR_OK ? rc : dr_worker_confirm_store(s, err);
+    DR_TRY(ask_health(w, s, l, err));
+    return dr_worker_confirm_store(s, err);
 }
 
 /* --- one step ------------------------------------------------------------------------------------
@@ -303,7 +299,8 @@ static enum dr_code note_findings(struct worker *w, struct dr_lease *l,
     if (l->key.is_set && w->batch->unclear > 0) {
         w->batch->unclear_example = "(not stored, because the operation is encrypted)";
     }
-    if (rc == DR_OK && !l->is_undo && (last.is_check || l->kind == DR_STEP_ERASE)) {
+    DR_TRY(rc);
+    if (!l->is_undo && (last.is_check || l->kind == DR_STEP_ERASE)) {
         rc = dr_scan_keep_notes(&w->scan, &last, q, l->op_id, err);
         dr_scan_note(&w->scan, &last, &l->mark);
     }
@@ -317,14 +314,11 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
     struct op_control o = {0};
     struct dr_step_report report = {0};
     struct dr_control *c = w->pool->control;
-    enum dr_code rc = ask_brakes(w, s, l, &o, err);
+    DR_TRY(ask_brakes(w, s, l, &o, err));
     struct dr_budget budget = make_budget(w, &o);
-    if (rc == DR_OK && l->kind == DR_STEP_VERIFY) {
-        rc = dr_queue_has_note(w->pool->config->queue, l->op_id, DR_NOTE_KEYS_REWRITTEN,
-                               &budget.is_in_doubt, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
+    if (l->kind == DR_STEP_VERIFY) {
+        DR_TRY(dr_queue_has_note(w->pool->config->queue, l->op_id, DR_NOTE_KEYS_REWRITTEN,
+                                 &budget.is_in_doubt, err));
     }
     bool is_counted = !l->is_undo && l->kind == DR_STEP_ERASE;
     if (is_counted) {
@@ -337,7 +331,7 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
     uint64_t done_before = l->mark.done;
     uint64_t undone_before = l->mark.undone;
     w->bucket.watcher.waited_us = 0;
-    rc = dr_step_batch(run, &budget, &report, err);
+    enum dr_code rc = dr_step_batch(run, &budget, &report, err);
     double ms = (double)(dr_mono_us() - begin) / 1000.0;
     uint64_t before = l->is_undo ? undone_before : done_before;
     uint64_t after = l->is_undo ? l->mark.undone : l->mark.done;
@@ -403,16 +397,9 @@ static enum dr_code run_step(struct worker *w, struct worker_store *s, struct dr
     struct ask ask = {.worker = w, .lease = l};
     struct op_control o = {0};
     bool is_done = false;
-    enum dr_code rc = ask_brakes(w, s, l, &o, err);
-    if (rc == DR_OK) {
-        rc = dr_history_begin(w->pool->config->queue, s->session.store, l, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_custody_begin(w->pool->config->queue, l, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(ask_brakes(w, s, l, &o, err));
+    DR_TRY(dr_history_begin(w->pool->config->queue, s->session.store, l, err));
+    DR_TRY(dr_custody_begin(w->pool->config->queue, l, err));
     struct dr_step_env env = {.session = s->session,
                               .layout = s->layout,
                               .batch = w->batch,
@@ -428,7 +415,7 @@ static enum dr_code run_step(struct worker *w, struct worker_store *s, struct dr
                               .may_erase = may_erase,
                               .arg = &ask};
     uint64_t done_before = l->mark.done;
-    rc = dr_step_begin(&env, l, &run, err);
+    enum dr_code rc = dr_step_begin(&env, l, &run, err);
     /* What an interrupted try turns out to have erased counts against the limits as well. */
     dr_control_settle(w->pool->control, l->op_id, 0, l->mark.done - done_before);
     if (rc == DR_OK) {
@@ -469,12 +456,11 @@ static enum dr_code run_in_store(struct worker *w, struct dr_lease *l, struct dr
         s->confirmed_at = s->plan.op_id == l->op_id ? s->confirmed_at : 0;
         rc = dr_address_read_plan(w->pool->config->queue, l->op_id, &s->plan, err);
     }
-    if (rc == DR_OK) {
-        const struct dr_sqldb_gate gate = {l->store_url, dr_address_confirm_sql, &s->plan};
-        dr_sqldb_set_gate(&gate);
-        rc = run_step(w, s, l, undo, err);
-        dr_sqldb_set_gate(NULL);
-    }
+    DR_TRY(rc);
+    const struct dr_sqldb_gate gate = {l->store_url, dr_address_confirm_sql, &s->plan};
+    dr_sqldb_set_gate(&gate);
+    rc = run_step(w, s, l, undo, err);
+    dr_sqldb_set_gate(NULL);
     return rc;
 }
 

@@ -33,15 +33,15 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
         return dr_fail(err, DR_USAGE,
                        "expected the number of an operation; drover archive list shows them");
     }
-    json_t *fit = json_object();
-    enum dr_code rc = fit == NULL || json_object_set_new(d->job, "operation", json_integer(id)) != 0
-                          ? dr_fail_nomem(err)
-                          : dr_draft_fit(d->given, fit, err);
-    if (rc == DR_OK && json_object_size(fit) > 0 && json_object_set(d->job, "options", fit) != 0) {
-        rc = dr_fail_nomem(err);
+    DR_AUTO(json) json_t *fit = json_object();
+    if (fit == NULL || json_object_set_new(d->job, "operation", json_integer(id)) != 0) {
+        return dr_fail_nomem(err);
     }
-    json_decref(fit);
-    return rc;
+    DR_TRY(dr_draft_fit(d->given, fit, err));
+    if (json_object_size(fit) > 0 && json_object_set(d->job, "options", fit) != 0) {
+        return dr_fail_nomem(err);
+    }
+    return DR_OK;
 }
 
 const struct dr_form restore_form = {

@@ -58,7 +58,7 @@ static void add_selection(struct dr_plan *p)
 static void add_findings(struct dr_plan *p)
 {
     const json_t *warnings = json_object_get(p->extra, "warnings");
-    json_t *preview = preview_of(p);
+    DR_AUTO(json) json_t *preview = preview_of(p);
     struct dr_str about = {0};
     p->is_short = p->is_short || preview == NULL;
     for (size_t i = 0; i < json_array_size(warnings); i++) {
@@ -78,7 +78,6 @@ static void add_findings(struct dr_plan *p)
         p->add_details = add_preview;
     }
     p->about = dr_plan_take_text(p, &about);
-    json_decref(preview);
 }
 
 static void add_target(struct dr_plan *p, const json_t *tables)

@@ -27,10 +27,10 @@ static enum dr_code read_keys(const json_t *keys, struct dr_request *r, struct d
     job->key = dr_arena_alloc(r->arena, job->key_count * sizeof *job->key);
     for (size_t i = 0; job->key != NULL && i < job->key_count; i++) {
         const json_t *key = json_array_get(keys, i);
+        DR_AUTO(free)
         char *text =
             json_is_string(key) ? dr_strdup(json_string_value(key)) : dr_json_text_in_order(key);
         job->key[i] = text == NULL ? NULL : dr_arena_strdup(r->arena, text);
-        dr_free(text);
         if (job->key[i] == NULL) {
             return dr_fail_nomem(err);
         }
@@ -88,8 +88,8 @@ enum dr_code restore_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err
         return dr_fail_nomem(err);
     }
     r->collections = (struct dr_names){.count = job->into != NULL, .name = &job->into};
-    enum dr_code rc = check_keys(jr, r, err);
-    return rc == DR_OK && keys != NULL ? read_keys(keys, r, err) : rc;
+    DR_TRY(check_keys(jr, r, err));
+    return keys != NULL ? read_keys(keys, r, err) : DR_OK;
 }
 
 bool restore_reveals_rows(const struct dr_request *r)
@@ -101,19 +101,19 @@ bool restore_reveals_rows(const struct dr_request *r)
 
 static enum dr_code check_source(const struct dr_op *op, struct dr_err *err)
 {
-    enum dr_code rc = restore_check_archive(op, err);
-    if (rc == DR_OK && !dr_op_status_is_resting(op->status)) {
+    DR_TRY(restore_check_archive(op, err));
+    if (!dr_op_status_is_resting(op->status)) {
         return dr_fail(err, DR_REFUSED,
                        "operation %" PRId64 " is %s; let it end, or pause or stop it first", op->id,
                        dr_op_status_name(op->status));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code follow_shard(struct dr_request *r, struct dr_op *source, struct dr_err *err)
 {
     struct restore_job *job = r->details;
-    json_t *home = NULL;
+    DR_AUTO(json) json_t *home = NULL;
     enum dr_code rc = dr_undo_follow_shard(job->context->queue, source, NULL,
                                            json_object_get(r->json, "options"), &home, err);
     if (home != NULL) {
@@ -121,10 +121,9 @@ static enum dr_code follow_shard(struct dr_request *r, struct dr_op *source, str
         job->is_same_database |= strcmp(url, source->store_url) != 0;
         dr_copy_text(source->store_url, sizeof source->store_url, url);
         if (json_object_set(r->json, "options", json_object_get(home, "options")) != 0) {
-            rc = dr_fail_nomem(err);
+            return dr_fail_nomem(err);
         }
     }
-    json_decref(home);
     return rc;
 }
 
@@ -137,17 +136,15 @@ enum dr_code restore_locate(struct dr_request *r, const struct dr_context *conte
         return dr_fail(err, DR_USAGE, "a restore can only be planned with the data folder");
     }
     job->context = context;
-    enum dr_code rc = dr_queue_op(context->queue, r->source_op, &source, err);
-    if (rc == DR_OK) {
-        rc = check_source(&source, err);
+    DR_TRY(dr_queue_op(context->queue, r->source_op, &source, err));
+    DR_TRY(check_source(&source, err));
+    if (!job->has_url && job->into == NULL) {
+        DR_TRY(follow_shard(r, &source, err));
     }
-    if (rc == DR_OK && !job->has_url && job->into == NULL) {
-        rc = follow_shard(r, &source, err);
+    if (job->has_url) {
+        return DR_OK;
     }
-    if (rc != DR_OK || job->has_url) {
-        return rc;
-    }
-    rc = dr_address_find(context->queue, &source, err);
+    enum dr_code rc = dr_address_find(context->queue, &source, err);
     if (rc == DR_DENIED || rc == DR_UNREACHABLE) {
         dr_wrap(err,
                 "the database of operation %" PRId64 " (--url gives a new address or password)",

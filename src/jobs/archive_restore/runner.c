@@ -132,17 +132,15 @@ static enum dr_code load_selection(struct restorer *x, struct dr_err *err)
 static enum dr_code check_source(struct restorer *x, struct dr_err *err)
 {
     struct dr_op *source = &x->selection.source;
-    enum dr_code rc = dr_queue_op(x->context->queue, source->id, source, err);
-    if (rc == DR_OK) {
-        rc = restore_check_archive(source, err);
+    DR_TRY(dr_queue_op(x->context->queue, source->id, source, err));
+    DR_TRY(restore_check_archive(source, err));
+    if (source->items_done != dr_json_get_count(x->command, "erased")) {
+        return dr_fail(err, DR_CONFLICT,
+                       "operation %" PRId64 " has gone on since this restore was planned; stop the "
+                       "restore and run it again",
+                       source->id);
     }
-    if (rc == DR_OK && source->items_done != dr_json_get_count(x->command, "erased")) {
-        rc = dr_fail(err, DR_CONFLICT,
-                     "operation %" PRId64 " has gone on since this restore was planned; stop the "
-                     "restore and run it again",
-                     source->id);
-    }
-    return rc;
+    return DR_OK;
 }
 
 /* Does nothing unless the source is a part of an erasure. */
@@ -152,14 +150,14 @@ static enum dr_code amend_erasure(struct restorer *x, json_t *entry, bool is_don
     struct dr_queue *q = x->context->queue;
     const bool is_copy = x->selection.choice.aim.is_copy;
     int64_t erasure = 0;
-    enum dr_code rc = dr_erasure_keeps(q, &x->selection.source, &erasure, err);
-    if (rc != DR_OK || erasure == 0) {
-        return rc;
+    DR_TRY(dr_erasure_keeps(q, &x->selection.source, &erasure, err));
+    if (erasure == 0) {
+        return DR_OK;
     }
-    rc = dr_certificate_amend(q, erasure, entry, is_copy, err);
-    return rc == DR_OK && is_done && !is_copy && x->lease->mark.done > 0
+    DR_TRY(dr_certificate_amend(q, erasure, entry, is_copy, err));
+    return is_done && !is_copy && x->lease->mark.done > 0
                ? restore_release_people(q, x->op_id, x->request, &x->selection, err)
-               : rc;
+               : DR_OK;
 }
 
 /* Called before the first write too, so that no crash leaves a certificate that claims too much. */
@@ -199,11 +197,11 @@ static enum dr_code check_epoch(struct restorer *x, struct dr_err *err)
     const uint64_t rolled_back = 2 * source->items_undone + (source->wish == DR_WISH_ROLLBACK);
     struct dr_progress_mark *m = &x->lease->mark;
     struct dr_store_identity now;
-    enum dr_code rc = dr_store_identify(x->env->session.store, x->lease->node, &now, err);
+    DR_TRY(dr_store_identify(x->env->session.store, x->lease->node, &now, err));
     const uint64_t epoch = dr_fnv1a(dr_fnv1a(DR_FNV_START, now.history, strlen(now.history)),
                                     &rolled_back, sizeof rolled_back);
-    if (rc != DR_OK || epoch == x->at.epoch) {
-        return rc;
+    if (epoch == x->at.epoch) {
+        return DR_OK;
     }
     if (x->at.restarts > RESTARTS_MAX) {
         return dr_fail(err, DR_CONFLICT,
@@ -226,16 +224,11 @@ static enum dr_code begin_step(struct restorer *x, const struct dr_cursor *curso
     if (cursor->len == sizeof x->at) {
         memcpy(&x->at, cursor->data, sizeof x->at);
     }
-    enum dr_code rc = dr_json_parse("step", l->query, strlen(l->query), &x->command, err);
-    if (rc == DR_OK && (x->op_id != l->op_id || l->tries > 0)) {
-        rc = load_selection(x, err);
+    DR_TRY(dr_json_parse("step", l->query, strlen(l->query), &x->command, err));
+    if (x->op_id != l->op_id || l->tries > 0) {
+        DR_TRY(load_selection(x, err));
     }
-    if (rc == DR_OK) {
-        rc = check_source(x, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(check_source(x, err));
     const json_t *aim = json_object_get(x->command, RESTORE_RUNNER);
     x->selection.choice.aim = (struct dr_aim){.is_copy = dr_json_get_flag(aim, "copy"),
                                               .node = dr_json_get_text(aim, "node"),
@@ -244,8 +237,8 @@ static enum dr_code begin_step(struct restorer *x, const struct dr_cursor *curso
     undo->choice = &x->selection.choice;
     undo->restore.fit = json_object_get(x->request->json, "options");
     undo->is_repeat_possible |= l->token > 1;
-    rc = amend(x, false, err);
-    return rc == DR_OK ? check_epoch(x, err) : rc;
+    DR_TRY(amend(x, false, err));
+    return check_epoch(x, err);
 }
 
 /* ---- the source's steps ---- */
@@ -265,13 +258,9 @@ static enum dr_code still_mine(void *arg, struct dr_err *err)
 static enum dr_code copy_lease(struct restorer *x, int64_t step_id, struct dr_err *err)
 {
     struct dr_lease *l = &x->source_lease;
-    enum dr_code rc =
-        dr_secrecy_peek_undo(x->context->queue, &x->selection.source, step_id - 1, l, err);
-    if (rc == DR_OK && l->step_id != step_id) {
-        rc = dr_fail(err, DR_CONFLICT, "step %" PRId64 " is no longer in the queue", step_id);
-    }
-    if (rc != DR_OK) {
-        return rc;
+    DR_TRY(dr_secrecy_peek_undo(x->context->queue, &x->selection.source, step_id - 1, l, err));
+    if (l->step_id != step_id) {
+        return dr_fail(err, DR_CONFLICT, "step %" PRId64 " is no longer in the queue", step_id);
     }
     dr_free(l->store_url);
     l->store_url = dr_strdup(x->lease->store_url);
@@ -288,10 +277,7 @@ static enum dr_code begin_source_step(struct restorer *x, int64_t step_id, struc
 {
     struct dr_step_env *env = &x->source_env;
     struct dr_session *s = &env->session;
-    enum dr_code rc = copy_lease(x, step_id, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(copy_lease(x, step_id, err));
     *env =
         (struct dr_step_env){.session.store = x->env->session.store,
                              .layout = x->env->layout,
@@ -306,9 +292,9 @@ static enum dr_code begin_source_step(struct restorer *x, int64_t step_id, struc
     env->archive.step_id = env->undo->step_id = step_id;
     s->runner = dr_runner_find(x->lease->store_url, x->source_lease.query);
     if (s->runner != NULL) {
-        rc = s->runner->open(x->context, s->store, &s->impl, err);
+        DR_TRY(s->runner->open(x->context, s->store, &s->impl, err));
     }
-    return rc == DR_OK ? dr_step_begin(env, &x->source_lease, &x->run, err) : rc;
+    return dr_step_begin(env, &x->source_lease, &x->run, err);
 }
 
 /* Moves on to the next step of this node, and returns its id; 0 after the last. */
@@ -356,21 +342,17 @@ static enum dr_code advance(struct restorer *x, const struct dr_budget *budget,
         return rc == DR_OK && report->is_done ? amend(x, true, err) : rc;
     }
     if (x->run == NULL) {
-        rc = begin_source_step(x, step_id, err);
+        DR_TRY(begin_source_step(x, step_id, err));
     }
-    if (rc == DR_OK) {
-        rc = dr_step_batch(x->run, budget, &frame, err);
-    }
-    if (rc == DR_OK) {
-        note_progress(x, report);
-    }
-    if (rc == DR_OK && frame.is_done) {
+    DR_TRY(dr_step_batch(x->run, budget, &frame, err));
+    note_progress(x, report);
+    if (frame.is_done) {
         end_source_step(x);
         x->at.steps_done++;
         x->at.frames_done = 0;
         x->at.counts = (struct counts){0};
     }
-    return rc;
+    return DR_OK;
 }
 
 /* A batch is one frame with chosen items, and the frames without any before it. The mark is saved

@@ -46,19 +46,16 @@ enum dr_code restore_check_archive(const struct dr_op *op, struct dr_err *err)
 static enum dr_code open_rows(struct dr_queue *q, const struct dr_op *source, struct dr_rows **out,
                               struct dr_err *err)
 {
-    struct dr_inventory v;
-    enum dr_code rc = dr_inventory_take(q, source, &v, err);
-    if (rc == DR_OK && v.is_queue_behind) {
-        rc = dr_fail(err, DR_CONFLICT,
-                     "operation %" PRId64 " has run further than the queue knows; roll it back, or "
-                     "import its archive into another data folder and restore from there",
-                     source->id);
+    DR_AUTO(inventory) struct dr_inventory v = {0};
+    DR_TRY(dr_inventory_take(q, source, &v, err));
+    if (v.is_queue_behind) {
+        return dr_fail(err, DR_CONFLICT,
+                       "operation %" PRId64
+                       " has run further than the queue knows; roll it back, or "
+                       "import its archive into another data folder and restore from there",
+                       source->id);
     }
-    if (rc == DR_OK) {
-        rc = dr_rows_open(&v.place, &v.expected, out, err);
-    }
-    dr_inventory_fini(&v);
-    return rc;
+    return dr_rows_open(&v.place, &v.expected, out, err);
 }
 
 enum dr_code restore_open(struct dr_queue *q, const struct dr_request *r,
@@ -67,21 +64,14 @@ enum dr_code restore_open(struct dr_queue *q, const struct dr_request *r,
     const struct restore_job *job = r->details;
     *s = (struct restore_selection){.arena = dr_arena_create(BLOCK_BYTES),
                                     .choice.counts = json_object()};
-    enum dr_code rc = s->arena == NULL || s->choice.counts == NULL
-                          ? dr_fail_nomem(err)
-                          : dr_queue_op(q, r->source_op, &s->source, err);
-    if (rc == DR_OK) {
-        rc = restore_check_archive(&s->source, err);
+    if (s->arena == NULL || s->choice.counts == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        rc = dr_erasure_check_none_lost(q, err);
-    }
-    if (rc == DR_OK) {
-        rc = open_rows(q, &s->source, &s->rows, err);
-    }
-    return rc == DR_OK && job->table != NULL
-               ? dr_rows_find_table(s->rows, job->table, &s->table, err)
-               : rc;
+    DR_TRY(dr_queue_op(q, r->source_op, &s->source, err));
+    DR_TRY(restore_check_archive(&s->source, err));
+    DR_TRY(dr_erasure_check_none_lost(q, err));
+    DR_TRY(open_rows(q, &s->source, &s->rows, err));
+    return job->table != NULL ? dr_rows_find_table(s->rows, job->table, &s->table, err) : DR_OK;
 }
 
 void restore_selection_fini(struct restore_selection *s)
@@ -106,8 +96,8 @@ static enum dr_code start_query(const struct dr_request *r, struct restore_selec
 enum dr_code restore_release_people(struct dr_queue *q, int64_t op_id, const struct dr_request *r,
                                     struct restore_selection *s, struct dr_err *err)
 {
-    const enum dr_code rc = start_query(r, s, err);
-    return rc == DR_OK ? dr_erasure_release(q, &s->source, op_id, s->rows, err) : rc;
+    DR_TRY(start_query(r, s, err));
+    return dr_erasure_release(q, &s->source, op_id, s->rows, err);
 }
 
 static bool has_condition(const struct dr_request *r)
@@ -126,14 +116,13 @@ static enum dr_code add_step(struct restore_selection *s, const struct dr_lease 
         return dr_fail(err, DR_UNSUPPORTED, "operation %" PRId64 " can only be rolled back",
                        l->op_id);
     }
-    json_t *query = json_loads(l->query, 0, NULL);
+    DR_AUTO(json) json_t *query = json_loads(l->query, 0, NULL);
     const char *name = dr_json_get_text(json_object_get(query, "range"), "collection");
     const struct restore_step step = {.node = dr_arena_strdup(s->arena, l->node),
                                       .collection =
                                           dr_arena_strdup(s->arena, name == NULL ? "" : name),
                                       .items = l->mark.done};
     const size_t at = s->choice.step_count;
-    json_decref(query);
     if (step.node == NULL || step.collection == NULL ||
         !DR_ARRAY_GROW_IN(s->arena, s->step, at, s->step_room) ||
         !dr_choice_add_step(&s->choice, l->step_id)) {
@@ -202,7 +191,7 @@ static enum dr_code join_group(struct restore_selection *s, const struct dr_arch
                                json_t *owners, bool *is_chosen_out, struct dr_err *err)
 {
     const struct dr_document_ops *ops = dr_document_ops(NULL); /* it has read the row */
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     int failure = 0;
     if (row->table == s->attached) {
         *is_chosen_out = ops->add_owner_key(row->item->value, row->item->value_len, &text) &&
@@ -214,7 +203,6 @@ static enum dr_code join_group(struct restore_selection *s, const struct dr_arch
     dr_str_addf(&text, "%s.%s", row->table->shape.schema, row->table->shape.table);
     const uint64_t items = dr_json_get_count(s->choice.counts, text.data) + *is_chosen_out;
     failure |= json_object_set_new(s->choice.counts, text.data, json_integer((json_int_t)items));
-    dr_str_fini(&text);
     return failure == 0 ? DR_OK : dr_fail_nomem(err);
 }
 
@@ -224,7 +212,8 @@ static enum dr_code choose_items(struct restore_selection *s, json_t *owners, st
     struct dr_choice *c = &s->choice;
     const struct dr_archived_row *row = NULL;
     size_t at = 0;
-    enum dr_code rc = dr_rows_next(s->rows, &row, err);
+    DR_TRY(dr_rows_next(s->rows, &row, err));
+    enum dr_code rc = DR_OK;
     for (; rc == DR_OK && row != NULL; rc = dr_rows_next(s->rows, &row, err)) {
         const struct dr_archived_position *p = &row->position;
         bool is_chosen = true;
@@ -278,7 +267,8 @@ static enum dr_code choose(const struct dr_request *r, struct restore_selection 
     for (size_t i = 0; i < s->choice.step_count; i++) {
         s->step[i].items = 0;
     }
-    enum dr_code rc = start_query(r, s, err);
+    DR_TRY(start_query(r, s, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || (rc = choose_items(s, owners, err)) != DR_OK ||
         (rc = check_matches(r, s, err)) != DR_OK || s->attached == NULL) {
         return rc;
@@ -314,9 +304,8 @@ enum dr_code restore_select(struct dr_queue *q, const struct dr_request *r,
     s->choice.is_partial =
         has_condition(r) || (s->has_children && s->table != NULL) || s->has_groups;
     if (rc == DR_OK && s->choice.is_partial) {
-        json_t *owners = json_object();
+        DR_AUTO(json) json_t *owners = json_object();
         rc = choose(r, s, owners, err);
-        json_decref(owners);
     }
     if (s->table == NULL && dr_rows_table_count(s->rows) == 1) {
         s->table = dr_rows_table_at(s->rows, 0);

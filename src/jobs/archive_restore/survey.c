@@ -28,8 +28,8 @@ struct surveyor {
 static enum dr_code select_items(struct surveyor *v, struct dr_err *err)
 {
     struct dr_queue *q = v->job->context->queue;
-    enum dr_code rc = restore_open(q, v->request, &v->selection, err);
-    return rc == DR_OK ? restore_select(q, v->request, &v->selection, err) : rc;
+    DR_TRY(restore_open(q, v->request, &v->selection, err));
+    return restore_select(q, v->request, &v->selection, err);
 }
 
 static enum dr_code aim(struct surveyor *v, struct dr_err *err)
@@ -46,15 +46,13 @@ static enum dr_code preview(struct surveyor *v, enum dr_restore_mode mode, struc
                                    .fit = json_object_get(r->json, "options"),
                                    .choice = &v->selection.choice};
     enum dr_place place = DR_AT_STORE;
-    json_t *result = NULL;
+    DR_AUTO(json) json_t *result = NULL;
     dr_copy_text(rollback.op.store_url, sizeof rollback.op.store_url, r->store_url);
     enum dr_code rc = dr_rollback_preview(&rollback, mode, &result, &place, err);
     (void)json_object_del(result, "steps"); /* these count the whole source */
     (void)json_object_del(json_object_get(result, "items"), "done");
-    char *text = rc == DR_OK ? dr_json_text_in_order(result) : NULL;
+    DR_AUTO(free) char *text = rc == DR_OK ? dr_json_text_in_order(result) : NULL;
     v->job->preview = text == NULL ? NULL : dr_arena_strdup(r->arena, text);
-    dr_free(text);
-    json_decref(result);
     return rc == DR_OK && v->job->preview == NULL ? dr_fail_nomem(err) : rc;
 }
 
@@ -84,33 +82,30 @@ static enum dr_code add_table(struct surveyor *v, const struct dr_archived_table
 {
     const char *to = NULL;
     const char *create = NULL;
-    enum dr_code rc = restore_place(v->request, &v->selection, &v->target, t, &to, &create, err);
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(v->tables); i++) {
+    DR_TRY(restore_place(v->request, &v->selection, &v->target, t, &to, &create, err));
+    for (size_t i = 0; i < json_array_size(v->tables); i++) {
         const json_t *other = json_array_get(v->tables, i);
         if (strcmp(dr_json_get_text(other, "to"), to) == 0) {
-            rc = dr_fail(err, DR_REFUSED,
-                         "%s and %s would both go into %s; restore them one by one with \"into\"",
-                         dr_json_get_text(other, "table"), t->shown, to);
+            return dr_fail(err, DR_REFUSED,
+                           "%s and %s would both go into %s; restore them one by one with \"into\"",
+                           dr_json_get_text(other, "table"), t->shown, to);
         }
     }
-    if (rc == DR_OK) {
-        dr_json_push(&v->tables, json_pack("{s:s, s:I, s:s}", "table", t->shown, "rows",
-                                           (json_int_t)rows, "to", to));
-    }
-    if (rc == DR_OK && create != NULL) {
+    dr_json_push(&v->tables, json_pack("{s:s, s:I, s:s}", "table", t->shown, "rows",
+                                       (json_int_t)rows, "to", to));
+    if (create != NULL) {
         const char *node = v->selection.choice.aim.node;
         dr_json_push(&v->creations,
                      json_pack("{s:s, s:s, s:s}", "table", to, "node",
                                node != NULL ? node : v->selection.step[0].node, "command", create));
     }
-    return rc == DR_OK && (v->tables == NULL || v->creations == NULL) ? dr_fail_nomem(err) : rc;
+    return v->tables == NULL || v->creations == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 static enum dr_code list_tables(struct surveyor *v, struct dr_err *err)
 {
     const struct restore_selection *s = &v->selection;
     const struct dr_rows_gaps gaps = dr_rows_gaps(s->rows);
-    enum dr_code rc = DR_OK;
     v->items = count_rows(s, NULL);
     if (v->items == 0) {
         return gaps.damaged_frames > 0
@@ -120,12 +115,12 @@ static enum dr_code list_tables(struct surveyor *v, struct dr_err *err)
                              "the archive of operation %" PRId64 " has nothing to restore",
                              s->source.id);
     }
-    for (uint32_t i = 0; rc == DR_OK && i < dr_rows_table_count(s->rows); i++) {
+    for (uint32_t i = 0; i < dr_rows_table_count(s->rows); i++) {
         const struct dr_archived_table *t = dr_rows_table_at(s->rows, i);
         const uint64_t rows = count_rows(s, t);
-        rc = rows == 0 ? DR_OK : add_table(v, t, rows, err);
+        DR_TRY(rows == 0 ? DR_OK : add_table(v, t, rows, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code find_dropped(struct surveyor *v, struct dr_err *err)
@@ -134,15 +129,16 @@ static enum dr_code find_dropped(struct surveyor *v, struct dr_err *err)
     if (v->selection.choice.aim.is_copy || json_object_get(fit, "rename_table") != NULL) {
         return DR_OK;
     }
-    json_t *found = json_loads(v->job->preview, JSON_ALLOW_NUL, NULL);
+    DR_AUTO(json) json_t *found = json_loads(v->job->preview, JSON_ALLOW_NUL, NULL);
     const json_t *differences = json_object_get(found, "differences");
-    enum dr_code rc = found == NULL ? dr_fail_nomem(err)
-                      : json_array_size(differences) == 0
-                          ? DR_OK
-                          : restore_list_dropped(v->job->context->queue, &v->selection, differences,
-                                                 v->creations, err);
-    json_decref(found);
-    return rc;
+    if (found == NULL) {
+        return dr_fail_nomem(err);
+    }
+    if (json_array_size(differences) != 0) {
+        DR_TRY(restore_list_dropped(v->job->context->queue, &v->selection, differences,
+                                    v->creations, err));
+    }
+    return DR_OK;
 }
 
 static enum dr_code check_limit(struct surveyor *v, struct dr_err *err)
@@ -219,20 +215,19 @@ static enum dr_code make_survey(const struct surveyor *v, struct dr_survey **out
     const char *target = v->job->into != NULL ? v->job->into
                          : s->table != NULL   ? s->table->shown
                                               : s->source.target;
+    DR_AUTO(json)
     json_t *extra =
         json_pack("{s:O, s:O, s:o, s:{s:b, s:s*, s:s*, s:s*}, s:o, s:I, s:o}", "tables", v->tables,
                   "creations", v->creations, "nodes", nodes_json(v), "aim", "copy", to->is_copy,
                   "node", to->node, "schema", to->schema, "table", to->table, "source",
                   json_sprintf("%s of %s", s->source.kind, s->source.target), "erased",
                   (json_int_t)s->source.items_done, "warnings", warnings_json(v));
-    char *text = extra == NULL ? NULL : dr_json_text_in_order(extra);
+    DR_AUTO(free) char *text = extra == NULL ? NULL : dr_json_text_in_order(extra);
     struct dr_survey *survey = dr_calloc(1, sizeof *survey);
     if (text != NULL && survey != NULL && (survey->arena = dr_arena_create(BLOCK_BYTES)) != NULL) {
         survey->database = dr_arena_strdup(survey->arena, target);
         survey->extra = dr_arena_strdup(survey->arena, text);
     }
-    dr_free(text);
-    json_decref(extra);
     if (survey == NULL || survey->database == NULL || survey->extra == NULL) {
         dr_survey_destroy(survey);
         return dr_fail_nomem(err);

@@ -56,13 +56,12 @@ static enum dr_code compare_databases(const struct dr_request *r, const struct r
     struct dr_store_identity found;
     enum dr_code rc = dr_queue_undo_facts(job->context->queue, s->source.id, &facts, err);
     json_decref(facts.fit);
-    if (rc == DR_OK) {
-        rc = dr_store_identify(t->store, NULL, &found, err);
-    }
+    DR_TRY(rc);
+    DR_TRY(dr_store_identify(t->store, NULL, &found, err));
     const char *planned = facts.store.database;
-    if (rc != DR_OK || job->is_same_database ||
+    if (job->is_same_database ||
         dr_identity_is_same(planned, s->source.created_at, found.database)) {
-        return rc;
+        return DR_OK;
     }
     t->is_other = job->has_url && !dr_url_is_same_place(s->source.store_url, r->store_url);
     return t->is_other || planned[0] == '\0' || found.database[0] == '\0'
@@ -130,10 +129,7 @@ static enum dr_code aim_at_sql(const struct dr_request *r, struct restore_select
                        "job.into: cannot add a table to a sharded database; name a plain file "
                        "with --url");
     }
-    enum dr_code rc = dr_sqldb_open_any(url, &t->db, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_sqldb_open_any(url, &t->db, err));
     const struct dr_sqldb_info *info = dr_sqldb_info(t->db);
     const bool keeps_schemas =
         is_engine(url, "postgres") && has_same_engine(url, s->source.store_url);
@@ -150,20 +146,18 @@ static enum dr_code aim_at_sql(const struct dr_request *r, struct restore_select
 static enum dr_code read_database(const struct dr_request *r, struct restore_selection *s,
                                   struct dr_err *err)
 {
-    char *own = NULL;
-    char *given = NULL;
-    enum dr_code rc = dr_url_decode(dr_url_split(s->source.store_url, true).path, &own, err);
-    if (rc == DR_OK) {
-        rc = dr_url_decode(dr_url_split(r->store_url, true).path, &given, err);
-    }
-    if (rc == DR_OK && given != NULL && given[0] != '\0' && strcmp(given, "admin") != 0 &&
+    DR_AUTO(free) char *own = NULL;
+    DR_AUTO(free) char *given = NULL;
+    DR_TRY(dr_url_decode(dr_url_split(s->source.store_url, true).path, &own, err));
+    DR_TRY(dr_url_decode(dr_url_split(r->store_url, true).path, &given, err));
+    if (given != NULL && given[0] != '\0' && strcmp(given, "admin") != 0 &&
         (own == NULL || strcmp(own, given) != 0)) {
         s->choice.aim.schema = dr_arena_strdup(s->arena, given);
-        rc = s->choice.aim.schema == NULL ? dr_fail_nomem(err) : DR_OK;
+        if (s->choice.aim.schema == NULL) {
+            return dr_fail_nomem(err);
+        }
     }
-    dr_free(own);
-    dr_free(given);
-    return rc;
+    return DR_OK;
 }
 
 /* A router sends each document to its shard, so any shard will do as the node. */
@@ -173,7 +167,7 @@ static enum dr_code aim_at_documents(const struct dr_request *r, struct restore_
     const struct restore_job *job = r->details;
     const char *archived = dr_rows_table_at(s->rows, 0)->shape.schema;
     struct dr_aim *aim = &s->choice.aim;
-    struct dr_survey *survey = NULL;
+    DR_AUTO(survey) struct dr_survey *survey = NULL;
     enum dr_code rc = job->has_url && !job->is_same_database ? read_database(r, s, err) : DR_OK;
     aim->table = job->into;
     if (rc == DR_OK && t->is_other) {
@@ -185,7 +179,6 @@ static enum dr_code aim_at_documents(const struct dr_request *r, struct restore_
         rc = aim->node == NULL ? dr_fail_nomem(err) : rc;
     }
     t->is_other = t->is_other || (aim->schema != NULL && strcmp(aim->schema, archived) != 0);
-    dr_survey_destroy(survey);
     return rc;
 }
 
@@ -310,19 +303,18 @@ static enum dr_code create_collection(const struct restore_target *t, const char
         return rc;
     }
     /* Drivers of GridFS make this index only in an empty bucket. */
+    DR_AUTO(json)
     json_t *create = dr_glob_match("?*.chunks", command->table)
                          ? json_pack("{s:s, s:[{s:{s:i, s:i}, s:s, s:b}]}", "createIndexes",
                                      command->table, "indexes", "key", "files_id", 1, "n", 1,
                                      "name", "files_id_1_n_1", "unique", 1)
                          : json_pack("{s:s}", "create", command->table);
-    char *document = create == NULL ? NULL : dr_json_text_in_order(create);
+    DR_AUTO(free) char *document = create == NULL ? NULL : dr_json_text_in_order(create);
     dr_err_clear(err);
     dr_str_add(text, document == NULL ? "" : document);
     *command = (struct dr_store_command){
         .action = DR_DO_DOCUMENT, .schema = command->schema, .document = dr_str_text(text)};
     rc = document == NULL ? dr_fail_nomem(err) : DR_OK;
-    dr_free(document);
-    json_decref(create);
     return rc;
 }
 
@@ -354,7 +346,7 @@ enum dr_code restore_place(const struct dr_request *r, struct restore_selection 
     }
     const struct dr_fit_place place = {json_object_get(r->json, "options"), command.schema,
                                        command.table, NULL};
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     *command_out = NULL;
     *name_out = table->shown;
     if (!aim->is_copy || table->kind == DR_ARCHIVED_KEY || table->kind == DR_ARCHIVED_OBJECT) {
@@ -373,19 +365,21 @@ enum dr_code restore_place(const struct dr_request *r, struct restore_selection 
                              "there is no collection %s; create it with the vectors of %s first",
                              command.table, table->shown);
     }
-    enum dr_code rc = t->db != NULL ? create_table(s, t, table, &command, &text, err)
-                                    : create_collection(t, *name_out, &command, &text, err);
-    if (rc == DR_OK && (text.len > 0 || text.is_short)) {
+    DR_TRY(t->db != NULL ? create_table(s, t, table, &command, &text, err)
+                         : create_collection(t, *name_out, &command, &text, err));
+    if (text.len > 0 || text.is_short) {
         *command_out = text.is_short ? NULL : dr_store_command_text(&command, s->arena);
-        rc = *command_out == NULL ? dr_fail_nomem(err) : DR_OK;
+        if (*command_out == NULL) {
+            return dr_fail_nomem(err);
+        }
     }
-    dr_str_fini(&text);
     /* The rows would bypass the checks of their parents, and the count of identical ones. */
-    if (rc == DR_OK && *command_out == NULL && s->has_children && !t->is_other &&
+    if (*command_out == NULL && s->has_children && !t->is_other &&
         restore_is_named(table, *name_out)) {
-        rc = dr_fail(err, DR_INPUT, "job.into: is the table that the rows come from; leave it out");
+        return dr_fail(err, DR_INPUT,
+                       "job.into: is the table that the rows come from; leave it out");
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- tables that the source has dropped ---- */
@@ -412,9 +406,9 @@ static const char *find_missing(const struct restore_selection *s, const json_t 
 enum dr_code restore_list_dropped(struct dr_queue *q, const struct restore_selection *s,
                                   const json_t *differences, json_t *creations, struct dr_err *err)
 {
-    json_t *steps = NULL;
-    enum dr_code rc = dr_queue_undo_steps(q, &s->source, false, &steps, err);
-    for (size_t i = json_array_size(steps); rc == DR_OK && i-- > 0;) {
+    DR_AUTO(json) json_t *steps = NULL;
+    DR_TRY(dr_queue_undo_steps(q, &s->source, false, &steps, err));
+    for (size_t i = json_array_size(steps); i-- > 0;) {
         const json_t *step = json_array_get(steps, i);
         struct dr_store_command *drop = NULL;
         struct dr_err ignored = {0}; /* a runner's command is not the store's */
@@ -427,9 +421,8 @@ enum dr_code restore_list_dropped(struct dr_queue *q, const struct restore_selec
             json_array_append_new(creations, json_pack("{s:s, s:s, s:s}", "table", table, "node",
                                                        dr_json_get_text(step, "node"), "command",
                                                        dr_json_get_text(step, "rollback"))) != 0) {
-            rc = dr_fail_nomem(err);
+            return dr_fail_nomem(err);
         }
     }
-    json_decref(steps);
-    return rc;
+    return DR_OK;
 }

@@ -35,13 +35,9 @@ static enum dr_code survey_range(const struct dr_request *r, struct dr_store *st
                                  const int64_t seconds[2], struct dr_survey **out,
                                  struct dr_err *err)
 {
-    enum dr_code rc = add_term(f, r, DR_F_GE, type, seconds[0], err);
-    if (rc == DR_OK) {
-        rc = add_term(f, r, DR_F_LT, type, seconds[1], err);
-    }
-    return rc == DR_OK
-               ? dr_store_survey_of(store, r->database, dr_purge_of(r)->collection, f, out, err)
-               : rc;
+    DR_TRY(add_term(f, r, DR_F_GE, type, seconds[0], err));
+    DR_TRY(add_term(f, r, DR_F_LT, type, seconds[1], err));
+    return dr_store_survey_of(store, r->database, dr_purge_of(r)->collection, f, out, err);
 }
 
 /* Sets the type's bit in `seen` if an item has a plausible time in that form, and bit 0 if there
@@ -50,18 +46,17 @@ static enum dr_code probe(const struct dr_request *r, struct dr_store *store,
                           enum dr_time_type type, unsigned *seen, struct dr_err *err)
 {
     struct dr_filter f = {0};
-    struct dr_survey *s = NULL;
+    DR_AUTO(survey) struct dr_survey *s = NULL;
     const int64_t plausible[] = {DR_TIME_PLAUSIBLE_FROM_S, DR_TIME_PLAUSIBLE_UPTO_S};
-    enum dr_code rc = survey_range(r, store, &f, type, plausible, &s, err);
-    for (uint32_t i = 0; rc == DR_OK && i < s->collection_count; i++) {
+    DR_TRY(survey_range(r, store, &f, type, plausible, &s, err));
+    for (uint32_t i = 0; i < s->collection_count; i++) {
         const struct dr_collection *c = &s->collection[i];
         if (strcmp(c->name, r->target) == 0 && c->missing_field == NULL) {
             *seen |= (c->rows_total > 0) |
                      (c->filter_error == NULL && c->rows_matched > 0 ? 1U << type : 0);
         }
     }
-    dr_survey_destroy(s);
-    return rc;
+    return DR_OK;
 }
 
 /* A date is written as a text, so the two are one form here. */
@@ -71,15 +66,12 @@ static enum dr_code choose_type(const struct dr_request *r, struct dr_store *sto
     struct dr_age *age = r->age;
     unsigned seen = 0;
     age->type = age->type == DR_TIME_TEXT ? DR_TIME_DATE : age->type;
-    enum dr_code rc = probe(r, store, DR_TIME_DATE, &seen, err);
-    for (enum dr_time_type t = DR_TIME_SECONDS; rc == DR_OK && t < DR_TIME_TYPES; t++) {
-        rc = t != DR_TIME_NANOSECONDS || age->type == t ? probe(r, store, t, &seen, err) : DR_OK;
+    DR_TRY(probe(r, store, DR_TIME_DATE, &seen, err));
+    for (enum dr_time_type t = DR_TIME_SECONDS; t < DR_TIME_TYPES; t++) {
+        DR_TRY(t != DR_TIME_NANOSECONDS || age->type == t ? probe(r, store, t, &seen, err) : DR_OK);
     }
-    if (rc == DR_OK) {
-        rc = dr_age_choose_type(age, age->column, age->type == DR_TIME_UNKNOWN ? seen : seen & ~1U,
-                                out, err);
-    }
-    return rc;
+    return dr_age_choose_type(age, age->column, age->type == DR_TIME_UNKNOWN ? seen : seen & ~1U,
+                              out, err);
 }
 
 enum dr_code dr_purge_survey_aged(const struct dr_request *r, struct dr_store *store,

@@ -26,12 +26,10 @@ static const struct dr_option options[] = {
 static bool needs_mongodb(const json_t *filter)
 {
     struct dr_err ignored = {0}; /* the job's parser reports mistakes */
-    json_t *query = NULL;
-    json_t *neutral = NULL;
+    DR_AUTO(json) json_t *query = NULL;
+    DR_AUTO(json) json_t *neutral = NULL;
     bool is_needed = dr_mongosh_read("filter", filter, dr_wall_now(), &query, &ignored) == DR_OK &&
                      dr_mongosh_to_neutral(query, &neutral, &ignored) == DR_UNSUPPORTED;
-    json_decref(neutral);
-    json_decref(query);
     return is_needed;
 }
 

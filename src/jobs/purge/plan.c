@@ -42,19 +42,10 @@ enum dr_code dr_purge_plan(struct dr_plan *p, struct dr_err *err)
     }
     dr_walk_init(p, c, w);
     w->range.filter = c->filter != NULL ? c->filter : p->request->filter;
-    enum dr_code rc = guard_collection(p, c, err);
-    if (rc == DR_OK) {
-        rc = dr_plan_guard_sight(p, false, err);
-    }
-    if (rc == DR_OK) {
-        rc = guard_filter(p, c, p->request->filter, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_purge_choose(p, w, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(guard_collection(p, c, err));
+    DR_TRY(dr_plan_guard_sight(p, false, err));
+    DR_TRY(guard_filter(p, c, p->request->filter, err));
+    DR_TRY(dr_purge_choose(p, w, err));
     /* After the strategy's guards, so that a job fails at its first trial and not nights later. */
     if (c->is_counted && c->rows_matched == 0) {
         dr_walk_skip(p, w, "nothing matches the filter");

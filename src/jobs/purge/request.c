@@ -10,13 +10,12 @@
 
 bool dr_purge_is_on_mongodb(const char *url)
 {
-    char *record = NULL;
+    DR_AUTO(free) char *record = NULL;
     if (dr_named_is_name(url) && dr_named_record(url, &record, NULL) == DR_OK) {
         url = record;
     }
     const bool is_on =
         url != NULL && (strstr(url, "mongodb://") != NULL || strstr(url, "mongodb+srv://") != NULL);
-    dr_free(record);
     return is_on;
 }
 
@@ -31,19 +30,15 @@ static enum dr_code read_filter(struct dr_jr *jr, struct dr_request *r, const js
             rc = dr_mongosh_to_neutral(query, out, err);
         }
         if (rc == DR_UNSUPPORTED) {
-            rc = dr_fail(err, DR_INPUT, "%s: %s; use the kind mongodb.drop", jr->path, err->msg);
+            return dr_fail(err, DR_INPUT, "%s: %s; use the kind mongodb.drop", jr->path, err->msg);
         }
         return rc;
     }
     if (json_is_string(given)) {
         /* Text that is not JSON is reported with its place. */
-        json_t *parsed = NULL;
-        enum dr_code rc = dr_json_parse("--filter", json_string_value(given),
-                                        json_string_length(given), &parsed, err);
-        json_decref(parsed);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_AUTO(json) json_t *parsed = NULL;
+        DR_TRY(dr_json_parse("--filter", json_string_value(given), json_string_length(given),
+                             &parsed, err));
     }
     *out = json_incref((json_t *)given);
     return DR_OK;
@@ -53,11 +48,8 @@ static enum dr_code parse_filter(struct dr_jr *jr, struct dr_request *r, const j
                                  struct dr_err *err)
 {
     json_t *neutral = NULL;
-    enum dr_code rc = read_filter(jr, r, given, &neutral, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_filter_parse(neutral, r->arena, &r->filter, err);
+    DR_TRY(read_filter(jr, r, given, &neutral, err));
+    enum dr_code rc = dr_filter_parse(neutral, r->arena, &r->filter, err);
     json_decref(neutral);
     if (rc != DR_OK && rc != DR_NOMEM) {
         dr_wrap(err, "%s", jr->path); /* its message names the place */

@@ -206,9 +206,9 @@ enum dr_code dr_purge_choose(struct dr_plan *p, struct dr_walk *w, struct dr_err
         dr_walk_skip(p, w, "the layout has no chunks for it");
         return DR_OK;
     }
-    enum dr_code rc = dr_walk_check_chunks(p, w, err);
-    if (rc != DR_OK || choose_chunks(p, w)) {
-        return rc;
+    DR_TRY(dr_walk_check_chunks(p, w, err));
+    if (choose_chunks(p, w)) {
+        return DR_OK;
     }
     w->count = dr_walk_nodes(p, c, &w->chunk);
     const struct dr_index *x = (p->can & DR_CAN_INDEX) != 0 ? best_index(c, filter) : NULL;

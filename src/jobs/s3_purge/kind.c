@@ -34,7 +34,7 @@ static enum dr_code add_file(struct dr_draft *d, const char *option, const char 
                              struct dr_err *err)
 {
     const char *path = dr_json_get_text(d->given, option);
-    char *text = NULL;
+    DR_AUTO(free) char *text = NULL;
     if (path == NULL) {
         return DR_OK;
     }
@@ -48,16 +48,15 @@ static enum dr_code add_file(struct dr_draft *d, const char *option, const char 
         }
     }
     if (json_object_set_new(d->job, key, list) != 0 && rc == DR_OK) {
-        rc = dr_fail(err, DR_INPUT, "%s must be UTF-8", dr_text_source(path));
+        return dr_fail(err, DR_INPUT, "%s must be UTF-8", dr_text_source(path));
     }
-    dr_free(text);
     return rc;
 }
 
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 {
-    const enum dr_code rc = add_file(d, "keys-from", "keys", err);
-    return rc == DR_OK ? add_file(d, "prefixes-from", "prefixes", err) : rc;
+    DR_TRY(add_file(d, "keys-from", "keys", err));
+    return add_file(d, "prefixes-from", "prefixes", err);
 }
 
 static const struct dr_form form = {

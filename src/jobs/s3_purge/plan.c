@@ -91,10 +91,7 @@ enum dr_code dr_s3_purge_plan(struct dr_plan *p, struct dr_err *err)
     }
     s->job = p->request->details;
     dr_plan_add_part(p, c, &s->part);
-    const enum dr_code rc = dr_plan_guard_collection(p, c, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_plan_guard_collection(p, c, err));
     s->part.strategy = DR_BY_KEY_LIST;
     s->part.why = "lists the objects by their names";
     s->part.estimated = c->rows_matched;

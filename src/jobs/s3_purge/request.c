@@ -45,8 +45,8 @@ enum dr_code dr_s3_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr
     r->database = "s3";
     r->target = d->bucket;
     r->guarded = (struct dr_names){.count = 1, .name = &d->bucket};
-    const enum dr_code rc = dr_age_read(jr, r, 0, err);
-    return rc == DR_OK ? dr_objects_select(jr->object, r->arena, &d->selection, err) : rc;
+    DR_TRY(dr_age_read(jr, r, 0, err));
+    return dr_objects_select(jr->object, r->arena, &d->selection, err);
 }
 
 enum dr_code dr_s3_purge_guard(const struct dr_request *r, struct dr_err *err)
@@ -115,7 +115,7 @@ enum dr_code dr_s3_purge_locate(struct dr_request *r, const struct dr_context *c
 enum dr_code dr_s3_purge_resolve(struct dr_request *r, const struct dr_survey *s,
                                  struct dr_err *err)
 {
-    json_t *extra = NULL;
+    DR_AUTO(json) json_t *extra = NULL;
     enum dr_code rc = dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err);
     if (rc == DR_OK &&
         json_object_set(r->json, "planned_on", json_object_get(extra, "planned_on")) != 0) {
@@ -124,6 +124,5 @@ enum dr_code dr_s3_purge_resolve(struct dr_request *r, const struct dr_survey *s
     if (r->age != NULL && s->collection->rows_matched > 0) {
         dr_age_note_oldest(r->age, dr_json_get_integer(extra, "oldest_ms"), r->age->span);
     }
-    json_decref(extra);
     return rc;
 }

@@ -29,11 +29,7 @@ static enum dr_code add_relations(struct dr_draft *d, struct dr_err *err)
     }
     for (size_t i = 0; i < json_array_size(given); i++) {
         json_t *relation = NULL;
-        enum dr_code rc =
-            parse_relation(json_string_value(json_array_get(given, i)), &relation, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(parse_relation(json_string_value(json_array_get(given, i)), &relation, err));
         if (json_array_append_new(json_object_get(d->job, "relations"), relation) != 0) {
             return dr_fail_nomem(err);
         }
@@ -72,6 +68,6 @@ enum dr_code dr_sql_family_adopt(struct dr_draft *d, const char *option, struct 
         json_object_set_new(d->job, "with_children", json_boolean(given != NULL)) != 0) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = json_is_string(given) ? add_tenant(d, json_string_value(given), err) : DR_OK;
-    return rc == DR_OK ? add_relations(d, err) : rc;
+    DR_TRY(json_is_string(given) ? add_tenant(d, json_string_value(given), err) : DR_OK);
+    return add_relations(d, err);
 }

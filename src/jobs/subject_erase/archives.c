@@ -98,7 +98,7 @@ static bool note_shared(struct subject_search *s, struct subject_archives *a, js
     json_object_foreach(s->usable, name, usable)
     {
         const json_t *all = json_object_get(a->recalled, name);
-        json_t *taken = json_array();
+        DR_AUTO(json) json_t *taken = json_array();
         for (size_t i = 0; i < json_array_size(all); i++) { /* both have the same order */
             if (!json_equal(json_array_get(all, i),
                             json_array_get(usable, i - json_array_size(taken)))) {
@@ -111,7 +111,6 @@ static bool note_shared(struct subject_search *s, struct subject_archives *a, js
             add_shared(s, is_shared ? a->shared : a->reused, name, taken);
             is_any = true;
         }
-        json_decref(taken);
     }
     return is_any;
 }
@@ -242,7 +241,7 @@ static void note_former(struct subject_search *s, const struct subject_site *sit
                         const json_t *places, dr_wall_ms oldest)
 {
     const char *key = site->table->column[site->table->key.at[0]].name;
-    json_t *times = json_object();
+    DR_AUTO(json) json_t *times = json_object();
     for (size_t n = 0; n < json_array_size(site->rows); n++) {
         const json_t *row = json_array_get(site->rows, n);
         const char *id = dr_json_get_text(row, key);
@@ -264,7 +263,6 @@ static void note_former(struct subject_search *s, const struct subject_site *sit
         (void)subject_have(s,
                            json_array_insert_new(s->warnings, s->lasting_warnings++, warning) == 0);
     }
-    json_decref(times);
 }
 
 /* ---- asking ---- */
@@ -304,7 +302,7 @@ static void ask_archives(struct subject_search *s, struct dr_queue *q, struct su
     a->reused = json_object();
     a->unowned = json_object();
     a->former = json_object();
-    json_t *record = subject_archives_record(s, a);
+    DR_AUTO(json) json_t *record = subject_archives_record(s, a);
     const uint64_t live_items = count_items(s);
     struct dr_recollection r = {.leads = json_object(),
                                 .rivals = json_object(),
@@ -345,7 +343,6 @@ static void ask_archives(struct subject_search *s, struct dr_queue *q, struct su
             json_string(
                 "an earlier archive could not be read, so what only it leads to is not found"));
     }
-    json_decref(record);
 }
 
 /* If an archive has an item with one of the keys, that item says whose the key was. */

@@ -30,14 +30,13 @@ static void match_key(const struct reading *r, const char *key, size_t bytes)
 
 static void take_name(const struct reading *r, const struct dr_item *item)
 {
-    struct dr_str quoted = {0};
+    DR_AUTO(str) struct dr_str quoted = {0};
     match_key(r, item->key, item->key_len);
     if (r->site->place->kind == DR_SUBJECT_REDIS) {
         dr_redis_name_add_quoted(item->key, item->key_len, &quoted);
         subject_push(r->search, r->site->keys,
                      quoted.is_short ? NULL : json_pack("[s]", quoted.data));
     }
-    dr_str_fini(&quoted);
 }
 
 /* A collection's collation may find strings that differ. Other types are compared as they are. */
@@ -88,7 +87,7 @@ static json_t *fields_of_point(const struct reading *r, const json_t *point)
 {
     json_t *payload = json_object_get(point, "payload");
     json_t *fields = json_is_object(payload) ? json_copy(payload) : json_object();
-    json_t *ids = json_array();
+    DR_AUTO(json) json_t *ids = json_array();
     subject_extract(r->search, point, "id", ids);
     if (json_array_size(ids) > 0) {
         const json_t *id = json_array_get(ids, 0);
@@ -97,7 +96,6 @@ static json_t *fields_of_point(const struct reading *r, const json_t *point)
     if (json_object_get(fields, "id") == NULL) {
         dr_json_put(&fields, "id", json_incref(ids));
     }
-    json_decref(ids);
     return fields;
 }
 
@@ -111,12 +109,11 @@ static bool mentions_others(const struct reading *r, json_t *row)
         const json_t *texts = subject_values_match(r->search, r->site, i, row, NULL)
                                   ? json_object_get(row, field)
                                   : NULL;
-        json_t *one = json_copy(row);
+        DR_AUTO(json) json_t *one = json_copy(row);
         for (size_t n = 0; !does && n < json_array_size(texts); n++) {
             subject_put(r->search, one, field, json_incref(json_array_get(texts, n)));
             does = !subject_values_match(r->search, r->site, i, one, NULL);
         }
-        json_decref(one);
     }
     return does;
 }
@@ -150,13 +147,13 @@ static void take_row(const struct reading *r, const struct dr_archived_row *row)
         strcmp(row->table->shape.table, site->place->table) != 0) {
         return; /* the contents of a file go with it */
     }
-    json_t *item = dr_cell_row_json(row);
+    DR_AUTO(json) json_t *item = dr_cell_row_json(row);
     json_t *fields =
         site->place->kind == DR_SUBJECT_QDRANT ? fields_of_point(r, item) : json_incref(item);
     const bool is_first = row->position.part <= 1;
     const bool is_large = json_object_get(item, "$json") != NULL;
-    json_t *kept = row_of(r, fields);
-    struct dr_str id = {0};
+    DR_AUTO(json) json_t *kept = row_of(r, fields);
+    DR_AUTO(str) struct dr_str id = {0};
     name_item(r, row->item, item, &id);
     if (!subject_have(s, item != NULL && fields != NULL && kept != NULL && !id.is_short)) {
         goto out;
@@ -186,10 +183,7 @@ static void take_row(const struct reading *r, const struct dr_archived_row *row)
         }
     }
 out:
-    dr_str_fini(&id);
-    json_decref(kept);
     json_decref(fields);
-    json_decref(item);
 }
 
 static enum dr_code take_batch(void *arg, const struct dr_batch *batch, struct dr_rows *rows,
@@ -247,7 +241,7 @@ void subject_items_read(struct subject_search *s, struct subject_site *site)
         r.withheld_ids = subject_points_withheld(s, site);
         r.with_values = true; /* for the shard keys */
     }
-    json_t *jobs = site->is_read ? subject_jobs(s, site, SUBJECT_READ) : NULL;
+    DR_AUTO(json) json_t *jobs = site->is_read ? subject_jobs(s, site, SUBJECT_READ) : NULL;
     for (size_t i = 0; subject_ok(s) && i < json_array_size(jobs); i++) {
         struct dr_prepared p = {0};
         struct dr_err err = {0};
@@ -263,6 +257,5 @@ void subject_items_read(struct subject_search *s, struct subject_site *site)
         }
         dr_prepared_fini(&p);
     }
-    json_decref(jobs);
     json_decref(r.withheld_ids);
 }

@@ -188,7 +188,7 @@ static json_t *mongodb_condition(const struct selection *sel, uint32_t term, siz
                                  size_t upto)
 {
     const struct dr_subject_term *t = &sel->lookup->term[term];
-    struct dr_str form = {0};
+    DR_AUTO(str) struct dr_str form = {0};
     json_t *list = json_array();
     for (size_t n = from; n < upto; n++) {
         const char *text = text_at(sel, n, term);
@@ -210,7 +210,6 @@ static json_t *mongodb_condition(const struct selection *sel, uint32_t term, siz
         }
     }
     const bool is_short = form.is_short;
-    dr_str_fini(&form);
     json_t *condition = json_pack("{s:o}", "$in", list);
     if (is_short) {
         json_decref(condition);
@@ -233,7 +232,7 @@ static json_t *mongodb_filter(const struct selection *sel)
     if (l == NULL) {
         return json_pack("{s:{s:o}}", "_id", "$in", keys_json(sel));
     }
-    json_t *list = json_array();
+    DR_AUTO(json) json_t *list = json_array();
     const uint32_t varying = count_varying(l);
     for (size_t n = sel->from; varying > 1 && n < sel->upto; n++) {
         json_t *all = json_object();
@@ -248,7 +247,6 @@ static json_t *mongodb_filter(const struct selection *sel)
     for (uint32_t i = varying; i < l->term_count; i++) {
         dr_json_put(&filter, l->term[i].field, mongodb_condition(sel, i, 0, 1));
     }
-    json_decref(list);
     return filter;
 }
 
@@ -271,7 +269,7 @@ static json_t *qdrant_condition(const struct selection *sel, uint32_t term, size
     const struct dr_subject_term *t = &sel->lookup->term[term];
     json_t *lists[] = {json_array(), json_array()};
     json_t *any = json_array();
-    struct dr_str form = {0};
+    DR_AUTO(str) struct dr_str form = {0};
     for (size_t n = from; n < upto; n++) {
         const char *text = text_at(sel, n, term);
         int64_t number = 0;
@@ -297,10 +295,8 @@ static json_t *qdrant_condition(const struct selection *sel, uint32_t term, size
     }
     if (json_array_size(any) == 0) { /* an empty "should" would match every point */
         dr_json_push(&any, json_pack("{s:[s]}", "has_id", "00000000-0000-0000-0000-000000000000"));
-        dr_str_fini(&form);
         return json_pack("{s:O, s:o}", "must", any, "must_not", any);
     }
-    dr_str_fini(&form);
     return json_pack("{s:o}", "should", any);
 }
 
@@ -310,7 +306,7 @@ static json_t *qdrant_filter(const struct selection *sel, json_t *spared)
         return json_pack("{s:[{s:o}]}", "must", "has_id", keys_json(sel));
     }
     const uint32_t varying = count_varying(sel->lookup);
-    json_t *any = json_array();
+    DR_AUTO(json) json_t *any = json_array();
     json_t *all = json_array();
     for (size_t n = sel->from; varying > 1 && n < sel->upto; n++) {
         json_t *terms = json_array();
@@ -324,7 +320,6 @@ static json_t *qdrant_filter(const struct selection *sel, json_t *spared)
     for (uint32_t i = varying; i < sel->lookup->term_count; i++) {
         dr_json_push(&all, qdrant_condition(sel, i, 0, 1));
     }
-    json_decref(any);
     return json_pack("{s:o, s:O*}", "must", all, "must_not", spared);
 }
 
@@ -353,13 +348,12 @@ static json_t *names_job(const struct writer *w, const struct selection *sel)
     json_t *list = json_array();
     for (size_t n = sel->from; n < sel->upto; n++) {
         const char *text = text_at(sel, n, 0);
-        struct dr_str quoted = {0};
+        DR_AUTO(str) struct dr_str quoted = {0};
         if (is_redis && sel->lookup != NULL && text[0] == '"') {
             dr_redis_name_add_quoted(text, strlen(text), &quoted);
             text = quoted.is_short ? NULL : quoted.data;
         }
         dr_json_push(&list, json_string(text));
-        dr_str_fini(&quoted);
     }
     return json_pack("{s:s, s:o}", "kind", is_redis ? "redis.purge" : "s3.purge",
                      is_list    ? "keys"

@@ -23,11 +23,11 @@ static enum dr_code read_map(const json_t *given, const char *name, struct dr_su
         return text == NULL ? dr_subject_map_load(NULL, out, err)
                             : dr_subject_map_parse(name, text, out, err);
     }
-    char *text = json_dumps(given, JSON_INDENT(1) | JSON_ENCODE_ANY);
-    const enum dr_code rc =
-        text == NULL ? dr_fail_nomem(err) : dr_subject_map_parse(name, text, out, err);
-    dr_free(text);
-    return rc;
+    DR_AUTO(free) char *text = json_dumps(given, JSON_INDENT(1) | JSON_ENCODE_ANY);
+    if (text == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return dr_subject_map_parse(name, text, out, err);
 }
 
 /* The note goes into the certificate. A short number in it is more likely that of a ticket. */
@@ -87,32 +87,31 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
     (void)dr_jr_date(jr, "received", false, &received);
     e->received_ms = received.seconds * DR_SECOND_MS;
     e->replay_since_ms = since.seconds * DR_SECOND_MS;
-    enum dr_code rc = jr->rc;
-    if (rc == DR_OK && (e->is_replay ? people != NULL || known != NULL : has_since)) {
+    DR_TRY(jr->rc);
+    if (e->is_replay ? people != NULL || known != NULL : has_since) {
         return dr_fail(err, DR_INPUT, "\"replay\" takes no people, and \"since\" needs \"replay\"");
     }
-    if (rc != DR_OK || (is_stored && people == NULL && known == NULL)) {
-        return rc == DR_OK ? make_stored_job(jr->object, count, r, err) : rc;
+    if (is_stored && people == NULL && known == NULL) {
+        return make_stored_job(jr->object, count, r, err);
     }
     e->known = e->is_replay ? json_object() : json_incref((json_t *)known);
-    rc = read_map(map, name, &e->map, err);
+    enum dr_code rc = read_map(map, name, &e->map, err);
     if (rc != DR_OK && map == NULL) { /* a client parses too, and only its daemon has the map */
         e->no_map = *err;
         dr_err_clear(err);
         return make_stored_job(jr->object, json_is_array(people) ? json_array_size(people) : 1, r,
                                err);
     }
-    if (rc == DR_OK && e->known != NULL &&
+    DR_TRY(rc);
+    if (e->known != NULL &&
         (people == NULL || (json_is_array(people) && json_array_size(people) == 0))) {
         e->people = json_array();
-    } else if (rc == DR_OK) {
-        rc = dr_subject_people_read(e->map, people, identity, &e->people, err);
+    } else {
+        DR_TRY(dr_subject_people_read(e->map, people, identity, &e->people, err));
         count = json_array_size(e->people);
     }
-    if (rc == DR_OK) {
-        rc = check_note(jr->object, e->people, err);
-    }
-    return rc == DR_OK ? make_stored_job(jr->object, count, r, err) : rc;
+    DR_TRY(check_note(jr->object, e->people, err));
+    return make_stored_job(jr->object, count, r, err);
 }
 
 static enum dr_code guard(const struct dr_request *r, struct dr_err *err)

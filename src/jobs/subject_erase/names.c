@@ -87,7 +87,7 @@ static json_t *words_of(struct subject_search *s, const struct subject_site *sit
 {
     const json_t *row = json_array_get(site->rows, site->own[person] - 1);
     json_t *words = json_object(), *texts = json_array();
-    struct dr_str folded = {0};
+    DR_AUTO(str) struct dr_str folded = {0};
     const bool is_masked =
         site->action == DR_SUBJECT_MASK && s->is_on_record != NULL && s->is_on_record[person];
     for (size_t i = 0; !is_masked && i < json_array_size(site->names); i++) {
@@ -101,7 +101,6 @@ static json_t *words_of(struct subject_search *s, const struct subject_site *sit
         }
     }
     (void)subject_have(s, !folded.is_short);
-    dr_str_fini(&folded);
     json_decref(texts);
     return words;
 }

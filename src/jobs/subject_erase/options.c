@@ -29,24 +29,22 @@ static const struct dr_option options[] = {
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 {
     json_t *people = NULL;
-    char *text = NULL;
+    DR_AUTO(secret) char *text = NULL;
     const char *path = dr_json_get_text(d->given, "map");
-    enum dr_code rc = dr_subject_people_given(
-        json_object_get(d->job, "people"), dr_json_get_text(d->given, "people-from"), &people, err);
-    if (rc == DR_OK && json_object_set_new(d->job, "people", people) != 0) {
-        rc = dr_fail_nomem(err);
+    DR_TRY(dr_subject_people_given(json_object_get(d->job, "people"),
+                                   dr_json_get_text(d->given, "people-from"), &people, err));
+    if (json_object_set_new(d->job, "people", people) != 0) {
+        return dr_fail_nomem(err);
     }
-    if (rc != DR_OK || path == NULL) {
-        return rc;
+    if (path == NULL) {
+        return DR_OK;
     }
-    rc = dr_draft_load_list(path, &text, err);
-    if (rc == DR_OK &&
-        (json_object_set_new(d->job, "map", json_string(text)) != 0 ||
-         json_object_set_new(d->job, "map_name", json_string(dr_text_source(path))) != 0)) {
-        rc = dr_fail(err, DR_INPUT, "%s: the map or its name is not UTF-8", dr_text_source(path));
+    DR_TRY(dr_draft_load_list(path, &text, err));
+    if (json_object_set_new(d->job, "map", json_string(text)) != 0 ||
+        json_object_set_new(d->job, "map_name", json_string(dr_text_source(path))) != 0) {
+        return dr_fail(err, DR_INPUT, "%s: the map or its name is not UTF-8", dr_text_source(path));
     }
-    dr_text_wipe(text);
-    return rc;
+    return DR_OK;
 }
 
 const struct dr_form subject_form = {

@@ -258,19 +258,18 @@ static bool meets_conditions(struct subject_search *s, const struct edge *e, con
     bool is_met = true;
     for (uint32_t i = e->count; is_met && e->lookup != NULL && i < e->lookup->term_count; i++) {
         const struct dr_subject_term *t = &e->lookup->term[i];
-        json_t *texts = json_object();
+        DR_AUTO(json) json_t *texts = json_object();
         subject_combine(s, row, &t->field, 1, texts);
         is_met = json_object_get(texts, t->piece[0].text) != NULL ||
                  (t->type == DR_SUBJECT_BOOLEAN &&
                   json_object_get(texts, t->piece[0].text[0] == 't' ? "1" : "0") != NULL);
-        json_decref(texts);
     }
     return is_met;
 }
 
 static bool fits_parent(const struct edge *e, const json_t *tuple)
 {
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     bool fits = true;
     for (uint32_t i = 0; fits && e->lookup != NULL && i < e->count; i++) {
         const char *value = json_string_value(json_array_get(tuple, i));
@@ -279,7 +278,6 @@ static bool fits_parent(const struct edge *e, const json_t *tuple)
         fits = subject_rows_fit(e->parent, &(struct dr_subject_term){.field = e->to[i]}, &text) &&
                strcmp(dr_str_text(&text), value) == 0;
     }
-    dr_str_fini(&text);
     return fits;
 }
 
@@ -298,13 +296,12 @@ static void note_owner(struct subject_search *s, struct edge *e, const json_t *p
 {
     const char *value;
     json_t *ignored;
-    json_t *values = json_object();
+    DR_AUTO(json) json_t *values = json_object();
     subject_combine(s, parent, e->to, e->count, values);
     json_object_foreach(values, value, ignored)
     {
         subject_put(s, e->owners, value, json_incref(who));
     }
-    json_decref(values);
 }
 
 static struct verdict *weigh(struct judge *j, const void *holder, json_t *rows, int depth);
@@ -321,11 +318,10 @@ static json_t *owner_json(const struct judge *j, const struct dr_sql_table *t, c
                : v->own < INT_MAX                   ? json_true()
                                                     : json_null();
     }
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     dr_str_addf(&text, "%s ", t->quoted);
     dr_str_addn(&text, id, bytes);
     json_t *who = text.is_short ? NULL : json_stringn_nocheck(text.data, text.len);
-    dr_str_fini(&text);
     return who;
 }
 
@@ -333,7 +329,7 @@ static json_t *owner_json(const struct judge *j, const struct dr_sql_table *t, c
 static void claim_missing(struct subject_search *s, struct edge *e, const json_t *own,
                           json_t *missing)
 {
-    struct dr_str id = {0};
+    DR_AUTO(str) struct dr_str id = {0};
     for (size_t n = 0; json_object_size(missing) > 0 && n < json_array_size(own); n++) {
         const json_t *tuple = json_array_get(own, n);
         dr_str_clear(&id);
@@ -345,7 +341,6 @@ static void claim_missing(struct subject_search *s, struct edge *e, const json_t
             subject_put(s, e->owners, dr_str_text(&id), json_true());
         }
     }
-    dr_str_fini(&id);
 }
 
 /* A parent that is gone was the people's if they are searched by its key. It is still somebody
@@ -388,7 +383,7 @@ static void find_owners(struct judge *j, struct edge *e, json_t *values)
 {
     struct subject_search *s = j->search;
     struct gathering parents = {s, json_object()};
-    json_t *tuples = json_array();
+    DR_AUTO(json) json_t *tuples = json_array();
     const char *id;
     size_t bytes, n = 0;
     json_t *item;
@@ -403,13 +398,11 @@ static void find_owners(struct judge *j, struct edge *e, json_t *values)
     struct verdict *v = weigh(j, e->parent, parents.rows, depth_of(j, e->parent));
     json_object_keylen_foreach(v != NULL ? parents.rows : NULL, id, bytes, item)
     {
-        json_t *who = owner_json(j, e->parent, id, bytes, &v[n++]);
+        DR_AUTO(json) json_t *who = owner_json(j, e->parent, id, bytes, &v[n++]);
         note_owner(s, e, item, who);
-        json_decref(who);
     }
     find_missing_owners(s, e, values);
     dr_free(v);
-    json_decref(tuples);
     json_decref(parents.rows);
 }
 
@@ -443,7 +436,7 @@ static void weigh_row(struct judge *j, const struct edge *e, const json_t *row, 
     }
     const char *value;
     json_t *ignored;
-    json_t *values = json_object();
+    DR_AUTO(json) json_t *values = json_object();
     if (meets_conditions(j->search, e, row)) {
         subject_combine(j->search, row, e->from, e->count, values);
     }
@@ -460,7 +453,6 @@ static void weigh_row(struct judge *j, const struct edge *e, const json_t *row, 
             v->who = who;
         }
     }
-    json_decref(values);
 }
 
 /* A verdict for each of `rows`, {ID: ROW}, by the edges to tables above `depth`. dr_free it. */
@@ -481,7 +473,7 @@ static struct verdict *weigh(struct judge *j, const void *holder, json_t *rows, 
             (e->parent != NULL && depth_of(j, e->parent) >= depth)) {
             continue;
         }
-        json_t *values = json_object();
+        DR_AUTO(json) json_t *values = json_object();
         size_t n = 0;
         if (e->owners == NULL && e->parent != NULL) {
             note_own_parents(s, e);
@@ -499,7 +491,6 @@ static struct verdict *weigh(struct judge *j, const void *holder, json_t *rows, 
         {
             weigh_row(j, e, row, &v[n++]);
         }
-        json_decref(values);
     }
     return v;
 }
@@ -555,7 +546,7 @@ static int distance_by_lookups(const struct subject_site *site)
 static json_t *find_guest(struct judge *j, const struct subject_site *site, const json_t *row)
 {
     struct subject_search *s = j->search;
-    json_t *addresses = json_array();
+    DR_AUTO(json) json_t *addresses = json_array();
     bool is_own = false;
     for (size_t i = 0; !is_own && i < s->map->place_count; i++) {
         const struct subject_site *root = s->site[i];
@@ -584,7 +575,6 @@ static json_t *find_guest(struct judge *j, const struct subject_site *site, cons
         }
     }
     json_t *guest = is_own ? NULL : json_incref(json_array_get(addresses, 0));
-    json_decref(addresses);
     return guest;
 }
 
@@ -673,22 +663,20 @@ static void judge_link(struct judge *j, const struct subject_link *l)
 {
     struct subject_search *s = j->search;
     const struct dr_sql_foreign_key *k = l->key;
-    json_t *used = json_object();
+    DR_AUTO(json) json_t *used = json_object();
     const char *id;
     size_t bytes;
     json_t *row;
     read_referrers(s, l, used);
     json_object_keylen_foreach(l->parent->seen, id, bytes, row)
     {
-        json_t *value = json_object();
+        DR_AUTO(json) json_t *value = json_object();
         subject_combine(s, row, k->parent_column, k->columns.count, value);
         if (json_object_size(value) > 0 &&
             json_object_get(used, json_object_iter_key(json_object_iter(value))) != NULL) {
             withhold(j, l->parent, id, bytes);
         }
-        json_decref(value);
     }
-    json_decref(used);
 }
 
 /* A row that the person shares by a value stays, although a key of its own may lead to it too. */
@@ -726,15 +714,13 @@ static void count_others(struct judge *j)
     for (size_t i = 0; i < s->table_count; i++) {
         const struct dr_sql_table *t = s->table[i].table;
         json_t *rows = s->table[i].strangers;
-        struct verdict *v = weigh(j, t, rows, j->depth[i] > 0 ? FAR : 0);
+        DR_AUTO(free) struct verdict *v = weigh(j, t, rows, j->depth[i] > 0 ? FAR : 0);
         size_t n = 0;
         json_object_keylen_foreach(v != NULL ? rows : NULL, id, bytes, row)
         {
-            json_t *who = owner_json(j, t, id, bytes, &v[n++]);
+            DR_AUTO(json) json_t *who = owner_json(j, t, id, bytes, &v[n++]);
             touch(s, who);
-            json_decref(who);
         }
-        dr_free(v);
     }
     s->others = json_object_size(s->touched);
 }

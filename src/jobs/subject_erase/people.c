@@ -171,7 +171,7 @@ static void settle(struct resolver *r, const struct dr_subject_lookup *l, size_t
 static const char *find_contradiction(struct subject_search *s, const struct subject_site *site,
                                       const json_t *row, size_t person)
 {
-    json_t *texts = json_array();
+    DR_AUTO(json) json_t *texts = json_array();
     const char *identity = NULL;
     for (uint32_t i = 0; identity == NULL && i < site->place->lookup_count; i++) {
         const struct dr_subject_term *t = subject_identity_term(&site->place->lookup[i]);
@@ -185,7 +185,6 @@ static const char *find_contradiction(struct subject_search *s, const struct sub
             identity = t->piece[0].text;
         }
     }
-    json_decref(texts);
     return identity;
 }
 
@@ -193,7 +192,7 @@ static const char *find_contradiction(struct subject_search *s, const struct sub
 static bool assign(struct resolver *r, const struct subject_site *site, size_t first)
 {
     struct subject_search *s = r->search;
-    json_t *people = json_array();
+    DR_AUTO(json) json_t *people = json_array();
     bool has_conflict = false;
     for (size_t n = first; subject_ok(s) && n < json_array_size(site->rows); n++) {
         for (uint32_t i = 0; i < site->place->lookup_count; i++) {
@@ -211,7 +210,6 @@ static bool assign(struct resolver *r, const struct subject_site *site, size_t f
             }
         }
     }
-    json_decref(people);
     return has_conflict;
 }
 
@@ -282,7 +280,7 @@ static void visit_row(struct resolver *r, const struct subject_site *site, struc
         if (subject_identity_term(t.lookup) == NULL) {
             continue;
         }
-        json_t *all = json_is_array(holders) ? json_copy(holders) : json_array();
+        DR_AUTO(json) json_t *all = json_is_array(holders) ? json_copy(holders) : json_array();
         (void)subject_values_match(r->search, site, i, t.row, all);
         for (size_t k = 0; subject_have(r->search, all != NULL) && k < json_array_size(all); k++) {
             t.person = (size_t)json_integer_value(json_array_get(all, k));
@@ -290,7 +288,6 @@ static void visit_row(struct resolver *r, const struct subject_site *site, struc
             t.has_identity = k >= json_array_size(holders);
             visit(r, &t);
         }
-        json_decref(all);
     }
 }
 
@@ -304,12 +301,11 @@ static void each_tie(struct resolver *r, const struct subject_site *people,
     subject_site_read(s, site);
     json_object_foreach(site->seen, id, row)
     {
-        json_t *keys = json_array();
+        DR_AUTO(json) json_t *keys = json_array();
         subject_extract(s, row, field, keys);
         json_t *key = json_array_get(keys, 0);
         key = key != NULL && !subject_is_placeholder(json_string_value(key)) ? key : NULL;
         visit_row(r, site, (struct tie){.people = people, .row = row, .key = key}, visit);
-        json_decref(keys);
     }
     subject_site_clear(s, site);
 }
@@ -483,8 +479,8 @@ static bool learn_term(struct subject_search *s, const struct subject_site *site
                        const struct dr_subject_term *t, const json_t *row, json_t *person)
 {
     const char *name = t->piece[0].text;
-    struct dr_str form = {0};
-    json_t *texts = json_array();
+    DR_AUTO(str) struct dr_str form = {0};
+    DR_AUTO(json) json_t *texts = json_array();
     bool is_new = false;
     subject_extract(s, row, t->field, texts);
     subject_add_decoded(s, t->type <= DR_SUBJECT_INTEGER ? site : NULL, t->field, texts);
@@ -509,8 +505,6 @@ static bool learn_term(struct subject_search *s, const struct subject_site *site
         }
         json_decref(value);
     }
-    dr_str_fini(&form);
-    json_decref(texts);
     return is_new;
 }
 
@@ -531,7 +525,7 @@ static void doubt_taken(struct resolver *r, struct subject_site *site,
         (void)subject_have(s, shared == NULL || json_object_update(taken, shared) == 0);
     }
     for (size_t n = 0; json_object_size(taken) > 0 && n < json_array_size(s->people); n++) {
-        json_t *texts = json_array();
+        DR_AUTO(json) json_t *texts = json_array();
         if (site->own[n] != 0 && json_object_get(json_array_get(r->given, n), identity) == NULL) {
             subject_extract(s, json_array_get(site->rows, site->own[n] - 1), t->field, texts);
         }
@@ -540,7 +534,6 @@ static void doubt_taken(struct resolver *r, struct subject_site *site,
                 subject_put(s, r->doubted, note_of(n, identity, note), json_string(identity));
             }
         }
-        json_decref(texts);
     }
     json_decref(values);
     json_decref(taken);

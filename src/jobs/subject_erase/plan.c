@@ -99,7 +99,7 @@ static void add_own_step(struct dr_plan *p, enum subject_stage stage, const char
 /* Returns the number of steps. */
 static size_t add_searches(struct dr_plan *p, struct subject_search *s)
 {
-    json_t *commands = subject_verify_commands(s);
+    DR_AUTO(json) json_t *commands = subject_verify_commands(s);
     const size_t count = json_array_size(commands);
     for (size_t i = 0; i < count; i++) {
         json_t *command = json_array_get(commands, i);
@@ -107,7 +107,6 @@ static size_t add_searches(struct dr_plan *p, struct subject_search *s)
         add_own_step(p, SUBJECT_STAGE_VERIFY, store, "search for what is left",
                      json_incref(command));
     }
-    json_decref(commands);
     return count;
 }
 

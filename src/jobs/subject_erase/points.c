@@ -84,16 +84,15 @@ static enum dr_code find_use(void *spellings, const struct dr_batch *batch, stru
     const struct dr_archived_row *row = NULL;
     enum dr_code rc = DR_OK;
     while (rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK && row != NULL) {
-        json_t *point = dr_cell_row_json(row);
+        DR_AUTO(json) json_t *point = dr_cell_row_json(row);
         rc = point == NULL ? DR_NOMEM : DR_OK;
         for (size_t i = 0; rc == DR_OK && i < json_array_size(spellings); i++) {
             json_t *one = json_array_get(spellings, i);
             if (has_value(json_object_get(point, "payload"), json_string_value(one))) {
                 (void)json_array_set(spellings, 0, one);
-                rc = DR_STOPPED;
+                return DR_STOPPED;
             }
         }
-        json_decref(point);
     }
     return rc;
 }
@@ -215,7 +214,7 @@ static enum dr_code list_reshards(struct dr_queue *q, json_t **list, struct dr_e
     enum dr_code rc = DR_OK;
     while (rc == DR_OK && (rc = dr_queue_ops(q, op.id, &op, 1, &count, err)) == DR_OK &&
            count > 0) {
-        json_t *summary = NULL;
+        DR_AUTO(json) json_t *summary = NULL;
         if (strcmp(op.kind, "qdrant.reshard") == 0 && op.started_at != 0 &&
             op.status != DR_O_ROLLED_BACK) {
             rc = dr_job_read_summary(q, op.id, &summary, err);
@@ -226,7 +225,6 @@ static enum dr_code list_reshards(struct dr_queue *q, json_t **list, struct dr_e
                                          "new", json_object_get(facts, "new"), "op",
                                          (json_int_t)(op.status == DR_O_DONE ? 0 : op.id)));
         }
-        json_decref(summary);
     }
     return rc == DR_OK && *list == NULL ? dr_fail_nomem(err) : rc;
 }
@@ -279,7 +277,7 @@ static void search_copy(struct subject_search *s, const struct subject_site *sit
     copy.place = p;
     copy.root = &copy;
     copy.take = note_point;
-    json_t *ids = copy.take_arg = json_object();
+    DR_AUTO(json) json_t *ids = copy.take_arg = json_object();
     copy.spellings = json_object();
     copy.blind_paths = json_object();
     subject_items_read(s, &copy);
@@ -304,7 +302,6 @@ static void search_copy(struct subject_search *s, const struct subject_site *sit
     }
     json_decref(copy.blind_paths);
     json_decref(copy.spellings);
-    json_decref(ids);
 }
 
 /* `own` has the collection of each site, or NULL. */
@@ -333,8 +330,8 @@ static void search_copies(struct subject_search *s, const struct subject_site *s
 
 void subject_points_search_copies(struct subject_search *s, struct dr_queue *q)
 {
-    json_t *reshards = NULL;
-    const char **own = dr_calloc(s->site_count + 1, sizeof *own);
+    DR_AUTO(json) json_t *reshards = NULL;
+    DR_AUTO(free) const char **own = dr_calloc(s->site_count + 1, sizeof *own);
     for (size_t i = 0; subject_have(s, own != NULL) && i < s->site_count; i++) {
         const struct dr_subject_place *p = s->site[i]->place;
         if (p->kind == DR_SUBJECT_QDRANT && reshards == NULL) {
@@ -350,6 +347,4 @@ void subject_points_search_copies(struct subject_search *s, struct dr_queue *q)
             search_copies(s, s->site[i], reshards, own);
         }
     }
-    dr_free((void *)own);
-    json_decref(reshards);
 }

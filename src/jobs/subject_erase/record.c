@@ -59,8 +59,8 @@ static void add_values(struct recorder *r, const json_t *items, const char *path
                        enum dr_subject_type type)
 {
     struct subject_search *s = r->search;
-    struct dr_str form = {0};
-    json_t *texts = json_array();
+    DR_AUTO(str) struct dr_str form = {0};
+    DR_AUTO(json) json_t *texts = json_array();
     json_t *set = set_of(r, r->identifiers, dr_str_text(&r->name));
     subject_extract(s, items, path, texts);
     for (size_t i = 0; subject_ok(s) && i < json_array_size(texts); i++) {
@@ -72,8 +72,6 @@ static void add_values(struct recorder *r, const json_t *items, const char *path
         }
         (void)subject_have(s, !form.is_short);
     }
-    dr_str_fini(&form);
-    json_decref(texts);
 }
 
 /* A key that has found nothing may not be given out yet, and a replay would take its owner. */
@@ -115,11 +113,10 @@ static void add_reference(struct recorder *r, const struct subject_site *source,
     subject_push(s, r->names, json_string(name));
     subject_push(s, r->paths, json_string(path));
     if (json_object_get(r->identifiers, name) == NULL || type > DR_SUBJECT_INTEGER) {
-        json_t *texts = json_array();
+        DR_AUTO(json) json_t *texts = json_array();
         subject_extract(s, source != NULL ? source->rows : s->people, path, texts);
         subject_add_decoded(s, type <= DR_SUBJECT_INTEGER ? source : NULL, path, texts);
         add_values(r, texts, "", type);
-        json_decref(texts);
         add_values(r, json_object_get(s->known, name), "", type);
     }
     if (source != NULL) {
@@ -269,7 +266,7 @@ static void note_identities(struct recorder *r, const struct subject_site *site,
 {
     const struct dr_subject_term *t = subject_identity_term(l);
     const char *name = t->piece[0].text;
-    json_t *texts = json_array();
+    DR_AUTO(json) json_t *texts = json_array();
     subject_extract(r->search, site->rows, t->field, texts);
     for (size_t i = 0; t->type <= DR_SUBJECT_INTEGER && i < json_array_size(texts); i++) {
         const char *text = json_string_value(json_array_get(texts, i));
@@ -279,7 +276,6 @@ static void note_identities(struct recorder *r, const struct subject_site *site,
             subject_put(r->search, set_of(r, r->bound, site->name), text, json_true());
         }
     }
-    json_decref(texts);
 }
 
 /* A person's item gives the other identities, by a second place. Those tell the person from
@@ -469,7 +465,7 @@ void subject_record_traces(struct subject_search *s, json_t *record)
     const json_t *places = json_object_get(record, "places");
     for (size_t i = 0; i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
-        json_t *table = site->traced != NULL ? subject_record_table(site) : NULL;
+        DR_AUTO(json) json_t *table = site->traced != NULL ? subject_record_table(site) : NULL;
         for (size_t k = 0; table != NULL && k < json_array_size(places); k++) {
             json_t *place = json_array_get(places, k);
             if (json_equal(json_object_get(place, "table"), table) &&
@@ -479,7 +475,6 @@ void subject_record_traces(struct subject_search *s, json_t *record)
                 add_traces(s, site, place);
             }
         }
-        json_decref(table);
     }
 }
 

@@ -69,7 +69,7 @@ static enum dr_code walk_table(struct walk *w, json_t *key, struct dr_err *err)
 {
     static const char *const engines[] = {"mariadb", "postgres", "sqlite"}; /* by dialect */
     const struct dr_sql_table *t = w->site->table;
-    struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {0};
     w->table = (struct dr_archived_table){.engine = engines[t->dialect],
                                           .shape = {.schema = t->schema,
                                                     .table = t->listed_name,
@@ -82,11 +82,10 @@ static enum dr_code walk_table(struct walk *w, json_t *key, struct dr_err *err)
     }
     memset(w->is_read, 0, t->column_count * sizeof *w->is_read);
     add_select(w, key, &sql);
-    const enum dr_code rc = sql.is_short
-                                ? dr_fail_nomem(err)
-                                : dr_sqldb_query(w->site->db, sql.data, NULL, 0, take_row, w, err);
-    dr_str_fini(&sql);
-    return rc;
+    if (sql.is_short) {
+        return dr_fail_nomem(err);
+    }
+    return dr_sqldb_query(w->site->db, sql.data, NULL, 0, take_row, w, err);
 }
 
 /* ---- the other stores ---- */
@@ -137,13 +136,13 @@ static enum dr_code take_batch(void *arg, const struct dr_batch *batch, struct d
 {
     struct walk *w = arg;
     const struct dr_archived_row *row = NULL;
-    enum dr_code rc = DR_OK;
-    for (uint64_t i = 0; rc == DR_OK && rows == NULL && i < batch->count; i++) {
+    for (uint64_t i = 0; rows == NULL && i < batch->count; i++) {
         const struct dr_value name = {
             .type = DR_V_TEXT, .data = batch->item[i].key, .len = batch->item[i].key_len};
-        rc = dr_recall_offer(w->recall, &w->place,
-                             &(struct dr_archived_row){.table = &w->table, .value = &name}, err);
+        DR_TRY(dr_recall_offer(w->recall, &w->place,
+                               &(struct dr_archived_row){.table = &w->table, .value = &name}, err));
     }
+    enum dr_code rc = DR_OK;
     while (rc == DR_OK && rows != NULL && (rc = dr_rows_next(rows, &row, err)) == DR_OK &&
            row != NULL) {
         rc = dr_recall_offer(w->recall, &w->place, row, err);
@@ -182,8 +181,8 @@ static enum dr_code walk_items(struct walk *w, json_t *key, struct dr_err *err)
 static void walk_site(struct walk *w, const struct subject_site *site, const json_t *all)
 {
     struct subject_search *s = w->search;
-    json_t *places = json_array();
-    json_t *key = json_array();
+    DR_AUTO(json) json_t *places = json_array();
+    DR_AUTO(json) json_t *key = json_array();
     for (size_t i = 0; i < json_array_size(all); i++) {
         json_t *place = json_array_get(all, i);
         if (strcmp(dr_json_get_text(place, "name"), site->name) == 0 &&
@@ -199,8 +198,6 @@ static void walk_site(struct walk *w, const struct subject_site *site, const jso
                                                 : walk_items(w, key, &s->err));
         dr_recall_end_place(w->recall);
     }
-    json_decref(places);
-    json_decref(key);
 }
 
 static bool has_only_identities(const struct dr_subject_map *map, json_t *values)
@@ -258,7 +255,7 @@ static void take_found(struct subject_search *s, struct subject_erasure *e, cons
 static void walk_all(struct walk *w, struct dr_request *r)
 {
     struct subject_search *s = w->search;
-    json_t *record = subject_record(s);
+    DR_AUTO(json) json_t *record = subject_record(s);
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
         for (size_t k = i; s->site[i]->root == s->site[i] && k < s->site_count; k++) {
             if (s->site[k]->root == s->site[i]) {
@@ -266,7 +263,7 @@ static void walk_all(struct walk *w, struct dr_request *r)
             }
         }
     }
-    json_t *result = dr_recall_result(w->recall);
+    DR_AUTO(json) json_t *result = dr_recall_result(w->recall);
     const json_int_t spared = dr_json_get_integer(result, "spared");
     if (subject_have(s, result != NULL)) {
         take_found(s, r->details, json_object_get(result, "found"));
@@ -281,8 +278,6 @@ static void walk_all(struct walk *w, struct dr_request *r)
             ", such as %s. Check them, and use drover subject erase if it is the same person",
             spared, dr_json_get_text(result, "first_spared"));
     }
-    json_decref(result);
-    json_decref(record);
 }
 
 enum dr_code subject_replay_prepare(struct dr_request *r, const struct dr_context *context,
@@ -292,14 +287,13 @@ enum dr_code subject_replay_prepare(struct dr_request *r, const struct dr_contex
     struct subject_search s = {.map = e->map, .people = e->people, .keeps_connections = true};
     struct walk w = {.search = &s};
     bool has_erasures = false;
-    enum dr_code rc = context == NULL || context->queue == NULL
-                          ? DR_OK
-                          : dr_queue_has_erasures(context->queue, &has_erasures, err);
-    if (rc != DR_OK || !has_erasures) {
-        return rc != DR_OK ? rc
-                           : dr_fail(err, DR_REFUSED,
-                                     "no erasure is on record here; name the right data folder, or "
-                                     "use drover subject import");
+    if (context != NULL && context->queue != NULL) {
+        DR_TRY(dr_queue_has_erasures(context->queue, &has_erasures, err));
+    }
+    if (!has_erasures) {
+        return dr_fail(err, DR_REFUSED,
+                       "no erasure is on record here; name the right data folder, or "
+                       "use drover subject import");
     }
     s.rc = dr_recall_create(context->queue, e->replay_since_ms, &w.recall, &s.err);
     if (subject_ok(&s)) {
@@ -308,7 +302,7 @@ enum dr_code subject_replay_prepare(struct dr_request *r, const struct dr_contex
     if (subject_ok(&s)) {
         walk_all(&w, r);
     }
-    rc = subject_ok(&s) ? DR_OK : dr_fail(err, s.rc, "%s", s.err.msg);
+    enum dr_code rc = subject_ok(&s) ? DR_OK : dr_fail(err, s.rc, "%s", s.err.msg);
     subject_tables_close(&s);
     subject_search_fini(&s);
     dr_recall_destroy(w.recall);

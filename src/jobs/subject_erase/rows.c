@@ -60,7 +60,7 @@ static bool is_text(const struct dr_sql_table *t, const struct dr_sql_column *c)
 /* Bytes are written \x00ff. A UUID stands for its 16 bytes, and any other text for its own. */
 static bool fit_bytes(enum dr_subject_type type, struct dr_str *text)
 {
-    struct dr_str hex = {0};
+    DR_AUTO(str) struct dr_str hex = {0};
     dr_str_add(&hex, dr_str_text(text));
     const bool is_hex =
         type != DR_SUBJECT_STRING &&
@@ -74,7 +74,6 @@ static bool fit_bytes(enum dr_subject_type type, struct dr_str *text)
     dr_str_clear(text);
     dr_str_addf(text, "\\x%s", dr_str_text(&hex));
     text->is_short = text->is_short || hex.is_short;
-    dr_str_fini(&hex);
     return true;
 }
 
@@ -207,7 +206,7 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
 {
     struct query *q = arg;
     struct subject_search *s = q->search;
-    json_t *row = json_object();
+    DR_AUTO(json) json_t *row = json_object();
     for (size_t i = 0; i < q->output_count; i++) {
         const struct output *o = &q->output[i];
         subject_put(s, row, o->name, output_json(q, o, &value[q->whole_count + i]));
@@ -220,7 +219,6 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
             keep_row(q, row, value);
         }
     }
-    json_decref(row);
     return subject_ok(s) ? DR_OK : dr_fail_nomem(err);
 }
 
@@ -438,7 +436,7 @@ static void run_query(struct query *q, const json_t *tuples, size_t first)
     const struct dr_sql_table *t = q->table;
     const uint32_t shown = t->column_count - t->column[t->column_count - 1].is_rowid;
     static const char *const engines[] = {"mariadb", "postgres", "sqlite"}; /* by dialect */
-    struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {0};
     struct dr_err err = {0};
     if (first >= json_array_size(tuples)) {
         return;
@@ -473,7 +471,6 @@ static void run_query(struct query *q, const json_t *tuples, size_t first)
     dr_free(q->output);
     dr_str_fini(&q->text);
     dr_str_fini(&q->id);
-    dr_str_fini(&sql);
 }
 
 static enum dr_code stop_at_row(void *arg, const struct dr_value *value, uint32_t count,
@@ -487,8 +484,8 @@ bool subject_rows_are_gone(const json_t *job)
     const json_t *columns = json_object_get(job, "keys_columns");
     const json_t *keys = json_object_get(job, "keys");
     struct dr_sqldb *db = NULL;
-    struct dr_sql_table *t = NULL;
-    struct dr_str sql = {0};
+    DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
+    DR_AUTO(str) struct dr_str sql = {0};
     struct dr_err ignored = {0};
     bool is_gone = columns != NULL &&
                    dr_sqldb_open_any(dr_json_get_text(job, "store"), &db, &ignored) == DR_OK;
@@ -513,8 +510,6 @@ bool subject_rows_are_gone(const json_t *job)
         is_gone = !sql.is_short &&
                   dr_sqldb_query(db, sql.data, NULL, 0, stop_at_row, NULL, &ignored) == DR_OK;
     }
-    dr_str_fini(&sql);
-    dr_sql_table_destroy(t);
     dr_sqldb_close(db);
     return is_gone;
 }
@@ -525,10 +520,10 @@ json_t *subject_rows_tuples(struct subject_search *s, const struct subject_site 
                             const char *const *column, uint32_t count)
 {
     json_t *tuples = json_array();
-    json_t *seen = json_object();
-    struct dr_str id = {0};
+    DR_AUTO(json) json_t *seen = json_object();
+    DR_AUTO(str) struct dr_str id = {0};
     for (size_t n = first; subject_ok(s) && n < json_array_size(site->rows); n++) {
-        json_t *tuple = json_array();
+        DR_AUTO(json) json_t *tuple = json_array();
         dr_str_clear(&id);
         for (uint32_t i = 0; i < count; i++) {
             json_t *value = json_object_get(json_array_get(site->rows, n), column[i]);
@@ -542,10 +537,7 @@ json_t *subject_rows_tuples(struct subject_search *s, const struct subject_site 
             subject_put(s, seen, id.data, json_true());
             subject_push(s, tuples, json_incref(tuple));
         }
-        json_decref(tuple);
     }
-    dr_str_fini(&id);
-    json_decref(seen);
     return tuples;
 }
 
@@ -570,17 +562,15 @@ void subject_rows_each(struct subject_search *s, const struct dr_sql_table *t,
 void subject_rows_with(struct subject_search *s, const struct dr_sql_table *t, const char *column,
                        const char *part, subject_take take, void *arg)
 {
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     dr_str_add(&text, part);
     (void)subject_rows_fit(t, &(struct dr_subject_term){.field = column}, &text);
-    json_t *tuples = json_pack("[s]", dr_str_text(&text));
+    DR_AUTO(json) json_t *tuples = json_pack("[s]", dr_str_text(&text));
     if (subject_have(s, tuples != NULL && !text.is_short)) {
         run_by_columns(
             (struct query){.search = s, .table = t, .take = take, .take_arg = arg, .is_part = true},
             &column, 1, tuples);
     }
-    json_decref(tuples);
-    dr_str_fini(&text);
 }
 
 void subject_rows_some(struct subject_search *s, const struct dr_sql_table *t,

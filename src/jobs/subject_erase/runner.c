@@ -46,12 +46,11 @@ static bool finds_nothing(struct dr_queue *q, const struct dr_lease *lease)
         child.id != 0) {
         return false;
     }
-    json_t *job = dr_child_repeated_job(lease);
+    DR_AUTO(json) json_t *job = dr_child_repeated_job(lease);
     if (job != NULL) {
         dr_fault_mark("subject.looks_again");
     }
     const bool is_gone = subject_rows_are_gone(job);
-    json_decref(job);
     return is_gone;
 }
 
@@ -61,22 +60,20 @@ static enum dr_code run_child(const struct dr_context *context, const struct dr_
                               struct dr_err *err)
 {
     char name[NAME_BYTES];
-    json_t *summary = NULL;
+    DR_AUTO(json) json_t *summary = NULL;
     enum dr_code rc = dr_child_batch(context, env, lease, report, &summary, err);
-    json_t *left = left_json(summary);
-    char *text = left == NULL ? NULL : dr_json_text(left);
-    if (rc == DR_OK &&
-        (text == NULL ||
-         dr_json_get_integer(left, "held") + dr_json_get_integer(left, "remaining") > 0)) {
-        rc = text == NULL
-                 ? dr_fail_nomem(err)
-                 : dr_queue_save_document(env->queue, left_name(lease->op_id, lease->step_id, name),
-                                          text, err);
+    DR_AUTO(json) json_t *left = left_json(summary);
+    DR_AUTO(free) char *text = left == NULL ? NULL : dr_json_text(left);
+    DR_TRY(rc);
+    if (text == NULL ||
+        dr_json_get_integer(left, "held") + dr_json_get_integer(left, "remaining") > 0) {
+        if (text == NULL) {
+            return dr_fail_nomem(err);
+        }
+        DR_TRY(dr_queue_save_document(env->queue, left_name(lease->op_id, lease->step_id, name),
+                                      text, err));
     }
-    dr_free(text);
-    json_decref(left);
-    json_decref(summary);
-    return rc;
+    return DR_OK;
 }
 
 /* Finding nothing in another database proves nothing. */
@@ -97,20 +94,14 @@ static enum dr_code run_search(struct dr_queue *q, const struct dr_lease *lease,
                                struct dr_err *err)
 {
     char name[NAME_BYTES];
-    json_t *left = NULL;
-    enum dr_code rc = confirm_store(q, lease->op_id, dr_json_get_text(command, "store"), err);
-    if (rc == DR_OK) {
-        rc = subject_verify(command, &left, err);
+    DR_AUTO(json) json_t *left = NULL;
+    DR_TRY(confirm_store(q, lease->op_id, dr_json_get_text(command, "store"), err));
+    DR_TRY(subject_verify(command, &left, err));
+    DR_AUTO(free) char *text = dr_json_text_in_order(left);
+    if (text == NULL) {
+        return dr_fail_nomem(err);
     }
-    char *text = rc == DR_OK ? dr_json_text_in_order(left) : NULL;
-    if (rc == DR_OK) {
-        rc = text == NULL ? dr_fail_nomem(err)
-                          : dr_queue_save_document(q, left_name(lease->op_id, lease->step_id, name),
-                                                   text, err);
-    }
-    dr_free(text);
-    json_decref(left);
-    return rc;
+    return dr_queue_save_document(q, left_name(lease->op_id, lease->step_id, name), text, err);
 }
 
 /* ---- the certificate ---- */
@@ -141,7 +132,7 @@ static enum dr_code add_child(struct certifier *c, const json_t *step, const str
 {
     const size_t site = (size_t)dr_json_get_integer(step, "site");
     const char *action = dr_json_get_text(json_array_get(c->sites, site), "action");
-    json_t *own = NULL;
+    DR_AUTO(json) json_t *own = NULL;
     const enum dr_code rc = dr_certificate_read(c->queue, child->id, &own, c->err);
     const json_t *tables = json_object_get(own, "tables");
     json_int_t rest = (json_int_t)child->items_done;
@@ -158,7 +149,6 @@ static enum dr_code add_child(struct certifier *c, const json_t *step, const str
     }
     dr_json_increase(json_array_get(c->places, site),
                      strcmp(action, "mask") == 0 ? "masked" : "deleted", rest);
-    json_decref(own);
     return rc;
 }
 
@@ -210,19 +200,17 @@ static enum dr_code add_step(struct certifier *c, const json_t *step, int64_t st
 static enum dr_code add_search(struct certifier *c, int64_t step_id, struct dr_err *err)
 {
     char name[NAME_BYTES];
-    json_t *left = NULL;
-    enum dr_code rc =
-        dr_queue_load_document(c->queue, left_name(c->lease->op_id, step_id, name), &left, err);
-    if (rc == DR_OK && left == NULL) {
-        rc = dr_fail(err, DR_CORRUPT, "the result of step %" PRId64 " is missing", step_id);
-    } else if (rc == DR_OK &&
-               (json_array_extend(c->found, json_object_get(left, "still_found")) != 0 ||
-                json_array_extend(c->partly, json_object_get(left, "partly_searched")) != 0 ||
-                json_array_extend(c->unsearched, json_object_get(left, "not_searched")) != 0)) {
-        rc = dr_fail_nomem(err);
+    DR_AUTO(json) json_t *left = NULL;
+    DR_TRY(dr_queue_load_document(c->queue, left_name(c->lease->op_id, step_id, name), &left, err));
+    if (left == NULL) {
+        return dr_fail(err, DR_CORRUPT, "the result of step %" PRId64 " is missing", step_id);
     }
-    json_decref(left);
-    return rc;
+    if (json_array_extend(c->found, json_object_get(left, "still_found")) != 0 ||
+        json_array_extend(c->partly, json_object_get(left, "partly_searched")) != 0 ||
+        json_array_extend(c->unsearched, json_object_get(left, "not_searched")) != 0) {
+        return dr_fail_nomem(err);
+    }
+    return DR_OK;
 }
 
 /* Whether a row of the independent search is about the store, and unless it is NULL, the table. */
@@ -481,26 +469,22 @@ static enum dr_code certify(struct certifier *c, const json_t *command)
     push_all(&c->found, parents);
     push_all(&c->found, json_object_get(command, "left_copies"));
     c->has_copies = json_array_size(c->found) > c->left_parents;
-    enum dr_code rc = c->places == NULL || c->found == NULL || c->unsearched == NULL
+    if (c->places == NULL || c->found == NULL || c->unsearched == NULL) {
+        return dr_fail_nomem(c->err);
+    }
+    DR_TRY(dr_queue_erasure(c->queue, c->lease->op_id, &record, c->err));
+    for (size_t i = 0; i < json_array_size(steps); i++) {
+        DR_TRY(add_step(c, json_array_get(steps, i), first + (int64_t)i));
+    }
+    for (int64_t id = first_search; id < c->lease->step_id; id++) {
+        DR_TRY(add_search(c, id, c->err));
+    }
+    DR_TRY(
+        dr_erasure_older_archives(c->queue, &record, &c->older_archives, &c->older_until, c->err));
+    DR_AUTO(json) json_t *facts = facts_json(c, command, &record);
+    enum dr_code rc = facts == NULL
                           ? dr_fail_nomem(c->err)
-                          : dr_queue_erasure(c->queue, c->lease->op_id, &record, c->err);
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(steps); i++) {
-        rc = add_step(c, json_array_get(steps, i), first + (int64_t)i);
-    }
-    for (int64_t id = first_search; rc == DR_OK && id < c->lease->step_id; id++) {
-        rc = add_search(c, id, c->err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_erasure_older_archives(c->queue, &record, &c->older_archives, &c->older_until,
-                                       c->err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
-    json_t *facts = facts_json(c, command, &record);
-    rc = facts == NULL ? dr_fail_nomem(c->err)
-                       : dr_certificate_write(c->queue, c->lease->op_id, facts, c->err);
-    json_decref(facts);
+                          : dr_certificate_write(c->queue, c->lease->op_id, facts, c->err);
     dr_fault_mark("subject.certified");
     return rc != DR_OK || c->remaining == 0
                ? rc
@@ -517,7 +501,7 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
                               struct dr_step_report *report, struct dr_err *err)
 {
     const size_t bytes = strlen(lease->query);
-    json_t *command = NULL;
+    DR_AUTO(json) json_t *command = NULL;
     if (dr_child_is_step(lease)) {
         report->is_done = finds_nothing(env->queue, lease);
         return report->is_done ? DR_OK : run_child(impl, env, lease, report, err);
@@ -542,7 +526,6 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
         json_decref(c.partly);
         json_decref(c.unsearched);
     }
-    json_decref(command);
     report->is_done = rc == DR_OK;
     return rc;
 }

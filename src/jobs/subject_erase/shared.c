@@ -102,7 +102,7 @@ static void probe(struct probe p, const json_t *items)
     struct dr_subject_term term[DR_KEY_PARTS_MAX];
     struct dr_subject_place place = *p.source->place;
     struct dr_subject_lookup lookup = {.source = p.source->place, .term = term};
-    json_t *asked = json_object();
+    DR_AUTO(json) json_t *asked = json_object();
     const char *id;
     json_t *tuple;
     void *next;
@@ -132,7 +132,6 @@ static void probe(struct probe p, const json_t *items)
         }
     }
     subject_pick_undoable(p.search, p.source, p.path, p.count, true, asked, p.taken);
-    json_decref(asked);
 }
 
 static bool is_unique(const struct subject_site *source, const char *const *path, uint32_t count)
@@ -156,14 +155,14 @@ static void add_name(const struct subject_site *source, const char *path, struct
 const json_t *subject_shared_values(struct subject_search *s, struct subject_site *source,
                                     const char *const *path, uint32_t count)
 {
-    struct dr_str name = {0};
+    DR_AUTO(str) struct dr_str name = {0};
     for (uint32_t i = 0; i < count; i++) {
         add_name(source, path[i], &name);
     }
     if (subject_have(s, !name.is_short) && json_object_get(s->shared_values, name.data) == NULL &&
         !is_unique(source, path, count)) {
         json_t *known = json_object_get(s->known, name.data);
-        json_t *items = json_copy(source->rows);
+        DR_AUTO(json) json_t *items = json_copy(source->rows);
         json_t *taken = json_object();
         if (known != NULL) {
             subject_push(s, items, json_pack("{s:O}", path[0], known));
@@ -173,10 +172,8 @@ const json_t *subject_shared_values(struct subject_search *s, struct subject_sit
         }
         (void)json_object_update(taken, json_object_get(s->archived_shared, name.data));
         subject_put(s, s->shared_values, name.data, taken);
-        json_decref(items);
     }
     const json_t *taken = json_object_get(s->shared_values, dr_str_text(&name));
-    dr_str_fini(&name);
     return taken;
 }
 
@@ -192,7 +189,7 @@ struct stems {
 static void check_stem(void *arg, json_t *row, const char *id, size_t bytes)
 {
     const struct stems *c = arg;
-    struct dr_str value = {0};
+    DR_AUTO(str) struct dr_str value = {0};
     const char *text = dr_json_get_text(row, c->column);
     dr_str_add(&value, text != NULL ? text : "");
     (void)subject_decode_bytes(c->site, c->column, &value);
@@ -206,7 +203,6 @@ static void check_stem(void *arg, json_t *row, const char *id, size_t bytes)
         }
     }
     (void)subject_have(c->search, !value.is_short);
-    dr_str_fini(&value);
 }
 
 static void check_column(struct stems c)
@@ -242,9 +238,9 @@ void subject_check_stems(struct subject_search *s, const struct dr_subject_looku
 void subject_drop_taken(struct subject_search *s, const struct subject_site *source,
                         const char *field, json_t *values)
 {
-    json_t *items = json_pack("[{s:O}]", field, values);
-    json_t *taken = json_object();
-    json_t *rest = json_array();
+    DR_AUTO(json) json_t *items = json_pack("[{s:O}]", field, values);
+    DR_AUTO(json) json_t *taken = json_object();
+    DR_AUTO(json) json_t *rest = json_array();
     if (subject_have(s, items != NULL && taken != NULL)) {
         probe((struct probe){s, source, &field, 1, taken}, items);
     }
@@ -255,9 +251,6 @@ void subject_drop_taken(struct subject_search *s, const struct subject_site *sou
     }
     (void)json_array_clear(values);
     (void)subject_have(s, json_array_extend(values, rest) == 0);
-    json_decref(rest);
-    json_decref(taken);
-    json_decref(items);
 }
 
 static void drop_taken_identity(struct subject_search *s, const char *identity, json_t *values)
@@ -277,7 +270,7 @@ static void drop_taken_identity(struct subject_search *s, const char *identity, 
 const json_t *subject_recalled_values(struct subject_search *s, struct subject_site *source,
                                       const char *path)
 {
-    struct dr_str name = {0};
+    DR_AUTO(str) struct dr_str name = {0};
     add_name(source, path, &name);
     json_t *recalled = json_object_get(s->recalled, dr_str_text(&name));
     if (subject_have(s, !name.is_short) && recalled != NULL &&
@@ -291,6 +284,5 @@ const json_t *subject_recalled_values(struct subject_search *s, struct subject_s
         subject_put(s, s->usable, name.data, values);
     }
     const json_t *values = json_object_get(s->usable, dr_str_text(&name));
-    dr_str_fini(&name);
     return values;
 }

@@ -92,7 +92,7 @@ static uint64_t preview(struct preparer *p, struct subject_site *site, json_t *j
 {
     struct subject_search *s = p->search;
     struct dr_prepared child = {0};
-    json_t *summary = NULL;
+    DR_AUTO(json) json_t *summary = NULL;
     uint64_t estimated = 0;
     if (p->request->irreversible) {
         subject_put(s, job, "irreversible", json_true());
@@ -109,7 +109,6 @@ static uint64_t preview(struct preparer *p, struct subject_site *site, json_t *j
             estimated += estimated == 0; /* so that the job keeps its place in the order */
         }
     }
-    json_decref(summary);
     dr_prepared_fini(&child);
     return estimated;
 }
@@ -151,7 +150,7 @@ static void add_steps(struct preparer *p, struct subject_site *site, enum subjec
     struct subject_search *s = p->search;
     const bool is_again = stage == SUBJECT_STAGE_LOOK_AGAIN;
     json_t *jobs = subject_jobs(s, site, is_again ? SUBJECT_LOOK_AGAIN : SUBJECT_ERASE);
-    json_t *previews = is_again ? NULL : subject_jobs(s, site, SUBJECT_PREVIEW);
+    DR_AUTO(json) json_t *previews = is_again ? NULL : subject_jobs(s, site, SUBJECT_PREVIEW);
     for (size_t i = 0; subject_ok(s) && i < json_array_size(jobs); i++) {
         const uint64_t estimated = is_again ? 0 : preview(p, site, json_array_get(previews, i));
         if ((is_again || estimated > 0 || site->count > site->held) &&
@@ -160,7 +159,6 @@ static void add_steps(struct preparer *p, struct subject_site *site, enum subjec
                 (struct subject_step){site, stage, json_incref(json_array_get(jobs, i)), estimated};
         }
     }
-    json_decref(previews);
     json_decref(jobs);
 }
 
@@ -201,7 +199,7 @@ static void add_all_steps(struct preparer *p)
 {
     struct subject_search *s = p->search;
     struct subject_site **order = dr_calloc(s->site_count, sizeof(struct subject_site *));
-    bool *is_last = dr_calloc(s->site_count, sizeof *is_last);
+    DR_AUTO(free) bool *is_last = dr_calloc(s->site_count, sizeof *is_last);
     const size_t count =
         subject_have(s, order != NULL && is_last != NULL) ? sort_sites(s, order, is_last) : 0;
     for (int round = 0; round < 4; round++) { /* the others, the identities, and both again */
@@ -221,7 +219,6 @@ static void add_all_steps(struct preparer *p)
         }
     }
     dr_free(order);
-    dr_free(is_last);
 }
 
 /* The rows of the site that the job of a later root deletes too. Held rows are in no estimate. */
@@ -333,7 +330,7 @@ static void doubt_forgotten(struct preparer *p)
     }
     for (size_t n = 0; subject_ok(s) && n < json_array_size(s->people); n++) {
         const struct history *h = &p->history[n];
-        json_t *certificate = NULL;
+        DR_AUTO(json) json_t *certificate = NULL;
         const bool is_forgotten =
             h->is_final || (h->is_undoable && s->map->place[0]->lead_count > 0 &&
                             json_object_size(s->recalled) == 0);
@@ -350,7 +347,6 @@ static void doubt_forgotten(struct preparer *p)
                 doubted = (int64_t)n;
             }
         }
-        json_decref(certificate);
     }
     if (doubted >= 0) {
         subject_push(s, s->warnings,
@@ -389,7 +385,7 @@ static void note_again(struct subject_search *s, size_t person, json_t *again)
 static void compare_places(struct preparer *p)
 {
     struct subject_search *s = p->search;
-    json_t *record = NULL;
+    DR_AUTO(json) json_t *record = NULL;
     int64_t compared = 0;
     bool has_all = true;
     for (size_t i = 0; subject_ok(s) && i < json_array_size(s->people); i++) {
@@ -404,7 +400,6 @@ static void compare_places(struct preparer *p)
         }
         h->is_narrower = !has_all;
     }
-    json_decref(record);
 }
 
 /* A repeated request that changes nothing must not stand in the way of the first one's rollback, so
@@ -499,9 +494,7 @@ enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_conte
     }
     const bool has_holds = json_array_size(holds) > 0;
     json_decref(holds);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     struct preparer p = {.request = r,
                          .erasure = e,
                          .search = s,

@@ -87,13 +87,12 @@ static bool has_personal_parent(struct subject_search *s, const struct subject_s
     if (rc == DR_DENIED || rc == DR_NOT_FOUND || !subject_check(s, site, rc)) {
         return false;
     }
-    json_t *columns = dr_outline_columns(t);
+    DR_AUTO(json) json_t *columns = dr_outline_columns(t);
     bool is_so = false;
     for (uint32_t i = 0; subject_have(s, columns != NULL) && i < json_array_size(columns); i++) {
         is_so = is_so || (dr_guess_is_personal(t->listed_name, json_array_get(columns, i)) &&
                           !is_excused(s, site, k, t->column[i].name));
     }
-    json_decref(columns);
     dr_sql_table_destroy(t);
     return is_so;
 }
@@ -151,7 +150,7 @@ static void choose_personal(struct subject_search *s, struct subject_link *l)
         subject_is_excused(reasons, t->schema, t->listed_name, NULL)) {
         return;
     }
-    json_t *columns = dr_outline_columns(t);
+    DR_AUTO(json) json_t *columns = dr_outline_columns(t);
     l->personal = json_array();
     for (uint32_t i = 0; subject_have(s, columns != NULL) && i < json_array_size(columns); i++) {
         if (dr_guess_is_personal(t->listed_name, json_array_get(columns, i)) &&
@@ -159,7 +158,6 @@ static void choose_personal(struct subject_search *s, struct subject_link *l)
             subject_push(s, l->personal, json_string(t->column[i].name));
         }
     }
-    json_decref(columns);
 }
 
 /* All parents are described by the same few statements. */
@@ -207,14 +205,13 @@ static void drop_others(void *arg, json_t *row, const char *id, size_t bytes)
     }
     json_t *theirs = json_object(), *ignored;
     const char *text;
-    struct dr_str folded = {0};
+    DR_AUTO(str) struct dr_str folded = {0};
     subject_combine(v->search, row, v->column, v->count, theirs);
     json_object_foreach(theirs, text, ignored)
     {
         dr_unicode_fold(text, strlen(text), &folded);
         (void)json_object_del(v->values, v->is_folded ? dr_str_text(&folded) : text);
     }
-    dr_str_fini(&folded);
     json_decref(theirs);
 }
 
@@ -298,7 +295,7 @@ static json_t *find_parents(struct subject_search *s, const struct subject_site 
 static void note_parents(struct subject_search *s, const struct subject_site *site,
                          const struct dr_sql_foreign_key *k)
 {
-    json_t *values = find_parents(s, site, k);
+    DR_AUTO(json) json_t *values = find_parents(s, site, k);
     const char *name = site->table->listed_name;
     if (json_object_size(values) > 0) {
         subject_push(s, s->left_parents,
@@ -313,7 +310,6 @@ static void note_parents(struct subject_search *s, const struct subject_site *si
                                   "place for that table, or list it under \"not_personal\"",
                                   k->parent_table, name, last_column(k), json_object_size(values)));
     }
-    json_decref(values);
 }
 
 /* ---- rows that only mention the people ---- */
@@ -365,13 +361,12 @@ static void note_mentions(struct subject_search *s, const struct subject_link *l
 
 static void add_address(struct subject_search *s, const char *text)
 {
-    struct dr_str folded = {0};
+    DR_AUTO(str) struct dr_str folded = {0};
     if (text != NULL && strchr(text, '@') != NULL && !dr_mask_is_token(text, strlen(text))) {
         dr_unicode_fold(text, strlen(text), &folded);
         subject_put(s, s->other_addresses, dr_str_text(&folded),
                     folded.is_short ? NULL : json_true());
     }
-    dr_str_fini(&folded);
 }
 
 /* Adds the addresses of the rows whose `field` has a person's key, and of archived rows. A guest's
@@ -453,8 +448,8 @@ static void drop_taken_addresses(struct subject_search *s, const struct subject_
 /* The people's identities are searched for anyway. */
 static void drop_identities(struct subject_search *s)
 {
-    json_t *texts = json_array();
-    struct dr_str folded = {0};
+    DR_AUTO(json) json_t *texts = json_array();
+    DR_AUTO(str) struct dr_str folded = {0};
     for (uint32_t i = 0; i < s->map->identity_count; i++) {
         subject_extract(s, s->people, s->map->identity[i], texts);
     }
@@ -463,8 +458,6 @@ static void drop_identities(struct subject_search *s)
                         json_string_length(json_array_get(texts, i)), &folded);
         (void)json_object_del(s->other_addresses, dr_str_text(&folded));
     }
-    dr_str_fini(&folded);
-    json_decref(texts);
 }
 
 static void drop_accounts(struct subject_search *s, const struct subject_site *site)

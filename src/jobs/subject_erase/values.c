@@ -38,7 +38,7 @@ bool subject_decode_bytes(const struct subject_site *site, const char *path, str
     const struct dr_sql_column *c =
         site != NULL && site->table != NULL ? dr_sql_table_column(site->table, path) : NULL;
     const char *hex = dr_str_text(text);
-    struct dr_str plain = {0};
+    DR_AUTO(str) struct dr_str plain = {0};
     bool is_text = c != NULL && c->logical == DR_LOGICAL_BINARY && strncmp(hex, "\\x", 2) == 0 &&
                    text->len % 2 == 0 && strspn(hex + 2, "0123456789abcdef") == text->len - 2;
     for (size_t i = 2; is_text && i < text->len; i += 2) {
@@ -53,14 +53,13 @@ bool subject_decode_bytes(const struct subject_site *site, const char *path, str
         dr_str_addn(text, plain.data, plain.len);
     }
     text->is_short |= plain.is_short;
-    dr_str_fini(&plain);
     return is_text;
 }
 
 void subject_add_decoded(struct subject_search *s, const struct subject_site *site,
                          const char *path, json_t *texts)
 {
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     for (size_t i = json_array_size(texts); i-- > 0;) {
         dr_str_clear(&text);
         dr_str_add(&text, json_string_value(json_array_get(texts, i)));
@@ -68,7 +67,6 @@ void subject_add_decoded(struct subject_search *s, const struct subject_site *si
             subject_push(s, texts, text.is_short ? NULL : json_string(text.data));
         }
     }
-    dr_str_fini(&text);
 }
 
 bool subject_convert(enum dr_subject_type type, struct dr_str *text)
@@ -105,7 +103,7 @@ bool subject_convert(enum dr_subject_type type, struct dr_str *text)
 static void add_binary(struct subject_search *s, const json_t *binary, json_t *texts)
 {
     uint8_t bytes[BINARY_BYTES_MAX];
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     const char *base64 = dr_json_get_text(binary, "base64");
     const char *subtype = dr_json_get_text(binary, "subType");
     const size_t len = base64 == NULL ? 0 : dr_base64_decode(base64, bytes, sizeof bytes);
@@ -117,7 +115,6 @@ static void add_binary(struct subject_search *s, const json_t *binary, json_t *t
         }
         subject_push(s, texts, text.is_short ? NULL : json_string(text.data));
     }
-    dr_str_fini(&text);
 }
 
 static void add_leaf(struct subject_search *s, const json_t *value, json_t *texts)
@@ -157,9 +154,8 @@ void subject_extract(struct subject_search *s, const json_t *item, const char *p
     } else if (*path == '\0') {
         add_leaf(s, item, texts);
     } else if (json_is_string(item)) {
-        json_t *inner = json_loads(json_string_value(item), 0, NULL);
+        DR_AUTO(json) json_t *inner = json_loads(json_string_value(item), 0, NULL);
         subject_extract(s, inner, path, texts);
-        json_decref(inner);
     }
     for (size_t len = strlen(path); json_is_object(item) && len > 0;
          len--) { /* a key may have dots */
@@ -181,8 +177,8 @@ static void combine_from(struct subject_search *s, const json_t *item, const cha
                          uint32_t count, json_t *tuple, json_t *set)
 {
     const size_t n = json_array_size(tuple);
-    json_t *texts = json_array();
-    struct dr_str id = {0};
+    DR_AUTO(json) json_t *texts = json_array();
+    DR_AUTO(str) struct dr_str id = {0};
     if (n < count) {
         subject_extract(s, item, path[n], texts);
     }
@@ -200,16 +196,13 @@ static void combine_from(struct subject_search *s, const json_t *item, const cha
     if (n == count) {
         subject_put(s, set, dr_str_text(&id), id.is_short ? NULL : json_copy(tuple));
     }
-    dr_str_fini(&id);
-    json_decref(texts);
 }
 
 void subject_combine(struct subject_search *s, const json_t *item, const char *const *path,
                      uint32_t count, json_t *set)
 {
-    json_t *tuple = json_array();
+    DR_AUTO(json) json_t *tuple = json_array();
     combine_from(s, item, path, count, tuple, set);
-    json_decref(tuple);
 }
 
 static void add_to_id(const struct dr_subject_term *t, const char *text, struct dr_str *id)
@@ -399,7 +392,7 @@ static void add_tuple(struct maker *m, size_t n)
         m->has_shared = true;
         return;
     }
-    json_t *tuple = json_array();
+    DR_AUTO(json) json_t *tuple = json_array();
     bool fits = true;
     dr_str_clear(&m->id);
     for (uint32_t t = 0; fits && t < m->lookup->term_count; t++) {
@@ -417,7 +410,6 @@ static void add_tuple(struct maker *m, size_t n)
     if (fits && m->person >= 0 && m->lookup->by != DR_SUBJECT_BY_FIELDS) {
         (void)add_person(m, m->values->starts, dr_str_text(&m->start));
     }
-    json_decref(tuple);
 }
 
 /* Returns whether the item has a value for each reference. */
@@ -460,11 +452,10 @@ static void add_known(struct maker *m)
     json_object_foreach((json_t *)m->search->known, name, values)
     {
         if (len == 0 || (strncmp(name, source, len) == 0 && name[len] == '.')) {
-            json_t *item = json_pack("{s:O}", name + len + (len > 0), values);
+            DR_AUTO(json) json_t *item = json_pack("{s:O}", name + len + (len > 0), values);
             if (subject_have(m->search, item != NULL) && add_item(m, item)) {
                 m->site->is_searched = true;
             }
-            json_decref(item);
         }
     }
 }
@@ -490,10 +481,9 @@ static void add_absent(struct maker *m, const struct subject_site *source)
     json_t *person;
     json_object_foreach(absent, key, person)
     {
-        json_t *item = json_pack("{s:s}", m->path[0], key);
+        DR_AUTO(json) json_t *item = json_pack("{s:s}", m->path[0], key);
         m->person = (long)json_integer_value(person);
         (void)(subject_have(m->search, item != NULL) && add_item(m, item));
-        json_decref(item);
     }
     m->person = -1;
 }
@@ -631,7 +621,7 @@ static bool match_from(struct subject_search *s, const struct subject_site *site
                            people);
     }
     const size_t len = id->len;
-    json_t *texts = json_array();
+    DR_AUTO(json) json_t *texts = json_array();
     bool is_equal = false;
     subject_extract(s, item, l->term[term].field, texts);
     for (size_t i = 0; i < json_array_size(texts); i++) {
@@ -639,16 +629,14 @@ static bool match_from(struct subject_search *s, const struct subject_site *site
         is_equal = match_from(s, site, lookup, term + 1, item, id, people) || is_equal;
         id->len = len;
     }
-    json_decref(texts);
     return is_equal;
 }
 
 bool subject_values_match(struct subject_search *s, const struct subject_site *site,
                           uint32_t lookup, const json_t *item, json_t *people)
 {
-    struct dr_str id = {0};
+    DR_AUTO(str) struct dr_str id = {0};
     const bool is_equal = match_from(s, site, lookup, 0, item, &id, people);
-    dr_str_fini(&id);
     return is_equal;
 }
 
@@ -657,13 +645,12 @@ json_t *subject_values_people(struct subject_search *s, const struct subject_sit
 {
     const struct subject_values *v = &site->values[l - site->place->lookup];
     const json_t *tuple = json_array_get(v->tuples, 0); /* for the constants of "when" */
-    struct dr_str id = {0};
+    DR_AUTO(str) struct dr_str id = {0};
     for (size_t i = 0; i < json_array_size(tuple); i++) {
         add_to_id(&l->term[i], json_string_value(i == 0 ? value : json_array_get(tuple, i)), &id);
     }
     json_t *people =
         subject_have(s, !id.is_short) ? json_object_get(v->people, dr_str_text(&id)) : NULL;
-    dr_str_fini(&id);
     return people;
 }
 

@@ -34,7 +34,7 @@ static bool meets(struct verifier *v, json_t *when, const json_t *item)
     size_t met = 0;
     json_object_foreach(when, field, value)
     {
-        json_t *texts = json_array();
+        DR_AUTO(json) json_t *texts = json_array();
         bool is_equal = false;
         subject_extract(&v->memory, item, field, texts);
         for (size_t i = 0; !is_equal && i < json_array_size(texts); i++) {
@@ -43,7 +43,6 @@ static bool meets(struct verifier *v, json_t *when, const json_t *item)
             is_equal = strcmp(dr_str_text(&v->folded), json_string_value(value)) == 0;
         }
         met += is_equal;
-        json_decref(texts);
     }
     return met == json_object_size(when);
 }
@@ -274,7 +273,7 @@ static enum dr_code read_rows(struct verifier *v, struct dr_err *err)
     const json_t *key = json_object_get(t->mapped, "id_columns");
     const char *name;
     json_t *ignored;
-    struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {0};
     for (size_t i = 0; i < json_array_size(t->probes); i++) {
         const json_t *probe = json_array_get(t->probes, i);
         add_column(i > 0 ? ", " : "SELECT ", dr_json_get_string(probe, "column"),
@@ -291,11 +290,10 @@ static enum dr_code read_rows(struct verifier *v, struct dr_err *err)
     add_table(t, &sql);
     dr_str_add(&sql, " t WHERE ");
     add_candidates(v, t, false, &sql);
-    const enum dr_code rc = sql.is_short
-                                ? dr_fail_nomem(err)
-                                : dr_sqldb_query(v->db, sql.data, NULL, 0, take_row, v, err);
-    dr_str_fini(&sql);
-    return rc;
+    if (sql.is_short) {
+        return dr_fail_nomem(err);
+    }
+    return dr_sqldb_query(v->db, sql.data, NULL, 0, take_row, v, err);
 }
 
 /* ---- MongoDB ---- */
@@ -337,7 +335,7 @@ static enum dr_code take_documents(void *arg, const struct dr_batch *batch, stru
     const struct dr_archived_row *row = NULL;
     enum dr_code rc = DR_OK;
     while (rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK && row != NULL) {
-        json_t *document = dr_cell_row_json(row);
+        DR_AUTO(json) json_t *document = dr_cell_row_json(row);
         if (document == NULL || json_object_get(document, "$json") != NULL) {
             rc = dr_fail(err, DR_UNSUPPORTED, "a document is too large");
         }
@@ -355,7 +353,6 @@ static enum dr_code take_documents(void *arg, const struct dr_batch *batch, stru
             }
             json_decref(texts);
         }
-        json_decref(document);
     }
     return rc;
 }
@@ -447,7 +444,7 @@ static bool is_excused(const struct verifier *v, const struct target *t)
 static enum dr_code check_huge(struct verifier *v, const struct target *t, bool *is_huge_out,
                                struct dr_err *err)
 {
-    struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {0};
     *is_huge_out = dr_json_get_integer(t->table, "rows") > FREE_TEXT_ROWS_MAX || is_excused(v, t);
     if (*is_huge_out || v->db == NULL) {
         return DR_OK;
@@ -455,11 +452,10 @@ static enum dr_code check_huge(struct verifier *v, const struct target *t, bool 
     dr_str_add(&sql, "SELECT 1 FROM ");
     add_table(t, &sql);
     dr_str_addf(&sql, " LIMIT 1 OFFSET %d", FREE_TEXT_ROWS_MAX);
-    const enum dr_code rc = sql.is_short ? dr_fail_nomem(err)
-                                         : dr_sqldb_value(v->db, sql.data, NULL, 0, NULL,
-                                                          &(struct dr_value){0}, is_huge_out, err);
-    dr_str_fini(&sql);
-    return rc;
+    if (sql.is_short) {
+        return dr_fail_nomem(err);
+    }
+    return dr_sqldb_value(v->db, sql.data, NULL, 0, NULL, &(struct dr_value){0}, is_huge_out, err);
 }
 
 static void drop_free_probes(struct verifier *v, const struct target *t)
@@ -569,13 +565,12 @@ static enum dr_code read_content_types(struct verifier *v, struct dr_err *err)
     for (size_t i = 0; v->db != NULL && i < json_array_size(v->tables); i++) {
         const struct target t = {.table = json_array_get(v->tables, i)};
         if (strcmp(dr_json_get_string(t.table, "name"), "django_content_type") == 0) {
-            struct dr_str sql = {0};
+            DR_AUTO(str) struct dr_str sql = {0};
             dr_str_add(&sql, "SELECT id, app_label, model FROM ");
             add_table(&t, &sql);
             const enum dr_code rc =
                 sql.is_short ? dr_fail_nomem(err)
                              : dr_sqldb_query(v->db, sql.data, NULL, 0, take_content_type, v, err);
-            dr_str_fini(&sql);
             return note_failure(v, t.table, rc, err);
         }
     }
@@ -586,7 +581,7 @@ static enum dr_code read_content_types(struct verifier *v, struct dr_err *err)
 static enum dr_code search_database(struct verifier *v, const char *database, json_t *mapped,
                                     struct dr_err *err)
 {
-    json_t *outline = NULL;
+    DR_AUTO(json) json_t *outline = NULL;
     enum dr_code rc =
         dr_outline_read(dr_json_get_string(v->command, "store"), database, false, &outline, err);
     json_t *tables = json_object_get(outline, "tables");
@@ -599,19 +594,17 @@ static enum dr_code search_database(struct verifier *v, const char *database, js
     const size_t count = json_array_size(tables);
     v->tables = tables;
     v->mapped = mapped;
-    if (rc == DR_OK) {
-        rc = read_content_types(v, err);
-    }
-    for (size_t i = 0; rc == DR_OK && i < 2 * count; i++) {
+    DR_TRY(rc);
+    DR_TRY(read_content_types(v, err));
+    for (size_t i = 0; i < 2 * count; i++) {
         const json_t *table = json_array_get(tables, i % count);
         v->is_excluding = i < count;
         verify_add_target(v, table, json_object_get(mapped, dr_json_get_string(table, "name")));
         if (v->target_count == TABLES_PER_SAMPLE || i + 1 == count || i + 1 == 2 * count) {
-            rc = search_targets(v, err);
+            DR_TRY(search_targets(v, err));
         }
     }
-    json_decref(outline);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code subject_verify(json_t *command, json_t **out, struct dr_err *err)

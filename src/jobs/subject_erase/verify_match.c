@@ -92,7 +92,7 @@ static char read_reference(const char *data, size_t bytes, size_t *bytes_out)
 static bool holds_encoded(struct verifier *v, const json_t *probe, const char *data, size_t bytes,
                           char plus)
 {
-    struct dr_str plain = {0};
+    DR_AUTO(str) struct dr_str plain = {0};
     if (bytes == 0 || (memchr(data, '%', bytes) == NULL && memchr(data, '&', bytes) == NULL)) {
         return false;
     }
@@ -110,7 +110,6 @@ static bool holds_encoded(struct verifier *v, const json_t *probe, const char *d
     }
     const bool is_found =
         subject_have(&v->memory, !plain.is_short) && holds(v, probe, plain.data, plain.len);
-    dr_str_fini(&plain);
     return is_found;
 }
 
@@ -141,10 +140,10 @@ bool verify_holds(struct verifier *v, const json_t *probe, const char *data, siz
         if (data[from] != '"') {
             upto = from;
         } else if (upto < bytes) {
+            DR_AUTO(json)
             json_t *s = json_loadb(data + from, upto + 1 - from, JSON_DECODE_ANY, NULL);
             is_found =
                 s != NULL && verify_holds(v, probe, json_string_value(s), json_string_length(s));
-            json_decref(s);
         }
     }
     return is_found;

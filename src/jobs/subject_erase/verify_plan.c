@@ -284,7 +284,7 @@ json_t *subject_verify_commands(struct subject_search *s)
         }
     }
     for (size_t first = 0, count = 1; subject_ok(s) && count > 0; first += VALUES_PER_STEP) {
-        json_t *kinds = slice_kinds(&p, first);
+        DR_AUTO(json) json_t *kinds = slice_kinds(&p, first);
         count = json_object_size(kinds);
         json_object_foreach(count > 0 ? stores : NULL, url, store)
         {
@@ -292,7 +292,6 @@ json_t *subject_verify_commands(struct subject_search *s)
             dr_json_put(&command, "kinds", json_incref(kinds));
             subject_push(s, commands, command);
         }
-        json_decref(kinds);
     }
     json_decref(stores);
     json_decref(p.kinds);

@@ -17,7 +17,8 @@ extern const struct dr_form dr_tenant_drop_form; /* options.c */
 static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
                            struct dr_survey **out, struct dr_err *err)
 {
-    enum dr_code rc = dr_store_survey(store, r->database, NULL, out, err);
+    DR_TRY(dr_store_survey(store, r->database, NULL, out, err));
+    enum dr_code rc = DR_OK;
     if (rc == DR_OK && (rc = dr_sql_family_survey_linked(r, store, *out, err)) != DR_OK) {
         dr_survey_destroy(*out);
         *out = NULL;

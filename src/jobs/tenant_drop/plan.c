@@ -15,15 +15,12 @@ static enum dr_code plan_collection(struct dr_plan *p, struct dr_walk *w, struct
                                 : "belongs to the database system: left alone");
         return DR_OK;
     }
-    enum dr_code rc = dr_plan_guard_collection(p, c, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_plan_guard_collection(p, c, err));
     if (c->is_counted && c->rows_total == 0 && !is_dropped) {
         dr_walk_skip(p, w, "it is empty");
         return DR_OK;
     }
-    rc = dr_walk_whole(p, w, err);
+    enum dr_code rc = dr_walk_whole(p, w, err);
     if (c->has_reference) {
         dr_plan_warn(p, &w->part,
                      is_named ? "other collections refer to it, perhaps ones that stay"
@@ -90,8 +87,8 @@ static enum dr_code guard_job(struct dr_plan *p, struct dr_err *err)
                            c->name);
         }
     }
-    const enum dr_code rc = dr_plan_guard_names(p, err);
-    return rc == DR_OK ? dr_plan_guard_sight(p, true, err) : rc;
+    DR_TRY(dr_plan_guard_names(p, err));
+    return dr_plan_guard_sight(p, true, err);
 }
 
 enum dr_code dr_tenant_drop_plan(struct dr_plan *p, struct dr_err *err)

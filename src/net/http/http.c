@@ -333,10 +333,7 @@ static bool set_options(const struct dr_http *h, struct open_request *r,
 enum dr_code dr_http_start(struct dr_http *h, const struct dr_http_request *r, struct dr_err *err)
 {
     assert(r->method != NULL && r->url != NULL);
-    enum dr_code rc = check_url(r->url, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(check_url(r->url, err));
     struct open_request *open = dr_calloc(1, sizeof *open);
     if (open == NULL) {
         return dr_fail_nomem(err);

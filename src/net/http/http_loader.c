@@ -9,8 +9,8 @@ enum dr_code dr_http_create(const struct dr_http_config *config, struct dr_http 
                             struct dr_err *err)
 {
     *out = NULL;
-    enum dr_code rc = dr_module_load(&http, err);
-    return rc == DR_OK ? DR_MODULE_FUNCTION(&http, dr_http_create)(config, out, err) : rc;
+    DR_TRY(dr_module_load(&http, err));
+    return DR_MODULE_FUNCTION(&http, dr_http_create)(config, out, err);
 }
 
 void dr_http_destroy(struct dr_http *h)

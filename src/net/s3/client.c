@@ -261,13 +261,11 @@ static enum dr_code read_settings(struct dr_s3 *s3, const struct s3_profile *pro
     if (ca_file != NULL && (s3->ca_file = dr_arena_strdup(s3->arena, ca_file)) == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc =
-        read_endpoint(s3, profile, "AWS_ENDPOINT_URL_S3", "s3.endpoint_url", &s3->endpoint, err);
-    if (rc == DR_OK) {
-        rc = read_endpoint(s3, profile, "AWS_ENDPOINT_URL_STS", "sts.endpoint_url",
-                           &s3->sts_endpoint, err);
-    }
-    return rc == DR_OK ? read_addressing(s3, profile, err) : rc;
+    DR_TRY(
+        read_endpoint(s3, profile, "AWS_ENDPOINT_URL_S3", "s3.endpoint_url", &s3->endpoint, err));
+    DR_TRY(read_endpoint(s3, profile, "AWS_ENDPOINT_URL_STS", "sts.endpoint_url", &s3->sts_endpoint,
+                         err));
+    return read_addressing(s3, profile, err);
 }
 
 enum dr_code dr_s3_create(const char *url, struct dr_s3 **out, struct dr_err *err)

@@ -82,7 +82,8 @@ static enum dr_code keep(struct s3_credentials *c, const char *source, const cha
                          const char *secret, const char *token, const char *expiration,
                          struct dr_err *err)
 {
-    enum dr_code rc = copy_secret(key_id, source, c->key_id, sizeof c->key_id, err);
+    DR_TRY(copy_secret(key_id, source, c->key_id, sizeof c->key_id, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK ||
         (rc = copy_secret(secret, source, c->secret, sizeof c->secret, err)) != DR_OK ||
         (rc = copy_secret(token, source, c->token, sizeof c->token, err)) != DR_OK) {
@@ -145,12 +146,10 @@ static enum dr_code fetch_json(struct search *s, const char *source, struct dr_h
                                struct dr_err *err)
 {
     char *body = NULL;
-    json_t *json = NULL;
+    DR_AUTO(json) json_t *json = NULL;
     struct dr_err unshown; /* it quotes the text */
-    enum dr_code rc = fetch(s, source, request, false, &body, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(fetch(s, source, request, false, &body, err));
+    enum dr_code rc = DR_OK;
     if (body == NULL || dr_json_parse(source, body, strlen(body), &json, &unshown) != DR_OK) {
         rc = dr_fail(err, DR_UNREACHABLE, "the answer of %s is not JSON", source);
     } else {
@@ -158,7 +157,6 @@ static enum dr_code fetch_json(struct search *s, const char *source, struct dr_h
                   dr_json_get_text(json, "SecretAccessKey"), dr_json_get_text(json, "Token"),
                   dr_json_get_text(json, "Expiration"), err);
     }
-    json_decref(json);
     dr_text_wipe(body);
     return rc;
 }
@@ -166,7 +164,8 @@ static enum dr_code fetch_json(struct search *s, const char *source, struct dr_h
 static enum dr_code from_variables(struct search *s, struct dr_err *err)
 {
     struct s3_credentials *c = s->found;
-    enum dr_code rc = read_variable("AWS_ACCESS_KEY_ID", c->key_id, sizeof c->key_id, err);
+    DR_TRY(read_variable("AWS_ACCESS_KEY_ID", c->key_id, sizeof c->key_id, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK ||
         (rc = read_variable("AWS_SECRET_ACCESS_KEY", c->secret, sizeof c->secret, err)) != DR_OK) {
         return rc;
@@ -203,9 +202,7 @@ static enum dr_code assume_role(struct search *s, const struct dr_str *form, str
         (void)dr_wait_ms(n * TOKEN_PAUSE_MS, NULL, NULL);
         rc = fetch(s, "STS", request, !s3_is_loopback(request.url), &body, err);
     }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     const struct s3_xml *root = s3_xml_parse(s->profile.arena, body, strlen(body));
     const struct s3_xml *c =
         s3_xml_child(s3_xml_child(root, "AssumeRoleWithWebIdentityResult"), "Credentials");
@@ -228,17 +225,14 @@ static enum dr_code from_web_identity(struct search *s, struct dr_err *err)
         return dr_fail(err, DR_DENIED, "%s needs AWS_ROLE_ARN", variable);
     }
     char token[S3_TOKEN_BYTES];
-    enum dr_code rc = load_secret(path, variable, token, sizeof token, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(load_secret(path, variable, token, sizeof token, err));
     struct dr_str form = {0};
     s3_query_add(&form, "Action", "AssumeRoleWithWebIdentity");
     s3_query_add(&form, "RoleArn", role);
     s3_query_add(&form, "RoleSessionName", session == NULL ? "drover" : session);
     s3_query_add(&form, "Version", "2011-06-15");
     s3_query_add(&form, "WebIdentityToken", token);
-    rc = assume_role(s, &form, err);
+    enum dr_code rc = assume_role(s, &form, err);
     explicit_bzero(token, sizeof token);
     dr_text_wipe(form.data);
     return rc;
@@ -312,13 +306,9 @@ static enum dr_code from_container(struct search *s, struct dr_err *err)
 static enum dr_code fetch_line(struct search *s, const char *source, struct dr_http_request request,
                                char *buf, size_t buf_bytes, struct dr_err *err)
 {
-    char *body = NULL;
-    enum dr_code rc = fetch(s, source, request, false, &body, err);
-    if (rc == DR_OK) {
-        rc = copy_secret(body, source, buf, buf_bytes, err);
-    }
-    dr_text_wipe(body);
-    return rc;
+    DR_AUTO(secret) char *body = NULL;
+    DR_TRY(fetch(s, source, request, false, &body, err));
+    return copy_secret(body, source, buf, buf_bytes, err);
 }
 
 /* IMDSv2. It has no default address here, so it is never asked by accident. */
@@ -338,19 +328,13 @@ static enum dr_code from_instance(struct search *s, struct dr_err *err)
     const char *headers[] = {"X-aws-ec2-metadata-token-ttl-seconds: 60", NULL};
     struct dr_http_request request = {.method = "PUT", .headers = headers, .body = ""};
     request.url = dr_arena_printf(arena, "%.*s/latest/api/token", len, base);
-    enum dr_code rc =
-        fetch_line(s, source, request, token + strlen(token), sizeof token - strlen(token), err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(
+        fetch_line(s, source, request, token + strlen(token), sizeof token - strlen(token), err));
     headers[0] = token;
     request = (struct dr_http_request){.method = "GET", .headers = headers};
     request.url =
         dr_arena_printf(arena, "%.*s/latest/meta-data/iam/security-credentials/", len, base);
-    rc = fetch_line(s, source, request, role, sizeof role, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(fetch_line(s, source, request, role, sizeof role, err));
     request.url = dr_arena_printf(arena, "%s%s", request.url, role);
     return fetch_json(s, source, request, err);
 }

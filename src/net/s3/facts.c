@@ -32,20 +32,19 @@ static bool is_copied(const char *name)
 
 static json_t *value_json(const char *value)
 {
-    struct dr_str encoded = {0};
+    DR_AUTO(str) struct dr_str encoded = {0};
     json_t *json = json_string(value);
     if (json == NULL) {
         dr_str_add_percent(&encoded, value);
         json = encoded.is_short ? NULL : json_pack("[s]", encoded.data);
     }
-    dr_str_fini(&encoded);
     return json;
 }
 
 static enum dr_code read_tags(struct dr_s3 *s3, const struct dr_s3_piece *piece, json_t **tags,
                               struct dr_err *err)
 {
-    struct dr_str query = {0};
+    DR_AUTO(str) struct dr_str query = {0};
     struct s3_reply reply;
     s3_query_add(&query, "tagging", "");
     s3_query_add(&query, "versionId", piece->version);
@@ -60,7 +59,6 @@ static enum dr_code read_tags(struct dr_s3 *s3, const struct dr_s3_piece *piece,
         dr_json_put(tags, s3_xml_text(tag, "Key"), json_string(s3_xml_text(tag, "Value")));
     }
     s3_reply_fini(&reply);
-    dr_str_fini(&query);
     if (rc == DR_UNSUPPORTED) { /* a server without tags */
         dr_err_clear(err);
         return DR_OK;
@@ -110,7 +108,7 @@ enum dr_code s3_facts_read(struct dr_s3 *s3, struct dr_s3_piece *piece, char *li
 
 static const char *tag_line(const json_t *tags, struct dr_arena *arena)
 {
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     const char *key = NULL;
     const json_t *value = NULL;
     json_object_foreach((json_t *)tags, key, value)
@@ -121,7 +119,6 @@ static const char *tag_line(const json_t *tags, struct dr_arena *arena)
         dr_str_add_percent(&text, json_is_string(value) ? json_string_value(value) : "");
     }
     const char *line = text.is_short ? NULL : dr_arena_strdup(arena, dr_str_text(&text));
-    dr_str_fini(&text);
     return line;
 }
 

@@ -125,15 +125,12 @@ static enum dr_code visit_page(struct walk *w, const struct dr_str *query, struc
         .root = !w->listing->with_versions ? "ListBucketResult" : "ListVersionsResult",
         .limit_ms = w->listing->limit_ms};
     s3_reply_fini(&w->page);
-    enum dr_code rc = s3_send(w->s3, &request, &w->page, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(s3_send(w->s3, &request, &w->page, err));
     w->is_encoded = strcmp(s3_xml_text(w->page.xml, "EncodingType"), "url") == 0;
-    for (const struct s3_xml *e = w->page.xml->child; e != NULL && rc == DR_OK; e = e->next) {
-        rc = visit_entry(w, e, err);
+    for (const struct s3_xml *e = w->page.xml->child; e != NULL; e = e->next) {
+        DR_TRY(visit_entry(w, e, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Only IsTruncated tells the last page: a short or empty one may be followed by more. */
@@ -141,7 +138,7 @@ static enum dr_code walk(struct walk *w, struct dr_err *err)
 {
     const struct dr_s3_listing *l = w->listing;
     const bool has_after = unless_empty(l->after) != NULL;
-    struct dr_str previous = {0};
+    DR_AUTO(str) struct dr_str previous = {0};
     w->prefix = dr_asprintf("%s%s", w->s3->prefix, l->prefix == NULL ? "" : l->prefix);
     w->after = has_after ? dr_asprintf("%s%s", w->s3->prefix, l->after) : NULL;
     enum dr_code rc =
@@ -157,7 +154,6 @@ static enum dr_code walk(struct walk *w, struct dr_err *err)
         dr_str_fini(&previous);
         previous = query;
     }
-    dr_str_fini(&previous);
     s3_reply_fini(&w->page);
     dr_free(w->prefix);
     dr_free(w->after);

@@ -97,7 +97,7 @@ static enum dr_code get_piece(struct dr_s3 *s3, const struct dr_s3_piece *piece,
                               struct dr_str *lines, struct s3_reply *reply_out, struct dr_err *err)
 {
     char header[64];
-    struct dr_str query = {0};
+    DR_AUTO(str) struct dr_str query = {0};
     (void)snprintf(header, sizeof header, "Range: bytes=%" PRIu64 "-%" PRIu64, piece->offset,
                    piece->offset + piece->bytes - 1);
     s3_query_add(&query, "versionId", piece->version);
@@ -108,16 +108,14 @@ static enum dr_code get_piece(struct dr_s3 *s3, const struct dr_s3_piece *piece,
                                        .header = is_ranged ? header : NULL,
                                        .answer_lines = lines,
                                        .answer_bytes = piece->bytes};
-    const enum dr_code rc = s3_send(s3, &request, reply_out, err);
-    dr_str_fini(&query);
-    return rc;
+    return s3_send(s3, &request, reply_out, err);
 }
 
 enum dr_code dr_s3_read(struct dr_s3 *s3, struct dr_s3_piece *piece, struct dr_err *err)
 {
     struct s3_reply reply;
     struct range range = {0};
-    struct dr_str lines = {0};
+    DR_AUTO(str) struct dr_str lines = {0};
     piece->data = NULL;
     piece->facts = NULL;
     enum dr_code rc = get_piece(s3, piece, true, &lines, &reply, err);
@@ -144,7 +142,6 @@ enum dr_code dr_s3_read(struct dr_s3 *s3, struct dr_s3_piece *piece, struct dr_e
     }
 out:
     s3_reply_fini(&reply);
-    dr_str_fini(&lines);
     return rc;
 }
 
@@ -193,14 +190,15 @@ enum dr_code dr_s3_put_new(struct dr_s3 *s3, const char *name, const void *data,
         limit_ms = limit_ms > spent_ms ? limit_ms - spent_ms : 1;
     }
     size_t got = 0;
-    char *stored = dr_malloc(bytes + 1);
+    DR_AUTO(free) char *stored = dr_malloc(bytes + 1);
     rc = stored == NULL ? dr_fail_nomem(err)
                         : dr_s3_get(s3, name, 0, stored, bytes + 1, limit_ms, &got, err);
     if (rc == DR_NOT_FOUND) {
-        rc = dr_fail(err, DR_UNREACHABLE, "%.300s/%.200s is being removed", s3->url, name);
-    } else if (rc == DR_OK && (got != bytes || (bytes > 0 && memcmp(stored, data, bytes) != 0))) {
-        rc = dr_fail(err, DR_EXISTS, "%.300s/%.200s exists with other content", s3->url, name);
+        return dr_fail(err, DR_UNREACHABLE, "%.300s/%.200s is being removed", s3->url, name);
     }
-    dr_free(stored);
-    return rc;
+    DR_TRY(rc);
+    if (got != bytes || (bytes > 0 && memcmp(stored, data, bytes) != 0)) {
+        return dr_fail(err, DR_EXISTS, "%.300s/%.200s exists with other content", s3->url, name);
+    }
+    return DR_OK;
 }

@@ -127,10 +127,7 @@ static enum dr_code read_file(struct s3_profile *p, const char *kind, const char
         return DR_OK;
     }
     char *text = NULL;
-    enum dr_code rc = dr_text_load(path, S3_FILE_BYTES_MAX, &text, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_text_load(path, S3_FILE_BYTES_MAX, &text, err));
     const size_t bytes = strlen(text);
     const bool is_read = read_section(p, text, kind, name, is_found);
     explicit_bzero(text, bytes);
@@ -149,19 +146,18 @@ enum dr_code s3_profile_init(struct s3_profile *p, struct dr_err *err)
     }
     enum dr_code rc = read_file(p, "profile", p->name, &is_found, err);
     const char *services = s3_setting(p, NULL, "services");
-    if (rc == DR_OK && services != NULL) {
-        rc = read_file(p, "services", services, &is_found, err);
+    DR_TRY(rc);
+    if (services != NULL) {
+        DR_TRY(read_file(p, "services", services, &is_found, err));
     }
-    if (rc == DR_OK) {
-        rc = read_file(p, "", p->name, &is_found, err);
-    }
-    if (rc == DR_OK && !is_found && strcmp(p->name, "default") != 0) {
+    DR_TRY(read_file(p, "", p->name, &is_found, err));
+    if (!is_found && strcmp(p->name, "default") != 0) {
         return dr_fail(err, DR_INPUT,
                        "AWS_PROFILE is \"%.100s\", but the shared config and credentials files "
                        "have no such profile",
                        p->name);
     }
-    return rc;
+    return DR_OK;
 }
 
 void s3_profile_fini(struct s3_profile *p)

@@ -32,7 +32,7 @@ struct removal {
 static enum dr_code read_setting(const struct removal *r, const char *setting, const char *element,
                                  char value_out[SETTING_BYTES], struct dr_err *err)
 {
-    struct dr_str query = {0};
+    DR_AUTO(str) struct dr_str query = {0};
     struct s3_reply reply;
     s3_query_add(&query, setting, "");
     const struct s3_request request = {.action = "read the settings of",
@@ -42,7 +42,6 @@ static enum dr_code read_setting(const struct removal *r, const char *setting, c
     const enum dr_code rc = s3_send(r->s3, &request, &reply, err);
     dr_copy_text(value_out, SETTING_BYTES, rc == DR_OK ? s3_xml_text(reply.xml, element) : "");
     s3_reply_fini(&reply);
-    dr_str_fini(&query);
     return rc;
 }
 
@@ -61,7 +60,7 @@ static bool is_locked(const struct removal *r, const struct s3_reply *reply, enu
 
 static enum dr_code delete_one(struct removal *r, struct dr_s3_version *v, struct dr_err *err)
 {
-    struct dr_str query = {0};
+    DR_AUTO(str) struct dr_str query = {0};
     struct s3_reply reply;
     char condition[300];
     (void)snprintf(condition, sizeof condition, "If-Match: %s", v->etag == NULL ? "" : v->etag);
@@ -95,7 +94,6 @@ static enum dr_code delete_one(struct removal *r, struct dr_s3_version *v, struc
         r->s3->versioning = S3_VERSIONED;
     }
     s3_reply_fini(&reply);
-    dr_str_fini(&query);
     return rc;
 }
 
@@ -112,12 +110,12 @@ static bool fits_xml(const char *key)
 static enum dr_code send_bulk(struct removal *r, const struct dr_s3_version *items, size_t count,
                               struct s3_reply *reply, struct dr_err *err)
 {
-    struct dr_str query = {0};
-    struct dr_str body = {0};
+    DR_AUTO(str) struct dr_str query = {0};
+    DR_AUTO(str) struct dr_str body = {0};
     s3_query_add(&query, "delete", "");
     dr_str_add(&body, "<Delete xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">");
     for (size_t i = 0; i < count; i++) {
-        char *key = dr_asprintf("%s%s", r->s3->prefix, items[i].name);
+        DR_AUTO(free) char *key = dr_asprintf("%s%s", r->s3->prefix, items[i].name);
         body.is_short |= key == NULL;
         if (key != NULL && fits_xml(key)) {
             dr_str_add(&body, "<Object>");
@@ -130,7 +128,6 @@ static enum dr_code send_bulk(struct removal *r, const struct dr_s3_version *ite
             }
             dr_str_add(&body, "</Object>");
         }
-        dr_free(key);
     }
     dr_str_add(&body, "</Delete>");
     const struct s3_request request = {.action = "remove objects in",
@@ -141,11 +138,10 @@ static enum dr_code send_bulk(struct removal *r, const struct dr_s3_version *ite
                                        .root = "DeleteResult",
                                        .limit_ms = r->limit_ms,
                                        .is_slow = true};
-    const enum dr_code rc =
-        body.is_short ? dr_fail_nomem(err) : s3_send(r->s3, &request, reply, err);
-    dr_str_fini(&query);
-    dr_str_fini(&body);
-    return rc;
+    if (body.is_short) {
+        return dr_fail_nomem(err);
+    }
+    return s3_send(r->s3, &request, reply, err);
 }
 
 static bool is_confirmed(struct removal *r, const struct s3_xml *result,
@@ -227,8 +223,7 @@ static size_t folder_length(const char *name)
 /* Neighbours in one folder share one listing, of what their names have in common. */
 static enum dr_code find_versions(struct removal *r, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t from = 0, upto = 0; from < r->count && rc == DR_OK; from = upto) {
+    for (size_t from = 0, upto = 0; from < r->count; from = upto) {
         const char *first = r->names[from];
         const size_t folder = folder_length(first);
         while (upto < r->count && folder_length(r->names[upto]) == folder &&
@@ -246,10 +241,12 @@ static enum dr_code find_versions(struct removal *r, struct dr_err *err)
             .prefix = dr_arena_printf(r->arena, "%.*s", (int)len, first),
             .limit_ms = r->limit_ms,
             .with_versions = true};
-        rc = listing.prefix == NULL ? dr_fail_nomem(err)
-                                    : dr_s3_list(r->s3, &listing, note_version, r, err);
+        if (listing.prefix == NULL) {
+            return dr_fail_nomem(err);
+        }
+        DR_TRY(dr_s3_list(r->s3, &listing, note_version, r, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Where the setting cannot be read, the first delete marker shows that a bucket is versioned. */
@@ -268,18 +265,17 @@ static enum dr_code ask_for_versioning(struct removal *r, struct dr_err *err)
 
 static enum dr_code remove_names(struct removal *r, struct dr_err *err)
 {
-    enum dr_code rc = r->s3->versioning == S3_NOT_ASKED ? ask_for_versioning(r, err) : DR_OK;
-    if (rc == DR_OK && r->s3->versioning != S3_VERSIONED) {
-        for (size_t i = 0; i < r->count && rc == DR_OK; i++) {
-            rc = add_version(r, &r->latest, (struct dr_s3_version){.name = r->names[i]}, err);
+    DR_TRY(r->s3->versioning == S3_NOT_ASKED ? ask_for_versioning(r, err) : DR_OK);
+    if (r->s3->versioning != S3_VERSIONED) {
+        for (size_t i = 0; i < r->count; i++) {
+            DR_TRY(add_version(r, &r->latest, (struct dr_s3_version){.name = r->names[i]}, err));
         }
-        if (rc == DR_OK) {
-            rc = delete_all(r, &r->latest, err);
-        }
+        DR_TRY(delete_all(r, &r->latest, err));
     }
-    if (rc != DR_OK || r->s3->versioning != S3_VERSIONED) {
-        return rc;
+    if (r->s3->versioning != S3_VERSIONED) {
+        return DR_OK;
     }
+    enum dr_code rc = DR_OK;
     /* The latest go last, so that an interrupted removal never uncovers an old version. */
     if ((rc = find_versions(r, err)) != DR_OK || (rc = delete_all(r, &r->older, err)) != DR_OK) {
         return rc;
@@ -406,7 +402,7 @@ enum dr_code dr_s3_versioning(struct dr_s3 *s3, enum dr_s3_versioning *out, stru
 
 enum dr_code dr_s3_expiring_prefixes(struct dr_s3 *s3, json_t *list, struct dr_err *err)
 {
-    struct dr_str query = {0};
+    DR_AUTO(str) struct dr_str query = {0};
     struct s3_reply reply;
     s3_query_add(&query, "lifecycle", "");
     const struct s3_request request = {
@@ -434,6 +430,5 @@ enum dr_code dr_s3_expiring_prefixes(struct dr_s3 *s3, json_t *list, struct dr_e
         rc = DR_OK;
     }
     s3_reply_fini(&reply);
-    dr_str_fini(&query);
     return rc;
 }

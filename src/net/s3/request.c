@@ -52,11 +52,11 @@ enum dr_code s3_exchange(struct dr_http *http, const struct dr_http_request *req
                          struct dr_http_answer *answer_out, struct dr_err *err)
 {
     bool has_answer = false;
-    enum dr_code rc = dr_http_start(http, request, err);
-    while (rc == DR_OK && !has_answer) {
-        rc = dr_http_wait(http, request->timeout_ms, answer_out, &has_answer, err);
+    DR_TRY(dr_http_start(http, request, err));
+    while (!has_answer) {
+        DR_TRY(dr_http_wait(http, request->timeout_ms, answer_out, &has_answer, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code exchange_on_kept(struct dr_s3 *s3, const struct dr_http_request *request,
@@ -126,7 +126,7 @@ static enum dr_code send_signed(struct call *c, struct s3_reply *reply, struct d
         dr_str_clear(r->answer_lines);
     }
 
-    struct dr_str url = {0};
+    DR_AUTO(str) struct dr_str url = {0};
     if (r->is_for_server) {
         dr_str_addf(&url, "%s/", c->s3->endpoint);
     } else {
@@ -162,7 +162,6 @@ static enum dr_code send_signed(struct call *c, struct s3_reply *reply, struct d
                                 ? dr_fail_nomem(err)
                                 : exchange_on_kept(c->s3, &request, &reply->http, err);
     dr_arena_destroy(signing.arena);
-    dr_str_fini(&url);
     explicit_bzero(token, sizeof token);
     return rc;
 }

@@ -54,7 +54,7 @@ static bool add_request_hash(const struct s3_signing *s, struct dr_str *names, s
     const char *lines[S3_LINES_MAX + S3_OWN_LINES_MAX] = {0};
     const char *path = strchr(strstr(s->url, "://") + strlen("://"), '/');
     const int path_bytes = (int)strcspn(path, "?");
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     unsigned char digest[DIGEST_BYTES] = {0};
     for (size_t i = 0; i < s->count; i++) {
         if ((lines[i] = make_canonical(s->arena, s->lines[i])) == NULL) {
@@ -79,7 +79,6 @@ static bool add_request_hash(const struct s3_signing *s, struct dr_str *names, s
     const bool is_done = !text.is_short && !names->is_short &&
                          EVP_Digest(text.data, text.len, digest, NULL, EVP_sha256(), NULL);
     dr_str_add_hex(out, digest, DIGEST_BYTES);
-    dr_str_fini(&text);
     return is_done;
 }
 

@@ -58,16 +58,14 @@ enum dr_code dr_s3_upload_describe(struct dr_s3_upload *u, const json_t *facts, 
 static enum dr_code send_step(struct dr_s3_upload *u, struct s3_request request, const char *part,
                               struct s3_reply *reply_out, struct dr_err *err)
 {
-    struct dr_str query = {0};
+    DR_AUTO(str) struct dr_str query = {0};
     s3_query_add(&query, "partNumber", part);
     s3_query_add(&query, "uploadId", u->id);
     s3_query_add(&query, "uploads", u->id == NULL ? "" : NULL);
     request.action = "upload";
     request.name = u->name;
     request.query = &query;
-    const enum dr_code rc = s3_send(u->s3, &request, reply_out, err);
-    dr_str_fini(&query);
-    return rc;
+    return s3_send(u->s3, &request, reply_out, err);
 }
 
 static enum dr_code begin(struct dr_s3_upload *u, struct dr_err *err)
@@ -97,16 +95,13 @@ static enum dr_code send_part(struct dr_s3_upload *u, struct dr_err *err)
     if (u->parts == PARTS_MAX) {
         return dr_fail(err, DR_INPUT, "an object in S3 cannot have more than %d parts", PARTS_MAX);
     }
-    enum dr_code rc = u->id == NULL ? begin(u, err) : DR_OK;
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(u->id == NULL ? begin(u, err) : DR_OK);
     char number[16];
     struct s3_reply reply;
     (void)snprintf(number, sizeof number, "%" PRIu32, ++u->parts);
     const struct s3_request request = {
         .method = "PUT", .body = u->pending.data, .body_bytes = u->pending.len};
-    rc = send_step(u, request, number, &reply, err);
+    enum dr_code rc = send_step(u, request, number, &reply, err);
     dr_str_add(&u->part_list, "<Part>");
     dr_html_add(&u->part_list, "PartNumber", number);
     dr_html_add(&u->part_list, "ETag", reply.headers[S3_ETAG].value);
@@ -120,8 +115,7 @@ enum dr_code dr_s3_upload_write(struct dr_s3_upload *u, const void *data, size_t
                                 struct dr_err *err)
 {
     const char *next = data;
-    enum dr_code rc = DR_OK;
-    while (rc == DR_OK && bytes > 0) {
+    while (bytes > 0) {
         const uint32_t doublings =
             u->parts < EVEN_PARTS ? 0 : (u->parts - EVEN_PARTS) / PARTS_PER_DOUBLING;
         const size_t room = ((size_t)PART_BYTES << doublings) - u->pending.len;
@@ -130,12 +124,13 @@ enum dr_code dr_s3_upload_write(struct dr_s3_upload *u, const void *data, size_t
         next += taken;
         bytes -= taken;
         if (u->pending.is_short) {
-            rc = dr_fail_nomem(err);
-        } else if (taken == room) {
-            rc = send_part(u, err);
+            return dr_fail_nomem(err);
+        }
+        if (taken == room) {
+            DR_TRY(send_part(u, err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 static bool is_stored(struct dr_s3_upload *u)
@@ -169,8 +164,9 @@ enum dr_code dr_s3_upload_finish(struct dr_s3_upload *u, struct dr_err *err)
     }
     enum dr_code rc = u->pending.len > 0 ? send_part(u, err) : DR_OK;
     dr_str_add(&u->part_list, "</CompleteMultipartUpload>");
-    if (rc != DR_OK || u->part_list.is_short) {
-        return rc != DR_OK ? rc : dr_fail_nomem(err);
+    DR_TRY(rc);
+    if (u->part_list.is_short) {
+        return dr_fail_nomem(err);
     }
     struct s3_reply reply;
     const struct s3_request request = {.method = "POST",

@@ -79,10 +79,8 @@ static enum dr_code begin(struct dr_sqldb *db, const struct dr_sql_age *x, struc
                           struct dr_err *err)
 {
     *w = (struct writing){.x = x, .dialect = &dialects[dr_sqldb_info(db)->dialect]};
-    enum dr_code rc = dr_sql_table_describe(db, x->schema, x->table, &w->table, err);
-    return rc == DR_OK
-               ? selection_find_column(w->table, "older_than", x->age->column, &w->column, err)
-               : rc;
+    DR_TRY(dr_sql_table_describe(db, x->schema, x->table, &w->table, err));
+    return selection_find_column(w->table, "older_than", x->age->column, &w->column, err);
 }
 
 static enum dr_code end(struct writing *w, enum dr_code rc, struct dr_err *err)
@@ -403,15 +401,17 @@ enum dr_code dr_sql_warn_of_spellings(struct dr_sqldb *db, const struct dr_sql_t
     }
     const char *sql = dr_arena_printf(
         a, "SELECT %s FROM %s WHERE 1 = 0 UNION SELECT 'a' UNION SELECT 'A'", c->quoted, t->quoted);
-    const enum dr_code rc =
-        sql == NULL ? dr_fail_nomem(err) : dr_sqldb_query(db, sql, NULL, 0, count_row, &rows, err);
-    if (rc == DR_OK && rows == 1) {
+    if (sql == NULL) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(dr_sqldb_query(db, sql, NULL, 0, count_row, &rows, err));
+    if (rows == 1) {
         *warning_out = dr_arena_printf(
             a,
             "the collation of %s.%s ignores case, so a tenant's value also selects other spellings",
             t->name, c->name);
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_sql_age_settle(struct dr_sqldb *db, struct dr_sql_age *x, dr_wall_ms here,
@@ -475,7 +475,7 @@ static enum dr_code take_oldest(void *arg, const struct dr_value *v, uint32_t co
 static enum dr_code add_unheld(struct dr_sqldb *db, struct writing *w, struct dr_err *err)
 {
     const struct dr_sql_age *x = w->x;
-    struct dr_sql_table *t = NULL;
+    DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
     struct dr_sql_legal legal = {0};
     if (!dr_legal_has_holds(x->holds)) {
         return DR_OK;
@@ -485,7 +485,6 @@ static enum dr_code add_unheld(struct dr_sqldb *db, struct writing *w, struct dr
         rc = dr_sql_legal_read(db, x->holds, t, x->arena, &legal, err);
     }
     dr_sql_legal_add(&legal, &w->sql, &(bool){false});
-    dr_sql_table_destroy(t);
     return rc;
 }
 

@@ -96,8 +96,8 @@ static const struct transaction_words *words_of(const struct dr_sqldb *db)
 
 static enum dr_code run_words(struct dr_sqldb *db, const char *const sql[2], struct dr_err *err)
 {
-    enum dr_code rc = run_plain(db, sql[0], err);
-    return rc == DR_OK && sql[1] != NULL ? run_plain(db, sql[1], err) : rc;
+    DR_TRY(run_plain(db, sql[0], err));
+    return sql[1] != NULL ? run_plain(db, sql[1], err) : DR_OK;
 }
 
 static void undo_transaction(struct dr_sqldb *db)
@@ -134,12 +134,8 @@ static enum dr_code connect_now(struct dr_sqldb *db, struct dr_err *err)
 {
     disconnect(db);
     db->opened = (struct sqldb_spare){.driver = db->driver, .opened_at = dr_mono_now()};
-    const enum dr_code rc =
-        sqldb_spare_take(db->url, &db->opened)
-            ? DR_OK
-            : db->driver->open(db->url, &db->opened.impl, &db->opened.info, err);
-    if (rc != DR_OK) {
-        return rc;
+    if (!sqldb_spare_take(db->url, &db->opened)) {
+        DR_TRY(db->driver->open(db->url, &db->opened.impl, &db->opened.info, err));
     }
     const struct dr_sqldb_info info = db->opened.info;
     db->impl = db->opened.impl;
@@ -186,14 +182,15 @@ enum dr_code dr_sqldb_open(const char *url, struct dr_sqldb **out, struct dr_err
         rc = open_as(parsed.dialect, url, out, err);
     }
     dr_sqldb_url_fini(&parsed);
-    if (rc == DR_OK && (*out)->database[0] == '\0') {
+    DR_TRY(rc);
+    if ((*out)->database[0] == '\0') {
         dr_sqldb_close(*out);
         *out = NULL;
         return dr_fail(err, DR_INPUT,
                        "the SQL server's URL names no database; write it after the host, as in "
                        "mysql://host/database");
     }
-    return rc;
+    return DR_OK;
 }
 
 /* `options` begins with &. The caller frees the result; NULL if memory is short. */
@@ -211,26 +208,21 @@ enum dr_code dr_sqldb_open_replica(const struct dr_sqldb *primary, const char *u
                                    struct dr_sqldb **out, struct dr_err *err)
 {
     struct dr_sqldb_url parsed;
-    struct dr_str options = {0};
+    DR_AUTO(str) struct dr_str options = {0};
     *out = NULL;
     char *resolved = NULL;
-    enum dr_code rc = dr_named_resolve(url, &resolved, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_named_resolve(url, &resolved, err));
     url = resolved != NULL ? resolved : url;
-    rc = dr_sqldb_url_parse(url, &parsed, err);
+    enum dr_code rc = dr_sqldb_url_parse(url, &parsed, err);
     if (parsed.dialect == DR_SQL_POSTGRES && parsed.database == NULL &&
         parsed.client_group == NULL) {
         dr_sqldb_url_add(&options, "dbname", primary->info.database);
     }
-    char *whole = rc == DR_OK ? join_options(url, &options) : NULL;
+    DR_AUTO(secret) char *whole = rc == DR_OK ? join_options(url, &options) : NULL;
     if (rc == DR_OK) {
         rc = whole == NULL ? dr_fail_nomem(err) : open_as(parsed.dialect, whole, out, err);
     }
-    dr_text_wipe(whole);
     dr_text_wipe(resolved);
-    dr_str_fini(&options);
     dr_sqldb_url_fini(&parsed);
     return rc;
 }
@@ -240,7 +232,7 @@ enum dr_code dr_sqldb_complete_url(const char *url, char **out, struct dr_err *e
     const bool has_keywords = dr_sqldb_url_is_keywords(url);
     const struct dr_sqldb_driver *driver = NULL;
     struct dr_sqldb_url parsed = {.dialect = DR_SQL_POSTGRES};
-    struct dr_str options = {0};
+    DR_AUTO(str) struct dr_str options = {0};
     *out = NULL;
     enum dr_code rc = has_keywords ? DR_OK : dr_sqldb_url_read(url, &parsed, NULL);
     if (rc == DR_OK) {
@@ -253,7 +245,6 @@ enum dr_code dr_sqldb_complete_url(const char *url, char **out, struct dr_err *e
         *out = join_options(has_keywords ? "postgres://" : url, &options);
         rc = *out == NULL ? DR_NOMEM : DR_OK;
     }
-    dr_str_fini(&options);
     dr_sqldb_url_fini(&parsed);
     char *more = NULL;
     if (*out != NULL && has_keywords) {
@@ -269,19 +260,16 @@ enum dr_code dr_sqldb_complete_url(const char *url, char **out, struct dr_err *e
 enum dr_code dr_sqldb_open_file(const char *path, struct dr_sqldb **out, struct dr_err *err)
 {
     char name[DR_NAMED_NAME_BYTES];
-    char *url = NULL;
+    DR_AUTO(secret) char *url = NULL;
     *out = NULL;
     if (dr_named_name_of(path, name) == NULL) {
         return open_as(DR_SQL_SQLITE, path, out, err);
     }
-    enum dr_code rc = dr_named_resolve(name, &url, err);
-    if (rc == DR_OK) {
-        rc = dr_url_is_file(url)
-                 ? open_as(DR_SQL_SQLITE, dr_url_file(url), out, err)
-                 : dr_fail(err, DR_INPUT, "store %s is no longer an SQLite file", name);
+    DR_TRY(dr_named_resolve(name, &url, err));
+    if (!dr_url_is_file(url)) {
+        return dr_fail(err, DR_INPUT, "store %s is no longer an SQLite file", name);
     }
-    dr_text_wipe(url);
-    return rc;
+    return open_as(DR_SQL_SQLITE, dr_url_file(url), out, err);
 }
 
 enum dr_code dr_sqldb_open_any(const char *url, struct dr_sqldb **out, struct dr_err *err)
@@ -397,13 +385,11 @@ static enum dr_code run_statement(struct dr_sqldb *db, const char *enter, const 
                                   uint64_t *affected, dr_sqldb_row_fn row, void *arg,
                                   struct dr_err *err)
 {
-    enum dr_code rc = ensure_ready(db, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(ensure_ready(db, err));
     bool is_harmless = row != NULL && is_reading(sql);
     /* A failed query must not end the pin. Savepoints around writes would each use up an id. */
     bool is_shielded = db->is_pinned && db->tx == TX_NONE && is_harmless;
+    enum dr_code rc = DR_OK;
     if (is_shielded) {
         rc = run_plain(db, "SAVEPOINT drover_pin", err);
     }
@@ -418,7 +404,7 @@ static enum dr_code run_statement(struct dr_sqldb *db, const char *enter, const 
         rc = run_plain(db, "RELEASE drover_pin", err);
     }
     if (rc == DR_OK) {
-        return rc;
+        return DR_OK;
     }
     bool is_lost = rc == DR_UNREACHABLE && !db->driver->is_alive(db->impl);
     if (is_lost) {
@@ -438,7 +424,7 @@ static enum dr_code run_statement(struct dr_sqldb *db, const char *enter, const 
         if (err != NULL) {
             err->code = DR_UNKNOWN;
         }
-        rc = DR_UNKNOWN;
+        return DR_UNKNOWN;
     }
     return rc;
 }
@@ -540,7 +526,8 @@ enum dr_code dr_sqldb_begin(struct dr_sqldb *db, struct dr_err *err)
         return dr_fail(err, DR_INTERNAL, "a transaction is open already");
     }
     db->tx = TX_NONE;
-    enum dr_code rc = dr_sqldb_watch(db, false, err);
+    DR_TRY(dr_sqldb_watch(db, false, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || (rc = ensure_ready(db, err)) != DR_OK) {
         return rc;
     }
@@ -583,7 +570,7 @@ enum dr_code dr_sqldb_commit(struct dr_sqldb *db, struct dr_err *err)
     rc = db->impl != NULL ? run_words(db, words_of(db)->commit, err) : DR_UNREACHABLE;
     if (rc == DR_OK) {
         allow_idling(db);
-        return rc;
+        return DR_OK;
     }
     if (!dr_sqldb_is_alive(db)) {
         disconnect(db);
@@ -612,12 +599,10 @@ enum dr_code dr_sqldb_pin(struct dr_sqldb *db, struct dr_err *err)
     if (!db->info.is_pooled || db->is_pinned) {
         return DR_OK;
     }
-    enum dr_code rc = dr_sqldb_begin(db, err);
-    if (rc == DR_OK) {
-        db->tx = TX_NONE;
-        db->is_pinned = true;
-    }
-    return rc;
+    DR_TRY(dr_sqldb_begin(db, err));
+    db->tx = TX_NONE;
+    db->is_pinned = true;
+    return DR_OK;
 }
 
 void dr_sqldb_unpin(struct dr_sqldb *db)
@@ -677,14 +662,9 @@ enum dr_code dr_sqldb_pipe(struct dr_sqldb *source, struct dr_sqldb *const *targ
         target[i]->opened.needs_reset = true;
     }
     source->opened.needs_reset = true;
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     const bool needs_transaction = source->info.is_pooled && source->tx == TX_NONE;
-    rc = needs_transaction ? dr_sqldb_begin(source, err) : DR_OK;
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(needs_transaction ? dr_sqldb_begin(source, err) : DR_OK);
     rc = source->driver->pipe(source->impl, impl, into, target_count, pipe, out, err);
     if (needs_transaction) {
         dr_sqldb_rollback(source);
@@ -705,12 +685,9 @@ enum dr_code dr_sqldb_feed(struct dr_sqldb *db, const char *sql, const struct dr
     if (db->tx == TX_NONE) {
         return dr_fail(err, DR_INTERNAL, "rows are fed into a transaction only");
     }
-    enum dr_code rc = ensure_ready(db, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(ensure_ready(db, err));
     sqldb_spare_note(&db->opened, sql, true);
-    rc = db->driver->feed(db->impl, sql, input, affected_out, err);
+    enum dr_code rc = db->driver->feed(db->impl, sql, input, affected_out, err);
     if (rc == DR_BUSY) {
         dr_sqldb_rollback(db);
         return lose_transaction(db, rc);

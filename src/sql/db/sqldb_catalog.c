@@ -22,24 +22,22 @@ static const char name_mark[] = "?.?";
 static json_t *member(json_t *object, const struct dr_value *value, uint32_t count,
                       json_t *(*make)(void))
 {
-    struct dr_str key = {0};
+    DR_AUTO(str) struct dr_str key = {0};
     dr_values_encode(value, count, &key);
     if (!key.is_short && make != NULL && json_object_getn(object, key.data, key.len) == NULL) {
         (void)json_object_setn_new_nocheck(object, key.data, key.len, make());
     }
     json_t *found = key.is_short ? NULL : json_object_getn(object, key.data, key.len);
-    dr_str_fini(&key);
     return found;
 }
 
 static enum dr_code append_row(void *rows, const struct dr_value *value, uint32_t count,
                                struct dr_err *err)
 {
-    struct dr_str row = {0};
+    DR_AUTO(str) struct dr_str row = {0};
     dr_values_encode(value, count, &row);
     const bool is_kept =
         !row.is_short && json_array_append_new(rows, json_stringn_nocheck(row.data, row.len)) == 0;
-    dr_str_fini(&row);
     return is_kept ? DR_OK : dr_fail_nomem(err);
 }
 
@@ -145,12 +143,11 @@ static void add_named(const char *sql, const struct dr_value *table, struct dr_s
     const char *mark = strstr(sql, name_mark);
     dr_str_addn(out, sql, (size_t)(mark - sql));
     for (size_t i = 0; i < 2; i++) {
-        struct dr_str name = {0};
+        DR_AUTO(str) struct dr_str name = {0};
         dr_str_addn(&name, table[i].data, table[i].len);
         dr_sql_quote_name(out, dr_str_text(&name));
         dr_str_add(out, i == 0 ? "." : mark + strlen(name_mark));
         out->is_short = out->is_short || name.is_short;
-        dr_str_fini(&name);
     }
 }
 
@@ -184,11 +181,10 @@ static enum dr_code ask_one(struct dr_sqldb *db, const char *sql, const struct d
     if (param_count != 2 || strstr(sql, name_mark) == NULL) {
         return dr_sqldb_query(db, sql, param, param_count, row, arg, err);
     }
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     add_named(sql, param, &text);
     const enum dr_code rc =
         text.is_short ? dr_fail_nomem(err) : dr_sqldb_query(db, text.data, NULL, 0, row, arg, err);
-    dr_str_fini(&text);
     if (rc == DR_NOT_FOUND || rc == DR_DENIED) {
         dr_err_clear(err);
         return DR_OK;
@@ -204,20 +200,19 @@ static enum dr_code run_batch(struct dr_sqldb *db, const struct dr_value *query,
         memcpy(b->param + 2, query + 1, (count - 1) * sizeof *query);
         return ask_one(db, query->data, b->param, count + 1, keep_row, b, err);
     }
-    struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {0};
     add_statement(query, count, b, &sql);
-    const enum dr_code rc =
-        sql.is_short ? dr_fail_nomem(err)
-                     : dr_sqldb_query(db, sql.data, b->param, b->param_count, keep_row, b, err);
-    dr_str_fini(&sql);
-    return rc;
+    if (sql.is_short) {
+        return dr_fail_nomem(err);
+    }
+    return dr_sqldb_query(db, sql.data, b->param, b->param_count, keep_row, b, err);
 }
 
 /* `query` is a terminated statement and its other parameters. Empties the batch. */
 static enum dr_code send_batch(struct dr_sqldb *db, const struct dr_value *query, uint32_t count,
                                struct batch *b, json_t *answers, struct dr_err *err)
 {
-    json_t *more = json_object();
+    DR_AUTO(json) json_t *more = json_object();
     for (size_t n = 0; n < b->table_count; n++) {
         b->rows[n] = member(more, b->table[n], 2, json_array);
     }
@@ -230,7 +225,6 @@ static enum dr_code send_batch(struct dr_sqldb *db, const struct dr_value *query
         rc = json_object_setn_nocheck(answers, table, bytes, rows) == 0 ? rc : dr_fail_nomem(err);
     }
     b->table_count = 0;
-    json_decref(more);
     return rc;
 }
 
@@ -254,12 +248,9 @@ static enum dr_code ask_expected(struct dr_sqldb *db, const struct dr_value *que
         }
         struct dr_value name[2];
         uint32_t found = 0;
-        enum dr_code rc = dr_values_decode(table, bytes, name, 2, &found, err);
-        if (rc == DR_OK && !has_room(&b, &name[0])) {
-            rc = send_batch(db, query, count, &b, answers, err);
-        }
-        if (rc != DR_OK) {
-            return rc;
+        DR_TRY(dr_values_decode(table, bytes, name, 2, &found, err));
+        if (!has_room(&b, &name[0])) {
+            DR_TRY(send_batch(db, query, count, &b, answers, err));
         }
         memcpy(b.table[b.table_count++], name, sizeof name);
     }
@@ -272,10 +263,9 @@ static enum dr_code ask_first_query(struct dr_sqldb *db, struct dr_err *err)
     void *first = json_object_iter(sqldb_memory(db, "answers"));
     struct dr_value query[1 + OTHER_PARAMS_MAX];
     uint32_t count = 0;
-    const enum dr_code rc =
-        dr_values_decode(json_object_iter_key(first), json_object_iter_key_len(first), query,
-                         1 + OTHER_PARAMS_MAX, &count, err);
-    return rc == DR_OK ? ask_expected(db, query, count, json_object_iter_value(first), err) : rc;
+    DR_TRY(dr_values_decode(json_object_iter_key(first), json_object_iter_key_len(first), query,
+                            1 + OTHER_PARAMS_MAX, &count, err));
+    return ask_expected(db, query, count, json_object_iter_value(first), err);
 }
 
 /* One table can make a statement fail for all, as when the login may not read it. Where that does
@@ -285,10 +275,11 @@ static enum dr_code ask(struct dr_sqldb *db, const struct dr_value *query, uint3
 {
     const enum form form = form_of(db, query->data);
     if (member(sqldb_memory(db, "expected"), table, 2, NULL) != NULL) {
-        enum dr_code rc = ask_first_query(db, err);
-        if (rc != DR_OK || member(answers, table, 2, NULL) != NULL) {
-            return rc;
+        DR_TRY(ask_first_query(db, err));
+        if (member(answers, table, 2, NULL) != NULL) {
+            return DR_OK;
         }
+        enum dr_code rc = DR_OK;
         if (form != SINGLE && json_object_get(answers, "has_failed") == NULL) {
             rc = ask_expected(db, query, count, answers, err);
             if (rc == DR_OK || rc == DR_NOMEM || form == LATERAL || !dr_sqldb_is_alive(db)) {
@@ -307,18 +298,18 @@ static enum dr_code ask(struct dr_sqldb *db, const struct dr_value *query, uint3
 static enum dr_code show_rows(const json_t *rows, dr_sqldb_row_fn row, void *arg,
                               struct dr_err *err)
 {
-    enum dr_code rc = rows == NULL ? dr_fail_nomem(err) : DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(rows); i++) {
+    if (rows == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (size_t i = 0; i < json_array_size(rows); i++) {
         const json_t *text = json_array_get(rows, i);
         struct dr_value value[COLUMNS_MAX] = {0};
         uint32_t count = 0;
-        rc = dr_values_decode(json_string_value(text), json_string_length(text), value, COLUMNS_MAX,
-                              &count, err);
-        if (rc == DR_OK) {
-            rc = row(arg, value, count, err);
-        }
+        DR_TRY(dr_values_decode(json_string_value(text), json_string_length(text), value,
+                                COLUMNS_MAX, &count, err));
+        DR_TRY(row(arg, value, count, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static struct dr_value statement_value(const char *sql)
@@ -342,9 +333,7 @@ enum dr_code dr_sqldb_catalog_query(struct dr_sqldb *db, const char *sql,
     if (answers != NULL && member(answers, param, 2, NULL) == NULL) {
         const enum dr_code rc = ask(db, query, count, param, answers, err);
         const bool is_confirmed = sqldb_memory_confirm(db);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(rc);
         if (!is_confirmed) {
             return ask_one(db, sql, param, param_count, row, arg, err);
         }
@@ -368,11 +357,7 @@ enum dr_code dr_sqldb_catalog_text(struct dr_sqldb *db, const char *sql,
     if (text == NULL) {
         struct dr_value value;
         bool is_found = false;
-        const enum dr_code rc =
-            dr_sqldb_value(db, sql, param, param_count, a, &value, &is_found, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(dr_sqldb_value(db, sql, param, param_count, a, &value, &is_found, err));
         text = value.type == DR_V_TEXT || value.type == DR_V_BLOB ? value.data : "";
         (void)json_array_append_new(known, json_string_nocheck(text));
     }
@@ -466,7 +451,7 @@ void dr_sqldb_catalog_drop_missing(struct dr_sqldb *db, const char *sql)
 enum dr_code dr_sqldb_may_prepare(struct dr_sqldb *db, const char *statement, bool *may_out,
                                   struct dr_err *err)
 {
-    struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {0};
     dr_str_add(&sql, "PREPARE drover_check FROM '");
     for (const char *at = statement; at != NULL && *at != '\0'; at++) {
         dr_str_add(&sql, *at == '\'' || *at == '\\' ? "\\" : "");
@@ -476,7 +461,6 @@ enum dr_code dr_sqldb_may_prepare(struct dr_sqldb *db, const char *statement, bo
     enum dr_code rc = statement == NULL || sql.is_short
                           ? dr_fail_nomem(err)
                           : dr_sqldb_exec(db, dr_str_text(&sql), NULL, 0, NULL, err);
-    dr_str_fini(&sql);
     *may_out = rc != DR_DENIED;
     if (rc == DR_OK || rc == DR_NOMEM || !dr_sqldb_is_alive(db)) {
         return rc;

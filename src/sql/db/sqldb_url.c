@@ -195,36 +195,31 @@ static const char *take_name(const char *at, struct dr_str *name)
 static enum dr_code set_schemas(const struct reader *r, const char *list, bool is_one)
 {
     struct dr_sqldb_url *u = r->u;
-    struct dr_str name = {0};
-    struct dr_str path = {0};
-    enum dr_code rc = DR_OK;
+    DR_AUTO(str) struct dr_str name = {0};
+    DR_AUTO(str) struct dr_str path = {0};
     if (list[0] == '\0' || strpbrk(list, "\r\n") != NULL || u->schema != NULL) {
         return fail_option(r, "must name a schema, and be the only one that does");
     }
-    for (const char *at = list; rc == DR_OK && *at != '\0';) {
+    for (const char *at = list; *at != '\0';) {
         at = is_one ? "" : take_name(at, &name);
         const char *text = is_one ? list : dr_str_text(&name);
         dr_str_add(&path, path.len > 0 ? ", " : "");
         dr_sql_quote_name(&path, text);
         if (name.is_short || path.is_short) {
-            rc = dr_fail_nomem(r->err);
-        } else if (u->schema == NULL && strcmp(text, "$user") != 0) {
-            rc = set_text(&u->schema, text, r->err);
+            return dr_fail_nomem(r->err);
+        }
+        if (u->schema == NULL && strcmp(text, "$user") != 0) {
+            DR_TRY(set_text(&u->schema, text, r->err));
         }
     }
-    if (rc == DR_OK) {
-        rc = set_text(&u->search_path, dr_str_text(&path), r->err);
-    }
-    dr_str_fini(&name);
-    dr_str_fini(&path);
-    return rc;
+    return set_text(&u->search_path, dr_str_text(&path), r->err);
 }
 
 /* "-c search_path=a,b -c ...", where a backslash keeps a space. The last one counts. */
 static enum dr_code find_schemas(const struct reader *r, const char *options)
 {
     const char *at = NULL;
-    struct dr_str list = {0};
+    DR_AUTO(str) struct dr_str list = {0};
     for (const char *next = options; (next = strcasestr(next, "search")) != NULL; next++) {
         const char *rest = next + strlen("search");
         if ((*rest == '_' || *rest == '-') && strncasecmp(rest + 1, "path=", 5) == 0) {
@@ -235,11 +230,10 @@ static enum dr_code find_schemas(const struct reader *r, const char *options)
         at += *at == '\\' && at[1] != '\0';
         dr_str_addc(&list, *at);
     }
-    enum dr_code rc = list.is_short   ? dr_fail_nomem(r->err)
-                      : list.len == 0 ? DR_OK
-                                      : set_schemas(r, list.data, false);
-    dr_str_fini(&list);
-    return rc;
+    if (list.is_short) {
+        return dr_fail_nomem(r->err);
+    }
+    return list.len == 0 ? DR_OK : set_schemas(r, list.data, false);
 }
 
 /* ---- options ---- */
@@ -286,7 +280,6 @@ static enum dr_code apply_rule(struct reader *r, const struct rule *rule, const 
 {
     struct dr_sqldb_url *u = r->u;
     uint64_t n = 0;
-    enum dr_code rc = DR_OK;
     switch (rule->action) {
     case TEXT:
         return set_text((char **)(void *)((char *)u + rule->number), value, r->err);
@@ -294,8 +287,8 @@ static enum dr_code apply_rule(struct reader *r, const struct rule *rule, const 
         for (char *plus = value; !r->is_libpq && (plus = strchr(plus, '+')) != NULL;) {
             *plus = ' ';
         }
-        rc = find_schemas(r, value);
-        return rc == DR_OK ? pass_on(u, rule->target, value, r->err) : rc;
+        DR_TRY(find_schemas(r, value));
+        return pass_on(u, rule->target, value, r->err);
     case LIBPQ:
         return pass_on(u, rule->target, value, r->err);
     case SERVER_TYPE:
@@ -366,7 +359,7 @@ static enum dr_code set_option(struct reader *r, const char *name, char *value)
 
 static enum dr_code read_options(struct reader *r, struct dr_url_part rest)
 {
-    char *name = NULL;
+    DR_AUTO(secret) char *name = NULL;
     char *value = NULL;
     enum dr_code rc = DR_OK;
     for (r->position = 1; rc == DR_OK && rest.len > 0; r->position++) {
@@ -382,7 +375,6 @@ static enum dr_code read_options(struct reader *r, struct dr_url_part rest)
         dr_text_wipe(value);
         value = NULL;
     }
-    dr_text_wipe(name);
     return rc;
 }
 
@@ -390,9 +382,9 @@ static enum dr_code read_options(struct reader *r, struct dr_url_part rest)
 
 static enum dr_code read_hosts(struct dr_sqldb_url *u, struct dr_url_part rest, struct dr_err *err)
 {
-    struct dr_str hosts = {0};
-    struct dr_str ports = {0};
-    char *host = NULL;
+    DR_AUTO(str) struct dr_str hosts = {0};
+    DR_AUTO(str) struct dr_str ports = {0};
+    DR_AUTO(free) char *host = NULL;
     enum dr_code rc = DR_OK;
     size_t count = 0;
     for (; rc == DR_OK && rest.at != NULL; count++) {
@@ -409,18 +401,19 @@ static enum dr_code read_hosts(struct dr_sqldb_url *u, struct dr_url_part rest, 
         dr_str_addf(&ports, ",%u", port == 0 ? PORT_POSTGRES : port);
     }
     if (hosts.is_short || ports.is_short) {
-        rc = dr_fail_nomem(err);
-    } else if (rc == DR_OK && count > 1) {
-        rc = u->dialect == DR_SQL_POSTGRES ? pass_on(u, "host", hosts.data + 1, err)
-                                           : fail_url(err, "MariaDB and MySQL take one host");
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK && count > 1) {
-        rc = pass_on(u, "port", ports.data + 1, err);
+    DR_TRY(rc);
+    if (count > 1) {
+        if (u->dialect != DR_SQL_POSTGRES) {
+            return fail_url(err, "MariaDB and MySQL take one host");
+        }
+        DR_TRY(pass_on(u, "host", hosts.data + 1, err));
     }
-    dr_free(host);
-    dr_str_fini(&hosts);
-    dr_str_fini(&ports);
-    return rc;
+    if (count > 1) {
+        DR_TRY(pass_on(u, "port", ports.data + 1, err));
+    }
+    return DR_OK;
 }
 
 static bool find_dialect(const char *text, enum dr_dialect *out)
@@ -478,15 +471,12 @@ enum dr_code dr_sqldb_url_read(const char *text, struct dr_sqldb_url *out, struc
 
 enum dr_code dr_sqldb_url_parse(const char *text, struct dr_sqldb_url *out, struct dr_err *err)
 {
-    char *resolved = NULL;
+    DR_AUTO(secret) char *resolved = NULL;
     *out = (struct dr_sqldb_url){0};
-    enum dr_code rc = dr_named_resolve(text, &resolved, err);
-    if (rc == DR_OK) {
-        rc = dr_sqldb_url_read(resolved != NULL ? resolved : text, out, err);
-    }
-    dr_text_wipe(resolved);
-    if (rc != DR_OK || out->password_env == NULL) {
-        return rc;
+    DR_TRY(dr_named_resolve(text, &resolved, err));
+    DR_TRY(dr_sqldb_url_read(resolved != NULL ? resolved : text, out, err));
+    if (out->password_env == NULL) {
+        return DR_OK;
     }
     const char *value = getenv(out->password_env);
     return value != NULL ? set_text(&out->password, value, err)

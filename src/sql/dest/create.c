@@ -23,16 +23,16 @@ const char *dest_file_of(const char *url, char path[PATH_MAX])
 static enum dr_code check_name(const char *url, struct dr_err *err)
 {
     char name[DR_NAMED_NAME_BYTES];
-    char *today = NULL;
+    DR_AUTO(free) char *today = NULL;
     enum dr_code rc = dr_named_record(url, &today, err);
     if (today != NULL && !dr_url_is_same_place(url, today)) {
         (void)dr_named_name_of(url, name);
-        rc = dr_fail(err, DR_REFUSED,
-                     "store %s has another address than at the plan; give it the old one again, or "
-                     "roll back with --dest %s",
-                     name, name);
+        return dr_fail(
+            err, DR_REFUSED,
+            "store %s has another address than at the plan; give it the old one again, or "
+            "roll back with --dest %s",
+            name, name);
     }
-    dr_free(today);
     return rc;
 }
 
@@ -40,10 +40,7 @@ enum dr_code dest_connect(const char *url, struct dr_sqldb **out, struct dr_err 
 {
     char path[PATH_MAX];
     const char *file = dest_file_of(url, path);
-    enum dr_code rc = check_name(url, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(check_name(url, err));
     return file != NULL ? dr_sqldb_open_file(file, out, err) : dr_sqldb_open(url, out, err);
 }
 
@@ -93,34 +90,31 @@ enum dr_code dest_read_shape(const json_t *schema, struct dr_arena *a, struct dr
 static enum dr_code knows_types(struct dr_sqldb *db, const struct dr_sql_shape *shape, bool *out,
                                 struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     *out = dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES && shape->engine != NULL &&
            strcmp(shape->engine, "postgresql") == 0;
-    for (uint32_t i = 0; rc == DR_OK && *out && i < shape->column_count; i++) {
+    for (uint32_t i = 0; *out && i < shape->column_count; i++) {
         const char *name = shape->column[i].type;
         const struct dr_value type = dest_text(name == NULL ? "text" : name);
-        rc = dest_ask(db, "SELECT to_regtype(?::text) IS NOT NULL", &type, 1, out, err);
+        DR_TRY(dest_ask(db, "SELECT to_regtype(?::text) IS NOT NULL", &type, 1, out, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code add_history_create(struct dr_sqldb *db, const struct dr_sql_shape *shape,
                                        struct dr_str *sql, struct dr_err *err)
 {
-    json_t *own = dr_sql_schema_json(db, json_array());
+    DR_AUTO(json) json_t *own = dr_sql_schema_json(db, json_array());
     struct dr_sql_create create = {.shape = shape,
                                    .from_engine = shape->engine,
                                    .to_engine = dr_json_get_text(own, "engine"),
                                    .schema = shape->schema,
                                    .table = shape->table,
                                    .has_key = true};
-    enum dr_code rc =
-        own == NULL ? dr_fail_nomem(err) : knows_types(db, shape, &create.has_user_types, err);
-    if (rc == DR_OK) {
-        rc = dr_sql_add_create(&create, sql, err);
+    if (own == NULL) {
+        return dr_fail_nomem(err);
     }
-    json_decref(own);
-    return rc;
+    DR_TRY(knows_types(db, shape, &create.has_user_types, err));
+    return dr_sql_add_create(&create, sql, err);
 }
 
 enum dr_code dr_dest_check_subscribers(struct dr_sqldb *db, const char *schema, const char *table,
@@ -130,12 +124,11 @@ enum dr_code dr_dest_check_subscribers(struct dr_sqldb *db, const char *schema, 
     const struct dr_value name[] = {dest_text(schema), dest_text(parent != NULL ? parent : "")};
     struct dr_value is_subscribed = {0};
     bool is_published = false;
-    const enum dr_code rc =
-        dr_sqldb_info(db)->dialect != DR_SQL_POSTGRES
-            ? DR_OK
-            : dr_sqldb_value(db, subscribed_sql, name, 2, a, &is_subscribed, &is_published, err);
-    if (rc != DR_OK || !is_published) {
-        return rc;
+    if (dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES) {
+        DR_TRY(dr_sqldb_value(db, subscribed_sql, name, 2, a, &is_subscribed, &is_published, err));
+    }
+    if (!is_published) {
+        return DR_OK;
     }
     if (is_subscribed.i != 0) {
         return dr_fail(
@@ -169,17 +162,17 @@ enum dr_code dr_dest_restrict(struct dr_sqldb *source, const struct dr_dest_tabl
         "%L, %L, %L; EXECUTE s; END', ?::text, ?::text, ?::text, ?::text, ?::text))";
     struct dr_value found = {0};
     bool is_found = false;
-    enum dr_code rc = DR_OK;
     if (dr_sqldb_info(db)->dialect != DR_SQL_POSTGRES) {
         return DR_OK;
     }
     if (source != NULL) {
         const struct dr_value name[] = {dest_text(from->schema), dest_text(from->table)};
-        rc = dr_sqldb_value(source, readers_sql, name, 2, a, &found, &is_found, err);
+        DR_TRY(dr_sqldb_value(source, readers_sql, name, 2, a, &found, &is_found, err));
     }
     const struct dr_value param[] = {dest_text(dr_str_text(sql)), dest_text(restrict_sql),
                                      dest_text(to->schema), dest_text(to->table),
                                      is_found ? found : dest_text("{}")};
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK ||
         (rc = dr_sqldb_value(db, join, param, 5, a, &found, &is_found, err)) != DR_OK) {
         return rc;

@@ -58,11 +58,11 @@ void dr_dest_destroy(struct dr_dest *d)
 
 static enum dr_code connect_once(struct dr_dest *d, struct dr_err *err)
 {
-    enum dr_code rc = d->db != NULL ? DR_OK : dest_connect(d->to.url, &d->db, err);
-    if (rc == DR_OK && d->loader == NULL) {
+    DR_TRY(d->db != NULL ? DR_OK : dest_connect(d->to.url, &d->db, err));
+    if (d->loader == NULL) {
         d->loader = dr_sql_loader_create(d->db);
     }
-    return rc == DR_OK && d->loader == NULL ? dr_fail_nomem(err) : rc;
+    return d->loader == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 /* Every call ends here. */
@@ -91,14 +91,14 @@ static struct dest_entry entry_of(const struct dr_dest *d, int64_t frame)
 /* The source's rows are deleted on the strength of this commit, so it must be on disk. */
 static enum dr_code begin(const struct dr_dest *d, struct dr_err *err)
 {
-    enum dr_code rc = dr_sqldb_begin(d->db, err);
-    if (rc == DR_OK && dr_sqldb_info(d->db)->dialect == DR_SQL_POSTGRES) {
-        rc = dr_sqldb_exec(d->db,
-                           "SELECT set_config('synchronous_commit', 'on', true) WHERE "
-                           "current_setting('synchronous_commit') = 'off'",
-                           NULL, 0, NULL, err);
+    DR_TRY(dr_sqldb_begin(d->db, err));
+    if (dr_sqldb_info(d->db)->dialect == DR_SQL_POSTGRES) {
+        DR_TRY(dr_sqldb_exec(d->db,
+                             "SELECT set_config('synchronous_commit', 'on', true) WHERE "
+                             "current_setting('synchronous_commit') = 'off'",
+                             NULL, 0, NULL, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- before the first frame ---- */
@@ -122,7 +122,7 @@ static enum dr_code create_table(const struct dr_dest *d, const struct dr_sql_sh
                                  struct dr_err *err)
 {
     struct dr_sql_table *table = NULL;
-    struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {0};
     struct dr_sqldb *source = NULL;
     const char *name = shape == NULL ? DEST_LEDGER : shape->table;
     enum dr_code rc = dest_describe(d->db, d->to.schema, name, &table, err);
@@ -146,45 +146,34 @@ static enum dr_code create_table(const struct dr_dest *d, const struct dr_sql_sh
         rc = dr_sqldb_exec(d->db, dr_str_text(&sql), NULL, 0, NULL, err);
     }
     dr_sqldb_close(source);
-    dr_str_fini(&sql);
     return rc == DR_EXISTS ? dr_fail(err, DR_BUSY, "it is being created by someone else") : rc;
 }
 
 static enum dr_code create_tables(struct dr_dest *d, const char *source_url, const char *text,
                                   struct dr_err *err)
 {
-    struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
     struct dr_sql_shape shape;
     struct dr_dest_table from = {0};
-    json_t *schema = NULL;
-    enum dr_code rc =
-        a == NULL ? dr_fail_nomem(err)
-                  : dr_json_parse_upto("schema", text, strlen(text), strlen(text), &schema, err);
-    if (rc == DR_OK) {
-        rc = dest_read_shape(schema, a, &shape, err);
+    DR_AUTO(json) json_t *schema = NULL;
+    if (a == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        const bool is_postgres = shape.engine != NULL && strcmp(shape.engine, "postgresql") == 0;
-        from = (struct dr_dest_table){is_postgres ? source_url : NULL, shape.schema, shape.table};
-        dest_aim_shape(&shape, &d->to);
-        rc = create_table(d, &shape, &from, a, err);
-    }
-    if (rc == DR_OK) {
-        rc = create_table(d, NULL, &from, a, err);
-    }
-    json_decref(schema);
-    dr_arena_destroy(a);
-    return rc;
+    DR_TRY(dr_json_parse_upto("schema", text, strlen(text), strlen(text), &schema, err));
+    DR_TRY(dest_read_shape(schema, a, &shape, err));
+    const bool is_postgres = shape.engine != NULL && strcmp(shape.engine, "postgresql") == 0;
+    from = (struct dr_dest_table){is_postgres ? source_url : NULL, shape.schema, shape.table};
+    dest_aim_shape(&shape, &d->to);
+    DR_TRY(create_table(d, &shape, &from, a, err));
+    return create_table(d, NULL, &from, a, err);
 }
 
 static enum dr_code mark_destination(const struct dr_dest *d, struct dr_err *err)
 {
     struct dest_entry mark = entry_of(d, DEST_MARK_FRAME);
-    enum dr_code rc = begin(d, err);
-    if (rc == DR_OK) {
-        rc = dest_entry_lock(&mark, err);
-    }
-    return rc == DR_OK ? dr_sqldb_commit(d->db, err) : rc;
+    DR_TRY(begin(d, err));
+    DR_TRY(dest_entry_lock(&mark, err));
+    return dr_sqldb_commit(d->db, err);
 }
 
 /* Until the ledger has the operation's mark, only the server's identity can tell. */
@@ -197,12 +186,12 @@ static enum dr_code check_planned(const struct dr_dest *d, struct dr_err *err)
     if (planned == NULL || d->is_recognised) {
         return DR_OK;
     }
-    const enum dr_code rc = dr_identity_read_sql(d->db, &(unsigned){0}, &found, err);
-    return rc == DR_OK && dr_identity_is_other(planned, planned_at, found.database)
+    DR_TRY(dr_identity_read_sql(d->db, &(unsigned){0}, &found, err));
+    return dr_identity_is_other(planned, planned_at, found.database)
                ? dr_fail(err, DR_REFUSED,
                          "its address leads to another database than at the plan; correct that "
                          "and retry, or stop the operation and run its job again")
-               : rc;
+               : DR_OK;
 }
 
 enum dr_code dr_dest_prepare(struct dr_dest *d, const char *source_url, const char *schema,
@@ -232,19 +221,18 @@ enum dr_code dr_dest_prepare(struct dr_dest *d, const char *source_url, const ch
 
 static enum dr_code recognise(struct dr_dest *d, struct dr_err *err)
 {
-    enum dr_code rc = connect_once(d, err);
-    if (rc != DR_OK || d->is_recognised) {
-        return rc;
+    DR_TRY(connect_once(d, err));
+    if (d->is_recognised) {
+        return DR_OK;
     }
     const struct dest_entry mark = entry_of(d, DEST_MARK_FRAME);
-    struct dr_sql_table *ledger = NULL;
-    rc = dest_describe(d->db, d->to.schema, DEST_LEDGER, &ledger, err);
-    if (rc == DR_OK && ledger != NULL) {
-        rc = dest_entry_exists(&mark, &d->is_recognised, err);
+    DR_AUTO(sql_table) struct dr_sql_table *ledger = NULL;
+    DR_TRY(dest_describe(d->db, d->to.schema, DEST_LEDGER, &ledger, err));
+    if (ledger != NULL) {
+        DR_TRY(dest_entry_exists(&mark, &d->is_recognised, err));
     }
-    dr_sql_table_destroy(ledger);
-    return rc != DR_OK || d->is_recognised
-               ? rc
+    return d->is_recognised
+               ? DR_OK
                : dr_fail(err, DR_REFUSED,
                          "the table " DEST_LEDGER
                          " there has no record of this operation; check that the address still "
@@ -286,16 +274,11 @@ static enum dr_code begin_change(struct dr_dest *d, uint64_t frame, const struct
     if (is_held == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = dr_sql_batch_decode(&c->rows, d->to.schema, d->to.table, err);
-    if (rc == DR_OK && c->rows.shape.column_count == 0) {
-        rc = dr_fail(err, DR_CORRUPT, "the archived rows have no schema");
+    DR_TRY(dr_sql_batch_decode(&c->rows, d->to.schema, d->to.table, err));
+    if (c->rows.shape.column_count == 0) {
+        return dr_fail(err, DR_CORRUPT, "the archived rows have no schema");
     }
-    if (rc == DR_OK) {
-        rc = recognise(d, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(recognise(d, err));
     dest_aim_shape(&c->rows.shape, &d->to);
     c->part = (struct dr_sql_part){&c->rows.shape, c->rows.row, batch->count};
     c->load =
@@ -304,8 +287,8 @@ static enum dr_code begin_change(struct dr_dest *d, uint64_t frame, const struct
     c->entry.checksum = checksum_of(batch);
     c->entry.is_held = memset(is_held, 0, batch->count);
     c->entry.count = batch->count;
-    rc = begin(d, err);
-    return rc == DR_OK ? dest_entry_lock(&c->entry, err) : rc;
+    DR_TRY(begin(d, err));
+    return dest_entry_lock(&c->entry, err);
 }
 
 static enum dr_code end_change(const struct dr_dest *d, struct change *c, enum dr_code rc,
@@ -332,11 +315,10 @@ static enum dr_code end_change(const struct dr_dest *d, struct change *c, enum d
 static enum dr_code check_table(const struct dr_dest *d, const struct change *c, struct dr_err *err)
 {
     struct dr_sql_place place;
-    enum dr_code rc =
-        dr_sql_loader_place(d->loader, &c->rows.shape, NULL, c->rows.arena, &place, err);
-    return rc == DR_OK && place.table != NULL && !place.table->is_transactional
+    DR_TRY(dr_sql_loader_place(d->loader, &c->rows.shape, NULL, c->rows.arena, &place, err));
+    return place.table != NULL && !place.table->is_transactional
                ? dr_fail(err, DR_REFUSED, "it has no transactions")
-               : rc;
+               : DR_OK;
 }
 
 /* The loader's advice after a semicolon names options of a rollback. */

@@ -75,7 +75,7 @@ enum dr_code dest_entry_lock(struct dest_entry *e, struct dr_err *err)
 {
     const enum dr_dialect dialect = dr_sqldb_info(e->db)->dialect;
     const struct dr_value param[] = {dest_text(e->op_uid), dest_text(e->table)};
-    struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {0};
     add_head(e, "INSERT INTO ", &sql);
     dr_str_addf(&sql,
                 " (operation, frame, checksum, history_table, items, moved_on) VALUES (?, %" PRId64
@@ -87,12 +87,11 @@ enum dr_code dest_entry_lock(struct dest_entry *e, struct dr_err *err)
     add_head(e, "SELECT items FROM ", &sql);
     add_where(e, &sql);
     dr_str_add(&sql, dialects[dialect].lock);
-    if (rc == DR_OK) {
-        rc = sql.is_short ? dr_fail_nomem(err)
-                          : dr_sqldb_query(e->db, dr_str_text(&sql), param, 1, take_runs, e, err);
+    DR_TRY(rc);
+    if (sql.is_short) {
+        return dr_fail_nomem(err);
     }
-    dr_str_fini(&sql);
-    return rc;
+    return dr_sqldb_query(e->db, dr_str_text(&sql), param, 1, take_runs, e, err);
 }
 
 /* Returns whether any item is held. */
@@ -116,7 +115,7 @@ static bool add_runs(const struct dest_entry *e, struct dr_str *out)
 enum dr_code dest_entry_save(const struct dest_entry *e, struct dr_err *err)
 {
     const struct dr_value operation = dest_text(e->op_uid);
-    struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {0};
     add_head(e, "UPDATE ", &sql);
     dr_str_add(&sql, " SET items = '");
     bool holds_any = add_runs(e, &sql);
@@ -126,21 +125,20 @@ enum dr_code dest_entry_save(const struct dest_entry *e, struct dr_err *err)
         add_head(e, "DELETE FROM ", &sql);
     }
     add_where(e, &sql);
-    enum dr_code rc = sql.is_short
-                          ? dr_fail_nomem(err)
-                          : dr_sqldb_exec(e->db, dr_str_text(&sql), &operation, 1, NULL, err);
-    dr_str_fini(&sql);
-    return rc;
+    if (sql.is_short) {
+        return dr_fail_nomem(err);
+    }
+    return dr_sqldb_exec(e->db, dr_str_text(&sql), &operation, 1, NULL, err);
 }
 
 enum dr_code dest_entry_exists(const struct dest_entry *e, bool *out, struct dr_err *err)
 {
     const struct dr_value operation = dest_text(e->op_uid);
-    struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {0};
     add_head(e, "SELECT 1 FROM ", &sql);
     add_where(e, &sql);
-    enum dr_code rc = sql.is_short ? dr_fail_nomem(err)
-                                   : dest_ask(e->db, dr_str_text(&sql), &operation, 1, out, err);
-    dr_str_fini(&sql);
-    return rc;
+    if (sql.is_short) {
+        return dr_fail_nomem(err);
+    }
+    return dest_ask(e->db, dr_str_text(&sql), &operation, 1, out, err);
 }

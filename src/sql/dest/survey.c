@@ -92,10 +92,12 @@ static enum dr_code choose_schema(struct survey *x, struct dr_err *err)
                        first);
     }
     to->schema = to->schema != NULL ? to->schema : dr_arena_strdup(x->arena, own);
-    enum dr_code rc =
-        to->schema == NULL ? dr_fail_nomem(err) : has_schema(x, to->schema, &is_there, err);
-    return rc != DR_OK || is_there
-               ? rc
+    if (to->schema == NULL) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(has_schema(x, to->schema, &is_there, err));
+    return is_there
+               ? DR_OK
                : dr_fail(err, DR_REFUSED,
                          "there is no schema or database \"%s\"; create it, or name another with "
                          "--dest-database",
@@ -108,16 +110,17 @@ static enum dr_code open_destination(struct survey *x, struct dr_err *err)
     const char *file = dest_file_of(x->s->dest.url, path);
     enum dr_code rc = file == NULL ? DR_OK : check_folder(x, file, err);
     x->dialect = DR_SQL_SQLITE;
-    if (rc == DR_OK && (file == NULL || access(file, F_OK) == 0)) {
-        rc = dest_connect(x->s->dest.url, &x->db, err);
+    DR_TRY(rc);
+    if (file == NULL || access(file, F_OK) == 0) {
+        DR_TRY(dest_connect(x->s->dest.url, &x->db, err));
     }
-    if (rc == DR_OK && x->db != NULL) {
+    if (x->db != NULL) {
         x->dialect = dr_sqldb_info(x->db)->dialect;
     }
-    if (rc == DR_OK && x->db != NULL && dr_sqldb_info(x->db)->is_read_only) {
-        rc = dr_fail(err, DR_REFUSED, "it is read-only");
+    if (x->db != NULL && dr_sqldb_info(x->db)->is_read_only) {
+        return dr_fail(err, DR_REFUSED, "it is read-only");
     }
-    if (rc == DR_OK && x->dialect != DR_SQL_SQLITE) {
+    if (x->dialect != DR_SQL_SQLITE) {
         struct dr_store_identity identity = {0};
         rc = dr_identity_read_sql(x->db, &(unsigned){0}, &identity, err);
         x->s->identity = dr_arena_strdup(x->arena, identity.database);
@@ -211,12 +214,12 @@ static enum dr_code check_apart(struct survey *x, struct dr_err *err)
     const struct dr_value names[] = {dest_text(x->from->quoted), dest_text(x->table->quoted)};
     bool is_near = false;
     bool is_itself = is_source(x, x->table->schema, x->table->name);
-    enum dr_code rc = is_same_place(x, &is_near, err);
-    if (rc == DR_OK && is_near && x->dialect == DR_SQL_POSTGRES) {
-        rc = dest_ask(x->db, kin_sql, names, 2, &is_itself, err);
+    DR_TRY(is_same_place(x, &is_near, err));
+    if (is_near && x->dialect == DR_SQL_POSTGRES) {
+        DR_TRY(dest_ask(x->db, kin_sql, names, 2, &is_itself, err));
     }
-    if (rc != DR_OK || !is_near) {
-        return rc;
+    if (!is_near) {
+        return DR_OK;
     }
     if (is_itself) {
         return dr_fail(err, DR_REFUSED,
@@ -319,35 +322,33 @@ static enum dr_code check_keyless(const struct survey *x, struct dr_err *err)
 
 static enum dr_code check_key(struct survey *x, struct dr_err *err)
 {
-    enum dr_code rc = x->shape.key.count == 0 ? check_keyless(x, err) : DR_OK;
+    DR_TRY(x->shape.key.count == 0 ? check_keyless(x, err) : DR_OK);
     bool has_index = x->shape.key.count == 0;
-    for (uint32_t k = 0; rc == DR_OK && !has_index && k < x->shape.key.count; k++) {
+    for (uint32_t k = 0; !has_index && k < x->shape.key.count; k++) {
         const struct dr_value param[] = {dest_text(x->table->schema), dest_text(x->table->name),
                                          dest_text(x->shape.column[x->shape.key.at[k]].name)};
-        rc = dest_ask(x->db, dialects[x->dialect].has_index, param, 3, &has_index, err);
+        DR_TRY(dest_ask(x->db, dialects[x->dialect].has_index, param, 3, &has_index, err));
     }
-    if (rc == DR_OK && !has_index) {
+    if (!has_index) {
         begin_warning(x);
         dr_str_addf(&x->warning,
                     "the history table has no index on %s, so each batch reads all of it",
                     x->shape.column[x->shape.key.at[0]].name);
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code check_table(struct survey *x, struct dr_err *err)
 {
-    enum dr_code rc = check_apart(x, err);
-    if (rc == DR_OK && !x->table->is_transactional) {
-        rc = dr_fail(err, DR_REFUSED,
-                     "it has no transactions, so a crash could leave rows there twice; run ALTER "
-                     "TABLE %s.%s ENGINE=InnoDB",
-                     x->table->schema, x->table->name);
+    DR_TRY(check_apart(x, err));
+    if (!x->table->is_transactional) {
+        return dr_fail(err, DR_REFUSED,
+                       "it has no transactions, so a crash could leave rows there twice; run ALTER "
+                       "TABLE %s.%s ENGINE=InnoDB",
+                       x->table->schema, x->table->name);
     }
-    if (rc == DR_OK) {
-        rc = check_columns(x, err);
-    }
-    return rc == DR_OK ? check_key(x, err) : rc;
+    DR_TRY(check_columns(x, err));
+    return check_key(x, err);
 }
 
 /* ---- privileges ---- */
@@ -375,7 +376,7 @@ static enum dr_code need(const struct survey *x, const char *privilege, const ch
 static enum dr_code need_rows(const struct survey *x, const char *table, const char *columns,
                               const char *values, struct dr_err *err)
 {
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     dest_add_name(x->s->dest.schema, table, &text);
     const char *name = dr_str_text(&text);
     const struct {
@@ -389,19 +390,20 @@ static enum dr_code need_rows(const struct survey *x, const char *table, const c
         {"UPDATE", dr_arena_printf(x->arena, "UPDATE %s SET items = ''", name)},
     };
     size_t count = sizeof needs / sizeof needs[0] - (strcmp(table, DEST_LEDGER) != 0);
-    enum dr_code rc = text.is_short ? dr_fail_nomem(err) : DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = need(x, needs[i].privilege, table, needs[i].sql, err);
+    if (text.is_short) {
+        return dr_fail_nomem(err);
     }
-    dr_str_fini(&text);
-    return rc;
+    for (size_t i = 0; i < count; i++) {
+        DR_TRY(need(x, needs[i].privilege, table, needs[i].sql, err));
+    }
+    return DR_OK;
 }
 
 /* A value from a subquery passes PostgreSQL's planner even for a domain that forbids NULL. */
 static enum dr_code need_history_rows(const struct survey *x, struct dr_err *err)
 {
-    struct dr_str columns = {0};
-    struct dr_str values = {0};
+    DR_AUTO(str) struct dr_str columns = {0};
+    DR_AUTO(str) struct dr_str values = {0};
     for (uint32_t i = 0; i < x->shape.column_count; i++) {
         const char *name = x->shape.column[i].name;
         const struct dr_sql_column *c =
@@ -418,31 +420,26 @@ static enum dr_code need_history_rows(const struct survey *x, struct dr_err *err
             dr_str_add(&values, "NULL");
         }
     }
-    enum dr_code rc =
-        columns.is_short || values.is_short
-            ? dr_fail_nomem(err)
-            : need_rows(x, x->s->dest.table, dr_str_text(&columns), dr_str_text(&values), err);
-    dr_str_fini(&columns);
-    dr_str_fini(&values);
-    return rc;
+    if (columns.is_short || values.is_short) {
+        return dr_fail_nomem(err);
+    }
+    return need_rows(x, x->s->dest.table, dr_str_text(&columns), dr_str_text(&values), err);
 }
 
 static enum dr_code need_create(const struct survey *x, bool is_ledger, struct dr_err *err)
 {
     const struct dr_value schema = dest_text(x->s->dest.schema);
-    struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {0};
     bool may = true;
-    enum dr_code rc =
-        dest_add_create(x->db, x->s->dest.schema, is_ledger ? NULL : &x->shape, &sql, err);
-    if (rc == DR_OK && x->dialect == DR_SQL_MARIADB) {
-        rc = dr_sqldb_may_prepare(x->db, sql.is_short ? NULL : dr_str_text(&sql), &may, err);
-    } else if (rc == DR_OK && x->dialect == DR_SQL_POSTGRES) {
-        rc = dest_ask(x->db, "SELECT has_schema_privilege(?::text, 'CREATE')", &schema, 1, &may,
-                      err);
+    DR_TRY(dest_add_create(x->db, x->s->dest.schema, is_ledger ? NULL : &x->shape, &sql, err));
+    if (x->dialect == DR_SQL_MARIADB) {
+        DR_TRY(dr_sqldb_may_prepare(x->db, sql.is_short ? NULL : dr_str_text(&sql), &may, err));
+    } else if (x->dialect == DR_SQL_POSTGRES) {
+        DR_TRY(dest_ask(x->db, "SELECT has_schema_privilege(?::text, 'CREATE')", &schema, 1, &may,
+                        err));
     }
-    dr_str_fini(&sql);
-    if (rc != DR_OK || may) {
-        return rc;
+    if (may) {
+        return DR_OK;
     }
     return dr_fail(
         err, DR_REFUSED,
@@ -456,18 +453,19 @@ static enum dr_code need_create(const struct survey *x, bool is_ledger, struct d
 static enum dr_code check_privileges(const struct survey *x, struct dr_err *err)
 {
     const bool is_granted = x->dialect == DR_SQL_MARIADB;
-    enum dr_code rc = x->table == NULL ? need_create(x, false, err) : DR_OK;
-    if (rc == DR_OK && (x->table != NULL || is_granted)) {
-        rc = need_history_rows(x, err);
+    DR_TRY(x->table == NULL ? need_create(x, false, err) : DR_OK);
+    if (x->table != NULL || is_granted) {
+        DR_TRY(need_history_rows(x, err));
     }
-    if (rc == DR_OK && x->ledger == NULL) {
-        rc = need_create(x, true, err);
+    if (x->ledger == NULL) {
+        DR_TRY(need_create(x, true, err));
     }
-    if (rc == DR_OK && (x->ledger != NULL || is_granted)) {
-        rc = need_rows(x, DEST_LEDGER, "operation, frame, checksum, history_table, items, moved_on",
-                       "'', 0, 0, '', '', CURRENT_DATE", err);
+    if (x->ledger != NULL || is_granted) {
+        DR_TRY(need_rows(x, DEST_LEDGER,
+                         "operation, frame, checksum, history_table, items, moved_on",
+                         "'', 0, 0, '', '', CURRENT_DATE", err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- all of it ---- */
@@ -475,14 +473,13 @@ static enum dr_code check_privileges(const struct survey *x, struct dr_err *err)
 /* CREATE TABLE IF NOT EXISTS would pass over a view of that name. */
 static enum dr_code check_name_free(const struct survey *x, struct dr_err *err)
 {
-    struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {0};
     struct dr_err ignored = {0};
     bool unused = false;
     dr_str_add(&sql, "SELECT 1 FROM ");
     dest_add_name(x->s->dest.schema, x->s->dest.table, &sql);
     dr_str_add(&sql, " WHERE 1 = 0");
     bool is_taken = dest_ask(x->db, dr_str_text(&sql), NULL, 0, &unused, &ignored) == DR_OK;
-    dr_str_fini(&sql);
     return is_taken
                ? dr_fail(err, DR_REFUSED,
                          "it is a view or a foreign table; name a plain table with --dest-table")
@@ -492,17 +489,16 @@ static enum dr_code check_name_free(const struct survey *x, struct dr_err *err)
 static enum dr_code check_destination(struct survey *x, struct dr_err *err)
 {
     const struct dr_dest_table *to = &x->s->dest;
-    enum dr_code rc = open_destination(x, err);
-    if (rc == DR_OK &&
-        (strncasecmp(to->table, "drover_", 7) == 0 || strncasecmp(to->table, "sqlite_", 7) == 0)) {
-        rc = dr_fail(err, DR_REFUSED,
-                     "names that begin with %.7s are reserved; choose another with --dest-table",
-                     to->table);
+    DR_TRY(open_destination(x, err));
+    if (strncasecmp(to->table, "drover_", 7) == 0 || strncasecmp(to->table, "sqlite_", 7) == 0) {
+        return dr_fail(err, DR_REFUSED,
+                       "names that begin with %.7s are reserved; choose another with --dest-table",
+                       to->table);
     }
-    if (rc != DR_OK || x->db == NULL) {
-        return rc;
+    if (x->db == NULL) {
+        return DR_OK;
     }
-    rc = dest_read_shape(x->schema, x->arena, &x->shape, err);
+    enum dr_code rc = dest_read_shape(x->schema, x->arena, &x->shape, err);
     if (rc == DR_OK) {
         dest_aim_shape(&x->shape, to);
         rc = dest_describe(x->db, to->schema, to->table, &x->table, err);
@@ -533,13 +529,8 @@ static enum dr_code check_destination(struct survey *x, struct dr_err *err)
 static enum dr_code describe_source(struct survey *x, struct dr_err *err)
 {
     const struct dr_dest_table *from = &x->s->source;
-    enum dr_code rc = dest_connect(from->url, &x->source, err);
-    if (rc == DR_OK) {
-        rc = dr_sql_table_describe(x->source, from->schema, from->table, &x->from, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dest_connect(from->url, &x->source, err));
+    DR_TRY(dr_sql_table_describe(x->source, from->schema, from->table, &x->from, err));
     json_t *tables = json_pack("[o]", dr_sql_table_json(x->from));
     x->schema = tables == NULL ? NULL : dr_sql_schema_json(x->source, tables);
     return x->schema == NULL ? dr_fail_nomem(err) : DR_OK;

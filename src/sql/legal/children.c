@@ -59,11 +59,10 @@ static void add_referring(const struct dr_sql_table *parent, const struct dr_sql
 static enum dr_code widen(json_t *to, const json_t *from, const struct dr_sql_table *parent,
                           const struct dr_sql_foreign_key *k, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < FORMS; i++) {
+    for (size_t i = 0; i < FORMS; i++) {
         const char *before = dr_json_get_text(to, forms[i]);
         const char *given = dr_json_get_text(from, forms[i]);
-        struct dr_str text = {0};
+        DR_AUTO(str) struct dr_str text = {0};
         dr_str_addf(&text, before != NULL ? "(%s) OR " : "%.0s", before != NULL ? before : "");
         if (k == NULL) {
             dr_str_add(&text, given);
@@ -71,29 +70,28 @@ static enum dr_code widen(json_t *to, const json_t *from, const struct dr_sql_ta
             add_referring(parent, k, given != NULL ? given : "1 = 1", k->is_self, &text);
         }
         if (text.len > DR_SQL_EXPRESSION_BYTES_MAX) {
-            rc = dr_fail(err, DR_INPUT,
-                         "too many foreign keys lead to %s; hold the tables that matter one by one",
-                         parent->name);
-        } else if (text.is_short ||
-                   json_object_set_new(to, forms[i], json_string(text.data)) != 0) {
-            rc = dr_fail_nomem(err);
+            return dr_fail(
+                err, DR_INPUT,
+                "too many foreign keys lead to %s; hold the tables that matter one by one",
+                parent->name);
         }
-        dr_str_fini(&text);
+        if (text.is_short || json_object_set_new(to, forms[i], json_string(text.data)) != 0) {
+            return dr_fail_nomem(err);
+        }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* A table's member in one of the descent's lists, which is added if it is missing. NULL when memory
  * is short. */
 static json_t *rows_of(json_t *list, const char *schema, const char *name)
 {
-    char *key = dr_asprintf("%s.%s", schema, name);
+    DR_AUTO(free) char *key = dr_asprintf("%s.%s", schema, name);
     json_t *rows = key == NULL ? NULL : json_object_get(list, key);
     if (key != NULL && rows == NULL) {
         rows = json_pack("{s:s, s:s}", "database", schema, "table", name);
         rows = json_object_set_new(list, key, rows) == 0 ? rows : NULL;
     }
-    dr_free(key);
     return rows;
 }
 
@@ -162,41 +160,39 @@ static enum dr_code pass_on(struct descent *d, const struct dr_sql_table *t, jso
     const struct dr_sql_foreign_key *const end = t->child + t->child_count;
     const bool needs_tree =
         json_object_get(rows, "own") != NULL && !dr_json_get_flag(rows, "is_tree");
-    enum dr_code rc = DR_OK;
-    for (const struct dr_sql_foreign_key *k = t->child; rc == DR_OK && needs_tree && k < end; k++) {
+    for (const struct dr_sql_foreign_key *k = t->child; needs_tree && k < end; k++) {
         if (k->is_self && is_visible(k)) {
-            json_t *before = json_copy(rows);
-            rc = before == NULL || json_object_set_new(rows, "is_tree", json_true()) != 0
-                     ? dr_fail_nomem(err)
-                     : widen(rows, before, t, k, err);
-            json_decref(before);
+            DR_AUTO(json) json_t *before = json_copy(rows);
+            if (before == NULL || json_object_set_new(rows, "is_tree", json_true()) != 0) {
+                return dr_fail_nomem(err);
+            }
+            DR_TRY(widen(rows, before, t, k, err));
         }
     }
-    for (const struct dr_sql_foreign_key *k = t->child; rc == DR_OK && k < end; k++) {
+    for (const struct dr_sql_foreign_key *k = t->child; k < end; k++) {
         if (!k->is_self && is_visible(k) && !is_repeated(t, k)) {
             const bool is_part = k->on_delete != DR_SQL_SET_NULL &&
                                  dr_json_get_flag(children_of(d->owned, k), "is_seen");
-            rc = widen(children_of(is_part ? d->owned : d->found, k), rows, t, k, err);
+            DR_TRY(widen(children_of(is_part ? d->owned : d->found, k), rows, t, k, err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Parents come first. What reaches a table later, by a cycle, is held but not followed again. */
 static enum dr_code write_conditions(struct descent *d, json_t *hold, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t i = d->count; rc == DR_OK && i-- > 0;) {
+    for (size_t i = d->count; i-- > 0;) {
         const struct dr_sql_table *t = d->table[i];
         json_t *owned = rows_of(d->owned, t->schema, t->name);
         const bool is_root = i + 1 == d->count;
         (void)json_object_del(owned, "is_seen");
-        rc = pass_on(d, t, is_root ? hold : owned, err);
-        if (rc == DR_OK && !is_root) {
-            rc = widen(rows_of(d->found, t->schema, t->name), owned, t, NULL, err);
+        DR_TRY(pass_on(d, t, is_root ? hold : owned, err));
+        if (!is_root) {
+            DR_TRY(widen(rows_of(d->found, t->schema, t->name), owned, t, NULL, err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code hold_find_children(struct dr_sqldb *db, json_t *hold, json_t **out, struct dr_err *err)

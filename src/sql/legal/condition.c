@@ -117,7 +117,7 @@ static void add_held(const json_t *hold, const char *table, struct dr_str *out)
     const char *own = dr_json_get_text(hold, "table");
     const bool is_renamed =
         own != NULL && strcmp(own, table) != 0 && !dr_sql_reads_table(text, own);
-    struct dr_str renamed = {0};
+    DR_AUTO(str) struct dr_str renamed = {0};
     for (struct dr_sql_token last = {text, 0}, t; (t = dr_sql_token_after(last)).len > 0;
          last = t) {
         const size_t quotes = t.at[0] == '"';
@@ -132,7 +132,6 @@ static void add_held(const json_t *hold, const char *table, struct dr_str *out)
     dr_sql_add_where(out, dr_str_text(&renamed));
     dr_str_add(out, held != NULL ? "" : " IS NOT FALSE");
     out->is_short = out->is_short || renamed.is_short;
-    dr_str_fini(&renamed);
 }
 
 /* Changing a table that a hold's subquery reads could change what the hold selects. If it is a
@@ -176,8 +175,8 @@ static enum dr_code compare_paths(struct reading *g, const json_t *hold, struct 
 {
     const char *own = dr_json_get_text(hold, "path");
     const char *path = NULL;
-    enum dr_code rc = own == NULL ? DR_OK : dr_sql_read_path(g->db, g->arena, &path, err);
-    return rc == DR_OK && path != NULL && strcmp(path, own) != 0 ? note_risk(g, hold, err) : rc;
+    DR_TRY(own == NULL ? DR_OK : dr_sql_read_path(g->db, g->arena, &path, err));
+    return path != NULL && strcmp(path, own) != 0 ? note_risk(g, hold, err) : DR_OK;
 }
 
 /* Of many keys, only those slices are added in which the condition has lost a row. The others would
@@ -194,10 +193,7 @@ static enum dr_code add_pins(struct reading *g, const json_t *hold, struct dr_er
             dr_sql_add_where(&sql, slice);
             dr_str_add(&sql, " AND NOT ");
             add_held(hold, g->table->name, &sql);
-            const enum dr_code rc = hold_ask(g->db, NULL, &sql, NULL, &lost, err);
-            if (rc != DR_OK) {
-                return rc;
-            }
+            DR_TRY(hold_ask(g->db, NULL, &sql, NULL, &lost, err));
         }
         if (lost > 0) {
             dr_str_add(&g->terms, " OR ");
@@ -220,7 +216,7 @@ static enum dr_code check_sight(const struct reading *g, const json_t *hold, str
 {
     static const struct dr_sqldb_setting strict = {"SET row_security = off", "RESET row_security"};
     const struct dr_sql_table *t = g->table;
-    struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {0};
     if (t->dialect != DR_SQL_POSTGRES || strchr(hold_own_condition(hold), '(') == NULL) {
         return DR_OK;
     }
@@ -234,7 +230,6 @@ static enum dr_code check_sight(const struct reading *g, const json_t *hold, str
     const enum dr_code rc = sql.is_short ? dr_fail_nomem(err)
                                          : dr_sqldb_run_with(g->db, &strict, sql.data, NULL, 0,
                                                              NULL, ignore_row, NULL, err);
-    dr_str_fini(&sql);
     return hold_is_rejection(rc) && rc != DR_DENIED ? DR_OK : rc;
 }
 
@@ -319,9 +314,9 @@ static enum dr_code add_holds(struct reading *g, const json_t *holds, struct dr_
         }
         dr_str_fini(&r.parts);
     }
-    if (rc != DR_OK || g->out->refusal != NULL || near == NULL ||
-        !dr_sql_table_fires_users(t, DR_SQL_ON_DELETE)) {
-        return rc;
+    DR_TRY(rc);
+    if (g->out->refusal != NULL || near == NULL || !dr_sql_table_fires_users(t, DR_SQL_ON_DELETE)) {
+        return DR_OK;
     }
     return refuse(g,
                   dr_arena_printf(g->arena,
@@ -333,11 +328,10 @@ static enum dr_code add_holds(struct reading *g, const json_t *holds, struct dr_
 
 static enum dr_code read_privileges(struct reading *g, struct dr_err *err)
 {
-    struct dr_sql_table *t = NULL;
+    DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
     enum dr_code rc =
         dr_sql_table_read(g->db, g->table->schema, g->table->name, DR_SQL_PRIVILEGES, &t, err);
     g->out->may_miss_triggers = rc == DR_OK && t->privileges.may_miss_triggers;
-    dr_sql_table_destroy(t);
     return rc;
 }
 
@@ -350,7 +344,7 @@ enum dr_code dr_sql_legal_read(struct dr_sqldb *db, const struct dr_legal_holds 
     if (!dr_legal_has_holds(holds) || t->is_view) {
         return DR_OK;
     }
-    json_t *entries = json_array();
+    DR_AUTO(json) json_t *entries = json_array();
     enum dr_code rc = DR_OK;
     out->holds = holds;
     for (size_t i = 0; rc == DR_OK && i < json_array_size(holds->list); i++) {
@@ -371,7 +365,6 @@ enum dr_code dr_sql_legal_read(struct dr_sqldb *db, const struct dr_legal_holds 
         rc = out->held == NULL || g.terms.is_short ? dr_fail_nomem(err) : DR_OK;
     }
     dr_str_fini(&g.terms);
-    json_decref(entries);
     return rc;
 }
 
@@ -403,13 +396,13 @@ static enum dr_code find_obstacle(struct dr_sqldb *db, const struct dr_sql_table
         rc = hold_ask(db, NULL, &sql, NULL, &found, err);
     }
     *name_out = found > 0 && l->name != NULL ? l->name : l->reader;
-    if (rc == DR_OK && *name_out == NULL && l->holds != NULL &&
-        dr_sql_table_fires_users(t, DR_SQL_ON_TRUNCATE)) {
+    DR_TRY(rc);
+    if (*name_out == NULL && l->holds != NULL && dr_sql_table_fires_users(t, DR_SQL_ON_TRUNCATE)) {
         return dr_fail(err, DR_REFUSED,
                        "emptying %s runs a trigger, which could change rows under legal hold %s",
                        t->name, dr_json_get_text(json_array_get(l->holds->list, 0), "name"));
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_sql_legal_find(struct dr_sqldb *db, const struct dr_legal_holds *holds,

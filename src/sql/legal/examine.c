@@ -69,7 +69,8 @@ static enum dr_code record_path(const struct examining *x, const struct dr_sql_t
     struct dr_value unused;
     const char *path = NULL;
     bool is_needed = false;
-    enum dr_code rc = dr_sqldb_value(x->db, sql, param, 2, x->arena, &unused, &is_needed, err);
+    DR_TRY(dr_sqldb_value(x->db, sql, param, 2, x->arena, &unused, &is_needed, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || !is_needed ||
         (rc = dr_sql_read_path(x->db, x->arena, &path, err)) != DR_OK) {
         return rc;
@@ -95,7 +96,8 @@ static enum dr_code record_condition(const struct examining *x, const struct dr_
     const char *where = dr_json_get_text(hold, "where");
     struct dr_sql_moment m = {
         .db = x->db, .from = t->quoted, .written = where != NULL ? where : DR_SQL_EVERY_ROW};
-    enum dr_code rc = dr_sql_moment_fix(&m, x->arena, err);
+    DR_TRY(dr_sql_moment_fix(&m, x->arena, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || (rc = dr_json_set(hold, "zone", json_string(m.clock.zone), err)) != DR_OK ||
         where == NULL) {
         return rc;
@@ -125,13 +127,9 @@ enum dr_code dr_sql_legal_settle(struct dr_sqldb *db, const char *schema, const 
         return dr_sql_check_where("where", where, dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES,
                                   err);
     }
-    struct dr_sql_table *t = NULL;
-    enum dr_code rc = dr_sql_table_describe(db, schema, table, &t, err);
-    if (rc == DR_OK) {
-        rc = record_condition(&(struct examining){db, t->arena, NULL}, t, hold, err);
-    }
-    dr_sql_table_destroy(t);
-    return rc;
+    DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
+    DR_TRY(dr_sql_table_describe(db, schema, table, &t, err));
+    return record_condition(&(struct examining){db, t->arena, NULL}, t, hold, err);
 }
 
 /* ---- keys ---- */
@@ -150,25 +148,23 @@ static enum dr_code record_keys(const struct examining *x, json_t *hold, const c
         .pins_values = with_values};
     struct dr_spool *slices = dr_spool_create();
     struct dr_sql_fixed fixed;
-    json_t *texts = json_array();
+    DR_AUTO(json) json_t *texts = json_array();
     size_t bytes = 0;
     enum dr_code rc = slices == NULL || s.where == NULL
                           ? dr_fail_nomem(err)
                           : dr_sql_selection_fix(x->db, &s, slices, x->arena, &fixed, err);
     for (uint64_t n = 0; rc == DR_OK && bytes <= PINNED_BYTES_MAX && n < dr_spool_count(slices);
          n++) {
-        char *slice = NULL;
+        DR_AUTO(free) char *slice = NULL;
         if ((rc = dr_spool_read(slices, n, &slice, err)) == DR_OK) {
             bytes += strlen(slice);
             dr_json_push(&texts, json_string(slice));
         }
-        dr_free(slice);
     }
     if (rc == DR_OK && bytes > 0 && bytes <= PINNED_BYTES_MAX) {
         rc = dr_json_set(
             hold, key, json_incref(rows_max > SAMPLE_ROWS ? texts : json_array_get(texts, 0)), err);
     }
-    json_decref(texts);
     dr_spool_destroy(slices);
     return rc == DR_REFUSED ? DR_OK : rc; /* SQLite allows NULL in a key */
 }
@@ -177,16 +173,16 @@ static enum dr_code record_keys(const struct examining *x, json_t *hold, const c
 static enum dr_code pin(const struct examining *x, json_t *hold, uint64_t rows, struct dr_err *err)
 {
     bool looks_up = false;
-    enum dr_code rc = hold_looks_up(x->db, hold_own_condition(hold), NULL, &looks_up, err);
-    if (rc != DR_OK || !looks_up) {
-        return rc;
+    DR_TRY(hold_looks_up(x->db, hold_own_condition(hold), NULL, &looks_up, err));
+    if (!looks_up) {
+        return DR_OK;
     }
     /* A few more may have come since the count. */
-    rc = rows > PINNED_ROWS_MAX
-             ? DR_OK
-             : record_keys(x, hold, "pinned", UINT64_C(2) * PINNED_ROWS_MAX, false, err);
-    if (rc != DR_OK || json_object_get(hold, "pinned") != NULL) {
-        return rc;
+    if (!(rows > PINNED_ROWS_MAX)) {
+        DR_TRY(record_keys(x, hold, "pinned", UINT64_C(2) * PINNED_ROWS_MAX, false, err));
+    }
+    if (json_object_get(hold, "pinned") != NULL) {
+        return DR_OK;
     }
     return warn(x,
                 json_sprintf("the keys of the %llu rows in %s cannot be kept, so your application "
@@ -197,16 +193,16 @@ static enum dr_code pin(const struct examining *x, json_t *hold, uint64_t rows, 
 
 static enum dr_code record_sample(const struct examining *x, json_t *hold, struct dr_err *err)
 {
-    enum dr_code rc = record_keys(x, hold, "sample", SAMPLE_ROWS, true, err);
-    if (rc != DR_OK || json_object_get(hold, "sample") == NULL) {
-        return rc;
+    DR_TRY(record_keys(x, hold, "sample", SAMPLE_ROWS, true, err));
+    if (json_object_get(hold, "sample") == NULL) {
+        return DR_OK;
     }
-    json_t *copies = json_array();
+    DR_AUTO(json) json_t *copies = json_array();
+    enum dr_code rc = DR_OK;
     if ((rc = hold_find_sampled(x->db, hold, copies, err)) == DR_OK &&
         (rc = dr_json_set(hold, "copies", json_incref(copies), err)) == DR_OK) {
         rc = record_keys(x, hold, "sample_keys", SAMPLE_ROWS, false, err);
     }
-    json_decref(copies);
     return rc;
 }
 
@@ -291,7 +287,7 @@ static enum dr_code add_former_names(const struct examining *x, const json_t *ar
         const char *shown = json_string_value(json_array_get(archived, i));
         const bool has_schema = strncmp(shown, schema, bytes) == 0 && shown[bytes] == '.';
         const char *name = has_schema ? shown + bytes + 1 : shown;
-        struct dr_sql_table *t = NULL;
+        DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
         if (has_schema || strchr(shown, '.') == NULL) {
             rc = dr_sql_table_read(x->db, schema, name, 0, &t, err);
         }
@@ -299,7 +295,6 @@ static enum dr_code add_former_names(const struct examining *x, const json_t *ar
                                       strcasestr(dr_json_get_text(hold, "table"), name) != NULL)) {
             rc = json_array_append_new(kin, json_string(name)) == 0 ? DR_OK : dr_fail_nomem(err);
         }
-        dr_sql_table_destroy(t);
     }
     return rc;
 }
@@ -317,9 +312,7 @@ static enum dr_code record_child(const struct examining *x, json_t *hold, json_t
         rc = record_rows(x, t, child, err);
     }
     dr_sql_table_destroy(t);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     return json_array_append(names, json_object_get(child, "table")) != 0 ||
                    json_array_extend(names, json_object_get(child, "kin")) != 0
                ? dr_fail_nomem(err)
@@ -330,7 +323,7 @@ static enum dr_code warn_of_children(const struct examining *x, const json_t *ch
                                      struct dr_err *err)
 {
     const size_t count = json_array_size(children);
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     dr_str_add(&text, "the rows that refer to held rows are not held, in ");
     for (size_t i = 0; i < count && i < NAMES_SHOWN_MAX; i++) {
         const json_t *child = json_array_get(children, i);
@@ -341,17 +334,15 @@ static enum dr_code warn_of_children(const struct examining *x, const json_t *ch
         dr_str_addf(&text, " and %zu more tables", count - NAMES_SHOWN_MAX);
     }
     dr_str_add(&text, "; --with-children holds them too");
-    enum dr_code rc =
-        count == 0 ? DR_OK : warn(x, text.is_short ? NULL : json_string(text.data), err);
-    dr_str_fini(&text);
-    return rc;
+    return count == 0 ? DR_OK : warn(x, text.is_short ? NULL : json_string(text.data), err);
 }
 
 static enum dr_code record_family(const struct examining *x, const struct dr_sql_table *t,
                                   json_t *hold, json_t *children, struct dr_err *err)
 {
     json_t *names = json_array();
-    enum dr_code rc = dr_json_set(hold, "archive_names", names, err);
+    DR_TRY(dr_json_set(hold, "archive_names", names, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || (rc = record_rows(x, t, hold, err)) != DR_OK ||
         (rc = add_former_names(x, json_object_get(hold, "archived"), hold, names, err)) != DR_OK) {
         return rc;
@@ -360,7 +351,7 @@ static enum dr_code record_family(const struct examining *x, const struct dr_sql
         return warn_of_children(x, children, err);
     }
     for (size_t i = 0; rc == DR_OK && i < json_array_size(children); i++) {
-        rc = record_child(x, hold, json_array_get(children, i), err);
+        DR_TRY(record_child(x, hold, json_array_get(children, i), err));
     }
     return rc == DR_OK ? dr_json_set(hold, "children", json_incref(children), err) : rc;
 }
@@ -384,7 +375,7 @@ static enum dr_code find_table(const struct examining *x, const char *schema, co
 static enum dr_code examine_table(const struct examining *x, const struct dr_sql_table *t,
                                   json_t *hold, struct dr_err *err)
 {
-    json_t *children = NULL;
+    DR_AUTO(json) json_t *children = NULL;
     if (t->is_view) {
         return dr_fail(err, DR_INPUT, "%s is a view; hold the tables that it reads", t->name);
     }
@@ -394,26 +385,26 @@ static enum dr_code examine_table(const struct examining *x, const struct dr_sql
                        " --table %s, or through its front",
                        t->name, t->shard_of);
     }
-    enum dr_code rc = record_table(t, hold, err);
+    DR_TRY(record_table(t, hold, err));
+    enum dr_code rc = DR_OK;
     if (rc == DR_OK && (rc = record_condition(x, t, hold, err)) == DR_OK &&
         (rc = hold_find_children(x->db, hold, &children, err)) == DR_OK) {
         rc = record_family(x, t, hold, children, err);
     }
-    json_decref(children);
     return rc;
 }
 
 static enum dr_code examine_schema(const struct examining *x, const char *schema, json_t *hold,
                                    struct dr_err *err)
 {
-    json_t *tables = json_array();
-    enum dr_code rc = dr_json_set(hold, "database", json_string(schema), err);
+    DR_AUTO(json) json_t *tables = json_array();
+    DR_TRY(dr_json_set(hold, "database", json_string(schema), err));
+    enum dr_code rc = DR_OK;
     if (rc == DR_OK && (rc = hold_list_tables(x->db, hold, tables, err)) == DR_OK &&
         json_array_size(tables) == 0) {
-        rc = dr_fail(err, DR_NOT_FOUND, "%s has no tables that this login can see",
-                     dr_json_get_text(hold, "database"));
+        return dr_fail(err, DR_NOT_FOUND, "%s has no tables that this login can see",
+                       dr_json_get_text(hold, "database"));
     }
-    json_decref(tables);
     if (rc != DR_OK || (rc = record_kin(x, hold, err)) != DR_OK) {
         return rc;
     }
@@ -425,7 +416,7 @@ enum dr_code dr_sql_legal_examine(struct dr_sqldb *db, json_t *selection,
 {
     const char *table = dr_json_get_text(selection, "table");
     const char *schema = dr_json_get_text(selection, "database");
-    struct dr_sql_table *t = NULL;
+    DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
     schema = schema != NULL ? schema : dr_sqldb_info(db)->schema;
     if (table == NULL && (schema == NULL || json_object_get(selection, "where") != NULL ||
                           dr_json_get_flag(selection, "with_children"))) {
@@ -439,7 +430,6 @@ enum dr_code dr_sql_legal_examine(struct dr_sqldb *db, json_t *selection,
     if (rc == DR_OK && t != NULL) {
         rc = examine_table(&x, t, selection, err);
     }
-    dr_sql_table_destroy(t);
     dr_arena_destroy(x.arena);
     return rc;
 }

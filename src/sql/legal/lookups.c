@@ -36,7 +36,7 @@ static enum dr_code take_definition(void *arg, const struct dr_value *v, uint32_
 {
     enum { NAME, IS_FUNCTION, TEXT };
     struct search *s = arg;
-    char *name = dr_strndup(v[NAME].data, v[NAME].len);
+    DR_AUTO(free) char *name = dr_strndup(v[NAME].data, v[NAME].len);
     if (name != NULL && json_object_get(s->seen, name) == NULL && dr_sql_has_name(s->words, name) &&
         (s->has_query || v[IS_FUNCTION].i != 0)) {
         dr_json_put(&s->found, name, json_true());
@@ -48,7 +48,6 @@ static enum dr_code take_definition(void *arg, const struct dr_value *v, uint32_
         dr_str_addc(&s->texts, ' ');
     }
     const bool is_short = name == NULL || s->found == NULL || s->texts.is_short;
-    dr_free(name);
     return is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
@@ -61,15 +60,13 @@ static enum dr_code search_once(struct dr_sqldb *db, const char *words, struct s
         [DR_SQL_POSTGRES] = postgres_lookups_sql,
         [DR_SQL_SQLITE] = "SELECT name, 0, sql FROM sqlite_master WHERE type = 'view' AND "
                           "instr(lower(?), lower(name)) > 0"};
-    char *copy = dr_strdup(words); /* s->texts may move */
+    DR_AUTO(free) char *copy = dr_strdup(words); /* s->texts may move */
     const struct dr_value param = hold_parameter(copy);
     s->words = copy;
-    enum dr_code rc = copy == NULL || json_object_update(s->seen, s->found) != 0
-                          ? dr_fail_nomem(err)
-                          : dr_sqldb_query(db, sql[dr_sqldb_info(db)->dialect], &param, 1,
-                                           take_definition, s, err);
-    dr_free(copy);
-    return rc;
+    if (copy == NULL || json_object_update(s->seen, s->found) != 0) {
+        return dr_fail_nomem(err);
+    }
+    return dr_sqldb_query(db, sql[dr_sqldb_info(db)->dialect], &param, 1, take_definition, s, err);
 }
 
 static bool names_table(const char *condition, const char *table)

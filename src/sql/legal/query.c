@@ -86,9 +86,10 @@ enum dr_code hold_find_tables(struct dr_sqldb *db, const json_t *hold, const str
                               dr_sqldb_row_fn row, void *arg, struct dr_err *err)
 {
     const char *oid = dr_json_get_flag(hold, "certain") ? dr_json_get_text(hold, "oid") : NULL;
+    DR_AUTO(json)
     json_t *names =
         json_pack("[O?O?]", json_object_get(hold, "kin"), json_object_get(hold, "columns"));
-    char *kin = names == NULL ? NULL : dr_json_text(names);
+    DR_AUTO(free) char *kin = names == NULL ? NULL : dr_json_text(names);
     const struct dr_value param[] = {
         hold_parameter(dr_json_get_text(hold, "database")),
         hold_parameter(dr_json_get_text(hold, "table")),
@@ -98,12 +99,11 @@ enum dr_code hold_find_tables(struct dr_sqldb *db, const json_t *hold, const str
         hold_parameter(kin),
         hold_parameter(t == NULL ? NULL : t->schema),
         hold_parameter(t == NULL ? NULL : t->name)};
-    enum dr_code rc = kin == NULL ? dr_fail_nomem(err)
-                                  : dr_sqldb_query(db, postgres_held_sql, param,
-                                                   sizeof param / sizeof param[0], row, arg, err);
-    dr_free(kin);
-    json_decref(names);
-    return rc;
+    if (kin == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return dr_sqldb_query(db, postgres_held_sql, param, sizeof param / sizeof param[0], row, arg,
+                          err);
 }
 
 static enum dr_code take_top(void *arg, const struct dr_value *v, uint32_t count,
@@ -164,11 +164,10 @@ enum dr_code hold_has_moved_to(struct dr_sqldb *db, const json_t *hold, const ch
 static enum dr_code add_table(json_t *list, const char *schema, const char *table,
                               struct dr_err *err)
 {
-    struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {0};
     hold_add_table(&sql, schema, table);
     const bool is_added =
         !sql.is_short && json_array_append_new(list, json_string_nocheck(sql.data)) == 0;
-    dr_str_fini(&sql);
     return is_added ? DR_OK : dr_fail_nomem(err);
 }
 
@@ -178,14 +177,15 @@ enum dr_code hold_find_sampled(struct dr_sqldb *db, const json_t *hold, json_t *
     const char *schema = dr_json_get_text(hold, "database");
     const char *sample = dr_json_get_text(hold, "sample");
     const struct dr_value param = hold_parameter(schema);
-    enum dr_code rc = dr_sqldb_query(
+    DR_TRY(dr_sqldb_query(
         db,
         dr_sqldb_info(db)->dialect == DR_SQL_MARIADB
             ? "SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA = ? AND "
               "TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED')"
             : "SELECT name FROM sqlite_master WHERE ? = 'main' AND type = 'table' AND name NOT "
               "GLOB 'sqlite_*'",
-        &param, 1, hold_take_name, out, err);
+        &param, 1, hold_take_name, out, err));
+    enum dr_code rc = DR_OK;
     for (size_t i = json_array_size(out); rc == DR_OK && sample != NULL && i-- > 0;) {
         const char *table = json_string_value(json_array_get(out, i));
         uint64_t found = 0;
@@ -207,18 +207,17 @@ enum dr_code hold_list_tables(struct dr_sqldb *db, const json_t *hold, json_t *o
     if (dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES) {
         return hold_find_tables(db, hold, NULL, take_top, out, err);
     }
-    enum dr_code rc = table == NULL ? DR_OK : add_table(out, schema, table, err);
-    if (rc == DR_OK && sample != NULL) {
-        rc = count_where(db, hold, schema, table, sample, &found, err);
+    DR_TRY(table == NULL ? DR_OK : add_table(out, schema, table, err));
+    if (sample != NULL) {
+        DR_TRY(count_where(db, hold, schema, table, sample, &found, err));
     }
-    if (rc != DR_OK || found > 0) {
-        return rc;
+    if (found > 0) {
+        return DR_OK;
     }
-    json_t *names = json_array();
-    rc = hold_find_sampled(db, hold, names, err);
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(names); i++) {
-        rc = add_table(out, schema, json_string_value(json_array_get(names, i)), err);
+    DR_AUTO(json) json_t *names = json_array();
+    DR_TRY(hold_find_sampled(db, hold, names, err));
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        DR_TRY(add_table(out, schema, json_string_value(json_array_get(names, i)), err));
     }
-    json_decref(names);
-    return rc;
+    return DR_OK;
 }

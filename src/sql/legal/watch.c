@@ -57,7 +57,7 @@ static enum dr_code count_place(struct dr_sqldb *db, const json_t *place, enum c
     const char *condition = moving != NULL ? moving : hold_own_condition(hold);
     const char *what = how == SUM_VALUES ? "*" : "count(*)";
     struct dr_str sql = {0};
-    struct dr_str keys = {0};
+    DR_AUTO(str) struct dr_str keys = {0};
     add_count(hold, what, table, NULL, condition, nulls != NULL ? "" : " IS NOT FALSE", &sql);
     if (nulls != NULL) {
         add_count(hold, what, table, nulls, condition, " IS NULL", &sql);
@@ -70,7 +70,6 @@ static enum dr_code count_place(struct dr_sqldb *db, const json_t *place, enum c
         add_count(hold, what, table, keys.data, condition, " IS FALSE", &sql);
     }
     sql.is_short = sql.is_short || keys.is_short;
-    dr_str_fini(&keys);
     const enum dr_code rc = hold_ask(db, hold, &sql, how == SUM_VALUES ? add_row : NULL, sum, err);
     if (!hold_is_rejection(rc) || dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES) {
         return rc;
@@ -82,21 +81,21 @@ static enum dr_code count_place(struct dr_sqldb *db, const json_t *place, enum c
 /* Appends [ENTRY, TABLE] for each table that has rows of the hold. */
 static enum dr_code locate(struct dr_sqldb *db, const json_t *hold, json_t *out, struct dr_err *err)
 {
-    json_t *entries = json_array();
-    json_t *tables = json_array();
-    enum dr_code rc = hold_list_entries(db, (json_t *)hold, entries, err);
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(entries); i++) {
+    DR_AUTO(json) json_t *entries = json_array();
+    DR_AUTO(json) json_t *tables = json_array();
+    DR_TRY(hold_list_entries(db, (json_t *)hold, entries, err));
+    for (size_t i = 0; i < json_array_size(entries); i++) {
         json_t *entry = json_array_get(entries, i);
         (void)json_array_clear(tables);
-        rc = hold_list_tables(db, entry, tables, err);
-        for (size_t k = 0; rc == DR_OK && k < json_array_size(tables); k++) {
+        DR_TRY(hold_list_tables(db, entry, tables, err));
+        for (size_t k = 0; k < json_array_size(tables); k++) {
             json_t *place = json_pack("[OO]", entry, json_array_get(tables, k));
-            rc = json_array_append_new(out, place) == 0 ? DR_OK : dr_fail_nomem(err);
+            if (json_array_append_new(out, place) != 0) {
+                return dr_fail_nomem(err);
+            }
         }
     }
-    json_decref(entries);
-    json_decref(tables);
-    return rc;
+    return DR_OK;
 }
 
 /* Version 0.3 did not fix the clock. */
@@ -116,7 +115,7 @@ enum dr_code dr_sql_legal_recount(struct dr_sqldb *db, const json_t *hold,
     if (dr_json_get_flag(hold, "sharded")) {
         return dr_fail(err, DR_UNSUPPORTED, "a sharded table is counted through its catalog");
     }
-    json_t *places = json_array();
+    DR_AUTO(json) json_t *places = json_array();
     enum dr_code rc = locate(db, hold, places, err);
     for (size_t i = 0; rc == DR_OK && i < json_array_size(places); i++) {
         const json_t *place = json_array_get(places, i);
@@ -127,7 +126,6 @@ enum dr_code dr_sql_legal_recount(struct dr_sqldb *db, const json_t *hold,
     if (may_age(hold)) {
         (void)json_array_append_new(out->warnings, json_string("its condition reads the clock"));
     }
-    json_decref(places);
     return rc;
 }
 
@@ -144,14 +142,13 @@ static enum dr_code guard_engine(struct dr_sqldb *db, const json_t *hold, struct
         "(ENGINE) WHERE TABLE_SCHEMA = ? AND ? IN ('', TABLE_NAME) AND TRANSACTIONS = 'NO'";
     const struct dr_value param[] = {hold_parameter(dr_json_get_text(hold, "database")),
                                      hold_parameter(dr_json_get_text(hold, "table"))};
-    json_t *names = json_array();
-    enum dr_code rc = dr_sqldb_query(db, sql, param, 2, hold_take_name, names, err);
-    if (rc == DR_OK && json_array_size(names) > 0) {
-        rc = dr_fail(err, DR_REFUSED, "the engine of %s cannot roll back",
-                     json_string_value(json_array_get(names, 0)));
+    DR_AUTO(json) json_t *names = json_array();
+    DR_TRY(dr_sqldb_query(db, sql, param, 2, hold_take_name, names, err));
+    if (json_array_size(names) > 0) {
+        return dr_fail(err, DR_REFUSED, "the engine of %s cannot roll back",
+                       json_string_value(json_array_get(names, 0)));
     }
-    json_decref(names);
-    return rc;
+    return DR_OK;
 }
 
 /* A trigger may also overwrite rows, so a count for one has their checksum. */
@@ -160,9 +157,10 @@ static enum dr_code note_count(struct dr_sqldb *db, const json_t *watched, json_
 {
     uint64_t rows = 0;
     uint64_t sum = 0;
-    enum dr_code rc = count_place(db, place, how, &rows, err);
+    DR_TRY(count_place(db, place, how, &rows, err));
     const bool is_summed =
         how == COUNT_NOW && dr_json_get_flag(watched, "fires") && rows <= SUMMED_ROWS_MAX;
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || rows == 0 ||
         (is_summed && (rc = count_place(db, place, SUM_VALUES, &sum, err)) != DR_OK)) {
         return rc;
@@ -183,25 +181,23 @@ static enum dr_code count_hold(struct dr_sqldb *db, const json_t *watched, json_
     const json_t *hold = json_object_get(watched, "hold");
     const bool fires = dr_json_get_flag(watched, "fires");
     const bool may_fire = fires || !dr_json_get_flag(watched, "is_known");
-    json_t *places = json_array();
-    enum dr_code rc =
-        fires && dr_sqldb_info(db)->dialect == DR_SQL_MARIADB ? guard_engine(db, hold, err) : DR_OK;
-    if (rc == DR_OK) {
-        rc = locate(db, hold, places, err);
+    DR_AUTO(json) json_t *places = json_array();
+    if (fires && dr_sqldb_info(db)->dialect == DR_SQL_MARIADB) {
+        DR_TRY(guard_engine(db, hold, err));
     }
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(places); i++) {
+    DR_TRY(locate(db, hold, places, err));
+    for (size_t i = 0; i < json_array_size(places); i++) {
         json_t *place = json_array_get(places, i);
         const bool is_child = dr_json_get_flag(json_array_get(place, 0), "is_child");
         const bool is_large = !is_child && hold_has_many_pins(db, json_array_get(place, 0));
         if (may_fire || (!is_large && !is_child)) {
-            rc = note_count(db, watched, place, COUNT_NOW, counts, err);
+            DR_TRY(note_count(db, watched, place, COUNT_NOW, counts, err));
         }
-        if (rc == DR_OK && is_large) {
-            rc = note_count(db, watched, place, COUNT_SELECTED, counts, err);
+        if (is_large) {
+            DR_TRY(note_count(db, watched, place, COUNT_SELECTED, counts, err));
         }
     }
-    json_decref(places);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code count_before(struct dr_sqldb *db, json_t *state, struct dr_err *err)
@@ -239,7 +235,8 @@ static enum dr_code find_loss(struct dr_sqldb *db, const json_t *counted, bool w
     uint64_t sum = 0;
     enum dr_code rc = count_place(db, place, how, &rows, err);
     *out = rows < before;
-    if (rc == DR_OK && rows == before && with_values) {
+    DR_TRY(rc);
+    if (rows == before && with_values) {
         rc = count_place(db, place, SUM_VALUES, &sum, err);
         *out = (json_int_t)sum != json_integer_value(summed);
     }
@@ -271,10 +268,9 @@ static enum dr_code may_have_changed(struct dr_sqldb *db, const json_t *place, b
             ? json_string_value(json_array_get(place, 1))
             : dr_json_get_text(hold,
                                json_object_get(hold, "table") != NULL ? "table" : "database"));
-    json_t *found = json_array();
+    DR_AUTO(json) json_t *found = json_array();
     const enum dr_code rc = dr_sqldb_query(db, sql[dialect], &param, 1, hold_take_name, found, err);
     *out = json_array_size(found) > 0;
-    json_decref(found);
     return rc;
 }
 
@@ -284,9 +280,10 @@ static enum dr_code count_after(struct dr_sqldb *db, const json_t *counted, stru
     const char *name = dr_json_get_text(counted, "name");
     bool is_lost = false;
     bool with_values = json_object_get(counted, "sum") != NULL;
-    enum dr_code rc =
-        with_values ? may_have_changed(db, json_object_get(counted, "place"), &with_values, err)
-                    : DR_OK;
+    if (with_values) {
+        DR_TRY(may_have_changed(db, json_object_get(counted, "place"), &with_values, err));
+    }
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || (rc = find_loss(db, counted, with_values, &is_lost, err)) != DR_OK ||
         !is_lost) {
         return rc;

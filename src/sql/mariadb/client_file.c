@@ -199,7 +199,7 @@ static enum dr_code read_folder(struct settings *s, const char *folder, unsigned
 static enum dr_code read_file(struct settings *s, const char *path, unsigned depth,
                               struct dr_err *err)
 {
-    char *data = NULL;
+    DR_AUTO(free) char *data = NULL;
     size_t bytes = 0;
     enum group group = OTHER_GROUP;
     enum dr_code rc = dr_file_load(path, FILE_BYTES_MAX, &data, &bytes, err);
@@ -219,7 +219,6 @@ static enum dr_code read_file(struct settings *s, const char *path, unsigned dep
     if (data != NULL) {
         explicit_bzero(data, bytes);
     }
-    dr_free(data);
     return rc;
 }
 
@@ -231,8 +230,11 @@ static enum dr_code read_files(struct settings *s, const char *named, struct dr_
                       : is_at_home  ? dr_arena_printf(s->arena, "%s%s", home, named + 1)
                                     : dr_arena_strdup(s->arena, named);
     const char *const files[] = {"/etc/my.cnf", "/etc/mysql/my.cnf", own};
-    enum dr_code rc = own == NULL ? dr_fail_nomem(err) : DR_OK;
-    if (rc == DR_OK && named != NULL) {
+    if (own == NULL) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = DR_OK;
+    if (named != NULL) {
         rc = read_file(s, s->file = own, 0, err);
         if (rc != DR_OK && rc != DR_NOMEM && err != NULL) {
             dr_wrap(err, "read_default_file");
@@ -240,10 +242,10 @@ static enum dr_code read_files(struct settings *s, const char *named, struct dr_
         }
         return rc == DR_OK || rc == DR_NOMEM ? rc : DR_INPUT;
     }
-    for (size_t i = 0; rc == DR_OK && dr_sqldb_reads_default_files() && i < 3; i++) {
-        rc = read_if_safe(s, s->file = files[i], 0, err);
+    for (size_t i = 0; dr_sqldb_reads_default_files() && i < 3; i++) {
+        DR_TRY(read_if_safe(s, s->file = files[i], 0, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- from the settings to the URL ---- */

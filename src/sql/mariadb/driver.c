@@ -81,10 +81,11 @@ static enum dr_code connect_server(struct mariadb_link_conn *c, const struct dr_
                                    struct dr_err *err)
 {
     c->mysql = mysql_init(NULL);
-    enum dr_code rc = c->mysql == NULL ? dr_fail_nomem(err) : set_options(c, u, err);
-    if (rc != DR_OK) {
-        return rc;
+    if (c->mysql == NULL) {
+        return dr_fail_nomem(err);
     }
+    DR_TRY(set_options(c, u, err));
+    enum dr_code rc = DR_OK;
     /* FOUND_ROWS: an UPDATE counts the rows it matched, as PostgreSQL does. Several statements in
      * one text stay off. */
     if (mysql_real_connect(c->mysql, u->socket != NULL ? NULL : u->host, u->user,
@@ -106,13 +107,10 @@ static enum dr_code connect_server(struct mariadb_link_conn *c, const struct dr_
 static enum dr_code log_in(struct mariadb_link_conn *c, struct dr_sqldb_url *u, struct dr_err *err)
 {
     const bool names_password = u->password != NULL;
-    enum dr_code rc = mariadb_link_fill_url(u, NULL, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(mariadb_link_fill_url(u, NULL, err));
     (void)dr_sqldb_url_show(u, c->shown, sizeof c->shown);
     c->database = dr_strdup(u->database == NULL ? "" : u->database);
-    rc = c->database == NULL ? dr_fail_nomem(err) : connect_server(c, u, err);
+    enum dr_code rc = c->database == NULL ? dr_fail_nomem(err) : connect_server(c, u, err);
     if (rc != DR_DENIED || names_password || u->password == NULL ||
         mysql_errno(c->mysql) != ER_ACCESS_DENIED_ERROR) {
         return rc;
@@ -200,7 +198,7 @@ static enum dr_code set_session(struct mariadb_link_conn *c, const struct dr_sql
 
 static void close_conn(void *impl)
 {
-    struct mariadb_link_conn *c = impl;
+    DR_AUTO(free) struct mariadb_link_conn *c = impl;
     if (c == NULL) {
         return;
     }
@@ -209,7 +207,6 @@ static void close_conn(void *impl)
         mysql_close(c->mysql);
     }
     dr_free(c->database);
-    dr_free(c);
 }
 
 static enum dr_code open_conn(const char *url, void **impl, struct dr_sqldb_info *info,

@@ -181,20 +181,14 @@ static enum dr_code note_warning(void *arg, const struct dr_value *value, uint32
 static enum dr_code check_warnings(struct mariadb_link_conn *c, uint64_t expected,
                                    struct dr_err *err)
 {
-    struct dr_str text;
+    DR_AUTO(str) struct dr_str text = {0};
     uint64_t affected = 0;
     if (mysql_warning_count(c->mysql) <= expected) {
         return DR_OK;
     }
-    dr_str_init(&text);
-    enum dr_code rc =
-        mariadb_link_run_text(c, "SHOW WARNINGS", &affected, note_warning, &text, err);
-    if (rc == DR_OK) {
-        rc = dr_fail(err, DR_CONFLICT, "%s: rows would not be stored as they were read: %.300s",
-                     c->shown, dr_discreet(dr_str_text(&text)));
-    }
-    dr_str_fini(&text);
-    return rc;
+    DR_TRY(mariadb_link_run_text(c, "SHOW WARNINGS", &affected, note_warning, &text, err));
+    return dr_fail(err, DR_CONFLICT, "%s: rows would not be stored as they were read: %.300s",
+                   c->shown, dr_discreet(dr_str_text(&text)));
 }
 
 /* *is_refused_out: the server takes no LOCAL, and nothing was read for it. */
@@ -202,7 +196,7 @@ static enum dr_code load(struct mariadb_link_conn *c, const char *into, const ch
                          struct feed *f, bool *is_refused_out, struct dr_err *err)
 {
     uint64_t affected = 0;
-    enum dr_code rc = DR_OK;
+    DR_AUTO(free)
     char *sql = dr_asprintf(DR_SQLDB_LAX
                             "LOAD DATA LOCAL INFILE 'drover' REPLACE INTO TABLE %s CHARACTER SET "
                             "binary (%s)",
@@ -212,9 +206,8 @@ static enum dr_code load(struct mariadb_link_conn *c, const char *into, const ch
     }
     f->taken = 0;
     mysql_set_local_infile_handler(c->mysql, begin_feed, read_feed, end_feed, tell_feed, f);
-    rc = mariadb_link_run_text(c, sql, &affected, NULL, NULL, err);
+    enum dr_code rc = mariadb_link_run_text(c, sql, &affected, NULL, NULL, err);
     mariadb_link_refuse_local(c->mysql);
-    dr_free(sql);
     *is_refused_out = rc != DR_OK && !c->is_lost && is_local_refused(c);
     c->is_local_off = c->is_local_off || *is_refused_out;
     if (f->rc != DR_OK) {
@@ -242,11 +235,12 @@ enum dr_code mariadb_link_feed(void *impl, const char *sql, const struct dr_sqld
     if (c->is_local_off) {
         return dr_fail(err, DR_UNSUPPORTED, "%s does not allow LOAD DATA LOCAL", c->shown);
     }
-    if (rc == DR_OK && mysql_warning_count(c->mysql) > input->warnings_max) {
+    DR_TRY(rc);
+    if (mysql_warning_count(c->mysql) > input->warnings_max) {
         c->refusal = (struct dr_sqldb_refusal){.kind = DR_REFUSAL_VALUE};
         return dr_fail(err, DR_CONFLICT, "%s: LOAD DATA skipped or changed a row", c->shown);
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- without LOCAL ---- */
@@ -294,6 +288,7 @@ static enum dr_code replace_rows(struct feed *f, struct mariadb_link_conn *const
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < target_count; i++) {
         uint64_t affected = 0;
+        DR_AUTO(free)
         char *sql =
             dr_asprintf("%sREPLACE INTO %s (%s) VALUES %s",
                         f->out->warnings_max > 0 ? DR_SQLDB_LAX : "", into[i], columns, values);
@@ -302,7 +297,6 @@ static enum dr_code replace_rows(struct feed *f, struct mariadb_link_conn *const
         if (rc == DR_OK) {
             rc = check_warnings(target[i], f->out->warnings_max, err);
         }
-        dr_free(sql);
     }
     f->rc = rc;
     return rc;
@@ -395,12 +389,10 @@ enum dr_code mariadb_link_pipe(void *source, void *const *target, const char *co
     for (uint32_t i = 0; i < target_count; i++) {
         to[i] = target[i];
     }
-    enum dr_code rc = set_results(f.source, true, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(set_results(f.source, true, err));
     out->warnings_max = pipe->has_generated ? UINT32_MAX : 0;
     dr_str_init(&f.text);
+    enum dr_code rc = DR_OK;
     if (mysql_real_query(f.source->mysql, pipe->select, (unsigned long)strlen(pipe->select)) != 0 ||
         (f.result = mysql_use_result(f.source->mysql)) == NULL) {
         rc = mariadb_link_fail_conn(f.source, err);

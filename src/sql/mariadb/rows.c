@@ -223,10 +223,7 @@ static enum dr_code fetch_row(struct mariadb_link_conn *conn, MYSQL_STMT *stmt,
     const unsigned count = mysql_stmt_field_count(stmt);
     for (unsigned i = 0; i < count; i++) {
         unsigned long room = column[i].room;
-        enum dr_code rc = fetch_whole(conn, stmt, &column[i], &bind[i], i, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(fetch_whole(conn, stmt, &column[i], &bind[i], i, err));
         *must_bind = *must_bind || column[i].room != room;
     }
     return DR_OK;
@@ -237,9 +234,9 @@ enum dr_code mariadb_link_read_rows(struct mariadb_link_conn *c, MYSQL_STMT *stm
 {
     unsigned count = mysql_stmt_field_count(stmt);
     MYSQL_RES *meta = mysql_stmt_result_metadata(stmt);
-    struct column *column = dr_calloc(count, sizeof *column);
-    MYSQL_BIND *bind = dr_calloc(count, sizeof *bind);
-    struct dr_value *value = dr_calloc(count, sizeof *value);
+    DR_AUTO(free) struct column *column = dr_calloc(count, sizeof *column);
+    DR_AUTO(free) MYSQL_BIND *bind = dr_calloc(count, sizeof *bind);
+    DR_AUTO(free) struct dr_value *value = dr_calloc(count, sizeof *value);
     enum dr_code rc = DR_OK;
     bool is_end = false;
     bool must_bind = true;
@@ -262,9 +259,6 @@ out:
     for (unsigned i = 0; column != NULL && i < count; i++) {
         dr_free(column[i].data);
     }
-    dr_free(column);
-    dr_free(bind);
-    dr_free(value);
     if (meta != NULL) {
         mysql_free_result(meta);
     }

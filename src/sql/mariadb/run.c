@@ -143,20 +143,18 @@ static enum dr_code bind_params(struct mariadb_link_conn *c, MYSQL_STMT *stmt,
     if (count == 0) {
         return DR_OK;
     }
-    MYSQL_BIND *bind = dr_calloc(count, sizeof *bind);
+    DR_AUTO(free) MYSQL_BIND *bind = dr_calloc(count, sizeof *bind);
     if (bind == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = bind_one(&param[i], i, &bind[i], err);
+    for (uint32_t i = 0; i < count; i++) {
+        DR_TRY(bind_one(&param[i], i, &bind[i], err));
     }
     /* The library copies the array, not what it points to. */
-    if (rc == DR_OK && mysql_stmt_bind_param(stmt, bind) != 0) {
-        rc = mariadb_link_fail_stmt(c, stmt, err);
+    if (mysql_stmt_bind_param(stmt, bind) != 0) {
+        DR_TRY(mariadb_link_fail_stmt(c, stmt, err));
     }
-    dr_free(bind);
-    return rc == DR_OK ? send_long_values(c, stmt, param, count, err) : rc;
+    return send_long_values(c, stmt, param, count, err);
 }
 
 /* Discards any further results, as from CALL, to keep the protocol in sync. */
@@ -178,13 +176,11 @@ static enum dr_code run_prepared(struct mariadb_link_conn *c, MYSQL_STMT *stmt,
                                  uint64_t *affected, dr_sqldb_row_fn row, void *arg,
                                  struct dr_err *err)
 {
-    enum dr_code rc = bind_params(c, stmt, param, param_count, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(bind_params(c, stmt, param, param_count, err));
     if (mysql_stmt_execute(stmt) != 0) {
         return mariadb_link_fail_stmt(c, stmt, err);
     }
+    enum dr_code rc = DR_OK;
     /* A DELETE ... RETURNING whose range is empty sends no result, while the statement keeps the
      * columns of its last run. */
     if (mysql_stmt_field_count(stmt) == 0 || mysql_field_count(c->mysql) == 0) {
@@ -214,9 +210,7 @@ enum dr_code mariadb_link_run(void *impl, const char *sql, const struct dr_value
     if (rc == DR_UNSUPPORTED && param_count == 0) {
         return mariadb_link_run_text(c, sql, affected, row, arg, err); /* some SHOW of MySQL */
     }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     assert(s != NULL);
     rc = run_prepared(c, s->stmt, param, param_count, affected, row, arg, err);
     if (rc != DR_OK) {
@@ -255,25 +249,23 @@ static enum dr_code read_text_rows(struct mariadb_link_conn *c, MYSQL_RES *resul
 {
     unsigned count = mysql_num_fields(result);
     const MYSQL_FIELD *field = mysql_fetch_fields(result);
-    struct dr_value *value = dr_calloc(count, sizeof *value);
+    DR_AUTO(free) struct dr_value *value = dr_calloc(count, sizeof *value);
     if (value == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = DR_OK;
-    while (rc == DR_OK) {
+    while (true) {
         MYSQL_ROW text = mysql_fetch_row(result);
         if (text == NULL) {
-            rc = mysql_errno(c->mysql) != 0 ? mariadb_link_fail_conn(c, err) : DR_OK;
+            DR_TRY(mysql_errno(c->mysql) != 0 ? mariadb_link_fail_conn(c, err) : DR_OK);
             break;
         }
         const unsigned long *bytes = mysql_fetch_lengths(result);
         for (unsigned i = 0; i < count; i++) {
             read_text_value(&field[i], text[i], bytes[i], &value[i]);
         }
-        rc = row(arg, value, count, err);
+        DR_TRY(row(arg, value, count, err));
     }
-    dr_free(value);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code mariadb_link_run_text(struct mariadb_link_conn *c, const char *sql, uint64_t *affected,

@@ -108,10 +108,7 @@ static enum dr_code add_url(struct dr_str *text, const struct dr_sqldb_url *u, s
 
 static enum dr_code resolve(const struct dr_sqldb_url *u, struct target *t, struct dr_err *err)
 {
-    enum dr_code rc = add_url(&t->text, u, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(add_url(&t->text, u, err));
     const size_t own_bytes = t->text.len;
     t->given = PQconninfoParse(dr_str_text(&t->text), NULL);
     dr_str_add(&t->text, never_connects);
@@ -122,6 +119,7 @@ static enum dr_code resolve(const struct dr_sqldb_url *u, struct target *t, stru
         return dr_fail_nomem(err);
     }
     t->text.data[t->text.len = own_bytes] = '\0';
+    enum dr_code rc = DR_OK;
     if (strstr(PQerrorMessage(pq), "ssl_max_protocol_version") == NULL) {
         rc = dr_fail(err, DR_INPUT, "connect: %.*s", (int)strcspn(PQerrorMessage(pq), "\n"),
                      PQerrorMessage(pq));
@@ -213,10 +211,12 @@ static enum dr_code connect_target(struct pg_conn *c, struct target *t,
         return dr_fail_nomem(err);
     }
     (void)PQsetNoticeReceiver(c->pq, take_notice, c);
-    enum dr_code rc = PQstatus(c->pq) == CONNECTION_BAD ? postgres_fail_connect(c, err)
-                      : has_several                     ? DR_OK
-                                                        : connect_one(c, limit_s, err);
-    return rc != DR_OK || PQsetnonblocking(c->pq, 1) == 0 ? rc : postgres_fail_conn(c, err);
+    if (PQstatus(c->pq) == CONNECTION_BAD) {
+        DR_TRY(postgres_fail_connect(c, err));
+    } else {
+        DR_TRY(has_several ? DR_OK : connect_one(c, limit_s, err));
+    }
+    return PQsetnonblocking(c->pq, 1) == 0 ? DR_OK : postgres_fail_conn(c, err);
 }
 
 enum dr_code postgres_connect(struct pg_conn *c, const struct dr_sqldb_url *u, struct dr_err *err)

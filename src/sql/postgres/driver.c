@@ -84,9 +84,9 @@ static enum dr_code make_settings(struct pg_conn *c, struct dr_err *err)
     if (c->checks_client) {
         add_setting(c, "client_connection_check_interval", "5s", &sql);
     }
-    const enum dr_code rc = run_settings(c, &sql, err);
-    if (rc != DR_OK || c->search_path == NULL) {
-        return rc;
+    DR_TRY(run_settings(c, &sql, err));
+    if (c->search_path == NULL) {
+        return DR_OK;
     }
     dr_str_addf(&sql, "SET search_path = %s", c->search_path);
     return run_settings(c, &sql, err);
@@ -126,7 +126,7 @@ static enum dr_code set_session(struct pg_conn *c, const struct dr_sqldb_url *u,
 
 static void close_conn(void *impl)
 {
-    struct pg_conn *c = impl;
+    DR_AUTO(free) struct pg_conn *c = impl;
     if (c == NULL) {
         return;
     }
@@ -139,7 +139,6 @@ static void close_conn(void *impl)
     dr_str_fini(&c->settings);
     dr_str_fini(&c->settings_at_begin);
     dr_str_fini(&c->settings_at_savepoint);
-    dr_free(c);
 }
 
 static enum dr_code open_conn(const char *url, void **impl, struct dr_sqldb_info *info,

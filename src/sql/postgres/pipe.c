@@ -55,9 +55,8 @@ static enum dr_code finish_copy(struct pg_conn *c, uint64_t *rows, struct dr_err
     }
     if (PQstatus(c->pq) != CONNECTION_OK) {
         c->is_lost = true;
-        if (rc == DR_OK) {
-            rc = postgres_fail_conn(c, err);
-        }
+        DR_TRY(rc);
+        return postgres_fail_conn(c, err);
     }
     return rc;
 }
@@ -113,7 +112,7 @@ static enum dr_code pass_rows(struct stream *s, uint64_t bytes_max, struct dr_sq
 {
     uint64_t unsent = 0;
     enum dr_code rc = DR_OK;
-    while (rc == DR_OK) {
+    while (true) {
         char *row = NULL;
         int bytes = 0;
         rc = next_row(s->source, &row, &bytes, err);
@@ -126,11 +125,12 @@ static enum dr_code pass_rows(struct stream *s, uint64_t bytes_max, struct dr_sq
         out->bytes += (uint64_t)bytes;
         unsent += (uint64_t)bytes;
         out->is_over = out->bytes > bytes_max;
-        if (rc != DR_OK || out->is_over) {
+        DR_TRY(rc);
+        if (out->is_over) {
             break;
         }
-        for (uint32_t i = 0; unsent >= FLUSH_BYTES && rc == DR_OK && i < s->target_count; i++) {
-            rc = postgres_flush_sent(s->target[i], err);
+        for (uint32_t i = 0; unsent >= FLUSH_BYTES && i < s->target_count; i++) {
+            DR_TRY(postgres_flush_sent(s->target[i], err));
         }
         unsent = unsent >= FLUSH_BYTES ? 0 : unsent;
     }
@@ -178,11 +178,10 @@ enum dr_code postgres_pipe(void *source, void *const *target, const char *const 
                            struct dr_sqldb_piped *out, struct dr_err *err)
 {
     struct stream s = {.source = source, .lines = pipe->lines, .target_count = target_count};
-    struct dr_str text;
+    DR_AUTO(str) struct dr_str text = {0};
     const char *format = pipe->is_binary ? " (FORMAT binary)" : "";
     enum dr_code rc = DR_OK;
     assert(target_count <= DR_SQLDB_PIPE_MAX);
-    dr_str_init(&text);
     for (uint32_t i = 0; rc == DR_OK && i < target_count; i++) {
         s.target[i] = target[i];
         dr_str_clear(&text);
@@ -203,30 +202,28 @@ enum dr_code postgres_pipe(void *source, void *const *target, const char *const 
     }
     const char *why = rc != DR_OK || out->is_over ? "drover: given up" : NULL;
     enum dr_code ended = end_stream(&s, why, out, err);
-    dr_str_fini(&text);
     return rc == DR_OK ? ended : rc;
 }
 
 static enum dr_code send_input(struct pg_conn *c, const struct dr_sqldb_input *input,
                                struct dr_err *err)
 {
-    struct dr_str piece = {0};
-    enum dr_code rc = DR_OK;
+    DR_AUTO(str) struct dr_str piece = {0};
     do {
         dr_str_clear(&piece);
         input->add_next(input->arg, &piece);
         if (piece.is_short) {
-            rc = dr_fail_nomem(err);
+            return dr_fail_nomem(err);
         }
-        for (size_t at = 0; rc == DR_OK && at < piece.len; at += FLUSH_BYTES) {
+        for (size_t at = 0; at < piece.len; at += FLUSH_BYTES) {
             size_t bytes = piece.len - at < FLUSH_BYTES ? piece.len - at : FLUSH_BYTES;
-            rc = PQputCopyData(c->pq, piece.data + at, (int)bytes) == 1
-                     ? postgres_flush_sent(c, err)
-                     : postgres_fail_conn(c, err);
+            if (PQputCopyData(c->pq, piece.data + at, (int)bytes) != 1) {
+                return postgres_fail_conn(c, err);
+            }
+            DR_TRY(postgres_flush_sent(c, err));
         }
-    } while (rc == DR_OK && piece.len > 0);
-    dr_str_fini(&piece);
-    return rc;
+    } while (piece.len > 0);
+    return DR_OK;
 }
 
 enum dr_code postgres_feed(void *impl, const char *sql, const struct dr_sqldb_input *input,

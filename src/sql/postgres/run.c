@@ -108,11 +108,10 @@ static enum dr_code make_params(struct params *p, const struct dr_value *param, 
         p->format == NULL || p->owned == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = set_param(p, i, &param[i], err);
+    for (uint32_t i = 0; i < count; i++) {
+        DR_TRY(set_param(p, i, &param[i], err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- waiting ---- */
@@ -405,9 +404,8 @@ static enum dr_code run_batch(struct pg_conn *c, const struct postgres_batch *b,
     }
     if (is_pipeline && !c->is_lost) {
         enum dr_code ended = end_pipeline(c, rc == DR_OK ? err : NULL);
-        if (rc == DR_OK) {
-            rc = ended;
-        }
+        DR_TRY(rc);
+        DR_TRY(ended);
     }
     return rc == DR_OK && c->is_lost ? postgres_fail_conn(c, err) : rc;
 }
@@ -448,11 +446,10 @@ enum dr_code postgres_run(void *impl, const char *sql, const struct dr_value *pa
 {
     struct pg_conn *c = impl;
     struct params p = {0};
-    struct dr_str text;
+    DR_AUTO(str) struct dr_str text = {0};
     uint32_t count = 0;
     struct reading r = {
         .affected = affected, .row = row, .arg = arg, .is_commit = strcmp(sql, "COMMIT") == 0};
-    dr_str_init(&text);
     *affected = 0;
     enum dr_code rc = postgres_rewrite(sql, &text, &count, err);
     if (rc != DR_OK) {
@@ -472,7 +469,6 @@ out:
     dr_free(r.value);
     dr_free(r.owned);
     free_params(&p);
-    dr_str_fini(&text);
     return rc;
 }
 
@@ -512,9 +508,7 @@ static enum dr_code send_calls(struct pg_conn *c, struct dr_sqldb_call *call, si
         dr_free(r.owned);
     }
     enum dr_code ended = c->is_lost ? DR_OK : end_pipeline(c, rc == DR_OK ? err : NULL);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     return ended == DR_OK && c->is_lost ? postgres_fail_conn(c, err) : ended;
 }
 

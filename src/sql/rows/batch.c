@@ -13,11 +13,9 @@ const char *dr_sql_batch_schema(const struct dr_sqldb *db, const struct dr_sql_t
                                 struct dr_arena *a)
 {
     json_t *tables = json_pack("[o]", dr_sql_table_json(t));
-    json_t *schema = tables == NULL ? NULL : dr_sql_schema_json(db, tables);
-    char *text = schema == NULL ? NULL : dr_json_text_in_order(schema);
+    DR_AUTO(json) json_t *schema = tables == NULL ? NULL : dr_sql_schema_json(db, tables);
+    DR_AUTO(free) char *text = schema == NULL ? NULL : dr_json_text_in_order(schema);
     const char *copy = text == NULL ? NULL : dr_arena_strdup(a, text);
-    dr_free(text);
-    json_decref(schema);
     return copy;
 }
 
@@ -25,11 +23,8 @@ enum dr_code dr_sql_batch_note_twins(struct dr_batch *batch, uint64_t i, int64_t
                                      struct dr_value *room, uint32_t count, struct dr_err *err)
 {
     struct dr_item *item = &batch->item[i];
-    struct dr_str text = {0};
-    enum dr_code rc = dr_values_decode(item->value, item->value_len, room, count, &count, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_AUTO(str) struct dr_str text = {0};
+    DR_TRY(dr_values_decode(item->value, item->value_len, room, count, &count, err));
     room[count] = (struct dr_value){.type = DR_V_INT, .i = twins};
     dr_values_encode(room, count + 1, &text);
     const void *value = text.is_short ? NULL : dr_arena_memdup(batch->arena, text.data, text.len);
@@ -38,7 +33,6 @@ enum dr_code dr_sql_batch_note_twins(struct dr_batch *batch, uint64_t i, int64_t
         item->value = value;
         item->value_len = (uint32_t)text.len;
     }
-    dr_str_fini(&text);
     return value == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
@@ -83,11 +77,11 @@ static enum dr_code decode_rows(struct dr_sql_batch *b, struct dr_err *err)
     shape.table = b->shape.table;
     shape.engine = dr_json_get_text(b->schema, "engine");
     b->shape = shape;
-    for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
-        rc = dr_sql_row_decode(&b->shape, batch->item[i].value, batch->item[i].value_len, b->arena,
-                               &b->row[i], err);
+    for (uint64_t i = 0; i < batch->count; i++) {
+        DR_TRY(dr_sql_row_decode(&b->shape, batch->item[i].value, batch->item[i].value_len,
+                                 b->arena, &b->row[i], err));
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_sql_batch_decode(struct dr_sql_batch *b, const char *schema, const char *table,
@@ -211,7 +205,7 @@ enum dr_code dr_sql_batch_restore(struct dr_sql_batch *b, struct dr_tally *tally
             bool is_conflict = dr_reject_fate(row->reject.cause) == DR_FATE_CONFLICT;
             tally_out->conflicts += is_conflict;
             tally_out->misfits += !is_conflict;
-            rc = pass_reject(b, i, err);
+            DR_TRY(pass_reject(b, i, err));
         }
     }
     return rc;

@@ -118,13 +118,12 @@ bool sql_rows_is_equal(struct sql_run *r, const struct sql_pair *p, const struct
     if (is_equal || !(p->is_loose || is_parsed_json(r, p))) {
         return is_equal;
     }
-    struct dr_str both = {0};
+    DR_AUTO(str) struct dr_str both = {0};
     sql_rows_add_canonical(r, p, a, &both);
     size_t half = both.len;
     sql_rows_add_canonical(r, p, b, &both);
     is_equal = sql_rows_have(r, !both.is_short) && both.len == 2 * half &&
                memcmp(both.data, both.data + half, half) == 0;
-    dr_str_fini(&both);
     return is_equal;
 }
 

@@ -93,8 +93,8 @@ void sql_rows_follow_attributes(struct sql_run *r, struct sql_target *t, uint32_
     if (p->from->attributes == NULL || p->to->attributes == NULL || p->is_retyped) {
         return;
     }
-    json_t *old = json_loads(p->from->attributes, 0, NULL);
-    json_t *now = json_loads(p->to->attributes, 0, NULL);
+    DR_AUTO(json) json_t *old = json_loads(p->from->attributes, 0, NULL);
+    DR_AUTO(json) json_t *now = json_loads(p->to->attributes, 0, NULL);
     struct moving m = {pair, json_array_size(old), json_array_size(now), NULL, NULL};
     int *source = sql_rows_alloc(r, m.count + 1, sizeof *source);
     m.source = source;
@@ -111,6 +111,4 @@ void sql_rows_follow_attributes(struct sql_run *r, struct sql_target *t, uint32_
             move_fields(r, item, &m);
         }
     }
-    json_decref(old);
-    json_decref(now);
 }

@@ -108,7 +108,7 @@ bool sql_rows_has_counterpart(const struct sql_triggers *all, const struct sql_t
 
 static void add_writes(const struct sql_effects *e, const char *table, struct dr_str *out)
 {
-    struct dr_str name = {0};
+    DR_AUTO(str) struct dr_str name = {0};
     for (size_t i = 0; i < e->count; i++) {
         const struct sql_write *w = &e->at[i];
         dr_str_clear(&name);
@@ -118,7 +118,6 @@ static void add_writes(const struct sql_effects *e, const char *table, struct dr
             dr_str_addf(out, "%s%s", out->len > 0 ? ", " : "", dr_str_text(&name));
         }
     }
-    dr_str_fini(&name);
 }
 
 void sql_rows_report_effects(struct sql_run *r, const struct sql_target *t,

@@ -115,7 +115,7 @@ static bool can_feed(const struct sql_run *r, struct sql_list items)
 static uint64_t feed(struct sql_run *r, struct sql_list items)
 {
     const struct sql_target *t = items.at[0]->target;
-    struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {0};
     uint64_t affected = 0;
     if (r->dialect == DR_SQL_POSTGRES) {
         dr_str_addf(&sql, "COPY %s (%s) FROM STDIN (ENCODING '%s')", t->table->quoted, t->names,
@@ -130,7 +130,6 @@ static uint64_t feed(struct sql_run *r, struct sql_list items)
         r->rc = dr_sqldb_feed(r->db, dr_str_text(&sql), &input, &affected, &r->err);
         r->refusal = dr_sqldb_refusal(r->db);
     }
-    dr_str_fini(&sql);
     return affected;
 }
 
@@ -194,7 +193,7 @@ static bool is_full(const struct sql_run *r)
 static uint64_t insert_rows(struct sql_run *r, struct sql_list items)
 {
     const struct sql_target *t = items.at[0]->target;
-    struct dr_str head = {0};
+    DR_AUTO(str) struct dr_str head = {0};
     uint64_t affected = 0;
     dr_str_addf(&head, r->sql->insert, t->table->quoted, t->names);
     (void)sql_rows_have(r, !head.is_short);
@@ -205,7 +204,6 @@ static uint64_t insert_rows(struct sql_run *r, struct sql_list items)
             affected += sql_rows_send(r, NULL, NULL);
         }
     }
-    dr_str_fini(&head);
     return affected;
 }
 

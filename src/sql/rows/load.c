@@ -384,7 +384,7 @@ static void clear_mention(struct sql_run *r, const struct dr_sql_part *part, con
     const json_t *columns = json_object_get(mention, "columns");
     const json_t *clears = json_object_get(mention, "clears");
     const uint32_t count = part->shape->column_count;
-    struct dr_str id = {0};
+    DR_AUTO(str) struct dr_str id = {0};
     for (size_t n = 0; n < part->row_count; n++) {
         struct dr_value *value = (struct dr_value *)part->row[n].value;
         dr_str_clear(&id);
@@ -402,7 +402,6 @@ static void clear_mention(struct sql_run *r, const struct dr_sql_part *part, con
             }
         }
     }
-    dr_str_fini(&id);
 }
 
 void sql_rows_clear_mentions(struct sql_run *r, const struct dr_sql_part *part,
@@ -463,8 +462,8 @@ static enum dr_code run_load(struct dr_sql_loader *loader, const struct dr_sql_l
     }
     struct dr_sql_load muted = *load;
     muted.skips_counterparts = true;
-    const enum dr_code rc = sql_rows_run_fini(r, err);
-    return rc == DR_OK && tries_again ? run_load(loader, &muted, purpose, err) : rc;
+    DR_TRY(sql_rows_run_fini(r, err));
+    return tries_again ? run_load(loader, &muted, purpose, err) : DR_OK;
 }
 
 enum dr_code dr_sql_load(struct dr_sql_loader *loader, const struct dr_sql_load *load,

@@ -404,11 +404,7 @@ static bool plan_undo(struct masking *m, struct sql_item *item)
 static enum dr_code undo_keyless(struct dr_sql_batch *b, struct dr_err *err)
 {
     struct masking m;
-    enum dr_code rc =
-        dr_sql_batch_mode(b) == DR_RESTORE_COMPARE ? DR_OK : look_for_originals(b, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_sql_batch_mode(b) == DR_RESTORE_COMPARE ? DR_OK : look_for_originals(b, err));
     const struct sql_list items = begin(&m, b, true);
     for (size_t n = 0; sql_rows_ok(&m.run) && n < items.count; n++) {
         for (uint32_t i = 0; i < m.count; i++) {

@@ -80,7 +80,7 @@ static void add_not_text(const struct dr_sql_table *t, const struct dr_sql_colum
 {
     const struct dr_value v = {.type = DR_V_TEXT, .data = text, .len = strlen(text)};
     const bool is_parsed = strcmp(c->base_type, "json") == 0; /* MySQL's */
-    struct dr_str digits = {0};
+    DR_AUTO(str) struct dr_str digits = {0};
     dr_str_add_hex(&digits, v.data, v.len);
     const char *hex = dr_str_text(&digits);
     if (t->dialect == DR_SQL_POSTGRES) {
@@ -98,7 +98,6 @@ static void add_not_text(const struct dr_sql_table *t, const struct dr_sql_colum
         dr_sql_table_add_literal(t, c, &v, sql);
     }
     sql->is_short = sql->is_short || digits.is_short;
-    dr_str_fini(&digits);
 }
 
 void sql_mask_add_unmasked(const struct dr_sql_table *t, const struct dr_sql_column *c,

@@ -245,15 +245,15 @@ static enum dr_code check_index(struct surveying *x, const struct dr_sql_index *
     const struct dr_sql_table *t = x->table;
     const struct dr_sql_column *found[APART + 1] = {0};
     const char *definition = NULL;
-    enum dr_code rc = read_definition(x, index, &definition);
-    for (uint32_t i = 0; rc == DR_OK && i < t->column_count; i++) {
+    DR_TRY(read_definition(x, index, &definition));
+    for (uint32_t i = 0; i < t->column_count; i++) {
         if (x->mask_of[i] != NULL) {
             found[judge_part(index, definition, &t->column[i], (int)i, x->mask_of[i])] =
                 &t->column[i];
         }
     }
-    if (rc != DR_OK || found[APART] != NULL) {
-        return rc;
+    if (found[APART] != NULL) {
+        return DR_OK;
     }
     if (found[NOT_APART] != NULL) {
         return refuse(x, found[NOT_APART],
@@ -306,24 +306,20 @@ static enum dr_code check_all(struct surveying *x)
 {
     const struct dr_sql_table *t = x->table;
     const struct dr_masks *masks = &x->survey->masks;
-    enum dr_code rc = check_table(x);
-    if (rc == DR_OK) {
-        rc = find_columns(x);
-    }
-    for (struct dr_mask *m = masks->mask; rc == DR_OK && m < masks->mask + masks->count; m++) {
+    DR_TRY(check_table(x));
+    DR_TRY(find_columns(x));
+    for (struct dr_mask *m = masks->mask; m < masks->mask + masks->count; m++) {
         const struct dr_sql_column *c = dr_sql_table_column(t, m->name);
-        rc = check_role(x, c, m);
-        if (rc == DR_OK) {
-            rc = check_length(x, c, m);
-        }
-        if (rc == DR_OK && m->kind == DR_MASK_TEXT) {
-            rc = check_value(x, c, m);
+        DR_TRY(check_role(x, c, m));
+        DR_TRY(check_length(x, c, m));
+        if (m->kind == DR_MASK_TEXT) {
+            DR_TRY(check_value(x, c, m));
         }
     }
-    for (uint32_t i = 0; rc == DR_OK && i < t->index_count; i++) {
-        rc = t->index[i].is_unique ? check_index(x, &t->index[i]) : DR_OK;
+    for (uint32_t i = 0; i < t->index_count; i++) {
+        DR_TRY(t->index[i].is_unique ? check_index(x, &t->index[i]) : DR_OK);
     }
-    return rc == DR_OK ? check_privileges(x) : rc;
+    return check_privileges(x);
 }
 
 static enum dr_code write_results(struct surveying *x)

@@ -94,10 +94,9 @@ static const char *copy_json(struct parser *p, const json_t *j, const char *key)
 {
     const json_t *value = json_object_get(j, key);
     const bool is_there = json_is_object(value) || json_is_array(value);
-    char *text = is_there ? dr_json_text(value) : NULL;
+    DR_AUTO(free) char *text = is_there ? dr_json_text(value) : NULL;
     const char *copy = text == NULL ? NULL : dr_arena_strdup(p->arena, text);
     p->is_short |= is_there && copy == NULL;
-    dr_free(text);
     return copy;
 }
 
@@ -203,14 +202,12 @@ const char *dr_sql_row_key(const struct dr_sql_shape *shape, const struct dr_val
     uint32_t count = shape->key.count > 0                      ? shape->key.count
                      : shape->column_count < SHOWN_COLUMNS_MAX ? shape->column_count
                                                                : SHOWN_COLUMNS_MAX;
-    json_t *key = json_object();
+    DR_AUTO(json) json_t *key = json_object();
     for (uint32_t i = 0; value != NULL && i < count; i++) {
         uint32_t at = shape->key.count > 0 ? shape->key.at[i] : i;
         dr_json_put(&key, shape->column[at].name, show_value(&shape->column[at], value[at]));
     }
-    char *text = key == NULL ? NULL : dr_json_text_in_order(key);
+    DR_AUTO(free) char *text = key == NULL ? NULL : dr_json_text_in_order(key);
     const char *copy = text == NULL ? NULL : dr_arena_strdup(a, text);
-    dr_free(text);
-    json_decref(key);
     return copy;
 }

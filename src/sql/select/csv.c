@@ -188,17 +188,14 @@ enum dr_code selection_csv_read(struct selection_list *l, const char *text, stru
 {
     char *clean = NULL;
     char separators[] = DR_CSV_SEPARATORS;
-    enum dr_code rc = dr_text_decode("list of keys", text, strlen(text), &clean, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_text_decode("list of keys", text, strlen(text), &clean, err));
     struct csv start = {.list = l, .row = dr_csv_begin(clean, separators)};
     for (uint32_t k = 0; k < l->parts; k++) {
         start.position[k] = given_position(l, k) > 0 ? given_position(l, k) - 1 : k;
     }
     struct csv c = start;
     const bool has_header = find_header(&c, &start, separators);
-    rc = has_header ? DR_OK : begin_without_header(&c, &start, separators, err);
+    enum dr_code rc = has_header ? DR_OK : begin_without_header(&c, &start, separators, err);
     while (rc == DR_OK && dr_csv_next(&c.row)) {
         rc = add_row(&c, has_header, err);
     }

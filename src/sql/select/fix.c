@@ -84,15 +84,14 @@ static enum dr_code check_conversions(struct fixing *x, struct dr_err *err)
         dr_err_clear(err);
         rc = evaluate(x, true, err);
     }
-    for (size_t i = 0; rc == DR_OK && i < sizeof ask / sizeof ask[0]; i++) {
-        rc = dr_sqldb_exec(x->db, ask[i], NULL, 0, NULL, err);
+    DR_TRY(rc);
+    for (size_t i = 0; i < sizeof ask / sizeof ask[0]; i++) {
+        DR_TRY(dr_sqldb_exec(x->db, ask[i], NULL, 0, NULL, err));
     }
-    if (rc == DR_OK) {
-        rc = dr_sqldb_query(x->db, "SELECT IFNULL(@drover_code IN (1292, 1411), 0)", NULL, 0,
-                            add_count, &has_warned, err);
-    }
-    if (rc != DR_OK || has_warned == 0) {
-        return rc;
+    DR_TRY(dr_sqldb_query(x->db, "SELECT IFNULL(@drover_code IN (1292, 1411), 0)", NULL, 0,
+                          add_count, &has_warned, err));
+    if (has_warned == 0) {
+        return DR_OK;
     }
     rc = dr_sqldb_query(x->db, "SELECT @@global.sql_mode LIKE '%STRICT%'", NULL, 0, add_count,
                         &is_strict, err);
@@ -206,9 +205,8 @@ static enum dr_code end_slice(struct fixing *x, struct dr_err *err)
     if (x->slice.count == 0) {
         return DR_OK;
     }
-    enum dr_code rc =
-        take_condition(x, &x->slice, dr_str_text(&x->verdict.asked_again), &text, err);
-    return rc == DR_OK ? dr_spool_add(x->slices, text, err) : rc;
+    DR_TRY(take_condition(x, &x->slice, dr_str_text(&x->verdict.asked_again), &text, err));
+    return dr_spool_add(x->slices, text, err);
 }
 
 static bool put_seen(uint64_t *slot, size_t room, uint64_t hash)
@@ -296,8 +294,9 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
         rc = note_seen(x, hash, err);
     }
     x->fixed->rows += x->is_last_new;
-    if (rc != DR_OK || is_twin || !x->is_last_new) {
-        return rc;
+    DR_TRY(rc);
+    if (is_twin || !x->is_last_new) {
+        return DR_OK;
     }
     for (uint32_t k = 0; k < count; k++) {
         literal[k] = k == 0 ? x->literals.data : strchr(literal[k - 1], '\0') + 1;
@@ -317,8 +316,8 @@ static enum dr_code collect(struct fixing *x, const char *where, struct dr_err *
     if (x->selection->pinned_max > 0) {
         dr_str_addf(&x->sql, " LIMIT %" PRIu64, x->selection->pinned_max);
     }
-    enum dr_code rc = query(x, take_row, x, err);
-    return rc == DR_OK ? end_slice(x, err) : rc;
+    DR_TRY(query(x, take_row, x, err));
+    return end_slice(x, err);
 }
 
 static enum dr_code collect_listed(struct fixing *x, struct dr_err *err)
@@ -348,10 +347,7 @@ static enum dr_code read_list(struct fixing *x, struct dr_err *err)
 {
     struct selection_list *l = &x->list;
     *l = (struct selection_list){.table = x->table, .arena = x->arena};
-    enum dr_code rc = selection_list_read(l, x->selection, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(selection_list_read(l, x->selection, err));
     bool is_indexed = x->selection->allows_scan;
     const char *names = "";
     for (uint32_t k = 0; names != NULL && k < l->parts; k++) {
@@ -385,23 +381,19 @@ static enum dr_code read_list(struct fixing *x, struct dr_err *err)
 static enum dr_code check_twins(struct fixing *x, struct dr_err *err)
 {
     uint64_t rows = 0;
-    enum dr_code rc = DR_OK;
-    for (uint64_t n = 0; rc == DR_OK && n < dr_spool_count(x->slices); n++) {
-        char *slice = NULL;
-        rc = dr_spool_read(x->slices, n, &slice, err);
-        if (rc == DR_OK) {
-            add_select(x, "count(*)", slice);
-            rc = query(x, add_count, &rows, err);
-        }
-        dr_free(slice);
+    for (uint64_t n = 0; n < dr_spool_count(x->slices); n++) {
+        DR_AUTO(free) char *slice = NULL;
+        DR_TRY(dr_spool_read(x->slices, n, &slice, err));
+        add_select(x, "count(*)", slice);
+        DR_TRY(query(x, add_count, &rows, err));
     }
-    if (rc == DR_OK && rows > x->fixed->rows) {
+    if (rows > x->fixed->rows) {
         return dr_fail(err, DR_REFUSED,
                        "%s has no key, and the expression selects only some of several identical "
                        "rows; add a key, or select by the values of the columns",
                        x->table->name);
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code fix(struct fixing *x, struct dr_err *err)
@@ -427,24 +419,20 @@ static enum dr_code fix(struct fixing *x, struct dr_err *err)
 
 static enum dr_code rank(struct fixing *x, struct dr_err *err)
 {
-    struct dr_str ranked = {0};
+    DR_AUTO(str) struct dr_str ranked = {0};
     struct dr_str *again = &x->verdict.asked_again;
     dr_str_add(again, again->len > 0 ? " AND " : "");
     dr_str_addf(&ranked, "(%s) AND ", x->selection->where);
     enum dr_code rc = selection_newest(x->selection, x->table, &ranked, again, err);
     x->fixed->chosen = dr_arena_strdup(x->arena, dr_str_text(&ranked));
     x->verdict.why = "the newest rows are kept";
-    dr_str_fini(&ranked);
     return rc == DR_OK && x->fixed->chosen == NULL ? dr_fail_nomem(err) : rc;
 }
 
 static enum dr_code judge(struct fixing *x, struct dr_err *err)
 {
     const struct dr_sql_selection *s = x->selection;
-    enum dr_code rc = dr_sql_table_describe(x->db, s->schema, s->table, &x->table, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_sql_table_describe(x->db, s->schema, s->table, &x->table, err));
     x->verdict.is_watched = dr_calloc(x->table->column_count + 1, sizeof(bool));
     if (x->verdict.is_watched == NULL) {
         return dr_fail_nomem(err);
@@ -453,15 +441,15 @@ static enum dr_code judge(struct fixing *x, struct dr_err *err)
         memset(x->verdict.is_watched, s->pins_values, x->table->column_count);
         x->verdict.why = "they are pinned";
     } else if (s->where != NULL) {
-        rc = selection_judge(x->db, s, x->table, x->arena, &x->verdict, err);
+        DR_TRY(selection_judge(x->db, s, x->table, x->arena, &x->verdict, err));
     }
-    if (rc == DR_OK && x->verdict.may_convert && x->table->dialect == DR_SQL_MARIADB) {
-        rc = check_conversions(x, err);
+    if (x->verdict.may_convert && x->table->dialect == DR_SQL_MARIADB) {
+        DR_TRY(check_conversions(x, err));
     }
-    if (rc == DR_OK && s->newest != NULL) {
-        rc = rank(x, err);
+    if (s->newest != NULL) {
+        DR_TRY(rank(x, err));
     }
-    return rc == DR_OK && s->list != NULL ? read_list(x, err) : rc;
+    return s->list != NULL ? read_list(x, err) : DR_OK;
 }
 
 static enum dr_code take_any(void *arg, const struct dr_value *v, uint32_t count,

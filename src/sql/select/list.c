@@ -117,7 +117,7 @@ void dr_sql_key_add_literal(const struct dr_sql_table *t, const struct dr_sql_co
 {
     const enum dr_logical_type type = type_of(t, c);
     struct dr_value v = {.type = DR_V_TEXT, .data = cell, .len = strlen(cell)};
-    struct dr_str bytes = {0};
+    DR_AUTO(str) struct dr_str bytes = {0};
     if (type == DR_LOGICAL_INTEGER && is_number(cell, false)) {
         dr_str_add(sql, cell);
         return;
@@ -131,19 +131,17 @@ void dr_sql_key_add_literal(const struct dr_sql_table *t, const struct dr_sql_co
     }
     dr_sql_table_add_literal(t, c, &v, sql);
     sql->is_short = sql->is_short || bytes.is_short;
-    dr_str_fini(&bytes);
 }
 
 /* NULL when memory is short. */
 static const char *literal_of(struct selection_list *l, uint32_t part, const char *cell)
 {
-    struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {0};
     if (type_of(l->table, l->column[part]) == DR_LOGICAL_INTEGER) {
         return integer_literal(l, cell);
     }
     dr_sql_key_add_literal(l->table, l->column[part], cell, &sql);
     const char *literal = sql.is_short ? NULL : dr_arena_strdup(l->arena, sql.data);
-    dr_str_fini(&sql);
     return literal;
 }
 
@@ -174,8 +172,7 @@ enum dr_code selection_list_add(struct selection_list *l, const char *const *cel
 
 static enum dr_code read_array(struct selection_list *l, const json_t *keys, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(keys); i++) {
+    for (size_t i = 0; i < json_array_size(keys); i++) {
         const json_t *key = json_array_get(keys, i);
         const char *cell[DR_KEY_PARTS_MAX] = {0};
         for (uint32_t k = 0; k < l->parts; k++) {
@@ -194,9 +191,9 @@ static enum dr_code read_array(struct selection_list *l, const json_t *keys, str
                 return dr_fail_nomem(err);
             }
         }
-        rc = selection_list_add(l, cell, "item", i + 1, err);
+        DR_TRY(selection_list_add(l, cell, "item", i + 1, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code add_column(struct selection_list *l, const char *text, struct dr_err *err)
@@ -251,13 +248,11 @@ static int compare_keys(const void *a, const void *b, void *parts)
 enum dr_code selection_list_read(struct selection_list *l, const struct dr_sql_selection *s,
                                  struct dr_err *err)
 {
-    enum dr_code rc = choose_columns(l, s->list_columns, err);
-    if (rc == DR_OK) {
-        rc = json_is_string(s->list) ? selection_csv_read(l, json_string_value(s->list), err)
-                                     : read_array(l, s->list, err);
-    }
-    if (rc != DR_OK || l->literal_count == 0) {
-        return rc;
+    DR_TRY(choose_columns(l, s->list_columns, err));
+    DR_TRY(json_is_string(s->list) ? selection_csv_read(l, json_string_value(s->list), err)
+                                   : read_array(l, s->list, err));
+    if (l->literal_count == 0) {
+        return DR_OK;
     }
     const size_t key_bytes = l->parts * sizeof *l->literal;
     size_t kept = l->parts;

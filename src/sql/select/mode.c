@@ -100,6 +100,7 @@ enum dr_code selection_apply_mode(const struct dr_sql_reading *reading, const ch
                                   struct dr_err *err)
 {
     struct selection_tokens t;
+    DR_AUTO(free)
     char *mark = selection_tokens_read(text, a, &t) ? dr_calloc((size_t)t.count + 1, 2) : NULL;
     if (mark == NULL) {
         return dr_fail_nomem(err);
@@ -123,7 +124,6 @@ enum dr_code selection_apply_mode(const struct dr_sql_reading *reading, const ch
                                                         : "CONCAT(");
         add_token(reading, &t, i, out);
     }
-    dr_free(mark);
     return is_clear ? DR_OK
                     : dr_fail(err, DR_INPUT,
                               "%s: the server's sql_mode makes || join texts, and drover cannot "

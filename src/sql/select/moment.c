@@ -30,13 +30,12 @@ static enum dr_code ignore_row(void *arg, const struct dr_value *v, uint32_t cou
 static enum dr_code accepts(void *arg, const char *expression, bool *out, struct dr_err *err)
 {
     const struct dr_sql_moment *m = arg;
-    struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {0};
     dr_str_addf(&sql, "EXPLAIN SELECT 1 FROM %s WHERE ", m->from);
     dr_sql_add_where(&sql, expression);
     enum dr_code rc = sql.is_short
                           ? dr_fail_nomem(err)
                           : dr_sqldb_query(m->db, sql.data, NULL, 0, ignore_row, NULL, err);
-    dr_str_fini(&sql);
     *out = rc == DR_OK;
     if (is_rejected(rc)) {
         dr_err_clear(err);
@@ -89,22 +88,19 @@ static enum dr_code take_clock(void *arg, const struct dr_value *v, uint32_t cou
 static enum dr_code read_server_clock(struct dr_sql_moment *m, struct dr_arena *a,
                                       struct dr_err *err)
 {
-    enum dr_code rc = choose_zone(m, a, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(choose_zone(m, a, err));
     if (!dr_sql_is_zone_name(m->clock.zone)) {
         return dr_fail(err, DR_INPUT,
                        "the time zone \"%.80s\" cannot be used; name one with \"where_timezone\"",
                        m->clock.zone);
     }
-    rc = dr_sql_query_in(m->db, dr_purge_zone(m->clock.zone), NULL,
-                         is_postgres(m)
-                             ? "SELECT (extract(epoch FROM now()) * 1000000)::bigint, "
-                               "extract(timezone FROM now())::int"
-                             : "SELECT CAST(UNIX_TIMESTAMP() * 1000000 + MICROSECOND(NOW(6)) AS "
-                               "SIGNED), TIMESTAMPDIFF(SECOND, UTC_TIMESTAMP(), NOW())",
-                         take_clock, &m->clock, err);
+    enum dr_code rc = dr_sql_query_in(
+        m->db, dr_purge_zone(m->clock.zone), NULL,
+        is_postgres(m) ? "SELECT (extract(epoch FROM now()) * 1000000)::bigint, "
+                         "extract(timezone FROM now())::int"
+                       : "SELECT CAST(UNIX_TIMESTAMP() * 1000000 + MICROSECOND(NOW(6)) AS "
+                         "SIGNED), TIMESTAMPDIFF(SECOND, UTC_TIMESTAMP(), NOW())",
+        take_clock, &m->clock, err);
     if (is_rejected(rc) && m->named_zone != NULL) {
         return dr_fail(err, DR_INPUT,
                        "\"where_timezone\": the server does not know the zone %s; %sgive an offset "
@@ -227,11 +223,8 @@ enum dr_code dr_sql_moment_fix(struct dr_sql_moment *m, struct dr_arena *a, stru
                                                                              : DR_CLOCK_MARIADB,
                                      .accepts = accepts,
                                      .arg = m};
-    enum dr_code rc = is_file ? read_own_clock(m, a, err) : read_server_clock(m, a, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = is_file ? dr_sql_translate(&sqlite, "where", m->written, a, &m->translated, err)
-                 : translate(m, a, &m->translated, &m->warning, err);
-    return rc == DR_OK ? dr_sql_clock_fix(&m->clock, m->translated, a, &m->fixed, err) : rc;
+    DR_TRY(is_file ? read_own_clock(m, a, err) : read_server_clock(m, a, err));
+    DR_TRY(is_file ? dr_sql_translate(&sqlite, "where", m->written, a, &m->translated, err)
+                   : translate(m, a, &m->translated, &m->warning, err));
+    return dr_sql_clock_fix(&m->clock, m->translated, a, &m->fixed, err);
 }

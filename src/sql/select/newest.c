@@ -27,11 +27,8 @@ static enum dr_code find_parts(const struct dr_sql_selection *s, struct ranking 
     r->by = n->per_count;
     for (; r->count <= r->by; r->count++) {
         const bool is_by = r->count == r->by;
-        enum dr_code rc = selection_find_column(t, "keep_newest", is_by ? n->by : n->per[r->count],
-                                                &r->part[r->count], err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(selection_find_column(t, "keep_newest", is_by ? n->by : n->per[r->count],
+                                     &r->part[r->count], err));
         is_indexed |= (!is_by || r->by == 0) && selection_leads_index(t, r->part[r->count]);
     }
     for (uint32_t k = 0; k < t->key.count && t->key.count <= DR_KEY_PARTS_MAX; k++) {
@@ -124,10 +121,7 @@ enum dr_code selection_newest(const struct dr_sql_selection *s, const struct dr_
                               struct dr_str *ranked, struct dr_str *outranked, struct dr_err *err)
 {
     struct ranking r = {.table = t, .among = s->among};
-    enum dr_code rc = find_parts(s, &r, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(find_parts(s, &r, err));
     add_ranked(&r, s->newest->count, ranked);
     add_outranked(&r, s->newest->count, outranked);
     return ranked->is_short || outranked->is_short ? dr_fail_nomem(err) : DR_OK;

@@ -25,27 +25,28 @@ static enum dr_code add_key(struct dr_purge_spec *spec, const char *name, size_t
 static enum dr_code read_key(const json_t *j, struct dr_arena *a, struct dr_purge_spec *spec,
                              struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     if (json_is_string(j)) {
         const char *at = json_string_value(j);
-        for (; rc == DR_OK && *at != '\0'; at += *at == ',') {
+        for (; *at != '\0'; at += *at == ',') {
             at += strspn(at, " ");
             size_t len = strcspn(at, ",");
             size_t trimmed = len;
             while (trimmed > 0 && at[trimmed - 1] == ' ') {
                 trimmed--;
             }
-            rc = add_key(spec, at, trimmed, a, err);
+            DR_TRY(add_key(spec, at, trimmed, a, err));
             at += len;
         }
-        return rc;
+        return DR_OK;
     }
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(j); i++) {
+    for (size_t i = 0; i < json_array_size(j); i++) {
         const char *name = json_string_value(json_array_get(j, i));
-        rc = name == NULL ? dr_fail(err, DR_INPUT, "key: a column's name must be a string")
-                          : add_key(spec, name, strlen(name), a, err);
+        if (name == NULL) {
+            return dr_fail(err, DR_INPUT, "key: a column's name must be a string");
+        }
+        DR_TRY(add_key(spec, name, strlen(name), a, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code read_table(const char *schema, const json_t *job, struct dr_arena *a,
@@ -141,19 +142,10 @@ static enum dr_code read_selection(const json_t *job, enum dr_dialect dialect, s
     const json_t *moment = json_object_get(job, "moment");
     const json_t *last_row = json_object_get(moment, "last_row");
     const char *zone = "UTC";
-    enum dr_code rc = read_expression(job, dialect, a, out, err);
-    if (rc == DR_OK) {
-        rc = read_where(job, "age_where", dialect == DR_SQL_POSTGRES, a, &out->age_where, err);
-    }
-    if (rc == DR_OK) {
-        rc = read_zone(job, "where_timezone", a, &out->named_zone, err);
-    }
-    if (rc == DR_OK) {
-        rc = read_zone(moment, "timezone", a, &zone, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(read_expression(job, dialect, a, out, err));
+    DR_TRY(read_where(job, "age_where", dialect == DR_SQL_POSTGRES, a, &out->age_where, err));
+    DR_TRY(read_zone(job, "where_timezone", a, &out->named_zone, err));
+    DR_TRY(read_zone(moment, "timezone", a, &zone, err));
     const char *index = dr_json_get_text(moment, "listed_index");
     if (index != NULL && (out->listed_index = dr_arena_strdup(a, index)) == NULL) {
         return dr_fail_nomem(err);
@@ -201,15 +193,11 @@ static enum dr_code read_spec(const char *schema, const json_t *job, enum dr_dia
 enum dr_code dr_purge_spec_parse(const char *text, const char *schema, enum dr_dialect dialect,
                                  struct dr_arena *a, struct dr_purge_spec *out, struct dr_err *err)
 {
-    json_t *job = NULL;
+    DR_AUTO(json) json_t *job = NULL;
     *out = (struct dr_purge_spec){0};
     if (text == NULL) {
         return DR_OK;
     }
-    enum dr_code rc = dr_json_parse("request", text, strlen(text), &job, err);
-    if (rc == DR_OK) {
-        rc = read_spec(schema, job, dialect, a, out, err);
-    }
-    json_decref(job);
-    return rc;
+    DR_TRY(dr_json_parse("request", text, strlen(text), &job, err));
+    return read_spec(schema, job, dialect, a, out, err);
 }

@@ -106,8 +106,7 @@ static enum dr_code qualify_name(struct qualifying *x, long i, struct dr_str *te
                                  bool *is_good_out, struct dr_err *err)
 {
     const struct selection_tokens *k = &x->tokens;
-    enum dr_code rc = DR_OK;
-    for (size_t n = 0; rc == DR_OK && !*is_good_out && n < json_array_size(x->visible); n++) {
+    for (size_t n = 0; !*is_good_out && n < json_array_size(x->visible); n++) {
         const json_t *one = json_array_get(x->visible, n);
         const char *name = json_string_value(json_array_get(one, 0));
         if (selection_is_name(k->at[i], name) && !is_at(k, i - 1, ".") && !is_at(k, i + 1, ".") &&
@@ -115,10 +114,10 @@ static enum dr_code qualify_name(struct qualifying *x, long i, struct dr_str *te
             dr_str_clear(text);
             dr_sql_quote_name(text, json_string_value(json_array_get(one, 1)));
             dr_str_addf(text, ".%.*s", (int)k->at[i].len, k->at[i].at);
-            rc = try_instead(x, i, dr_str_text(text), is_good_out, err);
+            DR_TRY(try_instead(x, i, dr_str_text(text), is_good_out, err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code take_time(void *arg, const struct dr_value *v, uint32_t count,
@@ -159,6 +158,7 @@ static enum dr_code qualify_times(struct qualifying *x, long i, struct dr_str *t
     const struct dr_sql_token literal = x->tokens.at[i];
     const char *ends = strchr("[({", literal.at[1]) != NULL ? "'[](){},\"" : "'";
     enum dr_code rc = DR_OK;
+    DR_AUTO(str)
     struct dr_str garbled = {0}; /* with a letter for each time, which only a text accepts */
     bool is_text = true;
     bool has_time = false;
@@ -174,11 +174,14 @@ static enum dr_code qualify_times(struct qualifying *x, long i, struct dr_str *t
         dr_str_addc(text, at[len]);
         at += len + 1;
     }
-    if (rc == DR_OK && has_time && !is_at(&x->tokens, i - 2, "to_date to_timestamp")) {
-        rc = garbled.is_short ? dr_fail_nomem(err) : try_instead(x, i, garbled.data, &is_text, err);
+    DR_TRY(rc);
+    if (has_time && !is_at(&x->tokens, i - 2, "to_date to_timestamp")) {
+        if (garbled.is_short) {
+            return dr_fail_nomem(err);
+        }
+        DR_TRY(try_instead(x, i, garbled.data, &is_text, err));
     }
-    dr_str_fini(&garbled);
-    return rc != DR_OK || is_text ? rc : try_instead(x, i, dr_str_text(text), is_good_out, err);
+    return is_text ? DR_OK : try_instead(x, i, dr_str_text(text), is_good_out, err);
 }
 
 enum dr_code dr_sql_qualify(const struct dr_sql_moment *m, const struct dr_sql_table *t,
@@ -191,7 +194,7 @@ enum dr_code dr_sql_qualify(const struct dr_sql_moment *m, const struct dr_sql_t
     const bool has_times = is_postgres && may_use_zone(t, *text, true);
     const struct dr_value param = {.type = DR_V_TEXT, .data = *text, .len = strlen(*text)};
     struct qualifying x = {.moment = m, .arena = a, .visible = json_array()};
-    struct dr_str instead = {0};
+    DR_AUTO(str) struct dr_str instead = {0};
     enum dr_code rc =
         !selection_tokens_read(*text, a, &x.tokens)
             ? dr_fail_nomem(err)
@@ -213,7 +216,6 @@ enum dr_code dr_sql_qualify(const struct dr_sql_moment *m, const struct dr_sql_t
         rc = *text == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     json_decref(x.visible);
-    dr_str_fini(&instead);
     dr_str_fini(&x.out);
     dr_str_fini(&x.tried);
     return rc;
@@ -300,7 +302,7 @@ const char *dr_sql_in_any_zone(const struct dr_sql_table *t, const char *text, c
 {
     const bool is_postgres = t->dialect == DR_SQL_POSTGRES;
     struct selection_tokens k;
-    struct dr_str out = {0};
+    DR_AUTO(str) struct dr_str out = {0};
     if (!may_use_zone(t, text, false)) {
         return dr_arena_printf(a, "(%s) IS NOT FALSE", text);
     }
@@ -309,18 +311,16 @@ const char *dr_sql_in_any_zone(const struct dr_sql_table *t, const char *text, c
     if (is_postgres) {
         add_in_postgres_zone(text, zone, &out);
     } else if (selection_tokens_read(text, a, &k)) {
-        const char **before = dr_calloc((size_t)k.count + 1, sizeof *before);
+        DR_AUTO(free) const char **before = dr_calloc((size_t)k.count + 1, sizeof *before);
         dr_str_addc(&out, '(');
         if (before != NULL) {
             add_shifted(t, &k, zone, before, a, &out);
         }
         dr_str_add(&out, ") IS NOT FALSE");
         out.is_short = out.is_short || before == NULL;
-        dr_free((void *)before);
     } else {
         out.is_short = true;
     }
     const char *whole = out.is_short ? NULL : dr_arena_printf(a, "%s END", out.data);
-    dr_str_fini(&out);
     return whole;
 }

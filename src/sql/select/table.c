@@ -33,8 +33,11 @@ enum dr_code selection_enter_zone(struct dr_sqldb *db, const char *zone, struct 
     }
     const char *sql = dr_arena_printf(
         a, "SET %s = '%s'", dialect == DR_SQL_POSTGRES ? "LOCAL TimeZone" : "time_zone", zone);
-    enum dr_code rc = sql == NULL ? dr_fail_nomem(err) : dr_sqldb_begin(db, err);
-    return rc == DR_OK ? dr_sqldb_exec(db, sql, NULL, 0, NULL, err) : rc;
+    if (sql == NULL) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(dr_sqldb_begin(db, err));
+    return dr_sqldb_exec(db, sql, NULL, 0, NULL, err);
 }
 
 enum dr_code dr_sql_read_path(struct dr_sqldb *db, struct dr_arena *a, const char **out,
@@ -59,23 +62,21 @@ enum dr_code dr_sql_query_in(struct dr_sqldb *db, const char *zone, const char *
     if (dialect == DR_SQL_SQLITE || zone == NULL) {
         return dr_sqldb_query(db, sql, NULL, 0, row, arg, err);
     }
-    struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
-    enum dr_code rc = a == NULL      ? dr_fail_nomem(err)
-                      : path == NULL ? DR_OK
-                                     : dr_sql_read_path(db, a, &usual, err);
-    if (rc == DR_OK && path != NULL) {
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
+    if (a == NULL) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(path == NULL ? DR_OK : dr_sql_read_path(db, a, &usual, err));
+    if (path != NULL) {
         s.enter = dr_arena_printf(a, "SET TimeZone = '%s';\nSET search_path = %s", zone, path);
         s.leave = dr_arena_printf(a, "SET TimeZone = 'UTC';\nSET search_path = %s", usual);
-    } else if (rc == DR_OK) {
+    } else {
         const bool is_postgres = dialect == DR_SQL_POSTGRES;
         s.enter = dr_arena_printf(a, "SET %s = '%s'", is_postgres ? "TimeZone" : "time_zone", zone);
         s.leave = is_postgres ? "SET TimeZone = 'UTC'" : "SET time_zone = '+00:00'";
     }
-    if (rc == DR_OK) {
-        rc = s.enter == NULL || s.leave == NULL
-                 ? dr_fail_nomem(err)
-                 : dr_sqldb_run_with(db, &s, sql, NULL, 0, NULL, row, arg, err);
+    if (s.enter == NULL || s.leave == NULL) {
+        return dr_fail_nomem(err);
     }
-    dr_arena_destroy(a);
-    return rc;
+    return dr_sqldb_run_with(db, &s, sql, NULL, 0, NULL, row, arg, err);
 }

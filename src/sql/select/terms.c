@@ -352,7 +352,7 @@ static enum dr_code take_doubt(void *arg, const struct dr_value *v, uint32_t cou
 static enum dr_code read_doubts(struct dr_sqldb *db, struct judge *j, struct dr_err *err)
 {
     const enum dr_dialect dialect = j->table->dialect;
-    struct dr_str words = {0};
+    DR_AUTO(str) struct dr_str words = {0};
     if (dialect != DR_SQL_POSTGRES && !has_subquery(j, (struct term){0, j->tokens.count})) {
         return DR_OK;
     }
@@ -369,11 +369,10 @@ static enum dr_code read_doubts(struct dr_sqldb *db, struct judge *j, struct dr_
     const char *sql = dialect == DR_SQL_POSTGRES  ? postgres_doubts_sql
                       : dialect == DR_SQL_MARIADB ? mariadb_doubts_sql
                                                   : sqlite_doubts_sql;
-    enum dr_code rc = words.is_short
-                          ? dr_fail_nomem(err)
-                          : dr_sqldb_query(db, sql, &param, 1, take_doubt, j->doubts, err);
-    dr_str_fini(&words);
-    return rc;
+    if (words.is_short) {
+        return dr_fail_nomem(err);
+    }
+    return dr_sqldb_query(db, sql, &param, 1, take_doubt, j->doubts, err);
 }
 
 enum dr_code selection_judge(struct dr_sqldb *db, const struct dr_sql_selection *s,

@@ -216,7 +216,7 @@ enum dr_code dr_sql_guard(const struct dr_sql_obstacle *list, const char *shown,
 {
     enum { NAMES_MAX = 5 };
     const struct dr_sql_obstacle *first = list;
-    struct dr_str names = {0};
+    DR_AUTO(str) struct dr_str names = {0};
     uint32_t count = 0;
     while (first != NULL && !is_in_the_way(first, intent)) {
         first = first->next;
@@ -238,12 +238,9 @@ enum dr_code dr_sql_guard(const struct dr_sql_obstacle *list, const char *shown,
     if (count > NAMES_MAX) {
         dr_str_addf(&names, " and %u more", count - NAMES_MAX);
     }
-    enum dr_code rc =
-        dr_fail(err, DR_REFUSED, "%s %s%s%s: %s", shown,
-                is_trigger ? "has triggers or rules (" : "cannot be purged because of ",
-                dr_str_text(&names), is_trigger ? ")" : "", explain(first, intent));
-    dr_str_fini(&names);
-    return rc;
+    return dr_fail(err, DR_REFUSED, "%s %s%s%s: %s", shown,
+                   is_trigger ? "has triggers or rules (" : "cannot be purged because of ",
+                   dr_str_text(&names), is_trigger ? ")" : "", explain(first, intent));
 }
 
 static bool covers_all(const void *arg, const char *schema, const char *table)
@@ -261,11 +258,10 @@ enum dr_code dr_sql_guard_delete(const struct dr_sql_table *t, bool allows_trigg
                                          .allows_shard = true,
                                          .covers = covers_all};
     struct dr_sql_obstacle *list = NULL;
-    struct dr_arena *a = dr_arena_create(1024);
-    enum dr_code rc = a == NULL ? dr_fail_nomem(err) : dr_sql_obstacles(t, a, &list, err);
-    if (rc == DR_OK) {
-        rc = dr_sql_guard(list, t->name, &intent, err);
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(1024);
+    if (a == NULL) {
+        return dr_fail_nomem(err);
     }
-    dr_arena_destroy(a);
-    return rc;
+    DR_TRY(dr_sql_obstacles(t, a, &list, err));
+    return dr_sql_guard(list, t->name, &intent, err);
 }

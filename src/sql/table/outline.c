@@ -173,10 +173,10 @@ static enum dr_code take_count(void *rows, const struct dr_value *v, uint32_t co
 static enum dr_code read_rows(struct dr_sqldb *db, const struct dr_sql_table *t, const char *what,
                               dr_sqldb_row_fn take, void *arg, struct dr_err *err)
 {
+    DR_AUTO(free)
     char *sql = dr_asprintf("SELECT %s FROM %s LIMIT %d", what, t->quoted, DR_OUTLINE_SAMPLE_ROWS);
     enum dr_code rc =
         sql == NULL ? dr_fail_nomem(err) : dr_sqldb_query(db, sql, NULL, 0, take, arg, err);
-    dr_free(sql);
     if (rc == DR_DENIED) {
         dr_err_clear(err);
         rc = DR_OK;
@@ -239,15 +239,16 @@ static enum dr_code sample_column(struct dr_sqldb *db, const struct dr_sql_table
         return DR_OK;
     }
     /* Long texts stay in the database. */
+    DR_AUTO(free)
     char *value =
         !is_typed ? dr_asprintf("iif(length(%s) >= %d, 1, %s)", c->quoted, TIME_BYTES, c->quoted)
         : c->logical == DR_LOGICAL_TEXT
             ? dr_asprintf("rtrim(CAST(%s AS CHAR(%d)))", c->quoted, TIME_BYTES)
             : dr_strdup(c->quoted);
-    const enum dr_code rc =
-        value == NULL ? dr_fail_nomem(err) : read_rows(db, t, value, take_time, s, err);
-    dr_free(value);
-    return rc;
+    if (value == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return read_rows(db, t, value, take_time, s, err);
 }
 
 static enum dr_code read_columns(struct dr_sqldb *db, const struct dr_sql_table *t,
@@ -310,20 +311,19 @@ static void add_parents(const struct dr_sql_table *t, json_t **parents)
 static enum dr_code add_parents_of_partitions(struct dr_sqldb *db, const struct dr_sql_table *t,
                                               json_t **parents, struct dr_err *err)
 {
-    struct dr_sql_table *whole = NULL;
-    enum dr_code rc = dr_sql_table_read(db, t->schema, t->name, DR_SQL_STORAGE, &whole, err);
+    DR_AUTO(sql_table) struct dr_sql_table *whole = NULL;
+    DR_TRY(dr_sql_table_read(db, t->schema, t->name, DR_SQL_STORAGE, &whole, err));
+    enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < whole->partitions.count && i < PARTITIONS_MAX; i++) {
         const struct dr_sql_relative *name = &whole->partitions.at[i];
-        struct dr_sql_table *partition = NULL;
+        DR_AUTO(sql_table) struct dr_sql_table *partition = NULL;
         if (strcmp(name->schema, t->schema) == 0) { /* the login may not use another */
             rc = dr_sql_table_read(db, name->schema, name->name, 0, &partition, err);
         }
         if (partition != NULL) {
             add_parents(partition, parents);
         }
-        dr_sql_table_destroy(partition);
     }
-    dr_sql_table_destroy(whole);
     return rc;
 }
 
@@ -335,7 +335,8 @@ static enum dr_code measure(struct dr_sqldb *db, const struct dr_sql_table *t,
         dr_err_clear(err);
         return DR_OK;
     }
-    if (rc == DR_OK && size->is_sample) {
+    DR_TRY(rc);
+    if (size->is_sample) {
         const uint64_t sampled = size->rows;
         rc = read_rows(db, t, "count(*)", take_count, &size->rows, err);
         size->bytes = sampled == 0 ? 0 : size->bytes * size->rows / sampled;
@@ -346,7 +347,7 @@ static enum dr_code measure(struct dr_sqldb *db, const struct dr_sql_table *t,
 static enum dr_code add_sql_table(struct dr_sqldb *db, const json_t *name, bool is_measured,
                                   json_t *tables, struct dr_err *err)
 {
-    struct dr_sql_table *t = NULL;
+    DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
     struct dr_table_size size = {.schema = json_string_value(json_array_get(name, 0)),
                                  .table = json_string_value(json_array_get(name, 1))};
     json_t *columns = json_array(), *parents = json_array();
@@ -373,7 +374,6 @@ static enum dr_code add_sql_table(struct dr_sqldb *db, const json_t *name, bool 
     }
     json_decref(parents);
     json_decref(columns);
-    dr_sql_table_destroy(t);
     return rc;
 }
 
@@ -382,7 +382,7 @@ static enum dr_code read_sql(const char *url, const char *database, bool is_meas
 {
     const struct dr_value schema = {.type = DR_V_TEXT, .data = database, .len = strlen(database)};
     struct dr_sqldb *db = NULL;
-    json_t *names = json_array();
+    DR_AUTO(json) json_t *names = json_array();
     enum dr_code rc = dr_sqldb_open_any(url, &db, err);
     if (rc == DR_OK) {
         const struct dr_sqldb_info *info = dr_sqldb_info(db);
@@ -404,7 +404,6 @@ static enum dr_code read_sql(const char *url, const char *database, bool is_meas
         }
     }
     dr_sqldb_catalog_end();
-    json_decref(names);
     dr_sqldb_close(db);
     return rc;
 }
@@ -426,25 +425,23 @@ static enum dr_code ask_adapter(const char *url, const char *database, json_t *o
 static enum dr_code read_mongodb(const char *url, const char *database, json_t *outline,
                                  struct dr_err *err)
 {
-    char *own = NULL;
-    enum dr_code rc = dr_url_decode(dr_url_split(url, true).path, &own, err);
+    DR_AUTO(free) char *own = NULL;
+    DR_TRY(dr_url_decode(dr_url_split(url, true).path, &own, err));
     const char *usual = own == NULL ? "" : own + (own[0] == '/');
     database = database[0] != '\0' ? database : usual;
-    if (rc == DR_OK && database[0] == '\0') {
-        rc = dr_fail(err, DR_INPUT, "the URL names no database; add it, or give --database");
-    } else if (rc == DR_OK) {
-        rc = json_object_set_new(outline, "database", json_string(usual)) != 0
-                 ? dr_fail_nomem(err)
-                 : ask_adapter(url, database, outline, err);
+    if (database[0] == '\0') {
+        return dr_fail(err, DR_INPUT, "the URL names no database; add it, or give --database");
     }
-    dr_free(own);
-    return rc;
+    if (json_object_set_new(outline, "database", json_string(usual)) != 0) {
+        return dr_fail_nomem(err);
+    }
+    return ask_adapter(url, database, outline, err);
 }
 
 enum dr_code dr_outline_read(const char *url, const char *database, bool is_measured, json_t **out,
                              struct dr_err *err)
 {
-    char *record = NULL;
+    DR_AUTO(free) char *record = NULL;
     enum dr_code rc = dr_named_record(url, &record, err);
     url = record != NULL ? record : url;
     database = database != NULL ? database : "";
@@ -462,7 +459,6 @@ enum dr_code dr_outline_read(const char *url, const char *database, bool is_meas
         rc = dr_fail(err, DR_INPUT, "expected the URL or the name of an SQL database%s",
                      is_measured ? ", MongoDB or Redis" : " or MongoDB");
     }
-    dr_free(record);
     if (rc != DR_OK) {
         json_decref(*out);
         *out = NULL;

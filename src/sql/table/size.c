@@ -49,11 +49,11 @@ enum dr_code dr_sql_table_measure(struct dr_sqldb *db, struct dr_table_size *siz
         dr_err_clear(err);
         return DR_OK;
     }
-    if (rc == DR_OK && size->asks_analyze && dialect == DR_SQL_MARIADB) {
-        struct dr_sql_table *t = NULL;
+    DR_TRY(rc);
+    if (size->asks_analyze && dialect == DR_SQL_MARIADB) {
+        DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
         rc = dr_sql_table_read(db, size->schema, size->table, DR_SQL_PRIVILEGES, &t, err);
         size->may_analyze = t != NULL && t->privileges.may_insert;
-        dr_sql_table_destroy(t);
     }
     return rc;
 }

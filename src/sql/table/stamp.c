@@ -21,15 +21,15 @@ static enum dr_code ask(struct dr_sqldb *db, const char *sql, const char *schema
 static enum dr_code show_create(struct dr_sqldb *db, const char *schema, const char *name,
                                 dr_sqldb_row_fn row, void *arg, struct dr_err *err)
 {
-    struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {0};
     dr_str_add(&sql, "SHOW CREATE TABLE ");
     dr_sql_quote_name(&sql, schema);
     dr_str_addc(&sql, '.');
     dr_sql_quote_name(&sql, name);
-    enum dr_code rc = sql.is_short ? dr_fail_nomem(err)
-                                   : dr_sqldb_query(db, dr_str_text(&sql), NULL, 0, row, arg, err);
-    dr_str_fini(&sql);
-    return rc;
+    if (sql.is_short) {
+        return dr_fail_nomem(err);
+    }
+    return dr_sqldb_query(db, dr_str_text(&sql), NULL, 0, row, arg, err);
 }
 
 /* Sums, since the rows come in any order. The next AUTO_INCREMENT is left out. */
@@ -63,10 +63,10 @@ enum dr_code dr_sql_table_stamp(struct dr_sqldb *db, const char *schema, const c
     if (dialect == DR_SQL_POSTGRES) {
         return ask(db, postgres_stamp_sql, schema, name, add_to_stamp, out, err);
     }
-    const enum dr_code rc = ask(db, "SHOW CREATE TABLE ?.?", schema, name, add_to_stamp, out, err);
-    return rc == DR_OK && *out != 0
+    DR_TRY(ask(db, "SHOW CREATE TABLE ?.?", schema, name, add_to_stamp, out, err));
+    return *out != 0
                ? ask(db, sql_table_catalog(dialect)->triggers, schema, name, add_to_stamp, out, err)
-               : rc;
+               : DR_OK;
 }
 
 /* A line of SHOW CREATE TABLE without what may change while a plan is good: plain indexes (a plan
@@ -128,20 +128,20 @@ static enum dr_code take_definition(void *arg, const struct dr_value *v, uint32_
 enum dr_code dr_sql_table_epoch(struct dr_sqldb *db, const char *schema, const char *name,
                                 uint64_t *out, struct dr_err *err)
 {
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     enum dr_code rc =
         dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES
             ? ask(db, postgres_definition_sql, schema, name, take_definition, &text, err)
             : show_create(db, schema, name, take_create, &text, err);
     if (rc == DR_OK && text.is_short) {
-        rc = dr_fail_nomem(err);
-    } else if (rc == DR_NOT_FOUND || (rc == DR_OK && text.len == 0)) {
-        dr_err_clear(err);
-        rc = dr_fail(err, DR_NOT_FOUND, "there is no table %s.%s", schema, name);
-    } else if (rc == DR_OK) {
-        const struct dr_value v = {.type = DR_V_TEXT, .data = dr_str_text(&text), .len = text.len};
-        *out = (uint64_t)dr_value_hash(&v) & INT64_MAX;
+        return dr_fail_nomem(err);
     }
-    dr_str_fini(&text);
-    return rc;
+    if (rc == DR_NOT_FOUND || (rc == DR_OK && text.len == 0)) {
+        dr_err_clear(err);
+        return dr_fail(err, DR_NOT_FOUND, "there is no table %s.%s", schema, name);
+    }
+    DR_TRY(rc);
+    const struct dr_value v = {.type = DR_V_TEXT, .data = dr_str_text(&text), .len = text.len};
+    *out = (uint64_t)dr_value_hash(&v) & INT64_MAX;
+    return DR_OK;
 }

@@ -163,14 +163,13 @@ static bool replace_function(struct rewrite *r)
 static enum dr_code accepts_instead(const struct rewrite *r, const char *text, bool *out,
                                     struct dr_err *err)
 {
-    struct dr_str tried;
-    dr_str_init(&tried);
+    DR_AUTO(str) struct dr_str tried = {0};
     dr_str_addf(&tried, "%.*s%s%s", (int)(r->token.at - r->where), r->where, text,
                 r->token.at + r->token.len);
-    enum dr_code rc = tried.is_short ? dr_fail_nomem(err)
-                                     : r->clock->accepts(r->clock->arg, tried.data, out, err);
-    dr_str_fini(&tried);
-    return rc;
+    if (tried.is_short) {
+        return dr_fail_nomem(err);
+    }
+    return r->clock->accepts(r->clock->arg, tried.data, out, err);
 }
 
 /* ---- PostgreSQL: 'now', 'today 06:00', age(x) ---- */
@@ -201,7 +200,7 @@ static bool add_dated_literal(const struct rewrite *r, struct dr_str *out)
 /* A literal is a time if the server refuses any other word in the place of its words. */
 static enum dr_code takes_any_word(const struct rewrite *r, bool *out, struct dr_err *err)
 {
-    char *other = dr_strndup(r->token.at, r->token.len);
+    DR_AUTO(free) char *other = dr_strndup(r->token.at, r->token.len);
     if (other == NULL) {
         return dr_fail_nomem(err);
     }
@@ -212,18 +211,15 @@ static enum dr_code takes_any_word(const struct rewrite *r, bool *out, struct dr
         }
         at += word.len;
     }
-    enum dr_code rc = accepts_instead(r, other, out, err);
-    dr_free(other);
-    return rc;
+    return accepts_instead(r, other, out, err);
 }
 
 static enum dr_code add_postgres_token(struct rewrite *r, struct dr_err *err)
 {
-    struct dr_str dated;
+    DR_AUTO(str) struct dr_str dated = {0};
     bool is_plain = true;
     bool is_clock = false;
     enum dr_code rc = DR_OK;
-    dr_str_init(&dated);
     if (r->token.at[0] == '\'' && add_dated_literal(r, &dated)) {
         rc = takes_any_word(r, &is_plain, err);
     } else if (dr_sql_token_is(r->before, "age") && dr_sql_token_is(r->token, "(")) {
@@ -234,7 +230,6 @@ static enum dr_code add_postgres_token(struct rewrite *r, struct dr_err *err)
         rc = dated.is_short ? dr_fail_nomem(err) : accepts_instead(r, dated.data, &is_clock, err);
     }
     dr_str_addn(&r->out, is_clock ? dated.data : r->token.at, is_clock ? dated.len : r->token.len);
-    dr_str_fini(&dated);
     return rc;
 }
 
@@ -275,7 +270,7 @@ static void close_call(struct rewrite *r)
 static enum dr_code name_zone(struct rewrite *r, bool is_to_utc, struct dr_err *err)
 {
     struct call *call = &r->call[r->depth];
-    char *head = dr_str_take(&r->out);
+    DR_AUTO(free) char *head = dr_str_take(&r->out);
     if (head == NULL) {
         return dr_fail_nomem(err);
     }
@@ -289,7 +284,6 @@ static enum dr_code name_zone(struct rewrite *r, bool is_to_utc, struct dr_err *
     }
     dr_str_addc(&r->out, ')');
     call->time_upto = r->out.len;
-    dr_free(head);
     return DR_OK;
 }
 
@@ -370,14 +364,12 @@ enum dr_code dr_sql_clock_fix(const struct dr_sql_clock *clock, const char *wher
 
 json_t *dr_sql_clock_to_json(const struct dr_sql_clock *clock, const char *fixed_where)
 {
-    struct dr_str local;
-    dr_str_init(&local);
+    DR_AUTO(str) struct dr_str local = {0};
     add_constant(&local, clock, "{D} {T} {z}", 0);
     json_t *moment = local.is_short ? NULL
                                     : json_pack("{s:I, s:s, s:s, s:s}", "at_us",
                                                 (json_int_t)clock->at_us, "local", local.data,
                                                 "timezone", clock->zone, "where", fixed_where);
-    dr_str_fini(&local);
     return moment;
 }
 

@@ -86,28 +86,25 @@ static enum dr_code read_slice(struct dr_key_list *l, const struct dr_key_walk *
     const uint64_t rows_before = batch->count;
     uint32_t count = 0;
     uint32_t len = 0;
-    enum dr_code rc = DR_OK;
-    for (size_t at = l->at; rc == DR_OK && at < l->entries.len && count < SLICE_KEYS_MAX &&
+    for (size_t at = l->at; at < l->entries.len && count < SLICE_KEYS_MAX &&
                             (count < wanted || count < SLICE_KEYS_MIN) &&
                             (count + 1) * walk->parts <= SLICE_VALUES_MAX;
          count++) {
         uint32_t parts = 0;
         const char *entry = next_entry(l, &at, &len);
-        rc = dr_values_decode(entry, len, value + (size_t)count * walk->parts, walk->parts, &parts,
-                              err);
+        DR_TRY(dr_values_decode(entry, len, value + (size_t)count * walk->parts, walk->parts,
+                                &parts, err));
     }
-    if (rc == DR_OK) {
-        rc = walk->read(walk->arg, value, count, is_full_out, err);
-    }
-    if (rc == DR_OK && *is_full_out) {
+    DR_TRY(walk->read(walk->arg, value, count, is_full_out, err));
+    if (*is_full_out) {
         count = batch->count == rows_before ? 0 : count_up_to(l, count, walk->position);
     }
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+    for (uint32_t i = 0; i < count; i++) {
         const char *entry = next_entry(l, &l->at, &len);
         memcpy(batch->after.data, entry, len);
         batch->after.len = len;
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_key_list_scan(struct dr_key_list *list, const struct dr_key_walk *walk,
@@ -116,7 +113,7 @@ enum dr_code dr_key_list_scan(struct dr_key_list *list, const struct dr_key_walk
                               struct dr_err *err)
 {
     const dr_mono_ms started = dr_mono_now();
-    struct dr_value *value = dr_calloc(SLICE_VALUES_MAX, sizeof *value);
+    DR_AUTO(free) struct dr_value *value = dr_calloc(SLICE_VALUES_MAX, sizeof *value);
     enum dr_code rc = value == NULL ? dr_fail_nomem(err) : DR_OK;
     bool is_full = false;
     if (rc == DR_OK && (list->mark == 0 || list->mark != dr_key_list_mark(range, from))) {
@@ -135,7 +132,6 @@ enum dr_code dr_key_list_scan(struct dr_key_list *list, const struct dr_key_walk
         is_full = is_full || batch->count >= budget->items_max ||
                   (batch->count > 0 && (uint64_t)(dr_mono_now() - started) >= budget->ms_max);
     }
-    dr_free(value);
     batch->is_end = list->at == list->entries.len && !list->is_cut;
     list->mark = dr_key_list_mark(range, &batch->after);
     if (rc != DR_OK || list->at == list->entries.len) {

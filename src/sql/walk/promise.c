@@ -238,13 +238,11 @@ enum dr_code dr_sql_promise_check(const struct dr_sql_promise_table *t, bool is_
 {
     struct dr_sql_table *table = NULL;
     *obstacle_out = NULL;
-    enum dr_code rc = dr_sql_table_read(t->db, t->schema, t->table,
-                                        DR_SQL_STORAGE | DR_SQL_PRIVILEGES, &table, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_sql_table_read(t->db, t->schema, t->table, DR_SQL_STORAGE | DR_SQL_PRIVILEGES, &table,
+                             err));
     /* A login that only reads may still look at a plan. */
     struct dr_sql_privileges *may = &table->privileges;
+    enum dr_code rc = DR_OK;
     if (is_recreated && table->dialect == DR_SQL_MARIADB) { /* its catalog cannot tell */
         rc = dr_sqldb_may_prepare(
             t->db, dr_arena_printf(table->arena, "CREATE TABLE %s (a int)", table->quoted),
@@ -289,8 +287,8 @@ static const struct dr_sqldb_setting *find_limits(const struct dr_sqldb *db)
 
 enum dr_code dr_sql_promise_begin(struct dr_sqldb *db, struct dr_err *err)
 {
-    enum dr_code rc = dr_sqldb_begin(db, err);
-    return rc == DR_OK ? dr_sqldb_exec(db, find_limits(db)->enter, NULL, 0, NULL, err) : rc;
+    DR_TRY(dr_sqldb_begin(db, err));
+    return dr_sqldb_exec(db, find_limits(db)->enter, NULL, 0, NULL, err);
 }
 
 enum dr_code dr_sql_promise_check_deferred(struct dr_sqldb *db, struct dr_err *err)

@@ -40,22 +40,23 @@ static enum dr_code take_condition(void *arg, const struct dr_value *v, uint32_t
 enum dr_code dr_sql_sight_misfits(const struct dr_sql_promise_table *t,
                                   struct dr_sql_condition *out, struct dr_err *err)
 {
-    struct dr_str text = {0};
-    struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str sql = {0};
     enum dr_code rc =
         ask(t->db, sight_insertable_sql, t->schema, t->table, take_condition, &text, err);
     *out = (struct dr_sql_condition){
         .reason = "row security may not let this login put some of the rows back (WITH CHECK); a "
                   "rollback would list them as misfits"};
-    if (rc == DR_OK && (text.len > 0 || text.is_short)) {
+    DR_TRY(rc);
+    if (text.len > 0 || text.is_short) {
         dr_sql_add_where(&sql, dr_str_text(&text));
         out->sql =
             text.is_short || sql.is_short ? NULL : dr_arena_strdup(t->arena, dr_str_text(&sql));
-        rc = out->sql == NULL ? dr_fail_nomem(err) : DR_OK;
+        if (out->sql == NULL) {
+            return dr_fail_nomem(err);
+        }
     }
-    dr_str_fini(&text);
-    dr_str_fini(&sql);
-    return rc;
+    return DR_OK;
 }
 
 struct subqueries {
@@ -93,8 +94,9 @@ enum dr_code dr_sql_sight_note(struct dr_sqldb *db, const struct dr_sql_table *t
     if (sight[0] != '\0' && json_object_set_new(moment, "sight", json_string(sight)) != 0) {
         return dr_fail_nomem(err);
     }
-    if (rc != DR_OK || t->dialect != DR_SQL_POSTGRES || !dr_sql_has_name(where, "select")) {
-        return rc;
+    DR_TRY(rc);
+    if (t->dialect != DR_SQL_POSTGRES || !dr_sql_has_name(where, "select")) {
+        return DR_OK;
     }
     return dr_sqldb_query(db, sight_tables_sql, NULL, 0, warn_if_read, &s, err);
 }
@@ -104,10 +106,10 @@ enum dr_code dr_sql_sight_check(struct dr_sqldb *db, const struct dr_sql_table *
 {
     char sight[SIGHT_BYTES] = "";
     const char *planned = dr_json_get_text(moment, "sight");
-    const enum dr_code rc = ask(db, sight_policies_sql, t->schema, t->name, take_sight, sight, err);
+    DR_TRY(ask(db, sight_policies_sql, t->schema, t->name, take_sight, sight, err));
     const bool is_lost = planned != NULL ? strcmp(sight, planned) != 0 : strcmp(sight, "none") == 0;
-    if (rc != DR_OK || sight[0] == '\0' || !is_lost) {
-        return rc;
+    if (sight[0] == '\0' || !is_lost) {
+        return DR_OK;
     }
     return dr_fail(err, DR_REFUSED,
                    "%s.%s: its row security has changed since the plan, so selected rows may "
@@ -119,13 +121,9 @@ enum dr_code dr_sql_sight_check(struct dr_sqldb *db, const struct dr_sql_table *
 enum dr_code dr_sql_sight_check_spec(struct dr_sqldb *db, const struct dr_sql_table *t,
                                      const char *spec, struct dr_err *err)
 {
-    json_t *job = NULL;
-    enum dr_code rc = spec == NULL || !t->has_row_security
-                          ? DR_OK
-                          : dr_json_parse("spec", spec, strlen(spec), &job, err);
-    if (rc == DR_OK) {
-        rc = dr_sql_sight_check(db, t, json_object_get(job, "moment"), err);
+    DR_AUTO(json) json_t *job = NULL;
+    if (spec != NULL && t->has_row_security) {
+        DR_TRY(dr_json_parse("spec", spec, strlen(spec), &job, err));
     }
-    json_decref(job);
-    return rc;
+    return dr_sql_sight_check(db, t, json_object_get(job, "moment"), err);
 }

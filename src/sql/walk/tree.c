@@ -101,7 +101,7 @@ static enum dr_code count_chained(struct dr_sql_tree *t, json_t *references, str
                                   struct dr_err *err)
 {
     uint64_t levels = 0;
-    uint32_t *gone = dr_calloc(t->row_count + 1, sizeof *gone);
+    DR_AUTO(free) uint32_t *gone = dr_calloc(t->row_count + 1, sizeof *gone);
     if (gone == NULL) {
         return dr_fail_nomem(err);
     }
@@ -110,7 +110,6 @@ static enum dr_code count_chained(struct dr_sql_tree *t, json_t *references, str
         qsort(t->link, t->link_count, sizeof *t->link, compare_pairs);
     }
     const size_t chained = t->row_count - peel(t, gone, &levels);
-    dr_free(gone);
     chunk->rows = chained > 0 ? t->row_count - chained : chunk->rows;
     json_t *found =
         json_pack("{s:I, s:I}", "chained", (json_int_t)chained, "levels", (json_int_t)levels);

@@ -101,8 +101,8 @@ enum dr_code table_apply_finish(struct dr_apply *a, struct dr_table_draft *d)
         return dr_apply_refuse(a, rc, "table `%.64s`: %s", d->info.name, why.msg);
     }
     d->info.changed_at_index = a->index;
-    rc = dr_table_draft_freeze(d, &made, a->err);
-    return rc == DR_OK ? change_set(a, made->info.name, made) : rc;
+    DR_TRY(dr_table_draft_freeze(d, &made, a->err));
+    return change_set(a, made->info.name, made);
 }
 
 /* --- making --- */
@@ -191,9 +191,8 @@ static bool read_table(struct dr_apply *a, struct dr_table_draft *d, const json_
         return false;
     }
     if (json_object_size(options) > 0) {
-        char *text = dr_json_text(options);
+        DR_AUTO(free) char *text = dr_json_text(options);
         d->options = text == NULL ? NULL : dr_arena_strdup(a->arena, text);
-        dr_free(text);
         *rc = d->options == NULL ? dr_fail_nomem(a->err) : DR_OK;
     }
     if (*rc == DR_OK && strlen(d->options) > DR_TABLE_OPTIONS_BYTES_MAX) {
@@ -306,10 +305,7 @@ static enum dr_code set_state(struct dr_apply *a, const struct dr_table *t,
                               const char *what)
 {
     struct dr_table_draft d;
-    enum dr_code rc = dr_table_draft_begin(&d, a->arena, t, 0, a->err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_table_draft_begin(&d, a->arena, t, 0, a->err));
     d.info.state = state;
     d.info.operation = state == DR_TABLE_READY ? "" : h->operation;
     d.info.what = what;
@@ -417,18 +413,15 @@ static enum dr_code apply_begin(struct dr_apply *a)
                    ? DR_OK
                    : refuse_state(a, &t->info, "changed in another way by the same operation");
     }
-    enum dr_code rc = dr_table_draft_begin(&d, a->arena, t, (uint32_t)json_array_size(add), a->err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_table_draft_begin(&d, a->arena, t, (uint32_t)json_array_size(add), a->err));
     if (!read_nodes(a, add, true, &d) || !mark_leaving(a, t, remove, &d)) {
         return DR_OK;
     }
     d.info.state = DR_TABLE_CHANGING;
     d.info.operation = h.operation;
     d.info.what = what;
-    rc = dr_table_draft_sort(&d, NULL, a->err);
-    return rc == DR_OK ? table_apply_finish(a, &d) : rc;
+    DR_TRY(dr_table_draft_sort(&d, NULL, a->err));
+    return table_apply_finish(a, &d);
 }
 
 bool table_apply_read_holders(struct dr_apply *a, const struct dr_table_info *info,
@@ -505,9 +498,9 @@ static enum dr_code apply_switch(struct dr_apply *a)
         return dr_apply_refuse(a, DR_INPUT, "table `%s` has no shard %u", t->info.name,
                                (uint32_t)shard);
     }
-    enum dr_code rc = read_switch(a, &t->info, from, to, &from_holder, &to_holder);
-    if (rc != DR_OK || a->result->code != DR_OK) {
-        return rc;
+    DR_TRY(read_switch(a, &t->info, from, to, &from_holder, &to_holder));
+    if (a->result->code != DR_OK) {
+        return DR_OK;
     }
     const struct dr_table_shard *now = &t->info.shard[shard];
     if (is_held_by(now, to_holder, json_array_size(to))) {
@@ -525,10 +518,7 @@ static enum dr_code apply_switch(struct dr_apply *a)
                                    t->info.node[to_holder[i]].name);
         }
     }
-    rc = dr_table_draft_begin(&d, a->arena, t, 0, a->err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_table_draft_begin(&d, a->arena, t, 0, a->err));
     d.shard[shard].holder = to_holder;
     d.shard[shard].holder_count = (uint32_t)json_array_size(to);
     d.info.version++;
@@ -607,8 +597,8 @@ static enum dr_code end_change(struct dr_apply *a, bool is_cancelled)
     }
     d.info.state = DR_TABLE_READY;
     d.info.operation = d.info.what = "";
-    rc = dr_table_draft_sort(&d, is_gone, a->err);
-    return rc == DR_OK ? table_apply_finish(a, &d) : rc;
+    DR_TRY(dr_table_draft_sort(&d, is_gone, a->err));
+    return table_apply_finish(a, &d);
 }
 
 static enum dr_code apply_end(struct dr_apply *a)

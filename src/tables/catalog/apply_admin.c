@@ -45,12 +45,10 @@ static enum dr_code set_down(struct dr_apply *a, bool is_down)
         t->info.node[node].is_down == is_down) {
         return DR_OK;
     }
-    enum dr_code rc = dr_table_draft_begin(&d, a->arena, t, 0, a->err);
-    if (rc == DR_OK) {
-        d.node[node].is_down = is_down;
-        rc = is_down ? remove_holder(&d, node, a->err) : DR_OK;
-    }
-    return rc == DR_OK ? table_apply_finish(a, &d) : rc;
+    DR_TRY(dr_table_draft_begin(&d, a->arena, t, 0, a->err));
+    d.node[node].is_down = is_down;
+    DR_TRY(is_down ? remove_holder(&d, node, a->err) : DR_OK);
+    return table_apply_finish(a, &d);
 }
 
 enum dr_code table_apply_down(struct dr_apply *a)
@@ -79,10 +77,7 @@ enum dr_code table_apply_failover(struct dr_apply *a)
         strcmp(t->info.node[node].url, url) == 0) {
         return DR_OK;
     }
-    enum dr_code rc = dr_table_draft_begin(&d, a->arena, t, 0, a->err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_table_draft_begin(&d, a->arena, t, 0, a->err));
     d.node[node].url = url;
     d.info.version++;
     return table_apply_finish(a, &d);
@@ -101,23 +96,23 @@ enum dr_code table_apply_hold(struct dr_apply *a)
     if (t == NULL) {
         return DR_OK;
     }
-    json_t *options = json_loads(t->options[0] == '\0' ? "{}" : t->options, 0, NULL);
+    DR_AUTO(json) json_t *options = json_loads(t->options[0] == '\0' ? "{}" : t->options, 0, NULL);
     int64_t now = dr_record_hold(options, h.operation);
     dr_json_put(&options, "hold",
                 json_pack("{s:s,s:I}", "operation", h.operation, "until", (json_int_t)until));
-    char *text = options == NULL ? NULL : dr_json_text(options);
-    enum dr_code rc =
-        text == NULL ? dr_fail_nomem(a->err) : dr_table_draft_begin(&d, a->arena, t, 0, a->err);
-    if (rc == DR_OK && now != until) {
-        d.options = text;
-        rc = now == from && table_apply_is_owner(&t->info, &h) &&
-                     strlen(text) <= DR_TABLE_OPTIONS_BYTES_MAX
-                 ? table_apply_finish(a, &d)
-                 : dr_apply_refuse(a, DR_CONFLICT,
-                                   "the hold of table `%s` has ended or was changed meanwhile",
-                                   t->info.name);
+    DR_AUTO(free) char *text = options == NULL ? NULL : dr_json_text(options);
+    if (text == NULL) {
+        return dr_fail_nomem(a->err);
     }
-    dr_free(text);
-    json_decref(options);
-    return rc;
+    DR_TRY(dr_table_draft_begin(&d, a->arena, t, 0, a->err));
+    if (now != until) {
+        d.options = text;
+        DR_TRY(now == from && table_apply_is_owner(&t->info, &h) &&
+                       strlen(text) <= DR_TABLE_OPTIONS_BYTES_MAX
+                   ? table_apply_finish(a, &d)
+                   : dr_apply_refuse(a, DR_CONFLICT,
+                                     "the hold of table `%s` has ended or was changed meanwhile",
+                                     t->info.name));
+    }
+    return DR_OK;
 }

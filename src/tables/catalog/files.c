@@ -41,7 +41,7 @@ static json_t *render_table(const struct dr_table_info *t)
 /* The file's content. NULL if it is missing, or unreadable and about to be replaced. */
 static enum dr_code load_file(const char *path, json_t **out, struct dr_err *err)
 {
-    char *text = NULL;
+    DR_AUTO(free) char *text = NULL;
     size_t bytes = 0;
     *out = NULL;
     if (access(path, F_OK) != 0 && errno == ENOENT) {
@@ -51,7 +51,6 @@ static enum dr_code load_file(const char *path, json_t **out, struct dr_err *err
     if (rc == DR_OK) {
         rc = dr_json_parse_upto(path, text, bytes, TABLE_FILE_BYTES_MAX, out, err);
     }
-    dr_free(text);
     return rc == DR_INPUT || rc == DR_REFUSED || rc == DR_CORRUPT ? DR_OK : rc;
 }
 
@@ -64,35 +63,37 @@ static uint64_t index_of(const json_t *file)
 static enum dr_code load_drop(const char *root, const struct dr_table_info *t, json_t **out,
                               struct dr_err *err)
 {
-    char *path = dr_asprintf("%s/%s" DROPPED, root, t->uuid);
-    enum dr_code rc = path == NULL ? dr_fail_nomem(err) : load_file(path, out, err);
-    dr_free(path);
-    return rc;
+    DR_AUTO(free) char *path = dr_asprintf("%s/%s" DROPPED, root, t->uuid);
+    if (path == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return load_file(path, out, err);
 }
 
 static enum dr_code note_drop(const char *root, const struct dr_table_info *t, uint64_t index,
                               struct dr_err *err)
 {
     char text[64];
-    json_t *noted = NULL;
-    char *path = dr_asprintf("%s/%s" DROPPED, root, t->uuid);
-    enum dr_code rc = path == NULL ? dr_fail_nomem(err) : load_file(path, &noted, err);
-    if (rc == DR_OK && index_of(noted) < index) {
-        (void)snprintf(text, sizeof text, "{\"log_index\":%llu}", (unsigned long long)index);
-        rc = dr_file_replace(path, text, strlen(text), err);
+    DR_AUTO(json) json_t *noted = NULL;
+    DR_AUTO(free) char *path = dr_asprintf("%s/%s" DROPPED, root, t->uuid);
+    if (path == NULL) {
+        return dr_fail_nomem(err);
     }
-    json_decref(noted);
-    dr_free(path);
-    return rc;
+    DR_TRY(load_file(path, &noted, err));
+    if (index_of(noted) < index) {
+        (void)snprintf(text, sizeof text, "{\"log_index\":%llu}", (unsigned long long)index);
+        DR_TRY(dr_file_replace(path, text, strlen(text), err));
+    }
+    return DR_OK;
 }
 
 static enum dr_code write_table(const char *root, const struct dr_table_info *t, uint64_t index,
                                 struct dr_err *err)
 {
-    json_t *there = NULL;
-    char *text = NULL;
-    json_t *wanted = render_table(t);
-    char *path = dr_asprintf("%s/%s" SUFFIX, root, t->name);
+    DR_AUTO(json) json_t *there = NULL;
+    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(json) json_t *wanted = render_table(t);
+    DR_AUTO(free) char *path = dr_asprintf("%s/%s" SUFFIX, root, t->name);
     enum dr_code rc =
         wanted == NULL || path == NULL ? dr_fail_nomem(err) : load_file(path, &there, err);
     if (rc == DR_OK && there == NULL) {
@@ -110,10 +111,6 @@ out:
     if (rc != DR_OK) {
         dr_wrap(err, "file of table \"%s\"", t->name);
     }
-    json_decref(there);
-    json_decref(wanted);
-    dr_free(text);
-    dr_free(path);
     return rc;
 }
 
@@ -121,22 +118,24 @@ out:
 static enum dr_code drop_file(const char *root, const char *file, uint64_t index,
                               struct dr_err *err)
 {
-    json_t *there = NULL;
-    char *path = dr_asprintf("%s/%s", root, file);
-    enum dr_code rc = path == NULL ? dr_fail_nomem(err) : load_file(path, &there, err);
-    if (rc == DR_OK && index_of(there) <= index) {
+    DR_AUTO(json) json_t *there = NULL;
+    DR_AUTO(free) char *path = dr_asprintf("%s/%s", root, file);
+    if (path == NULL) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(load_file(path, &there, err));
+    if (index_of(there) <= index) {
         int failure = dr_fault_io_pass();
         if (failure == 0 && unlink(path) != 0 && errno != ENOENT) {
             failure = errno;
         }
-        rc = failure == 0 ? dr_dir_sync(root, err) : dr_fail_errno(err, failure, "remove", path);
-        if (rc == DR_OK) {
-            rc = dr_fault_pass("catalog.table-removed", err);
+        if (failure != 0) {
+            return dr_fail_errno(err, failure, "remove", path);
         }
+        DR_TRY(dr_dir_sync(root, err));
+        DR_TRY(dr_fault_pass("catalog.table-removed", err));
     }
-    json_decref(there);
-    dr_free(path);
-    return rc;
+    return DR_OK;
 }
 
 /* Recognizes a table's file or its temporary file, and copies the table's name to `name`. */
@@ -181,19 +180,18 @@ static enum dr_code drop_missing(const char *root, const struct dr_table_set *be
                                  const struct dr_table_set *after, uint64_t index,
                                  struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < dr_table_set_count(before); i++) {
+    for (uint32_t i = 0; i < dr_table_set_count(before); i++) {
         const struct dr_table_info *old = dr_table_set_at(before, i);
         if (dr_table_set_find(after, old->name) == NULL) {
-            char *file = dr_asprintf("%s" SUFFIX, old->name);
-            rc = file == NULL ? dr_fail_nomem(err) : note_drop(root, old, index, err);
-            if (rc == DR_OK) {
-                rc = drop_file(root, file, index, err);
+            DR_AUTO(free) char *file = dr_asprintf("%s" SUFFIX, old->name);
+            if (file == NULL) {
+                return dr_fail_nomem(err);
             }
-            dr_free(file);
+            DR_TRY(note_drop(root, old, index, err));
+            DR_TRY(drop_file(root, file, index, err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code make_root(const char *dir, const char *root, struct dr_err *err)
@@ -201,8 +199,8 @@ static enum dr_code make_root(const char *dir, const char *root, struct dr_err *
     if (access(root, F_OK) == 0) {
         return DR_OK;
     }
-    enum dr_code rc = dr_dir_make(root, err);
-    return rc == DR_OK ? dr_dir_sync(dir, err) : rc;
+    DR_TRY(dr_dir_make(root, err));
+    return dr_dir_sync(dir, err);
 }
 
 enum dr_code dr_table_write_files(const char *dir, bool is_restore, const void *before,
@@ -211,23 +209,20 @@ enum dr_code dr_table_write_files(const char *dir, bool is_restore, const void *
     if (!is_restore && before == after) {
         return DR_OK;
     }
-    char *root = dr_asprintf("%s/tables", dir);
+    DR_AUTO(free) char *root = dr_asprintf("%s/tables", dir);
     if (root == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = dr_table_set_count(after) == 0 ? DR_OK : make_root(dir, root, err);
-    if (rc == DR_OK) {
-        rc = is_restore ? drop_strangers(root, after, index, err)
-                        : drop_missing(root, before, after, index, err);
-    }
-    for (uint32_t i = 0; rc == DR_OK && i < dr_table_set_count(after); i++) {
+    DR_TRY(dr_table_set_count(after) == 0 ? DR_OK : make_root(dir, root, err));
+    DR_TRY(is_restore ? drop_strangers(root, after, index, err)
+                      : drop_missing(root, before, after, index, err));
+    for (uint32_t i = 0; i < dr_table_set_count(after); i++) {
         const struct dr_table_info *t = dr_table_set_at(after, i);
         if (is_restore || dr_table_set_find(before, t->name) != t) {
-            rc = write_table(root, t, index, err);
+            DR_TRY(write_table(root, t, index, err));
         }
     }
-    dr_free(root);
-    return rc;
+    return DR_OK;
 }
 
 static int is_record(const struct dirent *e)
@@ -253,10 +248,10 @@ static enum dr_code add_record(json_t *list, const char *folder, const char *nam
                                bool with_secrets, struct dr_err *err)
 {
     struct dr_err why = {0};
-    char *text = NULL;
+    DR_AUTO(free) char *text = NULL;
     size_t bytes = 0;
-    json_t *file = NULL;
-    char *path = dr_asprintf("%s/%s", folder, name);
+    DR_AUTO(json) json_t *file = NULL;
+    DR_AUTO(free) char *path = dr_asprintf("%s/%s", folder, name);
     enum dr_code rc = path == NULL ? dr_fail_nomem(&why)
                                    : dr_file_load(path, TABLE_FILE_BYTES_MAX, &text, &bytes, &why);
     if (rc == DR_NOT_FOUND) {
@@ -282,9 +277,6 @@ out:
     if (rc != DR_OK && err != NULL) {
         *err = why;
     }
-    json_decref(file);
-    dr_free(text);
-    dr_free(path);
     return rc;
 }
 
@@ -294,7 +286,7 @@ static enum dr_code read_files(const char *data_dir, bool with_secrets, json_t *
     struct dirent **entry = NULL;
     enum dr_code rc = DR_OK;
     int count = 0;
-    char *folder = dr_asprintf("%s/cluster/tables", data_dir);
+    DR_AUTO(free) char *folder = dr_asprintf("%s/cluster/tables", data_dir);
     json_t *list = json_array();
     *out = NULL;
     if (folder == NULL || list == NULL) {
@@ -313,7 +305,6 @@ static enum dr_code read_files(const char *data_dir, bool with_secrets, json_t *
     }
     free(entry);
 out:
-    dr_free(folder);
     if (rc != DR_OK) {
         json_decref(list);
         return rc;
@@ -335,19 +326,17 @@ enum dr_code dr_port_read_files_with_secrets(const char *data_dir, json_t **out,
 enum dr_code dr_port_read_file_with_secrets(const char *data_dir, const char *table, json_t **out,
                                             struct dr_err *err)
 {
-    char *folder = dr_asprintf("%s/cluster/tables", data_dir);
-    char *file = dr_asprintf("%s" SUFFIX, table);
-    json_t *list = json_array();
+    DR_AUTO(free) char *folder = dr_asprintf("%s/cluster/tables", data_dir);
+    DR_AUTO(free) char *file = dr_asprintf("%s" SUFFIX, table);
+    DR_AUTO(json) json_t *list = json_array();
     enum dr_code rc = folder == NULL || file == NULL || list == NULL ? dr_fail_nomem(err) : DR_OK;
     if (rc == DR_OK && dr_table_name_check(table, NULL) == DR_OK) {
         rc = add_record(list, folder, file, true, err);
     }
     *out = json_incref(json_array_get(list, 0));
-    if (rc == DR_OK && *out == NULL) {
-        rc = dr_fail(err, DR_NOT_FOUND, "there is no sharded table \"%.64s\"", table);
+    DR_TRY(rc);
+    if (*out == NULL) {
+        return dr_fail(err, DR_NOT_FOUND, "there is no sharded table \"%.64s\"", table);
     }
-    json_decref(list);
-    dr_free(file);
-    dr_free(folder);
-    return rc;
+    return DR_OK;
 }

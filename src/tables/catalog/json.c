@@ -192,27 +192,26 @@ static enum dr_code decode_nodes(struct dr_table_draft *d, const json_t *list, s
 /* Checks that the text is a JSON object in the form that drover writes. */
 static enum dr_code check_options(const char *text, struct dr_err *err)
 {
-    json_t *j = NULL;
+    DR_AUTO(json) json_t *j = NULL;
     if (text[0] == '\0') {
         return DR_OK;
     }
     if (strlen(text) > DR_TABLE_OPTIONS_BYTES_MAX) {
         return dr_fail(err, DR_INPUT, "table.options: is too long");
     }
-    enum dr_code rc = dr_entry_parse(text, strlen(text), &j, err);
-    if (rc == DR_OK && (!json_is_object(j) || json_object_size(j) == 0)) {
-        rc = dr_fail(err, DR_INPUT, "table.options: is not an object");
+    DR_TRY(dr_entry_parse(text, strlen(text), &j, err));
+    if (!json_is_object(j) || json_object_size(j) == 0) {
+        return dr_fail(err, DR_INPUT, "table.options: is not an object");
     }
-    if (rc == DR_OK) { /* writing it again must give the same text */
-        char *again = dr_json_text(j);
-        rc = again == NULL ? dr_fail_nomem(err)
-             : strcmp(again, text) == 0
-                 ? DR_OK
-                 : dr_fail(err, DR_INPUT, "table.options: is not in its canonical form");
-        dr_free(again);
+    /* writing it again must give the same text */
+    DR_AUTO(free) char *again = dr_json_text(j);
+    if (again == NULL) {
+        return dr_fail_nomem(err);
     }
-    json_decref(j);
-    return rc;
+    if (strcmp(again, text) != 0) {
+        return dr_fail(err, DR_INPUT, "table.options: is not in its canonical form");
+    }
+    return DR_OK;
 }
 
 static enum dr_code decode_head(struct dr_table_draft *d, const json_t *object,
@@ -242,10 +241,7 @@ static enum dr_code decode_head(struct dr_table_draft *d, const json_t *object,
     (void)dr_jr_string(&j, "uuid", true, &uuid);
     (void)dr_jr_u64(&j, "version", true, 1, (uint64_t)INT64_MAX, &d->info.version);
     (void)dr_jr_string(&j, "what", true, &d->info.what);
-    enum dr_code rc = dr_jr_finish(&j);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_jr_finish(&j));
     if (!dr_uuid_text_is_good(uuid) || !dr_table_state_parse(state, &d->info.state) ||
         strcmp(routing, DR_TABLE_ROUTING) != 0) {
         return dr_fail(err, DR_INPUT, "table: invalid uuid, state or routing");
@@ -263,17 +259,11 @@ static enum dr_code decode_table(struct dr_arena *arena, const json_t *object,
     struct dr_table_draft d = {.arena = arena};
     const json_t *nodes = NULL;
     const json_t *shards = NULL;
-    enum dr_code rc = decode_head(&d, object, &nodes, &shards, err);
-    if (rc == DR_OK) {
-        rc = decode_nodes(&d, nodes, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_table_read_placement(shards, d.info.node_count, arena, &d.shard, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_table_draft_check(&d, err);
-    }
-    return rc == DR_OK ? dr_table_draft_freeze(&d, out, err) : rc;
+    DR_TRY(decode_head(&d, object, &nodes, &shards, err));
+    DR_TRY(decode_nodes(&d, nodes, err));
+    DR_TRY(dr_table_read_placement(shards, d.info.node_count, arena, &d.shard, err));
+    DR_TRY(dr_table_draft_check(&d, err));
+    return dr_table_draft_freeze(&d, out, err);
 }
 
 enum dr_code dr_table_set_decode(const json_t *list, void **out, struct dr_err *err)
@@ -284,7 +274,7 @@ enum dr_code dr_table_set_decode(const json_t *list, void **out, struct dr_err *
     if (count == 0 || count > DR_TABLES_MAX) { /* an empty set is left out */
         return dr_fail(err, DR_INPUT, "tables: expected a list of 1 to %d tables", DR_TABLES_MAX);
     }
-    struct dr_arena *arena = dr_arena_create(DECODE_BLOCK_BYTES);
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DECODE_BLOCK_BYTES);
     struct dr_table_set *set = dr_calloc(1, sizeof *set + count * sizeof(struct dr_table *));
     if (arena == NULL || set == NULL) {
         rc = dr_fail_nomem(err);
@@ -306,7 +296,6 @@ enum dr_code dr_table_set_decode(const json_t *list, void **out, struct dr_err *
         }
     }
 out:
-    dr_arena_destroy(arena);
     if (rc != DR_OK) {
         if (set != NULL && set->refs == 1) {
             dr_table_set_unref(set);

@@ -93,8 +93,7 @@ enum dr_code dr_table_locate(const struct dr_table_info *t, const json_t *ids, j
     if (dr_table_has_front(t)) {
         return dr_fail(err, DR_REFUSED, "table `%s`: " DR_TABLE_FRONT_ROUTES, t->name);
     }
-    json_t *shown = dr_table_to_json(t, false);
+    DR_AUTO(json) json_t *shown = dr_table_to_json(t, false);
     *out = shown == NULL ? NULL : route_ids(t, shown, ids);
-    json_decref(shown);
     return *out == NULL ? dr_fail_nomem(err) : DR_OK;
 }

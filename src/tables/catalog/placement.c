@@ -77,8 +77,8 @@ enum dr_code dr_place_new(uint32_t nodes, uint32_t shards, uint32_t rf, struct d
         return dr_fail_nomem(err);
     }
     memset(load, 0, (size_t)nodes * sizeof *load);
-    enum dr_code rc = make_plan(a, shards, out, err);
-    for (uint32_t i = 0; rc == DR_OK && i < shards; i++) {
+    DR_TRY(make_plan(a, shards, out, err));
+    for (uint32_t i = 0; i < shards; i++) {
         out->count[i] = rf;
         out->holder[i] = dr_arena_alloc(a, (size_t)rf * sizeof(uint32_t));
         if (out->holder[i] == NULL) {
@@ -91,7 +91,7 @@ enum dr_code dr_place_new(uint32_t nodes, uint32_t shards, uint32_t rf, struct d
             load[chosen]++;
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* --- a change --------------------------------------------------------------------------------- */
@@ -554,8 +554,8 @@ static enum dr_code share_out(struct change *c, bool is_exact, struct dr_arena *
 static enum dr_code write_plan(const struct change *c, struct dr_arena *a,
                                struct dr_layout_plan *out, struct dr_err *err)
 {
-    enum dr_code rc = make_plan(a, c->shards, out, err);
-    for (uint32_t s = 0; rc == DR_OK && s < c->shards; s++) {
+    DR_TRY(make_plan(a, c->shards, out, err));
+    for (uint32_t s = 0; s < c->shards; s++) {
         uint32_t count = 0;
         out->holder[s] = dr_arena_alloc(a, (size_t)c->target * sizeof(uint32_t));
         if (out->holder[s] == NULL) {
@@ -575,7 +575,7 @@ static enum dr_code write_plan(const struct change *c, struct dr_arena *a,
         assert(count == c->target);
         out->count[s] = count;
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_place_change(const struct dr_layout_plan *now, uint32_t nodes, const bool *may_hold,
@@ -584,10 +584,7 @@ enum dr_code dr_place_change(const struct dr_layout_plan *now, uint32_t nodes, c
 {
     struct change c = {.now = now, .nodes = nodes, .shards = now->shard_count, .rf = rf};
     memset(out, 0, sizeof *out);
-    enum dr_code rc = begin_change(&c, a, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(begin_change(&c, a, err));
     for (uint32_t n = 0; n < nodes; n++) {
         c.is_open[n] = may_hold[n] && is_alive[n];
         c.is_new[n] = c.is_open[n];
@@ -597,10 +594,7 @@ enum dr_code dr_place_change(const struct dr_layout_plan *now, uint32_t nodes, c
         return dr_fail(err, DR_REFUSED, "no living node is left that could hold a shard");
     }
     c.target = rf < c.open ? rf : c.open;
-    rc = keep_copies(&c, is_alive, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(keep_copies(&c, is_alive, err));
     settle_counts(&c);
     bool is_exact = (uint64_t)c.shards * c.target * nodes <= PATHS_WORK_MAX;
     bool has_new = false;
@@ -608,12 +602,9 @@ enum dr_code dr_place_change(const struct dr_layout_plan *now, uint32_t nodes, c
         has_new = has_new || c.is_new[n];
     }
     if (has_new) {
-        rc = share_out(&c, is_exact, a, err);
+        DR_TRY(share_out(&c, is_exact, a, err));
     } else if (is_exact) {
         level_freely(&c, 0);
-    }
-    if (rc != DR_OK) {
-        return rc;
     }
     return write_plan(&c, a, out, err);
 }

@@ -384,10 +384,7 @@ enum dr_code dr_table_draft_check(const struct dr_table_draft *d, struct dr_err 
     for (unsigned i = 0; i < sizeof engines / sizeof engines[0]; i++) {
         is_engine = is_engine || strcmp(engines[i], info->engine) == 0;
     }
-    enum dr_code rc = dr_table_name_check(info->name, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_table_name_check(info->name, err));
     if (!is_engine) {
         return dr_fail(err, DR_INPUT, "the engine must be sqlite, mysql, postgres or manticore");
     }
@@ -404,11 +401,9 @@ enum dr_code dr_table_draft_check(const struct dr_table_draft *d, struct dr_err 
         return dr_fail(err, DR_INPUT, "a shard has 1 to %d copies, not %u", DR_TABLE_HOLDERS_MAX,
                        info->rf);
     }
-    rc = check_nodes(d, err);
-    if (rc == DR_OK) {
-        rc = check_shards(d, err);
-    }
-    return rc == DR_OK ? check_state(d, err) : rc;
+    DR_TRY(check_nodes(d, err));
+    DR_TRY(check_shards(d, err));
+    return check_state(d, err);
 }
 
 static bool copy_lists(struct dr_table *t, const struct dr_table_draft *d)

@@ -35,21 +35,21 @@ static enum dr_code decide(const struct dr_seen *seen, const json_t *orphan, str
         dr_json_get_flag(orphan, "is_copy")) {
         return DR_OK;
     }
-    enum dr_code rc = is_held ? DR_OK : dr_shard_facts(store, &id, &facts, err);
-    if (rc == DR_OK && (is_held || facts.rows > 0)) {
+    DR_TRY(is_held ? DR_OK : dr_shard_facts(store, &id, &facts, err));
+    if (is_held || facts.rows > 0) {
         (void)snprintf(why_left, why_bytes,
                        "it holds rows, and no other node is known to hold them; check it, then "
                        "drop it by hand");
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Checks again just before dropping, because an operation may have started since the survey. */
 static enum dr_code is_still_orphan(const struct dr_table_sweep *w, const json_t *orphan,
                                     struct dr_store *store, bool *out, struct dr_err *err)
 {
-    json_t *busy = NULL;
-    json_t *table = NULL;
+    DR_AUTO(json) json_t *busy = NULL;
+    DR_AUTO(json) json_t *table = NULL;
     const struct dr_catalog_port *port = w->context->catalog;
     enum dr_code rc = port->read(port->arg, dr_json_get_string(orphan, "table"), &table, err);
     if (rc == DR_NOT_FOUND) {
@@ -67,8 +67,6 @@ static enum dr_code is_still_orphan(const struct dr_table_sweep *w, const json_t
         rc = dr_identity_is_holder(table, store, &id, &is_holder, err);
         *out = !is_holder;
     }
-    json_decref(busy);
-    json_decref(table);
     return rc;
 }
 

@@ -22,23 +22,18 @@ static void keep_manticore(json_t *tables)
 static enum dr_code recover(const struct dr_catalog_port *port, bool repairs, json_t *done,
                             json_t *failed, struct dr_err *err)
 {
-    json_t *tables = NULL;
-    json_t *nodes = NULL;
+    DR_AUTO(json) json_t *tables = NULL;
+    DR_AUTO(json) json_t *nodes = NULL;
     enum dr_code rc = port->list(port->arg, &tables, err);
     keep_manticore(tables);
-    if (rc == DR_OK) {
-        rc = dr_nodes_ask(tables, NODE_WAIT_MS, &nodes, err);
+    DR_TRY(rc);
+    DR_TRY(dr_nodes_ask(tables, NODE_WAIT_MS, &nodes, err));
+    dr_copies_revive(port, tables, nodes, done, failed);
+    dr_copies_fence(port, tables, nodes, repairs ? done : NULL, failed);
+    if (repairs) {
+        DR_TRY(dr_copies_repair(port, nodes, done, failed, err));
     }
-    if (rc == DR_OK) {
-        dr_copies_revive(port, tables, nodes, done, failed);
-        dr_copies_fence(port, tables, nodes, repairs ? done : NULL, failed);
-    }
-    if (rc == DR_OK && repairs) {
-        rc = dr_copies_repair(port, nodes, done, failed, err);
-    }
-    json_decref(nodes);
-    json_decref(tables);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_table_repair_clusters(const struct dr_context *context, json_t *revived,
@@ -57,8 +52,8 @@ size_t dr_table_watch_clusters(const struct dr_context *context)
 {
     const struct dr_catalog_port *port = context == NULL ? NULL : context->catalog;
     struct dr_err ignored = {0};
-    json_t *tables = NULL;
-    json_t *done = json_array();
+    DR_AUTO(json) json_t *tables = NULL;
+    DR_AUTO(json) json_t *done = json_array();
     /* The files first: a daemon without such tables should not wait for its catalog. */
     if (port != NULL && port->data_dir != NULL &&
         dr_port_read_files(port->data_dir, &tables, &ignored) == DR_OK) {
@@ -68,7 +63,5 @@ size_t dr_table_watch_clusters(const struct dr_context *context)
         }
     }
     size_t count = json_array_size(done);
-    json_decref(tables);
-    json_decref(done);
     return count;
 }

@@ -66,26 +66,26 @@ static enum dr_code ask_records(struct dr_store *s, json_t *said, struct dr_err 
 {
     struct dr_shard_record *record = NULL;
     uint32_t count = 0;
-    json_t *list = json_array();
-    struct dr_arena *a = dr_arena_create(ARENA_BLOCK_BYTES);
-    enum dr_code rc = a == NULL || list == NULL ? dr_fail_nomem(err)
-                                                : dr_shard_records(s, a, &record, &count, err);
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = json_array_append_new(list, record_json(&record[i])) != 0 ? dr_fail_nomem(err) : DR_OK;
+    DR_AUTO(json) json_t *list = json_array();
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(ARENA_BLOCK_BYTES);
+    if (a == NULL || list == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        rc = json_object_set(said, "records", list) != 0 ? dr_fail_nomem(err) : DR_OK;
+    DR_TRY(dr_shard_records(s, a, &record, &count, err));
+    for (uint32_t i = 0; i < count; i++) {
+        if (json_array_append_new(list, record_json(&record[i])) != 0) {
+            return dr_fail_nomem(err);
+        }
+    }
+    if (json_object_set(said, "records", list) != 0) {
+        return dr_fail_nomem(err);
     }
     json_t *owners = NULL;
-    if (rc == DR_OK) {
-        rc = dr_shard_owners(s, &owners, err);
+    DR_TRY(dr_shard_owners(s, &owners, err));
+    if (json_object_set_new(said, "owners", owners) != 0) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK && json_object_set_new(said, "owners", owners) != 0) {
-        rc = dr_fail_nomem(err);
-    }
-    json_decref(list);
-    dr_arena_destroy(a);
-    return rc;
+    return DR_OK;
 }
 
 /* A table that is not there is reported by other means. */
@@ -98,10 +98,11 @@ static enum dr_code ask_facts(struct dr_store *s, const char *table, json_t *sai
         dr_err_clear(err);
         return DR_OK;
     }
-    if (rc == DR_OK && json_object_set_new(json_object_get(said, "tables"), table, facts) != 0) {
-        rc = dr_fail_nomem(err);
+    DR_TRY(rc);
+    if (json_object_set_new(json_object_get(said, "tables"), table, facts) != 0) {
+        return dr_fail_nomem(err);
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code ask_fronts(struct dr_store *s, const struct one_node *n, json_t *said,
@@ -144,28 +145,26 @@ static enum dr_code ask_fronts(struct dr_store *s, const struct one_node *n, jso
 /* A Manticore node describes its own tables and clusters. */
 static enum dr_code ask_clusters(struct dr_store *s, json_t *said, struct dr_err *err)
 {
-    json_t *facts = NULL;
+    DR_AUTO(json) json_t *facts = NULL;
     const char *name;
     json_t *ignored;
-    json_t *clusters = json_array();
-    enum dr_code rc =
-        clusters == NULL ? dr_fail_nomem(err) : dr_shard_node_facts(s, "{}", &facts, err);
-    if (rc == DR_OK) {
-        json_object_foreach(json_object_get(facts, "clusters"), name, ignored)
-        {
-            (void)ignored;
-            (void)json_array_append_new(clusters, json_string(name));
-        }
-        json_t *tables = json_object_get(facts, "system_tables");
-        if (json_object_set(said, "clusters", clusters) != 0 ||
-            json_object_set(said, "facts", facts) != 0 ||
-            (tables != NULL && json_object_set(said, "system_tables", tables) != 0)) {
-            rc = dr_fail_nomem(err);
-        }
+    DR_AUTO(json) json_t *clusters = json_array();
+    if (clusters == NULL) {
+        return dr_fail_nomem(err);
     }
-    json_decref(clusters);
-    json_decref(facts);
-    return rc;
+    DR_TRY(dr_shard_node_facts(s, "{}", &facts, err));
+    json_object_foreach(json_object_get(facts, "clusters"), name, ignored)
+    {
+        (void)ignored;
+        (void)json_array_append_new(clusters, json_string(name));
+    }
+    json_t *tables = json_object_get(facts, "system_tables");
+    if (json_object_set(said, "clusters", clusters) != 0 ||
+        json_object_set(said, "facts", facts) != 0 ||
+        (tables != NULL && json_object_set(said, "system_tables", tables) != 0)) {
+        return dr_fail_nomem(err);
+    }
+    return DR_OK;
 }
 
 static json_t *ask_node(const struct one_node *n)
@@ -295,10 +294,7 @@ static enum dr_code add_nodes(struct round *r, const json_t *tables, struct dr_e
     {
         json_array_foreach(json_object_get(table, "nodes"), n, node)
         {
-            enum dr_code rc = add_node(r, &room, table, node, err);
-            if (rc != DR_OK) {
-                return rc;
-            }
+            DR_TRY(add_node(r, &room, table, node, err));
         }
     }
     return DR_OK;

@@ -53,25 +53,22 @@ struct busy {
 static enum dr_code add_busy(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     struct busy *b = arg;
-    char *text = NULL;
-    json_t *j = NULL;
+    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(json) json_t *j = NULL;
     /* A stopped operation can be resumed, so it keeps what it created. */
     if (!dr_starts_with(op->kind, "table.") || op->status == DR_O_DONE ||
         op->status == DR_O_ROLLED_BACK) {
         return DR_OK;
     }
-    enum dr_code rc = dr_queue_texts(b->queue, op->id, &text, NULL, NULL, err);
-    if (rc == DR_OK && text != NULL) {
-        rc = dr_json_parse("stored request", text, strlen(text), &j, err);
+    DR_TRY(dr_queue_texts(b->queue, op->id, &text, NULL, NULL, err));
+    if (text != NULL) {
+        DR_TRY(dr_json_parse("stored request", text, strlen(text), &j, err));
     }
     const char *uuid = dr_json_get_string(j, "operation");
-    if (rc == DR_OK && uuid[0] != '\0' &&
-        json_object_set_new(b->map, uuid, json_integer(op->id)) != 0) {
-        rc = dr_fail_nomem(err);
+    if (uuid[0] != '\0' && json_object_set_new(b->map, uuid, json_integer(op->id)) != 0) {
+        return dr_fail_nomem(err);
     }
-    json_decref(j);
-    dr_free(text);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_busy_read(struct dr_queue *q, json_t **out, struct dr_err *err)
@@ -93,7 +90,7 @@ static enum dr_code read_recorded(struct dr_queue *q, json_t **out, struct dr_er
 {
     uint32_t count = 0;
     json_t *map = json_object();
-    struct dr_cleanup *c = dr_calloc(CLEANUPS_MAX, sizeof *c);
+    DR_AUTO(free) struct dr_cleanup *c = dr_calloc(CLEANUPS_MAX, sizeof *c);
     enum dr_code rc = c == NULL || map == NULL
                           ? dr_fail_nomem(err)
                           : dr_queue_cleanups(q, false, c, CLEANUPS_MAX, &count, err);
@@ -110,7 +107,6 @@ static enum dr_code read_recorded(struct dr_queue *q, json_t **out, struct dr_er
         rc = json_object_set_new(map, key, json_true()) != 0 ? dr_fail_nomem(err) : DR_OK;
         json_decref(j);
     }
-    dr_free(c);
     if (rc != DR_OK) {
         json_decref(map);
         map = NULL;
@@ -237,8 +233,7 @@ static enum dr_code add_records(struct dr_seen *s, const json_t *node, const jso
                                 struct dr_err *err)
 {
     const json_t *list = json_object_get(node, "records");
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(list); i++) {
+    for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *record = json_array_get(list, i);
         char key[NAME_BYTES * 2];
         bool is_copy = false;
@@ -246,9 +241,9 @@ static enum dr_code add_records(struct dr_seen *s, const json_t *node, const jso
                        dr_json_get_string(record, "name"));
         const char *why =
             json_object_get(recorded, key) != NULL ? NULL : why_orphan(s, node, record, &is_copy);
-        rc = why == NULL ? DR_OK : add_orphan(s, node, record, why, is_copy, err);
+        DR_TRY(why == NULL ? DR_OK : add_orphan(s, node, record, why, is_copy, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* "temp_move_TABLE_s0_XXXXXXXXhhhhh": the last five digits are the first of the operation's uuid.
@@ -346,20 +341,17 @@ static enum dr_code add_clusters(struct dr_seen *s, const json_t *node, struct d
 
 static enum dr_code find_orphans(struct dr_queue *q, struct dr_seen *s, struct dr_err *err)
 {
-    json_t *recorded = NULL;
-    enum dr_code rc = read_recorded(q, &recorded, err);
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(s->nodes); i++) {
+    DR_AUTO(json) json_t *recorded = NULL;
+    DR_TRY(read_recorded(q, &recorded, err));
+    for (size_t i = 0; i < json_array_size(s->nodes); i++) {
         const json_t *node = json_array_get(s->nodes, i);
         if (!dr_json_get_flag(node, "answered")) {
             continue;
         }
-        rc = add_records(s, node, recorded, err);
-        if (rc == DR_OK) {
-            rc = add_clusters(s, node, err);
-        }
+        DR_TRY(add_records(s, node, recorded, err));
+        DR_TRY(add_clusters(s, node, err));
     }
-    json_decref(recorded);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_seen_look(struct dr_queue *q, const struct dr_context *context, uint32_t wait_ms,

@@ -42,34 +42,30 @@ static enum dr_code alter_once(struct manticore_site *s, const struct dr_copies_
     enum dr_code rc = site_ask(n, "definition_of", site_shard(s, shard).text, &definition, err);
     const struct site_name now = fingerprint(c, definition);
     json_decref(definition);
-    if (rc != DR_OK || has_run(c, site_noted(s, n, key_of(shard, c->is_undo).text), now.text) ||
+    DR_TRY(rc);
+    if (has_run(c, site_noted(s, n, key_of(shard, c->is_undo).text), now.text) ||
         (c->is_undo && !has_run(c, site_noted(s, n, key_of(shard, false).text), now.text))) {
-        return rc;
+        return DR_OK;
     }
-    rc = site_note(s, n, key_of(shard, c->is_undo).text, now.text, err);
-    return rc == DR_OK ? site_send(n, err, .verb = DR_MC_ALTER_TABLE,
-                                   .table = site_shard(s, shard).text, .options = c->change)
-                       : rc;
+    DR_TRY(site_note(s, n, key_of(shard, c->is_undo).text, now.text, err));
+    return site_send(n, err, .verb = DR_MC_ALTER_TABLE, .table = site_shard(s, shard).text,
+                     .options = c->change);
 }
 
 enum dr_code site_alter(struct manticore_site *s, const struct dr_copies_command *c,
                         struct dr_err *err)
 {
-    json_t *definition = NULL;
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(c->shards); i++) {
-        rc = alter_once(s, c, site_number_at(c->shards, i), err);
+    DR_AUTO(json) json_t *definition = NULL;
+    for (size_t i = 0; i < json_array_size(c->shards); i++) {
+        DR_TRY(alter_once(s, c, site_number_at(c->shards, i), err));
     }
-    if (rc == DR_OK) {
-        rc = site_ask(site_find(s, c->source), "definition_of",
-                      site_shard(s, site_number_at(c->shards, 0)).text, &definition, err);
-    }
-    for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) { /* for all later wrappers */
+    DR_TRY(site_ask(site_find(s, c->source), "definition_of",
+                    site_shard(s, site_number_at(c->shards, 0)).text, &definition, err));
+    for (size_t i = 0; i < s->node_count; i++) { /* for all later wrappers */
         if (site_is_serving(&s->node[i])) {
-            rc = site_note(s, &s->node[i], "columns", dr_json_get_string(definition, "columns"),
-                           err);
+            DR_TRY(site_note(s, &s->node[i], "columns", dr_json_get_string(definition, "columns"),
+                             err));
         }
     }
-    json_decref(definition);
-    return rc;
+    return DR_OK;
 }

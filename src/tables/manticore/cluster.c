@@ -101,20 +101,18 @@ static bool misses_only_down_nodes(const struct manticore_site *s, const struct 
 enum dr_code site_need_quorum(struct manticore_site *s, struct site_node *n, const char *cluster,
                               struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     if (site_has_status(site_cluster(n, cluster), "non-primary")) {
-        rc = site_send(
+        DR_TRY(site_send(
             n, err, .verb = misses_only_down_nodes(s, n, cluster) ? DR_MC_BOOTSTRAP : DR_MC_REVIVE,
-            .cluster = cluster);
-        for (int i = 0; rc == DR_OK && i < QUORUM_LOOKS &&
-                        site_has_status(site_cluster(n, cluster), "non-primary");
-             i++) {
+            .cluster = cluster));
+        for (int i = 0;
+             i < QUORUM_LOOKS && site_has_status(site_cluster(n, cluster), "non-primary"); i++) {
             (void)dr_wait_ms(i == 0 ? 0 : QUORUM_STEP_MS, NULL, NULL);
-            rc = site_refresh(s, err);
+            DR_TRY(site_refresh(s, err));
         }
     }
-    if (rc != DR_OK || site_has_status(site_cluster(n, cluster), "primary")) {
-        return rc;
+    if (site_has_status(site_cluster(n, cluster), "primary")) {
+        return DR_OK;
     }
     return dr_fail(err, DR_BUSY, "cluster %s is not primary on %s; run drover health --recover",
                    cluster, n->name);
@@ -138,16 +136,15 @@ enum dr_code site_end_cluster(struct manticore_site *s, struct site_node *n,
 static enum dr_code await_applied(struct manticore_site *s, struct site_node *n,
                                   const char *cluster, bool is_ahead, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
+    for (size_t i = 0; i < s->node_count; i++) {
         struct site_node *other = &s->node[i];
         if (other != n &&
             site_is_one_component(site_cluster(n, cluster), site_cluster(other, cluster))) {
-            rc = site_send(is_ahead ? other : n, err, .verb = DR_MC_WAIT_APPLIED,
-                           .node = dr_json_get_string((is_ahead ? n : other)->facts, "sql"));
+            DR_TRY(site_send(is_ahead ? other : n, err, .verb = DR_MC_WAIT_APPLIED,
+                             .node = dr_json_get_string((is_ahead ? n : other)->facts, "sql")));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* A member aborts if the statement reaches it twice, and one that lags still lists a shard that an
@@ -163,7 +160,8 @@ enum dr_code site_detach(struct manticore_site *s, struct site_node *n, size_t s
         misses_only_down_nodes(s, n, cluster.text)) {
         return site_end_cluster(s, n, DR_MC_DELETE_CLUSTER, cluster.text, err);
     }
-    enum dr_code rc = site_need_quorum(s, n, cluster.text, err);
+    DR_TRY(site_need_quorum(s, n, cluster.text, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || (rc = await_applied(s, n, cluster.text, false, err)) != DR_OK) {
         return rc;
     }
@@ -223,17 +221,15 @@ static struct site_name next_to_delete(const struct manticore_site *s, const str
 static enum dr_code delete_everywhere(struct manticore_site *s, struct site_node *n,
                                       const char *cluster, struct dr_err *err)
 {
-    enum dr_code rc = site_note(s, n, "deleting", cluster, err);
-    for (size_t i = 0; rc == DR_OK && i < s->node_count && is_empty(s, cluster); i++) {
+    DR_TRY(site_note(s, n, "deleting", cluster, err));
+    for (size_t i = 0; i < s->node_count && is_empty(s, cluster); i++) {
         if (s->node[i].facts != NULL) {
-            rc = site_end_cluster(s, &s->node[i], DR_MC_DELETE_CLUSTER, cluster, err);
+            DR_TRY(site_end_cluster(s, &s->node[i], DR_MC_DELETE_CLUSTER, cluster, err));
         }
     }
-    if (rc == DR_OK) {
-        rc = site_send(n, err, .verb = DR_MC_NOTE, .table = site_notes_table(s->table.text).text,
-                       .key = "deleting", .value = "");
-    }
-    return rc == DR_OK ? site_refresh(s, err) : rc;
+    DR_TRY(site_send(n, err, .verb = DR_MC_NOTE, .table = site_notes_table(s->table.text).text,
+                     .key = "deleting", .value = ""));
+    return site_refresh(s, err);
 }
 
 /* A cluster's folder is made by creating and dropping a table of the same name. A failure in
@@ -242,26 +238,27 @@ static enum dr_code drop_folder_tables(const struct manticore_site *s, struct si
                                        struct dr_err *err)
 {
     const json_t *tables = json_object_get(n->facts, "tables");
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(tables); i++) {
+    for (size_t i = 0; i < json_array_size(tables); i++) {
         const char *name = json_string_value(json_array_get(tables, i));
         if (is_ours(s, name, NULL)) {
-            rc = site_send(n, err, .verb = DR_MC_DROP_TABLE, .table = name);
+            DR_TRY(site_send(n, err, .verb = DR_MC_DROP_TABLE, .table = name));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code site_prune(struct manticore_site *s, const json_t *names, struct dr_err *err)
 {
-    enum dr_code rc = site_refresh(s, err);
-    for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
+    DR_TRY(site_refresh(s, err));
+    for (size_t i = 0; i < s->node_count; i++) {
         size_t most = json_object_size(json_object_get(s->node[i].facts, "clusters")) + 1;
-        rc = drop_folder_tables(s, &s->node[i], err);
-        for (size_t k = 0; rc == DR_OK && k < most; k++) {
+        DR_TRY(drop_folder_tables(s, &s->node[i], err));
+        for (size_t k = 0; k < most; k++) {
             const struct site_name next = next_to_delete(s, &s->node[i], names);
-            rc = next.text[0] == '\0' ? DR_OK : delete_everywhere(s, &s->node[i], next.text, err);
+            if (next.text[0] != '\0') {
+                DR_TRY(delete_everywhere(s, &s->node[i], next.text, err));
+            }
         }
     }
-    return rc;
+    return DR_OK;
 }

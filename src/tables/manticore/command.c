@@ -57,10 +57,7 @@ enum dr_code dr_copies_decode(const char *text, json_t **root_out, struct dr_cop
     const char *name = "";
     *out = (struct dr_copies_command){0};
     *root_out = NULL;
-    enum dr_code rc = dr_json_parse("command", text, strlen(text), root_out, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_json_parse("command", text, strlen(text), root_out, err));
     dr_jr_init(&r, *root_out, "command", err);
     (void)dr_jr_string(&r, "copies", true, &name);
     while (out->verb < DR_COPIES_COUNT && strcmp(verbs[out->verb].name, name) != 0) {

@@ -29,18 +29,15 @@ static bool is_harmless(const struct manticore_site *s, const struct site_node *
 /* The notes come first, because without the wrapper nothing shows that the copies were in use. */
 enum dr_code site_fence(struct manticore_site *s, struct site_node *n, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t shard = 0; rc == DR_OK && shard < s->shard_count; shard++) {
+    for (size_t shard = 0; shard < s->shard_count; shard++) {
         const struct site_set holders = site_holders(s, shard);
         if (site_wrapper(s, n) != NULL && site_has_copy(s, n, shard) &&
             !site_set_has(&holders, n) && !is_harmless(s, n, shard)) {
-            rc = site_note(s, n, site_stray_key(shard).text, "yes", err);
+            DR_TRY(site_note(s, n, site_stray_key(shard).text, "yes", err));
         }
     }
-    if (rc == DR_OK) {
-        rc = site_withdraw(s, n, err);
-    }
-    return rc == DR_OK ? site_look(s, n, err) : rc;
+    DR_TRY(site_withdraw(s, n, err));
+    return site_look(s, n, err);
 }
 
 enum dr_code site_fence_table(const struct dr_catalog_port *catalog, const json_t *record,
@@ -73,7 +70,7 @@ static enum dr_code fence_if_down(struct manticore_site *seen, struct site_node 
                                   struct dr_err *err)
 {
     const struct dr_catalog_port *catalog = seen->catalog;
-    json_t *record = NULL;
+    DR_AUTO(json) json_t *record = NULL;
     int lock = -1;
     if (!n->is_down || site_wrapper(seen, n) == NULL) {
         return DR_OK;
@@ -94,7 +91,6 @@ out:
     if (lock >= 0) {
         (void)close(lock);
     }
-    json_decref(record);
     return rc;
 }
 

@@ -62,11 +62,9 @@ static enum dr_code note_lead(struct manticore_site *s, struct site_node *n,
     } else {
         return DR_OK;
     }
-    enum dr_code rc = site_look(s, n, err); /* checks whose table it is */
-    if (rc == DR_OK) {
-        rc = site_note(s, n, key.text, value.text, err);
-    }
-    return rc == DR_OK ? site_look(s, n, err) : rc;
+    DR_TRY(site_look(s, n, err)); /* checks whose table it is */
+    DR_TRY(site_note(s, n, key.text, value.text, err));
+    return site_look(s, n, err);
 }
 
 enum dr_code site_note_leads(struct manticore_site *s, struct site_node *n, struct dr_err *err)

@@ -27,26 +27,23 @@ static enum dr_code revive_copy(struct manticore_site *s, struct site_node *n, s
         !site_misses_member(s, n, cluster.text)) {
         return DR_OK;
     }
-    enum dr_code rc = site_look(s, n, err);
-    if (rc != DR_OK || !site_has_status(site_cluster(n, cluster.text), "non-primary")) {
-        return rc;
+    DR_TRY(site_look(s, n, err));
+    if (!site_has_status(site_cluster(n, cluster.text), "non-primary")) {
+        return DR_OK;
     }
-    rc = site_need_quorum(s, n, cluster.text, err);
-    if (rc == DR_OK) {
-        (void)json_array_append_new(
-            done, json_sprintf("made cluster %s primary on %s", cluster.text, n->name));
-    }
-    return rc;
+    DR_TRY(site_need_quorum(s, n, cluster.text, err));
+    (void)json_array_append_new(
+        done, json_sprintf("made cluster %s primary on %s", cluster.text, n->name));
+    return DR_OK;
 }
 
 static enum dr_code revive_node(struct manticore_site *s, struct site_node *n, json_t *done,
                                 struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t shard = 0; rc == DR_OK && shard < s->shard_count; shard++) {
-        rc = revive_copy(s, n, shard, done, err);
+    for (size_t shard = 0; shard < s->shard_count; shard++) {
+        DR_TRY(revive_copy(s, n, shard, done, err));
     }
-    return rc == DR_OK ? site_note_leads(s, n, err) : rc;
+    return site_note_leads(s, n, err);
 }
 
 void dr_copies_revive(const struct dr_catalog_port *catalog, const json_t *records,
@@ -90,7 +87,7 @@ static enum dr_code choose_copy(struct manticore_site *s, size_t shard, struct d
     for (uint32_t i = 0; i < holders.count; i++) {
         struct site_node *n = holders.node[i];
         const json_t *cluster = site_cluster(n, site_cluster_of(s, n, shard).text);
-        json_t *size = NULL;
+        DR_AUTO(json) json_t *size = NULL;
         if (site_has_status(cluster, "primary") &&
             strcmp(dr_json_get_string(cluster, "node_state"), "joining") == 0) {
             return dr_fail(err, DR_BUSY, "%s is still catching up; try again later", n->name);
@@ -101,10 +98,7 @@ static enum dr_code choose_copy(struct manticore_site *s, size_t shard, struct d
         enum dr_code rc = site_ask(n, "size_of", site_shard(s, shard).text, &size, err);
         json_int_t rows = dr_json_get_integer(size, "rows");
         int rank = rank_of(s, n, shard);
-        json_decref(size);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(rc);
         if (rank > best ||
             (rank == best && (rows > most || (rows == most && n < s->only[shard])))) {
             s->only[shard] = n;
@@ -117,18 +111,18 @@ static enum dr_code choose_copy(struct manticore_site *s, size_t shard, struct d
 
 static enum dr_code use_best_copies(struct repair *r, struct manticore_site *s, struct dr_err *err)
 {
-    enum dr_code rc = site_look_all(s, err);
-    for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
+    DR_TRY(site_look_all(s, err));
+    for (size_t i = 0; i < s->node_count; i++) {
         /* The plans of older versions change wrappers ahead of the catalog, and write no notes. */
         if (site_is_serving(&s->node[i]) && site_is_in_state(s, "changing") &&
             site_noted(s, &s->node[i], "uuid")[0] == '\0') {
-            rc = dr_fail(err, DR_BUSY, "an operation holds it; finish that, or roll it back");
+            return dr_fail(err, DR_BUSY, "an operation holds it; finish that, or roll it back");
         }
     }
-    for (size_t shard = 0; rc == DR_OK && shard < s->shard_count; shard++) {
-        rc = is_broken(s, shard) ? choose_copy(s, shard, err) : DR_OK;
+    for (size_t shard = 0; shard < s->shard_count; shard++) {
+        DR_TRY(is_broken(s, shard) ? choose_copy(s, shard, err) : DR_OK);
     }
-    return rc == DR_OK ? site_route(s, site_is_in_state(s, "ready"), err) : rc;
+    return site_route(s, site_is_in_state(s, "ready"), err);
 }
 
 /* Whether writes to a shard of any table go to one copy at most. */
@@ -201,13 +195,12 @@ static enum dr_code absorb(struct manticore_site *s, struct site_node *other, si
                            struct dr_err *err)
 {
     const struct site_name table = site_shard(s, shard);
-    enum dr_code rc = DR_OK;
     if (!site_in_sync(s, s->only[shard], other, shard)) {
-        rc = site_send(s->only[shard], err, .verb = DR_MC_MERGE, .table = table.text,
-                       .node = dr_json_get_string(other->facts, "sql"),
-                       .aside = site_aside(s, shard).text);
+        DR_TRY(site_send(s->only[shard], err, .verb = DR_MC_MERGE, .table = table.text,
+                         .node = dr_json_get_string(other->facts, "sql"),
+                         .aside = site_aside(s, shard).text));
     }
-    return rc == DR_OK ? site_send(other, err, .verb = DR_MC_DROP_SHARD, .table = table.text) : rc;
+    return site_send(other, err, .verb = DR_MC_DROP_SHARD, .table = table.text);
 }
 
 static enum dr_code merge_copies(struct repair *r, struct manticore_site *s, struct dr_err *err)
@@ -231,7 +224,7 @@ static enum dr_code spread_group(struct repair *r, struct manticore_site *s, siz
 {
     const struct site_set members = site_holders(s, first);
     struct site_node *source = s->only[first];
-    json_t *group = json_array();
+    DR_AUTO(json) json_t *group = json_array();
     for (size_t shard = first; shard < s->shard_count; shard++) {
         const struct site_set holders = site_holders(s, shard);
         bool is_alike = s->only[shard] == source && holders.count == members.count;
@@ -242,16 +235,17 @@ static enum dr_code spread_group(struct repair *r, struct manticore_site *s, siz
             dr_json_push(&group, json_integer((json_int_t)shard));
         }
     }
-    enum dr_code rc = group == NULL ? dr_fail_nomem(err)
-                                    : site_replicate(s, group, source, &members, FENCE_MS, err);
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(group); i++) {
+    if (group == NULL) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(site_replicate(s, group, source, &members, FENCE_MS, err));
+    for (size_t i = 0; i < json_array_size(group); i++) {
         size_t shard = site_number_at(group, i);
         s->only[shard] = NULL;
         (void)json_array_append_new(r->done, json_sprintf("replicated %s from its copy on %s",
                                                           site_shard(s, shard).text, source->name));
     }
-    json_decref(group);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code spread_copies(struct repair *r, struct manticore_site *s, struct dr_err *err)

@@ -104,6 +104,7 @@ static enum dr_code publish(const struct manticore_site *s, struct site_node *n,
 {
     const char *altered = site_altered_columns(s);
     const char *extra = dr_json_get_string(s->record, "extra");
+    DR_AUTO(free)
     char *options = parts->is_short ? NULL
                                     : dr_asprintf("type='shard'%s%s%s", dr_str_text(parts),
                                                   extra[0] == '\0' ? "" : " ", extra);
@@ -114,7 +115,6 @@ static enum dr_code publish(const struct manticore_site *s, struct site_node *n,
                         .columns =
                             altered[0] != '\0' ? altered : dr_json_get_string(s->record, "columns"),
                         .options = options);
-    dr_free(options);
     dr_str_fini(parts);
     return rc;
 }
@@ -132,13 +132,12 @@ static enum dr_code publish_shards(const struct manticore_site *s, struct site_n
 
 enum dr_code site_wait_unused(struct manticore_site *s, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
+    for (size_t i = 0; i < s->node_count; i++) {
         if (s->node[i].facts != NULL) {
-            rc = site_send(&s->node[i], err, .verb = DR_MC_WAIT_UNUSED, .table = s->table.text);
+            DR_TRY(site_send(&s->node[i], err, .verb = DR_MC_WAIT_UNUSED, .table = s->table.text));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* --- refusing writes --- */
@@ -156,10 +155,7 @@ static enum dr_code publish_read_only(const struct manticore_site *s, struct sit
                                       struct dr_err *err)
 {
     struct dr_str part;
-    enum dr_code rc = publish_shards(s, n, inner_wrapper(s).text, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(publish_shards(s, n, inner_wrapper(s).text, err));
     dr_str_init(&part);
     dr_str_addf(&part, " agent='%s:%s'", site_binary(n), inner_wrapper(s).text);
     return publish(s, n, s->table.text, &part, err);
@@ -172,11 +168,12 @@ static bool has_wrapper_in_use(const struct manticore_site *s, const struct site
 
 enum dr_code site_refuse_writes(struct manticore_site *s, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
-        rc = has_wrapper_in_use(s, &s->node[i]) ? publish_read_only(s, &s->node[i], err) : DR_OK;
+    for (size_t i = 0; i < s->node_count; i++) {
+        if (has_wrapper_in_use(s, &s->node[i])) {
+            DR_TRY(publish_read_only(s, &s->node[i], err));
+        }
     }
-    return rc == DR_OK ? site_wait_unused(s, err) : rc;
+    return site_wait_unused(s, err);
 }
 
 enum dr_code site_accept_writes(struct manticore_site *s, struct dr_err *err)
@@ -209,26 +206,23 @@ static enum dr_code drop_inner_wrapper(const struct manticore_site *s, struct si
 
 enum dr_code site_withdraw(const struct manticore_site *s, struct site_node *n, struct dr_err *err)
 {
-    enum dr_code rc = site_send(n, err, .verb = DR_MC_WITHDRAW, .table = s->table.text);
-    return rc == DR_OK ? drop_inner_wrapper(s, n, err) : rc;
+    DR_TRY(site_send(n, err, .verb = DR_MC_WITHDRAW, .table = s->table.text));
+    return drop_inner_wrapper(s, n, err);
 }
 
 /* --- the usual wrappers --- */
 
 enum dr_code site_route(struct manticore_site *s, bool adds_missing, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
+    for (size_t i = 0; i < s->node_count; i++) {
         if (site_is_serving(&s->node[i]) &&
             (adds_missing || site_wrapper(s, &s->node[i]) != NULL)) {
-            rc = publish_shards(s, &s->node[i], s->table.text, err);
+            DR_TRY(publish_shards(s, &s->node[i], s->table.text, err));
         }
     }
-    if (rc == DR_OK) {
-        rc = site_wait_unused(s, err);
+    DR_TRY(site_wait_unused(s, err));
+    for (size_t i = 0; i < s->node_count; i++) {
+        DR_TRY(s->node[i].is_down ? DR_OK : drop_inner_wrapper(s, &s->node[i], err));
     }
-    for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
-        rc = s->node[i].is_down ? DR_OK : drop_inner_wrapper(s, &s->node[i], err);
-    }
-    return rc;
+    return DR_OK;
 }

@@ -25,27 +25,25 @@ static enum dr_code replicate(struct manticore_site *s, const struct dr_copies_c
 {
     const struct site_set members = serving(s, c->nodes);
     const struct site_set spare = serving(s, c->drop);
-    enum dr_code rc =
-        site_replicate(s, c->shards, site_find(s, c->source), &members, c->fence_ms, err);
+    DR_TRY(site_replicate(s, c->shards, site_find(s, c->source), &members, c->fence_ms, err));
     for (size_t k = 0; k < json_array_size(c->shards); k++) {
-        for (uint32_t i = 0; rc == DR_OK && i < spare.count; i++) {
-            rc = site_drop_spare(s, spare.node[i], site_number_at(c->shards, k), err);
+        for (uint32_t i = 0; i < spare.count; i++) {
+            DR_TRY(site_drop_spare(s, spare.node[i], site_number_at(c->shards, k), err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code make(struct manticore_site *s, const struct dr_copies_command *c,
                          struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t k = 0; rc == DR_OK && k < json_array_size(c->shards); k++) {
-        rc = site_send(site_find(s, c->source), err, .verb = DR_MC_CREATE_TABLE,
-                       .table = site_shard(s, site_number_at(c->shards, k)).text,
-                       .columns = dr_json_get_string(s->record, "columns"),
-                       .options = dr_json_get_string(s->record, "extra"));
+    for (size_t k = 0; k < json_array_size(c->shards); k++) {
+        DR_TRY(site_send(site_find(s, c->source), err, .verb = DR_MC_CREATE_TABLE,
+                         .table = site_shard(s, site_number_at(c->shards, k)).text,
+                         .columns = dr_json_get_string(s->record, "columns"),
+                         .options = dr_json_get_string(s->record, "extra")));
     }
-    return rc == DR_OK ? replicate(s, c, err) : rc;
+    return replicate(s, c, err);
 }
 
 static enum dr_code publish(struct manticore_site *s, const struct dr_copies_command *c,
@@ -57,21 +55,20 @@ static enum dr_code publish(struct manticore_site *s, const struct dr_copies_com
 static enum dr_code withdraw(struct manticore_site *s, const struct dr_copies_command *c,
                              struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     bool can_count = true; /* through the wrapper; dropping a shard checks its rows once more */
     for (size_t i = 0; i < s->node_count; i++) {
         can_count = can_count && !s->node[i].is_down;
     }
-    for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
+    for (size_t i = 0; i < s->node_count; i++) {
         if (site_wrapper(s, &s->node[i]) != NULL) {
-            rc = site_send(&s->node[i], err, .verb = DR_MC_WITHDRAW, .table = c->table,
-                           .is_only_empty = can_count && site_is_in_state(s, "making"));
+            DR_TRY(site_send(&s->node[i], err, .verb = DR_MC_WITHDRAW, .table = c->table,
+                             .is_only_empty = can_count && site_is_in_state(s, "making")));
         }
-        if (rc == DR_OK && site_is_serving(&s->node[i])) {
-            rc = site_send(&s->node[i], err, .verb = DR_MC_WAIT_UNUSED, .table = c->table);
+        if (site_is_serving(&s->node[i])) {
+            DR_TRY(site_send(&s->node[i], err, .verb = DR_MC_WAIT_UNUSED, .table = c->table));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code compare(struct manticore_site *s, const struct dr_copies_command *c,
@@ -79,17 +76,16 @@ static enum dr_code compare(struct manticore_site *s, const struct dr_copies_com
 {
     const struct site_set nodes = serving(s, c->nodes);
     const struct site_node *source = site_find(s, c->source);
-    enum dr_code rc = DR_OK;
     for (size_t k = 0; k < json_array_size(c->shards); k++) {
-        for (uint32_t i = 0; rc == DR_OK && i < nodes.count; i++) {
+        for (uint32_t i = 0; i < nodes.count; i++) {
             if (nodes.node[i] != source) {
-                rc = site_send(nodes.node[i], err, .verb = DR_MC_SAME_COUNT,
-                               .table = site_shard(s, site_number_at(c->shards, k)).text,
-                               .node = dr_json_get_string(source->facts, "sql"));
+                DR_TRY(site_send(nodes.node[i], err, .verb = DR_MC_SAME_COUNT,
+                                 .table = site_shard(s, site_number_at(c->shards, k)).text,
+                                 .node = dr_json_get_string(source->facts, "sql")));
             }
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* --- assign --- */
@@ -98,10 +94,11 @@ static enum dr_code switch_to(struct manticore_site *s, const struct dr_copies_c
                               size_t shard, const struct site_set *to, struct dr_err *err)
 {
     json_t *place = json_array_get(json_object_get(s->record, "shards"), shard);
-    json_t *names = json_array();
+    DR_AUTO(json) json_t *names = json_array();
     for (uint32_t i = 0; i < to->count; i++) {
         dr_json_push(&names, json_string(to->node[i]->name));
     }
+    DR_AUTO(json)
     json_t *entry = json_pack("{s:i,s:s,s:s,s:s,s:s,s:i,s:O,s:O}", "v", 1, "op", "table_switch",
                               "name", c->table, "uuid", c->uuid, "operation", c->operation, "shard",
                               (int)shard, "from", json_object_get(place, "holders"), "to", names);
@@ -112,8 +109,6 @@ static enum dr_code switch_to(struct manticore_site *s, const struct dr_copies_c
                  ? dr_fault_pass("fleet.table_switch.done", err)
                  : dr_fail_nomem(err);
     }
-    json_decref(entry);
-    json_decref(names);
     return rc == DR_CONFLICT ? DR_BUSY : rc; /* a node went down meanwhile */
 }
 
@@ -126,8 +121,8 @@ static enum dr_code take_over(struct manticore_site *s, const struct dr_copies_c
         const struct site_name cluster = site_cluster_of(s, n, shard);
         if (strcmp(dr_json_get_string(site_cluster(n, cluster.text), "node_state"), "synced") ==
             0) {
-            enum dr_code rc = site_need_quorum(s, n, cluster.text, err);
-            return rc == DR_OK ? switch_to(s, c, shard, &(struct site_set){1, {n}}, err) : rc;
+            DR_TRY(site_need_quorum(s, n, cluster.text, err));
+            return switch_to(s, c, shard, &(struct site_set){1, {n}}, err);
         }
     }
     return DR_OK;
@@ -148,16 +143,15 @@ static enum dr_code replicate_again(struct manticore_site *s, const struct dr_co
                                     size_t shard, struct site_set members, struct dr_err *err)
 {
     struct site_node *holder = site_holders(s, shard).node[0];
-    json_t *shards = json_pack("[i]", (int)shard);
+    DR_AUTO(json) json_t *shards = json_pack("[i]", (int)shard);
     if (!site_set_has(&members, holder) && members.count < SITE_SET_MAX) {
         members.node[members.count++] = holder;
     }
-    enum dr_code rc = shards == NULL ? dr_fail_nomem(err) : site_route(s, true, err);
-    if (rc == DR_OK) {
-        rc = site_replicate(s, shards, holder, &members, c->fence_ms, err);
+    if (shards == NULL) {
+        return dr_fail_nomem(err);
     }
-    json_decref(shards);
-    return rc;
+    DR_TRY(site_route(s, true, err));
+    return site_replicate(s, shards, holder, &members, c->fence_ms, err);
 }
 
 static enum dr_code assign_shard(struct manticore_site *s, const struct dr_copies_command *c,
@@ -167,7 +161,6 @@ static enum dr_code assign_shard(struct manticore_site *s, const struct dr_copie
     const struct site_set to = serving(s, c->nodes);
     struct site_node *first = holders.node[0];
     bool is_same = to.count == holders.count;
-    enum dr_code rc = DR_OK;
     for (uint32_t i = 0; i < to.count; i++) {
         is_same = is_same && site_set_has(&holders, to.node[i]);
     }
@@ -178,24 +171,23 @@ static enum dr_code assign_shard(struct manticore_site *s, const struct dr_copie
         return DR_OK; /* there is nothing to go back to */
     }
     if (!is_same && holders.count == 1 && !are_in_sync(s, first, &to, shard)) {
-        rc = replicate_again(s, c, shard, to, err);
+        DR_TRY(replicate_again(s, c, shard, to, err));
     }
-    if (rc == DR_OK && !is_same &&
+    if (!is_same &&
         (!are_in_sync(s, first, &holders, shard) || !are_in_sync(s, first, &to, shard))) {
-        rc = dr_fail(err, DR_BUSY, "the copies of %s are not in sync; see drover health",
-                     site_shard(s, shard).text);
+        return dr_fail(err, DR_BUSY, "the copies of %s are not in sync; see drover health",
+                       site_shard(s, shard).text);
     }
-    return rc == DR_OK ? switch_to(s, c, shard, &to, err) : rc;
+    return switch_to(s, c, shard, &to, err);
 }
 
 static enum dr_code assign(struct manticore_site *s, const struct dr_copies_command *c,
                            struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t k = 0; rc == DR_OK && k < json_array_size(c->shards); k++) {
-        rc = assign_shard(s, c, site_number_at(c->shards, k), err);
+    for (size_t k = 0; k < json_array_size(c->shards); k++) {
+        DR_TRY(assign_shard(s, c, site_number_at(c->shards, k), err));
     }
-    return rc == DR_OK ? site_route(s, true, err) : rc;
+    return site_route(s, true, err);
 }
 
 /* --- all commands --- */
@@ -239,12 +231,8 @@ static enum dr_code open_site(struct manticore_site *s, const struct dr_catalog_
         return site_init(s, catalog, json_pack("{s:s,s:s}", "name", c->table, "uuid", c->uuid),
                          err);
     }
-    if (rc == DR_OK) {
-        rc = site_init(s, catalog, record, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
+    DR_TRY(site_init(s, catalog, record, err));
     bool fits = strcmp(dr_json_get_string(record, "uuid"), c->uuid) == 0 &&
                 (c->source == NULL || site_find(s, c->source) != NULL) &&
                 ((verbs[c->verb].traits & HELD) == 0 ||
@@ -280,11 +268,8 @@ static enum dr_code run(struct manticore_site *s, const struct dr_copies_command
 {
     unsigned traits = verbs[c->verb].traits;
     bool is_held = strcmp(dr_json_get_string(s->record, "operation"), c->operation) == 0;
-    enum dr_code rc = (traits & TOLERANT) != 0 && !is_held ? look_where_possible(s, c, err)
-                                                           : site_look_all(s, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY((traits & TOLERANT) != 0 && !is_held ? look_where_possible(s, c, err)
+                                                : site_look_all(s, err));
     if ((traits & BUILDS) != 0) {
         bool has_source = !site_find(s, c->source)->is_down;
         if (!c->is_undo &&
@@ -305,7 +290,7 @@ enum dr_code dr_copies_run(const struct dr_catalog_port *catalog, const char *te
 {
     struct dr_copies_command c;
     struct manticore_site site = {0};
-    json_t *root = NULL;
+    DR_AUTO(json) json_t *root = NULL;
     int lock = -1;
     enum dr_code rc = dr_copies_decode(text, &root, &c, err);
     if (rc == DR_OK && c.verb == DR_COPIES_ADOPT) {
@@ -324,6 +309,5 @@ enum dr_code dr_copies_run(const struct dr_catalog_port *catalog, const char *te
         (void)close(lock);
     }
     site_fini(&site);
-    json_decref(root);
     return rc;
 }

@@ -90,15 +90,13 @@ static enum dr_code need_store(struct site_node *n, struct dr_err *err)
 enum dr_code site_send_command(struct site_node *n, const struct dr_manticore_command *c,
                                struct dr_err *err)
 {
-    json_t *j = dr_manticore_encode(c);
-    char *text = j == NULL ? NULL : dr_json_text(j);
-    enum dr_code rc = text == NULL ? dr_fail_nomem(err) : need_store(n, err);
-    if (rc == DR_OK) {
-        rc = dr_store_command(n->store, n->name, text, err);
+    DR_AUTO(json) json_t *j = dr_manticore_encode(c);
+    DR_AUTO(free) char *text = j == NULL ? NULL : dr_json_text(j);
+    if (text == NULL) {
+        return dr_fail_nomem(err);
     }
-    dr_free(text);
-    json_decref(j);
-    return rc;
+    DR_TRY(need_store(n, err));
+    return dr_store_command(n->store, n->name, text, err);
 }
 
 enum dr_code site_ask(struct site_node *n, const char *key, const char *table, json_t **out,
@@ -107,17 +105,14 @@ enum dr_code site_ask(struct site_node *n, const char *key, const char *table, j
     char spec[2 * SITE_NAME_BYTES];
     *out = NULL;
     (void)snprintf(spec, sizeof spec, "{\"%s\":\"%s\"}", key, table);
-    enum dr_code rc = need_store(n, err);
-    return rc == DR_OK ? dr_shard_node_facts(n->store, spec, out, err) : rc;
+    DR_TRY(need_store(n, err));
+    return dr_shard_node_facts(n->store, spec, out, err);
 }
 
 enum dr_code site_look(struct manticore_site *s, struct site_node *n, struct dr_err *err)
 {
     json_decref(n->facts);
-    enum dr_code rc = site_ask(n, "only", s->table.text, &n->facts, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(site_ask(n, "only", s->table.text, &n->facts, err));
     return dr_copies_check_owner(s->is_adopting ? NULL : &s->identity, n->facts,
                                  dr_json_get_string(s->record, "name"),
                                  dr_json_get_string(s->record, "uuid"), err);
@@ -125,23 +120,23 @@ enum dr_code site_look(struct manticore_site *s, struct site_node *n, struct dr_
 
 enum dr_code site_look_all(struct manticore_site *s, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
-        rc = s->node[i].is_down ? DR_OK : site_send(&s->node[i], err, .verb = DR_MC_WAIT_TURN);
+    for (size_t i = 0; i < s->node_count; i++) {
+        if (!s->node[i].is_down) {
+            DR_TRY(site_send(&s->node[i], err, .verb = DR_MC_WAIT_TURN));
+        }
     }
-    for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
-        rc = s->node[i].is_down ? DR_OK : site_look(s, &s->node[i], err);
+    for (size_t i = 0; i < s->node_count; i++) {
+        DR_TRY(s->node[i].is_down ? DR_OK : site_look(s, &s->node[i], err));
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code site_refresh(struct manticore_site *s, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
-        rc = s->node[i].facts == NULL ? DR_OK : site_look(s, &s->node[i], err);
+    for (size_t i = 0; i < s->node_count; i++) {
+        DR_TRY(s->node[i].facts == NULL ? DR_OK : site_look(s, &s->node[i], err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* --- notes --- */

@@ -18,24 +18,19 @@ enum dr_code site_claim(struct manticore_site *s, const struct dr_copies_command
 {
     const char *const notes[][2] = {
         {"uuid", c->uuid}, {"catalog", s->identity.text}, {"columns", site_altered_columns(s)}};
-    enum dr_code rc = DR_OK;
     for (size_t i = 0; i < s->node_count; i++) {
-        for (size_t k = 0;
-             rc == DR_OK && s->node[i].facts != NULL && k < sizeof notes / sizeof notes[0]; k++) {
-            rc = site_note(s, &s->node[i], notes[k][0], notes[k][1], err);
+        for (size_t k = 0; s->node[i].facts != NULL && k < sizeof notes / sizeof notes[0]; k++) {
+            DR_TRY(site_note(s, &s->node[i], notes[k][0], notes[k][1], err));
         }
     }
-    return rc == DR_OK && !s->is_adopting && site_is_in_state(s, "changing")
-               ? site_route(s, true, err)
-               : rc;
+    return !s->is_adopting && site_is_in_state(s, "changing") ? site_route(s, true, err) : DR_OK;
 }
 
 static enum dr_code release(struct manticore_site *s, struct site_node *n, struct dr_err *err)
 {
-    enum dr_code rc = site_wrapper(s, n) == NULL ? DR_OK : site_withdraw(s, n, err);
-    return rc == DR_OK ? site_send(n, err, .verb = DR_MC_DROP_TABLE,
-                                   .table = site_notes_table(s->table.text).text)
-                       : rc;
+    DR_TRY(site_wrapper(s, n) == NULL ? DR_OK : site_withdraw(s, n, err));
+    return site_send(n, err, .verb = DR_MC_DROP_TABLE,
+                     .table = site_notes_table(s->table.text).text);
 }
 
 /* --- leaving a cluster that other tables share --- */
@@ -100,23 +95,20 @@ static enum dr_code leave_cluster(struct manticore_site *s, struct site_node *n,
     const struct site_name name = site_cluster_of(s, n, shard);
     const json_t *cluster = site_cluster(n, name.text);
     const json_t *tables = json_object_get(cluster, "tables");
-    json_t *records = NULL;
+    DR_AUTO(json) json_t *records = NULL;
     if (cluster == NULL) {
         return DR_OK;
     }
     /* A node that starts while no peer has a working cluster becomes a cluster of its own. */
     bool has_peers =
         site_has_status(cluster, "primary") && dr_json_get_length(cluster, "nodes_view") > 1;
-    enum dr_code rc = s->catalog->list(s->catalog->arg, &records, err);
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(tables); i++) {
-        rc = take_out_of_use(s, n, records, json_string_value(json_array_get(tables, i)), has_peers,
-                             err);
+    DR_TRY(s->catalog->list(s->catalog->arg, &records, err));
+    for (size_t i = 0; i < json_array_size(tables); i++) {
+        DR_TRY(take_out_of_use(s, n, records, json_string_value(json_array_get(tables, i)),
+                               has_peers, err));
     }
-    json_decref(records);
-    if (rc == DR_OK) {
-        rc = site_end_cluster(s, n, DR_MC_EXIT_CLUSTER, name.text, err);
-    }
-    return rc == DR_OK ? site_look(s, n, err) : rc;
+    DR_TRY(site_end_cluster(s, n, DR_MC_EXIT_CLUSTER, name.text, err));
+    return site_look(s, n, err);
 }
 
 /* --- dropping copies --- */
@@ -143,11 +135,12 @@ static struct site_name doubt_key(const struct site_node *gone, size_t shard)
 static enum dr_code note_everywhere(struct manticore_site *s, const char *key, const char *value,
                                     struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
-        rc = site_is_serving(&s->node[i]) ? site_note(s, &s->node[i], key, value, err) : DR_OK;
+    for (size_t i = 0; i < s->node_count; i++) {
+        if (site_is_serving(&s->node[i])) {
+            DR_TRY(site_note(s, &s->node[i], key, value, err));
+        }
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code save_rows_in_doubt(struct manticore_site *s, struct site_node *keeper,
@@ -161,13 +154,11 @@ static enum dr_code save_rows_in_doubt(struct manticore_site *s, struct site_nod
     if (!is_in_doubt) {
         return DR_OK;
     }
-    enum dr_code rc =
-        site_send(keeper, err, .verb = DR_MC_SET_ASIDE, .table = site_shard(s, shard).text,
-                  .node = dr_json_get_string(n->facts, "sql"), .aside = site_aside(s, shard).text);
-    if (rc == DR_OK) {
-        rc = site_note(s, n, site_stray_key(shard).text, "", err);
-    }
-    return rc == DR_OK ? note_everywhere(s, key.text, "", err) : rc;
+    DR_TRY(site_send(keeper, err, .verb = DR_MC_SET_ASIDE, .table = site_shard(s, shard).text,
+                     .node = dr_json_get_string(n->facts, "sql"),
+                     .aside = site_aside(s, shard).text));
+    DR_TRY(site_note(s, n, site_stray_key(shard).text, "", err));
+    return note_everywhere(s, key.text, "", err);
 }
 
 /* A write that began before its shard left a cluster is still replicated there, and a member aborts
@@ -178,10 +169,9 @@ static enum dr_code await_late_writes(struct manticore_site *s, const struct sit
     if (json_object_size(json_object_get(n->facts, "clusters")) == 0) {
         return DR_OK;
     }
-    enum dr_code rc = site_wait_unused(s, err);
-    return rc == DR_OK ? site_send(n, err, .verb = DR_MC_WAIT_APPLIED,
-                                   .node = dr_json_get_string(keeper->facts, "sql"))
-                       : rc;
+    DR_TRY(site_wait_unused(s, err));
+    return site_send(n, err, .verb = DR_MC_WAIT_APPLIED,
+                     .node = dr_json_get_string(keeper->facts, "sql"));
 }
 
 enum dr_code site_drop_spare(struct manticore_site *s, struct site_node *n, size_t shard,
@@ -197,25 +187,20 @@ enum dr_code site_drop_spare(struct manticore_site *s, struct site_node *n, size
     if (keeper == NULL || site_set_has(&holders, n) || !site_has_copy(s, n, shard)) {
         return DR_OK;
     }
-    enum dr_code rc = holders.count == 1 && site_in_sync(s, keeper, n, shard)
-                          ? site_detach(s, keeper, shard, err)
-                          : leave_cluster(s, n, shard, err);
-    if (rc == DR_OK) {
-        rc = await_late_writes(s, keeper, n, err);
-    }
-    if (rc == DR_OK) {
-        rc = save_rows_in_doubt(s, keeper, n, shard, err);
-    }
-    return rc == DR_OK ? drop_copy(s, n, shard, false, err) : rc;
+    DR_TRY(holders.count == 1 && site_in_sync(s, keeper, n, shard)
+               ? site_detach(s, keeper, shard, err)
+               : leave_cluster(s, n, shard, err));
+    DR_TRY(await_late_writes(s, keeper, n, err));
+    DR_TRY(save_rows_in_doubt(s, keeper, n, shard, err));
+    return drop_copy(s, n, shard, false, err);
 }
 
 static enum dr_code drop_spares(struct manticore_site *s, struct site_node *n, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t shard = 0; rc == DR_OK && shard < s->shard_count; shard++) {
-        rc = site_drop_spare(s, n, shard, err);
+    for (size_t shard = 0; shard < s->shard_count; shard++) {
+        DR_TRY(site_drop_spare(s, n, shard, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static bool is_ending(const struct manticore_site *s)
@@ -263,23 +248,21 @@ static bool holds_any(const struct manticore_site *s, const struct site_node *n)
 enum dr_code site_tidy(struct manticore_site *s, const struct dr_copies_command *c,
                        struct dr_err *err)
 {
-    enum dr_code rc = is_ending(s) ? DR_OK : site_route(s, true, err);
-    for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
-        rc = drop_spares(s, &s->node[i], err);
+    DR_TRY(is_ending(s) ? DR_OK : site_route(s, true, err));
+    for (size_t i = 0; i < s->node_count; i++) {
+        DR_TRY(drop_spares(s, &s->node[i], err));
     }
-    if (rc == DR_OK) {
-        rc = site_prune(s, c->clusters, err);
+    DR_TRY(site_prune(s, c->clusters, err));
+    for (size_t i = 0; i < s->node_count; i++) {
+        DR_TRY(site_note_leads(s, &s->node[i], err));
     }
-    for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
-        rc = site_note_leads(s, &s->node[i], err);
-    }
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(c->nodes); i++) {
+    for (size_t i = 0; i < json_array_size(c->nodes); i++) {
         struct site_node *n = site_find(s, json_string_value(json_array_get(c->nodes, i)));
         if (n != NULL && site_is_serving(n) && (is_ending(s) || !holds_any(s, n))) {
-            rc = release(s, n, err);
+            DR_TRY(release(s, n, err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* --- nodes that die and return --- */
@@ -291,13 +274,12 @@ static enum dr_code note_doubts(struct manticore_site *s, const struct site_node
     const json_t *cluster = site_cluster(n, site_cluster_of(s, n, shard).text);
     size_t size = (size_t)dr_json_get_integer(cluster, "size");
     bool is_proven = size > 0 && 2 * size >= dr_json_get_length(cluster, "nodes_view");
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && cluster != NULL && !is_proven && i < s->node_count; i++) {
+    for (size_t i = 0; cluster != NULL && !is_proven && i < s->node_count; i++) {
         if (s->node[i].is_down) {
-            rc = note_everywhere(s, doubt_key(&s->node[i], shard).text, "yes", err);
+            DR_TRY(note_everywhere(s, doubt_key(&s->node[i], shard).text, "yes", err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code await_loss(struct manticore_site *s, size_t shard, dr_mono_ms end,
@@ -305,24 +287,22 @@ static enum dr_code await_loss(struct manticore_site *s, size_t shard, dr_mono_m
 {
     struct site_node *n = site_holders(s, shard).node[0];
     const struct site_name cluster = site_cluster_of(s, n, shard);
-    enum dr_code rc = DR_OK;
-    while (rc == DR_OK && site_has_status(site_cluster(n, cluster.text), "primary") &&
+    while (site_has_status(site_cluster(n, cluster.text), "primary") &&
            site_misses_member(s, n, cluster.text) && dr_mono_now() < end) {
         (void)dr_wait_ms(NOTICE_STEP_MS, NULL, NULL);
-        rc = site_refresh(s, err);
+        DR_TRY(site_refresh(s, err));
     }
-    return rc == DR_OK ? note_doubts(s, n, shard, err) : rc;
+    return note_doubts(s, n, shard, err);
 }
 
 enum dr_code site_notice(struct manticore_site *s, const struct dr_copies_command *c,
                          struct dr_err *err)
 {
     dr_mono_ms end = dr_mono_now() + NOTICE_MS;
-    enum dr_code rc = DR_OK;
-    for (size_t shard = 0; rc == DR_OK && shard < s->shard_count; shard++) {
-        rc = await_loss(s, shard, end, err);
+    for (size_t shard = 0; shard < s->shard_count; shard++) {
+        DR_TRY(await_loss(s, shard, end, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* A last copy leaves its cluster, which is then deleted. The dead node finds no cluster when it
@@ -349,17 +329,15 @@ enum dr_code site_down(struct manticore_site *s, const struct dr_copies_command 
 {
     struct site_node *gone = site_find(s, c->source);
     bool is_complete = true;
-    enum dr_code rc = DR_OK;
     for (size_t i = 0; i < s->node_count; i++) {
         is_complete = is_complete && (s->node[i].facts != NULL || s->node[i].is_down);
     }
     if (gone != NULL && gone->facts != NULL) {
-        rc = site_withdraw(s, gone, err);
+        DR_TRY(site_withdraw(s, gone, err));
     }
-    if (rc == DR_OK) {
-        rc = site_route(
-            s, !is_ending(s) && strcmp(dr_json_get_string(s->record, "what"), "exec") != 0, err);
-    }
+    DR_TRY(site_route(
+        s, !is_ending(s) && strcmp(dr_json_get_string(s->record, "what"), "exec") != 0, err));
+    enum dr_code rc = DR_OK;
     for (size_t shard = 0; rc == DR_OK && shard < s->shard_count; shard++) {
         rc = go_on_without(s, shard, err);
         rc = rc == DR_BUSY && !is_complete ? DR_OK : rc;
@@ -374,14 +352,14 @@ static enum dr_code restore(struct manticore_site *s, struct site_node *n, size_
 {
     for (size_t i = 0; i < s->node_count; i++) {
         if (site_has_copy(s, &s->node[i], shard)) {
-            json_t *shards = json_pack("[i]", (int)shard);
+            DR_AUTO(json) json_t *shards = json_pack("[i]", (int)shard);
             s->only[shard] = &s->node[i];
-            enum dr_code rc = shards == NULL
-                                  ? dr_fail_nomem(err)
-                                  : site_replicate(s, shards, &s->node[i],
-                                                   &(struct site_set){2, {&s->node[i], n}}, 0, err);
-            json_decref(shards);
-            return rc == DR_OK ? site_detach(s, n, shard, err) : rc;
+            if (shards == NULL) {
+                return dr_fail_nomem(err);
+            }
+            DR_TRY(site_replicate(s, shards, &s->node[i], &(struct site_set){2, {&s->node[i], n}},
+                                  0, err));
+            return site_detach(s, n, shard, err);
         }
     }
     return DR_OK;
@@ -391,25 +369,19 @@ enum dr_code site_up(struct manticore_site *s, const struct dr_copies_command *c
                      struct dr_err *err)
 {
     struct site_node *n = site_find(s, c->source);
-    enum dr_code rc = site_fence(s, n, err);
-    if (rc == DR_OK) {
-        rc = drop_spares(s, n, err);
-    }
-    if (rc == DR_OK) {
-        rc = site_refresh(s, err);
-    }
-    for (size_t shard = 0; rc == DR_OK && shard < s->shard_count; shard++) {
+    DR_TRY(site_fence(s, n, err));
+    DR_TRY(drop_spares(s, n, err));
+    DR_TRY(site_refresh(s, err));
+    for (size_t shard = 0; shard < s->shard_count; shard++) {
         if (site_holders(s, shard).node[0] == n) { /* a last copy */
-            rc = site_has_copy(s, n, shard) ? leave_cluster(s, n, shard, err)
-                                            : restore(s, n, shard, err);
+            DR_TRY(site_has_copy(s, n, shard) ? leave_cluster(s, n, shard, err)
+                                              : restore(s, n, shard, err));
         } else { /* in case the operation that took the node down did not get that far */
-            rc = go_on_without(s, shard, err);
+            DR_TRY(go_on_without(s, shard, err));
         }
     }
-    if (rc == DR_OK) {
-        rc = site_prune(s, c->clusters, err);
-    }
-    return rc == DR_OK ? site_claim(s, c, err) : rc;
+    DR_TRY(site_prune(s, c->clusters, err));
+    return site_claim(s, c, err);
 }
 
 /* The site has no shards if the table was dropped. Then only the node's notes prove whose they are.
@@ -420,17 +392,15 @@ static enum dr_code empty_node(struct manticore_site *s, struct site_node *n, st
     if (is_dropped && site_noted(s, n, "uuid")[0] == '\0') {
         return DR_OK;
     }
-    enum dr_code rc = site_fence(s, n, err);
-    for (size_t shard = 0; rc == DR_OK && is_dropped && shard < DR_TABLE_SHARDS_MAX; shard++) {
-        rc = leave_cluster(s, n, shard, err);
-        if (rc == DR_OK && site_has_copy(s, n, shard)) {
-            rc = drop_copy(s, n, shard, false, err);
+    DR_TRY(site_fence(s, n, err));
+    for (size_t shard = 0; is_dropped && shard < DR_TABLE_SHARDS_MAX; shard++) {
+        DR_TRY(leave_cluster(s, n, shard, err));
+        if (site_has_copy(s, n, shard)) {
+            DR_TRY(drop_copy(s, n, shard, false, err));
         }
     }
-    if (rc == DR_OK) {
-        rc = drop_spares(s, n, err);
-    }
-    return rc == DR_OK ? release(s, n, err) : rc;
+    DR_TRY(drop_spares(s, n, err));
+    return release(s, n, err);
 }
 
 enum dr_code site_evict(struct manticore_site *s, const struct dr_copies_command *c,

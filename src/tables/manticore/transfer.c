@@ -90,13 +90,12 @@ static enum dr_code may_lock(const struct transfer *t, bool *out, struct dr_err 
         return DR_OK; /* no wrapper exists yet */
     }
     for (size_t i = 0; rc == DR_OK && *out && i < json_array_size(t->shards); i++) {
-        json_t *size = NULL;
+        DR_AUTO(json) json_t *size = NULL;
         size_t shard = site_number_at(t->shards, i);
         if (!is_placed(t, shard)) {
             rc = site_ask(t->source, "size_of", site_shard(t->site, shard).text, &size, err);
             *out = dr_copies_fit_fence(size, t->fence_ms);
         }
-        json_decref(size);
     }
     return rc;
 }
@@ -129,14 +128,15 @@ static enum dr_code choose_cluster(const struct transfer *t, struct site_name *o
             rc = site_need_quorum(t->site, t->source, out->text, err);
         }
         bool is_usable = is_free(t, out->text);
-        if (rc == DR_OK && !is_usable && count_joined(t, out->text) == t->members->count) {
-            rc = may_lock(t, &is_usable, err);
-        } else if (rc == DR_OK && !is_usable && count_joined(t, out->text) == 0 &&
+        DR_TRY(rc);
+        if (!is_usable && count_joined(t, out->text) == t->members->count) {
+            DR_TRY(may_lock(t, &is_usable, err));
+        } else if (!is_usable && count_joined(t, out->text) == 0 &&
                    site_cluster(t->source, out->text) != NULL) {
-            rc = dr_fail(err, DR_BUSY, "the members of cluster %s are changing", out->text);
+            return dr_fail(err, DR_BUSY, "the members of cluster %s are changing", out->text);
         }
-        if (rc != DR_OK || is_usable) {
-            return rc;
+        if (is_usable) {
+            return DR_OK;
         }
     }
     return dr_fail(err, DR_REFUSED,
@@ -165,33 +165,31 @@ static enum dr_code detach(const struct transfer *t, size_t shard, struct dr_err
 
 static enum dr_code detach_all(const struct transfer *t, const char *cluster, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(t->shards); i++) {
+    for (size_t i = 0; i < json_array_size(t->shards); i++) {
         size_t shard = site_number_at(t->shards, i);
-        rc = has_to_move(t, shard, cluster) ? detach(t, shard, err) : DR_OK;
+        DR_TRY(has_to_move(t, shard, cluster) ? detach(t, shard, err) : DR_OK);
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Otherwise a member could apply a write of the former cluster to its new copy. */
 static enum dr_code await_members(const struct transfer *t, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < t->members->count; i++) {
+    for (uint32_t i = 0; i < t->members->count; i++) {
         if (t->members->node[i] != t->source) {
-            rc = site_send(t->members->node[i], err, .verb = DR_MC_WAIT_APPLIED,
-                           .node = dr_json_get_string(t->source->facts, "sql"));
+            DR_TRY(site_send(t->members->node[i], err, .verb = DR_MC_WAIT_APPLIED,
+                             .node = dr_json_get_string(t->source->facts, "sql")));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* The node's first UPDATE may have come just now. It cannot be repeated from here. */
 static enum dr_code check_no_update(const struct transfer *t, size_t shard, struct dr_err *err)
 {
-    enum dr_code rc = site_look(t->site, t->source, err);
-    if (rc != DR_OK || !dr_copies_takes_updates(t->source->facts)) {
-        return rc;
+    DR_TRY(site_look(t->site, t->source, err));
+    if (!dr_copies_takes_updates(t->source->facts)) {
+        return DR_OK;
     }
     return dr_fail(err, DR_CONFLICT,
                    "%s ran its first UPDATE while %s was being locked, and may have skipped its "
@@ -202,49 +200,43 @@ static enum dr_code check_no_update(const struct transfer *t, size_t shard, stru
 static enum dr_code add_all(const struct transfer *t, const char *cluster, struct dr_err *err)
 {
     const bool locks_writes = count_joined(t, cluster) > 1 && !site_is_in_state(t->site, "making");
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(t->shards); i++) {
+    for (size_t i = 0; i < json_array_size(t->shards); i++) {
         size_t shard = site_number_at(t->shards, i);
         if (!has_to_move(t, shard, cluster)) {
             continue;
         }
-        rc = site_send(t->source, err, .verb = DR_MC_ALTER_ADD, .cluster = cluster,
-                       .table = site_shard(t->site, shard).text);
-        if (rc == DR_OK && locks_writes) {
-            rc = check_no_update(t, shard, err);
+        DR_TRY(site_send(t->source, err, .verb = DR_MC_ALTER_ADD, .cluster = cluster,
+                         .table = site_shard(t->site, shard).text));
+        if (locks_writes) {
+            DR_TRY(check_no_update(t, shard, err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* A write that began before its shard entered the cluster is not replicated, so it must end before
  * a new member gets the files. */
 static enum dr_code join_all(const struct transfer *t, const char *cluster, struct dr_err *err)
 {
-    enum dr_code rc = site_wait_unused(t->site, err);
-    for (uint32_t i = 0; rc == DR_OK && i < t->members->count; i++) {
+    DR_TRY(site_wait_unused(t->site, err));
+    for (uint32_t i = 0; i < t->members->count; i++) {
         if (t->members->node[i] != t->source) {
-            rc = site_send(t->members->node[i], err, .verb = DR_MC_JOIN_CLUSTER, .cluster = cluster,
-                           .at = site_binary(t->source));
+            DR_TRY(site_send(t->members->node[i], err, .verb = DR_MC_JOIN_CLUSTER,
+                             .cluster = cluster, .at = site_binary(t->source)));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code send_while_writable(const struct transfer *t, const char *cluster,
                                         struct dr_err *err)
 {
-    enum dr_code rc = detach_all(t, cluster, err);
-    if (rc == DR_OK) { /* a lock does not wait for a write that began in the former cluster */
-        rc = site_wait_unused(t->site, err);
-    }
-    if (rc == DR_OK) {
-        rc = await_members(t, err);
-    }
-    if (rc == DR_OK) {
-        rc = add_all(t, cluster, err);
-    }
-    return rc == DR_OK ? join_all(t, cluster, err) : rc;
+    DR_TRY(detach_all(t, cluster, err));
+    DR_TRY(site_wait_unused(
+        t->site, err)); /* a lock does not wait for a write that began in the former cluster */
+    DR_TRY(await_members(t, err));
+    DR_TRY(add_all(t, cluster, err));
+    return join_all(t, cluster, err);
 }
 
 static enum dr_code send_one_read_only(const struct transfer *t, size_t shard, const char *cluster,
@@ -268,28 +260,23 @@ static enum dr_code send_one_read_only(const struct transfer *t, size_t shard, c
 static enum dr_code send_while_read_only(const struct transfer *t, const char *cluster,
                                          struct dr_err *err)
 {
-    enum dr_code rc = join_all(t, cluster, err);
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(t->shards); i++) {
+    DR_TRY(join_all(t, cluster, err));
+    for (size_t i = 0; i < json_array_size(t->shards); i++) {
         size_t shard = site_number_at(t->shards, i);
-        rc = has_to_move(t, shard, cluster) ? send_one_read_only(t, shard, cluster, err) : DR_OK;
+        DR_TRY(has_to_move(t, shard, cluster) ? send_one_read_only(t, shard, cluster, err) : DR_OK);
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code spread(const struct transfer *t, struct dr_err *err)
 {
     struct site_name cluster = {""};
     bool is_read_only = false;
-    enum dr_code rc = choose_cluster(t, &cluster, err);
-    if (rc == DR_OK && has_updates(t->site)) {
-        rc = may_lock(t, &is_read_only, err);
+    DR_TRY(choose_cluster(t, &cluster, err));
+    if (has_updates(t->site)) {
+        DR_TRY(may_lock(t, &is_read_only, err));
     }
-    if (rc == DR_OK) {
-        rc = site_send(t->source, err, .verb = DR_MC_CREATE_CLUSTER, .cluster = cluster.text);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(site_send(t->source, err, .verb = DR_MC_CREATE_CLUSTER, .cluster = cluster.text));
     return is_read_only ? send_while_read_only(t, cluster.text, err)
                         : send_while_writable(t, cluster.text, err);
 }
@@ -317,9 +304,7 @@ enum dr_code site_replicate(struct manticore_site *s, const json_t *shards,
     if (is_done) {
         return drop_inner_wrappers(s, err);
     }
-    enum dr_code rc = members->count > 1 ? spread(&t, err) : detach_all(&t, "", err);
-    if (rc == DR_OK) {
-        rc = site_refresh(s, err);
-    }
-    return rc == DR_OK ? drop_inner_wrappers(s, err) : rc;
+    DR_TRY(members->count > 1 ? spread(&t, err) : detach_all(&t, "", err));
+    DR_TRY(site_refresh(s, err));
+    return drop_inner_wrappers(s, err);
 }

@@ -128,16 +128,9 @@ static enum dr_code check_runs_once(const struct table_plan_planner *p, struct d
 
 enum dr_code table_plan_exec(struct table_plan_planner *p, struct dr_err *err)
 {
-    enum dr_code rc = table_plan_check_ready(p, err);
-    if (rc == DR_OK) {
-        rc = check_none_missing(p, err);
-    }
-    if (rc == DR_OK) {
-        rc = check_runs_once(p, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(table_plan_check_ready(p, err));
+    DR_TRY(check_none_missing(p, err));
+    DR_TRY(check_runs_once(p, err));
     p->to = p->from;
     if (is_manticore(p)) {
         return manticore_plan_exec(p, err);

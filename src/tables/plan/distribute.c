@@ -143,7 +143,7 @@ static void add_drop(const struct course *c, uint32_t stage, const char *node, c
 static void add_detach(const struct course *c, bool is_early)
 {
     const json_t *all = json_object_get(c->facts, "obstacles");
-    json_t *list = json_array();
+    DR_AUTO(json) json_t *list = json_array();
     for (size_t i = 0; i < json_array_size(all); i++) {
         json_t *one = json_array_get(all, i);
         if (dr_json_get_string(one, "off")[0] != '\0' &&
@@ -159,7 +159,6 @@ static void add_detach(const struct course *c, bool is_early)
                                plain_command(c, c->p->table, off),
                                plain_command(c, c->p->table, on), "remove what was accepted");
     }
-    json_decref(list);
 }
 
 static const char *swap_command(const struct course *c, json_t *shards, bool is_to_plain,
@@ -175,7 +174,7 @@ static void add_passage(const struct course *c, const char *stem, const uint64_t
 {
     struct table_plan_planner *p = c->p;
     const bool is_to_plain = p->job->what == DR_TABLE_UNDISTRIBUTE;
-    json_t *shards = table_plan_layout(p, stem, &p->to);
+    DR_AUTO(json) json_t *shards = table_plan_layout(p, stem, &p->to);
     json_t *plain = json_pack("{s:s,s:[[s]]}", "table",
                               is_to_plain ? c->parked_plain.text : p->table, "holders", c->home);
     const struct dr_table_job *job = p->job;
@@ -191,7 +190,6 @@ static void add_passage(const struct course *c, const char *stem, const uint64_t
                            swap_command(c, shards, !is_to_plain, true),
                            is_to_plain ? "switch to the ordinary table" : "switch to the shards");
     table_plan_add_hold(p, STAGE_HOLD, is_to_plain ? "hold the shards" : "hold the ordinary table");
-    json_decref(shards);
     json_decref(plain);
 }
 
@@ -283,22 +281,14 @@ enum dr_code table_plan_distribute(struct table_plan_planner *p, struct dr_err *
     p->columns = dr_json_get_string(c.facts, "columns");
     p->extra = "";
     p->rf = 1;
-    enum dr_code rc = table_plan_check_alive(p, err);
-    if (rc == DR_OK) {
-        rc = dr_place_new(p->node_count - p->front_count, p->job->shards, p->rf, p->plan->arena,
-                          &p->to, err);
-    }
-    if (rc == DR_OK) {
-        rc = check_names_free(p, err);
-    }
-    if (rc == DR_OK) {
-        dr_plan_add_scope(p->plan, "shard key", "%s", dr_json_get_string(c.facts, "key"));
-        rc = check_obstacles(&c, err);
-    }
-    if (rc == DR_OK) {
-        add_distribution(&c);
-    }
-    return rc;
+    DR_TRY(table_plan_check_alive(p, err));
+    DR_TRY(dr_place_new(p->node_count - p->front_count, p->job->shards, p->rf, p->plan->arena,
+                        &p->to, err));
+    DR_TRY(check_names_free(p, err));
+    dr_plan_add_scope(p->plan, "shard key", "%s", dr_json_get_string(c.facts, "key"));
+    DR_TRY(check_obstacles(&c, err));
+    add_distribution(&c);
+    return DR_OK;
 }
 
 enum dr_code table_plan_undistribute(struct table_plan_planner *p, struct dr_err *err)
@@ -306,23 +296,19 @@ enum dr_code table_plan_undistribute(struct table_plan_planner *p, struct dr_err
     const struct course c = course_of(p);
     enum dr_code rc = table_plan_check_ready(p, err);
     p->to = p->from;
-    for (uint32_t n = 0; rc == DR_OK && n < p->node_count; n++) {
+    DR_TRY(rc);
+    for (uint32_t n = 0; n < p->node_count; n++) {
         if (p->node[n].is_down) {
-            rc = dr_fail(err, DR_REFUSED,
-                         "%s: node %s is down; take it in with drover table node up, or remove it "
-                         "with drover table rebalance --remove",
-                         p->table, p->node[n].name);
+            return dr_fail(
+                err, DR_REFUSED,
+                "%s: node %s is down; take it in with drover table node up, or remove it "
+                "with drover table rebalance --remove",
+                p->table, p->node[n].name);
         }
     }
-    if (rc == DR_OK) {
-        rc = table_plan_check_alive(p, err);
-    }
-    if (rc == DR_OK) {
-        dr_plan_add_scope(p->plan, "into", "%s on %s", p->table, c.home);
-        rc = check_obstacles(&c, err);
-    }
-    if (rc == DR_OK) {
-        add_gathering(&c);
-    }
-    return rc;
+    DR_TRY(table_plan_check_alive(p, err));
+    dr_plan_add_scope(p->plan, "into", "%s on %s", p->table, c.home);
+    DR_TRY(check_obstacles(&c, err));
+    add_gathering(&c);
+    return DR_OK;
 }

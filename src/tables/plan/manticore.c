@@ -48,7 +48,7 @@ static json_t *names_of(struct table_plan_planner *p, const struct table_plan_no
  * give. */
 static json_t *present_clusters(struct table_plan_planner *p)
 {
-    json_t *found = json_pack("{s:[]}", "names");
+    DR_AUTO(json) json_t *found = json_pack("{s:[]}", "names");
     json_t *names = json_incref(json_object_get(found, "names"));
     for (uint32_t s = 0; s < p->from.shard_count; s++) {
         for (uint32_t i = 0; i < p->from.count[s]; i++) {
@@ -59,7 +59,6 @@ static json_t *present_clusters(struct table_plan_planner *p)
             }
         }
     }
-    json_decref(found);
     return checked(p, names);
 }
 
@@ -150,20 +149,18 @@ static struct group group_of(struct table_plan_planner *p, json_t *shards)
 static void for_each_in(struct table_plan_planner *p, const json_t *shards,
                         manticore_plan_alike_fn *are_alike, group_fn *plan)
 {
-    json_t *groups = manticore_plan_groups(p, shards, are_alike);
+    DR_AUTO(json) json_t *groups = manticore_plan_groups(p, shards, are_alike);
     for (size_t i = 0; i < json_array_size(groups); i++) {
         const struct group g = group_of(p, json_array_get(groups, i));
         plan(p, &g);
     }
-    json_decref(groups);
 }
 
 static void for_each_group(struct table_plan_planner *p, manticore_plan_alike_fn *are_alike,
                            group_fn *plan)
 {
-    json_t *shards = manticore_plan_job_shards(p);
+    DR_AUTO(json) json_t *shards = manticore_plan_job_shards(p);
     for_each_in(p, shards, are_alike, plan);
-    json_decref(shards);
 }
 
 static const char *source_of(const struct table_plan_planner *p, const struct group *g)

@@ -57,8 +57,8 @@ static enum dr_code check_address(struct table_plan_planner *p, uint32_t node, s
 
 static enum dr_code check_node(struct table_plan_planner *p, uint32_t node, struct dr_err *err)
 {
-    enum dr_code rc = check_address(p, node, err);
-    return rc == DR_OK ? check_names(p, node, err) : rc;
+    DR_TRY(check_address(p, node, err));
+    return check_names(p, node, err);
 }
 
 /* --- ports: this predicts the choices of manticore/transfer.c --- */
@@ -173,16 +173,15 @@ static enum dr_code check_ports(struct table_plan_planner *p, struct dr_err *err
     }
     json_t *shards = manticore_plan_job_shards(p);
     json_t *sets = manticore_plan_groups(p, shards, manticore_plan_same_members);
-    enum dr_code rc = DR_OK;
     for (size_t i = 0; i < json_array_size(sets); i++) {
         count_set(p, json_array_get(sets, i), added);
     }
     json_decref(sets);
     json_decref(shards);
-    for (uint32_t n = 0; rc == DR_OK && n < p->node_count; n++) {
-        rc = check_node_ports(p, n, &added[n], err);
+    for (uint32_t n = 0; n < p->node_count; n++) {
+        DR_TRY(check_node_ports(p, n, &added[n], err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static void warn_of_updates(struct table_plan_planner *p)
@@ -195,7 +194,7 @@ static void warn_of_updates(struct table_plan_planner *p)
     if (updating == NULL) {
         return;
     }
-    json_t *shards = manticore_plan_job_shards(p);
+    DR_AUTO(json) json_t *shards = manticore_plan_job_shards(p);
     json_t *groups = manticore_plan_groups(p, shards, manticore_plan_same_transfer);
     for (size_t g = 0; g < json_array_size(groups); g++) {
         const json_t *group = json_array_get(groups, g);
@@ -208,7 +207,6 @@ static void warn_of_updates(struct table_plan_planner *p)
         }
     }
     json_decref(groups);
-    json_decref(shards);
     if (has_large) {
         dr_plan_add_scope(p->plan, "warning",
                           "%s has run UPDATE statements, and one that sets a string, JSON or "

@@ -115,8 +115,8 @@ enum dr_code table_plan_read_survey(struct table_plan_planner *p, const json_t *
         p->extra = dr_json_get_string(record, "extra");
         p->rf = (uint32_t)dr_json_get_integer(record, "rf");
     }
-    enum dr_code rc = read_nodes(p, json_object_get(extra, "nodes"), err);
-    return rc == DR_OK && p->record != NULL ? read_layout(p, err) : rc;
+    DR_TRY(read_nodes(p, json_object_get(extra, "nodes"), err));
+    return p->record != NULL ? read_layout(p, err) : DR_OK;
 }
 
 /* --- what may be planned --------------------------------------------------------------------- */
@@ -368,33 +368,23 @@ static enum dr_code plan_create(struct table_plan_planner *p, struct dr_err *err
         return dr_fail(err, DR_EXISTS, "the sharded table \"%s\" exists already (%s)", p->table,
                        dr_json_get_string(p->record, "state"));
     }
-    enum dr_code rc = table_plan_check_alive(p, err);
-    if (rc == DR_OK) {
-        rc = check_fronts(p, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_place_new(p->node_count - p->front_count, p->job->shards, p->rf, p->plan->arena,
-                          &p->to, err);
-    }
-    return rc == DR_OK ? engine_of(p)->create(p, err) : rc;
+    DR_TRY(table_plan_check_alive(p, err));
+    DR_TRY(check_fronts(p, err));
+    DR_TRY(dr_place_new(p->node_count - p->front_count, p->job->shards, p->rf, p->plan->arena,
+                        &p->to, err));
+    return engine_of(p)->create(p, err);
 }
 
 static enum dr_code plan_rebalance(struct table_plan_planner *p, struct dr_err *err)
 {
     bool changes_nodes =
         p->job->node_count > 0 || p->job->remove_count > 0 || p->job->front_count > 0;
-    enum dr_code rc = table_plan_check_ready(p, err);
-    if (rc == DR_OK) {
-        rc = mark_leaving(p, err);
-    }
-    if (rc == DR_OK) {
-        rc = check_fronts(p, err);
-    }
-    if (rc == DR_OK) {
-        rc = want_layout(p, err);
-    }
-    if (rc != DR_OK || (dr_place_moves(&p->from, &p->to) == 0 && !changes_nodes)) {
-        return rc;
+    DR_TRY(table_plan_check_ready(p, err));
+    DR_TRY(mark_leaving(p, err));
+    DR_TRY(check_fronts(p, err));
+    DR_TRY(want_layout(p, err));
+    if (dr_place_moves(&p->from, &p->to) == 0 && !changes_nodes) {
+        return DR_OK;
     }
     for (uint32_t s = 0; s < p->from.shard_count; s++) {
         if (table_plan_first_alive(p, s) == UINT32_MAX) {
@@ -413,14 +403,10 @@ static enum dr_code plan_drop(struct table_plan_planner *p, struct dr_err *err)
     if (p->record == NULL && p->job->if_exists) {
         return DR_OK;
     }
-    enum dr_code rc = table_plan_check_ready(p, err);
-    if (rc == DR_OK) {
-        rc = table_plan_check_alive(p, err);
-    }
-    if (rc == DR_OK) {
-        engine_of(p)->drop(p);
-    }
-    return rc;
+    DR_TRY(table_plan_check_ready(p, err));
+    DR_TRY(table_plan_check_alive(p, err));
+    engine_of(p)->drop(p);
+    return DR_OK;
 }
 
 /* PostgreSQL would cut a longer name. On Manticore, no derived name uses the stem. */
@@ -461,16 +447,9 @@ enum dr_code table_plan(struct dr_plan *plan, struct dr_err *err)
                                    .rf = job->rf};
     plan->is_atomic = true;
     plan->give_up_s = job->give_up_s;
-    enum dr_code rc = table_plan_read_survey(&p, plan->extra, err);
-    if (rc == DR_OK) {
-        rc = check_name(&p, err);
-    }
-    if (rc == DR_OK) {
-        rc = planners[job->what](&p, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(table_plan_read_survey(&p, plan->extra, err));
+    DR_TRY(check_name(&p, err));
+    DR_TRY(planners[job->what](&p, err));
     describe(&p);
     table_plan_add_warnings(&p);
     return make_facts(&p, err);

@@ -136,10 +136,7 @@ static enum dr_code read_nodes(struct dr_jr *jr, struct dr_request *r, const cha
     }
     for (size_t i = 0; i < count; i++) {
         (void)snprintf(where, sizeof where, "%.460s.%s[%zu]", jr->path, key, i);
-        enum dr_code rc = read_node(r, where, json_array_get(array, i), &t->node[i], err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(read_node(r, where, json_array_get(array, i), &t->node[i], err));
         t->node_count++;
     }
     (void)snprintf(where, sizeof where, "%.460s.%s", jr->path, key);
@@ -320,9 +317,8 @@ static enum dr_code parse_create(struct dr_jr *jr, struct dr_request *r, struct 
     read_number(jr, "rf", RF_MAX, &t->rf);
     read_span(jr, "timeout_s", DR_SECOND_MS, 1, SECONDS_MAX, TIMEOUT_S, &t->give_up_s);
     (void)dr_jr_bool(jr, "if_not_exists", false, &t->if_exists);
-    enum dr_code rc =
-        read_fronts(jr, r, err) == DR_OK ? read_nodes(jr, r, "nodes", true, err) : jr->rc;
-    return rc == DR_OK ? read_accepted(jr, r, err) : rc;
+    DR_TRY(read_fronts(jr, r, err) == DR_OK ? read_nodes(jr, r, "nodes", true, err) : jr->rc);
+    return read_accepted(jr, r, err);
 }
 
 /* The times of a job that copies rows and switches to them. */
@@ -387,8 +383,8 @@ static enum dr_code parse_rebalance(struct dr_jr *jr, struct dr_request *r, stru
 {
     jr->rc = parse_table(jr, r, DR_TABLE_REBALANCE, err);
     read_switch_times(jr, r);
-    enum dr_code rc =
-        read_fronts(jr, r, err) == DR_OK ? read_nodes(jr, r, "add", false, err) : jr->rc;
+    DR_TRY(read_fronts(jr, r, err) == DR_OK ? read_nodes(jr, r, "add", false, err) : jr->rc);
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || (rc = read_accepted(jr, r, err)) != DR_OK) {
         return rc;
     }
@@ -520,17 +516,16 @@ static enum dr_code resolve_table(struct dr_request *r, const struct dr_survey *
                                   struct dr_err *err)
 {
     static const char *const taken[] = {"operation", "uuid"};
-    json_t *extra = NULL;
+    DR_AUTO(json) json_t *extra = NULL;
     const char *text = s->extra == NULL ? "{}" : s->extra;
-    enum dr_code rc = dr_json_parse("survey", text, strlen(text), &extra, err);
-    for (size_t i = 0; rc == DR_OK && i < sizeof taken / sizeof taken[0]; i++) {
+    DR_TRY(dr_json_parse("survey", text, strlen(text), &extra, err));
+    for (size_t i = 0; i < sizeof taken / sizeof taken[0]; i++) {
         json_t *value = json_object_get(extra, taken[i]);
         if (value != NULL && json_object_set(r->json, taken[i], value) != 0) {
-            rc = dr_fail_nomem(err);
+            return dr_fail_nomem(err);
         }
     }
-    json_decref(extra);
-    return rc;
+    return DR_OK;
 }
 
 /* Their command lines, in options.c. */

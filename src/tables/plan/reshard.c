@@ -178,21 +178,19 @@ static void add_steps(struct table_plan_planner *p, json_t *from, json_t *to)
 static enum dr_code plan_change(struct table_plan_planner *p, uint32_t old_rf, struct dr_err *err)
 {
     const uint32_t generation = generation_of(p);
-    json_t *from = make_layout(p, generation, &p->from, old_rf);
+    DR_AUTO(json) json_t *from = make_layout(p, generation, &p->from, old_rf);
+    DR_AUTO(json)
     json_t *to = make_layout(p, generation % DR_TABLE_GENERATION_MAX + 1, &p->to, p->rf);
     enum dr_code rc = from == NULL || to == NULL ? dr_fail_nomem(err) : DR_OK;
     const char *last = name_in(p, to, p->to.shard_count - 1);
-    if (rc == DR_OK && strlen(last) > SHARD_NAME_BYTES_MAX) {
-        rc = dr_fail(err, DR_REFUSED, "%s is longer than %d bytes; choose fewer shards", last,
-                     SHARD_NAME_BYTES_MAX);
+    DR_TRY(rc);
+    if (strlen(last) > SHARD_NAME_BYTES_MAX) {
+        return dr_fail(err, DR_REFUSED, "%s is longer than %d bytes; choose fewer shards", last,
+                       SHARD_NAME_BYTES_MAX);
     }
-    if (rc == DR_OK) {
-        p->new_names = table_plan_text(p, "%s to %s", name_in(p, to, 0), last);
-        add_steps(p, from, to);
-    }
-    json_decref(from);
-    json_decref(to);
-    return rc;
+    p->new_names = table_plan_text(p, "%s to %s", name_in(p, to, 0), last);
+    add_steps(p, from, to);
+    return DR_OK;
 }
 
 enum dr_code table_plan_reshard(struct table_plan_planner *p, struct dr_err *err)
@@ -202,8 +200,9 @@ enum dr_code table_plan_reshard(struct table_plan_planner *p, struct dr_err *err
     enum dr_code rc = table_plan_check_ready(p, err);
     p->rf = p->job->rf > 0 ? p->job->rf : old_rf;
     p->to = p->from;
-    if (rc != DR_OK || (shards == p->from.shard_count && p->rf == old_rf)) {
-        return rc;
+    DR_TRY(rc);
+    if (shards == p->from.shard_count && p->rf == old_rf) {
+        return DR_OK;
     }
     if (strcmp(p->engine, "manticore") == 0) {
         return dr_fail(err, DR_REFUSED,
@@ -211,12 +210,8 @@ enum dr_code table_plan_reshard(struct table_plan_planner *p, struct dr_err *err
                        "triggers to log changes; create a new table and index the rows again",
                        p->table);
     }
-    rc = table_plan_check_alive(p, err);
-    if (rc == DR_OK) {
-        rc = place(p, shards, err);
-    }
-    if (rc == DR_OK) {
-        rc = check_old_shards(p, err);
-    }
-    return rc == DR_OK ? plan_change(p, old_rf, err) : rc;
+    DR_TRY(table_plan_check_alive(p, err));
+    DR_TRY(place(p, shards, err));
+    DR_TRY(check_old_shards(p, err));
+    return plan_change(p, old_rf, err);
 }

@@ -61,11 +61,9 @@ static enum dr_code add_line(json_t *lines, const char *line, struct dr_err *err
 static enum dr_code add_text(json_t *lines, const char *node, const char *what, json_t *j,
                              struct dr_err *err)
 {
-    char *text = j == NULL ? NULL : dr_json_text(j);
-    char *line = text == NULL ? NULL : dr_asprintf("%s: %s %s", node, what, text);
+    DR_AUTO(free) char *text = j == NULL ? NULL : dr_json_text(j);
+    DR_AUTO(free) char *line = text == NULL ? NULL : dr_asprintf("%s: %s %s", node, what, text);
     enum dr_code rc = add_line(lines, line, err);
-    dr_free(line);
-    dr_free(text);
     json_decref(j);
     return rc;
 }
@@ -82,9 +80,7 @@ static enum dr_code print_catalog(struct stage *t, json_t *lines, json_t **recor
         dr_err_clear(err);
         return add_line(lines, "catalog: no such table", err);
     }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     size_t i;
     json_t *node;
     (void)json_object_del(record, "version");
@@ -114,21 +110,23 @@ static enum dr_code print_shards(struct dr_store *s, const char *node, const jso
 {
     struct dr_shard_record *record = NULL;
     uint32_t count = 0;
-    struct dr_arena *a = dr_arena_create(ARENA_BLOCK_BYTES);
-    enum dr_code rc = a == NULL ? dr_fail_nomem(err) : dr_shard_records(s, a, &record, &count, err);
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(ARENA_BLOCK_BYTES);
+    if (a == NULL) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(dr_shard_records(s, a, &record, &count, err));
+    enum dr_code rc = DR_OK;
+    for (uint32_t i = 0; i < count; i++) {
         const struct dr_shard_record *r = &record[i];
         struct dr_shard_facts facts = {0};
         const struct dr_shard_id id = {
             .name = r->name, .table = r->table, .owner = r->owner, .operation = r->operation};
         rc = dr_shard_facts(s, &id, &facts, err);
         bool is_in_use = dr_record_is_holder(catalog, r->name, node);
-        if (rc == DR_OK) {
-            rc = add_text(lines, node, "shard", shard_json(r, &facts, is_in_use), err);
-        }
+        DR_TRY(rc);
+        DR_TRY(add_text(lines, node, "shard", shard_json(r, &facts, is_in_use), err));
     }
-    dr_arena_destroy(a);
-    return rc;
+    return DR_OK;
 }
 
 /* A Manticore node: every table, and the size of the cluster that it is in. A rollback may put a
@@ -136,25 +134,24 @@ static enum dr_code print_shards(struct dr_store *s, const char *node, const jso
 static enum dr_code print_clusters(struct dr_store *s, const char *node, json_t *lines,
                                    struct dr_err *err)
 {
-    json_t *facts = NULL;
-    enum dr_code rc = dr_shard_node_facts(s, "{}", &facts, err);
+    DR_AUTO(json) json_t *facts = NULL;
+    DR_TRY(dr_shard_node_facts(s, "{}", &facts, err));
     static const char *const lists[] = {"tables", "system_tables"};
-    for (size_t n = 0; rc == DR_OK && n < sizeof lists / sizeof lists[0]; n++) {
+    for (size_t n = 0; n < sizeof lists / sizeof lists[0]; n++) {
         const json_t *list = json_object_get(facts, lists[n]);
-        for (size_t i = 0; rc == DR_OK && i < json_array_size(list); i++) {
+        for (size_t i = 0; i < json_array_size(list); i++) {
             const char *table = json_string_value(json_array_get(list, i));
             const json_t *cluster = json_object_get(json_object_get(facts, "clusters"),
                                                     dr_copies_cluster(facts, table));
             if (json_object_get(json_object_get(facts, "notes"), table) == NULL) {
-                rc = add_text(lines, node, lists[n],
-                              json_pack("{s:s, s:O*}", "name", table, "members",
-                                        json_object_get(cluster, "size")),
-                              err);
+                DR_TRY(add_text(lines, node, lists[n],
+                                json_pack("{s:s, s:O*}", "name", table, "members",
+                                          json_object_get(cluster, "size")),
+                                err));
             }
         }
     }
-    json_decref(facts);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code print_node(const json_t *node, bool is_manticore, const json_t *catalog,
@@ -179,38 +176,34 @@ static enum dr_code print_node(const json_t *node, bool is_manticore, const json
 
 static enum dr_code print_fleet(struct stage *t, json_t *lines, struct dr_err *err)
 {
-    json_t *extra = NULL;
-    json_t *record = NULL;
+    DR_AUTO(json) json_t *extra = NULL;
+    DR_AUTO(json) json_t *record = NULL;
     const char *text = t->p->survey->extra == NULL ? "{}" : t->p->survey->extra;
-    enum dr_code rc = dr_json_parse("the survey's facts", text, strlen(text), &extra, err);
+    DR_TRY(dr_json_parse("the survey's facts", text, strlen(text), &extra, err));
     bool is_manticore = strcmp(dr_json_get_string(extra, "engine"), "manticore") == 0;
     const json_t *nodes = json_object_get(extra, "nodes");
-    if (rc == DR_OK) {
-        rc = print_catalog(t, lines, &record, err);
+    DR_TRY(print_catalog(t, lines, &record, err));
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        DR_TRY(print_node(json_array_get(nodes, i), is_manticore, record, lines, err));
     }
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(nodes); i++) {
-        rc = print_node(json_array_get(nodes, i), is_manticore, record, lines, err);
-    }
-    json_decref(record);
-    json_decref(extra);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code print_collection(const struct dr_collection *c, json_t *lines,
                                      struct dr_err *err)
 {
-    enum dr_code rc = add_text(lines, c->name, "collection",
-                               json_pack("{s:I, s:b, s:s}", "rows", (json_int_t)c->rows_total,
-                                         "triggers", (int)c->has_triggers, "made",
-                                         c->create_text == NULL ? "" : c->create_text),
-                               err);
-    for (uint32_t i = 0; rc == DR_OK && i < c->index_count; i++) {
-        rc = add_text(
+    DR_TRY(add_text(lines, c->name, "collection",
+                    json_pack("{s:I, s:b, s:s}", "rows", (json_int_t)c->rows_total, "triggers",
+                              (int)c->has_triggers, "made",
+                              c->create_text == NULL ? "" : c->create_text),
+                    err));
+    for (uint32_t i = 0; i < c->index_count; i++) {
+        DR_TRY(add_text(
             lines, c->name, "index",
             json_pack("{s:s, s:b}", "name", c->index[i].name, "unique", (int)c->index[i].is_unique),
-            err);
+            err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* For any other store, its survey of the database. */
@@ -427,8 +420,9 @@ static enum dr_code one_forward(struct stage *t, uint32_t last_stage, bool *go_o
     if (may) {
         rc = lease_one(t, &l, go_on, err);
     }
-    if (rc != DR_OK || !*go_on) {
-        return rc;
+    DR_TRY(rc);
+    if (!*go_on) {
+        return DR_OK;
     }
     int64_t id = l.step_id;
     int64_t begin = dr_mono_us();
@@ -453,14 +447,12 @@ static enum dr_code go_forward(struct stage *t, struct dr_err *why, struct dr_er
 {
     uint32_t last_stage = 0;
     bool go_on = true;
-    enum dr_code rc = find_last_stage(t, &last_stage, err);
-    if (rc == DR_OK) {
-        rc = take_print(t, &t->after_all, err);
+    DR_TRY(find_last_stage(t, &last_stage, err));
+    DR_TRY(take_print(t, &t->after_all, err));
+    while (go_on) {
+        DR_TRY(one_forward(t, last_stage, &go_on, why, err));
     }
-    while (rc == DR_OK && go_on) {
-        rc = one_forward(t, last_stage, &go_on, why, err);
-    }
-    return rc;
+    return DR_OK;
 }
 
 /* --- back --------------------------------------------------------------------------------------
@@ -484,47 +476,45 @@ static json_t *expected_now(const struct stage *t)
 
 static enum dr_code compare(struct stage *t, int64_t step_id, struct dr_err *err)
 {
-    json_t *now = NULL;
+    DR_AUTO(json) json_t *now = NULL;
     uint32_t count = 0;
-    struct dr_step *step = NULL;
+    DR_AUTO(free) struct dr_step *step = NULL;
     const json_t *then = expected_now(t);
     if (then == NULL) {
         return DR_OK;
     }
-    enum dr_code rc = take_print(t, &now, err);
-    if (rc != DR_OK || json_equal(then, now)) {
-        json_decref(now);
-        return rc;
+    DR_TRY(take_print(t, &now, err));
+    if (json_equal(then, now)) {
+        return DR_OK;
     }
     t->out->differing++;
     step = dr_calloc(1, sizeof *step);
-    rc = step == NULL
-             ? dr_fail_nomem(err)
-             : dr_queue_steps(t->queue, t->op_id, DR_S_COUNT, step_id - 1, step, 1, &count, err);
-    if (rc == DR_OK) {
-        json_t *one = json_pack("{s:I, s:s, s:o, s:o}", "step", (json_int_t)step_id, "title",
-                                count > 0 ? step->title : "", "missing", lines_without(then, now),
-                                "left", lines_without(now, then));
-        rc = json_array_append_new(t->out->differences, one) != 0 ? dr_fail_nomem(err) : DR_OK;
+    if (step == NULL) {
+        return dr_fail_nomem(err);
     }
-    dr_free(step);
-    json_decref(now);
-    return rc;
+    DR_TRY(dr_queue_steps(t->queue, t->op_id, DR_S_COUNT, step_id - 1, step, 1, &count, err));
+    json_t *one = json_pack("{s:I, s:s, s:o, s:o}", "step", (json_int_t)step_id, "title",
+                            count > 0 ? step->title : "", "missing", lines_without(then, now),
+                            "left", lines_without(now, then));
+    if (json_array_append_new(t->out->differences, one) != 0) {
+        return dr_fail_nomem(err);
+    }
+    return DR_OK;
 }
 
 static enum dr_code one_back(struct stage *t, bool *go_on, struct dr_err *why, struct dr_err *err)
 {
     struct dr_lease l = {0};
-    enum dr_code rc = lease_one(t, &l, go_on, err);
-    if (rc != DR_OK || !*go_on) {
-        return rc;
+    DR_TRY(lease_one(t, &l, go_on, err));
+    if (!*go_on) {
+        return DR_OK;
     }
     int64_t id = l.step_id;
     int64_t begin = dr_mono_us();
     enum dr_code did = work_on(t, &l, why);
     uint64_t us = (uint64_t)(dr_mono_us() - begin);
     t->out->undo_us += us;
-    rc = finish(t, &l, did, why, us, err);
+    enum dr_code rc = finish(t, &l, did, why, us, err);
     *go_on = rc == DR_OK && did == DR_OK;
     if (!*go_on) {
         return rc;
@@ -539,26 +529,25 @@ static enum dr_code one_back(struct stage *t, bool *go_on, struct dr_err *why, s
 static enum dr_code go_back(struct stage *t, struct dr_err *why, struct dr_err *err)
 {
     bool go_on = true;
-    struct dr_op *op = dr_calloc(1, sizeof *op);
-    enum dr_code rc = op == NULL ? dr_fail_nomem(err) : dr_queue_op(t->queue, t->op_id, op, err);
-    if (rc == DR_OK &&
-        op->wish != DR_WISH_ROLLBACK) { /* a failed atomic operation is already rolling back */
-        rc = dr_queue_wish(t->queue, t->op_id, DR_WISH_ROLLBACK, t->by, reason, err);
+    DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
+    if (op == NULL) {
+        return dr_fail_nomem(err);
     }
-    while (rc == DR_OK && go_on) {
-        rc = one_back(t, &go_on, why, err);
+    DR_TRY(dr_queue_op(t->queue, t->op_id, op, err));
+    if (op->wish != DR_WISH_ROLLBACK) { /* a failed atomic operation is already rolling back */
+        DR_TRY(dr_queue_wish(t->queue, t->op_id, DR_WISH_ROLLBACK, t->by, reason, err));
     }
-    if (rc == DR_OK) {
-        rc = dr_queue_op(t->queue, t->op_id, op, err);
+    while (go_on) {
+        DR_TRY(one_back(t, &go_on, why, err));
     }
-    if (rc == DR_OK && op->status != DR_O_ROLLED_BACK && why->code == DR_OK) {
-        rc = dr_fail(err, DR_CONFLICT,
-                     "operation %" PRId64 " is %s after the rehearsal; see drover "
-                     "explain %" PRId64,
-                     t->op_id, dr_op_status_name(op->status), t->op_id);
+    DR_TRY(dr_queue_op(t->queue, t->op_id, op, err));
+    if (op->status != DR_O_ROLLED_BACK && why->code == DR_OK) {
+        return dr_fail(err, DR_CONFLICT,
+                       "operation %" PRId64 " is %s after the rehearsal; see drover "
+                       "explain %" PRId64,
+                       t->op_id, dr_op_status_name(op->status), t->op_id);
     }
-    dr_free(op);
-    return rc;
+    return DR_OK;
 }
 
 /* --- all of it ---------------------------------------------------------------------------------
@@ -568,14 +557,10 @@ static enum dr_code put_on_stage(struct stage *t, struct dr_err *err)
 {
     enum dr_place ignored = DR_AT_NOTHING;
     const struct dr_job_put put = {.wish = DR_WISH_HOLD, .by = t->by};
-    enum dr_code rc = dr_queue_own(t->queue, err);
-    if (rc == DR_OK) {
-        rc = dr_job_store(t->queue, t->p, &put, &t->op_id, NULL, &ignored, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_queue_audit(t->queue, t->op_id, t->by, reason, err);
-    }
-    return rc == DR_OK ? dr_queue_wish(t->queue, t->op_id, DR_WISH_RUN, t->by, reason, err) : rc;
+    DR_TRY(dr_queue_own(t->queue, err));
+    DR_TRY(dr_job_store(t->queue, t->p, &put, &t->op_id, NULL, &ignored, err));
+    DR_TRY(dr_queue_audit(t->queue, t->op_id, t->by, reason, err));
+    return dr_queue_wish(t->queue, t->op_id, DR_WISH_RUN, t->by, reason, err);
 }
 
 enum dr_code dr_rehearse(struct dr_queue *q, const struct dr_context *context,

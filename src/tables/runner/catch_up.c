@@ -28,16 +28,14 @@ enum dr_code fleet_catch_up(struct fleet *f, const struct dr_shard_id *id, const
     struct dr_store *target[DR_TABLE_NAMES_MAX];
     struct dr_shard_facts facts = {0};
     dr_mono_ms until = dr_mono_now() + TRY_MS;
-    enum dr_code rc = fleet_open_node(f, id->table, source_node, &source, err);
-    if (rc == DR_OK) {
-        rc = fleet_note(f, source_node, dr_shard_facts(source, id, &facts, err));
-    }
-    for (uint32_t i = 0; rc == DR_OK && i < idle->count; i++) {
-        rc = fleet_open_node(f, id->table, idle->name[i], &target[i], err);
+    DR_TRY(fleet_open_node(f, id->table, source_node, &source, err));
+    DR_TRY(fleet_note(f, source_node, dr_shard_facts(source, id, &facts, err)));
+    for (uint32_t i = 0; i < idle->count; i++) {
+        DR_TRY(fleet_open_node(f, id->table, idle->name[i], &target[i], err));
     }
     uint64_t left = facts.log_rows;
     uint64_t left_before = UINT64_MAX;
-    while (rc == DR_OK && !is_caught_up(left, left_before)) {
+    while (!is_caught_up(left, left_before)) {
         uint64_t applied = 0;
         if (dr_mono_now() >= until) {
             return dr_fail(err, DR_BUSY,
@@ -46,7 +44,7 @@ enum dr_code fleet_catch_up(struct fleet *f, const struct dr_shard_id *id, const
                            id->name, left);
         }
         left_before = left;
-        rc = dr_shard_follow(source, target, idle->count, id, &budget, &applied, &left, err);
+        DR_TRY(dr_shard_follow(source, target, idle->count, id, &budget, &applied, &left, err));
     }
-    return rc;
+    return DR_OK;
 }

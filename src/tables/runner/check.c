@@ -68,58 +68,52 @@ static enum dr_code check_on(struct fleet *f, const struct dr_table_command *c, 
 {
     struct dr_store *s = NULL;
     struct dr_shard_facts facts;
-    enum dr_code rc = fleet_open_node(f, c->shard.table, node, &s, err);
-    if (rc == DR_OK) {
-        rc = fleet_note(f, node, dr_shard_facts(s, &c->shard, &facts, err));
-    }
-    return rc == DR_OK ? check_thing(c, &facts, node, err) : rc;
+    DR_TRY(fleet_open_node(f, c->shard.table, node, &s, err));
+    DR_TRY(fleet_note(f, node, dr_shard_facts(s, &c->shard, &facts, err)));
+    return check_thing(c, &facts, node, err);
 }
 
 static enum dr_code check_all_on(struct fleet *f, const struct dr_table_command *c,
                                  const struct dr_table_names *names, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < names->count; i++) {
+    for (uint32_t i = 0; i < names->count; i++) {
         if (!dr_table_names_has(&c->dead, names->name[i])) {
-            rc = check_on(f, c, names->name[i], err);
+            DR_TRY(check_on(f, c, names->name[i], err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* An entry that makes a record needs none; all others work on one. */
 static enum dr_code check_record(struct fleet *f, const json_t *entry, struct dr_err *err)
 {
-    json_t *record = NULL;
+    DR_AUTO(json) json_t *record = NULL;
     if (strcmp(dr_json_get_string(entry, "op"), "table_reserve") == 0) {
         return DR_OK;
     }
-    enum dr_code rc = fleet_read_record(f, dr_json_get_string(entry, "name"), &record, err);
-    if (rc == DR_OK &&
-        strcmp(dr_json_get_string(record, "uuid"), dr_json_get_string(entry, "uuid")) != 0) {
-        rc = dr_fail(err, DR_NOT_FOUND, "table %s has been replaced by another of that name",
-                     dr_json_get_string(entry, "name"));
+    DR_TRY(fleet_read_record(f, dr_json_get_string(entry, "name"), &record, err));
+    if (strcmp(dr_json_get_string(record, "uuid"), dr_json_get_string(entry, "uuid")) != 0) {
+        return dr_fail(err, DR_NOT_FOUND, "table %s has been replaced by another of that name",
+                       dr_json_get_string(entry, "name"));
     }
-    json_decref(record);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code check_now(struct fleet *f, const struct dr_table_command *c, const char *node,
                               struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     switch (c->verb) {
     case DR_TC_CATALOG:
         return check_record(f, c->entry, err);
     case DR_TC_CUTOVER:
     case DR_TC_CUTBACK:
-        rc = check_all_on(f, c, &c->to, err);
-        return rc == DR_OK ? check_all_on(f, c, &c->from, err) : rc;
+        DR_TRY(check_all_on(f, c, &c->to, err));
+        return check_all_on(f, c, &c->from, err);
     case DR_TC_COPY:
     case DR_TC_FOLLOW:
     case DR_TC_VERIFY:
-        rc = check_on(f, c, c->source, err);
-        return rc == DR_OK ? check_all_on(f, c, &c->to, err) : rc;
+        DR_TRY(check_on(f, c, c->source, err));
+        return check_all_on(f, c, &c->to, err);
     case DR_TC_RETIRE:
         return check_all_on(f, c, &c->drop, err);
     case DR_TC_HOLD_UNTIL:
@@ -172,10 +166,8 @@ static enum dr_code check_other(struct fleet *f, const char *node, const char *t
 static enum dr_code check_copies(const char *text, struct dr_err *err)
 {
     struct dr_copies_command c;
-    json_t *root = NULL;
-    enum dr_code rc = dr_copies_decode(text, &root, &c, err);
-    json_decref(root);
-    return rc;
+    DR_AUTO(json) json_t *root = NULL;
+    return dr_copies_decode(text, &root, &c, err);
 }
 
 enum dr_code fleet_check(void *impl, const char *node, const char *text, bool is_now,

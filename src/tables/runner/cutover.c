@@ -79,10 +79,7 @@ static enum dr_code read_place(struct fleet *f, const struct dr_table_command *c
     const json_t *holders = NULL;
     struct dr_table_names living = living_of(c);
     *out = PLACE_FROM;
-    enum dr_code rc = fleet_read_record(f, c->shard.table, &record, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(fleet_read_record(f, c->shard.table, &record, err));
     json_array_foreach(json_object_get(record, "shards"), i, one)
     {
         if (strcmp(dr_json_get_string(one, "table"), c->shard.name) == 0 &&
@@ -90,6 +87,7 @@ static enum dr_code read_place(struct fleet *f, const struct dr_table_command *c
             holders = json_object_get(one, "holders");
         }
     }
+    enum dr_code rc = DR_OK;
     if (strcmp(dr_json_get_string(record, "uuid"), c->shard.owner) != 0 ||
         strcmp(dr_json_get_string(record, "operation"), c->shard.operation) != 0) {
         rc = dr_fail(err, DR_CONFLICT, "table %s is not held by this operation any more: %s",
@@ -120,12 +118,12 @@ static json_t *make_entry(const struct dr_table_command *c, const struct dr_tabl
 static enum dr_code find_place(struct fleet *f, const struct dr_table_command *c, enum place *out,
                                struct dr_err *err)
 {
-    enum dr_code rc = read_place(f, c, out, err);
-    if (rc != DR_OK || *out == PLACE_TO) {
-        return rc;
+    DR_TRY(read_place(f, c, out, err));
+    if (*out == PLACE_TO) {
+        return DR_OK;
     }
-    rc = table_settle_proposals(f, make_entry(c, &c->from, &c->from), err);
-    return rc == DR_OK ? read_place(f, c, out, err) : rc;
+    DR_TRY(table_settle_proposals(f, make_entry(c, &c->from, &c->from), err));
+    return read_place(f, c, out, err);
 }
 
 static bool has_turned(void *arg)
@@ -156,10 +154,8 @@ static enum dr_code fence(struct turn *t, const char *node, bool is_on, uint32_t
                           struct dr_err *err)
 {
     struct dr_store *s = NULL;
-    enum dr_code rc = open_node(t, node, &s, err);
-    return rc == DR_OK
-               ? fleet_note(t->f, node, dr_shard_fence(s, &t->c->shard, is_on, wait_ms, err))
-               : rc;
+    DR_TRY(open_node(t, node, &s, err));
+    return fleet_note(t->f, node, dr_shard_fence(s, &t->c->shard, is_on, wait_ms, err));
 }
 
 /* While writers are held, a lock may be waited for only as long as the fence has left. */
@@ -234,9 +230,7 @@ static enum dr_code meet(struct turn *t, struct dr_err *err)
                 t->gone.name[t->gone.count++] = node;
                 continue;
             }
-            if (rc != DR_OK) {
-                return rc;
-            }
+            DR_TRY(rc);
             /* The first log found; that of the first new holder only where there is no other. */
             if (is_on && side == 0 && (t->source == NULL || t->is_source_first)) {
                 t->is_source_first = strcmp(node, t->c->to.name[0]) == 0;
@@ -319,21 +313,17 @@ static enum dr_code fence_all(struct turn *t, const struct dr_table_names *names
                               struct dr_err *err)
 {
     t->until = dr_mono_now() + (dr_mono_ms)t->c->fence_ms;
-    enum dr_code rc = fleet_fronts_lock(t->f, &t->c->shard, t->until, err);
-    for (uint32_t i = 0; rc == DR_OK && i < names->count; i++) {
+    DR_TRY(fleet_fronts_lock(t->f, &t->c->shard, t->until, err));
+    for (uint32_t i = 0; i < names->count; i++) {
         uint32_t left = 0;
         if (is_gone(t, names->name[i])) {
             continue;
         }
-        rc = time_left(t, &left, err);
-        if (rc == DR_OK) {
-            rc = fence(t, names->name[i], true, left, err);
-        }
-        if (rc == DR_OK) {
-            rc = dr_fault_pass(point, err);
-        }
+        DR_TRY(time_left(t, &left, err));
+        DR_TRY(fence(t, names->name[i], true, left, err));
+        DR_TRY(dr_fault_pass(point, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Applies the source's log to all other copies. Holders that stay need it too, because a refused
@@ -347,29 +337,27 @@ static enum dr_code follow_to_end(struct turn *t, struct dr_err *err)
     if (t->source == NULL || t->all_count == 0) {
         return DR_OK;
     }
-    enum dr_code rc = open_node(t, t->source, &source, err);
-    for (uint32_t i = 0; rc == DR_OK && i < t->all_count; i++) {
-        rc = open_node(t, t->all[i], &target[i], err);
+    DR_TRY(open_node(t, t->source, &source, err));
+    for (uint32_t i = 0; i < t->all_count; i++) {
+        DR_TRY(open_node(t, t->all[i], &target[i], err));
     }
-    while (rc == DR_OK && log_left > 0) {
+    while (log_left > 0) {
         uint32_t left = 0;
         struct dr_budget budget = {.items_max = BATCH_ROWS, .bytes_max = BATCH_BYTES};
-        rc = time_left(t, &left, err);
+        DR_TRY(time_left(t, &left, err));
         budget.ms_max = left;
-        if (rc == DR_OK) {
-            rc = dr_shard_follow(source, target, t->all_count, &t->c->shard, &budget, &applied,
-                                 &log_left, err);
-        }
+        DR_TRY(dr_shard_follow(source, target, t->all_count, &t->c->shard, &budget, &applied,
+                               &log_left, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code read_digest(struct turn *t, const char *node, struct dr_shard_digest *out,
                                 struct dr_err *err)
 {
     struct dr_store *s = NULL;
-    enum dr_code rc = open_node(t, node, &s, err);
-    return rc == DR_OK ? fleet_note(t->f, node, dr_shard_digest(s, &t->c->shard, out, err)) : rc;
+    DR_TRY(open_node(t, node, &s, err));
+    return fleet_note(t->f, node, dr_shard_digest(s, &t->c->shard, out, err));
 }
 
 /* A staying holder can differ only by unacknowledged writes. It gets the source's rows, as far as
@@ -378,26 +366,24 @@ static enum dr_code repair(struct turn *t, const char *node, struct dr_err *err)
 {
     struct dr_store *source = NULL;
     struct dr_store *target = NULL;
-    struct dr_cursor *cursor = dr_calloc(1, sizeof *cursor);
+    DR_AUTO(free) struct dr_cursor *cursor = dr_calloc(1, sizeof *cursor);
     bool is_end = false;
-    enum dr_code rc = cursor == NULL ? dr_fail_nomem(err) : open_node(t, t->source, &source, err);
-    if (rc == DR_OK) {
-        rc = open_node(t, node, &target, err);
+    if (cursor == NULL) {
+        return dr_fail_nomem(err);
     }
-    while (rc == DR_OK && !is_end) {
+    DR_TRY(open_node(t, t->source, &source, err));
+    DR_TRY(open_node(t, node, &target, err));
+    while (!is_end) {
         uint32_t left = 0;
         uint64_t rows = 0;
         uint64_t bytes = 0;
         struct dr_budget budget = {.items_max = BATCH_ROWS, .bytes_max = BATCH_BYTES};
-        rc = time_left(t, &left, err);
+        DR_TRY(time_left(t, &left, err));
         budget.ms_max = left;
-        if (rc == DR_OK) {
-            rc = dr_shard_copy(source, &target, 1, &t->c->shard, &budget, cursor, &rows, &bytes,
-                               &is_end, err);
-        }
+        DR_TRY(dr_shard_copy(source, &target, 1, &t->c->shard, &budget, cursor, &rows, &bytes,
+                             &is_end, err));
     }
-    dr_free(cursor);
-    return rc;
+    return DR_OK;
 }
 
 static bool is_same(const struct dr_shard_digest *a, const struct dr_shard_digest *b)
@@ -410,15 +396,13 @@ static enum dr_code compare_one(struct turn *t, const char *node,
 {
     struct dr_shard_digest have;
     bool is_staying = dr_table_names_has(&t->c->from, node) && dr_table_names_has(&t->c->to, node);
-    enum dr_code rc = read_digest(t, node, &have, err);
-    if (rc == DR_OK && !is_same(&have, wanted) && is_staying) {
-        rc = repair(t, node, err);
-        if (rc == DR_OK) {
-            rc = read_digest(t, node, &have, err);
-        }
+    DR_TRY(read_digest(t, node, &have, err));
+    if (!is_same(&have, wanted) && is_staying) {
+        DR_TRY(repair(t, node, err));
+        DR_TRY(read_digest(t, node, &have, err));
     }
-    return rc != DR_OK || is_same(&have, wanted)
-               ? rc
+    return is_same(&have, wanted)
+               ? DR_OK
                : dr_fail(err, DR_CONFLICT,
                          "shard %s: node %s has %" PRIu64 " rows (%.16s), node %s has %" PRIu64
                          " rows (%.16s); they must be equal before the switch",
@@ -437,23 +421,19 @@ static enum dr_code compare_begin(struct turn *t, const char *node, struct dr_er
     if (dr_table_names_has(&t->c->from, node) && dr_table_names_has(&t->c->to, node)) {
         return DR_OK; /* it was a holder all the time */
     }
-    struct dr_cursor *cursor = dr_calloc(1, sizeof *cursor);
-    enum dr_code rc = cursor == NULL ? dr_fail_nomem(err) : time_left(t, &left, err);
+    DR_AUTO(free) struct dr_cursor *cursor = dr_calloc(1, sizeof *cursor);
+    if (cursor == NULL) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(time_left(t, &left, err));
     budget.ms_max = left;
-    if (rc == DR_OK) {
-        rc = open_node(t, t->source, &source, err);
-    }
-    if (rc == DR_OK) {
-        rc = open_node(t, node, &target, err);
-    }
-    if (rc == DR_OK) {
-        rc = fleet_note(
-            t->f, node,
-            dr_shard_compare(source, &target, 1, &t->c->shard, &budget, cursor, &seen, err));
-    }
-    dr_free(cursor);
-    return rc != DR_OK || !seen.is_different
-               ? rc
+    DR_TRY(open_node(t, t->source, &source, err));
+    DR_TRY(open_node(t, node, &target, err));
+    DR_TRY(fleet_note(
+        t->f, node,
+        dr_shard_compare(source, &target, 1, &t->c->shard, &budget, cursor, &seen, err)));
+    return !seen.is_different
+               ? DR_OK
                : dr_fail(err, DR_CONFLICT,
                          "shard %s: row contents differ: node %s does not begin with the row that "
                          "node %s begins with (%s). A TRUNCATE?",
@@ -469,17 +449,15 @@ static enum dr_code compare(struct turn *t, const struct dr_table_names *names, 
     if (t->source == NULL) {
         return DR_OK;
     }
-    enum dr_code rc = is_big ? DR_OK : read_digest(t, t->source, &wanted, err);
-    for (uint32_t i = 0; rc == DR_OK && i < names->count; i++) {
+    DR_TRY(is_big ? DR_OK : read_digest(t, t->source, &wanted, err));
+    for (uint32_t i = 0; i < names->count; i++) {
         const char *node = names->name[i];
         if (strcmp(node, t->source) != 0) {
-            rc = is_big ? compare_begin(t, node, err) : compare_one(t, node, &wanted, err);
+            DR_TRY(is_big ? compare_begin(t, node, err) : compare_one(t, node, &wanted, err));
         }
-        if (rc == DR_OK) {
-            rc = time_left(t, &left, err);
-        }
+        DR_TRY(time_left(t, &left, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code pass(enum dr_code rc, const char *point, struct dr_err *err)
@@ -577,9 +555,7 @@ enum dr_code fleet_cutover(struct fleet *f, const struct dr_table_command *c, st
     bool is_open = false;
     enum dr_code rc = find_place(f, c, &place, err);
     rc = pass(rc, "fleet.cutover.begin", err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     if (place == PLACE_TO) {
         return settle(&t, err);
     }
@@ -602,8 +578,8 @@ enum dr_code fleet_cutover(struct fleet *f, const struct dr_table_command *c, st
         return rc;
     }
     fleet_forget_record(f);
-    rc = pass(rc, "fleet.cutover.switched", err);
-    return rc == DR_OK ? settle(&t, err) : rc;
+    DR_TRY(pass(DR_OK, "fleet.cutover.switched", err));
+    return settle(&t, err);
 }
 
 /* ---- and back ---- */
@@ -727,15 +703,15 @@ static enum dr_code rebuild_missing(struct turn *t, struct dr_err *err)
             left.name[left.count++] = c->from.name[i];
         }
     }
+    DR_AUTO(json)
     json_t *current = json_pack("{s:s, s:[[s]]}", "table", c->shard.name, "holders", c->to.name[0]);
+    DR_AUTO(json)
     json_t *old =
         json_pack("{s:s, s:[o]}", "table", c->shard.name, "holders", dr_table_names_json(&left));
-    enum dr_code rc = current == NULL || old == NULL
-                          ? dr_fail_nomem(err)
-                          : table_rebuild_missing(t->f, &c->shard, current, old, err);
-    json_decref(current);
-    json_decref(old);
-    return rc;
+    if (current == NULL || old == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return table_rebuild_missing(t->f, &c->shard, current, old, err);
 }
 
 enum dr_code fleet_cutback(struct fleet *f, const struct dr_table_command *c, const char *node,
@@ -746,9 +722,7 @@ enum dr_code fleet_cutback(struct fleet *f, const struct dr_table_command *c, co
     bool is_open = false;
     enum dr_code rc = find_place(f, c, &place, err);
     rc = pass(rc, "fleet.cutback.begin", err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     if (place == PLACE_FROM) {
         return settle_back(&t, err);
     }
@@ -774,6 +748,6 @@ enum dr_code fleet_cutback(struct fleet *f, const struct dr_table_command *c, co
         return rc;
     }
     fleet_forget_record(f);
-    rc = pass(rc, "fleet.cutback.switched", err);
-    return rc == DR_OK ? settle_back(&t, err) : rc;
+    DR_TRY(pass(DR_OK, "fleet.cutback.switched", err));
+    return settle_back(&t, err);
 }

@@ -80,10 +80,9 @@ static enum dr_code stay(struct fleet *f, const json_t *record, const struct dr_
             rest.drop.name[rest.drop.count++] = c->from.name[i];
         }
     }
-    if (rc == DR_OK) {
-        rc = fleet_fronts_follow(f, c, err);
-    }
-    return rc == DR_OK ? retire(f, record, rest, err) : rc;
+    DR_TRY(rc);
+    DR_TRY(fleet_fronts_follow(f, c, err));
+    return retire(f, record, rest, err);
 }
 
 /* Whether the map names exactly the living nodes that the switch leads to. */
@@ -106,20 +105,18 @@ enum dr_code fleet_run_without_down(struct fleet *f, const struct dr_table_comma
         [DR_TC_UNHOLD] = true,  [DR_TC_UNEXEC] = true,    [DR_TC_UNFRONT] = true,
         [DR_TC_PUBLISH] = true,
     };
-    json_t *record = json_incref(f->seen.record);
-    enum dr_code rc = DR_OK;
+    DR_AUTO(json) json_t *record = json_incref(f->seen.record);
     if (c->verb == DR_TC_RETIRE) {
-        rc = retire(f, record, *c, err);
+        DR_TRY(retire(f, record, *c, err));
     } else if (c->verb == DR_TC_CUTBACK || (c->verb == DR_TC_CUTOVER && is_switched(record, c))) {
-        rc = stay(f, record, c, err);
+        DR_TRY(stay(f, record, c, err));
     } else if (!is_skipped[c->verb]) {
-        rc = dr_fail(
+        return dr_fail(
             err, DR_REFUSED,
             "%s of %s on %s needs a node that is down; start the job again after the rollback",
             dr_table_verb_name(c->verb), c->shard.name, node);
     }
-    json_decref(record);
-    return rc;
+    return DR_OK;
 }
 
 /* --- creations on Manticore in older queues, whose steps are addressed to single nodes --- */

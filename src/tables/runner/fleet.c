@@ -124,10 +124,8 @@ static enum dr_code find_table_of(struct fleet *f, const char *node, char **tabl
     size_t i;
     const json_t *one;
     *table_out = NULL;
-    enum dr_code rc = f->catalog->list(f->catalog->arg, &all, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(f->catalog->list(f->catalog->arg, &all, err));
+    enum dr_code rc = DR_OK;
     json_array_foreach(all, i, one)
     {
         if (dr_record_node_url(one, node) != NULL) {
@@ -149,10 +147,7 @@ static enum dr_code open_by_record(struct fleet *f, const char *table, const cha
     bool is_seen = f->seen.name != NULL && strcmp(f->seen.name, table) == 0;
     const char *url = is_seen ? dr_record_node_url(f->seen.record, node) : NULL;
     if (url == NULL) { /* not read yet, or the node was added since */
-        enum dr_code rc = fleet_read_record(f, table, &record, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(fleet_read_record(f, table, &record, err));
         url = dr_record_node_url(record, node); /* which f->seen keeps */
         json_decref(record);
     }
@@ -178,38 +173,35 @@ static enum dr_code claim(struct fleet *f, const char *table, struct dr_store *s
         return DR_OK;
     }
     const struct dr_identity self = dr_identity_of(f->catalog);
-    enum dr_code rc = dr_identity_check(&self, store, &id, &is_claimed, err);
-    if (rc == DR_OK && !is_claimed) {
+    DR_TRY(dr_identity_check(&self, store, &id, &is_claimed, err));
+    enum dr_code rc = DR_OK;
+    if (!is_claimed) {
         rc = dr_shard_claim(store, &id, self.text, err);
         if (rc != DR_OK && dr_code_retry(rc) == DR_RETRY_NEVER) {
             return DR_OK; /* nothing can be made there either, and the rollback must get through */
         }
         json_int_t version = dr_json_get_integer(f->seen.record, "version");
-        if (rc == DR_OK && version > 1) { /* older maps may name a node that was wiped since */
-            rc = dr_shard_publish(store, &id, version, err);
+        DR_TRY(rc);
+        if (version > 1) { /* older maps may name a node that was wiped since */
+            DR_TRY(dr_shard_publish(store, &id, version, err));
         }
     }
-    if (rc == DR_OK) {
-        dr_copy_text(n->owner, sizeof n->owner, uuid);
-    }
-    return rc;
+    dr_copy_text(n->owner, sizeof n->owner, uuid);
+    return DR_OK;
 }
 
 enum dr_code fleet_open_node(struct fleet *f, const char *table, const char *node,
                              struct dr_store **out, struct dr_err *err)
 {
-    char *found = NULL;
+    DR_AUTO(free) char *found = NULL;
     *out = NULL;
     if (table == NULL && f->seen.record != NULL &&
         dr_record_node_url(f->seen.record, node) != NULL) {
         return open_url(f, node, dr_record_node_url(f->seen.record, node), out, err);
     }
-    enum dr_code rc = table == NULL ? find_table_of(f, node, &found, err) : DR_OK;
-    if (rc == DR_OK) {
-        rc = open_by_record(f, table == NULL ? found : table, node, out, err);
-    }
-    dr_free(found);
-    return rc == DR_OK && table != NULL ? fleet_note(f, node, claim(f, table, *out, err)) : rc;
+    DR_TRY(table == NULL ? find_table_of(f, node, &found, err) : DR_OK);
+    DR_TRY(open_by_record(f, table == NULL ? found : table, node, out, err));
+    return table != NULL ? fleet_note(f, node, claim(f, table, *out, err)) : DR_OK;
 }
 
 enum dr_code fleet_publish(struct fleet *f, const struct dr_shard_id *id, const char *node,
@@ -220,10 +212,10 @@ enum dr_code fleet_publish(struct fleet *f, const struct dr_shard_id *id, const 
         return DR_OK;
     }
     fleet_forget_record(f);
-    enum dr_code rc = fleet_open_node(f, id->table, node, &s, err);
+    DR_TRY(fleet_open_node(f, id->table, node, &s, err));
     json_int_t version = dr_json_get_integer(f->seen.record, "version");
-    if (rc != DR_OK || !dr_shard_is_supported(s)) {
-        return rc;
+    if (!dr_shard_is_supported(s)) {
+        return DR_OK;
     }
     return fleet_note(f, node, dr_shard_publish(s, id, version, err));
 }
@@ -232,12 +224,11 @@ enum dr_code fleet_publish(struct fleet *f, const struct dr_shard_id *id, const 
 
 static void close_fleet(void *impl)
 {
-    struct fleet *f = impl;
+    DR_AUTO(free) struct fleet *f = impl;
     while (f->node_count > 0) {
         close_at(f, f->node_count - 1);
     }
     fleet_forget_record(f);
-    dr_free(f);
 }
 
 static enum dr_code open_fleet(const struct dr_context *context, struct dr_store *store,

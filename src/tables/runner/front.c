@@ -72,14 +72,11 @@ static enum dr_code act(struct fleet *f, const struct dr_shard_id *id, const cha
     json_t *record = NULL;
     struct dr_store *s = NULL;
     struct dr_store *model = NULL;
-    enum dr_code rc = fleet_read_record(f, id->table, &record, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(fleet_read_record(f, id->table, &record, err));
     struct dr_front front = describe(record, id, node);
-    rc = front.tables == NULL || front.urls == NULL || front.node_urls == NULL
-             ? dr_fail_nomem(err)
-             : fleet_open_node(f, id->table, node, &s, err);
+    enum dr_code rc = front.tables == NULL || front.urls == NULL || front.node_urls == NULL
+                          ? dr_fail_nomem(err)
+                          : fleet_open_node(f, id->table, node, &s, err);
     if (rc == DR_OK && action == MAKE) {
         /* A front that is there already needs no model. */
         if (fleet_open_node(f, id->table, first_holder(record, 0), &model, err) != DR_OK) {
@@ -124,9 +121,9 @@ enum dr_code fleet_fronts_lock(struct fleet *f, const struct dr_shard_id *id, dr
     if (f->locked_record != NULL) {
         return DR_OK;
     }
-    enum dr_code rc = fleet_read_record(f, id->table, &f->locked_record, err);
+    DR_TRY(fleet_read_record(f, id->table, &f->locked_record, err));
     const json_t *nodes = json_object_get(f->locked_record, "nodes");
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(nodes); i++) {
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
         if (!is_front_in_use(node)) {
             continue;
@@ -135,9 +132,9 @@ enum dr_code fleet_fronts_lock(struct fleet *f, const struct dr_shard_id *id, dr
             return dr_fail(err, DR_CORRUPT, "table %s has too many fronts", id->table);
         }
         f->locked.name[f->locked.count++] = dr_json_get_string(node, "name");
-        rc = act(f, id, dr_json_get_string(node, "name"), LOCK, until - dr_mono_now(), err);
+        DR_TRY(act(f, id, dr_json_get_string(node, "name"), LOCK, until - dr_mono_now(), err));
     }
-    return rc;
+    return DR_OK;
 }
 
 void fleet_fronts_unlock(struct fleet *f)
@@ -183,23 +180,22 @@ enum dr_code fleet_fronts_reach(struct fleet *f, const json_t *record, const str
                                 const char *node, struct dr_err *err)
 {
     const json_t *nodes = json_object_get(record, "nodes");
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(nodes); i++) {
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *front = json_array_get(nodes, i);
         if (is_front_in_use(front)) {
-            rc = reach(f, id, dr_json_get_string(front, "name"),
-                       dr_record_find(nodes, "name", node), err);
+            DR_TRY(reach(f, id, dr_json_get_string(front, "name"),
+                         dr_record_find(nodes, "name", node), err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code facts_on(struct fleet *f, const struct dr_shard_id *id, const char *node,
                              const char *table, json_t **out, struct dr_err *err)
 {
     struct dr_store *s = NULL;
-    enum dr_code rc = fleet_open_node(f, id->table, node, &s, err);
-    return rc == DR_OK ? fleet_note(f, node, dr_front_describe(s, table, out, err)) : rc;
+    DR_TRY(fleet_open_node(f, id->table, node, &s, err));
+    return fleet_note(f, node, dr_front_describe(s, table, out, err));
 }
 
 /* A column without a collation takes that of its database. A front would then compare and sort
@@ -207,17 +203,16 @@ static enum dr_code facts_on(struct fleet *f, const struct dr_shard_id *id, cons
 static enum dr_code match(struct fleet *f, const struct dr_shard_id *id, const json_t *front,
                           const char *node, const char *shard, struct dr_err *err)
 {
-    json_t *facts = NULL;
-    enum dr_code rc = facts_on(f, id, node, shard, &facts, err);
-    if (rc == DR_OK && dr_front_compare(front, facts, false, err) != DR_OK) {
+    DR_AUTO(json) json_t *facts = NULL;
+    DR_TRY(facts_on(f, id, node, shard, &facts, err));
+    if (dr_front_compare(front, facts, false, err) != DR_OK) {
         dr_wrap(err,
                 "%s on %s would give wrong answers; use the same encoding everywhere, and the "
                 "same default collation or COLLATE in the column",
                 shard, node);
-        rc = DR_REFUSED;
+        return DR_REFUSED;
     }
-    json_decref(facts);
-    return rc;
+    return DR_OK;
 }
 
 /* A table that differs from its front already may move to a node where it stays as it is. */
@@ -235,7 +230,7 @@ enum dr_code fleet_fronts_accept(struct fleet *f, const json_t *record,
     if (front == NULL) {
         return DR_OK;
     }
-    json_t *facts = NULL;
+    DR_AUTO(json) json_t *facts = NULL;
     enum dr_code rc =
         facts_on(f, id, holder, holders == NULL ? shard_name(record, 0) : id->name, &facts, err);
     if (rc == DR_OK) {
@@ -246,11 +241,9 @@ enum dr_code fleet_fronts_accept(struct fleet *f, const json_t *record,
         facts = NULL;
         dr_err_clear(err);
         rc = facts_on(f, id, dr_json_get_string(front, "name"), id->table, &facts, err);
-        if (rc == DR_OK) {
-            rc = match(f, id, facts, node, id->name, err);
-        }
+        DR_TRY(rc);
+        DR_TRY(match(f, id, facts, node, id->name, err));
     }
-    json_decref(facts);
     return rc;
 }
 
@@ -258,22 +251,20 @@ enum dr_code fleet_fronts_accept(struct fleet *f, const json_t *record,
 static enum dr_code check_new(struct fleet *f, const json_t *record, const struct dr_shard_id *id,
                               const char *name, struct dr_err *err)
 {
-    json_t *facts = NULL;
-    json_t *compared = json_object();
+    DR_AUTO(json) json_t *facts = NULL;
+    DR_AUTO(json) json_t *compared = json_object();
     bool is_whole = true;
-    enum dr_code rc = facts_on(f, id, name, table_of_front(id), &facts, err);
-    for (size_t i = 0; rc == DR_OK && i < dr_json_get_length(record, "shards"); i++) {
+    DR_TRY(facts_on(f, id, name, table_of_front(id), &facts, err));
+    for (size_t i = 0; i < dr_json_get_length(record, "shards"); i++) {
         const char *node = first_holder(record, i);
         if (dr_record_is_down(record, node)) {
             is_whole = false;
         } else if (json_object_get(compared, node) == NULL) {
             dr_json_put(&compared, node, json_true());
-            rc = match(f, id, facts, node, shard_name(record, i), err);
+            DR_TRY(match(f, id, facts, node, shard_name(record, i), err));
         }
     }
-    json_decref(compared);
-    json_decref(facts);
-    return rc == DR_OK && is_whole ? act(f, id, name, CHECK_ROWS, 0, err) : rc;
+    return is_whole ? act(f, id, name, CHECK_ROWS, 0, err) : DR_OK;
 }
 
 /* A new front must reach all nodes, and gets the grants of the fronts that were there before. */
@@ -284,22 +275,19 @@ static enum dr_code complete_new(struct fleet *f, const json_t *record,
     struct dr_front front = {.id = *id};
     struct dr_store *s = NULL;
     struct dr_store *model = NULL;
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(nodes); i++) {
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
         if (!dr_json_get_flag(node, "front") && !dr_json_get_flag(node, "down")) {
-            rc = reach(f, id, name, node, err);
+            DR_TRY(reach(f, id, name, node, err));
         } else if (model == NULL && is_front_in_use(node) && !is_new(record, node)) {
-            rc = fleet_open_node(f, id->table, dr_json_get_string(node, "name"), &model, err);
+            DR_TRY(fleet_open_node(f, id->table, dr_json_get_string(node, "name"), &model, err));
         }
     }
-    if (rc == DR_OK) {
-        rc = check_new(f, record, id, name, err);
+    DR_TRY(check_new(f, record, id, name, err));
+    if (model != NULL) {
+        DR_TRY(fleet_open_node(f, id->table, name, &s, err));
     }
-    if (rc == DR_OK && model != NULL) {
-        rc = fleet_open_node(f, id->table, name, &s, err);
-    }
-    return rc == DR_OK && model != NULL ? dr_front_copy_grants(s, &front, model, err) : rc;
+    return model != NULL ? dr_front_copy_grants(s, &front, model, err) : DR_OK;
 }
 
 enum dr_code fleet_front(struct fleet *f, const struct dr_table_command *c, const char *node,
@@ -309,12 +297,11 @@ enum dr_code fleet_front(struct fleet *f, const struct dr_table_command *c, cons
         return act(f, &c->shard, node, DROP, 0, err);
     }
     enum dr_code rc = act(f, &c->shard, node, MAKE, 0, err);
-    json_t *record = json_incref(f->seen.record);
+    DR_AUTO(json) json_t *record = json_incref(f->seen.record);
     if (rc == DR_OK &&
         is_new(record, dr_record_find(json_object_get(record, "nodes"), "name", node))) {
         rc = complete_new(f, record, &c->shard, node, err);
     }
-    json_decref(record);
     if (rc == DR_OK) { /* it may be one that was down and has missed a switch */
         rc = act(f, &c->shard, node, LOCK, UPDATE_WAIT_MS, err);
     }

@@ -17,7 +17,7 @@ struct front_survey {
 
 static enum dr_code try_columns(struct front_survey *v, struct dr_store *node, struct dr_err *err)
 {
-    json_t *facts = NULL;
+    DR_AUTO(json) json_t *facts = NULL;
     enum dr_code rc = dr_front_try_columns(node, dr_json_get_string(v->request, "columns"),
                                            dr_json_get_string(v->request, "extra"), &facts, err);
     const json_t *loose = json_object_get(facts, "loose");
@@ -28,7 +28,6 @@ static enum dr_code try_columns(struct front_survey *v, struct dr_store *node, s
                 "the unique index on %s lacks the shard key, so it holds only within each shard",
                 json_string_value(json_array_get(loose, i))));
     }
-    json_decref(facts);
     return rc;
 }
 
@@ -112,8 +111,9 @@ static enum dr_code check_replication(struct front_survey *v, const json_t *node
                                        &risk, err);
     }
     dr_store_close(s);
-    if (rc != DR_OK || risk.effect == NULL) {
-        return rc;
+    DR_TRY(rc);
+    if (risk.effect == NULL) {
+        return DR_OK;
     }
     if (risk.is_known && !dr_record_lists(v->request, "accept", "replicas")) {
         return dr_fail(err, DR_REFUSED, "%s: %s. If replication is safe, add --accept replicas",

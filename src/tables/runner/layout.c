@@ -58,8 +58,10 @@ static enum dr_code open_layout(struct transfer *t, const json_t *record, const 
         strcmp(dr_json_get_string(record, "routing"), "front") == 0 ? NULL : dr_table_route;
     out->shard_count = dr_layout_count(layout);
     out->shard = dr_arena_alloc(t->arena, out->shard_count * sizeof *out->shard);
-    enum dr_code rc = out->shard == NULL ? dr_fail_nomem(err) : DR_OK;
-    for (uint32_t s = 0; rc == DR_OK && s < out->shard_count; s++) {
+    if (out->shard == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (uint32_t s = 0; s < out->shard_count; s++) {
         const uint32_t count = (uint32_t)json_array_size(dr_layout_holders(layout, s));
         struct dr_shard_place *place = dr_arena_alloc(t->arena, count * sizeof *place);
         char *name = dr_arena_alloc(t->arena, DR_LAYOUT_NAME_BYTES);
@@ -68,35 +70,32 @@ static enum dr_code open_layout(struct transfer *t, const json_t *record, const 
         }
         dr_layout_name(layout, s, name);
         out->shard[s] = (struct dr_shard_copies){.count = count, .place = place};
-        for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+        for (uint32_t i = 0; i < count; i++) {
             place[i].id = *t->id;
             place[i].id.name = name;
-            rc = fleet_open_node(t->f, t->id->table, holder_at(layout, s, i), &place[i].store, err);
+            DR_TRY(
+                fleet_open_node(t->f, t->id->table, holder_at(layout, s, i), &place[i].store, err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* close_transfer must follow in any case. */
 static enum dr_code open_transfer(struct transfer *t, struct dr_err *err)
 {
-    json_t *record = NULL;
+    DR_AUTO(json) json_t *record = NULL;
     t->arena = dr_arena_create(ARENA_BYTES);
-    enum dr_code rc =
-        t->arena == NULL ? dr_fail_nomem(err) : fleet_read_record(t->f, t->id->table, &record, err);
-    if (rc == DR_OK && (strcmp(dr_json_get_string(record, "uuid"), t->id->owner) != 0 ||
-                        strcmp(dr_json_get_string(record, "operation"), t->id->operation) != 0)) {
-        rc = dr_fail(err, DR_CONFLICT, "table %s is not held by this operation any more",
-                     t->id->table);
+    if (t->arena == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        rc = open_layout(t, record, t->from_json, &t->from, err);
+    DR_TRY(fleet_read_record(t->f, t->id->table, &record, err));
+    if (strcmp(dr_json_get_string(record, "uuid"), t->id->owner) != 0 ||
+        strcmp(dr_json_get_string(record, "operation"), t->id->operation) != 0) {
+        return dr_fail(err, DR_CONFLICT, "table %s is not held by this operation any more",
+                       t->id->table);
     }
-    if (rc == DR_OK) {
-        rc = open_layout(t, record, t->to_json, &t->to, err);
-    }
-    json_decref(record);
-    return rc;
+    DR_TRY(open_layout(t, record, t->from_json, &t->from, err));
+    return open_layout(t, record, t->to_json, &t->to, err);
 }
 
 static void note_layout(struct fleet *f, const json_t *layout, enum dr_code rc)
@@ -311,21 +310,19 @@ enum dr_code table_layout_fill(struct fleet *f, const struct dr_shard_id *id, co
 static enum dr_code check_log(struct dr_store *s, const struct dr_shard_id *id, struct dr_err *err)
 {
     struct dr_shard_facts facts;
-    enum dr_code rc = dr_shard_facts(s, id, &facts, err);
-    return rc != DR_OK || facts.is_captured ? rc
-                                            : dr_fail(err, DR_CONFLICT,
-                                                      "the log or the triggers of %s are gone, so "
-                                                      "the other tables may lack its changes",
-                                                      id->name);
+    DR_TRY(dr_shard_facts(s, id, &facts, err));
+    return facts.is_captured ? DR_OK
+                             : dr_fail(err, DR_CONFLICT,
+                                       "the log or the triggers of %s are gone, so "
+                                       "the other tables may lack its changes",
+                                       id->name);
 }
 
 static enum dr_code check_gone(struct dr_store *s, const struct dr_shard_id *id, struct dr_err *err)
 {
     struct dr_shard_facts facts;
-    enum dr_code rc = dr_shard_facts(s, id, &facts, err);
-    return rc == DR_OK && (facts.exists || facts.is_held)
-               ? dr_fail(err, DR_EXISTS, "%s is there", id->name)
-               : rc;
+    DR_TRY(dr_shard_facts(s, id, &facts, err));
+    return facts.exists || facts.is_held ? dr_fail(err, DR_EXISTS, "%s is there", id->name) : DR_OK;
 }
 
 static enum dr_code act(struct dr_store *s, const struct dr_shard_id *id,
@@ -360,14 +357,12 @@ static enum dr_code act_on_node(struct fleet *f, struct dr_shard_id id, const ch
 {
     struct dr_store *s = NULL;
     const dr_mono_ms left = until - dr_mono_now();
-    enum dr_code rc = check_time(&id, until, err);
+    DR_TRY(check_time(&id, until, err));
     if (until != 0 || id.lock_ms == 0) {
         id.lock_ms = until == 0 ? DR_SHARD_FENCE_WAIT_MS : (uint32_t)left;
     }
-    if (rc == DR_OK) {
-        rc = fleet_open_node(f, id.table, node, &s, err);
-    }
-    return rc == DR_OK ? fleet_note(f, node, act(s, &id, action, err)) : rc;
+    DR_TRY(fleet_open_node(f, id.table, node, &s, err));
+    return fleet_note(f, node, act(s, &id, action, err));
 }
 
 enum dr_code table_layout_each(struct fleet *f, const struct dr_shard_id *id, const json_t *layout,
@@ -380,7 +375,7 @@ enum dr_code table_layout_each(struct fleet *f, const struct dr_shard_id *id, co
     char name[DR_LAYOUT_NAME_BYTES];
     struct dr_shard_id one = *id;
     struct dr_err later;
-    json_t *record = NULL;
+    DR_AUTO(json) json_t *record = NULL;
     enum dr_code rc = fleet_read_record(f, id->table, &record, err);
     one.name = name;
     for (uint32_t s = 0; s < dr_layout_count(layout); s++) {
@@ -398,6 +393,5 @@ enum dr_code table_layout_each(struct fleet *f, const struct dr_shard_id *id, co
             }
         }
     }
-    json_decref(record);
     return rc;
 }

@@ -43,21 +43,18 @@ static enum dr_code make(struct task *t, struct dr_store *s, struct dr_err *err)
     const char *model_node = dr_json_get_string(t->c->entry, "model_node");
     const bool is_plain = dr_plain_is_named(id);
     struct dr_store *source = NULL;
-    json_t *definition = NULL;
-    enum dr_code rc = model_node[0] == '\0' ? DR_OK : open_node(t, model_node, &source, err);
-    if (source != NULL && rc == DR_OK) {
-        rc = fleet_note(t->f, model_node,
-                        dr_plain_definition(source, &model, id->name, &definition, err));
+    DR_AUTO(json) json_t *definition = NULL;
+    DR_TRY(model_node[0] == '\0' ? DR_OK : open_node(t, model_node, &source, err));
+    if (source != NULL) {
+        DR_TRY(fleet_note(t->f, model_node,
+                          dr_plain_definition(source, &model, id->name, &definition, err)));
     }
-    if (rc == DR_OK) {
-        rc = dr_shard_ensure_as(s, id, dr_json_get_string(t->record, "columns"),
-                                dr_json_get_string(t->record, "extra"), definition, err);
+    DR_TRY(dr_shard_ensure_as(s, id, dr_json_get_string(t->record, "columns"),
+                              dr_json_get_string(t->record, "extra"), definition, err));
+    if (is_plain && definition != NULL) {
+        DR_TRY(dr_plain_name_indexes(s, id, err));
     }
-    if (rc == DR_OK && is_plain && definition != NULL) {
-        rc = dr_plain_name_indexes(s, id, err);
-    }
-    json_decref(definition);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code fail_in_use(const struct task *t, const char *missing, struct dr_err *err)
@@ -72,17 +69,15 @@ static enum dr_code drop_plain(struct task *t, struct dr_store *s, bool is_plain
 {
     const struct dr_shard_id table = named(t, is_plain ? t->id.table : t->parked.text);
     bool has_successor = is_plain || !t->has_front;
-    enum dr_code rc = has_successor ? DR_OK : dr_front_exists(s, &t->id, &has_successor, err);
-    if (rc == DR_OK && !has_successor) {
+    DR_TRY(has_successor ? DR_OK : dr_front_exists(s, &t->id, &has_successor, err));
+    if (!has_successor) {
         return fail_in_use(t, "front", err);
     }
-    if (rc == DR_OK) {
-        rc = dr_shard_capture(s, &table, false, err);
+    DR_TRY(dr_shard_capture(s, &table, false, err));
+    if (is_plain) {
+        DR_TRY(dr_plain_name_indexes(s, &table, err));
     }
-    if (rc == DR_OK && is_plain) {
-        rc = dr_plain_name_indexes(s, &table, err);
-    }
-    return rc == DR_OK ? dr_shard_drop(s, &t->c->shard, false, err) : rc;
+    return dr_shard_drop(s, &t->c->shard, false, err);
 }
 
 static enum dr_code is_on_record(struct dr_store *s, const struct dr_shard_id *id, bool *out,
@@ -90,13 +85,15 @@ static enum dr_code is_on_record(struct dr_store *s, const struct dr_shard_id *i
 {
     struct dr_shard_record *record = NULL;
     uint32_t count = 0;
-    struct dr_arena *a = dr_arena_create(ARENA_BYTES);
-    enum dr_code rc = a == NULL ? dr_fail_nomem(err) : dr_shard_records(s, a, &record, &count, err);
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(ARENA_BYTES);
+    if (a == NULL) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(dr_shard_records(s, a, &record, &count, err));
+    for (uint32_t i = 0; i < count; i++) {
         *out |= strcmp(record[i].name, id->name) == 0 && strcmp(record[i].owner, id->owner) == 0;
     }
-    dr_arena_destroy(a);
-    return rc;
+    return DR_OK;
 }
 
 /* The catalog names the shards as holders, so this asks the plain table's database instead. */
@@ -106,17 +103,12 @@ static enum dr_code drop(struct task *t, struct dr_store *s, struct dr_err *err)
     struct dr_store *home = NULL;
     bool is_ours = false;
     bool is_plain = false;
-    enum dr_code rc = is_on_record(s, &t->c->shard, &is_ours, err);
-    if (rc != DR_OK || !is_ours) {
-        return rc;
+    DR_TRY(is_on_record(s, &t->c->shard, &is_ours, err));
+    if (!is_ours) {
+        return DR_OK;
     }
-    rc = open_node(t, home_node, &home, err);
-    if (rc == DR_OK) {
-        rc = fleet_note(t->f, home_node, dr_swap_is_plain(home, &t->id, &is_plain, err));
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(open_node(t, home_node, &home, err));
+    DR_TRY(fleet_note(t->f, home_node, dr_swap_is_plain(home, &t->id, &is_plain, err)));
     if (dr_plain_is_named(&t->c->shard)) {
         return drop_plain(t, s, is_plain, err);
     }
@@ -145,11 +137,10 @@ static enum dr_code drain(void *arg, struct dr_err *err)
     const struct passage *p = arg;
     const struct task *t = p->task;
     const dr_mono_ms until = dr_mono_now() + (dr_mono_ms)t->c->fence_ms;
-    enum dr_code rc = DR_OK;
     if (!t->has_front && p->swap.is_to_plain) {
-        rc = table_layout_each(t->f, &t->id, p->shards, TABLE_LAYOUT_FENCE, until, err);
+        DR_TRY(table_layout_each(t->f, &t->id, p->shards, TABLE_LAYOUT_FENCE, until, err));
     }
-    return rc == DR_OK ? table_layout_drain(t->f, &t->id, p->from, p->to, until, err) : rc;
+    return table_layout_drain(t->f, &t->id, p->from, p->to, until, err);
 }
 
 /* The copy may have taken hours, in which a migration has run. */
@@ -158,33 +149,27 @@ static enum dr_code check_unchanged(const struct passage *p, struct dr_err *err)
     const struct task *t = p->task;
     const struct dr_shard_id plain = named(t, p->swap.is_to_plain ? t->parked.text : t->id.table);
     const struct dr_shard_id shard = named(t, p->model_name);
-    json_t *one = NULL;
-    json_t *other = NULL;
-    json_t *obstacles = NULL;
-    enum dr_code rc = dr_plain_describe(p->swap.store, &plain, &one, err);
-    if (rc == DR_OK) {
-        rc = dr_plain_describe(p->swap.model, &shard, &other, err);
+    DR_AUTO(json) json_t *one = NULL;
+    DR_AUTO(json) json_t *other = NULL;
+    DR_AUTO(json) json_t *obstacles = NULL;
+    DR_TRY(dr_plain_describe(p->swap.store, &plain, &one, err));
+    DR_TRY(dr_plain_describe(p->swap.model, &shard, &other, err));
+    if (!json_equal(json_object_get(one, "shape"), json_object_get(other, "shape"))) {
+        return dr_fail(err, DR_CONFLICT,
+                       "the columns or indexes of %s were changed during the copy", t->id.table);
     }
-    if (rc == DR_OK &&
-        !json_equal(json_object_get(one, "shape"), json_object_get(other, "shape"))) {
-        rc = dr_fail(err, DR_CONFLICT, "the columns or indexes of %s were changed during the copy",
-                     t->id.table);
+    if (t->has_front) {
+        DR_TRY(dr_plain_obstacles(p->swap.store, &t->id, &obstacles, err));
     }
-    if (rc == DR_OK && t->has_front) {
-        rc = dr_plain_obstacles(p->swap.store, &t->id, &obstacles, err);
-    }
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(obstacles); i++) {
+    for (size_t i = 0; i < json_array_size(obstacles); i++) {
         const json_t *found = json_array_get(obstacles, i);
         if (json_string_length(json_object_get(found, "off")) > 0 ||
             json_object_get(found, "off") == NULL) {
-            rc = dr_fail(err, DR_CONFLICT, "%s was given %s during the copy", t->id.table,
-                         dr_json_get_string(found, "name"));
+            return dr_fail(err, DR_CONFLICT, "%s was given %s during the copy", t->id.table,
+                           dr_json_get_string(found, "name"));
         }
     }
-    json_decref(one);
-    json_decref(other);
-    json_decref(obstacles);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code note_loss(const struct task *t, const char *what, struct dr_err *err)
@@ -216,35 +201,33 @@ static enum dr_code note_losses(const struct passage *p, struct dr_err *err)
     const struct task *t = p->task;
     const struct dr_swap *w = &p->swap;
     const struct dr_shard_id next = named(t, w->is_to_plain ? t->parked.text : p->model_name);
-    json_t *leaving = NULL;
-    json_t *coming = NULL;
-    json_t *obstacles = NULL;
-    enum dr_code rc = dr_plain_describe(w->store, &t->id, &leaving, err);
+    DR_AUTO(json) json_t *leaving = NULL;
+    DR_AUTO(json) json_t *coming = NULL;
+    DR_AUTO(json) json_t *obstacles = NULL;
+    DR_TRY(dr_plain_describe(w->store, &t->id, &leaving, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK ||
         (rc = dr_plain_describe(w->is_to_plain ? w->store : w->model, &next, &coming, err)) !=
             DR_OK ||
         (rc = dr_plain_obstacles(w->store, &t->id, &obstacles, err)) != DR_OK ||
         (rc = check_unbound(t, obstacles, err)) != DR_OK) {
-        goto out;
+        return rc;
     }
     const json_t *traits = json_object_get(leaving, "traits");
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(traits); i++) {
+    DR_TRY(rc);
+    for (size_t i = 0; i < json_array_size(traits); i++) {
         const char *trait = json_string_value(json_array_get(traits, i));
-        rc = dr_record_lists(coming, "traits", trait) ? DR_OK : note_loss(t, trait, err);
+        DR_TRY(dr_record_lists(coming, "traits", trait) ? DR_OK : note_loss(t, trait, err));
     }
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(obstacles); i++) {
+    for (size_t i = 0; i < json_array_size(obstacles); i++) {
         const json_t *one = json_array_get(obstacles, i);
         const json_t *off = json_object_get(one, "off");
         if ((off == NULL || json_string_length(off) > 0) &&
             !(t->has_front && dr_plain_is_carried(one))) {
-            rc = note_loss(t, dr_json_get_string(one, "name"), err);
+            DR_TRY(note_loss(t, dr_json_get_string(one, "name"), err));
         }
     }
-out:
-    json_decref(leaving);
-    json_decref(coming);
-    json_decref(obstacles);
-    return rc;
+    return DR_OK;
 }
 
 /* A node may have failed over since the front was parked. */
@@ -258,11 +241,8 @@ static enum dr_code open_passage(struct passage *p, struct dr_err *err)
 {
     const struct task *t = p->task;
     const char *model_node = json_string_value(json_array_get(dr_layout_holders(p->shards, 0), 0));
-    enum dr_code rc = open_node(t, t->node, &p->swap.store, err);
-    if (rc == DR_OK) {
-        rc = open_node(t, model_node, &p->swap.model, err);
-    }
-    return rc;
+    DR_TRY(open_node(t, t->node, &p->swap.store, err));
+    return open_node(t, model_node, &p->swap.model, err);
 }
 
 static enum dr_code pass(struct passage *p, struct dr_err *err)
@@ -301,23 +281,20 @@ static enum dr_code settle_without_front(struct passage *p, struct dr_err *err)
 {
     const struct task *t = p->task;
     bool is_plain = false;
-    enum dr_code rc = open_node(t, t->node, &p->swap.store, err);
-    if (rc == DR_OK) {
-        rc = dr_swap_is_plain(p->swap.store, &t->id, &is_plain, err);
-    }
-    if (rc == DR_OK && !is_plain) {
+    DR_TRY(open_node(t, t->node, &p->swap.store, err));
+    DR_TRY(dr_swap_is_plain(p->swap.store, &t->id, &is_plain, err));
+    if (!is_plain) {
         return table_layout_each(t->f, &t->id, p->shards, TABLE_LAYOUT_UNFENCE, 0, err);
     }
-    if (rc == DR_OK) {
-        rc = open_passage(p, err);
-    }
-    return rc == DR_OK ? dr_swap_copy_grants(&p->swap, err) : rc;
+    DR_TRY(open_passage(p, err));
+    return dr_swap_copy_grants(&p->swap, err);
 }
 
 static enum dr_code swap(struct task *t, struct dr_store *s, struct dr_err *err)
 {
     const bool is_to_plain = dr_json_get_flag(t->c->entry, "to_plain");
     const json_t *shards = json_object_get(t->c->entry, "shards");
+    DR_AUTO(json)
     json_t *plain = json_pack("{s:s,s:[[s]]}", "table", is_to_plain ? t->parked.text : t->id.table,
                               "holders", t->node);
     struct passage p = {.task = t,
@@ -351,7 +328,6 @@ static enum dr_code swap(struct task *t, struct dr_store *s, struct dr_err *err)
         enum dr_code settled = settle_without_front(&p, rc == DR_OK ? err : &later);
         rc = rc != DR_OK ? rc : settled;
     }
-    json_decref(plain);
     return rc;
 }
 
@@ -377,14 +353,10 @@ static enum dr_code run_action(struct task *t, const struct action *a, struct dr
     if (a->run == drop && dr_record_is_down(t->record, t->node)) {
         return DR_OK;
     }
-    enum dr_code rc = pass_point(a, "", err);
-    if (rc == DR_OK) {
-        rc = open_node(t, t->node, &s, err);
-    }
-    if (rc == DR_OK) {
-        rc = fleet_note(t->f, t->node, a->run(t, s, err));
-    }
-    return rc == DR_OK ? pass_point(a, ".done", err) : rc;
+    DR_TRY(pass_point(a, "", err));
+    DR_TRY(open_node(t, t->node, &s, err));
+    DR_TRY(fleet_note(t->f, t->node, a->run(t, s, err)));
+    return pass_point(a, ".done", err);
 }
 
 enum dr_code table_plain_run(struct fleet *f, const struct dr_table_command *c, const char *node,

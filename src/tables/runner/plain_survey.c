@@ -90,9 +90,9 @@ enum dr_code table_plain_new_node(struct dr_arena *a, const json_t *request, con
     if (!is_plain_kind(request) || is_front != (record == NULL)) {
         return DR_OK;
     }
-    enum dr_code rc = is_front ? DR_OK : check_gathering(request, record, err);
-    if (rc != DR_OK || json_object_get(request, "url") == NULL) {
-        return rc;
+    DR_TRY(is_front ? DR_OK : check_gathering(request, record, err));
+    if (json_object_get(request, "url") == NULL) {
+        return DR_OK;
     }
     out->url = url_in_schema(a, request);
     const char *name = out->url == NULL ? NULL : dr_table_name_of_url(a, out->url);
@@ -135,19 +135,16 @@ static enum dr_code check_shardable(struct dr_store *s, const struct dr_shard_id
                                     const json_t *survey, struct dr_err *err)
 {
     const json_t *nodes = json_object_get(survey, "nodes");
-    json_t *definition = NULL;
-    enum dr_code rc = dr_front_check_table(s, id->table, err);
-    if (rc == DR_OK) {
-        rc = dr_plain_definition(s, id, dr_shard_stem(id->table, "_dr_try").text, &definition, err);
-    }
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(nodes); i++) {
+    DR_AUTO(json) json_t *definition = NULL;
+    DR_TRY(dr_front_check_table(s, id->table, err));
+    DR_TRY(dr_plain_definition(s, id, dr_shard_stem(id->table, "_dr_try").text, &definition, err));
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
         if (dr_json_get_flag(node, "is_alive") && !dr_json_get_flag(node, "is_front")) {
-            rc = check_node(node, s, definition, err);
+            DR_TRY(check_node(node, s, definition, err));
         }
     }
-    json_decref(definition);
-    return rc;
+    return DR_OK;
 }
 
 /* Of the table that has the application's name: the plain one, or the front. */
@@ -156,20 +153,16 @@ static enum dr_code read_facts(struct dr_store *s, const struct dr_shard_id *id,
 {
     json_t *obstacles = NULL;
     const char *dot = strrchr(asked, '.');
-    enum dr_code rc = dr_plain_describe(s, id, out, err);
+    DR_TRY(dr_plain_describe(s, id, out, err));
     const char *schema = dr_json_get_string(*out, "schema");
-    if (rc == DR_OK && dot != NULL &&
+    if (dot != NULL &&
         (strlen(schema) != (size_t)(dot - asked) || strncmp(schema, asked, strlen(schema)) != 0)) {
-        rc = dr_fail(err, DR_NOT_FOUND, "there is no table %s; %s is in %s", asked, id->table,
-                     schema);
+        return dr_fail(err, DR_NOT_FOUND, "there is no table %s; %s is in %s", asked, id->table,
+                       schema);
     }
-    if (rc == DR_OK) {
-        rc = dr_plain_obstacles(s, id, &obstacles, err);
-    }
-    if (rc == DR_OK) {
-        dr_json_put(out, "obstacles", obstacles);
-    }
-    return rc;
+    DR_TRY(dr_plain_obstacles(s, id, &obstacles, err));
+    dr_json_put(out, "obstacles", obstacles);
+    return DR_OK;
 }
 
 static enum dr_code look(struct dr_store *s, const json_t *request, const json_t *survey,
@@ -181,25 +174,19 @@ static enum dr_code look(struct dr_store *s, const json_t *request, const json_t
                                    .table = table,
                                    .owner = dr_json_get_string(survey, "uuid"),
                                    .operation = dr_json_get_string(survey, "operation")};
-    enum dr_code rc = dr_plain_check_server(s, is_kind(request, "table.distribute"), err);
-    if (rc == DR_OK) {
-        rc = dr_plain_check_free(s, dr_shard_stem(table, DR_PARKED_PLAIN).text, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_plain_check_free(s, dr_shard_stem(table, DR_FRONT_SPARE).text, err);
-    }
-    if (rc == DR_OK && !dr_json_get_flag(home, "is_front")) {
+    DR_TRY(dr_plain_check_server(s, is_kind(request, "table.distribute"), err));
+    DR_TRY(dr_plain_check_free(s, dr_shard_stem(table, DR_PARKED_PLAIN).text, err));
+    DR_TRY(dr_plain_check_free(s, dr_shard_stem(table, DR_FRONT_SPARE).text, err));
+    if (!dr_json_get_flag(home, "is_front")) {
         *out = json_object();
         return dr_plain_check_free(s, table, err);
     }
-    if (rc == DR_OK) {
-        rc = read_facts(s, &id, asked, out, err);
-    }
-    if (rc == DR_OK && dr_json_get_flag(home, "is_new") &&
+    DR_TRY(read_facts(s, &id, asked, out, err));
+    if (dr_json_get_flag(home, "is_new") &&
         can_all_be_accepted(json_object_get(*out, "obstacles"))) {
-        rc = check_shardable(s, &id, survey, err);
+        DR_TRY(check_shardable(s, &id, survey, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code table_plain_survey(const json_t *request, json_t **survey, struct dr_err *err)

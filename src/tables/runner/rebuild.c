@@ -22,44 +22,29 @@ static enum dr_code make_table(const struct rebuild *r, struct dr_store *s,
     char name[DR_LAYOUT_NAME_BYTES];
     struct dr_shard_id model = r->id;
     struct dr_store *source = NULL;
-    json_t *definition = NULL;
+    DR_AUTO(json) json_t *definition = NULL;
     const char *node = json_string_value(json_array_get(dr_layout_holders(r->current, 0), 0));
     dr_layout_name(r->current, 0, name);
     model.name = name;
-    enum dr_code rc = fleet_open_node(r->f, r->id.table, node, &source, err);
-    if (rc == DR_OK) {
-        rc = fleet_note(r->f, node,
-                        dr_shard_definition_as(source, &model, r->id.name, &definition, err));
-    }
-    if (rc == DR_OK) {
-        const json_t *record = r->f->seen.record;
-        rc = dr_shard_ensure_as(s, marked, dr_json_get_string(record, "columns"),
-                                dr_json_get_string(record, "extra"), definition, err);
-    }
-    json_decref(definition);
-    return rc == DR_OK ? dr_shard_fence(s, &r->id, true, DR_SHARD_FENCE_WAIT_MS, err) : rc;
+    DR_TRY(fleet_open_node(r->f, r->id.table, node, &source, err));
+    DR_TRY(fleet_note(r->f, node,
+                      dr_shard_definition_as(source, &model, r->id.name, &definition, err)));
+    const json_t *record = r->f->seen.record;
+    DR_TRY(dr_shard_ensure_as(s, marked, dr_json_get_string(record, "columns"),
+                              dr_json_get_string(record, "extra"), definition, err));
+    return dr_shard_fence(s, &r->id, true, DR_SHARD_FENCE_WAIT_MS, err);
 }
 
 static enum dr_code rebuild(const struct rebuild *r, struct dr_store *s,
                             const struct dr_shard_id *marked, struct dr_err *err)
 {
-    enum dr_code rc = dr_shard_drop(s, &r->id, false, err);
-    if (rc == DR_OK) { /* its record may be left */
-        rc = dr_shard_drop(s, &r->id, true, err);
-    }
-    if (rc == DR_OK) {
-        rc = make_table(r, s, marked, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_fault_pass("fleet.rebuild.made", err);
-    }
-    if (rc == DR_OK) {
-        rc = table_layout_fill(r->f, &r->id, r->current, r->old, r->shard, r->copy, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_shard_analyze(s, &r->id, err);
-    }
-    return rc == DR_OK ? dr_shard_hold(s, &r->id, true, err) : rc;
+    DR_TRY(dr_shard_drop(s, &r->id, false, err));
+    DR_TRY(dr_shard_drop(s, &r->id, true, err)); /* its record may be left */
+    DR_TRY(make_table(r, s, marked, err));
+    DR_TRY(dr_fault_pass("fleet.rebuild.made", err));
+    DR_TRY(table_layout_fill(r->f, &r->id, r->current, r->old, r->shard, r->copy, err));
+    DR_TRY(dr_shard_analyze(s, &r->id, err));
+    return dr_shard_hold(s, &r->id, true, err);
 }
 
 static enum dr_code rebuild_if_missing(const struct rebuild *r, const char *node,

@@ -24,16 +24,18 @@ enum dr_code table_is_made_by(struct dr_store *s, const struct dr_shard_id *id, 
 {
     struct dr_shard_record *r = NULL;
     uint32_t count = 0;
-    struct dr_arena *a = dr_arena_create(4096);
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(4096);
     *out = false;
-    enum dr_code rc = a == NULL ? dr_fail_nomem(err) : dr_shard_records(s, a, &r, &count, err);
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+    if (a == NULL) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(dr_shard_records(s, a, &r, &count, err));
+    for (uint32_t i = 0; i < count; i++) {
         *out =
             *out || (strcmp(r[i].name, id->name) == 0 && strcmp(r[i].owner, id->owner) == 0 &&
                      strcmp(r[i].operation, id->operation) == 0 && strcmp(r[i].role, "log") != 0);
     }
-    dr_arena_destroy(a);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code fleet_is_in_use(struct dr_store *s, const struct dr_table_command *c,
@@ -42,14 +44,13 @@ enum dr_code fleet_is_in_use(struct dr_store *s, const struct dr_table_command *
     struct dr_shard_facts facts = {0};
     bool is_new = false;
     *out = false;
-    enum dr_code rc = table_is_made_by(s, &c->shard, &is_new, err);
-    if (rc != DR_OK || is_new || is_dropping(record, c)) {
-        return rc;
+    DR_TRY(table_is_made_by(s, &c->shard, &is_new, err));
+    if (is_new || is_dropping(record, c)) {
+        return DR_OK;
     }
-    rc = dr_shard_facts(s, &c->shard, &facts, err);
-    return rc == DR_OK && facts.exists && facts.is_owned
-               ? dr_identity_is_holder(record, s, &c->shard, out, err)
-               : rc;
+    DR_TRY(dr_shard_facts(s, &c->shard, &facts, err));
+    return facts.exists && facts.is_owned ? dr_identity_is_holder(record, s, &c->shard, out, err)
+                                          : DR_OK;
 }
 
 /* ---- retire ---- */
@@ -141,10 +142,11 @@ static enum dr_code drop_all(struct dr_store *s, const struct dr_table_command *
     if (has_copy && !is_dropping(record, c)) {
         rc = dr_identity_is_holder(record, s, &c->shard, &is_in_use, err);
     }
-    if (rc == DR_OK && has_copy && !is_in_use) {
-        rc = dr_shard_drop(s, &c->shard, false, err);
+    DR_TRY(rc);
+    if (has_copy && !is_in_use) {
+        DR_TRY(dr_shard_drop(s, &c->shard, false, err));
     }
-    return rc == DR_OK ? dr_shard_drop(s, &c->shard, true, err) : rc;
+    return dr_shard_drop(s, &c->shard, true, err);
 }
 
 /* The shard may move back here later. The version then keeps a writer that still has the old map
@@ -153,43 +155,38 @@ static enum dr_code retire_copy(struct fleet *f, const struct dr_table_command *
                                 const json_t *record, const char *node, struct dr_err *err)
 {
     struct dr_store *s = NULL;
-    enum dr_code rc = dr_fault_pass("fleet.retire.drop", err);
-    if (rc == DR_OK && !is_dropping(record, c)) {
-        rc = fleet_publish(f, &c->shard, node, err);
+    DR_TRY(dr_fault_pass("fleet.retire.drop", err));
+    if (!is_dropping(record, c)) {
+        DR_TRY(fleet_publish(f, &c->shard, node, err));
     }
-    if (rc == DR_OK) {
-        rc = fleet_open_node(f, c->shard.table, node, &s, err);
-    }
-    return rc == DR_OK ? fleet_note(f, node, drop_all(s, c, record, err)) : rc;
+    DR_TRY(fleet_open_node(f, c->shard.table, node, &s, err));
+    return fleet_note(f, node, drop_all(s, c, record, err));
 }
 
 enum dr_code fleet_retire(struct fleet *f, const struct dr_table_command *c, struct dr_err *err)
 {
-    json_t *record = NULL;
+    DR_AUTO(json) json_t *record = NULL;
     struct dr_store *s = NULL;
-    enum dr_code rc = fleet_read_record(f, c->shard.table, &record, err);
-    if (rc == DR_OK) {
-        rc = check_retire(record, c, err);
-    }
+    DR_TRY(fleet_read_record(f, c->shard.table, &record, err));
+    DR_TRY(check_retire(record, c, err));
+    enum dr_code rc = DR_OK;
     if (rc == DR_OK && is_dropping(record, c) &&
         (rc = table_guard_legal(f, c->shard.table, NULL, err)) == DR_REFUSED) {
         rc = err->code = DR_BRAKED; /* until the hold is released */
     }
-    if (rc == DR_OK && c->uncapture != NULL) {
-        rc = fleet_open_node(f, c->shard.table, c->uncapture, &s, err);
-        if (rc == DR_OK) {
-            rc = fleet_note(f, c->uncapture, dr_shard_capture(s, &c->shard, false, err));
-        }
+    DR_TRY(rc);
+    if (c->uncapture != NULL) {
+        DR_TRY(fleet_open_node(f, c->shard.table, c->uncapture, &s, err));
+        DR_TRY(fleet_note(f, c->uncapture, dr_shard_capture(s, &c->shard, false, err)));
     }
-    if (rc == DR_OK && !is_dropping(record, c)) {
-        rc = close_logs(f, record, c, err);
+    if (!is_dropping(record, c)) {
+        DR_TRY(close_logs(f, record, c, err));
     }
     const bool is_kept = is_superseded(record, c) && has_lost_shard(record);
-    for (uint32_t i = 0; rc == DR_OK && !is_kept && i < c->drop.count; i++) {
-        rc = retire_copy(f, c, record, c->drop.name[i], err);
+    for (uint32_t i = 0; !is_kept && i < c->drop.count; i++) {
+        DR_TRY(retire_copy(f, c, record, c->drop.name[i], err));
     }
-    json_decref(record);
-    return rc;
+    return DR_OK;
 }
 
 /* ---- clean ---- */
@@ -199,14 +196,12 @@ static enum dr_code reopen(struct dr_store *s, const struct dr_table_command *c,
                            const json_t *record, struct dr_err *err)
 {
     struct dr_shard_facts facts;
-    enum dr_code rc = dr_shard_facts(s, &c->shard, &facts, err);
-    if (rc == DR_OK && facts.is_held && !facts.exists && !is_dropping(record, c)) {
-        rc = dr_shard_hold(s, &c->shard, false, err);
+    DR_TRY(dr_shard_facts(s, &c->shard, &facts, err));
+    if (facts.is_held && !facts.exists && !is_dropping(record, c)) {
+        DR_TRY(dr_shard_hold(s, &c->shard, false, err));
     }
-    if (rc == DR_OK) {
-        rc = dr_shard_fence(s, &c->shard, false, DR_SHARD_FENCE_WAIT_MS, err);
-    }
-    return rc == DR_OK ? dr_shard_capture(s, &c->shard, false, err) : rc;
+    DR_TRY(dr_shard_fence(s, &c->shard, false, DR_SHARD_FENCE_WAIT_MS, err));
+    return dr_shard_capture(s, &c->shard, false, err);
 }
 
 /* A holder keeps its shard and loses only the fence and log. Any other node drops its copy, unless
@@ -221,11 +216,11 @@ static enum dr_code clean_store(struct dr_store *s, const struct dr_table_comman
     if (is_holder) {
         return is_quiet ? reopen(s, c, record, err) : DR_OK;
     }
-    enum dr_code rc = table_is_made_by(s, &c->shard, &is_ours, err);
-    if (rc != DR_OK || (!is_ours && !is_quiet)) {
-        return rc;
+    DR_TRY(table_is_made_by(s, &c->shard, &is_ours, err));
+    if (!is_ours && !is_quiet) {
+        return DR_OK;
     }
-    rc = drop_all(s, c, record, err);
+    enum dr_code rc = drop_all(s, c, record, err);
     return rc == DR_REFUSED ? DR_OK : rc; /* it belongs to another table */
 }
 
@@ -281,22 +276,19 @@ static enum dr_code clean_by_name(struct fleet *f, const struct dr_table_command
     struct dr_store *s = NULL;
     bool is_holder =
         is_of(record, "uuid", c->shard.owner) && dr_record_is_holder(record, c->shard.name, node);
-    enum dr_code rc = fleet_publish(f, &c->shard, node, err);
-    if (rc == DR_OK) {
-        rc = fleet_open_node(f, c->shard.table, node, &s, err);
-    }
-    return rc == DR_OK ? fleet_note(f, node, clean_node(c, s, record, is_holder, err)) : rc;
+    DR_TRY(fleet_publish(f, &c->shard, node, err));
+    DR_TRY(fleet_open_node(f, c->shard.table, node, &s, err));
+    return fleet_note(f, node, clean_node(c, s, record, is_holder, err));
 }
 
 enum dr_code fleet_clean(struct fleet *f, const struct dr_table_command *c, const char *node,
                          struct dr_err *err)
 {
-    json_t *record = NULL;
+    DR_AUTO(json) json_t *record = NULL;
     enum dr_code rc = fleet_read_record(f, c->shard.table, &record, err);
     if (rc == DR_OK || rc == DR_NOT_FOUND) { /* a table that is gone has no holders */
         rc = c->url != NULL ? clean_at_url(f, c, record, err)
                             : clean_by_name(f, c, record, node, err);
     }
-    json_decref(record);
     return rc;
 }

@@ -16,19 +16,17 @@ static enum dr_code drop_empty(struct dr_store *s, const struct dr_table_command
                                struct dr_err *err)
 {
     struct dr_shard_facts facts;
-    enum dr_code rc = dr_shard_facts(s, &c->shard, &facts, err);
-    if (rc == DR_OK && facts.exists && facts.is_owned) {
-        rc = dr_shard_fence(s, &c->shard, true, DR_SHARD_FENCE_WAIT_MS, err);
-        if (rc == DR_OK) {
-            rc = dr_shard_facts(s, &c->shard, &facts, err);
-        }
+    DR_TRY(dr_shard_facts(s, &c->shard, &facts, err));
+    if (facts.exists && facts.is_owned) {
+        DR_TRY(dr_shard_fence(s, &c->shard, true, DR_SHARD_FENCE_WAIT_MS, err));
+        DR_TRY(dr_shard_facts(s, &c->shard, &facts, err));
     }
-    if (rc == DR_OK && facts.exists && facts.rows > 0) {
+    if (facts.exists && facts.rows > 0) {
         enum dr_code undone = dr_shard_fence(s, &c->shard, false, DR_SHARD_FENCE_WAIT_MS, NULL);
         return dr_fail(err, DR_REFUSED, "shard %s holds %" PRIu64 " rows%s; use drover table drop",
                        c->shard.name, facts.rows, undone == DR_OK ? "" : " and is still fenced");
     }
-    return rc == DR_OK ? dr_shard_drop(s, &c->shard, false, err) : rc;
+    return dr_shard_drop(s, &c->shard, false, err);
 }
 
 /* A table that is recorded for another operation, or for none, was not created by this step: the
@@ -37,9 +35,9 @@ static enum dr_code drop_ours(struct dr_store *s, const struct dr_table_command 
                               struct dr_err *err)
 {
     struct dr_shard_facts facts;
-    enum dr_code rc = dr_shard_facts(s, &c->shard, &facts, err);
-    if (rc != DR_OK || (facts.exists && !facts.is_owned)) {
-        return rc;
+    DR_TRY(dr_shard_facts(s, &c->shard, &facts, err));
+    if (facts.exists && !facts.is_owned) {
+        return DR_OK;
     }
     return c->is_only_empty ? drop_empty(s, c, err) : dr_shard_drop(s, &c->shard, false, err);
 }
@@ -51,18 +49,17 @@ static enum dr_code read_model(struct fleet *f, const struct dr_table_command *c
     struct dr_store *source = NULL;
     struct dr_shard_id model = c->shard;
     model.name = c->like;
-    enum dr_code rc = fleet_open_node(f, c->shard.table, c->source, &source, err);
-    return rc == DR_OK ? fleet_note(f, c->source,
-                                    dr_shard_definition_as(source, &model, c->shard.name, out, err))
-                       : rc;
+    DR_TRY(fleet_open_node(f, c->shard.table, c->source, &source, err));
+    return fleet_note(f, c->source,
+                      dr_shard_definition_as(source, &model, c->shard.name, out, err));
 }
 
 /* A further copy of a shard gets the definition that its first living holder has now. */
 static enum dr_code ensure(struct fleet *f, struct dr_store *s, const char *node,
                            const struct dr_table_command *c, struct dr_err *err)
 {
-    json_t *record = json_incref(f->seen.record);
-    json_t *definition = NULL;
+    DR_AUTO(json) json_t *record = json_incref(f->seen.record);
+    DR_AUTO(json) json_t *definition = NULL;
     const json_t *holders = json_object_get(dr_record_shard(record, c->shard.name), "holders");
     bool is_move = strcmp(dr_json_get_string(record, "state"), "changing") == 0 &&
                    !dr_record_is_holder(record, c->shard.name, node);
@@ -75,18 +72,15 @@ static enum dr_code ensure(struct fleet *f, struct dr_store *s, const char *node
             rc = fleet_note(f, holder, dr_shard_definition(source, &c->shard, &definition, err));
         }
     }
-    if (rc == DR_OK && is_move) { /* after the switch, the application would find out */
-        rc = fleet_fronts_reach(f, record, &c->shard, node, err);
+    DR_TRY(rc);
+    if (is_move) { /* after the switch, the application would find out */
+        DR_TRY(fleet_fronts_reach(f, record, &c->shard, node, err));
     }
-    if (rc == DR_OK) {
-        rc = dr_shard_ensure_as(s, &c->shard, c->columns, c->extra, definition, err);
+    DR_TRY(dr_shard_ensure_as(s, &c->shard, c->columns, c->extra, definition, err));
+    if (is_move) {
+        DR_TRY(fleet_fronts_accept(f, record, &c->shard, node, err));
     }
-    if (rc == DR_OK && is_move) {
-        rc = fleet_fronts_accept(f, record, &c->shard, node, err);
-    }
-    json_decref(definition);
-    json_decref(record);
-    return rc;
+    return DR_OK;
 }
 
 /* A hold begins when this step is reached, however long the moves took. Its end is kept in the
@@ -109,12 +103,12 @@ static enum dr_code hold_until(struct fleet *f, const struct dr_table_command *c
         until = DR_HOLD_OVER;
     }
     if (rc == DR_OK && until != noted) {
+        DR_AUTO(json)
         json_t *entry =
             json_pack("{s:i,s:s,s:s,s:s,s:s,s:I,s:I}", "v", 1, "op", "table_hold", "name",
                       c->shard.table, "uuid", c->shard.owner, "operation", c->shard.operation,
                       "from", (json_int_t)noted, "until", (json_int_t)until);
         rc = entry == NULL ? dr_fail_nomem(err) : f->catalog->change(f->catalog->arg, entry, err);
-        json_decref(entry);
     }
     if (rc == DR_CONFLICT) {
         return DR_BUSY;
@@ -133,10 +127,10 @@ static enum dr_code adopt(struct fleet *f, const char *node, const struct dr_tab
         rc = fleet_read_record(f, c->shard.table, &record, err);
     }
     json_decref(record);
-    if (rc == DR_OK) { /* by the record just read, without asking whose the table is */
-        rc = fleet_open_node(f, NULL, node, &s, err);
-    }
-    return rc == DR_OK ? fleet_note(f, node, dr_shard_claim(s, &c->shard, self.text, err)) : rc;
+    DR_TRY(rc);
+    DR_TRY(fleet_open_node(f, NULL, node, &s,
+                           err)); /* by the record just read, without asking whose the table is */
+    return fleet_note(f, node, dr_shard_claim(s, &c->shard, self.text, err));
 }
 
 /* A move's copy is a holder by now if its switch was not taken back (down.c). If the only holder is
@@ -152,18 +146,16 @@ static enum dr_code drop_unless_needed(struct fleet *f, struct dr_store *s, cons
     if (c->is_only_empty) {
         return drop_ours(s, c, err);
     }
-    enum dr_code rc = is_needed ? DR_OK : fleet_is_in_use(s, c, record, &is_needed, err);
-    return rc != DR_OK || is_needed ? rc : drop_ours(s, c, err);
+    DR_TRY(is_needed ? DR_OK : fleet_is_in_use(s, c, record, &is_needed, err));
+    return is_needed ? DR_OK : drop_ours(s, c, err);
 }
 
 static enum dr_code run_on_node(struct fleet *f, const char *node, const struct dr_table_command *c,
                                 struct dr_err *err)
 {
     struct dr_store *s = NULL;
-    enum dr_code rc = fleet_open_node(f, c->shard.table, node, &s, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(fleet_open_node(f, c->shard.table, node, &s, err));
+    enum dr_code rc = DR_OK;
     if (c->verb == DR_TC_ENSURE) {
         rc = ensure(f, s, node, c, err);
     } else if (c->verb == DR_TC_EXEC || c->verb == DR_TC_UNEXEC) {
@@ -204,10 +196,7 @@ enum dr_code fleet_check_place(const struct dr_table_command *c, const char *nod
 static enum dr_code run(struct fleet *f, const char *node, const struct dr_table_command *c,
                         struct dr_err *err)
 {
-    enum dr_code rc = fleet_check_place(c, node, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(fleet_check_place(c, node, err));
     if (fleet_meets_down(f, c, node)) {
         return fleet_run_without_down(f, c, node, err);
     }
@@ -294,10 +283,8 @@ enum dr_code fleet_command(void *impl, const char *node, const char *text, struc
         if (fleet_creation_meets_down(f, node)) {
             return fleet_create_without_down(node, text, err);
         }
-        enum dr_code rc = fleet_open_node(f, NULL, node, &store, err);
-        return rc == DR_OK
-                   ? fleet_note(f, node, dr_store_command(store, FLEET_INNER_NODE, text, err))
-                   : rc;
+        DR_TRY(fleet_open_node(f, NULL, node, &store, err));
+        return fleet_note(f, node, dr_store_command(store, FLEET_INNER_NODE, text, err));
     }
     enum dr_code rc = dr_table_command_decode(text, &c, err);
     if (rc == DR_OK && c.fence_ms > 0 && f->tuned_fence_ms > 0) {

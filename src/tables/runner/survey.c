@@ -73,9 +73,9 @@ static enum dr_code add_shard(struct prober *p, struct dr_store *s, const char *
     struct dr_shard_facts facts = {0};
     const struct dr_shard_id id = {
         .name = name, .table = p->table, .owner = p->uuid, .operation = p->operation};
-    enum dr_code rc = dr_shard_facts(s, &id, &facts, err);
-    if (rc != DR_OK || (!facts.exists && !facts.is_held && !facts.is_owned)) {
-        return rc;
+    DR_TRY(dr_shard_facts(s, &id, &facts, err));
+    if (!facts.exists && !facts.is_held && !facts.is_owned) {
+        return DR_OK;
     }
     json_t *one = json_pack("{s:s, s:b, s:b, s:b, s:I, s:I, s:b, s:b}", "name", name, "exists",
                             facts.exists, "owned", facts.is_owned, "held", facts.is_held, "rows",
@@ -83,6 +83,7 @@ static enum dr_code add_shard(struct prober *p, struct dr_store *s, const char *
                             facts.is_captured, "fenced", facts.is_fenced);
     const bool is_reshard = strcmp(p->kind, "table.reshard") == 0;
     json_t *found = NULL;
+    enum dr_code rc = DR_OK;
     if (facts.exists && (is_reshard || strcmp(p->kind, "table.rebalance") == 0)) {
         rc = dr_shard_attachments(s, &id, &found, err);
         put_unless_empty(&one, "attached", found);
@@ -106,43 +107,43 @@ static enum dr_code list_shards(struct prober *p, struct dr_store *s, json_t *in
     struct dr_shard_record *r = NULL;
     uint32_t count = 0;
     char name[SHARD_NAME_BYTES];
-    struct dr_arena *a = dr_arena_create(RECORDS_BLOCK_BYTES);
-    enum dr_code rc = a == NULL ? dr_fail_nomem(err) : dr_shard_records(s, a, &r, &count, err);
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(RECORDS_BLOCK_BYTES);
+    if (a == NULL) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(dr_shard_records(s, a, &r, &count, err));
+    for (uint32_t i = 0; i < count; i++) {
         if (strcmp(r[i].table, p->table) == 0 && !is_listed(into, r[i].name)) {
-            rc = add_shard(p, s, r[i].name, into, err);
+            DR_TRY(add_shard(p, s, r[i].name, into, err));
         }
     }
     json_int_t wanted =
         p->is_create && p->record == NULL ? dr_json_get_integer(p->request, "shards") : 0;
-    for (json_int_t i = 0; rc == DR_OK && i < wanted && i < NAMES_TRIED_MAX; i++) {
+    for (json_int_t i = 0; i < wanted && i < NAMES_TRIED_MAX; i++) {
         (void)snprintf(name, sizeof name, "%s%d", dr_shard_stem(p->table, "_s").text, (int)i);
-        rc = is_listed(into, name) ? DR_OK : add_shard(p, s, name, into, err);
+        DR_TRY(is_listed(into, name) ? DR_OK : add_shard(p, s, name, into, err));
     }
-    dr_arena_destroy(a);
-    return rc;
+    return DR_OK;
 }
 
 /* A Manticore node describes its own tables and clusters. */
 static enum dr_code ask_store(struct prober *p, struct dr_store *s, json_t *node,
                               struct dr_err *err)
 {
-    json_t *facts = NULL;
-    enum dr_code rc = dr_shard_node_facts(s, p->spec, &facts, err);
-    if (rc == DR_OK) {
-        bool is_adopt = strcmp(p->kind, "table.adopt") == 0;
-        rc = dr_copies_check_owner(is_adopt ? NULL : &p->identity, facts, p->table, p->uuid, err);
-        p->is_foreign = rc == DR_REFUSED;
-    }
+    DR_AUTO(json) json_t *facts = NULL;
+    DR_TRY(dr_shard_node_facts(s, p->spec, &facts, err));
+    bool is_adopt = strcmp(p->kind, "table.adopt") == 0;
+    enum dr_code rc =
+        dr_copies_check_owner(is_adopt ? NULL : &p->identity, facts, p->table, p->uuid, err);
+    p->is_foreign = rc == DR_REFUSED;
     json_t *shards = json_object_get(facts, "shards");
-    if (rc == DR_OK && json_is_array(shards)) {
-        rc = json_object_set(node, "shards", shards) == 0 ? DR_OK : dr_fail_nomem(err);
+    DR_TRY(rc);
+    if (json_is_array(shards)) {
+        if (json_object_set(node, "shards", shards) != 0) {
+            return dr_fail_nomem(err);
+        }
     }
-    if (rc == DR_OK) {
-        rc = dr_json_set(node, p->engine, json_incref(facts), err);
-    }
-    json_decref(facts);
-    return rc;
+    return dr_json_set(node, p->engine, json_incref(facts), err);
 }
 
 static bool fails_over(const struct prober *p, const char *node)
@@ -156,16 +157,19 @@ static enum dr_code look_at_sql(struct prober *p, struct dr_store *s, json_t *no
     const struct dr_shard_id id = {.table = p->table, .owner = p->uuid};
     bool is_claimed = false;
     bool is_promoted = fails_over(p, dr_json_get_string(node, "name"));
-    enum dr_code rc =
-        dr_json_get_flag(node, "is_new") || is_promoted ? dr_shard_check_writable(s, err) : DR_OK;
-    if (rc == DR_OK && strcmp(p->kind, "table.adopt") != 0) {
+    if (dr_json_get_flag(node, "is_new") || is_promoted) {
+        DR_TRY(dr_shard_check_writable(s, err));
+    }
+    enum dr_code rc = DR_OK;
+    if (strcmp(p->kind, "table.adopt") != 0) {
         rc = dr_identity_check(&p->identity, s, &id, &is_claimed, err);
         p->is_foreign = rc == DR_REFUSED;
     }
+    DR_TRY(rc);
     /* Counting rows takes time, and writes wait until a dead node is down. */
-    if (rc != DR_OK || dr_json_get_flag(node, "is_front") ||
-        strcmp(p->kind, "table.node-down") == 0 || (p->is_failover && !is_promoted)) {
-        return rc;
+    if (dr_json_get_flag(node, "is_front") || strcmp(p->kind, "table.node-down") == 0 ||
+        (p->is_failover && !is_promoted)) {
+        return DR_OK;
     }
     return list_shards(p, s, json_object_get(node, "shards"), err);
 }
@@ -181,9 +185,7 @@ static enum dr_code look_at(struct prober *p, const char *url, json_t *node, str
     if (rc == DR_UNREACHABLE) { /* without the note it is only tried again */
         (void)json_object_set_new(p->silent, url, json_string(err->msg));
     }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     if (fails_over(p, dr_json_get_string(node, "name"))) {
         rc = dr_json_set(node, "url", json_string(current), err);
     } else if (dr_json_get_flag(node, "is_new") && strcmp(current, url) != 0) {
@@ -246,7 +248,6 @@ static enum dr_code probe_job(struct prober *p, const char *key, struct dr_err *
 {
     size_t i;
     const json_t *one;
-    enum dr_code rc = DR_OK;
     json_array_foreach(json_object_get(p->request, key), i, one)
     {
         const char *url =
@@ -260,30 +261,26 @@ static enum dr_code probe_job(struct prober *p, const char *key, struct dr_err *
         if (is_front && name != NULL && given[0] == '\0') {
             name = dr_arena_printf(p->arena, "front@%s", name);
         }
-        rc = name == NULL ? dr_fail_nomem(err) : probe(p, name, url, true, is_front, err);
-        if (rc != DR_OK) {
-            return rc;
+        if (name == NULL) {
+            return dr_fail_nomem(err);
         }
+        DR_TRY(probe(p, name, url, true, is_front, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code probe_record(struct prober *p, struct dr_err *err)
 {
     size_t i;
     const json_t *one;
-    enum dr_code rc = DR_OK;
     json_array_foreach(json_object_get(p->record, "nodes"), i, one)
     {
         const char *name = dr_json_get_string(one, "name");
         bool is_given = fails_over(p, name) && json_object_get(p->request, "url") != NULL;
-        rc = probe(p, name, dr_json_get_string(is_given ? p->request : one, "url"), false,
-                   dr_json_get_flag(one, "front"), err);
-        if (rc != DR_OK) {
-            break;
-        }
+        DR_TRY(probe(p, name, dr_json_get_string(is_given ? p->request : one, "url"), false,
+                     dr_json_get_flag(one, "front"), err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* The record without secrets. */
@@ -363,35 +360,33 @@ static enum dr_code survey_table(struct prober *p, json_t **out, struct dr_err *
     p->nodes = json_array();
     p->engine = NULL;
     take_uuid(p->record != NULL ? p->record : p->request, "uuid", p->uuid);
-    enum dr_code rc = probe_record(p, err);
+    DR_TRY(probe_record(p, err));
     const bool is_made = p->is_create && p->record != NULL; /* its nodes may have changed since */
-    if (rc == DR_OK && !is_made) {
-        rc = probe_job(p, p->is_create ? "nodes" : "add", err);
+    if (!is_made) {
+        DR_TRY(probe_job(p, p->is_create ? "nodes" : "add", err));
     }
-    if (rc == DR_OK && !is_made) {
-        rc = probe_job(p, "fronts", err);
+    if (!is_made) {
+        DR_TRY(probe_job(p, "fronts", err));
     }
     struct dr_table_node home = {0};
-    if (rc == DR_OK) {
-        rc = table_plain_new_node(p->arena, p->request, p->record, &home, err);
-    }
-    if (rc == DR_OK && home.name != NULL) {
-        rc = probe(p, home.name, home.url, true, home.is_front, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
+    DR_TRY(table_plain_new_node(p->arena, p->request, p->record, &home, err));
+    if (home.name != NULL) {
+        DR_TRY(probe(p, home.name, home.url, true, home.is_front, err));
     }
     *out = json_pack("{s:s, s:s, s:I, s:s, s:o, s:O}", "operation", p->operation, "uuid", p->uuid,
                      "now", (json_int_t)dr_wall_now(), "engine", p->engine == NULL ? "" : p->engine,
                      "record", copy_record(p->record), "nodes", p->nodes);
-    rc = *out == NULL ? dr_fail_nomem(err) : fleet_fronts_survey(p->request, *out, err);
-    return rc == DR_OK ? table_plain_survey(p->request, out, err) : rc;
+    if (*out == NULL) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(fleet_fronts_survey(p->request, *out, err));
+    return table_plain_survey(p->request, out, err);
 }
 
 /* {"tables": [the survey of each table that has the node]} */
 static enum dr_code survey_node(struct fleet *f, struct prober *p, json_t **out, struct dr_err *err)
 {
-    json_t *all = NULL;
+    DR_AUTO(json) json_t *all = NULL;
     *out = json_pack("{s:s, s:[]}", "operation", p->operation, "tables");
     enum dr_code rc =
         *out == NULL ? dr_fail_nomem(err) : f->catalog->list(f->catalog->arg, &all, err);
@@ -408,7 +403,6 @@ static enum dr_code survey_node(struct fleet *f, struct prober *p, json_t **out,
     }
     p->record = NULL;
     p->table = p->named;
-    json_decref(all);
     return rc;
 }
 
@@ -438,18 +432,16 @@ static enum dr_code survey_all(void *impl, const char *spec, struct dr_survey *s
                                struct dr_err *err)
 {
     struct prober p = {.arena = survey->arena, .spec = spec, .silent = json_object()};
-    json_t *extra = NULL;
+    DR_AUTO(json) json_t *extra = NULL;
     enum dr_code rc = dr_json_parse("request", spec, strlen(spec), &p.request, err);
     if (rc == DR_OK) {
         rc = survey_job(impl, &p, &extra, err);
     }
     if (rc == DR_OK) {
-        char *text = dr_json_text_in_order(extra);
+        DR_AUTO(free) char *text = dr_json_text_in_order(extra);
         survey->extra = text == NULL ? NULL : dr_arena_strdup(survey->arena, text);
-        dr_free(text);
         rc = survey->extra == NULL ? dr_fail_nomem(err) : fill(&p, survey, err);
     }
-    json_decref(extra);
     json_decref(p.request);
     json_decref(p.record);
     json_decref(p.nodes);

@@ -28,14 +28,14 @@ static enum dr_code read_record(struct turn *t, struct dr_err *err)
 {
     const struct dr_shard_id *id = &t->c->shard;
     json_decref(t->record);
-    enum dr_code rc = fleet_read_record(t->f, id->table, &t->record, err);
-    if (rc == DR_OK && (strcmp(dr_json_get_string(t->record, "uuid"), id->owner) != 0 ||
-                        strcmp(dr_json_get_string(t->record, "operation"), id->operation) != 0 ||
-                        is_in_use(t->record, t->from) == is_in_use(t->record, t->to))) {
+    DR_TRY(fleet_read_record(t->f, id->table, &t->record, err));
+    if (strcmp(dr_json_get_string(t->record, "uuid"), id->owner) != 0 ||
+        strcmp(dr_json_get_string(t->record, "operation"), id->operation) != 0 ||
+        is_in_use(t->record, t->from) == is_in_use(t->record, t->to)) {
         return dr_fail(err, DR_CONFLICT, "table %s is not held by this operation any more",
                        id->table);
     }
-    return rc;
+    return DR_OK;
 }
 
 static bool has_turned(void *arg)
@@ -56,8 +56,8 @@ static json_t *make_entry(const struct turn *t, const json_t *from, const json_t
 /* Reads the record when no proposal of an earlier try, in either direction, can still change it. */
 static enum dr_code find_place(struct turn *t, struct dr_err *err)
 {
-    enum dr_code rc = table_settle_proposals(t->f, make_entry(t, t->from, t->from), err);
-    return rc == DR_OK ? read_record(t, err) : rc;
+    DR_TRY(table_settle_proposals(t->f, make_entry(t, t->from, t->from), err));
+    return read_record(t, err);
 }
 
 static enum dr_code each(const struct turn *t, const json_t *layout,
@@ -80,10 +80,9 @@ static enum dr_code restart_logs_if_all_gone(const struct turn *t, struct dr_err
         dr_err_clear(err);
         return DR_OK;
     }
-    if (rc == DR_OK) {
-        rc = each(t, t->from, TABLE_LAYOUT_UNCAPTURE, err);
-    }
-    return rc == DR_OK ? each(t, t->from, TABLE_LAYOUT_CAPTURE, err) : rc;
+    DR_TRY(rc);
+    DR_TRY(each(t, t->from, TABLE_LAYOUT_UNCAPTURE, err));
+    return each(t, t->from, TABLE_LAYOUT_CAPTURE, err);
 }
 
 /* Old tables are held without their logs, and stay fenced until the catalog names them. */
@@ -132,14 +131,13 @@ static enum dr_code stop_writes(const struct turn *t, struct dr_err *err)
 static enum dr_code publish(const struct turn *t, struct dr_err *err)
 {
     const json_t *nodes = json_object_get(t->record, "nodes");
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(nodes); i++) {
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
         if (!dr_json_get_flag(node, "front") && !dr_json_get_flag(node, "down")) {
-            rc = fleet_publish(t->f, &t->c->shard, dr_json_get_string(node, "name"), err);
+            DR_TRY(fleet_publish(t->f, &t->c->shard, dr_json_get_string(node, "name"), err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Lets writes go to the layout that the catalog names. */
@@ -158,12 +156,12 @@ static enum dr_code open_layout(const struct turn *t, const json_t *layout, stru
  * are dropped by the undo of the steps that made them. */
 static enum dr_code settle(const struct turn *t, struct dr_err *err)
 {
-    enum dr_code rc = open_layout(t, t->to, err);
-    if (rc != DR_OK || t->is_back) {
-        return rc;
+    DR_TRY(open_layout(t, t->to, err));
+    if (t->is_back) {
+        return DR_OK;
     }
-    rc = pass(each(t, t->from, TABLE_LAYOUT_UNCAPTURE, err), "fleet.switch.uncaptured", err);
-    return rc == DR_OK ? each(t, t->from, TABLE_LAYOUT_HOLD, err) : rc;
+    DR_TRY(pass(each(t, t->from, TABLE_LAYOUT_UNCAPTURE, err), "fleet.switch.uncaptured", err));
+    return each(t, t->from, TABLE_LAYOUT_HOLD, err);
 }
 
 /* Calls the switch off. If that fails, the step's retry or undo removes the fences. */
@@ -179,15 +177,9 @@ static void let_go(const struct turn *t, struct dr_err *err)
 static enum dr_code turn_over(struct turn *t, struct dr_err *err)
 {
     bool is_open = false;
-    enum dr_code rc =
-        t->is_back ? open_layout(t, t->from, err) : each(t, t->from, TABLE_LAYOUT_UNFENCE, err);
-    if (rc == DR_OK) {
-        rc = prepare(t, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = stop_writes(t, err);
+    DR_TRY(t->is_back ? open_layout(t, t->from, err) : each(t, t->from, TABLE_LAYOUT_UNFENCE, err));
+    DR_TRY(prepare(t, err));
+    enum dr_code rc = stop_writes(t, err);
     if (rc == DR_OK) {
         rc = table_agree(t->f, make_entry(t, t->from, t->to), has_turned, t, &is_open, err);
     }
@@ -195,21 +187,21 @@ static enum dr_code turn_over(struct turn *t, struct dr_err *err)
         let_go(t, err);
     }
     rc = pass(rc, "fleet.switch.switched", err);
-    if (rc == DR_OK && t->is_back) {
-        rc = each(t, t->to, TABLE_LAYOUT_ARM, err);
+    DR_TRY(rc);
+    if (t->is_back) {
+        DR_TRY(each(t, t->to, TABLE_LAYOUT_ARM, err));
     }
-    if (rc == DR_OK) { /* the least that writers need; the rest is done while they work */
-        rc = fleet_fronts_follow(t->f, t->c, err);
-        t->is_pointed = rc == DR_OK;
-    }
+    /* the least that writers need; the rest is done while they work */
+    rc = fleet_fronts_follow(t->f, t->c, err);
+    t->is_pointed = rc == DR_OK;
     return rc == DR_OK ? settle(t, err) : rc;
 }
 
 static enum dr_code run_turn(struct turn *t, struct dr_err *err)
 {
-    enum dr_code rc = find_place(t, err);
-    if (rc != DR_OK || is_in_use(t->record, t->to)) {
-        return rc == DR_OK ? settle(t, err) : rc;
+    DR_TRY(find_place(t, err));
+    if (is_in_use(t->record, t->to)) {
+        return settle(t, err);
     }
     /* As in down.c, a switch is not taken back without one of its nodes. */
     if (t->is_back && (table_layout_down_node(t->record, t->from) != NULL ||

@@ -41,15 +41,14 @@ struct verify {
 
 static enum dr_code find_fresh(struct verify *v, struct dr_err *err)
 {
-    json_t *record = NULL;
-    enum dr_code rc = fleet_read_record(v->f, v->c->shard.table, &record, err);
-    for (uint32_t i = 0; rc == DR_OK && i < v->c->to.count; i++) {
+    DR_AUTO(json) json_t *record = NULL;
+    DR_TRY(fleet_read_record(v->f, v->c->shard.table, &record, err));
+    for (uint32_t i = 0; i < v->c->to.count; i++) {
         if (!dr_record_is_holder(record, v->c->shard.name, v->c->to.name[i])) {
             v->fresh[v->fresh_count++] = v->target[i];
         }
     }
-    json_decref(record);
-    return rc;
+    return DR_OK;
 }
 
 static bool has_holders_in_use(const struct verify *v)
@@ -101,21 +100,20 @@ static bool is_fresh(const struct verify *v, const struct dr_store *s)
 static enum dr_code find_culprit(struct verify *v, const char **node_out, bool *fresh_out,
                                  struct dr_err *err)
 {
-    struct dr_cursor *cursor = dr_calloc(1, sizeof *cursor);
+    DR_AUTO(free) struct dr_cursor *cursor = dr_calloc(1, sizeof *cursor);
     enum dr_code rc = cursor == NULL ? dr_fail_nomem(err) : DR_OK;
     *node_out = NULL;
     *fresh_out = false;
     for (uint32_t i = 0; rc == DR_OK && !*fresh_out && i < v->c->to.count; i++) {
         struct dr_shard_compared one;
         *cursor = *v->cursor;
-        rc = dr_shard_compare(v->source, &v->target[i], 1, &v->c->shard, &v->budget, cursor, &one,
-                              err);
-        if (rc == DR_OK && one.is_different && !one.is_logged) {
+        DR_TRY(dr_shard_compare(v->source, &v->target[i], 1, &v->c->shard, &v->budget, cursor, &one,
+                                err));
+        if (one.is_different && !one.is_logged) {
             *fresh_out = is_fresh(v, v->target[i]);
             *node_out = *node_out == NULL || *fresh_out ? v->c->to.name[i] : *node_out;
         }
     }
-    dr_free(cursor);
     return rc;
 }
 
@@ -124,8 +122,8 @@ static enum dr_code find_culprit(struct verify *v, const char **node_out, bool *
 static enum dr_code leave_to_cutover(struct verify *v, const char *node, struct dr_err *err)
 {
     struct dr_shard_facts facts;
-    enum dr_code rc = dr_shard_facts(v->source, &v->c->shard, &facts, err);
-    if (rc == DR_OK && (facts.rows > FLEET_DIGEST_ROWS_MAX || v->fresh_count == 0)) {
+    DR_TRY(dr_shard_facts(v->source, &v->c->shard, &facts, err));
+    if (facts.rows > FLEET_DIGEST_ROWS_MAX || v->fresh_count == 0) {
         return dr_fail(
             err, DR_CONFLICT,
             "shard %s: row contents differ: node %s, a holder that stays, does not have what "
@@ -133,16 +131,16 @@ static enum dr_code leave_to_cutover(struct verify *v, const char *node, struct 
             "these rows once more to all holders",
             v->c->shard.name, node, v->c->source, v->seen.range);
     }
-    return rc == DR_OK ? compare(v, v->fresh, v->fresh_count, err) : rc;
+    return compare(v, v->fresh, v->fresh_count, err);
 }
 
 static enum dr_code judge(struct verify *v, struct dr_err *err)
 {
     const char *node = NULL;
     bool is_new = false;
-    enum dr_code rc = find_culprit(v, &node, &is_new, err);
-    if (rc != DR_OK || node == NULL) {
-        return rc;
+    DR_TRY(find_culprit(v, &node, &is_new, err));
+    if (node == NULL) {
+        return DR_OK;
     }
     if (!is_new) {
         return leave_to_cutover(v, node, err);
@@ -161,17 +159,16 @@ static enum dr_code judge(struct verify *v, struct dr_err *err)
 static enum dr_code look_closer(struct verify *v, struct dr_err *err)
 {
     uint64_t rows = v->seen.rows / SHRINK_BY;
-    enum dr_code rc = DR_OK;
     v->budget.items_max = rows == 0                          ? 1
                           : v->seen.rows > DR_SHARD_ROWS_MAX ? DR_SHARD_ROWS_MAX
                                                              : rows;
     if (v->tries++ % FOLLOW_EVERY == FOLLOW_EVERY - 1) {
-        rc = drain(v, err);
+        DR_TRY(drain(v, err));
     }
-    if (rc == DR_OK && has_holders_in_use(v)) {
+    if (has_holders_in_use(v)) {
         (void)dr_wait_ms((uint64_t)v->tries * PAUSE_MS, NULL, NULL);
     }
-    return rc == DR_OK && v->tries >= TRIES_MAX ? judge(v, err) : rc;
+    return v->tries >= TRIES_MAX ? judge(v, err) : DR_OK;
 }
 
 static void go_on(struct verify *v, uint64_t items_max)
@@ -188,25 +185,24 @@ static enum dr_code compare_some(struct verify *v, uint64_t items_max, struct dr
 {
     dr_mono_ms until = dr_mono_now() + (dr_mono_ms)v->budget.ms_max;
     bool is_first = true;
-    enum dr_code rc = DR_OK;
     do {
-        rc = compare(v, v->target, v->c->to.count, err);
-        if (rc == DR_OK && is_first) {
-            rc = dr_fault_pass("fleet.verify.compared", err);
+        DR_TRY(compare(v, v->target, v->c->to.count, err));
+        if (is_first) {
+            DR_TRY(dr_fault_pass("fleet.verify.compared", err));
         }
         is_first = false;
-        while (rc == DR_OK && v->seen.is_different && v->tries < TRIES_MAX) {
-            rc = look_closer(v, err);
-            if (rc == DR_OK && v->tries < TRIES_MAX) {
-                rc = compare(v, v->target, v->c->to.count, err);
+        while (v->seen.is_different && v->tries < TRIES_MAX) {
+            DR_TRY(look_closer(v, err));
+            if (v->tries < TRIES_MAX) {
+                DR_TRY(compare(v, v->target, v->c->to.count, err));
             }
         }
-        if (rc != DR_OK || v->seen.is_different) {
-            return rc;
+        if (v->seen.is_different) {
+            return DR_OK;
         }
         go_on(v, items_max);
     } while (!v->seen.is_end && v->rows < items_max && dr_mono_now() < until);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code fleet_verify(struct fleet *f, const struct dr_table_command *c,
@@ -218,17 +214,11 @@ enum dr_code fleet_verify(struct fleet *f, const struct dr_table_command *c,
         .f = f, .c = c, .source = source, .target = target, .budget = *budget, .cursor = cursor};
     uint64_t items_max = budget->items_max == 0 ? 1 : budget->items_max;
     v.budget.items_max = items_max;
-    enum dr_code rc = find_fresh(&v, err);
-    if (rc == DR_OK) {
-        rc = drain(&v, err);
-    }
-    if (rc == DR_OK) {
-        rc = compare_some(&v, items_max, err);
-    }
-    if (rc == DR_OK) {
-        out->read = v.rows;
-        /* The end of the log has to be short enough for the fence. */
-        out->is_done = v.seen.is_end && !v.seen.is_different && v.left <= LEFT_MAX;
-    }
-    return rc;
+    DR_TRY(find_fresh(&v, err));
+    DR_TRY(drain(&v, err));
+    DR_TRY(compare_some(&v, items_max, err));
+    out->read = v.rows;
+    /* The end of the log has to be short enough for the fence. */
+    out->is_done = v.seen.is_end && !v.seen.is_different && v.left <= LEFT_MAX;
+    return DR_OK;
 }

@@ -42,8 +42,8 @@ enum dr_code dr_recall_create(struct dr_queue *q, dr_wall_ms since, struct dr_re
                             .found = json_object(),
                             .taken = json_object(),
                             .confirmed = json_object()};
-    const enum dr_code rc = dr_erasure_trace(q, err);
-    return rc == DR_OK ? dr_queue_each_erasure(q, since, add_erasure, r, err) : rc;
+    DR_TRY(dr_erasure_trace(q, err));
+    return dr_queue_each_erasure(q, since, add_erasure, r, err);
 }
 
 void dr_recall_destroy(struct dr_recall *r)
@@ -156,7 +156,7 @@ static void note_values(struct dr_recall *r, json_t *sets, json_t *values)
 
 static void note_found(struct dr_recall *r, json_t *fitting)
 {
-    struct dr_str id = {0};
+    DR_AUTO(str) struct dr_str id = {0};
     const char *name = NULL;
     json_t *value = NULL;
     json_object_foreach(fitting, name, value)
@@ -165,7 +165,6 @@ static void note_found(struct dr_recall *r, json_t *fitting)
     }
     r->is_short |= id.is_short ||
                    json_object_set_new_nocheck(r->found, dr_str_text(&id), json_copy(fitting)) != 0;
-    dr_str_fini(&id);
 }
 
 /* Returns whether the item is an erased person's. */
@@ -200,7 +199,7 @@ enum dr_code dr_recall_offer(struct dr_recall *r, const struct dr_recall_place *
     const json_t *first = json_array_get(place->places, 0);
     const bool was_deleted = erasure_place_does(first, "delete");
     struct erasure_item item = {.row = row};
-    json_t *key = read_key(place, &item);
+    DR_AUTO(json) json_t *key = read_key(place, &item);
     bool is_theirs = false;
     bool is_new = false, is_spared = false;
     for (const struct erasure_marks *m = r->list; m != NULL; m = m->next) {
@@ -217,7 +216,6 @@ enum dr_code dr_recall_offer(struct dr_recall *r, const struct dr_recall_place *
             json_object_size(key) == 1 ? json_object_iter_value(json_object_iter(key)) : NULL;
         erasure_listing_add(&r->spared, dr_json_get_text(first, "name"), json_string_value(value));
     }
-    json_decref(key);
     item.is_short |= r->is_short;
     return erasure_item_fini(&item, err);
 }
@@ -337,7 +335,7 @@ enum dr_code dr_recall_pick(struct dr_recall *r, const json_t *at, bool is_share
 {
     const struct erasure_origin origin = {.url = dr_json_get_text(at, "store"),
                                           .database_id = dr_json_get_text(at, "database_id")};
-    struct dr_str name = {0};
+    DR_AUTO(str) struct dr_str name = {0};
     bool is_any = false;
     const enum dr_code rc = erasure_marks_aim(r->list, &origin, &is_any, err);
     for (const struct erasure_marks *m = r->list; rc == DR_OK && m != NULL; m = m->next) {
@@ -351,6 +349,5 @@ enum dr_code dr_recall_pick(struct dr_recall *r, const json_t *at, bool is_share
             }
         }
     }
-    dr_str_fini(&name);
     return r->is_short ? dr_fail_nomem(err) : rc;
 }

@@ -92,11 +92,11 @@ static void replace_words(const json_t *words, const char *text, struct dr_str *
 
 static enum dr_code redact_certificate(struct redaction *r, int64_t op_id, struct dr_err *err)
 {
-    json_t *facts = NULL;
-    json_t *clean = NULL;
-    struct dr_str replaced = {0};
+    DR_AUTO(json) json_t *facts = NULL;
+    DR_AUTO(json) json_t *clean = NULL;
+    DR_AUTO(str) struct dr_str replaced = {0};
     enum dr_code rc = dr_certificate_read(r->queue, op_id, &facts, err);
-    char *text = facts == NULL ? NULL : dr_json_text_in_order(facts);
+    DR_AUTO(free) char *text = facts == NULL ? NULL : dr_json_text_in_order(facts);
     r->is_short |= facts != NULL && text == NULL;
     if (text != NULL) {
         take_text(r, text);
@@ -108,24 +108,18 @@ static enum dr_code redact_certificate(struct redaction *r, int64_t op_id, struc
     if (clean != NULL) {
         rc = dr_certificate_write(r->queue, op_id, clean, err);
     }
-    json_decref(clean);
-    json_decref(facts);
-    dr_free(text);
-    dr_str_fini(&replaced);
     return rc;
 }
 
 static enum dr_code redact_op(struct redaction *r, int64_t op_id, dr_wall_ms at, struct dr_err *err)
 {
     (void)json_object_clear(r->words);
-    enum dr_code rc = dr_queue_quoting_texts(r->queue, op_id, take_text, r, err);
-    if (rc == DR_OK) {
-        rc = redact_certificate(r, op_id, err);
+    DR_TRY(dr_queue_quoting_texts(r->queue, op_id, take_text, r, err));
+    DR_TRY(redact_certificate(r, op_id, err));
+    if (r->is_short) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK && r->is_short) {
-        rc = dr_fail_nomem(err);
-    }
-    return rc == DR_OK ? dr_queue_redact(r->queue, op_id, r->words, at, err) : rc;
+    return dr_queue_redact(r->queue, op_id, r->words, at, err);
 }
 
 enum dr_code dr_erasure_redact(struct dr_queue *q, struct dr_err *err)
@@ -133,12 +127,13 @@ enum dr_code dr_erasure_redact(struct dr_queue *q, struct dr_err *err)
     const dr_wall_ms at = dr_queue_now(q);
     struct redaction r = {.queue = q};
     int64_t op_id = 0;
-    enum dr_code rc = dr_queue_next_to_redact(q, 0, &op_id, err);
-    if (rc != DR_OK || op_id == 0) {
-        return rc;
+    DR_TRY(dr_queue_next_to_redact(q, 0, &op_id, err));
+    if (op_id == 0) {
+        return DR_OK;
     }
     r.words = json_object();
-    rc = r.words == NULL ? dr_fail_nomem(err) : dr_queue_each_erasure(q, 0, add_final, &r, err);
+    enum dr_code rc =
+        r.words == NULL ? dr_fail_nomem(err) : dr_queue_each_erasure(q, 0, add_final, &r, err);
     while (rc == DR_OK && op_id != 0) {
         rc = redact_op(&r, op_id, at, err);
         if (rc == DR_OK) {

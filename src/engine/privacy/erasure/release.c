@@ -106,7 +106,7 @@ static enum dr_code mark_people(struct dr_queue *q, const struct dr_erasure *e,
                                 struct erasure_marks **out, struct dr_err *err)
 {
     struct erasure_marks *record = NULL, *found = NULL;
-    json_t *conflicts = json_array();
+    DR_AUTO(json) json_t *conflicts = json_array();
     const bool is_rollback = restore_id == part->id;
     bool is_nearby = false;
     enum dr_code rc = erasure_marks_add(q, e, false, &record, err);
@@ -128,7 +128,6 @@ static enum dr_code mark_people(struct dr_queue *q, const struct dr_erasure *e,
         found = NULL;
     }
 out:
-    json_decref(conflicts);
     erasure_marks_destroy(found);
     erasure_marks_destroy(record);
     return rc;

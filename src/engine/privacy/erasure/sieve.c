@@ -74,13 +74,13 @@ static enum dr_code spare_own_people(struct sieve *s, struct dr_err *err)
     struct dr_op op;
     const char *name = NULL;
     json_t *set = NULL;
-    enum dr_code rc = dr_queue_op(s->queue, s->own.op_id, &op, err);
-    if (rc != DR_OK || op.status == DR_O_ROLLED_BACK || op.undo_round + s->op->undo_round > 0 ||
+    DR_TRY(dr_queue_op(s->queue, s->own.op_id, &op, err));
+    if (op.status == DR_O_ROLLED_BACK || op.undo_round + s->op->undo_round > 0 ||
         op.count[DR_S_CREATED] + op.count[DR_S_CANCELLED] > 0) {
-        return rc;
+        return DR_OK;
     }
-    rc = erasure_marks_add(s->queue, &s->own, false, &own, err);
-    json_t *all = json_object();
+    enum dr_code rc = erasure_marks_add(s->queue, &s->own, false, &own, err);
+    DR_AUTO(json) json_t *all = json_object();
     if (rc == DR_OK &&
         !(erasure_sets_merge(all, own->sets) && erasure_sets_merge(all, own->shared))) {
         rc = dr_fail_nomem(err);
@@ -95,7 +95,6 @@ static enum dr_code spare_own_people(struct sieve *s, struct dr_err *err)
         }
         rc = erasure_sets_merge(m->shared, all) ? DR_OK : dr_fail_nomem(err);
     }
-    json_decref(all);
     erasure_marks_destroy(own);
     return rc;
 }
@@ -104,15 +103,12 @@ static enum dr_code load_marks(struct sieve *s, bool *is_any_out, struct dr_err 
 {
     erasure_marks_destroy(s->list);
     s->list = NULL;
-    enum dr_code rc = dr_queue_each_erasure(s->queue, s->origin.at, add_erasure, s, err);
-    if (rc == DR_OK && s->op != NULL && s->own.op_id != 0 && s->list != NULL) {
-        rc = spare_own_people(s, err);
+    DR_TRY(dr_queue_each_erasure(s->queue, s->origin.at, add_erasure, s, err));
+    if (s->op != NULL && s->own.op_id != 0 && s->list != NULL) {
+        DR_TRY(spare_own_people(s, err));
     }
-    if (rc == DR_OK && s->op != NULL && s->own.op_id != 0 && s->is_rollback) {
-        rc = erasure_add_stranded(s->queue, &s->own, s->op->id, &s->list, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
+    if (s->op != NULL && s->own.op_id != 0 && s->is_rollback) {
+        DR_TRY(erasure_add_stranded(s->queue, &s->own, s->op->id, &s->list, err));
     }
     return s->op != NULL ? erasure_marks_aim_at(s->list, s->queue, s->op, is_any_out, err)
                          : erasure_marks_aim(s->list, &s->origin, is_any_out, err);
@@ -197,7 +193,7 @@ static void clear_mention(struct sieve *s, struct erasure_item *item, const json
     const char *path = NULL;
     json_t *ignored = NULL;
     (void)snprintf(name, sizeof name, "%p", (const void *)place);
-    json_t *columns = columns_json(item, json_object_get(place, "match"), &id);
+    DR_AUTO(json) json_t *columns = columns_json(item, json_object_get(place, "match"), &id);
     if (s->mentions != NULL && json_object_get(s->mentions, name) == NULL) {
         (void)json_object_set_new(s->mentions, name,
                                   json_pack("{s:s*, s:O, s:o, s:{}}", "table",
@@ -217,7 +213,6 @@ static void clear_mention(struct sieve *s, struct erasure_item *item, const json
             *value = (struct dr_value){.type = DR_V_NULL};
         }
     }
-    json_decref(columns);
     dr_str_fini(&id);
     dr_str_fini(&unused);
 }
@@ -267,10 +262,9 @@ void erasure_listing_add(struct erasure_listing *l, const char *table, const cha
 
 static void list_row(struct erasure_listing *l, const struct dr_archived_row *row)
 {
-    struct dr_str key = {0};
+    DR_AUTO(str) struct dr_str key = {0};
     dr_rows_add_key(row, &key);
     erasure_listing_add(l, row->table->shown, key.data);
-    dr_str_fini(&key);
 }
 
 /* Returns whether there were any. */
@@ -278,7 +272,7 @@ static bool clear_mentions(struct sieve *s, struct erasure_item *item)
 {
     bool has_any = false;
     const bool is_document = item->row->table->kind == DR_ARCHIVED_DOCUMENT;
-    json_t *paths = is_document ? json_array() : NULL;
+    DR_AUTO(json) json_t *paths = is_document ? json_array() : NULL;
     for (const struct erasure_marks *m = s->list; m != NULL; m = m->next) {
         for (size_t i = 0; i < json_array_size(m->nearby); i++) {
             const json_t *place = json_array_get(m->nearby, i);
@@ -295,7 +289,6 @@ static bool clear_mentions(struct sieve *s, struct erasure_item *item)
     if (json_array_size(paths) > 0) {
         clear_document(s, item, paths);
     }
-    json_decref(paths);
     return has_any;
 }
 
@@ -310,7 +303,7 @@ static bool join_file(struct sieve *s, const struct dr_archived_row *row, enum e
         return true;
     }
     const struct dr_document_ops *ops = dr_document_ops(NULL); /* it has decoded the row */
-    struct dr_str key = {0};
+    DR_AUTO(str) struct dr_str key = {0};
     dr_str_addn(&key, name, (size_t)(strrchr(name, '.') - name));
     dr_str_addc(&key, '\0');
     (void)(is_chunk ? ops->add_owner_key : ops->add_key)(row->item->value, row->item->value_len,
@@ -324,7 +317,6 @@ static bool join_file(struct sieve *s, const struct dr_archived_row *row, enum e
         is_whole = json_object_setn_nocheck(s->files, key.data, key.len,
                                             json_boolean(*owner == ERASURE_THEIRS)) == 0;
     }
-    dr_str_fini(&key);
     return is_whole;
 }
 
@@ -440,16 +432,14 @@ static enum dr_code report_all(const struct sieve *s, const struct dr_step_env *
 {
     const int64_t op_id =
         env->undo->choice == NULL && s->own.op_id != 0 ? s->own.op_id : env->undo->op_id;
-    const enum dr_code rc = report(env, op_id, &s->shared,
-                                   "items that stay in the archive, because they belong to both an "
-                                   "erased person and somebody else",
-                                   "Copy them with drover archive restore --into", err);
-    return rc != DR_OK
-               ? rc
-               : report(env, op_id, &s->mentioning,
-                        "archived items that can only come back without their reference to an "
-                        "erased person",
-                        "To keep it, that erasure must be rolled back first", err);
+    DR_TRY(report(env, op_id, &s->shared,
+                  "items that stay in the archive, because they belong to both an "
+                  "erased person and somebody else",
+                  "Copy them with drover archive restore --into", err));
+    return report(env, op_id, &s->mentioning,
+                  "archived items that can only come back without their reference to an "
+                  "erased person",
+                  "To keep it, that erasure must be rolled back first", err);
 }
 
 /* An erasure that came after a migration knows the table by its new name. */
@@ -498,9 +488,10 @@ static enum dr_code list_rejected(struct sieve *s, struct dr_rows *rows, struct 
         if (is_listed) {
             list_row(&s->shared, row);
         }
-        if (rc == DR_OK && (owner == ERASURE_THEIRS || is_listed) &&
+        DR_TRY(rc);
+        if ((owner == ERASURE_THEIRS || is_listed) &&
             !dr_choice_add_item(out, at->step_id, at->frame, at->item)) {
-            rc = dr_fail_nomem(err);
+            return dr_fail_nomem(err);
         }
     }
     return rc;
@@ -531,9 +522,9 @@ static bool list_personal(const struct sieve *s, struct dr_str *out)
 enum dr_code dr_erasure_check_none_lost(struct dr_queue *q, struct dr_err *err)
 {
     char count[DR_ERR_BYTES] = "";
-    const enum dr_code rc = dr_queue_policy_fact(q, DR_FACT_LOST_ERASURES, count, err);
-    return rc != DR_OK || count[0] == '\0' || count[0] == '0'
-               ? rc
+    DR_TRY(dr_queue_policy_fact(q, DR_FACT_LOST_ERASURES, count, err));
+    return count[0] == '\0' || count[0] == '0'
+               ? DR_OK
                : dr_fail(err, DR_REFUSED,
                          "the state has gone back in time and lost erasures, so this could bring "
                          "erased people back; use drover subject import, or repeat them and run "
@@ -569,7 +560,8 @@ static enum dr_code sift_step(const struct dr_step_env *env, const struct dr_lea
     if (env->queue == NULL) {
         return DR_OK;
     }
-    enum dr_code rc = dr_erasure_check_none_lost(env->queue, err);
+    DR_TRY(dr_erasure_check_none_lost(env->queue, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || (rc = dr_queue_has_erasures(env->queue, &is_any, err)) != DR_OK || !is_any) {
         return rc;
     }
@@ -642,12 +634,11 @@ enum dr_code dr_erasure_clear_documents(const struct dr_step_env *env, struct dr
         if (paths == NULL) {
             continue;
         }
-        struct dr_str bson = {0};
+        DR_AUTO(str) struct dr_str bson = {0};
         dr_document_ops(NULL)->add_cleared(item->value, item->value_len, paths, &bson);
         void *copy = bson.is_short ? NULL : dr_arena_alloc(env->batch->arena, bson.len);
         item->value = copy != NULL ? memcpy(copy, bson.data, bson.len) : NULL;
         item->value_len = (uint32_t)bson.len;
-        dr_str_fini(&bson);
         if (copy == NULL) {
             return dr_fail_nomem(err);
         }

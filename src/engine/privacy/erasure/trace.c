@@ -151,14 +151,12 @@ static bool take_gift(void *arg, const char *value, size_t bytes)
 static void add_combinations(struct gift *g)
 {
     for (size_t i = 0; i < json_array_size(g->marks->places); i++) {
-        struct dr_str name = {0};
-        struct dr_str value = {0};
+        DR_AUTO(str) struct dr_str name = {0};
+        DR_AUTO(str) struct dr_str value = {0};
         if (erasure_join(json_array_get(g->marks->places, i), g->values, &name, &value)) {
             add_value(g, dr_str_text(&name), dr_str_text(&value), value.len);
         }
         g->is_short |= name.is_short || value.is_short;
-        dr_str_fini(&name);
-        dr_str_fini(&value);
     }
 }
 
@@ -166,9 +164,8 @@ static void note_live(struct gift *g, json_t *live, const char *name, int64_t op
 {
     const char *key = dr_json_get_text(g->values, name);
     if (key != NULL) {
-        json_t *more = json_pack("{s:{s:I}}", name, key, (json_int_t)op_id);
+        DR_AUTO(json) json_t *more = json_pack("{s:{s:I}}", name, key, (json_int_t)op_id);
         (void)json_object_update_recursive(live, more);
-        json_decref(more);
     }
 }
 
@@ -317,7 +314,8 @@ static enum dr_code follow_table(struct tracing *t, const struct dr_op *op, stru
                                  const struct dr_archived_table *table, struct dr_err *err)
 {
     const struct dr_archived_row *row = NULL;
-    enum dr_code rc = dr_rows_select(rows, &(struct dr_rows_query){.table = table}, err);
+    DR_TRY(dr_rows_select(rows, &(struct dr_rows_query){.table = table}, err));
+    enum dr_code rc = DR_OK;
     for (uint64_t n = 0;
          rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK && row != NULL; n++) {
         t->is_live = n == 0 ? op->status == DR_O_ROLLED_BACK || is_masked(row) : t->is_live;
@@ -342,11 +340,11 @@ static enum dr_code follow_op(void *arg, const struct dr_op *op, struct dr_err *
     if (!erasure_may_have_items(op)) {
         return DR_OK;
     }
-    enum dr_code rc = erasure_marks_aim_at(t->list, t->queue, op, &is_concerned, err);
-    if (rc != DR_OK || !is_concerned) {
-        return rc;
+    DR_TRY(erasure_marks_aim_at(t->list, t->queue, op, &is_concerned, err));
+    if (!is_concerned) {
+        return DR_OK;
     }
-    rc = dr_look_open_whole(t->queue, op, &rows, err);
+    enum dr_code rc = dr_look_open_whole(t->queue, op, &rows, err);
     for (uint32_t i = 0; rc == DR_OK && i < dr_rows_table_count(rows); i++) {
         const struct dr_archived_table *table = dr_rows_table_at(rows, i);
         rc = gives_identifiers(t, table) ? follow_table(t, op, rows, table, err) : DR_OK;
@@ -375,11 +373,10 @@ static enum dr_code run_pass(struct tracing *t, enum pass pass, struct dr_err *e
 
 static enum dr_code follow_own(struct tracing *t, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     do {
-        rc = run_pass(t, PASS_OWN, err);
-    } while (rc == DR_OK && t->has_added);
-    return rc;
+        DR_TRY(run_pass(t, PASS_OWN, err));
+    } while (t->has_added);
+    return DR_OK;
 }
 
 void erasure_trace_fit(struct erasure_marks *m, struct erasure_item *item)
@@ -408,7 +405,7 @@ static enum dr_code follow_all(struct tracing *t, struct dr_err *err)
            (rc = run_pass(t, PASS_OTHERS, err)) == DR_OK && t->has_added) {
         (void)json_object_clear(t->plain);
         for (struct erasure_marks *m = t->list; rc == DR_OK && m != NULL; m = m->next) {
-            rc = erasure_marks_reset(m, err);
+            DR_TRY(erasure_marks_reset(m, err));
         }
     }
     return rc;
@@ -416,13 +413,14 @@ static enum dr_code follow_all(struct tracing *t, struct dr_err *err)
 
 static enum dr_code trace(struct tracing *t, struct dr_err *err)
 {
-    enum dr_code rc = follow_all(t, err);
-    for (const struct erasure_marks *m = t->list; rc == DR_OK && m != NULL; m = m->next) {
+    DR_TRY(follow_all(t, err));
+    for (const struct erasure_marks *m = t->list; m != NULL; m = m->next) {
         const bool is_complete = !t->noticed.has_unread && m->stored.record.done_at != 0;
-        rc = m->added > 0 || is_complete ? erasure_marks_store(t->queue, m, is_complete, err)
-                                         : DR_OK;
+        if (m->added > 0 || is_complete) {
+            DR_TRY(erasure_marks_store(t->queue, m, is_complete, err));
+        }
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_erasure_recollect(struct dr_queue *q, const json_t *erasure,

@@ -93,8 +93,8 @@ static char *sets_text(const json_t *sets, json_t *others)
 {
     const char *name = NULL, *hash = NULL;
     json_t *set = NULL, *until = NULL;
-    json_t *packed = json_object();
-    struct dr_str all = {0};
+    DR_AUTO(json) json_t *packed = json_object();
+    DR_AUTO(str) struct dr_str all = {0};
     json_object_foreach((json_t *)sets, name, set)
     {
         dr_str_clear(&all);
@@ -111,21 +111,17 @@ static char *sets_text(const json_t *sets, json_t *others)
         }
     }
     char *text = packed == NULL ? NULL : dr_json_text(packed);
-    dr_str_fini(&all);
-    json_decref(packed);
     return text;
 }
 
 enum dr_code erasure_marks_store(struct dr_queue *q, const struct erasure_marks *m, bool is_traced,
                                  struct dr_err *err)
 {
-    char *text = sets_text(m->sets, m->others);
-    const enum dr_code rc = text == NULL
-                                ? dr_fail_nomem(err)
-                                : dr_queue_trace_erasure(q, m->stored.record.id, m->stored.hashes,
-                                                         text, is_traced, err);
-    dr_free(text);
-    return rc;
+    DR_AUTO(free) char *text = sets_text(m->sets, m->others);
+    if (text == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return dr_queue_trace_erasure(q, m->stored.record.id, m->stored.hashes, text, is_traced, err);
 }
 
 static bool hash_values(const json_t *identifiers, const char *key, json_t *sets)
@@ -186,7 +182,7 @@ static char *hash_identifiers(const json_t *erasure, const char *key)
 static char *hide_places(const json_t *places)
 {
     char url[DR_URL_BYTES];
-    json_t *hidden = json_array();
+    DR_AUTO(json) json_t *hidden = json_array();
     for (size_t i = 0; i < json_array_size(places); i++) {
         json_t *place = json_copy(json_array_get(places, i));
         const char *store = dr_json_get_text(place, "store");
@@ -196,7 +192,6 @@ static char *hide_places(const json_t *places)
         dr_json_push(&hidden, place);
     }
     char *text = hidden == NULL ? NULL : dr_json_text(hidden);
-    json_decref(hidden);
     return text;
 }
 
@@ -221,10 +216,7 @@ enum dr_code dr_erasure_draft(struct dr_queue *q, const json_t *erasure,
 {
     const dr_wall_ms given = dr_json_get_integer(erasure, "received_ms");
     *out = (struct dr_erasure_draft){0};
-    const enum dr_code rc = dr_queue_hash_key(q, true, out->key, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_queue_hash_key(q, true, out->key, err));
     out->record.people = dr_json_get_count(erasure, "people");
     out->record.received_at = given > 0 ? given : dr_queue_now(q);
     out->record.due_at = one_month_after(out->record.received_at);
@@ -244,7 +236,7 @@ static enum dr_code unpack_hashes(struct erasure_marks *m, struct dr_err *err)
 {
     const char *name = NULL;
     json_t *all = NULL;
-    json_t *packed = NULL;
+    DR_AUTO(json) json_t *packed = NULL;
     const enum dr_code rc = parse_stored(m->stored.hashes, &packed, err);
     const json_t *others = json_object_get(packed, ERASURE_OTHERS);
     bool is_fine = m->others != NULL;
@@ -260,7 +252,6 @@ static enum dr_code unpack_hashes(struct erasure_marks *m, struct dr_err *err)
             is_fine = add_hash(m->sets, name, hash, m->until);
         }
     }
-    json_decref(packed);
     return is_fine ? rc : dr_fail_nomem(err);
 }
 
@@ -360,14 +351,13 @@ enum dr_code erasure_marks_draft(const json_t *erasure, struct erasure_marks **o
 void erasure_marks_destroy(struct erasure_marks *list)
 {
     while (list != NULL) {
-        struct erasure_marks *m = list;
+        DR_AUTO(free) struct erasure_marks *m = list;
         list = m->next;
         dr_erasure_draft_fini(&m->stored);
         json_decref(m->places);
         json_decref(m->sets);
         json_decref(m->others);
         json_decref(m->nearby);
-        dr_free(m);
     }
 }
 
@@ -452,7 +442,7 @@ enum dr_code dr_erasure_read_plan(struct dr_queue *q, int64_t op_id, const char 
 {
     struct dr_erasure e;
     struct dr_op op = {0};
-    json_t *places = NULL;
+    DR_AUTO(json) json_t *places = NULL;
     enum dr_code rc = dr_queue_erasure(q, op_id, &e, err);
     if (rc == DR_NOT_FOUND) {
         dr_err_clear(err);
@@ -468,21 +458,19 @@ enum dr_code dr_erasure_read_plan(struct dr_queue *q, int64_t op_id, const char 
             dr_copy_text(out->identity.database, sizeof out->identity.database, id);
         }
     }
-    json_decref(places);
     return rc;
 }
 
 enum dr_code dr_erasure_has_places(struct dr_queue *q, int64_t id, const json_t *places,
                                    bool *has_out, struct dr_err *err)
 {
-    json_t *own = NULL;
+    DR_AUTO(json) json_t *own = NULL;
     const enum dr_code rc = read_places(q, id, &own, err);
     *has_out = true;
     for (size_t i = 0; *has_out && i < json_array_size(places); i++) {
         const json_t *place = json_array_get(places, i);
         *has_out = has_place(own, place, json_object_get(place, "match"));
     }
-    json_decref(own);
     return rc;
 }
 

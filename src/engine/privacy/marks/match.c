@@ -168,9 +168,8 @@ static bool take_from_json(struct erasure_item *item, const char *path, erasure_
 {
     char name[NAME_BYTES];
     const char *rest = split_path(path, name);
-    json_t *value = parse_column(item, name);
+    DR_AUTO(json) json_t *value = parse_column(item, name);
     const bool is_taken = take_path(value, rest, take, arg);
-    json_decref(value);
     return is_taken;
 }
 
@@ -373,13 +372,11 @@ bool erasure_join(const json_t *place, const json_t *values, struct dr_str *name
 /* One person's tenant with another's id is a third person. */
 static bool is_one_person(const struct attempt *a, const json_t *place)
 {
-    struct dr_str name = {0};
-    struct dr_str value = {0};
+    DR_AUTO(str) struct dr_str name = {0};
+    DR_AUTO(str) struct dr_str value = {0};
     const bool is_so = !erasure_join(place, a->item->fitting, &name, &value) ||
                        is_member(a, dr_str_text(&name), dr_str_text(&value), value.len);
     a->item->is_short |= name.is_short || value.is_short;
-    dr_str_fini(&name);
-    dr_str_fini(&value);
     return is_so;
 }
 

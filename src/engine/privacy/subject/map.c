@@ -238,17 +238,16 @@ static enum dr_code check_sql_keys(struct map_reader *r, const json_t *node,
                                    const struct dr_subject_place *p)
 {
     static const char *const keys[] = {"children", "owners", "mentions", "relations"};
-    enum dr_code rc = DR_OK;
     for (size_t i = 0; p->kind != DR_SUBJECT_SQL && i < sizeof keys / sizeof keys[0]; i++) {
         if (json_object_get(node, keys[i]) != NULL) {
             return dr_yaml_fail(r->document, node, keys[i], r->err, "only SQL tables have %s",
                                 keys[i]);
         }
     }
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(p->relations); i++) {
-        rc = check_relation(r, json_array_get(p->relations, i));
+    for (size_t i = 0; i < json_array_size(p->relations); i++) {
+        DR_TRY(check_relation(r, json_array_get(p->relations, i)));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code add_places(struct map_reader *r, const json_t *places,
@@ -309,13 +308,12 @@ static enum dr_code read_place(struct map_reader *r, const json_t *node,
     }
     p->only_lists_mentions = p->root != NULL && p->mentions != NULL && p->owners == NULL &&
                              action == NULL && p->mask == NULL;
-    if (rc == DR_OK && p->mask != NULL) {
-        rc = check_mask(r, p->mask);
+    DR_TRY(rc);
+    if (p->mask != NULL) {
+        DR_TRY(check_mask(r, p->mask));
     }
-    if (rc == DR_OK) {
-        rc = check_sql_keys(r, node, p);
-    }
-    return rc == DR_OK ? add_places(r, children, p) : rc;
+    DR_TRY(check_sql_keys(r, node, p));
+    return add_places(r, children, p);
 }
 
 static enum dr_code add_place(struct map_reader *r, const json_t *places, const char *name,
@@ -383,7 +381,7 @@ static const struct dr_subject_place *first_missing(const struct dr_subject_plac
 
 static enum dr_code refuse_cycle(struct map_reader *r, uint32_t count)
 {
-    struct dr_str names = {0};
+    DR_AUTO(str) struct dr_str names = {0};
     const struct dr_subject_place *first = r->map->place[count];
     for (uint32_t i = count; i < r->map->place_count; i++) { /* this ends inside the cycle */
         first = first_missing(first, count);
@@ -393,11 +391,8 @@ static enum dr_code refuse_cycle(struct map_reader *r, uint32_t count)
         p = first_missing(p, count);
         dr_str_addf(&names, ", which needs %s", p->name);
     } while (p != first);
-    const enum dr_code rc =
-        dr_fail(r->err, DR_INPUT, "%s: the places form a cycle: %s%s; start one at an identity",
-                first->where, first->name, dr_str_text(&names));
-    dr_str_fini(&names);
-    return rc;
+    return dr_fail(r->err, DR_INPUT, "%s: the places form a cycle: %s%s; start one at an identity",
+                   first->where, first->name, dr_str_text(&names));
 }
 
 static enum dr_code sort_places(struct map_reader *r)
@@ -538,27 +533,22 @@ static enum dr_code read_map(struct map_reader *r)
             rc = dr_yaml_fail(r->document, r->stores, name, r->err, "expected a URL");
         }
     }
-    if (rc == DR_OK) {
-        rc = check_not_personal(r);
+    DR_TRY(rc);
+    DR_TRY(check_not_personal(r));
+    if (json_object_size(places) == 0) {
+        DR_TRY(dr_yaml_fail(r->document, NULL, "places", r->err, "name at least one place"));
     }
-    if (rc == DR_OK && json_object_size(places) == 0) {
-        rc = dr_yaml_fail(r->document, NULL, "places", r->err, "name at least one place");
-    }
-    if (rc == DR_OK) {
-        rc = read_identities(r, identities);
-    }
-    if (rc == DR_OK) {
-        rc = add_places(r, places, NULL);
-    }
-    for (uint32_t i = 0; rc == DR_OK && i < m->place_count; i++) {
+    DR_TRY(read_identities(r, identities));
+    DR_TRY(add_places(r, places, NULL));
+    for (uint32_t i = 0; i < m->place_count; i++) {
         if (m->place[i]->root == NULL) {
-            rc = map_read_lookups(r, json_array_get(r->nodes, i), m->place[i]);
+            DR_TRY(map_read_lookups(r, json_array_get(r->nodes, i), m->place[i]));
         }
     }
-    for (uint32_t i = 0; rc == DR_OK && i < m->place_count; i++) {
+    for (uint32_t i = 0; i < m->place_count; i++) {
         split_leads(m->place[i]);
     }
-    return rc == DR_OK ? sort_places(r) : rc;
+    return sort_places(r);
 }
 
 enum dr_code dr_subject_map_parse(const char *name, const char *text, struct dr_subject_map **out,
@@ -604,7 +594,7 @@ bool dr_subject_map_has_default(void)
 enum dr_code dr_subject_map_load(const char *path, struct dr_subject_map **out, struct dr_err *err)
 {
     char found[PATH_MAX];
-    char *text = NULL;
+    DR_AUTO(secret) char *text = NULL;
     *out = NULL;
     path = path != NULL ? path : find_default(found);
     if (path == NULL) {
@@ -616,7 +606,6 @@ enum dr_code dr_subject_map_load(const char *path, struct dr_subject_map **out, 
     if (rc == DR_OK) {
         rc = dr_subject_map_parse(dr_text_source(path), text, out, err);
     }
-    dr_text_wipe(text);
     return rc == DR_NOT_FOUND ? DR_INPUT : rc;
 }
 

@@ -81,9 +81,8 @@ static enum dr_code add_reference(struct lookup_reader *l, struct dr_subject_ter
 static enum dr_code read_template(struct lookup_reader *l, struct dr_subject_term *t,
                                   const char *at)
 {
-    struct dr_str text = {0};
-    enum dr_code rc = DR_OK;
-    for (; rc == DR_OK && *at != '\0'; at++) {
+    DR_AUTO(str) struct dr_str text = {0};
+    for (; *at != '\0'; at++) {
         if ((*at != '{' && *at != '}') || at[1] == *at) {
             at += *at == '{' || *at == '}';
             dr_str_addc(&text, *at);
@@ -91,24 +90,25 @@ static enum dr_code read_template(struct lookup_reader *l, struct dr_subject_ter
         }
         const size_t len = strcspn(at + 1, "{}");
         if (*at == '}' || at[len + 1] != '}') {
-            rc = refuse(l, t, "a brace is not paired; write {{ and }} for braces in a key");
-            break;
+            return refuse(l, t, "a brace is not paired; write {{ and }} for braces in a key");
         }
-        rc = text.len > 0 ? add_piece(l, t, text.data, false) : DR_OK;
+        DR_TRY(text.len > 0 ? add_piece(l, t, text.data, false) : DR_OK);
         dr_str_clear(&text);
         dr_str_addn(&text, at + 1, len);
-        if (rc == DR_OK) {
-            rc = text.is_short ? dr_fail_nomem(l->reader->err)
-                               : add_reference(l, t, dr_str_text(&text));
+        if (text.is_short) {
+            return dr_fail_nomem(l->reader->err);
         }
+        DR_TRY(add_reference(l, t, dr_str_text(&text)));
         dr_str_clear(&text);
         at += len + 1;
     }
-    if (rc == DR_OK && (text.len > 0 || text.is_short)) {
-        rc = text.is_short ? dr_fail_nomem(l->reader->err) : add_piece(l, t, text.data, false);
+    if (text.len > 0 || text.is_short) {
+        if (text.is_short) {
+            return dr_fail_nomem(l->reader->err);
+        }
+        DR_TRY(add_piece(l, t, text.data, false));
     }
-    dr_str_fini(&text);
-    return rc;
+    return DR_OK;
 }
 
 static bool is_separator(char c)
@@ -225,35 +225,28 @@ static enum dr_code read_term(struct lookup_reader *l, const json_t *node, const
 {
     struct dr_subject_term *t = NULL;
     const char *text = json_string_value(value);
-    enum dr_code rc = add_term(l, node, key, &t);
-    if (rc == DR_OK && text == NULL) {
-        rc = read_long_form(l, value, t, &text);
-    }
-    if (rc != DR_OK) {
-        return rc;
+    DR_TRY(add_term(l, node, key, &t));
+    if (text == NULL) {
+        DR_TRY(read_long_form(l, value, t, &text));
     }
     const bool is_bare = strpbrk(text, "{}") == NULL;
-    rc = is_bare && (t->field != NULL || l->place->kind == DR_SUBJECT_QDRANT)
-             ? add_reference(l, t, text)
-             : read_template(l, t, text);
-    if (rc == DR_OK &&
-        (t->piece_count == 0 || (t->piece_count == 1 && !t->piece[0].is_reference))) {
+    DR_TRY(is_bare && (t->field != NULL || l->place->kind == DR_SUBJECT_QDRANT)
+               ? add_reference(l, t, text)
+               : read_template(l, t, text));
+    if (t->piece_count == 0 || (t->piece_count == 1 && !t->piece[0].is_reference)) {
         return refuse(l, t, "no identity reaches this; use a value, such as {users.id}");
     }
-    if (rc == DR_OK && l->lookup->by == DR_SUBJECT_BY_PREFIX) {
-        rc = close_prefix(l, t);
+    if (l->lookup->by == DR_SUBJECT_BY_PREFIX) {
+        DR_TRY(close_prefix(l, t));
     }
-    return rc == DR_OK ? check_bounds(l, t) : rc;
+    return check_bounds(l, t);
 }
 
 static enum dr_code read_constant(struct lookup_reader *l, const json_t *when, const char *field)
 {
     struct dr_subject_term *t = NULL;
     const json_t *value = json_object_get(when, field);
-    const enum dr_code rc = add_term(l, when, field, &t);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(add_term(l, when, field, &t));
     if (json_array_size(value) > 0) {
         const size_t count = json_array_size(value);
         value = json_array_get(value, l->choice % count);
@@ -325,11 +318,11 @@ static enum dr_code read_list(struct lookup_reader *l, const json_t *node, const
     const json_t *given = json_object_get(node, key);
     const size_t count = json_is_array(given) ? json_array_size(given) : given != NULL;
     const size_t choices = count_choices(json_object_get(node, "when"));
-    enum dr_code rc = choices <= CHOICES_MAX
-                          ? DR_OK
-                          : dr_yaml_fail(l->reader->document, node, "when", l->reader->err,
-                                         "its lists allow more than %d combinations", CHOICES_MAX);
-    for (size_t i = 0; rc == DR_OK && i < count * choices; i++) {
+    if (!(choices <= CHOICES_MAX)) {
+        DR_TRY(dr_yaml_fail(l->reader->document, node, "when", l->reader->err,
+                            "its lists allow more than %d combinations", CHOICES_MAX));
+    }
+    for (size_t i = 0; i < count * choices; i++) {
         const json_t *one = json_is_array(given) ? json_array_get(given, i / choices) : given;
         const size_t terms = by == DR_SUBJECT_BY_FIELDS ? DR_SUBJECT_TERMS_MAX : 1;
         struct dr_subject_term *term = dr_arena_alloc(a, terms * sizeof *term);
@@ -340,9 +333,10 @@ static enum dr_code read_list(struct lookup_reader *l, const json_t *node, const
         *l->lookup = (struct dr_subject_lookup){.by = by, .term = term};
         l->has_source = false;
         l->choice = i % choices;
-        rc = by == DR_SUBJECT_BY_FIELDS ? read_fields(l, node, one) : read_term(l, node, key, one);
+        DR_TRY(by == DR_SUBJECT_BY_FIELDS ? read_fields(l, node, one)
+                                          : read_term(l, node, key, one));
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code map_read_lookups(struct map_reader *r, const json_t *node, struct dr_subject_place *p)
@@ -356,20 +350,19 @@ enum dr_code map_read_lookups(struct map_reader *r, const json_t *node, struct d
         [DR_SUBJECT_QDRANT] = "\"find\" or \"keys\"",
     };
     struct lookup_reader l = {.reader = r, .place = p};
-    enum dr_code rc = DR_OK;
-    for (enum dr_subject_by by = 0; rc == DR_OK && by <= DR_SUBJECT_BY_PREFIX; by++) {
-        rc = json_object_get(node, keys[by]) == NULL || strstr(usable[p->kind], keys[by]) != NULL
-                 ? read_list(&l, node, keys[by], by)
-                 : dr_yaml_fail(r->document, node, keys[by], r->err, "this store takes %s",
-                                usable[p->kind]);
+    for (enum dr_subject_by by = 0; by <= DR_SUBJECT_BY_PREFIX; by++) {
+        DR_TRY(json_object_get(node, keys[by]) == NULL || strstr(usable[p->kind], keys[by]) != NULL
+                   ? read_list(&l, node, keys[by], by)
+                   : dr_yaml_fail(r->document, node, keys[by], r->err, "this store takes %s",
+                                  usable[p->kind]));
     }
-    if (rc == DR_OK && p->lookup_count == 0) {
+    if (p->lookup_count == 0) {
         return dr_fail(r->err, DR_INPUT, "%s: no identity reaches this place; give it %s", p->where,
                        usable[p->kind]);
     }
-    if (rc == DR_OK && json_object_get(node, "when") != NULL &&
+    if (json_object_get(node, "when") != NULL &&
         p->lookup[p->lookup_count - 1].by != DR_SUBJECT_BY_FIELDS) {
         return dr_yaml_fail(r->document, node, "when", r->err, "it applies only to \"find\"");
     }
-    return rc;
+    return DR_OK;
 }

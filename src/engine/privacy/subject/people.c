@@ -33,13 +33,11 @@ static int identity_index(const struct dr_subject_map *m, const char *name)
 /* `what` is followed by the names of the identities. */
 static enum dr_code refuse_with_names(const struct people *p, const char *what)
 {
-    struct dr_str names = {0};
+    DR_AUTO(str) struct dr_str names = {0};
     for (uint32_t i = 0; i < p->map->identity_count; i++) {
         dr_str_addf(&names, "%s%s", i > 0 ? ", " : "", p->map->identity[i]);
     }
-    const enum dr_code rc = dr_fail(p->err, DR_INPUT, "%s: %s", what, dr_str_text(&names));
-    dr_str_fini(&names);
-    return rc;
+    return dr_fail(p->err, DR_INPUT, "%s: %s", what, dr_str_text(&names));
 }
 
 static const char *doubt_about(const char *value)
@@ -100,6 +98,7 @@ static enum dr_code read_object(const struct people *p, const json_t *given)
                           : refuse_with_names(p, "each person needs one of the map's identities");
     json_object_foreach((json_t *)given, name, value)
     {
+        DR_AUTO(json)
         json_t *text = json_is_integer(value)
                            ? json_sprintf("%" JSON_INTEGER_FORMAT, json_integer_value(value))
                            : json_incref(value);
@@ -110,7 +109,6 @@ static enum dr_code read_object(const struct people *p, const json_t *given)
                                            "it has")
                     : set_value(p, json_array_size(p->list), person, name, json_string_value(text));
         }
-        json_decref(text);
     }
     return rc;
 }
@@ -210,31 +208,31 @@ static enum dr_code read_cell(const struct people *p, size_t line, const char *i
                        "line %zu: %s ends in \"%s\"; format its column as whole numbers", line,
                        identity, point);
     }
-    const enum dr_code rc = *person == NULL ? add_person(p, person) : DR_OK;
-    return rc == DR_OK ? set_value(p, line, *person, identity, cell) : rc;
+    DR_TRY(*person == NULL ? add_person(p, person) : DR_OK);
+    return set_value(p, line, *person, identity, cell);
 }
 
 static enum dr_code read_row(const struct people *p, const struct dr_csv *c)
 {
     json_t *person = NULL;
-    enum dr_code rc = DR_OK;
     if (c->filled > p->width) {
         return dr_fail(p->err, DR_INPUT,
                        "line %zu has %zu cells instead of %zu; name the columns in a header, and "
                        "put a value with \"%c\" in double quotes",
                        c->line, c->filled, p->width, c->separator);
     }
-    for (uint32_t k = 0; rc == DR_OK && k < p->map->identity_count; k++) {
+    for (uint32_t k = 0; k < p->map->identity_count; k++) {
         const char *cell = p->column[k] == NOT_THERE ? "" : dr_csv_cell(c, (size_t)p->column[k]);
         if (person == NULL && heading_rank(cell, p->map->identity[k]) > 0) {
             return DR_OK; /* files that were joined repeat their header */
         }
-        rc = *cell == '\0' ? DR_OK : read_cell(p, c->line, p->map->identity[k], cell, &person);
+        if (*cell != '\0') {
+            DR_TRY(read_cell(p, c->line, p->map->identity[k], cell, &person));
+        }
     }
-    return rc != DR_OK || person != NULL
-               ? rc
-               : dr_fail(p->err, DR_INPUT, "line %zu has no identity; fill it in or remove it",
-                         c->line);
+    return person != NULL ? DR_OK
+                          : dr_fail(p->err, DR_INPUT,
+                                    "line %zu has no identity; fill it in or remove it", c->line);
 }
 
 static enum dr_code read_file(struct people *p, const char *text, const char *identity)
@@ -242,12 +240,10 @@ static enum dr_code read_file(struct people *p, const char *text, const char *id
     char *clean = NULL;
     char separators[] = DR_CSV_SEPARATORS;
     struct dr_csv c = {0};
-    enum dr_code rc = dr_text_decode("the file", text, strlen(text), &clean, p->err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_text_decode("the file", text, strlen(text), &clean, p->err));
     const struct dr_csv start = dr_csv_begin(clean, separators);
     p->unit = "line";
+    enum dr_code rc = DR_OK;
     if (clean[strspn(clean, "\n")] == '\0') {
         rewind_to(&c, &start, '\n');
     } else if (!find_header(p, &c, &start, separators, identity)) {
@@ -318,7 +314,7 @@ enum dr_code dr_subject_people_given(const json_t *words, const char *path, json
                                      struct dr_err *err)
 {
     const size_t count = json_is_string(words) ? 1 : json_array_size(words);
-    char *text = NULL;
+    DR_AUTO(secret) char *text = NULL;
     *out = NULL;
     if ((count == 0) == (path == NULL)) {
         return dr_fail(
@@ -326,7 +322,10 @@ enum dr_code dr_subject_people_given(const json_t *words, const char *path, json
             "name a person, as in email=ann@example.com, or else give --people-from FILE");
     }
     enum dr_code rc = path != NULL ? dr_draft_load_list(path, &text, err) : DR_OK;
-    json_t *people = path == NULL ? json_array() : text != NULL ? dr_csv_text_json(text) : NULL;
+    DR_AUTO(json)
+    json_t *people = path == NULL   ? json_array()
+                     : text != NULL ? dr_csv_text_json(text)
+                                    : NULL;
     if (rc == DR_OK && people == NULL) {
         rc = dr_fail_nomem(err);
     }
@@ -335,7 +334,5 @@ enum dr_code dr_subject_people_given(const json_t *words, const char *path, json
                       people, err);
     }
     *out = rc == DR_OK ? json_incref(people) : NULL;
-    json_decref(people);
-    dr_text_wipe(text);
     return rc;
 }

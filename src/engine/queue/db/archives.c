@@ -127,11 +127,9 @@ static enum dr_code run_assume(struct dr_queue *q, struct queue_job *job, struct
     static const char sql[] = "UPDATE steps SET touched=1, needs_probe=1 WHERE " QUEUE_STEPS_OF_1
                               " AND lease_token=0 AND rollback_query IS NOT NULL";
     const struct archive_work *w = job->arg;
-    enum dr_code rc = dr_q_run(&q->w, err, sql, "i", w->op_id);
-    return rc == DR_OK
-               ? dr_q_audit(q, w->op_id, DR_BY_GUARD,
-                            "the archive is newer than the queue; every step counts as begun", err)
-               : rc;
+    DR_TRY(dr_q_run(&q->w, err, sql, "i", w->op_id));
+    return dr_q_audit(q, w->op_id, DR_BY_GUARD,
+                      "the archive is newer than the queue; every step counts as begun", err);
 }
 
 enum dr_code dr_queue_assume_begun(struct dr_queue *q, int64_t op_id, struct dr_err *err)

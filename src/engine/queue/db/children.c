@@ -36,17 +36,18 @@ enum dr_code dr_queue_next_child(struct dr_queue *q, int64_t parent_id, int64_t 
 enum dr_code dr_q_each_child(struct dr_queue *q, int64_t parent_id, int64_t step_id,
                              queue_child_visit visit, void *arg, struct dr_err *err)
 {
-    struct dr_op *child = dr_calloc(1, sizeof *child);
-    enum dr_code rc = child == NULL ? dr_fail_nomem(err) : DR_OK;
-    while (rc == DR_OK) {
-        rc = next_child(&q->w, parent_id, step_id, child->id, child, err);
-        if (rc != DR_OK || child->id == 0) {
+    DR_AUTO(free) struct dr_op *child = dr_calloc(1, sizeof *child);
+    if (child == NULL) {
+        return dr_fail_nomem(err);
+    }
+    while (true) {
+        DR_TRY(next_child(&q->w, parent_id, step_id, child->id, child, err));
+        if (child->id == 0) {
             break;
         }
-        rc = visit(q, child, arg, err);
+        DR_TRY(visit(q, child, arg, err));
     }
-    dr_free(child);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_q_link_child(struct dr_queue *q, const struct dr_put *put, int64_t op_id,
@@ -58,14 +59,12 @@ enum dr_code dr_q_link_child(struct dr_queue *q, const struct dr_put *put, int64
         " c.parent_id=?1 AND c.parent_id>0 AND c.parent_step=?2 AND c.ended_at=0)";
     static const char link[] = "UPDATE operations SET parent_id=?, parent_step=? WHERE id=?";
     int64_t may_start = 0;
-    enum dr_code rc =
-        dr_q_int(&q->w, &may_start, 0, err, may, "ii", put->parent_id, put->parent_step);
-    if (rc == DR_OK && may_start == 0) {
-        rc = dr_fail(err, DR_STOPPED, "step %" PRId64 " is not meant to start an operation now",
-                     put->parent_step);
+    DR_TRY(dr_q_int(&q->w, &may_start, 0, err, may, "ii", put->parent_id, put->parent_step));
+    if (may_start == 0) {
+        return dr_fail(err, DR_STOPPED, "step %" PRId64 " is not meant to start an operation now",
+                       put->parent_step);
     }
-    return rc == DR_OK ? dr_q_run(&q->w, err, link, "iii", put->parent_id, put->parent_step, op_id)
-                       : rc;
+    return dr_q_run(&q->w, err, link, "iii", put->parent_id, put->parent_step, op_id);
 }
 
 enum dr_code dr_q_wake_for_child(struct dr_queue *q, int64_t parent_id, int64_t step_id,
@@ -79,8 +78,8 @@ enum dr_code dr_q_wake_for_child(struct dr_queue *q, int64_t parent_id, int64_t 
     enum dr_code rc = dr_q_int(&q->w, &ended_at, 0, err, ended, "ii", parent_id, step_id);
     (void)snprintf(condition, sizeof condition, "AND id=%" PRId64, step_id);
     for (int is_undo = 0; rc == DR_OK && ended_at > 0 && is_undo <= 1; is_undo++) {
-        rc = dr_q_move_all(q, parent_id, DR_S_WAITING, DR_ON_WAKE, is_undo != 0, condition, &moved,
-                           err);
+        DR_TRY(dr_q_move_all(q, parent_id, DR_S_WAITING, DR_ON_WAKE, is_undo != 0, condition,
+                             &moved, err));
     }
     return rc == DR_OK && moved > 0 ? dr_q_recount(q, parent_id, err) : rc;
 }

@@ -21,8 +21,8 @@ static enum dr_code set_owner(struct dr_queue *q, int64_t op_id, int64_t owner, 
         "UPDATE operations SET owner=?, waiting='', waiting_cause='', waiting_brake='' WHERE id=?"
         " RETURNING steps_leased";
     int64_t leased = 0;
-    enum dr_code rc = dr_q_int(&q->w, &leased, 0, err, sql, "ii", owner, op_id);
-    return rc == DR_OK && leased > 0 ? dr_q_lose_leases(q, op_id, err) : rc;
+    DR_TRY(dr_q_int(&q->w, &leased, 0, err, sql, "ii", owner, op_id));
+    return leased > 0 ? dr_q_lose_leases(q, op_id, err) : DR_OK;
 }
 
 enum dr_code dr_q_free_orphans(struct dr_queue *q, struct dr_err *err)
@@ -33,23 +33,15 @@ enum dr_code dr_q_free_orphans(struct dr_queue *q, struct dr_err *err)
         "DELETE FROM declines WHERE daemon NOT IN (SELECT id FROM daemons WHERE ending='')";
     for (;;) {
         int64_t op_id = 0;
-        enum dr_code rc = dr_q_int(&q->w, &op_id, 0, err, find, "");
-        if (rc == DR_OK && op_id == 0) {
+        DR_TRY(dr_q_int(&q->w, &op_id, 0, err, find, ""));
+        if (op_id == 0) {
             break;
         }
-        if (rc == DR_OK) {
-            rc = set_owner(q, op_id, 0, err);
-        }
-        if (rc == DR_OK) {
-            rc =
-                dr_q_audit(q, op_id, DR_BY_GUARD, "its daemon is gone; another may take over", err);
-        }
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(set_owner(q, op_id, 0, err));
+        DR_TRY(dr_q_audit(q, op_id, DR_BY_GUARD, "its daemon is gone; another may take over", err));
     }
-    enum dr_code rc = dr_q_run(&q->w, err, forget, "");
-    return rc == DR_OK ? dr_q_run(&q->w, err, daemon_unable_sql, "") : rc;
+    DR_TRY(dr_q_run(&q->w, err, forget, ""));
+    return dr_q_run(&q->w, err, daemon_unable_sql, "");
 }
 
 /* ---- claiming ---- */
@@ -70,11 +62,12 @@ static enum dr_code run_claim(struct dr_queue *q, struct queue_job *job, struct 
                           ? dr_q_int(&q->w, &w->op_id, 0, err, chore, "i", self)
                           : dr_q_int(&q->w, &w->op_id, 0, err, offer, "ii", self, (int64_t)w->what);
     job->is_quiet = w->op_id == 0;
-    if (rc != DR_OK || w->op_id == 0) {
-        return rc;
+    DR_TRY(rc);
+    if (w->op_id == 0) {
+        return DR_OK;
     }
-    rc = dr_q_run(&q->w, err, forget, "ii", w->op_id, self);
-    return rc == DR_OK ? set_owner(q, w->op_id, self, err) : rc;
+    DR_TRY(dr_q_run(&q->w, err, forget, "ii", w->op_id, self));
+    return set_owner(q, w->op_id, self, err);
 }
 
 enum dr_code dr_queue_claim(struct dr_queue *q, enum dr_claim what, int64_t *op_id_out,
@@ -113,8 +106,8 @@ static enum dr_code find_turn(struct queue_conn *c, struct turn_work *w, struct 
 static enum dr_code run_claim_turn(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     struct turn_work *w = job->arg;
-    const enum dr_code rc = find_turn(&q->w, w, err);
-    return rc == DR_OK && w->is_free ? set_owner(q, w->op_id, atomic_load(&q->owner), err) : rc;
+    DR_TRY(find_turn(&q->w, w, err));
+    return w->is_free ? set_owner(q, w->op_id, atomic_load(&q->owner), err) : DR_OK;
 }
 
 enum dr_code dr_queue_claim_turn(struct dr_queue *q, bool (*is_chosen)(void *arg, int64_t op_id),
@@ -172,12 +165,11 @@ static enum dr_code decline(struct dr_queue *q, const struct release_work *w, st
         " c.now_ms+?4 FROM daemons d CROSS JOIN clock c WHERE d.id=?2 AND (?3 IS NOT NULL OR"
         " EXISTS(SELECT 1 FROM unfinished_endings WHERE op_id=?1)) ON CONFLICT DO NOTHING";
     const bool has_reason = w->inability != NULL && w->inability[0] != '\0';
-    enum dr_code rc =
-        dr_q_run(&q->w, err, sql, "iisi", w->op_id, atomic_load(&q->owner), w->inability,
-                 (int64_t)(has_reason             ? DECLINE_MS
-                           : w->inability != NULL ? PASS_MS
-                                                  : CHORE_RETRY_MS));
-    return rc == DR_OK && has_reason ? dr_q_run(&q->w, err, daemon_unable_sql, "") : rc;
+    DR_TRY(dr_q_run(&q->w, err, sql, "iisi", w->op_id, atomic_load(&q->owner), w->inability,
+                    (int64_t)(has_reason             ? DECLINE_MS
+                              : w->inability != NULL ? PASS_MS
+                                                     : CHORE_RETRY_MS)));
+    return has_reason ? dr_q_run(&q->w, err, daemon_unable_sql, "") : DR_OK;
 }
 
 static enum dr_code run_release(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
@@ -188,21 +180,21 @@ static enum dr_code run_release(struct dr_queue *q, struct queue_job *job, struc
     enum dr_code rc =
         dr_q_int(&q->w, &leased, -1, err, sql, "ii", w->op_id, atomic_load(&q->owner));
     w->is_kept = leased > 0;
-    if (rc != DR_OK || leased != 0) {
-        return rc;
+    DR_TRY(rc);
+    if (leased != 0) {
+        return DR_OK;
     }
-    rc = set_owner(q, w->op_id, 0, err);
-    return rc == DR_OK ? decline(q, w, err) : rc;
+    DR_TRY(set_owner(q, w->op_id, 0, err));
+    return decline(q, w, err);
 }
 
 enum dr_code dr_queue_release(struct dr_queue *q, int64_t op_id, const char *inability,
                               struct dr_err *err)
 {
     struct release_work w = {.op_id = op_id, .inability = inability};
-    enum dr_code rc = dr_q_commit(q, run_release, &w, err);
-    return rc == DR_OK && w.is_kept
-               ? dr_fail(err, DR_BUSY, "operation %lld has a running step", (long long)op_id)
-               : rc;
+    DR_TRY(dr_q_commit(q, run_release, &w, err));
+    return w.is_kept ? dr_fail(err, DR_BUSY, "operation %lld has a running step", (long long)op_id)
+                     : DR_OK;
 }
 
 enum dr_code dr_queue_is_idle_here(struct dr_queue *q, bool *is_out, struct dr_err *err)

@@ -28,11 +28,8 @@ static enum dr_code run_one(struct dr_queue *q, struct queue_job *job, bool is_a
     if (is_alone) {
         return job->run(q, job, &job->err);
     }
-    enum dr_code rc = dr_q_run(&q->w, &job->err, "SAVEPOINT job", "");
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = job->run(q, job, &job->err);
+    DR_TRY(dr_q_run(&q->w, &job->err, "SAVEPOINT job", ""));
+    enum dr_code rc = job->run(q, job, &job->err);
     if (rc == DR_OK) {
         rc = run_now(q, release, &job->err);
     }

@@ -58,15 +58,12 @@ static enum dr_code name_no_return(struct dr_queue *q, const struct dr_op *op, s
         "SELECT min(id) FROM steps WHERE " QUEUE_STEPS_OF_1 " AND rollback_query IS NULL AND"
         " (status NOT IN ({created},{cancelled}) OR touched=1)";
     int64_t step = 0;
-    enum dr_code rc = dr_q_int(&q->w, &step, 0, err, sql, "i", op->id);
-    return rc != DR_OK
-               ? rc
-               : dr_fail(
-                     err, DR_REFUSED,
-                     "operation %" PRId64 " is past its point of no return: step %" PRId64
-                     " has begun and cannot be undone; let it finish, and make the opposite change "
-                     "with a new operation",
-                     op->id, step);
+    DR_TRY(dr_q_int(&q->w, &step, 0, err, sql, "i", op->id));
+    return dr_fail(err, DR_REFUSED,
+                   "operation %" PRId64 " is past its point of no return: step %" PRId64
+                   " has begun and cannot be undone; let it finish, and make the opposite change "
+                   "with a new operation",
+                   op->id, step);
 }
 
 static enum dr_code refuse_expired(const struct dr_op *op, struct dr_err *err)
@@ -97,14 +94,12 @@ enum dr_code dr_q_check_return(struct dr_queue *q, const struct dr_op *op, struc
     if (!op->is_irreversible) {
         return DR_OK;
     }
-    enum dr_code rc = dr_q_int(&q->w, &begun, 0, err, final, "i", op->id);
-    if (rc == DR_OK) {
-        rc = dr_q_int(&q->w, &done, 0, err, undoable, "i", op->id);
+    DR_TRY(dr_q_int(&q->w, &begun, 0, err, final, "i", op->id));
+    DR_TRY(dr_q_int(&q->w, &done, 0, err, undoable, "i", op->id));
+    if (begun > 0 || done == 0) {
+        return refuse(op, "is irreversible: nothing was archived", err);
     }
-    if (rc == DR_OK && (begun > 0 || done == 0)) {
-        rc = refuse(op, "is irreversible: nothing was archived", err);
-    }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code check_wish(struct dr_queue *q, const struct dr_op *op, enum dr_wish wish,
@@ -169,53 +164,38 @@ static enum dr_code apply_wish(struct dr_queue *q, const struct wish_work *w, st
         " waiting_cause='', pause_cause=?, ended_at=CASE WHEN ?1={wish_rollback} THEN 0 ELSE "
         "ended_at END,"
         " wanted_since=CASE WHEN ?1={wish_run} THEN ? ELSE wanted_since END WHERE id=?";
-    struct dr_op *op = dr_calloc(1, sizeof *op);
+    DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
     int64_t is_rolling_back = 0;
     char what[DR_REASON_BYTES];
-    enum dr_code rc = op == NULL ? dr_fail_nomem(err) : dr_q_read_op(&q->w, w->op_id, op, err);
-    if (rc == DR_OK) {
-        rc = read_direction(q, w->op_id, &is_rolling_back, err);
+    if (op == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK && w->limit == DR_CAUSE_RUN_TIME && op->status != DR_O_QUEUED &&
-        op->status != DR_O_RUNNING) {
-        dr_free(op);
+    DR_TRY(dr_q_read_op(&q->w, w->op_id, op, err));
+    DR_TRY(read_direction(q, w->op_id, &is_rolling_back, err));
+    if (w->limit == DR_CAUSE_RUN_TIME && op->status != DR_O_QUEUED && op->status != DR_O_RUNNING) {
         return DR_OK;
     }
     /* Resuming a paused rollback goes on with the rollback. */
-    bool is_resumed_undo = rc == DR_OK && w->wish == DR_WISH_RUN && is_rolling_back != 0 &&
+    bool is_resumed_undo = w->wish == DR_WISH_RUN && is_rolling_back != 0 &&
                            (op->status == DR_O_PAUSED || op->status == DR_O_PAUSING);
     enum dr_wish wish = is_resumed_undo ? DR_WISH_ROLLBACK : w->wish;
-    if (rc == DR_OK) {
-        rc = check_wish(q, op, wish, is_rolling_back != 0, err);
+    DR_TRY(check_wish(q, op, wish, is_rolling_back != 0, err));
+    if (wish == DR_WISH_RUN && dr_q_must_turn_back(op)) {
+        return dr_q_turn_back(q, w->op_id, 0, QUEUE_BY_FAILURE, w->by,
+                              "a step failed while it was paused", err);
     }
-    if (rc == DR_OK && wish == DR_WISH_RUN && dr_q_must_turn_back(op)) {
-        rc = dr_q_turn_back(q, w->op_id, 0, QUEUE_BY_FAILURE, w->by,
-                            "a step failed while it was paused", err);
-        dr_free(op);
-        return rc;
+    if (wish == DR_WISH_ROLLBACK && is_rolling_back == 0) {
+        return dr_q_turn_back(q, w->op_id, 0, w->trigger, w->by, w->reason, err);
     }
-    if (rc == DR_OK && wish == DR_WISH_ROLLBACK && is_rolling_back == 0) {
-        rc = dr_q_turn_back(q, w->op_id, 0, w->trigger, w->by, w->reason, err);
-        dr_free(op);
-        return rc;
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, set, "issisii", (int64_t)wish, w->by == NULL ? "" : w->by,
-                      w->reason == NULL ? "" : w->reason,
-                      (int64_t)(is_rolling_back != 0 || wish == DR_WISH_ROLLBACK),
-                      dr_cause_name(w->limit), (int64_t)dr_queue_now(q), w->op_id);
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_settle(q, w->op_id, wish, err);
-    }
-    if (rc == DR_OK) {
-        (void)snprintf(what, sizeof what, "%s%s%s", dr_wish_name(wish),
-                       w->reason != NULL && w->reason[0] != '\0' ? ": " : "",
-                       w->reason == NULL ? "" : w->reason);
-        rc = dr_q_audit(q, w->op_id, w->by, what, err);
-    }
-    dr_free(op);
-    return rc;
+    DR_TRY(dr_q_run(&q->w, err, set, "issisii", (int64_t)wish, w->by == NULL ? "" : w->by,
+                    w->reason == NULL ? "" : w->reason,
+                    (int64_t)(is_rolling_back != 0 || wish == DR_WISH_ROLLBACK),
+                    dr_cause_name(w->limit), (int64_t)dr_queue_now(q), w->op_id));
+    DR_TRY(dr_q_settle(q, w->op_id, wish, err));
+    (void)snprintf(what, sizeof what, "%s%s%s", dr_wish_name(wish),
+                   w->reason != NULL && w->reason[0] != '\0' ? ": " : "",
+                   w->reason == NULL ? "" : w->reason);
+    return dr_q_audit(q, w->op_id, w->by, what, err);
 }
 
 /* `arg` holds the wish that the parent has now. Its rollback only stops the children; each is
@@ -226,7 +206,7 @@ static enum dr_code pass_wish(struct dr_queue *q, const struct dr_op *child, voi
     struct wish_work w = *(const struct wish_work *)arg;
     int64_t is_back = 0;
     const bool is_stopped = child->status == DR_O_STOPPED || child->status == DR_O_STOPPING;
-    enum dr_code rc = read_direction(q, child->id, &is_back, err);
+    DR_TRY(read_direction(q, child->id, &is_back, err));
     w.op_id = child->id;
     if (w.wish == DR_WISH_ROLLBACK && is_back == 0) {
         w.wish = DR_WISH_STOP;
@@ -234,9 +214,8 @@ static enum dr_code pass_wish(struct dr_queue *q, const struct dr_op *child, voi
     if (w.wish == DR_WISH_STOP) {
         w.limit = DR_CAUSE_NONE; /* a run time would spare a blocked child */
     }
-    if (rc != DR_OK || child->wish == w.wish ||
-        (is_stopped ? w.wish != DR_WISH_RUN : child->ended_at != 0)) {
-        return rc;
+    if (child->wish == w.wish || (is_stopped ? w.wish != DR_WISH_RUN : child->ended_at != 0)) {
+        return DR_OK;
     }
     return apply_wish(q, &w, err);
 }
@@ -253,26 +232,24 @@ static enum dr_code refuse_child_rollback(const struct dr_op *child, struct dr_e
 static enum dr_code run_wish(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     struct wish_work w = *(const struct wish_work *)job->arg;
-    struct dr_op *op = dr_calloc(1, sizeof *op);
-    enum dr_code rc = op == NULL ? dr_fail_nomem(err) : dr_q_read_op(&q->w, w.op_id, op, err);
-    if (rc == DR_OK && op->parent_id != 0 && w.wish == DR_WISH_ROLLBACK) {
-        rc = refuse_child_rollback(op, err);
-    } else if (rc == DR_OK && op->parent_id != 0 &&
-               (op->ended_at == 0 || op->status == DR_O_STOPPED)) {
+    DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
+    if (op == NULL) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(dr_q_read_op(&q->w, w.op_id, op, err));
+    if (op->parent_id != 0 && w.wish == DR_WISH_ROLLBACK) {
+        return refuse_child_rollback(op, err);
+    }
+    if (op->parent_id != 0 && (op->ended_at == 0 || op->status == DR_O_STOPPED)) {
         w.op_id = op->parent_id;
     }
-    if (rc == DR_OK) {
-        rc = apply_wish(q, &w, err);
-    }
-    if (rc == DR_OK && (op->has_children || w.op_id != op->id)) {
-        rc = dr_q_read_op(&q->w, w.op_id, op, err);
+    DR_TRY(apply_wish(q, &w, err));
+    if (op->has_children || w.op_id != op->id) {
+        DR_TRY(dr_q_read_op(&q->w, w.op_id, op, err));
         w.wish = op->wish;
-        if (rc == DR_OK) {
-            rc = dr_q_each_child(q, w.op_id, 0, pass_wish, &w, err);
-        }
+        DR_TRY(dr_q_each_child(q, w.op_id, 0, pass_wish, &w, err));
     }
-    dr_free(op);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_q_pause(struct dr_queue *q, int64_t op_id, const char *reason, struct dr_err *err)
@@ -284,11 +261,9 @@ enum dr_code dr_q_pause(struct dr_queue *q, int64_t op_id, const char *reason, s
 
 static enum dr_code set_wish(struct dr_queue *q, struct wish_work *w, struct dr_err *err)
 {
-    enum dr_code rc = dr_q_commit(q, run_wish, w, err);
-    if (rc == DR_OK) {
-        dr_fault_mark("queue.wish.set");
-    }
-    return rc;
+    DR_TRY(dr_q_commit(q, run_wish, w, err));
+    dr_fault_mark("queue.wish.set");
+    return DR_OK;
 }
 
 enum dr_code dr_queue_wish(struct dr_queue *q, int64_t op_id, enum dr_wish wish, const char *by,
@@ -334,10 +309,7 @@ static enum dr_code ask_rollback(struct dr_queue *q, const struct dr_op *op,
                           .by = wish->by,
                           .reason = wish->reason,
                           .trigger = QUEUE_BY_PERSON};
-    enum dr_code rc = dr_q_set_undo(q, op->id, wish, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_q_set_undo(q, op->id, wish, err));
     if (wish->to_step != 0) {
         return dr_q_rollback_to(q, op->id, wish->to_step, wish->by, wish->reason, err);
     }
@@ -362,29 +334,27 @@ static enum dr_code check_family(struct dr_queue *q, const struct dr_op *op,
     if (op->parent_id == 0) {
         return DR_OK;
     }
-    enum dr_code rc = read_direction(q, op->id, &is_back, err);
-    return rc == DR_OK && is_back == 0 ? refuse_child_rollback(op, err) : rc;
+    DR_TRY(read_direction(q, op->id, &is_back, err));
+    return is_back == 0 ? refuse_child_rollback(op, err) : DR_OK;
 }
 
 static enum dr_code run_rollback(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     const struct rollback_work *w = job->arg;
-    struct dr_op *op = dr_calloc(1, sizeof *op);
-    enum dr_code rc = op == NULL ? dr_fail_nomem(err) : dr_q_read_op(&q->w, w->op_id, op, err);
-    if (rc == DR_OK && op->is_archive_expired && !op->is_irreversible) {
-        rc = refuse_expired(op, err);
+    DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
+    if (op == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        rc = check_family(q, op, w->wish, err);
+    DR_TRY(dr_q_read_op(&q->w, w->op_id, op, err));
+    if (op->is_archive_expired && !op->is_irreversible) {
+        return refuse_expired(op, err);
     }
-    if (rc == DR_OK) {
-        rc = w->wish == NULL ? dr_q_check_return(q, op, err) : ask_rollback(q, op, w->wish, err);
+    DR_TRY(check_family(q, op, w->wish, err));
+    DR_TRY(w->wish == NULL ? dr_q_check_return(q, op, err) : ask_rollback(q, op, w->wish, err));
+    if (w->wish != NULL && op->parent_id != 0) {
+        DR_TRY(dr_q_redrive_parent(q, op, w->wish->by, err));
     }
-    if (rc == DR_OK && w->wish != NULL && op->parent_id != 0) {
-        rc = dr_q_redrive_parent(q, op, w->wish->by, err);
-    }
-    dr_free(op);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code run_child_rollback(struct dr_queue *q, struct queue_job *job,
@@ -393,7 +363,7 @@ static enum dr_code run_child_rollback(struct dr_queue *q, struct queue_job *job
     static const char parent_wish[] = "SELECT wish FROM operations WHERE id=?";
     char by[DR_NAME_BYTES];
     int64_t wish = 0;
-    struct dr_op *op = dr_calloc(1, sizeof *op);
+    DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
     enum dr_code rc =
         op == NULL ? dr_fail_nomem(err) : dr_q_read_op(&q->w, *(int64_t *)job->arg, op, err);
     if (rc == DR_OK) {
@@ -409,7 +379,6 @@ static enum dr_code run_child_rollback(struct dr_queue *q, struct queue_job *job
     if (rc == DR_REFUSED && op->status == DR_O_ROLLED_BACK) { /* no other round is possible */
         rc = DR_OK;
     }
-    dr_free(op);
     return rc;
 }
 
@@ -422,11 +391,9 @@ enum dr_code dr_queue_rollback(struct dr_queue *q, int64_t op_id,
                                const struct dr_rollback_wish *wish, struct dr_err *err)
 {
     struct rollback_work w = {.op_id = op_id, .wish = wish};
-    enum dr_code rc = dr_q_commit(q, run_rollback, &w, err);
-    if (rc == DR_OK) {
-        dr_fault_mark("queue.wish.set");
-    }
-    return rc;
+    DR_TRY(dr_q_commit(q, run_rollback, &w, err));
+    dr_fault_mark("queue.wish.set");
+    return DR_OK;
 }
 
 enum dr_code dr_queue_check_rollback(struct dr_queue *q, int64_t op_id, struct dr_err *err)
@@ -470,17 +437,13 @@ static enum dr_code run_tune(struct dr_queue *q, struct queue_job *job, struct d
 enum dr_code dr_queue_tune(struct dr_queue *q, int64_t op_id, const char *tuning_json,
                            int32_t priority, const char *by, struct dr_err *err)
 {
-    json_t *j = NULL;
+    DR_AUTO(json) json_t *j = NULL;
     struct tune_work w = {
         .op_id = op_id, .tuning_json = tuning_json, .priority = priority, .by = by};
-    enum dr_code rc = dr_json_parse("tuning", tuning_json, strlen(tuning_json), &j, err);
-    if (rc == DR_OK) {
-        w.per_node = (int64_t)dr_json_get_integer(j, "per_node");
-        w.lanes = (int64_t)dr_json_get_integer(j, "lanes");
-        rc = dr_q_commit(q, run_tune, &w, err);
-    }
-    json_decref(j);
-    return rc;
+    DR_TRY(dr_json_parse("tuning", tuning_json, strlen(tuning_json), &j, err));
+    w.per_node = (int64_t)dr_json_get_integer(j, "per_node");
+    w.lanes = (int64_t)dr_json_get_integer(j, "lanes");
+    return dr_q_commit(q, run_tune, &w, err);
 }
 
 /* --- why nothing moves -------------------------------------------------------------------------

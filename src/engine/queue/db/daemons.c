@@ -68,8 +68,8 @@ static enum dr_code elect(struct dr_queue *q, struct dr_err *err)
     const int64_t self = atomic_load(&q->owner);
     const int64_t rank = q->member.rank;
     const bool may_resign = !dr_queue_is_leader(q) && atomic_load(&q->member.leading) == 0;
-    enum dr_code rc = may_resign ? dr_q_run(&q->w, err, resign, "ii", self, rank) : DR_OK;
-    return rc == DR_OK ? dr_q_run(&q->w, err, lead, "ii", self, rank) : rc;
+    DR_TRY(may_resign ? dr_q_run(&q->w, err, resign, "ii", self, rank) : DR_OK);
+    return dr_q_run(&q->w, err, lead, "ii", self, rank);
 }
 
 static enum dr_code run_tend(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
@@ -77,11 +77,9 @@ static enum dr_code run_tend(struct dr_queue *q, struct queue_job *job, struct d
     static const char end_dead[] =
         "UPDATE daemons SET ending='died' FROM clock c CROSS JOIN election e WHERE ending=''"
         " AND greatest(alive_until, e.hold_until)<=c.now_ms";
-    enum dr_code rc = dr_q_run(&q->w, err, end_dead, "");
-    if (rc == DR_OK) {
-        rc = dr_q_free_orphans(q, err);
-    }
-    return rc == DR_OK ? elect(q, err) : rc;
+    DR_TRY(dr_q_run(&q->w, err, end_dead, ""));
+    DR_TRY(dr_q_free_orphans(q, err));
+    return elect(q, err);
 }
 
 enum dr_code dr_queue_tend(struct dr_queue *q, struct dr_err *err)
@@ -122,19 +120,11 @@ static enum dr_code run_join(struct dr_queue *q, struct queue_job *job, struct d
     const int64_t lease_ms = DR_DAEMON_LEASE_MS;
     char host[DR_NAME_BYTES / 2];
     dr_q_host_name(host);
-    enum dr_code rc =
-        dr_q_run(&q->w, err, daemon_epoch_sql, "iii", w->previous, m->beats, lease_ms);
-    if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, replace, "i", w->previous);
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, forget, "i", (int64_t)FORGET_MS);
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, add, "isissiiii", w->id, host, (int64_t)getpid(), DROVER_VERSION,
-                      m->url, (int64_t)m->rank, w->only_op, w->threads, lease_ms);
-    }
-    return rc;
+    DR_TRY(dr_q_run(&q->w, err, daemon_epoch_sql, "iii", w->previous, m->beats, lease_ms));
+    DR_TRY(dr_q_run(&q->w, err, replace, "i", w->previous));
+    DR_TRY(dr_q_run(&q->w, err, forget, "i", (int64_t)FORGET_MS));
+    return dr_q_run(&q->w, err, add, "isissiiii", w->id, host, (int64_t)getpid(), DROVER_VERSION,
+                    m->url, (int64_t)m->rank, w->only_op, w->threads, lease_ms);
 }
 
 enum dr_code dr_queue_join(struct dr_queue *q, int64_t only_op, uint32_t threads,
@@ -151,10 +141,7 @@ enum dr_code dr_queue_join(struct dr_queue *q, int64_t only_op, uint32_t threads
         }
         dr_q_conn_open(q, q->member.conn);
     }
-    enum dr_code rc = dr_q_commit(q, run_join, &w, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_q_commit(q, run_join, &w, err));
     q->member.beats = 0;
     atomic_store(&q->owner, w.id);
     enum dr_code ignored = dr_queue_tend(q, NULL); /* so that a short run leads from its start */
@@ -165,8 +152,8 @@ enum dr_code dr_queue_join(struct dr_queue *q, int64_t only_op, uint32_t threads
 static enum dr_code run_leave(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     static const char sql[] = "UPDATE daemons SET ending='left' WHERE id=?";
-    enum dr_code rc = dr_q_run(&q->w, err, sql, "i", atomic_load(&q->owner));
-    return rc == DR_OK ? dr_q_free_orphans(q, err) : rc;
+    DR_TRY(dr_q_run(&q->w, err, sql, "i", atomic_load(&q->owner)));
+    return dr_q_free_orphans(q, err);
 }
 
 void dr_queue_leave(struct dr_queue *q)
@@ -228,11 +215,8 @@ enum dr_code dr_queue_beat(struct dr_queue *q, struct dr_heartbeat_reply *out, s
     struct queue_member *m = &q->member;
     struct beat_work w = {.reply = out};
     const dr_mono_ms begin = dr_mono_now();
-    enum dr_code rc = dr_q_each(m->conn, take_reply, &w, err, daemon_beat_sql, "iii",
-                                atomic_load(&q->owner), (int64_t)DR_DAEMON_LEASE_MS, m->beats);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_q_each(m->conn, take_reply, &w, err, daemon_beat_sql, "iii", atomic_load(&q->owner),
+                     (int64_t)DR_DAEMON_LEASE_MS, m->beats));
     if (w.leader_term != 0) {
         atomic_store(&m->leader_term, w.leader_term);
     }

@@ -52,20 +52,19 @@ enum dr_code dr_queue_load_document(struct dr_queue *q, const char *name, json_t
                                     struct dr_err *err)
 {
     static const char sql[] = "SELECT content FROM documents WHERE name=?";
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     if (!dr_queue_is_shared(q)) {
         return dr_document_load(q->dir, name, out, err);
     }
     *out = NULL;
-    enum dr_code rc = dr_q_each(&q->r, take_text, &text, err, sql, "s", name);
-    if (rc == DR_OK && text.is_short) {
-        rc = dr_fail_nomem(err);
+    DR_TRY(dr_q_each(&q->r, take_text, &text, err, sql, "s", name));
+    if (text.is_short) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK && text.len > 0) {
-        rc = dr_json_parse_upto(name, text.data, text.len, text.len, out, err);
+    if (text.len > 0) {
+        DR_TRY(dr_json_parse_upto(name, text.data, text.len, text.len, out, err));
     }
-    dr_str_fini(&text);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code run_write(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
@@ -87,11 +86,11 @@ enum dr_code dr_queue_save_document(struct dr_queue *q, const char *name, const 
         return dr_q_commit(q, run_write, &(struct document){name, text}, err);
     }
     const bool has_folder = strchr(name, '/') != NULL;
-    enum dr_code rc = has_folder ? dr_dir_make(folder_of(q->dir, name, path), err) : DR_OK;
-    if (rc == DR_OK && has_folder) {
-        rc = dr_dir_sync(q->dir, err);
+    DR_TRY(has_folder ? dr_dir_make(folder_of(q->dir, name, path), err) : DR_OK);
+    if (has_folder) {
+        DR_TRY(dr_dir_sync(q->dir, err));
     }
-    return rc == DR_OK ? dr_file_replace(path_of(q->dir, name, path), text, strlen(text), err) : rc;
+    return dr_file_replace(path_of(q->dir, name, path), text, strlen(text), err);
 }
 
 struct amendment {
@@ -104,16 +103,17 @@ static enum dr_code run_amend(struct dr_queue *q, struct queue_job *job, struct 
 {
     static const char sql[] = "SELECT content FROM documents WHERE name=?";
     const struct amendment *a = job->arg;
-    struct dr_str text = {0};
-    enum dr_code rc = dr_q_each(&q->w, take_text, &text, err, sql, "s", a->name);
-    if (rc == DR_OK && (text.len > 0 || text.is_short)) {
-        char *edited = text.is_short ? NULL : a->edit(a->arg, text.data);
+    DR_AUTO(str) struct dr_str text = {0};
+    DR_TRY(dr_q_each(&q->w, take_text, &text, err, sql, "s", a->name));
+    if (text.len > 0 || text.is_short) {
+        DR_AUTO(free) char *edited = text.is_short ? NULL : a->edit(a->arg, text.data);
         struct queue_job write = {.arg = &(struct document){a->name, edited}};
-        rc = edited == NULL ? dr_fail_nomem(err) : run_write(q, &write, err);
-        dr_free(edited);
+        if (edited == NULL) {
+            return dr_fail_nomem(err);
+        }
+        DR_TRY(run_write(q, &write, err));
     }
-    dr_str_fini(&text);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_queue_amend_document(struct dr_queue *q, const char *name,
@@ -149,27 +149,23 @@ static enum dr_code add_conflict(struct dr_queue *q, int64_t op_id, const char *
     static const char sql[] =
         "INSERT INTO conflicts(op_id, round, step_id, batch, line) SELECT id, ?, ?, ?, ?"
         " FROM operations WHERE id=? AND owner=greatest(?, 0)";
-    json_t *line = json_loadb(text, bytes, JSON_ALLOW_NUL, NULL);
+    DR_AUTO(json) json_t *line = json_loadb(text, bytes, JSON_ALLOW_NUL, NULL);
     if (line == NULL) {
         return DR_OK; /* a file can have blank or torn lines */
     }
-    enum dr_code rc =
-        dr_q_run(&q->w, err, sql, "iiibii", dr_json_get_integer(line, "round"),
-                 dr_json_get_integer(line, "step"), dr_json_get_integer(line, "batch"), text, bytes,
-                 op_id, atomic_load(&q->owner));
-    json_decref(line);
-    return rc;
+    return dr_q_run(&q->w, err, sql, "iiibii", dr_json_get_integer(line, "round"),
+                    dr_json_get_integer(line, "step"), dr_json_get_integer(line, "batch"), text,
+                    bytes, op_id, atomic_load(&q->owner));
 }
 
 static enum dr_code run_add(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     const struct conflicts_work *w = job->arg;
-    enum dr_code rc = DR_OK;
     const char *end = NULL;
-    for (const char *at = w->lines; rc == DR_OK && (end = strchr(at, '\n')) != NULL; at = end + 1) {
-        rc = add_conflict(q, w->op_id, at, (size_t)(end - at), err);
+    for (const char *at = w->lines; (end = strchr(at, '\n')) != NULL; at = end + 1) {
+        DR_TRY(add_conflict(q, w->op_id, at, (size_t)(end - at), err));
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_queue_add_conflicts(struct dr_queue *q, int64_t op_id, const char *lines,
@@ -226,10 +222,8 @@ enum dr_code dr_q_drop_lists(struct dr_queue *q, int64_t op_id, struct dr_err *e
         return DR_OK;
     }
     (void)snprintf(pattern, sizeof pattern, DR_DOCUMENTS_OF_OP "%%", (long long)op_id);
-    enum dr_code rc = dr_q_run(&q->w, err, "DELETE FROM conflicts WHERE op_id=?", "i", op_id);
-    return rc == DR_OK
-               ? dr_q_run(&q->w, err, "DELETE FROM documents WHERE name LIKE ?", "s", pattern)
-               : rc;
+    DR_TRY(dr_q_run(&q->w, err, "DELETE FROM conflicts WHERE op_id=?", "i", op_id));
+    return dr_q_run(&q->w, err, "DELETE FROM documents WHERE name LIKE ?", "s", pattern);
 }
 
 /* ---- from a data folder ---- */
@@ -246,15 +240,15 @@ static enum dr_code copy_document(const struct document_copy *c, const char *nam
                                   const char *new_name, struct dr_err *err)
 {
     json_t *document = NULL;
-    enum dr_code rc = dr_document_load(c->data_dir, name, &document, err);
-    if (rc != DR_OK || document == NULL) {
-        return rc;
+    DR_TRY(dr_document_load(c->data_dir, name, &document, err));
+    if (document == NULL) {
+        return DR_OK;
     }
     json_t *op_id = json_object_get(document, "operation");
     (void)json_integer_set(op_id, json_integer_value(op_id) + c->op_shift);
-    char *text = dr_json_text_in_order(document);
-    rc = text == NULL ? dr_fail_nomem(err) : dr_queue_save_document(c->to, new_name, text, err);
-    dr_free(text);
+    DR_AUTO(free) char *text = dr_json_text_in_order(document);
+    enum dr_code rc =
+        text == NULL ? dr_fail_nomem(err) : dr_queue_save_document(c->to, new_name, text, err);
     json_decref(document);
     return rc;
 }
@@ -264,21 +258,17 @@ static enum dr_code copy_conflicts(const struct document_copy *c, long long op_i
 {
     char name[NAME_MAX];
     char path[PATH_MAX];
-    char *text = NULL;
+    DR_AUTO(free) char *text = NULL;
     size_t bytes = 0;
     (void)snprintf(name, sizeof name, DR_DOCUMENTS_OF_OP "conflicts.jsonl", op_id);
     if (access(path_of(c->data_dir, name, path), F_OK) != 0) {
         return DR_OK;
     }
-    enum dr_code rc = dr_file_load(path, COPY_BYTES_MAX, &text, &bytes, err);
-    if (rc == DR_OK) { /* no round has that number, so a second copy starts anew */
-        rc = dr_queue_drop_conflicts(c->to, op_id + c->op_shift, UINT32_MAX, 0, 0, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_queue_add_conflicts(c->to, op_id + c->op_shift, text, err);
-    }
-    dr_free(text);
-    return rc;
+    DR_TRY(dr_file_load(path, COPY_BYTES_MAX, &text, &bytes, err));
+    DR_TRY(
+        dr_queue_drop_conflicts(c->to, op_id + c->op_shift, UINT32_MAX, 0, 0,
+                                err)); /* no round has that number, so a second copy starts anew */
+    return dr_queue_add_conflicts(c->to, op_id + c->op_shift, text, err);
 }
 
 static enum dr_code copy_entry(const struct document_copy *c, const char *folder, const char *entry,
@@ -294,8 +284,8 @@ static enum dr_code copy_entry(const struct document_copy *c, const char *folder
     const char *tail = rest[0] != '\0' ? rest : "/twins.json";
     (void)snprintf(name, sizeof name, "%s/op-%lld%s", folder, op_id, tail);
     (void)snprintf(new_name, sizeof new_name, "%s/op-%lld%s", folder, op_id + c->op_shift, tail);
-    enum dr_code rc = copy_document(c, name, new_name, err);
-    return rc == DR_OK && rest[0] == '\0' ? copy_conflicts(c, op_id, err) : rc;
+    DR_TRY(copy_document(c, name, new_name, err));
+    return rest[0] == '\0' ? copy_conflicts(c, op_id, err) : DR_OK;
 }
 
 static enum dr_code copy_folder(const struct document_copy *c, const char *folder,
@@ -320,10 +310,10 @@ enum dr_code dr_queue_copy_documents(const char *data_dir, struct dr_queue *to, 
     static const char *const own[] = {DR_DOCUMENT_ALERTS, DR_DOCUMENT_NOTIFICATIONS,
                                       DR_DOCUMENT_LEGAL_HOLDS, DR_DOCUMENT_OLD_KEYS};
     const struct document_copy c = {.data_dir = data_dir, .to = to, .op_shift = op_shift};
-    enum dr_code rc = copy_folder(&c, "certificates", err);
+    DR_TRY(copy_folder(&c, "certificates", err));
     /* A state that is already in use has its own. */
-    for (size_t i = 0; rc == DR_OK && op_shift == 0 && i < sizeof own / sizeof own[0]; i++) {
-        rc = copy_document(&c, own[i], own[i], err);
+    for (size_t i = 0; op_shift == 0 && i < sizeof own / sizeof own[0]; i++) {
+        DR_TRY(copy_document(&c, own[i], own[i], err));
     }
-    return rc == DR_OK ? copy_folder(&c, "archive", err) : rc;
+    return copy_folder(&c, "archive", err);
 }

@@ -53,10 +53,7 @@ static enum dr_code follow_operation(struct dr_queue *q, struct dr_erasure *e, s
     if (e->is_closing) {
         return DR_OK;
     }
-    const enum dr_code rc = dr_queue_op(q, e->op_id, &op, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_queue_op(q, e->op_id, &op, err));
     e->state = op.status == DR_O_DONE          ? DR_ERASURE_DONE
                : op.status == DR_O_ROLLED_BACK ? DR_ERASURE_ROLLED_BACK
                                                : DR_ERASURE_OPEN;
@@ -96,20 +93,17 @@ static enum dr_code visit_records(struct dr_queue *q, const char *sql, dr_wall_m
                                   dr_erasure_visit visit, void *arg, struct dr_err *err)
 {
     struct page page = {.count = PAGE_RECORDS};
-    enum dr_code rc = DR_OK;
-    for (int64_t before = INT64_MAX; rc == DR_OK && page.count == PAGE_RECORDS;) {
+    for (int64_t before = INT64_MAX; page.count == PAGE_RECORDS;) {
         page.count = 0;
-        rc = dr_q_each(&q->r, take_record, &page, err, sql, "iii", before, since,
-                       (int64_t)PAGE_RECORDS);
-        for (size_t i = 0; rc == DR_OK && i < page.count; i++) {
+        DR_TRY(dr_q_each(&q->r, take_record, &page, err, sql, "iii", before, since,
+                         (int64_t)PAGE_RECORDS));
+        for (size_t i = 0; i < page.count; i++) {
             before = page.at[i].id;
-            rc = follow_operation(q, &page.at[i], err);
-            if (rc == DR_OK) {
-                rc = visit(arg, &page.at[i], err);
-            }
+            DR_TRY(follow_operation(q, &page.at[i], err));
+            DR_TRY(visit(arg, &page.at[i], err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_queue_each_erasure(struct dr_queue *q, dr_wall_ms since, dr_erasure_visit visit,
@@ -155,12 +149,12 @@ enum dr_code dr_queue_hash_key(struct dr_queue *q, bool may_make, char key_out[D
 {
     static const char sql[] = "SELECT hash_key FROM erasure_keys ORDER BY id LIMIT 1";
     key_out[0] = '\0';
-    enum dr_code rc = dr_q_each(&q->r, take_key, key_out, err, sql, "");
-    if (rc != DR_OK || key_out[0] != '\0' || !may_make) {
-        return rc;
+    DR_TRY(dr_q_each(&q->r, take_key, key_out, err, sql, ""));
+    if (key_out[0] != '\0' || !may_make) {
+        return DR_OK;
     }
-    rc = dr_q_commit(q, run_make_key, dr_hash_key_make(key_out), err);
-    return rc == DR_OK ? dr_q_each(&q->r, take_key, key_out, err, sql, "") : rc;
+    DR_TRY(dr_q_commit(q, run_make_key, dr_hash_key_make(key_out), err));
+    return dr_q_each(&q->r, take_key, key_out, err, sql, "");
 }
 
 void dr_erasure_draft_fini(struct dr_erasure_draft *d)
@@ -183,8 +177,8 @@ enum dr_code dr_queue_erasure_hashes(struct dr_queue *q, int64_t id, struct dr_e
 {
     static const char sql[] = "SELECT hash_key, places_json, hashes_json FROM erasures WHERE id=?";
     *out = (struct dr_erasure_draft){0};
-    const enum dr_code rc = dr_q_each(&q->r, take_hashes, out, err, sql, "i", id);
-    return rc == DR_OK && (out->places == NULL || out->hashes == NULL) ? dr_fail_nomem(err) : rc;
+    DR_TRY(dr_q_each(&q->r, take_hashes, out, err, sql, "i", id));
+    return out->places == NULL || out->hashes == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 struct scan {
@@ -206,12 +200,11 @@ enum dr_code dr_queue_scan_hashes(struct dr_queue *q, dr_hashes_take take, void 
     static const char sql[] =
         "SELECT id, hash_key, hashes_json FROM erasures WHERE id>?1 ORDER BY id LIMIT ?2";
     struct scan s = {take, arg, 0};
-    enum dr_code rc = DR_OK;
-    for (int64_t after = -1; rc == DR_OK && after < s.last_id;) {
+    for (int64_t after = -1; after < s.last_id;) {
         after = s.last_id;
-        rc = dr_q_each(&q->r, take_scanned, &s, err, sql, "ii", after, (int64_t)PAGE_RECORDS);
+        DR_TRY(dr_q_each(&q->r, take_scanned, &s, err, sql, "ii", after, (int64_t)PAGE_RECORDS));
     }
-    return rc;
+    return DR_OK;
 }
 
 struct trace_work {
@@ -258,9 +251,9 @@ static enum dr_code run_import(struct dr_queue *q, struct queue_job *job, struct
                               " AND (hashes_json=?3 OR rolled_back=1 OR final_at=0 OR done_at=?4)";
     struct import_work *w = job->arg;
     const struct dr_erasure_draft *d = w->draft;
-    const enum dr_code rc = dr_q_int(&q->w, &w->known, 0, err, sql, "issi", d->record.received_at,
-                                     d->key, d->hashes, d->record.done_at);
-    return rc == DR_OK && w->known == 0 ? dr_q_insert_erasure(q, d, 0, err) : rc;
+    DR_TRY(dr_q_int(&q->w, &w->known, 0, err, sql, "issi", d->record.received_at, d->key, d->hashes,
+                    d->record.done_at));
+    return w->known == 0 ? dr_q_insert_erasure(q, d, 0, err) : DR_OK;
 }
 
 enum dr_code dr_queue_import_erasure(struct dr_queue *q, const struct dr_erasure_draft *d,
@@ -288,13 +281,12 @@ static enum dr_code check_closing(struct dr_queue *q, const struct dr_op *op, st
         return dr_fail(err, DR_REFUSED, "erasure %" PRId64 " is %s, so it cannot become final",
                        op->id, dr_op_status_name(op->status));
     }
-    const enum dr_code rc = dr_q_int(&q->w, &other, 0, err, busy, "i", op->id);
-    return rc != DR_OK || other == 0
-               ? rc
-               : dr_fail(err, DR_REFUSED,
-                         "erasure %" PRId64 " cannot become final before operation %" PRId64
-                         " has ended, which needs its archives",
-                         op->id, other);
+    DR_TRY(dr_q_int(&q->w, &other, 0, err, busy, "i", op->id));
+    return other == 0 ? DR_OK
+                      : dr_fail(err, DR_REFUSED,
+                                "erasure %" PRId64 " cannot become final before operation %" PRId64
+                                " has ended, which needs its archives",
+                                op->id, other);
 }
 
 static enum dr_code expire_family(struct dr_queue *q, int64_t op_id, struct dr_err *err)
@@ -310,17 +302,14 @@ static enum dr_code expire_family(struct dr_queue *q, int64_t op_id, struct dr_e
         "DELETE FROM slices WHERE op_id IN " FAMILY_OF_1,
     };
     static const char next[] = "SELECT min(id) FROM operations WHERE id>?2 AND id IN " FAMILY_OF_1;
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < sizeof statements / sizeof statements[0]; i++) {
-        rc = dr_q_run(&q->w, err, statements[i], "i", op_id);
+    for (size_t i = 0; i < sizeof statements / sizeof statements[0]; i++) {
+        DR_TRY(dr_q_run(&q->w, err, statements[i], "i", op_id));
     }
-    for (int64_t id = op_id; rc == DR_OK && id != 0;) {
-        rc = dr_q_drop_lists(q, id, err);
-        if (rc == DR_OK) {
-            rc = dr_q_int(&q->w, &id, 0, err, next, "ii", op_id, id);
-        }
+    for (int64_t id = op_id; id != 0;) {
+        DR_TRY(dr_q_drop_lists(q, id, err));
+        DR_TRY(dr_q_int(&q->w, &id, 0, err, next, "ii", op_id, id));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code run_begin_closing(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
@@ -331,26 +320,19 @@ static enum dr_code run_begin_closing(struct dr_queue *q, struct queue_job *job,
     const struct close_work *w = job->arg;
     uint64_t changed = 0;
     struct dr_op op;
-    enum dr_code rc = dr_q_read_op(&q->w, w->op_id, &op, err);
-    if (rc == DR_OK) {
-        rc = check_closing(q, &op, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_q_read_op(&q->w, w->op_id, &op, err));
+    DR_TRY(check_closing(q, &op, err));
     const bool is_done = op.status == DR_O_DONE;
     const int64_t ending = is_done                     ? ENDED_DONE
                            : op.status == DR_O_STOPPED ? ENDED_STOPPED
                                                        : ENDED_ROLLED_BACK;
-    rc = dr_q_change(&q->w, &changed, err, sql, "iiiii", op.id, op.started_at,
-                     ending == ENDED_ROLLED_BACK ? 0 : op.ended_at, dr_queue_now(q), ending);
-    if (rc != DR_OK || changed == 0) {
-        return rc;
+    DR_TRY(dr_q_change(&q->w, &changed, err, sql, "iiiii", op.id, op.started_at,
+                       ending == ENDED_ROLLED_BACK ? 0 : op.ended_at, dr_queue_now(q), ending));
+    if (changed == 0) {
+        return DR_OK;
     }
-    rc = expire_family(q, op.id, err);
-    return rc == DR_OK ? dr_q_audit(q, op.id, w->by,
-                                    is_done ? "ended the undo period" : "archive expired", err)
-                       : rc;
+    DR_TRY(expire_family(q, op.id, err));
+    return dr_q_audit(q, op.id, w->by, is_done ? "ended the undo period" : "archive expired", err);
 }
 
 enum dr_code dr_queue_begin_closing(struct dr_queue *q, int64_t op_id, const char *by,
@@ -384,8 +366,8 @@ static enum dr_code run_left_out(struct dr_queue *q, struct queue_job *job, stru
     static const char sum[] = "UPDATE operations SET items_left_out=(SELECT sum(items) FROM"
                               " left_out WHERE op_id=?1) WHERE id=?1";
     const struct left_out_work *w = job->arg;
-    const enum dr_code rc = dr_q_run(&q->w, err, step, "iii", w->op_id, w->step_id, w->items);
-    return rc == DR_OK ? dr_q_run(&q->w, err, sum, "i", w->op_id) : rc;
+    DR_TRY(dr_q_run(&q->w, err, step, "iii", w->op_id, w->step_id, w->items));
+    return dr_q_run(&q->w, err, sum, "i", w->op_id);
 }
 
 enum dr_code dr_queue_note_left_out(struct dr_queue *q, int64_t op_id, int64_t step_id,
@@ -394,6 +376,6 @@ enum dr_code dr_queue_note_left_out(struct dr_queue *q, int64_t op_id, int64_t s
     static const char sql[] = "SELECT items FROM left_out WHERE op_id=? AND step_id=?";
     struct left_out_work w = {op_id, step_id, (int64_t)items};
     int64_t before = 0;
-    const enum dr_code rc = dr_q_int(&q->r, &before, 0, err, sql, "ii", op_id, step_id);
-    return rc != DR_OK || before == w.items ? rc : dr_q_commit(q, run_left_out, &w, err);
+    DR_TRY(dr_q_int(&q->r, &before, 0, err, sql, "ii", op_id, step_id));
+    return before == w.items ? DR_OK : dr_q_commit(q, run_left_out, &w, err);
 }

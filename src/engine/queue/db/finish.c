@@ -59,11 +59,12 @@ static enum dr_code look_up(struct dr_queue *q, const struct mark_work *w, struc
         h->damaged = dr_q_number(st, 5);
     }
     dr_q_reset(st);
-    if (rc == DR_OK && !h->is_held) {
-        rc = dr_fail(err, DR_LOST, "step %" PRId64 " is no longer leased to this worker",
-                     w->step_id);
+    DR_TRY(rc);
+    if (!h->is_held) {
+        return dr_fail(err, DR_LOST, "step %" PRId64 " is no longer leased to this worker",
+                       w->step_id);
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code store_mark(struct dr_queue *q, const struct mark_work *w, const struct held *h,
@@ -81,23 +82,21 @@ static enum dr_code store_mark(struct dr_queue *q, const struct mark_work *w, co
         " items_damaged=items_damaged+?, progress_at=? WHERE id=?";
     const struct dr_progress_mark *m = &w->mark;
     int64_t until = now + w->lease_ms;
-    enum dr_code rc =
-        dr_q_run(&q->w, err, step, "iiiiiiibiiiiiiii", (int64_t)m->done, (int64_t)m->undone,
-                 (int64_t)m->conflicts, (int64_t)m->archive_bytes, (int64_t)m->archive_frames,
-                 (int64_t)m->undo_position, (int64_t)m->pass, m->cursor, m->cursor_len,
-                 (int64_t)w->tries, (int64_t)w->needs_probe, until, until, now, (int64_t)m->misfits,
-                 (int64_t)m->damaged, w->step_id);
+    DR_TRY(dr_q_run(&q->w, err, step, "iiiiiiibiiiiiiii", (int64_t)m->done, (int64_t)m->undone,
+                    (int64_t)m->conflicts, (int64_t)m->archive_bytes, (int64_t)m->archive_frames,
+                    (int64_t)m->undo_position, (int64_t)m->pass, m->cursor, m->cursor_len,
+                    (int64_t)w->tries, (int64_t)w->needs_probe, until, until, now,
+                    (int64_t)m->misfits, (int64_t)m->damaged, w->step_id));
     int64_t done = (int64_t)m->done - h->done;
     int64_t undone = (int64_t)m->undone - h->undone;
     int64_t conflicts = (int64_t)m->conflicts - h->conflicts;
     int64_t misfits = (int64_t)m->misfits - h->misfits;
     int64_t damaged = (int64_t)m->damaged - h->damaged;
-    if (rc == DR_OK &&
-        (done != 0 || undone != 0 || conflicts != 0 || misfits != 0 || damaged != 0)) {
-        rc = dr_q_run(&q->w, err, op, "iiiiiii", done, undone, conflicts, misfits, damaged, now,
-                      w->op_id);
+    if (done != 0 || undone != 0 || conflicts != 0 || misfits != 0 || damaged != 0) {
+        DR_TRY(dr_q_run(&q->w, err, op, "iiiiiii", done, undone, conflicts, misfits, damaged, now,
+                        w->op_id));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code store_estimate(struct dr_queue *q, const struct mark_work *w,
@@ -107,8 +106,8 @@ static enum dr_code store_estimate(struct dr_queue *q, const struct mark_work *w
                              "(SELECT estimated FROM steps WHERE id=?)) WHERE id=?";
     static const char step[] = "UPDATE steps SET estimated=? WHERE id=?";
     const int64_t expected = (int64_t)w->mark.expected;
-    enum dr_code rc = dr_q_run(&q->w, err, op, "iii", expected, w->step_id, w->op_id);
-    return rc == DR_OK ? dr_q_run(&q->w, err, step, "ii", expected, w->step_id) : rc;
+    DR_TRY(dr_q_run(&q->w, err, op, "iii", expected, w->step_id, w->op_id));
+    return dr_q_run(&q->w, err, step, "ii", expected, w->step_id);
 }
 
 static enum dr_code store_scan(struct dr_queue *q, const struct mark_work *w, struct dr_err *err)
@@ -186,42 +185,36 @@ static enum dr_code run_finish(struct dr_queue *q, const struct mark_work *w, co
     enum dr_step_status to = DR_S_LEASED;
     bool is_undo = w->is_undo;
     int64_t wish = 0;
-    enum dr_code rc = dr_q_int(&q->w, &wish, 0, err, wish_sql, "ii", w->op_id, w->step_id);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_q_int(&q->w, &wish, 0, err, wish_sql, "ii", w->op_id, w->step_id));
     if (!dr_step_move(DR_S_LEASED, event_of(w->outcome), is_undo, &to)) {
         return dr_fail(err, DR_INTERNAL, "step %" PRId64 ": no such ending", w->step_id);
     }
     bool has_processed = to == DR_S_PROCESSED;
     follow_wish((enum dr_wish)wish, &is_undo, &to);
-    rc = store_status(q, w, to, is_undo, now, err);
-    if (rc == DR_OK) {
-        rc = dr_q_count_move(q, w->op_id, h->stage, DR_S_LEASED, w->is_undo, to, is_undo, err);
-    }
-    if (rc == DR_OK && has_processed) {
-        rc = dr_q_run(&q->w, err, wake, "i", w->step_id);
+    DR_TRY(store_status(q, w, to, is_undo, now, err));
+    DR_TRY(dr_q_count_move(q, w->op_id, h->stage, DR_S_LEASED, w->is_undo, to, is_undo, err));
+    if (has_processed) {
+        DR_TRY(dr_q_run(&q->w, err, wake, "i", w->step_id));
     }
     /* A command moves no items, and yet its end is progress. */
-    if (rc == DR_OK && w->outcome == DR_OUT_DONE && (int64_t)w->mark.done == h->done &&
+    if (w->outcome == DR_OUT_DONE && (int64_t)w->mark.done == h->done &&
         (int64_t)w->mark.undone == h->undone) {
-        rc = dr_q_run(&q->w, err, progress, "ii", now, w->op_id);
+        DR_TRY(dr_q_run(&q->w, err, progress, "ii", now, w->op_id));
     }
-    if (rc == DR_OK && w->is_undo) {
-        rc = dr_q_rollback_worked(q, w->op_id, w->duration_ms,
-                                  w->outcome == DR_OUT_QUARANTINE ? w->error : NULL, err);
+    if (w->is_undo) {
+        DR_TRY(dr_q_rollback_worked(q, w->op_id, w->duration_ms,
+                                    w->outcome == DR_OUT_QUARANTINE ? w->error : NULL, err));
     }
-    if (rc == DR_OK &&
-        (to == DR_S_PROCESSED || to == DR_S_UNDONE || to == DR_S_CANCELLED || to == DR_S_FAILED)) {
-        rc = dr_q_note_end(q, w->op_id, err);
+    if (to == DR_S_PROCESSED || to == DR_S_UNDONE || to == DR_S_CANCELLED || to == DR_S_FAILED) {
+        DR_TRY(dr_q_note_end(q, w->op_id, err));
     }
-    if (rc == DR_OK && w->is_braked) { /* a child may have ended since the step looked */
-        rc = dr_q_wake_for_child(q, w->op_id, w->step_id, err);
+    if (w->is_braked) { /* a child may have ended since the step looked */
+        DR_TRY(dr_q_wake_for_child(q, w->op_id, w->step_id, err));
     }
-    if (rc == DR_OK && w->outcome == DR_OUT_QUARANTINE) {
-        rc = dr_q_note_failure(q, w->op_id, w->step_id, w->is_undo, w->error, err);
+    if (w->outcome == DR_OUT_QUARANTINE) {
+        DR_TRY(dr_q_note_failure(q, w->op_id, w->step_id, w->is_undo, w->error, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code run_mark(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
@@ -229,17 +222,15 @@ static enum dr_code run_mark(struct dr_queue *q, struct queue_job *job, struct d
     struct mark_work *w = (struct mark_work *)job;
     struct held h = {0};
     dr_wall_ms now = dr_queue_now(q);
-    enum dr_code rc = look_up(q, w, &h, err);
-    if (rc == DR_OK) {
-        rc = store_mark(q, w, &h, now, err);
+    DR_TRY(look_up(q, w, &h, err));
+    DR_TRY(store_mark(q, w, &h, now, err));
+    if (w->mark.has_expected) {
+        DR_TRY(store_estimate(q, w, err));
     }
-    if (rc == DR_OK && w->mark.has_expected) {
-        rc = store_estimate(q, w, err);
+    if (w->mark.scan.share > 0) {
+        DR_TRY(store_scan(q, w, err));
     }
-    if (rc == DR_OK && w->mark.scan.share > 0) {
-        rc = store_scan(q, w, err);
-    }
-    return rc == DR_OK && w->is_finish ? run_finish(q, w, &h, now, err) : rc;
+    return w->is_finish ? run_finish(q, w, &h, now, err) : DR_OK;
 }
 
 static enum dr_code run_mark_of(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
@@ -295,10 +286,7 @@ static enum dr_code hand_over(struct dr_queue *q, const struct dr_lease *l, stru
     w->needs_probe = l->needs_probe;
     w->tries = l->tries;
     w->mark = l->mark;
-    enum dr_code rc = find_lost(q, l, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(find_lost(q, l, err));
     struct mark_work *posted = is_durable ? NULL : copy_work(w);
     if (posted == NULL) { /* durable, or too little memory to do it later */
         return dr_q_commit(q, run_mark_of, w, err);
@@ -352,13 +340,13 @@ static enum dr_code run_renew(struct dr_queue *q, struct queue_job *job, struct 
                               "operations WHERE id=steps.op_id)=?4";
     const struct renew_work *w = job->arg;
     uint64_t changed = 0;
-    enum dr_code rc = dr_q_change(&q->w, &changed, err, sql, "iiii", dr_queue_now(q) + w->lease_ms,
-                                  w->lease->step_id, (int64_t)w->lease->token, (int64_t)q->owner);
-    if (rc == DR_OK && changed == 0) {
-        rc = dr_fail(err, DR_LOST, "step %" PRId64 " is no longer leased to this worker",
-                     w->lease->step_id);
+    DR_TRY(dr_q_change(&q->w, &changed, err, sql, "iiii", dr_queue_now(q) + w->lease_ms,
+                       w->lease->step_id, (int64_t)w->lease->token, (int64_t)q->owner));
+    if (changed == 0) {
+        return dr_fail(err, DR_LOST, "step %" PRId64 " is no longer leased to this worker",
+                       w->lease->step_id);
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_queue_renew(struct dr_queue *q, struct dr_lease *l, uint32_t lease_ms,
@@ -366,14 +354,10 @@ enum dr_code dr_queue_renew(struct dr_queue *q, struct dr_lease *l, uint32_t lea
 {
     struct renew_work w = {.lease = l, .lease_ms = lease_ms};
     dr_mono_ms begin = dr_mono_now();
-    enum dr_code rc = find_lost(q, l, err);
-    if (rc == DR_OK) {
-        rc = dr_q_commit(q, run_renew, &w, err);
-    }
-    if (rc == DR_OK) {
-        l->until = begin + lease_ms;
-    }
-    return rc;
+    DR_TRY(find_lost(q, l, err));
+    DR_TRY(dr_q_commit(q, run_renew, &w, err));
+    l->until = begin + lease_ms;
+    return DR_OK;
 }
 
 /* Steps of the owner ?2 whose lease or wait has ended by ?1. */
@@ -433,19 +417,17 @@ static enum dr_code sweep_one(struct dr_queue *q, const struct sweep_row *r, dr_
     /* A step that was waiting keeps its state; one whose lease expired must be probed. */
     static const char keep[] =
         "UPDATE steps SET status=?, is_undo=?, next_attempt_at=0, updated_at=? WHERE id=?";
-    enum dr_code rc =
-        is_lease ? dr_q_run(&q->w, err, sql, "iiiii", (int64_t)to, (int64_t)is_undo,
-                            (int64_t)(is_undo == r->is_undo), now, r->id)
-                 : dr_q_run(&q->w, err, keep, "iiii", (int64_t)to, (int64_t)is_undo, now, r->id);
-    return rc == DR_OK
-               ? dr_q_count_move(q, r->op_id, r->stage, r->status, r->is_undo, to, is_undo, err)
-               : rc;
+    DR_TRY(is_lease
+               ? dr_q_run(&q->w, err, sql, "iiiii", (int64_t)to, (int64_t)is_undo,
+                          (int64_t)(is_undo == r->is_undo), now, r->id)
+               : dr_q_run(&q->w, err, keep, "iiii", (int64_t)to, (int64_t)is_undo, now, r->id));
+    return dr_q_count_move(q, r->op_id, r->stage, r->status, r->is_undo, to, is_undo, err);
 }
 
 static enum dr_code run_sweep(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     uint64_t *moved = job->arg;
-    struct sweep_row *row = dr_malloc(SWEEP_MAX * sizeof *row);
+    DR_AUTO(free) struct sweep_row *row = dr_malloc(SWEEP_MAX * sizeof *row);
     unsigned count = 0;
     dr_wall_ms now = dr_queue_now(q);
     enum dr_code rc = row == NULL ? dr_fail_nomem(err) : find_due(q, now, row, &count, err);
@@ -456,7 +438,6 @@ static enum dr_code run_sweep(struct dr_queue *q, struct queue_job *job, struct 
         }
     }
     *moved = rc == DR_OK ? count : 0;
-    dr_free(row);
     return rc;
 }
 
@@ -465,10 +446,9 @@ enum dr_code dr_queue_sweep(struct dr_queue *q, uint64_t *moved_out, struct dr_e
     static const char due[] = "SELECT count(*)" DUE_STEPS;
     int64_t count = 0;
     *moved_out = 0;
-    enum dr_code rc =
-        dr_q_int(&q->r, &count, 0, err, due, "ii", dr_queue_now(q), (int64_t)q->owner);
-    if (rc != DR_OK || count == 0) {
-        return rc;
+    DR_TRY(dr_q_int(&q->r, &count, 0, err, due, "ii", dr_queue_now(q), (int64_t)q->owner));
+    if (count == 0) {
+        return DR_OK;
     }
     return dr_q_commit(q, run_sweep, moved_out, err);
 }

@@ -65,11 +65,10 @@ enum dr_code dr_queue_forget_traces(struct dr_queue *q, dr_wall_ms before, bool 
                                     struct dr_queue_traces *out, struct dr_err *err)
 {
     uint64_t *const count[] = {&out->audits, &out->rollbacks, &out->heartbeats};
-    enum dr_code rc = DR_OK;
     *out = (struct dr_queue_traces){0};
-    for (size_t i = 0; rc == DR_OK && i < sizeof traces / sizeof traces[0]; i++) {
-        rc = is_dry_run ? count_trace(q, &traces[i], before, count[i], err)
-                        : remove_trace(q, &traces[i], before, count[i], err);
+    for (size_t i = 0; i < sizeof traces / sizeof traces[0]; i++) {
+        DR_TRY(is_dry_run ? count_trace(q, &traces[i], before, count[i], err)
+                          : remove_trace(q, &traces[i], before, count[i], err));
     }
-    return rc;
+    return DR_OK;
 }

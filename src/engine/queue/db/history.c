@@ -73,12 +73,12 @@ enum dr_code dr_queue_kept_in_buckets(struct dr_queue *q, const struct dr_kept_v
         " JOIN operations o ON o.id=s.op_id WHERE s.id>? AND s.archive_bytes>0 AND"
         " o.archive_url<>'' AND o.archive_expired=0 ORDER BY s.id LIMIT ?";
     struct walk w = {.visitor = v};
-    enum dr_code rc = dr_q_each(&q->r, take_archive, &w, err, archives, "");
-    for (bool has_more = w.rows > 0; rc == DR_OK && has_more;) {
+    DR_TRY(dr_q_each(&q->r, take_archive, &w, err, archives, ""));
+    for (bool has_more = w.rows > 0; has_more;) {
         w.rows = 0;
-        rc = dr_q_each(&q->r, take_segment, &w, err, segments, "ii", w.after,
-                       (int64_t)SEGMENTS_PER_PAGE);
+        DR_TRY(dr_q_each(&q->r, take_segment, &w, err, segments, "ii", w.after,
+                         (int64_t)SEGMENTS_PER_PAGE));
         has_more = w.rows == SEGMENTS_PER_PAGE;
     }
-    return rc;
+    return DR_OK;
 }

@@ -46,15 +46,14 @@ struct reserve_work {
 
 static enum dr_code run_reserve(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
-
     struct reserve_work *w = job->arg;
     bool is_free = false;
     w->op_id = w->wanted;
-    enum dr_code rc = check_number(q, &q->w, w->op_id, w->is_in_place, &is_free, err);
-    if (rc == DR_OK && !is_free) {
-        rc = dr_q_choose_number(q, true, &w->op_id, err);
+    DR_TRY(check_number(q, &q->w, w->op_id, w->is_in_place, &is_free, err));
+    if (!is_free) {
+        DR_TRY(dr_q_choose_number(q, true, &w->op_id, err));
     }
-    return rc == DR_OK ? dr_q_note_id(q, "operations", w->op_id, err) : rc;
+    return dr_q_note_id(q, "operations", w->op_id, err);
 }
 
 enum dr_code dr_queue_reserve_number(struct dr_queue *q, bool is_in_place, int64_t *op_id,
@@ -134,44 +133,29 @@ static enum dr_code describe(struct dr_queue *q, const struct import_work *w, st
     const enum dr_wish wish = op->status == DR_O_DONE          ? DR_WISH_RUN
                               : op->status == DR_O_ROLLED_BACK ? DR_WISH_ROLLBACK
                                                                : DR_WISH_STOP;
-    enum dr_code rc =
-        dr_q_run(&q->w, err, set, "ssiiiiiisiiiii", op->uid, op->installation, op->written_op_id,
-                 w->shift, w->first + w->shift, w->last - w->first + 1, (int64_t)wish,
-                 (int64_t)(wish == DR_WISH_ROLLBACK), op->reason, op->started_at, op->ended_at,
-                 op->archive_until, (int64_t)op->items_conflict, w->op_id);
-    if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, sums, "i", w->op_id);
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_list_nodes(q, w->op_id, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, stages, "i", w->op_id);
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_note_id(q, "steps", w->last + w->shift, err);
-    }
-    return rc == DR_OK ? dr_q_recount(q, w->op_id, err) : rc;
+    DR_TRY(dr_q_run(&q->w, err, set, "ssiiiiiisiiiii", op->uid, op->installation, op->written_op_id,
+                    w->shift, w->first + w->shift, w->last - w->first + 1, (int64_t)wish,
+                    (int64_t)(wish == DR_WISH_ROLLBACK), op->reason, op->started_at, op->ended_at,
+                    op->archive_until, (int64_t)op->items_conflict, w->op_id));
+    DR_TRY(dr_q_run(&q->w, err, sums, "i", w->op_id));
+    DR_TRY(dr_q_list_nodes(q, w->op_id, err));
+    DR_TRY(dr_q_run(&q->w, err, stages, "i", w->op_id));
+    DR_TRY(dr_q_note_id(q, "steps", w->last + w->shift, err));
+    return dr_q_recount(q, w->op_id, err);
 }
 
 static enum dr_code run_import(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     struct import_work *w = job->arg;
     const struct dr_past_op *op = w->op;
-    enum dr_code rc = choose_shift(q, w, err);
-    if (rc == DR_OK) {
-        rc = dr_q_insert_operation(q, &op->put, w->op_id, op->created_at, err);
+    DR_TRY(choose_shift(q, w, err));
+    DR_TRY(dr_q_insert_operation(q, &op->put, w->op_id, op->created_at, err));
+    for (size_t i = 0; i < op->step_count; i++) {
+        DR_TRY(insert_step(q, w, &op->step[i], err));
     }
-    for (size_t i = 0; rc == DR_OK && i < op->step_count; i++) {
-        rc = insert_step(q, w, &op->step[i], err);
-    }
-    if (rc == DR_OK) {
-        rc = describe(q, w, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_audit(q, w->op_id, op->put.by, op->reason, err);
-    }
-    return rc == DR_OK ? dr_fault_pass("import.before_commit", err) : rc;
+    DR_TRY(describe(q, w, err));
+    DR_TRY(dr_q_audit(q, w->op_id, op->put.by, op->reason, err));
+    return dr_fault_pass("import.before_commit", err);
 }
 
 enum dr_code dr_queue_import(struct dr_queue *q, int64_t op_id, const struct dr_past_op *op,

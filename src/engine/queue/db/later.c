@@ -38,12 +38,12 @@ enum dr_code dr_queue_later_ops(struct dr_queue *q, int64_t op_id, dr_wall_ms ig
 {
     struct reading r = {.out = out};
     *out = (struct dr_later_ops){.ops = json_array()};
-    enum dr_code rc = dr_q_each(&q->r, take_returns, &r, err, returns_sql, "i", op_id);
-    if (rc == DR_OK && out->returns > 0) {
-        rc = dr_q_each(&q->r, take_op, &r, err, later_operations_sql, "iii", op_id, r.since,
-                       ignored_until);
+    DR_TRY(dr_q_each(&q->r, take_returns, &r, err, returns_sql, "i", op_id));
+    if (out->returns > 0) {
+        DR_TRY(dr_q_each(&q->r, take_op, &r, err, later_operations_sql, "iii", op_id, r.since,
+                         ignored_until));
     }
-    return rc == DR_OK && out->ops == NULL ? dr_fail_nomem(err) : rc;
+    return out->ops == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 enum dr_code dr_queue_has_run(struct dr_queue *q, int64_t op_id, const char *command, bool *has_out,

@@ -245,14 +245,14 @@ static enum dr_code next_of_lane(struct dr_queue *q, const struct lease_work *w,
         " (rollback_wait_for_id=0 OR coalesce((SELECT b.status IN ({cancelled},{undone}) FROM "
         "steps b"
         " WHERE b.id=s.rollback_wait_for_id), true)) ORDER BY id DESC LIMIT 1";
-    enum dr_code rc = dr_q_int(&q->w, step_out, 0, err, unknown, "iisii", w->now, op->id, node,
-                               (int64_t)op->is_undo, op->stage);
-    if (rc == DR_OK && *step_out == 0) {
-        rc = op->is_undo
-                 ? dr_q_int(&q->w, step_out, 0, err, undo, "iis", op->id, op->stage, node)
-                 : dr_q_int(&q->w, step_out, 0, err, forward, "iis", op->id, op->stage, node);
+    DR_TRY(dr_q_int(&q->w, step_out, 0, err, unknown, "iisii", w->now, op->id, node,
+                    (int64_t)op->is_undo, op->stage));
+    if (*step_out == 0) {
+        DR_TRY(op->is_undo
+                   ? dr_q_int(&q->w, step_out, 0, err, undo, "iis", op->id, op->stage, node)
+                   : dr_q_int(&q->w, step_out, 0, err, forward, "iis", op->id, op->stage, node));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code count_rival(struct dr_queue *q, struct lease_work *w,
@@ -294,14 +294,15 @@ static enum dr_code lease_from_lane(struct dr_queue *q, struct lease_work *w, st
     if (r->may_start != NULL && !r->may_start(r->may_start_arg, op->id, op->store_url, node)) {
         return DR_OK;
     }
-    enum dr_code rc = dr_q_int(&q->w, &held, 0, err, running, "ss", node, op->store_url);
-    if (rc == DR_OK && w->rival != NULL) {
+    DR_TRY(dr_q_int(&q->w, &held, 0, err, running, "ss", node, op->store_url));
+    if (w->rival != NULL) {
         return count_rival(q, w, op, node, held < limit, err);
     }
+    enum dr_code rc = DR_OK;
     while (rc == DR_OK && held < limit && op->room > 0 && w->count < w->max) {
         int64_t step_id = 0;
-        rc = next_of_lane(q, w, op, node, &step_id, err);
-        if (rc != DR_OK || step_id == 0) {
+        DR_TRY(next_of_lane(q, w, op, node, &step_id, err));
+        if (step_id == 0) {
             break;
         }
         rc = take_step(q, w, op, step_id, err);
@@ -321,12 +322,12 @@ static enum dr_code lease_from_op(struct dr_queue *q, struct lease_work *w, stru
     static const char lanes[] = "SELECT node FROM lanes WHERE op_id=? ORDER BY node";
     struct queue_statement *st = NULL;
     bool has_row = true;
-    enum dr_code rc = op->is_undo ? dr_q_int(&q->w, &op->stage, -1, err, high, "i", op->id)
-                                  : dr_q_int(&q->w, &op->stage, -1, err, low, "i", op->id);
-    if (rc != DR_OK || op->stage < 0) {
-        return rc;
+    DR_TRY(op->is_undo ? dr_q_int(&q->w, &op->stage, -1, err, high, "i", op->id)
+                       : dr_q_int(&q->w, &op->stage, -1, err, low, "i", op->id));
+    if (op->stage < 0) {
+        return DR_OK;
     }
-    rc = dr_q_bind(&q->w, &st, err, lanes, "i", op->id);
+    enum dr_code rc = dr_q_bind(&q->w, &st, err, lanes, "i", op->id);
     while (rc == DR_OK && op->room > 0 && w->count < w->max) {
         char node[DR_NAME_BYTES];
         rc = dr_q_step(st, &has_row, err);
@@ -380,21 +381,21 @@ static void drop_leases(struct lease_work *w)
 static enum dr_code run_lease(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     struct lease_work *w = job->arg;
-    struct active_op *op = dr_malloc(ACTIVE_MAX * sizeof *op);
+    DR_AUTO(free) struct active_op *op = dr_malloc(ACTIVE_MAX * sizeof *op);
     unsigned count = ACTIVE_MAX;
     drop_leases(w);
     w->now = dr_queue_now(q);
-    enum dr_code rc = op == NULL ? dr_fail_nomem(err) : DR_OK;
+    if (op == NULL) {
+        return dr_fail_nomem(err);
+    }
     /* Page by page: many operations that are blocked must not hide one that can go. */
-    for (unsigned skip = 0; rc == DR_OK && count == ACTIVE_MAX && w->count < w->max;
-         skip += ACTIVE_MAX) {
-        rc = find_active(q, w->rules->only_op, skip, op, &count, err);
-        for (unsigned i = 0; rc == DR_OK && i < count && w->count < w->max; i++) {
-            rc = lease_from_op(q, w, &op[i], err);
+    for (unsigned skip = 0; count == ACTIVE_MAX && w->count < w->max; skip += ACTIVE_MAX) {
+        DR_TRY(find_active(q, w->rules->only_op, skip, op, &count, err));
+        for (unsigned i = 0; i < count && w->count < w->max; i++) {
+            DR_TRY(lease_from_op(q, w, &op[i], err));
         }
     }
-    dr_free(op);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code find_rival(struct dr_queue *q, struct lease_work *w, bool *is_out,

@@ -38,12 +38,12 @@ static enum dr_code run_add(struct dr_queue *q, struct queue_job *job, struct dr
     const struct hold_work *w = job->arg;
     const struct dr_legal_row *r = w->row;
     uint64_t changed = 0;
-    enum dr_code rc =
-        dr_q_change(&q->w, &changed, err, sql, "sssssisi", r->name, r->store_url, r->identity,
-                    r->selection, r->reason, (int64_t)r->items, r->added_by, dr_queue_now(q));
-    if (rc == DR_OK && changed == 0) {
+    DR_TRY(dr_q_change(&q->w, &changed, err, sql, "sssssisi", r->name, r->store_url, r->identity,
+                       r->selection, r->reason, (int64_t)r->items, r->added_by, dr_queue_now(q)));
+    if (changed == 0) {
         return dr_fail(err, DR_EXISTS, "legal hold %s exists already", r->name);
     }
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || (rc = note_leases(q, r, err)) != DR_OK) {
         return rc;
     }
@@ -64,14 +64,14 @@ static enum dr_code run_release(struct dr_queue *q, struct queue_job *job, struc
     const struct hold_work *w = job->arg;
     const struct dr_legal_row *r = w->row;
     uint64_t changed = 0;
-    enum dr_code rc = dr_q_change(&q->w, &changed, err, sql, "isss", dr_queue_now(q),
-                                  r->released_by, r->release_reason, r->name);
-    if (rc == DR_OK && changed == 0) {
+    DR_TRY(dr_q_change(&q->w, &changed, err, sql, "isss", dr_queue_now(q), r->released_by,
+                       r->release_reason, r->name));
+    if (changed == 0) {
         return dr_fail(err, DR_NOT_FOUND,
                        "there is no active legal hold \"%.100s\"; see drover legal-hold list --all",
                        r->name);
     }
-    return rc == DR_OK ? dr_q_audit(q, 0, r->released_by, w->line, err) : rc;
+    return dr_q_audit(q, 0, r->released_by, w->line, err);
 }
 
 enum dr_code dr_queue_release_legal_hold(struct dr_queue *q, const struct dr_legal_row *row,
@@ -100,14 +100,12 @@ static enum dr_code run_restore(struct dr_queue *q, struct queue_job *job, struc
     (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(r->name, "~"), r->name);
     (void)snprintf(line, sizeof line, "restored %slegal hold %s from %s",
                    r->released_at > 0 ? "the release of " : "", name, w->line);
-    enum dr_code rc = dr_q_change(&q->w, &changed, err, add, "sissssisi", name, r->added_at,
-                                  r->store_url, r->identity, r->selection, r->reason,
-                                  (int64_t)r->items, r->added_by, r->released_at);
-    if (rc == DR_OK) {
-        rc = dr_q_change(&q->w, &changed, err, release, "siiss", name, r->added_at, r->released_at,
-                         r->released_by, r->release_reason);
-    }
-    return rc == DR_OK && changed > 0 ? dr_q_audit(q, 0, DR_BY_GUARD, line, err) : rc;
+    DR_TRY(dr_q_change(&q->w, &changed, err, add, "sissssisi", name, r->added_at, r->store_url,
+                       r->identity, r->selection, r->reason, (int64_t)r->items, r->added_by,
+                       r->released_at));
+    DR_TRY(dr_q_change(&q->w, &changed, err, release, "siiss", name, r->added_at, r->released_at,
+                       r->released_by, r->release_reason));
+    return changed > 0 ? dr_q_audit(q, 0, DR_BY_GUARD, line, err) : DR_OK;
 }
 
 enum dr_code dr_queue_restore_legal_hold(struct dr_queue *q, const struct dr_legal_row *row,
@@ -206,8 +204,8 @@ enum dr_code dr_queue_deleting_steps(struct dr_queue *q, const char *name, json_
         " AND EXISTS(SELECT 1 FROM audit a WHERE a.op_id=o.id AND a.event='hold_awaits' AND"
         " a.step_id=s.id AND a.items=s.lease_token AND a.mark=?)";
     *out = json_array();
-    enum dr_code rc = dr_q_each(&q->r, take_step, out, err, sql, "s", name);
-    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+    DR_TRY(dr_q_each(&q->r, take_step, out, err, sql, "s", name));
+    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 enum dr_code dr_queue_is_still_deleting(struct dr_queue *q, const json_t *step, bool *out,

@@ -243,17 +243,14 @@ static enum dr_code add_statement(struct queue_statement *st, const struct dr_va
     if (c == &c->queue->w) { /* a job has ignored the error that ended its transaction */
         return dr_fail(err, DR_UNREACHABLE, "the connection to the shared state was lost");
     }
-    enum dr_code rc = dr_q_link_connect(c, err);
-    return rc == DR_OK ? add_pending(c->link, st, value, count, err) : rc;
+    DR_TRY(dr_q_link_connect(c, err));
+    return add_pending(c->link, st, value, count, err);
 }
 
 enum dr_code dr_q_link_run(struct queue_statement *st, const struct dr_value *value, unsigned count,
                            uint64_t *changed, struct dr_err *err)
 {
-    enum dr_code rc = add_statement(st, value, count, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(add_statement(st, value, count, err));
     struct queue_link *link = st->conn->link;
     const bool is_full =
         link->pending_count == LINK_PENDING_MAX || link->pending_bytes >= PENDING_BYTES_MAX;
@@ -305,9 +302,7 @@ static enum dr_code fetch(struct queue_statement *st, const struct dr_value *val
     st->impl = dr_calloc(1, sizeof(struct rows));
     enum dr_code rc = st->impl == NULL ? dr_fail_nomem(err) : add_statement(st, value, count, err);
     *is_sent_out = rc == DR_OK;
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
     struct queue_link *link = st->conn->link;
     link->pending[link->pending_count - 1].row = keep_row;
     link->pending[link->pending_count - 1].arg = st->impl;

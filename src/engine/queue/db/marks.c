@@ -65,11 +65,11 @@ static enum dr_code pause_all(struct dr_queue *q, struct dr_err *err)
     static const char reason[] = "the state was restored or copied, and may have lost a request to "
                                  "pause, stop or roll back this operation; ask again, or resume it";
     for (int64_t op_id = 0;;) {
-        enum dr_code rc = dr_q_int(&q->w, &op_id, 0, err, next, "i", op_id);
-        if (rc != DR_OK || op_id == 0) {
-            return rc;
+        DR_TRY(dr_q_int(&q->w, &op_id, 0, err, next, "i", op_id));
+        if (op_id == 0) {
+            return DR_OK;
         }
-        rc = dr_q_pause(q, op_id, reason, err);
+        enum dr_code rc = dr_q_pause(q, op_id, reason, err);
         if (rc != DR_OK && rc != DR_REFUSED) { /* refused: it has nothing left to do */
             return rc;
         }
@@ -86,7 +86,8 @@ static enum dr_code note_loss(struct dr_queue *q, const struct dr_mark *found,
                    "the state has gone back in time: it had reached operation %" PRId64
                    "; lost erasures: %" PRId64,
                    found->last_operation, erasures);
-    enum dr_code rc = dr_q_audit(q, 0, DR_BY_GUARD, line, err);
+    DR_TRY(dr_q_audit(q, 0, DR_BY_GUARD, line, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || (rc = dr_q_note_id(q, "operations", found->last_operation, err)) != DR_OK ||
         (rc = raise_fact(q, DR_FACT_REACHED, found->last_operation, err)) != DR_OK ||
         (rc = raise_fact(q, DR_FACT_LOST_ERASURES, erasures, err)) != DR_OK) {
@@ -129,7 +130,8 @@ static enum dr_code note_home(struct dr_queue *q, bool is_copy, struct dr_err *e
 static enum dr_code note_restore(struct dr_queue *q, struct dr_err *err)
 {
     char now[DR_NAME_BYTES];
-    enum dr_code rc = pause_all(q, err);
+    DR_TRY(pause_all(q, err));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || (rc = raise_fact(q, DR_FACT_LOST_ERASURES, 0, err)) != DR_OK) {
         return rc;
     }
@@ -149,7 +151,8 @@ static enum dr_code run_notice(struct dr_queue *q, struct queue_job *job, struct
         "INSERT INTO policy_facts(name, value) VALUES('table', " TABLE_NUMBER
         ") ON CONFLICT(name) DO UPDATE SET value=excluded.value";
     int64_t table = 0;
-    enum dr_code rc = dr_q_int(&q->w, &table, TABLE_UNKNOWN, err, compare_table, "s", q->schema);
+    DR_TRY(dr_q_int(&q->w, &table, TABLE_UNKNOWN, err, compare_table, "s", q->schema));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || (table == TABLE_OTHER && (rc = note_restore(q, err)) != DR_OK) ||
         (rc = note_home(q, table == TABLE_OTHER, err)) != DR_OK) {
         return rc;
@@ -160,10 +163,9 @@ static enum dr_code run_notice(struct dr_queue *q, struct queue_job *job, struct
 enum dr_code dr_queue_notice_dump(struct dr_queue *q, bool may_begin, struct dr_err *err)
 {
     int64_t table = 0;
-    const enum dr_code rc =
-        dr_q_int(&q->r, &table, TABLE_UNKNOWN, err, compare_table, "s", q->schema);
-    return rc != DR_OK || table == TABLE_SAME || (table == TABLE_UNKNOWN && !may_begin)
-               ? rc
+    DR_TRY(dr_q_int(&q->r, &table, TABLE_UNKNOWN, err, compare_table, "s", q->schema));
+    return table == TABLE_SAME || (table == TABLE_UNKNOWN && !may_begin)
+               ? DR_OK
                : dr_q_commit(q, run_notice, NULL, err);
 }
 
@@ -175,8 +177,9 @@ struct advance_work {
 static enum dr_code run_advance(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     struct advance_work *w = job->arg;
-    enum dr_code rc = read_mark(&q->w, w->name, &w->own, err);
+    DR_TRY(read_mark(&q->w, w->name, &w->own, err));
     const bool is_older = w->found.generation > w->own.generation;
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || (is_older && (rc = note_loss(q, &w->found, &w->own, err)) != DR_OK)) {
         return rc;
     }
@@ -201,9 +204,9 @@ enum dr_code dr_queue_advance_mark(struct dr_queue *q, const char *name, struct 
 static enum dr_code run_accept(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     int64_t count = 0;
-    enum dr_code rc =
-        dr_q_int(&q->w, &count, 0, err, "SELECT count(*) FROM policy_facts WHERE name=?", "s",
-                 DR_FACT_LOST_ERASURES);
+    DR_TRY(dr_q_int(&q->w, &count, 0, err, "SELECT count(*) FROM policy_facts WHERE name=?", "s",
+                    DR_FACT_LOST_ERASURES));
+    enum dr_code rc = DR_OK;
     if (rc != DR_OK || count == 0 ||
         (rc = dr_q_audit(q, 0, *(const char **)job->arg, "accepted the restored state", err)) !=
             DR_OK) {
@@ -243,8 +246,8 @@ enum dr_code dr_queue_marked_buckets(struct dr_queue *q, json_t **out, struct dr
     char start[2 * DR_NAME_BYTES];
     (void)snprintf(start, sizeof start, DR_FACT_MARKED_FORMAT, q->installation, "");
     *out = json_array();
-    const enum dr_code rc = dr_q_each(&q->r, take_url, out, err, sql, "s", start);
-    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+    DR_TRY(dr_q_each(&q->r, take_url, out, err, sql, "s", start));
+    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 enum dr_code dr_queue_newest_in_bucket(struct dr_queue *q, const char *url, int64_t *op_id_out,

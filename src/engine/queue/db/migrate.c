@@ -46,24 +46,22 @@ static enum dr_code read_closing(struct queue_conn *c, struct migration *m, stru
 enum dr_code dr_q_refuse_closed(struct dr_queue *q, struct dr_err *err)
 {
     struct migration m = {0};
-    enum dr_code rc = read_closing(&q->w, &m, err);
-    return rc != DR_OK ? rc
-                       : dr_fail(err, DR_REFUSED,
-                                 "its operations have moved to the shared state at %s; name that "
-                                 "with --state or $DROVER_STATE. If drover state migrate was "
-                                 "interrupted, run it again",
-                                 m.place);
+    DR_TRY(read_closing(&q->w, &m, err));
+    return dr_fail(err, DR_REFUSED,
+                   "its operations have moved to the shared state at %s; name that "
+                   "with --state or $DROVER_STATE. If drover state migrate was "
+                   "interrupted, run it again",
+                   m.place);
 }
 
 /* Older versions of drover take the number for that of a newer one, and leave the folder alone. */
 static enum dr_code run_close(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     const struct dr_queue *to = ((const struct migration *)job->arg)->copy.to;
-    enum dr_code rc = dr_sql_execf(&q->w.file, err, "%s PRAGMA user_version=%d", close_folder_sql,
-                                   QUEUE_CLOSED + DR_QUEUE_SCHEMA);
-    return rc == DR_OK ? dr_q_run(&q->w, err, "INSERT INTO migration VALUES({random_uid}, ?, ?)",
-                                  "ss", to->installation, to->db_path)
-                       : rc;
+    DR_TRY(dr_sql_execf(&q->w.file, err, "%s PRAGMA user_version=%d", close_folder_sql,
+                        QUEUE_CLOSED + DR_QUEUE_SCHEMA));
+    return dr_q_run(&q->w, err, "INSERT INTO migration VALUES({random_uid}, ?, ?)", "ss",
+                    to->installation, to->db_path);
 }
 
 static enum dr_code run_reopen(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
@@ -79,18 +77,16 @@ static enum dr_code read_folder(struct migration *m, struct dr_err *err)
 {
     static const char last[] = "SELECT seq FROM counters WHERE name=?";
     struct dr_queue *from = m->copy.from;
-    enum dr_code rc = dr_q_int(&from->r, &m->last_op, 0, err, last, "s", "operations");
-    if (rc == DR_OK) {
-        rc = dr_q_int(&from->r, &m->last_step, 0, err, last, "s", "steps");
+    DR_TRY(dr_q_int(&from->r, &m->last_op, 0, err, last, "s", "operations"));
+    DR_TRY(dr_q_int(&from->r, &m->last_step, 0, err, last, "s", "steps"));
+    if (from->is_closed) {
+        DR_TRY(read_closing(&from->r, m, err));
     }
-    if (rc == DR_OK && from->is_closed) {
-        rc = read_closing(&from->r, m, err);
-    }
-    if (rc == DR_OK && from->is_closed && strcmp(m->state, m->copy.to->installation) != 0) {
+    if (from->is_closed && strcmp(m->state, m->copy.to->installation) != 0) {
         return dr_fail(err, DR_REFUSED, "%s has moved to another state, at %s", from->dir,
                        m->place);
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- the state ---- */
@@ -116,23 +112,18 @@ static enum dr_code choose_shifts(struct queue_conn *c, struct migration *m, str
     struct queue_copy *copy = &m->copy;
     int64_t is_used = 0;
     int64_t op_id = 0;
-    enum dr_code rc = dr_q_int(c, &is_used, 0, err, used, "ii", m->last_op, m->last_step);
-    if (rc == DR_OK) {
-        rc = dr_q_int(c, &copy->op_shift, 0, err, last, "si", "operations", is_used);
+    DR_TRY(dr_q_int(c, &is_used, 0, err, used, "ii", m->last_op, m->last_step));
+    DR_TRY(dr_q_int(c, &copy->op_shift, 0, err, last, "si", "operations", is_used));
+    DR_TRY(dr_q_int(c, &copy->step_shift, 0, err, last, "si", "steps", is_used));
+    if (is_used != 0) {
+        DR_TRY(dr_q_int(&copy->from->r, &op_id, 0, err, unended, ""));
     }
-    if (rc == DR_OK) {
-        rc = dr_q_int(c, &copy->step_shift, 0, err, last, "si", "steps", is_used);
-    }
-    if (rc == DR_OK && is_used != 0) {
-        rc = dr_q_int(&copy->from->r, &op_id, 0, err, unended, "");
-    }
-    return rc != DR_OK || op_id == 0
-               ? rc
-               : dr_fail(err, DR_REFUSED,
-                         "the shared state already has operations, so those of %s need new "
-                         "numbers, but operation %" PRId64
-                         " has not ended; finish or stop it first",
-                         copy->from->dir, op_id);
+    return op_id == 0 ? DR_OK
+                      : dr_fail(err, DR_REFUSED,
+                                "the shared state already has operations, so those of %s need new "
+                                "numbers, but operation %" PRId64
+                                " has not ended; finish or stop it first",
+                                copy->from->dir, op_id);
 }
 
 static enum dr_code look_at_state(struct queue_conn *c, struct migration *m, struct dr_err *err)
@@ -141,13 +132,14 @@ static enum dr_code look_at_state(struct queue_conn *c, struct migration *m, str
     m->has_receipt = false;
     enum dr_code rc = dr_q_each(c, take_receipt, m, err, sql, "s", m->copy.from->installation);
     m->is_known_absent = rc == DR_OK && !(m->has_receipt && m->is_own_receipt);
-    if (rc == DR_OK && m->has_receipt && !m->is_own_receipt) {
+    DR_TRY(rc);
+    if (m->has_receipt && !m->is_own_receipt) {
         return dr_fail(err, DR_REFUSED,
                        "%s is a copy of a data folder that has already moved into this state; "
                        "drover archive import takes over any archives that only the copy has",
                        m->copy.from->dir);
     }
-    return rc != DR_OK || m->has_receipt ? rc : choose_shifts(c, m, err);
+    return m->has_receipt ? DR_OK : choose_shifts(c, m, err);
 }
 
 static enum dr_code note_arrivals(struct dr_queue *q, const struct migration *m, struct dr_err *err)
@@ -156,19 +148,15 @@ static enum dr_code note_arrivals(struct dr_queue *q, const struct migration *m,
     const struct queue_copy *copy = &m->copy;
     char what[DR_REASON_BYTES];
     int64_t op_id = 0;
-    enum dr_code rc = dr_q_int(&copy->from->r, &op_id, 0, err, next, "i", op_id);
-    while (rc == DR_OK && op_id != 0) {
+    DR_TRY(dr_q_int(&copy->from->r, &op_id, 0, err, next, "i", op_id));
+    while (op_id != 0) {
         (void)snprintf(what, sizeof what, "migrated; it was operation %" PRId64 " of %s", op_id,
                        copy->from->dir);
-        rc = dr_q_audit(q, op_id + copy->op_shift, m->by, what, err);
-        if (rc == DR_OK) {
-            rc = dr_q_note_home(q, op_id + copy->op_shift, err);
-        }
-        if (rc == DR_OK) {
-            rc = dr_q_int(&copy->from->r, &op_id, 0, err, next, "i", op_id);
-        }
+        DR_TRY(dr_q_audit(q, op_id + copy->op_shift, m->by, what, err));
+        DR_TRY(dr_q_note_home(q, op_id + copy->op_shift, err));
+        DR_TRY(dr_q_int(&copy->from->r, &op_id, 0, err, next, "i", op_id));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code run_copy(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
@@ -176,24 +164,16 @@ static enum dr_code run_copy(struct dr_queue *q, struct queue_job *job, struct d
     static const char receipt[] = "INSERT INTO migrations(folder, id, op_shift) VALUES(?,?,?)";
     struct migration *m = job->arg;
     const struct queue_copy *copy = &m->copy;
-    enum dr_code rc = look_at_state(&q->w, m, err);
-    if (rc != DR_OK || m->has_receipt) {
-        return rc;
+    DR_TRY(look_at_state(&q->w, m, err));
+    if (m->has_receipt) {
+        return DR_OK;
     }
-    rc = dr_q_copy_rows(copy, err);
-    if (rc == DR_OK) {
-        rc = note_arrivals(q, m, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_note_id(q, "operations", m->last_op + copy->op_shift, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_note_id(q, "steps", m->last_step + copy->step_shift, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, receipt, "ssi", copy->from->installation, m->id, copy->op_shift);
-    }
-    return rc == DR_OK ? dr_fault_pass("migrate.copying", err) : rc;
+    DR_TRY(dr_q_copy_rows(copy, err));
+    DR_TRY(note_arrivals(q, m, err));
+    DR_TRY(dr_q_note_id(q, "operations", m->last_op + copy->op_shift, err));
+    DR_TRY(dr_q_note_id(q, "steps", m->last_step + copy->step_shift, err));
+    DR_TRY(dr_q_run(&q->w, err, receipt, "ssi", copy->from->installation, m->id, copy->op_shift));
+    return dr_fault_pass("migrate.copying", err);
 }
 
 static enum dr_code run_complete(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
@@ -209,14 +189,11 @@ static enum dr_code hand_over(struct migration *m, struct dr_err *err)
 {
     struct dr_queue *from = m->copy.from;
     const bool was_closed = from->is_closed;
-    enum dr_code rc = was_closed ? DR_OK : dr_q_commit(from, run_close, m, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(was_closed ? DR_OK : dr_q_commit(from, run_close, m, err));
     from->is_closed = true;
     dr_fault_mark("migrate.closed");
     m->is_known_absent = !was_closed;
-    rc = read_folder(m, err);
+    enum dr_code rc = read_folder(m, err);
     if (rc == DR_OK) {
         rc = dr_q_commit(m->copy.to, run_copy, m, err);
     }
@@ -237,10 +214,11 @@ enum dr_code dr_queue_migrate(struct dr_queue *from, struct dr_queue *to,
     }
     asked->op_shift = m.copy.op_shift;
     asked->was_complete = m.is_complete;
-    if (rc != DR_OK || asked->is_dry_run || m.is_complete) {
-        return rc;
+    DR_TRY(rc);
+    if (asked->is_dry_run || m.is_complete) {
+        return DR_OK;
     }
     dr_fault_mark("migrate.copied");
-    rc = dr_queue_copy_documents(from->dir, to, m.copy.op_shift, err);
-    return rc == DR_OK ? dr_q_commit(to, run_complete, &m, err) : rc;
+    DR_TRY(dr_queue_copy_documents(from->dir, to, m.copy.op_shift, err));
+    return dr_q_commit(to, run_complete, &m, err);
 }

@@ -193,12 +193,12 @@ enum dr_code dr_q_copy_rows(const struct queue_copy *copy, struct dr_err *err)
     for (;;) {
         char after[DR_NAME_BYTES];
         memcpy(after, table, sizeof after);
-        enum dr_code rc = dr_q_each(&copy->from->r, take_name, table, err, next, "s", after);
-        if (rc == DR_OK && table[0] != '\0') {
-            rc = copy_table(copy, table, err);
+        DR_TRY(dr_q_each(&copy->from->r, take_name, table, err, next, "s", after));
+        if (table[0] != '\0') {
+            DR_TRY(copy_table(copy, table, err));
         }
-        if (rc != DR_OK || table[0] == '\0') {
-            return rc;
+        if (table[0] == '\0') {
+            return DR_OK;
         }
     }
 }

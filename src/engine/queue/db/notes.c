@@ -40,8 +40,8 @@ enum dr_code dr_queue_note(struct dr_queue *q, int64_t op_id, enum dr_note_code 
     static const char sql[] = "SELECT 1 FROM notes WHERE op_id=? AND text=? AND ? IN ('', code)";
     struct note_work w = {.op_id = op_id, .code = code_names[code], .text = text};
     int64_t found = 0;
-    enum dr_code rc = dr_q_int(&q->r, &found, 0, err, sql, "iss", op_id, text, w.code);
-    return rc != DR_OK || found != 0 ? rc : dr_q_commit(q, run_note, &w, err);
+    DR_TRY(dr_q_int(&q->r, &found, 0, err, sql, "iss", op_id, text, w.code));
+    return found != 0 ? DR_OK : dr_q_commit(q, run_note, &w, err);
 }
 
 enum dr_code dr_queue_notes(struct dr_queue *q, int64_t op_id, json_t *list, struct dr_err *err)

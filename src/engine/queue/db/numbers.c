@@ -23,8 +23,8 @@ static enum dr_code run_beat(struct dr_queue *q, struct queue_job *job, struct d
     const struct beat_work *w = (const struct beat_work *)job;
     dr_wall_ms now = dr_queue_now(q);
     job->is_quiet = true;
-    enum dr_code rc = dr_q_run(&q->w, err, beat, "sii", w->worker, now, (int64_t)w->is_ending);
-    return rc == DR_OK ? dr_q_run(&q->w, err, forget, "i", now - HEARTBEATS_KEPT_MS) : rc;
+    DR_TRY(dr_q_run(&q->w, err, beat, "sii", w->worker, now, (int64_t)w->is_ending));
+    return dr_q_run(&q->w, err, forget, "i", now - HEARTBEATS_KEPT_MS);
 }
 
 void dr_queue_heartbeat(struct dr_queue *q, const char *worker, bool is_ending)

@@ -29,7 +29,8 @@ static enum dr_code run_take_over(struct dr_queue *q, struct queue_job *job, str
         "DROP TRIGGER IF EXISTS convert_causes;" /* see sql/convert_sentences.sql */
         "UPDATE operations SET waiting='', waiting_cause='' WHERE waiting<>'';"
         "UPDATE heartbeats SET is_ended=1 WHERE is_ended=0";
-    enum dr_code rc = dr_q_script(&q->w, forget_owners, err);
+    DR_TRY(dr_q_script(&q->w, forget_owners, err));
+    enum dr_code rc = DR_OK;
     while (rc == DR_OK) {
         int64_t op_id = 0;
         rc = dr_q_int(&q->w, &op_id, 0, err, find, "");
@@ -70,11 +71,8 @@ enum dr_code dr_queue_own(struct dr_queue *q, struct dr_err *err)
     if (q->owner_fd >= 0 || dr_queue_is_shared(q)) {
         return DR_OK;
     }
-    enum dr_code rc = dr_queue_lock_folder(q, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_q_commit(q, run_take_over, NULL, err);
+    DR_TRY(dr_queue_lock_folder(q, err));
+    enum dr_code rc = dr_q_commit(q, run_take_over, NULL, err);
     if (rc != DR_OK) {
         (void)close(q->owner_fd);
         q->owner_fd = -1;

@@ -24,11 +24,9 @@ static enum dr_code run_wipe(struct dr_queue *q, struct queue_job *job, struct d
     static const char cleanups[] = "UPDATE cleanups SET store_url=?2 WHERE op_id=?1";
     static const char request[] = "UPDATE texts SET request_json=?2 WHERE op_id=?1";
     const struct wipe_work *w = job->arg;
-    enum dr_code rc = dr_q_run(&q->w, err, operation, "is", w->op_id, w->store_url);
-    if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, cleanups, "is", w->op_id, w->store_url);
-    }
-    return rc == DR_OK ? dr_q_run(&q->w, err, request, "is", w->op_id, w->request_json) : rc;
+    DR_TRY(dr_q_run(&q->w, err, operation, "is", w->op_id, w->store_url));
+    DR_TRY(dr_q_run(&q->w, err, cleanups, "is", w->op_id, w->store_url));
+    return dr_q_run(&q->w, err, request, "is", w->op_id, w->request_json);
 }
 
 enum dr_code dr_queue_wipe_password(struct dr_queue *q, int64_t op_id, const char *store_url,

@@ -239,11 +239,9 @@ static enum dr_code add_run(struct dr_queue *q, struct dr_policy_changes *w,
         " policy_runs WHERE lineage=?1 ORDER BY id DESC LIMIT 1 OFFSET ?2) AND NOT EXISTS(SELECT 1"
         " FROM operations o WHERE o.id=policy_runs.op_id) AND id NOT IN (SELECT max(id) FROM"
         " policy_runs WHERE lineage=?1 AND cause='larger' GROUP BY status)";
-    enum dr_code rc = write_run(q, n, err);
-    if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, trim, "ii", n->lineage, w->runs_kept);
-    }
-    return rc == DR_OK ? dr_q_int(&q->w, &w->new_run_id, 0, err, newest, "i", n->lineage) : rc;
+    DR_TRY(write_run(q, n, err));
+    DR_TRY(dr_q_run(&q->w, err, trim, "ii", n->lineage, w->runs_kept));
+    return dr_q_int(&q->w, &w->new_run_id, 0, err, newest, "i", n->lineage);
 }
 
 static enum dr_code read_change(struct dr_queue *q, const struct dr_policy_changes *w,
@@ -276,33 +274,30 @@ static enum dr_code read_change(struct dr_queue *q, const struct dr_policy_chang
 static enum dr_code write_change(struct dr_queue *q, struct dr_policy_changes *w,
                                  const struct dr_policy_change *c, struct dr_err *err)
 {
-    enum dr_code rc = write_policy(q, &c->policy, c->now, err);
-    if (rc == DR_OK && c->run.id != 0) {
-        rc = write_run(q, &c->run, err);
+    DR_TRY(write_policy(q, &c->policy, c->now, err));
+    if (c->run.id != 0) {
+        DR_TRY(write_run(q, &c->run, err));
     }
-    if (rc == DR_OK && c->new_run.policy != NULL) {
-        rc = add_run(q, w, &c->new_run, err);
+    if (c->new_run.policy != NULL) {
+        DR_TRY(add_run(q, w, &c->new_run, err));
     }
-    return rc == DR_OK && c->audit != NULL ? dr_q_audit(q, 0, c->by, c->audit, err) : rc;
+    return c->audit != NULL ? dr_q_audit(q, 0, c->by, c->audit, err) : DR_OK;
 }
 
 static enum dr_code run_changes(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     struct dr_policy_changes *w = job->arg;
-    struct dr_arena *a = dr_arena_create(ARENA_BLOCK_BYTES);
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(ARENA_BLOCK_BYTES);
     enum dr_code rc = a == NULL ? dr_fail_nomem(err) : DR_OK;
     w->new_run_id = 0;
     for (size_t i = 0; rc == DR_OK && i < (w->names != NULL ? w->count : 1); i++) {
         struct dr_policy_change c = {.index = i, .now = dr_queue_now(q), .arena = a};
-        rc = read_change(q, w, &c, err);
-        if (rc == DR_OK) {
-            rc = w->change(w->arg, &c, err);
-        }
-        if (rc == DR_OK && c.is_changed) {
-            rc = write_change(q, w, &c, err);
+        DR_TRY(read_change(q, w, &c, err));
+        DR_TRY(w->change(w->arg, &c, err));
+        if (c.is_changed) {
+            DR_TRY(write_change(q, w, &c, err));
         }
     }
-    dr_arena_destroy(a);
     return rc;
 }
 
@@ -362,10 +357,8 @@ enum dr_code dr_queue_set_policy_fact(struct dr_queue *q, const char *name, cons
 {
     char stored[DR_ERR_BYTES];
     const char *pair[] = {name, value};
-    enum dr_code rc = dr_queue_policy_fact(q, name, stored, err);
-    return rc != DR_OK || strcmp(stored, value) == 0
-               ? rc
-               : dr_q_commit(q, run_set_fact, (void *)pair, err);
+    DR_TRY(dr_queue_policy_fact(q, name, stored, err));
+    return strcmp(stored, value) == 0 ? DR_OK : dr_q_commit(q, run_set_fact, (void *)pair, err);
 }
 
 /* A file keeps its time of birth when it is written or renamed, and a copy gets a new one. The

@@ -104,11 +104,8 @@ static enum dr_code lock(struct dr_queue *q, const char *sql, struct found *out,
 {
     const dr_mono_ms begin = dr_mono_now();
     for (;;) {
-        enum dr_code rc = dr_q_link_connect(&q->w, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
-        rc = try_lock(&q->w, sql, out, err);
+        DR_TRY(dr_q_link_connect(&q->w, err));
+        enum dr_code rc = try_lock(&q->w, sql, out, err);
         const dr_mono_ms waited = dr_mono_now() - begin;
         if (rc == DR_BUSY && waited < QUEUE_BUSY_MS) {
             evict_frozen_holder(&q->w);
@@ -234,19 +231,15 @@ static enum dr_code note_restart(struct dr_queue *q, bool has_gone_back, struct 
 static enum dr_code begin(struct dr_queue *q, struct dr_err *err)
 {
     struct found found = {0};
-    enum dr_code rc = lock(q, found_sql, &found, err);
-    const bool has_gone_back = rc == DR_OK && found.version < q->w.link->seen_version;
-    if (rc == DR_OK && (found.is_restarted || has_gone_back)) {
-        rc = note_restart(q, has_gone_back, err);
-        if (rc == DR_OK) {
-            rc = lock(q, found_sql, &found, err);
-        }
+    DR_TRY(lock(q, found_sql, &found, err));
+    const bool has_gone_back = found.version < q->w.link->seen_version;
+    if (found.is_restarted || has_gone_back) {
+        DR_TRY(note_restart(q, has_gone_back, err));
+        DR_TRY(lock(q, found_sql, &found, err));
     }
-    if (rc == DR_OK) {
-        q->w.link->seen_version = found.version;
-        q->token_floor = found.token_floor;
-    }
-    return rc;
+    q->w.link->seen_version = found.version;
+    q->token_floor = found.token_floor;
+    return DR_OK;
 }
 
 /* ---- opening ---- */
@@ -277,10 +270,7 @@ static enum dr_code look_at_site(struct queue_conn *c, struct site *site, struct
         " FROM \"pg_tables\" WHERE schemaname=?1";
     const char *place = c->queue->db_path;
     const dr_wall_ms asked_at = dr_wall_now();
-    enum dr_code rc = dr_q_each(c, take_site, site, err, sql, "s", site->schema);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_q_each(c, take_site, site, err, sql, "s", site->schema));
     note_clock(c->queue, site->now_ms, asked_at);
     if (site->has_tables && !site->is_ours) {
         return dr_fail(err, DR_INPUT,
@@ -293,11 +283,10 @@ static enum dr_code look_at_site(struct queue_conn *c, struct site *site, struct
                        place);
     }
     if (site->is_ours) {
-        rc = dr_q_int(c, &site->version, 0, err, "SELECT schema_version FROM shared_state", "");
+        DR_TRY(dr_q_int(c, &site->version, 0, err, "SELECT schema_version FROM shared_state", ""));
     }
-    return rc == DR_OK && site->version > DR_QUEUE_SCHEMA
-               ? dr_q_refuse_newer(c->queue, site->version, err)
-               : rc;
+    return site->version > DR_QUEUE_SCHEMA ? dr_q_refuse_newer(c->queue, site->version, err)
+                                           : DR_OK;
 }
 
 /* Inside a transaction. */
@@ -309,38 +298,30 @@ static enum dr_code run_migrations(struct dr_queue *q, const struct site *site, 
         "ALTER TABLE steps SET (autovacuum_vacuum_scale_factor=0, "
         "autovacuum_vacuum_threshold=5000);"
         "ALTER TABLE operations SET (fillfactor=50)";
-    enum dr_code rc = site->has_schema ? DR_OK : dr_q_script(&q->w, "CREATE SCHEMA {schema}", err);
-    if (rc == DR_OK) {
-        rc = dr_q_script(&q->w, "SET LOCAL search_path={schema}", err);
+    DR_TRY(site->has_schema ? DR_OK : dr_q_script(&q->w, "CREATE SCHEMA {schema}", err));
+    DR_TRY(dr_q_script(&q->w, "SET LOCAL search_path={schema}", err));
+    if (!site->is_ours) {
+        DR_TRY(dr_q_script(&q->w, postgres_sql, err));
     }
-    if (rc == DR_OK && !site->is_ours) {
-        rc = dr_q_script(&q->w, postgres_sql, err);
+    for (int64_t version = site->version; version < DR_QUEUE_SCHEMA; version++) {
+        DR_TRY(dr_q_script(&q->w, dr_q_migration(version), err));
     }
-    for (int64_t version = site->version; rc == DR_OK && version < DR_QUEUE_SCHEMA; version++) {
-        rc = dr_q_script(&q->w, dr_q_migration(version), err);
+    if (!site->is_ours) {
+        DR_TRY(dr_q_script(&q->w, daemons_schema_sql, err));
     }
-    if (rc == DR_OK && !site->is_ours) {
-        rc = dr_q_script(&q->w, daemons_schema_sql, err);
+    DR_TRY(dr_q_script(&q->w, daemon_offers_sql, err));
+    if (!site->is_ours) {
+        DR_TRY(dr_q_script(&q->w, first, err));
     }
-    if (rc == DR_OK) {
-        rc = dr_q_script(&q->w, daemon_offers_sql, err);
-    }
-    if (rc == DR_OK && !site->is_ours) {
-        rc = dr_q_script(&q->w, first, err);
-    }
-    return rc == DR_OK ? dr_q_run(&q->w, err, "UPDATE shared_state SET schema_version=?", "i",
-                                  (int64_t)DR_QUEUE_SCHEMA)
-                       : rc;
+    return dr_q_run(&q->w, err, "UPDATE shared_state SET schema_version=?", "i",
+                    (int64_t)DR_QUEUE_SCHEMA);
 }
 
 /* Under the lock, because several daemons may start at the same moment. */
 static enum dr_code migrate(struct dr_queue *q, struct site *site, struct dr_err *err)
 {
-    enum dr_code rc = lock(q, FOUND "0, 0, 0", &(struct found){0}, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = look_at_site(&q->w, site, err);
+    DR_TRY(lock(q, FOUND "0, 0, 0", &(struct found){0}, err));
+    enum dr_code rc = look_at_site(&q->w, site, err);
     if (rc == DR_OK && site->version < DR_QUEUE_SCHEMA) {
         rc = run_migrations(q, site, err);
     }
@@ -360,13 +341,12 @@ static enum dr_code migrate(struct dr_queue *q, struct site *site, struct dr_err
 static enum dr_code complete_url(struct dr_queue *q, const struct dr_sqldb_url *u,
                                  struct dr_err *err)
 {
-    char *given = q->state_url;
+    DR_AUTO(secret) char *given = q->state_url;
     const int base = (int)strcspn(given, "?");
     const char *rest = given[base] == '?' ? given + base + 1 : "";
     q->state_url = dr_asprintf("%.*s?read_timeout=10&"
                                "target_session_attrs=read-write%s%s",
                                base, given, rest[0] != '\0' ? "&" : "", rest);
-    dr_text_wipe(given);
     char shown[DR_REASON_BYTES];
     dr_free(q->db_path);
     q->db_path = dr_strdup(dr_sqldb_url_show(u, shown, sizeof shown));
@@ -384,13 +364,16 @@ static enum dr_code open_schema(struct dr_queue *q, const char *schema, bool mus
     }
     dr_sql_quote_name(&quoted, schema);
     q->w.schema = q->r.schema = q->schema = quoted.data;
-    enum dr_code rc = quoted.is_short ? dr_fail_nomem(err) : look_at_site(&q->r, &site, err);
-    if (rc == DR_OK && !site.is_ours && must_exist) {
+    if (quoted.is_short) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(look_at_site(&q->r, &site, err));
+    if (!site.is_ours && must_exist) {
         return dr_fail(err, DR_NOT_FOUND,
                        "no operations in %s (schema %s): nothing was run there yet", q->db_path,
                        q->schema);
     }
-    return rc == DR_OK && site.version < DR_QUEUE_SCHEMA ? migrate(q, &site, err) : rc;
+    return site.version < DR_QUEUE_SCHEMA ? migrate(q, &site, err) : DR_OK;
 }
 
 static enum dr_code open_state(struct dr_queue *q, bool must_exist, struct dr_err *err)
@@ -410,11 +393,12 @@ static enum dr_code open_state(struct dr_queue *q, bool must_exist, struct dr_er
         rc = open_schema(q, u.schema != NULL ? u.schema : "drover_state", must_exist, err);
     }
     dr_sqldb_url_fini(&u);
-    if (rc == DR_OK && !must_exist) { /* what needs the folder says so if this fails */
+    DR_TRY(rc);
+    if (!must_exist) { /* what needs the folder says so if this fails */
         const enum dr_code ignored = dr_dir_make(q->dir, NULL);
         (void)ignored;
     }
-    return rc;
+    return DR_OK;
 }
 
 static const struct queue_word words[] = {

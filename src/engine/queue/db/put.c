@@ -28,13 +28,12 @@ struct put_work {
 /* "per_node" or "lanes" of a tuning text; 0 when it says nothing. */
 static int64_t number_of(const char *tuning_json, const char *key)
 {
-    json_t *j = NULL;
+    DR_AUTO(json) json_t *j = NULL;
     int64_t n = 0;
     if (tuning_json != NULL &&
         dr_json_parse("tuning", tuning_json, strlen(tuning_json), &j, NULL) == DR_OK) {
         n = dr_json_get_integer(j, key);
     }
-    json_decref(j);
     return n > 0 ? n : 0;
 }
 
@@ -56,8 +55,8 @@ enum dr_code dr_q_note_id(struct dr_queue *q, const char *table, int64_t id, str
     static const char add[] = "INSERT INTO counters(name, seq) SELECT ?1, 0 WHERE NOT "
                               "EXISTS(SELECT 1 FROM counters WHERE name=?1)";
     static const char raise[] = "UPDATE counters SET seq=greatest(seq, ?) WHERE name=?";
-    enum dr_code rc = dr_q_run(&q->w, err, add, "s", table);
-    return rc == DR_OK ? dr_q_run(&q->w, err, raise, "is", id, table) : rc;
+    DR_TRY(dr_q_run(&q->w, err, add, "s", table));
+    return dr_q_run(&q->w, err, raise, "is", id, table);
 }
 
 enum dr_code dr_q_list_nodes(struct dr_queue *q, int64_t op_id, struct dr_err *err)
@@ -107,27 +106,19 @@ enum dr_code dr_q_insert_operation(struct dr_queue *q, const struct dr_put *p, i
         " store_hosts) VALUES(?,?,?,?,?,?)";
     char group[DR_NAME_BYTES + 32];
     int64_t until = p->archive_days > 0 ? now + (int64_t)p->archive_days * 86400000 : 0;
-    enum dr_code rc =
-        dr_q_run(&q->w, err, add, "isssiiiisiiiisiiis", op_id, p->kind, p->target, p->store_url,
-                 (int64_t)p->priority, number_of(p->tuning_json, "per_node"),
-                 number_of(p->tuning_json, "lanes"), (int64_t)p->wish, dr_or_empty(p->by),
-                 (int64_t)p->is_irreversible, (int64_t)p->plan_hash, (int64_t)p->archive_days,
-                 until, p->idempotency_key, now, (int64_t)p->is_atomic, (int64_t)p->give_up_s,
-                 dr_or_empty(p->archive_url));
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_q_run(&q->w, err, add, "isssiiiisiiiisiiis", op_id, p->kind, p->target, p->store_url,
+                    (int64_t)p->priority, number_of(p->tuning_json, "per_node"),
+                    number_of(p->tuning_json, "lanes"), (int64_t)p->wish, dr_or_empty(p->by),
+                    (int64_t)p->is_irreversible, (int64_t)p->plan_hash, (int64_t)p->archive_days,
+                    until, p->idempotency_key, now, (int64_t)p->is_atomic, (int64_t)p->give_up_s,
+                    dr_or_empty(p->archive_url)));
     (void)snprintf(group, sizeof group, "%.60s-%.50s-%" PRId64, p->kind, p->target, op_id);
-    rc = dr_q_run(&q->w, err, name, "ssi", group, p->uid, op_id);
-    if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, texts, "isssss", op_id, dr_or_empty(p->request_json),
-                      p->summary_json, p->tuning_json, p->store == NULL ? "" : p->store->database,
-                      p->store == NULL ? "" : p->store->hosts);
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_note_home(q, op_id, err);
-    }
-    return rc == DR_OK ? dr_q_note_id(q, "operations", op_id, err) : rc;
+    DR_TRY(dr_q_run(&q->w, err, name, "ssi", group, p->uid, op_id));
+    DR_TRY(dr_q_run(&q->w, err, texts, "isssss", op_id, dr_or_empty(p->request_json),
+                    p->summary_json, p->tuning_json, p->store == NULL ? "" : p->store->database,
+                    p->store == NULL ? "" : p->store->hosts));
+    DR_TRY(dr_q_note_home(q, op_id, err));
+    return dr_q_note_id(q, "operations", op_id, err);
 }
 
 static enum dr_code hold_source(struct dr_queue *q, const struct put_work *w, struct dr_err *err)
@@ -135,15 +126,13 @@ static enum dr_code hold_source(struct dr_queue *q, const struct put_work *w, st
     static const char kept[] = "SELECT archive_expired=0 FROM operations WHERE id=?";
     static const char hold[] = "UPDATE operations SET source_op=? WHERE id=?";
     int64_t is_kept = 0;
-    enum dr_code rc = dr_q_int(&q->w, &is_kept, 0, err, kept, "i", w->put->source_op);
-    if (rc == DR_OK && is_kept == 0) {
-        rc = dr_fail(err, DR_REFUSED, "the archive of operation %" PRId64 " has expired",
-                     w->put->source_op);
+    DR_TRY(dr_q_int(&q->w, &is_kept, 0, err, kept, "i", w->put->source_op));
+    if (is_kept == 0) {
+        return dr_fail(err, DR_REFUSED, "the archive of operation %" PRId64 " has expired",
+                       w->put->source_op);
     }
-    if (rc == DR_OK) {
-        rc = dr_q_suspend_policy(q, w->put->source_op, w->put->by, "restore", err);
-    }
-    return rc == DR_OK ? dr_q_run(&q->w, err, hold, "ii", w->put->source_op, w->op_id) : rc;
+    DR_TRY(dr_q_suspend_policy(q, w->put->source_op, w->put->by, "restore", err));
+    return dr_q_run(&q->w, err, hold, "ii", w->put->source_op, w->op_id);
 }
 
 static enum dr_code check_step(struct put_work *w, const struct dr_plan_step *s, struct dr_err *err)
@@ -212,54 +201,42 @@ static enum dr_code insert_steps(struct dr_queue *q, struct put_work *w, struct 
         " first_step=?3, no_return_from=?5 WHERE id=?4";
     struct dr_plan_step step = {0};
     bool has = true;
-    enum dr_code rc = dr_q_last_id(q, "steps", &w->base, err);
-    while (rc == DR_OK) {
-        rc = w->next(w->arg, &step, &has, err);
-        if (rc != DR_OK || !has) {
+    DR_TRY(dr_q_last_id(q, "steps", &w->base, err));
+    while (true) {
+        DR_TRY(w->next(w->arg, &step, &has, err));
+        if (!has) {
             break;
         }
-        rc = check_step(w, &step, err);
-        if (rc == DR_OK) {
-            rc = insert_step(q, w, &step, err);
-        }
-        if (rc == DR_OK && w->steps == 2) {
-            rc = dr_fault_pass("queue.put.half", err);
+        DR_TRY(check_step(w, &step, err));
+        DR_TRY(insert_step(q, w, &step, err));
+        if (w->steps == 2) {
+            DR_TRY(dr_fault_pass("queue.put.half", err));
         }
     }
-    if (rc == DR_OK && w->steps == 0) {
-        rc = dr_fail(err, DR_REFUSED, "the plan has no steps, so there is nothing to do");
+    if (w->steps == 0) {
+        return dr_fail(err, DR_REFUSED, "the plan has no steps, so there is nothing to do");
     }
-    if (rc == DR_OK && w->waited > w->steps) {
-        rc = dr_fail(err, DR_INTERNAL,
-                     "the undo of a step waits for step %" PRId64 ", which is not in the plan",
-                     w->waited);
+    if (w->waited > w->steps) {
+        return dr_fail(err, DR_INTERNAL,
+                       "the undo of a step waits for step %" PRId64 ", which is not in the plan",
+                       w->waited);
     }
-    if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, sums, "iiiii", w->steps, w->estimated, w->base + 1, w->op_id,
-                      w->put->no_return_from > 0 ? w->base + w->put->no_return_from : 0);
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_note_id(q, "steps", w->base + w->steps, err);
-    }
-    if (rc == DR_OK) {
-        rc = count_stage(q, w, err);
-    }
-    return rc == DR_OK ? dr_q_list_nodes(q, w->op_id, err) : rc;
+    DR_TRY(dr_q_run(&q->w, err, sums, "iiiii", w->steps, w->estimated, w->base + 1, w->op_id,
+                    w->put->no_return_from > 0 ? w->base + w->put->no_return_from : 0));
+    DR_TRY(dr_q_note_id(q, "steps", w->base + w->steps, err));
+    DR_TRY(count_stage(q, w, err));
+    return dr_q_list_nodes(q, w->op_id, err);
 }
 
 static enum dr_code insert_slices(struct dr_queue *q, const struct put_work *w, struct dr_err *err)
 {
     static const char add[] = "INSERT INTO slices(op_id, number, text) VALUES(?,?,?)";
-    enum dr_code rc = DR_OK;
-    for (uint64_t n = 0; rc == DR_OK && n < dr_spool_count(w->put->slices); n++) {
-        char *text = NULL;
-        rc = dr_spool_read(w->put->slices, n, &text, err);
-        if (rc == DR_OK) {
-            rc = dr_q_run(&q->w, err, add, "iis", w->op_id, (int64_t)n, text);
-        }
-        dr_free(text);
+    for (uint64_t n = 0; n < dr_spool_count(w->put->slices); n++) {
+        DR_AUTO(free) char *text = NULL;
+        DR_TRY(dr_spool_read(w->put->slices, n, &text, err));
+        DR_TRY(dr_q_run(&q->w, err, add, "iis", w->op_id, (int64_t)n, text));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code run_put(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
@@ -279,32 +256,25 @@ static enum dr_code run_put(struct dr_queue *q, struct queue_job *job, struct dr
         }
     }
     w->op_id = w->put->op_id;
-    if (rc == DR_OK && w->op_id == 0) {
-        rc = dr_q_choose_number(q, w->put->archive_days > 0, &w->op_id, err);
+    DR_TRY(rc);
+    if (w->op_id == 0) {
+        DR_TRY(dr_q_choose_number(q, w->put->archive_days > 0, &w->op_id, err));
     }
-    if (rc == DR_OK) {
-        rc = dr_q_insert_operation(q, w->put, w->op_id, w->now, err);
+    DR_TRY(dr_q_insert_operation(q, w->put, w->op_id, w->now, err));
+    if (w->put->source_op != 0) {
+        DR_TRY(hold_source(q, w, err));
     }
-    if (rc == DR_OK && w->put->source_op != 0) {
-        rc = hold_source(q, w, err);
+    if (w->put->parent_id != 0) {
+        DR_TRY(dr_q_link_child(q, w->put, w->op_id, err));
     }
-    if (rc == DR_OK && w->put->parent_id != 0) {
-        rc = dr_q_link_child(q, w->put, w->op_id, err);
+    if (w->put->erasure != NULL) {
+        DR_TRY(dr_q_insert_erasure(q, w->put->erasure, w->op_id, err));
     }
-    if (rc == DR_OK && w->put->erasure != NULL) {
-        rc = dr_q_insert_erasure(q, w->put->erasure, w->op_id, err);
-    }
-    if (rc == DR_OK) {
-        rc = insert_steps(q, w, err);
-    }
-    if (rc == DR_OK) {
-        rc = insert_slices(q, w, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_audit(q, w->op_id, w->put->by,
-                        w->put->wish == DR_WISH_HOLD ? "planned" : "submitted", err);
-    }
-    return rc == DR_OK ? dr_fault_pass("queue.put.before_commit", err) : rc;
+    DR_TRY(insert_steps(q, w, err));
+    DR_TRY(insert_slices(q, w, err));
+    DR_TRY(dr_q_audit(q, w->op_id, w->put->by,
+                      w->put->wish == DR_WISH_HOLD ? "planned" : "submitted", err));
+    return dr_fault_pass("queue.put.before_commit", err);
 }
 
 enum dr_code dr_queue_put(struct dr_queue *q, const struct dr_put *put,
@@ -318,10 +288,8 @@ enum dr_code dr_queue_put(struct dr_queue *q, const struct dr_put *put,
         return dr_fail(err, DR_INTERNAL,
                        "a new operation must be stored with the wish to hold or to run");
     }
-    enum dr_code rc = dr_q_commit(q, run_put, &w, err);
-    if (rc == DR_OK) {
-        dr_fault_mark("queue.put.committed");
-        *op_id_out = w.op_id;
-    }
-    return rc;
+    DR_TRY(dr_q_commit(q, run_put, &w, err));
+    dr_fault_mark("queue.put.committed");
+    *op_id_out = w.op_id;
+    return DR_OK;
 }

@@ -113,11 +113,11 @@ static enum dr_code refine_status(struct queue_conn *c, struct dr_op *op, struct
     if (op->status != DR_O_BLOCKED && op->status != DR_O_ROLLBACK_BLOCKED) {
         return DR_OK;
     }
-    enum dr_code rc = dr_q_can_move(c, op->id, &can_move, err);
-    if (rc == DR_OK && can_move) {
+    DR_TRY(dr_q_can_move(c, op->id, &can_move, err));
+    if (can_move) {
         op->status = op->status == DR_O_BLOCKED ? DR_O_RUNNING : DR_O_ROLLING_BACK;
     }
-    return rc;
+    return DR_OK;
 }
 
 static void take_op(struct queue_statement *st, void *arg)
@@ -135,7 +135,7 @@ static enum dr_code read_ops(struct queue_conn *c, int64_t first, int64_t last, 
                                 (int64_t)max, (int64_t)skips_settled);
     *count_out = (uint32_t)(end - op);
     for (; rc == DR_OK && op < end; op++) {
-        rc = refine_status(c, op, err);
+        DR_TRY(refine_status(c, op, err));
     }
     return rc;
 }
@@ -144,12 +144,12 @@ enum dr_code dr_q_read_op(struct queue_conn *c, int64_t op_id, struct dr_op *out
                           struct dr_err *err)
 {
     uint32_t count = 0;
-    enum dr_code rc = read_ops(c, op_id, op_id, false, out, 1, &count, err);
-    if (rc == DR_OK && count == 0) {
+    DR_TRY(read_ops(c, op_id, op_id, false, out, 1, &count, err));
+    if (count == 0) {
         return dr_fail(err, DR_NOT_FOUND,
                        "there is no operation %" PRId64 "; drover status lists them", op_id);
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_queue_op(struct dr_queue *q, int64_t op_id, struct dr_op *out, struct dr_err *err)
@@ -297,12 +297,13 @@ enum dr_code dr_queue_slice(struct dr_queue *q, int64_t op_id, uint64_t n, char 
     *out = rc == DR_OK && has_row ? dr_strdup(dr_q_text(st, 0)) : NULL;
     dr_q_reset(st);
     (void)pthread_mutex_unlock(&q->r_mutex);
-    if (rc == DR_OK && !has_row) {
+    DR_TRY(rc);
+    if (!has_row) {
         return dr_fail(
             err, DR_NOT_FOUND,
             "the fixed keys of operation %" PRId64 " are no longer kept; run the job again", op_id);
     }
-    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 enum dr_code dr_queue_texts(struct dr_queue *q, int64_t op_id, char **request_json_out,

@@ -74,19 +74,19 @@ static enum dr_code redrive_child(struct dr_queue *q, const struct dr_op *child,
 static enum dr_code run_redrive(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     struct redrive_work *w = job->arg;
-    struct dr_op *op = dr_calloc(1, sizeof *op);
-    enum dr_code rc = op == NULL ? dr_fail_nomem(err) : dr_q_read_op(&q->w, w->op_id, op, err);
-    if (rc == DR_OK) {
-        rc = redrive(q, w, err);
+    DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
+    if (op == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK && op->has_children) {
-        rc = dr_q_each_child(q, op->id, w->step_id, redrive_child, w, err);
+    DR_TRY(dr_q_read_op(&q->w, w->op_id, op, err));
+    DR_TRY(redrive(q, w, err));
+    if (op->has_children) {
+        DR_TRY(dr_q_each_child(q, op->id, w->step_id, redrive_child, w, err));
     }
-    if (rc == DR_OK && op->parent_id != 0 && w->count > 0) {
-        rc = dr_q_redrive_parent(q, op, w->by, err);
+    if (op->parent_id != 0 && w->count > 0) {
+        DR_TRY(dr_q_redrive_parent(q, op, w->by, err));
     }
-    dr_free(op);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_queue_redrive(struct dr_queue *q, int64_t op_id, int64_t step_id, const char *by,
@@ -187,19 +187,12 @@ static enum dr_code run_expire(struct dr_queue *q, struct queue_job *job, struct
                      op->needed_by, w->op_id, op->needed_by);
     }
     dr_free(op);
-    if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, sql, "i", w->op_id);
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_share_expiry(q, w->op_id, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_drop_slices(q, w->op_id, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_drop_lists(q, w->op_id, err);
-    }
-    return rc == DR_OK ? dr_q_audit(q, w->op_id, w->by, "archive expired", err) : rc;
+    DR_TRY(rc);
+    DR_TRY(dr_q_run(&q->w, err, sql, "i", w->op_id));
+    DR_TRY(dr_q_share_expiry(q, w->op_id, err));
+    DR_TRY(dr_q_drop_slices(q, w->op_id, err));
+    DR_TRY(dr_q_drop_lists(q, w->op_id, err));
+    return dr_q_audit(q, w->op_id, w->by, "archive expired", err);
 }
 
 enum dr_code dr_queue_archive_expire(struct dr_queue *q, int64_t op_id, const char *by,
@@ -278,17 +271,14 @@ static enum dr_code forget_steps(struct dr_queue *q, struct retain_work *w, bool
     int64_t first = 0;
     enum dr_code rc = dr_q_int(&q->w, &op_id, 0, err, find, "");
     *has_out = op_id != 0;
-    if (rc != DR_OK || op_id == 0) {
-        return rc;
+    DR_TRY(rc);
+    if (op_id == 0) {
+        return DR_OK;
     }
-    rc = dr_q_int(&q->w, &first, 0, err, first_of, "i", op_id);
-    if (rc == DR_OK) {
-        rc = dr_q_change(&q->w, &w->steps, err, steps, "ii", first, op_id);
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, next, "i", op_id);
-    }
-    return rc == DR_OK ? dr_q_run(&q->w, err, done, "i", op_id) : rc;
+    DR_TRY(dr_q_int(&q->w, &first, 0, err, first_of, "i", op_id));
+    DR_TRY(dr_q_change(&q->w, &w->steps, err, steps, "ii", first, op_id));
+    DR_TRY(dr_q_run(&q->w, err, next, "i", op_id));
+    return dr_q_run(&q->w, err, done, "i", op_id);
 }
 
 static enum dr_code run_retain(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
@@ -300,11 +290,11 @@ static enum dr_code run_retain(struct dr_queue *q, struct queue_job *job, struct
     bool has_noted = false;
     w->ops = 0;
     w->steps = 0;
-    enum dr_code rc = forget_steps(q, w, &has_noted, err);
-    if (rc != DR_OK || has_noted) {
-        return rc;
+    DR_TRY(forget_steps(q, w, &has_noted, err));
+    if (has_noted) {
+        return DR_OK;
     }
-    rc = dr_q_int(&q->w, &op_id, 0, err, find, "ii", w->before, w->only_op);
+    enum dr_code rc = dr_q_int(&q->w, &op_id, 0, err, find, "ii", w->before, w->only_op);
     w->is_end = op_id == 0;
     return rc == DR_OK && op_id != 0 ? forget_operation(q, w, op_id, err) : rc;
 }
@@ -348,7 +338,7 @@ enum dr_code dr_queue_forget_op(struct dr_queue *q, int64_t op_id, bool is_dry_r
     enum dr_code rc = dr_q_int(&q->r, &count, 0, err, due, "ii", w.before, op_id);
     *would_out = rc == DR_OK && count > 0;
     while (rc == DR_OK && *would_out && !is_dry_run && !w.is_end) {
-        rc = dr_q_commit(q, run_retain, &w, err);
+        DR_TRY(dr_q_commit(q, run_retain, &w, err));
     }
     return rc;
 }

@@ -38,12 +38,11 @@ enum dr_code dr_queue_quoting_texts(struct dr_queue *q, int64_t op_id,
         "SELECT text FROM notes WHERE op_id=?",
         "SELECT what FROM audit WHERE op_id=?",
     };
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < sizeof statements / sizeof statements[0]; i++) {
-        rc = dr_q_each(&q->r, take_text, &(struct reading){take, arg}, err, statements[i], "i",
-                       op_id);
+    for (size_t i = 0; i < sizeof statements / sizeof statements[0]; i++) {
+        DR_TRY(dr_q_each(&q->r, take_text, &(struct reading){take, arg}, err, statements[i], "i",
+                         op_id));
     }
-    return rc;
+    return DR_OK;
 }
 
 struct redact_work {
@@ -70,11 +69,10 @@ static enum dr_code replace_word(struct dr_queue *q, int64_t op_id, const char *
         "DELETE FROM notes WHERE op_id=?1 AND instr(text, ?2)>0",
     };
     /* clang-format on */
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < sizeof statements / sizeof statements[0]; i++) {
-        rc = dr_q_run(&q->w, err, statements[i], "is", op_id, word);
+    for (size_t i = 0; i < sizeof statements / sizeof statements[0]; i++) {
+        DR_TRY(dr_q_run(&q->w, err, statements[i], "is", op_id, word));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code run_redact(struct dr_queue *q, struct queue_job *job, struct dr_err *err)

@@ -22,10 +22,7 @@ enum dr_code dr_q_rollback_begin(struct dr_queue *q, int64_t op_id, int64_t to_s
         " undone_before, is_cleanup) SELECT id, ?2, ?3, ?4, ?6, ?5, steps_undoing + steps_leased, "
         "steps_undone, ?7"
         " FROM operations WHERE id=?1";
-    enum dr_code rc = dr_q_suspend_policy(q, op_id, by, "rollback", err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_q_suspend_policy(q, op_id, by, "rollback", err));
     return dr_q_run(&q->w, err, add, "isssiii", op_id,
                     trigger == QUEUE_BY_FAILURE ? "failure" : "person", by == NULL ? "" : by,
                     reason == NULL ? "" : reason, dr_queue_now(q), to_step,
@@ -97,23 +94,22 @@ enum dr_code dr_q_note_failure(struct dr_queue *q, int64_t op_id, int64_t step_i
     static const char forget[] = "DELETE FROM failures WHERE at<?";
     char reason[DR_REASON_BYTES];
     dr_wall_ms now = dr_queue_now(q);
-    struct dr_op *op = dr_calloc(1, sizeof *op);
-    enum dr_code rc =
-        op == NULL ? dr_fail_nomem(err)
-                   : dr_q_run(&q->w, err, add, "iiii", op_id, step_id, now, (int64_t)is_undo);
-    if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, forget, "i", now - FAILURES_KEPT_MS);
+    DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
+    if (op == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK && !is_undo) {
-        rc = dr_q_read_op(&q->w, op_id, op, err);
+    DR_TRY(dr_q_run(&q->w, err, add, "iiii", op_id, step_id, now, (int64_t)is_undo));
+    DR_TRY(dr_q_run(&q->w, err, forget, "i", now - FAILURES_KEPT_MS));
+    if (!is_undo) {
+        DR_TRY(dr_q_read_op(&q->w, op_id, op, err));
     }
-    if (rc == DR_OK && !is_undo && op->wish == DR_WISH_RUN && dr_q_must_turn_back(op)) {
+    enum dr_code rc = DR_OK;
+    if (!is_undo && op->wish == DR_WISH_RUN && dr_q_must_turn_back(op)) {
         (void)snprintf(reason, sizeof reason, "step %" PRId64 ": %s", step_id,
                        error == NULL ? "failed" : error);
         rc = dr_q_turn_back(q, op_id, 0, QUEUE_BY_FAILURE, "drover", reason, err);
         dr_fault_mark("queue.turned_back");
     }
-    dr_free(op);
     return rc;
 }
 
@@ -134,26 +130,23 @@ static enum dr_code check_part(struct dr_queue *q, const struct dr_op *op, int64
         return dr_fail(err, DR_REFUSED, "operation %" PRId64 " is %s: there is nothing to undo",
                        op->id, dr_op_status_name(op->status));
     }
-    enum dr_code rc = dr_q_int(&q->w, &found, 0, err, mine, "ii", op->id, step_id);
-    if (rc == DR_OK && found == 0) {
-        rc = dr_fail(err, DR_NOT_FOUND,
-                     "step %" PRId64 " is not a step of operation %" PRId64
-                     "; drover status %" PRId64 " --steps lists them",
-                     step_id, op->id, op->id);
+    DR_TRY(dr_q_int(&q->w, &found, 0, err, mine, "ii", op->id, step_id));
+    if (found == 0) {
+        return dr_fail(err, DR_NOT_FOUND,
+                       "step %" PRId64 " is not a step of operation %" PRId64
+                       "; drover status %" PRId64 " --steps lists them",
+                       step_id, op->id, op->id);
     }
-    if (rc == DR_OK) {
-        rc = dr_q_check_return(q, op, err);
+    DR_TRY(dr_q_check_return(q, op, err));
+    DR_TRY(dr_q_int(&q->w, &found, 0, err, crossing, "ii", op->id, step_id));
+    if (found != 0) {
+        return dr_fail(err, DR_REFUSED,
+                       "step %" PRId64
+                       " would stay, but it belongs to a later stage than steps that "
+                       "would be undone; name an earlier step",
+                       found);
     }
-    if (rc == DR_OK) {
-        rc = dr_q_int(&q->w, &found, 0, err, crossing, "ii", op->id, step_id);
-    }
-    if (rc == DR_OK && found != 0) {
-        rc = dr_fail(err, DR_REFUSED,
-                     "step %" PRId64 " would stay, but it belongs to a later stage than steps that "
-                     "would be undone; name an earlier step",
-                     found);
-    }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_q_rollback_to(struct dr_queue *q, int64_t op_id, int64_t step_id, const char *by,
@@ -161,21 +154,19 @@ enum dr_code dr_q_rollback_to(struct dr_queue *q, int64_t op_id, int64_t step_id
 {
     static const char rolling[] = "SELECT is_rolling_back FROM operations WHERE id=?";
     int64_t is_rolling_back = 0;
-    struct dr_op *op = dr_calloc(1, sizeof *op);
-    enum dr_code rc = op == NULL ? dr_fail_nomem(err) : dr_q_read_op(&q->w, op_id, op, err);
-    if (rc == DR_OK) {
-        rc = dr_q_int(&q->w, &is_rolling_back, 0, err, rolling, "i", op_id);
+    DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
+    if (op == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK && is_rolling_back != 0) {
-        rc = dr_fail(err, DR_REFUSED,
-                     "operation %" PRId64 " is already rolling back; wait until it has finished",
-                     op->id);
+    DR_TRY(dr_q_read_op(&q->w, op_id, op, err));
+    DR_TRY(dr_q_int(&q->w, &is_rolling_back, 0, err, rolling, "i", op_id));
+    if (is_rolling_back != 0) {
+        return dr_fail(err, DR_REFUSED,
+                       "operation %" PRId64 " is already rolling back; wait until it has finished",
+                       op->id);
     }
-    if (rc == DR_OK) {
-        rc = check_part(q, op, step_id, err);
-    }
-    dr_free(op);
-    return rc == DR_OK ? dr_q_turn_back(q, op_id, step_id, QUEUE_BY_PERSON, by, reason, err) : rc;
+    DR_TRY(check_part(q, op, step_id, err));
+    return dr_q_turn_back(q, op_id, step_id, QUEUE_BY_PERSON, by, reason, err);
 }
 
 /* --- reading the history -----------------------------------------------------------------------

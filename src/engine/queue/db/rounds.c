@@ -45,12 +45,11 @@ static enum dr_code repeat_steps(struct dr_queue *q, int64_t op_id, int64_t firs
         " (SELECT sum(undone), sum(conflicts), sum(misfits), sum(damaged) FROM steps "
         "WHERE " QUEUE_STEPS_OF_1 ") WHERE id=?1";
     char condition[CONDITION_BYTES];
-    enum dr_code rc = DR_OK;
     (void)snprintf(condition, sizeof condition, "AND id>=%" PRId64, first);
-    for (size_t i = 0; rc == DR_OK && i < sizeof ended / sizeof ended[0]; i++) {
-        rc = dr_q_move_all(q, op_id, ended[i], DR_ON_REPEAT, true, condition, NULL, err);
+    for (size_t i = 0; i < sizeof ended / sizeof ended[0]; i++) {
+        DR_TRY(dr_q_move_all(q, op_id, ended[i], DR_ON_REPEAT, true, condition, NULL, err));
     }
-    return rc == DR_OK ? dr_q_run(&q->w, err, totals, "i", op_id) : rc;
+    return dr_q_run(&q->w, err, totals, "i", op_id);
 }
 
 enum dr_code dr_q_next_round(struct dr_queue *q, int64_t op_id, bool is_recheck, bool *is_begun_out,
@@ -62,29 +61,21 @@ enum dr_code dr_q_next_round(struct dr_queue *q, int64_t op_id, bool is_recheck,
     int64_t first = 0;
     enum dr_code rc = find_first_repeated(&q->w, op_id, &first, err);
     *is_begun_out = first > 0;
-    if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, next, "iii", op_id, (int64_t)*is_begun_out, (int64_t)is_recheck);
+    DR_TRY(rc);
+    DR_TRY(dr_q_run(&q->w, err, next, "iii", op_id, (int64_t)*is_begun_out, (int64_t)is_recheck));
+    if (*is_begun_out) {
+        DR_TRY(repeat_steps(q, op_id, first, err));
     }
-    if (rc == DR_OK && *is_begun_out) {
-        rc = repeat_steps(q, op_id, first, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_move_all(q, op_id, DR_S_UNDO_FAILED, DR_ON_REDRIVE, true, "", NULL, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, forget, "i", op_id);
-    }
-    return rc == DR_OK ? dr_q_recount(q, op_id, err) : rc;
+    DR_TRY(dr_q_move_all(q, op_id, DR_S_UNDO_FAILED, DR_ON_REDRIVE, true, "", NULL, err));
+    DR_TRY(dr_q_run(&q->w, err, forget, "i", op_id));
+    return dr_q_recount(q, op_id, err);
 }
 
 enum dr_code dr_q_roll_back_again(struct dr_queue *q, const struct dr_op *op, const char *by,
                                   const char *reason, struct dr_err *err)
 {
     bool is_begun = false;
-    enum dr_code rc = dr_q_next_round(q, op->id, false, &is_begun, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_q_next_round(q, op->id, false, &is_begun, err));
     if (op->ended_at == 0) { /* it was blocked by a quarantined step, and its history goes on */
         return dr_q_audit(q, op->id, by, "rollback again", err);
     }
@@ -112,15 +103,12 @@ static enum dr_code run_history(struct dr_queue *q, struct queue_job *job, struc
     char what[DR_REASON_BYTES];
     int64_t has_changed = 0;
     int64_t rechecks = 0;
-    enum dr_code rc =
-        dr_q_int(&q->w, &has_changed, 0, err, changed, "iss", w->op_id, w->node, w->history);
-    if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, set, "iss", w->op_id, w->node, w->history);
+    DR_TRY(dr_q_int(&q->w, &has_changed, 0, err, changed, "iss", w->op_id, w->node, w->history));
+    DR_TRY(dr_q_run(&q->w, err, set, "iss", w->op_id, w->node, w->history));
+    if (has_changed == 0) {
+        return DR_OK;
     }
-    if (rc != DR_OK || has_changed == 0) {
-        return rc;
-    }
-    rc = dr_q_int(&q->w, &rechecks, 0, err, count, "i", w->op_id);
+    enum dr_code rc = dr_q_int(&q->w, &rechecks, 0, err, count, "i", w->op_id);
     if (rc == DR_OK && rechecks >= RECHECKS_MAX) {
         rc = dr_fail(err, DR_CONFLICT,
                      "node %s was restarted or replaced during each of %d rounds of this rollback; "
@@ -145,8 +133,8 @@ enum dr_code dr_queue_note_history(struct dr_queue *q, int64_t op_id, const char
     if (history[0] == '\0') {
         return DR_OK;
     }
-    enum dr_code rc = dr_q_int(&q->r, &is_known, 0, err, known, "iss", op_id, node, history);
-    return rc != DR_OK || is_known != 0 ? rc : dr_q_commit(q, run_history, &w, err);
+    DR_TRY(dr_q_int(&q->r, &is_known, 0, err, known, "iss", op_id, node, history));
+    return is_known != 0 ? DR_OK : dr_q_commit(q, run_history, &w, err);
 }
 
 enum dr_code dr_queue_next_restored_node(struct dr_queue *q, int64_t op_id,
@@ -203,20 +191,20 @@ static void take_job(struct queue_statement *st, void *arg)
 static enum dr_code replace_in_job(struct dr_queue *q, int64_t op_id, const char *key,
                                    const char *url, struct dr_err *err)
 {
-    json_t *job = NULL;
-    char *text = NULL;
-    enum dr_code rc = dr_q_each(&q->w, take_job, &job, err,
-                                "SELECT request_json FROM texts WHERE op_id=?", "i", op_id);
-    if (rc == DR_OK && json_object_get(job, key) != NULL) {
+    DR_AUTO(json) json_t *job = NULL;
+    DR_AUTO(free) char *text = NULL;
+    DR_TRY(dr_q_each(&q->w, take_job, &job, err, "SELECT request_json FROM texts WHERE op_id=?",
+                     "i", op_id));
+    if (json_object_get(job, key) != NULL) {
         text =
             json_object_set_new(job, key, json_string_nocheck(url)) == 0 ? dr_json_text(job) : NULL;
-        rc = text == NULL ? dr_fail_nomem(err)
-                          : dr_q_run(&q->w, err, "UPDATE texts SET request_json=? WHERE op_id=?",
-                                     "si", text, op_id);
+        if (text == NULL) {
+            return dr_fail_nomem(err);
+        }
+        DR_TRY(dr_q_run(&q->w, err, "UPDATE texts SET request_json=? WHERE op_id=?", "si", text,
+                        op_id));
     }
-    dr_free(text);
-    json_decref(job);
-    return rc;
+    return DR_OK;
 }
 
 static const char set_identity[] = "UPDATE texts SET store_identity=?2 WHERE op_id=?1";
@@ -229,9 +217,8 @@ struct identity_work {
 static enum dr_code run_identity(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     const struct identity_work *w = job->arg;
-    const enum dr_code rc = dr_q_run(&q->w, err, set_identity, "is", w->op_id, w->words);
-    return rc == DR_OK ? dr_q_audit(q, w->op_id, w->by, "store: accepted as the same database", err)
-                       : rc;
+    DR_TRY(dr_q_run(&q->w, err, set_identity, "is", w->op_id, w->words));
+    return dr_q_audit(q, w->op_id, w->by, "store: accepted as the same database", err);
 }
 
 enum dr_code dr_queue_set_identity(struct dr_queue *q, int64_t op_id, const char *words,
@@ -277,11 +264,11 @@ static enum dr_code set_dest(struct dr_queue *q, int64_t op_id, const struct dr_
 enum dr_code dr_q_set_undo(struct dr_queue *q, int64_t op_id, const struct dr_rollback_wish *wish,
                            struct dr_err *err)
 {
-    enum dr_code rc = wish->fit_json == NULL ? DR_OK : set_fit(q, op_id, wish, err);
-    if (rc == DR_OK && wish->dest_url != NULL) {
-        rc = set_dest(q, op_id, wish, err);
+    DR_TRY(wish->fit_json == NULL ? DR_OK : set_fit(q, op_id, wish, err));
+    if (wish->dest_url != NULL) {
+        DR_TRY(set_dest(q, op_id, wish, err));
     }
-    return rc == DR_OK && wish->store_url != NULL ? set_url(q, op_id, wish, err) : rc;
+    return wish->store_url != NULL ? set_url(q, op_id, wish, err) : DR_OK;
 }
 
 enum dr_code dr_queue_undo_facts(struct dr_queue *q, int64_t op_id, struct dr_undo_facts *out,

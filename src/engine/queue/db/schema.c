@@ -59,11 +59,9 @@ static enum dr_code open_all(struct dr_queue *q, const char *url, const char *da
         q->lock_path == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = q->w.dialect->open(q, must_exist, err);
-    if (rc == DR_OK) {
-        rc = dr_q_each(&q->r, take_installation, q, err, "SELECT id FROM installation", "");
-    }
-    return rc == DR_OK ? dr_q_start(q, err) : rc;
+    DR_TRY(q->w.dialect->open(q, must_exist, err));
+    DR_TRY(dr_q_each(&q->r, take_installation, q, err, "SELECT id FROM installation", ""));
+    return dr_q_start(q, err);
 }
 
 static enum dr_code open_queue(const char *url, const char *data_dir, enum opening opening,

@@ -19,16 +19,9 @@ static enum dr_code check_identity(struct dr_queue *q, int64_t *version_out, str
 {
     int64_t application = 0;
     int64_t tables = 0;
-    enum dr_code rc = dr_sql_int(&q->w.file, "SELECT count(*) FROM sqlite_master", 0, &tables, err);
-    if (rc == DR_OK) {
-        rc = dr_sql_int(&q->w.file, "PRAGMA user_version", 0, version_out, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_sql_int(&q->w.file, "PRAGMA application_id", 0, &application, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_sql_int(&q->w.file, "SELECT count(*) FROM sqlite_master", 0, &tables, err));
+    DR_TRY(dr_sql_int(&q->w.file, "PRAGMA user_version", 0, version_out, err));
+    DR_TRY(dr_sql_int(&q->w.file, "PRAGMA application_id", 0, &application, err));
     q->is_closed = application == QUEUE_APPLICATION_ID && *version_out > QUEUE_CLOSED;
     if (q->is_closed && !q->may_be_closed) {
         return dr_q_refuse_closed(q, err);
@@ -48,20 +41,17 @@ static enum dr_code check_identity(struct dr_queue *q, int64_t *version_out, str
 static enum dr_code convert_sentences(struct dr_queue *q, struct dr_err *err)
 {
     dr_fault_mark("queue.migrate.altered");
-    enum dr_code rc = dr_sql_exec(&q->w.file, convert_sentences_sql, err);
-    return rc == DR_OK ? dr_fault_pass("queue.migrate.converted", err) : rc;
+    DR_TRY(dr_sql_exec(&q->w.file, convert_sentences_sql, err));
+    return dr_fault_pass("queue.migrate.converted", err);
 }
 
 /* Inside a transaction. */
 static enum dr_code run_migrations(struct dr_queue *q, int64_t from, struct dr_err *err)
 {
     for (int64_t version = from; version < DR_QUEUE_SCHEMA; version++) {
-        enum dr_code rc = dr_q_script(&q->w, dr_q_migration(version), err);
-        if (rc == DR_OK && version == SCHEMA_WITH_SENTENCES && from > 0) {
-            rc = convert_sentences(q, err);
-        }
-        if (rc != DR_OK) {
-            return rc;
+        DR_TRY(dr_q_script(&q->w, dr_q_migration(version), err));
+        if (version == SCHEMA_WITH_SENTENCES && from > 0) {
+            DR_TRY(convert_sentences(q, err));
         }
     }
     return dr_sql_execf(&q->w.file, err, "PRAGMA application_id=%d; PRAGMA user_version=%d",
@@ -73,15 +63,12 @@ static enum dr_code run_migrations(struct dr_queue *q, int64_t from, struct dr_e
 static enum dr_code migrate(struct dr_queue *q, struct dr_err *err)
 {
     int64_t version = 0;
+    DR_TRY(check_identity(q, &version, err));
+    if (version == DR_QUEUE_SCHEMA) {
+        return DR_OK;
+    }
+    DR_TRY(dr_sql_begin(&q->w.file, err));
     enum dr_code rc = check_identity(q, &version, err);
-    if (rc != DR_OK || version == DR_QUEUE_SCHEMA) {
-        return rc;
-    }
-    rc = dr_sql_begin(&q->w.file, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = check_identity(q, &version, err);
     if (rc == DR_OK) {
         rc = run_migrations(q, version, err);
     }
@@ -111,7 +98,6 @@ static enum dr_code open_files(struct dr_queue *q, bool must_exist, struct dr_er
 {
     struct stat info;
     int64_t version = 0;
-    enum dr_code rc = DR_OK;
     bool is_there = stat(q->db_path, &info) == 0;
     if (!is_there && must_exist && (errno == ENOENT || errno == ENOTDIR)) {
         return dr_fail(err, DR_NOT_FOUND,
@@ -119,41 +105,28 @@ static enum dr_code open_files(struct dr_queue *q, bool must_exist, struct dr_er
                        q->dir);
     }
     if (!is_there) {
-        rc = dr_dir_make(q->dir, err);
+        DR_TRY(dr_dir_make(q->dir, err));
     }
-    if (rc == DR_OK) {
-        rc = dr_sql_open(&q->w.file, q->db_path, DR_SQL_CREATE, QUEUE_BUSY_MS, err);
+    DR_TRY(dr_sql_open(&q->w.file, q->db_path, DR_SQL_CREATE, QUEUE_BUSY_MS, err));
+    DR_TRY(
+        check_identity(q, &version, err)); /* before anything is changed in somebody else's file */
+    DR_TRY(switch_to_wal(q, err));
+    DR_TRY(dr_sql_exec(&q->w.file,
+                       "PRAGMA synchronous=FULL; PRAGMA secure_delete=ON;"
+                       "PRAGMA wal_autocheckpoint=4000; PRAGMA cache_size=-8000;"
+                       "PRAGMA temp_store=MEMORY;",
+                       err));
+    enum dr_code rc = migrate(q, err);
+    if (rc != DR_OK && version > 0 && version < DR_QUEUE_SCHEMA) {
+        dr_wrap(err, "the data folder must be upgraded from queue version %" PRId64 " to %d",
+                version, DR_QUEUE_SCHEMA);
     }
-    if (rc == DR_OK) { /* before anything is changed in somebody else's file */
-        rc = check_identity(q, &version, err);
+    DR_TRY(rc);
+    if (!is_there) {
+        DR_TRY(dr_dir_sync(q->dir, err));
     }
-    if (rc == DR_OK) {
-        rc = switch_to_wal(q, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_sql_exec(&q->w.file,
-                         "PRAGMA synchronous=FULL; PRAGMA secure_delete=ON;"
-                         "PRAGMA wal_autocheckpoint=4000; PRAGMA cache_size=-8000;"
-                         "PRAGMA temp_store=MEMORY;",
-                         err);
-    }
-    if (rc == DR_OK) {
-        rc = migrate(q, err);
-        if (rc != DR_OK && version > 0 && version < DR_QUEUE_SCHEMA) {
-            dr_wrap(err, "the data folder must be upgraded from queue version %" PRId64 " to %d",
-                    version, DR_QUEUE_SCHEMA);
-        }
-    }
-    if (rc == DR_OK && !is_there) {
-        rc = dr_dir_sync(q->dir, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_sql_open(&q->r.file, q->db_path, 0, QUEUE_BUSY_MS, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_sql_exec(&q->r.file, "PRAGMA query_only=1; PRAGMA cache_size=-2000;", err);
-    }
-    return rc;
+    DR_TRY(dr_sql_open(&q->r.file, q->db_path, 0, QUEUE_BUSY_MS, err));
+    return dr_sql_exec(&q->r.file, "PRAGMA query_only=1; PRAGMA cache_size=-2000;", err);
 }
 
 static void close_file(struct queue_conn *c)
@@ -180,7 +153,7 @@ static enum dr_code start(struct queue_statement *st, const struct dr_value *val
                               ? sqlite3_bind_text(st->impl, n, v->data, -1, SQLITE_STATIC)
                               : sqlite3_bind_blob64(st->impl, n, v->data, v->len, SQLITE_STATIC);
         if (bound != SQLITE_OK) {
-            rc = dr_sql_fail(&st->conn->file, bound, "binding a value", err);
+            DR_TRY(dr_sql_fail(&st->conn->file, bound, "binding a value", err));
         }
     }
     return rc;
@@ -189,14 +162,12 @@ static enum dr_code start(struct queue_statement *st, const struct dr_value *val
 static enum dr_code run(struct queue_statement *st, const struct dr_value *value, unsigned count,
                         uint64_t *changed, struct dr_err *err)
 {
-    enum dr_code rc = start(st, value, count, err);
-    if (rc == DR_OK) {
-        rc = dr_sql_run(&st->conn->file, st->impl, err);
-    }
-    if (rc == DR_OK && changed != NULL) {
+    DR_TRY(start(st, value, count, err));
+    DR_TRY(dr_sql_run(&st->conn->file, st->impl, err));
+    if (changed != NULL) {
         *changed += (uint64_t)sqlite3_changes64(st->conn->file.db);
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code step(struct queue_statement *st, bool *has_row_out, struct dr_err *err)

@@ -121,7 +121,7 @@ enum dr_code dr_q_change_once(struct queue_conn *c, uint64_t *changed, const cha
                               struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     lock(c);
     while (rc == DR_OK && *sql != '\0') {
         dr_str_clear(&text);
@@ -135,7 +135,6 @@ enum dr_code dr_q_change_once(struct queue_conn *c, uint64_t *changed, const cha
         }
     }
     unlock(c);
-    dr_str_fini(&text);
     return rc;
 }
 

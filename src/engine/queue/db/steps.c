@@ -24,15 +24,15 @@ enum dr_code dr_q_count_move(struct dr_queue *q, int64_t op_id, uint32_t stage,
     int64_t d[DR_S_COUNT] = {0};
     d[from]--;
     d[to]++;
-    enum dr_code rc = dr_q_run(&q->w, err, counts, "iiiiiiiiiii", d[0], d[1], d[2], d[3], d[4],
-                               d[5], d[6], d[7], d[8], d[9], op_id);
+    DR_TRY(dr_q_run(&q->w, err, counts, "iiiiiiiiiii", d[0], d[1], d[2], d[3], d[4], d[5], d[6],
+                    d[7], d[8], d[9], op_id));
     int64_t open = (int64_t)dr_step_is_open(to, to_undo) - dr_step_is_open(from, from_undo);
     int64_t undo =
         (int64_t)dr_step_is_undo_open(to, to_undo) - dr_step_is_undo_open(from, from_undo);
-    if (rc == DR_OK && (open != 0 || undo != 0)) {
-        rc = dr_q_run(&q->w, err, stages, "iiii", open, undo, op_id, (int64_t)stage);
+    if (open != 0 || undo != 0) {
+        DR_TRY(dr_q_run(&q->w, err, stages, "iiii", open, undo, op_id, (int64_t)stage));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* What besides the status changes with an event. */
@@ -91,9 +91,8 @@ enum dr_code dr_q_move_all(struct dr_queue *q, int64_t op_id, enum dr_step_statu
 
 enum dr_code dr_q_recount(struct dr_queue *q, int64_t op_id, struct dr_err *err)
 {
-
-    enum dr_code rc = dr_q_run(&q->w, err, count_steps_sql, "i", op_id);
-    return rc == DR_OK ? dr_q_run(&q->w, err, count_stages_sql, "i", op_id) : rc;
+    DR_TRY(dr_q_run(&q->w, err, count_steps_sql, "i", op_id));
+    return dr_q_run(&q->w, err, count_stages_sql, "i", op_id);
 }
 
 static bool is_undo_left(const uint64_t n[DR_S_COUNT])
@@ -113,21 +112,13 @@ static enum dr_code end_partial(struct dr_queue *q, int64_t op_id, int64_t to, s
         "UPDATE steps SET ready=CAST(wait_for_id=0 OR EXISTS(SELECT 1 FROM steps b WHERE"
         " b.id=steps.wait_for_id AND b.status={processed}) AS INTEGER) "
         "WHERE " QUEUE_STEPS_OF_1_AFTER_2;
-    enum dr_code rc = dr_q_rollback_end(q, op_id, err);
-    if (rc == DR_OK) {
-        rc = dr_q_move_all(q, op_id, DR_S_UNDONE, DR_ON_REARM, true,
-                           "AND conflicts+misfits+damaged=0", NULL, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, ready, "ii", op_id, to);
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, turn, "i", op_id);
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_recount(q, op_id, err);
-    }
-    return rc == DR_OK ? dr_q_settle(q, op_id, DR_WISH_STOP, err) : rc;
+    DR_TRY(dr_q_rollback_end(q, op_id, err));
+    DR_TRY(dr_q_move_all(q, op_id, DR_S_UNDONE, DR_ON_REARM, true,
+                         "AND conflicts+misfits+damaged=0", NULL, err));
+    DR_TRY(dr_q_run(&q->w, err, ready, "ii", op_id, to));
+    DR_TRY(dr_q_run(&q->w, err, turn, "i", op_id));
+    DR_TRY(dr_q_recount(q, op_id, err));
+    return dr_q_settle(q, op_id, DR_WISH_STOP, err);
 }
 
 enum dr_code dr_q_drop_slices(struct dr_queue *q, int64_t op_id, struct dr_err *err)
@@ -149,12 +140,10 @@ enum dr_code dr_q_note_end(struct dr_queue *q, int64_t op_id, struct dr_err *err
     struct queue_statement *st = NULL;
     bool has_row = false;
     uint64_t count[DR_S_COUNT];
-    enum dr_code rc = dr_q_bind(&q->w, &st, err, get, "i", op_id);
-    if (rc == DR_OK) {
-        rc = dr_q_step(st, &has_row, err);
-    }
-    if (rc != DR_OK || !has_row) {
-        return rc;
+    DR_TRY(dr_q_bind(&q->w, &st, err, get, "i", op_id));
+    DR_TRY(dr_q_step(st, &has_row, err));
+    if (!has_row) {
+        return DR_OK;
     }
     enum dr_wish wish = (enum dr_wish)dr_q_number(st, 0);
     bool has_ended = dr_q_number(st, 1) != 0;
@@ -168,9 +157,9 @@ enum dr_code dr_q_note_end(struct dr_queue *q, int64_t op_id, struct dr_err *err
     dr_q_reset(st);
     if (is_recheck_due && !has_ended && !is_undo_left(count)) {
         bool is_begun = false;
-        rc = dr_q_next_round(q, op_id, true, &is_begun, err);
-        if (rc != DR_OK || is_begun) {
-            return rc;
+        DR_TRY(dr_q_next_round(q, op_id, true, &is_begun, err));
+        if (is_begun) {
+            return DR_OK;
         }
     }
     if (wish == DR_WISH_ROLLBACK && to > 0 && !is_undo_left(count)) {
@@ -181,15 +170,15 @@ enum dr_code dr_q_note_end(struct dr_queue *q, int64_t op_id, struct dr_err *err
     if (is_final == has_ended) {
         return DR_OK;
     }
-    rc = dr_q_run(&q->w, err, set, "ii", is_final ? dr_queue_now(q) : (int64_t)0, op_id);
-    if (rc == DR_OK && is_final) {
-        rc = dr_q_drop_slices(q, op_id, err);
+    DR_TRY(dr_q_run(&q->w, err, set, "ii", is_final ? dr_queue_now(q) : (int64_t)0, op_id));
+    if (is_final) {
+        DR_TRY(dr_q_drop_slices(q, op_id, err));
     }
-    if (rc == DR_OK && is_final) {
-        rc = parent_id != 0 ? dr_q_wake_for_child(q, parent_id, parent_step, err)
-                            : dr_q_share_expiry(q, op_id, err);
+    if (is_final) {
+        DR_TRY(parent_id != 0 ? dr_q_wake_for_child(q, parent_id, parent_step, err)
+                              : dr_q_share_expiry(q, op_id, err));
     }
-    return rc == DR_OK && status == DR_O_ROLLED_BACK ? dr_q_rollback_end(q, op_id, err) : rc;
+    return status == DR_O_ROLLED_BACK ? dr_q_rollback_end(q, op_id, err) : DR_OK;
 }
 
 struct rule {
@@ -205,11 +194,7 @@ static enum dr_code apply(struct dr_queue *q, int64_t op_id, const struct rule *
     for (size_t i = 0; i < count; i++) {
         (void)snprintf(condition, sizeof condition, "%s AND id>%lld", rule[i].condition,
                        (long long)behind);
-        enum dr_code rc =
-            dr_q_move_all(q, op_id, rule[i].from, rule[i].on, false, condition, moved, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(dr_q_move_all(q, op_id, rule[i].from, rule[i].on, false, condition, moved, err));
     }
     return DR_OK;
 }
@@ -238,45 +223,36 @@ enum dr_code dr_q_settle(struct dr_queue *q, int64_t op_id, enum dr_wish wish, s
     };
     static const char to[] = "SELECT rollback_to FROM operations WHERE id=?";
     int64_t behind = 0;
-    enum dr_code rc = DR_OK;
     uint64_t moved = 0;
     switch (wish) {
     case DR_WISH_RUN:
-        rc = apply(q, op_id, run, sizeof run / sizeof run[0], 0, &moved, err);
+        DR_TRY(apply(q, op_id, run, sizeof run / sizeof run[0], 0, &moved, err));
         break;
     case DR_WISH_STOP:
-        rc = apply(q, op_id, stop, sizeof stop / sizeof stop[0], 0, &moved, err);
+        DR_TRY(apply(q, op_id, stop, sizeof stop / sizeof stop[0], 0, &moved, err));
         break;
     case DR_WISH_ROLLBACK:
-        rc = dr_q_int(&q->w, &behind, 0, err, to, "i", op_id);
-        if (rc == DR_OK) {
-            rc = apply(q, op_id, rollback, sizeof rollback / sizeof rollback[0], behind, &moved,
-                       err);
-        }
+        DR_TRY(dr_q_int(&q->w, &behind, 0, err, to, "i", op_id));
+        DR_TRY(
+            apply(q, op_id, rollback, sizeof rollback / sizeof rollback[0], behind, &moved, err));
         break;
     case DR_WISH_HOLD:
     case DR_WISH_PAUSE:
     case DR_WISH_COUNT:
         break;
     }
-    if (rc == DR_OK && moved > 0) {
-        rc = dr_q_recount(q, op_id, err);
+    if (moved > 0) {
+        DR_TRY(dr_q_recount(q, op_id, err));
     }
-    return rc == DR_OK ? dr_q_note_end(q, op_id, err) : rc;
+    return dr_q_note_end(q, op_id, err);
 }
 
 enum dr_code dr_q_lose_leases(struct dr_queue *q, int64_t op_id, struct dr_err *err)
 {
     int64_t wish = 0;
-    enum dr_code rc = dr_q_move_all(q, op_id, DR_S_LEASED, DR_ON_LOST, false, "", NULL, err);
-    if (rc == DR_OK) {
-        rc = dr_q_move_all(q, op_id, DR_S_LEASED, DR_ON_LOST, true, "", NULL, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_recount(q, op_id, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_int(&q->w, &wish, 0, err, "SELECT wish FROM operations WHERE id=?", "i", op_id);
-    }
-    return rc == DR_OK ? dr_q_settle(q, op_id, (enum dr_wish)wish, err) : rc;
+    DR_TRY(dr_q_move_all(q, op_id, DR_S_LEASED, DR_ON_LOST, false, "", NULL, err));
+    DR_TRY(dr_q_move_all(q, op_id, DR_S_LEASED, DR_ON_LOST, true, "", NULL, err));
+    DR_TRY(dr_q_recount(q, op_id, err));
+    DR_TRY(dr_q_int(&q->w, &wish, 0, err, "SELECT wish FROM operations WHERE id=?", "i", op_id));
+    return dr_q_settle(q, op_id, (enum dr_wish)wish, err);
 }

@@ -184,13 +184,10 @@ enum dr_code dr_mongodb_order_read(const json_t *config, const char *name,
     (void)dr_jr_span(&jr, "rebalance_check_seconds", false, DR_SECOND_MS, 1, REBALANCE_S_MAX,
                      &o->rebalance_s);
     (void)dr_jr_object(&jr, "writeConcern", false, &o->write_concern);
-    if (rc == DR_OK) {
-        rc = read_level(&jr, o, err);
-    }
-    if (rc == DR_OK) {
-        rc = read_speed(&jr, o->job, err);
-    }
-    return rc == DR_OK ? dr_jr_finish(&jr) : rc;
+    DR_TRY(rc);
+    DR_TRY(read_level(&jr, o, err));
+    DR_TRY(read_speed(&jr, o->job, err));
+    return dr_jr_finish(&jr);
 }
 
 /* --- the URL --------------------------------------------------------------------------------- */
@@ -283,28 +280,22 @@ static enum dr_code add_write_concern(const struct dr_mongodb_order *o, const ch
     bool is_w_named = false;
     bool is_journaled = true;
     uint64_t ms = 0;
-    json_t *none = json_object();
+    DR_AUTO(json) json_t *none = json_object();
     (void)snprintf(path, sizeof path, "%.200s.writeConcern", name);
     dr_jr_init(&jr, o->write_concern != NULL ? o->write_concern : none, path, err);
     enum dr_code rc = read_members(&jr, members, sizeof members, &is_w_named, err);
     bool is_j_named = dr_jr_bool(&jr, "j", false, &is_journaled);
     bool has_timeout = dr_jr_span(&jr, "wtimeout", false, 1, 1, WTIMEOUT_MS_MAX, &ms);
-    if (rc == DR_OK) {
-        rc = dr_jr_finish(&jr);
-    }
-    if (rc == DR_OK) {
-        rc = add_concern(out, o->uri, name, "w", "w", members, is_w_named, err);
-    }
-    if (rc == DR_OK) {
-        rc = add_concern(out, o->uri, name, "j", "journal", is_journaled ? "true" : "false",
-                         is_j_named, err);
-    }
-    if (rc == DR_OK && has_timeout) {
+    DR_TRY(rc);
+    DR_TRY(dr_jr_finish(&jr));
+    DR_TRY(add_concern(out, o->uri, name, "w", "w", members, is_w_named, err));
+    DR_TRY(add_concern(out, o->uri, name, "j", "journal", is_journaled ? "true" : "false",
+                       is_j_named, err));
+    if (has_timeout) {
         (void)snprintf(wtimeout, sizeof wtimeout, "%llu", (unsigned long long)ms);
-        rc = add_concern(out, o->uri, name, "wtimeout", "wtimeoutMS", wtimeout, true, err);
+        DR_TRY(add_concern(out, o->uri, name, "wtimeout", "wtimeoutMS", wtimeout, true, err));
     }
-    json_decref(none);
-    return rc;
+    return DR_OK;
 }
 
 /* A name cannot take options or stand in one. Its record can, and gets the real address later. */
@@ -349,17 +340,14 @@ enum dr_code dr_mongodb_order_finish(struct dr_mongodb_order *o, const char *nam
 {
     struct dr_str url;
     dr_str_init(&url);
-    enum dr_code rc = check_uris(o, name, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(check_uris(o, name, err));
     char *record = NULL;
     if (dr_named_record(o->uri, &record, NULL) != DR_OK && dr_named_is_name(o->uri)) {
         dr_str_add(&url, RECORD_START); /* a daemon may know the name */
     }
     dr_str_add(&url, record != NULL && dr_named_is_name(o->uri) ? record : o->uri);
     dr_free(record);
-    rc = add_write_concern(o, name, &url, err);
+    enum dr_code rc = add_write_concern(o, name, &url, err);
     if (rc == DR_OK) {
         add_own_options(o, &url);
         rc = url.is_short ? dr_fail_nomem(err) : DR_OK;

@@ -68,12 +68,11 @@ static enum dr_code read_file(struct dr_draft *d, const char *path, struct dr_mo
     if (is_given(d, "live") && d->is_dry_run) {
         return dr_fail(err, DR_USAGE, "--live and --dry-run contradict each other");
     }
-    json_t *overrides = json_copy(d->job);
+    DR_AUTO(json) json_t *overrides = json_copy(d->job);
     enum dr_code rc = dr_mongodb_order_read(d->config, path, o, err);
     if (rc == DR_OK && json_object_update_recursive(d->job, overrides) != 0) {
         rc = dr_fail_nomem(err);
     }
-    json_decref(overrides);
     d->is_dry_run = d->is_dry_run || (o->is_dry_run && !is_given(d, "live"));
     d->log_file = o->log_file;
     d->log_level = o->log_level;

@@ -114,9 +114,9 @@ static bool is_series(const struct dr_plan *p, const struct dr_collection *c)
 
 static enum dr_code plan_whole(struct dr_plan *p, struct dr_walk *w, struct dr_err *err)
 {
-    enum dr_code rc = dr_walk_whole(p, w, err);
-    if (rc != DR_OK || w->count == 0) {
-        return rc;
+    DR_TRY(dr_walk_whole(p, w, err));
+    if (w->count == 0) {
+        return DR_OK;
     }
     if (w->part.surveyed->sharding == DR_UNSHARDED) {
         w->part.strategy = DR_BY_FULL_SCAN; /* needs no consent: all of it goes in any case */
@@ -300,13 +300,11 @@ static enum dr_code plan_filtered(struct dr_plan *p, struct dr_walk *w, struct d
         (c->sharding == DR_UNSHARDED && c->chunk_count != 1)) {
         return fail_facts(c, use == NULL ? "none" : use, err);
     }
-    enum dr_code rc = dr_plan_guard_filter(p, c, "document", err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_plan_guard_filter(p, c, "document", err));
     w->range.is_spec_of_request = true;
     bool is_served = dr_json_get_flag(evidence, "has_index") || dr_starts_with(use, "shard-") ||
                      strcmp(use, "indexed") == 0;
+    enum dr_code rc = DR_OK;
     if (is_series(p, c)) {
         walk_once(p, w, NULL, dr_json_get_text(evidence, "why"));
     } else {
@@ -399,17 +397,14 @@ static enum dr_code plan_collection(struct dr_plan *p, const struct dr_collectio
         dr_walk_skip(p, w, is_said ? "left alone" : obstacle);
         return DR_OK;
     }
-    enum dr_code rc = dr_plan_guard_collection(p, c, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_plan_guard_collection(p, c, err));
     if (obstacle != NULL) {
         return dr_fail(err, DR_REFUSED, "%s cannot be erased document by document: %s", c->name,
                        obstacle);
     }
-    rc = wants(p)->has_filter ? plan_filtered(p, w, err) : plan_whole(p, w, err);
-    if (rc != DR_OK || w->count == 0) {
-        return rc;
+    DR_TRY(wants(p)->has_filter ? plan_filtered(p, w, err) : plan_whole(p, w, err));
+    if (w->count == 0) {
+        return DR_OK;
     }
     warn_of_moves(p, &w->part);
     return wants(p)->stop_balancer ? stop_balancer(p, w, err) : DR_OK;
@@ -504,16 +499,13 @@ enum dr_code dr_mongodb_drop_plan(struct dr_plan *p, struct dr_err *err)
         return dr_fail_nomem(err);
     }
     describe(p);
-    enum dr_code rc = dr_plan_guard_names(p, err);
-    for (uint32_t i = 0; rc == DR_OK && i < p->survey->collection_count; i++) {
+    DR_TRY(dr_plan_guard_names(p, err));
+    for (uint32_t i = 0; i < p->survey->collection_count; i++) {
         const struct dr_collection *c = &p->survey->collection[i];
         if (dr_plan_is_wanted(p, c)) {
             has_data = has_data || find_obstacle(p, c) == NULL;
-            rc = plan_collection(p, c, &walks[count++], err);
+            DR_TRY(plan_collection(p, c, &walks[count++], err));
         }
-    }
-    if (rc != DR_OK) {
-        return rc;
     }
     if (!has_data && !wants(p)->is_purge) { /* a purge has checked its names in the survey */
         return dr_fail(err, DR_NOT_FOUND, "%s: no collection to erase in this database",

@@ -138,8 +138,8 @@ static enum dr_code read_status(struct dr_jr *jr, struct dr_err *err)
     }
     char where[WHERE_BYTES];
     (void)snprintf(where, sizeof where, "%.460s.status_database", jr->path);
-    enum dr_code rc = dr_request_check_name(where, name, err);
-    return rc == DR_OK ? check_database(jr, "status_database", name, err) : rc;
+    DR_TRY(dr_request_check_name(where, name, err));
+    return check_database(jr, "status_database", name, err);
 }
 
 /* Status documents cannot go into the database being erased, or into the server's own. */
@@ -189,18 +189,14 @@ enum dr_code dr_mongodb_drop_parse_shared(struct dr_jr *jr, struct dr_request *r
     if (!is_mongodb_url(r->store_url)) {
         return dr_fail(err, DR_INPUT, "%s.store: this kind needs a mongodb:// URL", jr->path);
     }
-    enum dr_code rc = check_database(jr, "database", r->database, err);
-    if (rc == DR_OK) {
-        rc = dr_request_read_collections(jr, r->arena, check_collection, &r->collections.name,
-                                         &r->collections.count, err);
+    DR_TRY(check_database(jr, "database", r->database, err));
+    DR_TRY(dr_request_read_collections(jr, r->arena, check_collection, &r->collections.name,
+                                       &r->collections.count, err));
+    DR_TRY(read_filter(jr, r, err));
+    if (r->collections.count == 1) {
+        DR_TRY(dr_request_set_collection(r, r->collections.name, err));
     }
-    if (rc == DR_OK) {
-        rc = read_filter(jr, r, err);
-    }
-    if (rc == DR_OK && r->collections.count == 1) {
-        rc = dr_request_set_collection(r, r->collections.name, err);
-    }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_mongodb_drop_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
@@ -211,25 +207,23 @@ enum dr_code dr_mongodb_drop_parse(struct dr_jr *jr, struct dr_request *r, struc
     (void)dr_jr_bool(jr, "time_series", false, &d->takes_time_series);
     (void)dr_jr_bool(jr, "again", false, &d->again);
     (void)dr_jr_bool(jr, "chunk_sizes", false, &has_sizes); /* read by the adapter */
-    enum dr_code rc = dr_mongodb_drop_parse_shared(jr, r, err);
-    if (rc == DR_OK && d->temp_index && !d->has_filter) {
-        rc = dr_fail(err, DR_INPUT,
-                     "%s.temp_index: an index helps a filter, and there is none; leave it out",
-                     jr->path);
+    DR_TRY(dr_mongodb_drop_parse_shared(jr, r, err));
+    if (d->temp_index && !d->has_filter) {
+        return dr_fail(err, DR_INPUT,
+                       "%s.temp_index: an index helps a filter, and there is none; leave it out",
+                       jr->path);
     }
-    if (rc == DR_OK) {
-        rc = read_status(jr, err);
-    }
-    if (rc == DR_OK && d->has_filter) {
+    DR_TRY(read_status(jr, err));
+    if (d->has_filter) {
         forget_status(r);
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_mongodb_drop_guard(const struct dr_request *r, struct dr_err *err)
 {
-    enum dr_code rc = guard_status(r, err);
-    return rc == DR_OK && dr_mongodb_drop_of(r)->has_filter ? guard_filter(r, err) : rc;
+    DR_TRY(guard_status(r, err));
+    return dr_mongodb_drop_of(r)->has_filter ? guard_filter(r, err) : DR_OK;
 }
 
 /* Steps read the filter from the stored request, so it must be the one that the survey counted
@@ -242,9 +236,9 @@ enum dr_code dr_mongodb_drop_resolve(struct dr_request *r, const struct dr_surve
     if (text == NULL) {
         return DR_OK;
     }
-    enum dr_code rc = dr_json_parse("filter", text, strlen(text), &filter, err);
-    if (rc == DR_OK && json_object_set_new(r->json, "filter", filter) != 0) {
-        rc = dr_fail_nomem(err);
+    DR_TRY(dr_json_parse("filter", text, strlen(text), &filter, err));
+    if (json_object_set_new(r->json, "filter", filter) != 0) {
+        return dr_fail_nomem(err);
     }
-    return rc;
+    return DR_OK;
 }

@@ -16,13 +16,13 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
 {
     static const char *const refused[] = {NULL};
     struct mongodb_mask *m = r->details;
-    enum dr_code rc = dr_request_read_mask(jr, r, refused, &m->masks, err);
-    return rc == DR_OK ? dr_mongodb_purge_parse(jr, r, err) : rc;
+    DR_TRY(dr_request_read_mask(jr, r, refused, &m->masks, err));
+    return dr_mongodb_purge_parse(jr, r, err);
 }
 
 static enum dr_code resolve(struct dr_request *r, const struct dr_survey *s, struct dr_err *err)
 {
-    json_t *extra = s->extra == NULL ? NULL : json_loads(s->extra, 0, NULL);
+    DR_AUTO(json) json_t *extra = s->extra == NULL ? NULL : json_loads(s->extra, 0, NULL);
     const char *name = NULL;
     json_t *facts = NULL;
     enum dr_code rc = dr_mongodb_purge_resolve(r, s, err);
@@ -34,7 +34,6 @@ static enum dr_code resolve(struct dr_request *r, const struct dr_survey *s, str
                 r, err, "%s: no document with the field %s was found; check its name", name, field);
         }
     }
-    json_decref(extra);
     return rc;
 }
 

@@ -31,8 +31,8 @@ extern const struct dr_form dr_mongodb_purge_form;
 
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 {
-    enum dr_code rc = dr_mongodb_purge_form.finish(d, err);
-    return rc == DR_OK ? dr_draft_masks(d, err) : rc;
+    DR_TRY(dr_mongodb_purge_form.finish(d, err));
+    return dr_draft_masks(d, err);
 }
 
 const struct dr_form dr_mongodb_mask_form = {

@@ -46,13 +46,13 @@ static enum dr_code split_tenant(struct dr_draft *d, const char *text, struct dr
 static enum dr_code separate_age(json_t *job, struct dr_err *err)
 {
     json_t *given = json_object_get(job, "older_than");
+    DR_AUTO(json)
     json_t *keys =
         json_pack("{s:O*, s:O*, s:O*}", "older_than", json_object_get(given, "age"), "field",
                   json_object_get(given, "column"), "field_type", json_object_get(given, "type"));
     const bool is_plain =
         json_object_get(given, "age") != NULL && json_object_size(keys) == json_object_size(given);
     const bool is_done = keys != NULL && (!is_plain || json_object_update(job, keys) == 0);
-    json_decref(keys);
     return is_done ? DR_OK : dr_fail_nomem(err);
 }
 
@@ -65,10 +65,9 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
     enum dr_code rc =
         o.uri == NULL ? dr_fail_nomem(err) : dr_mongodb_order_finish(&o, "options", err);
     dr_mongodb_order_fini(&o);
-    if (rc == DR_OK) {
-        rc = separate_age(d->job, err);
-    }
-    return rc == DR_OK && tenant != NULL ? split_tenant(d, tenant, err) : rc;
+    DR_TRY(rc);
+    DR_TRY(separate_age(d->job, err));
+    return tenant != NULL ? split_tenant(d, tenant, err) : DR_OK;
 }
 
 const struct dr_form dr_mongodb_purge_form = {

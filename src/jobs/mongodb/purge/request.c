@@ -32,11 +32,11 @@ static enum dr_code check_field(const struct dr_jr *jr, const char *key, const c
 
 static enum dr_code read_age(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
-    enum dr_code rc = dr_age_read(
-        jr, r, DR_AGE_COLUMN | DR_AGE_BY_TENANT | DR_AGE_NEWEST | DR_AGE_SEPARATE_KEYS, err);
+    DR_TRY(dr_age_read(
+        jr, r, DR_AGE_COLUMN | DR_AGE_BY_TENANT | DR_AGE_NEWEST | DR_AGE_SEPARATE_KEYS, err));
     const struct dr_age *age = r->age;
-    if (rc != DR_OK || age == NULL) {
-        return rc;
+    if (age == NULL) {
+        return DR_OK;
     }
     if (has(r, "field") && age->span.months == 0 && age->span.ms % DR_SECOND_MS == 0 &&
         !json_is_object(json_object_get(r->json, "older_than")) && age->has_limit &&
@@ -49,6 +49,7 @@ static enum dr_code read_age(struct dr_jr *jr, struct dr_request *r, struct dr_e
     } fields[] = {{has(r, "field") ? "field" : "older_than.column", age->column},
                   {"older_than.tenant", age->tenant},
                   {"keep_newest.by", age->newest.by}};
+    enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < sizeof fields / sizeof fields[0]; i++) {
         rc = check_field(jr, fields[i].key, fields[i].name, err);
     }
@@ -105,15 +106,9 @@ enum dr_code dr_mongodb_purge_parse(struct dr_jr *jr, struct dr_request *r, stru
         rc = dr_fail_nomem(err);
     }
     d->has_filter = d->is_purge = d->takes_time_series = true;
-    if (rc == DR_OK) {
-        rc = read_age(jr, r, err);
-    }
-    if (rc == DR_OK) {
-        rc = read_tenant(jr, r, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
+    DR_TRY(read_age(jr, r, err));
+    DR_TRY(read_tenant(jr, r, err));
     if (r->age == NULL && !has(r, "tenant_field") && !has(r, "filter")) {
         return dr_fail(err, DR_INPUT,
                        "%s: say what to erase with \"older_than\", \"keep_newest\", "
@@ -148,13 +143,13 @@ enum dr_code dr_mongodb_purge_guard(const struct dr_request *r, struct dr_err *e
 /* Takes the moment, the oldest document, and the queries of "keep_newest". */
 static enum dr_code resolve_age(struct dr_request *r, const struct dr_survey *s, struct dr_err *err)
 {
-    json_t *extra = NULL;
+    DR_AUTO(json) json_t *extra = NULL;
     json_t *facts = NULL;
     const char *name = NULL;
     struct dr_age *age = r->age;
     enum dr_code rc = dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err);
     const json_t *selection = json_object_get(extra, "selection");
-    json_t *among = json_object();
+    DR_AUTO(json) json_t *among = json_object();
     dr_age_fix(age, dr_json_get_integer(selection, "now_ms"), 0);
     json_object_foreach(json_object_get(selection, "facts"), name, facts)
     {
@@ -166,12 +161,11 @@ static enum dr_code resolve_age(struct dr_request *r, const struct dr_survey *s,
             dr_json_put(&among, name, json_incref(json_object_get(facts, "among")));
         }
     }
-    if (rc == DR_OK && age->newest.count > 0 && json_object_set(r->json, "among", among) != 0) {
-        rc = dr_fail_nomem(err);
+    DR_TRY(rc);
+    if (age->newest.count > 0 && json_object_set(r->json, "among", among) != 0) {
+        return dr_fail_nomem(err);
     }
-    json_decref(among);
-    json_decref(extra);
-    return rc;
+    return DR_OK;
 }
 
 /* The surveyed collections become the named ones, so that protected names are checked. */
@@ -199,11 +193,7 @@ enum dr_code dr_mongodb_purge_resolve(struct dr_request *r, const struct dr_surv
             return dr_fail(err, DR_REFUSED, "%s: the selection exceeds 3 MiB; select fewer files",
                            c->name);
         }
-        enum dr_code rc =
-            dr_json_parse("filter", c->filter_text, strlen(c->filter_text), &query, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(dr_json_parse("filter", c->filter_text, strlen(c->filter_text), &query, err));
         if (json_object_set_new(all, names[i], query) != 0) {
             return dr_fail_nomem(err);
         }

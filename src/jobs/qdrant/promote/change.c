@@ -39,18 +39,15 @@ static enum dr_code get_text(const char *folder, const char *name, struct dr_str
                              struct dr_err *err)
 {
     char path[PATH_MAX];
-    char *text = NULL;
+    DR_AUTO(free) char *text = NULL;
     size_t bytes = 0;
     if (!promote_exists(folder, name)) {
         return DR_OK;
     }
-    enum dr_code rc =
-        dr_file_load(promote_path(folder, name, path), PROMOTE_FILE_BYTES_MAX, &text, &bytes, err);
-    if (rc == DR_OK) {
-        dr_str_addn(out, text, bytes);
-    }
-    dr_free(text);
-    return rc == DR_OK && out->is_short ? dr_fail_nomem(err) : rc;
+    DR_TRY(
+        dr_file_load(promote_path(folder, name, path), PROMOTE_FILE_BYTES_MAX, &text, &bytes, err));
+    dr_str_addn(out, text, bytes);
+    return out->is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
 /* Edits the text, so that every other byte stays as Qdrant wrote it. False without "params". */
@@ -74,24 +71,20 @@ static bool set_method(const struct dr_str *config, const char *method, struct d
 static enum dr_code write_method(const struct promote_folder *f, const char *method,
                                  struct dr_err *err)
 {
-    struct dr_str config = {0};
-    struct dr_str changed = {0};
-    enum dr_code rc = get_text(f->path, PROMOTE_CONFIG, &config, err);
-    if (rc == DR_OK) {
-        rc = set_method(&config, method, &changed)
-                 ? put_text(f, f->path, PROMOTE_CONFIG, &changed, err)
-                 : dr_fail(err, DR_CORRUPT, "%s/%s: has no params", f->path, PROMOTE_CONFIG);
+    DR_AUTO(str) struct dr_str config = {0};
+    DR_AUTO(str) struct dr_str changed = {0};
+    DR_TRY(get_text(f->path, PROMOTE_CONFIG, &config, err));
+    if (!set_method(&config, method, &changed)) {
+        return dr_fail(err, DR_CORRUPT, "%s/%s: has no params", f->path, PROMOTE_CONFIG);
     }
-    dr_str_fini(&config);
-    dr_str_fini(&changed);
-    return rc;
+    return put_text(f, f->path, PROMOTE_CONFIG, &changed, err);
 }
 
 /* With NULL, the empty mapping of automatic sharding. */
 static enum dr_code write_mapping(const struct promote_folder *f, const json_t *key,
                                   struct dr_err *err)
 {
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     char *key_text = key != NULL ? dr_json_text(key) : NULL;
     if (key != NULL && key_text == NULL) {
         return dr_fail_nomem(err);
@@ -105,20 +98,19 @@ static enum dr_code write_mapping(const struct promote_folder *f, const json_t *
     dr_str_add(&text, key != NULL ? "]}]" : "[]");
     enum dr_code rc = put_text(f, f->path, PROMOTE_MAPPING, &text, err);
     dr_free(key_text);
-    dr_str_fini(&text);
     return rc;
 }
 
 static enum dr_code save_json(const struct promote_folder *f, const char *name, const json_t *value,
                               struct dr_err *err)
 {
-    struct dr_str line = {0};
-    char *text = value != NULL ? dr_json_text(value) : NULL;
+    DR_AUTO(str) struct dr_str line = {0};
+    DR_AUTO(free) char *text = value != NULL ? dr_json_text(value) : NULL;
     dr_str_addf(&line, "%s\n", text != NULL ? text : "");
-    enum dr_code rc = text == NULL ? dr_fail_nomem(err) : put_text(f, f->saved, name, &line, err);
-    dr_str_fini(&line);
-    dr_free(text);
-    return rc;
+    if (text == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return put_text(f, f->saved, name, &line, err);
 }
 
 json_t *promote_dated_receipt(const struct promote_folder *f, const json_t *key)
@@ -136,10 +128,8 @@ json_t *promote_dated_receipt(const struct promote_folder *f, const json_t *key)
 enum dr_code promote_write_receipt(const struct promote_folder *f, const json_t *key,
                                    struct dr_err *err)
 {
-    json_t *receipt = promote_dated_receipt(f, key);
-    enum dr_code rc = save_json(f, PROMOTE_RECEIPT, receipt, err);
-    json_decref(receipt);
-    return rc;
+    DR_AUTO(json) json_t *receipt = promote_dated_receipt(f, key);
+    return save_json(f, PROMOTE_RECEIPT, receipt, err);
 }
 
 /* Qdrant's API does not show where the log begins, but it shows the cluster's metadata. A new peer
@@ -147,8 +137,8 @@ enum dr_code promote_write_receipt(const struct promote_folder *f, const json_t 
 static enum dr_code note_cut(const struct promote_folder *f, struct dr_err *err)
 {
     const json_t *metadata = json_object_get(f->raft, "cluster_metadata");
-    struct dr_str state = {0};
-    struct dr_str changed = {0};
+    DR_AUTO(str) struct dr_str state = {0};
+    DR_AUTO(str) struct dr_str changed = {0};
     if (json_object_get(metadata, PROMOTE_CUT_KEY) != NULL) {
         return DR_OK;
     }
@@ -156,103 +146,83 @@ static enum dr_code note_cut(const struct promote_folder *f, struct dr_err *err)
     const struct dr_json_span whole = dr_json_scan_value(dr_str_text(&state), state.len);
     const char *brace =
         metadata == NULL ? whole.at : dr_json_scan_member(whole, "cluster_metadata").at;
-    if (rc == DR_OK && brace != NULL && *brace == '{') {
+    DR_TRY(rc);
+    if (brace != NULL && *brace == '{') {
         dr_str_addn(&changed, whole.at, (size_t)(brace + 1 - whole.at));
         dr_str_addf(&changed,
                     metadata == NULL ? "\"cluster_metadata\":{\"%s\":true}," : "\"%s\":true",
                     PROMOTE_CUT_KEY);
         dr_str_add(&changed, json_object_size(metadata) > 0 ? "," : "");
         dr_str_add(&changed, brace + 1);
-        rc = put_text(f, f->storage, PROMOTE_RAFT, &changed, err);
+        DR_TRY(put_text(f, f->storage, PROMOTE_RAFT, &changed, err));
     }
-    dr_str_fini(&state);
-    dr_str_fini(&changed);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code begin(const struct promote_folder *f, const json_t *claim, struct dr_err *err)
 {
     char parent[PATH_MAX];
-    enum dr_code rc = promote_make_folder(f->storage, PROMOTE_SAVED, f->path, err);
-    if (rc == DR_OK) {
-        rc = promote_make_folder(promote_path(f->storage, PROMOTE_SAVED, parent), f->name, f->path,
-                                 err);
-    }
-    if (rc == DR_OK) {
-        rc = promote_remove(f->saved, PROMOTE_RECEIPT, err);
-    }
-    return rc == DR_OK ? save_json(f, PROMOTE_CLAIM, claim, err) : rc;
+    DR_TRY(promote_make_folder(f->storage, PROMOTE_SAVED, f->path, err));
+    DR_TRY(promote_make_folder(promote_path(f->storage, PROMOTE_SAVED, parent), f->name, f->path,
+                               err));
+    DR_TRY(promote_remove(f->saved, PROMOTE_RECEIPT, err));
+    return save_json(f, PROMOTE_CLAIM, claim, err);
 }
 
 static enum dr_code save(const struct promote_folder *f, const char *name, struct dr_err *err)
 {
-    struct dr_str text = {0};
-    enum dr_code rc = get_text(f->path, name, &text, err);
-    if (rc == DR_OK && text.len > 0) {
-        rc = put_text(f, f->saved, name, &text, err);
+    DR_AUTO(str) struct dr_str text = {0};
+    DR_TRY(get_text(f->path, name, &text, err));
+    if (text.len > 0) {
+        DR_TRY(put_text(f, f->saved, name, &text, err));
     }
-    dr_str_fini(&text);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code promote_apply(const struct promote_folder *f, const json_t *key, const json_t *claim,
                            struct dr_err *err)
 {
     const bool has_mapping = promote_folder_has_key(f, key);
-    enum dr_code rc = begin(f, claim, err);
-    if (rc == DR_OK && !f->is_custom) {
-        rc = save(f, PROMOTE_CONFIG, err);
+    DR_TRY(begin(f, claim, err));
+    if (!f->is_custom) {
+        DR_TRY(save(f, PROMOTE_CONFIG, err));
     }
-    if (rc == DR_OK && !has_mapping) {
-        rc = save(f, PROMOTE_MAPPING, err);
+    if (!has_mapping) {
+        DR_TRY(save(f, PROMOTE_MAPPING, err));
     }
-    if (rc == DR_OK) {
-        rc = promote_log_cut(f->storage, &f->log, err);
+    DR_TRY(promote_log_cut(f->storage, &f->log, err));
+    DR_TRY(note_cut(f, err));
+    if (!has_mapping) {
+        DR_TRY(write_mapping(f, key, err));
     }
-    if (rc == DR_OK) {
-        rc = note_cut(f, err);
+    if (!f->is_custom) {
+        DR_TRY(write_method(f, "custom", err));
     }
-    if (rc == DR_OK && !has_mapping) {
-        rc = write_mapping(f, key, err);
-    }
-    if (rc == DR_OK && !f->is_custom) {
-        rc = write_method(f, "custom", err);
-    }
-    return rc == DR_OK ? promote_write_receipt(f, key, err) : rc;
+    return promote_write_receipt(f, key, err);
 }
 
 /* The saved file comes back only if nothing else has changed. Settings made since must stay, or the
  * configuration would no longer describe the segments. */
 static enum dr_code restore_config(const struct promote_folder *f, struct dr_err *err)
 {
-    struct dr_str former = {0};
-    struct dr_str promoted = {0};
-    struct dr_str current = {0};
-    enum dr_code rc = get_text(f->saved, PROMOTE_CONFIG, &former, err);
-    if (rc == DR_OK) {
-        rc = get_text(f->path, PROMOTE_CONFIG, &current, err);
-    }
-    if (rc == DR_OK) {
-        const bool is_unchanged = set_method(&former, "custom", &promoted) &&
-                                  strcmp(dr_str_text(&promoted), dr_str_text(&current)) == 0 &&
-                                  strcmp(dr_str_text(&former), dr_str_text(&current)) != 0;
-        rc = is_unchanged ? put_text(f, f->path, PROMOTE_CONFIG, &former, err)
-                          : write_method(f, "auto", err);
-    }
-    dr_str_fini(&former);
-    dr_str_fini(&promoted);
-    dr_str_fini(&current);
-    return rc;
+    DR_AUTO(str) struct dr_str former = {0};
+    DR_AUTO(str) struct dr_str promoted = {0};
+    DR_AUTO(str) struct dr_str current = {0};
+    DR_TRY(get_text(f->saved, PROMOTE_CONFIG, &former, err));
+    DR_TRY(get_text(f->path, PROMOTE_CONFIG, &current, err));
+    const bool is_unchanged = set_method(&former, "custom", &promoted) &&
+                              strcmp(dr_str_text(&promoted), dr_str_text(&current)) == 0 &&
+                              strcmp(dr_str_text(&former), dr_str_text(&current)) != 0;
+    return is_unchanged ? put_text(f, f->path, PROMOTE_CONFIG, &former, err)
+                        : write_method(f, "auto", err);
 }
 
 enum dr_code promote_revert(const struct promote_folder *f, const json_t *claim, struct dr_err *err)
 {
-    enum dr_code rc = begin(f, claim, err);
-    if (rc == DR_OK && f->is_custom) {
-        rc = restore_config(f, err);
+    DR_TRY(begin(f, claim, err));
+    if (f->is_custom) {
+        DR_TRY(restore_config(f, err));
     }
-    if (rc == DR_OK) {
-        rc = write_mapping(f, NULL, err);
-    }
-    return rc == DR_OK ? promote_write_receipt(f, NULL, err) : rc;
+    DR_TRY(write_mapping(f, NULL, err));
+    return promote_write_receipt(f, NULL, err);
 }

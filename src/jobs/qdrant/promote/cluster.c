@@ -110,21 +110,19 @@ static enum dr_code add_collection(const struct dr_qdrant_collection *c, json_t 
                                                "shards", "replicas")) != 0) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = add_replicas(json_object_get(c->cluster, "local_shards"), peer, view, err);
-    return rc == DR_OK ? add_replicas(json_object_get(c->cluster, "remote_shards"), peer, view, err)
-                       : rc;
+    DR_TRY(add_replicas(json_object_get(c->cluster, "local_shards"), peer, view, err));
+    return add_replicas(json_object_get(c->cluster, "remote_shards"), peer, view, err);
 }
 
 static enum dr_code check_own_name(struct dr_qdrant *client, const char *name, struct dr_err *err)
 {
-    char *own = NULL;
-    enum dr_code rc = dr_qdrant_resolve(client, name, &own, err);
-    if (rc == DR_OK && strcmp(own, name) != 0) {
-        rc = dr_fail(err, DR_REFUSED, "\"%s\" is an alias; give the collection's own name, \"%s\"",
-                     name, own);
+    DR_AUTO(free) char *own = NULL;
+    DR_TRY(dr_qdrant_resolve(client, name, &own, err));
+    if (strcmp(own, name) != 0) {
+        return dr_fail(err, DR_REFUSED,
+                       "\"%s\" is an alias; give the collection's own name, \"%s\"", name, own);
     }
-    dr_free(own);
-    return rc;
+    return DR_OK;
 }
 
 /* A description asks every shard, and the list of shards does not. */
@@ -143,36 +141,23 @@ static enum dr_code view_peer(struct dr_qdrant *client, const char *name, json_t
                               struct dr_err *err)
 {
     char peer[PROMOTE_ID_BYTES];
-    struct dr_qdrant_collection collection = {0};
-    json_t *root = NULL;
-    json_t *cluster = NULL;
-    enum dr_code rc = get(client, "/", &root, err);
-    if (rc == DR_OK) {
-        rc = promote_check_version(dr_json_get_string(root, "version"), err);
+    DR_AUTO(qdrant_collection) struct dr_qdrant_collection collection = {0};
+    DR_AUTO(json) json_t *root = NULL;
+    DR_AUTO(json) json_t *cluster = NULL;
+    DR_TRY(get(client, "/", &root, err));
+    DR_TRY(promote_check_version(dr_json_get_string(root, "version"), err));
+    DR_TRY(get(client, "/cluster", &cluster, err));
+    DR_TRY(check_consensus(cluster, promote_id(json_object_get(cluster, "peer_id"), peer), err));
+    DR_TRY(check_own_name(client, name, err));
+    DR_TRY(describe(client, name, &collection, err));
+    *out =
+        json_pack("{s:s, s:s, s:O?, s:I}", "peer", peer, "version",
+                  dr_json_get_string(root, "version"), "peers", json_object_get(cluster, "peers"),
+                  "commit", dr_json_get_integer(json_object_get(cluster, "raft_info"), "commit"));
+    if (*out == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        rc = get(client, "/cluster", &cluster, err);
-    }
-    if (rc == DR_OK) {
-        rc = check_consensus(cluster, promote_id(json_object_get(cluster, "peer_id"), peer), err);
-    }
-    if (rc == DR_OK) {
-        rc = check_own_name(client, name, err);
-    }
-    if (rc == DR_OK) {
-        rc = describe(client, name, &collection, err);
-    }
-    if (rc == DR_OK) {
-        *out = json_pack("{s:s, s:s, s:O?, s:I}", "peer", peer, "version",
-                         dr_json_get_string(root, "version"), "peers",
-                         json_object_get(cluster, "peers"), "commit",
-                         dr_json_get_integer(json_object_get(cluster, "raft_info"), "commit"));
-        rc = *out == NULL ? dr_fail_nomem(err) : add_collection(&collection, *out, err);
-    }
-    dr_qdrant_collection_fini(&collection);
-    json_decref(cluster);
-    json_decref(root);
-    return rc;
+    return add_collection(&collection, *out, err);
 }
 
 static enum dr_code check_reported(const char *peer, const json_t *report, const json_t *view,
@@ -188,10 +173,8 @@ static enum dr_code check_reported(const char *peer, const json_t *report, const
         return dr_fail(err, DR_STALE, "the peers %s and %s disagree on the last Raft entry",
                        dr_json_get_string(view, "peer"), peer);
     }
-    enum dr_code rc = promote_check_version(dr_json_get_string(details, "version"), err);
-    return rc == DR_OK
-               ? check_raft(peer, details, json_object_get(details, "consensus_thread_status"), err)
-               : rc;
+    DR_TRY(promote_check_version(dr_json_get_string(details, "version"), err));
+    return check_raft(peer, details, json_object_get(details, "consensus_thread_status"), err);
 }
 
 /* From version 1.17 on, one peer can ask all the others. Adds them to `reached`. */
@@ -247,12 +230,11 @@ static enum dr_code compare(const json_t *a, const json_t *b, struct dr_err *err
 
 static bool is_log_cut(struct dr_qdrant *client, const json_t *view)
 {
-    json_t *note = NULL;
+    DR_AUTO(json) json_t *note = NULL;
     const bool is_cut =
         dr_json_get_integer(view, "commit") > COMPACTED_ENTRIES ||
         (get(client, "/cluster/metadata/keys/" PROMOTE_CUT_KEY, &note, NULL) == DR_OK &&
          json_is_true(note));
-    json_decref(note);
     return is_cut;
 }
 
@@ -268,7 +250,7 @@ static enum dr_code ask_url(const struct promote_question *q, size_t i, struct r
     char shown[URL_BYTES];
     const char *url = json_string_value(json_array_get(q->urls, i));
     struct dr_qdrant *client = NULL;
-    json_t *view = NULL;
+    DR_AUTO(json) json_t *view = NULL;
     enum dr_code rc = dr_qdrant_open(url, &client, err);
     if (rc == DR_OK) {
         rc = view_peer(client, q->name, &view, err);
@@ -289,7 +271,6 @@ static enum dr_code ask_url(const struct promote_question *q, size_t i, struct r
     if (rc != DR_OK && client != NULL) {
         dr_wrap(err, "%s", dr_url_redact(url, shown, sizeof shown));
     }
-    json_decref(view);
     dr_qdrant_close(client);
     return rc;
 }

@@ -18,13 +18,10 @@ static enum dr_code read_folder(const struct promote_question *q, const char *st
 {
     struct promote_folder f;
     const json_t *key = q->is_rollback ? NULL : q->key;
-    enum dr_code rc = promote_check_storage(storage, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(promote_check_storage(storage, err));
     promote_folder_init(&f, storage, q->name);
     const bool may_write = !q->is_dry_run && promote_folder_lock(&f, NULL) == DR_OK;
-    rc = promote_folder_read(&f, err);
+    enum dr_code rc = promote_folder_read(&f, err);
     if (rc == DR_OK) {
         *out = promote_dated_receipt(&f, key);
         if (!promote_folder_is_done(&f, key)) {
@@ -68,10 +65,7 @@ static enum dr_code read_receipt(const struct promote_question *q, const char *p
 {
     const char *text = NULL;
     json_t *member = NULL;
-    enum dr_code rc = dr_json_load(path, out, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_json_load(path, out, err));
     if (json_unpack(*out, "{s:s, s:s, s:s, s:o, s:o, s:{}}", "collection", &text, "peer", &text,
                     "method", &text, "uuid", &member, "shards", &member, "peers") != 0) {
         return dr_fail(err, DR_INPUT, "%s is not a receipt; each peer has one in STORAGE/%s/%s/%s",
@@ -105,23 +99,19 @@ static enum dr_code check_method(const struct promote_question *q, const json_t 
 static enum dr_code collect(const struct promote_question *q, json_t *receipts, struct dr_err *err)
 {
     const size_t folders = json_array_size(q->storages);
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < folders + json_array_size(q->receipts); i++) {
-        json_t *receipt = NULL;
+    for (size_t i = 0; i < folders + json_array_size(q->receipts); i++) {
+        DR_AUTO(json) json_t *receipt = NULL;
         const char *path =
             json_string_value(i < folders ? json_array_get(q->storages, i)
                                           : json_array_get(q->receipts, i - folders));
-        rc = i < folders ? read_folder(q, path, &receipt, err)
-                         : read_receipt(q, path, &receipt, err);
-        if (rc == DR_OK) {
-            rc = check_method(q, receipt, path, err);
+        DR_TRY(i < folders ? read_folder(q, path, &receipt, err)
+                           : read_receipt(q, path, &receipt, err));
+        DR_TRY(check_method(q, receipt, path, err));
+        if (json_array_append(receipts, receipt) != 0) {
+            return dr_fail_nomem(err);
         }
-        if (rc == DR_OK && json_array_append(receipts, receipt) != 0) {
-            rc = dr_fail_nomem(err);
-        }
-        json_decref(receipt);
     }
-    return rc;
+    return DR_OK;
 }
 
 static bool has_only_receipt(const struct promote_question *q, const json_t *receipts, size_t i)
@@ -167,16 +157,14 @@ static enum dr_code check_fresh(const struct promote_question *q, const json_t *
 
 static enum dr_code check_complete(const json_t *receipts, struct dr_err *err)
 {
-    struct dr_str names = {0};
-    json_t *others = promote_other_peers(receipts);
+    DR_AUTO(str) struct dr_str names = {0};
+    DR_AUTO(json) json_t *others = promote_other_peers(receipts);
     enum dr_code rc = others == NULL ? dr_fail_nomem(err) : DR_OK;
     if (json_object_size(others) > 0) {
         promote_print_peers(others, &names);
-        rc = dr_fail(err, DR_REFUSED, "there is no --storage or --receipt for %s" DO_NOT_START,
-                     dr_str_text(&names));
+        return dr_fail(err, DR_REFUSED, "there is no --storage or --receipt for %s" DO_NOT_START,
+                       dr_str_text(&names));
     }
-    dr_str_fini(&names);
-    json_decref(others);
     return rc;
 }
 
@@ -200,23 +188,19 @@ static void print(const struct promote_question *q, const json_t *receipts, stru
 enum dr_code promote_confirm(const struct promote_question *q, json_t **out,
                              struct dr_str *text_out, struct dr_err *err)
 {
-    json_t *receipts = json_array();
-    enum dr_code rc = receipts == NULL ? dr_fail_nomem(err) : collect(q, receipts, err);
-    if (rc == DR_OK) {
-        rc = promote_check_agreement(receipts, err);
+    DR_AUTO(json) json_t *receipts = json_array();
+    if (receipts == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        rc = check_complete(receipts, err);
+    DR_TRY(collect(q, receipts, err));
+    DR_TRY(promote_check_agreement(receipts, err));
+    DR_TRY(check_complete(receipts, err));
+    DR_TRY(check_fresh(q, receipts, err));
+    print(q, receipts, text_out);
+    *out = json_pack("{s:s, s:s, s:s, s:O}", "result", "confirmed", "collection", q->name, "method",
+                     q->is_rollback ? "auto" : "custom", "receipts", receipts);
+    if (*out == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        rc = check_fresh(q, receipts, err);
-    }
-    if (rc == DR_OK) {
-        print(q, receipts, text_out);
-        *out = json_pack("{s:s, s:s, s:s, s:O}", "result", "confirmed", "collection", q->name,
-                         "method", q->is_rollback ? "auto" : "custom", "receipts", receipts);
-        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
-    }
-    json_decref(receipts);
-    return rc;
+    return DR_OK;
 }

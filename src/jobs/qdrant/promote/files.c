@@ -42,7 +42,7 @@ enum dr_code promote_load(const char *folder, const char *name, bool is_required
                           struct dr_err *err)
 {
     char path[PATH_MAX];
-    char *text = NULL;
+    DR_AUTO(free) char *text = NULL;
     size_t bytes = 0;
     *out = NULL;
     if (!is_required && !promote_exists(folder, name)) {
@@ -54,9 +54,8 @@ enum dr_code promote_load(const char *folder, const char *name, bool is_required
         rc = dr_qdrant_parse((struct dr_json_span){text, bytes}, out, err);
     }
     if (rc == DR_CORRUPT) {
-        rc = dr_fail(err, DR_CORRUPT, "%s: is not valid JSON", path);
+        return dr_fail(err, DR_CORRUPT, "%s: is not valid JSON", path);
     }
-    dr_free(text);
     return rc;
 }
 
@@ -78,11 +77,8 @@ static enum dr_code write_new(const char *path, const struct promote_content *c,
 {
     int fd = -1;
     (void)unlink(path);
-    enum dr_code rc = dr_file_open(path, O_WRONLY | O_CREAT | O_EXCL, &fd, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_file_write_all(fd, path, c->head, c->head_bytes, err);
+    DR_TRY(dr_file_open(path, O_WRONLY | O_CREAT | O_EXCL, &fd, err));
+    enum dr_code rc = dr_file_write_all(fd, path, c->head, c->head_bytes, err);
     if (rc == DR_OK && c->rest_bytes > 0) {
         rc = dr_file_write_all(fd, path, c->rest, c->rest_bytes, err);
     }
@@ -120,8 +116,8 @@ enum dr_code promote_replace(const char *folder, const char *name,
         (void)unlink(temporary);
         return rc;
     }
-    rc = dr_dir_sync(folder, err);
-    return rc == DR_OK ? dr_fault_pass("promote.replaced", err) : rc;
+    DR_TRY(dr_dir_sync(folder, err));
+    return dr_fault_pass("promote.replaced", err);
 }
 
 enum dr_code promote_remove(const char *folder, const char *name, struct dr_err *err)
@@ -130,8 +126,8 @@ enum dr_code promote_remove(const char *folder, const char *name, struct dr_err 
     if (unlink(promote_path(folder, name, path)) != 0) {
         return errno == ENOENT ? DR_OK : dr_fail_errno(err, errno, "remove", path);
     }
-    enum dr_code rc = dr_dir_sync(folder, err);
-    return rc == DR_OK ? dr_fault_pass("promote.removed", err) : rc;
+    DR_TRY(dr_dir_sync(folder, err));
+    return dr_fault_pass("promote.removed", err);
 }
 
 enum dr_code promote_make_folder(const char *parent, const char *name, const char *like,
@@ -146,11 +142,9 @@ enum dr_code promote_make_folder(const char *parent, const char *name, const cha
     if (mkdir(promote_path(parent, name, path), S_IRWXU) != 0 && errno != EEXIST) {
         return dr_fail_errno(err, errno, "create", path);
     }
-    enum dr_code rc = dr_file_open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW, &fd, err);
-    if (rc == DR_OK) {
-        rc = copy_owner(fd, path, &model, err);
-        (void)close(fd);
-    }
+    DR_TRY(dr_file_open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW, &fd, err));
+    enum dr_code rc = copy_owner(fd, path, &model, err);
+    (void)close(fd);
     return rc == DR_OK ? dr_dir_sync(parent, err) : rc;
 }
 

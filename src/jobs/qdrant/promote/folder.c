@@ -120,10 +120,8 @@ static enum dr_code probe_collection(const char *path, struct dr_err *err)
 enum dr_code promote_folder_lock(struct promote_folder *f, struct dr_err *err)
 {
     char path[PATH_MAX];
-    enum dr_code rc = lock_log(f->storage, PROMOTE_LOG, &f->lock, err);
-    return rc == DR_OK
-               ? visit_entries(promote_path(f->storage, "collections", path), probe_collection, err)
-               : rc;
+    DR_TRY(lock_log(f->storage, PROMOTE_LOG, &f->lock, err));
+    return visit_entries(promote_path(f->storage, "collections", path), probe_collection, err);
 }
 
 /* ---- reading ---- */
@@ -150,25 +148,18 @@ static enum dr_code load_files(struct promote_folder *f, struct dr_err *err)
                        "%s has no collection \"%s\"; give the collection's own name, not an alias",
                        f->storage, f->name);
     }
-    enum dr_code rc = promote_load(f->storage, PROMOTE_RAFT, true, &f->raft, err);
-    if (rc == DR_OK) {
-        rc = promote_load(f->path, PROMOTE_CONFIG, true, &f->config, err);
+    DR_TRY(promote_load(f->storage, PROMOTE_RAFT, true, &f->raft, err));
+    DR_TRY(promote_load(f->path, PROMOTE_CONFIG, true, &f->config, err));
+    DR_TRY(promote_load(f->path, PROMOTE_MAPPING, false, &f->mapping, err));
+    enum dr_code rc = promote_load(f->saved, PROMOTE_RECEIPT, false, &f->receipt, err);
+    char path[PATH_MAX]; /* a receipt is for people, whose editors may change its encoding */
+    if (rc == DR_CORRUPT &&
+        dr_json_load(promote_path(f->saved, PROMOTE_RECEIPT, path), &f->receipt, NULL) == DR_OK) {
+        rc = DR_OK;
     }
-    if (rc == DR_OK) {
-        rc = promote_load(f->path, PROMOTE_MAPPING, false, &f->mapping, err);
-    }
-    if (rc == DR_OK) {
-        rc = promote_load(f->saved, PROMOTE_RECEIPT, false, &f->receipt, err);
-        char path[PATH_MAX]; /* a receipt is for people, whose editors may change its encoding */
-        if (rc == DR_CORRUPT && dr_json_load(promote_path(f->saved, PROMOTE_RECEIPT, path),
-                                             &f->receipt, NULL) == DR_OK) {
-            rc = DR_OK;
-        }
-    }
-    if (rc == DR_OK) {
-        rc = promote_load(f->saved, PROMOTE_CLAIM, false, &f->claim, err);
-    }
-    return rc == DR_OK ? promote_log_read(f->storage, &f->log, err) : rc;
+    DR_TRY(rc);
+    DR_TRY(promote_load(f->saved, PROMOTE_CLAIM, false, &f->claim, err));
+    return promote_log_read(f->storage, &f->log, err);
 }
 
 /* The change time, which a copy or a restore cannot set back. */
@@ -195,10 +186,7 @@ static void read_times(struct promote_folder *f)
 enum dr_code promote_folder_read(struct promote_folder *f, struct dr_err *err)
 {
     forget(f);
-    enum dr_code rc = load_files(f, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(load_files(f, err));
     const json_t *params = json_object_get(f->config, "params");
     const char *method = dr_json_get_string(params, "sharding_method");
     const json_int_t shards = dr_json_get_integer(params, "shard_number");
@@ -275,11 +263,10 @@ enum dr_code promote_folder_replicas(const struct promote_folder *f, json_t **ou
     enum dr_code rc = DR_OK;
     *out = json_array();
     for (uint32_t id = 0; rc == DR_OK && id < f->shards; id++) {
-        json_t *state = NULL;
+        DR_AUTO(json) json_t *state = NULL;
         (void)snprintf(name, sizeof name, "%" PRIu32 "/replica_state.json", id);
         rc = promote_load(f->path, name, true, &state, err);
         dr_json_push(out, json_pack("O?", json_object_get(state, "peers")));
-        json_decref(state);
     }
     return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
 }
@@ -325,13 +312,13 @@ static enum dr_code check_log(const struct promote_folder *f, struct dr_err *err
 static enum dr_code check_idle(const struct promote_folder *f, const char *file, const char *what,
                                struct dr_err *err)
 {
-    json_t *state = NULL;
+    DR_AUTO(json) json_t *state = NULL;
     enum dr_code rc = promote_load(f->path, file, false, &state, err);
     if (state != NULL && !json_is_null(state) &&
         (!json_is_array(state) || json_array_size(state) > 0)) {
-        rc = dr_fail(err, DR_REFUSED, "%s was in progress when the peer stopped; " RUN_AGAIN, what);
+        return dr_fail(err, DR_REFUSED, "%s was in progress when the peer stopped; " RUN_AGAIN,
+                       what);
     }
-    json_decref(state);
     return rc;
 }
 
@@ -386,13 +373,12 @@ static enum dr_code check_shard(const struct promote_folder *f, uint32_t id, jso
 
 static enum dr_code check_shards(const struct promote_folder *f, struct dr_err *err)
 {
-    json_t *replicas = NULL;
-    enum dr_code rc = promote_folder_replicas(f, &replicas, err);
-    for (uint32_t id = 0; rc == DR_OK && id < f->shards; id++) {
-        rc = check_shard(f, id, json_array_get(replicas, id), err);
+    DR_AUTO(json) json_t *replicas = NULL;
+    DR_TRY(promote_folder_replicas(f, &replicas, err));
+    for (uint32_t id = 0; id < f->shards; id++) {
+        DR_TRY(check_shard(f, id, json_array_get(replicas, id), err));
     }
-    json_decref(replicas);
-    return rc;
+    return DR_OK;
 }
 
 /* The entries before the cut must be applied, and one applied entry must stay. */
@@ -410,14 +396,10 @@ static enum dr_code check_cut(const struct promote_folder *f, struct dr_err *err
 
 static enum dr_code check_rights(const struct promote_folder *f, struct dr_err *err)
 {
-    enum dr_code rc = promote_check_writable(f->path, PROMOTE_CONFIG, err);
-    if (rc == DR_OK) {
-        rc = promote_check_writable(f->path, PROMOTE_MAPPING, err);
-    }
-    if (rc == DR_OK) {
-        rc = promote_check_writable(f->storage, PROMOTE_RAFT, err);
-    }
-    return rc == DR_OK ? promote_check_writable(f->storage, PROMOTE_SAVED, err) : rc;
+    DR_TRY(promote_check_writable(f->path, PROMOTE_CONFIG, err));
+    DR_TRY(promote_check_writable(f->path, PROMOTE_MAPPING, err));
+    DR_TRY(promote_check_writable(f->storage, PROMOTE_RAFT, err));
+    return promote_check_writable(f->storage, PROMOTE_SAVED, err);
 }
 
 typedef enum dr_code check_fn(const struct promote_folder *f, struct dr_err *err);
@@ -425,11 +407,10 @@ typedef enum dr_code check_fn(const struct promote_folder *f, struct dr_err *err
 static enum dr_code run_checks(const struct promote_folder *f, check_fn *const *check,
                                struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (; rc == DR_OK && *check != NULL; check++) {
-        rc = (*check)(f, err);
+    for (; *check != NULL; check++) {
+        DR_TRY((*check)(f, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* A promotion or its rollback leaves one of these states, wherever it is interrupted. */

@@ -54,35 +54,31 @@ static bool has_first_shards(const json_t *cluster, const json_t *key)
 static enum dr_code load_baseline(const struct promote_question *q, json_t **out,
                                   struct dr_err *err)
 {
-    enum dr_code rc = dr_json_load(q->baseline, out, err);
-    if (rc == DR_OK && (strcmp(dr_json_get_string(*out, "collection"), q->name) != 0 ||
-                        !json_is_integer(json_object_get(*out, "points")) ||
-                        !json_is_array(json_object_get(*out, "sample")))) {
-        rc = dr_fail(err, DR_INPUT, "%s is not a baseline of the collection \"%s\"", q->baseline,
-                     q->name);
+    DR_TRY(dr_json_load(q->baseline, out, err));
+    if (strcmp(dr_json_get_string(*out, "collection"), q->name) != 0 ||
+        !json_is_integer(json_object_get(*out, "points")) ||
+        !json_is_array(json_object_get(*out, "sample"))) {
+        return dr_fail(err, DR_INPUT, "%s is not a baseline of the collection \"%s\"", q->baseline,
+                       q->name);
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Replaces only an earlier baseline of the same collection. */
 static enum dr_code save_baseline(const struct promote_question *q, const json_t *cluster,
                                   const json_t *points, struct dr_err *err)
 {
-    json_t *earlier = NULL;
-    json_t *baseline = json_deep_copy(points);
+    DR_AUTO(json) json_t *earlier = NULL;
+    DR_AUTO(json) json_t *baseline = json_deep_copy(points);
     dr_json_put(&baseline, "collection", json_string(q->name));
     dr_json_put(&baseline, "shard_number",
                 json_integer(dr_json_get_integer(cluster, "shard_number")));
-    char *text = baseline != NULL ? dr_json_text(baseline) : NULL;
-    enum dr_code rc = access(q->baseline, F_OK) == 0 ? load_baseline(q, &earlier, err) : DR_OK;
-    if (rc == DR_OK) {
-        rc = text == NULL ? dr_fail_nomem(err)
-                          : dr_file_replace(q->baseline, text, strlen(text), err);
+    DR_AUTO(free) char *text = baseline != NULL ? dr_json_text(baseline) : NULL;
+    DR_TRY(access(q->baseline, F_OK) == 0 ? load_baseline(q, &earlier, err) : DR_OK);
+    if (text == NULL) {
+        return dr_fail_nomem(err);
     }
-    dr_free(text);
-    json_decref(baseline);
-    json_decref(earlier);
-    return rc;
+    return dr_file_replace(q->baseline, text, strlen(text), err);
 }
 
 /* ---- before and after ---- */
@@ -99,10 +95,9 @@ static enum dr_code check(const struct promote_question *q, const json_t *cluste
                        "the shards are not those of automatic sharding; if a promotion was "
                        "interrupted, stop all peers and repeat it");
     }
-    enum dr_code rc = take_sample(q, NULL, points_out, err);
-    return rc == DR_OK && q->baseline != NULL && !q->is_dry_run
-               ? save_baseline(q, cluster, *points_out, err)
-               : rc;
+    DR_TRY(take_sample(q, NULL, points_out, err));
+    return q->baseline != NULL && !q->is_dry_run ? save_baseline(q, cluster, *points_out, err)
+                                                 : DR_OK;
 }
 
 /* One peer does not know the sharding method of another. */
@@ -127,13 +122,14 @@ static enum dr_code verify(const struct promote_question *q, const json_t *clust
                        "0 to %lld; if it was promoted under another, pass --default-shard-key",
                        q->name, dr_json_get_integer(cluster, "shard_number") - 1);
     }
-    enum dr_code rc = q->baseline != NULL ? load_baseline(q, points_out, err)
-                                          : take_sample(q, q->key, points_out, err);
-    if (rc == DR_OK && q->baseline != NULL &&
-        dr_json_get_integer(*points_out, "shard_number") !=
-            dr_json_get_integer(cluster, "shard_number")) {
-        rc = dr_fail(err, DR_REFUSED, "the number of shards differs from that in %s", q->baseline);
+    DR_TRY(q->baseline != NULL ? load_baseline(q, points_out, err)
+                               : take_sample(q, q->key, points_out, err));
+    if (q->baseline != NULL && dr_json_get_integer(*points_out, "shard_number") !=
+                                   dr_json_get_integer(cluster, "shard_number")) {
+        return dr_fail(err, DR_REFUSED, "the number of shards differs from that in %s",
+                       q->baseline);
     }
+    enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < json_array_size(q->urls); i++) {
         struct dr_qdrant *client = NULL;
         rc = open_peer(q, i, &client, err);
@@ -179,8 +175,8 @@ static void add_command(const struct promote_question *q, struct dr_str *out)
 
 static void print_procedure(const struct promote_question *q, const char *key, struct dr_str *out)
 {
-    struct dr_str command = {0};
-    struct dr_str baseline = {0};
+    DR_AUTO(str) struct dr_str command = {0};
+    DR_AUTO(str) struct dr_str baseline = {0};
     add_command(q, &command);
     add_shell_word(&baseline, q->baseline != NULL ? q->baseline : "baseline.json");
     const char *drover = dr_str_text(&command);
@@ -202,15 +198,13 @@ static void print_procedure(const struct promote_question *q, const char *key, s
                 key, drover, dr_str_text(&baseline), drover, PROMOTE_SAVED, q->name,
                 PROMOTE_RECEIPT, drover, drover, dr_str_text(&baseline));
     out->is_short = out->is_short || command.is_short || baseline.is_short;
-    dr_str_fini(&command);
-    dr_str_fini(&baseline);
 }
 
 static void print(const struct promote_question *q, const json_t *result, bool is_custom,
                   struct dr_str *out)
 {
     char points[COUNT_BYTES];
-    char *key = dr_json_text(q->key);
+    DR_AUTO(free) char *key = dr_json_text(q->key);
     const json_int_t peers = dr_json_get_integer(result, "peers");
     const json_int_t seen =
         dr_json_get_integer(result, is_custom ? "peers_asked" : "peers_reached");
@@ -249,21 +243,17 @@ static void print(const struct promote_question *q, const json_t *result, bool i
     } else {
         print_procedure(q, key, out);
     }
-    dr_free(key);
 }
 
 enum dr_code promote_ask_cluster(const struct promote_question *q, json_t **out,
                                  struct dr_str *text_out, struct dr_err *err)
 {
-    json_t *result = NULL;
-    json_t *points = NULL;
-    enum dr_code rc = promote_survey_cluster(q, &result, err);
+    DR_AUTO(json) json_t *result = NULL;
+    DR_AUTO(json) json_t *points = NULL;
+    DR_TRY(promote_survey_cluster(q, &result, err));
     const bool is_custom = strcmp(dr_json_get_string(result, "method"), "custom") == 0;
-    if (rc == DR_OK) {
-        rc = is_custom ? verify(q, result, &points, err) : check(q, result, &points, err);
-    }
-    if (rc == DR_OK &&
-        json_object_update_new(result,
+    DR_TRY(is_custom ? verify(q, result, &points, err) : check(q, result, &points, err));
+    if (json_object_update_new(result,
                                json_pack("{s:s, s:s, s:O, s:I, s:I}", "result",
                                          !is_custom             ? "ready"
                                          : has_seen_all(result) ? "verified"
@@ -271,13 +261,9 @@ enum dr_code promote_ask_cluster(const struct promote_question *q, json_t **out,
                                          "collection", q->name, "shard_key", q->key, "points",
                                          dr_json_get_integer(points, "points"), "sampled",
                                          (json_int_t)dr_json_get_length(points, "sample"))) != 0) {
-        rc = dr_fail_nomem(err);
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        print(q, result, is_custom, text_out);
-        *out = json_incref(result);
-    }
-    json_decref(points);
-    json_decref(result);
-    return rc;
+    print(q, result, is_custom, text_out);
+    *out = json_incref(result);
+    return DR_OK;
 }

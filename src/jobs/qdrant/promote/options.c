@@ -112,20 +112,16 @@ static enum dr_code answer(const struct dr_draft *d, json_t **out, struct dr_str
         .is_rollback = has(d, "confirm-rollback"),
         .is_dry_run = d->is_dry_run,
     };
-    enum dr_code rc = check_usage(d, err);
-    if (rc == DR_OK) {
-        rc = promote_check_name(q.name, err);
-    }
-    if (rc == DR_OK) {
-        rc = promote_check_key(q.key, err);
-    }
-    if (rc == DR_OK && q.urls != NULL) {
+    DR_TRY(check_usage(d, err));
+    DR_TRY(promote_check_name(q.name, err));
+    DR_TRY(promote_check_key(q.key, err));
+    if (q.urls != NULL) {
         return promote_ask_cluster(&q, out, text_out, err);
     }
-    if (rc == DR_OK && (q.is_rollback || has(d, "confirm"))) {
+    if (q.is_rollback || has(d, "confirm")) {
         return promote_confirm(&q, out, text_out, err);
     }
-    return rc;
+    return DR_OK;
 }
 
 const struct dr_form promote_form = {

@@ -102,12 +102,14 @@ static enum dr_code start_probe(struct dr_http *http, const char *id, const char
                                 struct dr_err *err)
 {
     const char *host = strstr(address, "://");
+    DR_AUTO(free)
     char *url = dr_asprintf("http://%s", host != NULL ? host + strlen("://") : address);
     const struct dr_http_request request = {
         .method = "GET", .url = url, .timeout_ms = PROBE_MS, .tag = (void *)id};
-    enum dr_code rc = url == NULL ? dr_fail_nomem(err) : dr_http_start(http, &request, err);
-    dr_free(url);
-    return rc;
+    if (url == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return dr_http_start(http, &request, err);
 }
 
 enum dr_code promote_check_stopped(const json_t *peers, struct dr_err *err)

@@ -12,10 +12,9 @@ enum { SAMPLE_POINTS = 1000 };
 
 static void add_json(struct dr_str *out, const json_t *value)
 {
-    char *text = dr_json_text(value);
+    DR_AUTO(free) char *text = dr_json_text(value);
     dr_str_add(out, text != NULL ? text : "");
     out->is_short = out->is_short || text == NULL;
-    dr_free(text);
 }
 
 /* An id above 2^63 - 1 is held as a string of digits, and must be sent as a number. */
@@ -54,7 +53,7 @@ static enum dr_code post(struct dr_qdrant *client, const char *name, const char 
 static enum dr_code count(struct dr_qdrant *client, const char *name, const json_t *key,
                           json_int_t *out, struct dr_err *err)
 {
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     uint64_t points = 0;
     if (key != NULL) {
         add_json(&text, key);
@@ -64,54 +63,46 @@ static enum dr_code count(struct dr_qdrant *client, const char *name, const json
                       : dr_qdrant_count(client, name, (struct dr_json_span){0},
                                         (struct dr_json_span){text.data, text.len}, &points, err);
     *out = (json_int_t)points;
-    dr_str_fini(&text);
     return rc;
 }
 
 enum dr_code promote_sample_points(struct dr_qdrant *client, const char *name, const json_t *key,
                                    json_t **out, struct dr_err *err)
 {
-    struct dr_qdrant_collection c = {0};
+    DR_AUTO(qdrant_collection) struct dr_qdrant_collection c = {0};
     struct dr_str body = {0};
-    json_t *page = NULL;
+    DR_AUTO(json) json_t *page = NULL;
     json_int_t points = 0;
-    enum dr_code rc = dr_qdrant_describe(client, name, &c, err);
-    if (rc == DR_OK) {
-        rc = count(client, name, key, &points, err);
+    DR_TRY(dr_qdrant_describe(client, name, &c, err));
+    DR_TRY(count(client, name, key, &points, err));
+    dr_str_addf(&body, "{\"limit\":%" PRIu64 ",\"with_payload\":false",
+                c.batch_points < SAMPLE_POINTS ? c.batch_points : (uint64_t)SAMPLE_POINTS);
+    DR_TRY(post(client, name, "/points/scroll", key, &body, &page, err));
+    const json_t *found = json_object_get(page, "points");
+    json_t *ids = json_array();
+    for (size_t i = 0; i < json_array_size(found); i++) {
+        dr_json_push(&ids, json_incref(json_object_get(json_array_get(found, i), "id")));
     }
-    if (rc == DR_OK) {
-        dr_str_addf(&body, "{\"limit\":%" PRIu64 ",\"with_payload\":false",
-                    c.batch_points < SAMPLE_POINTS ? c.batch_points : (uint64_t)SAMPLE_POINTS);
-        rc = post(client, name, "/points/scroll", key, &body, &page, err);
+    *out = json_pack("{s:I, s:o}", "points", points, "sample", ids);
+    if (*out == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        const json_t *found = json_object_get(page, "points");
-        json_t *ids = json_array();
-        for (size_t i = 0; i < json_array_size(found); i++) {
-            dr_json_push(&ids, json_incref(json_object_get(json_array_get(found, i), "id")));
-        }
-        *out = json_pack("{s:I, s:o}", "points", points, "sample", ids);
-        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
-    }
-    json_decref(page);
-    dr_qdrant_collection_fini(&c);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code read_sample(struct dr_qdrant *client, const struct promote_question *q,
                                 const json_t *ids, struct dr_err *err)
 {
     struct dr_str body = {0};
-    json_t *found = NULL;
+    DR_AUTO(json) json_t *found = NULL;
     dr_str_add(&body, "{\"with_payload\":false");
     add_ids(&body, "ids", ids);
-    enum dr_code rc = post(client, q->name, "/points", q->key, &body, &found, err);
-    if (rc == DR_OK && json_array_size(found) != json_array_size(ids)) {
-        rc = dr_fail(err, DR_REFUSED, "only %zu of %zu sampled points are found under the key",
-                     json_array_size(found), json_array_size(ids));
+    DR_TRY(post(client, q->name, "/points", q->key, &body, &found, err));
+    if (json_array_size(found) != json_array_size(ids)) {
+        return dr_fail(err, DR_REFUSED, "only %zu of %zu sampled points are found under the key",
+                       json_array_size(found), json_array_size(ids));
     }
-    json_decref(found);
-    return rc;
+    return DR_OK;
 }
 
 /* Reads go to all shards, but a write goes where the ring says, and Qdrant refuses it if the point
@@ -120,7 +111,7 @@ static enum dr_code write_sample(struct dr_qdrant *client, const struct promote_
                                  const json_t *ids, struct dr_err *err)
 {
     struct dr_str body = {0};
-    json_t *result = NULL;
+    DR_AUTO(json) json_t *result = NULL;
     dr_str_add(&body, "{\"payload\":{}");
     add_ids(&body, "points", ids);
     enum dr_code rc =
@@ -128,10 +119,13 @@ static enum dr_code write_sample(struct dr_qdrant *client, const struct promote_
     if (rc == DR_NOT_FOUND) {
         dr_wrap(err, "a write does not reach the shard that holds its point");
         rc = err->code = DR_REFUSED;
-    } else if (rc == DR_OK && strcmp(dr_json_get_string(result, "status"), "completed") != 0) {
-        rc = dr_fail(err, DR_UNREACHABLE, "the write to the sample has not completed; try again");
+    } else {
+        DR_TRY(rc);
+        if (strcmp(dr_json_get_string(result, "status"), "completed") != 0) {
+            return dr_fail(err, DR_UNREACHABLE,
+                           "the write to the sample has not completed; try again");
+        }
     }
-    json_decref(result);
     return rc;
 }
 
@@ -140,7 +134,7 @@ static enum dr_code write_sample(struct dr_qdrant *client, const struct promote_
 static enum dr_code fit_sample(struct dr_qdrant *client, const struct promote_question *q,
                                json_t *ids, struct dr_err *err)
 {
-    struct dr_qdrant_collection c = {0};
+    DR_AUTO(qdrant_collection) struct dr_qdrant_collection c = {0};
     enum dr_code rc = dr_qdrant_describe(client, q->name, &c, err);
     const bool has_rate = dr_json_get_integer(c.strict, "write_rate_limit") > 0 ||
                           dr_json_get_integer(c.strict, "read_rate_limit") > 0;
@@ -148,7 +142,6 @@ static enum dr_code fit_sample(struct dr_qdrant *client, const struct promote_qu
            json_array_size(ids) * json_array_size(q->urls) > c.batch_points) {
         (void)json_array_remove(ids, json_array_size(ids) - 1);
     }
-    dr_qdrant_collection_fini(&c);
     return rc;
 }
 
@@ -157,21 +150,19 @@ enum dr_code promote_verify_points(struct dr_qdrant *client, const struct promot
 {
     json_t *ids = json_object_get(expected, "sample");
     json_int_t points = 0;
-    enum dr_code rc = fit_sample(client, q, ids, err);
-    if (rc == DR_OK && json_array_size(ids) > 0) {
-        rc = read_sample(client, q, ids, err);
+    DR_TRY(fit_sample(client, q, ids, err));
+    if (json_array_size(ids) > 0) {
+        DR_TRY(read_sample(client, q, ids, err));
     }
-    if (rc == DR_OK && json_array_size(ids) > 0 && !q->is_dry_run) {
-        rc = write_sample(client, q, ids, err);
+    if (json_array_size(ids) > 0 && !q->is_dry_run) {
+        DR_TRY(write_sample(client, q, ids, err));
     }
-    if (rc == DR_OK) {
-        rc = count(client, q->name, q->key, &points, err);
+    DR_TRY(count(client, q->name, q->key, &points, err));
+    if (points != dr_json_get_integer(expected, "points")) {
+        return dr_fail(err, DR_REFUSED,
+                       "the key has %lld points instead of %lld; this comparison needs the writers "
+                       "to be stopped",
+                       points, dr_json_get_integer(expected, "points"));
     }
-    if (rc == DR_OK && points != dr_json_get_integer(expected, "points")) {
-        rc = dr_fail(err, DR_REFUSED,
-                     "the key has %lld points instead of %lld; this comparison needs the writers "
-                     "to be stopped",
-                     points, dr_json_get_integer(expected, "points"));
-    }
-    return rc;
+    return DR_OK;
 }

@@ -133,10 +133,8 @@ static enum dr_code open_segment(const char *folder, const char *name, struct se
     char path[PATH_MAX];
     int fd = -1;
     *out = (struct segment){0};
-    enum dr_code rc = dr_file_open(promote_path(folder, name, path), O_RDONLY, &fd, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_file_open(promote_path(folder, name, path), O_RDONLY, &fd, err));
+    enum dr_code rc = DR_OK;
     if (fstat(fd, &out->stat) != 0) {
         rc = dr_fail_errno(err, errno, "read", path);
     } else if (out->stat.st_size >= HEADER_BYTES) {
@@ -146,11 +144,12 @@ static enum dr_code open_segment(const char *folder, const char *name, struct se
         rc = data == MAP_FAILED ? dr_fail_errno(err, errno, "map", path) : DR_OK;
     }
     (void)close(fd);
-    if (rc == DR_OK &&
-        (out->data == NULL || memcmp(out->data, "wal", MAGIC_BYTES) != 0 || !take_records(out))) {
-        rc = dr_fail(err, DR_CORRUPT, "%s: is not a Raft log in a format that drover knows", path);
+    DR_TRY(rc);
+    if (out->data == NULL || memcmp(out->data, "wal", MAGIC_BYTES) != 0 || !take_records(out)) {
+        return dr_fail(err, DR_CORRUPT, "%s: is not a Raft log in a format that drover knows",
+                       path);
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code add_segment(const char *folder, const char *name, struct promote_log *log,

@@ -64,14 +64,14 @@ enum dr_code promote_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err
     }
     r->database = DR_QDRANT_DATABASE;
     r->archive_days = 0;
-    enum dr_code rc = promote_check_name(r->target, err);
-    if (rc == DR_OK && key != NULL) {
-        rc = promote_check_key(key, err);
+    DR_TRY(promote_check_name(r->target, err));
+    if (key != NULL) {
+        DR_TRY(promote_check_key(key, err));
     }
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(storages); i++) {
-        rc = promote_check_storage(json_string_value(json_array_get(storages, i)), err);
+    for (size_t i = 0; i < json_array_size(storages); i++) {
+        DR_TRY(promote_check_storage(json_string_value(json_array_get(storages, i)), err));
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code promote_locate(struct dr_request *r, const struct dr_context *context,

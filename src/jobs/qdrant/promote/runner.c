@@ -56,20 +56,18 @@ static enum dr_code open_set(const json_t *facts, struct folder_set *out, struct
 
 static enum dr_code lock_all(const struct folder_set *s, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < s->count; i++) {
-        rc = promote_folder_lock(&s->folder[i], err);
+    for (size_t i = 0; i < s->count; i++) {
+        DR_TRY(promote_folder_lock(&s->folder[i], err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code read_all(const struct folder_set *s, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < s->count; i++) {
-        rc = promote_folder_read(&s->folder[i], err);
+    for (size_t i = 0; i < s->count; i++) {
+        DR_TRY(promote_folder_read(&s->folder[i], err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static bool is_due(const struct promote_folder *f, const json_t *key)
@@ -199,7 +197,7 @@ static enum dr_code check_distinct(const struct folder_set *s, struct dr_err *er
 static enum dr_code inspect(json_t *facts, struct dr_err *err)
 {
     struct folder_set s;
-    json_t *receipts = json_array();
+    DR_AUTO(json) json_t *receipts = json_array();
     enum dr_code rc = open_set(facts, &s, err);
     if (rc == DR_OK) {
         rc = check_distinct(&s, err);
@@ -221,14 +219,13 @@ static enum dr_code inspect(json_t *facts, struct dr_err *err)
     for (size_t i = 0; i < json_array_size(receipts); i++) {
         (void)json_object_del(json_array_get(receipts, i), "replicas");
     }
-    if (rc == DR_OK &&
-        json_object_update_new(facts, json_pack("{s:O, s:o, s:I}", "folders", receipts, "others",
+    DR_TRY(rc);
+    if (json_object_update_new(facts, json_pack("{s:O, s:o, s:I}", "folders", receipts, "others",
                                                 promote_other_peers(receipts), "due",
                                                 (json_int_t)due)) != 0) {
-        rc = dr_fail_nomem(err);
+        return dr_fail_nomem(err);
     }
-    json_decref(receipts);
-    return rc == DR_OK && due > 0 ? check_others(facts, err) : rc;
+    return due > 0 ? check_others(facts, err) : DR_OK;
 }
 
 static json_t *facts_of_job(const json_t *job)
@@ -247,12 +244,11 @@ static json_t *facts_of_job(const json_t *job)
 
 static enum dr_code make_survey(const json_t *facts, struct dr_survey **out, struct dr_err *err)
 {
-    char *text = dr_json_text(facts);
+    DR_AUTO(free) char *text = dr_json_text(facts);
     struct dr_survey *s = dr_calloc(1, sizeof *s);
     if (s != NULL && text != NULL && (s->arena = dr_arena_create(ARENA_BLOCK_BYTES)) != NULL) {
         s->extra = dr_arena_strdup(s->arena, text);
     }
-    dr_free(text);
     if (s == NULL || s->extra == NULL) {
         dr_survey_destroy(s);
         return dr_fail_nomem(err);
@@ -263,18 +259,14 @@ static enum dr_code make_survey(const json_t *facts, struct dr_survey **out, str
 
 static enum dr_code survey(void *impl, const char *spec, struct dr_survey **out, struct dr_err *err)
 {
-    json_t *job = NULL;
-    enum dr_code rc = dr_json_parse("job", spec, strlen(spec), &job, err);
-    json_t *facts = rc == DR_OK ? facts_of_job(job) : NULL;
-    if (rc == DR_OK) {
-        rc = facts == NULL ? dr_fail_nomem(err) : inspect(facts, err);
+    DR_AUTO(json) json_t *job = NULL;
+    DR_TRY(dr_json_parse("job", spec, strlen(spec), &job, err));
+    DR_AUTO(json) json_t *facts = facts_of_job(job);
+    if (facts == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        rc = make_survey(facts, out, err);
-    }
-    json_decref(facts);
-    json_decref(job);
-    return rc;
+    DR_TRY(inspect(facts, err));
+    return make_survey(facts, out, err);
 }
 
 /* ---- promotion ---- */
@@ -299,34 +291,27 @@ static enum dr_code check_unchanged(const struct folder_set *s, size_t i, const 
 /* Finished work is recognised without the locks, since the peers may be running again. */
 static enum dr_code promote_all(const struct folder_set *s, const json_t *claim, struct dr_err *err)
 {
-    enum dr_code rc = read_all(s, err);
-    if (rc != DR_OK || count_due(s, s->key) == 0) {
-        return rc;
+    DR_TRY(read_all(s, err));
+    if (count_due(s, s->key) == 0) {
+        return DR_OK;
     }
-    rc = check_others(s->facts, err);
-    if (rc == DR_OK) {
-        rc = lock_all(s, err);
-    }
-    if (rc == DR_OK) {
-        rc = read_all(s, err);
-    }
-    if (rc == DR_OK) {
-        rc = check_claims(s, s->key, err);
-    }
-    for (size_t i = 0; rc == DR_OK && i < s->count; i++) {
-        rc = check_unchanged(s, i, claim, err);
+    DR_TRY(check_others(s->facts, err));
+    DR_TRY(lock_all(s, err));
+    DR_TRY(read_all(s, err));
+    DR_TRY(check_claims(s, s->key, err));
+    for (size_t i = 0; i < s->count; i++) {
+        DR_TRY(check_unchanged(s, i, claim, err));
     }
     /* A folder that is promoted already is claimed too, or an older rollback could revert it. */
-    for (size_t i = 0; rc == DR_OK && i < s->count; i++) {
-        rc = has_finished(&s->folder[i], claim) ? DR_OK
-                                                : promote_apply(&s->folder[i], s->key, claim, err);
+    for (size_t i = 0; i < s->count; i++) {
+        if (!has_finished(&s->folder[i], claim)) {
+            DR_TRY(promote_apply(&s->folder[i], s->key, claim, err));
+        }
     }
-    if (rc == DR_OK) {
-        rc = read_all(s, err);
-    }
-    return rc == DR_OK && count_due(s, s->key) > 0
+    DR_TRY(read_all(s, err));
+    return count_due(s, s->key) > 0
                ? dr_fail(err, DR_CONFLICT, "the files changed while they were being promoted")
-               : rc;
+               : DR_OK;
 }
 
 /* ---- rollback ---- */
@@ -386,21 +371,17 @@ static enum dr_code check_revert(const struct folder_set *s, size_t i, struct dr
 /* Takes the locks unless there is nothing to revert. */
 static enum dr_code prepare_revert(const struct folder_set *s, struct dr_err *err)
 {
-    enum dr_code rc = read_remaining(s, err);
-    if (rc != DR_OK || count_due(s, NULL) == 0) {
-        return rc;
+    DR_TRY(read_remaining(s, err));
+    if (count_due(s, NULL) == 0) {
+        return DR_OK;
     }
-    rc = lock_all(s, err);
-    if (rc == DR_OK) {
-        rc = read_remaining(s, err);
+    DR_TRY(lock_all(s, err));
+    DR_TRY(read_remaining(s, err));
+    DR_TRY(check_claims(s, NULL, err));
+    for (size_t i = 0; i < s->count; i++) {
+        DR_TRY(is_due(&s->folder[i], NULL) ? check_revert(s, i, err) : DR_OK);
     }
-    if (rc == DR_OK) {
-        rc = check_claims(s, NULL, err);
-    }
-    for (size_t i = 0; rc == DR_OK && i < s->count; i++) {
-        rc = is_due(&s->folder[i], NULL) ? check_revert(s, i, err) : DR_OK;
-    }
-    return rc == DR_OK ? check_others(s->facts, err) : rc;
+    return check_others(s->facts, err);
 }
 
 static enum dr_code revert_all(const struct folder_set *s, const json_t *claim,
@@ -410,16 +391,14 @@ static enum dr_code revert_all(const struct folder_set *s, const json_t *claim,
         *note_out = "nothing was put back, because another operation promoted these folders";
         return DR_OK;
     }
-    enum dr_code rc = prepare_revert(s, err);
-    for (size_t i = 0; rc == DR_OK && i < s->count; i++) {
-        rc = is_due(&s->folder[i], NULL) ? promote_revert(&s->folder[i], claim, err) : DR_OK;
+    DR_TRY(prepare_revert(s, err));
+    for (size_t i = 0; i < s->count; i++) {
+        DR_TRY(is_due(&s->folder[i], NULL) ? promote_revert(&s->folder[i], claim, err) : DR_OK);
     }
-    if (rc == DR_OK) {
-        rc = read_remaining(s, err);
-    }
-    return rc == DR_OK && count_due(s, NULL) > 0
+    DR_TRY(read_remaining(s, err));
+    return count_due(s, NULL) > 0
                ? dr_fail(err, DR_CONFLICT, "the files changed while they were being put back")
-               : rc;
+               : DR_OK;
 }
 
 enum dr_code promote_guard_rollback(const json_t *facts, const char *op_uid, struct dr_err *err)
@@ -441,7 +420,8 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
                               struct dr_step_report *report, struct dr_err *err)
 {
     struct folder_set s = {0};
-    json_t *command = NULL;
+    DR_AUTO(json) json_t *command = NULL;
+    DR_AUTO(json)
     json_t *claim =
         json_pack("{s:I, s:s, s:o}", "id", (json_int_t)lease->op_id, "uid", lease->op_uid, "turn",
                   json_sprintf("%s-%s-%u", lease->op_uid, lease->is_undo ? "revert" : "promote",
@@ -463,8 +443,6 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
         report->is_done = true;
     }
     close_set(&s);
-    json_decref(claim);
-    json_decref(command);
     return rc;
 }
 

@@ -46,18 +46,16 @@ static json_t *range_json(const char *field, enum dr_time_type type, int64_t fro
 static enum dr_code find_point(const struct aging *a, json_t *request, json_t **out,
                                struct dr_err *err)
 {
-    json_t *result = NULL;
+    DR_AUTO(json) json_t *result = NULL;
     dr_json_put(&request, "limit", json_integer(1));
     dr_json_put(&request, "with_payload", json_true());
-    char *body = request == NULL ? NULL : dr_json_text(request);
+    DR_AUTO(free) char *body = request == NULL ? NULL : dr_json_text(request);
     const struct dr_qdrant_call call = {
         .method = "POST", .collection = a->collection, .path = "/points/scroll", .body = body};
     enum dr_code rc =
         body == NULL ? dr_fail_nomem(err) : dr_qdrant_ask(a->client, &call, &result, err);
     *out = json_incref(json_array_get(json_object_get(result, "points"), 0));
-    json_decref(result);
     json_decref(request);
-    dr_free(body);
     return rc;
 }
 
@@ -73,7 +71,7 @@ static const json_t *value_at(const json_t *payload, const char *path)
 static enum dr_code probe(struct aging *a, json_t *condition, enum dr_time_type type,
                           unsigned *seen, struct dr_err *err)
 {
-    json_t *point = NULL;
+    DR_AUTO(json) json_t *point = NULL;
     if (type == DR_TIME_TEXT ? a->refuses_texts : a->refuses_numbers) {
         json_decref(condition);
         return DR_OK;
@@ -85,13 +83,12 @@ static enum dr_code probe(struct aging *a, json_t *condition, enum dr_time_type 
         *seen |= 1U << type;
         a->has_days |= json_string_length(value) == DAY_BYTES;
     }
-    json_decref(point);
     return rc;
 }
 
 static enum dr_code read_index(struct aging *a, struct dr_err *err)
 {
-    struct dr_qdrant_collection c;
+    DR_AUTO(qdrant_collection) struct dr_qdrant_collection c = {0};
     const enum dr_code rc = dr_qdrant_describe(a->client, a->collection, &c, err);
     const json_t *index =
         json_object_get(json_object_get(c.info, "payload_schema"), a->age->column);
@@ -100,7 +97,6 @@ static enum dr_code read_index(struct aging *a, struct dr_err *err)
         a->refuses_numbers = strcmp(type, "datetime") == 0;
         a->refuses_texts = strcmp(type, "integer") == 0 || strcmp(type, "float") == 0;
     }
-    dr_qdrant_collection_fini(&c);
     return rc;
 }
 
@@ -173,11 +169,10 @@ static json_t *midnight_json(const struct aging *a)
 static bool see_midnight(void *arg, struct dr_json_span point)
 {
     struct aging *a = arg;
-    json_t *payload = NULL;
+    DR_AUTO(json) json_t *payload = NULL;
     a->has_last_day =
         dr_qdrant_parse(dr_json_scan_member(point, "payload"), &payload, NULL) != DR_OK ||
         json_string_length(value_at(payload, a->age->column)) <= DAY_BYTES;
-    json_decref(payload);
     return !a->has_last_day;
 }
 
@@ -186,18 +181,18 @@ static enum dr_code find_last_day(struct aging *a, struct dr_err *err)
     if (a->type != DR_TIME_TEXT || a->has_days) {
         return DR_OK;
     }
-    json_t *filter = json_pack("{s:o}", "must", midnight_json(a));
-    char *text = filter == NULL ? NULL : dr_json_text(filter);
+    DR_AUTO(json) json_t *filter = json_pack("{s:o}", "must", midnight_json(a));
+    DR_AUTO(free) char *text = filter == NULL ? NULL : dr_json_text(filter);
     const struct dr_qdrant_walk w = {a->collection,
                                      {text, text == NULL ? 0 : strlen(text)},
                                      .page_points = PAGE_POINTS,
                                      .with_payload = true,
                                      .visit = see_midnight,
                                      .arg = a};
-    const enum dr_code rc = text == NULL ? dr_fail_nomem(err) : dr_qdrant_walk(a->client, &w, err);
-    dr_free(text);
-    json_decref(filter);
-    return rc;
+    if (text == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return dr_qdrant_walk(a->client, &w, err);
 }
 
 /* A list would match by any of its values. */
@@ -218,7 +213,7 @@ static json_t *make_filter(const struct aging *a, json_t *own)
 static void find_oldest(const struct aging *a, json_t *filter)
 {
     struct dr_err ignored = {0};
-    json_t *point = NULL;
+    DR_AUTO(json) json_t *point = NULL;
     if (find_point(a, json_pack("{s:O, s:s}", "filter", filter, "order_by", a->age->column), &point,
                    &ignored) == DR_OK) {
         const double value = json_number_value(json_object_get(point, "order_value"));
@@ -229,7 +224,6 @@ static void find_oldest(const struct aging *a, json_t *filter)
                              : value * DR_SECOND_MS / (double)dr_time_per_second(a->type)),
             a->age->span);
     }
-    json_decref(point);
 }
 
 static enum dr_code settle_age(const struct dr_request *r, struct dr_store *store,
@@ -245,6 +239,7 @@ static enum dr_code settle_age(const struct dr_request *r, struct dr_store *stor
         (rc = choose_type(&a, err)) == DR_OK) {
         rc = find_last_day(&a, err);
     }
+    DR_AUTO(json)
     json_t *filter = rc == DR_OK ? make_filter(&a, json_object_get(r->json, "filter")) : NULL;
     if (rc == DR_OK && json_object_set(r->json, "planned_filter", filter) != 0) {
         rc = dr_fail_nomem(err);
@@ -256,7 +251,6 @@ static enum dr_code settle_age(const struct dr_request *r, struct dr_store *stor
     if (rc == DR_OK && !dr_legal_has_holds(dr_store_legal_holds(store))) { /* it may be held */
         find_oldest(&a, filter);
     }
-    json_decref(filter);
     dr_qdrant_close(a.client);
     return rc;
 }
@@ -265,11 +259,10 @@ enum dr_code dr_qdrant_purge_survey(const struct dr_request *r, struct dr_store 
                                     struct dr_survey **out, struct dr_err *err)
 {
     (void)json_object_del(r->json, "planned_filter");
-    enum dr_code rc = r->age == NULL ? DR_OK : settle_age(r, store, err);
-    char *spec = rc == DR_OK ? dr_request_json_text(r) : NULL;
-    if (rc == DR_OK) {
-        rc = spec == NULL ? dr_fail_nomem(err) : dr_store_survey_spec(store, spec, out, err);
+    DR_TRY(r->age == NULL ? DR_OK : settle_age(r, store, err));
+    DR_AUTO(free) char *spec = dr_request_json_text(r);
+    if (spec == NULL) {
+        return dr_fail_nomem(err);
     }
-    dr_free(spec);
-    return rc;
+    return dr_store_survey_spec(store, spec, out, err);
 }

@@ -82,16 +82,9 @@ enum dr_code dr_qdrant_purge_plan(struct dr_plan *p, struct dr_err *err)
         return dr_fail_nomem(err);
     }
     dr_plan_add_part(p, c, part);
-    enum dr_code rc = dr_plan_guard_collection(p, c, err);
-    if (rc == DR_OK) {
-        rc = dr_plan_guard_filter(p, c, "point", err);
-    }
-    if (rc == DR_OK) {
-        rc = choose_strategy(p, part, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_plan_guard_collection(p, c, err));
+    DR_TRY(dr_plan_guard_filter(p, c, "point", err));
+    DR_TRY(choose_strategy(p, part, err));
     const char *lossy = dr_json_get_text(p->extra, "lossy");
     if (lossy != NULL && !p->request->irreversible && c->rows_matched > 0) {
         return dr_fail(err, DR_REFUSED,

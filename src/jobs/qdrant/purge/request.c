@@ -41,7 +41,7 @@ enum dr_code dr_qdrant_purge_resolve(struct dr_request *r, const struct dr_surve
                                      struct dr_err *err)
 {
     struct dr_qdrant_purge *d = r->details;
-    json_t *extra = NULL;
+    DR_AUTO(json) json_t *extra = NULL;
     enum dr_code rc = dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err);
     json_t *name = json_object_get(extra, "resolved");
     if (rc == DR_OK) {
@@ -54,8 +54,7 @@ enum dr_code dr_qdrant_purge_resolve(struct dr_request *r, const struct dr_surve
     (void)json_object_del(r->json, "ids_repeat");
     if (dr_json_get_flag(extra, "ids_repeat") &&
         json_object_set_new(r->json, "ids_repeat", json_true()) != 0) {
-        rc = dr_fail_nomem(err);
+        return dr_fail_nomem(err);
     }
-    json_decref(extra);
     return rc;
 }

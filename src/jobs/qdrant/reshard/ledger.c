@@ -88,39 +88,32 @@ static enum dr_code transfer_progress(struct reshard_ledger *l, bool is_saved, s
 
 static enum dr_code open_file(struct reshard_ledger *l, const char *path, struct dr_err *err)
 {
-    enum dr_code rc = dr_sql_open(&l->sql, path, DR_SQL_CREATE, BUSY_MS, err);
-    if (rc == DR_OK) {
-        rc = dr_sql_execf(&l->sql, err, "PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL; %s",
-                          ledger_sql);
-    }
-    if (rc == DR_OK) {
-        rc = dr_sql_prepare(&l->sql,
-                            "SELECT old_state, new_state, is_pending FROM points WHERE id=?",
-                            &l->get, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_sql_prepare(&l->sql, "REPLACE INTO points VALUES(?, ?, ?, ?)", &l->put, err);
-    }
-    return rc == DR_OK ? transfer_progress(l, false, err) : rc;
+    DR_TRY(dr_sql_open(&l->sql, path, DR_SQL_CREATE, BUSY_MS, err));
+    DR_TRY(dr_sql_execf(&l->sql, err, "PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL; %s",
+                        ledger_sql));
+    DR_TRY(dr_sql_prepare(&l->sql, "SELECT old_state, new_state, is_pending FROM points WHERE id=?",
+                          &l->get, err));
+    DR_TRY(dr_sql_prepare(&l->sql, "REPLACE INTO points VALUES(?, ?, ?, ?)", &l->put, err));
+    return transfer_progress(l, false, err);
 }
 
 enum dr_code reshard_ledger_open(struct reshard_ledger *l, const char *data_dir, const char *name,
                                  bool may_create, struct dr_err *err)
 {
     *l = (struct reshard_ledger){0};
-    char *path = dr_asprintf("%s/%s", data_dir, name);
-    enum dr_code rc = path == NULL ? dr_fail_nomem(err) : DR_OK;
-    if (rc == DR_OK && !may_create && access(path, F_OK) != 0 && errno == ENOENT) {
-        rc = dr_fail(err, DR_NOT_FOUND,
-                     "%s is missing, so drover cannot tell which points have changed; put it back, "
-                     "or keep both collections with drover stop",
-                     path);
+    DR_AUTO(free) char *path = dr_asprintf("%s/%s", data_dir, name);
+    if (path == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        rc = open_file(l, path, err);
+    if (!may_create && access(path, F_OK) != 0 && errno == ENOENT) {
+        return dr_fail(
+            err, DR_NOT_FOUND,
+            "%s is missing, so drover cannot tell which points have changed; put it back, "
+            "or keep both collections with drover stop",
+            path);
     }
-    dr_free(path);
-    return rc == DR_OK && may_create ? dr_dir_sync(data_dir, err) : rc;
+    DR_TRY(open_file(l, path, err));
+    return may_create ? dr_dir_sync(data_dir, err) : DR_OK;
 }
 
 void reshard_ledger_close(struct reshard_ledger *l)
@@ -137,13 +130,15 @@ enum dr_code reshard_ledger_remove(struct reshard_ledger *l, struct dr_err *err)
     if (l->sql.db == NULL) {
         return DR_OK;
     }
-    char *path = dr_strdup(l->sql.path);
+    DR_AUTO(free) char *path = dr_strdup(l->sql.path);
     reshard_ledger_close(l); /* SQLite removes its other files */
-    enum dr_code rc = path == NULL        ? dr_fail_nomem(err)
-                      : unlink(path) == 0 ? DR_OK
-                                          : dr_fail_errno(err, errno, "remove", path);
-    dr_free(path);
-    return rc;
+    if (path == NULL) {
+        return dr_fail_nomem(err);
+    }
+    if (unlink(path) != 0) {
+        return dr_fail_errno(err, errno, "remove", path);
+    }
+    return DR_OK;
 }
 
 enum dr_code reshard_ledger_get(struct reshard_ledger *l, const struct reshard_id *id,
@@ -196,8 +191,8 @@ enum dr_code reshard_ledger_put(struct reshard_ledger *l, const struct reshard_i
 
 enum dr_code reshard_ledger_forget_seen(struct reshard_ledger *l, struct dr_err *err)
 {
-    enum dr_code rc = begin(l, err);
-    return rc == DR_OK ? dr_sql_exec(&l->sql, "DELETE FROM seen", err) : rc;
+    DR_TRY(begin(l, err));
+    return dr_sql_exec(&l->sql, "DELETE FROM seen", err);
 }
 
 enum dr_code reshard_ledger_see(struct reshard_ledger *l, const struct reshard_id *id, int64_t key,
@@ -222,9 +217,7 @@ enum dr_code reshard_ledger_see(struct reshard_ledger *l, const struct reshard_i
 
 enum dr_code reshard_ledger_save(struct reshard_ledger *l, struct dr_err *err)
 {
-    enum dr_code rc = begin(l, err);
-    if (rc == DR_OK) {
-        rc = transfer_progress(l, true, err);
-    }
-    return rc == DR_OK ? dr_sql_commit(&l->sql, err) : rc;
+    DR_TRY(begin(l, err));
+    DR_TRY(transfer_progress(l, true, err));
+    return dr_sql_commit(&l->sql, err);
 }

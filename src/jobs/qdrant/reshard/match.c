@@ -18,7 +18,7 @@ static json_t *config_of(const json_t *settings)
 static enum dr_code change_named(struct reshard_run *run, const char *method, const char *list,
                                  const char *name, json_t *body, struct dr_err *err)
 {
-    struct dr_str path = {0};
+    DR_AUTO(str) struct dr_str path = {0};
     dr_str_add(&path, list);
     dr_str_add_percent(&path, name);
     dr_str_add(&path, "?wait=true");
@@ -26,7 +26,6 @@ static enum dr_code change_named(struct reshard_run *run, const char *method, co
                           ? dr_fail_nomem(err)
                           : reshard_change(run, method, dr_str_text(&path), json_incref(body), err);
     json_decref(body);
-    dr_str_fini(&path);
     return rc;
 }
 
@@ -96,16 +95,13 @@ static enum dr_code mend_indexes(struct reshard_run *run, bool may_remove, struc
 static enum dr_code mend(struct reshard_run *run, json_t *settings[2], bool may_remove,
                          struct dr_err *err)
 {
-    json_t *update = reshard_settings_update(settings[run->from], settings[run->to]);
-    enum dr_code rc = mend_vectors(run, settings, false, may_remove, err);
-    if (rc == DR_OK) {
-        rc = mend_vectors(run, settings, true, may_remove, err);
+    DR_AUTO(json) json_t *update = reshard_settings_update(settings[run->from], settings[run->to]);
+    DR_TRY(mend_vectors(run, settings, false, may_remove, err));
+    DR_TRY(mend_vectors(run, settings, true, may_remove, err));
+    if (update == NULL || json_object_size(update) > 0) {
+        DR_TRY(reshard_change(run, "PATCH", RESHARD_CONSENSUS_WAIT, json_incref(update), err));
     }
-    if (rc == DR_OK && (update == NULL || json_object_size(update) > 0)) {
-        rc = reshard_change(run, "PATCH", RESHARD_CONSENSUS_WAIT, json_incref(update), err);
-    }
-    json_decref(update);
-    return rc == DR_OK ? mend_indexes(run, true, err) : rc;
+    return mend_indexes(run, true, err);
 }
 
 /* Strict mode would limit the copy, so the target enables it only for the switch. Where the
@@ -151,7 +147,7 @@ static enum dr_code match_once(struct reshard_run *run, bool is_final, struct dr
 
 static enum dr_code match_settings(struct reshard_run *run, bool is_final, struct dr_err *err)
 {
-    struct dr_str path = {0};
+    DR_AUTO(str) struct dr_str path = {0};
     const bool must_be_equal = is_final || run->to == RESHARD_NEW;
     enum dr_code rc = match_once(run, is_final, &path, err);
     for (uint64_t round = 0; rc == DR_OK && path.len > 0 && round < ROUNDS_MAX; round++) {
@@ -171,26 +167,18 @@ static enum dr_code match_settings(struct reshard_run *run, bool is_final, struc
         dr_wrap(err, "%s differs from %s in %s", run->task.name[run->to], run->task.name[run->from],
                 dr_str_text(&path));
     }
-    dr_str_fini(&path);
     return rc;
 }
 
 enum dr_code reshard_match(struct reshard_run *run, bool is_final, struct dr_err *err)
 {
-    enum dr_code rc = reshard_describe(run, err);
-    if (rc == DR_OK) {
-        rc = reshard_add_keys(run, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(reshard_describe(run, err));
+    DR_TRY(reshard_add_keys(run, err));
     /* 0.3.0 switched without a comparison, so the old collection may be the one that is right. */
     if (run->to == RESHARD_OLD && run->ledger.placement == 0) {
         return mend_indexes(run, false, err);
     }
-    rc = is_final ? reshard_drop_keys(run, err) : DR_OK;
-    if (rc == DR_OK) {
-        rc = reshard_match_replicas(run, err);
-    }
-    return rc == DR_OK ? match_settings(run, is_final, err) : rc;
+    DR_TRY(is_final ? reshard_drop_keys(run, err) : DR_OK);
+    DR_TRY(reshard_match_replicas(run, err));
+    return match_settings(run, is_final, err);
 }

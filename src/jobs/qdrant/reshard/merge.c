@@ -52,7 +52,7 @@ static enum dr_code join_tenant(struct reshard_run *run, struct reshard_row *row
         return DR_OK; /* it had its own key before */
     }
     if (json_object_getn(run->tenant_keys, tenant.at, tenant.len) == NULL) {
-        struct dr_str filter = {0};
+        DR_AUTO(str) struct dr_str filter = {0};
         json_t *found = json_null();
         dr_str_add(&filter, "{\"must\":[{\"key\":");
         dr_json_write_string(&filter, run->task.field, strlen(run->task.field));
@@ -66,7 +66,6 @@ static enum dr_code join_tenant(struct reshard_run *run, struct reshard_row *row
         if (json_object_setn_new_nocheck(run->tenant_keys, tenant.at, tenant.len, found) != 0) {
             rc = dr_fail_nomem(err);
         }
-        dr_str_fini(&filter);
     }
     const char *key = json_string_value(json_object_getn(run->tenant_keys, tenant.at, tenant.len));
     row->key = key != NULL ? reshard_span(key) : row->key;
@@ -226,15 +225,14 @@ static enum dr_code read_page(struct reshard_run *run, enum reshard_mode mode,
 static enum dr_code announce_writes(struct reshard_run *run, struct reshard_page *page,
                                     struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < page->count; i++) {
+    for (size_t i = 0; i < page->count; i++) {
         struct reshard_row *row = &page->row[i];
         if (row->action == RESHARD_WRITE) {
             row->entry.is_pending = true;
-            rc = reshard_ledger_put(&run->ledger, &row->id, &row->entry, err);
+            DR_TRY(reshard_ledger_put(&run->ledger, &row->id, &row->entry, err));
         }
     }
-    return rc == DR_OK ? reshard_ledger_save(&run->ledger, err) : rc;
+    return reshard_ledger_save(&run->ledger, err);
 }
 
 static enum dr_code read_back(struct reshard_run *run, struct reshard_page *page,
@@ -244,7 +242,8 @@ static enum dr_code read_back(struct reshard_run *run, struct reshard_page *page
     for (size_t i = 0; i < page->count; i++) {
         page->row[i].is_wanted[run->to] = page->row[i].action == RESHARD_WRITE;
     }
-    enum dr_code rc = reshard_fetch(run, run->to, page, err);
+    DR_TRY(reshard_fetch(run, run->to, page, err));
+    enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < page->count; i++) {
         struct reshard_row *row = &page->row[i];
         if (row->action == RESHARD_WRITE && !is_copy(run, row)) {
@@ -262,24 +261,20 @@ static enum dr_code read_back(struct reshard_run *run, struct reshard_page *page
 static enum dr_code carry(struct reshard_run *run, enum reshard_mode mode,
                           struct reshard_page *page, struct dr_err *err)
 {
-    enum dr_code rc = run->env->still_mine(run->env->arg, err);
+    DR_TRY(run->env->still_mine(run->env->arg, err));
     bool replaces = false;
     for (size_t i = 0; i < page->count; i++) {
         replaces |= page->row[i].action == RESHARD_WRITE && page->row[i].point[run->to].state != 0;
     }
-    if (rc == DR_OK && replaces) {
-        rc = reshard_guard_held(run, run->to, err);
+    if (replaces) {
+        DR_TRY(reshard_guard_held(run, run->to, err));
     }
-    if (rc == DR_OK && mode == RESHARD_BACK) {
-        rc = announce_writes(run, page, err);
+    if (mode == RESHARD_BACK) {
+        DR_TRY(announce_writes(run, page, err));
     }
-    if (rc == DR_OK) {
-        rc = reshard_write(run, page, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_fault_pass("reshard.written", err);
-    }
-    return rc == DR_OK && mode != RESHARD_COPY ? read_back(run, page, err) : rc;
+    DR_TRY(reshard_write(run, page, err));
+    DR_TRY(dr_fault_pass("reshard.written", err));
+    return mode != RESHARD_COPY ? read_back(run, page, err) : DR_OK;
 }
 
 static enum dr_code record(struct reshard_run *run, struct reshard_page *page, struct dr_err *err)

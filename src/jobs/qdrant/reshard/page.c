@@ -192,11 +192,13 @@ enum dr_code reshard_fetch(struct reshard_run *run, enum reshard_side side,
     }
     size_t at = page->answer_count;
     page->answer_count += c.count;
-    enum dr_code rc = send_calls(run, &c, &page->answer[at], err);
-    for (; rc == DR_OK && at < page->answer_count; at++) {
-        rc = take_points(page->answer[at].result, side, page) ? DR_OK : fail_answer(run, side, err);
+    DR_TRY(send_calls(run, &c, &page->answer[at], err));
+    for (; at < page->answer_count; at++) {
+        if (!take_points(page->answer[at].result, side, page)) {
+            return fail_answer(run, side, err);
+        }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* One element of a request. */
@@ -253,22 +255,21 @@ static enum dr_code send_changes(struct reshard_run *run, struct change *change,
                  .path = is_deletion ? "/points/delete?wait=true" : "/points?wait=true",
                  .is_write = true}};
     const size_t share = share_of(count);
-    enum dr_code rc = DR_OK;
     qsort(change, count, sizeof *change, compare_changes);
-    for (size_t i = 0; rc == DR_OK && !is_deletion && i < count; i++) {
+    for (size_t i = 0; !is_deletion && i < count; i++) {
         if (change[i].key.at != NULL &&
             (i == 0 || compare_keys(change[i].key, change[i - 1].key) != 0)) {
-            rc = reshard_add_key(run, change[i].key, err);
+            DR_TRY(reshard_add_key(run, change[i].key, err));
         }
     }
-    for (size_t at = 0; rc == DR_OK && at < count;) {
+    for (size_t at = 0; at < count;) {
         at += fill_request(run, change + at, count - at < share ? count - at : share, is_deletion,
                            &c.body[c.count++]);
         if (c.count == RESHARD_CALLS || at == count) {
-            rc = send_calls(run, &c, NULL, err);
+            DR_TRY(send_calls(run, &c, NULL, err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* An upsert leaves the point under its former key, and may keep a vector that it does not name. */
@@ -282,7 +283,7 @@ static bool needs_deletion(const struct reshard_run *run, const struct reshard_r
 enum dr_code reshard_write(struct reshard_run *run, const struct reshard_page *page,
                            struct dr_err *err)
 {
-    struct change *change = dr_calloc(page->count + 1, sizeof *change);
+    DR_AUTO(free) struct change *change = dr_calloc(page->count + 1, sizeof *change);
     size_t count = 0;
     if (change == NULL) {
         return dr_fail_nomem(err);
@@ -302,11 +303,8 @@ enum dr_code reshard_write(struct reshard_run *run, const struct reshard_page *p
             change[count++] = (struct change){row->key, row};
         }
     }
-    if (rc == DR_OK) {
-        rc = send_changes(run, change, count, false, err);
-    }
-    dr_free(change);
-    return rc;
+    DR_TRY(rc);
+    return send_changes(run, change, count, false, err);
 }
 
 void reshard_page_fini(struct reshard_page *page)

@@ -34,10 +34,7 @@ static enum dr_code look_at_collections(struct reshard_run *run, enum reshard_mo
         return DR_OK;
     }
     for (int waits = 0;; waits++) {
-        enum dr_code rc = reshard_describe(run, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(reshard_describe(run, err));
         struct dr_health health = dr_qdrant_health(&run->collection[run->from]);
         health = health.is_ok ? dr_qdrant_health(&run->collection[run->to]) : health;
         const bool is_behind = is_at_start(pass) && mode != RESHARD_COPY &&
@@ -83,17 +80,17 @@ static enum dr_code end_pass(struct reshard_run *run, enum reshard_mode mode,
     if (mode == RESHARD_LATE || mode == RESHARD_CHECK) {
         run->ledger.checked_at = *outcome_out == RESHARD_EQUAL ? dr_wall_now() : 0;
     }
-    enum dr_code rc = reshard_ledger_save(&run->ledger, err);
-    if (rc == DR_OK && mode != RESHARD_COPY) {
+    DR_TRY(reshard_ledger_save(&run->ledger, err));
+    if (mode != RESHARD_COPY) {
         char text[DR_REASON_BYTES];
         (void)snprintf(text, sizeof text,
                        "compared %" PRId64 " points of %s with %s; differences: %" PRId64
                        ", conflicts: %" PRId64,
                        ended.read, run->task.name[run->from], run->task.name[run->to],
                        ended.differences, ended.conflicts);
-        rc = dr_queue_audit(run->queue, run->lease->op_id, DR_BY_GUARD, text, err);
+        DR_TRY(dr_queue_audit(run->queue, run->lease->op_id, DR_BY_GUARD, text, err));
     }
-    return rc == DR_OK && ended.conflicts > 0 ? fail_conflict(run, &ended, mode, err) : rc;
+    return ended.conflicts > 0 ? fail_conflict(run, &ended, mode, err) : DR_OK;
 }
 
 enum dr_code reshard_pass_batch(struct reshard_run *run, enum reshard_mode mode,
@@ -102,16 +99,11 @@ enum dr_code reshard_pass_batch(struct reshard_run *run, enum reshard_mode mode,
     struct reshard_pass *pass = &run->ledger.pass;
     bool is_last = false;
     *outcome_out = RESHARD_UNFINISHED;
-    enum dr_code rc = look_at_collections(run, mode, err);
-    if (rc == DR_OK) {
-        rc = pass->part == PART_POINTS
-                 ? reshard_merge(run, mode, &is_last, err)
-                 : reshard_find_repeats(
-                       run, pass->part == PART_SOURCE_REPEATS ? run->from : run->to, &is_last, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(look_at_collections(run, mode, err));
+    DR_TRY(pass->part == PART_POINTS
+               ? reshard_merge(run, mode, &is_last, err)
+               : reshard_find_repeats(run, pass->part == PART_SOURCE_REPEATS ? run->from : run->to,
+                                      &is_last, err));
     if (mode == RESHARD_COPY && (uint64_t)pass->read > run->lease->mark.done) {
         run->report->items = (uint64_t)pass->read - run->lease->mark.done;
     }
@@ -122,8 +114,8 @@ enum dr_code reshard_pass_batch(struct reshard_run *run, enum reshard_mode mode,
             pass->part++;
         } while (pass->part < PART_END && !needs_part(run, mode, pass->part));
     }
-    rc = pass->part == PART_END ? end_pass(run, mode, outcome_out, err)
-                                : reshard_ledger_save(&run->ledger, err);
+    enum dr_code rc = pass->part == PART_END ? end_pass(run, mode, outcome_out, err)
+                                             : reshard_ledger_save(&run->ledger, err);
     dr_fault_mark("reshard.saved");
     return rc;
 }

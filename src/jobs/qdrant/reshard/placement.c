@@ -107,7 +107,7 @@ static enum dr_code find_placement(const struct reshard_run *run, struct dr_json
                               .peers = json_object(),
                               .is_pinned = key.at != NULL && json_array_size(source->keys) > 0,
                               .is_same_key = !is_merged && dr_qdrant_has_key(source, key)};
-    json_t *shards = list_shards(source, out->is_same_key ? value : NULL);
+    DR_AUTO(json) json_t *shards = list_shards(source, out->is_same_key ? value : NULL);
     bool is_short = shards == NULL || out->shards == NULL;
     json_object_foreach(shards, shard, replicas)
     {
@@ -117,7 +117,6 @@ static enum dr_code find_placement(const struct reshard_run *run, struct dr_json
         out->total += count;
         is_short = json_object_update(out->peers, replicas) != 0 || is_short;
     }
-    json_decref(shards);
     json_decref(value);
     return rc == DR_OK && is_short ? dr_fail_nomem(err) : rc;
 }
@@ -183,12 +182,11 @@ enum dr_code reshard_add_key(struct reshard_run *run, struct dr_json_span key, s
                    : dr_fail_nomem(err);
     }
     /* The application, or a request whose reply was lost, may have been quicker. */
-    struct dr_qdrant_collection now = {0};
+    DR_AUTO(qdrant_collection) struct dr_qdrant_collection now = {0};
     if (rc == DR_INPUT && dr_qdrant_describe(run->client, name, &now, NULL) == DR_OK &&
         dr_qdrant_has_key(&now, key)) {
-        rc = dr_fail(err, DR_STALE, "%s has got a new shard key", name);
+        return dr_fail(err, DR_STALE, "%s has got a new shard key", name);
     }
-    dr_qdrant_collection_fini(&now);
     return rc;
 }
 
@@ -197,34 +195,31 @@ enum dr_code reshard_add_keys(struct reshard_run *run, struct dr_err *err)
     const json_t *planned = run->to == RESHARD_NEW ? json_object_get(run->command, "keys") : NULL;
     const json_t *keys = run->task.default_key == NULL ? run->collection[run->from].keys : planned;
     const size_t had = json_array_size(run->collection[run->to].keys);
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(keys); i++) {
-        rc = reshard_add_key(run, key_at(keys, i), err);
+    for (size_t i = 0; i < json_array_size(keys); i++) {
+        DR_TRY(reshard_add_key(run, key_at(keys, i), err));
     }
-    return rc == DR_OK && json_array_size(run->collection[run->to].keys) > had
-               ? reshard_describe(run, err)
-               : rc;
+    return json_array_size(run->collection[run->to].keys) > had ? reshard_describe(run, err)
+                                                                : DR_OK;
 }
 
 /* A key that still has points was written while its collection was out of use, and stays. */
 enum dr_code reshard_drop_keys(struct reshard_run *run, struct dr_err *err)
 {
     const json_t *keys = run->task.default_key == NULL ? run->collection[run->to].keys : NULL;
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(keys); i++) {
+    for (size_t i = 0; i < json_array_size(keys); i++) {
         const struct dr_json_span key = key_at(keys, i);
         uint64_t points = 1;
         if (!dr_qdrant_has_key(&run->collection[run->from], key)) {
-            rc = dr_qdrant_count(run->client, run->task.name[run->to], reshard_span(NULL), key,
-                                 &points, err);
+            DR_TRY(dr_qdrant_count(run->client, run->task.name[run->to], reshard_span(NULL), key,
+                                   &points, err));
         }
-        if (rc == DR_OK && points == 0) {
+        if (points == 0) {
             struct dr_str body = {0};
             dr_str_addf(&body, "{\"shard_key\":%s}", key.at);
-            rc = send_text(run, "POST", "/shards/delete" RESHARD_CONSENSUS_WAIT, &body, err);
+            DR_TRY(send_text(run, "POST", "/shards/delete" RESHARD_CONSENSUS_WAIT, &body, err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* --- replicas -------------------------------------------------------------------------------- */
@@ -329,9 +324,9 @@ enum dr_code reshard_match_replicas(struct reshard_run *run, struct dr_err *err)
     }
     for (;;) {
         struct repair next = {0};
-        enum dr_code rc = find_first_repair(run, &next, err);
-        if (rc != DR_OK || next.reason[0] == '\0') {
-            return rc;
+        DR_TRY(find_first_repair(run, &next, err));
+        if (next.reason[0] == '\0') {
+            return DR_OK;
         }
         if (next.request[0] != '\0') {
             struct dr_str body = {0};
@@ -343,15 +338,11 @@ enum dr_code reshard_match_replicas(struct reshard_run *run, struct dr_err *err)
                                next.reason);
             }
             dr_str_add(&body, next.request);
-            rc = send_text(run, "POST", "/cluster" RESHARD_CONSENSUS_WAIT, &body, err);
+            DR_TRY(send_text(run, "POST", "/cluster" RESHARD_CONSENSUS_WAIT, &body, err));
         }
-        if (rc == DR_OK) {
-            rc = run->env->wait(run->env->arg, next.reason)
-                     ? reshard_describe(run, err)
-                     : dr_fail(err, DR_STOPPED, "the operation is not meant to be running");
+        if (!run->env->wait(run->env->arg, next.reason)) {
+            return dr_fail(err, DR_STOPPED, "the operation is not meant to be running");
         }
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(reshard_describe(run, err));
     }
 }

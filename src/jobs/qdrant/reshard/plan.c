@@ -152,10 +152,7 @@ static void add_steps(struct dr_plan *p, const struct reshard_task *t)
 enum dr_code reshard_plan(struct dr_plan *p, struct dr_err *err)
 {
     struct reshard_task t;
-    enum dr_code rc = reshard_task_read(json_object_get(p->extra, "task"), &t, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(reshard_task_read(json_object_get(p->extra, "task"), &t, err));
     if (t.default_key == NULL && (uint64_t)t.shards == count_of(p, "shard_number") &&
         !dr_json_get_flag(p->extra, "is_custom")) {
         dr_plan_add_scope(p, "warning", "%s has that number of shards already",

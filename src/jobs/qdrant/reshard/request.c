@@ -44,17 +44,18 @@ static enum dr_code check_dedicated(const char *path, const json_t *list, const 
     if (field == NULL) {
         return dr_fail(err, DR_INPUT, "%s: \"dedicated\" needs \"shard_key_field\"", path);
     }
-    enum dr_code rc = json_array_size(list) > 0
-                          ? DR_OK
-                          : dr_fail(err, DR_INPUT, "%s.dedicated: expected a tenant", path);
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(list); i++) {
-        const char *name = json_string_value(json_array_get(list, i));
-        rc = name == NULL
-                 ? dr_fail(err, DR_INPUT, "%s.dedicated[%zu]: expected a string, also for a number",
-                           path, i)
-                 : dr_request_check_name("dedicated", name, err);
+    if (!(json_array_size(list) > 0)) {
+        return dr_fail(err, DR_INPUT, "%s.dedicated: expected a tenant", path);
     }
-    return rc;
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const char *name = json_string_value(json_array_get(list, i));
+        if (name == NULL) {
+            return dr_fail(err, DR_INPUT, "%s.dedicated[%zu]: expected a string, also for a number",
+                           path, i);
+        }
+        DR_TRY(dr_request_check_name("dedicated", name, err));
+    }
+    return DR_OK;
 }
 
 /* A batch takes several round trips and holds no lock, so the usual pace would make it too small.
@@ -98,15 +99,10 @@ enum dr_code reshard_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err
     r->archive_days = 0;
     r->has_hold = true;
     r->hold_s = (uint32_t)hold_s;
-    enum dr_code rc = check_new_name(jr->path, "into", job->into, err);
-    if (rc == DR_OK) {
-        rc = check_new_name(jr->path, "alias", job->alias, err);
-    }
-    if (rc == DR_OK) {
-        rc = check_field(jr->path, job->field, err);
-    }
-    return rc == DR_OK && dedicated != NULL ? check_dedicated(jr->path, dedicated, job->field, err)
-                                            : rc;
+    DR_TRY(check_new_name(jr->path, "into", job->into, err));
+    DR_TRY(check_new_name(jr->path, "alias", job->alias, err));
+    DR_TRY(check_field(jr->path, job->field, err));
+    return dedicated != NULL ? check_dedicated(jr->path, dedicated, job->field, err) : DR_OK;
 }
 
 enum dr_code reshard_resolve(struct dr_request *r, const struct dr_survey *s, struct dr_err *err)

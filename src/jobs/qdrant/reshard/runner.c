@@ -26,18 +26,18 @@ static enum dr_code pause_operation(const struct reshard_run *run, const char *r
 static enum dr_code find_aliases(const struct reshard_run *run, size_t count_out[2],
                                  struct dr_err *err)
 {
-    json_t *aliases = NULL;
+    DR_AUTO(json) json_t *aliases = NULL;
     enum dr_code rc = reshard_list_aliases(run->client, &aliases, err);
     for (size_t side = 0; side < 2; side++) {
         count_out[side] = reshard_count_aliases(aliases, run->task.name[side]);
     }
-    json_decref(aliases);
-    if (rc == DR_OK && run->task.has_aliases && count_out[0] + count_out[1] == 0) {
-        rc = dr_fail(err, DR_CONFLICT,
-                     "no alias points to %s or %s any more; create one, then retry the step",
-                     run->task.name[RESHARD_OLD], run->task.name[RESHARD_NEW]);
+    DR_TRY(rc);
+    if (run->task.has_aliases && count_out[0] + count_out[1] == 0) {
+        return dr_fail(err, DR_CONFLICT,
+                       "no alias points to %s or %s any more; create one, then retry the step",
+                       run->task.name[RESHARD_OLD], run->task.name[RESHARD_NEW]);
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Before a collection is overwritten or dropped. */
@@ -45,14 +45,14 @@ static enum dr_code check_unused(const struct reshard_run *run, enum reshard_sid
                                  struct dr_err *err)
 {
     size_t aliases[2];
-    enum dr_code rc = find_aliases(run, aliases, err);
-    if (rc == DR_OK && aliases[side] > 0) {
-        rc = dr_fail(err, DR_CONFLICT,
-                     "an alias points to %s, so it may be in use; point it to %s, then retry the "
-                     "step",
-                     run->task.name[side], run->task.name[!side]);
+    DR_TRY(find_aliases(run, aliases, err));
+    if (aliases[side] > 0) {
+        return dr_fail(err, DR_CONFLICT,
+                       "an alias points to %s, so it may be in use; point it to %s, then retry the "
+                       "step",
+                       run->task.name[side], run->task.name[!side]);
     }
-    return rc;
+    return DR_OK;
 }
 
 /* One batch of passes that go on until one of them finds no difference. */
@@ -63,15 +63,15 @@ static enum dr_code converge(struct reshard_run *run, enum reshard_mode mode, bo
     char reason[DR_REASON_BYTES];
     enum dr_code rc = reshard_pass_batch(run, mode, &outcome, err);
     *is_equal_out = rc == DR_OK && outcome == RESHARD_EQUAL;
-    if (rc != DR_OK || outcome != RESHARD_DIFFERENT ||
-        run->ledger.pass.number % RESHARD_PASSES_MAX != 0) {
-        return rc;
+    DR_TRY(rc);
+    if (outcome != RESHARD_DIFFERENT || run->ledger.pass.number % RESHARD_PASSES_MAX != 0) {
+        return DR_OK;
     }
     (void)snprintf(reason, sizeof reason,
                    "%s still changes after %d comparisons; stop the application's writes to it",
                    run->task.name[run->from], RESHARD_PASSES_MAX);
-    rc = pause_operation(run, reason, err);
-    return rc == DR_OK ? dr_fail(err, DR_STOPPED, "%s", reason) : rc;
+    DR_TRY(pause_operation(run, reason, err));
+    return dr_fail(err, DR_STOPPED, "%s", reason);
 }
 
 /* --- before the switch ----------------------------------------------------------------------- */
@@ -157,25 +157,23 @@ static enum dr_code reach_stage(struct reshard_run *run, enum reshard_stage stag
 static enum dr_code equalize(struct reshard_run *run, enum reshard_mode mode, bool may_mend,
                              bool *is_equal_out, struct dr_err *err)
 {
-    enum dr_code rc = may_mend && mode != RESHARD_LATE && run->described_at == 0
-                          ? reshard_match(run, false, err)
-                          : DR_OK;
-    if (rc == DR_OK) {
-        rc = converge(run, mode, is_equal_out, err);
+    if (may_mend && mode != RESHARD_LATE && run->described_at == 0) {
+        DR_TRY(reshard_match(run, false, err));
     }
-    if (rc == DR_OK && *is_equal_out && may_mend) {
-        rc = reshard_match(run, true, err);
-        if (rc == DR_OK && run->to == RESHARD_NEW) {
+    DR_TRY(converge(run, mode, is_equal_out, err));
+    if (*is_equal_out && may_mend) {
+        DR_TRY(reshard_match(run, true, err));
+        if (run->to == RESHARD_NEW) {
             run->ledger.placement = reshard_placement_digest(&run->collection[RESHARD_NEW]);
         }
-    } else if (rc == DR_OK && *is_equal_out && run->ledger.stage == RESHARD_SWITCHED &&
+    } else if (*is_equal_out && run->ledger.stage == RESHARD_SWITCHED &&
                run->ledger.placement != 0 && run->collection[run->from].strict != NULL &&
                run->collection[run->to].strict == NULL) {
         /* Somebody moved the aliases back while the rollback had strict mode off. */
-        rc = reshard_change(run, "PATCH", RESHARD_CONSENSUS_WAIT,
-                            json_pack("{s:{s:b}}", "strict_mode_config", "enabled", true), err);
+        DR_TRY(reshard_change(run, "PATCH", RESHARD_CONSENSUS_WAIT,
+                              json_pack("{s:{s:b}}", "strict_mode_config", "enabled", true), err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* One batch on the way to `moving` and the stage after it. From `moving` on, the target may be in
@@ -192,9 +190,9 @@ static enum dr_code cross(struct reshard_run *run, enum reshard_mode mode,
                                                   (aliases[run->to] > 0 || !run->task.has_aliases));
         bool is_equal = false;
         const bool may_mend = !is_in_use || (run->task.has_aliases && aliases[run->to] == 0);
-        rc = equalize(run, is_in_use ? RESHARD_LATE : mode, may_mend, &is_equal, err);
-        if (rc != DR_OK || !is_equal) {
-            return rc;
+        DR_TRY(equalize(run, is_in_use ? RESHARD_LATE : mode, may_mend, &is_equal, err));
+        if (!is_equal) {
+            return DR_OK;
         }
         rc = run->env->still_mine(run->env->arg, err);
         if (rc == DR_OK) {
@@ -251,8 +249,8 @@ static bool is_checked(const struct reshard_run *run)
 
 static enum dr_code check_source(struct reshard_run *run, bool *is_safe_out, struct dr_err *err)
 {
-    enum dr_code rc = check_unused(run, run->from, err);
-    return rc == DR_OK ? converge(run, RESHARD_CHECK, is_safe_out, err) : rc;
+    DR_TRY(check_unused(run, run->from, err));
+    return converge(run, RESHARD_CHECK, is_safe_out, err);
 }
 
 static enum dr_code step_check(struct reshard_run *run, struct dr_err *err)
@@ -273,15 +271,14 @@ static enum dr_code drop_source(struct reshard_run *run, bool *is_gone_out, stru
     const bool was_used = run->ledger.stage != RESHARD_CREATED;
     json_t *aliases = NULL;
     bool has_target = true;
-    enum dr_code rc = DR_OK;
     *is_gone_out = true;
     if (was_used && !is_checked(run)) {
-        rc = check_source(run, is_gone_out, err);
+        DR_TRY(check_source(run, is_gone_out, err));
     }
-    if (rc != DR_OK || !*is_gone_out) {
-        return rc;
+    if (!*is_gone_out) {
+        return DR_OK;
     }
-    rc = reshard_exists(run->client, run->task.name[run->to], &has_target, err);
+    enum dr_code rc = reshard_exists(run->client, run->task.name[run->to], &has_target, err);
     if (rc == DR_OK && !has_target) {
         rc = dr_fail(err, DR_CONFLICT, "%s is gone, so %s may be the last copy and is kept",
                      run->task.name[run->to], call.collection);
@@ -388,10 +385,7 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
     run->lease = lease;
     run->budget = budget;
     run->report = report;
-    enum dr_code rc = run->client == NULL ? begin_step(run, lease, err) : DR_OK;
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(run->client == NULL ? begin_step(run, lease, err) : DR_OK);
     for (size_t i = 0; i < sizeof verbs / sizeof verbs[0]; i++) {
         if (strcmp(verbs[i].name, run->verb) == 0) {
             return verbs[i].batch(run, err);

@@ -38,14 +38,13 @@ static bool member_differs(json_t *wanted, json_t *found, const char *name, bool
 {
     json_t *a = dr_json_get_present(wanted, name), *b = dr_json_get_present(found, name);
     json_t *neutral = is_literal || (a == NULL) == (b == NULL) ? NULL : neutral_value(name);
-    struct dr_str rest = {0};
+    DR_AUTO(str) struct dr_str rest = {0};
     const bool is_different =
         differs(a != NULL ? a : neutral, b == NULL && json_is_object(neutral) ? neutral : b,
                 is_literal || strcmp(name, "metadata") == 0, &rest);
     if (is_different && path_out != NULL) {
         dr_str_addf(path_out, "%s%s%s", name, rest.len > 0 ? "." : "", dr_str_text(&rest));
     }
-    dr_str_fini(&rest);
     json_decref(neutral);
     return is_different;
 }

@@ -15,12 +15,11 @@ enum { PAGE_POINTS = 256 };
 static enum dr_code send_json(struct reshard_run *run, struct dr_qdrant_call call, json_t *body,
                               struct dr_err *err)
 {
-    char *text = body == NULL ? NULL : dr_json_text(body);
+    DR_AUTO(free) char *text = body == NULL ? NULL : dr_json_text(body);
     call.body = text;
     call.is_write = true;
     enum dr_code rc =
         text == NULL ? dr_fail_nomem(err) : dr_qdrant_send(run->client, &call, NULL, err);
-    dr_free(text);
     json_decref(body);
     return rc;
 }
@@ -31,7 +30,7 @@ static enum dr_code send_json(struct reshard_run *run, struct dr_qdrant_call cal
 static enum dr_code read_list(struct dr_qdrant *q, const char *path, const char *key,
                               const char *value, json_t **out, struct dr_err *err)
 {
-    json_t *result = NULL;
+    DR_AUTO(json) json_t *result = NULL;
     enum dr_code rc =
         dr_qdrant_ask(q, &(struct dr_qdrant_call){.method = "GET", .path = path}, &result, err);
     const json_t *list = json_object_get(result, path + 1);
@@ -40,20 +39,19 @@ static enum dr_code read_list(struct dr_qdrant *q, const char *path, const char 
         const json_t *entry = json_array_get(list, i);
         dr_json_put(out, dr_json_get_text(entry, key), json_string(dr_json_get_text(entry, value)));
     }
-    if (rc == DR_OK && !json_is_array(list)) {
-        rc = dr_fail(err, DR_UNSUPPORTED, "the server does not list %s as Qdrant does", path);
+    DR_TRY(rc);
+    if (!json_is_array(list)) {
+        return dr_fail(err, DR_UNSUPPORTED, "the server does not list %s as Qdrant does", path);
     }
-    json_decref(result);
-    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 enum dr_code reshard_exists(struct dr_qdrant *q, const char *name, bool *exists_out,
                             struct dr_err *err)
 {
-    json_t *names = NULL;
+    DR_AUTO(json) json_t *names = NULL;
     enum dr_code rc = read_list(q, "/collections", "name", "name", &names, err);
     *exists_out = json_object_get(names, name) != NULL;
-    json_decref(names);
     return rc;
 }
 
@@ -91,26 +89,25 @@ static enum dr_code send_actions(struct reshard_run *run, json_t *actions, struc
 enum dr_code reshard_add_alias(struct reshard_run *run, const char *alias, enum reshard_side side,
                                struct dr_err *err)
 {
-    json_t *aliases = NULL;
-    enum dr_code rc = reshard_list_aliases(run->client, &aliases, err);
+    DR_AUTO(json) json_t *aliases = NULL;
+    DR_TRY(reshard_list_aliases(run->client, &aliases, err));
     const char *target = dr_json_get_text(aliases, alias);
-    if (rc == DR_OK && target == NULL) {
-        rc = send_actions(run, json_pack("[o]", alias_action(alias, run->task.name[side])), err);
-    } else if (rc == DR_OK && strcmp(target, run->task.name[side]) != 0) {
-        rc =
-            dr_fail(err, DR_CONFLICT,
-                    "the alias %s now points to %s; remove it, then retry the step", alias, target);
+    if (target == NULL) {
+        DR_TRY(send_actions(run, json_pack("[o]", alias_action(alias, run->task.name[side])), err));
+    } else if (strcmp(target, run->task.name[side]) != 0) {
+        return dr_fail(err, DR_CONFLICT,
+                       "the alias %s now points to %s; remove it, then retry the step", alias,
+                       target);
     }
-    json_decref(aliases);
-    return rc;
+    return DR_OK;
 }
 
 /* The target's own aliases are included: this request then overrides an earlier one in the other
  * direction whose reply was lost, and which this peer has not applied yet. */
 enum dr_code reshard_move_aliases(struct reshard_run *run, struct dr_err *err)
 {
-    json_t *aliases = NULL;
-    json_t *actions = json_array();
+    DR_AUTO(json) json_t *aliases = NULL;
+    DR_AUTO(json) json_t *actions = json_array();
     const char *alias;
     const json_t *target;
     enum dr_code rc = reshard_list_aliases(run->client, &aliases, err);
@@ -121,12 +118,11 @@ enum dr_code reshard_move_aliases(struct reshard_run *run, struct dr_err *err)
             dr_json_push(&actions, alias_action(alias, run->task.name[run->to]));
         }
     }
-    if (rc == DR_OK && (actions == NULL || json_array_size(actions) > 0)) {
-        rc = send_actions(run, json_incref(actions), err);
+    DR_TRY(rc);
+    if (actions == NULL || json_array_size(actions) > 0) {
+        DR_TRY(send_actions(run, json_incref(actions), err));
     }
-    json_decref(actions);
-    json_decref(aliases);
-    return rc;
+    return DR_OK;
 }
 
 /* --- collections ----------------------------------------------------------------------------- */
@@ -190,7 +186,7 @@ static enum dr_code create_collection(struct reshard_run *run, struct dr_err *er
 {
     struct dr_qdrant_call call = {.method = "GET", .collection = run->task.name[RESHARD_OLD]};
     struct dr_qdrant_answer old = {0};
-    struct dr_str body = {0};
+    DR_AUTO(str) struct dr_str body = {0};
     enum dr_code rc = dr_qdrant_send(run->client, &call, &old, err);
     struct dr_json_span config = dr_json_scan_member(old.result, "config");
     struct dr_json_span params = dr_json_scan_member(config, "params");
@@ -211,7 +207,6 @@ static enum dr_code create_collection(struct reshard_run *run, struct dr_err *er
     if (rc == DR_OK) {
         rc = dr_qdrant_send_built(run->client, call, &body, NULL, err);
     }
-    dr_str_fini(&body);
     dr_qdrant_answer_fini(&old);
     return rc;
 }
@@ -223,9 +218,9 @@ static enum dr_code claim_collection(struct reshard_run *run, struct dr_err *err
     struct reshard_ledger *l = &run->ledger;
     const bool is_first_try = l->stage == RESHARD_NONE;
     bool exists = false;
-    enum dr_code rc = reshard_exists(run->client, run->task.name[RESHARD_NEW], &exists, err);
-    if (rc != DR_OK || (exists && !is_first_try)) {
-        return rc;
+    DR_TRY(reshard_exists(run->client, run->task.name[RESHARD_NEW], &exists, err));
+    if (exists && !is_first_try) {
+        return DR_OK;
     }
     if (exists) {
         return dr_fail(err, DR_EXISTS,
@@ -233,7 +228,7 @@ static enum dr_code claim_collection(struct reshard_run *run, struct dr_err *err
                        run->task.name[RESHARD_NEW]);
     }
     l->stage = RESHARD_CREATED;
-    rc = reshard_ledger_save(l, err);
+    enum dr_code rc = reshard_ledger_save(l, err);
     if (rc == DR_OK) {
         rc = create_collection(run, err);
     }
@@ -248,13 +243,10 @@ static enum dr_code claim_collection(struct reshard_run *run, struct dr_err *err
 /* Indexes come before the points, because Qdrant builds its graphs with them. */
 enum dr_code reshard_create(struct reshard_run *run, struct dr_err *err)
 {
-    enum dr_code rc = claim_collection(run, err);
-    if (rc == DR_OK) {
-        rc = reshard_match(run, false, err);
-    }
-    return rc == DR_OK && run->task.alias != NULL
-               ? reshard_add_alias(run, run->task.alias, RESHARD_OLD, err)
-               : rc;
+    DR_TRY(claim_collection(run, err));
+    DR_TRY(reshard_match(run, false, err));
+    return run->task.alias != NULL ? reshard_add_alias(run, run->task.alias, RESHARD_OLD, err)
+                                   : DR_OK;
 }
 
 enum dr_code reshard_guard_held(const struct reshard_run *run, enum reshard_side side,
@@ -264,8 +256,6 @@ enum dr_code reshard_guard_held(const struct reshard_run *run, enum reshard_side
     if (!run->lease->is_undo) {
         return DR_OK;
     }
-    const enum dr_code rc = dr_legal_hold_apply(run->queue, run->lease->store_url, store, err);
-    return rc != DR_OK
-               ? rc
-               : dr_store_guard_legal_table(store, DR_QDRANT_DATABASE, run->task.name[side], err);
+    DR_TRY(dr_legal_hold_apply(run->queue, run->lease->store_url, store, err));
+    return dr_store_guard_legal_table(store, DR_QDRANT_DATABASE, run->task.name[side], err);
 }

@@ -37,16 +37,17 @@ static enum dr_code choose_new_name(struct surveyor *v, struct dr_err *err)
 {
     const char **name = &v->name[RESHARD_NEW];
     bool is_used = true;
-    enum dr_code rc = DR_OK;
-    for (int n = 2; rc == DR_OK && is_used && n <= (v->job->into != NULL ? 2 : SUFFIX_MAX); n++) {
+    for (int n = 2; is_used && n <= (v->job->into != NULL ? 2 : SUFFIX_MAX); n++) {
         *name = v->job->into != NULL ? dr_arena_strdup(v->arena, v->job->into)
                                      : dr_arena_printf(v->arena, "%s_%d", v->job->collection, n);
-        rc = *name == NULL ? dr_fail_nomem(err) : is_taken(v, *name, &is_used, err);
+        if (*name == NULL) {
+            return dr_fail_nomem(err);
+        }
+        DR_TRY(is_taken(v, *name, &is_used, err));
     }
-    return rc == DR_OK && is_used
-               ? dr_fail(err, DR_EXISTS, "the name %s is taken; choose another with \"into\"",
-                         *name)
-               : rc;
+    return is_used ? dr_fail(err, DR_EXISTS, "the name %s is taken; choose another with \"into\"",
+                             *name)
+                   : DR_OK;
 }
 
 static bool has_aliases(const struct surveyor *v)
@@ -69,11 +70,12 @@ static enum dr_code check_alias(const struct surveyor *v, struct dr_err *err)
     }
     const char *target = dr_json_get_text(v->aliases, alias);
     bool exists = false;
-    enum dr_code rc = reshard_exists(v->client, alias, &exists, err);
-    if (rc == DR_OK && (exists || (target != NULL && strcmp(target, old) != 0))) {
-        rc = dr_fail(err, DR_EXISTS, "the name %s is taken; choose another with \"alias\"", alias);
+    DR_TRY(reshard_exists(v->client, alias, &exists, err));
+    if (exists || (target != NULL && strcmp(target, old) != 0)) {
+        return dr_fail(err, DR_EXISTS, "the name %s is taken; choose another with \"alias\"",
+                       alias);
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Whether the new collection has the old one's method and keys. */
@@ -84,7 +86,7 @@ static bool keeps_keys(const struct reshard_job *job)
 
 static enum dr_code check_cluster(const struct surveyor *v, struct dr_err *err)
 {
-    json_t *cluster = NULL;
+    DR_AUTO(json) json_t *cluster = NULL;
     if (keeps_keys(v->job)) {
         return DR_OK;
     }
@@ -92,11 +94,11 @@ static enum dr_code check_cluster(const struct surveyor *v, struct dr_err *err)
         v->client, &(struct dr_qdrant_call){.method = "GET", .path = "/cluster"}, &cluster, err);
     const char *status = dr_json_get_text(cluster, "status");
     if (status != NULL && strcmp(status, "disabled") == 0) {
-        rc = dr_fail(err, DR_REFUSED,
-                     "this Qdrant runs without a cluster, so it cannot have shard keys; restart it "
-                     "with cluster.enabled, which also works with one peer");
+        return dr_fail(
+            err, DR_REFUSED,
+            "this Qdrant runs without a cluster, so it cannot have shard keys; restart it "
+            "with cluster.enabled, which also works with one peer");
     }
-    json_decref(cluster);
     return rc;
 }
 
@@ -158,31 +160,29 @@ static enum dr_code sample_tenants(struct surveyor *v, struct dr_err *err)
 
 static enum dr_code check_tenants(struct surveyor *v, struct dr_err *err)
 {
-    enum dr_code rc = sample_tenants(v, err);
-    if (rc == DR_OK && v->is_sample_whole && v->sampled > 0 && v->untagged == v->sampled) {
+    DR_TRY(sample_tenants(v, err));
+    if (v->is_sample_whole && v->sampled > 0 && v->untagged == v->sampled) {
         return dr_fail(err, DR_REFUSED,
                        "no point of %s has a string or an unsigned integer in the field %s; check "
                        "\"shard_key_field\"",
                        v->name[RESHARD_OLD], v->job->field);
     }
-    if (rc == DR_OK && json_object_size(v->tenants) >= RESHARD_KEYS_MAX &&
+    if (json_object_size(v->tenants) >= RESHARD_KEYS_MAX &&
         json_object_get(v->request->json, "dedicated") == NULL) {
         return dr_fail(err, DR_REFUSED,
                        "%s has at least %zu values, and a collection gets at most %d shard keys; "
                        "name the large tenants with \"dedicated\"",
                        v->job->field, json_object_size(v->tenants), RESHARD_KEYS_MAX);
     }
-    return rc;
+    return DR_OK;
 }
 
 /* The JSON text of a keyword, in a JSON string. */
 static json_t *keyword_of(const char *name)
 {
-    json_t *string = json_string(name);
-    char *text = json_dumps(string, JSON_ENCODE_ANY);
+    DR_AUTO(json) json_t *string = json_string(name);
+    DR_AUTO(free) char *text = json_dumps(string, JSON_ENCODE_ANY);
     json_t *key = json_string(text);
-    dr_free(text);
-    json_decref(string);
     return key;
 }
 
@@ -252,6 +252,7 @@ static enum dr_code fill_survey(const struct surveyor *v, struct dr_survey *s, s
 {
     json_t *unseen = json_array();
     json_t *task = make_task(v, &unseen);
+    DR_AUTO(json)
     json_t *extra =
         json_pack("{s:o, s:o, s:o, s:I, s:b, s:I, s:I, s:I, s:I, s:b}", "task", task, "unseen",
                   unseen, "aliases", list_aliases(v), "points",
@@ -262,53 +263,44 @@ static enum dr_code fill_survey(const struct surveyor *v, struct dr_survey *s, s
     if (has_idf(v)) {
         dr_json_put(&extra, "has_idf", json_true());
     }
-    char *text = extra == NULL ? NULL : dr_json_text(extra);
+    DR_AUTO(free) char *text = extra == NULL ? NULL : dr_json_text(extra);
     s->database = DR_QDRANT_DATABASE;
     s->node_count = 2;
     s->node = dr_arena_memdup(s->arena, v->name, sizeof v->name);
     s->extra = text == NULL ? NULL : dr_arena_strdup(s->arena, text);
-    dr_free(text);
-    json_decref(extra);
     return s->node == NULL || s->extra == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 static enum dr_code find_collection(struct surveyor *v, struct dr_err *err)
 {
-    enum dr_code rc = dr_qdrant_open(v->request->store_url, &v->client, err);
-    if (rc == DR_OK) {
-        rc = reshard_list_aliases(v->client, &v->aliases, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_qdrant_open(v->request->store_url, &v->client, err));
+    DR_TRY(reshard_list_aliases(v->client, &v->aliases, err));
     const char *target = dr_json_get_text(v->aliases, v->job->collection);
     const char *old = dr_arena_strdup(v->arena, target != NULL ? target : v->job->collection);
     v->name[RESHARD_OLD] = old;
-    rc = old == NULL ? dr_fail_nomem(err) : dr_request_check_name("the collection", old, err);
-    return rc == DR_OK ? dr_qdrant_describe(v->client, old, &v->old, err) : rc;
+    if (old == NULL) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(dr_request_check_name("the collection", old, err));
+    return dr_qdrant_describe(v->client, old, &v->old, err);
 }
 
 static enum dr_code look(struct surveyor *v, struct dr_err *err)
 {
     enum dr_code rc = find_collection(v, err);
     const char *lossy = dr_qdrant_lossy_datatype(v->old.params);
-    if (rc == DR_OK && lossy != NULL) {
-        rc =
-            dr_fail(err, DR_REFUSED,
-                    "%s has %s vectors, which may change when they are read and written again; "
-                    "load a new collection from the original vectors, or use drover qdrant promote",
-                    v->name[RESHARD_OLD], lossy);
+    DR_TRY(rc);
+    if (lossy != NULL) {
+        return dr_fail(
+            err, DR_REFUSED,
+            "%s has %s vectors, which may change when they are read and written again; "
+            "load a new collection from the original vectors, or use drover qdrant promote",
+            v->name[RESHARD_OLD], lossy);
     }
-    if (rc == DR_OK) {
-        rc = check_alias(v, err);
-    }
-    if (rc == DR_OK) {
-        rc = choose_new_name(v, err);
-    }
-    if (rc == DR_OK) {
-        rc = check_cluster(v, err);
-    }
-    return rc == DR_OK && v->job->field != NULL ? check_tenants(v, err) : rc;
+    DR_TRY(check_alias(v, err));
+    DR_TRY(choose_new_name(v, err));
+    DR_TRY(check_cluster(v, err));
+    return v->job->field != NULL ? check_tenants(v, err) : DR_OK;
 }
 
 enum dr_code reshard_survey(const struct dr_request *r, struct dr_store *store,

@@ -38,13 +38,12 @@ static const struct dr_option options[] = {
 /* A line that is not UTF-8 is quoted, since a job is JSON. */
 static json_t *key_json(const char *line, size_t bytes)
 {
-    struct dr_str quoted = {0};
+    DR_AUTO(str) struct dr_str quoted = {0};
     json_t *key = json_stringn(line, bytes);
     if (key == NULL) {
         dr_redis_name_add_quoted(line, bytes, &quoted);
         key = quoted.is_short ? NULL : json_string(quoted.data);
     }
-    dr_str_fini(&quoted);
     return key;
 }
 
@@ -68,17 +67,13 @@ static enum dr_code add_lines(const char *name, const char *text, json_t *keys, 
 
 static enum dr_code load_keys(const char *path, json_t *job, struct dr_err *err)
 {
-    char *text = NULL;
+    DR_AUTO(free) char *text = NULL;
     json_t *keys = json_array();
     if (json_object_set_new(job, "keys", keys) != 0) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = dr_draft_load_list(path, &text, err);
-    if (rc == DR_OK) {
-        rc = add_lines(dr_text_source(path), text, keys, err);
-    }
-    dr_free(text);
-    return rc;
+    DR_TRY(dr_draft_load_list(path, &text, err));
+    return add_lines(dr_text_source(path), text, keys, err);
 }
 
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
@@ -92,8 +87,8 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
         json_object_set_new(d->job, "kind", json_string(dr_redis_expire_kind.name)) != 0) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = dr_redis_join_urls(d, err);
-    return rc == DR_OK && path != NULL ? load_keys(path, d->job, err) : rc;
+    DR_TRY(dr_redis_join_urls(d, err));
+    return path != NULL ? load_keys(path, d->job, err) : DR_OK;
 }
 
 const struct dr_form dr_redis_purge_form = {

@@ -38,20 +38,18 @@ static enum dr_code cut_list(struct dr_plan *p, struct steps *s, struct dr_err *
     const struct dr_redis_purge *d = p->request->details;
     const struct dr_collection *c = s->part.surveyed;
     const bool is_cluster = dr_json_get_flag(p->extra, "cluster");
-    enum dr_code rc = DR_OK;
-    for (size_t first = 0, upto = 0; rc == DR_OK && !p->is_short && first < d->listed_count;
-         first = upto) {
+    for (size_t first = 0, upto = 0; !p->is_short && first < d->listed_count; first = upto) {
         uint32_t owner = 0;
         for (size_t bytes = 0;
              upto < d->listed_count && upto - first < SLICE_KEYS && bytes < SLICE_BYTES; upto++) {
             bytes += strlen(d->listed[upto].text);
         }
-        rc = is_cluster ? dr_redis_find_owner(p, d->listed[first].slot, &owner, err) : DR_OK;
-        for (uint64_t i = 0; rc == DR_OK && i < (is_cluster ? 1 : c->chunk_count); i++) {
+        DR_TRY(is_cluster ? dr_redis_find_owner(p, d->listed[first].slot, &owner, err) : DR_OK);
+        for (uint64_t i = 0; i < (is_cluster ? 1 : c->chunk_count); i++) {
             add_slice(p, s, (struct slice){first, upto - first, &c->chunk[owner + i], false});
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 static void make_step(const void *arg, uint64_t k, struct dr_plan_step *step,
@@ -63,7 +61,7 @@ static void make_step(const void *arg, uint64_t k, struct dr_plan_step *step,
     const bool is_listed = slice->count > 0;
     json_t *spec =
         is_listed ? dr_redis_purge_spec(s->request, slice->first, slice->count, 1) : NULL;
-    char *text = spec == NULL ? NULL : dr_json_text(spec);
+    DR_AUTO(free) char *text = spec == NULL ? NULL : dr_json_text(spec);
     const struct dr_range range = {.node = slice->server->node,
                                    .collection = s->part.collection,
                                    .access = is_listed ? DR_BY_KEYS : DR_BY_SCAN,
@@ -85,7 +83,6 @@ static void make_step(const void *arg, uint64_t k, struct dr_plan_step *step,
     }
     dr_walk_print_query(step, &range, &texts->query);
     texts->query.is_short = texts->query.is_short || (is_listed && text == NULL);
-    dr_free(text);
     json_decref(spec);
 }
 
@@ -142,13 +139,8 @@ enum dr_code dr_redis_purge_plan(struct dr_plan *p, struct dr_err *err)
     *s = (struct steps){.request = p->request,
                         .counted = is_exact ? json_object_get(census, "by_server") : NULL};
     dr_plan_add_part(p, c, &s->part);
-    enum dr_code rc = dr_plan_guard_collection(p, c, err);
-    if (rc == DR_OK) {
-        rc = choose_slices(p, s, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_plan_guard_collection(p, c, err));
+    DR_TRY(choose_slices(p, s, err));
     p->is_upper_bound = !is_exact;
     s->part.is_estimate_known = is_exact;
     s->part.estimated = is_exact       ? dr_json_get_count(census, "keys")

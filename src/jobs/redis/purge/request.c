@@ -42,21 +42,21 @@ static enum dr_code check_list(struct dr_jr *jr, const char *key, size_t count_m
 static enum dr_code check_types(struct dr_jr *jr)
 {
     static const char *const known[] = {"string", "list", "set", "zset", "hash", "stream"};
-    enum dr_code rc = check_list(jr, "types", TYPES_MAX);
+    DR_TRY(check_list(jr, "types", TYPES_MAX));
     const json_t *types = json_object_get(jr->object, "types");
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(types); i++) {
+    for (size_t i = 0; i < json_array_size(types); i++) {
         const char *type = json_string_value(json_array_get(types, i));
         size_t k = 0;
         while (k < TYPES_MAX && strcmp(known[k], type) != 0) {
             k++;
         }
         if (k == TYPES_MAX) {
-            rc = dr_fail(jr->err, DR_INPUT,
-                         "%s.types: \"%.40s\" is not string, list, set, zset, hash or stream",
-                         jr->path, type);
+            return dr_fail(jr->err, DR_INPUT,
+                           "%s.types: \"%.40s\" is not string, list, set, zset, hash or stream",
+                           jr->path, type);
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Stores the span in whole seconds, for the adapter. */
@@ -84,28 +84,27 @@ static enum dr_code read_conditions(struct dr_jr *jr, struct dr_request *r)
         json_object_set_new(r->json, "larger_than", json_integer((json_int_t)bytes)) != 0) {
         return dr_fail_nomem(jr->err);
     }
-    enum dr_code rc = check_types(jr);
-    if (rc == DR_OK) {
-        rc = read_span(jr, r, "idle", IDLE_DAYS_MAX, &d->idle_ms);
+    DR_TRY(check_types(jr));
+    DR_TRY(read_span(jr, r, "idle", IDLE_DAYS_MAX, &d->idle_ms));
+    if (!is_expiring(r)) {
+        return DR_OK;
     }
-    if (rc != DR_OK || !is_expiring(r)) {
-        return rc;
-    }
-    rc = read_span(jr, r, "expire", EXPIRE_DAYS_MAX, &d->expire_ms);
+    enum dr_code rc = read_span(jr, r, "expire", EXPIRE_DAYS_MAX, &d->expire_ms);
     d->spread_ms = d->expire_ms / SPREAD_DIVISOR;
     d->spread_ms = d->spread_ms > SPREAD_MS_MIN ? d->spread_ms : SPREAD_MS_MIN;
-    if (rc == DR_OK && d->expire_ms == 0) {
+    DR_TRY(rc);
+    if (d->expire_ms == 0) {
         return dr_fail(jr->err, DR_INPUT, "%s.expire is missing", jr->path);
     }
-    return rc == DR_OK ? read_span(jr, r, "spread", EXPIRE_DAYS_MAX, &d->spread_ms) : rc;
+    return read_span(jr, r, "spread", EXPIRE_DAYS_MAX, &d->spread_ms);
 }
 
 static enum dr_code read_age(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     const struct dr_redis_purge *d = r->details;
-    enum dr_code rc = dr_age_read(jr, r, DR_AGE_MAYBE_COLUMN | DR_AGE_PLAIN_TYPES, err);
-    if (rc != DR_OK || r->age == NULL) {
-        return rc;
+    DR_TRY(dr_age_read(jr, r, DR_AGE_MAYBE_COLUMN | DR_AGE_PLAIN_TYPES, err));
+    if (r->age == NULL) {
+        return DR_OK;
     }
     r->age->type = r->age->type == DR_TIME_DATE ? DR_TIME_TEXT : r->age->type;
     return d->idle_ms == 0 ? DR_OK
@@ -163,10 +162,9 @@ static enum dr_code read_listed(struct dr_request *r, const json_t *keys,
 /* The list stays out of the stored job, which every worker reads, and goes into the steps. */
 static enum dr_code copy_job(const json_t *job, struct dr_request *r, struct dr_err *err)
 {
-    json_t *shallow = json_copy((json_t *)job);
+    DR_AUTO(json) json_t *shallow = json_copy((json_t *)job);
     (void)json_object_del(shallow, "keys");
     r->json = json_deep_copy(shallow);
-    json_decref(shallow);
     return r->json == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
@@ -202,33 +200,20 @@ enum dr_code dr_redis_purge_parse(struct dr_jr *jr, struct dr_request *r, struct
     (void)dr_jr_object(jr, "planned_expiry", false, &planned);
     (void)dr_jr_object(jr, "planned_age", false, &planned);
     (void)dr_jr_bool(jr, "all_keys", false, &d->all_keys);
-    enum dr_code rc = copy_job(jr->object, r, err);
-    if (rc == DR_OK) {
-        rc = dr_redis_read_database(jr, r, err);
-    }
-    if (rc == DR_OK) {
-        rc = check_list(jr, "match", DR_REDIS_PATTERNS_MAX);
-    }
-    if (rc == DR_OK) {
-        rc = check_list(jr, "except", DR_REDIS_PATTERNS_MAX);
-    }
-    if (rc == DR_OK) {
-        rc = check_list(jr, "keys", DR_REDIS_LISTED_MAX);
-    }
-    if (rc == DR_OK) {
-        rc = read_conditions(jr, r);
-    }
-    if (rc == DR_OK) {
-        rc = read_age(jr, r, err);
-    }
-    return rc == DR_OK ? read_selection(jr, r, err) : rc;
+    DR_TRY(copy_job(jr->object, r, err));
+    DR_TRY(dr_redis_read_database(jr, r, err));
+    DR_TRY(check_list(jr, "match", DR_REDIS_PATTERNS_MAX));
+    DR_TRY(check_list(jr, "except", DR_REDIS_PATTERNS_MAX));
+    DR_TRY(check_list(jr, "keys", DR_REDIS_LISTED_MAX));
+    DR_TRY(read_conditions(jr, r));
+    DR_TRY(read_age(jr, r, err));
+    return read_selection(jr, r, err);
 }
 
 enum dr_code dr_redis_purge_guard(const struct dr_request *r, struct dr_err *err)
 {
     const struct dr_redis_purge *d = r->details;
     const json_t *match = json_object_get(r->json, "match");
-    enum dr_code rc = DR_OK;
     if (d->is_listed != d->has_list) {
         return dr_fail(err, DR_INPUT, "\"listed_keys\" belongs to a stored job; give \"keys\"");
     }
@@ -239,18 +224,18 @@ enum dr_code dr_redis_purge_guard(const struct dr_request *r, struct dr_err *err
         return dr_fail(err, DR_REFUSED,
                        "no keys are named; give \"match\", a list of keys, or \"all_keys\": true");
     }
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(match); i++) {
+    for (size_t i = 0; i < json_array_size(match); i++) {
         const char *text = json_string_value(json_array_get(match, i));
         struct dr_redis_name pattern;
-        rc = dr_redis_name_parse(text, r->arena, &pattern, err);
-        if (rc == DR_OK && dr_redis_pattern_is_catch_all(pattern)) {
-            rc = dr_fail(err, DR_REFUSED,
-                         "the pattern %.100s matches every key; if you mean that, set "
-                         "\"all_keys\": true",
-                         text);
+        DR_TRY(dr_redis_name_parse(text, r->arena, &pattern, err));
+        if (dr_redis_pattern_is_catch_all(pattern)) {
+            return dr_fail(err, DR_REFUSED,
+                           "the pattern %.100s matches every key; if you mean that, set "
+                           "\"all_keys\": true",
+                           text);
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 json_t *dr_redis_purge_spec(const struct dr_request *r, size_t first, size_t count, size_t stride)
@@ -298,7 +283,7 @@ enum dr_code dr_redis_purge_survey(const struct dr_request *r, struct dr_store *
                                    struct dr_survey **out, struct dr_err *err)
 {
     const struct dr_redis_purge *d = r->details;
-    json_t *spec = census_spec(r);
+    DR_AUTO(json) json_t *spec = census_spec(r);
     (void)json_object_del(spec, "planned_on");
     (void)json_object_del(spec, "planned_expiry");
     if (is_expiring(r)) {
@@ -309,12 +294,11 @@ enum dr_code dr_redis_purge_survey(const struct dr_request *r, struct dr_store *
     if (r->age != NULL) {
         dr_json_put(&spec, "planned_age", planned_age(r->planned_at));
     }
-    char *text = spec == NULL ? NULL : dr_json_text(spec);
-    enum dr_code rc =
-        text == NULL ? dr_fail_nomem(err) : dr_store_survey_spec(store, text, out, err);
-    dr_free(text);
-    json_decref(spec);
-    return rc;
+    DR_AUTO(free) char *text = spec == NULL ? NULL : dr_json_text(spec);
+    if (text == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return dr_store_survey_spec(store, text, out, err);
 }
 
 static enum dr_code resolve_age(struct dr_request *r, const json_t *found, struct dr_err *err)
@@ -342,20 +326,18 @@ enum dr_code dr_redis_purge_resolve(struct dr_request *r, const struct dr_survey
                                     struct dr_err *err)
 {
     const struct dr_redis_purge *d = r->details;
-    json_t *extra = NULL;
-    enum dr_code rc = dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err);
+    DR_AUTO(json) json_t *extra = NULL;
+    DR_TRY(dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err));
     const json_int_t now_ms = dr_json_get_integer(json_object_get(extra, "census"), "now_ms");
-    if (rc == DR_OK &&
-        (json_object_set(r->json, "planned_on", json_object_get(extra, "planned_on")) != 0 ||
-         (is_expiring(r) &&
-          json_object_set_new(r->json, "planned_expiry",
-                              json_pack("{s:I, s:I}", "from_ms", now_ms + (json_int_t)d->expire_ms,
-                                        "spread_ms", (json_int_t)d->spread_ms)) != 0))) {
-        rc = dr_fail_nomem(err);
+    if (json_object_set(r->json, "planned_on", json_object_get(extra, "planned_on")) != 0 ||
+        (is_expiring(r) &&
+         json_object_set_new(r->json, "planned_expiry",
+                             json_pack("{s:I, s:I}", "from_ms", now_ms + (json_int_t)d->expire_ms,
+                                       "spread_ms", (json_int_t)d->spread_ms)) != 0)) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK && r->age != NULL) {
-        rc = resolve_age(r, json_object_get(json_object_get(extra, "census"), "age"), err);
+    if (r->age != NULL) {
+        DR_TRY(resolve_age(r, json_object_get(json_object_get(extra, "census"), "age"), err));
     }
-    json_decref(extra);
-    return rc;
+    return DR_OK;
 }

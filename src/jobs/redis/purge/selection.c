@@ -105,16 +105,9 @@ static const char *prefix_pattern(struct dr_arena *a, const struct dr_redis_name
 static enum dr_code read_selection(const json_t *job, struct selection *s,
                                    struct dr_key_selection *out, struct dr_err *err)
 {
-    enum dr_code rc = read_names(job, "match", s->arena, &s->match, err);
-    if (rc == DR_OK) {
-        rc = read_names(job, "except", s->arena, &s->except, err);
-    }
-    if (rc == DR_OK) {
-        rc = read_names(job, "keys", s->arena, &s->keys, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(read_names(job, "match", s->arena, &s->match, err));
+    DR_TRY(read_names(job, "except", s->arena, &s->except, err));
+    DR_TRY(read_names(job, "keys", s->arena, &s->keys, err));
     if (s->match.count >= INDEXED_PATTERNS_MIN &&
         (s->index = dr_redis_patterns_index(s->match.at, s->match.count, s->arena)) == NULL) {
         return dr_fail_nomem(err);

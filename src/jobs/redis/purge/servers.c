@@ -45,13 +45,12 @@ static enum dr_code join_urls(const json_t *urls, struct dr_str *out, struct dr_
 
 enum dr_code dr_redis_join_urls(struct dr_draft *d, struct dr_err *err)
 {
-    struct dr_str url = {0};
-    enum dr_code rc = join_urls(json_object_get(d->given, "url"), &url, err);
-    if (rc == DR_OK && json_object_set_new(d->job, "store", json_string(dr_str_text(&url))) != 0) {
-        rc = dr_fail_nomem(err);
+    DR_AUTO(str) struct dr_str url = {0};
+    DR_TRY(join_urls(json_object_get(d->given, "url"), &url, err));
+    if (json_object_set_new(d->job, "store", json_string(dr_str_text(&url))) != 0) {
+        return dr_fail_nomem(err);
     }
-    dr_str_fini(&url);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_redis_read_database(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)

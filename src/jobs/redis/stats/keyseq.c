@@ -117,11 +117,10 @@ static enum dr_code check_section(const struct dr_keyseq *s, const struct keyseq
         return dr_fail(err, DR_INPUT, "%s: keys of \"%.256s\" could be longer than %d bytes", path,
                        sec->path, DR_KEYSEQ_KEY_BYTES_MAX);
     }
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < sec->segment_count; i++) {
-        rc = check_excluded(s, &sec->segment[i], path, err);
+    for (uint32_t i = 0; i < sec->segment_count; i++) {
+        DR_TRY(check_excluded(s, &sec->segment[i], path, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* --- size ------------------------------------------------------------------------------------ */
@@ -189,8 +188,7 @@ static void add_pattern(const struct dr_keyseq *s, uint32_t service, struct dr_s
 static enum dr_code make_patterns(struct dr_keyseq *s, struct dr_err *err)
 {
     const uint32_t count = s->list[LIST_SERVICE].count;
-    struct dr_str text;
-    dr_str_init(&text);
+    DR_AUTO(str) struct dr_str text = {0};
     add_escaped(&text, s->prefix, s->prefix_bytes);
     dr_str_addc(&text, '*');
     s->pattern_all = dr_arena_strdup(s->arena, dr_str_text(&text));
@@ -202,7 +200,6 @@ static enum dr_code make_patterns(struct dr_keyseq *s, struct dr_err *err)
         s->pattern[i] = dr_arena_strdup(s->arena, dr_str_text(&text));
         is_short = text.is_short || s->pattern[i] == NULL;
     }
-    dr_str_fini(&text);
     return is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
@@ -214,21 +211,14 @@ static enum dr_code fill_sequence(const json_t *job, const char *path, struct dr
     const json_t *layout = json_object_get(job, "layout");
     char where[WHERE_BYTES];
     (void)snprintf(where, sizeof where, "%.400s.layout", path);
-    enum dr_code rc = read_lists(job, path, s, err);
-    if (rc == DR_OK) {
-        rc = read_period(job, path, s, err);
+    DR_TRY(read_lists(job, path, s, err));
+    DR_TRY(read_period(job, path, s, err));
+    if (layout != NULL && !json_is_object(layout)) {
+        return dr_fail(err, DR_INPUT, "%s: expected an object", where);
     }
-    if (rc == DR_OK && layout != NULL && !json_is_object(layout)) {
-        rc = dr_fail(err, DR_INPUT, "%s: expected an object", where);
-    }
-    if (rc == DR_OK) {
-        rc = dr_keyseq_read_layout(layout, where, s, err);
-    }
-    for (uint32_t i = 0; rc == DR_OK && i < s->section_count; i++) {
-        rc = check_section(s, &s->section[i], path, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
+    DR_TRY(dr_keyseq_read_layout(layout, where, s, err));
+    for (uint32_t i = 0; i < s->section_count; i++) {
+        DR_TRY(check_section(s, &s->section[i], path, err));
     }
     dr_keyseq_set_scope(s);
     count_keys(s);

@@ -124,25 +124,25 @@ static enum dr_code cut_path(struct dr_keyseq *s, struct keyseq_section *sec, co
                              struct dr_err *err)
 {
     const char *at = sec->path;
-    enum dr_code rc = DR_OK;
     assert(at != NULL && s->prefix != NULL);
-    while (rc == DR_OK && at != NULL) {
+    while (at != NULL) {
         const char *slash = strchr(at, '/');
         size_t bytes = slash == NULL ? strlen(at) : (size_t)(slash - at);
         if (sec->segment_count == KEYSEQ_SEGMENTS_MAX) {
             return dr_fail(err, DR_INPUT, "%s: at most %d fields are accepted", where,
                            KEYSEQ_SEGMENTS_MAX);
         }
-        rc = cut_segment(s, sec, at, bytes, where, err);
+        DR_TRY(cut_segment(s, sec, at, bytes, where, err));
         at = slash == NULL ? NULL : slash + 1;
     }
-    if (rc == DR_OK && (sec->dim_count == 0 || sec->dim[0] != LIST_SERVICE)) {
-        rc = dr_fail(err, DR_INPUT, "%s: $service must be the first dimension", where);
+    if (sec->dim_count == 0 || sec->dim[0] != LIST_SERVICE) {
+        return dr_fail(err, DR_INPUT, "%s: $service must be the first dimension", where);
     }
-    if (rc == DR_OK && strncmp(sec->path, s->prefix, s->prefix_bytes) != 0) {
-        rc = dr_fail(err, DR_INPUT, "%s: does not begin with the prefix \"%s\"", where, s->prefix);
+    if (strncmp(sec->path, s->prefix, s->prefix_bytes) != 0) {
+        return dr_fail(err, DR_INPUT, "%s: does not begin with the prefix \"%s\"", where,
+                       s->prefix);
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code read_periods(const json_t *periods, struct keyseq_section *sec,
@@ -270,11 +270,7 @@ static enum dr_code read_excludes(const json_t *list, const char *path, struct d
     for (size_t i = 0; i < json_array_size(list); i++) {
         char where[WHERE_BYTES];
         (void)snprintf(where, sizeof where, "%.400s.exclude[%zu]", path, i);
-        enum dr_code rc =
-            dr_keyseq_copy_text(json_array_get(list, i), where, s->arena, &s->exclude[i], err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(dr_keyseq_copy_text(json_array_get(list, i), where, s->arena, &s->exclude[i], err));
         if (!is_exclude(s->exclude[i])) {
             return dr_fail(err, DR_INPUT,
                            "%s: expected \"*TEXT*\", TEXT without *, ? and / and no part of a "
@@ -350,13 +346,10 @@ enum dr_code dr_keyseq_read_layout(const json_t *layout, const char *path, struc
     const json_t *prefix = NULL;
     const json_t *marked = NULL;
     const json_t *types = NULL;
-    json_t *all = NULL;
+    DR_AUTO(json) json_t *all = NULL;
     struct dr_jr r;
     assert(s->list_count == LIST_OF_LAYOUT);
-    enum dr_code rc = merge_layout(layout, s->version, &all, err);
-    if (rc != DR_OK) {
-        goto out;
-    }
+    DR_TRY(merge_layout(layout, s->version, &all, err));
     dr_jr_init(&r, all, path, err);
     (void)dr_jr_array(&r, "sections", true, DR_KEYSEQ_SECTIONS_MAX, &sections);
     (void)dr_jr_object(&r, "values", true, &values);
@@ -364,25 +357,17 @@ enum dr_code dr_keyseq_read_layout(const json_t *layout, const char *path, struc
     (void)dr_jr_any(&r, "prefix", true, &prefix);
     (void)dr_jr_any(&r, "marked_set", true, &marked);
     (void)dr_jr_any(&r, "types", false, &types); /* what the keys may hold: the adapter's own */
-    rc = dr_jr_finish(&r);
-    if (rc == DR_OK && json_array_size(sections) == 0) {
-        rc = dr_fail(err, DR_INPUT, "%s.sections: at least one is needed", path);
+    DR_TRY(dr_jr_finish(&r));
+    if (json_array_size(sections) == 0) {
+        return dr_fail(err, DR_INPUT, "%s.sections: at least one is needed", path);
     }
-    if (rc == DR_OK) {
-        rc = read_texts(prefix, marked, path, s, err);
-    }
-    if (rc == DR_OK) {
-        rc = read_excludes(excludes, path, s, err);
-    }
-    if (rc == DR_OK) {
-        rc = read_values(values, path, s, err);
-    }
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(sections); i++) {
+    DR_TRY(read_texts(prefix, marked, path, s, err));
+    DR_TRY(read_excludes(excludes, path, s, err));
+    DR_TRY(read_values(values, path, s, err));
+    for (size_t i = 0; i < json_array_size(sections); i++) {
         char where[WHERE_BYTES];
         (void)snprintf(where, sizeof where, "%.400s.sections[%zu]", path, i);
-        rc = read_section(json_array_get(sections, i), where, s, err);
+        DR_TRY(read_section(json_array_get(sections, i), where, s, err));
     }
-out:
-    json_decref(all);
-    return rc;
+    return DR_OK;
 }

@@ -85,13 +85,8 @@ static enum dr_code add_value(struct dr_keyseq *s, struct keyseq_list *l, const 
                               const char *where, struct dr_err *err)
 {
     const char *text = NULL;
-    enum dr_code rc = dr_keyseq_copy_text(j, where, s->arena, &text, err);
-    if (rc == DR_OK) {
-        rc = check_value(text, where, l == &s->list[LIST_SERVICE], err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_keyseq_copy_text(j, where, s->arena, &text, err));
+    DR_TRY(check_value(text, where, l == &s->list[LIST_SERVICE], err));
     if (!insert_value(l, text)) {
         return dr_fail(err, DR_INPUT, "%s: \"%.64s\" is named twice; name it once", where, text);
     }

@@ -57,10 +57,8 @@ static enum dr_code find_owners(struct dr_plan *p, const struct dr_collection *c
                            c->name);
         }
         uint32_t slot = dr_redis_slot(key, bytes);
-        enum dr_code rc =
-            by_slot[slot] != UINT32_MAX ? DR_OK : dr_redis_find_owner(p, slot, &by_slot[slot], err);
-        if (rc != DR_OK) {
-            return rc;
+        if (by_slot[slot] == UINT32_MAX) {
+            DR_TRY(dr_redis_find_owner(p, slot, &by_slot[slot], err));
         }
         owner[i] = by_slot[slot];
     }
@@ -244,16 +242,11 @@ static enum dr_code plan_keys(struct dr_plan *p, const struct dr_collection *c,
     dr_plan_add_part(p, c, &s->part);
     s->part.strategy = DR_BY_FULL_SCAN;
     s->part.estimated = c->rows_total;
-    enum dr_code rc = choose_strategy(p, c, &f, seq, s, err);
-    if (rc == DR_OK) {
-        rc = s->is_by_keys ? cut_slices(p, c, &f, seq, s, err)
-                           : guard_scan(p, c, &f, s->part.why, err);
-    }
-    if (rc == DR_OK && dr_redis_stats_unmarks(p->request)) {
-        rc = plan_unmarking(p, c, &f, seq, s, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
+    DR_TRY(choose_strategy(p, c, &f, seq, s, err));
+    DR_TRY(s->is_by_keys ? cut_slices(p, c, &f, seq, s, err)
+                         : guard_scan(p, c, &f, s->part.why, err));
+    if (dr_redis_stats_unmarks(p->request)) {
+        DR_TRY(plan_unmarking(p, c, &f, seq, s, err));
     }
     s->is_live = s->marked_nodes == 0; /* a mark may only go when no key is left */
     bound_estimate(c, s);
@@ -267,7 +260,7 @@ enum dr_code dr_redis_stats_plan(struct dr_plan *p, struct dr_err *err)
     static const char *const selecting[] = {"services",  "applications", "metrics", "users",
                                             "from",      "to",           "layout",  "zero_values",
                                             "overwrite", "overlapping",  NULL};
-    struct dr_keyseq *seq = NULL;
+    DR_AUTO(keyseq) struct dr_keyseq *seq = NULL;
     if (p->survey->collection_count != 1 || p->survey->collection[0].chunk_count == 0) {
         return dr_fail(err, DR_CORRUPT, "%s: the survey names no server", p->target);
     }
@@ -277,22 +270,16 @@ enum dr_code dr_redis_stats_plan(struct dr_plan *p, struct dr_err *err)
         dr_plan_add_scope(p, "services", "no service is marked for deletion");
         return DR_OK;
     }
-    enum dr_code rc = dr_plan_guard_collection(p, c, err);
-    if (rc == DR_OK) {
-        rc = dr_keyseq_create(p->request->json, "job", &seq, err);
+    DR_TRY(dr_plan_guard_collection(p, c, err));
+    DR_TRY(dr_keyseq_create(p->request->json, "job", &seq, err));
+    if (!dr_keyseq_has_buckets(seq)) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s: the period does not contain a whole bucket (an hour is 10:00:00 to "
+                       "10:59:59 UTC); make it longer, or set \"overlapping\": true",
+                       p->target);
     }
-    if (rc == DR_OK && !dr_keyseq_has_buckets(seq)) {
-        rc = dr_fail(err, DR_REFUSED,
-                     "%s: the period does not contain a whole bucket (an hour is 10:00:00 to "
-                     "10:59:59 UTC); make it longer, or set \"overlapping\": true",
-                     p->target);
-    }
-    if (rc == DR_OK) {
-        p->is_upper_bound = true;
-        dr_stats_add_scope(p, seq);
-        dr_plan_select_by(p, selecting);
-        rc = plan_keys(p, c, seq, err);
-    }
-    dr_keyseq_destroy(seq);
-    return rc;
+    p->is_upper_bound = true;
+    dr_stats_add_scope(p, seq);
+    dr_plan_select_by(p, selecting);
+    return plan_keys(p, c, seq, err);
 }

@@ -174,29 +174,20 @@ static bool spell_out_ids(json_t *job)
 
 static enum dr_code read_selection(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
-    struct dr_keyseq *seq = NULL;
+    DR_AUTO(keyseq) struct dr_keyseq *seq = NULL;
     r->json = json_deep_copy(jr->object);
-    enum dr_code rc =
-        r->json == NULL ? dr_fail_nomem(err) : dr_redis_stats_unwrap(r->json, jr->path, err);
-    if (rc != DR_OK) {
-        return rc;
+    if (r->json == NULL) {
+        return dr_fail_nomem(err);
     }
+    DR_TRY(dr_redis_stats_unwrap(r->json, jr->path, err));
     if (!spell_out_ids(r->json) ||
         json_object_set_new(r->json, DR_KEYSEQ_VERSION_KEY, json_integer(DR_KEYSEQ_VERSION)) != 0) {
         return dr_fail_nomem(err);
     }
-    rc = normalise_time(jr->path, "to", r->json, err);
-    if (rc == DR_OK) {
-        rc = normalise_time(jr->path, "from", r->json, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_keyseq_create(r->json, jr->path, &seq, err);
-    }
-    if (rc == DR_OK) {
-        rc = copy_services(r, seq, err);
-    }
-    dr_keyseq_destroy(seq);
-    return rc;
+    DR_TRY(normalise_time(jr->path, "to", r->json, err));
+    DR_TRY(normalise_time(jr->path, "from", r->json, err));
+    DR_TRY(dr_keyseq_create(r->json, jr->path, &seq, err));
+    return copy_services(r, seq, err);
 }
 
 static const char *make_stats_target(const struct dr_request *r)
@@ -222,22 +213,11 @@ static const char *make_stats_target(const struct dr_request *r)
 enum dr_code dr_redis_stats_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     note_keys(jr, r->details);
-    enum dr_code rc = jr->rc;
-    if (rc == DR_OK) {
-        rc = dr_redis_read_database(jr, r, err);
-    }
-    if (rc == DR_OK) {
-        rc = read_strategy(jr, r->details, err);
-    }
-    if (rc == DR_OK) {
-        rc = read_log(jr, r, err);
-    }
-    if (rc == DR_OK) {
-        rc = read_selection(jr, r, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(jr->rc);
+    DR_TRY(dr_redis_read_database(jr, r, err));
+    DR_TRY(read_strategy(jr, r->details, err));
+    DR_TRY(read_log(jr, r, err));
+    DR_TRY(read_selection(jr, r, err));
     r->target = make_stats_target(r);
     return r->target == NULL ? dr_fail_nomem(err) : DR_OK;
 }
@@ -289,41 +269,33 @@ static enum dr_code check_marked(const struct dr_redis_stats *p, const char **na
 static enum dr_code take_marked(struct dr_request *r, const char **name, size_t count,
                                 struct dr_err *err)
 {
-    struct dr_keyseq *seq = NULL;
-    json_t *json = json_deep_copy(r->json);
-    json_t *list = json_array();
-    enum dr_code rc = json == NULL || list == NULL ? dr_fail_nomem(err) : DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < count; i++) {
+    DR_AUTO(keyseq) struct dr_keyseq *seq = NULL;
+    DR_AUTO(json) json_t *json = json_deep_copy(r->json);
+    DR_AUTO(json) json_t *list = json_array();
+    if (json == NULL || list == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (size_t i = 0; i < count; i++) {
         if (json_array_append_new(list, json_string(name[i])) != 0) {
-            rc = dr_fail_nomem(err);
+            return dr_fail_nomem(err);
         }
     }
-    if (rc == DR_OK && json_object_set(json, "services", list) != 0) {
-        rc = dr_fail_nomem(err);
+    if (json_object_set(json, "services", list) != 0) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        rc = dr_keyseq_create(json, "marked set", &seq, err);
-    }
-    if (rc == DR_OK) {
-        rc = copy_services(r, seq, err);
-    }
-    if (rc == DR_OK) {
-        json_decref(r->json);
-        r->json = json_incref(json);
-    }
-    dr_keyseq_destroy(seq);
-    json_decref(list);
-    json_decref(json);
-    return rc;
+    DR_TRY(dr_keyseq_create(json, "marked set", &seq, err));
+    DR_TRY(copy_services(r, seq, err));
+    json_decref(r->json);
+    r->json = json_incref(json);
+    return DR_OK;
 }
 
 /* As JSON, so that control characters do not reach a terminal. NULL when memory is short. */
 static const char *quote(struct dr_request *r, const char *name)
 {
     char text[256] = "";
-    json_t *j = json_string(name);
+    DR_AUTO(json) json_t *j = json_string(name);
     (void)json_dumpb(j, text, sizeof text - 1, JSON_ENCODE_ANY | JSON_ENSURE_ASCII);
-    json_decref(j);
     return dr_arena_strdup(r->arena, text);
 }
 
@@ -371,10 +343,7 @@ static enum dr_code resolve_marked(struct dr_request *r, const json_t *extra, st
     const json_t *unreadable = json_object_get(extra, "unreadable");
     const char **name = NULL;
     size_t count = 0;
-    enum dr_code rc = list_marked(json_object_get(extra, "marked"), r->arena, &name, &count, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(list_marked(json_object_get(extra, "marked"), r->arena, &name, &count, err));
     p->skipped_count = (uint32_t)json_array_size(unreadable);
     if (p->skipped_count > 0 && count == 0) {
         return dr_fail(err, DR_INPUT, "marked set: it holds only names that are not valid text");
@@ -399,12 +368,11 @@ static enum dr_code add_encoded_names(json_t *names, struct dr_err *err)
         if (name == NULL || strchr(name, ' ') == NULL) {
             continue;
         }
-        char *encoded = dr_strdup(name);
+        DR_AUTO(free) char *encoded = dr_strdup(name);
         for (char *at = encoded; at != NULL && *at != '\0'; at++) {
             *at = *at == ' ' ? '+' : *at;
         }
         const int failed = json_array_append_new(names, json_string(encoded));
-        dr_free(encoded);
         if (failed != 0) {
             return dr_fail_nomem(err);
         }
@@ -417,20 +385,20 @@ enum dr_code dr_redis_stats_resolve(struct dr_request *r, const struct dr_survey
 {
     static const char *const named[] = {"applications", "metrics", "users"};
     const char *text = s->extra == NULL ? "{}" : s->extra;
-    json_t *extra = NULL;
+    DR_AUTO(json) json_t *extra = NULL;
     enum dr_code rc = dr_json_parse("survey", text, strlen(text), &extra, err);
     json_t *servers = json_object_get(extra, "planned_on"); /* see adapters/redis/proof.c */
     if (servers != NULL && json_object_set(r->json, "planned_on", servers) != 0) {
-        rc = dr_fail_nomem(err);
+        return dr_fail_nomem(err);
     }
-    for (size_t i = 0; rc == DR_OK && i < sizeof named / sizeof named[0]; i++) {
-        rc = add_encoded_names(json_object_get(r->json, named[i]), err);
+    DR_TRY(rc);
+    for (size_t i = 0; i < sizeof named / sizeof named[0]; i++) {
+        DR_TRY(add_encoded_names(json_object_get(r->json, named[i]), err));
     }
-    if (rc == DR_OK && dr_redis_stats_of(r)->marked) {
-        rc = resolve_marked(r, extra, err);
+    if (dr_redis_stats_of(r)->marked) {
+        DR_TRY(resolve_marked(r, extra, err));
     }
-    json_decref(extra);
-    return rc;
+    return DR_OK;
 }
 
 bool dr_redis_stats_unmarks(const struct dr_request *r)
@@ -471,11 +439,8 @@ enum dr_code dr_redis_stats_guard(const struct dr_request *r, struct dr_err *err
                    {"metrics", NULL},
                    {"users", "applications"}};
     for (size_t i = 0; i < sizeof guarded / sizeof guarded[0]; i++) {
-        enum dr_code rc = guard_list(r, guarded[i].key, guarded[i].counterpart, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(guard_list(r, guarded[i].key, guarded[i].counterpart, err));
     }
-    enum dr_code rc = guard_time(r, "to", err);
-    return rc == DR_OK ? guard_time(r, "from", err) : rc;
+    DR_TRY(guard_time(r, "to", err));
+    return guard_time(r, "from", err);
 }

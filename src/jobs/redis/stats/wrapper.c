@@ -36,10 +36,7 @@ enum dr_code dr_redis_stats_unwrap(json_t *job, const char *path, struct dr_err 
     for (size_t i = 0; jr.rc == DR_OK && i < sizeof keys / sizeof keys[0]; i++) {
         jr.rc = move_key(&jr, keys[i], job);
     }
-    enum dr_code rc = dr_jr_finish(&jr);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_jr_finish(&jr));
     if (json_object_size(wrapper) == 0) {
         return dr_fail(err, DR_INPUT,
                        "%s: the object is empty, which never means all; say what to delete, or "

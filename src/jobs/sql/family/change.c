@@ -343,7 +343,7 @@ static void update(struct recording *what, const struct family_link *l, const ch
 {
     struct family_db *db = &what->run->db;
     struct dr_str set = {0};
-    json_t *reset = json_object();
+    DR_AUTO(json) json_t *reset = json_object();
     for (size_t i = 0; i < l->reset.count; i++) {
         const struct family_column *c = l->reset.at[i];
         const char *value = l->action == FAMILY_SET_NULL || c->described->default_sql == NULL
@@ -364,7 +364,6 @@ static void update(struct recording *what, const struct family_link *l, const ch
             l->child->shown);
     }
     add_section(what, count, false, reset);
-    json_decref(reset);
 }
 
 bool family_reset(struct family_run *r, const struct family_link *l, const char *condition,

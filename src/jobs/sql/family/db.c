@@ -130,10 +130,9 @@ const char *family_text(struct family_db *db, const char *fmt, ...)
 {
     va_list args;
     va_start(args, fmt);
-    char *text = format(db, fmt, args);
+    DR_AUTO(free) char *text = format(db, fmt, args);
     va_end(args);
     const char *copy = text == NULL ? NULL : dr_arena_strdup(db->arena, text);
-    dr_free(text);
     return family_have(db, copy != NULL) ? copy : "";
 }
 
@@ -211,13 +210,12 @@ static uint64_t run(struct family_db *db, struct reading *reading, const char *f
     enum dr_code rc;
     uint64_t affected = 0;
     uint32_t count = (uint32_t)db->param_count;
-    char *sql = family_is_connected(db) ? format(db, fmt, args) : NULL;
+    DR_AUTO(free) char *sql = family_is_connected(db) ? format(db, fmt, args) : NULL;
     db->param_count = 0;
     if (sql != NULL && may_have_long_list(sql)) {
         tune_for_lists(db);
     }
     if (sql == NULL || !family_ok(db)) {
-        dr_free(sql);
         return 0;
     }
     if (reading != NULL) {
@@ -225,7 +223,6 @@ static uint64_t run(struct family_db *db, struct reading *reading, const char *f
     } else {
         rc = dr_sqldb_exec(db->server, sql, db->param, count, &affected, &err);
     }
-    dr_free(sql);
     if (rc != DR_OK) {
         family_fail(db, rc, "%s", err.msg);
         return 0;

@@ -117,7 +117,7 @@ static void clear_link(struct family_run *r, const struct family_link *l, const 
  * rows are left to change. */
 static void clear_children(struct family_run *r, const struct family_rows *groups)
 {
-    struct dr_str buffer = {0};
+    DR_AUTO(str) struct dr_str buffer = {0};
     for (const struct family_rows *g = groups; g != NULL; g = g->next) {
         if (family_probe_begin(r->model, g->table, g->count) && is_going(r)) {
             family_probe(&r->db, g);
@@ -133,7 +133,6 @@ static void clear_children(struct family_run *r, const struct family_rows *group
             }
         }
     }
-    dr_str_fini(&buffer);
 }
 
 /* ---- tables that refer to themselves or to each other ---- */
@@ -185,7 +184,7 @@ static void add_level(struct family_db *db, struct closure *c, struct family_row
 static uint64_t find_closure(struct family_run *r, struct family_rows start, uint64_t limit,
                              struct closure *c)
 {
-    struct dr_str buffer = {0};
+    DR_AUTO(str) struct dr_str buffer = {0};
     *c = (struct closure){0};
     add_level(&r->db, c, start);
     for (const struct family_rows *level = c->first; level != NULL; level = level->next) {
@@ -198,7 +197,6 @@ static uint64_t find_closure(struct family_run *r, struct family_rows start, uin
             }
         }
     }
-    dr_str_fini(&buffer);
     uint64_t size = c->seen.count;
     family_counts_clear(&c->seen);
     return size;

@@ -30,9 +30,8 @@
 json_t *family_state_json(struct family_run *r)
 {
     const struct family_state *s = &r->state;
-    json_t *shared = json_pack(STATE_FORMAT, STATE_FIELDS(VALUE));
+    DR_AUTO(json) json_t *shared = json_pack(STATE_FORMAT, STATE_FIELDS(VALUE));
     json_t *copy = json_deep_copy(shared);
-    json_decref(shared);
     family_have(&r->db, copy != NULL);
     return copy;
 }
@@ -109,10 +108,9 @@ struct family_entry family_journal_read(struct family_run *r, uint64_t n)
     }
     if (family_ok(db) && e.item_count > 0) {
         const char *text = dr_archive_schema(r->reader);
-        json_t *schema = text == NULL ? NULL : parse(db, text, strlen(text));
+        DR_AUTO(json) json_t *schema = text == NULL ? NULL : parse(db, text, strlen(text));
         e.manifest = parse(db, e.item->key, e.item->key_len);
         family_have(db, schema == NULL || json_object_update(e.manifest, schema) == 0);
-        json_decref(schema);
     }
     if (!family_ok(db) || json_object_get(e.manifest, "after") == NULL) {
         family_fail(db, DR_CORRUPT, "frame %" PRIu64 " of the archive has no manifest", n);
@@ -218,14 +216,14 @@ static void put_frame(struct family_run *r, json_t *twins)
     struct family_frame *f = &r->frame;
     struct dr_archive_item alone = {.value = ""};
     struct dr_archive_item *item = f->item_count == 0 ? &alone : f->item;
-    json_t *schema = family_frame_schema(r);
+    DR_AUTO(json) json_t *schema = family_frame_schema(r);
     json_t *manifest =
         json_pack("{s:O, s:o, s:O, s:I, s:O*, s:b, s:b, s:O*}", "before", r->before, "after",
                   family_state_json(r), "witnesses", f->witnesses, "history", r->history, "twins",
                   twins, "verdicts", true, "triggers",
                   f->rows > 0 && family_fires_triggers(r->model), "originals", f->originals.groups);
-    char *text = manifest == NULL ? NULL : dr_json_text_in_order(manifest);
-    char *schema_text = schema == NULL ? NULL : dr_json_text_in_order(schema);
+    DR_AUTO(free) char *text = manifest == NULL ? NULL : dr_json_text_in_order(manifest);
+    DR_AUTO(free) char *schema_text = schema == NULL ? NULL : dr_json_text_in_order(schema);
     if (family_have(db, text != NULL && schema_text != NULL) && family_ok(db)) {
         item->key = text;
         item->key_len = (uint32_t)strlen(text);
@@ -238,10 +236,7 @@ static void put_frame(struct family_run *r, json_t *twins)
     if (family_ok(db) && f->item_count == 0) {
         dr_archive_note_all(r->writer, r->frame_count - 1, DR_ARCHIVE_CERTAIN, DR_ARCHIVE_STAYED);
     }
-    dr_free(text);
-    dr_free(schema_text);
     json_decref(manifest);
-    json_decref(schema);
 }
 
 /* Records r->state without a transaction. */
@@ -374,7 +369,7 @@ static void open_writer(struct family_run *r, enum dr_archive_damage damage)
 void family_journal_end(struct family_run *r, bool is_last_void, const struct family_counts *twins)
 {
     bool was_in_doubt = is_in_doubt(r);
-    json_t *list = family_counts_to_json(twins);
+    DR_AUTO(json) json_t *list = family_counts_to_json(twins);
     family_have(&r->db, list != NULL);
     open_writer(r, DR_ARCHIVE_ACCEPT_DAMAGE);
     note_last(r, is_last_void);
@@ -385,7 +380,6 @@ void family_journal_end(struct family_run *r, bool is_last_void, const struct fa
     }
     dr_archive_close(r->writer);
     r->writer = NULL;
-    json_decref(list);
 }
 
 /* A server that has failed over may lack the last commits. Takes the state back to the newest one
@@ -396,7 +390,7 @@ static void void_lost_frames(struct family_run *r)
     for (uint64_t n = r->frame_count; is_lost && n-- > (uint64_t)r->state.first_frame;) {
         struct family_entry e = family_journal_read(r, n);
         const json_t *witnesses = json_object_get(e.manifest, "witnesses");
-        json_t *now = family_state_json(r);
+        DR_AUTO(json) json_t *now = family_state_json(r);
         if (json_array_size(witnesses) > 0 &&
             family_state_progress(json_object_get(e.manifest, "after")) <=
                 family_state_progress(now)) {
@@ -409,7 +403,6 @@ static void void_lost_frames(struct family_run *r)
             }
         }
         is_lost = is_lost && family_ok(&r->db);
-        json_decref(now);
         json_decref(e.manifest);
     }
 }
@@ -425,14 +418,12 @@ static json_int_t read_history(struct family_run *r)
 
 bool family_journal_has_lost_commits(struct family_run *r)
 {
-    json_t *before = family_state_json(r);
+    DR_AUTO(json) json_t *before = family_state_json(r);
     if (r->history != 0 && r->history != read_history(r)) {
         void_lost_frames(r);
     }
-    json_t *after = family_state_json(r);
+    DR_AUTO(json) json_t *after = family_state_json(r);
     bool has_lost = family_state_progress(after) < family_state_progress(before);
-    json_decref(before);
-    json_decref(after);
     return has_lost;
 }
 

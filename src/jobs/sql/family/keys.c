@@ -22,7 +22,7 @@ static void enter_slice(struct family_model *m, struct family_table *t, uint64_t
 {
     struct family_slices *s = &m->slices;
     struct family_db *db = m->db;
-    char *text = NULL;
+    DR_AUTO(free) char *text = NULL;
     if (!family_ok(db) || (s->seed.len > 0 && s->loaded == n)) {
         return;
     }
@@ -34,7 +34,6 @@ static void enter_slice(struct family_model *m, struct family_table *t, uint64_t
         s->loaded = n;
         t->seed = family_view(db, &s->seed);
     }
-    dr_free(text);
 }
 
 void family_slices_attach_stored(struct family_run *r)
@@ -90,9 +89,9 @@ void family_slices_fix(struct family_model *m, const struct dr_request *request,
     if (moment == NULL) {
         return;
     }
-    json_t *tables = json_array();
-    json_t *columns = json_array();
-    json_t *own = json_object();
+    DR_AUTO(json) json_t *tables = json_array();
+    DR_AUTO(json) json_t *columns = json_array();
+    DR_AUTO(json) json_t *own = json_object();
     struct family_table *chosen = NULL;
     bool has_heirs = false;
     for (size_t i = 0; i < m->order_count; i++) {
@@ -129,9 +128,6 @@ void family_slices_fix(struct family_model *m, const struct dr_request *request,
         chosen->seed = dr_json_get_text(moment, "where");
         family_slices_attach(m, request->slices);
     }
-    json_decref(tables);
-    json_decref(columns);
-    json_decref(own);
 }
 
 json_t *family_selection_json(const struct family_run *r)

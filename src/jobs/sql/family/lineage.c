@@ -219,7 +219,7 @@ static struct dr_sql_shape shape_of_parent(struct family_db *db, const json_t *l
 static bool has_parent(struct family_restorer *x, const struct dr_sql_place *parent,
                        const struct family_reference *ref, const struct dr_value *value)
 {
-    struct dr_str condition = {0};
+    DR_AUTO(str) struct dr_str condition = {0};
     bool is_found = parent->table != NULL;
     for (uint32_t k = 0; is_found && k < ref->columns.count; k++) {
         is_found = parent->column[k] != NULL;
@@ -234,7 +234,6 @@ static bool has_parent(struct family_restorer *x, const struct dr_sql_place *par
     }
     is_found = family_number(x->db, "SELECT 1 FROM %s WHERE %s LIMIT 1", parent->table->quoted,
                              family_view(x->db, &condition)) > 0;
-    dr_str_fini(&condition);
     return is_found;
 }
 

@@ -124,7 +124,7 @@ bool family_fires_triggers(const struct family_model *m)
 void family_originals_read(struct family_run *r, const struct family_rows *roots)
 {
     struct family_rows *first = NULL;
-    struct dr_str buffer = {0};
+    DR_AUTO(str) struct dr_str buffer = {0};
     if (roots->count == 0 || !r->with_archive || !family_fires_triggers(r->model)) {
         return;
     }
@@ -143,7 +143,6 @@ void family_originals_read(struct family_run *r, const struct family_rows *roots
             }
         }
     }
-    dr_str_fini(&buffer);
 }
 
 /* ---- during and after it ---- */

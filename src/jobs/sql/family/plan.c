@@ -195,9 +195,8 @@ enum dr_code dr_sql_family_plan(struct dr_plan *p, struct dr_err *err)
         add_steps(p, false);
     }
     const bool is_tenant = json_object_get(p->request->json, "tenant") != NULL;
-    const enum dr_code rc = dr_plan_guard_sight(p, is_tenant, err);
-    return rc != DR_OK || is_tenant ? rc
-                                    : dr_plan_guard_filter(p, p->survey->collection, "row", err);
+    DR_TRY(dr_plan_guard_sight(p, is_tenant, err));
+    return is_tenant ? DR_OK : dr_plan_guard_filter(p, p->survey->collection, "row", err);
 }
 
 void dr_sql_family_plan_linked(struct dr_plan *p)

@@ -53,7 +53,7 @@ static void take_counts(void *table, const struct dr_value *value, uint32_t coun
 
 void family_probe(struct family_db *db, const struct family_rows *parents)
 {
-    struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {0};
     for (const struct family_link *l = parents->table->links; l != NULL; l = l->next) {
         if (can_probe(l)) {
             dr_str_addf(&sql, "%s (SELECT count(*) FROM (SELECT 1 FROM %s WHERE ",
@@ -63,5 +63,4 @@ void family_probe(struct family_db *db, const struct family_rows *parents)
         }
     }
     family_query(db, take_counts, parents->table, "%s", family_view(db, &sql));
-    dr_str_fini(&sql);
 }

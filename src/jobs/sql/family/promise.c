@@ -125,7 +125,7 @@ static json_t *put_back(struct family_run *r)
     struct rehearsal h = {.run = r};
     struct family_db *db = &r->db;
     struct family_restorer *x = &r->restorer;
-    json_t *schema = family_frame_schema(r);
+    DR_AUTO(json) json_t *schema = family_frame_schema(r);
     struct family_sections all = family_sections_parse(db, schema);
     family_restorer_init(x, db, &(struct dr_restore){.mode = DR_RESTORE_WRITE});
     x->list = take_misfit;
@@ -135,7 +135,6 @@ static json_t *put_back(struct family_run *r)
         family_section_link(x, &all.at[i], json_object_get(schema, "links"));
     }
     family_restore(x, &all);
-    json_decref(schema);
     x->arg = NULL;
     return h.misfit;
 }

@@ -95,10 +95,7 @@ static enum dr_code parse_tenant(struct dr_jr *jr, struct dr_request *r, struct 
             "%s.store: a tenant column needs a mysql://, mariadb://, postgres:// or sqlite: URL",
             jr->path);
     }
-    enum dr_code rc = dr_sql_purge_read_database(jr, r, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_sql_purge_read_database(jr, r, err));
     r->json = json_deep_copy(jr->object);
     if (r->json == NULL) {
         return dr_fail_nomem(err);
@@ -108,8 +105,8 @@ static enum dr_code parse_tenant(struct dr_jr *jr, struct dr_request *r, struct 
     dr_jr_init(&inner, tenant, path, err);
     dr_request_read_name(&inner, "column", r->arena, &column);
     (void)dr_jr_any(&inner, "value", true, &value);
-    rc = dr_jr_finish(&inner);
-    return rc == DR_OK ? normalise_value(tenant, "value", path, err) : rc;
+    DR_TRY(dr_jr_finish(&inner));
+    return normalise_value(tenant, "value", path, err);
 }
 
 /* The table, the expression, its zone and the replicas are read as for sql.purge. */
@@ -119,24 +116,24 @@ static enum dr_code parse_table(struct dr_jr *jr, struct dr_request *r, struct d
     if (dr_jr_array(jr, "cut_chain", false, DR_KEY_PARTS_MAX, &columns)) {
         check_names(jr, "cut_chain", false, DR_KEY_PARTS_MAX);
     }
-    enum dr_code rc = dr_sql_purge_parse(jr, r, err);
+    DR_TRY(dr_sql_purge_parse(jr, r, err));
     const struct dr_sql_purge *p = dr_sql_purge_of(r);
-    if (rc == DR_OK && dr_sql_purge_is_move(r)) {
+    if (dr_sql_purge_is_move(r)) {
         return dr_fail(err, DR_INPUT,
                        "%s.dest: moves the rows of one table, without \"with_children\", "
                        "\"skip_referenced\" or \"cut_chain\"; move the children first",
                        jr->path);
     }
-    if (rc == DR_OK && p->drops_partitions) {
+    if (p->drops_partitions) {
         return dr_fail(err, DR_INPUT, "%s.drop_partitions: applies only to a table by itself",
                        jr->path);
     }
-    if (rc == DR_OK && (p->mode != DR_SQL_ROWS || p->key_count > 0 || p->allow_no_key)) {
+    if (p->mode != DR_SQL_ROWS || p->key_count > 0 || p->allow_no_key) {
         return dr_fail(err, DR_INPUT,
                        "%s: \"mode\", \"key\" and \"allow_no_key\" apply only to a table by itself",
                        jr->path);
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_sql_family_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
@@ -157,16 +154,16 @@ enum dr_code dr_sql_family_parse(struct dr_jr *jr, struct dr_request *r, struct 
     if (jr->rc != DR_OK) {
         return jr->rc;
     }
-    enum dr_code rc = is_tenant ? parse_tenant(jr, r, err) : parse_table(jr, r, err);
+    DR_TRY(is_tenant ? parse_tenant(jr, r, err) : parse_table(jr, r, err));
     const json_t *relations = json_object_get(r->json, "relations");
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(relations); i++) {
+    for (size_t i = 0; i < json_array_size(relations); i++) {
         (void)snprintf(path, sizeof path, "%.460s.relations[%zu]", jr->path, i);
-        rc = check_relation(json_array_get(relations, i), path, err);
+        DR_TRY(check_relation(json_array_get(relations, i), path, err));
     }
-    if (rc == DR_OK && json_object_set_new(r->json, "database", json_string(r->database)) != 0) {
+    if (json_object_set_new(r->json, "database", json_string(r->database)) != 0) {
         return dr_fail_nomem(err);
     }
-    return rc;
+    return DR_OK;
 }
 
 /* The configuration may protect any table that the job turns out to change. */
@@ -205,18 +202,14 @@ static enum dr_code guard_newest(const struct dr_request *r, const json_t *tree,
 enum dr_code dr_sql_family_resolve(struct dr_request *r, const struct dr_survey *s,
                                    struct dr_err *err)
 {
-    json_t *extra = NULL;
+    DR_AUTO(json) json_t *extra = NULL;
     enum dr_code rc = dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err);
     json_t *moment = json_object_get(extra, "moment");
     if (moment != NULL && json_object_set(r->json, "moment", moment) != 0) {
-        rc = dr_fail_nomem(err);
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        rc = guard_names(r, json_object_get(extra, "names"), err);
-    }
-    if (rc == DR_OK) {
-        rc = guard_newest(r, json_object_get(json_object_get(extra, "layout"), "tree"), err);
-    }
-    json_decref(extra);
-    return rc == DR_OK ? dr_sql_purge_resolve_fixed(r, s, err) : rc;
+    DR_TRY(rc);
+    DR_TRY(guard_names(r, json_object_get(extra, "names"), err));
+    DR_TRY(guard_newest(r, json_object_get(json_object_get(extra, "layout"), "tree"), err));
+    return dr_sql_purge_resolve_fixed(r, s, err);
 }

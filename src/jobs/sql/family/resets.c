@@ -416,9 +416,8 @@ void family_resets_find_restored(struct family_restorer *x, struct family_sectio
         return;
     }
     for (size_t i = 0; u.place.table != NULL && i < count; i++) {
-        struct dr_str sql = {0};
+        DR_AUTO(str) struct dr_str sql = {0};
         add_keyless(&u, row[i], true, &sql);
         row[i]->outcome = is_only_one(&u, &sql) ? DR_ROW_SAME : row[i]->outcome;
-        dr_str_fini(&sql);
     }
 }

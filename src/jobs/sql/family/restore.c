@@ -110,14 +110,13 @@ void family_restore_list(struct family_restorer *x, const struct family_section 
         row->reject.key =
             row->value == NULL ? "null" : dr_sql_row_key(&keyed, row->value, x->db->arena);
     }
-    json_t *marks = json_array();
+    DR_AUTO(json) json_t *marks = json_array();
     if (family_have(x->db, marks != NULL && row->reject.key != NULL)) {
         if (s->reset == NULL) {
             family_lose(x, s, row, marks);
         }
         x->list(x->arg, s, &row->reject, marks);
     }
-    json_decref(marks);
 }
 
 /* Of a void frame, only what is missing and is known to have been deleted may come back: a keyed

@@ -53,7 +53,7 @@ static void add_table(struct family_model *m, struct family_table *t, uint64_t c
         return;
     }
     json_t *schema = dr_sql_schema_json(db->server, json_pack("[O]", layout->entry));
-    char *text = schema == NULL ? NULL : dr_json_text_in_order(schema);
+    DR_AUTO(free) char *text = schema == NULL ? NULL : dr_json_text_in_order(schema);
     db->rc = text == NULL ? dr_fail_nomem(&db->err) : dr_batch_create(&r.batch, &db->err);
     read_chosen(m, t, layout->reads, count, &r);
     if (family_ok(db) && r.batch != NULL) {
@@ -62,7 +62,6 @@ static void add_table(struct family_model *m, struct family_table *t, uint64_t c
     }
     dr_batch_destroy(r.batch);
     dr_str_fini(&r.encoded);
-    dr_free(text);
     json_decref(schema);
 }
 

@@ -181,24 +181,24 @@ static json_t *describe(const struct family_model *m, const json_t *job, json_t 
 static enum dr_code survey_table(struct dr_store *store, json_t *job, struct dr_survey **out,
                                  struct dr_err *err)
 {
-    json_t *extra = NULL;
-    char *spec = dr_json_text(job);
-    enum dr_code rc =
-        spec == NULL ? dr_fail_nomem(err) : dr_store_survey_spec(store, spec, out, err);
-    if (rc == DR_OK && (*out)->extra != NULL) {
-        rc = dr_json_parse("survey", (*out)->extra, strlen((*out)->extra), &extra, err);
+    DR_AUTO(json) json_t *extra = NULL;
+    DR_AUTO(free) char *spec = dr_json_text(job);
+    if (spec == NULL) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(dr_store_survey_spec(store, spec, out, err));
+    if ((*out)->extra != NULL) {
+        DR_TRY(dr_json_parse("survey", (*out)->extra, strlen((*out)->extra), &extra, err));
     }
     json_t *moment = json_object_get(extra, "moment");
-    if (rc == DR_OK && dr_json_get_text(moment, "where") == NULL) {
-        rc = dr_fail(err, DR_REFUSED, "%s is not a table with a primary key",
-                     dr_json_get_text(job, "table"));
+    if (dr_json_get_text(moment, "where") == NULL) {
+        return dr_fail(err, DR_REFUSED, "%s is not a table with a primary key",
+                       dr_json_get_text(job, "table"));
     }
-    if (rc == DR_OK && json_object_set(job, "moment", moment) != 0) {
-        rc = dr_fail_nomem(err);
+    if (json_object_set(job, "moment", moment) != 0) {
+        return dr_fail_nomem(err);
     }
-    json_decref(extra);
-    dr_free(spec);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code create_survey(struct dr_survey **out, struct dr_err *err)
@@ -213,10 +213,9 @@ static enum dr_code create_survey(struct dr_survey **out, struct dr_err *err)
 
 void family_survey_keep(struct family_db *db, json_t *extra, struct dr_survey *s)
 {
-    char *text = extra == NULL ? NULL : dr_json_text_in_order(extra);
+    DR_AUTO(free) char *text = extra == NULL ? NULL : dr_json_text_in_order(extra);
     s->extra = text == NULL ? NULL : dr_arena_strdup(s->arena, text);
     family_have(db, s->extra != NULL);
-    dr_free(text);
     json_decref(extra);
 }
 
@@ -307,7 +306,7 @@ enum dr_code dr_sql_family_survey(const struct dr_request *r, struct dr_store *s
     if (rc == DR_OK) {
         rc = dr_sql_purge_settle_age(r, store, err);
     }
-    json_t *job = rc == DR_OK ? dr_sql_purge_first_spec(r) : NULL;
+    DR_AUTO(json) json_t *job = rc == DR_OK ? dr_sql_purge_first_spec(r) : NULL;
     *out = NULL;
     if (job == NULL) {
         return rc == DR_OK ? dr_fail_nomem(err) : rc;
@@ -326,6 +325,5 @@ enum dr_code dr_sql_family_survey(const struct dr_request *r, struct dr_store *s
         dr_survey_destroy(*out);
         *out = NULL;
     }
-    json_decref(job);
     return rc;
 }

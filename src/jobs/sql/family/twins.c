@@ -107,18 +107,17 @@ static json_t *seal_left(const struct dr_cipher_key *key, json_t *left)
     if (!key->is_set || left == NULL) {
         return left;
     }
-    char *text = dr_json_text(left);
+    DR_AUTO(free) char *text = dr_json_text(left);
     char *sealed = text == NULL ? NULL : dr_cipher_seal_text(key, "list of twins", text);
     json_t *stored = json_pack("{s:s}", "sealed", sealed);
     dr_free(sealed);
-    dr_free(text);
     json_decref(left);
     return stored;
 }
 
 static void open_left(struct family_run *r, json_t **saved)
 {
-    char *text = NULL;
+    DR_AUTO(free) char *text = NULL;
     r->db.rc = dr_cipher_open_text(&r->lease->key, "list of twins",
                                    dr_json_get_text(*saved, "sealed"), &text, &r->db.err);
     json_decref(*saved);
@@ -126,13 +125,12 @@ static void open_left(struct family_run *r, json_t **saved)
     if (family_ok(&r->db)) {
         r->db.rc = dr_json_parse_upto("twins", text, strlen(text), strlen(text), saved, &r->db.err);
     }
-    dr_free(text);
 }
 
 /* The file no longer counts once the purge has gone on. */
 static bool load_left(struct family_run *r)
 {
-    json_t *saved = NULL;
+    DR_AUTO(json) json_t *saved = NULL;
     if (family_ok(&r->db)) {
         r->db.rc = dr_queue_load_document(r->env->queue, document_of(r), &saved, &r->db.err);
     }
@@ -145,7 +143,6 @@ static bool load_left(struct family_run *r)
     if (is_valid) {
         family_counts_from_json(&r->db, json_object_get(saved, "twins"), &r->restorer.twins);
     }
-    json_decref(saved);
     return is_valid;
 }
 
@@ -155,11 +152,10 @@ static void save_left(struct family_run *r)
         json_pack("{s:I, s:I, s:o}", "done", r->state.done, "first", r->state.first_frame, "twins",
                   family_counts_to_json(&r->restorer.twins));
     saved = seal_left(&r->lease->key, saved);
-    char *text = saved == NULL ? NULL : dr_json_text(saved);
+    DR_AUTO(free) char *text = saved == NULL ? NULL : dr_json_text(saved);
     if (family_have(&r->db, text != NULL) && family_ok(&r->db)) {
         r->db.rc = dr_queue_save_document(r->env->queue, document_of(r), text, &r->db.err);
     }
-    dr_free(text);
     json_decref(saved);
 }
 

@@ -162,7 +162,7 @@ static void certify(struct family_run *r, struct dr_step_report *report)
         {"selected_later", report->late},
         {"deleted", (uint64_t)r->state.done},
     };
-    json_t *facts = r->model->is_whole ? json_object() : head_json(r);
+    DR_AUTO(json) json_t *facts = r->model->is_whole ? json_object() : head_json(r);
     for (size_t i = 0; i < sizeof counts / sizeof counts[0]; i++) {
         dr_json_put(&facts, counts[i].name, json_integer((json_int_t)counts[i].count));
     }
@@ -180,7 +180,6 @@ static void certify(struct family_run *r, struct dr_step_report *report)
     if (family_have(&r->db, facts != NULL) && family_ok(&r->db) && !r->model->is_whole) {
         r->db.rc = dr_certificate_write(r->env->queue, r->lease->op_id, facts, &r->db.err);
     }
-    json_decref(facts);
     dr_fault_mark("family.certified");
     if (!is_verified) {
         family_fail(
@@ -194,7 +193,7 @@ static void certify(struct family_run *r, struct dr_step_report *report)
 
 static bool is_certified(struct family_run *r)
 {
-    json_t *facts = NULL;
+    DR_AUTO(json) json_t *facts = NULL;
     if (r->model->is_whole) { /* it gets no certificate, but its keys are gone */
         (void)family_keys_at_end(r);
         return (r->db.rc == DR_NOT_FOUND || r->db.rc == DR_CORRUPT) &&
@@ -202,7 +201,6 @@ static bool is_certified(struct family_run *r)
     }
     r->db.rc = dr_certificate_read(r->env->queue, r->lease->op_id, &facts, &r->db.err);
     bool is_there = dr_json_get_flag(facts, "verified");
-    json_decref(facts);
     return is_there;
 }
 

@@ -40,7 +40,7 @@ static bool is_wanted(const struct dr_request *r, const struct dr_collection *c)
 static void note_children(struct family_db *db, const char *schema, const char *name,
                           struct links *l)
 {
-    struct dr_sql_table *t = family_describe(db, schema, name, DR_SQL_CHILDREN);
+    DR_AUTO(sql_table) struct dr_sql_table *t = family_describe(db, schema, name, DR_SQL_CHILDREN);
     if (t != NULL && t->key.count == 0 && t->is_transactional && t->dialect != DR_SQL_SQLITE) {
         note(db, l->keyless, name, 0);
     }
@@ -56,7 +56,6 @@ static void note_children(struct family_db *db, const char *schema, const char *
             note(db, l->children, child, 0);
         }
     }
-    dr_sql_table_destroy(t);
 }
 
 /* NULL if plain walks can empty the tables. */
@@ -172,15 +171,14 @@ enum dr_code dr_sql_family_survey_linked(const struct dr_request *r, struct dr_s
 enum dr_code dr_sql_family_resolve_linked(struct dr_request *r, const struct dr_survey *s,
                                           struct dr_err *err)
 {
-    json_t *extra = NULL;
+    DR_AUTO(json) json_t *extra = NULL;
     enum dr_code rc =
         s->extra == NULL ? DR_OK : dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err);
     json_t *linked = json_object_get(extra, DR_LINKED_TABLES);
     (void)json_object_del(r->json, DR_LINKED_TABLES);
     if (linked != NULL && json_object_set(r->json, DR_LINKED_TABLES, linked) != 0) {
-        rc = dr_fail_nomem(err);
+        return dr_fail_nomem(err);
     }
-    json_decref(extra);
     return rc;
 }
 

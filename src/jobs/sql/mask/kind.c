@@ -20,14 +20,15 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
     struct sql_mask *m = r->details;
     const json_t *ignored = NULL;
     (void)dr_jr_any(jr, "unmasked", false, &ignored); /* every survey replaces it */
-    enum dr_code rc = dr_request_read_mask(jr, r, refused, &m->survey.masks, err);
-    if (rc == DR_OK && dr_sql_purge_is_sharded(r)) {
-        rc = dr_fail(err, DR_INPUT,
-                     "%s.store: a table that drover has sharded cannot be masked; delete the rows, "
-                     "or gather the table first",
-                     jr->path);
+    DR_TRY(dr_request_read_mask(jr, r, refused, &m->survey.masks, err));
+    if (dr_sql_purge_is_sharded(r)) {
+        return dr_fail(
+            err, DR_INPUT,
+            "%s.store: a table that drover has sharded cannot be masked; delete the rows, "
+            "or gather the table first",
+            jr->path);
     }
-    return rc == DR_OK ? dr_sql_purge_parse(jr, r, err) : rc;
+    return dr_sql_purge_parse(jr, r, err);
 }
 
 static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
@@ -45,21 +46,22 @@ static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
         rc = dr_sql_mask_survey(db, &m->survey, r->arena, err);
     }
     dr_sqldb_close(db);
-    if (rc == DR_OK &&
-        json_object_set_new(r->json, "unmasked", json_string(m->survey.unmasked)) != 0) {
-        rc = dr_fail_nomem(err);
+    DR_TRY(rc);
+    if (json_object_set_new(r->json, "unmasked", json_string(m->survey.unmasked)) != 0) {
+        return dr_fail_nomem(err);
     }
-    return rc == DR_OK ? dr_sql_purge_survey(r, store, out, err) : rc;
+    return dr_sql_purge_survey(r, store, out, err);
 }
 
 static enum dr_code resolve(struct dr_request *r, const struct dr_survey *s, struct dr_err *err)
 {
     const struct sql_mask *m = r->details;
     r->mask = dr_masks_text(&m->survey.masks, r->arena);
-    enum dr_code rc = r->mask == NULL ? dr_fail_nomem(err) : dr_sql_purge_resolve(r, s, err);
-    return rc == DR_OK && m->survey.warning != NULL
-               ? dr_request_warn(r, err, "%s", m->survey.warning)
-               : rc;
+    if (r->mask == NULL) {
+        return dr_fail_nomem(err);
+    }
+    DR_TRY(dr_sql_purge_resolve(r, s, err));
+    return m->survey.warning != NULL ? dr_request_warn(r, err, "%s", m->survey.warning) : DR_OK;
 }
 
 static enum dr_code plan(struct dr_plan *p, struct dr_err *err)

@@ -50,8 +50,8 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
                        "drover sql mask needs --where, --keys-from or --older-than; see drover "
                        "help sql mask");
     }
-    enum dr_code rc = dr_sql_purge_form.finish(d, err);
-    return rc == DR_OK ? dr_draft_masks(d, err) : rc;
+    DR_TRY(dr_sql_purge_form.finish(d, err));
+    return dr_draft_masks(d, err);
 }
 
 const struct dr_form dr_sql_mask_form = {

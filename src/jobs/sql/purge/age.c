@@ -14,9 +14,9 @@
 enum dr_code dr_sql_purge_read_age(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     const struct dr_sql_purge *p = r->details;
-    enum dr_code rc = dr_age_read(jr, r, DR_AGE_COLUMN | DR_AGE_BY_TENANT | DR_AGE_NEWEST, err);
-    if (rc != DR_OK || r->age == NULL) {
-        return rc;
+    DR_TRY(dr_age_read(jr, r, DR_AGE_COLUMN | DR_AGE_BY_TENANT | DR_AGE_NEWEST, err));
+    if (r->age == NULL) {
+        return DR_OK;
     }
     if (p->mode != DR_SQL_ROWS) {
         return dr_fail(err, DR_INPUT, "%s.%s: only with mode \"rows\"", jr->path,
@@ -39,14 +39,11 @@ static enum dr_code visit_one(const struct visit *v, const char *url, const char
 {
     struct dr_sql_purge *p = v->request->details;
     struct dr_sqldb *db = NULL;
-    enum dr_code rc = dr_sqldb_open_any(url, &db, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_sqldb_open_any(url, &db, err));
     p->age.schema = shard != NULL ? dr_sqldb_info(db)->schema : v->request->database;
     p->age.table = shard != NULL ? shard : p->table;
-    rc = v->where != NULL ? dr_sql_age_find_oldest(db, &p->age, v->where, v->zone, err)
-                          : dr_sql_age_examine(db, &p->age, err);
+    enum dr_code rc = v->where != NULL ? dr_sql_age_find_oldest(db, &p->age, v->where, v->zone, err)
+                                       : dr_sql_age_examine(db, &p->age, err);
     if (rc == DR_OK && v->where == NULL && is_last) {
         rc = dr_sql_age_settle(db, &p->age, v->request->planned_at, err);
     }
@@ -90,10 +87,9 @@ enum dr_code dr_sql_purge_settle_age(const struct dr_request *r, struct dr_store
                                  .arena = r->arena,
                                  .holds = dr_store_legal_holds(store),
                                  .drops_partitions = p->drops_partitions};
-    enum dr_code rc = visit_all(&(struct visit){.request = r}, err);
-    return rc == DR_OK && p->age.condition == NULL
-               ? dr_fail(err, DR_NOT_FOUND, "%s has no shards", p->table)
-               : rc;
+    DR_TRY(visit_all(&(struct visit){.request = r}, err));
+    return p->age.condition == NULL ? dr_fail(err, DR_NOT_FOUND, "%s has no shards", p->table)
+                                    : DR_OK;
 }
 
 enum dr_code dr_sql_purge_find_oldest(const struct dr_request *r, const struct dr_survey *s,

@@ -73,23 +73,19 @@ enum dr_code dr_sql_purge_survey(const struct dr_request *r, struct dr_store *st
                                  struct dr_survey **out, struct dr_err *err)
 {
     struct dr_sql_purge *p = r->details;
-    enum dr_code rc = dr_sql_purge_find_table(r, store, err);
-    if (rc == DR_OK) {
-        rc = dr_sql_purge_settle_age(r, store, err);
+    DR_TRY(dr_sql_purge_find_table(r, store, err));
+    DR_TRY(dr_sql_purge_settle_age(r, store, err));
+    DR_AUTO(json) json_t *job = dr_sql_purge_first_spec(r);
+    DR_AUTO(free) char *spec = job == NULL ? NULL : dr_json_text(job);
+    if (spec == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc != DR_OK) {
-        return rc;
-    }
-    json_t *job = dr_sql_purge_first_spec(r);
-    char *spec = job == NULL ? NULL : dr_json_text(job);
-    rc = spec == NULL ? dr_fail_nomem(err) : dr_store_survey_spec(store, spec, out, err);
-    dr_free(spec);
-    json_decref(job);
+    DR_TRY(dr_store_survey_spec(store, spec, out, err));
     /* The plan says what is wrong with a missing table or a view. */
-    if (rc != DR_OK || (*out)->collection_count == 0 || (*out)->collection[0].is_view) {
-        return rc;
+    if ((*out)->collection_count == 0 || (*out)->collection[0].is_view) {
+        return DR_OK;
     }
-    rc = dr_sql_purge_survey_fixed(r, store, out, err);
+    enum dr_code rc = dr_sql_purge_survey_fixed(r, store, out, err);
     p->move.source = (struct dr_dest_table){r->store_url, r->database, p->table};
     if (rc == DR_OK && dr_sql_purge_is_move(r)) {
         rc = dr_dest_survey(&p->move, r->arena, err);

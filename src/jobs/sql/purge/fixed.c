@@ -115,8 +115,9 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
         rc = dr_sql_selection_fix(db, s, r->slices, r->arena, &p->fixed, err);
     }
     dr_sqldb_close(db);
-    if (rc != DR_OK || p->fixed.why == NULL) {
-        return rc;
+    DR_TRY(rc);
+    if (p->fixed.why == NULL) {
+        return DR_OK;
     }
     json_t *fixed = json_pack(
         "{s:O, s:O, s:O, s:s, s:s*, s:O*, s:O*, s:O*}", "at_us", json_object_get(moment, "at_us"),
@@ -137,9 +138,9 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
 static enum dr_code make_spec(const struct dr_request *r, json_t *moment, bool names_key,
                               uint64_t n, char **out, struct dr_err *err)
 {
-    json_t *job = json_copy(r->json);
+    DR_AUTO(json) json_t *job = json_copy(r->json);
     json_t *key = json_array();
-    char *slice = NULL;
+    DR_AUTO(free) char *slice = NULL;
     for (const char *const *name = dr_sql_purge_of(r)->fixed.key; names_key && *name != NULL;
          name++) {
         dr_json_push(&key, json_string(*name));
@@ -149,8 +150,6 @@ static enum dr_code make_spec(const struct dr_request *r, json_t *moment, bool n
     enum dr_code rc = dr_spool_read(r->slices, n, &slice, err);
     dr_json_put(&job, "slice", json_string(slice));
     *out = job == NULL ? NULL : dr_json_text(job);
-    dr_free(slice);
-    json_decref(job);
     return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
 }
 
@@ -161,14 +160,14 @@ static enum dr_code count_unreferenced(struct dr_store *store, const struct dr_r
     const struct dr_budget budget = {
         .items_max = SCAN_ITEMS, .bytes_max = SCAN_BYTES, .ms_max = SCAN_MS};
     struct dr_cursor cursor = {0};
-    struct dr_batch *batch = NULL;
-    enum dr_code rc = dr_batch_create(&batch, err);
+    DR_AUTO(batch) struct dr_batch *batch = NULL;
+    DR_TRY(dr_batch_create(&batch, err));
+    enum dr_code rc = DR_OK;
     while (rc == DR_OK && !batch->is_end) {
         rc = dr_store_scan(store, range, &budget, &cursor, batch, err);
         cursor = batch->after;
         *count += batch->count;
     }
-    dr_batch_destroy(batch);
     return rc;
 }
 
@@ -185,7 +184,7 @@ static enum dr_code count_referenced(const struct dr_request *r, struct dr_store
         return DR_OK;
     }
     for (uint64_t n = 0; rc == DR_OK && n < dr_spool_count(r->slices); n++) {
-        char *spec = NULL;
+        DR_AUTO(free) char *spec = NULL;
         rc = make_spec(r, json_object_get(extra, "moment"), names_key, n, &spec, err);
         const struct dr_range range = {.node = c->chunk[0].node,
                                        .collection = c->name,
@@ -195,7 +194,6 @@ static enum dr_code count_referenced(const struct dr_request *r, struct dr_store
         if (rc == DR_OK) {
             rc = count_unreferenced(store, &range, &free_rows, err);
         }
-        dr_free(spec);
     }
     const uint64_t rows = c->rows_matched > free_rows ? c->rows_matched - free_rows : 0;
     c->referenced = DR_EXTENT_COUNTED;
@@ -218,7 +216,7 @@ static enum dr_code count_held(const struct dr_request *r, struct dr_store *stor
                                  .collection = c->name,
                                  .access = DR_BY_SCAN,
                                  .epoch = c->epoch};
-        char *spec = NULL;
+        DR_AUTO(free) char *spec = NULL;
         uint64_t held = 0;
         rc = make_spec(r, moment, names_key, n, &spec, err);
         range.spec = spec;
@@ -226,7 +224,6 @@ static enum dr_code count_held(const struct dr_request *r, struct dr_store *stor
             rc = dr_store_count_held(store, &range, &held, err);
         }
         c->rows_held += held;
-        dr_free(spec);
     }
     return rc;
 }
@@ -236,23 +233,18 @@ static enum dr_code survey_slice(const struct dr_request *r, struct dr_store *st
                                  bool names_key, struct dr_survey **survey, struct dr_err *err)
 {
     struct dr_survey *sliced = NULL;
-    char *spec = NULL;
-    enum dr_code rc = make_spec(r, moment, names_key, 0, &spec, err);
-    if (rc == DR_OK) {
-        rc = dr_store_survey_spec(store, spec, &sliced, err);
+    DR_AUTO(free) char *spec = NULL;
+    DR_TRY(make_spec(r, moment, names_key, 0, &spec, err));
+    DR_TRY(dr_store_survey_spec(store, spec, &sliced, err));
+    const struct dr_collection *whole = (*survey)->collection;
+    struct dr_collection *c = sliced->collection;
+    if (c->selected != DR_EXTENT_COUNTED) { /* that is about one slice only */
+        c->selected = whole->selected;
+        c->rows_total = whole->rows_total;
     }
-    if (rc == DR_OK) {
-        const struct dr_collection *whole = (*survey)->collection;
-        struct dr_collection *c = sliced->collection;
-        if (c->selected != DR_EXTENT_COUNTED) { /* that is about one slice only */
-            c->selected = whole->selected;
-            c->rows_total = whole->rows_total;
-        }
-        dr_survey_destroy(*survey);
-        *survey = sliced;
-    }
-    dr_free(spec);
-    return rc;
+    dr_survey_destroy(*survey);
+    *survey = sliced;
+    return DR_OK;
 }
 
 static enum dr_code describe_fixed(const struct dr_request *r, struct dr_store *store,
@@ -261,15 +253,12 @@ static enum dr_code describe_fixed(const struct dr_request *r, struct dr_store *
 {
     struct dr_collection *c = s->collection;
     struct dr_chunk *chunk = (struct dr_chunk *)c->chunk;
-    json_t *extra = NULL;
+    DR_AUTO(json) json_t *extra = NULL;
     const uint64_t rows = dr_sql_purge_of(r)->fixed.rows;
-    enum dr_code rc = count_held(r, store, moment, names_key, c, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(count_held(r, store, moment, names_key, c, err));
     chunk->rows = c->rows_matched = rows > c->rows_held ? rows - c->rows_held : 0;
     chunk->is_rows_known = true;
-    rc = dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err);
+    enum dr_code rc = dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err);
     dr_json_put(&extra, "moment", json_incref(moment));
     dr_json_put(&extra, "advice", json_null());
     dr_json_put(&extra, "serves", json_boolean(dr_sql_purge_of(r)->fixed.has_key));
@@ -283,10 +272,8 @@ static enum dr_code describe_fixed(const struct dr_request *r, struct dr_store *
     if (rc == DR_OK) {
         rc = count_referenced(r, store, c, extra, names_key, err);
     }
-    char *text = extra == NULL ? NULL : dr_json_text(extra);
+    DR_AUTO(free) char *text = extra == NULL ? NULL : dr_json_text(extra);
     s->extra = text == NULL ? NULL : dr_arena_strdup(s->arena, text);
-    dr_free(text);
-    json_decref(extra);
     return rc == DR_OK && s->extra == NULL ? dr_fail_nomem(err) : rc;
 }
 
@@ -321,16 +308,16 @@ enum dr_code dr_sql_purge_survey_fixed(const struct dr_request *r, struct dr_sto
     const char *dot = history == NULL || !p->move.may_split ? NULL : strrchr(history, '.');
     struct dr_sql_selection selection = {.history_table = dot != NULL ? dot + 1 : history};
     bool names_key = is_file(r->store_url);
-    json_t *extra = NULL;
-    enum dr_code rc =
-        dr_json_parse("survey", (*survey)->extra, strlen((*survey)->extra), &extra, err);
+    DR_AUTO(json) json_t *extra = NULL;
+    DR_TRY(dr_json_parse("survey", (*survey)->extra, strlen((*survey)->extra), &extra, err));
     json_t *moment = json_object_get(extra, "moment");
-    if (rc == DR_OK && json_is_object(moment) && dr_sql_purge_is_sharded(r)) {
-        rc = examine_on_shard(r, json_object_get(extra, "model"), moment, err);
-    } else if (rc == DR_OK && json_is_object(moment)) {
-        rc = dr_sql_purge_fix(r, &selection, moment, (*survey)->collection, err);
+    if (json_is_object(moment) && dr_sql_purge_is_sharded(r)) {
+        DR_TRY(examine_on_shard(r, json_object_get(extra, "model"), moment, err));
+    } else if (json_is_object(moment)) {
+        DR_TRY(dr_sql_purge_fix(r, &selection, moment, (*survey)->collection, err));
     }
-    if (rc == DR_OK && dr_spool_count(r->slices) > 0) {
+    enum dr_code rc = DR_OK;
+    if (dr_spool_count(r->slices) > 0) {
         rc = survey_slice(r, store, moment, names_key, survey, err);
         if (rc == DR_UNSUPPORTED && names_key) { /* the key's index cannot be walked */
             dr_err_clear(err);
@@ -338,11 +325,11 @@ enum dr_code dr_sql_purge_survey_fixed(const struct dr_request *r, struct dr_sto
             rc = survey_slice(r, store, moment, names_key, survey, err);
         }
     }
-    if (rc == DR_OK && p->fixed.why != NULL) {
-        rc = describe_fixed(r, store, moment, names_key, *survey, err);
+    DR_TRY(rc);
+    if (p->fixed.why != NULL) {
+        DR_TRY(describe_fixed(r, store, moment, names_key, *survey, err));
     }
-    json_decref(extra);
-    return rc;
+    return DR_OK;
 }
 
 /* ---- the plan ---- */

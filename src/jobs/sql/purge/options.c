@@ -83,13 +83,12 @@ static enum dr_code add_columns(const char *option, const char *text, json_t *li
 /* The job holds the file's text, because only the table shows which column is meant. */
 static enum dr_code load_keys(const char *path, json_t *job, struct dr_err *err)
 {
-    char *text = NULL;
-    enum dr_code rc = dr_draft_load_list(path, &text, err);
-    if (rc == DR_OK && json_object_set_new(job, "keys", dr_csv_text_json(text)) != 0) {
-        rc = dr_fail_nomem(err);
+    DR_AUTO(free) char *text = NULL;
+    DR_TRY(dr_draft_load_list(path, &text, err));
+    if (json_object_set_new(job, "keys", dr_csv_text_json(text)) != 0) {
+        return dr_fail_nomem(err);
     }
-    dr_free(text);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
@@ -112,19 +111,21 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
     }
     const char *option = json_object_get(d->given, "key") != NULL ? "key" : "order-by";
     const json_t *values = json_object_get(d->given, option);
-    enum dr_code rc = dr_sql_family_adopt(d, "with-children", err);
-    if (rc == DR_OK && list != NULL) {
-        rc = load_keys(list, d->job, err);
+    DR_TRY(dr_sql_family_adopt(d, "with-children", err));
+    if (list != NULL) {
+        DR_TRY(load_keys(list, d->job, err));
     }
-    if (rc != DR_OK || values == NULL) {
-        return rc;
+    if (values == NULL) {
+        return DR_OK;
     }
     json_t *columns = json_array();
-    rc = json_object_set_new(d->job, "key", columns) == 0 ? DR_OK : dr_fail_nomem(err);
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(values); i++) {
-        rc = add_columns(option, json_string_value(json_array_get(values, i)), columns, err);
+    if (json_object_set_new(d->job, "key", columns) != 0) {
+        return dr_fail_nomem(err);
     }
-    return rc;
+    for (size_t i = 0; i < json_array_size(values); i++) {
+        DR_TRY(add_columns(option, json_string_value(json_array_get(values, i)), columns, err));
+    }
+    return DR_OK;
 }
 
 const struct dr_form dr_sql_purge_form = {

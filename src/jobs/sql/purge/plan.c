@@ -94,8 +94,7 @@ static enum dr_code read_facts(struct dr_plan *p, struct facts *f, struct dr_err
 static enum dr_code guard_cascades(struct dr_plan *p, const char *remedy, struct dr_err *err)
 {
     const json_t *list = json_object_get(p->extra, "cascades");
-    struct dr_str names;
-    dr_str_init(&names);
+    DR_AUTO(str) struct dr_str names = {0};
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *one = json_array_get(list, i);
         const char *table =
@@ -106,15 +105,13 @@ static enum dr_code guard_cascades(struct dr_plan *p, const char *remedy, struct
             dr_str_addf(&names, " (on delete %s)", rule);
         }
     }
-    enum dr_code rc = DR_OK;
     if (names.len > 0) {
-        rc = dr_fail(
+        return dr_fail(
             err, DR_REFUSED,
             "%s: deleting its rows would change rows of %s, which would not be archived; %s",
             p->target, dr_str_text(&names), remedy);
     }
-    dr_str_fini(&names);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code guard_key(struct dr_plan *p, const struct facts *f, struct dr_err *err)
@@ -241,29 +238,26 @@ static enum dr_code choose_strategy(struct dr_plan *p, const struct dr_collectio
 static enum dr_code guard_table(struct dr_plan *p, const struct dr_collection *c,
                                 const struct facts *f, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     if (!json_is_object(f->references)) {
-        rc = guard_cascades(p,
-                            "use --with-children, which deletes the children first. Purging only "
-                            "rows without children needs a key, the right to read every child, and "
-                            "an expression that does not query a table that cascades to itself",
-                            err);
+        DR_TRY(
+            guard_cascades(p,
+                           "use --with-children, which deletes the children first. Purging only "
+                           "rows without children needs a key, the right to read every child, and "
+                           "an expression that does not query a table that cascades to itself",
+                           err));
     } else if (c->referenced == DR_EXTENT_UNKNOWN) {
-        rc = guard_cascades(p,
-                            "no selected row without children was found in time; raise "
-                            "read_timeout in the URL, or use --with-children or --skip-referenced",
-                            err);
+        DR_TRY(
+            guard_cascades(p,
+                           "no selected row without children was found in time; raise "
+                           "read_timeout in the URL, or use --with-children or --skip-referenced",
+                           err));
     } else if (dr_plan_may_keep_all(c, f->referenced)) {
-        rc = guard_cascades(
-            p, "use --with-children or --skip-referenced, or purge the children first", err);
+        DR_TRY(guard_cascades(
+            p, "use --with-children or --skip-referenced, or purge the children first", err));
     }
-    if (rc == DR_OK) {
-        rc = dr_plan_guard_collection(p, c, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_plan_guard_sight(p, false, err);
-    }
-    return rc == DR_OK ? guard_key(p, f, err) : rc;
+    DR_TRY(dr_plan_guard_collection(p, c, err));
+    DR_TRY(dr_plan_guard_sight(p, false, err));
+    return guard_key(p, f, err);
 }
 
 static void tell_tree(struct dr_plan *p, const struct facts *f, struct dr_plan_part *part)
@@ -333,10 +327,7 @@ static void plan_move(struct dr_plan *p, struct dr_walk *w)
 static enum dr_code plan_rows(struct dr_plan *p, const struct dr_collection *c,
                               const struct facts *f, struct dr_walk *w, struct dr_err *err)
 {
-    enum dr_code rc = guard_table(p, c, f, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(guard_table(p, c, f, err));
     dr_sql_purge_tell_selection(p);
     plan_move(p, w);
     const bool is_all_dropped = dr_sql_purge_plan_partitions(p, w);
@@ -347,7 +338,7 @@ static enum dr_code plan_rows(struct dr_plan *p, const struct dr_collection *c,
         w->part.warning = c->rows_held > 0 ? "only held rows match" : "no row matches";
         return DR_OK;
     }
-    rc = guard_all(p, c, f, err);
+    enum dr_code rc = guard_all(p, c, f, err);
     if (is_all_dropped) {
         w->part.strategy = DR_BY_CHUNK_RANGE;
         w->part.why = "whole partitions are dropped; a walk takes what is written meanwhile";
@@ -431,10 +422,7 @@ static enum dr_code guard_whole(struct dr_plan *p, const struct dr_collection *c
     seen.has_triggers = false; /* neither DROP nor TRUNCATE runs row triggers */
     seen.obstacles = NULL;
     seen.refusal = NULL;
-    enum dr_code rc = dr_plan_guard_collection(p, &seen, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_plan_guard_collection(p, &seen, err));
     if (c->has_reference) {
         return dr_fail(err, DR_REFUSED,
                        "%s: other tables refer to it, so the server would refuse %s or they would "
@@ -482,10 +470,7 @@ static enum dr_code plan_table(struct dr_plan *p, const struct dr_collection *c,
     const struct dr_sql_purge *want = wants(p);
     const struct dr_store_command truncate = {
         .action = DR_DO_TRUNCATE, .schema = p->request->database, .table = want->table};
-    enum dr_code rc = guard_whole(p, c, f, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(guard_whole(p, c, f, err));
     dr_plan_add_scope(p, "rows", "all of %s%s", p->target,
                       want->mode == DR_SQL_DROP ? ", and the table itself" : "");
     if (c->sight != DR_SEES_ALL) {
@@ -520,10 +505,7 @@ enum dr_code dr_sql_purge_plan(struct dr_plan *p, struct dr_err *err)
     if (w == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = read_facts(p, &f, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(read_facts(p, &f, err));
     if (c->shard_of != NULL && wants(p)->mode == DR_SQL_ROWS) { /* for engine/undo/shard.h */
         p->facts = json_pack("{s:s}", "sharded_table", c->shard_of);
     }

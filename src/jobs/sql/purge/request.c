@@ -236,11 +236,10 @@ static enum dr_code check_replica(const struct dr_jr *jr, const struct dr_reques
 static enum dr_code take_replicas(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     const json_t *array = NULL;
-    struct dr_str url;
+    DR_AUTO(str) struct dr_str url = {0};
     if (!dr_jr_array(jr, "replicas", false, REPLICAS_MAX, &array)) {
         return jr->rc;
     }
-    dr_str_init(&url);
     dr_str_add(&url, r->store_url);
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < json_array_size(array); i++) {
@@ -257,7 +256,6 @@ static enum dr_code take_replicas(struct dr_jr *jr, struct dr_request *r, struct
         rc = dr_fail_nomem(err);
     }
     r->store_url = rc == DR_OK ? joined : r->store_url;
-    dr_str_fini(&url);
     return rc;
 }
 
@@ -311,42 +309,20 @@ enum dr_code dr_sql_purge_parse(struct dr_jr *jr, struct dr_request *r, struct d
                        "URL",
                        jr->path);
     }
-    enum dr_code rc = jr->rc == DR_OK ? read_mode(jr, p, err) : jr->rc;
-    if (rc == DR_OK) {
-        rc = check_table(jr, p, err);
-    }
-    if (rc == DR_OK) {
-        p->has_database = json_object_get(jr->object, "database") != NULL;
-        rc = dr_sql_purge_read_database(jr, r, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_request_set_collection(r, &p->table, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_sql_purge_read_list(jr, r, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_sql_purge_read_age(jr, r, err);
-    }
-    if (rc == DR_OK) {
-        rc = read_where(jr, r, err);
-    }
-    if (rc == DR_OK) {
-        rc = read_key(jr, r, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_sql_purge_read_dest(jr, r, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_sql_purge_read_partitions(jr, r, err);
-    }
-    if (rc == DR_OK) {
-        rc = take_replicas(jr, r, err);
-    }
-    if (rc == DR_OK) {
-        rc = normalise(jr, r, err);
-    }
-    return rc == DR_OK ? read_zone(jr, r, err) : rc;
+    DR_TRY(jr->rc == DR_OK ? read_mode(jr, p, err) : jr->rc);
+    DR_TRY(check_table(jr, p, err));
+    p->has_database = json_object_get(jr->object, "database") != NULL;
+    DR_TRY(dr_sql_purge_read_database(jr, r, err));
+    DR_TRY(dr_request_set_collection(r, &p->table, err));
+    DR_TRY(dr_sql_purge_read_list(jr, r, err));
+    DR_TRY(dr_sql_purge_read_age(jr, r, err));
+    DR_TRY(read_where(jr, r, err));
+    DR_TRY(read_key(jr, r, err));
+    DR_TRY(dr_sql_purge_read_dest(jr, r, err));
+    DR_TRY(dr_sql_purge_read_partitions(jr, r, err));
+    DR_TRY(take_replicas(jr, r, err));
+    DR_TRY(normalise(jr, r, err));
+    return read_zone(jr, r, err);
 }
 
 enum dr_code dr_sql_purge_guard(const struct dr_request *r, struct dr_err *err)
@@ -385,20 +361,19 @@ enum dr_code dr_sql_purge_resolve(struct dr_request *r, const struct dr_survey *
         }
     }
     json_decref(extra);
-    if (rc == DR_OK) {
-        rc = dr_sql_purge_resolve_fixed(r, s, err);
-    }
+    DR_TRY(rc);
+    DR_TRY(dr_sql_purge_resolve_fixed(r, s, err));
     const struct dr_dest_table *to = &dr_sql_purge_of(r)->move.dest;
-    if (rc == DR_OK && to->schema != NULL &&
+    if (to->schema != NULL &&
         (json_object_set_new(r->json, "dest_database", json_string(to->schema)) != 0 ||
          json_object_set_new(r->json, "dest_table", json_string(to->table)) != 0)) {
-        rc = dr_fail_nomem(err);
+        return dr_fail_nomem(err);
     }
     const char *identity = dr_sql_purge_of(r)->move.identity;
     json_t *moment = json_object_get(r->json, "moment");
-    if (rc == DR_OK && identity != NULL && moment != NULL &&
+    if (identity != NULL && moment != NULL &&
         json_object_set_new(moment, "dest_identity", json_string(identity)) != 0) {
-        rc = dr_fail_nomem(err);
+        return dr_fail_nomem(err);
     }
-    return rc;
+    return DR_OK;
 }

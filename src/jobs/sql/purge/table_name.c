@@ -62,12 +62,12 @@ enum dr_code dr_sql_purge_find_table(const struct dr_request *r, struct dr_store
     const char *dot = dr_sql_purge_is_sharded(r) ? NULL : find_dot(r);
     bool is_literal = true;
     bool is_qualified = false;
-    enum dr_code rc = dot == NULL ? DR_OK : has_table(r, store, r->target, &is_literal, err);
-    if (rc == DR_OK && !is_literal) {
-        rc = has_table(r, store, p->table, &is_qualified, err);
+    DR_TRY(dot == NULL ? DR_OK : has_table(r, store, r->target, &is_literal, err));
+    if (!is_literal) {
+        DR_TRY(has_table(r, store, p->table, &is_qualified, err));
     }
-    if (rc != DR_OK || is_literal) {
-        return rc;
+    if (is_literal) {
+        return DR_OK;
     }
     if (!is_qualified) {
         return dr_fail(err, DR_NOT_FOUND,
