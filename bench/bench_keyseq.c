@@ -122,7 +122,7 @@ static double partition(const json_t *job)
     must(dr_request_parse(job, "job", &request, &err));
     int64_t begin = dr_mono_us();
     must(dr_plan_make(request, &survey, UINT32_MAX, &plan, &err));
-    must(dr_plan_begin(plan, &it, &err));
+    dr_plan_begin(plan, &it);
     while (has_step) {
         must(dr_plan_next(it, &step, &has_step, &err));
         sink += has_step ? (uint64_t)step.number : 0;

@@ -129,7 +129,7 @@ struct dr_call {
     json_t *json;       /* the parsed body; NULL: none came */
     int64_t begin_us;
     dr_mono_ms body_until;
-    enum dr_place place;
+    enum dr_error_source place;
     /* the answer */
     unsigned status;
     json_t *reply;
@@ -213,7 +213,7 @@ void dr_call_answer_html(struct dr_call *c);
 
 /* reply.c */
 /* HTTP status of a failure. */
-unsigned dr_api_status_of(enum dr_code code, enum dr_place place);
+unsigned dr_api_status_of(enum dr_code code, enum dr_error_source place);
 /* The answer to a failure: status, JSON with a code, the message and the field it names. */
 void dr_call_fail(struct dr_call *c, unsigned status, const char *code, const char *message);
 void dr_call_fail_err(struct dr_call *c, enum dr_code code, const struct dr_err *err);
@@ -239,8 +239,8 @@ const struct dr_route *dr_rest_route_at(uint32_t n);
 void dr_rest_fail(struct dr_call *c, unsigned status, const char *text);
 /* The same for what fails before a handler runs; puts the text's class in front of it. */
 void dr_rest_fail_early(struct dr_call *c, unsigned status, const char *code, const char *message);
-/* The envelope as text, its time to the microsecond (the key is taken out of `reply`); NULL when
- * memory is short. */
+/* The envelope as text, its time to the microsecond (the key is taken out of `reply`); NULL if a
+ * text is not UTF-8. */
 char *dr_rest_text(json_t *reply, bool has_numeric_ids);
 /* Writes the point ids above 2^63-1 in JSON text as strings or as numbers. True: one was a string.
  */

@@ -21,7 +21,7 @@ static enum dr_code copy_key(const json_t *key, size_t i, char **out, struct dr_
         return dr_fail(err, DR_INPUT, "body.keys[%zu]: must not be null", i);
     }
     *out = json_is_string(key) ? dr_strdup(json_string_value(key)) : dr_json_text_in_order(key);
-    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code copy_keys(const json_t *keys, struct dr_api_selection *s, struct dr_err *err)
@@ -31,9 +31,6 @@ static enum dr_code copy_keys(const json_t *keys, struct dr_api_selection *s, st
         return dr_fail(err, DR_INPUT, "body.keys: is empty; leave it out to select every row");
     }
     s->key = dr_calloc(count, sizeof *s->key);
-    if (s->key == NULL) {
-        return dr_fail_nomem(err);
-    }
     s->look.key = (const char *const *)s->key;
     s->look.key_count = count;
     for (size_t i = 0; i < count; i++) {
@@ -55,7 +52,7 @@ enum dr_code dr_api_selection_read(struct dr_jr *r, struct dr_api_selection *out
         out->filter = dr_json_text_in_order(filter);
         out->look.filter = out->filter;
         if (out->filter == NULL) {
-            return dr_fail_nomem(err);
+            return dr_fail_text(err);
         }
     }
     return keys != NULL ? copy_keys(keys, out, err) : DR_OK;
@@ -146,7 +143,7 @@ static enum dr_code read_tables(struct dr_call *c, const struct dr_look *look, s
     if (rc == DR_OK) {
         c->reply = json_pack("{s:I, s:o, s:o}", "operation", (json_int_t)c->op_id, "tables", tables,
                              "gaps", dr_look_gaps(rows));
-        rc = c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
+        rc = c->reply == NULL ? dr_fail_text(err) : DR_OK;
     }
     dr_rows_close(rows);
     return rc;
@@ -167,7 +164,7 @@ static enum dr_code read_rows(struct dr_call *c, const struct dr_look *look, str
     }
     if (rc == DR_OK) {
         dr_json_put(&c->reply, "gaps", dr_look_gaps(rows));
-        rc = c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
+        rc = c->reply == NULL ? dr_fail_text(err) : DR_OK;
     }
     if (rc == DR_OK) {
         struct dr_look done = *look;

@@ -157,7 +157,7 @@ enum dr_code dr_rest_root(struct dr_call *c, struct dr_err *err)
 {
     c->reply = json_pack("{s:s, s:s, s:s}", "title", DR_CATALOG_API_TITLE, "version",
                          DR_CATALOG_API_VERSION, "drover", DROVER_VERSION);
-    return c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
+    return c->reply == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 /* --- the cluster ---------------------------------------------------------------------------------

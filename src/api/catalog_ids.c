@@ -92,7 +92,6 @@ bool dr_rest_respell_ids(struct dr_str *text, bool as_strings)
     }
     if (copied != begin) {
         dr_str_addn(&out, copied, text->len - (size_t)(copied - begin));
-        out.is_short |= text->is_short;
         dr_str_fini(text);
         *text = out;
     }

@@ -113,7 +113,7 @@ enum dr_code dr_rest_result(struct dr_call *c, json_t *result, struct dr_err *er
     c->reply = result == NULL ? NULL
                               : json_pack("{s:o, s:s, s:f}", "result", result, "status", "ok",
                                           "time", seconds_since(c));
-    return c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
+    return c->reply == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 #ifdef DROVER_RAFT

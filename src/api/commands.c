@@ -39,5 +39,5 @@ enum dr_code dr_api_command(struct dr_call *c, struct dr_err *err)
     }
     /* What the command printed before it failed goes along with the error. */
     dr_call_fail_err(c, rc, err);
-    return json_object_update_new(c->reply, output) != 0 ? dr_fail_nomem(err) : DR_OK;
+    return json_object_update_new(c->reply, output) != 0 ? dr_fail_text(err) : DR_OK;
 }

@@ -60,14 +60,14 @@ static enum dr_code frame_piece(struct download *d, struct dr_err *err)
                       dr_show_text_json(dr_rows_missing_key(d->rows)));
         DR_AUTO(free) char *text = summary != NULL ? dr_json_text_in_order(summary) : NULL;
         if (text == NULL) {
-            return dr_fail_nomem(err);
+            return dr_fail_text(err);
         }
         dr_str_add(&d->frame, text);
         d->has_summary = true;
     }
     d->unsent = dr_str_text(&d->frame);
     d->unsent_bytes = d->frame.len;
-    return d->frame.is_short ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 /* Damage withholds the piece too, as it may be the footer that makes a file look complete. */
@@ -102,9 +102,6 @@ static enum dr_code make_head(struct download *d, struct dr_err *err)
         DR_TRY(make_piece(d, err));
         if (!d->has_ended) {
             dr_str_addn(&d->head, d->unsent, d->unsent_bytes);
-        }
-        if (d->head.is_short) {
-            return dr_fail_nomem(err);
         }
     }
     d->unsent = dr_str_text(&d->head);
@@ -186,8 +183,7 @@ static enum dr_code begin(struct dr_call *c, struct download *d, struct dr_look 
 static void add_disposition(struct MHD_Response *response, const char *name)
 {
     DR_AUTO(free) char *value = dr_asprintf("attachment; filename=\"%s\"", name);
-    (void)MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_DISPOSITION,
-                                  value != NULL ? value : "attachment");
+    (void)MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_DISPOSITION, value);
 }
 
 /* The codes of the gaps that are known before the first byte is sent. */
@@ -209,9 +205,6 @@ static enum dr_code answer(struct dr_call *c, const struct dr_look *look,
                            struct dr_err *err)
 {
     struct download *d = dr_calloc(1, sizeof *d);
-    if (d == NULL) {
-        return dr_fail_nomem(err);
-    }
     *d = (struct download){.api = c->api,
                            .connection = c->connection,
                            .op_id = c->op_id,

@@ -17,7 +17,7 @@ static enum dr_code read_erasure(struct dr_call *c, int64_t op_id, json_t **out,
     c->place = DR_AT_DATA;
     const enum dr_code rc = dr_queue_erasure(c->api->serve->queue, op_id, &erasure, err);
     *out = rc == DR_OK ? dr_erasure_json(c->api->serve->queue, &erasure) : NULL;
-    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
 }
 
 enum dr_code dr_api_erasure(struct dr_call *c, struct dr_err *err)
@@ -43,7 +43,7 @@ static enum dr_code read_job(const struct dr_call *c, json_t **job_out, struct d
     }
     *job_out = json_copy(c->json);
     dr_json_put(job_out, "kind", json_string(dr_subject_service()->kind->name));
-    return *job_out == NULL ? dr_fail_nomem(err) : DR_OK;
+    return *job_out == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code dr_api_erasure_submit(struct dr_call *c, struct dr_err *err)
@@ -61,7 +61,7 @@ enum dr_code dr_api_erasure_submit(struct dr_call *c, struct dr_err *err)
         dr_json_put(&c->reply, "repeated", json_incref(json_object_get(operation, "repeated")));
         (void)snprintf(c->location, sizeof c->location, "/erasures/%lld", (long long)op_id);
     }
-    return rc == DR_OK && c->reply == NULL ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && c->reply == NULL ? dr_fail_text(err) : rc;
 }
 
 struct listing {
@@ -79,7 +79,7 @@ static enum dr_code add_erasure(void *arg, const struct dr_erasure *e, struct dr
     if (e->op_id > 0 && e->op_id < l->before && (int64_t)json_array_size(l->erasures) < l->limit) {
         dr_json_push(&l->erasures, dr_erasure_json(l->queue, e));
     }
-    return l->erasures == NULL ? dr_fail_nomem(err) : DR_OK;
+    return l->erasures == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code dr_api_erasures(struct dr_call *c, struct dr_err *err)
@@ -96,7 +96,7 @@ enum dr_code dr_api_erasures(struct dr_call *c, struct dr_err *err)
     rc = dr_queue_each_erasure(l.queue, 0, add_erasure, &l, err);
     c->reply =
         json_pack("{s:o, s:I, s:I}", "erasures", l.erasures, "open", l.open, "overdue", l.overdue);
-    return rc == DR_OK && c->reply == NULL ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && c->reply == NULL ? dr_fail_text(err) : rc;
 }
 
 enum dr_code dr_api_erasures_find(struct dr_call *c, struct dr_err *err)
@@ -115,5 +115,5 @@ enum dr_code dr_api_erasures_find(struct dr_call *c, struct dr_err *err)
         rc = dr_erasure_list(c->api->serve->queue, person, &found, err);
     }
     c->reply = json_pack("{s:o}", "erasures", found);
-    return rc == DR_OK && c->reply == NULL ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && c->reply == NULL ? dr_fail_text(err) : rc;
 }

@@ -108,7 +108,7 @@ static enum dr_code next_event(struct stream *s, struct dr_err *err)
     char *event = text != NULL ? dr_asprintf("data: %s\n\n", text) : NULL;
     free(text);
     if (event == NULL) {
-        return rc != DR_OK ? rc : dr_fail_nomem(err);
+        return rc != DR_OK ? rc : dr_fail_text(err);
     }
     s->unsent = s->event != NULL && strcmp(s->event, event) == 0 ? ":\n\n" : event;
     dr_free(s->event);
@@ -159,9 +159,6 @@ static enum dr_code read_query(const struct dr_call *c, struct stream *s, struct
 enum dr_code dr_api_events(struct dr_call *c, struct dr_err *err)
 {
     struct stream *s = dr_calloc(1, sizeof *s);
-    if (s == NULL) {
-        return dr_fail_nomem(err);
-    }
     s->api = c->api;
     enum dr_code rc =
         atomic_fetch_add(&c->api->streams, 1) >= STREAMS_MAX

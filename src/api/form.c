@@ -67,14 +67,12 @@ enum dr_code dr_api_job_of_form(const char *kind_name, const char *name, const j
                        name == NULL ? "needs a name" : "takes no name");
     }
     struct dr_draft d = {.job = json_pack("{s:s}", "kind", kind->name), .given = json_object()};
-    enum dr_code rc = d.job == NULL || d.given == NULL ? dr_fail_nomem(err)
-                                                       : read_options(form, options, d.given, err);
+    enum dr_code rc = d.job == NULL ? dr_fail_text(err) : read_options(form, options, d.given, err);
     if (rc == DR_OK) {
         rc = dr_draft_set_keys(form->options, d.given, d.job, err);
     }
-    if (rc == DR_OK && name != NULL &&
-        json_object_set_new(d.job, form->name_key, json_string(name)) != 0) {
-        rc = dr_fail_nomem(err);
+    if (rc == DR_OK && name != NULL) {
+        rc = dr_json_set(d.job, form->name_key, json_string(name), err);
     }
     if (rc == DR_OK && form->finish != NULL) {
         rc = form->finish(&d, err);

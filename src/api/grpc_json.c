@@ -349,7 +349,7 @@ static bool take_scalar(const ProtobufCFieldDescriptor *f, const json_t *j, unio
     return false;
 }
 
-/* Writes the field's value at `at`; false when memory is short. *is_left_out: not this type. */
+/* Writes the field's value at `at`. *is_left_out: not this type. */
 static bool put_value(const ProtobufCFieldDescriptor *f, const json_t *j, void *at,
                       bool *is_left_out)
 {

@@ -401,9 +401,9 @@ static json_t *unpack(const struct dr_grpc_method *m, const uint8_t *data, size_
         protobuf_c_message_free_unpacked(message, dr_pb_allocator());
     }
     if (request == NULL) {
-        fail(out, GRPC_STATUS_INVALID_ARGUMENT, "",
-             "Format error in body: invalid message, invalid UTF-8, a number that is not finite, "
-             "or out of memory");
+        fail(
+            out, GRPC_STATUS_INVALID_ARGUMENT, "",
+            "Format error in body: invalid message, invalid UTF-8, or a number that is not finite");
     }
     return request;
 }
@@ -418,7 +418,7 @@ static void pack(const struct dr_grpc_method *m, json_t *shaped, int64_t begin_u
     }
     ProtobufCMessage *message = dr_pb_from_json(m->answer, shaped);
     size_t bytes = message != NULL ? protobuf_c_message_get_packed_size(message) : 0;
-    out->data = message != NULL ? dr_malloc(bytes + 1) : NULL;
+    out->data = message != NULL ? dr_try_malloc(bytes + 1) : NULL;
     if (out->data == NULL) {
         fail(out, GRPC_STATUS_INTERNAL, "Service internal error: ", "out of memory");
     } else {

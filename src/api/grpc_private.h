@@ -18,11 +18,11 @@ enum {
 ProtobufCAllocator *dr_pb_allocator(void);
 /* Would unpacking stay within the limits above? Unpacking itself recurses without one. */
 bool dr_pb_is_bounded(const ProtobufCMessageDescriptor *d, const uint8_t *data, size_t bytes);
-/* Field names become keys, maps objects; ids, keys, payloads and vectors look as in REST. NULL when
- * memory is short, a text is not UTF-8 or a number is not finite. */
+/* Field names become keys, maps objects; ids, keys, payloads and vectors look as in REST. NULL if a
+ * text is not UTF-8 or a number is not finite. */
 json_t *dr_pb_to_json(const ProtobufCMessage *m);
 /* Converts JSON to a message. Unknown keys are left out. Release with
- * protobuf_c_message_free_unpacked and our allocator. NULL when memory is short. */
+ * protobuf_c_message_free_unpacked and our allocator. NULL if a text is not UTF-8. */
 ProtobufCMessage *dr_pb_from_json(const ProtobufCMessageDescriptor *d, const json_t *j);
 
 /* --- grpc_shapes.c -------------------------------------------------------------------------------
@@ -30,7 +30,7 @@ ProtobufCMessage *dr_pb_from_json(const ProtobufCMessageDescriptor *d, const jso
 /* Converts a message that has a special JSON form. False for all other messages. */
 bool dr_shape_to_json(const ProtobufCMessage *m, json_t **out);
 /* JSON that has to be brought into the message's form first: a new reference, `j` itself for all
- * others, NULL when memory is short. */
+ * others, NULL if a text is not UTF-8. */
 json_t *dr_shape_from_json(const ProtobufCMessageDescriptor *d, const json_t *j);
 /* How REST writes an enum's value: `auto`, `stream_records`, but `Active`. */
 json_t *dr_shape_enum(const ProtobufCEnumDescriptor *d, int value);
@@ -46,7 +46,7 @@ struct dr_grpc_method {
     const ProtobufCMessageDescriptor *request, *answer;
     dr_cluster_verb *verb; /* NULL: answered without the catalog */
     bool (*check)(const json_t *body, struct dr_fault *f);
-    /* The REST body of a request, a new reference; NULL: memory was short. */
+    /* The REST body of a request, a new reference; NULL if a text is not UTF-8. */
     json_t *(*body)(const json_t *request);
     /* Converts the REST result to the form of the response. Borrows its arguments. */
     json_t *(*shape)(const json_t *result);

@@ -452,9 +452,6 @@ enum dr_code dr_grpc_start(struct dr_api *api, struct dr_grpc **out, struct dr_e
     *out = NULL;
     DR_TRY(dr_listen_check("--grpc-listen", where, api->tokens == NULL, err));
     struct dr_grpc *g = dr_calloc(1, sizeof *g);
-    if (g == NULL) {
-        return dr_fail_nomem(err);
-    }
     gpr_set_log_verbosity(GPR_LOG_SEVERITY_ERROR);
     grpc_init();
     g->api = api;

@@ -41,7 +41,7 @@ enum dr_code dr_api_health(struct dr_call *c, struct dr_err *err)
     DR_TRY(look(c, &r, err));
     c->reply = dr_health_json(&r);
     if (c->reply == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return DR_OK;
 }
@@ -60,9 +60,6 @@ enum dr_code dr_api_alerts(struct dr_call *c, struct dr_err *err)
     struct dr_alert_rules rules;
     struct dr_alert alert[DR_ALERT_COUNT];
     DR_AUTO(json) json_t *list = json_array();
-    if (list == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(look(c, &r, err));
     DR_TRY(dr_alert_rules_parse(json_object_get(config_of(c), "alerts"), &rules, err));
     dr_alerts_judge(&rules, &r, alert);
@@ -73,14 +70,9 @@ enum dr_code dr_api_alerts(struct dr_call *c, struct dr_err *err)
                                                      : "quiet",
                                 "unknown", (int)alert[i].is_unknown, "value", alert[i].value,
                                 "limit", alert[i].limit, "text", alert[i].text);
-        if (json_array_append_new(list, one) != 0) {
-            return dr_fail_nomem(err);
-        }
+        DR_TRY(dr_json_add(list, one, err));
     }
     c->reply = json_pack("{s:O}", "alerts", list);
-    if (c->reply == NULL) {
-        return dr_fail_nomem(err);
-    }
     return DR_OK;
 }
 
@@ -91,7 +83,7 @@ enum dr_code dr_api_daemons(struct dr_call *c, struct dr_err *err)
     c->place = DR_AT_DATA;
     DR_TRY(dr_queue_daemons(q, &list, err));
     c->reply = json_pack("{s:b, s:o}", "shared", (int)dr_queue_is_shared(q), "daemons", list);
-    return c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
+    return c->reply == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 /* --- cleanup -----------------------------------------------------------------------------------
@@ -193,22 +185,14 @@ static enum dr_code answer_runs(struct dr_call *c, int64_t op_id, struct dr_err 
     DR_AUTO(json) json_t *list = json_array();
     DR_AUTO(free) struct dr_rollback_run *run = dr_calloc((size_t)limit, sizeof *run);
     c->place = DR_AT_DATA;
-    if (run == NULL || list == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(
         dr_queue_rollbacks(c->api->serve->queue, op_id, before, run, (uint32_t)limit, &count, err));
     for (uint32_t i = 0; i < count; i++) {
-        if (json_array_append_new(list, run_json(&run[i])) != 0) {
-            return dr_fail_nomem(err);
-        }
+        DR_TRY(dr_json_add(list, run_json(&run[i]), err));
     }
     bool may_be_more = count == (uint32_t)limit;
     c->reply = json_pack("{s:O, s:o}", "rollbacks", list, "next",
                          may_be_more ? json_integer(run[count - 1].id) : json_null());
-    if (c->reply == NULL) {
-        return dr_fail_nomem(err);
-    }
     return DR_OK;
 }
 

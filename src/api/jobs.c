@@ -22,7 +22,7 @@ static enum dr_code answer_op(struct dr_call *c, int64_t op_id, bool is_repeated
     c->reply = dr_show_op_json(c->api->serve->queue, &op);
     if (c->reply == NULL ||
         json_object_set_new(c->reply, "repeated", json_boolean(is_repeated)) != 0) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     (void)snprintf(c->location, sizeof c->location, "/operations/%lld", (long long)op_id);
     c->status = is_repeated ? MHD_HTTP_OK : MHD_HTTP_ACCEPTED;
@@ -172,7 +172,7 @@ static enum dr_code add_warnings(struct dr_call *c, const json_t *scope, struct 
     if (warnings == NULL || json_array_size(warnings) > 0) {
         dr_json_put(&c->reply, "warnings", json_incref(warnings));
     }
-    return c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
+    return c->reply == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code plan_and_store(struct dr_call *c, struct dr_prepared *p,
@@ -185,8 +185,7 @@ static enum dr_code plan_and_store(struct dr_call *c, struct dr_prepared *p,
     if (dr_job_is_nothing_due(p)) {
         c->status = MHD_HTTP_OK;
         c->reply = dr_job_nothing_due_json(p);
-        return json_object_set_new(c->reply, "repeated", json_false()) != 0 ? dr_fail_nomem(err)
-                                                                            : DR_OK;
+        return dr_json_set(c->reply, "repeated", json_false(), err);
     }
     if (dr_plan_is_irreversible(p->plan)) {
         DR_TRY(may_be_irreversible(c, is_configured, err));
@@ -284,8 +283,7 @@ static enum dr_code add_sample(struct dr_call *c, const struct dr_prepared *p,
                    dr_json_get_length(sample, "rows"), p->request->kind->name,
                    dr_request_target(p->request));
     dr_json_put(&c->reply, "sample", sample);
-    return c->reply == NULL ? dr_fail_nomem(err)
-                            : dr_api_audit(c, p->request->source_op, line, err);
+    return c->reply == NULL ? dr_fail_text(err) : dr_api_audit(c, p->request->source_op, line, err);
 }
 
 static enum dr_code dry_run(struct dr_call *c, struct dr_prepared *p,
@@ -333,7 +331,7 @@ static enum dr_code read_form(const struct dr_call *c, const struct dr_kind *kin
     *out = json_pack("{s:s, s:[o]}", "kind", kind->name, route->id_key, id);
     int bad = *out == NULL;
     if (c->json == NULL) {
-        return bad != 0 ? dr_fail_nomem(err) : DR_OK;
+        return bad != 0 ? dr_fail_text(err) : DR_OK;
     }
     dr_jr_init(&r, c->json, "body", err);
     for (const char *const *key = route->body_keys; *key != NULL; key++) {
@@ -342,7 +340,7 @@ static enum dr_code read_form(const struct dr_call *c, const struct dr_kind *kin
         }
     }
     DR_TRY(dr_jr_finish(&r));
-    return bad != 0 ? dr_fail_nomem(err) : DR_OK;
+    return bad != 0 ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code dr_api_submit_form(struct dr_call *c, struct dr_err *err)
@@ -361,7 +359,7 @@ enum dr_code dr_api_submit_form(struct dr_call *c, struct dr_err *err)
     enum dr_code rc = read_form(c, kind, &asked, err);
     if (rc == DR_OK &&
         (json_object_update(job, section) != 0 || json_object_update(job, asked) != 0)) {
-        rc = dr_fail_nomem(err);
+        rc = dr_fail_text(err);
     }
     if (rc == DR_OK) {
         bool is_configured = dr_json_get_flag(section, "irreversible");

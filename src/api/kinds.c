@@ -56,17 +56,17 @@ enum dr_code dr_api_kinds(struct dr_call *c, struct dr_err *err)
     for (size_t i = 0; (kind = dr_kinds_at(i)) != NULL; i++) {
         if (json_array_append_new(list, kind_json(kind)) != 0) {
             json_decref(list);
-            return dr_fail_nomem(err);
+            return dr_fail_text(err);
         }
     }
     c->status = MHD_HTTP_OK;
     c->reply = json_pack("{s:o}", "kinds", list);
-    return c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 enum dr_code dr_api_stores(struct dr_call *c, struct dr_err *err)
 {
     c->status = MHD_HTTP_OK;
     c->reply = dr_named_list();
-    return c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
+    return c->reply == NULL ? dr_fail_text(err) : DR_OK;
 }

@@ -12,7 +12,7 @@ enum dr_code dr_api_legal_holds(struct dr_call *c, struct dr_err *err)
     DR_TRY(dr_legal_hold_list(c->api->serve->queue, all != 0, &list, err));
     c->status = MHD_HTTP_OK;
     c->reply = json_pack("{s:o}", "legal_holds", list);
-    return c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
+    return c->reply == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code dr_api_add_legal_hold(struct dr_call *c, struct dr_err *err)

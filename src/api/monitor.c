@@ -166,7 +166,7 @@ void dr_api_count_commit(struct dr_api *api, int64_t begin_us)
 enum dr_code dr_api_healthz(struct dr_call *c, struct dr_err *err)
 {
     c->reply = json_pack("{s:s}", "status", "ok");
-    return c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 /* --- ready ---------------------------------------------------------------------------------------
@@ -236,7 +236,7 @@ enum dr_code dr_api_readyz(struct dr_call *c, struct dr_err *err)
         return DR_OK;
     }
     c->reply = json_pack("{s:s}", "status", "ready");
-    return c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 /* --- numbers -------------------------------------------------------------------------------------
@@ -333,9 +333,6 @@ static enum dr_code see_rollbacks(struct dr_api *api, struct dr_err *err)
     dr_wall_ms from = api->counted.ended_at;
     dr_wall_ms upto = dr_wall_now();
     DR_AUTO(free) struct dr_rollback_run *run = dr_calloc(RUNS_SEEN, sizeof *run);
-    if (run == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_queue_rollbacks(api->serve->queue, 0, 0, run, RUNS_SEEN, &count, err));
     for (uint32_t i = 0; i < count; i++) {
         if (run[i].ended_at >= from && run[i].ended_at < upto && run[i].ended_at != 0) {
@@ -389,9 +386,6 @@ enum dr_code dr_api_metrics(struct dr_call *c, struct dr_err *err)
     char why[DR_REASON_BYTES];
     struct dr_api *api = c->api;
     DR_AUTO(free) struct sums *s = dr_calloc(1, sizeof *s);
-    if (s == NULL) {
-        return dr_fail_nomem(err);
-    }
     bool is = is_ready(api, why, sizeof why);
     c->place = DR_AT_DATA;
     (void)pthread_mutex_lock(&api->scrape);
@@ -407,7 +401,6 @@ enum dr_code dr_api_metrics(struct dr_call *c, struct dr_err *err)
         dr_metrics_text(api->metrics, &c->text);
         dr_policy_metrics(api->serve->queue, &c->text);
         c->content_type = "text/plain; version=0.0.4; charset=utf-8";
-        rc = c->text.is_short ? dr_fail_nomem(err) : DR_OK;
     }
     (void)pthread_mutex_unlock(&api->scrape);
     return rc;

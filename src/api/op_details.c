@@ -21,7 +21,7 @@ enum dr_code dr_api_op_plan(struct dr_call *c, struct dr_err *err)
     DR_TRY(dr_job_read_summary(c->api->serve->queue, c->op_id, &summary, err));
     (void)json_object_del(summary, "asked_hash"); /* of a job that may hold a password */
     c->reply = json_pack("{s:o?, s:o}", "plan", summary, "tuning", dr_tuning_to_json(&tuning));
-    return c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
+    return c->reply == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code dr_api_op_map(struct dr_call *c, struct dr_err *err)
@@ -77,7 +77,7 @@ enum dr_code dr_api_op_conflicts(struct dr_call *c, struct dr_err *err)
         c->reply = json_pack("{s:n, s:b, s:[]}", "path", "encrypted", dr_uid_is_encrypted(op.uid),
                              "first");
         if (c->reply == NULL) {
-            return dr_fail_nomem(err);
+            return dr_fail_text(err);
         }
     }
     return DR_OK;

@@ -26,7 +26,7 @@ static enum dr_code answer_page(struct dr_call *c, const char *key, json_t *list
 {
     json_t *after = next != 0 ? json_integer(next) : json_null();
     c->reply = json_pack("{s:o, s:o}", key, list, "next", after);
-    return c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
+    return c->reply == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code dr_api_list(struct dr_call *c, struct dr_err *err)
@@ -40,15 +40,10 @@ enum dr_code dr_api_list(struct dr_call *c, struct dr_err *err)
     DR_TRY(dr_call_query_i64(c, "limit", 1, OPS_MAX, &limit, err));
     page = dr_calloc((size_t)limit, sizeof *page);
     list = json_array();
-    if (page == NULL || list == NULL) {
-        return dr_fail_nomem(err);
-    }
     c->place = DR_AT_DATA;
     DR_TRY(dr_queue_ops(queue_of(c), before, page, (uint32_t)limit, &count, err));
     for (uint32_t i = 0; i < count; i++) {
-        if (json_array_append_new(list, dr_show_op_json(queue_of(c), &page[i])) != 0) {
-            return dr_fail_nomem(err);
-        }
+        DR_TRY(dr_json_add(list, dr_show_op_json(queue_of(c), &page[i]), err));
     }
     bool may_be_more = count == (uint32_t)limit;
     return answer_page(c, "operations", json_incref(list), may_be_more ? page[count - 1].id : 0,
@@ -62,7 +57,7 @@ enum dr_code dr_api_get(struct dr_call *c, struct dr_err *err)
     DR_TRY(dr_queue_op(queue_of(c), c->op_id, &op, err));
     c->reply = dr_show_op_json(queue_of(c), &op);
     if (c->reply == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return DR_OK;
 }
@@ -97,16 +92,11 @@ enum dr_code dr_api_steps(struct dr_call *c, struct dr_err *err)
     page = dr_calloc((size_t)limit, sizeof *page);
     list = json_array();
     c->place = DR_AT_DATA;
-    if (page == NULL || list == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_queue_op(queue_of(c), c->op_id, &op, err));
     DR_TRY(
         dr_secrecy_steps(queue_of(c), c->op_id, status, after, page, (uint32_t)limit, &count, err));
     for (uint32_t i = 0; i < count; i++) {
-        if (json_array_append_new(list, dr_show_step_json(&page[i])) != 0) {
-            return dr_fail_nomem(err);
-        }
+        DR_TRY(dr_json_add(list, dr_show_step_json(&page[i]), err));
     }
     bool may_be_more = count == (uint32_t)limit;
     return answer_page(c, "steps", json_incref(list), may_be_more ? page[count - 1].id : 0, err);

@@ -112,5 +112,5 @@ enum dr_code dr_api_session(struct dr_call *c, struct dr_err *err)
         json_pack("{s:s, s:s, s:b, s:b, s:b, s:s}", "name", c->who, "role", dr_role_name(c->role),
                   "rows", c->has_rows, "catalog", c->api->serve->cluster != NULL, "shared",
                   (int)dr_queue_is_shared(c->api->serve->queue), "version", DROVER_VERSION);
-    return c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
+    return c->reply == NULL ? dr_fail_text(err) : DR_OK;
 }

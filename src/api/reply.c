@@ -42,7 +42,7 @@ static unsigned status_at_data(enum dr_code code)
     return dr_api_status_of(code, DR_AT_NOTHING);
 }
 
-unsigned dr_api_status_of(enum dr_code code, enum dr_place place)
+unsigned dr_api_status_of(enum dr_code code, enum dr_error_source place)
 {
     if (place == DR_AT_DATA) {
         return status_at_data(code);
@@ -177,7 +177,7 @@ static void free_body(void *text)
 static char no_memory[] =
     "{\"error\":{\"code\":\"NOMEM\",\"message\":\"out of memory; try again later\"}}\n";
 
-/* The body as text; NULL when memory is short. */
+/* The body as text; NULL if a text is not UTF-8. */
 static char *body_text(struct dr_call *c)
 {
     if (c->content_type != NULL) {

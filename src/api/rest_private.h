@@ -7,7 +7,7 @@
 
 /* Answer with what is wrong in "JSON body", "query parameters" or "path parameters". */
 void dr_rest_fault(struct dr_call *c, const char *where, const struct dr_fault *f);
-/* The envelope around a result, whose reference it takes; NULL is a lack of memory. */
+/* The envelope around a result, whose reference it takes; NULL is a failure. */
 enum dr_code dr_rest_result(struct dr_call *c, json_t *result, struct dr_err *err);
 /* The envelope around a reply, which it releases. */
 enum dr_code dr_rest_answer(struct dr_call *c, struct dr_cluster_reply *reply, struct dr_err *err);

@@ -97,11 +97,11 @@ enum dr_code dr_api_serve(const struct dr_serve *given, struct dr_err *err)
     struct dr_metrics *own = NULL;
     struct dr_api *api = NULL;
     *s->place = DR_AT_NOTHING;
-    enum dr_code rc = s->metrics == NULL ? dr_metrics_create(&own, err) : DR_OK;
-    struct dr_metrics *m = s->metrics != NULL ? s->metrics : own;
-    if (rc == DR_OK) {
-        rc = dr_api_start(s, m, &api, err);
+    if (s->metrics == NULL) {
+        dr_metrics_create(&own);
     }
+    struct dr_metrics *m = s->metrics != NULL ? s->metrics : own;
+    enum dr_code rc = dr_api_start(s, m, &api, err);
     if (rc != DR_OK) {
         goto out;
     }

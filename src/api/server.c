@@ -302,13 +302,14 @@ static enum MHD_Result take_body(struct dr_call *c, const char *data, size_t *by
         return MHD_NO;
     }
     c->is_crowded |= !count_large(c, *bytes);
-    if (c->is_crowded || c->body.len + *bytes > body_bytes_max(c)) {
+    const bool fits = c->body.len + *bytes <= body_bytes_max(c);
+    c->is_crowded = c->is_crowded || (fits && !dr_str_try_add(&c->body, data, *bytes));
+    if (c->is_crowded || !fits) {
         c->discarded += *bytes;
         *bytes = 0;
         size_t patience = c->is_crowded ? body_bytes_max(c) : DISCARD_BYTES_MAX;
         return c->discarded > patience ? MHD_NO : MHD_YES;
     }
-    dr_str_addn(&c->body, data, *bytes);
     *bytes = 0;
     return MHD_YES;
 }
@@ -319,9 +320,6 @@ static enum dr_code parse_body(struct dr_call *c, struct dr_err *err)
     if (c->route->is_catalog && (strstr(path, "{collection}/points") != NULL ||
                                  strstr(path, "{collection}/route") != NULL)) {
         c->has_sent_string_ids = dr_rest_respell_ids(&c->body, true);
-    }
-    if (c->body.is_short) {
-        return dr_fail_nomem(err);
     }
     if (c->body.len == 0) {
         return c->route->body == BODY_MUST
@@ -379,9 +377,6 @@ static struct dr_call *begin_call(struct dr_api *api, struct MHD_Connection *con
                                   const char *method, const char *path)
 {
     struct dr_call *c = dr_calloc(1, sizeof *c);
-    if (c == NULL) {
-        return NULL;
-    }
     c->api = api;
     c->connection = connection;
     c->begin_us = dr_mono_us();
@@ -403,9 +398,6 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, 
     if (c == NULL) {
         c = begin_call(arg, connection, method, path);
         *call = c;
-        if (c == NULL) {
-            return MHD_NO;
-        }
         c->is_http_1_0 = strcmp(version, MHD_HTTP_VERSION_1_0) == 0;
         (void)admit(c, path, &sent);
         return sent;
@@ -505,9 +497,6 @@ enum dr_code dr_api_start(const struct dr_serve *s, struct dr_metrics *m, struct
     int fd = -1;
     struct dr_api *api = dr_calloc(1, sizeof *api);
     *out = NULL;
-    if (api == NULL) {
-        return dr_fail_nomem(err);
-    }
     api->serve = s;
     api->metrics = m;
     api->started_at = dr_wall_now();
@@ -515,8 +504,8 @@ enum dr_code dr_api_start(const struct dr_serve *s, struct dr_metrics *m, struct
     (void)pthread_mutex_init(&api->scrape, NULL);
     api->timeline = dr_timeline_create();
     api->maps = dr_step_maps_create();
-    enum dr_code rc = api->timeline == NULL || api->maps == NULL ? dr_fail_nomem(err) : DR_OK;
-    if (rc == DR_OK && s->tokens_path != NULL) {
+    enum dr_code rc = DR_OK;
+    if (s->tokens_path != NULL) {
         rc = dr_tokens_load(s->tokens_path, &api->tokens, err);
     }
     if (rc == DR_OK) {

@@ -202,9 +202,7 @@ enum dr_code dr_tokens_load(const char *path, struct dr_tokens **out, struct dr_
     }
     const size_t bytes = strlen(text);
     struct dr_tokens *t = dr_calloc(1, sizeof *t);
-    if (t == NULL) {
-        rc = dr_fail_nomem(err);
-    } else if (text[strspn(text, " \t\n")] == '[') {
+    if (text[strspn(text, " \t\n")] == '[') {
         rc = parse_json(t, path, text, err);
     } else {
         rc = parse_lines(t, path, text, err);

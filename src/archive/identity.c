@@ -16,16 +16,12 @@ char *archive_identity_text(const struct dr_archive_place *place, const struct d
 {
     const char *plain = context == NULL ? "{}" : context;
     const char *quote = key->is_set ? "\"" : "";
-    char *sealed = key->is_set ? archive_seal_context(place, key, plain) : NULL;
-    if (key->is_set && sealed == NULL) {
-        return NULL;
-    }
+    DR_AUTO(free) char *sealed = key->is_set ? archive_seal_context(place, key, plain) : NULL;
     char *text =
         dr_asprintf("{\"installation\":\"%s\",\"uid\":\"%s\",\"operation\":%" PRId64
                     ",\"step\":%" PRId64 ",\"context\":%s%s%s}",
                     place->installation, place->op_uid, archive_written_op(place),
                     archive_written_step(place), quote, key->is_set ? sealed : plain, quote);
-    dr_free(sealed);
     return text;
 }
 
@@ -40,8 +36,7 @@ enum dr_code archive_refuse_foreign(const struct archive_segment *s, struct dr_e
 /* Sets *out to NULL if the text is not JSON. */
 static enum dr_code parse(const char *text, size_t bytes, json_t **out, struct dr_err *err)
 {
-    return dr_json_parse("archive", text, bytes, out, NULL) == DR_NOMEM ? dr_fail_nomem(err)
-                                                                        : DR_OK;
+    return dr_json_parse("archive", text, bytes, out, NULL) == DR_NOMEM ? dr_fail_text(err) : DR_OK;
 }
 
 /* The database or file that a URL names. Logins, hosts and folders may have changed since. */
@@ -126,7 +121,7 @@ static enum dr_code take_text(struct archive_segment *s, uint64_t version, const
         rc = archive_open_context(s, json_string_value(stored), err);
     } else if (rc == DR_OK) {
         s->context = json_is_object(stored) ? dr_json_text_in_order(stored) : dr_strdup("");
-        rc = s->context == NULL ? dr_fail_nomem(err) : DR_OK;
+        rc = s->context == NULL ? dr_fail_text(err) : DR_OK;
     }
     if (rc == DR_CORRUPT) { /* a changed header is a damaged one */
         s->header_bytes = 0;

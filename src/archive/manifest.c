@@ -70,16 +70,16 @@ enum dr_code dr_manifest_save(const struct dr_archive_place *place, const struct
     json_t *j = json_pack("{s:i, s:s, s:s, s:I}", "format", DR_ARCHIVE_VERSION, "installation",
                           place->installation, "uid", place->op_uid, "operation",
                           (json_int_t)archive_written_op(place));
-    const bool is_short = json_object_update_missing(j, m->facts) != 0;
+    const bool has_failed = json_object_update_missing(j, m->facts) != 0;
     dr_json_put(&j, "objects", objects);
     if (key.is_set) {
         add_mac(&key, &j);
         dr_cipher_key_wipe(&key);
     }
     dr_json_put(&j, "checksum", checksum_json(j));
-    DR_AUTO(free) char *text = j == NULL || is_short ? NULL : dr_json_text_in_order(j);
+    DR_AUTO(free) char *text = j == NULL || has_failed ? NULL : dr_json_text_in_order(j);
     if (text == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     const size_t bytes = strlen(text);
     text[bytes] = '\n';
@@ -97,7 +97,7 @@ static enum dr_code fetch(const struct dr_repository *r, const char *name, json_
     if (bytes > MANIFEST_BYTES_MAX) {
         return DR_CORRUPT;
     }
-    DR_AUTO(free) char *text = dr_malloc((size_t)bytes + 1);
+    DR_AUTO(free) char *text = dr_try_malloc((size_t)bytes + 1);
     if (text == NULL) {
         return dr_fail_nomem(err);
     }
@@ -118,7 +118,7 @@ static enum dr_code check_checksum(json_t *manifest, struct dr_err *err)
     DR_AUTO(json) json_t *computed = checksum_json(manifest);
     enum dr_code rc = json_equal(stored, computed) ? DR_OK : DR_CORRUPT;
     if (computed == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return rc;
 }
@@ -139,7 +139,7 @@ static enum dr_code check_mac(const struct dr_archive_place *place, json_t *mani
     }
     if (key.is_set) {
         DR_AUTO(free) char *text = dr_json_text(manifest);
-        rc = text == NULL                              ? dr_fail_nomem(err)
+        rc = text == NULL                              ? dr_fail_text(err)
              : dr_data_key_has_signed(&key, text, mac) ? DR_OK
                                                        : DR_CORRUPT;
     }
@@ -153,12 +153,10 @@ static uint64_t get_count(const json_t *object, const char *key)
     return count > 0 ? (uint64_t)count : 0;
 }
 
-static enum dr_code take_objects(const struct dr_archive_place *place, struct dr_manifest *m,
-                                 struct dr_err *err)
+static void take_objects(const struct dr_archive_place *place, struct dr_manifest *m)
 {
     const json_t *list = json_object_get(m->facts, "objects");
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(list); i++) {
+    for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *j = json_array_get(list, i);
         const char *checksum = dr_json_get_text(j, "checksum");
         const struct dr_archive_object object = {
@@ -168,11 +166,10 @@ static enum dr_code take_objects(const struct dr_archive_place *place, struct dr
             .items = get_count(j, "items"),
             .checksum = checksum == NULL ? 0 : strtoull(checksum, NULL, 16),
             .has_checksum = checksum != NULL};
-        rc = dr_archive_objects_add(&m->objects, &object, err);
+        dr_archive_objects_add(&m->objects, &object);
     }
     dr_archive_objects_sort(&m->objects);
     (void)json_object_del(m->facts, "objects");
-    return rc;
 }
 
 enum dr_code dr_manifest_load(const struct dr_archive_place *place, struct dr_manifest *out,
@@ -194,7 +191,7 @@ enum dr_code dr_manifest_load(const struct dr_archive_place *place, struct dr_ma
         rc = check_mac(place, out->facts, err);
     }
     if (rc == DR_OK) {
-        rc = take_objects(place, out, err);
+        take_objects(place, out);
     }
     if (rc != DR_OK) {
         dr_manifest_fini(out);

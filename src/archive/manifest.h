@@ -16,9 +16,8 @@ struct dr_archive_objects {       /* sorted by id; zeroed it is empty */
     struct dr_archive_object *at; /* dr_free */
     size_t count, room;
 };
-DR_MUST enum dr_code dr_archive_objects_add(struct dr_archive_objects *list,
-                                            const struct dr_archive_object *object,
-                                            struct dr_err *err);
+void dr_archive_objects_add(struct dr_archive_objects *list,
+                            const struct dr_archive_object *object);
 const struct dr_archive_object *dr_archive_objects_find(const struct dr_archive_objects *list,
                                                         int64_t id); /* or NULL */
 void dr_archive_objects_sort(struct dr_archive_objects *list);

@@ -9,14 +9,10 @@
 #include "base/array.h"
 #include "base/bytes.h"
 
-enum dr_code dr_archive_objects_add(struct dr_archive_objects *list,
-                                    const struct dr_archive_object *object, struct dr_err *err)
+void dr_archive_objects_add(struct dr_archive_objects *list, const struct dr_archive_object *object)
 {
-    if (!DR_ARRAY_GROW(list->at, list->count, list->room)) {
-        return dr_fail_nomem(err);
-    }
+    DR_ARRAY_GROW(list->at, list->count, list->room);
     list->at[list->count++] = *object;
-    return DR_OK;
 }
 
 static int compare_ids(const void *a, const void *b)
@@ -57,7 +53,10 @@ static enum dr_code take_entry(void *arg, const struct dr_repository_entry *entr
     const int64_t id = l->place == NULL ? archive_op_of(entry->name)
                                         : dr_archive_step_named(l->place, entry->name);
     const struct dr_archive_object object = {.id = id, .bytes = entry->bytes};
-    return object.id == 0 ? DR_OK : dr_archive_objects_add(l->list, &object, err);
+    if (object.id != 0) {
+        dr_archive_objects_add(l->list, &object);
+    }
+    return DR_OK;
 }
 
 static enum dr_code list_sorted(const struct dr_repository *repository, const char *folder,

@@ -22,9 +22,6 @@ static enum dr_code open_reader(const struct dr_archive_place *place,
 {
     *out = NULL;
     struct dr_archive_reader *r = dr_calloc(1, sizeof *r);
-    if (r == NULL) {
-        return dr_fail_nomem(err);
-    }
     archive_segment_init(&r->segment, place, known);
     enum dr_code rc = archive_unlock(&r->segment, needs_key, err);
     if (rc == DR_OK) {

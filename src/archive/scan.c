@@ -45,30 +45,26 @@ enum dr_code archive_refuse_damage(const struct archive_segment *s, struct dr_er
 }
 
 /* Makes the index `frames` long. The new entries are damaged until they are found. */
-static enum dr_code extend(struct walk *w, uint64_t frames, struct dr_err *err)
+static void extend(struct walk *w, uint64_t frames)
 {
     struct archive_segment *s = w->s;
     for (; s->summary.frames < frames; s->summary.frames++) {
-        if (!DR_ARRAY_GROW(s->entry, s->summary.frames, s->entry_room)) {
-            return dr_fail_nomem(err);
-        }
+        DR_ARRAY_GROW(s->entry, s->summary.frames, s->entry_room);
         s->entry[s->summary.frames] =
             (struct archive_entry){.frame = {.offset = w->end, .is_damaged = true}};
     }
-    return DR_OK;
 }
 
-static enum dr_code take_frame(struct walk *w, uint64_t at, const struct archive_record *record,
-                               bool is_damaged, struct dr_err *err)
+static void take_frame(struct walk *w, uint64_t at, const struct archive_record *record,
+                       bool is_damaged)
 {
-    DR_TRY(extend(w, record->sequence + 1, err));
+    extend(w, record->sequence + 1);
     w->s->entry[record->sequence].section_bytes = (uint32_t)record->section_bytes;
     w->s->entry[record->sequence].frame =
         (struct dr_archive_frame){.offset = at,
                                   .bytes = archive_record_bytes(record),
                                   .count = record->count,
                                   .is_damaged = is_damaged};
-    return DR_OK;
 }
 
 static void count_outcomes(struct dr_archive_frame *frame, const uint8_t *run, uint64_t bytes)
@@ -95,12 +91,11 @@ void archive_set_verdict(struct archive_entry *e, enum dr_archive_verdict verdic
     e->frame.verdict = verdict;
 }
 
-static enum dr_code take_note(struct walk *w, uint64_t at, const struct archive_record *record,
-                              struct dr_err *err)
+static void take_note(struct walk *w, uint64_t at, const struct archive_record *record)
 {
-    DR_TRY(extend(w, record->sequence + 1, err));
+    extend(w, record->sequence + 1);
     if (archive_has_unknown_flags(w->s, record)) {
-        return DR_OK;
+        return;
     }
     struct archive_entry *e = &w->s->entry[record->sequence];
     if (e->frame.count == 0) {
@@ -110,7 +105,7 @@ static enum dr_code take_note(struct walk *w, uint64_t at, const struct archive_
         const bool is_void = w->s->payload.bytes == 1 && *w->s->payload.data == DR_ARCHIVE_VOID &&
                              e->frame.stayed == e->frame.count;
         archive_set_verdict(e, is_void ? DR_ARCHIVE_VOID : DR_ARCHIVE_UNDECIDABLE);
-        return DR_OK;
+        return;
     }
     e->frame.has_returned = e->is_note_certain && record->type == ARCHIVE_GUESSES;
     if (record->type == ARCHIVE_OUTCOMES) {
@@ -120,7 +115,6 @@ static enum dr_code take_note(struct walk *w, uint64_t at, const struct archive_
     if (record->type == ARCHIVE_OUTCOMES || !e->is_note_certain) {
         e->note_offset = at;
     }
-    return DR_OK;
 }
 
 /* The record has just been loaded, unless it is a frame that is taken by its header. */
@@ -128,16 +122,15 @@ static enum dr_code take_record(struct walk *w, uint64_t at, const struct archiv
                                 struct dr_err *err)
 {
     struct archive_segment *s = w->s;
-    enum dr_code rc = DR_OK;
     if (record->type == ARCHIVE_FRAME && record->sequence < s->summary.frames) {
         archive_note_damage(s, at, archive_record_bytes(record)); /* out of order */
     } else if (record->type == ARCHIVE_FRAME) {
-        rc = take_frame(w, at, record, false, err);
+        take_frame(w, at, record, false);
     } else if (record->type == ARCHIVE_OUTCOMES || record->type == ARCHIVE_GUESSES ||
                record->type == ARCHIVE_VERDICT) {
-        rc = take_note(w, at, record, err);
+        take_note(w, at, record);
     } else if (record->type == ARCHIVE_SEAL) {
-        rc = extend(w, record->sequence, err);
+        extend(w, record->sequence);
     }
     archive_note_damage(s, w->end, at - w->end);
     w->end = at + archive_record_bytes(record);
@@ -150,7 +143,7 @@ static enum dr_code take_record(struct walk *w, uint64_t at, const struct archiv
     if (w->end <= s->known_bytes) {
         s->summary.known_checksum = s->summary.checksum;
     }
-    return rc;
+    return DR_OK;
 }
 
 /* In format 1 the damage may be in the count. The payload then knows better. */
@@ -183,7 +176,8 @@ static enum dr_code take_broken(struct walk *w, uint64_t at, struct archive_reco
     }
     w->due = at + archive_record_bytes(record);
     DR_TRY(record->version == 1 ? recount(w->s, at, record, err) : DR_OK);
-    return take_frame(w, at, record, true, err);
+    take_frame(w, at, record, true);
+    return DR_OK;
 }
 
 static bool is_own(struct walk *w, const struct archive_record *record)
@@ -280,7 +274,7 @@ static enum dr_code conclude(struct walk *w, struct dr_err *err)
     uint64_t kept = drop_torn_frame(w);
     enum dr_code rc = is_unknown ? keep_unknown_file(s, &kept, err) : DR_OK;
     if (rc == DR_OK) {
-        rc = extend(w, s->known_frames, err);
+        extend(w, s->known_frames);
     }
     archive_note_damage(s, w->end, kept - w->end);
     s->is_sealed = s->is_sealed && kept == w->end;

@@ -24,7 +24,7 @@ enum dr_code archive_reserve(struct archive_buffer *b, size_t bytes, struct dr_e
     /* A little more than asked for: batches of about the same size then stop allocating. */
     size_t room = bytes + bytes / 4 + 256;
     dr_free(b->data);
-    b->data = dr_malloc(room);
+    b->data = dr_try_malloc(room);
     b->room = b->data == NULL ? 0 : room;
     return b->data == NULL ? dr_fail_nomem(err) : DR_OK;
 }

@@ -161,7 +161,7 @@ DR_MUST enum dr_code archive_unlock(struct archive_segment *s, bool is_needed, s
 bool archive_is_locked(const struct archive_segment *s);
 bool archive_has_unknown_flags(const struct archive_segment *s,
                                const struct archive_record *record);
-/* In base64; dr_free it. NULL when memory is short. */
+/* In base64; dr_free it. */
 char *archive_seal_context(const struct dr_archive_place *place, const struct dr_cipher_key *key,
                            const char *context);
 /* Encrypts a body that is in place, with ARCHIVE_SEALING_BYTES of room after it. */
@@ -179,7 +179,7 @@ DR_MUST enum dr_code archive_open_record(struct archive_segment *s,
 
 /* --- identity.c: the file header --- */
 
-/* The text of a new file header; dr_free it. NULL when memory is short. */
+/* The text of a new file header; dr_free it. */
 char *archive_identity_text(const struct dr_archive_place *place, const struct dr_cipher_key *key,
                             const char *context);
 /* Whether a file header or a manifest names the operation of this place. */

@@ -6,27 +6,23 @@
 
 enum { ROOM_MIN = 16 };
 
-bool dr_array_grow(struct dr_arena *a, void *items_address, size_t item_bytes, size_t count,
+void dr_array_grow(struct dr_arena *a, void *items_address, size_t item_bytes, size_t count,
                    size_t *room)
 {
     void *items = NULL;
     if (count < *room) {
-        return true;
+        return;
     }
     if (count > SIZE_MAX / 2 / item_bytes) {
-        return false;
+        dr_mem_exit();
     }
     size_t wanted = count < ROOM_MIN ? ROOM_MIN : count * 2;
     memcpy(&items, items_address, sizeof items); /* the caller's pointer has another type */
     void *grown =
         a == NULL ? dr_realloc(items, wanted * item_bytes) : dr_arena_alloc(a, wanted * item_bytes);
-    if (grown == NULL) {
-        return false;
-    }
     if (a != NULL && *room > 0) {
         memcpy(grown, items, *room * item_bytes);
     }
     memcpy(items_address, &grown, sizeof grown);
     *room = wanted;
-    return true;
 }

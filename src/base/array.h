@@ -2,17 +2,15 @@
 /* Arrays that grow by doubling. The caller keeps the pointer, the count and the room. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/mem.h"
 
-/* Makes `items[count]` writable; `room` is a size_t, 0 at first. False when memory is short, and
- * then nothing has changed. Release `items` with dr_free. */
+/* Makes `items[count]` writable; `room` is a size_t, 0 at first. Release `items` with dr_free. */
 #define DR_ARRAY_GROW(items, count, room) DR_ARRAY_GROW_IN(NULL, items, count, room)
 /* The same for an array that an arena owns. */
 #define DR_ARRAY_GROW_IN(arena, items, count, room)                                                \
     dr_array_grow(arena, &(items), sizeof(__typeof__(*(items))), count, &(room))
 
-bool dr_array_grow(struct dr_arena *a, void *items_address, size_t item_bytes, size_t count,
+void dr_array_grow(struct dr_arena *a, void *items_address, size_t item_bytes, size_t count,
                    size_t *room);

@@ -69,12 +69,10 @@ char *dr_cipher_seal_text(const struct dr_cipher_key *key, const char *label, co
     const size_t bytes = length + DR_CIPHER_OVERHEAD_BYTES;
     const size_t room = sodium_base64_encoded_len(bytes, BASE64);
     DR_AUTO(free) uint8_t *message = dr_malloc(bytes);
-    char *sealed = message == NULL ? NULL : dr_malloc(room);
-    if (sealed != NULL) {
-        memcpy(message + DR_CIPHER_NONCE_BYTES, text, length + 1); /* the tag replaces the NUL */
-        dr_cipher_seal(key, label, strlen(label), message, length);
-        (void)sodium_bin2base64(sealed, room, message, bytes, BASE64);
-    }
+    char *sealed = dr_malloc(room);
+    memcpy(message + DR_CIPHER_NONCE_BYTES, text, length + 1); /* the tag replaces the NUL */
+    dr_cipher_seal(key, label, strlen(label), message, length);
+    (void)sodium_bin2base64(sealed, room, message, bytes, BASE64);
     return sealed;
 }
 
@@ -84,10 +82,7 @@ enum dr_code dr_cipher_open_text(const struct dr_cipher_key *key, const char *la
     const size_t length = sealed == NULL ? 0 : strlen(sealed);
     size_t bytes = 0;
     DR_AUTO(free) uint8_t *message = dr_malloc(length + 1);
-    *out = message == NULL ? NULL : dr_calloc(length + 1, 1);
-    if (*out == NULL) {
-        return dr_fail_nomem(err);
-    }
+    *out = dr_calloc(length + 1, 1);
     if (length == 0 ||
         sodium_base642bin(message, length, sealed, length, NULL, &bytes, NULL, BASE64) != 0 ||
         !dr_cipher_open(key, label, strlen(label), message, bytes, *out)) {

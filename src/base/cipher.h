@@ -29,7 +29,7 @@ void dr_cipher_seal(const struct dr_cipher_key *key, const void *label, size_t l
 DR_MUST bool dr_cipher_open(const struct dr_cipher_key *key, const void *label, size_t label_bytes,
                             const uint8_t *message, size_t bytes, void *plain_out);
 
-/* A sealed text in base64; dr_free it. NULL when memory is short. */
+/* A sealed text in base64; dr_free it. */
 char *dr_cipher_seal_text(const struct dr_cipher_key *key, const char *label, const char *text);
 /* DR_CORRUPT unless `sealed` (may be NULL) is authentic. Free *out with dr_free. */
 DR_MUST enum dr_code dr_cipher_open_text(const struct dr_cipher_key *key, const char *label,

@@ -56,7 +56,7 @@ static void read_cell(struct dr_csv *c)
 
 bool dr_csv_next(struct dr_csv *c)
 {
-    for (c->filled = 0; c->filled == 0 && *c->at != '\0' && !c->is_broken && !c->cells.is_short;) {
+    for (c->filled = 0; c->filled == 0 && *c->at != '\0' && !c->is_broken;) {
         char end = '\0';
         dr_str_clear(&c->cells);
         c->line = c->next_line++;
@@ -71,7 +71,7 @@ bool dr_csv_next(struct dr_csv *c)
             c->at += end != '\0';
         } while (end != '\n' && end != '\0');
     }
-    return c->filled > 0 && !c->is_broken && !c->cells.is_short;
+    return c->filled > 0 && !c->is_broken;
 }
 
 const char *dr_csv_cell(const struct dr_csv *c, size_t position)
@@ -106,6 +106,6 @@ json_t *dr_csv_text_json(const char *text)
         at += bytes;
         dr_str_add(&valid, at < len ? "\xef\xbf\xbd" : "");
     }
-    json_t *j = valid.is_short ? NULL : json_string(dr_str_text(&valid));
+    json_t *j = json_string(dr_str_text(&valid));
     return j;
 }

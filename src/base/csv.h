@@ -20,11 +20,11 @@ struct dr_csv {
 
 /* A reader without a separator. A first line "sep=;" is skipped, and shortens `separators`. */
 struct dr_csv dr_csv_begin(const char *text, char *separators);
-/* Skips empty rows. False at the end, at a broken quote, and when memory is short. */
+/* Skips empty rows. False at the end and at a broken quote. */
 bool dr_csv_next(struct dr_csv *c);
 const char *dr_csv_cell(const struct dr_csv *c, size_t position); /* "" after the last */
 /* "Order ID" is order_id. */
 bool dr_csv_is_heading(const char *cell, const char *name);
 /* A file's text for a job. Bytes that are not UTF-8 become U+FFFD, which a reader refuses in the
- * cells that it uses. NULL when memory is short. */
+ * cells that it uses. NULL if a text is not UTF-8. */
 json_t *dr_csv_text_json(const char *text);

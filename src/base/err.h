@@ -77,12 +77,21 @@ enum dr_code dr_fail(struct dr_err *err, enum dr_code code, const char *fmt, ...
 /* Put "prefix: " in front of the message, so the text reads from general to particular. */
 void dr_wrap(struct dr_err *err, const char *fmt, ...) DR_PRINTF(2, 3);
 
-/* Out of memory, with a fixed text. Inline, so that compilers and analysers see what it returns. */
+/* For a library or a dr_try_* function that had no memory. Inline, so that compilers and analysers
+ * see what it returns. */
 void dr_note_nomem(struct dr_err *err);
 static inline enum dr_code dr_fail_nomem(struct dr_err *err)
 {
     dr_note_nomem(err);
     return DR_NOMEM;
+}
+
+/* DR_INPUT for JSON that could not be built. As memory cannot run out there, one of its texts was
+ * not valid UTF-8, or was missing. */
+static inline enum dr_code dr_fail_text(struct dr_err *err)
+{
+    (void)dr_fail(err, DR_INPUT, "a name or value is missing, or is not valid UTF-8");
+    return DR_INPUT;
 }
 
 /* Translate an errno of a file operation on `path` ("write", "open", ...), with the remedy for a

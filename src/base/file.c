@@ -108,9 +108,6 @@ enum dr_code dr_dir_make(const char *path, struct dr_err *err)
         return dr_fail_errno(err, ENOENT, "make folder", "(empty path)");
     }
     DR_AUTO(free) char *part = dr_strdup(path);
-    if (part == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = DR_OK;
     for (char *at = part + 1; rc == DR_OK && *at != '\0'; at++) {
         if (*at == '/' && at[-1] != '/') {
@@ -228,7 +225,7 @@ enum dr_code dr_file_read_whole(int fd, const char *path, size_t bytes_max, char
     for (;;) {
         if (used + 1 >= room) {
             room = room == 0 ? LOAD_BYTES_FIRST : room * 2;
-            char *grown = dr_realloc(data, room);
+            char *grown = dr_try_realloc(data, room);
             if (grown == NULL) {
                 dr_free(data);
                 return dr_fail_nomem(err);
@@ -294,9 +291,6 @@ static enum dr_code sync_parent(const char *path, struct dr_err *err)
         return dr_dir_sync(".", err);
     }
     DR_AUTO(free) char *folder = dr_strndup(path, slash == path ? 1 : (size_t)(slash - path));
-    if (folder == NULL) {
-        return dr_fail_nomem(err);
-    }
     return dr_dir_sync(folder, err);
 }
 
@@ -306,9 +300,6 @@ enum dr_code dr_file_replace(const char *path, const void *data, size_t bytes, s
     static _Atomic unsigned calls;
     DR_AUTO(free)
     char *beside = dr_asprintf("%s.%ld-%u.new", path, (long)getpid(), atomic_fetch_add(&calls, 1));
-    if (beside == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = write_and_sync(beside, data, bytes, err);
     if (rc == DR_OK) {
         int failure = try_rename(beside, path);

@@ -123,9 +123,6 @@ enum dr_code dr_json_parse_upto(const char *name, const char *text, size_t bytes
         *out = parsed;
         return DR_OK;
     }
-    if (json_error_code(&error) == json_error_out_of_memory) {
-        return dr_fail_nomem(err);
-    }
     const char *cause = likely_cause(&error);
     drop_quoted_token(&error);
     for (char *at = error.text; *at != '\0'; at++) { /* it quotes the document */
@@ -158,23 +155,35 @@ enum dr_code dr_json_load(const char *path, json_t **out, struct dr_err *err)
     return rc;
 }
 
+/* From the start of the process, jansson fails only for what it is given. */
+__attribute__((constructor)) static void use_own_allocator(void)
+{
+    json_set_alloc_funcs(dr_malloc, dr_free);
+}
+
 static int append_piece(const char *piece, size_t bytes, void *arg)
 {
     struct dr_str *s = arg;
     dr_str_addn(s, piece, bytes);
-    return s->is_short ? -1 : 0;
+    return 0;
 }
 
 static char *write_text(const json_t *j, size_t flags)
 {
     struct dr_str s;
     dr_str_init(&s);
-    /* Through a callback, so that the text is ours to free and a test can make it fail. */
+    /* Through a callback, so that the text is not copied again. */
     if (json_dump_callback(j, append_piece, &s, JSON_COMPACT | JSON_ENCODE_ANY | flags) != 0) {
         dr_str_fini(&s);
         return NULL;
     }
     return dr_str_take(&s);
+}
+
+void dr_json_append(struct dr_str *out, const json_t *j)
+{
+    const int failure = json_dump_callback(j, append_piece, out, JSON_COMPACT | JSON_ENCODE_ANY);
+    assert(failure == 0);
 }
 
 char *dr_json_text(const json_t *j)

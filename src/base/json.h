@@ -9,8 +9,9 @@
 
 #include "base/date.h"
 #include "base/err.h"
-#include "base/units.h"
 #include "base/mem.h"
+#include "base/str.h"
+#include "base/units.h"
 
 enum { DR_JSON_KEYS_MAX = 64, DR_JSON_BYTES_MAX = 4 * 1024 * 1024, DR_JSON_DEPTH_MAX = 32 };
 
@@ -26,10 +27,14 @@ DR_MUST enum dr_code dr_json_parse_saved(const char *name, const char *data, siz
                                          size_t bytes_max, json_t **out, struct dr_err *err);
 /* Reads a file as base/text.h does; "-" is standard input. */
 DR_MUST enum dr_code dr_json_load(const char *path, json_t **out, struct dr_err *err);
-/* Compact text with sorted keys (stable); caller frees with dr_free. NULL when memory is short. */
+/* Compact text with sorted keys (stable); caller frees with dr_free. NULL if `j` is, or
+ * if it holds text that is not UTF-8. */
 char *dr_json_text(const json_t *j);
 /* The same with the keys in their original order, which matters inside an adapter's documents. */
 char *dr_json_text_in_order(const json_t *j);
+
+/* Appends dr_json_text_in_order. `j` must not be NULL, nor hold text that was not checked. */
+void dr_json_append(struct dr_str *out, const json_t *j);
 
 /* A member of an object that drover wrote or has checked. If it is missing or has another type,
  * these give NULL, 0 or false. So they do if `object` is NULL. Texts and members are borrowed. */

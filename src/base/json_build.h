@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Builds JSON without a check after every member. Both functions take the reference of `value`.
- * When the value is NULL or memory is short, the container is released and becomes NULL. Later
+ * When the value is NULL or a key is not UTF-8, the container is released and becomes NULL. Later
  * calls only release their value, so the caller checks once, at the end. */
 #pragma once
 

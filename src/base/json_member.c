@@ -72,12 +72,12 @@ bool dr_json_lists(const json_t *list, const char *text)
 
 enum dr_code dr_json_set(json_t *object, const char *key, json_t *value, struct dr_err *err)
 {
-    return json_object_set_new(object, key, value) == 0 ? DR_OK : dr_fail_nomem(err);
+    return json_object_set_new(object, key, value) == 0 ? DR_OK : dr_fail_text(err);
 }
 
 enum dr_code dr_json_add(json_t *list, json_t *value, struct dr_err *err)
 {
-    return json_array_append_new(list, value) == 0 ? DR_OK : dr_fail_nomem(err);
+    return json_array_append_new(list, value) == 0 ? DR_OK : dr_fail_text(err);
 }
 
 void dr_json_increase(const json_t *object, const char *key, json_int_t amount)

@@ -24,6 +24,6 @@ bool dr_json_span_is(struct dr_json_span span, const char *text);
 bool dr_json_span_equals(struct dr_json_span a, struct dr_json_span b); /* byte for byte */
 
 /* Whether `text` (may be NULL) begins with an object that has the member `key`. Since it allocates
- * nothing, a lack of memory cannot send a command to the wrong reader. The reader that the key
+ * nothing, no failure can send a command to the wrong reader. The reader that the key
  * selects must still parse the text. */
 bool dr_json_scan_has_key(const char *text, const char *key);

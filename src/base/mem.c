@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/sanitizer.h"
 
@@ -23,7 +24,8 @@ enum { ARENA_GAP_BYTES = 1 };
 enum { ARENA_GAP_BYTES = 0 };
 #endif
 
-static _Atomic uint64_t allocations_made;
+static _Atomic uint64_t allocations_made; /* only with DROVER_FAULTS */
+static _Atomic uint64_t tries_made;
 static _Atomic uint64_t fail_countdown; /* 0 is off, 1 fails the next allocation */
 
 enum { ARENA_ALIGN = 16, ARENA_BLOCK_BYTES_MIN = 256 };
@@ -44,7 +46,7 @@ struct dr_arena {
 
 static bool is_armed_to_fail(void)
 {
-    atomic_fetch_add_explicit(&allocations_made, 1, memory_order_relaxed);
+    atomic_fetch_add_explicit(&tries_made, 1, memory_order_relaxed);
     uint64_t left = atomic_load_explicit(&fail_countdown, memory_order_relaxed);
     while (left != 0) {
         if (atomic_compare_exchange_weak(&fail_countdown, &left, left - 1)) {
@@ -57,49 +59,93 @@ static bool is_armed_to_fail(void)
 uint64_t dr_mem_fail_at(uint64_t n)
 {
     atomic_store(&fail_countdown, n);
+    return atomic_exchange(&tries_made, 0);
+}
+
+uint64_t dr_mem_count(void)
+{
     return atomic_exchange(&allocations_made, 0);
+}
+
+static void count_allocation(void)
+{
+#ifdef DROVER_FAULTS
+    atomic_fetch_add_explicit(&allocations_made, 1, memory_order_relaxed);
+#endif
+}
+
+void dr_mem_exit(void)
+{
+    static const char text[] = "drover: out of memory; free memory and try again\n";
+    DR_UNUSED const ssize_t written = write(STDERR_FILENO, text, sizeof text - 1);
+    _exit(EXIT_FAILURE); /* other threads still run, so no exit handler may */
+}
+
+static void *require(void *p)
+{
+    if (p == NULL) {
+        dr_mem_exit();
+    }
+    return p;
+}
+
+/* A sanitizer would abort on an impossible size, so these refuse it themselves. */
+static void *resize(void *old, size_t bytes)
+{
+    count_allocation();
+    return bytes > PTRDIFF_MAX ? NULL : realloc(old, bytes == 0 ? 1 : bytes);
+}
+
+static void *allocate_zeroed(size_t count, size_t bytes_each)
+{
+    count_allocation();
+    if (count == 0 || bytes_each == 0) {
+        return calloc(1, 1);
+    }
+    return bytes_each > PTRDIFF_MAX / count ? NULL : calloc(count, bytes_each);
+}
+
+void *dr_try_malloc(size_t bytes)
+{
+    return dr_try_realloc(NULL, bytes);
+}
+
+void *dr_try_calloc(size_t count, size_t bytes_each)
+{
+    return is_armed_to_fail() ? NULL : allocate_zeroed(count, bytes_each);
+}
+
+void *dr_try_realloc(void *old, size_t bytes)
+{
+    return is_armed_to_fail() ? NULL : resize(old, bytes);
 }
 
 void *dr_malloc(size_t bytes)
 {
-    if (is_armed_to_fail()) {
-        return NULL;
-    }
-    return malloc(bytes == 0 ? 1 : bytes);
+    return require(resize(NULL, bytes));
 }
 
 void *dr_calloc(size_t count, size_t bytes_each)
 {
-    if (is_armed_to_fail()) {
-        return NULL;
-    }
-    if (count == 0 || bytes_each == 0) {
-        return calloc(1, 1);
-    }
-    if (bytes_each > SIZE_MAX / count) { /* a sanitizer would abort on this */
-        return NULL;
-    }
-    return calloc(count, bytes_each);
+    return require(allocate_zeroed(count, bytes_each));
 }
 
 void *dr_realloc(void *old, size_t bytes)
 {
-    if (is_armed_to_fail()) {
-        return NULL;
-    }
-    return realloc(old, bytes == 0 ? 1 : bytes);
+    return require(resize(old, bytes));
+}
+
+static void *fill(void *copy, const void *data, size_t bytes)
+{
+    return copy == NULL || bytes == 0 ? copy : memcpy(copy, data, bytes);
 }
 
 char *dr_strndup(const char *text, size_t bytes_max)
 {
-    size_t length = strnlen(text, bytes_max);
+    const size_t length = strnlen(text, bytes_max);
     char *copy = dr_malloc(length + 1);
-    if (copy == NULL) {
-        return NULL;
-    }
-    memcpy(copy, text, length);
     copy[length] = '\0';
-    return copy;
+    return fill(copy, text, length);
 }
 
 char *dr_strdup(const char *text)
@@ -109,28 +155,34 @@ char *dr_strdup(const char *text)
 
 void *dr_memdup(const void *data, size_t bytes)
 {
-    void *copy = dr_malloc(bytes);
-    if (copy != NULL && bytes > 0) {
-        memcpy(copy, data, bytes);
+    return fill(dr_malloc(bytes), data, bytes);
+}
+
+char *dr_arena_vprintf(struct dr_arena *a, const char *fmt, va_list args)
+{
+    va_list again;
+    va_copy(again, args);
+    const int length = vsnprintf(NULL, 0, fmt, args);
+    if (length < 0) { /* longer than INT_MAX */
+        dr_mem_exit();
     }
-    return copy;
+    const size_t bytes = (size_t)length + 1;
+    char *text = a == NULL ? dr_malloc(bytes) : dr_arena_alloc(a, bytes);
+    (void)vsnprintf(text, bytes, fmt, again);
+    va_end(again);
+    return text;
+}
+
+char *dr_vasprintf(const char *fmt, va_list args)
+{
+    return dr_arena_vprintf(NULL, fmt, args);
 }
 
 char *dr_asprintf(const char *fmt, ...)
 {
     va_list args;
-    va_list again;
     va_start(args, fmt);
-    va_copy(again, args);
-    char *text = NULL;
-    int length = vsnprintf(NULL, 0, fmt, args);
-    if (length >= 0) {
-        text = dr_malloc((size_t)length + 1);
-    }
-    if (text != NULL) {
-        (void)vsnprintf(text, (size_t)length + 1, fmt, again);
-    }
-    va_end(again);
+    char *text = dr_vasprintf(fmt, args);
     va_end(args);
     return text;
 }
@@ -142,10 +194,7 @@ void dr_free(void *p)
 
 static struct arena_block *make_block(size_t room)
 {
-    if (room > SIZE_MAX - sizeof(struct arena_block)) {
-        return NULL;
-    }
-    struct arena_block *block = dr_malloc(sizeof(struct arena_block) + room);
+    struct arena_block *block = room > PTRDIFF_MAX ? NULL : resize(NULL, sizeof *block + room);
     if (block == NULL) {
         return NULL;
     }
@@ -168,15 +217,8 @@ static void free_blocks(struct arena_block *block)
 struct dr_arena *dr_arena_create(size_t block_bytes)
 {
     struct dr_arena *a = dr_calloc(1, sizeof *a);
-    if (a == NULL) {
-        return NULL;
-    }
     a->block_bytes = block_bytes < ARENA_BLOCK_BYTES_MIN ? ARENA_BLOCK_BYTES_MIN : block_bytes;
-    a->first = make_block(a->block_bytes);
-    if (a->first == NULL) {
-        dr_free(a);
-        return NULL;
-    }
+    a->first = require(make_block(a->block_bytes));
     a->last = a->first;
     return a;
 }
@@ -200,7 +242,7 @@ void dr_arena_destroy(struct dr_arena *a)
     dr_free(a);
 }
 
-void *dr_arena_alloc(struct dr_arena *a, size_t bytes)
+static void *take_from(struct dr_arena *a, size_t bytes)
 {
     if (bytes > SIZE_MAX / 2) {
         return NULL;
@@ -226,13 +268,19 @@ void *dr_arena_alloc(struct dr_arena *a, size_t bytes)
     return p;
 }
 
+void *dr_arena_alloc(struct dr_arena *a, size_t bytes)
+{
+    return require(take_from(a, bytes));
+}
+
 void *dr_arena_memdup(struct dr_arena *a, const void *data, size_t bytes)
 {
-    void *copy = dr_arena_alloc(a, bytes);
-    if (copy != NULL && bytes > 0) {
-        memcpy(copy, data, bytes);
-    }
-    return copy;
+    return fill(dr_arena_alloc(a, bytes), data, bytes);
+}
+
+void *dr_arena_try_memdup(struct dr_arena *a, const void *data, size_t bytes)
+{
+    return is_armed_to_fail() ? NULL : fill(take_from(a, bytes), data, bytes);
 }
 
 char *dr_arena_strdup(struct dr_arena *a, const char *text)
@@ -243,18 +291,8 @@ char *dr_arena_strdup(struct dr_arena *a, const char *text)
 char *dr_arena_printf(struct dr_arena *a, const char *fmt, ...)
 {
     va_list args;
-    va_list again;
     va_start(args, fmt);
-    va_copy(again, args);
-    char *text = NULL;
-    int length = vsnprintf(NULL, 0, fmt, args);
-    if (length >= 0) {
-        text = dr_arena_alloc(a, (size_t)length + 1);
-    }
-    if (text != NULL) {
-        (void)vsnprintf(text, (size_t)length + 1, fmt, again);
-    }
-    va_end(again);
+    char *text = dr_arena_vprintf(a, fmt, args);
     va_end(args);
     return text;
 }

@@ -1,5 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Allocation: thin wrappers that a test can make fail at the n-th call, and an arena.
+/* Allocation: wrappers of libc's functions, and an arena.
+ *
+ * They do not fail: without memory the process ends with exit code 1, which drover survives at any
+ * line. Only dr_try_* and dr_arena_try_* return NULL instead. They are for sizes that come from
+ * data, such as batches, frames and bodies, which also need a limit.
  *
  * All code outside base/ allocates through these. An arena is owned by one thread at a time. */
 #pragma once
@@ -10,7 +14,7 @@
 
 #include "base/err.h"
 
-/* Like the libc ones; NULL when memory is short (or a test says so). dr_free accepts NULL. */
+/* dr_free accepts NULL. */
 void *dr_malloc(size_t bytes);
 void *dr_calloc(size_t count, size_t bytes_each);
 void *dr_realloc(void *old, size_t bytes);
@@ -18,7 +22,14 @@ char *dr_strdup(const char *text);
 char *dr_strndup(const char *text, size_t bytes_max);
 void *dr_memdup(const void *data, size_t bytes); /* bytes 0 gives a valid 1-byte block */
 char *dr_asprintf(const char *fmt, ...) DR_PRINTF(1, 2);
+char *dr_vasprintf(const char *fmt, va_list args) DR_PRINTF(1, 0);
 void dr_free(void *p);
+
+DR_MUST void *dr_try_malloc(size_t bytes);
+DR_MUST void *dr_try_calloc(size_t count, size_t bytes_each);
+DR_MUST void *dr_try_realloc(void *old, size_t bytes);
+/* Says that memory has run out, and ends the process. */
+_Noreturn void dr_mem_exit(void);
 
 /* Releases a local variable's memory when its block ends, by calling dr_auto_KIND with its address:
  *
@@ -34,9 +45,11 @@ static inline void dr_auto_free(void *address)
     dr_free(p);
 }
 
-/* Make the n-th allocation from now fail, once (n = 1 is the next); 0 switches it off. Returns how
- * many allocations were made since the last call. For tests. */
+/* Makes the n-th dr_try_* call from now fail, once (n = 1 is the next); 0 switches it off. Returns
+ * how many such calls were made since the last call. For tests. */
 uint64_t dr_mem_fail_at(uint64_t n);
+/* How many allocations of any kind were made since the last call. For tests, with DROVER_FAULTS. */
+uint64_t dr_mem_count(void);
 
 /* Bump allocator in blocks of at least `block_bytes`; reset keeps the first block. */
 struct dr_arena;
@@ -49,9 +62,10 @@ static inline void dr_auto_arena(struct dr_arena **p)
     dr_arena_destroy(*p);
 }
 
-void *dr_arena_alloc(struct dr_arena *a,
-                     size_t bytes); /* 16-byte aligned, not zeroed; NULL: short */
+void *dr_arena_alloc(struct dr_arena *a, size_t bytes); /* 16-byte aligned, not zeroed */
+DR_MUST void *dr_arena_try_memdup(struct dr_arena *a, const void *data, size_t bytes);
 void *dr_arena_memdup(struct dr_arena *a, const void *data, size_t bytes);
 char *dr_arena_strdup(struct dr_arena *a, const char *text);
 char *dr_arena_printf(struct dr_arena *a, const char *fmt, ...) DR_PRINTF(2, 3);
+char *dr_arena_vprintf(struct dr_arena *a, const char *fmt, va_list args) DR_PRINTF(2, 0);
 size_t dr_arena_bytes(const struct dr_arena *a); /* handed out since the last reset */

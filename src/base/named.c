@@ -135,7 +135,7 @@ static enum dr_code read_store(const json_t *given, const char *where, const cha
     if (file != NULL) {
         bad |= json_object_set_new(store, "password_file", with_folder("", folder, file));
     }
-    return bad != 0 ? dr_fail_nomem(err) : DR_OK;
+    return bad != 0 ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code add_store(json_t *list, const char *name, const json_t *given, const char *path,
@@ -153,7 +153,7 @@ static enum dr_code add_store(json_t *list, const char *name, const json_t *give
     json_t *whole =
         json_is_string(given) ? json_pack("{s:O}", "url", given) : json_incref((json_t *)given);
     if (json_object_set_new(list, name, store) != 0 || whole == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return read_store(whole, where, folder, store, err);
 }
@@ -257,7 +257,7 @@ static enum dr_code find_url(const char *name, const json_t **store_out, struct 
         }
     }
     dr_str_addn(url_out, url, dr_named_url_bytes(url));
-    return url_out->is_short ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 static void wipe(struct dr_str *s)
@@ -330,7 +330,6 @@ static enum dr_code make_record(const char *name, const char *older, char **out,
         dr_str_addf(&record, "%s%s", mark, name);
         add_job_options(older, &record);
         *out = dr_str_take(&record);
-        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     wipe(&url);
     return rc;
@@ -388,8 +387,7 @@ static enum dr_code make_url(const char *name, const char *record, char **out, s
     }
     if (rc == DR_OK) {
         add_job_options(record, &url);
-        *out = url.is_short ? NULL : dr_strdup(dr_str_text(&url));
-        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+        *out = dr_strdup(dr_str_text(&url));
     }
     wipe(&plain);
     wipe(&url);
@@ -450,8 +448,8 @@ enum dr_code dr_named_resolve(const char *url, char **out, struct dr_err *err)
     }
     if (name != NULL) {
         rc = make_url(name, given != NULL ? given : url, out, err);
-    } else if (given != NULL && (*out = dr_strdup(given)) == NULL) {
-        rc = dr_fail_nomem(err);
+    } else if (given != NULL) {
+        *out = dr_strdup(given);
     }
     (void)pthread_mutex_unlock(&mutex);
     return rc;

@@ -21,7 +21,7 @@ DR_MUST enum dr_code dr_named_configure(const json_t *stores, const char *path, 
 /* Forgets the list and the lent passwords. */
 void dr_named_clear(void);
 /* {"stores": [{"name", "url"}]}, without passwords. A URL is null if its variable is not set. NULL
- * when memory is short. */
+ * if a text is not UTF-8. */
 json_t *dr_named_list(void);
 
 /* Whether `text` has the form of a name, which no URL has. Accepts NULL. */

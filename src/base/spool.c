@@ -26,9 +26,7 @@ struct dr_spool {
 struct dr_spool *dr_spool_create(void)
 {
     struct dr_spool *s = dr_calloc(1, sizeof *s);
-    if (s != NULL) {
-        s->fd = -1;
-    }
+    s->fd = -1;
     return s;
 }
 
@@ -57,9 +55,6 @@ static enum dr_code open_file(struct dr_spool *s, struct dr_err *err)
     folder = folder == NULL || access(folder, W_OK | X_OK) != 0 ? "/tmp" : folder;
     dr_free(s->path);
     s->path = dr_asprintf("%s/drover-XXXXXX", folder);
-    if (s->path == NULL) {
-        return dr_fail_nomem(err);
-    }
     s->fd = mkostemp(s->path, O_CLOEXEC);
     if (s->fd < 0) {
         return dr_fail_errno(err, errno, "create a temporary file in", folder);
@@ -78,11 +73,9 @@ enum dr_code dr_spool_add(struct dr_spool *s, const char *text, struct dr_err *e
 {
     const size_t length = strlen(text);
     const size_t bytes = length + DR_CIPHER_OVERHEAD_BYTES;
+    DR_ARRAY_GROW(s->upto, s->count, s->room);
     DR_AUTO(free)
-    uint8_t *message = DR_ARRAY_GROW(s->upto, s->count, s->room) ? dr_malloc(bytes) : NULL;
-    if (message == NULL) {
-        return dr_fail_nomem(err);
-    }
+    uint8_t *message = dr_malloc(bytes);
     DR_TRY(s->fd < 0 ? open_file(s, err) : DR_OK);
     memcpy(message + DR_CIPHER_NONCE_BYTES, text, length + 1); /* the tag replaces the NUL */
     dr_cipher_seal(&s->key, NULL, 0, message, length);
@@ -98,10 +91,8 @@ enum dr_code dr_spool_read(const struct dr_spool *s, uint64_t n, char **out, str
     const size_t bytes = s->upto[n] - start_of(s, n);
     size_t got = 0;
     DR_AUTO(free) uint8_t *message = dr_malloc(bytes);
-    *out = message == NULL ? NULL : dr_calloc(bytes, 1);
-    enum dr_code rc =
-        *out == NULL ? dr_fail_nomem(err)
-                     : dr_file_read_at(s->fd, s->path, start_of(s, n), message, bytes, &got, err);
+    *out = dr_calloc(bytes, 1);
+    enum dr_code rc = dr_file_read_at(s->fd, s->path, start_of(s, n), message, bytes, &got, err);
     if (rc == DR_OK && !dr_cipher_open(&s->key, NULL, 0, message, got, *out)) {
         rc = dr_fail(err, DR_CORRUPT, "the temporary file %s is damaged", s->path);
     }

@@ -9,7 +9,7 @@
 
 struct dr_spool;
 
-struct dr_spool *dr_spool_create(void);            /* NULL when memory is short */
+struct dr_spool *dr_spool_create(void);
 void dr_spool_destroy(struct dr_spool *s);         /* accepts NULL */
 uint64_t dr_spool_count(const struct dr_spool *s); /* 0 for NULL */
 DR_MUST enum dr_code dr_spool_add(struct dr_spool *s, const char *text, struct dr_err *err);

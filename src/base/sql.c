@@ -157,9 +157,6 @@ enum dr_code dr_sql_open(struct dr_sql *s, const char *path, unsigned flags, uin
     assert(flags != (DR_SQL_READONLY | DR_SQL_CREATE));
     *s = (struct dr_sql){0};
     s->path = dr_strdup(path);
-    if (s->path == NULL) {
-        return dr_fail_nomem(err);
-    }
 
     int mode = SQLITE_OPEN_NOMUTEX;
     mode |= (flags & DR_SQL_READONLY) != 0 ? SQLITE_OPEN_READONLY : SQLITE_OPEN_READWRITE;

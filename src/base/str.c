@@ -13,33 +13,23 @@
 
 enum { STR_ROOM_FIRST = 64 };
 
-/* Room for `more` bytes and the NUL; false and the failure sticks when memory is short. */
-static bool grow_room(struct dr_str *s, size_t more)
+/* Makes room for `more` bytes and the NUL. False if `resize` fails. */
+static bool grow_room(struct dr_str *s, size_t more, void *(*resize)(void *old, size_t bytes))
 {
-    if (s->is_short) {
-        return false;
-    }
-    if (more >= SIZE_MAX / 4 || s->len >= SIZE_MAX / 4) {
-        s->is_short = true;
-        return false;
-    }
-    size_t needed = s->len + more + 1;
-    if (needed <= s->room) {
+    if (more < s->room - s->len) {
         return true;
     }
-
-    size_t room = s->room == 0 ? STR_ROOM_FIRST : s->room;
-    while (room < needed) {
+    const bool is_possible = more < SIZE_MAX / 4 && s->len < SIZE_MAX / 4;
+    size_t room = !is_possible ? SIZE_MAX : s->room == 0 ? STR_ROOM_FIRST : s->room;
+    while (is_possible && room <= s->len + more) {
         room *= 2;
     }
-    char *data = dr_realloc(s->data, room);
-    if (data == NULL) {
-        s->is_short = true;
-        return false;
+    char *data = resize(s->data, room);
+    if (data != NULL) {
+        s->data = data;
+        s->room = room;
     }
-    s->data = data;
-    s->room = room;
-    return true;
+    return data != NULL;
 }
 
 void dr_str_init(struct dr_str *s)
@@ -56,7 +46,6 @@ void dr_str_fini(struct dr_str *s)
 void dr_str_clear(struct dr_str *s)
 {
     s->len = 0;
-    s->is_short = false;
     if (s->data != NULL) {
         s->data[0] = '\0';
     }
@@ -64,14 +53,21 @@ void dr_str_clear(struct dr_str *s)
 
 void dr_str_addn(struct dr_str *s, const void *data, size_t bytes)
 {
-    if (!grow_room(s, bytes)) {
-        return;
-    }
+    (void)grow_room(s, bytes, dr_realloc);
     if (bytes > 0) {
         memcpy(s->data + s->len, data, bytes);
     }
     s->len += bytes;
     s->data[s->len] = '\0';
+}
+
+bool dr_str_try_add(struct dr_str *s, const void *data, size_t bytes)
+{
+    if (!grow_room(s, bytes, dr_try_realloc)) {
+        return false;
+    }
+    dr_str_addn(s, data, bytes);
+    return true;
 }
 
 void dr_str_add(struct dr_str *s, const char *text)
@@ -91,12 +87,12 @@ void dr_str_addf(struct dr_str *s, const char *fmt, ...)
     va_start(args, fmt);
     va_copy(again, args);
     int length = vsnprintf(NULL, 0, fmt, args);
-    if (length < 0) {
-        s->is_short = true;
-    } else if (grow_room(s, (size_t)length)) {
-        (void)vsnprintf(s->data + s->len, (size_t)length + 1, fmt, again);
-        s->len += (size_t)length;
+    if (length < 0) { /* longer than INT_MAX */
+        dr_mem_exit();
     }
+    (void)grow_room(s, (size_t)length, dr_realloc);
+    (void)vsnprintf(s->data + s->len, (size_t)length + 1, fmt, again);
+    s->len += (size_t)length;
     va_end(again);
     va_end(args);
 }
@@ -142,13 +138,9 @@ const char *dr_str_text(const struct dr_str *s)
 
 char *dr_str_take(struct dr_str *s)
 {
-    char *text = NULL;
-    if (grow_room(s, 0)) {
-        text = s->data;
-        text[s->len] = '\0';
-        s->data = NULL;
-    }
-    dr_str_fini(s);
+    dr_str_addn(s, "", 0);
+    char *text = s->data;
+    dr_str_init(s);
     return text;
 }
 

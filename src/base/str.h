@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Growing byte string, and small text helpers. A failed append sticks: check once at the end. */
+/* Growing byte string, and small text helpers. */
 #pragma once
 
 #include <stdarg.h>
@@ -14,7 +14,6 @@ struct dr_str {
     char *data; /* NUL-terminated whenever it is not NULL */
     size_t len;
     size_t room;
-    bool is_short; /* an append failed: memory was short */
 };
 
 void dr_str_init(struct dr_str *s);
@@ -25,9 +24,11 @@ static inline void dr_auto_str(struct dr_str *p)
     dr_str_fini(p);
 }
 
-void dr_str_clear(struct dr_str *s); /* keeps the memory, forgets a failure */
+void dr_str_clear(struct dr_str *s); /* keeps the memory */
 void dr_str_add(struct dr_str *s, const char *text);
 void dr_str_addn(struct dr_str *s, const void *data, size_t bytes);
+/* For a body that comes from outside. False, with nothing added, if there is no memory for it. */
+DR_MUST bool dr_str_try_add(struct dr_str *s, const void *data, size_t bytes);
 void dr_str_addc(struct dr_str *s, char c);
 void dr_str_addf(struct dr_str *s, const char *fmt, ...) DR_PRINTF(2, 3);
 /* Percent-encode all but letters, digits and -._~ (RFC 3986). */
@@ -36,7 +37,7 @@ void dr_str_add_percent(struct dr_str *s, const char *text);
  * encoded NUL. */
 DR_MUST bool dr_percent_decode(char *text);
 const char *dr_str_text(const struct dr_str *s); /* never NULL */
-char *dr_str_take(struct dr_str *s);             /* caller frees with dr_free; NULL when short */
+char *dr_str_take(struct dr_str *s);             /* caller frees with dr_free */
 
 /* Shell-style match of `*` and `?` only, ASCII case-insensitive. */
 bool dr_glob_match(const char *pattern, const char *text);

@@ -88,7 +88,7 @@ enum dr_code dr_text_decode(const char *name, const char *data, size_t bytes, ch
 {
     const char *encoding = wide_encoding(data, bytes);
     size_t length = bytes;
-    char *text = dr_calloc(bytes + 1, encoding == NULL ? 1 : 2);
+    char *text = dr_try_calloc(bytes + 1, encoding == NULL ? 1 : 2);
     *out = NULL;
     if (text == NULL) {
         return dr_fail_nomem(err);

@@ -64,7 +64,7 @@ void dr_unicode_fold(const char *data, size_t bytes, struct dr_str *out)
             end = c != ' ' ? out->len : end;
         }
     }
-    if (end > 0 && !out->is_short) {
+    if (end > 0) {
         out->data[out->len = end] = '\0';
         if (dr_unicode_compose(out->data, buf) == buf) {
             dr_str_clear(out);

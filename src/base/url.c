@@ -112,9 +112,6 @@ enum dr_code dr_url_decode(struct dr_url_part part, char **text, struct dr_err *
         return DR_OK;
     }
     char *copy = dr_strndup(part.at, part.len);
-    if (copy == NULL) {
-        return dr_fail_nomem(err);
-    }
     if (!dr_percent_decode(copy)) {
         explicit_bzero(copy, part.len);
         dr_free(copy);

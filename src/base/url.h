@@ -50,8 +50,8 @@ const char *dr_url_address(struct dr_url_part address, struct dr_url_part *host_
 /* Whether a part of the password may stand where dr_url_split(text, true) sees a host or a path,
  * because "@host" is missing or the password has a plain "?". Such parts must not be shown. */
 bool dr_url_has_stray_password(const char *text);
-/* Replaces *text (dr_free) by the decoded part, unless that is absent. DR_INPUT for a broken escape
- * or DR_NOMEM; the message does not show the part, which may be a password. */
+/* Replaces *text (dr_free) by the decoded part, unless that is absent. DR_INPUT for a broken
+ * escape; the message does not show the part, which may be a password. */
 DR_MUST enum dr_code dr_url_decode(struct dr_url_part part, char **text, struct dr_err *err);
 /* The scheme; for an SQL server without JDBC's "jdbc:" and SQLAlchemy's "+driver". */
 struct dr_url_part dr_url_plain_scheme(const char *text);

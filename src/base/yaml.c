@@ -38,7 +38,7 @@ static enum dr_code read_text(struct dr_yaml *d, const char *text, struct dr_err
         dr_json_parse_upto(d->name, text, strlen(text), SIZE_MAX, &d->root, &json_err);
     if (rc == DR_OK) {
         d->json_text = dr_strdup(text);
-        return d->json_text == NULL ? dr_fail_nomem(err) : DR_OK;
+        return DR_OK;
     }
     return rc != DR_INPUT || must_be_json(d->name, text) ? dr_fail(err, rc, "%s", json_err.msg)
                                                          : dr_yaml_read(d, text, err);
@@ -49,11 +49,8 @@ enum dr_code dr_yaml_parse(const char *name, const char *text, struct dr_yaml **
 {
     struct dr_yaml *d = dr_calloc(1, sizeof *d);
     *out = NULL;
-    if (d == NULL) {
-        return dr_fail_nomem(err);
-    }
     d->name = dr_strdup(name);
-    const enum dr_code rc = d->name == NULL ? dr_fail_nomem(err) : read_text(d, text, err);
+    const enum dr_code rc = read_text(d, text, err);
     if (rc != DR_OK) {
         dr_yaml_destroy(d);
         return rc;
@@ -130,7 +127,7 @@ static void skip_scalar(struct scanner *s)
     s->at++;
 }
 
-/* The inside of the next value's place. It is incomplete when memory is short. */
+/* The inside of the next value's place. */
 static json_t *scan_inside(struct scanner *s)
 {
     const bool is_object = *s->at == '{';

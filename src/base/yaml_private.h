@@ -26,7 +26,7 @@ static inline json_t *place_inside(const json_t *place)
     return json_array_get(place, 1);
 }
 
-/* Takes the reference to `inside`. NULL when memory is short. */
+/* Takes the reference to `inside`. NULL if a text is not UTF-8. */
 static inline json_t *place_create(size_t line, json_t *inside)
 {
     return json_pack("[Io]", (json_int_t)line, inside);
@@ -39,5 +39,6 @@ const char *dr_json_show(const char *text, char *buf, size_t buf_bytes);
 /* yaml_read.c: sets the root and its place. */
 DR_MUST enum dr_code dr_yaml_read(struct dr_yaml *d, const char *text, struct dr_err *err);
 
-/* yaml_types.c: what an unquoted text means where any type is allowed. NULL: memory is short. */
+/* yaml_types.c: what an unquoted text means where any type is allowed. NULL if a text is not UTF-8.
+ */
 json_t *dr_yaml_plain_value(const char *text);

@@ -154,7 +154,7 @@ static enum dr_code read_scalar(struct reader *r, struct node *out)
     const bool is_unquoted = is_plain(&r->event, NULL);
     out->value = is_unquoted ? dr_yaml_plain_value(text) : json_string(text);
     out->inside = is_unquoted ? json_string(text) : json_null();
-    return out->value == NULL || out->inside == NULL ? dr_fail_nomem(r->err) : DR_OK;
+    return out->value == NULL || out->inside == NULL ? dr_fail_text(r->err) : DR_OK;
 }
 
 static enum dr_code check_depth(const struct reader *r, unsigned depth)
@@ -203,7 +203,7 @@ static enum dr_code read_item(struct reader *r, unsigned depth, struct node *lis
     if (rc == DR_OK &&
         (json_array_append(list->value, item.value) != 0 ||
          json_array_append_new(list->inside, place_create(line, json_incref(item.inside))) != 0)) {
-        rc = dr_fail_nomem(r->err);
+        rc = dr_fail_text(r->err);
     }
     raise_height(list, item.height + 1);
     node_fini(&item);
@@ -223,7 +223,7 @@ static enum dr_code merge(struct reader *r, const yaml_event_t *key, const struc
         }
         if (json_object_update_missing(object->value, value) != 0 ||
             json_object_update_missing(object->inside, inside) != 0) {
-            return dr_fail_nomem(r->err);
+            return dr_fail_text(r->err);
         }
     }
     raise_height(object, from->height - is_list);
@@ -239,7 +239,7 @@ static enum dr_code add_pair(struct reader *r, const yaml_event_t *key, const st
                    json_object_set_new(
                        object->inside, name,
                        place_create(key->start_mark.line + 1, json_incref(value->inside))) != 0
-               ? dr_fail_nomem(r->err)
+               ? dr_fail_text(r->err)
                : DR_OK;
 }
 
@@ -260,7 +260,7 @@ static enum dr_code read_pair(struct reader *r, unsigned depth, bool is_flow, js
         rc = refuse_key(r, &key, "is given twice");
         goto out;
     }
-    rc = json_object_set_new(written, name, json_true()) != 0 ? dr_fail_nomem(r->err) : advance(r);
+    rc = json_object_set_new(written, name, json_true()) != 0 ? dr_fail_text(r->err) : advance(r);
     if (rc != DR_OK) {
         goto out;
     }
@@ -291,9 +291,6 @@ static enum dr_code read_collection(struct reader *r, unsigned depth, struct nod
     out->value = is_list ? json_array() : json_object();
     out->inside = is_list ? json_array() : json_object();
     out->height = 1;
-    if (written == NULL || out->value == NULL || out->inside == NULL) {
-        return dr_fail_nomem(r->err);
-    }
     DR_TRY(check_depth(r, depth + 1));
     enum dr_code rc = DR_OK;
     while (rc == DR_OK && (rc = advance(r)) == DR_OK &&
@@ -315,23 +312,17 @@ static enum dr_code read_node(struct reader *r, unsigned depth, struct node *out
                                : e->type == YAML_SEQUENCE_START_EVENT
                                    ? e->data.sequence_start.anchor
                                    : e->data.mapping_start.anchor;
-    char *anchor = given == NULL ? NULL : dr_strdup((const char *)given);
-    if (given != NULL && anchor == NULL) {
-        return dr_fail_nomem(r->err);
-    }
+    DR_AUTO(free) char *anchor = given == NULL ? NULL : dr_strdup((const char *)given);
     const size_t bytes_before = r->bytes;
     r->bytes += VALUE_BYTES;
-    enum dr_code rc =
-        e->type == YAML_SCALAR_EVENT ? read_scalar(r, out) : read_collection(r, depth, out);
-    if (rc == DR_OK && anchor != NULL &&
-        json_object_set_new(r->anchors, anchor,
-                            json_pack("[OOIi]", out->value, out->inside,
-                                      (json_int_t)(r->bytes - bytes_before), (int)out->height)) !=
-            0) {
-        rc = dr_fail_nomem(r->err);
+    DR_TRY(e->type == YAML_SCALAR_EVENT ? read_scalar(r, out) : read_collection(r, depth, out));
+    if (anchor != NULL) {
+        DR_TRY(dr_json_set(r->anchors, anchor,
+                           json_pack("[OOIi]", out->value, out->inside,
+                                     (json_int_t)(r->bytes - bytes_before), (int)out->height),
+                           r->err));
     }
-    dr_free(anchor);
-    return rc;
+    return DR_OK;
 }
 
 /* Empty documents, such as a final "---", are skipped. Without any other, the root is null. */
@@ -367,7 +358,7 @@ enum dr_code dr_yaml_read(struct dr_yaml *d, const char *text, struct dr_err *er
     struct node root = {0};
     size_t line = 1;
     enum dr_code rc = DR_OK;
-    if (whole == NULL || r.anchors == NULL || !yaml_parser_initialize(&r.parser)) {
+    if (!yaml_parser_initialize(&r.parser)) {
         rc = dr_fail_nomem(err);
         goto out;
     }
@@ -379,7 +370,7 @@ enum dr_code dr_yaml_read(struct dr_yaml *d, const char *text, struct dr_err *er
     if (rc == DR_OK) {
         d->root = r.alias_bytes > 0 ? json_deep_copy(root.value) : json_incref(root.value);
         d->place = place_create(line, json_incref(root.inside));
-        rc = d->root == NULL || d->place == NULL ? dr_fail_nomem(err) : DR_OK;
+        rc = d->root == NULL || d->place == NULL ? dr_fail_text(err) : DR_OK;
     }
 out:
     node_fini(&root);

@@ -146,7 +146,7 @@ static bool is_count_with_exponent(const struct rules *rules, const json_t *valu
            floor(number) == number;
 }
 
-/* A new reference to `value` or to its replacement. NULL when memory is short. */
+/* A new reference to `value` or to its replacement. NULL if a text is not UTF-8. */
 static json_t *retyped(const struct rules *rules, json_t *value, const char *text)
 {
     int64_t whole = 0;
@@ -193,7 +193,7 @@ static enum dr_code apply_to_member(struct dr_yaml *d, json_t *node, const char 
     json_t *typed = retyped(&rules, value, json_string_value(inside));
     return (key != NULL ? json_object_set_new(node, key, typed)
                         : json_array_set_new(node, index, typed)) != 0
-               ? dr_fail_nomem(err)
+               ? dr_fail_text(err)
                : DR_OK;
 }
 

@@ -72,37 +72,24 @@ static bool find_row(const struct dr_account *a, const struct dr_step_fact *f, u
     return false;
 }
 
-static enum dr_code add_row(struct dr_account *a, const struct dr_step_fact *f, uint32_t at,
-                            struct dr_err *err)
+static void add_row(struct dr_account *a, const struct dr_step_fact *f, uint32_t at)
 {
     if (a->row_count == a->row_room) {
         uint32_t room = a->row_room == 0 ? ROOM_FIRST : a->row_room * 2;
         struct dr_account_row *grown = dr_realloc(a->row, room * sizeof *grown);
-        if (grown == NULL) {
-            return dr_fail_nomem(err);
-        }
         a->row = grown;
         a->row_room = room;
     }
     struct dr_account_row fresh = {.collection = dr_strdup(f->collection),
                                    .node = dr_strdup(f->node)};
-    if (fresh.collection == NULL || fresh.node == NULL) {
-        free_texts(&fresh);
-        return dr_fail_nomem(err);
-    }
     memmove(&a->row[at + 1], &a->row[at], (a->row_count - at) * sizeof *a->row);
     a->row[at] = fresh;
     a->row_count++;
-    return DR_OK;
 }
 
 static void set_text(char **text, const char *fresh, enum dr_code *rc, struct dr_err *err)
 {
     char *copy = dr_strdup(fresh);
-    if (copy == NULL) {
-        *rc = dr_fail_nomem(err);
-        return;
-    }
     dr_free(*text);
     *text = copy;
 }
@@ -154,7 +141,9 @@ static enum dr_code add_texts(struct dr_account_row *r, const struct dr_step_fac
 static enum dr_code add_fact(struct dr_account *a, const struct dr_step_fact *f, struct dr_err *err)
 {
     uint32_t at = 0;
-    DR_TRY(find_row(a, f, &at) ? DR_OK : add_row(a, f, at, err));
+    if (!find_row(a, f, &at)) {
+        add_row(a, f, at);
+    }
     add_numbers(&a->row[at], f);
     add_numbers(&a->total, f);
     return add_texts(&a->row[at], f, err);
@@ -199,21 +188,15 @@ static enum dr_code read_facts(struct dr_account *a, struct dr_queue *q, int64_t
 enum dr_code dr_account_make(struct dr_queue *q, int64_t op_id, struct dr_account **out,
                              struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     *out = NULL;
     struct dr_account *a = dr_calloc(1, sizeof *a);
     DR_AUTO(free) struct dr_step_fact *page = dr_calloc(FACTS, sizeof *page);
-    if (a == NULL || page == NULL) {
-        rc = dr_fail_nomem(err);
-        goto out;
-    }
-    rc = read_facts(a, q, op_id, page, err);
+    enum dr_code rc = read_facts(a, q, op_id, page, err);
     if (rc == DR_OK) {
         conclude(a);
         *out = a;
         a = NULL;
     }
-out:
     dr_account_destroy(a);
     return rc;
 }
@@ -251,7 +234,8 @@ enum dr_code dr_account_of_plan(const struct dr_plan *p, struct dr_account **out
     bool has_step = true;
     *out = NULL;
     struct dr_account *a = dr_calloc(1, sizeof *a);
-    enum dr_code rc = a == NULL ? dr_fail_nomem(err) : dr_plan_begin(p, &it, err);
+    dr_plan_begin(p, &it);
+    enum dr_code rc = DR_OK;
     while (rc == DR_OK && has_step) {
         rc = dr_plan_next(it, &step, &has_step, err);
         if (rc == DR_OK && has_step) {
@@ -407,7 +391,7 @@ static json_t *row_json(const struct dr_account_row *r)
 static json_t *list_json(const struct dr_account *a, json_t *(*one)(const struct dr_account_row *r))
 {
     json_t *list = json_array();
-    for (uint32_t i = 0; list != NULL && i < a->row_count; i++) {
+    for (uint32_t i = 0; i < a->row_count; i++) {
         if (json_array_append_new(list, one(&a->row[i])) != 0) {
             json_decref(list);
             return NULL;

@@ -65,7 +65,7 @@ void dr_account_destroy(struct dr_account *a); /* accepts NULL */
 /* Prints at most `rows_max` rows (0: all), plus all quarantined rows and the totals. */
 void dr_account_print(const struct dr_account *a, const char *store_url, const char *kind,
                       uint32_t rows_max, struct dr_str *out);
-/* {"rows": [...], "totals": {...}}; NULL when memory is short. */
+/* {"rows": [...], "totals": {...}}; NULL if a text is not UTF-8. */
 json_t *dr_account_json(const struct dr_account *a);
-/* The text that dr_store_publish takes; dr_free it, NULL when memory is short. */
+/* The text that dr_store_publish takes; dr_free it, NULL if a text is not UTF-8. */
 char *dr_account_state(const struct dr_account *a);

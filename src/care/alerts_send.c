@@ -94,7 +94,7 @@ static void save_memory(struct dr_alerter *a)
     }
     DR_AUTO(free) char *text = bad != 0 ? NULL : dr_json_text(j);
     enum dr_code rc = text == NULL
-                          ? dr_fail_nomem(&err)
+                          ? dr_fail_text(&err)
                           : dr_queue_save_document(a->queue, DR_DOCUMENT_ALERTS, text, &err);
     if (rc != DR_OK) {
         dr_log_err(a->log, DR_LOG_WARN, "cannot save the record of sent alerts", &err);
@@ -169,44 +169,30 @@ void dr_alerter_look(struct dr_alerter *a, const struct dr_health_report *r)
 
 /* --- the alerter --- */
 
-static enum dr_code copy_rules(struct dr_alerter *a, const struct dr_alert_rules *rules,
-                               struct dr_err *err)
+static void copy_rules(struct dr_alerter *a, const struct dr_alert_rules *rules)
 {
     a->rules = *rules;
     a->webhook = rules->webhook == NULL ? NULL : dr_strdup(rules->webhook);
     a->command = rules->command == NULL ? NULL : dr_strdup(rules->command);
-    if ((rules->webhook != NULL && a->webhook == NULL) ||
-        (rules->command != NULL && a->command == NULL)) {
-        return dr_fail_nomem(err);
-    }
     a->rules.webhook = a->webhook;
     a->rules.command = a->command;
-    return DR_OK;
 }
 
-enum dr_code dr_alerter_create(struct dr_queue *q, const struct dr_alert_rules *rules,
-                               struct dr_log *log, struct dr_alerter **out, struct dr_err *err)
+void dr_alerter_create(struct dr_queue *q, const struct dr_alert_rules *rules, struct dr_log *log,
+                       struct dr_alerter **out)
 {
     *out = NULL;
     struct dr_alerter *a = dr_calloc(1, sizeof *a);
-    if (a == NULL) {
-        return dr_fail_nomem(err);
-    }
     a->log = log;
     a->queue = q;
     if (gethostname(a->host, sizeof a->host - 1) != 0) {
         dr_copy_text(a->host, sizeof a->host, "?");
     }
-    enum dr_code rc = copy_rules(a, rules, err);
-    if (rc != DR_OK) {
-        dr_alerter_destroy(a);
-        return rc;
-    }
+    copy_rules(a, rules);
     dr_outbox_init(&a->outbox, a->webhook, a->command, "alert", log);
     name_memory(a);
     load_memory(a);
     *out = a;
-    return DR_OK;
 }
 
 void dr_alerter_destroy(struct dr_alerter *a)

@@ -23,7 +23,7 @@ static enum dr_code read_table(void *arg, const char *table, json_t **out, struc
         rc = dr_fail(err, DR_NOT_FOUND, "there is no sharded table `%.64s`", table);
     } else {
         *out = dr_table_to_json(t, true);
-        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+        rc = *out == NULL ? dr_fail_text(err) : DR_OK;
     }
     dr_catalog_unref(cat);
     return rc;
@@ -44,7 +44,7 @@ static enum dr_code list_tables(void *arg, json_t **out, struct dr_err *err)
     }
     dr_catalog_unref(cat);
     *out = list;
-    return list == NULL ? dr_fail_nomem(err) : DR_OK;
+    return list == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code change_table(void *arg, const json_t *entry, struct dr_err *err)
@@ -130,9 +130,6 @@ static enum dr_code look_at_folder(const char *dir, uint64_t *id_out, struct dr_
     DR_AUTO(json) json_t *peer = NULL;
     DR_AUTO(free) char *path = dr_asprintf("%s/peer.json", dir);
     *id_out = 0;
-    if (path == NULL) {
-        return dr_fail_nomem(err);
-    }
     if (access(path, F_OK) != 0) {
         return DR_OK; /* or unreadable, which the peer reports when it starts */
     }
@@ -202,18 +199,9 @@ enum dr_code dr_port_create(const char *data_dir, struct dr_log *log, struct dr_
 {
     *out = NULL;
     struct dr_port *p = dr_calloc(1, sizeof *p);
-    if (p == NULL) {
-        return dr_fail_nomem(err);
-    }
     p->dir = dr_asprintf("%s/cluster", data_dir);
     p->log = log;
     p->data_dir = dr_strdup(data_dir);
-    if (p->dir == NULL || p->data_dir == NULL) {
-        dr_free(p->dir);
-        dr_free(p->data_dir);
-        dr_free(p);
-        return dr_fail_nomem(err);
-    }
     (void)pthread_mutex_init(&p->lock, NULL);
     p->outer = (struct dr_catalog_port){.arg = p,
                                         .data_dir = p->data_dir,

@@ -77,9 +77,6 @@ enum dr_code dr_cleanup_records(struct dr_queue *q, const struct dr_context *con
                        */
     }
     DR_AUTO(free) struct dr_cleanup *c = dr_calloc(RECORDS_MAX, sizeof *c);
-    if (c == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_queue_cleanups(q, true, c, RECORDS_MAX, &count, err));
     for (uint32_t i = 0; i < count; i++) {
         size_t failed = json_array_size(errors);
@@ -133,9 +130,6 @@ static enum dr_code collect(void *arg, const struct dr_op *op, struct dr_err *er
     if (l->count == l->room) {
         uint32_t room = l->room == 0 ? 16 : l->room * 2;
         struct dr_op *grown = dr_realloc(l->op, room * sizeof *grown);
-        if (grown == NULL) {
-            return dr_fail_nomem(err);
-        }
         l->op = grown;
         l->room = room;
     }
@@ -146,7 +140,7 @@ static enum dr_code collect(void *arg, const struct dr_op *op, struct dr_err *er
 static enum dr_code ask_rollback(struct sweep *w, const struct dr_op *op, struct dr_err *err)
 {
     struct dr_rollback r;
-    enum dr_place place = DR_AT_NOTHING;
+    enum dr_error_source place = DR_AT_NOTHING;
     const enum dr_code rc = dr_rollback_init(&r, w->queue, w->context, op,
                                              &(struct dr_rollback_request){0}, &place, err);
     dr_rollback_fini(&r);
@@ -190,8 +184,7 @@ static enum dr_code was_failed(struct sweep *w, const struct dr_op *op, bool *ou
 {
     uint32_t count = 0;
     DR_AUTO(free) struct dr_rollback_run *run = dr_calloc(1, sizeof *run);
-    enum dr_code rc = run == NULL ? dr_fail_nomem(err)
-                                  : dr_queue_rollbacks(w->queue, op->id, 0, run, 1, &count, err);
+    enum dr_code rc = dr_queue_rollbacks(w->queue, op->id, 0, run, 1, &count, err);
     *out = rc == DR_OK && count > 0 && (strcmp(run->trigger, "failure") == 0 || run->is_cleanup);
     return rc;
 }
@@ -311,15 +304,14 @@ static enum dr_code run_part(struct sweep *w, const struct part *part, json_t *a
     w->items = json_array();
     w->errors = json_array();
     w->left = json_array();
-    bool is_short = w->items == NULL || w->errors == NULL || w->left == NULL;
-    enum dr_code rc = is_short ? dr_fail_nomem(err) : part->run(w, err);
+    enum dr_code rc = part->run(w, err);
     if (rc != DR_OK && rc != DR_NOMEM) { /* the other parts may still be done */
         dr_wrap(err, "cleanup of %s", part->name);
         rc = add_error(w->errors, part->name, err->msg, err);
     }
     uint64_t cleaned = part->is_counted ? w->cleaned : json_array_size(w->items);
     if (rc == DR_OK) {
-        rc = json_array_extend(errors, w->errors) != 0 ? dr_fail_nomem(err) : DR_OK;
+        rc = json_array_extend(errors, w->errors) != 0 ? dr_fail_text(err) : DR_OK;
     }
     if (rc == DR_OK) {
         rc = dr_json_add(actions,
@@ -365,9 +357,6 @@ enum dr_code dr_cleanup_run(struct dr_queue *q, const struct dr_context *context
     }
     DR_AUTO(json) json_t *actions = json_array();
     DR_AUTO(json) json_t *errors = json_array();
-    if (actions == NULL || errors == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
         if ((what & (uint32_t)parts[i].what) != 0) {
             DR_TRY(run_part(&w, &parts[i], actions, errors, &total, err));
@@ -378,7 +367,7 @@ enum dr_code dr_cleanup_run(struct dr_queue *q, const struct dr_context *context
                      "dry_run", (int)is_dry_run, "actions_taken", actions, "resources_cleaned",
                      (json_int_t)total, "errors", errors);
     if (*out == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return DR_OK;
 }

@@ -130,7 +130,7 @@ static void remove_comments(json_t *config)
     }
 }
 
-/* A relative path is relative to the folder of `file`. NULL when memory is short. */
+/* A relative path is relative to the folder of `file`. */
 static char *beside_file(const char *file, const char *path)
 {
     const char *slash = strrchr(file, '/');
@@ -158,9 +158,8 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
     (void)dr_jr_array(&r, "allowed_hosts", false, HOSTS_MAX, &c->allowed_hosts);
     (void)dr_jr_string(&r, "state", false, &c->state);
     (void)dr_jr_string(&r, "subject_map", false, &c->subject_map);
-    if (dr_jr_string(&r, "policies", false, &policies) &&
-        (c->policies = beside_file(name, policies)) == NULL) {
-        return dr_fail_nomem(err);
+    if (dr_jr_string(&r, "policies", false, &policies)) {
+        c->policies = beside_file(name, policies);
     }
     (void)dr_jr_bool(&r, "allow_rows", false, &c->allows_rows);
     (void)dr_jr_bool(&r, "named_stores_only", false, &(bool){false}); /* for access/urls.c */

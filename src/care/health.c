@@ -104,9 +104,6 @@ enum dr_code dr_last_touched(struct dr_queue *q, const struct dr_op *op, dr_wall
     int64_t after = 0;
     *out = later(later(op->progress_at, op->started_at), later(op->created_at, op->ended_at));
     DR_AUTO(free) struct dr_audit *page = dr_calloc(DR_PAGE, sizeof *page);
-    if (page == NULL) {
-        return dr_fail_nomem(err);
-    }
     do {
         DR_TRY(dr_queue_audits(q, op->id, after, page, DR_PAGE, &count, err));
         for (uint32_t i = 0; i < count; i++) {
@@ -130,7 +127,7 @@ static enum dr_code append(json_t *list, json_t *one, struct dr_err *err)
         json_decref(one);
         return DR_OK;
     }
-    return json_array_append_new(list, one) != 0 ? dr_fail_nomem(err) : DR_OK;
+    return dr_json_add(list, one, err);
 }
 
 static enum dr_code look_if_stuck(struct ops_look *l, const struct dr_op *op, struct dr_err *err)
@@ -157,7 +154,7 @@ static enum dr_code look_if_stuck(struct ops_look *l, const struct dr_op *op, st
         json_object_set_new(one, "since", json_string(dr_wall_text(since, at, sizeof at))) != 0 ||
         json_object_set_new(one, "step", json_integer(held.step_id)) != 0) {
         json_decref(one);
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     l->ownerless_count += is_ownerless;
     l->stuck_count += !is_ownerless;
@@ -183,7 +180,7 @@ static enum dr_code add_failed(struct ops_look *l, const struct dr_op *op,
     }
     if (bad != 0) {
         json_decref(one);
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return append(list, one, err);
 }
@@ -278,9 +275,7 @@ static enum dr_code look_at_ops(struct dr_queue *q, const struct dr_health_rules
                          .rollbacks = json_array(),
                          .quarantine = json_array(),
                          .incomplete = json_array()};
-    bool is_short = l.step == NULL || l.stuck == NULL || l.ownerless == NULL || l.failed == NULL ||
-                    l.rollbacks == NULL || l.quarantine == NULL || l.incomplete == NULL;
-    enum dr_code rc = is_short ? dr_fail_nomem(err) : dr_each_unsettled_op(q, look_at_op, &l, err);
+    enum dr_code rc = dr_each_unsettled_op(q, look_at_op, &l, err);
     if (rc == DR_OK) {
         rc = tell_ops(&l, r, err);
     }
@@ -305,9 +300,7 @@ static enum dr_code look_at_workers(struct dr_queue *q, const struct dr_health_r
     uint64_t dead = 0;
     json_t *list = json_array();
     DR_AUTO(free) struct dr_heartbeat *h = dr_calloc(HEARTBEATS_MAX, sizeof *h);
-    enum dr_code rc = h == NULL || list == NULL
-                          ? dr_fail_nomem(err)
-                          : dr_queue_heartbeats(q, h, HEARTBEATS_MAX, &count, err);
+    enum dr_code rc = dr_queue_heartbeats(q, h, HEARTBEATS_MAX, &count, err);
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
         char at[32];
         if (h[i].is_ended || r->at - h[i].seen_at < (dr_wall_ms)rules->dead_ms) {
@@ -346,7 +339,7 @@ static enum dr_code look_at_daemons(struct dr_queue *q, struct dr_health_report 
     const size_t count = json_array_size(dead);
     const bool is_issue = count == json_array_size(all) && r->numbers.depth > 0;
     json_decref(all);
-    return dead == NULL ? dr_fail_nomem(err)
+    return dead == NULL ? dr_fail_text(err)
                         : dr_finding_add(r, "dead_workers", is_issue, count, dead,
                                          "find out why the daemon died or was cut off; any daemon "
                                          "on the same state takes over its operations",

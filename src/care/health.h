@@ -148,9 +148,8 @@ void dr_alerts_judge(const struct dr_alert_rules *rules, const struct dr_health_
  * fails or takes longer than 10 s is logged and tried again at the next check; it never holds up
  * the work. */
 struct dr_alerter;
-DR_MUST enum dr_code dr_alerter_create(struct dr_queue *q, const struct dr_alert_rules *rules,
-                                       struct dr_log *log, struct dr_alerter **out,
-                                       struct dr_err *err);
+void dr_alerter_create(struct dr_queue *q, const struct dr_alert_rules *rules, struct dr_log *log,
+                       struct dr_alerter **out);
 void dr_alerter_look(struct dr_alerter *a, const struct dr_health_report *r);
 void dr_alerter_destroy(struct dr_alerter *a);
 /* Alert rules for Prometheus (YAML) with the same thresholds, over the daemon's metrics. */

@@ -150,8 +150,8 @@ static enum dr_code check_segment(struct look *l, const struct dr_inventory *v,
     const struct dr_archive_object *found = dr_archive_objects_find(&v->found, expected->id);
     struct dr_archive_portion portion = {.frame = (uint64_t)json_integer_value(remembered),
                                          .bytes = 1};
-    const bool is_short = found == NULL || found->bytes < expected->bytes;
-    const bool is_resized = is_short || (found->bytes > expected->bytes && expected->has_checksum);
+    const bool is_cut = found == NULL || found->bytes < expected->bytes;
+    const bool is_resized = is_cut || (found->bytes > expected->bytes && expected->has_checksum);
     enum dr_code rc = remembered != NULL || is_resized
                           ? dr_inventory_check(v, expected, &portion, &summary, &why)
                           : DR_OK;
@@ -168,7 +168,7 @@ static enum dr_code check_segment(struct look *l, const struct dr_inventory *v,
         harm->step_id = expected->id;
         harm->error = why;
     }
-    if (!is_short && json_object_size(l->is_damaged) < REMEMBERED_MAX) {
+    if (!is_cut && json_object_size(l->is_damaged) < REMEMBERED_MAX) {
         dr_json_put(&l->is_damaged, key, json_integer((json_int_t)portion.damaged_frame));
     }
     return DR_OK;

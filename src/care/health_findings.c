@@ -15,7 +15,7 @@ enum dr_code dr_finding_add(struct dr_health_report *r, const char *type, bool i
                             uint64_t count, json_t *details, const char *advice, struct dr_err *err)
 {
     if (details == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     if (count == 0) {
         json_decref(details);
@@ -24,10 +24,6 @@ enum dr_code dr_finding_add(struct dr_health_report *r, const char *type, bool i
     if (r->count == r->room) {
         uint32_t room = r->room == 0 ? 16 : r->room * 2;
         struct dr_finding *grown = dr_realloc(r->finding, room * sizeof *grown);
-        if (grown == NULL) {
-            json_decref(details);
-            return dr_fail_nomem(err);
-        }
         r->finding = grown;
         r->room = room;
     }
@@ -137,7 +133,7 @@ static const struct dr_finding *find_type(const struct dr_health_report *r, cons
 static json_t *checks_json(const struct dr_health_report *r)
 {
     json_t *checks = json_object();
-    for (size_t i = 0; checks != NULL && i < sizeof all_types / sizeof all_types[0]; i++) {
+    for (size_t i = 0; i < sizeof all_types / sizeof all_types[0]; i++) {
         const struct dr_finding *f = find_type(r, all_types[i]);
         const char *status = f == NULL ? "ok" : f->is_issue ? "issue" : "warning";
         (void)json_object_set_new(checks, all_types[i],
@@ -162,7 +158,7 @@ json_t *dr_health_json(const struct dr_health_report *r)
     json_t *issues = json_array();
     json_t *warnings = json_array();
     json_t *advice = json_array();
-    int bad = issues == NULL || warnings == NULL || advice == NULL;
+    int bad = false;
     for (uint32_t i = 0; bad == 0 && i < r->count; i++) {
         const struct dr_finding *f = &r->finding[i];
         bad |= json_array_append_new(f->is_issue ? issues : warnings,

@@ -88,9 +88,6 @@ static enum dr_code put_steps_back(struct recovery *v, const struct dr_op *op,
         return DR_OK;
     }
     DR_AUTO(free) struct dr_step *step = dr_calloc(STEPS_MAX, sizeof *step);
-    if (step == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_queue_steps(v->queue, op->id, status, 0, step, STEPS_MAX, &count, err));
     for (uint32_t i = 0; i < count; i++) {
         DR_TRY(put_back(v, &step[i], err));
@@ -101,7 +98,7 @@ static enum dr_code put_steps_back(struct recovery *v, const struct dr_op *op,
 static enum dr_code heal_op(struct recovery *v, int64_t op_id, struct dr_err *err)
 {
     DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
-    enum dr_code rc = op == NULL ? dr_fail_nomem(err) : dr_queue_op(v->queue, op_id, op, err);
+    enum dr_code rc = dr_queue_op(v->queue, op_id, op, err);
     if (rc == DR_NOT_FOUND) { /* removed since the check */
         dr_err_clear(err);
         rc = DR_OK;
@@ -169,7 +166,7 @@ static enum dr_code clean(struct recovery *v, struct dr_err *err)
         DR_TRY(ask_person(v, dr_json_get_text(one, "what"), dr_json_get_text(one, "error"), err));
     }
     if (json_array_extend(v->failed, json_object_get(result, "errors")) != 0 && result != NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return DR_OK;
 }
@@ -280,9 +277,7 @@ enum dr_code dr_health_recover(struct dr_queue *q, const struct dr_context *cont
                          .failed = json_array(),
                          .person = json_array()};
     *out = NULL;
-    bool is_short =
-        v.actions == NULL || v.recovered == NULL || v.failed == NULL || v.person == NULL;
-    enum dr_code rc = is_short ? dr_fail_nomem(err) : dr_queue_own(q, err);
+    enum dr_code rc = dr_queue_own(q, err);
     if (rc == DR_OK) {
         rc = answer_all(&v, r, err);
     }
@@ -295,7 +290,7 @@ enum dr_code dr_health_recover(struct dr_queue *q, const struct dr_context *cont
         *out = json_pack("{s:s, s:O, s:O, s:O, s:O}", "timestamp",
                          dr_wall_text(dr_wall_now(), at, sizeof at), "actions_taken", v.actions,
                          "recovered", v.recovered, "failed", v.failed, "needs_a_person", v.person);
-        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+        rc = *out == NULL ? dr_fail_text(err) : DR_OK;
     }
     json_decref(v.actions);
     json_decref(v.recovered);

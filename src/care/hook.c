@@ -136,7 +136,7 @@ static char **copy_user_environment(void)
         count++;
     }
     char **list = dr_calloc(count + 1, sizeof *list);
-    return list == NULL ? NULL : memcpy(list, environ, count * sizeof *list);
+    return memcpy(list, environ, count * sizeof *list);
 }
 
 static int start_program(char *const *word, int input, pid_t *pid_out)
@@ -177,8 +177,8 @@ enum dr_code dr_hook_run(const char *command, const char *text, struct dr_err *e
     char *word[WORDS_MAX];
     pid_t pid = 0;
     DR_AUTO(free) char *copy = dr_strdup(command);
-    int input = copy == NULL ? -1 : make_input(text);
-    if (copy == NULL || input < 0) {
+    int input = make_input(text);
+    if (input < 0) {
         return dr_fail_nomem(err);
     }
     split_words(copy, word, WORDS_MAX);

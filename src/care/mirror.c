@@ -106,12 +106,10 @@ static enum dr_code read_wish(struct dr_mirror *m, const struct dr_op *op,
         const char *own = dr_json_get_text_or(j, "store", op->store_url);
         const char *target = dr_json_get_text_or(j, "database", op->target);
         w->url = dr_strdup(dr_json_get_text_or(j, "status_store", own));
-        rc = w->url == NULL ? dr_fail_nomem(err) : DR_OK;
-        if (rc == DR_OK) { /* including the NULs, so that "a" + "bc" is not "ab" + "c" */
-            w->place = dr_fnv1a(DR_FNV_START, w->url, strlen(w->url) + 1);
-            w->place = dr_fnv1a(w->place, database, strlen(database) + 1);
-            w->place = dr_fnv1a(w->place, target, strlen(target) + 1);
-        }
+        /* including the NULs, so that "a" + "bc" is not "ab" + "c" */
+        w->place = dr_fnv1a(DR_FNV_START, w->url, strlen(w->url) + 1);
+        w->place = dr_fnv1a(w->place, database, strlen(database) + 1);
+        w->place = dr_fnv1a(w->place, target, strlen(target) + 1);
     }
     if (rc != DR_OK) {
         drop_wish(w);
@@ -181,9 +179,6 @@ static enum dr_code track(struct dr_mirror *m, const struct dr_op *op, struct tr
     if (m->count == m->room) {
         size_t room = m->room == 0 ? ROOM_FIRST : m->room * 2;
         struct tracked *grown = dr_realloc(m->op, room * sizeof *grown);
-        if (grown == NULL) {
-            return dr_fail_nomem(err);
-        }
         m->op = grown;
         m->room = room;
     }
@@ -263,7 +258,7 @@ static enum dr_code write_state(struct tracked *t, const struct wish_of_request 
     enum dr_code rc = DR_OK;
     DR_AUTO(free) char *state = dr_account_state(a);
     if (state == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     uint64_t hash = dr_fnv1a(DR_FNV_START, state, strlen(state));
     *did_out = a->row_count > 0 && (t->is_forced || !t->has_state || t->state != hash);
@@ -459,9 +454,6 @@ enum dr_code dr_mirror_start(const struct dr_mirror_config *c, struct dr_mirror 
 {
     *out = NULL;
     struct dr_mirror *m = dr_calloc(1, sizeof *m);
-    if (m == NULL) {
-        return dr_fail_nomem(err);
-    }
     m->config = *c;
     m->config.interval_ms = c->interval_ms == 0 ? INTERVAL_MS : c->interval_ms;
     m->config.retry_first_ms = c->retry_first_ms == 0 ? RETRY_FIRST_MS : c->retry_first_ms;

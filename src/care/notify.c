@@ -97,7 +97,7 @@ static void save(struct dr_notifier *n)
     json_t *state = json_pack("{s:I, s:O*}", "since", (json_int_t)n->since, "seen", n->seen);
     char *text = dr_outbox_store(&n->outbox, state) != 0 ? NULL : dr_json_text(state);
     enum dr_code rc = text == NULL
-                          ? dr_fail_nomem(&err)
+                          ? dr_fail_text(&err)
                           : dr_queue_save_document(n->queue, DR_DOCUMENT_NOTIFICATIONS, text, &err);
     if (rc != DR_OK) {
         dr_log_err(n->log, DR_LOG_WARN, "notifications may be repeated after a restart", &err);
@@ -187,9 +187,7 @@ static enum dr_code tell(struct dr_notifier *n, const struct dr_op *op, const ch
     char id[DR_NAME_BYTES];
     struct dr_erasure e;
     (void)snprintf(id, sizeof id, "%lld-%s-%lld", (long long)op->id, event, (long long)cause->at);
-    if (json_object_set_new(seen, id, json_true()) != 0) {
-        return dr_fail_nomem(err);
-    }
+    DR_TRY(dr_json_set(seen, id, json_true(), err));
     if (json_object_get(n->seen, id) != NULL) {
         return DR_OK;
     }
@@ -239,9 +237,7 @@ static enum dr_code look_at_policies(struct dr_notifier *n, json_t *seen, struct
     (void)gethostname(host, sizeof host - 1);
     for (size_t i = 0; rc == DR_OK && i < json_array_size(events); i++) {
         const char *id = dr_json_get_text(json_array_get(events, i), "id");
-        if (json_object_set_new(seen, id, json_true()) != 0) {
-            return dr_fail_nomem(err);
-        }
+        DR_TRY(dr_json_set(seen, id, json_true(), err));
         if (json_object_get(n->seen, id) == NULL) {
             json_t *payload = json_copy(json_array_get(events, i));
             dr_json_put(&payload, "at", json_string(dr_wall_text(dr_wall_now(), at, sizeof at)));
@@ -390,11 +386,9 @@ struct dr_notifier *dr_notifier_start(struct dr_queue *q, const json_t *config, 
         return NULL;
     }
     struct dr_notifier *n = dr_calloc(1, sizeof *n);
-    if (n != NULL) {
-        n->queue = q;
-        n->log = log;
-    }
-    if ((n == NULL ? dr_fail_nomem(&err) : start(n, config, &err)) != DR_OK) {
+    n->queue = q;
+    n->log = log;
+    if ((start(n, config, &err)) != DR_OK) {
         dr_log_err(log, DR_LOG_WARN, "no notifications will be sent", &err);
         destroy(n);
         return NULL;

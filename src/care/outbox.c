@@ -64,7 +64,7 @@ enum dr_code dr_outbox_add(struct dr_outbox *o, json_t *message, struct dr_err *
         bad |= json_array_append(h->unsent, message);
     }
     json_decref(message);
-    return bad == 0 ? DR_OK : dr_fail_nomem(err);
+    return bad == 0 ? DR_OK : dr_fail_text(err);
 }
 
 static void deliver(struct dr_outbox *o, int i, const struct dr_delivery *d)
@@ -76,7 +76,7 @@ static void deliver(struct dr_outbox *o, int i, const struct dr_delivery *d)
            (d->may_send == NULL || d->may_send(d->arg))) {
         struct dr_err err = {0};
         char *text = dr_json_text(json_array_get(h->unsent, 0));
-        enum dr_code rc = text == NULL ? dr_fail_nomem(&err) : ways[i].send(h->target, text, &err);
+        enum dr_code rc = text == NULL ? dr_fail_text(&err) : ways[i].send(h->target, text, &err);
         dr_free(text);
         if (rc != DR_OK) {
             dr_log(o->log, DR_LOG_WARN, "a message could not be sent and is kept",

@@ -25,11 +25,11 @@ struct dr_outbox {
 void dr_outbox_init(struct dr_outbox *o, const char *webhook, const char *command, const char *what,
                     struct dr_log *log);
 void dr_outbox_fini(struct dr_outbox *o);
-/* Reads and writes the keys "webhook" and "command" of a document. Storing returns 0, or -1 when
- * memory is short. */
+/* Reads and writes the keys "webhook" and "command" of a document. Storing returns 0, or -1 if a
+ * text is not UTF-8. */
 void dr_outbox_load(struct dr_outbox *o, const json_t *document);
 int dr_outbox_store(const struct dr_outbox *o, json_t *document);
-/* Takes `message`; NULL means that memory is short. A full outbox drops its oldest message. */
+/* Takes `message`; NULL on a failure. A full outbox drops its oldest message. */
 DR_MUST enum dr_code dr_outbox_add(struct dr_outbox *o, json_t *message, struct dr_err *err);
 
 struct dr_delivery {

@@ -76,7 +76,7 @@ static json_t *notes_of(const json_t *summary)
     size_t i;
     const json_t *part;
     json_t *notes = json_array();
-    int bad = notes == NULL ? -1 : 0;
+    int bad = 0;
     json_array_foreach(json_object_get(summary, "parts"), i, part)
     {
         const char *warning = dr_json_get_text(part, "warning");
@@ -159,7 +159,7 @@ static enum dr_code read_sources(struct dr_queue *q, int64_t op_id, struct sourc
     }
     if (rc == DR_OK) {
         s->notes = notes_of(s->summary);
-        rc = s->notes == NULL ? dr_fail_nomem(err) : dr_queue_notes(q, op_id, s->notes, err);
+        rc = s->notes == NULL ? dr_fail_text(err) : dr_queue_notes(q, op_id, s->notes, err);
     }
     if (rc == DR_OK) {
         rc = dr_queue_late(q, op_id, &s->late, err);
@@ -224,7 +224,7 @@ enum dr_code dr_report_op(struct dr_queue *q, int64_t op_id, json_t **out, struc
     enum dr_code rc = DR_OK;
     if (fill_op(j, q, &s) != 0) {
         json_decref(j);
-        rc = dr_fail_nomem(err);
+        rc = dr_fail_text(err);
     } else {
         *out = j;
     }
@@ -358,7 +358,7 @@ enum dr_code dr_report_plan(const struct dr_plan *p, uint64_t took_ms, json_t **
         json_t *j = json_object();
         if (fill_plan(j, summary, a, took_ms) != 0) {
             json_decref(j);
-            rc = dr_fail_nomem(err);
+            rc = dr_fail_text(err);
         } else {
             *out = j;
         }
@@ -396,24 +396,24 @@ static int append_piece(const char *data, size_t bytes, void *arg)
 {
     struct dr_str *out = arg;
     dr_str_addn(out, data, bytes);
-    return out->is_short ? -1 : 0;
+    return 0;
 }
 
-void dr_report_print(const json_t *report, struct dr_str *out)
+enum dr_code dr_report_print(const json_t *report, struct dr_str *out, struct dr_err *err)
 {
     size_t flags = JSON_INDENT(2) | JSON_PRESERVE_ORDER | JSON_REAL_PRECISION(9);
     if (json_dump_callback(report, append_piece, out, flags) != 0) {
-        out->is_short = true;
+        return dr_fail_text(err);
     }
     dr_str_addc(out, '\n');
+    return DR_OK;
 }
 
 enum dr_code dr_report_write(const char *path, const json_t *report, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str text = {0};
-    dr_report_print(report, &text);
-    enum dr_code rc = text.is_short ? dr_fail_nomem(err)
-                                    : dr_file_replace(path, dr_str_text(&text), text.len, err);
+    DR_TRY(dr_report_print(report, &text, err));
+    enum dr_code rc = dr_file_replace(path, dr_str_text(&text), text.len, err);
     if (rc != DR_OK) {
         dr_wrap(err, "report");
     }

@@ -18,7 +18,7 @@ DR_MUST enum dr_code dr_report_op(struct dr_queue *q, int64_t op_id, json_t **ou
 /* Of a dry run that took `took_ms`. */
 DR_MUST enum dr_code dr_report_plan(const struct dr_plan *p, uint64_t took_ms, json_t **out,
                                     struct dr_err *err);
-/* Of a run that found nothing due, from dr_job_nothing_due_json. NULL when memory is short. */
+/* Of a run that found nothing due, from dr_job_nothing_due_json. NULL if a text is not UTF-8. */
 json_t *dr_report_nothing_due(const json_t *summary, uint64_t took_ms);
 /* For people, at most `rows_max` rows of the table (0: all). */
 DR_MUST enum dr_code dr_report_text(struct dr_queue *q, int64_t op_id, uint32_t rows_max,
@@ -29,6 +29,6 @@ DR_MUST enum dr_code dr_report_check(const char *path, struct dr_err *err);
 DR_MUST enum dr_code dr_report_write(const char *path, const json_t *report, struct dr_err *err);
 /* The report's JSON as text, in the order of its fields. An allocation failure is recorded in
  * *out. */
-void dr_report_print(const json_t *report, struct dr_str *out);
+DR_MUST enum dr_code dr_report_print(const json_t *report, struct dr_str *out, struct dr_err *err);
 /* Formats as "1h 02m 05s", with any number of hours. Returns buf. */
 char *dr_report_hms(uint64_t ms, char *buf, size_t buf_bytes);

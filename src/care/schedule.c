@@ -454,7 +454,7 @@ static enum dr_code prepare(struct dr_scheduler *t, struct dr_err *err)
     t->rules.is_scheduled = true;
     DR_TRY(rc);
     DR_TRY(dr_alert_rules_parse(json_object_get(config, "alerts"), &alerts, err));
-    DR_TRY(dr_alerter_create(t->config.queue, &alerts, t->config.log, &t->alerter, err));
+    dr_alerter_create(t->config.queue, &alerts, t->config.log, &t->alerter);
     for (int r = 0; r < ROUNDS; r++) {
         plan_round(t, (enum round)r);
     }
@@ -466,9 +466,6 @@ enum dr_code dr_scheduler_start(const struct dr_scheduler_config *c, struct dr_s
 {
     *out = NULL;
     struct dr_scheduler *t = dr_calloc(1, sizeof *t);
-    if (t == NULL) {
-        return dr_fail_nomem(err);
-    }
     t->config = *c;
     dr_bell_init(&t->bell);
     enum dr_code rc = prepare(t, err);

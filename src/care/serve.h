@@ -33,7 +33,7 @@ struct dr_serve {
     uint32_t threads;                 /* of the pool; 0: its default */
     const struct dr_context *context; /* for stores that need the catalog; may be NULL */
     const atomic_bool *ask_stop;
-    enum dr_place *place;               /* what the current call is accessing */
+    enum dr_error_source *place;        /* what the current call is accessing */
     const char *state_url, *points_url; /* as they were given, or NULL */
     atomic_bool *is_loading;            /* the policies; set by the daemon itself; may be NULL */
     /* The catalog; NULL: none in this build, or none is wanted. */

@@ -58,9 +58,7 @@ struct dr_step_maps {
 struct dr_step_maps *dr_step_maps_create(void)
 {
     struct dr_step_maps *maps = dr_calloc(1, sizeof *maps);
-    if (maps != NULL) {
-        (void)pthread_mutex_init(&maps->mutex, NULL);
-    }
+    (void)pthread_mutex_init(&maps->mutex, NULL);
     return maps;
 }
 
@@ -148,9 +146,6 @@ static enum dr_code remake(struct kept_map *k, struct dr_queue *q, const struct 
     int64_t after = 0;
     enum dr_code rc;
     DR_AUTO(free) struct scan *scan = dr_calloc(1, sizeof *scan);
-    if (scan == NULL) {
-        return dr_fail_nomem(err);
-    }
     while ((rc = dr_queue_step_states(q, op->id, after, &scan->page, err)) == DR_OK &&
            scan->page.count > 0) {
         add_page(scan);
@@ -182,5 +177,5 @@ enum dr_code dr_step_map_read(struct dr_step_maps *maps, struct dr_queue *q, con
     enum dr_code rc = is_usable ? DR_OK : remake(k, q, op, err);
     *out = rc == DR_OK ? json_deep_copy(k->json) : NULL;
     (void)pthread_mutex_unlock(&maps->mutex);
-    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
 }

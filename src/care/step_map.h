@@ -8,7 +8,7 @@
 /* Recent maps, shared by all viewers. */
 struct dr_step_maps;
 
-struct dr_step_maps *dr_step_maps_create(void); /* NULL when memory is short */
+struct dr_step_maps *dr_step_maps_create(void);
 void dr_step_maps_destroy(struct dr_step_maps *maps);
 
 /* {"nodes": [row], "stages": [row]}. A row is {"name", "cells"}; the name null stands for all that

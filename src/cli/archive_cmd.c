@@ -163,7 +163,7 @@ static enum dr_code add_line(struct segments *all, json_t *archive, dr_wall_ms u
     struct dr_str line = {0};
     all->files += s->files;
     if (all->list != NULL || archive == NULL) {
-        return json_array_append_new(all->list, archive) != 0 ? dr_fail_nomem(err) : DR_OK;
+        return dr_json_add(all->list, archive, err);
     }
     dr_str_addf(&line, "%5lld  ", dr_json_get_integer(archive, "operation"));
     dr_cli_add_visible(json_object_get(archive, "target"), &line);
@@ -306,9 +306,6 @@ enum dr_code dr_cli_archive_list(struct dr_cli *c, int *exit_out, struct dr_err 
     dr_err_clear(err);
     if (c->is_json) {
         all.list = json_array();
-        if (all.list == NULL) {
-            return dr_fail_nomem(err);
-        }
     } else {
         (void)printf("%5s  %-24s %-14s %8s %10s %8s %15s  %s\n", "OP", "TARGET", "STATUS",
                      "SEGMENTS", "BYTES", "FRAMES", "ITEMS", "KEPT UNTIL");

@@ -24,7 +24,7 @@ static enum dr_code list_files(void *arg, json_t **out, struct dr_err *err)
     const struct dr_cli *c = arg;
     if (!has_catalog(c)) {
         *out = json_array();
-        return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+        return DR_OK;
     }
     return dr_port_read_files_with_secrets(c->data_dir, out, err);
 }

@@ -41,11 +41,11 @@ struct dr_cli {
     struct dr_cli_stop *stop;
     dr_serve_fn *serve; /* NULL: this build has no API */
     bool is_json, is_quiet, is_yes;
-    bool is_dry_run;      /* by --dry-run, or by the configuration file of a kind */
-    const char *data_dir; /* it may not exist yet */
-    char *state_dir;      /* owns data_dir when that is the user's state folder */
-    char *state_url;      /* of shared state, or NULL. May hold a password */
-    enum dr_place place;  /* what the current call is accessing */
+    bool is_dry_run;            /* by --dry-run, or by the configuration file of a kind */
+    const char *data_dir;       /* it may not exist yet */
+    char *state_dir;            /* owns data_dir when that is the user's state folder */
+    char *state_url;            /* of shared state, or NULL. May hold a password */
+    enum dr_error_source place; /* what the current call is accessing */
     struct dr_config config;
     struct dr_yaml *job_file;    /* for the line of a mistake; NULL unless a job file was read */
     enum dr_log_level log_level; /* the configuration's or the command line's */
@@ -80,7 +80,7 @@ DR_MUST enum dr_code dr_cli_init(struct dr_cli *c, struct dr_err *err);
 void dr_cli_fini(struct dr_cli *c);
 
 /* --- state.c --- */
-DR_MUST enum dr_code dr_cli_read_state_url(struct dr_cli *c, struct dr_err *err);
+void dr_cli_read_state_url(struct dr_cli *c);
 /* Before a plan: refuses local archives, and opens the state. A dry run does not create it. */
 DR_MUST enum dr_code dr_cli_check_state(struct dr_cli *c, bool is_dry_run, struct dr_err *err);
 DR_MUST enum dr_code dr_cli_state_migrate(struct dr_cli *c, int *exit_out, struct dr_err *err);
@@ -93,7 +93,7 @@ DR_MUST enum dr_code dr_cli_queue(struct dr_cli *c, bool must_exist, struct dr_e
 DR_MUST enum dr_code dr_cli_log(struct dr_cli *c, enum dr_log_level level, struct dr_err *err);
 /* Prints a message on standard error, unless --quiet is given. */
 void dr_cli_say(const struct dr_cli *c, const char *fmt, ...) DR_PRINTF(2, 3);
-/* Print to standard output and release. A NULL (memory was short) is DR_NOMEM. */
+/* Print to standard output and release. NULL is DR_INPUT. */
 DR_MUST enum dr_code dr_cli_put_json(json_t *j, struct dr_err *err);
 DR_MUST enum dr_code dr_cli_put_text(struct dr_str *s, struct dr_err *err);
 /* The n-th word as the number of an operation or step. */
@@ -303,7 +303,6 @@ enum { DR_UNIT_WARNING_BYTES = 256 };
 /* Writes the warning about a time span without a unit; false when the option needs none. */
 bool dr_cli_unit_warning(const struct dr_given *given, char *buf, size_t buf_bytes);
 /* Adds the warnings to a request, whose plan and confirmation then show them. */
-DR_MUST enum dr_code dr_cli_add_unit_warnings(const struct dr_cli *c, struct dr_request *r,
-                                              struct dr_err *err);
+void dr_cli_add_unit_warnings(const struct dr_cli *c, struct dr_request *r, struct dr_err *err);
 /* Prints the warnings of a command that makes no plan, and those about its configuration. */
 void dr_cli_print_unit_warnings(const struct dr_cli *c);

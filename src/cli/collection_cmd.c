@@ -13,8 +13,7 @@
 enum { KEY_TEXT_BYTES = 300 };
 
 /* "/collections/NAME" and what follows it. */
-static enum dr_code make_path(const struct dr_cli *c, const char *behind, char **out,
-                              struct dr_err *err)
+static void make_path(const struct dr_cli *c, const char *behind, char **out)
 {
     struct dr_str path;
     uint64_t timeout = dr_args_u64(c->args, "timeout", 0);
@@ -26,7 +25,6 @@ static enum dr_code make_path(const struct dr_cli *c, const char *behind, char *
         dr_str_addf(&path, "?timeout=%llu", (unsigned long long)timeout);
     }
     *out = dr_str_take(&path);
-    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 /* Ask about the collection that the first word names. */
@@ -35,7 +33,7 @@ static enum dr_code ask(struct dr_cli *c, const char *method, const char *behind
 {
     DR_AUTO(free) char *path = NULL;
     *result_out = NULL;
-    DR_TRY(make_path(c, behind, &path, err));
+    make_path(c, behind, &path);
     return dr_cli_remote(c, method, path, body, result_out, err);
 }
 
@@ -105,8 +103,7 @@ static enum dr_code add_number(const struct dr_cli *c, const char *option, const
     if (n == 0 || n > UINT32_MAX) {
         return dr_fail(err, DR_USAGE, "--%s must be a number from 1 to %u", option, UINT32_MAX);
     }
-    return json_object_set_new(body, key, json_integer((json_int_t)n)) != 0 ? dr_fail_nomem(err)
-                                                                            : DR_OK;
+    return dr_json_set(body, key, json_integer((json_int_t)n), err);
 }
 
 static enum dr_code fill_create(const struct dr_cli *c, json_t *body, struct dr_err *err)
@@ -122,15 +119,11 @@ static enum dr_code fill_create(const struct dr_cli *c, json_t *body, struct dr_
             return dr_fail(err, DR_USAGE, "--sharding-method must be auto or custom, not \"%.40s\"",
                            method);
         }
-        if (json_object_set_new(body, "sharding_method", json_string(method)) != 0) {
-            return dr_fail_nomem(err);
-        }
+        DR_TRY(dr_json_set(body, "sharding_method", json_string(method), err));
     }
     if (vectors != NULL) {
         DR_TRY(dr_json_parse("--vectors", vectors, strlen(vectors), &parsed, err));
-        if (json_object_set_new(body, "vectors", parsed) != 0) {
-            return dr_fail_nomem(err);
-        }
+        DR_TRY(dr_json_set(body, "vectors", parsed, err));
     }
     return DR_OK;
 }
@@ -139,9 +132,6 @@ enum dr_code dr_cli_collection_create(struct dr_cli *c, int *exit_out, struct dr
 {
     json_t *result = NULL;
     DR_AUTO(json) json_t *body = json_object();
-    if (body == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(fill_create(c, body, err));
     DR_TRY(ask(c, "PUT", "", body, &result, err));
     return conclude(c, result, "created", err);

@@ -280,7 +280,7 @@ static const struct dr_command start_commands[] = {
      "Reads the database, chooses a strategy for every collection and prints steps, estimates and "
      "the undo. Changes nothing unless --save is given. JOB is a JSON file, or - for standard "
      "input.",
-     plan_options, .action = dr_cli_plan, .is_short = true},
+     plan_options, .action = dr_cli_plan, .owns_briefly = true},
     {"run", "JOB|OP", 1, 1, "run a job, or continue an operation",
      "Given a job file, plans it, asks for confirmation, stores the plan and runs it. Given the "
      "number of an operation, continues it after a crash, a pause or a stop. Ctrl-C finishes the "
@@ -423,11 +423,11 @@ static const struct dr_command other_commands[] = {
     {"health", "", 0, 0, "find problems and suggest remedies",
      "Checks the queue, the workers and the nodes of sharded tables (docs/health.md). Exits with "
      "13 if there is an issue.",
-     health_options, .action = dr_cli_health, .is_short = true},
+     health_options, .action = dr_cli_health, .owns_briefly = true},
     {"alerts check", "", 0, 0, "send new and resolved alerts",
      "Uses the thresholds and hooks under \"alerts\" in the configuration. Exits with 13 while an "
      "alert is firing. Run it from cron if you do not use drover serve.",
-     alert_options, .action = dr_cli_alerts_check, .is_short = true},
+     alert_options, .action = dr_cli_alerts_check, .owns_briefly = true},
     {"alerts rules", "", 0, 0, "print alert rules for Prometheus",
      "The rules apply the configured thresholds to the metrics of drover serve.", no_options,
      .action = dr_cli_alerts_rules},
@@ -448,7 +448,7 @@ static const struct dr_command other_commands[] = {
      "Removes what operations left in a database, such as temporary indexes, and then old "
      "operations whose archives are gone. Options such as --leftovers choose other parts "
      "(docs/health.md). It removes only what drover has recorded as its own.",
-     cleanup_options, .action = dr_cli_cleanup, .is_short = true},
+     cleanup_options, .action = dr_cli_cleanup, .owns_briefly = true},
     {"archive list", "[OP]", 0, 1, "list the archives",
      "Shows each archive's size, frames, items and expiry date.", no_options,
      .action = dr_cli_archive_list},
@@ -495,7 +495,7 @@ static const struct dr_command other_commands[] = {
     {"subject finalize", "[OP]", 0, 1, "end the undo period of erasures",
      "Destroys the keys and archives of the erasure OP, or with --due of all whose undo period has "
      "ended. A daemon does that by itself. Ending a period early needs confirmation.",
-     dr_cli_finalize_options, .action = dr_cli_subject_finalize, .is_short = true},
+     dr_cli_finalize_options, .action = dr_cli_subject_finalize, .owns_briefly = true},
     {"subject replay", "", 0, 0, "erase people again after a database was restored",
      "Reads the identifying columns and keys in every place of the map, and erases those whose "
      "keyed hashes are on record. Give --since the time of the backup, so that somebody who has "

@@ -55,9 +55,8 @@ enum dr_code dr_cli_confirm_scope(struct dr_cli *c, const json_t *scope, const c
 {
     DR_AUTO(str) struct dr_str lines = {0};
     dr_plan_print_scope(scope, will_ask(c) ? NULL : "warning", &lines);
-    bool is_short = lines.is_short;
     (void)fputs(dr_str_text(&lines), stderr);
-    return is_short ? dr_fail_nomem(err) : dr_cli_confirm(c, what, target, err);
+    return dr_cli_confirm(c, what, target, err);
 }
 
 /* Scripts of earlier releases do not know these names, so --yes gets only the warnings. */
@@ -132,9 +131,11 @@ enum dr_code dr_cli_format_plan(const struct dr_cli *c, const struct dr_plan *pl
 {
     const bool is_brief = dr_option_find(c->command->options, "verbose") != NULL &&
                           !dr_args_has(c->args, "verbose") && !dr_args_has(c->args, "steps");
-    return is_brief && dr_plan_has_brief(plan)
-               ? dr_plan_print_brief(plan, is_dry_run, out, err)
-               : dr_plan_print(plan, is_dry_run, steps_max, out, err);
+    if (!is_brief || !dr_plan_has_brief(plan)) {
+        return dr_plan_print(plan, is_dry_run, steps_max, out, err);
+    }
+    dr_plan_print_brief(plan, is_dry_run, out);
+    return DR_OK;
 }
 
 enum dr_code dr_cli_approve(struct dr_cli *c, const struct dr_prepared *p, struct dr_err *err)

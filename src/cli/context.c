@@ -88,13 +88,13 @@ void dr_cli_say(const struct dr_cli *c, const char *fmt, ...)
 enum dr_code dr_cli_put_json(json_t *j, struct dr_err *err)
 {
     if (j == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     /* A failing write shows in ferror(stdout), which the end of the program looks at. */
     int rc = json_dumpf(j, stdout, JSON_INDENT(2) | JSON_PRESERVE_ORDER | JSON_ENCODE_ANY);
     json_decref(j);
     if (rc != 0 && ferror(stdout) == 0) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     (void)fputc('\n', stdout);
     return DR_OK;
@@ -102,12 +102,9 @@ enum dr_code dr_cli_put_json(json_t *j, struct dr_err *err)
 
 enum dr_code dr_cli_put_text(struct dr_str *s, struct dr_err *err)
 {
-    bool is_short = s->is_short;
-    if (!is_short) {
-        (void)fputs(dr_str_text(s), stdout);
-    }
+    (void)fputs(dr_str_text(s), stdout);
     dr_str_fini(s);
-    return is_short ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 enum dr_code dr_cli_id(const struct dr_cli *c, uint32_t n, int64_t *out, struct dr_err *err)

@@ -79,7 +79,7 @@ static enum dr_code print_tuning(struct dr_cli *c, int64_t op_id, const json_t *
     const char *key;
     json_t *value;
     if (tuning == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     if (c->is_json) {
         return dr_cli_put_json(json_incref((json_t *)tuning), err);

@@ -59,7 +59,7 @@ enum dr_code dr_cli_schema(struct dr_cli *c, int *exit_out, struct dr_err *err)
 /* With --json, the draft is there both as text and as the values that it holds. */
 static enum dr_code put_draft(const struct dr_cli *c, struct dr_str *text, struct dr_err *err)
 {
-    if (!c->is_json || text->is_short) {
+    if (!c->is_json) {
         return dr_cli_put_text(text, err);
     }
     struct dr_yaml *file = NULL;
@@ -86,9 +86,6 @@ static enum dr_code draft(struct dr_cli *c, bool is_map, struct dr_err *err)
     const struct dr_draft_source source = {url, dr_args_text(c->args, "database", NULL)};
     dr_cli_hide_urls(c->args);
     c->place = DR_AT_STORE;
-    if (url == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(is_map ? dr_draft_map(&source, &text, err)
                   : dr_draft_policies(&source, limit, &c->config.rules.protect, &text, err));
     return put_draft(c, &text, err);
@@ -143,7 +140,6 @@ enum dr_code dr_cli_subject_check(struct dr_cli *c, int *exit_out, struct dr_err
     for (uint32_t i = 0; rc == DR_OK && dr_args_nth(c->args, "url", i) != NULL; i++) {
         source[i].url = dr_strdup(dr_args_nth(c->args, "url", i));
         source[query.source_count++].database = dr_args_text(c->args, "database", NULL);
-        rc = source[i].url == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     if (rc == DR_OK) {
         rc = put_findings(c, &query, exit_out, err);

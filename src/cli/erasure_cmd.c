@@ -138,7 +138,7 @@ static enum dr_code add_record(struct dr_queue *q, int64_t op_id, json_t *list, 
 {
     struct dr_erasure e;
     DR_TRY(dr_queue_erasure(q, op_id, &e, err));
-    return json_array_append_new(list, dr_erasure_json(q, &e)) != 0 ? dr_fail_nomem(err) : DR_OK;
+    return dr_json_add(list, dr_erasure_json(q, &e), err);
 }
 
 struct closing {
@@ -205,7 +205,7 @@ enum dr_code dr_cli_subject_finalize(struct dr_cli *c, int *exit_out, struct dr_
                        "drover subject finalize needs the number of an operation or --due");
     }
     json_t *list = json_array();
-    enum dr_code rc = list == NULL ? dr_fail_nomem(err) : dr_cli_queue(c, true, err);
+    enum dr_code rc = dr_cli_queue(c, true, err);
     if (rc == DR_OK) {
         rc = is_due ? dr_cli_finalize_due(c, list, err) : finalize_one(c, list, err);
     }
@@ -269,7 +269,7 @@ enum dr_code dr_cli_subject_backup(struct dr_cli *c, int *exit_out, struct dr_er
     text = dr_json_text_in_order(all);
     c->place = DR_AT_NOTHING;
     if (text == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     DR_TRY(dr_file_replace(c->word[0], text, strlen(text), err));
     const size_t count = dr_json_get_length(all, "erasures");

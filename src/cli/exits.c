@@ -38,7 +38,7 @@ static enum dr_exit exit_of_data(enum dr_code code)
     return dr_exit_of(code, DR_AT_NOTHING);
 }
 
-enum dr_exit dr_exit_of(enum dr_code code, enum dr_place place)
+enum dr_exit dr_exit_of(enum dr_code code, enum dr_error_source place)
 {
     if (place == DR_AT_DATA) {
         return exit_of_data(code);

@@ -31,7 +31,7 @@ enum dr_exit {
 #undef X
 };
 
-enum dr_exit dr_exit_of(enum dr_code code, enum dr_place place);
+enum dr_exit dr_exit_of(enum dr_code code, enum dr_error_source place);
 /* The exit code for an operation's final status. With `is_undo_asked`, a rollback is a success. A
  * status that is not final gives DR_EXIT_FAILED. */
 enum dr_exit dr_exit_of_op(const struct dr_op *op, bool is_undo_asked);

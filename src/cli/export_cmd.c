@@ -95,8 +95,7 @@ static enum dr_code write_piece(struct sink *sink, const char *data, size_t byte
         data = shown.data;
         bytes = shown.len;
     }
-    enum dr_code rc = shown.is_short ? dr_fail_nomem(err)
-                      : sink->upload != NULL
+    enum dr_code rc = sink->upload != NULL
                           ? dr_s3_upload_write(sink->upload, data, bytes, err)
                           : dr_file_write_all(sink->fd, sink->name, data, bytes, err);
     sink->bytes += bytes;
@@ -252,11 +251,7 @@ static enum dr_code write_file(struct job *job, struct dr_export *x, struct sink
     const char *name = strrchr(sink->name, '/') + 1;
     DR_AUTO(free) char *folder = dr_strndup(sink->name, (size_t)(name - sink->name));
     DR_AUTO(free)
-    char *partial =
-        folder == NULL ? NULL : dr_asprintf("%s.%.*s.XXXXXX", folder, PARTIAL_NAME_BYTES_MAX, name);
-    if (partial == NULL) {
-        return dr_fail_nomem(err);
-    }
+    char *partial = dr_asprintf("%s.%.*s.XXXXXX", folder, PARTIAL_NAME_BYTES_MAX, name);
     DR_TRY(at_output(job, dr_dir_make(folder, err)));
     sink->fd = mkostemp(partial, O_CLOEXEC);
     if (sink->fd < 0) {
@@ -344,7 +339,7 @@ static void add_path(const struct job *job, const char *name, struct dr_str *pat
     const char *format = job->options.format;
     add_folder(job, path);
     dr_str_add(path, name);
-    if (job->bucket != NULL && json_object_size(job->companions) == 0 && !path->is_short) {
+    if (job->bucket != NULL && json_object_size(job->companions) == 0) {
         path->len -= strlen(format) + 1;
         dr_str_addf(path, "/day=%s/%s.%s", job->day, job->operation, format);
     }
@@ -357,9 +352,6 @@ static enum dr_code for_each_file(struct job *job, file_fn *visit, struct dr_err
         const json_t *file = json_array_get(job->tables, i);
         dr_str_clear(&path);
         add_path(job, dr_json_get_string(file, "name"), &path);
-        if (path.is_short) {
-            return dr_fail_nomem(err);
-        }
         DR_TRY(visit(job, file, path.data, err));
     }
     return DR_OK;
@@ -376,9 +368,6 @@ static enum dr_code put_companions(struct job *job, bool is_check, struct dr_err
         dr_str_add(&made, name);
         DR_AUTO(free) char *path = dr_str_take(&made);
         struct sink sink = {.fd = -1, .name = path, .text = json_string_value(text)};
-        if (path == NULL) {
-            return dr_fail_nomem(err);
-        }
         DR_TRY(is_check ? check_free(job, NULL, path, err) : write_file(job, NULL, &sink, err));
     }
     return DR_OK;
@@ -427,8 +416,8 @@ static enum dr_code list_files(struct job *job, struct dr_err *err)
                                                  table->shown, "name", dr_str_text(&name)));
         }
     }
-    const bool is_short = name.is_short || job->tables == NULL;
-    return rc == DR_OK && is_short ? dr_fail_nomem(err) : rc;
+    const bool has_failed = job->tables == NULL;
+    return rc == DR_OK && has_failed ? dr_fail_text(err) : rc;
 }
 
 /* A daemon writes no file. It tells its client which ones to fetch. */
@@ -439,7 +428,7 @@ static enum dr_code list_for_client(struct job *job, struct dr_err *err)
         json_pack("{s:O, s:O, s:O, s:b, s:s, s:s}", "tables", job->tables, "companions",
                   job->companions, "warnings", job->warnings, "empty", (int)job->is_empty, "day",
                   job->day, "operation", job->operation);
-    return job->c->served->export == NULL ? dr_fail_nomem(err) : DR_OK;
+    return job->c->served->export == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 static bool stays_inside(const char *name)

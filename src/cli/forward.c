@@ -122,7 +122,7 @@ enum dr_code dr_cli_call_about(struct dr_cli *c, json_t *body, const char *stage
     json_t *about = json_pack("{s:O, s:I}", "arguments", json_object_get(body, "arguments"), stage,
                               (json_int_t)op_id);
     if (about == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return dr_cli_call(c, about, &output, exit_out, err);
 }
@@ -140,8 +140,8 @@ static enum dr_code call_and_ask(struct dr_cli *c, json_t *body, json_t **output
         return rc;
     }
     rc = dr_cli_answer_question(c, *output_out, err);
-    if (rc == DR_OK && json_object_set(body, "confirmed", target) != 0) {
-        rc = dr_fail_nomem(err);
+    if (rc == DR_OK) {
+        rc = dr_json_set(body, "confirmed", json_incref(target), err);
     }
     json_decref(*output_out);
     *output_out = NULL;

@@ -189,7 +189,7 @@ enum dr_code dr_cli_alerts_check(struct dr_cli *c, int *exit_out, struct dr_err 
         rc = dr_cli_queue(c, true, err);
     }
     if (rc == DR_OK && !c->is_dry_run && c->served == NULL) { /* a daemon sends them by itself */
-        rc = dr_alerter_create(c->queue, &rules, c->log, &alerter, err);
+        dr_alerter_create(c->queue, &rules, c->log, &alerter);
     }
     if (rc == DR_OK) {
         if (alerter != NULL) {
@@ -242,9 +242,7 @@ enum dr_code dr_cli_rollbacks(struct dr_cli *c, int *exit_out, struct dr_err *er
     json_t *list = c->is_json ? json_array() : NULL;
     uint32_t count = RUNS_PAGE;
     int64_t before = 0;
-    enum dr_code rc = run == NULL || (c->is_json && list == NULL) ? dr_fail_nomem(err)
-                      : c->word_count > 0                         ? dr_cli_op(c, &op, err)
-                                                                  : dr_cli_queue(c, true, err);
+    enum dr_code rc = c->word_count > 0 ? dr_cli_op(c, &op, err) : dr_cli_queue(c, true, err);
     while (rc == DR_OK && count == RUNS_PAGE) {
         rc = dr_queue_rollbacks(c->queue, op.id, before, run, RUNS_PAGE, &count, err);
         for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
@@ -252,7 +250,7 @@ enum dr_code dr_cli_rollbacks(struct dr_cli *c, int *exit_out, struct dr_err *er
             if (list == NULL) {
                 print_run(&run[i]);
             } else if (json_array_append_new(list, run_json(&run[i])) != 0) {
-                rc = dr_fail_nomem(err);
+                rc = dr_fail_text(err);
             }
         }
     }

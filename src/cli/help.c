@@ -137,7 +137,6 @@ static void add_global_names(struct dr_str *out)
     dr_str_add(&names, "(see drover help all)");
     dr_str_add(out, "\noptions of all commands:\n");
     add_filled(dr_str_text(&names), out);
-    out->is_short |= names.is_short;
 }
 
 void dr_help_command(const struct dr_command *command, struct dr_str *out)

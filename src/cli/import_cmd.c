@@ -56,10 +56,8 @@ static enum dr_code print_table(json_t *answer, struct dr_err *err)
                 dr_json_get_integer(answer, "imported"),
                 dr_json_get_flag(answer, "dry_run") ? "to import" : "imported",
                 dr_json_get_integer(answer, "known"), dr_json_get_integer(answer, "failed"));
-    if (!out.is_short) {
-        (void)fputs(dr_str_text(&out) + 1, stdout); /* without the table's empty first line */
-        dr_str_clear(&out);
-    }
+    (void)fputs(dr_str_text(&out) + 1, stdout); /* without the table's empty first line */
+    dr_str_clear(&out);
     return dr_cli_put_text(&out, err);
 }
 

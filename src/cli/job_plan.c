@@ -39,7 +39,7 @@ enum dr_code dr_cli_prepare(struct dr_cli *c, json_t *job, const char *name,
 }
 
 /* The fields that --save and --rehearse add to a plan. A rehearsal prints its plan only when
- * nothing is due. NULL when memory is short. */
+ * nothing is due. NULL if a text is not UTF-8. */
 static json_t *outcome_json(const struct dr_cli *c, int64_t op_id)
 {
     if (dr_args_has(c->args, "rehearse")) {
@@ -72,7 +72,7 @@ static enum dr_code print_plan(struct dr_cli *c, const struct dr_prepared *p, in
         if (json_object_update_new(j, outcome_json(c, op_id)) != 0 ||
             (sample != NULL && json_object_set(j, "sample", sample) != 0)) {
             json_decref(j);
-            return dr_fail_nomem(err);
+            return dr_fail_text(err);
         }
         return dr_cli_put_json(j, err);
     }

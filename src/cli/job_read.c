@@ -29,7 +29,7 @@ enum dr_code dr_cli_fill_job(const struct dr_cli *c, json_t *values, json_t *job
                              struct dr_err *err)
 {
     if (values == NULL || job == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     for (uint32_t i = 0; i < c->args->given_count; i++) {
         DR_TRY(read_option(c->args, &c->args->given[i], values, err));
@@ -99,9 +99,7 @@ enum dr_code dr_cli_parse_job(struct dr_cli *c, json_t *job, const char *name,
     for (uint32_t i = 0; i < r->warning_count; i++) {
         r->warning[i] =
             dr_arena_strdup(r->arena, dr_cli_reword(c->command, r->warning[i], text, sizeof text));
-        if (r->warning[i] == NULL) {
-            return dr_fail_nomem(err);
-        }
     }
-    return dr_cli_add_unit_warnings(c, r, err);
+    dr_cli_add_unit_warnings(c, r, err);
+    return DR_OK;
 }

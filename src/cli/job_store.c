@@ -10,7 +10,7 @@ static enum dr_code end_with_nothing_due(struct dr_cli *c, json_t *result, dr_mo
                                          struct dr_err *err)
 {
     if (result == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     DR_TRY(dr_cli_report_nothing_due(c, result, (uint64_t)(dr_mono_now() - begin), err));
     return dr_cli_say_nothing_due(c, result, err);

@@ -321,7 +321,7 @@ enum dr_code dr_cli_key_rotate(struct dr_cli *c, int *exit_out, struct dr_err *e
     }
     DR_TRY(rc);
     if (removed == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     DR_TRY(open_queue_if_any(c, err));
     DR_TRY(dr_key_file_extend(path, &key, err));
@@ -367,7 +367,7 @@ static enum dr_code read_revoked(const struct dr_cli *c, const struct dr_public_
         }
         dr_json_push(ids, json_string(id));
     }
-    return rc == DR_OK && *ids == NULL ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && *ids == NULL ? dr_fail_text(err) : rc;
 }
 
 enum dr_code dr_cli_key_reseal(struct dr_cli *c, int *exit_out, struct dr_err *err)

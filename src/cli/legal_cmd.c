@@ -150,10 +150,8 @@ static enum dr_code print_list(json_t *list, struct dr_err *err)
     }
     dr_print_columns(columns, sizeof columns / sizeof columns[0], json_array_size(list), fill_row,
                      list, &out);
-    if (!out.is_short) {
-        (void)fputs(dr_str_text(&out) + 1, stdout); /* without the table's empty first line */
-        dr_str_clear(&out);
-    }
+    (void)fputs(dr_str_text(&out) + 1, stdout); /* without the table's empty first line */
+    dr_str_clear(&out);
     return dr_cli_put_text(&out, err);
 }
 

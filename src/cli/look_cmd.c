@@ -10,9 +10,6 @@ enum { ROWS_SHOWN_DEFAULT = 20, HITS_SHOWN_DEFAULT = 100, COUNT_BYTES = 32 };
 enum dr_code dr_cli_read_look(const struct dr_cli *c, struct dr_cli_rows *out, struct dr_err *err)
 {
     *out = (struct dr_cli_rows){.key = dr_calloc(c->args->given_count + 1, sizeof *out->key)};
-    if (out->key == NULL) {
-        return dr_fail_nomem(err);
-    }
     out->look = (struct dr_look){.table = dr_args_text(c->args, "table", NULL),
                                  .filter = dr_args_text(c->args, "filter", NULL),
                                  .key = out->key,
@@ -110,7 +107,7 @@ enum dr_code dr_cli_open_rows(struct dr_cli *c, struct dr_cli_rows *out, struct 
     DR_TRY(dr_cli_read_look(c, out, err));
     DR_TRY(word[strspn(word, "0123456789")] == '\0' ? open_operation(c, out, err)
                                                     : open_folder(c, word, 0, out, err));
-    return out->about == NULL ? dr_fail_nomem(err) : DR_OK;
+    return out->about == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 void dr_cli_close_rows(struct dr_cli_rows *r)
@@ -124,7 +121,7 @@ void dr_cli_close_rows(struct dr_cli_rows *r)
 
 enum dr_code dr_cli_report_gaps(json_t *gaps, struct dr_err *err)
 {
-    enum dr_code rc = gaps == NULL ? dr_fail_nomem(err) : DR_OK;
+    enum dr_code rc = gaps == NULL ? dr_fail_text(err) : DR_OK;
     DR_AUTO(str) struct dr_str text = {0};
     (void)fflush(stdout);
     for (size_t i = 0; i < json_array_size(gaps); i++) {

@@ -44,7 +44,7 @@ enum dr_code dr_cli_read_names(json_t *list, struct dr_err *err)
 enum dr_code dr_cli_ids(const struct dr_cli *c, json_t **out, struct dr_err *err)
 {
     *out = json_array();
-    enum dr_code rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    enum dr_code rc = DR_OK;
     for (uint32_t i = 1; rc == DR_OK && i < c->word_count; i++) {
         if (c->word[i] == c->args->stdin_dash) {
             rc = dr_cli_read_names(*out, err);

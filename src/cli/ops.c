@@ -75,8 +75,7 @@ static enum dr_code list_step(void *arg, const struct dr_step *s, bool *more, st
     }
     l->count++;
     if (l->list != NULL) {
-        return json_array_append_new(l->list, dr_show_step_json(s)) != 0 ? dr_fail_nomem(err)
-                                                                         : DR_OK;
+        return dr_json_add(l->list, dr_show_step_json(s), err);
     }
     (void)printf("%7lld  %-11s %-8s %5u  %-18s %12llu %12llu  %s%s%s%s%s\n", (long long)s->id,
                  dr_step_status_name(s->status), dr_step_kind_name(s->kind), s->stage, s->node,
@@ -95,9 +94,6 @@ enum dr_code dr_cli_steps(struct dr_cli *c, int *exit_out, struct dr_err *err)
     DR_TRY(dr_cli_op(c, &op, err));
     if (c->is_json) {
         l.list = json_array();
-        if (l.list == NULL) {
-            return dr_fail_nomem(err);
-        }
     } else {
         (void)printf("%7s  %-11s %-8s %5s  %-18s %12s %12s  %s\n", "STEP", "STATUS", "KIND",
                      "STAGE", "NODE", "ESTIMATED", "DONE", "WHAT");
@@ -136,8 +132,8 @@ static enum dr_code list_audits(struct dr_cli *c, int64_t op_id, struct dr_audit
             if (list == NULL) {
                 (void)printf("%s  op %-5lld %-24s %s\n", dr_show_when(a->at, when, sizeof when),
                              (long long)a->op_id, a->by, a->what);
-            } else if (json_array_append_new(list, audit_json(a)) != 0) {
-                return dr_fail_nomem(err);
+            } else {
+                DR_TRY(dr_json_add(list, audit_json(a), err));
             }
         }
     } while (rc == DR_OK && count == DR_PAGE);
@@ -152,9 +148,6 @@ enum dr_code dr_cli_audit(struct dr_cli *c, int *exit_out, struct dr_err *err)
     DR_TRY(c->word_count > 0 ? dr_cli_op(c, &op, err) : dr_cli_queue(c, true, err));
     page = dr_calloc(DR_PAGE, sizeof *page);
     list = c->is_json ? json_array() : NULL;
-    if (page == NULL || (c->is_json && list == NULL)) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(list_audits(c, op.id, page, list, err));
     if (list != NULL) {
         DR_TRY(dr_cli_put_json(json_incref(list), err));

@@ -32,7 +32,7 @@ static void await_turn(struct dr_cli *c)
     const dr_mono_ms begin = dr_mono_now();
     DR_AUTO(free) char *path = dr_asprintf("%s/turn.lock", c->data_dir);
     (void)snprintf(self, sizeof self, "drover %s (pid %ld)", c->command->name, (long)getpid());
-    while (path != NULL && dr_mono_now() - begin < TURN_MS_MAX &&
+    while (dr_mono_now() - begin < TURN_MS_MAX &&
            dr_file_lock(path, self, &c->turn_fd, holder, sizeof holder, NULL) == DR_BUSY) {
         if (!is_announced && dr_mono_now() - begin >= TURN_SILENT_MS) {
             dr_cli_say(c, "waiting for %s to finish", holder);
@@ -66,7 +66,7 @@ enum dr_code dr_cli_own_folder(struct dr_cli *c, struct dr_err *err)
     }
     enum dr_code rc = dr_queue_is_shared(c->queue) ? dr_queue_lock_folder(c->queue, err)
                                                    : dr_queue_own(c->queue, err);
-    if (rc != DR_OK || !(c->is_dry_run || c->command->is_short)) {
+    if (rc != DR_OK || !(c->is_dry_run || c->command->owns_briefly)) {
         end_turn(c);
     }
     if (rc != DR_BUSY) {

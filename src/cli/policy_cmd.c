@@ -27,8 +27,7 @@ enum dr_code dr_cli_policy_load(struct dr_cli *c, json_t *mistakes, struct dr_po
     char *path = given != NULL ? dr_strdup(given) : dr_policy_default_path(c->data_dir);
     *out = NULL;
     c->place = DR_AT_NOTHING;
-    enum dr_code rc = path == NULL ? dr_fail_nomem(err)
-                                   : dr_policy_load(path, &c->config.rules, mistakes, out, err);
+    enum dr_code rc = dr_policy_load(path, &c->config.rules, mistakes, out, err);
     if (rc == DR_NOT_FOUND && given == NULL) {
         (void)dr_fail(err, rc,
                       "%s: there is no policy file; write one (docs/policies.md), or name "
@@ -142,7 +141,7 @@ enum dr_code dr_cli_policy_check(struct dr_cli *c, int *exit_out, struct dr_err 
     DR_AUTO(json) json_t *mistakes = json_array();
     DR_AUTO(json) json_t *names = json_array();
     bool has_guess = false;
-    enum dr_code rc = mistakes == NULL ? dr_fail_nomem(err) : load_needed(c, mistakes, &set, err);
+    enum dr_code rc = load_needed(c, mistakes, &set, err);
     for (size_t i = 0; i < json_array_size(mistakes); i++) {
         (void)fprintf(stderr, "%s\n", dr_json_get_string(json_array_get(mistakes, i), "message"));
         *exit_out = DR_EXIT_INPUT;
@@ -224,7 +223,7 @@ static enum dr_code print_answer(struct dr_cli *c, json_t *answer, const char *k
     } else {
         dr_print_columns(columns, count, json_array_size(list), fill, list, &out);
     }
-    if (out.len > 0 && !out.is_short) {
+    if (out.len > 0) {
         (void)fputs(dr_str_text(&out) + 1, stdout); /* without the table's empty first line */
         dr_str_clear(&out);
     }
@@ -260,7 +259,7 @@ static enum dr_code summarise(struct dr_cli *c, const struct dr_policy *policy,
     return rc;
 }
 
-/* A failure is part of the answer. NULL when memory is short. */
+/* A failure is part of the answer. NULL on a failure. */
 static json_t *plan_json(struct dr_cli *c, const struct dr_policy *policy, int *exit_out)
 {
     struct dr_err why = {0};

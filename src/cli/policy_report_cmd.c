@@ -10,12 +10,14 @@ static enum dr_code write_report(struct dr_cli *c, const json_t *report, const c
     struct dr_str text = {0};
     if (c->is_json) {
         DR_AUTO(free) char *json = dr_json_text_in_order(report);
-        dr_str_addf(&text, "%s\n", json == NULL ? "" : json);
-        text.is_short = text.is_short || json == NULL;
+        if (json == NULL) {
+            return dr_fail_text(err);
+        }
+        dr_str_addf(&text, "%s\n", json);
     } else {
         dr_policy_report_page(report, &text);
     }
-    if (path == NULL || text.is_short) {
+    if (path == NULL) {
         return dr_cli_put_text(&text, err);
     }
     c->place = DR_AT_NOTHING;

@@ -47,7 +47,7 @@ static enum dr_exit exit_of_run(const json_t *run)
                  {"blocked", DR_EXIT_BLOCKED},
                  {"rolled_back", DR_EXIT_ROLLED_BACK},
                  {"unknown", DR_EXIT_FAILED}};
-    enum dr_place place = DR_AT_NOTHING;
+    enum dr_error_source place = DR_AT_NOTHING;
     if (has_status(run, "failed")) {
         const enum dr_code rc = dr_policy_failure(run, &place);
         return dr_exit_of(rc, place);

@@ -25,8 +25,7 @@ static enum dr_code list_step(void *arg, const struct dr_step *s, bool *more, st
     struct quarantine *q = arg;
     q->count++;
     if (q->list != NULL) {
-        return json_array_append_new(q->list, dr_show_step_json(s)) != 0 ? dr_fail_nomem(err)
-                                                                         : DR_OK;
+        return dr_json_add(q->list, dr_show_step_json(s), err);
     }
     (void)printf("op %lld step %lld (%s, %u failures) on %s: %s\n    %s\n    fix the cause, then: "
                  "drover quarantine retry %lld %lld\n",
@@ -62,9 +61,6 @@ enum dr_code dr_cli_quarantine_list(struct dr_cli *c, int *exit_out, struct dr_e
     DR_TRY(c->word_count > 0 ? dr_cli_op(c, &op, err) : dr_cli_queue(c, true, err));
     q.only = op.id;
     q.list = c->is_json ? json_array() : NULL;
-    if (c->is_json && q.list == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = op.id != 0 ? list_op(&q, &op, err) : dr_each_op(c->queue, list_op, &q, err);
     if (rc != DR_OK) {
         json_decref(q.list);
@@ -134,9 +130,6 @@ static enum dr_code do_cleanups(struct dr_cli *c, bool is_dry_run, struct tally 
     uint32_t count = 0;
     uint64_t done_before;
     DR_AUTO(free) struct dr_cleanup *page = dr_calloc(CLEANUPS_MAX, sizeof *page);
-    if (page == NULL) {
-        return dr_fail_nomem(err);
-    }
     do {
         done_before = t->done;
         DR_TRY(dr_queue_cleanups(c->queue, true, page, CLEANUPS_MAX, &count, err));

@@ -81,7 +81,7 @@ static enum dr_code make_authorization(const struct dr_cli *c, char **out, struc
         explicit_bzero(token, strlen(token));
         dr_free(token);
     }
-    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 /* One request, over all its attempts. */
@@ -177,7 +177,7 @@ static void adopt_failure(struct exchange *x, const json_t *json, const char *pl
     }
     for (size_t i = 0; i < sizeof places / sizeof places[0]; i++) {
         if (strcmp(place, places[i]) == 0) {
-            x->c->place = (enum dr_place)i;
+            x->c->place = (enum dr_error_source)i;
         }
     }
     const bool is_state_away =
@@ -245,7 +245,7 @@ static bool is_http_spoken(struct dr_http *h, const struct exchange *x)
     const int base_bytes = (int)(strlen(x->http.url) - strlen(x->request->path));
     DR_AUTO(free) char *url = dr_asprintf("%.*s/healthz", base_bytes, x->http.url);
     const struct dr_http_request probe = {.method = "GET", .url = url, .timeout_ms = AGAIN_MS_MAX};
-    const bool is_spoken = url != NULL && dr_http_start(h, &probe, &ignored) == DR_OK &&
+    const bool is_spoken = dr_http_start(h, &probe, &ignored) == DR_OK &&
                            wait_for(x->c, h, &answer, &ignored) == DR_OK &&
                            (answer.failure == DR_HTTP_NONE || answer.failure == DR_HTTP_CONNECT);
     return is_spoken;
@@ -341,8 +341,8 @@ enum dr_code dr_cli_request(struct dr_cli *c, const struct dr_cli_request *reque
     c->place = DR_AT_STORE;
     (void)snprintf(own_key, sizeof own_key, "once-%016llx%016llx", (unsigned long long)dr_random(),
                    (unsigned long long)dr_random());
-    enum dr_code rc = url == NULL || (request->body != NULL && text == NULL)
-                          ? dr_fail_nomem(err)
+    enum dr_code rc = request->body != NULL && text == NULL
+                          ? dr_fail_text(err)
                           : make_authorization(c, &authorization, err);
     struct exchange x = {.c = c, .request = request};
     x.http = (struct dr_http_request){

@@ -56,7 +56,7 @@ enum dr_code dr_cli_report_nothing_due(struct dr_cli *c, const json_t *summary, 
     }
     DR_AUTO(json) json_t *report = dr_report_nothing_due(summary, took_ms);
     if (report == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return put_report(c, path, report, err);
 }
@@ -78,7 +78,7 @@ enum dr_code dr_cli_report_op(struct dr_cli *c, int64_t op_id, enum dr_code rc, 
                               struct dr_err *err)
 {
     struct dr_err own = {0};
-    enum dr_place place = c->place;
+    enum dr_error_source place = c->place;
     enum dr_code wrote = write_report(c, op_id, &own);
     if (wrote == DR_OK) {
         c->place = place;
@@ -108,7 +108,7 @@ enum dr_code dr_cli_report(struct dr_cli *c, int *exit_out, struct dr_err *err)
     if (c->is_json) {
         rc = dr_report_op(c->queue, op.id, &report, err);
         if (rc == DR_OK) {
-            dr_report_print(report, &out);
+            rc = dr_report_print(report, &out, err);
         }
         json_decref(report);
     } else {

@@ -131,6 +131,6 @@ char *dr_cli_reword(const struct dr_command *command, const char *text, char *bu
             dr_str_addc(&out, *at++);
         }
     }
-    dr_copy_text(buf, buf_bytes, out.is_short ? text : dr_str_text(&out));
+    dr_copy_text(buf, buf_bytes, dr_str_text(&out));
     return buf;
 }

@@ -17,9 +17,6 @@
 static enum dr_code read_fit(const struct dr_args *a, json_t *fit, struct dr_err *err)
 {
     DR_AUTO(json) json_t *given = json_object();
-    if (given == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint32_t i = 0; i < a->given_count; i++) {
         if (a->given[i].option->is_many) {
             DR_TRY(dr_draft_give(given, a->given[i].option, a->given[i].text, err));
@@ -47,9 +44,7 @@ static enum dr_code read_request(const struct dr_args *a, json_t *given,
     if (out->is_same_database && url == NULL) {
         return dr_fail(err, DR_USAGE, "--same-database needs --url");
     }
-    if (json_object_set_new(given, "fit", json_object()) != 0) {
-        return dr_fail_nomem(err);
-    }
+    DR_TRY(dr_json_set(given, "fit", json_object(), err));
     if (url != NULL && json_object_set_new(given, "store", json_string(url)) != 0) {
         return dr_fail(err, DR_USAGE, "--url: is not valid UTF-8");
     }
@@ -88,7 +83,7 @@ static void show_differences(const struct dr_cli *c, const struct dr_rollback *r
     DR_AUTO(json) json_t *preview = NULL;
     DR_AUTO(str) struct dr_str lines = {0};
     struct dr_err ignored = {0};
-    enum dr_place place = DR_AT_NOTHING;
+    enum dr_error_source place = DR_AT_NOTHING;
     if (dr_op_status_is_resting(r->op.status) && r->op.items_done > 0 &&
         dr_rollback_preview(r, DR_RESTORE_COMPARE, &preview, &place, &ignored) == DR_OK) {
         dr_rollback_print_differences(preview, !c->is_quiet, &lines);

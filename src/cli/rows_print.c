@@ -169,7 +169,6 @@ void dr_cli_print_rows(const json_t *tables, const json_t *rows, struct dr_str *
         }
         add_group(&g, out);
     }
-    out->is_short = out->is_short || g.scratch.is_short;
     dr_str_fini(&g.scratch);
 }
 
@@ -178,6 +177,5 @@ void dr_cli_print_row(const json_t *row, struct dr_str *out)
     DR_AUTO(json) json_t *rows = json_pack("[O]", row);
     struct group g = {.columns = json_object_get(row, "columns"), .rows = rows};
     add_record(&g, 0, out);
-    out->is_short = out->is_short || g.scratch.is_short || rows == NULL;
     dr_str_fini(&g.scratch);
 }

@@ -94,7 +94,7 @@ static enum dr_code call_with_job(struct dr_cli *c, json_t *job, const char *nam
     dr_json_put(&body, "job", json_incref(job));
     dr_json_put(&body, "job_name", dr_show_text_json(name));
     if (body == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return dr_cli_call(c, body, output_out, exit_out, err);
 }

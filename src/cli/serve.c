@@ -131,23 +131,19 @@ static enum dr_code read_raft_secret(const struct dr_args *a, char **out, struct
                        "--raft-open is for a peer without a secret, but DROVER_RAFT_SECRET is set");
     }
     *out = dr_strdup(text);
-    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 /* The URL of the points' store, which leaves the process list at once. NULL: not given. */
-static enum dr_code take_points_store(const struct dr_args *a, char **out, struct dr_err *err)
+static void take_points_store(const struct dr_args *a, char **out)
 {
     const char *given = dr_args_text(a, "points-store", NULL);
     *out = NULL;
     if (given == NULL) {
-        return DR_OK;
+        return;
     }
     *out = dr_strdup(given);
-    if (*out == NULL) {
-        return dr_fail_nomem(err);
-    }
     dr_cli_hide_urls(a);
-    return DR_OK;
 }
 
 static enum dr_code start_cluster(struct dr_cli *c, const char *peer_token, struct dr_metrics *m,
@@ -165,7 +161,7 @@ static enum dr_code start_cluster(struct dr_cli *c, const char *peer_token, stru
     }
     enum dr_code rc = read_raft_secret(a, &secret, err);
     if (rc == DR_OK) {
-        rc = take_points_store(a, &points_store, err);
+        take_points_store(a, &points_store);
     }
     if (rc != DR_OK) {
         forget(secret);
@@ -259,9 +255,7 @@ static enum dr_code read_allowed_hosts(const struct dr_args *a, json_t **names_o
         if (dr_config_check_host("--allow-host", name, err) != DR_OK) {
             return DR_USAGE;
         }
-        if (json_array_append_new(*names_out, json_string(name)) != 0) {
-            return dr_fail_nomem(err);
-        }
+        DR_TRY(dr_json_add(*names_out, json_string(name), err));
     }
     return DR_OK;
 }
@@ -342,7 +336,7 @@ enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
     uint64_t threads = dr_args_u64(c->args, "threads", c->config.threads);
     dr_sqldb_skip_default_files();
     char *points_url = dr_strdup(dr_args_text(c->args, "points-store", "")); /* argv gets wiped */
-    enum dr_code rc = points_url == NULL ? dr_fail_nomem(err) : check_options(c, threads, err);
+    enum dr_code rc = check_options(c, threads, err);
     if (rc == DR_OK) {
         rc = read_access(c->args, &given, err);
     }
@@ -350,7 +344,7 @@ enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
         rc = own_folder(c, &has_catalog, err);
     }
     if (rc == DR_OK) {
-        rc = dr_metrics_create(&metrics, err);
+        dr_metrics_create(&metrics);
     }
     if (rc != DR_OK) {
         goto out;

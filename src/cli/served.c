@@ -52,18 +52,12 @@ static enum dr_code parse_arguments(struct request *r, struct dr_err *err)
 {
     const size_t count = json_array_size(r->arguments);
     r->argv = dr_calloc(count + 1, sizeof *r->argv);
-    if (r->argv == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (r->argc = 1; (size_t)r->argc <= count; r->argc++) {
         const char *text = json_string_value(json_array_get(r->arguments, (size_t)r->argc - 1));
         if (text == NULL) {
             return dr_fail(err, DR_INPUT, "body.arguments[%d]: must be a text", r->argc - 1);
         }
         r->argv[r->argc] = dr_strdup(text);
-        if (r->argv[r->argc] == NULL) {
-            return dr_fail_nomem(err);
-        }
     }
     enum dr_code rc = dr_cli_read_command(&r->cli, r->argc, (const char *const *)r->argv,
                                           client_options, &r->args, err);
@@ -170,7 +164,7 @@ static ssize_t collect(void *arg, const char *data, size_t bytes)
         return 0;
     }
     dr_str_addn(text, data, bytes);
-    return text->is_short ? 0 : (ssize_t)bytes;
+    return (ssize_t)bytes;
 }
 
 static enum dr_code run_collecting(struct request *r, int *exit_out, struct dr_err *err)
@@ -236,9 +230,6 @@ enum dr_code dr_cli_serve_command(const struct dr_command_call *call, json_t **o
     int exit_code = DR_EXIT_DONE;
     DR_AUTO(free) struct request *r = dr_calloc(1, sizeof *r);
     *out = NULL;
-    if (r == NULL) {
-        return dr_fail_nomem(err);
-    }
     r->job_name = "job";
     borrow_context(call, r);
     enum dr_code rc = read_body(call->body, r, err);
@@ -260,5 +251,5 @@ enum dr_code dr_cli_serve_command(const struct dr_command_call *call, json_t **o
     json_decref(r->served.question);
     json_decref(r->served.report);
     json_decref(r->served.export);
-    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
 }

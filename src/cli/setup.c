@@ -118,10 +118,10 @@ static enum dr_code read_policies_path(struct dr_cli *c, struct dr_err *err)
     }
     dr_free(c->config.policies);
     c->config.policies = dr_strdup(path);
-    return c->config.policies == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
-/* In the order of docs/install.md. NULL when memory is short. */
+/* In the order of docs/install.md. */
 static const char *default_data_dir(struct dr_cli *c)
 {
     static const char here[] = "./drover-data";
@@ -195,7 +195,7 @@ enum dr_code dr_cli_init(struct dr_cli *c, struct dr_err *err)
         rc = read_policies_path(c, err);
     }
     if (rc == DR_OK) {
-        rc = dr_cli_read_state_url(c, err);
+        dr_cli_read_state_url(c);
     }
     if (are_errors_shared(c)) {
         dr_discreet_begin();

@@ -13,7 +13,7 @@
 #include "engine/queue/shared.h"
 
 /* An empty option means the data folder, whatever the variable and the configuration say. */
-enum dr_code dr_cli_read_state_url(struct dr_cli *c, struct dr_err *err)
+void dr_cli_read_state_url(struct dr_cli *c)
 {
     const struct dr_given *given =
         dr_args_given(c->args, dr_option_find(dr_global_options(), "state"));
@@ -22,13 +22,12 @@ enum dr_code dr_cli_read_state_url(struct dr_cli *c, struct dr_err *err)
                       : variable != NULL && variable[0] != '\0' ? variable
                                                                 : c->config.state;
     if (url == NULL || url[0] == '\0') {
-        return DR_OK;
+        return;
     }
     c->state_url = dr_strdup(url);
     if (given != NULL && (strchr(url, '@') != NULL || strcasestr(url, "pass") != NULL)) {
         dr_cli_hide_word(given->text);
     }
-    return c->state_url == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 static enum dr_code refuse_local_archives(const struct dr_cli *c, struct dr_err *err)

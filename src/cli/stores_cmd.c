@@ -40,10 +40,8 @@ static enum dr_code print_table(json_t *list, struct dr_err *err)
     }
     dr_print_columns(columns, sizeof columns / sizeof columns[0], json_array_size(list), fill_row,
                      list, &out);
-    if (!out.is_short) {
-        (void)fputs(dr_str_text(&out) + 1, stdout); /* without the table's empty first line */
-        dr_str_clear(&out);
-    }
+    (void)fputs(dr_str_text(&out) + 1, stdout); /* without the table's empty first line */
+    dr_str_clear(&out);
     return dr_cli_put_text(&out, err);
 }
 
@@ -53,7 +51,7 @@ enum dr_code dr_cli_stores(struct dr_cli *c, int *exit_out, struct dr_err *err)
     json_t *store;
     DR_AUTO(json) json_t *answer = dr_named_list();
     json_t *list = json_object_get(answer, "stores");
-    enum dr_code rc = list == NULL ? dr_fail_nomem(err) : DR_OK;
+    enum dr_code rc = list == NULL ? dr_fail_text(err) : DR_OK;
     json_array_foreach(list, i, store)
     {
         struct dr_err why = {0};
@@ -65,7 +63,7 @@ enum dr_code dr_cli_stores(struct dr_cli *c, int *exit_out, struct dr_err *err)
         }
         if (json_object_set_new(store, "error",
                                 found == DR_OK ? json_null() : dr_show_text_json(why.msg)) != 0) {
-            rc = dr_fail_nomem(err);
+            rc = dr_fail_text(err);
         }
     }
     DR_TRY(rc);

@@ -94,23 +94,21 @@ static int append_json(const char *data, size_t bytes, void *out)
     return 0;
 }
 
-static void render(const json_t *report, const char *format, struct dr_str *out)
+static enum dr_code render(const json_t *report, const char *format, struct dr_str *out,
+                           struct dr_err *err)
 {
     if (strcmp(format, "html") == 0) {
         dr_subject_print_page(report, out);
-        return;
+        return DR_OK;
     }
     const bool is_dumped = json_dump_callback(report, append_json, out, JSON_INDENT(2)) == 0;
     dr_str_addc(out, '\n');
-    out->is_short = out->is_short || !is_dumped;
+    return is_dumped ? DR_OK : dr_fail_text(err);
 }
 
 static enum dr_code write_new(const char *path, const struct dr_str *text, struct dr_err *err)
 {
     int fd = -1;
-    if (text->is_short) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_file_open(path, O_WRONLY | O_CREAT | O_EXCL, &fd, err));
     enum dr_code rc = dr_file_write_all(fd, path, text->data, text->len, err);
     if (rc == DR_OK) {
@@ -139,7 +137,7 @@ static enum dr_code write_files(struct dr_cli *c, const json_t *report, const ch
     DR_TRY(dr_dir_make(folder, err));
     for (size_t i = 0; i < FORMAT_COUNT; i++) {
         DR_AUTO(str) struct dr_str text = {0};
-        render(report, formats[i], &text);
+        DR_TRY(render(report, formats[i], &text, err));
         DR_TRY(write_new(path[i], &text, err));
     }
     if (c->is_json) {
@@ -169,12 +167,15 @@ static enum dr_code export_report(struct dr_cli *c, int *exit_out, struct dr_err
                                dr_wall_text(dr_wall_now(), when, sizeof when), "places",
                                json_object_get(found, "places"));
     warn(c, found);
-    rc = report == NULL ? dr_fail_nomem(err) : dr_cli_audit_rows(c, 0, err);
+    rc = report == NULL ? dr_fail_text(err) : dr_cli_audit_rows(c, 0, err);
     if (rc == DR_OK && folder != NULL) {
         rc = write_files(c, report, folder, err);
     } else if (rc == DR_OK) {
-        render(report, format, &text);
-        rc = dr_cli_put_text(&text, err);
+        rc = render(report, format, &text, err);
+        if (rc == DR_OK) {
+            rc = dr_cli_put_text(&text, err);
+        }
+        dr_str_fini(&text);
     }
     json_decref(found);
     json_decref(people);

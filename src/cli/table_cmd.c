@@ -81,9 +81,6 @@ static enum dr_code read_there(struct dr_cli *c, json_t **out, struct dr_err *er
     *out = NULL;
     dr_str_add(&path, is_one ? "/tables/" : "/tables");
     dr_str_add_percent(&path, is_one ? c->word[0] : "");
-    if (path.is_short) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_cli_remote(c, "GET", dr_str_text(&path), NULL, &answer, err));
     *out = is_one ? json_pack("[O]", answer) : json_incref(json_object_get(answer, "tables"));
     if (*out == NULL) {
@@ -169,7 +166,7 @@ static enum dr_code route_here(struct dr_cli *c, const json_t *ids, json_t **out
                       json_object_get(shard, "table"), "holders", json_object_get(shard, "holders"),
                       "version", json_object_get(t, "version"));
         if (json_array_append_new(answer, one) != 0) {
-            rc = dr_fail_nomem(err);
+            rc = dr_fail_text(err);
         }
     }
     if (rc != DR_OK) {
@@ -188,8 +185,8 @@ static enum dr_code route_there(struct dr_cli *c, const json_t *ids, json_t **ou
     dr_str_add(&path, "/tables/");
     dr_str_add_percent(&path, c->word[0]);
     dr_str_add(&path, "/route");
-    if (body == NULL || path.is_short) {
-        return dr_fail_nomem(err);
+    if (body == NULL) {
+        return dr_fail_text(err);
     }
     return dr_cli_remote(c, "POST", dr_str_text(&path), body, out, err);
 }

@@ -72,9 +72,6 @@ static enum dr_code take_secret(const struct dr_cli *c, struct given *g, struct 
                        "$DROVER_SECRET, or give it as SECRET");
     }
     g->secret = dr_strdup(text);
-    if (g->secret == NULL) {
-        return dr_fail_nomem(err);
-    }
     if (word != NULL) {
         dr_cli_hide_word(word);
     }
@@ -91,9 +88,6 @@ static enum dr_code take_database(const struct dr_cli *c, struct given *g, struc
                        "such as mysql://user:password@host/tokenserver");
     }
     g->database_url = dr_strdup(text);
-    if (g->database_url == NULL) {
-        return dr_fail_nomem(err);
-    }
     /* A stored secret often ends with a newline. */
     for (size_t n = strlen(text); n > 0 && strchr(" \t\r\n", text[n - 1]) != NULL; n--) {
         g->database_url[n - 1] = '\0';
@@ -184,8 +178,7 @@ static enum dr_code make_log(struct dr_cli *c, struct dr_log **out, struct dr_er
     return dr_log_create(&config, out, err);
 }
 
-static enum dr_code make_statsd(const struct dr_cli *c, struct dr_log *log, struct dr_statsd **out,
-                                struct dr_err *err)
+static void make_statsd(const struct dr_cli *c, struct dr_log *log, struct dr_statsd **out)
 {
     const char *host = dr_args_text(c->args, "metric_host", read_variable("SYNC_STATSD_HOST"));
     const char *text = read_variable("SYNC_STATSD_PORT");
@@ -196,7 +189,7 @@ static enum dr_code make_statsd(const struct dr_cli *c, struct dr_log *log, stru
                text);
         host = NULL;
     }
-    return dr_statsd_create_unconnected(host, (uint16_t)port, "tokenserver", out, err);
+    dr_statsd_create_unconnected(host, (uint16_t)port, "tokenserver", out);
 }
 
 /* A variable may be inherited from an image and meant for another program, so an unreadable file is
@@ -318,7 +311,7 @@ static enum dr_code run_purge(struct dr_cli *c, struct given *g, int *exit_out, 
     if (rc == DR_OK) {
         log_unit_warnings(c->args, log);
         g->options.ca_file = choose_authorities(c->args, log);
-        rc = make_statsd(c, log, &statsd, err);
+        make_statsd(c, log, &statsd);
     }
     if (rc == DR_OK && g->options.override_node != NULL && !g->options.is_forced) {
         dr_log_event(log, DR_LOG_WARN, "--override_node does nothing without --force");

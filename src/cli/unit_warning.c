@@ -34,16 +34,14 @@ bool dr_cli_unit_warning(const struct dr_given *given, char *buf, size_t buf_byt
     return true;
 }
 
-enum dr_code dr_cli_add_unit_warnings(const struct dr_cli *c, struct dr_request *r,
-                                      struct dr_err *err)
+void dr_cli_add_unit_warnings(const struct dr_cli *c, struct dr_request *r, struct dr_err *err)
 {
     char text[DR_UNIT_WARNING_BYTES];
     for (uint32_t i = 0; i < c->args->given_count; i++) {
         if (dr_cli_unit_warning(&c->args->given[i], text, sizeof text)) {
-            DR_TRY(dr_request_warn(r, err, "%s", text));
+            dr_request_warn(r, err, "%s", text);
         }
     }
-    return DR_OK;
 }
 
 static void print_section(const json_t *section, const char *path, const char *const *key)

@@ -72,7 +72,7 @@ static enum dr_code add_to_table(void *arg, const struct dr_op *op, struct dr_er
     DR_AUTO(json) json_t *one = dr_show_listed_op_json(t->queue, op, &t->page);
     dr_str_add(&t->text, t->text.len == 0 ? "[\n  " : ",\n  ");
     const int bad = json_dump_callback(one, add_indented, &t->text, JSON_INDENT(2));
-    return bad != 0 ? dr_fail_nomem(err) : DR_OK;
+    return bad != 0 ? dr_fail_text(err) : DR_OK;
 }
 
 /* Print all operations once; *moving_out (may be NULL) says whether there is more to come. */

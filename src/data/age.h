@@ -106,7 +106,7 @@ int64_t dr_age_cutoff_s(const struct dr_age *age, struct dr_age_span span);
 /* What clocks without a zone show at that cutoff: in the job's zone, or else in UTC or `usual_s`
  * east of it, whichever is earlier. An hour that is repeated in autumn is due at its second end. */
 int64_t dr_age_local_s(const struct dr_age *age, int64_t cutoff_s, int32_t usual_s);
-/* Adds that rule to `words`, for a plan. NULL when memory is short. */
+/* Adds that rule to `words`, for a plan. */
 const char *dr_age_zone_words(const struct dr_age *age, const char *words, int32_t usual_s,
                               struct dr_arena *a);
 /* The time in an ISO 8601 text by the same rule, or 0. */

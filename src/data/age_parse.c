@@ -97,8 +97,8 @@ static void copy_name(struct dr_jr *jr, const char *key, const json_t *value, st
         jr->rc = dr_fail(jr->err, DR_INPUT,
                          "%s.%s: expected the name of a column or field, of 1 to %d bytes",
                          jr->path, key, NAME_BYTES_MAX);
-    } else if ((*out = dr_arena_strdup(a, name)) == NULL) {
-        jr->rc = dr_fail_nomem(jr->err);
+    } else {
+        *out = dr_arena_strdup(a, name);
     }
 }
 
@@ -139,9 +139,6 @@ static enum dr_code read_entry(const char *path, const char *tenant, size_t byte
                        VALUE_BYTES_MAX);
     }
     out->tenant = dr_arena_printf(a, "%.*s", (int)bytes, tenant);
-    if (out->tenant == NULL) {
-        return dr_fail_nomem(err);
-    }
     return dr_age_parse_span(span, &out->span)
                ? DR_OK
                : dr_fail(err, DR_INPUT, "%s.ages.%.60s: expected forever, or " AGE_FORMS, path,
@@ -181,9 +178,6 @@ static enum dr_code read_groups(const char *path, const json_t *ages, struct dr_
     struct entry *entry = dr_arena_alloc(a, (count + 1) * sizeof *entry);
     const char **names = dr_arena_alloc(a, (count + 1) * sizeof *names);
     age->group = dr_arena_alloc(a, (count + 1) * sizeof *age->group);
-    if (entry == NULL || names == NULL || age->group == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(read_entries(path, ages, a, entry, err));
     qsort(entry, count, sizeof *entry, compare_tenants);
     for (size_t i = 1; i < count; i++) {
@@ -252,8 +246,8 @@ static void read_zone(struct dr_jr *jr, struct dr_arena *a, struct dr_age *age)
         jr->rc =
             dr_fail(jr->err, DR_INPUT,
                     "%s.timezone: expected a zone such as Europe/Berlin, UTC or +05:30", jr->path);
-    } else if ((age->zone = dr_arena_strdup(a, name)) == NULL) {
-        jr->rc = dr_fail_nomem(jr->err);
+    } else {
+        age->zone = dr_arena_strdup(a, name);
     }
 }
 
@@ -267,8 +261,8 @@ static void read_span(struct dr_jr *jr, const char *key, struct dr_arena *a, str
         jr->rc = dr_fail(jr->err, DR_INPUT, "%s.%s: expected " AGE_FORMS, jr->path, key);
     } else if (age->span.is_forever && age->tenant == NULL) {
         jr->rc = dr_fail(jr->err, DR_INPUT, "%s.%s: forever needs ages by tenant", jr->path, key);
-    } else if ((age->text = dr_arena_strdup(a, span_text(value))) == NULL) {
-        jr->rc = dr_fail_nomem(jr->err);
+    } else {
+        age->text = dr_arena_strdup(a, span_text(value));
     }
 }
 
@@ -323,7 +317,7 @@ static void read_separate(struct dr_jr *jr, struct dr_arena *a, struct dr_age *a
         char shown[DR_AGE_TEXT_BYTES];
         age->span = (struct dr_age_span){.ms = seconds * DR_SECOND_MS};
         age->text = dr_arena_strdup(a, dr_human_ms(age->span.ms, shown, sizeof shown));
-        jr->rc = age->text == NULL ? dr_fail_nomem(jr->err) : DR_OK;
+        jr->rc = DR_OK;
     }
 }
 
@@ -411,7 +405,7 @@ enum dr_code dr_age_parse(struct dr_jr *jr, unsigned abilities, struct dr_arena 
         return jr->rc;
     }
     *out = dr_arena_memdup(a, &age, sizeof age);
-    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 enum dr_code dr_age_of_job(const json_t *job, struct dr_arena *a, struct dr_age **out,

@@ -9,7 +9,7 @@
 
 struct dr_document_filter;
 
-/* Takes canonical keys. `add` copies one, and returns false when memory is short. */
+/* Takes canonical keys. `add` copies one, and returns false if a text is not UTF-8. */
 struct dr_document_keys {
     bool (*add)(void *arg, const void *key, size_t bytes);
     void *arg;

@@ -34,9 +34,6 @@ static enum dr_code parse_values(const json_t *j, struct dr_arena *a, struct dr_
                        DR_FILTER_IN_MAX);
     }
     struct dr_value *v = dr_arena_alloc(a, count * sizeof *v);
-    if (v == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (size_t i = 0; i < count; i++) {
         enum dr_code rc = dr_value_from_json(is_in ? json_array_get(j, i) : j, a, &v[i], err);
         if (rc != DR_OK) {
@@ -66,9 +63,6 @@ static enum dr_code add_term(struct dr_filter *f, const char *field, enum dr_fil
     }
     struct dr_term *t = &f->term[f->term_count];
     *t = (struct dr_term){.field = dr_arena_strdup(a, field), .op = op};
-    if (t->field == NULL) {
-        return dr_fail_nomem(err);
-    }
     if (op == DR_F_IS_NULL) {
         if (!json_is_boolean(j) && !json_is_null(j)) {
             return dr_fail(err, DR_INPUT, "%s.is_null: true or false is needed", where);
@@ -131,9 +125,6 @@ enum dr_code dr_filter_parse(const json_t *j, struct dr_arena *a, const struct d
                        "filter: an empty filter would match every row; add a condition");
     }
     struct dr_filter *f = dr_arena_alloc(a, sizeof *f);
-    if (f == NULL) {
-        return dr_fail_nomem(err);
-    }
     f->term_count = 0;
     const char *field;
     json_t *value;
@@ -154,7 +145,7 @@ static json_t *term_value_json(const struct dr_term *t)
         return dr_value_to_json(&t->value[0]);
     }
     json_t *array = json_array();
-    for (uint32_t i = 0; array != NULL && i < t->value_count; i++) {
+    for (uint32_t i = 0; i < t->value_count; i++) {
         if (json_array_append_new(array, dr_value_to_json(&t->value[i])) != 0) {
             json_decref(array);
             return NULL;
@@ -167,7 +158,7 @@ static json_t *term_value_json(const struct dr_term *t)
 json_t *dr_filter_to_json(const struct dr_filter *f)
 {
     json_t *o = json_object();
-    for (uint32_t i = 0; o != NULL && i < f->term_count; i++) {
+    for (uint32_t i = 0; i < f->term_count; i++) {
         const struct dr_term *t = &f->term[i];
         enum dr_filter_op op = t->op == DR_F_NOT_NULL ? DR_F_IS_NULL : t->op;
         json_t *ops = json_object_get(o, t->field);

@@ -36,7 +36,7 @@ static json_t *fail(struct parser *p, const char *text)
 static json_t *made(struct parser *p, json_t *value)
 {
     if (value == NULL) {
-        (void)dr_fail_nomem(p->err);
+        (void)dr_fail_text(p->err);
     }
     return value;
 }
@@ -140,7 +140,7 @@ static json_t *parse_string(struct parser *p)
         (void)fail(p, "the closing quote is missing");
     } else {
         p->at++;
-        value = made(p, text.is_short ? NULL : json_string(dr_str_text(&text)));
+        value = made(p, json_string(dr_str_text(&text)));
     }
     return value;
 }
@@ -445,13 +445,13 @@ enum dr_code dr_mongosh_read(const char *name, const json_t *filter, dr_wall_ms 
     json_t *query = text != NULL ? parse_text(name, text, now, err) : json_deep_copy(filter);
     *out = NULL;
     if (query == NULL) {
-        return text != NULL ? err->code : dr_fail_nomem(err);
+        return text != NULL ? err->code : dr_fail_text(err);
     }
     enum dr_code rc = DR_OK;
     if (!json_is_object(query)) {
         rc = dr_fail(err, DR_INPUT, "%s: expected an object, such as {status: \"closed\"}", name);
     } else if (!settle_dates(query)) {
-        rc = dr_fail_nomem(err);
+        rc = dr_fail_text(err);
     }
     *out = rc == DR_OK ? json_incref(query) : NULL;
     return rc;

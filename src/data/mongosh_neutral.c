@@ -56,7 +56,7 @@ static enum dr_code convert_value(const json_t *j, json_t **out, struct dr_err *
     if (tagged != NULL) {
         *out = json_pack("{s:o}", "$tagged", tagged);
     }
-    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code convert_operand(const json_t *j, json_t **out, struct dr_err *err)
@@ -65,15 +65,10 @@ static enum dr_code convert_operand(const json_t *j, json_t **out, struct dr_err
         return convert_value(j, out, err);
     }
     *out = json_array();
-    if (*out == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (size_t i = 0; i < json_array_size(j); i++) {
         json_t *value = NULL;
         DR_TRY(convert_value(json_array_get(j, i), &value, err));
-        if (json_array_append_new(*out, value) != 0) {
-            return dr_fail_nomem(err);
-        }
+        DR_TRY(dr_json_add(*out, value, err));
     }
     return DR_OK;
 }
@@ -98,7 +93,7 @@ static enum dr_code convert_field(const json_t *j, json_t **out, struct dr_err *
         return convert_value(j, out, err);
     }
     *out = json_object();
-    enum dr_code rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    enum dr_code rc = DR_OK;
     const char *key;
     json_t *operand;
     json_object_foreach((json_t *)j, key, operand)
@@ -110,8 +105,8 @@ static enum dr_code convert_field(const json_t *j, json_t **out, struct dr_err *
         } else if (rc == DR_OK) {
             rc = name == NULL ? fail_unsupported(key, err) : convert_operand(operand, &value, err);
         }
-        if (rc == DR_OK && json_object_set(*out, name, value) != 0) {
-            rc = dr_fail_nomem(err);
+        if (rc == DR_OK) {
+            rc = dr_json_set(*out, name, json_incref(value), err);
         }
     }
     return rc;
@@ -120,7 +115,7 @@ static enum dr_code convert_field(const json_t *j, json_t **out, struct dr_err *
 enum dr_code dr_mongosh_to_neutral(const json_t *query, json_t **out, struct dr_err *err)
 {
     DR_AUTO(json) json_t *filter = json_object();
-    enum dr_code rc = filter == NULL ? dr_fail_nomem(err) : DR_OK;
+    enum dr_code rc = DR_OK;
     const char *field;
     json_t *condition;
     json_object_foreach((json_t *)query, field, condition)
@@ -130,8 +125,8 @@ enum dr_code dr_mongosh_to_neutral(const json_t *query, json_t **out, struct dr_
             rc = field[0] == '$' ? fail_unsupported(field, err)
                                  : convert_field(condition, &value, err);
         }
-        if (rc == DR_OK && json_object_set(filter, field, value) != 0) {
-            rc = dr_fail_nomem(err);
+        if (rc == DR_OK) {
+            rc = dr_json_set(filter, field, json_incref(value), err);
         }
     }
     *out = rc == DR_OK ? json_incref(filter) : NULL;

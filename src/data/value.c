@@ -125,9 +125,6 @@ static json_t *wrap_one(const char *key, json_t *value)
 static json_t *hex_json(const char *key, const struct dr_value *v)
 {
     DR_AUTO(free) char *text = dr_malloc(v->len * 2 + 1);
-    if (text == NULL) {
-        return NULL;
-    }
     dr_hex_write(v->data, v->len, text);
     json_t *j = wrap_one(key, json_stringn(text, v->len * 2));
     return j;
@@ -160,7 +157,7 @@ json_t *dr_value_to_json(const struct dr_value *v)
     case DR_V_TAGGED:
         return hex_json("$tagged", v);
     }
-    assert(false && "value type");
+    assert(false);
     return NULL;
 }
 
@@ -173,9 +170,6 @@ static enum dr_code bytes_from_hex(const json_t *j, const char *key, struct dr_a
         return dr_fail(err, DR_INPUT, "\"%s\" takes a text of hex digit pairs", key);
     }
     unsigned char *data = dr_arena_alloc(a, length / 2 + 1);
-    if (data == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (size_t i = 0; i < length / 2; i++) {
         int high = dr_hex_value(hex[2 * i]);
         int low = dr_hex_value(hex[2 * i + 1]);
@@ -250,7 +244,7 @@ enum dr_code dr_value_from_json(const json_t *j, struct dr_arena *a, struct dr_v
         out->type = DR_V_TEXT;
         out->len = json_string_length(j);
         out->data = dr_arena_memdup(a, json_string_value(j), out->len);
-        return out->data == NULL ? dr_fail_nomem(err) : DR_OK;
+        return DR_OK;
     case JSON_OBJECT:
         return value_from_object(j, a, out, err);
     case JSON_ARRAY:
@@ -262,7 +256,7 @@ enum dr_code dr_value_from_json(const json_t *j, struct dr_arena *a, struct dr_v
 json_t *dr_bound_to_json(const struct dr_bound *b)
 {
     json_t *array = json_array();
-    for (uint32_t i = 0; array != NULL && i < b->parts; i++) {
+    for (uint32_t i = 0; i < b->parts; i++) {
         if (json_array_append_new(array, dr_value_to_json(&b->part[i])) != 0) {
             json_decref(array);
             return NULL;

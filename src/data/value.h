@@ -65,7 +65,7 @@ int dr_bound_compare(const struct dr_bound *a, const struct dr_bound *b); /* sho
 /* JSON: null, true/false (1/0), integer, real, "text", {"$blob": "hex"}, {"$min": 1}, {"$max": 1},
  * {"$tagged": "hex"}.
  * Text that is not valid UTF-8 travels as {"$text": "hex"}. from_json copies into the arena. */
-json_t *dr_value_to_json(const struct dr_value *v); /* NULL when memory is short */
+json_t *dr_value_to_json(const struct dr_value *v); /* NULL if a text is not UTF-8 */
 DR_MUST enum dr_code dr_value_from_json(const json_t *j, struct dr_arena *a, struct dr_value *out,
                                         struct dr_err *err);
 json_t *dr_bound_to_json(const struct dr_bound *b); /* an array */

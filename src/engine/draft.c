@@ -81,7 +81,7 @@ static json_t *value_of(const struct dr_option *o, const char *text)
     return NULL;
 }
 
-/* The member `key`, which `create` makes when it is missing. NULL when memory is short. */
+/* The member `key`, which `create` makes when it is missing. NULL if a text is not UTF-8. */
 static json_t *member(json_t *object, const char *key, json_t *(*create)(void))
 {
     if (json_object_get(object, key) == NULL && json_object_set_new(object, key, create()) != 0) {
@@ -127,7 +127,7 @@ enum dr_code dr_draft_give(json_t *given, const struct dr_option *o, const char 
     }
     int failed = o->is_many ? json_array_append_new(list, value)
                             : json_object_set_new(given, o->name, value);
-    return failed == 0 ? DR_OK : dr_fail_nomem(err);
+    return failed == 0 ? DR_OK : dr_fail_text(err);
 }
 
 static enum dr_code set_key(const struct dr_option *o, const json_t *values, json_t *job,
@@ -146,7 +146,7 @@ static enum dr_code set_key(const struct dr_option *o, const json_t *values, jso
     json_t *object = dot != NULL ? member(job, outer, json_object) : job;
     const char *key = dot != NULL ? dot + 1 : o->key;
     int failed = json_object_set(object, key, json_object_get(values, o->name));
-    return failed == 0 ? DR_OK : dr_fail_nomem(err);
+    return failed == 0 ? DR_OK : dr_fail_text(err);
 }
 
 enum dr_code dr_draft_set_keys(const struct dr_option *options, const json_t *given, json_t *job,
@@ -190,7 +190,7 @@ static enum dr_code add_value(json_t *values, const struct fit_option *o, const 
     int bad = o->pair == NULL ? json_array_append_new(values, json_string(text))
                               : json_object_setn_new(values, text, name_bytes,
                                                      json_string(text + name_bytes + 1));
-    return bad == 0 ? DR_OK : dr_fail_nomem(err);
+    return bad == 0 ? DR_OK : dr_fail_text(err);
 }
 
 enum dr_code dr_draft_fit(const json_t *given, json_t *fit, struct dr_err *err)
@@ -202,9 +202,7 @@ enum dr_code dr_draft_fit(const json_t *given, json_t *fit, struct dr_err *err)
             continue;
         }
         json_t *values = o->pair == NULL ? json_array() : json_object();
-        if (json_object_set_new(fit, o->key, values) != 0) {
-            return dr_fail_nomem(err);
-        }
+        DR_TRY(dr_json_set(fit, o->key, values, err));
         for (size_t n = 0; n < json_array_size(texts); n++) {
             DR_TRY(add_value(values, o, json_string_value(json_array_get(texts, n)), err));
         }

@@ -10,7 +10,7 @@
 /* A count, size or time span in the unit of the option's type. False if `text` is not one. */
 bool dr_option_parse_number(const struct dr_option *o, const char *text, uint64_t *out);
 
-/* The list in `given` for a repeatable option, made if necessary. NULL when memory is short. */
+/* The list in `given` for a repeatable option, made if necessary. NULL if a text is not UTF-8. */
 json_t *dr_draft_list(json_t *given, const struct dr_option *o);
 /* Adds one value, as a person writes it, to `given`. A flag ignores `text`. */
 DR_MUST enum dr_code dr_draft_give(json_t *given, const struct dr_option *o, const char *text,

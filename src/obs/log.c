@@ -572,9 +572,6 @@ enum dr_code dr_log_create(const struct dr_log_config *config, struct dr_log **l
 {
     *log_out = NULL;
     struct dr_log *l = dr_calloc(1, sizeof *l);
-    if (l == NULL) {
-        return dr_fail_nomem(err);
-    }
     if (pthread_mutex_init(&l->lock, NULL) != 0) {
         dr_free(l);
         return dr_fail_nomem(err);

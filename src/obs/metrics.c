@@ -33,14 +33,10 @@ struct dr_metrics {
     struct family family[DR_METRIC_FAMILIES_MAX];
 };
 
-enum dr_code dr_metrics_create(struct dr_metrics **out, struct dr_err *err)
+void dr_metrics_create(struct dr_metrics **out)
 {
     *out = dr_calloc(1, sizeof **out);
-    if (*out == NULL) {
-        return dr_fail_nomem(err);
-    }
     (void)pthread_mutex_init(&(*out)->mutex, NULL);
-    return DR_OK;
 }
 
 void dr_metrics_destroy(struct dr_metrics *m)
@@ -87,9 +83,6 @@ static bool has_values(const struct dr_metric *s, const char *const *value)
 static struct dr_metric *make_series(struct family *f, const char *const *value)
 {
     struct dr_metric *s = dr_calloc(1, sizeof *s);
-    if (s == NULL) {
-        return NULL;
-    }
     s->family = f->family;
     for (uint32_t i = 0; i < f->family->label_count; i++) {
         dr_copy_text(s->value[i], sizeof s->value[i], value[i]);
@@ -256,7 +249,6 @@ static void add_histogram(struct dr_str *out, const struct dr_metric *s)
         add_labels(out, s, dr_str_text(&le));
         dr_str_addf(out, "%" PRIu64 "\n", seen);
     }
-    out->is_short = out->is_short || le.is_short;
     dr_str_fini(&le);
     dr_str_addf(out, "%s_sum", f->name);
     add_labels(out, s, NULL);

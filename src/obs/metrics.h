@@ -38,12 +38,11 @@ struct dr_metric_family {
 struct dr_metrics;
 struct dr_metric;
 
-/* DR_NOMEM is the only failure; *out is NULL then. */
-DR_MUST enum dr_code dr_metrics_create(struct dr_metrics **out, struct dr_err *err);
+void dr_metrics_create(struct dr_metrics **out);
 void dr_metrics_destroy(struct dr_metrics *m);
 
 /* The series of `family` with these label values (NULL when it has no labels), made when new; good
- * until the registry is destroyed. NULL when memory is short: counting then does nothing. */
+ * until the registry is destroyed. */
 struct dr_metric *dr_metrics_get(struct dr_metrics *m, const struct dr_metric_family *family,
                                  const char *const *value);
 
@@ -52,6 +51,5 @@ void dr_metric_set(struct dr_metric *s, double value); /* gauge */
 void dr_metric_see(struct dr_metric *s, double value); /* histogram: one observation */
 double dr_metric_value(const struct dr_metric *s);     /* counter, gauge; histogram: how many */
 
-/* Append everything as text, families in the order of their first use. A failed append shows in
- * out->is_short. */
+/* Append everything as text, families in the order of their first use. */
 void dr_metrics_text(struct dr_metrics *m, struct dr_str *out);

@@ -87,25 +87,17 @@ static enum dr_code connect_to(const char *host, uint16_t port, int *fd_out, str
     return DR_OK;
 }
 
-enum dr_code dr_statsd_create_unconnected(const char *host, uint16_t port, const char *prefix,
-                                          struct dr_statsd **out, struct dr_err *err)
+void dr_statsd_create_unconnected(const char *host, uint16_t port, const char *prefix,
+                                  struct dr_statsd **out)
 {
     *out = NULL;
     struct dr_statsd *s = dr_calloc(1, sizeof *s);
-    if (s == NULL) {
-        return dr_fail_nomem(err);
-    }
     s->fd = -1;
     bool has_prefix = prefix != NULL && prefix[0] != '\0';
     s->prefix = has_prefix ? dr_asprintf("%s.", prefix) : dr_strdup("");
     s->host = host != NULL ? dr_strdup(host) : NULL;
     s->port = port;
-    if (s->prefix == NULL || (host != NULL && s->host == NULL)) {
-        dr_statsd_destroy(s);
-        return dr_fail_nomem(err);
-    }
     *out = s;
-    return DR_OK;
 }
 
 enum dr_code dr_statsd_connect(struct dr_statsd *s, struct dr_err *err)
@@ -125,10 +117,8 @@ enum dr_code dr_statsd_connect(struct dr_statsd *s, struct dr_err *err)
 enum dr_code dr_statsd_create(const char *host, uint16_t port, const char *prefix,
                               struct dr_statsd **out, struct dr_err *err)
 {
-    enum dr_code rc = dr_statsd_create_unconnected(host, port, prefix, out, err);
-    if (rc == DR_OK) {
-        rc = dr_statsd_connect(*out, err);
-    }
+    dr_statsd_create_unconnected(host, port, prefix, out);
+    enum dr_code rc = dr_statsd_connect(*out, err);
     if (rc != DR_OK) {
         dr_statsd_destroy(*out);
         *out = NULL;

@@ -31,9 +31,7 @@ struct dr_timeline {
 struct dr_timeline *dr_timeline_create(void)
 {
     struct dr_timeline *t = dr_calloc(1, sizeof *t);
-    if (t != NULL) {
-        (void)pthread_mutex_init(&t->mutex, NULL);
-    }
+    (void)pthread_mutex_init(&t->mutex, NULL);
     return t;
 }
 

@@ -22,7 +22,7 @@ struct dr_speed {
     double items_s, steps_s;
 };
 
-struct dr_timeline *dr_timeline_create(void); /* NULL when memory is short */
+struct dr_timeline *dr_timeline_create(void);
 void dr_timeline_destroy(struct dr_timeline *t);
 
 /* Does nothing when `t` is NULL. */

@@ -19,9 +19,6 @@
 static struct node_request *create_request(enum node_ask ask)
 {
     struct node_request *r = dr_calloc(1, sizeof *r);
-    if (r == NULL) {
-        return NULL;
-    }
     dr_mono_cond_init(&r->is_over);
     r->ask = ask;
     r->holders = 1;
@@ -105,9 +102,6 @@ enum dr_code dr_node_propose(struct dr_node *n, const char *entry, size_t bytes,
                        DR_ENTRY_BYTES_MAX);
     }
     struct node_request *r = create_request(ASK_PROPOSE);
-    if (r == NULL) {
-        return dr_fail_nomem(err);
-    }
     (void)pthread_mutex_lock(&n->lock);
     r->token = ++n->next_token;
     (void)pthread_mutex_unlock(&n->lock);
@@ -130,9 +124,6 @@ static enum dr_code ask_for_member(struct dr_node *n, enum node_ask ask, uint64_
 {
     memset(answer, 0, sizeof *answer);
     struct node_request *r = create_request(ask);
-    if (r == NULL) {
-        return dr_fail_nomem(err);
-    }
     r->id = id;
     r->role = role;
     dr_copy_text(r->address, sizeof r->address, address);
@@ -305,7 +296,7 @@ static void propose_batch(struct dr_node *n, struct node_request **r, unsigned c
     struct raft_buffer bufs[DR_NODE_BATCH_MAX];
     struct node_batch *batch = dr_calloc(1, sizeof *batch);
     uint64_t first = raft_last_index(&n->raft) + 1;
-    int failure = batch == NULL ? RAFT_NOMEM : 0;
+    int failure = 0;
     while (n->last_waiting != NULL && n->last_waiting->index >= first) {
         end_unknown(n, pop_waiting(n), "another leader has shortened the log");
     }

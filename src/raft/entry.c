@@ -6,71 +6,18 @@
 #include <stdio.h>
 #include <string.h>
 
-struct rest {
-    const char *at;
-    size_t left;
-};
-
-static int compare_piece(const char *piece, size_t bytes, void *arg)
-{
-    struct rest *rest = arg;
-    if (bytes > rest->left || memcmp(rest->at, piece, bytes) != 0) {
-        return -1;
-    }
-    rest->at += bytes;
-    rest->left -= bytes;
-    return 0;
-}
-
-/* Whether the text is exactly what dr_json_text makes of `j`. */
-static bool is_text_of(const json_t *j, const char *text, size_t bytes)
-{
-    struct rest rest = {.at = text, .left = bytes};
-    return json_dump_callback(j, compare_piece, &rest,
-                              JSON_COMPACT | JSON_ENCODE_ANY | JSON_SORT_KEYS) == 0 &&
-           rest.left == 0;
-}
-
-static bool is_short_of_memory(const json_error_t *error)
-{
-    return json_error_code(error) == json_error_out_of_memory || error->line < 0 ||
-           error->text[0] == '\0';
-}
-
-/* jansson's scanner does not always notice that memory was short: it may call a valid text
- * malformed, or drop letters from a name. That peer's state would then differ from the others'. So
- * the value is written again and compared with the text, and parsed a second time if it differs. */
 enum dr_code dr_entry_parse(const char *text, size_t bytes, json_t **out, struct dr_err *err)
 {
-    const size_t flags = JSON_REJECT_DUPLICATES | JSON_DECODE_ANY;
     json_error_t error;
-    *out = json_loadb(text, bytes, flags, &error);
-    if (*out != NULL && is_text_of(*out, text, bytes)) {
-        return DR_OK;
-    }
-    if (*out == NULL && is_short_of_memory(&error)) {
-        return dr_fail_nomem(err);
-    }
-    DR_AUTO(json) json_t *again = json_loadb(text, bytes, flags, &error);
-    bool is_same = (*out == NULL && again == NULL && !is_short_of_memory(&error)) ||
-                   (*out != NULL && again != NULL && json_equal(*out, again));
-    if (is_same && *out != NULL) { /* valid, but not canonical */
-        return DR_OK;
-    }
-    json_decref(*out);
-    *out = NULL;
-    return is_same ? dr_fail(err, DR_INPUT, "it is not JSON at byte %d", error.position)
-                   : dr_fail_nomem(err);
+    *out = json_loadb(text, bytes, JSON_REJECT_DUPLICATES | JSON_DECODE_ANY, &error);
+    return *out != NULL ? DR_OK : dr_fail(err, DR_INPUT, "it is not JSON at byte %d", error.position);
 }
 
 void dr_snapshot_add(struct dr_str *s, json_t *j)
 {
-    DR_AUTO(free) char *text = j == NULL ? NULL : dr_json_text(j);
-    if (text == NULL) {
-        s->is_short = true;
-    } else {
-        dr_str_add(s, text);
-    }
+    DR_AUTO(free) char *text = dr_json_text(j);
+    assert(text != NULL); /* all state was read from JSON */
+    dr_str_add(s, text);
     json_decref(j);
 }
 

@@ -74,10 +74,10 @@ struct dr_section {
 void dr_refs_take(_Atomic uint32_t *refs);
 bool dr_refs_drop(_Atomic uint32_t *refs);
 
-/* DR_INPUT only when the text is certainly malformed, never for lack of memory. */
+/* DR_INPUT if the text is malformed. */
 DR_MUST enum dr_code dr_entry_parse(const char *text, size_t bytes, json_t **out,
                                     struct dr_err *err);
-/* Appends the canonical text of `j` and releases `j`. NULL marks `s` as short of memory. */
+/* Appends the canonical text of `j` and releases `j`. It must not be NULL. */
 void dr_snapshot_add(struct dr_str *s, json_t *j);
 /* UTF-8 without control characters. */
 bool dr_entry_is_clean_text(const char *text, size_t bytes);

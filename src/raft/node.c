@@ -69,7 +69,7 @@ static enum dr_code write_peer(const char *path, uint64_t id, const char *addres
         json_pack("{s:i, s:I, s:s}", "v", PEER_FORMAT, "id", (json_int_t)id, "raft", address);
     DR_AUTO(free) char *text = j == NULL ? NULL : dr_json_text(j);
     if (text == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return dr_file_replace(path, text, strlen(text), err);
 }
@@ -100,9 +100,6 @@ static enum dr_code compare_peer(const char *path, uint64_t id, const char *addr
 enum dr_code dr_node_note_address(struct dr_node *n, struct dr_err *err)
 {
     DR_AUTO(free) char *path = dr_asprintf("%s/peer.json", n->dir);
-    if (path == NULL) {
-        return dr_fail_nomem(err);
-    }
     return write_peer(path, n->config.id, n->address, err);
 }
 
@@ -112,9 +109,6 @@ static enum dr_code settle_identity(struct dr_node *n, struct dr_err *err)
     DR_AUTO(free) char *path = dr_asprintf("%s/peer.json", n->dir);
     const char *folder = n->fsm.folder;
     DR_AUTO(free) char *files = dr_asprintf("%s/%s", n->dir, folder == NULL ? "" : folder);
-    if (path == NULL || files == NULL) {
-        return dr_fail_nomem(err);
-    }
     n->is_fresh = is_empty_folder(n->raft_dir);
     if (n->is_fresh && folder != NULL && !is_empty_folder(files)) {
         return dr_fail(err, DR_CONFLICT,
@@ -135,9 +129,6 @@ static enum dr_code take_folder(struct dr_node *n, struct dr_err *err)
 {
     DR_TRY(dr_dir_make(n->raft_dir, err));
     DR_AUTO(free) char *path = dr_asprintf("%s/peer.lock", n->dir);
-    if (path == NULL) {
-        return dr_fail_nomem(err);
-    }
     char text[64];
     (void)snprintf(text, sizeof text, "pid %ld\n", (long)getpid());
     DR_TRY(dr_file_lock(path, text, &n->lock_fd, NULL, 0, err));
@@ -199,9 +190,6 @@ static enum dr_code check_config(const struct dr_node_config *c, struct dr_err *
 static struct dr_node *alloc_node(const struct dr_node_config *config)
 {
     struct dr_node *n = dr_calloc(1, sizeof *n);
-    if (n == NULL) {
-        return NULL;
-    }
     dr_mono_cond_init(&n->changed);
     (void)pthread_mutex_init(&n->lock, NULL);
     n->config = *config;
@@ -216,12 +204,6 @@ static struct dr_node *alloc_node(const struct dr_node_config *config)
     n->address = dr_strdup(config->listen == NULL ? "embedded" : config->listen);
     n->bind = config->bind == NULL ? NULL : dr_strdup(config->bind);
     n->secret = config->secret == NULL ? NULL : dr_strdup(config->secret);
-    if (n->dir == NULL || n->raft_dir == NULL || n->abstain_path == NULL || n->address == NULL ||
-        (config->bind != NULL && n->bind == NULL) ||
-        (config->secret != NULL && n->secret == NULL)) {
-        dr_node_destroy(n);
-        return NULL;
-    }
     n->config.listen = config->listen == NULL ? NULL : n->address;
     n->config.bind = n->bind;
     n->config.secret = n->secret;

@@ -174,8 +174,8 @@ struct transport_config {
     struct dr_log *log; /* borrowed; may be NULL */
     bool is_tls;
 };
-enum dr_code dr_transport_open(struct raft_uv_transport *t, uv_loop_t *loop,
-                               const struct transport_config *config, struct dr_err *err);
+void dr_transport_open(struct raft_uv_transport *t, uv_loop_t *loop,
+                       const struct transport_config *config);
 /* After libraft has closed it, or when libraft never got it. */
 void dr_transport_fini(struct raft_uv_transport *t);
 

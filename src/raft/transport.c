@@ -329,7 +329,7 @@ static void on_read(uv_stream_t *stream, ssize_t bytes, const uv_buf_t *buf)
 static struct link *make_link(struct transport *t, bool is_incoming)
 {
     struct link *l = dr_calloc(1, sizeof *l);
-    uv_tcp_t *tcp = l == NULL ? NULL : raft_malloc(sizeof *tcp);
+    uv_tcp_t *tcp = raft_malloc(sizeof *tcp);
     if (tcp == NULL) {
         dr_free(l);
         return NULL;
@@ -491,7 +491,7 @@ static int init_transport(struct raft_uv_transport *base, raft_id id, const char
     struct transport *t = base->impl;
     t->id = id;
     t->address = dr_strdup(address);
-    return t->address == NULL ? RAFT_NOMEM : 0;
+    return 0;
 }
 
 static int listen_for_peers(struct raft_uv_transport *base, raft_uv_accept_cb cb)
@@ -543,8 +543,8 @@ static void close_transport(struct raft_uv_transport *base, raft_uv_transport_cl
     end_if_closed(t);
 }
 
-enum dr_code dr_transport_open(struct raft_uv_transport *base, uv_loop_t *loop,
-                               const struct transport_config *config, struct dr_err *err)
+void dr_transport_open(struct raft_uv_transport *base, uv_loop_t *loop,
+                       const struct transport_config *config)
 {
     struct transport *t = dr_calloc(1, sizeof *t);
     *base = (struct raft_uv_transport){.impl = t,
@@ -553,9 +553,6 @@ enum dr_code dr_transport_open(struct raft_uv_transport *base, uv_loop_t *loop,
                                        .connect = connect_peer,
                                        .close = close_transport};
     libraft_set_transport_version(base);
-    if (t == NULL) {
-        return dr_fail_nomem(err);
-    }
     t->base = base;
     t->loop = loop;
     t->log = config->log;
@@ -563,13 +560,8 @@ enum dr_code dr_transport_open(struct raft_uv_transport *base, uv_loop_t *loop,
     /* With the prefix, peers that disagree about TLS refuse each other in the handshake. */
     t->secret_text = dr_asprintf("%s%s", t->is_tls ? "tls\n" : "", config->secret);
     t->bind = config->bind == NULL ? NULL : dr_strdup(config->bind);
-    if (t->secret_text == NULL || (config->bind != NULL && t->bind == NULL)) {
-        dr_transport_fini(base);
-        return dr_fail_nomem(err);
-    }
     t->secret.bytes = (const unsigned char *)t->secret_text;
     t->secret.count = strlen(t->secret_text);
-    return DR_OK;
 }
 
 void dr_transport_fini(struct raft_uv_transport *base)

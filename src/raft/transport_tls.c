@@ -139,7 +139,7 @@ uv_stream_t *dr_tls_relay_start(struct tls_relay **list, const uv_tcp_t *tcp, bo
     reap(list, false);
     struct tls_relay *r = dr_calloc(1, sizeof *r);
     uv_pipe_t *stream = raft_malloc(sizeof *stream);
-    if (r == NULL || stream == NULL || uv_fileno((const uv_handle_t *)tcp, &fd) != 0 ||
+    if (stream == NULL || uv_fileno((const uv_handle_t *)tcp, &fd) != 0 ||
         socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0) {
         dr_free(r);
         raft_free(stream);

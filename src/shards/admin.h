@@ -37,7 +37,7 @@ DR_MUST enum dr_code dr_shard_is_same_copy(struct dr_store *a, struct dr_store *
 DR_MUST enum dr_code dr_shard_definition(struct dr_store *s, const struct dr_shard_id *id,
                                          json_t **out, struct dr_err *err);
 /* The columns with the shard's name for {shard}, and in front of each name that must be unique in
- * the schema. Release it with dr_free; NULL when memory is short. */
+ * the schema. Release it with dr_free; NULL if a text is not UTF-8. */
 char *dr_shard_own_columns(struct dr_store *s, const struct dr_shard_id *id, const char *columns);
 /* The same for a table called `name`, which also replaces the shard's name in those of indexes,
  * constraints and sequences. */

@@ -23,7 +23,7 @@ static void put_server(struct admin_script *x, const char *name, const char *nod
     const struct dr_url_part hosts = dr_url_split(node_url, true).hosts;
     struct dr_url_part rest = hosts;
     DR_AUTO(free) char *first = admin_url_at(node_url, dr_url_next(&rest, ','), "");
-    x->rc = first == NULL ? dr_fail_nomem(x->err) : dr_sqldb_url_parse(first, &url, x->err);
+    x->rc = dr_sqldb_url_parse(first, &url, x->err);
     if (x->rc == DR_OK && !exists) {
         engine_of(x)->add_server(x, name, &url, hosts);
     } else if (x->rc == DR_OK && url.password != NULL) {
@@ -44,7 +44,7 @@ static const json_t *find_servers(struct admin_script *x, const json_t *urls, en
         unsigned long long hash = admin_hash_of_url(admin_at(urls, i));
         json_t *name = admin_keep(x, json_sprintf("%s%016llx", prefix, hash));
         if (json_array_append(names, name) != 0) {
-            x->rc = dr_fail_nomem(x->err);
+            x->rc = dr_fail_text(x->err);
         } else if (upkeep != NAME_ONLY && !admin_lists(known, json_string_value(name))) {
             put_server(x, json_string_value(name), admin_at(urls, i), false);
             (void)json_array_append(known, name);

@@ -31,7 +31,7 @@ const json_t *admin_facts(struct admin_script *x, const char *table)
         const size_t bytes = strcspn(line, " ");
         if (json_array_append_new(json_object_getn(facts, line, bytes),
                                   json_string_nocheck(line + bytes + 1)) != 0) {
-            x->rc = dr_fail_nomem(x->err);
+            x->rc = dr_fail_text(x->err);
         }
     }
     return facts;

@@ -68,7 +68,7 @@ const char *admin_spider_settings(struct admin_script *x, const char *condition)
 static void add_limit(struct admin_script *x, json_t *list, const char *name, const char *effect)
 {
     if (json_array_append_new(list, json_pack("{s:s*,s:s}", "name", name, "effect", effect)) != 0) {
-        x->rc = dr_fail_nomem(x->err);
+        x->rc = dr_fail_text(x->err);
     }
 }
 

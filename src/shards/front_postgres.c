@@ -289,7 +289,7 @@ static void point(struct admin_script *x, struct admin_layout layout)
             admin_at(layout.tables, shard), admin_at(layout.servers, shard), count, shard);
         if (json_object_del(outdated, wanted) != 0 &&
             json_array_append_new(missing, json_integer((json_int_t)shard)) != 0) {
-            x->rc = dr_fail_nomem(x->err);
+            x->rc = dr_fail_text(x->err);
         }
     }
     const json_t *put_back = NULL;

@@ -47,7 +47,7 @@ static enum dr_code ask_host(struct search *s, struct dr_url_part host, struct d
     /* A dead standby must not hold up the work for long, unless the URL sets a limit of its own. */
     bool is_patient = s->primary == NULL || strstr(s->url, "connect_timeout=") != NULL;
     DR_AUTO(free) char *url = admin_url_at(s->url, host, is_patient ? "" : "connect_timeout=2");
-    enum dr_code rc = url == NULL ? dr_fail_nomem(&why) : dr_store_open(url, &store, &why);
+    enum dr_code rc = dr_store_open(url, &store, &why);
     if (rc == DR_OK) {
         rc = dr_shard_check_writable(store, &why);
     }
@@ -111,8 +111,7 @@ static enum dr_code open_url(const char *url, struct dr_store **out, char **curr
     dr_str_init(&s.standbys);
     enum dr_code rc = count > 1 ? find_primary(&s, err) : dr_store_open(url, &s.primary, err);
     if (rc == DR_OK && current_url_out != NULL) {
-        *current_url_out = s.standbys.is_short ? NULL : current_url(&s);
-        rc = *current_url_out == NULL ? dr_fail_nomem(err) : DR_OK;
+        *current_url_out = current_url(&s);
     }
     dr_str_fini(&s.standbys);
     if (rc != DR_OK) {

@@ -58,12 +58,17 @@ json_t *dr_manticore_encode(const struct dr_manticore_command *c)
     if (put_text(j, "manticore", verbs[c->verb].name) && put_text(j, "cluster", c->cluster) &&
         put_text(j, "table", c->table) && put_text(j, "columns", c->columns) &&
         put_text(j, "options", c->options) && put_text(j, "at", c->at) &&
-        put_text(j, "node", c->node) &&
-        (c->size == 0 || json_object_set_new(j, "size", json_integer((json_int_t)c->size)) == 0) &&
-        put_text(j, "without", c->without) && put_text(j, "aside", c->aside) &&
-        put_text(j, "key", c->key) && put_text(j, "value", c->value) &&
-        (!c->is_only_empty || json_object_set_new(j, "only_empty", json_true()) == 0)) {
-        return j;
+        put_text(j, "node", c->node)) {
+        if (c->size != 0) {
+            (void)json_object_set_new(j, "size", json_integer((json_int_t)c->size));
+        }
+        if (put_text(j, "without", c->without) && put_text(j, "aside", c->aside) &&
+            put_text(j, "key", c->key) && put_text(j, "value", c->value)) {
+            if (c->is_only_empty) {
+                (void)json_object_set_new(j, "only_empty", json_true());
+            }
+            return j;
+        }
     }
     json_decref(j);
     return NULL;
@@ -97,9 +102,7 @@ static char *read_text(struct dr_jr *r, struct dr_arena *a, const char *key, boo
         return NULL;
     }
     char *copy = dr_arena_strdup(a, text);
-    if (copy == NULL) {
-        r->rc = dr_fail_nomem(r->err);
-    } else if (is_valid != NULL && !is_valid(text)) {
+    if (is_valid != NULL && !is_valid(text)) {
         r->rc = dr_fail(r->err, DR_INPUT, "command.%s: \"%.100s\" is not valid", key, text);
     }
     return copy;
@@ -170,6 +173,6 @@ const char *dr_manticore_statement(const struct dr_manticore_command *c, struct 
             dr_str_addf(&sql, "%s%s%s", *at == 'o' ? " " : quote, text, quote);
         }
     }
-    const char *text = sql.is_short ? NULL : dr_arena_strdup(a, dr_str_text(&sql));
+    const char *text = dr_arena_strdup(a, dr_str_text(&sql));
     return text;
 }

@@ -56,7 +56,7 @@ struct dr_manticore_command {
     bool is_only_empty;
 };
 
-/* NULL when memory is short. */
+/* NULL if a text is not UTF-8. */
 json_t *dr_manticore_encode(const struct dr_manticore_command *c);
 /* Copies the texts into the arena. DR_REFUSED for an unknown verb, DR_INPUT for other mistakes. */
 DR_MUST enum dr_code dr_manticore_decode(const json_t *j, struct dr_arena *a,
@@ -67,5 +67,5 @@ DR_MUST enum dr_code dr_manticore_decode(const json_t *j, struct dr_arena *a,
 const char *dr_manticore_form(enum dr_manticore_verb verb);
 /* What stands on both sides of a table's name in a statement: it may be a reserved word. */
 const char *dr_manticore_quote(const char *table);
-/* The form, filled in. NULL when memory is short. */
+/* The form, filled in. */
 const char *dr_manticore_statement(const struct dr_manticore_command *c, struct dr_arena *a);

@@ -22,7 +22,7 @@ enum dr_code dr_shard_owners(struct dr_store *s, json_t **out, struct dr_err *er
         const char *row = admin_at(rows, i);
         size_t bytes = strcspn(row, " ");
         if (json_object_setn_new(owners, row, bytes, json_string(row + bytes + 1)) != 0) {
-            x.rc = dr_fail_nomem(err);
+            x.rc = dr_fail_text(err);
         }
     }
     *out = x.rc == DR_OK ? json_incref(owners) : NULL;

@@ -92,7 +92,7 @@ static json_t *find_obstacles(struct admin_script *x)
                 one, "on", json_string(admin_text(x, "%s", dr_json_get_string(one, "show"))));
         }
         if (json_array_append(all, one) != 0) {
-            x->rc = dr_fail_nomem(x->err);
+            x->rc = dr_fail_text(x->err);
         }
     }
     return all;
@@ -223,12 +223,12 @@ enum dr_code dr_plain_definition(struct dr_store *s, const struct dr_shard_id *i
     }
     json_t *all = ask_about_indexes(&x, postgres_likeness_sql, is_shard ? "." : id->name, name);
     const char *closing = admin_closing(&x, name, id->name);
-    if (x.rc == DR_OK && json_array_append_new(all, json_string(closing)) != 0) {
-        x.rc = dr_fail_nomem(err);
+    if (x.rc == DR_OK) {
+        x.rc = dr_json_add(all, json_string(closing), err);
     }
     if (x.rc == DR_OK && is_shard &&
         json_array_append_new(all, json_sprintf("COMMENT ON TABLE \"%s\" IS '%s'", name, stamp))) {
-        x.rc = dr_fail_nomem(err);
+        x.rc = dr_fail_text(err);
     }
     return end_with(&x, all, out);
 }
@@ -399,7 +399,7 @@ const json_t *admin_detach_all(struct admin_script *x)
         for (size_t k = 0; dr_plain_is_carried(one) && k < sizeof keys / sizeof *keys; k++) {
             json_t *statement = json_object_get(one, keys[k]);
             if (statement != NULL && json_array_append(back, statement) != 0) {
-                x->rc = dr_fail_nomem(x->err);
+                x->rc = dr_fail_text(x->err);
             }
         }
     }

@@ -6,7 +6,7 @@
 #include "shards/script.h"
 
 /* The statement that leaves `table` to its owner. Roles that may read all of `source` keep their
- * SELECT. Release it with dr_free; NULL when memory is short. */
+ * SELECT. Release it with dr_free. */
 char *dr_shard_closing(const char *table, const char *source);
 /* The same for a table in any database. `source` is looked up now, and may be NULL. */
 const char *admin_closing(struct admin_script *x, const char *table, const char *source);

@@ -44,7 +44,7 @@ enum dr_code dr_shard_definition_as(struct dr_store *s, const struct dr_shard_id
     for (size_t i = 0; x.rc == DR_OK && i < json_array_size(definition); i++) {
         const char *renamed = rename_in(&x, admin_at(definition, i), name);
         if (json_array_set_new(definition, i, json_string_nocheck(renamed)) != 0) {
-            x.rc = dr_fail_nomem(err);
+            x.rc = dr_fail_text(err);
         }
     }
     *out = x.rc == DR_OK ? json_incref(definition) : NULL;

@@ -7,18 +7,14 @@
 #include "base/array.h"
 #include "base/discreet.h"
 
-enum dr_code dr_shard_rows_add(struct dr_shard_rows *r, const void *key, size_t key_bytes,
-                               uint64_t hash, struct dr_err *err)
+void dr_shard_rows_add(struct dr_shard_rows *r, const void *key, size_t key_bytes, uint64_t hash)
 {
     char *copy = dr_arena_alloc(r->arena, key_bytes + 1);
-    if (copy == NULL || !DR_ARRAY_GROW(r->row, r->count, r->room)) {
-        return dr_fail_nomem(err);
-    }
+    DR_ARRAY_GROW(r->row, r->count, r->room);
     memcpy(copy, key, key_bytes);
     copy[key_bytes] = '\0';
     r->row[r->count++] =
         (struct dr_shard_row){.key = copy, .key_bytes = (uint32_t)key_bytes, .hash = hash};
-    return DR_OK;
 }
 
 static int compare_keys(const void *a, const void *b)

@@ -27,8 +27,7 @@ struct dr_shard_rows {
     bool is_truncated; /* the log records a TRUNCATE */
 };
 
-DR_MUST enum dr_code dr_shard_rows_add(struct dr_shard_rows *r, const void *key, size_t key_bytes,
-                                       uint64_t hash, struct dr_err *err);
+void dr_shard_rows_add(struct dr_shard_rows *r, const void *key, size_t key_bytes, uint64_t hash);
 
 /* Adds the rows of one side: 0 is the source, then come the targets, and the source's log last. */
 typedef enum dr_code dr_shard_rows_reader(void *arg, uint32_t side, struct dr_shard_rows *out,

@@ -40,7 +40,7 @@ enum dr_code admin_end(struct admin_script *x)
 json_t *admin_keep(struct admin_script *x, json_t *value)
 {
     if (json_array_append_new(x->kept, value) != 0) {
-        x->rc = dr_fail_nomem(x->err);
+        x->rc = dr_fail_text(x->err);
         return NULL;
     }
     return value;
@@ -49,7 +49,7 @@ json_t *admin_keep(struct admin_script *x, json_t *value)
 void admin_put(struct admin_script *x, json_t *object, const char *key, json_t *value)
 {
     if (json_object_set_new_nocheck(object, key, value) != 0) {
-        x->rc = dr_fail_nomem(x->err);
+        x->rc = dr_fail_text(x->err);
     }
 }
 
@@ -75,7 +75,7 @@ const char *admin_format(struct admin_script *x, const char *fmt, ...)
 
 const char *admin_take(struct admin_script *x, struct dr_str *text)
 {
-    const char *kept = keep_text(x, text->is_short ? NULL : dr_str_text(text));
+    const char *kept = keep_text(x, dr_str_text(text));
     dr_str_fini(text);
     return kept;
 }

@@ -62,11 +62,11 @@ enum dr_code dr_shard_definition(struct dr_store *s, const struct dr_shard_id *i
     for (const char *const *query = dialects[x.dialect].definition; *query != NULL; query++) {
         if (*query == postgres_grants_sql &&
             json_array_append_new(all, json_string(admin_closing(&x, id->name, id->name))) != 0) {
-            x.rc = dr_fail_nomem(err);
+            x.rc = dr_fail_text(err);
         }
         if (json_array_extend(all, admin_query(&x, admin_with_settings(&x, *query))) != 0 &&
             x.rc == DR_OK) {
-            x.rc = dr_fail_nomem(err);
+            x.rc = dr_fail_text(err);
         }
     }
     if (x.rc == DR_OK && json_array_size(all) == 0) {

@@ -141,7 +141,7 @@ enum dr_code dr_shard_ensure_as(struct dr_store *s, const struct dr_shard_id *id
     }
     DR_AUTO(free) char *own = dr_shard_own_columns(s, id, columns);
     if (own == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     enum dr_code rc =
         s->ops->shard->ensure(s->impl, id, own, extra == NULL ? "" : extra, definition, err);

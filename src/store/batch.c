@@ -18,14 +18,7 @@ enum dr_code dr_batch_create(struct dr_batch **out, struct dr_err *err)
 {
     *out = NULL;
     struct owned_batch *b = dr_calloc(1, sizeof *b);
-    if (b == NULL) {
-        return dr_fail_nomem(err);
-    }
     b->batch.arena = dr_arena_create(BLOCK_BYTES);
-    if (b->batch.arena == NULL) {
-        dr_free(b);
-        return dr_fail_nomem(err);
-    }
     *out = &b->batch;
     return DR_OK;
 }
@@ -73,13 +66,11 @@ enum dr_code dr_batch_add(struct dr_batch *b, const void *key, size_t key_len, c
     if (key_len > UINT32_MAX || value_len > UINT32_MAX) {
         return dr_fail(err, DR_UNSUPPORTED, "an item of more than 4 GiB");
     }
-    if (!DR_ARRAY_GROW(b->item, b->count, own->room)) {
-        return dr_fail_nomem(err);
-    }
+    DR_ARRAY_GROW(b->item, b->count, own->room);
     struct dr_item item = {.key_len = (uint32_t)key_len, .value_len = (uint32_t)value_len};
     item.key = dr_arena_memdup(b->arena, key, key_len);
-    item.value = value == NULL ? NULL : dr_arena_memdup(b->arena, value, value_len);
-    if (item.key == NULL || (value != NULL && item.value == NULL)) {
+    item.value = value == NULL ? NULL : dr_arena_try_memdup(b->arena, value, value_len);
+    if (value != NULL && item.value == NULL) {
         return dr_fail_nomem(err);
     }
     b->item[b->count++] = item;
@@ -95,10 +86,9 @@ enum dr_code dr_batch_reject(const struct dr_batch *b, uint64_t i, enum dr_rejec
                                      .key = text == NULL ? NULL : dr_arena_strdup(b->arena, text),
                                      .reason = dr_arena_strdup(b->arena, reason)};
     json_decref(key);
-    b->item[i].reject = reject.key == NULL || reject.reason == NULL
-                            ? NULL
-                            : dr_arena_memdup(b->arena, &reject, sizeof reject);
-    return b->item[i].reject == NULL ? dr_fail_nomem(err) : DR_OK;
+    b->item[i].reject =
+        reject.key == NULL ? NULL : dr_arena_memdup(b->arena, &reject, sizeof reject);
+    return b->item[i].reject == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 void dr_survey_destroy(struct dr_survey *s)

@@ -40,8 +40,6 @@ static void encode_text(struct dr_str *out, const char *key, const char *text)
     DR_AUTO(free) char *quoted = string == NULL ? NULL : dr_json_text(string);
     if (quoted != NULL) {
         dr_str_addf(out, ",\"%s\":%s", key, quoted);
-    } else if (string != NULL) {
-        out->is_short = true;
     } else {
         dr_str_addf(out, ",\"%s\":{\"percent\":\"", key);
         dr_str_add_percent(out, text);
@@ -73,7 +71,7 @@ const char *dr_store_command_text(const struct dr_store_command *c, struct dr_ar
 {
     DR_AUTO(str) struct dr_str text = {0};
     dr_store_command_encode(c, &text);
-    const char *kept = text.is_short ? NULL : dr_arena_strdup(a, dr_str_text(&text));
+    const char *kept = dr_arena_strdup(a, dr_str_text(&text));
     return kept;
 }
 
@@ -86,9 +84,7 @@ char *dr_store_read_text(struct dr_jr *r, const char *key, struct dr_arena *a)
     const json_t *percent = json_object_get(value, "percent");
     const char *given = json_string_value(percent != NULL ? percent : value);
     char *text = given == NULL ? NULL : dr_arena_strdup(a, given);
-    if (given != NULL && text == NULL) {
-        r->rc = dr_fail_nomem(r->err);
-    } else if (given == NULL || (percent != NULL && !dr_percent_decode(text))) {
+    if (given == NULL || (percent != NULL && !dr_percent_decode(text))) {
         r->rc = dr_fail(r->err, DR_INPUT, "command.%s is not a text", key);
     }
     return text;
@@ -104,7 +100,7 @@ const char *dr_store_read_document(struct dr_jr *r, const char *key, struct dr_a
     char *text = dr_json_text_in_order(value); /* the first key is the command's name */
     const char *kept = text == NULL ? NULL : dr_arena_strdup(a, text);
     if (kept == NULL) {
-        r->rc = dr_fail_nomem(r->err);
+        r->rc = dr_fail_text(r->err);
     }
     return kept;
 }
@@ -222,9 +218,6 @@ enum dr_code dr_store_command_decode(const char *text, enum dr_legacy_form legac
                            start, action_names[c.action]);
         }
         *link = dr_arena_memdup(a, &c, sizeof c);
-        if (*link == NULL) {
-            return dr_fail_nomem(err);
-        }
         link = &(*link)->next;
     }
     return *first_out != NULL ? DR_OK : dr_fail(err, DR_REFUSED, "the command is empty");

@@ -65,7 +65,7 @@ enum dr_legacy_form {
 
 /* Appends one command, on a new line if `out` is not empty. */
 void dr_store_command_encode(const struct dr_store_command *c, struct dr_str *out);
-/* The same as a text in the arena; NULL when memory is short. */
+/* The same as a text in the arena. */
 const char *dr_store_command_text(const struct dr_store_command *c, struct dr_arena *a);
 /* Reads and validates all commands of a step into the arena. DR_INPUT or DR_REFUSED if any of them
  * is malformed, so none runs unless all are understood. */

@@ -13,13 +13,11 @@ struct reader {
     const char *at;
     enum dr_legacy_form form;
     struct dr_arena *arena;
-    bool is_short;
 };
 
 static char *keep(struct reader *r, const char *from, const char *upto)
 {
     char *text = dr_arena_printf(r->arena, "%.*s", (int)(upto - from), from);
-    r->is_short = r->is_short || text == NULL;
     return text;
 }
 
@@ -193,7 +191,7 @@ static enum dr_code read_sql(struct reader *r, struct dr_store_command *c)
     }
     const char *rest = r->at;
     r->at = keep(r, start, end);
-    enum dr_code rc = r->at == NULL ? DR_INPUT : read_statement(r, c);
+    enum dr_code rc = read_statement(r, c);
     r->at = rest;
     bool is_always_alone = c->action == DR_DO_TRUNCATE || c->action == DR_DO_DROP_HELD;
     return is_always_alone && *rest != '\0' ? DR_INPUT : rc;
@@ -239,9 +237,6 @@ enum dr_code dr_store_legacy_text(const char **at, enum dr_legacy_form form, str
 {
     struct reader r = {.at = *at, .form = form, .arena = a};
     enum dr_code rc = form == DR_LEGACY_REDIS ? read_redis(&r, out) : read_sql(&r, out);
-    if (r.is_short) {
-        return dr_fail_nomem(err);
-    }
     if (rc != DR_OK) {
         return dr_fail(err, rc, "\"%.120s\" is not a command that drover writes", *at);
     }

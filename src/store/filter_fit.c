@@ -60,14 +60,10 @@ static bool integer_to_bool(struct dr_value *v)
     return true;
 }
 
-static enum dr_code integer_to_text(struct dr_arena *a, struct dr_value *v, struct dr_err *err)
+static void integer_to_text(struct dr_arena *a, struct dr_value *v)
 {
     const char *text = dr_arena_printf(a, "%" PRId64, v->i);
-    if (text == NULL) {
-        return dr_fail_nomem(err);
-    }
     *v = (struct dr_value){.type = DR_V_TEXT, .data = text, .len = strlen(text)};
-    return DR_OK;
 }
 
 static enum dr_code refuse(const char *field, const struct dr_field_type *type,
@@ -100,7 +96,8 @@ enum dr_code dr_filter_fit_value(const char *field, enum dr_filter_op op,
     case DR_FIELD_TEXT:
         /* Only equality is exact: numbers and texts are ordered differently. */
         if (v->type == DR_V_INT && (op == DR_F_EQ || op == DR_F_NE || op == DR_F_IN)) {
-            return integer_to_text(a, v, err);
+            integer_to_text(a, v);
+            return DR_OK;
         }
         break;
     case DR_FIELD_LITERAL:
@@ -124,7 +121,7 @@ enum dr_code dr_filter_keep_error(enum dr_code rc, struct dr_arena *a, struct dr
     }
     c->filter_error = dr_arena_strdup(a, err->msg);
     dr_err_clear(err);
-    return c->filter_error == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 static enum dr_code fit_term(struct dr_term *t, const struct dr_field_type *type,
@@ -134,9 +131,6 @@ static enum dr_code fit_term(struct dr_term *t, const struct dr_field_type *type
         return DR_OK;
     }
     struct dr_value *value = dr_arena_memdup(a, t->value, t->value_count * sizeof *value);
-    if (value == NULL) {
-        return dr_fail_nomem(err);
-    }
     t->value = value;
     for (uint32_t i = 0; i < t->value_count; i++) {
         DR_TRY(dr_filter_fit_value(t->field, t->op, type, a, &value[i], err));
@@ -148,9 +142,6 @@ enum dr_code dr_filter_fit(const struct dr_filter *f, const struct dr_field_type
                            struct dr_arena *a, struct dr_collection *c, struct dr_err *err)
 {
     struct dr_filter *fitted = dr_arena_memdup(a, f, sizeof *f);
-    if (fitted == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < f->term_count; i++) {
         rc = fit_term(&fitted->term[i], &type[i], a, err);

@@ -64,8 +64,7 @@ enum dr_code dr_store_examine_legal(struct dr_store *s, json_t *selection,
     }
     DR_TRY(s->ops->legal->examine(s->impl, selection, out, err));
     /* Later counts can be compared with this one. Holds of version 0.3 lack the key. */
-    return json_object_set_new(selection, "is_exact", json_true()) != 0 ? dr_fail_nomem(err)
-                                                                        : DR_OK;
+    return dr_json_set(selection, "is_exact", json_true(), err);
 }
 
 enum dr_code dr_store_count_legal(struct dr_store *s, const json_t *hold,
@@ -239,8 +238,7 @@ static enum dr_code guard_renamed(struct dr_store *s, const struct dr_store_comm
     const char *former =
         dr_arena_printf(a, "%.*s", (int)(strlen(c->table) - strlen(DR_HOLD_SUFFIX)), c->table);
     DR_TRY(dr_store_guard_legal_table(s, c->schema, c->table, err));
-    return former == NULL ? dr_fail_nomem(err)
-                          : dr_store_guard_legal_table(s, c->schema, former, err);
+    return dr_store_guard_legal_table(s, c->schema, former, err);
 }
 
 static bool is_harmless_document(const char *document)
@@ -293,9 +291,6 @@ enum dr_code dr_store_guard_legal_commands(struct dr_store *s, const char *text,
         return DR_OK;
     }
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
-    if (a == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_store_command_decode(text, s->ops->legacy, a, &c, err));
     for (; c != NULL; c = c->next) {
         DR_TRY(guard_command(s, c, a, err));

@@ -103,7 +103,7 @@ static enum dr_code read_mask(const json_t *j, const char *path, struct dr_arena
     }
     m->name = dr_arena_strdup(a, m->name);
     m->text = dr_arena_strdup(a, text);
-    return m->name == NULL || m->text == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 static int compare_names(const void *a, const void *b)
@@ -123,9 +123,6 @@ enum dr_code dr_masks_parse(const json_t *j, const char *path, struct dr_arena *
                        path, DR_MASKS_MAX);
     }
     *out = (struct dr_masks){.mask = dr_arena_alloc(a, count * sizeof *out->mask)};
-    if (out->mask == NULL) {
-        return dr_fail_nomem(err);
-    }
     json_object_foreach((json_t *)j, name, value)
     {
         out->mask[out->count] = (struct dr_mask){.name = name};
@@ -186,7 +183,7 @@ enum dr_code dr_masks_add_option(json_t *masks, const char *text, struct dr_err 
     json_t *mask = mask_json(kind, rest + (*rest != '\0'));
     return json_object_setn_new(masks, text, name_bytes, mask) == 0
                ? DR_OK
-               : dr_fail(err, DR_INPUT, "--mask: not valid UTF-8, or out of memory");
+               : dr_fail(err, DR_INPUT, "--mask: not valid UTF-8");
 }
 
 void dr_masks_print(const struct dr_masks *m, struct dr_str *out)
@@ -294,17 +291,15 @@ static const char *key_id(const struct dr_mask_keys *keys, char out[DR_MASK_KEY_
 
 #define SCHEMA_END ",\"mask_key\":\"%s\"}"
 
-enum dr_code dr_mask_note_schema(const struct dr_range *range, struct dr_batch *batch,
-                                 struct dr_err *err)
+void dr_mask_note_schema(const struct dr_range *range, struct dr_batch *batch)
 {
     char id[DR_MASK_KEY_ID_BYTES];
     if (range->mask == NULL || batch->schema == NULL) {
-        return DR_OK;
+        return;
     }
     batch->schema = dr_arena_printf(batch->arena, "%.*s,\"mask\":%s" SCHEMA_END,
                                     (int)(strrchr(batch->schema, '}') - batch->schema),
                                     batch->schema, range->mask, key_id(range->mask_keys, id));
-    return batch->schema == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 bool dr_mask_has_same_key(const struct dr_range *range, const struct dr_batch *batch)

@@ -41,7 +41,7 @@ struct dr_mask_keys {
 /* Reads a job's "mask" into the arena. DR_INPUT names `path` and the column. */
 DR_MUST enum dr_code dr_masks_parse(const json_t *j, const char *path, struct dr_arena *a,
                                     struct dr_masks *out, struct dr_err *err);
-/* The text for dr_range.mask, in the arena; NULL when memory is short. And back. */
+/* The text for dr_range.mask, in the arena; NULL if a text is not UTF-8. And back. */
 const char *dr_masks_text(const struct dr_masks *m, struct dr_arena *a);
 DR_MUST enum dr_code dr_masks_read(const char *text, struct dr_arena *a, struct dr_masks *out,
                                    struct dr_err *err);
@@ -78,7 +78,6 @@ bool dr_mask_is_token_of(const struct dr_mask *m, const struct dr_mask_keys *key
                          size_t bytes);
 
 /* Adds the range's masks and the id of its key to the schema of a batch that has one. */
-DR_MUST enum dr_code dr_mask_note_schema(const struct dr_range *range, struct dr_batch *batch,
-                                         struct dr_err *err);
+void dr_mask_note_schema(const struct dr_range *range, struct dr_batch *batch);
 /* Whether the batch was masked with the range's key. */
 bool dr_mask_has_same_key(const struct dr_range *range, const struct dr_batch *batch);

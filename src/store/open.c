@@ -73,12 +73,9 @@ static enum dr_code open_url(const char *url, struct dr_store **out, struct dr_e
         return refuse_scheme(url, scheme, err);
     }
     struct dr_store *s = dr_calloc(1, sizeof *s);
-    if (s == NULL) {
-        return dr_fail_nomem(err);
-    }
     s->ops = ops;
     s->shown_url = dr_strdup(dr_url_redact(url, shown, sizeof shown));
-    enum dr_code rc = s->shown_url == NULL ? dr_fail_nomem(err) : ops->open(url, &s->impl, err);
+    enum dr_code rc = ops->open(url, &s->impl, err);
     if (rc != DR_OK) {
         dr_free(s->shown_url);
         dr_free(s);

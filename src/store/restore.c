@@ -54,7 +54,7 @@ static enum dr_code add_difference(const struct dr_restore *restore, const char 
             return DR_OK;
         }
     }
-    return json_array_append_new(restore->differences, entry) == 0 ? DR_OK : dr_fail_nomem(err);
+    return dr_json_add(restore->differences, entry, err);
 }
 
 enum dr_code dr_restore_differ(const struct dr_restore *restore, const struct dr_difference *d,

@@ -71,15 +71,10 @@ enum dr_code dr_store_survey_of(struct dr_store *s, const char *database, const 
 {
     *out = NULL;
     struct dr_survey *survey = dr_calloc(1, sizeof *survey);
-    if (survey == NULL) {
-        return dr_fail_nomem(err);
-    }
     survey->arena = dr_arena_create(SURVEY_BLOCK_BYTES);
-    survey->database = survey->arena == NULL ? NULL : dr_arena_strdup(survey->arena, database);
+    survey->database = dr_arena_strdup(survey->arena, database);
     survey->only = only;
-    enum dr_code rc = survey->database == NULL
-                          ? dr_fail_nomem(err)
-                          : s->ops->survey(s->impl, survey->database, filter, survey, err);
+    enum dr_code rc = s->ops->survey(s->impl, survey->database, filter, survey, err);
     if (rc != DR_OK) {
         dr_survey_destroy(survey);
         return rc;
@@ -96,12 +91,8 @@ enum dr_code dr_store_survey_spec(struct dr_store *s, const char *spec, struct d
         return dr_fail(err, DR_UNSUPPORTED, "%s: this store is not surveyed by keys", s->shown_url);
     }
     struct dr_survey *survey = dr_calloc(1, sizeof *survey);
-    if (survey == NULL) {
-        return dr_fail_nomem(err);
-    }
     survey->arena = dr_arena_create(SURVEY_BLOCK_BYTES);
-    enum dr_code rc = survey->arena == NULL ? dr_fail_nomem(err)
-                                            : s->ops->survey_spec(s->impl, spec, survey, err);
+    enum dr_code rc = s->ops->survey_spec(s->impl, spec, survey, err);
     if (rc != DR_OK) {
         dr_survey_destroy(survey);
         return rc;
@@ -144,7 +135,7 @@ enum dr_code dr_store_scan(struct dr_store *s, const struct dr_range *range,
         rc = s->ops->scan(s->impl, range, budget, from, batch, err);
     }
     if (rc == DR_OK) {
-        rc = dr_mask_note_schema(range, batch, err);
+        dr_mask_note_schema(range, batch);
     }
     if (rc != DR_OK) {
         dr_batch_reset(batch); /* discard a partial batch */
@@ -280,9 +271,7 @@ static enum dr_code decode(const struct dr_store *s, const char *text, struct dr
                            struct dr_store_command **first_out, struct dr_err *err)
 {
     *arena_out = dr_arena_create(COMMAND_BLOCK_BYTES);
-    return *arena_out == NULL
-               ? dr_fail_nomem(err)
-               : dr_store_command_decode(text, s->ops->legacy, *arena_out, first_out, err);
+    return dr_store_command_decode(text, s->ops->legacy, *arena_out, first_out, err);
 }
 
 enum dr_code dr_store_command(struct dr_store *s, const char *node, const char *text,

@@ -152,7 +152,6 @@ static inline void dr_auto_survey(struct dr_survey **p)
     dr_survey_destroy(*p);
 }
 
-
 /* What a step works on. Borrowed by the calls that take it. */
 struct dr_range {
     const char *node;
@@ -262,7 +261,7 @@ void dr_batch_swap(struct dr_batch *a, struct dr_batch *b); /* both from dr_batc
 /* Append one item, copied into the batch's arena. */
 DR_MUST enum dr_code dr_batch_add(struct dr_batch *b, const void *key, size_t key_len,
                                   const void *value, size_t value_len, struct dr_err *err);
-/* Sets item[i].reject, in the batch's arena. Takes over `key`; NULL means out of memory. */
+/* Sets item[i].reject, in the batch's arena. Takes over `key`; NULL if a text is not UTF-8. */
 DR_MUST enum dr_code dr_batch_reject(const struct dr_batch *b, uint64_t i,
                                      enum dr_reject_cause cause, json_t *key, const char *reason,
                                      struct dr_err *err);

@@ -71,7 +71,7 @@ struct dr_table_command {
     json_t *from_layout, *to_layout; /* see record.h; for a switch with "rf" */
 };
 
-/* Writes the fields that the verb uses. NULL when memory is short. */
+/* Writes the fields that the verb uses. NULL if a text is not UTF-8. */
 json_t *dr_table_command_encode(const struct dr_table_command *c);
 /* False for any other text, which is a command for the node's own store. */
 bool dr_table_is_command(const char *text);
@@ -82,4 +82,4 @@ void dr_table_command_fini(struct dr_table_command *c);
 const char *dr_table_verb_name(enum dr_table_verb verb);
 
 bool dr_table_names_has(const struct dr_table_names *names, const char *name);
-json_t *dr_table_names_json(const struct dr_table_names *names); /* NULL when memory is short */
+json_t *dr_table_names_json(const struct dr_table_names *names); /* NULL if a text is not UTF-8 */

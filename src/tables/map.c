@@ -60,7 +60,7 @@ static enum dr_code read_map(const char *table, json_t **out, struct dr_err *err
                      "is_changing", strcmp(state, "changing") == 0, "front", find_front(record),
                      "shards", list_shards(record));
     if (*out == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return DR_OK;
 }

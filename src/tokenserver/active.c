@@ -39,9 +39,6 @@ static enum dr_code compare_key(const struct account *a, const struct dr_value *
     DR_AUTO(free) char *key_id = NULL;
     struct dr_token_user u = {
         .generation = r->generation, .has_keys_changed_at = true, .client_state = state};
-    if (state == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = dr_purge_read_int(&v[3], "keys_changed_at", &u.keys_changed_at, err);
     if (rc == DR_OK) {
         rc = dr_token_key_id(&u, &key_id, err);

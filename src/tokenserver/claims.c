@@ -54,9 +54,7 @@ enum dr_code dr_purge_claim(struct dr_tokenserver *t, struct dr_purge_batch *bat
     dr_str_addf(&s, "SELECT uid, %s FROM users WHERE uid IN ",
                 calls[dr_sqldb_info(t->db)->dialect].lock);
     dr_purge_add_uids(&s, batch->uid, batch->count);
-    enum dr_code rc = s.is_short
-                          ? dr_fail_nomem(err)
-                          : dr_sqldb_query(t->db, s.data, NULL, 0, take_claim, &attempt, err);
+    enum dr_code rc = dr_sqldb_query(t->db, s.data, NULL, 0, take_claim, &attempt, err);
     dr_str_fini(&s);
     if (rc == DR_OK) {
         *batch = attempt.won;
@@ -96,8 +94,7 @@ void dr_purge_release_claims(struct dr_tokenserver *t)
                     c->dropped[i], call->unlock_after);
     }
     c->dropped_count = 0;
-    enum dr_code rc =
-        s.is_short ? dr_fail_nomem(&err) : dr_sqldb_exec(t->db, s.data, NULL, 0, NULL, &err);
+    enum dr_code rc = dr_sqldb_exec(t->db, s.data, NULL, 0, NULL, &err);
     if (rc != DR_OK && dr_sqldb_is_alive(t->db)) {
         dr_log_err(t->log, DR_LOG_WARN, "claims stay until the end of the run", &err);
         c->is_off = true;

@@ -66,9 +66,6 @@ static enum dr_code delete_unchanged(struct dr_tokenserver *t, struct erasure *e
     }
     dr_str_add(&s, ") ORDER BY nodeid, uid FOR UPDATE");
     e->count = 0;
-    if (s.is_short) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_sqldb_query(t->db, s.data, NULL, 0, take_locked, e, err));
     if (e->count > 0) {
         dr_str_clear(&s);
@@ -76,9 +73,6 @@ static enum dr_code delete_unchanged(struct dr_tokenserver *t, struct erasure *e
                            ? "DELETE FROM users WHERE uid IN "
                            : "DELETE FROM users USING users FORCE INDEX (PRIMARY) WHERE uid IN ");
         dr_purge_add_uids(&s, e->uid, e->count);
-        if (s.is_short) {
-            return dr_fail_nomem(err);
-        }
         DR_TRY(dr_sqldb_exec(t->db, s.data, NULL, 0, NULL, err));
     }
     return DR_OK;

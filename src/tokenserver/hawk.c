@@ -107,7 +107,7 @@ enum dr_code dr_hawk_normalize(const char *method, const char *url, int64_t ts, 
     dr_str_addn(&s, p.port, p.port_len);
     dr_str_add(&s, "\n\n\n"); /* no payload hash, no ext */
     *out = dr_str_take(&s);
-    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 static bool is_safe_nonce(const char *nonce)

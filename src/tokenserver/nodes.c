@@ -42,30 +42,20 @@ void dr_purge_list_clear(struct dr_purge_list *l)
     }
 }
 
-static enum dr_code add_node(struct dr_tokenserver *t, int64_t id, const char *url,
-                             bool is_override, struct dr_purge_node **out, struct dr_err *err)
+static void add_node(struct dr_tokenserver *t, int64_t id, const char *url, bool is_override,
+                     struct dr_purge_node **out)
 {
-    if (!DR_ARRAY_GROW(t->node, t->node_count, t->node_room)) {
-        return dr_fail_nomem(err);
-    }
+    DR_ARRAY_GROW(t->node, t->node_count, t->node_room);
     struct dr_purge_node *n = dr_calloc(1, sizeof *n);
-    if (n == NULL) {
-        return dr_fail_nomem(err);
-    }
     n->id = id;
     n->is_override = is_override;
     n->url = dr_strdup(url);
-    if (n->url == NULL) {
-        dr_free(n);
-        return dr_fail_nomem(err);
-    }
     t->node[t->node_count++] = n;
     *out = n;
-    return DR_OK;
 }
 
-enum dr_code dr_purge_find_node(struct dr_tokenserver *t, int64_t id, const char *url,
-                                bool is_override, struct dr_purge_node **out, struct dr_err *err)
+void dr_purge_find_node(struct dr_tokenserver *t, int64_t id, const char *url, bool is_override,
+                        struct dr_purge_node **out)
 {
     *out = NULL;
     for (size_t i = 0; i < t->node_count; i++) {
@@ -75,16 +65,13 @@ enum dr_code dr_purge_find_node(struct dr_tokenserver *t, int64_t id, const char
         }
         if (strcmp(n->url, url) != 0) { /* a new URL: forget the old one's failures */
             char *copy = dr_strdup(url);
-            if (copy == NULL) {
-                return dr_fail_nomem(err);
-            }
             dr_free(n->url);
             n->url = copy;
         }
         *out = n;
-        return DR_OK;
+        return;
     }
-    return add_node(t, id, url, is_override, out, err);
+    add_node(t, id, url, is_override, out);
 }
 
 bool dr_purge_node_is_blocked(const struct dr_purge_node *n, dr_mono_ms now)

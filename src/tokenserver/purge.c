@@ -86,9 +86,9 @@ static enum dr_code copy_options(struct dr_tokenserver *t, const struct dr_token
     if (o->max_per_loop > DR_PURGE_BATCH_ROWS_MAX) {
         t->o.max_per_loop = DR_PURGE_BATCH_ROWS_MAX;
     }
-    bool is_short = (o->ca_file != NULL && t->ca_file == NULL) || t->database_url == NULL ||
-                    t->secret == NULL || (has_override && t->override_node == NULL);
-    return is_short ? dr_fail_nomem(err) : DR_OK;
+    bool has_failed =
+        (o->ca_file != NULL && t->ca_file == NULL) || (has_override && t->override_node == NULL);
+    return has_failed ? dr_fail_nomem(err) : DR_OK;
 }
 
 static enum dr_code open_http(struct dr_tokenserver *t, struct dr_err *err)
@@ -116,9 +116,6 @@ enum dr_code dr_tokenserver_create(const struct dr_tokenserver_options *o, struc
     *out = NULL;
     DR_TRY(check_options(o, err));
     struct dr_tokenserver *t = dr_calloc(1, sizeof *t);
-    if (t == NULL) {
-        return dr_fail_nomem(err);
-    }
     t->log = log;
     t->statsd = statsd;
     enum dr_code rc = copy_options(t, o, err);

@@ -197,7 +197,7 @@ void dr_purge_tune(struct dr_tokenserver *t, const struct dr_purge_tuning *tunin
 /* DR_CORRUPT, naming the column `what`, if the value is not an integer. */
 DR_MUST enum dr_code dr_purge_read_int(const struct dr_value *v, const char *what, int64_t *out,
                                        struct dr_err *err);
-char *dr_purge_copy_text(const struct dr_value *v); /* dr_free; NULL when memory is short */
+char *dr_purge_copy_text(const struct dr_value *v);                           /* dr_free */
 void dr_purge_add_uids(struct dr_str *sql, const int64_t *uid, size_t count); /* "(1, 2)" */
 /* Fills service_id, result.backlog and result.skipped_downed. */
 DR_MUST enum dr_code dr_purge_survey(struct dr_tokenserver *t, struct dr_err *err);
@@ -251,9 +251,8 @@ DR_MUST enum dr_code dr_purge_erase_gone(struct dr_tokenserver *t, struct dr_err
 void dr_purge_defer(struct dr_tokenserver *t, const struct dr_purge_row *row);
 
 /* ---- nodes.c ---- */
-DR_MUST enum dr_code dr_purge_find_node(struct dr_tokenserver *t, int64_t id, const char *url,
-                                        bool is_override, struct dr_purge_node **out,
-                                        struct dr_err *err);
+void dr_purge_find_node(struct dr_tokenserver *t, int64_t id, const char *url, bool is_override,
+                        struct dr_purge_node **out);
 bool dr_purge_node_is_blocked(const struct dr_purge_node *n, dr_mono_ms now);
 /* The length of its queue. A limited number of rows delayed by a 409 do not count. */
 uint32_t dr_purge_node_waiting(const struct dr_purge_node *n);
@@ -273,11 +272,9 @@ void dr_purge_destroy_nodes(struct dr_tokenserver *t);
 /* Starts the request, or ends the row at once where none is needed or possible. */
 DR_MUST enum dr_code dr_purge_start_row(struct dr_tokenserver *t, struct dr_purge_row *row,
                                         struct dr_err *err);
-DR_MUST enum dr_code dr_purge_take_answer(struct dr_tokenserver *t, const struct dr_http_answer *a,
-                                          struct dr_err *err);
+void dr_purge_take_answer(struct dr_tokenserver *t, const struct dr_http_answer *a);
 /* The row's data is gone; frees the row. */
-DR_MUST enum dr_code dr_purge_confirm(struct dr_tokenserver *t, struct dr_purge_row *row,
-                                      enum dr_purge_kind kind, struct dr_err *err);
+void dr_purge_confirm(struct dr_tokenserver *t, struct dr_purge_row *row, enum dr_purge_kind kind);
 /* The row failed for good in this run: counted, deferred, freed. */
 void dr_purge_fail_row(struct dr_tokenserver *t, struct dr_purge_row *row);
 const char *dr_purge_reason_name(enum dr_purge_reason reason);

@@ -39,12 +39,10 @@ const char *dr_purge_reason_name(enum dr_purge_reason reason)
 
 /* ---- endings ---- */
 
-static enum dr_code keep_gone(struct dr_tokenserver *t, const struct dr_purge_row *row,
-                              enum dr_purge_kind kind, struct dr_err *err)
+static void keep_gone(struct dr_tokenserver *t, const struct dr_purge_row *row,
+                      enum dr_purge_kind kind)
 {
-    if (!DR_ARRAY_GROW(t->gone[kind], t->gone_count[kind], t->gone_room[kind])) {
-        return dr_fail_nomem(err);
-    }
+    DR_ARRAY_GROW(t->gone[kind], t->gone_count[kind], t->gone_room[kind]);
     bool is_first = true;
     for (unsigned i = 0; i < DR_PURGE_KINDS; i++) {
         is_first = is_first && t->gone_count[i] == 0;
@@ -53,16 +51,13 @@ static enum dr_code keep_gone(struct dr_tokenserver *t, const struct dr_purge_ro
         t->gone_since = dr_mono_now();
     }
     t->gone[kind][t->gone_count[kind]++] = (struct dr_purge_gone){row->uid, row->replaced_at};
-    return DR_OK;
 }
 
-enum dr_code dr_purge_confirm(struct dr_tokenserver *t, struct dr_purge_row *row,
-                              enum dr_purge_kind kind, struct dr_err *err)
+void dr_purge_confirm(struct dr_tokenserver *t, struct dr_purge_row *row, enum dr_purge_kind kind)
 {
-    enum dr_code rc = DR_OK;
     if (!t->o.is_dry_run) {
         dr_fault_mark("tokenserver.confirmed");
-        rc = keep_gone(t, row, kind, err);
+        keep_gone(t, row, kind);
     } else if (kind == DR_PURGE_NODELESS) {
         dr_log(t->log, DR_LOG_INFO, "would delete a record without a node",
                "uid=%" PRId64 " action=delete_nodeless", row->uid);
@@ -74,7 +69,6 @@ enum dr_code dr_purge_confirm(struct dr_tokenserver *t, struct dr_purge_row *row
         t->confirmed++;
     }
     dr_free(row);
-    return rc;
 }
 
 void dr_purge_fail_row(struct dr_tokenserver *t, struct dr_purge_row *row)
@@ -138,9 +132,6 @@ static enum dr_code send_request(struct dr_tokenserver *t, struct dr_purge_row *
 {
     DR_AUTO(free) char *url = dr_token_data_url(row->node->url, row->uid);
     DR_AUTO(free) char *header = NULL;
-    if (url == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(sign_request(t, row, url, &header, is_node_out, err));
     const struct dr_http_request request = {.method = "DELETE",
                                             .url = url,
@@ -186,7 +177,8 @@ static enum dr_code spare_data(struct dr_tokenserver *t, struct dr_purge_row *ro
     dr_log(t->log, DR_LOG_INFO, "data is in use; deleting only the record",
            "uid=%" PRId64 " action=%s", row->uid,
            use == DR_USE_SOLE ? "move_record" : "delete_record");
-    return dr_purge_confirm(t, row, kind_of(row), err);
+    dr_purge_confirm(t, row, kind_of(row));
+    return DR_OK;
 }
 
 static enum dr_code report_dry_run(struct dr_tokenserver *t, struct dr_purge_row *row,
@@ -210,7 +202,8 @@ static enum dr_code report_dry_run(struct dr_tokenserver *t, struct dr_purge_row
     dr_log(t->log, DR_LOG_INFO, rc == DR_OK ? said[use][0] : "would defer, the key id is not valid",
            "uid=%" PRId64 " node=%s forced=%d action=%s", row->uid, row->node->url, row->is_forced,
            rc == DR_OK ? said[use][1] : "defer");
-    return dr_purge_confirm(t, row, kind_of(row), err);
+    dr_purge_confirm(t, row, kind_of(row));
+    return DR_OK;
 }
 
 static void note_flying(struct dr_tokenserver *t, struct dr_purge_row *row)
@@ -391,8 +384,7 @@ static void take_failure(struct dr_tokenserver *t, struct dr_purge_row *row,
     dr_purge_list_push(&n->retries, row);
 }
 
-enum dr_code dr_purge_take_answer(struct dr_tokenserver *t, const struct dr_http_answer *a,
-                                  struct dr_err *err)
+void dr_purge_take_answer(struct dr_tokenserver *t, const struct dr_http_answer *a)
 {
     struct dr_purge_row *row = a->tag;
     struct dr_purge_node *n = row->node;
@@ -402,11 +394,11 @@ enum dr_code dr_purge_take_answer(struct dr_tokenserver *t, const struct dr_http
     struct verdict v = judge_answer(a);
     if (!v.is_done) {
         take_failure(t, row, a, &v);
-        return DR_OK;
+        return;
     }
     dr_purge_note_result(t, n, row->is_probe, DR_BLAME_NOBODY);
     honour_pause(t, n, a, dr_mono_now());
     watch_not_found(t, n, a->status);
     t->deletes_uncounted++;
-    return dr_purge_confirm(t, row, kind_of(row), err);
+    dr_purge_confirm(t, row, kind_of(row));
 }

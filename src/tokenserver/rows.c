@@ -77,9 +77,7 @@ static char *put_text(char *to, const struct dr_value *v)
 char *dr_purge_copy_text(const struct dr_value *v)
 {
     char *text = dr_malloc(text_bytes(v) + 1);
-    if (text != NULL) {
-        (void)put_text(text, v);
-    }
+    (void)put_text(text, v);
     return text;
 }
 
@@ -127,9 +125,6 @@ static enum dr_code find_service(struct dr_tokenserver *t, struct dr_err *err)
     struct dr_value id = {0};
     bool is_found = false;
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(256);
-    if (a == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_sqldb_value(t->db, "SELECT id FROM services WHERE service = ?", &name, 1, a, &id,
                           &is_found, err));
     if (!is_found) {
@@ -176,10 +171,6 @@ enum dr_code dr_purge_survey(struct dr_tokenserver *t, struct dr_err *err)
     }
     dr_str_addf(&s.sql, "SELECT COUNT(*), COUNT(CASE WHEN %s <> 0 THEN 1 END)", downed_text(t));
     add_eligible(t, &s);
-    if (s.sql.is_short) {
-        rc = dr_fail_nomem(err);
-        goto out;
-    }
     rc = dr_sqldb_query(t->db, s.sql.data, s.param, s.param_count, take_counts, &t->result, err);
     if (t->o.is_forced) {
         t->result.skipped_downed = 0;
@@ -215,12 +206,9 @@ static int compare_uids(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
-/* When memory is short the row comes once more in this run, which is safe. */
 void dr_purge_pass_over(struct dr_tokenserver *t, int64_t uid)
 {
-    if (!DR_ARRAY_GROW(t->passed, t->passed_count, t->passed_room)) {
-        return;
-    }
+    DR_ARRAY_GROW(t->passed, t->passed_count, t->passed_room);
     size_t at = t->passed_count++;
     while (at > 0 && t->passed[at - 1] > uid) {
         t->passed[at] = t->passed[at - 1];
@@ -244,9 +232,6 @@ static enum dr_code read_row(const struct dr_value *v, struct dr_purge_row **out
     struct dr_purge_row *row =
         dr_calloc(1, sizeof *row + text_bytes(&v[4]) + text_bytes(&v[5]) + 2);
     *out = NULL;
-    if (row == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = dr_purge_read_int(&v[0], "uid", &row->uid, err);
     if (rc == DR_OK) {
         rc = dr_purge_read_int(&v[1], "replaced_at", &row->replaced_at, err);
@@ -281,10 +266,7 @@ static enum dr_code route_row(struct dr_tokenserver *t, struct dr_purge_row *row
     row->is_forced = downed != 0;
     bool is_override = row->is_forced && t->override_node != NULL;
     DR_AUTO(free) char *url = is_override ? dr_strdup(t->override_node) : dr_purge_copy_text(&v[7]);
-    if (url == NULL) {
-        return dr_fail_nomem(err);
-    }
-    DR_TRY(dr_purge_find_node(t, node_id, url, is_override, &node, err));
+    dr_purge_find_node(t, node_id, url, is_override, &node);
     row->node = node;
     dr_purge_list_push(&node->fresh, row);
     return DR_OK;
@@ -303,7 +285,8 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
     }
     f->queued.uid[f->queued.count++] = row->uid;
     if (value[9].type == DR_V_NULL) { /* no such node any more */
-        return dr_purge_confirm(f->t, row, DR_PURGE_NODELESS, err);
+        dr_purge_confirm(f->t, row, DR_PURGE_NODELESS);
+        return DR_OK;
     }
     enum dr_code rc = route_row(f->t, row, value, err);
     if (rc != DR_OK) {
@@ -421,9 +404,7 @@ static enum dr_code take_key(void *arg, const struct dr_value *v, uint32_t count
         dr_purge_read_int(&v[1], "uid", &key.uid, err) != DR_OK) {
         return DR_CORRUPT;
     }
-    if (!DR_ARRAY_GROW(page->key, page->count, page->room)) {
-        return dr_fail_nomem(err);
-    }
+    DR_ARRAY_GROW(page->key, page->count, page->room);
     page->key[page->count++] = key;
     return DR_OK;
 }
@@ -438,9 +419,8 @@ static enum dr_code list_page(struct dr_tokenserver *t, const struct dr_purge_no
     page->count = page->next = 0;
     dr_str_init(&s.sql);
     write_listing(t, node, scan, &s);
-    enum dr_code rc = s.sql.is_short ? dr_fail_nomem(err)
-                                     : dr_sqldb_query(t->db, s.sql.data, s.param, s.param_count,
-                                                      take_key, page, err);
+    enum dr_code rc =
+        dr_sqldb_query(t->db, s.sql.data, s.param, s.param_count, take_key, page, err);
     dr_str_fini(&s.sql);
     dr_log(t->log, DR_LOG_DEBUG, "keys listed", "keys=%zu after=%" PRId64, page->count,
            scan->from.uid);
@@ -517,9 +497,7 @@ static enum dr_code read_batch(struct dr_tokenserver *t, const struct dr_purge_n
     dr_purge_add_uids(&s.sql, batch->uid, batch->count);
     add_walk(t, node, &s);
     dr_str_add(&s.sql, " ORDER BY u.replaced_at, u.uid");
-    enum dr_code rc = s.sql.is_short
-                          ? dr_fail_nomem(err)
-                          : dr_sqldb_query(t->db, s.sql.data, NULL, 0, take_row, &f, err);
+    enum dr_code rc = dr_sqldb_query(t->db, s.sql.data, NULL, 0, take_row, &f, err);
     dr_str_fini(&s.sql);
     for (size_t i = 0; i < batch->count; i++) {
         if (!has_uid(&f.queued, batch->uid[i])) {

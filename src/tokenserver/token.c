@@ -52,10 +52,6 @@ enum dr_code dr_token_hkdf(const char *secret, const void *salt, size_t salt_byt
     }
     dr_str_add(&block, info);
     dr_str_addc(&block, '\x01');
-    if (block.is_short) {
-        rc = dr_fail_nomem(err);
-        goto out;
-    }
     rc = dr_token_mac(extracted, sizeof extracted, block.data, block.len, out, err);
 out:
     OPENSSL_cleanse(extracted, sizeof extracted);
@@ -68,9 +64,6 @@ char *dr_token_base64(const void *data, size_t bytes, bool is_url, bool is_padde
         return NULL;
     }
     char *text = dr_malloc((bytes + 2) / 3 * 4 + 1);
-    if (text == NULL) {
-        return NULL;
-    }
     int len = EVP_EncodeBlock((unsigned char *)text, data, (int)bytes);
     assert(len >= 0);
     for (int i = 0; is_url && i < len; i++) {
@@ -110,9 +103,6 @@ static enum dr_code read_hex(const char *hex, uint8_t **bytes_out, size_t *count
                        digits);
     }
     uint8_t *bytes = dr_malloc(digits / 2 + 1);
-    if (bytes == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (size_t i = 0; i < digits / 2; i++) {
         int high = dr_hex_value(hex[2 * i]);
         int low = dr_hex_value(hex[2 * i + 1]);
@@ -221,9 +211,6 @@ enum dr_code dr_token_payload(const struct dr_token_user *u, const char *salt,
     dr_str_addf(&s, ", \"fxa_kid\": \"%s\", \"salt\": \"%s\", \"expires\": %s}", key_id, salt,
                 expires_text);
     *out = dr_str_take(&s);
-    if (*out == NULL) {
-        return dr_fail_nomem(err);
-    }
     return DR_OK;
 }
 
@@ -250,7 +237,7 @@ static enum dr_code sign_payload(const char *master_secret, const char *payload,
     }
     dr_str_add(&s, payload);
     dr_str_addn(&s, mac, sizeof mac);
-    *token_out = s.is_short ? NULL : dr_token_base64(s.data, s.len, true, true);
+    *token_out = dr_token_base64(s.data, s.len, true, true);
     rc = *token_out == NULL ? dr_fail_nomem(err) : DR_OK;
 out:
     OPENSSL_cleanse(key, sizeof key);
@@ -262,9 +249,6 @@ static enum dr_code derive_secret(const char *master_secret, const char *salt, c
 {
     uint8_t derived[DR_MAC_BYTES] = {0};
     DR_AUTO(free) char *info = dr_asprintf("%s%s", INFO_DERIVE, token);
-    if (info == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = dr_token_hkdf(master_secret, salt, strlen(salt), info, derived, err);
     if (rc == DR_OK) {
         *out = dr_token_base64(derived, sizeof derived, true, true);

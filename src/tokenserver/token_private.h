@@ -17,7 +17,7 @@ DR_MUST enum dr_code dr_token_mac(const void *key, size_t key_bytes, const void 
 /* HKDF-SHA256 (RFC 5869) with 32 bytes of output, which is one block of its expansion. */
 DR_MUST enum dr_code dr_token_hkdf(const char *secret, const void *salt, size_t salt_bytes,
                                    const char *info, uint8_t out[DR_MAC_BYTES], struct dr_err *err);
-/* Caller frees with dr_free; NULL when memory is short. The URL alphabet has - and _. */
+/* Caller frees with dr_free; NULL above 1 GiB. The URL alphabet has - and _. */
 char *dr_token_base64(const void *data, size_t bytes, bool is_url, bool is_padded);
 /* Cryptographically random bytes. */
 DR_MUST enum dr_code dr_token_random(void *out, size_t bytes, struct dr_err *err);

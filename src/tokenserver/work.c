@@ -247,7 +247,7 @@ static enum dr_code take_answers(struct dr_tokenserver *t, uint64_t wait_ms, str
         if (!has) {
             return DR_OK;
         }
-        DR_TRY(dr_purge_take_answer(t, &a, err));
+        dr_purge_take_answer(t, &a);
         wait_ms = 0; /* then take all others that have arrived */
     }
 }

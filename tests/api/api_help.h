@@ -47,7 +47,7 @@ struct bench {
     struct dr_queue *queue;
     struct dr_metrics *metrics;
     atomic_bool ask_stop;
-    enum dr_place place;
+    enum dr_error_source place;
     struct dr_serve serve;
     struct dr_api *api;
 };
@@ -102,7 +102,7 @@ static inline struct bench *make_bench(const char *config_json)
     assert_int_equal(dr_queue_own(b->queue, &err), DR_OK);
     struct dr_log_config quiet = {.level = DR_LOG_ERROR};
     assert_int_equal(dr_log_create(&quiet, &b->log, &err), DR_OK);
-    assert_int_equal(dr_metrics_create(&b->metrics, &err), DR_OK);
+    dr_metrics_create(&b->metrics);
     b->serve = (struct dr_serve){.queue = b->queue,
                                  .log = b->log,
                                  .config = &b->config,
@@ -236,7 +236,6 @@ static inline struct answer ask(const struct bench *b, const char *method, const
                     strlen(body));
     }
     dr_str_addf(&text, "\r\n%s", body != NULL ? body : "");
-    assert_false(text.is_short);
     struct answer a = send_raw(b, dr_str_text(&text), text.len);
     dr_str_fini(&text);
     return a;

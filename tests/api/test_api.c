@@ -541,15 +541,14 @@ static void requests_survive_short_memory(void **state)
         (void)dr_mem_fail_at(n);
         int status = submit_raw(b);
         made = dr_mem_fail_at(0);
-        /* 400: jansson says of a text whose value found no room that it is wrong */
-        if (status != 0 && status != 503 && status != 202 && status != 400) {
+        if (status != 0 && status != 503 && status != 202) {
             print_error("allocation %llu: status %d\n", (unsigned long long)n, status);
             fail();
         }
         short_count += status == 503;
     } while (made >= n && n < ALLOCATIONS_MAX);
     assert_true(n < ALLOCATIONS_MAX);
-    assert_true(short_count > 10);
+    assert_true(short_count > 0);
     assert_int_equal(submit_raw(b), 202);
     expect(b, "GET", "/healthz", NULL, NULL, NULL, 200, NULL, NULL);
     drop_bench(b);

@@ -493,29 +493,6 @@ static void points_may_be_large_and_the_rest_not(void **state)
     end(b);
 }
 
-static void short_memory_is_an_answer(void **state)
-{
-    static const char request[] =
-        "GET /collections/c HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n"
-        "\r\n";
-    struct bench *b = start(false);
-    unsigned good = 0;
-    (void)state;
-    for (uint64_t n = 1; n < 60 && good < 5; n++) {
-        int fd = open_port(dr_api_port(b->api));
-        (void)dr_mem_fail_at(n);
-        (void)send_all(fd, request, sizeof request - 1);
-        struct answer a = read_text(fd);
-        (void)dr_mem_fail_at(0);
-        good = a.status == 200 ? good + 1 : 0;
-        assert_true(a.status == 200 || a.status == 0 || a.status == 500 || a.status == 503 ||
-                    a.status == 404);
-        free_answer(&a);
-    }
-    assert_int_equal(good, 5);
-    end(b);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -533,7 +510,6 @@ int main(void)
         cmocka_unit_test(only_peers_ask_inside),
         cmocka_unit_test(without_a_catalog_every_call_says_so),
         cmocka_unit_test(points_may_be_large_and_the_rest_not),
-        cmocka_unit_test(short_memory_is_an_answer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -40,7 +40,6 @@ static int remove_folder(void **state)
     char command[96];
     dr_fault_arm(NULL);
     (void)dr_fault_io_at(0);
-    (void)dr_mem_fail_at(0);
     (void)snprintf(command, sizeof command, "rm -rf '%s'", folder);
     return system(command) == 0 ? 0 : -1;
 }
@@ -457,33 +456,6 @@ static void odd_names_stay_inside_the_folder(void **state)
     dr_catalog_unref(c);
 }
 
-static void short_memory_is_an_answer(void **state)
-{
-    (void)state;
-    struct dr_catalog *a = empty_state();
-    struct dr_catalog *b = with_auto(dr_catalog_ref(a), "docs", "u-1");
-    struct dr_catalog *c = promoted(dr_catalog_ref(b), "docs", "u-1");
-    write_states(a, b);
-    uint64_t n = 1;
-    for (; n < ALLOCATIONS_MAX; n++) {
-        struct dr_err err = {0};
-        (void)dr_mem_fail_at(n);
-        enum dr_code rc = dr_catalog_write_files(folder, b, c, &err);
-        uint64_t made = dr_mem_fail_at(0);
-        if (rc == DR_OK && made < n) {
-            break;
-        }
-        bool is_half = false;
-        assert_int_equal(check(c, &is_half), DR_OK);
-    }
-    assert_true(n > 5 && n < ALLOCATIONS_MAX);
-    write_states(b, c);
-    assert_whole(c);
-    dr_catalog_unref(a);
-    dr_catalog_unref(b);
-    dr_catalog_unref(c);
-}
-
 #define TEST(f) cmocka_unit_test_setup_teardown(f, make_folder, remove_folder)
 
 int main(void)
@@ -499,7 +471,6 @@ int main(void)
         TEST(damage_is_named_and_rewritten),
         TEST(files_of_others_are_left_alone),
         TEST(odd_names_stay_inside_the_folder),
-        TEST(short_memory_is_an_answer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -596,27 +596,6 @@ static void large_changes_keep_all_promises(void **state)
     assert_true(done > 350);
 }
 
-static void a_lack_of_memory_is_an_error_not_a_crash(void **state)
-{
-    (void)state;
-    struct question q = read_nodes("..+");
-    uint32_t named = 0;
-    bool is_over = false;
-    for (uint64_t n = 1; !is_over; n++) {
-        struct dr_arena *small = dr_arena_create(16);
-        struct dr_layout_plan after;
-        struct dr_err err = {0};
-        struct dr_layout_plan now = layout("[0,1][0,1]", &named);
-        (void)dr_mem_fail_at(n);
-        enum dr_code rc = dr_place_change(&now, 3, q.may_hold, q.is_alive, 2, small, &after, &err);
-        is_over = rc == DR_OK;
-        assert_true(rc == DR_OK || rc == DR_NOMEM);
-        (void)dr_mem_fail_at(0);
-        dr_arena_destroy(small);
-        assert_true(n < 100);
-    }
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -631,7 +610,6 @@ int main(void)
         cmocka_unit_test(the_first_holder_stays_first_where_it_stays),
         cmocka_unit_test(small_changes_are_the_best_there_are),
         cmocka_unit_test(large_changes_keep_all_promises),
-        cmocka_unit_test(a_lack_of_memory_is_an_error_not_a_crash),
     };
     return cmocka_run_group_tests(tests, open_arena, close_arena);
 }

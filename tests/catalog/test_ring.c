@@ -334,27 +334,6 @@ static void shares_stay_within_a_third_of_even(void **state)
     dr_ring_destroy(r);
 }
 
-static void short_memory_makes_no_ring_and_no_leak(void **state)
-{
-    (void)state;
-    const uint32_t shard[] = {4, 2, 9};
-    struct dr_err err = {0};
-    uint64_t n = 1;
-    for (;; n++) {
-        struct dr_ring *r = NULL;
-        (void)dr_mem_fail_at(n);
-        enum dr_code rc = dr_ring_create(shard, 3, &r, &err);
-        (void)dr_mem_fail_at(0);
-        if (rc == DR_OK) {
-            dr_ring_destroy(r);
-            break;
-        }
-        assert_int_equal(rc, DR_NOMEM);
-        assert_null(r);
-    }
-    assert_true(n > 4);
-}
-
 static void all_spellings_of_a_uuid_are_one_id(void **state)
 {
     (void)state;
@@ -481,7 +460,6 @@ int main(void)
         cmocka_unit_test(an_id_twice_is_refused),
         cmocka_unit_test(a_shard_more_moves_its_share_only),
         cmocka_unit_test(shares_stay_within_a_third_of_even),
-        cmocka_unit_test(short_memory_makes_no_ring_and_no_leak),
         cmocka_unit_test(all_spellings_of_a_uuid_are_one_id),
         cmocka_unit_test(digits_are_a_number_and_the_rest_is_text),
         cmocka_unit_test(wrong_ids_and_keys_are_refused_with_their_place),

@@ -699,39 +699,6 @@ static void replicas_that_apply_the_same_are_the_same(void **state)
     world_close(&other);
 }
 
-static void a_lack_of_memory_changes_nothing(void **state)
-{
-    (void)state;
-    static const char *const entries[] = {RESERVE("t", U1, OP1),
-                                          MOVE("table_ready", "t", U1, OP1),
-                                          BEGIN(N3, "['n1']"),
-                                          SWITCH(OP2, "0", "['n1']", "['n3']"),
-                                          SWITCH(OP2, "2", "['n1']", "['n3']"),
-                                          MOVE("table_end", "t", U1, OP2)};
-    for (size_t i = 0; i < sizeof entries / sizeof entries[0]; i++) {
-        json_t *j = quoted(entries[i]);
-        char *text = dr_json_text(j);
-        json_decref(j);
-        uint64_t before = state_hash(w.c);
-        enum dr_code rc = DR_NOMEM;
-        for (uint64_t n = 1; rc != DR_OK; n++) {
-            struct dr_catalog *after = NULL;
-            struct dr_apply_result result;
-            struct dr_err err = {0};
-            (void)dr_mem_fail_at(n);
-            rc = dr_catalog_apply(w.c, w.index + 1, text, strlen(text), &after, &result, &err);
-            (void)dr_mem_fail_at(0);
-            assert_true(rc == DR_NOMEM || (rc == DR_OK && result.code == DR_OK));
-            assert_int_equal(state_hash(w.c), before);
-            dr_catalog_unref(after);
-            assert_true(n < 1000);
-        }
-        assert_int_equal(apply(&w, text), DR_OK);
-        assert_true(w.changed);
-        dr_free(text);
-    }
-}
-
 #define T(name) cmocka_unit_test_setup_teardown(name, open_world, close_world)
 
 int main(void)
@@ -759,7 +726,6 @@ int main(void)
         T(old_peers_are_seen_before_they_meet_a_table),
         T(damaged_snapshots_are_refused_not_believed),
         T(replicas_that_apply_the_same_are_the_same),
-        T(a_lack_of_memory_changes_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

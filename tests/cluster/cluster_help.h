@@ -213,7 +213,7 @@ static inline void world_start(struct world *w, unsigned peers)
     struct dr_err err;
     (void)snprintf(w->folder, sizeof w->folder, "/tmp/drover-cluster-XXXXXX");
     assert_non_null(mkdtemp(w->folder));
-    assert_int_equal(dr_metrics_create(&w->metrics, &err), DR_OK);
+    dr_metrics_create(&w->metrics);
     if (getenv("CLUSTER_TEST_LOG") != NULL) {
         const struct dr_log_config log = {.level = DR_LOG_DEBUG};
         assert_int_equal(dr_log_create(&log, &w->log, &err), DR_OK);

@@ -246,51 +246,6 @@ static void threads_with_a_handle_each_share_one_store(void **state)
     assert_int_equal(dr_memory_count(store_name, "shop.orders", NULL), 0);
 }
 
-/* Make, survey and open: each allocation may fail, and a later attempt starts clean. */
-static enum dr_code make_and_look(struct conform *c)
-{
-    static const char *const key[] = {"k"};
-    static const struct dr_bound low = {1, {{.type = DR_V_MIN}}};
-    static const struct dr_bound high = {1, {{.type = DR_V_TEXT, .data = "m", .len = 1}}};
-    struct dr_memory_field field = {"k", {.type = DR_V_TEXT, .data = "a", .len = 1}};
-    struct dr_store *s = NULL;
-    struct dr_survey *survey = NULL;
-    enum dr_code rc = dr_memory_reset("short");
-    rc = rc == DR_OK ? dr_memory_add_node("short", "a") : rc;
-    rc = rc == DR_OK ? dr_memory_add_node("short", "b") : rc;
-    rc = rc == DR_OK ? dr_memory_add_collection("short", "d.c", DR_SHARDED_RANGE, key, 1, "a") : rc;
-    rc = rc == DR_OK ? dr_memory_add_chunk("short", "d.c", "a", &low, &high) : rc;
-    rc = rc == DR_OK ? dr_memory_add_index("short", "d.c", "i", key, 1, false, false) : rc;
-    rc = rc == DR_OK ? dr_memory_put("short", "d.c", "a", 1, &field, 1) : rc;
-    rc = rc == DR_OK ? dr_memory_move_chunk("short", "d.c", &low, "b") : rc;
-    rc = rc == DR_OK ? dr_memory_set_health("short", "a", false, "x") : rc;
-    rc = rc == DR_OK ? dr_store_open("memory:short", &s, &c->err) : rc;
-    rc = rc == DR_OK ? dr_store_survey(s, "d", NULL, &survey, &c->err) : rc;
-    rc = rc == DR_OK ? dr_store_command(s, "a", "create index z on d.c (k)", &c->err) : rc;
-    assert_true(rc != DR_OK || (survey->collection_count == 1 && survey->node_count == 2));
-    dr_survey_destroy(survey);
-    dr_store_close(s);
-    return rc;
-}
-
-static void short_memory_while_making_a_store_is_said(void **state)
-{
-    struct conform *c = *state;
-    enum dr_code rc = DR_NOMEM;
-    uint64_t n = 0;
-    for (n = 1; rc != DR_OK && n < ALLOCATIONS_MAX; n++) {
-        (void)dr_mem_fail_at(n);
-        rc = make_and_look(c);
-        (void)dr_mem_fail_at(0);
-        assert_true(rc == DR_OK || rc == DR_NOMEM);
-    }
-    assert_int_equal(rc, DR_OK);
-    assert_true(n > 20);
-    assert_int_equal(dr_memory_count("short", "d.c", "b"), 1);
-    assert_int_equal(dr_memory_count("short", "d.c", "a"), 0);
-    dr_memory_remove("short");
-}
-
 const struct CMUnitTest conform_memory_alone[] = {
     PROMISE(a_moved_chunk_takes_its_rows_and_makes_the_layout_another),
     PROMISE(a_chunk_is_not_moved_onto_other_rows),
@@ -300,7 +255,6 @@ const struct CMUnitTest conform_memory_alone[] = {
     PROMISE(commands_take_plain_words_too),
     PROMISE(a_removed_store_is_unreachable_for_open_handles),
     PROMISE(threads_with_a_handle_each_share_one_store),
-    PROMISE(short_memory_while_making_a_store_is_said),
 };
 const size_t conform_memory_alone_count =
     sizeof conform_memory_alone / sizeof conform_memory_alone[0];

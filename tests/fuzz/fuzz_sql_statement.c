@@ -11,10 +11,9 @@
 static void check_sent_unchanged(const char *statement)
 {
     struct dr_str sql = {0}, sent = {0};
-    struct dr_err err = {0};
     uint32_t parameters = 0;
     dr_sql_scan_add(&sql, DR_SQL_POSTGRES, statement);
-    must_succeed(postgres_rewrite(dr_str_text(&sql), &sent, &parameters, &err), &err);
+    postgres_rewrite(dr_str_text(&sql), &sent, &parameters);
     must_equal(dr_str_text(&sent), statement);
     must(parameters == 0);
     dr_str_fini(&sql);

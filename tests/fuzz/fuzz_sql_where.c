@@ -114,7 +114,7 @@ static void check_enclosed(enum dr_dialect dialect, const char *where)
     }
     must(depth == 0);
     if (dialect == DR_SQL_POSTGRES) {
-        must_succeed(postgres_rewrite(sql.data, &sent, &parameters, &err), &err);
+        postgres_rewrite(sql.data, &sent, &parameters);
         must(parameters == 0 && sent.len == strlen(where) + strlen("(\n)"));
         must(memcmp(sent.data + 1, where, strlen(where)) == 0);
     }

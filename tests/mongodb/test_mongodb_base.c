@@ -630,23 +630,6 @@ static void a_spec_gives_its_filter_in_the_order_it_was_written(void **state)
     bson_destroy(s.filter[0].query);
 }
 
-static void memory_that_runs_short_is_reported_everywhere(void **state)
-{
-    static const char url[] =
-        "mongodb://h/?w=1&drover.configDb=c&drover.configUri=mongodb%3A%2F%2Fh";
-    struct mongodb_url u;
-    (void)state;
-    enum dr_code rc = DR_NOMEM;
-    for (uint64_t n = 1; n < 100 && rc != DR_OK; n++) {
-        (void)dr_mem_fail_at(n);
-        rc = mongodb_url_parse(url, &u, &err);
-        (void)dr_mem_fail_at(0);
-        assert_true(rc == DR_OK || rc == DR_NOMEM);
-    }
-    assert_int_equal(rc, DR_OK);
-    mongodb_url_fini(&u);
-}
-
 static void assert_converted(bson_t *doc, const char *expected)
 {
     char *text = bson_as_relaxed_extended_json(doc, NULL);
@@ -712,7 +695,6 @@ int main(void)
         T(a_filter_cannot_smuggle_an_operator_in),
         T(a_spec_gives_its_filter_in_the_order_it_was_written),
         T(type_and_regex_are_operators_unless_they_spell_a_value),
-        T(memory_that_runs_short_is_reported_everywhere),
         T(a_discreet_process_withholds_what_the_server_said),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

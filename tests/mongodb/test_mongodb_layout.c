@@ -352,25 +352,6 @@ static void a_shard_past_its_router_is_refused(void **state)
     assert_null(opened);
 }
 
-static void memory_that_runs_short_ends_a_survey_cleanly(void **state)
-{
-    static const char job[] = "{\"database\": \"t\", \"filter\": {\"k\": {\"$gt\": 5}}, "
-                              "\"status_database\": \"alcatraz\", \"collections\": [\"r\"]}";
-    (void)state;
-    start();
-    make_ranged();
-    enum dr_code rc = DR_NOMEM;
-    uint64_t n = 1;
-    for (; n < 1000 && rc == DR_NOMEM; n++) {
-        (void)dr_mem_fail_at(n);
-        rc = dr_store_survey_spec(store, job, &survey, &err);
-        (void)dr_mem_fail_at(0);
-    }
-    must(rc);
-    assert_true(n > 5); /* arenas ask for little */
-    assert_int_equal(survey->collection[0].chunk_count, 3);
-}
-
 static void a_cluster_has_one_identity_and_each_shard_its_own_history(void **state)
 {
     struct dr_store_identity a, again, b;
@@ -405,7 +386,6 @@ int main(int argc, char **argv)
         T(reads_go_to_primaries_and_writes_are_confirmed_by_the_majority),
         T(a_cluster_has_one_identity_and_each_shard_its_own_history),
         T(a_shard_past_its_router_is_refused),
-        T(memory_that_runs_short_ends_a_survey_cleanly),
     };
     (void)argc;
     return run_tests_on("cluster", tests, sizeof tests / sizeof tests[0], argv);

@@ -48,7 +48,7 @@ static bool is_alone_after_work(struct redis_node *n)
     static const char key[20000];
     const struct dr_item item = {.key = key, .key_len = sizeof key};
     struct redis_call call;
-    must(redis_call_make(handle, &call, "EXISTS", &item, 1, &err));
+    redis_call_make(handle, &call, "EXISTS", &item, 1);
     must(redis_exchange(handle, n->name, &call, 1, NULL, &err));
     redis_calls_free(&call, 1);
     assert_true(dr_wait_ms(WAIT_MS_MAX, has_listened, n));

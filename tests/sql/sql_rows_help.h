@@ -148,11 +148,11 @@ static DR_UNUSED enum dr_code keep_row(void *arg, const struct dr_value *v, uint
     struct frame *f = arg;
     struct dr_str bytes = {0};
     dr_values_encode(v, count, &bytes);
-    assert_true(DR_ARRAY_GROW_IN(arena, f->row, f->count, f->room));
-    enum dr_code rc = dr_sql_row_decode(&f->shape, dr_arena_memdup(arena, bytes.data, bytes.len),
-                                        bytes.len, arena, &f->row[f->count++], e);
+    DR_ARRAY_GROW_IN(arena, f->row, f->count, f->room);
+    dr_sql_row_decode(&f->shape, dr_arena_memdup(arena, bytes.data, bytes.len),
+                                        bytes.len, arena, &f->row[f->count++]);
     dr_str_fini(&bytes);
-    return rc;
+    return DR_OK;
 }
 
 /* Reads the rows in the order of their first column, and leaves them in the table. */

@@ -15,7 +15,7 @@ static int64_t run_job(struct bed *b, json_t *job)
     const struct dr_job_rules rules = {0};
     const struct dr_job_put put = {.wish = DR_WISH_RUN, .by = "tester@here"};
     struct dr_prepared p;
-    enum dr_place place;
+    enum dr_error_source place;
     int64_t op = 0;
     MUST(b, dr_job_prepare(&rules, &context, job, "job", &p, &place, &b->err));
     MUST(b, dr_job_store(b->q, &p, &put, &op, NULL, &place, &b->err));

@@ -334,9 +334,9 @@ static void test_a_malformed_row_or_schema_is_noticed(void **state)
         json_pack("{s:s, s:s, s:[{s:s}]}", "schema", "s", "table", "t", "columns", "name", "a");
     sql_must(dr_sql_shape_parse(entry, arena, &shape, &err), &err);
     dr_values_encode((struct dr_value[]){sql_text("a"), sql_int(4)}, 2, &bytes);
-    sql_must(dr_sql_row_decode(&shape, bytes.data, bytes.len, arena, &row, &err), &err);
+    dr_sql_row_decode(&shape, bytes.data, bytes.len, arena, &row);
     assert_int_equal(row.twins, 4);
-    sql_must(dr_sql_row_decode(&shape, bytes.data, bytes.len - 1, arena, &row, &err), &err);
+    dr_sql_row_decode(&shape, bytes.data, bytes.len - 1, arena, &row);
     assert_int_equal(letter_of(&row), 'D');
 
     json_object_set_new(json_array_get(json_object_get(entry, "columns"), 0), "charset",
@@ -344,47 +344,6 @@ static void test_a_malformed_row_or_schema_is_noticed(void **state)
     assert_int_equal(dr_sql_shape_parse(entry, arena, &shape, &err), DR_CORRUPT);
     json_decref(entry);
     dr_str_fini(&bytes);
-}
-
-static void test_every_allocation_may_fail(void **state)
-{
-    static const char fit[] = "{\"convert_column\": [\"a\"]}";
-    (void)state;
-    run("CREATE TABLE u (id INT);;"
-        "CREATE TABLE t (id INT PRIMARY KEY, a TEXT, up INT REFERENCES t);; CREATE TABLE c (a "
-        "TEXT);;"
-        "INSERT INTO t VALUES (1, '1', 2), (2, '2', 1), (3, '3', NULL);; INSERT INTO c VALUES "
-        "('x')");
-    struct frame f[] = {purge("t", "1 = 1"), purge("c", "1 = 1")};
-    run("DROP TABLE t;; CREATE TABLE t (id INT PRIMARY KEY, a INT CHECK (a < 3), up INT REFERENCES "
-        "t)");
-    stamp_inserts("insert");
-    json_t *options = json_loads(fit, 0, NULL);
-    struct dr_sql_part part[] = {{&f[0].shape, f[0].row, 3}, {&f[1].shape, f[1].row, 1}};
-    const struct dr_restore restore = {.fit = options};
-    const struct dr_sql_load l = {.part = part,
-                                  .part_count = 2,
-                                  .restore = &restore,
-                                  .arena = arena,
-                                  .follows_parents = true};
-    for (uint64_t n = 1, made = 1; made >= n - 1; n++) {
-        f[0].row[0].outcome = f[0].row[1].outcome = f[0].row[2].outcome = DR_ROW_PENDING;
-        f[1].row[0].outcome = DR_ROW_PENDING;
-        use_connection(db);
-        sql_must(dr_sqldb_begin(db, &err), &err);
-        (void)dr_mem_fail_at(n);
-        enum dr_code rc = dr_sql_load(loader, &l, &err);
-        made = dr_mem_fail_at(0);
-        if (rc != DR_NOMEM) {
-            sql_must(rc, &err);
-            assert_int_equal(number("SELECT sum(a) FROM t"), 3);
-            assert_int_equal(letter_of(&f[0].row[2]), 'F');
-        }
-        dr_sqldb_rollback(db);
-    }
-    json_decref(options);
-    run("INSERT INTO t VALUES (7, 1, NULL)");
-    assert_int_equal(number("SELECT count(*) FROM u"), 1);
 }
 
 int main(int count, char **argument)
@@ -407,7 +366,6 @@ int main(int count, char **argument)
         CASE(test_children_follow_their_parents, ALL),
         CASE(test_a_table_without_transactions, BOTH_MYSQL),
         CASE(test_a_malformed_row_or_schema_is_noticed, SQLITE),
-        CASE(test_every_allocation_may_fail, SQLITE),
         CASE(test_postgres_types_come_back, POSTGRES),
         CASE(test_postgres_encodings_come_back, POSTGRES),
         CASE(test_mysql_types_come_back, BOTH_MYSQL),

@@ -579,54 +579,6 @@ static void a_file_of_the_client_is_not_given_to_the_server(void **state)
     assert_sees(conn[DR_SQL_POSTGRES], "SELECT 1", NULL, 0, "int 1");
 }
 
-/* Each allocation of drover's own fails once: the call says so, and the connection stays well. */
-static void short_memory_is_said_and_survived(void **state)
-{
-    (void)state;
-    for (int d = 0; d < 2; d++) {
-        struct dr_value p[] = {sql_text("text"), sql_int(5), sql_blob("\0b", 2)};
-        const char *sql = d == DR_SQL_MARIADB ? "SELECT ?, ?, ?, REPEAT('z', 1000)"
-                                              : "SELECT ?::text, ?::int, ?, repeat('z', 1000)";
-        int failures = 0;
-        for (uint64_t n = 1; n < 200; n++) {
-            struct seen s = {.data = (char *)(uintptr_t) "not wanted"};
-            dr_mem_fail_at(n);
-            enum dr_code rc = dr_sqldb_query(conn[d], sql, p, 3, note_row, &s, &err);
-            dr_mem_fail_at(0);
-            if (rc == DR_OK) {
-                assert_int_equal(s.columns, 4);
-                break;
-            }
-            assert_int_equal(rc, DR_NOMEM);
-            failures++;
-        }
-        assert_in_range(failures, 4, 100);
-        assert_sees(conn[d], "SELECT 1", NULL, 0, "int 1");
-    }
-}
-
-static void short_memory_while_opening_leaves_nothing_behind(void **state)
-{
-    (void)state;
-    for (int d = 0; d < 2; d++) {
-        int failures = 0;
-        for (uint64_t n = 1; n < 500; n++) {
-            struct dr_sqldb *db = NULL;
-            dr_mem_fail_at(n);
-            enum dr_code rc = dr_sqldb_open(server[d].url, &db, &err);
-            dr_mem_fail_at(0);
-            if (rc == DR_OK) {
-                dr_sqldb_close(db);
-                break;
-            }
-            assert_int_equal(rc, DR_NOMEM);
-            assert_null(db);
-            failures++;
-        }
-        assert_in_range(failures, 10, 300);
-    }
-}
-
 /* ---- the catalog ---- */
 
 static void add_description(struct dr_sqldb *db, const char *name, struct dr_str *out)
@@ -777,8 +729,6 @@ int main(void)
         cmocka_unit_test(one_forbidden_column_is_found_among_many_tables),
         cmocka_unit_test(a_later_part_notices_every_migration),
         cmocka_unit_test(a_stamp_is_never_newer_than_the_description),
-        cmocka_unit_test(short_memory_is_said_and_survived),
-        cmocka_unit_test(short_memory_while_opening_leaves_nothing_behind),
     };
     return cmocka_run_group_tests(tests, start_servers, stop_servers);
 }

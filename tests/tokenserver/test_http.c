@@ -285,28 +285,6 @@ static void open_requests_are_cut_with_the_handle(void **state)
     dr_http_destroy(NULL);
 }
 
-static void short_memory_starts_nothing(void **state)
-{
-    (void)state;
-    char url[64];
-    (void)snprintf(url, sizeof url, "http://127.0.0.1:%d/1.5/7", nodes.ports[0]);
-    const struct dr_http_request r = {
-        .method = "DELETE", .url = url, .authorization = "x", .timeout_ms = 1000};
-    for (uint64_t n = 1; n <= 2; n++) { /* our own allocations: the request, its header */
-        (void)dr_mem_fail_at(n);
-        assert_int_equal(dr_http_start(h, &r, &err), DR_NOMEM);
-        (void)dr_mem_fail_at(0);
-        assert_int_equal(dr_http_open_count(h), 0);
-    }
-    const struct dr_http_config config = {0};
-    struct dr_http *other = NULL;
-    (void)dr_mem_fail_at(1);
-    assert_int_equal(dr_http_create(&config, &other, &err), DR_NOMEM);
-    (void)dr_mem_fail_at(0);
-    assert_null(other);
-    assert_int_equal(node_number(0, "requests"), 0);
-}
-
 #define WITH_HANDLE(f) cmocka_unit_test_setup_teardown(f, open_handle, close_handle)
 
 int main(void)
@@ -324,7 +302,6 @@ int main(void)
         WITH_HANDLE(urls_that_are_none_are_refused),
         WITH_HANDLE(waiting_ends_in_time_without_answers),
         WITH_HANDLE(open_requests_are_cut_with_the_handle),
-        WITH_HANDLE(short_memory_starts_nothing),
     };
     return cmocka_run_group_tests_name("http", tests, start_all, stop_all);
 }

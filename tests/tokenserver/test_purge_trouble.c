@@ -547,31 +547,6 @@ static void missing_database_fails_the_run(void **state)
     assert_int_equal(rc, DR_NOT_FOUND);
 }
 
-static void short_memory_never_loses_a_record(void **state)
-{
-    (void)state;
-    bool is_whole = false;
-    add_node_row(0, false);
-    w.o.requests_per_node_max = 2;
-    for (uint64_t n = 1; !is_whole; n += 1 + n / 12) {
-        do_sql("DELETE FROM users");
-        tell_node(0, "{\"reset\": true}");
-        add_users(0, 1, 4, 2 * DAY_S);
-        struct dr_statsd *statsd = NULL;
-        struct dr_tokenserver *t = make_purger(&statsd);
-        (void)dr_mem_fail_at(n);
-        enum dr_code rc = dr_tokenserver_run_once(t, NULL, NULL, &w.result, &w.err);
-        bool was_hit = dr_mem_fail_at(0) >= n;
-        dr_tokenserver_destroy(t);
-        dr_statsd_destroy(statsd);
-        assert_true(users_left() >= node_number(0, "data"));
-        assert_true(rc == DR_OK || was_hit);
-        is_whole = !was_hit;
-        assert_true(n < 100000);
-    }
-    assert_int_equal(users_left(), 0);
-}
-
 #define ON_STAGE(f) cmocka_unit_test_setup(f, clear_stage)
 
 int main(void)
@@ -602,7 +577,6 @@ int main(void)
         ON_STAGE(record_that_changed_meanwhile_is_not_deleted),
         ON_STAGE(stop_awaits_open_requests),
         ON_STAGE(missing_database_fails_the_run),
-        ON_STAGE(short_memory_never_loses_a_record),
     };
     int failed = 0;
     open_stage("mariadb");

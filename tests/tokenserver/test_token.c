@@ -307,30 +307,6 @@ static void salts_nonces_and_times_are_fresh(void **state)
     dr_token_fini(&two);
 }
 
-static void short_memory_leaves_nothing_behind(void **state)
-{
-    (void)state;
-    const json_t *v = json_array_get(vectors, 0);
-    struct dr_token_user u = user_of(v);
-    bool is_whole = false;
-    for (uint64_t n = 1; !is_whole; n++) {
-        struct dr_token t;
-        char *header = NULL;
-        (void)dr_mem_fail_at(n);
-        enum dr_code rc = dr_token_make("SECRET", &u, NULL, NULL, 300, &t, &err);
-        if (rc == DR_OK) {
-            rc = dr_hawk_header(&t, "DELETE", "http://n/1.5/12", 0, NULL, &header, &err);
-        }
-        (void)dr_mem_fail_at(0);
-        is_whole = rc == DR_OK;
-        assert_true(is_whole || rc == DR_NOMEM);
-        assert_true(is_whole == (header != NULL));
-        dr_free(header);
-        dr_token_fini(&t);
-        assert_true(n < 100);
-    }
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -343,7 +319,6 @@ int main(void)
         cmocka_unit_test(urls_that_cannot_be_signed_are_refused),
         cmocka_unit_test(data_urls_drop_trailing_slashes),
         cmocka_unit_test(salts_nonces_and_times_are_fresh),
-        cmocka_unit_test(short_memory_leaves_nothing_behind),
     };
     return cmocka_run_group_tests_name("token", tests, load_vectors, drop_vectors);
 }

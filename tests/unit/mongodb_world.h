@@ -152,7 +152,7 @@ static DR_UNUSED void expect_steps(const struct world *w, bool with_texts, const
     struct dr_err err = {0};
     bool has = true;
     dr_str_init(&text);
-    assert_int_equal(dr_plan_begin(w->plan, &it, &err), DR_OK);
+    dr_plan_begin(w->plan, &it);
     for (;;) {
         assert_int_equal(dr_plan_next(it, &s, &has, &err), DR_OK);
         if (!has) {

@@ -134,7 +134,7 @@ static const struct dr_filter *filter(struct world *w, const char *json)
 static void name_collection(struct world *w, const char *name)
 {
     w->purge.collection = name;
-    assert_int_equal(dr_request_set_collection(&w->request, &w->purge.collection, &w->err), DR_OK);
+    dr_request_set_collection(&w->request, &w->purge.collection);
 }
 
 /* A purge of acme.`collection` that matches 50 of its rows. */
@@ -183,7 +183,7 @@ static DR_UNUSED void list_steps(const struct dr_plan *p, bool with_texts, struc
     struct dr_plan_step s;
     struct dr_err err = {0};
     bool has = true;
-    assert_int_equal(dr_plan_begin(p, &it, &err), DR_OK);
+    dr_plan_begin(p, &it);
     for (;;) {
         assert_int_equal(dr_plan_next(it, &s, &has, &err), DR_OK);
         if (!has) {

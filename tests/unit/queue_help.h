@@ -144,7 +144,6 @@ static DR_UNUSED struct rig *make_rig(void)
 static DR_UNUSED void free_rig(struct rig *r)
 {
     dr_fault_arm(NULL);
-    (void)dr_mem_fail_at(0);
     dr_queue_close(r->q);
     remove_folder(r->dir);
     free(r);

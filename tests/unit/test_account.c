@@ -250,9 +250,9 @@ static void many_steps_take_no_more_memory_than_few(void **state)
         int64_t op = 0;
         OK(r, dr_queue_put(r->q, &r->put, next_of_flood, &f, &op, &r->err));
         dr_account_destroy(account_of(r, op)); /* the queue prepares its statements once */
-        (void)dr_mem_fail_at(0);
+        (void)dr_mem_count();
         struct dr_account *a = account_of(r, op);
-        made[i] = dr_mem_fail_at(0);
+        made[i] = dr_mem_count();
         assert_int_equal(a->row_count, 6);
         assert_int_equal(a->total.steps, counts[i]);
         assert_int_equal(a->total.total, 3 * counts[i]);
@@ -261,38 +261,6 @@ static void many_steps_take_no_more_memory_than_few(void **state)
         dr_account_destroy(a);
     }
     assert_int_equal(made[0], made[1]);
-    free_rig(r);
-}
-
-static void every_failing_allocation_is_reported(void **state)
-{
-    (void)state;
-    struct rig *r = make_rig();
-    add_erase(r, "acme.orders", "s1", 10)->title = "chunk one";
-    (void)add_erase(r, "acme.events", "s2", 4);
-    int64_t op = put(r);
-    erase(r, op, 1, 10);
-    run_step(r, op, 2, DR_OUT_QUARANTINE);
-    uint64_t n = 1;
-    for (;; n++) {
-        struct dr_account *a = NULL;
-        struct dr_err err = {0};
-        (void)dr_mem_fail_at(n);
-        enum dr_code rc = dr_account_make(r->q, op, &a, &err);
-        char *text = rc == DR_OK ? dr_account_state(a) : NULL;
-        uint64_t made = dr_mem_fail_at(0);
-        bool is_over = made < n;
-        assert_true(rc == DR_OK || rc == DR_NOMEM);
-        assert_true((rc == DR_OK) == (a != NULL));
-        assert_true(!is_over || (rc == DR_OK && text != NULL));
-        dr_free(text);
-        dr_account_destroy(a);
-        if (is_over) {
-            break;
-        }
-        assert_true(n < 1000);
-    }
-    assert_true(n > 8);
     free_rig(r);
 }
 
@@ -372,7 +340,6 @@ int main(void)
         cmocka_unit_test(the_state_is_what_a_store_is_promised),
         cmocka_unit_test(a_title_cut_inside_a_character_is_still_told),
         cmocka_unit_test(many_steps_take_no_more_memory_than_few),
-        cmocka_unit_test(every_failing_allocation_is_reported),
         cmocka_unit_test(a_report_names_what_was_done_and_hides_secrets),
         cmocka_unit_test(a_report_replaces_files_and_nothing_else),
         cmocka_unit_test(times_are_hours_minutes_seconds),

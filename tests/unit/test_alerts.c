@@ -153,9 +153,8 @@ static struct mouth *make_mouth(void)
 
 static void restart(struct mouth *m)
 {
-    struct dr_err err = {0};
     dr_alerter_destroy(m->alerter);
-    assert_int_equal(dr_alerter_create(m->queue, &m->rules, NULL, &m->alerter, &err), DR_OK);
+    dr_alerter_create(m->queue, &m->rules, NULL, &m->alerter);
 }
 
 static void free_mouth(struct mouth *m)
@@ -357,7 +356,7 @@ static void the_schedule_looks_recovers_and_counts(void **state)
     add_many(r, 1, "s1", 1);
     int64_t op = put(r);
     fail_after_a_retry(r, op, 1);
-    OK(r, dr_metrics_create(&metrics, &r->err));
+    dr_metrics_create(&metrics);
     const struct dr_scheduler_config c = {
         .queue = r->q, .metrics = metrics, .config = config, .recovers = true};
     OK(r, dr_scheduler_start(&c, &t, &r->err));

@@ -198,11 +198,11 @@ static void a_warm_writer_allocates_nothing(void **state)
     struct dr_archive_writer *w = NULL;
     assert_int_equal(open_writer(acked(0, 0), &w, &err), DR_OK);
     assert_int_equal(put_sample(w, 2, &err), DR_OK);
-    (void)dr_mem_fail_at(0);
+    (void)dr_mem_count();
     for (uint64_t i = 0; i < 20; i++) {
         assert_int_equal(put_sample(w, i, &err), DR_OK);
     }
-    assert_int_equal(dr_mem_fail_at(0), 0);
+    assert_int_equal(dr_mem_count(), 0);
     dr_archive_close(w);
 }
 

@@ -106,8 +106,7 @@ static void put(const char *schema, const char *list, const char *outcomes)
 static void save_manifest(const char *facts, struct dr_archive_object object)
 {
     struct dr_manifest m = {.facts = parse(facts)};
-    assert_int_equal(object.id == 0 ? DR_OK : dr_archive_objects_add(&m.objects, &object, &err),
-                     DR_OK);
+    dr_archive_objects_add(&m.objects, &object);
     assert_int_equal(dr_manifest_save(&place, &m, &err), DR_OK);
     dr_manifest_fini(&m);
 }

@@ -7,6 +7,8 @@
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -101,64 +103,76 @@ static void err_errno_becomes_a_code_with_a_remedy(void **state)
 
 /* ---- mem ---- */
 
-/* Uses every allocating helper; true when all of them succeeded. Never leaks. */
-static bool allocate_everything(void)
+/* Runs `allocate` in a child, which must end as the program does without memory. */
+static void assert_ends_the_process(void (*allocate)(void))
 {
-    void *m = dr_malloc(0);
-    char *c = dr_calloc(4, 4);
-    void *grown = dr_realloc(NULL, 10);
-    char *d = dr_strdup("drover");
-    char *n = dr_strndup("drover", 3);
-    void *e = dr_memdup("", 0);
-    char *f = dr_asprintf("%d-%s", 7, "x");
-    struct dr_arena *a = dr_arena_create(64);
-    bool is_whole = m != NULL && c != NULL && grown != NULL && d != NULL && n != NULL && e != NULL;
-    is_whole = is_whole && f != NULL && a != NULL;
-    if (a != NULL) {
-        is_whole = dr_arena_alloc(a, 10000) != NULL && is_whole;
-        is_whole = dr_arena_printf(a, "%s", "text") != NULL && is_whole;
+    int ends[2];
+    int status = 0;
+    char said[80] = "";
+    assert_int_equal(pipe(ends), 0);
+    const pid_t child = fork();
+    if (child == 0) {
+        (void)dup2(ends[1], STDERR_FILENO);
+        allocate();
+        _exit(0);
     }
-    if (is_whole) {
-        assert_string_equal(n, "dro");
-        assert_string_equal(f, "7-x");
-        assert_int_equal(c[15], 0);
-    }
-    dr_free(m);
-    dr_free(c);
-    dr_free(grown);
-    dr_free(d);
-    dr_free(n);
-    dr_free(e);
-    dr_free(f);
-    dr_arena_destroy(a);
-    return is_whole;
+    (void)close(ends[1]);
+    assert_true(read(ends[0], said, sizeof said - 1) > 0);
+    (void)close(ends[0]);
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_true(WIFEXITED(status));
+    assert_int_equal(WEXITSTATUS(status), 1);
+    assert_non_null(strstr(said, "memory"));
 }
 
-static void mem_every_single_allocation_can_fail(void **state)
+static void allocate_on_heap(void)
 {
-    (void)state;
-    uint64_t failures = 0;
-    for (uint64_t n = 1; n < 100; n++) {
-        (void)dr_mem_fail_at(n);
-        bool is_whole = allocate_everything();
-        uint64_t made = dr_mem_fail_at(0);
-        if (is_whole) {
-            assert_true(n > made);
-            break;
-        }
-        failures++;
-    }
-    assert_int_equal(failures, 11);
-    assert_true(allocate_everything());
+    (void)dr_malloc(SIZE_MAX);
+}
+
+static void allocate_array(void)
+{
+    (void)dr_calloc(SIZE_MAX / 2, 4);
+}
+
+static void allocate_in_arena(void)
+{
+    (void)dr_arena_alloc(dr_arena_create(1), SIZE_MAX - 4);
+}
+
+static void append_to_text(void)
+{
+    dr_str_addn(&(struct dr_str){0}, "", SIZE_MAX - 4);
+}
+
+static void mem_that_runs_out_ends_the_process(void **state)
+{
+    assert_ends_the_process(allocate_on_heap);
+    assert_ends_the_process(allocate_array);
+    assert_ends_the_process(allocate_in_arena);
+    assert_ends_the_process(append_to_text);
+}
+
+static void str_refuses_a_body_without_memory(void **state)
+{
+    DR_AUTO(str) struct dr_str s = {0};
+    char body[200] = "";
+    dr_str_add(&s, "first");
+    (void)dr_mem_fail_at(1);
+    assert_false(dr_str_try_add(&s, body, sizeof body));
+    assert_false(dr_str_try_add(&s, body, SIZE_MAX - 4));
+    assert_string_equal(dr_str_text(&s), "first");
+    assert_true(dr_str_try_add(&s, body, sizeof body));
+    assert_int_equal(s.len, 5 + sizeof body);
 }
 
 static void mem_fails_once_and_then_works(void **state)
 {
     (void)state;
     (void)dr_mem_fail_at(2);
-    void *a = dr_malloc(1);
-    void *b = dr_malloc(1);
-    void *c = dr_malloc(1);
+    void *a = dr_try_malloc(1);
+    void *b = dr_try_malloc(1);
+    void *c = dr_try_malloc(1);
     assert_non_null(a);
     assert_null(b);
     assert_non_null(c);
@@ -168,7 +182,7 @@ static void mem_fails_once_and_then_works(void **state)
     dr_free(c);
     dr_free(NULL);
     size_t half = SIZE_MAX / 2; /* a variable, or the compiler warns of the size itself */
-    assert_null(dr_calloc(half, 4));
+    assert_null(dr_try_calloc(half, 4));
 }
 
 static void arena_is_aligned_counts_and_resets(void **state)
@@ -185,15 +199,15 @@ static void arena_is_aligned_counts_and_resets(void **state)
         sum += i;
     }
     assert_int_equal(dr_arena_bytes(a), sum);
-    assert_null(dr_arena_alloc(a, SIZE_MAX - 4));
+    assert_null(dr_arena_try_memdup(a, "", SIZE_MAX - 4));
 
     dr_arena_reset(a);
     assert_int_equal(dr_arena_bytes(a), 0);
-    (void)dr_mem_fail_at(0);
+    (void)dr_mem_count();
     char *text = dr_arena_strdup(a, "kept");
     assert_string_equal(dr_arena_printf(a, "%s+%d", text, 1), "kept+1");
     assert_memory_equal(dr_arena_memdup(a, "abc", 3), "abc", 3);
-    assert_int_equal(dr_mem_fail_at(0), 0); /* the first block was kept */
+    assert_int_equal(dr_mem_count(), 0); /* the first block was kept */
     dr_arena_destroy(a);
     dr_arena_destroy(NULL);
 }
@@ -222,27 +236,6 @@ static void str_grows_and_gives_its_text_away(void **state)
     text = dr_str_take(&s);
     assert_string_equal(text, "");
     dr_free(text);
-}
-
-static void str_a_failed_append_sticks_until_cleared(void **state)
-{
-    (void)state;
-    struct dr_str s;
-    dr_str_init(&s);
-    dr_str_add(&s, "first");
-    (void)dr_mem_fail_at(1);
-    dr_str_addf(&s, "%200d", 1);
-    dr_str_add(&s, "x");
-    assert_true(s.is_short);
-    assert_string_equal(dr_str_text(&s), "first");
-    assert_null(dr_str_take(&s));
-
-    dr_str_add(&s, "again");
-    dr_str_clear(&s);
-    assert_false(s.is_short);
-    assert_string_equal(dr_str_text(&s), "");
-    dr_str_fini(&s);
-    (void)dr_mem_fail_at(0);
 }
 
 static void glob_table(void **state)
@@ -441,11 +434,11 @@ int main(void)
         cmocka_unit_test(err_wrap_puts_the_general_before_the_particular),
         cmocka_unit_test(err_is_always_terminated_and_null_is_allowed),
         cmocka_unit_test(err_errno_becomes_a_code_with_a_remedy),
-        cmocka_unit_test(mem_every_single_allocation_can_fail),
+        cmocka_unit_test(mem_that_runs_out_ends_the_process),
         cmocka_unit_test(mem_fails_once_and_then_works),
         cmocka_unit_test(arena_is_aligned_counts_and_resets),
         cmocka_unit_test(str_grows_and_gives_its_text_away),
-        cmocka_unit_test(str_a_failed_append_sticks_until_cleared),
+        cmocka_unit_test(str_refuses_a_body_without_memory),
         cmocka_unit_test(glob_table),
         cmocka_unit_test(glob_stays_fast_on_a_hostile_pattern),
         cmocka_unit_test(parse_numbers_whole_or_not_at_all),

@@ -127,9 +127,8 @@ static void json_text_is_stable(void **state)
     char *text = dr_json_text(j);
     assert_string_equal(text, "{\"a\":\"x\\n\",\"b\":[1,true,null]}");
     dr_free(text);
-    (void)dr_mem_fail_at(1);
-    assert_null(dr_json_text(j));
-    (void)dr_mem_fail_at(0);
+    assert_int_equal(dr_json_set(j, "c", json_string("\xff"), &err), DR_INPUT);
+    assert_int_equal(dr_json_set(j, "\xff", json_true(), &err), DR_INPUT);
     json_decref(j);
 }
 

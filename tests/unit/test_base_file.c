@@ -209,9 +209,6 @@ static void file_replace_that_fails_keeps_the_old_and_no_litter(void **state)
     struct dr_err err = {0};
     const char *path = in_folder("data");
     write_file(path, "old");
-    (void)dr_mem_fail_at(1);
-    assert_int_equal(dr_file_replace(path, "new", 3, &err), DR_NOMEM);
-    (void)dr_mem_fail_at(0);
     assert_int_equal(mkdir(in_folder("dir"), 0700), 0);
     assert_true(dr_file_replace(in_folder("dir"), "new", 3, &err) != DR_OK);
     assert_int_equal(count_entries(), 2);

@@ -314,7 +314,6 @@ static void the_manual_has_every_command_option_and_exit_code(void **state)
     (void)state;
     dr_str_init(&out);
     dr_help_manual(&out);
-    assert_false(out.is_short);
     for (uint32_t i = 0; i < count; i++) {
         char heading[128];
         (void)snprintf(heading, sizeof heading, ".SS \"%s", in_roff(c[i].name));
@@ -504,7 +503,7 @@ static void result_codes_map_to_the_documented_exit_codes(void **state)
 {
     static const struct {
         enum dr_code code;
-        enum dr_place place;
+        enum dr_error_source place;
         int exit;
     } table[] = {
         {DR_OK, DR_AT_NOTHING, 0},        {DR_USAGE, DR_AT_NOTHING, 2},
@@ -532,7 +531,7 @@ static void result_codes_map_to_the_documented_exit_codes(void **state)
     }
     for (int code = DR_OK + 1; code < DR_CODE_COUNT; code++) {
         for (int place = DR_AT_NOTHING; place <= DR_AT_ARCHIVE; place++) {
-            assert_int_not_equal(dr_exit_of((enum dr_code)code, (enum dr_place)place), 0);
+            assert_int_not_equal(dr_exit_of((enum dr_code)code, (enum dr_error_source)place), 0);
         }
     }
 }

@@ -534,31 +534,6 @@ static void only_the_owner_cleans_up_and_anybody_may_look(void **state)
     free_rig(r);
 }
 
-static void a_look_survives_every_lack_of_memory(void **state)
-{
-    (void)state;
-    struct town *t = make_town();
-    struct dr_health_rules rules;
-    add_table(t, "users", "ready", "", "n0", "n1");
-    make_shard(t, 0, "users_s0", "users", TABLE_UUID, CREATE_UUID);
-    add_many(t->r, 1, "s1", 1);
-    int64_t op = put(t->r);
-    run_step(t->r, op, 1, DR_OUT_QUARANTINE);
-    dr_health_rules_default(&rules);
-    bool is_done = false;
-    for (uint64_t n = 1; !is_done && n < 5000; n++) {
-        struct dr_health_report report = {0};
-        struct dr_err err = {0};
-        (void)dr_mem_fail_at(n);
-        enum dr_code rc = dr_health_look(t->r->q, &t->world, &rules, &report, &err);
-        is_done = dr_mem_fail_at(0) < n;
-        assert_true(rc == DR_OK || rc == DR_NOMEM);
-        dr_health_report_fini(&report);
-    }
-    assert_true(is_done);
-    free_town(t);
-}
-
 /* --- operations that run during a check ------------------------------------------------------- */
 
 /* Shard 1 moves from n1 to n0 after the nodes have answered. */
@@ -653,7 +628,6 @@ int main(void)
         cmocka_unit_test(a_failed_deletion_is_named_and_left_to_a_person),
         cmocka_unit_test(traces_of_what_is_gone_are_forgotten_and_those_of_others_kept),
         cmocka_unit_test(only_the_owner_cleans_up_and_anybody_may_look),
-        cmocka_unit_test(a_look_survives_every_lack_of_memory),
         cmocka_unit_test(test_a_move_during_the_check_is_not_a_lost_shard),
         cmocka_unit_test(test_cleanup_leaves_a_table_that_another_peer_has_just_locked),
     };

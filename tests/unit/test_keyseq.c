@@ -699,27 +699,6 @@ static void a_sequence_without_end_saturates_and_can_be_sought(void **state)
     dr_str_fini(&job);
 }
 
-static void missing_memory_is_reported_at_every_place(void **state)
-{
-    (void)state;
-    json_t *j = parse(mixed);
-    struct dr_err err = {0};
-    enum dr_code rc = DR_NOMEM;
-    unsigned n = 0;
-    while (rc != DR_OK) {
-        struct dr_keyseq *s = NULL;
-        (void)dr_mem_fail_at(++n);
-        rc = dr_keyseq_create(j, "job", &s, &err);
-        (void)dr_mem_fail_at(0);
-        assert_true(rc == DR_OK ? s != NULL : rc == DR_NOMEM && s == NULL);
-        dr_keyseq_destroy(s);
-        assert_true(n < 1000);
-    }
-    assert_true(n > 3);
-    dr_keyseq_destroy(NULL);
-    json_decref(j);
-}
-
 /* Values that redis-cli CLUSTER KEYSLOT gives, and the check value of CRC16 XMODEM. */
 static void slots_are_those_of_a_cluster(void **state)
 {
@@ -756,7 +735,6 @@ int main(void)
         cmocka_unit_test(layouts_with_two_meanings_are_refused),
         cmocka_unit_test(a_layout_of_ones_own_is_followed),
         cmocka_unit_test(a_sequence_without_end_saturates_and_can_be_sought),
-        cmocka_unit_test(missing_memory_is_reported_at_every_place),
         cmocka_unit_test(slots_are_those_of_a_cluster),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

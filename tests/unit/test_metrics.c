@@ -37,9 +37,8 @@ static const struct dr_metric_family times = {
 
 static struct dr_metrics *make(void)
 {
-    struct dr_err err = {0};
     struct dr_metrics *m = NULL;
-    assert_int_equal(dr_metrics_create(&m, &err), DR_OK);
+    dr_metrics_create(&m);
     return m;
 }
 
@@ -49,7 +48,6 @@ static char *text_of(struct dr_metrics *m)
     struct dr_str out;
     dr_str_init(&out);
     dr_metrics_text(m, &out);
-    assert_false(out.is_short);
     char *text = dr_str_take(&out);
     assert_non_null(text);
     return text;
@@ -161,27 +159,6 @@ static void without_a_registry_nothing_happens(void **state)
     dr_metrics_destroy(NULL);
 }
 
-static void short_memory_loses_a_series_and_nothing_else(void **state)
-{
-    struct dr_metrics *m = make();
-    const char *const value[] = {"r", "1"};
-    struct dr_err err = {0};
-    struct dr_metrics *none = NULL;
-    (void)state;
-    (void)dr_mem_fail_at(1);
-    assert_null(dr_metrics_get(m, &labelled, value));
-    (void)dr_mem_fail_at(0);
-    dr_metric_add(dr_metrics_get(m, &labelled, value), 5); /* the next time there is room */
-    char *text = text_of(m);
-    assert_non_null(strstr(text, "code=\"1\"} 5\n"));
-    dr_free(text);
-    dr_metrics_destroy(m);
-    (void)dr_mem_fail_at(1);
-    assert_int_equal(dr_metrics_create(&none, &err), DR_NOMEM);
-    (void)dr_mem_fail_at(0);
-    assert_null(none);
-}
-
 enum { THREADS = 4, ROUNDS = 20000 };
 
 static void *count(void *arg)
@@ -229,7 +206,6 @@ int main(void)
         cmocka_unit_test(too_many_series_share_one_that_is_called_other),
         cmocka_unit_test(the_same_values_give_the_same_series),
         cmocka_unit_test(without_a_registry_nothing_happens),
-        cmocka_unit_test(short_memory_loses_a_series_and_nothing_else),
         cmocka_unit_test(nothing_is_lost_when_threads_count_at_once),
     };
     return cmocka_run_group_tests_name("metrics", tests, NULL, NULL);

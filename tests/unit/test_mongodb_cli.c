@@ -238,28 +238,6 @@ static void secrets_come_from_the_environment_or_a_file(void **state)
     free_sample(&s);
 }
 
-static void short_memory_is_told(void **state)
-{
-    (void)state;
-    struct sample s;
-    enum dr_code rc = DR_NOMEM;
-    uint64_t n = 1;
-    for (; n < 100 && rc == DR_NOMEM; n++) {
-        memset(&s, 0, sizeof s);
-        static const char text[] = LEAST ",\"config_uri\":\"mongodb://c\",\"status_uri\":"
-                                         "\"mongodb://s\",\"alcatraz_db_name\":\"a\"}";
-        assert_int_equal(dr_json_parse("t", text, strlen(text), &s.config, &s.err), DR_OK);
-        s.order.job = json_object();
-        dr_mem_fail_at(n);
-        rc = dr_mongodb_order_read(s.config, "t", &s.order, &s.err);
-        rc = rc == DR_OK ? dr_mongodb_order_finish(&s.order, "t", &s.err) : rc;
-        dr_mem_fail_at(0);
-        free_sample(&s);
-    }
-    assert_int_equal(rc, DR_OK);
-    assert_true(n > 4);
-}
-
 /* --- the program ----------------------------------------------------------------------------- */
 
 static char said[16384];
@@ -446,7 +424,6 @@ int main(void)
         cmocka_unit_test(a_tag_of_a_write_concern_is_escaped),
         cmocka_unit_test(mistakes_in_the_file_are_named),
         cmocka_unit_test(secrets_come_from_the_environment_or_a_file),
-        cmocka_unit_test(short_memory_is_told),
         cmocka_unit_test(a_command_line_says_all_in_one_place),
         cmocka_unit_test(wrong_input_ends_with_4),
         cmocka_unit_test(guards_come_before_the_server),

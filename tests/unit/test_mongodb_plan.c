@@ -364,27 +364,6 @@ static void programs_get_the_same_table(void **state)
     free_world(w);
 }
 
-static void short_memory_gives_no_plan(void **state)
-{
-    (void)state;
-    struct world *w =
-        make_world(JOB ",\"stop_balancer\":true,\"drop_when_empty\":true}", DONE_ON_A);
-    bool is_through = false;
-    uint64_t n = 1;
-    for (; n < 500 && !is_through; n++) {
-        dr_mem_fail_at(n);
-        enum dr_code rc = plan(w);
-        dr_mem_fail_at(0);
-        is_through = rc == DR_OK;
-        if (!is_through) {
-            assert_int_equal(rc, DR_NOMEM);
-            assert_null(w->plan);
-        }
-    }
-    assert_true(is_through && n > 5);
-    free_world(w);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -404,7 +383,6 @@ int main(void)
         cmocka_unit_test(the_chunk_table_tells_sizes_by_chunk_shard_and_in_all),
         cmocka_unit_test(unknown_sizes_are_shown_as_unknown),
         cmocka_unit_test(programs_get_the_same_table),
-        cmocka_unit_test(short_memory_gives_no_plan),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -178,7 +178,7 @@ static void a_temporary_index_is_made_before_and_removed_behind(void **state)
     struct dr_plan_step s;
     bool has = false;
     char index[64] = "";
-    assert_int_equal(dr_plan_begin(w->plan, &it, &w->err), DR_OK);
+    dr_plan_begin(w->plan, &it);
     assert_int_equal(dr_plan_next(it, &s, &has, &w->err), DR_OK);
     assert_int_equal(s.stage, 0);
     const char *name = strstr(s.query, "drover_tmp_");

@@ -223,32 +223,6 @@ static void a_filter_that_selects_nothing_special_is_refused(void **state)
     refuse(ACME ",\"collections\":[\"c\"],\"filter\":{\"$text\":{\"$search\":\"x\"}}}", "$text");
 }
 
-static void short_memory_is_told(void **state)
-{
-    (void)state;
-    static const char text[] = ACME ",\"collections\":[\"c\"],\"filter\":{\"a\":1},"
-                                    "\"status_database\":\"alcatraz\"}";
-    struct dr_err err = {0};
-    json_t *job = NULL;
-    assert_int_equal(dr_json_parse("job", text, strlen(text), &job, &err), DR_OK);
-    unsigned failures = 0;
-    for (uint64_t n = 1; n < 100; n++) {
-        struct dr_request *r = NULL;
-        dr_mem_fail_at(n);
-        enum dr_code rc = dr_request_parse(job, "job", &r, &err);
-        dr_mem_fail_at(0);
-        if (rc == DR_OK) {
-            dr_request_destroy(r);
-            break;
-        }
-        assert_int_equal(rc, DR_NOMEM);
-        assert_null(r);
-        failures++;
-    }
-    assert_true(failures > 0 && failures < 98);
-    json_decref(job);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -261,7 +235,6 @@ int main(void)
         cmocka_unit_test(status_documents_stay_out_of_the_tenant_and_the_cluster),
         cmocka_unit_test(a_job_with_a_filter_writes_no_status_documents),
         cmocka_unit_test(a_filter_that_selects_nothing_special_is_refused),
-        cmocka_unit_test(short_memory_is_told),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -303,15 +303,10 @@ static void log_carries_an_error_and_needs_no_memory(void **state)
     struct bench *b = open_bench(DR_LOG_INFO, false);
     struct dr_err err = {0};
     assert_int_equal(dr_fail(&err, DR_FULL, "/x: disk full"), DR_FULL);
-    (void)dr_mem_fail_at(1);
+    (void)dr_mem_count();
     dr_log_err(b->log, DR_LOG_ERROR, "step failed", &err);
-    assert_int_equal(dr_mem_fail_at(1), 0);
+    assert_int_equal(dr_mem_count(), 0);
     assert_has(written(b), "error step failed code=FULL msg=\"/x: disk full\"\n");
-    struct dr_log_config config = {0};
-    struct dr_log *log = b->log;
-    assert_int_equal(dr_log_create(&config, &log, &err), DR_NOMEM);
-    assert_null(log);
-    (void)dr_mem_fail_at(0);
     close_bench(b);
 }
 

@@ -249,7 +249,7 @@ static void make_room(struct room *r, const char *job, const char *tuning)
                          .archive_days = 1,
                          .by = "me"};
     assert_int_equal(dr_queue_put(r->q, &put, one_step, &steps, &r->op, &r->err), DR_OK);
-    assert_int_equal(dr_control_create(r->q, NULL, 0, &r->c, &r->err), DR_OK);
+    dr_control_create(r->q, NULL, 0, &r->c);
     assert_int_equal(dr_control_load(r->c, r->op, &r->err), DR_OK);
 }
 

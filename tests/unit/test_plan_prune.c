@@ -121,7 +121,7 @@ static bool is_planned(const struct world *w, const struct dr_chunk *c)
     bool is_there = false;
     bool has = true;
     struct dr_arena *a = dr_arena_create(1024);
-    assert_int_equal(dr_plan_begin(w->plan, &it, &err), DR_OK);
+    dr_plan_begin(w->plan, &it);
     while (has && !is_there) {
         struct dr_erase_spec spec;
         assert_int_equal(dr_plan_next(it, &s, &has, &err), DR_OK);

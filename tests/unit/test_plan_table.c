@@ -103,7 +103,7 @@ static void expect_steps(const struct scene *s, const char *const *line, size_t 
     struct dr_err err;
     bool has = false;
     char got[256], a[64], b[64];
-    assert_int_equal(dr_plan_begin(s->plan, &it, &err), DR_OK);
+    dr_plan_begin(s->plan, &it);
     for (size_t i = 0; i < count; i++) {
         assert_int_equal(dr_plan_next(it, &step, &has, &err), DR_OK);
         assert_true(has);
@@ -412,7 +412,7 @@ static void copies_that_stay_are_compared_as_well(void **state)
                         "3", "ready", SHARD("0", "\"a\",\"b\",\"c\""),
                         SEEN("a", "true", "false", "") "," SEEN("b", "true", "false", "") "," SEEN(
                             "c", "true", "false", "") "," SEEN("d", "true", "false", "")));
-        assert_int_equal(dr_plan_begin(s.plan, &it, &s.err), DR_OK);
+        dr_plan_begin(s.plan, &it);
         while (dr_plan_next(it, &step, &has, &s.err) == DR_OK && has) {
             bool is_verify = strstr(step.query, "{\"fleet\":\"verify\"") != NULL;
             bool is_copy = strstr(step.query, "{\"fleet\":\"copy\"") != NULL;
@@ -483,7 +483,7 @@ static void moves_that_share_a_node_follow_each_other(void **state)
                 REBALANCE_EXTRA("1", "ready",
                                 SHARD("0", "\"a\"") "," SHARD("1", "\"a\"") "," SHARD("2", "\"b\""),
                                 SEEN("a", "true", "false", "") "," SEEN("b", "true", "false", "")));
-    assert_int_equal(dr_plan_begin(s.plan, &it, &s.err), DR_OK);
+    dr_plan_begin(s.plan, &it);
     while (dr_plan_next(it, &step, &has, &s.err) == DR_OK && has) {
         if (strstr(step.query, "\"ensure\"") != NULL) {
             assert_int_equal(step.wait_for, cutover); /* of the move before */

@@ -395,35 +395,6 @@ static void add_life(struct rig *r)
     r->step[0].cleanup = "DROP INDEX a";
 }
 
-static void every_allocation_may_fail_and_the_queue_stays_whole(void **state)
-{
-    (void)state;
-    bool has_passed = false;
-    int failures = 0;
-    for (uint64_t n = 1; !has_passed; n++) {
-        struct rig *r = make_empty_rig();
-        int64_t op = 0;
-        add_life(r);
-        (void)dr_mem_fail_at(n);
-        enum dr_code rc = dr_queue_open(r->dir, false, &r->q, &r->err);
-        if (rc == DR_OK) {
-            rc = dr_queue_own(r->q, &r->err);
-        }
-        if (rc == DR_OK) {
-            rc = live(r, &op, &r->err);
-        }
-        uint64_t made = dr_mem_fail_at(0);
-        has_passed = made < n;
-        failures += rc != DR_OK;
-        assert_true(rc == DR_OK || (rc == DR_NOMEM && strlen(r->err.msg) > 0));
-        assert_true(rc == DR_OK || !has_passed);
-        expect_healthy(r, 5);
-        free_rig(r);
-        assert_true(n < 2000);
-    }
-    assert_true(failures > 20);
-}
-
 static void every_commit_may_fail_and_the_queue_stays_whole(void **state)
 {
     (void)state;
@@ -649,7 +620,6 @@ int main(void)
         cmocka_unit_test(a_foreign_database_is_refused_and_left_alone),
         cmocka_unit_test(a_file_of_garbage_is_refused_and_left_alone),
         cmocka_unit_test(a_missing_folder_is_made_only_when_it_may_be_missing),
-        cmocka_unit_test(every_allocation_may_fail_and_the_queue_stays_whole),
         cmocka_unit_test(every_commit_may_fail_and_the_queue_stays_whole),
     };
     const struct CMUnitTest any_dialect[] = {

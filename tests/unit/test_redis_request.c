@@ -331,31 +331,6 @@ static void marked_services_come_from_the_set(void **state)
     dr_request_destroy(r);
 }
 
-static void missing_memory_is_reported_at_every_place(void **state)
-{
-    (void)state;
-    struct dr_err err = {0};
-    json_t *job = json_of(HEAD "\"marked\":true,\"from\":\"2019-01-01\",\"to\":\"2019-02-01\","
-                               "\"log_deleted\":\"x\",\"note\":\"n\"}");
-    enum dr_code rc = DR_NOMEM;
-    unsigned n = 0;
-    while (rc != DR_OK) {
-        struct dr_request *r = NULL;
-        (void)dr_mem_fail_at(++n);
-        rc = dr_request_parse(job, "job.json", &r, &err);
-        if (rc == DR_OK) {
-            rc = resolve(r, "{\"marked\":[\"a\",\"b\"]}", &err);
-        }
-        (void)dr_mem_fail_at(0);
-        assert_true(rc == DR_OK || rc == DR_NOMEM);
-        assert_true(rc != DR_OK || dr_redis_stats_of(r)->service_count == 2);
-        dr_request_destroy(r);
-        assert_true(n < 1000);
-    }
-    assert_true(n > 4);
-    json_decref(job);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -367,7 +342,6 @@ int main(void)
         cmocka_unit_test(doubtful_jobs_are_refused_when_new_and_readable_when_stored),
         cmocka_unit_test(services_can_be_protected),
         cmocka_unit_test(marked_services_come_from_the_set),
-        cmocka_unit_test(missing_memory_is_reported_at_every_place),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -62,7 +62,7 @@ static void close_theatre(struct theatre *h)
 
 static void prepare(struct theatre *h, json_t *job, struct dr_prepared *p)
 {
-    enum dr_place place = DR_AT_NOTHING;
+    enum dr_error_source place = DR_AT_NOTHING;
     assert_non_null(job);
     OK(h->t->r, dr_job_prepare(&h->rules, &h->context, job, "job", p, &place, &h->t->r->err));
 }
@@ -164,7 +164,7 @@ static void make_table(struct theatre *h)
 {
     struct rig *r = h->t->r;
     struct dr_prepared p = {0};
-    enum dr_place place = DR_AT_NOTHING;
+    enum dr_error_source place = DR_AT_NOTHING;
     int64_t op = 0;
     const struct dr_job_put put = {.wish = DR_WISH_RUN, .by = "ann@host"};
     prepare(h, create_job(h), &p);

@@ -421,61 +421,6 @@ static void a_filter_that_matches_everything_needs_consent(void **state)
         guard("{" PURGE ",\"filter\":{\"id\":{\"is_null\":false},\"k\":1}}", NULL, &err), DR_OK);
 }
 
-static void any_failing_allocation_is_survived(void **state)
-{
-    (void)state;
-    json_t *jobs[2] = {
-        json_of("{" DROP ",\"collections\":[\"a\",\"b\"],\"note\":\"n\",\"tuning\":{\"quiet\":["
-                "\"Mon 08:00-20:00\"]}}"),
-        json_of("{" PURGE ",\"filter\":{\"id\":{\"in\":[1,2,\"c\"]}}}"),
-    };
-    for (size_t k = 0; k < 2; k++) {
-        uint64_t n = 1;
-        for (; n < LOOP_MAX; n++) {
-            struct dr_err err = {0};
-            struct dr_request *r = NULL;
-            (void)dr_mem_fail_at(n);
-            enum dr_code rc = dr_request_parse(jobs[k], "job", &r, &err);
-            (void)dr_mem_fail_at(0);
-            dr_request_destroy(r);
-            if (rc == DR_OK) {
-                break;
-            }
-            assert_null(r);
-            assert_int_equal(rc, DR_NOMEM);
-        }
-        assert_true(n > 2 && n < LOOP_MAX);
-        json_decref(jobs[k]);
-    }
-}
-
-/* The small block of the arena hides most allocations; a large job shows those in between. */
-static void any_failing_allocation_of_a_large_job_is_survived(void **state)
-{
-    (void)state;
-    json_t *job = json_of("{" DROP ",\"collections\":[]}");
-    for (int i = 0; i < DR_COLLECTIONS_MAX; i++) {
-        char name[101];
-        (void)snprintf(name, sizeof name, "%0100d", i);
-        assert_int_equal(
-            json_array_append_new(json_object_get(job, "collections"), json_string(name)), 0);
-    }
-    uint64_t n = 1;
-    for (; n < LOOP_MAX; n++) {
-        struct dr_request *r = NULL;
-        (void)dr_mem_fail_at(n);
-        enum dr_code rc = dr_request_parse(job, "job", &r, NULL);
-        (void)dr_mem_fail_at(0);
-        dr_request_destroy(r);
-        if (rc == DR_OK) {
-            break;
-        }
-        assert_int_equal(rc, DR_NOMEM);
-    }
-    assert_true(n > 20 && n < LOOP_MAX);
-    json_decref(job);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -490,8 +435,6 @@ int main(void)
         cmocka_unit_test(protected_names_are_refused),
         cmocka_unit_test(an_empty_filter_is_refused),
         cmocka_unit_test(a_filter_that_matches_everything_needs_consent),
-        cmocka_unit_test(any_failing_allocation_is_survived),
-        cmocka_unit_test(any_failing_allocation_of_a_large_job_is_survived),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -27,7 +27,7 @@ static void expect_map(const struct remote_piece *piece, size_t count, const cha
                              ? remote_claim_key("s.dra/", piece[i].attempt, key[i])
                              : remote_piece_key("s.dra/", &piece[i], key[i]);
     }
-    assert_int_equal(remote_map_make(object, count, &map, NULL), DR_OK);
+    remote_map_make(object, count, &map);
     for (size_t i = 0; i < map.count; i++) {
         dr_str_addf(&text, "%d:%d-%d ", (int)map.at[i].attempt, (int)map.at[i].from,
                     (int)map.at[i].end);

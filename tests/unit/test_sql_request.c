@@ -212,30 +212,6 @@ static void the_survey_fills_in_key_and_last_key(void **state)
     dr_request_destroy(r);
 }
 
-static void short_memory_is_an_error_and_leaks_nothing(void **state)
-{
-    (void)state;
-    const char *text = MARIA ",\"where\":\"a=1\",\"key\":[\"a\"],\"replicas\":[\"mysql://r\"]}";
-    for (uint64_t n = 1; n < 200; n++) {
-        struct dr_err err = {0};
-        struct dr_request *r = NULL;
-        json_t *job = NULL;
-        assert_int_equal(dr_json_parse("text", text, strlen(text), &job, &err), DR_OK);
-        (void)dr_mem_fail_at(n);
-        enum dr_code rc = dr_request_parse(job, "job", &r, &err);
-        (void)dr_mem_fail_at(0);
-        json_decref(job);
-        if (rc == DR_OK) {
-            dr_request_destroy(r);
-            assert_true(n > 3);
-            return;
-        }
-        assert_int_equal(rc, DR_NOMEM);
-        assert_null(r);
-    }
-    fail();
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -246,7 +222,6 @@ int main(void)
         cmocka_unit_test(whole_tables_need_consent_and_protected_names_stay),
         cmocka_unit_test(replicas_travel_in_the_url),
         cmocka_unit_test(the_survey_fills_in_key_and_last_key),
-        cmocka_unit_test(short_memory_is_an_error_and_leaks_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -194,18 +194,6 @@ static void any_thread_may_send(void **state)
     dr_statsd_destroy(s);
 }
 
-static void short_memory_is_said(void **state)
-{
-    (void)state;
-    for (uint64_t n = 1; n <= 2; n++) {
-        struct dr_statsd *s = NULL;
-        (void)dr_mem_fail_at(n);
-        assert_int_equal(dr_statsd_create("127.0.0.1", 1, "p", &s, &err), DR_NOMEM);
-        (void)dr_mem_fail_at(0);
-        assert_null(s);
-    }
-}
-
 #define WITH_SERVER(f) cmocka_unit_test_setup_teardown(f, open_server, close_server)
 
 int main(void)
@@ -219,7 +207,6 @@ int main(void)
         WITH_SERVER(gone_server_neither_blocks_nor_fails),
         WITH_SERVER(unknown_host_is_named),
         WITH_SERVER(any_thread_may_send),
-        WITH_SERVER(short_memory_is_said),
     };
     return cmocka_run_group_tests_name("statsd", tests, NULL, NULL);
 }

@@ -187,17 +187,6 @@ static void tuning_survives_its_own_json(void **state)
         assert_int_equal(t.quiet_count, again.quiet_count);
         assert_memory_equal(t.quiet, again.quiet, t.quiet_count * sizeof t.quiet[0]);
         json_decref(j);
-        uint64_t n = 1;
-        for (; n < LOOP_MAX; n++) {
-            (void)dr_mem_fail_at(n);
-            j = dr_tuning_to_json(&t);
-            (void)dr_mem_fail_at(0);
-            if (j != NULL) {
-                break;
-            }
-        }
-        json_decref(j);
-        assert_true(n == (t.quiet_count > 0 ? 2 : 1)); /* only the text buffer is ours */
     }
 }
 

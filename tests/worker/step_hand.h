@@ -39,7 +39,7 @@ static DR_UNUSED void make_hand(struct hand *h, struct bed *b, uint64_t items_ma
 {
     *h = (struct hand){.b = b, .items_max = items_max};
     MUST(b, dr_store_open(b->url, &h->store, &b->err));
-    MUST(b, dr_layout_create(&h->layout, &b->err));
+    dr_layout_create(&h->layout);
     MUST(b, dr_batch_create(&h->batch, &b->err));
     h->env = (struct dr_step_env){.session.store = h->store,
                                   .layout = h->layout,

@@ -105,7 +105,7 @@ struct part {
 static void make_family(struct family *f, const struct part part[STORES])
 {
     struct dr_prepared p;
-    enum dr_place place;
+    enum dr_error_source place;
     json_t *parts = json_array();
     f->b = &f->bed[0];
     for (int i = 0; i < STORES; i++) {
@@ -347,7 +347,7 @@ static void test_a_rollback_adds_up_its_children_and_can_run_again(void **state)
 {
     struct family f;
     struct dr_rollback r;
-    enum dr_place place;
+    enum dr_error_source place;
     json_t *preview = NULL;
     int lines = 0;
     (void)state;

@@ -379,30 +379,6 @@ static void the_newest_operation_has_the_last_word(void **state)
     close_desk(&d);
 }
 
-static void a_short_of_memory_mirror_tries_again(void **state)
-{
-    (void)state;
-    struct desk d;
-    open_desk(&d);
-    int64_t op = put_one(&d, "acme.orders");
-    erase(&d, op, 9);
-    for (uint64_t n = 1; n <= 60; n++) {
-        raw_exec(d.r, "DELETE FROM audit WHERE by='drover'");
-        assert_int_equal(dr_memory_reset("mirror"), DR_OK);
-        (void)dr_mem_fail_at(n);
-        struct dr_err err = {0};
-        const struct dr_mirror_config c = {.queue = d.r->q, .interval_ms = 1, .retry_max_ms = 2};
-        enum dr_code rc = dr_mirror_start(&c, &d.m, &err);
-        assert_true(rc == DR_OK || rc == DR_NOMEM);
-        if (rc == DR_OK) {
-            expect_soon(&d, "\"status\":\"completed\"");
-        }
-        stop(&d);
-        (void)dr_mem_fail_at(0);
-    }
-    close_desk(&d);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -417,7 +393,6 @@ int main(void)
         cmocka_unit_test(the_next_owner_writes_what_a_crash_left_out),
         cmocka_unit_test(a_rollback_after_the_end_is_written_too),
         cmocka_unit_test(the_newest_operation_has_the_last_word),
-        cmocka_unit_test(a_short_of_memory_mirror_tries_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -208,7 +208,7 @@ static DR_UNUSED int64_t put_plan(struct bed *b, const struct dr_request *r, con
     MUST(b, dr_store_open(b->plain, &store, &b->err));
     MUST(b, dr_store_survey(store, "acme", r->filter, &survey, &b->err));
     MUST(b, dr_plan_make(r, survey, dr_store_can(store), &plan, &b->err));
-    MUST(b, dr_plan_begin(plan, &steps.it, &b->err));
+    dr_plan_begin(plan, &steps.it);
     json_t *tuning = dr_tuning_to_json(&r->tuning);
     char *tuning_text = dr_json_text(tuning);
     struct dr_put put = {.kind = r->kind_name,

@@ -16,9 +16,6 @@ enum dr_code manticore_send(struct manticore_store *s, const struct dr_manticore
                             struct dr_arena *a, struct dr_err *err)
 {
     const char *sql = dr_manticore_statement(c, a);
-    if (sql == NULL) {
-        return dr_fail_nomem(err);
-    }
     if (c->verb == DR_MC_JOIN_CLUSTER) { /* manticore_wait_turn follows a longer one */
         return manticore_begin_change(s, sql, JOIN_WAIT_MS, err);
     }
@@ -66,9 +63,6 @@ enum dr_code manticore_table_wanted(const struct dr_manticore_command *c, struct
 {
     bool is_wrapper = c->verb != DR_MC_CREATE_TABLE;
     const char *sql = dr_manticore_statement(c, a);
-    if (sql == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(manticore_table_parse(sql, a, out, err));
     if (!manticore_is_blank(out->rest) || out->is_wrapper != is_wrapper ||
         (out->part_count > 0) != is_wrapper) {
@@ -171,7 +165,7 @@ static enum dr_code alter_tables(struct manticore_store *s, const struct dr_mant
     }
     /* The other members would never get what is written while the files are sent. */
     const char *sql = dr_manticore_statement(c, a);
-    return sql == NULL ? dr_fail_nomem(err) : manticore_change_locked(s, c->table, sql, err);
+    return manticore_change_locked(s, c->table, sql, err);
 }
 
 static enum dr_code delete_cluster(struct manticore_store *s, const struct dr_manticore_command *c,
@@ -249,9 +243,6 @@ static enum dr_code revive(struct manticore_store *s, const struct dr_manticore_
         return DR_OK;
     }
     char *rest = dr_arena_strdup(a, there->nodes_view);
-    if (rest == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (const char *address; (address = strsep(&rest, ",")) != NULL;) {
         if (strstr(address, ":replication") == NULL) {
             members++;
@@ -378,9 +369,6 @@ static enum dr_code for_each(struct manticore_store *s, const char *text, bool i
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
     const char *rest = text;
     uint32_t count = 0;
-    if (a == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = DR_OK;
     while (rc == DR_OK && !manticore_is_blank(rest) &&
            (rc = read_next(&rest, a, &c, err)) == DR_OK) {

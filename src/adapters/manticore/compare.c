@@ -285,9 +285,7 @@ static enum dr_code add_doubt(void *arg, int64_t id, uint64_t ours, uint64_t the
 {
     struct compare *c = arg;
     DR_TRY(c->doubts == DOUBTS_MAX ? settle_doubts(c, err) : DR_OK);
-    if (!DR_ARRAY_GROW_IN(c->arena, c->doubt, c->doubts, c->room)) {
-        return dr_fail_nomem(err);
-    }
+    DR_ARRAY_GROW_IN(c->arena, c->doubt, c->doubts, c->room);
     c->doubt[c->doubts++] =
         (struct doubt){.id = id, .ours = ours, .theirs = theirs, .since = dr_mono_now()};
     return DR_OK;
@@ -297,12 +295,9 @@ static struct page *make_page(struct dr_arena *a, uint64_t table_rows)
 {
     uint64_t wanted = MANTICORE_PAGE_ROWS + table_rows / PAGES;
     struct page *p = dr_arena_alloc(a, sizeof *p);
-    if (p == NULL) {
-        return NULL;
-    }
     p->room = wanted < PAGE_ROWS_MAX ? (uint32_t)wanted : PAGE_ROWS_MAX;
     p->row = dr_arena_alloc(a, p->room * sizeof *p->row);
-    return p->row == NULL ? NULL : p;
+    return p;
 }
 
 static enum dr_code find_differences(struct compare *c, struct dr_err *err)
@@ -311,9 +306,6 @@ static enum dr_code find_differences(struct compare *c, struct dr_err *err)
     DR_TRY(manticore_count_rows(c->store[0], c->table, &rows, err));
     for (int side = 0; side < 2; side++) {
         c->page[side] = make_page(c->arena, rows);
-        if (c->page[side] == NULL) {
-            return dr_fail_nomem(err);
-        }
     }
     return read_both(c, err);
 }

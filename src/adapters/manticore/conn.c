@@ -56,9 +56,6 @@ static enum dr_code parse_option(struct manticore_store *s, struct dr_url_part o
     } else if (strcmp(text, "binary") == 0 && strchr(value, ':') != NULL) {
         dr_free(s->binary);
         s->binary = dr_strdup(value);
-        if (s->binary == NULL) {
-            return dr_fail_nomem(err);
-        }
     } else {
         return fail_url(err, "an option that is none of binary=host:port, connect_timeout=S, "
                              "read_timeout=S");
@@ -155,9 +152,6 @@ enum dr_code manticore_open(const char *url, struct manticore_store **out, struc
 {
     struct manticore_store *s = dr_calloc(1, sizeof *s);
     *out = NULL;
-    if (s == NULL) {
-        return dr_fail_nomem(err);
-    }
     s->connect_s = MANTICORE_CONNECT_S;
     s->read_s = MANTICORE_READ_S;
     enum dr_code rc = parse_url(s, url, err);
@@ -188,8 +182,7 @@ enum dr_code manticore_open_other(const struct manticore_store *s, const char *a
         dr_str_addc(&url, '@');
     }
     dr_str_addf(&url, "%s?connect_timeout=%u&read_timeout=%u", address, s->connect_s, s->read_s);
-    enum dr_code rc =
-        url.is_short ? dr_fail_nomem(err) : manticore_open(dr_str_text(&url), out, err);
+    enum dr_code rc = manticore_open(dr_str_text(&url), out, err);
     if (url.data != NULL) {
         explicit_bzero(url.data, url.len);
     }

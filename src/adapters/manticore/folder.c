@@ -41,8 +41,7 @@ enum dr_code manticore_folder_make(struct manticore_store *s, const char *cluste
     }
     const char *create = dr_arena_printf(a, "CREATE TABLE IF NOT EXISTS %s (unused int)", cluster);
     const char *drop = dr_arena_printf(a, "DROP TABLE IF EXISTS %s", cluster);
-    enum dr_code rc =
-        create == NULL || drop == NULL ? dr_fail_nomem(err) : manticore_change(s, create, err);
+    enum dr_code rc = manticore_change(s, create, err);
     if (rc == DR_INPUT && strstr(err->msg, "directory is not empty") != NULL) {
         dr_err_clear(err);
         return DR_OK;
@@ -94,7 +93,7 @@ void manticore_folder_sweep(struct manticore_store *s, const struct dr_manticore
     dr_str_add(&sql, "JOIN CLUSTER " DR_MC_CLUSTER_PREFIX "none AT ");
     manticore_add_literal(&sql, at);
     dr_str_addf(&sql, " '%s' as path", c->cluster);
-    if (!sql.is_short && manticore_ask(s, dr_str_text(&sql), NULL, NULL, NULL) != DR_OK) {
+    if (manticore_ask(s, dr_str_text(&sql), NULL, NULL, NULL) != DR_OK) {
         manticore_folder_remove(s, c->cluster, a);
     }
 }

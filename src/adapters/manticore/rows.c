@@ -25,9 +25,6 @@ enum dr_code manticore_note(struct manticore_store *s, const struct dr_manticore
     dr_str_add(&sql, ", ");
     manticore_add_literal(&sql, c->value);
     dr_str_add(&sql, ")");
-    if (sql.is_short) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(manticore_send(s, &create, a, err));
     return manticore_change(s, dr_str_text(&sql), err);
 }
@@ -38,8 +35,7 @@ static enum dr_code add_note(void *arg, const char *const *cell, const char *con
     if (count < 2 || cell[0] == NULL || cell[1] == NULL) {
         return DR_OK;
     }
-    return json_object_set_new(arg, cell[0], json_string(cell[1])) == 0 ? DR_OK
-                                                                        : dr_fail_nomem(err);
+    return dr_json_set(arg, cell[0], json_string(cell[1]), err);
 }
 
 enum dr_code manticore_notes_read(struct manticore_store *s, const char *table, struct dr_arena *a,
@@ -47,7 +43,7 @@ enum dr_code manticore_notes_read(struct manticore_store *s, const char *table, 
 {
     const char *sql = dr_arena_printf(a, "SELECT k, v FROM %s LIMIT %d OPTION max_matches=%d",
                                       table, NOTES_MAX, NOTES_MAX);
-    return sql == NULL ? dr_fail_nomem(err) : manticore_ask(s, sql, add_note, into, err);
+    return manticore_ask(s, sql, add_note, into, err);
 }
 
 /* --- merging another copy --- */
@@ -110,7 +106,7 @@ static enum dr_code format_row(void *arg, const char *const *cell, const char *c
         add_value(&m->row, type == NULL ? "string" : type, cell[i] == NULL ? "" : cell[i]);
     }
     dr_str_add(&m->row, ")");
-    return m->row.is_short ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 static enum dr_code prepare(struct merge *m, struct dr_err *err)
@@ -129,8 +125,7 @@ static enum dr_code insert_row(struct merge *m, const char *table, struct dr_err
     DR_AUTO(str) struct dr_str sql = {0};
     dr_str_addf(&sql, "INSERT INTO %s ", table);
     dr_str_add(&sql, dr_str_text(&m->row));
-    enum dr_code rc =
-        sql.is_short ? dr_fail_nomem(err) : manticore_change(m->ours, dr_str_text(&sql), err);
+    enum dr_code rc = manticore_change(m->ours, dr_str_text(&sql), err);
     return rc == DR_EXISTS ? DR_OK : rc; /* an application has just written a newer one */
 }
 

@@ -29,9 +29,6 @@ static struct manticore_cluster *find_or_add(struct clusters *all, const char *n
     if (all->count == all->room) {
         uint32_t room = all->room == 0 ? 4 : 2 * all->room;
         struct manticore_cluster *more = dr_arena_alloc(all->arena, room * sizeof *more);
-        if (more == NULL) {
-            return NULL;
-        }
         if (all->count > 0) {
             memcpy(more, all->cluster, all->count * sizeof *more);
         }
@@ -39,26 +36,22 @@ static struct manticore_cluster *find_or_add(struct clusters *all, const char *n
         all->room = room;
     }
     char *copy = dr_arena_printf(all->arena, "%.*s", (int)bytes, name);
-    if (copy == NULL) {
-        return NULL;
-    }
     struct manticore_cluster *c = &all->cluster[all->count++];
     *c = (struct manticore_cluster){copy, "", "", "", "", "", "", "-", "-", 0, 0, 0};
     return c;
 }
 
-static enum dr_code set_counter(struct clusters *all, struct manticore_cluster *c, size_t which,
-                                const char *value, struct dr_err *err)
+static void set_counter(struct clusters *all, struct manticore_cluster *c, size_t which,
+                        const char *value)
 {
     if (which >= TEXTS) {
         uint64_t *number[COUNTERS - TEXTS] = {&c->size, &c->replicated, &c->committed};
         (void)dr_parse_u64(value, number[which - TEXTS]);
-        return DR_OK;
+        return;
     }
     const char **to[TEXTS] = {&c->node_state, &c->nodes_set, &c->nodes_view, &c->tables,
                               &c->last_error, &c->status,    &c->sst_stage,  &c->sst_total};
     *to[which] = dr_arena_strdup(all->arena, value);
-    return *to[which] == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 /* "cluster_<name>_node_state": a name may hold underscores itself, so the end is what is known. */
@@ -90,7 +83,8 @@ static enum dr_code note_counter(void *arg, const char *const *cell, const char 
         if (c == NULL) {
             return dr_fail_nomem(err);
         }
-        return set_counter(all, c, i, value, err);
+        set_counter(all, c, i, value);
+        return DR_OK;
     }
     return DR_OK;
 }
@@ -128,9 +122,6 @@ enum dr_code manticore_cluster_read(struct manticore_store *s, const char *name,
     struct clusters all = {.arena = a, .only = name};
     *out = NULL;
     char *sql = dr_arena_printf(a, "SHOW STATUS LIKE 'cluster_%s_%%'", name);
-    if (sql == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(manticore_ask(s, sql, note_counter, &all, err));
     if (all.count > 0 && all.cluster[0].node_state[0] != '\0') {
         *out = all.cluster; /* the arena has it */
@@ -172,9 +163,6 @@ static enum dr_code note_shown(void *arg, const char *const *cell, const char *c
     }
     char *text = dr_arena_strdup(shown->arena, cell[1]);
     struct manticore_table *table = dr_arena_alloc(shown->arena, sizeof *table);
-    if (text == NULL || table == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(manticore_table_parse(text, shown->arena, table, err));
     /* Wrappers are dropped by force, so only what is fully understood counts as one. */
     table->is_wrapper = table->is_wrapper && manticore_is_blank(table->rest);
@@ -206,9 +194,6 @@ static enum dr_code describe_shard(struct manticore_store *s, const char *name, 
     struct described d = {0};
     struct manticore_table *table = dr_arena_alloc(shown->arena, sizeof *table);
     const char *sql = dr_arena_printf(shown->arena, "DESC %s", name);
-    if (table == NULL || sql == NULL) {
-        return dr_fail_nomem(err);
-    }
     dr_str_init(&d.columns);
     enum dr_code rc = manticore_ask(s, sql, note_column, &d, err);
     if (rc == DR_OK) {
@@ -219,7 +204,6 @@ static enum dr_code describe_shard(struct manticore_store *s, const char *name, 
             .rest = "",
             .is_wrapper = d.has_agents};
         shown->table = table;
-        rc = d.columns.is_short || table->columns == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     dr_str_fini(&d.columns);
     return rc;
@@ -229,7 +213,7 @@ static enum dr_code show_table(struct manticore_store *s, const char *name, stru
                                struct dr_err *err)
 {
     const char *sql = dr_arena_printf(shown->arena, "SHOW CREATE TABLE `%s` OPTION force=1", name);
-    return sql == NULL ? dr_fail_nomem(err) : manticore_ask(s, sql, note_shown, shown, err);
+    return manticore_ask(s, sql, note_shown, shown, err);
 }
 
 enum dr_code manticore_table_read(struct manticore_store *s, const char *table, struct dr_arena *a,
@@ -253,16 +237,15 @@ struct settings {
 };
 
 /* The first listener that is neither MySQL's nor HTTP's: "[host:]port". */
-static enum dr_code note_listen(struct settings *t, const char *value, struct dr_err *err)
+static void note_listen(struct settings *t, const char *value)
 {
     const char *last = strrchr(value, ':');
     const char *port = last == NULL ? value : last + 1;
     if (t->binary[0] != '\0' || strspn(port, "0123456789") != strlen(port) || *port == '\0') {
-        return DR_OK;
+        return;
     }
     t->binary = last == NULL ? dr_arena_printf(t->arena, "0.0.0.0:%s", value)
                              : dr_arena_strdup(t->arena, value);
-    return t->binary == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 static enum dr_code note_setting(void *arg, const char *const *cell, const char *const *name,
@@ -273,11 +256,12 @@ static enum dr_code note_setting(void *arg, const char *const *cell, const char 
         return DR_OK;
     }
     if (strcmp(cell[0], "searchd.listen") == 0) {
-        return note_listen(t, cell[1], err);
+        note_listen(t, cell[1]);
+        return DR_OK;
     }
     if (strcmp(cell[0], "searchd.data_dir") == 0) {
         t->data_dir = dr_arena_strdup(t->arena, cell[1]);
-        return t->data_dir == NULL ? dr_fail_nomem(err) : DR_OK;
+        return DR_OK;
     }
     return DR_OK;
 }
@@ -368,7 +352,7 @@ static enum dr_code note_table(void *arg, const char *const *cell, const char *c
         (l->type != NULL && strcmp(cell[1], l->type) != 0)) {
         return DR_OK;
     }
-    return json_array_append_new(l->names, json_string(cell[0])) == 0 ? DR_OK : dr_fail_nomem(err);
+    return dr_json_add(l->names, json_string(cell[0]), err);
 }
 
 enum dr_code manticore_table_names(struct manticore_store *s, bool is_system, const char *type,

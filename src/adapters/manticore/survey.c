@@ -19,8 +19,7 @@ enum dr_code manticore_health(void *impl, const char *node, struct dr_health *ou
     uint32_t count = 0;
     *out = (struct dr_health){.is_ok = true, .valid_ms = HEALTH_VALID_MS};
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
-    enum dr_code rc =
-        a == NULL ? dr_fail_nomem(err) : manticore_clusters_read(s, a, &all, &count, err);
+    enum dr_code rc = manticore_clusters_read(s, a, &all, &count, err);
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
         bool is_moving =
             strcmp(all[i].node_state, "joining") == 0 || strcmp(all[i].node_state, "donor") == 0;
@@ -41,7 +40,7 @@ enum dr_code manticore_health(void *impl, const char *node, struct dr_health *ou
 static json_t *addresses(const char *list)
 {
     json_t *j = json_array();
-    while (j != NULL && *list != '\0') {
+    while (*list != '\0') {
         size_t bytes = strcspn(list, ",");
         static const char replication[] = ":replication";
         size_t tail = sizeof replication - 1;
@@ -112,9 +111,6 @@ static enum dr_code add_size(const struct inquiry *q, const char *shard, json_t 
     uint64_t bytes = 0;
     const char *sql =
         dr_arena_printf(q->arena, "SELECT * FROM %s.@files LIMIT %d", shard, MANTICORE_PAGE_ROWS);
-    if (sql == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(manticore_count_rows(q->store, shard, &rows, err));
     DR_TRY(manticore_ask(q->store, sql, add_last_cell, &bytes, err));
     DR_TRY(dr_json_set(into, "rows", json_integer((json_int_t)rows), err));
@@ -130,9 +126,7 @@ static enum dr_code add_shards(const struct inquiry *q, const char *table, struc
         if (shard != NULL) {
             json_t *j = json_pack("{s:s+,s:b,s:b,s:b}", "name", table, shard + strlen(table),
                                   "exists", 1, "owned", 1, "held", 0);
-            if (json_array_append_new(json_object_get(q->facts, "shards"), j) != 0) {
-                return dr_fail_nomem(err);
-            }
+            DR_TRY(dr_json_add(json_object_get(q->facts, "shards"), j, err));
             DR_TRY(add_size(q, name, j, err));
         }
     }
@@ -159,7 +153,7 @@ static enum dr_code gather_settings(const struct inquiry *q, struct dr_err *err)
                                 data_dir, "binary", binary, "sql", q->store->shown,
                                 "replication_ports", (json_int_t)ports, "clusters", "wrappers",
                                 "notes", "tables", "system_tables", "shards")) != 0) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return DR_OK;
 }
@@ -212,9 +206,6 @@ static enum dr_code gather_notes(const struct inquiry *q, struct dr_err *err)
     const char *only = asked(q, "only");
     const char *pattern =
         dr_arena_printf(q->arena, "system.%s" DR_MC_NOTES_SUFFIX, only == NULL ? "*" : only);
-    if (pattern == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < json_array_size(tables); i++) {
         const char *name = json_string_value(json_array_get(tables, i));
@@ -244,7 +235,7 @@ static json_t *quoted_columns(const char *columns)
         dr_str_addf(&out, "`%.*s`%.*s", (int)strcspn(name, " `"), name, (int)(columns - rest),
                     rest);
     }
-    json_t *text = out.is_short ? NULL : json_string(dr_str_text(&out));
+    json_t *text = json_string(dr_str_text(&out));
     return text;
 }
 
@@ -256,9 +247,6 @@ static enum dr_code gather_definition(const struct inquiry *q, const char *shard
                                               .table = DR_MC_CLUSTER_PREFIX "definition"};
     const struct manticore_table *like = NULL;
     const char *sql = dr_arena_printf(q->arena, "CREATE TABLE %s LIKE %s", drop.table, shard);
-    if (sql == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(manticore_send(q->store, &drop, q->arena, err));
     DR_TRY(manticore_change(q->store, sql, err));
     DR_TRY(manticore_table_read(q->store, drop.table, q->arena, &like, err));
@@ -305,13 +293,12 @@ enum dr_code manticore_survey_spec(void *impl, const char *spec, struct dr_surve
     text = dr_json_text(facts);
     survey->node = dr_arena_alloc(survey->arena, sizeof *survey->node);
     survey->extra = text == NULL ? NULL : dr_arena_strdup(survey->arena, text);
-    if (survey->extra == NULL || survey->node == NULL) {
-        rc = dr_fail_nomem(err);
+    if (survey->extra == NULL) {
+        rc = dr_fail_text(err);
         goto out;
     }
     survey->node_count = 1;
     survey->node[0] = dr_arena_strdup(survey->arena, s->shown);
-    rc = survey->node[0] == NULL ? dr_fail_nomem(err) : DR_OK;
 out:
     json_decref(facts);
     json_decref(request);

@@ -49,7 +49,7 @@ static const char *closing_parenthesis(const char *open)
     return NULL;
 }
 
-/* Moves *text behind the next key='value' and gives it as "key=value" (NULL when memory is short).
+/* Moves *text behind the next key='value' and gives it as "key=value".
  * False when no option follows. */
 static bool next_option(const char **text, struct dr_arena *a, const char **out)
 {
@@ -72,9 +72,6 @@ static enum dr_code read_options(const char *text, struct dr_arena *a, struct ma
     const char *option = NULL;
     t->rest = text;
     t->part = dr_arena_alloc(a, (strlen(text) / strlen("local=''") + 1) * sizeof *t->part);
-    if (t->part == NULL) {
-        return dr_fail_nomem(err);
-    }
     while (next_option(&t->rest, a, &option)) {
         if (option == NULL) {
             return dr_fail_nomem(err);
@@ -88,7 +85,7 @@ static enum dr_code read_options(const char *text, struct dr_arena *a, struct ma
     qsort(t->part, t->part_count, sizeof *t->part, dr_compare_texts);
     const char *first = t->rest == text ? text : skip(text, BLANKS);
     t->options = dr_arena_printf(a, "%.*s", (int)(t->rest - first), first);
-    return t->options == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 static const char *skip_words(const char *text, const char *words)
@@ -110,8 +107,7 @@ enum dr_code manticore_table_parse(const char *text, struct dr_arena *a,
     *out = (struct manticore_table){
         .name = dr_arena_printf(a, "%.*s", name_bytes, name),
         .columns = dr_arena_printf(a, "%.*s", (int)(close - open - 1), open + 1)};
-    return out->name == NULL || out->columns == NULL ? dr_fail_nomem(err)
-                                                     : read_options(close + 1, a, out, err);
+    return read_options(close + 1, a, out, err);
 }
 
 /* --- comparing ---------------------------------------------------------------------------------

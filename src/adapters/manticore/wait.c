@@ -182,15 +182,10 @@ static enum dr_code note_session(void *arg, const char *const *cell, const char 
     if (text == NULL) {
         return DR_OK;
     }
-    if (!DR_ARRAY_GROW_IN(all->arena, all->session, all->count, all->room)) {
-        return dr_fail_nomem(err);
-    }
+    DR_ARRAY_GROW_IN(all->arena, all->session, all->count, all->room);
     struct session one = {.conn = dr_arena_strdup(all->arena, cell_of(cell, name, count, "connid")),
                           .text = dr_arena_strdup(all->arena, text),
                           .seconds = seconds_of(cell_of(cell, name, count, "last cmd time"))};
-    if (one.conn == NULL || one.text == NULL) {
-        return dr_fail_nomem(err);
-    }
     all->session[all->count++] = one;
     return DR_OK;
 }

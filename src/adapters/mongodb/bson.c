@@ -31,14 +31,10 @@ static uint64_t get_u64(const uint8_t *from)
     return n;
 }
 
-static enum dr_code make_tagged(struct dr_arena *a, enum dr_tag tag, const void *head,
-                                size_t head_bytes, const void *data, size_t bytes,
-                                struct dr_value *out, struct dr_err *err)
+static void make_tagged(struct dr_arena *a, enum dr_tag tag, const void *head, size_t head_bytes,
+                        const void *data, size_t bytes, struct dr_value *out)
 {
     uint8_t *to = dr_arena_alloc(a, 1 + head_bytes + bytes);
-    if (to == NULL) {
-        return dr_fail_nomem(err);
-    }
     to[0] = (uint8_t)tag;
     if (head_bytes > 0) {
         memcpy(to + 1, head, head_bytes);
@@ -47,48 +43,43 @@ static enum dr_code make_tagged(struct dr_arena *a, enum dr_tag tag, const void 
         memcpy(to + 1 + head_bytes, data, bytes);
     }
     *out = (struct dr_value){.type = DR_V_TAGGED, .data = to, .len = 1 + head_bytes + bytes};
-    return DR_OK;
 }
 
 /* Types that are stored as their raw bytes. */
-static enum dr_code tag_raw(const bson_iter_t *it, struct dr_arena *a, enum dr_tag tag,
-                            struct dr_value *out, struct dr_err *err)
+static void tag_raw(const bson_iter_t *it, struct dr_arena *a, enum dr_tag tag,
+                    struct dr_value *out)
 {
     size_t bytes = 0;
     const uint8_t *raw = mongodb_value_bytes(it, &bytes);
-    return make_tagged(a, tag, NULL, 0, raw, bytes, out, err);
+    make_tagged(a, tag, NULL, 0, raw, bytes, out);
 }
 
-static enum dr_code tag_other(const bson_iter_t *it, struct dr_arena *a, struct dr_value *out,
-                              struct dr_err *err)
+static void tag_other(const bson_iter_t *it, struct dr_arena *a, struct dr_value *out)
 {
     size_t bytes = 0;
     uint8_t type = (uint8_t)bson_iter_type(it);
     const uint8_t *raw = mongodb_value_bytes(it, &bytes);
-    return make_tagged(a, DR_TAG_OTHER, &type, 1, raw, bytes, out, err);
+    make_tagged(a, DR_TAG_OTHER, &type, 1, raw, bytes, out);
 }
 
-static enum dr_code tag_date(const bson_iter_t *it, struct dr_arena *a, struct dr_value *out,
-                             struct dr_err *err)
+static void tag_date(const bson_iter_t *it, struct dr_arena *a, struct dr_value *out)
 {
     uint8_t bytes[LONG_BYTES];
     put_u64(bytes, (uint64_t)bson_iter_date_time(it) ^ UINT64_C(1) << 63);
-    return make_tagged(a, DR_TAG_DATE, NULL, 0, bytes, sizeof bytes, out, err);
+    make_tagged(a, DR_TAG_DATE, NULL, 0, bytes, sizeof bytes, out);
 }
 
-static enum dr_code tag_timestamp(const bson_iter_t *it, struct dr_arena *a, struct dr_value *out,
-                                  struct dr_err *err)
+static void tag_timestamp(const bson_iter_t *it, struct dr_arena *a, struct dr_value *out)
 {
     uint8_t bytes[LONG_BYTES];
     uint32_t seconds = 0;
     uint32_t counter = 0;
     bson_iter_timestamp(it, &seconds, &counter);
     put_u64(bytes, (uint64_t)seconds << 32 | counter);
-    return make_tagged(a, DR_TAG_TIMESTAMP, NULL, 0, bytes, sizeof bytes, out, err);
+    make_tagged(a, DR_TAG_TIMESTAMP, NULL, 0, bytes, sizeof bytes, out);
 }
 
-static enum dr_code tag_binary(const bson_iter_t *it, struct dr_arena *a, struct dr_value *out,
-                               struct dr_err *err)
+static void tag_binary(const bson_iter_t *it, struct dr_arena *a, struct dr_value *out)
 {
     bson_subtype_t kind = BSON_SUBTYPE_BINARY;
     uint32_t n = 0;
@@ -96,65 +87,70 @@ static enum dr_code tag_binary(const bson_iter_t *it, struct dr_arena *a, struct
     bson_iter_binary(it, &kind, &n, &data);
     uint8_t head[BINARY_HEAD] = {(uint8_t)(n >> 24), (uint8_t)(n >> 16), (uint8_t)(n >> 8),
                                  (uint8_t)n, (uint8_t)kind};
-    return make_tagged(a, DR_TAG_BINARY, head, sizeof head, data, n, out, err);
+    make_tagged(a, DR_TAG_BINARY, head, sizeof head, data, n, out);
 }
 
-static enum dr_code copy_text(const bson_iter_t *it, struct dr_arena *a, struct dr_value *out,
-                              struct dr_err *err)
+static void copy_text(const bson_iter_t *it, struct dr_arena *a, struct dr_value *out)
 {
     uint32_t bytes = 0;
     const char *text = bson_iter_utf8(it, &bytes);
     void *copy = dr_arena_memdup(a, text, bytes);
-    if (copy == NULL) {
-        return dr_fail_nomem(err);
-    }
     *out = (struct dr_value){.type = DR_V_TEXT, .data = copy, .len = bytes};
-    return DR_OK;
 }
 
-enum dr_code mongodb_value_from(const bson_iter_t *it, struct dr_arena *a, struct dr_value *out,
-                                struct dr_err *err)
+void mongodb_value_from(const bson_iter_t *it, struct dr_arena *a, struct dr_value *out)
 {
     *out = (struct dr_value){.type = DR_V_NULL};
     switch (bson_iter_type(it)) {
     case BSON_TYPE_NULL:
-        return DR_OK;
+        return;
     case BSON_TYPE_MINKEY:
         out->type = DR_V_MIN;
-        return DR_OK;
+        return;
     case BSON_TYPE_MAXKEY:
         out->type = DR_V_MAX;
-        return DR_OK;
+        return;
     case BSON_TYPE_INT32:
     case BSON_TYPE_INT64:
         *out = (struct dr_value){.type = DR_V_INT, .i = bson_iter_as_int64(it)};
-        return DR_OK;
+        return;
     case BSON_TYPE_DOUBLE:
         if (isnan(bson_iter_double(it))) {
-            return tag_other(it, a, out, err);
+            tag_other(it, a, out);
+            return;
         }
         *out = (struct dr_value){.type = DR_V_REAL, .r = bson_iter_double(it)};
-        return DR_OK;
+        return;
     case BSON_TYPE_UTF8:
-        return copy_text(it, a, out, err);
+        copy_text(it, a, out);
+        return;
     case BSON_TYPE_DECIMAL128:
-        return tag_raw(it, a, DR_TAG_DECIMAL, out, err);
+        tag_raw(it, a, DR_TAG_DECIMAL, out);
+        return;
     case BSON_TYPE_DOCUMENT:
-        return tag_raw(it, a, DR_TAG_OBJECT, out, err);
+        tag_raw(it, a, DR_TAG_OBJECT, out);
+        return;
     case BSON_TYPE_ARRAY:
-        return tag_raw(it, a, DR_TAG_ARRAY, out, err);
+        tag_raw(it, a, DR_TAG_ARRAY, out);
+        return;
     case BSON_TYPE_BINARY:
-        return tag_binary(it, a, out, err);
+        tag_binary(it, a, out);
+        return;
     case BSON_TYPE_OID:
-        return tag_raw(it, a, DR_TAG_OBJECT_ID, out, err);
+        tag_raw(it, a, DR_TAG_OBJECT_ID, out);
+        return;
     case BSON_TYPE_BOOL:
-        return tag_raw(it, a, DR_TAG_BOOL, out, err);
+        tag_raw(it, a, DR_TAG_BOOL, out);
+        return;
     case BSON_TYPE_DATE_TIME:
-        return tag_date(it, a, out, err);
+        tag_date(it, a, out);
+        return;
     case BSON_TYPE_TIMESTAMP:
-        return tag_timestamp(it, a, out, err);
+        tag_timestamp(it, a, out);
+        return;
     case BSON_TYPE_REGEX:
-        return tag_raw(it, a, DR_TAG_REGEX, out, err);
+        tag_raw(it, a, DR_TAG_REGEX, out);
+        return;
     case BSON_TYPE_EOD:
     case BSON_TYPE_UNDEFINED:
     case BSON_TYPE_DBPOINTER:
@@ -163,7 +159,7 @@ enum dr_code mongodb_value_from(const bson_iter_t *it, struct dr_arena *a, struc
     case BSON_TYPE_CODEWSCOPE:
         break;
     }
-    return tag_other(it, a, out, err);
+    tag_other(it, a, out);
 }
 
 /* One element put together byte by byte and appended by the library, which checks it. */
@@ -173,7 +169,7 @@ static bool append_raw(bson_t *to, const char *field, uint8_t type, const uint8_
     size_t total = 4 + 1 + 1 + bytes + 1; /* length, type, empty name, value, end */
     bson_t doc;
     bson_iter_t it;
-    DR_AUTO(free) uint8_t *buffer = total > INT32_MAX ? NULL : dr_malloc(total);
+    DR_AUTO(free) uint8_t *buffer = total > INT32_MAX ? NULL : dr_try_malloc(total);
     if (buffer == NULL) {
         return false;
     }
@@ -266,7 +262,7 @@ enum dr_code mongodb_bound_from(const bson_t *doc, const struct mongodb_coll *c,
                            "%s: a chunk's bound has no field %s: the shard key is changing", c->ns,
                            c->key[i]);
         }
-        DR_TRY(mongodb_value_from(&it, a, &out->part[i], err));
+        mongodb_value_from(&it, a, &out->part[i]);
     }
     return DR_OK;
 }
@@ -459,7 +455,7 @@ enum dr_code mongodb_filter_use(struct mongodb_store *s, const struct dr_range *
     }
     char *text = filter_text(s, r);
     if (text == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     if (f->text != NULL && strcmp(f->text, text) == 0) {
         dr_free(text);

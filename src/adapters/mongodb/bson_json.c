@@ -48,11 +48,11 @@ enum dr_code mongodb_append_json(bson_t *to, const char *name, const json_t *j, 
     DR_AUTO(json) json_t *wrapped = json_pack("{s:O}", "value", j);
     DR_AUTO(free) char *text = wrapped == NULL ? NULL : dr_json_text_in_order(wrapped);
     if (text == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     DR_TRY(parse(text, &doc, err));
     if (!(bson_iter_init_find(&it, doc, "value") && bson_append_iter(to, name, -1, &it))) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return DR_OK;
 }
@@ -69,7 +69,7 @@ static enum dr_code append_value(bson_t *to, const char *name, const json_t *j, 
     enum dr_code rc = append_members(&members, j, is_filter, err);
     if (rc == DR_OK && !(json_is_array(j) ? bson_append_array(to, name, -1, &members)
                                           : bson_append_document(to, name, -1, &members))) {
-        rc = dr_fail_nomem(err);
+        rc = dr_fail_text(err);
     }
     bson_destroy(&members);
     return rc;

@@ -129,7 +129,6 @@ static enum dr_code check_fingerprints(struct mongodb_store *s, const char *plan
     enum dr_code rc = mongodb_read_definition(s, &listed, &indexes, err);
     if (rc == DR_OK) {
         mongodb_print_fingerprints(&s->coll, listed, indexes, &now);
-        rc = now.is_short ? dr_fail_nomem(err) : DR_OK;
     }
     for (const char *word = dr_str_text(&now); rc == DR_OK && *word != '\0';) {
         size_t bytes = strcspn(word, " ");
@@ -214,9 +213,6 @@ enum dr_code mongodb_command(void *impl, const char *node, const struct dr_store
             DR_TRY(drop_database_if_empty(impl, c->schema, err));
         } else if (c->action == DR_DO_DROP_TABLE && c->schema != NULL) {
             DR_AUTO(free) char *ns = dr_asprintf("%s.%s", c->schema, c->table);
-            if (ns == NULL) {
-                return dr_fail_nomem(err);
-            }
             DR_TRY(drop_if_empty(impl, ns, c->statement, err));
         } else {
             return dr_store_command_unsupported(c, "MongoDB", err);

@@ -204,9 +204,6 @@ static enum dr_code add_shard(struct mongodb_store *s, struct mongodb_shard *fre
     struct mongodb_shard *to = &fresh[*count];
     dr_copy_text(to->name, sizeof to->name, name);
     to->host = dr_strdup(host);
-    if (to->host == NULL) {
-        return dr_fail_nomem(err);
-    }
     (*count)++;
     struct mongodb_shard *old = mongodb_shard_find(s, name);
     if (old != NULL && strcmp(old->host, host) == 0) {
@@ -257,9 +254,6 @@ enum dr_code mongodb_learn_shards(struct mongodb_store *s, struct dr_err *err)
     }
     uint32_t count = 0;
     struct mongodb_shard *fresh = dr_calloc(MONGODB_SHARDS_MAX, sizeof *fresh);
-    if (fresh == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = read_shards(s, fresh, &count, err);
     if (rc != DR_OK && count == 0) {
         dr_free(fresh);
@@ -292,7 +286,7 @@ static mongoc_uri_t *direct_uri(const struct mongodb_store *s, const struct mong
     char *text = slash == NULL ? dr_asprintf("mongodb://%s/", hosts)
                                : dr_asprintf("mongodb://%s/?replicaSet=%.*s", hosts,
                                              (int)(slash - shard->host), shard->host);
-    mongoc_uri_t *uri = text == NULL ? NULL : mongoc_uri_new(text);
+    mongoc_uri_t *uri = mongoc_uri_new(text);
     bson_iter_t it;
     dr_free(text);
     if (uri == NULL) {
@@ -402,21 +396,13 @@ static enum dr_code refuse_shard(struct mongodb_store *s, struct dr_err *err)
                    "give the address of a router (mongos)");
 }
 
-static enum dr_code set_only_shard(struct mongodb_store *s, const char *name, const char *host,
-                                   struct dr_err *err)
+static void set_only_shard(struct mongodb_store *s, const char *name, const char *host)
 {
     s->shard = dr_calloc(1, sizeof *s->shard);
-    if (s->shard == NULL) {
-        return dr_fail_nomem(err);
-    }
     s->shard->host = dr_strdup(host);
-    if (s->shard->host == NULL) {
-        return dr_fail_nomem(err);
-    }
     dr_copy_text(s->shard->name, sizeof s->shard->name, name);
     s->shard->is_direct_tried = true;
     s->shard_count = 1;
-    return DR_OK;
 }
 
 static enum dr_code learn_replica_set(struct mongodb_store *s, const bson_t *hello,
@@ -424,8 +410,7 @@ static enum dr_code learn_replica_set(struct mongodb_store *s, const bson_t *hel
 {
     const char *set = mongodb_text(hello, "setName");
     s->is_standalone = set[0] == '\0';
-    DR_TRY(
-        set_only_shard(s, s->is_standalone ? "standalone" : set, mongodb_text(hello, "me"), err));
+    set_only_shard(s, s->is_standalone ? "standalone" : set, mongodb_text(hello, "me"));
     s->shard->direct = s->client;
     return refuse_shard(s, err);
 }
@@ -441,8 +426,8 @@ static enum dr_code learn_cluster(struct mongodb_store *s, struct dr_err *err)
     dr_err_clear(err);
     fini_shards(s);
     s->is_config_hidden = true;
-    rc = set_only_shard(s, MONGODB_WHOLE_CLUSTER, "", err);
-    DR_TRY(rc);
+    set_only_shard(s, MONGODB_WHOLE_CLUSTER, "");
+    rc = DR_OK;
     dr_copy_text(s->shard->why_unreadable, sizeof s->shard->why_unreadable,
                  "the login may not read the config database, so the cluster counts as one "
                  "server, without chunks, migrations, orphans or stop_balancer");
@@ -480,19 +465,12 @@ enum dr_code mongodb_open(const char *url, void **impl_out, struct dr_err *err)
     *impl_out = NULL;
     DR_TRY(mongodb_url_parse(url, &parts, err));
     struct mongodb_store *s = dr_calloc(1, sizeof *s);
-    if (s == NULL) {
-        mongodb_url_fini(&parts);
-        return dr_fail_nomem(err);
-    }
     s->config_db = parts.config_db;
     parts.config_db = NULL;
     s->rebalance_ms = parts.rebalance_ms;
     s->scratch = dr_arena_create(SCRATCH_BLOCK_BYTES);
-    enum dr_code rc = s->scratch == NULL ? dr_fail_nomem(err) : DR_OK;
-    if (rc == DR_OK) {
-        rc = mongodb_connect(parts.uri, "the store's URL", &s->client, err);
-        s->config = s->client;
-    }
+    enum dr_code rc = mongodb_connect(parts.uri, "the store's URL", &s->client, err);
+    s->config = s->client;
     if (rc == DR_OK) {
         rc = mongodb_connect(parts.uri, "the store's URL", &s->walker, err);
     }

@@ -170,7 +170,7 @@ static enum dr_code filter_create(const json_t *json, const struct dr_document_k
                                   struct dr_document_filter **out, struct dr_err *err)
 {
     *out = dr_calloc(1, sizeof **out);
-    enum dr_code rc = *out == NULL ? dr_fail_nomem(err) : read_filter(*out, json, ids, err);
+    enum dr_code rc = read_filter(*out, json, ids, err);
     if (rc != DR_OK) {
         filter_destroy(*out);
         *out = NULL;

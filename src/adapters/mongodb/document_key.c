@@ -93,7 +93,7 @@ enum dr_code mongodb_give_keys(const bson_t *list, const struct dr_document_keys
     while (is_ok && bson_iter_next(&it)) {
         dr_str_clear(&key);
         if (add_canonical(&it, 0, &key)) {
-            is_ok = !key.is_short && keys->add(keys->arg, key.data, key.len);
+            is_ok = keys->add(keys->arg, key.data, key.len);
         }
     }
     return is_ok ? DR_OK : dr_fail_nomem(err);
@@ -155,7 +155,7 @@ enum dr_code mongodb_append_meanings(bson_t *to, const json_t *value, struct dr_
         DR_AUTO(str) struct dr_str text = {0};
         dr_json_write_real(&text, json_real_value(value));
         if (!append_decimal(to, dr_str_text(&text))) {
-            return dr_fail_nomem(err);
+            return dr_fail_text(err);
         }
     }
     return rc;

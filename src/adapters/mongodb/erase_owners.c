@@ -48,10 +48,6 @@ enum dr_code mongodb_find_owners(struct mongodb_store *s, const struct dr_range 
                       .placed = dr_calloc(batch->count, sizeof *w.placed),
                       .owner = dr_calloc(batch->count, sizeof *w.owner)};
     *out = w.owner;
-    if (w.placed == NULL || w.owner == NULL) {
-        dr_free(w.placed);
-        return dr_fail_nomem(err);
-    }
     for (uint64_t i = 0; i < w.count; i++) {
         bson_t key, index_key;
         (void)bson_init_static(&key, batch->item[i].key, batch->item[i].key_len);

@@ -86,7 +86,7 @@ enum dr_code mongodb_gridfs_choose(struct mongodb_scope *c, json_t **chunks_out,
     } else if (rc == DR_OK) {
         in = ids_to_json(&ids);
         *chunks_out = json_pack("{s:O}", "files_id", in);
-        rc = *chunks_out == NULL ? dr_fail_nomem(err)
+        rc = *chunks_out == NULL ? dr_fail_text(err)
                                  : mongodb_scope_require(c, json_pack("{s:O}", "_id", in), err);
     }
     bson_destroy(&ids);
@@ -168,7 +168,7 @@ static enum dr_code aim_at_chunks(struct mongodb_store *s, const char *ns, struc
     out->epoch = s->coll.epoch;
     bson_destroy(by_file.pattern);
     bson_destroy(&indexes);
-    return out->collection == NULL || out->index == NULL ? dr_fail_nomem(err) : rc;
+    return rc;
 }
 
 static bool selects(const char *job, const char *ns)
@@ -202,7 +202,7 @@ enum dr_code mongodb_gridfs_attached(void *impl, const struct dr_range *range,
         .spec = text == NULL ? NULL : dr_arena_printf(batch->arena, "{\"filter\":%s}", text)};
     bson_free(text);
     DR_TRY(rc);
-    return out->spec == NULL ? dr_fail_nomem(err)
+    return out->spec == NULL ? dr_fail_text(err)
                              : aim_at_chunks(impl, chunks, batch->arena, out, err);
 }
 
@@ -272,9 +272,6 @@ static enum dr_code pick_uploaded(struct mongodb_restorer *r, const char *chunks
     bson_t found = BSON_INITIALIZER, doc;
     bson_iter_t id;
     uint32_t count = 0;
-    if (first == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint32_t k = 0; k < r->count; k++) {
         double number = 0;
         mongodb_restorer_document(r, k, &doc);

@@ -234,7 +234,7 @@ static enum dr_code hash_range(const struct dr_range *r, uint64_t *out, struct d
     place.spec = NULL;
     DR_AUTO(json) json_t *j = dr_range_to_json(&place);
     DR_AUTO(free) char *text = j == NULL ? NULL : dr_json_text(j);
-    enum dr_code rc = text == NULL ? dr_fail_nomem(err) : DR_OK;
+    enum dr_code rc = text == NULL ? dr_fail_text(err) : DR_OK;
     *out = text == NULL ? 0 : dr_fnv1a(DR_FNV_START, text, strlen(text)) | 1;
     return rc;
 }

@@ -67,9 +67,6 @@ static enum dr_code take_key(struct mongodb_coll *c, const bson_t *key, struct d
                            c->ns, DR_KEY_PARTS_MAX);
         }
         c->key[c->key_count] = dr_strdup(bson_iter_key(&it));
-        if (c->key[c->key_count] == NULL) {
-            return dr_fail_nomem(err);
-        }
         c->is_hashed_part[c->key_count] = BSON_ITER_HOLDS_UTF8(&it);
         c->key_count++;
     }
@@ -337,9 +334,7 @@ static enum dr_code add_to_set(void *arg, const bson_t *chunk, struct dr_err *er
     if (set->count == MONGODB_SHARDS_MAX) {
         return dr_fail(err, DR_UNSUPPORTED, "mongodb: more than %d shards", MONGODB_SHARDS_MAX);
     }
-    if (!DR_ARRAY_GROW(set->name, set->count, set->room)) {
-        return dr_fail_nomem(err);
-    }
+    DR_ARRAY_GROW(set->name, set->count, set->room);
     dr_copy_text(set->name[set->count++], MONGODB_NAME_BYTES, shard);
     return DR_OK;
 }

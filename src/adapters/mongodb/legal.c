@@ -178,7 +178,7 @@ static enum dr_code query_of(const json_t *hold, bson_t **out, struct dr_err *er
     DR_AUTO(json) json_t *filter = json_deep_copy(given);
     add_twins(filter);
     if (filter == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return mongodb_filter_from_json(filter, out, err);
 }
@@ -400,9 +400,6 @@ static enum dr_code fit_filter(struct mongodb_store *s, json_t *selection, struc
     struct dr_collection fitted = {.name = s->coll.ns};
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(MONGODB_NS_BYTES);
     DR_AUTO(bson) bson_t *unused = NULL;
-    if (a == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(mongodb_fit_native(s, filter, a, &fitted, &unused, err));
     if (fitted.filter_error != NULL) {
         return dr_fail(err, DR_INPUT, "%s: %s", fitted.name, fitted.filter_error);
@@ -416,9 +413,7 @@ static enum dr_code fit_filter(struct mongodb_store *s, json_t *selection, struc
                            (int)strcspn(*word + 1, "\""), *word + 1);
         }
     }
-    if (json_object_set_new(selection, "filter", json_loads(fitted.filter_text, 0, NULL)) != 0) {
-        return dr_fail_nomem(err);
-    }
+    DR_TRY(dr_json_set(selection, "filter", json_loads(fitted.filter_text, 0, NULL), err));
     return DR_OK;
 }
 
@@ -441,7 +436,7 @@ static enum dr_code find_kin(struct mongodb_store *s, json_t *selection, struct 
             dr_json_push(&kin, json_string(ns));
         }
     }
-    return json_object_set_new(selection, "kin", kin) == 0 ? rc : dr_fail_nomem(err);
+    return json_object_set_new(selection, "kin", kin) == 0 ? rc : dr_fail_text(err);
 }
 
 static enum dr_code examine_collection(struct mongodb_store *s, json_t *selection,
@@ -467,8 +462,8 @@ static enum dr_code examine_collection(struct mongodb_store *s, json_t *selectio
                    ? dr_fail(err, DR_INPUT, "%s is a view; hold the collection that it reads", ns)
                    : dr_fail(err, DR_NOT_FOUND, "%s: no such collection", ns);
     }
-    if (e.uuid[0] != '\0' && json_object_set_new(selection, "oid", json_string(e.uuid)) != 0) {
-        return dr_fail_nomem(err);
+    if (e.uuid[0] != '\0') {
+        DR_TRY(dr_json_set(selection, "oid", json_string(e.uuid), err));
     }
     rc = json_object_get(selection, "filter") != NULL ? fit_filter(s, selection, err) : DR_OK;
     if (rc != DR_OK || (rc = query_of(selection, &query, err)) != DR_OK) {

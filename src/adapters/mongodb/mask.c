@@ -32,17 +32,13 @@ static enum dr_code create(struct mongodb_store *s, const struct dr_range *range
                            const struct dr_batch *batch, struct masking **out, struct dr_err *err)
 {
     struct masking *m = *out = dr_calloc(1, sizeof *m);
-    if (m == NULL) {
-        return dr_fail_nomem(err);
-    }
     m->s = s;
     m->batch = batch;
     m->updates = bson_new();
     m->masker.keys = range->mask_keys;
     m->masker.has_same_key = dr_mask_has_same_key(range, batch);
     m->arena = dr_arena_create(BLOCK_BYTES);
-    return m->arena == NULL ? dr_fail_nomem(err)
-                            : dr_masks_read(range->mask, m->arena, &m->masker.masks, err);
+    return dr_masks_read(range->mask, m->arena, &m->masker.masks, err);
 }
 
 static void forget_documents(struct masking *m)
@@ -59,11 +55,11 @@ static enum dr_code destroy(struct masking *m, enum dr_code rc, struct dr_err *e
         return rc;
     }
     forget_documents(m);
-    const bool is_good = mongodb_masker_fini(&m->masker);
+    mongodb_masker_fini(&m->masker);
     bson_destroy(m->updates);
     dr_arena_destroy(m->arena);
     dr_free(m);
-    return rc == DR_OK && !is_good ? dr_fail_nomem(err) : rc;
+    return rc;
 }
 
 static bool next_slice(struct masking *m)
@@ -123,9 +119,6 @@ static enum dr_code send_waiting(struct masking *m, struct dr_err *err)
     bson_t reply;
     if (m->waiting_count == 0) {
         return DR_OK;
-    }
-    if (m->masker.path.is_short || m->masker.text.is_short || m->masker.token.is_short) {
-        return dr_fail_nomem(err);
     }
     DR_AUTO(bson)
     bson_t *command = BCON_NEW("update", BCON_UTF8(c->name), "updates", BCON_ARRAY(m->updates),

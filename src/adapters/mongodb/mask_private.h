@@ -14,8 +14,7 @@ struct mongodb_masker {
     bool has_same_key;
     struct dr_str path, text, token;
 };
-/* False if memory was short at any time. */
-bool mongodb_masker_fini(struct mongodb_masker *m);
+void mongodb_masker_fini(struct mongodb_masker *m);
 
 /* What has become of the values that the masks replace in an archived document. */
 struct mongodb_mask_state {
@@ -31,7 +30,7 @@ struct mongodb_mask_state mongodb_mask_compare(struct mongodb_masker *m, const s
                                                const bson_t *now, bson_t *set);
 /* Appends the item's fields as they will be once it is masked. */
 void mongodb_mask_copy(struct mongodb_masker *m, const struct dr_item *item, bson_t *out);
-/* The query for documents that have a value to replace. NULL when memory is short. */
+/* The query for documents that have a value to replace. NULL if a text is not UTF-8. */
 json_t *mongodb_mask_query(const struct dr_masks *masks);
 
 /* ---- mask.c: as their namesakes in store.h, for s->coll ---- */

@@ -118,9 +118,7 @@ static enum dr_code note_absence(struct mongodb_scope *c, const struct dr_mask *
     enum dr_code rc =
         mongodb_run(c->s, coll->database, command, false, true, &reply, coll->ns, err);
     if (rc == DR_OK && !bson_has_field(&reply, "cursor.firstBatch.0")) {
-        rc = json_object_set_new(c->facts, "absent_field", json_string(m->name)) == 0
-                 ? DR_OK
-                 : dr_fail_nomem(err);
+        rc = dr_json_set(c->facts, "absent_field", json_string(m->name), err);
     }
     bson_destroy(&reply);
     return rc;
@@ -162,8 +160,8 @@ static enum dr_code try_masks(struct mongodb_restorer *r, struct dr_masks masks,
             (struct dr_item){.value = bson_get_data(masked[k]), .value_len = masked[k]->len};
         r->is_picked[k] = true;
     }
-    enum dr_code rc = mongodb_masker_fini(&masker) ? mongodb_restorer_match(r, validator, err)
-                                                   : dr_fail_nomem(err);
+    mongodb_masker_fini(&masker);
+    enum dr_code rc = mongodb_restorer_match(r, validator, err);
     *is_valid_out = true;
     for (uint32_t k = 0; k < r->count; k++) {
         *is_valid_out = *is_valid_out && r->is_picked[k];
@@ -226,9 +224,6 @@ enum dr_code mongodb_mask_check(struct mongodb_store *s, const struct dr_range *
     struct dr_err unread; /* the plan may have yet to create its index */
     bson_t validator;
     DR_AUTO(free) struct mongodb_restorer *r = dr_calloc(1, sizeof *r);
-    if (r == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = dr_batch_create(&batch, err);
     if (rc == DR_OK) {
         rc = mongodb_coll_use(s, range->collection, err);

@@ -24,13 +24,11 @@ struct place {
     bool may_differ; /* it is in an array, whose elements may have moved */
 };
 
-bool mongodb_masker_fini(struct mongodb_masker *m)
+void mongodb_masker_fini(struct mongodb_masker *m)
 {
-    const bool is_good = !m->path.is_short && !m->text.is_short && !m->token.is_short;
     dr_str_fini(&m->path);
     dr_str_fini(&m->text);
     dr_str_fini(&m->token);
-    return is_good;
 }
 
 /* ---- one value ---- */
@@ -316,7 +314,6 @@ void mongodb_document_add_cleared(const void *document, size_t bytes, const json
         copy_members(&path, &it, &set, &copy);
     }
     dr_str_addn(out, bson_get_data(&copy), copy.len);
-    out->is_short |= path.is_short;
     bson_destroy(&copy);
     bson_destroy(&set);
 }
@@ -334,7 +331,7 @@ static json_t *make_pattern(const struct dr_mask *mask)
     for (const char *c = mask->text; *c != '\0'; c++) {
         dr_str_addf(&quoted, (unsigned char)*c < 0x80 ? "\\x%02x" : "%c", (unsigned char)*c);
     }
-    json_t *pattern = quoted.is_short ? NULL : json_sprintf("^(?!%s\\z)", dr_str_text(&quoted));
+    json_t *pattern = json_sprintf("^(?!%s\\z)", dr_str_text(&quoted));
     return pattern;
 }
 

@@ -235,8 +235,7 @@ DR_MUST enum dr_code mongodb_follow_take(void *impl, const struct dr_range *rang
 /* ---- bson.c: BSON and drover's values ---- */
 /* INT for all integers, REAL, TEXT, NULL, MIN, MAX, and DR_V_TAGGED for the rest (NaN as well).
  * Lossless apart from the width of a number. Bytes go to the arena. */
-DR_MUST enum dr_code mongodb_value_from(const bson_iter_t *it, struct dr_arena *a,
-                                        struct dr_value *out, struct dr_err *err);
+void mongodb_value_from(const bson_iter_t *it, struct dr_arena *a, struct dr_value *out);
 bool mongodb_value_append(bson_t *to, const char *field, const struct dr_value *v);
 /* Converts a chunk's min or max to a bound. */
 DR_MUST enum dr_code mongodb_bound_from(const bson_t *doc, const struct mongodb_coll *c,

@@ -118,7 +118,7 @@ enum dr_code mongodb_scope_newest(struct mongodb_scope *c, struct dr_err *err)
     bson_destroy(top);
     return rc != DR_OK || json_object_set_new(c->facts, "among", json_deep_copy(c->query)) == 0
                ? rc
-               : dr_fail_nomem(err);
+               : dr_fail_text(err);
 }
 
 static json_t *ranking_stage(const struct dr_newest *rule)
@@ -142,8 +142,8 @@ enum dr_code mongodb_newest_count(struct mongodb_store *s, const struct dr_age *
     bson_t *first = NULL, *ranking = NULL;
     DR_AUTO(json) json_t *stage = ranking_stage(&age->newest);
     DR_AUTO(free) char *time = dr_asprintf("$%s", age->has_limit ? age->column : age->newest.by);
-    enum dr_code rc = stage == NULL || time == NULL ? dr_fail_nomem(err)
-                                                    : mongodb_filter_from_json(among, &first, err);
+    enum dr_code rc =
+        stage == NULL ? dr_fail_text(err) : mongodb_filter_from_json(among, &first, err);
     if (rc == DR_OK) {
         rc = mongodb_filter_from_json(stage, &ranking, err);
     }
@@ -193,9 +193,7 @@ enum dr_code mongodb_newest_open(const struct mongodb_store *s, const struct dr_
         return DR_OK;
     }
     struct mongodb_newest *n = *out = dr_calloc(1, sizeof *n);
-    if (n == NULL || (n->arena = dr_arena_create(BLOCK_BYTES)) == NULL) {
-        return dr_fail_nomem(err);
-    }
+    n->arena = dr_arena_create(BLOCK_BYTES);
     DR_TRY(dr_json_parse("job", r->spec, strlen(r->spec), &job, err));
     DR_TRY(dr_age_of_job(job, n->arena, &age, err));
     const json_t *among = json_object_get(json_object_get(job, "among"), s->coll.name);

@@ -287,7 +287,7 @@ static enum dr_code look_up(struct mongodb_store *s, const struct dr_batch *batc
     bson_t ids = BSON_INITIALIZER;
     memset(seen, MONGODB_SEEN_NOTHING, look.count);
     look.named = dr_calloc(look.count, sizeof *look.named);
-    enum dr_code rc = look.named == NULL ? dr_fail_nomem(err) : name_items(&look, &ids, err);
+    enum dr_code rc = name_items(&look, &ids, err);
     if (rc == DR_OK) {
         /* Without values, one find checks existence and a second checks the filter. */
         bool is_twice = !look.with_values && query != NULL;

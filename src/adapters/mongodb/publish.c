@@ -205,11 +205,9 @@ static enum dr_code add_completed(const bson_t *doc, json_t *out, struct dr_err 
     json_t *shards = json_object_get(out, collection);
     if (shards == NULL) {
         shards = json_object();
-        if (shards == NULL || json_object_set_new(out, collection, shards) != 0) {
-            return dr_fail_nomem(err);
-        }
+        DR_TRY(dr_json_set(out, collection, shards, err));
     }
-    return json_object_set_new(shards, shard, json_string(at)) == 0 ? DR_OK : dr_fail_nomem(err);
+    return dr_json_set(shards, shard, json_string(at), err);
 }
 
 enum dr_code mongodb_completed(struct mongodb_store *s, const char *spec, json_t *out,

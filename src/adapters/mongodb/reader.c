@@ -22,10 +22,6 @@ struct mongodb_reader {
 struct mongodb_reader *mongodb_reader_create(mongoc_cursor_t *cursor)
 {
     struct mongodb_reader *r = dr_calloc(1, sizeof *r);
-    if (r == NULL) {
-        mongoc_cursor_destroy(cursor);
-        return NULL;
-    }
     r->cursor = cursor;
     return r;
 }

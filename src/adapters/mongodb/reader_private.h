@@ -6,7 +6,7 @@
 
 struct mongodb_reader;
 
-/* Takes ownership of the cursor. Returns NULL when out of memory. */
+/* Takes ownership of the cursor. */
 struct mongodb_reader *mongodb_reader_create(mongoc_cursor_t *cursor);
 void mongodb_reader_destroy(struct mongodb_reader *r);
 /* Sets how many documents the server sends in each further reply. */

@@ -333,9 +333,6 @@ enum dr_code mongodb_restore(void *impl, const struct dr_range *range, const str
         }
     }
     DR_AUTO(free) struct mongodb_restorer *r = dr_calloc(1, sizeof *r);
-    if (r == NULL) {
-        return dr_fail_nomem(err);
-    }
     r->s = impl;
     r->batch = batch;
     enum dr_code rc = restore_batch(r, range, err);

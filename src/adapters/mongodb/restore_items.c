@@ -12,7 +12,7 @@ static json_t *hex_key(const struct dr_item *item)
 {
     DR_AUTO(str) struct dr_str hex = {0};
     dr_str_add_hex(&hex, item->key, item->key == NULL ? 0 : item->key_len);
-    json_t *key = hex.is_short ? NULL : json_pack("{s:s}", "bson", dr_str_text(&hex));
+    json_t *key = json_pack("{s:s}", "bson", dr_str_text(&hex));
     return key;
 }
 

@@ -119,9 +119,6 @@ static enum dr_code look_up_rest(struct mongodb_restorer *r, struct dr_err *err)
 {
     uint8_t seen[MONGODB_RESTORE_ITEMS];
     struct dr_batch rest = {.item = dr_calloc(r->count, sizeof *rest.item)};
-    if (rest.item == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint32_t k = 0; k < r->count; k++) {
         if (r->seen[k] != MONGODB_SEEN_SAME) {
             rest.item[rest.count++] = r->item[k];

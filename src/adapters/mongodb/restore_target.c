@@ -24,7 +24,7 @@ enum dr_code mongodb_describe_batch(const struct mongodb_coll *c, struct dr_batc
                   "uuid", mongodb_uuid_text(&c->uuid, uuid));
     DR_AUTO(free) char *text = schema == NULL ? NULL : dr_json_text_in_order(schema);
     batch->schema = text == NULL ? NULL : dr_arena_strdup(batch->arena, text);
-    return batch->schema == NULL ? dr_fail_nomem(err) : DR_OK;
+    return batch->schema == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 static bool has_uuid(const bson_t *listed, const char *wanted)

@@ -33,8 +33,7 @@ static enum dr_code append_to(json_t *object, const char *key, json_t *value, st
     if (json_object_get(object, key) == NULL) {
         (void)json_object_set_new(object, key, json_array());
     }
-    return json_array_append_new(json_object_get(object, key), value) == 0 ? DR_OK
-                                                                           : dr_fail_nomem(err);
+    return dr_json_add(json_object_get(object, key), value, err);
 }
 
 enum dr_code mongodb_scope_require(struct mongodb_scope *c, json_t *query, struct dr_err *err)
@@ -60,8 +59,7 @@ enum dr_code mongodb_scope_lacks(struct mongodb_scope *c, const char *field, str
     if (!is_policy(c->job)) {
         return dr_fail(err, why.code, "%s", why.msg);
     }
-    return json_object_set_new(c->facts, "warning", json_string(why.msg)) == 0 ? DR_OK
-                                                                               : dr_fail_nomem(err);
+    return dr_json_set(c->facts, "warning", json_string(why.msg), err);
 }
 
 /* An array matches if one element does, which says nothing about the document as a whole. */
@@ -69,10 +67,10 @@ enum dr_code mongodb_scope_compare(struct mongodb_scope *c, const char *field, j
                                    struct dr_err *err)
 {
     DR_AUTO(json) json_t *no_array = json_pack("{s:{s:s}}", "$not", "$type", "array");
-    bool is_ok = no_array != NULL && condition != NULL &&
+    bool is_ok = condition != NULL &&
                  (strcmp(field, "_id") == 0 || json_object_update(condition, no_array) == 0) &&
                  json_object_set(c->query, field, condition) == 0;
-    enum dr_code rc = is_ok ? DR_OK : dr_fail_nomem(err);
+    enum dr_code rc = is_ok ? DR_OK : dr_fail_text(err);
     for (const char *dot = strchr(field, '.'); rc == DR_OK && dot != NULL;
          dot = strchr(dot + 1, '.')) {
         rc = mongodb_scope_require(c, json_pack("{s%:O}", field, (size_t)(dot - field), no_array),
@@ -163,9 +161,8 @@ static enum dr_code choose(struct selector *w, const char *name, bool is_named, 
                               .is_named = is_named,
                               .query = json_object(),
                               .facts = json_object()};
-    enum dr_code rc = c.query == NULL || json_object_set(w->facts, name, c.facts) != 0
-                          ? dr_fail_nomem(err)
-                          : add_conditions(w, &c, err);
+    enum dr_code rc = json_object_set(w->facts, name, c.facts) != 0 ? dr_fail_text(err)
+                                                                    : add_conditions(w, &c, err);
     if (rc != DR_OK || c.is_left_out) {
         goto out;
     }
@@ -175,7 +172,7 @@ static enum dr_code choose(struct selector *w, const char *name, bool is_named, 
     }
     if (json_object_set_new(c.facts, "where", shown_query(&c)) != 0 ||
         json_object_set(w->queries, name, c.query) != 0) {
-        rc = dr_fail_nomem(err);
+        rc = dr_fail_text(err);
         goto out;
     }
     if (json_object_get(w->job, "mask") != NULL) {
@@ -186,7 +183,7 @@ static enum dr_code choose(struct selector *w, const char *name, bool is_named, 
         if (query != NULL &&
             (json_object_set_new(w->queries, chunks, query) != 0 ||
              json_object_set_new(w->facts, chunks, json_pack("{s:s}", "chunks_of", name)) != 0)) {
-            rc = dr_fail_nomem(err);
+            rc = dr_fail_text(err);
         }
     }
 out:
@@ -217,7 +214,7 @@ static enum dr_code visit(struct selector *w, const char *name, bool is_named, s
     if (!c->is_there && is_policy(w->job)) { /* the first write creates it */
         json_t *facts = json_pack("{s:s+}", "warning", ns, " does not exist yet; check the name");
         w->fitting++;
-        return json_object_set_new(w->facts, name, facts) == 0 ? DR_OK : dr_fail_nomem(err);
+        return dr_json_set(w->facts, name, facts, err);
     }
     return !c->is_there ? dr_fail(err, DR_NOT_FOUND, "%s: no such collection", ns)
                         : dr_fail(err, DR_REFUSED, "%s is %s and cannot be purged", ns,
@@ -290,7 +287,7 @@ enum dr_code mongodb_select(struct mongodb_store *s, const json_t *job, struct d
                          .database = dr_json_get_text(job, "database"),
                          .queries = json_object(),
                          .facts = json_object()};
-    enum dr_code rc = w.queries == NULL || w.facts == NULL ? dr_fail_nomem(err) : DR_OK;
+    enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < sizeof stages / sizeof stages[0]; i++) {
         rc = stages[i](&w, err);
     }
@@ -301,7 +298,7 @@ enum dr_code mongodb_select(struct mongodb_store *s, const json_t *job, struct d
     bson_strfreev(w.names);
     json_decref(w.queries);
     json_decref(w.facts);
-    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
 }
 
 enum dr_code mongodb_selection_use(const struct mongodb_store *s, const json_t *selection,
@@ -313,7 +310,7 @@ enum dr_code mongodb_selection_use(const struct mongodb_store *s, const json_t *
     DR_AUTO(free) char *text = dr_json_text_in_order(query);
     c->filter_text = text == NULL ? NULL : dr_arena_strdup(a, text);
     c->has_reference = json_object_get(facts, "chunks_of") != NULL;
-    return c->filter_text == NULL ? dr_fail_nomem(err)
+    return c->filter_text == NULL ? dr_fail_text(err)
                                   : mongodb_filter_from_json(query, query_out, err);
 }
 

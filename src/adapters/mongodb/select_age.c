@@ -200,7 +200,7 @@ static enum dr_code add_tenants(struct mongodb_scope *c, enum dr_time_type type,
             json_t *forms = mongodb_tenant_values(age->group[g].tenant[i], &sample, &fitting);
             rc = json_array_extend(values, forms) == 0 && json_array_extend(all, forms) == 0
                      ? DR_OK
-                     : dr_fail_nomem(err);
+                     : dr_fail_text(err);
             can_match = can_match || fitting > 0;
         }
         add_branch(age, type, age->group[g].span, "$in", values, &branches);
@@ -300,5 +300,5 @@ enum dr_code mongodb_scope_age(struct mongodb_scope *c, struct dr_err *err)
     return json_object_update_new(c->facts, json_pack("{s:s, s:i}", "age", words, "type", type)) ==
                    0
                ? note_others(c, &sample, type, err)
-               : dr_fail_nomem(err);
+               : dr_fail_text(err);
 }

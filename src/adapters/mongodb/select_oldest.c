@@ -130,5 +130,5 @@ enum dr_code mongodb_selection_measure(struct mongodb_store *s, const json_t *se
     }
     json_t *found = json_pack("{s:I, s:I}", "oldest_ms", (json_int_t)age->oldest_overdue,
                               "overdue_s", (json_int_t)age->overdue_s);
-    return json_object_update_new(facts, found) != 0 && rc == DR_OK ? dr_fail_nomem(err) : rc;
+    return json_object_update_new(facts, found) != 0 && rc == DR_OK ? dr_fail_text(err) : rc;
 }

@@ -57,7 +57,7 @@ DR_MUST enum dr_code mongodb_select(struct mongodb_store *s, const json_t *job, 
 DR_MUST enum dr_code mongodb_selection_use(const struct mongodb_store *s, const json_t *selection,
                                            struct dr_arena *a, struct dr_collection *c,
                                            bson_t **query_out, struct dr_err *err);
-/* Adds "selection" to the survey's `extra`. False when memory is short. */
+/* Adds "selection" to the survey's `extra`. False if a text is not UTF-8. */
 bool mongodb_selection_describe(const json_t *selection, json_t *extra);
 /* Whether the job has "selections", which is empty before the survey. */
 bool mongodb_is_purge(const json_t *job);

@@ -80,7 +80,7 @@ enum dr_code mongodb_warn_of_spellings(struct mongodb_scope *c, const struct mon
         json_t *text = json_sprintf("the collation of %s ignores case or other differences, so a "
                                     "tenant's value also selects other spellings",
                                     c->s->coll.ns);
-        rc = json_object_set_new(c->facts, "warning", text) == 0 ? DR_OK : dr_fail_nomem(err);
+        rc = dr_json_set(c->facts, "warning", text, err);
     }
     bson_destroy(listed);
     return rc;

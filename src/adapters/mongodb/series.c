@@ -41,9 +41,6 @@ enum dr_code mongodb_series_create(struct mongodb_store *s, const struct dr_batc
                                    struct mongodb_series **out, struct dr_err *err)
 {
     struct mongodb_series *t = *out = dr_calloc(1, sizeof *t);
-    if (t == NULL) {
-        return dr_fail_nomem(err);
-    }
     t->s = s;
     t->batch = batch;
     DR_TRY(mongodb_read_definition(s, &t->listed, NULL, err));
@@ -251,8 +248,8 @@ static void copy_field(const bson_t *doc, const char *field, const char *name, b
     }
 }
 
-static enum dr_code set_key(const struct mongodb_series *t, struct dr_batch *batch, uint64_t at,
-                            uint32_t copy, struct dr_err *err)
+static void set_key(const struct mongodb_series *t, struct dr_batch *batch, uint64_t at,
+                    uint32_t copy)
 {
     struct dr_item *item = &batch->item[at];
     uint8_t hash[MONGODB_SERIES_HASH_BYTES];
@@ -268,13 +265,11 @@ static enum dr_code set_key(const struct mongodb_series *t, struct dr_batch *bat
     item->key = dr_arena_memdup(batch->arena, bson_get_data(&key), key.len);
     item->key_len = key.len;
     bson_destroy(&key);
-    return item->key == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 /* Equal measurements get the highest numbers that exist, in the order of the batch, which is the
  * order in which they are deleted. */
-static enum dr_code number_copies(struct mongodb_series *t, struct dr_batch *batch,
-                                  struct dr_err *err)
+static void number_copies(struct mongodb_series *t, struct dr_batch *batch)
 {
     for (const struct mongodb_measurement *m = t->item; m < t->item + t->count; m++) {
         struct mongodb_measurement other;
@@ -284,9 +279,10 @@ static enum dr_code number_copies(struct mongodb_series *t, struct dr_batch *bat
             copy -= read_key(&batch->item[i], &other, &ms) &&
                     memcmp(other.hash, m->hash, sizeof m->hash) == 0;
         }
-        DR_TRY(copy > 1 ? set_key(t, batch, m->at, copy, err) : DR_OK);
+        if (copy > 1) {
+            set_key(t, batch, m->at, copy);
+        }
     }
-    return DR_OK;
 }
 
 enum dr_code mongodb_series_name(struct mongodb_store *s, struct dr_batch *batch, bool keeps_values,
@@ -295,12 +291,12 @@ enum dr_code mongodb_series_name(struct mongodb_store *s, struct dr_batch *batch
     struct mongodb_series *t = NULL;
     enum dr_code rc = mongodb_series_create(s, batch, &t, err);
     for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
-        rc = set_key(t, batch, i, 1, err);
+        set_key(t, batch, i, 1);
     }
     for (uint64_t from = 0; rc == DR_OK && from < batch->count; from += t->count) {
         rc = mongodb_series_open(t, from, err);
         if (rc == DR_OK) {
-            rc = number_copies(t, batch, err);
+            number_copies(t, batch);
         }
     }
     for (uint64_t i = 0; !keeps_values && i < batch->count; i++) {

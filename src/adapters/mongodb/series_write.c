@@ -123,12 +123,12 @@ static enum dr_code erase_slice(struct mongodb_series *t, uint64_t *erased, stru
                        "and _id of others; check the collection before retrying",
                        t->s->coll.ns);
     }
-    bool is_short = *erased - before < present;
-    if (is_short) {
+    bool is_incomplete = *erased - before < present;
+    if (is_incomplete) {
         DR_TRY(mongodb_series_look(t, err));
     }
     for (uint32_t k = 0; k < t->count; k++) {
-        bool is_left = is_short && is_there(&t->item[k]);
+        bool is_left = is_incomplete && is_there(&t->item[k]);
         t->batch->item[t->item[k].at].has_stayed = is_left || !was_there[k];
         *(is_left ? &tally->changed : was_there[k] ? &tally->erased : &tally->absent) += 1;
     }

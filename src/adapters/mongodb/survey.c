@@ -71,9 +71,7 @@ static enum dr_code add_listed(struct work *w, const bson_t *entry, struct dr_er
         return dr_fail(err, DR_UNSUPPORTED, "mongodb: %s has more than %d collections",
                        w->survey->database, COLLECTIONS_MAX);
     }
-    if (!DR_ARRAY_GROW(w->listed, w->listed_count, w->listed_room)) {
-        return dr_fail_nomem(err);
-    }
+    DR_ARRAY_GROW(w->listed, w->listed_count, w->listed_room);
     w->listed[w->listed_count++].doc = bson_copy(entry);
     return DR_OK;
 }
@@ -127,9 +125,6 @@ static enum dr_code fill_index(const bson_t *index, struct dr_arena *a, struct d
     to->is_partial = bson_has_field(index, "partialFilterExpression") ||
                      mongodb_is_true(index, "sparse") || mongodb_is_true(index, "hidden") ||
                      bson_has_field(index, "collation");
-    if (to->name == NULL) {
-        return dr_fail_nomem(err);
-    }
     if (!mongodb_document(index, "key", &key) || !bson_iter_init(&it, &key)) {
         return DR_OK;
     }
@@ -154,9 +149,6 @@ static enum dr_code fill_indexes(struct work *w, const bson_t *indexes, struct d
     enum dr_code rc = DR_OK;
     uint32_t count = bson_count_keys(indexes);
     struct dr_index *list = dr_arena_alloc(a, (count + 1) * sizeof *list);
-    if (list == NULL) {
-        return dr_fail_nomem(err);
-    }
     (void)bson_iter_init(&it, indexes);
     while (rc == DR_OK && mongodb_next_document(&it, &index)) {
         struct dr_index *x = &list[to->index_count++];
@@ -253,9 +245,6 @@ static enum dr_code fill_unsharded(struct work *w, const struct mongodb_use *use
     struct dr_arena *a = w->survey->arena;
     const char *primary = w->s->coll.primary;
     struct dr_chunk *chunk = dr_arena_alloc(a, sizeof *chunk);
-    if (chunk == NULL) {
-        return dr_fail_nomem(err);
-    }
     if (primary[0] == '\0') {
         return dr_fail(err, DR_STALE,
                        "mongodb: %s.databases names no primary shard for %s; run it again, or "
@@ -268,7 +257,7 @@ static enum dr_code fill_unsharded(struct work *w, const struct mongodb_use *use
                                .is_rows_known = use == NULL || use->sampled == 0};
     to->chunk = chunk;
     to->chunk_count = 1;
-    return chunk->node == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 /* Sums of the chunks are better than the collection's own count, which holds orphans as well. */
@@ -302,9 +291,6 @@ static enum dr_code fill_sharded(struct work *w, const struct mongodb_use *use, 
     to->key_count = c->key_count;
     for (uint32_t i = 0; i < c->key_count; i++) {
         to->key[i] = dr_arena_strdup(w->survey->arena, c->key[i]);
-        if (to->key[i] == NULL) {
-            return dr_fail_nomem(err);
-        }
     }
     DR_TRY(mongodb_survey_chunks(w->s, &wish, w->survey->arena, to, warning, err));
     if (w->may_drop && to->chunk_count > MONGODB_PLACED_CHUNKS_MAX) {
@@ -318,9 +304,6 @@ static enum dr_code fill_sharded(struct work *w, const struct mongodb_use *use, 
         one.rows = use != NULL ? use->matched : to->rows_total;
         one.is_rows_known = use != NULL ? use->sampled == 0 : to->rows_total > 0;
         to->chunk = dr_arena_memdup(w->survey->arena, &one, sizeof one);
-        if (to->chunk == NULL) {
-            return dr_fail_nomem(err);
-        }
     }
     return DR_OK;
 }
@@ -354,7 +337,7 @@ static enum dr_code add_extra(struct work *w, const char *name, const char *not_
         is_ok = json_object_set_new(entry, "filter", filter) == 0 && is_ok;
     }
     is_ok = json_object_set_new(w->collections, c->ns, entry) == 0 && is_ok;
-    return is_ok ? DR_OK : dr_fail_nomem(err);
+    return is_ok ? DR_OK : dr_fail_text(err);
 }
 
 static enum dr_code fit_query(struct work *w, struct dr_collection *to, struct dr_err *err)
@@ -453,7 +436,7 @@ static enum dr_code add_remains(struct work *w, const bson_t *indexes, struct dr
                                    is_counted ? json_integer((json_int_t)orphans)
                                               : json_string(why.msg));
     }
-    return bad == 0 ? DR_OK : dr_fail_nomem(err);
+    return bad == 0 ? DR_OK : dr_fail_text(err);
 }
 
 static enum dr_code fill_texts(struct work *w, const bson_t *listed, const bson_t *indexes,
@@ -472,8 +455,8 @@ static enum dr_code fill_texts(struct work *w, const bson_t *listed, const bson_
                                           .schema = c->database,
                                           .table = c->name,
                                           .statement = fingerprints.data};
-    to->drop_text = fingerprints.is_short ? NULL : dr_store_command_text(&drop, a);
-    return rc == DR_OK && to->drop_text == NULL ? dr_fail_nomem(err) : rc;
+    to->drop_text = dr_store_command_text(&drop, a);
+    return rc;
 }
 
 static enum dr_code fill_contents(struct work *w, const bson_t *listed, bson_t *indexes,
@@ -523,8 +506,7 @@ static enum dr_code survey_one(struct work *w, const bson_t *listed, struct dr_c
     if (rc == DR_OK && warning.len > 0) {
         to->warning = dr_arena_strdup(a, dr_str_text(&warning));
     }
-    if (rc == DR_OK &&
-        (to->name == NULL || warning.is_short || (warning.len > 0 && to->warning == NULL))) {
+    if (rc == DR_OK && (warning.len > 0 && to->warning == NULL)) {
         rc = dr_fail_nomem(err);
     }
     bson_destroy(&indexes);
@@ -538,9 +520,6 @@ static enum dr_code survey_all(struct work *w, struct dr_err *err)
     enum dr_code rc = DR_OK;
     survey->collection =
         dr_arena_alloc(survey->arena, (w->listed_count + 1) * sizeof *survey->collection);
-    if (survey->collection == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint32_t i = 0; rc == DR_OK && i < w->listed_count; i++) {
         int bytes = snprintf(ns, sizeof ns, "%s.%s", survey->database,
                              mongodb_text(w->listed[i].doc, "name"));
@@ -567,9 +546,6 @@ static enum dr_code fill_nodes(struct work *w, struct dr_err *err)
     for (uint32_t i = 0; w->survey->node != NULL && i < s->shard_count; i++) {
         struct dr_health unused = {.is_ok = true};
         w->survey->node[i] = dr_arena_strdup(w->survey->arena, s->shard[i].name);
-        if (w->survey->node[i] == NULL) {
-            return dr_fail_nomem(err);
-        }
         w->survey->node_count++;
         mongodb_shard_health(s, &s->shard[i], &unused);
         if (s->shard[i].why_unreadable[0] != '\0') {
@@ -578,7 +554,7 @@ static enum dr_code fill_nodes(struct work *w, struct dr_err *err)
                         s->shard[i].why_unreadable);
         }
     }
-    return w->survey->node == NULL || w->unreadable.is_short ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 static bool holds_data(const struct dr_survey *survey, const char *shard)
@@ -608,7 +584,7 @@ static enum dr_code note_move(void *arg, const struct mongodb_move *move, struct
 {
     char text[400];
     mongodb_move_print(move, text, sizeof text);
-    return json_array_append_new(arg, json_string(text)) == 0 ? DR_OK : dr_fail_nomem(err);
+    return dr_json_add(arg, json_string(text), err);
 }
 
 /* A balancer round is not a migration. Without the privilege to ask, the mode is "unknown". */
@@ -618,11 +594,8 @@ static enum dr_code read_balancer(struct work *w, json_t **out, struct dr_err *e
     char note[256];
     bson_t reply = BSON_INITIALIZER;
     DR_AUTO(json) json_t *moving = json_array();
-    enum dr_code rc = moving == NULL ? dr_fail_nomem(err) : DR_OK;
     *out = NULL;
-    if (rc == DR_OK) {
-        rc = mongodb_each_move(w->s, note_move, moving, note, sizeof note, err);
-    }
+    enum dr_code rc = mongodb_each_move(w->s, note_move, moving, note, sizeof note, err);
     if (rc == DR_OK && w->s->is_router) {
         DR_AUTO(bson) bson_t *command = BCON_NEW("balancerStatus", BCON_INT32(1));
         bson_destroy(&reply);
@@ -642,7 +615,7 @@ static enum dr_code read_balancer(struct work *w, json_t **out, struct dr_err *e
         const char *said = own.msg[0] != '\0' ? own.msg : note;
         rc = *out == NULL ||
                      (said[0] != '\0' && json_object_set_new(*out, "note", json_string(said)) != 0)
-                 ? dr_fail_nomem(err)
+                 ? dr_fail_text(err)
                  : DR_OK;
     }
     bson_destroy(&reply);
@@ -672,7 +645,7 @@ static enum dr_code finish_extra(struct work *w, json_t *balancer, struct dr_err
     }
     DR_AUTO(free) char *text = is_ok ? dr_json_text(extra) : NULL;
     w->survey->extra = text == NULL ? NULL : dr_arena_strdup(w->survey->arena, text);
-    return w->survey->extra == NULL ? dr_fail_nomem(err) : DR_OK;
+    return w->survey->extra == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code run_survey(struct work *w, struct dr_err *err)
@@ -683,8 +656,7 @@ static enum dr_code run_survey(struct work *w, struct dr_err *err)
     w->s->is_planning = true;
     dr_str_init(&w->unreadable);
     w->collections = json_object();
-    enum dr_code rc =
-        w->collections == NULL ? dr_fail_nomem(err) : read_balancer(w, &balancer, err);
+    enum dr_code rc = read_balancer(w, &balancer, err);
     for (size_t i = 0; rc == DR_OK && i < sizeof stages / sizeof stages[0]; i++) {
         rc = stages[i](w, err);
     }
@@ -712,9 +684,6 @@ enum dr_code mongodb_survey(void *impl, const char *database, const struct dr_fi
                      .may_drop = filter == NULL};
     if (survey->database == NULL) {
         survey->database = dr_arena_strdup(survey->arena, database);
-        if (survey->database == NULL) {
-            return dr_fail_nomem(err);
-        }
     }
     if (filter != NULL) {
         DR_TRY(mongodb_query_from_filter(filter, &query, err));
@@ -730,8 +699,7 @@ enum dr_code mongodb_survey_spec(void *impl, const char *spec, struct dr_survey 
     const struct dr_range whole = {.spec = spec};
     DR_AUTO(json) json_t *job = NULL;
     DR_AUTO(json) json_t *completed = json_object();
-    enum dr_code rc = completed == NULL ? dr_fail_nomem(err)
-                                        : dr_json_parse("job", spec, strlen(spec), &job, err);
+    enum dr_code rc = dr_json_parse("job", spec, strlen(spec), &job, err);
     if (rc == DR_OK) {
         const char *database = dr_json_get_text(job, "database");
         survey->database = database == NULL ? NULL : dr_arena_strdup(survey->arena, database);

@@ -39,7 +39,8 @@ static enum dr_code grow(struct table *t, struct dr_err *err)
         return dr_fail(err, DR_UNSUPPORTED, "mongodb: %s has more than %d chunks", t->s->coll.ns,
                        CHUNKS_MAX);
     }
-    return DR_ARRAY_GROW(t->chunk, t->count, t->room) ? DR_OK : dr_fail_nomem(err);
+    DR_ARRAY_GROW(t->chunk, t->count, t->room);
+    return DR_OK;
 }
 
 static const char *node_name(struct table *t, const char *shard)
@@ -63,9 +64,6 @@ static enum dr_code take_chunk(void *arg, const bson_t *doc, struct dr_err *err)
     DR_TRY(grow(t, err));
     struct dr_chunk *to = &t->chunk[t->count];
     *to = (struct dr_chunk){.node = node_name(t, mongodb_text(doc, "shard"))};
-    if (to->node == NULL) {
-        return dr_fail_nomem(err);
-    }
     if (to->node[0] == '\0' || !mongodb_document(doc, "min", &min) ||
         !mongodb_document(doc, "max", &max)) {
         return dr_fail(err, DR_CORRUPT, "mongodb: %s: a chunk without shard or bounds", c->ns);
@@ -179,7 +177,6 @@ enum dr_code mongodb_survey_chunks(struct mongodb_store *s, const struct mongodb
     if (rc == DR_OK && t.count > 0) {
         to->chunk = dr_arena_memdup(a, t.chunk, t.count * sizeof *t.chunk);
         to->chunk_count = t.count;
-        rc = to->chunk == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     if (rc == DR_OK) {
         warn(&t, warning);

@@ -211,7 +211,7 @@ static enum dr_code read_clock(struct rewrite *w, struct dr_err *err)
                        "the server does not report its time; write a date in place of $$NOW");
     }
     w->now = json_pack("{s:o}", "$date", json_sprintf("%s.%03dZ", text, (int)(ms % 1000)));
-    return w->now == NULL ? dr_fail_nomem(err) : DR_OK;
+    return w->now == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code fit_operand(struct rewrite *w, struct place at, const json_t *j, json_t **out,
@@ -223,7 +223,7 @@ static enum dr_code fit_operand(struct rewrite *w, struct place at, const json_t
     DR_TRY(dr_filter_fit_value(at.field->name, at.op, &at.field->type, w->arena, &v, err));
     *out = at.field->type.class == DR_FIELD_BOOL ? json_boolean(json_integer_value(j) != 0)
                                                  : dr_value_to_json(&v);
-    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 /* Is it a value that is neither a string nor a number, and not an object of operators? */
@@ -341,14 +341,14 @@ enum dr_code mongodb_fit_native(struct mongodb_store *s, const json_t *filter, s
     DR_AUTO(json) json_t *copy = json_deep_copy(filter);
     json_t *unused = NULL;
     if (copy == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     enum dr_code rc = rewrite(&w, (struct place){.kind = IN_QUERY}, copy, &unused, err);
     rc = dr_filter_keep_error(rc, a, c, err);
     DR_AUTO(free) char *text = dr_json_text_in_order(copy);
     c->filter_text = text == NULL ? NULL : dr_arena_strdup(a, text);
     if (rc == DR_OK) {
-        rc = c->filter_text == NULL ? dr_fail_nomem(err)
+        rc = c->filter_text == NULL ? dr_fail_text(err)
                                     : mongodb_filter_from_json(copy, query_out, err);
     }
     json_decref(w.now);

@@ -14,13 +14,13 @@ static enum dr_code add_line(struct dr_str *to, const char *database, const bson
 {
     char *text = bson_as_canonical_extended_json(command, NULL); /* keeps the types of numbers */
     if (text == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     dr_store_command_encode(
         &(struct dr_store_command){.action = DR_DO_DOCUMENT, .schema = database, .document = text},
         to);
     bson_free(text);
-    return to->is_short ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 static enum dr_code add_create(struct dr_str *to, const struct mongodb_coll *c,
@@ -216,9 +216,6 @@ enum dr_code mongodb_create_text(struct mongodb_store *s, const bson_t *listed,
         DR_TRY(add_layout(&text, s, err));
     }
     *out = dr_arena_strdup(a, dr_str_text(&text));
-    if (*out == NULL) {
-        return dr_fail_nomem(err);
-    }
     return DR_OK;
 }
 

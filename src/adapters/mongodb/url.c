@@ -46,9 +46,6 @@ static enum dr_code take_option(struct mongodb_url *u, const char *name, const c
     }
     dr_free(*text);
     *text = dr_strdup(value);
-    if (*text == NULL) {
-        return dr_fail_nomem(err);
-    }
     if (text == &u->config_uri && !is_mongodb_uri(value)) {
         return dr_fail(err, DR_INPUT,
                        "mongodb URL: drover.configUri is not a percent-encoded mongodb:// URI");
@@ -75,9 +72,6 @@ static enum dr_code take_part(struct mongodb_url *u, const char *part, size_t by
         return DR_OK;
     }
     DR_AUTO(free) char *copy = dr_strndup(part + prefix_bytes, bytes - prefix_bytes);
-    if (copy == NULL) {
-        return dr_fail_nomem(err);
-    }
     char *value = strchr(copy, '=');
     if (value == NULL) {
         return dr_fail(err, DR_INPUT, "mongodb URL: an option drover.* has no value");
@@ -110,7 +104,7 @@ enum dr_code mongodb_url_parse(const char *url, struct mongodb_url *out, struct 
     }
     if (rc == DR_OK) {
         out->uri = dr_str_take(&rest);
-        rc = out->uri == NULL || out->config_db == NULL ? dr_fail_nomem(err) : DR_OK;
+        rc = out->config_db == NULL ? dr_fail_nomem(err) : DR_OK;
     }
 out:
     if (rc != DR_OK) {
@@ -183,8 +177,7 @@ enum dr_code mongodb_url_add_password(const char *uri, char **out, struct dr_err
         dr_str_add(&whole, uri);
     }
     if (rc == DR_OK) {
-        *out = others.is_short ? NULL : dr_str_take(&whole);
-        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+        *out = dr_str_take(&whole);
     }
     dr_str_fini(&others);
     dr_str_fini(&whole);

@@ -325,9 +325,6 @@ static enum dr_code walk_create(struct mongodb_store *s, const struct dr_range *
     }
     DR_TRY(mongodb_check_kind(s, &s->coll, err));
     struct mongodb_walk *w = dr_calloc(1, sizeof *w);
-    if (w == NULL) {
-        return dr_fail_nomem(err);
-    }
     w->s = s;
     w->range = range;
     w->with_values = with_values || s->coll.kind == MONGODB_TIMESERIES; /* its keys need them */
@@ -508,9 +505,6 @@ enum dr_code mongodb_walk_tally(struct mongodb_store *s, const bson_t *query, co
         }
     }
     struct mongodb_walk *w = dr_calloc(1, sizeof *w);
-    if (w == NULL) {
-        return dr_fail_nomem(err);
-    }
     w->s = s;
     w->range = &range;
     w->query = query;

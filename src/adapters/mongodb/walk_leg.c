@@ -430,9 +430,6 @@ enum dr_code mongodb_walk_open(struct mongodb_walk *w, struct dr_err *err)
     }
     if (!w->is_end) {
         w->reader = mongodb_reader_create(find_here(w, 0));
-        if (w->reader == NULL) {
-            return dr_fail_nomem(err);
-        }
     }
     return DR_OK;
 }

@@ -42,7 +42,7 @@ struct terms {
         bool is_kept;
     } at[TERMS_MAX];
     uint32_t count;
-    bool is_short;
+    bool has_more;
 };
 
 static void collect_terms(const bson_t *query, unsigned depth, struct terms *t)
@@ -59,7 +59,7 @@ static void collect_terms(const bson_t *query, unsigned depth, struct terms *t)
         } else if (t->count < TERMS_MAX) {
             t->at[t->count++].it = it;
         } else {
-            t->is_short = true;
+            t->has_more = true;
         }
     }
 }
@@ -183,7 +183,7 @@ static void loosen(const bson_t *query, const bson_t *pattern, const bson_t *con
         if (may_branch && bson_empty(l->terms) && strcmp(bson_iter_key(&t.at[i].it), "$or") == 0) {
             t.at[i].is_kept = keep_branches(&t.at[i].it, pattern, l);
         }
-        l->is_wider = l->is_wider || t.is_short ||
+        l->is_wider = l->is_wider || t.has_more ||
                       !(t.at[i].is_kept || is_in_condition(&t.at[i].it, condition));
     }
 }
@@ -215,18 +215,13 @@ static bool can_fetch_by_id(const struct mongodb_walk *w, const bson_t *index)
 }
 
 /* Takes `order`, which may be NULL. */
-static enum dr_code open_candidates(struct mongodb_walk *w, bson_t *terms, bson_t *order,
-                                    struct dr_err *err)
+static void open_candidates(struct mongodb_walk *w, bson_t *terms, bson_t *order)
 {
     bson_iter_t from;
     const char *field = order != NULL && bson_iter_init(&from, order) && bson_iter_next(&from)
                             ? bson_iter_key(&from)
                             : NULL;
     w->sieve = dr_calloc(1, sizeof *w->sieve);
-    if (w->sieve == NULL) {
-        bson_destroy(order);
-        return dr_fail_nomem(err);
-    }
     if (field != NULL && w->at.kind == MONGODB_AT_KEY &&
         bson_iter_init_find(&from, w->at.key, field)) {
         DR_AUTO(bson) bson_t *rest = BCON_NEW(field, "{", "$gte", BCON_ITER(&from), "}");
@@ -242,7 +237,6 @@ static enum dr_code open_candidates(struct mongodb_walk *w, bson_t *terms, bson_
     }
     w->sieve->order = order;
     w->sieve->candidates = mongodb_walk_find(w, query, false, opts);
-    return DR_OK;
 }
 
 /* Sets w->sieve, unless one cursor with the whole filter will do. */
@@ -268,7 +262,7 @@ static enum dr_code choose_sieve(struct mongodb_walk *w, const bson_t *index, st
         mongodb_clear_doc(&order);
     }
     if (rc == DR_OK && !(is_whole && mongodb_is_narrowed(&f))) {
-        rc = open_candidates(w, l.terms, order, err);
+        open_candidates(w, l.terms, order);
     } else {
         bson_destroy(order);
     }
@@ -310,13 +304,11 @@ static enum dr_code read_window(struct mongodb_walk *w, bson_t *ids, struct dr_e
     return DR_OK;
 }
 
-static enum dr_code open_reader(struct mongodb_walk *w, const bson_t *query, bson_t *opts,
-                                struct dr_err *err)
+static void open_reader(struct mongodb_walk *w, const bson_t *query, bson_t *opts)
 {
     BSON_APPEND_INT64(opts, "batchSize", w->reply_items);
     w->reader = mongodb_reader_create(mongodb_walk_find(w, query, w->with_values, opts));
     bson_destroy(opts);
-    return w->reader == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 static enum dr_code open_window(struct mongodb_walk *w, struct dr_err *err)
@@ -329,7 +321,7 @@ static enum dr_code open_window(struct mongodb_walk *w, struct dr_err *err)
         DR_AUTO(bson)
         bson_t *query = BCON_NEW("$and", "[", "{", "_id", "{", "$in", BCON_ARRAY(ids), "}", "}",
                                  BCON_DOCUMENT(w->query), "]");
-        DR_TRY(open_reader(w, query, BCON_NEW("hint", "{", "_id", BCON_INT32(1), "}"), err));
+        open_reader(w, query, BCON_NEW("hint", "{", "_id", BCON_INT32(1), "}"));
     }
     return DR_OK;
 }
@@ -343,9 +335,11 @@ enum dr_code mongodb_sieve_open(struct mongodb_walk *w, struct dr_err *err)
             DR_TRY(choose_sieve(w, &index, err));
         }
     }
-    return w->sieve != NULL
-               ? open_window(w, err)
-               : open_reader(w, w->query, BCON_NEW("hint", BCON_UTF8(w->range->index)), err);
+    if (w->sieve != NULL) {
+        return open_window(w, err);
+    }
+    open_reader(w, w->query, BCON_NEW("hint", BCON_UTF8(w->range->index)));
+    return DR_OK;
 }
 
 /* ---- positions ---- */

@@ -86,9 +86,6 @@ static enum dr_code look_init(struct look *l, const struct dr_range *range, stru
 {
     l->today = dr_calloc(l->batch->count, sizeof(json_t *));
     l->state = dr_calloc(l->batch->count, sizeof *l->state);
-    if (l->today == NULL || l->state == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(objects_begin(l->store, range->spec, err));
     enum dr_code rc = DR_OK;
     if (rc != DR_OK || (rc = objects_names(l->batch, &l->name, err)) != DR_OK) {
@@ -137,9 +134,7 @@ static enum dr_code list_doomed(const struct look *l, bool is_latest, struct dr_
             if ((k + 1 == count) != is_latest) {
                 continue;
             }
-            if (!DR_ARRAY_GROW_IN(l->batch->arena, *out, *count_out, room)) {
-                return dr_fail_nomem(err);
-            }
+            DR_ARRAY_GROW_IN(l->batch->arena, *out, *count_out, room);
             const bool can_change =
                 (id == NULL || strcmp(id, "null") == 0) && is_latest && etag[0] != '\0';
             (*out)[(*count_out)++] =

@@ -59,7 +59,7 @@ static enum dr_code add_listed(void *arg, const struct dr_s3_object *object, str
         json_pack("{s:s*, s:b, s:s, s:I, s:I}", "id", object->version, "marker", object->is_marker,
                   "etag", object->etag, "bytes", (json_int_t)object->bytes, "changed_ms",
                   (json_int_t)object->modified_at);
-    return json_array_insert_new(r->history, at, version) == 0 ? DR_OK : dr_fail_nomem(err);
+    return json_array_insert_new(r->history, at, version) == 0 ? DR_OK : dr_fail_text(err);
 }
 
 static enum dr_code list_versions(const struct objects_store *s, struct objects_reading *r,
@@ -89,7 +89,7 @@ static enum dr_code keep_piece(const struct objects_reading *r, const struct dr_
     DR_TRY(r->parts->put(r->parts->arg, piece->data, piece->bytes, &number, err));
     return piece->offset == 0 &&
                    json_object_set_new(version, "first_part", json_integer((json_int_t)number)) != 0
-               ? dr_fail_nomem(err)
+               ? dr_fail_text(err)
                : DR_OK;
 }
 
@@ -109,7 +109,7 @@ static enum dr_code read_version(const struct objects_store *s, const struct obj
                                     .bytes = is_hashed ? OBJECTS_PART_BYTES : 1};
         rc = dr_s3_read(s->s3, &piece, err);
         if (rc == DR_OK && offset == 0 && json_object_update(version, piece.facts) != 0) {
-            rc = dr_fail_nomem(err);
+            rc = dr_fail_text(err);
         }
         if (rc == DR_OK && is_hashed) {
             hash = XXH3_128bits_withSeed(piece.data, piece.bytes, hash.low64 ^ hash.high64);
@@ -124,7 +124,7 @@ static enum dr_code read_version(const struct objects_store *s, const struct obj
                    json_object_set_new(
                        version, "hash",
                        json_sprintf("%016" PRIx64 "%016" PRIx64, hash.high64, hash.low64)) != 0
-               ? dr_fail_nomem(err)
+               ? dr_fail_text(err)
                : rc;
 }
 
@@ -134,7 +134,7 @@ static enum dr_code read_only_version(const struct objects_store *s, struct obje
                                       struct dr_err *err)
 {
     DR_AUTO(json) json_t *version = json_pack("{s:b}", "marker", false);
-    enum dr_code rc = version == NULL ? dr_fail_nomem(err) : read_version(s, r, version, err);
+    enum dr_code rc = read_version(s, r, version, err);
     bool exists = rc == DR_OK;
     if (exists && dr_json_get_count(version, "bytes") == 0) {
         rc = list_versions(s, r, err);
@@ -146,8 +146,8 @@ static enum dr_code read_only_version(const struct objects_store *s, struct obje
         rc = DR_OK;
     }
     DR_TRY(rc);
-    if (exists && json_array_append(r->history, version) != 0) {
-        return dr_fail_nomem(err);
+    if (exists) {
+        DR_TRY(dr_json_add(r->history, json_incref(version), err));
     }
     return DR_OK;
 }
@@ -155,9 +155,7 @@ static enum dr_code read_only_version(const struct objects_store *s, struct obje
 enum dr_code objects_read(const struct objects_store *s, struct objects_reading *r,
                           struct dr_err *err)
 {
-    if ((r->history = json_array()) == NULL) {
-        return dr_fail_nomem(err);
-    }
+    r->history = json_array();
     const bool is_listed = objects_has_versions(s) || r->depth == OBJECTS_LISTED;
     enum dr_code rc = is_listed ? list_versions(s, r, err) : read_only_version(s, r, err);
     for (size_t i = 0;

@@ -54,15 +54,12 @@ enum dr_code objects_each(size_t count, objects_task task, void *arg, struct dr_
 enum dr_code objects_names(const struct dr_batch *batch, const char ***out, struct dr_err *err)
 {
     const char **name = *out = dr_arena_alloc(batch->arena, batch->count * sizeof *name);
-    for (size_t i = 0; name != NULL && i < batch->count; i++) {
+    for (size_t i = 0; i < batch->count; i++) {
         const struct dr_item *item = &batch->item[i];
         name[i] =
             dr_arena_printf(batch->arena, "%.*s", (int)item->key_len, (const char *)item->key);
-        if (name[i] == NULL) {
-            return dr_fail_nomem(err);
-        }
     }
-    return name == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 static void forget_spec(struct objects_store *s)
@@ -82,9 +79,8 @@ enum dr_code objects_begin(struct objects_store *s, const char *spec, struct dr_
     forget_spec(s);
     DR_AUTO(json) json_t *json = json_loads(spec, 0, NULL);
     s->arena = dr_arena_create(OBJECTS_BLOCK_BYTES);
-    enum dr_code rc = json == NULL || s->arena == NULL
-                          ? dr_fail_nomem(err)
-                          : dr_objects_select(json, s->arena, &s->selection, err);
+    enum dr_code rc =
+        json == NULL ? dr_fail_text(err) : dr_objects_select(json, s->arena, &s->selection, err);
     s->spec = rc == DR_OK ? dr_strdup(spec) : NULL;
     return rc;
 }
@@ -102,9 +98,6 @@ static void close_store(void *impl)
 static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *err)
 {
     struct objects_store *s = dr_calloc(1, sizeof *s);
-    if (s == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = dr_s3_create(url, &s->s3, err);
     if (rc == DR_OK && strchr(s->bucket = dr_s3_url(s->s3) + strlen("s3://"), '/') != NULL) {
         rc = dr_fail(err, DR_INPUT,

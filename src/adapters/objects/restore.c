@@ -241,9 +241,7 @@ enum dr_code objects_restore(void *impl, const struct dr_range *range, const str
         (rc = objects_names(batch, &name, err)) != DR_OK) {
         return rc;
     }
-    if ((r.object = dr_calloc(batch->count, sizeof *r.object)) == NULL) {
-        return dr_fail_nomem(err);
-    }
+    r.object = dr_calloc(batch->count, sizeof *r.object);
     for (size_t i = 0; i < batch->count; i++) {
         r.object[i] = (struct object){.item = &batch->item[i], .name = name[i]};
         prepare(&r, &r.object[i]);

@@ -65,9 +65,6 @@ static enum dr_code add_entries(const json_t *spec, const char *key, struct dr_a
         }
         text = dr_arena_printf(arena, "%s%s", text,
                                is_prefix && text[strlen(text) - 1] != '/' ? "/" : "");
-        if (text == NULL) {
-            return dr_fail_nomem(err);
-        }
         out->entry[out->count++] = (struct dr_objects_entry){text, is_prefix};
     }
     return DR_OK;
@@ -105,10 +102,11 @@ enum dr_code dr_objects_select(const json_t *spec, struct dr_arena *arena,
     *out = (struct dr_objects_selection){.entry = dr_arena_alloc(arena, room * sizeof *out->entry),
                                          .has_age = before != NULL,
                                          .before = json_integer_value(before)};
-    if (out->entry == NULL ||
-        (endpoint != NULL && (out->endpoint = dr_arena_strdup(arena, endpoint)) == NULL) ||
-        (spared != NULL && (out->spared = dr_arena_strdup(arena, spared)) == NULL)) {
-        return dr_fail_nomem(err);
+    if (endpoint != NULL) {
+        out->endpoint = dr_arena_strdup(arena, endpoint);
+    }
+    if (spared != NULL) {
+        out->spared = dr_arena_strdup(arena, spared);
     }
     DR_TRY(add_entries(spec, "keys", arena, out, err));
     enum dr_code rc = DR_OK;

@@ -91,19 +91,17 @@ static enum dr_code take_current(struct listing *l, struct dr_err *err)
     l->bytes += f->bytes;
     l->versions += f->versions;
     if (l->obstacle == NULL &&
-        (l->obstacle = find_obstacle(l->name, f, &l->is_obstacle_of_archive)) != NULL &&
-        (l->odd_name = dr_strdup(l->name)) == NULL) {
-        return dr_fail_nomem(err);
+        (l->obstacle = find_obstacle(l->name, f, &l->is_obstacle_of_archive)) != NULL) {
+        l->odd_name = dr_strdup(l->name);
     }
-    if (l->example == NULL && !f->is_deleted && (l->example = dr_strdup(l->name)) == NULL) {
-        return dr_fail_nomem(err);
+    if (l->example == NULL && !f->is_deleted) {
+        l->example = dr_strdup(l->name);
     }
     if (l->wanted == 0) {
         return DR_OK;
     }
-    if (!DR_ARRAY_GROW(l->found, l->count, l->room) || (f->name = dr_strdup(l->name)) == NULL) {
-        return dr_fail_nomem(err);
-    }
+    DR_ARRAY_GROW(l->found, l->count, l->room);
+    f->name = dr_strdup(l->name);
     l->found[l->count++] = *f;
     return l->count == l->wanted ? DR_EXISTS : DR_OK;
 }
@@ -132,13 +130,13 @@ static enum dr_code list_entry(void *arg, size_t i, struct dr_err *err)
     struct listing *l = (struct listing *)arg + i;
     const struct dr_objects_entry *entry = &l->store->selection.entry[l->entry];
     const bool has_versions = objects_has_versions(l->store);
-    const bool is_short = l->wanted > 0 && l->wanted < BATCH_NAMES_MAX && !has_versions;
+    const bool is_limited = l->wanted > 0 && l->wanted < BATCH_NAMES_MAX && !has_versions;
     const struct dr_s3_listing listing = {.prefix = entry->text,
                                           .after = l->after,
                                           .is_recursive = true,
                                           .with_versions = has_versions,
                                           .is_one_name = !entry->is_prefix,
-                                          .page_keys = is_short ? (uint32_t)l->wanted + 1 : 0};
+                                          .page_keys = is_limited ? (uint32_t)l->wanted + 1 : 0};
     enum dr_code rc = dr_s3_list(l->store->s3, &listing, visit, l, err);
     if (rc == DR_OK) {
         rc = take_current(l, err);
@@ -153,9 +151,6 @@ static enum dr_code list_entries(const struct listing *first, size_t count,
                                  void *arg, struct dr_err *err)
 {
     DR_AUTO(free) struct listing *l = dr_calloc(count, sizeof *l);
-    if (l == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (size_t i = 0; i < count; i++) {
         l[i] = *first;
         l[i].entry += i;
@@ -238,7 +233,7 @@ enum dr_code objects_count_hold(void *impl, const json_t *hold, struct dr_legal_
     struct objects_store *s = impl;
     struct dr_legal_holds *holds = s->holds;
     char *spec = dr_json_text(hold);
-    enum dr_code rc = spec == NULL ? dr_fail_nomem(err) : objects_begin(s, spec, err);
+    enum dr_code rc = spec == NULL ? dr_fail_text(err) : objects_begin(s, spec, err);
     dr_free(spec);
     s->holds = NULL;
     for (struct listing first = {.store = s}; rc == DR_OK && first.entry < s->selection.count;
@@ -265,7 +260,7 @@ enum dr_code objects_examine(void *impl, json_t *selection, struct dr_legal_coun
         const char *text = json_string_value(json_array_get(prefixes, i));
         if (text[strlen(text) - 1] != '/' &&
             json_array_set_new(prefixes, i, json_sprintf("%s/", text)) != 0) {
-            return dr_fail_nomem(err);
+            return dr_fail_text(err);
         }
     }
     return DR_OK;
@@ -305,7 +300,7 @@ static enum dr_code add_to_census(void *arg, struct listing *l, struct dr_err *e
     c->chunk[l->entry / DR_OBJECTS_SLICE].rows += l->names;
     if (l->obstacle != NULL && (c->is_archived || !l->is_obstacle_of_archive)) {
         all->refusal = dr_arena_printf(c->arena, "%.200s %s", l->odd_name, l->obstacle);
-        return all->refusal == NULL ? dr_fail_nomem(err) : DR_OK;
+        return DR_OK;
     }
     if (!c->is_archived || c->is_tried || l->example == NULL) {
         return DR_OK;
@@ -340,9 +335,6 @@ enum dr_code objects_survey(void *impl, const char *spec, struct dr_survey *surv
     const char *name = dr_arena_printf(c.arena, "s3.%s", s->bucket);
     c.chunk = dr_arena_alloc(c.arena, chunks * sizeof *c.chunk);
     c.collection = dr_arena_alloc(c.arena, sizeof *c.collection);
-    if (name == NULL || c.chunk == NULL || c.collection == NULL) {
-        return dr_fail_nomem(err);
-    }
     *c.collection = (struct dr_collection){
         .name = name, .chunk = c.chunk, .chunk_count = chunks, .is_counted = true};
     enum dr_code rc = DR_OK;
@@ -357,7 +349,7 @@ enum dr_code objects_survey(void *impl, const char *spec, struct dr_survey *surv
     survey->collection = c.collection;
     survey->collection_count = 1;
     survey->extra = describe_census(s, &c);
-    return rc == DR_OK && survey->extra == NULL ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && survey->extra == NULL ? dr_fail_text(err) : rc;
 }
 
 /* ---- scan ---- */
@@ -431,8 +423,8 @@ static enum dr_code add_item(const struct scan *s, struct found *f, struct dr_ba
     DR_AUTO(free) char *text = dr_json_text(f->reading.history);
     dr_str_addf(&value, "%s\n", text == NULL ? "" : text);
     dr_str_addn(&value, dr_str_text(&f->content), f->content.len);
-    if (text == NULL || value.is_short || f->content.is_short) {
-        return dr_fail_nomem(err);
+    if (text == NULL) {
+        return dr_fail_text(err);
     }
     return dr_batch_add(batch, f->name, strlen(f->name), value.data, value.len, err);
 }
@@ -485,10 +477,6 @@ enum dr_code objects_scan(void *impl, const struct dr_range *range, const struct
                                     "\",\"engine\":\"s3\",\"tables\":[{\"columns\":[],"
                                     "\"key\":[\"key\"],\"schema\":\"s3\",\"table\":\"%s\"}]}",
                                     s.store->bucket);
-    if (s.found == NULL || batch->schema == NULL) {
-        dr_free(s.found);
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = begin_range(impl, range, err);
     if (rc == DR_OK && (rc = find_names(&s, range, from, err)) == DR_OK) {
         set_cursor(&s, &batch->after);

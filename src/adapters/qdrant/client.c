@@ -67,7 +67,7 @@ static enum dr_code choose_key(struct dr_qdrant *q, struct dr_err *err)
         }
     }
     q->authorization = dr_asprintf("Bearer %s", key);
-    return q->authorization == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 static enum dr_code read_url(struct dr_qdrant *q, const char *text, struct dr_err *err)
@@ -94,9 +94,6 @@ static enum dr_code read_url(struct dr_qdrant *q, const char *text, struct dr_er
         dr_str_addf(&base, "/%.*s", (int)u.path.len, u.path.at);
     }
     q->base = dr_str_take(&base);
-    if (q->base == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_url_decode(u.password.at != NULL ? u.password : u.user, &q->key, err));
     while (u.options.len > 0) {
         DR_TRY(read_option(q, dr_url_next(&u.options, '&'), err));
@@ -161,9 +158,6 @@ enum dr_code dr_qdrant_open(const char *url, struct dr_qdrant **out, struct dr_e
 {
     struct dr_qdrant *q = dr_calloc(1, sizeof *q);
     *out = NULL;
-    if (q == NULL) {
-        return dr_fail_nomem(err);
-    }
     q->timeout_s = TIMEOUT_S;
     DR_AUTO(secret) char *resolved = NULL;
     enum dr_code rc = dr_named_resolve(url, &resolved, err);
@@ -291,16 +285,12 @@ enum dr_code qdrant_send_plainly(struct dr_qdrant *q, const struct dr_qdrant_cal
     struct dr_http_request request[DR_QDRANT_CALLS_MAX] = {0};
     struct dr_http_answer answer[DR_QDRANT_CALLS_MAX] = {0};
     struct dr_str url[DR_QDRANT_CALLS_MAX] = {0};
-    enum dr_code rc = DR_OK;
     assert(count <= DR_QDRANT_CALLS_MAX);
     for (size_t i = 0; i < count; i++) {
         request[i] = make_request(q, &calls[i], &url[i]);
         request[i].tag = &answer[i];
-        rc = url[i].is_short ? dr_fail_nomem(err) : rc;
     }
-    if (rc == DR_OK) {
-        rc = exchange(q, request, count, err);
-    }
+    enum dr_code rc = exchange(q, request, count, err);
     for (size_t i = 0; i < count; i++) {
         struct dr_json_span result = {0};
         if (rc == DR_OK) {
@@ -354,13 +344,6 @@ enum dr_code dr_qdrant_parse(struct dr_json_span text, json_t **out, struct dr_e
     }
     json_error_t why;
     *out = json_loadb(dr_str_text(&quoted), quoted.len, JSON_DECODE_ANY | JSON_ALLOW_NUL, &why);
-    const bool is_short =
-        quoted.is_short || (*out == NULL && json_error_code(&why) == json_error_out_of_memory);
-    if (is_short) {
-        json_decref(*out);
-        *out = NULL;
-        return dr_fail_nomem(err);
-    }
     return *out != NULL ? DR_OK
                         : dr_fail(err, DR_CORRUPT, "malformed JSON at byte %d", why.position);
 }

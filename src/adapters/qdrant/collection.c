@@ -17,7 +17,7 @@ static const char *const shard_lists[] = {"local_shards", "remote_shards"};
 static json_t *list_keys(struct dr_json_span cluster)
 {
     DR_AUTO(json) json_t *seen = json_object();
-    json_t *keys = seen == NULL ? NULL : json_array();
+    json_t *keys = json_array();
     for (size_t i = 0; i < sizeof shard_lists / sizeof shard_lists[0]; i++) {
         struct dr_json_span shards = dr_json_scan_member(cluster, shard_lists[i]), shard;
         while (keys != NULL && dr_json_scan_next(&shards, NULL, &shard)) {
@@ -64,8 +64,8 @@ enum dr_code dr_qdrant_describe(struct dr_qdrant *q, const char *name,
         goto out;
     }
     out->keys = list_keys(cluster.result);
-    rc = out->keys == NULL ? dr_fail_nomem(err)
-                           : dr_qdrant_parse(cluster.result, &out->cluster, err);
+    rc =
+        out->keys == NULL ? dr_fail_text(err) : dr_qdrant_parse(cluster.result, &out->cluster, err);
 out:
     dr_qdrant_answer_fini(&cluster);
     return rc;
@@ -104,9 +104,6 @@ enum dr_code dr_qdrant_resolve(struct dr_qdrant *q, const char *name, char **out
         }
     }
     *out = dr_strdup(found);
-    if (*out == NULL) {
-        return dr_fail_nomem(err);
-    }
     return DR_OK;
 }
 
@@ -127,7 +124,7 @@ enum dr_code dr_qdrant_send_built(struct dr_qdrant *q, struct dr_qdrant_call cal
     if (out != NULL) {
         *out = (struct dr_qdrant_answer){0};
     }
-    enum dr_code rc = body->is_short ? dr_fail_nomem(err) : dr_qdrant_send(q, &call, out, err);
+    enum dr_code rc = dr_qdrant_send(q, &call, out, err);
     dr_str_fini(body);
     return rc;
 }

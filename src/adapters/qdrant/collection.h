@@ -55,7 +55,7 @@ struct dr_health dr_qdrant_health(const struct dr_qdrant_collection *c);
 
 /* Appends ,"name":value to an open JSON object, unless the value is absent. */
 void dr_qdrant_add_member(struct dr_str *out, const char *name, struct dr_json_span value);
-/* Sends `body`, and releases it. DR_NOMEM if it is incomplete. `out` may be NULL. */
+/* Sends `body`, and releases it.  `out` may be NULL. */
 DR_MUST enum dr_code dr_qdrant_send_built(struct dr_qdrant *q, struct dr_qdrant_call call,
                                           struct dr_str *body, struct dr_qdrant_answer *out,
                                           struct dr_err *err);

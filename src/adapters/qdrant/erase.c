@@ -53,9 +53,6 @@ static enum dr_code select_points(struct qdrant_store *s, const struct dr_range 
     }
     if (batch != NULL) {
         g->item = dr_calloc(batch->count, sizeof(struct dr_item *));
-        if (g->item == NULL) {
-            return dr_fail_nomem(err);
-        }
         for (; g->count < batch->count; g->count++) {
             g->item[g->count] = &batch->item[g->count];
         }
@@ -123,7 +120,7 @@ static enum dr_code describe_batch(struct qdrant_store *s, const struct selectio
                                describe_keys(s, chosen, c, batch));
     DR_AUTO(free) char *text = schema == NULL ? NULL : dr_json_text(schema);
     batch->schema = text == NULL ? NULL : dr_arena_strdup(batch->arena, text);
-    return batch->schema == NULL ? dr_fail_nomem(err) : DR_OK;
+    return batch->schema == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code fill_batch(struct dr_json_span page, bool is_archived,

@@ -64,9 +64,8 @@ static enum dr_code note_field(const struct walk *w, const json_t *holder)
     }
     DR_AUTO(free) char *whole = dr_asprintf("%s%s", w->prefix, key);
     const bool is_noted =
-        whole != NULL &&
-        (w->fields == NULL || json_object_set_new(w->fields, whole, json_true()) == 0);
-    return is_noted ? DR_OK : dr_fail_nomem(w->err);
+        w->fields == NULL || json_object_set_new(w->fields, whole, json_true()) == 0;
+    return is_noted ? DR_OK : dr_fail_text(w->err);
 }
 
 static enum dr_code check_match(const struct walk *w, const json_t *match)
@@ -113,9 +112,6 @@ static enum dr_code check_nested(const struct walk *w, const json_t *nested)
     const bool has_brackets = strlen(key) > 2 && strcmp(key + strlen(key) - 2, "[]") == 0;
     DR_AUTO(free) char *prefix = dr_asprintf("%s%s%s.", w->prefix, key, has_brackets ? "" : "[]");
     const struct walk inner = {w->path, prefix, w->fields, w->err};
-    if (prefix == NULL) {
-        return dr_fail_nomem(w->err);
-    }
     return check_filter(&inner, dr_json_get_present(nested, "filter"));
 }
 

@@ -47,13 +47,13 @@ enum dr_code qdrant_narrow(struct qdrant_store *s, const char *collection, bool 
             add_held(json_array_get(s->holds->list, i), *filter, &held);
         }
     }
-    if (rc == DR_OK && held.len > 0) {
+    DR_TRY(rc);
+    if (held.len > 0) {
         dr_str_addf(buffer, "{\"must\":[%.*s],\"%s\":[%s]}", (int)filter->len, filter->at,
                     is_inverted ? "should" : "must_not", dr_str_text(&held));
         *filter = (struct dr_json_span){dr_str_text(buffer), buffer->len};
     }
-    rc = held.is_short || buffer->is_short ? dr_fail_nomem(err) : rc;
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code qdrant_count_held(struct qdrant_store *s, const char *collection,
@@ -76,7 +76,7 @@ static enum dr_code count_in(const struct qdrant_store *s, const json_t *hold,
     const json_t *filter = json_object_get(hold, "filter");
     DR_AUTO(free) char *text = filter == NULL ? NULL : dr_json_text_in_order(filter);
     if (filter != NULL && text == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return dr_qdrant_count(s->client, collection,
                            (struct dr_json_span){text, text == NULL ? 0 : strlen(text)},
@@ -119,9 +119,7 @@ static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count
     DR_TRY(filter == NULL ? DR_OK : dr_qdrant_filter_check(filter, "filter", NULL, err));
     DR_TRY(dr_qdrant_resolve(s->client, name, &resolved, err));
     DR_TRY(count_in(s, selection, resolved, &out->items, err));
-    if (json_object_set_new(selection, "kin", json_pack("[s]", resolved)) != 0) {
-        return dr_fail_nomem(err);
-    }
+    DR_TRY(dr_json_set(selection, "kin", json_pack("[s]", resolved), err));
     return DR_OK;
 }
 

@@ -206,8 +206,8 @@ static enum dr_code send_in_parts(struct dr_qdrant *q, const struct dr_qdrant_ca
         const uint64_t count = take_part(c, list, &rest, qdrant_limits_of(q, c->collection), &body);
         const struct dr_qdrant_call part = {c->method,          c->collection, c->path,
                                             dr_str_text(&body), body.len,      c->is_write};
-        rc = body.is_short ? dr_fail_nomem(err) : send_in_turn(q, &part, is_write, count, out, err);
-        if (rc != DR_OK && !body.is_short && learn_size(q, &part, out) && count > 1) {
+        rc = send_in_turn(q, &part, is_write, count, out, err);
+        if (rc != DR_OK && learn_size(q, &part, out) && count > 1) {
             rest = from;
             rc = DR_OK;
         }
@@ -217,12 +217,11 @@ static enum dr_code send_in_parts(struct dr_qdrant *q, const struct dr_qdrant_ca
             dr_str_addn(&found, one.at, one.len);
         }
     }
-    if (rc == DR_OK && (found.len > 0 || found.is_short)) {
+    if (rc == DR_OK && (found.len > 0)) {
         dr_str_addc(&found, ']');
         dr_free(out->text);
         out->result.len = found.len;
         out->result.at = out->text = dr_str_take(&found);
-        rc = out->text == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     dr_str_fini(&found);
     dr_str_fini(&body);

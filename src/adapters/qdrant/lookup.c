@@ -46,12 +46,10 @@ enum dr_code qdrant_look_up(struct qdrant_store *s, const struct qdrant_group *g
     dr_str_addc(&body, '}');
     enum dr_code rc = dr_qdrant_send_built(s->client, call, &body, &answer, err);
     DR_AUTO(free) struct found *found = dr_calloc(g->count, sizeof *found);
-    if (rc == DR_OK && (found == NULL || answer.result.at[0] != '[')) {
-        rc = found == NULL ? dr_fail_nomem(err)
-                           : dr_fail(err, DR_UNSUPPORTED, "%s: the answer is not a list of points",
-                                     g->collection);
+    if (rc == DR_OK && answer.result.at[0] != '[') {
+        rc = dr_fail(err, DR_UNSUPPORTED, "%s: the answer is not a list of points", g->collection);
     }
-    if (rc != DR_OK || found == NULL) {
+    if (rc != DR_OK) {
         goto out;
     }
     struct dr_json_span rest = answer.result, point;

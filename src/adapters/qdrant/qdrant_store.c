@@ -19,7 +19,7 @@ static void close_store(void *impl)
 static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *err)
 {
     struct qdrant_store *s = dr_calloc(1, sizeof *s);
-    enum dr_code rc = s == NULL ? dr_fail_nomem(err) : dr_qdrant_open(url, &s->client, err);
+    enum dr_code rc = dr_qdrant_open(url, &s->client, err);
     if (rc != DR_OK) {
         close_store(s);
         return rc;

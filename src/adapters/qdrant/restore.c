@@ -141,9 +141,8 @@ static void drop_vectors(struct restore *r, const char *table)
     for (size_t i = 0; r->rc == DR_OK && r->how->fit != NULL && i < r->group.count; i++) {
         struct dr_item *item = r->group.item[i];
         if (add_without_dropped(r, table, qdrant_point_of(item), &text)) {
-            item->value = text.is_short ? NULL : dr_arena_strdup(r->batch->arena, text.data);
+            item->value = dr_arena_strdup(r->batch->arena, text.data);
             item->value_len = (uint32_t)text.len;
-            r->rc = item->value == NULL ? dr_fail_nomem(r->err) : r->rc;
         }
     }
 }
@@ -196,8 +195,7 @@ static void find_copies(struct restore *r, const char *table)
                             "%s is being resharded; once that has switched, the application sees "
                             "the points only with --rename-table %s=%s",
                             now, r->place.table, successor);
-        r->rc = text == NULL ? dr_fail_nomem(r->err)
-                             : dr_restore_warn(r->how, table, NULL, text, r->err);
+        r->rc = dr_restore_warn(r->how, table, NULL, text, r->err);
     }
 }
 
@@ -218,7 +216,7 @@ static void list_new_keys(struct restore *r)
         const struct dr_json_span key = qdrant_key_at(r->today.keys, i);
         if (!dr_json_span_equals(key, r->group.key) &&
             json_object_set_new(router->keys, key.at, json_true()) != 0) {
-            r->rc = dr_fail_nomem(r->err);
+            r->rc = dr_fail_text(r->err);
         }
     }
     for (size_t i = 0; i < json_array_size(then); i++) {
@@ -381,9 +379,6 @@ static enum dr_code look_elsewhere(struct restore *r, struct qdrant_group g)
     g.key = is_unique ? qdrant_other_keys(&r->today, g.key, &others) : r->former_key;
     g.count = r->missing_count;
     r->missing_count = 0;
-    if (others.is_short) {
-        return dr_fail_nomem(r->err);
-    }
     return qdrant_look_up(r->store, &g, false, see_elsewhere, r, r->err);
 }
 
@@ -461,7 +456,7 @@ enum dr_code qdrant_restore(void *impl, const struct dr_range *range, const stru
                                     strchr(range->collection, '.') + 1, NULL};
     r.group.item = dr_calloc(batch->count, sizeof(struct dr_item *));
     r.target = dr_calloc(batch->count, sizeof *r.target);
-    enum dr_code rc = r.group.item == NULL || r.target == NULL ? dr_fail_nomem(err) : DR_OK;
+    enum dr_code rc = DR_OK;
     for (; rc == DR_OK && r.group.count < batch->count; r.group.count++) {
         r.group.item[r.group.count] = &batch->item[r.group.count];
         if (!is_whole(&batch->item[r.group.count])) {

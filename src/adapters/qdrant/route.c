@@ -31,7 +31,7 @@ static bool find_names(struct dr_json_span value, const char *path, int depth,
     }
     while (is_whole && dr_json_scan_next(&value, &name, &inner)) {
         char *longer = dr_asprintf("%s%s%.*s", path, depth > 0 ? "." : "", (int)name.len, name.at);
-        is_whole = longer != NULL && find_names(inner, longer, depth + 1, r, found);
+        is_whole = find_names(inner, longer, depth + 1, r, found);
         dr_free(longer);
     }
     return is_whole;
@@ -41,7 +41,7 @@ struct sample {
     const struct qdrant_router *router;
     json_t *shared; /* what find_names gives for all points so far; NULL before the first */
     unsigned count;
-    bool is_short;
+    bool has_failed;
 };
 
 static bool see_point(void *arg, struct dr_json_span point)
@@ -50,8 +50,7 @@ static bool see_point(void *arg, struct dr_json_span point)
     json_t *own = json_object(), *name = NULL;
     const char *path = NULL;
     void *next = NULL;
-    s->is_short |=
-        own == NULL || !find_names(dr_json_scan_member(point, "payload"), "", 0, s->router, own);
+    s->has_failed |= !find_names(dr_json_scan_member(point, "payload"), "", 0, s->router, own);
     json_object_foreach_safe(own, next, path, name)
     {
         if (s->shared != NULL && !json_equal(name, json_object_get(s->shared, path))) {
@@ -76,8 +75,8 @@ static enum dr_code sample_key(const struct qdrant_router *r, struct dr_json_spa
                                      .arg = &s};
     const enum dr_code rc = dr_qdrant_walk(r->client, &w, err);
     return json_object_set_new(r->keys, key.at, s.shared != NULL ? s.shared : json_null()) != 0 ||
-                   s.is_short
-               ? dr_fail_nomem(err)
+                   s.has_failed
+               ? dr_fail_text(err)
                : rc;
 }
 
@@ -163,7 +162,7 @@ enum dr_code qdrant_route(const struct qdrant_router *r, struct dr_json_span poi
         return DR_OK;
     }
     json_t *found = json_object(), *name = NULL;
-    enum dr_code rc = find_names(payload, "", 0, r, found) ? DR_OK : dr_fail_nomem(err);
+    enum dr_code rc = find_names(payload, "", 0, r, found) ? DR_OK : dr_fail_text(err);
     json_object_foreach(found, path, name)
     {
         void *entry = json_object_iter_at(r->keys, json_string_value(name));

@@ -26,7 +26,7 @@ static enum dr_code count_chunks(const struct survey *s, struct dr_collection *c
     const size_t count = s->today.is_custom ? json_array_size(s->today.keys) : 1;
     struct dr_chunk *chunk = dr_arena_alloc(s->arena, (count + 1) * sizeof *chunk);
     const char *node = dr_arena_strdup(s->arena, s->name);
-    enum dr_code rc = chunk == NULL || node == NULL ? dr_fail_nomem(err) : DR_OK;
+    enum dr_code rc = DR_OK;
     c->chunk = chunk;
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         const char *text = json_string_value(json_array_get(s->today.keys, i));
@@ -35,9 +35,7 @@ static enum dr_code count_chunks(const struct survey *s, struct dr_collection *c
         *k = (struct dr_chunk){.node = node, .is_rows_known = true, .from.parts = text != NULL};
         k->from.part[0] = (struct dr_value){
             .type = DR_V_TEXT, .data = dr_arena_memdup(s->arena, text, key.len), .len = key.len};
-        rc = text != NULL && k->from.part[0].data == NULL
-                 ? dr_fail_nomem(err)
-                 : dr_qdrant_count(s->client, s->name, s->filter, key, &k->rows, err);
+        rc = dr_qdrant_count(s->client, s->name, s->filter, key, &k->rows, err);
         c->rows_matched += k->rows;
         c->chunk_count += k->rows > 0;
     }
@@ -50,8 +48,7 @@ static enum dr_code list_unindexed(const struct survey *s, const json_t *filter,
     const json_t *indexes = json_object_get(s->today.info, "payload_schema"), *ignored = NULL;
     const char *field = NULL;
     DR_AUTO(json) json_t *fields = json_object();
-    enum dr_code rc =
-        fields == NULL ? dr_fail_nomem(err) : dr_qdrant_filter_check(filter, "filter", fields, err);
+    enum dr_code rc = dr_qdrant_filter_check(filter, "filter", fields, err);
     *out = json_array();
     json_object_foreach(fields, field, ignored)
     {
@@ -59,7 +56,7 @@ static enum dr_code list_unindexed(const struct survey *s, const json_t *filter,
             dr_json_push(out, json_string(field));
         }
     }
-    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+    return rc;
 }
 
 static const char *find_refusal(const struct survey *s, const json_t *unindexed)
@@ -131,9 +128,6 @@ static enum dr_code fill(struct survey *s, const json_t *spec, struct dr_survey 
 {
     json_t *unindexed = NULL;
     struct dr_collection *c = dr_arena_alloc(s->arena, sizeof *c);
-    if (c == NULL) {
-        return dr_fail_nomem(err);
-    }
     *c = (struct dr_collection){.name = dr_arena_printf(s->arena, DR_QDRANT_DATABASE ".%s",
                                                         dr_json_get_text(spec, "collection")),
                                 .rows_held = s->held,
@@ -156,7 +150,7 @@ static enum dr_code fill(struct survey *s, const json_t *spec, struct dr_survey 
         rc == DR_OK && repeats_ids(s, c), "lossy", dr_qdrant_lossy_datatype(s->today.params));
     DR_AUTO(free) char *text = extra == NULL ? NULL : dr_json_text(extra);
     survey->extra = text == NULL ? NULL : dr_arena_strdup(s->arena, text);
-    return rc == DR_OK && (survey->extra == NULL || c->name == NULL) ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && survey->extra == NULL ? dr_fail_text(err) : rc;
 }
 
 enum dr_code qdrant_survey(void *impl, const char *spec, struct dr_survey *survey,

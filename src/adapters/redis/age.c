@@ -25,9 +25,6 @@ enum dr_code redis_age_read(struct redis_spec *p, const json_t *job, struct dr_e
         return dr_fail(err, DR_CORRUPT, "redis: the job has an age, but its plan names no time");
     }
     p->arena = dr_arena_create(BLOCK_BYTES);
-    if (p->arena == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_age_of_job(job, p->arena, &p->age, err));
     p->age->type = p->age->type == DR_TIME_DATE ? DR_TIME_TEXT : p->age->type;
     p->usual_s = (int32_t)dr_json_get_integer(planned, "offset_s");

@@ -115,7 +115,7 @@ static enum dr_code keep_piece(void *arg, struct dr_span piece, struct dr_err *e
     t->value.big.bytes += piece.bytes;
     redis_digest_add(&t->value.big.digest, t->type, 0, piece);
     redis_piece_measure(t->type, piece, &t->wanted);
-    return rc == DR_OK && t->pieces.is_short ? dr_fail_nomem(err) : rc;
+    return rc;
 }
 
 /* No command creates an empty stream, or a consumer group exactly as it was. */
@@ -167,7 +167,7 @@ static enum dr_code add_item(struct taking *t, const struct dr_item *key, struct
     DR_AUTO(str) struct dr_str text = {0};
     t->value.payload = t->pieces.data;
     t->value.payload_bytes = t->pieces.len;
-    DR_TRY(redis_value_encode(&t->value, &text, err));
+    redis_value_encode(&t->value, &text);
     return dr_batch_add(batch, key->key, key->key_len, text.data, text.len, err);
 }
 

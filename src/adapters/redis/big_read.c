@@ -47,8 +47,8 @@ static enum dr_code ask(const struct reading *r, int argc, const char **argv,
 
 static enum dr_code flush_piece(struct reading *r, struct dr_err *err)
 {
-    enum dr_code rc = r->piece.is_short ? dr_fail_nomem(err) : DR_OK;
-    if (rc == DR_OK && r->piece.len > 0) {
+    enum dr_code rc = DR_OK;
+    if (r->piece.len > 0) {
         rc = r->visit(r->arg, (struct dr_span){r->piece.data, r->piece.len}, err);
     }
     dr_str_clear(&r->piece);
@@ -139,15 +139,12 @@ static enum dr_code add_fields(struct reading *r, const redisReply *list, struct
                            .argv = dr_calloc(FIXED_WORDS + fields, sizeof *c.argv),
                            .bytes = dr_calloc(FIXED_WORDS + fields, sizeof *c.bytes)};
     const char *fixed[FIXED_WORDS] = {"HPEXPIRETIME", r->key->key, "FIELDS", count};
-    enum dr_code rc = c.argv == NULL || c.bytes == NULL ? dr_fail_nomem(err) : DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < FIXED_WORDS + fields; i++) {
+    for (size_t i = 0; i < FIXED_WORDS + fields; i++) {
         const redisReply *field = i < FIXED_WORDS ? NULL : list->element[2 * (i - FIXED_WORDS)];
         c.argv[i] = i < FIXED_WORDS ? fixed[i] : field->str;
         c.bytes[i] = i >= FIXED_WORDS ? field->len : i == 1 ? r->key->key_len : strlen(fixed[i]);
     }
-    if (rc == DR_OK) {
-        rc = exchange(r, &c, err);
-    }
+    enum dr_code rc = exchange(r, &c, err);
     if (rc == DR_OK && c.reply->type == REDIS_REPLY_ARRAY && c.reply->elements == fields) {
         rc = add_elements(r, list, c.reply, err);
     } else if (rc == DR_OK && redis_is_unknown_command(c.reply)) {

@@ -30,7 +30,7 @@ static enum dr_code read_values(struct redis_store *s, const char *node, const s
     l->call_count = 0;
     for (size_t i = 0, run = 0; i < l->count; i += run) {
         run = redis_run_length(s, item, i, l->count, per_command);
-        DR_TRY(redis_call_make(s, &l->call[l->call_count++], "MGET", &item[i], run, err));
+        redis_call_make(s, &l->call[l->call_count++], "MGET", &item[i], run);
     }
     DR_TRY(redis_exchange(s, node, l->call, l->call_count, NULL, err));
     for (size_t c = 0, i = 0; c < l->call_count; i += l->call[c++].keys) {
@@ -46,15 +46,12 @@ static enum dr_code read_expiries(struct redis_store *s, const char *node,
     const bool is_relative = s->lacks_pexpiretime;
     const char *command = is_relative ? "PTTL" : "PEXPIRETIME";
     size_t at = l->call_count;
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < l->count; i++) {
+    for (size_t i = 0; i < l->count; i++) {
         if (l->value[i].payload != NULL) {
-            rc = redis_call_make(s, &l->call[l->call_count++], command, &item[i], 1, err);
+            redis_call_make(s, &l->call[l->call_count++], command, &item[i], 1);
         }
     }
-    if (rc == DR_OK) {
-        rc = redis_exchange(s, node, l->call + at, l->call_count - at, NULL, err);
-    }
+    enum dr_code rc = redis_exchange(s, node, l->call + at, l->call_count - at, NULL, err);
     const int64_t origin = is_relative ? dr_wall_now() : 0;
     for (size_t i = 0; rc == DR_OK && i < l->count; i++) {
         if (l->value[i].payload == NULL) {
@@ -96,7 +93,7 @@ static enum dr_code read_dumps(struct redis_store *s, const char *node, const st
                                struct redis_look *l, struct dr_err *err)
 {
     for (size_t i = 0; i < l->count; i++) {
-        DR_TRY(redis_call_make(s, &l->call[l->call_count++], "DUMP", &item[i], 1, err));
+        redis_call_make(s, &l->call[l->call_count++], "DUMP", &item[i], 1);
     }
     DR_TRY(redis_exchange(s, node, l->call, l->call_count, NULL, err));
     for (size_t i = 0; i < l->count; i++) {
@@ -128,9 +125,6 @@ enum dr_code redis_look_in_bulk(struct redis_store *s, const char *node, const s
     *out = (struct redis_look){.count = count};
     out->call = dr_arena_alloc(s->scratch, 2 * count * sizeof *out->call);
     out->value = dr_arena_alloc(s->scratch, count * sizeof *out->value);
-    if (out->call == NULL || out->value == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc =
         are_strings ? read_strings(s, node, item, out, err) : read_dumps(s, node, item, out, err);
     bool may_expire = false;

@@ -36,7 +36,7 @@ static json_t *printable(const struct dr_item *key, size_t bytes)
         dr_str_addf(&text, c < ' ' || c > '~' ? "\\x%02x" : "%c", c);
     }
     dr_str_add(&text, bytes > SHOWN_BYTES ? "..." : "");
-    json_t *j = text.is_short ? NULL : json_string(dr_str_text(&text));
+    json_t *j = json_string(dr_str_text(&text));
     return j;
 }
 
@@ -114,7 +114,7 @@ static enum dr_code note_batch(struct census *c, struct dr_err *err)
         const uint64_t bytes = r->type == REDIS_REPLY_INTEGER ? (uint64_t)r->integer : 0;
         c->measured++;
         c->measured_bytes += bytes;
-        rc = !c->wants_names || note_name(c, &b->item[i], bytes) ? DR_OK : dr_fail_nomem(err);
+        rc = !c->wants_names || note_name(c, &b->item[i], bytes) ? DR_OK : dr_fail_text(err);
     }
     redis_calls_free(call, count);
     return rc;
@@ -132,11 +132,9 @@ static enum dr_code read_server(struct census *c, uint64_t keys_max, uint64_t ms
                                      .is_in_doubt = true};
     DR_AUTO(free) struct dr_cursor *at = dr_calloc(1, sizeof *at);
     uint64_t looked = 0;
-    enum dr_code rc = at == NULL ? dr_fail_nomem(err) : DR_OK;
     *share_out = 0;
     /* A cluster's scan ends with one more, empty call. */
-    while (rc == DR_OK && *share_out < 1 &&
-           (looked == 0 || (looked < keys_max && dr_mono_now() < until))) {
+    while (*share_out < 1 && (looked == 0 || (looked < keys_max && dr_mono_now() < until))) {
         dr_batch_reset(c->batch);
         DR_TRY(redis_scan(c->s, &c->range, &budget, at, c->batch, err));
         *at = c->batch->after;
@@ -146,7 +144,7 @@ static enum dr_code read_server(struct census *c, uint64_t keys_max, uint64_t ms
                                                      : c->batch->scanned;
         DR_TRY(note_batch(c, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code count_server(struct census *c, uint64_t keys_max, uint64_t ms_max,
@@ -171,7 +169,7 @@ static enum dr_code count_server(struct census *c, uint64_t keys_max, uint64_t m
         is_added = is_added && add_count(c->prefixes, name,
                                          (json_int_t)((double)json_integer_value(count) * factor));
     }
-    return rc == DR_OK && !is_added ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && !is_added ? dr_fail_text(err) : rc;
 }
 
 static json_t *commonest_prefixes(const struct census *c)
@@ -279,7 +277,7 @@ enum dr_code redis_census(struct redis_store *s, const char *spec, const json_t 
                       (json_int_t)c.range.length, "share", c.shares / (double)servers, "by_server",
                       c.by_server, "largest", c.largest, "prefixes", commonest_prefixes(&c),
                       "now_ms", (json_int_t)read_clock(s), "age", describe_age(s->spec));
-        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+        rc = *out == NULL ? dr_fail_text(err) : DR_OK;
     }
     dr_batch_destroy(c.batch);
     json_decref(c.by_server);

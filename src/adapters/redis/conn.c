@@ -280,7 +280,7 @@ long long redis_reply_number(const redisReply *r, const char *field)
 const char *redis_printable(struct dr_arena *a, const redisReply *r)
 {
     char *text = dr_arena_memdup(a, r->str, r->len + 1);
-    for (size_t i = 0; text != NULL && i < r->len; i++) {
+    for (size_t i = 0; i < r->len; i++) {
         if (text[i] < ' ' || text[i] > '~') {
             text[i] = '?';
         }

@@ -43,11 +43,11 @@ static enum dr_code append_rename(struct redis_erase_run *run, struct redis_node
 {
     static const char keep_ms[] = "3600000";
     struct redis_call call;
-    DR_TRY(redis_call_make(run->s, &call, "RENAME", item, 1, err));
-    DR_TRY(redis_call_add(run->s, &call, trash->key, trash->key_len, err));
+    redis_call_make(run->s, &call, "RENAME", item, 1);
+    redis_call_add(run->s, &call, trash->key, trash->key_len);
     DR_TRY(append_call(n, &call, sent, err));
-    DR_TRY(redis_call_make(run->s, &call, "PEXPIRE", trash, 1, err));
-    DR_TRY(redis_call_add(run->s, &call, keep_ms, sizeof keep_ms - 1, err));
+    redis_call_make(run->s, &call, "PEXPIRE", trash, 1);
+    redis_call_add(run->s, &call, keep_ms, sizeof keep_ms - 1);
     return append_call(n, &call, sent, err);
 }
 
@@ -68,7 +68,7 @@ static enum dr_code append_group(struct redis_erase_run *run, struct redis_node 
                g->more[i + some].trash.key == NULL) {
             some++;
         }
-        DR_TRY(redis_call_make(run->s, &call, redis_erase_command(run->s), &g->item[i], some, err));
+        redis_call_make(run->s, &call, redis_erase_command(run->s), &g->item[i], some);
         DR_TRY(append_call(n, &call, sent, err));
         i += some;
     }
@@ -112,12 +112,12 @@ static void empty_trash(struct redis_erase_run *run, struct redis_node *n,
         }
         size_t sent = 0;
         if (redis_shrink(run->s, n, g->more[i].trash.key, g->more[i].trash.key_len, g->more[i].type,
-                         &ignored) == DR_OK &&
-            redis_call_make(run->s, &call, redis_erase_command(run->s), &g->more[i].trash, 1,
-                            &ignored) == DR_OK &&
-            append_call(n, &call, &sent, &ignored) == DR_OK &&
-            redis_receive(n, false, &reply, &ignored) == DR_OK) {
-            freeReplyObject(reply);
+                         &ignored) == DR_OK) {
+            redis_call_make(run->s, &call, redis_erase_command(run->s), &g->more[i].trash, 1);
+            if (append_call(n, &call, &sent, &ignored) == DR_OK &&
+                redis_receive(n, false, &reply, &ignored) == DR_OK) {
+                freeReplyObject(reply);
+            }
         }
     }
 }
@@ -232,14 +232,14 @@ static enum dr_code append_look(struct redis_erase_run *run, const struct redis_
     }
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         struct redis_call call;
-        rc = redis_call_make(run->s, &call, names[i], item, 1, err);
-        if (rc == DR_OK && i == 1 && item->value == NULL) {
-            rc = redis_call_add(run->s, &call, "0", 1, err);
+        redis_call_make(run->s, &call, names[i], item, 1);
+        if (i == 1 && item->value == NULL) {
+            redis_call_add(run->s, &call, "0", 1);
         }
-        if (rc == DR_OK && i == 1 && item->value == NULL) {
-            rc = redis_call_add(run->s, &call, "1", 1, err);
+        if (i == 1 && item->value == NULL) {
+            redis_call_add(run->s, &call, "1", 1);
         }
-        if (rc == DR_OK && to->is_asking) {
+        if (to->is_asking) {
             rc = append_words(to->node, err, 1, asking, sent);
         }
         if (rc == DR_OK) {

@@ -38,13 +38,12 @@ static enum dr_code change_key(struct redis_erase_run *run, const char *command,
                                bool *is_done_out, struct dr_err *err)
 {
     struct redis_call call;
-    enum dr_code rc = redis_call_make(run->s, &call, command, key, 1, err);
-    if (rc == DR_OK && other != NULL) {
-        rc = redis_call_add(run->s, &call, other->key, other->key_len, err);
+    redis_call_make(run->s, &call, command, key, 1);
+    if (other != NULL) {
+        redis_call_add(run->s, &call, other->key, other->key_len);
     }
-    if (rc == DR_OK) {
-        rc = redis_exchange(run->s, run->range->node, &call, 1, REDIS_ERASE_POINT_SENT, err);
-    }
+    enum dr_code rc =
+        redis_exchange(run->s, run->range->node, &call, 1, REDIS_ERASE_POINT_SENT, err);
     if (rc == DR_OK && redis_is_error(call.reply, "") &&
         !redis_is_error(call.reply, "ERR no such key")) {
         rc = redis_fail_reply(call.to, call.reply, command, err);

@@ -54,7 +54,7 @@ static void add_bytes(struct redis_call *c, const void *word, size_t bytes)
     c->bytes[c->argc++] = bytes;
 }
 
-/* False if `text` is NULL because memory was short. */
+/* False if `text` is NULL. */
 static bool add_text(struct redis_call *c, const char *text)
 {
     add_bytes(c, text, text == NULL ? 0 : strlen(text));
@@ -87,9 +87,6 @@ static enum dr_code add_values(struct redis_store *s, struct redis_call *c,
     }
     uint8_t *start = dr_arena_alloc(s->scratch, room);
     int64_t *expires_ms = dr_arena_alloc(s->scratch, c->keys * sizeof *expires_ms);
-    if (start == NULL || expires_ms == NULL) {
-        return dr_fail_nomem(err);
-    }
     uint8_t *at = pack(start, PACK_ARRAY, c->keys);
     for (size_t i = 0; i < c->keys; i++) {
         struct redis_value was = {.payload = "0", .payload_bytes = 1, .expires_ms = -1};

@@ -12,28 +12,20 @@
 
 /* ---- calls ---- */
 
-enum dr_code redis_call_add(struct redis_store *s, struct redis_call *call, const void *word,
-                            size_t bytes, struct dr_err *err)
+void redis_call_add(struct redis_store *s, struct redis_call *call, const void *word, size_t bytes)
 {
     const char *copy = dr_arena_memdup(s->scratch, word, bytes);
-    if (copy == NULL) {
-        return dr_fail_nomem(err);
-    }
     call->argv[call->argc] = copy;
     call->bytes[call->argc++] = bytes;
-    return DR_OK;
 }
 
-enum dr_code redis_call_make(struct redis_store *s, struct redis_call *call, const char *name,
-                             const struct dr_item *item, size_t key_count, struct dr_err *err)
+void redis_call_make(struct redis_store *s, struct redis_call *call, const char *name,
+                     const struct dr_item *item, size_t key_count)
 {
     enum { SPARE = 6 };
     *call = (struct redis_call){.keys = key_count};
     call->argv = dr_arena_alloc(s->scratch, (key_count + SPARE) * sizeof *call->argv);
     call->bytes = dr_arena_alloc(s->scratch, (key_count + SPARE) * sizeof *call->bytes);
-    if (call->argv == NULL || call->bytes == NULL) {
-        return dr_fail_nomem(err);
-    }
     call->argv[0] = name;
     call->bytes[0] = strlen(name);
     for (size_t i = 0; i < key_count; i++) {
@@ -42,7 +34,6 @@ enum dr_code redis_call_make(struct redis_store *s, struct redis_call *call, con
     }
     call->argc = (int)key_count + 1;
     call->slot = key_count == 0 ? 0 : redis_slot_of(s, item[0].key, item[0].key_len);
-    return DR_OK;
 }
 
 enum dr_code redis_call_words(struct redis_store *s, struct redis_call *call,
@@ -58,9 +49,6 @@ enum dr_code redis_call_words(struct redis_store *s, struct redis_call *call,
                                 .slot = redis_slot_of(s, item->key, item->key_len),
                                 .argv = dr_arena_alloc(s->scratch, count * sizeof *call->argv),
                                 .bytes = dr_arena_alloc(s->scratch, count * sizeof *call->bytes)};
-    if (call->argv == NULL || call->bytes == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (size_t i = 0; i < count; i++) {
         const bool is_key = strcmp(words[i], REDIS_THE_KEY) == 0;
         call->argv[i] = is_key ? item->key : words[i];
@@ -247,7 +235,7 @@ enum dr_code redis_ask_each(struct redis_store *s, const char *node, const char 
                             struct dr_err *err)
 {
     struct redis_call *call = dr_arena_alloc(s->scratch, count * sizeof *call);
-    enum dr_code rc = call == NULL ? dr_fail_nomem(err) : DR_OK;
+    enum dr_code rc = DR_OK;
     size_t made = 0;
     *call_out = NULL;
     for (; rc == DR_OK && made < count; made++) {

@@ -40,7 +40,7 @@ static const char *number_text(struct redis_store *s, int64_t number)
     return dr_arena_printf(s->scratch, "%" PRId64, number);
 }
 
-/* "" for an item without a value. NULL when memory is short or the item is malformed. */
+/* "" for an item without a value. NULL if the item is malformed. */
 static const char *archived_expiry(struct redis_store *s, const struct dr_item *item)
 {
     struct redis_value was;
@@ -67,19 +67,17 @@ enum dr_code redis_erase_expire(struct redis_erase_run *run, struct dr_err *err)
     const char *last = number_text(s, p->expiry_from_ms + (int64_t)p->expiry_spread_ms);
     const char *conditions = redis_conditions_text(s, all->item->value != NULL);
     struct redis_call *call = dr_arena_alloc(s->scratch, all->count * sizeof *call);
-    enum dr_code rc =
-        call == NULL || last == NULL || conditions == NULL ? dr_fail_nomem(err) : DR_OK;
+    enum dr_code rc = conditions == NULL ? dr_fail_nomem(err) : DR_OK;
     size_t made = 0;
     for (; rc == DR_OK && made < all->count; made++) {
         const char *at = number_text(s, redis_planned_expiry(p, &all->item[made]));
         const char *was = archived_expiry(s, &all->item[made]);
         call[made].reply = NULL;
-        rc = at == NULL || was == NULL
-                 ? dr_fail_nomem(err)
-                 : redis_call_words(s, &call[made], &all->item[made],
-                                    REDIS_WORDS("EVAL", set_script, "1", REDIS_THE_KEY, at, last,
-                                                was, conditions),
-                                    err);
+        rc = was == NULL ? dr_fail_nomem(err)
+                         : redis_call_words(s, &call[made], &all->item[made],
+                                            REDIS_WORDS("EVAL", set_script, "1", REDIS_THE_KEY, at,
+                                                        last, was, conditions),
+                                            err);
     }
     if (rc == DR_OK) {
         rc = redis_exchange(s, run->range->node, call, made, REDIS_ERASE_POINT_SENT, err);
@@ -152,19 +150,18 @@ static enum dr_code undo_some(struct undo *u, uint64_t first, size_t count, stru
     const struct dr_restore *restore = u->range->restore;
     const bool is_writing = restore == NULL || restore->mode == DR_RESTORE_WRITE;
     struct redis_call *call = dr_arena_alloc(s->scratch, count * sizeof *call);
-    enum dr_code rc = call == NULL ? dr_fail_nomem(err) : DR_OK;
+    enum dr_code rc = DR_OK;
     size_t made = 0;
     for (; rc == DR_OK && made < count; made++) {
         const struct dr_item *item = &u->batch->item[first + made];
         const char *set = number_text(s, redis_planned_expiry(s->spec, item));
         const char *was = archived_expiry(s, item);
         call[made].reply = NULL;
-        rc = set == NULL || was == NULL
-                 ? dr_fail_nomem(err)
-                 : redis_call_words(s, &call[made], item,
-                                    REDIS_WORDS("EVAL", undo_script, "1", REDIS_THE_KEY, set, was,
-                                                is_writing ? "1" : "0"),
-                                    err);
+        rc = was == NULL ? dr_fail_nomem(err)
+                         : redis_call_words(s, &call[made], item,
+                                            REDIS_WORDS("EVAL", undo_script, "1", REDIS_THE_KEY,
+                                                        set, was, is_writing ? "1" : "0"),
+                                            err);
     }
     if (rc == DR_OK) {
         rc = redis_exchange(s, u->range->node, call, count, REDIS_POINT_RESTORE_SENT, err);

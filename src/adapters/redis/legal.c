@@ -62,10 +62,11 @@ static enum dr_code take_keys(struct census *c, const struct redis_node *n,
         }
         if (ttl != NULL && !is_known && !is_scanned) {
             rc = redis_fail_reply(call[i].to, ttl, "PTTL", err);
-        } else if (!DR_ARRAY_GROW(c->hash, c->count, c->room)) {
-            rc = dr_fail_nomem(err);
-        } else if (!is_known || ttl->integer != NO_SUCH_KEY) {
-            c->hash[c->count++] = dr_fnv1a(DR_FNV_START, key[i].key, key[i].key_len);
+        } else {
+            DR_ARRAY_GROW(c->hash, c->count, c->room);
+            if (!is_known || ttl->integer != NO_SUCH_KEY) {
+                c->hash[c->count++] = dr_fnv1a(DR_FNV_START, key[i].key, key[i].key_len);
+            }
         }
     }
     redis_calls_free(call, call == NULL ? 0 : count);
@@ -93,12 +94,12 @@ static enum dr_code take_page(struct census *c, const struct redis_node *n, cons
 {
     struct dr_item *key = dr_arena_alloc(c->s->scratch, (page->elements + 1) * sizeof *key);
     size_t count = 0;
-    for (size_t i = 0; key != NULL && i < page->elements; i++) {
+    for (size_t i = 0; i < page->elements; i++) {
         const redisReply *name = page->element[i];
         key[count] = (struct dr_item){.key = name->str, .key_len = (uint32_t)name->len};
         count += dr_legal_has_key(&c->hold, NULL, name->str, name->len);
     }
-    return key == NULL ? dr_fail_nomem(err) : take_keys(c, n, key, count, true, err);
+    return take_keys(c, n, key, count, true, err);
 }
 
 static enum dr_code scan_node(struct census *c, struct redis_node *n, const char *pattern,
@@ -155,7 +156,7 @@ static enum dr_code count(void *impl, const json_t *hold, struct dr_legal_count 
     }
     struct census c = {.s = s, .hold.list = json_pack("[O]", hold), .warnings = out->warnings};
     s->is_table_fresh = false;
-    enum dr_code rc = c.hold.list == NULL ? dr_fail_nomem(err) : redis_learn(s, err);
+    enum dr_code rc = c.hold.list == NULL ? dr_fail_text(err) : redis_learn(s, err);
     const uint32_t nodes = rc == DR_OK ? redis_primaries(s, primary) : 0;
     for (uint32_t i = 0; rc == DR_OK && i < nodes; i++) {
         struct redis_node *n = s->node[primary[i]];
@@ -182,7 +183,7 @@ static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count
 {
     char name[NAME_BYTES];
     return json_object_set_new(selection, "database", json_string(database_of(impl, name))) != 0
-               ? dr_fail_nomem(err)
+               ? dr_fail_text(err)
                : count(impl, selection, out, err);
 }
 

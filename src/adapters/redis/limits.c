@@ -14,17 +14,14 @@ static enum dr_code guess_sizes(struct redis_store *s, const char *node, const s
                                 struct dr_err *err)
 {
     struct redis_call *call = dr_arena_alloc(s->scratch, count * sizeof *call);
-    enum dr_code rc = call == NULL ? dr_fail_nomem(err) : DR_OK;
     size_t made = 0;
-    for (; rc == DR_OK && made < count; made++) {
+    for (; made < count; made++) {
         const struct redis_big_type *t = redis_big_type_of(type[made], strlen(type[made]));
         const char *command = t == NULL ? "EXISTS" : t->length_command;
         bytes_out[made] = strcmp(type[made], "string") == 0 ? 1 : ELEMENT_BYTES_GUESS;
-        rc = redis_call_make(s, &call[made], command, &item[made], 1, err);
+        redis_call_make(s, &call[made], command, &item[made], 1);
     }
-    if (rc == DR_OK) {
-        rc = redis_exchange(s, node, call, count, NULL, err);
-    }
+    enum dr_code rc = redis_exchange(s, node, call, count, NULL, err);
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         const redisReply *r = call[i].reply;
         bytes_out[i] *= r->type == REDIS_REPLY_INTEGER ? (uint64_t)r->integer : 0;

@@ -31,7 +31,7 @@ static enum dr_code note_key(struct redis_node *n, const redisReply *key, json_t
     }
     if (json_object_getn(groups, key->str, bytes + 1) == NULL &&
         json_object_setn_new(groups, key->str, bytes + 1, json_pack("[iii]", 0, 0, 0)) != 0) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     json_t *group = json_object_getn(groups, key->str, bytes + 1);
     if (add_to(group, SEEN, 1) > ASKED_MAX) {

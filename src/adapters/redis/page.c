@@ -20,14 +20,13 @@ static int compare_items(const void *a, const void *b)
     return c != 0 ? c : (x->key_len > y->key_len) - (x->key_len < y->key_len);
 }
 
-static enum dr_code note_unclear(const redisReply *key, struct dr_batch *batch, struct dr_err *err)
+static void note_unclear(const redisReply *key, struct dr_batch *batch)
 {
     if (batch->unclear++ > 0) {
-        return DR_OK;
+        return;
     }
     const char *example = redis_printable(batch->arena, key);
     batch->unclear_example = dr_discreet(example);
-    return example == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 /* Sorting also brings the keys of a slot together, so that they can share a command. */
@@ -60,7 +59,7 @@ static enum dr_code keep_selected(struct redis_store *s, const redisReply *page,
         if (keys->has(keys->state, key->str, key->len)) {
             rc = dr_batch_add(s->rest, key->str, key->len, NULL, 0, err);
         } else if (keys->is_unclear(keys->state, key->str, key->len)) {
-            rc = note_unclear(key, batch, err);
+            note_unclear(key, batch);
         }
     }
     sort_unique(s->rest, from);

@@ -57,7 +57,7 @@ static const char *make_absent_key(struct redis_store *s, const char *pattern)
     char *key = dr_arena_printf(s->scratch, "%.*s/drover-probe-%016" PRIx64,
                                 (int)strlen(pattern) - 1, pattern, dr_random());
     char *to = key;
-    for (const char *from = key; key != NULL; from++) {
+    for (const char *from = key;; from++) {
         from += *from == '\\';
         *to++ = *from;
         if (*from == '\0') {
@@ -132,7 +132,7 @@ static enum dr_code list_missing(struct redis_store *s, struct redis_node *n, co
             dr_str_addf(out, " +%s", trials[i].right);
         }
     }
-    return rc == DR_OK && out->is_short ? dr_fail_nomem(err) : rc;
+    return rc;
 }
 
 enum dr_code redis_check_rights(struct redis_store *s, struct redis_node *n, const char *spec,
@@ -149,9 +149,6 @@ enum dr_code redis_check_rights(struct redis_store *s, struct redis_node *n, con
         return DR_OK;
     }
     const char *key = make_absent_key(s, p->keys.first_pattern);
-    if (key == NULL) {
-        return dr_fail_nomem(err);
-    }
     /* The default user's key patterns may be narrower than the name that is tried. */
     bool may_try = true;
     if (s->user == NULL) {
@@ -270,10 +267,8 @@ static enum dr_code find_key(struct redis_store *s, const char *node, const char
 {
     const struct dr_item item = {.key = key, .key_len = (uint32_t)strlen(key)};
     struct redis_call call;
-    enum dr_code rc = redis_call_make(s, &call, "EXISTS", &item, 1, err);
-    if (rc == DR_OK) {
-        rc = redis_exchange(s, node, &call, 1, NULL, err);
-    }
+    redis_call_make(s, &call, "EXISTS", &item, 1);
+    enum dr_code rc = redis_exchange(s, node, &call, 1, NULL, err);
     if (rc == DR_OK && (call.reply->type != REDIS_REPLY_INTEGER || call.reply->integer > 0)) {
         *is_there = true;
     }
@@ -317,9 +312,6 @@ enum dr_code redis_check_service(struct redis_store *s, const char *spec, const 
         return DR_OK;
     }
     const char *key = dr_arena_printf(s->scratch, "service/id:%s/provider_key", id);
-    if (key == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(redis_spec_use(s, spec, &p, err));
     for (uint32_t i = 0; !t.is_known && i < count; i++) {
         struct redis_node *n = s->node[primary[i]];

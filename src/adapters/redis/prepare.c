@@ -36,9 +36,6 @@ static enum dr_code shrink_in_place(struct redis_erase_run *run, struct dr_err *
     size_t count = run->all.count;
     const char **type = dr_arena_alloc(s->scratch, count * sizeof *type);
     uint64_t *size = dr_arena_alloc(s->scratch, count * sizeof *size);
-    if (type == NULL || size == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(redis_types(s, run->range->node, run->spec, run->all.item, count, type, err));
     DR_TRY(redis_sizes(s, run->range->node, run->all.item, type, count, size, err));
     for (size_t i = 0; i < count; i++) {
@@ -124,28 +121,20 @@ static enum dr_code read_logged(struct redis_erase_run *run, struct dr_err *err)
     struct redis_store *s = run->s;
     size_t count = run->all.count;
     struct redis_call *call = dr_arena_alloc(s->scratch, count * sizeof *call);
-    enum dr_code rc = call == NULL ? dr_fail_nomem(err) : DR_OK;
     size_t made = 0;
-    for (; rc == DR_OK && made < count; made++) {
-        rc = redis_call_make(s, &call[made], "GETRANGE", &run->all.item[made], 1, err);
-        if (rc == DR_OK) {
-            rc = redis_call_add(s, &call[made], "0", 1, err);
-        }
-        if (rc == DR_OK) {
-            rc = redis_call_add(s, &call[made], "4095", 4, err);
-        }
+    for (; made < count; made++) {
+        redis_call_make(s, &call[made], "GETRANGE", &run->all.item[made], 1);
+        redis_call_add(s, &call[made], "0", 1);
+        redis_call_add(s, &call[made], "4095", 4);
     }
     _Static_assert(LOGGED_BYTES_MAX == 4096, "must match the GETRANGE above");
-    if (rc == DR_OK) {
-        rc = redis_exchange(s, run->range->node, call, count, NULL, err);
-    }
+    enum dr_code rc = redis_exchange(s, run->range->node, call, count, NULL, err);
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         const redisReply *r = call[i].reply;
         bool is_text = r->type == REDIS_REPLY_STRING;
         void *copy = dr_arena_memdup(s->scratch, is_text ? r->str : "-", is_text ? r->len : 1);
         run->all.more[i].logged =
             (struct dr_item){.key = copy, .key_len = is_text ? (uint32_t)r->len : 1};
-        rc = copy == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     redis_calls_free(call, made);
     return rc;
@@ -158,9 +147,6 @@ enum dr_code redis_erase_prepare(struct redis_erase_run *run, struct dr_err *err
     run->all.item = dr_arena_memdup(s->scratch, run->batch->item, count * sizeof *run->all.item);
     run->all.more = dr_arena_alloc(s->scratch, count * sizeof *run->all.more);
     run->all.count = count;
-    if (run->all.item == NULL || run->all.more == NULL) {
-        return dr_fail_nomem(err);
-    }
     memset(run->all.more, 0, count * sizeof *run->all.more);
     for (size_t i = 0; i < count; i++) {
         run->all.more[i].origin = &run->batch->item[i];
@@ -181,9 +167,9 @@ enum dr_code redis_erase_prepare(struct redis_erase_run *run, struct dr_err *err
 
 enum dr_code redis_erase_finish(struct redis_erase_run *run, struct dr_err *err)
 {
-    enum dr_code rc = run->log_text.is_short ? dr_fail_nomem(err) : DR_OK;
+    enum dr_code rc = DR_OK;
     if (run->has_log) {
-        if (rc == DR_OK && run->log_text.len > 0) {
+        if (run->log_text.len > 0) {
             rc = dr_file_write_all(run->log_fd, run->spec->log_path, run->log_text.data,
                                    run->log_text.len, err);
         }

@@ -281,7 +281,7 @@ uint64_t redis_info_number(const char *info, const char *field); /* 0 when it is
 /* A field of a reply that lists names and values in turn. Accepts NULL. */
 const char *redis_reply_field(const redisReply *r, const char *field);
 long long redis_reply_number(const redisReply *r, const char *field); /* -1 when it is missing */
-/* A string reply for messages: "?" for each byte that is not printable ASCII. NULL: no memory. */
+/* A string reply for messages: "?" for each byte that is not printable ASCII. */
 const char *redis_printable(struct dr_arena *a, const redisReply *r);
 
 /* ---- tls.c ---- */
@@ -359,11 +359,9 @@ DR_MUST enum dr_code redis_exchange(struct redis_store *s, const char *node,
 void redis_flush(struct redis_node *n);
 void redis_calls_free(struct redis_call *call, size_t count);
 /* A command on `key_count` keys, from the scratch arena, with room for five more words. */
-DR_MUST enum dr_code redis_call_make(struct redis_store *s, struct redis_call *call,
-                                     const char *name, const struct dr_item *item, size_t key_count,
-                                     struct dr_err *err);
-DR_MUST enum dr_code redis_call_add(struct redis_store *s, struct redis_call *call,
-                                    const void *word, size_t bytes, struct dr_err *err);
+void redis_call_make(struct redis_store *s, struct redis_call *call, const char *name,
+                     const struct dr_item *item, size_t key_count);
+void redis_call_add(struct redis_store *s, struct redis_call *call, const void *word, size_t bytes);
 /* A command on one key. `words` ends with NULL; the words are borrowed. */
 DR_MUST enum dr_code redis_call_words(struct redis_store *s, struct redis_call *call,
                                       const struct dr_item *item, const char *const *words,
@@ -388,7 +386,7 @@ bool redis_has_conditions(const struct redis_spec *p); /* other than the type */
 DR_MUST enum dr_code redis_check_conditions(struct redis_store *s, const char *node,
                                             uint64_t idle_s, const struct dr_item *item,
                                             size_t count, bool *fits_out, struct dr_err *err);
-/* `was_read`: the batch has values. The text is in the scratch arena; NULL when memory is short. */
+/* `was_read`: the batch has values. The text is in the scratch arena. */
 uint64_t redis_idle_at_erase(const struct redis_store *s, bool was_read);
 const char *redis_conditions_text(struct redis_store *s, bool was_read);
 
@@ -398,8 +396,7 @@ DR_MUST enum dr_code redis_age_read(struct redis_spec *p, const json_t *job, str
 DR_MUST enum dr_code redis_age_check(struct redis_store *s, const char *node,
                                      const struct dr_item *item, size_t count, bool *fits,
                                      struct dr_err *err);
-const char *
-redis_age_text(struct redis_store *s); /* for REDIS_LUA_OLD; NULL when memory is short */
+const char *redis_age_text(struct redis_store *s); /* for REDIS_LUA_OLD */
 /* After a census: DR_REFUSED if the keys do not hold what the job expects. */
 DR_MUST enum dr_code redis_age_guard(const struct redis_spec *p, struct dr_err *err);
 int64_t redis_planned_expiry(const struct redis_spec *p, const struct dr_item *key);
@@ -448,8 +445,7 @@ bool redis_item_is_plain(const struct dr_item *item);
 bool redis_item_is_big(const struct dr_item *item);
 /* The schema of every batch with values. */
 const char *redis_schema(const struct redis_spec *p);
-DR_MUST enum dr_code redis_value_encode(const struct redis_value *v, struct dr_str *out,
-                                        struct dr_err *err);
+void redis_value_encode(const struct redis_value *v, struct dr_str *out);
 DR_MUST enum dr_code redis_value_decode(const struct dr_item *item, struct redis_value *out,
                                         struct dr_err *err);
 /* Payload and expiry as they are now, one entry per item; payload NULL: absent. `watch` sends WATCH

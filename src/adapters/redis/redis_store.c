@@ -48,12 +48,9 @@ static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *
 {
     *impl_out = NULL;
     struct redis_store *s = dr_calloc(1, sizeof *s);
-    if (s == NULL) {
-        return dr_fail_nomem(err);
-    }
     ignore_sigpipe();
     s->scratch = dr_arena_create(SCRATCH_BLOCK_BYTES);
-    enum dr_code rc = s->scratch == NULL ? dr_fail_nomem(err) : redis_url_parse(s, url, err);
+    enum dr_code rc = redis_url_parse(s, url, err);
     if (rc == DR_OK) {
         rc = dr_batch_create(&s->rest, err);
     }

@@ -346,9 +346,6 @@ static enum dr_code undo_expiries(struct redis_restoring *run, const struct dr_r
                                   struct dr_err *err)
 {
     run->is_wanted = dr_calloc(run->batch->count + 1, sizeof *run->is_wanted);
-    if (run->is_wanted == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(redis_prepare(run->s, run->node, err));
     return redis_undo_expiries(run->s, range, run->batch, run->tally, run->is_wanted, err);
 }

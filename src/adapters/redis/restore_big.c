@@ -77,20 +77,16 @@ static void send_command(struct building *b, const char *command, const char *ar
     end_command(b, err);
 }
 
-static enum dr_code begin_transaction(struct building *b, size_t words, struct dr_err *err)
+static void begin_transaction(struct building *b, size_t words, struct dr_err *err)
 {
     dr_arena_reset(b->arena);
     b->argv = dr_arena_alloc(b->arena, (words + FIXED_WORDS) * sizeof *b->argv);
     b->bytes = dr_arena_alloc(b->arena, (words + FIXED_WORDS) * sizeof *b->bytes);
-    if (b->argv == NULL || b->bytes == NULL) {
-        return dr_fail_nomem(err);
-    }
     b->commands = 0;
     b->argc = 0;
     b->sending = DR_OK;
     add_text(b, "MULTI");
     end_command(b, err);
-    return DR_OK;
 }
 
 static const redisReply *find_error(const redisReply *r)
@@ -244,7 +240,7 @@ static enum dr_code send_piece(struct building *b, struct dr_span piece, struct 
     for (struct dr_span rest = piece; dr_element_next(&rest, &e);) {
         words += e.string_count;
     }
-    DR_TRY(begin_transaction(b, words, err));
+    begin_transaction(b, words, err);
     if (b->type->kind == REDIS_BIG_STRING) {
         send_chunks(b, piece, err);
     } else if (b->type->kind == REDIS_BIG_STREAM) {
@@ -346,7 +342,7 @@ static enum dr_code publish(struct building *b, bool *is_renamed_out, struct dr_
     const int64_t expires_ms = b->e->value.expires_ms;
     char time[24];
     DR_AUTO(reply) redisReply *exec = NULL;
-    DR_TRY(begin_transaction(b, 0, err));
+    begin_transaction(b, 0, err);
     (void)snprintf(time, sizeof time, "%" PRId64, expires_ms - (is_relative ? dr_wall_now() : 0));
     if (b->run->overwrite) {
         add_text(b, unlink_command(b));
@@ -469,7 +465,7 @@ enum dr_code redis_restore_big(struct redis_restoring *run, struct redis_entry *
                          .type = redis_big_type_of(e->value.type, e->value.type_bytes),
                          .arena = dr_arena_create(REDIS_PIECE_BYTES)};
     const uint64_t number = e->value.big.digest.low;
-    enum dr_code rc = b.arena == NULL ? dr_fail_nomem(err) : prepare(&b, err);
+    enum dr_code rc = prepare(&b, err);
     if (rc != DR_OK || e->state == REDIS_SETTLED) {
         goto out;
     }

@@ -12,21 +12,16 @@ struct checked {
     struct dr_item *item;
 };
 
-static enum dr_code select_open(struct redis_store *s, const struct redis_group *g,
-                                struct checked *out, struct dr_err *err)
+static void select_open(struct redis_store *s, const struct redis_group *g, struct checked *out)
 {
     *out = (struct checked){.entry = dr_arena_alloc(s->scratch, g->count * sizeof(void *)),
                             .item = dr_arena_alloc(s->scratch, g->count * sizeof *out->item)};
-    if (out->entry == NULL || out->item == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (size_t i = 0; i < g->count; i++) {
         if (g->entry[i]->state == REDIS_WRITTEN || g->entry[i]->state == REDIS_TAKEN) {
             out->entry[out->count] = g->entry[i];
             out->item[out->count++] = *g->entry[i]->item;
         }
     }
-    return DR_OK;
 }
 
 static void settle_equal(struct redis_restoring *run, struct redis_entry *e)
@@ -99,9 +94,6 @@ static enum dr_code check_sizes(struct redis_restoring *run, const struct checke
     uint64_t *bytes = dr_arena_alloc(run->s->scratch, c->count * sizeof *bytes);
     const char **type = dr_arena_alloc(run->s->scratch, c->count * sizeof *type);
     bool has_taken = false;
-    if (bytes == NULL || type == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (size_t i = 0; i < c->count; i++) {
         const struct redis_value *v = &c->entry[i]->value;
         const struct redis_big_type *known = redis_big_type_of(v->type, v->type_bytes);
@@ -194,7 +186,7 @@ enum dr_code redis_check_group(struct redis_restoring *run, const struct redis_g
                                           struct dr_err *) = {check_big, check_in_bulk, check_each};
     for (size_t i = 0; i < sizeof checks / sizeof checks[0]; i++) {
         struct checked open;
-        DR_TRY(select_open(run->s, g, &open, err));
+        select_open(run->s, g, &open);
         if (open.count > 0) {
             DR_TRY(checks[i](run, &open, err));
         }
@@ -207,9 +199,6 @@ enum dr_code redis_find_taken(struct redis_restoring *run, const struct redis_gr
 {
     struct dr_item *item = dr_arena_alloc(run->s->scratch, g->count * sizeof *item);
     struct redis_call *call = NULL;
-    if (item == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (size_t i = 0; i < g->count; i++) {
         item[i] = *g->entry[i]->item;
     }

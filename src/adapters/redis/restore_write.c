@@ -37,10 +37,7 @@ static enum dr_code make_single(struct redis_store *s, const struct redis_entry 
     const int64_t ms = expires_ms - (is_relative ? dr_wall_now() : 0);
     const char *time =
         expires_ms < 0 ? "0" : dr_arena_printf(s->scratch, "%" PRId64, ms > 0 ? ms : 1);
-    enum dr_code rc = redis_call_make(s, c, v->is_plain ? "SET" : "RESTORE", e->item, 1, err);
-    if (rc != DR_OK || time == NULL) {
-        return dr_fail_nomem(err);
-    }
+    redis_call_make(s, c, v->is_plain ? "SET" : "RESTORE", e->item, 1);
     if (!v->is_plain) {
         push_text(c, time);
     }
@@ -65,9 +62,6 @@ static enum dr_code make_many(struct redis_store *s, struct redis_entry *const *
                              .slot = redis_slot_of(s, entry[0]->item->key, entry[0]->item->key_len),
                              .argv = dr_arena_alloc(s->scratch, words * sizeof *c->argv),
                              .bytes = dr_arena_alloc(s->scratch, words * sizeof *c->bytes)};
-    if (c->argv == NULL || c->bytes == NULL) {
-        return dr_fail_nomem(err);
-    }
     push_text(c, "MSETNX");
     for (size_t i = 0; i < count; i++) {
         push_word(c, entry[i]->item->key, entry[i]->item->key_len);
@@ -208,9 +202,6 @@ enum dr_code redis_write_group(struct redis_restoring *run, const struct redis_g
         n->room.kind == REDIS_ROOM_UNKNOWN && !n->is_proxy && !first->is_redirected;
     struct redis_call *all = dr_arena_alloc(s->scratch, (g->count + SIZE_CALLS) * sizeof *all);
     struct writing w = {.first = dr_arena_alloc(s->scratch, (g->count + 1) * sizeof *w.first)};
-    if (all == NULL || w.first == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(check_length(run, first, err));
     if (first->state == REDIS_SETTLED) {
         return DR_OK;
@@ -247,7 +238,7 @@ static enum dr_code make_trial(struct redis_store *s, const struct redis_entry *
     if (e->value.is_plain) {
         return redis_call_words(s, c, &name, REDIS_WORDS("SET", REDIS_THE_KEY, "", "XX"), err);
     }
-    DR_TRY(redis_call_make(s, c, "RESTORE", &name, 1, err));
+    redis_call_make(s, c, "RESTORE", &name, 1);
     push_text(c, "1");
     push_word(c, e->value.payload, e->value.payload_bytes);
     push_text(c, "ABSTTL");
@@ -260,9 +251,6 @@ enum dr_code redis_rehearse_group(struct redis_restoring *run, const struct redi
     struct redis_entry *first = g->entry[0];
     const size_t count = first->value.is_plain ? 1 : g->count; /* strings are all alike */
     struct redis_call *call = dr_arena_alloc(run->s->scratch, count * sizeof *call);
-    if (call == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(check_length(run, first, err));
     if (first->state == REDIS_SETTLED) {
         return DR_OK;

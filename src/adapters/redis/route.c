@@ -84,9 +84,6 @@ static enum dr_code read_slots(struct redis_store *s, struct redis_node *n, stru
         DR_TRY(redis_fail_reply(n, reply, "CLUSTER SLOTS", err));
     }
     owner = dr_calloc(REDIS_SLOTS, sizeof *owner);
-    if (owner == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (size_t i = 0; i < reply->elements; i++) {
         DR_TRY(note_slots(s, n, reply->element[i], owner, err));
     }

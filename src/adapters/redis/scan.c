@@ -52,15 +52,12 @@ static enum dr_code unwatch_all(struct redis_store *s, struct dr_err *err)
     return rc;
 }
 
-static enum dr_code make_picked(struct redis_store *s, size_t count, struct picked *out,
-                                struct dr_err *err)
+static void make_picked(struct redis_store *s, size_t count, struct picked *out)
 {
     *out = (struct picked){0};
     out->item = dr_arena_alloc(s->scratch, count * sizeof *out->item);
     out->type = dr_arena_alloc(s->scratch, count * sizeof *out->type);
     out->index = dr_arena_alloc(s->scratch, count * sizeof *out->index);
-    return out->item == NULL || out->type == NULL || out->index == NULL ? dr_fail_nomem(err)
-                                                                        : DR_OK;
 }
 
 static void pick(struct picked *p, const struct dr_item *item, const char *type, size_t index)
@@ -100,13 +97,10 @@ static enum dr_code pick_existing(struct redis_store *s, const char *node, const
     struct redis_call *call = dr_arena_alloc(s->scratch, count * sizeof *call);
     size_t *first = dr_arena_alloc(s->scratch, (count + 1) * sizeof *first);
     size_t calls = 0;
-    if (call == NULL || first == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (size_t i = 0; i < count;) {
         size_t run = redis_run_length(s, item, i, count, most);
         first[calls] = i;
-        DR_TRY(redis_call_make(s, &call[calls++], command, &item[i], run, err));
+        redis_call_make(s, &call[calls++], command, &item[i], run);
         i += run;
     }
     first[calls] = count;
@@ -141,8 +135,7 @@ static enum dr_code keep_zeroes(struct redis_store *s, const char *node, struct 
     if (count == 0) {
         return DR_OK;
     }
-    enum dr_code rc =
-        zero == NULL ? dr_fail_nomem(err) : redis_zeroes(s, node, all->item, count, zero, err);
+    enum dr_code rc = redis_zeroes(s, node, all->item, count, zero, err);
     all->count = 0;
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         if (zero[i]) {
@@ -157,9 +150,7 @@ static enum dr_code keep_fitting(struct redis_store *s, const char *node, struct
 {
     const size_t count = all->count;
     bool *fits = dr_arena_alloc(s->scratch, (count + 1) * sizeof *fits);
-    enum dr_code rc = fits == NULL ? dr_fail_nomem(err)
-                                   : redis_check_conditions(s, node, s->spec->idle_s, all->item,
-                                                            count, fits, err);
+    enum dr_code rc = redis_check_conditions(s, node, s->spec->idle_s, all->item, count, fits, err);
     all->count = 0;
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         if (fits[i]) {
@@ -203,7 +194,7 @@ static enum dr_code pick_matching(struct redis_store *s, const struct dr_range *
     bool needs_types =
         is_scan ? p->type_count > 1 || s->lacks_scan_type
                 : budget->with_values || budget->is_check || p->are_types_given || p->zero_values;
-    DR_TRY(make_picked(s, count, out, err));
+    make_picked(s, count, out);
     if (p->keys.is_general) {
         return pick_general(s, range, budget, item, count, out, err);
     }
@@ -304,9 +295,6 @@ static enum dr_code read_sizes(struct fetching *f, struct dr_err *err)
     const struct picked *p = f->picked;
     const bool is_needed = p->count > 0 && (!f->are_strings || needs_sizes(s));
     f->size = dr_arena_alloc(s->scratch, p->count * sizeof *f->size);
-    if (f->size == NULL) {
-        return dr_fail_nomem(err);
-    }
     memset(f->size, 0, p->count * sizeof *f->size);
     s->short_strings += p->count;
     return is_needed ? redis_sizes(s, f->range->node, p->item, f->are_strings ? NULL : p->type,
@@ -347,7 +335,7 @@ static enum dr_code add_value(struct fetching *f, struct redis_value *v, struct 
     v->type = f->picked->type[f->done];
     v->type_bytes = strlen(v->type);
     DR_TRY(rc);
-    DR_TRY(redis_value_encode(v, &f->text, err));
+    redis_value_encode(v, &f->text);
     return dr_batch_add(f->batch, key->key, key->key_len, f->text.data, f->text.len, err);
 }
 
@@ -433,7 +421,7 @@ static enum dr_code fetch_strings_first(struct fetching f, size_t *taken, struct
 {
     struct picked others;
     struct fetching rest = f;
-    DR_TRY(make_picked(f.s, f.picked->count + 1, &others, err));
+    make_picked(f.s, f.picked->count + 1, &others);
     f.are_strings = true;
     f.others = &others;
     DR_TRY(fetch(f, taken, err));
@@ -457,7 +445,7 @@ static enum dr_code add_unread(struct redis_store *s, const char *node, const st
                                 .type = picked->type[i],
                                 .type_bytes = strlen(picked->type[i])};
         DR_TRY(redis_read_expiry(s, node, key, &v.expires_ms, err));
-        DR_TRY(redis_value_encode(&v, &text, err));
+        redis_value_encode(&v, &text);
         DR_TRY(dr_batch_add(batch, key->key, key->key_len, text.data, text.len, err));
     }
     return DR_OK;
@@ -525,8 +513,7 @@ static enum dr_code generate(struct redis_store *s, const struct redis_spec *p, 
 {
     *item_out = dr_arena_alloc(s->scratch, most * sizeof **item_out);
     *count_out = most;
-    return *item_out != NULL &&
-                   p->keys.generate(p->keys.state, offset, s->scratch, *item_out, count_out)
+    return p->keys.generate(p->keys.state, offset, s->scratch, *item_out, count_out)
                ? DR_OK
                : dr_fail_nomem(err);
 }
@@ -647,9 +634,6 @@ static enum dr_code count_scan(struct redis_store *s, const struct dr_range *ran
     DR_AUTO(batch) struct dr_batch *batch = NULL;
     DR_AUTO(free) struct dr_cursor *at = dr_calloc(1, sizeof *at);
     const struct dr_budget budget = {.items_max = 10000, .bytes_max = UINT64_MAX};
-    if (at == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_batch_create(&batch, err));
     bool is_end = false;
     if (s->is_cluster) { /* what a new primary holds counts too */

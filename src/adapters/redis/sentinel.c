@@ -78,9 +78,6 @@ enum dr_code redis_sentinel_locate(struct redis_store *s, struct dr_err *err)
     struct primary now;
     DR_TRY(ask_all(s, true, &now, err));
     char *host = dr_strdup(now.host);
-    if (host == NULL) {
-        return dr_fail_nomem(err);
-    }
     dr_free(n->host);
     n->host = host;
     n->port = (int)now.port;

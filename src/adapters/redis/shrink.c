@@ -60,9 +60,6 @@ static enum dr_code cut_hash(struct redis_node *n, const void *key, size_t key_b
     const char **argv = dr_arena_alloc(scratch, (fields + 2) * sizeof *argv);
     size_t *bytes = dr_arena_alloc(scratch, (fields + 2) * sizeof *bytes);
     DR_TRY(rc);
-    if (argv == NULL || bytes == NULL) {
-        return dr_fail_nomem(err);
-    }
     if (fields > 0) {
         argv[0] = "HDEL";
         bytes[0] = 4;
@@ -100,7 +97,7 @@ enum dr_code redis_shrink(struct redis_store *s, struct redis_node *n, const voi
         way = strcmp(ways[i].type, type) == 0 ? &ways[i] : way;
     }
     struct dr_arena *scratch = way == NULL ? NULL : dr_arena_create(65536);
-    if (way == NULL || scratch == NULL) {
+    if (way == NULL) {
         return way == NULL ? DR_OK : dr_fail_nomem(err);
     }
     for (int i = 0; rc == DR_OK && i < ROUNDS_MAX && turns < TURNS_MAX; i++) {
@@ -133,9 +130,6 @@ enum dr_code redis_temporary_name(struct redis_store *s, const struct dr_item *i
                                   struct dr_err *err)
 {
     char *name = dr_arena_alloc(s->scratch, (size_t)item->key_len + SUFFIX_BYTES_MAX);
-    if (name == NULL) {
-        return dr_fail_nomem(err);
-    }
     char *suffix = mempcpy(name, item->key, item->key_len);
     const uint32_t slot = redis_slot_of(s, item->key, item->key_len);
     /* With a hash tag, or outside a cluster, the first number will do. */

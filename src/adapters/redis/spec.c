@@ -37,21 +37,18 @@ bool redis_spec_has_collections(const struct redis_spec *p)
     return p->type_count > 1 || !redis_spec_has_type(p, "string");
 }
 
-static enum dr_code add_type(struct redis_spec *p, const char *type, struct dr_err *err)
+static void add_type(struct redis_spec *p, const char *type)
 {
     p->type[p->type_count] = dr_strdup(type);
-    if (p->type[p->type_count] == NULL) {
-        return dr_fail_nomem(err);
-    }
     p->type_count++;
-    return DR_OK;
 }
 
 static enum dr_code read_types(struct redis_spec *p, const json_t *types, struct dr_err *err)
 {
     static const char *known = " string list set zset hash stream ";
     if (types == NULL) {
-        return add_type(p, "string", err);
+        add_type(p, "string");
+        return DR_OK;
     }
     p->are_types_given = true;
     if (!json_is_array(types) || json_array_size(types) == 0 ||
@@ -65,7 +62,9 @@ static enum dr_code read_types(struct redis_spec *p, const json_t *types, struct
             return dr_fail(err, DR_INPUT,
                            "types: expected string, list, set, zset, hash or stream");
         }
-        DR_TRY(redis_spec_has_type(p, type) ? DR_OK : add_type(p, type, err));
+        if (!redis_spec_has_type(p, type)) {
+            add_type(p, type);
+        }
     }
     return DR_OK;
 }
@@ -81,7 +80,7 @@ static enum dr_code add_all_types(struct redis_spec *p, struct dr_err *err)
 {
     static const char *const all[] = {"string", "list", "set", "zset", "hash", "stream", "other"};
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
-        DR_TRY(add_type(p, all[i], err));
+        add_type(p, all[i]);
     }
     return DR_OK;
 }
@@ -117,9 +116,6 @@ static enum dr_code read_spec(struct redis_spec *p, const json_t *job, struct dr
     read_planned(job, "servers", p->planned_servers);
     if (log_path != NULL) {
         p->log_path = dr_strdup(log_path);
-        if (p->log_path == NULL) {
-            return dr_fail_nomem(err);
-        }
     }
     const json_t *types = json_object_get(job, "types");
     if (types == NULL) {
@@ -143,12 +139,8 @@ enum dr_code redis_spec_use(struct redis_store *s, const char *text, struct redi
         return DR_OK;
     }
     struct redis_spec *p = dr_calloc(1, sizeof *p);
-    if (p == NULL) {
-        return dr_fail_nomem(err);
-    }
     p->text = dr_strdup(text);
-    enum dr_code rc =
-        p->text == NULL ? dr_fail_nomem(err) : dr_json_parse("job", text, strlen(text), &job, err);
+    enum dr_code rc = dr_json_parse("job", text, strlen(text), &job, err);
     if (rc == DR_OK) {
         rc = read_spec(p, job, err);
     }

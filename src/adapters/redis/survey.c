@@ -43,10 +43,7 @@ static enum dr_code read_wishes(const char *spec, struct facts *f, struct dr_err
     f->unreadable = json_array();
     f->spec = spec;
     f->job = job;
-    return f->marked_set == NULL || f->unreadable == NULL || f->marked == NULL || f->down == NULL ||
-                   f->slots == NULL
-               ? dr_fail_nomem(err)
-               : DR_OK;
+    return DR_OK;
 }
 
 static enum dr_code read_size(struct redis_node *n, struct dr_chunk *chunk, struct dr_err *err)
@@ -91,10 +88,7 @@ static enum dr_code add_marked(struct redis_store *s, struct facts *f, const red
         json_object_set_new(f->marked, member->str, json_true()) == 0) {
         return DR_OK;
     }
-    return json_array_append_new(f->unreadable, json_string(redis_printable(s->scratch, member))) ==
-                   0
-               ? DR_OK
-               : dr_fail_nomem(err);
+    return dr_json_add(f->unreadable, json_string(redis_printable(s->scratch, member)), err);
 }
 
 static enum dr_code read_marked(struct redis_store *s, const char *node, struct facts *f,
@@ -106,8 +100,8 @@ static enum dr_code read_marked(struct redis_store *s, const char *node, struct 
     for (int page = 0; rc == DR_OK && page < MARKED_PAGES_MAX; page++) {
         struct redis_call call;
         dr_arena_reset(s->scratch);
-        DR_TRY(redis_call_make(s, &call, "SSCAN", &set, 1, err));
-        DR_TRY(redis_call_add(s, &call, cursor, strlen(cursor), err));
+        redis_call_make(s, &call, "SSCAN", &set, 1);
+        redis_call_add(s, &call, cursor, strlen(cursor));
         DR_TRY(redis_exchange(s, node, &call, 1, NULL, err));
         const redisReply *r = call.reply;
         bool is_page = r->type == REDIS_REPLY_ARRAY && r->elements == 2 &&
@@ -169,11 +163,11 @@ static enum dr_code survey_node(struct redis_store *s, uint16_t index, struct fa
         f->up++;
     } else if (rc == DR_UNREACHABLE) {
         chunk->is_rows_known = false;
-        rc = json_array_append_new(f->down, json_string(n->name)) == 0 ? DR_OK : dr_fail_nomem(err);
+        rc = dr_json_add(f->down, json_string(n->name), err);
     }
     DR_TRY(rc);
-    if (s->is_cluster && json_object_set_new(f->slots, n->name, slot_ranges(s, index)) != 0) {
-        return dr_fail_nomem(err);
+    if (s->is_cluster) {
+        DR_TRY(dr_json_set(f->slots, n->name, slot_ranges(s, index), err));
     }
     return DR_OK;
 }
@@ -186,8 +180,8 @@ static json_t *list_marked(const struct facts *f, struct dr_arena *a)
     json_t *unused = NULL;
     json_t *list = json_array();
     const char **names = dr_arena_alloc(a, (json_object_size(f->marked) + 1) * sizeof *names);
-    bool is_short = list == NULL || names == NULL;
-    if (!is_short) {
+    bool has_failed = false;
+    if (!has_failed) {
         json_object_foreach(f->marked, name, unused)
         {
             names[count++] = name;
@@ -195,10 +189,10 @@ static json_t *list_marked(const struct facts *f, struct dr_arena *a)
         qsort(names, count, sizeof *names, dr_compare_texts);
     }
     (void)unused;
-    for (size_t i = 0; !is_short && i < count; i++) {
-        is_short = json_array_append_new(list, json_string(names[i])) != 0;
+    for (size_t i = 0; !has_failed && i < count; i++) {
+        has_failed = json_array_append_new(list, json_string(names[i])) != 0;
     }
-    if (is_short) {
+    if (has_failed) {
         json_decref(list);
         return NULL;
     }
@@ -223,7 +217,7 @@ static enum dr_code add_extra(struct redis_store *s, struct facts *f, struct dr_
                   "slots", slots, "servers", servers, "census", f->census);
     DR_AUTO(free) char *text = extra == NULL ? NULL : dr_json_text(extra);
     survey->extra = text == NULL ? NULL : dr_arena_strdup(survey->arena, text);
-    return survey->extra == NULL ? dr_fail_nomem(err) : DR_OK;
+    return survey->extra == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 /* Every server is a chunk of the one collection; one that is down has an unknown number of rows. */
@@ -237,18 +231,12 @@ static enum dr_code survey_nodes(struct redis_store *s, struct facts *f, struct 
     struct dr_collection *c = dr_arena_alloc(a, sizeof *c);
     survey->node = dr_arena_alloc(a, (count + 1) * sizeof *survey->node);
     survey->database = dr_arena_printf(a, "db%" PRIu32, s->db);
-    if (chunk == NULL || c == NULL || survey->node == NULL || survey->database == NULL) {
-        return dr_fail_nomem(err);
-    }
     *c = (struct dr_collection){.sharding = DR_UNSHARDED, .epoch = 1, .chunk = chunk};
     c->name =
         dr_arena_printf(a, "db%" PRIu32 ".%s", s->db, s->spec->keys.is_general ? "keys" : "stats");
-    enum dr_code rc = c->name == NULL ? dr_fail_nomem(err) : DR_OK;
+    enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
         const char *name = dr_arena_strdup(a, s->node[index[i]]->name);
-        if (name == NULL) {
-            return dr_fail_nomem(err);
-        }
         chunk[i] = (struct dr_chunk){.node = name};
         survey->node[survey->node_count++] = name;
         rc = survey_node(s, index[i], f, &chunk[i], err);

@@ -40,13 +40,9 @@ static enum dr_code unlink_some(struct redis_erase_run *run, const struct dr_ite
     struct redis_call *call = dr_arena_alloc(run->s->scratch, count * sizeof *call);
     size_t calls = 0;
     size_t at = 0;
-    if (call == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (size_t i = 0; i < count;) {
         size_t some = redis_run_length(run->s, item, i, count, keys_per_command);
-        DR_TRY(redis_call_make(run->s, &call[calls++], redis_erase_command(run->s), &item[i], some,
-                               err));
+        redis_call_make(run->s, &call[calls++], redis_erase_command(run->s), &item[i], some);
         i += some;
     }
     enum dr_code rc =
@@ -86,10 +82,11 @@ static enum dr_code send_round(struct stream *st, struct round *r, struct dr_err
 {
     const struct redis_erase_group *all = &st->run->all;
     const size_t left = st->is_refused ? 0 : all->count - st->asked;
-    enum dr_code rc = redis_call_make(st->run->s, &r->mget, "MGET", all->item + st->asked,
-                                      left < st->pace->keys ? left : st->pace->keys, err);
+    redis_call_make(st->run->s, &r->mget, "MGET", all->item + st->asked,
+                    left < st->pace->keys ? left : st->pace->keys);
+    enum dr_code rc = DR_OK;
     st->asked += r->mget.keys;
-    if (rc == DR_OK && r->unlink.keys > 0) {
+    if (r->unlink.keys > 0) {
         rc = redis_append(st->node, (int)r->unlink.keys + 1, r->unlink.argv, r->unlink.bytes, err);
     }
     if (rc == DR_OK && r->mget.keys > 0) {
@@ -172,9 +169,6 @@ static enum dr_code unlink_by_type(struct redis_erase_run *run, struct dr_err *e
     struct redis_erase_group *all = &run->all;
     const char **type = dr_arena_alloc(run->s->scratch, all->count * sizeof *type);
     size_t kept = 0;
-    if (type == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc =
         redis_types(run->s, run->range->node, run->spec, all->item, all->count, type, err);
     for (size_t i = 0; rc == DR_OK && i < all->count; i++) {

@@ -33,18 +33,10 @@ static enum dr_code add_node(struct redis_store *s, struct dr_url_part name,
         return dr_fail(err, DR_UNSUPPORTED, "more than %d redis servers", REDIS_NODES_MAX);
     }
     struct redis_node *n = dr_calloc(1, sizeof *n);
-    if (n == NULL) {
-        return dr_fail_nomem(err);
-    }
     n->host = dr_strndup(host.at, host.len);
     n->port = (int)port;
-    n->name = n->host == NULL                ? NULL
-              : strchr(n->host, ':') != NULL ? dr_asprintf("[%s]:%d", n->host, n->port)
-                                             : dr_asprintf("%s:%d", n->host, n->port);
-    if (n->name == NULL) {
-        redis_node_destroy(n);
-        return dr_fail_nomem(err);
-    }
+    n->name = strchr(n->host, ':') != NULL ? dr_asprintf("[%s]:%d", n->host, n->port)
+                                           : dr_asprintf("%s:%d", n->host, n->port);
     s->node[s->node_count++] = n;
     *out = n;
     return DR_OK;
@@ -149,14 +141,11 @@ static enum dr_code add_named_node(struct redis_store *s, const char *name, stru
                        NAME_BYTES_MAX);
     }
     struct redis_node *n = dr_calloc(1, sizeof *n);
-    if (n == NULL) {
-        return dr_fail_nomem(err);
-    }
     s->node[0] = n;
     s->node_count = s->seed_count = 1;
     n->name = dr_strdup(name);
     n->host = dr_strdup("localhost");
-    return n->name == NULL || n->host == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 static enum dr_code parse_servers(struct redis_store *s, const char *url, struct dr_url_part hosts,
@@ -233,7 +222,7 @@ static enum dr_code read_password(const struct redis_store *s, enum redis_option
     }
     dr_free(*password);
     *password = dr_strdup(value);
-    return *password == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 enum dr_code redis_url_parse(struct redis_store *s, const char *url, struct dr_err *err)
@@ -242,12 +231,10 @@ enum dr_code redis_url_parse(struct redis_store *s, const char *url, struct dr_e
     const char *end = strchrnul(hosts == NULL ? url : hosts, '?');
     struct dr_url_part rest = {end, strlen(end)};
     DR_AUTO(free) char *address = dr_strndup(url, (size_t)(end - url));
-    enum dr_code rc = address == NULL ? dr_fail_nomem(err) : DR_OK;
     for (int i = 0; i < REDIS_OPTION_COUNT; i++) {
         s->number[i] = options[i].preset;
     }
     (void)dr_url_next(&rest, '?');
-    DR_TRY(rc);
     while (rest.at != NULL) {
         DR_TRY(parse_option(s, dr_url_next(&rest, '&'), err));
     }

@@ -29,7 +29,7 @@ const char *redis_schema(const struct redis_spec *p)
     return p->keys.is_general ? SCHEMA("keys") : SCHEMA("stats");
 }
 
-enum dr_code redis_value_encode(const struct redis_value *v, struct dr_str *out, struct dr_err *err)
+void redis_value_encode(const struct redis_value *v, struct dr_str *out)
 {
     const uint32_t count = v->is_plain ? PLAIN_PARTS : v->is_big ? BIG_PARTS : DUMP_PARTS;
     struct dr_value part[BIG_PARTS] = {
@@ -49,7 +49,6 @@ enum dr_code redis_value_encode(const struct redis_value *v, struct dr_str *out,
         part[1] = (struct dr_value){.type = DR_V_INT, .i = PLAIN_FORM};
     }
     dr_values_encode(part + v->is_plain, count, out);
-    return out->is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
 enum dr_code redis_value_decode(const struct dr_item *item, struct redis_value *out,
@@ -190,22 +189,21 @@ void redis_look_free(struct redis_look *l)
     *l = (struct redis_look){0};
 }
 
-static enum dr_code make_look(struct redis_store *s, const struct dr_item *item, size_t count,
-                              bool watch, struct redis_look *out, struct dr_err *err)
+static void make_look(struct redis_store *s, const struct dr_item *item, size_t count, bool watch,
+                      struct redis_look *out)
 {
     const char *expiry = s->lacks_pexpiretime ? "PTTL" : "PEXPIRETIME";
     size_t run_end = 0;
     for (size_t i = 0; i < count; i++) {
         if (watch && i == run_end) {
             size_t run = redis_run_length(s, item, i, count, REDIS_KEYS_PER_COMMAND);
-            DR_TRY(redis_call_make(s, &out->call[out->call_count++], "WATCH", &item[i], run, err));
+            redis_call_make(s, &out->call[out->call_count++], "WATCH", &item[i], run);
             run_end = i + run;
         }
-        DR_TRY(redis_call_make(s, &out->call[out->call_count++],
-                               redis_item_is_plain(&item[i]) ? "GET" : "DUMP", &item[i], 1, err));
-        DR_TRY(redis_call_make(s, &out->call[out->call_count++], expiry, &item[i], 1, err));
+        redis_call_make(s, &out->call[out->call_count++],
+                        redis_item_is_plain(&item[i]) ? "GET" : "DUMP", &item[i], 1);
+        redis_call_make(s, &out->call[out->call_count++], expiry, &item[i], 1);
     }
-    return DR_OK;
 }
 
 static enum dr_code read_one(struct redis_store *s, const struct redis_call *dump,
@@ -275,14 +273,9 @@ enum dr_code redis_look(struct redis_store *s, const char *node, const struct dr
         *out = (struct redis_look){.count = count};
         out->call = dr_arena_alloc(s->scratch, count * CALLS_PER_KEY * sizeof *out->call);
         out->value = dr_arena_alloc(s->scratch, count * sizeof *out->value);
-        if (out->call == NULL || out->value == NULL) {
-            return dr_fail_nomem(err);
-        }
         memset(out->call, 0, count * CALLS_PER_KEY * sizeof *out->call);
-        rc = make_look(s, item, count, watch, out, err);
-        if (rc == DR_OK) {
-            rc = redis_exchange(s, node, out->call, out->call_count, NULL, err);
-        }
+        make_look(s, item, count, watch, out);
+        rc = redis_exchange(s, node, out->call, out->call_count, NULL, err);
         if (rc == DR_OK) {
             rc = read_look(s, out, &again, err);
         }

@@ -37,8 +37,7 @@ static void copy_value(char *buf, size_t buf_bytes, const struct dr_value *v)
     buf[n] = '\0';
 }
 
-static enum dr_code save_position(const struct position *p, struct dr_cursor *out,
-                                  struct dr_err *err)
+static void save_position(const struct position *p, struct dr_cursor *out)
 {
     DR_AUTO(str) struct dr_str text = {0};
     struct dr_value part[POSITION_PARTS] = {
@@ -53,13 +52,9 @@ static enum dr_code save_position(const struct position *p, struct dr_cursor *ou
         {.type = DR_V_INT, .i = (int64_t)p->size},
     };
     dr_values_encode(part, POSITION_PARTS, &text);
-    if (text.is_short) {
-        return dr_fail_nomem(err);
-    }
     assert(text.len <= DR_CURSOR_BYTES_MAX);
     memcpy(out->data, text.data, text.len);
     out->len = (uint32_t)text.len;
-    return DR_OK;
 }
 
 static enum dr_code load_position(const struct dr_cursor *from, struct position *p,
@@ -111,7 +106,8 @@ enum dr_code redis_scan_whole(struct redis_store *s, struct dr_cursor *out, stru
 {
     struct position p;
     DR_TRY(begin_walk(s, NULL, true, &p, err));
-    return save_position(&p, out, err);
+    save_position(&p, out);
+    return DR_OK;
 }
 
 /* The next primary behind the one just walked; false: it was the last. */
@@ -343,5 +339,6 @@ enum dr_code redis_scan_all(struct redis_store *s, const struct dr_range *range,
     if (!batch->is_end && batch->count == 0 && batch->looked == 0) {
         batch->looked = 1; /* the rest of a page of which nothing is left */
     }
-    return save_position(&at, &batch->after, err);
+    save_position(&at, &batch->after);
+    return DR_OK;
 }

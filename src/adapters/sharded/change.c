@@ -26,13 +26,10 @@ static enum dr_code decode(struct sharded_store *s, const struct dr_batch *batch
     }
     out->row = dr_arena_alloc(s->arena, (batch->count + 1) * sizeof *out->row);
     DR_TRY(rc);
-    if (out->row == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint64_t i = 0; i < batch->count; i++) {
         out->row[i] = (struct dr_sql_row){0};
-        DR_TRY(dr_sql_row_decode(&out->shape, batch->item[i].value, batch->item[i].value_len,
-                                 s->arena, &out->row[i], err));
+        dr_sql_row_decode(&out->shape, batch->item[i].value, batch->item[i].value_len, s->arena,
+                          &out->row[i]);
     }
     return DR_OK;
 }
@@ -79,9 +76,6 @@ static enum dr_code delete_keys(const struct erasure *e, struct dr_sqldb *db,
             }
         }
         if (keys > 0) {
-            if (sql.is_short) {
-                return dr_fail_nomem(err);
-            }
             DR_TRY(dr_sqldb_exec(db, dr_str_text(&sql), NULL, 0, NULL, err));
         }
     }
@@ -95,7 +89,7 @@ static enum dr_code erase_copies(void *arg, struct dr_err *err)
     struct sharded_store *s = e->store;
     const uint32_t count = sharded_copies(s, e->shard);
     struct sharded_copy *copy = dr_arena_alloc(s->arena, count * sizeof *copy);
-    enum dr_code rc = copy == NULL ? dr_fail_nomem(err) : sharded_check_map(s, err);
+    enum dr_code rc = sharded_check_map(s, err);
     uint32_t begun = 1;
     for (; rc == DR_OK && begun < count; begun++) {
         struct sharded_copy *c = &copy[begun];
@@ -203,9 +197,6 @@ static enum dr_code each_part(struct sharded_store *s, const struct dr_range *ra
 {
     uint32_t *shard_of = dr_arena_alloc(s->arena, batch->count * sizeof *shard_of);
     struct dr_item *item = dr_arena_alloc(s->arena, batch->count * sizeof *item);
-    if (shard_of == NULL || item == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(find_shards(s, range->collection, batch, shard_of, err));
     enum dr_code rc = DR_OK;
     for (uint32_t shard = 0; rc == DR_OK && shard < sharded_count(s); shard++) {
@@ -257,22 +248,17 @@ static enum dr_code restore_to_others(struct sharded_store *s, uint32_t shard,
 }
 
 /* The items of `part` that `is_wanted`, as a batch of their own. */
-static enum dr_code choose(struct sharded_store *s, const struct dr_batch *part,
-                           bool (*is_wanted)(const struct dr_item *item), struct dr_batch *out,
-                           struct dr_err *err)
+static void choose(struct sharded_store *s, const struct dr_batch *part,
+                   bool (*is_wanted)(const struct dr_item *item), struct dr_batch *out)
 {
     out->arena = part->arena;
     out->schema = part->schema;
     out->item = dr_arena_alloc(s->arena, part->count * sizeof *out->item);
-    if (out->item == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint64_t i = 0; i < part->count; i++) {
         if (is_wanted(&part->item[i])) {
             out->item[out->count++] = part->item[i];
         }
     }
-    return DR_OK;
 }
 
 /* ---- probing ---- */
@@ -291,7 +277,7 @@ static enum dr_code probe_part(struct sharded_store *s, uint32_t shard,
     struct dr_batch kept = {0};
     DR_TRY(sharded_open(s, shard, 0, range, &first, err));
     DR_TRY(dr_store_probe(first.node->store, &first.range, part, tally, err));
-    DR_TRY(choose(s, part, is_there, &kept, err));
+    choose(s, part, is_there, &kept);
     return restore_to_others(s, shard, range, &kept, err);
 }
 
@@ -328,7 +314,7 @@ static enum dr_code restore_part(struct sharded_store *s, uint32_t shard,
         trial.mode = DR_RESTORE_DRY_RUN;
         tried.restore = &trial;
         DR_TRY(dr_store_restore(first.node->store, &tried, part, tally, err));
-        DR_TRY(choose(s, part, is_accepted, &accepted, err));
+        choose(s, part, is_accepted, &accepted);
         DR_TRY(restore_to_others(s, shard, range, &accepted, err));
         DR_TRY(dr_fault_pass("store.sharded.copies_restored", err));
     }

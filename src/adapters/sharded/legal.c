@@ -41,7 +41,7 @@ static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count
     DR_TRY(count_shards(s, selection, selection, out, err));
     if (json_object_update_new(selection,
                                json_pack("{s:s, s:b}", "table", s->table, "sharded", true)) != 0) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return DR_OK;
 }

@@ -52,10 +52,8 @@ enum dr_code sharded_begin(struct sharded_store *s, const char *collection, stru
     json_decref(s->map);
     s->map = NULL;
     s->arena = dr_arena_create(BLOCK_BYTES);
-    s->table =
-        s->arena == NULL ? NULL : dr_arena_strdup(s->arena, dot == NULL ? collection : dot + 1);
-    enum dr_code rc =
-        s->table == NULL ? dr_fail_nomem(err) : dr_sharded_map(s->table, &s->map, err);
+    s->table = dr_arena_strdup(s->arena, dot == NULL ? collection : dot + 1);
+    enum dr_code rc = dr_sharded_map(s->table, &s->map, err);
     if (rc == DR_NOT_FOUND) {
         return dr_fail(err, rc,
                        "this data folder has no sharded table %s; to bring archived rows into an "
@@ -131,12 +129,8 @@ static enum dr_code find_node(struct sharded_store *s, const char *url, struct s
         }
     }
     struct sharded_node *n = dr_calloc(1, sizeof *n);
-    if (n == NULL) {
-        return dr_fail_nomem(err);
-    }
     n->url = dr_strdup(url);
-    enum dr_code rc =
-        n->url == NULL ? dr_fail_nomem(err) : dr_shard_open(url, &n->store, &primary, err);
+    enum dr_code rc = dr_shard_open(url, &n->store, &primary, err);
     if (rc == DR_OK) {
         rc = dr_url_is_file(url) ? dr_sqldb_open_file(dr_url_file(url), &n->db, err)
                                  : dr_sqldb_open(primary, &n->db, err);
@@ -160,7 +154,7 @@ enum dr_code sharded_spec(struct sharded_store *s, const struct sharded_copy *c,
     DR_AUTO(free) char *text = bad != 0 ? NULL : dr_json_text(job);
     *out = text == NULL ? NULL : dr_arena_strdup(s->arena, text);
     json_decref(job);
-    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code sharded_open(struct sharded_store *s, uint32_t shard, uint32_t copy,
@@ -183,9 +177,6 @@ enum dr_code sharded_open(struct sharded_store *s, uint32_t shard, uint32_t copy
     }
     out->range = *range;
     out->range.collection = dr_arena_printf(s->arena, "%s.%s", out->schema, out->table);
-    if (out->range.collection == NULL) {
-        return dr_fail_nomem(err);
-    }
     if (range->spec != NULL) {
         DR_TRY(sharded_spec(s, out, range->spec, &out->range.spec, err));
     }

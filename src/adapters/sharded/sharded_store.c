@@ -12,7 +12,7 @@ static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *
         return dr_fail(err, DR_INPUT, "the store of sharded tables is written " DR_SHARDED_URL);
     }
     *impl_out = dr_calloc(1, sizeof(struct sharded_store));
-    return *impl_out == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 static void close_store(void *impl)

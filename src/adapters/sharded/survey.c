@@ -110,7 +110,7 @@ static enum dr_code write_extra(struct sharded_store *s, const struct sum *sum,
                                                         copy.schema, "table", copy.table));
     DR_AUTO(free) char *text = bad != 0 ? NULL : dr_json_text(sum->extra);
     survey->extra = text == NULL ? NULL : dr_arena_strdup(survey->arena, text);
-    return survey->extra == NULL ? dr_fail_nomem(err) : DR_OK;
+    return survey->extra == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 /* Takes over the model's memory. */
@@ -123,9 +123,6 @@ static enum dr_code present(struct sharded_store *s, struct sum *sum, struct dr_
     struct dr_collection *c = survey->collection;
     struct dr_chunk *chunk = dr_arena_memdup(survey->arena, c->chunk, sizeof *chunk);
     c->name = dr_arena_printf(survey->arena, "main.%s", s->table);
-    if (chunk == NULL || c->name == NULL) {
-        return dr_fail_nomem(err);
-    }
     survey->database = "main";
     c->table = NULL; /* no command can name it */
     c->epoch = 0;

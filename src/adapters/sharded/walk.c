@@ -77,7 +77,7 @@ static enum dr_code rename_schema(const struct sharded_store *s, uint32_t shard,
         json_pack("{s:I, s:I}", "number", (json_int_t)shard, "of", (json_int_t)sharded_count(s)));
     DR_AUTO(free) char *text = bad != 0 ? NULL : dr_json_text_in_order(schema);
     b->schema = text == NULL ? NULL : dr_arena_strdup(b->arena, text);
-    return b->schema == NULL ? dr_fail_nomem(err) : DR_OK;
+    return b->schema == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code scan(struct sharded_store *s, const struct dr_range *range,

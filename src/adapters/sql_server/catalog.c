@@ -41,7 +41,7 @@ static bool is_plain_set(const char *type)
 }
 
 /* ENUM and SET are sorted by number but compared as text, BIT and geometry are neither. */
-static bool derive_mariadb_column(struct dr_arena *a, const char *base, struct sql_store_column *c)
+static void derive_mariadb_column(struct dr_arena *a, const char *base, struct sql_store_column *c)
 {
     const char *details = c->type + strcspn(c->type, "(");
     c->is_unsigned = strcasestr(c->type, "unsigned") != NULL;
@@ -60,12 +60,11 @@ static bool derive_mariadb_column(struct dr_arena *a, const char *base, struct s
         strchr(c->type, '?') == NULL) {
         c->is_sortable = true;
         c->rank = dr_arena_printf(a, "FIELD(CAST(? AS BINARY), %s", details + 1);
-        return c->rank != NULL;
+        return;
     }
-    return c->param != NULL;
 }
 
-static bool derive_column(struct sql_store_table *t, const struct dr_sql_column *from)
+static void derive_column(struct sql_store_table *t, const struct dr_sql_column *from)
 {
     bool is_pg = t->described->dialect == DR_SQL_POSTGRES;
     struct sql_store_column *c = &t->column[t->column_count++];
@@ -81,13 +80,13 @@ static bool derive_column(struct sql_store_table *t, const struct dr_sql_column 
         c->read = strcmp(from->read, c->quoted) == 0 ? c->quoted : from->read;
     }
     if (!is_pg) {
-        return derive_mariadb_column(t->arena, from->base_type, c);
+        derive_mariadb_column(t->arena, from->base_type, c);
+        return;
     }
     c->is_bool = strcmp(from->base_type, "bool") == 0;
     c->is_oid = strcmp(from->base_type, "oid") == 0;
     c->is_sortable = true; /* any type with a B-tree index has an order */
     c->param = dr_arena_printf(t->arena, "?::%s", c->type);
-    return c->param != NULL;
 }
 
 /* ---- indexes ---- */
@@ -155,12 +154,12 @@ static bool derive_keys(struct sql_store_table *t)
         return true;
     }
     t->by_enum = dr_arena_memdup(t->arena, &by_enum, sizeof by_enum);
-    return t->by_enum != NULL;
+    return true;
 }
 
 /* ---- children ---- */
 
-static bool derive_child(struct sql_store_table *t, const struct dr_sql_foreign_key *k)
+static void derive_child(struct sql_store_table *t, const struct dr_sql_foreign_key *k)
 {
     DR_AUTO(str) struct dr_str quoted = {0};
     DR_AUTO(str) struct dr_str columns = {0};
@@ -186,9 +185,6 @@ static bool derive_child(struct sql_store_table *t, const struct dr_sql_foreign_
         .is_self = k->is_self,
         .is_readable = k->is_readable,
         .is_indexed = k->is_indexed};
-    bool is_short = quoted.is_short || columns.is_short || join.is_short;
-    return !is_short && c->name != NULL && c->quoted != NULL && c->columns != NULL &&
-           c->join != NULL;
 }
 
 /* ---- the table ---- */
@@ -198,9 +194,6 @@ struct sql_store_table *sql_store_table_derive(const struct dr_sqldb *db, struct
 {
     struct dr_arena *a = from->arena;
     struct sql_store_table *t = dr_arena_alloc(a, sizeof *t);
-    if (t == NULL) {
-        return NULL;
-    }
     *t = (struct sql_store_table){
         .arena = a,
         .described = from,
@@ -220,10 +213,10 @@ struct sql_store_table *sql_store_table_derive(const struct dr_sqldb *db, struct
         .is_transactional = from->is_transactional,
         .rows_estimate = from->rows_estimate,
         .bytes = from->bytes};
-    bool is_good = t->shown != NULL && t->from != NULL && t->column != NULL && t->index != NULL &&
-                   t->child != NULL && t->schema_text != NULL;
+    bool is_good = t->schema_text != NULL;
     for (uint32_t i = 0; is_good && i < from->column_count; i++) {
-        is_good = derive_column(t, &from->column[i]);
+        derive_column(t, &from->column[i]);
+        is_good = true;
     }
     for (uint32_t i = 0; is_good && i < from->index_count; i++) {
         if (!from->index[i].is_hidden) { /* which cannot be forced */
@@ -231,7 +224,8 @@ struct sql_store_table *sql_store_table_derive(const struct dr_sqldb *db, struct
         }
     }
     for (uint32_t i = 0; is_good && i < from->child_count; i++) {
-        is_good = derive_child(t, &from->child[i]);
+        derive_child(t, &from->child[i]);
+        is_good = true;
     }
     return is_good && derive_keys(t) ? t : NULL;
 }

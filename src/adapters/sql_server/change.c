@@ -29,20 +29,13 @@ static int order_items(const void *a, const void *b, void *arg)
     return order != 0 ? order : x < y ? -1 : x > y;
 }
 
-enum dr_code sql_store_change_sort(struct sql_store_change *c, const struct dr_batch *b,
-                                   struct dr_err *err)
+void sql_store_change_sort(struct sql_store_change *c, const struct dr_batch *b)
 {
     c->batch = b;
     c->arena = c->arena != NULL ? c->arena : dr_arena_create(CHANGE_BLOCK_BYTES);
-    if (c->arena == NULL) {
-        return dr_fail_nomem(err);
-    }
     c->sorted = dr_arena_alloc(c->arena, (b->count + 1) * sizeof *c->sorted);
     c->state = dr_arena_alloc(c->arena, (b->count + 1) * sizeof *c->state);
     c->is_double = dr_arena_alloc(c->arena, b->count + 1);
-    if (c->sorted == NULL || c->state == NULL || c->is_double == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint64_t i = 0; i < b->count; i++) {
         c->sorted[i] = i;
         c->state[i] = SQL_STORE_ABSENT;
@@ -54,7 +47,6 @@ enum dr_code sql_store_change_sort(struct sql_store_change *c, const struct dr_b
         const struct dr_item *y = &b->item[c->sorted[i]];
         c->is_double[c->sorted[i]] = compare_keys(x->key, x->key_len, y->key, y->key_len) == 0;
     }
-    return DR_OK;
 }
 
 bool sql_store_find_item(const struct sql_store_change *c, const void *key, size_t len,
@@ -95,9 +87,6 @@ static enum dr_code decode_keys(struct sql_store_change *c, struct dr_err *err)
     uint64_t count = c->batch->count;
     const struct sql_store_table *t = c->table;
     c->key = dr_arena_alloc(c->arena, (count * t->key_count + 1) * sizeof *c->key);
-    if (c->key == NULL) {
-        return dr_fail_nomem(err);
-    }
     c->has_values = true;
     for (uint64_t i = 0; i < count; i++) {
         const struct dr_item *item = &c->batch->item[i];
@@ -106,7 +95,8 @@ static enum dr_code decode_keys(struct sql_store_change *c, struct dr_err *err)
             DR_TRY(sql_store_key_decode(t, item, &c->key[i * t->key_count], err));
         }
     }
-    return sql_store_change_sort(c, c->batch, err);
+    sql_store_change_sort(c, c->batch);
+    return DR_OK;
 }
 
 /* A walk by index has no bounds of its own, and its index may be gone by now. */
@@ -126,7 +116,7 @@ enum dr_code sql_store_change_init(struct sql_store_change *c, void *impl, const
     dr_str_init(&c->text);
     dr_str_init(&c->key_text);
     c->arena = dr_arena_create(CHANGE_BLOCK_BYTES);
-    enum dr_code rc = c->arena == NULL ? dr_fail_nomem(err) : sql_store_find_node(r->node, err);
+    enum dr_code rc = sql_store_find_node(r->node, err);
     if (rc == DR_OK) {
         rc = plan_change(c, err);
     }
@@ -186,9 +176,6 @@ enum dr_code sql_store_take_look(void *arg, const struct dr_value *value, uint32
     assert(count == t->key_count + (c->has_values ? t->archived_count : 0));
     dr_str_clear(&c->key_text);
     dr_values_encode(value, t->key_count, &c->key_text);
-    if (c->key_text.is_short) {
-        return dr_fail_nomem(err);
-    }
     if (!sql_store_find_item(c, c->key_text.data, c->key_text.len, &at)) {
         c->strangers++;
         return DR_OK;
@@ -198,9 +185,6 @@ enum dr_code sql_store_take_look(void *arg, const struct dr_value *value, uint32
     if (c->has_values) {
         dr_str_clear(&c->text);
         dr_values_encode(value + t->key_count, t->archived_count, &c->text);
-        if (c->text.is_short) {
-            return dr_fail_nomem(err);
-        }
         bool is_same = c->text.len == item->value_len &&
                        memcmp(c->text.data, item->value, item->value_len) == 0;
         c->state[at] = is_same ? SQL_STORE_SAME : SQL_STORE_CHANGED;
@@ -221,9 +205,6 @@ static enum dr_code take_mark(void *arg, const struct dr_value *value, uint32_t 
     uint64_t at = 0;
     dr_str_clear(&c->key_text);
     dr_values_encode(value, c->table->key_count, &c->key_text);
-    if (c->key_text.is_short) {
-        return dr_fail_nomem(err);
-    }
     if (!sql_store_find_item(c, c->key_text.data, c->key_text.len, &at)) {
         c->strangers++;
     } else if (c->state[at] == SQL_STORE_ABSENT) {
@@ -349,18 +330,17 @@ enum dr_code sql_store_look_at(struct sql_store_change *c, const uint64_t *pick,
 {
     uint64_t each = sql_store_keys_each(c->table);
     uint64_t *left = dr_arena_alloc(c->arena, (each + 1) * sizeof *left);
-    enum dr_code rc = left == NULL ? dr_fail_nomem(err) : DR_OK;
     for (uint64_t i = 0; i < count; i++) {
         c->state[pick[i]] = SQL_STORE_ABSENT;
     }
-    for (uint64_t from = 0; rc == DR_OK && from < count; from += each) {
+    for (uint64_t from = 0; from < count; from += each) {
         uint64_t some = count - from < each ? count - from : each;
         DR_TRY(look_at_some(c, pick + from, some, look, left, err));
         if (look == SQL_STORE_LOOK_LOCK && c->walk.checks_references) {
             DR_TRY(spare_referenced(c, pick + from, some, left, err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- probe ---- */
@@ -369,9 +349,6 @@ static enum dr_code probe_keys(struct sql_store_change *c, struct dr_err *err)
 {
     uint64_t count = 0;
     uint64_t *pick = dr_arena_alloc(c->arena, (c->batch->count + 1) * sizeof *pick);
-    if (pick == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint64_t i = 0; i < c->batch->count; i++) {
         if (!c->is_double[i]) {
             pick[count++] = i;

@@ -88,9 +88,6 @@ static enum dr_code find_index(struct run *r, struct place *out, struct dr_err *
         dr_str_add(&r->sql, is_pg ? " AND n.nspname = ?::text" : " AND TABLE_SCHEMA = ?");
         param[count++] = sql_store_text(r->schema);
     }
-    if (r->sql.is_short) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_sqldb_query(r->s->db, dr_str_text(&r->sql), param, count, take_place, out, err));
     return out->count > 1
                ? dr_fail(err, DR_CONFLICT, "%" PRIu32 " indexes are called \"%s\"; name the table",
@@ -98,7 +95,7 @@ static enum dr_code find_index(struct run *r, struct place *out, struct dr_err *
                : DR_OK;
 }
 
-/* The statement with the next of `names`, quoted, in the place of each @; NULL: memory is short. */
+/* The statement with the next of `names`, quoted, in the place of each @. */
 static const char *with_names(struct run *r, const char *form, const char *const *names)
 {
     dr_str_clear(&r->sql);
@@ -109,7 +106,7 @@ static const char *with_names(struct run *r, const char *form, const char *const
             dr_str_addc(&r->sql, *form);
         }
     }
-    return r->sql.is_short ? NULL : dr_str_text(&r->sql);
+    return dr_str_text(&r->sql);
 }
 
 #define SQL(r, form, ...) with_names(r, form, (const char *const[]){__VA_ARGS__})
@@ -247,9 +244,8 @@ static enum dr_code drop_empty_tables(struct run *r, struct dr_err *err)
         }
     }
     DR_TRY(rc);
-    if (sql.len > 0 || sql.is_short) {
-        DR_TRY(execute(r, sql.is_short ? NULL : dr_str_text(&sql),
-                       r->is_group ? DR_OK : DR_NOT_FOUND, err));
+    if (sql.len > 0) {
+        DR_TRY(execute(r, dr_str_text(&sql), r->is_group ? DR_OK : DR_NOT_FOUND, err));
     }
     return DR_OK;
 }
@@ -320,7 +316,7 @@ enum dr_code sql_store_command(void *impl, const char *node, const struct dr_sto
     struct run r = {
         .s = s, .is_group = is_group(first), .arena = dr_arena_create(COMMAND_BLOCK_BYTES)};
     dr_str_init(&r.sql);
-    enum dr_code rc = r.arena == NULL ? dr_fail_nomem(err) : sql_store_find_node(node, err);
+    enum dr_code rc = sql_store_find_node(node, err);
     if (rc == DR_OK) {
         rc = dr_fault_pass("store.sql.command.begun", err);
     }

@@ -5,11 +5,9 @@
 
 #include "adapters/sql_server/sql_private.h"
 
-static enum dr_code keep(struct dr_str *text, struct dr_arena *a, const char **out,
-                         struct dr_err *err)
+static void keep(struct dr_str *text, struct dr_arena *a, const char **out)
 {
-    *out = text->is_short ? NULL : dr_arena_strdup(a, dr_str_text(text));
-    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    *out = dr_arena_strdup(a, dr_str_text(text));
 }
 
 /* Encodes the command that creates the table, and releases `statement`. */
@@ -20,7 +18,6 @@ static void add_table(const struct sql_store_table *t, struct dr_str *statement,
                                             .table = t->name,
                                             .statement = dr_str_text(statement)};
     dr_store_command_encode(&create, out);
-    out->is_short = out->is_short || statement->is_short;
     dr_str_fini(statement);
 }
 
@@ -49,8 +46,7 @@ static enum dr_code take_shown(void *arg, const struct dr_value *v, uint32_t cou
         dr_str_addn(&statement, (const char *)v[1].data + head.len, v[1].len - head.len);
         add_table(s->table, &statement, s->out);
     }
-    bool is_short = head.is_short;
-    return is_short ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 static enum dr_code create_mariadb(struct sql_store *s, const struct sql_store_table *t,
@@ -59,9 +55,6 @@ static enum dr_code create_mariadb(struct sql_store *s, const struct sql_store_t
     DR_AUTO(str) struct dr_str sql = {0};
     struct shown shown = {.table = t, .out = out};
     dr_str_addf(&sql, "SHOW CREATE TABLE %s", t->quoted);
-    if (sql.is_short) {
-        return dr_fail_nomem(err);
-    }
     return dr_sqldb_query(s->db, dr_str_text(&sql), NULL, 0, take_shown, &shown, err);
 }
 
@@ -169,7 +162,6 @@ static void add_piece(struct dr_str *to, const char *between, const struct dr_va
         DR_AUTO(free) char *text = dr_strndup(v->data, v->len);
         dr_store_command_encode(
             &(struct dr_store_command){.action = DR_DO_STATEMENT, .statement = text}, to);
-        to->is_short = to->is_short || text == NULL;
     } else if (v->type == DR_V_TEXT) {
         dr_str_add(to, to->len > 0 ? between : "");
         dr_str_addn(to, v->data, v->len);
@@ -243,9 +235,6 @@ static enum dr_code create_postgres(struct sql_store *s, const struct sql_store_
     }
 out:
     for (int i = 0; i < PIECES; i++) {
-        if (rc == DR_OK && (p[i].text.is_short || p[i].second.is_short)) {
-            rc = dr_fail_nomem(err);
-        }
         dr_str_fini(&p[i].text);
         dr_str_fini(&p[i].second);
     }
@@ -260,8 +249,8 @@ enum dr_code sql_store_create_text(struct sql_store *s, const struct sql_store_t
     *out = NULL;
     DR_TRY(s->is_pg ? create_postgres(s, t, &text, warning, err)
                     : create_mariadb(s, t, &text, err));
-    if (text.len > 0 || text.is_short) {
-        DR_TRY(keep(&text, a, out, err));
+    if (text.len > 0) {
+        keep(&text, a, out);
     }
     return DR_OK;
 }

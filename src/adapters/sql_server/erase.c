@@ -292,9 +292,6 @@ static enum dr_code delete_same(struct sql_store_change *c, const uint64_t *pick
     uint64_t each = sql_store_keys_each(c->table);
     uint64_t found = 0;
     uint64_t *same = dr_arena_alloc(c->arena, (count + 1) * sizeof *same);
-    if (same == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint64_t i = 0; i < count; i++) {
         if (c->state[pick[i]] == SQL_STORE_SAME) {
             same[found++] = pick[i];
@@ -443,9 +440,6 @@ static enum dr_code erase_keys(struct sql_store_change *c, struct dr_err *err)
 {
     uint64_t count = 0;
     uint64_t *pick = dr_arena_alloc(c->arena, (c->batch->count + 1) * sizeof *pick);
-    if (pick == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint64_t i = 0; i < c->batch->count; i++) {
         if (!c->is_double[i]) {
             pick[count++] = i;

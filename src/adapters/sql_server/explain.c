@@ -281,5 +281,5 @@ enum dr_code sql_store_survey_listing(struct sql_store *s, struct sql_store_tabl
     enum dr_code rc =
         t->key_count == 0 && t->by_enum == NULL ? DR_OK : sql_store_find_listing(s, &w, &x, err);
     c->serving_index = x == NULL ? NULL : dr_arena_strdup(a, x->shown.name);
-    return rc == DR_OK && x != NULL && c->serving_index == NULL ? dr_fail_nomem(err) : rc;
+    return rc;
 }

@@ -208,8 +208,7 @@ static enum dr_code read_vacuum(struct sql_store *s, struct sql_store_vitals *ou
         return DR_OK;
     }
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(256);
-    enum dr_code rc = a == NULL ? dr_fail_nomem(err)
-                                : sql_store_split_name(s->last_table, a, &schema, &name, err);
+    enum dr_code rc = sql_store_split_name(s->last_table, a, &schema, &name, err);
     DR_AUTO(str) struct dr_str quoted = {0};
     if (rc == DR_OK) {
         dr_sql_quote_name(&quoted, schema);
@@ -217,8 +216,7 @@ static enum dr_code read_vacuum(struct sql_store *s, struct sql_store_vitals *ou
         dr_sql_quote_name(&quoted, name);
         struct dr_value param[2] = {sql_store_text(dr_str_text(&quoted)),
                                     sql_store_text(dr_str_text(&quoted))};
-        rc = quoted.is_short ? dr_fail_nomem(err)
-                             : dr_sqldb_query(s->db, vacuum_sql, param, 2, take_reading, &r, err);
+        rc = dr_sqldb_query(s->db, vacuum_sql, param, 2, take_reading, &r, err);
     }
     if (rc == DR_DENIED) {
         s->blind |= SQL_STORE_BRAKE_VACUUM;

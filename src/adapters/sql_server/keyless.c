@@ -183,9 +183,6 @@ enum dr_code sql_store_keyless_delete(struct sql_store_change *c, struct dr_err 
         return sql_store_mask_keyless(c, err);
     }
     struct dr_value *row = make_row(c);
-    if (row == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = DR_OK;
     for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
         const struct dr_item *place = c->store->is_pg ? find_ahead(c, i) : NULL;
@@ -256,10 +253,9 @@ static enum dr_code take_ahead(void *arg, const struct dr_value *value, uint32_t
     }
     dr_str_clear(&r->text);
     dr_values_encode(value, stored, &r->text);
-    return r->text.is_short ? dr_fail_nomem(err)
-                            : dr_batch_add(r->ahead->rows, r->text.data, r->text.len,
-                                           count > stored ? value[stored].data : NULL,
-                                           count > stored ? value[stored].len : 0, err);
+    return dr_batch_add(r->ahead->rows, r->text.data, r->text.len,
+                        count > stored ? value[stored].data : NULL,
+                        count > stored ? value[stored].len : 0, err);
 }
 
 static enum dr_code count_twin(void *arg, const struct dr_value *value, uint32_t count,
@@ -272,7 +268,7 @@ static enum dr_code count_twin(void *arg, const struct dr_value *value, uint32_t
     if (sql_store_find_item(&r->change, r->text.data, r->text.len, &at)) {
         r->ahead->later[at]++;
     }
-    return r->text.is_short ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 /* Puts the size of each group of twins at its first row, and counts down from there. If not all
@@ -305,9 +301,6 @@ static enum dr_code read_ahead(struct sql_store *s, const struct sql_store_walk 
     sql_store_forget_lists(s);
     struct sql_store_ahead *a = s->ahead = dr_calloc(1, sizeof *a);
     struct reading r = {.walk = w, .ahead = a};
-    if (a == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_batch_create(&a->rows, err));
     sql_store_query_init_in(&q, s, w);
     add_select(&q, w);
@@ -321,7 +314,7 @@ static enum dr_code read_ahead(struct sql_store *s, const struct sql_store_walk 
     }
     if (rc == DR_OK && budget->with_values && !is_brief) {
         a->later = dr_calloc(a->rows->count + 1, sizeof *a->later);
-        rc = a->later == NULL ? dr_fail_nomem(err) : sql_store_change_sort(&r.change, a->rows, err);
+        sql_store_change_sort(&r.change, a->rows);
     }
     if (rc == DR_OK && a->later != NULL) {
         sql_store_query_clear(&q);
@@ -339,12 +332,10 @@ static enum dr_code note_twins(const struct sql_store_ahead *a, const struct sql
                                struct dr_batch *batch, struct dr_err *err)
 {
     struct sql_store_change c = {.table = (struct sql_store_table *)t};
-    enum dr_code rc = sql_store_change_sort(&c, batch, err);
-    struct dr_value *row = rc == DR_OK ? make_row(&c) : NULL;
+    sql_store_change_sort(&c, batch);
+    enum dr_code rc = DR_OK;
+    struct dr_value *row = make_row(&c);
     int64_t outside = 0;
-    if (rc == DR_OK && row == NULL) {
-        rc = dr_fail_nomem(err);
-    }
     for (uint64_t i = batch->count; rc == DR_OK && i-- > 0;) {
         if (i + 1 == batch->count || !c.is_double[c.sorted[i + 1]]) {
             outside = a->later[a->from + c.sorted[i]];
@@ -426,9 +417,6 @@ enum dr_code sql_store_keyless_scan(struct sql_store *s, const struct dr_range *
     }
     at[0].i += (int64_t)batch->count;
     dr_values_encode(at, 2, &text);
-    if (rc == DR_OK && text.is_short) {
-        rc = dr_fail_nomem(err);
-    }
     if (rc == DR_OK) {
         const struct dr_batch *rows = s->ahead->rows;
         batch->is_end = (rows->is_end && s->ahead->upto == rows->count) || at[0].i >= at[1].i;
@@ -445,9 +433,6 @@ enum dr_code sql_store_keyless_scan(struct sql_store *s, const struct dr_range *
 enum dr_code sql_store_keyless_probe(struct sql_store_change *c, struct dr_err *err)
 {
     struct dr_value *row = make_row(c);
-    if (row == NULL) {
-        return dr_fail_nomem(err);
-    }
     int64_t left = 0;
     enum dr_code rc = DR_OK;
     for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {

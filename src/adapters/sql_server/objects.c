@@ -21,8 +21,7 @@ static json_t *columns_of(const json_t *schema)
 static enum dr_code take_existing(void *arg, const struct dr_value *v, uint32_t count,
                                   struct dr_err *err)
 {
-    return json_array_append_new(arg, json_integer(sql_store_int(&v[0]))) == 0 ? DR_OK
-                                                                               : dr_fail_nomem(err);
+    return dr_json_add(arg, json_integer(sql_store_int(&v[0])), err);
 }
 
 static enum dr_code note_column(struct sql_store *s, const struct sql_store_table *t,
@@ -32,9 +31,6 @@ static enum dr_code note_column(struct sql_store *s, const struct sql_store_tabl
     DR_AUTO(str) struct dr_str oids = {0};
     DR_AUTO(free) struct dr_value *row = dr_calloc(t->archived_count + 1, sizeof *row);
     DR_AUTO(json) json_t *existing = json_array();
-    if (row == NULL || existing == NULL) {
-        return dr_fail_nomem(err);
-    }
     dr_str_add(&oids, "{0");
     enum dr_code rc = DR_OK;
     for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
@@ -46,15 +42,12 @@ static enum dr_code note_column(struct sql_store *s, const struct sql_store_tabl
     dr_str_addc(&oids, '}');
     const struct dr_value param = sql_store_text(dr_str_text(&oids));
     DR_TRY(rc);
-    if (oids.is_short) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_sqldb_query(s->db,
                           "SELECT oid::int8 FROM pg_catalog.pg_largeobject_metadata"
                           " WHERE oid = ANY (?::oid[]) ORDER BY 1",
                           &param, 1, take_existing, existing, err));
-    if (json_array_size(existing) > 0 && json_object_set(column, list_name, existing) != 0) {
-        return dr_fail_nomem(err);
+    if (json_array_size(existing) > 0) {
+        DR_TRY(dr_json_set(column, list_name, json_incref(existing), err));
     }
     return DR_OK;
 }
@@ -74,7 +67,7 @@ static enum dr_code note_objects(struct sql_store *s, const struct sql_store_tab
     }
     DR_AUTO(free) char *text = rc == DR_OK ? dr_json_text_in_order(schema) : NULL;
     batch->schema = text == NULL ? NULL : dr_arena_strdup(batch->arena, text);
-    return rc == DR_OK && batch->schema == NULL ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && batch->schema == NULL ? dr_fail_text(err) : rc;
 }
 
 enum dr_code sql_store_set_schema(struct sql_store *s, const struct sql_store_table *t,
@@ -86,7 +79,7 @@ enum dr_code sql_store_set_schema(struct sql_store *s, const struct sql_store_ta
         }
     }
     batch->schema = dr_arena_strdup(batch->arena, t->schema_text);
-    return batch->schema == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 /* ---- restoring ---- */
@@ -101,9 +94,7 @@ static enum dr_code take_lost(void *arg, const struct dr_value *v, uint32_t coun
                               struct dr_err *err)
 {
     struct lost *lost = arg;
-    if (!DR_ARRAY_GROW_IN(lost->arena, lost->oid, lost->count, lost->room)) {
-        return dr_fail_nomem(err);
-    }
+    DR_ARRAY_GROW_IN(lost->arena, lost->oid, lost->count, lost->room);
     lost->oid[lost->count++] = sql_store_int(&v[0]);
     return DR_OK;
 }
@@ -124,9 +115,9 @@ static enum dr_code reject_by_column(struct sql_store *s, struct dr_sql_batch *b
                         "the large object that column %s points to has been removed; restore the "
                         "object from a backup, then roll back again",
                         b->shape.column[at].name);
-    char *text = reason == NULL ? NULL : dr_json_text(list);
+    char *text = dr_json_text(list);
     if (text == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     const struct dr_value param = sql_store_text(text);
     enum dr_code rc = dr_sqldb_query(

@@ -64,17 +64,12 @@ static const char *skip_item(const char *at, bool has_escapes)
 
 const char **partition_split(struct dr_partition *p, const char *at)
 {
-    static const char *none[] = {NULL};
     const bool has_escapes = !p->store->is_pg;
     size_t count = 0;
     for (const char *end = at; *end == '(' || *end == ','; end = skip_item(end + 1, has_escapes)) {
         count++;
     }
     const char **item = dr_arena_alloc(p->arena, (count + 1) * sizeof *item);
-    if (item == NULL) {
-        p->rc = dr_fail_nomem(p->err);
-        return none;
-    }
     for (size_t i = 0; i < count; i++) {
         const char *from = at + 1 + strspn(at + 1, " \n");
         at = skip_item(from, has_escapes);
@@ -340,7 +335,7 @@ enum dr_code sql_store_survey_partitions(struct sql_store *s, const struct sql_s
     }
     *out = json_pack("{s:o, s:o, s:s*, s:s*}", "dropped", search.dropped, "kept", search.kept,
                      "why_none", search.why_none, "detached", find_detached(&search.p));
-    const enum dr_code rc = *out == NULL && search.p.rc == DR_OK ? dr_fail_nomem(err) : search.p.rc;
+    const enum dr_code rc = *out == NULL && search.p.rc == DR_OK ? dr_fail_text(err) : search.p.rc;
     partition_fini(&search.p);
     return rc;
 }

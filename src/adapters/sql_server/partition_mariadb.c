@@ -101,7 +101,6 @@ static void list(struct dr_partition *p, const char *id, struct partition_level 
     const bool is_range = dr_starts_with(partition_cell(&rows, 0, 2), "RANGE");
     out->key = key[0] != NULL && (key[1] == NULL || is_range) ? key[0] : NULL;
     out->entry = dr_arena_alloc(p->arena, (rows.count + 1) * sizeof *out->entry);
-    p->rc = out->entry == NULL ? dr_fail_nomem(p->err) : p->rc;
     const char **definition = l.partitions;
     for (size_t i = 0; out->entry != NULL && i < rows.count; i++) {
         const char *name = partition_cell(&rows, i, 0);

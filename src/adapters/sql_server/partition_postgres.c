@@ -31,8 +31,7 @@ static void list(struct dr_partition *p, const char *id, struct partition_level 
     const char *key = partition_cell(&rows, 0, 4);
     out->key = key[0] == '\0' ? NULL : partition_quote(p, key);
     out->entry = dr_arena_alloc(p->arena, (rows.count + 1) * sizeof *out->entry);
-    p->rc = out->entry == NULL ? dr_fail_nomem(p->err) : p->rc;
-    for (size_t i = 0; out->entry != NULL && i < rows.count; i++) {
+    for (size_t i = 0; i < rows.count; i++) {
         out->entry[out->count++] =
             (struct partition_entry){.name = partition_cell(&rows, i, 0),
                                      .id = partition_cell(&rows, i, 1),

@@ -71,7 +71,7 @@ void partition_init(struct dr_partition *p, struct sql_store *s, const char *col
                     struct dr_err *err);
 void partition_fini(struct dr_partition *p);
 void partition_load_table(struct dr_partition *p);
-/* Texts in the arena; "" when memory is short. */
+/* Texts in the arena. */
 const char *partition_text(struct dr_partition *p, const char *fmt, ...) DR_PRINTF(2, 3);
 const char *partition_take(struct dr_partition *p, struct dr_str *text); /* releases `text` */
 const char *partition_quote(struct dr_partition *p, const char *name);

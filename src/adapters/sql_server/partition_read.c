@@ -103,7 +103,7 @@ static void save_cursor(struct reading *r, struct dr_cursor *to)
         .type = DR_V_BLOB, .data = dr_str_text(&r->last_key), .len = r->last_key.len};
     dr_str_clear(&r->row);
     dr_values_encode(v, FIELDS + 1, &r->row);
-    if (r->row.is_short || r->last_key.is_short || r->row.len > DR_CURSOR_BYTES_MAX) {
+    if (r->row.len > DR_CURSOR_BYTES_MAX) {
         r->p->rc = dr_fail(r->p->err, DR_REFUSED, "a key is too long to be remembered");
         return;
     }
@@ -187,9 +187,6 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
     }
     dr_str_clear(&r->key);
     dr_values_encode(r->key_count > 0 ? key : v, r->key_count > 0 ? r->key_count : count, &r->key);
-    if (r->row.is_short || r->key.is_short) {
-        return dr_fail_nomem(err);
-    }
     r->rows++;
     r->bytes += r->key.len + r->row.len;
     r->digest += r->is_by_page ? 0 : hash_bytes(r->row.data, r->row.len);
@@ -209,8 +206,7 @@ static void select_rows(struct dr_partition *p, const char *from, const struct r
         add_next_rows(next, &sql);
     }
     if (p->rc == DR_OK) {
-        p->rc = sql.is_short ? dr_fail_nomem(p->err)
-                             : dr_sqldb_query(p->store->db, sql.data, NULL, 0, row, arg, p->err);
+        p->rc = dr_sqldb_query(p->store->db, sql.data, NULL, 0, row, arg, p->err);
     }
 }
 
@@ -283,9 +279,7 @@ static enum dr_code take_hash(void *arg, const struct dr_value *v, uint32_t coun
     struct hashes *h = arg;
     dr_str_clear(&h->row);
     dr_values_encode(v, count, &h->row);
-    if (h->row.is_short || !DR_ARRAY_GROW(h->at, h->count, h->room)) {
-        return dr_fail_nomem(err);
-    }
+    DR_ARRAY_GROW(h->at, h->count, h->room);
     h->at[h->count++] = hash_bytes(h->row.data, h->row.len);
     return DR_OK;
 }
@@ -314,9 +308,10 @@ static void count_twins(struct dr_partition *p)
         while (end < h.count && h.at[end] == h.at[first]) {
             end++;
         }
-        if (end - first > 1 && !DR_ARRAY_GROW(p->twin, p->twin_count, room)) {
-            p->rc = dr_fail_nomem(p->err);
-        } else if (end - first > 1) {
+        if (end - first > 1) {
+            DR_ARRAY_GROW(p->twin, p->twin_count, room);
+        }
+        if (end - first > 1) {
             p->twin[p->twin_count++] = (struct partition_twin){h.at[first], end - first, 0};
         }
     }
@@ -336,7 +331,7 @@ static void note_twins(struct dr_partition *p, struct dr_batch *batch)
 {
     const uint32_t columns = p->table->column_count;
     struct dr_value *room = dr_arena_alloc(batch->arena, (columns + 1) * sizeof *room);
-    p->rc = room == NULL ? dr_fail_nomem(p->err) : DR_OK;
+    p->rc = DR_OK;
     for (uint64_t i = 0; i < batch->count; i++) {
         struct partition_twin *twin = find_twin(p, &batch->item[i]);
         if (twin != NULL) {
@@ -399,11 +394,11 @@ void partition_read(struct dr_partition *p, const struct dr_budget *budget,
     }
     if (p->rc == DR_OK && p->schema_text == NULL) {
         p->schema_text = dr_sql_batch_schema(p->store->db, p->table, p->arena);
-        p->rc = p->schema_text == NULL ? dr_fail_nomem(p->err) : DR_OK;
+        p->rc = p->schema_text == NULL ? dr_fail_text(p->err) : DR_OK;
     }
     if (p->rc == DR_OK) {
         batch->schema = dr_arena_strdup(batch->arena, p->schema_text);
-        p->rc = batch->schema == NULL ? dr_fail_nomem(p->err) : DR_OK;
+        p->rc = DR_OK;
     }
     if (p->rc == DR_OK) {
         save_cursor(&r, &batch->after);

@@ -18,37 +18,21 @@ enum { BLOCK_BYTES = 16 * 1024 };
 
 static const char *keep(struct dr_partition *p, const char *text)
 {
-    if (text == NULL && p->rc == DR_OK) {
-        p->rc = dr_fail_nomem(p->err);
-    }
-    return text == NULL ? "" : text;
-}
-
-DR_PRINTF(2, 0) static const char *format(struct dr_partition *p, const char *fmt, va_list args)
-{
-    va_list again;
-    va_copy(again, args);
-    const int bytes = vsnprintf(NULL, 0, fmt, args);
-    char *text = bytes < 0 ? NULL : dr_arena_alloc(p->arena, (size_t)bytes + 1);
-    if (text != NULL) {
-        (void)vsnprintf(text, (size_t)bytes + 1, fmt, again);
-    }
-    va_end(again);
-    return keep(p, text);
+    return text;
 }
 
 const char *partition_text(struct dr_partition *p, const char *fmt, ...)
 {
     va_list args;
     va_start(args, fmt);
-    const char *text = format(p, fmt, args);
+    const char *text = dr_arena_vprintf(p->arena, fmt, args);
     va_end(args);
     return text;
 }
 
 const char *partition_take(struct dr_partition *p, struct dr_str *text)
 {
-    const char *kept = text->is_short ? NULL : dr_arena_strdup(p->arena, dr_str_text(text));
+    const char *kept = dr_arena_strdup(p->arena, dr_str_text(text));
     dr_str_fini(text);
     return keep(p, kept);
 }
@@ -65,7 +49,7 @@ void partition_run(struct dr_partition *p, const char *fmt, ...)
     struct dr_str sql = {0};
     va_list args;
     va_start(args, fmt);
-    const char *at = format(p, fmt, args);
+    const char *at = dr_arena_vprintf(p->arena, fmt, args);
     va_end(args);
     for (; *at != '\0'; at += dr_sql_token_bytes(at)) { /* a definition may use the operator ? */
         dr_str_addn(&sql, at, dr_sql_token_bytes(at));
@@ -90,9 +74,10 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
     g->columns = count;
     for (uint32_t i = 0; i < count; i++) {
         const char *text = v[i].type == DR_V_NULL ? "" : sql_store_copy(g->arena, &v[i]);
-        if (text == NULL || !DR_ARRAY_GROW(g->cell, g->count, g->room)) {
+        if (text == NULL) {
             return dr_fail_nomem(err);
         }
+        DR_ARRAY_GROW(g->cell, g->count, g->room);
         g->cell[g->count++] = text;
     }
     return DR_OK;
@@ -107,8 +92,8 @@ static struct partition_rows gather(struct dr_partition *p, struct sql_store_que
     }
     if (p->rc == DR_OK && g.count > 0) {
         rows.cell = dr_arena_memdup(p->arena, g.cell, g.count * sizeof *g.cell);
-        p->rc = rows.cell == NULL ? dr_fail_nomem(p->err) : DR_OK;
-        rows.count = rows.cell == NULL ? 0 : g.count / g.columns;
+        p->rc = DR_OK;
+        rows.count = g.count / g.columns;
         rows.columns = g.columns;
     }
     dr_free(g.cell);
@@ -191,7 +176,7 @@ void partition_init(struct dr_partition *p, struct sql_store *s, const char *col
                                .arena = dr_arena_create(BLOCK_BYTES),
                                .err = err,
                                .collection = collection};
-    p->rc = p->arena == NULL ? dr_fail_nomem(err) : DR_OK;
+    p->rc = DR_OK;
 }
 
 void partition_fini(struct dr_partition *p)
@@ -246,9 +231,6 @@ static enum dr_code open_partition(void *impl, const struct dr_range *range, con
 {
     struct sql_store *s = impl;
     struct dr_partition *p = dr_malloc(sizeof *p);
-    if (p == NULL) {
-        return dr_fail_nomem(err);
-    }
     partition_init(p, s, range->collection, err);
     if (p->rc == DR_OK) {
         p->rc = dr_json_parse("partition", range->partition, strlen(range->partition), &p->planned,

@@ -68,9 +68,6 @@ static enum dr_code check_erased(struct checking *k, struct dr_err *err)
     const char *condition = dr_arena_strdup(k->table.arena, w.restorable);
     const char *reason = dr_arena_strdup(k->table.arena, w.table->restorable.reason);
     const char *remedy = w.table->restorable.remedy; /* static */
-    if (condition == NULL || reason == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(count_selected(k, "NOT ", condition, INT64_MAX, &rows, err));
     if (rows == 0) {
         return DR_OK;
@@ -140,7 +137,7 @@ static enum dr_code add_warnings(struct checking *k, struct dr_err *err)
                     condition.remedy);
     }
     dr_copy_text(k->check->warning, sizeof k->check->warning, dr_str_text(&k->warning));
-    return rc == DR_OK && k->warning.is_short ? dr_fail_nomem(err) : rc;
+    return rc;
 }
 
 static enum dr_code check_planned(struct checking *k, struct dr_err *err)

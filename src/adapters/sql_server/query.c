@@ -31,16 +31,12 @@ void sql_store_query_clear(struct sql_store_query *q)
 {
     dr_str_clear(&q->text);
     q->bind_count = 0;
-    q->is_short = false;
     q->returns_columns = false;
 }
 
 void sql_store_bind(struct sql_store_query *q, const struct dr_value *v)
 {
-    if (!DR_ARRAY_GROW(q->bind, q->bind_count, q->bind_room)) {
-        q->is_short = true;
-        return;
-    }
+    DR_ARRAY_GROW(q->bind, q->bind_count, q->bind_room);
     q->bind[q->bind_count++] = *v;
 }
 
@@ -117,15 +113,14 @@ void sql_store_add_equal(struct sql_store_query *q, const struct sql_store_colum
     sql_store_add_compare(q, c, "=", v);
 }
 
-enum dr_code sql_store_query_check(const struct sql_store_query *q, struct dr_err *err)
+void sql_store_query_check(const struct sql_store_query *q)
 {
-    return q->is_short || q->text.is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
 enum dr_code sql_store_query_exec(struct sql_store *s, const struct sql_store_query *q,
                                   uint64_t *affected, struct dr_err *err)
 {
-    DR_TRY(sql_store_query_check(q, err));
+    sql_store_query_check(q);
     if (q->zone != NULL) {
         return sql_store_run_in_zone(s, q, affected, NULL, NULL, err);
     }
@@ -135,7 +130,7 @@ enum dr_code sql_store_query_exec(struct sql_store *s, const struct sql_store_qu
 enum dr_code sql_store_query_rows(struct sql_store *s, const struct sql_store_query *q,
                                   dr_sqldb_row_fn row, void *arg, struct dr_err *err)
 {
-    DR_TRY(sql_store_query_check(q, err));
+    sql_store_query_check(q);
     if (q->zone != NULL || q->must_not_sort) {
         return sql_store_run_in_zone(s, q, NULL, row, arg, err);
     }
@@ -221,12 +216,10 @@ char *sql_store_copy(struct dr_arena *a, const struct dr_value *v)
         return NULL;
     }
     char *copy = dr_arena_alloc(a, v->len + 1);
-    if (copy != NULL) {
-        if (v->len > 0) {
-            memcpy(copy, v->data, v->len);
-        }
-        copy[v->len] = '\0';
+    if (v->len > 0) {
+        memcpy(copy, v->data, v->len);
     }
+    copy[v->len] = '\0';
     return copy;
 }
 
@@ -240,17 +233,15 @@ char *sql_store_quote(struct dr_arena *a, const char *name)
 {
     DR_AUTO(str) struct dr_str text = {0};
     dr_sql_quote_name(&text, name);
-    char *copy = text.is_short ? NULL : dr_arena_strdup(a, dr_str_text(&text));
+    char *copy = dr_arena_strdup(a, dr_str_text(&text));
     return copy;
 }
 
-enum dr_code sql_store_copy_value(struct dr_arena *a, const struct dr_value *from,
-                                  struct dr_value *to, struct dr_err *err)
+void sql_store_copy_value(struct dr_arena *a, const struct dr_value *from, struct dr_value *to)
 {
     *to = *from;
     if ((from->type == DR_V_TEXT || from->type == DR_V_BLOB) && from->len > 0) {
         to->data = dr_arena_memdup(a, from->data, from->len);
-        return to->data == NULL ? dr_fail_nomem(err) : DR_OK;
+        return;
     }
-    return DR_OK;
 }

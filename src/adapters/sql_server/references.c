@@ -120,7 +120,7 @@ enum dr_code sql_store_survey_references(struct sql_store *s, const struct sql_s
     if (rc == DR_OK) {
         *out = json_pack("{s:s, s:I, s:b}", "tables", dr_str_text(&names), "rows", (json_int_t)rows,
                          "is_tree", w->is_tree);
-        rc = *out == NULL || names.is_short ? dr_fail_nomem(err) : DR_OK;
+        rc = *out == NULL ? dr_fail_text(err) : DR_OK;
     }
     sql_store_query_fini(&q);
     return rc;

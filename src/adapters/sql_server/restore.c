@@ -32,9 +32,6 @@ static enum dr_code take_names(struct dr_sql_batch *b, const struct dr_value *na
                                struct dr_err *err)
 {
     b->shape.column = dr_arena_alloc(b->arena, count * sizeof *b->shape.column);
-    if (b->shape.column == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint32_t k = 0; k < count; k++) {
         b->shape.column[k] = (struct dr_sql_column){.name = sql_store_copy(b->arena, &name[k])};
         if (b->shape.column[k].name == NULL) {
@@ -59,9 +56,6 @@ static bool has_names(const struct dr_sql_shape *shape, const struct dr_value *n
 static enum dr_code decode_format_1(struct dr_sql_batch *b, struct dr_err *err)
 {
     struct dr_value *v = dr_arena_alloc(b->arena, VALUES_MAX * sizeof *v);
-    if (v == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = DR_OK;
     for (uint64_t i = 0; rc == DR_OK && i < b->batch->count; i++) {
         const struct dr_item *item = &b->batch->item[i];
@@ -78,7 +72,7 @@ static enum dr_code decode_format_1(struct dr_sql_batch *b, struct dr_err *err)
         }
         b->row[i].twins = count % 2 == 0 ? v[count - 1].i : 0;
         b->row[i].value = dr_arena_memdup(b->arena, v + 1 + columns, columns * sizeof *v);
-        rc = b->row[i].value == NULL ? dr_fail_nomem(err) : DR_OK;
+        rc = DR_OK;
     }
     return rc;
 }
@@ -94,9 +88,6 @@ enum dr_code sql_store_batch_init(struct dr_sql_batch *b, struct sql_store *s,
     s->loader = s->loader != NULL ? s->loader : dr_sql_loader_create(s->db);
     *b = (struct dr_sql_batch){
         .loader = s->loader, .range = range, .batch = batch, .arena = dr_arena_create(BLOCK_BYTES)};
-    if (b->loader == NULL || b->arena == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(sql_store_find_node(range->node, err));
     DR_TRY(sql_store_split_name(range->collection, b->arena, &schema, &table, err));
     DR_TRY(dr_sql_batch_decode(b, schema, table, err));

@@ -27,7 +27,7 @@ enum dr_code sql_shard_cursor_read(const struct dr_cursor *cursor, const struct 
         text_out[i] = text == NULL ? NULL : dr_arena_strdup(t->arena, text);
         if (text_out[i] == NULL) {
             return text == NULL ? dr_fail(err, DR_CORRUPT, "the cursor holds no text")
-                                : dr_fail_nomem(err);
+                                : dr_fail_text(err);
         }
     }
     return DR_OK;
@@ -38,16 +38,13 @@ enum dr_code sql_shard_cursor_write(const struct sql_shard_table *t, char *const
 {
     DR_AUTO(json) json_t *list = json_array();
     DR_AUTO(free) char *out = NULL;
-    if (list == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint32_t i = 0; i < t->key_count; i++) {
         if (json_array_append_new(list, json_string(text[i])) != 0) {
             return dr_fail(err, DR_UNSUPPORTED, "a key of %s is not UTF-8 text", t->quoted);
         }
     }
     if ((out = dr_json_text(list)) == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     if (strlen(out) > DR_CURSOR_BYTES_MAX) {
         return dr_fail(err, DR_UNSUPPORTED, "a key of %s is longer than a cursor can hold",
@@ -98,9 +95,6 @@ enum dr_code shard_narrow_range(struct sql_store *s, const struct sql_shard_tabl
     enum dr_code rc = sql_shard_add_range(&sql, s, t, range, err);
     dr_str_addf(&sql, " ORDER BY %s LIMIT 1 OFFSET %llu", t->keys,
                 (unsigned long long)(rows_max - 1));
-    if (rc == DR_OK && sql.is_short) {
-        rc = dr_fail_nomem(err);
-    }
     if (rc == DR_OK) {
         rc = sql_shard_rows(s->db, take_bound, &b, err, "%s", sql.data);
     }
@@ -120,7 +114,7 @@ enum dr_code sql_shard_add_range(struct dr_str *to, const struct sql_store *s,
         dr_str_add(to, range->has_after ? " AND " : " WHERE ");
         DR_TRY(sql_shard_add_bound(to, s, t, false, range->upto, err));
     }
-    return to->is_short ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 /* ---- one batch ---- */
@@ -147,9 +141,6 @@ static enum dr_code choose_places(struct batch *b, bool is_all_staged, const cha
         int64_t in_the_way = is_all_staged;
         into[i] = sql_shard_place(to, b->m->arena, "", b->m->id->name);
         staged[i] = false;
-        if (into[i] == NULL) {
-            return dr_fail_nomem(err);
-        }
         if (to->is_pg && !is_all_staged) {
             DR_TRY(sql_shard_number(to->db, &in_the_way, err,
                                     "SELECT count(*) FROM (SELECT 1 FROM %s%s LIMIT 1) x", into[i],
@@ -159,9 +150,6 @@ static enum dr_code choose_places(struct batch *b, bool is_all_staged, const cha
             staged[i] = true;
             into[i] =
                 dr_arena_printf(b->m->arena, "pg_temp.\"" SQL_SHARD_ROWS "%s\"", b->m->id->name);
-            if (into[i] == NULL) {
-                return dr_fail_nomem(err);
-            }
             DR_TRY(sql_shard_stage_make(b->m, to, err));
         }
     }
@@ -180,9 +168,6 @@ static enum dr_code pass_batch(struct batch *b, bool is_all_staged, uint64_t byt
                 m->source->is_pg ? "ONLY " : "", m->table.quoted,
                 m->source->is_pg ? "" : " FORCE INDEX (PRIMARY)", dr_str_text(&b->range),
                 m->table.keys);
-    if (select.is_short) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(sql_shard_pipe(m, select.data, m->table.columns, into, bytes_max, piped, err));
     for (uint32_t i = 0; !piped->is_over && i < m->target_count; i++) {
         DR_TRY(staged[i] ? sql_shard_stage_apply(m, m->target[i], true, err) : DR_OK);

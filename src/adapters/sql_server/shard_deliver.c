@@ -22,8 +22,7 @@ static enum dr_code add_key(struct dr_str *sql, const struct sql_shard_move *m,
         if (t->key_count > 1) {
             dr_str_addf(sql, "%s%s = ", i == 0 ? "(" : " AND ", t->key[i]->quoted);
         }
-        rc = text.is_short ? dr_fail_nomem(err)
-                           : shard_add_literal(sql, m->source, t->key[i], dr_str_text(&text), err);
+        rc = shard_add_literal(sql, m->source, t->key[i], dr_str_text(&text), err);
     }
     dr_str_add(sql, t->key_count > 1 ? ")" : "");
     return rc;
@@ -35,9 +34,6 @@ enum dr_code shard_deliver_keys(struct sql_shard_move *m, struct sql_store *to,
     const bool is_composite = m->table.key_count > 1;
     const char *place = sql_shard_place(to, m->arena, "", m->id->name);
     DR_AUTO(str) struct dr_str list = {0};
-    if (place == NULL) {
-        return dr_fail_nomem(err);
-    }
     while (keys != NULL) {
         dr_str_clear(&list);
         for (int n = 0; keys != NULL && n < (is_composite ? COMPOSITE_KEYS_MAX : KEYS_MAX); n++) {
@@ -46,9 +42,6 @@ enum dr_code shard_deliver_keys(struct sql_shard_move *m, struct sql_store *to,
             }
             DR_TRY(add_key(&list, m, keys, err));
             keys = keys->next;
-        }
-        if (list.is_short) {
-            return dr_fail_nomem(err);
         }
         DR_TRY(sql_shard_exec(
             to->db, NULL, err,
@@ -76,8 +69,7 @@ static enum dr_code feed(struct sql_store *to, char *sql, const struct shard_lin
 {
     const struct dr_sqldb_input input = {
         .add_next = add_next_lines, .arg = (void *)&line, .warnings_max = warnings_max};
-    enum dr_code rc =
-        sql == NULL ? dr_fail_nomem(err) : dr_sqldb_feed(to->db, sql, &input, affected_out, err);
+    enum dr_code rc = dr_sqldb_feed(to->db, sql, &input, affected_out, err);
     dr_free(sql);
     return rc;
 }
@@ -106,7 +98,6 @@ static void add_values(struct dr_str *sql, const struct shard_line *line, struct
         const bool is_null = at[0] == '\\' && at[1] == 'N';
         dr_str_add(sql, at == line->values ? "(" : ",");
         at = shard_read_field(at, field);
-        sql->is_short |= field->is_short;
         dr_str_add(sql, is_null ? "NULL" : "_binary x'");
         for (size_t i = 0; !is_null && i < field->len; i++) {
             const unsigned char c = (unsigned char)field->data[i];
@@ -123,17 +114,11 @@ static enum dr_code insert_values(struct sql_store *to, const char *head,
 {
     DR_AUTO(str) struct dr_str sql = {0};
     DR_AUTO(str) struct dr_str field = {0};
-    if (head == NULL) {
-        return dr_fail_nomem(err);
-    }
     while (line != NULL) {
         dr_str_clear(&sql);
         for (; line != NULL && sql.len < PIECE_BYTES; line = line->next) {
             dr_str_add(&sql, sql.len == 0 ? head : ",");
             add_values(&sql, line, &field);
-        }
-        if (sql.is_short) {
-            return dr_fail_nomem(err);
         }
         DR_TRY(dr_sqldb_exec(to->db, sql.data, NULL, 0, NULL, err));
     }
@@ -177,9 +162,6 @@ enum dr_code shard_deliver_rows(struct sql_shard_move *m, struct sql_store *to,
                                 struct dr_err *err)
 {
     const char *place = sql_shard_place(to, m->arena, "", m->id->name);
-    if (place == NULL) {
-        return dr_fail_nomem(err);
-    }
     return to->is_pg ? copy_postgres(m, to, place, rows->first[shard], displace, err)
                      : load_mariadb(m, to, place, rows, shard, displace, err);
 }

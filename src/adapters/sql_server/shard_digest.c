@@ -97,9 +97,6 @@ enum dr_code sql_shard_digest(void *impl, const struct dr_shard_id *id, struct d
     struct dr_shard_sum sum = {0};
     struct sql_shard_range piece = {.has_upto = true};
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(ARENA_BYTES);
-    if (a == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(sql_shard_need(s, id, SQL_SHARD, false, a, &shard, err));
     DR_TRY(sql_shard_table_load(s, id->name, a, &t, err));
     enum dr_code rc = DR_OK;
@@ -155,9 +152,6 @@ static enum dr_code count_range(struct side *x)
                 x->table.quoted, x->s->is_pg ? "" : " FORCE INDEX (PRIMARY)");
     enum dr_code rc = sql_shard_add_range(&sql, x->s, &x->table, x->at, &x->err);
     dr_str_addf(&sql, " LIMIT %" PRIu64 ") x", x->rows_max + 1);
-    if (rc == DR_OK && sql.is_short) {
-        rc = dr_fail_nomem(&x->err);
-    }
     if (rc == DR_OK) {
         rc = sql_shard_number(x->s->db, &rows, &x->err, "%s", sql.data);
     }
@@ -168,9 +162,6 @@ static enum dr_code count_range(struct side *x)
 static enum dr_code load_side(struct side *x)
 {
     x->arena = dr_arena_create(ARENA_BYTES);
-    if (x->arena == NULL) {
-        return dr_fail_nomem(&x->err);
-    }
     DR_TRY(sql_shard_need(x->s, x->id, SQL_SHARD, false, x->arena, &x->shard, &x->err));
     return sql_shard_table_load(x->s, x->id->name, x->arena, &x->table, &x->err);
 }
@@ -288,9 +279,6 @@ enum dr_code sql_shard_compare(void *source, void *const *target, uint32_t targe
     bool is_same = true;
     bool is_logged = false;
     DR_AUTO(free) struct comparing *c = dr_calloc(1, sizeof *c);
-    if (c == NULL) {
-        return dr_fail_nomem(err);
-    }
     c->target_count = target_count;
     c->source = (struct side){.s = source, .id = id, .at = &c->at};
     for (uint32_t i = 0; i < target_count; i++) {

@@ -55,7 +55,7 @@ static enum dr_code take_id(void *arg, const struct dr_value *v, uint32_t count,
                     (const char *)v[0].data);
     }
     x->entries++;
-    return x->ids.is_short ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 static enum dr_code take_mariadb(struct shard_entries *x, uint64_t entries_max, struct dr_err *err)
@@ -140,9 +140,6 @@ static enum dr_code make_keys_table(struct sql_shard_move *m, struct sql_store *
                               "DROP TEMPORARY TABLE IF EXISTS \"" SQL_SHARD_KEYS "%s\"",
                               m->id->name));
     }
-    if (keys.is_short) {
-        return dr_fail_nomem(err);
-    }
     return sql_shard_exec(
         to->db, NULL, err, "CREATE TEMPORARY TABLE \"" SQL_SHARD_KEYS "%s\" (%s%s", m->id->name,
         keys.data,
@@ -160,7 +157,7 @@ static enum dr_code send_keys(struct shard_entries *x, struct dr_err *err)
     for (uint32_t i = 0; rc == DR_OK && i < m->target_count; i++) {
         into[i] = dr_arena_printf(m->arena, "%s\"" SQL_SHARD_KEYS "%s\"",
                                   m->source->is_pg ? "pg_temp." : "", m->id->name);
-        rc = into[i] == NULL ? dr_fail_nomem(err) : make_keys_table(m, m->target[i], err);
+        rc = make_keys_table(m, m->target[i], err);
     }
     dr_str_add(&select, "SELECT ");
     for (uint32_t i = 0; i < m->table.key_count; i++) {
@@ -169,9 +166,6 @@ static enum dr_code send_keys(struct shard_entries *x, struct dr_err *err)
     dr_str_add(&select, " FROM ");
     shard_entries_add_keys(&select, x, false);
     DR_TRY(rc);
-    if (select.is_short) {
-        return dr_fail_nomem(err);
-    }
     return sql_shard_pipe(m, select.data, m->table.keys, into, UINT64_MAX, &piped, err);
 }
 
@@ -182,9 +176,6 @@ static enum dr_code clear_target(struct shard_entries *x, struct sql_store *to, 
     struct sql_shard_move *m = x->m;
     DR_AUTO(str) struct dr_str join = {0};
     char *place = sql_shard_place(to, m->arena, "", m->id->name);
-    if (place == NULL) {
-        return dr_fail_nomem(err);
-    }
     if (x->is_truncated) {
         DR_TRY(sql_shard_exec(to->db, NULL, err, "DELETE FROM %s", place));
     }
@@ -194,9 +185,6 @@ static enum dr_code clear_target(struct shard_entries *x, struct sql_store *to, 
         return sql_shard_stage_make(m, to, err);
     }
     sql_shard_add_join(&join, &m->table, "t", "k");
-    if (join.is_short) {
-        return dr_fail_nomem(err);
-    }
     return sql_shard_exec(to->db, NULL, err,
                           "DELETE t FROM \"" SQL_SHARD_KEYS
                           "%s\" k STRAIGHT_JOIN %s t FORCE INDEX (PRIMARY) "
@@ -214,14 +202,11 @@ static enum dr_code send_rows(struct shard_entries *x, struct dr_err *err)
         into[i] = m->source->is_pg
                       ? dr_arena_printf(m->arena, "pg_temp.\"" SQL_SHARD_ROWS "%s\"", m->id->name)
                       : sql_shard_place(m->target[i], m->arena, "", m->id->name);
-        rc = into[i] == NULL ? dr_fail_nomem(err) : clear_target(x, m->target[i], err);
+        rc = clear_target(x, m->target[i], err);
     }
     dr_str_addf(&select, "SELECT %s FROM ", m->table.select);
     shard_entries_add_rows(&select, x);
     DR_TRY(rc);
-    if (select.is_short) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(sql_shard_pipe(m, select.data, m->table.columns, into, x->bytes_max, &x->piped, err));
     for (uint32_t i = 0; !x->piped.is_over && m->source->is_pg && i < m->target_count; i++) {
         DR_TRY(sql_shard_stage_apply(m, m->target[i], false, err));

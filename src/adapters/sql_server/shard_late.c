@@ -40,9 +40,9 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
             dr_str_addn(&x->key, v[i].data, v[i].len);
         }
     }
-    return x->key.is_short ? dr_fail_nomem(err)
-                           : dr_shard_rows_add(x->rows, dr_str_text(&x->key), x->key.len,
-                                               sql_shard_hash_of(&v[x->key_count]), err);
+    dr_shard_rows_add(x->rows, dr_str_text(&x->key), x->key.len,
+                      sql_shard_hash_of(&v[x->key_count]));
+    return DR_OK;
 }
 
 static void add_key_texts(struct dr_str *to, const struct sql_shard_table *t)
@@ -72,9 +72,7 @@ enum dr_code shard_list_range(struct sql_store *s, const struct sql_shard_table 
         dr_str_add(&sql, " OR drover_kind = 't'");
     }
     if (rc == DR_OK) {
-        rc = sql.is_short ? dr_fail_nomem(err)
-                          : sql_shard_rows(s->db, take_row, &x, err, "%s LIMIT %" PRIu64, sql.data,
-                                           rows_max);
+        rc = sql_shard_rows(s->db, take_row, &x, err, "%s LIMIT %" PRIu64, sql.data, rows_max);
     }
     dr_str_fini(&x.key);
     return rc;

@@ -67,10 +67,7 @@ static enum dr_code describe(struct sql_shard_table *t, struct sql_shard_column 
         c->before = dr_arena_printf(a, "_%s x'", charset);
         c->behind = dr_arena_printf(a, "' COLLATE %s", collation);
     }
-    return c->digest == NULL || c->select == NULL || c->key_text == NULL || c->before == NULL ||
-                   c->behind == NULL
-               ? dr_fail_nomem(err)
-               : DR_OK;
+    return c->select == NULL || c->before == NULL || c->behind == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 static enum dr_code take_column(void *arg, const struct dr_value *v, uint32_t count,
@@ -97,8 +94,7 @@ static enum dr_code take_column(void *arg, const struct dr_value *v, uint32_t co
                         ? dr_arena_printf(t->arena, "%s NULL", whole)
                         : dr_arena_printf(t->arena, "%s CHARACTER SET %s COLLATE %s NULL", whole,
                                           charset, collation);
-    return c->definition == NULL ? dr_fail_nomem(err)
-                                 : describe(t, c, type, charset, collation, err);
+    return describe(t, c, type, charset, collation, err);
 }
 
 enum dr_code sql_shard_load_mariadb(struct sql_store *s, const char *table,
@@ -106,9 +102,6 @@ enum dr_code sql_shard_load_mariadb(struct sql_store *s, const char *table,
 {
     const char *schema = sql_shard_literal(s, t->arena, s->info->schema);
     const char *name = sql_shard_literal(s, t->arena, table);
-    if (schema == NULL || name == NULL) {
-        return dr_fail_nomem(err);
-    }
     return sql_shard_rows(
         s->db, take_column, t, err,
         "SELECT c.COLUMN_NAME, LOWER(c.DATA_TYPE), c.COLUMN_TYPE, "
@@ -127,9 +120,6 @@ enum dr_code sql_shard_flaw_mariadb(struct sql_store *s, const char *table, stru
 {
     const char *schema = sql_shard_literal(s, a, s->info->schema);
     const char *name = sql_shard_literal(s, a, table);
-    if (schema == NULL || name == NULL) {
-        return dr_fail_nomem(err);
-    }
     return sql_shard_text(
         s->db, a, out, err,
         "SELECT CASE WHEN t.TABLE_TYPE <> 'BASE TABLE' THEN 'it is not a plain table' WHEN "
@@ -207,9 +197,6 @@ static enum dr_code make_trigger(struct sql_store *s, const struct dr_shard_id *
     char *trigger = NULL;
     name_trigger(id, what, event, name, sizeof name);
     trigger = sql_shard_place(s, a, "", name);
-    if (log == NULL || trigger == NULL) {
-        return dr_fail_nomem(err);
-    }
     dr_str_addf(&text, "CREATE TRIGGER %s %s %s ON %s FOR EACH ROW BEGIN ", trigger,
                 what == SQL_SHARD_CAPTURE ? "AFTER" : "BEFORE", event_of[event], place);
     if (what == SQL_SHARD_CAPTURE) {
@@ -222,9 +209,6 @@ static enum dr_code make_trigger(struct sql_store *s, const struct dr_shard_id *
                     id->owner, id->name);
     }
     dr_str_add(&text, "END");
-    if (text.is_short) {
-        return dr_fail_nomem(err);
-    }
     return sql_shard_exec(s->db, NULL, err, "%s", text.data);
 }
 
@@ -250,14 +234,12 @@ static enum dr_code find_triggers(struct sql_store *s, const char *table,
                                   enum sql_shard_trigger what, struct found *f, struct dr_err *err)
 {
     const char *schema = sql_shard_literal(s, f->a, s->info->schema);
-    return schema == NULL
-               ? dr_fail_nomem(err)
-               : sql_shard_rows(
-                     s->db, take_trigger, f, err,
-                     "SELECT TRIGGER_NAME, EVENT_MANIPULATION FROM information_schema.TRIGGERS "
-                     "WHERE EVENT_OBJECT_SCHEMA = %s AND EVENT_OBJECT_TABLE = '%s' AND "
-                     "LEFT(TRIGGER_NAME, 8) = 'drover_%c'",
-                     schema, table, what == SQL_SHARD_CAPTURE ? 'c' : 'f');
+    return sql_shard_rows(
+        s->db, take_trigger, f, err,
+        "SELECT TRIGGER_NAME, EVENT_MANIPULATION FROM information_schema.TRIGGERS "
+        "WHERE EVENT_OBJECT_SCHEMA = %s AND EVENT_OBJECT_TABLE = '%s' AND "
+        "LEFT(TRIGGER_NAME, 8) = 'drover_%c'",
+        schema, table, what == SQL_SHARD_CAPTURE ? 'c' : 'f');
 }
 
 /* Each CREATE TRIGGER commits by itself, but the table's lock stays ours from first to last, so
@@ -272,9 +254,6 @@ static enum dr_code change_triggers(struct sql_store *s, const struct dr_shard_i
             DR_TRY(make_trigger(s, id, place, what, e, t, f->a, err));
         } else if (!is_on && f->name[e] != NULL) {
             char *trigger = sql_shard_place(s, f->a, "", f->name[e]);
-            if (trigger == NULL) {
-                return dr_fail_nomem(err);
-            }
             DR_TRY(sql_shard_exec(s->db, NULL, err, "DROP TRIGGER IF EXISTS %s", trigger));
         }
     }
@@ -324,8 +303,8 @@ enum dr_code sql_shard_trigger_set_mariadb(struct sql_store *s, const struct dr_
 {
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(8192);
     struct found before = {.a = a};
-    char *place = a == NULL ? NULL : sql_shard_place(s, a, "", table);
-    enum dr_code rc = place == NULL ? dr_fail_nomem(err) : lock_table(s, place, what, wait_ms, err);
+    char *place = sql_shard_place(s, a, "", table);
+    enum dr_code rc = lock_table(s, place, what, wait_ms, err);
     if (rc == DR_OK) {
         rc = find_triggers(s, table, what, &before, err);
     }

@@ -16,9 +16,6 @@ enum { ARENA_BYTES = 16 * 1024, ROWS_EXACT_MAX = 1000000, MADE_OF_BYTES = 40 };
 static enum dr_code begin_ddl(struct sql_store *s, struct dr_arena **a, struct dr_err *err)
 {
     *a = dr_arena_create(ARENA_BYTES);
-    if (*a == NULL) {
-        return dr_fail_nomem(err);
-    }
     return s->is_pg ? dr_sqldb_begin(s->db, err) : DR_OK;
 }
 
@@ -38,9 +35,6 @@ static enum dr_code close_table(struct sql_store *s, const char *table, const ch
                                 struct dr_err *err)
 {
     DR_AUTO(free) char *sql = dr_shard_closing(table, source);
-    if (sql == NULL) {
-        return dr_fail_nomem(err);
-    }
     return sql_shard_sql(s, sql, NULL, err);
 }
 
@@ -81,9 +75,6 @@ static enum dr_code create_table(struct sql_store *s, const struct dr_shard_id *
     char *sql = s->is_pg ? dr_asprintf("CREATE TABLE %s (%s) %s", t->quoted, r->columns, r->extra)
                          : dr_asprintf("CREATE TABLE %s (%s) COMMENT='" SQL_SHARD_STAMP "%s' %s",
                                        t->quoted, r->columns, id->owner, r->extra);
-    if (sql == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(sql_shard_sql(s, sql, NULL, err));
     if (s->is_pg) {
         DR_TRY(sql_shard_exec(s->db, NULL, err, "COMMENT ON TABLE %s IS '" SQL_SHARD_STAMP "%s'",
@@ -192,10 +183,10 @@ enum dr_code sql_shard_trigger_look(struct sql_store *s, const char *table,
 {
     int64_t n = 0;
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(1024);
-    const char *schema = a == NULL ? NULL : sql_shard_literal(s, a, s->info->schema);
+    const char *schema = sql_shard_literal(s, a, s->info->schema);
     const char *name = what == SQL_SHARD_CAPTURE ? "drover_capture" : "drover_fence";
-    enum dr_code rc = schema == NULL ? dr_fail_nomem(err) : DR_OK;
-    if (rc == DR_OK && s->is_pg) {
+    enum dr_code rc = DR_OK;
+    if (s->is_pg) {
         rc = sql_shard_number(
             s->db, &n, err,
             "SELECT CASE WHEN bool_and(g.tgenabled = 'A') THEN count(*) ELSE least(count(*), 1) "
@@ -204,7 +195,7 @@ enum dr_code sql_shard_trigger_look(struct sql_store *s, const char *table,
             "WHERE n.nspname = %s AND c.relname = '%s' AND g.tgname IN ('%s', "
             "'%s_truncate')",
             schema, table, name, name);
-    } else if (rc == DR_OK) {
+    } else {
         rc = sql_shard_number(s->db, &n, err,
                               "SELECT COUNT(DISTINCT EVENT_MANIPULATION) FROM "
                               "information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = %s AND "
@@ -241,9 +232,6 @@ static enum dr_code create_log(struct sql_store *s, const struct dr_shard_id *id
 {
     DR_AUTO(str) struct dr_str keys = {0};
     sql_shard_add_definitions(&keys, t);
-    if (keys.is_short) {
-        return dr_fail_nomem(err);
-    }
     if (s->is_pg) {
         DR_TRY(sql_shard_exec(
             s->db, NULL, err,
@@ -516,11 +504,9 @@ static enum dr_code count_rows(struct sql_store *s, const struct sql_shard_thing
     int64_t estimate = 0;
     const char *schema = sql_shard_literal(s, a, s->info->schema);
     const char *place = sql_shard_literal(s, a, t->quoted);
-    enum dr_code rc = schema == NULL || place == NULL
-                          ? dr_fail_nomem(err)
-                          : sql_shard_number(s->db, &rows, err,
-                                             "SELECT COUNT(*) FROM (SELECT 1 FROM %s LIMIT %d) x",
-                                             t->quoted, ROWS_EXACT_MAX + 1);
+    enum dr_code rc =
+        sql_shard_number(s->db, &rows, err, "SELECT COUNT(*) FROM (SELECT 1 FROM %s LIMIT %d) x",
+                         t->quoted, ROWS_EXACT_MAX + 1);
     if (rc == DR_OK && s->is_pg) {
         rc = sql_shard_number(s->db, &bytes, err, "SELECT pg_catalog.pg_total_relation_size(%s)",
                               place);
@@ -561,9 +547,6 @@ enum dr_code sql_shard_facts(void *impl, const struct dr_shard_id *id, struct dr
     bool is_some = false;
     int64_t left = 0;
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(ARENA_BYTES);
-    if (a == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(sql_shard_look(s, id, SQL_SHARD, false, a, &shard, err));
     DR_TRY(sql_shard_look(s, id, SQL_SHARD_IS_HELD, false, a, &held, err));
     DR_TRY(sql_shard_look(s, &log_id, SQL_SHARD_LOGGED, false, a, &log, err));

@@ -35,7 +35,7 @@ static enum dr_code take_unique(void *arg, const struct dr_value *v, uint32_t co
     struct sql_shard_table *t = arg;
     uint32_t n = t->unique_count;
     struct sql_shard_unique *grown = dr_arena_alloc(t->arena, (n + 1) * sizeof *grown);
-    if (count != 3 || grown == NULL) {
+    if (count != 3) {
         return dr_fail_nomem(err);
     }
     if (n > 0) {
@@ -66,9 +66,6 @@ enum dr_code sql_shard_load_postgres(struct sql_store *s, const char *table,
 {
     const char *schema = sql_shard_literal(s, t->arena, s->info->schema);
     const char *name = sql_shard_literal(s, t->arena, table);
-    if (schema == NULL || name == NULL) {
-        return dr_fail_nomem(err);
-    }
     t->is_binary = true;
     t->is_hashed = true;
     DR_TRY(sql_shard_rows(
@@ -106,9 +103,6 @@ enum dr_code sql_shard_flaw_postgres(struct sql_store *s, const char *table, str
 {
     const char *schema = sql_shard_literal(s, a, s->info->schema);
     const char *name = sql_shard_literal(s, a, table);
-    if (schema == NULL || name == NULL) {
-        return dr_fail_nomem(err);
-    }
     return sql_shard_text(
         s->db, a, out, err,
         "SELECT CASE WHEN c.relkind <> 'r' THEN 'it is partitioned' WHEN c.relrowsecurity THEN 'it "
@@ -182,9 +176,6 @@ static enum dr_code make_function(struct sql_store *s, const struct dr_shard_id 
     char *log = sql_shard_place(s, a, SQL_SHARD_LOG, dr_shard_short_name(id).text);
     char *function = sql_shard_place(s, a, function_of[what], dr_shard_short_name(id).text);
     char *schema = sql_shard_literal(s, a, s->info->schema);
-    if (log == NULL || function == NULL || schema == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(sql_shard_number(s->db, &strangers, err,
                             "SELECT count(*) FROM pg_catalog.pg_proc p JOIN "
                             "pg_catalog.pg_namespace n ON n.oid = p.pronamespace WHERE "
@@ -200,9 +191,6 @@ static enum dr_code make_function(struct sql_store *s, const struct dr_shard_id 
     } else {
         add_fence_body(&text, id);
     }
-    if (text.is_short) {
-        return dr_fail_nomem(err);
-    }
     return sql_shard_exec(s->db, NULL, err, "%s", text.data);
 }
 
@@ -214,9 +202,6 @@ static enum dr_code make_triggers(struct sql_store *s, const struct dr_shard_id 
     const char *name = trigger_of[what];
     const char *when = what == SQL_SHARD_CAPTURE ? "AFTER" : "BEFORE";
     char *function = sql_shard_place(s, a, function_of[what], dr_shard_short_name(id).text);
-    if (function == NULL) {
-        return dr_fail_nomem(err);
-    }
     return sql_shard_exec(
         s->db, NULL, err,
         "DO $$BEGIN "
@@ -249,10 +234,7 @@ enum dr_code sql_shard_trigger_set_postgres(struct sql_store *s, const struct dr
                                             uint32_t wait_ms, struct dr_err *err)
 {
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(4096);
-    char *place = a == NULL ? NULL : sql_shard_place(s, a, "", table);
-    if (place == NULL) {
-        return dr_fail_nomem(err);
-    }
+    char *place = sql_shard_place(s, a, "", table);
     /* Waiting for readers while writers are held would be a deadlock for a transaction that reads
      * and then writes. So that wait comes first. */
     if (!is_on) {
@@ -283,16 +265,10 @@ enum dr_code sql_shard_functions_drop(struct sql_store *s, const struct dr_shard
                                       struct dr_err *err)
 {
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(2048);
-    char *schema = a == NULL ? NULL : sql_shard_literal(s, a, s->info->schema);
-    if (schema == NULL) {
-        return dr_fail_nomem(err);
-    }
+    char *schema = sql_shard_literal(s, a, s->info->schema);
     for (size_t i = 0; i < 2; i++) {
         int64_t unused = 0;
         char *function = sql_shard_place(s, a, function_of[i], dr_shard_short_name(id).text);
-        if (function == NULL) {
-            return dr_fail_nomem(err);
-        }
         DR_TRY(sql_shard_number(
             s->db, &unused, err,
             "SELECT count(*) FROM pg_catalog.pg_proc p JOIN "

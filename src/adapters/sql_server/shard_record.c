@@ -19,19 +19,17 @@ static enum dr_code has_records(struct sql_store *s, struct dr_arena *a, bool *o
     int64_t n = 0;
     const char *schema = sql_shard_literal(s, a, s->info->schema);
     enum dr_code rc =
-        schema == NULL ? dr_fail_nomem(err)
-        : s->is_pg
-            ? sql_shard_number(
-                  s->db, &n, err,
-                  "SELECT count(*) FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n "
-                  "ON n.oid = c.relnamespace WHERE n.nspname = %s AND c.relname = "
-                  "'" SQL_SHARD_RECORDS "'",
-                  schema)
-            : sql_shard_number(
-                  s->db, &n, err,
-                  "SELECT COUNT(*) FROM information_schema.TABLES WHERE TABLE_SCHEMA = %s "
-                  "AND TABLE_NAME = '" SQL_SHARD_RECORDS "'",
-                  schema);
+        s->is_pg ? sql_shard_number(
+                       s->db, &n, err,
+                       "SELECT count(*) FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n "
+                       "ON n.oid = c.relnamespace WHERE n.nspname = %s AND c.relname = "
+                       "'" SQL_SHARD_RECORDS "'",
+                       schema)
+                 : sql_shard_number(
+                       s->db, &n, err,
+                       "SELECT COUNT(*) FROM information_schema.TABLES WHERE TABLE_SCHEMA = %s "
+                       "AND TABLE_NAME = '" SQL_SHARD_RECORDS "'",
+                       schema);
     *out = n > 0;
     return rc;
 }
@@ -39,11 +37,8 @@ static enum dr_code has_records(struct sql_store *s, struct dr_arena *a, bool *o
 enum dr_code sql_shard_records_table(struct sql_store *s, struct dr_err *err)
 {
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(1024);
-    char *place = a == NULL ? NULL : sql_shard_place(s, a, "", SQL_SHARD_RECORDS);
+    char *place = sql_shard_place(s, a, "", SQL_SHARD_RECORDS);
     bool is_there = false;
-    if (place == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(has_records(s, a, &is_there, err));
     if (!is_there && s->info->schema[0] == '\0') {
         return dr_fail(err, DR_INPUT, "the database has no schema to work in; set search_path");
@@ -69,9 +64,6 @@ static enum dr_code look_at_table(struct sql_store *s, struct dr_arena *a, const
     const char *schema = sql_shard_literal(s, a, s->info->schema);
     const char *table = sql_shard_literal(s, a, t->table);
     const char *stamp = dr_arena_printf(a, SQL_SHARD_STAMP "%s", owner);
-    if (schema == NULL || table == NULL || stamp == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc =
         s->is_pg
             ? sql_shard_text(s->db, a, &comment, err,
@@ -120,9 +112,6 @@ enum dr_code sql_shard_look(struct sql_store *s, const struct dr_shard_id *id,
     out->table = dr_arena_printf(a, "%s%s", role_prefix[role], name);
     out->quoted = sql_shard_place(s, a, role_prefix[role], name);
     char *records = sql_shard_place(s, a, "", SQL_SHARD_RECORDS);
-    if (out->table == NULL || out->quoted == NULL || records == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = has_records(s, a, &is_there, err);
     if (rc == DR_OK && is_there) {
         rc = sql_shard_rows(s->db, take_record, &taken, err,
@@ -161,10 +150,7 @@ enum dr_code sql_shard_record_put(struct sql_store *s, const struct dr_shard_id 
                                   enum sql_shard_role role, const char *made_of, struct dr_err *err)
 {
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(1024);
-    char *records = a == NULL ? NULL : sql_shard_place(s, a, "", SQL_SHARD_RECORDS);
-    if (records == NULL) {
-        return dr_fail_nomem(err);
-    }
+    char *records = sql_shard_place(s, a, "", SQL_SHARD_RECORDS);
     return sql_shard_exec(s->db, NULL, err,
                           "INSERT INTO %s%s (name, role, shard_table, owner, operation, made_of, "
                           "created_at) VALUES ('%s', '%s', '%s', '%s', '%s', '%s', %lld) %s",
@@ -184,10 +170,7 @@ enum dr_code sql_shard_record_drop(struct sql_store *s, const struct dr_shard_id
 {
     bool is_there = false;
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(1024);
-    char *records = a == NULL ? NULL : sql_shard_place(s, a, "", SQL_SHARD_RECORDS);
-    if (records == NULL) {
-        return dr_fail_nomem(err);
-    }
+    char *records = sql_shard_place(s, a, "", SQL_SHARD_RECORDS);
     DR_TRY(has_records(s, a, &is_there, err));
     if (is_there) {
         DR_TRY(sql_shard_exec(s->db, NULL, err,
@@ -215,9 +198,7 @@ static enum dr_code take_listed(void *arg, const struct dr_value *v, uint32_t co
     if (count != 7 || l->count == RECORDS_MAX) {
         return DR_OK;
     }
-    if (!DR_ARRAY_GROW_IN(l->a, l->record, l->count, l->room)) {
-        return dr_fail_nomem(err);
-    }
+    DR_ARRAY_GROW_IN(l->a, l->record, l->count, l->room);
     struct dr_shard_record *r = &l->record[l->count++];
     *r = (struct dr_shard_record){.name = sql_store_copy(l->a, &v[0]),
                                   .table = sql_store_copy(l->a, &v[1]),
@@ -244,8 +225,7 @@ enum dr_code sql_shard_records(void *impl, struct dr_arena *a, struct dr_shard_r
     bool is_there = false;
     char *records = sql_shard_place(s, a, "", SQL_SHARD_RECORDS);
     const char *schema = sql_shard_literal(s, a, s->info->schema);
-    enum dr_code rc =
-        records == NULL || schema == NULL ? dr_fail_nomem(err) : has_records(s, a, &is_there, err);
+    enum dr_code rc = has_records(s, a, &is_there, err);
     if (rc == DR_OK && is_there) {
         rc = sql_shard_rows(
             s->db, take_listed, &l, err,

@@ -144,15 +144,10 @@ static enum dr_code fill_router(const struct sql_shard_move *m, const struct sha
     for (; rc == DR_OK && *at < upto && values.len < STATEMENT_BYTES; (*at)++) {
         (void)shard_read_field(p->line[*at].at, &key);
         dr_str_addf(&values, "%s(%zu,", values.len > 0 ? "," : "", *at);
-        rc = key.is_short
-                 ? dr_fail_nomem(err)
-                 : shard_add_literal(&values, m->source, m->table.key[0], dr_str_text(&key), err);
+        rc = shard_add_literal(&values, m->source, m->table.key[0], dr_str_text(&key), err);
         dr_str_addc(&values, ')');
     }
     DR_TRY(rc);
-    if (values.is_short) {
-        return dr_fail_nomem(err);
-    }
     return sql_shard_exec(m->source->db, NULL, err,
                           "INSERT INTO \"" SQL_SHARD_ROUTER "%s\" VALUES %s", m->id->name,
                           values.data);
@@ -166,9 +161,6 @@ static enum dr_code ask_router(const struct dr_shard_spread *x, const struct sql
         dr_str_addf(&query, "%sSELECT n, %u FROM \"" SQL_SHARD_ROUTER "%s\" PARTITION (p%u)",
                     s > 0 ? " UNION ALL " : "", s, m->id->name, s);
     }
-    if (query.is_short) {
-        return dr_fail_nomem(err);
-    }
     for (size_t at = 0; at < p->count;) {
         DR_TRY(fill_router(m, p, &at, err));
         DR_TRY(dr_sqldb_query(m->source->db, query.data, NULL, 0, take_partition, p, err));
@@ -178,7 +170,7 @@ static enum dr_code ask_router(const struct dr_shard_spread *x, const struct sql
 
 /* ---- parcels ---- */
 
-static enum dr_code split_lines(struct shard_parcel *p, struct dr_err *err)
+static void split_lines(struct shard_parcel *p)
 {
     const char *end = dr_str_text(&p->text) + p->text.len;
     size_t lines = 0;
@@ -187,9 +179,6 @@ static enum dr_code split_lines(struct shard_parcel *p, struct dr_err *err)
         lines++;
     }
     p->line = dr_calloc(lines + 1, sizeof *p->line);
-    if (p->line == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (const char *at = dr_str_text(&p->text); at < end; at = p->line[p->count++].upto) {
         p->line[p->count] = (struct shard_line){.at = at,
                                                 .values = (const char *)rawmemchr(at, '\t') + 1,
@@ -197,7 +186,6 @@ static enum dr_code split_lines(struct shard_parcel *p, struct dr_err *err)
                                                 .shard = UINT32_MAX};
     }
     p->piped.rows = p->count;
-    return DR_OK;
 }
 
 static enum dr_code route_lines(const struct dr_shard_spread *x, const struct sql_shard_move *m,
@@ -210,9 +198,6 @@ static enum dr_code route_lines(const struct dr_shard_spread *x, const struct sq
     }
     for (size_t i = 0; i < p->count; i++) {
         p->line[i].shard = needs_key(x) ? shard_of(x->to, &p->line[i], &key) : x->shard;
-        if (key.is_short) {
-            return dr_fail_nomem(err);
-        }
     }
     return DR_OK;
 }
@@ -220,9 +205,6 @@ static enum dr_code route_lines(const struct dr_shard_spread *x, const struct sq
 static enum dr_code link_lines(struct shard_parcel *p, uint32_t shard_count, struct dr_err *err)
 {
     p->first = dr_calloc(shard_count, sizeof(const struct shard_line *));
-    if (p->first == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (size_t i = p->count; i > 0; i--) {
         struct shard_line *line = &p->line[i - 1];
         if (line->shard >= shard_count) {
@@ -254,7 +236,7 @@ enum dr_code shard_parcel_read(const struct dr_shard_spread *x, const struct sql
     if (out->piped.is_over) {
         return DR_OK;
     }
-    DR_TRY(split_lines(out, err));
+    split_lines(out);
     DR_TRY(route_lines(x, m, out, err));
     return link_lines(out, x->to->shard_count, err);
 }

@@ -9,30 +9,13 @@
 #include "sql/db/sqldb_enclose.h"
 #include "sql/text/sqlscan.h"
 
-static char *print_statement(const char *fmt, va_list ap)
-{
-    char *text = NULL;
-    va_list again;
-    va_copy(again, ap);
-    /* NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized): begun by the caller */
-    int n = vsnprintf(NULL, 0, fmt, again);
-    va_end(again);
-    if (n >= 0 && (text = dr_malloc((size_t)n + 1)) != NULL) {
-        (void)vsnprintf(text, (size_t)n + 1, fmt, ap);
-    }
-    return text;
-}
-
 enum dr_code sql_shard_exec(struct dr_sqldb *db, uint64_t *affected, struct dr_err *err,
                             const char *fmt, ...)
 {
     va_list ap;
     va_start(ap, fmt);
-    DR_AUTO(free) char *sql = print_statement(fmt, ap);
+    DR_AUTO(free) char *sql = dr_vasprintf(fmt, ap);
     va_end(ap);
-    if (sql == NULL) {
-        return dr_fail_nomem(err);
-    }
     return dr_sqldb_exec(db, sql, NULL, 0, affected, err);
 }
 
@@ -46,11 +29,8 @@ enum dr_code sql_shard_exec_within(struct sql_store *s, uint32_t wait_ms, struct
     uint32_t ms = wait_ms == 0 ? 1 : wait_ms;
     va_list ap;
     va_start(ap, fmt);
-    DR_AUTO(free) char *sql = print_statement(fmt, ap);
+    DR_AUTO(free) char *sql = dr_vasprintf(fmt, ap);
     va_end(ap);
-    if (sql == NULL) {
-        return dr_fail_nomem(err);
-    }
     (void)snprintf(
         enter, sizeof enter,
         "SET @drover_table_wait = @@lock_wait_timeout, @drover_row_wait = "
@@ -72,11 +52,8 @@ enum dr_code sql_shard_rows(struct dr_sqldb *db, dr_sqldb_row_fn row, void *arg,
 {
     va_list ap;
     va_start(ap, fmt);
-    DR_AUTO(free) char *sql = print_statement(fmt, ap);
+    DR_AUTO(free) char *sql = dr_vasprintf(fmt, ap);
     va_end(ap);
-    if (sql == NULL) {
-        return dr_fail_nomem(err);
-    }
     return dr_sqldb_query(db, sql, NULL, 0, row, arg, err);
 }
 
@@ -110,10 +87,9 @@ enum dr_code sql_shard_number(struct dr_sqldb *db, int64_t *out, struct dr_err *
     struct first f = {0};
     va_list ap;
     va_start(ap, fmt);
-    DR_AUTO(free) char *sql = print_statement(fmt, ap);
+    DR_AUTO(free) char *sql = dr_vasprintf(fmt, ap);
     va_end(ap);
-    enum dr_code rc =
-        sql == NULL ? dr_fail_nomem(err) : dr_sqldb_query(db, sql, NULL, 0, take_first, &f, err);
+    enum dr_code rc = dr_sqldb_query(db, sql, NULL, 0, take_first, &f, err);
     *out = f.number;
     return rc;
 }
@@ -124,10 +100,9 @@ enum dr_code sql_shard_text(struct dr_sqldb *db, struct dr_arena *a, char **out,
     struct first f = {.a = a};
     va_list ap;
     va_start(ap, fmt);
-    DR_AUTO(free) char *sql = print_statement(fmt, ap);
+    DR_AUTO(free) char *sql = dr_vasprintf(fmt, ap);
     va_end(ap);
-    enum dr_code rc =
-        sql == NULL ? dr_fail_nomem(err) : dr_sqldb_query(db, sql, NULL, 0, take_first, &f, err);
+    enum dr_code rc = dr_sqldb_query(db, sql, NULL, 0, take_first, &f, err);
     *out = f.text;
     return rc;
 }
@@ -139,9 +114,7 @@ char *sql_shard_place(const struct sql_store *s, struct dr_arena *a, const char 
     DR_AUTO(str) struct dr_str text = {0};
     dr_sql_quote_name(&text, s->info->schema);
     dr_str_addf(&text, ".\"%s%s\"", prefix, name);
-    if (!text.is_short) {
-        out = dr_arena_strdup(a, text.data);
-    }
+    out = dr_arena_strdup(a, text.data);
     return out;
 }
 
@@ -157,9 +130,7 @@ char *sql_shard_literal(const struct sql_store *s, struct dr_arena *a, const cha
         dr_str_addc(&to, *text);
     }
     dr_str_addc(&to, '\'');
-    if (!to.is_short) {
-        out = dr_arena_strdup(a, to.data);
-    }
+    out = dr_arena_strdup(a, to.data);
     return out;
 }
 
@@ -173,7 +144,7 @@ static enum dr_code take_text(void *arg, const struct dr_value *v, uint32_t coun
     json_t *text = v->type == DR_V_INT
                        ? json_sprintf("%lld", (long long)v->i)
                        : json_stringn_nocheck(v->len == 0 ? "" : (const char *)v->data, v->len);
-    return json_array_append_new(arg, text) == 0 ? DR_OK : dr_fail_nomem(err);
+    return dr_json_add(arg, text, err);
 }
 
 /* SHOW CREATE TRIGGER has the definition in its third column. */
@@ -203,9 +174,6 @@ enum dr_code sql_shard_sql(void *impl, const char *statement, json_t *texts, str
     const dr_sqldb_row_fn take =
         strstr(statement, "SHOW CREATE TRIGGER ") == statement ? take_trigger : take_text;
     dr_sql_scan_add(&sql, s->info->dialect, statement);
-    if (sql.is_short) {
-        return dr_fail_nomem(err);
-    }
     return texts == NULL ? dr_sqldb_exec(s->db, dr_str_text(&sql), NULL, 0, NULL, err)
                          : dr_sqldb_query(s->db, dr_str_text(&sql), NULL, 0, take, texts, err);
 }

@@ -18,9 +18,6 @@ static enum dr_code open_view(const struct dr_shard_place *p, struct dr_shard_sp
         span->shape = dr_arena_memdup(span->arena, &v->table, sizeof v->table);
     }
     const char *quoted = sql_shard_place(v->s, span->arena, "", p->id.name);
-    if (span->shape == NULL || quoted == NULL) {
-        return dr_fail_nomem(err);
-    }
     v->table = *(const struct sql_shard_table *)span->shape;
     v->table.quoted = quoted;
     DR_TRY(
@@ -55,9 +52,6 @@ static enum dr_code list(const struct dr_shard_place *p, struct dr_shard_span *s
     struct view v;
     const char *log =
         sql_shard_place(p->impl, span->arena, SQL_SHARD_LOG, dr_shard_short_name(&p->id).text);
-    if (log == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(open_view(p, span, &v, err));
     return shard_list_range(v.s, &v.table, is_log ? log : NULL, &v.range, rows_max, rows, err);
 }

@@ -26,14 +26,11 @@ struct batch {
 
 /* ---- the nodes ---- */
 
-static enum dr_code list_nodes(struct batch *b, struct dr_err *err)
+static void list_nodes(struct batch *b)
 {
     const struct dr_shard_layout *to = b->x->to;
     b->node = dr_arena_alloc(b->m.arena, ((size_t)to->shard_count * DR_SHARD_TARGETS_MAX + 1) *
                                              sizeof(struct sql_store *));
-    if (b->node == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint32_t s = 0; s < to->shard_count; s++) {
         for (uint32_t i = 0; i < to->shard[s].count; i++) {
             struct sql_store *node = to->shard[s].place[i].impl;
@@ -47,7 +44,6 @@ static enum dr_code list_nodes(struct batch *b, struct dr_err *err)
         }
     }
     b->node[b->node_count++] = b->m.source;
-    return DR_OK;
 }
 
 /* Also lets the transaction pass fences. The source has a lock of its own, because the database of
@@ -93,8 +89,8 @@ static enum dr_code find_may_displace(struct batch *b, struct dr_err *err)
         sql_shard_literal(s, b->m.arena, s->is_pg ? b->m.table.quoted : b->m.id->name);
     const char *key = sql_shard_literal(s, b->m.arena, b->m.table.key[0]->name);
     int64_t is_loose = 0;
-    enum dr_code rc = table == NULL || key == NULL ? dr_fail_nomem(err) : DR_OK;
-    if (rc == DR_OK && dr_shard_spread_merges(b->x)) {
+    enum dr_code rc = DR_OK;
+    if (dr_shard_spread_merges(b->x)) {
         rc = sql_shard_number(
             s->db, &is_loose, err,
             s->is_pg ? "SELECT 1 FROM pg_index JOIN pg_attribute ON attrelid = indrelid "
@@ -127,7 +123,7 @@ static enum dr_code read_parcel(struct batch *b, struct shard_parcel *p, const s
     const char *fields = p == &b->keys ? key_fields(b) : b->m.table.select;
     uint64_t bytes_max =
         b->x->budget->bytes_max < BATCH_BYTES_MAX ? b->x->budget->bytes_max : BATCH_BYTES_MAX;
-    if (fields == NULL || from->is_short) {
+    if (fields == NULL) {
         return dr_fail_nomem(err);
     }
     return shard_parcel_read(b->x, &b->m, fields, from->data,
@@ -178,9 +174,7 @@ static enum dr_code repeat_truncate(const struct batch *b, const struct dr_shard
             err, DR_CONFLICT,
             "the shard was truncated, which cannot be repeated on shards that have other rows too");
     }
-    return place == NULL
-               ? dr_fail_nomem(err)
-               : sql_shard_exec(to->db, NULL, err, "DELETE FROM %s WHERE %s", place, filter);
+    return sql_shard_exec(to->db, NULL, err, "DELETE FROM %s WHERE %s", place, filter);
 }
 
 static enum dr_code write_place(struct batch *b, uint32_t shard, const struct dr_shard_place *p,
@@ -247,7 +241,7 @@ static enum dr_code try_batch(struct batch *b, uint64_t items, struct dr_err *er
 /* Tries again with half the rows if they are too large, and once more if others are in the way. */
 static enum dr_code run_batch(struct batch *b, uint64_t items, struct dr_err *err)
 {
-    DR_TRY(list_nodes(b, err));
+    list_nodes(b);
     DR_TRY(shard_route_prepare(b->x, &b->m, err));
     enum dr_code rc = DR_OK;
     while (rc == DR_OK) {
@@ -334,7 +328,7 @@ enum dr_code shard_spread_log(struct dr_shard_spread *x, struct dr_err *err)
     if (rc == DR_OK) {
         b.taken.log =
             sql_shard_place(b.m.source, b.m.arena, SQL_SHARD_LOG, dr_shard_short_name(b.m.id).text);
-        rc = b.taken.log == NULL ? dr_fail_nomem(err) : shard_entries_left(&b.taken, &x->left, err);
+        rc = shard_entries_left(&b.taken, &x->left, err);
     }
     if (rc == DR_OK && x->left > 0) {
         rc = sql_shard_table_load(b.m.source, b.m.id->name, b.m.arena, &b.m.table, err);

@@ -16,9 +16,6 @@ struct sql_shard_column *sql_shard_new_column(struct sql_shard_table *t)
     if (n == 0 || (n & (n - 1)) == 0) {
         struct sql_shard_column *grown =
             dr_arena_alloc(t->arena, (n == 0 ? 1 : n * 2) * sizeof *grown);
-        if (grown == NULL) {
-            return NULL;
-        }
         if (n > 0) {
             memcpy(grown, t->column, n * sizeof *grown);
         }
@@ -29,12 +26,10 @@ struct sql_shard_column *sql_shard_new_column(struct sql_shard_table *t)
     return &t->column[n];
 }
 
-static enum dr_code keep_text(struct dr_arena *a, struct dr_str *from, const char **out,
-                              struct dr_err *err)
+static void keep_text(struct dr_arena *a, struct dr_str *from, const char **out)
 {
-    *out = from->is_short ? NULL : dr_arena_strdup(a, dr_str_text(from));
+    *out = dr_arena_strdup(a, dr_str_text(from));
     dr_str_clear(from);
-    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 static enum dr_code make_lists(struct sql_shard_table *t, struct dr_err *err)
@@ -53,24 +48,22 @@ static enum dr_code make_lists(struct sql_shard_table *t, struct dr_err *err)
             dr_str_addf(&select, "%s%s", select.len > 0 ? ", " : "", c->select);
         }
     }
-    DR_TRY(keep_text(t->arena, &columns, &t->columns, err));
-    DR_TRY(keep_text(t->arena, &select, &t->select, err));
+    keep_text(t->arena, &columns, &t->columns);
+    keep_text(t->arena, &select, &t->select);
     for (uint32_t i = 0; i < t->key_count; i++) {
         if (t->key[i] == NULL) {
             return dr_fail(err, DR_REFUSED, "%s: the primary key cannot be read", t->quoted);
         }
         dr_str_addf(&columns, "%s%s", i > 0 ? ", " : "", t->key[i]->quoted);
     }
-    return keep_text(t->arena, &columns, &t->keys, err);
+    keep_text(t->arena, &columns, &t->keys);
+    return DR_OK;
 }
 
 enum dr_code sql_shard_table_load(struct sql_store *s, const char *table, struct dr_arena *a,
                                   struct sql_shard_table *out, struct dr_err *err)
 {
     *out = (struct sql_shard_table){.arena = a, .quoted = sql_shard_place(s, a, "", table)};
-    if (out->quoted == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(s->is_pg ? sql_shard_load_postgres(s, table, out, err)
                     : sql_shard_load_mariadb(s, table, out, err));
     if (out->column_count == 0) {

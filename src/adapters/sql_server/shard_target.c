@@ -65,9 +65,6 @@ enum dr_code sql_shard_move_begin(struct sql_shard_move *m, void *source, void *
     for (uint32_t i = 0; i < target_count; i++) {
         m->target[i] = target[i];
     }
-    if (m->arena == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(sql_shard_need(m->source, id, SQL_SHARD, false, m->arena, &m->shard, err));
     DR_TRY(sql_shard_table_load(m->source, id->name, m->arena, &m->table, err));
     return begin_targets(m, err);
@@ -138,12 +135,9 @@ static enum dr_code sync_sequences(struct sql_shard_move *m, struct dr_err *err)
             int64_t unused = 0;
             const struct sql_store *to = m->target[k];
             char *place = sql_shard_place(to, m->arena, "", m->id->name);
-            char *table = place == NULL ? NULL : sql_shard_literal(to, m->arena, place);
+            char *table = sql_shard_literal(to, m->arena, place);
             char *column = sql_shard_literal(to, m->arena, c->name);
             char *sequence = NULL;
-            if (table == NULL || column == NULL) {
-                return dr_fail_nomem(err);
-            }
             DR_TRY(sql_shard_text(to->db, m->arena, &sequence, err,
                                   "SELECT pg_catalog.pg_get_serial_sequence(%s, %s)", table,
                                   column));
@@ -170,18 +164,12 @@ static enum dr_code sync_counters(struct sql_shard_move *m, struct dr_err *err)
 {
     int64_t next = 0;
     const char *schema = sql_shard_literal(m->source, m->arena, m->source->info->schema);
-    if (schema == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(sql_shard_number(m->source->db, &next, err, COUNTER, schema, m->id->name));
     for (uint32_t i = 0; next > 1 && i < m->target_count; i++) {
         struct sql_store *to = m->target[i];
         int64_t there = 0;
         const char *place = sql_shard_place(to, m->arena, "", m->id->name);
         schema = sql_shard_literal(to, m->arena, to->info->schema);
-        if (place == NULL || schema == NULL) {
-            return dr_fail_nomem(err);
-        }
         DR_TRY(sql_shard_number(to->db, &there, err, COUNTER, schema, m->id->name));
         if (there < next) {
             DR_TRY(sql_shard_exec_within(to, sql_shard_lock_ms(m->id), err,
@@ -203,12 +191,10 @@ enum dr_code sql_shard_stage_make(struct sql_shard_move *m, struct sql_store *to
                                   struct dr_err *err)
 {
     char *place = sql_shard_place(to, m->arena, "", m->id->name);
-    return place == NULL
-               ? dr_fail_nomem(err)
-               : sql_shard_exec(to->db, NULL, err,
-                                "CREATE TEMPORARY TABLE \"" SQL_SHARD_ROWS "%s\" ON COMMIT DROP AS "
-                                "SELECT %s FROM %s LIMIT 0",
-                                m->id->name, m->table.columns, place);
+    return sql_shard_exec(to->db, NULL, err,
+                          "CREATE TEMPORARY TABLE \"" SQL_SHARD_ROWS "%s\" ON COMMIT DROP AS "
+                          "SELECT %s FROM %s LIMIT 0",
+                          m->id->name, m->table.columns, place);
 }
 
 /* Deletes rows that have an incoming unique value under another key. They are outdated, and their
@@ -220,9 +206,6 @@ static enum dr_code clear_unique(struct sql_shard_move *m, struct sql_store *to,
     const char *where = u->where == NULL ? "true" : u->where;
     for (uint32_t i = 1; i <= u->count; i++) {
         dr_str_addf(&join, "%sa.drover_e%u = b.drover_e%u", i > 1 ? " AND " : "", i, i);
-    }
-    if (join.is_short) {
-        return dr_fail_nomem(err);
     }
     return sql_shard_exec(
         to->db, NULL, err,
@@ -238,9 +221,6 @@ enum dr_code sql_shard_stage_apply(struct sql_shard_move *m, struct sql_store *t
     DR_AUTO(str) struct dr_str join = {0};
     char *place = sql_shard_place(to, m->arena, "", m->id->name);
     sql_shard_add_join(&join, &m->table, "t", "k");
-    if (place == NULL || join.is_short) {
-        return dr_fail_nomem(err);
-    }
     /* Without its size the planner would read the whole target for each handful of rows. */
     DR_TRY(
         sql_shard_exec(to->db, NULL, err, "ANALYZE pg_temp.\"" SQL_SHARD_ROWS "%s\"", m->id->name));

@@ -158,7 +158,6 @@ struct sql_store_query {
     struct dr_value *bind;
     uint32_t bind_count;
     size_t bind_room;
-    bool is_short;
     bool is_pg;
     const char *zone;     /* the statement runs in this time zone; NULL: UTC */
     bool must_not_sort;   /* force PostgreSQL to follow the index */
@@ -183,7 +182,7 @@ void sql_store_add_compare(struct sql_store_query *q, const struct sql_store_col
                            const char *sign, const struct dr_value *v);
 void sql_store_add_equal(struct sql_store_query *q, const struct sql_store_column *c,
                          const struct dr_value *v);
-enum dr_code sql_store_query_check(const struct sql_store_query *q, struct dr_err *err);
+void sql_store_query_check(const struct sql_store_query *q);
 enum dr_code sql_store_query_exec(struct sql_store *s, const struct sql_store_query *q,
                                   uint64_t *affected, struct dr_err *err);
 enum dr_code sql_store_query_rows(struct sql_store *s, const struct sql_store_query *q,
@@ -196,12 +195,11 @@ enum dr_code sql_store_ask_number(struct dr_sqldb *db, const char *sql, const ch
                                   const char *b, int64_t *out, bool *found_out, struct dr_err *err);
 struct dr_value sql_store_text(const char *text);
 int64_t sql_store_int(const struct dr_value *v);
-/* A text value copied to the arena; NULL for NULL or when memory is short. */
+/* A text value copied to the arena; NULL for NULL. */
 char *sql_store_copy(struct dr_arena *a, const struct dr_value *v);
 bool sql_store_is(const struct dr_value *v, const char *text); /* ASCII case does not matter */
 char *sql_store_quote(struct dr_arena *a, const char *name);
-enum dr_code sql_store_copy_value(struct dr_arena *a, const struct dr_value *from,
-                                  struct dr_value *to, struct dr_err *err);
+void sql_store_copy_value(struct dr_arena *a, const struct dr_value *from, struct dr_value *to);
 
 /* ---- zone.c: the time zone and the moment of an expression ---- */
 /* Whether the statement would show the column in local time without an offset. */
@@ -234,7 +232,7 @@ enum dr_code sql_store_table_usable(const struct sql_store_table *t, bool allow_
 /* The definition as it is now, not as it was cached. */
 enum dr_code sql_store_epoch_now(struct sql_store *s, const char *collection, uint64_t *out,
                                  struct dr_err *err);
-/* The result takes over the description and its arena. NULL when memory is short. */
+/* The result takes over the description and its arena. NULL if a text is not UTF-8. */
 struct sql_store_table *sql_store_table_derive(const struct dr_sqldb *db, struct dr_sql_table *from,
                                                uint64_t epoch);
 
@@ -363,8 +361,7 @@ enum dr_code sql_store_change_init(struct sql_store_change *c, void *impl, const
                                    const struct dr_batch *batch, struct dr_tally *tally,
                                    struct dr_err *err);
 /* Enough of that for sql_store_find_item, `sorted` and `is_double`; `c` may be zero. */
-enum dr_code sql_store_change_sort(struct sql_store_change *c, const struct dr_batch *b,
-                                   struct dr_err *err);
+void sql_store_change_sort(struct sql_store_change *c, const struct dr_batch *b);
 void sql_store_change_fini(struct sql_store_change *c);
 /* Finds the first item with this key. */
 bool sql_store_find_item(const struct sql_store_change *c, const void *key, size_t len,

@@ -118,9 +118,6 @@ static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *
 {
     struct sql_store *s = dr_calloc(1, sizeof *s);
     *impl_out = NULL;
-    if (s == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = read_options(s, url, err);
     if (rc == DR_OK) {
         rc = dr_sqldb_open(url, &s->db, err);

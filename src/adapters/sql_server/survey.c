@@ -20,30 +20,21 @@ void sql_store_warn(struct dr_str *warning, const char *text)
 
 /* ---- one table ---- */
 
-static enum dr_code copy_indexes(const struct sql_store_table *t, struct dr_arena *a,
-                                 struct dr_collection *out, struct dr_err *err)
+static void copy_indexes(const struct sql_store_table *t, struct dr_arena *a,
+                         struct dr_collection *out)
 {
     struct dr_index *x = dr_arena_alloc(a, (t->index_count + 1) * sizeof *x);
-    if (x == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint32_t i = 0; i < t->index_count; i++) {
         x[i] = t->index[i].shown;
         /* A filter compares an ENUM as text, which no index serves. */
         x[i].is_partial = x[i].is_partial || t->index[i].has_enum;
         x[i].name = dr_arena_strdup(a, x[i].name);
-        bool is_short = x[i].name == NULL;
         for (uint32_t k = 0; k < x[i].field_count; k++) {
             x[i].field[k] = dr_arena_strdup(a, x[i].field[k]);
-            is_short = is_short || x[i].field[k] == NULL;
-        }
-        if (is_short) {
-            return dr_fail_nomem(err);
         }
     }
     out->index = x;
     out->index_count = t->index_count;
-    return DR_OK;
 }
 
 static void warn_of_table(const struct sql_store_table *t, struct dr_str *warning)
@@ -67,9 +58,6 @@ enum dr_code sql_store_describe(struct sql_store *s, struct sql_store_table *t, 
 {
     struct dr_chunk *chunk = dr_arena_alloc(a, sizeof *chunk);
     out->name = dr_arena_strdup(a, t->shown);
-    if (chunk == NULL || out->name == NULL) {
-        return dr_fail_nomem(err);
-    }
     *chunk = (struct dr_chunk){.node = "main"};
     out->sharding = DR_UNSHARDED;
     out->chunk = chunk;
@@ -84,14 +72,14 @@ enum dr_code sql_store_describe(struct sql_store *s, struct sql_store_table *t, 
     }
     /* Statistics of small tables fluctuate, and a repeated survey must give the same result. */
     out->bytes_total = t->bytes / BYTES_STEP * BYTES_STEP;
-    if (t->legal.refusal != NULL && (out->refusal = dr_arena_strdup(a, t->legal.refusal)) == NULL) {
-        return dr_fail_nomem(err);
+    if (t->legal.refusal != NULL) {
+        out->refusal = dr_arena_strdup(a, t->legal.refusal);
     }
     warn_of_table(t, warning);
     out->shard_of =
         t->described->shard_of == NULL ? NULL : dr_arena_strdup(a, t->described->shard_of);
-    DR_TRY(copy_indexes(t, a, out, err));
-    DR_TRY(dr_sql_obstacles(t->described, a, &out->obstacles, err));
+    copy_indexes(t, a, out);
+    dr_sql_obstacles(t->described, a, &out->obstacles);
     enum dr_code rc = DR_OK;
     if (!t->is_view && !t->is_system) {
         rc = may_drop ? sql_store_find_drop_refusal(s, t, a, &out->drop_refusal, err) : DR_OK;
@@ -101,9 +89,6 @@ enum dr_code sql_store_describe(struct sql_store *s, struct sql_store_table *t, 
         out->schema = dr_arena_strdup(a, t->schema);
         out->table = dr_arena_strdup(a, t->name);
         DR_TRY(rc);
-        if (out->drop_text == NULL || out->schema == NULL || out->table == NULL) {
-            return dr_fail_nomem(err);
-        }
     }
     return DR_OK;
 }
@@ -204,8 +189,8 @@ static enum dr_code count_rows(struct sql_store *s, struct sql_store_table *t, s
 {
     struct dr_chunk *chunk = (struct dr_chunk *)c->chunk;
     const char *missing = missing_field(t, filter);
-    if (missing != NULL && (c->missing_field = dr_arena_strdup(a, missing)) == NULL) {
-        return dr_fail_nomem(err);
+    if (missing != NULL) {
+        c->missing_field = dr_arena_strdup(a, missing);
     }
     DR_TRY(filter != NULL && missing == NULL ? fit_filter(s, t, filter, a, c, err) : DR_OK);
     const struct sql_store_walk w = {.table = t, .filter = c->filter};
@@ -253,9 +238,7 @@ static enum dr_code take_name(void *arg, const struct dr_value *v, uint32_t coun
                               struct dr_err *err)
 {
     struct list *l = arg;
-    if (!DR_ARRAY_GROW_IN(l->arena, l->name, l->count, l->room)) {
-        return dr_fail_nomem(err);
-    }
+    DR_ARRAY_GROW_IN(l->arena, l->name, l->count, l->room);
     const char *name = sql_store_copy(l->arena, &v[0]);
     l->name[l->count++] = name == NULL ? NULL : dr_arena_printf(l->arena, "%s.%s", l->schema, name);
     return l->name[l->count - 1] == NULL ? dr_fail_nomem(err) : DR_OK;
@@ -336,7 +319,6 @@ static enum dr_code survey_table(struct sql_store *s, const char *name,
     sql_store_add_blind(s, &warning);
     if (rc == DR_OK && warning.len > 0) {
         c->warning = dr_arena_strdup(survey->arena, dr_str_text(&warning));
-        rc = warning.is_short || c->warning == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     if (rc != DR_OK) {
         dr_wrap(err, "table %s", name);
@@ -353,15 +335,9 @@ enum dr_code sql_store_survey(void *impl, const char *database, const struct dr_
     static const char *const main_node = "main";
     survey->node = dr_arena_memdup(survey->arena, &main_node, sizeof(const char *));
     survey->node_count = 1;
-    if (survey->node == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(list_tables(s, database, &l, err));
     DR_TRY(sql_store_read_vitals(s, &vitals, err)); /* finds the brakes that cannot be read */
     survey->collection = dr_arena_alloc(survey->arena, (l.count + 1) * sizeof *survey->collection);
-    if (survey->collection == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < l.count; i++) {
         if (survey->only != NULL && strcmp(l.name[i] + strlen(database) + 1, survey->only) != 0) {

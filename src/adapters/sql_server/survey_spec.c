@@ -24,12 +24,11 @@ static enum dr_code take_end(void *arg, const struct dr_value *v, uint32_t count
                              struct dr_err *err)
 {
     struct end *e = arg;
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = sql_store_copy_value(e->arena, &v[i], &e->value[i], err);
+    for (uint32_t i = 0; i < count; i++) {
+        sql_store_copy_value(e->arena, &v[i], &e->value[i]);
     }
     e->count = count;
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code read_end(struct sql_store *s, const struct sql_store_walk *w, bool is_last,
@@ -53,7 +52,6 @@ static enum dr_code read_end(struct sql_store *s, const struct sql_store_walk *w
 
 struct partitions {
     json_t *list;
-    bool is_short;
 };
 
 static enum dr_code take_partition(void *arg, const struct dr_value *v, uint32_t count,
@@ -65,7 +63,7 @@ static enum dr_code take_partition(void *arg, const struct dr_value *v, uint32_t
     }
     json_t *one = json_pack("{s:o, s:o, s:I}", "name", dr_value_to_json(&v[0]), "table",
                             dr_value_to_json(&v[1]), "rows", (json_int_t)sql_store_int(&v[2]));
-    return json_array_append_new(p->list, one) == 0 ? DR_OK : dr_fail_nomem(err);
+    return dr_json_add(p->list, one, err);
 }
 
 static enum dr_code read_partitions(struct sql_store *s, const struct sql_store_table *t,
@@ -109,8 +107,7 @@ static enum dr_code is_whole_partition(struct sql_store *s, const struct sql_sto
     }
     sql_store_query_init_in(&q, s, w);
     dr_str_addf(&q.text, "SELECT 1%s LIMIT 1", dr_str_text(&from));
-    enum dr_code rc =
-        from.is_short ? dr_fail_nomem(err) : sql_store_query_number(s, &q, &has_row, err);
+    enum dr_code rc = sql_store_query_number(s, &q, &has_row, err);
     sql_store_query_clear(&q);
     dr_str_addf(&q.text, "SELECT 1%s WHERE ", dr_str_text(&from));
     dr_sql_add_where(&q.text, w->spec.where);
@@ -219,7 +216,7 @@ static enum dr_code survey_tree(struct sql_store *s, const struct sql_store_walk
 static json_t *list_names(const struct sql_store_walk *w)
 {
     json_t *list = json_array();
-    for (uint32_t i = 0; list != NULL && i < w->ref_count; i++) {
+    for (uint32_t i = 0; i < w->ref_count; i++) {
         if (json_array_append_new(list, json_string(w->table->column[w->ref[i]].name)) != 0) {
             json_decref(list);
             return NULL;
@@ -231,7 +228,7 @@ static json_t *list_names(const struct sql_store_walk *w)
 static json_t *list_values(const struct end *e)
 {
     json_t *list = json_array();
-    for (uint32_t i = 0; list != NULL && i < e->count; i++) {
+    for (uint32_t i = 0; i < e->count; i++) {
         if (json_array_append_new(list, dr_value_to_json(&e->value[i])) != 0) {
             json_decref(list);
             return NULL;
@@ -243,7 +240,7 @@ static json_t *list_values(const struct end *e)
 static json_t *list_cascades(const struct sql_store_table *t)
 {
     json_t *list = json_array();
-    for (uint32_t i = 0; list != NULL && i < t->child_count; i++) {
+    for (uint32_t i = 0; i < t->child_count; i++) {
         const struct sql_store_child *child = &t->child[i];
         if (child->rule == NULL) {
             continue;
@@ -443,9 +440,7 @@ static enum dr_code find_serving(struct sql_store *s, const struct sql_store_wal
 static enum dr_code change_index(struct sql_store *s, struct facts *f,
                                  const struct sql_store_index *x, struct dr_err *err)
 {
-    if (json_object_set_new(f->moment, "last_row", list_values(&f->last)) != 0) {
-        return dr_fail_nomem(err);
-    }
+    DR_TRY(dr_json_set(f->moment, "last_row", list_values(&f->last), err));
     f->walk.spec.last_row = f->walk.spec.last;
     f->walk.spec.last.parts = 0;
     f->first.count = 0;
@@ -472,9 +467,7 @@ static enum dr_code try_listing(struct sql_store *s, struct facts *f, struct dr_
     f->is_unique = false;
     f->explained.uses_index = true;
     dr_copy_text(f->explained.plan, sizeof f->explained.plan, "one query lists the rows");
-    return json_object_set_new(f->moment, "listed_index", json_string(x->shown.name)) == 0
-               ? DR_OK
-               : dr_fail_nomem(err);
+    return dr_json_set(f->moment, "listed_index", json_string(x->shown.name), err);
 }
 
 /* PostgreSQL guesses that few rows match an expression it has no statistics for, and would read and
@@ -488,9 +481,7 @@ static enum dr_code forbid_sorting(struct sql_store *s, struct facts *f, uint64_
         return DR_OK;
     }
     f->walk.spec.must_not_sort = true;
-    if (json_object_set_new(f->moment, "must_not_sort", json_true()) != 0) {
-        return dr_fail_nomem(err);
-    }
+    DR_TRY(dr_json_set(f->moment, "must_not_sort", json_true(), err));
     return explain_both(s, f, err);
 }
 
@@ -592,9 +583,6 @@ static enum dr_code gather(struct sql_store *s, const char *text, struct facts *
     struct sql_store_vitals vitals;
     struct dr_range r = {.node = "main", .access = DR_BY_SCAN, .spec = text};
     struct dr_collection *c = dr_arena_alloc(a, sizeof *c);
-    if (c == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_purge_spec_parse(text, s->info->schema, s->info->dialect, a, &spec, err));
     if (spec.collection == NULL) {
         return dr_fail(err, DR_INPUT, "the request names no table");
@@ -612,9 +600,6 @@ static enum dr_code gather(struct sql_store *s, const char *text, struct facts *
         rc = sql_store_describe(s, f->walk.table, spec.drops_table, a, c, &f->warning, err);
     }
     survey->database = rc == DR_OK ? dr_arena_strdup(a, f->walk.table->schema) : NULL;
-    if (rc == DR_OK && survey->database == NULL) {
-        rc = dr_fail_nomem(err);
-    }
     f->first.arena = a;
     f->last.arena = a;
     if (rc == DR_OK) {
@@ -651,9 +636,6 @@ static enum dr_code gather(struct sql_store *s, const char *text, struct facts *
     DR_TRY(rc);
     if (f->warning.len > 0) {
         c->warning = dr_arena_strdup(a, dr_str_text(&f->warning));
-        if (c->warning == NULL) {
-            return dr_fail_nomem(err);
-        }
     }
     return DR_OK;
 }
@@ -664,7 +646,7 @@ static enum dr_code add_extra(const struct sql_store *s, const struct facts *f,
     DR_AUTO(json) json_t *extra = make_extra(s, f, &survey->collection[0]);
     DR_AUTO(free) char *text = extra == NULL ? NULL : dr_json_text(extra);
     survey->extra = text == NULL ? NULL : dr_arena_strdup(survey->arena, text);
-    return survey->extra == NULL ? dr_fail_nomem(err) : DR_OK;
+    return survey->extra == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code sql_store_survey_spec(void *impl, const char *spec, struct dr_survey *survey,
@@ -677,12 +659,7 @@ enum dr_code sql_store_survey_spec(void *impl, const char *spec, struct dr_surve
     dr_str_init(&f.warning);
     survey->node = dr_arena_memdup(survey->arena, &main_node, sizeof(const char *));
     survey->node_count = 1;
-    enum dr_code rc = survey->node == NULL || f.partitions == NULL
-                          ? dr_fail_nomem(err)
-                          : gather(s, spec, &f, survey, err);
-    if (rc == DR_OK && (f.advice.is_short || f.warning.is_short)) {
-        rc = dr_fail_nomem(err);
-    }
+    enum dr_code rc = gather(s, spec, &f, survey, err);
     if (rc == DR_OK) {
         rc = add_extra(s, &f, survey, err);
     }

@@ -15,9 +15,6 @@ enum dr_code sql_store_split_name(const char *collection, struct dr_arena *a, co
         return dr_fail(err, DR_INPUT, "\"%s\" is not a table name; write schema.table", collection);
     }
     char *first = dr_arena_strdup(a, collection);
-    if (first == NULL) {
-        return dr_fail_nomem(err);
-    }
     first[dot - collection] = '\0';
     *schema = first;
     *table = first + (dot - collection) + 1;
@@ -42,9 +39,6 @@ enum dr_code sql_store_epoch_now(struct sql_store *s, const char *collection, ui
     const char *schema = NULL;
     const char *name = NULL;
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(256);
-    if (a == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(sql_store_split_name(collection, a, &schema, &name, err));
     return dr_sql_table_epoch(s->db, schema, name, out, err);
 }
@@ -78,8 +72,7 @@ static enum dr_code load_table(struct sql_store *s, const char *collection,
     struct dr_sql_table *described = NULL;
     struct dr_sql_legal legal = {0};
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(256);
-    enum dr_code rc =
-        a == NULL ? dr_fail_nomem(err) : sql_store_split_name(collection, a, &schema, &name, err);
+    enum dr_code rc = sql_store_split_name(collection, a, &schema, &name, err);
     if (rc == DR_OK) {
         rc = dr_sql_table_epoch(s->db, schema, name, &epoch, err);
     }

@@ -95,9 +95,6 @@ static enum dr_code keep_row(void *arg, const struct dr_value *value, uint32_t c
     if (c->has_values) {
         dr_values_encode(value, c->table->archived_count, &c->text);
     }
-    if (c->key_text.is_short || c->text.is_short) {
-        return dr_fail_nomem(err);
-    }
     if (batch->bytes + c->key_text.len + c->text.len > x->take->budget->bytes_max) {
         return DR_STOPPED;
     }
@@ -196,9 +193,6 @@ static enum dr_code hand_over(struct taking *x, struct dr_err *err)
     struct dr_batch *batch = x->take->batch;
     dr_str_clear(&c->key_text);
     dr_values_encode(&(struct dr_value){.type = DR_V_INT, .i = x->at}, 1, &c->key_text);
-    if (c->key_text.is_short) {
-        return dr_fail_nomem(err);
-    }
     batch->after.len = (uint32_t)c->key_text.len;
     memcpy(batch->after.data, c->key_text.data, c->key_text.len);
     enum dr_code rc = DR_OK;
@@ -247,8 +241,7 @@ enum dr_code sql_store_take(void *impl, const struct dr_range *r, struct dr_take
     dr_str_init(&c->text);
     dr_str_init(&c->key_text);
     c->arena = dr_arena_create(BLOCK_BYTES);
-    enum dr_code rc =
-        c->arena == NULL ? dr_fail_nomem(err) : sql_store_walk_plan(s, r, c->arena, &c->walk, err);
+    enum dr_code rc = sql_store_walk_plan(s, r, c->arena, &c->walk, err);
     c->table = c->walk.table;
     /* With an archive it builds on what a scan has found out about the table. Under row security,
      * DELETE would silently pass over the rows that this login may only read. */

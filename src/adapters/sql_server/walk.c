@@ -401,7 +401,7 @@ enum dr_code sql_store_count(void *impl, const struct dr_range *r, uint64_t *out
     *out = 0;
     sql_store_query_init(&q, s);
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(SCAN_BLOCK_BYTES);
-    enum dr_code rc = a == NULL ? dr_fail_nomem(err) : sql_store_find_node(r->node, err);
+    enum dr_code rc = sql_store_find_node(r->node, err);
     if (rc == DR_OK) {
         rc = sql_store_walk_plan(s, r, a, &w, err);
     }
@@ -526,9 +526,6 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
         return DR_STOPPED;
     }
     encode_position(c, value);
-    if (c->key_text.is_short || c->row_text.is_short || c->at_text.is_short) {
-        return dr_fail_nomem(err);
-    }
     if (c->at_text.len > DR_CURSOR_BYTES_MAX) {
         return dr_fail(err, DR_UNSUPPORTED, "%s: a key of %zu bytes is too long to be remembered",
                        c->walk.table->shown, c->at_text.len);
@@ -637,9 +634,6 @@ static enum dr_code read_listed(void *arg, const struct dr_value *position, uint
     bool is_over = false;
     struct dr_value *key = dr_arena_alloc(c->arena, (size_t)count * t->key_count * sizeof *key);
     uint64_t *pick = dr_arena_alloc(c->arena, count * sizeof *pick);
-    if (key == NULL || pick == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint32_t i = 0; i < count; i++) {
         pick[i] = i;
         for (uint32_t k = 0; k < t->key_count; k++) {
@@ -757,7 +751,7 @@ enum dr_code sql_store_scan(void *impl, const struct dr_range *r, const struct d
     dr_str_init(&c.row_text);
     c.started = dr_mono_now();
     c.arena = dr_arena_create(SCAN_BLOCK_BYTES);
-    enum dr_code rc = c.arena == NULL ? dr_fail_nomem(err) : sql_store_find_node(r->node, err);
+    enum dr_code rc = sql_store_find_node(r->node, err);
     for (int i = 0; rc == DR_OK && i < 2; i++) {
         rc = scan_once(&c, from, err);
         if (rc != DR_NOT_FOUND || i > 0) {

@@ -113,9 +113,6 @@ enum dr_code sql_store_run_in_zone(struct sql_store *s, const struct sql_store_q
     } else {
         dr_str_add(&sql, dr_str_text(&q->text));
     }
-    if (sql.is_short) {
-        return dr_fail_nomem(err);
-    }
     return dr_sqldb_run_with(s->db, &setting, sql.data, q->bind, q->bind_count, affected, row, arg,
                              err);
 }
@@ -139,9 +136,10 @@ enum dr_code sql_store_fix_moment(struct sql_store *s, struct sql_store_walk *w,
         dr_json_put(moment_out, "warning", json_string(m.warning));
     }
     if (*moment_out == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     DR_TRY(dr_sql_clock_narrow(*moment_out, w->spec.age_where, a, &w->spec.where, err));
     DR_TRY(dr_sql_sight_note(s->db, w->table->described, m.translated, *moment_out, err));
-    return dr_purge_spec_narrow(&w->spec, a, err);
+    dr_purge_spec_narrow(&w->spec, a);
+    return DR_OK;
 }

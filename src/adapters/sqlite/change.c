@@ -38,9 +38,7 @@ static enum dr_code init_change(struct change *c, void *impl, const struct dr_ra
     dr_str_init(&c->text);
     c->arena = dr_arena_create(CHANGE_BLOCK_BYTES);
     c->row_arena = dr_arena_create(CHANGE_BLOCK_BYTES);
-    return c->arena == NULL || c->row_arena == NULL
-               ? dr_fail_nomem(err)
-               : sqlite_node_find(impl, r->node, &c->node, err);
+    return sqlite_node_find(impl, r->node, &c->node, err);
 }
 
 static void fini_change(struct change *c)
@@ -61,7 +59,7 @@ static enum dr_code load_change(struct change *c, struct dr_err *err)
     c->id = dr_arena_alloc(c->arena, t->id_count * sizeof *c->id);
     c->value = dr_arena_alloc(c->arena, t->column_count * sizeof *c->value);
     c->row = dr_arena_alloc(c->arena, (t->column_count + 2) * sizeof *c->row);
-    return c->id == NULL || c->value == NULL || c->row == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 static enum dr_code refuse_triggers(const struct change *c, struct dr_err *err)
@@ -130,11 +128,8 @@ static enum dr_code look_at_row(struct change *c, const struct dr_item *item,
     }
     dr_str_clear(&c->text);
     sqlite_row_encode(c->table, c->id, c->value, c->row, &c->text);
-    if (c->text.is_short) {
-        return dr_fail_nomem(err);
-    }
     *state_out = is_same_row(c, item) ? ROW_SAME : ROW_CHANGED;
-    return c->archived.is_short ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 /* ---- erase ---- */
@@ -182,16 +177,13 @@ static enum dr_code find_unreferenced(struct change *c, bool **out, struct dr_er
     struct dr_purge_spec spec;
     DR_TRY(sqlite_spec_parse(c->range->spec, c->arena, &spec, err));
     struct sqlite_walk w = {.table = c->table, .where = spec.where};
-    DR_TRY(sqlite_plan_references(&w, c->range->filter != NULL, c->arena, err));
+    sqlite_plan_references(&w, c->range->filter != NULL, c->arena);
     if (w.references.none == NULL) {
         return DR_OK;
     }
     uint64_t each = VALUES_MAX / c->table->id_count;
     struct dr_value *id = dr_arena_alloc(c->arena, VALUES_MAX * sizeof *id);
     *out = dr_arena_alloc(c->arena, c->batch->count * sizeof **out);
-    if (id == NULL || *out == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint64_t i = 0; i < c->batch->count; i++) {
         uint64_t at = i % each;
         DR_TRY(sqlite_key_decode(c->table, &c->batch->item[i], &id[at * c->table->id_count], err));
@@ -263,9 +255,6 @@ static enum dr_code read_rowids(struct change *c, int64_t **out, bool *is_unique
     bool is_sorted = true;
     *out = rowid;
     *is_unique_out = true;
-    if (rowid == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint64_t i = 0; i < count; i++) {
         DR_TRY(sqlite_key_decode(c->table, &c->batch->item[i], c->id, err));
         rowid[i] = c->id[0].i;

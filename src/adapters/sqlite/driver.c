@@ -19,7 +19,7 @@ static enum dr_code open_node(const char *path, void **impl, struct dr_sqldb_inf
                               struct dr_err *err)
 {
     struct sqlite_node *n = sqlite_node_create("main", path);
-    enum dr_code rc = n == NULL ? dr_fail_nomem(err) : sqlite_node_connect(n, err);
+    enum dr_code rc = sqlite_node_connect(n, err);
     if (rc != DR_OK) {
         sqlite_node_destroy(n);
         return rc;
@@ -79,9 +79,9 @@ static enum dr_code note_refusal(struct sqlite_node *n, enum dr_code rc, struct 
 static enum dr_code read_rows(struct sqlite_node *n, sqlite3_stmt *st, dr_sqldb_row_fn row,
                               void *arg, struct dr_err *err)
 {
-    struct dr_value *value = NULL;
+    DR_AUTO(free) struct dr_value *value = NULL;
     enum dr_code rc = DR_OK;
-    while (rc == DR_OK) {
+    while (true) {
         bool has_row = false;
         rc = dr_sql_step(&n->sql, st, &has_row, err);
         if (rc != DR_OK) {
@@ -91,18 +91,17 @@ static enum dr_code read_rows(struct sqlite_node *n, sqlite3_stmt *st, dr_sqldb_
             break;
         }
         int count = row == NULL ? 0 : sqlite3_column_count(st);
-        if (count > 0 && value == NULL &&
-            (value = dr_calloc((size_t)count, sizeof *value)) == NULL) {
-            return dr_fail_nomem(err);
+        if (count > 0 && value == NULL) {
+            value = dr_calloc((size_t)count, sizeof *value);
         }
-        for (int i = 0; rc == DR_OK && i < count; i++) {
-            rc = sqlite_column_value(n, st, i, &value[i], err);
+        DR_TRY(rc);
+        for (int i = 0; i < count; i++) {
+            DR_TRY(sqlite_column_value(n, st, i, &value[i], err));
         }
-        if (rc == DR_OK && row != NULL) {
-            rc = row(arg, value, (uint32_t)count, err);
+        if (row != NULL) {
+            DR_TRY(row(arg, value, (uint32_t)count, err));
         }
     }
-    dr_free(value);
     return rc;
 }
 
@@ -185,5 +184,6 @@ enum dr_code sqlite_node_wrap(struct sqlite_node *n, struct dr_sqldb **out, stru
     *out = NULL;
     DR_TRY(sqlite_node_connect(n, err));
     struct dr_sqldb_info info = describe_node(n);
-    return dr_sqldb_wrap(dr_sqldb_sqlite(), n, &info, out, err);
+    dr_sqldb_wrap(dr_sqldb_sqlite(), n, &info, out);
+    return DR_OK;
 }

@@ -39,7 +39,7 @@ static bool has_hash(struct search *s)
         dr_str_addc(&s->text, '\0');
     }
     const struct dr_value v = {.type = DR_V_TEXT, .data = s->text.data, .len = s->text.len};
-    return !s->text.is_short && dr_value_hash(&v) == s->hash;
+    return dr_value_hash(&v) == s->hash;
 }
 
 /* Continues `count` names with today's from `next` on, and tries each dropped one at each place.
@@ -92,16 +92,13 @@ static enum dr_code list_names(struct search *s, const struct sqlite_open_table 
 {
     const json_t *drops = json_object_get(place->fit, "drop_column");
     s->today = dr_arena_alloc(a, t->column_count * sizeof *s->today);
-    if (s->today == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint32_t i = 0; i < t->column_count; i++) {
         if (t->column[i].is_generated) {
             continue;
         }
         s->today[s->today_count] = dr_arena_strdup(a, name_before(place, t->column[i].name));
         if (s->today[s->today_count++] == NULL) {
-            return dr_fail_nomem(err);
+            return dr_fail_text(err);
         }
     }
     for (size_t i = 0; i < json_array_size(drops) && s->dropped_count < DROPPED_MAX; i++) {
@@ -113,19 +110,15 @@ static enum dr_code list_names(struct search *s, const struct sqlite_open_table 
     return DR_OK;
 }
 
-static enum dr_code make_shape(struct dr_sql_batch *b, const struct search *s, struct dr_err *err)
+static void make_shape(struct dr_sql_batch *b, const struct search *s)
 {
     struct dr_sql_column *column = dr_arena_alloc(b->arena, (s->wanted + 1) * sizeof *column);
-    if (column == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint32_t i = 0; i < s->wanted; i++) {
         column[i] = (struct dr_sql_column){.name = s->name[i]};
     }
     column[s->wanted] = (struct dr_sql_column){.name = "rowid", .is_rowid = true};
     b->shape.column = column;
     b->shape.column_count = s->wanted + (s->kind == HAS_HIDDEN_ROWID);
-    return DR_OK;
 }
 
 /* Leaves the shape without columns if no names fit. `count` values follow the hash. */
@@ -135,17 +128,20 @@ static enum dr_code find_shape(struct dr_sql_batch *b, const struct sqlite_open_
 {
     static const char kinds[] = {HAS_ROWID_COLUMN, HAS_HIDDEN_ROWID, HAS_NO_ROWID};
     struct search s = {.hash = hash, .name = dr_arena_alloc(b->arena, count * sizeof *s.name)};
-    enum dr_code rc = s.name == NULL ? dr_fail_nomem(err) : list_names(&s, t, place, b->arena, err);
+    enum dr_code rc = list_names(&s, t, place, b->arena, err);
     bool is_found = false;
     for (size_t i = 0; rc == DR_OK && !is_found && i < sizeof kinds; i++) {
         s.kind = kinds[i];
         s.wanted = count - (s.kind == HAS_HIDDEN_ROWID);
         s.tries = 0;
         is_found = find_names(&s, 0, 0);
-        rc = s.text.is_short ? dr_fail_nomem(err) : DR_OK;
     }
     dr_str_fini(&s.text);
-    return is_found ? make_shape(b, &s, err) : rc;
+    if (!is_found) {
+        return rc;
+    }
+    make_shape(b, &s);
+    return DR_OK;
 }
 
 /* ---- rows ---- */
@@ -162,14 +158,12 @@ static bool decode_item(const struct dr_item *item, struct dr_value *v, uint32_t
 }
 
 /* The loader expects the rowid last. `v` has room for one more value. */
-static enum dr_code keep_row(struct dr_sql_batch *b, uint64_t i, struct dr_value *v,
-                             struct dr_err *err)
+static void keep_row(struct dr_sql_batch *b, uint64_t i, struct dr_value *v)
 {
     const uint32_t count = b->shape.column_count;
     const bool has_rowid = b->shape.column[count - 1].is_rowid;
     v[count + 1] = v[1];
     b->row[i].value = dr_arena_memdup(b->arena, v + 1 + has_rowid, count * sizeof *v);
-    return b->row[i].value == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 /* One statement read the rows of a frame, so they all have the same hash. */
@@ -177,9 +171,6 @@ static enum dr_code decode_rows(struct dr_sql_batch *b, const struct sqlite_open
                                 const struct dr_fit_place *place, struct dr_err *err)
 {
     struct dr_value *v = dr_arena_alloc(b->arena, (VALUES_MAX + 1) * sizeof *v);
-    if (v == NULL) {
-        return dr_fail_nomem(err);
-    }
     uint32_t first_count = 0;
     int64_t first_hash = 0;
     enum dr_code rc = DR_OK;
@@ -199,7 +190,8 @@ static enum dr_code decode_rows(struct dr_sql_batch *b, const struct sqlite_open
                                 "not hold their names; give them with --drop-column NAME or "
                                 "--rename-column OLD=NEW");
         } else {
-            rc = keep_row(b, i, v, err);
+            keep_row(b, i, v);
+            rc = DR_OK;
         }
     }
     return rc;

@@ -32,8 +32,7 @@ static struct copies *find_slot(struct sqlite_old_twins *t, uint64_t hash)
     return &t->slot[at];
 }
 
-static enum dr_code make_room(struct sqlite_node *n, const struct dr_range *r, size_t more,
-                              struct dr_err *err)
+static void make_room(struct sqlite_node *n, const struct dr_range *r, size_t more)
 {
     const char *spec = r->spec == NULL ? "" : r->spec;
     const uint64_t range =
@@ -45,12 +44,9 @@ static enum dr_code make_room(struct sqlite_node *n, const struct dr_range *r, s
         room *= 2;
     }
     if (is_kept && room <= old->room) {
-        return DR_OK;
+        return;
     }
     struct sqlite_old_twins *t = dr_calloc(1, sizeof *t + room * sizeof t->slot[0]);
-    if (t == NULL) {
-        return dr_fail_nomem(err);
-    }
     t->range = range;
     t->room = room;
     t->used = is_kept ? old->used : 0;
@@ -61,7 +57,6 @@ static enum dr_code make_room(struct sqlite_node *n, const struct dr_range *r, s
     }
     dr_free(old);
     n->old_twins = t;
-    return DR_OK;
 }
 
 static int64_t rowid_of(const struct dr_sql_batch *b, uint64_t i)
@@ -70,8 +65,8 @@ static int64_t rowid_of(const struct dr_sql_batch *b, uint64_t i)
 }
 
 /* Sets of[i] to the copies of row i, and counts the rows that no earlier call has had. */
-static enum dr_code count_copies(struct sqlite_old_twins *t, const struct dr_sql_batch *b,
-                                 struct copies **of, struct dr_err *err)
+static void count_copies(struct sqlite_old_twins *t, const struct dr_sql_batch *b,
+                         struct copies **of)
 {
     struct dr_str text = {0};
     for (uint64_t i = 0; i < b->batch->count; i++) {
@@ -81,10 +76,6 @@ static enum dr_code count_copies(struct sqlite_old_twins *t, const struct dr_sql
         }
         dr_str_clear(&text);
         dr_values_encode(b->row[i].value, b->shape.column_count - 1, &text);
-        if (text.is_short) {
-            dr_str_fini(&text);
-            return dr_fail_nomem(err);
-        }
         const uint64_t hash = XXH3_64bits(text.data, text.len) | UINT64_C(1) << 63;
         of[i] = find_slot(t, hash);
         if (of[i]->hash == 0) {
@@ -106,7 +97,6 @@ static enum dr_code count_copies(struct sqlite_old_twins *t, const struct dr_sql
             of[i]->highest = rowid_of(b, i) > of[i]->highest ? rowid_of(b, i) : of[i]->highest;
         }
     }
-    return DR_OK;
 }
 
 /* Whether each rowid of the batch is a gap below a later row. VACUUM leaves no gaps. */
@@ -139,11 +129,8 @@ enum dr_code sqlite_guess_twins(struct sqlite_node *n, const struct sqlite_open_
 {
     bool has_gaps = false;
     DR_AUTO(free) struct copies **of = dr_calloc(b->batch->count + 1, sizeof(struct copies *));
-    if (of == NULL) {
-        return dr_fail_nomem(err);
-    }
-    DR_TRY(make_room(n, b->range, b->batch->count, err));
-    DR_TRY(count_copies(n->old_twins, b, of, err));
+    make_room(n, b->range, b->batch->count);
+    count_copies(n->old_twins, b, of);
     if (t->rowid != NULL && dr_sql_batch_mode(b) != DR_RESTORE_COMPARE) {
         DR_TRY(are_gaps(n, t, b, &has_gaps, err));
     }

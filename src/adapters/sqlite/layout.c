@@ -60,9 +60,6 @@ enum dr_code sqlite_hash_column(struct sqlite_store *s, const char *collection, 
         return dr_fail(err, DR_UNSUPPORTED, "%s: %s is not sharded", s->path, collection);
     }
     const char *database = dr_arena_printf(a, "%.*s", (int)(dot - collection), collection);
-    if (database == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = ask_layout(
         s,
         "SELECT hash_column FROM drover_collections WHERE database = ? AND name = ? AND sharding"
@@ -76,7 +73,6 @@ enum dr_code sqlite_hash_column(struct sqlite_store *s, const char *collection, 
                      collection);
     } else if (rc == DR_OK) {
         *out = dr_arena_strdup(a, dr_sql_text(st, 0));
-        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     (void)sqlite3_finalize(st);
     return rc;
@@ -93,16 +89,13 @@ static void warn(struct surveyor *v, const char *text)
 }
 
 /* A zeroed collection at the end of the survey's list. */
-static enum dr_code append_collection(struct surveyor *v, struct dr_err *err)
+static void append_collection(struct surveyor *v)
 {
     struct dr_survey *s = v->survey;
     if (s->collection_count == v->room) {
         uint32_t room = v->room == 0 ? 16 : v->room * 2;
         struct dr_collection *grown = dr_arena_alloc(v->arena, room * sizeof *grown);
         struct listed *listed = dr_arena_alloc(v->arena, room * sizeof *listed);
-        if (grown == NULL || listed == NULL) {
-            return dr_fail_nomem(err);
-        }
         if (v->room > 0) {
             memcpy(grown, s->collection, v->room * sizeof *grown);
             memcpy(listed, v->listed, v->room * sizeof *listed);
@@ -114,7 +107,6 @@ static enum dr_code append_collection(struct surveyor *v, struct dr_err *err)
     v->at = &s->collection[s->collection_count++];
     *v->at = (struct dr_collection){0};
     v->listed[s->collection_count - 1] = (struct listed){0};
-    return DR_OK;
 }
 
 static void set_chunks(struct surveyor *v, struct dr_chunk *chunk, uint64_t count)
@@ -131,13 +123,9 @@ static bool begins(const char *text, const char *prefix)
 
 /* ---- facts of one collection, from its primary node ---- */
 
-static enum dr_code copy_indexes(struct surveyor *v, const struct sqlite_open_table *t,
-                                 struct dr_err *err)
+static void copy_indexes(struct surveyor *v, const struct sqlite_open_table *t)
 {
     struct dr_index *x = dr_arena_alloc(v->arena, (t->index_count + 1) * sizeof *x);
-    if (x == NULL) {
-        return dr_fail_nomem(err);
-    }
     uint32_t count = t->index_count + (t->rowid_column >= 0);
     for (uint32_t i = 0; i < count; i++) {
         x[i] = i < t->index_count ? t->index[i]
@@ -146,18 +134,12 @@ static enum dr_code copy_indexes(struct surveyor *v, const struct sqlite_open_ta
                                                       .field = {t->column[t->rowid_column].name},
                                                       .is_unique = true};
         x[i].name = dr_arena_strdup(v->arena, x[i].name);
-        bool is_short = x[i].name == NULL;
         for (uint32_t k = 0; k < x[i].field_count; k++) {
             x[i].field[k] = dr_arena_strdup(v->arena, x[i].field[k]);
-            is_short = is_short || x[i].field[k] == NULL;
-        }
-        if (is_short) {
-            return dr_fail_nomem(err);
         }
     }
     v->at->index = x;
     v->at->index_count = count;
-    return DR_OK;
 }
 
 /* The commands that make the table and its indexes again. */
@@ -186,12 +168,9 @@ static enum dr_code read_create_text(struct surveyor *v, struct sqlite_node *n, 
     sqlite_done(st);
     DR_TRY(rc);
     const struct dr_store_command drop = {.action = DR_DO_DROP_TABLE, .table = v->table};
-    v->at->create_text = text.is_short ? NULL : dr_arena_strdup(v->arena, dr_str_text(&text));
+    v->at->create_text = dr_arena_strdup(v->arena, dr_str_text(&text));
     v->at->drop_text = dr_store_command_text(&drop, v->arena);
     v->at->table = dr_arena_strdup(v->arena, v->table);
-    if (v->at->table == NULL || v->at->create_text == NULL || v->at->drop_text == NULL) {
-        return dr_fail_nomem(err);
-    }
     return DR_OK;
 }
 
@@ -203,12 +182,13 @@ static enum dr_code survey_children(struct surveyor *v, struct sqlite_node *n,
     struct dr_collection *c = v->at;
     struct sqlite_walk w = {.table = t};
     uint64_t rows = 0;
-    enum dr_code rc = sqlite_plan_references(&w, true, v->arena, err);
+    sqlite_plan_references(&w, true, v->arena);
+    enum dr_code rc = DR_OK;
     c->has_reference = c->has_reference || w.references.tables != NULL;
     bool is_wanted = v->survey->only == NULL
                          ? v->only == NULL
                          : strcmp(v->survey->only, strchr(c->name, '.') + 1) == 0;
-    if (rc == DR_OK && is_wanted && c->missing_field == NULL && c->filter_error == NULL) {
+    if (is_wanted && c->missing_field == NULL && c->filter_error == NULL) {
         rc = sqlite_count_referenced(n, &w, c->filter != NULL ? c->filter : v->filter, &rows, err);
     }
     c->rows_referenced += rows;
@@ -274,7 +254,7 @@ static enum dr_code describe_table(struct surveyor *v, struct sqlite_node *n,
                                    const struct sqlite_open_table *t, struct dr_err *err)
 {
     bool is_of_virtual = t->described->is_system && !begins(v->table, "sqlite_");
-    enum dr_code rc = dr_sql_obstacles(t->described, v->arena, &v->at->obstacles, err);
+    dr_sql_obstacles(t->described, v->arena, &v->at->obstacles);
     v->at->shard_of =
         t->described->shard_of == NULL ? NULL : dr_arena_strdup(v->arena, t->described->shard_of);
     v->at->is_view = t->is_view;
@@ -283,11 +263,10 @@ static enum dr_code describe_table(struct surveyor *v, struct sqlite_node *n,
     if (t->is_virtual || is_of_virtual) {
         warn(v, "belongs to a virtual table");
     }
-    DR_TRY(rc);
     if (t->id_count == 1 && t->id[0].sql == NULL) {
         warn(v, "its rows cannot be named: rowid, _rowid_ and oid are columns");
     }
-    DR_TRY(copy_indexes(v, t, err));
+    copy_indexes(v, t);
     if (v->at->sharding != DR_UNSHARDED) {
         DR_TRY(warn_of_sorting(v, t, err));
     }
@@ -384,9 +363,8 @@ static enum dr_code count_node(struct surveyor *v, struct sqlite_node *n,
                                &v->at->rows_held, err);
         matched -= v->at->rows_held < matched ? v->at->rows_held : matched;
     }
-    if (t->legal.refusal != NULL &&
-        (v->at->refusal = dr_arena_strdup(v->survey->arena, t->legal.refusal)) == NULL) {
-        return dr_fail_nomem(err);
+    if (t->legal.refusal != NULL) {
+        v->at->refusal = dr_arena_strdup(v->survey->arena, t->legal.refusal);
     }
     if (rc == DR_OK) {
         rc = count_chunks(v, n->name, missing == NULL && t->legal.refusal == NULL, &sum, &is_known,
@@ -438,9 +416,6 @@ static enum dr_code survey_node(struct surveyor *v, const char *name, struct dr_
             dr_str_addf(&v->warning, "%shas no field \"%s\"", v->warning.len > 0 ? "; " : "",
                         missing);
             v->at->missing_field = dr_arena_strdup(v->arena, missing);
-            if (v->at->missing_field == NULL) {
-                return dr_fail_nomem(err);
-            }
         }
         DR_TRY(describe_table(v, n, t, err));
     }
@@ -473,7 +448,6 @@ static enum dr_code survey_collection(struct surveyor *v, struct dr_err *err)
     }
     if (rc == DR_OK && v->warning.len > 0) {
         v->at->warning = dr_arena_strdup(v->arena, dr_str_text(&v->warning));
-        rc = v->warning.is_short || v->at->warning == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     if (rc != DR_OK) {
         dr_wrap(err, "collection %s", v->at->name);
@@ -481,15 +455,11 @@ static enum dr_code survey_collection(struct surveyor *v, struct dr_err *err)
     return rc;
 }
 
-static enum dr_code set_one_chunk(struct surveyor *v, struct dr_err *err)
+static void set_one_chunk(struct surveyor *v)
 {
     struct dr_chunk *c = dr_arena_alloc(v->arena, sizeof *c);
-    if (c == NULL) {
-        return dr_fail_nomem(err);
-    }
     *c = (struct dr_chunk){.node = v->primary};
     set_chunks(v, c, 1);
-    return DR_OK;
 }
 
 /* ---- plain files ---- */
@@ -507,16 +477,13 @@ static enum dr_code list_tables(struct surveyor *v, struct sqlite_node *n, struc
         if (v->only != NULL && sqlite3_stricmp(v->only, dr_sql_text(st, 0)) != 0) {
             continue;
         }
-        rc = append_collection(v, err);
-        if (rc != DR_OK) {
-            break;
-        }
+        append_collection(v);
+        rc = DR_OK;
         v->at->epoch = 1;
         v->listed[v->survey->collection_count - 1].primary = v->primary;
         v->at->name = dr_arena_printf(v->arena, "main.%s", dr_sql_text(st, 0));
-        rc = v->at->name == NULL ? dr_fail_nomem(err) : DR_OK;
-        if (rc == DR_OK && strcmp(dr_sql_text(st, 1), "table") == 0) {
-            rc = set_one_chunk(v, err);
+        if (strcmp(dr_sql_text(st, 1), "table") == 0) {
+            set_one_chunk(v);
         }
     }
     sqlite_done(st);
@@ -534,9 +501,6 @@ static enum dr_code list_plain_file(struct surveyor *v, struct dr_err *err)
     v->primary = "main";
     v->survey->node = dr_arena_memdup(v->arena, &v->primary, sizeof v->primary);
     v->survey->node_count = 1;
-    if (v->survey->node == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(sqlite_node_find(v->store, "main", &n, err));
     return list_tables(v, n, err);
 }
@@ -552,7 +516,6 @@ static enum dr_code read_nodes(struct surveyor *v, struct dr_err *err)
     enum dr_code rc = dr_sql_int(&s->layout, "SELECT count(*) FROM drover_shards", 0, &count, err);
     if (rc == DR_OK) {
         v->survey->node = dr_arena_alloc(v->arena, (size_t)(count + 1) * sizeof(const char *));
-        rc = v->survey->node == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     if (rc == DR_OK) {
         rc = ask_layout(s, "SELECT name FROM drover_shards ORDER BY name", NULL, NULL, &st, err);
@@ -561,7 +524,7 @@ static enum dr_code read_nodes(struct surveyor *v, struct dr_err *err)
            (rc = dr_sql_step(&s->layout, st, &is_row, err)) == DR_OK && is_row) {
         assert(v->survey->node != NULL);
         char *name = dr_arena_strdup(v->arena, dr_sql_text(st, 0));
-        rc = name == NULL ? dr_fail_nomem(err) : DR_OK;
+        rc = DR_OK;
         v->survey->node[v->survey->node_count++] = name;
     }
     (void)sqlite3_finalize(st);
@@ -617,13 +580,10 @@ static enum dr_code read_chunks(struct surveyor *v, const char *name, struct dr_
         "rowid",
         v->survey->database, name, &st, err);
     while (rc == DR_OK && (rc = dr_sql_step(&s->layout, st, &is_row, err)) == DR_OK && is_row) {
-        if (!DR_ARRAY_GROW_IN(v->arena, chunk, count, room)) {
-            rc = dr_fail_nomem(err);
-            break;
-        }
+        DR_ARRAY_GROW_IN(v->arena, chunk, count, room);
         struct dr_chunk *c = &chunk[count++];
         *c = (struct dr_chunk){.node = dr_arena_strdup(v->arena, dr_sql_text(st, 0))};
-        rc = c->node == NULL ? dr_fail_nomem(err) : read_bound(v, st, 1, &c->from, err);
+        rc = read_bound(v, st, 1, &c->from, err);
         if (rc == DR_OK) {
             rc = read_bound(v, st, 2, &c->upto, err);
         }
@@ -654,7 +614,6 @@ static enum dr_code read_key(struct surveyor *v, sqlite3_stmt *st, int column, s
         }
         v->at->key[i] = dr_arena_strdup(v->arena, field);
         v->at->key_count++;
-        rc = v->at->key[i] == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     json_decref(j);
     return rc;
@@ -667,13 +626,11 @@ static enum dr_code read_collection(struct surveyor *v, sqlite3_stmt *st, struct
     v->at->epoch = (uint64_t)sqlite3_column_int64(st, 4);
     v->at->name = dr_arena_printf(v->arena, "%s.%s", v->survey->database, dr_sql_text(st, 0));
     v->primary = dr_arena_strdup(v->arena, dr_sql_text(st, 3));
-    if (v->at->name == NULL || v->primary == NULL) {
-        return dr_fail_nomem(err);
-    }
     v->listed[v->survey->collection_count - 1].primary = v->primary;
     if (strcmp(sharding, "none") == 0) {
         v->at->sharding = DR_UNSHARDED;
-        return set_one_chunk(v, err);
+        set_one_chunk(v);
+        return DR_OK;
     }
     if (strcmp(sharding, "range") != 0 && strcmp(sharding, "hashed") != 0) {
         return dr_fail(err, DR_CORRUPT,
@@ -719,10 +676,9 @@ static enum dr_code list_collections(struct surveyor *v, struct dr_err *err)
                         v->survey->database, NULL, &st, err);
     }
     while (rc == DR_OK && (rc = dr_sql_step(&s->layout, st, &is_row, err)) == DR_OK && is_row) {
-        rc = append_collection(v, err);
-        if (rc == DR_OK) {
-            rc = read_collection(v, st, err);
-        }
+        append_collection(v);
+        rc = DR_OK;
+        rc = read_collection(v, st, err);
     }
     (void)sqlite3_finalize(st);
     return rc == DR_OK && v->survey->collection_count == 0 ? fail_no_database(v, err) : rc;

@@ -46,7 +46,7 @@ static void convert(sqlite3_context *context, int count, sqlite3_value **argumen
     if (zone == NULL) {
         const char *name = (const char *)sqlite3_value_text(argument[0]);
         loaded = dr_malloc(sizeof *loaded);
-        if (loaded == NULL || name == NULL || !dr_zone_load(name, loaded)) {
+        if (name == NULL || !dr_zone_load(name, loaded)) {
             dr_free(loaded);
             sqlite3_result_error(context, "the time zone of the plan cannot be loaded", -1);
             return;
@@ -117,9 +117,7 @@ enum dr_code sqlite_fix_moment(json_t *job, struct dr_arena *a, struct dr_err *e
         return DR_OK;
     }
     DR_TRY(dr_sql_moment_fix(&m, a, err));
-    if (json_object_set_new(job, "moment", dr_sql_clock_to_json(&m.clock, m.fixed)) != 0) {
-        return dr_fail_nomem(err);
-    }
+    DR_TRY(dr_json_set(job, "moment", dr_sql_clock_to_json(&m.clock, m.fixed), err));
     const char *ages = dr_json_get_text(job, "age_where");
     return dr_sql_clock_narrow(json_object_get(job, "moment"), ages, a, &m.fixed, err);
 }

@@ -47,15 +47,8 @@ enum dr_code sqlite_connect(struct dr_sql *sql, const char *path, struct dr_err 
 struct sqlite_node *sqlite_node_create(const char *name, const char *path)
 {
     struct sqlite_node *n = dr_calloc(1, sizeof *n);
-    if (n == NULL) {
-        return NULL;
-    }
     n->name = dr_strdup(name);
     n->path = dr_strdup(path);
-    if (n->name == NULL || n->path == NULL) {
-        sqlite_node_destroy(n);
-        return NULL;
-    }
     return n;
 }
 
@@ -112,9 +105,6 @@ enum dr_code sqlite_node_open_loader(struct sqlite_node *n, struct dr_err *err)
     DR_TRY(n->db == NULL ? sqlite_node_wrap(n, &n->db, err) : DR_OK);
     if (n->loader == NULL) {
         n->loader = dr_sql_loader_create(n->db);
-        if (n->loader == NULL) {
-            return dr_fail_nomem(err);
-        }
     }
     return DR_OK;
 }
@@ -158,7 +148,6 @@ static enum dr_code read_shard_path(struct sqlite_store *s, const char *name, ch
         rc = dr_fail(err, DR_NOT_FOUND, "%s: the layout has no node \"%s\"", s->path, name);
     } else if (rc == DR_OK) {
         *out = join_path(s->path, dr_sql_text(st, 0));
-        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     (void)sqlite3_finalize(st);
     return rc;
@@ -174,21 +163,14 @@ static struct sqlite_node *find_known(struct sqlite_store *s, const char *name)
     return NULL;
 }
 
-static enum dr_code add_node(struct sqlite_store *s, const char *name, const char *path,
-                             struct sqlite_node **out, struct dr_err *err)
+static void add_node(struct sqlite_store *s, const char *name, const char *path,
+                     struct sqlite_node **out)
 {
     struct sqlite_node **grown =
         dr_realloc(s->node, (s->node_count + 1) * sizeof(struct sqlite_node *));
-    if (grown == NULL) {
-        return dr_fail_nomem(err);
-    }
     s->node = grown;
     *out = sqlite_node_create(name, path);
-    if (*out == NULL) {
-        return dr_fail_nomem(err);
-    }
     s->node[s->node_count++] = *out;
-    return DR_OK;
 }
 
 enum dr_code sqlite_node_find(struct sqlite_store *s, const char *name, struct sqlite_node **out,
@@ -207,18 +189,15 @@ enum dr_code sqlite_node_find(struct sqlite_store *s, const char *name, struct s
     }
     DR_TRY(read_shard_path(s, name, &path, err));
     assert(path != NULL);
-    enum dr_code rc = DR_OK;
     if (n == NULL) {
-        rc = add_node(s, name, path, &n, err);
+        add_node(s, name, path, &n);
     } else if (strcmp(n->path, path) != 0) {
         disconnect(n); /* the shard has moved to another file */
         dr_free(n->path);
         n->path = path;
         path = NULL;
     }
-    if (rc == DR_OK) {
-        rc = sqlite_node_connect(n, err);
-    }
+    enum dr_code rc = sqlite_node_connect(n, err);
     if (rc == DR_OK) {
         *out = n;
     }
@@ -260,9 +239,6 @@ enum dr_code sqlite_prepare(struct sqlite_node *n, const char *text, sqlite3_stm
     }
     char *copy = dr_strdup(text);
     sqlite3_stmt *st = NULL;
-    if (copy == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = dr_sql_prepare(&n->sql, text, &st, err);
     if (rc != DR_OK) {
         dr_free(copy);

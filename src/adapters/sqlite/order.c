@@ -85,7 +85,7 @@ static enum dr_code use_index(struct sqlite_walk *w, const struct dr_index *x, b
     w->is_own_tree = false;
     w->index = sqlite_quote(a, x->name);
     w->index_name = dr_arena_strdup(a, x->name);
-    return rc == DR_OK && (w->index == NULL || w->index_name == NULL) ? dr_fail_nomem(err) : rc;
+    return rc;
 }
 
 static enum dr_code plan_hashed(struct sqlite_store *s, const struct dr_range *r,
@@ -192,9 +192,6 @@ enum dr_code sqlite_walk_plan(struct sqlite_store *s, struct sqlite_node *n,
     *out = (struct sqlite_walk){.table = t, .hashed_column = -1};
     out->ref = dr_arena_alloc(a, (DR_KEY_PARTS_MAX + t->id_count) * sizeof *out->ref);
     DR_TRY(rc);
-    if (out->ref == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_sql_legal_guard(&t->legal, err));
     assert(out->ref != NULL);
     switch (r->access) {

@@ -7,11 +7,10 @@
 #include "adapters/sqlite/sqlite_private.h"
 #include "sql/text/sqltext.h"
 
-static bool append(const char **list, const char *separator, const char *text, struct dr_arena *a)
+static void append(const char **list, const char *separator, const char *text, struct dr_arena *a)
 {
     *list = *list == NULL ? dr_arena_strdup(a, text)
                           : dr_arena_printf(a, "%s%s%s", *list, separator, text);
-    return *list != NULL;
 }
 
 static void add_columns(struct dr_str *sql, const char *alias, const char *const *name,
@@ -57,28 +56,27 @@ static void add_no_child(struct dr_str *sql, const struct sqlite_open_table *t,
     dr_str_add(sql, k->is_indexed ? ")" : ")) IS NOT TRUE");
 }
 
-enum dr_code sqlite_plan_references(struct sqlite_walk *w, bool has_filter, struct dr_arena *a,
-                                    struct dr_err *err)
+void sqlite_plan_references(struct sqlite_walk *w, bool has_filter, struct dr_arena *a)
 {
     const struct dr_sql_table *t = w->table->described;
     struct sqlite_references *r = &w->references;
     DR_AUTO(str) struct dr_str test = {0};
-    bool is_good = true;
     const bool is_choosy = w->where != NULL || has_filter || w->table->legal.holds != NULL;
-    for (uint32_t i = 0; is_good && is_choosy && i < t->child_count; i++) {
+    for (uint32_t i = 0; is_choosy && i < t->child_count; i++) {
         const struct dr_sql_foreign_key *k = &t->child[i];
         dr_str_clear(&test);
         add_no_child(&test, w->table, k);
-        is_good = !test.is_short && append(&r->none, " AND ", test.data, a);
+        append(&r->none, " AND ", test.data, a);
         if (k->is_self) {
             r->is_tree = w->where == NULL || !dr_sql_reads_table(w->where, t->name);
-        } else if (is_good) {
+        } else {
             bool is_listed = i > 0 && strcmp(k[-1].child_table, k->child_table) == 0;
-            is_good = append(&r->none_elsewhere, " AND ", test.data, a) &&
-                      (is_listed || append(&r->tables, ", ", k->child_table, a));
+            append(&r->none_elsewhere, " AND ", test.data, a);
+            if (!is_listed) {
+                append(&r->tables, ", ", k->child_table, a);
+            }
         }
     }
-    return is_good ? DR_OK : dr_fail_nomem(err);
 }
 
 enum dr_code sqlite_count_referenced(struct sqlite_node *n, const struct sqlite_walk *w,
@@ -115,7 +113,7 @@ enum dr_code sqlite_survey_references(struct sqlite_node *n, const struct sqlite
     *out = json_pack("{s:s?, s:I, s:b}", "tables", w->references.tables, "rows", (json_int_t)rows,
                      "is_tree", w->references.is_tree);
     if (*out == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return DR_OK;
 }

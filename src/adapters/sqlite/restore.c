@@ -14,7 +14,7 @@ static enum dr_code init_batch(struct dr_sql_batch *b, struct sqlite_store *s,
 {
     const char *name = NULL;
     *b = (struct dr_sql_batch){.range = r, .batch = batch, .arena = dr_arena_create(BLOCK_BYTES)};
-    enum dr_code rc = b->arena == NULL ? dr_fail_nomem(err) : sqlite_node_open_loader(n, err);
+    enum dr_code rc = sqlite_node_open_loader(n, err);
     b->loader = n->loader;
     DR_TRY(rc);
     DR_TRY(sqlite_table_name(s, r->collection, &name, err));
@@ -124,7 +124,7 @@ static enum dr_code is_large_and_keyless(struct sqlite_store *s, struct sqlite_n
         DR_AUTO(free)
         char *sql = dr_asprintf("SELECT 1 FROM %s LIMIT 1 OFFSET %d", t->quoted,
                                 DR_REHEARSED_KEYLESS_ROWS_MAX);
-        rc = sql == NULL ? dr_fail_nomem(err) : dr_sql_int(&n->sql, sql, 0, &is_large, err);
+        rc = dr_sql_int(&n->sql, sql, 0, &is_large, err);
     }
     *out = is_large != 0;
     return rc;

@@ -23,10 +23,7 @@ void sqlite_query_fini(struct sqlite_query *q)
 
 void sqlite_query_bind(struct sqlite_query *q, const struct dr_value *v)
 {
-    if (!DR_ARRAY_GROW(q->bind, q->bind_count, q->bind_room)) {
-        q->is_short = true;
-        return;
-    }
+    DR_ARRAY_GROW(q->bind, q->bind_count, q->bind_room);
     q->bind[q->bind_count++] = *v;
     dr_str_addc(&q->text, '?');
 }
@@ -65,9 +62,6 @@ enum dr_code sqlite_query_start(struct sqlite_node *n, const struct sqlite_query
                                 sqlite3_stmt **out, struct dr_err *err)
 {
     *out = NULL;
-    if (q->is_short || q->text.is_short) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(sqlite_prepare(n, dr_str_text(&q->text), out, err));
     for (uint32_t i = 0; i < q->bind_count; i++) {
         DR_TRY(sqlite_bind(n, *out, (int)i + 1, &q->bind[i], err));
@@ -143,13 +137,12 @@ void sqlite_add_identity_where(const struct sqlite_open_table *t, struct sqlite_
 
 /* ---- whole rows ---- */
 
-static enum dr_code copy_value(struct dr_value *v, struct dr_arena *a, struct dr_err *err)
+static void copy_value(struct dr_value *v, struct dr_arena *a)
 {
     if ((v->type == DR_V_TEXT || v->type == DR_V_BLOB) && v->len > 0) {
         v->data = dr_arena_memdup(a, v->data, v->len);
-        return v->data == NULL ? dr_fail_nomem(err) : DR_OK;
+        return;
     }
-    return DR_OK;
 }
 
 /* Columns [from, upto) of the row: SQLite limits the columns of one result to as many as a table
@@ -176,7 +169,7 @@ static enum dr_code fetch_slice(struct sqlite_node *n, const struct sqlite_open_
     for (uint32_t i = from; rc == DR_OK && *found_out && i < upto; i++) {
         rc = sqlite_column_value(n, st, (int)(i - from), &value[i], err);
         if (rc == DR_OK) {
-            rc = copy_value(&value[i], a, err);
+            copy_value(&value[i], a);
         }
     }
     sqlite_done(st);

@@ -70,10 +70,7 @@ static enum dr_code read_record(struct sqs *x, const char *role, struct sqlite_s
         out->operation = dr_arena_strdup(x->a, dr_sql_text(st, 1));
         out->columns = dr_arena_strdup(x->a, dr_sql_text(st, 2));
         out->extra = dr_arena_strdup(x->a, dr_sql_text(st, 3));
-        bool is_short = out->owner == NULL || out->operation == NULL || out->columns == NULL ||
-                        out->extra == NULL;
-        rc = is_short ? dr_fail_nomem(err) : DR_OK;
-        out->is_ours = rc == DR_OK && strcmp(out->owner, x->id->owner) == 0;
+        out->is_ours = strcmp(out->owner, x->id->owner) == 0;
     }
     sqlite_done(st);
     return rc;
@@ -96,10 +93,7 @@ static enum dr_code look(struct sqs *x, struct dr_err *err)
 {
     x->log = dr_arena_printf(x->a, SQLITE_SHARD_LOG "%s", x->id->name);
     x->held = dr_arena_printf(x->a, SQLITE_SHARD_HELD "%s", x->id->name);
-    enum dr_code rc = x->log == NULL || x->held == NULL ? dr_fail_nomem(err) : DR_OK;
-    if (rc == DR_OK) {
-        rc = has_named(x, "table", "drover_shards", &x->has_tables, err);
-    }
+    enum dr_code rc = has_named(x, "table", "drover_shards", &x->has_tables, err);
     if (rc == DR_OK) {
         rc = has_named(x, "[tv]*[^r]", x->id->name, &x->has_table, err);
     }
@@ -141,7 +135,7 @@ static enum dr_code start(void *impl, const struct dr_shard_id *id, struct sqs *
     }
     enum dr_code rc = sqlite_node_find(s, "main", &x->n, err);
     x->a = rc == DR_OK ? dr_arena_create(SHARD_BLOCK_BYTES) : NULL;
-    return rc == DR_OK && x->a == NULL ? dr_fail_nomem(err) : rc;
+    return rc;
 }
 
 static enum dr_code give_up(struct sqs *x, enum dr_code rc)
@@ -201,7 +195,7 @@ enum dr_code sqlite_shard_end(struct sqs *x, enum dr_code rc, struct dr_err *err
 
 enum dr_code sqlite_shard_run(struct sqs *x, const char *text, struct dr_err *err)
 {
-    return text == NULL ? dr_fail_nomem(err) : dr_sql_exec(&x->n->sql, text, err);
+    return dr_sql_exec(&x->n->sql, text, err);
 }
 
 static enum dr_code refuse_foreign(const struct sqs *x, struct dr_err *err)
@@ -325,7 +319,7 @@ static enum dr_code create_table(struct sqs *x, const char *columns, const char 
 
 static enum dr_code ask_int(struct sqs *x, const char *text, int64_t *out, struct dr_err *err)
 {
-    return text == NULL ? dr_fail_nomem(err) : dr_sql_int(&x->n->sql, text, 0, out, err);
+    return dr_sql_int(&x->n->sql, text, 0, out, err);
 }
 
 /* Refuses a table that could not be moved safely, while it is still empty. */
@@ -543,9 +537,6 @@ static enum dr_code list_records(struct sqlite_node *n, struct dr_arena *a,
     room = room > RECORDS_MAX ? RECORDS_MAX : room;
     struct dr_shard_record *r =
         rc == DR_OK ? dr_arena_alloc(a, ((size_t)room + 1) * sizeof *r) : NULL;
-    if (rc == DR_OK && r == NULL) {
-        rc = dr_fail_nomem(err);
-    }
     if (rc == DR_OK) {
         rc = sqlite_prepare(
             n,

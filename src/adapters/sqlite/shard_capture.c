@@ -85,9 +85,8 @@ static enum dr_code add_unique(struct dr_str *out, struct sqs *x, const char *ta
         bool is_same = sqlite3_column_int64(st, 0) == index;
         const char *name = sqlite_quote(x->a, dr_sql_text(st, 1));
         dr_str_add(out, is_same ? " AND " : index < 0 ? "(" : ") OR (");
-        dr_str_addf(out, "%s = NEW.%s", name == NULL ? "" : name, name == NULL ? "" : name);
+        dr_str_addf(out, "%s = NEW.%s", name, name);
         index = sqlite3_column_int64(st, 0);
-        rc = name == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     dr_str_add(out, index < 0 ? "" : ")");
     sqlite_done(st);
@@ -100,18 +99,15 @@ static enum dr_code add_thrown_out(struct dr_str *out, struct sqs *x, const char
                                    const struct sqlite_shard_shape *shape, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str where = {0};
-    enum dr_code rc = add_unique(&where, x, table, err);
-    for (int i = 0; rc == DR_OK && where.len > 0 && i < 2; i++) {
+    DR_TRY(add_unique(&where, x, table, err));
+    for (int i = 0; where.len > 0 && i < 2; i++) {
         dr_str_addf(out, "CREATE TRIGGER \"" SQLITE_SHARD_LOG "%c_%s\" BEFORE %s ON \"%s\" BEGIN ",
                     i == 0 ? 'r' : 'q', x->id->name, i == 0 ? "INSERT" : "UPDATE", table);
         add_insert(out, x, shape);
         dr_str_addf(out, "%s FROM \"%s\" WHERE %s; END;", shape->key_columns, table,
                     dr_str_text(&where));
     }
-    if (where.is_short) {
-        return dr_fail_nomem(err);
-    }
-    return rc;
+    return DR_OK;
 }
 
 /* Columns without a type: a key is kept as it is, byte by byte. */
@@ -144,9 +140,6 @@ static enum dr_code start_capture(struct sqs *x, struct dr_err *err)
     add_log_table(&text, x, &shape);
     add_triggers(&text, x, name, &shape, shape.quoted);
     DR_TRY(add_thrown_out(&text, x, name, &shape, err));
-    if (text.is_short) {
-        return dr_fail_nomem(err);
-    }
     return sqlite_shard_run(x, dr_str_text(&text), err);
 }
 

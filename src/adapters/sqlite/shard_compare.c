@@ -24,9 +24,6 @@ static enum dr_code add_row(struct sqlite_node *n, sqlite3_stmt *st, int first,
     DR_TRY(sqlite_shard_read_values(n, st, first, count, value, err));
     dr_str_clear(row);
     dr_values_encode(value, count, row);
-    if (row->is_short) {
-        return dr_fail_nomem(err);
-    }
     XXH128_hash_t h = XXH3_128bits(row->data, row->len);
     out->sum_low += h.low64;
     out->sum_high += h.high64;
@@ -44,8 +41,7 @@ static enum dr_code sum_rows(struct sqs *x, const struct sqlite_shard_shape *sha
     DR_AUTO(str) struct dr_str row = {0};
     struct dr_value *value = dr_arena_alloc(x->a, shape->column_count * sizeof *value);
     const char *text = dr_arena_printf(x->a, "SELECT %s FROM %s", shape->columns, shape->table);
-    enum dr_code rc =
-        value == NULL || text == NULL ? dr_fail_nomem(err) : sqlite_prepare(x->n, text, &st, err);
+    enum dr_code rc = sqlite_prepare(x->n, text, &st, err);
     while (rc == DR_OK) {
         rc = dr_sql_step(&x->n->sql, st, &is_row, err);
         if (rc != DR_OK || !is_row) {
@@ -130,9 +126,6 @@ static enum dr_code bind_range(struct sqlite_node *n, const struct dr_str *text,
                                const struct dr_value *at, uint32_t count, sqlite3_stmt **out,
                                struct dr_err *err)
 {
-    if (text->is_short) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(sqlite_prepare(n, dr_str_text(text), out, err));
     for (uint32_t i = 0; i < count; i++) {
         DR_TRY(sqlite_bind(n, *out, (int)i + 1, &at[i], err));
@@ -171,8 +164,7 @@ static enum dr_code sum_source(struct comparing *c, struct dr_err *err)
     DR_AUTO(str) struct dr_str row = {0};
     dr_mono_ms until = dr_mono_now() + (dr_mono_ms)c->budget->ms_max;
     struct dr_value *value = dr_arena_alloc(c->from.a, c->shape.column_count * sizeof *value);
-    enum dr_code rc = value == NULL ? dr_fail_nomem(err)
-                                    : start_range(c, c->from.n, c->shape.table, true, &st, err);
+    enum dr_code rc = start_range(c, c->from.n, c->shape.table, true, &st, err);
     while (rc == DR_OK && !sqlite_shard_is_spent(c->budget, c->rows, c->bytes, until)) {
         rc = dr_sql_step(&c->from.n->sql, st, &is_row, err);
         if (rc != DR_OK || !is_row) {
@@ -199,8 +191,7 @@ static enum dr_code sum_target(const struct comparing *c, struct sqs *to, const 
     bool is_row = true;
     DR_AUTO(str) struct dr_str row = {0};
     struct dr_value *value = dr_arena_alloc(to->a, c->shape.column_count * sizeof *value);
-    enum dr_code rc =
-        value == NULL ? dr_fail_nomem(err) : start_range(c, to->n, table, c->is_end, &st, err);
+    enum dr_code rc = start_range(c, to->n, table, c->is_end, &st, err);
     while (rc == DR_OK && is_row && out->rows <= c->rows) {
         rc = dr_sql_step(&to->n->sql, st, &is_row, err);
         if (rc == DR_OK && is_row) {
@@ -264,8 +255,7 @@ struct dr_str sqlite_print_key(const void *data, size_t bytes)
 }
 
 /* The log's columns have no collation of their own; keys are ordered by the table's. */
-static enum dr_code print_log_keys(const struct comparing *c, const char *table, struct dr_str *out,
-                                   struct dr_err *err)
+static void print_log_keys(const struct comparing *c, const char *table, struct dr_str *out)
 {
     for (uint32_t i = 0; i < c->shape.key_count; i++) {
         const char *collation = NULL;
@@ -277,7 +267,6 @@ static enum dr_code print_log_keys(const struct comparing *c, const char *table,
         }
         dr_str_addf(out, "%sk%u COLLATE \"%s\"", i == 0 ? "" : ", ", i, collation);
     }
-    return out->is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
 /* Rows of a statement that gives the key's parts first: the key as bytes, and a hash of what is
@@ -289,9 +278,6 @@ static enum dr_code take_rows(const struct comparing *c, struct sqlite_node *n, 
     uint32_t keys = c->shape.key_count;
     DR_AUTO(str) struct dr_str text = {0};
     struct dr_value *value = dr_arena_alloc(c->from.a, (keys + columns) * sizeof *value);
-    if (value == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = DR_OK;
     while (is_row && out->count <= DR_SHARD_ROWS_MAX) {
         DR_TRY(dr_sql_step(&n->sql, st, &is_row, err));
@@ -304,11 +290,8 @@ static enum dr_code take_rows(const struct comparing *c, struct sqlite_node *n, 
         size_t key_bytes = text.len;
         dr_values_encode(value + keys, columns, &text);
         DR_TRY(rc);
-        if (text.is_short) {
-            return dr_fail_nomem(err);
-        }
-        DR_TRY(dr_shard_rows_add(out, text.data, key_bytes,
-                                 XXH3_64bits(text.data + key_bytes, text.len - key_bytes), err));
+        dr_shard_rows_add(out, text.data, key_bytes,
+                          XXH3_64bits(text.data + key_bytes, text.len - key_bytes));
     }
     return DR_OK;
 }
@@ -325,15 +308,13 @@ static enum dr_code read_log(const struct comparing *c, const char *table,
     if (!c->from.has_log) {
         return DR_OK;
     }
-    enum dr_code rc = print_log_keys(c, table, &keys, err);
+    print_log_keys(c, table, &keys);
     dr_str_add(&text, "SELECT DISTINCT ");
     for (uint32_t i = 0; i < c->shape.key_count; i++) {
         dr_str_addf(&text, "%sk%u", i == 0 ? "" : ", ", i);
     }
     dr_str_addf(&text, " FROM \"%s\"", c->from.log);
-    if (rc == DR_OK) {
-        rc = print_range(c, dr_str_text(&keys), c->is_end, &text, at, &count, err);
-    }
+    enum dr_code rc = print_range(c, dr_str_text(&keys), c->is_end, &text, at, &count, err);
     if (rc == DR_OK) {
         rc = bind_range(c->from.n, &text, at, count, &st, err);
     }

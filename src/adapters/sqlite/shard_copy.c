@@ -67,30 +67,24 @@ enum dr_code sqlite_shard_read_shape(struct sqlite_node *n, const char *table, s
     DR_TRY(sqlite_table_get(n, table, &t, err));
     const char **name = dr_arena_alloc(a, (t->column_count + 1) * sizeof *name);
     const char **quoted = dr_arena_alloc(a, (t->column_count + 1) * sizeof *quoted);
-    bool is_short = name == NULL || quoted == NULL;
-    for (uint32_t i = 0; !is_short && i < t->column_count; i++) {
+    for (uint32_t i = 0; i < t->column_count; i++) {
         if (!t->column[i].is_generated) {
             dr_str_addf(&all, "%s%s", out->column_count == 0 ? "" : ", ", t->column[i].quoted);
             name[out->column_count] = dr_arena_strdup(a, t->column[i].name);
             quoted[out->column_count] = dr_arena_strdup(a, t->column[i].quoted);
-            is_short = name[out->column_count] == NULL || quoted[out->column_count] == NULL;
             out->column_count++;
         }
     }
-    enum dr_code rc = is_short ? dr_fail_nomem(err) : read_key(n, t, out, err);
+    enum dr_code rc = read_key(n, t, out, err);
     for (uint32_t i = 0; rc == DR_OK && i < out->key_count; i++) {
         dr_str_addf(&keys, "%s%s", i == 0 ? "" : ", ", quoted[out->key[i]]);
     }
     out->name = name;
     out->quoted = quoted;
     out->table = sqlite_quote(a, table);
-    out->columns = all.is_short ? NULL : dr_arena_strdup(a, dr_str_text(&all));
-    out->key_columns = keys.is_short ? NULL : dr_arena_strdup(a, dr_str_text(&keys));
-    DR_TRY(rc);
-    if (out->table == NULL || out->columns == NULL || out->key_columns == NULL) {
-        return dr_fail_nomem(err);
-    }
-    return DR_OK;
+    out->columns = dr_arena_strdup(a, dr_str_text(&all));
+    out->key_columns = dr_arena_strdup(a, dr_str_text(&keys));
+    return rc;
 }
 
 /* ---- targets ---- */
@@ -116,17 +110,11 @@ static enum dr_code prepare_put(struct side *to, const struct sqlite_shard_shape
     dr_str_addf(&text, "REPLACE INTO \"%s\"(%s) VALUES(", name, shape->columns);
     sqlite_shard_add_marks(&text, shape->column_count);
     dr_str_addc(&text, ')');
-    if (text.is_short) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(sqlite_prepare(to->x.n, dr_str_text(&text), &to->put, err));
     dr_str_clear(&text);
     dr_str_addf(&text, "DELETE FROM \"%s\" WHERE ", name);
     for (uint32_t i = 0; i < shape->key_count; i++) {
         dr_str_addf(&text, "%s%s = ?", i == 0 ? "" : " AND ", shape->quoted[shape->key[i]]);
-    }
-    if (text.is_short) {
-        return dr_fail_nomem(err);
     }
     return sqlite_prepare(to->x.n, dr_str_text(&text), &to->drop, err);
 }
@@ -268,9 +256,6 @@ static enum dr_code start_rows(struct copying *c, const struct dr_cursor *cursor
     }
     dr_str_addf(&text, " ORDER BY %s", c->shape.key_columns);
     DR_TRY(rc);
-    if (text.is_short) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(sqlite_prepare(c->from.n, dr_str_text(&text), out, err));
     for (uint32_t i = 0; i < count; i++) {
         DR_TRY(sqlite_bind(c->from.n, *out, (int)i + 1, &at[i], err));
@@ -293,7 +278,7 @@ enum dr_code sqlite_shard_note_key(const struct sqs *x, sqlite3_stmt *st, uint32
     DR_TRY(sqlite_shard_check_key(x->n, x->id, key, key_count, err));
     dr_str_clear(last);
     dr_values_encode(key, key_count, last);
-    return last->is_short ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 static enum dr_code copy_row(struct copying *c, sqlite3_stmt *st, struct dr_err *err)
@@ -328,11 +313,9 @@ static enum dr_code copy_rows(struct copying *c, const struct dr_cursor *cursor,
     }
     sqlite_done(st);
     DR_TRY(rc);
-    if (c->last.is_short || c->last.len > DR_CURSOR_BYTES_MAX) {
-        return c->last.is_short
-                   ? dr_fail_nomem(err)
-                   : dr_fail(err, DR_UNSUPPORTED, "%s: a primary key of \"%s\" is longer than %d",
-                             c->from.n->path, c->from.id->name, DR_CURSOR_BYTES_MAX);
+    if (c->last.len > DR_CURSOR_BYTES_MAX) {
+        return dr_fail(err, DR_UNSUPPORTED, "%s: a primary key of \"%s\" is longer than %d",
+                       c->from.n->path, c->from.id->name, DR_CURSOR_BYTES_MAX);
     }
     return DR_OK;
 }
@@ -395,9 +378,6 @@ static enum dr_code start_find(struct following *f, sqlite3_stmt **out, struct d
     for (uint32_t i = 0; i < f->shape.key_count; i++) {
         dr_str_addf(&text, "%s%s = ?", i == 0 ? "" : " AND ", f->shape.quoted[f->shape.key[i]]);
     }
-    if (text.is_short) {
-        return dr_fail_nomem(err);
-    }
     return sqlite_prepare(f->from.n, dr_str_text(&text), out, err);
 }
 
@@ -431,7 +411,7 @@ static enum dr_code follow_entries(struct following *f, uint64_t max, dr_mono_ms
     const char *text = dr_arena_printf(f->from.a, "SELECT * FROM \"%s\" ORDER BY id", f->from.log);
     enum dr_code rc = start_find(f, &find, err);
     if (rc == DR_OK) {
-        rc = text == NULL ? dr_fail_nomem(err) : sqlite_prepare(f->from.n, text, &st, err);
+        rc = sqlite_prepare(f->from.n, text, &st, err);
     }
     while (rc == DR_OK && f->applied < max) {
         rc = dr_sql_step(&f->from.n->sql, st, &is_row, err);
@@ -467,7 +447,7 @@ static enum dr_code forget_entries(void *source, const struct dr_shard_id *id, i
     }
     if (rc == DR_OK && x.has_log) {
         const char *text = dr_arena_printf(x.a, "SELECT count(*) FROM \"%s\"", x.log);
-        rc = text == NULL ? dr_fail_nomem(err) : dr_sql_int(&x.n->sql, text, 0, &left, err);
+        rc = dr_sql_int(&x.n->sql, text, 0, &left, err);
     }
     *left_out = (uint64_t)left;
     return sqlite_shard_end(&x, rc, err);

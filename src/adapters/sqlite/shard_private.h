@@ -42,7 +42,7 @@ enum dr_code sqlite_shard_begin_write(void *impl, const struct dr_shard_id *id, 
                                       struct sqs *x, struct dr_err *err);
 /* Commits if rc is DR_OK, otherwise rolls back. Frees `x` and returns the outcome. */
 enum dr_code sqlite_shard_end(struct sqs *x, enum dr_code rc, struct dr_err *err);
-/* Run one statement put together in the arena; NULL: memory was short. */
+/* Run one statement put together in the arena. */
 enum dr_code sqlite_shard_run(struct sqs *x, const char *text, struct dr_err *err);
 /* The table, in use or held, of this owner: DR_NOT_FOUND, DR_REFUSED. */
 enum dr_code sqlite_shard_thing(struct sqs *x, const char **name_out, struct dr_err *err);

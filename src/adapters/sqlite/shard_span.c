@@ -14,7 +14,7 @@ enum dr_code sqlite_span_select(struct sqlite_node *n, const struct sqlite_shard
     struct dr_value at[2 * DR_KEY_PARTS_MAX];
     DR_AUTO(str) struct dr_str text = {0};
     uint32_t count = 0;
-    enum dr_code rc = fields == NULL || tail == NULL ? dr_fail_nomem(err) : DR_OK;
+    enum dr_code rc = fields == NULL ? dr_fail_nomem(err) : DR_OK;
     *out = NULL;
     DR_TRY(rc);
     dr_str_addf(&text, "SELECT %s FROM %s WHERE 1", fields, shape->table);
@@ -31,9 +31,6 @@ enum dr_code sqlite_span_select(struct sqlite_node *n, const struct sqlite_shard
     }
     dr_str_addf(&text, " ORDER BY %s %s", shape->key_columns, tail);
     DR_TRY(rc);
-    if (text.is_short) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(sqlite_prepare(n, text.data, out, err));
     for (uint32_t i = 0; i < count; i++) {
         DR_TRY(sqlite_bind(n, *out, (int)i + 1, &at[i], err));
@@ -84,9 +81,6 @@ static enum dr_code take_rows(const struct sqs *x, sqlite3_stmt *st, uint32_t ke
     struct dr_value *value = dr_arena_alloc(x->a, count * sizeof *value);
     DR_AUTO(str) struct dr_str text = {0};
     bool is_row = false;
-    if (value == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_sql_step(&x->n->sql, st, &is_row, err));
     for (uint64_t n = 0; is_row && n < r->rows_max; n++) {
         DR_TRY(sqlite_shard_read_values(x->n, st, 0, count, value, err));
@@ -95,13 +89,10 @@ static enum dr_code take_rows(const struct sqs *x, sqlite3_stmt *st, uint32_t ke
         const size_t key_bytes = text.len;
         dr_values_encode(value + key_count, count - key_count, &text);
         const uint64_t hash = XXH3_64bits(dr_str_text(&text), text.len);
-        if (text.is_short) {
-            return dr_fail_nomem(err);
-        }
         if (r->sum != NULL) {
             *r->sum = (struct dr_shard_sum){.rows = r->sum->rows + 1, .hash = r->sum->hash + hash};
         } else {
-            DR_TRY(dr_shard_rows_add(r->rows, text.data, key_bytes, hash, err));
+            dr_shard_rows_add(r->rows, text.data, key_bytes, hash);
         }
         DR_TRY(dr_sql_step(&x->n->sql, st, &is_row, err));
     }
@@ -117,9 +108,6 @@ static enum dr_code select_log(const struct sqs *x, const struct sqlite_shard_sh
         dr_str_addf(&text, "%sk%u", i == 0 ? "SELECT " : ", ", i);
     }
     dr_str_addf(&text, " FROM \"%s\"", x->log);
-    if (text.is_short) {
-        return dr_fail_nomem(err);
-    }
     return sqlite_prepare(x->n, text.data, out, err);
 }
 

@@ -69,9 +69,6 @@ static enum dr_code lock_files(struct batch *b, struct dr_err *err)
     }
     b->file = dr_calloc(copies, sizeof *b->file);
     b->target = dr_calloc(places, sizeof *b->target);
-    if (b->file == NULL || b->target == NULL) {
-        return dr_fail_nomem(err);
-    }
     add_file(b, b->from);
     for (uint32_t s = 0; s < to->shard_count; s++) {
         for (uint32_t i = 0; i < to->shard[s].count; i++) {
@@ -134,8 +131,7 @@ static enum dr_code find_may_displace(struct batch *b, struct dr_err *err)
                                         "FROM pragma_index_info(l.name) i JOIN "
                                         "pragma_table_xinfo('%s') c ON c.cid = i.cid AND c.pk = 1)",
                                         name, name);
-    enum dr_code rc =
-        query == NULL ? dr_fail_nomem(err) : dr_sql_int(&b->source->n->sql, query, 0, &loose, err);
+    enum dr_code rc = dr_sql_int(&b->source->n->sql, query, 0, &loose, err);
     b->may_displace = loose == 0 || !dr_shard_spread_merges(b->x);
     return rc;
 }
@@ -158,8 +154,7 @@ static enum dr_code begin_batch(struct batch *b, struct dr_shard_spread *x, stru
 static enum dr_code prepare(struct sqlite_node *n, struct dr_str *text, sqlite3_stmt **out,
                             struct dr_err *err)
 {
-    int got =
-        text->is_short ? SQLITE_NOMEM : sqlite3_prepare_v2(n->sql.db, text->data, -1, out, NULL);
+    int got = sqlite3_prepare_v2(n->sql.db, text->data, -1, out, NULL);
     dr_str_fini(text);
     return got == SQLITE_OK ? DR_OK : dr_sql_fail(&n->sql, got, "writing to a new shard", err);
 }
@@ -309,9 +304,6 @@ static enum dr_code write_selected(struct batch *b, const char *query, enum pass
                                    struct dr_err *err)
 {
     sqlite3_stmt *rows = NULL;
-    if (query == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(sqlite_prepare(b->source->n, query, &rows, err));
     return write_rows(b, rows, pass, err);
 }
@@ -327,7 +319,7 @@ static enum dr_code apply_entries(struct batch *b, struct dr_err *err)
     for (uint32_t i = 1; keys != NULL && i < b->shape.key_count; i++) {
         keys = dr_arena_printf(a, "%s, k%u", keys, i);
     }
-    if (fields == NULL || first == NULL || keys == NULL) {
+    if (keys == NULL) {
         return dr_fail_nomem(err);
     }
     DR_TRY(write_selected(b, dr_arena_printf(a, "SELECT %s, k0 FROM %s", keys, first),
@@ -353,8 +345,7 @@ enum dr_code sqlite_spread_log(struct dr_shard_spread *x, struct dr_err *err)
     if (rc == DR_OK) {
         const char *query =
             dr_arena_printf(b.source->a, "SELECT count(*) FROM \"%s\"", b.source->log);
-        rc = query == NULL ? dr_fail_nomem(err)
-                           : dr_sql_int(&b.source->n->sql, query, 0, &entries, err);
+        rc = dr_sql_int(&b.source->n->sql, query, 0, &entries, err);
     }
     if (rc == DR_OK && entries > 0) {
         rc = apply_entries(&b, err);

@@ -88,7 +88,6 @@ static enum dr_code read_end(struct evidence *e, bool is_last, struct dr_value *
         rc = sqlite_column_value(e->node, st, (int)i, &out[i], err);
         if (rc == DR_OK && (out[i].type == DR_V_TEXT || out[i].type == DR_V_BLOB)) {
             out[i].data = dr_arena_memdup(e->arena, out[i].data, out[i].len + (out[i].len == 0));
-            rc = out[i].data == NULL ? dr_fail_nomem(err) : DR_OK;
         }
     }
     sqlite_done(st);
@@ -212,7 +211,7 @@ static json_t *list_key(const struct evidence *e)
 {
     json_t *list = json_array();
     uint32_t count = e->spec.key_count > 0 ? e->spec.key_count : e->table->id_count;
-    for (uint32_t i = 0; list != NULL && i < count; i++) {
+    for (uint32_t i = 0; i < count; i++) {
         int column = e->walk.ref[i].column;
         const char *name = column < 0 ? "rowid" : e->table->column[column].name;
         if (json_array_append_new(list, json_string(name)) != 0) {
@@ -265,7 +264,7 @@ static enum dr_code reread_job(struct evidence *e, struct dr_range *r, struct dr
     r->spec = text == NULL ? NULL : dr_arena_strdup(e->arena, text);
     e->last.parts = 0;
     if (r->spec == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     DR_TRY(sqlite_spec_parse(r->spec, e->arena, &e->spec, err));
     return check_where(e, err);
@@ -285,9 +284,6 @@ static enum dr_code count_matches(struct evidence *e, const struct dr_range *r,
                                   struct dr_collection *c, struct dr_err *err)
 {
     struct dr_chunk *chunk = dr_arena_memdup(e->arena, c->chunk, sizeof *chunk);
-    if (chunk == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(sqlite_count(e->store, r, &c->rows_matched, err));
     DR_TRY(sqlite_count_held(e->node, &e->walk, NULL, &c->rows_held, err));
     chunk->rows = c->rows_matched;
@@ -329,7 +325,7 @@ enum dr_code sqlite_survey_listing(struct sqlite_node *n, const struct sqlite_op
         return DR_OK;
     }
     c->serving_index = dr_arena_strdup(a, x->name);
-    return c->serving_index == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 /* Makes the index's columns the job's key. The greatest rowid still keeps later rows out. */
@@ -345,7 +341,7 @@ static enum dr_code name_key(struct evidence *e, const struct dr_index *x, struc
                                      (long long)e->last.part[0].i);
         is_good = json_object_set_new(json_object_get(e->job, "moment"), "where", where) == 0;
     }
-    return is_good ? DR_OK : dr_fail_nomem(err);
+    return is_good ? DR_OK : dr_fail_text(err);
 }
 
 /* The table's own order is the fastest way while many rows match; otherwise look for an index. */
@@ -368,7 +364,7 @@ static enum dr_code choose_index(struct evidence *e, struct dr_range *r,
         rc = name_key(e, x, err);
     } else if (json_object_set_new(json_object_get(e->job, "moment"), "listed_index",
                                    json_string(x->name)) != 0) {
-        rc = dr_fail_nomem(err);
+        rc = dr_fail_text(err);
     }
     if (rc == DR_OK) {
         rc = gather(e, r, err);
@@ -387,9 +383,6 @@ static void add_identity(struct dr_str *sql, const struct sqlite_open_table *t, 
 static enum dr_code read_tree(struct evidence *e, const struct dr_str *sql, dr_sqldb_row_fn row,
                               struct dr_sql_tree *tree, struct dr_err *err)
 {
-    if (sql->is_short) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(sqlite_node_open_loader(e->node, err));
     return dr_sqldb_query(e->node->db, sql->data, NULL, 0, row, tree, err);
 }
@@ -448,7 +441,7 @@ static enum dr_code survey_table(struct evidence *e, const char *spec, struct dr
     DR_TRY(count_matches(e, &r, c, err));
     DR_TRY(choose_index(e, &r, c, err));
     if (e->spec.unmasked == NULL) {
-        DR_TRY(sqlite_plan_references(&e->walk, false, e->arena, err));
+        sqlite_plan_references(&e->walk, false, e->arena);
     }
     DR_TRY(sqlite_survey_references(e->node, &e->walk, &e->references, err));
     if (e->walk.references.is_tree && e->walk.where != NULL) {
@@ -457,7 +450,7 @@ static enum dr_code survey_table(struct evidence *e, const char *spec, struct dr
     DR_AUTO(json) json_t *extra = make_extra(e, c);
     DR_AUTO(free) char *text = extra == NULL ? NULL : dr_json_text(extra);
     survey->extra = text == NULL ? NULL : dr_arena_strdup(e->arena, text);
-    return survey->extra == NULL ? dr_fail_nomem(err) : DR_OK;
+    return survey->extra == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code sqlite_survey_spec(void *impl, const char *spec, struct dr_survey *survey,

@@ -114,7 +114,6 @@ struct sqlite_query {
     struct dr_value *bind;
     uint32_t bind_count;
     size_t bind_room;
-    bool is_short;
 };
 
 /* ---- driver.c ---- */
@@ -246,8 +245,7 @@ void sqlite_add_where(struct sqlite_query *q, const struct sqlite_walk *w, bool 
 enum dr_code sqlite_where_matches(struct sqlite_node *n, const struct sqlite_walk *w,
                                   const struct dr_value *id, bool *out, struct dr_err *err);
 /* Sets w->references, if an expression or a filter selects the rows. */
-enum dr_code sqlite_plan_references(struct sqlite_walk *w, bool has_filter, struct dr_arena *a,
-                                    struct dr_err *err);
+void sqlite_plan_references(struct sqlite_walk *w, bool has_filter, struct dr_arena *a);
 /* How many of the rows that the expression and the filter select other tables refer to. */
 enum dr_code sqlite_count_referenced(struct sqlite_node *n, const struct sqlite_walk *w,
                                      const struct dr_filter *f, uint64_t *out, struct dr_err *err);

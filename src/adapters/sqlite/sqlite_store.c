@@ -40,10 +40,7 @@ static void close_store(void *impl)
 static enum dr_code make_main_node(struct sqlite_store *s, struct dr_err *err)
 {
     s->node = dr_calloc(1, sizeof(struct sqlite_node *));
-    struct sqlite_node *n = s->node == NULL ? NULL : sqlite_node_create("main", s->path);
-    if (n == NULL) {
-        return dr_fail_nomem(err);
-    }
+    struct sqlite_node *n = sqlite_node_create("main", s->path);
     s->node[0] = n;
     s->node_count = 1;
     dr_sql_close(&s->layout);
@@ -59,11 +56,8 @@ static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *
         return dr_fail(err, DR_INPUT, "\"%s\" names no file; write sqlite:/path/to/file.db", url);
     }
     struct sqlite_store *s = dr_calloc(1, sizeof *s);
-    if (s == NULL) {
-        return dr_fail_nomem(err);
-    }
     s->path = dr_strdup(path);
-    enum dr_code rc = s->path == NULL ? dr_fail_nomem(err) : sqlite_connect(&s->layout, path, err);
+    enum dr_code rc = sqlite_connect(&s->layout, path, err);
     if (rc == DR_OK) {
         rc = dr_sql_int(&s->layout,
                         "SELECT 1 FROM pragma_table_info('drover_shards') WHERE name = 'path'", 0,

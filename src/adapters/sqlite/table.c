@@ -8,9 +8,6 @@
 char *sqlite_quote(struct dr_arena *a, const char *name)
 {
     char *out = dr_arena_alloc(a, 2 * strlen(name) + 3);
-    if (out == NULL) {
-        return NULL;
-    }
     char *at = out;
     *at++ = '"';
     for (const char *c = name; *c != '\0'; c++) {
@@ -96,9 +93,7 @@ static void derive_index(struct sqlite_open_table *t, const struct dr_sql_index 
             const struct sqlite_column *c = &t->column[part->column];
             /* The key's collation may differ from the column's. */
             const char *collation = sqlite_quote(t->arena, part->collation);
-            const char *sql = collation == NULL ? NULL
-                                                : dr_arena_printf(t->arena, "%s COLLATE %s",
-                                                                  c->quoted, collation);
+            const char *sql = dr_arena_printf(t->arena, "%s COLLATE %s", c->quoted, collation);
             t->id[t->id_count++] =
                 (struct sqlite_ref){sql, c->affinity, is_binary(part), part->column};
         }
@@ -126,7 +121,7 @@ static void derive_indexes(struct sqlite_open_table *t)
     t->id[t->id_count++] = (struct sqlite_ref){t->rowid, SQLITE_AFF_INTEGER, true, t->rowid_column};
 }
 
-/* NULL when memory is short. */
+/* NULL on a failure. */
 static struct sqlite_open_table *derive_table(const struct dr_sqldb *db, struct dr_sql_table *from)
 {
     struct dr_arena *a = from->arena;
@@ -149,7 +144,7 @@ static struct sqlite_open_table *derive_table(const struct dr_sqldb *db, struct 
         .schema_text = dr_sql_batch_schema(db, from, a),
         .declared_key = dr_arena_alloc(a, room * sizeof *made.declared_key)};
     struct sqlite_open_table *t = dr_arena_memdup(a, &made, sizeof made);
-    if (t == NULL || t->quoted == NULL || t->column == NULL || t->id == NULL || t->index == NULL ||
+    if (t->quoted == NULL || t->column == NULL || t->id == NULL || t->index == NULL ||
         t->schema_text == NULL || t->declared_key == NULL) {
         return NULL;
     }

@@ -52,13 +52,13 @@ static uint64_t hash_row(const struct dr_value *value, uint32_t count, struct dr
 {
     dr_str_clear(text);
     dr_values_encode(value, count, text);
-    return text->is_short ? 0 : XXH3_64bits(text->data, text->len);
+    return XXH3_64bits(text->data, text->len);
 }
 
 /* ---- counting ---- */
 
 /* Adds the hashes that the census has more than once, and empties it. */
-static enum dr_code keep_repeated(struct sqlite_twins *t, struct census *c, struct dr_err *err)
+static void keep_repeated(struct sqlite_twins *t, struct census *c)
 {
     if (c->count > 1) {
         qsort(c->hash, c->count, sizeof *c->hash, compare_hashes);
@@ -70,13 +70,10 @@ static enum dr_code keep_repeated(struct sqlite_twins *t, struct census *c, stru
         if (upto - from == 1) {
             continue;
         }
-        if (!DR_ARRAY_GROW(t->twin, t->count, t->room)) {
-            return dr_fail_nomem(err);
-        }
+        DR_ARRAY_GROW(t->twin, t->count, t->room);
         t->twin[t->count++] = (struct twin){c->hash[from], (int64_t)(upto - from)};
     }
     c->count = 0;
-    return DR_OK;
 }
 
 static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t count,
@@ -84,15 +81,10 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
 {
     struct census *c = arg;
     uint64_t hash = hash_row(value, count, &c->text);
-    if (c->text.is_short) {
-        return dr_fail_nomem(err);
-    }
     if (hash % c->shares != c->share) {
         return DR_OK;
     }
-    if (!DR_ARRAY_GROW(c->hash, c->count, c->room)) {
-        return dr_fail_nomem(err);
-    }
+    DR_ARRAY_GROW(c->hash, c->count, c->room);
     c->hash[c->count++] = hash;
     /* Only the first guess is given up: smaller shares do not help against copies of one row. */
     return c->shares == 1 && c->count == HASHES_MAX ? DR_STOPPED : DR_OK;
@@ -120,7 +112,7 @@ static enum dr_code take_census(struct sqlite_node *n, const struct sqlite_walk 
     for (; rc == DR_OK && c.share < c.shares; c.share++) {
         rc = c.shares == 1 ? DR_OK : sqlite_walk_rows(n, w, r, take_row, &c, err);
         if (rc == DR_OK) {
-            rc = keep_repeated(t, &c, err);
+            keep_repeated(t, &c);
         }
     }
     if (t->count > 1) {
@@ -167,14 +159,10 @@ static enum dr_code note_batch(struct sqlite_twins *twins, const struct sqlite_o
 {
     DR_AUTO(str) struct dr_str text = {0};
     DR_AUTO(free) struct twin **found = dr_calloc(batch->count + 1, sizeof(struct twin *));
-    if (found == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = DR_OK;
     for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
         rc = decode_item(t, &batch->item[i], row, err);
         uint64_t hash = rc == DR_OK ? hash_row(row, t->archived_count, &text) : 0;
-        rc = text.is_short ? dr_fail_nomem(err) : rc;
         found[i] = bsearch(&hash, twins->twin, twins->count, sizeof *twins->twin, compare_hashes);
         if (found[i] != NULL) {
             found[i]->count--;
@@ -210,13 +198,13 @@ enum dr_code sqlite_twins_note(struct sqlite_node *n, const struct sqlite_walk *
         return DR_OK;
     }
     DR_AUTO(free) struct dr_value *row = dr_calloc(t->archived_count + 2, sizeof *row);
-    enum dr_code rc = row == NULL ? dr_fail_nomem(err) : DR_OK;
-    if (rc == DR_OK && n->twins == NULL) {
+    enum dr_code rc = DR_OK;
+    if (n->twins == NULL) {
         rc = find_keyless(t, batch, row, &is_needed, err);
     }
     if (is_needed) {
         n->twins = dr_calloc(1, sizeof *n->twins);
-        rc = n->twins == NULL ? dr_fail_nomem(err) : take_census(n, w, r, err);
+        rc = take_census(n, w, r, err);
     }
     if (rc == DR_OK && n->twins != NULL) {
         batch->may_read_on = false;

@@ -167,9 +167,6 @@ enum dr_code sqlite_count(void *impl, const struct dr_range *r, uint64_t *out, s
     struct sqlite_span span;
     *out = 0;
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(SCAN_BLOCK_BYTES);
-    if (a == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(sqlite_node_find(s, r->node, &n, err));
     DR_TRY(sqlite_table_name(s, r->collection, &name, err));
     DR_TRY(sqlite_begin_read(n, err));
@@ -179,7 +176,7 @@ enum dr_code sqlite_count(void *impl, const struct dr_range *r, uint64_t *out, s
     }
     if (rc == DR_OK && r->filter == NULL && w.where == NULL && dr_legal_has_holds(n->holds) &&
         !n->holds->is_inverted) { /* the parents of held rows are meant to stay */
-        rc = sqlite_plan_references(&w, false, a, err);
+        sqlite_plan_references(&w, false, a);
     }
     if (rc == DR_OK) {
         rc = make_span(&w, r, NULL, NULL, &span, err);
@@ -230,9 +227,7 @@ enum dr_code sqlite_walk_rows(struct sqlite_node *n, const struct sqlite_walk *w
         if (sqlite_add_segment(&q, &whole, &span, i, &is_first)) {
             sqlite_add_filter(&q, t, r->filter, &is_first);
             sqlite_add_where(&q, &whole, &is_first);
-            rc = q.is_short || q.text.is_short
-                     ? dr_fail_nomem(err)
-                     : dr_sqldb_query(n->db, q.text.data, q.bind, q.bind_count, row, arg, err);
+            rc = dr_sqldb_query(n->db, q.text.data, q.bind, q.bind_count, row, arg, err);
         }
         sqlite_query_fini(&q);
     }
@@ -290,7 +285,7 @@ static int select_ref(struct scan *c, const struct sqlite_ref *r)
     return (int)(c->stored + c->more_count++);
 }
 
-static enum dr_code prepare_scan(struct scan *c, struct dr_err *err)
+static void prepare_scan(struct scan *c)
 {
     const struct sqlite_open_table *t = c->walk.table;
     uint32_t refs = c->walk.ref_count;
@@ -305,10 +300,6 @@ static enum dr_code prepare_scan(struct scan *c, struct dr_err *err)
     c->at = dr_arena_alloc(a, refs * sizeof *c->at);
     c->row = dr_arena_alloc(a, (t->column_count + 2) * sizeof *c->row);
     c->value = dr_arena_alloc(a, t->column_count * sizeof *c->value);
-    if (c->more == NULL || c->id_at == NULL || c->ref_at == NULL || c->id == NULL ||
-        c->at == NULL || c->row == NULL || c->value == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint32_t i = 0; i < t->id_count; i++) {
         c->id_at[i] = select_ref(c, &t->id[i]);
     }
@@ -320,7 +311,6 @@ static enum dr_code prepare_scan(struct scan *c, struct dr_err *err)
                                .column = c->walk.hashed_column};
         c->hashed_at = select_ref(c, &r);
     }
-    return DR_OK;
 }
 
 static void add_columns(const struct scan *c, struct sqlite_query *q)
@@ -498,9 +488,6 @@ static enum dr_code take_row(struct scan *c, sqlite3_stmt *st, struct dr_err *er
     if (with_values) {
         DR_TRY(read_values(c, st, err));
     }
-    if (c->key_text.is_short || c->row_text.is_short) {
-        return dr_fail_nomem(err);
-    }
     uint64_t bytes = c->key_text.len + (with_values ? c->row_text.len : 0);
     if (c->batch->count > 0 && c->batch->bytes + bytes > c->budget->bytes_max) {
         c->is_full = true;
@@ -508,9 +495,6 @@ static enum dr_code take_row(struct scan *c, sqlite3_stmt *st, struct dr_err *er
     }
     dr_str_clear(&c->at_text);
     dr_values_encode(c->at, c->walk.ref_count, &c->at_text);
-    if (c->at_text.is_short) {
-        return dr_fail_nomem(err);
-    }
     return dr_batch_add(c->batch, c->key_text.data, c->key_text.len,
                         with_values ? c->row_text.data : NULL, c->row_text.len, err);
 }
@@ -582,8 +566,7 @@ static enum dr_code fill_list(void *arg, struct dr_key_list *list, struct dr_err
     sqlite_add_filter(&q, w->table, c->range->filter, &is_first);
     sqlite_add_where(&q, w, &is_first);
     add_order(&q, w, true);
-    enum dr_code rc =
-        q.is_short || q.text.is_short ? dr_fail_nomem(err) : sqlite_node_open_loader(c->node, err);
+    enum dr_code rc = sqlite_node_open_loader(c->node, err);
     if (rc == DR_OK) {
         rc = dr_sqldb_query(c->node->db, q.text.data, q.bind, q.bind_count, dr_key_list_add, list,
                             err);
@@ -684,9 +667,6 @@ static enum dr_code scan_segments(struct scan *c, const struct dr_cursor *from, 
 static enum dr_code describe_batch(struct scan *c, const struct dr_cursor *from, struct dr_err *err)
 {
     c->batch->schema = dr_arena_strdup(c->batch->arena, c->walk.table->schema_text);
-    if (c->batch->schema == NULL) {
-        return dr_fail_nomem(err);
-    }
     /* A rehearsal needs no twins, and counting them reads all selected rows. */
     return c->budget->is_check
                ? DR_OK
@@ -702,15 +682,12 @@ static enum dr_code run_scan(struct sqlite_store *s, struct scan *c, const char 
     DR_TRY(sqlite_node_mark(c->node, t->name, &c->batch->read_mark, err));
     DR_TRY(sqlite_walk_plan(s, c->node, t, c->range, c->arena, &c->walk, err));
     if (c->range->mask == NULL) {
-        DR_TRY(sqlite_plan_references(&c->walk, c->range->filter != NULL, c->arena, err));
+        sqlite_plan_references(&c->walk, c->range->filter != NULL, c->arena);
     }
     c->batch->is_layered = c->walk.references.is_tree;
     struct dr_value *at = dr_arena_alloc(c->arena, c->walk.ref_count * sizeof *at);
-    if (at == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(make_span(&c->walk, c->range, from, at, &c->span, err));
-    DR_TRY(prepare_scan(c, err));
+    prepare_scan(c);
     if (c->walk.hashed_column >= 0 && (from == NULL || from->len == 0)) {
         DR_TRY(check_unhashed(c, "IS NULL", err));
         DR_TRY(check_unhashed(c, "> 9223372036854775807", err));
@@ -733,9 +710,7 @@ enum dr_code sqlite_scan(void *impl, const struct dr_range *r, const struct dr_b
     dr_str_init(&c.row_text);
     c.arena = dr_arena_create(SCAN_BLOCK_BYTES);
     c.row_arena = dr_arena_create(SCAN_BLOCK_BYTES);
-    enum dr_code rc = c.arena == NULL || c.row_arena == NULL
-                          ? dr_fail_nomem(err)
-                          : sqlite_node_find(s, r->node, &c.node, err);
+    enum dr_code rc = sqlite_node_find(s, r->node, &c.node, err);
     if (rc == DR_OK) {
         rc = sqlite_table_name(s, r->collection, &name, err);
     }

@@ -93,7 +93,7 @@ struct collection {
     json_t *options, *indexes; /* NULL: not known */
 };
 
-/* Sets *files to NULL when memory is short. */
+/* Sets *files to NULL if a text is not UTF-8. */
 static void put_metadata(const struct dr_rows *rows, const struct collection *c, json_t **files)
 {
     DR_AUTO(str) struct dr_str path = {0};
@@ -102,9 +102,8 @@ static void put_metadata(const struct dr_rows *rows, const struct collection *c,
     if (c->options != NULL || !is_name_whole) {
         json_t *metadata = json_pack("{s:s, s:s, s:O*, s:O*}", "collectionName", c->name, "type",
                                      "collection", "options", c->options, "indexes", c->indexes);
-        char *text = metadata == NULL || path.is_short ? NULL : dr_json_text_in_order(metadata);
+        DR_AUTO(free) char *text = metadata == NULL ? NULL : dr_json_text_in_order(metadata);
         dr_json_put(files, dr_str_text(&path), text == NULL ? NULL : json_string(text));
-        dr_free(text);
         json_decref(metadata);
     }
 }
@@ -133,17 +132,17 @@ static enum dr_code read_definition(const struct dr_store_command *first, struct
         }
         DR_AUTO(json) json_t *command = json_loads(one->document, JSON_ALLOW_NUL, NULL);
         const char *created = dr_json_get_text(command, "create");
-        bool is_short = command == NULL;
+        bool has_failed = command == NULL;
         if (created != NULL && c->options == NULL) {
             c->database = one->schema;
             c->name = dr_arena_strdup(a, created);
             c->options = json_incref(command);
             (void)json_object_del(command, "create");
-            is_short = c->name == NULL;
+            has_failed = false;
         } else if (json_object_get(command, "createIndexes") != NULL && c->indexes == NULL) {
             c->indexes = json_incref(json_object_get(command, "indexes"));
         }
-        if (is_short) {
+        if (has_failed) {
             return dr_fail_nomem(err);
         }
     }
@@ -156,8 +155,7 @@ static enum dr_code put_dropped(const struct dr_rows *rows, const struct dr_rows
     struct dr_store_command *first = NULL;
     struct collection c = {0};
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(ARENA_BYTES);
-    enum dr_code rc = a == NULL ? dr_fail_nomem(err)
-                                : dr_store_command_decode(undo, DR_LEGACY_MONGODB, a, &first, err);
+    enum dr_code rc = dr_store_command_decode(undo, DR_LEGACY_MONGODB, a, &first, err);
     if (rc == DR_OK) {
         rc = read_definition(first, a, &c, err);
     }

@@ -134,9 +134,6 @@ static enum dr_code begin(const struct dr_archived_table *table, struct dr_rows 
                           struct dr_str *out, struct dr_err *err)
 {
     struct csv *csv = dr_malloc(sizeof *csv);
-    if (csv == NULL) {
-        return dr_fail_nomem(err);
-    }
     *state_out = csv;
     dr_cells_init(&csv->cells, table);
     csv->is_exact = options->is_exact;
@@ -162,7 +159,7 @@ static enum dr_code add(void *state, const struct dr_archived_row *row, struct d
         add_field(csv, i, &row->value[i], out);
         dr_append_char(out, i + 1 < count ? ',' : '\n');
     }
-    return csv->cells.is_short ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 const struct dr_export_format dr_export_csv = {

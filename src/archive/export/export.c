@@ -128,9 +128,6 @@ enum dr_code dr_export_companions(const struct dr_rows *rows, const struct dr_ro
     const struct dr_export_format *found = find_format(options->format);
     assert(found != NULL);
     *out = json_object();
-    if (*out == NULL) {
-        return dr_fail_nomem(err);
-    }
     return found->companions == NULL ? DR_OK : found->companions(rows, query, options, out, err);
 }
 
@@ -160,9 +157,6 @@ static enum dr_code choose_tables(struct dr_export *x, const struct dr_rows_quer
 {
     const uint32_t count = dr_rows_table_count(x->rows);
     x->table = dr_calloc(count + 1, sizeof(const struct dr_archived_table *));
-    if (x->table == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint32_t i = 0; i < count; i++) {
         if (dr_export_has_table(query, dr_rows_table_at(x->rows, i))) {
             x->table[x->table_count++] = dr_rows_table_at(x->rows, i);
@@ -181,7 +175,7 @@ static enum dr_code choose_tables(struct dr_export *x, const struct dr_rows_quer
         dr_str_add(&x->file_name, "archive");
     }
     dr_str_addf(&x->file_name, ".%s", x->format->name);
-    return x->file_name.is_short ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 static enum dr_code begin_table(struct dr_export *x, struct dr_rows_query query, struct dr_err *err)
@@ -229,9 +223,6 @@ enum dr_code dr_export_open(struct dr_rows *rows, const struct dr_rows_query *qu
         return dr_export_check_format(options->format, NULL, err);
     }
     struct dr_export *x = dr_malloc(sizeof *x);
-    if (x == NULL) {
-        return dr_fail_nomem(err);
-    }
     *x = (struct dr_export){.rows = rows, .format = format, .options = *options};
     x->options.format = format->name;
     enum dr_code rc = start(x, query, err);
@@ -251,17 +242,13 @@ enum dr_code dr_export_next(struct dr_export *x, const void **data_out, size_t *
         dr_str_clear(&x->piece);
     }
     x->is_piece_given = true;
-    while (rc == DR_OK && x->at < x->table_count && x->piece.len < PIECE_BYTES &&
-           !x->piece.is_short) {
+    while (rc == DR_OK && x->at < x->table_count && x->piece.len < PIECE_BYTES) {
         const struct dr_archived_row *row = NULL;
         rc = dr_rows_next(x->rows, &row, err);
         if (rc == DR_OK) {
             x->count += row != NULL;
             rc = row != NULL ? x->format->add(x->state, row, &x->piece, err) : end_table(x, err);
         }
-    }
-    if (rc == DR_OK && x->piece.is_short) {
-        rc = dr_fail_nomem(err);
     }
     *data_out = dr_str_text(&x->piece);
     *bytes_out = rc == DR_OK ? x->piece.len : 0;

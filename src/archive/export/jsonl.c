@@ -16,9 +16,6 @@ static enum dr_code begin(const struct dr_archived_table *table, struct dr_rows 
                           struct dr_str *out, struct dr_err *err)
 {
     struct dr_cells *cells = dr_malloc(sizeof *cells);
-    if (cells == NULL) {
-        return dr_fail_nomem(err);
-    }
     dr_cells_init(cells, table);
     *state_out = cells;
     return DR_OK;

@@ -55,9 +55,6 @@ static struct parquet *create(const struct dr_archived_table *table)
 {
     uint32_t count = table->shape.column_count;
     struct parquet *f = dr_calloc(1, sizeof *f);
-    if (f == NULL) {
-        return NULL;
-    }
     f->column = dr_calloc(count, sizeof *f->column);
     f->packer.zstd = ZSTD_createCCtx();
     if (f->column == NULL || f->packer.zstd == NULL) {
@@ -129,7 +126,7 @@ static enum dr_code describe_group(struct parquet *f, struct dr_err *err)
                        "export it in parts with a filter",
                        f->cells.table->shown);
     }
-    return f->groups.is_short || f->packer.is_short ? dr_fail_nomem(err) : DR_OK;
+    return f->packer.has_failed ? dr_fail_nomem(err) : DR_OK;
 }
 
 static enum dr_code write_group(struct parquet *f, struct dr_str *out, struct dr_err *err)
@@ -153,9 +150,6 @@ static enum dr_code add_value(struct parquet *f, uint32_t i, const struct dr_val
     }
     struct parquet_value converted;
     bool fits = parquet_convert(&c->type, &f->cells, i, v, &converted);
-    if (f->cells.is_short) {
-        return dr_fail_nomem(err);
-    }
     if (!fits) {
         return dr_fail(err, DR_CORRUPT, "%s: a value of column %s is not of its type; use jsonl",
                        f->cells.table->shown, c->name);
@@ -199,7 +193,7 @@ static enum dr_code add(void *state, const struct dr_archived_row *row, struct d
     f->group_rows++;
     bool is_full = f->group_rows == GROUP_ROWS_MAX || f->packer.raw_bytes >= GROUP_RAW_BYTES_MAX ||
                    f->packer.packed_bytes >= GROUP_PACKED_BYTES_MAX;
-    if (f->packer.is_short) {
+    if (f->packer.has_failed) {
         return dr_fail_nomem(err);
     }
     return is_full ? write_group(f, out, err) : DR_OK;

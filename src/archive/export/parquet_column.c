@@ -89,9 +89,7 @@ static void make_levels(const struct parquet_column *c, struct dr_str *levels)
         thrift_varint(levels, bytes << 1 | 1);
         dr_str_addn(levels, c->is_present, bytes);
     }
-    if (!levels->is_short) {
-        dr_put_le((uint8_t *)levels->data, levels->len - LENGTH_BYTES, LENGTH_BYTES);
-    }
+    dr_put_le((uint8_t *)levels->data, levels->len - LENGTH_BYTES, LENGTH_BYTES);
 }
 
 /* Turns a byte for each value into a bit. */
@@ -114,7 +112,7 @@ static void compress(struct parquet_packer *p, const void *data, size_t bytes,
         ZSTD_outBuffer to = {piece, sizeof piece, 0};
         pending = ZSTD_compressStream2(p->zstd, &to, &from, directive);
         if (ZSTD_isError(pending)) {
-            p->is_short = true;
+            p->has_failed = true;
             return;
         }
         dr_str_addn(out, piece, to.pos);
@@ -142,7 +140,7 @@ static void insert(struct dr_str *s, size_t at, const struct dr_str *text)
 {
     size_t moved = s->len - at;
     dr_str_addn(s, text->data, text->len);
-    if (!s->is_short && text->len > 0) {
+    if (text->len > 0) {
         memmove(s->data + at + text->len, s->data + at, moved);
         memcpy(s->data + at, text->data, text->len);
     }
@@ -164,7 +162,6 @@ static void finish_page(struct parquet_column *c, const void *tail, size_t tail_
     compress(p, tail, tail_bytes, ZSTD_e_end, out);
     make_header(c->page_rows, raw_bytes, out->len - start, &p->header);
     insert(out, start, &p->header);
-    p->is_short |= p->levels.is_short || p->header.is_short || c->values.is_short || out->is_short;
 
     c->chunk.rows += c->page_rows;
     c->chunk.nulls += c->page_nulls;

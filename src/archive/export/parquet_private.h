@@ -78,7 +78,7 @@ struct parquet_value {
 };
 
 /* False if the type cannot hold exactly this value, which is not NULL. Every value fits BINARY.
- * The result may borrow from `v` or `cells`; the caller checks cells->is_short. */
+ * The result may borrow from `v` or `cells`. */
 bool parquet_convert(const struct parquet_type *type, struct dr_cells *cells, uint32_t column,
                      const struct dr_value *v, struct parquet_value *out);
 
@@ -117,7 +117,7 @@ struct parquet_packer {
     size_t page_bytes;   /* a page ends when its values have as many */
     size_t packed_bytes; /* of the row group's finished pages */
     size_t raw_bytes;    /* the same before compression */
-    bool is_short;       /* of memory; this sticks */
+    bool has_failed;     /* of memory; this sticks */
 };
 
 struct parquet_bound {

@@ -222,7 +222,7 @@ static enum dr_code survey(struct dr_cells *cells, struct dr_rows *rows, struct 
                 weigh(&choice[i], cells, i, &row->value[i]);
             }
         }
-        rc = cells->is_short ? dr_fail_nomem(err) : DR_OK;
+        rc = DR_OK;
     }
     return rc;
 }
@@ -268,9 +268,6 @@ enum dr_code parquet_choose_types(struct dr_cells *cells, struct dr_rows *rows,
     const struct dr_archived_table *table = cells->table;
     uint32_t count = table->shape.column_count;
     DR_AUTO(free) struct choice *choice = dr_calloc(count, sizeof *choice);
-    if (choice == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint32_t i = 0; i < count; i++) {
         list_candidates(table, &table->shape.column[i], &choice[i]);
     }
@@ -312,8 +309,8 @@ static const struct {
 
 enum parquet_physical parquet_physical(const struct parquet_type *type)
 {
-    bool is_short = type->kind == PARQUET_DECIMAL && type->precision <= PARQUET_INT64_DIGITS;
-    return is_short ? PHYSICAL_INT64 : annotations[type->kind].physical;
+    bool is_narrow = type->kind == PARQUET_DECIMAL && type->precision <= PARQUET_INT64_DIGITS;
+    return is_narrow ? PHYSICAL_INT64 : annotations[type->kind].physical;
 }
 
 static void add_logical_type(struct thrift *t, const struct parquet_type *type)

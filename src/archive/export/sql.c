@@ -155,9 +155,6 @@ static enum dr_code add_create(const struct dr_archived_table *table, const char
                                    .table = name_of(table),
                                    .has_key = true};
     shape.column = dr_memdup(shape.column, shape.column_count * sizeof *shape.column);
-    if (shape.column == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint32_t i = 0; i < shape.column_count; i++) {
         shape.column[i].is_rowid = shape.column[i].is_generated; /* which is never created */
     }
@@ -216,9 +213,6 @@ static enum dr_code begin(const struct dr_archived_table *table, struct dr_rows 
                           struct dr_str *out, struct dr_err *err)
 {
     struct script *s = dr_calloc(1, sizeof *s);
-    if (s == NULL) {
-        return dr_fail_nomem(err);
-    }
     *state_out = s;
     s->dialect = find_dialect(table);
     s->has_names = !dr_rows_gaps(rows).lacks_names || table->shape.column[0].type != NULL;
@@ -237,7 +231,7 @@ static enum dr_code begin(const struct dr_archived_table *table, struct dr_rows 
         }
         s->has_enum = s->has_enum || (s->cells.is_mysql && export_is_enum_error(column, &empty));
     }
-    return s->name.is_short || s->columns.is_short ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 static void add_insert(const struct script *s, struct dr_str *out)
@@ -329,7 +323,7 @@ static enum dr_code add(void *state, const struct dr_archived_row *row, struct d
         dr_append(&s->values, ",\n", s->values.len > 0 ? 2 : 0);
         add_values(s, row, &s->values);
     }
-    return s->values.is_short || s->cells.is_short ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 static enum dr_code end(void *state, struct dr_str *out, struct dr_err *err)

@@ -77,13 +77,10 @@ static enum dr_code fetch(const struct dr_archive_place *place, json_t **out, st
     size_t bytes = 0;
     DR_AUTO(free) char *text = dr_malloc(OBJECT_BYTES_MAX);
     *out = NULL;
-    if (text == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(r->ops->get(r, dr_data_key_name(place->op_id, name), 0, text, OBJECT_BYTES_MAX, &bytes,
                        err));
     if (dr_json_parse(name, text, bytes, out, NULL) == DR_NOMEM) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return DR_OK;
 }
@@ -107,7 +104,7 @@ static enum dr_code fetch_entries(const struct dr_archive_place *place, json_t *
     return rc;
 }
 
-/* Takes the reference to `entries`, which is NULL when memory is short. */
+/* Takes the reference to `entries`, which is NULL if a text is not UTF-8. */
 static enum dr_code store_entries(const struct dr_archive_place *place, json_t *entries,
                                   struct dr_err *err)
 {
@@ -122,7 +119,7 @@ static enum dr_code store_entries(const struct dr_archive_place *place, json_t *
         json_pack("{s:i, s:s, s:o}", "format", FORMAT, "uid", place->op_uid, "recipients", entries);
     DR_AUTO(free) char *text = object == NULL ? NULL : dr_json_text_in_order(object);
     if (text == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     const size_t bytes = strlen(text);
     text[bytes] = '\n';
@@ -273,7 +270,7 @@ enum dr_code dr_data_key_recipients(const struct dr_archive_place *place, json_t
         const char *id = dr_json_get_string(json_array_get(entries, i), "key");
         dr_json_push(out, json_stringn(id, strspn(id, "0123456789abcdef")));
     }
-    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+    return rc;
 }
 
 enum dr_code dr_data_key_reseal(const struct dr_archive_place *place,

@@ -217,9 +217,6 @@ static enum dr_code check_extensible(const char *path, off_t *bytes_out, struct 
     DR_AUTO(secret) char *data = NULL;
     size_t bytes = 0;
     struct key_file *f = dr_malloc(sizeof *f);
-    if (f == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = key_file_read(path, f, err);
     if (rc == DR_OK && f->public.count == DR_KEYS_MAX) {
         rc = dr_fail(err, DR_REFUSED, "%s: has %d keys; remove old ones first", path, DR_KEYS_MAX);

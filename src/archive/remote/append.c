@@ -129,9 +129,6 @@ enum dr_code remote_open(const struct dr_repository *r, const char *name, bool m
 {
     struct appender *a = dr_calloc(1, sizeof *a);
     *out = NULL;
-    if (a == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = remote_segment_find(r, name, &a->found, err);
     if (rc == DR_OK || (rc == DR_NOT_FOUND && may_create)) {
         const struct remote_map *m = &a->found.map;
@@ -152,9 +149,6 @@ enum dr_code remote_append(struct dr_appender *appender, const void *data, size_
     struct appender *a = own(appender);
     if (a->failure.code == DR_OK) {
         dr_str_addn(&a->pending, data, bytes);
-    }
-    if (a->pending.is_short) {
-        dr_note_nomem(&a->failure);
     }
     return check_sound(a, err);
 }

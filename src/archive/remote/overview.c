@@ -43,20 +43,20 @@ static size_t find_bound(const struct remote_objects *list, const char *text, si
     return from;
 }
 
-static enum dr_code take_segment(struct dr_remote_folder *f, const char *name,
-                                 const struct remote_object *piece, size_t count,
-                                 struct dr_err *err)
+static void take_segment(struct dr_remote_folder *f, const char *name,
+                         const struct remote_object *piece, size_t count)
 {
     char path[DR_REPOSITORY_NAME_BYTES];
     struct remote_map map;
     (void)snprintf(path, sizeof path, "/%.*s", (int)strcspn(name, "/"), name);
-    const enum dr_code rc = remote_map_make(piece, count, &map, err);
+    remote_map_make(piece, count, &map);
     const struct dr_archive_object segment = {.id = dr_archive_step_named(&f->place, path),
                                               .bytes = map.held};
     dr_free(map.at);
-    return map.attempt == 0 || segment.id == 0
-               ? rc
-               : dr_archive_objects_add(&f->segments, &segment, err);
+    if (map.attempt == 0 || segment.id == 0) {
+        return;
+    }
+    dr_archive_objects_add(&f->segments, &segment);
 }
 
 static enum dr_code take_folder(const struct group *g, const struct remote_objects *list,
@@ -67,18 +67,16 @@ static enum dr_code take_folder(const struct group *g, const struct remote_objec
     const char *start = whole + strlen(g->prefix);
     const size_t length = strlen(start);
     const size_t upto = find_bound(list, start, length, false);
-    enum dr_code rc = DR_OK;
-    for (size_t i = find_bound(list, start, length, true), next; rc == DR_OK && i < upto;
-         i = next) {
+    for (size_t i = find_bound(list, start, length, true), next; i < upto; i = next) {
         const char *name = list->at[i].name + length;
         next = find_bound(list, list->at[i].name, length + strcspn(name, "/") + 1, false);
         f->has_key |= strcmp(name, "key") == 0;
         f->has_manifest |= strcmp(name, "manifest.json") == 0;
-        rc = take_segment(f, name, &list->at[i], next - i, err);
+        take_segment(f, name, &list->at[i], next - i);
     }
     dr_archive_objects_sort(&f->segments);
-    f->is_listed = rc == DR_OK;
-    return rc;
+    f->is_listed = true;
+    return DR_OK;
 }
 
 static enum dr_code list_group(struct remote_request *r, struct dr_err *err)

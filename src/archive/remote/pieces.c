@@ -96,13 +96,9 @@ static void keep_lineage(struct remote_map *m)
     memmove(m->at, m->at + first, m->count * sizeof *m->at);
 }
 
-enum dr_code remote_map_make(const struct remote_object *object, size_t count,
-                             struct remote_map *out, struct dr_err *err)
+void remote_map_make(const struct remote_object *object, size_t count, struct remote_map *out)
 {
     *out = (struct remote_map){.at = dr_calloc(count + 1, sizeof *out->at)};
-    if (out->at == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (size_t i = 0; i < count; i++) { /* names sort like their numbers */
         uint64_t f[FIELDS] = {0};
         const int fields = parse_name(object[i].name, f);
@@ -123,5 +119,4 @@ enum dr_code remote_map_make(const struct remote_object *object, size_t count,
     }
     out->bytes = measure(out);
     keep_lineage(out);
-    return DR_OK;
 }

@@ -12,7 +12,7 @@ enum { REMOTE_KEY_BYTES = REMOTE_NAME_BYTES + 128 };
 /* --- request.c: clients, and requests on threads of their own --- */
 
 struct remote_bucket;
-/* NULL when memory is short. Lives as long as the process. */
+/* Lives as long as the process. */
 struct remote_bucket *remote_bucket_of(const char *url);
 const char *remote_bucket_url(const struct remote_bucket *b);
 DR_MUST enum dr_code remote_client(struct remote_bucket *b, struct dr_s3 **out, struct dr_err *err);
@@ -73,8 +73,7 @@ char *remote_piece_key(const char *prefix, const struct remote_piece *p,
                        char key[REMOTE_KEY_BYTES]);
 bool remote_is_claim(const char *name);
 /* The names are those of one segment's objects. What precedes their last slash is ignored. */
-DR_MUST enum dr_code remote_map_make(const struct remote_object *object, size_t count,
-                                     struct remote_map *out, struct dr_err *err);
+void remote_map_make(const struct remote_object *object, size_t count, struct remote_map *out);
 
 /* --- repository.c --- */
 

@@ -40,7 +40,7 @@ enum dr_code remote_segment_find(const struct dr_repository *r, const char *name
         rc = remote_list(out->s3, key_of(r, name, "/", out->prefix), true, &list, err);
     }
     if (rc == DR_OK) {
-        rc = remote_map_make(list.at, list.count, &out->map, err);
+        remote_map_make(list.at, list.count, &out->map);
     }
     remote_objects_fini(&list);
     return rc == DR_OK && out->map.attempt == 0
@@ -144,10 +144,10 @@ static enum dr_code visit_entry(const char *folder, const struct remote_object *
     while (*count_out < left && strncmp(object[*count_out].name, object->name, length + 1) == 0) {
         ++*count_out;
     }
-    enum dr_code rc = remote_map_make(object, *count_out, &map, err);
+    remote_map_make(object, *count_out, &map);
     dr_free(map.at);
     entry.bytes = map.held; /* so that a lost piece shows without reading */
-    return rc == DR_OK && map.attempt != 0 ? visit(arg, &entry, err) : rc;
+    return map.attempt != 0 ? visit(arg, &entry, err) : DR_OK;
 }
 
 static enum dr_code list_folder(const struct dr_repository *r, const char *folder,
@@ -175,9 +175,6 @@ enum dr_code remote_remove_or_hide(struct dr_s3 *s3, const char *const *keys, si
         return rc;
     }
     DR_AUTO(free) struct dr_s3_version *current = dr_calloc(count, sizeof *current);
-    if (current == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (size_t i = 0; i < count; i++) {
         current[i].name = keys[i];
     }
@@ -209,7 +206,7 @@ static enum dr_code remove_below(const struct dr_repository *r, const char *pref
     }
     if (rc == DR_OK) {
         x.key = dr_arena_alloc(list.arena, (list.count + 1) * sizeof *x.key);
-        rc = x.key == NULL ? dr_fail_nomem(err) : remote_check_mine(err);
+        rc = remote_check_mine(err);
     }
     for (size_t i = 0; rc == DR_OK && i < list.count; i++) {
         if (remote_is_claim(list.at[i].name) == wants_claims) {

@@ -34,7 +34,8 @@ struct remote_bucket *remote_bucket_of(const char *url)
     while (b != NULL && strcmp(b->url, url) != 0) {
         b = b->next;
     }
-    if (b == NULL && (b = dr_calloc(1, sizeof *b)) != NULL) {
+    if (b == NULL) {
+        b = dr_calloc(1, sizeof *b);
         dr_copy_text(b->url, sizeof b->url, url);
         b->next = buckets;
         buckets = b;
@@ -146,9 +147,7 @@ static enum dr_code take_object(void *arg, const struct dr_s3_object *object, st
         return DR_OK;
     }
     const char *name = dr_arena_strdup(list->arena, object->name + skipped);
-    if (name == NULL || !DR_ARRAY_GROW(list->at, list->count, list->room)) {
-        return dr_fail_nomem(err);
-    }
+    DR_ARRAY_GROW(list->at, list->count, list->room);
     list->at[list->count++] = (struct remote_object){name, object->bytes};
     return DR_OK;
 }
@@ -172,7 +171,7 @@ enum dr_code remote_list(struct dr_s3 *s3, const char *prefix, bool is_recursive
         .asked = {.prefix = prefix, .is_recursive = is_recursive, .limit_ms = LIMIT_MS},
         .list = out};
     *out = (struct remote_objects){.arena = dr_arena_create(ARENA_BLOCK_BYTES)};
-    enum dr_code rc = out->arena == NULL ? dr_fail_nomem(err) : remote_run(&l.request, err);
+    enum dr_code rc = remote_run(&l.request, err);
     if (out->count > 0) {
         qsort(out->at, out->count, sizeof *out->at, compare_names);
     }

@@ -77,8 +77,8 @@ static struct download *fetch(struct dr_view *v, size_t index, size_t bytes)
         drop(link);
     }
     struct download *d = dr_malloc(sizeof *d);
-    uint8_t *data = dr_malloc(bytes);
-    if (d == NULL || data == NULL) {
+    uint8_t *data = dr_try_malloc(bytes);
+    if (data == NULL) {
         dr_free(d);
         dr_free(data);
         return NULL;
@@ -111,7 +111,7 @@ static void forget_far(struct dr_view *v, size_t index, bool is_whole)
         if (is_whole && d->bytes > HEAD_BYTES && distance(d->index, index) > WHOLE_AHEAD) {
             (void)remote_finish(&d->request, NULL);
             uint8_t *head = dr_realloc(d->data, HEAD_BYTES);
-            d->data = head != NULL ? head : d->data;
+            d->data = head;
             d->bytes = HEAD_BYTES;
         }
         link = &d->next;
@@ -200,9 +200,6 @@ static enum dr_code copy_segment(const struct remote_segment *from, struct remot
 {
     *to = *from;
     to->map.at = dr_calloc(from->map.count + 1, sizeof *to->map.at);
-    if (to->map.at == NULL) {
-        return dr_fail_nomem(err);
-    }
     memcpy(to->map.at, from->map.at, from->map.count * sizeof *to->map.at);
     return DR_OK;
 }
@@ -214,9 +211,6 @@ enum dr_code remote_view(const struct dr_repository *r, const char *name,
     struct dr_view *v = dr_calloc(1, sizeof *v);
     *out = NULL;
     *bytes_out = 0;
-    if (v == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = a != NULL ? copy_segment(remote_found(a), &v->segment, err)
                                 : remote_segment_find(r, name, &v->segment, err);
     if (rc != DR_OK) {

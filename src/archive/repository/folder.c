@@ -203,9 +203,6 @@ static enum dr_code open_file(const struct dr_repository *r, const char *name, b
     char folder[PATH_BYTES];
     struct dr_appender *a = dr_malloc(sizeof *a);
     *out = NULL;
-    if (a == NULL) {
-        return dr_fail_nomem(err);
-    }
     a->fd = -1;
     enum dr_code rc = may_create ? dr_dir_make(locate_parent(r, name, folder), err) : DR_OK;
     if (rc == DR_OK) {

@@ -35,7 +35,6 @@ static struct dr_cell word_cell(enum dr_cell_kind kind, const char *word)
 
 static struct dr_cell buffered_cell(struct dr_cells *c)
 {
-    c->is_short = c->is_short || c->text.is_short;
     return (struct dr_cell){DR_CELL_TEXT, dr_str_text(&c->text), c->text.len};
 }
 
@@ -120,7 +119,6 @@ void dr_cell_add_text(const struct dr_archived_table *table, uint32_t column,
     } else {
         dr_str_addn(out, cell.data, cell.len);
     }
-    out->is_short = out->is_short || c.is_short;
     dr_cells_fini(&c);
 }
 
@@ -227,7 +225,6 @@ static void list_names(struct dr_cells *c)
         dr_json_write_string(&c->names, shape->column[i].name, strlen(shape->column[i].name));
         dr_str_addn(&c->names, ":", sizeof ":");
     }
-    c->is_short = c->is_short || c->names.is_short;
 }
 
 void dr_cells_add_row_json(struct dr_cells *c, const struct dr_value *value, struct dr_str *out)
@@ -241,14 +238,13 @@ void dr_cells_add_row_json(struct dr_cells *c, const struct dr_value *value, str
     }
     const char *name = c->names.data;
     dr_append_char(out, '{');
-    for (uint32_t i = 0; !c->is_short && i < c->table->shape.column_count; i++) {
+    for (uint32_t i = 0; i < c->table->shape.column_count; i++) {
         const size_t bytes = strlen(name);
         dr_append(out, name, bytes);
         name += bytes + 1;
         dr_cells_add_json(c, i, &value[i], out);
     }
     dr_append_char(out, '}');
-    out->is_short = out->is_short || c->is_short;
 }
 
 void dr_cell_add_row_json(const struct dr_archived_row *row, struct dr_str *out)
@@ -266,13 +262,11 @@ static json_t *value_tree(struct dr_cells *c, uint32_t column, const struct dr_v
     DR_AUTO(str) struct dr_str text = {0};
     json_error_t error = {0};
     dr_cells_add_json(c, column, value, &text);
-    bool is_short = text.is_short || c->is_short;
     const bool is_huge =
         text.len > TREE_BYTES_MAX && c->table->shape.column[column].logical == DR_LOGICAL_JSON;
-    json_t *tree = is_short || is_huge
-                       ? NULL
-                       : json_loadb(text.data, text.len, JSON_DECODE_ANY | JSON_ALLOW_NUL, &error);
-    if (tree == NULL && !is_short && json_error_code(&error) != json_error_out_of_memory) {
+    json_t *tree =
+        is_huge ? NULL : json_loadb(text.data, text.len, JSON_DECODE_ANY | JSON_ALLOW_NUL, &error);
+    if (tree == NULL) {
         tree = c->table->shape.column[column].logical == DR_LOGICAL_JSON
                    ? json_pack("{s:s%}", "$json", text.data, text.len)
                    : json_stringn(text.data, text.len);

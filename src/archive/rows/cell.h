@@ -31,7 +31,6 @@ struct dr_cells {
     struct dr_charsets charsets;
     struct dr_str text;
     struct dr_str names; /* the columns' names as JSON, each with a NUL after it */
-    bool is_short;       /* memory was short, and a cell is wrong; it sticks */
     char digits[DR_DIGITS_BYTES];
 };
 void dr_cells_init(struct dr_cells *c, const struct dr_archived_table *table); /* borrows it */
@@ -52,6 +51,6 @@ void dr_cell_add_text(const struct dr_archived_table *table, uint32_t column,
 /* Appends the row as a line of an export in JSON Lines has it, without the line break. */
 void dr_cell_add_row_json(const struct dr_archived_row *row, struct dr_str *out);
 /* The same as a tree. What jansson cannot hold exactly differs: an integer above 2^63 - 1 is a
- * string, and JSON with such a number or of more than 2 MiB is {"$json": "its text"}. NULL when
- * memory is short. */
+ * string, and JSON with such a number or of more than 2 MiB is {"$json": "its text"}. NULL if a
+ * text is not UTF-8. */
 json_t *dr_cell_row_json(const struct dr_archived_row *row);

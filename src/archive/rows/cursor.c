@@ -43,7 +43,7 @@ enum dr_code rows_cursor_open(struct dr_rows *r, struct rows_cursor *c,
         DR_TRY(dr_archive_read_open(&place, &known, &c->reader, err));
         const char *context = dr_archive_context(c->reader);
         if (dr_json_parse("context", context, strlen(context), &c->context, NULL) == DR_NOMEM) {
-            return dr_fail_nomem(err);
+            return dr_fail_text(err);
         }
         c->collection = dr_json_get_string(c->context, "collection");
     }
@@ -104,13 +104,10 @@ enum dr_code rows_cursor_read(struct dr_rows *r, struct rows_cursor *c, uint64_t
     return rc;
 }
 
-static enum dr_code add_run(struct rows_cursor *c, struct rows_run run, struct dr_err *err)
+static void add_run(struct rows_cursor *c, struct rows_run run)
 {
-    if (!DR_ARRAY_GROW(c->run, c->run_count, c->run_room)) {
-        return dr_fail_nomem(err);
-    }
+    DR_ARRAY_GROW(c->run, c->run_count, c->run_room);
     c->run[c->run_count++] = run;
-    return DR_OK;
 }
 
 static enum dr_code parse_contents(const struct dr_rows *r, struct rows_cursor *c,
@@ -137,7 +134,7 @@ static enum dr_code take_runs(struct dr_rows *r, struct rows_cursor *c, struct d
                 return DR_CORRUPT;
             }
         }
-        DR_TRY(add_run(c, run, err));
+        add_run(c, run);
     }
     return DR_OK;
 }
@@ -201,7 +198,7 @@ enum dr_code rows_cursor_peek(struct dr_rows *r, struct rows_cursor *c, uint64_t
         if (run.count == 0 || (hash != 0 && run.form == NULL)) {
             break;
         }
-        rc = add_run(c, run, err);
+        add_run(c, run);
     }
     if (!rows_runs_fit(c->run, c->run_count, dr_archive_frame_at(c->reader, n).count)) {
         c->run_count = 0;

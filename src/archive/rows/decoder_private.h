@@ -10,7 +10,7 @@
 
 /* A set of canonical keys. */
 struct rows_keys;
-/* Copies the key. False when memory is short. */
+/* Copies the key. False on a failure. */
 DR_MUST bool rows_keys_add(struct rows_keys *keys, const void *key, size_t bytes);
 
 struct rows_decoder {

@@ -17,7 +17,7 @@ enum dr_code rows_make_shape(const char *schema, const char *table,
         .column = dr_arena_alloc(a, column_count * sizeof *out->column),
         .key = {.count = 1, .at = dr_arena_memdup(a, &key, sizeof key)},
     };
-    if (out->schema == NULL || out->table == NULL || out->column == NULL || out->key.at == NULL) {
+    if (out->key.at == NULL) {
         return dr_fail_nomem(err);
     }
     for (uint32_t i = 0; i < column_count; i++) {

@@ -39,9 +39,6 @@ static enum dr_code describe(const json_t *schema, const json_t *context, struct
     if (schema == NULL && whole != NULL && strchr(whole, '.') != NULL) {
         name = strchr(whole, '.') + 1;
         database = dr_arena_printf(a, "%.*s", (int)strcspn(whole, "."), whole);
-        if (database == NULL) {
-            return dr_fail_nomem(err);
-        }
     }
     if (database == NULL || name == NULL) {
         return dr_fail(err, DR_CORRUPT, "the archive does not name the documents' collection");
@@ -125,9 +122,6 @@ static enum dr_code next(void *state, const struct dr_value **value_out, struct 
         return dr_fail(err, DR_CORRUPT, "an archived document is malformed");
     }
     for (size_t i = 0; i < COLUMNS; i++) {
-        if (s->json[i].is_short) {
-            return dr_fail_nomem(err);
-        }
         s->row[i] =
             (struct dr_value){.type = DR_V_TEXT, .data = s->json[i].data, .len = s->json[i].len};
     }

@@ -82,7 +82,6 @@ static uint64_t identify(const struct rows_form *form, const struct dr_archive_i
         dr_values_encode(
             value, shape->column_count - shape->column[shape->column_count - 1].is_rowid, &s->key);
     }
-    s->is_short = s->is_short || s->key.is_short;
     return table ^ rows_hash(s->key.data, s->key.len);
 }
 
@@ -101,7 +100,7 @@ static bool make_room(struct rows_doubts *d)
 {
     if (2 * d->count >= d->slot_count) {
         const size_t count = d->slot_count == 0 ? SLOTS_MIN : 2 * d->slot_count;
-        uint32_t *slot = dr_calloc(count, sizeof *slot);
+        uint32_t *slot = dr_try_calloc(count, sizeof *slot);
         if (slot == NULL) {
             return false;
         }
@@ -112,7 +111,8 @@ static bool make_room(struct rows_doubts *d)
             *find_slot(d, d->at[i].identity) = (uint32_t)i + 1;
         }
     }
-    return DR_ARRAY_GROW(d->at, d->count, d->room);
+    DR_ARRAY_GROW(d->at, d->count, d->room);
+    return true;
 }
 
 /* The latest doubt with this identity up to `frame`, or NULL. */
@@ -138,7 +138,7 @@ static void note_return(struct rows_doubts *d, uint64_t identity, uint64_t frame
     }
 }
 
-/* Returns false when memory is short. */
+/* Returns false on a failure. */
 static bool note_doubt(struct rows_doubts *d, uint64_t identity, uint64_t frame, uint32_t twins,
                        const struct dr_archive_item *item, bool is_in_doubt)
 {
@@ -168,9 +168,9 @@ static enum dr_code take_frame(struct dr_rows *r, const struct rows_cursor *c, b
     struct rows_doubts *d = &r->doubts;
     const uint64_t frame = c->segment->frames_before + c->frame;
     const struct dr_archive_item *item = c->item;
-    bool is_short = false;
+    bool has_failed = false;
     for (size_t i = 0; i < c->run_count; item += c->run[i++].count) {
-        for (uint64_t k = 0; c->run[i].form != NULL && !is_short && k < c->run[i].count; k++) {
+        for (uint64_t k = 0; c->run[i].form != NULL && !has_failed && k < c->run[i].count; k++) {
             uint32_t twins = 0;
             if (item[k].outcome == DR_ARCHIVE_STAYED) {
                 continue;
@@ -180,11 +180,11 @@ static enum dr_code take_frame(struct dr_rows *r, const struct rows_cursor *c, b
             note_return(d, identity, frame, twins);
             if (is_in_window &&
                 (is_in_doubt || (twins > 0 && item[k].outcome == DR_ARCHIVE_UNKNOWN))) {
-                is_short = !note_doubt(d, identity, frame, twins, &item[k], is_in_doubt);
+                has_failed = !note_doubt(d, identity, frame, twins, &item[k], is_in_doubt);
             }
         }
     }
-    return is_short || rows_scratch_is_short(&d->scratch) ? dr_fail_nomem(err) : DR_OK;
+    return has_failed ? dr_fail_nomem(err) : DR_OK;
 }
 
 /* The pass ends when all doubts are settled. An item that a probe saw gone can only have come again
@@ -273,5 +273,5 @@ enum dr_code rows_doubts_settle(struct dr_rows *r, bool *is_hidden_out, struct d
     }
     mark_items(r, is_hidden_out, true);
     mark_items(r, is_hidden_out, false);
-    return rows_scratch_is_short(&d->scratch) ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }

@@ -45,21 +45,17 @@ static void describe_form(const struct rows_form *form, struct dr_str *out)
     }
 }
 
-enum dr_code rows_form_complete(struct rows_form *form, struct dr_arena *a, struct dr_err *err)
+void rows_form_complete(struct rows_form *form, struct dr_arena *a)
 {
     struct dr_str text = {0};
     const uint32_t count = form->archived.shape.column_count;
     describe_form(form, &text);
     form->hash = rows_hash(text.data, text.len);
-    form->rule = text.is_short ? NULL : dr_arena_alloc(a, (count + 1) * sizeof *form->rule);
+    form->rule = dr_arena_alloc(a, (count + 1) * sizeof *form->rule);
     dr_str_fini(&text);
-    if (form->rule == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint32_t i = 0; i < count; i++) {
         form->rule[i] = rows_rule_of(&form->archived, i);
     }
-    return DR_OK;
 }
 
 /* ---- schemas ---- */
@@ -92,14 +88,12 @@ static enum dr_code add_sql_run(struct rows_contents *c, uint64_t entry, uint64_
                                 struct dr_err *err)
 {
     struct rows_form *form = dr_arena_alloc(c->arena, sizeof *form);
-    if (form == NULL) {
-        return dr_fail_nomem(err);
-    }
     *form = (struct rows_form){.archived = {.engine = dr_json_get_string(c->schema, "engine")}};
     c->run[c->run_count++] = (struct rows_run){form, count};
     DR_TRY(dr_sql_shape_parse(json_array_get(json_object_get(c->schema, "tables"), entry), c->arena,
                               &form->archived.shape, err));
-    return rows_form_complete(form, c->arena, err);
+    rows_form_complete(form, c->arena);
+    return DR_OK;
 }
 
 static enum dr_code add_sections(struct rows_contents *c, const json_t *sections,
@@ -134,9 +128,6 @@ static enum dr_code add_decoded_run(struct rows_contents *c, const char *encodin
                        encoding);
     }
     struct rows_form *form = dr_arena_alloc(c->arena, sizeof *form);
-    if (form == NULL) {
-        return dr_fail_nomem(err);
-    }
     *form = (struct rows_form){.hash = rows_hash(c->text.data, c->text.len),
                                .encoding = ROWS_DECODED,
                                .decoder = *decoder};
@@ -170,9 +161,7 @@ enum dr_code rows_contents_parse(struct rows_contents *c, const char *schema, co
     c->is_valid = false;
     dr_str_clear(&c->text);
     dr_str_add(&c->text, schema);
-    enum dr_code rc = c->text.is_short ? dr_fail_nomem(err)
-                                       : dr_json_parse_upto("schema", schema, c->text.len,
-                                                            c->text.len, &parsed, err);
+    enum dr_code rc = dr_json_parse_upto("schema", schema, c->text.len, c->text.len, &parsed, err);
     if (rc == DR_OK) {
         rc = rows_contents_reset(c, dr_json_get_length(parsed, "sections") + 1, err);
     }
@@ -210,11 +199,6 @@ void rows_scratch_fini(struct rows_scratch *s)
     *s = (struct rows_scratch){0};
 }
 
-bool rows_scratch_is_short(const struct rows_scratch *s)
-{
-    return s->is_short || s->room.is_short || s->key.is_short;
-}
-
 uint32_t rows_scratch_decode(struct rows_scratch *s, const void *data, size_t bytes,
                              uint32_t count_max)
 {
@@ -228,8 +212,7 @@ uint32_t rows_scratch_decode(struct rows_scratch *s, const void *data, size_t by
     if (count > s->value_room) {
         dr_free(s->value);
         s->value = dr_malloc(count * sizeof *s->value);
-        s->value_room = s->value == NULL ? 0 : count;
-        s->is_short = s->is_short || s->value == NULL;
+        s->value_room = count;
     }
     if (s->value == NULL ||
         dr_values_decode(data, bytes, s->value, (uint32_t)s->value_room, &count, NULL) != DR_OK) {

@@ -22,15 +22,12 @@ const char *rows_engine_of(const char *url)
     return "";
 }
 
-/* With zeroed columns. NULL when memory is short. */
+/* With zeroed columns. */
 static struct rows_form *add_run(struct rows_contents *c, const char *engine, uint32_t columns,
                                  uint64_t count)
 {
     struct rows_form *form = dr_arena_alloc(c->arena, sizeof *form);
     struct dr_sql_column *column = dr_arena_alloc(c->arena, (columns + 1) * sizeof *column);
-    if (form == NULL || column == NULL) {
-        return NULL;
-    }
     memset(column, 0, columns * sizeof *column);
     *form = (struct rows_form){
         .archived = {.engine = engine, .shape = {.column = column, .column_count = columns}}};
@@ -54,9 +51,6 @@ static enum dr_code add_section(struct rows_contents *c, const json_t *section, 
         return refuse_malformed(err);
     }
     struct rows_form *form = add_run(c, engine, (uint32_t)columns, rows_number(section, "rows"));
-    if (form == NULL) {
-        return dr_fail_nomem(err);
-    }
     struct dr_sql_shape *shape = &form->archived.shape;
     shape->schema = dr_json_get_string(section, "schema");
     shape->table = dr_json_get_string(section, "table");
@@ -68,7 +62,8 @@ static enum dr_code add_section(struct rows_contents *c, const json_t *section, 
         shape->column[i].is_rowid =
             strcmp(shape->schema, "main") == 0 && strcmp(shape->column[i].name, "_rowid_") == 0;
     }
-    return rows_form_complete(form, c->arena, err);
+    rows_form_complete(form, c->arena);
+    return DR_OK;
 }
 
 /* Takes the reference of `progress`. */
@@ -107,14 +102,13 @@ static uint32_t count_names(const struct dr_value *v, uint32_t count)
 }
 
 /* The collection is "schema.table". */
-static bool name_table(struct rows_form *form, const char *collection, struct dr_arena *a)
+static void name_table(struct rows_form *form, const char *collection, struct dr_arena *a)
 {
     const char *dot = strchr(collection, '.');
     struct dr_sql_shape *shape = &form->archived.shape;
     shape->schema =
         dot == NULL ? "main" : dr_arena_printf(a, "%.*s", (int)(dot - collection), collection);
     shape->table = dot == NULL ? collection : dot + 1;
-    return shape->schema != NULL;
 }
 
 static enum dr_code add_plain(struct rows_contents *c, const char *collection, const char *engine,
@@ -124,35 +118,29 @@ static enum dr_code add_plain(struct rows_contents *c, const char *collection, c
     const uint32_t key_parts = rows_scratch_decode(s, first->key, first->key_len, DR_KEY_PARTS_MAX);
     const uint32_t count = rows_scratch_decode(s, first->value, first->value_len, VALUES_MAX);
     if (count < 2 || s->value[0].type != DR_V_INT) {
-        return s->is_short ? dr_fail_nomem(err) : refuse_malformed(err);
+        return refuse_malformed(err);
     }
     const uint32_t names = count_names(s->value, count);
     struct rows_form *form =
         add_run(c, names == 0 ? "sqlite" : engine, names == 0 ? count - 1 : names, 0);
-    if (form == NULL) {
-        return dr_fail_nomem(err);
-    }
     form->encoding = names == 0 ? ROWS_SQL_NAMELESS : ROWS_SQL_NAMED;
     form->old_key_parts = key_parts;
-    bool is_short = s->is_short || !name_table(form, collection, c->arena);
+    name_table(form, collection, c->arena);
     for (uint32_t i = 0; i < form->archived.shape.column_count; i++) {
         const struct dr_value *v = &s->value[1 + i];
         const char *name =
             names == 0 ? dr_arena_printf(c->arena, "column_%" PRIu32, i + 1)
                        : dr_arena_printf(c->arena, "%.*s", (int)v->len, (const char *)v->data);
         form->archived.shape.column[i].name = name;
-        is_short = is_short || name == NULL;
     }
-    return is_short ? dr_fail_nomem(err) : rows_form_complete(form, c->arena, err);
+    rows_form_complete(form, c->arena);
+    return DR_OK;
 }
 
 static enum dr_code add_decoded(struct rows_contents *c, const struct rows_decoder *decoder,
                                 const json_t *context, struct dr_err *err)
 {
     struct rows_form *form = add_run(c, "", 0, 0);
-    if (form == NULL) {
-        return dr_fail_nomem(err);
-    }
     form->hash = rows_hash(decoder->encoding, strlen(decoder->encoding));
     form->encoding = ROWS_DECODED;
     form->decoder = decoder;

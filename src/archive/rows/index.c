@@ -90,7 +90,6 @@ static void write_keys(struct dr_indexer *x, const struct dr_archive_item *item,
                     place_key(rows_hash(key->data, key->len) ^ form->hash, word_count, &at);
                 dr_put_le(body + at, dr_get_le(body + at, WORD_BYTES) | bits, WORD_BYTES);
             }
-            x->scratch.is_short = x->scratch.is_short || key->is_short;
         }
         item += count;
     }
@@ -122,7 +121,7 @@ enum dr_code dr_indexer_make(struct dr_indexer *x, uint64_t n, const char *schem
                           c->run_count * ROWS_INDEX_RUN_BYTES + words * WORD_BYTES;
     if (needed > x->room) {
         dr_free(x->data);
-        x->data = dr_malloc(2 * needed);
+        x->data = dr_try_malloc(2 * needed);
         x->room = x->data == NULL ? 0 : 2 * needed;
     }
     if (x->data == NULL) {
@@ -133,10 +132,6 @@ enum dr_code dr_indexer_make(struct dr_indexer *x, uint64_t n, const char *schem
     if (words > 0) {
         write_keys(x, item, count, x->data + bytes + HEAD_BYTES, words);
         bytes += close_section(x->data + bytes, SECTION_KEYS, words * WORD_BYTES, n);
-    }
-    if (rows_scratch_is_short(&x->scratch)) { /* a key may be missing */
-        rows_scratch_fini(&x->scratch);
-        return dr_fail_nomem(err);
     }
     *sections_out = x->data;
     *bytes_out = bytes;

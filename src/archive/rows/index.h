@@ -6,7 +6,7 @@
 #include "archive/archive.h"
 
 struct dr_indexer;
-struct dr_indexer *dr_indexer_create(void);          /* NULL when memory is short */
+struct dr_indexer *dr_indexer_create(void);
 void dr_indexer_destroy(struct dr_indexer *indexer); /* accepts NULL */
 
 /* The sections of frame `n`, borrowed until the next call. None for a schema that is empty or not

@@ -51,7 +51,7 @@ static enum dr_code parse_key(const char *text, struct rows_keys *keys, struct d
     enum dr_code rc = DR_OK;
     if (json_object_get(json, "$blob") != NULL || json_object_get(json, "$text") != NULL) {
         a = dr_arena_create(ARENA_BYTES);
-        rc = a == NULL ? dr_fail_nomem(err) : dr_value_from_json(json, a, &key, err);
+        rc = dr_value_from_json(json, a, &key, err);
     }
     if (rc != DR_OK) {
         dr_wrap(err, "key %.100s", text);
@@ -77,8 +77,8 @@ static enum dr_code create(const json_t *filter, struct rows_keys *hints, void *
                            struct dr_err *err)
 {
     struct state *s = dr_calloc(1, sizeof *s);
-    enum dr_code rc = s == NULL ? dr_fail_nomem(err) : DR_OK;
-    if (rc == DR_OK && filter != NULL) {
+    enum dr_code rc = DR_OK;
+    if (filter != NULL) {
         rc = keys_filter_create(filter, hints, &s->filter, err);
     }
     if (rc != DR_OK) {

@@ -59,9 +59,6 @@ static enum dr_code fit_instant(struct keys_filter *f, struct dr_value *v, struc
     const char *text = v->type != DR_V_TEXT
                            ? ""
                            : dr_arena_printf(f->arena, "%.*s", (int)v->len, (const char *)v->data);
-    if (text == NULL) {
-        return dr_fail_nomem(err);
-    }
     v->type = DR_V_INT;
     return dr_parse_instant(text, &v->i)
                ? DR_OK
@@ -81,9 +78,6 @@ static enum dr_code fit_value(struct keys_filter *f, const struct term *t, struc
     }
     if (v->type == DR_V_INT) {
         v->data = dr_arena_printf(f->arena, "%" PRId64, v->i);
-        if (v->data == NULL) {
-            return dr_fail_nomem(err);
-        }
         v->len = strlen(v->data);
     } else if (v->type != DR_V_TEXT && v->type != DR_V_BLOB) {
         return dr_fail(err, DR_INPUT, "the value must be a string");
@@ -106,7 +100,6 @@ static enum dr_code add_term(struct keys_filter *f, const struct dr_term *given,
     enum dr_code rc = find_column(given->field, t, err);
     if (rc == DR_OK && t->value_count > 0) {
         t->value = dr_arena_memdup(f->arena, given->value, t->value_count * sizeof *t->value);
-        rc = t->value == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     for (uint32_t i = 0; rc == DR_OK && i < t->value_count; i++) {
         rc = fit_value(f, t, &t->value[i], err);
@@ -139,13 +132,9 @@ enum dr_code keys_filter_create(const json_t *json, struct rows_keys *hints,
     const struct dr_filter *given = NULL;
     struct keys_filter *f = dr_calloc(1, sizeof *f);
     *out = NULL;
-    if (f == NULL) {
-        return dr_fail_nomem(err);
-    }
     f->arena = dr_arena_create(ARENA_BYTES);
     f->prefix_bytes = NUMBER_BYTES_MAX;
-    enum dr_code rc =
-        f->arena == NULL ? dr_fail_nomem(err) : dr_filter_parse(json, f->arena, &given, err);
+    enum dr_code rc = dr_filter_parse(json, f->arena, &given, err);
     for (uint32_t i = 0; rc == DR_OK && i < given->term_count; i++) {
         rc = add_term(f, &given->term[i], err);
     }
@@ -248,7 +237,7 @@ static enum dr_code note_value(struct keys_filter *f, struct keys_value *v, stru
             t->has_value = v->kind != KEYS_UNKNOWN;
         }
     }
-    return rc == DR_OK && f->prefix.is_short ? dr_fail_nomem(err) : rc;
+    return rc;
 }
 
 static bool holds(const struct term *t)

@@ -191,5 +191,5 @@ enum dr_code keys_write_value(struct keys_value *v, struct dr_str *held, struct 
     DR_TRY(v->kind == KEYS_STRING || v->kind == KEYS_DUMP
                ? write_string(v, held, out, has_more_out, err)
                : write_collection(v, out, has_more_out, err));
-    return out->is_short || held->is_short ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }

@@ -79,10 +79,10 @@ enum dr_code keys_value_rewind(struct keys_value *v, struct dr_err *err)
     v->pieces_read = 0;
     v->kind = keys_kind_of(v->type);
     if (v->form == KEYS_DUMP_FORM) {
-        enum dr_code rc = rdb_open(&v->rdb, v->payload, &v->buffer, &type, err);
+        rdb_open(&v->rdb, v->payload, &v->buffer, &type);
         v->kind = type == NULL ? KEYS_DUMP : keys_kind_of((struct dr_span){type, strlen(type)});
         v->text = type == NULL ? v->payload : v->rdb.rest;
-        return rc;
+        return DR_OK;
     }
     if (v->form == KEYS_PLAIN_FORM) {
         v->text = v->payload;
@@ -127,7 +127,6 @@ enum dr_code keys_value_peek(struct keys_value *v, bool *has_out, struct dr_err 
             rc = read_part(v, err);
         } else if (unpack_piece(v)) {
             v->piece = (struct dr_span){v->buffer.data, v->buffer.len};
-            rc = v->buffer.is_short ? dr_fail_nomem(err) : DR_OK;
         } else {
             break;
         }

@@ -34,7 +34,7 @@ static uint32_t *find_slot(const struct rows_keys *keys, uint64_t hash, const vo
 static bool grow_slots(struct rows_keys *keys)
 {
     const size_t count = keys->slot_count == 0 ? SLOTS_MIN : 2 * keys->slot_count;
-    uint32_t *slot = dr_calloc(count, sizeof *slot);
+    uint32_t *slot = dr_try_calloc(count, sizeof *slot);
     if (slot == NULL) {
         return false;
     }
@@ -50,24 +50,19 @@ static bool grow_slots(struct rows_keys *keys)
 
 bool rows_keys_add(struct rows_keys *keys, const void *key, size_t bytes)
 {
-    if ((2 * keys->count >= keys->slot_count && !grow_slots(keys)) ||
-        !DR_ARRAY_GROW(keys->at, keys->count, keys->room)) {
+    if ((2 * keys->count >= keys->slot_count && !grow_slots(keys))) {
         return false;
     }
+    DR_ARRAY_GROW(keys->at, keys->count, keys->room);
     const struct rows_key added = {rows_hash(key, bytes), keys->bytes.len, bytes, false};
     uint32_t *slot = find_slot(keys, added.hash, key, bytes);
     if (*slot == 0) {
         dr_str_addn(&keys->bytes, bytes == 0 ? "" : key, bytes);
-        if (keys->bytes.is_short) {
-            return false;
-        }
         keys->at[keys->count++] = added;
         *slot = (uint32_t)keys->count;
     }
     if (keys->typed > 0) {
-        if (!DR_ARRAY_GROW(keys->meaning, keys->meaning_count, keys->meaning_room)) {
-            return false;
-        }
+        DR_ARRAY_GROW(keys->meaning, keys->meaning_count, keys->meaning_room);
         keys->meaning[keys->meaning_count++] = (struct rows_meaning){keys->typed - 1, *slot - 1};
     }
     return true;

@@ -17,7 +17,6 @@ struct maker {
     struct rows_literal *literal;
     struct rows_span text; /* terminated */
     bool is_number;        /* it had no quotes */
-    bool is_short;
 };
 
 static void add(struct maker *m, struct rows_typed meaning)
@@ -29,7 +28,6 @@ static void add(struct maker *m, struct rows_typed meaning)
 static char *allocate(struct maker *m, size_t bytes)
 {
     char *room = dr_arena_alloc(m->arena, bytes + 1);
-    m->is_short = m->is_short || room == NULL;
     return room;
 }
 
@@ -60,9 +58,6 @@ static bool parse_scientific(struct maker *m, struct rows_decimal *out)
     const size_t zeros = (size_t)llabs(exponent);
     const size_t bytes = 2 * zeros + out->whole.len + out->fraction.len + 3;
     char *plain = allocate(m, bytes);
-    if (plain == NULL) {
-        return false;
-    }
     memset(plain, '0', bytes);
     plain[0] = out->is_negative ? '-' : '+';
     memcpy(plain + 1 + zeros, out->whole.data, out->whole.len);
@@ -133,7 +128,7 @@ static bool add_hex(struct maker *m, struct rows_span digits, size_t wanted_byte
 {
     size_t bytes = 0;
     char *room = allocate(m, digits.len / 2);
-    const bool is_good = room != NULL && rows_parse_hex(digits, room, digits.len / 2, &bytes) &&
+    const bool is_good = rows_parse_hex(digits, room, digits.len / 2, &bytes) &&
                          (wanted_bytes == 0 || bytes == wanted_bytes);
     if (is_good) {
         add(m, (struct rows_typed){.class = ROWS_BYTES, .bytes = {room, bytes}});
@@ -210,7 +205,7 @@ static enum dr_code refuse(const struct rows_rule *rule, const struct dr_value *
 }
 
 /* Bytes mean what they would mean in the archive. */
-static enum dr_code add_exact(struct maker *m, const struct dr_value *value, struct dr_err *err)
+static void add_exact(struct maker *m, const struct dr_value *value)
 {
     struct rows_room scratch = {0};
     struct rows_typed typed;
@@ -220,12 +215,9 @@ static enum dr_code add_exact(struct maker *m, const struct dr_value *value, str
     if (scratch.text.len > 0) {
         struct rows_span *span = typed.class == ROWS_BYTES ? &typed.bytes : &typed.decimal.whole;
         span->data = dr_arena_memdup(m->arena, span->data, span->len);
-        m->is_short = span->data == NULL;
     }
     add(m, typed);
-    m->is_short = m->is_short || scratch.is_short;
     rows_room_fini(&scratch);
-    return m->is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
 enum dr_code rows_literal_make(const struct rows_rule *rule, const struct dr_value *value,
@@ -246,18 +238,13 @@ enum dr_code rows_literal_make(const struct rows_rule *rule, const struct dr_val
                                       ? rows_print_real(value->r, room)
                                       : (struct rows_span){value->data, value->len};
     char *copy = allocate(&m, text.len);
-    if (copy == NULL) {
-        return dr_fail_nomem(err);
-    }
     memcpy(copy, text.data, text.len);
     copy[text.len] = '\0';
     m.text = (struct rows_span){copy, text.len};
     if (is_exact && !m.is_number) {
-        return add_exact(&m, value, err);
+        add_exact(&m, value);
+        return DR_OK;
     }
     const char *wanted = add_meanings(&m);
-    if (m.is_short) {
-        return dr_fail_nomem(err);
-    }
     return wanted == NULL ? DR_OK : refuse(rule, value, wanted, err);
 }

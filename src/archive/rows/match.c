@@ -120,7 +120,6 @@ static enum dr_code compile_filter(const struct rows_table *table, const json_t 
     for (size_t k = 0; rc == DR_OK && k < table->form_count; k++) {
         struct rows_match *m = table->form[k]->match;
         m->term = dr_arena_alloc(a, filter->term_count * sizeof *m->term);
-        rc = m->term == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     for (uint32_t t = 0; rc == DR_OK && t < filter->term_count; t++) {
         rc = compile_term(table, json, &filter->term[t], t, a, err);
@@ -251,7 +250,6 @@ static enum dr_code compile_keys(const struct rows_table *table, const struct dr
                                  struct dr_err *err)
 {
     DR_AUTO(arena) struct dr_arena *scratch = dr_arena_create(ROWS_ARENA_BYTES);
-    enum dr_code rc = scratch == NULL ? dr_fail_nomem(err) : DR_OK;
     for (size_t k = 0; k < table->form_count; k++) {
         struct rows_match *m = table->form[k]->match;
         m->needs_key = true;
@@ -260,10 +258,10 @@ static enum dr_code compile_keys(const struct rows_table *table, const struct dr
             m->keys = table->form[k - 1]->match->keys;
         }
     }
-    for (size_t i = 0; rc == DR_OK && i < query->key_count; i++) {
+    for (size_t i = 0; i < query->key_count; i++) {
         DR_TRY(compile_key(table, query->key[i], scratch, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- both ---- */
@@ -285,9 +283,6 @@ enum dr_code rows_match_compile(struct rows_table *table, const struct dr_rows_q
 {
     for (size_t k = 0; k < table->form_count; k++) {
         struct rows_match *m = dr_arena_alloc(a, sizeof *m);
-        if (m == NULL) {
-            return dr_fail_nomem(err);
-        }
         *m = (struct rows_match){.keys = &m->own_keys};
         table->form[k]->match = m;
     }

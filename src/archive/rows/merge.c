@@ -130,22 +130,18 @@ static void merge_key(struct rows_table *table)
 }
 
 /* Rows from before the table had its key, or of format 1, are found by that key too. */
-static enum dr_code lend_key(const struct rows_form *keyed, struct rows_form *form,
-                             struct dr_arena *a, struct dr_err *err)
+static void lend_key(const struct rows_form *keyed, struct rows_form *form, struct dr_arena *a)
 {
     const struct dr_sql_shape *from = &keyed->archived.shape;
     struct dr_sql_shape *shape = &form->archived.shape;
     if (shape->key.count > 0 || from->key.count == 0) {
-        return DR_OK;
+        return;
     }
     uint32_t *at = dr_arena_alloc(a, from->key.count * sizeof *at);
-    if (at == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint32_t i = 0; i < from->key.count; i++) {
         at[i] = find_column(shape, from->column[from->key.at[i]].name, 0);
         if (at[i] == ROWS_ABSENT) {
-            return DR_OK;
+            return;
         }
     }
     for (uint32_t i = 0; i < from->key.count; i++) {
@@ -156,7 +152,6 @@ static enum dr_code lend_key(const struct rows_form *keyed, struct rows_form *fo
     shape->key = (struct dr_sql_columns){from->key.count, at};
     form->old_key_parts = 0;
     form->has_lent_key = true;
-    return DR_OK;
 }
 
 static void place_columns(const struct dr_sql_shape *shape, struct rows_form *form)
@@ -175,7 +170,7 @@ static void place_columns(const struct dr_sql_shape *shape, struct rows_form *fo
     }
 }
 
-enum dr_code rows_table_merge(struct rows_table *table, struct dr_arena *a, struct dr_err *err)
+void rows_table_merge(struct rows_table *table, struct dr_arena *a)
 {
     struct dr_sql_shape *shape = &table->shown.shape;
     const struct rows_form *last = table->form[table->form_count - 1];
@@ -191,9 +186,6 @@ enum dr_code rows_table_merge(struct rows_table *table, struct dr_arena *a, stru
     shape->column_count = 0;
     shape->column = dr_arena_alloc(a, columns_max * sizeof *shape->column);
     shape->key = (struct dr_sql_columns){.at = dr_arena_alloc(a, columns_max * sizeof(uint32_t))};
-    if (shape->column == NULL || shape->key.at == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (size_t i = 0; i < table->form_count; i++) {
         merge_columns(&table->shown, table->form[i]);
     }
@@ -201,11 +193,7 @@ enum dr_code rows_table_merge(struct rows_table *table, struct dr_arena *a, stru
     for (size_t i = 0; i < table->form_count; i++) {
         struct rows_form *form = table->form[i];
         form->place = dr_arena_alloc(a, (shape->column_count + 1) * sizeof *form->place);
-        if (form->place == NULL) {
-            return dr_fail_nomem(err);
-        }
-        DR_TRY(lend_key(last, form, a, err));
+        lend_key(last, form, a);
         place_columns(shape, form);
     }
-    return DR_OK;
 }

@@ -83,10 +83,7 @@ static enum dr_code create(const json_t *filter, struct rows_keys *hints, void *
 {
     struct state *s = dr_calloc(1, sizeof *s);
     *state_out = NULL;
-    if (s == NULL || (s->arena = dr_arena_create(ARENA_BYTES)) == NULL) {
-        destroy(s);
-        return dr_fail_nomem(err);
-    }
+    s->arena = dr_arena_create(ARENA_BYTES);
     enum dr_code rc = filter == NULL ? DR_OK : dr_filter_parse(filter, s->arena, &s->filter, err);
     for (uint32_t i = 0; rc == DR_OK && s->filter != NULL && i < s->filter->term_count; i++) {
         if (find_column(s->filter->term[i].field) > VERSIONS) {
@@ -132,7 +129,7 @@ static enum dr_code start(void *state, const struct dr_archive_item *item,
                  *tags = json_object_get(version, "tags");
     if ((json_is_object(headers) && (s->headers = dr_json_text(headers)) == NULL) ||
         (json_is_object(tags) && (s->tags = dr_json_text(tags)) == NULL)) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     s->row[KEY] = (struct dr_value){.type = DR_V_TEXT, .data = item->key, .len = item->key_len};
     s->row[BYTES] = (struct dr_value){.type = DR_V_INT, .i = dr_json_get_integer(version, "bytes")};

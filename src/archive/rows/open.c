@@ -34,7 +34,7 @@ static enum dr_code read_progress(const struct rows_cursor *c, json_t **out, str
     const size_t bytes = c->count == 0 ? 0 : c->item->key_len;
     return bytes > 0 &&
                    dr_json_parse_upto("progress", c->item->key, bytes, bytes, out, NULL) == DR_NOMEM
-               ? dr_fail_nomem(err)
+               ? dr_fail_text(err)
                : DR_OK;
 }
 
@@ -44,7 +44,7 @@ static enum dr_code follow_progress(const struct rows_cursor *c, struct survey *
 {
     DR_AUTO(json) json_t *progress = NULL;
     if (survey->progress == NULL) {
-        survey->progress = dr_calloc(c->segment->frames, sizeof *survey->progress);
+        survey->progress = dr_try_calloc(c->segment->frames, sizeof *survey->progress);
     }
     enum dr_code rc =
         survey->progress == NULL ? dr_fail_nomem(err) : read_progress(c, &progress, err);
@@ -156,7 +156,7 @@ static enum dr_code survey_segment(struct dr_rows *r, struct rows_segment *s, st
         return DR_OK; /* a purge with children keeps only keys in that segment */
     }
     const struct dr_archive_summary summary = dr_archive_summary(c->reader);
-    s->flags = dr_calloc(summary.frames + 1, 1);
+    s->flags = dr_try_calloc(summary.frames + 1, 1);
     if (s->flags == NULL) {
         return dr_fail_nomem(err);
     }
@@ -205,10 +205,6 @@ static enum dr_code list_segments(struct dr_rows *r, const struct dr_archive_obj
                           ? DR_OK
                           : dr_archive_list_segments(&r->place, &found, err);
     r->segment = dr_calloc(known->count + found.count + 1, sizeof *r->segment);
-    if (r->segment == NULL) {
-        dr_free(found.at);
-        return dr_fail_nomem(err);
-    }
     for (size_t i = 0; i < known->count; i++) {
         r->segment[r->segment_count++].known = known->at[i];
         if (given == NULL) {
@@ -257,9 +253,6 @@ static enum dr_code survey_archive(struct dr_rows *r, const struct dr_archive_ob
 static enum dr_code survey_items(struct dr_rows *r, struct dr_err *err)
 {
     r->segment = dr_calloc(1, sizeof *r->segment);
-    if (r->segment == NULL) {
-        return dr_fail_nomem(err);
-    }
     r->segment_count = 1;
     *r->segment = (struct rows_segment){.known.id = 1, .frames = 1, .flags = dr_calloc(1, 1)};
     if (r->segment->flags == NULL) {
@@ -305,9 +298,6 @@ static enum dr_code open_archive(const struct dr_archive_place *place,
 {
     struct dr_rows *r = dr_calloc(1, sizeof *r);
     *out = NULL;
-    if (r == NULL) {
-        return dr_fail_nomem(err);
-    }
     r->place = *place;
     r->is_for_undo = is_for_undo;
     return finish(r, survey_archive(r, known, err), out, err);
@@ -337,9 +327,6 @@ enum dr_code dr_rows_open_items(const char *schema, const struct dr_archive_item
         return dr_fail(err, DR_UNSUPPORTED, "the items of this store cannot be read as rows");
     }
     struct dr_rows *r = dr_calloc(1, sizeof *r);
-    if (r == NULL) {
-        return dr_fail_nomem(err);
-    }
     r->given_schema = schema;
     r->given_item = item;
     r->given_count = count;

@@ -96,14 +96,10 @@ static enum dr_code create(const json_t *filter, struct rows_keys *hints, void *
 {
     struct state *s = dr_calloc(1, sizeof *s);
     *state_out = NULL;
-    if (s == NULL) {
-        return dr_fail_nomem(err);
-    }
     s->arena = dr_arena_create(ARENA_BYTES);
-    enum dr_code rc = s->arena == NULL ? dr_fail_nomem(err) : DR_OK;
-    if (rc == DR_OK &&
-        (json_object_get(filter, "must") != NULL || json_object_get(filter, "should") != NULL ||
-         json_object_get(filter, "must_not") != NULL)) {
+    enum dr_code rc = DR_OK;
+    if (json_object_get(filter, "must") != NULL || json_object_get(filter, "should") != NULL ||
+        json_object_get(filter, "must_not") != NULL) {
         rc = dr_fail(err, DR_INPUT,
                      "filter: archived points are filtered by payload fields, as in "
                      "{\"tenant\": \"acme\"}");

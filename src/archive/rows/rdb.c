@@ -74,7 +74,7 @@ static const struct rdb_layout *find_layout(struct dr_span payload)
 static void add_expiry(struct dr_str *piece, size_t start, int64_t expires_ms)
 {
     char text[RDB_DIGITS_BYTES];
-    if (expires_ms > 0 && !piece->is_short) {
+    if (expires_ms > 0) {
         dr_put_le((uint8_t *)piece->data + start, 3, 4);
         dr_element_add(piece, text, (size_t)snprintf(text, sizeof text, "%" PRId64, expires_ms));
     }
@@ -148,7 +148,6 @@ bool rdb_next(struct rdb_reader *r, struct dr_str *piece)
         r->in.at = r->nodes_left < r->start_count ? r->starts[r->nodes_left] : r->in.at;
         add_node(r, piece);
     }
-    piece->is_short = piece->is_short || r->unpacked.is_short;
     return true;
 }
 
@@ -161,29 +160,23 @@ static void begin_value(struct rdb_reader *r, struct dr_span payload)
     r->has_stream_state = r->layout->stream_version > 0;
 }
 
-/* Reads every node once, and notes where those of a sorted set begin. False if memory is short. */
-static bool check_nodes(struct rdb_reader *r, struct dr_str *piece)
+/* Reads every node once, and notes where those of a sorted set begin. */
+static void check_nodes(struct rdb_reader *r, struct dr_str *piece)
 {
     size_t count = 0;
     dr_str_clear(piece);
     for (const uint8_t *start = r->in.at; rdb_next(r, piece); start = r->in.at) {
-        if (piece->is_short) {
-            return false;
-        }
         piece->len = 0;
         if (r->layout->flags & HAS_SCORE) {
-            if (!DR_ARRAY_GROW(r->starts, count, r->start_room)) {
-                return false;
-            }
+            DR_ARRAY_GROW(r->starts, count, r->start_room);
             r->starts[count++] = start;
         }
     }
     r->start_count = count;
-    return true;
 }
 
-enum dr_code rdb_open(struct rdb_reader *r, struct dr_span payload, struct dr_str *piece,
-                      const char **type_out, struct dr_err *err)
+void rdb_open(struct rdb_reader *r, struct dr_span payload, struct dr_str *piece,
+              const char **type_out)
 {
     *type_out = NULL;
     r->layout = find_layout(payload);
@@ -191,7 +184,7 @@ enum dr_code rdb_open(struct rdb_reader *r, struct dr_span payload, struct dr_st
     r->rest = (struct dr_span){"", 0};
     dr_str_clear(&r->unpacked);
     if (r->layout == NULL) {
-        return DR_OK;
+        return;
     }
     const bool is_string = r->layout == &layouts[0];
     begin_value(r, payload);
@@ -199,14 +192,11 @@ enum dr_code rdb_open(struct rdb_reader *r, struct dr_span payload, struct dr_st
         r->nodes_left = 0;
         r->rest = rdb_take_string(&r->in, &r->unpacked);
     }
-    if (!check_nodes(r, piece) || r->unpacked.is_short) {
-        return dr_fail_nomem(err);
-    }
+    check_nodes(r, piece);
     *type_out = !r->in.is_broken && r->in.at == r->in.end ? r->layout->type : NULL;
     if (!is_string) {
         begin_value(r, payload);
     }
-    return DR_OK;
 }
 
 void rdb_fini(struct rdb_reader *r)

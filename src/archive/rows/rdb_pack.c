@@ -67,7 +67,7 @@ static bool decompress(struct dr_span packed, uint64_t bytes, struct dr_str *out
     char match[LZF_MATCH_BYTES_MAX] = {0};
     struct rdb_input in = {(const uint8_t *)packed.at, (const uint8_t *)packed.at + packed.bytes,
                            bytes > RDB_UNPACKED_BYTES_MAX};
-    while (in.at < in.end && !in.is_broken && !out->is_short && out->len < bytes) {
+    while (in.at < in.end && !in.is_broken && out->len < bytes) {
         const uint64_t control = rdb_take_be(&in, 1);
         if (control < LZF_LITERALS_MAX) {
             const struct dr_span literals = rdb_take(&in, control + 1);

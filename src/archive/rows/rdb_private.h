@@ -29,8 +29,8 @@ struct rdb_reader { /* zeroed it is empty */
 
 /* Checks the whole payload, using `piece` as scratch space. *type_out is what TYPE answers, or NULL
  * if the payload is of an unknown kind, malformed or beyond the limit. Borrows the payload. */
-DR_MUST enum dr_code rdb_open(struct rdb_reader *r, struct dr_span payload, struct dr_str *piece,
-                              const char **type_out, struct dr_err *err);
+void rdb_open(struct rdb_reader *r, struct dr_span payload, struct dr_str *piece,
+              const char **type_out);
 /* Appends the next elements, perhaps none. False after the last. A string has no elements: it is in
  * r->rest. The last element of a stream has one more string: its groups as JSON. */
 bool rdb_next(struct rdb_reader *r, struct dr_str *piece);

@@ -210,6 +210,5 @@ void rdb_add_stream_state(struct rdb_reader *r, unsigned version, struct dr_str 
     add_id(piece, max_deleted);
     add_count(piece, group_count);
     dr_element_add(piece, dr_str_text(&w.json), w.json.len);
-    piece->is_short = piece->is_short || w.json.is_short;
     dr_str_fini(&w.json);
 }

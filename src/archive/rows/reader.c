@@ -76,17 +76,13 @@ static enum dr_code find_root(const struct rows_tables *t, struct rows_table **o
     return DR_OK;
 }
 
-static enum dr_code copy_keys(struct rows_walk *w, const struct dr_rows_query *query,
-                              struct dr_err *err)
+static void copy_keys(struct rows_walk *w, const struct dr_rows_query *query)
 {
     w->typed = dr_arena_alloc(w->arena, (query->key_count + 1) * sizeof *w->typed);
     w->is_found = dr_arena_alloc(w->arena, query->key_count + 1);
-    bool is_short = w->typed == NULL || w->is_found == NULL;
-    for (; !is_short && w->typed_count < query->key_count; w->typed_count++) {
+    for (; w->typed_count < query->key_count; w->typed_count++) {
         w->typed[w->typed_count] = dr_arena_strdup(w->arena, query->key[w->typed_count]);
-        is_short = w->typed[w->typed_count] == NULL;
     }
-    return is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
 static enum dr_code compile(struct dr_rows *r, struct dr_rows_query query, struct dr_err *err)
@@ -112,7 +108,8 @@ static enum dr_code compile(struct dr_rows *r, struct dr_rows_query query, struc
     for (size_t i = 0; table != NULL && i < table->form_count; i++) {
         w->has_hints = w->has_hints || table->form[i]->match->has_hints;
     }
-    return copy_keys(w, &query, err);
+    copy_keys(w, &query);
+    return DR_OK;
 }
 
 static enum dr_code get_part(void *arg, uint64_t number, const void **data_out, size_t *bytes_out,
@@ -140,9 +137,6 @@ enum dr_code dr_rows_select(struct dr_rows *r, const struct dr_rows_query *query
     rows_walk_destroy(r);
 
     struct rows_walk *w = dr_calloc(1, sizeof *w);
-    if (w == NULL) {
-        return dr_fail_nomem(err);
-    }
     r->walk = w;
     w->arena = dr_arena_create(ROWS_ARENA_BYTES);
     w->filter = query->filter == NULL ? NULL : json_deep_copy(query->filter);
@@ -156,10 +150,7 @@ enum dr_code dr_rows_select(struct dr_rows *r, const struct dr_rows_query *query
     if (w->segment < r->segment_count && r->segment[w->segment].known.id == w->after.step_id) {
         w->frame = w->after.frame;
     }
-    enum dr_code rc =
-        w->arena == NULL || w->value == NULL || (query->filter != NULL && w->filter == NULL)
-            ? dr_fail_nomem(err)
-            : compile(r, *query, err);
+    enum dr_code rc = compile(r, *query, err);
     if (rc != DR_OK) {
         rows_walk_destroy(r);
         return rows_refuse(err, rc);
@@ -245,9 +236,6 @@ static enum dr_code note_bad_item(struct dr_rows *r, struct dr_err *err)
 {
     const struct dr_archived_position *at = &r->walk->row.position;
     const uint64_t place[] = {(uint64_t)at->step_id, at->frame, at->item};
-    if (rows_scratch_is_short(&r->walk->scratch)) {
-        return dr_fail_nomem(err);
-    }
     dr_err_clear(err);
     if (rows_keys_find(&r->bad_items, place, sizeof place) != NULL) {
         return DR_OK;
@@ -273,7 +261,7 @@ static enum dr_code check_fate(struct dr_rows *r, enum rows_fate fate, bool *is_
     if (!w->is_settled && r->cursor.count > w->hidden_room) {
         dr_free(w->is_hidden);
         w->is_hidden = dr_calloc(r->cursor.count, sizeof *w->is_hidden);
-        w->hidden_room = w->is_hidden == NULL ? 0 : r->cursor.count;
+        w->hidden_room = r->cursor.count;
     }
     enum dr_code rc = w->is_hidden == NULL ? dr_fail_nomem(err)
                       : w->is_settled      ? DR_OK
@@ -324,7 +312,7 @@ static enum dr_code take_sql_item(struct dr_rows *r, const struct rows_form *for
     if (is_given) {
         w->row.value = form->is_direct ? value : arrange(w, form, value);
     }
-    return w->texts.is_short ? dr_fail_nomem(err) : rc;
+    return rc;
 }
 
 static enum dr_code start_decoding(struct dr_rows *r, const struct rows_form *form,
@@ -444,9 +432,6 @@ enum dr_code dr_rows_next(struct dr_rows *r, const struct dr_archived_row **out,
                                    : next_frame(r, err));
         if (w->row.value != NULL && r->sieve.rejects != NULL && !w->is_counting) {
             DR_TRY(sift(r, err));
-        }
-        if (rows_scratch_is_short(&w->scratch)) {
-            return dr_fail_nomem(err);
         }
         if (w->row.value != NULL && !was_given(w)) {
             ((struct rows_table *)w->row.table)->uncertain += w->row.is_uncertain;

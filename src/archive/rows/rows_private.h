@@ -87,8 +87,7 @@ bool rows_runs_fit(const struct rows_run *run, size_t run_count, uint64_t items)
 /* A member that is a positive number, or else 0. */
 uint64_t rows_number(const json_t *object, const char *key);
 /* Sets the hash and the rules of an SQL form. */
-DR_MUST enum dr_code rows_form_complete(struct rows_form *form, struct dr_arena *a,
-                                        struct dr_err *err);
+void rows_form_complete(struct rows_form *form, struct dr_arena *a);
 
 /* Room for reading single items. Zeroed it is empty. */
 struct rows_scratch {
@@ -96,10 +95,8 @@ struct rows_scratch {
     size_t value_room;
     struct rows_room room;
     struct dr_str key;
-    bool is_short;
 };
 void rows_scratch_fini(struct rows_scratch *s);
-bool rows_scratch_is_short(const struct rows_scratch *s);
 /* Decodes at most `count_max` values into s->value. Returns their number, or 0. */
 uint32_t rows_scratch_decode(struct rows_scratch *s, const void *data, size_t bytes,
                              uint32_t count_max);
@@ -191,8 +188,7 @@ enum dr_code rows_refuse(struct dr_err *err, enum dr_code code);
 /* --- merge.c --- */
 
 /* Makes a table's shape from those of its forms, and places their columns in it. */
-DR_MUST enum dr_code rows_table_merge(struct rows_table *table, struct dr_arena *a,
-                                      struct dr_err *err);
+void rows_table_merge(struct rows_table *table, struct dr_arena *a);
 
 /* --- match.c: a selection, for one form --- */
 

@@ -14,7 +14,7 @@ enum { KEY_PARTS_MAX = 32, MEANINGS_MAX = 4096, HINTS_MAX = 10000 };
 struct choices {
     struct rows_keys of[KEY_PARTS_MAX];
     uint32_t parts;
-    bool is_short;
+    bool has_failed;
 };
 
 static void choices_fini(struct choices *c)
@@ -37,8 +37,7 @@ static void add_choices(struct choices *c, uint32_t part, const struct rows_rule
         }
         dr_str_clear(&key);
         rows_typed_add_key(&literal->meaning[i], &key);
-        c->is_short =
-            c->is_short || key.is_short || !rows_keys_add(&c->of[part], key.data, key.len);
+        c->has_failed = c->has_failed || !rows_keys_add(&c->of[part], key.data, key.len);
     }
 }
 
@@ -56,8 +55,8 @@ static enum dr_code add_combinations(const struct choices *c, size_t count, stru
                                      struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str key = {0};
-    bool is_short = c->is_short;
-    for (size_t n = 0; !is_short && n < count; n++) {
+    bool has_failed = c->has_failed;
+    for (size_t n = 0; !has_failed && n < count; n++) {
         size_t rest = n;
         dr_str_clear(&key);
         for (uint32_t i = 0; i < c->parts && c->of[i].count > 0; i++) {
@@ -65,9 +64,9 @@ static enum dr_code add_combinations(const struct choices *c, size_t count, stru
             rest /= c->of[i].count;
             dr_str_addn(&key, c->of[i].bytes.data + part->from, part->bytes);
         }
-        is_short = key.is_short || !rows_keys_add(keys, key.data, key.len);
+        has_failed = !rows_keys_add(keys, key.data, key.len);
     }
-    return is_short ? dr_fail_nomem(err) : DR_OK;
+    return has_failed ? dr_fail_nomem(err) : DR_OK;
 }
 
 enum dr_code rows_sql_keys_hint(const struct rows_form *form, struct rows_match *match,
@@ -172,7 +171,7 @@ enum dr_code rows_sql_keys_parse(const struct rows_form *form, const char *text,
     }
     if (may_be_json(form, text) &&
         dr_json_parse("key", text, strlen(text), &json, NULL) == DR_NOMEM) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     struct choices c = {.parts = parts};
     enum dr_code rc = choose_parts(form, text, json, a, &c, err);
@@ -189,14 +188,6 @@ enum dr_code rows_sql_keys_parse(const struct rows_form *form, const char *text,
 }
 
 /* ---- a row's key ---- */
-
-static void add_json(json_t *json, struct dr_str *out)
-{
-    DR_AUTO(free) char *text = json == NULL ? NULL : dr_json_text_in_order(json);
-    out->is_short = out->is_short || text == NULL;
-    dr_str_add(out, text == NULL ? "" : text);
-    json_decref(json);
-}
 
 static bool is_plain(const struct dr_value *v)
 {
@@ -236,19 +227,20 @@ static void add_part(const struct dr_archived_table *table, uint32_t column,
     char digits[ROWS_DIGITS_BYTES];
     struct rows_room room = {0};
     struct dr_value text = *v;
+    DR_AUTO(json) json_t *string = NULL;
     if (v->type == DR_V_INT || v->type == DR_V_REAL) {
         const struct rows_span number =
             v->type == DR_V_INT ? rows_print_integer(v->i, digits) : rows_print_real(v->r, digits);
         const char *quote = is_alone || v->type == DR_V_INT ? "" : "\"";
         dr_str_addf(out, "%s%.*s%s", quote, (int)number.len, number.data, quote);
-    } else if (!find_text(&rule, &room, &text)) {
+    } else if (!find_text(&rule, &room, &text) ||
+               (!is_alone && (string = json_stringn(text.data, text.len)) == NULL)) {
         add_hex(v->type == DR_V_BLOB ? "$blob" : "$text", v, out);
     } else if (is_alone) {
         dr_str_addn(out, text.data, text.len);
     } else {
-        add_json(json_stringn(text.data, text.len), out);
+        dr_json_append(out, string);
     }
-    out->is_short = out->is_short || room.is_short;
     rows_room_fini(&room);
 }
 
@@ -276,7 +268,6 @@ static void add_old_key(const struct dr_archive_item *item, struct dr_str *out)
     struct rows_scratch s = {0};
     const uint32_t count = rows_scratch_decode(&s, item->key, item->key_len, DR_KEY_PARTS_MAX);
     add_parts(&untyped, s.value, NULL, count, out);
-    out->is_short = out->is_short || s.is_short;
     rows_scratch_fini(&s);
 }
 

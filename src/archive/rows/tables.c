@@ -29,13 +29,11 @@ struct rows_form *rows_tables_form(struct rows_tables *t, uint64_t hash, const c
 
 struct copier {
     struct dr_arena *arena;
-    bool is_short;
 };
 
 static void *copy_bytes(struct copier *c, const void *data, size_t bytes)
 {
     void *copy = dr_arena_memdup(c->arena, bytes == 0 ? "" : data, bytes);
-    c->is_short = c->is_short || copy == NULL;
     return copy;
 }
 
@@ -44,15 +42,11 @@ static const char *copy_text(struct copier *c, const char *text)
     return text == NULL ? NULL : copy_bytes(c, text, strlen(text) + 1);
 }
 
-/* NULL when memory is short. */
 static struct rows_form *copy_form(struct dr_arena *a, const struct rows_form *from,
                                    const char *collection)
 {
     struct copier c = {.arena = a};
     struct rows_form *form = copy_bytes(&c, from, sizeof *from);
-    if (form == NULL) {
-        return NULL;
-    }
     struct dr_sql_shape *shape = &form->archived.shape;
     form->collection = copy_text(&c, collection);
     form->archived.engine = copy_text(&c, from->archived.engine);
@@ -60,14 +54,15 @@ static struct rows_form *copy_form(struct dr_arena *a, const struct rows_form *f
     shape->table = copy_text(&c, shape->table);
     shape->key.at = copy_bytes(&c, shape->key.at, shape->key.count * sizeof *shape->key.at);
     shape->column = copy_bytes(&c, shape->column, shape->column_count * sizeof *shape->column);
-    for (uint32_t i = 0; !c.is_short && i < shape->column_count; i++) {
+    for (uint32_t i = 0; i < shape->column_count; i++) {
         shape->column[i].name = copy_text(&c, shape->column[i].name);
         shape->column[i].type = copy_text(&c, shape->column[i].type);
         shape->column[i].charset = copy_text(&c, shape->column[i].charset);
     }
-    return c.is_short || (form->decoder == NULL && rows_form_complete(form, a, NULL) != DR_OK)
-               ? NULL
-               : form;
+    if (form->decoder == NULL) {
+        rows_form_complete(form, a);
+    }
+    return form;
 }
 
 static bool is_named(const struct rows_table *table, const char *schema, const char *name)
@@ -76,7 +71,7 @@ static bool is_named(const struct rows_table *table, const char *schema, const c
     return strcmp(shape->table, name) == 0 && strcmp(shape->schema, schema) == 0;
 }
 
-static bool join_table(struct rows_tables *t, struct rows_form *form)
+static void join_table(struct rows_tables *t, struct rows_form *form)
 {
     const struct dr_sql_shape *shape = &form->archived.shape;
     for (size_t i = 0; form->table == NULL && i < t->count; i++) {
@@ -87,23 +82,18 @@ static bool join_table(struct rows_tables *t, struct rows_form *form)
     }
     if (form->table == NULL) {
         form->table = dr_arena_memdup(t->arena, &(struct rows_table){0}, sizeof *form->table);
-        if (form->table == NULL || !DR_ARRAY_GROW_IN(t->arena, t->at, t->count, t->room)) {
-            return false;
-        }
+        DR_ARRAY_GROW_IN(t->arena, t->at, t->count, t->room);
         t->at[t->count++] = form->table;
     }
     struct rows_table *table = form->table;
-    if (!DR_ARRAY_GROW_IN(t->arena, table->form, table->form_count, table->form_room) ||
-        !DR_ARRAY_GROW_IN(t->arena, t->form, t->form_count, t->form_room)) {
-        return false;
-    }
+    DR_ARRAY_GROW_IN(t->arena, table->form, table->form_count, table->form_room);
+    DR_ARRAY_GROW_IN(t->arena, t->form, t->form_count, t->form_room);
     table->form[table->form_count++] = form;
     t->form[t->form_count++] = form;
-    return true;
 }
 
 /* Keeps the links whose child is this table. */
-static bool add_links(struct rows_tables *t, struct rows_table *table, const json_t *links)
+static void add_links(struct rows_tables *t, struct rows_table *table, const json_t *links)
 {
     struct copier c = {.arena = t->arena};
     for (size_t i = 0; i < json_array_size(links); i++) {
@@ -113,14 +103,11 @@ static bool add_links(struct rows_tables *t, struct rows_table *table, const jso
                       dr_json_get_string(child, "table"))) {
             continue;
         }
-        if (!DR_ARRAY_GROW_IN(t->arena, table->parent, table->parent_count, table->parent_room)) {
-            return false;
-        }
+        DR_ARRAY_GROW_IN(t->arena, table->parent, table->parent_count, table->parent_room);
         table->parent[table->parent_count++] =
             (struct rows_parent){copy_text(&c, dr_json_get_string(parent, "schema")),
                                  copy_text(&c, dr_json_get_string(parent, "table"))};
     }
-    return !c.is_short;
 }
 
 enum dr_code rows_tables_learn(struct rows_tables *t, const struct rows_contents *c,
@@ -133,10 +120,11 @@ enum dr_code rows_tables_learn(struct rows_tables *t, const struct rows_contents
             continue;
         }
         struct rows_form *form = t->arena == NULL ? NULL : copy_form(t->arena, found, collection);
-        if (form == NULL || !join_table(t, form) ||
-            !add_links(t, form->table, json_object_get(c->schema, "links"))) {
+        if (form == NULL) {
             return dr_fail_nomem(err);
         }
+        join_table(t, form);
+        add_links(t, form->table, json_object_get(c->schema, "links"));
         form->table->is_in_family = c->is_family;
     }
     return DR_OK;
@@ -251,7 +239,7 @@ enum dr_code rows_tables_finish(struct rows_tables *t, const char *root, struct 
     bool is_family = false;
     for (size_t i = 0; i < t->count; i++) {
         struct rows_table *table = t->at[i];
-        DR_TRY(rows_table_merge(table, t->arena, err));
+        rows_table_merge(table, t->arena);
         const uint32_t columns = table->shown.shape.column_count;
         t->columns_max = columns > t->columns_max ? columns : t->columns_max;
         table->shown.is_root = !table->is_in_family;

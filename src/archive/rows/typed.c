@@ -162,7 +162,6 @@ void rows_typed_read(const struct rows_rule *rule, enum rows_reading reading,
     if (out->class == ROWS_REAL && rule->is_single) {
         out->real = (float)out->real;
     }
-    room->is_short = room->is_short || room->text.is_short;
 }
 
 static int compare_spans(struct rows_span a, struct rows_span b)

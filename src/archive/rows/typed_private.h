@@ -87,11 +87,10 @@ struct rows_room { /* for a value that must be converted; zeroed it is empty */
     struct dr_str text;
     struct dr_charsets converters;
     char charset[ROWS_CHARSET_BYTES]; /* which they are open for */
-    bool is_short;
 };
 void rows_room_fini(struct rows_room *room);
 
-/* *out borrows from the value and from `room`. Check room->is_short. */
+/* *out borrows from the value and from `room`. */
 void rows_typed_read(const struct rows_rule *rule, enum rows_reading reading,
                      const struct dr_value *value, struct rows_room *room, struct rows_typed *out);
 /* False if the two cannot be compared. */

@@ -119,9 +119,7 @@ static enum dr_code add_remote(void *arg, const struct dr_archive_place *found, 
     if (!is_archive) {
         return DR_OK;
     }
-    if (!DR_ARRAY_GROW_IN(g->list->arena, g->list->at, g->list->count, g->room)) {
-        return dr_fail_nomem(err);
-    }
+    DR_ARRAY_GROW_IN(g->list->arena, g->list->at, g->list->count, g->room);
     g->list->at[g->list->count++] = place;
     return DR_OK;
 }
@@ -149,10 +147,10 @@ enum dr_code dr_bare_archives_find_others(const char *url, const json_t *known,
                                           struct dr_bare_archives *out, struct dr_err *err)
 {
     *out = (struct dr_bare_archives){.arena = dr_arena_create(ARENA_BLOCK_BYTES)};
-    return out->arena == NULL ? dr_fail_nomem(err) : search_bucket(out, url, known, err);
+    return search_bucket(out, url, known, err);
 }
 
-/* `path` is in the list's arena, or NULL when memory is short. The list must have room. */
+/* `path` is in the list's arena, or NULL on a failure. The list must have room. */
 static enum dr_code add_folder(struct dr_bare_archives *list, const char *path, int64_t op_id,
                                struct dr_err *err)
 {
@@ -167,10 +165,9 @@ static enum dr_code add_folder(struct dr_bare_archives *list, const char *path, 
     return DR_OK;
 }
 
-static enum dr_code make_room(struct dr_bare_archives *list, size_t count, struct dr_err *err)
+static void make_room(struct dr_bare_archives *list, size_t count)
 {
     list->at = dr_arena_alloc(list->arena, count * sizeof *list->at);
-    return list->at == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 static enum dr_code add_repository(struct dr_bare_archives *list, const char *path,
@@ -181,7 +178,7 @@ static enum dr_code add_repository(struct dr_bare_archives *list, const char *pa
     enum dr_code rc =
         path == NULL ? dr_fail_nomem(err) : dr_archive_list_folders(&root, &folders, err);
     if (rc == DR_OK) {
-        rc = make_room(list, folders.count + 1, err);
+        make_room(list, folders.count + 1);
     }
     for (size_t i = 0; rc == DR_OK && i < folders.count; i++) {
         const int64_t id = folders.at[i].id;
@@ -225,11 +222,7 @@ enum dr_code dr_bare_archives_find(const char *path, struct dr_bare_archives *ou
         length--;
     }
     out->arena = dr_arena_create(ARENA_BLOCK_BYTES);
-    const char *kept =
-        out->arena == NULL ? NULL : dr_arena_printf(out->arena, "%.*s", (int)length, path);
-    if (kept == NULL) {
-        return dr_fail_nomem(err);
-    }
+    const char *kept = dr_arena_printf(out->arena, "%.*s", (int)length, path);
     DR_TRY(dr_remote_is_url(path) ? search_bucket(out, path, NULL, err) : search(out, kept, err));
     if (out->count == 0) {
         return dr_fail(err, DR_NOT_FOUND,

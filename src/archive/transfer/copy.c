@@ -39,7 +39,7 @@ static enum dr_code copy_object(const struct dr_repository *from, const char *na
     size_t got = 1;
     DR_AUTO(free) void *piece = dr_malloc(PIECE_BYTES);
     (void)snprintf(staged, sizeof staged, STAGE "%s", strchr(name, '/'));
-    enum dr_code rc = piece == NULL ? dr_fail_nomem(err) : from->ops->stat(from, name, &bytes, err);
+    enum dr_code rc = from->ops->stat(from, name, &bytes, err);
     if (rc == DR_OK) {
         rc = to->ops->open(to, staged, true, &a, err);
     }
@@ -138,7 +138,7 @@ static enum dr_code put_whole(const struct dr_archive_place *from, const char *f
         dr_err_clear(err);
         return DR_OK;
     }
-    DR_AUTO(free) void *data = dr_malloc((size_t)bytes + 1);
+    DR_AUTO(free) void *data = dr_try_malloc((size_t)bytes + 1);
     DR_TRY(rc);
     if (data == NULL) {
         return dr_fail_nomem(err);

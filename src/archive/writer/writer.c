@@ -39,9 +39,6 @@ static enum dr_code write_header(struct dr_archive_writer *w, const char *contex
                                  struct dr_err *err)
 {
     DR_AUTO(free) char *text = archive_identity_text(&w->place, &w->key, context);
-    if (text == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(archive_reserve(&w->record, ARCHIVE_FIXED_BYTES + strlen(text) + ARCHIVE_CHECKSUM_BYTES,
                            err));
     const size_t bytes = archive_header_encode(w->record.data, DR_ARCHIVE_VERSION, text);
@@ -121,17 +118,13 @@ enum dr_code dr_archive_open(const struct dr_archive_place *place,
                        strlen(known->context), ARCHIVE_CONTEXT_BYTES_MAX);
     }
     struct dr_archive_writer *w = dr_calloc(1, sizeof *w);
-    if (w == NULL) {
-        return dr_fail_nomem(err);
-    }
     archive_segment_init(&s, place, known);
     (void)dr_archive_path(place, w->path, sizeof w->path);
     w->ops = place->repository.ops;
     w->owner = s.owner;
     w->packer = ZSTD_createCCtx();
     w->indexer = dr_indexer_create();
-    enum dr_code rc = w->packer == NULL || w->indexer == NULL ? dr_fail_nomem(err)
-                                                              : archive_unlock(&s, true, err);
+    enum dr_code rc = w->packer == NULL ? dr_fail_nomem(err) : archive_unlock(&s, true, err);
     w->place = *place;
     w->key = s.key;
     if (rc == DR_OK) {
@@ -260,7 +253,7 @@ enum dr_code dr_archive_put(struct dr_archive_writer *w, const char *schema,
     return DR_OK;
 }
 
-/* Where the body of a small record goes, or NULL when memory is short. */
+/* Where the body of a small record goes, or NULL on a failure. */
 static uint8_t *reserve_body(struct dr_archive_writer *w, size_t bytes)
 {
     return archive_reserve(&w->record, ARCHIVE_RECORD_HEADER_BYTES + bytes + ARCHIVE_SEALING_BYTES,

@@ -80,7 +80,7 @@ static enum dr_code check_map(const struct dr_command_call *c, const json_t *job
     char *text =
         json_is_string(given) ? dr_strdup(json_string_value(given)) : dr_json_text_in_order(given);
     enum dr_code rc = text == NULL
-                          ? dr_fail_nomem(err)
+                          ? dr_fail_text(err)
                           : dr_subject_map_parse(name != NULL ? name : "map", text, &map, err);
     for (uint32_t i = 0; rc == DR_OK && i < map->place_count; i++) {
         rc = access_check_url(c, map->place[i]->url, DR_ROLE_NONE, err);

@@ -40,7 +40,7 @@ static const struct engine {
 struct reach {
     const struct engine *engine;
     struct dr_str address, trust;
-    json_t *variables, *inner_urls; /* objects used as sets; NULL when memory is short */
+    json_t *variables, *inner_urls; /* objects used as sets; NULL if a text is not UTF-8 */
     bool needs_admin;
     char parameter[DR_ACCESS_NAME_BYTES]; /* the one that does, if it is marked */
 };
@@ -178,11 +178,8 @@ static enum dr_code read_reach(const char *url, struct reach *r, struct dr_err *
         dr_text_wipe(name);
         dr_text_wipe(value);
     }
-    const bool is_short =
-        r->variables == NULL || r->inner_urls == NULL || r->address.is_short || r->trust.is_short;
-    if (is_short || (!brings_password(url, r) && has_default_password(r->engine) &&
-                     json_object_set_new(r->variables, r->engine->variable, json_true()) != 0)) {
-        return dr_fail_nomem(err);
+    if (!brings_password(url, r) && has_default_password(r->engine)) {
+        DR_TRY(dr_json_set(r->variables, r->engine->variable, json_true(), err));
     }
     return rc;
 }
@@ -259,8 +256,7 @@ static void compare_files(const struct dr_serve *s, struct comparison *x)
     struct dr_err ignored = {0};
     char *path = s->config->policies != NULL ? dr_strdup(s->config->policies)
                                              : dr_policy_default_path(dr_queue_data_dir(s->queue));
-    const enum dr_code rc =
-        path == NULL ? DR_NOMEM : dr_yaml_load(path, DR_YAML_BYTES_MAX, &policies, &ignored);
+    const enum dr_code rc = dr_yaml_load(path, DR_YAML_BYTES_MAX, &policies, &ignored);
     x->is_partial |= rc != DR_OK && rc != DR_NOT_FOUND;
     compare_texts(x, rc == DR_OK ? dr_yaml_root(policies) : NULL);
     if (dr_subject_map_load(NULL, &map, &ignored) != DR_OK) {
@@ -454,9 +450,6 @@ static enum dr_code check_record(const struct dr_command_call *c, const char *re
     DR_AUTO(secret)
     char *url =
         dr_asprintf("%.*s:///?%s", (int)dr_url_split(record, true).scheme.len, record, added + 1);
-    if (url == NULL) {
-        return dr_fail_nomem(err);
-    }
     return check_server(c, url, true, DR_ROLE_NONE, err);
 }
 
@@ -466,7 +459,7 @@ static enum dr_code check_rewritten(const struct dr_command_call *c, const char 
 {
     DR_AUTO(json) json_t *job = json_pack("{s:s}", "store", url);
     if (job == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     DR_TRY(dr_job_resolve_paths(job, err));
     url = dr_json_get_text(job, "store");
@@ -540,7 +533,7 @@ enum dr_code dr_access_record_open(const struct dr_serve *s, bool has_such_calle
     }
     DR_AUTO(free) char *text = list == NULL ? NULL : dr_json_text(list);
     if (text == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return dr_queue_save_document(s->queue, DR_ACCESS_DOCUMENT, text, err);
 }

@@ -63,9 +63,9 @@ static void mark_relations(struct check *c, const struct site *s, const struct d
         const json_t *table = name != NULL ? draft_find_table(s->outline, p->database, name) : own;
         json_t *link = json_pack("{s:O, s:s?, s:O}", "columns", json_object_get(relation, "column"),
                                  "database", p->database, "table", json_object_get(relation, "of"));
-        c->text->is_short |=
-            table != NULL && (json_array_append((json_t *)links_of(table), link) != 0 ||
-                              !draft_add_child(s->outline, table, link));
+        if (table != NULL && json_array_append((json_t *)links_of(table), link) == 0) {
+            (void)draft_add_child(s->outline, table, link);
+        }
         json_decref(link);
     }
 }
@@ -83,8 +83,8 @@ static void mark_roles(struct check *c, const struct site *s, const struct dr_su
                 is_mention || draft_is_among(p->mentions, json_array_get(columns_of(link), k));
         }
         if (!dr_json_get_flag(link, "is_owner")) { /* in another place */
-            set_mark(c->text, link, "is_owner", is_owner);
-            set_mark(c->text, link, "is_mention", is_mention && !is_owner);
+            set_mark(link, "is_owner", is_owner);
+            set_mark(link, "is_mention", is_mention && !is_owner);
         }
     }
 }
@@ -104,7 +104,7 @@ static bool mark_lookups(struct check *c, const json_t *table, const struct dr_s
                 name[strcspn(name, ".")] = '\0';
             }
             json_t *column = draft_column(table, name);
-            set_mark(c->text, t->is_constant ? NULL : column, "is_searched", true);
+            set_mark(t->is_constant ? NULL : column, "is_searched", true);
             is_total = is_total && !t->is_constant && draft_is_required(table, name) &&
                        !dr_guess_is_email(table, column);
         }
@@ -123,7 +123,7 @@ static void mark_place(struct check *c, const struct site *s, const struct dr_su
     for (uint32_t i = 0; i < p->lookup_count; i++) {
         const struct dr_subject_lookup *l = &p->lookup[i];
         const json_t *source = l->source != NULL ? table_of(s, l->source) : NULL;
-        set_mark(c->text, draft_column(source, l->term[0].piece[0].text), "is_source", true);
+        set_mark(draft_column(source, l->term[0].piece[0].text), "is_source", true);
     }
     if (table != NULL && (p->root == NULL || (!dr_json_get_flag(table, "is_placed") &&
                                               (p->mentions == NULL || p->owners != NULL)))) {
@@ -191,7 +191,7 @@ static void mark_excuses(struct check *c, const struct site *s, const struct dr_
     {
         json_object_foreach(names_store(m, store, s) ? reasons : NULL, name, reason)
         {
-            set_mark(c->text, find_excused(s, name), "is_excused", true);
+            set_mark(find_excused(s, name), "is_excused", true);
         }
     }
 }
@@ -333,11 +333,9 @@ enum dr_code dr_draft_check_maps(const struct dr_coverage_query *query, json_t *
                     "tables: %lld, in a map: %lld, marked as not personal: %lld, findings: %zu\n",
                     (long long)c.tables, (long long)c.covered, (long long)c.excused,
                     json_array_size(c.findings));
-        *out = text_out->is_short
-                   ? NULL
-                   : json_pack("{s:I, s:I, s:I, s:O}", "tables", c.tables, "covered", c.covered,
-                               "not_personal", c.excused, "findings", c.findings);
-        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+        *out = json_pack("{s:I, s:I, s:I, s:O}", "tables", c.tables, "covered", c.covered,
+                         "not_personal", c.excused, "findings", c.findings);
+        rc = *out == NULL ? dr_fail_text(err) : DR_OK;
     }
     json_decref(c.findings);
     json_decref(c.seen);

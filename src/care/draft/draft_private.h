@@ -31,9 +31,9 @@ static inline const json_t *links_of(const json_t *table)
 }
 
 /* Accepts NULL. A failure is noted in the text that is being written. */
-static inline void set_mark(struct dr_str *text, json_t *object, const char *key, bool value)
+static inline void set_mark(json_t *object, const char *key, bool value)
 {
-    text->is_short |= object != NULL && json_object_set_new(object, key, json_boolean(value)) != 0;
+    (void)json_object_set_new(object, key, json_boolean(value));
 }
 
 /* ---- write.c ---- */
@@ -69,7 +69,7 @@ bool draft_is_engine(const json_t *outline, const char *engine);
 json_t *draft_find_table(const json_t *outline, const char *database, const char *name);
 json_t *draft_child(const json_t *outline, const json_t *entry); /* of "children" */
 json_t *draft_parent(const json_t *outline, const json_t *link);
-/* Makes a link of `table` known to its parent. False when memory is short. */
+/* Makes a link of `table` known to its parent. False if a text is not UTF-8. */
 bool draft_add_child(const json_t *outline, const json_t *table, json_t *link);
 /* Accepts NULL, and returns it if there is none. */
 json_t *draft_column(const json_t *table, const char *name);
@@ -83,7 +83,7 @@ json_t *draft_reach(struct dr_str *text, const json_t *outline, json_t *root, bo
 bool draft_is_ours(const json_t *table); /* drover's own, such as a held or shard table */
 /* Whether its rows may be people or their accounts, by its name, columns or children. */
 bool draft_holds_users(const json_t *table);
-/* The names of the columns that look personal, or NULL when memory is short. */
+/* The names of the columns that look personal, or NULL if a text is not UTF-8. */
 json_t *draft_personal_columns(const json_t *table);
 
 /* ---- doubts.c ---- */

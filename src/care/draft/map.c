@@ -227,7 +227,6 @@ static void add_review(struct dr_str *out, const char *indent, struct dr_str *re
     if (review->len > 0) {
         dr_str_addf(out, "%sreview: >-\n%s", indent, dr_str_text(review));
     }
-    out->is_short |= review->is_short;
     dr_str_fini(review);
 }
 
@@ -245,8 +244,9 @@ static void add_place_name(struct drafter *d, const char *indent, const json_t *
         (void)snprintf(name + length, NUMBER_BYTES, "_%u", n);
     }
     dr_json_put(&d->used, name, json_true());
-    d->places.is_short |= json_object_get(table, "place") == NULL &&
-                          json_object_set_new((json_t *)table, "place", json_string(name)) != 0;
+    if (json_object_get(table, "place") == NULL) {
+        (void)json_object_set_new((json_t *)table, "place", json_string(name));
+    }
     dr_str_add(&d->places, indent);
     draft_add_name(&d->places, name);
     dr_str_add(&d->places, ":\n");
@@ -280,7 +280,7 @@ static void add_decisions(struct drafter *d, const char *indent, json_t *table, 
         if (doubt != NULL && !dr_json_get_flag(link, "is_written")) {
             add_doubt(d, review, table, draft_link_column(link), doubt);
         }
-        set_mark(review, link, "is_written", true);
+        set_mark(link, "is_written", true);
     }
     if (is_deleted && is_direct && json_array_size(roles[0]) > 1 && !only_joins(table)) {
         dr_str_addf(review,
@@ -294,12 +294,11 @@ static void add_decisions(struct drafter *d, const char *indent, json_t *table, 
             draft_add_names(&d->places, i == 0 ? "owners: [" : "mentions: [", roles[i]);
             dr_str_add(&d->places, "]\n");
         }
-        d->places.is_short |= roles[i] == NULL;
         json_decref(roles[i]);
     }
     if (is_deleted) {
         dr_str_addf(&d->places, "%saction: delete\n", indent);
-        set_mark(review, is_guess ? table : NULL, "is_guess", true);
+        set_mark(is_guess ? table : NULL, "is_guess", true);
     }
     const char *email = name_of(own_email(table)); /* anybody can enter another's address */
     if (is_deleted && d->people != NULL && table != d->people && table != d->addresses &&
@@ -340,9 +339,10 @@ static void add_children(struct drafter *d, json_t *tables)
         const json_t *children = i < owned_count ? json_object_get(table, "children") : NULL;
         for (size_t k = 0; k < json_array_size(children); k++) {
             json_t *child = draft_child(d->outline, json_array_get(children, k));
-            d->places.is_short |=
-                needs_role(d, json_object_get(json_array_get(children, k), "link")) &&
-                !draft_is_among(tables, child) && json_array_append(tables, child) != 0;
+            if (needs_role(d, json_object_get(json_array_get(children, k), "link")) &&
+                !draft_is_among(tables, child)) {
+                (void)json_array_append(tables, child);
+            }
         }
         dr_str_add(&d->places, i == 1 ? "    children:\n" : "");
         if (i > 0) {
@@ -368,8 +368,7 @@ static bool find_terms(struct drafter *d, const json_t *table, bool is_people, s
     const bool has_key = d->people_key != NULL;
     bool is_owned = is_people;
     char *by_key = has_key ? dr_asprintf("%s.%s", d->people_place, d->people_key) : NULL;
-    terms->is_short = has_key && by_key == NULL;
-    for (size_t i = 0; i < json_array_size(columns_of(table)) && !terms->is_short; i++) {
+    for (size_t i = 0; i < json_array_size(columns_of(table)); i++) {
         json_t *column = json_array_get(columns_of(table), i);
         const char *name = name_of(column), *source = NULL;
         if (dr_guess_is_mention(name) || draft_is_polymorphic(table, column) ||
@@ -390,7 +389,7 @@ static bool find_terms(struct drafter *d, const json_t *table, bool is_people, s
         } else {
             continue;
         }
-        set_mark(terms, column, "is_searched", true);
+        set_mark(column, "is_searched", true);
         is_owned = is_owned || (source != NULL && draft_is_required(table, name));
         dr_str_add(terms, "      - ");
         draft_add_name(terms, name);
@@ -410,11 +409,10 @@ static void add_lead(struct drafter *d, const char *place, struct dr_str *review
     dr_str_add(&d->lead, "      - ");
     draft_add_name(&d->lead, d->people_key);
     dr_str_add(&d->lead, ": ");
-    draft_add_name(&d->lead, source != NULL ? source : "");
+    draft_add_name(&d->lead, source);
     dr_str_addc(&d->lead, '\n');
     add_doubt(d, review, d->addresses, name_of(own_email(d->addresses)),
               "leads to the account; check that it holds only confirmed addresses");
-    d->places.is_short |= source == NULL || d->lead.is_short;
 }
 
 static void review_lookups(const struct drafter *d, const json_t *table, struct dr_str *review)
@@ -466,7 +464,6 @@ static void add_place(struct drafter *d, json_t *table)
     } else if (table == d->people) {
         d->people = NULL;
     }
-    d->places.is_short |= terms.is_short;
     dr_str_fini(&terms);
 }
 
@@ -498,9 +495,8 @@ static void suggest_parent(struct drafter *d, const json_t *table)
         dr_str_add(&d->review, count > 1 ? ", {" : "{");
         draft_add_name(&d->review, key);
         dr_str_add(&d->review, ": ");
-        draft_add_name(&d->review, source != NULL ? source : "");
+        draft_add_name(&d->review, source);
         dr_str_addc(&d->review, '}');
-        d->review.is_short |= source == NULL;
         dr_free(source);
     }
     dr_str_add(&d->review, count > 0 ? "]}; otherwise list it under not_personal.\n" : "");
@@ -536,7 +532,6 @@ static void review_tables(struct drafter *d, const json_t *tables)
             dr_str_add(&d->review, ".\n");
             suggest_parent(d, table);
         }
-        d->review.is_short |= columns == NULL;
     }
     for (size_t i = 0; i < json_array_size(tables); i++) {
         const json_t *table = json_array_get(tables, i);
@@ -558,7 +553,7 @@ static void add_places(struct drafter *d, const json_t *tables)
         const json_t *table = json_array_get(tables, i);
         for (size_t k = 0; k < json_array_size(links_of(table)); k++) {
             json_t *link = json_array_get(links_of(table), k);
-            set_mark(&d->places, link, "is_mention", is_mention(d, table, link));
+            set_mark(link, "is_mention", is_mention(d, table, link));
         }
     }
     const json_t *key = json_object_get(d->people, "key");
@@ -592,9 +587,7 @@ enum dr_code dr_draft_map(const struct dr_draft_source *source, struct dr_str *o
     }
     d.outline = outline;
     add_places(&d, json_object_get(outline, "tables"));
-    if (d.places.is_short || d.used == NULL) {
-        rc = dr_fail_nomem(err);
-    } else if (d.places.len == 0) {
+    if (d.places.len == 0) {
         rc = dr_fail(err, DR_NOT_FOUND,
                      "no table is called like users or customers, and none has an email or a "
                      "user_id; write the map by hand (docs/erasure.md)");

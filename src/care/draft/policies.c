@@ -204,7 +204,6 @@ static void add_tables(struct dr_str *out, const char *url, const json_t *outlin
             add_policy(out, url, outline, table[i], column, number);
         }
     }
-    out->is_short = out->is_short || used == NULL;
 }
 
 enum dr_code dr_draft_policies(const struct dr_draft_source *source, uint64_t tables_max,
@@ -217,9 +216,6 @@ enum dr_code dr_draft_policies(const struct dr_draft_source *source, uint64_t ta
     const json_t *tables = json_object_get(outline, "tables");
     size_t count = 0;
     table = dr_calloc(json_array_size(tables) + 1, sizeof(const json_t *));
-    if (table == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (size_t i = 0; i < json_array_size(tables); i++) {
         table[count] = json_array_get(tables, i);
         count += !draft_is_ours(table[count]);

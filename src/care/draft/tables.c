@@ -78,7 +78,7 @@ enum dr_code draft_read(const struct dr_draft_source *source, bool is_measured,
         const json_t *table = json_array_get(tables, i), *links = links_of(table);
         for (size_t k = 0; k < json_array_size(links); k++) {
             if (!draft_add_child(*outline_out, table, json_array_get(links, k))) {
-                return dr_fail_nomem(err);
+                return dr_fail_text(err);
             }
         }
     }
@@ -127,29 +127,28 @@ bool draft_is_required(const json_t *table, const char *column)
                          draft_is_among(json_object_get(table, "key"), json_object_get(c, "name")));
 }
 
-static json_t *mark_reached(struct dr_str *text, const json_t *outline, json_t *root, bool is_owned)
+static json_t *mark_reached(const json_t *outline, json_t *root, bool is_owned)
 {
     json_t *queue = json_pack("[O]", root);
     for (size_t i = 0; i < json_array_size(queue); i++) {
         const json_t *children = json_object_get(json_array_get(queue, i), "children");
-        set_mark(text, json_array_get(queue, i), is_owned ? "is_owned" : "is_placed", true);
+        set_mark(json_array_get(queue, i), is_owned ? "is_owned" : "is_placed", true);
         for (size_t k = 0; k < json_array_size(children); k++) {
             const json_t *link = json_object_get(json_array_get(children, k), "link");
             json_t *child = draft_child(outline, json_array_get(children, k));
             if (!dr_json_get_flag(link, "is_mention") && !draft_is_among(queue, child) &&
                 (!is_owned || draft_is_required(child, draft_link_column(link)))) {
-                text->is_short |= json_array_append(queue, child) != 0;
+                (void)json_array_append(queue, child);
             }
         }
     }
-    text->is_short |= queue == NULL;
     return queue;
 }
 
 json_t *draft_reach(struct dr_str *text, const json_t *outline, json_t *root, bool is_owned)
 {
-    json_decref(is_owned ? mark_reached(text, outline, root, true) : NULL);
-    return mark_reached(text, outline, root, false);
+    json_decref(is_owned ? mark_reached(outline, root, true) : NULL);
+    return mark_reached(outline, root, false);
 }
 
 static bool looks_personal(const json_t *table, const json_t *column)

@@ -111,11 +111,10 @@ static void add_without_password(struct dr_str *out, const char *text)
     for (char separator = '?'; url.options.at != NULL;) {
         const struct dr_url_part option = dr_url_next(&url.options, '&');
         DR_AUTO(free) char *probe = dr_asprintf("x://h/?%.*s", (int)option.len, option.at);
-        if (probe != NULL && !dr_secret_is_in(probe)) {
+        if (!dr_secret_is_in(probe)) {
             dr_str_addf(out, "%c%.*s", separator, (int)option.len, option.at);
             separator = '&';
         }
-        out->is_short = out->is_short || probe == NULL;
     }
 }
 
@@ -134,5 +133,4 @@ void draft_add_store(struct dr_str *out, const char *indent, const char *key, co
     }
     const bool is_safe = !dr_secret_is_in(dr_str_text(&shown)) && !dr_url_has_stray_password(url);
     draft_add_key(out, indent, key, is_safe ? dr_str_text(&shown) : "NAME-OR-URL");
-    out->is_short = out->is_short || shown.is_short;
 }

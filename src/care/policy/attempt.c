@@ -24,10 +24,7 @@ static const char *const place_names[] = {DR_PLACE_NAMES};
 struct policy_attempt *dr_policy_attempt_create(const struct dr_policy *p, const char *holder)
 {
     struct policy_attempt *t = dr_calloc(1, sizeof *t);
-    if (t == NULL || (t->arena = dr_arena_create(DR_URL_BYTES)) == NULL) {
-        dr_free(t);
-        return NULL;
-    }
+    t->arena = dr_arena_create(DR_URL_BYTES);
     t->zone = *p->zone;
     t->policy = *p;
     t->policy.zone = &t->zone;
@@ -36,8 +33,7 @@ struct policy_attempt *dr_policy_attempt_create(const struct dr_policy *p, const
     t->policy.text = dr_arena_strdup(t->arena, p->text);
     t->policy.job = dr_arena_strdup(t->arena, p->job);
     t->holder = dr_arena_strdup(t->arena, holder);
-    if (t->policy.keys == NULL || t->policy.name == NULL || t->policy.text == NULL ||
-        t->policy.job == NULL || t->holder == NULL) {
+    if (t->policy.keys == NULL) {
         dr_policy_attempt_destroy(t);
         return NULL;
     }
@@ -55,7 +51,7 @@ void dr_policy_attempt_destroy(struct policy_attempt *t)
 
 /* --- the claim -------------------------------------------------------------------------------- */
 
-static void fail_run(struct dr_policy_change *c, enum dr_code code, enum dr_place place,
+static void fail_run(struct dr_policy_change *c, enum dr_code code, enum dr_error_source place,
                      const char *reason)
 {
     dr_policy_end_run(c, DR_RUN_FAILED, reason);
@@ -64,14 +60,14 @@ static void fail_run(struct dr_policy_change *c, enum dr_code code, enum dr_plac
     c->policy.waiting_since = 0;
 }
 
-enum dr_code dr_policy_failure(const json_t *run, enum dr_place *place_out)
+enum dr_code dr_policy_failure(const json_t *run, enum dr_error_source *place_out)
 {
     const char *place = dr_json_get_text(run, "cause");
     const char *code = dr_json_get_text(run, "code");
     enum dr_code rc = DR_USAGE;
     *place_out = DR_AT_NOTHING;
     for (size_t i = 0; place != NULL && i < sizeof place_names / sizeof place_names[0]; i++) {
-        *place_out = strcmp(place, place_names[i]) == 0 ? (enum dr_place)i : *place_out;
+        *place_out = strcmp(place, place_names[i]) == 0 ? (enum dr_error_source)i : *place_out;
     }
     while (rc < DR_INTERNAL && (code == NULL || strcmp(code, dr_code_name(rc)) != 0)) {
         rc++;
@@ -135,7 +131,7 @@ enum dr_code dr_policy_attempt_claim(struct dr_queue *q, struct policy_attempt *
 
 struct outcome {
     const struct policy_attempt *attempt;
-    enum dr_place place;
+    enum dr_error_source place;
     const struct dr_err *failure;
     bool is_nothing_due, is_counted;
     int64_t held, op_id;
@@ -236,7 +232,7 @@ static enum dr_code write_outcome(struct dr_queue *q, struct outcome *o, struct 
 }
 
 enum dr_code dr_policy_attempt_fail(struct dr_queue *q, const struct policy_attempt *t,
-                                    enum dr_place place, const struct dr_err *why,
+                                    enum dr_error_source place, const struct dr_err *why,
                                     struct dr_err *err)
 {
     struct outcome o = {.attempt = t, .place = place, .failure = why};

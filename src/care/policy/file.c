@@ -25,10 +25,7 @@ const char *const dr_policy_own_keys[] = {
 struct dr_policy_set *dr_policy_set_create(void)
 {
     struct dr_policy_set *set = dr_calloc(1, sizeof *set);
-    if (set != NULL && (set->arena = dr_arena_create(POLICY_ARENA_BYTES)) == NULL) {
-        dr_free(set);
-        return NULL;
-    }
+    set->arena = dr_arena_create(POLICY_ARENA_BYTES);
     return set;
 }
 
@@ -56,15 +53,15 @@ const struct dr_policy *dr_policy_find(const struct dr_policy_set *set, const ch
                : bsearch(&key, set->at, set->count, sizeof key, compare_names);
 }
 
-/* Takes `keys`. NULL when memory is short. */
+/* Takes `keys`. */
 static struct dr_policy *add_policy(struct dr_policy_set *set, const char *name, json_t *keys)
 {
     name = dr_arena_strdup(set->arena, name);
-    if (keys == NULL || name == NULL ||
-        !DR_ARRAY_GROW_IN(set->arena, set->at, set->count, set->room)) {
+    if (keys == NULL) {
         json_decref(keys);
         return NULL;
     }
+    DR_ARRAY_GROW_IN(set->arena, set->at, set->count, set->room);
     set->at[set->count] = (struct dr_policy){.name = name,
                                              .keys = keys,
                                              .is_enabled = true,
@@ -98,9 +95,8 @@ static void read_zone(struct dr_jr *jr, struct dr_policy_set *set, struct dr_pol
         }
     }
     struct dr_zone *zone = dr_arena_alloc(set->arena, sizeof *zone);
-    if (zone == NULL || !DR_ARRAY_GROW_IN(set->arena, set->zone, set->zone_count, set->zone_room)) {
-        jr->rc = dr_fail_nomem(jr->err);
-    } else if (dr_zone_load(name, zone)) {
+    DR_ARRAY_GROW_IN(set->arena, set->zone, set->zone_count, set->zone_room);
+    if (dr_zone_load(name, zone)) {
         p->zone = set->zone[set->zone_count++] = zone;
     } else {
         jr->rc = dr_fail(jr->err, DR_INPUT,
@@ -166,7 +162,7 @@ enum dr_code dr_policy_set_add_row(struct dr_policy_set *set, const struct dr_po
     static const struct dr_zone utc;
     struct dr_policy *p = add_policy(set, row->name, dr_policy_parse_stored(row->text));
     if (p == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     p->text = row->text;
     p->job = row->job;
@@ -239,7 +235,7 @@ static int anchor_path(const struct loading *l, json_t *keys, const char *key)
                                                   l->set->path, strchr(url, ':') + 1));
 }
 
-/* A null takes a default away. NULL when memory is short. */
+/* A null takes a default away. NULL if a text is not UTF-8. */
 static json_t *merge_keys(const struct loading *l, json_t *node)
 {
     const char *key;
@@ -290,7 +286,7 @@ static void read_policy(struct loading *l, const json_t *all, const char *name, 
         (void)dr_yaml_fail(l->document, all, name, &why,
                            "expected the policy's keys, such as store and schedule");
     } else if ((p = add_policy(l->set, name, merge_keys(l, node))) == NULL) {
-        (void)dr_fail_nomem(&why);
+        (void)dr_fail_text(&why);
     }
     if (p == NULL) {
         note_mistake(l, name, &why);
@@ -343,7 +339,7 @@ const char *dr_policy_whole_path(struct dr_arena *a, const char *path)
     const char *slash = strrchr(path, '/');
     const char *name = slash != NULL ? slash + 1 : path;
     const char *folder = dr_arena_printf(a, "%.*s.", (int)(name - path), path);
-    return folder == NULL || realpath(folder, whole) == NULL
+    return realpath(folder, whole) == NULL
                ? dr_arena_strdup(a, path)
                : dr_arena_printf(a, "%s/%s", whole[1] != '\0' ? whole : "", name);
 }
@@ -358,7 +354,7 @@ static enum dr_code find_file(struct loading *l, struct dr_err *err)
     }
     l->set->changed_at = (dr_wall_ms)status.st_mtime * 1000;
     l->set->path = dr_policy_whole_path(l->set->arena, l->path);
-    return l->set->path == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 static enum dr_code load(struct loading *l, struct dr_err *err)
@@ -394,7 +390,7 @@ enum dr_code dr_policy_load(const char *path, const struct dr_job_rules *rules, 
                         .path = path,
                         .stores = dr_named_list(),
                         .mistakes = mistakes};
-    enum dr_code rc = l.set == NULL || l.stores == NULL ? dr_fail_nomem(err) : load(&l, err);
+    enum dr_code rc = l.stores == NULL ? dr_fail_text(err) : load(&l, err);
     dr_yaml_destroy(l.document);
     json_decref(l.stores);
     if (rc != DR_OK) {
@@ -412,7 +408,7 @@ char *dr_policy_default_path(const char *data_dir)
     static const char *const endings[] = {"yaml", "yml", "json"};
     for (size_t i = 0; i < sizeof endings / sizeof endings[0]; i++) {
         char *path = dr_asprintf("%s/policies.%s", data_dir, endings[i]);
-        if (path == NULL || access(path, F_OK) == 0) {
+        if (access(path, F_OK) == 0) {
             return path;
         }
         dr_free(path);

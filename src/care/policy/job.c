@@ -103,7 +103,7 @@ static enum dr_code make_job(const json_t *keys, const char *url, json_t **out, 
         (void)json_object_del(job, *key);
     }
     if (job == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     DR_TRY(choose_kind(job, url, &kind, err));
     if (kind == NULL) {
@@ -111,7 +111,7 @@ static enum dr_code make_job(const json_t *keys, const char *url, json_t **out, 
     }
     if (json_object_set_new(job, "kind", json_string(kind->name)) != 0 ||
         spell_table(job, kind->policy.table_key) != 0) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return kind->policy.has_database_in_url ? take_database(job, url, err) : DR_OK;
 }
@@ -225,7 +225,7 @@ static enum dr_code store_text(json_t *keys, json_t *kind, struct dr_arena *a, c
                                struct dr_err *err)
 {
     DR_AUTO(json) json_t *copy = json_copy(keys);
-    enum dr_code rc = json_object_set(copy, "kind", kind) != 0 ? dr_fail_nomem(err)
+    enum dr_code rc = json_object_set(copy, "kind", kind) != 0 ? dr_fail_text(err)
                                                                : dr_logins_hide(copy, false, err);
     if (rc == DR_OK && (rc = hide_in_remark(copy, "note", err)) == DR_OK) {
         rc = hide_in_remark(copy, "description", err);
@@ -235,7 +235,7 @@ static enum dr_code store_text(json_t *keys, json_t *kind, struct dr_arena *a, c
     }
     DR_AUTO(free) char *text = rc == DR_OK ? dr_json_text_in_order(copy) : NULL;
     *out = text != NULL ? dr_arena_strdup(a, text) : NULL;
-    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
 }
 
 /* Copies the policy's own safeguards into its job. Returns whether there were any to add. */

@@ -14,7 +14,7 @@ static bool plan_variant(const struct policy_verdict *v, const struct dr_prepare
                          json_t *job, bool is_dry_run, struct dr_prepared *out)
 {
     struct dr_err ignored = {0};
-    enum dr_place place = DR_AT_NOTHING;
+    enum dr_error_source place = DR_AT_NOTHING;
     if (job == NULL || dr_job_parse(v->rules, job, "policy", out, &ignored) != DR_OK) {
         return false;
     }
@@ -171,15 +171,14 @@ enum dr_code dr_policy_foresee(struct dr_queue *q, const struct dr_job_rules *ru
     struct policy_verdict v = {
         .rules = rules, .context = context, .arena = dr_arena_create(POLICY_ARENA_BYTES)};
     struct dr_policy_rows rows = {0};
-    enum dr_code rc = v.arena == NULL ? dr_fail_nomem(err)
-                                      : dr_queue_policies(q, p->name, 0, v.arena, &rows, err);
+    enum dr_code rc = dr_queue_policies(q, p->name, 0, v.arena, &rows, err);
     *why_out = NULL;
     if (rc == DR_OK && rows.count > 0) { /* the file may not have been recorded yet */
         rows.at->accepted = dr_policy_complete_job(rows.at, rows.at->accepted, v.arena);
         rc = dr_policy_judge(q, p, rows.at, plan, &v, err);
     }
-    if (rc == DR_OK && v.cause != NULL && (*why_out = dr_strdup(v.reason)) == NULL) {
-        rc = dr_fail_nomem(err);
+    if (rc == DR_OK && v.cause != NULL) {
+        *why_out = dr_strdup(v.reason);
     }
     dr_arena_destroy(v.arena);
     return rc;

@@ -27,15 +27,14 @@ static inline bool policy_is_suspended(const struct dr_policy_row *row)
 
 /* The keys that a policy has beside those of its job. Ends with NULL. */
 extern const char *const dr_policy_own_keys[];
-/* An empty set, or NULL when memory is short. */
+/* An empty set. */
 struct dr_policy_set *dr_policy_set_create(void);
 /* Adds a policy from its row, whose texts it borrows. Add rows in the order of their names. */
 DR_MUST enum dr_code dr_policy_set_add_row(struct dr_policy_set *set,
                                            const struct dr_policy_row *row, struct dr_err *err);
-/* The absolute form of a file's path; the path itself if its folder is missing. NULL when memory is
- * short. */
+/* The absolute form of a file's path; the path itself if its folder is missing. */
 const char *dr_policy_whole_path(struct dr_arena *a, const char *path);
-/* A stored text as JSON; NULL if it is empty or memory is short. */
+/* A stored text as JSON; NULL if it is empty. */
 json_t *dr_policy_parse_stored(const char *text);
 
 /* ---- job.c ---- */
@@ -111,7 +110,7 @@ DR_MUST enum dr_code dr_policy_judge_size(struct dr_queue *q, const struct dr_po
 /* The second half of dr_policy_prepare. */
 DR_MUST enum dr_code dr_policy_plan_parsed(const struct dr_job_rules *rules,
                                            const struct dr_context *context, struct dr_prepared *p,
-                                           enum dr_place *place_out, struct dr_err *err);
+                                           enum dr_error_source *place_out, struct dr_err *err);
 
 /* ---- restored.c ---- */
 
@@ -173,7 +172,7 @@ DR_MUST enum dr_code dr_policy_attempt_run(const struct dr_policy_runner_config 
 DR_MUST enum dr_code dr_policy_attempt_renew(struct dr_queue *q, const struct policy_attempt *t,
                                              struct dr_err *err);
 DR_MUST enum dr_code dr_policy_attempt_fail(struct dr_queue *q, const struct policy_attempt *t,
-                                            enum dr_place place, const struct dr_err *why,
+                                            enum dr_error_source place, const struct dr_err *why,
                                             struct dr_err *err);
 
 /* ---- view.c ---- */

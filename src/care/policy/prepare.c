@@ -6,10 +6,10 @@
 /* The survey reads "is_policy". It is not a key of jobs, so it must not be stored. */
 enum dr_code dr_policy_plan_parsed(const struct dr_job_rules *rules,
                                    const struct dr_context *context, struct dr_prepared *p,
-                                   enum dr_place *place_out, struct dr_err *err)
+                                   enum dr_error_source *place_out, struct dr_err *err)
 {
     enum dr_code rc = json_object_set_new(p->request->json, "is_policy", json_true()) != 0
-                          ? dr_fail_nomem(err)
+                          ? dr_fail_text(err)
                           : dr_job_plan(rules, context, p, place_out, err);
     (void)json_object_del(p->request->json, "is_policy");
     return rc;
@@ -17,7 +17,7 @@ enum dr_code dr_policy_plan_parsed(const struct dr_job_rules *rules,
 
 enum dr_code dr_policy_prepare(const struct dr_job_rules *rules, const struct dr_context *context,
                                json_t *job, bool is_dry_run, struct dr_prepared *out,
-                               enum dr_place *place_out, struct dr_err *err)
+                               enum dr_error_source *place_out, struct dr_err *err)
 {
     *place_out = DR_AT_NOTHING;
     DR_TRY(dr_job_parse(rules, job, "policy", out, err));

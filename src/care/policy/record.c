@@ -203,7 +203,7 @@ enum dr_code dr_policy_settle_open(struct dr_queue *q, struct dr_arena *a,
 {
     struct dr_op *op = dr_arena_alloc(a, sizeof *op);
     size_t kept = 0;
-    enum dr_code rc = op == NULL ? dr_fail_nomem(err) : dr_queue_open_policy_runs(q, a, out, err);
+    enum dr_code rc = dr_queue_open_policy_runs(q, a, out, err);
     for (size_t i = 0; rc == DR_OK && i < out->count; i++) {
         rc = out->at[i].op_id == 0 ? DR_OK : settle_run(q, &out->at[i], op, a, err);
         if (out->at[i].ended_at == 0) {
@@ -218,9 +218,6 @@ enum dr_code dr_policy_settle(struct dr_queue *q, struct dr_err *err)
 {
     struct dr_policy_run_list open = {0};
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(POLICY_ARENA_BYTES);
-    if (a == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_policy_check_restored(q, err));
     return dr_policy_settle_open(q, a, &open, err);
 }

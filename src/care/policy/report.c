@@ -91,7 +91,7 @@ static void add_age(struct dr_str *out, const json_t *text)
 
 static json_t *take_text(struct dr_str *text)
 {
-    json_t *json = text->is_short ? NULL : json_string(dr_str_text(text));
+    json_t *json = json_string(dr_str_text(text));
     dr_str_fini(text);
     return json;
 }
@@ -154,7 +154,7 @@ enum dr_code dr_policy_list_explained(struct dr_queue *q, json_t **out, struct d
     const json_t *policies = json_object_get(*out, "policies");
     for (size_t i = 0; i < json_array_size(policies); i++) {
         if (!explain(json_array_get(policies, i))) {
-            return dr_fail_nomem(err);
+            return dr_fail_text(err);
         }
     }
     return DR_OK;
@@ -333,7 +333,7 @@ static enum dr_code add_runs(struct dr_queue *q, struct report *r, struct dr_err
             json_t *run = json_array_get(runs, i);
             query.before = dr_json_get_integer(run, "id");
             if (!(time_of(run, "started_at") > r->to) && !add_run(r, run)) {
-                return dr_fail_nomem(err);
+                return dr_fail_text(err);
             }
         }
         has_more = json_array_size(runs) == PAGE_RUNS;
@@ -392,12 +392,12 @@ enum dr_code dr_policy_report(struct dr_queue *q, const char *from, const char *
     }
     const json_t *policies = json_object_get(list, "policies");
     for (size_t i = 0; rc == DR_OK && i < json_array_size(policies); i++) {
-        rc = add_entry(&r, json_array_get(policies, i)) != NULL ? DR_OK : dr_fail_nomem(err);
+        rc = add_entry(&r, json_array_get(policies, i)) != NULL ? DR_OK : dr_fail_text(err);
     }
     if (rc == DR_OK && (rc = add_runs(q, &r, err)) == DR_OK &&
         (rc = list_holds(q, &r, &holds, err)) == DR_OK &&
         (*out = report_json(q, &r, list, holds)) == NULL) {
-        rc = dr_fail_nomem(err);
+        rc = dr_fail_text(err);
     }
 out:
     json_decref(list);

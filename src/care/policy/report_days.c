@@ -50,13 +50,10 @@ static enum dr_code add_runs(struct dr_queue *q, struct dr_policy_run_filter fil
     for (bool has_more = true; has_more;) {
         struct dr_policy_run_list runs = {0};
         DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(BLOCK_BYTES);
-        if (arena == NULL) {
-            return dr_fail_nomem(err);
-        }
         DR_TRY(dr_queue_policy_runs(q, &filter, arena, &runs, err));
         for (size_t i = 0; i < runs.count; i++) {
             if (!add_run(s, &runs.at[i])) {
-                return dr_fail_nomem(err);
+                return dr_fail_text(err);
             }
             filter.before = runs.at[i].id;
         }
@@ -71,18 +68,14 @@ static enum dr_code read_policies(struct dr_queue *q, const char *name, struct s
 {
     struct dr_policy_rows rows = {0};
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(BLOCK_BYTES);
-    if (arena == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_queue_policies(q, name, 0, arena, &rows, err));
     if (name != NULL && rows.count == 0) {
         return dr_fail(err, DR_NOT_FOUND, "there is no policy %.100s", name);
     }
     for (size_t i = 0; i < rows.count; i++) {
         *lineage_out = name != NULL ? rows.at[i].lineage : 0;
-        if (rows.at[i].is_removed &&
-            json_object_set_new(s->covered, rows.at[i].name, json_integer(0)) != 0) {
-            return dr_fail_nomem(err);
+        if (rows.at[i].is_removed) {
+            DR_TRY(dr_json_set(s->covered, rows.at[i].name, json_integer(0), err));
         }
     }
     return DR_OK;
@@ -99,8 +92,7 @@ enum dr_code dr_policy_days(struct dr_queue *q, const struct dr_policy_days_quer
                      .covered = json_object()};
     struct dr_policy_run_filter filter = {.since = s.from, .limit = PAGE_RUNS};
     DR_AUTO(json) json_t *days = json_array();
-    enum dr_code rc = s.day == NULL ? dr_fail_nomem(err)
-                                    : read_policies(q, query->name, &s, &filter.lineage, err);
+    enum dr_code rc = read_policies(q, query->name, &s, &filter.lineage, err);
     if (rc == DR_OK) {
         rc = add_runs(q, filter, &s, err);
     }
@@ -115,5 +107,5 @@ enum dr_code dr_policy_days(struct dr_queue *q, const struct dr_policy_days_quer
     *out = rc == DR_OK ? json_pack("{s:O}", "days", days) : NULL;
     json_decref(s.covered);
     dr_free(s.day);
-    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
 }

@@ -32,7 +32,7 @@ static enum dr_code suspend_all(struct dr_queue *q, const char *reason, struct d
 {
     struct dr_policy_rows rows = {0};
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(POLICY_ARENA_BYTES);
-    enum dr_code rc = a == NULL ? dr_fail_nomem(err) : dr_queue_policies(q, NULL, 0, a, &rows, err);
+    enum dr_code rc = dr_queue_policies(q, NULL, 0, a, &rows, err);
     DR_AUTO(free)
     const char **names = rc == DR_OK ? dr_calloc(rows.count + 1, sizeof *names) : NULL;
     for (size_t i = 0; names != NULL && i < rows.count; i++) {

@@ -288,7 +288,7 @@ static enum dr_code start_policy(struct dr_policy_runner *r, size_t i,
     }
     struct policy_attempt *t = dr_policy_attempt_create(policy, r->holder);
     if (t == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     t->due_at = due_at;
     t->abandoned_tries = open != NULL && open->status == DR_RUN_PLANNING ? open->tries : 0;
@@ -428,8 +428,7 @@ static void tell_progress(struct dr_policy_runner *r, enum dr_code rc, const str
     r->workable = workable;
     r->progress.is_planning = is_planning;
     r->progress.err = *err;
-    r->progress.err.code =
-        active == NULL || workable == NULL ? dr_fail_nomem(&r->progress.err) : rc;
+    r->progress.err.code = active == NULL || workable == NULL ? dr_fail_text(&r->progress.err) : rc;
     (void)pthread_mutex_unlock(&r->mutex);
 }
 
@@ -511,9 +510,6 @@ enum dr_code dr_policy_runner_start(const struct dr_policy_runner_config *c,
 {
     struct dr_policy_runner *r = dr_calloc(1, sizeof *r);
     *out = NULL;
-    if (r == NULL) {
-        return dr_fail_nomem(err);
-    }
     r->config = *c;
     r->context = *c->context;
     r->config.context = &r->context;
@@ -523,8 +519,7 @@ enum dr_code dr_policy_runner_start(const struct dr_policy_runner_config *c,
     dr_bell_init(&r->bell);
     (void)pthread_mutex_init(&r->mutex, NULL);
     name_holder(r);
-    enum dr_code rc = r->arena == NULL || r->progress.started == NULL ? dr_fail_nomem(err)
-                                                                      : use_set(r, c->set, err);
+    enum dr_code rc = use_set(r, c->set, err);
     if (rc == DR_OK && pthread_create(&r->thread, NULL, runner_main, r) != 0) {
         rc = dr_fail(err, DR_NOMEM, "cannot start a thread for the policies");
     }

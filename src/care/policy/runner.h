@@ -44,9 +44,9 @@ DR_MUST enum dr_code dr_policy_foresee(struct dr_queue *q, const struct dr_job_r
 DR_MUST enum dr_code dr_policy_prepare(const struct dr_job_rules *rules,
                                        const struct dr_context *context, json_t *job,
                                        bool is_dry_run, struct dr_prepared *out,
-                                       enum dr_place *place_out, struct dr_err *err);
+                                       enum dr_error_source *place_out, struct dr_err *err);
 /* The error of a run, given as JSON, whose plan has failed. */
-enum dr_code dr_policy_failure(const json_t *run, enum dr_place *place_out);
+enum dr_code dr_policy_failure(const json_t *run, enum dr_error_source *place_out);
 
 /* The runner borrows all of it. */
 struct dr_policy_runner_config {

@@ -90,9 +90,6 @@ static enum dr_code obey(void *arg, struct dr_policy_change *c, struct dr_err *e
     const char *given = o->reason != NULL ? o->reason : "";
     char *reason = dr_arena_alloc(c->arena, DR_REASON_BYTES);
     enum dr_code rc = DR_OK;
-    if (reason == NULL) {
-        return dr_fail_nomem(err);
-    }
     if (c->policy.lineage == 0 || c->policy.is_removed) {
         return dr_policy_fail_unknown(o->name, err);
     }

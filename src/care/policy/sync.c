@@ -244,9 +244,6 @@ static enum dr_code write_changes(struct dr_queue *q, struct sync *s, struct dr_
     const size_t room = rows.count + s->set->count + 1;
     s->entry = dr_arena_alloc(a, room * sizeof *s->entry);
     s->name = dr_arena_alloc(a, room * sizeof *s->name);
-    if (rc == DR_OK && (s->entry == NULL || s->name == NULL)) {
-        rc = dr_fail_nomem(err);
-    }
     if (rc == DR_OK && list_changes(s, &rows)) {
         struct dr_policy_changes all = {
             .names = s->name, .count = s->count, .change = apply, .arg = s};
@@ -290,9 +287,6 @@ enum dr_code dr_policy_sync(struct dr_queue *q, const struct dr_policy_set *set,
                      .new_upto = sight->new_upto,
                      .is_looking = sight->is_looking};
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(POLICY_ARENA_BYTES);
-    if (a == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_policy_find_restored(q, &restored, err));
     if (restored.marks.version != 0) {
         DR_TRY(dr_policy_accept_state(q, &restored, err));

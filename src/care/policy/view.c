@@ -88,7 +88,7 @@ enum dr_code dr_policy_runs(struct dr_queue *q, const struct dr_policy_runs_quer
     struct dr_policy_run_list open = {0};
     struct dr_policy_run_list runs = {0};
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(POLICY_ARENA_BYTES);
-    enum dr_code rc = a == NULL ? dr_fail_nomem(err) : dr_policy_check_restored(q, err);
+    enum dr_code rc = dr_policy_check_restored(q, err);
     *out = NULL;
     DR_TRY(rc);
     DR_TRY(dr_policy_settle_open(q, a, &open, err));
@@ -99,7 +99,7 @@ enum dr_code dr_policy_runs(struct dr_queue *q, const struct dr_policy_runs_quer
         }
         *out = json_pack("{s:o}", "runs", list);
     }
-    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
 }
 
 enum dr_code dr_policy_events(struct dr_queue *q, dr_wall_ms since, json_t **out,
@@ -108,8 +108,7 @@ enum dr_code dr_policy_events(struct dr_queue *q, dr_wall_ms since, json_t **out
     const struct dr_policy_run_list none = {0};
     struct dr_policy_run_list runs = {0};
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(DR_URL_BYTES);
-    enum dr_code rc =
-        a == NULL ? dr_fail_nomem(err) : dr_queue_troubled_policy_runs(q, since, a, &runs, err);
+    enum dr_code rc = dr_queue_troubled_policy_runs(q, since, a, &runs, err);
     *out = rc == DR_OK ? json_array() : NULL;
     for (size_t i = 0; rc == DR_OK && i < runs.count; i++) {
         const struct dr_policy_run *run = &runs.at[i];
@@ -125,7 +124,7 @@ enum dr_code dr_policy_events(struct dr_queue *q, dr_wall_ms since, json_t **out
                                                  (long long)run->seen_at),
                                     "event", event, "text", text_json(text), "run", shown));
     }
-    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+    return rc;
 }
 
 /* --- policies --------------------------------------------------------------------------------- */
@@ -305,14 +304,14 @@ static enum dr_code list_policies(struct dr_queue *q, const char *name, struct d
                                            dr_queue_now(q)));
         }
     }
-    return rc == DR_OK && *list == NULL ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && *list == NULL ? dr_fail_text(err) : rc;
 }
 
 enum dr_code dr_policy_show(struct dr_queue *q, const char *name, json_t **out, struct dr_err *err)
 {
     DR_AUTO(json) json_t *list = json_array();
     struct dr_policy_set *set = dr_policy_set_create();
-    enum dr_code rc = set == NULL ? dr_fail_nomem(err) : list_policies(q, name, set, &list, err);
+    enum dr_code rc = list_policies(q, name, set, &list, err);
     *out = rc == DR_OK ? json_incref(json_array_get(list, 0)) : NULL;
     dr_policy_set_destroy(set);
     return rc == DR_OK && *out == NULL ? dr_policy_fail_unknown(name, err) : rc;
@@ -324,7 +323,7 @@ enum dr_code dr_policy_list(struct dr_queue *q, json_t **out, struct dr_err *err
     char error[DR_ERR_BYTES];
     DR_AUTO(json) json_t *list = json_array();
     struct dr_policy_set *set = dr_policy_set_create();
-    enum dr_code rc = set == NULL ? dr_fail_nomem(err) : list_policies(q, NULL, set, &list, err);
+    enum dr_code rc = list_policies(q, NULL, set, &list, err);
     *out = NULL;
     if (rc == DR_OK) {
         rc = dr_queue_policy_fact(q, POLICY_FACT_PATH, path, err);
@@ -334,5 +333,5 @@ enum dr_code dr_policy_list(struct dr_queue *q, json_t **out, struct dr_err *err
                          text_json(error), "policies", list);
     }
     dr_policy_set_destroy(set);
-    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
 }

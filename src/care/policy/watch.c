@@ -24,9 +24,6 @@ bool dr_policy_watch_look(struct policy_watch *w, const struct dr_policy_runner_
     struct dr_err why = {0};
     char *path =
         c->path != NULL ? dr_strdup(c->path) : dr_policy_default_path(dr_queue_data_dir(c->queue));
-    if (path == NULL) {
-        return false;
-    }
     dr_free(w->path);
     w->path = path;
     const uint64_t before = w->seen;
@@ -59,9 +56,8 @@ static enum dr_code recall(struct policy_watch *w, struct dr_queue *q, bool *has
 {
     struct dr_policy_rows rows = {0};
     struct dr_policy_set *set = dr_policy_set_create();
-    const char *path = set == NULL ? NULL : dr_policy_whole_path(set->arena, w->path);
-    enum dr_code rc =
-        path == NULL ? dr_fail_nomem(err) : dr_queue_policies(q, NULL, 0, set->arena, &rows, err);
+    const char *path = dr_policy_whole_path(set->arena, w->path);
+    enum dr_code rc = dr_queue_policies(q, NULL, 0, set->arena, &rows, err);
     for (size_t i = 0; rc == DR_OK && i < rows.count; i++) {
         const struct dr_policy_row *row = &rows.at[i];
         *has_any_out = *has_any_out || (!row->is_removed && dr_queue_is_shared(q));

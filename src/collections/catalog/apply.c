@@ -60,7 +60,7 @@ static enum dr_code apply_to_section(struct dr_apply *a, dr_apply_op *apply)
     a->before = c;
     a->after = NULL;
     if (rc == DR_OK && a->result->changed) {
-        rc = dr_apply_clone(a);
+        dr_apply_clone(a);
     }
     if (a->after != NULL) {
         dr_apply_after(a)->section_state = spare;
@@ -128,9 +128,6 @@ enum dr_code dr_catalog_apply(const struct dr_catalog *c, uint64_t index, const 
     memset(result, 0, sizeof *result);
     struct dr_apply a = {.before = c, .index = index, .result = result, .err = err};
     a.arena = dr_arena_create(APPLY_BLOCK_BYTES);
-    if (a.arena == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = apply_text(&a, entry, bytes);
     dr_arena_destroy(a.arena);
     if (rc != DR_OK) {

@@ -7,7 +7,7 @@
 #include "collections/catalog/catalog_private.h"
 
 /* The parameters of a new collection, checked one by one; false: refused. */
-static bool read_parameters(struct dr_apply *a, struct dr_draft *d)
+static bool read_parameters(struct dr_apply *a, struct dr_catalog_draft *d)
 {
     const char *name = "";
     const char *uuid = "";
@@ -46,7 +46,7 @@ static bool read_parameters(struct dr_apply *a, struct dr_draft *d)
     return true;
 }
 
-static enum dr_code check_extras(struct dr_apply *a, const struct dr_draft *d)
+static enum dr_code check_extras(struct dr_apply *a, const struct dr_catalog_draft *d)
 {
     enum dr_code rc = DR_OK;
     if (d->info.vectors != NULL) {
@@ -61,7 +61,8 @@ static enum dr_code check_extras(struct dr_apply *a, const struct dr_draft *d)
 }
 
 /* Checks that the name is free. A repeated entry for the same collection is not an error. */
-static bool check_name_is_free(struct dr_apply *a, const struct dr_draft *d, bool *is_repeat_out)
+static bool check_name_is_free(struct dr_apply *a, const struct dr_catalog_draft *d,
+                               bool *is_repeat_out)
 {
     uint32_t at = 0;
     *is_repeat_out = false;
@@ -89,13 +90,13 @@ static bool check_name_is_free(struct dr_apply *a, const struct dr_draft *d, boo
 
 enum dr_code dr_apply_create_collection(struct dr_apply *a)
 {
-    struct dr_draft d;
+    struct dr_catalog_draft d;
     const json_t *peers = NULL;
     const json_t *placement = NULL;
     struct dr_shard *shard = NULL;
     uint32_t count = 0;
     bool is_repeat = false;
-    DR_TRY(dr_draft_begin(&d, a->arena, NULL, 0, a->err));
+    dr_draft_begin(&d, a->arena, NULL, 0);
     if (!read_parameters(a, &d)) {
         return DR_OK;
     }
@@ -132,9 +133,6 @@ static enum dr_code keep_aliases(struct dr_apply *a, const char *gone, struct dr
     const struct dr_alias_table *t = dr_apply_before(a)->aliases;
     struct dr_alias *kept = dr_arena_alloc(a->arena, (t->count + 1) * sizeof *kept);
     uint32_t count = 0;
-    if (kept == NULL) {
-        return dr_fail_nomem(a->err);
-    }
     for (uint32_t i = 0; i < t->count; i++) {
         if (strcmp(t->alias[i].collection, gone) != 0) {
             kept[count++] = t->alias[i];
@@ -143,10 +141,9 @@ static enum dr_code keep_aliases(struct dr_apply *a, const char *gone, struct dr
     return dr_alias_table_create(kept, count, out, a->err);
 }
 
-static enum dr_code set_value(struct dr_apply *a, json_t *value)
+static void set_value(struct dr_apply *a, json_t *value)
 {
     a->result->value = value;
-    return value == NULL ? dr_fail_nomem(a->err) : DR_OK;
 }
 
 /* Without a uuid the proposer saw no such collection, so one that was created since must stay. */
@@ -162,7 +159,8 @@ enum dr_code dr_apply_delete_collection(struct dr_apply *a)
         return DR_OK;
     }
     if (!dr_catalog_position(a->before, name, &at)) {
-        return set_value(a, json_false());
+        set_value(a, json_false());
+        return DR_OK;
     }
     if (uuid == NULL || strcmp(dr_apply_before(a)->collection[at]->info.uuid, uuid) != 0) {
         return dr_apply_refuse(a, DR_CONFLICT,
@@ -172,7 +170,7 @@ enum dr_code dr_apply_delete_collection(struct dr_apply *a)
     }
     enum dr_code rc = keep_aliases(a, name, &aliases);
     if (rc == DR_OK) {
-        rc = dr_apply_clone(a);
+        dr_apply_clone(a);
     }
     if (rc != DR_OK) {
         dr_alias_table_unref(aliases);
@@ -181,7 +179,8 @@ enum dr_code dr_apply_delete_collection(struct dr_apply *a)
     dr_catalog_take_out(a->after, at);
     dr_alias_table_unref(dr_apply_after(a)->aliases);
     dr_apply_after(a)->aliases = aliases;
-    return set_value(a, json_true());
+    set_value(a, json_true());
+    return DR_OK;
 }
 
 /* Merges the given parameters into the old ones; null removes one. The old object is shared with
@@ -191,10 +190,6 @@ static enum dr_code merge_metadata(struct dr_apply *a, const json_t *old, const 
 {
     json_t *merged = old == NULL ? json_object() : json_copy((json_t *)old);
     json_t *from = (json_t *)given; /* jansson's iterator only reads through it */
-    if (merged == NULL || json_object_size(merged) != json_object_size(old)) {
-        json_decref(merged); /* jansson can return an incomplete copy when memory is short */
-        return dr_fail_nomem(a->err);
-    }
     for (void *at = json_object_iter(from); at != NULL; at = json_object_iter_next(from, at)) {
         const char *key = json_object_iter_key(at);
         json_t *value = json_object_iter_value(at);
@@ -202,14 +197,15 @@ static enum dr_code merge_metadata(struct dr_apply *a, const json_t *old, const 
             (void)json_object_del(merged, key); /* it may not have been there */
         } else if (json_object_set(merged, key, value) != 0) {
             json_decref(merged);
-            return dr_fail_nomem(a->err);
+            return dr_fail_text(a->err);
         }
     }
     *out = merged;
     return DR_OK;
 }
 
-static bool read_method(struct dr_apply *a, const struct dr_collection *c, const char *method)
+static bool read_method(struct dr_apply *a, const struct dr_catalog_collection *c,
+                        const char *method)
 {
     enum dr_sharding_method asked = c->info.method;
     if (method != NULL && !dr_sharding_method_parse(method, &asked)) {
@@ -232,11 +228,11 @@ static bool read_method(struct dr_apply *a, const struct dr_collection *c, const
 
 enum dr_code dr_apply_update_collection(struct dr_apply *a)
 {
-    struct dr_draft d;
+    struct dr_catalog_draft d;
     const char *method = NULL;
     const json_t *metadata = NULL;
     json_t *merged = NULL;
-    const struct dr_collection *c = dr_apply_collection(a);
+    const struct dr_catalog_collection *c = dr_apply_collection(a);
     if (c == NULL) {
         return DR_OK;
     }
@@ -249,7 +245,7 @@ enum dr_code dr_apply_update_collection(struct dr_apply *a)
     if (!dr_apply_fields_end(a) || !read_method(a, c, method)) {
         return DR_OK;
     }
-    DR_TRY(dr_draft_begin(&d, a->arena, c, 0, a->err));
+    dr_draft_begin(&d, a->arena, c, 0);
     if (metadata != NULL) {
         DR_TRY(merge_metadata(a, c->info.metadata, metadata, &merged));
     }
@@ -383,9 +379,6 @@ enum dr_code dr_apply_aliases(struct dr_apply *a)
     size_t room = old->count + json_array_size(actions);
     struct alias_list l = {.count = old->count};
     l.alias = dr_arena_alloc(a->arena, (room + 1) * sizeof *l.alias);
-    if (l.alias == NULL) {
-        return dr_fail_nomem(a->err);
-    }
     memcpy(l.alias, old->alias, old->count * sizeof *l.alias);
     for (size_t i = 0; i < json_array_size(actions); i++) {
         if (!change_alias(a, &l, json_array_get(actions, i))) {
@@ -397,11 +390,7 @@ enum dr_code dr_apply_aliases(struct dr_apply *a)
         dr_alias_table_unref(table);
         return rc;
     }
-    rc = dr_apply_clone(a);
-    if (rc != DR_OK) {
-        dr_alias_table_unref(table);
-        return rc;
-    }
+    dr_apply_clone(a);
     dr_alias_table_unref(dr_apply_after(a)->aliases);
     dr_apply_after(a)->aliases = table;
     return DR_OK;

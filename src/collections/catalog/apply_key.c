@@ -10,7 +10,7 @@
 
 enum { KEY_PRINT_BYTES = DR_SHARD_KEY_BYTES_MAX + 3 };
 
-static enum dr_code read_create_key(struct dr_apply *a, const struct dr_collection **c_out,
+static enum dr_code read_create_key(struct dr_apply *a, const struct dr_catalog_collection **c_out,
                                     struct dr_shard_key *key, struct dr_shard **shard_out,
                                     uint32_t *count_out)
 {
@@ -20,7 +20,7 @@ static enum dr_code read_create_key(struct dr_apply *a, const struct dr_collecti
     enum dr_replica_state state = DR_REPLICA_ACTIVE;
     char print[KEY_PRINT_BYTES];
     *shard_out = NULL;
-    const struct dr_collection *c = dr_apply_collection(a);
+    const struct dr_catalog_collection *c = dr_apply_collection(a);
     if (c == NULL) {
         return DR_OK;
     }
@@ -56,10 +56,10 @@ static enum dr_code read_create_key(struct dr_apply *a, const struct dr_collecti
  * from every store yet, and must not be taken for the new key's. */
 enum dr_code dr_apply_create_key(struct dr_apply *a)
 {
-    const struct dr_collection *c = NULL;
+    const struct dr_catalog_collection *c = NULL;
     struct dr_shard_key key;
     struct dr_shard *shard = NULL;
-    struct dr_draft d;
+    struct dr_catalog_draft d;
     uint32_t count = 0;
     DR_TRY(read_create_key(a, &c, &key, &shard, &count));
     if (shard == NULL) {
@@ -69,22 +69,17 @@ enum dr_code dr_apply_create_key(struct dr_apply *a)
         return dr_apply_refuse(a, DR_REFUSED, "Collection `%s` has no shard ids left",
                                c->info.name);
     }
-    DR_TRY(dr_draft_begin(&d, a->arena, c, count, a->err));
+    dr_draft_begin(&d, a->arena, c, count);
     DR_AUTO(json) json_t *ids = json_array();
     for (uint32_t i = 0; i < count; i++) {
         shard[i].id = d.next_shard_id++;
         shard[i].has_key = true;
         shard[i].key = key;
         dr_draft_add_shard(&d, &shard[i]);
-        if (json_array_append_new(ids, json_integer(shard[i].id)) != 0) {
-            return dr_fail_nomem(a->err);
-        }
+        (void)json_array_append_new(ids, json_integer(shard[i].id));
     }
     DR_TRY(dr_apply_finish(a, &d, c));
     a->result->value = json_pack("{s:O}", "shard_ids", ids);
-    if (a->result->value == NULL) {
-        return dr_fail_nomem(a->err);
-    }
     return DR_OK;
 }
 
@@ -100,7 +95,8 @@ static bool is_in_ring(const struct dr_key_ring *ring, uint32_t shard_id)
 
 /* Dropping a key deletes its points. So its shards must be idle, it must not be the last key, and
  * the promoted key needs a confirmation. */
-static const struct dr_key_ring *check_drop_key(struct dr_apply *a, const struct dr_collection *c,
+static const struct dr_key_ring *check_drop_key(struct dr_apply *a,
+                                                const struct dr_catalog_collection *c,
                                                 const struct dr_shard_key *key, bool is_confirmed)
 {
     char print[KEY_PRINT_BYTES];
@@ -153,8 +149,8 @@ enum dr_code dr_apply_drop_key(struct dr_apply *a)
 {
     struct dr_shard_key key;
     bool is_confirmed = false;
-    struct dr_draft d;
-    const struct dr_collection *c = dr_apply_collection(a);
+    struct dr_catalog_draft d;
+    const struct dr_catalog_collection *c = dr_apply_collection(a);
     if (c == NULL) {
         return DR_OK;
     }
@@ -167,7 +163,7 @@ enum dr_code dr_apply_drop_key(struct dr_apply *a)
     if (ring == NULL) {
         return DR_OK;
     }
-    DR_TRY(dr_draft_begin(&d, a->arena, c, 0, a->err));
+    dr_draft_begin(&d, a->arena, c, 0);
     uint32_t kept = 0;
     for (uint32_t i = 0; i < d.shard_count; i++) {
         if (dr_shard_key_compare(&d.shard[i].key, &key) != 0) {
@@ -285,16 +281,16 @@ static enum dr_code tell_promotion(struct dr_apply *a, const struct dr_collectio
                       : json_pack("{s:s, s:o, s:i, s:s}", "collection", c->name,
                                   "default_shard_key", shown, "shard_number", (int)c->shard_number,
                                   "shard_number_means", "shards of each new shard key");
-    return a->result->value == NULL ? dr_fail_nomem(a->err) : DR_OK;
+    return a->result->value == NULL ? dr_fail_text(a->err) : DR_OK;
 }
 
 /* Every shard gets the key, and with it every replica set; the ring goes over to the key as it is,
  * so every id keeps its owner. */
-static enum dr_code promote(struct dr_apply *a, const struct dr_collection *c,
+static enum dr_code promote(struct dr_apply *a, const struct dr_catalog_collection *c,
                             const struct dr_shard_key *key)
 {
-    struct dr_draft d;
-    DR_TRY(dr_draft_begin(&d, a->arena, c, 0, a->err));
+    struct dr_catalog_draft d;
+    dr_draft_begin(&d, a->arena, c, 0);
     d.info.method = DR_SHARDING_CUSTOM;
     d.info.is_method_given = true;
     d.info.has_default_key = true;
@@ -319,7 +315,7 @@ enum dr_code dr_apply_promote(struct dr_apply *a)
 {
     struct dr_shard_key key;
     const json_t *shard_ids = NULL;
-    const struct dr_collection *c = dr_apply_collection(a);
+    const struct dr_catalog_collection *c = dr_apply_collection(a);
     if (c == NULL) {
         return DR_OK;
     }

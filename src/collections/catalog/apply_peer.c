@@ -35,7 +35,7 @@ static enum dr_code set_peers(struct dr_apply *a, const struct dr_peer *peer, ui
     struct dr_peer_table *table = NULL;
     enum dr_code rc = dr_peer_table_create(peer, count, &table, a->err);
     if (rc == DR_OK) {
-        rc = dr_apply_clone(a);
+        dr_apply_clone(a);
     }
     if (rc != DR_OK) {
         dr_peer_table_unref(table);
@@ -46,13 +46,13 @@ static enum dr_code set_peers(struct dr_apply *a, const struct dr_peer *peer, ui
     return DR_OK;
 }
 
-/* Copies all other peers, with room for one more. NULL when memory is short. */
+/* Copies all other peers, with room for one more. */
 static struct dr_peer *copy_others(struct dr_apply *a, uint64_t id, uint32_t *count_out)
 {
     const struct dr_peer_table *t = dr_apply_before(a)->peers;
     struct dr_peer *copy = dr_arena_alloc(a->arena, ((size_t)t->count + 1) * sizeof *copy);
     *count_out = 0;
-    for (uint32_t i = 0; copy != NULL && i < t->count; i++) {
+    for (uint32_t i = 0; i < t->count; i++) {
         if (t->peer[i].id != id) {
             copy[(*count_out)++] = t->peer[i];
         }
@@ -117,9 +117,6 @@ enum dr_code dr_apply_peer(struct dr_apply *a)
         return dr_apply_refuse(a, DR_REFUSED, "the limit of %d peers is reached", DR_PEERS_MAX);
     }
     struct dr_peer *peer = copy_others(a, p.id, &count);
-    if (peer == NULL) {
-        return dr_fail_nomem(a->err);
-    }
     if (before != NULL) {
         p.folder = before->folder;
     }
@@ -140,7 +137,7 @@ static bool is_on_peer(const struct dr_collection_info *c, uint64_t id)
 /* Transfers with the peer at one end cannot finish, so their destinations become Dead.
  * Those of a resharding stay, because one that is gone looks complete. A log from before folders
  * were registered must replay as it was first applied. */
-static enum dr_code end_transfers(struct dr_apply *a, struct dr_draft *d, uint64_t id)
+static enum dr_code end_transfers(struct dr_apply *a, struct dr_catalog_draft *d, uint64_t id)
 {
     uint32_t kept = 0;
     bool keeps_resharding = dr_catalog_cluster_id(a->before) != 0;
@@ -161,10 +158,11 @@ static enum dr_code end_transfers(struct dr_apply *a, struct dr_draft *d, uint64
 
 /* Removes the peer's replicas. A shard's last copy stays listed as Dead, so that its location is
  * not lost. */
-static enum dr_code strip_collection(struct dr_apply *a, const struct dr_collection *c, uint64_t id)
+static enum dr_code strip_collection(struct dr_apply *a, const struct dr_catalog_collection *c,
+                                     uint64_t id)
 {
-    struct dr_draft d;
-    DR_TRY(dr_draft_begin(&d, a->arena, c, 0, a->err));
+    struct dr_catalog_draft d;
+    dr_draft_begin(&d, a->arena, c, 0);
     DR_TRY(end_transfers(a, &d, id));
     for (uint32_t i = 0; i < d.shard_count; i++) {
         struct dr_shard *s = &d.shard[i];
@@ -222,7 +220,7 @@ static bool has_orphans(const struct dr_catalog *c, const struct dr_collection_i
     return false;
 }
 
-static enum dr_code move_orphan(struct dr_apply *a, struct dr_draft *d, struct dr_shard *s,
+static enum dr_code move_orphan(struct dr_apply *a, struct dr_catalog_draft *d, struct dr_shard *s,
                                 uint64_t leaving)
 {
     uint64_t orphan = find_orphan(a->before, s, leaving);
@@ -236,11 +234,11 @@ static enum dr_code move_orphan(struct dr_apply *a, struct dr_draft *d, struct d
 
 /* Marks the replicas of peer `lost` (0: none) Dead. Replicas of removed peers move to a member,
  * which then asks for a copy; without a spare member they stay on the record as missing. */
-static enum dr_code replace_copies(struct dr_apply *a, const struct dr_collection *c, uint64_t lost,
-                                   bool is_leaving)
+static enum dr_code replace_copies(struct dr_apply *a, const struct dr_catalog_collection *c,
+                                   uint64_t lost, bool is_leaving)
 {
-    struct dr_draft d;
-    DR_TRY(dr_draft_begin(&d, a->arena, c, 0, a->err));
+    struct dr_catalog_draft d;
+    dr_draft_begin(&d, a->arena, c, 0);
     DR_TRY(end_transfers(a, &d, lost));
     for (uint32_t i = 0; i < d.shard_count; i++) {
         if (dr_shard_replica(&d.shard[i], lost) != NULL) {
@@ -274,7 +272,7 @@ enum dr_code dr_apply_folder(struct dr_apply *a)
     }
     uint64_t lost = listed->folder.id != 0 && listed->folder.id != folder.id ? id : 0;
     for (uint32_t i = 0; i < before->count; i++) {
-        const struct dr_collection *c = before->collection[i];
+        const struct dr_catalog_collection *c = before->collection[i];
         if (is_on_peer(&c->info, lost) || has_orphans(before, &c->info)) {
             DR_TRY(replace_copies(a, c, lost, false));
             if (a->result->code != DR_OK) {
@@ -283,9 +281,6 @@ enum dr_code dr_apply_folder(struct dr_apply *a)
         }
     }
     struct dr_peer *peer = copy_others(a, id, &count);
-    if (peer == NULL) {
-        return dr_fail_nomem(a->err);
-    }
     if (dr_catalog_cluster_id(before) != 0) { /* the first registration names the cluster */
         folder.cluster_id = dr_catalog_cluster_id(before);
     }
@@ -319,7 +314,7 @@ enum dr_code dr_apply_remove_peer(struct dr_apply *a)
         return dr_apply_refuse(a, DR_NOT_FOUND, "Peer %" PRIu64 " does not exist", id);
     }
     for (uint32_t i = 0; i < dr_apply_before(a)->count; i++) {
-        const struct dr_collection *c = dr_apply_before(a)->collection[i];
+        const struct dr_catalog_collection *c = dr_apply_before(a)->collection[i];
         if (c->info.resharding != NULL && c->info.resharding->peer_id == id) {
             return dr_apply_refuse(a, DR_CONFLICT,
                                    "Cannot remove peer %" PRIu64
@@ -348,5 +343,5 @@ enum dr_code dr_apply_remove_peer(struct dr_apply *a)
         }
     }
     struct dr_peer *peer = copy_others(a, id, &count);
-    return peer == NULL ? dr_fail_nomem(a->err) : set_peers(a, peer, count);
+    return set_peers(a, peer, count);
 }

@@ -77,7 +77,7 @@ static bool is_transferred(const struct dr_collection_info *c, uint32_t shard_id
     return false;
 }
 
-static bool check_start(struct dr_apply *a, const struct dr_collection *c,
+static bool check_start(struct dr_apply *a, const struct dr_catalog_collection *c,
                         const struct dr_resharding *r)
 {
     const struct dr_collection_info *info = &c->info;
@@ -117,13 +117,13 @@ static bool check_start(struct dr_apply *a, const struct dr_collection *c,
 
 enum dr_code dr_apply_start_resharding(struct dr_apply *a)
 {
-    struct dr_draft d;
+    struct dr_catalog_draft d;
     struct dr_resharding r;
-    const struct dr_collection *c = dr_apply_collection(a);
+    const struct dr_catalog_collection *c = dr_apply_collection(a);
     if (c == NULL || !read_start(a, &r) || !check_start(a, c, &r)) {
         return DR_OK;
     }
-    DR_TRY(dr_draft_begin(&d, a->arena, c, 1, a->err));
+    dr_draft_begin(&d, a->arena, c, 1);
     d.is_resharding = true;
     d.resharding = r;
     const struct dr_replica first = {.peer_id = r.peer_id, .state = DR_REPLICA_RESHARDING};
@@ -144,11 +144,11 @@ enum dr_code dr_apply_start_resharding(struct dr_apply *a)
 }
 
 /* Reads a step of the running resharding. *c_out NULL: refused. */
-static enum dr_code begin_step(struct dr_apply *a, const struct dr_collection **c_out,
-                               struct dr_draft *d)
+static enum dr_code begin_step(struct dr_apply *a, const struct dr_catalog_collection **c_out,
+                               struct dr_catalog_draft *d)
 {
     *c_out = NULL;
-    const struct dr_collection *c = dr_apply_collection(a);
+    const struct dr_catalog_collection *c = dr_apply_collection(a);
     if (c == NULL || !dr_apply_fields_end(a)) {
         return DR_OK;
     }
@@ -157,11 +157,12 @@ static enum dr_code begin_step(struct dr_apply *a, const struct dr_collection **
                                c->info.name);
     }
     *c_out = c;
-    return dr_draft_begin(d, a->arena, c, 0, a->err);
+    dr_draft_begin(d, a->arena, c, 0);
+    return DR_OK;
 }
 
 /* Ids of auto shards have no gaps and the last one is removed, so its id is the new count. */
-static void drop_last_shard(struct dr_draft *d, uint32_t shard_id)
+static void drop_last_shard(struct dr_catalog_draft *d, uint32_t shard_id)
 {
     dr_draft_drop_shard(d, shard_id);
     if (d->info.method == DR_SHARDING_AUTO) {
@@ -169,7 +170,8 @@ static void drop_last_shard(struct dr_draft *d, uint32_t shard_id)
     }
 }
 
-static enum dr_code refuse_stage(struct dr_apply *a, const struct dr_draft *d, const char *what)
+static enum dr_code refuse_stage(struct dr_apply *a, const struct dr_catalog_draft *d,
+                                 const char *what)
 {
     return dr_apply_refuse(a, DR_CONFLICT, "the resharding of `%s` is at %s: cannot %s",
                            d->info.name, dr_reshard_stage_name(d->resharding.stage), what);
@@ -210,8 +212,8 @@ static bool check_receivers(struct dr_apply *a, const struct dr_collection_info 
 /* Reads of the new shard begin, so its copies must be complete, and are then like all others. */
 enum dr_code dr_apply_commit_read(struct dr_apply *a)
 {
-    struct dr_draft d;
-    const struct dr_collection *c = NULL;
+    struct dr_catalog_draft d;
+    const struct dr_catalog_collection *c = NULL;
     DR_TRY(begin_step(a, &c, &d));
     if (c == NULL || d.resharding.stage == DR_RESHARD_READ_COMMITTED) {
         return DR_OK;
@@ -238,8 +240,8 @@ enum dr_code dr_apply_commit_read(struct dr_apply *a)
 
 enum dr_code dr_apply_commit_write(struct dr_apply *a)
 {
-    struct dr_draft d;
-    const struct dr_collection *c = NULL;
+    struct dr_catalog_draft d;
+    const struct dr_catalog_collection *c = NULL;
     DR_TRY(begin_step(a, &c, &d));
     if (c == NULL || d.resharding.stage == DR_RESHARD_WRITE_COMMITTED) {
         return DR_OK;
@@ -256,8 +258,8 @@ enum dr_code dr_apply_commit_write(struct dr_apply *a)
 
 enum dr_code dr_apply_finish_resharding(struct dr_apply *a)
 {
-    struct dr_draft d;
-    const struct dr_collection *c = NULL;
+    struct dr_catalog_draft d;
+    const struct dr_catalog_collection *c = NULL;
     DR_TRY(begin_step(a, &c, &d));
     if (c == NULL) {
         return DR_OK;
@@ -284,8 +286,8 @@ enum dr_code dr_apply_finish_resharding(struct dr_apply *a)
  */
 enum dr_code dr_apply_abort_resharding(struct dr_apply *a)
 {
-    struct dr_draft d;
-    const struct dr_collection *c = NULL;
+    struct dr_catalog_draft d;
+    const struct dr_catalog_collection *c = NULL;
     DR_TRY(begin_step(a, &c, &d));
     if (c == NULL) {
         return DR_OK;

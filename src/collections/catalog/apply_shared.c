@@ -6,7 +6,7 @@
 
 #include "collections/catalog/catalog_private.h"
 
-const struct dr_collection *dr_apply_collection(struct dr_apply *a)
+const struct dr_catalog_collection *dr_apply_collection(struct dr_apply *a)
 {
     const char *name = NULL;
     const char *uuid = NULL;
@@ -21,7 +21,7 @@ const struct dr_collection *dr_apply_collection(struct dr_apply *a)
         (void)dr_apply_refuse(a, DR_NOT_FOUND, "Collection `%s` doesn't exist!", name);
         return NULL;
     }
-    const struct dr_collection *c = dr_catalog_collection(a->before, at);
+    const struct dr_catalog_collection *c = dr_catalog_collection(a->before, at);
     if (strcmp(c->info.uuid, uuid) != 0) {
         (void)dr_apply_refuse(a, DR_CONFLICT,
                               "Collection `%s` was deleted and created again after this request; "
@@ -42,10 +42,10 @@ bool dr_apply_key(struct dr_apply *a, const char *field, bool is_required, struc
     return a->fields.rc == DR_OK;
 }
 
-static enum dr_code freeze_draft(struct dr_apply *a, struct dr_draft *d,
-                                 const struct dr_collection *old)
+static enum dr_code freeze_draft(struct dr_apply *a, struct dr_catalog_draft *d,
+                                 const struct dr_catalog_collection *old)
 {
-    struct dr_collection *made = NULL;
+    struct dr_catalog_collection *made = NULL;
     struct dr_err why = {0};
     if (dr_draft_check(d, &why) != DR_OK) {
         return dr_apply_refuse(a, DR_INPUT, "Collection `%s`: %s", d->info.name, why.msg);
@@ -53,7 +53,7 @@ static enum dr_code freeze_draft(struct dr_apply *a, struct dr_draft *d,
     d->info.changed_at_index = a->index;
     enum dr_code rc = dr_draft_freeze(d, old, &made, a->err);
     if (rc == DR_OK) {
-        rc = dr_apply_clone(a);
+        dr_apply_clone(a);
     }
     if (rc != DR_OK) {
         dr_collection_unref(made);
@@ -63,8 +63,8 @@ static enum dr_code freeze_draft(struct dr_apply *a, struct dr_draft *d,
     return DR_OK;
 }
 
-enum dr_code dr_apply_finish(struct dr_apply *a, struct dr_draft *d,
-                             const struct dr_collection *old)
+enum dr_code dr_apply_finish(struct dr_apply *a, struct dr_catalog_draft *d,
+                             const struct dr_catalog_collection *old)
 {
     for (uint32_t i = 0; i < d->shard_count; i++) {
         d->shard[i].stable_since_index = 0;
@@ -72,8 +72,8 @@ enum dr_code dr_apply_finish(struct dr_apply *a, struct dr_draft *d,
     return freeze_draft(a, d, old);
 }
 
-enum dr_code dr_apply_finish_shard(struct dr_apply *a, struct dr_draft *d,
-                                   const struct dr_collection *old, uint32_t shard_id)
+enum dr_code dr_apply_finish_shard(struct dr_apply *a, struct dr_catalog_draft *d,
+                                   const struct dr_catalog_collection *old, uint32_t shard_id)
 {
     for (uint32_t i = 0; i < d->shard_count; i++) {
         struct dr_shard *s = &d->shard[i];
@@ -96,9 +96,6 @@ static enum dr_code read_replicas(struct dr_apply *a, const json_t *peers, const
                                DR_REPLICAS_MAX);
     }
     struct dr_replica *replica = dr_arena_alloc(a->arena, count * sizeof *replica);
-    if (replica == NULL) {
-        return dr_fail_nomem(a->err);
-    }
     for (size_t i = 0; i < count; i++) {
         const json_t *place = json_array_get(places, i);
         json_int_t at = json_integer_value(place);
@@ -132,9 +129,6 @@ enum dr_code dr_apply_placement(struct dr_apply *a, const json_t *peers, const j
     }
     size_t count = json_array_size(placement);
     struct dr_shard *shard = dr_arena_alloc(a->arena, (count + 1) * sizeof *shard);
-    if (shard == NULL) {
-        return dr_fail_nomem(a->err);
-    }
     memset(shard, 0, (count + 1) * sizeof *shard);
     for (size_t i = 0; i < count; i++) {
         DR_TRY(read_replicas(a, peers, json_array_get(placement, i), state, &shard[i]));

@@ -9,12 +9,12 @@
 #include "collections/catalog/catalog_private.h"
 
 /* Reads the fields that identify a transfer. False if the entry is refused. */
-static const struct dr_collection *read_transfer(struct dr_apply *a, struct dr_transfer *t)
+static const struct dr_catalog_collection *read_transfer(struct dr_apply *a, struct dr_transfer *t)
 {
     uint64_t shard_id = 0;
     uint64_t to_shard_id = 0;
     memset(t, 0, sizeof *t);
-    const struct dr_collection *c = dr_apply_collection(a);
+    const struct dr_catalog_collection *c = dr_apply_collection(a);
     if (c == NULL) {
         return NULL;
     }
@@ -64,7 +64,7 @@ static uint32_t find_transfer(struct dr_apply *a, const struct dr_collection_inf
 
 /* The state of a replica while it is filled. An existing one may hold refused writes, so it takes
  * no new ones until it is emptied. */
-static enum dr_replica_state filling_state(struct dr_draft *d, const struct dr_transfer *t)
+static enum dr_replica_state filling_state(struct dr_catalog_draft *d, const struct dr_transfer *t)
 {
     const struct dr_replica *before = dr_shard_replica(dr_draft_shard(d, t->shard_id), t->to);
     if (d->is_resharding && d->resharding.is_up && d->resharding.shard_id == t->shard_id &&
@@ -175,8 +175,8 @@ static bool check_start(struct dr_apply *a, const struct dr_collection_info *c,
 enum dr_code dr_apply_start_transfer(struct dr_apply *a)
 {
     struct dr_transfer t;
-    struct dr_draft d;
-    const struct dr_collection *c = read_transfer(a, &t);
+    struct dr_catalog_draft d;
+    const struct dr_catalog_collection *c = read_transfer(a, &t);
     if (c == NULL) {
         return DR_OK;
     }
@@ -184,7 +184,7 @@ enum dr_code dr_apply_start_transfer(struct dr_apply *a)
     if (!read_method(a, &t) || !check_start(a, &c->info, &t)) {
         return DR_OK;
     }
-    DR_TRY(dr_draft_begin(&d, a->arena, c, 0, a->err));
+    dr_draft_begin(&d, a->arena, c, 0);
     if (!t.has_to_shard) {
         DR_TRY(dr_draft_set_replica(&d, dr_draft_shard(&d, t.shard_id), t.to, filling_state(&d, &t),
                                     a->err));
@@ -196,8 +196,8 @@ enum dr_code dr_apply_start_transfer(struct dr_apply *a)
 enum dr_code dr_apply_restart_transfer(struct dr_apply *a)
 {
     struct dr_transfer t;
-    struct dr_draft d;
-    const struct dr_collection *c = read_transfer(a, &t);
+    struct dr_catalog_draft d;
+    const struct dr_catalog_collection *c = read_transfer(a, &t);
     if (c == NULL || !read_method(a, &t)) {
         return DR_OK;
     }
@@ -210,7 +210,7 @@ enum dr_code dr_apply_restart_transfer(struct dr_apply *a)
                                "resharding_stream_records is for transfers to another shard, and "
                                "those have no other method");
     }
-    DR_TRY(dr_draft_begin(&d, a->arena, c, 0, a->err));
+    dr_draft_begin(&d, a->arena, c, 0);
     dr_copy_text(d.transfer[at].method, sizeof d.transfer[at].method, t.method);
     if (!t.has_to_shard) {
         DR_TRY(dr_draft_set_replica(&d, dr_draft_shard(&d, t.shard_id), t.to, filling_state(&d, &t),
@@ -219,33 +219,32 @@ enum dr_code dr_apply_restart_transfer(struct dr_apply *a)
     return dr_apply_finish_shard(a, &d, c, t.shard_id);
 }
 
-static enum dr_code begin_ending(struct dr_apply *a, const struct dr_collection **c_out,
-                                 struct dr_draft *d, struct dr_transfer *t)
+static void begin_ending(struct dr_apply *a, const struct dr_catalog_collection **c_out,
+                         struct dr_catalog_draft *d, struct dr_transfer *t)
 {
     *c_out = NULL;
-    const struct dr_collection *c = read_transfer(a, t);
+    const struct dr_catalog_collection *c = read_transfer(a, t);
     if (c == NULL || !dr_apply_fields_end(a)) {
-        return DR_OK;
+        return;
     }
     uint32_t at = find_transfer(a, &c->info, t);
     if (at == UINT32_MAX) {
-        return DR_OK;
+        return;
     }
-    DR_TRY(dr_draft_begin(d, a->arena, c, 0, a->err));
+    dr_draft_begin(d, a->arena, c, 0);
     *t = d->transfer[at];
     d->transfer_count--;
     memmove(d->transfer + at, d->transfer + at + 1, (d->transfer_count - at) * sizeof *d->transfer);
     *c_out = c;
-    return DR_OK;
 }
 
 /* The copy is complete, so it becomes active. A move also removes the old one. */
 enum dr_code dr_apply_finish_transfer(struct dr_apply *a)
 {
     struct dr_transfer t;
-    struct dr_draft d;
-    const struct dr_collection *c = NULL;
-    DR_TRY(begin_ending(a, &c, &d, &t));
+    struct dr_catalog_draft d;
+    const struct dr_catalog_collection *c = NULL;
+    begin_ending(a, &c, &d, &t);
     if (c == NULL) {
         return DR_OK;
     }
@@ -265,9 +264,9 @@ enum dr_code dr_apply_finish_transfer(struct dr_apply *a)
 enum dr_code dr_apply_abort_transfer(struct dr_apply *a)
 {
     struct dr_transfer t;
-    struct dr_draft d;
-    const struct dr_collection *c = NULL;
-    DR_TRY(begin_ending(a, &c, &d, &t));
+    struct dr_catalog_draft d;
+    const struct dr_catalog_collection *c = NULL;
+    begin_ending(a, &c, &d, &t);
     if (c == NULL) {
         return DR_OK;
     }
@@ -281,11 +280,11 @@ enum dr_code dr_apply_abort_transfer(struct dr_apply *a)
 
 /* --- replicas --- */
 
-static const struct dr_collection *read_replica(struct dr_apply *a, uint32_t *shard_id,
-                                                uint64_t *peer_id)
+static const struct dr_catalog_collection *read_replica(struct dr_apply *a, uint32_t *shard_id,
+                                                        uint64_t *peer_id)
 {
     uint64_t id = 0;
-    const struct dr_collection *c = dr_apply_collection(a);
+    const struct dr_catalog_collection *c = dr_apply_collection(a);
     if (c == NULL) {
         return NULL;
     }
@@ -344,8 +343,8 @@ enum dr_code dr_apply_drop_replica(struct dr_apply *a)
     uint32_t shard_id = 0;
     uint64_t peer_id = 0;
     const struct dr_shard *s = NULL;
-    struct dr_draft d;
-    const struct dr_collection *c = read_replica(a, &shard_id, &peer_id);
+    struct dr_catalog_draft d;
+    const struct dr_catalog_collection *c = read_replica(a, &shard_id, &peer_id);
     if (c == NULL || !dr_apply_fields_end(a) ||
         find_replica(a, &c->info, shard_id, peer_id, &s) == NULL) {
         return DR_OK;
@@ -362,7 +361,7 @@ enum dr_code dr_apply_drop_replica(struct dr_apply *a)
                                " takes part in a transfer: abort that first",
                                shard_id, peer_id);
     }
-    DR_TRY(dr_draft_begin(&d, a->arena, c, 0, a->err));
+    dr_draft_begin(&d, a->arena, c, 0);
     DR_TRY(dr_draft_drop_replica(&d, dr_draft_shard(&d, shard_id), peer_id, a->err));
     return dr_apply_finish_shard(a, &d, c, shard_id);
 }
@@ -403,8 +402,8 @@ enum dr_code dr_apply_replica_state(struct dr_apply *a)
     const char *from_name = NULL;
     enum dr_replica_state state = DR_REPLICA_ACTIVE;
     const struct dr_shard *s = NULL;
-    struct dr_draft d;
-    const struct dr_collection *c = read_replica(a, &shard_id, &peer_id);
+    struct dr_catalog_draft d;
+    const struct dr_catalog_collection *c = read_replica(a, &shard_id, &peer_id);
     if (c == NULL) {
         return DR_OK;
     }
@@ -428,7 +427,7 @@ enum dr_code dr_apply_replica_state(struct dr_apply *a)
     if (r->state == state || !check_new_state(a, &c->info, s, r, state)) {
         return DR_OK;
     }
-    DR_TRY(dr_draft_begin(&d, a->arena, c, 0, a->err));
+    dr_draft_begin(&d, a->arena, c, 0);
     DR_TRY(dr_draft_set_replica(&d, dr_draft_shard(&d, shard_id), peer_id, state, a->err));
     return dr_apply_finish_shard(a, &d, c, shard_id);
 }
@@ -438,8 +437,8 @@ enum dr_code dr_apply_replicas_dead(struct dr_apply *a)
     uint64_t peer_id = 0;
     const json_t *ids = NULL;
     bool is_changed = false;
-    struct dr_draft d;
-    const struct dr_collection *c = dr_apply_collection(a);
+    struct dr_catalog_draft d;
+    const struct dr_catalog_collection *c = dr_apply_collection(a);
     if (c == NULL) {
         return DR_OK;
     }
@@ -448,7 +447,7 @@ enum dr_code dr_apply_replicas_dead(struct dr_apply *a)
     if (!dr_apply_fields_end(a)) {
         return DR_OK;
     }
-    DR_TRY(dr_draft_begin(&d, a->arena, c, 0, a->err));
+    dr_draft_begin(&d, a->arena, c, 0);
     for (size_t i = 0; i < json_array_size(ids); i++) {
         const json_t *id = json_array_get(ids, i);
         if (!json_is_integer(id) || (uint64_t)json_integer_value(id) > UINT32_MAX) {

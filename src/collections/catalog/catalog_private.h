@@ -30,7 +30,7 @@ struct dr_ring_box {
     uint32_t shard_id[]; /* ascending */
 };
 
-struct dr_collection {
+struct dr_catalog_collection {
     _Atomic uint32_t refs;
     struct dr_arena *arena; /* holds all that info points to, but rings and JSON */
     struct dr_collection_info info;
@@ -56,7 +56,7 @@ struct dr_catalog {
     uint64_t index;
     uint32_t count;
     uint32_t room;
-    struct dr_collection **collection; /* by name */
+    struct dr_catalog_collection **collection; /* by name */
     struct dr_alias_table *aliases;
     struct dr_peer_table *peers;
     const struct dr_section *section; /* may be NULL */
@@ -66,9 +66,9 @@ struct dr_catalog {
 /* The index of this name (not an alias), or where it would be inserted. */
 bool dr_catalog_position(const struct dr_catalog *c, const char *name, uint32_t *at_out);
 /* Adds a collection or replaces the one of the same name. Takes the reference; needs room. */
-void dr_catalog_put(struct dr_catalog *c, struct dr_collection *collection);
+void dr_catalog_put(struct dr_catalog *c, struct dr_catalog_collection *collection);
 void dr_catalog_take_out(struct dr_catalog *c, uint32_t at);
-const struct dr_collection *dr_catalog_collection(const struct dr_catalog *c, uint32_t i);
+const struct dr_catalog_collection *dr_catalog_collection(const struct dr_catalog *c, uint32_t i);
 
 /* A table of these aliases (copied, sorted); DR_INPUT when a name is repeated. */
 DR_MUST enum dr_code dr_alias_table_create(const struct dr_alias *alias, uint32_t count,
@@ -81,7 +81,7 @@ void dr_peer_table_unref(struct dr_peer_table *t);
 
 /* --- drafts: a collection being changed --- */
 /* The arrays live in the arena of the operation and may be written; freezing copies them. */
-struct dr_draft {
+struct dr_catalog_draft {
     struct dr_arena *arena;
     struct dr_collection_info info; /* its array pointers are not used: the fields below are */
     struct dr_shard *shard;         /* by id */
@@ -94,23 +94,24 @@ struct dr_draft {
     uint32_t next_shard_id;
 };
 /* Copy of `old`, or an empty one when NULL, with room for so many more shards and one transfer. */
-DR_MUST enum dr_code dr_draft_begin(struct dr_draft *d, struct dr_arena *arena,
-                                    const struct dr_collection *old, uint32_t extra_shards,
-                                    struct dr_err *err);
-struct dr_shard *dr_draft_shard(struct dr_draft *d, uint32_t id); /* NULL: no such shard */
+void dr_draft_begin(struct dr_catalog_draft *d, struct dr_arena *arena,
+                    const struct dr_catalog_collection *old, uint32_t extra_shards);
+struct dr_shard *dr_draft_shard(struct dr_catalog_draft *d, uint32_t id); /* NULL: no such shard */
 /* Insert by id; the draft must have room and no such shard. */
-void dr_draft_add_shard(struct dr_draft *d, const struct dr_shard *shard);
-void dr_draft_drop_shard(struct dr_draft *d, uint32_t id); /* with its transfers */
+void dr_draft_add_shard(struct dr_catalog_draft *d, const struct dr_shard *shard);
+void dr_draft_drop_shard(struct dr_catalog_draft *d, uint32_t id); /* with its transfers */
 /* Set, or add, the replica on this peer. */
-DR_MUST enum dr_code dr_draft_set_replica(struct dr_draft *d, struct dr_shard *s, uint64_t peer_id,
-                                          enum dr_replica_state state, struct dr_err *err);
-DR_MUST enum dr_code dr_draft_drop_replica(struct dr_draft *d, struct dr_shard *s, uint64_t peer_id,
-                                           struct dr_err *err);
+DR_MUST enum dr_code dr_draft_set_replica(struct dr_catalog_draft *d, struct dr_shard *s,
+                                          uint64_t peer_id, enum dr_replica_state state,
+                                          struct dr_err *err);
+DR_MUST enum dr_code dr_draft_drop_replica(struct dr_catalog_draft *d, struct dr_shard *s,
+                                           uint64_t peer_id, struct dr_err *err);
 /* Make the collection; rings whose ids did not change are those of `old`. */
-DR_MUST enum dr_code dr_draft_freeze(const struct dr_draft *d, const struct dr_collection *old,
-                                     struct dr_collection **out, struct dr_err *err);
-void dr_collection_unref(struct dr_collection *c);
-struct dr_collection *dr_collection_ref(const struct dr_collection *c);
+DR_MUST enum dr_code dr_draft_freeze(const struct dr_catalog_draft *d,
+                                     const struct dr_catalog_collection *old,
+                                     struct dr_catalog_collection **out, struct dr_err *err);
+void dr_collection_unref(struct dr_catalog_collection *c);
+struct dr_catalog_collection *dr_collection_ref(const struct dr_catalog_collection *c);
 
 /* --- facts about collections --- */
 const struct dr_replica *dr_shard_replica(const struct dr_shard *s, uint64_t peer_id);
@@ -131,7 +132,7 @@ char *dr_collection_keys_print(const struct dr_collection_info *c, char *buf, si
 DR_MUST enum dr_code dr_catalog_check_method(const char *name, enum dr_sharding_method from,
                                              enum dr_sharding_method to, struct dr_err *err);
 /* Checks the rules that every collection must follow. DR_INPUT names the broken one. */
-DR_MUST enum dr_code dr_draft_check(const struct dr_draft *d, struct dr_err *err);
+DR_MUST enum dr_code dr_draft_check(const struct dr_catalog_draft *d, struct dr_err *err);
 
 /* --- operations --- */
 static inline const struct dr_catalog *dr_apply_before(const struct dr_apply *a)
@@ -144,18 +145,19 @@ static inline struct dr_catalog *dr_apply_after(struct dr_apply *a)
 }
 /* Makes a->after, unless it exists: a state that shares all parts of a->before, with room for one
  * more collection. The operation may change it. */
-DR_MUST enum dr_code dr_apply_clone(struct dr_apply *a);
+void dr_apply_clone(struct dr_apply *a);
 /* Finds the collection with the entry's name and uuid. NULL if the entry is refused. */
-const struct dr_collection *dr_apply_collection(struct dr_apply *a);
+const struct dr_catalog_collection *dr_apply_collection(struct dr_apply *a);
 /* A shard key of the entry; false: absent (when not required) or wrong. */
 bool dr_apply_key(struct dr_apply *a, const char *field, bool is_required,
                   struct dr_shard_key *out);
 /* Check and freeze the draft into a->after. Refuses with DR_INPUT what dr_draft_check refuses. */
-DR_MUST enum dr_code dr_apply_finish(struct dr_apply *a, struct dr_draft *d,
-                                     const struct dr_collection *old);
+DR_MUST enum dr_code dr_apply_finish(struct dr_apply *a, struct dr_catalog_draft *d,
+                                     const struct dr_catalog_collection *old);
 /* The same for a change to the replicas of one shard, which leaves writes to the others valid. */
-DR_MUST enum dr_code dr_apply_finish_shard(struct dr_apply *a, struct dr_draft *d,
-                                           const struct dr_collection *old, uint32_t shard_id);
+DR_MUST enum dr_code dr_apply_finish_shard(struct dr_apply *a, struct dr_catalog_draft *d,
+                                           const struct dr_catalog_collection *old,
+                                           uint32_t shard_id);
 /* Peers and placement of the entry -> replicas in `state` for `count` shards. *out NULL: refused.
  */
 DR_MUST enum dr_code dr_apply_placement(struct dr_apply *a, const json_t *peers,
@@ -170,7 +172,7 @@ dr_apply_op dr_apply_create_collection, dr_apply_delete_collection, dr_apply_upd
     dr_apply_commit_write, dr_apply_folder, dr_apply_finish_resharding, dr_apply_abort_resharding;
 
 /* --- making entries --- */
-/* A new object with v, op; NULL when memory is short. */
+/* A new object with v, op; NULL if a text is not UTF-8. */
 json_t *dr_entry_begin(const char *op);
 /* The same with the name and uuid of a collection that goes by `name` (or alias). */
 DR_MUST enum dr_code dr_entry_begin_collection(const struct dr_catalog *c, const char *op,

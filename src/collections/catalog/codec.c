@@ -75,7 +75,7 @@ static void add_transfers(struct dr_str *s, const struct dr_collection_info *c)
     dr_str_add(s, "],");
 }
 
-static void add_collection(struct dr_str *s, const struct dr_collection *c)
+static void add_collection(struct dr_str *s, const struct dr_catalog_collection *c)
 {
     const struct dr_collection_info *info = &c->info;
     dr_str_addf(s, "{\"changed_at\":%" PRIu64 ",", info->changed_at_index);
@@ -165,10 +165,6 @@ enum dr_code dr_catalog_encode(const struct dr_catalog *c, char **text_out, size
         format = DR_CATALOG_FORMAT_FOLDERS;
     }
     dr_str_addf(&s, ",\"v\":%u}", format);
-    if (s.is_short) {
-        dr_str_fini(&s);
-        return dr_fail_nomem(err);
-    }
     if (s.len > DR_SNAPSHOT_BYTES_MAX) {
         dr_str_fini(&s);
         return dr_fail(err, DR_REFUSED,
@@ -178,7 +174,7 @@ enum dr_code dr_catalog_encode(const struct dr_catalog *c, char **text_out, size
     }
     *bytes_out = s.len;
     *text_out = dr_str_take(&s);
-    return *text_out == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 enum dr_code dr_catalog_hash(const struct dr_catalog *c, uint64_t *out, struct dr_err *err)

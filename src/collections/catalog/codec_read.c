@@ -11,7 +11,7 @@ enum { DECODE_BLOCK_BYTES = 256 * 1024 };
 /* Reading one collection: the arena ends with it. */
 struct reading {
     struct dr_arena *arena;
-    struct dr_draft d;
+    struct dr_catalog_draft d;
     struct dr_err *err;
 };
 
@@ -46,9 +46,6 @@ static enum dr_code read_shard(struct reading *r, const json_t *j, const struct 
     }
     s->replica_count = (uint32_t)(items / 2 - 1);
     struct dr_replica *replica = dr_arena_alloc(r->arena, s->replica_count * sizeof *replica);
-    if (replica == NULL) {
-        return dr_fail_nomem(r->err);
-    }
     for (uint32_t i = 0; i < s->replica_count; i++) {
         const json_t *peer = json_array_get(j, 2 + 2 * (size_t)i);
         const char *state = json_string_value(json_array_get(j, 3 + 2 * (size_t)i));
@@ -68,9 +65,6 @@ static enum dr_code read_shards(struct reading *r, const json_t *keys, const jso
     size_t count = json_array_size(shards);
     struct dr_shard_key *key = dr_arena_alloc(r->arena, (key_count + 1) * sizeof *key);
     r->d.shard = dr_arena_alloc(r->arena, (count + 1) * sizeof *r->d.shard);
-    if (key == NULL || r->d.shard == NULL) {
-        return dr_fail_nomem(r->err);
-    }
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < key_count; i++) {
         rc = dr_shard_key_from_json(json_array_get(keys, i), "keys", &key[i], r->err);
@@ -86,9 +80,6 @@ static enum dr_code read_transfers(struct reading *r, const json_t *transfers)
 {
     size_t count = json_array_size(transfers);
     r->d.transfer = dr_arena_alloc(r->arena, (count + 1) * sizeof *r->d.transfer);
-    if (r->d.transfer == NULL) {
-        return dr_fail_nomem(r->err);
-    }
     for (size_t i = 0; i < count; i++) {
         struct dr_transfer *t = &r->d.transfer[i];
         struct dr_jr j;
@@ -210,7 +201,7 @@ static enum dr_code read_head(struct reading *r, const json_t *object, const jso
 }
 
 static enum dr_code read_collection(struct dr_arena *arena, const json_t *object,
-                                    struct dr_collection **out, struct dr_err *err)
+                                    struct dr_catalog_collection **out, struct dr_err *err)
 {
     struct reading r = {.arena = arena, .err = err, .d = {.arena = arena}};
     const json_t *keys = NULL;
@@ -237,12 +228,9 @@ static enum dr_code read_collections(struct dr_catalog *c, const json_t *list, s
     enum dr_code rc = DR_OK;
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DECODE_BLOCK_BYTES);
     c->room = (uint32_t)json_array_size(list);
-    c->collection = dr_calloc(c->room, sizeof(struct dr_collection *));
-    if (arena == NULL || c->collection == NULL) {
-        return dr_fail_nomem(err);
-    }
+    c->collection = dr_calloc(c->room, sizeof(struct dr_catalog_collection *));
     for (size_t i = 0; i < json_array_size(list); i++) {
-        struct dr_collection *made = NULL;
+        struct dr_catalog_collection *made = NULL;
         uint32_t at = 0;
         dr_arena_reset(arena);
         rc = read_collection(arena, json_array_get(list, i), &made, err);
@@ -263,9 +251,6 @@ static enum dr_code read_aliases(struct dr_catalog *c, const json_t *list, struc
 {
     size_t count = json_array_size(list);
     DR_AUTO(free) struct dr_alias *alias = dr_calloc(count, sizeof *alias);
-    if (alias == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (size_t i = 0; i < count; i++) {
         const json_t *pair = json_array_get(list, i);
         uint32_t at = 0;
@@ -303,9 +288,6 @@ static enum dr_code read_peers(struct dr_catalog *c, const json_t *list, struct 
 {
     size_t count = json_array_size(list);
     DR_AUTO(free) struct dr_peer *peer = dr_calloc(count, sizeof *peer);
-    if (peer == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (size_t i = 0; i < count; i++) {
         struct dr_jr j;
         uint64_t format = 0;
@@ -379,7 +361,6 @@ enum dr_code dr_catalog_decode(const struct dr_section *section, const char *tex
     enum dr_code rc = parse_text(text, bytes, &object, &why);
     if (rc == DR_OK) {
         c = dr_calloc(1, sizeof *c);
-        rc = c == NULL ? dr_fail_nomem(&why) : DR_OK;
     }
     if (rc == DR_OK) {
         c->refs = 1;

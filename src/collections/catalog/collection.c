@@ -28,9 +28,6 @@ static enum dr_code create_box(const uint32_t *shard_id, uint32_t count, struct 
                                struct dr_err *err)
 {
     struct dr_ring_box *box = dr_calloc(1, sizeof *box + count * sizeof box->shard_id[0]);
-    if (box == NULL) {
-        return dr_fail_nomem(err);
-    }
     box->refs = 1;
     box->count = count;
     if (count > 0) {
@@ -51,14 +48,15 @@ static bool is_box_of(const struct dr_ring_box *box, const uint32_t *shard_id, u
            memcmp(box->shard_id, shard_id, count * sizeof *shard_id) == 0;
 }
 
-struct dr_collection *dr_collection_ref(const struct dr_collection *c)
+struct dr_catalog_collection *dr_collection_ref(const struct dr_catalog_collection *c)
 {
-    struct dr_collection *same = (struct dr_collection *)c; /* only the counter is written */
+    struct dr_catalog_collection *same =
+        (struct dr_catalog_collection *)c; /* only the counter is written */
     dr_refs_take(&same->refs);
     return same;
 }
 
-void dr_collection_unref(struct dr_collection *c)
+void dr_collection_unref(struct dr_catalog_collection *c)
 {
     if (c == NULL || !dr_refs_drop(&c->refs)) {
         return;
@@ -72,10 +70,10 @@ void dr_collection_unref(struct dr_collection *c)
     dr_free(c);
 }
 
-static const struct dr_collection *collection_of(const struct dr_collection_info *info)
+static const struct dr_catalog_collection *collection_of(const struct dr_collection_info *info)
 {
-    return (const struct dr_collection *)((const char *)info -
-                                          offsetof(struct dr_collection, info));
+    return (const struct dr_catalog_collection *)((const char *)info -
+                                                  offsetof(struct dr_catalog_collection, info));
 }
 
 /* The index of this key among the rings, or UINT32_MAX. */
@@ -124,9 +122,9 @@ const struct dr_shard *dr_collection_shard(const struct dr_collection_info *c, u
 }
 
 /* The box for these ids: one of `old` when it has them under this key, or under none. */
-static enum dr_code obtain_box(const struct dr_collection *old, const struct dr_shard_key *key,
-                               const uint32_t *shard_id, uint32_t count, struct dr_ring_box **out,
-                               struct dr_err *err)
+static enum dr_code obtain_box(const struct dr_catalog_collection *old,
+                               const struct dr_shard_key *key, const uint32_t *shard_id,
+                               uint32_t count, struct dr_ring_box **out, struct dr_err *err)
 {
     if (old != NULL && old->info.key_ring_count > 0) {
         uint32_t at = old->info.method == DR_SHARDING_AUTO ? 0 : find_ring(&old->info, key);
@@ -152,7 +150,7 @@ static uint32_t leave_out(const uint32_t *all, uint32_t count, uint32_t id, uint
     return kept;
 }
 
-static bool is_resharded(const struct dr_draft *d, const struct dr_shard_key *key)
+static bool is_resharded(const struct dr_catalog_draft *d, const struct dr_shard_key *key)
 {
     if (!d->is_resharding || d->resharding.has_key != (key != NULL)) {
         return false;
@@ -162,8 +160,9 @@ static bool is_resharded(const struct dr_draft *d, const struct dr_shard_key *ke
 
 /* The ring, or both while a resharding is not committed, of one key. Up: the new shard joins in the
  * next ring. Down: the shard to go is missing there. */
-static enum dr_code fill_rings(const struct dr_draft *d, const struct dr_collection *old,
-                               struct dr_collection *c, uint32_t at, uint32_t *scratch,
+static enum dr_code fill_rings(const struct dr_catalog_draft *d,
+                               const struct dr_catalog_collection *old,
+                               struct dr_catalog_collection *c, uint32_t at, uint32_t *scratch,
                                struct dr_err *err)
 {
     struct dr_key_ring *ring = (struct dr_key_ring *)&c->info.key_ring[at];
@@ -216,8 +215,7 @@ static bool is_same_key(const struct dr_shard *a, const struct dr_shard *b)
 }
 
 /* Group the shards by key. An auto collection has its one ring even where it has no shard. */
-static enum dr_code group_keys(struct dr_collection *c, const struct dr_shard **ref,
-                               struct dr_err *err)
+static void group_keys(struct dr_catalog_collection *c, const struct dr_shard **ref)
 {
     uint32_t count = c->info.shard_count;
     uint32_t groups = c->info.method == DR_SHARDING_AUTO && count == 0 ? 1 : 0;
@@ -231,10 +229,6 @@ static enum dr_code group_keys(struct dr_collection *c, const struct dr_shard **
     struct dr_key_ring *ring = dr_arena_alloc(c->arena, (groups + 1) * sizeof *ring);
     uint32_t *id = dr_arena_alloc(c->arena, (count + 1) * sizeof *id);
     c->box = dr_arena_alloc(c->arena, (2 * (size_t)groups + 1) * sizeof(void *));
-    if (ring == NULL || id == NULL || c->box == NULL) {
-        c->box = NULL;
-        return dr_fail_nomem(err);
-    }
     memset(ring, 0, (groups + 1) * sizeof *ring);
     memset(c->box, 0, (2 * (size_t)groups + 1) * sizeof(void *));
     uint32_t at = 0;
@@ -253,11 +247,9 @@ static enum dr_code group_keys(struct dr_collection *c, const struct dr_shard **
     }
     c->info.key_ring = ring;
     c->info.key_ring_count = groups;
-    return DR_OK;
 }
 
-static enum dr_code copy_shards(const struct dr_draft *d, struct dr_collection *c,
-                                struct dr_err *err)
+static void copy_shards(const struct dr_catalog_draft *d, struct dr_catalog_collection *c)
 {
     size_t replicas = 0;
     for (uint32_t i = 0; i < d->shard_count; i++) {
@@ -265,9 +257,6 @@ static enum dr_code copy_shards(const struct dr_draft *d, struct dr_collection *
     }
     struct dr_shard *shard = dr_arena_alloc(c->arena, (d->shard_count + 1) * sizeof *shard);
     struct dr_replica *replica = dr_arena_alloc(c->arena, (replicas + 1) * sizeof *replica);
-    if (shard == NULL || replica == NULL) {
-        return dr_fail_nomem(err);
-    }
     if (d->shard_count > 0) {
         memcpy(shard, d->shard, d->shard_count * sizeof *shard);
     }
@@ -280,38 +269,28 @@ static enum dr_code copy_shards(const struct dr_draft *d, struct dr_collection *
     }
     c->info.shard = shard;
     c->info.shard_count = d->shard_count;
-    return DR_OK;
 }
 
-static enum dr_code copy_rest(const struct dr_draft *d, struct dr_collection *c, struct dr_err *err)
+static void copy_rest(const struct dr_catalog_draft *d, struct dr_catalog_collection *c)
 {
     c->info.name = dr_arena_strdup(c->arena, d->info.name);
     c->info.transfer =
         dr_arena_memdup(c->arena, d->transfer, d->transfer_count * sizeof *d->transfer);
-    if (c->info.name == NULL || c->info.transfer == NULL) {
-        return dr_fail_nomem(err);
-    }
     c->info.transfer_count = d->transfer_count;
     if (d->is_resharding) {
         c->info.resharding = dr_arena_memdup(c->arena, &d->resharding, sizeof d->resharding);
-        if (c->info.resharding == NULL) {
-            return dr_fail_nomem(err);
-        }
     }
-    return DR_OK;
 }
 
-enum dr_code dr_draft_freeze(const struct dr_draft *d, const struct dr_collection *old,
-                             struct dr_collection **out, struct dr_err *err)
+enum dr_code dr_draft_freeze(const struct dr_catalog_draft *d,
+                             const struct dr_catalog_collection *old,
+                             struct dr_catalog_collection **out, struct dr_err *err)
 {
     *out = NULL;
     DR_AUTO(free) uint32_t *scratch = NULL;
     DR_AUTO(free) const struct dr_shard **ref = NULL;
     enum dr_code rc = DR_OK;
-    struct dr_collection *c = dr_calloc(1, sizeof *c);
-    if (c == NULL) {
-        return dr_fail_nomem(err);
-    }
+    struct dr_catalog_collection *c = dr_calloc(1, sizeof *c);
     c->refs = 1;
     c->info = d->info;
     c->info.vectors = json_incref((json_t *)d->info.vectors);
@@ -322,21 +301,12 @@ enum dr_code dr_draft_freeze(const struct dr_draft *d, const struct dr_collectio
     c->arena = dr_arena_create(COLLECTION_BLOCK_BYTES);
     scratch = dr_malloc((size_t)d->shard_count * sizeof *scratch);
     ref = dr_malloc((size_t)d->shard_count * sizeof(void *));
-    if (c->arena == NULL || scratch == NULL || ref == NULL) {
-        rc = dr_fail_nomem(err);
-        goto out;
-    }
-    rc = copy_rest(d, c, err);
-    if (rc == DR_OK) {
-        rc = copy_shards(d, c, err);
-    }
-    if (rc == DR_OK) {
-        rc = group_keys(c, ref, err);
-    }
+    copy_rest(d, c);
+    copy_shards(d, c);
+    group_keys(c, ref);
     for (uint32_t i = 0; rc == DR_OK && i < c->info.key_ring_count; i++) {
         rc = fill_rings(d, old, c, i, scratch, err);
     }
-out:
     if (rc != DR_OK) {
         dr_collection_unref(c);
         return rc;

@@ -7,9 +7,8 @@
 
 #include "collections/catalog/catalog_private.h"
 
-enum dr_code dr_draft_begin(struct dr_draft *d, struct dr_arena *arena,
-                            const struct dr_collection *old, uint32_t extra_shards,
-                            struct dr_err *err)
+void dr_draft_begin(struct dr_catalog_draft *d, struct dr_arena *arena,
+                    const struct dr_catalog_collection *old, uint32_t extra_shards)
 {
     memset(d, 0, sizeof *d);
     d->arena = arena;
@@ -22,9 +21,6 @@ enum dr_code dr_draft_begin(struct dr_draft *d, struct dr_arena *arena,
     d->next_shard_id = old == NULL ? 0 : old->next_shard_id;
     d->shard = dr_arena_alloc(arena, (size_t)d->shard_room * sizeof *d->shard);
     d->transfer = dr_arena_alloc(arena, ((size_t)d->transfer_count + 1) * sizeof *d->transfer);
-    if (d->shard == NULL || d->transfer == NULL) {
-        return dr_fail_nomem(err);
-    }
     if (info->shard_count > 0) {
         memcpy(d->shard, info->shard, info->shard_count * sizeof *d->shard);
     }
@@ -35,11 +31,10 @@ enum dr_code dr_draft_begin(struct dr_draft *d, struct dr_arena *arena,
         d->is_resharding = true;
         d->resharding = *info->resharding;
     }
-    return DR_OK;
 }
 
 /* The index at which this shard is, or would be inserted. */
-static uint32_t find_place(const struct dr_draft *d, uint32_t id)
+static uint32_t find_place(const struct dr_catalog_draft *d, uint32_t id)
 {
     uint32_t from = 0;
     uint32_t upto = d->shard_count;
@@ -54,13 +49,13 @@ static uint32_t find_place(const struct dr_draft *d, uint32_t id)
     return from;
 }
 
-struct dr_shard *dr_draft_shard(struct dr_draft *d, uint32_t id)
+struct dr_shard *dr_draft_shard(struct dr_catalog_draft *d, uint32_t id)
 {
     uint32_t at = find_place(d, id);
     return at < d->shard_count && d->shard[at].id == id ? &d->shard[at] : NULL;
 }
 
-void dr_draft_add_shard(struct dr_draft *d, const struct dr_shard *shard)
+void dr_draft_add_shard(struct dr_catalog_draft *d, const struct dr_shard *shard)
 {
     uint32_t at = find_place(d, shard->id);
     assert(d->shard_count < d->shard_room);
@@ -70,7 +65,7 @@ void dr_draft_add_shard(struct dr_draft *d, const struct dr_shard *shard)
     d->shard_count++;
 }
 
-void dr_draft_drop_shard(struct dr_draft *d, uint32_t id)
+void dr_draft_drop_shard(struct dr_catalog_draft *d, uint32_t id)
 {
     uint32_t at = find_place(d, id);
     assert(at < d->shard_count && d->shard[at].id == id);
@@ -98,13 +93,10 @@ const struct dr_replica *dr_shard_replica(const struct dr_shard *s, uint64_t pee
 
 /* A shard's replicas are shared with the frozen collection until they are written: then the array
  * is copied, and is the draft's. */
-enum dr_code dr_draft_set_replica(struct dr_draft *d, struct dr_shard *s, uint64_t peer_id,
+enum dr_code dr_draft_set_replica(struct dr_catalog_draft *d, struct dr_shard *s, uint64_t peer_id,
                                   enum dr_replica_state state, struct dr_err *err)
 {
     struct dr_replica *copy = dr_arena_alloc(d->arena, (s->replica_count + 1) * sizeof *copy);
-    if (copy == NULL) {
-        return dr_fail_nomem(err);
-    }
     uint32_t at = 0;
     while (at < s->replica_count && s->replica[at].peer_id < peer_id) {
         copy[at] = s->replica[at];
@@ -124,13 +116,10 @@ enum dr_code dr_draft_set_replica(struct dr_draft *d, struct dr_shard *s, uint64
     return DR_OK;
 }
 
-enum dr_code dr_draft_drop_replica(struct dr_draft *d, struct dr_shard *s, uint64_t peer_id,
+enum dr_code dr_draft_drop_replica(struct dr_catalog_draft *d, struct dr_shard *s, uint64_t peer_id,
                                    struct dr_err *err)
 {
     struct dr_replica *copy = dr_arena_alloc(d->arena, (s->replica_count + 1) * sizeof *copy);
-    if (copy == NULL) {
-        return dr_fail_nomem(err);
-    }
     uint32_t kept = 0;
     for (uint32_t i = 0; i < s->replica_count; i++) {
         if (s->replica[i].peer_id != peer_id) {
@@ -142,7 +131,7 @@ enum dr_code dr_draft_drop_replica(struct dr_draft *d, struct dr_shard *s, uint6
     return DR_OK;
 }
 
-static enum dr_code check_shard(const struct dr_draft *d, uint32_t at, struct dr_err *err)
+static enum dr_code check_shard(const struct dr_catalog_draft *d, uint32_t at, struct dr_err *err)
 {
     const struct dr_shard *s = &d->shard[at];
     if (at > 0 && d->shard[at - 1].id >= s->id) {
@@ -172,7 +161,7 @@ static enum dr_code check_shard(const struct dr_draft *d, uint32_t at, struct dr
     return DR_OK;
 }
 
-static enum dr_code check_resharding(struct dr_draft *d, struct dr_err *err)
+static enum dr_code check_resharding(struct dr_catalog_draft *d, struct dr_err *err)
 {
     const struct dr_resharding *r = &d->resharding;
     const struct dr_shard *s = dr_draft_shard(d, r->shard_id);
@@ -195,7 +184,7 @@ static enum dr_code check_resharding(struct dr_draft *d, struct dr_err *err)
                    r->shard_id);
 }
 
-static enum dr_code check_transfers(struct dr_draft *d, struct dr_err *err)
+static enum dr_code check_transfers(struct dr_catalog_draft *d, struct dr_err *err)
 {
     if (d->transfer_count > DR_TRANSFERS_MAX) {
         return dr_fail(err, DR_INPUT, "%u transfers; at most %d are possible at a time",
@@ -217,10 +206,10 @@ static enum dr_code check_transfers(struct dr_draft *d, struct dr_err *err)
     return DR_OK;
 }
 
-enum dr_code dr_draft_check(const struct dr_draft *draft, struct dr_err *err)
+enum dr_code dr_draft_check(const struct dr_catalog_draft *draft, struct dr_err *err)
 {
-    struct dr_draft view = *draft; /* the lookup takes a non-const pointer */
-    struct dr_draft *d = &view;
+    struct dr_catalog_draft view = *draft; /* the lookup takes a non-const pointer */
+    struct dr_catalog_draft *d = &view;
     if (d->shard_count > DR_SHARDS_MAX) {
         return dr_fail(err, DR_INPUT, "%u shards; at most %d are possible", d->shard_count,
                        DR_SHARDS_MAX);

@@ -24,7 +24,7 @@ enum dr_code dr_entry_begin_collection(const struct dr_catalog *c, const char *o
     }
     *out = json_pack("{s:i, s:s, s:s, s:s}", "v", (int)DR_CATALOG_FORMAT_FIRST, "op", op, "name",
                      (*info_out)->name, "uuid", (*info_out)->uuid);
-    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code try_entry(const struct dr_catalog *c, const char *text, struct dr_err *err)
@@ -47,7 +47,7 @@ enum dr_code dr_entry_end(const struct dr_catalog *c, json_t *entry, enum dr_cod
     }
     text = dr_json_text(entry);
     if (text == NULL) {
-        rc = dr_fail_nomem(err);
+        rc = dr_fail_text(err);
         goto out;
     }
     if (strlen(text) > DR_ENTRY_BYTES_MAX) {
@@ -118,9 +118,7 @@ static enum dr_code keep_rest(json_t *metadata, const json_t *body, const char *
         if (is_one_of(key, known) || (json_is_null(value) && !is_update)) {
             continue;
         }
-        if (json_object_set(metadata, key, value) != 0) {
-            return dr_fail_nomem(err);
-        }
+        DR_TRY(dr_json_set(metadata, key, json_incref(value), err));
     }
     return DR_OK;
 }
@@ -165,11 +163,10 @@ static enum dr_code fill_create(const struct dr_catalog *c, json_t *entry, const
         json_object_set_new(entry, "write_consistency_factor", json_integer((json_int_t)writes)) !=
             0 ||
         (vectors != NULL && json_object_set(entry, "vectors", (json_t *)vectors) != 0)) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     json_t *metadata = json_object();
-    enum dr_code rc = metadata == NULL ? dr_fail_nomem(err)
-                                       : keep_rest(metadata, body, create_fields, false, err);
+    enum dr_code rc = keep_rest(metadata, body, create_fields, false, err);
     rc = set_metadata(entry, metadata, rc, err);
     DR_TRY(rc);
     uint32_t placed = method == DR_SHARDING_AUTO ? (uint32_t)shards : 0;
@@ -188,7 +185,7 @@ enum dr_code dr_entry_create_collection(const struct dr_catalog *c, const char *
     }
     json_t *entry = json_pack("{s:i, s:s, s:s, s:s}", "v", (int)DR_CATALOG_FORMAT_FIRST, "op",
                               "create_collection", "name", name, "uuid", uuid);
-    enum dr_code rc = entry == NULL ? dr_fail_nomem(err) : fill_create(c, entry, body, seed, err);
+    enum dr_code rc = entry == NULL ? dr_fail_text(err) : fill_create(c, entry, body, seed, err);
     return dr_entry_end(c, entry, rc, out, err);
 }
 
@@ -210,7 +207,7 @@ enum dr_code dr_entry_delete_collection(const struct dr_catalog *c, const char *
     bool is_there = dr_catalog_position(c, name, &at);
     json_t *entry = dr_entry_begin("delete_collection");
     enum dr_code rc =
-        entry == NULL ? dr_fail_nomem(err) : dr_json_set(entry, "name", json_string(name), err);
+        entry == NULL ? dr_fail_text(err) : dr_json_set(entry, "name", json_string(name), err);
     if (rc == DR_OK && is_there) {
         rc = dr_json_set(entry, "uuid", json_string(c->collection[at]->info.uuid), err);
     }
@@ -250,9 +247,6 @@ static enum dr_code fill_update(json_t *entry, const json_t *body, struct dr_err
                        "another shard key");
     }
     json_t *metadata = json_object();
-    if (metadata == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = keep_rest(metadata, body, update_fields, true, err);
     if (rc == DR_OK) {
         rc = keep_rest(metadata, params, update_params, true, err);
@@ -294,13 +288,7 @@ static enum dr_code add_action(const struct dr_catalog *c, json_t *actions, cons
                        "actions: each is one of create_alias, delete_alias, "
                        "rename_alias");
     }
-    if (copy == NULL || !json_equal(copy, action)) {
-        json_decref(copy); /* jansson can return an incomplete copy when memory is short */
-        return dr_fail_nomem(err);
-    }
-    if (json_array_append_new(actions, copy) != 0) {
-        return dr_fail_nomem(err);
-    }
+    DR_TRY(dr_json_add(actions, copy, err));
     if (create == NULL) {
         return DR_OK;
     }
@@ -327,7 +315,7 @@ enum dr_code dr_entry_aliases(const struct dr_catalog *c, const json_t *body, ch
     }
     DR_AUTO(json) json_t *actions = json_array();
     json_t *entry = dr_entry_begin("aliases");
-    enum dr_code rc = actions == NULL || entry == NULL ? dr_fail_nomem(err) : DR_OK;
+    enum dr_code rc = entry == NULL ? dr_fail_text(err) : DR_OK;
     for (size_t i = 0; rc == DR_OK && i < json_array_size(given); i++) {
         rc = add_action(c, actions, json_array_get(given, i), err);
     }

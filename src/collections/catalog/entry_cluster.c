@@ -383,7 +383,7 @@ enum dr_code dr_entry_replicas_dead(const struct dr_catalog *c, const char *name
         json_object_update_new(entry, json_pack("{s:i, s:I, s:O}", "v",
                                                 (int)DR_CATALOG_FORMAT_FOLDERS, "peer_id",
                                                 (json_int_t)peer_id, "shards", shard_ids)) != 0) {
-        rc = dr_fail_nomem(err);
+        rc = dr_fail_text(err);
     }
     return dr_entry_end(c, entry, rc, out, err);
 }
@@ -405,7 +405,7 @@ static enum dr_code make_peer(const struct dr_peer *p, bool is_news, char **out,
         json_pack("{s:i, s:s, s:I, s:s, s:s, s:I, s:s}", "v", (int)DR_CATALOG_FORMAT_FIRST, "op",
                   "peer", "id", (json_int_t)p->id, "uri", p->uri, "raft", p->raft, "format",
                   (json_int_t)p->format, "version", p->version);
-    enum dr_code rc = entry == NULL ? dr_fail_nomem(err) : DR_OK;
+    enum dr_code rc = entry == NULL ? dr_fail_text(err) : DR_OK;
     if (rc == DR_OK && p->store[0] != '\0') {
         rc = dr_json_set(entry, "store", json_string(p->store), err);
     }
@@ -431,7 +431,7 @@ enum dr_code dr_entry_remove_peer(const struct dr_catalog *c, uint64_t id, bool 
     *out = NULL;
     json_t *entry = json_pack("{s:i, s:s, s:I, s:b}", "v", (int)DR_CATALOG_FORMAT_FIRST, "op",
                               "remove_peer", "id", (json_int_t)id, "force", (int)is_forced);
-    return dr_entry_end(c, entry, entry == NULL ? dr_fail_nomem(err) : DR_OK, out, err);
+    return dr_entry_end(c, entry, DR_OK, out, err);
 }
 
 enum dr_code dr_entry_folder(uint64_t peer_id, const struct dr_folder *folder, char **out,
@@ -441,5 +441,5 @@ enum dr_code dr_entry_folder(uint64_t peer_id, const struct dr_folder *folder, c
         json_pack("{s:i, s:s, s:I, s:I, s:I, s:I}", "v", (int)DR_CATALOG_FORMAT_FOLDERS, "op",
                   "folder", "id", (json_int_t)peer_id, "cluster", (json_int_t)folder->cluster_id,
                   "folder", (json_int_t)folder->id, "generation", (json_int_t)folder->generation);
-    return dr_entry_end(NULL, entry, entry == NULL ? dr_fail_nomem(err) : DR_OK, out, err);
+    return dr_entry_end(NULL, entry, DR_OK, out, err);
 }

@@ -111,14 +111,10 @@ static enum dr_code add_placement(struct candidate *pool, uint32_t count, uint32
 {
     for (uint32_t s = 1; s <= shards; s++) {
         json_t *places = json_array();
-        if (places == NULL || json_array_append_new(placement, places) != 0) {
-            return dr_fail_nomem(err);
-        }
+        DR_TRY(dr_json_add(placement, places, err));
         for (uint32_t k = 0; k < replicas; k++) {
             uint32_t place = choose(pool, count, seed, s);
-            if (json_array_append_new(places, json_integer(place)) != 0) {
-                return dr_fail_nomem(err);
-            }
+            (void)json_array_append_new(places, json_integer(place));
         }
     }
     return DR_OK;
@@ -140,13 +136,8 @@ enum dr_code dr_entry_place(const struct dr_catalog *c, json_t *entry, uint32_t 
     }
     DR_AUTO(json) json_t *peers = json_array();
     DR_AUTO(json) json_t *placement = json_array();
-    if (peers == NULL || placement == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint32_t i = 0; i < count; i++) {
-        if (json_array_append_new(peers, json_integer((json_int_t)candidate[i].id)) != 0) {
-            return dr_fail_nomem(err);
-        }
+        (void)json_array_append_new(peers, json_integer((json_int_t)candidate[i].id));
     }
     DR_TRY(add_placement(candidate, count, shards, each, seed, placement, err));
     DR_TRY(dr_json_set(entry, "peers", json_incref(peers), err));

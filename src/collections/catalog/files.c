@@ -165,12 +165,7 @@ static enum dr_code read_folder(const char *folder, struct folder_facts *out, st
     DR_AUTO(json) json_t *raw = NULL;
     DR_AUTO(free) char *config = join_path(folder, CONFIG_NAME);
     DR_AUTO(free) char *mapping = join_path(folder, MAPPING_NAME);
-    enum dr_code rc = DR_OK;
-    if (config == NULL || mapping == NULL) {
-        rc = dr_fail_nomem(err);
-        goto out;
-    }
-    rc = dr_files_load_json(config, &out->config, err);
+    enum dr_code rc = dr_files_load_json(config, &out->config, err);
     if (rc == DR_OK || rc == DR_CORRUPT) {
         rc = dr_files_load_json(mapping, &raw, err);
     }
@@ -180,7 +175,6 @@ static enum dr_code read_folder(const char *folder, struct folder_facts *out, st
     rc = rc == DR_CORRUPT ? DR_OK : rc;
     json_int_t index = dr_json_get_integer(out->config, "log_index");
     out->log_index = index > 0 ? (uint64_t)index : 0;
-out:
     if (rc != DR_OK) {
         forget_facts(out);
     }
@@ -194,8 +188,8 @@ static enum dr_code put_json(const char *folder, const char *name, const json_t 
 {
     DR_AUTO(free) char *path = join_path(folder, name);
     DR_AUTO(free) char *text = dr_json_text(value);
-    if (path == NULL || text == NULL) {
-        return dr_fail_nomem(err);
+    if (text == NULL) {
+        return dr_fail_text(err);
     }
     return dr_file_replace(path, text, strlen(text), err);
 }
@@ -204,9 +198,6 @@ static enum dr_code put_json(const char *folder, const char *name, const json_t 
 static enum dr_code drop_file(const char *folder, const char *name, struct dr_err *err)
 {
     DR_AUTO(free) char *path = join_path(folder, name);
-    if (path == NULL) {
-        return dr_fail_nomem(err);
-    }
     int failure = dr_fault_io_pass();
     if (failure == 0 && unlink(path) != 0 && errno != ENOENT) {
         failure = errno;
@@ -259,9 +250,6 @@ static enum dr_code drop_collection(const char *root, const char *name, uint64_t
     struct folder_facts facts = {0};
     DR_AUTO(free) char *folder = join_path(root, name);
     enum dr_code rc = DR_OK;
-    if (folder == NULL) {
-        return dr_fail_nomem(err);
-    }
     if (access(folder, F_OK) != 0) {
         goto out;
     }
@@ -306,9 +294,9 @@ static enum dr_code write_collection(const char *root, const struct dr_collectio
     DR_AUTO(json) json_t *mapping = dr_files_render_mapping(info);
     DR_AUTO(json) json_t *config = dr_files_render_config(info);
     DR_AUTO(free) char *name = dr_files_name_folder(info->name, info->uuid);
-    DR_AUTO(free) char *folder = name == NULL ? NULL : join_path(root, name);
-    if (mapping == NULL || config == NULL || folder == NULL) {
-        rc = dr_fail_nomem(err);
+    DR_AUTO(free) char *folder = join_path(root, name);
+    if (mapping == NULL || config == NULL) {
+        rc = dr_fail_text(err);
         goto out;
     }
     rc = read_folder(folder, &facts, err);
@@ -352,9 +340,6 @@ static enum dr_code drop_missing(const char *root, const struct dr_catalog *befo
             continue;
         }
         DR_AUTO(free) char *name = dr_files_name_folder(old->name, old->uuid);
-        if (name == NULL) {
-            return dr_fail_nomem(err);
-        }
         DR_TRY(drop_collection(root, name, dr_catalog_index(after), err));
     }
     return DR_OK;
@@ -378,7 +363,7 @@ static enum dr_code drop_strangers(const char *root, const struct dr_catalog *af
             continue;
         }
         DR_AUTO(free) char *folder = join_path(root, e->d_name);
-        rc = folder == NULL ? dr_fail_nomem(err) : drop_leftovers(folder, err);
+        rc = drop_leftovers(folder, err);
     }
     (void)closedir(d);
     return rc;
@@ -387,9 +372,6 @@ static enum dr_code drop_strangers(const char *root, const struct dr_catalog *af
 static enum dr_code make_root(const char *dir, char **root_out, struct dr_err *err)
 {
     *root_out = join_path(dir, "collections");
-    if (*root_out == NULL) {
-        return dr_fail_nomem(err);
-    }
     if (access(*root_out, F_OK) == 0) {
         return DR_OK;
     }

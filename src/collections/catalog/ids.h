@@ -27,7 +27,7 @@ int dr_shard_key_compare(const struct dr_shard_key *a,
 /* JSON: a string or an unsigned integer. DR_INPUT names `where`. */
 DR_MUST enum dr_code dr_shard_key_from_json(const json_t *j, const char *where,
                                             struct dr_shard_key *out, struct dr_err *err);
-json_t *dr_shard_key_to_json(const struct dr_shard_key *k); /* NULL when memory is short */
+json_t *dr_shard_key_to_json(const struct dr_shard_key *k); /* NULL if a text is not UTF-8 */
 /* For people and messages: "eu" in quotes, 7 without. Returns buf. */
 char *dr_shard_key_print(const struct dr_shard_key *k, char *buf, size_t buf_bytes);
 

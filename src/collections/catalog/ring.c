@@ -149,7 +149,7 @@ static void fill_line(const struct dr_ring *r, size_t bucket, struct line *line)
     }
 }
 
-static enum dr_code build_ring(struct dr_ring *r, struct dr_err *err)
+static void build_ring(struct dr_ring *r)
 {
     unsigned bits = BUCKET_BITS_MIN;
     r->node_count = r->shard_count * DR_RING_NODES_PER_SHARD;
@@ -161,16 +161,12 @@ static enum dr_code build_ring(struct dr_ring *r, struct dr_err *err)
     r->node = dr_malloc(((size_t)r->node_count + 1) * sizeof *r->node);
     r->first = dr_calloc(buckets + 1, sizeof *r->first);
     r->line_memory = dr_malloc((buckets + 1) * sizeof *r->line);
-    if (r->node == NULL || r->first == NULL || r->line_memory == NULL) {
-        return dr_fail_nomem(err);
-    }
     size_t past = (uintptr_t)r->line_memory % sizeof *r->line;
     r->line = (void *)((char *)r->line_memory + (past == 0 ? 0 : sizeof *r->line - past));
     fill_nodes(r, buckets);
     for (size_t b = 0; b < buckets; b++) {
         fill_line(r, b, &r->line[b]);
     }
-    return DR_OK;
 }
 
 enum dr_code dr_ring_create(const uint32_t *shard_id, uint32_t count, struct dr_ring **out,
@@ -183,9 +179,6 @@ enum dr_code dr_ring_create(const uint32_t *shard_id, uint32_t count, struct dr_
     }
     enum dr_code rc = DR_OK;
     struct dr_ring *r = dr_calloc(1, sizeof *r);
-    if (r == NULL) {
-        return dr_fail_nomem(err);
-    }
     r->shard_count = count;
     if (count == 1) {
         r->only_shard_id = shard_id[0];
@@ -194,10 +187,6 @@ enum dr_code dr_ring_create(const uint32_t *shard_id, uint32_t count, struct dr_
         goto out;
     }
     r->shard_id = dr_memdup(shard_id, (size_t)count * sizeof *shard_id);
-    if (r->shard_id == NULL) {
-        rc = dr_fail_nomem(err);
-        goto out;
-    }
     qsort(r->shard_id, count, sizeof *r->shard_id, compare_ids);
     for (uint32_t i = 1; i < count; i++) {
         if (r->shard_id[i] == r->shard_id[i - 1]) {
@@ -205,7 +194,7 @@ enum dr_code dr_ring_create(const uint32_t *shard_id, uint32_t count, struct dr_
             goto out;
         }
     }
-    rc = build_ring(r, err);
+    build_ring(r);
 out:
     if (rc != DR_OK) {
         dr_ring_destroy(r);

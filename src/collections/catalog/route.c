@@ -132,9 +132,6 @@ enum dr_code dr_selector_from_json(const json_t *j, struct dr_arena *a, struct d
                        DR_SELECTOR_KEYS_MAX);
     }
     out->key = dr_arena_alloc(a, count * sizeof *out->key);
-    if (out->key == NULL) {
-        return dr_fail_nomem(err);
-    }
     if (json_is_object(j)) {
         return read_fallback(j, out, err);
     }

@@ -27,24 +27,13 @@ enum dr_code dr_alias_table_create(const struct dr_alias *alias, uint32_t count,
     *out = NULL;
     enum dr_code rc = DR_OK;
     struct dr_alias_table *t = dr_calloc(1, sizeof *t);
-    if (t == NULL) {
-        return dr_fail_nomem(err);
-    }
     t->refs = 1;
     t->count = count;
     t->arena = dr_arena_create(512);
-    t->alias = t->arena == NULL ? NULL : dr_arena_alloc(t->arena, (count + 1) * sizeof *t->alias);
-    if (t->alias == NULL) {
-        rc = dr_fail_nomem(err);
-        goto out;
-    }
+    t->alias = dr_arena_alloc(t->arena, (count + 1) * sizeof *t->alias);
     for (uint32_t i = 0; i < count; i++) {
         t->alias[i].name = dr_arena_strdup(t->arena, alias[i].name);
         t->alias[i].collection = dr_arena_strdup(t->arena, alias[i].collection);
-        if (t->alias[i].name == NULL || t->alias[i].collection == NULL) {
-            rc = dr_fail_nomem(err);
-            goto out;
-        }
     }
     qsort(t->alias, count, sizeof *t->alias, compare_aliases);
     for (uint32_t i = 1; i < count; i++) {
@@ -87,9 +76,6 @@ enum dr_code dr_peer_table_create(const struct dr_peer *peer, uint32_t count,
 {
     *out = NULL;
     struct dr_peer_table *t = dr_calloc(1, sizeof *t + count * sizeof t->peer[0]);
-    if (t == NULL) {
-        return dr_fail_nomem(err);
-    }
     t->refs = 1;
     t->count = count;
     if (count > 0) {
@@ -111,9 +97,6 @@ enum dr_code dr_catalog_create(const struct dr_section *section, struct dr_catal
 {
     *out = NULL;
     struct dr_catalog *c = dr_calloc(1, sizeof *c);
-    if (c == NULL) {
-        return dr_fail_nomem(err);
-    }
     c->refs = 1;
     c->section = section;
     enum dr_code rc = dr_alias_table_create(NULL, 0, &c->aliases, err);
@@ -152,25 +135,17 @@ void dr_catalog_unref(struct dr_catalog *c)
     dr_free(c);
 }
 
-enum dr_code dr_apply_clone(struct dr_apply *a)
+void dr_apply_clone(struct dr_apply *a)
 {
     const struct dr_catalog *c = a->before;
-    struct dr_err *err = a->err;
     if (a->after != NULL) {
-        return DR_OK;
+        return;
     }
     struct dr_catalog *copy = dr_calloc(1, sizeof *copy);
-    if (copy == NULL) {
-        return dr_fail_nomem(err);
-    }
     copy->refs = 1;
     copy->index = a->index;
     copy->room = c->count + 1;
-    copy->collection = dr_calloc(copy->room, sizeof(struct dr_collection *));
-    if (copy->collection == NULL) {
-        dr_catalog_unref(copy);
-        return dr_fail_nomem(err);
-    }
+    copy->collection = dr_calloc(copy->room, sizeof(struct dr_catalog_collection *));
     for (uint32_t i = 0; i < c->count; i++) {
         copy->collection[i] = dr_collection_ref(c->collection[i]);
     }
@@ -185,7 +160,6 @@ enum dr_code dr_apply_clone(struct dr_apply *a)
         c->section->ref(c->section_state);
     }
     a->after = copy;
-    return DR_OK;
 }
 
 bool dr_catalog_position(const struct dr_catalog *c, const char *name, uint32_t *at_out)
@@ -209,7 +183,7 @@ bool dr_catalog_position(const struct dr_catalog *c, const char *name, uint32_t 
     return false;
 }
 
-void dr_catalog_put(struct dr_catalog *c, struct dr_collection *collection)
+void dr_catalog_put(struct dr_catalog *c, struct dr_catalog_collection *collection)
 {
     uint32_t at = 0;
     if (dr_catalog_position(c, collection->info.name, &at)) {
@@ -219,7 +193,7 @@ void dr_catalog_put(struct dr_catalog *c, struct dr_collection *collection)
     }
     assert(c->count < c->room);
     memmove(c->collection + at + 1, c->collection + at,
-            (c->count - at) * sizeof(struct dr_collection *));
+            (c->count - at) * sizeof(struct dr_catalog_collection *));
     c->collection[at] = collection;
     c->count++;
 }
@@ -230,10 +204,10 @@ void dr_catalog_take_out(struct dr_catalog *c, uint32_t at)
     dr_collection_unref(c->collection[at]);
     c->count--;
     memmove(c->collection + at, c->collection + at + 1,
-            (c->count - at) * sizeof(struct dr_collection *));
+            (c->count - at) * sizeof(struct dr_catalog_collection *));
 }
 
-const struct dr_collection *dr_catalog_collection(const struct dr_catalog *c, uint32_t i)
+const struct dr_catalog_collection *dr_catalog_collection(const struct dr_catalog *c, uint32_t i)
 {
     assert(i < c->count);
     return c->collection[i];

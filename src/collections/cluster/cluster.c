@@ -26,23 +26,19 @@ static void note_failure(void *arg, const struct dr_err *why)
     dr_log_err(c->log, DR_LOG_ERROR, "this raft peer has stopped for good", why);
 }
 
-static bool copy_if(char **out, const char *text)
+static void copy_if(char **out, const char *text)
 {
     *out = text == NULL ? NULL : dr_strdup(text);
-    return text == NULL || *out != NULL;
 }
 
 /* "http://host/" and "http://host" are the same peer. */
-static bool copy_uri(char **out, const char *text)
+static void copy_uri(char **out, const char *text)
 {
-    if (!copy_if(out, text)) {
-        return false;
-    }
+    copy_if(out, text);
     size_t len = *out == NULL ? 0 : strlen(*out);
     while (len > 0 && (*out)[len - 1] == '/') {
         (*out)[--len] = '\0';
     }
-    return true;
 }
 
 static enum dr_code copy_config(struct dr_cluster *c, const struct dr_cluster_config *config,
@@ -60,11 +56,12 @@ static enum dr_code copy_config(struct dr_cluster *c, const struct dr_cluster_co
     if (config->peer_token != NULL) {
         c->authorization = dr_asprintf("Bearer %s", config->peer_token);
     }
-    if (!copy_if(&c->dir, config->dir) || !copy_if(&c->ca_file, config->ca_file) ||
-        !copy_if(&c->raft_listen, config->raft_listen) ||
-        !copy_uri(&c->api_uri, config->api_uri == NULL ? "" : config->api_uri) ||
-        !copy_uri(&c->join_uri, config->join_uri) ||
-        (config->peer_token != NULL && c->authorization == NULL)) {
+    copy_if(&c->dir, config->dir);
+    copy_if(&c->ca_file, config->ca_file);
+    copy_if(&c->raft_listen, config->raft_listen);
+    copy_uri(&c->api_uri, config->api_uri == NULL ? "" : config->api_uri);
+    copy_uri(&c->join_uri, config->join_uri);
+    if (config->peer_token != NULL && c->authorization == NULL) {
         return dr_fail_nomem(err);
     }
     return DR_OK;
@@ -118,9 +115,6 @@ static void announce_alone(struct dr_cluster *c)
     struct dr_err err = {0};
     uint64_t leader = 0;
     struct dr_node_status *s = dr_calloc(1, sizeof *s);
-    if (s == NULL) {
-        return; /* the keeper tries again */
-    }
     dr_node_status(c->node, s);
     bool is_alone = s->is_voter && s->member_count == 1;
     dr_free(s);
@@ -154,9 +148,6 @@ enum dr_code dr_cluster_start_tuned(const struct dr_cluster_config *config,
 {
     *out = NULL;
     struct dr_cluster *c = dr_calloc(1, sizeof *c);
-    if (c == NULL) {
-        return dr_fail_nomem(err);
-    }
     if (tuning != NULL) {
         c->tuning = *tuning;
     }
@@ -290,9 +281,6 @@ json_t *dr_cluster_info(struct dr_cluster *c)
     }
     DR_AUTO(free)
     struct dr_node_status *s = dr_calloc(1, sizeof *s); /* large: it lists the members */
-    if (s == NULL) {
-        return NULL;
-    }
     struct dr_catalog *cat = dr_cluster_catalog(c);
     dr_node_status(c->node, s);
     info = json_pack("{s:s, s:I, s:{}}", "status", "enabled", "peer_id", (json_int_t)c->id,
@@ -372,10 +360,6 @@ bool dr_cluster_is_ready(struct dr_cluster *c, char *why, size_t why_bytes)
     (void)pthread_mutex_unlock(&c->lock);
     dr_copy_text(why, why_bytes, "");
     struct dr_node_status *s = dr_calloc(1, sizeof *s);
-    if (s == NULL) {
-        dr_copy_text(why, why_bytes, dr_code_text(DR_NOMEM));
-        return false;
-    }
     dr_node_status(c->node, s);
     bool is_ready = was_ready ? does_run(s, why, why_bytes) : look_ready(c, s, why, why_bytes);
     dr_free(s);

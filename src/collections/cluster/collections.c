@@ -176,7 +176,7 @@ void dr_cluster_list_keys(struct dr_cluster *c, const struct dr_cluster_caller *
         goto out;
     }
     result = json_object(); /* auto: the field is absent */
-    if (result != NULL && info->method == DR_SHARDING_CUSTOM) {
+    if (info->method == DR_SHARDING_CUSTOM) {
         json_t *keys = json_array();
         for (uint32_t i = 0; keys != NULL && i < info->key_ring_count; i++) {
             json_t *key = dr_shard_key_to_json(&info->key_ring[i].key);
@@ -217,10 +217,6 @@ static json_t *translate_drop(const struct dr_catalog *cat, const char *collecti
     const json_t *confirm = json_object_get(body, "confirm_drop_promoted");
     const struct dr_collection_info *info = dr_catalog_find(cat, collection);
     json_t *copy = json_pack("{s:O*, s:O*}", "shard_key", given, "confirm", confirm);
-    if (copy == NULL) {
-        (void)dr_fail_nomem(err);
-        return NULL;
-    }
     if (info != NULL && info->has_default_key && info->key_ring_count > 1 &&
         !json_is_true(confirm) && dr_shard_key_from_json(given, "shard_key", &key, err) == DR_OK &&
         dr_shard_key_compare(&info->default_key, &key) == 0) {

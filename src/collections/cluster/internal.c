@@ -12,10 +12,6 @@
 static void say_hello(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply)
 {
     DR_AUTO(free) struct dr_node_status *s = dr_calloc(1, sizeof *s);
-    if (s == NULL) {
-        dr_reply_give(reply, NULL);
-        return;
-    }
     dr_node_status(c->node, s);
     uint32_t format = c->tuning.announced_format;
     format = format == UINT32_MAX ? 0 : format == 0 ? DR_CATALOG_FORMAT : format;
@@ -45,10 +41,6 @@ static void wait_commit(struct dr_cluster *c, const json_t *body, struct dr_clus
         }
     }
     DR_AUTO(free) struct dr_node_status *s = dr_calloc(1, sizeof *s);
-    if (s == NULL) {
-        dr_reply_give(reply, NULL);
-        return;
-    }
     dr_node_status(c->node, s);
     dr_reply_give(reply, json_pack("{s:I, s:I}", "commit", (json_int_t)s->commit_index, "applied",
                                    (json_int_t)s->applied_index));

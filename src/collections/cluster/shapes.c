@@ -36,7 +36,7 @@ static json_t *shape_hnsw(const struct dr_collection_info *info)
     json_t *hnsw =
         json_pack("{s:i, s:i, s:i}", "m", 16, "ef_construct", 100, "full_scan_threshold", 10000);
     const json_t *given = json_object_get(info->metadata, "hnsw_config");
-    if (hnsw != NULL && json_is_object(given) && json_object_update(hnsw, (json_t *)given) != 0) {
+    if (json_is_object(given) && json_object_update(hnsw, (json_t *)given) != 0) {
         json_decref(hnsw);
         return NULL;
     }

@@ -34,8 +34,8 @@ void dr_bootstrap_note(struct dr_cluster *c, json_t *peers)
     }
     json_t *note = json_pack("{s:s, s:O}", "raft", c->raft_listen, "peers", peers);
     DR_AUTO(free) char *text = note == NULL ? NULL : dr_json_text(note);
-    enum dr_code rc = text == NULL ? dr_fail_nomem(&err)
-                                   : dr_file_replace(c->note_path, text, strlen(text), &err);
+    enum dr_code rc =
+        text == NULL ? dr_fail_text(&err) : dr_file_replace(c->note_path, text, strlen(text), &err);
     if (rc != DR_OK) {
         dr_log_err(c->log, DR_LOG_WARN,
                    "cannot note the other peers: add --peers, or leave --bootstrap out from now on",
@@ -116,7 +116,7 @@ static enum dr_code ask_others(struct dr_cluster *c, struct other_peers *others,
                    "the other peers have a cluster: rejoining it instead of starting a new one",
                    "through=%s rejoining=yes", call->uri);
             c->join_uri = dr_strdup(call->uri);
-            rc = c->join_uri == NULL ? dr_fail_nomem(err) : DR_OK;
+            rc = DR_OK;
             break;
         }
         if (dr_peers_judge(call, NULL) != DR_OK) {
@@ -145,33 +145,25 @@ static enum dr_code wait_for_others(struct dr_cluster *c, struct other_peers *ot
 }
 
 /* A note that exists is kept current even without --bootstrap. */
-static enum dr_code find_note(struct dr_cluster *c, const struct dr_cluster_config *config,
-                              struct dr_err *err)
+static void find_note(struct dr_cluster *c, const struct dr_cluster_config *config)
 {
     char *real = realpath(config->data_dir, NULL);
     c->note_path = dr_asprintf("%s.peers", real == NULL ? config->data_dir : real);
     free(real); /* libc's */
-    if (c->note_path == NULL) {
-        return dr_fail_nomem(err);
-    }
     if (!config->is_bootstrap && access(c->note_path, F_OK) != 0) {
         dr_free(c->note_path);
         c->note_path = NULL;
     }
-    return DR_OK;
 }
 
 enum dr_code dr_bootstrap_check(struct dr_cluster *c, const struct dr_cluster_config *config,
                                 struct dr_err *err)
 {
     DR_AUTO(free) struct other_peers *others = dr_calloc(1, sizeof *others);
-    if (others == NULL) {
-        return dr_fail_nomem(err);
-    }
     if (config->peer_uris != NULL) {
         DR_TRY(read_option(c, config->peer_uris, others, err));
     } else if (config->data_dir != NULL) {
-        DR_TRY(find_note(c, config, err));
+        find_note(c, config);
     }
     if (!config->is_bootstrap || dr_node_has_log(c->dir)) {
         return DR_OK;

@@ -59,7 +59,7 @@ struct dr_cluster_reply {
 };
 void dr_cluster_reply_fini(struct dr_cluster_reply *r);
 void dr_reply_err(struct dr_cluster_reply *r, const struct dr_err *err);
-/* Takes the reference; NULL means that memory is short. */
+/* Takes the reference. */
 void dr_reply_give(struct dr_cluster_reply *r, json_t *result);
 
 /* Qdrant's write orderings and read consistencies; see docs/points.md. */

@@ -92,7 +92,7 @@ void dr_cluster_force_election(struct dr_cluster *c, const struct dr_cluster_cal
         return;
     }
     DR_AUTO(free) struct election *e = dr_calloc(1, sizeof *e);
-    enum dr_code rc = e == NULL ? dr_fail_nomem(&err) : elect(c, who, e, &err);
+    enum dr_code rc = elect(c, who, e, &err);
     if (rc == DR_OK) {
         dr_reply_true(reply);
     } else {

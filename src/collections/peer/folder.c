@@ -104,9 +104,6 @@ static enum dr_code ask_others(struct dr_cluster *c, bool *is_stale_out, struct 
     uint32_t listed = (uint32_t)json_array_size(peers);
     uint32_t count = listed + (c->join_uri != NULL);
     struct peer_call *call = dr_calloc(count + 1, sizeof *call);
-    if (call == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint32_t i = 0; i < count; i++) {
         const json_t *peer = json_array_get(peers, i);
         const char *uri = i < listed ? dr_json_get_text(peer, "uri") : c->join_uri;
@@ -129,9 +126,6 @@ static enum dr_code ask_others(struct dr_cluster *c, bool *is_stale_out, struct 
 static enum dr_code load(const struct dr_cluster *c, json_t **out, struct dr_err *err)
 {
     DR_AUTO(free) char *path = dr_asprintf("%s/folder.json", c->dir);
-    if (path == NULL) {
-        return dr_fail_nomem(err);
-    }
     return access(path, F_OK) == 0 ? dr_json_load(path, out, err) : DR_OK;
 }
 
@@ -190,8 +184,8 @@ static enum dr_code save(struct dr_cluster *c, const struct dr_catalog *cat, str
     }
     DR_AUTO(free) char *path = dr_asprintf("%s/folder.json", c->dir);
     DR_AUTO(free) char *text = file == NULL ? NULL : dr_json_text(file);
-    if (path == NULL || text == NULL) {
-        return dr_fail_nomem(err);
+    if (text == NULL) {
+        return dr_fail_text(err);
     }
     DR_TRY(dr_file_replace(path, text, strlen(text), err));
     json_decref(c->folder_file);

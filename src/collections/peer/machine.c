@@ -118,17 +118,13 @@ enum dr_code dr_catalog_fsm_create(const struct dr_section *section, const char 
 {
     *out = (struct dr_fsm){0};
     struct catalog_machine *m = dr_calloc(1, sizeof *m);
-    if (m == NULL) {
-        return dr_fail_nomem(err);
-    }
     (void)pthread_mutex_init(&m->lock, NULL);
     m->section = section;
     m->log = log;
     m->on_change = on_change;
     m->on_change_arg = on_change_arg;
     m->dir = dr_strdup(dir);
-    enum dr_code rc =
-        m->dir == NULL ? dr_fail_nomem(err) : dr_catalog_create(section, &m->state, err);
+    enum dr_code rc = dr_catalog_create(section, &m->state, err);
     if (rc != DR_OK) {
         destroy_machine(m);
         return rc;

@@ -38,9 +38,6 @@ enum dr_code dr_member_announce(struct dr_cluster *c, struct dr_err *err)
     DR_AUTO(free) char *entry = NULL;
     describe_self(c, &self);
     struct dr_node_status *s = dr_calloc(1, sizeof *s);
-    if (s == NULL) {
-        return dr_fail_nomem(err);
-    }
     dr_node_status(c->node, s);
     bool is_known_leader = s->leader_id != 0;
     bool is_voter = s->is_voter;
@@ -73,9 +70,6 @@ enum dr_code dr_member_announce(struct dr_cluster *c, struct dr_err *err)
 static bool is_member(struct dr_cluster *c)
 {
     DR_AUTO(free) struct dr_node_status *s = dr_calloc(1, sizeof *s);
-    if (s == NULL) {
-        return false;
-    }
     dr_node_status(c->node, s);
     bool is_in = s->is_voter;
     struct dr_catalog *cat = dr_cluster_catalog(c);
@@ -97,7 +91,7 @@ enum dr_code dr_member_join(struct dr_cluster *c, struct dr_err *err)
                           self.uri, "raft", self.raft, "format", (json_int_t)self.format, "version",
                           self.version, "timeout_ms", (json_int_t)JOIN_MS);
     if (call.body == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     dr_peers_ask(c, &call, 1, JOIN_MS + 1000);
     enum dr_code rc = dr_peers_judge(&call, err);
@@ -147,9 +141,6 @@ static enum dr_code check_newcomer(struct dr_cluster *c, const struct dr_peer *p
                                    struct dr_err *err)
 {
     DR_AUTO(free) struct dr_node_status *s = dr_calloc(1, sizeof *s);
-    if (s == NULL) {
-        return dr_fail_nomem(err);
-    }
     dr_node_status(c->node, s);
     for (uint32_t i = 0; i < s->member_count; i++) {
         if (s->member[i].id == p->id && strcmp(s->member[i].address, p->raft) != 0) {
@@ -211,12 +202,10 @@ void dr_member_take_in(struct dr_cluster *c, const json_t *body, struct dr_clust
 static bool is_raft_member(struct dr_cluster *c, uint64_t id)
 {
     DR_AUTO(free) struct dr_node_status *s = dr_calloc(1, sizeof *s);
-    bool is_in = s == NULL; /* when in doubt, ask the leader */
-    if (s != NULL) {
-        dr_node_status(c->node, s);
-        for (uint32_t i = 0; i < s->member_count; i++) {
-            is_in = is_in || s->member[i].id == id;
-        }
+    bool is_in = false; /* when in doubt, ask the leader */
+    dr_node_status(c->node, s);
+    for (uint32_t i = 0; i < s->member_count; i++) {
+        is_in = is_in || s->member[i].id == id;
     }
     return is_in;
 }
@@ -251,9 +240,7 @@ void dr_cluster_remove_peer(struct dr_cluster *c, const struct dr_cluster_caller
         json_decref(p.result.value);
     }
     json_t *body = json_pack("{s:I}", "id", (json_int_t)id);
-    rc = body == NULL
-             ? dr_fail_nomem(&err)
-             : dr_lead_or_ask(c, "remove", body, dr_caller_timeout(who), dr_lead_remove, &err);
+    rc = dr_lead_or_ask(c, "remove", body, dr_caller_timeout(who), dr_lead_remove, &err);
     json_decref(body);
     if (rc != DR_OK) {
         dr_reply_err(reply, &err);
@@ -273,9 +260,8 @@ void dr_cluster_transfer_leader(struct dr_cluster *c, uint64_t id, struct dr_clu
         return;
     }
     DR_AUTO(json) json_t *body = json_pack("{s:I}", "id", (json_int_t)id);
-    enum dr_code rc = body == NULL ? dr_fail_nomem(&err)
-                                   : dr_lead_or_ask(c, "transfer", body, DR_CLUSTER_TIMEOUT_MS,
-                                                    dr_lead_transfer, &err);
+    enum dr_code rc =
+        dr_lead_or_ask(c, "transfer", body, DR_CLUSTER_TIMEOUT_MS, dr_lead_transfer, &err);
     if (rc != DR_OK) {
         dr_reply_err(reply, &err);
         return;
@@ -289,9 +275,6 @@ static enum dr_code ask_confirmed_commit(struct dr_cluster *c, uint64_t timeout_
 {
     DR_AUTO(json) json_t *body = json_object();
     DR_AUTO(free) struct dr_node_status *s = dr_calloc(1, sizeof *s);
-    if (body == NULL || s == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_lead_or_ask(c, "barrier", body, timeout_ms, dr_lead_barrier, err));
     dr_node_status(c->node, s);
     if (!dr_cluster_ask_commit(c, s, index_out)) {

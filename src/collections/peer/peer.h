@@ -263,5 +263,5 @@ bool dr_reply_need_cluster(const struct dr_cluster *c, struct dr_cluster_reply *
 /* The collection, or 404 in the reply. */
 const struct dr_collection_info *dr_reply_find(const struct dr_catalog *cat, const char *name,
                                                struct dr_cluster_reply *r);
-/* Set j[name], taking the reference; false when memory is short. */
+/* Set j[name], taking the reference; false if a text is not UTF-8. */
 bool dr_shape_set(json_t *j, const char *name, json_t *value);

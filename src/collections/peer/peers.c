@@ -25,10 +25,6 @@ static struct http_spare *borrow_http(struct dr_cluster *c, struct dr_err *err)
         return spare;
     }
     spare = dr_calloc(1, sizeof *spare);
-    if (spare == NULL) {
-        dr_note_nomem(err);
-        return NULL;
-    }
     const struct dr_http_config config = {
         .connections_max = DR_PEERS_MAX, .ca_file = c->ca_file, .connect_timeout_ms = PEER_LOOK_MS};
     enum dr_code rc = dr_http_create(&config, &spare->http, err);
@@ -106,8 +102,8 @@ static enum dr_code start_call(struct dr_cluster *c, struct dr_http *http, struc
 {
     DR_AUTO(free) char *url = dr_asprintf("%s/internal/%s", call->uri, call->name);
     DR_AUTO(free) char *text = dr_json_text(call->body);
-    if (url == NULL || text == NULL) {
-        return dr_fail_nomem(err);
+    if (text == NULL) {
+        return dr_fail_text(err);
     }
     const struct dr_http_request request = {.method = "POST",
                                             .url = url,
@@ -206,7 +202,7 @@ struct peer_call *dr_peers_ask_all(struct dr_cluster *c, const char *name, json_
     uint32_t peers = dr_catalog_peer_count(cat);
     uint32_t count = 0;
     struct peer_call *call = dr_calloc(peers + 1, sizeof *call);
-    for (uint32_t i = 0; call != NULL && i < peers; i++) {
+    for (uint32_t i = 0; i < peers; i++) {
         const struct dr_peer *p = dr_catalog_peer_at(cat, i);
         if (p->id != c->id) {
             dr_peers_address(cat, p->id, &call[count]);
@@ -217,9 +213,7 @@ struct peer_call *dr_peers_ask_all(struct dr_cluster *c, const char *name, json_
     }
     dr_catalog_unref(cat);
     *count_out = count;
-    if (call != NULL) {
-        dr_peers_ask(c, call, count, timeout_ms);
-    }
+    dr_peers_ask(c, call, count, timeout_ms);
     return call;
 }
 
@@ -231,10 +225,8 @@ uint32_t dr_peers_settle(struct dr_cluster *c, uint64_t index, uint64_t timeout_
     json_t *body =
         json_pack("{s:I, s:I}", "index", (json_int_t)index, "timeout_ms", (json_int_t)wait_ms);
     struct peer_call *call = NULL;
-    if (body != NULL) {
-        call = dr_peers_ask_all(c, "commit", body, wait_ms + 500, &count);
-    }
-    for (uint32_t i = 0; call != NULL && i < count; i++) {
+    call = dr_peers_ask_all(c, "commit", body, wait_ms + 500, &count);
+    for (uint32_t i = 0; i < count; i++) {
         if (dr_peers_judge(&call[i], NULL) != DR_OK) {
             behind++;
             dr_log(c->log, DR_LOG_WARN, "a peer has not applied a change yet",

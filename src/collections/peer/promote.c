@@ -28,9 +28,7 @@ static bool check_quorum(struct dr_cluster *c, uint64_t timeout_ms, struct dr_cl
 {
     struct dr_err err = {0};
     DR_AUTO(json) json_t *body = json_object();
-    enum dr_code rc = body == NULL
-                          ? dr_fail_nomem(&err)
-                          : dr_lead_or_ask(c, "barrier", body, timeout_ms, dr_lead_barrier, &err);
+    enum dr_code rc = dr_lead_or_ask(c, "barrier", body, timeout_ms, dr_lead_barrier, &err);
     if (rc != DR_OK) {
         dr_reply_fail(reply, DR_CLASS_UNAVAILABLE,
                       "the cluster has no quorum, so nothing can be promoted: %s", err.msg);
@@ -71,12 +69,7 @@ static bool check_peers(struct dr_cluster *c, uint64_t timeout_ms, struct dr_clu
     bool is_good = true;
     uint64_t wait_ms = timeout_ms < PEER_LOOK_MS ? timeout_ms : PEER_LOOK_MS;
     DR_AUTO(json) json_t *body = json_object();
-    struct peer_call *call =
-        body == NULL ? NULL : dr_peers_ask_all(c, "hello", body, wait_ms, &count);
-    if (call == NULL) {
-        dr_reply_give(reply, NULL);
-        is_good = false;
-    }
+    struct peer_call *call = dr_peers_ask_all(c, "hello", body, wait_ms, &count);
     uint32_t reachable = 1;
     for (uint32_t i = 0; is_good && i < count; i++) {
         reachable += call[i].failure == DR_HTTP_NONE;
@@ -154,8 +147,7 @@ static void give_result(struct dr_cluster *c, const char *collection, bool is_pr
             json_pack("{s:b, s:I, s:I, s:s}", "promoted", (int)is_promoted, "shards",
                       (json_int_t)(ring == NULL ? 0 : ring->shard_count), "shard_number",
                       (json_int_t)info->shard_number, "shard_number_means", "shards per key");
-        if (j != NULL &&
-            !dr_shape_set(j, "default_shard_key", dr_shard_key_to_json(&info->default_key))) {
+        if (!dr_shape_set(j, "default_shard_key", dr_shard_key_to_json(&info->default_key))) {
             json_decref(j);
             j = NULL;
         }

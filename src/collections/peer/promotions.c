@@ -109,7 +109,7 @@ static json_t *render_one(const struct promotion *p)
 static char *render_all(struct dr_cluster *c)
 {
     DR_AUTO(json) json_t *list = json_array();
-    bool is_whole = list != NULL;
+    bool is_whole = true;
     (void)pthread_mutex_lock(&c->lock);
     const struct promotion *p = find_before(c, UINT64_MAX);
     for (; is_whole && p != NULL; p = find_before(c, p->number)) {
@@ -130,9 +130,8 @@ static void save(struct dr_cluster *c)
     (void)pthread_mutex_lock(&c->record_lock);
     DR_AUTO(free) char *path = make_path(c);
     DR_AUTO(free) char *text = render_all(c);
-    enum dr_code rc = path == NULL || text == NULL
-                          ? dr_fail_nomem(&err)
-                          : dr_file_replace(path, text, strlen(text), &err);
+    enum dr_code rc =
+        text == NULL ? dr_fail_nomem(&err) : dr_file_replace(path, text, strlen(text), &err);
     (void)pthread_mutex_unlock(&c->record_lock);
     if (rc != DR_OK) {
         dr_log_err(c->log, DR_LOG_WARN, "the record of promotions was not written", &err);
@@ -234,9 +233,7 @@ void dr_promotions_load(struct dr_cluster *c)
     size_t bytes = 0;
     enum dr_code rc = DR_OK;
     DR_AUTO(free) char *path = make_path(c);
-    if (path == NULL) {
-        rc = dr_fail_nomem(&err);
-    } else if (access(path, F_OK) == 0 || errno != ENOENT) {
+    if (access(path, F_OK) == 0 || errno != ENOENT) {
         rc = dr_file_load(path, RECORD_BYTES_MAX, &text, &bytes, &err);
         if (rc == DR_OK) {
             rc = read_all(c, text, bytes, &err);
@@ -381,7 +378,7 @@ void dr_cluster_promotions(struct dr_cluster *c, const struct dr_cluster_caller 
     const struct dr_collection_info *info =
         collection == NULL ? NULL : dr_catalog_find(cat, collection);
     json_t *list = json_array();
-    bool is_whole = list != NULL;
+    bool is_whole = true;
     (void)pthread_mutex_lock(&c->lock);
     const struct promotion *p = find_before(c, UINT64_MAX);
     for (; is_whole && p != NULL; p = find_before(c, p->number)) {

@@ -58,7 +58,7 @@ static enum dr_code forward(struct dr_cluster *c, uint64_t leader_id, const char
     }
     call.body = json_pack("{s:s, s:I}", "entry", entry, "timeout_ms", (json_int_t)timeout_ms);
     if (call.body == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     dr_peers_ask(c, &call, 1, (uint64_t)timeout_ms + ANSWER_GRACE_MS);
     if (call.failure == DR_HTTP_CONNECT) {
@@ -254,7 +254,7 @@ static enum dr_code ask_leader(struct dr_cluster *c, uint64_t leader_id, const c
     if (call.body == NULL ||
         !dr_shape_set(call.body, "timeout_ms", json_integer((json_int_t)timeout_ms))) {
         json_decref(call.body);
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     dr_peers_ask(c, &call, 1, (uint64_t)timeout_ms + ANSWER_GRACE_MS);
     if (call.failure != DR_HTTP_NONE) {

@@ -71,7 +71,7 @@ enum dr_code dr_cluster_change_section(struct dr_cluster *c, const json_t *entry
     DR_AUTO(free)
     char *text = json_object_update(whole, (json_t *)entry) == 0 ? dr_json_text(whole) : NULL;
     json_decref(whole);
-    enum dr_code rc = text == NULL ? dr_fail_nomem(err) : catch_up(c, DR_CLUSTER_TIMEOUT_MS, err);
+    enum dr_code rc = text == NULL ? dr_fail_text(err) : catch_up(c, DR_CLUSTER_TIMEOUT_MS, err);
     if (rc == DR_OK) {
         rc = check_peers(c, err);
     }

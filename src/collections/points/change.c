@@ -29,17 +29,16 @@ enum dr_code dr_change_make_doc(const json_t *vector, const json_t *payload, str
     if (payload != NULL && !json_is_null(payload) && !json_is_object(payload)) {
         return dr_fail(err, DR_INPUT, "payload: expected an object");
     }
-    if (doc == NULL ||
-        (vector != NULL && !json_is_null(vector) &&
-         json_object_set(doc, "vector", (json_t *)vector) != 0) ||
-        (payload != NULL && !json_is_null(payload) &&
-         json_object_set(doc, "payload", (json_t *)payload) != 0)) {
-        return dr_fail_nomem(err);
+    if (vector != NULL && !json_is_null(vector)) {
+        (void)json_object_set(doc, "vector", (json_t *)vector);
+    }
+    if (payload != NULL && !json_is_null(payload)) {
+        (void)json_object_set(doc, "payload", (json_t *)payload);
     }
     op->owned_doc = dr_json_text(doc);
     op->doc = op->owned_doc;
     if (op->doc == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     if (strlen(op->doc) > POINT_BYTES_MAX) {
         return dr_fail(err, DR_INPUT, "the point has %zu bytes; the limit is %d", strlen(op->doc),
@@ -77,7 +76,7 @@ static enum dr_code batch_vector(const json_t *vectors, size_t i, json_t **out, 
     }
     json_t *named = json_object();
     json_t *from = (json_t *)vectors; /* jansson's iterator only reads through it */
-    enum dr_code rc = named == NULL ? dr_fail_nomem(err) : DR_OK;
+    enum dr_code rc = DR_OK;
     for (void *at = json_object_iter(from); rc == DR_OK && at != NULL;
          at = json_object_iter_next(from, at)) {
         json_t *one = json_array_get(json_object_iter_value(at), i);
@@ -85,7 +84,7 @@ static enum dr_code batch_vector(const json_t *vectors, size_t i, json_t **out, 
             rc = dr_fail(err, DR_INPUT, "batch.vectors.%.64s: shorter than ids",
                          json_object_iter_key(at));
         } else if (json_object_set(named, json_object_iter_key(at), one) != 0) {
-            rc = dr_fail_nomem(err);
+            rc = dr_fail_text(err);
         }
     }
     if (rc != DR_OK) {
@@ -120,7 +119,7 @@ static enum dr_code read_ids(const struct dr_collection_info *info, const json_t
                              struct point_change *change, struct dr_err *err)
 {
     struct point_edit trial = {.info = info, .body = change->body, .doc = json_object()};
-    enum dr_code rc = trial.doc == NULL ? dr_fail_nomem(err) : DR_OK;
+    enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < change->count; i++) {
         trial.point = json_array_get(list, i);
         bool is_record = change->edit != NULL && json_is_object(trial.point);
@@ -175,9 +174,6 @@ enum dr_code dr_change_read(const struct dr_collection_info *info, const json_t 
                        batch != NULL ? "batch.ids" : "points", POINTS_IDS_MAX);
     }
     out->op = dr_calloc(count, sizeof *out->op);
-    if (out->op == NULL) {
-        return dr_fail_nomem(err);
-    }
     out->count = count;
     if (batch != NULL) {
         return read_batch(info, batch, out->op, err);

@@ -84,7 +84,7 @@ static enum dr_code open_range(struct dr_cluster *c, const struct comparison *m,
     if (r->seen == r->seen_max) {
         r->upto = r->last;
     }
-    return r->versions == NULL ? dr_fail_nomem(err) : rc;
+    return rc;
 }
 
 static void close_range(struct dr_cluster *c, struct range *r)
@@ -124,7 +124,7 @@ static enum dr_code store_points(struct dr_cluster *c, const struct comparison *
         dr_points_write_body(m->info, dr_catalog_index(m->cat), m->shard_id, true, NULL, 0);
     dr_json_put(&body, "points", json_incref(points));
     if (body == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     dr_points_write_here(c, body, &reply);
     bool is_stored = json_is_false(json_object_get(reply.result, "stale"));

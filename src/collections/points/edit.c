@@ -89,7 +89,7 @@ static enum dr_code update_vectors(const struct point_edit *e, struct dr_err *er
     DR_TRY(dr_vectors_check(e->info, given, err));
     DR_AUTO(json) json_t *named = by_name(json_object_get(e->doc, "vector"));
     if (json_object_update_new(named, by_name(given)) != 0) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return put_vectors(e->doc, named, err);
 }

@@ -49,7 +49,7 @@ static enum dr_code advance(struct read_plan *p, uint32_t target, uint64_t *peer
     }
     DR_AUTO(json) json_t *answer = dr_points_resolve(read->answers, needed);
     enum dr_code rc =
-        answer == NULL ? dr_fail_nomem(err) : p->take(p->arg, &p->r->target[target], answer, err);
+        answer == NULL ? dr_fail_text(err) : p->take(p->arg, &p->r->target[target], answer, err);
     json_decref(read->answers);
     read->answers = NULL;
     return rc;
@@ -58,7 +58,7 @@ static enum dr_code advance(struct read_plan *p, uint32_t target, uint64_t *peer
 static json_t *make_ids(const struct read_plan *p, const struct point_target *t)
 {
     json_t *list = json_array();
-    for (size_t i = 0; list != NULL && i < t->count; i++) {
+    for (size_t i = 0; i < t->count; i++) {
         if (json_array_append(list, json_array_get(p->ids, t->at[i])) != 0) {
             json_decref(list);
             return NULL;
@@ -121,8 +121,8 @@ static enum dr_code take_answer(struct read_plan *p, const struct peer_call *cal
             continue;
         }
         p->shard[i].tries++;
-        if (is_good && json_array_append(p->shard[i].answers, json_array_get(parts, at++)) != 0) {
-            return dr_fail_nomem(err);
+        if (is_good) {
+            DR_TRY(dr_json_add(p->shard[i].answers, json_incref(json_array_get(parts, at++)), err));
         }
     }
     return DR_OK;
@@ -141,9 +141,6 @@ static enum dr_code ask_chosen(struct read_plan *p, const uint64_t *chosen, stru
     uint32_t count = 0;
     uint32_t remote = 0; /* those come first; this peer's own part last */
     struct peer_call *call = dr_calloc(p->r->target_count + 1, sizeof *call);
-    if (call == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (int is_own = 0; is_own < 2; is_own++) {
         for (uint32_t i = 0; rc == DR_OK && i < p->r->target_count; i++) {
             bool is_new = chosen[i] != 0 && (chosen[i] == p->c->id) == (is_own == 1);
@@ -156,7 +153,7 @@ static enum dr_code ask_chosen(struct read_plan *p, const uint64_t *chosen, stru
             dr_peers_address(p->r->cat, chosen[i], &call[count]);
             call[count].name = "points/read";
             call[count].body = make_body(p, chosen[i], chosen);
-            rc = call[count].body == NULL ? dr_fail_nomem(err) : DR_OK;
+            rc = call[count].body == NULL ? dr_fail_text(err) : DR_OK;
             count++;
         }
         remote = is_own == 0 ? count : remote;
@@ -183,12 +180,8 @@ enum dr_code dr_points_gather(struct read_plan *p, struct dr_err *err)
     DR_AUTO(free) uint64_t *chosen = dr_calloc(p->r->target_count + 1, sizeof *chosen);
     p->shard = dr_calloc(p->r->target_count + 1, sizeof *p->shard);
     bool is_over = false;
-    if (chosen == NULL || p->shard == NULL) {
-        rc = dr_fail_nomem(err);
-    }
-    for (uint32_t i = 0; rc == DR_OK && i < p->r->target_count; i++) {
+    for (uint32_t i = 0; i < p->r->target_count; i++) {
         p->shard[i].answers = json_array();
-        rc = p->shard[i].answers == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     while (rc == DR_OK && !is_over) {
         is_over = true;

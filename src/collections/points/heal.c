@@ -106,9 +106,7 @@ static bool heal_shard(struct dr_cluster *c, const struct dr_catalog *cat,
     json_t *body =
         json_pack("{s:{s:I, s:I, s:I}}", "replicate_shard", "shard_id", (json_int_t)s->id,
                   "from_peer_id", (json_int_t)from, "to_peer_id", (json_int_t)c->id);
-    enum dr_code rc = body == NULL
-                          ? dr_fail_nomem(&err)
-                          : dr_entry_cluster(cat, info->name, body, dr_random(), &entry, &err);
+    enum dr_code rc = dr_entry_cluster(cat, info->name, body, dr_random(), &entry, &err);
     json_decref(body);
     if (rc == DR_OK) {
         rc = dr_propose(c, entry, PROPOSE_MS, &p, &err);

@@ -18,14 +18,13 @@ struct page_taker {
     uint64_t limit;
     size_t bytes, bytes_max;
     json_t *next; /* id of the first row that did not fit */
-    bool is_short;
+    bool has_failed;
 };
 
 static bool append_point(json_t *points, const struct point_row *row)
 {
     json_t *one = json_array();
-    bool is_whole = one != NULL &&
-                    json_array_append_new(one, dr_point_key_to_json(row->key, row->key_len)) == 0 &&
+    bool is_whole = json_array_append_new(one, dr_point_key_to_json(row->key, row->key_len)) == 0 &&
                     json_array_append_new(one, json_string(row->doc)) == 0 &&
                     json_array_append_new(one, json_integer((json_int_t)row->version)) == 0;
     return json_array_append_new(points, one) == 0 && is_whole;
@@ -40,18 +39,18 @@ static bool take_page_row(void *arg, const struct point_row *row)
     size_t count = json_array_size(t->points);
     if (count >= t->limit || (count > 0 && t->bytes >= t->bytes_max)) {
         t->next = dr_point_key_to_json(row->key, row->key_len);
-        t->is_short = t->next == NULL;
+        t->has_failed = t->next == NULL;
         return false;
     }
     t->bytes += strlen(row->doc) + 64;
-    t->is_short = !append_point(t->points, row);
-    return !t->is_short;
+    t->has_failed = !append_point(t->points, row);
+    return !t->has_failed;
 }
 
 struct get_taker {
     json_t *points;
     size_t bytes;
-    bool is_short;
+    bool has_failed;
 };
 
 static bool take_got_row(void *arg, const struct point_row *row)
@@ -59,7 +58,7 @@ static bool take_got_row(void *arg, const struct point_row *row)
     struct get_taker *t = arg;
     if (row->doc != NULL) {
         t->bytes += strlen(row->doc) + 64;
-        t->is_short = !append_point(t->points, row);
+        t->has_failed = !append_point(t->points, row);
     }
     return false;
 }
@@ -95,14 +94,11 @@ static enum dr_code scroll_here(struct read_here *h, json_t **out, struct dr_err
     if (rc == DR_OK && has_offset) {
         dr_point_key_make(&id, &from);
     }
-    if (rc == DR_OK && t.points == NULL) {
-        rc = dr_fail_nomem(err);
-    }
     if (rc == DR_OK && h->file != NULL && t.ring != NULL) {
         rc = dr_shard_walk(h->file, has_offset ? &from : NULL, take_page_row, &t, err);
     }
-    if (rc == DR_OK && t.is_short) {
-        rc = dr_fail_nomem(err);
+    if (rc == DR_OK && t.has_failed) {
+        rc = dr_fail_text(err);
     }
     if (rc != DR_OK) {
         json_decref(t.points);
@@ -111,7 +107,7 @@ static enum dr_code scroll_here(struct read_here *h, json_t **out, struct dr_err
     }
     *out =
         json_pack("{s:o, s:o}", "points", t.points, "next", t.next == NULL ? json_null() : t.next);
-    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code get_here(struct read_here *h, json_t **out, struct dr_err *err)
@@ -119,9 +115,6 @@ static enum dr_code get_here(struct read_here *h, json_t **out, struct dr_err *e
     const json_t *ids = json_array_get(json_object_get(h->body, "ids"), h->at);
     enum dr_code rc = DR_OK;
     h->got.points = json_array();
-    if (h->got.points == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (size_t i = 0; rc == DR_OK && i < json_array_size(ids) && h->file != NULL; i++) {
         struct dr_point_id id;
         struct point_key key;
@@ -130,8 +123,8 @@ static enum dr_code get_here(struct read_here *h, json_t **out, struct dr_err *e
             dr_point_key_make(&id, &key);
             rc = dr_shard_get(h->file, &key, take_got_row, &h->got, err);
         }
-        if (rc == DR_OK && h->got.is_short) {
-            rc = dr_fail_nomem(err);
+        if (rc == DR_OK && h->got.has_failed) {
+            rc = dr_fail_text(err);
         }
         if (rc == DR_OK && h->got.bytes > GET_BYTES_MAX) {
             rc = dr_fail(err, DR_REFUSED,
@@ -155,9 +148,6 @@ static enum dr_code count_here(struct read_here *h, json_t **out, struct dr_err 
         DR_TRY(dr_shard_count(h->file, dr_points_read_ring(h->info, h->shard), &count, err));
     }
     *out = json_integer((json_int_t)count);
-    if (*out == NULL) {
-        return dr_fail_nomem(err);
-    }
     return DR_OK;
 }
 
@@ -203,9 +193,7 @@ static enum dr_code read_all(struct read_here *h, const char *uuid, json_t *out,
             return DR_STALE;
         }
         DR_TRY(read_shard(h, &one, err));
-        if (json_array_append_new(out, one) != 0) {
-            return dr_fail_nomem(err);
-        }
+        DR_TRY(dr_json_add(out, one, err));
     }
     return DR_OK;
 }
@@ -218,7 +206,7 @@ void dr_points_read_here(struct dr_cluster *c, const json_t *body, struct dr_clu
     const char *op = dr_json_get_text(body, "op");
     uint64_t index = dr_json_get_count(body, "index");
     DR_AUTO(json) json_t *out = json_array();
-    if (collection == NULL || uuid == NULL || op == NULL || out == NULL) {
+    if (collection == NULL || uuid == NULL || op == NULL) {
         dr_reply_fail(reply, DR_CLASS_BAD_INPUT, "points/read: collection, uuid, op are needed");
         return;
     }

@@ -15,11 +15,12 @@ static json_t *shape_replica(const struct point_route *r, const struct dr_shard 
     json_t *one = NULL;
     const struct dr_peer *p = dr_catalog_peer(r->cat, replica->peer_id);
     bool is_known = p != NULL && p->store[0] != '\0';
-    if (!is_known || dr_shards_locate(p->store, r->info->uuid, s->id, &store, &table)) {
-        one = json_pack("{s:I, s:s, s:s?, s:s?, s:s?}", "peer_id", (json_int_t)replica->peer_id,
-                        "state", dr_replica_state_name(replica->state), "uri",
-                        p == NULL ? NULL : p->uri, "store", store, "table", table);
+    if (is_known) {
+        dr_shards_locate(p->store, r->info->uuid, s->id, &store, &table);
     }
+    one = json_pack("{s:I, s:s, s:s?, s:s?, s:s?}", "peer_id", (json_int_t)replica->peer_id,
+                    "state", dr_replica_state_name(replica->state), "uri",
+                    p == NULL ? NULL : p->uri, "store", store, "table", table);
     return one;
 }
 
@@ -38,7 +39,7 @@ static bool add_place(const struct point_route *r, const struct dr_point_id *id,
 {
     const struct dr_shard *s = dr_collection_shard(r->info, shard_id);
     json_t *j = json_pack("{s:I}", "shard_id", (json_int_t)shard_id);
-    if (j == NULL || json_array_append_new(list, j) != 0) {
+    if (json_array_append_new(list, j) != 0) {
         return false;
     }
     return dr_shape_set(j, "id", dr_point_id_to_json(id)) &&
@@ -56,7 +57,7 @@ static enum dr_code route_one(struct point_route *r, const json_t *given, json_t
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < r->target_count; i++) {
         if (r->target[i].count > 0 && !add_place(r, &id, r->target[i].shard_id, list)) {
-            rc = dr_fail_nomem(err);
+            rc = dr_fail_text(err);
         }
         r->target[i].count = 0;
     }
@@ -81,7 +82,7 @@ void dr_cluster_route(struct dr_cluster *c, const struct dr_cluster_caller *who,
         goto out;
     }
     list = json_array();
-    rc = list == NULL ? dr_fail_nomem(&err) : DR_OK;
+    rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < json_array_size(ids); i++) {
         rc = route_one(&r, json_array_get(ids, i), list, &err);
     }

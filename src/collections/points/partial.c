@@ -50,7 +50,7 @@ static enum dr_code edit_point(const struct partial *p, size_t at, json_t *store
     e.doc = NULL;
     rc = dr_json_parse("point", op->doc, strlen(op->doc), &e.doc, err);
     json_decref(e.doc);
-    return dr_shape_set(stored, "doc", json_string(op->doc)) ? rc : dr_fail_nomem(err);
+    return dr_shape_set(stored, "doc", json_string(op->doc)) ? rc : dr_fail_text(err);
 }
 
 static enum dr_code edit_found(const struct partial *p, const json_t *found,
@@ -58,9 +58,6 @@ static enum dr_code edit_found(const struct partial *p, const json_t *found,
 {
     size_t bytes = 0;
     out->op = dr_calloc(p->change->count, sizeof *out->op);
-    if (out->op == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (size_t i = 0; i < p->change->count; i++) {
         json_t *stored = json_array_get(found, i);
         if (!json_is_object(stored)) {

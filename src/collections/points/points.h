@@ -50,7 +50,7 @@ enum dr_code dr_vectors_check(const struct dr_collection_info *info, const json_
 enum dr_code dr_vectors_check_name(const struct dr_collection_info *info, const char *name,
                                    struct dr_err *err);
 
-/* --- payload_path.c: pure. Results are new references, NULL when memory is short. --- */
+/* --- payload_path.c: pure. Results are new references, NULL if a text is not UTF-8. --- */
 enum { PATH_STEPS_MAX = 16 };
 struct path_step {
     enum { PATH_END, PATH_NAME, PATH_INDEX, PATH_ALL } kind;
@@ -104,7 +104,7 @@ void dr_points_update_here(struct dr_cluster *c, const json_t *body,
 
 /* --- resolve.c: pure --- */
 /* One answer from those of several replicas to "get", "scroll" or "count": the points that are
- * equal in at least `agree` of them. NULL when memory is short. */
+ * equal in at least `agree` of them. NULL if a text is not UTF-8. */
 json_t *dr_points_resolve(const json_t *answers, uint32_t agree);
 
 /* --- write*.c --- */

@@ -130,10 +130,8 @@ static char *key_text(const json_t *id, struct point_key *key)
     }
     dr_point_key_make(&parsed, key);
     char *text = dr_malloc(key->len * 2 + 1);
-    if (text != NULL) {
-        dr_hex_write(key->data, key->len, text);
-        text[key->len * 2] = '\0';
-    }
+    dr_hex_write(key->data, key->len, text);
+    text[key->len * 2] = '\0';
     return text;
 }
 
@@ -146,7 +144,7 @@ static enum dr_code note_points(struct read_verb *v, const json_t *points, uint3
         struct point_key key;
         DR_AUTO(free) char *name = key_text(json_array_get(one, 0), &key);
         if (name == NULL) {
-            return dr_fail_nomem(err);
+            return dr_fail_text(err);
         }
         const json_t *known = json_object_get(v->found, name);
         json_int_t version = json_integer_value(json_array_get(one, 2));
@@ -158,7 +156,7 @@ static enum dr_code note_points(struct read_verb *v, const json_t *points, uint3
                                               json_array_get(one, 0), "doc", json_array_get(one, 1),
                                               "shard_id", (json_int_t)shard_id));
         if (!is_set) {
-            return dr_fail_nomem(err);
+            return dr_fail_text(err);
         }
     }
     return DR_OK;
@@ -382,9 +380,6 @@ static json_t *make_page(struct read_verb *v, uint64_t limit, json_t **next_out)
     size_t used = 0;
     json_t *list = json_array();
     DR_AUTO(free) const char **name = dr_calloc(count + 1, sizeof *name);
-    if (list == NULL || name == NULL) {
-        goto fail;
-    }
     for (void *at = json_object_iter(v->found); at != NULL;
          at = json_object_iter_next(v->found, at)) {
         name[used++] = json_object_iter_key(at);

@@ -20,7 +20,8 @@ static json_t *most_frequent(const json_t *counts)
     return json_incref(best);
 }
 
-/* Notes that a replica has this id with this document. Returns how many do; 0: memory is short. */
+/* Notes that a replica has this id with this document. Returns how many do; 0 if a text is not
+ * UTF-8. */
 static uint32_t vote(json_t *voters, const json_t *point, size_t replica)
 {
     json_t *pair = json_pack("[O, O]", json_array_get(point, 0), json_array_get(point, 1));

@@ -18,10 +18,6 @@ bool dr_points_begin(struct dr_cluster *c, const struct dr_cluster_caller *who,
         return false;
     }
     r->arena = dr_arena_create(4096);
-    if (r->arena == NULL) {
-        dr_reply_give(reply, NULL);
-        return false;
-    }
     r->cat = dr_cluster_catalog(c);
     r->info = dr_reply_find(r->cat, collection, reply);
     if (r->info == NULL) {
@@ -61,9 +57,7 @@ static struct point_target *find_target(struct point_route *r, uint32_t shard_id
     if (low < r->target_count && r->target[low].shard_id == shard_id) {
         return &r->target[low];
     }
-    if (!DR_ARRAY_GROW(r->target, r->target_count, r->target_room)) {
-        return NULL;
-    }
+    DR_ARRAY_GROW(r->target, r->target_count, r->target_room);
     memmove(r->target + low + 1, r->target + low, (r->target_count - low) * sizeof *r->target);
     r->target_count++;
     r->target[low] = (struct point_target){.shard_id = shard_id};
@@ -72,19 +66,15 @@ static struct point_target *find_target(struct point_route *r, uint32_t shard_id
 
 static bool add_at(struct point_target *t, size_t at)
 {
-    if (!DR_ARRAY_GROW(t->at, t->count, t->room)) {
-        return false;
-    }
+    DR_ARRAY_GROW(t->at, t->count, t->room);
     t->at[t->count++] = at;
     return true;
 }
 
 /* Room for what a request can touch: two shards of each ring. */
-static enum dr_code make_room(struct point_route *r, uint32_t count, uint32_t **out,
-                              struct dr_err *err)
+static void make_room(struct point_route *r, uint32_t count, uint32_t **out)
 {
     *out = dr_malloc(((size_t)count + 1) * sizeof **out);
-    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 enum dr_code dr_points_aim(struct point_route *r, const struct dr_point_id *id, size_t at,
@@ -94,13 +84,10 @@ enum dr_code dr_points_aim(struct point_route *r, const struct dr_point_id *id, 
     uint32_t *shard = few;
     uint32_t max = r->info->key_ring_count * 2 + 2;
     uint32_t count = 0;
-    enum dr_code rc = DR_OK;
     if (max > sizeof few / sizeof few[0]) {
-        rc = make_room(r, max, &shard, err);
+        make_room(r, max, &shard);
     }
-    if (rc == DR_OK) {
-        rc = dr_route_point(r->info, &r->selector, id, is_write, shard, max, &count, err);
-    }
+    enum dr_code rc = dr_route_point(r->info, &r->selector, id, is_write, shard, max, &count, err);
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
         struct point_target *t = find_target(r, shard[i]);
         if (t == NULL || !add_at(t, at)) {
@@ -117,7 +104,7 @@ enum dr_code dr_points_aim_all(struct point_route *r, struct dr_err *err)
 {
     DR_AUTO(free) uint32_t *shard = NULL;
     uint32_t count = 0;
-    DR_TRY(make_room(r, r->info->shard_count, &shard, err));
+    make_room(r, r->info->shard_count, &shard);
     DR_TRY(
         dr_route_all(r->info, &r->selector, false, shard, r->info->shard_count + 1, &count, err));
     for (uint32_t i = 0; i < count; i++) {

@@ -52,12 +52,10 @@ static struct shard_copy *find_copy(struct dr_cluster *c, const char *uuid,
     }
     if (copy == NULL) {
         copy = dr_calloc(1, sizeof *copy);
-        if (copy != NULL) {
-            dr_copy_text(copy->uuid, sizeof copy->uuid, uuid);
-            copy->what = *t;
-            copy->next = c->copy;
-            c->copy = copy;
-        }
+        dr_copy_text(copy->uuid, sizeof copy->uuid, uuid);
+        copy->what = *t;
+        copy->next = c->copy;
+        c->copy = copy;
     }
     return copy;
 }
@@ -115,7 +113,7 @@ struct copy_page {
     uint32_t looked_at;
     const struct dr_ring *ring; /* NULL: all rows; else those that it gives to `shard_id` */
     uint32_t shard_id;
-    bool is_short;
+    bool has_failed;
 };
 
 static bool take_row(void *arg, const struct point_row *row)
@@ -129,16 +127,15 @@ static bool take_row(void *arg, const struct point_row *row)
         op->version = row->version;
         op->owned_id = dr_point_key_to_json(row->key, row->key_len);
         p->count++;
-        p->is_short = op->owned_id == NULL ||
-                      dr_point_id_from_json(op->owned_id, "id", &op->id, NULL) != DR_OK;
+        p->has_failed = op->owned_id == NULL ||
+                        dr_point_id_from_json(op->owned_id, "id", &op->id, NULL) != DR_OK;
         if (row->doc != NULL) {
             op->owned_doc = dr_strdup(row->doc);
             op->doc = op->owned_doc;
-            p->is_short = p->is_short || op->doc == NULL;
             p->bytes += strlen(row->doc);
         }
     }
-    return !p->is_short && p->count < PAGE_ROWS && p->looked_at < PAGE_ROWS * 10 &&
+    return !p->has_failed && p->count < PAGE_ROWS && p->looked_at < PAGE_ROWS * 10 &&
            p->bytes < PAGE_BYTES;
 }
 
@@ -161,7 +158,7 @@ static enum dr_code send_page(struct dr_cluster *c, const struct dr_catalog *cat
         dr_points_write_body(info, dr_catalog_index(cat),
                              t->has_to_shard ? t->to_shard_id : t->shard_id, true, p->op, p->count);
     if (call.body == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     dr_peers_ask(c, &call, 1, COPY_MS);
     enum dr_code rc = dr_peers_judge(&call, err);
@@ -183,10 +180,7 @@ static enum dr_code stream(struct dr_cluster *c, const struct dr_catalog *cat,
     struct shard_rows *f = NULL;
     DR_AUTO(free) struct copy_page *p = dr_calloc(1, sizeof *p);
     *is_even_out = false;
-    enum dr_code rc = p == NULL ? dr_fail_nomem(err) : DR_OK;
-    if (rc == DR_OK) {
-        rc = dr_shards_take(&c->shards, info->uuid, t->shard_id, false, &f, err);
-    }
+    enum dr_code rc = dr_shards_take(&c->shards, info->uuid, t->shard_id, false, &f, err);
     if (rc == DR_OK && t->has_to_shard && s != NULL) {
         const struct dr_key_ring *ring = dr_points_key_ring(info, s);
         p->ring = ring == NULL ? NULL : ring->next != NULL ? ring->next : ring->ring;
@@ -197,8 +191,8 @@ static enum dr_code stream(struct dr_cluster *c, const struct dr_catalog *cat,
         p->looked_at = 0;
         p->bytes = 0;
         rc = dr_shard_walk_after(f, copy->seq, take_row, p, err);
-        if (rc == DR_OK && p->is_short) {
-            rc = dr_fail_nomem(err);
+        if (rc == DR_OK && p->has_failed) {
+            rc = dr_fail_text(err);
         }
         if (rc == DR_OK && p->count > 0) {
             rc = send_page(c, cat, info, t, p, err);
@@ -224,14 +218,13 @@ enum dr_code dr_transfer_end(struct dr_cluster *c, const struct dr_collection_in
         json_pack("{s:I, s:I, s:I}", "shard_id", (json_int_t)t->shard_id, "from_peer_id",
                   (json_int_t)t->from, "to_peer_id", (json_int_t)t->to);
     DR_AUTO(json) json_t *body = NULL;
-    if (fields != NULL && t->has_to_shard &&
-        !dr_shape_set(fields, "to_shard_id", json_integer(t->to_shard_id))) {
+    if (t->has_to_shard && !dr_shape_set(fields, "to_shard_id", json_integer(t->to_shard_id))) {
         json_decref(fields);
         fields = NULL;
     }
     body = fields == NULL ? NULL : json_pack("{s:o}", op, fields);
     enum dr_code rc = body == NULL
-                          ? dr_fail_nomem(err)
+                          ? dr_fail_text(err)
                           : dr_entry_cluster(cat, info->name, body, dr_random(), &entry, err);
     dr_catalog_unref(cat);
     return rc == DR_OK ? dr_propose_entry(c, entry, err) : rc;
@@ -354,7 +347,7 @@ static enum dr_code empty_destination(struct dr_cluster *c, const struct dr_cata
         json_pack("{s:s, s:s, s:I, s:I}", "collection", info->name, "uuid", info->uuid, "shard_id",
                   (json_int_t)t->shard_id, "index", (json_int_t)dr_catalog_index(cat));
     if (call.body == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     dr_peers_ask(c, &call, 1, COPY_MS);
     enum dr_code rc = dr_peers_judge(&call, err);
@@ -443,9 +436,6 @@ static bool run_transfer(struct dr_cluster *c, const struct dr_catalog *cat,
     struct dr_err err = {0};
     bool is_even = false;
     struct shard_copy *copy = find_copy(c, info->uuid, t);
-    if (copy == NULL) {
-        return false;
-    }
     copy->is_seen = true;
     if (dr_mono_now() < copy->not_before || !atomic_load(&c->is_compared)) {
         return false;

@@ -28,9 +28,6 @@ static enum dr_code read_changes(struct batch *b, struct dr_err *err)
         return dr_fail(err, DR_INPUT, "operations: expected a list of 1 to %d", OPERATIONS_MAX);
     }
     b->change = dr_calloc(count, sizeof *b->change);
-    if (b->change == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = DR_OK;
     for (; rc == DR_OK && b->count < count; b->count++) {
         struct point_change *change = &b->change[b->count];

@@ -61,9 +61,7 @@ static enum dr_code plan_target(struct write_round *round, const struct point_ta
                                 const struct point_op *op, struct dr_err *err)
 {
     for (size_t at = 0; at < t->count;) {
-        if (!DR_ARRAY_GROW(round->write, round->count, round->room)) {
-            return dr_fail_nomem(err);
-        }
+        DR_ARRAY_GROW(round->write, round->count, round->room);
         size_t room = t->count - at < POINTS_CHUNK_MAX ? t->count - at : POINTS_CHUNK_MAX;
         struct shard_write *w = &round->write[round->count++];
         *w = (struct shard_write){
@@ -188,10 +186,6 @@ void dr_points_write(struct dr_cluster *c, const struct dr_cluster_caller *who,
                               .count = count,
                               .is_done = dr_calloc(count + 1, sizeof(bool)),
                               .until = dr_mono_now() + (dr_mono_ms)dr_caller_timeout(who)};
-    if (q.is_done == NULL) {
-        dr_reply_give(reply, NULL);
-        return;
-    }
     bool is_new = count > 0 && op[0].version == 0;
     if (is_new) {
         give_versions(&q);

@@ -119,7 +119,7 @@ enum dr_code dr_write_locally(struct dr_cluster *c, const struct write_batch *b,
     }
     *result_out = json_pack("{s:I, s:I, s:o}", "index", (json_int_t)g.index_here, "winner",
                             (json_int_t)winner, "parts", outcomes);
-    return *result_out == NULL ? dr_fail_nomem(err) : DR_OK;
+    return *result_out == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 /* --- the calls of other peers --- */

@@ -135,7 +135,7 @@ json_t *dr_points_write_body(const struct dr_collection_info *info, uint64_t ind
     return body;
 }
 
-/* Leaves call->body NULL when memory is short. */
+/* Leaves call->body NULL if a text is not UTF-8. */
 static void make_call(const struct point_route *r, const struct parcel *p, struct peer_call *call)
 {
     uint64_t index = dr_catalog_index(r->cat);
@@ -190,7 +190,7 @@ static void judge_call(struct write_round *round, const struct parcel *p,
     }
 }
 
-/* False: memory is short. */
+/* False on a failure. */
 static bool send_wave(struct write_round *round, struct wave *wave, uint64_t timeout_ms)
 {
     bool is_complete = true;
@@ -213,7 +213,7 @@ enum dr_code dr_write_send(struct write_round *round, uint64_t timeout_ms, struc
 {
     write_own_parts(round);
     DR_AUTO(free) struct wave *wave = dr_malloc(sizeof *wave);
-    bool has_memory = wave != NULL;
+    bool has_memory = true;
     while (has_memory && fill_wave(round, wave)) {
         has_memory = send_wave(round, wave, timeout_ms);
     }

@@ -89,9 +89,6 @@ static enum dr_code read_op(const json_t *one, struct point_op *op, struct dr_er
 enum dr_code dr_point_ops_from_json(const json_t *list, struct point_op **out, struct dr_err *err)
 {
     *out = dr_calloc(json_array_size(list) + 1, sizeof **out);
-    if (*out == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (size_t i = 0; i < json_array_size(list); i++) {
         DR_TRY(read_op(json_array_get(list, i), &(*out)[i], err));
     }

@@ -85,7 +85,7 @@ static enum dr_code insert_write(struct journal *j, const struct staged_write *w
     DR_AUTO(free) char *text = points == NULL ? NULL : dr_json_text(points);
     json_decref(points);
     if (text == NULL || !note_unsynced(j, w->rows)) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     j->bytes += strlen(text);
     int failed = sqlite3_bind_text(j->insert, 1, w->rows->uuid, -1, SQLITE_STATIC);
@@ -141,9 +141,6 @@ static enum dr_code sync_shard(struct journal *j, const char *name, struct dr_er
 {
     enum dr_code rc = DR_OK;
     DR_AUTO(free) char *path = dr_asprintf("%s/%s.db-wal", j->set->dir, name);
-    if (path == NULL) {
-        return dr_fail_nomem(err);
-    }
     int fd = open(path, O_WRONLY | O_CLOEXEC);
     if (fd >= 0) {
         rc = dr_file_sync(fd, path, err);
@@ -194,7 +191,7 @@ static enum dr_code flush(struct journal *j, struct dr_err *err)
         (void)json_object_iter_set_new(j->unsynced, at, json_false());
     }
     enum dr_code rc = names == NULL
-                          ? dr_fail_nomem(err)
+                          ? dr_fail_text(err)
                           : dr_sql_int(&j->sql, "SELECT max(rowid) FROM writes", 0, &last, err);
     (void)pthread_mutex_unlock(&j->lock);
     for (size_t i = 0; rc == DR_OK && i < json_array_size(names); i++) {
@@ -263,7 +260,7 @@ static enum dr_code replay_record(struct journal *j, sqlite3_stmt *record, struc
     }
     if (rc == DR_OK) { /* no other thread uses the shards yet */
         struct staged_write w = {.rows = r, .op = op, .count = json_array_size(points)};
-        rc = note_unsynced(j, r) ? r->ops->write(&w, err) : dr_fail_nomem(err);
+        rc = note_unsynced(j, r) ? r->ops->write(&w, err) : dr_fail_text(err);
     }
     dr_shards_give(j->set, r);
     return rc;
@@ -298,18 +295,12 @@ enum dr_code dr_journal_open(struct shard_set *s, const char *dir, struct dr_err
         return DR_OK;
     }
     struct journal *j = dr_calloc(1, sizeof *j);
-    if (j == NULL) {
-        return dr_fail_nomem(err);
-    }
     (void)pthread_mutex_init(&j->flush_lock, NULL);
     (void)pthread_mutex_init(&j->lock, NULL);
     s->journal = j;
     j->set = s;
     j->path = dr_asprintf("%s/points-journal.db", dir);
     j->unsynced = json_object();
-    if (j->path == NULL || j->unsynced == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(access(j->path, F_OK) == 0 ? replay(j, err) : DR_OK);
     return flush_for(j, NULL, err);
 }

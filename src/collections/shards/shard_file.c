@@ -73,9 +73,6 @@ static enum dr_code prepare_all(struct file *f, struct dr_err *err)
 static enum dr_code open_at(const char *path, bool is_new, struct file **out, struct dr_err *err)
 {
     struct file *f = dr_calloc(1, sizeof *f);
-    if (f == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = dr_sql_open(&f->sql, path, DR_SQL_CREATE, BUSY_MS, err);
     if (rc == DR_OK && is_new) { /* nothing to roll back yet; saves three syncs on the way to WAL */
         rc = dr_sql_exec(&f->sql, "PRAGMA journal_mode=MEMORY", err);
@@ -122,9 +119,6 @@ static enum dr_code open_rows(struct shard_rows *r, bool is_create, struct dr_er
     struct file *f = NULL;
     DR_AUTO(free) char *folder = dr_asprintf("%s/%s", r->set->dir, r->uuid);
     DR_AUTO(free) char *path = dr_asprintf("%s/%s/%u.db", r->set->dir, r->uuid, r->shard_id);
-    if (folder == NULL || path == NULL) {
-        return dr_fail_nomem(err);
-    }
     bool is_new = access(path, F_OK) != 0;
     if (is_new && !is_create) {
         return DR_OK;
@@ -155,14 +149,10 @@ static enum dr_code remove_rows(struct shard_rows *r, struct dr_err *err)
     for (unsigned i = 0; i < 3; i++) {
         DR_AUTO(free)
         char *path = dr_asprintf("%s/%s/%u.db%s", r->set->dir, r->uuid, r->shard_id, suffix[i]);
-        if (path != NULL) {
-            (void)unlink(path);
-        }
+        (void)unlink(path);
     }
     DR_AUTO(free) char *folder = dr_asprintf("%s/%s", r->set->dir, r->uuid);
-    if (folder != NULL) {
-        (void)rmdir(folder); /* only when it was the last one */
-    }
+    (void)rmdir(folder); /* only when it was the last one */
     return DR_OK;
 }
 

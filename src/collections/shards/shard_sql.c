@@ -60,9 +60,6 @@ static enum dr_code run_on(struct dr_sqldb *db, const char *name, const char *be
                            struct dr_err *err)
 {
     DR_AUTO(free) char *sql = dr_asprintf("%s%s%s", before, name, after);
-    if (sql == NULL) {
-        return dr_fail_nomem(err);
-    }
     return run(db, sql, param, count, err);
 }
 
@@ -130,7 +127,7 @@ static enum dr_code create_table(struct dr_sqldb *db, enum dr_dialect dialect, c
     DR_TRY(rc);
     if (dialect == DR_SQL_POSTGRES) {
         sql = dr_asprintf("CREATE INDEX IF NOT EXISTS %s_seq ON %s(seq)", name, name);
-        rc = sql == NULL ? dr_fail_nomem(err) : run(db, sql, NULL, 0, err);
+        rc = run(db, sql, NULL, 0, err);
         dr_free(sql);
     }
     return rc;
@@ -143,9 +140,6 @@ static enum dr_code create_shard(struct shard_rows *r, struct dr_sqldb *db, cons
 {
     struct number seq = {0};
     DR_AUTO(free) char *sql = dr_asprintf("SELECT max(seq) FROM %s", name);
-    if (sql == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(create_table(db, dr_sql_pool_dialect(r->set->pool), name, err));
     DR_TRY(read_number(db, sql, NULL, &seq, err));
     const struct dr_value param[] = {text_of(name), text_of(r->uuid), int_of(r->shard_id),
@@ -170,7 +164,7 @@ static enum dr_code find_or_create(struct shard_rows *r, struct dr_sqldb *db, bo
         return rc;
     }
     DR_AUTO(free) char *sql = dr_asprintf("SELECT max(seq) FROM %s", name);
-    rc = sql == NULL ? dr_fail_nomem(err) : read_number(db, sql, NULL, &n, err);
+    rc = read_number(db, sql, NULL, &n, err);
     r->is_open = rc == DR_OK;
     return rc == DR_NOT_FOUND ? fail_gone(name, err) : rc;
 }
@@ -263,9 +257,6 @@ static enum dr_code note_winners(struct put *p, struct dr_err *err)
     }
     dr_str_addc(&sql, ')');
     DR_AUTO(free) char *text = dr_str_take(&sql);
-    if (text == NULL) {
-        return dr_fail_nomem(err);
-    }
     return dr_sqldb_query(p->db, text, param, p->count, take_version, p, err);
 }
 
@@ -299,9 +290,7 @@ static enum dr_code send_put(struct put *p, struct dr_err *err)
         break;
     }
     DR_AUTO(free) char *text = dr_str_take(&sql);
-    enum dr_code rc =
-        text == NULL ? dr_fail_nomem(err)
-                     : run_counting(p->db, text, p->param, p->count * PUT_COLUMNS, &affected, err);
+    enum dr_code rc = run_counting(p->db, text, p->param, p->count * PUT_COLUMNS, &affected, err);
     if (rc == DR_OK && affected != affected_if_all_won) {
         rc = note_winners(p, err);
     }
@@ -379,9 +368,6 @@ static enum dr_code write_rows(struct staged_write *w, struct dr_err *err)
 {
     struct shard_rows *r = w->rows;
     DR_AUTO(free) struct put *p = dr_calloc(1, sizeof *p);
-    if (p == NULL) {
-        return dr_fail_nomem(err);
-    }
     p->write = w;
     p->dialect = dr_sql_pool_dialect(r->set->pool);
     dr_shard_table_name(r->uuid, r->shard_id, p->name);
@@ -409,9 +395,6 @@ static enum dr_code forget_some(struct dr_sqldb *db, const char *name, const str
     }
     dr_str_addc(&marks, ')');
     DR_AUTO(free) char *after = dr_str_take(&marks);
-    if (after == NULL) {
-        return dr_fail_nomem(err);
-    }
     return run_on(db, name, "DELETE FROM ", after, param, count, err);
 }
 
@@ -462,9 +445,6 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
     if (has_doc) {
         dr_str_clear(&p->doc);
         dr_str_addn(&p->doc, value[4].data, value[4].len);
-        if (p->doc.is_short) {
-            return dr_fail_nomem(err);
-        }
     }
     const struct point_row row = {
         .key = p->last.data,
@@ -509,9 +489,6 @@ static enum dr_code read_page(struct dr_sqldb *db, const char *name, const struc
     DR_AUTO(free)
     char *sql = dr_asprintf("SELECT id, hash, version, seq, %s FROM %s WHERE %s", doc, name, where);
     p->rows = 0;
-    if (sql == NULL) {
-        return dr_fail_nomem(err);
-    }
     return dr_sqldb_query(db, sql, param, 2, take_row, p, err);
 }
 

@@ -52,7 +52,7 @@ static enum dr_code save_mark(const struct sql_pool *p, bool is_claimed, struct 
                           "store", p->shown);
     DR_AUTO(free) char *text = j == NULL ? NULL : dr_json_text(j);
     if (text == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return dr_file_replace(p->mark_path, text, strlen(text), err);
 }
@@ -85,9 +85,8 @@ bool dr_sql_pool_is_used(const char *dir)
     char data_id[DATA_ID_BYTES];
     bool is_claimed = true;
     DR_AUTO(free) char *path = dr_asprintf("%s/points-store.json", dir);
-    if (path == NULL || access(path, F_OK) != 0) {
-        bool is_short = path == NULL;
-        return is_short;
+    if (access(path, F_OK) != 0) {
+        return false;
     }
     enum dr_code rc = read_mark(path, data_id, &is_claimed, NULL);
     return rc != DR_OK || is_claimed; /* when in doubt, yes */
@@ -319,7 +318,7 @@ void dr_sql_pool_take_back(struct sql_pool *p, struct dr_sqldb *db)
 
 /* --- making one --- */
 
-static bool add_limits(struct sql_pool *p, const char *url)
+static void add_limits(struct sql_pool *p, const char *url)
 {
     const char *options = strchr(url, '?');
     int base = (int)(options == NULL ? strlen(url) : (size_t)(options - url));
@@ -327,7 +326,6 @@ static bool add_limits(struct sql_pool *p, const char *url)
     p->url = dr_asprintf("%.*s?%s%s%s", base, url, limits,
                          options == NULL || options[1] == '\0' ? "" : "&",
                          options == NULL ? "" : options + 1);
-    return p->url != NULL;
 }
 
 static char *show_url(const struct dr_sqldb_url *u)
@@ -368,9 +366,7 @@ static enum dr_code fill_pool(struct sql_pool *p, const struct shard_place *plac
     p->shown = show_url(&u);
     dr_sqldb_url_fini(&u);
     p->mark_path = dr_asprintf("%s/points-store.json", place->dir);
-    if (p->shown == NULL || p->mark_path == NULL || !add_limits(p, place->store)) {
-        return dr_fail_nomem(err);
-    }
+    add_limits(p, place->store);
     if (strlen(p->shown) >= DR_URI_BYTES_MAX) {
         return dr_fail(err, DR_INPUT, "--points-store: the address is too long");
     }
@@ -402,9 +398,6 @@ enum dr_code dr_sql_pool_create(const struct shard_place *place, struct sql_pool
                                 struct dr_err *err)
 {
     struct sql_pool *p = dr_calloc(1, sizeof *p);
-    if (p == NULL) {
-        return dr_fail_nomem(err);
-    }
     (void)pthread_mutex_init(&p->lock, NULL);
     (void)pthread_mutex_init(&p->claim_lock, NULL);
     dr_mono_cond_init(&p->is_free);

@@ -51,7 +51,7 @@ bool dr_shards_are_files(const char *store)
     return dr_url_is_file(store);
 }
 
-bool dr_shards_locate(const char *store, const char *uuid, uint32_t shard_id, char **store_out,
+void dr_shards_locate(const char *store, const char *uuid, uint32_t shard_id, char **store_out,
                       char **table_out)
 {
     char name[SHARD_TABLE_BYTES];
@@ -63,7 +63,6 @@ bool dr_shards_locate(const char *store, const char *uuid, uint32_t shard_id, ch
         *store_out = dr_strdup(store);
         *table_out = dr_strdup(name);
     }
-    return *store_out != NULL && *table_out != NULL;
 }
 
 /* Whether the folder holds the file of any shard. */
@@ -95,7 +94,6 @@ static enum dr_code choose_files(struct shard_set *s, const struct shard_place *
     char *real = rc == DR_OK ? realpath(s->dir, NULL) : NULL;
     if (rc == DR_OK) {
         s->store = dr_asprintf("%s%s", DR_URL_FILE, real == NULL ? s->dir : real);
-        rc = s->store == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     free(real); /* libc's */
     return rc;
@@ -114,9 +112,6 @@ static enum dr_code choose_database(struct shard_set *s, const struct shard_plac
     s->ops = dr_shard_sql_ops();
     DR_TRY(dr_sql_pool_create(place, &s->pool, err));
     s->store = dr_sql_pool_show(s->pool);
-    if (s->store == NULL) {
-        return dr_fail_nomem(err);
-    }
     return DR_OK;
 }
 
@@ -147,9 +142,6 @@ enum dr_code dr_shards_init(struct shard_set *s, const struct shard_place *place
     s->log = place->log;
     s->open_max = is_files ? reserve_files() : OPEN_MAX;
     s->dir = dr_asprintf("%s/shards", place->dir);
-    if (s->dir == NULL) {
-        return dr_fail_nomem(err);
-    }
     return is_files ? choose_files(s, place, err) : choose_database(s, place, err);
 }
 
@@ -209,7 +201,7 @@ static void close_idle(struct shard_set *s)
 }
 
 /* The shard with one more reference, open or not. Only memory is touched under the set's lock: a
- * store that does not answer must not keep the others waiting. NULL: memory is short. */
+ * store that does not answer must not keep the others waiting. */
 static struct shard_rows *hold(struct shard_set *s, const char *uuid, uint32_t shard_id)
 {
     (void)pthread_mutex_lock(&s->lock);
@@ -223,21 +215,17 @@ static struct shard_rows *hold(struct shard_set *s, const char *uuid, uint32_t s
             close_idle(s);
         }
         r = dr_calloc(1, sizeof *r);
-        if (r != NULL) {
-            (void)pthread_mutex_init(&r->lock, NULL);
-            dr_copy_text(r->uuid, sizeof r->uuid, uuid);
-            r->shard_id = shard_id;
-            r->ops = s->ops;
-            r->set = s;
-            r->next = *bucket;
-            *bucket = r;
-            s->count++;
-        }
+        (void)pthread_mutex_init(&r->lock, NULL);
+        dr_copy_text(r->uuid, sizeof r->uuid, uuid);
+        r->shard_id = shard_id;
+        r->ops = s->ops;
+        r->set = s;
+        r->next = *bucket;
+        *bucket = r;
+        s->count++;
     }
-    if (r != NULL) {
-        r->refs++;
-        r->used_at = ++s->uses;
-    }
+    r->refs++;
+    r->used_at = ++s->uses;
     (void)pthread_mutex_unlock(&s->lock);
     return r;
 }
@@ -269,9 +257,6 @@ enum dr_code dr_shards_take(struct shard_set *s, const char *uuid, uint32_t shar
     enum dr_code rc = DR_OK;
     *out = NULL;
     struct shard_rows *r = hold(s, uuid, shard_id);
-    if (r == NULL) {
-        return dr_fail_nomem(err);
-    }
     (void)pthread_mutex_lock(&r->lock);
     if (!r->is_open) {
         rc = r->ops->open(r, is_create, err);
@@ -303,9 +288,6 @@ bool dr_shards_remove(struct shard_set *s, const char *uuid, uint32_t shard_id)
 {
     struct dr_err err = {0};
     struct shard_rows *r = hold(s, uuid, shard_id);
-    if (r == NULL) {
-        return false;
-    }
     /* Counted under the shard's lock: whoever takes it later finds it closed. */
     (void)pthread_mutex_lock(&r->lock);
     (void)pthread_mutex_lock(&s->lock);
@@ -482,9 +464,6 @@ static enum dr_code clean_rows(struct shard_rows *r, const struct dr_key_ring *r
     struct hash_page page = {.rows_max = CLEAN_ROWS, .shard_id = r->shard_id, .ring = ring->ring};
     enum dr_code rc = DR_OK;
     page.misplaced = dr_calloc(CLEAN_ROWS, sizeof *page.misplaced);
-    if (page.misplaced == NULL) {
-        return dr_fail_nomem(err);
-    }
     do {
         rc = walk_hashes(r, &page, err);
         if (rc == DR_OK && page.misplaced_count > 0) {

@@ -53,7 +53,7 @@ struct point_key {
     uint8_t data[IDKEY_BYTES_MAX];
 };
 void dr_point_key_make(const struct dr_point_id *id, struct point_key *out);
-json_t *dr_point_key_to_json(const uint8_t *data, size_t len); /* NULL when memory is short */
+json_t *dr_point_key_to_json(const uint8_t *data, size_t len); /* NULL if a text is not UTF-8 */
 
 int dr_point_key_compare(const struct point_key *a, const struct point_key *b);
 
@@ -65,7 +65,7 @@ struct point_op {
     json_t *owned_id; /* keeps id.text alive */
     char *owned_doc;
 };
-/* Ops as [[id, version, document], ...]. NULL when memory is short. */
+/* Ops as [[id, version, document], ...]. NULL if a text is not UTF-8. */
 json_t *dr_point_ops_to_json(const struct point_op *op, size_t count);
 /* The ops borrow from `list`. Free *out with dr_free, also after a failure. */
 DR_MUST enum dr_code dr_point_ops_from_json(const json_t *list, struct point_op **out,
@@ -102,8 +102,8 @@ void dr_shards_give(struct shard_set *s, struct shard_rows *r); /* accepts NULL 
 bool dr_shards_remove(struct shard_set *s, const char *uuid, uint32_t shard_id);
 bool dr_shards_are_files(const char *store); /* as a peer has announced it */
 /* Where a shard is in the store that a peer has announced: what an application opens, and the table
- * in it. Both dr_free; false when memory is short. */
-bool dr_shards_locate(const char *store, const char *uuid, uint32_t shard_id, char **store_out,
+ * in it. Both dr_free. */
+void dr_shards_locate(const char *store, const char *uuid, uint32_t shard_id, char **store_out,
                       char **table_out);
 /* Checks that the write is still valid. It runs under the shard's lock, so nothing changes before
  * the write. Anything but DR_OK is the outcome. */
@@ -197,7 +197,7 @@ void dr_sql_pool_destroy(struct sql_pool *p); /* accepts NULL */
 enum dr_code dr_sql_pool_lend(struct sql_pool *p, struct dr_sqldb **out, struct dr_err *err);
 void dr_sql_pool_take_back(struct sql_pool *p, struct dr_sqldb *db); /* accepts NULL */
 enum dr_dialect dr_sql_pool_dialect(const struct sql_pool *p);
-/* The URL without credentials (dr_free). NULL when memory is short. */
+/* The URL without credentials (dr_free). */
 char *dr_sql_pool_show(const struct sql_pool *p);
 bool dr_sql_pool_is_used(const char *dir); /* have this peer's points been put into a database? */
 /* The name of a shard's table. */

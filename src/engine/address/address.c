@@ -185,8 +185,8 @@ static bool open_member(const struct dr_context *context, const struct dr_lease 
     }
     char *url = dr_asprintf("%.*s%.*s%s", (int)(hosts.at - own), own, (int)host.len, host.at,
                             hosts.at + hosts.len);
-    bool is_open = url != NULL && dr_session_open(context, dr_runner_find(own, l->query), url, out,
-                                                  &ignored) == DR_OK;
+    bool is_open =
+        dr_session_open(context, dr_runner_find(own, l->query), url, out, &ignored) == DR_OK;
     dr_copy_text(url_out, DR_URL_BYTES, is_open ? url : "");
     dr_text_wipe(url);
     if (is_open && (dr_store_identify(out->store, NULL, &found, &ignored) != DR_OK ||

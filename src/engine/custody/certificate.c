@@ -181,8 +181,8 @@ enum dr_code dr_certificate_write(struct dr_queue *q, int64_t op_id, const json_
     DR_AUTO(str) struct dr_str page = {0};
     DR_AUTO(free) char *text = dr_json_text_in_order(facts);
     dr_certificate_page(facts, &page);
-    if (text == NULL || page.is_short) {
-        return dr_fail_nomem(err);
+    if (text == NULL) {
+        return dr_fail_text(err);
     }
     if (!dr_queue_is_shared(q)) {
         DR_TRY(dr_queue_save_document(q, name_of(op_id, "html", name), page.data, err));
@@ -252,7 +252,7 @@ enum dr_code dr_certificate_amend(struct dr_queue *q, int64_t op_id, json_t *ent
     enum dr_code rc = dr_certificate_read(q, op_id, &facts, err);
     if (rc == DR_OK && facts != NULL) {
         rc = add_restore(facts, entry, is_copy) ? dr_certificate_write(q, op_id, facts, err)
-                                                : dr_fail_nomem(err);
+                                                : dr_fail_text(err);
     }
     (void)pthread_mutex_unlock(&changing);
     return rc;

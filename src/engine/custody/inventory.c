@@ -63,8 +63,8 @@ static bool is_own(const struct dr_inventory *v, int64_t step_id)
     return dr_archive_check_owner(&place, NULL) != DR_CONFLICT;
 }
 
-static enum dr_code take_step(struct dr_inventory *v, const struct dr_op *op,
-                              const struct dr_queue_segment *step, struct dr_err *err)
+static void take_step(struct dr_inventory *v, const struct dr_op *op,
+                      const struct dr_queue_segment *step)
 {
     const bool is_found = dr_archive_objects_find(&v->found, step->step_id) != NULL;
     const struct dr_archive_object *listed =
@@ -81,8 +81,9 @@ static enum dr_code take_step(struct dr_inventory *v, const struct dr_op *op,
     if (!step->was_leased && !v->is_queue_behind) {
         v->is_queue_behind = was_done(v) || (is_found && is_own(v, step->step_id));
     }
-    return is_found || expected.bytes > 0 ? dr_archive_objects_add(&v->expected, &expected, err)
-                                          : DR_OK;
+    if (is_found || expected.bytes > 0) {
+        dr_archive_objects_add(&v->expected, &expected);
+    }
 }
 
 static enum dr_code take_steps(struct dr_queue *q, const struct dr_op *op, struct dr_inventory *v,
@@ -93,7 +94,7 @@ static enum dr_code take_steps(struct dr_queue *q, const struct dr_op *op, struc
     for (int64_t after = 0; count == STEPS_PER_PAGE;) {
         DR_TRY(dr_queue_segments(q, op->id, after, page, STEPS_PER_PAGE, &count, err));
         for (uint32_t i = 0; i < count; i++) {
-            DR_TRY(take_step(v, op, &page[i], err));
+            take_step(v, op, &page[i]);
             after = page[i].step_id;
         }
     }
@@ -131,7 +132,7 @@ enum dr_code dr_inventory_take_bare(const struct dr_archive_place *place, struct
         const bool is_listed = i < listed->count && listed->at[i].id <= found.id;
         const struct dr_archive_object *next = is_listed ? &listed->at[i++] : &found;
         k += next->id == found.id;
-        DR_TRY(dr_archive_objects_add(&out->expected, next, err));
+        dr_archive_objects_add(&out->expected, next);
     }
     return rc;
 }

@@ -47,7 +47,8 @@ static bool is_name(const char *key, const json_t *value)
     return false;
 }
 
-/* Hides the passwords in every text. The depth is limited by the parser. False: out of memory. */
+/* Hides the passwords in every text. The depth is limited by the parser. False if a text is not
+ * UTF-8. */
 static bool hide_secrets(json_t *j) // NOLINT(misc-no-recursion)
 {
     const char *key = NULL;
@@ -72,7 +73,7 @@ static bool hide_secrets(json_t *j) // NOLINT(misc-no-recursion)
     return is_fine;
 }
 
-/* JSON's null for a text that is missing or cannot be parsed. NULL when memory is short. */
+/* JSON's null for a text that is missing or cannot be parsed. NULL if a text is not UTF-8. */
 static json_t *parse_stored(const char *text)
 {
     json_t *j = NULL;
@@ -133,7 +134,7 @@ static enum dr_code add_steps(struct dr_queue *q, const struct dr_op *op, json_t
     }
     dr_json_put(facts, "commands", commands);
     dr_json_put(facts, "ranges", ranges);
-    return rc == DR_OK && *facts == NULL ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && *facts == NULL ? dr_fail_text(err) : rc;
 }
 
 /* So that it outlives the machine. */
@@ -145,7 +146,7 @@ static enum dr_code add_certificate(struct dr_queue *q, const struct dr_op *op, 
     if (certificate != NULL) {
         dr_json_put(facts, "certificate", certificate);
     }
-    return rc == DR_OK && *facts == NULL ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && *facts == NULL ? dr_fail_text(err) : rc;
 }
 
 static enum dr_code gather_facts(struct dr_queue *q, const struct dr_op *op, json_t **out,
@@ -167,7 +168,7 @@ static enum dr_code gather_facts(struct dr_queue *q, const struct dr_op *op, jso
         add_texts(out, request, summary, key != NULL);
         dr_json_put(out, "started_at", dr_json_time(op->started_at));
         dr_json_put(out, "items_conflict", json_integer((json_int_t)op->items_conflict));
-        rc = *out != NULL && hide_secrets(*out) ? DR_OK : dr_fail_nomem(err);
+        rc = *out != NULL && hide_secrets(*out) ? DR_OK : dr_fail_text(err);
     }
     if (rc == DR_OK && key != NULL) {
         dr_json_put(out, "idempotency_key", json_incref(key));

@@ -97,7 +97,7 @@ static enum dr_code date_certificate(struct dr_queue *q, int64_t op_id, struct d
     if (json_object_get(facts, "final_on") != NULL) {
         (void)dr_wall_text(dr_queue_now(q), when, sizeof when);
         dr_json_put(&facts, "final_on", json_stringn(when, strcspn(when, "T")));
-        rc = facts == NULL ? dr_fail_nomem(err) : dr_certificate_write(q, op_id, facts, err);
+        rc = facts == NULL ? dr_fail_text(err) : dr_certificate_write(q, op_id, facts, err);
     }
     return rc;
 }

@@ -22,7 +22,7 @@ bool dr_erasure_is_overdue(const struct dr_erasure *e, dr_wall_ms now);
 
 /* {"operation", "state", "status", "people", "received_at", "due_at", "done_at", "final_at",
  * "overdue", "waits_because"}. `status` is the operation's, and `final_at` lies ahead while it is
- * done. NULL when memory is short. */
+ * done. NULL on a failure. */
 json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e);
 /* An array of those, newest first. With `identity`, such as {"email": "ann@example.com"}, only the
  * erasures of that person. */

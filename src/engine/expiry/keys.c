@@ -48,7 +48,7 @@ enum dr_code dr_custody_count_keys(struct dr_queue *q, json_t **out, struct dr_e
     const enum dr_code rc = dr_each_op(q, count_op, &v, err);
     *out = rc == DR_OK ? json_incref(v.counts) : NULL;
     json_decref(v.counts);
-    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
 }
 
 /* ---- old versions in a bucket ---- */
@@ -67,7 +67,7 @@ static enum dr_code save_old_keys(struct dr_queue *q, json_t *ids, struct dr_err
     json_t *note = json_pack("{s:I, s:O}", "at", (json_int_t)dr_wall_now(), "operations", ids);
     DR_AUTO(free) char *text = note == NULL ? NULL : dr_json_text(note);
     if (text == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return dr_queue_save_document(q, DR_DOCUMENT_OLD_KEYS, text, err);
 }
@@ -137,7 +137,7 @@ enum dr_code dr_custody_remove_old_keys(struct dr_queue *q, const struct dr_expi
 static enum dr_code list_op(void *ids, const struct dr_op *op, struct dr_err *err)
 {
     return has_key_in_bucket(op) && json_array_append_new(ids, json_integer(op->id)) != 0
-               ? dr_fail_nomem(err)
+               ? dr_fail_text(err)
                : DR_OK;
 }
 

@@ -61,7 +61,7 @@ struct comparison {
     char key[DR_HASH_KEY_BYTES], hash[DR_KEYED_HASH_BYTES];
     json_t *index;   /* for that key: {IDENTITY: {HASH: [POSITION]}} */
     json_t *matches; /* by the bytes of a record's id: [POSITION] */
-    bool is_short;
+    bool has_failed;
 };
 
 static json_t *member_of(json_t *object, const void *key, size_t bytes, json_t *(*create)(void))
@@ -88,9 +88,9 @@ static void index_people(struct comparison *c, const char *key)
         json_object_foreach(json_array_get(c->people, i), name, value)
         {
             json_t *set = member_of(c->index, name, strlen(name), json_object);
-            c->is_short |= erasure_json_value(value, take_hash, c) &&
-                           json_array_append_new(member_of(set, c->hash, DIGITS, json_array),
-                                                 json_integer((json_int_t)i)) != 0;
+            c->has_failed |= erasure_json_value(value, take_hash, c) &&
+                             json_array_append_new(member_of(set, c->hash, DIGITS, json_array),
+                                                   json_integer((json_int_t)i)) != 0;
         }
     }
 }
@@ -101,7 +101,7 @@ static void compare_people(void *arg, int64_t id, const char *key, const char *h
     struct comparison *c = arg;
     const char *name = NULL;
     json_t *set = NULL, *packed = json_loads(hashes, 0, NULL);
-    c->is_short |= packed == NULL;
+    c->has_failed |= packed == NULL;
     if (strcmp(c->key, key) != 0) {
         index_people(c, key);
     }
@@ -110,7 +110,7 @@ static void compare_people(void *arg, int64_t id, const char *key, const char *h
         const json_t *all = json_object_get(packed, name);
         for (size_t at = 0; at + DIGITS <= json_string_length(all); at += DIGITS) {
             json_t *people = json_object_getn(set, json_string_value(all) + at, DIGITS);
-            c->is_short |=
+            c->has_failed |=
                 people != NULL &&
                 json_array_extend(member_of(c->matches, &id, sizeof id, json_array), people) != 0;
         }
@@ -142,7 +142,7 @@ enum dr_code dr_erasure_each_of_people(struct dr_queue *q, const json_t *people,
     }
     json_decref(c.index);
     json_decref(c.matches);
-    return c.is_short ? dr_fail_nomem(err) : rc;
+    return c.has_failed ? dr_fail_text(err) : rc;
 }
 
 /* ---- lists ---- */
@@ -160,7 +160,7 @@ static enum dr_code list_erasure(void *arg, const struct dr_erasure *e, struct d
         dr_json_push(&l->list, dr_erasure_json(l->queue, e));
     }
     l->last_id = e->id;
-    return l->list == NULL ? dr_fail_nomem(err) : DR_OK;
+    return l->list == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code list_match(void *arg, size_t person, const struct dr_erasure *e,
@@ -174,8 +174,7 @@ enum dr_code dr_erasure_list(struct dr_queue *q, const json_t *identity, json_t 
 {
     struct listing l = {.queue = q, .list = json_array()};
     DR_AUTO(json) json_t *people = json_pack("[O?]", identity);
-    const enum dr_code rc = people == NULL || l.list == NULL ? dr_fail_nomem(err)
-                            : identity == NULL
+    const enum dr_code rc = identity == NULL
                                 ? dr_queue_each_erasure(q, 0, list_erasure, &l, err)
                                 : dr_erasure_each_of_people(q, people, list_match, &l, err);
     *out = rc == DR_OK ? json_incref(l.list) : NULL;
@@ -214,7 +213,7 @@ enum dr_code dr_erasure_export(struct dr_queue *q, json_t **out, struct dr_err *
     *out =
         rc == DR_OK ? json_pack("{s:i, s:O}", "format", EXPORT_FORMAT, "erasures", l.list) : NULL;
     json_decref(l.list);
-    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
 }
 
 static bool is_hexadecimal(const char *text, size_t unit)
@@ -276,7 +275,7 @@ enum dr_code dr_erasure_import(struct dr_queue *q, const json_t *exported, uint6
         bool is_new = false;
         (void)read_entry(json_array_get(list, i), &d);
         e->final_at = e->final_at > now && now > e->done_at ? now : e->final_at;
-        rc = d.places == NULL || d.hashes == NULL ? dr_fail_nomem(err)
+        rc = d.places == NULL || d.hashes == NULL ? dr_fail_text(err)
                                                   : dr_queue_import_erasure(q, &d, &is_new, err);
         *added_out += rc == DR_OK && is_new;
         dr_erasure_draft_fini(&d);

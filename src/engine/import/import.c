@@ -256,7 +256,7 @@ static enum dr_code bring_certificate(const struct import *x, const struct candi
         strcmp(ended, dr_json_get_string(manifest, "ended_at")) <= 0 && facts != NULL) {
         dr_json_put(&facts, "operation", json_integer(c->op_id));
         if (facts == NULL) {
-            return dr_fail_nomem(err);
+            return dr_fail_text(err);
         }
         DR_TRY(dr_certificate_write(x->queue, c->op_id, facts, err));
     } else {
@@ -418,11 +418,11 @@ static enum dr_code import_one(struct import *x, const struct dr_archive_place *
     c.result = rc == DR_OK ? c.result : FAILED;
     x->count[c.result]++;
     x->damaged += c.result == IMPORTED && c.past.is_damaged;
-    const bool is_short =
+    const bool has_failed =
         rc == DR_NOMEM ||
         (c.result != WAITING && json_array_set_new(list, i, result_json(x, &c, &failure)) != 0);
     custody_past_fini(&c.past);
-    return is_short ? dr_fail_nomem(err) : DR_OK;
+    return has_failed ? dr_fail_text(err) : DR_OK;
 }
 
 /* New numbers are given last, so that they take none that a later archive could keep. */
@@ -433,7 +433,7 @@ static enum dr_code import_all(struct import *x, const struct dr_bare_archives *
     for (size_t i = 0; i < sources->count; i++) {
         dr_json_push(&list, json_null());
     }
-    enum dr_code rc = list == NULL ? dr_fail_nomem(err) : DR_OK;
+    enum dr_code rc = list == NULL ? dr_fail_text(err) : DR_OK;
     for (int pass = 0; pass < 2; pass++) {
         x->may_renumber = pass > 0;
         for (size_t i = 0; rc == DR_OK && i < sources->count; i++) {
@@ -447,7 +447,7 @@ static enum dr_code import_all(struct import *x, const struct dr_bare_archives *
                      "imported", x->count[IMPORTED], "known", x->count[KNOWN], "failed",
                      x->count[FAILED], "damaged", x->damaged, "archives", list);
     if (*out == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return DR_OK;
 }

@@ -39,7 +39,7 @@ static bool add_replacement(struct stock *s, const json_t *url, const json_t *hi
     return is_added;
 }
 
-/* The two have the same shape, and differ only in passwords. False when memory is short. */
+/* The two have the same shape, and differ only in passwords. False if a text is not UTF-8. */
 static bool compare(struct stock *s, const json_t *given, const json_t *hidden, bool is_needed)
 {
     const char *key;
@@ -69,11 +69,11 @@ static enum dr_code find_passwords(struct stock *s, const json_t *job, bool is_n
 {
     DR_AUTO(json) json_t *hidden = json_copy((json_t *)job);
     if (hidden == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     DR_TRY(dr_logins_hide(hidden, false, err));
     if (!compare(s, job, hidden, is_needed)) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return DR_OK;
 }
@@ -171,10 +171,9 @@ enum dr_code dr_migrate(const struct dr_migration *m, json_t **out, struct dr_er
     struct stock s = {.migration = m, .replacements = json_object(), .needs_login = json_object()};
     struct dr_queue_migration moved = {
         .by = m->by, .replacements = s.replacements, .is_dry_run = true};
-    enum dr_code rc = s.replacements == NULL || s.needs_login == NULL ? dr_fail_nomem(err)
-                                                                      : run_stages(&s, &moved, err);
+    enum dr_code rc = run_stages(&s, &moved, err);
     *out = rc == DR_OK ? result_json(&s, &moved) : NULL;
     json_decref(s.replacements);
     json_decref(s.needs_login);
-    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
 }

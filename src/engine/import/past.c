@@ -77,7 +77,7 @@ static json_t *strip_passwords(const char *url)
             separator = '&';
         }
     }
-    json_t *text = out.is_short ? NULL : json_string(dr_str_text(&out));
+    json_t *text = json_string(dr_str_text(&out));
     return text;
 }
 
@@ -105,7 +105,7 @@ static bool replace_hidden_condition(json_t *object)
                0;
 }
 
-/* Returns a copy in the arena, or NULL when memory is short. */
+/* Returns a copy in the arena, or NULL if a text is not UTF-8. */
 static const char *keep_text(struct custody_past *p, const json_t *j)
 {
     DR_AUTO(free) char *text = j == NULL ? NULL : dr_json_text(j);
@@ -133,7 +133,7 @@ static enum dr_code take_request(struct custody_past *p, struct dr_request *r, s
     put->plan_hash = strtoull(dr_json_get_string(plan, "hash"), NULL, 16);
     put->tuning_json = keep_text(p, tuning);
     put->summary_json = json_is_object(plan) ? keep_text(p, plan) : "{}";
-    return put->tuning_json == NULL || put->summary_json == NULL ? dr_fail_nomem(err) : DR_OK;
+    return put->tuning_json == NULL || put->summary_json == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code take_job(struct custody_past *p, struct dr_err *err)
@@ -149,7 +149,7 @@ static enum dr_code take_job(struct custody_past *p, struct dr_err *err)
     if (!take_url(p, job, "store", "--url") || !take_url(p, job, "dest", "--dest") ||
         !replace_hidden_condition(job) ||
         !replace_hidden_condition(json_object_get(job, "moment"))) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     DR_AUTO(json) json_t *whole = NULL;
     enum dr_code rc = custody_open_job(&p->place, job, &whole, err);
@@ -164,7 +164,7 @@ static enum dr_code take_job(struct custody_past *p, struct dr_err *err)
     dr_request_destroy(request);
     p->op.put.store_url = dr_json_get_string(job, "store");
     p->op.put.request_json = keep_text(p, job);
-    return rc == DR_OK && p->op.put.request_json == NULL ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && p->op.put.request_json == NULL ? dr_fail_text(err) : rc;
 }
 
 /* ---- times and status ---- */
@@ -246,9 +246,6 @@ enum dr_code custody_past_init(struct custody_past *p, const struct dr_archive_p
                                .shown = shown,
                                .arena = dr_arena_create(ARENA_BLOCK_BYTES),
                                .warnings = json_array()};
-    if (p->arena == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(load_manifest(p, err));
     const json_t *facts = p->manifest.facts;
     dr_copy_text(p->store.database, sizeof p->store.database,

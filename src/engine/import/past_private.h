@@ -13,7 +13,7 @@ struct custody_past { /* zeroed it is empty */
     struct dr_store_identity store;
     struct dr_past_op op; /* its texts are in the manifest or the arena */
     bool has_ended;       /* when the manifest was written */
-    json_t *warnings;     /* [{"code", "message"}]; NULL after memory was short */
+    json_t *warnings;     /* [{"code", "message"}]; NULL if a text is not UTF-8 */
     /* From custody_past_survey. */
     struct dr_past_step *step;
     size_t step_room;

@@ -23,14 +23,10 @@ enum {
 static const char undo_restore[] = "{\"do\":\"restore\"}";
 static const char undo_lost[] = "{\"do\":\"lost\"}";
 
-static enum dr_code add_step(struct custody_past *p, const struct dr_past_step *s,
-                             struct dr_err *err)
+static void add_step(struct custody_past *p, const struct dr_past_step *s)
 {
-    if (!DR_ARRAY_GROW(p->step, p->op.step_count, p->step_room)) {
-        return dr_fail_nomem(err);
-    }
+    DR_ARRAY_GROW(p->step, p->op.step_count, p->step_room);
     p->step[p->op.step_count++] = *s;
-    return DR_OK;
 }
 
 static int compare_steps(const void *a, const void *b)
@@ -92,14 +88,14 @@ static enum dr_code take_listed(struct custody_past *p, const char *member, stru
         }
         s.has_begun = p->op.status == DR_O_DONE || s.done > 0 || s.plan.kind == DR_STEP_COMMAND;
         s.frames = s.frames < LOST_FRAMES_MAX ? s.frames : LOST_FRAMES_MAX;
-        DR_TRY(add_step(p, &s, err));
+        add_step(p, &s);
     }
     return DR_OK;
 }
 
 /* ---- from a segment's header ---- */
 
-/* Takes the reference to `j`. NULL when memory is short. */
+/* Takes the reference to `j`. NULL if a text is not UTF-8. */
 static const char *keep_json(struct custody_past *p, json_t *j)
 {
     DR_AUTO(free) char *text = j == NULL ? NULL : dr_json_text_in_order(j);
@@ -120,7 +116,7 @@ static json_t *guess_command(const struct custody_past *p, const json_t *context
                      has_spec ? "request" : NULL);
 }
 
-/* The forms of a context are in docs/archive-format.md. False when memory is short. */
+/* The forms of a context are in docs/archive-format.md. False if a text is not UTF-8. */
 static bool describe_step(struct custody_past *p, json_t *context, struct dr_plan_step *s)
 {
     const char *collection = dr_json_get_string(context, "collection");
@@ -147,8 +143,8 @@ static enum dr_code read_step(struct custody_past *p, const char *context_text,
 {
     DR_AUTO(json) json_t *context = NULL;
     enum dr_code rc = dr_json_parse("context", context_text, strlen(context_text), &context, NULL);
-    const bool is_short = rc == DR_NOMEM || !describe_step(p, context, s);
-    return is_short ? dr_fail_nomem(err) : DR_OK;
+    const bool has_failed = rc == DR_NOMEM || !describe_step(p, context, s);
+    return has_failed ? dr_fail_text(err) : DR_OK;
 }
 
 /* ---- from a segment's frames ---- */
@@ -290,7 +286,10 @@ static enum dr_code take_segment(struct survey *v, const struct dr_archive_objec
     if (listed == NULL) { /* the manifest's commands are sealed already */
         DR_TRY(dr_secrecy_seal_step(&v->key, p->arena, &s->plan, err));
     }
-    return listed == NULL ? add_step(p, s, err) : DR_OK;
+    if (listed == NULL) {
+        add_step(p, s);
+    }
+    return DR_OK;
 }
 
 static enum dr_code take_segments(struct survey *v, struct dr_err *err)
@@ -372,7 +371,7 @@ enum dr_code custody_past_survey(struct custody_past *p, struct dr_err *err)
                                                    .query = "{}",
                                                    .rollback_query = DR_PLAN_UNDO_NOTHING,
                                                    .title = "nothing was archived"}};
-        rc = add_step(p, &none, err);
+        add_step(p, &none);
     }
     if (rc == DR_OK) {
         settle_counts(&v);

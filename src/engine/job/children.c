@@ -28,10 +28,10 @@ int64_t dr_plan_add_child(struct dr_plan *p, const struct dr_child *child)
 {
     json_t *job = json_copy((json_t *)child->job);
     if (!p->request->irreversible && !dr_json_get_flag(job, "irreversible")) {
-        p->is_short |=
+        p->has_failed |=
             json_object_set_new(job, "archive_days", json_integer(p->request->archive_days)) != 0;
     } else {
-        p->is_short |= json_object_set_new(job, "irreversible", json_true()) != 0;
+        p->has_failed |= json_object_set_new(job, "irreversible", json_true()) != 0;
     }
     json_t *command = json_pack("{s:o, s:b}", JOB_KEY, job, REPEAT_KEY, child->is_repeated);
     const struct dr_plan_step step = {.kind = DR_STEP_COPY,
@@ -55,7 +55,7 @@ static enum dr_code prepare(const struct dr_context *context, const json_t *job,
                             struct dr_err *err)
 {
     struct dr_job_rules rules = {0};
-    enum dr_place place = DR_AT_NOTHING;
+    enum dr_error_source place = DR_AT_NOTHING;
     *out = (struct dr_prepared){0};
     if (context != NULL && context->queue != NULL && dr_queue_is_shared(context->queue) &&
         dr_logins_have_password(job)) {
@@ -69,7 +69,7 @@ static enum dr_code prepare(const struct dr_context *context, const json_t *job,
     rules.defaults = tuning != NULL ? tuning : rules.defaults;
     json_t *copy = json_deep_copy(job);
     if (copy == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     DR_TRY(dr_job_parse(&rules, copy, "job", out, err));
     enum dr_code rc = DR_OK;
@@ -185,7 +185,7 @@ static enum dr_code store_child(const struct call *c, const struct dr_prepared *
 {
     char by[DR_NAME_BYTES];
     struct dr_op child = {.status = DR_O_QUEUED};
-    enum dr_place place = DR_AT_NOTHING;
+    enum dr_error_source place = DR_AT_NOTHING;
     const struct dr_job_put put = {.wish = DR_WISH_RUN,
                                    .by = by,
                                    .parent_id = c->lease->op_id,
@@ -286,9 +286,6 @@ enum dr_code dr_child_batch(const struct dr_context *context, const struct dr_st
     DR_AUTO(free) struct call *c = dr_calloc(1, sizeof *c);
     if (summary_out != NULL) {
         *summary_out = NULL;
-    }
-    if (c == NULL) {
-        return dr_fail_nomem(err);
     }
     own.queue = env->queue;
     c->context = &own;

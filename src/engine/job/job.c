@@ -36,7 +36,7 @@ static json_t *with_defaults(const struct dr_job_rules *rules, json_t *job)
     }
     json_t *merged = json_copy(job);
     json_t *tuning = json_copy((json_t *)rules->defaults);
-    if (merged == NULL || tuning == NULL || (own != NULL && json_object_update(tuning, own) != 0)) {
+    if (merged == NULL || (own != NULL && json_object_update(tuning, own) != 0)) {
         json_decref(tuning);
         json_decref(merged);
         return NULL;
@@ -55,16 +55,16 @@ enum dr_code dr_job_parse(const struct dr_job_rules *rules, json_t *job, const c
     out->job = job;
     DR_AUTO(json) json_t *effective = with_defaults(rules, job);
     if (effective == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     DR_TRY(dr_job_resolve_paths(effective, err));
     DR_TRY(dr_logins_record_names(effective, err));
     DR_TRY(dr_request_parse(effective, name, &out->request, err));
     if (dr_logins_have_password(effective)) {
-        DR_TRY(dr_request_warn(out->request, err,
-                               "the URL has a password, which a data folder keeps in clear text "
-                               "while it is needed, and shared state never; name the store under "
-                               "\"stores\" in the configuration instead"));
+        dr_request_warn(out->request, err,
+                        "the URL has a password, which a data folder keeps in clear text "
+                        "while it is needed, and shared state never; name the store under "
+                        "\"stores\" in the configuration instead");
     }
     out->request->planned_at = dr_wall_now();
     return dr_request_guard(out->request, &rules->protect, err);
@@ -92,7 +92,7 @@ static enum dr_code survey(struct dr_prepared *p, struct dr_err *err)
     }
     DR_AUTO(free) char *spec = dr_request_json_text(p->request);
     if (spec == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return s->runner->survey(s->impl, spec, &p->survey, err);
 }
@@ -121,7 +121,8 @@ static enum dr_code check_commands(struct dr_prepared *p, struct dr_err *err)
     if (!dr_plan_is_atomic(p->plan)) {
         return DR_OK;
     }
-    enum dr_code rc = dr_plan_begin(p->plan, &it, err);
+    dr_plan_begin(p->plan, &it);
+    enum dr_code rc = DR_OK;
     while (rc == DR_OK && has) {
         rc = dr_plan_next(it, &step, &has, err);
         if (rc == DR_OK && has) {
@@ -139,31 +140,32 @@ static enum dr_code check_commands(struct dr_prepared *p, struct dr_err *err)
 }
 
 /* Under shared state, only the machine that has the files runs such a job (worker/ability.c). */
-static enum dr_code warn_of_files(struct dr_request *r, struct dr_err *err)
+static void warn_of_files(struct dr_request *r, struct dr_err *err)
 {
     if ((r->kind->runner != NULL && r->kind->runner->needs_folder) ||
         strcmp(r->store_url, DR_SHARDED_URL) == 0) {
-        return dr_request_warn(r, err,
-                               "this job keeps records in the data folder, which is not shared; "
-                               "only a drover with this folder can run it or roll it back");
+        dr_request_warn(r, err,
+                        "this job keeps records in the data folder, which is not shared; "
+                        "only a drover with this folder can run it or roll it back");
+        return;
     }
-    return !dr_url_is_file(r->store_url) && json_object_get(r->json, "log_deleted") == NULL
-               ? DR_OK
-               : dr_request_warn(r, err,
-                                 "this job uses files of this host; daemons on other hosts will "
-                                 "not run it or roll it back");
+    if (dr_url_is_file(r->store_url) || json_object_get(r->json, "log_deleted") != NULL) {
+        dr_request_warn(r, err,
+                        "this job uses files of this host; daemons on other hosts will "
+                        "not run it or roll it back");
+    }
 }
 
 static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
                                     const struct dr_context *context, struct dr_prepared *p,
-                                    enum dr_place *place_out, struct dr_err *err)
+                                    enum dr_error_source *place_out, struct dr_err *err)
 {
     char shown[URL_BYTES];
     *place_out = DR_AT_STORE;
     const struct dr_kind *kind = p->request->kind;
     DR_TRY(kind->locate == NULL ? DR_OK : kind->locate(p->request, context, err));
     if (context != NULL && context->queue != NULL && dr_queue_is_shared(context->queue)) {
-        DR_TRY(warn_of_files(p->request, err));
+        warn_of_files(p->request, err);
     }
     DR_TRY(open_session(context, p, err));
     enum dr_code rc = survey(p, err);
@@ -195,7 +197,7 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
 }
 
 enum dr_code dr_job_plan(const struct dr_job_rules *rules, const struct dr_context *context,
-                         struct dr_prepared *p, enum dr_place *place_out, struct dr_err *err)
+                         struct dr_prepared *p, enum dr_error_source *place_out, struct dr_err *err)
 {
     enum dr_code rc = survey_and_plan(rules, context, p, place_out, err);
     if (rc != DR_OK) {
@@ -206,7 +208,7 @@ enum dr_code dr_job_plan(const struct dr_job_rules *rules, const struct dr_conte
 
 enum dr_code dr_job_prepare(const struct dr_job_rules *rules, const struct dr_context *context,
                             json_t *job, const char *name, struct dr_prepared *out,
-                            enum dr_place *place_out, struct dr_err *err)
+                            enum dr_error_source *place_out, struct dr_err *err)
 {
     *place_out = DR_AT_NOTHING;
     DR_TRY(dr_job_parse(rules, job, name, out, err));
@@ -286,7 +288,7 @@ static enum dr_code hash_asked(const struct dr_queue *q, const json_t *asked, ch
     const bool is_ready = !dr_queue_is_shared(q) || dr_logins_hide(copy, false, err) == DR_OK;
     DR_AUTO(free) char *text = copy != NULL && is_ready ? dr_json_text(copy) : NULL;
     if (text == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     uint64_t hash = dr_fnv1a(DR_FNV_START, text, strlen(text));
     (void)snprintf(buf, buf_bytes, "%016llx", (unsigned long long)hash);
@@ -299,14 +301,14 @@ static enum dr_code make_texts(const struct dr_prepared *p, const char *asked, s
 {
     json_t *summary = NULL;
     DR_TRY(dr_plan_to_json(p->plan, false, &summary, err));
-    bool is_short = json_object_set_new(summary, DR_ASKED_KEY, json_string(asked)) != 0;
+    bool has_failed = json_object_set_new(summary, DR_ASKED_KEY, json_string(asked)) != 0;
     DR_AUTO(json) json_t *tuning = dr_tuning_to_json(&p->request->tuning);
     t->request = dr_request_json_text(p->request);
     t->summary = dr_json_text(summary);
     t->tuning = tuning != NULL ? dr_json_text(tuning) : NULL;
     json_decref(summary);
-    is_short = is_short || t->request == NULL || t->summary == NULL || t->tuning == NULL;
-    return is_short ? dr_fail_nomem(err) : DR_OK;
+    has_failed = has_failed || t->request == NULL || t->summary == NULL || t->tuning == NULL;
+    return has_failed ? dr_fail_text(err) : DR_OK;
 }
 
 /* Shared state gets *** for each password, which stays in this process's memory. */
@@ -315,11 +317,11 @@ static enum dr_code lend_passwords(const struct dr_request *r, struct texts *t, 
     struct dr_request hidden = *r;
     hidden.json = json_copy(r->json);
     enum dr_code rc =
-        hidden.json == NULL ? dr_fail_nomem(err) : dr_logins_hide(hidden.json, true, err);
+        hidden.json == NULL ? dr_fail_text(err) : dr_logins_hide(hidden.json, true, err);
     if (rc == DR_OK) {
         dr_free(t->request);
         t->request = dr_request_json_text(&hidden);
-        rc = t->request == NULL ? dr_fail_nomem(err)
+        rc = t->request == NULL ? dr_fail_text(err)
                                 : dr_named_lend(r->store_url, &t->store_url, err);
     }
     json_decref(hidden.json);
@@ -419,7 +421,7 @@ static enum dr_code put_marked(struct dr_queue *q, const struct dr_plan *plan,
 
 enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *p,
                           const struct dr_job_put *put, int64_t *op_id_out, bool *is_repeated_out,
-                          enum dr_place *place_out, struct dr_err *err)
+                          enum dr_error_source *place_out, struct dr_err *err)
 {
     const struct dr_request *r = p->request;
     struct texts t = {0};
@@ -442,10 +444,7 @@ enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *p,
     if (rc != DR_OK) {
         goto out;
     }
-    rc = dr_plan_begin(p->plan, &feed.steps, err);
-    if (rc != DR_OK) {
-        goto out;
-    }
+    dr_plan_begin(p->plan, &feed.steps);
     const struct dr_put fields = {
         .kind = r->kind->name,
         .target = dr_request_target(r),

@@ -30,7 +30,7 @@ struct dr_prepared {
  * *place_out says where a failure happened. Release with dr_prepared_fini, also on failure. */
 DR_MUST enum dr_code dr_job_prepare(const struct dr_job_rules *rules,
                                     const struct dr_context *context, json_t *job, const char *name,
-                                    struct dr_prepared *out, enum dr_place *place_out,
+                                    struct dr_prepared *out, enum dr_error_source *place_out,
                                     struct dr_err *err);
 /* The first half alone: parse and guard, no store is touched. */
 DR_MUST enum dr_code dr_job_parse(const struct dr_job_rules *rules, json_t *job, const char *name,
@@ -38,14 +38,14 @@ DR_MUST enum dr_code dr_job_parse(const struct dr_job_rules *rules, json_t *job,
 /* The second half: opens the store (`context` may be NULL), surveys, guards again and plans. For an
  * atomic operation the store also checks every command and rollback command. */
 DR_MUST enum dr_code dr_job_plan(const struct dr_job_rules *rules, const struct dr_context *context,
-                                 struct dr_prepared *p, enum dr_place *place_out,
+                                 struct dr_prepared *p, enum dr_error_source *place_out,
                                  struct dr_err *err);
 void dr_prepared_fini(struct dr_prepared *p); /* fine on a zeroed one */
 
 /* A plan without steps is a success that is not stored and uses up no idempotency key. */
 bool dr_job_is_nothing_due(const struct dr_prepared *p);
 /* Its result: every field of a finished operation, with null for its number, and those of the
- * plan's summary. NULL when memory is short. */
+ * plan's summary. NULL on a failure. */
 json_t *dr_job_nothing_due_json(const struct dr_prepared *p);
 
 struct dr_job_put {
@@ -60,7 +60,7 @@ struct dr_job_put {
  * returns the first operation. DR_EXISTS if the key was used for a different request. */
 DR_MUST enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *p,
                                   const struct dr_job_put *put, int64_t *op_id_out,
-                                  bool *is_repeated_out, enum dr_place *place_out,
+                                  bool *is_repeated_out, enum dr_error_source *place_out,
                                   struct dr_err *err);
 /* The operation that `key` was used for: *op_id_out 0 when none was; DR_EXISTS when something else
  * was asked for. Called before the survey: a repeat must not be refused because the first one has

@@ -71,7 +71,10 @@ static enum dr_code needs_archive(const struct dr_plan *p, bool *is_out, struct 
     *is_out = (!dr_plan_is_irreversible(p) && p->request->archive_days > 0) ||
               p->request->erasure != NULL;
     bool has_step = !*is_out && p->request->kind->runner != NULL;
-    enum dr_code rc = has_step ? dr_plan_begin(p, &steps, err) : DR_OK;
+    if (has_step) {
+        dr_plan_begin(p, &steps);
+    }
+    enum dr_code rc = DR_OK;
     while (rc == DR_OK && has_step && !*is_out) {
         rc = dr_plan_next(steps, &step, &has_step, err);
         *is_out = rc == DR_OK && has_step && step.kind == DR_STEP_ERASE;
@@ -113,5 +116,5 @@ enum dr_code dr_promise_check(struct dr_plan *p, struct dr_store *store, struct 
         }
     }
     tell_rehearsals(p, &r);
-    return rc == DR_OK && p->is_short ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && p->has_failed ? dr_fail_text(err) : rc;
 }

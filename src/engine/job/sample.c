@@ -47,9 +47,7 @@ static enum dr_code add_row(struct dr_sample *s, const struct dr_archived_row *r
     if (s->rows == NULL) {
         json_t *group =
             json_pack("{s:o, s:[]}", "table", dr_look_table_json(row->table, 0), "rows");
-        if (json_array_append_new(s->groups, group) != 0) {
-            return dr_fail_nomem(err);
-        }
+        DR_TRY(dr_json_add(s->groups, group, err));
         s->rows = json_object_get(group, "rows");
     }
     json_t *j = dr_look_row_json(row, s->wants_cells);
@@ -58,7 +56,7 @@ static enum dr_code add_row(struct dr_sample *s, const struct dr_archived_row *r
     s->taken++;
     s->bytes += dr_look_row_bytes(row, s->wants_cells);
     s->wanted = s->bytes < SAMPLE_BYTES_MAX ? s->wanted - 1 : 0;
-    return json_array_append_new(s->rows, j) != 0 ? dr_fail_nomem(err) : DR_OK;
+    return dr_json_add(s->rows, j, err);
 }
 
 enum dr_code dr_sample_add_rows(struct dr_sample *s, struct dr_rows *rows, struct dr_err *err)
@@ -85,9 +83,6 @@ enum dr_code dr_sample_add_batch(struct dr_sample *s, const struct dr_batch *bat
         return s->visit(s->arg, batch, NULL, err);
     }
     DR_AUTO(free) struct dr_archive_item *item = dr_calloc(batch->count, sizeof *item);
-    if (item == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint64_t i = 0; i < batch->count; i++) {
         const struct dr_item *from = &batch->item[i];
         item[i] = (struct dr_archive_item){from->key,       from->value,        from->key_len,
@@ -172,7 +167,7 @@ static enum dr_code add_step(struct walk *w, const struct dr_plan_step *step, st
     if (json_object_get(w->walked, range.collection) == NULL) {
         (void)dr_sample_begin_table(w->sample, dr_plan_part_count(w->prepared->plan));
         if (json_object_set_new_nocheck(w->walked, range.collection, json_true()) != 0) {
-            return dr_fail_nomem(err);
+            return dr_fail_text(err);
         }
     }
     if (w->has_temporary && range.access == DR_BY_INDEX) { /* the index may not exist yet */
@@ -188,7 +183,8 @@ static enum dr_code add_steps(struct walk *w, struct dr_err *err)
     struct dr_plan_iter *it = NULL;
     struct dr_plan_step step;
     bool has_step = true;
-    enum dr_code rc = dr_plan_begin(w->prepared->plan, &it, err);
+    dr_plan_begin(w->prepared->plan, &it);
+    enum dr_code rc = DR_OK;
     while (rc == DR_OK && has_step && !w->sample->is_timed_out) {
         rc = dr_plan_next(it, &step, &has_step, err);
         if (rc == DR_OK && has_step) {
@@ -231,7 +227,7 @@ static enum dr_code add_plan(const struct dr_prepared *p, struct dr_sample *s, s
 {
     struct walk w = {
         .sample = s, .prepared = p, .arena = dr_arena_create(BLOCK_BYTES), .walked = json_object()};
-    enum dr_code rc = w.arena == NULL || w.walked == NULL ? dr_fail_nomem(err) : add_steps(&w, err);
+    enum dr_code rc = add_steps(&w, err);
     if (rc == DR_OK && !s->is_timed_out) {
         rc = add_whole_tables(&w, err);
     }
@@ -300,13 +296,13 @@ enum dr_code dr_sample_take(const struct dr_prepared *p, uint64_t count, bool wa
                           .wants_cells = wants_cells,
                           .until = dr_mono_now() + DR_SAMPLE_MS_MAX,
                           .groups = json_array()};
-    enum dr_code rc = s.groups == NULL ? dr_fail_nomem(err) : DR_OK;
-    if (rc == DR_OK && !dr_job_is_nothing_due(p)) {
+    enum dr_code rc = DR_OK;
+    if (!dr_job_is_nothing_due(p)) {
         rc = kind->sample != NULL ? kind->sample(p, &s, err) : add_plan(p, &s, err);
     }
     if (rc == DR_OK) {
         *out = sample_json(&s);
-        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+        rc = *out == NULL ? dr_fail_text(err) : DR_OK;
     }
     json_decref(s.groups);
     return rc;

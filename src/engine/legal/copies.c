@@ -51,7 +51,7 @@ static enum dr_code take_entry(void *arg, const struct dr_repository_entry *entr
     if (strlen(name) > ID_AT && dr_starts_with(name, s->installation)) {
         dr_json_put(&s->sizes, name, json_integer((json_int_t)entry->bytes));
     }
-    return s->sizes == NULL ? dr_fail_nomem(err) : DR_OK;
+    return s->sizes == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 static void take_row(void *arg, const struct dr_legal_row *row)
@@ -71,7 +71,7 @@ static enum dr_code put_back(struct dr_queue *q, const struct shelf *s, const ch
     const struct dr_repository *r = &s->repository;
     struct dr_legal_row row = {0};
     size_t bytes = (size_t)dr_json_get_integer(s->sizes, name);
-    DR_AUTO(free) char *text = bytes > COPY_BYTES_MAX ? NULL : dr_malloc(bytes + 1);
+    DR_AUTO(free) char *text = bytes > COPY_BYTES_MAX ? NULL : dr_try_malloc(bytes + 1);
     (void)snprintf(path, sizeof path, FOLDER "%s", name);
     enum dr_code rc =
         text == NULL ? dr_fail_nomem(err) : r->ops->get(r, path, 0, text, bytes + 1, &bytes, err);
@@ -124,7 +124,7 @@ static enum dr_code read_shelf(struct dr_queue *q, struct shelf *s, struct dr_er
             }
         }
     }
-    return s->rows == NULL ? dr_fail_nomem(err) : DR_OK;
+    return s->rows == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 /* A copy that cannot be written loses nothing yet, so that fails only an `add`. */
@@ -140,7 +140,7 @@ static enum dr_code fill_shelf(const struct dr_queue *q, const struct shelf *s, 
         if (json_object_get(s->sizes, path + strlen(FOLDER)) == NULL) {
             DR_AUTO(free) char *text = dr_json_text_in_order(row);
             const enum dr_code rc =
-                text == NULL ? dr_fail_nomem(err)
+                text == NULL ? dr_fail_text(err)
                              : s->repository.ops->put(&s->repository, path, text, strlen(text),
                                                       s->confirmed == NULL ? NULL : err);
             if (rc != DR_OK) {

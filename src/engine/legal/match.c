@@ -121,7 +121,7 @@ struct search {
     json_t *found;
 };
 
-/* A selection that cannot be read ends the list, like a lack of memory. */
+/* A selection that cannot be read ends the list. */
 static void take_match(void *arg, const struct dr_legal_row *row)
 {
     struct search *s = arg;
@@ -146,7 +146,7 @@ enum dr_code legal_holds_on(struct dr_queue *q, const char *url, const char *ide
     struct search s = {url, identity, json_array()};
     enum dr_code rc = dr_queue_legal_holds(q, false, take_match, &s, err);
     if (rc == DR_OK && s.found == NULL) {
-        rc = dr_fail(err, DR_CORRUPT, "a stored selection is damaged, or memory is short");
+        rc = dr_fail(err, DR_CORRUPT, "a stored selection is damaged");
     }
     if (rc != DR_OK) {
         dr_wrap(err, "the legal holds cannot be read, so nothing is deleted");

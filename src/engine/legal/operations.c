@@ -33,7 +33,8 @@ static enum dr_code guard_commands(const struct dr_plan *p, struct dr_store *sto
     struct dr_plan_iter *it = NULL;
     struct dr_plan_step step;
     bool has_step = true;
-    enum dr_code rc = dr_plan_begin(p, &it, err);
+    dr_plan_begin(p, &it);
+    enum dr_code rc = DR_OK;
     while (rc == DR_OK && has_step) {
         rc = dr_plan_next(it, &step, &has_step, err);
         if (rc == DR_OK && has_step && step.kind == DR_STEP_COMMAND &&
@@ -70,8 +71,8 @@ enum dr_code dr_legal_hold_plan(struct dr_plan *p, struct dr_store *store, struc
     } else {
         dr_plan_add_scope(p, "legal holds", "%s; what they hold stays", text);
     }
-    return p->is_short || p->legal_holds == NULL ? dr_fail_nomem(err)
-                                                 : guard_commands(p, store, err);
+    return p->has_failed || p->legal_holds == NULL ? dr_fail_text(err)
+                                                   : guard_commands(p, store, err);
 }
 
 enum dr_code dr_legal_hold_count_left(struct dr_queue *q, int64_t op_id, uint64_t *out,
@@ -190,7 +191,7 @@ static enum dr_code note_archive(void *arg, const struct dr_op *op, struct dr_er
     note_tables(json_object_get(summary, "parts"), "collection", &a->tables);
     note_tables(json_object_get(json_object_get(summary, "layout"), "tree"), "table", &a->tables);
     json_decref(summary);
-    return a->tables == NULL ? dr_fail_nomem(err) : DR_OK;
+    return a->tables == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code legal_list_archived(struct dr_queue *q, const char *url, json_t *out,
@@ -202,7 +203,7 @@ enum dr_code legal_list_archived(struct dr_queue *q, const char *url, json_t *ou
     json_t *unused;
     json_object_foreach(a.tables, table, unused)
     {
-        rc = json_array_append_new(out, json_string(table)) == 0 ? rc : dr_fail_nomem(err);
+        rc = json_array_append_new(out, json_string(table)) == 0 ? rc : dr_fail_text(err);
     }
     json_decref(a.tables);
     return rc;

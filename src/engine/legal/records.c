@@ -71,7 +71,7 @@ static json_t *describe(const json_t *selection)
         dr_free(json);
     }
     dr_str_add(&text, text.len == place_bytes ? ", all of it" : "");
-    json_t *result = text.is_short ? NULL : json_string(dr_str_text(&text));
+    json_t *result = json_string(dr_str_text(&text));
     return result;
 }
 
@@ -110,7 +110,7 @@ enum dr_code dr_legal_hold_list(struct dr_queue *q, bool with_released, json_t *
         json_decref(*out);
         *out = NULL;
     }
-    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
 }
 
 /* The newest record of that name. */
@@ -145,9 +145,7 @@ enum dr_code dr_legal_hold_release(struct dr_queue *q, const char *name, const c
     DR_AUTO(free)
     char *line = dr_asprintf("released legal hold %s%s%s", name, reason != NULL ? ": " : "",
                              row.release_reason);
-    enum dr_code rc = line == NULL     ? dr_fail_nomem(err)
-                      : reason != NULL ? check_reason(reason, err)
-                                       : DR_OK;
+    enum dr_code rc = reason != NULL ? check_reason(reason, err) : DR_OK;
     *out = NULL;
     DR_TRY(rc);
     try_compare(q);
@@ -208,9 +206,7 @@ static enum dr_code read_selection(struct dr_jr *jr, json_t *selection, struct d
                                  : type == JSON_TRUE ? "true or false"
                                                      : "an object");
         }
-        if (json_object_set_new(selection, selecting[i].name, own) != 0) {
-            return dr_fail_nomem(err);
-        }
+        DR_TRY(dr_json_set(selection, selecting[i].name, own, err));
     }
     return dr_jr_finish(jr);
 }
@@ -225,7 +221,7 @@ static enum dr_code read_query(json_t *request, struct dr_err *err)
         return DR_OK;
     }
     DR_TRY(dr_mongosh_read("filter", given, dr_wall_now(), &query, err));
-    return json_object_set_new(request, "filter", query) == 0 ? DR_OK : dr_fail_nomem(err);
+    return dr_json_set(request, "filter", query, err);
 }
 
 static enum dr_code read_request(struct addition *a, struct dr_err *err)
@@ -265,7 +261,7 @@ static enum dr_code examine(struct dr_queue *q, struct addition *a, struct dr_er
     if (rc == DR_OK) {
         rc = json_array_size(archived) > 0 &&
                      json_object_set(a->selection, "archived", archived) != 0
-                 ? dr_fail_nomem(err)
+                 ? dr_fail_text(err)
                  : dr_store_examine_legal(store, a->selection, &a->count, err);
     }
     (void)json_object_del(a->selection, "archived");
@@ -311,7 +307,7 @@ static enum dr_code keep(struct dr_queue *q, struct addition *a, struct dr_err *
                                              LINE_BYTES, json_string_value(shown), a->row.reason);
     a->row.selection = selection;
     enum dr_code rc = selection == NULL || line == NULL
-                          ? dr_fail_nomem(err)
+                          ? dr_fail_text(err)
                           : dr_queue_add_legal_hold(q, &a->row, line, err);
     return rc == DR_EXISTS ? check_repeat(q, a, err) : rc;
 }
@@ -371,8 +367,7 @@ enum dr_code dr_legal_hold_add(struct dr_queue *q, const json_t *request, const 
                          .selection = json_object(),
                          .count.warnings = json_array(),
                          .row.added_by = by};
-    enum dr_code rc =
-        a.request == NULL || a.selection == NULL ? dr_fail_nomem(err) : read_request(&a, err);
+    enum dr_code rc = a.request == NULL ? dr_fail_text(err) : read_request(&a, err);
     *out = NULL;
     if (rc == DR_OK) {
         rc = examine(q, &a, err);
@@ -392,7 +387,7 @@ enum dr_code dr_legal_hold_add(struct dr_queue *q, const json_t *request, const 
     }
     if (rc == DR_OK) {
         dr_json_put(out, "warnings", warnings_of(&a));
-        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+        rc = *out == NULL ? dr_fail_text(err) : DR_OK;
     }
     json_decref(a.request);
     json_decref(a.selection);

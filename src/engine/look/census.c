@@ -57,7 +57,7 @@ uint64_t dr_census_losses(const struct dr_census_entry *e)
 void dr_census_note_failure(struct dr_census *c, const char *url, const struct dr_err *why)
 {
     c->failure = *why;
-    c->is_short |=
+    c->has_failed |=
         json_object_set_new_nocheck(c->unreachable, url, dr_show_text_json(why->msg)) != 0;
 }
 
@@ -72,8 +72,8 @@ static void add_archive(void *arg, const struct dr_op *op, bool has_manifest)
 {
     const struct reading *r = arg;
     struct dr_census *c = r->census;
-    c->is_short |= !DR_ARRAY_GROW(c->at, c->count, c->room);
-    if (!c->is_short) {
+    DR_ARRAY_GROW(c->at, c->count, c->room);
+    if (!c->has_failed) {
         c->at[c->count++] = (struct dr_census_entry){
             .folder = {.place = dr_custody_place(r->queue, op), .objects = OBJECTS_PER_FOLDER},
             .needs_manifest = has_manifest};
@@ -86,7 +86,7 @@ static void add_segment(void *arg, const struct dr_kept_segment *s)
     struct dr_census_entry *e = dr_census_find(c, s->op_id);
     const struct dr_archive_object object = {.id = s->step_id, .bytes = s->bytes};
     if (e != NULL) {
-        c->is_short |= dr_archive_objects_add(&e->expected, &object, NULL) != DR_OK;
+        dr_archive_objects_add(&e->expected, &object);
         e->folder.objects += s->frames + OBJECTS_PER_SEGMENT;
         e->bytes += s->bytes;
         e->frames += s->frames;
@@ -247,11 +247,9 @@ enum dr_code dr_census_take(struct dr_queue *q, struct dr_census *out, struct dr
     enum dr_code rc = dr_queue_kept_in_buckets(q, &visitor, err);
     if (rc == DR_OK && out->count > 0) {
         DR_AUTO(free) void *scratch = dr_calloc(out->count, sizeof(void *));
-        rc = scratch == NULL ? dr_fail_nomem(err) : list_folders(q, out, scratch, err);
-        if (scratch != NULL) {
-            find_locked(out, false, scratch);
-            find_locked(out, true, scratch);
-        }
+        rc = list_folders(q, out, scratch, err);
+        find_locked(out, false, scratch);
+        find_locked(out, true, scratch);
     }
-    return out->is_short ? dr_fail_nomem(err) : rc;
+    return out->has_failed ? dr_fail_text(err) : rc;
 }

@@ -113,7 +113,7 @@ static enum dr_code search_archive(struct search *s, struct visit *v,
                                    const struct dr_repository *repository, enum dr_code rc,
                                    struct dr_err *err)
 {
-    rc = v->about == NULL ? dr_fail_nomem(err) : rc;
+    rc = v->about == NULL ? dr_fail_text(err) : rc;
     if (rc == DR_OK) {
         dr_rows_stop_when(v->rows, s->look->ask_stop);
     }
@@ -210,7 +210,7 @@ static enum dr_code end_search(struct search *s, enum dr_code rc, json_t **out, 
         *out = json_pack("{s:O, s:b, s:I, s:I, s:O}", "found", s->found, "more", s->has_more,
                          "searched", (json_int_t)s->searched, "without_archive",
                          (json_int_t)s->without_archive, "gaps", s->gaps);
-        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+        rc = *out == NULL ? dr_fail_text(err) : DR_OK;
     }
     json_decref(s->filter);
     json_decref(s->found);

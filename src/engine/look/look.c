@@ -160,7 +160,7 @@ enum dr_code dr_look_tables(struct dr_rows *rows, json_t **out, struct dr_err *e
         list = NULL;
     }
     *out = list;
-    return rc == DR_OK && list == NULL ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && list == NULL ? dr_fail_text(err) : rc;
 }
 
 /* --- rows ------------------------------------------------------------------------------------- */
@@ -179,7 +179,7 @@ static json_t *cell_json(const struct dr_archived_row *row, uint32_t column, str
         }
         dr_str_add(text, "...");
     }
-    return text->is_short ? NULL : json_stringn(dr_str_text(text), text->len);
+    return json_stringn(dr_str_text(text), text->len);
 }
 
 static json_t *cells_json(const struct dr_archived_row *row, struct dr_str *text)
@@ -198,14 +198,14 @@ static json_t *key_json(const struct dr_archived_row *row, struct dr_str *text)
     }
     dr_str_clear(text);
     dr_rows_add_key(row, text);
-    return text->is_short ? NULL : json_stringn(dr_str_text(text), text->len);
+    return json_stringn(dr_str_text(text), text->len);
 }
 
 static json_t *row_text_json(const struct dr_archived_row *row, struct dr_str *text)
 {
     dr_str_clear(text);
     dr_cell_add_row_json(row, text);
-    return text->is_short ? NULL : json_stringn(text->data, text->len);
+    return json_stringn(text->data, text->len);
 }
 
 static json_t *row_json(const struct dr_archived_row *row, bool wants_cells, bool wants_text)
@@ -277,7 +277,7 @@ static enum dr_code select_page(struct dr_rows *rows, const struct dr_rows_query
         return rc;
     }
     *out = page;
-    return page == NULL ? dr_fail_nomem(err) : DR_OK;
+    return page == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code dr_look_rows(struct dr_rows *rows, const struct dr_look *look, json_t **out,

@@ -16,7 +16,7 @@ DR_MUST enum dr_code dr_look_open_bare(struct dr_queue *q, const struct dr_archi
                                        struct dr_rows **out, struct dr_err *err);
 
 /* {"operation", "kind", "target", "status", "note", "ended_at"}, from the queue, or from the
- * manifest; what is not known is null. NULL when memory is short. */
+ * manifest; what is not known is null. NULL on a failure. */
 json_t *dr_look_about(struct dr_queue *q, const struct dr_op *op);
 json_t *dr_look_about_bare(const struct dr_archive_place *place);
 
@@ -43,9 +43,9 @@ void dr_look_query_fini(struct dr_rows_query *query);
 /* [{"table", "engine", "root": BOOL, "key": [NAME], "columns": [{"name", "type", "logical"}],
  *   "rows": COUNT}] */
 DR_MUST enum dr_code dr_look_tables(struct dr_rows *rows, json_t **out, struct dr_err *err);
-/* The entry of one table, with `rows`. NULL when memory is short. */
+/* The entry of one table, with `rows`. NULL if a text is not UTF-8. */
 json_t *dr_look_table_json(const struct dr_archived_table *table, uint64_t rows);
-/* One ROW. NULL when memory is short. */
+/* One ROW. NULL if a text is not UTF-8. */
 json_t *dr_look_row_json(const struct dr_archived_row *row, bool wants_cells);
 size_t dr_look_row_bytes(const struct dr_archived_row *row, bool wants_cells); /* roughly */
 /* {"rows": [ROW], "next": TEXT or null}. A page also ends when it has grown big.
@@ -54,9 +54,8 @@ size_t dr_look_row_bytes(const struct dr_archived_row *row, bool wants_cells); /
 DR_MUST enum dr_code dr_look_rows(struct dr_rows *rows, const struct dr_look *look, json_t **out,
                                   struct dr_err *err);
 /* What the reader has found missing so far: [{"code", "message"}]. The codes are "damaged",
- * "uncertain", "erased", "no_outcomes", "no_types", "no_names" and "no_manifest". NULL when memory
- * is short.
- */
+ * "uncertain", "erased", "no_outcomes", "no_types", "no_names" and "no_manifest". NULL if a text is
+ * not UTF-8. */
 json_t *dr_look_gaps(const struct dr_rows *rows);
 #define DR_LOOK_DAMAGED "damaged"
 #define DR_LOOK_LOCKED "encrypted" /* a search has no key for the archive */

@@ -72,5 +72,5 @@ enum dr_code dr_cause_add_json(struct dr_queue *q, const struct dr_op *op, json_
     int bad = set_name(object, "cause", dr_cause_name(cause));
     bad |= set_name(object, "brake", cause == DR_CAUSE_BRAKE ? op->waiting_brake : "");
     bad |= set_name(object, "error_code", code == DR_OK ? "" : dr_code_name(code));
-    return bad == 0 ? DR_OK : dr_fail_nomem(err);
+    return bad == 0 ? DR_OK : dr_fail_text(err);
 }

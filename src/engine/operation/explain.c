@@ -337,12 +337,12 @@ enum dr_code dr_explain_op(struct dr_queue *q, const struct dr_op *op, struct dr
 static json_t *lines_of(const struct dr_str *text)
 {
     json_t *lines = json_array();
-    int bad = lines == NULL || text->is_short ? -1 : 0;
+    int bad = 0;
     for (const char *at = dr_str_text(text); bad == 0 && *at != '\0';) {
         size_t length = strcspn(at, "\n");
         DR_AUTO(free)
         char *line = dr_asprintf("%.*s", (int)length, at); /* a reason need not be UTF-8 */
-        bad |= json_array_append_new(lines, line == NULL ? NULL : dr_show_text_json(line));
+        bad |= json_array_append_new(lines, dr_show_text_json(line));
         at += length + (at[length] == '\n' ? 1 : 0);
     }
     if (bad != 0) {
@@ -371,7 +371,7 @@ enum dr_code dr_explain_op_json(struct dr_queue *q, const struct dr_op *op, json
     enum dr_code rc = dr_explain_op(q, op, &text, err);
     if (rc == DR_OK) {
         *out = explanation_json(q, op, &text);
-        rc = *out == NULL ? dr_fail_nomem(err) : dr_cause_add_json(q, op, *out, err);
+        rc = *out == NULL ? dr_fail_text(err) : dr_cause_add_json(q, op, *out, err);
     }
     if (rc != DR_OK) {
         json_decref(*out);

@@ -46,7 +46,7 @@ static enum dr_code visit_one(json_t *value, struct visitor *v, struct dr_err *e
     if (other != NULL && url != value && json_object_get(value, "name") == NULL &&
         dr_named_is_name(json_string_value(url)) &&
         json_object_set_new(value, "name", json_copy(url)) != 0) {
-        rc = dr_fail_nomem(err);
+        rc = dr_fail_text(err);
     }
     if (other != NULL && json_string_set(url, other) != 0) {
         return dr_fail(err, DR_INPUT, "a store's URL is not valid UTF-8");
@@ -68,14 +68,14 @@ static enum dr_code each_url(const json_t *job, json_t *changed, struct visitor 
         DR_AUTO(json) json_t *value = json_deep_copy(given);
         v->is_node = json_is_array(value);
         if (value == NULL) {
-            return dr_fail_nomem(err);
+            return dr_fail_text(err);
         }
         DR_TRY(visit_one(value, v, err));
         for (size_t i = 0; i < json_array_size(value); i++) {
             DR_TRY(visit_one(json_array_get(value, i), v, err));
         }
-        if (changed != NULL && json_object_set(changed, key, value) != 0) {
-            return dr_fail_nomem(err);
+        if (changed != NULL) {
+            DR_TRY(dr_json_set(changed, key, json_incref(value), err));
         }
     }
     return DR_OK;
@@ -138,7 +138,7 @@ static enum dr_code hide(const struct visitor *v, const char *url, char **out, s
         return DR_OK;
     }
     *out = dr_strdup(hidden);
-    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 enum dr_code dr_logins_hide(json_t *job, bool is_lent, struct dr_err *err)

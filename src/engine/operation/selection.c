@@ -91,7 +91,6 @@ static void print_value(const json_t *value, struct dr_str *out)
     }
     DR_AUTO(free) char *text = json_is_string(value) ? NULL : dr_json_text_in_order(value);
     const char *shown = text != NULL ? text : json_string_value(value);
-    out->is_short = out->is_short || shown == NULL;
     dr_print_cell(out, shown != NULL ? shown : "", 0, false);
     dr_str_addc(out, '\n');
 }
@@ -102,7 +101,6 @@ void dr_selection_print(struct dr_queue *q, const struct dr_op *op, struct dr_st
     const char *key = NULL;
     json_t *value = NULL;
     DR_AUTO(json) json_t *shown = dr_selection_json(q, op);
-    out->is_short = out->is_short || shown == NULL;
     json_object_foreach(json_object_get(shown, "selection"), key, value)
     {
         dr_str_addf(out, "%-10s %s: ", lead, key);

@@ -8,7 +8,7 @@
 #include "engine/queue/queue.h"
 
 /* {"selection": {JOB KEY: VALUE}, "note": TEXT}, without passwords. Each is null if the job has
- * none or cannot be read. NULL when memory is short. */
+ * none or cannot be read. NULL on a failure. */
 json_t *dr_selection_json(struct dr_queue *q, const struct dr_op *op);
 json_t *dr_selection_of_job(const struct dr_kind *kind, const json_t *job);
 /* The same as lines for a terminal. A failure sticks in `out`. */

@@ -198,7 +198,7 @@ static json_t *items_json(struct dr_queue *q, const struct dr_op *op, const json
 static json_t *steps_json(const struct dr_op *op)
 {
     json_t *j = json_pack("{s:I}", "total", (json_int_t)op->steps);
-    int bad = j == NULL ? -1 : 0;
+    int bad = 0;
     for (int s = 0; s < DR_S_COUNT && bad == 0; s++) {
         bad |= json_object_set_new(j, dr_step_status_name((enum dr_step_status)s),
                                    json_integer((json_int_t)op->count[s]));
@@ -212,7 +212,7 @@ static json_t *steps_json(const struct dr_op *op)
 
 static enum dr_code add_child_id(void *arg, const struct dr_op *child, struct dr_err *err)
 {
-    return json_array_append_new(arg, json_integer(child->id)) == 0 ? DR_OK : dr_fail_nomem(err);
+    return dr_json_add(arg, json_integer(child->id), err);
 }
 
 static int add_family(struct dr_queue *q, const struct dr_op *op, json_t *j)

@@ -12,7 +12,7 @@
 #include "engine/kind.h"
 #include "engine/queue/queue.h"
 
-/* The count of late items is null if it cannot be read from `q`. NULL when memory is short. */
+/* The count of late items is null if it cannot be read from `q`. NULL on a failure. */
 json_t *dr_show_op_json(struct dr_queue *q, const struct dr_op *op);
 /* The same for a list, newest first. It reads ahead into *page: NULL at first; json_decref. */
 json_t *dr_show_listed_op_json(struct dr_queue *q, const struct dr_op *op, json_t **page);
@@ -24,11 +24,11 @@ void dr_show_op(struct dr_queue *q, const struct dr_op *op, struct dr_str *out);
 void dr_show_family(struct dr_queue *q, const struct dr_op *op, struct dr_str *out);
 void dr_show_op_head(struct dr_str *out);
 void dr_show_op_line(const struct dr_op *op, dr_wall_ms now, struct dr_str *out);
-json_t *dr_show_step_json(const struct dr_step *s); /* NULL when memory is short */
+json_t *dr_show_step_json(const struct dr_step *s); /* NULL if a text is not UTF-8 */
 /* "2026-11-21 05:48:26Z", "-" for 0; returns buf. */
 char *dr_show_when(dr_wall_ms at, char *buf, size_t buf_bytes);
 /* A text as JSON, NULL as null. Some were cut to fit a column, perhaps inside a character: then it
- * is shown in ASCII so that the rest can still be shown. NULL: memory is short. */
+ * is shown in ASCII so that the rest can still be shown. NULL if a text is not UTF-8. */
 json_t *dr_show_text_json(const char *text);
 /* The archive is still there and an undo would be accepted at `now`. */
 bool dr_show_is_undo_possible(const struct dr_op *op);

@@ -65,7 +65,7 @@ enum dr_code dr_steer_tune(struct dr_queue *q, int64_t op_id, const json_t *chan
     DR_AUTO(free) char *text = whole != NULL ? dr_json_text(whole) : NULL;
     enum dr_code rc = DR_OK;
     if (text == NULL) {
-        rc = dr_fail_nomem(err);
+        rc = dr_fail_text(err);
     } else if (changes != NULL) {
         rc = dr_queue_tune(q, op_id, text, tuning.priority, by, err);
     }
@@ -85,9 +85,6 @@ static enum dr_code walk_ops(struct dr_queue *q, bool skips_settled,
     uint32_t count = 0;
     int64_t before = 0;
     DR_AUTO(free) struct dr_op *page = dr_malloc(DR_WALK_PAGE * sizeof *page);
-    if (page == NULL) {
-        return dr_fail_nomem(err);
-    }
     do {
         DR_TRY(skips_settled ? dr_queue_unsettled_ops(q, before, page, DR_WALK_PAGE, &count, err)
                              : dr_queue_ops(q, before, page, DR_WALK_PAGE, &count, err));
@@ -120,9 +117,6 @@ enum dr_code dr_each_child(struct dr_queue *q, int64_t parent_id,
                            void *arg, struct dr_err *err)
 {
     DR_AUTO(free) struct dr_op *child = dr_calloc(1, sizeof *child);
-    if (child == NULL) {
-        return dr_fail_nomem(err);
-    }
     while (true) {
         DR_TRY(dr_queue_next_child(q, parent_id, 0, child->id, child, err));
         if (child->id == 0) {
@@ -152,9 +146,6 @@ enum dr_code dr_each_step(struct dr_queue *q, int64_t op_id, enum dr_step_status
     int64_t after = 0;
     bool more = true;
     DR_AUTO(free) struct dr_step *page = dr_calloc(DR_PAGE, sizeof *page);
-    if (page == NULL) {
-        return dr_fail_nomem(err);
-    }
     do {
         DR_TRY(dr_secrecy_steps(q, op_id, status, after, page, DR_PAGE, &count, err));
         for (uint32_t i = 0; more && i < count; i++) {

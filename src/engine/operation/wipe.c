@@ -30,7 +30,7 @@ static enum dr_code wipe(struct dr_queue *q, const struct dr_op *op, struct dr_e
     }
     DR_TRY(rc);
     if (has_password && (hidden = dr_json_text_in_order(job)) == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     DR_TRY(dr_queue_wipe_password(q, op->id,
                                   has_password ? dr_secret_hide_url(op->store_url, url, sizeof url)

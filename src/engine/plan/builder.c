@@ -9,41 +9,30 @@
 
 void *dr_plan_alloc(struct dr_plan *p, size_t bytes)
 {
-    void *memory = dr_arena_alloc(p->arena, bytes);
-    p->is_short = p->is_short || memory == NULL;
-    return memory == NULL ? NULL : memset(memory, 0, bytes);
+    return memset(dr_arena_alloc(p->arena, bytes), 0, bytes);
 }
 
 const char *dr_plan_text(struct dr_plan *p, const char *fmt, ...)
 {
     va_list args;
     va_start(args, fmt);
-    int length = vsnprintf(NULL, 0, fmt, args);
-    va_end(args);
-    char *text = length < 0 ? NULL : dr_plan_alloc(p, (size_t)length + 1);
-    if (text == NULL) {
-        p->is_short = true;
-        return "";
-    }
-    va_start(args, fmt);
-    (void)vsnprintf(text, (size_t)length + 1, fmt, args);
+    const char *text = dr_arena_vprintf(p->arena, fmt, args);
     va_end(args);
     return text;
 }
 
-/* Moves a text from the heap to the plan. NULL is a failed allocation. */
+/* Moves a text from the heap to the plan. NULL fails the plan. */
 static const char *keep_text(struct dr_plan *p, char *text)
 {
     const char *copy = text == NULL ? NULL : dr_arena_strdup(p->arena, text);
     dr_free(text);
-    p->is_short = p->is_short || copy == NULL;
+    p->has_failed = p->has_failed || copy == NULL;
     return copy == NULL ? "" : copy;
 }
 
 const char *dr_plan_take_text(struct dr_plan *p, struct dr_str *text)
 {
     const char *copy = dr_plan_text(p, "%s", dr_str_text(text));
-    p->is_short = p->is_short || text->is_short;
     dr_str_fini(text);
     return copy;
 }
@@ -75,7 +64,7 @@ void *dr_plan_grow(struct dr_plan *p, void *array, size_t count, size_t item_byt
         return array;
     }
     void *larger = dr_plan_alloc(p, (count == 0 ? 1 : 2 * count) * item_bytes);
-    return larger == NULL || count == 0 ? larger : memcpy(larger, array, count * item_bytes);
+    return count == 0 ? larger : memcpy(larger, array, count * item_bytes);
 }
 
 int64_t dr_plan_add_steps(struct dr_plan *p, const struct dr_step_source *source)
@@ -99,7 +88,7 @@ int64_t dr_plan_add_steps(struct dr_plan *p, const struct dr_step_source *source
 int64_t dr_plan_add_step(struct dr_plan *p, const struct dr_plan_step *step)
 {
     if (step->node == NULL || step->query == NULL || step->title == NULL) {
-        p->is_short = true;
+        p->has_failed = true;
         return 0;
     }
     return dr_plan_add_steps(p, &(struct dr_step_source){.count = 1, .step = *step});
@@ -155,8 +144,8 @@ void dr_plan_select_by(struct dr_plan *p, const char *const *keys)
     for (; *keys != NULL; keys++) {
         json_t *value = json_object_get(p->request->json, *keys);
         if (value != NULL && json_object_set(chosen, *keys, value) != 0) {
-            p->is_short = true;
+            p->has_failed = true;
         }
     }
-    p->selection = keep_text(p, chosen == NULL ? NULL : dr_json_text(chosen));
+    p->selection = keep_text(p, dr_json_text(chosen));
 }

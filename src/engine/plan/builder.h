@@ -5,7 +5,7 @@
  * million steps cost the memory of one. Steps are numbered from 1 in the order they are added. The
  * first step without a rollback command is the point of no return.
  *
- * Running out of memory sticks in `is_short` and fails dr_plan_make, so that a planner need not
+ * Text that is not UTF-8 sets `has_failed`, which fails dr_plan_make, so that a planner need not
  * check each call. */
 #pragma once
 
@@ -18,6 +18,7 @@
 /* Empty buffers for the texts of one step. */
 struct dr_step_texts {
     struct dr_str query, undo, title;
+    bool has_failed; /* a text could not be written as JSON; the step must not be used */
 };
 
 /* Similar steps in a row. */
@@ -60,12 +61,12 @@ struct dr_plan {
     const char *about;     /* lines printed before the collections */
     json_t *facts; /* the same for programs: "layout" in the summary; the plan releases it */
     /* Details that are too large to keep: printed before the steps (`rows_max` 0: all), and added
-     * to the summary. Both return false when memory is short. */
-    bool (*print_details)(const struct dr_plan *p, uint64_t rows_max, struct dr_str *out);
+     * to the summary. The second fails for text that is not UTF-8. */
+    void (*print_details)(const struct dr_plan *p, uint64_t rows_max, struct dr_str *out);
     bool (*add_details)(const struct dr_plan *p, bool with_steps, json_t *summary);
 
     /* Kept by the builder. */
-    bool is_short;
+    bool has_failed;
     uint64_t step_count;
     uint64_t estimated, total;
     bool is_estimate_known;
@@ -91,9 +92,9 @@ struct dr_plan {
 
 /* Adds a copy of the source and returns the number of its first step; 0 if it adds none. */
 int64_t dr_plan_add_steps(struct dr_plan *p, const struct dr_step_source *source);
-/* Adds one step and returns its number; 0 when memory is short. Its texts must live as long as the
- * plan. A NULL node, query or title counts as a failed allocation. In a plan without parts, the
- * estimates of these steps add up to the plan's. */
+/* Adds one step and returns its number. Its texts must live as long as the plan. A NULL node, query
+ * or title fails the plan. In a plan without parts, the estimates of these steps add
+ * up to the plan's. */
 int64_t dr_plan_add_step(struct dr_plan *p, const struct dr_plan_step *step);
 /* Step `number` of dr_plan_add_step is undone only after step `first` has been undone. */
 void dr_plan_undo_after(struct dr_plan *p, int64_t number, int64_t first);
@@ -133,13 +134,13 @@ void dr_plan_add_scope(struct dr_plan *p, const char *label, const char *fmt, ..
 /* A warning that a person who is asked to confirm the plan must first accept by name. */
 void dr_plan_add_unaccepted(struct dr_plan *p, const char *name, const char *effect);
 
-/* Texts that live as long as the plan. Never NULL: "" when memory is short. */
+/* Texts that live as long as the plan. Never NULL. */
 const char *dr_plan_text(struct dr_plan *p, const char *fmt, ...) DR_PRINTF(2, 3);
 const char *dr_plan_take_text(struct dr_plan *p, struct dr_str *text); /* releases `text` */
 const char *dr_plan_json_text(struct dr_plan *p, json_t *j);   /* keys in order; releases `j` */
 const char *dr_plan_count_text(struct dr_plan *p, uint64_t n); /* "1,234" */
 const char *dr_plan_command_text(struct dr_plan *p, const struct dr_store_command *command);
-/* Zeroed memory that lives as long as the plan; NULL when memory is short. */
+/* Zeroed memory that lives as long as the plan. */
 void *dr_plan_alloc(struct dr_plan *p, size_t bytes);
-/* Makes room for one more item in an array that began as NULL; NULL when memory is short. */
+/* Makes room for one more item in an array that began as NULL. */
 void *dr_plan_grow(struct dr_plan *p, void *array, size_t count, size_t item_bytes);

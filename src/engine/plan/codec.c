@@ -31,22 +31,19 @@ out:
     return rc;
 }
 
-/* {"range": ...}, with "archive" when that is asked for. NULL when memory is short. */
+/* {"range": ...}, with "archive" when that is asked for. NULL if a text is not UTF-8. */
 static char *write_text(const struct dr_range *range, const bool *with_archive)
 {
     char *text = NULL;
     DR_AUTO(json) json_t *j = json_object();
     json_t *inner = dr_range_to_json(range);
-    if (j == NULL || inner == NULL) {
+    if (inner == NULL) {
         json_decref(inner);
         return text;
     }
-    if (json_object_set_new(j, "range", inner) != 0) { /* takes the range in any case */
-        return text;
-    }
-    if (with_archive != NULL &&
-        json_object_set_new(j, "archive", json_boolean(*with_archive)) != 0) {
-        return text;
+    (void)json_object_set_new(j, "range", inner);
+    if (with_archive != NULL) {
+        (void)json_object_set_new(j, "archive", json_boolean(*with_archive));
     }
     text = dr_json_text(j);
     return text;
@@ -58,11 +55,11 @@ char *dr_erase_spec_text(const struct dr_erase_spec *spec)
 }
 
 void dr_walk_print_query(const struct dr_plan_step *step, const struct dr_range *range,
-                         struct dr_str *out)
+                         struct dr_step_texts *texts)
 {
     const bool with_archive = step->rollback_query != NULL;
     char *text = write_text(range, step->kind == DR_STEP_ERASE ? &with_archive : NULL);
-    dr_str_add(out, text != NULL ? text : "");
-    out->is_short = out->is_short || text == NULL;
+    dr_str_add(&texts->query, text != NULL ? text : "");
+    texts->has_failed |= text == NULL;
     dr_free(text);
 }

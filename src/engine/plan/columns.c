@@ -94,9 +94,6 @@ static bool fill_row(dr_print_row_fn *fill, void *arg, uint64_t row, struct dr_s
         dr_str_clear(&cell[i]);
     }
     bool is_good = fill(arg, row, cell);
-    for (size_t i = 0; i <= DR_COLUMNS_MAX; i++) {
-        is_good = is_good && !cell[i].is_short;
-    }
     return is_good;
 }
 
@@ -112,7 +109,7 @@ static void add_row(const struct dr_column *column, size_t count, const size_t *
     }
 }
 
-void dr_print_columns(const struct dr_column *column, size_t count, uint64_t rows,
+bool dr_print_columns(const struct dr_column *column, size_t count, uint64_t rows,
                       dr_print_row_fn *fill, void *arg, struct dr_str *out)
 {
     struct dr_str cell[DR_COLUMNS_MAX + 1] = {0};
@@ -136,5 +133,5 @@ void dr_print_columns(const struct dr_column *column, size_t count, uint64_t row
     for (size_t i = 0; i <= DR_COLUMNS_MAX; i++) {
         dr_str_fini(&cell[i]);
     }
-    out->is_short = out->is_short || !is_good;
+    return is_good;
 }

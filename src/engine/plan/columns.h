@@ -14,10 +14,10 @@ struct dr_column {
 enum { DR_COLUMNS_MAX = 8 };
 
 /* Writes the cells of a row, and in one more cell any lines that follow it. Rows are asked for in
- * order, twice: to measure and to print. False when memory is short. */
+ * order, twice: to measure and to print. False on a failure. */
 typedef bool dr_print_row_fn(void *arg, uint64_t row, struct dr_str *cell);
-/* An empty line, the heads and the rows. A failure sticks in `out`. */
-void dr_print_columns(const struct dr_column *column, size_t count, uint64_t rows,
+/* An empty line, the heads and the rows. False if `fill` has failed. */
+bool dr_print_columns(const struct dr_column *column, size_t count, uint64_t rows,
                       dr_print_row_fn *fill, void *arg, struct dr_str *out);
 /* Pads `text` to `width` (0: as it is); what is too long ends in "...". */
 void dr_print_cell(struct dr_str *out, const char *text, size_t width, bool is_number);

@@ -18,7 +18,6 @@ static const char *text_or(const struct dr_str *text, const char *otherwise)
     return text->len > 0 ? dr_str_text(text) : otherwise;
 }
 
-/* False when memory is short. */
 static bool make_step(const struct dr_step_source *s, uint64_t k, struct dr_step_texts *t,
                       struct dr_plan_step *step)
 {
@@ -28,13 +27,14 @@ static bool make_step(const struct dr_step_source *s, uint64_t k, struct dr_step
     dr_str_clear(&t->query);
     dr_str_clear(&t->undo);
     dr_str_clear(&t->title);
+    t->has_failed = false;
     if (s->make != NULL) {
         s->make(s->arg, k, step, t);
     }
     step->query = text_or(&t->query, step->query);
     step->rollback_query = text_or(&t->undo, step->rollback_query);
     step->title = text_or(&t->title, step->title);
-    return !t->query.is_short && !t->undo.is_short && !t->title.is_short;
+    return !t->has_failed;
 }
 
 static void free_texts(struct dr_step_texts *t)
@@ -44,14 +44,10 @@ static void free_texts(struct dr_step_texts *t)
     dr_str_fini(&t->title);
 }
 
-enum dr_code dr_plan_begin(const struct dr_plan *p, struct dr_plan_iter **out, struct dr_err *err)
+void dr_plan_begin(const struct dr_plan *p, struct dr_plan_iter **out)
 {
     *out = dr_calloc(1, sizeof **out);
-    if (*out == NULL) {
-        return dr_fail_nomem(err);
-    }
     (*out)->plan = p;
-    return DR_OK;
 }
 
 enum dr_code dr_plan_next(struct dr_plan_iter *it, struct dr_plan_step *step, bool *has_out,
@@ -63,7 +59,7 @@ enum dr_code dr_plan_next(struct dr_plan_iter *it, struct dr_plan_step *step, bo
     }
     const struct dr_step_source *source = &it->plan->source[it->source];
     if (!make_step(source, it->k, &it->texts, step)) {
-        return dr_fail_nomem(err); /* the same step may be asked for again */
+        return dr_fail_text(err);
     }
     if (++it->k == source->count) {
         it->source++;
@@ -113,7 +109,7 @@ static bool seal_step(struct dr_plan *p, const struct dr_step_source *s, uint64_
         dr_str_clear(&t->query);
         p->hash = mix_text(p->hash, s->identify(s->arg, k, &t->query));
         p->hash = XXH3_64bits_withSeed(dr_str_text(&t->query), t->query.len, p->hash);
-        return !t->query.is_short;
+        return true;
     }
     if (!make_step(s, k, t, &step)) {
         return false;
@@ -137,5 +133,5 @@ enum dr_code dr_plan_seal(struct dr_plan *p, struct dr_err *err)
         }
     }
     free_texts(&texts);
-    return is_good ? DR_OK : dr_fail_nomem(err);
+    return is_good ? DR_OK : dr_fail_text(err);
 }

@@ -6,9 +6,7 @@ enum dr_code dr_draft_masks(struct dr_draft *d, struct dr_err *err)
 {
     const json_t *given = json_object_get(d->given, "mask");
     json_t *masks = json_object();
-    if (json_object_set_new(d->job, "mask", masks) != 0) {
-        return dr_fail_nomem(err);
-    }
+    DR_TRY(dr_json_set(d->job, "mask", masks, err));
     for (size_t i = 0; i < json_array_size(given); i++) {
         DR_TRY(dr_masks_add_option(masks, json_string_value(json_array_get(given, i)), err));
     }
@@ -31,12 +29,9 @@ enum dr_code dr_request_read_mask(struct dr_jr *jr, struct dr_request *r,
         }
     }
     const char *path = dr_arena_printf(r->arena, "%s.mask", jr->path);
-    if (path == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_masks_parse(masks, path, r->arena, out, err));
     r->mask = dr_masks_text(out, r->arena);
-    return r->mask == NULL ? dr_fail_nomem(err) : DR_OK;
+    return r->mask == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 void dr_plan_tell_masks(struct dr_plan *p, const struct dr_masks *masks)

@@ -106,9 +106,6 @@ static enum dr_code fill_plan(struct dr_plan *p, struct dr_err *err)
     p->target = dr_request_target(p->request);
     p->arena = dr_arena_create(PLAN_BLOCK_BYTES);
     p->scope = json_array();
-    if (p->arena == NULL || p->scope == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc =
         extra == NULL ? DR_OK : dr_json_parse("survey", extra, strlen(extra), &p->extra, err);
     if (rc == DR_OK) {
@@ -133,8 +130,8 @@ static enum dr_code fill_plan(struct dr_plan *p, struct dr_err *err)
         rc = dr_fail(err, DR_INPUT, "%s: this job must not end half way; leave out \"run_time\"",
                      p->target);
     }
-    if (p->is_short) {
-        return dr_fail_nomem(err);
+    if (p->has_failed) {
+        return dr_fail_text(err);
     }
     return rc == DR_OK ? dr_plan_seal(p, err) : rc;
 }
@@ -144,9 +141,6 @@ enum dr_code dr_plan_make(const struct dr_request *request, const struct dr_surv
 {
     *out = NULL;
     struct dr_plan *p = dr_calloc(1, sizeof *p);
-    if (p == NULL) {
-        return dr_fail_nomem(err);
-    }
     p->request = request;
     p->survey = survey;
     p->can = store_can;

@@ -95,8 +95,7 @@ const struct dr_plan_part *dr_plan_part_at(const struct dr_plan *p, uint32_t i);
 uint64_t dr_plan_hash(const struct dr_plan *p);
 
 struct dr_plan_iter;
-DR_MUST enum dr_code dr_plan_begin(const struct dr_plan *p, struct dr_plan_iter **out,
-                                   struct dr_err *err);
+void dr_plan_begin(const struct dr_plan *p, struct dr_plan_iter **out);
 /* *has_out false at the end. */
 DR_MUST enum dr_code dr_plan_next(struct dr_plan_iter *it, struct dr_plan_step *step, bool *has_out,
                                   struct dr_err *err);
@@ -109,8 +108,7 @@ DR_MUST enum dr_code dr_plan_print(const struct dr_plan *p, bool is_dry_run, uin
 /* Whether the plan only erases items, so that a few lines can say it. */
 bool dr_plan_has_brief(const struct dr_plan *p);
 /* Those lines: what, how many, how long it may take, and the undo. Warnings are never left out. */
-DR_MUST enum dr_code dr_plan_print_brief(const struct dr_plan *p, bool is_dry_run,
-                                         struct dr_str *out, struct dr_err *err);
+void dr_plan_print_brief(const struct dr_plan *p, bool is_dry_run, struct dr_str *out);
 /* What the plan selects, when, and what it keeps, in words: [{"label", "text"}]. Borrowed. */
 const json_t *dr_plan_scope(const struct dr_plan *p);
 /* As much of that as the request tells without a survey. Release with json_decref. */

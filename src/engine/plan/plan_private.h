@@ -12,7 +12,7 @@ void dr_plan_rewind(struct dr_plan_iter *it);
 /* scope.c: adds the lines that every kind has: moment, start, hold, archive and warnings. */
 void dr_plan_finish_scope(struct dr_plan *p, bool has_work);
 
-/* age.c: the lines of the scope; "cutoff" and "oldest_overdue", or false when memory is short. */
+/* age.c: the lines of the scope; "cutoff" and "oldest_overdue". */
 void dr_plan_tell_age(struct dr_plan *p);
 bool dr_plan_add_age(const struct dr_plan *p, json_t *summary);
 

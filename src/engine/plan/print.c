@@ -147,10 +147,11 @@ static enum dr_code add_steps(const struct dr_plan *p, uint64_t steps_max, struc
     struct listing l = {.plan = p};
     char more[CELL_BYTES];
     uint64_t shown = steps_max == 0 || steps_max > p->step_count ? p->step_count : steps_max;
-    enum dr_code rc = dr_plan_begin(p, &l.steps, err);
-    if (rc == DR_OK && shown > 0) {
-        dr_print_columns(columns, sizeof columns / sizeof columns[0], shown, fill_step_row, &l,
-                         out);
+    dr_plan_begin(p, &l.steps);
+    enum dr_code rc = DR_OK;
+    if (shown > 0 && !dr_print_columns(columns, sizeof columns / sizeof columns[0], shown,
+                                       fill_step_row, &l, out)) {
+        rc = dr_fail_text(err);
     }
     if (shown < p->step_count) {
         int indent = snprintf(NULL, 0, "%" PRIu64, shown);
@@ -261,10 +262,10 @@ enum dr_code dr_plan_print(const struct dr_plan *p, bool is_dry_run, uint64_t st
     if (p->part_count > 0) {
         plan_print_parts(p, true, out);
     }
-    if (p->print_details != NULL && !p->print_details(p, steps_max, out)) {
-        return dr_fail_nomem(err);
+    if (p->print_details != NULL) {
+        p->print_details(p, steps_max, out);
     }
     DR_TRY(add_steps(p, steps_max, out, err));
     add_totals(p, out);
-    return out->is_short ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }

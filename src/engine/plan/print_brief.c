@@ -30,7 +30,9 @@ static void add_scope(const struct dr_plan *p, struct dr_str *out)
     DR_AUTO(json) json_t *lines = json_array();
     for (size_t i = 0; i < json_array_size(p->scope); i++) {
         json_t *line = json_array_get(p->scope, i);
-        out->is_short |= !is_detail(line) && json_array_append(lines, line) != 0;
+        if (!is_detail(line)) {
+            (void)json_array_append(lines, line);
+        }
     }
     dr_plan_print_scope(lines, NULL, out);
 }
@@ -114,8 +116,7 @@ bool dr_plan_has_brief(const struct dr_plan *p)
            r->source_op == 0 && p->print_details == NULL;
 }
 
-enum dr_code dr_plan_print_brief(const struct dr_plan *p, bool is_dry_run, struct dr_str *out,
-                                 struct dr_err *err)
+void dr_plan_print_brief(const struct dr_plan *p, bool is_dry_run, struct dr_str *out)
 {
     dr_str_add(out, is_dry_run ? "DRY RUN - nothing is touched\n" : "PLAN\n");
     if (p->request->erasure != NULL) {
@@ -131,7 +132,7 @@ enum dr_code dr_plan_print_brief(const struct dr_plan *p, bool is_dry_run, struc
         dr_str_add(out, p->about);
     }
     if (p->print_details != NULL) {
-        out->is_short |= !p->print_details(p, 0, out);
+        p->print_details(p, 0, out);
         dr_str_addc(out, '\n');
     } else if (p->part_count > 1) {
         plan_print_parts(p, false, out);
@@ -141,5 +142,4 @@ enum dr_code dr_plan_print_brief(const struct dr_plan *p, bool is_dry_run, struc
     add_time(p, out);
     add_undo(p, out);
     dr_str_add(out, "--verbose shows the strategy and the steps\n");
-    return out->is_short ? dr_fail_nomem(err) : DR_OK;
 }

@@ -32,19 +32,11 @@ void dr_plan_add_scope(struct dr_plan *p, const char *label, const char *fmt, ..
 {
     va_list args;
     va_start(args, fmt);
-    int length = vsnprintf(NULL, 0, fmt, args);
-    va_end(args);
-    DR_AUTO(free) char *text = length < 0 ? NULL : dr_malloc((size_t)length + 1);
-    if (text == NULL) {
-        p->is_short = true;
-        return;
-    }
-    va_start(args, fmt);
-    (void)vsnprintf(text, (size_t)length + 1, fmt, args);
+    DR_AUTO(free) char *text = dr_vasprintf(fmt, args);
     va_end(args);
     json_t *line = json_pack("{s:s, s:o}", "label", label, "text", text_to_json(text));
     if (json_array_append_new(p->scope, line) != 0) {
-        p->is_short = true;
+        p->has_failed = true;
     }
 }
 
@@ -52,7 +44,7 @@ void dr_plan_add_unaccepted(struct dr_plan *p, const char *name, const char *eff
 {
     dr_plan_add_scope(p, "warning", "--accept %s  -- %s", name, effect);
     json_t *line = json_array_get(p->scope, json_array_size(p->scope) - 1);
-    p->is_short |= json_object_set_new(line, "accept", json_string(name)) != 0;
+    p->has_failed |= json_object_set_new(line, "accept", json_string(name)) != 0;
 }
 
 static const char *date_text(const struct dr_request *r, dr_wall_ms at,
@@ -157,13 +149,13 @@ enum dr_code dr_plan_scope_of_request(const struct dr_request *r, json_t **out, 
         if (text != NULL) {
             dr_plan_add_scope(&p, k->name, "%s", text);
         } else if (value != NULL) {
-            p.is_short = true;
+            p.has_failed = true;
         }
     }
     dr_plan_finish_scope(&p, true);
-    if (p.is_short) {
+    if (p.has_failed) {
         json_decref(p.scope);
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     *out = p.scope;
     return DR_OK;

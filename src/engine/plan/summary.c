@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The JSON form of a plan. A helper that returns false ran out of memory. */
+/* The JSON form of a plan. A helper that returns false has met text that is not UTF-8. */
 #include "engine/plan/plan_private.h"
 
 #include <inttypes.h>
@@ -12,7 +12,7 @@
 
 enum { URL_BYTES = 1024, HASH_BYTES = 17, COMMAND_TEXT_BYTES = 8192 };
 
-/* Sets a key to a new value; a NULL value is a failed allocation of it. */
+/* Sets a key to a new value; a NULL value is a failure. */
 static bool set(json_t *o, const char *key, json_t *value)
 {
     return json_object_set_new(o, key, value) == 0; /* releases the value when it fails */
@@ -36,7 +36,7 @@ static json_t *hide_in_text(const char *text)
                            : text);
 }
 
-/* A copy without passwords; NULL when memory is short. */
+/* A copy without passwords; NULL if a text is not UTF-8. */
 static json_t *hide_in_json(json_t *j)
 {
     const char *key;
@@ -86,7 +86,7 @@ static bool set_number(json_t *o, const char *key, uint64_t n)
 static json_t *part_json(const struct dr_plan_part *part)
 {
     json_t *o = json_object();
-    if (o != NULL && set_text(o, "collection", part->collection) &&
+    if (set_text(o, "collection", part->collection) &&
         set_text(o, "strategy", dr_strategy_name(part->strategy)) &&
         set_text(o, "efficiency", dr_strategy_efficiency(part->strategy)) &&
         set_text(o, "why", part->why) && set_text(o, "warning", part->warning) &&
@@ -101,7 +101,7 @@ static json_t *part_json(const struct dr_plan_part *part)
 static json_t *parts_json(const struct dr_plan *p)
 {
     json_t *list = json_array();
-    for (uint32_t i = 0; list != NULL && i < p->part_count; i++) {
+    for (uint32_t i = 0; i < p->part_count; i++) {
         if (json_array_append_new(list, part_json(p->part[i])) != 0) {
             json_decref(list);
             return NULL;
@@ -113,7 +113,7 @@ static json_t *parts_json(const struct dr_plan *p)
 static json_t *step_json(const struct dr_plan_step *s)
 {
     json_t *o = json_object();
-    if (o != NULL && set_number(o, "number", (uint64_t)s->number) &&
+    if (set_number(o, "number", (uint64_t)s->number) &&
         set_text(o, "kind", dr_step_kind_name(s->kind)) && set_text(o, "node", s->node) &&
         set_number(o, "stage", s->stage) && set_number(o, "wait_for", (uint64_t)s->wait_for) &&
         set_number(o, "rollback_wait_for", (uint64_t)s->rollback_wait_for) &&
@@ -133,14 +133,15 @@ static enum dr_code fill_step_list(const struct dr_plan *p, json_t *list, struct
     struct dr_plan_iter *it = NULL;
     struct dr_plan_step step;
     bool has_step = true;
-    enum dr_code rc = dr_plan_begin(p, &it, err);
+    dr_plan_begin(p, &it);
+    enum dr_code rc = DR_OK;
     while (rc == DR_OK && has_step) {
         rc = dr_plan_next(it, &step, &has_step, err);
         if (p->request->erasure != NULL) { /* they quote rows, which a plan's reader may not see */
             step.query = step.rollback_query = NULL;
         }
-        if (rc == DR_OK && has_step && json_array_append_new(list, step_json(&step)) != 0) {
-            rc = dr_fail_nomem(err);
+        if (rc == DR_OK && has_step) {
+            rc = dr_json_add(list, step_json(&step), err);
         }
     }
     dr_plan_end(it);
@@ -164,7 +165,7 @@ static json_t *summary_json(const struct dr_plan *p)
     const char *store = r->store_url == NULL ? NULL : dr_url_redact(r->store_url, url, sizeof url);
     (void)snprintf(hash, sizeof hash, "%016" PRIx64, p->hash);
     json_t *o = json_object();
-    if (o != NULL && set_text(o, "kind", r->kind_name) && set_text(o, "target", p->target) &&
+    if (set_text(o, "kind", r->kind_name) && set_text(o, "target", p->target) &&
         set_text(o, "store", store) && set(o, "irreversible", json_boolean(r->irreversible)) &&
         set_number(o, "no_return", (uint64_t)p->no_return) && set_text(o, "hash", hash) &&
         set_number(o, "steps", p->step_count) && set_number(o, "estimated", p->estimated) &&
@@ -200,7 +201,7 @@ enum dr_code dr_plan_to_json(const struct dr_plan *p, bool with_steps, json_t **
                    (p->facts == NULL || set(o, "layout", json_incref(p->facts))) &&
                    (p->add_details == NULL || p->add_details(p, with_steps, o)) &&
                    (!with_steps || set(o, "step_list", json_array()));
-    enum dr_code rc = is_good ? DR_OK : dr_fail_nomem(err);
+    enum dr_code rc = is_good ? DR_OK : dr_fail_text(err);
     if (rc == DR_OK && with_steps) {
         rc = fill_step_list(p, json_object_get(o, "step_list"), err);
     }

@@ -64,7 +64,7 @@ static void make_range_step(const void *arg, uint64_t k, struct dr_plan_step *st
         step->estimated += w->attached / w->count + (k < w->attached % w->count);
         step->is_estimate_known = chunk->is_rows_known;
     }
-    dr_walk_print_query(step, &range, &texts->query);
+    dr_walk_print_query(step, &range, texts);
     dr_str_addf(&texts->title, "%s %s",
                 step->kind == DR_STEP_ERASE && range.mask != NULL ? "mask"
                                                                   : dr_step_kind_name(step->kind),
@@ -162,9 +162,7 @@ static void add_drop(struct dr_plan *p, struct dr_walk *w, uint32_t stage)
 static void note_first_range(struct dr_plan *p, struct dr_walk *w)
 {
     struct dr_range *range = dr_plan_alloc(p, sizeof *range);
-    if (range != NULL) {
-        fill_range(w, 0, range);
-    }
+    fill_range(w, 0, range);
     w->part.first_range = range;
     w->part.is_dropped = w->is_dropped;
 }

@@ -22,8 +22,7 @@ DR_MUST enum dr_code dr_document_load(const char *data_dir, const char *name, js
 DR_MUST enum dr_code dr_queue_save_document(struct dr_queue *q, const char *name, const char *text,
                                             struct dr_err *err);
 /* On shared state only: reads and replaces it in one transaction, if it exists. `edit` returns the
- * new text for dr_free, or NULL when memory is short. It may run twice, and must not use the queue.
- */
+ * new text for dr_free, or NULL on a failure. It may run twice, and must not use the queue. */
 DR_MUST enum dr_code dr_queue_amend_document(struct dr_queue *q, const char *name,
                                              char *(*edit)(void *arg, const char *text), void *arg,
                                              struct dr_err *err);

@@ -43,7 +43,7 @@ static bool can_be_shorter(struct dr_age_span after, struct dr_age_span before)
            length_ms(after, 365, 28) < length_ms(before, 366, 31);
 }
 
-/* The number of each tenant's group. NULL when memory is short. */
+/* The number of each tenant's group. NULL if a text is not UTF-8. */
 static json_t *index_tenants(const struct dr_age *age)
 {
     json_t *index = json_object();
@@ -109,7 +109,7 @@ bool dr_age_can_select_more(const json_t *before, const json_t *after)
     struct dr_age *old = NULL;
     struct dr_age *new = NULL;
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
-    const bool is_so = a == NULL || dr_age_of_job(before, a, &old, &ignored) != DR_OK ||
+    const bool is_so = dr_age_of_job(before, a, &old, &ignored) != DR_OK ||
                        dr_age_of_job(after, a, &new, &ignored) != DR_OK ||
                        (old != NULL && (new == NULL || is_limit_wider(old, new) ||
                                         is_newest_wider(&old->newest, &new->newest)));

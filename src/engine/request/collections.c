@@ -33,9 +33,7 @@ read_member(const struct dr_jr *jr, const json_t *array, size_t i, struct dr_are
         return dr_fail(err, DR_INPUT, "%s: \"%s\" is named twice; name it once", where, name);
     }
     const char *copy = dr_arena_strdup(a, name);
-    if (copy == NULL || json_object_set_new(list->seen, name, json_true()) != 0) {
-        return dr_fail_nomem(err);
-    }
+    DR_TRY(dr_json_set(list->seen, name, json_true(), err));
     list->name[list->count++] = copy;
     return DR_OK;
 }
@@ -61,11 +59,8 @@ enum dr_code dr_request_read_collections(struct dr_jr *jr, struct dr_arena *a,
                        jr->path);
     }
     list.name = dr_arena_alloc(a, count * sizeof list.name[0]);
-    if (list.name == NULL) {
-        return dr_fail_nomem(err);
-    }
     list.seen = json_object();
-    enum dr_code rc = list.seen == NULL ? dr_fail_nomem(err) : DR_OK;
+    enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         rc = read_member(jr, array, i, a, check, &list, err);
     }

@@ -9,7 +9,7 @@ enum { DR_ARCHIVE_DAYS_DEFAULT = 30 };
 #define DR_DRIFT_DEFAULT 0.5
 
 /* Warns about decomposed accents and invisible blanks in what r->json selects by. */
-DR_MUST enum dr_code dr_request_check_spelling(struct dr_request *r, struct dr_err *err);
+void dr_request_check_spelling(struct dr_request *r, struct dr_err *err);
 /* A required name of a database or collection, copied into the arena. */
 void dr_request_read_name(struct dr_jr *jr, const char *key, struct dr_arena *a, const char **out);
 /* The keys of DR_OPTIONS_SQL_CONSENT, for kinds that erase rows of SQL tables. */
@@ -23,8 +23,7 @@ DR_MUST enum dr_code dr_request_read_collections(
 /* The same check for a name that is not directly under a key; `where` is its path. */
 DR_MUST enum dr_code dr_request_check_name(const char *where, const char *name, struct dr_err *err);
 /* Makes `*name`, which must live as long as the request, its only collection and its target. */
-DR_MUST enum dr_code dr_request_set_collection(struct dr_request *r, const char **name,
-                                               struct dr_err *err);
+void dr_request_set_collection(struct dr_request *r, const char **name);
 /* "filter" as a MongoDB query: an object, or a string as mongosh takes it. r->json becomes a copy
  * of the job that holds the query as Extended JSON. *query_out borrows it; NULL without the key. */
 DR_MUST enum dr_code dr_request_read_query(struct dr_jr *jr, struct dr_request *r,

@@ -41,7 +41,7 @@ static enum dr_code resolve(json_t *object, const char *key, const char *prefix,
     }
     const char *parent = strcmp(directory, "/") == 0 ? "" : directory;
     if (json_object_set_new(object, key, json_sprintf("%s%s/%s", prefix, parent, path)) != 0) {
-        return dr_fail(err, DR_INPUT, "%s: the full path is not valid UTF-8, or out of memory",
+        return dr_fail(err, DR_INPUT, "%s: the full path is not valid UTF-8",
                        key);
     }
     return DR_OK;
@@ -75,9 +75,8 @@ static enum dr_code resolve_url(json_t *object, const char *key, struct dr_err *
     const char *file = foreign_file(url);
     DR_AUTO(secret) char *whole = file == NULL ? NULL : dr_asprintf("%s%s", DR_URL_FILE, file);
     enum dr_code rc = file == NULL ? dr_sqldb_complete_url(url, &whole, err) : DR_OK;
-    if ((file != NULL || whole != NULL) &&
-        json_object_set_new(object, key, json_string(whole)) != 0) {
-        return dr_fail_nomem(err);
+    if ((file != NULL || whole != NULL)) {
+        DR_TRY(dr_json_set(object, key, json_string(whole), err));
     }
     return rc == DR_OK ? resolve(object, key, DR_URL_FILE, err) : rc;
 }
@@ -93,16 +92,12 @@ static enum dr_code resolve_files(json_t *job, const char *key, struct dr_err *e
     for (size_t i = 0; i < json_array_size(given); i++) {
         DR_AUTO(json) json_t *one = json_pack("{s:O}", key, json_array_get(given, i));
         if (one == NULL) {
-            return dr_fail_nomem(err);
+            return dr_fail_text(err);
         }
         DR_TRY(resolve(one, key, "", err));
-        if (json_array_append(list, json_object_get(one, key)) != 0) {
-            return dr_fail_nomem(err);
-        }
+        DR_TRY(dr_json_add(list, json_incref(json_object_get(one, key)), err));
     }
-    if (json_object_set(job, key, list) != 0) {
-        return dr_fail_nomem(err);
-    }
+    DR_TRY(dr_json_set(job, key, json_incref(list), err));
     return DR_OK;
 }
 
@@ -128,7 +123,7 @@ enum dr_code dr_job_resolve_paths(json_t *job, struct dr_err *err)
     json_t *url = json_object_get(job, "url"); /* "store" under the name of its option */
     if (url != NULL && takes_store_as_url(kind) && json_object_get(job, "store") == NULL &&
         (json_object_set(job, "store", url) != 0 || json_object_del(job, "url") != 0)) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     DR_TRY(resolve_url(job, "store", err));
     DR_TRY(resolve_url(job, "dest", err));
@@ -141,9 +136,8 @@ static enum dr_code resolve_nodes(json_t *nodes, struct dr_err *err)
         json_t *node = json_array_get(nodes, i);
         const char *url = dr_json_get_text(node, "url");
         const char *path = relative_path(url, DR_URL_FILE);
-        if (path != NULL && json_object_get(node, "name") == NULL &&
-            json_object_set_new(node, "name", json_string(path)) != 0) {
-            return dr_fail_nomem(err);
+        if (path != NULL && json_object_get(node, "name") == NULL) {
+            DR_TRY(dr_json_set(node, "name", json_string(path), err));
         }
         DR_TRY(resolve(node, "url", DR_URL_FILE, err));
     }

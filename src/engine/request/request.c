@@ -54,9 +54,6 @@ enum dr_code dr_request_check_name(const char *where, const char *name, struct d
 static void copy_text(struct dr_jr *jr, const char *text, struct dr_arena *a, const char **out)
 {
     *out = dr_arena_strdup(a, text);
-    if (*out == NULL) {
-        jr->rc = dr_fail_nomem(jr->err);
-    }
 }
 
 void dr_request_read_name(struct dr_jr *jr, const char *key, struct dr_arena *a, const char **out)
@@ -200,9 +197,6 @@ static enum dr_code fill_request(const json_t *job, const char *name, struct dr_
         return jr.rc;
     }
     r->details = dr_arena_alloc(r->arena, r->kind->details_bytes);
-    if (r->details == NULL) {
-        return dr_fail_nomem(err);
-    }
     memset(r->details, 0, r->kind->details_bytes);
     read_common(&jr, r);
     DR_TRY(jr.rc == DR_OK ? r->kind->parse(&jr, r, err) : jr.rc);
@@ -217,7 +211,11 @@ static enum dr_code fill_request(const json_t *job, const char *name, struct dr_
     if (r->json == NULL) {
         r->json = json_deep_copy(job);
     }
-    return r->json == NULL ? dr_fail_nomem(err) : dr_request_check_spelling(r, err);
+    if (r->json == NULL) {
+        return dr_fail_text(err);
+    }
+    dr_request_check_spelling(r, err);
+    return DR_OK;
 }
 
 enum dr_code dr_request_parse(const json_t *job, const char *name, struct dr_request **out,
@@ -225,14 +223,7 @@ enum dr_code dr_request_parse(const json_t *job, const char *name, struct dr_req
 {
     *out = NULL;
     struct dr_arena *arena = dr_arena_create(ARENA_BLOCK_BYTES);
-    if (arena == NULL) {
-        return dr_fail_nomem(err);
-    }
     struct dr_request *r = dr_arena_alloc(arena, sizeof *r);
-    if (r == NULL) {
-        dr_arena_destroy(arena);
-        return dr_fail_nomem(err);
-    }
     *r = (struct dr_request){.arena = arena, .drift = DR_DRIFT_DEFAULT};
     enum dr_code rc = fill_request(job, name, r, err);
     if (rc == DR_OK) {
@@ -257,7 +248,7 @@ void dr_request_destroy(struct dr_request *r)
     dr_arena_destroy(r->arena); /* holds the request itself, too */
 }
 
-enum dr_code dr_request_warn(struct dr_request *r, struct dr_err *err, const char *fmt, ...)
+void dr_request_warn(struct dr_request *r, struct dr_err *err, const char *fmt, ...)
 {
     char text[DR_ERR_BYTES];
     va_list args;
@@ -266,19 +257,15 @@ enum dr_code dr_request_warn(struct dr_request *r, struct dr_err *err, const cha
     va_end(args);
     for (uint32_t i = 0; i < r->warning_count; i++) {
         if (strcmp(r->warning[i], text) == 0) {
-            return DR_OK;
+            return;
         }
     }
     if (r->warning_count == DR_REQUEST_WARNINGS_MAX) {
         r->warning[DR_REQUEST_WARNINGS_MAX - 1] = "further warnings are not shown";
-        return DR_OK;
+        return;
     }
     const char *copy = dr_arena_strdup(r->arena, text);
-    if (copy == NULL) {
-        return dr_fail_nomem(err);
-    }
     r->warning[r->warning_count++] = copy;
-    return DR_OK;
 }
 
 const char *dr_request_target(const struct dr_request *r)
@@ -301,18 +288,15 @@ enum dr_code dr_request_read_query(struct dr_jr *jr, struct dr_request *r, const
     if (r->json == NULL) {
         r->json = json_deep_copy(jr->object);
     }
-    if (json_object_set_new(r->json, "filter", query) != 0) {
-        return dr_fail_nomem(err);
-    }
+    DR_TRY(dr_json_set(r->json, "filter", query, err));
     *query_out = query;
     return DR_OK;
 }
 
-enum dr_code dr_request_set_collection(struct dr_request *r, const char **name, struct dr_err *err)
+void dr_request_set_collection(struct dr_request *r, const char **name)
 {
     r->collections = (struct dr_names){.count = 1, .name = name};
     r->target = dr_arena_printf(r->arena, "%s.%s", r->database, *name);
-    return r->target == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 enum dr_code dr_request_survey(const struct dr_request *r, struct dr_store *store,
@@ -328,7 +312,7 @@ enum dr_code dr_request_survey(const struct dr_request *r, struct dr_store *stor
     }
     DR_AUTO(free) char *spec = dr_request_json_text(r);
     if (spec == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return dr_store_survey_spec(store, spec, out, err);
 }

@@ -89,8 +89,8 @@ DR_MUST enum dr_code dr_request_parse(const json_t *job, const char *name, struc
                                       struct dr_err *err);
 void dr_request_destroy(struct dr_request *r);
 /* Adds a sentence about something in the job that may not mean what its author thinks. A repeated
- * warning is kept once. Fails only when memory is short. */
-DR_MUST enum dr_code dr_request_warn(struct dr_request *r, struct dr_err *err, const char *fmt, ...)
+ * warning is kept once. */
+void dr_request_warn(struct dr_request *r, struct dr_err *err, const char *fmt, ...)
     DR_PRINTF(3, 4);
 /* When a survey or plan failed with `rc` and look-alike text may be why, adds that to `err`. */
 void dr_request_explain(const struct dr_request *r, enum dr_code rc, struct dr_err *err);
@@ -102,8 +102,8 @@ DR_MUST enum dr_code dr_request_survey(const struct dr_request *r, struct dr_sto
                                        struct dr_survey **out, struct dr_err *err);
 /* What the operator types to confirm: the database, or database.collection. Arena-owned. */
 const char *dr_request_target(const struct dr_request *r);
-/* The text to store as the operation's request and to survey with. Free with dr_free; NULL when
- * memory is short. */
+/* The text to store as the operation's request and to survey with. Free with dr_free; NULL if a
+ * text is not UTF-8. */
 char *dr_request_json_text(const struct dr_request *r);
 /* Fills in what only the survey knows. Call it between survey and plan, and then dr_request_guard
  * again, because the survey may have brought new names. */

@@ -23,7 +23,7 @@ enum dr_code dr_slices_join(const char *request, const char *slice, char **out, 
     enum dr_code rc = dr_json_parse("request", request, strlen(request), &job, err);
     dr_json_put(&job, "slice", json_string(slice));
     *out = job == NULL ? NULL : dr_json_text_in_order(job);
-    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
 }
 
 enum dr_code dr_slices_spec(const struct dr_request *r, uint64_t n, char **out, struct dr_err *err)
@@ -32,7 +32,7 @@ enum dr_code dr_slices_spec(const struct dr_request *r, uint64_t n, char **out, 
     char *request = dr_request_json_text(r);
     *out = request;
     if (request == NULL || dr_spool_count(r->slices) == 0) {
-        return request == NULL ? dr_fail_nomem(err) : DR_OK;
+        return request == NULL ? dr_fail_text(err) : DR_OK;
     }
     *out = NULL;
     enum dr_code rc = dr_spool_read(r->slices, n, &slice, err);

@@ -40,7 +40,7 @@ static const char *oddity_of(json_t *j, bool is_name)
     return found;
 }
 
-enum dr_code dr_request_check_spelling(struct dr_request *r, struct dr_err *err)
+void dr_request_check_spelling(struct dr_request *r, struct dr_err *err)
 {
     const struct dr_kind_key *key = r->kind->selecting;
     for (; key != NULL && key->name != NULL; key++) {
@@ -48,16 +48,14 @@ enum dr_code dr_request_check_spelling(struct dr_request *r, struct dr_err *err)
         if (found == NULL) {
             continue;
         }
-        DR_TRY(
-            dr_request_warn(r, err,
-                            "the text given with \"%s\" has %s and is used exactly so; retype it "
-                            "unless it is stored that way",
-                            key->name, found));
+        dr_request_warn(r, err,
+                        "the text given with \"%s\" has %s and is used exactly so; retype it "
+                        "unless it is stored that way",
+                        key->name, found);
         if (r->spelling_hint == NULL) {
             r->spelling_hint = r->warning[r->warning_count - 1];
         }
     }
-    return DR_OK;
 }
 
 void dr_request_explain(const struct dr_request *r, enum dr_code rc, struct dr_err *err)

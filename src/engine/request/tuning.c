@@ -136,7 +136,7 @@ static json_t *quiet_to_json(const struct dr_tuning *t)
     for (uint32_t i = 0; array != NULL && i < t->quiet_count; i++) {
         dr_str_clear(&text);
         dr_tuning_print_quiet(&t->quiet[i], &text);
-        if (text.is_short || json_array_append_new(array, json_string(dr_str_text(&text))) != 0) {
+        if (json_array_append_new(array, json_string(dr_str_text(&text))) != 0) {
             json_decref(array);
             array = NULL;
         }
@@ -147,9 +147,6 @@ static json_t *quiet_to_json(const struct dr_tuning *t)
 json_t *dr_tuning_to_json(const struct dr_tuning *t)
 {
     json_t *o = json_object();
-    if (o == NULL) {
-        return NULL;
-    }
     const struct {
         const char *key;
         uint64_t value;

@@ -35,7 +35,7 @@ static enum dr_code give_request(void *arg, const char **text_out, struct dr_err
     struct preview *p = arg;
     const struct dr_rollback *r = p->rollback;
     if (p->request == NULL && r->job != NULL && (p->request = dr_json_text(r->job)) == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     enum dr_code rc =
         p->request != NULL ? DR_OK : dr_secrecy_request(r->queue, r->op.id, &p->request, err);
@@ -192,7 +192,7 @@ static enum dr_code prepare(struct preview *p, struct dr_err *err)
         p->undo.creates_tables = r->choice->creates_tables;
     }
     DR_TRY(rc);
-    DR_TRY(dr_layout_create(&p->env.layout, err));
+    dr_layout_create(&p->env.layout);
     return dr_batch_create(&p->env.batch, err);
 }
 
@@ -267,7 +267,7 @@ static enum dr_code try_child(void *arg, const struct dr_op *child, struct dr_er
     p->undo.op_id = child->id;
     p->undo.restore.fit = facts.fit;
     if (rc == DR_OK) {
-        rc = dr_layout_create(&p->env.layout, err);
+        dr_layout_create(&p->env.layout);
     }
     if (rc == DR_OK) {
         rc = try_steps(p, err);
@@ -282,7 +282,7 @@ static enum dr_code try_child(void *arg, const struct dr_op *child, struct dr_er
 }
 
 enum dr_code dr_rollback_preview(const struct dr_rollback *r, enum dr_restore_mode mode,
-                                 json_t **out, enum dr_place *place_out, struct dr_err *err)
+                                 json_t **out, enum dr_error_source *place_out, struct dr_err *err)
 {
     struct preview p = {
         .rollback = r, .compared = json_object(), .causes = json_object(), .lines = json_array()};
@@ -309,7 +309,7 @@ enum dr_code dr_rollback_preview(const struct dr_rollback *r, enum dr_restore_mo
     }
     if (rc == DR_OK) {
         *out = result_of(&p);
-        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+        rc = *out == NULL ? dr_fail_text(err) : DR_OK;
     }
     fini(&p);
     return rc;

@@ -98,7 +98,6 @@ void dr_rollback_print_differences(const json_t *preview, bool with_settled, str
             dr_str_addc(out, '\n');
         }
     }
-    out->is_short = out->is_short || line.is_short;
 }
 
 static const char *count_of(const json_t *object, const char *key, char buf[COUNT_BYTES])

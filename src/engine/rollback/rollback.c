@@ -33,7 +33,7 @@ static bool has_member(const json_t *list, const json_t *wanted)
     return false;
 }
 
-/* Lists are joined, and in maps the new value wins. Returns 0, or -1 when memory is short. */
+/* Lists are joined, and in maps the new value wins. Returns 0, or -1 if a text is not UTF-8. */
 static int add_option(json_t *fit, const char *key, json_t *value)
 {
     json_t *own = json_object_get(fit, key);
@@ -83,13 +83,13 @@ static enum dr_code merge_fit(struct dr_rollback *r, const struct dr_rollback_re
     {
         bad |= add_option(r->fit, key, value);
     }
-    return bad != 0 ? dr_fail_nomem(err) : DR_OK;
+    return bad != 0 ? dr_fail_text(err) : DR_OK;
 }
 
 /* A name or a password that is missing here would otherwise only show as a blocked rollback. */
 static enum dr_code check_own_url(const struct dr_rollback *r,
-                                  const struct dr_store_identity *planned, enum dr_place *place_out,
-                                  struct dr_err *err)
+                                  const struct dr_store_identity *planned,
+                                  enum dr_error_source *place_out, struct dr_err *err)
 {
     if (r->op.is_archive_expired || r->op.is_irreversible) {
         return DR_OK;
@@ -113,8 +113,8 @@ static enum dr_code refuse_options(const struct dr_op *parent, struct dr_err *er
 }
 
 static enum dr_code take_url(struct dr_rollback *r, const struct dr_rollback_request *request,
-                             const struct dr_store_identity *planned, enum dr_place *place_out,
-                             struct dr_err *err)
+                             const struct dr_store_identity *planned,
+                             enum dr_error_source *place_out, struct dr_err *err)
 {
     if (request->url == NULL) {
         return request->is_same_database ? dr_fail(err, DR_INPUT, "same_database: needs a url")
@@ -145,7 +145,7 @@ static enum dr_code check_dest(const struct dr_rollback *r, struct dr_err *err)
     struct dr_dest *dest = NULL;
     DR_AUTO(free) char *text = dr_json_text(r->job);
     enum dr_code rc =
-        text == NULL ? dr_fail_nomem(err) : dr_dest_create(text, r->op.uid, &dest, err);
+        text == NULL ? dr_fail_text(err) : dr_dest_create(text, r->op.uid, &dest, err);
     if (rc == DR_OK && r->op.items_done > 0) {
         rc = dr_dest_recognise(dest, err);
     }
@@ -154,7 +154,7 @@ static enum dr_code check_dest(const struct dr_rollback *r, struct dr_err *err)
 }
 
 static enum dr_code take_dest(struct dr_rollback *r, const struct dr_rollback_request *request,
-                              enum dr_place *place_out, struct dr_err *err)
+                              enum dr_error_source *place_out, struct dr_err *err)
 {
     const char *url = request->dest_url;
     char *text = NULL;
@@ -183,7 +183,7 @@ static enum dr_code take_dest(struct dr_rollback *r, const struct dr_rollback_re
     r->job = job;
     *place_out = DR_AT_STORE;
     return json_object_set_new(job, "dest", json_string(url)) == 0 ? check_dest(r, err)
-                                                                   : dr_fail_nomem(err);
+                                                                   : dr_fail_text(err);
 }
 
 static enum dr_code ask_kind(const struct dr_rollback *r, struct dr_err *err)
@@ -199,7 +199,7 @@ static enum dr_code ask_kind(const struct dr_rollback *r, struct dr_err *err)
 }
 
 static enum dr_code check_request(struct dr_rollback *r, const struct dr_rollback_request *request,
-                                  enum dr_place *place_out, struct dr_err *err)
+                                  enum dr_error_source *place_out, struct dr_err *err)
 {
     struct dr_undo_facts facts;
     const struct dr_op *op = &r->op;
@@ -225,8 +225,8 @@ static enum dr_code check_request(struct dr_rollback *r, const struct dr_rollbac
 
 enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
                               const struct dr_context *context, const struct dr_op *op,
-                              const struct dr_rollback_request *request, enum dr_place *place_out,
-                              struct dr_err *err)
+                              const struct dr_rollback_request *request,
+                              enum dr_error_source *place_out, struct dr_err *err)
 {
     struct dr_rollback_request stored = *request;
     json_t *home = NULL;
@@ -245,7 +245,7 @@ enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
     DR_AUTO(json)
     json_t *urls = json_pack("{s:s*, s:s*}", "store", stored.url, "dest", request->dest_url);
     *place_out = DR_AT_NOTHING;
-    enum dr_code rc = urls == NULL ? dr_fail_nomem(err) : dr_logins_record_names(urls, err);
+    enum dr_code rc = urls == NULL ? dr_fail_text(err) : dr_logins_record_names(urls, err);
     if (rc == DR_OK && dr_queue_is_shared(q)) {
         rc = dr_logins_hide(urls, true, err);
     }
@@ -284,7 +284,7 @@ enum dr_code dr_rollback_ask(const struct dr_rollback *r, const char *by, const 
     }
     char *fit = r->has_new_fit ? dr_json_text(r->fit) : NULL;
     if (r->has_new_fit && fit == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     const struct dr_rollback_wish wish = {.to_step = r->to_step,
                                           .fit_json = fit,

@@ -37,7 +37,7 @@ struct dr_rollback {
 DR_MUST enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
                                       const struct dr_context *context, const struct dr_op *op,
                                       const struct dr_rollback_request *request,
-                                      enum dr_place *place_out, struct dr_err *err);
+                                      enum dr_error_source *place_out, struct dr_err *err);
 void dr_rollback_fini(struct dr_rollback *r);
 /* Stores options and URL, and asks for the rollback or for its next round. Durable. */
 DR_MUST enum dr_code dr_rollback_ask(const struct dr_rollback *r, const char *by,
@@ -49,7 +49,7 @@ DR_MUST enum dr_code dr_rollback_ask(const struct dr_rollback *r, const char *by
  *    "differences": [...], "causes": {CAUSE: ITEMS}, "not_restored": [the first lines of the list]}
  * With DR_RESTORE_COMPARE it is quick, and only "differences" is filled. */
 DR_MUST enum dr_code dr_rollback_preview(const struct dr_rollback *r, enum dr_restore_mode mode,
-                                         json_t **out, enum dr_place *place_out,
+                                         json_t **out, enum dr_error_source *place_out,
                                          struct dr_err *err);
 /* One line for each of "differences", with the option that settles it. */
 void dr_rollback_print_differences(const json_t *preview, bool with_settled, struct dr_str *out);

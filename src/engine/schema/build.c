@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Puts a JSON Schema together from the parts in YAML and the kinds' options. The functions that
- * build return NULL when memory is short. No state; any thread. */
+ * build return NULL if a text is not UTF-8. No state; any thread. */
 #include <string.h>
 #include <text/engine/schema/files.yaml.h>
 #include <text/engine/schema/shared.yaml.h>
@@ -29,9 +29,6 @@ static enum dr_code read_parts(struct dr_yaml **out, struct dr_err *err)
             dr_str_add(&text, kind->schema);
             last = kind->schema;
         }
-    }
-    if (text.is_short) {
-        return dr_fail_nomem(err);
     }
     return dr_yaml_parse("schema.yaml", text.data, out, err);
 }
@@ -227,5 +224,5 @@ enum dr_code dr_schema_create(enum dr_schema schema, json_t **out, struct dr_err
     }
     dr_json_put(out, "$schema", json_string("http://json-schema.org/draft-07/schema#"));
     dr_yaml_destroy(parts);
-    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
 }

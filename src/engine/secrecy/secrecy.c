@@ -36,7 +36,7 @@ static enum dr_code seal_step(const struct dr_cipher_key *key, bool is_private,
     }
     const size_t bytes = strlen(step->query);
     if (dr_json_parse_upto("step", step->query, bytes, bytes, &command, NULL) == DR_NOMEM) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     const json_t *range = json_object_get(command, "range");
     const char *collection = dr_json_get_text(range, "collection");
@@ -53,7 +53,7 @@ static enum dr_code seal_step(const struct dr_cipher_key *key, bool is_private,
     DR_AUTO(free) char *text = stored == NULL ? NULL : dr_json_text(stored);
     step->query = text == NULL ? NULL : dr_arena_strdup(arena, text);
     json_decref(command);
-    return step->query == NULL || (has_bounds && step->title == NULL) ? dr_fail_nomem(err) : DR_OK;
+    return step->query == NULL || (has_bounds && step->title == NULL) ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code dr_secrecy_seal_step(const struct dr_cipher_key *key, struct dr_arena *arena,
@@ -95,9 +95,6 @@ static enum dr_code seal_slices(const struct dr_cipher_key *key, const struct dr
         DR_AUTO(free) char *sealed = NULL;
         DR_TRY(dr_spool_read(from, n, &text, err));
         sealed = dr_cipher_seal_text(key, make_label("slice", n, label), text);
-        if (sealed == NULL) {
-            return dr_fail_nomem(err);
-        }
         DR_TRY(dr_spool_add(to, sealed, err));
     }
     return DR_OK;
@@ -141,9 +138,7 @@ static enum dr_code put_sealed(struct dr_queue *q, const struct dr_put *put,
         dr_uid_make_private(uid);
         sealed.plan_hash = 0; /* a name could be guessed from it */
     }
-    enum dr_code rc = feed.arena == NULL || slices == NULL
-                          ? dr_fail_nomem(err)
-                          : seal_slices(&feed.key, put->slices, slices, err);
+    enum dr_code rc = seal_slices(&feed.key, put->slices, slices, err);
     if (rc == DR_OK) {
         rc = feed.is_private ? custody_seal_private(q, &feed.key, put->request_json, &request, err)
                              : custody_seal_request(&feed.key, put->request_json, &request, err);
@@ -218,7 +213,7 @@ static enum dr_code open_command(const struct dr_cipher_key *key, const char *st
 {
     json_t *j = NULL;
     if (dr_json_parse_upto("step", stored, strlen(stored), strlen(stored), &j, NULL) == DR_NOMEM) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     const enum dr_code rc =
         dr_cipher_open_text(key, "command", dr_json_get_text(j, "sealed"), out, err);
@@ -237,9 +232,6 @@ static enum dr_code open_cursor(const struct dr_cipher_key *key, struct dr_lease
     char label[LABEL_BYTES];
     struct dr_progress_mark *m = &l->mark;
     void *cursor = dr_malloc(m->cursor_len);
-    if (cursor == NULL) {
-        return dr_fail_nomem(err);
-    }
     if (!dr_cipher_open(key, label, label_cursor(l, label), m->cursor, m->cursor_len, cursor)) {
         dr_free(cursor);
         return dr_fail(err, DR_CORRUPT,
@@ -307,7 +299,7 @@ static enum dr_code hand_over(struct dr_queue *q, struct dr_lease *l, uint32_t l
     const size_t bytes = m->cursor_len;
     DR_AUTO(free) uint8_t *sealed = NULL;
     if (l->key.is_set && bytes > 0) {
-        sealed = dr_malloc(bytes + DR_CIPHER_OVERHEAD_BYTES);
+        sealed = dr_try_malloc(bytes + DR_CIPHER_OVERHEAD_BYTES);
         if (sealed == NULL) {
             return dr_fail_nomem(err);
         }

@@ -14,7 +14,8 @@ static enum dr_code handles_rows(const struct dr_plan *plan, bool *is_out, struc
     struct dr_plan_step step;
     bool has_step = true;
     *is_out = plan->request->source_op != 0 || plan->request->erasure != NULL;
-    enum dr_code rc = dr_plan_begin(plan, &steps, err);
+    dr_plan_begin(plan, &steps);
+    enum dr_code rc = DR_OK;
     while (rc == DR_OK && has_step && !*is_out) {
         rc = dr_plan_next(steps, &step, &has_step, err);
         *is_out = rc == DR_OK && has_step && step.kind == DR_STEP_ERASE;
@@ -29,9 +30,6 @@ static enum dr_code find_encrypted(struct dr_queue *q, struct dr_op *out, struct
 {
     uint32_t count = 0;
     DR_AUTO(free) struct dr_op *page = dr_malloc(DR_PAGE * sizeof *page);
-    if (page == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_queue_ops(q, 0, page, DR_PAGE, &count, err));
     for (uint32_t i = count; i-- > 0;) {
         const struct dr_op *op = &page[i];
@@ -112,5 +110,5 @@ enum dr_code dr_secrecy_plan(struct dr_queue *q, struct dr_plan *plan, struct dr
     }
     dr_plan_add_scope(plan, "encrypted", "for the key%s %s", recipients.count > 1 ? "s" : "",
                       dr_plan_take_text(plan, &ids));
-    return rc == DR_OK && plan->is_short ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && plan->has_failed ? dr_fail_text(err) : rc;
 }

@@ -58,7 +58,7 @@ enum dr_code custody_seal_request(const struct dr_cipher_key *key, const char *r
         dr_json_put(&job, "moment", json_pack("{s:s}", "sealed", sealed));
         *out = job == NULL ? NULL : dr_json_text_in_order(job);
     }
-    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
 }
 
 /* What stays readable of a private operation's job and summary, for those without the key. */
@@ -102,7 +102,7 @@ enum dr_code custody_seal_private(struct dr_queue *q, const struct dr_cipher_key
     DR_AUTO(free) char *sealed = dr_cipher_seal_text(key, "private", text);
     dr_json_put(&stored, "private", json_pack("{s:s}", "sealed", sealed));
     *out = stored == NULL ? NULL : dr_json_text_in_order(stored);
-    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
 }
 
 static const char *sealed_in(const json_t *job, const char *member)
@@ -121,7 +121,7 @@ static enum dr_code open_private(const struct dr_cipher_key *key, json_t **job, 
     }
     (void)json_object_del(*job, "private");
     if (rc == DR_OK && json_object_update(whole, *job) != 0) {
-        rc = dr_fail_nomem(err);
+        rc = dr_fail_text(err);
     }
     json_decref(*job);
     *job = whole;
@@ -133,7 +133,7 @@ enum dr_code custody_open_job(const struct dr_archive_place *place, json_t *stor
 {
     struct dr_cipher_key key = {0};
     *out = json_copy(stored);
-    enum dr_code rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    enum dr_code rc = *out == NULL ? dr_fail_text(err) : DR_OK;
     if (sealed_in(*out, "private") != NULL) {
         rc = dr_data_key_load(place, &key, err);
     }
@@ -156,7 +156,7 @@ static enum dr_code open_moment(const struct dr_cipher_key *key, const char *sea
     (void)json_object_del(job, "moment");
     DR_TRY(rc);
     if (json_object_update(job, hidden) != 0) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return DR_OK;
 }
@@ -177,7 +177,7 @@ static enum dr_code open_request(struct dr_queue *q, int64_t op_id, char **reque
     if (key.is_set && rc == DR_OK) {
         dr_free(*request);
         *request = dr_json_text_in_order(job);
-        rc = *request == NULL ? dr_fail_nomem(err) : DR_OK;
+        rc = *request == NULL ? dr_fail_text(err) : DR_OK;
     }
     dr_cipher_key_wipe(&key);
     return rc;
@@ -244,7 +244,7 @@ const char *custody_seal_error(const struct dr_lease *l, const struct dr_finish 
     }
     dr_copy_text(head, bytes + 1, f->error);
     DR_AUTO(free) char *sealed = dr_cipher_seal_text(key, "error", head);
-    (void)snprintf(stored, DR_REASON_BYTES, "%s%s", error_mark, sealed == NULL ? "" : sealed);
+    (void)snprintf(stored, DR_REASON_BYTES, "%s%s", error_mark, sealed);
     return stored;
 }
 

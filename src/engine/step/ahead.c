@@ -146,8 +146,8 @@ static void open_second_store(struct dr_step_run *run)
 enum dr_code dr_ahead_secure(struct dr_step_run *run, const struct dr_budget *budget, bool is_sent,
                              struct dr_err *err)
 {
-    if (run->early == NULL && (run->early = dr_calloc(1, sizeof *run->early)) == NULL) {
-        return dr_fail_nomem(err);
+    if (run->early == NULL) {
+        run->early = dr_calloc(1, sizeof *run->early);
     }
     struct ahead *a = run->early;
     /* Under a rate nothing is gained. Under max_items, only a batch that fits its turn is used. */

@@ -146,8 +146,7 @@ static enum dr_code record_cleanup(struct dr_step_run *run, struct dr_err *err)
     const char *command =
         dr_arena_printf(run->arena, "%s%s", orphans_of, run->spec.range.collection);
     run->has_cleanup = true;
-    return command == NULL ? dr_fail_nomem(err)
-                           : dr_queue_add_cleanup(run->env->queue, run->lease, command, err);
+    return dr_queue_add_cleanup(run->env->queue, run->lease, command, err);
 }
 
 /* ---- a batch ---- */
@@ -189,9 +188,7 @@ static enum dr_code keep_read(struct group *g, struct dr_err *err)
     if (g->keys->count + g->read->count > g->counted) {
         return dr_fail(err, DR_BUSY, "%s changed while it was read", g->range.collection);
     }
-    if (!DR_ARRAY_GROW(g->frame_items, g->frame_count, g->frame_room)) {
-        return dr_fail_nomem(err);
-    }
+    DR_ARRAY_GROW(g->frame_items, g->frame_count, g->frame_room);
     g->frame_items[g->frame_count++] = g->read->count;
     DR_TRY(add_keys(g->keys, g->read, err));
     return secure_frame(g, g->read, err);
@@ -204,9 +201,8 @@ static enum dr_code secure(struct group *g, struct dr_budget budget, struct dr_s
     budget.items_max = g->counted + 1;
     budget.looked_max = 0;
     struct dr_batch owners = *g->run->env->batch;
-    if (owners.schema != NULL && (owners.schema = dr_arena_printf(owners.arena, DR_STEP_OWNERS "%s",
-                                                                  owners.schema + 1)) == NULL) {
-        return dr_fail_nomem(err);
+    if (owners.schema != NULL) {
+        owners.schema = dr_arena_printf(owners.arena, DR_STEP_OWNERS "%s", owners.schema + 1);
     }
     DR_TRY(secure_frame(g, &owners, err));
     enum dr_code rc = DR_OK;

@@ -273,9 +273,9 @@ static enum dr_code batch_erase(struct dr_step_run *run, const struct dr_budget 
     return rc == DR_OK ? advance(run, report, err) : rc;
 }
 
-const struct step_way *dr_step_way_erase(void)
+const struct step_ops *dr_step_way_erase(void)
 {
-    static const struct step_way way = {
+    static const struct step_ops way = {
         .name = "erase", .begin = begin_erase, .batch = batch_erase};
     return &way;
 }

@@ -53,7 +53,7 @@ enum dr_code dr_step_open_reader(const struct dr_step_run *run, struct dr_archiv
     DR_AUTO(free) char *context = make_context(run);
     const struct dr_archive_known known = known_of(run, context);
     if (context == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return dr_archive_read_open(&run->env->archive, &known, out, err);
 }
@@ -75,9 +75,6 @@ enum dr_code dr_step_load_items(struct dr_archive_reader *reader, uint64_t n,
     }
     if (dr_archive_schema(reader) != NULL) {
         batch->schema = dr_arena_strdup(batch->arena, dr_archive_schema(reader));
-        if (batch->schema == NULL) {
-            return dr_fail_nomem(err);
-        }
     }
     return DR_OK;
 }
@@ -89,15 +86,11 @@ enum dr_code dr_step_load_frame(struct dr_archive_reader *reader, uint64_t n,
 }
 
 /* Fills run->items. An item's outcome is what its mark says. */
-static enum dr_code list_items(struct dr_step_run *run, const struct dr_batch *b,
-                               struct dr_err *err)
+static void list_items(struct dr_step_run *run, const struct dr_batch *b)
 {
     if (b->count > run->items_room) {
         struct dr_archive_item *grown =
             dr_realloc(run->items, (size_t)b->count * sizeof *run->items);
-        if (grown == NULL) {
-            return dr_fail_nomem(err);
-        }
         run->items = grown;
         run->items_room = b->count;
     }
@@ -109,7 +102,6 @@ static enum dr_code list_items(struct dr_step_run *run, const struct dr_batch *b
             .value_len = b->item[i].value_len,
             .outcome = b->item[i].has_stayed ? DR_ARCHIVE_STAYED : DR_ARCHIVE_DELETED};
     }
-    return DR_OK;
 }
 
 void dr_step_note_frame(struct dr_step_run *run, const struct dr_batch *b, uint64_t n,
@@ -123,7 +115,8 @@ void dr_step_note_frame(struct dr_step_run *run, const struct dr_batch *b, uint6
     for (uint64_t i = 0; i < b->count; i++) {
         stayed += b->item[i].has_stayed;
     }
-    if (gone + stayed == b->count && list_items(run, b, NULL) == DR_OK) {
+    if (gone + stayed == b->count) {
+        list_items(run, b);
         dr_archive_note(run->writer, n, certainty, run->items, b->count);
     }
 }
@@ -229,7 +222,7 @@ enum dr_code dr_step_open_writer(struct dr_step_run *run, struct dr_err *err)
     DR_AUTO(free) char *context = make_context(run);
     const struct dr_archive_known known = known_of(run, context);
     if (context == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     DR_TRY(
         dr_archive_open(&run->env->archive, &known, DR_ARCHIVE_REFUSE_DAMAGE, &run->writer, err));
@@ -247,7 +240,7 @@ enum dr_code dr_step_open_writer(struct dr_step_run *run, struct dr_err *err)
 enum dr_code dr_step_archive_batch(struct dr_step_run *run, const struct dr_batch *b,
                                    struct dr_err *err)
 {
-    DR_TRY(list_items(run, b, err));
+    list_items(run, b);
     run->has_open_frame = true;
     run->frame = (struct open_frame){.number = dr_archive_frames(run->writer)};
     enum dr_code rc = dr_archive_put(run->writer, b->schema, run->items, b->count, err);

@@ -17,10 +17,9 @@ struct dr_layout {
     char database[DR_NAME_BYTES];
 };
 
-enum dr_code dr_layout_create(struct dr_layout **out, struct dr_err *err)
+void dr_layout_create(struct dr_layout **out)
 {
     *out = dr_calloc(1, sizeof **out);
-    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 void dr_layout_destroy(struct dr_layout *l)

@@ -52,16 +52,15 @@ enum dr_code dr_step_guard_table(const struct dr_step_run *run, struct dr_err *e
     const char *collection = run->spec.range.collection;
     const size_t bytes = strcspn(collection, ".");
     const char *database = dr_arena_printf(run->arena, "%.*s", (int)bytes, collection);
-    return database == NULL ? dr_fail_nomem(err)
-                            : dr_store_guard_legal_table(run->env->session.store, database,
-                                                         collection + bytes + 1, err);
+    return dr_store_guard_legal_table(run->env->session.store, database, collection + bytes + 1,
+                                      err);
 }
 
 enum dr_code dr_step_guard_history(struct dr_step_run *run, struct dr_err *err)
 {
     DR_AUTO(json) json_t *job = json_loads(run->spec.range.spec, 0, NULL);
     if (job == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     DR_TRY(dr_legal_hold_version(run->env->queue, &run->legal_version, err));
     return dr_legal_hold_guard_sql_table(run->env->queue, dr_json_get_text(job, "dest"),

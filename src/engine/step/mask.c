@@ -60,9 +60,6 @@ enum dr_code dr_step_prepare_mask(struct dr_step_run *run, struct dr_err *err)
         return DR_OK;
     }
     struct dr_mask_keys *keys = dr_arena_alloc(run->arena, sizeof *keys);
-    if (keys == NULL) {
-        return dr_fail_nomem(err);
-    }
     *keys = (struct dr_mask_keys){.seed = run->lease->op_uid};
     range->mask_keys = keys;
     DR_TRY(dr_masks_read(range->mask, run->arena, &masks, err));

@@ -37,9 +37,6 @@ struct move {
 enum dr_code dr_move_begin(struct dr_step_run *run, struct dr_err *err)
 {
     run->move = dr_calloc(1, sizeof *run->move);
-    if (run->move == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_batch_create(&run->move->frame, err));
     if (!run->spec.with_archive || run->spec.range.spec == NULL) {
         return dr_fail(err, DR_INPUT, "a step that moves items needs an archive and a job");
@@ -58,13 +55,10 @@ void dr_move_end(struct move *m)
 }
 
 /* Makes m->part an empty batch like `whole`. */
-static enum dr_code begin_part(struct move *m, const struct dr_batch *whole, struct dr_err *err)
+static void begin_part(struct move *m, const struct dr_batch *whole)
 {
     if (whole->count > m->part_room) {
         struct dr_item *grown = dr_realloc(m->part.item, (size_t)whole->count * sizeof *grown);
-        if (grown == NULL) {
-            return dr_fail_nomem(err);
-        }
         m->part.item = grown;
         m->part_room = whole->count;
     }
@@ -73,7 +67,6 @@ static enum dr_code begin_part(struct move *m, const struct dr_batch *whole, str
                                 .schema = whole->schema,
                                 .bytes = whole->bytes,
                                 .read_mark = whole->read_mark};
-    return DR_OK;
 }
 
 /* --- a batch --- */
@@ -224,7 +217,7 @@ enum dr_code dr_move_batch(struct dr_step_run *run, struct dr_tally *tally, stru
     /* Once rows have gone there, the address must still lead to the same destination. */
     DR_TRY(c.frame > 0 ? dr_dest_recognise(run->move->dest, err) : DR_OK);
     DR_TRY(dr_dest_prepare(run->move->dest, run->lease->store_url, run->env->batch->schema, err));
-    DR_TRY(begin_part(run->move, run->env->batch, err));
+    begin_part(run->move, run->env->batch);
     DR_TRY(dr_step_archive_batch(run, run->env->batch, err));
     dr_bell_init(&c.ended);
     enum dr_code rc = copy_and_try(&c, tally, err);
@@ -289,7 +282,7 @@ static enum dr_code find_new_rows(struct dr_step_run *run, const struct dr_archi
     const struct dr_batch *b = run->env->batch;
     struct dr_tally found = {0};
     uint64_t gone = 0;
-    DR_TRY(begin_part(m, b, err));
+    begin_part(m, b);
     for (uint64_t i = 0; i < b->count; i++) {
         if (item[i].guess != DR_ARCHIVE_STAYED && b->item[i].has_stayed) {
             m->part.item[m->part.count++] = b->item[i];

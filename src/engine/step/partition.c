@@ -388,9 +388,9 @@ static enum dr_code batch_partition(struct dr_step_run *run, const struct dr_bud
     return rc;
 }
 
-const struct step_way *dr_step_way_partition(void)
+const struct step_ops *dr_step_way_partition(void)
 {
-    static const struct step_way way = {
+    static const struct step_ops way = {
         .name = "partition", .begin = begin_partition, .batch = batch_partition};
     return &way;
 }

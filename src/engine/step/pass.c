@@ -50,7 +50,7 @@ static void add_key(struct key_set *set, uint64_t hash)
 {
     if (set->count == set->room) {
         size_t room = set->room == 0 ? KEYS_FIRST : set->room * 2;
-        uint64_t *grown = room > KEYS_MAX ? NULL : dr_realloc(set->hash, room * sizeof *grown);
+        uint64_t *grown = room > KEYS_MAX ? NULL : dr_try_realloc(set->hash, room * sizeof *grown);
         if (grown == NULL) {
             set->is_everything = true;
             return;

@@ -119,7 +119,7 @@ static enum dr_code aim_range(struct dr_step_run *run, struct dr_err *err)
         run->arena, "%.*s.%s", (int)(aim->schema != NULL ? strlen(aim->schema) : schema_bytes),
         aim->schema != NULL ? aim->schema : name,
         aim->table != NULL ? aim->table : name + schema_bytes + (name[schema_bytes] == '.'));
-    return range->collection == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 bool dr_step_is_partial(const struct dr_step_run *run)
@@ -345,17 +345,15 @@ struct withheld {
     uint64_t count;
 };
 
-static enum dr_code withhold(struct withheld group[2], const struct dr_batch *b, uint64_t i,
-                             const struct dr_reject *reject, struct dr_err *err)
+static void withhold(struct withheld group[2], const struct dr_batch *b, uint64_t i,
+                     const struct dr_reject *reject)
 {
     struct withheld *w = &group[group->reject != NULL && group->reject != reject];
     w->reject = reject;
-    if (w->item == NULL &&
-        (w->item = dr_arena_alloc(b->arena, b->count * sizeof *w->item)) == NULL) {
-        return dr_fail_nomem(err);
+    if (w->item == NULL) {
+        w->item = dr_arena_alloc(b->arena, b->count * sizeof *w->item);
     }
     w->item[w->count++] = b->item[i];
-    return DR_OK;
 }
 
 /* Takes the items of erased people and of later operations out of the batch, which has those that
@@ -382,7 +380,7 @@ static enum dr_code leave_out(struct dr_step_run *run, uint64_t n, struct withhe
             b->item[kept] = b->item[from];
             kept += !dr_choice_has_item(f, i);
         } else if (!dr_choice_has_item(f, i)) {
-            rc = withhold(group, b, from, later, err);
+            withhold(group, b, from, later);
         }
         from++;
     }
@@ -442,9 +440,8 @@ static enum dr_code withhold_spoiled(struct dr_step_run *run, struct withheld gr
         if (fate == NULL || (own != NULL && own->cause != DR_REJECT_PARENT_CONFLICT)) {
             b->item[kept++] = b->item[i];
         } else {
-            rc = withhold(
-                group, b, i,
-                json_integer_value(fate) == DR_FATE_CONFLICT ? &part_conflict : &part_misfit, err);
+            withhold(group, b, i,
+                     json_integer_value(fate) == DR_FATE_CONFLICT ? &part_conflict : &part_misfit);
         }
     }
     b->count = kept;
@@ -462,7 +459,7 @@ static enum dr_code restore_frame(struct dr_step_run *run, uint64_t n, struct co
     DR_TRY(dr_step_find_spoiled(run, n, err));
     enum dr_code rc = load_chosen(run, n, err);
     if (rc == DR_OK) {
-        rc = dr_erasure_clear_documents(run->env, err);
+        dr_erasure_clear_documents(run->env);
     }
     if (rc == DR_OK) {
         rc = leave_out(run, n, withheld, err);
@@ -551,9 +548,9 @@ static enum dr_code batch_restore(struct dr_step_run *run, const struct dr_budge
     return DR_OK;
 }
 
-const struct step_way *dr_step_way_restore(void)
+const struct step_ops *dr_step_way_restore(void)
 {
-    static const struct step_way way = {
+    static const struct step_ops way = {
         .name = "restore", .begin = begin_restore, .batch = batch_restore};
     return &way;
 }

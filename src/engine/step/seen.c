@@ -33,7 +33,7 @@ static enum dr_code make_room(struct seen_keys *s, struct dr_err *err)
     }
     const struct seen_keys old = *s;
     const size_t room = old.room == 0 ? SLOTS_MIN : 2 * old.room;
-    uint64_t *slot = dr_calloc(room, sizeof *slot);
+    uint64_t *slot = dr_try_calloc(room, sizeof *slot);
     if (slot == NULL) {
         return dr_fail_nomem(err);
     }

@@ -168,15 +168,15 @@ static enum dr_code batch_command(struct dr_step_run *run, const struct dr_budge
     return rc;
 }
 
-const struct step_way *dr_step_way_verify(void)
+const struct step_ops *dr_step_way_verify(void)
 {
-    static const struct step_way way = {
+    static const struct step_ops way = {
         .name = "verify", .begin = begin_verify, .batch = batch_verify};
     return &way;
 }
 
-const struct step_way *dr_step_way_command(void)
+const struct step_ops *dr_step_way_command(void)
 {
-    static const struct step_way way = {.name = "command", .batch = batch_command};
+    static const struct step_ops way = {.name = "command", .batch = batch_command};
     return &way;
 }

@@ -33,10 +33,9 @@ static enum dr_code spoil(struct dr_step_run *run, const struct dr_item *item, b
     DR_AUTO(str) struct dr_str key = {0};
     dr_step_read_group(item, is_attached, &key);
     const bool is_noted =
-        !key.is_short &&
-        (key.len == 0 ||
-         json_object_setn_new_nocheck(run->spoiled, key.data, key.len, json_integer(fate)) == 0);
-    return is_noted ? DR_OK : dr_fail_nomem(err);
+        key.len == 0 ||
+        json_object_setn_new_nocheck(run->spoiled, key.data, key.len, json_integer(fate)) == 0;
+    return is_noted ? DR_OK : dr_fail_text(err);
 }
 
 /* Notes the groups of which the store had an item already, when the batch was tried or written. */
@@ -48,11 +47,11 @@ static enum dr_code note_present(struct dr_step_run *run, bool is_attached, stru
     for (uint64_t i = 0; is_noted && i < b->count; i++) {
         if (b->item[i].has_stayed) {
             dr_step_read_group(&b->item[i], is_attached, &key);
-            is_noted = !key.is_short && json_object_setn_nocheck(run->present, dr_str_text(&key),
-                                                                 key.len, json_true()) == 0;
+            is_noted = json_object_setn_nocheck(run->present, dr_str_text(&key), key.len,
+                                                json_true()) == 0;
         }
     }
-    return is_noted ? DR_OK : dr_fail_nomem(err);
+    return is_noted ? DR_OK : dr_fail_text(err);
 }
 
 /* Notes the groups of those items of frame `n`, which is in the batch, that will stay out. `parted`
@@ -85,7 +84,7 @@ static enum dr_code try_frame(struct dr_step_run *run, uint64_t n, bool is_attac
             !is_attached && json_object_getn(parted, dr_str_text(&key), key.len) != NULL;
         if (is_attached &&
             json_object_setn_nocheck(parted, dr_str_text(&key), key.len, json_true()) != 0) {
-            return dr_fail_nomem(err);
+            return dr_fail_text(err);
         }
         if (reject != NULL &&
             !(reject->cause == DR_REJECT_TABLE_MISSING && run->env->undo->creates_tables) &&
@@ -130,7 +129,7 @@ static enum dr_code count_attached(struct dr_step_run *run, uint64_t n, json_t *
             json_integer_value(json_object_getn(counts, dr_str_text(&key), key.len));
         if (json_object_setn_new_nocheck(counts, dr_str_text(&key), key.len,
                                          json_integer(seen + 1)) != 0) {
-            rc = dr_fail_nomem(err);
+            rc = dr_fail_text(err);
         }
     }
     if (rc == DR_CORRUPT) {
@@ -244,7 +243,7 @@ static bool is_renamed(const struct dr_step_run *run)
     const size_t bytes = strcspn(name, ".");
     const char *schema = dr_arena_printf(run->env->batch->arena, "%.*s", (int)bytes, name);
     const struct dr_fit_place place = {run->env->undo->restore.fit, schema, name + bytes + 1, NULL};
-    return schema == NULL || dr_fit_table_name(&place) != NULL;
+    return dr_fit_table_name(&place) != NULL;
 }
 
 enum dr_code dr_step_take_back(struct dr_step_run *run, uint64_t n, uint64_t *count_out,
@@ -268,7 +267,7 @@ enum dr_code dr_step_take_back(struct dr_step_run *run, uint64_t n, uint64_t *co
         if (key.len > 0 && json_object_getn(run->spoiled, key.data, key.len) == NULL) {
             rc = json_object_getn(run->present, key.data, key.len) == NULL &&
                          json_object_setn_nocheck(taken, key.data, key.len, json_true()) != 0
-                     ? dr_fail_nomem(err)
+                     ? dr_fail_text(err)
                      : spoil(run, &b->item[i], true, DR_FATE_CONFLICT, err);
         }
     }

@@ -23,7 +23,7 @@ static enum dr_code do_nothing(struct dr_step_run *run, const struct dr_budget *
     return DR_OK;
 }
 
-static const struct step_way way_nothing = {.name = "nothing", .batch = do_nothing};
+static const struct step_ops way_nothing = {.name = "nothing", .batch = do_nothing};
 
 /* An import could not find out what the step's segment holds. */
 static enum dr_code report_loss(struct dr_step_run *run, const struct dr_budget *budget,
@@ -42,7 +42,7 @@ static enum dr_code report_loss(struct dr_step_run *run, const struct dr_budget 
     return rc;
 }
 
-static const struct step_way way_lost = {.name = "lost", .batch = report_loss};
+static const struct step_ops way_lost = {.name = "lost", .batch = report_loss};
 
 static bool is_batched_by_runner(const struct dr_lease *l)
 {
@@ -53,7 +53,7 @@ static bool is_batched_by_runner(const struct dr_lease *l)
 
 /* A rollback command is {"do": "restore"}, {"do": "nothing"}, {"do": "lost"}, or text for the
  * store. */
-static enum dr_code choose_undo(const struct dr_lease *l, const struct step_way **out,
+static enum dr_code choose_undo(const struct dr_lease *l, const struct step_ops **out,
                                 struct dr_err *err)
 {
     struct dr_jr r;
@@ -103,7 +103,7 @@ enum dr_code dr_step_parse(struct dr_step_run *run, struct dr_err *err)
     return dr_step_prepare_mask(run, err);
 }
 
-static enum dr_code choose_way(const struct dr_lease *l, const struct step_way **out,
+static enum dr_code choose_way(const struct dr_lease *l, const struct step_ops **out,
                                struct dr_err *err)
 {
     if (l->is_undo) {
@@ -135,13 +135,10 @@ enum dr_code dr_step_begin(const struct dr_step_env *env, struct dr_lease *lease
 {
     *out = NULL;
     struct dr_step_run *run = dr_calloc(1, sizeof *run);
-    if (run == NULL) {
-        return dr_fail_nomem(err);
-    }
     run->env = env;
     run->lease = lease;
     run->arena = dr_arena_create(ARENA_BLOCK_BYTES);
-    enum dr_code rc = run->arena == NULL ? dr_fail_nomem(err) : choose_way(lease, &run->way, err);
+    enum dr_code rc = choose_way(lease, &run->way, err);
     if (rc == DR_OK) {
         rc = dr_step_begin_legal(run, err);
     }

@@ -18,7 +18,7 @@
 /* What is known of a store's layout beyond the plan; kept by a thread beside its store handle, so
  * that a changed epoch costs one survey and not one per step. */
 struct dr_layout;
-DR_MUST enum dr_code dr_layout_create(struct dr_layout **out, struct dr_err *err);
+void dr_layout_create(struct dr_layout **out);
 void dr_layout_destroy(struct dr_layout *l);
 
 struct dr_step_run;

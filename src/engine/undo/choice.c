@@ -34,24 +34,19 @@ static int compare_frames(const void *a, const void *b)
     return order != 0 ? order : (x->number > y->number) - (x->number < y->number);
 }
 
-bool dr_choice_add_step(struct dr_choice *c, int64_t step_id)
+void dr_choice_add_step(struct dr_choice *c, int64_t step_id)
 {
-    if (!DR_ARRAY_GROW(c->step, c->step_count, c->step_room)) {
-        return false;
-    }
+    DR_ARRAY_GROW(c->step, c->step_count, c->step_room);
     c->step[c->step_count++] = step_id;
-    return true;
 }
 
-bool dr_choice_add_item(struct dr_choice *c, int64_t step_id, uint64_t frame, uint64_t item)
+void dr_choice_add_item(struct dr_choice *c, int64_t step_id, uint64_t frame, uint64_t item)
 {
     const struct dr_chosen_frame added = {.step_id = step_id, .number = frame};
     const struct dr_chosen_frame *found = dr_choice_frame(c, step_id, frame);
     size_t at = found != NULL ? (size_t)(found - c->frame) : c->frame_count;
     if (found == NULL) {
-        if (!DR_ARRAY_GROW(c->frame, c->frame_count, c->frame_room)) {
-            return false;
-        }
+        DR_ARRAY_GROW(c->frame, c->frame_count, c->frame_room);
         for (c->frame_count++; at > 0 && compare_frames(&c->frame[at - 1], &added) > 0; at--) {
             c->frame[at] = c->frame[at - 1];
         }
@@ -59,13 +54,10 @@ bool dr_choice_add_item(struct dr_choice *c, int64_t step_id, uint64_t frame, ui
     }
     struct dr_chosen_frame *f = &c->frame[at];
     while (f->word_count <= item / WORD_BITS) {
-        if (!DR_ARRAY_GROW(f->word, f->word_count, f->word_room)) {
-            return false;
-        }
+        DR_ARRAY_GROW(f->word, f->word_count, f->word_room);
         f->word[f->word_count++] = 0;
     }
     f->word[item / WORD_BITS] |= UINT64_C(1) << item % WORD_BITS;
-    return true;
 }
 
 bool dr_choice_has_step(const struct dr_choice *c, int64_t step_id)

@@ -32,10 +32,9 @@ struct dr_choice { /* zeroed it is empty */
 };
 void dr_choice_fini(struct dr_choice *c);
 
-/* Steps must be added in ascending order. False when memory is short. */
-DR_MUST bool dr_choice_add_step(struct dr_choice *c, int64_t step_id);
-DR_MUST bool dr_choice_add_item(struct dr_choice *c, int64_t step_id, uint64_t frame,
-                                uint64_t item);
+/* Steps must be added in ascending order. */
+void dr_choice_add_step(struct dr_choice *c, int64_t step_id);
+void dr_choice_add_item(struct dr_choice *c, int64_t step_id, uint64_t frame, uint64_t item);
 
 bool dr_choice_has_step(const struct dr_choice *c, int64_t step_id);
 /* NULL if no item of that frame is chosen. */

@@ -42,16 +42,6 @@ const char *dr_conflicts_path(const char *data_dir, int64_t op_id, char path[PAT
     return path_of(data_dir, op_id, file_name, path);
 }
 
-static void add_json(struct dr_str *out, const json_t *value)
-{
-    DR_AUTO(free) char *text = value == NULL ? NULL : dr_json_text_in_order(value);
-    if (text == NULL) {
-        out->is_short = true;
-        return;
-    }
-    dr_str_add(out, text);
-}
-
 char *dr_conflicts_line_text(const struct dr_cipher_key *key, const json_t *line)
 {
     static const char *const readable[] = {"table", "fate", "cause", "items",
@@ -130,7 +120,7 @@ static enum dr_code read_shared(struct dr_queue *q, int64_t op_id, json_t **out,
     if (head.len > 0) {
         *out = describe_head(q, op_id, NULL, head.data);
         if (*out == NULL) {
-            return dr_fail_nomem(err);
+            return dr_fail_text(err);
         }
     }
     return DR_OK;
@@ -151,11 +141,10 @@ static enum dr_code read_own(struct dr_queue *q, int64_t op_id, json_t **out, st
     }
     DR_TRY(dr_file_open(path, O_RDONLY, &fd, err));
     DR_AUTO(free) char *head = dr_calloc(HEAD_BYTES + 1, 1);
-    enum dr_code rc = head == NULL ? dr_fail_nomem(err)
-                                   : dr_file_read_at(fd, path, 0, head, HEAD_BYTES, &bytes, err);
+    enum dr_code rc = dr_file_read_at(fd, path, 0, head, HEAD_BYTES, &bytes, err);
     if (rc == DR_OK && bytes > 0) {
         *out = describe_head(q, op_id, path, head);
-        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+        rc = *out == NULL ? dr_fail_text(err) : DR_OK;
     }
     (void)close(fd);
     return rc;
@@ -181,7 +170,7 @@ static enum dr_code read_child(void *arg, const struct dr_op *child, struct dr_e
     }
     bad |= json_object_set_new(f->head, "path", json_null());
     json_decref(own);
-    return bad != 0 ? dr_fail_nomem(err) : DR_OK;
+    return bad != 0 ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code dr_conflicts_read(struct dr_queue *q, int64_t op_id, json_t **out, struct dr_err *err)
@@ -290,7 +279,7 @@ static bool fill_row(void *lines, uint64_t row, struct dr_str *cell)
     json_int_t items = dr_json_get_integer(line, "items");
     dr_str_add(&cell[0], dr_json_get_text_or(line, "table", ""));
     if (key != NULL && !json_is_null(key)) {
-        add_json(&cell[1], key);
+        dr_json_append(&cell[1], key);
     } else if (items > 1) {
         dr_str_addf(&cell[1], "(%lld items)", (long long)items);
     }

@@ -31,7 +31,7 @@ static enum dr_code take_kin(void *kin, const struct dr_value *value, uint32_t c
 {
     return count == 1 && json_object_setn_nocheck(kin, value->data, value->len, json_true()) == 0
                ? DR_OK
-               : dr_fail_nomem(err);
+               : dr_fail_text(err);
 }
 
 enum dr_code dr_identity_kin(const char *url, struct dr_sqldb **db, const char *schema,

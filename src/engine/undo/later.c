@@ -366,18 +366,16 @@ static enum dr_code add_keys(struct look *k, const struct dr_archived_table *own
 {
     const struct dr_archived_row *row = NULL;
     DR_AUTO(free) uint32_t *column = dr_calloc(count_columns(own) + 1, sizeof *column);
-    if (column == NULL) {
-        return dr_fail_nomem(err);
-    }
     if (!find_columns(k, own, other, column)) {
         return dr_fail(err, DR_UNSUPPORTED, "the columns differ");
     }
     DR_TRY(dr_rows_select(rows, &(struct dr_rows_query){.table = other}, err));
     enum dr_code rc = DR_OK;
     while (rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK && row != NULL) {
-        if (t->count >= KEYS_MAX || !DR_ARRAY_GROW(t->key, t->count, t->room)) {
+        if (t->count >= KEYS_MAX) {
             return dr_fail(err, DR_UNSUPPORTED, "there are too many keys");
         }
+        DR_ARRAY_GROW(t->key, t->count, t->room);
         t->key[t->count++] = hash_row(k, row, column, count_columns(own));
     }
     return rc;
@@ -406,9 +404,6 @@ static enum dr_code read_table(struct look *k, const struct dr_archived_table *o
         is_named || (k->kin != NULL && !k->is_reference &&
                      other->shape.column_count == own->shape.column_count &&
                      dr_identity_may_be_gone(k->lease->store_url, &k->db, &other->shape));
-    if (name.is_short) {
-        return dr_fail_nomem(err);
-    }
     if (is_same && !is_sharded(k)) {
         DR_TRY(may_be_same_store(k, &is_same, err));
     }
@@ -516,9 +511,7 @@ static struct taken *find_taken(const struct look *k, const struct dr_archived_t
             return &later->table[i];
         }
     }
-    if (!DR_ARRAY_GROW(later->table, later->table_count, later->table_room)) {
-        return NULL;
-    }
+    DR_ARRAY_GROW(later->table, later->table_count, later->table_room);
     later->table[later->table_count] = (struct taken){.name = name, .seen = json_object()};
     return &later->table[later->table_count++];
 }
@@ -555,7 +548,7 @@ static enum dr_code catch_up(struct look *k, const struct dr_archived_table *own
             if (rc == DR_OK) {
                 rc = read_op(k, own, t, &is_unknown, err);
             }
-            if (rc == DR_OK && !k->text.is_short) {
+            if (rc == DR_OK) {
                 (void)json_object_set_new(t->seen, name, json_pack("[O, b]", progress, is_unknown));
             }
         }
@@ -603,7 +596,7 @@ static enum dr_code mark_items(struct look *k, struct dr_rows *rows,
         const struct dr_archived_position *at = &row->position;
         t = row->table == table ? t : find_taken(k, table = row->table);
         if (t == NULL) {
-            return dr_fail_nomem(err);
+            return dr_fail_text(err);
         }
         const struct dr_archived_table whole = without_key(table);
         const bool is_known =
@@ -611,10 +604,9 @@ static enum dr_code mark_items(struct look *k, struct dr_rows *rows,
             (t->has_whole_rows &&
              is_taken(k, t, &(struct dr_archived_row){.table = &whole, .value = row->value}));
         later->known_count += is_known && at->part <= 1 && !k->is_reference;
-        if ((is_known || t->unknown_op != 0) &&
-            !dr_choice_add_item(is_known ? &later->known : &later->unknown, later->step_id,
-                                first.frame + at->frame, first.item + at->item)) {
-            return dr_fail_nomem(err);
+        if (is_known || t->unknown_op != 0) {
+            dr_choice_add_item(is_known ? &later->known : &later->unknown, later->step_id,
+                               first.frame + at->frame, first.item + at->item);
         }
     }
     return rc;
@@ -630,7 +622,7 @@ static enum dr_code compare_rows(void *look, struct dr_rows *rows,
     for (uint32_t i = 0; rc == DR_OK && i < dr_rows_table_count(rows); i++) {
         struct taken *t = find_taken(k, dr_rows_table_at(rows, i));
         if (t == NULL) {
-            return dr_fail_nomem(err);
+            return dr_fail_text(err);
         }
         rc = catch_up(k, dr_rows_table_at(rows, i), t, err);
         is_any = is_any || t->count > 0 || t->unknown_op != 0;
@@ -660,7 +652,7 @@ static enum dr_code compare_step(struct look *k, struct dr_err *err)
     }
     dr_rows_close(rows);
     dr_sqldb_close(k->db);
-    return rc == DR_OK && k->text.is_short ? dr_fail_nomem(err) : rc;
+    return rc;
 }
 
 static void forget_items(struct dr_later *later)
@@ -685,9 +677,6 @@ static enum dr_code begin_look(struct look *k, struct dr_err *err)
     if (undo->later == NULL || undo->later->round != round) {
         dr_later_destroy(undo->later);
         undo->later = dr_calloc(1, sizeof *undo->later);
-        if (undo->later == NULL) {
-            return dr_fail_nomem(err);
-        }
         *undo->later = (struct dr_later){.round = round, .is_same_store = json_object()};
         (void)snprintf(undo->later->known_reason, REASON_BYTES,
                        "a later operation has deleted or masked it; drover rollback %" PRId64

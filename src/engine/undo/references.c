@@ -13,15 +13,14 @@ static enum dr_code visit_section(const json_t *schema, const json_t *section,
     json_t *plain = json_pack("{s:s, s:O*, s:[O*]}", "encoding", "sql-row", "engine",
                               json_object_get(schema, "engine"), "tables",
                               json_array_get(json_object_get(schema, "tables"), entry));
-    DR_AUTO(free) char *text = plain == NULL ? NULL : dr_json_text(plain);
+    DR_AUTO(free) char *text = dr_json_text(plain);
     DR_AUTO(free) struct dr_archive_item *copy = dr_calloc(count, sizeof *copy);
-    for (uint64_t i = 0; copy != NULL && i < count; i++) {
+    for (uint64_t i = 0; i < count; i++) {
         copy[i] = item[i];
         copy[i].outcome = DR_ARCHIVE_DELETED;
     }
-    enum dr_code rc = text == NULL || copy == NULL
-                          ? dr_fail_nomem(err)
-                          : dr_rows_open_items(text, copy, count, &rows, err);
+    enum dr_code rc =
+        text == NULL ? dr_fail_text(err) : dr_rows_open_items(text, copy, count, &rows, err);
     if (rc == DR_OK && dr_rows_table_count(rows) == 1) {
         rc = visitor.visit(visitor.arg, rows, first, err);
     }

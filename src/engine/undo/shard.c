@@ -118,7 +118,7 @@ enum dr_code dr_undo_follow_shard(struct dr_queue *q, const struct dr_op *op, co
                                               : rename_to(url, dot + 1, table, &options, err);
         if (rc == DR_OK &&
             (*out = json_pack("{s:s, s:O}", "url", url, "options", options)) == NULL) {
-            rc = dr_fail_nomem(err);
+            rc = dr_fail_text(err);
         }
     }
     json_decref(summary);
@@ -153,5 +153,5 @@ enum dr_code dr_undo_find_copies(struct dr_queue *q, int64_t op_id, const char *
     if (fact_of(found, "key_field") != NULL) {
         dr_json_put(out, "key_field", json_string(fact_of(found, "key_field")));
     }
-    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+    return rc;
 }

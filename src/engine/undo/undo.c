@@ -45,6 +45,7 @@ void dr_undo_fini(struct dr_undo *u)
 void dr_undo_discard(struct dr_undo *u)
 {
     dr_str_clear(&u->lines);
+    u->has_failed = false;
 }
 
 static void add_line(struct dr_undo *u, uint64_t position, const char *table,
@@ -59,7 +60,7 @@ static void add_line(struct dr_undo *u, uint64_t position, const char *table,
         "batch", (json_int_t)position);
     bool is_whole = line != NULL && (more == NULL || json_object_update_missing(line, more) == 0);
     DR_AUTO(free) char *text = is_whole ? dr_conflicts_line_text(&u->key, line) : NULL;
-    u->lines.is_short = u->lines.is_short || text == NULL;
+    u->has_failed |= text == NULL;
     dr_str_addf(&u->lines, "%s\n", text == NULL ? "" : text);
     json_decref(line);
 }
@@ -136,7 +137,7 @@ static enum dr_code append(const struct dr_undo *u, struct dr_err *err)
 
 enum dr_code dr_undo_save(struct dr_undo *u, struct dr_err *err)
 {
-    enum dr_code rc = u->lines.is_short ? dr_fail_nomem(err) : DR_OK;
+    enum dr_code rc = u->has_failed ? dr_fail_text(err) : DR_OK;
     if (rc == DR_OK && u->lines.len > 0 && u->restore.mode == DR_RESTORE_WRITE) {
         rc = u->shared != NULL
                  ? dr_queue_add_conflicts(u->shared, u->op_id, dr_str_text(&u->lines), err)

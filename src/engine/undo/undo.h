@@ -33,6 +33,7 @@ struct dr_undo {
     uint64_t written;    /* the step adds the items that were missing and are back now */
     uint64_t left_out;   /* and those of erased people (engine/privacy/erasure/sieve.h) */
     struct dr_str lines; /* listed, but not saved yet */
+    bool has_failed;     /* a line is missing */
     struct dr_str
         personal; /* the quoted columns by which erasures find or clear items of the step */
     /* A dry run gets the saved lines instead of the file. May be NULL. */

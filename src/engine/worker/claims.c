@@ -41,9 +41,6 @@ static enum dr_code reserve_doubts(struct pool *p, const struct op_control *o, s
 {
     uint32_t count = 0;
     DR_AUTO(free) struct dr_step *step = dr_malloc(DOUBTS_MAX * sizeof *step);
-    if (step == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(
         dr_queue_steps(p->config->queue, o->op_id, DR_S_UNKNOWN, 0, step, DOUBTS_MAX, &count, err));
     for (uint32_t i = 0; i < count; i++) {

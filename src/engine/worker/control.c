@@ -14,21 +14,17 @@
 
 enum { DRIFT_SLACK = 1000, LANE_FORGET_MS = 300000, LOOK_BACK_OPS = 32 };
 
-enum dr_code dr_control_create(struct dr_queue *q, struct dr_log *log, int64_t only_op,
-                               struct dr_control **out, struct dr_err *err)
+void dr_control_create(struct dr_queue *q, struct dr_log *log, int64_t only_op,
+                       struct dr_control **out)
 {
     struct dr_control *c = dr_calloc(1, sizeof *c);
     *out = c;
-    if (c == NULL) {
-        return dr_fail_nomem(err);
-    }
     c->queue = q;
     c->log = log;
     c->only_op = only_op;
     c->is_shared = dr_queue_is_shared(q);
     atomic_init(&c->term, 1);
     (void)pthread_mutex_init(&c->mutex, NULL);
-    return DR_OK;
 }
 
 void dr_control_destroy(struct dr_control *c)
@@ -205,9 +201,6 @@ static enum dr_code load(struct dr_control *c, int64_t op_id, bool may_add, stru
     struct op_control fresh = {.op_id = op_id};
     (void)dr_control_get(c, op_id, &fresh);
     DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
-    if (op == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_queue_op(c->queue, op_id, op, err));
     if (!fresh.is_loaded || fresh.tuning_version != op->tuning_version) {
         DR_TRY(load_texts(c, &fresh, err));
@@ -363,8 +356,7 @@ static void load_new(struct dr_control *c)
         return;
     }
     DR_AUTO(free) struct dr_op *op = dr_malloc(LOOK_BACK_OPS * sizeof *op);
-    enum dr_code rc =
-        op == NULL ? DR_NOMEM : dr_queue_ops(c->queue, 0, op, LOOK_BACK_OPS, &count, &err);
+    enum dr_code rc = dr_queue_ops(c->queue, 0, op, LOOK_BACK_OPS, &count, &err);
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
         (void)pthread_mutex_lock(&c->mutex);
         bool is_known = find_op(c, op[i].id) != NULL;

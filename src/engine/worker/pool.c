@@ -121,9 +121,7 @@ static bool run_cleanups(struct pool *p)
     uint32_t done = 0;
     const uint32_t term = atomic_load(&p->control->term);
     DR_AUTO(free) struct dr_cleanup *c = dr_malloc(CLEANUPS_MAX * sizeof *c);
-    enum dr_code rc =
-        c == NULL ? DR_NOMEM
-                  : dr_queue_cleanups(p->config->queue, true, c, CLEANUPS_MAX, &count, &err);
+    enum dr_code rc = dr_queue_cleanups(p->config->queue, true, c, CLEANUPS_MAX, &count, &err);
     for (uint32_t i = 0; rc == DR_OK && i < count && dr_member_may_work(p, term); i++) {
         enum dr_code did = dr_address_clean_up(p->config->queue, p->config->context, &c[i], &err);
         dr_log(p->config->log, did == DR_OK ? DR_LOG_INFO : DR_LOG_WARN, "cleanup",
@@ -301,7 +299,7 @@ static enum dr_code is_end_reached(struct pool *p, bool *out, struct dr_err *err
                                      : dr_queue_is_idle(c->queue, out, err);
     }
     DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
-    enum dr_code rc = op == NULL ? dr_fail_nomem(err) : dr_queue_op(c->queue, c->until_op, op, err);
+    enum dr_code rc = dr_queue_op(c->queue, c->until_op, op, err);
     *out = rc == DR_OK && dr_op_status_is_resting(op->status) &&
            !(c->waits_in_pause && dr_op_is_paused_by_person(op));
     bool is_declined = false;
@@ -485,16 +483,10 @@ static void destroy_pool(struct pool *p)
 enum dr_code dr_pool_run(const struct dr_pool_config *c, struct dr_err *err)
 {
     struct pool *p = dr_calloc(1, sizeof *p);
-    if (p == NULL) {
-        return dr_fail_nomem(err);
-    }
     init_pool(p, c);
-    enum dr_code rc =
-        dr_control_create(c->queue, c->log, c->choice != NULL ? 0 : c->until_op, &p->control, err);
-    if (rc == DR_OK) {
-        p->control->choice = c->choice;
-        rc = p->control->is_shared ? run_among_daemons(p, err) : run_alone(p, err);
-    }
+    dr_control_create(c->queue, c->log, c->choice != NULL ? 0 : c->until_op, &p->control);
+    p->control->choice = c->choice;
+    enum dr_code rc = p->control->is_shared ? run_among_daemons(p, err) : run_alone(p, err);
     if (rc == DR_OK && c->ask_stop != NULL && atomic_load(c->ask_stop)) {
         rc = dr_fail(err, DR_STOPPED, "stopped on request");
     }

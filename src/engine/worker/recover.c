@@ -59,9 +59,6 @@ static enum dr_code find_lost_wishes(struct pool *p, struct dr_err *err)
     uint32_t count = PAGE_OPS;
     int64_t before = 0;
     DR_AUTO(free) struct dr_op *op = dr_malloc(PAGE_OPS * sizeof *op);
-    if (op == NULL) {
-        return dr_fail_nomem(err);
-    }
     while (count == PAGE_OPS) {
         DR_TRY(dr_queue_ops(p->config->queue, before, op, PAGE_OPS, &count, err));
         for (uint32_t i = 0; i < count; i++) {

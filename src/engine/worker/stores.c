@@ -32,10 +32,9 @@ enum dr_code dr_worker_open_store(struct worker *w, const struct dr_lease *l,
     }
     struct worker_store *s = &w->store[w->store_count];
     *s = (struct worker_store){.url = dr_strdup(url)};
-    enum dr_code rc = s->url == NULL ? dr_fail_nomem(err) : dr_layout_create(&s->layout, err);
-    if (rc == DR_OK) {
-        rc = dr_address_open(w->pool->config->queue, w->pool->config->context, l, &s->session, err);
-    }
+    dr_layout_create(&s->layout);
+    enum dr_code rc =
+        dr_address_open(w->pool->config->queue, w->pool->config->context, l, &s->session, err);
     if (rc != DR_OK) {
         dr_worker_close_store(s);
         return rc;

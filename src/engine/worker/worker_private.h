@@ -159,8 +159,8 @@ struct dr_control {
 };
 
 /* `only_op` limits the pool to one operation; 0: all. */
-DR_MUST enum dr_code dr_control_create(struct dr_queue *q, struct dr_log *log, int64_t only_op,
-                                       struct dr_control **out, struct dr_err *err);
+void dr_control_create(struct dr_queue *q, struct dr_log *log, int64_t only_op,
+                       struct dr_control **out);
 void dr_control_destroy(struct dr_control *c);
 /* Reads an operation's wish and tuning. On shared state only dr_control_add makes it known. */
 DR_MUST enum dr_code dr_control_load(struct dr_control *c, int64_t op_id, struct dr_err *err);

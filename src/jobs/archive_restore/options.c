@@ -34,12 +34,10 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
                        "expected the number of an operation; drover archive list shows them");
     }
     DR_AUTO(json) json_t *fit = json_object();
-    if (fit == NULL || json_object_set_new(d->job, "operation", json_integer(id)) != 0) {
-        return dr_fail_nomem(err);
-    }
+    DR_TRY(dr_json_set(d->job, "operation", json_integer(id), err));
     DR_TRY(dr_draft_fit(d->given, fit, err));
-    if (json_object_size(fit) > 0 && json_object_set(d->job, "options", fit) != 0) {
-        return dr_fail_nomem(err);
+    if (json_object_size(fit) > 0) {
+        DR_TRY(dr_json_set(d->job, "options", json_incref(fit), err));
     }
     return DR_OK;
 }

@@ -60,7 +60,7 @@ static void add_findings(struct dr_plan *p)
     const json_t *warnings = json_object_get(p->extra, "warnings");
     DR_AUTO(json) json_t *preview = preview_of(p);
     struct dr_str about = {0};
-    p->is_short = p->is_short || preview == NULL;
+    p->has_failed = p->has_failed || preview == NULL;
     for (size_t i = 0; i < json_array_size(warnings); i++) {
         dr_plan_add_scope(p, "warning", "%s", json_string_value(json_array_get(warnings, i)));
     }
@@ -143,5 +143,5 @@ enum dr_code restore_plan(struct dr_plan *p, struct dr_err *err)
         (void)dr_plan_add_step(p, &step);
     }
     p->facts = json_pack("{s:O}", "tables", tables);
-    return p->facts == NULL ? dr_fail_nomem(err) : DR_OK;
+    return p->facts == NULL ? dr_fail_text(err) : DR_OK;
 }

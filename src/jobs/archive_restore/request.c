@@ -32,10 +32,10 @@ static enum dr_code read_keys(const json_t *keys, struct dr_request *r, struct d
             json_is_string(key) ? dr_strdup(json_string_value(key)) : dr_json_text_in_order(key);
         job->key[i] = text == NULL ? NULL : dr_arena_strdup(r->arena, text);
         if (job->key[i] == NULL) {
-            return dr_fail_nomem(err);
+            return dr_fail_text(err);
         }
     }
-    return job->key == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 static enum dr_code check_keys(const struct dr_jr *jr, const struct dr_request *r,
@@ -84,9 +84,6 @@ enum dr_code restore_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err
     job->has_url = r->store_url != NULL;
     job->table = table == NULL ? NULL : dr_arena_strdup(r->arena, table);
     r->database = dr_arena_printf(r->arena, "operation-%" PRId64, r->source_op);
-    if (r->database == NULL || (table != NULL && job->table == NULL)) {
-        return dr_fail_nomem(err);
-    }
     r->collections = (struct dr_names){.count = job->into != NULL, .name = &job->into};
     DR_TRY(check_keys(jr, r, err));
     return keys != NULL ? read_keys(keys, r, err) : DR_OK;
@@ -120,9 +117,7 @@ static enum dr_code follow_shard(struct dr_request *r, struct dr_op *source, str
         const char *url = dr_json_get_text(home, "url");
         job->is_same_database |= strcmp(url, source->store_url) != 0;
         dr_copy_text(source->store_url, sizeof source->store_url, url);
-        if (json_object_set(r->json, "options", json_object_get(home, "options")) != 0) {
-            return dr_fail_nomem(err);
-        }
+        DR_TRY(dr_json_set(r->json, "options", json_incref(json_object_get(home, "options")), err));
     }
     return rc;
 }
@@ -151,11 +146,11 @@ enum dr_code restore_locate(struct dr_request *r, const struct dr_context *conte
                 source.id);
     }
     r->store_url = dr_arena_strdup(r->arena, source.store_url);
-    return rc == DR_OK && r->store_url == NULL ? dr_fail_nomem(err) : rc;
+    return rc;
 }
 
 enum dr_code restore_resolve(struct dr_request *r, const struct dr_survey *s, struct dr_err *err)
 {
     r->target = dr_arena_strdup(r->arena, s->database);
-    return r->target == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }

@@ -55,9 +55,6 @@ static enum dr_code open_runner(const struct dr_context *context, struct dr_stor
         return dr_fail(err, DR_INPUT, "a restore needs a database and the data folder");
     }
     struct restorer *x = dr_calloc(1, sizeof *x);
-    if (x == NULL) {
-        return dr_fail_nomem(err);
-    }
     x->context = context;
     *impl_out = x;
     return DR_OK;
@@ -173,7 +170,7 @@ static enum dr_code amend(struct restorer *x, bool is_done, struct dr_err *err)
         "selected", dr_json_get_text(x->command, "rows"), "restored",
         is_done ? json_integer((json_int_t)x->lease->mark.done) : json_null());
     enum dr_code rc = entry == NULL
-                          ? dr_fail_nomem(err)
+                          ? dr_fail_text(err)
                           : dr_certificate_amend(x->env->queue, source, entry, is_copy, err);
     if (rc == DR_OK) {
         rc = amend_erasure(x, entry, is_done, err);
@@ -270,7 +267,7 @@ static enum dr_code copy_lease(struct restorer *x, int64_t step_id, struct dr_er
     l->mark.conflicts = x->at.counts.conflicts;
     l->mark.misfits = x->at.counts.misfits;
     l->mark.damaged = x->at.counts.damaged;
-    return l->store_url == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 static enum dr_code begin_source_step(struct restorer *x, int64_t step_id, struct dr_err *err)

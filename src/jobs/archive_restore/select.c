@@ -64,9 +64,6 @@ enum dr_code restore_open(struct dr_queue *q, const struct dr_request *r,
     const struct restore_job *job = r->details;
     *s = (struct restore_selection){.arena = dr_arena_create(BLOCK_BYTES),
                                     .choice.counts = json_object()};
-    if (s->arena == NULL || s->choice.counts == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_queue_op(q, r->source_op, &s->source, err));
     DR_TRY(restore_check_archive(&s->source, err));
     DR_TRY(dr_erasure_check_none_lost(q, err));
@@ -123,11 +120,8 @@ static enum dr_code add_step(struct restore_selection *s, const struct dr_lease 
                                           dr_arena_strdup(s->arena, name == NULL ? "" : name),
                                       .items = l->mark.done};
     const size_t at = s->choice.step_count;
-    if (step.node == NULL || step.collection == NULL ||
-        !DR_ARRAY_GROW_IN(s->arena, s->step, at, s->step_room) ||
-        !dr_choice_add_step(&s->choice, l->step_id)) {
-        return dr_fail_nomem(err);
-    }
+    DR_ARRAY_GROW_IN(s->arena, s->step, at, s->step_room);
+    dr_choice_add_step(&s->choice, l->step_id);
     s->step[at] = step;
     s->has_children = s->has_children || runner != NULL;
     return DR_OK;
@@ -175,9 +169,8 @@ static enum dr_code keep_wanted_steps(struct restore_selection *s, struct dr_err
         c->step[kept] = c->step[i];
         s->step[kept++] = step;
         const uint64_t items = dr_json_get_count(c->counts, step.collection) + step.items;
-        if (!s->has_children && !s->has_groups &&
-            json_object_set_new(c->counts, step.collection, json_integer((json_int_t)items)) != 0) {
-            return dr_fail_nomem(err);
+        if (!s->has_children && !s->has_groups) {
+            DR_TRY(dr_json_set(c->counts, step.collection, json_integer((json_int_t)items), err));
         }
     }
     c->step_count = kept;
@@ -203,7 +196,7 @@ static enum dr_code join_group(struct restore_selection *s, const struct dr_arch
     dr_str_addf(&text, "%s.%s", row->table->shape.schema, row->table->shape.table);
     const uint64_t items = dr_json_get_count(s->choice.counts, text.data) + *is_chosen_out;
     failure |= json_object_set_new(s->choice.counts, text.data, json_integer((json_int_t)items));
-    return failure == 0 ? DR_OK : dr_fail_nomem(err);
+    return failure == 0 ? DR_OK : dr_fail_text(err);
 }
 
 /* The rows come in the order of the steps. A big Redis key has several, but is one item. */
@@ -234,9 +227,7 @@ static enum dr_code choose_items(struct restore_selection *s, json_t *owners, st
         }
         s->step[at].items += !dr_choice_has_item(dr_choice_frame(c, p->step_id, p->frame), p->item);
         s->table = s->has_groups ? s->table : row->table;
-        if (!dr_choice_add_item(c, p->step_id, p->frame, p->item)) {
-            return dr_fail_nomem(err);
-        }
+        dr_choice_add_item(c, p->step_id, p->frame, p->item);
     }
     return rc;
 }

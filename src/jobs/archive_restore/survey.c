@@ -45,7 +45,7 @@ static enum dr_code preview(struct surveyor *v, enum dr_restore_mode mode, struc
                                    .op = v->selection.source,
                                    .fit = json_object_get(r->json, "options"),
                                    .choice = &v->selection.choice};
-    enum dr_place place = DR_AT_STORE;
+    enum dr_error_source place = DR_AT_STORE;
     DR_AUTO(json) json_t *result = NULL;
     dr_copy_text(rollback.op.store_url, sizeof rollback.op.store_url, r->store_url);
     enum dr_code rc = dr_rollback_preview(&rollback, mode, &result, &place, err);
@@ -53,7 +53,7 @@ static enum dr_code preview(struct surveyor *v, enum dr_restore_mode mode, struc
     (void)json_object_del(json_object_get(result, "items"), "done");
     DR_AUTO(free) char *text = rc == DR_OK ? dr_json_text_in_order(result) : NULL;
     v->job->preview = text == NULL ? NULL : dr_arena_strdup(r->arena, text);
-    return rc == DR_OK && v->job->preview == NULL ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && v->job->preview == NULL ? dr_fail_text(err) : rc;
 }
 
 /* A runner counts its rows meanwhile. Whatever table a copy lacks will be created. */
@@ -99,7 +99,7 @@ static enum dr_code add_table(struct surveyor *v, const struct dr_archived_table
                      json_pack("{s:s, s:s, s:s}", "table", to, "node",
                                node != NULL ? node : v->selection.step[0].node, "command", create));
     }
-    return v->tables == NULL || v->creations == NULL ? dr_fail_nomem(err) : DR_OK;
+    return v->tables == NULL || v->creations == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code list_tables(struct surveyor *v, struct dr_err *err)
@@ -132,7 +132,7 @@ static enum dr_code find_dropped(struct surveyor *v, struct dr_err *err)
     DR_AUTO(json) json_t *found = json_loads(v->job->preview, JSON_ALLOW_NUL, NULL);
     const json_t *differences = json_object_get(found, "differences");
     if (found == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     if (json_array_size(differences) != 0) {
         DR_TRY(restore_list_dropped(v->job->context->queue, &v->selection, differences,
@@ -224,13 +224,14 @@ static enum dr_code make_survey(const struct surveyor *v, struct dr_survey **out
                   (json_int_t)s->source.items_done, "warnings", warnings_json(v));
     DR_AUTO(free) char *text = extra == NULL ? NULL : dr_json_text_in_order(extra);
     struct dr_survey *survey = dr_calloc(1, sizeof *survey);
-    if (text != NULL && survey != NULL && (survey->arena = dr_arena_create(BLOCK_BYTES)) != NULL) {
+    if (text != NULL) {
+        survey->arena = dr_arena_create(BLOCK_BYTES);
         survey->database = dr_arena_strdup(survey->arena, target);
         survey->extra = dr_arena_strdup(survey->arena, text);
     }
-    if (survey == NULL || survey->database == NULL || survey->extra == NULL) {
+    if (survey->database == NULL || survey->extra == NULL) {
         dr_survey_destroy(survey);
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     *out = survey;
     return DR_OK;
@@ -246,7 +247,7 @@ enum dr_code restore_survey(const struct dr_request *r, struct dr_store *store,
                          .target.store = store,
                          .tables = json_array(),
                          .creations = json_array()};
-    enum dr_code rc = v.tables == NULL || v.creations == NULL ? dr_fail_nomem(err) : DR_OK;
+    enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < sizeof stages / sizeof stages[0]; i++) {
         rc = stages[i](&v, err);
     }

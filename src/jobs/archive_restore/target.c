@@ -109,7 +109,7 @@ static enum dr_code aim_at_table(const char *into, struct restore_selection *s,
     }
     aim->schema = dr_arena_printf(s->arena, "%.*s", (int)(dot - into), into);
     aim->table = dot + 1;
-    return aim->schema == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 static bool has_shards(const struct restore_selection *s)
@@ -153,9 +153,6 @@ static enum dr_code read_database(const struct dr_request *r, struct restore_sel
     if (given != NULL && given[0] != '\0' && strcmp(given, "admin") != 0 &&
         (own == NULL || strcmp(own, given) != 0)) {
         s->choice.aim.schema = dr_arena_strdup(s->arena, given);
-        if (s->choice.aim.schema == NULL) {
-            return dr_fail_nomem(err);
-        }
     }
     return DR_OK;
 }
@@ -176,7 +173,6 @@ static enum dr_code aim_at_documents(const struct dr_request *r, struct restore_
     }
     if (survey != NULL && survey->node_count > 0) {
         aim->node = dr_arena_strdup(s->arena, survey->node[0]);
-        rc = aim->node == NULL ? dr_fail_nomem(err) : rc;
     }
     t->is_other = t->is_other || (aim->schema != NULL && strcmp(aim->schema, archived) != 0);
     return rc;
@@ -314,7 +310,7 @@ static enum dr_code create_collection(const struct restore_target *t, const char
     dr_str_add(text, document == NULL ? "" : document);
     *command = (struct dr_store_command){
         .action = DR_DO_DOCUMENT, .schema = command->schema, .document = dr_str_text(text)};
-    rc = document == NULL ? dr_fail_nomem(err) : DR_OK;
+    rc = document == NULL ? dr_fail_text(err) : DR_OK;
     return rc;
 }
 
@@ -353,8 +349,8 @@ enum dr_code restore_place(const struct dr_request *r, struct restore_selection 
         return DR_OK;
     }
     *name_out = dr_arena_printf(s->arena, "%s.%s", command.schema, command.table);
-    if (*name_out == NULL || dr_fit_table_name(&place) != NULL) {
-        return *name_out == NULL ? dr_fail_nomem(err) : DR_OK;
+    if (dr_fit_table_name(&place) != NULL) {
+        return DR_OK;
     }
     if (table->kind == DR_ARCHIVED_POINT) { /* an archive lacks its indexes and shards */
         uint64_t epoch = 0;
@@ -367,11 +363,8 @@ enum dr_code restore_place(const struct dr_request *r, struct restore_selection 
     }
     DR_TRY(t->db != NULL ? create_table(s, t, table, &command, &text, err)
                          : create_collection(t, *name_out, &command, &text, err));
-    if (text.len > 0 || text.is_short) {
-        *command_out = text.is_short ? NULL : dr_store_command_text(&command, s->arena);
-        if (*command_out == NULL) {
-            return dr_fail_nomem(err);
-        }
+    if (text.len > 0) {
+        *command_out = dr_store_command_text(&command, s->arena);
     }
     /* The rows would bypass the checks of their parents, and the count of identical ones. */
     if (*command_out == NULL && s->has_children && !t->is_other &&
@@ -417,11 +410,12 @@ enum dr_code restore_list_dropped(struct dr_queue *q, const struct restore_selec
                                     &drop, &ignored) == DR_OK &&
             drop->action == DR_DO_DROP_TABLE;
         const char *table = is_drop ? find_missing(s, differences, drop) : NULL;
-        if (table != NULL &&
-            json_array_append_new(creations, json_pack("{s:s, s:s, s:s}", "table", table, "node",
-                                                       dr_json_get_text(step, "node"), "command",
-                                                       dr_json_get_text(step, "rollback"))) != 0) {
-            return dr_fail_nomem(err);
+        if (table != NULL) {
+            DR_TRY(dr_json_add(creations,
+                               json_pack("{s:s, s:s, s:s}", "table", table, "node",
+                                         dr_json_get_text(step, "node"), "command",
+                                         dr_json_get_text(step, "rollback")),
+                               err));
         }
     }
     return DR_OK;

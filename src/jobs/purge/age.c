@@ -27,7 +27,7 @@ static enum dr_code add_term(struct dr_filter *f, const struct dr_request *r, en
     }
     const struct dr_value *kept = dr_arena_memdup(r->arena, &v, sizeof v);
     f->term[f->term_count++] = (struct dr_term){r->age->column, op, 1, kept};
-    return kept == NULL || (v.type == DR_V_TEXT && v.data == NULL) ? dr_fail_nomem(err) : DR_OK;
+    return v.type == DR_V_TEXT && v.data == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 static enum dr_code survey_range(const struct dr_request *r, struct dr_store *store,

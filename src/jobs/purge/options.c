@@ -44,7 +44,7 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
     json_t *keys = json_pack("{s:s, s:[O]}", "kind", has_age ? "mongodb.purge" : "mongodb.drop",
                              "collections", json_object_get(d->job, "collection"));
     if (json_object_update_new(d->job, keys) != 0) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     (void)json_object_del(d->job, "collection");
     return DR_OK;

@@ -37,8 +37,8 @@ enum dr_code dr_purge_plan(struct dr_plan *p, struct dr_err *err)
     const struct dr_collection *c = dr_plan_find(p, dr_purge_of(p->request)->collection);
     struct dr_walk *w = dr_plan_alloc(p, sizeof *w);
     struct dr_str where = {0};
-    if (c == NULL || w == NULL) {
-        return w == NULL ? dr_fail_nomem(err) : dr_plan_guard_names(p, err);
+    if (c == NULL) {
+        return dr_plan_guard_names(p, err);
     }
     dr_walk_init(p, c, w);
     w->range.filter = c->filter != NULL ? c->filter : p->request->filter;

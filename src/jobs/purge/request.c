@@ -74,7 +74,9 @@ enum dr_code dr_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr_er
         p->with_age = r->filter != NULL ? *r->filter : p->with_age;
         r->filter = &p->with_age;
     }
-    return rc == DR_OK ? dr_request_set_collection(r, &p->collection, err) : rc;
+    DR_TRY(rc);
+    dr_request_set_collection(r, &p->collection);
+    return DR_OK;
 }
 
 enum dr_code dr_purge_guard(const struct dr_request *r, struct dr_err *err)

@@ -33,7 +33,7 @@ static void make_step(const void *arg, uint64_t k, struct dr_plan_step *step,
         step->is_estimate_known = true;
         step->estimated = chunk->rows;
     }
-    dr_walk_print_query(step, &range, &texts->query);
+    dr_walk_print_query(step, &range, texts);
 }
 
 static void show_entries(struct dr_plan *p, const struct dr_objects_selection *s, bool is_prefix)
@@ -86,9 +86,7 @@ enum dr_code dr_s3_purge_plan(struct dr_plan *p, struct dr_err *err)
     static const char *const selecting[] = {"keys", "prefixes", "older_than", NULL};
     const struct dr_collection *c = p->survey->collection;
     struct steps *s = dr_plan_alloc(p, sizeof *s);
-    if (s == NULL || (s->chosen = dr_plan_alloc(p, c->chunk_count * sizeof *s->chosen)) == NULL) {
-        return dr_fail_nomem(err);
-    }
+    s->chosen = dr_plan_alloc(p, c->chunk_count * sizeof *s->chosen);
     s->job = p->request->details;
     dr_plan_add_part(p, c, &s->part);
     DR_TRY(dr_plan_guard_collection(p, c, err));

@@ -38,10 +38,7 @@ enum dr_code dr_s3_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr
                        jr->path);
     }
     const char *bucket = after_scheme(r->store_url);
-    if ((d->bucket = dr_arena_printf(r->arena, "%.*s", (int)strcspn(bucket, "/?"), bucket)) ==
-        NULL) {
-        return dr_fail_nomem(err);
-    }
+    d->bucket = dr_arena_printf(r->arena, "%.*s", (int)strcspn(bucket, "/?"), bucket);
     r->database = "s3";
     r->target = d->bucket;
     r->guarded = (struct dr_names){.count = 1, .name = &d->bucket};
@@ -82,9 +79,7 @@ static enum dr_code spare_archives(struct dr_request *r, const char *place, stru
     const size_t bytes = strlen(place);
     const char *spared =
         dr_arena_printf(r->arena, "%s%s", place, bytes == 0 || place[bytes - 1] == '/' ? "" : "/");
-    if (spared == NULL || json_object_set_new(r->json, "spared", json_string(spared)) != 0) {
-        return dr_fail_nomem(err);
-    }
+    DR_TRY(dr_json_set(r->json, "spared", json_string(spared), err));
     for (size_t i = 0; i < d->selection.count; i++) {
         if (dr_starts_with(d->selection.entry[i].text, spared)) {
             return dr_fail(
@@ -105,9 +100,7 @@ enum dr_code dr_s3_purge_locate(struct dr_request *r, const struct dr_context *c
     (void)json_object_del(r->json, "before_ms");
     if (r->age != NULL) {
         dr_age_fix(r->age, r->planned_at, 0);
-        if (json_object_set_new(r->json, "before_ms", json_integer(r->age->cutoff)) != 0) {
-            return dr_fail_nomem(err);
-        }
+        DR_TRY(dr_json_set(r->json, "before_ms", json_integer(r->age->cutoff), err));
     }
     return archives == NULL ? DR_OK : spare_archives(r, archives, err);
 }
@@ -117,9 +110,9 @@ enum dr_code dr_s3_purge_resolve(struct dr_request *r, const struct dr_survey *s
 {
     DR_AUTO(json) json_t *extra = NULL;
     enum dr_code rc = dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err);
-    if (rc == DR_OK &&
-        json_object_set(r->json, "planned_on", json_object_get(extra, "planned_on")) != 0) {
-        rc = dr_fail_nomem(err);
+    if (rc == DR_OK) {
+        rc = dr_json_set(r->json, "planned_on", json_incref(json_object_get(extra, "planned_on")),
+                         err);
     }
     if (r->age != NULL && s->collection->rows_matched > 0) {
         dr_age_note_oldest(r->age, dr_json_get_integer(extra, "oldest_ms"), r->age->span);

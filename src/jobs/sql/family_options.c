@@ -24,15 +24,13 @@ static enum dr_code parse_relation(const char *text, json_t **out, struct dr_err
 static enum dr_code add_relations(struct dr_draft *d, struct dr_err *err)
 {
     const json_t *given = json_object_get(d->given, "relation");
-    if (given != NULL && json_object_set_new(d->job, "relations", json_array()) != 0) {
-        return dr_fail_nomem(err);
+    if (given != NULL) {
+        DR_TRY(dr_json_set(d->job, "relations", json_array(), err));
     }
     for (size_t i = 0; i < json_array_size(given); i++) {
         json_t *relation = NULL;
         DR_TRY(parse_relation(json_string_value(json_array_get(given, i)), &relation, err));
-        if (json_array_append_new(json_object_get(d->job, "relations"), relation) != 0) {
-            return dr_fail_nomem(err);
-        }
+        DR_TRY(dr_json_add(json_object_get(d->job, "relations"), relation, err));
     }
     return DR_OK;
 }
@@ -46,7 +44,7 @@ static enum dr_code add_tenant(struct dr_draft *d, const char *text, struct dr_e
     }
     json_t *tenant =
         json_pack("{s:s#, s:s}", "column", text, (int)(sign - text), "value", sign + 1);
-    return json_object_set_new(d->job, "tenant", tenant) == 0 ? DR_OK : dr_fail_nomem(err);
+    return dr_json_set(d->job, "tenant", tenant, err);
 }
 
 enum dr_code dr_sql_family_adopt(struct dr_draft *d, const char *option, struct dr_err *err)
@@ -64,10 +62,8 @@ enum dr_code dr_sql_family_adopt(struct dr_draft *d, const char *option, struct 
         }
         return DR_OK;
     }
-    if (json_object_set_new(d->job, "kind", json_string(DR_SQL_FAMILY_NAME)) != 0 ||
-        json_object_set_new(d->job, "with_children", json_boolean(given != NULL)) != 0) {
-        return dr_fail_nomem(err);
-    }
+    DR_TRY(dr_json_set(d->job, "kind", json_string(DR_SQL_FAMILY_NAME), err));
+    DR_TRY(dr_json_set(d->job, "with_children", json_boolean(given != NULL), err));
     DR_TRY(json_is_string(given) ? add_tenant(d, json_string_value(given), err) : DR_OK);
     return add_relations(d, err);
 }

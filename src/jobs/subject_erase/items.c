@@ -34,8 +34,7 @@ static void take_name(const struct reading *r, const struct dr_item *item)
     match_key(r, item->key, item->key_len);
     if (r->site->place->kind == DR_SUBJECT_REDIS) {
         dr_redis_name_add_quoted(item->key, item->key_len, &quoted);
-        subject_push(r->search, r->site->keys,
-                     quoted.is_short ? NULL : json_pack("[s]", quoted.data));
+        subject_push(r->search, r->site->keys, json_pack("[s]", quoted.data));
     }
 }
 
@@ -155,7 +154,7 @@ static void take_row(const struct reading *r, const struct dr_archived_row *row)
     DR_AUTO(json) json_t *kept = row_of(r, fields);
     DR_AUTO(str) struct dr_str id = {0};
     name_item(r, row->item, item, &id);
-    if (!subject_have(s, item != NULL && fields != NULL && kept != NULL && !id.is_short)) {
+    if (!subject_have(s, item != NULL && fields != NULL)) {
         goto out;
     }
     if (site->sharing != DR_SUBJECT_SHARED_ERASE && site->take == NULL &&
@@ -245,7 +244,7 @@ void subject_items_read(struct subject_search *s, struct subject_site *site)
     for (size_t i = 0; subject_ok(s) && i < json_array_size(jobs); i++) {
         struct dr_prepared p = {0};
         struct dr_err err = {0};
-        enum dr_place place = DR_AT_NOTHING;
+        enum dr_error_source place = DR_AT_NOTHING;
         enum dr_code rc = dr_job_prepare(&no_rules, NULL, json_incref(json_array_get(jobs, i)),
                                          "job", &p, &place, &err);
         if (rc == DR_OK) {

@@ -178,9 +178,8 @@ static json_t *any_case_json(const char *text, struct dr_str *pattern)
         dr_str_addf(pattern, "%s%c", strchr("\\^$.|?*+()[]{}", *text) != NULL ? "\\" : "", *text);
     }
     dr_str_add(pattern, "\\z");
-    return pattern->is_short ? NULL
-                             : json_pack("{s:{s:s, s:s}}", "$regularExpression", "pattern",
-                                         pattern->data, "options", "i");
+    return json_pack("{s:{s:s, s:s}}", "$regularExpression", "pattern", pattern->data, "options",
+                     "i");
 }
 
 /* {"$in": [...]} with each type that the values of a term may have. */
@@ -209,12 +208,8 @@ static json_t *mongodb_condition(const struct selection *sel, uint32_t term, siz
             dr_json_push(&list, json_boolean(text[0] == 't'));
         }
     }
-    const bool is_short = form.is_short;
     json_t *condition = json_pack("{s:o}", "$in", list);
-    if (is_short) {
-        json_decref(condition);
-    }
-    return is_short ? NULL : condition;
+    return condition;
 }
 
 static uint32_t count_varying(const struct dr_subject_lookup *l)
@@ -351,7 +346,7 @@ static json_t *names_job(const struct writer *w, const struct selection *sel)
         DR_AUTO(str) struct dr_str quoted = {0};
         if (is_redis && sel->lookup != NULL && text[0] == '"') {
             dr_redis_name_add_quoted(text, strlen(text), &quoted);
-            text = quoted.is_short ? NULL : quoted.data;
+            text = quoted.data;
         }
         dr_json_push(&list, json_string(text));
     }

@@ -25,7 +25,7 @@ static enum dr_code read_map(const json_t *given, const char *name, struct dr_su
     }
     DR_AUTO(free) char *text = json_dumps(given, JSON_INDENT(1) | JSON_ENCODE_ANY);
     if (text == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return dr_subject_map_parse(name, text, out, err);
 }
@@ -65,7 +65,7 @@ static enum dr_code make_stored_job(const json_t *job, uint64_t count, struct dr
     r->database = SUBJECT_RUNNER;
     r->target = count == 1 ? "1 person" : dr_arena_printf(r->arena, "%" PRIu64 " people", count);
     r->target = e->is_replay ? "erased people" : r->target;
-    return r->json == NULL || r->target == NULL ? dr_fail_nomem(err) : DR_OK;
+    return r->json == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)

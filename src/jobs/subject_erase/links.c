@@ -183,8 +183,8 @@ static void add_links(struct subject_search *s, struct subject_site *site)
             continue;
         }
         struct subject_link *l = dr_arena_alloc(s->arena, sizeof *l);
-        if (!subject_have(
-                s, l != NULL && DR_ARRAY_GROW_IN(s->arena, s->link, s->link_count, s->link_room))) {
+        DR_ARRAY_GROW_IN(s->arena, s->link, s->link_count, s->link_room);
+        if (!subject_ok(s)) {
             return;
         }
         *l = (struct subject_link){

@@ -100,7 +100,6 @@ static json_t *words_of(struct subject_search *s, const struct subject_site *sit
             add_words(s, field, dr_str_text(&folded), words);
         }
     }
-    (void)subject_have(s, !folded.is_short);
     json_decref(texts);
     return words;
 }

@@ -33,9 +33,7 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
     const char *path = dr_json_get_text(d->given, "map");
     DR_TRY(dr_subject_people_given(json_object_get(d->job, "people"),
                                    dr_json_get_text(d->given, "people-from"), &people, err));
-    if (json_object_set_new(d->job, "people", people) != 0) {
-        return dr_fail_nomem(err);
-    }
+    DR_TRY(dr_json_set(d->job, "people", people, err));
     if (path == NULL) {
         return DR_OK;
     }

@@ -58,10 +58,12 @@ static void add_edge(struct judge *j, struct edge e, const struct dr_sql_table *
     const struct subject_reference r = {.parent = e.parent, .table = child, .key = &k};
     e.rank = e.rank != 0 ? e.rank : subject_role_rank(j->search, &r);
     if ((!e.is_mention ||
-         (e.rank == SUBJECT_RANK_NAMED && subject_is_anchor(j->search, e.parent))) &&
-        subject_have(j->search, DR_ARRAY_GROW(j->edge, j->edge_count, j->edge_room))) {
-        e.rank = e.is_mention ? SUBJECT_RANK_MENTION : e.rank;
-        j->edge[j->edge_count++] = e;
+         (e.rank == SUBJECT_RANK_NAMED && subject_is_anchor(j->search, e.parent)))) {
+        DR_ARRAY_GROW(j->edge, j->edge_count, j->edge_room);
+        if (subject_ok(j->search)) {
+            e.rank = e.is_mention ? SUBJECT_RANK_MENTION : e.rank;
+            j->edge[j->edge_count++] = e;
+        }
     }
 }
 
@@ -154,7 +156,8 @@ static void add_ids(struct judge *j, const struct subject_site *site, uint32_t i
 {
     const struct dr_subject_lookup *l = &site->place->lookup[i];
     const json_t *tuples = site->values[i].tuples;
-    if (!subject_have(j->search, DR_ARRAY_GROW(j->edge, j->edge_count, j->edge_room))) {
+    DR_ARRAY_GROW(j->edge, j->edge_count, j->edge_room);
+    if (!subject_ok(j->search)) {
         return;
     }
     struct edge *e = &j->edge[j->edge_count++];
@@ -321,7 +324,7 @@ static json_t *owner_json(const struct judge *j, const struct dr_sql_table *t, c
     DR_AUTO(str) struct dr_str text = {0};
     dr_str_addf(&text, "%s ", t->quoted);
     dr_str_addn(&text, id, bytes);
-    json_t *who = text.is_short ? NULL : json_stringn_nocheck(text.data, text.len);
+    json_t *who = json_stringn_nocheck(text.data, text.len);
     return who;
 }
 
@@ -337,7 +340,7 @@ static void claim_missing(struct subject_search *s, struct edge *e, const json_t
             dr_str_addf(&id, "%s%s", i > 0 ? "\n" : "",
                         json_string_value(json_is_array(tuple) ? json_array_get(tuple, i) : tuple));
         }
-        if (subject_have(s, !id.is_short) && json_object_del(missing, dr_str_text(&id)) == 0) {
+        if (subject_ok(s) && json_object_del(missing, dr_str_text(&id)) == 0) {
             subject_put(s, e->owners, dr_str_text(&id), json_true());
         }
     }
@@ -396,7 +399,7 @@ static void find_owners(struct judge *j, struct edge *e, json_t *values)
     }
     subject_rows_each(s, e->parent, e->to, e->count, tuples, gather, &parents);
     struct verdict *v = weigh(j, e->parent, parents.rows, depth_of(j, e->parent));
-    json_object_keylen_foreach(v != NULL ? parents.rows : NULL, id, bytes, item)
+    json_object_keylen_foreach(parents.rows, id, bytes, item)
     {
         DR_AUTO(json) json_t *who = owner_json(j, e->parent, id, bytes, &v[n++]);
         note_owner(s, e, item, who);
@@ -464,10 +467,10 @@ static struct verdict *weigh(struct judge *j, const void *holder, json_t *rows, 
     struct verdict *v = dr_calloc(count + 1, sizeof *v);
     const char *id;
     json_t *row;
-    for (size_t n = 0; subject_have(s, v != NULL) && n < count; n++) {
+    for (size_t n = 0; subject_ok(s) && n < count; n++) {
         v[n] = (struct verdict){.own = INT_MAX, .other = INT_MAX};
     }
-    for (size_t i = 0; v != NULL && subject_ok(s) && count > 0 && i < j->edge_count; i++) {
+    for (size_t i = 0; subject_ok(s) && count > 0 && i < j->edge_count; i++) {
         struct edge *e = &j->edge[i];
         if (e->holder != holder || (e->is_mention && !j->takes_mentions) ||
             (e->parent != NULL && depth_of(j, e->parent) >= depth)) {
@@ -591,7 +594,7 @@ static void judge_site(struct judge *j, struct subject_site *site)
     const char *id;
     size_t bytes, n = 0;
     json_t *row;
-    json_object_keylen_foreach(v != NULL ? site->seen : NULL, id, bytes, row)
+    json_object_keylen_foreach(site->seen, id, bytes, row)
     {
         const bool is_looked_up = n < site->looked_up;
         const struct verdict *own = &v[n++];
@@ -716,7 +719,7 @@ static void count_others(struct judge *j)
         json_t *rows = s->table[i].strangers;
         DR_AUTO(free) struct verdict *v = weigh(j, t, rows, j->depth[i] > 0 ? FAR : 0);
         size_t n = 0;
-        json_object_keylen_foreach(v != NULL ? rows : NULL, id, bytes, row)
+        json_object_keylen_foreach(rows, id, bytes, row)
         {
             DR_AUTO(json) json_t *who = owner_json(j, t, id, bytes, &v[n++]);
             touch(s, who);
@@ -761,7 +764,7 @@ static void judge_all(struct judge *j)
 bool subject_owners_judge(struct subject_search *s)
 {
     struct judge j = {.search = s, .depth = dr_calloc(s->table_count + 1, sizeof *j.depth)};
-    if (subject_have(s, j.depth != NULL)) {
+    if (subject_ok(s)) {
         judge_all(&j);
     }
     for (size_t i = 0; i < j.edge_count; i++) {

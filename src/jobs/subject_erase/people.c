@@ -492,8 +492,7 @@ static bool learn_term(struct subject_search *s, const struct subject_site *site
         dr_str_clear(&form);
         dr_str_add(&form, json_string_value(json_array_get(texts, i)));
         json_t *value = subject_convert(t->type, &form) ? json_string(dr_str_text(&form)) : NULL;
-        if (subject_have(s, !form.is_short) && value != NULL &&
-            !has_value(values, dr_str_text(&form))) {
+        if (subject_ok(s) && value != NULL && !has_value(values, dr_str_text(&form))) {
             is_new = true;
             if (json_array_size(values) > 0) {
                 subject_push(s, values, json_incref(value));
@@ -747,7 +746,6 @@ void subject_people_resolve(struct subject_search *s)
         if (s->site[i]->is_person) {
             sites++;
             s->site[i]->own = dr_calloc(count + 1, sizeof(size_t));
-            (void)subject_have(s, s->site[i]->own != NULL);
         }
     }
     if (sites == 0 || count == 0) {
@@ -760,7 +758,7 @@ void subject_people_resolve(struct subject_search *s)
                          .mismatch = dr_calloc(count, sizeof *r.mismatch),
                          .is_refused = dr_calloc(count, sizeof *r.is_refused)};
     s->people = s->completed = json_array();
-    if (subject_have(s, r.is_refused != NULL && r.led != NULL && r.mismatch != NULL)) {
+    if (subject_have(s, r.led != NULL)) {
         begin(&r);
         each_lead(&r, take_key);
         begin(&r);

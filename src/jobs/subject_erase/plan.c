@@ -51,7 +51,7 @@ static void add_child(struct dr_plan *p, const struct subject_erasure *e, size_t
         .is_repeated = is_again,
         .wait_for = step_before(e, i)};
     const int64_t number = dr_plan_add_child(p, &child);
-    if (child.wait_for != 0 && !p->is_short) {
+    if (child.wait_for != 0 && !p->has_failed) {
         dr_plan_undo_after(p, child.wait_for, number);
     }
 }
@@ -195,10 +195,9 @@ static void add_scope(struct dr_plan *p, const struct subject_erasure *e)
     }
 }
 
-static bool print_places(const struct dr_plan *p, uint64_t rows_max, struct dr_str *out)
+static void print_places(const struct dr_plan *p, uint64_t rows_max, struct dr_str *out)
 {
     dr_subject_print_places(p->facts, out);
-    return !out->is_short;
 }
 
 enum dr_code subject_erasure_plan(struct dr_plan *p, struct dr_err *err)
@@ -209,7 +208,7 @@ enum dr_code subject_erasure_plan(struct dr_plan *p, struct dr_err *err)
     uint64_t estimated = 0;
     p->facts = subject_search_json(&e->search);
     if (p->facts == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     for (size_t i = 0; i < e->step_count; i++) {
         estimated += e->step[i].estimated;
@@ -235,5 +234,5 @@ enum dr_code subject_erasure_plan(struct dr_plan *p, struct dr_err *err)
     add_certificate(p, e, add_searches(p, &e->search));
     add_scope(p, e);
     p->print_details = print_places;
-    return subject_ok(&e->search) ? DR_OK : dr_fail_nomem(err);
+    return subject_ok(&e->search) ? DR_OK : dr_fail_text(err);
 }

@@ -20,7 +20,7 @@ static enum dr_code plan_purge(const struct dr_subject_place *p, json_t *filter,
 {
     static const struct dr_job_rules no_rules = {0};
     struct dr_err err = {0};
-    enum dr_place place = DR_AT_NOTHING;
+    enum dr_error_source place = DR_AT_NOTHING;
     json_t *job = json_pack("{s:s, s:s, s:s, s:o, s:b, s:b, s:b}", "kind", "qdrant.purge", "store",
                             p->url, "collection", p->table, "filter", filter, "allow_scan", true,
                             "whole_collection", true, "irreversible", true);
@@ -226,7 +226,7 @@ static enum dr_code list_reshards(struct dr_queue *q, json_t **list, struct dr_e
                                          (json_int_t)(op.status == DR_O_DONE ? 0 : op.id)));
         }
     }
-    return rc == DR_OK && *list == NULL ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && *list == NULL ? dr_fail_text(err) : rc;
 }
 
 /* Adds each collection that a chain of reshards connects with one in `names`, as {NAME: OP}. */
@@ -332,7 +332,7 @@ void subject_points_search_copies(struct subject_search *s, struct dr_queue *q)
 {
     DR_AUTO(json) json_t *reshards = NULL;
     DR_AUTO(free) const char **own = dr_calloc(s->site_count + 1, sizeof *own);
-    for (size_t i = 0; subject_have(s, own != NULL) && i < s->site_count; i++) {
+    for (size_t i = 0; subject_ok(s) && i < s->site_count; i++) {
         const struct dr_subject_place *p = s->site[i]->place;
         if (p->kind == DR_SUBJECT_QDRANT && reshards == NULL) {
             reshards = json_array();
@@ -342,7 +342,7 @@ void subject_points_search_copies(struct subject_search *s, struct dr_queue *q)
             (void)resolve(s, p, &own[i]);
         }
     }
-    for (size_t i = 0; subject_have(s, own != NULL) && i < s->site_count; i++) {
+    for (size_t i = 0; subject_ok(s) && i < s->site_count; i++) {
         if (own[i] != NULL && s->site[i]->action == DR_SUBJECT_DELETE) {
             search_copies(s, s->site[i], reshards, own);
         }

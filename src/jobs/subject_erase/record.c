@@ -42,7 +42,6 @@ static const char *name_identifier(struct recorder *r, const struct subject_site
         dr_str_addf(&r->name, "%s.", subject_record_name(r->search, site));
     }
     dr_str_add(&r->name, path);
-    (void)subject_have(r->search, !r->name.is_short);
     return dr_str_text(&r->name);
 }
 
@@ -70,7 +69,6 @@ static void add_values(struct recorder *r, const json_t *items, const char *path
         if (type > DR_SUBJECT_INTEGER && subject_convert(type, &form)) {
             subject_put(s, set, dr_str_text(&form), json_true());
         }
-        (void)subject_have(s, !form.is_short);
     }
 }
 
@@ -98,7 +96,7 @@ static const char *column_of(struct recorder *r, const struct subject_site *site
         return field != NULL ? field : is_point ? "id" : "key";
     }
     const char *path = dr_arena_printf(r->search->arena, "payload.%s", field);
-    return subject_have(r->search, path != NULL) ? path : "";
+    return subject_ok(r->search) ? path : "";
 }
 
 /* Appends {NAME} to r->text, and collects the identifier's values. */
@@ -147,7 +145,7 @@ static void add_text(struct recorder *r, const char *at, bool is_pattern)
 
 static void put_text(struct recorder *r, json_t *match, const char *column)
 {
-    subject_put(r->search, match, column, r->text.is_short ? NULL : json_string(r->text.data));
+    subject_put(r->search, match, column, json_string(r->text.data));
     dr_str_clear(&r->text);
 }
 
@@ -167,7 +165,7 @@ static void add_together(struct recorder *r, const json_t *items, json_t **place
                         (uint32_t)json_array_size(r->names), set);
     }
     subject_put(r->search, r->identifiers, dr_str_text(&r->name), set);
-    dr_json_put(place, "together", r->name.is_short ? NULL : json_copy(r->names));
+    dr_json_put(place, "together", json_copy(r->names));
 }
 
 /* The compared columns that a mask names, or else those that can be NULL. */

@@ -77,14 +77,8 @@ static enum dr_code walk_table(struct walk *w, json_t *key, struct dr_err *err)
                                                     .column = t->column}};
     w->value = dr_arena_alloc(w->search->arena, t->column_count * sizeof *w->value);
     w->is_read = dr_arena_alloc(w->search->arena, t->column_count * sizeof *w->is_read);
-    if (w->value == NULL || w->is_read == NULL) {
-        return dr_fail_nomem(err);
-    }
     memset(w->is_read, 0, t->column_count * sizeof *w->is_read);
     add_select(w, key, &sql);
-    if (sql.is_short) {
-        return dr_fail_nomem(err);
-    }
     return dr_sqldb_query(w->site->db, sql.data, NULL, 0, take_row, w, err);
 }
 
@@ -157,14 +151,14 @@ static enum dr_code walk_items(struct walk *w, json_t *key, struct dr_err *err)
     const bool has_fields = kind == DR_SUBJECT_MONGODB || kind == DR_SUBJECT_QDRANT;
     struct dr_sql_column name = {.name = "key", .type = "text", .logical = DR_LOGICAL_TEXT};
     struct dr_prepared p = {0};
-    enum dr_place place = DR_AT_NOTHING;
+    enum dr_error_source place = DR_AT_NOTHING;
     json_t *job = whole_job(w);
     if (has_fields) {
         subject_push(w->search, key, json_string(kind == DR_SUBJECT_MONGODB ? "_id" : "id"));
     }
     w->table = (struct dr_archived_table){
         .kind = DR_ARCHIVED_KEY, .engine = "", .shape = {.column_count = 1, .column = &name}};
-    enum dr_code rc = job == NULL ? dr_fail_nomem(err)
+    enum dr_code rc = job == NULL ? dr_fail_text(err)
                                   : dr_job_prepare(&no_rules, NULL, job, "job", &p, &place, err);
     if (rc == DR_OK) {
         rc = dr_sample_each(&p, has_fields, take_batch, w, err);
@@ -271,12 +265,13 @@ static void walk_all(struct walk *w, struct dr_request *r)
                     json_integer((json_int_t)json_array_size(s->people)));
     }
     if (subject_ok(s) && spared > 0) {
-        s->rc = dr_request_warn(
+        dr_request_warn(
             r, &s->err,
             "items that have an identifier of an erased person, but stay because they seem to be "
             "somebody else's: %" JSON_INTEGER_FORMAT
             ", such as %s. Check them, and use drover subject erase if it is the same person",
             spared, dr_json_get_text(result, "first_spared"));
+        s->rc = DR_OK;
     }
 }
 

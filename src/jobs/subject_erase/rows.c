@@ -73,7 +73,6 @@ static bool fit_bytes(enum dr_subject_type type, struct dr_str *text)
     }
     dr_str_clear(text);
     dr_str_addf(text, "\\x%s", dr_str_text(&hex));
-    text->is_short = text->is_short || hex.is_short;
     return true;
 }
 
@@ -136,9 +135,7 @@ static json_t *output_json(struct query *q, const struct output *o, const struct
     }
     read_text(q, o->column, v);
     json_t *parsed = o->is_parsed ? json_loads(dr_str_text(&q->text), JSON_DECODE_ANY, NULL) : NULL;
-    return parsed != NULL     ? parsed
-           : q->text.is_short ? NULL
-                              : json_stringn_nocheck(dr_str_text(&q->text), q->text.len);
+    return parsed != NULL ? parsed : json_stringn_nocheck(dr_str_text(&q->text), q->text.len);
 }
 
 /* ---- rows ---- */
@@ -151,7 +148,7 @@ static void make_id(struct query *q, const struct dr_value *value)
     for (uint32_t i = 0; i < (keys > 0 ? keys : q->whole_count); i++) {
         dr_values_encode(&value[keys > 0 ? q->whole_count + i : i], 1, &q->id);
     }
-    if (keys == 0 && !q->id.is_short) {
+    if (keys == 0) {
         const json_int_t n = json_integer_value(json_object_getn(q->twins, q->id.data, q->id.len));
         (void)subject_have(q->search, json_object_setn_new_nocheck(q->twins, q->id.data, q->id.len,
                                                                    json_integer(n + 1)) == 0);
@@ -212,14 +209,14 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
         subject_put(s, row, o->name, output_json(q, o, &value[q->whole_count + i]));
     }
     make_id(q, value);
-    if (subject_have(s, row != NULL && !q->id.is_short && !q->cells.is_short)) {
+    if (subject_ok(s)) {
         if (q->site == NULL) {
             q->take(q->take_arg, row, q->id.data, q->id.len);
         } else {
             keep_row(q, row, value);
         }
     }
-    return subject_ok(s) ? DR_OK : dr_fail_nomem(err);
+    return subject_ok(s) ? DR_OK : dr_fail_text(err);
 }
 
 /* ---- statements ---- */
@@ -233,7 +230,8 @@ static void add_output(struct query *q, const struct dr_sql_column *c, const cha
             return;
         }
     }
-    if (subject_have(s, c != NULL && DR_ARRAY_GROW(q->output, q->output_count, q->output_room))) {
+    DR_ARRAY_GROW(q->output, q->output_count, q->output_room);
+    if (subject_ok(s)) {
         q->output[q->output_count++] = (struct output){
             c, name, is_wanted && (c->logical == DR_LOGICAL_JSON || is_array(q->table, c))};
     }
@@ -460,8 +458,7 @@ static void run_query(struct query *q, const json_t *tuples, size_t first)
         if (q->rows_max > 0) {
             dr_str_addf(&sql, " LIMIT %" PRIu64, q->rows_max);
         }
-        if (subject_have(s, !sql.is_short) &&
-            dr_sqldb_query(db, sql.data, NULL, 0, take_row, q, &err) != DR_OK) {
+        if (subject_ok(s) && dr_sqldb_query(db, sql.data, NULL, 0, take_row, q, &err) != DR_OK) {
             subject_fail(s, err.code, "%s: reading %s: %s",
                          (q->site != NULL ? q->site : s->site[0])->place->where, t->name, err.msg);
         }
@@ -507,8 +504,7 @@ bool subject_rows_are_gone(const json_t *job)
         add_select(&q, &sql);
         done += add_condition(&q, keys, done, &sql);
         dr_str_add(&sql, " LIMIT 1");
-        is_gone = !sql.is_short &&
-                  dr_sqldb_query(db, sql.data, NULL, 0, stop_at_row, NULL, &ignored) == DR_OK;
+        is_gone = dr_sqldb_query(db, sql.data, NULL, 0, stop_at_row, NULL, &ignored) == DR_OK;
     }
     dr_sqldb_close(db);
     return is_gone;
@@ -532,7 +528,7 @@ json_t *subject_rows_tuples(struct subject_search *s, const struct subject_site 
                 dr_str_addf(&id, "%zu:%s", json_string_length(value), json_string_value(value));
             }
         }
-        if (subject_have(s, !id.is_short) && json_array_size(tuple) == count &&
+        if (subject_ok(s) && json_array_size(tuple) == count &&
             json_object_get(seen, id.data) == NULL) {
             subject_put(s, seen, id.data, json_true());
             subject_push(s, tuples, json_incref(tuple));
@@ -566,7 +562,7 @@ void subject_rows_with(struct subject_search *s, const struct dr_sql_table *t, c
     dr_str_add(&text, part);
     (void)subject_rows_fit(t, &(struct dr_subject_term){.field = column}, &text);
     DR_AUTO(json) json_t *tuples = json_pack("[s]", dr_str_text(&text));
-    if (subject_have(s, tuples != NULL && !text.is_short)) {
+    if (subject_have(s, tuples != NULL)) {
         run_by_columns(
             (struct query){.search = s, .table = t, .take = take, .take_arg = arg, .is_part = true},
             &column, 1, tuples);
@@ -657,7 +653,6 @@ void subject_rows_read(struct subject_search *s, struct subject_site *root)
                                q.compared[k]->logical == DR_LOGICAL_BINARY);
             if (l->term[k].ignores_case && q.spellings == NULL) {
                 q.spellings = json_object();
-                (void)subject_have(s, q.spellings != NULL);
             }
         }
         run_query(&q, values->tuples, values->read);

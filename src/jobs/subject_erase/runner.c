@@ -63,12 +63,12 @@ static enum dr_code run_child(const struct dr_context *context, const struct dr_
     DR_AUTO(json) json_t *summary = NULL;
     enum dr_code rc = dr_child_batch(context, env, lease, report, &summary, err);
     DR_AUTO(json) json_t *left = left_json(summary);
-    DR_AUTO(free) char *text = left == NULL ? NULL : dr_json_text(left);
+    DR_AUTO(free) char *text = dr_json_text(left);
     DR_TRY(rc);
     if (text == NULL ||
         dr_json_get_integer(left, "held") + dr_json_get_integer(left, "remaining") > 0) {
         if (text == NULL) {
-            return dr_fail_nomem(err);
+            return dr_fail_text(err);
         }
         DR_TRY(dr_queue_save_document(env->queue, left_name(lease->op_id, lease->step_id, name),
                                       text, err));
@@ -99,7 +99,7 @@ static enum dr_code run_search(struct dr_queue *q, const struct dr_lease *lease,
     DR_TRY(subject_verify(command, &left, err));
     DR_AUTO(free) char *text = dr_json_text_in_order(left);
     if (text == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return dr_queue_save_document(q, left_name(lease->op_id, lease->step_id, name), text, err);
 }
@@ -208,7 +208,7 @@ static enum dr_code add_search(struct certifier *c, int64_t step_id, struct dr_e
     if (json_array_extend(c->found, json_object_get(left, "still_found")) != 0 ||
         json_array_extend(c->partly, json_object_get(left, "partly_searched")) != 0 ||
         json_array_extend(c->unsearched, json_object_get(left, "not_searched")) != 0) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return DR_OK;
 }
@@ -470,7 +470,7 @@ static enum dr_code certify(struct certifier *c, const json_t *command)
     push_all(&c->found, json_object_get(command, "left_copies"));
     c->has_copies = json_array_size(c->found) > c->left_parents;
     if (c->places == NULL || c->found == NULL || c->unsearched == NULL) {
-        return dr_fail_nomem(c->err);
+        return dr_fail_text(c->err);
     }
     DR_TRY(dr_queue_erasure(c->queue, c->lease->op_id, &record, c->err));
     for (size_t i = 0; i < json_array_size(steps); i++) {
@@ -483,7 +483,7 @@ static enum dr_code certify(struct certifier *c, const json_t *command)
         dr_erasure_older_archives(c->queue, &record, &c->older_archives, &c->older_until, c->err));
     DR_AUTO(json) json_t *facts = facts_json(c, command, &record);
     enum dr_code rc = facts == NULL
-                          ? dr_fail_nomem(c->err)
+                          ? dr_fail_text(c->err)
                           : dr_certificate_write(c->queue, c->lease->op_id, facts, c->err);
     dr_fault_mark("subject.certified");
     return rc != DR_OK || c->remaining == 0
@@ -535,18 +535,15 @@ static enum dr_code open_runner(const struct dr_context *context, struct dr_stor
 {
     const struct dr_context none = {0};
     *impl_out = dr_memdup(context != NULL ? context : &none, sizeof none);
-    return *impl_out == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 /* The search has surveyed the stores already. */
 static enum dr_code survey(void *impl, const char *spec, struct dr_survey **out, struct dr_err *err)
 {
     *out = dr_calloc(1, sizeof **out);
-    if (*out == NULL) {
-        return dr_fail_nomem(err);
-    }
     **out = (struct dr_survey){.arena = dr_arena_create(BLOCK_BYTES), .database = SUBJECT_RUNNER};
-    return (*out)->arena == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 /* Each child has the brakes of its own store. */

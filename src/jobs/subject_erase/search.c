@@ -112,8 +112,8 @@ struct subject_site *subject_site_add(struct subject_search *s, const struct dr_
         subject_fail(s, DR_REFUSED, "%s: the map reaches more than %d tables", p->where, SITES_MAX);
     }
     struct subject_site *site = dr_arena_alloc(s->arena, sizeof *site);
-    if (!subject_have(s, site != NULL &&
-                             DR_ARRAY_GROW_IN(s->arena, s->site, s->site_count, s->site_room))) {
+    DR_ARRAY_GROW_IN(s->arena, s->site, s->site_count, s->site_room);
+    if (!subject_ok(s)) {
         return NULL;
     }
     *site = (struct subject_site){.place = p,
@@ -160,7 +160,7 @@ void subject_site_stand_in(struct subject_search *s, const struct subject_site *
     copy.take_arg = arg;
     copy.values = dr_calloc(p->lookup_count, sizeof *copy.values);
     init_items(&copy);
-    if (subject_have(s, copy.values != NULL)) {
+    if (subject_ok(s)) {
         (void)subject_values_make(s, &copy);
         (copy.table != NULL ? subject_rows_read : subject_items_read)(s, &copy);
     }
@@ -221,7 +221,7 @@ static void add_place(struct subject_search *s, const struct dr_subject_place *p
     struct subject_site *site = subject_site_add(s, p);
     const size_t bytes = (p->lookup_count + 1) * sizeof *site->values;
     struct subject_values *values = dr_arena_alloc(s->arena, bytes);
-    if (site == NULL || !subject_have(s, values != NULL)) {
+    if (site == NULL || !subject_ok(s)) {
         return;
     }
     site->is_listed = true;
@@ -364,7 +364,7 @@ void subject_search_run(struct subject_search *s)
     s->usable = json_object();
     s->touched = json_object();
     s->is_found = dr_calloc(json_array_size(s->people) + 1, sizeof *s->is_found);
-    if (!subject_have(s, s->arena != NULL && s->is_found != NULL)) {
+    if (!subject_ok(s)) {
         return;
     }
     for (uint32_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {

@@ -170,7 +170,7 @@ static inline bool subject_ok(const struct subject_search *s)
 static inline bool subject_have(struct subject_search *s, bool has_memory)
 {
     if (!has_memory && subject_ok(s)) {
-        s->rc = dr_fail_nomem(&s->err);
+        s->rc = dr_fail_text(&s->err);
     }
     return has_memory && subject_ok(s);
 }
@@ -208,7 +208,7 @@ bool subject_is_lead(const struct subject_search *s, const struct subject_site *
 /* Whether a site of the table, which may be NULL, deletes the row. */
 bool subject_is_deleted(const struct subject_search *s, const struct dr_sql_table *t,
                         const char *id, size_t bytes);
-/* The answer of dr_subject_service.find. NULL when memory is short. */
+/* The answer of dr_subject_service.find. NULL if a text is not UTF-8. */
 json_t *subject_search_json(const struct subject_search *s);
 
 /* ---- values.c ---- */

@@ -159,7 +159,7 @@ const json_t *subject_shared_values(struct subject_search *s, struct subject_sit
     for (uint32_t i = 0; i < count; i++) {
         add_name(source, path[i], &name);
     }
-    if (subject_have(s, !name.is_short) && json_object_get(s->shared_values, name.data) == NULL &&
+    if (subject_ok(s) && json_object_get(s->shared_values, name.data) == NULL &&
         !is_unique(source, path, count)) {
         json_t *known = json_object_get(s->known, name.data);
         DR_AUTO(json) json_t *items = json_copy(source->rows);
@@ -202,7 +202,6 @@ static void check_stem(void *arg, json_t *row, const char *id, size_t bytes)
                          c->where, c->column);
         }
     }
-    (void)subject_have(c->search, !value.is_short);
 }
 
 static void check_column(struct stems c)
@@ -241,7 +240,7 @@ void subject_drop_taken(struct subject_search *s, const struct subject_site *sou
     DR_AUTO(json) json_t *items = json_pack("[{s:O}]", field, values);
     DR_AUTO(json) json_t *taken = json_object();
     DR_AUTO(json) json_t *rest = json_array();
-    if (subject_have(s, items != NULL && taken != NULL)) {
+    if (subject_have(s, items != NULL)) {
         probe((struct probe){s, source, &field, 1, taken}, items);
     }
     for (size_t i = 0; i < json_array_size(values); i++) {
@@ -273,8 +272,7 @@ const json_t *subject_recalled_values(struct subject_search *s, struct subject_s
     DR_AUTO(str) struct dr_str name = {0};
     add_name(source, path, &name);
     json_t *recalled = json_object_get(s->recalled, dr_str_text(&name));
-    if (subject_have(s, !name.is_short) && recalled != NULL &&
-        json_object_get(s->usable, name.data) == NULL) {
+    if (subject_ok(s) && recalled != NULL && json_object_get(s->usable, name.data) == NULL) {
         json_t *values = json_copy(recalled);
         if (source != NULL) {
             subject_drop_taken(s, source, path, values);

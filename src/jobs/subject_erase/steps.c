@@ -153,10 +153,12 @@ static void add_steps(struct preparer *p, struct subject_site *site, enum subjec
     DR_AUTO(json) json_t *previews = is_again ? NULL : subject_jobs(s, site, SUBJECT_PREVIEW);
     for (size_t i = 0; subject_ok(s) && i < json_array_size(jobs); i++) {
         const uint64_t estimated = is_again ? 0 : preview(p, site, json_array_get(previews, i));
-        if ((is_again || estimated > 0 || site->count > site->held) &&
-            subject_have(s, DR_ARRAY_GROW(e->step, e->step_count, e->step_room))) {
-            e->step[e->step_count++] =
-                (struct subject_step){site, stage, json_incref(json_array_get(jobs, i)), estimated};
+        if ((is_again || estimated > 0 || site->count > site->held)) {
+            DR_ARRAY_GROW(e->step, e->step_count, e->step_room);
+            if (subject_ok(s)) {
+                e->step[e->step_count++] = (struct subject_step){
+                    site, stage, json_incref(json_array_get(jobs, i)), estimated};
+            }
         }
     }
     json_decref(jobs);
@@ -200,8 +202,7 @@ static void add_all_steps(struct preparer *p)
     struct subject_search *s = p->search;
     struct subject_site **order = dr_calloc(s->site_count, sizeof(struct subject_site *));
     DR_AUTO(free) bool *is_last = dr_calloc(s->site_count, sizeof *is_last);
-    const size_t count =
-        subject_have(s, order != NULL && is_last != NULL) ? sort_sites(s, order, is_last) : 0;
+    const size_t count = subject_ok(s) ? sort_sites(s, order, is_last) : 0;
     for (int round = 0; round < 4; round++) { /* the others, the identities, and both again */
         const bool is_again = round >= 2;
         for (size_t i = 0; i < count; i++) {

@@ -16,7 +16,8 @@ enum { NAME_BYTES = 256 };
 
 static bool remember(struct subject_search *s, struct subject_table entry)
 {
-    if (!subject_have(s, DR_ARRAY_GROW_IN(s->arena, s->table, s->table_count, s->table_room))) {
+    DR_ARRAY_GROW_IN(s->arena, s->table, s->table_count, s->table_room);
+    if (!subject_ok(s)) {
         dr_sql_table_destroy(entry.table);
         dr_sqldb_close(entry.table == NULL ? entry.db : NULL);
         return false;
@@ -144,7 +145,7 @@ static bool describe_named(struct subject_search *s, const struct subject_site *
     enum dr_code rc = describe(s, site, schema, name, out);
     if ((rc == DR_NOT_FOUND || rc == DR_DENIED) && dot != NULL) {
         schema = dr_arena_printf(s->arena, "%.*s", (int)(dot - name), name);
-        rc = schema == NULL ? dr_fail_nomem(&s->err) : describe(s, site, schema, dot + 1, out);
+        rc = describe(s, site, schema, dot + 1, out);
     }
     return subject_check(s, site, rc) && *out != NULL;
 }
@@ -206,8 +207,8 @@ bool subject_is_unique(const struct dr_sql_table *t, const char *const *path, ui
 
 static void add_reference(struct subject_search *s, struct subject_reference r)
 {
-    if (subject_have(
-            s, DR_ARRAY_GROW_IN(s->arena, s->reference, s->reference_count, s->reference_room))) {
+    DR_ARRAY_GROW_IN(s->arena, s->reference, s->reference_count, s->reference_room);
+    if (subject_ok(s)) {
         s->reference[s->reference_count++] = r;
     }
 }
@@ -218,7 +219,7 @@ static uint32_t read_columns(struct subject_search *s, const struct subject_site
 {
     const uint32_t count = names != NULL ? (uint32_t)json_array_size(names) : t->key.count;
     *out = dr_arena_alloc(s->arena, (count + 1) * sizeof **out);
-    for (uint32_t i = 0; subject_have(s, *out != NULL) && i < count; i++) {
+    for (uint32_t i = 0; subject_ok(s) && i < count; i++) {
         const char *name = names != NULL ? json_string_value(json_array_get(names, i))
                                          : t->column[t->key.at[i]].name;
         const struct dr_sql_column *c = dr_sql_table_column(t, name);
@@ -234,7 +235,7 @@ static void add_relation(struct subject_search *s, const struct subject_site *si
     const char *child = dr_json_get_text(relation, "table");
     struct dr_sql_foreign_key *k = dr_arena_alloc(s->arena, sizeof *k);
     struct subject_reference r = {.table = site->table, .key = k};
-    if (!subject_have(s, k != NULL) ||
+    if (!subject_ok(s) ||
         !describe_named(s, site, site->table->schema, dr_json_get_text(relation, "of"),
                         &r.parent) ||
         (child != NULL && !describe_named(s, site, site->table->schema, child, &r.table))) {

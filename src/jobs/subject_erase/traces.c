@@ -49,9 +49,8 @@ bool subject_is_excused(const json_t *reasons, const char *schema, const char *t
 {
     char *name = dr_asprintf("%s.%s%s%s", schema, table, column != NULL ? "." : "",
                              column != NULL ? column : "");
-    const bool is_so =
-        name != NULL && (json_object_get(reasons, name) != NULL ||
-                         json_object_get(reasons, name + strlen(schema) + 1) != NULL);
+    const bool is_so = json_object_get(reasons, name) != NULL ||
+                       json_object_get(reasons, name + strlen(schema) + 1) != NULL;
     dr_free(name);
     return is_so;
 }
@@ -219,7 +218,7 @@ static void drop_others(void *arg, json_t *row, const char *id, size_t bytes)
 static json_t *recall(struct subject_search *s, const struct subject_site *site, const char *column)
 {
     const char *name = dr_arena_printf(s->arena, "%s.%s", subject_record_name(s, site), column);
-    return subject_have(s, name != NULL) ? json_object_get(s->recalled, name) : NULL;
+    return subject_ok(s) ? json_object_get(s->recalled, name) : NULL;
 }
 
 /* ---- parents ---- */
@@ -364,8 +363,7 @@ static void add_address(struct subject_search *s, const char *text)
     DR_AUTO(str) struct dr_str folded = {0};
     if (text != NULL && strchr(text, '@') != NULL && !dr_mask_is_token(text, strlen(text))) {
         dr_unicode_fold(text, strlen(text), &folded);
-        subject_put(s, s->other_addresses, dr_str_text(&folded),
-                    folded.is_short ? NULL : json_true());
+        subject_put(s, s->other_addresses, dr_str_text(&folded), json_true());
     }
 }
 
@@ -487,7 +485,7 @@ void subject_traces_follow(struct subject_search *s)
     json_decref(s->other_addresses);
     s->left_parents = json_array();
     s->other_addresses = json_object();
-    for (size_t i = 0; subject_have(s, s->left_parents != NULL) && i < s->site_count; i++) {
+    for (size_t i = 0; subject_ok(s) && i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
         json_object_foreach(site->traced, name, use)
         {

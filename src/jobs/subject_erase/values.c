@@ -52,7 +52,6 @@ bool subject_decode_bytes(const struct subject_site *site, const char *path, str
         dr_str_clear(text);
         dr_str_addn(text, plain.data, plain.len);
     }
-    text->is_short |= plain.is_short;
     return is_text;
 }
 
@@ -64,7 +63,7 @@ void subject_add_decoded(struct subject_search *s, const struct subject_site *si
         dr_str_clear(&text);
         dr_str_add(&text, json_string_value(json_array_get(texts, i)));
         if (subject_decode_bytes(site, path, &text)) {
-            subject_push(s, texts, text.is_short ? NULL : json_string(text.data));
+            subject_push(s, texts, json_string(text.data));
         }
     }
 }
@@ -113,7 +112,7 @@ static void add_binary(struct subject_search *s, const json_t *binary, json_t *t
         if (strcmp(subtype, "04") == 0 && len * 2 == UUID_DIGITS) {
             (void)subject_convert(DR_SUBJECT_UUID, &text);
         }
-        subject_push(s, texts, text.is_short ? NULL : json_string(text.data));
+        subject_push(s, texts, json_string(text.data));
     }
 }
 
@@ -194,7 +193,7 @@ static void combine_from(struct subject_search *s, const json_t *item, const cha
         dr_str_add(&id, json_string_value(json_array_get(tuple, i)));
     }
     if (n == count) {
-        subject_put(s, set, dr_str_text(&id), id.is_short ? NULL : json_copy(tuple));
+        subject_put(s, set, dr_str_text(&id), json_copy(tuple));
     }
 }
 
@@ -269,9 +268,8 @@ static void check_separators(struct maker *m, const struct dr_subject_term *t, u
         (by == DR_SUBJECT_BY_PREFIX || (by == DR_SUBJECT_BY_PATTERN && after[bytes] != '\0'))) {
         char *stem = dr_asprintf("%s%.*s", dr_str_text(&m->value), (int)bytes, after);
         m->stems = m->stems != NULL ? m->stems : json_object();
-        (void)subject_have(m->search,
-                           stem != NULL && json_object_set_new_nocheck(
-                                               m->stems, stem, json_stringn(after, bytes)) == 0);
+        (void)subject_have(m->search, json_object_set_new_nocheck(m->stems, stem,
+                                                                  json_stringn(after, bytes)) == 0);
         dr_free(stem);
     }
 }
@@ -381,7 +379,7 @@ static bool is_shared(struct maker *m, size_t n)
         return true;
     }
     (void)subject_decode_bytes(m->path_count == 1 ? m->source : NULL, m->path[0], &m->id);
-    return subject_have(m->search, !m->id.is_short) && !m->site->is_person &&
+    return subject_ok(m->search) && !m->site->is_person &&
            subject_is_placeholder(dr_str_text(&m->id));
 }
 
@@ -399,9 +397,7 @@ static void add_tuple(struct maker *m, size_t n)
         fits = fill_term(m, t, n);
         subject_push(m->search, tuple, json_string_nocheck(dr_str_text(&m->text)));
         add_to_id(&m->lookup->term[t], dr_str_text(&m->text), &m->id);
-        fits = subject_have(m->search, !m->value.is_short && !m->text.is_short &&
-                                           !m->start.is_short && !m->id.is_short) &&
-               fits;
+        fits = subject_ok(m->search) && fits;
     }
     m->site->misfits += !fits;
     if (fits && add_person(m, m->values->people, m->id.data)) {
@@ -616,7 +612,7 @@ static bool match_from(struct subject_search *s, const struct subject_site *site
 {
     const struct dr_subject_lookup *l = &site->place->lookup[lookup];
     if (term == l->term_count) {
-        return subject_have(s, !id->is_short) &&
+        return subject_ok(s) &&
                mark_people(s, json_object_getn(site->values[lookup].people, id->data, id->len),
                            people);
     }
@@ -649,8 +645,7 @@ json_t *subject_values_people(struct subject_search *s, const struct subject_sit
     for (size_t i = 0; i < json_array_size(tuple); i++) {
         add_to_id(&l->term[i], json_string_value(i == 0 ? value : json_array_get(tuple, i)), &id);
     }
-    json_t *people =
-        subject_have(s, !id.is_short) ? json_object_get(v->people, dr_str_text(&id)) : NULL;
+    json_t *people = subject_ok(s) ? json_object_get(v->people, dr_str_text(&id)) : NULL;
     return people;
 }
 

@@ -208,13 +208,10 @@ static enum dr_code sample_rows(struct verifier *v, size_t from, size_t upto, st
         add_candidates(v, &v->target[i], true, &sql);
         dr_str_addf(&sql, " THEN 1 END AS address FROM %s t LIMIT %d) s", dr_str_text(&table[i]),
                     SAMPLE_ROWS + 1);
-        sql.is_short |= table[i].is_short;
     }
-    const enum dr_code rc = sql.is_short
-                                ? dr_fail_nomem(err)
-                                : dr_sqldb_query(v->db, sql.data, name + from,
-                                                 has_policies ? (uint32_t)(upto - from) : 0,
-                                                 take_sample, v->target, err);
+    const enum dr_code rc =
+        dr_sqldb_query(v->db, sql.data, name + from, has_policies ? (uint32_t)(upto - from) : 0,
+                       take_sample, v->target, err);
     for (size_t i = from; i < upto; i++) {
         dr_str_fini(&table[i]);
     }
@@ -290,9 +287,6 @@ static enum dr_code read_rows(struct verifier *v, struct dr_err *err)
     add_table(t, &sql);
     dr_str_add(&sql, " t WHERE ");
     add_candidates(v, t, false, &sql);
-    if (sql.is_short) {
-        return dr_fail_nomem(err);
-    }
     return dr_sqldb_query(v->db, sql.data, NULL, 0, take_row, v, err);
 }
 
@@ -362,7 +356,7 @@ static enum dr_code read_documents(struct verifier *v, struct dr_err *err)
 {
     static const struct dr_job_rules no_rules = {0};
     struct dr_prepared p = {0};
-    enum dr_place place = DR_AT_NOTHING;
+    enum dr_error_source place = DR_AT_NOTHING;
     json_t *any = json_array();
     for (size_t i = 0; i < json_array_size(v->current->probes); i++) {
         const json_t *probe = json_array_get(v->current->probes, i);
@@ -378,7 +372,7 @@ static enum dr_code read_documents(struct verifier *v, struct dr_err *err)
                             "collections", dr_json_get_string(v->current->table, "name"), "filter",
                             "$or", any, "exact_types", true, "allow_scan", true, "whole_collection",
                             true, "irreversible", true);
-    enum dr_code rc = job == NULL ? dr_fail_nomem(err)
+    enum dr_code rc = job == NULL ? dr_fail_text(err)
                                   : dr_job_prepare(&no_rules, NULL, job, "job", &p, &place, err);
     if (rc == DR_OK) {
         rc = dr_sample_each(&p, true, take_documents, v, err);
@@ -452,9 +446,6 @@ static enum dr_code check_huge(struct verifier *v, const struct target *t, bool 
     dr_str_add(&sql, "SELECT 1 FROM ");
     add_table(t, &sql);
     dr_str_addf(&sql, " LIMIT 1 OFFSET %d", FREE_TEXT_ROWS_MAX);
-    if (sql.is_short) {
-        return dr_fail_nomem(err);
-    }
     return dr_sqldb_value(v->db, sql.data, NULL, 0, NULL, &(struct dr_value){0}, is_huge_out, err);
 }
 
@@ -551,7 +542,7 @@ static enum dr_code take_content_type(void *arg, const struct dr_value *value, u
     dr_str_clear(&v->text);
     dr_str_addf(&v->text, "%.*s_%.*s", (int)value[1].len, (const char *)value[1].data,
                 (int)value[2].len, (const char *)value[2].data);
-    for (size_t i = 0; subject_have(&v->memory, !v->text.is_short) && i < 2; i++) {
+    for (size_t i = 0; subject_ok(&v->memory) && i < 2; i++) {
         subject_put(&v->memory, v->content_types, v->text.data + i * (value[1].len + 1),
                     json_sprintf("%" PRId64, value[0].i));
     }
@@ -569,8 +560,7 @@ static enum dr_code read_content_types(struct verifier *v, struct dr_err *err)
             dr_str_add(&sql, "SELECT id, app_label, model FROM ");
             add_table(&t, &sql);
             const enum dr_code rc =
-                sql.is_short ? dr_fail_nomem(err)
-                             : dr_sqldb_query(v->db, sql.data, NULL, 0, take_content_type, v, err);
+                dr_sqldb_query(v->db, sql.data, NULL, 0, take_content_type, v, err);
             return note_failure(v, t.table, rc, err);
         }
     }
@@ -637,5 +627,5 @@ enum dr_code subject_verify(json_t *command, json_t **out, struct dr_err *err)
     dr_str_fini(&v.folded);
     dr_str_fini(&v.id);
     *out = v.result;
-    return rc == DR_OK && !subject_have(&v.memory, v.result != NULL) ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && !subject_ok(&v.memory) ? dr_fail_text(err) : rc;
 }

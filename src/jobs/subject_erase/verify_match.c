@@ -58,7 +58,6 @@ static bool holds(struct verifier *v, const json_t *probe, const char *data, siz
 {
     json_t *set = of_kind(v, probe, "set");
     dr_unicode_fold(data, bytes, &v->folded);
-    (void)subject_have(&v->memory, !v->folded.is_short && !v->text.is_short);
     const char *text = dr_str_text(&v->folded);
     if (v->is_excluding) {
         (void)json_object_del(set, text);
@@ -108,8 +107,7 @@ static bool holds_encoded(struct verifier *v, const json_t *probe, const char *d
         }
         dr_str_addc(&plain, (char)(c != '\0' ? c : ' '));
     }
-    const bool is_found =
-        subject_have(&v->memory, !plain.is_short) && holds(v, probe, plain.data, plain.len);
+    const bool is_found = subject_ok(&v->memory) && holds(v, probe, plain.data, plain.len);
     return is_found;
 }
 
@@ -156,7 +154,7 @@ void verify_fold_values(struct verifier *v, json_t *kind)
     for (size_t i = 0; i < json_array_size(values); i++) {
         json_t *value = json_array_get(values, i);
         dr_unicode_fold(json_string_value(value), json_string_length(value), &v->folded);
-        if (subject_have(&v->memory, !v->folded.is_short) && v->folded.len > 0) {
+        if (subject_ok(&v->memory) && v->folded.len > 0) {
             subject_put(&v->memory, set, v->folded.data, json_incref(value));
         }
         const char *other = respell(dr_str_text(&v->folded), (char[UUID_BYTES + 1]){0});

@@ -151,7 +151,7 @@ static json_t *when_json(struct planner *p, const struct subject_site *site,
                     c == NULL       ? rest
                     : *rest == '\0' ? c->name
                                     : name_of(s, c->name, rest + 1),
-                    p->text.is_short ? NULL : json_string(dr_str_text(&p->text)));
+                    json_string(dr_str_text(&p->text)));
     }
     return when;
 }
@@ -207,7 +207,7 @@ static void add_kept(struct planner *p, const struct dr_sql_table *t, json_t *it
     {
         dr_str_clear(&p->text);
         dr_json_write_hex(&p->text, id, bytes);
-        subject_put(s, ids, dr_str_text(&p->text), p->text.is_short ? NULL : json_true());
+        subject_put(s, ids, dr_str_text(&p->text), json_true());
         p->kept_id_count++;
     }
     subject_put(s, table, "kept_ids", is_known ? json_incref(ids) : json_null());

@@ -19,7 +19,7 @@ struct target {
 };
 
 struct verifier {
-    struct subject_search memory; /* only remembers that memory was short */
+    struct subject_search memory; /* only remembers a failure */
     const json_t *command;
     json_t *kinds; /* each gets "set", whose keys are its folded values, and one "rare" id if any */
     json_t *result;

@@ -97,9 +97,6 @@ enum dr_code dr_tenant_drop_plan(struct dr_plan *p, struct dr_err *err)
     struct linked linked = {0};
     uint32_t count = 0;
     bool has_data = false;
-    if (walks == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = guard_job(p, err);
     for (uint32_t i = 0; rc == DR_OK && i < p->survey->collection_count; i++) {
         const struct dr_collection *c = &p->survey->collection[i];

@@ -44,6 +44,7 @@ struct open_request {
     size_t answer_bytes_max;
     bool is_kept; /* the whole answer, not only its head */
     struct dr_str kept;
+    bool is_out_of_memory; /* for `kept` */
     size_t head_len;
     char head[HEAD_BYTES]; /* the answer's first bytes */
     char failure[CURL_ERROR_SIZE];
@@ -77,7 +78,7 @@ static enum dr_code keep_authorities(struct dr_http *h, const char *path, struct
     }
     h->is_ca_folder = S_ISDIR(status.st_mode);
     h->ca_path = dr_strdup(path);
-    return h->ca_path == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 enum dr_code dr_http_create(const struct dr_http_config *config, struct dr_http **out,
@@ -87,9 +88,6 @@ enum dr_code dr_http_create(const struct dr_http_config *config, struct dr_http 
     *out = NULL;
     (void)pthread_once(&once, start_curl);
     struct dr_http *h = dr_calloc(1, sizeof *h);
-    if (h == NULL) {
-        return dr_fail_nomem(err);
-    }
     h->multi = curl_multi_init();
     if (h->multi == NULL) {
         dr_free(h);
@@ -168,10 +166,8 @@ static size_t take_answer(char *data, size_t one, size_t bytes, void *arg)
     if (r->answer_bytes > r->answer_bytes_max) {
         return 0; /* ends the request */
     }
-    if (r->is_kept) {
-        dr_str_addn(&r->kept, data, bytes);
-    }
-    return r->kept.is_short ? 0 : bytes;
+    r->is_out_of_memory = r->is_kept && !dr_str_try_add(&r->kept, data, bytes);
+    return r->is_out_of_memory ? 0 : bytes;
 }
 
 static enum dr_code check_url(const char *url, struct dr_err *err)
@@ -335,9 +331,6 @@ enum dr_code dr_http_start(struct dr_http *h, const struct dr_http_request *r, s
     assert(r->method != NULL && r->url != NULL);
     DR_TRY(check_url(r->url, err));
     struct open_request *open = dr_calloc(1, sizeof *open);
-    if (open == NULL) {
-        return dr_fail_nomem(err);
-    }
     open->tag = r->tag;
     open->take = r->take;
     open->answer_headers = r->answer_headers;
@@ -413,7 +406,7 @@ static void fill_answer(struct open_request *r, CURLcode code, struct dr_http_an
     out->is_untrusted = code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE;
     if (out->failure != DR_HTTP_NONE) {
         const char *text = r->failure[0] != '\0' ? r->failure : curl_easy_strerror(code);
-        if (r->kept.is_short) {
+        if (r->is_out_of_memory) {
             text = "there is not enough memory for the answer";
         } else if (code == CURLE_WRITE_ERROR) {
             (void)snprintf(out->detail, sizeof out->detail,

@@ -149,9 +149,6 @@ static enum dr_code read_url(struct dr_s3 *s3, const char *url, struct dr_err *e
     const char *path = dr_arena_printf(s3->arena, "%.*s/", len, rest);
     s3->bucket = dr_arena_printf(s3->arena, "%.*s", (int)bucket_len, bucket);
     s3->url = dr_arena_printf(s3->arena, "s3://%.*s", (int)bucket_len + len, bucket);
-    if (path == NULL || s3->bucket == NULL || s3->url == NULL) {
-        return dr_fail_nomem(err);
-    }
     s3->prefix = path + 1;
     if (len > PREFIX_BYTES_MAX + 1 || strstr(path, "//") != NULL || s3_has_dot_part(path)) {
         return dr_fail(err, DR_INPUT,
@@ -175,9 +172,6 @@ static enum dr_code read_endpoint(struct dr_s3 *s3, const struct s3_profile *pro
         return DR_OK;
     }
     char *copy = dr_arena_strdup(s3->arena, url);
-    if (copy == NULL) {
-        return dr_fail_nomem(err);
-    }
     dr_copy_trimmed(copy, strlen(url) + 1, url);
     copy[length_without_slashes(copy)] = '\0';
     if ((strncasecmp(copy, "http://", 7) != 0 && strncasecmp(copy, "https://", 8) != 0) ||
@@ -258,8 +252,8 @@ static enum dr_code read_settings(struct dr_s3 *s3, const struct s3_profile *pro
                              s3->attempts_max > ATTEMPTS_MAX)) {
         return dr_fail(err, DR_INPUT, "AWS_MAX_ATTEMPTS must be 1 to %d", ATTEMPTS_MAX);
     }
-    if (ca_file != NULL && (s3->ca_file = dr_arena_strdup(s3->arena, ca_file)) == NULL) {
-        return dr_fail_nomem(err);
+    if (ca_file != NULL) {
+        s3->ca_file = dr_arena_strdup(s3->arena, ca_file);
     }
     DR_TRY(
         read_endpoint(s3, profile, "AWS_ENDPOINT_URL_S3", "s3.endpoint_url", &s3->endpoint, err));
@@ -274,13 +268,10 @@ enum dr_code dr_s3_create(const char *url, struct dr_s3 **out, struct dr_err *er
     struct dr_http *probe = NULL;
     struct dr_s3 *s3 = dr_calloc(1, sizeof *s3);
     *out = NULL;
-    if (s3 == NULL) {
-        return dr_fail_nomem(err);
-    }
     pthread_mutex_init(&s3->lock, NULL);
     dr_mono_cond_init(&s3->renewed);
     s3->arena = dr_arena_create(1024);
-    enum dr_code rc = s3->arena == NULL ? dr_fail_nomem(err) : read_url(s3, url, err);
+    enum dr_code rc = read_url(s3, url, err);
     if (rc != DR_OK || (rc = s3_profile_init(&profile, err)) != DR_OK ||
         (rc = read_settings(s3, &profile, err)) != DR_OK ||
         (rc = read_variants(s3, &profile, err)) != DR_OK ||

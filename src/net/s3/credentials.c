@@ -190,9 +190,6 @@ static enum dr_code assume_role(struct search *s, const struct dr_str *form, str
     if (request.url == NULL) {
         request.url = s3_amazon_sts(s->s3, region, amazon);
     }
-    if (form->is_short) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = fetch(s, "STS", request, !s3_is_loopback(request.url), &body, err);
     /* STS also rejects a good token when it cannot get the keys of the token's issuer. */
     for (uint64_t n = 1;
@@ -279,9 +276,8 @@ static enum dr_code from_container(struct search *s, struct dr_err *err)
 {
     const char *path = s3_setting(NULL, "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", NULL);
     const char *url = s3_setting(NULL, "AWS_CONTAINER_CREDENTIALS_FULL_URI", NULL);
-    if (path != NULL &&
-        (url = dr_arena_printf(s->profile.arena, "http://169.254.170.2%s", path)) == NULL) {
-        return dr_fail_nomem(err);
+    if (path != NULL) {
+        url = dr_arena_printf(s->profile.arena, "http://169.254.170.2%s", path);
     }
     if (url == NULL) {
         return DR_OK;

@@ -36,7 +36,7 @@ static json_t *value_json(const char *value)
     json_t *json = json_string(value);
     if (json == NULL) {
         dr_str_add_percent(&encoded, value);
-        json = encoded.is_short ? NULL : json_pack("[s]", encoded.data);
+        json = json_pack("[s]", encoded.data);
     }
     return json;
 }
@@ -100,7 +100,7 @@ enum dr_code s3_facts_read(struct dr_s3 *s3, struct dr_s3_piece *piece, char *li
                               "bytes", (json_int_t)bytes, "headers", headers, "tags", tags);
     if (rc != DR_OK || facts == NULL) {
         json_decref(facts);
-        return rc != DR_OK ? rc : dr_fail_nomem(err);
+        return rc != DR_OK ? rc : dr_fail_text(err);
     }
     piece->facts = facts;
     return DR_OK;
@@ -118,7 +118,7 @@ static const char *tag_line(const json_t *tags, struct dr_arena *arena)
         dr_str_addc(&text, '=');
         dr_str_add_percent(&text, json_is_string(value) ? json_string_value(value) : "");
     }
-    const char *line = text.is_short ? NULL : dr_arena_strdup(arena, dr_str_text(&text));
+    const char *line = dr_arena_strdup(arena, dr_str_text(&text));
     return line;
 }
 
@@ -128,27 +128,23 @@ enum dr_code s3_lines_from_facts(const json_t *facts, struct s3_lines *out, stru
     const json_t *tags = json_object_get(facts, "tags"), *json = NULL;
     const char *name = NULL;
     size_t count = 0;
-    if ((out->arena = dr_arena_create(1024)) == NULL ||
-        (json_object_size(tags) > 0 && (out->line[count++] = tag_line(tags, out->arena)) == NULL)) {
-        return dr_fail_nomem(err);
+    out->arena = dr_arena_create(1024);
+    if (json_object_size(tags) > 0) {
+        out->line[count++] = tag_line(tags, out->arena);
     }
     json_object_foreach(json_object_get(facts, "headers"), name, json)
     {
         const char *text = json_string_value(json_is_array(json) ? json_array_get(json, 0) : json);
         char *value = dr_arena_strdup(out->arena, text == NULL ? "\n" : text);
-        if (value == NULL) {
-            return dr_fail_nomem(err);
-        }
         if ((json_is_array(json) && !dr_percent_decode(value)) || strpbrk(value, "\r\n") != NULL ||
             !is_copied(name) || strpbrk(name, "\r\n:; ") != NULL || count == S3_LINES_MAX) {
             return dr_fail(err, DR_INPUT, "the object's headers are malformed or too many");
         }
         if (strcmp(name, "content-type") == 0) {
             out->content_type = value;
-        } else if ((out->line[count++] = /* libcurl drops "name:", and sends "name;" as empty */
-                    dr_arena_printf(out->arena, "%s%s%s", name, value[0] == '\0' ? ";" : ": ",
-                                    value)) == NULL) {
-            return dr_fail_nomem(err);
+        } else {
+            out->line[count++] = /* libcurl drops "name:", and sends "name;" as empty */
+                dr_arena_printf(out->arena, "%s%s%s", name, value[0] == '\0' ? ";" : ": ", value);
         }
     }
     return DR_OK;

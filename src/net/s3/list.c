@@ -25,7 +25,7 @@ struct walk {
 static char *read_key(const struct walk *w, const struct s3_xml *parent, const char *element)
 {
     char *key = dr_arena_strdup(w->page.arena, s3_xml_text(parent, element));
-    if (key == NULL || !w->is_encoded) {
+    if (!w->is_encoded) {
         return key;
     }
     for (char *plus = key; (plus = strchr(plus, '+')) != NULL;) {
@@ -141,8 +141,7 @@ static enum dr_code walk(struct walk *w, struct dr_err *err)
     DR_AUTO(str) struct dr_str previous = {0};
     w->prefix = dr_asprintf("%s%s", w->s3->prefix, l->prefix == NULL ? "" : l->prefix);
     w->after = has_after ? dr_asprintf("%s%s", w->s3->prefix, l->after) : NULL;
-    enum dr_code rc =
-        w->prefix == NULL || (has_after && w->after == NULL) ? dr_fail_nomem(err) : DR_OK;
+    enum dr_code rc = DR_OK;
     for (bool has_more = true; rc == DR_OK && has_more;) {
         struct dr_str query = {0};
         if (!build_query(w, &query) || strcmp(dr_str_text(&query), dr_str_text(&previous)) == 0) {

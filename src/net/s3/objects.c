@@ -134,8 +134,7 @@ enum dr_code dr_s3_read(struct dr_s3 *s3, struct dr_s3_piece *piece, struct dr_e
         rc = dr_fail(err, DR_UNREACHABLE, "%.300s sent another range than was asked for", s3->url);
         goto out;
     }
-    rc = lines.is_short ? dr_fail_nomem(err)
-                        : s3_facts_read(s3, piece, lines.data, range.total, err);
+    rc = s3_facts_read(s3, piece, lines.data, range.total, err);
     if (rc == DR_OK && piece->bytes > 0) {
         piece->data = memmove(reply.http.body, reply.http.body + skipped, piece->bytes);
         reply.http.body = NULL;
@@ -190,7 +189,7 @@ enum dr_code dr_s3_put_new(struct dr_s3 *s3, const char *name, const void *data,
         limit_ms = limit_ms > spent_ms ? limit_ms - spent_ms : 1;
     }
     size_t got = 0;
-    DR_AUTO(free) char *stored = dr_malloc(bytes + 1);
+    DR_AUTO(free) char *stored = dr_try_malloc(bytes + 1);
     rc = stored == NULL ? dr_fail_nomem(err)
                         : dr_s3_get(s3, name, 0, stored, bytes + 1, limit_ms, &got, err);
     if (rc == DR_NOT_FOUND) {

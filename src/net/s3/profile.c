@@ -60,24 +60,17 @@ static void cut_comment(char *line)
     }
 }
 
-static bool add_setting(struct s3_profile *p, const char *group, const char *key, const char *value)
+static void add_setting(struct s3_profile *p, const char *group, const char *key, const char *value)
 {
     struct s3_setting *s = dr_arena_alloc(p->arena, sizeof *s);
-    if (s == NULL) {
-        return false;
-    }
     s->key = dr_arena_printf(p->arena, "%s%s%s", group, group[0] == '\0' ? "" : ".", key);
     s->value = dr_arena_strdup(p->arena, value);
-    if (s->key == NULL || s->value == NULL) {
-        return false;
-    }
     s->next = p->settings;
     p->settings = s;
-    return true;
 }
 
 /* Lines that are indented below "s3 =" get keys such as "s3.addressing_style". */
-static bool read_section(struct s3_profile *p, char *text, const char *kind, const char *name,
+static void read_section(struct s3_profile *p, char *text, const char *kind, const char *name,
                          bool *is_found)
 {
     bool is_inside = false;
@@ -98,12 +91,11 @@ static bool read_section(struct s3_profile *p, char *text, const char *kind, con
             if (value[0] == '\0' && group[0] == '\0') {
                 group = trim(line);
                 group_indent = indent;
-            } else if (!add_setting(p, group, trim(line), unquote(value))) {
-                return false;
+            } else {
+                add_setting(p, group, trim(line), unquote(value));
             }
         }
     }
-    return true;
 }
 
 static enum dr_code read_file(struct s3_profile *p, const char *kind, const char *name,
@@ -120,19 +112,16 @@ static enum dr_code read_file(struct s3_profile *p, const char *kind, const char
     if (dr_starts_with(path, "~/") && home != NULL) {
         path = dr_arena_printf(p->arena, "%s%s", home, path + 1);
     }
-    if (path == NULL) {
-        return dr_fail_nomem(err);
-    }
     if (access(path, F_OK) != 0 && (given == NULL || errno == ENOENT)) {
         return DR_OK;
     }
     char *text = NULL;
     DR_TRY(dr_text_load(path, S3_FILE_BYTES_MAX, &text, err));
     const size_t bytes = strlen(text);
-    const bool is_read = read_section(p, text, kind, name, is_found);
+    read_section(p, text, kind, name, is_found);
     explicit_bzero(text, bytes);
     dr_free(text);
-    return is_read ? DR_OK : dr_fail_nomem(err);
+    return DR_OK;
 }
 
 enum dr_code s3_profile_init(struct s3_profile *p, struct dr_err *err)
@@ -141,9 +130,6 @@ enum dr_code s3_profile_init(struct s3_profile *p, struct dr_err *err)
     bool is_found = false;
     *p = (struct s3_profile){.arena = dr_arena_create(4096),
                              .name = chosen == NULL ? "default" : chosen};
-    if (p->arena == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = read_file(p, "profile", p->name, &is_found, err);
     const char *services = s3_setting(p, NULL, "services");
     DR_TRY(rc);

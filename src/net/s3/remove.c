@@ -116,8 +116,7 @@ static enum dr_code send_bulk(struct removal *r, const struct dr_s3_version *ite
     dr_str_add(&body, "<Delete xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">");
     for (size_t i = 0; i < count; i++) {
         DR_AUTO(free) char *key = dr_asprintf("%s%s", r->s3->prefix, items[i].name);
-        body.is_short |= key == NULL;
-        if (key != NULL && fits_xml(key)) {
+        if (fits_xml(key)) {
             dr_str_add(&body, "<Object>");
             dr_html_add(&body, "Key", key);
             if (items[i].id != NULL) {
@@ -138,9 +137,6 @@ static enum dr_code send_bulk(struct removal *r, const struct dr_s3_version *ite
                                        .root = "DeleteResult",
                                        .limit_ms = r->limit_ms,
                                        .is_slow = true};
-    if (body.is_short) {
-        return dr_fail_nomem(err);
-    }
     return s3_send(r->s3, &request, reply, err);
 }
 
@@ -192,14 +188,10 @@ static enum dr_code delete_all(struct removal *r, struct versions *list, struct 
     return rc;
 }
 
-static enum dr_code add_version(struct removal *r, struct versions *list,
-                                struct dr_s3_version version, struct dr_err *err)
+static void add_version(struct removal *r, struct versions *list, struct dr_s3_version version)
 {
-    if (!DR_ARRAY_GROW_IN(r->arena, list->items, list->count, list->room)) {
-        return dr_fail_nomem(err);
-    }
+    DR_ARRAY_GROW_IN(r->arena, list->items, list->count, list->room);
     list->items[list->count++] = version;
-    return DR_OK;
 }
 
 static enum dr_code note_version(void *arg, const struct dr_s3_object *v, struct dr_err *err)
@@ -210,8 +202,8 @@ static enum dr_code note_version(void *arg, const struct dr_s3_object *v, struct
         return DR_OK;
     }
     const struct dr_s3_version kept = {.name = *name, .id = dr_arena_strdup(r->arena, v->version)};
-    return kept.id == NULL ? dr_fail_nomem(err)
-                           : add_version(r, v->is_latest ? &r->latest : &r->older, kept, err);
+    add_version(r, v->is_latest ? &r->latest : &r->older, kept);
+    return DR_OK;
 }
 
 static size_t folder_length(const char *name)
@@ -241,9 +233,6 @@ static enum dr_code find_versions(struct removal *r, struct dr_err *err)
             .prefix = dr_arena_printf(r->arena, "%.*s", (int)len, first),
             .limit_ms = r->limit_ms,
             .with_versions = true};
-        if (listing.prefix == NULL) {
-            return dr_fail_nomem(err);
-        }
         DR_TRY(dr_s3_list(r->s3, &listing, note_version, r, err));
     }
     return DR_OK;
@@ -268,7 +257,7 @@ static enum dr_code remove_names(struct removal *r, struct dr_err *err)
     DR_TRY(r->s3->versioning == S3_NOT_ASKED ? ask_for_versioning(r, err) : DR_OK);
     if (r->s3->versioning != S3_VERSIONED) {
         for (size_t i = 0; i < r->count; i++) {
-            DR_TRY(add_version(r, &r->latest, (struct dr_s3_version){.name = r->names[i]}, err));
+            add_version(r, &r->latest, (struct dr_s3_version){.name = r->names[i]});
         }
         DR_TRY(delete_all(r, &r->latest, err));
     }
@@ -294,13 +283,8 @@ enum dr_code dr_s3_remove(struct dr_s3 *s3, const char *const *names, size_t cou
                         .arena = dr_arena_create(16384),
                         .names = dr_memdup(names, count * sizeof *names),
                         .count = count};
-    enum dr_code rc = DR_OK;
-    if (r.arena == NULL || r.names == NULL) {
-        rc = dr_fail_nomem(err);
-    } else {
-        qsort(r.names, count, sizeof *r.names, dr_compare_texts);
-        rc = remove_names(&r, err);
-    }
+    qsort(r.names, count, sizeof *r.names, dr_compare_texts);
+    enum dr_code rc = remove_names(&r, err);
     dr_free(r.names);
     dr_arena_destroy(r.arena);
     return rc;
@@ -337,9 +321,7 @@ static enum dr_code note_hidden(void *arg, const struct dr_s3_object *v, struct 
     }
     r->s3->versioning = S3_VERSIONED;
     const char *name = dr_arena_strdup(r->arena, v->name);
-    if (name == NULL || !DR_ARRAY_GROW_IN(r->arena, r->names, r->count, r->room)) {
-        return dr_fail_nomem(err);
-    }
+    DR_ARRAY_GROW_IN(r->arena, r->names, r->count, r->room);
     r->names[r->count++] = name;
     return DR_OK;
 }
@@ -421,7 +403,7 @@ enum dr_code dr_s3_expiring_prefixes(struct dr_s3 *s3, json_t *list, struct dr_e
             (s3_xml_child(expiry, "Days") != NULL || s3_xml_child(expiry, "Date") != NULL ||
              s3_xml_child(rule, "NoncurrentVersionExpiration") != NULL) &&
             json_array_append_new(list, json_string(prefix)) != 0) {
-            rc = dr_fail_nomem(err);
+            rc = dr_fail_text(err);
         }
     }
     if (rc == DR_UNSUPPORTED ||

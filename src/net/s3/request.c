@@ -137,7 +137,7 @@ static enum dr_code send_signed(struct call *c, struct s3_reply *reply, struct d
     }
     int64_t left_ms = c->deadline - dr_mono_now();
     left_ms = left_ms > c->attempt_ms ? c->attempt_ms : left_ms;
-    struct s3_signing signing = {.arena = url.is_short ? NULL : dr_arena_create(1024),
+    struct s3_signing signing = {.arena = dr_arena_create(1024),
                                  .credentials = &c->credentials,
                                  .region = c->region,
                                  .method = r->method,
@@ -146,7 +146,7 @@ static enum dr_code send_signed(struct call *c, struct s3_reply *reply, struct d
                                  .content_type = type,
                                  .lines = headers,
                                  .count = count + (r->header != NULL)};
-    const char *authorization = signing.arena == NULL ? NULL : s3_sign(&signing);
+    const char *authorization = s3_sign(&signing);
     const struct dr_http_request request = {.authorization = authorization,
                                             .method = r->method,
                                             .url = url.data,
@@ -178,9 +178,7 @@ static enum dr_code attempt(struct call *c, struct s3_reply *reply, enum s3_reme
     }
     const bool is_data = c->request->answer_bytes > 0 && reply->http.status / 100 == 2;
     if (!is_data && reply->http.body != NULL) {
-        if ((reply->arena = dr_arena_create(16384)) == NULL) {
-            return dr_fail_nomem(err);
-        }
+        reply->arena = dr_arena_create(16384);
         reply->xml = s3_xml_parse(reply->arena, reply->http.body, reply->http.body_bytes);
         reply->error_code = s3_xml_text(reply->xml, "Code");
     }
@@ -251,7 +249,7 @@ static enum dr_code check_request(const struct dr_s3 *s3, const struct s3_reques
     if (r->name != NULL && s3_has_dot_part(r->name)) {
         return dr_fail(err, DR_INPUT, "a key cannot have \".\" or \"..\" between slashes");
     }
-    return r->query != NULL && r->query->is_short ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 enum dr_code s3_send(struct dr_s3 *s3, const struct s3_request *r, struct s3_reply *reply_out,

@@ -19,9 +19,6 @@ static char *make_canonical(struct dr_arena *arena, const char *line)
 {
     const size_t name_bytes = strcspn(line, ":;");
     char *out = dr_arena_strdup(arena, line);
-    if (out == NULL) {
-        return NULL;
-    }
     size_t len = 0;
     for (; len < name_bytes; len++) {
         out[len] = (char)tolower((unsigned char)line[len]);
@@ -57,16 +54,12 @@ static bool add_request_hash(const struct s3_signing *s, struct dr_str *names, s
     DR_AUTO(str) struct dr_str text = {0};
     unsigned char digest[DIGEST_BYTES] = {0};
     for (size_t i = 0; i < s->count; i++) {
-        if ((lines[i] = make_canonical(s->arena, s->lines[i])) == NULL) {
-            return false;
-        }
+        lines[i] = make_canonical(s->arena, s->lines[i]);
     }
     size_t count = s->count;
     if (s->content_type != NULL && s->content_type[0] != '\0') { /* an empty one is not sent */
         const char *line = dr_arena_printf(s->arena, "Content-Type: %s", s->content_type);
-        if (line == NULL || (lines[count++] = make_canonical(s->arena, line)) == NULL) {
-            return false;
-        }
+        lines[count++] = make_canonical(s->arena, line);
     }
     qsort(lines, count, sizeof *lines, compare_names);
     dr_str_addf(&text, "%s\n%.*s\n%s\n", s->method, path_bytes, path,
@@ -76,8 +69,7 @@ static bool add_request_hash(const struct s3_signing *s, struct dr_str *names, s
         dr_str_addf(names, "%s%.*s", i == 0 ? "" : ";", (int)strcspn(lines[i], ":"), lines[i]);
     }
     dr_str_addf(&text, "\n%s\n%s", dr_str_text(names), s->body_sha256);
-    const bool is_done = !text.is_short && !names->is_short &&
-                         EVP_Digest(text.data, text.len, digest, NULL, EVP_sha256(), NULL);
+    const bool is_done = EVP_Digest(text.data, text.len, digest, NULL, EVP_sha256(), NULL);
     dr_str_add_hex(out, digest, DIGEST_BYTES);
     return is_done;
 }
@@ -93,12 +85,12 @@ const char *s3_sign(struct s3_signing *s)
     s->lines[s->count++] = dr_arena_printf(s->arena, "Host: %.*s", (int)strcspn(host, "/"), host);
     s->lines[s->count++] = dr_arena_printf(s->arena, "x-amz-date: %s", moment);
     const char *scope = dr_arena_printf(s->arena, "%s/%s/s3/aws4_request", day, s->region);
-    if (scope == NULL || s->lines[s->count - 1] == NULL || s->lines[s->count - 2] == NULL) {
+    if (s->lines[s->count - 2] == NULL) {
         return NULL;
     }
     struct dr_str names = {0}, text = {0};
     dr_str_addf(&text, "AWS4-HMAC-SHA256\n%s\n%s\n", moment, scope);
-    bool is_done = add_request_hash(s, &names, &text) && !text.is_short;
+    bool is_done = add_request_hash(s, &names, &text);
     const char *const chain[] = {day, s->region, "s3", "aws4_request", text.data};
     unsigned char digest[DIGEST_BYTES] = {0};
     size_t secret_bytes = (size_t)snprintf(secret, sizeof secret, "AWS4%s", s->credentials->secret);
@@ -111,7 +103,7 @@ const char *s3_sign(struct s3_signing *s)
     dr_str_clear(&text);
     dr_str_add_hex(&text, digest, DIGEST_BYTES);
     const char *authorization =
-        !is_done || text.is_short
+        !is_done
             ? NULL
             : dr_arena_printf(s->arena,
                               "AWS4-HMAC-SHA256 Credential=%s/%s, SignedHeaders=%s, Signature=%s",

@@ -36,10 +36,7 @@ enum dr_code dr_s3_upload_create(struct dr_s3 *s3, const char *name, struct dr_s
 {
     struct dr_s3_upload *u = dr_calloc(1, sizeof *u);
     *out = NULL;
-    if (u == NULL || (u->name = dr_strdup(name)) == NULL) {
-        dr_free(u);
-        return dr_fail_nomem(err);
-    }
+    u->name = dr_strdup(name);
     u->s3 = s3;
     (void)snprintf(u->mark, sizeof u->mark, "%016" PRIx64, dr_random());
     dr_str_add(&u->part_list, "<CompleteMultipartUpload>");
@@ -83,8 +80,8 @@ static enum dr_code begin(struct dr_s3_upload *u, struct dr_err *err)
     const char *id = s3_xml_text(reply.xml, "UploadId");
     if (rc == DR_OK && id[0] == '\0') {
         rc = dr_fail(err, DR_IO, "%.300s gave no id for an upload", u->s3->url);
-    } else if (rc == DR_OK && (u->id = dr_strdup(id)) == NULL) {
-        rc = dr_fail_nomem(err);
+    } else if (rc == DR_OK) {
+        u->id = dr_strdup(id);
     }
     s3_reply_fini(&reply);
     return rc;
@@ -120,12 +117,11 @@ enum dr_code dr_s3_upload_write(struct dr_s3_upload *u, const void *data, size_t
             u->parts < EVEN_PARTS ? 0 : (u->parts - EVEN_PARTS) / PARTS_PER_DOUBLING;
         const size_t room = ((size_t)PART_BYTES << doublings) - u->pending.len;
         const size_t taken = bytes < room ? bytes : room;
-        dr_str_addn(&u->pending, next, taken);
-        next += taken;
-        bytes -= taken;
-        if (u->pending.is_short) {
+        if (!dr_str_try_add(&u->pending, next, taken)) {
             return dr_fail_nomem(err);
         }
+        next += taken;
+        bytes -= taken;
         if (taken == room) {
             DR_TRY(send_part(u, err));
         }
@@ -165,9 +161,6 @@ enum dr_code dr_s3_upload_finish(struct dr_s3_upload *u, struct dr_err *err)
     enum dr_code rc = u->pending.len > 0 ? send_part(u, err) : DR_OK;
     dr_str_add(&u->part_list, "</CompleteMultipartUpload>");
     DR_TRY(rc);
-    if (u->part_list.is_short) {
-        return dr_fail_nomem(err);
-    }
     struct s3_reply reply;
     const struct s3_request request = {.method = "POST",
                                        .header = u->condition,

@@ -26,10 +26,6 @@ static void begin_element(void *arg, const char *name, const char **attributes)
     struct builder *b = arg;
     struct s3_xml *element = dr_arena_alloc(b->arena, sizeof *element);
     const char *copy = dr_arena_strdup(b->arena, name);
-    if (element == NULL || copy == NULL) {
-        give_up(b);
-        return;
-    }
     *element = (struct s3_xml){.name = copy, .parent = b->open};
     if (b->previous != NULL) {
         b->previous->next = element;
@@ -50,7 +46,7 @@ static void end_element(void *arg, const char *name)
 {
     struct builder *b = arg;
     const char *text = dr_arena_strdup(b->arena, dr_str_text(&b->text));
-    if (b->has_failed || b->text.is_short || text == NULL) {
+    if (b->has_failed) {
         give_up(b);
         return;
     }

@@ -85,17 +85,15 @@ static enum dr_code begin(struct dr_sqldb *db, const struct dr_sql_age *x, struc
 
 static enum dr_code end(struct writing *w, enum dr_code rc, struct dr_err *err)
 {
-    const bool is_short = w->sql.is_short;
     dr_str_fini(&w->sql);
     dr_sql_table_destroy(w->table);
-    return rc == DR_OK && is_short ? dr_fail_nomem(err) : rc;
+    return rc;
 }
 
 static enum dr_code query(struct dr_sqldb *db, struct writing *w, dr_sqldb_row_fn row, void *arg,
                           struct dr_err *err)
 {
-    return w->sql.is_short ? dr_fail_nomem(err)
-                           : dr_sqldb_query(db, w->sql.data, NULL, 0, row, arg, err);
+    return dr_sqldb_query(db, w->sql.data, NULL, 0, row, arg, err);
 }
 
 static void add_template(struct writing *w, const char *text, int64_t cutoff_s)
@@ -163,8 +161,7 @@ static void add_probe(struct writing *w, struct probes *p, unsigned finds, const
     } else {
         dr_str_add(&w->sql, "max(CASE WHEN ");
     }
-    w->sql.is_short |= condition == NULL;
-    add_template(w, condition == NULL ? "" : condition, 0);
+    add_template(w, condition, 0);
     dr_str_add(&w->sql, p->is_indexed ? " LIMIT 1)" : " THEN 1 END)");
     p->finds[p->count++] = finds;
 }
@@ -358,9 +355,6 @@ static const char *describe(const struct writing *w)
 static enum dr_code choose_type(const struct writing *w, struct dr_sql_age *x, struct dr_err *err)
 {
     const char *place = dr_arena_printf(x->arena, "%s.%s", x->table, w->column->name);
-    if (place == NULL) {
-        return dr_fail_nomem(err);
-    }
     if (!may_hold_number(w) && x->seen == 1) {
         return dr_fail(err, DR_REFUSED,
                        "%s holds no time such as 2026-01-31 or 2026-01-31T10:00:00Z; select its "
@@ -377,7 +371,7 @@ static enum dr_code choose_type(const struct writing *w, struct dr_sql_age *x, s
         (is_epoch && x->seen == 1 && !x->has_placeholder)) {
         x->warning = dr_arena_printf(x->arena, "rows stay if %s does not hold plausible %s", place,
                                      dr_time_type_words(x->type));
-        return x->warning == NULL ? dr_fail_nomem(err) : rc;
+        return rc;
     }
     return rc;
 }
@@ -401,9 +395,6 @@ enum dr_code dr_sql_warn_of_spellings(struct dr_sqldb *db, const struct dr_sql_t
     }
     const char *sql = dr_arena_printf(
         a, "SELECT %s FROM %s WHERE 1 = 0 UNION SELECT 'a' UNION SELECT 'A'", c->quoted, t->quoted);
-    if (sql == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_sqldb_query(db, sql, NULL, 0, count_row, &rows, err));
     if (rows == 1) {
         *warning_out = dr_arena_printf(
@@ -441,7 +432,7 @@ enum dr_code dr_sql_age_settle(struct dr_sqldb *db, struct dr_sql_age *x, dr_wal
                      "ages, or leave out the tenants that have the default",
                      DR_SQL_EXPRESSION_BYTES_MAX / 4 * 3);
     }
-    if (rc == DR_OK && !w.sql.is_short) {
+    if (rc == DR_OK) {
         rc = dr_sql_translate(&own, "older_than", w.sql.data, x->arena, &x->condition, err);
     }
     return end(&w, rc, err);

@@ -142,9 +142,6 @@ static enum dr_code connect_now(struct dr_sqldb *db, struct dr_err *err)
     if (db->database == NULL) {
         db->database = dr_strdup(info.database);
         db->schema = dr_strdup(info.schema);
-        if (db->database == NULL || db->schema == NULL) {
-            return dr_fail_nomem(err);
-        }
     }
     db->info = info;
     db->info.database = db->database;
@@ -159,9 +156,8 @@ static enum dr_code open_as(enum dr_dialect dialect, const char *url, struct dr_
                             struct dr_err *err)
 {
     struct dr_sqldb *db = dr_calloc(1, sizeof *db);
-    enum dr_code rc = db == NULL || (db->url = dr_strdup(url)) == NULL
-                          ? dr_fail_nomem(err)
-                          : find_driver(dialect, &db->driver, err);
+    db->url = dr_strdup(url);
+    enum dr_code rc = find_driver(dialect, &db->driver, err);
     if (rc == DR_OK) {
         rc = connect_now(db, err);
     }
@@ -193,13 +189,13 @@ enum dr_code dr_sqldb_open(const char *url, struct dr_sqldb **out, struct dr_err
     return DR_OK;
 }
 
-/* `options` begins with &. The caller frees the result; NULL if memory is short. */
+/* `options` begins with &. The caller frees the result. */
 static char *join_options(const char *url, const struct dr_str *options)
 {
     const char *mark = strchr(url, '?');
     const bool is_open = mark != NULL && (mark[1] == '\0' || url[strlen(url) - 1] == '&');
-    if (options->is_short || options->len == 0) {
-        return options->is_short ? NULL : dr_strdup(url);
+    if (options->len == 0) {
+        return dr_strdup(url);
     }
     return dr_asprintf("%s%s%s", url, is_open ? "" : mark == NULL ? "?" : "&", options->data + 1);
 }
@@ -220,7 +216,7 @@ enum dr_code dr_sqldb_open_replica(const struct dr_sqldb *primary, const char *u
     }
     DR_AUTO(secret) char *whole = rc == DR_OK ? join_options(url, &options) : NULL;
     if (rc == DR_OK) {
-        rc = whole == NULL ? dr_fail_nomem(err) : open_as(parsed.dialect, whole, out, err);
+        rc = open_as(parsed.dialect, whole, out, err);
     }
     dr_text_wipe(resolved);
     dr_sqldb_url_fini(&parsed);
@@ -241,9 +237,8 @@ enum dr_code dr_sqldb_complete_url(const char *url, char **out, struct dr_err *e
     if (rc == DR_OK && driver != NULL && driver->complete != NULL) {
         rc = driver->complete(url, &options, NULL);
     }
-    if (rc == DR_OK && (options.len > 0 || options.is_short)) {
+    if (rc == DR_OK && (options.len > 0)) {
         *out = join_options(has_keywords ? "postgres://" : url, &options);
-        rc = *out == NULL ? DR_NOMEM : DR_OK;
     }
     dr_sqldb_url_fini(&parsed);
     char *more = NULL;
@@ -278,16 +273,11 @@ enum dr_code dr_sqldb_open_any(const char *url, struct dr_sqldb **out, struct dr
                                : dr_sqldb_open(url, out, err);
 }
 
-enum dr_code dr_sqldb_wrap(const struct dr_sqldb_driver *driver, void *impl,
-                           const struct dr_sqldb_info *info, struct dr_sqldb **out,
-                           struct dr_err *err)
+void dr_sqldb_wrap(const struct dr_sqldb_driver *driver, void *impl,
+                   const struct dr_sqldb_info *info, struct dr_sqldb **out)
 {
     *out = dr_malloc(sizeof **out);
-    if (*out == NULL) {
-        return dr_fail_nomem(err);
-    }
     **out = (struct dr_sqldb){.driver = driver, .impl = impl, .is_borrowed = true, .info = *info};
-    return DR_OK;
 }
 
 void dr_sqldb_close(struct dr_sqldb *db)

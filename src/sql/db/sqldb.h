@@ -210,9 +210,8 @@ struct dr_sqldb_driver {
     enum dr_code (*send)(void *impl, struct dr_sqldb_call *call, size_t count, struct dr_err *err);
 };
 /* A connection on an `impl` that the caller has opened, and closes after this connection. */
-DR_MUST enum dr_code dr_sqldb_wrap(const struct dr_sqldb_driver *driver, void *impl,
-                                   const struct dr_sqldb_info *info, struct dr_sqldb **out,
-                                   struct dr_err *err);
+void dr_sqldb_wrap(const struct dr_sqldb_driver *driver, void *impl,
+                   const struct dr_sqldb_info *info, struct dr_sqldb **out);
 const struct dr_sqldb_driver *dr_sqldb_sqlite(void);
 const struct dr_sqldb_driver *dr_sqldb_mariadb(void);
 const struct dr_sqldb_driver *dr_sqldb_postgres(void);

@@ -24,10 +24,10 @@ static json_t *member(json_t *object, const struct dr_value *value, uint32_t cou
 {
     DR_AUTO(str) struct dr_str key = {0};
     dr_values_encode(value, count, &key);
-    if (!key.is_short && make != NULL && json_object_getn(object, key.data, key.len) == NULL) {
+    if (make != NULL && json_object_getn(object, key.data, key.len) == NULL) {
         (void)json_object_setn_new_nocheck(object, key.data, key.len, make());
     }
-    json_t *found = key.is_short ? NULL : json_object_getn(object, key.data, key.len);
+    json_t *found = json_object_getn(object, key.data, key.len);
     return found;
 }
 
@@ -36,9 +36,8 @@ static enum dr_code append_row(void *rows, const struct dr_value *value, uint32_
 {
     DR_AUTO(str) struct dr_str row = {0};
     dr_values_encode(value, count, &row);
-    const bool is_kept =
-        !row.is_short && json_array_append_new(rows, json_stringn_nocheck(row.data, row.len)) == 0;
-    return is_kept ? DR_OK : dr_fail_nomem(err);
+    const bool is_kept = json_array_append_new(rows, json_stringn_nocheck(row.data, row.len)) == 0;
+    return is_kept ? DR_OK : dr_fail_text(err);
 }
 
 static bool is_same_text(const struct dr_value *a, const struct dr_value *b)
@@ -147,7 +146,6 @@ static void add_named(const char *sql, const struct dr_value *table, struct dr_s
         dr_str_addn(&name, table[i].data, table[i].len);
         dr_sql_quote_name(out, dr_str_text(&name));
         dr_str_add(out, i == 0 ? "." : mark + strlen(name_mark));
-        out->is_short = out->is_short || name.is_short;
     }
 }
 
@@ -183,8 +181,7 @@ static enum dr_code ask_one(struct dr_sqldb *db, const char *sql, const struct d
     }
     DR_AUTO(str) struct dr_str text = {0};
     add_named(sql, param, &text);
-    const enum dr_code rc =
-        text.is_short ? dr_fail_nomem(err) : dr_sqldb_query(db, text.data, NULL, 0, row, arg, err);
+    const enum dr_code rc = dr_sqldb_query(db, text.data, NULL, 0, row, arg, err);
     if (rc == DR_NOT_FOUND || rc == DR_DENIED) {
         dr_err_clear(err);
         return DR_OK;
@@ -202,9 +199,6 @@ static enum dr_code run_batch(struct dr_sqldb *db, const struct dr_value *query,
     }
     DR_AUTO(str) struct dr_str sql = {0};
     add_statement(query, count, b, &sql);
-    if (sql.is_short) {
-        return dr_fail_nomem(err);
-    }
     return dr_sqldb_query(db, sql.data, b->param, b->param_count, keep_row, b, err);
 }
 
@@ -222,7 +216,7 @@ static enum dr_code send_batch(struct dr_sqldb *db, const struct dr_value *query
     json_t *rows;
     json_object_keylen_foreach(rc == DR_OK ? more : NULL, table, bytes, rows)
     {
-        rc = json_object_setn_nocheck(answers, table, bytes, rows) == 0 ? rc : dr_fail_nomem(err);
+        rc = json_object_setn_nocheck(answers, table, bytes, rows) == 0 ? rc : dr_fail_text(err);
     }
     b->table_count = 0;
     return rc;
@@ -299,7 +293,7 @@ static enum dr_code show_rows(const json_t *rows, dr_sqldb_row_fn row, void *arg
                               struct dr_err *err)
 {
     if (rows == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     for (size_t i = 0; i < json_array_size(rows); i++) {
         const json_t *text = json_array_get(rows, i);
@@ -362,7 +356,7 @@ enum dr_code dr_sqldb_catalog_text(struct dr_sqldb *db, const char *sql,
         (void)json_array_append_new(known, json_string_nocheck(text));
     }
     *out = dr_arena_strdup(a, text);
-    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 /* ---- expected tables ---- */
@@ -458,9 +452,8 @@ enum dr_code dr_sqldb_may_prepare(struct dr_sqldb *db, const char *statement, bo
         dr_str_addc(&sql, *at);
     }
     dr_str_addc(&sql, '\'');
-    enum dr_code rc = statement == NULL || sql.is_short
-                          ? dr_fail_nomem(err)
-                          : dr_sqldb_exec(db, dr_str_text(&sql), NULL, 0, NULL, err);
+    enum dr_code rc = statement == NULL ? dr_fail_nomem(err)
+                                        : dr_sqldb_exec(db, dr_str_text(&sql), NULL, 0, NULL, err);
     *may_out = rc != DR_DENIED;
     if (rc == DR_OK || rc == DR_NOMEM || !dr_sqldb_is_alive(db)) {
         return rc;

@@ -43,6 +43,6 @@ DR_MUST enum dr_code dr_sqldb_catalog_text(struct dr_sqldb *db, const char *sql,
 const char *sqldb_url_of(const struct dr_sqldb *db); /* sqldb.c; NULL for a wrapped connection */
 
 /* MariaDB and MySQL: preparing a statement checks its privileges, those of roles included, and runs
- * nothing. A NULL statement is a failed allocation. */
+ * nothing. */
 DR_MUST enum dr_code dr_sqldb_may_prepare(struct dr_sqldb *db, const char *statement, bool *may_out,
                                           struct dr_err *err);

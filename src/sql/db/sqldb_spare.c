@@ -111,7 +111,7 @@ bool sqldb_spare_keep(const char *url, const struct sqldb_spare *spare)
             slots[i].url = dr_strdup(url);
             slots[i].spare = *spare;
             slots[i].spare.needs_reset = false;
-            is_kept = slots[i].url != NULL;
+            is_kept = true;
         }
     }
     (void)pthread_mutex_unlock(&mutex);

@@ -157,19 +157,16 @@ const char *dr_sql_tls_name(enum dr_sql_tls tls)
     return names[tls];
 }
 
-static enum dr_code set_text(char **to, const char *value, struct dr_err *err)
+static void set_text(char **to, const char *value)
 {
     dr_text_wipe(*to);
     *to = dr_strdup(value);
-    return *to == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
-static enum dr_code pass_on(struct dr_sqldb_url *u, const char *name, const char *value,
-                            struct dr_err *err)
+static void pass_on(struct dr_sqldb_url *u, const char *name, const char *value)
 {
     dr_str_addn(&u->libpq, name, strlen(name) + 1);
     dr_str_addn(&u->libpq, value, strlen(value) + 1);
-    return u->libpq.is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
 /* ---- schemas ---- */
@@ -205,14 +202,12 @@ static enum dr_code set_schemas(const struct reader *r, const char *list, bool i
         const char *text = is_one ? list : dr_str_text(&name);
         dr_str_add(&path, path.len > 0 ? ", " : "");
         dr_sql_quote_name(&path, text);
-        if (name.is_short || path.is_short) {
-            return dr_fail_nomem(r->err);
-        }
         if (u->schema == NULL && strcmp(text, "$user") != 0) {
-            DR_TRY(set_text(&u->schema, text, r->err));
+            set_text(&u->schema, text);
         }
     }
-    return set_text(&u->search_path, dr_str_text(&path), r->err);
+    set_text(&u->search_path, dr_str_text(&path));
+    return DR_OK;
 }
 
 /* "-c search_path=a,b -c ...", where a backslash keeps a space. The last one counts. */
@@ -229,9 +224,6 @@ static enum dr_code find_schemas(const struct reader *r, const char *options)
     for (; at != NULL && *at != '\0' && *at != ' '; at++) {
         at += *at == '\\' && at[1] != '\0';
         dr_str_addc(&list, *at);
-    }
-    if (list.is_short) {
-        return dr_fail_nomem(r->err);
     }
     return list.len == 0 ? DR_OK : set_schemas(r, list.data, false);
 }
@@ -272,7 +264,10 @@ static enum dr_code set_port(const struct reader *r, const char *value)
     } else if (r->u->dialect != DR_SQL_POSTGRES || value[strspn(value, "0123456789,")] != '\0') {
         return fail_option(r, "is not a port from 1 to 65535");
     }
-    return r->u->dialect == DR_SQL_POSTGRES ? pass_on(r->u, "port", value, r->err) : DR_OK;
+    if (r->u->dialect == DR_SQL_POSTGRES) {
+        pass_on(r->u, "port", value);
+    }
+    return DR_OK;
 }
 
 static enum dr_code apply_rule(struct reader *r, const struct rule *rule, const char *name,
@@ -282,18 +277,21 @@ static enum dr_code apply_rule(struct reader *r, const struct rule *rule, const 
     uint64_t n = 0;
     switch (rule->action) {
     case TEXT:
-        return set_text((char **)(void *)((char *)u + rule->number), value, r->err);
+        set_text((char **)(void *)((char *)u + rule->number), value);
+        return DR_OK;
     case SERVER_OPTIONS:
         for (char *plus = value; !r->is_libpq && (plus = strchr(plus, '+')) != NULL;) {
             *plus = ' ';
         }
         DR_TRY(find_schemas(r, value));
-        return pass_on(u, rule->target, value, r->err);
+        pass_on(u, rule->target, value);
+        return DR_OK;
     case LIBPQ:
-        return pass_on(u, rule->target, value, r->err);
+        pass_on(u, rule->target, value);
+        return DR_OK;
     case SERVER_TYPE:
-        return pass_on(u, rule->target, is_among(value, " primary master ") ? "read-write" : "any",
-                       r->err);
+        pass_on(u, rule->target, is_among(value, " primary master ") ? "read-write" : "any");
+        return DR_OK;
     case FLOOR:
         return raise_tls(r, value, (enum dr_sql_tls)rule->number);
     case SSL: /* PostgreSQL's JDBC driver verifies the name by default */
@@ -352,9 +350,11 @@ static enum dr_code set_option(struct reader *r, const char *name, char *value)
     if (dr_starts_with(name, "drover.") || (r->is_jdbc && is_harmless_to_skip(name))) {
         return DR_OK;
     }
-    return r->u->dialect == DR_SQL_POSTGRES
-               ? pass_on(r->u, name, value, r->err)
-               : fail_option(r, "is unknown; see the manual's page \"Connecting\"");
+    if (r->u->dialect != DR_SQL_POSTGRES) {
+        return fail_option(r, "is unknown; see the manual's page \"Connecting\"");
+    }
+    pass_on(r->u, name, value);
+    return DR_OK;
 }
 
 static enum dr_code read_options(struct reader *r, struct dr_url_part rest)
@@ -385,33 +385,33 @@ static enum dr_code read_hosts(struct dr_sqldb_url *u, struct dr_url_part rest, 
     DR_AUTO(str) struct dr_str hosts = {0};
     DR_AUTO(str) struct dr_str ports = {0};
     DR_AUTO(free) char *host = NULL;
-    enum dr_code rc = DR_OK;
     size_t count = 0;
-    for (; rc == DR_OK && rest.at != NULL; count++) {
+    for (; rest.at != NULL; count++) {
         struct dr_url_part part;
         uint32_t port = 0;
         const char *mistake = dr_url_address(dr_url_next(&rest, ','), &part, &port);
-        rc = mistake != NULL ? fail_url(err, mistake) : dr_url_decode(part, &host, err);
-        if (rc == DR_OK && count == 0) {
+        if (mistake != NULL) {
+            return fail_url(err, mistake);
+        }
+        DR_TRY(dr_url_decode(part, &host, err));
+        if (count == 0) {
             u->port = port;
             u->has_port = port != 0;
-            rc = part.len > 0 ? set_text(&u->host, host, err) : DR_OK;
+            if (part.len > 0) {
+                set_text(&u->host, host);
+            }
         }
         dr_str_addf(&hosts, ",%s", host == NULL ? "" : host);
         dr_str_addf(&ports, ",%u", port == 0 ? PORT_POSTGRES : port);
     }
-    if (hosts.is_short || ports.is_short) {
-        return dr_fail_nomem(err);
-    }
-    DR_TRY(rc);
     if (count > 1) {
         if (u->dialect != DR_SQL_POSTGRES) {
             return fail_url(err, "MariaDB and MySQL take one host");
         }
-        DR_TRY(pass_on(u, "host", hosts.data + 1, err));
+        pass_on(u, "host", hosts.data + 1);
     }
     if (count > 1) {
-        DR_TRY(pass_on(u, "port", ports.data + 1, err));
+        pass_on(u, "port", ports.data + 1);
     }
     return DR_OK;
 }
@@ -479,11 +479,14 @@ enum dr_code dr_sqldb_url_parse(const char *text, struct dr_sqldb_url *out, stru
         return DR_OK;
     }
     const char *value = getenv(out->password_env);
-    return value != NULL ? set_text(&out->password, value, err)
-                         : dr_fail(err, DR_INPUT,
-                                   "the SQL server's URL names the environment variable %.64s for "
-                                   "its password, but it is not set",
-                                   out->password_env);
+    if (value == NULL) {
+        return dr_fail(err, DR_INPUT,
+                       "the SQL server's URL names the environment variable %.64s for "
+                       "its password, but it is not set",
+                       out->password_env);
+    }
+    set_text(&out->password, value);
+    return DR_OK;
 }
 
 void dr_sqldb_url_fini(struct dr_sqldb_url *u)

@@ -20,9 +20,6 @@ static enum dr_code keep_first(void *arg, const struct dr_value *value, uint32_t
     *f->out = value[0];
     if (value[0].type == DR_V_TEXT || value[0].type == DR_V_BLOB) {
         char *copy = dr_arena_alloc(f->a, value[0].len + 1);
-        if (copy == NULL) {
-            return dr_fail_nomem(err);
-        }
         if (value[0].len > 0) {
             memcpy(copy, value[0].data, value[0].len);
         }

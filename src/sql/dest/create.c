@@ -111,7 +111,7 @@ static enum dr_code add_history_create(struct dr_sqldb *db, const struct dr_sql_
                                    .table = shape->table,
                                    .has_key = true};
     if (own == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     DR_TRY(knows_types(db, shape, &create.has_user_types, err));
     return dr_sql_add_create(&create, sql, err);
@@ -150,7 +150,7 @@ enum dr_code dest_add_create(struct dr_sqldb *db, const char *schema,
         return add_history_create(db, shape, sql, err);
     }
     dest_add_ledger_create(db, schema, sql);
-    return sql->is_short ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 enum dr_code dr_dest_restrict(struct dr_sqldb *source, const struct dr_dest_table *from,
@@ -179,5 +179,5 @@ enum dr_code dr_dest_restrict(struct dr_sqldb *source, const struct dr_dest_tabl
     }
     dr_str_clear(sql);
     dr_str_addn(sql, found.data, found.len);
-    return sql->is_short ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }

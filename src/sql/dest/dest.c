@@ -28,9 +28,6 @@ enum dr_code dr_dest_create(const char *job, const char *op_uid, struct dr_dest 
 {
     struct dr_dest *d = dr_calloc(1, sizeof *d);
     *out = d;
-    if (d == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = dr_json_parse_upto("stored job", job, strlen(job), strlen(job), &d->job, err);
     d->op_uid = op_uid;
     d->to = (struct dr_dest_table){dr_json_get_text(d->job, "dest"),
@@ -62,7 +59,7 @@ static enum dr_code connect_once(struct dr_dest *d, struct dr_err *err)
     if (d->loader == NULL) {
         d->loader = dr_sql_loader_create(d->db);
     }
-    return d->loader == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 /* Every call ends here. */
@@ -156,9 +153,6 @@ static enum dr_code create_tables(struct dr_dest *d, const char *source_url, con
     struct dr_sql_shape shape;
     struct dr_dest_table from = {0};
     DR_AUTO(json) json_t *schema = NULL;
-    if (a == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_json_parse_upto("schema", text, strlen(text), strlen(text), &schema, err));
     DR_TRY(dest_read_shape(schema, a, &shape, err));
     const bool is_postgres = shape.engine != NULL && strcmp(shape.engine, "postgresql") == 0;
@@ -270,10 +264,7 @@ static enum dr_code begin_change(struct dr_dest *d, uint64_t frame, const struct
     struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
     *c = (struct change){.rows = {.range = &c->range, .batch = batch, .arena = a},
                          .range.collection = d->to.table};
-    bool *is_held = a == NULL ? NULL : dr_arena_alloc(a, batch->count + 1);
-    if (is_held == NULL) {
-        return dr_fail_nomem(err);
-    }
+    bool *is_held = dr_arena_alloc(a, batch->count + 1);
     DR_TRY(dr_sql_batch_decode(&c->rows, d->to.schema, d->to.table, err));
     if (c->rows.shape.column_count == 0) {
         return dr_fail(err, DR_CORRUPT, "the archived rows have no schema");
@@ -339,10 +330,8 @@ static enum dr_code take_outcome(struct change *c, uint64_t i, struct dr_err *er
     }
     reject.key = dr_arena_strdup(batch->arena, reject.key == NULL ? "{}" : reject.key);
     reject.reason = dr_arena_printf(batch->arena, "%.*s", bytes, reject.reason);
-    batch->item[i].reject = reject.key == NULL || reject.reason == NULL
-                                ? NULL
-                                : dr_arena_memdup(batch->arena, &reject, sizeof reject);
-    return batch->item[i].reject == NULL ? dr_fail_nomem(err) : DR_OK;
+    batch->item[i].reject = dr_arena_memdup(batch->arena, &reject, sizeof reject);
+    return DR_OK;
 }
 
 enum dr_code dr_dest_put(struct dr_dest *d, uint64_t frame, const struct dr_batch *batch,

@@ -81,16 +81,12 @@ enum dr_code dest_entry_lock(struct dest_entry *e, struct dr_err *err)
                 " (operation, frame, checksum, history_table, items, moved_on) VALUES (?, %" PRId64
                 ", %" PRId64 ", ?, '0', CURRENT_DATE) %s",
                 e->frame, e->checksum, dialects[dialect].unless_there);
-    enum dr_code rc = sql.is_short ? dr_fail_nomem(err)
-                                   : dr_sqldb_exec(e->db, dr_str_text(&sql), param, 2, NULL, err);
+    enum dr_code rc = dr_sqldb_exec(e->db, dr_str_text(&sql), param, 2, NULL, err);
     dr_str_clear(&sql);
     add_head(e, "SELECT items FROM ", &sql);
     add_where(e, &sql);
     dr_str_add(&sql, dialects[dialect].lock);
     DR_TRY(rc);
-    if (sql.is_short) {
-        return dr_fail_nomem(err);
-    }
     return dr_sqldb_query(e->db, dr_str_text(&sql), param, 1, take_runs, e, err);
 }
 
@@ -125,9 +121,6 @@ enum dr_code dest_entry_save(const struct dest_entry *e, struct dr_err *err)
         add_head(e, "DELETE FROM ", &sql);
     }
     add_where(e, &sql);
-    if (sql.is_short) {
-        return dr_fail_nomem(err);
-    }
     return dr_sqldb_exec(e->db, dr_str_text(&sql), &operation, 1, NULL, err);
 }
 
@@ -137,8 +130,5 @@ enum dr_code dest_entry_exists(const struct dest_entry *e, bool *out, struct dr_
     DR_AUTO(str) struct dr_str sql = {0};
     add_head(e, "SELECT 1 FROM ", &sql);
     add_where(e, &sql);
-    if (sql.is_short) {
-        return dr_fail_nomem(err);
-    }
     return dest_ask(e->db, dr_str_text(&sql), &operation, 1, out, err);
 }

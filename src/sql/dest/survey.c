@@ -55,9 +55,6 @@ static enum dr_code check_folder(struct survey *x, const char *file, struct dr_e
     const char *slash = strrchr(file, '/');
     const char *folder =
         slash == NULL ? "." : dr_arena_printf(x->arena, "%.*s/", (int)(slash - file), file);
-    if (folder == NULL) {
-        return dr_fail_nomem(err);
-    }
     return access(folder, W_OK | X_OK) == 0
                ? DR_OK
                : dr_fail(err, DR_REFUSED, "its folder is missing or not writable");
@@ -81,7 +78,7 @@ static enum dr_code choose_schema(struct survey *x, struct dr_err *err)
     bool is_there = false;
     if (dot != NULL && dot[1] != '\0') {
         const char *first = dr_arena_printf(x->arena, "%.*s", (int)(dot - to->table), to->table);
-        enum dr_code rc = first == NULL ? dr_fail_nomem(err) : has_schema(x, first, &is_there, err);
+        enum dr_code rc = has_schema(x, first, &is_there, err);
         if (rc != DR_OK || is_there) {
             *to = (struct dr_dest_table){to->url, first, dot + 1};
             return rc;
@@ -92,9 +89,6 @@ static enum dr_code choose_schema(struct survey *x, struct dr_err *err)
                        first);
     }
     to->schema = to->schema != NULL ? to->schema : dr_arena_strdup(x->arena, own);
-    if (to->schema == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(has_schema(x, to->schema, &is_there, err));
     return is_there
                ? DR_OK
@@ -124,9 +118,6 @@ static enum dr_code open_destination(struct survey *x, struct dr_err *err)
         struct dr_store_identity identity = {0};
         rc = dr_identity_read_sql(x->db, &(unsigned){0}, &identity, err);
         x->s->identity = dr_arena_strdup(x->arena, identity.database);
-        if (x->s->identity == NULL) {
-            return dr_fail_nomem(err);
-        }
     }
     return rc == DR_OK ? choose_schema(x, err) : rc;
 }
@@ -270,9 +261,7 @@ static enum dr_code check_columns(struct survey *x, struct dr_err *err)
     const struct dr_sql_load load = {
         .part = &part, .part_count = 1, .restore = &restore, .arena = x->arena, .is_history = true};
     struct dr_sql_loader *loader = dr_sql_loader_create(x->db);
-    enum dr_code rc = loader == NULL || restore.differences == NULL
-                          ? dr_fail_nomem(err)
-                          : dr_sql_load(loader, &load, err);
+    enum dr_code rc = dr_sql_load(loader, &load, err);
     for (size_t i = 0; rc == DR_OK && i < json_array_size(restore.differences); i++) {
         rc = judge_difference(x, json_array_get(restore.differences, i), err);
     }
@@ -390,9 +379,6 @@ static enum dr_code need_rows(const struct survey *x, const char *table, const c
         {"UPDATE", dr_arena_printf(x->arena, "UPDATE %s SET items = ''", name)},
     };
     size_t count = sizeof needs / sizeof needs[0] - (strcmp(table, DEST_LEDGER) != 0);
-    if (text.is_short) {
-        return dr_fail_nomem(err);
-    }
     for (size_t i = 0; i < count; i++) {
         DR_TRY(need(x, needs[i].privilege, table, needs[i].sql, err));
     }
@@ -420,9 +406,6 @@ static enum dr_code need_history_rows(const struct survey *x, struct dr_err *err
             dr_str_add(&values, "NULL");
         }
     }
-    if (columns.is_short || values.is_short) {
-        return dr_fail_nomem(err);
-    }
     return need_rows(x, x->s->dest.table, dr_str_text(&columns), dr_str_text(&values), err);
 }
 
@@ -433,7 +416,7 @@ static enum dr_code need_create(const struct survey *x, bool is_ledger, struct d
     bool may = true;
     DR_TRY(dest_add_create(x->db, x->s->dest.schema, is_ledger ? NULL : &x->shape, &sql, err));
     if (x->dialect == DR_SQL_MARIADB) {
-        DR_TRY(dr_sqldb_may_prepare(x->db, sql.is_short ? NULL : dr_str_text(&sql), &may, err));
+        DR_TRY(dr_sqldb_may_prepare(x->db, dr_str_text(&sql), &may, err));
     } else if (x->dialect == DR_SQL_POSTGRES) {
         DR_TRY(dest_ask(x->db, "SELECT has_schema_privilege(?::text, 'CREATE')", &schema, 1, &may,
                         err));
@@ -533,7 +516,7 @@ static enum dr_code describe_source(struct survey *x, struct dr_err *err)
     DR_TRY(dr_sql_table_describe(x->source, from->schema, from->table, &x->from, err));
     json_t *tables = json_pack("[o]", dr_sql_table_json(x->from));
     x->schema = tables == NULL ? NULL : dr_sql_schema_json(x->source, tables);
-    return x->schema == NULL ? dr_fail_nomem(err) : DR_OK;
+    return x->schema == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code dr_dest_survey(struct dr_dest_survey *s, struct dr_arena *a, struct dr_err *err)
@@ -549,7 +532,7 @@ enum dr_code dr_dest_survey(struct dr_dest_survey *s, struct dr_arena *a, struct
     s->new_ledger = x.ledger == NULL ? DEST_LEDGER : NULL;
     s->takes_doubles = x.shape.key.count == 0 || (x.table != NULL && find_moved_unique(&x) == NULL);
     s->warning = x.warning.len == 0 ? NULL : dr_arena_strdup(a, dr_str_text(&x.warning));
-    if (rc == DR_OK && (x.warning.is_short || (x.warning.len > 0 && s->warning == NULL))) {
+    if (rc == DR_OK && (x.warning.len > 0 && s->warning == NULL)) {
         rc = dr_fail_nomem(err);
     }
     dr_str_fini(&x.warning);

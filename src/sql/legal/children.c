@@ -75,20 +75,18 @@ static enum dr_code widen(json_t *to, const json_t *from, const struct dr_sql_ta
                 "too many foreign keys lead to %s; hold the tables that matter one by one",
                 parent->name);
         }
-        if (text.is_short || json_object_set_new(to, forms[i], json_string(text.data)) != 0) {
-            return dr_fail_nomem(err);
-        }
+        DR_TRY(dr_json_set(to, forms[i], json_string(text.data), err));
     }
     return DR_OK;
 }
 
-/* A table's member in one of the descent's lists, which is added if it is missing. NULL when memory
- * is short. */
+/* A table's member in one of the descent's lists, which is added if it is missing. NULL if a text
+ * is not UTF-8. */
 static json_t *rows_of(json_t *list, const char *schema, const char *name)
 {
     DR_AUTO(free) char *key = dr_asprintf("%s.%s", schema, name);
-    json_t *rows = key == NULL ? NULL : json_object_get(list, key);
-    if (key != NULL && rows == NULL) {
+    json_t *rows = json_object_get(list, key);
+    if (rows == NULL) {
         rows = json_pack("{s:s, s:s}", "database", schema, "table", name);
         rows = json_object_set_new(list, key, rows) == 0 ? rows : NULL;
     }
@@ -126,7 +124,7 @@ static enum dr_code descend(struct descent *d, json_t *rows, struct dr_err *err)
 {
     struct dr_sql_table *t = NULL;
     enum dr_code rc =
-        rows == NULL || json_object_set_new(rows, "is_seen", json_true()) != 0 ? dr_fail_nomem(err)
+        rows == NULL || json_object_set_new(rows, "is_seen", json_true()) != 0 ? dr_fail_text(err)
         : ++d->depth > DEPTH_MAX
             ? dr_fail(err, DR_INPUT, "more than %d levels of tables depend on each other",
                       DEPTH_MAX)
@@ -135,7 +133,7 @@ static enum dr_code descend(struct descent *d, json_t *rows, struct dr_err *err)
     for (uint32_t i = 0; rc == DR_OK && t != NULL && i < t->child_count; i++) {
         const struct dr_sql_foreign_key *k = &t->child[i];
         if (!k->is_self && children_of(d->found, k) == NULL) {
-            rc = dr_fail_nomem(err);
+            rc = dr_fail_text(err);
         } else if (!is_visible(k) && d->is_strict) {
             rc = dr_fail(err, DR_DENIED, "%s.%s refers to %s, and this login cannot read it",
                          k->child_schema, k->child_table, t->name);
@@ -145,10 +143,11 @@ static enum dr_code descend(struct descent *d, json_t *rows, struct dr_err *err)
         }
     }
     d->depth--;
-    if (rc != DR_OK || !DR_ARRAY_GROW(d->table, d->count, d->room)) {
+    if (rc != DR_OK) {
         dr_sql_table_destroy(t);
-        return rc != DR_OK ? rc : dr_fail_nomem(err);
+        return rc;
     }
+    DR_ARRAY_GROW(d->table, d->count, d->room);
     d->table[d->count++] = t;
     return DR_OK;
 }
@@ -164,7 +163,7 @@ static enum dr_code pass_on(struct descent *d, const struct dr_sql_table *t, jso
         if (k->is_self && is_visible(k)) {
             DR_AUTO(json) json_t *before = json_copy(rows);
             if (before == NULL || json_object_set_new(rows, "is_tree", json_true()) != 0) {
-                return dr_fail_nomem(err);
+                return dr_fail_text(err);
             }
             DR_TRY(widen(rows, before, t, k, err));
         }
@@ -221,7 +220,7 @@ enum dr_code hold_find_children(struct dr_sqldb *db, json_t *hold, json_t **out,
     dr_free((void *)d.table);
     json_decref(d.found);
     json_decref(d.owned);
-    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+    return rc;
 }
 
 /* Whether one of the hold's records is the same in the first `count` of these. */
@@ -254,7 +253,7 @@ static enum dr_code find_later(struct dr_sqldb *db, json_t *hold, struct dr_err 
         return DR_OK;
     }
     json_t *root = json_copy(hold); /* its table may have come to refer to itself */
-    enum dr_code rc = root == NULL ? dr_fail_nomem(err) : hold_find_children(db, root, &found, err);
+    enum dr_code rc = root == NULL ? dr_fail_text(err) : hold_find_children(db, root, &found, err);
     dr_json_push(&found,
                  json_pack("{s:O, s:O, s:O*, s:O*}", "database", json_object_get(root, "database"),
                            "table", json_object_get(root, "table"), "own",
@@ -273,7 +272,7 @@ static enum dr_code find_later(struct dr_sqldb *db, json_t *hold, struct dr_err 
     return json_object_update_new(hold, json_pack("{s:o, s:I}", "later", found, "later_until",
                                                   (json_int_t)dr_mono_now() + FRESH_MS)) == 0
                ? DR_OK
-               : dr_fail_nomem(err);
+               : dr_fail_text(err);
 }
 
 enum dr_code hold_list_entries(struct dr_sqldb *db, json_t *hold, json_t *out, struct dr_err *err)
@@ -295,5 +294,5 @@ enum dr_code hold_list_entries(struct dr_sqldb *db, json_t *hold, json_t *out, s
             bad |= json_array_append_new(out, child);
         }
     }
-    return bad == 0 ? rc : dr_fail_nomem(err);
+    return bad == 0 ? rc : dr_fail_text(err);
 }

@@ -27,7 +27,7 @@ static enum dr_code take_table(void *arg, const struct dr_value *v, uint32_t cou
         dr_str_addf(&r->parts, "%s%.*s", r->parts.len > 0 ? ", " : "", (int)v[HELD_OID].len,
                     (const char *)v[HELD_OID].data);
     }
-    return r->parts.is_short ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 static bool is_alike(const json_t *hold, const struct dr_sql_table *t)
@@ -41,7 +41,7 @@ static enum dr_code look_for_table(struct dr_sqldb *db, const json_t *hold,
 {
     struct dr_str sql = {0};
     hold_add_table(&sql, dr_json_get_text(hold, "database"), dr_json_get_text(hold, "table"));
-    const enum dr_code rc = sql.is_short ? dr_fail_nomem(err) : hold_probe(db, sql.data, err);
+    const enum dr_code rc = hold_probe(db, sql.data, err);
     dr_str_fini(&sql);
     r->is_missing = hold_is_rejection(rc);
     r->is_hidden = rc == DR_DENIED;
@@ -101,11 +101,10 @@ struct reading {
     struct dr_sql_legal *out;
 };
 
-static enum dr_code refuse(struct reading *g, const char *text, struct dr_err *err)
+static void refuse(struct reading *g, const char *text, struct dr_err *err)
 {
     g->out->refusal = text;
     dr_err_clear(err);
-    return text == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 /* For a statement on `table` in a session with any settings. Never NULL for a row. The condition
@@ -131,7 +130,6 @@ static void add_held(const json_t *hold, const char *table, struct dr_str *out)
     }
     dr_sql_add_where(out, dr_str_text(&renamed));
     dr_str_add(out, held != NULL ? "" : " IS NOT FALSE");
-    out->is_short = out->is_short || renamed.is_short;
 }
 
 /* Changing a table that a hold's subquery reads could change what the hold selects. If it is a
@@ -162,12 +160,11 @@ static void add_reader(struct reading *g, const json_t *hold)
     *(is_parent ? &g->out->name : &g->reader) = dr_json_get_text(hold, "name");
 }
 
-static enum dr_code note_risk(struct reading *g, const json_t *hold, struct dr_err *err)
+static void note_risk(struct reading *g, const json_t *hold)
 {
     const char *before = g->out->at_risk;
     g->out->at_risk = dr_arena_printf(g->arena, "%s%s%s", before != NULL ? before : "",
                                       before != NULL ? " " : "", dr_json_get_text(hold, "name"));
-    return g->out->at_risk == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 /* With another search path, the condition may find other operators. */
@@ -176,7 +173,10 @@ static enum dr_code compare_paths(struct reading *g, const json_t *hold, struct 
     const char *own = dr_json_get_text(hold, "path");
     const char *path = NULL;
     DR_TRY(own == NULL ? DR_OK : dr_sql_read_path(g->db, g->arena, &path, err));
-    return path != NULL && strcmp(path, own) != 0 ? note_risk(g, hold, err) : DR_OK;
+    if (path != NULL && strcmp(path, own) != 0) {
+        note_risk(g, hold);
+    }
+    return DR_OK;
 }
 
 /* Of many keys, only those slices are added in which the condition has lost a row. The others would
@@ -227,9 +227,8 @@ static enum dr_code check_sight(const struct reading *g, const json_t *hold, str
         dr_sql_quote_name(&sql, t->name);
     }
     dr_str_add(&sql, " LIMIT 1");
-    const enum dr_code rc = sql.is_short ? dr_fail_nomem(err)
-                                         : dr_sqldb_run_with(g->db, &strict, sql.data, NULL, 0,
-                                                             NULL, ignore_row, NULL, err);
+    const enum dr_code rc =
+        dr_sqldb_run_with(g->db, &strict, sql.data, NULL, 0, NULL, ignore_row, NULL, err);
     return hold_is_rejection(rc) && rc != DR_DENIED ? DR_OK : rc;
 }
 
@@ -252,7 +251,7 @@ static enum dr_code add_term(struct reading *g, const json_t *hold, const struct
     g->is_named = g->is_named || r->is_named;
     if (rc == DR_OK) {
         dr_str_addf(&sql, "SELECT 1 FROM %s WHERE %s LIMIT 0", g->table->quoted,
-                    g->terms.is_short ? "1 = 1" : g->terms.data + from);
+                    g->terms.data + from);
         rc = hold_ask(g->db, NULL, &sql, NULL, &(uint64_t){0}, err);
     }
     if (rc == DR_OK) {
@@ -261,12 +260,13 @@ static enum dr_code add_term(struct reading *g, const json_t *hold, const struct
     if (!hold_is_rejection(rc)) {
         return rc == DR_OK ? compare_paths(g, hold, err) : rc;
     }
-    return refuse(g,
-                  dr_arena_printf(g->arena,
-                                  "the expression of legal hold %s fails (%.300s); add a hold that "
-                                  "works, and release %s",
-                                  name, err->msg, name),
-                  err);
+    refuse(g,
+           dr_arena_printf(g->arena,
+                           "the expression of legal hold %s fails (%.300s); add a hold that "
+                           "works, and release %s",
+                           name, err->msg, name),
+           err);
+    return DR_OK;
 }
 
 static enum dr_code add_related(struct reading *g, const json_t *hold, const struct relation *r,
@@ -277,13 +277,14 @@ static enum dr_code add_related(struct reading *g, const json_t *hold, const str
     bool is_read = false;
     if (may_be_renamed(hold, g->table, r)) {
         g->out->name = name;
-        return refuse(
-            g,
-            dr_arena_printf(g->arena,
-                            "legal hold %s is on %s, which this login cannot find; if it "
-                            "was renamed, hold it under its new name and release %s",
-                            name, table != NULL ? table : dr_json_get_text(hold, "database"), name),
-            err);
+        refuse(g,
+               dr_arena_printf(g->arena,
+                               "legal hold %s is on %s, which this login cannot find; if it "
+                               "was renamed, hold it under its new name and release %s",
+                               name, table != NULL ? table : dr_json_get_text(hold, "database"),
+                               name),
+               err);
+        return DR_OK;
     }
     enum dr_code rc = DR_OK;
     if (r->covers || r->parts.len > 0) {
@@ -296,7 +297,12 @@ static enum dr_code add_related(struct reading *g, const json_t *hold, const str
         rc = hold_looks_up(g->db, hold_own_condition(hold), g->table, &is_read, err);
     }
     g->out->reader = is_read ? name : g->out->reader;
-    return rc == DR_OK && is_read ? note_risk(g, hold, err) : rc;
+    DR_TRY(rc);
+    if (!is_read) {
+        return DR_OK;
+    }
+    note_risk(g, hold);
+    return DR_OK;
 }
 
 static enum dr_code add_holds(struct reading *g, const json_t *holds, struct dr_err *err)
@@ -318,12 +324,13 @@ static enum dr_code add_holds(struct reading *g, const json_t *holds, struct dr_
     if (g->out->refusal != NULL || near == NULL || !dr_sql_table_fires_users(t, DR_SQL_ON_DELETE)) {
         return DR_OK;
     }
-    return refuse(g,
-                  dr_arena_printf(g->arena,
-                                  "deleting its rows runs a trigger, which could change rows under "
-                                  "legal hold %s",
-                                  near),
-                  err);
+    refuse(g,
+           dr_arena_printf(g->arena,
+                           "deleting its rows runs a trigger, which could change rows under "
+                           "legal hold %s",
+                           near),
+           err);
+    return DR_OK;
 }
 
 static enum dr_code read_privileges(struct reading *g, struct dr_err *err)
@@ -360,9 +367,8 @@ enum dr_code dr_sql_legal_read(struct dr_sqldb *db, const struct dr_legal_holds 
     out->name = out->name != NULL ? out->name : g.reader;
     out->at_risk = is_all ? NULL : out->at_risk;
     out->is_guessed = g.is_covered && !g.is_named;
-    if (rc == DR_OK && (is_all || g.terms.len > 0 || g.terms.is_short)) {
+    if (rc == DR_OK && (is_all || g.terms.len > 0)) {
         out->held = dr_arena_printf(a, "(%s)", is_all ? "1 = 1" : dr_str_text(&g.terms));
-        rc = out->held == NULL || g.terms.is_short ? dr_fail_nomem(err) : DR_OK;
     }
     dr_str_fini(&g.terms);
     return rc;

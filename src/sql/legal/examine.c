@@ -23,7 +23,7 @@ struct examining {
 
 static enum dr_code warn(const struct examining *x, json_t *text, struct dr_err *err)
 {
-    return json_array_append_new(x->count->warnings, text) == 0 ? DR_OK : dr_fail_nomem(err);
+    return dr_json_add(x->count->warnings, text, err);
 }
 
 /* ---- counts ---- */
@@ -113,7 +113,7 @@ static enum dr_code record_condition(const struct examining *x, const struct dr_
     const char *held = both == NULL ? NULL : dr_sql_in_any_zone(t, both, m.clock.zone, x->arena);
     if (json_object_update_new(hold, json_pack("{s:s, s:s, s:s*}", "own", own, "held", held,
                                                "moving", moving == NULL ? NULL : both)) != 0) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return t->dialect == DR_SQL_POSTGRES ? record_path(x, t, hold, err) : DR_OK;
 }
@@ -150,9 +150,7 @@ static enum dr_code record_keys(const struct examining *x, json_t *hold, const c
     struct dr_sql_fixed fixed;
     DR_AUTO(json) json_t *texts = json_array();
     size_t bytes = 0;
-    enum dr_code rc = slices == NULL || s.where == NULL
-                          ? dr_fail_nomem(err)
-                          : dr_sql_selection_fix(x->db, &s, slices, x->arena, &fixed, err);
+    enum dr_code rc = dr_sql_selection_fix(x->db, &s, slices, x->arena, &fixed, err);
     for (uint64_t n = 0; rc == DR_OK && bytes <= PINNED_BYTES_MAX && n < dr_spool_count(slices);
          n++) {
         DR_AUTO(free) char *slice = NULL;
@@ -213,7 +211,7 @@ static enum dr_code take_kin(void *arg, const struct dr_value *v, uint32_t count
 {
     return json_object_update_new(arg, json_loadb(v[0].data, v[0].len, 0, NULL)) == 0
                ? DR_OK
-               : dr_fail_nomem(err);
+               : dr_fail_text(err);
 }
 
 static enum dr_code record_kin(const struct examining *x, json_t *hold, struct dr_err *err)
@@ -236,7 +234,7 @@ static enum dr_code record_table(const struct dr_sql_table *t, json_t *hold, str
                                             "table", t->listed_name, "columns", columns, "kin",
                                             "is_partitioned", t->partitions.count > 0)) == 0
                ? DR_OK
-               : dr_fail_nomem(err);
+               : dr_fail_text(err);
 }
 
 /* The rows among which the condition can be NULL. That is any row if it reads JSON, or is NULL
@@ -293,7 +291,7 @@ static enum dr_code add_former_names(const struct examining *x, const json_t *ar
         }
         if (hold_is_rejection(rc) || (t != NULL && hold_has_columns(hold, t) &&
                                       strcasestr(dr_json_get_text(hold, "table"), name) != NULL)) {
-            rc = json_array_append_new(kin, json_string(name)) == 0 ? DR_OK : dr_fail_nomem(err);
+            rc = dr_json_add(kin, json_string(name), err);
         }
     }
     return rc;
@@ -315,7 +313,7 @@ static enum dr_code record_child(const struct examining *x, json_t *hold, json_t
     DR_TRY(rc);
     return json_array_append(names, json_object_get(child, "table")) != 0 ||
                    json_array_extend(names, json_object_get(child, "kin")) != 0
-               ? dr_fail_nomem(err)
+               ? dr_fail_text(err)
                : add_former_names(x, json_object_get(hold, "archived"), child, names, err);
 }
 
@@ -334,7 +332,7 @@ static enum dr_code warn_of_children(const struct examining *x, const json_t *ch
         dr_str_addf(&text, " and %zu more tables", count - NAMES_SHOWN_MAX);
     }
     dr_str_add(&text, "; --with-children holds them too");
-    return count == 0 ? DR_OK : warn(x, text.is_short ? NULL : json_string(text.data), err);
+    return count == 0 ? DR_OK : warn(x, json_string(text.data), err);
 }
 
 static enum dr_code record_family(const struct examining *x, const struct dr_sql_table *t,
@@ -366,8 +364,7 @@ static enum dr_code find_table(const struct examining *x, const char *schema, co
                           : dr_fail(err, DR_NOT_FOUND, "the URL names no database");
     if (rc == DR_NOT_FOUND && dot != NULL) {
         schema = dr_arena_printf(x->arena, "%.*s", (int)(dot - name), name);
-        rc = schema == NULL ? dr_fail_nomem(err)
-                            : dr_sql_table_read(x->db, schema, dot + 1, DR_SQL_STORAGE, out, err);
+        rc = dr_sql_table_read(x->db, schema, dot + 1, DR_SQL_STORAGE, out, err);
     }
     return rc;
 }

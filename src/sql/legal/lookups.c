@@ -37,7 +37,7 @@ static enum dr_code take_definition(void *arg, const struct dr_value *v, uint32_
     enum { NAME, IS_FUNCTION, TEXT };
     struct search *s = arg;
     DR_AUTO(free) char *name = dr_strndup(v[NAME].data, v[NAME].len);
-    if (name != NULL && json_object_get(s->seen, name) == NULL && dr_sql_has_name(s->words, name) &&
+    if (json_object_get(s->seen, name) == NULL && dr_sql_has_name(s->words, name) &&
         (s->has_query || v[IS_FUNCTION].i != 0)) {
         dr_json_put(&s->found, name, json_true());
         s->is_opaque = s->is_opaque || v[TEXT].type == DR_V_NULL;
@@ -47,8 +47,8 @@ static enum dr_code take_definition(void *arg, const struct dr_value *v, uint32_
         }
         dr_str_addc(&s->texts, ' ');
     }
-    const bool is_short = name == NULL || s->found == NULL || s->texts.is_short;
-    return is_short ? dr_fail_nomem(err) : DR_OK;
+    const bool has_failed = s->found == NULL;
+    return has_failed ? dr_fail_text(err) : DR_OK;
 }
 
 /* Adds the definitions of the names in `words`. */
@@ -63,8 +63,8 @@ static enum dr_code search_once(struct dr_sqldb *db, const char *words, struct s
     DR_AUTO(free) char *copy = dr_strdup(words); /* s->texts may move */
     const struct dr_value param = hold_parameter(copy);
     s->words = copy;
-    if (copy == NULL || json_object_update(s->seen, s->found) != 0) {
-        return dr_fail_nomem(err);
+    if (json_object_update(s->seen, s->found) != 0) {
+        return dr_fail_text(err);
     }
     return dr_sqldb_query(db, sql[dr_sqldb_info(db)->dialect], &param, 1, take_definition, s, err);
 }

@@ -14,9 +14,7 @@ struct dr_value hold_parameter(const char *text)
 
 enum dr_code hold_take_name(void *arg, const struct dr_value *v, uint32_t count, struct dr_err *err)
 {
-    return json_array_append_new(arg, json_stringn_nocheck(v[0].data, v[0].len)) == 0
-               ? DR_OK
-               : dr_fail_nomem(err);
+    return dr_json_add(arg, json_stringn_nocheck(v[0].data, v[0].len), err);
 }
 
 void hold_add_table(struct dr_str *sql, const char *schema, const char *table)
@@ -44,10 +42,9 @@ static enum dr_code add_number(void *arg, const struct dr_value *v, uint32_t cou
 enum dr_code hold_ask(struct dr_sqldb *db, const json_t *hold, struct dr_str *sql,
                       dr_sqldb_row_fn row, void *arg, struct dr_err *err)
 {
-    enum dr_code rc = sql->is_short ? dr_fail_nomem(err)
-                                    : dr_sql_query_in(db, dr_json_get_text(hold, "zone"),
-                                                      dr_json_get_text(hold, "path"), sql->data,
-                                                      row != NULL ? row : add_number, arg, err);
+    enum dr_code rc =
+        dr_sql_query_in(db, dr_json_get_text(hold, "zone"), dr_json_get_text(hold, "path"),
+                        sql->data, row != NULL ? row : add_number, arg, err);
     dr_str_fini(sql);
     return rc;
 }
@@ -89,7 +86,7 @@ enum dr_code hold_find_tables(struct dr_sqldb *db, const json_t *hold, const str
     DR_AUTO(json)
     json_t *names =
         json_pack("[O?O?]", json_object_get(hold, "kin"), json_object_get(hold, "columns"));
-    DR_AUTO(free) char *kin = names == NULL ? NULL : dr_json_text(names);
+    DR_AUTO(free) char *kin = dr_json_text(names);
     const struct dr_value param[] = {
         hold_parameter(dr_json_get_text(hold, "database")),
         hold_parameter(dr_json_get_text(hold, "table")),
@@ -100,7 +97,7 @@ enum dr_code hold_find_tables(struct dr_sqldb *db, const json_t *hold, const str
         hold_parameter(t == NULL ? NULL : t->schema),
         hold_parameter(t == NULL ? NULL : t->name)};
     if (kin == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return dr_sqldb_query(db, postgres_held_sql, param, sizeof param / sizeof param[0], row, arg,
                           err);
@@ -166,9 +163,8 @@ static enum dr_code add_table(json_t *list, const char *schema, const char *tabl
 {
     DR_AUTO(str) struct dr_str sql = {0};
     hold_add_table(&sql, schema, table);
-    const bool is_added =
-        !sql.is_short && json_array_append_new(list, json_string_nocheck(sql.data)) == 0;
-    return is_added ? DR_OK : dr_fail_nomem(err);
+    const bool is_added = json_array_append_new(list, json_string_nocheck(sql.data)) == 0;
+    return is_added ? DR_OK : dr_fail_text(err);
 }
 
 enum dr_code hold_find_sampled(struct dr_sqldb *db, const json_t *hold, json_t *out,

@@ -69,7 +69,6 @@ static enum dr_code count_place(struct dr_sqldb *db, const json_t *place, enum c
     if (keys.len > 0) {
         add_count(hold, what, table, keys.data, condition, " IS FALSE", &sql);
     }
-    sql.is_short = sql.is_short || keys.is_short;
     const enum dr_code rc = hold_ask(db, hold, &sql, how == SUM_VALUES ? add_row : NULL, sum, err);
     if (!hold_is_rejection(rc) || dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES) {
         return rc;
@@ -90,9 +89,7 @@ static enum dr_code locate(struct dr_sqldb *db, const json_t *hold, json_t *out,
         DR_TRY(hold_list_tables(db, entry, tables, err));
         for (size_t k = 0; k < json_array_size(tables); k++) {
             json_t *place = json_pack("[OO]", entry, json_array_get(tables, k));
-            if (json_array_append_new(out, place) != 0) {
-                return dr_fail_nomem(err);
-            }
+            DR_TRY(dr_json_add(out, place, err));
         }
     }
     return DR_OK;
@@ -220,7 +217,7 @@ static enum dr_code count_before(struct dr_sqldb *db, json_t *state, struct dr_e
                            dr_json_get_text(watched, "table"), name, why.msg);
         }
     }
-    return json_object_set_new(state, "before", counts) == 0 ? DR_OK : dr_fail_nomem(err);
+    return dr_json_set(state, "before", counts, err);
 }
 
 /* Whether there are fewer rows than were counted, or as many with other values. */
@@ -347,11 +344,11 @@ enum dr_code dr_sql_legal_watch(struct dr_sqldb *db, const struct dr_sql_legal *
         }
         json_t *holds = json_object_get(dr_sqldb_watched(db), "holds");
         const json_t *old = json_object_get(holds, name);
-        if (!dr_json_get_flag(old, "fires") && (is_known || old == NULL) &&
-            json_object_set_new(holds, name,
-                                json_pack("{s:O, s:s, s:b, s:b}", "hold", hold, "table", t->name,
-                                          "fires", fires, "is_known", is_known)) != 0) {
-            return dr_fail_nomem(err);
+        if (!dr_json_get_flag(old, "fires") && (is_known || old == NULL)) {
+            DR_TRY(dr_json_set(holds, name,
+                               json_pack("{s:O, s:s, s:b, s:b}", "hold", hold, "table", t->name,
+                                         "fires", fires, "is_known", is_known),
+                               err));
         }
     }
     return DR_OK;

@@ -123,7 +123,7 @@ static const char *cut_prefix(char **name)
     return value;
 }
 
-static bool take_setting(struct settings *s, enum group group, char *line)
+static void take_setting(struct settings *s, enum group group, char *line)
 {
     cut_comment(line);
     char *value = line;
@@ -145,10 +145,9 @@ static bool take_setting(struct settings *s, enum group group, char *line)
                 s->value[k] = is_on(s->value[k]) ? "0" : "1";
             }
             s->login_file = k == PASSWORD || k == KEY || k == CERT ? s->file : s->login_file;
-            return s->value[k] != NULL;
+            return;
         }
     }
-    return true;
 }
 
 static enum group group_of(const struct settings *s, char *line)
@@ -212,8 +211,8 @@ static enum dr_code read_file(struct settings *s, const char *path, unsigned dep
             rc = read_if_safe(s, trim(line + strlen("!include")), depth + 1, err);
         } else if (line[0] == '[') {
             group = group_of(s, line);
-        } else if (group != OTHER_GROUP && line[0] != ';' && !take_setting(s, group, line)) {
-            rc = dr_fail_nomem(err);
+        } else if (group != OTHER_GROUP && line[0] != ';') {
+            take_setting(s, group, line);
         }
     }
     if (data != NULL) {
@@ -230,9 +229,6 @@ static enum dr_code read_files(struct settings *s, const char *named, struct dr_
                       : is_at_home  ? dr_arena_printf(s->arena, "%s%s", home, named + 1)
                                     : dr_arena_strdup(s->arena, named);
     const char *const files[] = {"/etc/my.cnf", "/etc/mysql/my.cnf", own};
-    if (own == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = DR_OK;
     if (named != NULL) {
         rc = read_file(s, s->file = own, 0, err);
@@ -258,7 +254,6 @@ static bool is_local(const char *host)
 
 struct filling {
     struct dr_str *options; /* what was filled in, or NULL */
-    bool is_short;
 };
 
 /* `option` is NULL for what does not belong into a stored URL. */
@@ -268,7 +263,6 @@ static void fill(struct filling *f, char **to, const char *value, const char *op
         return;
     }
     *to = dr_strdup(value);
-    f->is_short = f->is_short || *to == NULL;
     if (option != NULL && f->options != NULL) {
         dr_sqldb_url_add(f->options, option, value);
     }
@@ -387,7 +381,7 @@ enum dr_code mariadb_link_fill_url(struct dr_sqldb_url *u, struct dr_str *option
 {
     struct settings s = {.arena = dr_arena_create(BLOCK_BYTES), .group = u->client_group};
     struct filling f = {.options = options};
-    enum dr_code rc = s.arena == NULL ? dr_fail_nomem(err) : read_files(&s, u->client_file, err);
+    enum dr_code rc = read_files(&s, u->client_file, err);
     const bool has_address = u->host != NULL || u->socket != NULL;
     const char *host = s.value[HOST];
     /* Settings for one server are not sent to another, unless the URL names their file. */
@@ -407,7 +401,7 @@ enum dr_code mariadb_link_fill_url(struct dr_sqldb_url *u, struct dr_str *option
     }
     fill(&f, &u->password, getenv("MYSQL_PWD"), NULL);
     dr_arena_destroy(s.arena);
-    return rc == DR_OK && f.is_short ? dr_fail_nomem(err) : rc;
+    return rc;
 }
 
 enum dr_code mariadb_link_complete(const char *url, struct dr_str *options, struct dr_err *err)

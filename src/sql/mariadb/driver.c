@@ -110,7 +110,7 @@ static enum dr_code log_in(struct mariadb_link_conn *c, struct dr_sqldb_url *u, 
     DR_TRY(mariadb_link_fill_url(u, NULL, err));
     (void)dr_sqldb_url_show(u, c->shown, sizeof c->shown);
     c->database = dr_strdup(u->database == NULL ? "" : u->database);
-    enum dr_code rc = c->database == NULL ? dr_fail_nomem(err) : connect_server(c, u, err);
+    enum dr_code rc = connect_server(c, u, err);
     if (rc != DR_DENIED || names_password || u->password == NULL ||
         mysql_errno(c->mysql) != ER_ACCESS_DENIED_ERROR) {
         return rc;
@@ -220,7 +220,7 @@ static enum dr_code open_conn(const char *url, void **impl, struct dr_sqldb_info
         goto out;
     }
     c = dr_calloc(1, sizeof *c);
-    rc = c == NULL ? dr_fail_nomem(err) : log_in(c, &u, err);
+    rc = log_in(c, &u, err);
     if (rc == DR_OK) {
         info->is_mysql = mariadb_connection(c->mysql) == 0;
         info->version = (uint32_t)mysql_get_server_version(c->mysql);

@@ -104,7 +104,7 @@ static void fill(struct feed *f, size_t bytes)
     }
     if (f->input != NULL && f->text.len == 0) {
         f->input->add_next(f->input->arg, &f->text);
-        f->rc = f->text.is_short ? dr_fail_nomem(f->err) : DR_OK;
+        f->rc = DR_OK;
     }
     while (f->rc == DR_OK && f->text.len - f->taken < bytes) {
         MYSQL_ROW row = read_row(f, &lengths);
@@ -112,9 +112,6 @@ static void fill(struct feed *f, size_t bytes)
             return;
         }
         add_line(f, row, lengths);
-        if (f->text.is_short) {
-            f->rc = dr_fail_nomem(f->err);
-        }
     }
 }
 
@@ -201,9 +198,6 @@ static enum dr_code load(struct mariadb_link_conn *c, const char *into, const ch
                             "LOAD DATA LOCAL INFILE 'drover' REPLACE INTO TABLE %s CHARACTER SET "
                             "binary (%s)",
                             into, columns);
-    if (sql == NULL) {
-        return dr_fail_nomem(err);
-    }
     f->taken = 0;
     mysql_set_local_infile_handler(c->mysql, begin_feed, read_feed, end_feed, tell_feed, f);
     enum dr_code rc = mariadb_link_run_text(c, sql, &affected, NULL, NULL, err);
@@ -292,8 +286,7 @@ static enum dr_code replace_rows(struct feed *f, struct mariadb_link_conn *const
         char *sql =
             dr_asprintf("%sREPLACE INTO %s (%s) VALUES %s",
                         f->out->warnings_max > 0 ? DR_SQLDB_LAX : "", into[i], columns, values);
-        rc = sql == NULL ? dr_fail_nomem(err)
-                         : mariadb_link_run_text(target[i], sql, &affected, NULL, NULL, err);
+        rc = mariadb_link_run_text(target[i], sql, &affected, NULL, NULL, err);
         if (rc == DR_OK) {
             rc = check_warnings(target[i], f->out->warnings_max, err);
         }
@@ -319,9 +312,7 @@ static enum dr_code pass_literals(struct feed *f, struct mariadb_link_conn *cons
             f->out->bytes += bytes[i];
         }
         dr_str_addc(&f->text, ')');
-        if (f->text.is_short) {
-            f->rc = dr_fail_nomem(err);
-        } else if (f->text.len >= STATEMENT_BYTES) {
+        if (f->text.len >= STATEMENT_BYTES) {
             (void)replace_rows(f, target, into, target_count, columns, f->text.data, err);
             dr_str_clear(&f->text);
         }

@@ -94,8 +94,8 @@ static void bind_column(struct column *c, MYSQL_BIND *b)
     b->error = &c->is_cut;
 }
 
-static enum dr_code prepare_columns(MYSQL_RES *meta, struct column *column, MYSQL_BIND *bind,
-                                    unsigned count, struct dr_err *err)
+static void prepare_columns(MYSQL_RES *meta, struct column *column, MYSQL_BIND *bind,
+                            unsigned count)
 {
     const MYSQL_FIELD *field = mysql_fetch_fields(meta);
     for (unsigned i = 0; i < count; i++) {
@@ -107,13 +107,9 @@ static enum dr_code prepare_columns(MYSQL_RES *meta, struct column *column, MYSQ
         if (is_sized(c->type)) {
             c->data = dr_malloc(COLUMN_BYTES_FIRST);
             c->room = COLUMN_BYTES_FIRST;
-            if (c->data == NULL) {
-                return dr_fail_nomem(err);
-            }
         }
         bind_column(c, &bind[i]);
     }
-    return DR_OK;
 }
 
 /* ---- one value ---- */
@@ -187,7 +183,7 @@ static enum dr_code fetch_whole(struct mariadb_link_conn *conn, MYSQL_STMT *stmt
     if (c->is_null || !is_sized(c->type) || c->bytes <= c->room) {
         return DR_OK;
     }
-    char *larger = dr_realloc(c->data, c->bytes);
+    char *larger = dr_try_realloc(c->data, c->bytes);
     if (larger == NULL) {
         return dr_fail_nomem(err);
     }
@@ -240,11 +236,11 @@ enum dr_code mariadb_link_read_rows(struct mariadb_link_conn *c, MYSQL_STMT *stm
     enum dr_code rc = DR_OK;
     bool is_end = false;
     bool must_bind = true;
-    if (meta == NULL || column == NULL || bind == NULL || value == NULL) {
+    if (meta == NULL) {
         rc = dr_fail_nomem(err);
         goto out;
     }
-    rc = prepare_columns(meta, column, bind, count, err);
+    prepare_columns(meta, column, bind, count);
     while (rc == DR_OK) {
         rc = fetch_row(c, stmt, column, bind, &must_bind, &is_end, err);
         if (rc != DR_OK || is_end) {

@@ -65,7 +65,7 @@ static enum dr_code prepare(struct mariadb_link_conn *c, const char *sql,
         s = take_place(c);
         s->sql = dr_strdup(sql);
         s->stmt = mysql_stmt_init(c->mysql);
-        if (s->sql == NULL || s->stmt == NULL) {
+        if (s->stmt == NULL) {
             forget_statement(s);
             return dr_fail_nomem(err);
         }
@@ -144,9 +144,6 @@ static enum dr_code bind_params(struct mariadb_link_conn *c, MYSQL_STMT *stmt,
         return DR_OK;
     }
     DR_AUTO(free) MYSQL_BIND *bind = dr_calloc(count, sizeof *bind);
-    if (bind == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint32_t i = 0; i < count; i++) {
         DR_TRY(bind_one(&param[i], i, &bind[i], err));
     }
@@ -250,9 +247,6 @@ static enum dr_code read_text_rows(struct mariadb_link_conn *c, MYSQL_RES *resul
     unsigned count = mysql_num_fields(result);
     const MYSQL_FIELD *field = mysql_fetch_fields(result);
     DR_AUTO(free) struct dr_value *value = dr_calloc(count, sizeof *value);
-    if (value == NULL) {
-        return dr_fail_nomem(err);
-    }
     while (true) {
         MYSQL_ROW text = mysql_fetch_row(result);
         if (text == NULL) {

@@ -112,7 +112,7 @@ static enum dr_code resolve(const struct dr_sqldb_url *u, struct target *t, stru
     const size_t own_bytes = t->text.len;
     t->given = PQconninfoParse(dr_str_text(&t->text), NULL);
     dr_str_add(&t->text, never_connects);
-    PGconn *pq = t->text.is_short ? NULL : PQconnectStart(t->text.data);
+    PGconn *pq = PQconnectStart(t->text.data);
     t->filled = PQconninfo(pq);
     if (t->given == NULL || t->filled == NULL) {
         PQfinish(pq);
@@ -126,7 +126,6 @@ static enum dr_code resolve(const struct dr_sqldb_url *u, struct target *t, stru
     } else if (value_of(t->filled, "host")[0] == '\0' &&
                value_of(t->filled, "hostaddr")[0] == '\0') {
         t->default_host = dr_strdup(PQhost(pq));
-        rc = t->default_host == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     PQfinish(pq);
     return rc;
@@ -204,9 +203,7 @@ static enum dr_code connect_target(struct pg_conn *c, struct target *t,
     /* Only the blocking call goes on to the next host when one is silent. */
     const bool has_several =
         strchr(host, ',') != NULL || strchr(value_of(t->filled, "hostaddr"), ',') != NULL;
-    if (!t->text.is_short) {
-        c->pq = has_several ? PQconnectdb(t->text.data) : PQconnectStart(t->text.data);
-    }
+    c->pq = has_several ? PQconnectdb(t->text.data) : PQconnectStart(t->text.data);
     if (c->pq == NULL) {
         return dr_fail_nomem(err);
     }

@@ -43,7 +43,7 @@ static enum dr_code note_facts(void *arg, const struct dr_value *value, uint32_t
     c->schema =
         value[1].type == DR_V_NULL ? dr_strdup("") : dr_strndup(value[1].data, value[1].len);
     c->is_read_only = value[2].i != 0;
-    return c->database == NULL || c->schema == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 /* One statement makes all settings, except through a pooler: session.c must see each SET. */
@@ -62,9 +62,7 @@ static void add_setting(const struct pg_conn *c, const char *name, const char *v
 static enum dr_code run_settings(struct pg_conn *c, struct dr_str *sql, struct dr_err *err)
 {
     uint64_t affected = 0;
-    const enum dr_code rc = sql->is_short
-                                ? dr_fail_nomem(err)
-                                : postgres_run(c, sql->data, NULL, 0, &affected, NULL, NULL, err);
+    const enum dr_code rc = postgres_run(c, sql->data, NULL, 0, &affected, NULL, NULL, err);
     dr_str_fini(sql);
     return rc;
 }
@@ -96,8 +94,8 @@ static enum dr_code set_session(struct pg_conn *c, const struct dr_sqldb_url *u,
 {
     uint64_t affected = 0;
     c->lock_s = dr_sqldb_url_lock_s(u);
-    if (u->search_path != NULL && (c->search_path = dr_strdup(u->search_path)) == NULL) {
-        return dr_fail_nomem(err);
+    if (u->search_path != NULL) {
+        c->search_path = dr_strdup(u->search_path);
     }
     enum dr_code rc = postgres_run(c, "SELECT pg_catalog.pg_backend_pid()", NULL, 0, &affected,
                                    note_pooler, c, err);
@@ -152,10 +150,6 @@ static enum dr_code open_conn(const char *url, void **impl, struct dr_sqldb_info
         goto out;
     }
     c = dr_calloc(1, sizeof *c);
-    if (c == NULL) {
-        rc = dr_fail_nomem(err);
-        goto out;
-    }
     c->read_ms = (int64_t)u.read_s * 1000;
     c->is_pooled = u.is_pooled;
     rc = postgres_connect(c, &u, err);

@@ -97,7 +97,7 @@ static enum dr_code send_row(struct stream *s, const char *row, int bytes, struc
 {
     if (s->lines != NULL) {
         dr_str_addn(s->lines, row, (size_t)bytes);
-        return s->lines->is_short ? dr_fail_nomem(err) : DR_OK;
+        return DR_OK;
     }
     for (uint32_t i = 0; i < s->target_count; i++) {
         if (PQputCopyData(s->target[i]->pq, row, bytes) != 1) {
@@ -186,15 +186,13 @@ enum dr_code postgres_pipe(void *source, void *const *target, const char *const 
         s.target[i] = target[i];
         dr_str_clear(&text);
         dr_str_addf(&text, "COPY %s (%s) FROM STDIN%s", into[i], pipe->columns, format);
-        rc = text.is_short ? dr_fail_nomem(err)
-                           : begin_copy(s.target[i], dr_str_text(&text), PGRES_COPY_IN, err);
+        rc = begin_copy(s.target[i], dr_str_text(&text), PGRES_COPY_IN, err);
         s.begun_count += rc == DR_OK;
     }
     if (rc == DR_OK) {
         dr_str_clear(&text);
         dr_str_addf(&text, "COPY (%s) TO STDOUT%s", pipe->select, format);
-        rc = text.is_short ? dr_fail_nomem(err)
-                           : begin_copy(s.source, dr_str_text(&text), PGRES_COPY_OUT, err);
+        rc = begin_copy(s.source, dr_str_text(&text), PGRES_COPY_OUT, err);
         s.is_source_begun = rc == DR_OK;
     }
     if (rc == DR_OK) {
@@ -212,9 +210,6 @@ static enum dr_code send_input(struct pg_conn *c, const struct dr_sqldb_input *i
     do {
         dr_str_clear(&piece);
         input->add_next(input->arg, &piece);
-        if (piece.is_short) {
-            return dr_fail_nomem(err);
-        }
         for (size_t at = 0; at < piece.len; at += FLUSH_BYTES) {
             size_t bytes = piece.len - at < FLUSH_BYTES ? piece.len - at : FLUSH_BYTES;
             if (PQputCopyData(c->pq, piece.data + at, (int)bytes) != 1) {

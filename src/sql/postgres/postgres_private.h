@@ -52,8 +52,7 @@ enum dr_code postgres_fail_conn(struct pg_conn *c, struct dr_err *err);
 enum dr_code postgres_fail_connect(struct pg_conn *c, struct dr_err *err);
 
 /* rewrite.c: ? becomes $1, $2, ... outside of quotes, dollar quotes and comments; ?? becomes ?. */
-DR_MUST enum dr_code postgres_rewrite(const char *sql, struct dr_str *out, uint32_t *count_out,
-                                      struct dr_err *err);
+void postgres_rewrite(const char *sql, struct dr_str *out, uint32_t *count_out);
 
 /* run.c */
 DR_MUST enum dr_code postgres_run(void *impl, const char *sql, const struct dr_value *param,

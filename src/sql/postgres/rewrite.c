@@ -3,8 +3,7 @@
 #include "sql/postgres/postgres_private.h"
 #include "sql/text/sqlscan.h"
 
-enum dr_code postgres_rewrite(const char *sql, struct dr_str *out, uint32_t *count_out,
-                              struct dr_err *err)
+void postgres_rewrite(const char *sql, struct dr_str *out, uint32_t *count_out)
 {
     uint32_t count = 0;
     for (const char *at = sql; *at != '\0';) {
@@ -21,5 +20,4 @@ enum dr_code postgres_rewrite(const char *sql, struct dr_str *out, uint32_t *cou
         }
     }
     *count_out = count;
-    return out->is_short ? dr_fail_nomem(err) : DR_OK;
 }

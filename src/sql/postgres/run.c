@@ -53,7 +53,7 @@ static enum dr_code set_text(struct params *p, uint32_t i, const struct dr_value
     }
     p->owned[i] = dr_strndup(v->len == 0 ? "" : v->data, v->len);
     p->text[i] = p->owned[i];
-    return p->owned[i] == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 /* Numbers and texts are sent untyped, so that the server infers the type, as with literals: 1 fits
@@ -104,10 +104,6 @@ static enum dr_code make_params(struct params *p, const struct dr_value *param, 
     p->bytes = dr_calloc(count, sizeof *p->bytes);
     p->format = dr_calloc(count, sizeof *p->format);
     p->owned = dr_calloc(count, sizeof *p->owned);
-    if (p->text == NULL || p->number == NULL || p->type == NULL || p->bytes == NULL ||
-        p->format == NULL || p->owned == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint32_t i = 0; i < count; i++) {
         DR_TRY(set_param(p, i, &param[i], err));
     }
@@ -183,7 +179,7 @@ static enum dr_code decode_bytea(const char *text, size_t bytes, struct dr_value
     if (bytes < 2 || text[0] != '\\' || text[1] != 'x' || bytes % 2 != 0) {
         return dr_fail(err, DR_CORRUPT, "a bytea value is not in hex format; check bytea_output");
     }
-    unsigned char *data = dr_malloc(bytes / 2);
+    unsigned char *data = dr_try_malloc(bytes / 2);
     if (data == NULL) {
         return dr_fail_nomem(err);
     }
@@ -251,7 +247,7 @@ static enum dr_code give_row(const PGresult *result, struct reading *r, struct d
         r->value = dr_calloc((size_t)r->count + 1, sizeof *r->value);
         r->owned = dr_calloc((size_t)r->count + 1, sizeof *r->owned);
     }
-    if (r->value == NULL || r->owned == NULL) {
+    if (r->owned == NULL) {
         return dr_fail_nomem(err);
     }
     enum dr_code rc = DR_OK;
@@ -451,10 +447,8 @@ enum dr_code postgres_run(void *impl, const char *sql, const struct dr_value *pa
     struct reading r = {
         .affected = affected, .row = row, .arg = arg, .is_commit = strcmp(sql, "COMMIT") == 0};
     *affected = 0;
-    enum dr_code rc = postgres_rewrite(sql, &text, &count, err);
-    if (rc != DR_OK) {
-        goto out;
-    }
+    postgres_rewrite(sql, &text, &count);
+    enum dr_code rc = DR_OK;
     if (count != param_count || count > PARAMS_MAX) {
         rc = dr_fail(err, DR_INPUT,
                      "the statement has %u parameters (at most %d), %u values were given", count,

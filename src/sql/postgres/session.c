@@ -47,7 +47,6 @@ static void add(struct dr_str *list, const char *sql)
 static void add_all(struct dr_str *list, const struct dr_str *others)
 {
     dr_str_addn(list, dr_str_text(others), others->len);
-    list->is_short = list->is_short || others->is_short;
 }
 
 static void copy_list(struct dr_str *to, const struct dr_str *from)
@@ -75,7 +74,7 @@ static void remember(struct dr_str *list, const char *line)
 {
     const size_t added_at = list->len;
     add_setting(list, line, true);
-    for (size_t at = 0; !list->is_short && at < added_at; at += strlen(list->data + at) + 1) {
+    for (size_t at = 0; at < added_at; at += strlen(list->data + at) + 1) {
         char *old = list->data + at;
         const char *added = list->data + added_at;
         const size_t name_end = strlen(LOCAL) + strcspn(added + strlen(LOCAL), " =");
@@ -146,7 +145,7 @@ enum dr_code postgres_session_batch(struct pg_conn *c, const char *sql, struct p
     } else {
         add_own(out, sql);
     }
-    return out->list.is_short ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 void postgres_session_note(struct pg_conn *c, const char *sql, const struct postgres_batch *b,

@@ -27,13 +27,11 @@ enum dr_code dr_sql_batch_note_twins(struct dr_batch *batch, uint64_t i, int64_t
     DR_TRY(dr_values_decode(item->value, item->value_len, room, count, &count, err));
     room[count] = (struct dr_value){.type = DR_V_INT, .i = twins};
     dr_values_encode(room, count + 1, &text);
-    const void *value = text.is_short ? NULL : dr_arena_memdup(batch->arena, text.data, text.len);
-    if (value != NULL) {
-        batch->bytes += text.len - item->value_len;
-        item->value = value;
-        item->value_len = (uint32_t)text.len;
-    }
-    return value == NULL ? dr_fail_nomem(err) : DR_OK;
+    const void *value = dr_arena_memdup(batch->arena, text.data, text.len);
+    batch->bytes += text.len - item->value_len;
+    item->value = value;
+    item->value_len = (uint32_t)text.len;
+    return DR_OK;
 }
 
 /* ---- decoding ---- */
@@ -78,8 +76,8 @@ static enum dr_code decode_rows(struct dr_sql_batch *b, struct dr_err *err)
     shape.engine = dr_json_get_text(b->schema, "engine");
     b->shape = shape;
     for (uint64_t i = 0; i < batch->count; i++) {
-        DR_TRY(dr_sql_row_decode(&b->shape, batch->item[i].value, batch->item[i].value_len,
-                                 b->arena, &b->row[i], err));
+        dr_sql_row_decode(&b->shape, batch->item[i].value, batch->item[i].value_len, b->arena,
+                          &b->row[i]);
     }
     return DR_OK;
 }
@@ -90,9 +88,6 @@ enum dr_code dr_sql_batch_decode(struct dr_sql_batch *b, const char *schema, con
     const struct dr_batch *batch = b->batch;
     b->shape = (struct dr_sql_shape){.schema = schema, .table = table};
     b->row = dr_arena_alloc(b->arena, (batch->count + 1) * sizeof *b->row);
-    if (b->row == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint64_t i = 0; i < batch->count; i++) {
         b->row[i] = (struct dr_sql_row){.outcome = DR_ROW_PENDING};
         if (batch->item[i].value == NULL) {
@@ -132,8 +127,7 @@ static enum dr_code run_loader(struct dr_sql_batch *b, struct dr_sql_load load, 
         json_pack("{s:O*}", "itself", json_array_get(json_object_get(b->schema, "tables"), 0));
     load.had_triggers = b->range->partition == NULL;
     load.skips_counterparts = !load.had_triggers;
-    const enum dr_code rc =
-        load.earlier == NULL ? dr_fail_nomem(err) : dr_sql_load(b->loader, &load, err);
+    const enum dr_code rc = dr_sql_load(b->loader, &load, err);
     json_decref(load.earlier);
     return rc;
 }
@@ -180,9 +174,8 @@ static enum dr_code pass_reject(const struct dr_sql_batch *b, uint64_t i, struct
                                                 ? dr_arena_strdup(a, row->reject.key)
                                                 : dr_sql_row_key(&b->shape, row->value, a),
                                      .reason = dr_arena_strdup(a, row->reject.reason)};
-    b->batch->item[i].reject = reject.key == NULL || reject.reason == NULL
-                                   ? NULL
-                                   : dr_arena_memdup(a, &reject, sizeof reject);
+    b->batch->item[i].reject =
+        reject.key == NULL ? NULL : dr_arena_memdup(a, &reject, sizeof reject);
     return b->batch->item[i].reject == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 

@@ -51,7 +51,7 @@ DR_MUST enum dr_code dr_sql_batch_add_witnesses(struct dr_sqldb *db, const struc
 DR_MUST enum dr_code dr_sql_batch_rehearse(struct dr_sql_batch *b, struct dr_undo_check *check,
                                            struct dr_err *err);
 
-/* The text for dr_batch.schema, in the arena; NULL when memory is short. */
+/* The text for dr_batch.schema, in the arena; NULL if a text is not UTF-8. */
 const char *dr_sql_batch_schema(const struct dr_sqldb *db, const struct dr_sql_table *t,
                                 struct dr_arena *a);
 /* Appends dr_sql_row.twins to the value of an item. `room` holds `count` + 1 values, where `count`

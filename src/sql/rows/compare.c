@@ -122,19 +122,17 @@ bool sql_rows_is_equal(struct sql_run *r, const struct sql_pair *p, const struct
     sql_rows_add_canonical(r, p, a, &both);
     size_t half = both.len;
     sql_rows_add_canonical(r, p, b, &both);
-    is_equal = sql_rows_have(r, !both.is_short) && both.len == 2 * half &&
-               memcmp(both.data, both.data + half, half) == 0;
+    is_equal = both.len == 2 * half && memcmp(both.data, both.data + half, half) == 0;
     return is_equal;
 }
 
-bool sql_rows_index_init(struct sql_run *r, struct sql_index *x, size_t count)
+void sql_rows_index_init(struct sql_run *r, struct sql_index *x, size_t count)
 {
     size_t room = 2;
     while (room < 2 * count) {
         room *= 2;
     }
     *x = (struct sql_index){.slot = dr_calloc(room, sizeof *x->slot), .mask = room - 1};
-    return sql_rows_have(r, x->slot != NULL);
 }
 
 void sql_rows_index_fini(struct sql_index *x)
@@ -145,7 +143,6 @@ void sql_rows_index_fini(struct sql_index *x)
 
 struct sql_item *sql_rows_index_find(struct sql_run *r, struct sql_index *x, struct sql_item *item)
 {
-    (void)sql_rows_have(r, !x->bytes.is_short);
     XXH128_hash_t hash = XXH3_128bits(x->bytes.data, x->bytes.len);
     size_t at = (size_t)hash.low64 & x->mask;
     dr_str_clear(&x->bytes);

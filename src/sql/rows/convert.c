@@ -148,7 +148,6 @@ static enum dr_code take_converted(void *arg, const struct dr_value *v, uint32_t
     }
     if (dr_value_has_bytes(&value) && value.len > 0) {
         value.data = dr_arena_memdup(r->arena, value.data, value.len);
-        (void)sql_rows_have(r, value.data != NULL);
     }
     sql_rows_set_value(r, item, c->pair, value);
     return r->rc;
@@ -293,8 +292,8 @@ static bool prepare_mariadb_cast(struct sql_run *r, const struct sql_pair *p,
     static const char form[] = "^([a-z0-9]+)(\\(([0-9,]|'[^'\\]*')+\\))?( unsigned)?( zerofill)?";
     regex_t pattern;
     regmatch_t match[2];
-    if (!sql_rows_have(r, regcomp(&pattern, form, REG_EXTENDED) == 0)) {
-        return false;
+    if (regcomp(&pattern, form, REG_EXTENDED) != 0) {
+        dr_mem_exit(); /* the pattern is valid */
     }
     const bool is_type = regexec(&pattern, old->type, 2, match, 0) == 0;
     regfree(&pattern);

@@ -472,5 +472,5 @@ enum dr_code dr_sql_add_create(const struct dr_sql_create *create, struct dr_str
         dr_str_add(sql, " /*!80023 INVISIBLE */ /*M!100303 INVISIBLE */");
     }
     dr_str_add(sql, is_mariadb_family(x.to) ? ") ENGINE=InnoDB" : ")");
-    return sql->is_short ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }

@@ -435,7 +435,7 @@ enum dr_code dr_sql_loader_place(struct dr_sql_loader *loader, const struct dr_s
     sql_rows_fit(&r, &t, false);
     out->table = t.table;
     out->column = dr_arena_alloc(a, (shape->column_count + 1) * sizeof(struct dr_sql_column *));
-    for (uint32_t i = 0; sql_rows_have(&r, out->column != NULL) && i < shape->column_count; i++) {
+    for (uint32_t i = 0; i < shape->column_count; i++) {
         out->column[i] = i < t.pair_count ? t.pair[i].to : NULL;
     }
     return sql_rows_run_fini(&r, err);

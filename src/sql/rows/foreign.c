@@ -30,11 +30,8 @@ bool sql_rows_read_float(const struct dr_sql_column *c, const struct dr_value *v
 
 static struct dr_value keep_text(struct sql_run *r, const struct dr_str *text)
 {
-    const void *copy =
-        text->is_short ? NULL : dr_arena_memdup(r->arena, dr_str_text(text), text->len + 1);
-    return sql_rows_have(r, copy != NULL)
-               ? (struct dr_value){.type = DR_V_TEXT, .data = copy, .len = text->len}
-               : (struct dr_value){.type = DR_V_NULL};
+    const void *copy = dr_arena_memdup(r->arena, dr_str_text(text), text->len + 1);
+    return (struct dr_value){.type = DR_V_TEXT, .data = copy, .len = text->len};
 }
 
 static bool is_timestamp(const struct dr_sql_column *c)

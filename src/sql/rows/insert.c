@@ -126,7 +126,7 @@ static uint64_t feed(struct sql_run *r, struct sql_list items)
     }
     const struct dr_sqldb_input input = {.add_next = add_lines, .arg = &items};
     r->refusal.kind = DR_REFUSAL_NONE;
-    if (sql_rows_have(r, !sql.is_short) && sql_rows_ok(r)) {
+    if (sql_rows_ok(r)) {
         r->rc = dr_sqldb_feed(r->db, dr_str_text(&sql), &input, &affected, &r->err);
         r->refusal = dr_sqldb_refusal(r->db);
     }
@@ -196,7 +196,6 @@ static uint64_t insert_rows(struct sql_run *r, struct sql_list items)
     DR_AUTO(str) struct dr_str head = {0};
     uint64_t affected = 0;
     dr_str_addf(&head, r->sql->insert, t->table->quoted, t->names);
-    (void)sql_rows_have(r, !head.is_short);
     for (size_t i = 0; sql_rows_ok(r) && i < items.count; i++) {
         dr_str_add(&r->text, r->text.len == 0 ? dr_str_text(&head) : ",");
         add_row(r, items.at[i]);

@@ -364,7 +364,7 @@ static void give_results(struct sql_run *r, const struct sql_target *t, bool tri
                 reason = dr_arena_strdup(r->load->arena, item->reason);
             }
             row->reject = (struct dr_reject){item->cause, show_key(r, item), reason};
-            (void)sql_rows_have(r, row->reject.key != NULL && reason != NULL);
+            (void)sql_rows_have(r, row->reject.key != NULL);
         }
     }
 }
@@ -392,9 +392,8 @@ static void clear_mention(struct sql_run *r, const struct dr_sql_part *part, con
             const uint32_t at = find_column(part->shape, json_array_get(columns, i));
             dr_values_encode(value + at, at < count, &id);
         }
-        const bool is_named =
-            sql_rows_have(r, !id.is_short) && value != NULL &&
-            json_object_getn(json_object_get(mention, "values"), dr_str_text(&id), id.len) != NULL;
+        const bool is_named = value != NULL && json_object_getn(json_object_get(mention, "values"),
+                                                                dr_str_text(&id), id.len) != NULL;
         for (size_t i = 0; is_named && i < json_array_size(clears); i++) {
             const uint32_t at = find_column(part->shape, json_array_get(clears, i));
             if (at < count) {

@@ -10,9 +10,7 @@ enum { KNOWN_MAX = 512 };
 struct dr_sql_loader *dr_sql_loader_create(struct dr_sqldb *db)
 {
     struct dr_sql_loader *loader = dr_calloc(1, sizeof *loader);
-    if (loader != NULL) {
-        loader->db = db;
-    }
+    loader->db = db;
     return loader;
 }
 

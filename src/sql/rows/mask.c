@@ -138,12 +138,10 @@ static enum dr_code finish(struct masking *m, struct dr_err *err)
             item->row->outcome = DR_ROW_REJECTED;
             item->row->reject = (struct dr_reject){
                 .cause = item->cause, .reason = dr_arena_strdup(m->batch->arena, item->reason)};
-            (void)sql_rows_have(&m->run, item->row->reject.reason != NULL);
         } else if (item->state == SQL_SAME || item->state == SQL_WRITTEN) {
             item->row->outcome = item->state == SQL_SAME ? DR_ROW_SAME : DR_ROW_RESTORED;
         }
     }
-    (void)sql_rows_have(&m->run, !m->text.is_short && !m->key.is_short && !m->token.is_short);
     dr_charsets_fini(&m->charsets);
     dr_str_fini(&m->text);
     dr_str_fini(&m->key);
@@ -230,7 +228,6 @@ static struct dr_value make_mask(struct masking *m, const struct sql_item *item,
         dr_mask_add_token(c->mask, m->batch->range->mask_keys, &from,
                           sql_mask_digits(m->target.pair[c->pair].to, c->mask), &m->token);
         text = dr_arena_strdup(m->run.arena, dr_str_text(&m->token));
-        text = sql_rows_have(&m->run, text != NULL) ? text : "";
     }
     return (struct dr_value){.type = DR_V_TEXT, .data = text, .len = strlen(text)};
 }

@@ -97,7 +97,6 @@ static void add_not_text(const struct dr_sql_table *t, const struct dr_sql_colum
         dr_str_addf(sql, "%s <> ", c->quoted);
         dr_sql_table_add_literal(t, c, &v, sql);
     }
-    sql->is_short = sql->is_short || digits.is_short;
 }
 
 void sql_mask_add_unmasked(const struct dr_sql_table *t, const struct dr_sql_column *c,

@@ -57,7 +57,6 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
         c->has_no_value = v[1].i == 0;
         if (dr_value_has_bytes(v) && v->len > 0) {
             c->now.data = dr_arena_memdup(m->run.arena, v->data, v->len);
-            (void)sql_rows_have(&m->run, c->now.data != NULL);
         }
     }
     if (x->is_for_undo && m->target.fires) {
@@ -106,7 +105,7 @@ void sql_mask_read(struct masking *m, struct sql_list items, bool is_for_undo)
 {
     struct sql_run *r = &m->run;
     struct reading x = {.masking = m, .is_for_undo = is_for_undo};
-    (void)sql_rows_index_init(r, &x.index, items.count);
+    sql_rows_index_init(r, &x.index, items.count);
     for (size_t i = 0; sql_rows_ok(r) && i < items.count; i++) {
         items.at[i]->found = 0;
         (void)find_key(&x, NULL, items.at[i]);
@@ -209,9 +208,7 @@ static struct dr_sql_columns pairs_in_update(struct masking *m)
     const struct dr_sql_columns *key = &m->target.key;
     struct dr_sql_columns all = {
         .at = dr_arena_alloc(m->run.arena, (key->count + m->count) * sizeof *all.at)};
-    for (; sql_rows_have(&m->run, all.at != NULL) &&
-           all.count < key->count + (m->is_undo ? m->count : 0);
-         all.count++) {
+    for (; all.count < key->count + (m->is_undo ? m->count : 0); all.count++) {
         all.at[all.count] =
             all.count < key->count ? key->at[all.count] : m->column[all.count - key->count].pair;
     }

@@ -21,9 +21,8 @@ struct surveying {
 
 static enum dr_code refuse(struct surveying *x, const struct dr_sql_column *c, const char *why)
 {
-    return why == NULL ? dr_fail_nomem(x->err)
-                       : dr_fail(x->err, DR_REFUSED, "%s.%s: column %s cannot be masked: %s",
-                                 x->table->schema, x->table->name, c->name, why);
+    return dr_fail(x->err, DR_REFUSED, "%s.%s: column %s cannot be masked: %s", x->table->schema,
+                   x->table->name, c->name, why);
 }
 
 static bool has_column(const struct dr_sql_columns *list, uint32_t column)
@@ -41,10 +40,8 @@ static enum dr_code ask(struct surveying *x, const char *a, const char *b, const
     const struct dr_value param[] = {{.type = DR_V_TEXT, .data = a, .len = strlen(a)},
                                      {.type = DR_V_TEXT, .data = b, .len = b ? strlen(b) : 0}};
     *out = "";
-    enum dr_code rc = x->sql.is_short
-                          ? dr_fail_nomem(x->err)
-                          : dr_sqldb_catalog_text(x->db, x->sql.data, param, b == NULL ? 1 : 2,
-                                                  x->arena, out, x->err);
+    enum dr_code rc =
+        dr_sqldb_catalog_text(x->db, x->sql.data, param, b == NULL ? 1 : 2, x->arena, out, x->err);
     dr_str_clear(&x->sql);
     return rc;
 }
@@ -86,9 +83,6 @@ static enum dr_code find_columns(struct surveying *x)
         }
         x->mask_of[c - t->column] = m;
         m->name = dr_arena_strdup(x->arena, c->name);
-        if (m->name == NULL) {
-            return dr_fail_nomem(x->err);
-        }
     }
     return DR_OK;
 }
@@ -331,7 +325,7 @@ static enum dr_code write_results(struct surveying *x)
     }
     s->unmasked = dr_arena_strdup(x->arena, dr_str_text(&x->sql));
     s->warning = x->warning.len == 0 ? NULL : dr_arena_strdup(x->arena, x->warning.data);
-    if (s->unmasked == NULL || x->sql.is_short || (x->warning.len > 0 && s->warning == NULL)) {
+    if (x->warning.len > 0 && s->warning == NULL) {
         return dr_fail_nomem(x->err);
     }
     return dr_sql_check_where("mask", s->unmasked, x->table->dialect == DR_SQL_POSTGRES, x->err);
@@ -344,7 +338,7 @@ enum dr_code dr_sql_mask_survey(struct dr_sqldb *db, struct dr_sql_mask_survey *
     enum dr_code rc = dr_sql_table_read(db, s->schema, s->table, DR_SQL_FOR_GUARDS, &x.table, err);
     if (rc == DR_OK) {
         x.mask_of = dr_calloc(x.table->column_count + 1, sizeof(struct dr_mask *));
-        rc = x.mask_of == NULL ? dr_fail_nomem(err) : check_all(&x);
+        rc = check_all(&x);
     }
     if (rc == DR_OK) {
         rc = write_results(&x);

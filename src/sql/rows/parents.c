@@ -216,9 +216,8 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
             value[i].data = sql_rows_text(r, &v[i]);
         }
     }
-    if (sql_rows_have(r, DR_ARRAY_GROW_IN(r->arena, t->item, t->item_count, w->room))) {
-        t->item[t->item_count++] = (struct sql_item){.target = t, .value = value};
-    }
+    DR_ARRAY_GROW_IN(r->arena, t->item, t->item_count, w->room);
+    t->item[t->item_count++] = (struct sql_item){.target = t, .value = value};
     return r->rc;
 }
 

@@ -24,9 +24,9 @@ void dr_sql_table_add_reads(const struct dr_sql_table *t, struct dr_str *sql);
 /* Appends a literal for a value that c->read gave, to compare with the column or assign to it. */
 void dr_sql_table_add_literal(const struct dr_sql_table *t, const struct dr_sql_column *c,
                               const struct dr_value *v, struct dr_str *sql);
-/* The table's entry for "tables" of a schema: its archived columns. NULL when memory is short. */
+/* The table's entry for "tables" of a schema: its archived columns. NULL if a text is not UTF-8. */
 json_t *dr_sql_table_json(const struct dr_sql_table *t);
-/* A whole schema. Takes the reference of the array `tables`. NULL when memory is short. */
+/* A whole schema. Takes the reference of the array `tables`. NULL if a text is not UTF-8. */
 json_t *dr_sql_schema_json(const struct dr_sqldb *db, json_t *tables);
 
 /* ---- archived rows ---- */
@@ -74,11 +74,10 @@ struct dr_sql_row {
 };
 /* Decodes an archived row; its values borrow from `data`. A malformed row is not an error: it
  * becomes REJECTED as DAMAGED, with NULL for `value`. */
-DR_MUST enum dr_code dr_sql_row_decode(const struct dr_sql_shape *shape, const void *data,
-                                       size_t bytes, struct dr_arena *a, struct dr_sql_row *out,
-                                       struct dr_err *err);
-/* The row's dr_reject.key, in the arena. A row without a key is shown by its first columns. NULL
- * when memory is short. */
+void dr_sql_row_decode(const struct dr_sql_shape *shape, const void *data, size_t bytes,
+                       struct dr_arena *a, struct dr_sql_row *out);
+/* The row's dr_reject.key, in the arena. A row without a key is shown by its first columns. NULL if
+ * a text is not UTF-8. */
 const char *dr_sql_row_key(const struct dr_sql_shape *shape, const struct dr_value *value,
                            struct dr_arena *a);
 
@@ -87,8 +86,8 @@ const char *dr_sql_row_key(const struct dr_sql_shape *shape, const struct dr_val
 /* Remembers descriptions between calls, and notices when a table has changed. Keep one for as long
  * as its connection, which it borrows. */
 struct dr_sql_loader;
-struct dr_sql_loader *dr_sql_loader_create(struct dr_sqldb *db); /* NULL when memory is short */
-void dr_sql_loader_destroy(struct dr_sql_loader *loader);        /* accepts NULL */
+struct dr_sql_loader *dr_sql_loader_create(struct dr_sqldb *db);
+void dr_sql_loader_destroy(struct dr_sql_loader *loader); /* accepts NULL */
 
 /* The rows of one table. */
 struct dr_sql_part {

@@ -180,16 +180,16 @@ static inline bool sql_rows_ok(const struct sql_run *r)
 {
     return r->rc == DR_OK;
 }
-/* Notes a failed allocation unless `is_there`, which it returns. */
+/* Notes that JSON could not be built unless `is_there`, which it returns. */
 static inline bool sql_rows_have(struct sql_run *r, bool is_there)
 {
     if (!is_there && sql_rows_ok(r)) {
-        r->rc = dr_fail_nomem(&r->err);
+        r->rc = dr_fail_text(&r->err);
     }
     return is_there;
 }
 void *sql_rows_alloc(struct sql_run *r, size_t count, size_t bytes_each); /* zeroed, or NULL */
-/* Copies `text` into the run's arena and releases it. "" when memory is short. */
+/* Copies `text` into the run's arena and releases it. */
 const char *sql_rows_take(struct sql_run *r, struct dr_str *text);
 const char *sql_rows_format(struct sql_run *r, const char *fmt, ...) DR_PRINTF(2, 3);
 const char *sql_rows_text(struct sql_run *r, const struct dr_value *v); /* a copy; "" for NULL */
@@ -356,7 +356,7 @@ struct sql_index {
     size_t mask;
     struct dr_str bytes; /* the caller fills it with what is to be hashed */
 };
-bool sql_rows_index_init(struct sql_run *r, struct sql_index *x, size_t count);
+void sql_rows_index_init(struct sql_run *r, struct sql_index *x, size_t count);
 void sql_rows_index_fini(struct sql_index *x);
 /* Returns the item that has x->bytes, after adding `item` if there is none. `item` may be NULL.
  * Clears x->bytes. */

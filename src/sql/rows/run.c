@@ -20,7 +20,6 @@ void sql_rows_run_init(struct sql_run *r, struct dr_sql_loader *loader,
                           .sql = sql_rows_dialect(dialect),
                           .load = load,
                           .arena = dr_arena_create(BLOCK_BYTES)};
-    (void)sql_rows_have(r, r->arena != NULL);
 }
 
 enum dr_code sql_rows_run_fini(struct sql_run *r, struct dr_err *err)
@@ -44,8 +43,7 @@ void *sql_rows_alloc(struct sql_run *r, size_t count, size_t bytes_each)
 
 const char *sql_rows_take(struct sql_run *r, struct dr_str *text)
 {
-    const char *copy =
-        text->is_short || !sql_rows_ok(r) ? NULL : dr_arena_strdup(r->arena, dr_str_text(text));
+    const char *copy = !sql_rows_ok(r) ? NULL : dr_arena_strdup(r->arena, dr_str_text(text));
     dr_str_fini(text);
     return sql_rows_have(r, copy != NULL) ? copy : "";
 }
@@ -54,13 +52,9 @@ const char *sql_rows_format(struct sql_run *r, const char *fmt, ...)
 {
     va_list args;
     va_start(args, fmt);
-    const size_t bytes = (size_t)vsnprintf(NULL, 0, fmt, args) + 1;
+    const char *text = dr_arena_vprintf(r->arena, fmt, args);
     va_end(args);
-    char *text = sql_rows_alloc(r, bytes, 1);
-    va_start(args, fmt);
-    (void)vsnprintf(text, text == NULL ? 0 : bytes, fmt, args);
-    va_end(args);
-    return text == NULL ? "" : text;
+    return text;
 }
 
 const char *sql_rows_text(struct sql_run *r, const struct dr_value *v)
@@ -93,10 +87,9 @@ void sql_rows_add_value(struct sql_run *r, const struct dr_sql_table *t,
         sql_rows_add_literal(t, c, charset, v, &r->text);
         return;
     }
-    if (sql_rows_have(r, DR_ARRAY_GROW(r->param, r->param_count, r->param_room))) {
-        r->param[r->param_count++] = *v;
-        r->param_bytes += dr_value_has_bytes(v) ? v->len : 0;
-    }
+    DR_ARRAY_GROW(r->param, r->param_count, r->param_room);
+    r->param[r->param_count++] = *v;
+    r->param_bytes += dr_value_has_bytes(v) ? v->len : 0;
     if (charset != NULL && v->type == DR_V_BLOB && r->dialect == DR_SQL_MARIADB) {
         dr_str_addf(&r->text, "CONVERT(CAST(? AS BINARY) USING %s)", charset);
     } else {
@@ -160,7 +153,7 @@ uint64_t sql_rows_send(struct sql_run *r, dr_sqldb_row_fn row, void *arg)
     uint32_t count = (uint32_t)r->param_count;
     uint64_t affected = 0;
     r->refusal.kind = DR_REFUSAL_NONE; /* an earlier failure can no longer be forgiven */
-    if (sql_rows_have(r, !r->text.is_short) && sql_rows_ok(r)) {
+    if (sql_rows_ok(r)) {
         struct dr_err err = {0}; /* `row` may note a failure of its own in the run */
         enum dr_code rc = has_setting ? dr_sqldb_run_with(r->db, &setting, sql, r->param, count,
                                                           &affected, row, arg, &err)
@@ -257,9 +250,8 @@ static enum dr_code take_text(void *arg, const struct dr_value *v, uint32_t coun
 
 void sql_rows_bind(struct sql_run *r, const char *sql, const char *const *texts)
 {
-    for (;
-         *texts != NULL && sql_rows_have(r, DR_ARRAY_GROW(r->param, r->param_count, r->param_room));
-         texts++) {
+    for (; *texts != NULL; texts++) {
+        DR_ARRAY_GROW(r->param, r->param_count, r->param_room);
         r->param[r->param_count++] =
             (struct dr_value){.type = DR_V_TEXT, .data = *texts, .len = strlen(*texts)};
     }

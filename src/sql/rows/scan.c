@@ -120,7 +120,6 @@ static void count_copy(struct scan *s, struct sql_item *item)
     }
     if (copy != NULL && dr_value_has_bytes(s->locator)) {
         copy->locator.data = dr_arena_memdup(r->arena, s->locator->data, s->locator->len);
-        (void)sql_rows_have(r, copy->locator.data != NULL);
     }
 }
 
@@ -331,7 +330,7 @@ static void add_value_list(struct scan *s, struct sql_list items, uint32_t pair)
     struct sql_index seen;
     size_t bytes = r->text.len;
     bool has_null = false;
-    (void)sql_rows_index_init(r, &seen, items.count);
+    sql_rows_index_init(r, &seen, items.count);
     for (size_t i = 0; sql_rows_ok(r) && bytes < LIST_BYTES_MAX && i < items.count; i++) {
         const struct dr_value *v = &items.at[i]->value[pair];
         has_null = has_null || v->type == DR_V_NULL;
@@ -413,9 +412,10 @@ static void scan_kind(struct sql_run *r, const struct sql_target *t, struct sql_
             items.at[items.count++] = all.at[i];
         }
     }
-    if (items.count == 0 || !sql_rows_index_init(r, &s.index, items.count)) {
+    if (items.count == 0) {
         return;
     }
+    sql_rows_index_init(r, &s.index, items.count);
     for (size_t i = 0; i < items.count; i++) {
         struct sql_item *item = items.at[i];
         item->first = find_identity(&s, item->value, item);

@@ -78,14 +78,13 @@ json_t *dr_sql_schema_json(const struct dr_sqldb *db, json_t *tables)
 
 struct parser {
     struct dr_arena *arena;
-    bool is_short, is_malformed;
+    bool has_failed, is_malformed;
 };
 
 static const char *copy_field(struct parser *p, const json_t *j, const char *key, bool is_required)
 {
     const char *text = dr_json_get_text(j, key);
     const char *copy = text == NULL ? NULL : dr_arena_strdup(p->arena, text);
-    p->is_short = p->is_short || (text != NULL && copy == NULL);
     p->is_malformed = p->is_malformed || (text == NULL && is_required);
     return copy;
 }
@@ -96,7 +95,6 @@ static const char *copy_json(struct parser *p, const json_t *j, const char *key)
     const bool is_there = json_is_object(value) || json_is_array(value);
     DR_AUTO(free) char *text = is_there ? dr_json_text(value) : NULL;
     const char *copy = text == NULL ? NULL : dr_arena_strdup(p->arena, text);
-    p->is_short |= is_there && copy == NULL;
     return copy;
 }
 
@@ -148,31 +146,22 @@ enum dr_code dr_sql_shape_parse(const json_t *entry, struct dr_arena *a, struct 
         .identity = copy_field(&p, entry, "identity", false),
         .column = dr_arena_alloc(a, (count + 1) * sizeof *out->column),
         .key.at = dr_arena_alloc(a, (json_array_size(key) + 1) * sizeof *out->key.at)};
-    if (out->column == NULL || out->key.at == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (size_t i = 0; !p.is_malformed && i < count; i++) {
         out->column[out->column_count++] = parse_column(&p, json_array_get(columns, i));
     }
-    if (!p.is_short && !p.is_malformed) {
+    if (!p.is_malformed) {
         parse_key(&p, key, out);
-    }
-    if (p.is_short) {
-        return dr_fail_nomem(err);
     }
     return p.is_malformed ? dr_fail(err, DR_CORRUPT, "the archived schema of a table is malformed")
                           : DR_OK;
 }
 
-enum dr_code dr_sql_row_decode(const struct dr_sql_shape *shape, const void *data, size_t bytes,
-                               struct dr_arena *a, struct dr_sql_row *out, struct dr_err *err)
+void dr_sql_row_decode(const struct dr_sql_shape *shape, const void *data, size_t bytes,
+                       struct dr_arena *a, struct dr_sql_row *out)
 {
     uint32_t columns = shape->column_count;
     uint32_t count = 0;
     struct dr_value *v = dr_arena_alloc(a, (columns + 1) * sizeof *v);
-    if (v == NULL) {
-        return dr_fail_nomem(err);
-    }
     bool is_good =
         data != NULL && dr_values_decode(data, bytes, v, columns + 1, &count, NULL) == DR_OK &&
         (count == columns || (count > columns && v[columns].type == DR_V_INT && v[columns].i >= 0));
@@ -180,7 +169,6 @@ enum dr_code dr_sql_row_decode(const struct dr_sql_shape *shape, const void *dat
                    : (struct dr_sql_row){
                          .outcome = DR_ROW_REJECTED,
                          .reject = {DR_REJECT_DAMAGED, "{}", "the archived row cannot be decoded"}};
-    return DR_OK;
 }
 
 /* Text in another character set is shown as text if it is plain ASCII. */

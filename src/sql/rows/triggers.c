@@ -36,7 +36,7 @@ static struct dr_sql_token next(const struct reader *x, struct dr_sql_token t)
 static const char *keep(struct reader *x, const char *from, const char *upto)
 {
     const char *copy = dr_arena_printf(x->arena, "%.*s", (int)(upto - from), from);
-    return sql_rows_have(x->run, copy != NULL) ? copy : "";
+    return copy;
 }
 
 /* Takes a name, the words that say when the code runs, and the code. */
@@ -54,9 +54,8 @@ static enum dr_code take_piece(void *arg, const struct dr_value *v, uint32_t cou
         p.events |= dr_sql_token_is(t, "routine") ? ON_CALL : 0;
         p.is_before |= dr_sql_token_is(t, "before") && x->run->dialect != DR_SQL_SQLITE;
     }
-    if (sql_rows_have(x->run, DR_ARRAY_GROW_IN(x->run->arena, x->piece, x->count, x->room))) {
-        x->piece[x->count++] = p;
-    }
+    DR_ARRAY_GROW_IN(x->run->arena, x->piece, x->count, x->room);
+    x->piece[x->count++] = p;
     return x->run->rc;
 }
 
@@ -92,8 +91,8 @@ static void add_write(struct reader *x, struct sql_write w)
     w.column = first_name(x, w.columns);
     w.is_count = w.verb == SQL_UPDATES && strcmp(first_name(x, w.value), w.column) == 0 &&
                  (strstr(w.value, " + 1 ") != NULL || strstr(w.value, " - 1 ") != NULL);
-    if (sql_rows_have(x->run, DR_ARRAY_GROW_IN(x->arena, e->at, e->count, e->room)) &&
-        w.table[0] != '\0') {
+    DR_ARRAY_GROW_IN(x->arena, e->at, e->count, e->room);
+    if (w.table[0] != '\0') {
         e->at[e->count++] = w;
     }
 }

@@ -112,7 +112,7 @@ static enum dr_code skip_other_header(struct csv *c, bool *is_skipped_out, struc
         l->warning = dr_arena_printf(
             l->arena, "line %zu of the list, \"%.60s\", is taken for a heading of %s", c->row.line,
             dr_csv_cell(&c->row, 0), l->column[0]->name);
-        return l->warning == NULL ? dr_fail_nomem(err) : DR_OK;
+        return DR_OK;
     }
     return DR_OK;
 }
@@ -136,10 +136,9 @@ static enum dr_code begin_without_header(struct csv *c, const struct csv *start,
         separators += *separators == '|' && separators[1] != '\0';
         go_to(c, start, *separators++);
     } while (!(dr_csv_next(&c->row) && c->row.count > 1) && *separators != '\0');
-    enum dr_code rc =
-        c->row.filled == 0 || c->row.filled > c->width || c->row.is_broken || c->row.cells.is_short
-            ? DR_OK
-            : skip_other_header(c, &is_skipped, err);
+    enum dr_code rc = c->row.filled == 0 || c->row.filled > c->width || c->row.is_broken
+                          ? DR_OK
+                          : skip_other_header(c, &is_skipped, err);
     if (!is_skipped) {
         go_to(c, start, c->row.separator);
     }
@@ -174,7 +173,7 @@ static enum dr_code add_row(struct csv *c, bool has_header, struct dr_err *err)
     if (is_empty && l->warning == NULL) {
         l->warning = dr_arena_printf(
             l->arena, "rows of the list without a key are skipped, first in line %zu", c->row.line);
-        return l->warning == NULL ? dr_fail_nomem(err) : DR_OK;
+        return DR_OK;
     }
     /* Files that were joined repeat their header. */
     const bool is_repeated =
@@ -199,9 +198,7 @@ enum dr_code selection_csv_read(struct selection_list *l, const char *text, stru
     while (rc == DR_OK && dr_csv_next(&c.row)) {
         rc = add_row(&c, has_header, err);
     }
-    if (rc == DR_OK && c.row.cells.is_short) {
-        rc = dr_fail_nomem(err);
-    } else if (rc == DR_OK && c.row.is_broken) {
+    if (rc == DR_OK && c.row.is_broken) {
         rc = dr_fail(err, DR_INPUT,
                      "list of keys, line %zu: a double quote is not closed at the end of its cell",
                      c.row.line);

@@ -31,8 +31,7 @@ struct fixing {
 
 static enum dr_code query(struct fixing *x, dr_sqldb_row_fn row, void *arg, struct dr_err *err)
 {
-    enum dr_code rc = x->sql.is_short ? dr_fail_nomem(err)
-                                      : dr_sqldb_query(x->db, x->sql.data, NULL, 0, row, arg, err);
+    enum dr_code rc = dr_sqldb_query(x->db, x->sql.data, NULL, 0, row, arg, err);
     dr_str_clear(&x->sql);
     return rc;
 }
@@ -131,10 +130,6 @@ static void add_key_column(struct fixing *x, const struct dr_sql_column *c)
     const char *name = dr_arena_strdup(x->arena, c->name);
     x->fixed->key[x->slice.parts] = c->is_rowid ? NULL : name;
     x->fixed->has_key = true;
-    if (key->quoted == NULL || name == NULL) {
-        x->reads.is_short = true;
-        return;
-    }
     dr_str_addf(&x->reads, "%s%s", x->slice.parts > 0 ? ", " : "", key->read);
     dr_str_addf(&x->order, "%s%s.%s", x->slice.parts > 0 ? ", " : "", x->table->quoted, c->quoted);
     x->slice.name[x->slice.parts++] = key->quoted;
@@ -142,7 +137,7 @@ static void add_key_column(struct fixing *x, const struct dr_sql_column *c)
 
 /* A row is named by its key. If the selection rests on other columns, a hash of those is added.
  * Without a key the hash covers the whole row; SQLite's rowid alone could change in a VACUUM. */
-static enum dr_code choose_names(struct fixing *x, struct dr_err *err)
+static void choose_names(struct fixing *x)
 {
     const struct dr_sql_table *t = x->table;
     bool *is_hashed = x->verdict.is_watched;
@@ -166,7 +161,6 @@ static enum dr_code choose_names(struct fixing *x, struct dr_err *err)
     }
     if (x->text.len > 0) {
         x->fixed->watched = has_key ? dr_arena_strdup(x->arena, x->text.data) : "any column";
-        x->reads.is_short |= x->fixed->watched == NULL;
     }
     if (needs_hash || x->text.len > 0) {
         for (uint32_t k = 0; k < t->key.count; k++) {
@@ -177,9 +171,6 @@ static enum dr_code choose_names(struct fixing *x, struct dr_err *err)
         dr_str_addf(&x->reads, "%s%s", x->slice.parts > 0 ? ", " : "", x->slice.hash);
     }
     dr_str_add(&x->order, x->slice.parts == 0 ? "1" : "");
-    return x->text.is_short || x->hash.is_short || x->reads.is_short || x->order.is_short
-               ? dr_fail_nomem(err)
-               : DR_OK;
 }
 
 /* ---- slices ---- */
@@ -194,9 +185,8 @@ static enum dr_code take_condition(struct fixing *x, struct selection_slice *sli
     selection_slice_take(slice, &x->text);
     dr_str_addf(&x->text, "%s%s%s", *further == '\0' ? "" : " AND (", further,
                 *further == '\0' ? "" : ")");
-    return x->text.is_short ? dr_fail_nomem(err)
-                            : dr_sql_translate(&own, "where, with the keys filled in", x->text.data,
-                                               x->scratch, out, err);
+    return dr_sql_translate(&own, "where, with the keys filled in", x->text.data, x->scratch, out,
+                            err);
 }
 
 static enum dr_code end_slice(struct fixing *x, struct dr_err *err)
@@ -220,14 +210,11 @@ static bool put_seen(uint64_t *slot, size_t room, uint64_t hash)
     return is_new;
 }
 
-static enum dr_code note_seen(struct fixing *x, uint64_t hash, struct dr_err *err)
+static void note_seen(struct fixing *x, uint64_t hash)
 {
     if (2 * x->seen_count >= x->seen_room) {
         const size_t room = x->seen_room == 0 ? SEEN_FIRST : 2 * x->seen_room;
         uint64_t *slot = dr_calloc(room, sizeof *slot);
-        if (slot == NULL) {
-            return dr_fail_nomem(err);
-        }
         for (size_t i = 0; i < x->seen_room; i++) {
             (void)(x->seen[i] != 0 && put_seen(slot, room, x->seen[i]));
         }
@@ -237,7 +224,6 @@ static enum dr_code note_seen(struct fixing *x, uint64_t hash, struct dr_err *er
     }
     x->is_last_new = put_seen(x->seen, x->seen_room, hash);
     x->seen_count += x->is_last_new;
-    return DR_OK;
 }
 
 /* Integers have one spelling, so a list of them cannot find a row twice. */
@@ -267,7 +253,6 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
 {
     struct fixing *x = arg;
     const char *literal[DR_KEY_PARTS_MAX + 1];
-    enum dr_code rc = DR_OK;
     dr_str_clear(&x->literals);
     for (uint32_t k = 0; k < count; k++) {
         if (v[k].type == DR_V_NULL) {
@@ -284,17 +269,13 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
         }
         dr_str_addc(&x->literals, '\0');
     }
-    if (x->literals.is_short) {
-        return dr_fail_nomem(err);
-    }
     const uint64_t hash = dr_fnv1a(DR_FNV_START, x->literals.data, x->literals.len);
     const bool is_twin = x->slice.parts == 0 && hash == x->last_row;
     x->last_row = hash;
     if (!is_twin && may_repeat(&x->list)) {
-        rc = note_seen(x, hash, err);
+        note_seen(x, hash);
     }
     x->fixed->rows += x->is_last_new;
-    DR_TRY(rc);
     if (is_twin || !x->is_last_new) {
         return DR_OK;
     }
@@ -398,10 +379,8 @@ static enum dr_code check_twins(struct fixing *x, struct dr_err *err)
 
 static enum dr_code fix(struct fixing *x, struct dr_err *err)
 {
-    enum dr_code rc = choose_names(x, err);
-    if (rc == DR_OK) {
-        rc = selection_enter_zone(x->db, x->selection->zone, x->arena, err);
-    }
+    choose_names(x);
+    enum dr_code rc = selection_enter_zone(x->db, x->selection->zone, x->arena, err);
     if (rc == DR_OK) {
         rc =
             x->selection->list != NULL ? collect_listed(x, err) : collect(x, x->fixed->chosen, err);
@@ -411,7 +390,6 @@ static enum dr_code fix(struct fixing *x, struct dr_err *err)
     }
     if (rc == DR_OK && x->verdict.asked_again.len > 0) {
         x->fixed->asked_again = dr_arena_strdup(x->arena, x->verdict.asked_again.data);
-        rc = x->fixed->asked_again == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     x->fixed->why = x->verdict.why;
     return rc;
@@ -426,7 +404,7 @@ static enum dr_code rank(struct fixing *x, struct dr_err *err)
     enum dr_code rc = selection_newest(x->selection, x->table, &ranked, again, err);
     x->fixed->chosen = dr_arena_strdup(x->arena, dr_str_text(&ranked));
     x->verdict.why = "the newest rows are kept";
-    return rc == DR_OK && x->fixed->chosen == NULL ? dr_fail_nomem(err) : rc;
+    return rc;
 }
 
 static enum dr_code judge(struct fixing *x, struct dr_err *err)
@@ -434,9 +412,6 @@ static enum dr_code judge(struct fixing *x, struct dr_err *err)
     const struct dr_sql_selection *s = x->selection;
     DR_TRY(dr_sql_table_describe(x->db, s->schema, s->table, &x->table, err));
     x->verdict.is_watched = dr_calloc(x->table->column_count + 1, sizeof(bool));
-    if (x->verdict.is_watched == NULL) {
-        return dr_fail_nomem(err);
-    }
     if (s->pinned_max > 0) {
         memset(x->verdict.is_watched, s->pins_values, x->table->column_count);
         x->verdict.why = "they are pinned";
@@ -467,7 +442,7 @@ static enum dr_extent find_extent(const struct fixing *x)
     const char *sql =
         dr_arena_printf(x->scratch, "SELECT 1 FROM %s%s LIMIT 1 OFFSET %llu", dr_sql_table_only(t),
                         t->quoted, (unsigned long long)x->fixed->rows);
-    return sql != NULL && dr_sqldb_query(x->db, sql, NULL, 0, take_any, &extent, NULL) == DR_OK
+    return dr_sqldb_query(x->db, sql, NULL, 0, take_any, &extent, NULL) == DR_OK
                ? extent
                : DR_EXTENT_UNKNOWN;
 }
@@ -485,8 +460,7 @@ enum dr_code dr_sql_selection_fix(struct dr_sqldb *db, const struct dr_sql_selec
                        .is_last_new = true};
     const bool is_chosen = s->list == NULL && s->where != NULL;
     *out = (struct dr_sql_fixed){.chosen = is_chosen ? dr_arena_strdup(a, s->where) : NULL};
-    enum dr_code rc = x.scratch == NULL || (is_chosen && out->chosen == NULL) ? dr_fail_nomem(err)
-                                                                              : judge(&x, err);
+    enum dr_code rc = judge(&x, err);
     if (rc == DR_OK && x.verdict.why != NULL) {
         rc = fix(&x, err);
         out->extent = rc == DR_OK && s->asks_extent ? find_extent(&x) : DR_EXTENT_COUNTED;

@@ -130,10 +130,8 @@ void dr_sql_key_add_literal(const struct dr_sql_table *t, const struct dr_sql_co
         v.type = DR_V_INT;
     }
     dr_sql_table_add_literal(t, c, &v, sql);
-    sql->is_short = sql->is_short || bytes.is_short;
 }
 
-/* NULL when memory is short. */
 static const char *literal_of(struct selection_list *l, uint32_t part, const char *cell)
 {
     DR_AUTO(str) struct dr_str sql = {0};
@@ -141,7 +139,7 @@ static const char *literal_of(struct selection_list *l, uint32_t part, const cha
         return integer_literal(l, cell);
     }
     dr_sql_key_add_literal(l->table, l->column[part], cell, &sql);
-    const char *literal = sql.is_short ? NULL : dr_arena_strdup(l->arena, sql.data);
+    const char *literal = dr_arena_strdup(l->arena, sql.data);
     return literal;
 }
 
@@ -160,9 +158,7 @@ enum dr_code selection_list_add(struct selection_list *l, const char *const *cel
                            l->column[k]->name, cell[k], doubt);
         }
         const char *literal = literal_of(l, k, cell[k]);
-        if (literal == NULL || !DR_ARRAY_GROW(l->literal, l->literal_count, l->room)) {
-            return dr_fail_nomem(err);
-        }
+        DR_ARRAY_GROW(l->literal, l->literal_count, l->room);
         l->literal[l->literal_count++] = literal;
     }
     return DR_OK;
@@ -188,7 +184,7 @@ static enum dr_code read_array(struct selection_list *l, const json_t *keys, str
                                             : dr_arena_printf(l->arena, "%" JSON_INTEGER_FORMAT,
                                                               json_integer_value(value));
             if (cell[k] == NULL) {
-                return dr_fail_nomem(err);
+                return dr_fail_text(err);
             }
         }
         DR_TRY(selection_list_add(l, cell, "item", i + 1, err));
@@ -201,9 +197,6 @@ static enum dr_code add_column(struct selection_list *l, const char *text, struc
     const bool is_whole = dr_sql_table_column(l->table, text) != NULL || strchr(text, '=') == NULL;
     const size_t len = is_whole ? strlen(text) : strcspn(text, "=");
     const char *name = dr_arena_printf(l->arena, "%.*s", (int)len, text);
-    if (name == NULL) {
-        return dr_fail_nomem(err);
-    }
     l->column[l->parts] = dr_sql_table_column(l->table, name);
     l->heading[l->parts] = is_whole ? NULL : text + len + 1;
     return l->column[l->parts++] != NULL

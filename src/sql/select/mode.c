@@ -100,11 +100,9 @@ enum dr_code selection_apply_mode(const struct dr_sql_reading *reading, const ch
                                   struct dr_err *err)
 {
     struct selection_tokens t;
+    selection_tokens_read(text, a, &t);
     DR_AUTO(free)
-    char *mark = selection_tokens_read(text, a, &t) ? dr_calloc((size_t)t.count + 1, 2) : NULL;
-    if (mark == NULL) {
-        return dr_fail_nomem(err);
-    }
+    char *mark = dr_calloc((size_t)t.count + 1, 2);
     char *closes = mark + t.count + 1;
     bool is_clear = !dr_sql_has_mode(reading, "PIPES_AS_CONCAT") || mark_chains(&t, mark, closes);
     /* There || skips NULL, which CONCAT does not in drover's session. */

@@ -33,9 +33,7 @@ static enum dr_code accepts(void *arg, const char *expression, bool *out, struct
     DR_AUTO(str) struct dr_str sql = {0};
     dr_str_addf(&sql, "EXPLAIN SELECT 1 FROM %s WHERE ", m->from);
     dr_sql_add_where(&sql, expression);
-    enum dr_code rc = sql.is_short
-                          ? dr_fail_nomem(err)
-                          : dr_sqldb_query(m->db, sql.data, NULL, 0, ignore_row, NULL, err);
+    enum dr_code rc = dr_sqldb_query(m->db, sql.data, NULL, 0, ignore_row, NULL, err);
     *out = rc == DR_OK;
     if (is_rejected(rc)) {
         dr_err_clear(err);
@@ -70,7 +68,7 @@ static enum dr_code choose_zone(struct dr_sql_moment *m, struct dr_arena *a, str
         name = dr_arena_printf(a, "<%s>%c%s", name, name[0] == '+' ? '-' : '+', name + 1);
     }
     m->clock.zone = name;
-    return name == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 static enum dr_code take_clock(void *arg, const struct dr_value *v, uint32_t count,
@@ -131,7 +129,7 @@ static enum dr_code read_own_clock(struct dr_sql_moment *m, struct dr_arena *a, 
     m->clock.at_us = now * 1000;
     m->clock.offset_s = dr_zone_offset_s(&zone, now / DR_SECOND_MS);
     m->clock.zone = dr_arena_strdup(a, dr_zone_name(&zone));
-    return m->clock.zone == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 /* How a new session of the server's own client reads an expression. */

@@ -124,5 +124,5 @@ enum dr_code selection_newest(const struct dr_sql_selection *s, const struct dr_
     DR_TRY(find_parts(s, &r, err));
     add_ranked(&r, s->newest->count, ranked);
     add_outranked(&r, s->newest->count, outranked);
-    return ranked->is_short || outranked->is_short ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }

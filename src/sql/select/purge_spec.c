@@ -18,7 +18,7 @@ static enum dr_code add_key(struct dr_purge_spec *spec, const char *name, size_t
     }
     const char *copy = dr_arena_printf(a, "%.*s", (int)len, name);
     spec->key[spec->key_count++] = copy;
-    return copy == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 /* ["a", "b"] or "a,b". */
@@ -49,8 +49,8 @@ static enum dr_code read_key(const json_t *j, struct dr_arena *a, struct dr_purg
     return DR_OK;
 }
 
-static enum dr_code read_table(const char *schema, const json_t *job, struct dr_arena *a,
-                               struct dr_purge_spec *out, struct dr_err *err)
+static void read_table(const char *schema, const json_t *job, struct dr_arena *a,
+                       struct dr_purge_spec *out)
 {
     const char *table = dr_json_get_text(job, "table");
     const char *database = dr_json_get_text(job, "database");
@@ -58,14 +58,13 @@ static enum dr_code read_table(const char *schema, const json_t *job, struct dr_
         table = dr_json_get_text(job, "collection");
     }
     if (table == NULL) {
-        return DR_OK;
+        return;
     }
     bool is_whole = database == NULL && strchr(table, '.') != NULL;
     out->collection =
         is_whole ? dr_arena_strdup(a, table)
                  : dr_arena_printf(a, "%s.%s", database == NULL ? schema : database, table);
     out->table = dr_arena_strdup(a, table);
-    return out->table == NULL || out->collection == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 static enum dr_code read_where(const json_t *object, const char *key, bool is_postgres,
@@ -76,7 +75,7 @@ static enum dr_code read_where(const json_t *object, const char *key, bool is_po
         return DR_OK;
     }
     *out = dr_arena_strdup(a, where);
-    return *out == NULL ? dr_fail_nomem(err) : dr_sql_check_where(key, where, is_postgres, err);
+    return dr_sql_check_where(key, where, is_postgres, err);
 }
 
 /* Without a moment, the expression is that of a survey, or was checked and stored by version 0.1.
@@ -92,9 +91,6 @@ static enum dr_code read_expression(const json_t *job, enum dr_dialect dialect, 
         return read_where(job, "slice", is_postgres, a, &out->where, err);
     }
     out->written = written == NULL ? NULL : dr_arena_strdup(a, written);
-    if (written != NULL && out->written == NULL) {
-        return dr_fail_nomem(err);
-    }
     if (json_object_get(moment, "where") != NULL) {
         return read_where(moment, "where", is_postgres, a, &out->where, err);
     }
@@ -117,7 +113,7 @@ static enum dr_code read_zone(const json_t *object, const char *key, struct dr_a
         return dr_fail(err, DR_INPUT, "%s: \"%.80s\" is not a time zone", key, zone);
     }
     *out = dr_arena_strdup(a, zone);
-    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 const char *dr_purge_zone(const char *zone)
@@ -125,14 +121,12 @@ const char *dr_purge_zone(const char *zone)
     return dr_sqldb_is_utc(zone) ? NULL : zone;
 }
 
-enum dr_code dr_purge_spec_narrow(struct dr_purge_spec *spec, struct dr_arena *a,
-                                  struct dr_err *err)
+void dr_purge_spec_narrow(struct dr_purge_spec *spec, struct dr_arena *a)
 {
     if (spec->unmasked == NULL || spec->where == NULL) {
-        return DR_OK;
+        return;
     }
     spec->where = dr_arena_printf(a, "(%s) AND (%s)", spec->where, spec->unmasked);
-    return spec->where == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 /* A stored request without a moment was planned in UTC, and keeps that meaning. */
@@ -147,8 +141,8 @@ static enum dr_code read_selection(const json_t *job, enum dr_dialect dialect, s
     DR_TRY(read_zone(job, "where_timezone", a, &out->named_zone, err));
     DR_TRY(read_zone(moment, "timezone", a, &zone, err));
     const char *index = dr_json_get_text(moment, "listed_index");
-    if (index != NULL && (out->listed_index = dr_arena_strdup(a, index)) == NULL) {
-        return dr_fail_nomem(err);
+    if (index != NULL) {
+        out->listed_index = dr_arena_strdup(a, index);
     }
     out->must_not_sort = dr_json_get_flag(moment, "must_not_sort");
     out->zone = dr_purge_zone(zone);
@@ -163,15 +157,13 @@ static enum dr_code read_spec(const char *schema, const json_t *job, enum dr_dia
     if (!json_is_object(job)) {
         return dr_fail(err, DR_INPUT, "the request is not a JSON object");
     }
-    enum dr_code rc = read_table(schema, job, a, out, err);
-    if (rc == DR_OK) {
-        rc = read_selection(job, dialect, a, out, err);
-    }
+    read_table(schema, job, a, out);
+    enum dr_code rc = read_selection(job, dialect, a, out, err);
     if (rc == DR_OK) {
         rc = read_where(job, "unmasked", dialect == DR_SQL_POSTGRES, a, &out->unmasked, err);
     }
     if (rc == DR_OK) {
-        rc = dr_purge_spec_narrow(out, a, err);
+        dr_purge_spec_narrow(out, a);
     }
     if (rc == DR_OK) {
         rc = read_key(json_object_get(job, "key"), a, out, err);

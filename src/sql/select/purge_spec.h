@@ -30,8 +30,7 @@ DR_MUST enum dr_code dr_purge_spec_parse(const char *text, const char *schema,
                                          enum dr_dialect dialect, struct dr_arena *a,
                                          struct dr_purge_spec *out, struct dr_err *err);
 /* Adds `unmasked` to a `where` that the caller has replaced. */
-DR_MUST enum dr_code dr_purge_spec_narrow(struct dr_purge_spec *spec, struct dr_arena *a,
-                                          struct dr_err *err);
+void dr_purge_spec_narrow(struct dr_purge_spec *spec, struct dr_arena *a);
 /* The form of dr_purge_spec.zone: NULL for any name of UTC. */
 const char *dr_purge_zone(const char *zone);
 

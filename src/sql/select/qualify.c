@@ -60,10 +60,8 @@ struct qualifying {
 static enum dr_code take_visible(void *arg, const struct dr_value *v, uint32_t count,
                                  struct dr_err *err)
 {
-    return json_array_append_new(arg, json_pack("[s%s%]", v[0].data, (size_t)v[0].len, v[1].data,
-                                                (size_t)v[1].len)) == 0
-               ? DR_OK
-               : dr_fail_nomem(err);
+    return dr_json_add(
+        arg, json_pack("[s%s%]", v[0].data, (size_t)v[0].len, v[1].data, (size_t)v[1].len), err);
 }
 
 /* A statement that the server rejects is an answer. */
@@ -84,8 +82,7 @@ static enum dr_code try_instead(struct qualifying *x, long i, const char *text, 
     dr_str_clear(&x->tried);
     dr_str_addf(&x->tried, "%s%s%s", dr_str_text(&x->out), text,
                 x->tokens.at[i].at + x->tokens.at[i].len);
-    return x->tried.is_short ? dr_fail_nomem(err)
-                             : forgive(clock->accepts(clock->arg, x->tried.data, out, err));
+    return forgive(clock->accepts(clock->arg, x->tried.data, out, err));
 }
 
 /* Whether the expression defines the name itself, as in WITH name AS (...). */
@@ -145,9 +142,8 @@ static enum dr_code add_time(struct qualifying *x, const char *time, struct dr_s
                         "LATERAL (SELECT local - (at AT TIME ZONE 'UTC') AS shift) s WHERE '%s "
                         "+00'::timestamptz IS NOT NULL",
                         time, time, time);
-    return sql == NULL ? dr_fail_nomem(err)
-                       : forgive(dr_sql_query_in(x->moment->db, x->moment->clock.zone, NULL, sql,
-                                                 take_time, text, err));
+    return forgive(
+        dr_sql_query_in(x->moment->db, x->moment->clock.zone, NULL, sql, take_time, text, err));
 }
 
 /* PostgreSQL reads a literal with the session's zone and DateStyle. It ignores an offset where
@@ -166,19 +162,16 @@ static enum dr_code qualify_times(struct qualifying *x, long i, struct dr_str *t
         const size_t len = strcspn(at, ends);
         const char *piece = dr_arena_printf(x->arena, "%.*s", (int)len, at);
         const size_t before = text->len;
-        rc = piece == NULL ? dr_fail_nomem(err) : add_time(x, piece, text, err);
+        rc = add_time(x, piece, text, err);
         const bool is_time = text->len > before;
         has_time = has_time || is_time;
         dr_str_addn(text, at, is_time ? 0 : len);
-        dr_str_addf(&garbled, "%s%c", is_time || piece == NULL ? "q" : piece, at[len]);
+        dr_str_addf(&garbled, "%s%c", is_time ? "q" : piece, at[len]);
         dr_str_addc(text, at[len]);
         at += len + 1;
     }
     DR_TRY(rc);
     if (has_time && !is_at(&x->tokens, i - 2, "to_date to_timestamp")) {
-        if (garbled.is_short) {
-            return dr_fail_nomem(err);
-        }
         DR_TRY(try_instead(x, i, garbled.data, &is_text, err));
     }
     return is_text ? DR_OK : try_instead(x, i, dr_str_text(text), is_good_out, err);
@@ -195,11 +188,10 @@ enum dr_code dr_sql_qualify(const struct dr_sql_moment *m, const struct dr_sql_t
     const struct dr_value param = {.type = DR_V_TEXT, .data = *text, .len = strlen(*text)};
     struct qualifying x = {.moment = m, .arena = a, .visible = json_array()};
     DR_AUTO(str) struct dr_str instead = {0};
+    selection_tokens_read(*text, a, &x.tokens);
     enum dr_code rc =
-        !selection_tokens_read(*text, a, &x.tokens)
-            ? dr_fail_nomem(err)
-            : dr_sqldb_query(m->db, is_postgres ? postgres_visible_sql : mariadb_visible_sql,
-                             &param, 1, take_visible, x.visible, err);
+        dr_sqldb_query(m->db, is_postgres ? postgres_visible_sql : mariadb_visible_sql, &param, 1,
+                       take_visible, x.visible, err);
     for (long i = 0; rc == DR_OK && i < x.tokens.count; i++) {
         const struct dr_sql_token token = x.tokens.at[i];
         bool is_changed = false;
@@ -209,11 +201,9 @@ enum dr_code dr_sql_qualify(const struct dr_sql_moment *m, const struct dr_sql_t
                                               : qualify_name(&x, i, &instead, &is_changed, err);
         dr_str_addn(&x.out, is_changed ? instead.data : token.at,
                     is_changed ? instead.len : token.len);
-        x.out.is_short = x.out.is_short || instead.is_short;
     }
     if (rc == DR_OK) {
-        *text = x.out.is_short ? NULL : dr_arena_strdup(a, dr_str_text(&x.out));
-        rc = *text == NULL ? dr_fail_nomem(err) : DR_OK;
+        *text = dr_arena_strdup(a, dr_str_text(&x.out));
     }
     json_decref(x.visible);
     dr_str_fini(&x.out);
@@ -279,7 +269,6 @@ static void add_shifted(const struct dr_sql_table *t, const struct selection_tok
                                                  : "(CONVERT_TZ(FROM_UNIXTIME(");
             before[end] = is_to_local ? dr_arena_printf(a, "), @@time_zone, '%s')", zone)
                                       : dr_arena_printf(a, ", '%s', @@time_zone)", zone);
-            out->is_short = out->is_short || before[end] == NULL;
         } else {
             dr_str_addn(out, k->at[i].at, k->at[i].len);
         }
@@ -310,17 +299,13 @@ const char *dr_sql_in_any_zone(const struct dr_sql_table *t, const char *text, c
                 is_postgres ? "current_setting('TimeZone')" : "@@time_zone", zone, text);
     if (is_postgres) {
         add_in_postgres_zone(text, zone, &out);
-    } else if (selection_tokens_read(text, a, &k)) {
+    } else {
+        selection_tokens_read(text, a, &k);
         DR_AUTO(free) const char **before = dr_calloc((size_t)k.count + 1, sizeof *before);
         dr_str_addc(&out, '(');
-        if (before != NULL) {
-            add_shifted(t, &k, zone, before, a, &out);
-        }
+        add_shifted(t, &k, zone, before, a, &out);
         dr_str_add(&out, ") IS NOT FALSE");
-        out.is_short = out.is_short || before == NULL;
-    } else {
-        out.is_short = true;
     }
-    const char *whole = out.is_short ? NULL : dr_arena_printf(a, "%s END", out.data);
+    const char *whole = dr_arena_printf(a, "%s END", out.data);
     return whole;
 }

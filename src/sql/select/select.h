@@ -56,7 +56,7 @@ DR_MUST enum dr_code dr_sql_moment_fix(struct dr_sql_moment *m, struct dr_arena 
 DR_MUST enum dr_code dr_sql_qualify(const struct dr_sql_moment *m, const struct dr_sql_table *t,
                                     const char **text, struct dr_arena *a, struct dr_err *err);
 /* A condition for a session in any zone: `text` is true or NULL when evaluated in `zone`. It is
- * never NULL. NULL when memory is short. Pure. */
+ * never NULL. Pure. */
 const char *dr_sql_in_any_zone(const struct dr_sql_table *t, const char *text, const char *zone,
                                struct dr_arena *a);
 /* A query in a zone, and with a search path of PostgreSQL. `path` may be NULL, or both may. */

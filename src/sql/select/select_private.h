@@ -14,8 +14,7 @@ struct selection_tokens {
     long count;
     long *partner; /* of a parenthesis; for any other token, the token itself */
 };
-/* False when memory is short. */
-bool selection_tokens_read(const char *text, struct dr_arena *a, struct selection_tokens *out);
+void selection_tokens_read(const char *text, struct dr_arena *a, struct selection_tokens *out);
 /* A keyword, or a name with or without quotes. */
 bool selection_is_word(struct dr_sql_token t);
 bool selection_is_name(struct dr_sql_token t, const char *name);

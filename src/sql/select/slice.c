@@ -80,8 +80,6 @@ void selection_slice_take(struct selection_slice *s, struct dr_str *out)
         dr_str_addf(out, "%s(%s IN (%s)) IS TRUE", s->parts > 0 ? " AND " : "", s->hash,
                     dr_str_text(&s->hashes));
     }
-    out->is_short = out->is_short || s->keys.is_short || s->hashes.is_short || s->prefix.is_short ||
-                    s->next_prefix.is_short || s->first.is_short || s->last.is_short;
     dr_str_clear(&s->keys);
     dr_str_clear(&s->hashes);
     s->count = s->groups = 0;

@@ -33,9 +33,6 @@ enum dr_code selection_enter_zone(struct dr_sqldb *db, const char *zone, struct 
     }
     const char *sql = dr_arena_printf(
         a, "SET %s = '%s'", dialect == DR_SQL_POSTGRES ? "LOCAL TimeZone" : "time_zone", zone);
-    if (sql == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_sqldb_begin(db, err));
     return dr_sqldb_exec(db, sql, NULL, 0, NULL, err);
 }
@@ -63,9 +60,6 @@ enum dr_code dr_sql_query_in(struct dr_sqldb *db, const char *zone, const char *
         return dr_sqldb_query(db, sql, NULL, 0, row, arg, err);
     }
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
-    if (a == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(path == NULL ? DR_OK : dr_sql_read_path(db, a, &usual, err));
     if (path != NULL) {
         s.enter = dr_arena_printf(a, "SET TimeZone = '%s';\nSET search_path = %s", zone, path);
@@ -74,9 +68,6 @@ enum dr_code dr_sql_query_in(struct dr_sqldb *db, const char *zone, const char *
         const bool is_postgres = dialect == DR_SQL_POSTGRES;
         s.enter = dr_arena_printf(a, "SET %s = '%s'", is_postgres ? "TimeZone" : "time_zone", zone);
         s.leave = is_postgres ? "SET TimeZone = 'UTC'" : "SET time_zone = '+00:00'";
-    }
-    if (s.enter == NULL || s.leave == NULL) {
-        return dr_fail_nomem(err);
     }
     return dr_sqldb_run_with(db, &s, sql, NULL, 0, NULL, row, arg, err);
 }

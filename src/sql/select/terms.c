@@ -36,7 +36,6 @@ struct judge {
     struct selection_tokens tokens;
     json_t *doubts; /* lists of names by what they are, as the .sql files give them */
     struct selection_verdict *verdict;
-    bool is_short;
 };
 
 /* Tokens `from` to `upto` - 1. */
@@ -247,7 +246,6 @@ static void note_why(struct judge *j, const char *what, long i)
     const struct dr_sql_token t = j->tokens.at[i];
     if (j->verdict->why == NULL) {
         j->verdict->why = dr_arena_printf(j->arena, "%s %.*s", what, (int)t.len, t.at);
-        j->is_short = j->is_short || j->verdict->why == NULL;
     }
 }
 
@@ -343,10 +341,7 @@ static enum dr_code take_doubt(void *arg, const struct dr_value *v, uint32_t cou
     if (json_object_get(arg, what) == NULL) {
         (void)json_object_set_new(arg, what, json_array());
     }
-    return json_array_append_new(json_object_get(arg, what),
-                                 json_stringn_nocheck(v[1].data, v[1].len)) == 0
-               ? DR_OK
-               : dr_fail_nomem(err);
+    return dr_json_add(json_object_get(arg, what), json_stringn_nocheck(v[1].data, v[1].len), err);
 }
 
 static enum dr_code read_doubts(struct dr_sqldb *db, struct judge *j, struct dr_err *err)
@@ -369,9 +364,6 @@ static enum dr_code read_doubts(struct dr_sqldb *db, struct judge *j, struct dr_
     const char *sql = dialect == DR_SQL_POSTGRES  ? postgres_doubts_sql
                       : dialect == DR_SQL_MARIADB ? mariadb_doubts_sql
                                                   : sqlite_doubts_sql;
-    if (words.is_short) {
-        return dr_fail_nomem(err);
-    }
     return dr_sqldb_query(db, sql, &param, 1, take_doubt, j->doubts, err);
 }
 
@@ -381,12 +373,11 @@ enum dr_code selection_judge(struct dr_sqldb *db, const struct dr_sql_selection 
 {
     struct judge j = {
         .selection = s, .table = t, .arena = a, .verdict = out, .doubts = json_object()};
-    enum dr_code rc = j.doubts == NULL || !selection_tokens_read(s->where, a, &j.tokens)
-                          ? dr_fail_nomem(err)
-                          : read_doubts(db, &j, err);
+    selection_tokens_read(s->where, a, &j.tokens);
+    enum dr_code rc = read_doubts(db, &j, err);
     if (rc == DR_OK) {
         judge_terms(&j, (struct term){0, j.tokens.count}, 0);
     }
     json_decref(j.doubts);
-    return rc == DR_OK && (j.is_short || out->asked_again.is_short) ? dr_fail_nomem(err) : rc;
+    return rc;
 }

@@ -7,7 +7,7 @@
 
 enum { MARGIN = 2 };
 
-bool selection_tokens_read(const char *text, struct dr_arena *a, struct selection_tokens *out)
+void selection_tokens_read(const char *text, struct dr_arena *a, struct selection_tokens *out)
 {
     struct dr_sql_token t = {text, 0};
     size_t count = 0;
@@ -16,9 +16,6 @@ bool selection_tokens_read(const char *text, struct dr_arena *a, struct selectio
     }
     struct dr_sql_token *all = dr_arena_alloc(a, (count + MARGIN + MARGIN) * sizeof *all);
     long *partner = dr_arena_alloc(a, (count + MARGIN + MARGIN) * sizeof *partner);
-    if (all == NULL || partner == NULL) {
-        return false;
-    }
     *out = (struct selection_tokens){all + MARGIN, (long)count, partner + MARGIN};
     long open = -1; /* while a parenthesis is open, its partner is the one around it */
     t = (struct dr_sql_token){text, 0};
@@ -34,7 +31,6 @@ bool selection_tokens_read(const char *text, struct dr_arena *a, struct selectio
             out->partner[out->partner[i]] = i;
         }
     }
-    return true;
 }
 
 bool selection_is_word(struct dr_sql_token t)

@@ -115,7 +115,6 @@ static void read_quoted(struct translation *x, char close, bool has_escapes)
         }
         dr_str_addc(&x->content, *at);
     }
-    x->out.is_short = x->out.is_short || x->content.is_short;
     x->at = at + 1;
 }
 
@@ -217,7 +216,6 @@ static bool add_dollar_string(struct translation *x)
     }
     dr_str_clear(&x->content);
     dr_str_addn(&x->content, x->at + tag, (size_t)(end - x->at) - tag);
-    x->out.is_short = x->out.is_short || x->content.is_short;
     x->at = end + tag;
     dr_str_addc(&x->out, ' ');
     add_plain_string(x);
@@ -284,9 +282,8 @@ static enum dr_code keep_checked(const struct dr_sql_reading *reading, const cha
                                  const struct dr_str *text, struct dr_arena *a, const char **out,
                                  struct dr_err *err)
 {
-    *out = text->is_short ? NULL : dr_arena_strdup(a, dr_str_text(text));
-    return *out == NULL ? dr_fail_nomem(err)
-                        : dr_sql_check_where(name, *out, reading->dialect == DR_SQL_POSTGRES, err);
+    *out = dr_arena_strdup(a, dr_str_text(text));
+    return dr_sql_check_where(name, *out, reading->dialect == DR_SQL_POSTGRES, err);
 }
 
 enum dr_code dr_sql_translate(const struct dr_sql_reading *reading, const char *name,

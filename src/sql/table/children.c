@@ -43,9 +43,7 @@ static bool is_child(const struct dr_sql_foreign_key *k, const char *schema, con
 static struct dr_sql_foreign_key *add_key(struct sql_reading *r, struct dr_sql_foreign_key **list,
                                           uint32_t *count, struct dr_sql_foreign_key key)
 {
-    if (!sql_table_have(r, DR_ARRAY_GROW_IN(r->table->arena, *list, *count, r->room))) {
-        return NULL;
-    }
+    DR_ARRAY_GROW_IN(r->table->arena, *list, *count, r->room);
     key.is_self = is_child(&key, key.parent_schema, key.parent_table);
     memset(r->inner_room, 0, sizeof r->inner_room);
     (*list)[*count] = key;
@@ -70,13 +68,13 @@ static struct dr_sql_foreign_key *take_key(struct sql_reading *r, const struct d
                                                .on_delete = action_of(sql_table_text(r, &v[8])),
                                                .is_parent_partitioned = sql_table_is_true(&v[10])});
     uint32_t n = k == NULL ? 0 : k->columns.count;
-    if (k == NULL ||
-        !sql_table_have(r, DR_ARRAY_GROW_IN(t->arena, k->columns.at, n, r->inner_room[0]) &&
-                               DR_ARRAY_GROW_IN(t->arena, k->child_column, n, r->inner_room[1]) &&
-                               DR_ARRAY_GROW_IN(t->arena, k->parent_column, n, r->inner_room[2]) &&
-                               DR_ARRAY_GROW_IN(t->arena, k->is_reset, n, r->inner_room[3]))) {
+    if (k == NULL) {
         return NULL;
     }
+    DR_ARRAY_GROW_IN(t->arena, k->columns.at, n, r->inner_room[0]);
+    DR_ARRAY_GROW_IN(t->arena, k->child_column, n, r->inner_room[1]);
+    DR_ARRAY_GROW_IN(t->arena, k->parent_column, n, r->inner_room[2]);
+    DR_ARRAY_GROW_IN(t->arena, k->is_reset, n, r->inner_room[3]);
     const struct dr_sql_column *c = dr_sql_table_column(t, sql_table_text(r, &v[own]));
     k->columns.at[n] = c == NULL ? UINT32_MAX : (uint32_t)(c - t->column);
     k->child_column[n] = sql_table_text(r, &v[4]);
@@ -269,9 +267,7 @@ enum dr_code dr_sql_table_has_new_child(struct dr_sqldb *db, const struct dr_sql
     now.arena = dr_arena_create(1024);
     now.child = NULL;
     now.child_count = 0;
-    if (sql_table_have(&r, now.arena != NULL)) {
-        read_referrers(&r);
-    }
+    read_referrers(&r);
     for (uint32_t i = 0; i < now.child_count; i++) {
         const struct dr_sql_foreign_key *k = &now.child[i];
         int64_t surplus = 0;

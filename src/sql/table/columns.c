@@ -81,9 +81,7 @@ static void take_column(struct sql_reading *r, const struct dr_value *v)
 {
     struct dr_sql_table *t = r->table;
     struct dr_str read = {0};
-    if (!sql_table_have(r, DR_ARRAY_GROW_IN(t->arena, t->column, t->column_count, r->room))) {
-        return;
-    }
+    DR_ARRAY_GROW_IN(t->arena, t->column, t->column_count, r->room);
     struct dr_sql_column *c = &t->column[t->column_count++];
     *c = (struct dr_sql_column){.name = sql_table_text(r, &v[0]),
                                 .type = sql_table_text(r, &v[1]),

@@ -7,13 +7,11 @@
 struct listing {
     struct dr_arena *arena;
     struct dr_sql_obstacle **end;
-    bool is_short;
 };
 
 static const char *copy(struct listing *l, const char *text)
 {
     const char *kept = text == NULL ? NULL : dr_arena_strdup(l->arena, text);
-    l->is_short = l->is_short || (text != NULL && kept == NULL);
     return kept;
 }
 
@@ -23,14 +21,11 @@ static void add(struct listing *l, struct dr_sql_obstacle o)
     o.schema = copy(l, o.schema);
     o.table = copy(l, o.table);
     *l->end = dr_arena_memdup(l->arena, &o, sizeof o);
-    l->is_short = l->is_short || *l->end == NULL;
-    l->end = *l->end == NULL ? l->end : &(*l->end)->next;
+    l->end = &(*l->end)->next;
 }
 
-/* `text` is NULL when memory is short. */
 static void add_reason(struct listing *l, enum dr_sql_obstacle_kind kind, const char *text)
 {
-    l->is_short = l->is_short || text == NULL;
     add(l, (struct dr_sql_obstacle){.kind = kind, .text = text});
 }
 
@@ -118,8 +113,8 @@ static void list_children(struct listing *l, const struct dr_sql_table *t, bool 
     }
 }
 
-enum dr_code dr_sql_obstacles(const struct dr_sql_table *t, struct dr_arena *a,
-                              struct dr_sql_obstacle **out, struct dr_err *err)
+void dr_sql_obstacles(const struct dr_sql_table *t, struct dr_arena *a,
+                      struct dr_sql_obstacle **out)
 {
     struct listing l = {.arena = a, .end = out};
     *out = NULL;
@@ -137,7 +132,6 @@ enum dr_code dr_sql_obstacles(const struct dr_sql_table *t, struct dr_arena *a,
                    "it has a DELETE trigger, so drover cannot rule out a cascade into a table that "
                    "this login cannot see; grant PROCESS");
     }
-    return l.is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
 /* ---- judging ---- */
@@ -259,9 +253,6 @@ enum dr_code dr_sql_guard_delete(const struct dr_sql_table *t, bool allows_trigg
                                          .covers = covers_all};
     struct dr_sql_obstacle *list = NULL;
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(1024);
-    if (a == NULL) {
-        return dr_fail_nomem(err);
-    }
-    DR_TRY(dr_sql_obstacles(t, a, &list, err));
+    dr_sql_obstacles(t, a, &list);
     return dr_sql_guard(list, t->name, &intent, err);
 }

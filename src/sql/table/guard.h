@@ -55,8 +55,8 @@ struct dr_sql_intent {
 
 /* Lists the obstacles of a table that was read with DR_SQL_FOR_GUARDS. They are copied into the
  * arena. *out is NULL if there are none. */
-DR_MUST enum dr_code dr_sql_obstacles(const struct dr_sql_table *t, struct dr_arena *a,
-                                      struct dr_sql_obstacle **out, struct dr_err *err);
+void dr_sql_obstacles(const struct dr_sql_table *t, struct dr_arena *a,
+                      struct dr_sql_obstacle **out);
 /* DR_REFUSED, with the reason and the remedy, if one of them is in the way. `shown` names the table
  * in that message. */
 DR_MUST enum dr_code dr_sql_guard(const struct dr_sql_obstacle *list, const char *shown,

@@ -20,9 +20,7 @@ static void take_index(struct sql_reading *r, const struct dr_value *v)
     struct dr_sql_table *t = r->table;
     const char *name = sql_table_text(r, &v[0]);
     if (t->index_count == 0 || strcmp(name, t->index[t->index_count - 1].name) != 0) {
-        if (!sql_table_have(r, DR_ARRAY_GROW_IN(t->arena, t->index, t->index_count, r->room))) {
-            return;
-        }
+        DR_ARRAY_GROW_IN(t->arena, t->index, t->index_count, r->room);
         t->index[t->index_count++] =
             (struct dr_sql_index){.name = name,
                                   .method = sql_table_text(r, &v[1]),
@@ -38,14 +36,13 @@ static void take_index(struct sql_reading *r, const struct dr_value *v)
     struct dr_sql_index *x = &t->index[t->index_count - 1];
     const char *column = sql_table_text(r, &v[9]);
     const struct dr_sql_column *c = column == NULL ? NULL : dr_sql_table_column(t, column);
-    if (sql_table_have(r, DR_ARRAY_GROW_IN(t->arena, x->part, x->part_count, r->inner_room[0]))) {
-        x->part[x->part_count++] =
-            (struct dr_sql_index_part){.column = c == NULL ? -1 : (int)(c - t->column),
-                                       .prefix = v[10].type == DR_V_INT ? (uint32_t)v[10].i : 0,
-                                       .collation = sql_table_text(r, &v[11]),
-                                       .is_descending = sql_table_is_true(&v[12]),
-                                       .has_own_order = sql_table_is_true(&v[13])};
-    }
+    DR_ARRAY_GROW_IN(t->arena, x->part, x->part_count, r->inner_room[0]);
+    x->part[x->part_count++] =
+        (struct dr_sql_index_part){.column = c == NULL ? -1 : (int)(c - t->column),
+                                   .prefix = v[10].type == DR_V_INT ? (uint32_t)v[10].i : 0,
+                                   .collation = sql_table_text(r, &v[11]),
+                                   .is_descending = sql_table_is_true(&v[12]),
+                                   .has_own_order = sql_table_is_true(&v[13])};
 }
 
 /* Leaves out the virtual column that system versioning adds to a primary key. The first index that
@@ -60,9 +57,8 @@ static void add_unique(struct sql_reading *r, const struct dr_sql_index *x)
     if (x->is_primary && columns.count > 1 && last >= 0 && !t->column[last].is_archived) {
         columns.count--;
     }
-    (void)sql_table_have(r, columns.at != NULL);
     for (uint32_t k = 0; k < columns.count; k++) {
-        if (x->part[k].column < 0 || columns.at == NULL) {
+        if (x->part[k].column < 0) {
             return;
         }
         const struct dr_sql_column *c = &t->column[x->part[k].column];
@@ -79,7 +75,7 @@ void sql_table_read_indexes(struct sql_reading *r)
     struct dr_sql_table *t = r->table;
     sql_table_ask(r, r->sql->indexes, take_index);
     t->unique = dr_arena_alloc(t->arena, (t->index_count + 1) * sizeof *t->unique);
-    for (int pass = 0; sql_table_have(r, t->unique != NULL) && pass < 2; pass++) {
+    for (int pass = 0; pass < 2; pass++) {
         for (uint32_t i = 0; r->rc == DR_OK && i < t->index_count; i++) {
             const struct dr_sql_index *x = &t->index[i];
             if (x->is_primary == (pass == 0) && x->is_unique && x->is_valid &&

@@ -112,7 +112,7 @@ enum dr_code dr_outline_add_table(json_t *tables, json_t *table, struct dr_err *
 {
     if (json_array_append_new(tables, table) != 0) {
         return dr_fail(err, DR_INPUT,
-                       "a name in the database is not valid UTF-8, or memory is short");
+                       "a name in the database is not valid UTF-8");
     }
     return json_array_size(tables) <= DR_OUTLINE_TABLES_MAX
                ? DR_OK
@@ -175,8 +175,7 @@ static enum dr_code read_rows(struct dr_sqldb *db, const struct dr_sql_table *t,
 {
     DR_AUTO(free)
     char *sql = dr_asprintf("SELECT %s FROM %s LIMIT %d", what, t->quoted, DR_OUTLINE_SAMPLE_ROWS);
-    enum dr_code rc =
-        sql == NULL ? dr_fail_nomem(err) : dr_sqldb_query(db, sql, NULL, 0, take, arg, err);
+    enum dr_code rc = dr_sqldb_query(db, sql, NULL, 0, take, arg, err);
     if (rc == DR_DENIED) {
         dr_err_clear(err);
         rc = DR_OK;
@@ -245,9 +244,6 @@ static enum dr_code sample_column(struct dr_sqldb *db, const struct dr_sql_table
         : c->logical == DR_LOGICAL_TEXT
             ? dr_asprintf("rtrim(CAST(%s AS CHAR(%d)))", c->quoted, TIME_BYTES)
             : dr_strdup(c->quoted);
-    if (value == NULL) {
-        return dr_fail_nomem(err);
-    }
     return read_rows(db, t, value, take_time, s, err);
 }
 
@@ -388,7 +384,7 @@ static enum dr_code read_sql(const char *url, const char *database, bool is_meas
         const struct dr_sqldb_info *info = dr_sqldb_info(db);
         rc =
             json_object_set_new(outline, "database", json_string(info->schema)) != 0
-                ? dr_fail_nomem(err)
+                ? dr_fail_text(err)
                 : dr_sqldb_query(db, table_lists[info->dialect], &schema, 1, take_name, names, err);
     }
     dr_sqldb_catalog_begin();
@@ -432,9 +428,7 @@ static enum dr_code read_mongodb(const char *url, const char *database, json_t *
     if (database[0] == '\0') {
         return dr_fail(err, DR_INPUT, "the URL names no database; add it, or give --database");
     }
-    if (json_object_set_new(outline, "database", json_string(usual)) != 0) {
-        return dr_fail_nomem(err);
-    }
+    DR_TRY(dr_json_set(outline, "database", json_string(usual), err));
     return ask_adapter(url, database, outline, err);
 }
 
@@ -448,7 +442,7 @@ enum dr_code dr_outline_read(const char *url, const char *database, bool is_meas
     const char *engine = dr_url_engine(url) != NULL ? dr_url_engine(url) : "unknown";
     *out = json_pack("{s:s, s:s, s:[]}", "engine", engine, "database", "", "tables");
     if (*out == NULL) {
-        rc = dr_fail_nomem(err);
+        rc = dr_fail_text(err);
     } else if (rc == DR_OK && dr_is_listed(engine, "sqlite mysql postgres")) {
         rc = read_sql(url, database, is_measured, *out, err);
     } else if (rc == DR_OK && strcmp(engine, "mongodb") == 0) {

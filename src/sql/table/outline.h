@@ -30,7 +30,7 @@ DR_MUST enum dr_code dr_outline_read(const char *url, const char *database, bool
                                      json_t **out, struct dr_err *err);
 
 struct dr_sql_table;
-/* Its COLUMNs, unmeasured. NULL when memory is short. Pure. */
+/* Its COLUMNs, unmeasured. NULL on a failure. Pure. */
 json_t *dr_outline_columns(const struct dr_sql_table *t);
 
 /* Whether a name such as "billing.firstName" has one of `words`, which are separated by spaces and
@@ -46,7 +46,7 @@ bool dr_outline_sounds_like_time(const char *name);
  * a time, the value must be one from 2000 to now. */
 unsigned dr_outline_time_of_text(const char *name, const char *text, size_t bytes);
 unsigned dr_outline_time_of_number(const char *name, double number);
-/* `seen` has the bit 1 << TYPE for each value that was looked at. NULL when memory is short. */
+/* `seen` has the bit 1 << TYPE for each value that was looked at. NULL if a text is not UTF-8. */
 json_t *dr_outline_column(const char *name, const char *class_name, bool is_nullable,
                           bool is_indexed, unsigned seen);
 DR_MUST enum dr_code dr_outline_add_table(json_t *tables, json_t *table, struct dr_err *err);

@@ -117,7 +117,7 @@ bool sql_table_forgive(struct sql_reading *r)
 bool sql_table_have(struct sql_reading *r, bool is_there)
 {
     if (!is_there && r->rc == DR_OK) {
-        r->rc = dr_fail_nomem(r->err);
+        r->rc = dr_fail_text(r->err);
     }
     return is_there;
 }
@@ -129,14 +129,14 @@ const char *sql_table_text(struct sql_reading *r, const struct dr_value *v)
     }
     const char *copy = dr_arena_printf(r->table->arena, "%.*s", (int)v->len,
                                        v->len == 0 ? "" : (const char *)v->data);
-    return sql_table_have(r, copy != NULL) ? copy : "";
+    return copy;
 }
 
 const char *sql_table_keep(struct sql_reading *r, struct dr_str *text)
 {
-    const char *copy = text->is_short ? NULL : dr_arena_strdup(r->table->arena, dr_str_text(text));
+    const char *copy = dr_arena_strdup(r->table->arena, dr_str_text(text));
     dr_str_fini(text);
-    return sql_table_have(r, copy != NULL) ? copy : "";
+    return copy;
 }
 
 const char *sql_table_quote(struct sql_reading *r, const char *schema, const char *name)

@@ -31,11 +31,10 @@ static void add_relative(struct sql_reading *r, struct dr_sql_relatives *list,
                          const struct dr_value *v)
 {
     r->room = list->count == 0 ? 0 : r->room; /* a query fills one list */
-    if (sql_table_have(r, DR_ARRAY_GROW_IN(r->table->arena, list->at, list->count, r->room))) {
-        list->at[list->count++] =
-            (struct dr_sql_relative){sql_table_text(r, &v[0]), sql_table_text(r, &v[1]),
-                                     v[2].type == DR_V_INT ? (uint64_t)v[2].i : 0};
-    }
+    DR_ARRAY_GROW_IN(r->table->arena, list->at, list->count, r->room);
+    list->at[list->count++] =
+        (struct dr_sql_relative){sql_table_text(r, &v[0]), sql_table_text(r, &v[1]),
+                                 v[2].type == DR_V_INT ? (uint64_t)v[2].i : 0};
 }
 
 static void take_partition(struct sql_reading *r, const struct dr_value *v)

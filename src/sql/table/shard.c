@@ -14,9 +14,7 @@ static void take_mark(struct sql_reading *r, const struct dr_value *v)
     }
     const int whole = (int)dr_sharded_stem_bytes(t->name);
     t->shard_of = dr_arena_printf(t->arena, "%.*s", whole, t->name);
-    if (sql_table_have(r, t->shard_of != NULL)) {
-        t->is_only_copy = dr_sharded_has_single_copies(t->shard_of);
-    }
+    t->is_only_copy = dr_sharded_has_single_copies(t->shard_of);
 }
 
 static void take_ledger(struct sql_reading *r, const struct dr_value *v)

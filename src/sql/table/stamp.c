@@ -26,9 +26,6 @@ static enum dr_code show_create(struct dr_sqldb *db, const char *schema, const c
     dr_sql_quote_name(&sql, schema);
     dr_str_addc(&sql, '.');
     dr_sql_quote_name(&sql, name);
-    if (sql.is_short) {
-        return dr_fail_nomem(err);
-    }
     return dr_sqldb_query(db, dr_str_text(&sql), NULL, 0, row, arg, err);
 }
 
@@ -133,9 +130,6 @@ enum dr_code dr_sql_table_epoch(struct dr_sqldb *db, const char *schema, const c
         dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES
             ? ask(db, postgres_definition_sql, schema, name, take_definition, &text, err)
             : show_create(db, schema, name, take_create, &text, err);
-    if (rc == DR_OK && text.is_short) {
-        return dr_fail_nomem(err);
-    }
     if (rc == DR_NOT_FOUND || (rc == DR_OK && text.len == 0)) {
         dr_err_clear(err);
         return dr_fail(err, DR_NOT_FOUND, "there is no table %s.%s", schema, name);

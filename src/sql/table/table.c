@@ -62,11 +62,7 @@ static enum dr_code read_table(struct sql_reading *r, const char *schema, const 
                                unsigned facts, bool needs_rows, struct dr_sql_table **out)
 {
     struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
-    struct dr_sql_table *t = a == NULL ? NULL : dr_arena_alloc(a, sizeof *t);
-    if (t == NULL) {
-        dr_arena_destroy(a);
-        return dr_fail_nomem(r->err);
-    }
+    struct dr_sql_table *t = dr_arena_alloc(a, sizeof *t);
     *t = (struct dr_sql_table){.arena = a,
                                .dialect = dr_sqldb_info(r->db)->dialect,
                                .schema = dr_arena_strdup(a, schema),
@@ -75,11 +71,9 @@ static enum dr_code read_table(struct sql_reading *r, const char *schema, const 
     r->table = t;
     r->sql = sql_table_catalog(t->dialect);
     t->quoted = sql_table_quote(r, schema, name);
-    if (sql_table_have(r, t->schema != NULL && t->name != NULL)) {
-        dr_sqldb_catalog_begin();
-        read_facts(r, facts, needs_rows);
-        dr_sqldb_catalog_end();
-    }
+    dr_sqldb_catalog_begin();
+    read_facts(r, facts, needs_rows);
+    dr_sqldb_catalog_end();
     if (r->rc != DR_OK) {
         dr_arena_destroy(a);
         return r->rc;

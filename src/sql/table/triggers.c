@@ -88,9 +88,8 @@ static void take_trigger(struct sql_reading *r, const struct dr_value *v)
                                      .is_firm = sql_table_is_true(&v[3]),
                                      .is_rule = sql_table_is_true(&v[4]),
                                      .is_replacing = sql_table_is_true(&v[5])};
-    if (sql_table_have(r, DR_ARRAY_GROW_IN(t->arena, t->trigger, t->trigger_count, r->room))) {
-        t->trigger[t->trigger_count++] = g;
-    }
+    DR_ARRAY_GROW_IN(t->arena, t->trigger, t->trigger_count, r->room);
+    t->trigger[t->trigger_count++] = g;
     if ((g.events & DR_SQL_ON_INSERT) != 0 && g.is_enabled && !g.is_ours) {
         add_name(r, &t->triggers, g.name);
     }

@@ -166,9 +166,6 @@ static enum dr_code accepts_instead(const struct rewrite *r, const char *text, b
     DR_AUTO(str) struct dr_str tried = {0};
     dr_str_addf(&tried, "%.*s%s%s", (int)(r->token.at - r->where), r->where, text,
                 r->token.at + r->token.len);
-    if (tried.is_short) {
-        return dr_fail_nomem(err);
-    }
     return r->clock->accepts(r->clock->arg, tried.data, out, err);
 }
 
@@ -201,9 +198,6 @@ static bool add_dated_literal(const struct rewrite *r, struct dr_str *out)
 static enum dr_code takes_any_word(const struct rewrite *r, bool *out, struct dr_err *err)
 {
     DR_AUTO(free) char *other = dr_strndup(r->token.at, r->token.len);
-    if (other == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (char *at = other; *at != '\0';) {
         struct dr_sql_token word = {at, isalpha((unsigned char)*at) ? dr_sql_token_bytes(at) : 1};
         if (dr_sql_token_is(word, "now yesterday today tomorrow")) {
@@ -227,7 +221,7 @@ static enum dr_code add_postgres_token(struct rewrite *r, struct dr_err *err)
         is_plain = false;
     }
     if (rc == DR_OK && !is_plain) {
-        rc = dated.is_short ? dr_fail_nomem(err) : accepts_instead(r, dated.data, &is_clock, err);
+        rc = accepts_instead(r, dated.data, &is_clock, err);
     }
     dr_str_addn(&r->out, is_clock ? dated.data : r->token.at, is_clock ? dated.len : r->token.len);
     return rc;
@@ -267,13 +261,10 @@ static void close_call(struct rewrite *r)
  * f(x, y, 'localtime') becomes f(drover_localtime('zone', julianday(x, y))): see
  * adapters/sqlite/moment.c.
  */
-static enum dr_code name_zone(struct rewrite *r, bool is_to_utc, struct dr_err *err)
+static void name_zone(struct rewrite *r, bool is_to_utc)
 {
     struct call *call = &r->call[r->depth];
     DR_AUTO(free) char *head = dr_str_take(&r->out);
-    if (head == NULL) {
-        return dr_fail_nomem(err);
-    }
     dr_str_init(&r->out);
     dr_str_addf(&r->out, "%.*s%s('%s', julianday(%.*s)", (int)call->time_from, head,
                 is_to_utc ? "drover_utc" : "drover_localtime", r->clock->zone,
@@ -284,7 +275,6 @@ static enum dr_code name_zone(struct rewrite *r, bool is_to_utc, struct dr_err *
     }
     dr_str_addc(&r->out, ')');
     call->time_upto = r->out.len;
-    return DR_OK;
 }
 
 static enum dr_code add_sqlite_token(struct rewrite *r, struct dr_err *err)
@@ -300,7 +290,8 @@ static enum dr_code add_sqlite_token(struct rewrite *r, struct dr_err *err)
     }
     if (call->is_time_function && call->argument > 0 && dr_sql_token_is(r->before, ",") &&
         dr_sql_token_is(r->token, "'localtime' 'utc'")) {
-        return name_zone(r, dr_sql_token_is(r->token, "'utc'"), err);
+        name_zone(r, dr_sql_token_is(r->token, "'utc'"));
+        return DR_OK;
     }
     if (call->takes_time && call->argument >= 0 && dr_sql_token_is(r->token, "'now'") &&
         dr_sql_token_is(r->before, "( , then else") &&
@@ -342,7 +333,7 @@ enum dr_code dr_sql_clock_fix(const struct dr_sql_clock *clock, const char *wher
     struct rewrite r = {.clock = clock, .where = where, .before = {where, 0}};
     dr_str_init(&r.out);
     r.call = dr_calloc(DEPTH_MAX, sizeof *r.call);
-    enum dr_code rc = r.call == NULL ? dr_fail_nomem(err) : DR_OK;
+    enum dr_code rc = DR_OK;
     for (r.token = dr_sql_token_after(r.before);
          rc == DR_OK && r.token.len > 0 && r.out.len <= DR_SQL_EXPRESSION_BYTES_MAX;
          r.token = dr_sql_token_after(r.before)) {
@@ -352,10 +343,9 @@ enum dr_code dr_sql_clock_fix(const struct dr_sql_clock *clock, const char *wher
         r.before = r.token;
     }
     if (rc == DR_OK) {
-        *out = r.out.is_short ? NULL : dr_arena_strdup(a, dr_str_text(&r.out));
-        rc = *out == NULL ? dr_fail_nomem(err)
-                          : dr_sql_check_where("where, with the time filled in", *out,
-                                               clock->dialect == DR_CLOCK_POSTGRES, err);
+        *out = dr_arena_strdup(a, dr_str_text(&r.out));
+        rc = dr_sql_check_where("where, with the time filled in", *out,
+                                clock->dialect == DR_CLOCK_POSTGRES, err);
     }
     dr_free(r.call);
     dr_str_fini(&r.out);
@@ -366,10 +356,8 @@ json_t *dr_sql_clock_to_json(const struct dr_sql_clock *clock, const char *fixed
 {
     DR_AUTO(str) struct dr_str local = {0};
     add_constant(&local, clock, "{D} {T} {z}", 0);
-    json_t *moment = local.is_short ? NULL
-                                    : json_pack("{s:I, s:s, s:s, s:s}", "at_us",
-                                                (json_int_t)clock->at_us, "local", local.data,
-                                                "timezone", clock->zone, "where", fixed_where);
+    json_t *moment = json_pack("{s:I, s:s, s:s, s:s}", "at_us", (json_int_t)clock->at_us, "local",
+                               local.data, "timezone", clock->zone, "where", fixed_where);
     return moment;
 }
 
@@ -381,7 +369,7 @@ enum dr_code dr_sql_clock_narrow(json_t *moment, const char *condition, struct d
         return DR_OK;
     }
     if (written == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     *where_out = strcmp(json_string_value(written), DR_SQL_EVERY_ROW) == 0
                      ? dr_arena_strdup(a, condition)
@@ -389,5 +377,5 @@ enum dr_code dr_sql_clock_narrow(json_t *moment, const char *condition, struct d
     return json_object_set(moment, "written_where", written) == 0 &&
                    json_object_set_new(moment, "where", json_string(*where_out)) == 0
                ? DR_OK
-               : dr_fail_nomem(err);
+               : dr_fail_text(err);
 }

@@ -22,7 +22,7 @@ struct dr_sql_clock {
 DR_MUST enum dr_code dr_sql_clock_fix(const struct dr_sql_clock *clock, const char *where,
                                       struct dr_arena *a, const char **out, struct dr_err *err);
 /* The "moment" of a survey and of a stored request: {"at_us", "local", "timezone", "where"}. NULL
- * when memory is short. */
+ * if a text is not UTF-8. */
 json_t *dr_sql_clock_to_json(const struct dr_sql_clock *clock, const char *fixed_where);
 
 /* Adds the checked `condition` of a job's ages to the moment's "where", which becomes *where_out

@@ -161,8 +161,7 @@ static bool is_operand(const char *at)
 
 static const char *keep(struct proof *p, const char *text)
 {
-    p->rc = text == NULL ? dr_fail_nomem(p->err) : p->rc;
-    return text == NULL ? "" : text;
+    return text;
 }
 
 static const char *cut(struct proof *p, const char *from, const char *upto)
@@ -319,7 +318,7 @@ enum dr_code dr_sql_covers(struct dr_sql_cover *c, const char *where,
                            const struct dr_sql_span *span, bool *out, struct dr_err *err)
 {
     struct proof p = {.cover = c, .span = span, .arena = dr_arena_create(BLOCK_BYTES), .err = err};
-    p.rc = p.arena == NULL ? dr_fail_nomem(err) : DR_OK;
+    p.rc = DR_OK;
     *out = p.rc == DR_OK && is_readable(where) && proves(&p, where, 0) && p.rc == DR_OK;
     dr_arena_destroy(p.arena);
     return p.rc;

@@ -44,9 +44,6 @@ enum dr_code dr_key_list_add(void *list, const struct dr_value *position, uint32
     uint32_t len = 0;
     dr_str_addn(&l->entries, &len, sizeof len);
     dr_values_encode(position, parts, &l->entries);
-    if (l->entries.is_short) {
-        return dr_fail_nomem(err);
-    }
     len = (uint32_t)(l->entries.len - start - sizeof len);
     if (len > DR_CURSOR_BYTES_MAX) {
         return dr_fail(err, DR_UNSUPPORTED, "a key of %u bytes is too long to be remembered", len);
@@ -114,9 +111,9 @@ enum dr_code dr_key_list_scan(struct dr_key_list *list, const struct dr_key_walk
 {
     const dr_mono_ms started = dr_mono_now();
     DR_AUTO(free) struct dr_value *value = dr_calloc(SLICE_VALUES_MAX, sizeof *value);
-    enum dr_code rc = value == NULL ? dr_fail_nomem(err) : DR_OK;
+    enum dr_code rc = DR_OK;
     bool is_full = false;
-    if (rc == DR_OK && (list->mark == 0 || list->mark != dr_key_list_mark(range, from))) {
+    if (list->mark == 0 || list->mark != dr_key_list_mark(range, from)) {
         dr_key_list_fini(list);
         rc = walk->fill(walk->arg, list, err);
     }

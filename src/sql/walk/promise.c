@@ -33,10 +33,10 @@ static const char *text_of(struct dr_arena *a, const struct dr_value *v)
     return dr_arena_printf(a, "%.*s", (int)v->len, v->len == 0 ? "" : (const char *)v->data);
 }
 
-/* Releases `text`. NULL when memory is short. */
+/* Releases `text`. */
 static const char *keep_text(struct dr_arena *a, struct dr_str *text)
 {
-    const char *copy = text->is_short ? NULL : dr_arena_strdup(a, dr_str_text(text));
+    const char *copy = dr_arena_strdup(a, dr_str_text(text));
     dr_str_fini(text);
     return copy;
 }
@@ -62,27 +62,26 @@ struct terms {
     int64_t packet_bytes;
 };
 
-static enum dr_code begin_terms(struct terms *terms, const struct dr_sql_promise_table *t,
-                                struct dr_sql_condition *out, struct dr_err *err)
+static void begin_terms(struct terms *terms, const struct dr_sql_promise_table *t,
+                        struct dr_sql_condition *out)
 {
     *out = (struct dr_sql_condition){0};
     *terms = (struct terms){.table = t, .quoted = quote(t->arena, t->schema, t->table)};
-    return terms->quoted == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
-/* Releases the terms. `reason` is NULL when memory is short. */
+/* Releases the terms. */
 static enum dr_code end_terms(struct terms *terms, enum dr_code rc, const char *reason,
                               struct dr_sql_condition *out, struct dr_err *err)
 {
-    bool is_short = terms->sql.is_short || terms->names.is_short;
+    bool has_failed = false;
     if (rc == DR_OK && terms->sql.len > 0) {
         out->sql = dr_arena_printf(terms->table->arena, "(%s)", dr_str_text(&terms->sql));
         out->reason = reason;
-        is_short = is_short || out->sql == NULL || reason == NULL;
+        has_failed = has_failed || reason == NULL;
     }
     dr_str_fini(&terms->sql);
     dr_str_fini(&terms->names);
-    return rc == DR_OK && is_short ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && has_failed ? dr_fail_nomem(err) : rc;
 }
 
 static enum dr_code take_constraint(void *arg, const struct dr_value *v, uint32_t count,
@@ -90,9 +89,6 @@ static enum dr_code take_constraint(void *arg, const struct dr_value *v, uint32_
 {
     struct terms *terms = arg;
     const char *condition = text_of(terms->table->arena, &v[1]);
-    if (condition == NULL) {
-        return dr_fail_nomem(err);
-    }
     dr_str_add(&terms->names, terms->names.len > 0 ? ", " : "");
     dr_str_addn(&terms->names, v[0].data, v[0].len);
     dr_str_add(&terms->sql, terms->sql.len > 0 ? " AND " : "");
@@ -105,9 +101,6 @@ static enum dr_code take_large_column(void *arg, const struct dr_value *v, uint3
 {
     struct terms *terms = arg;
     const char *name = text_of(terms->table->arena, &v[0]);
-    if (name == NULL) {
-        return dr_fail_nomem(err);
-    }
     terms->packet_bytes = v[1].i;
     dr_str_add(&terms->sql, terms->sql.len > 0 ? " AND IFNULL(LENGTH(" : "IFNULL(LENGTH(");
     dr_sql_quote_name(&terms->sql, name);
@@ -120,7 +113,8 @@ enum dr_code dr_sql_promise_restorable(const struct dr_sql_promise_table *t,
 {
     struct terms terms;
     const char *reason = NULL;
-    enum dr_code rc = begin_terms(&terms, t, out, err);
+    begin_terms(&terms, t, out);
+    enum dr_code rc = DR_OK;
     if (rc == DR_OK && is_postgres(t->db)) {
         const struct dr_value param[] = {text_value(t->schema), text_value(t->table),
                                          text_value(t->alias != NULL ? t->alias : "")};
@@ -169,8 +163,9 @@ enum dr_code dr_sql_promise_large_objects(const struct dr_sql_promise_table *t,
                                           struct dr_sql_condition *out, struct dr_err *err)
 {
     struct terms terms;
-    enum dr_code rc = begin_terms(&terms, t, out, err);
-    if (rc == DR_OK && is_postgres(t->db)) {
+    begin_terms(&terms, t, out);
+    enum dr_code rc = DR_OK;
+    if (is_postgres(t->db)) {
         const struct dr_value param[] = {text_value(t->schema), text_value(t->table)};
         rc = dr_sqldb_catalog_query(
             t->db,
@@ -217,9 +212,6 @@ static enum dr_code refuse_privileges(const struct dr_sql_table *t, struct dr_er
 {
     bool is_pg = t->dialect == DR_SQL_POSTGRES;
     const char *shown = dr_arena_printf(t->arena, "%s.%s", t->schema, t->name);
-    if (shown == NULL) {
-        return dr_fail_nomem(err);
-    }
     if (!t->privileges.may_insert) {
         return dr_fail(err, DR_REFUSED,
                        "%s: this login could delete its rows but not put them back; run GRANT "

@@ -48,13 +48,9 @@ enum dr_code dr_sql_sight_misfits(const struct dr_sql_promise_table *t,
         .reason = "row security may not let this login put some of the rows back (WITH CHECK); a "
                   "rollback would list them as misfits"};
     DR_TRY(rc);
-    if (text.len > 0 || text.is_short) {
+    if (text.len > 0) {
         dr_sql_add_where(&sql, dr_str_text(&text));
-        out->sql =
-            text.is_short || sql.is_short ? NULL : dr_arena_strdup(t->arena, dr_str_text(&sql));
-        if (out->sql == NULL) {
-            return dr_fail_nomem(err);
-        }
+        out->sql = dr_arena_strdup(t->arena, dr_str_text(&sql));
     }
     return DR_OK;
 }
@@ -80,7 +76,7 @@ static enum dr_code warn_if_read(void *arg, const struct dr_value *v, uint32_t c
         "this login sees, so NOT EXISTS or NOT IN may select too much",
         before == NULL ? "" : before, before == NULL ? "" : "; ", (int)v[1].len,
         (const char *)v[1].data);
-    return json_object_set_new(s->moment, "warning", warning) == 0 ? DR_OK : dr_fail_nomem(err);
+    return dr_json_set(s->moment, "warning", warning, err);
 }
 
 enum dr_code dr_sql_sight_note(struct dr_sqldb *db, const struct dr_sql_table *t, const char *where,
@@ -91,8 +87,8 @@ enum dr_code dr_sql_sight_note(struct dr_sqldb *db, const struct dr_sql_table *t
     const enum dr_code rc = t->has_row_security ? ask(db, sight_policies_sql, t->schema, t->name,
                                                       take_sight, sight, err)
                                                 : DR_OK;
-    if (sight[0] != '\0' && json_object_set_new(moment, "sight", json_string(sight)) != 0) {
-        return dr_fail_nomem(err);
+    if (sight[0] != '\0') {
+        DR_TRY(dr_json_set(moment, "sight", json_string(sight), err));
     }
     DR_TRY(rc);
     if (t->dialect != DR_SQL_POSTGRES || !dr_sql_has_name(where, "select")) {

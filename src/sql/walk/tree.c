@@ -24,9 +24,7 @@ enum dr_code dr_sql_tree_add_row(void *tree, const struct dr_value *key, uint32_
                                  struct dr_err *err)
 {
     struct dr_sql_tree *t = tree;
-    if (!DR_ARRAY_GROW(t->row, t->row_count, t->row_room)) {
-        return dr_fail_nomem(err);
-    }
+    DR_ARRAY_GROW(t->row, t->row_count, t->row_room);
     t->row[t->row_count++] = (struct dr_sql_tree_pair){hash_key(key, count), 0};
     return t->row_count < DR_SQL_TREE_ROWS_MAX ? DR_OK : DR_STOPPED;
 }
@@ -37,9 +35,7 @@ enum dr_code dr_sql_tree_add_link(void *tree, const struct dr_value *keys, uint3
     struct dr_sql_tree *t = tree;
     const struct dr_sql_tree_pair link = {hash_key(keys, count / 2),
                                           hash_key(keys + count / 2, count / 2)};
-    if (!DR_ARRAY_GROW(t->link, t->link_count, t->link_room)) {
-        return dr_fail_nomem(err);
-    }
+    DR_ARRAY_GROW(t->link, t->link_count, t->link_room);
     if (link.hash != link.other || !t->ignores_loops) {
         t->link[t->link_count++] = link;
     }
@@ -102,9 +98,6 @@ static enum dr_code count_chained(struct dr_sql_tree *t, json_t *references, str
 {
     uint64_t levels = 0;
     DR_AUTO(free) uint32_t *gone = dr_calloc(t->row_count + 1, sizeof *gone);
-    if (gone == NULL) {
-        return dr_fail_nomem(err);
-    }
     if (t->row_count > 0 && t->link_count > 0) {
         qsort(t->row, t->row_count, sizeof *t->row, compare_pairs);
         qsort(t->link, t->link_count, sizeof *t->link, compare_pairs);
@@ -113,7 +106,7 @@ static enum dr_code count_chained(struct dr_sql_tree *t, json_t *references, str
     chunk->rows = chained > 0 ? t->row_count - chained : chunk->rows;
     json_t *found =
         json_pack("{s:I, s:I}", "chained", (json_int_t)chained, "levels", (json_int_t)levels);
-    return json_object_update_new(references, found) == 0 ? DR_OK : dr_fail_nomem(err);
+    return json_object_update_new(references, found) == 0 ? DR_OK : dr_fail_text(err);
 }
 
 enum dr_code dr_sql_tree_finish(struct dr_sql_tree *tree, enum dr_code rc, const char *column,
@@ -129,6 +122,6 @@ enum dr_code dr_sql_tree_finish(struct dr_sql_tree *tree, enum dr_code rc, const
     dr_free(tree->link);
     *tree = (struct dr_sql_tree){0};
     return rc == DR_OK && json_object_set_new(references, "column", json_string(column)) != 0
-               ? dr_fail_nomem(err)
+               ? dr_fail_text(err)
                : rc;
 }

@@ -83,13 +83,12 @@ static enum dr_code refuse_state(struct dr_apply *a, const struct dr_table_info 
 }
 
 /* Takes the reference of `put`; NULL removes the table of this name. */
-static enum dr_code change_set(struct dr_apply *a, const char *name, struct dr_table *put)
+static void change_set(struct dr_apply *a, const char *name, struct dr_table *put)
 {
     struct dr_table_set *set = NULL;
-    enum dr_code rc = dr_table_set_change(a->before, name, put, &set, a->err);
+    dr_table_set_change(a->before, name, put, &set);
     a->after = set;
-    a->result->changed = rc == DR_OK;
-    return rc;
+    a->result->changed = true;
 }
 
 enum dr_code table_apply_finish(struct dr_apply *a, struct dr_table_draft *d)
@@ -101,8 +100,9 @@ enum dr_code table_apply_finish(struct dr_apply *a, struct dr_table_draft *d)
         return dr_apply_refuse(a, rc, "table `%.64s`: %s", d->info.name, why.msg);
     }
     d->info.changed_at_index = a->index;
-    DR_TRY(dr_table_draft_freeze(d, &made, a->err));
-    return change_set(a, made->info.name, made);
+    dr_table_draft_freeze(d, &made);
+    change_set(a, made->info.name, made);
+    return DR_OK;
 }
 
 /* --- making --- */
@@ -161,7 +161,7 @@ static enum dr_code judge_namesake(struct dr_apply *a, const struct table_apply_
     return dr_apply_refuse(a, DR_EXISTS, "the sharded table `%s` already exists", info->name);
 }
 
-/* Reads the settings of a new table. False if they are refused or, by *rc, memory is short. */
+/* Reads the settings of a new table. False if they are refused or, by *rc, have failed. */
 static bool read_table(struct dr_apply *a, struct dr_table_draft *d, const json_t **nodes,
                        const json_t **placement, enum dr_code *rc)
 {
@@ -216,10 +216,6 @@ static bool read_lists(struct dr_apply *a, struct dr_table_draft *d, const json_
 {
     struct dr_err why = {0};
     d->node = dr_arena_alloc(a->arena, (json_array_size(nodes) + 1) * sizeof *d->node);
-    if (d->node == NULL) {
-        *rc = dr_fail_nomem(a->err);
-        return false;
-    }
     if (!read_nodes(a, nodes, false, d)) {
         return false;
     }
@@ -296,7 +292,8 @@ static enum dr_code apply_release(struct dr_apply *a)
                                "by another operation: drop it instead",
                                t->info.name);
     }
-    return change_set(a, t->info.name, NULL);
+    change_set(a, t->info.name, NULL);
+    return DR_OK;
 }
 
 /* Moves the table to `state`, held by this operation or by none. */
@@ -305,7 +302,7 @@ static enum dr_code set_state(struct dr_apply *a, const struct dr_table *t,
                               const char *what)
 {
     struct dr_table_draft d;
-    DR_TRY(dr_table_draft_begin(&d, a->arena, t, 0, a->err));
+    dr_table_draft_begin(&d, a->arena, t, 0);
     d.info.state = state;
     d.info.operation = state == DR_TABLE_READY ? "" : h->operation;
     d.info.what = what;
@@ -413,7 +410,7 @@ static enum dr_code apply_begin(struct dr_apply *a)
                    ? DR_OK
                    : refuse_state(a, &t->info, "changed in another way by the same operation");
     }
-    DR_TRY(dr_table_draft_begin(&d, a->arena, t, (uint32_t)json_array_size(add), a->err));
+    dr_table_draft_begin(&d, a->arena, t, (uint32_t)json_array_size(add));
     if (!read_nodes(a, add, true, &d) || !mark_leaving(a, t, remove, &d)) {
         return DR_OK;
     }
@@ -462,19 +459,14 @@ static enum dr_code refuse_holders(struct dr_apply *a, const struct dr_table_inf
 }
 
 /* Converts both lists to node numbers in the arena. A refusal is left in a->result. */
-static enum dr_code read_switch(struct dr_apply *a, const struct dr_table_info *info,
-                                const json_t *from, const json_t *to, uint32_t **from_out,
-                                uint32_t **to_out)
+static void read_switch(struct dr_apply *a, const struct dr_table_info *info, const json_t *from,
+                        const json_t *to, uint32_t **from_out, uint32_t **to_out)
 {
     *from_out = dr_arena_alloc(a->arena, (json_array_size(from) + 1) * sizeof(uint32_t));
     *to_out = dr_arena_alloc(a->arena, (json_array_size(to) + 1) * sizeof(uint32_t));
-    if (*from_out == NULL || *to_out == NULL) {
-        return dr_fail_nomem(a->err);
-    }
     if (table_apply_read_holders(a, info, "from", from, *from_out)) {
         (void)table_apply_read_holders(a, info, "to", to, *to_out);
     }
-    return DR_OK;
 }
 
 static enum dr_code apply_switch(struct dr_apply *a)
@@ -498,7 +490,7 @@ static enum dr_code apply_switch(struct dr_apply *a)
         return dr_apply_refuse(a, DR_INPUT, "table `%s` has no shard %u", t->info.name,
                                (uint32_t)shard);
     }
-    DR_TRY(read_switch(a, &t->info, from, to, &from_holder, &to_holder));
+    read_switch(a, &t->info, from, to, &from_holder, &to_holder);
     if (a->result->code != DR_OK) {
         return DR_OK;
     }
@@ -518,7 +510,7 @@ static enum dr_code apply_switch(struct dr_apply *a)
                                    t->info.node[to_holder[i]].name);
         }
     }
-    DR_TRY(dr_table_draft_begin(&d, a->arena, t, 0, a->err));
+    dr_table_draft_begin(&d, a->arena, t, 0);
     d.shard[shard].holder = to_holder;
     d.shard[shard].holder_count = (uint32_t)json_array_size(to);
     d.info.version++;
@@ -575,11 +567,8 @@ static enum dr_code end_change(struct dr_apply *a, bool is_cancelled)
     if (t->info.state != DR_TABLE_CHANGING) {
         return refuse_state(a, &t->info, is_cancelled ? "changed back" : "declared changed");
     }
-    enum dr_code rc = dr_table_draft_begin(&d, a->arena, t, 0, a->err);
+    dr_table_draft_begin(&d, a->arena, t, 0);
     is_gone = dr_arena_alloc(a->arena, ((size_t)t->info.node_count + 1) * sizeof *is_gone);
-    if (rc != DR_OK || is_gone == NULL) {
-        return dr_fail_nomem(a->err);
-    }
     for (uint32_t i = 0; i < d.info.node_count; i++) {
         uint32_t shard = 0;
         is_gone[i] = is_cancelled ? d.node[i].is_coming : d.node[i].is_leaving;
@@ -645,8 +634,11 @@ static enum dr_code apply_remove(struct dr_apply *a)
     if (t == NULL) {
         return DR_OK;
     }
-    return t->info.state == DR_TABLE_DROPPING ? change_set(a, t->info.name, NULL)
-                                              : refuse_state(a, &t->info, "removed: drop it first");
+    if (t->info.state != DR_TABLE_DROPPING) {
+        return refuse_state(a, &t->info, "removed: drop it first");
+    }
+    change_set(a, t->info.name, NULL);
+    return DR_OK;
 }
 
 static const struct dr_apply_named operations[] = {

@@ -6,15 +6,12 @@
 #include "tables/catalog/apply_private.h"
 #include "tables/catalog/record.h"
 
-static enum dr_code remove_holder(struct dr_table_draft *d, uint32_t node, struct dr_err *err)
+static void remove_holder(struct dr_table_draft *d, uint32_t node)
 {
     for (uint32_t i = 0; i < d->info.shard_count; i++) {
         struct dr_table_shard *s = &d->shard[i];
         uint32_t count = 0;
         uint32_t *rest = dr_arena_alloc(d->arena, s->holder_count * sizeof *rest);
-        if (rest == NULL) {
-            return dr_fail_nomem(err);
-        }
         for (uint32_t k = 0; k < s->holder_count; k++) {
             if (s->holder[k] != node) {
                 rest[count++] = s->holder[k];
@@ -25,7 +22,6 @@ static enum dr_code remove_holder(struct dr_table_draft *d, uint32_t node, struc
         }
     }
     d->info.version++;
-    return DR_OK;
 }
 
 static enum dr_code set_down(struct dr_apply *a, bool is_down)
@@ -45,9 +41,11 @@ static enum dr_code set_down(struct dr_apply *a, bool is_down)
         t->info.node[node].is_down == is_down) {
         return DR_OK;
     }
-    DR_TRY(dr_table_draft_begin(&d, a->arena, t, 0, a->err));
+    dr_table_draft_begin(&d, a->arena, t, 0);
     d.node[node].is_down = is_down;
-    DR_TRY(is_down ? remove_holder(&d, node, a->err) : DR_OK);
+    if (is_down) {
+        remove_holder(&d, node);
+    }
     return table_apply_finish(a, &d);
 }
 
@@ -77,7 +75,7 @@ enum dr_code table_apply_failover(struct dr_apply *a)
         strcmp(t->info.node[node].url, url) == 0) {
         return DR_OK;
     }
-    DR_TRY(dr_table_draft_begin(&d, a->arena, t, 0, a->err));
+    dr_table_draft_begin(&d, a->arena, t, 0);
     d.node[node].url = url;
     d.info.version++;
     return table_apply_finish(a, &d);
@@ -102,9 +100,9 @@ enum dr_code table_apply_hold(struct dr_apply *a)
                 json_pack("{s:s,s:I}", "operation", h.operation, "until", (json_int_t)until));
     DR_AUTO(free) char *text = options == NULL ? NULL : dr_json_text(options);
     if (text == NULL) {
-        return dr_fail_nomem(a->err);
+        return dr_fail_text(a->err);
     }
-    DR_TRY(dr_table_draft_begin(&d, a->arena, t, 0, a->err));
+    dr_table_draft_begin(&d, a->arena, t, 0);
     if (now != until) {
         d.options = text;
         DR_TRY(now == from && table_apply_is_owner(&t->info, &h) &&

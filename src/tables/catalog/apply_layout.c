@@ -26,9 +26,6 @@ static enum dr_code replace_shards(struct dr_apply *a, struct dr_table_draft *d,
         const json_t *names = json_array_get(holders, s);
         const uint32_t count = (uint32_t)json_array_size(names);
         uint32_t *holder = dr_arena_alloc(a->arena, ((size_t)count + 1) * sizeof *holder);
-        if (holder == NULL) {
-            return dr_fail_nomem(a->err);
-        }
         if (!table_apply_read_holders(a, &d->info, "holders", names, holder)) {
             return DR_OK;
         }
@@ -39,7 +36,7 @@ static enum dr_code replace_shards(struct dr_apply *a, struct dr_table_draft *d,
         }
         d->shard[s] = (struct dr_table_shard){.holder_count = count, .holder = holder};
     }
-    return d->shard == NULL ? dr_fail_nomem(a->err) : table_apply_finish(a, d);
+    return table_apply_finish(a, d);
 }
 
 enum dr_code table_apply_layout(struct dr_apply *a)
@@ -72,9 +69,9 @@ enum dr_code table_apply_layout(struct dr_apply *a)
         return dr_apply_refuse(a, DR_CONFLICT, "table `%s` is not being changed from this layout",
                                t->info.name);
     }
-    enum dr_code rc = dr_table_draft_begin(&d, a->arena, t, 0, a->err);
+    dr_table_draft_begin(&d, a->arena, t, 0);
     d.info.generation = generation;
     d.info.rf = (uint32_t)rf;
     d.info.version++;
-    return rc == DR_OK ? replace_shards(a, &d, holders) : rc;
+    return replace_shards(a, &d, holders);
 }

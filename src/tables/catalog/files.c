@@ -64,9 +64,6 @@ static enum dr_code load_drop(const char *root, const struct dr_table_info *t, j
                               struct dr_err *err)
 {
     DR_AUTO(free) char *path = dr_asprintf("%s/%s" DROPPED, root, t->uuid);
-    if (path == NULL) {
-        return dr_fail_nomem(err);
-    }
     return load_file(path, out, err);
 }
 
@@ -76,9 +73,6 @@ static enum dr_code note_drop(const char *root, const struct dr_table_info *t, u
     char text[64];
     DR_AUTO(json) json_t *noted = NULL;
     DR_AUTO(free) char *path = dr_asprintf("%s/%s" DROPPED, root, t->uuid);
-    if (path == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(load_file(path, &noted, err));
     if (index_of(noted) < index) {
         (void)snprintf(text, sizeof text, "{\"log_index\":%llu}", (unsigned long long)index);
@@ -94,8 +88,7 @@ static enum dr_code write_table(const char *root, const struct dr_table_info *t,
     DR_AUTO(free) char *text = NULL;
     DR_AUTO(json) json_t *wanted = render_table(t);
     DR_AUTO(free) char *path = dr_asprintf("%s/%s" SUFFIX, root, t->name);
-    enum dr_code rc =
-        wanted == NULL || path == NULL ? dr_fail_nomem(err) : load_file(path, &there, err);
+    enum dr_code rc = wanted == NULL ? dr_fail_text(err) : load_file(path, &there, err);
     if (rc == DR_OK && there == NULL) {
         rc = load_drop(root, t, &there, err);
     }
@@ -103,7 +96,7 @@ static enum dr_code write_table(const char *root, const struct dr_table_info *t,
         goto out;
     }
     text = dr_json_text(wanted);
-    rc = text == NULL ? dr_fail_nomem(err) : dr_file_replace(path, text, strlen(text), err);
+    rc = text == NULL ? dr_fail_text(err) : dr_file_replace(path, text, strlen(text), err);
     if (rc == DR_OK) {
         rc = dr_fault_pass("catalog.table-written", err);
     }
@@ -120,9 +113,6 @@ static enum dr_code drop_file(const char *root, const char *file, uint64_t index
 {
     DR_AUTO(json) json_t *there = NULL;
     DR_AUTO(free) char *path = dr_asprintf("%s/%s", root, file);
-    if (path == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(load_file(path, &there, err));
     if (index_of(there) <= index) {
         int failure = dr_fault_io_pass();
@@ -184,9 +174,6 @@ static enum dr_code drop_missing(const char *root, const struct dr_table_set *be
         const struct dr_table_info *old = dr_table_set_at(before, i);
         if (dr_table_set_find(after, old->name) == NULL) {
             DR_AUTO(free) char *file = dr_asprintf("%s" SUFFIX, old->name);
-            if (file == NULL) {
-                return dr_fail_nomem(err);
-            }
             DR_TRY(note_drop(root, old, index, err));
             DR_TRY(drop_file(root, file, index, err));
         }
@@ -210,9 +197,6 @@ enum dr_code dr_table_write_files(const char *dir, bool is_restore, const void *
         return DR_OK;
     }
     DR_AUTO(free) char *root = dr_asprintf("%s/tables", dir);
-    if (root == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_table_set_count(after) == 0 ? DR_OK : make_root(dir, root, err));
     DR_TRY(is_restore ? drop_strangers(root, after, index, err)
                       : drop_missing(root, before, after, index, err));
@@ -252,8 +236,7 @@ static enum dr_code add_record(json_t *list, const char *folder, const char *nam
     size_t bytes = 0;
     DR_AUTO(json) json_t *file = NULL;
     DR_AUTO(free) char *path = dr_asprintf("%s/%s", folder, name);
-    enum dr_code rc = path == NULL ? dr_fail_nomem(&why)
-                                   : dr_file_load(path, TABLE_FILE_BYTES_MAX, &text, &bytes, &why);
+    enum dr_code rc = dr_file_load(path, TABLE_FILE_BYTES_MAX, &text, &bytes, &why);
     if (rc == DR_NOT_FOUND) {
         rc = DR_OK;
         goto out;
@@ -270,8 +253,8 @@ static enum dr_code add_record(json_t *list, const char *folder, const char *nam
     if (rc == DR_OK && with_secrets) {
         rc = restore_urls(file, path, &why);
     }
-    if (rc == DR_OK && json_array_append(list, record) != 0) {
-        rc = dr_fail_nomem(&why);
+    if (rc == DR_OK) {
+        rc = dr_json_add(list, json_incref(record), &why);
     }
 out:
     if (rc != DR_OK && err != NULL) {
@@ -289,10 +272,6 @@ static enum dr_code read_files(const char *data_dir, bool with_secrets, json_t *
     DR_AUTO(free) char *folder = dr_asprintf("%s/cluster/tables", data_dir);
     json_t *list = json_array();
     *out = NULL;
-    if (folder == NULL || list == NULL) {
-        rc = dr_fail_nomem(err);
-        goto out;
-    }
     count = scandir(folder, &entry, is_record, alphasort);
     if (count < 0 && errno != ENOENT) {
         rc = dr_fail_errno(err, errno, "read folder", folder);
@@ -304,7 +283,6 @@ static enum dr_code read_files(const char *data_dir, bool with_secrets, json_t *
         free(entry[i]); /* scandir's */
     }
     free(entry);
-out:
     if (rc != DR_OK) {
         json_decref(list);
         return rc;
@@ -329,8 +307,8 @@ enum dr_code dr_port_read_file_with_secrets(const char *data_dir, const char *ta
     DR_AUTO(free) char *folder = dr_asprintf("%s/cluster/tables", data_dir);
     DR_AUTO(free) char *file = dr_asprintf("%s" SUFFIX, table);
     DR_AUTO(json) json_t *list = json_array();
-    enum dr_code rc = folder == NULL || file == NULL || list == NULL ? dr_fail_nomem(err) : DR_OK;
-    if (rc == DR_OK && dr_table_name_check(table, NULL) == DR_OK) {
+    enum dr_code rc = DR_OK;
+    if (dr_table_name_check(table, NULL) == DR_OK) {
         rc = add_record(list, folder, file, true, err);
     }
     *out = json_incref(json_array_get(list, 0));

@@ -40,7 +40,7 @@ static const char *find_host(const char *url, const char *login)
     return is_login_clear ? parts.hosts.at : end != NULL ? end : login;
 }
 
-/* The URL without user and password; NULL: memory is short. */
+/* The URL without user and password; NULL if a text is not UTF-8. */
 static json_t *show_url(const char *engine, const char *url, bool with_secrets)
 {
     const char *slashes = strcmp(engine, "sqlite") == 0 ? NULL : strstr(url, "://");
@@ -167,9 +167,6 @@ void dr_table_set_encode(const void *state, struct dr_str *s)
 static enum dr_code decode_nodes(struct dr_table_draft *d, const json_t *list, struct dr_err *err)
 {
     d->node = dr_arena_alloc(d->arena, (json_array_size(list) + 1) * sizeof *d->node);
-    if (d->node == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *one = json_array_get(list, i);
         const json_t *flags = json_array_get(one, 2);
@@ -206,7 +203,7 @@ static enum dr_code check_options(const char *text, struct dr_err *err)
     /* writing it again must give the same text */
     DR_AUTO(free) char *again = dr_json_text(j);
     if (again == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     if (strcmp(again, text) != 0) {
         return dr_fail(err, DR_INPUT, "table.options: is not in its canonical form");
@@ -263,7 +260,8 @@ static enum dr_code decode_table(struct dr_arena *arena, const json_t *object,
     DR_TRY(decode_nodes(&d, nodes, err));
     DR_TRY(dr_table_read_placement(shards, d.info.node_count, arena, &d.shard, err));
     DR_TRY(dr_table_draft_check(&d, err));
-    return dr_table_draft_freeze(&d, out, err);
+    dr_table_draft_freeze(&d, out);
+    return DR_OK;
 }
 
 enum dr_code dr_table_set_decode(const json_t *list, void **out, struct dr_err *err)
@@ -276,10 +274,6 @@ enum dr_code dr_table_set_decode(const json_t *list, void **out, struct dr_err *
     }
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DECODE_BLOCK_BYTES);
     struct dr_table_set *set = dr_calloc(1, sizeof *set + count * sizeof(struct dr_table *));
-    if (arena == NULL || set == NULL) {
-        rc = dr_fail_nomem(err);
-        goto out;
-    }
     set->refs = 1;
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         struct dr_table *t = NULL;
@@ -295,9 +289,8 @@ enum dr_code dr_table_set_decode(const json_t *list, void **out, struct dr_err *
             dr_wrap(err, "table %zu", i);
         }
     }
-out:
     if (rc != DR_OK) {
-        if (set != NULL && set->refs == 1) {
+        if (set->refs == 1) {
             dr_table_set_unref(set);
         } else {
             dr_free(set);

@@ -50,7 +50,8 @@ static json_t *shape_holders(const struct dr_table_info *t, const json_t *nodes,
     return list;
 }
 
-/* One line per id, in their order. `shown` is the table without secrets. NULL: memory is short. */
+/* One line per id, in their order. `shown` is the table without secrets. NULL if a text is not
+ * UTF-8. */
 static json_t *route_ids(const struct dr_table_info *t, const json_t *shown, const json_t *ids)
 {
     const json_t *nodes = json_object_get(shown, "nodes");
@@ -95,5 +96,5 @@ enum dr_code dr_table_locate(const struct dr_table_info *t, const json_t *ids, j
     }
     DR_AUTO(json) json_t *shown = dr_table_to_json(t, false);
     *out = shown == NULL ? NULL : route_ids(t, shown, ids);
-    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
 }

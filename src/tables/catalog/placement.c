@@ -23,13 +23,11 @@ enum {
     PATHS_WORK_MAX = 2048,
 };
 
-static enum dr_code make_plan(struct dr_arena *a, uint32_t shards, struct dr_layout_plan *out,
-                              struct dr_err *err)
+static void make_plan(struct dr_arena *a, uint32_t shards, struct dr_layout_plan *out)
 {
     out->shard_count = shards;
     out->count = dr_arena_alloc(a, ((size_t)shards + 1) * sizeof *out->count);
     out->holder = dr_arena_alloc(a, ((size_t)shards + 1) * sizeof(uint32_t *));
-    return out->count == NULL || out->holder == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 /* --- a new table ------------------------------------------------------------------------------ */
@@ -73,17 +71,11 @@ enum dr_code dr_place_new(uint32_t nodes, uint32_t shards, uint32_t rf, struct d
     }
     uint32_t *load = dr_arena_alloc(a, (size_t)nodes * sizeof *load);
     uint32_t *candidate = dr_arena_alloc(a, (size_t)nodes * sizeof *candidate);
-    if (load == NULL || candidate == NULL) {
-        return dr_fail_nomem(err);
-    }
     memset(load, 0, (size_t)nodes * sizeof *load);
-    DR_TRY(make_plan(a, shards, out, err));
+    make_plan(a, shards, out);
     for (uint32_t i = 0; i < shards; i++) {
         out->count[i] = rf;
         out->holder[i] = dr_arena_alloc(a, (size_t)rf * sizeof(uint32_t));
-        if (out->holder[i] == NULL) {
-            return dr_fail_nomem(err);
-        }
         for (uint32_t j = 0; j < rf; j++) {
             uint32_t count = find_least(load, nodes, out->holder[i], j, candidate);
             uint32_t chosen = candidate[(i + j) % count];
@@ -141,9 +133,7 @@ static void take(struct change *c, uint32_t shard, uint32_t node)
 static void *alloc_zeroed(struct dr_arena *a, size_t count, size_t bytes_each)
 {
     void *block = dr_arena_alloc(a, (count + 1) * bytes_each);
-    if (block != NULL) {
-        memset(block, 0, (count + 1) * bytes_each);
-    }
+    memset(block, 0, (count + 1) * bytes_each);
     return block;
 }
 
@@ -161,7 +151,7 @@ static enum dr_code begin_change(struct change *c, struct dr_arena *a, struct dr
     c->is_in_line = alloc_zeroed(a, c->nodes, sizeof *c->is_in_line);
     bool is_whole = c->is_open != NULL && c->is_new != NULL && c->on != NULL && c->load != NULL &&
                     c->kept != NULL && c->cost != NULL && c->from_node != NULL &&
-                    c->from_shard != NULL && c->line != NULL && c->is_in_line != NULL;
+                    c->from_shard != NULL && c->line != NULL;
     return is_whole ? DR_OK : dr_fail_nomem(err);
 }
 
@@ -507,8 +497,7 @@ static void copy_layout(const struct change *c, uint8_t *on, uint32_t *load, uin
 
 /* Gives new nodes their share with the fewest moves. It finds the cheapest layout for each limit on
  * the fullest node and takes the best. If there are many limits, an estimate chooses one. */
-static enum dr_code share_out(struct change *c, bool is_exact, struct dr_arena *a,
-                              struct dr_err *err)
+static void share_out(struct change *c, bool is_exact, struct dr_arena *a)
 {
     struct kept_layout base = {.on = alloc_zeroed(a, (size_t)c->shards * c->nodes, 1),
                                .load = alloc_zeroed(a, c->nodes, sizeof(uint32_t)),
@@ -519,9 +508,6 @@ static enum dr_code share_out(struct change *c, bool is_exact, struct dr_arena *
     uint32_t best = NOWHERE;
     struct result best_result = {UINT64_MAX, UINT64_MAX};
     uint64_t best_estimate = UINT64_MAX;
-    if (base.on == NULL || base.load == NULL || base.kept == NULL) {
-        return dr_fail_nomem(err);
-    }
     copy_layout(c, base.on, base.load, base.kept, c->on, c->load, c->kept);
     for (uint32_t n = 0; n < c->nodes; n++) {
         upto = c->load[n] > upto ? c->load[n] : upto;
@@ -547,20 +533,15 @@ static enum dr_code share_out(struct change *c, bool is_exact, struct dr_arena *
     if (best != NOWHERE && !fill_new(c, best, is_exact)) {
         copy_layout(c, c->on, c->load, c->kept, base.on, base.load, base.kept);
     }
-    return DR_OK;
 }
 
 /* Former holders in their order, then the others. */
-static enum dr_code write_plan(const struct change *c, struct dr_arena *a,
-                               struct dr_layout_plan *out, struct dr_err *err)
+static void write_plan(const struct change *c, struct dr_arena *a, struct dr_layout_plan *out)
 {
-    DR_TRY(make_plan(a, c->shards, out, err));
+    make_plan(a, c->shards, out);
     for (uint32_t s = 0; s < c->shards; s++) {
         uint32_t count = 0;
         out->holder[s] = dr_arena_alloc(a, (size_t)c->target * sizeof(uint32_t));
-        if (out->holder[s] == NULL) {
-            return dr_fail_nomem(err);
-        }
         for (uint32_t k = 0; k < c->now->count[s]; k++) {
             uint32_t n = c->now->holder[s][k];
             if ((*cell(c, s, n) & IS_ON) != 0) {
@@ -575,7 +556,6 @@ static enum dr_code write_plan(const struct change *c, struct dr_arena *a,
         assert(count == c->target);
         out->count[s] = count;
     }
-    return DR_OK;
 }
 
 enum dr_code dr_place_change(const struct dr_layout_plan *now, uint32_t nodes, const bool *may_hold,
@@ -602,11 +582,12 @@ enum dr_code dr_place_change(const struct dr_layout_plan *now, uint32_t nodes, c
         has_new = has_new || c.is_new[n];
     }
     if (has_new) {
-        DR_TRY(share_out(&c, is_exact, a, err));
+        share_out(&c, is_exact, a);
     } else if (is_exact) {
         level_freely(&c, 0);
     }
-    return write_plan(&c, a, out, err);
+    write_plan(&c, a, out);
+    return DR_OK;
 }
 
 uint64_t dr_place_moves(const struct dr_layout_plan *from, const struct dr_layout_plan *to)

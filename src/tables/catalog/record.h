@@ -35,5 +35,5 @@ int64_t dr_record_hold(const json_t *options, const char *operation);
 const char *dr_table_engine_of(const char *url);
 /* The default name of a node, without secrets: "db1:3306/shop" for
  * "mysql://ann:secret@db1:3306/shop?ssl-mode=required", or the path of an SQLite file. The URL must
- * have an engine. NULL when memory is short. */
+ * have an engine. */
 const char *dr_table_name_of_url(struct dr_arena *a, const char *url);

@@ -116,9 +116,8 @@ static bool find_position(const struct dr_table_set *set, const char *name, uint
     return false;
 }
 
-enum dr_code dr_table_set_change(const struct dr_table_set *set, const char *name,
-                                 struct dr_table *put, struct dr_table_set **out,
-                                 struct dr_err *err)
+void dr_table_set_change(const struct dr_table_set *set, const char *name, struct dr_table *put,
+                         struct dr_table_set **out)
 {
     uint32_t at = 0;
     uint32_t old_count = set == NULL ? 0 : set->count;
@@ -126,14 +125,10 @@ enum dr_code dr_table_set_change(const struct dr_table_set *set, const char *nam
     uint32_t count = old_count + (put != NULL) - is_there;
     *out = NULL;
     if (count == 0) {
-        return DR_OK;
+        return;
     }
     struct dr_table_set *made =
         dr_calloc(1, sizeof *made + (size_t)count * sizeof(struct dr_table *));
-    if (made == NULL) {
-        dr_table_unref(put);
-        return dr_fail_nomem(err);
-    }
     assert(set != NULL || (at == 0 && old_count == 0));
     made->refs = 1;
     for (uint32_t i = 0; set != NULL && i < at; i++) {
@@ -147,7 +142,6 @@ enum dr_code dr_table_set_change(const struct dr_table_set *set, const char *nam
     }
     assert(made->count == count);
     *out = made;
-    return DR_OK;
 }
 
 uint32_t dr_table_set_count(const struct dr_table_set *set)
@@ -190,9 +184,6 @@ enum dr_code dr_table_read_placement(const json_t *list, uint32_t nodes, struct 
 {
     size_t count = json_array_size(list);
     struct dr_table_shard *shard = dr_arena_alloc(arena, (count + 1) * sizeof *shard);
-    if (shard == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (size_t i = 0; i < count; i++) {
         const json_t *places = json_array_get(list, i);
         size_t holders = json_array_size(places);
@@ -201,9 +192,6 @@ enum dr_code dr_table_read_placement(const json_t *list, uint32_t nodes, struct 
                            i, DR_TABLE_HOLDERS_MAX);
         }
         uint32_t *holder = dr_arena_alloc(arena, holders * sizeof *holder);
-        if (holder == NULL) {
-            return dr_fail_nomem(err);
-        }
         for (size_t k = 0; k < holders; k++) {
             const json_t *place = json_array_get(places, k);
             json_int_t at = json_integer_value(place);
@@ -218,21 +206,16 @@ enum dr_code dr_table_read_placement(const json_t *list, uint32_t nodes, struct 
     return DR_OK;
 }
 
-enum dr_code dr_table_draft_begin(struct dr_table_draft *d, struct dr_arena *arena,
-                                  const struct dr_table *old, uint32_t extra_nodes,
-                                  struct dr_err *err)
+void dr_table_draft_begin(struct dr_table_draft *d, struct dr_arena *arena,
+                          const struct dr_table *old, uint32_t extra_nodes)
 {
     const struct dr_table_info *info = &old->info;
     *d = (struct dr_table_draft){
         .arena = arena, .info = *info, .options = old->options, .creator = old->creator};
     d->node = dr_arena_alloc(arena, ((size_t)info->node_count + extra_nodes + 1) * sizeof *d->node);
     d->shard = dr_arena_alloc(arena, ((size_t)info->shard_count + 1) * sizeof *d->shard);
-    if (d->node == NULL || d->shard == NULL) {
-        return dr_fail_nomem(err);
-    }
     memcpy(d->node, info->node, info->node_count * sizeof *d->node);
     memcpy(d->shard, info->shard, info->shard_count * sizeof *d->shard);
-    return DR_OK;
 }
 
 struct numbered {
@@ -251,9 +234,6 @@ enum dr_code dr_table_draft_sort(struct dr_table_draft *d, const bool *is_gone, 
     struct numbered *sorted =
         dr_arena_alloc(d->arena, ((size_t)d->info.node_count + 1) * sizeof *sorted);
     uint32_t *number = dr_arena_alloc(d->arena, ((size_t)d->info.node_count + 1) * sizeof *number);
-    if (sorted == NULL || number == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint32_t i = 0; i < d->info.node_count; i++) {
         number[i] = UINT32_MAX;
         if (is_gone == NULL || !is_gone[i]) {
@@ -269,9 +249,6 @@ enum dr_code dr_table_draft_sort(struct dr_table_draft *d, const bool *is_gone, 
     for (uint32_t i = 0; i < d->info.shard_count; i++) {
         struct dr_table_shard *s = &d->shard[i];
         uint32_t *holder = dr_arena_alloc(d->arena, ((size_t)s->holder_count + 1) * sizeof *holder);
-        if (holder == NULL) {
-            return dr_fail_nomem(err);
-        }
         for (uint32_t k = 0; k < s->holder_count; k++) {
             holder[k] = number[s->holder[k]];
             assert(holder[k] < count);
@@ -406,7 +383,7 @@ enum dr_code dr_table_draft_check(const struct dr_table_draft *d, struct dr_err 
     return check_state(d, err);
 }
 
-static bool copy_lists(struct dr_table *t, const struct dr_table_draft *d)
+static void copy_lists(struct dr_table *t, const struct dr_table_draft *d)
 {
     uint32_t nodes = d->info.node_count;
     uint32_t shards = d->info.shard_count;
@@ -417,30 +394,23 @@ static bool copy_lists(struct dr_table *t, const struct dr_table_draft *d)
     struct dr_table_node *node = dr_arena_memdup(t->arena, d->node, nodes * sizeof *node);
     struct dr_table_shard *shard = dr_arena_memdup(t->arena, d->shard, shards * sizeof *shard);
     uint32_t *holder = dr_arena_alloc(t->arena, (holders + 1) * sizeof *holder);
-    bool is_whole = node != NULL && shard != NULL && holder != NULL;
-    for (uint32_t i = 0; is_whole && i < nodes; i++) {
+    for (uint32_t i = 0; i < nodes; i++) {
         node[i].name = dr_arena_strdup(t->arena, node[i].name);
         node[i].url = dr_arena_strdup(t->arena, node[i].url);
-        is_whole = node[i].name != NULL && node[i].url != NULL;
     }
-    for (uint32_t i = 0; is_whole && i < shards; i++) {
+    for (uint32_t i = 0; i < shards; i++) {
         memcpy(holder, shard[i].holder, shard[i].holder_count * sizeof *holder);
         shard[i].holder = holder;
         holder += shard[i].holder_count;
     }
     t->info.node = node;
     t->info.shard = shard;
-    return is_whole;
 }
 
-enum dr_code dr_table_draft_freeze(const struct dr_table_draft *d, struct dr_table **out,
-                                   struct dr_err *err)
+void dr_table_draft_freeze(const struct dr_table_draft *d, struct dr_table **out)
 {
     *out = NULL;
     struct dr_table *t = dr_calloc(1, sizeof *t);
-    if (t == NULL) {
-        return dr_fail_nomem(err);
-    }
     t->refs = 1;
     t->info = d->info;
     t->arena = dr_arena_create(TABLE_BLOCK_BYTES);
@@ -448,15 +418,9 @@ enum dr_code dr_table_draft_freeze(const struct dr_table_draft *d, struct dr_tab
                            &t->info.operation, &t->info.what,   &t->options,      &t->creator};
     t->options = d->options;
     t->creator = d->creator;
-    bool is_whole = t->arena != NULL;
-    for (size_t i = 0; is_whole && i < sizeof text / sizeof text[0]; i++) {
+    for (size_t i = 0; i < sizeof text / sizeof text[0]; i++) {
         *text[i] = dr_arena_strdup(t->arena, *text[i]);
-        is_whole = *text[i] != NULL;
     }
-    if (!is_whole || !copy_lists(t, d)) {
-        dr_table_unref(t);
-        return dr_fail_nomem(err);
-    }
+    copy_lists(t, d);
     *out = t;
-    return DR_OK;
 }

@@ -96,10 +96,10 @@ uint32_t dr_table_set_count(const struct dr_table_set *set);
 const struct dr_table_info *dr_table_set_at(const struct dr_table_set *set, uint32_t i);
 const struct dr_table_info *dr_table_set_find(const struct dr_table_set *set, const char *name);
 /* {"name","uuid","engine","columns","extra","rf","state","operation","what","version","routing",
- *  "nodes":[{"name","url","leaving","coming"}],"shards":[{"shard":0,"table":"users_s0",
- *  "holders":[names]}]}. URLs without secrets unless `with_secrets`. NULL: memory is short. */
+ * "nodes":[{"name","url","leaving","coming"}],"shards":[{"shard":0,"table":"users_s0",
+ * "holders":[names]}]}. URLs without secrets unless `with_secrets`. NULL if a text is not UTF-8. */
 json_t *dr_table_to_json(const struct dr_table_info *t, bool with_secrets);
-/* Answers of the API, without secrets: {"tables": [one line each]}, NULL when memory is short. */
+/* Answers of the API, without secrets: {"tables": [one line each]}, NULL if a text is not UTF-8. */
 json_t *dr_table_set_summary(const struct dr_table_set *set);
 /* Where the rows with these ids are: [{"id","shard","table","holders":[{"node","url"}],"version"}].
  * DR_UNREACHABLE while the table is being made or dropped. */

@@ -37,9 +37,8 @@ struct dr_table_set {
 /* A copy of the set in which `put` replaces the table called `name`; NULL removes that table.
  * Borrows `set`, and takes the reference to `put` even on failure. *out is NULL for an empty set.
  */
-DR_MUST enum dr_code dr_table_set_change(const struct dr_table_set *set, const char *name,
-                                         struct dr_table *put, struct dr_table_set **out,
-                                         struct dr_err *err);
+void dr_table_set_change(const struct dr_table_set *set, const char *name, struct dr_table *put,
+                         struct dr_table_set **out);
 
 /* A table being made or changed: its arrays live in the arena of the operation. */
 struct dr_table_draft {
@@ -50,17 +49,15 @@ struct dr_table_draft {
     const char *options, *creator;
 };
 /* A copy of `old` with room for so many more nodes. */
-DR_MUST enum dr_code dr_table_draft_begin(struct dr_table_draft *d, struct dr_arena *arena,
-                                          const struct dr_table *old, uint32_t extra_nodes,
-                                          struct dr_err *err);
+void dr_table_draft_begin(struct dr_table_draft *d, struct dr_arena *arena,
+                          const struct dr_table *old, uint32_t extra_nodes);
 /* Sorts the nodes by name and renumbers the holders. Removes the nodes marked in `is_gone` (may be
  * NULL), which must hold no shard. */
 DR_MUST enum dr_code dr_table_draft_sort(struct dr_table_draft *d, const bool *is_gone,
                                          struct dr_err *err);
 /* Validates a draft. DR_INPUT, or DR_REFUSED for nodes of another engine. */
 DR_MUST enum dr_code dr_table_draft_check(const struct dr_table_draft *d, struct dr_err *err);
-DR_MUST enum dr_code dr_table_draft_freeze(const struct dr_table_draft *d, struct dr_table **out,
-                                           struct dr_err *err);
+void dr_table_draft_freeze(const struct dr_table_draft *d, struct dr_table **out);
 
 /* [A-Za-z_][A-Za-z0-9_]*, at most DR_TABLE_NAME_BYTES_MAX: it names tables in databases and a file.
  */

@@ -6,8 +6,8 @@
 #include "engine/queue/queue.h"
 #include "engine/runner.h"
 
-/* Arrays of details for a report, without secrets. The caller owns them. NULL if memory was short.
- */
+/* Arrays of details for a report, without secrets. The caller owns them. NULL if a text is not
+ * UTF-8. */
 struct dr_table_health {
     json_t *silent;   /* nodes that did not answer */
     json_t *missing;  /* listed in the catalog, but missing from the node or the queue */

@@ -45,7 +45,7 @@ enum dr_code dr_table_repair_clusters(const struct dr_context *context, json_t *
         return DR_OK;
     }
     json_t *failure = json_pack("{s:s,s:s}", "what", "Manticore's clusters", "error", why.msg);
-    return json_array_append_new(failed, failure) == 0 ? DR_OK : dr_fail_nomem(err);
+    return dr_json_add(failed, failure, err);
 }
 
 size_t dr_table_watch_clusters(const struct dr_context *context)

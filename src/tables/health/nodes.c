@@ -68,23 +68,14 @@ static enum dr_code ask_records(struct dr_store *s, json_t *said, struct dr_err 
     uint32_t count = 0;
     DR_AUTO(json) json_t *list = json_array();
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(ARENA_BLOCK_BYTES);
-    if (a == NULL || list == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_shard_records(s, a, &record, &count, err));
     for (uint32_t i = 0; i < count; i++) {
-        if (json_array_append_new(list, record_json(&record[i])) != 0) {
-            return dr_fail_nomem(err);
-        }
+        DR_TRY(dr_json_add(list, record_json(&record[i]), err));
     }
-    if (json_object_set(said, "records", list) != 0) {
-        return dr_fail_nomem(err);
-    }
+    DR_TRY(dr_json_set(said, "records", json_incref(list), err));
     json_t *owners = NULL;
     DR_TRY(dr_shard_owners(s, &owners, err));
-    if (json_object_set_new(said, "owners", owners) != 0) {
-        return dr_fail_nomem(err);
-    }
+    DR_TRY(dr_json_set(said, "owners", owners, err));
     return DR_OK;
 }
 
@@ -99,10 +90,7 @@ static enum dr_code ask_facts(struct dr_store *s, const char *table, json_t *sai
         return DR_OK;
     }
     DR_TRY(rc);
-    if (json_object_set_new(json_object_get(said, "tables"), table, facts) != 0) {
-        return dr_fail_nomem(err);
-    }
-    return DR_OK;
+    return dr_json_set(json_object_get(said, "tables"), table, facts, err);
 }
 
 static enum dr_code ask_fronts(struct dr_store *s, const struct one_node *n, json_t *said,
@@ -111,10 +99,9 @@ static enum dr_code ask_fronts(struct dr_store *s, const struct one_node *n, jso
     const char *table;
     const json_t *uuid;
     json_t *lost = json_array();
-    enum dr_code rc =
-        json_object_set_new(said, "lost_fronts", lost) == 0 ? DR_OK : dr_fail_nomem(err);
-    if (rc == DR_OK && json_object_set_new(said, "tables", json_object()) != 0) {
-        rc = dr_fail_nomem(err);
+    enum dr_code rc = dr_json_set(said, "lost_fronts", lost, err);
+    if (rc == DR_OK) {
+        rc = dr_json_set(said, "tables", json_object(), err);
     }
     json_object_foreach(n->fronts, table, uuid)
     {
@@ -125,8 +112,8 @@ static enum dr_code ask_fronts(struct dr_store *s, const struct one_node *n, jso
         if (rc == DR_OK) {
             rc = dr_front_exists(s, &id, &exists, err);
         }
-        if (rc == DR_OK && !exists && json_array_append_new(lost, json_string(table)) != 0) {
-            rc = dr_fail_nomem(err);
+        if (rc == DR_OK && !exists) {
+            rc = dr_json_add(lost, json_string(table), err);
         }
         if (rc == DR_OK && exists) {
             rc = ask_facts(s, table, said, err);
@@ -149,9 +136,6 @@ static enum dr_code ask_clusters(struct dr_store *s, json_t *said, struct dr_err
     const char *name;
     json_t *ignored;
     DR_AUTO(json) json_t *clusters = json_array();
-    if (clusters == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_shard_node_facts(s, "{}", &facts, err));
     json_object_foreach(json_object_get(facts, "clusters"), name, ignored)
     {
@@ -162,7 +146,7 @@ static enum dr_code ask_clusters(struct dr_store *s, json_t *said, struct dr_err
     if (json_object_set(said, "clusters", clusters) != 0 ||
         json_object_set(said, "facts", facts) != 0 ||
         (tables != NULL && json_object_set(said, "system_tables", tables) != 0)) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return DR_OK;
 }
@@ -173,7 +157,7 @@ static json_t *ask_node(const struct one_node *n)
     struct dr_store *s = NULL;
     json_t *said = json_object();
     char *url = NULL;
-    enum dr_code rc = said == NULL ? dr_fail_nomem(&err) : dr_shard_open(n->url, &s, &url, &err);
+    enum dr_code rc = dr_shard_open(n->url, &s, &url, &err);
     if (rc == DR_OK && url != NULL) {
         (void)json_object_set_new(said, "hosts_changed", json_boolean(strcmp(url, n->url) != 0));
         rc = n->is_manticore ? ask_clusters(s, said, &err) : ask_records(s, said, &err);
@@ -186,10 +170,8 @@ static json_t *ask_node(const struct one_node *n)
     }
     dr_free(url);
     dr_store_close(s);
-    if (said != NULL) {
-        (void)json_object_set_new(said, "answered", json_boolean(rc == DR_OK));
-        (void)json_object_set_new(said, "why", json_string(rc == DR_OK ? "" : err.msg));
-    }
+    (void)json_object_set_new(said, "answered", json_boolean(rc == DR_OK));
+    (void)json_object_set_new(said, "why", json_string(rc == DR_OK ? "" : err.msg));
     return said;
 }
 
@@ -256,10 +238,8 @@ static enum dr_code note_front(struct one_node *n, const json_t *table, const js
     if (value == NULL || !is_ready) { /* an operation may hold the tables' locks for long */
         return DR_OK;
     }
-    return json_object_set_new(is_front ? n->fronts : n->models, dr_json_get_string(table, "name"),
-                               json_deep_copy(value)) == 0
-               ? DR_OK
-               : dr_fail_nomem(err);
+    return dr_json_set(is_front ? n->fronts : n->models, dr_json_get_string(table, "name"),
+                       json_deep_copy(value), err);
 }
 
 static enum dr_code add_node(struct round *r, size_t *room, const json_t *table, const json_t *node,
@@ -270,9 +250,7 @@ static enum dr_code add_node(struct round *r, size_t *room, const json_t *table,
     if (url[0] == '\0' || n != NULL) {
         return n == NULL ? DR_OK : note_front(n, table, node, err);
     }
-    if (!DR_ARRAY_GROW(r->node, r->count, *room)) {
-        return dr_fail_nomem(err);
-    }
+    DR_ARRAY_GROW(r->node, r->count, *room);
     n = &r->node[r->count++];
     *n = (struct one_node){.name = dr_strdup(dr_json_get_string(node, "name")),
                            .url = dr_strdup(url),
@@ -280,7 +258,7 @@ static enum dr_code add_node(struct round *r, size_t *room, const json_t *table,
                            .models = json_object(),
                            .is_manticore =
                                strcmp(dr_json_get_string(table, "engine"), "manticore") == 0};
-    return n->name == NULL || n->url == NULL ? dr_fail_nomem(err) : note_front(n, table, node, err);
+    return note_front(n, table, node, err);
 }
 
 static enum dr_code add_nodes(struct round *r, const json_t *tables, struct dr_err *err)
@@ -352,7 +330,7 @@ static json_t *result_of(struct one_node *n)
     if (j == NULL) {
         j = json_pack("{s:b, s:s}", "answered", 0, "why", "it did not answer in time");
     }
-    if (j == NULL || json_object_set_new(j, "name", json_string(n->name)) != 0 ||
+    if (json_object_set_new(j, "name", json_string(n->name)) != 0 ||
         json_object_set_new(j, "url", json_string(n->url)) != 0 ||
         json_object_set_new(j, "engine", json_string(n->is_manticore ? "manticore" : "sql")) != 0) {
         json_decref(j);
@@ -365,9 +343,6 @@ static struct round *make_round(void)
 {
     pthread_condattr_t clock;
     struct round *r = dr_calloc(1, sizeof *r);
-    if (r == NULL) {
-        return NULL;
-    }
     (void)pthread_mutex_init(&r->mutex, NULL);
     (void)pthread_condattr_init(&clock);
     (void)pthread_condattr_setclock(&clock, CLOCK_MONOTONIC);
@@ -381,11 +356,8 @@ enum dr_code dr_nodes_ask(const json_t *tables, uint32_t wait_ms, json_t **out, 
 {
     *out = NULL;
     struct round *r = make_round();
-    if (r == NULL) {
-        return dr_fail_nomem(err);
-    }
     json_t *list = json_array();
-    enum dr_code rc = list == NULL ? dr_fail_nomem(err) : add_nodes(r, tables, err);
+    enum dr_code rc = add_nodes(r, tables, err);
     if (rc == DR_OK) {
         rc = start_threads(r, err);
     }
@@ -394,7 +366,7 @@ enum dr_code dr_nodes_ask(const json_t *tables, uint32_t wait_ms, json_t **out, 
     }
     (void)pthread_mutex_lock(&r->mutex);
     for (uint32_t i = 0; rc == DR_OK && i < r->count; i++) {
-        rc = json_array_append_new(list, result_of(&r->node[i])) != 0 ? dr_fail_nomem(err) : DR_OK;
+        rc = dr_json_add(list, result_of(&r->node[i]), err);
     }
     (void)pthread_mutex_unlock(&r->mutex);
     leave(r);

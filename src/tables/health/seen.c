@@ -65,8 +65,8 @@ static enum dr_code add_busy(void *arg, const struct dr_op *op, struct dr_err *e
         DR_TRY(dr_json_parse("stored request", text, strlen(text), &j, err));
     }
     const char *uuid = dr_json_get_string(j, "operation");
-    if (uuid[0] != '\0' && json_object_set_new(b->map, uuid, json_integer(op->id)) != 0) {
-        return dr_fail_nomem(err);
+    if (uuid[0] != '\0') {
+        DR_TRY(dr_json_set(b->map, uuid, json_integer(op->id), err));
     }
     return DR_OK;
 }
@@ -74,8 +74,7 @@ static enum dr_code add_busy(void *arg, const struct dr_op *op, struct dr_err *e
 enum dr_code dr_busy_read(struct dr_queue *q, json_t **out, struct dr_err *err)
 {
     struct busy b = {.queue = q, .map = json_object()};
-    enum dr_code rc =
-        b.map == NULL ? dr_fail_nomem(err) : dr_each_unsettled_op(q, add_busy, &b, err);
+    enum dr_code rc = dr_each_unsettled_op(q, add_busy, &b, err);
     if (rc != DR_OK) {
         json_decref(b.map);
         b.map = NULL;
@@ -91,9 +90,7 @@ static enum dr_code read_recorded(struct dr_queue *q, json_t **out, struct dr_er
     uint32_t count = 0;
     json_t *map = json_object();
     DR_AUTO(free) struct dr_cleanup *c = dr_calloc(CLEANUPS_MAX, sizeof *c);
-    enum dr_code rc = c == NULL || map == NULL
-                          ? dr_fail_nomem(err)
-                          : dr_queue_cleanups(q, false, c, CLEANUPS_MAX, &count, err);
+    enum dr_code rc = dr_queue_cleanups(q, false, c, CLEANUPS_MAX, &count, err);
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
         struct dr_err ignored = {0};
         json_t *j = NULL;
@@ -104,7 +101,7 @@ static enum dr_code read_recorded(struct dr_queue *q, json_t **out, struct dr_er
         }
         (void)snprintf(key, sizeof key, "%.128s %.128s", c[i].node,
                        dr_json_get_string(json_object_get(j, "shard"), "name"));
-        rc = json_object_set_new(map, key, json_true()) != 0 ? dr_fail_nomem(err) : DR_OK;
+        rc = dr_json_set(map, key, json_true(), err);
         json_decref(j);
     }
     if (rc != DR_OK) {
@@ -224,9 +221,9 @@ static enum dr_code add_orphan(struct dr_seen *s, const json_t *node, const json
         json_object_set_new(j, "why", json_string(why)) != 0 ||
         json_object_set_new(j, "is_copy", json_boolean(is_copy)) != 0) {
         json_decref(j);
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
-    return json_array_append_new(s->orphans, j) != 0 ? dr_fail_nomem(err) : DR_OK;
+    return dr_json_add(s->orphans, j, err);
 }
 
 static enum dr_code add_records(struct dr_seen *s, const json_t *node, const json_t *recorded,
@@ -332,9 +329,7 @@ static enum dr_code add_clusters(struct dr_seen *s, const json_t *node, struct d
         json_t *j = json_pack("{s:s, s:s, s:s, s:s, s:s}", "kind", "cluster", "node",
                               dr_json_get_string(node, "name"), "url",
                               dr_json_get_string(node, "url"), "name", name, "why", why);
-        if (json_array_append_new(s->orphans, j) != 0) {
-            return dr_fail_nomem(err);
-        }
+        DR_TRY(dr_json_add(s->orphans, j, err));
     }
     return DR_OK;
 }
@@ -361,8 +356,8 @@ enum dr_code dr_seen_look(struct dr_queue *q, const struct dr_context *context, 
     const struct dr_catalog_port *port = context == NULL ? NULL : context->catalog;
     bool is_silent = false;
     out->identity = dr_identity_of(port);
-    enum dr_code rc = out->orphans == NULL ? dr_fail_nomem(err) : DR_OK;
-    if (rc == DR_OK && port != NULL) {
+    enum dr_code rc = DR_OK;
+    if (port != NULL) {
         rc = port->list(port->arg, &out->earlier, err);
         is_silent = rc != DR_OK;
     }

@@ -36,7 +36,7 @@ struct dr_copies_command {
     bool is_undo;
 };
 
-json_t *dr_copies_encode(const struct dr_copies_command *c); /* NULL when memory is short */
+json_t *dr_copies_encode(const struct dr_copies_command *c); /* NULL if a text is not UTF-8 */
 bool dr_copies_is_command(const char *text);
 /* *root_out owns the fields. Release it also after a failure. */
 DR_MUST enum dr_code dr_copies_decode(const char *text, json_t **root_out,

@@ -236,7 +236,7 @@ static enum dr_code spread_group(struct repair *r, struct manticore_site *s, siz
         }
     }
     if (group == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     DR_TRY(site_replicate(s, group, source, &members, FENCE_MS, err));
     for (size_t i = 0; i < json_array_size(group); i++) {
@@ -306,10 +306,6 @@ enum dr_code dr_copies_repair(const struct dr_catalog_port *catalog, const json_
     }
     size_t count = json_array_size(r.records);
     r.site = dr_calloc(count + 1, sizeof *r.site);
-    if (r.site == NULL) {
-        rc = dr_fail_nomem(err);
-        goto out;
-    }
     for (size_t t = 0; t < count; t++) {
         if (site_init_seen(&r.site[t], catalog, json_array_get(r.records, t), nodes) != DR_OK ||
             !triage(&r.site[t])) {
@@ -328,7 +324,6 @@ enum dr_code dr_copies_repair(const struct dr_catalog_port *catalog, const json_
     for (size_t t = 0; t < count; t++) {
         site_fini(&r.site[t]);
     }
-out:
     if (lock >= 0) {
         (void)close(lock);
     }

@@ -105,16 +105,12 @@ static enum dr_code publish(const struct manticore_site *s, struct site_node *n,
     const char *altered = site_altered_columns(s);
     const char *extra = dr_json_get_string(s->record, "extra");
     DR_AUTO(free)
-    char *options = parts->is_short ? NULL
-                                    : dr_asprintf("type='shard'%s%s%s", dr_str_text(parts),
-                                                  extra[0] == '\0' ? "" : " ", extra);
-    enum dr_code rc =
-        options == NULL
-            ? dr_fail_nomem(err)
-            : site_send(n, err, .verb = DR_MC_PUBLISH, .table = name,
-                        .columns =
-                            altered[0] != '\0' ? altered : dr_json_get_string(s->record, "columns"),
-                        .options = options);
+    char *options =
+        dr_asprintf("type='shard'%s%s%s", dr_str_text(parts), extra[0] == '\0' ? "" : " ", extra);
+    enum dr_code rc = site_send(
+        n, err, .verb = DR_MC_PUBLISH, .table = name,
+        .columns = altered[0] != '\0' ? altered : dr_json_get_string(s->record, "columns"),
+        .options = options);
     dr_str_fini(parts);
     return rc;
 }

@@ -103,11 +103,11 @@ static enum dr_code switch_to(struct manticore_site *s, const struct dr_copies_c
                               "name", c->table, "uuid", c->uuid, "operation", c->operation, "shard",
                               (int)shard, "from", json_object_get(place, "holders"), "to", names);
     enum dr_code rc =
-        entry == NULL ? dr_fail_nomem(err) : s->catalog->change(s->catalog->arg, entry, err);
+        entry == NULL ? dr_fail_text(err) : s->catalog->change(s->catalog->arg, entry, err);
     if (rc == DR_OK) {
         rc = json_object_set(place, "holders", names) == 0
                  ? dr_fault_pass("fleet.table_switch.done", err)
-                 : dr_fail_nomem(err);
+                 : dr_fail_text(err);
     }
     return rc == DR_CONFLICT ? DR_BUSY : rc; /* a node went down meanwhile */
 }
@@ -146,9 +146,6 @@ static enum dr_code replicate_again(struct manticore_site *s, const struct dr_co
     DR_AUTO(json) json_t *shards = json_pack("[i]", (int)shard);
     if (!site_set_has(&members, holder) && members.count < SITE_SET_MAX) {
         members.node[members.count++] = holder;
-    }
-    if (shards == NULL) {
-        return dr_fail_nomem(err);
     }
     DR_TRY(site_route(s, true, err));
     return site_replicate(s, shards, holder, &members, c->fence_ms, err);

@@ -32,8 +32,8 @@ enum dr_code site_init(struct manticore_site *s, const struct dr_catalog_port *c
                                  .shard_count = dr_json_get_length(record, "shards")};
     s->node = dr_calloc(json_array_size(nodes) + 1, sizeof *s->node);
     s->only = dr_calloc(s->shard_count + 1, sizeof(struct site_node *));
-    if (record == NULL || s->node == NULL || s->only == NULL) {
-        return dr_fail_nomem(err);
+    if (record == NULL) {
+        return dr_fail_text(err);
     }
     for (; s->node_count < json_array_size(nodes); s->node_count++) {
         const json_t *one = json_array_get(nodes, s->node_count);
@@ -93,7 +93,7 @@ enum dr_code site_send_command(struct site_node *n, const struct dr_manticore_co
     DR_AUTO(json) json_t *j = dr_manticore_encode(c);
     DR_AUTO(free) char *text = j == NULL ? NULL : dr_json_text(j);
     if (text == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     DR_TRY(need_store(n, err));
     return dr_store_command(n->store, n->name, text, err);

@@ -354,9 +354,6 @@ static enum dr_code restore(struct manticore_site *s, struct site_node *n, size_
         if (site_has_copy(s, &s->node[i], shard)) {
             DR_AUTO(json) json_t *shards = json_pack("[i]", (int)shard);
             s->only[shard] = &s->node[i];
-            if (shards == NULL) {
-                return dr_fail_nomem(err);
-            }
             DR_TRY(site_replicate(s, shards, &s->node[i], &(struct site_set){2, {&s->node[i], n}},
                                   0, err));
             return site_detach(s, n, shard, err);

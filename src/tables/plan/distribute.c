@@ -151,7 +151,7 @@ static void add_detach(const struct course *c, bool is_early)
             dr_json_push(&list, json_incref(one));
         }
     }
-    c->p->plan->is_short |= list == NULL;
+    c->p->plan->has_failed |= list == NULL;
     if (json_array_size(list) > 0) {
         json_t *off = json_pack("{s:s,s:O}", "action", "detach", "obstacles", list);
         json_t *on = json_pack("{s:s,s:O}", "action", "attach", "obstacles", list);

@@ -34,7 +34,7 @@ static const char *encode(struct table_plan_planner *p, struct dr_copies_command
 
 static json_t *checked(struct table_plan_planner *p, json_t *list)
 {
-    p->plan->is_short |= list == NULL;
+    p->plan->has_failed |= list == NULL;
     return list;
 }
 

@@ -102,7 +102,7 @@ json_t *manticore_plan_job_shards(struct table_plan_planner *p)
             dr_json_push(&shards, json_integer(s));
         }
     }
-    p->plan->is_short |= shards == NULL;
+    p->plan->has_failed |= shards == NULL;
     return shards;
 }
 
@@ -112,18 +112,20 @@ json_t *manticore_plan_groups(struct table_plan_planner *p, const json_t *shards
     json_t *groups = json_array();
     struct manticore_plan_move *first =
         dr_calloc(json_array_size(shards) + 1, sizeof *first); /* of each group */
-    bool is_short = groups == NULL || first == NULL;
-    for (size_t i = 0; !is_short && i < json_array_size(shards); i++) {
+    bool has_failed = false;
+    for (size_t i = 0; !has_failed && i < json_array_size(shards); i++) {
         const size_t count = json_array_size(groups);
         size_t k = 0;
         first[count] = manticore_plan_move_of(p, manticore_plan_shard_at(shards, i));
         while (k < count && !are_alike(&first[k], &first[count])) {
             k++;
         }
-        is_short = (k == count && json_array_append_new(groups, json_array()) != 0) ||
-                   json_array_append(json_array_get(groups, k), json_array_get(shards, i)) != 0;
+        if (k == count) {
+            (void)json_array_append_new(groups, json_array());
+        }
+        has_failed = json_array_append(json_array_get(groups, k), json_array_get(shards, i)) != 0;
     }
     dr_free(first);
-    p->plan->is_short |= is_short;
+    p->plan->has_failed |= has_failed;
     return groups;
 }

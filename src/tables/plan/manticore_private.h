@@ -32,7 +32,7 @@ manticore_plan_alike_fn
 manticore_plan_alike_fn manticore_plan_same_members;
 manticore_plan_alike_fn manticore_plan_same_transfer; /* one JOIN can carry both */
 
-/* Both return a list that the caller releases. A lack of memory is noted in the plan. */
+/* Both return a list that the caller releases. A failure is noted in the plan. */
 json_t *manticore_plan_job_shards(
     struct table_plan_planner *p); /* the numbers of the shards that the job changes */
 json_t *manticore_plan_groups(struct table_plan_planner *p, const json_t *shards,

@@ -158,7 +158,7 @@ static enum dr_code convert_nodes(struct dr_draft *d, struct dr_err *err)
         for (size_t i = 0; i < json_array_size(nodes); i++) {
             json_t *node = node_of(json_string_value(json_array_get(nodes, i)));
             if (json_array_set_new(nodes, i, node) != 0) {
-                return dr_fail_nomem(err);
+                return dr_fail_text(err);
             }
         }
     }

@@ -33,13 +33,10 @@ uint32_t table_plan_find_node(const struct table_plan_planner *p, const char *na
     return UINT32_MAX;
 }
 
-static enum dr_code read_nodes(struct table_plan_planner *p, const json_t *list, struct dr_err *err)
+static void read_nodes(struct table_plan_planner *p, const json_t *list)
 {
     size_t count = json_array_size(list);
     p->node = dr_plan_alloc(p->plan, (count + 1) * sizeof *p->node);
-    if (p->node == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (size_t i = 0; i < count; i++) {
         const json_t *one = json_array_get(list, i);
         p->node[i] = (struct table_plan_node){.name = dr_json_get_string(one, "name"),
@@ -58,7 +55,6 @@ static enum dr_code read_nodes(struct table_plan_planner *p, const json_t *list,
     }
     p->node_count = (uint32_t)count;
     qsort(p->node, count, sizeof *p->node, compare_nodes);
-    return DR_OK;
 }
 
 static enum dr_code read_layout(struct table_plan_planner *p, struct dr_err *err)
@@ -68,9 +64,6 @@ static enum dr_code read_layout(struct table_plan_planner *p, struct dr_err *err
     p->from.shard_count = count;
     p->from.count = dr_plan_alloc(p->plan, ((size_t)count + 1) * sizeof *p->from.count);
     p->from.holder = dr_plan_alloc(p->plan, ((size_t)count + 1) * sizeof *p->from.holder);
-    if (p->from.count == NULL || p->from.holder == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint32_t s = 0; s < count; s++) {
         const json_t *holders = json_object_get(json_array_get(shards, s), "holders");
         uint32_t copies = (uint32_t)json_array_size(holders);
@@ -80,9 +73,6 @@ static enum dr_code read_layout(struct table_plan_planner *p, struct dr_err *err
                            DR_TABLE_NAMES_MAX);
         }
         uint32_t *row = dr_arena_alloc(p->plan->arena, ((size_t)copies + 1) * sizeof *row);
-        if (row == NULL) {
-            return dr_fail_nomem(err);
-        }
         for (uint32_t i = 0; i < copies; i++) {
             const char *name = json_string_value(json_array_get(holders, i));
             row[i] = name == NULL ? UINT32_MAX : table_plan_find_node(p, name);
@@ -115,7 +105,7 @@ enum dr_code table_plan_read_survey(struct table_plan_planner *p, const json_t *
         p->extra = dr_json_get_string(record, "extra");
         p->rf = (uint32_t)dr_json_get_integer(record, "rf");
     }
-    DR_TRY(read_nodes(p, json_object_get(extra, "nodes"), err));
+    read_nodes(p, json_object_get(extra, "nodes"));
     return p->record != NULL ? read_layout(p, err) : DR_OK;
 }
 
@@ -220,9 +210,6 @@ static enum dr_code want_layout(struct table_plan_planner *p, struct dr_err *err
 {
     bool *may_hold = dr_plan_alloc(p->plan, (size_t)p->node_count + 1);
     bool *is_alive = dr_plan_alloc(p->plan, (size_t)p->node_count + 1);
-    if (may_hold == NULL || is_alive == NULL) {
-        return dr_fail_nomem(err);
-    }
     uint32_t left = 0;
     for (uint32_t n = 0; n < p->node_count; n++) {
         is_alive[n] = p->node[n].is_alive;
@@ -348,7 +335,7 @@ static enum dr_code make_facts(struct table_plan_planner *p, struct dr_err *err)
                         json_string(dr_url_redact(p->node[n].url, url, sizeof url)));
         }
     }
-    return p->plan->facts == NULL ? dr_fail_nomem(err) : DR_OK;
+    return p->plan->facts == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 /* --- the kinds ------------------------------------------------------------------------------- */

@@ -91,9 +91,6 @@ static enum dr_code read_node(struct dr_request *r, const char *where, const jso
     out->url = dr_arena_strdup(r->arena, url);
     out->name =
         name != NULL ? dr_arena_strdup(r->arena, name) : dr_table_name_of_url(r->arena, url);
-    if (out->url == NULL || out->name == NULL) {
-        return dr_fail_nomem(err);
-    }
     return check_node_name(where, out->name, err);
 }
 
@@ -127,9 +124,6 @@ static enum dr_code read_nodes(struct dr_jr *jr, struct dr_request *r, const cha
     }
     size_t count = json_array_size(array);
     t->node = dr_arena_alloc(r->arena, (count + 1) * sizeof *t->node);
-    if (t->node == NULL) {
-        return dr_fail_nomem(err);
-    }
     (void)snprintf(where, sizeof where, "%.460s.%s", jr->path, key);
     if (count == 0 && is_required) {
         return dr_fail(err, DR_INPUT, "%s: expected at least one node", where);
@@ -174,12 +168,9 @@ static enum dr_code read_remove(struct dr_jr *jr, struct dr_request *r, struct d
         }
         t->remove[i] = dr_table_engine_of(text) != NULL ? dr_table_name_of_url(r->arena, text)
                                                         : dr_arena_strdup(r->arena, text);
-        if (t->remove[i] == NULL) {
-            return dr_fail_nomem(err);
-        }
         t->remove_count++;
     }
-    return t->remove == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 static bool is_for_manticore(struct dr_jr *jr)
@@ -200,9 +191,6 @@ static enum dr_code check_text(struct dr_jr *jr, struct dr_arena *a, const char 
         return dr_sql_check_expression(where, text, jr->err);
     }
     char *bare = dr_arena_strdup(a, text);
-    if (bare == NULL) {
-        return dr_fail_nomem(jr->err);
-    }
     for (char *at = strchr(bare, '`'); at != NULL; at = strchr(at, '`')) {
         *at = ' ';
     }
@@ -227,9 +215,6 @@ static void read_text(struct dr_jr *jr, struct dr_request *r, const char *key, s
         jr->rc = check_text(jr, r->arena, where, text);
     }
     *out = jr->rc == DR_OK ? dr_arena_strdup(r->arena, text) : "";
-    if (*out == NULL) {
-        jr->rc = dr_fail_nomem(jr->err);
-    }
 }
 
 static void read_number(struct dr_jr *jr, const char *key, uint64_t max, uint32_t *out)
@@ -300,11 +285,8 @@ static enum dr_code read_accepted(struct dr_jr *jr, struct dr_request *r, struct
                            jr->path, t->accept_count);
         }
         t->accept[t->accept_count] = dr_arena_strdup(r->arena, name);
-        if (t->accept[t->accept_count] == NULL) {
-            return dr_fail_nomem(err);
-        }
     }
-    return t->accept == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 static enum dr_code parse_create(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
@@ -417,7 +399,7 @@ static void read_statement(struct dr_jr *jr, struct dr_request *r, const char *k
         return;
     }
     *out = dr_arena_strdup(r->arena, text);
-    jr->rc = *out == NULL ? dr_fail_nomem(jr->err) : DR_OK;
+    jr->rc = DR_OK;
 }
 
 static enum dr_code parse_exec(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
@@ -474,7 +456,7 @@ static enum dr_code parse_node(struct dr_jr *jr, struct dr_request *r, struct dr
                        jr->path);
     }
     r->database = t->named = dr_arena_strdup(r->arena, name);
-    return t->named == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 static enum dr_code parse_failover(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
@@ -521,8 +503,8 @@ static enum dr_code resolve_table(struct dr_request *r, const struct dr_survey *
     DR_TRY(dr_json_parse("survey", text, strlen(text), &extra, err));
     for (size_t i = 0; i < sizeof taken / sizeof taken[0]; i++) {
         json_t *value = json_object_get(extra, taken[i]);
-        if (value != NULL && json_object_set(r->json, taken[i], value) != 0) {
-            return dr_fail_nomem(err);
+        if (value != NULL) {
+            DR_TRY(dr_json_set(r->json, taken[i], json_incref(value), err));
         }
     }
     return DR_OK;

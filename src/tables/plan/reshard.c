@@ -181,7 +181,7 @@ static enum dr_code plan_change(struct table_plan_planner *p, uint32_t old_rf, s
     DR_AUTO(json) json_t *from = make_layout(p, generation, &p->from, old_rf);
     DR_AUTO(json)
     json_t *to = make_layout(p, generation % DR_TABLE_GENERATION_MAX + 1, &p->to, p->rf);
-    enum dr_code rc = from == NULL || to == NULL ? dr_fail_nomem(err) : DR_OK;
+    enum dr_code rc = from == NULL || to == NULL ? dr_fail_text(err) : DR_OK;
     const char *last = name_in(p, to, p->to.shard_count - 1);
     DR_TRY(rc);
     if (strlen(last) > SHARD_NAME_BYTES_MAX) {

@@ -248,9 +248,6 @@ static enum dr_code plan_rebalance(struct table_plan_planner *p, struct dr_err *
 {
     bool has_moves = false;
     int64_t *last_switch = dr_plan_alloc(p->plan, p->node_count * sizeof *last_switch);
-    if (last_switch == NULL) {
-        return dr_fail_nomem(err);
-    }
     table_plan_add_first(p);
     add_fronts(p, 0, 1);
     for (uint32_t s = 0; s < p->to.shard_count; s++) {

@@ -108,7 +108,7 @@ const char *table_plan_entry(struct table_plan_planner *p, const char *op, json_
 {
     json_t *entry = json_pack("{s:i,s:s,s:s,s:s,s:s}", "v", 1, "op", op, "name", p->table, "uuid",
                               p->uuid, "operation", p->operation);
-    p->plan->is_short |= json_object_update_new(entry, fields) != 0;
+    p->plan->has_failed |= json_object_update_new(entry, fields) != 0;
     const char *text = table_plan_command(p, 0, .verb = DR_TC_CATALOG, .entry = entry);
     json_decref(entry);
     return text;
@@ -136,7 +136,7 @@ int64_t table_plan_add_after(struct table_plan_planner *p, int64_t before, struc
 
 static void append(struct table_plan_planner *p, json_t *list, json_t *item)
 {
-    p->plan->is_short |= json_array_append_new(list, item) != 0;
+    p->plan->has_failed |= json_array_append_new(list, item) != 0;
 }
 
 static json_t *node_json(const struct table_plan_node *node)
@@ -162,8 +162,8 @@ static json_t *reserve_fields(struct table_plan_planner *p)
     json_t *fields =
         json_pack("{s:s,s:s,s:s,s:i,s:i}", "engine", p->engine, "columns", p->columns, "extra",
                   p->extra, "shards", (int)p->to.shard_count, "rf", (int)p->rf);
-    p->plan->is_short |= json_object_set_new(fields, "nodes", nodes) != 0;
-    p->plan->is_short |= json_object_set_new(fields, "placement", placement) != 0;
+    p->plan->has_failed |= json_object_set_new(fields, "nodes", nodes) != 0;
+    p->plan->has_failed |= json_object_set_new(fields, "placement", placement) != 0;
     return fields;
 }
 

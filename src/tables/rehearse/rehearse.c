@@ -54,7 +54,7 @@ struct stage {
 
 static enum dr_code add_line(json_t *lines, const char *line, struct dr_err *err)
 {
-    return line == NULL || json_object_set_new(lines, line, json_true()) != 0 ? dr_fail_nomem(err)
+    return line == NULL || json_object_set_new(lines, line, json_true()) != 0 ? dr_fail_text(err)
                                                                               : DR_OK;
 }
 
@@ -111,9 +111,6 @@ static enum dr_code print_shards(struct dr_store *s, const char *node, const jso
     struct dr_shard_record *record = NULL;
     uint32_t count = 0;
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(ARENA_BLOCK_BYTES);
-    if (a == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_shard_records(s, a, &record, &count, err));
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; i < count; i++) {
@@ -230,9 +227,7 @@ static enum dr_code take_print(struct stage *t, json_t **out, struct dr_err *err
 {
     json_t *lines = json_object();
     bool is_fleet = t->p->session.runner == &dr_table_runner;
-    enum dr_code rc = lines == NULL ? dr_fail_nomem(err)
-                      : is_fleet    ? print_fleet(t, lines, err)
-                                    : print_store(t, lines, err);
+    enum dr_code rc = is_fleet ? print_fleet(t, lines, err) : print_store(t, lines, err);
     if (rc != DR_OK) {
         json_decref(lines);
         lines = NULL;
@@ -292,7 +287,7 @@ static enum dr_code try_step(struct stage *t, struct dr_lease *l, struct dr_err 
     enum dr_code rc = dr_session_open(t->context, dr_runner_find(l->store_url, l->query),
                                       l->store_url, &env.session, err);
     if (rc == DR_OK) {
-        rc = dr_layout_create(&env.layout, err);
+        dr_layout_create(&env.layout);
     }
     if (rc == DR_OK) {
         rc = dr_batch_create(&env.batch, err);
@@ -378,7 +373,8 @@ static enum dr_code find_last_stage(struct stage *t, uint32_t *out, struct dr_er
     struct dr_plan_step step;
     bool has = true;
     *out = UINT32_MAX;
-    enum dr_code rc = dr_plan_begin(t->p->plan, &it, err);
+    dr_plan_begin(t->p->plan, &it);
+    enum dr_code rc = DR_OK;
     while (rc == DR_OK && has) {
         rc = dr_plan_next(it, &step, &has, err);
         if (rc == DR_OK && has && step.rollback_query == NULL && step.stage < *out) {
@@ -389,20 +385,15 @@ static enum dr_code find_last_stage(struct stage *t, uint32_t *out, struct dr_er
     return rc;
 }
 
-static enum dr_code remember(struct stage *t, int64_t step_id, json_t *before, struct dr_err *err)
+static void remember(struct stage *t, int64_t step_id, json_t *before)
 {
     if (t->count == t->room) {
         uint32_t room = t->room == 0 ? 32 : t->room * 2;
         struct done_step *grown = dr_realloc(t->step, room * sizeof *grown);
-        if (grown == NULL) {
-            json_decref(before);
-            return dr_fail_nomem(err);
-        }
         t->step = grown;
         t->room = room;
     }
     t->step[t->count++] = (struct done_step){.id = step_id, .before = before};
-    return DR_OK;
 }
 
 /* *go_on is false at the end, at the point of no return, and after the failure in *why. */
@@ -412,7 +403,7 @@ static enum dr_code one_forward(struct stage *t, uint32_t last_stage, bool *go_o
     struct dr_lease l = {0};
     json_t *before = t->after_all;
     struct dr_op *op = dr_calloc(1, sizeof *op);
-    enum dr_code rc = op == NULL ? dr_fail_nomem(err) : dr_queue_op(t->queue, t->op_id, op, err);
+    enum dr_code rc = dr_queue_op(t->queue, t->op_id, op, err);
     bool may = rc == DR_OK && op->wish == DR_WISH_RUN && !dr_op_status_is_resting(op->status) &&
                op->stage < last_stage;
     dr_free(op);
@@ -439,8 +430,9 @@ static enum dr_code one_forward(struct stage *t, uint32_t last_stage, bool *go_o
     }
     t->out->steps++;
     t->after_all = NULL;
-    rc = remember(t, id, before, err);
-    return rc == DR_OK ? take_print(t, &t->after_all, err) : rc;
+    remember(t, id, before);
+    rc = DR_OK;
+    return take_print(t, &t->after_all, err);
 }
 
 static enum dr_code go_forward(struct stage *t, struct dr_err *why, struct dr_err *err)
@@ -489,16 +481,11 @@ static enum dr_code compare(struct stage *t, int64_t step_id, struct dr_err *err
     }
     t->out->differing++;
     step = dr_calloc(1, sizeof *step);
-    if (step == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_queue_steps(t->queue, t->op_id, DR_S_COUNT, step_id - 1, step, 1, &count, err));
     json_t *one = json_pack("{s:I, s:s, s:o, s:o}", "step", (json_int_t)step_id, "title",
                             count > 0 ? step->title : "", "missing", lines_without(then, now),
                             "left", lines_without(now, then));
-    if (json_array_append_new(t->out->differences, one) != 0) {
-        return dr_fail_nomem(err);
-    }
+    DR_TRY(dr_json_add(t->out->differences, one, err));
     return DR_OK;
 }
 
@@ -530,9 +517,6 @@ static enum dr_code go_back(struct stage *t, struct dr_err *why, struct dr_err *
 {
     bool go_on = true;
     DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
-    if (op == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_queue_op(t->queue, t->op_id, op, err));
     if (op->wish != DR_WISH_ROLLBACK) { /* a failed atomic operation is already rolling back */
         DR_TRY(dr_queue_wish(t->queue, t->op_id, DR_WISH_ROLLBACK, t->by, reason, err));
@@ -555,7 +539,7 @@ static enum dr_code go_back(struct stage *t, struct dr_err *why, struct dr_err *
 
 static enum dr_code put_on_stage(struct stage *t, struct dr_err *err)
 {
-    enum dr_place ignored = DR_AT_NOTHING;
+    enum dr_error_source ignored = DR_AT_NOTHING;
     const struct dr_job_put put = {.wish = DR_WISH_HOLD, .by = t->by};
     DR_TRY(dr_queue_own(t->queue, err));
     DR_TRY(dr_job_store(t->queue, t->p, &put, &t->op_id, NULL, &ignored, err));
@@ -572,9 +556,6 @@ enum dr_code dr_rehearse(struct dr_queue *q, const struct dr_context *context,
     struct stage t = {.queue = q, .context = context, .p = p, .by = by, .out = out};
     *op_id_out = 0;
     *out = (struct dr_rehearsal){.differences = json_array()};
-    if (out->differences == NULL) {
-        return dr_fail_nomem(err);
-    }
     if (dr_plan_is_irreversible(p->plan)) {
         return dr_fail(err, DR_REFUSED,
                        "an irreversible operation has no rollback commands to rehearse");

@@ -368,9 +368,6 @@ static enum dr_code repair(struct turn *t, const char *node, struct dr_err *err)
     struct dr_store *target = NULL;
     DR_AUTO(free) struct dr_cursor *cursor = dr_calloc(1, sizeof *cursor);
     bool is_end = false;
-    if (cursor == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(open_node(t, t->source, &source, err));
     DR_TRY(open_node(t, node, &target, err));
     while (!is_end) {
@@ -422,9 +419,6 @@ static enum dr_code compare_begin(struct turn *t, const char *node, struct dr_er
         return DR_OK; /* it was a holder all the time */
     }
     DR_AUTO(free) struct dr_cursor *cursor = dr_calloc(1, sizeof *cursor);
-    if (cursor == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(time_left(t, &left, err));
     budget.ms_max = left;
     DR_TRY(open_node(t, t->source, &source, err));
@@ -709,7 +703,7 @@ static enum dr_code rebuild_missing(struct turn *t, struct dr_err *err)
     json_t *old =
         json_pack("{s:s, s:[o]}", "table", c->shard.name, "holders", dr_table_names_json(&left));
     if (current == NULL || old == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return table_rebuild_missing(t->f, &c->shard, current, old, err);
 }

@@ -79,10 +79,6 @@ static enum dr_code open_url(struct fleet *f, const char *node, const char *url,
     n->url = dr_strdup(url);
     n->used_at = ++f->clock;
     f->node_count++;
-    if (n->name == NULL || n->url == NULL) {
-        close_at(f, f->node_count - 1);
-        return dr_fail_nomem(err);
-    }
     *out = n->store;
     return DR_OK;
 }
@@ -108,10 +104,6 @@ enum dr_code fleet_read_record(struct fleet *f, const char *table, json_t **out,
     }
     f->seen.name = dr_strdup(table);
     f->seen.record = record;
-    if (f->seen.name == NULL) {
-        fleet_forget_record(f);
-        return dr_fail_nomem(err);
-    }
     *out = json_incref(record);
     return DR_OK;
 }
@@ -125,19 +117,17 @@ static enum dr_code find_table_of(struct fleet *f, const char *node, char **tabl
     const json_t *one;
     *table_out = NULL;
     DR_TRY(f->catalog->list(f->catalog->arg, &all, err));
-    enum dr_code rc = DR_OK;
     json_array_foreach(all, i, one)
     {
         if (dr_record_node_url(one, node) != NULL) {
             *table_out = dr_strdup(dr_json_get_string(one, "name"));
-            rc = *table_out == NULL ? dr_fail_nomem(err) : DR_OK;
             break;
         }
     }
     json_decref(all);
-    return rc == DR_OK && *table_out == NULL
+    return *table_out == NULL
                ? dr_fail(err, DR_NOT_FOUND, "no table in the catalog has a node \"%s\"", node)
-               : rc;
+               : DR_OK;
 }
 
 static enum dr_code open_by_record(struct fleet *f, const char *table, const char *node,
@@ -240,9 +230,6 @@ static enum dr_code open_fleet(const struct dr_context *context, struct dr_store
                        "drover table");
     }
     struct fleet *f = dr_calloc(1, sizeof *f);
-    if (f == NULL) {
-        return dr_fail_nomem(err);
-    }
     f->context = context;
     f->catalog = context->catalog;
     *impl_out = f;

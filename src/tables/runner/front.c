@@ -38,7 +38,7 @@ static const char *table_of_front(const struct dr_shard_id *id)
     return dr_shard_is_whole(id, DR_FRONT_SPARE) ? id->name : id->table;
 }
 
-/* The caller releases the three lists, which are NULL when memory is short. */
+/* The caller releases the three lists, which are NULL if a text is not UTF-8. */
 static struct dr_front describe(const json_t *record, const struct dr_shard_id *id,
                                 const char *name)
 {

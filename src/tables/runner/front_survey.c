@@ -167,5 +167,5 @@ enum dr_code fleet_fronts_survey(const json_t *request, json_t *survey, struct d
         dr_wrap(err, "%s", v.id.table);
         return rc;
     }
-    return json_object_set_new(survey, "warnings", v.warnings) == 0 ? DR_OK : dr_fail_nomem(err);
+    return dr_json_set(survey, "warnings", v.warnings, err);
 }

@@ -58,16 +58,10 @@ static enum dr_code open_layout(struct transfer *t, const json_t *record, const 
         strcmp(dr_json_get_string(record, "routing"), "front") == 0 ? NULL : dr_table_route;
     out->shard_count = dr_layout_count(layout);
     out->shard = dr_arena_alloc(t->arena, out->shard_count * sizeof *out->shard);
-    if (out->shard == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint32_t s = 0; s < out->shard_count; s++) {
         const uint32_t count = (uint32_t)json_array_size(dr_layout_holders(layout, s));
         struct dr_shard_place *place = dr_arena_alloc(t->arena, count * sizeof *place);
         char *name = dr_arena_alloc(t->arena, DR_LAYOUT_NAME_BYTES);
-        if (place == NULL || name == NULL) {
-            return dr_fail_nomem(err);
-        }
         dr_layout_name(layout, s, name);
         out->shard[s] = (struct dr_shard_copies){.count = count, .place = place};
         for (uint32_t i = 0; i < count; i++) {
@@ -85,9 +79,6 @@ static enum dr_code open_transfer(struct transfer *t, struct dr_err *err)
 {
     DR_AUTO(json) json_t *record = NULL;
     t->arena = dr_arena_create(ARENA_BYTES);
-    if (t->arena == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(fleet_read_record(t->f, t->id->table, &record, err));
     if (strcmp(dr_json_get_string(record, "uuid"), t->id->owner) != 0 ||
         strcmp(dr_json_get_string(record, "operation"), t->id->operation) != 0) {

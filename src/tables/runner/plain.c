@@ -86,9 +86,6 @@ static enum dr_code is_on_record(struct dr_store *s, const struct dr_shard_id *i
     struct dr_shard_record *record = NULL;
     uint32_t count = 0;
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(ARENA_BYTES);
-    if (a == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_shard_records(s, a, &record, &count, err));
     for (uint32_t i = 0; i < count; i++) {
         *out |= strcmp(record[i].name, id->name) == 0 && strcmp(record[i].owner, id->owner) == 0;
@@ -312,7 +309,7 @@ static enum dr_code swap(struct task *t, struct dr_store *s, struct dr_err *err)
     p.swap.model_name = p.model_name;
     dr_layout_name(shards, 0, p.model_name);
     enum dr_code rc =
-        plain == NULL ? dr_fail_nomem(err) : dr_swap_is_plain(s, &t->id, &is_plain, err);
+        plain == NULL ? dr_fail_text(err) : dr_swap_is_plain(s, &t->id, &is_plain, err);
     if (rc == DR_OK && is_plain != is_to_plain) {
         rc = pass(&p, err);
     }

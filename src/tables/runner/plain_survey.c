@@ -217,5 +217,5 @@ enum dr_code table_plain_survey(const json_t *request, json_t **survey, struct d
     }
     dr_json_put(&facts, "node", json_string(dr_json_get_string(home, "name")));
     dr_json_put(survey, "plain", facts);
-    return *survey == NULL ? dr_fail_nomem(err) : DR_OK;
+    return *survey == NULL ? dr_fail_text(err) : DR_OK;
 }

@@ -26,9 +26,6 @@ enum dr_code table_is_made_by(struct dr_store *s, const struct dr_shard_id *id, 
     uint32_t count = 0;
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(4096);
     *out = false;
-    if (a == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_shard_records(s, a, &r, &count, err));
     for (uint32_t i = 0; i < count; i++) {
         *out =

@@ -108,7 +108,7 @@ static enum dr_code hold_until(struct fleet *f, const struct dr_table_command *c
             json_pack("{s:i,s:s,s:s,s:s,s:s,s:I,s:I}", "v", 1, "op", "table_hold", "name",
                       c->shard.table, "uuid", c->shard.owner, "operation", c->shard.operation,
                       "from", (json_int_t)noted, "until", (json_int_t)until);
-        rc = entry == NULL ? dr_fail_nomem(err) : f->catalog->change(f->catalog->arg, entry, err);
+        rc = entry == NULL ? dr_fail_text(err) : f->catalog->change(f->catalog->arg, entry, err);
     }
     if (rc == DR_CONFLICT) {
         return DR_BUSY;

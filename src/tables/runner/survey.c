@@ -92,7 +92,7 @@ static enum dr_code add_shard(struct prober *p, struct dr_store *s, const char *
         rc = dr_shard_fixed_names(s, &id, &found, err);
         put_unless_empty(&one, "fixed_names", found);
     }
-    return json_array_append_new(into, one) == 0 ? rc : dr_fail_nomem(err);
+    return json_array_append_new(into, one) == 0 ? rc : dr_fail_text(err);
 }
 
 static bool is_listed(const json_t *list, const char *name)
@@ -108,9 +108,6 @@ static enum dr_code list_shards(struct prober *p, struct dr_store *s, json_t *in
     uint32_t count = 0;
     char name[SHARD_NAME_BYTES];
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(RECORDS_BLOCK_BYTES);
-    if (a == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_shard_records(s, a, &r, &count, err));
     for (uint32_t i = 0; i < count; i++) {
         if (strcmp(r[i].table, p->table) == 0 && !is_listed(into, r[i].name)) {
@@ -139,9 +136,7 @@ static enum dr_code ask_store(struct prober *p, struct dr_store *s, json_t *node
     json_t *shards = json_object_get(facts, "shards");
     DR_TRY(rc);
     if (json_is_array(shards)) {
-        if (json_object_set(node, "shards", shards) != 0) {
-            return dr_fail_nomem(err);
-        }
+        DR_TRY(dr_json_set(node, "shards", json_incref(shards), err));
     }
     return dr_json_set(node, p->engine, json_incref(facts), err);
 }
@@ -225,9 +220,7 @@ static enum dr_code probe(struct prober *p, const char *name, const char *url, b
     }
     json_t *node = json_pack("{s:s, s:s, s:b, s:[], s:o*}", "name", name, "url", url, "is_new",
                              is_new, "shards", "is_front", is_front ? json_true() : NULL);
-    if (json_array_append_new(p->nodes, node) != 0) {
-        return dr_fail_nomem(err);
-    }
+    DR_TRY(dr_json_add(p->nodes, node, err));
     bool is_left_out = dr_record_is_down(p->record, name) && strcmp(p->named, name) != 0 &&
                        strcmp(p->kind, "table.adopt") != 0;
     enum dr_code rc = is_left_out ? dr_fail(&why, DR_UNREACHABLE, "it was declared down")
@@ -258,11 +251,8 @@ static enum dr_code probe_job(struct prober *p, const char *key, struct dr_err *
         }
         const char *name = given[0] != '\0' ? given : dr_table_name_of_url(p->arena, url);
         bool is_front = strcmp(key, "fronts") == 0;
-        if (is_front && name != NULL && given[0] == '\0') {
+        if (is_front && given[0] == '\0') {
             name = dr_arena_printf(p->arena, "front@%s", name);
-        }
-        if (name == NULL) {
-            return dr_fail_nomem(err);
         }
         DR_TRY(probe(p, name, url, true, is_front, err));
     }
@@ -330,9 +320,6 @@ static enum dr_code fill(const struct prober *p, struct dr_survey *out, struct d
     out->database = dr_arena_strdup(a, p->table);
     out->node = dr_arena_alloc(a, (json_array_size(p->nodes) + 1) * sizeof *out->node);
     out->collection = dr_arena_alloc(a, (count + 1) * sizeof *out->collection);
-    if (out->database == NULL || out->node == NULL || out->collection == NULL) {
-        return dr_fail_nomem(err);
-    }
     json_array_foreach(p->nodes, i, one)
     {
         out->node[out->node_count] = dr_arena_strdup(a, dr_json_get_string(one, "name"));
@@ -344,9 +331,6 @@ static enum dr_code fill(const struct prober *p, struct dr_survey *out, struct d
     {
         uint64_t rows = rows_of(p, dr_json_get_string(one, "table"));
         const char *name = dr_arena_printf(a, "%s.%s", p->table, dr_json_get_string(one, "table"));
-        if (name == NULL) {
-            return dr_fail_nomem(err);
-        }
         out->collection[out->collection_count++] = (struct dr_collection){
             .name = name, .rows_total = rows, .rows_matched = rows, .epoch = 1};
     }
@@ -377,7 +361,7 @@ static enum dr_code survey_table(struct prober *p, json_t **out, struct dr_err *
                      "now", (json_int_t)dr_wall_now(), "engine", p->engine == NULL ? "" : p->engine,
                      "record", copy_record(p->record), "nodes", p->nodes);
     if (*out == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     DR_TRY(fleet_fronts_survey(p->request, *out, err));
     return table_plain_survey(p->request, out, err);
@@ -389,7 +373,7 @@ static enum dr_code survey_node(struct fleet *f, struct prober *p, json_t **out,
     DR_AUTO(json) json_t *all = NULL;
     *out = json_pack("{s:s, s:[]}", "operation", p->operation, "tables");
     enum dr_code rc =
-        *out == NULL ? dr_fail_nomem(err) : f->catalog->list(f->catalog->arg, &all, err);
+        *out == NULL ? dr_fail_text(err) : f->catalog->list(f->catalog->arg, &all, err);
     for (size_t i = 0; rc == DR_OK && i < json_array_size(all); i++) {
         json_t *one = NULL;
         p->record = json_array_get(all, i);
@@ -398,7 +382,7 @@ static enum dr_code survey_node(struct fleet *f, struct prober *p, json_t **out,
             rc = survey_table(p, &one, err);
         }
         if (one != NULL && json_array_append_new(json_object_get(*out, "tables"), one) != 0) {
-            rc = dr_fail_nomem(err);
+            rc = dr_fail_text(err);
         }
     }
     p->record = NULL;
@@ -440,7 +424,7 @@ static enum dr_code survey_all(void *impl, const char *spec, struct dr_survey *s
     if (rc == DR_OK) {
         DR_AUTO(free) char *text = dr_json_text_in_order(extra);
         survey->extra = text == NULL ? NULL : dr_arena_strdup(survey->arena, text);
-        rc = survey->extra == NULL ? dr_fail_nomem(err) : fill(&p, survey, err);
+        rc = survey->extra == NULL ? dr_fail_text(err) : fill(&p, survey, err);
     }
     json_decref(p.request);
     json_decref(p.record);
@@ -453,12 +437,8 @@ enum dr_code fleet_survey(void *impl, const char *spec, struct dr_survey **out, 
 {
     struct dr_survey *survey = dr_calloc(1, sizeof *survey);
     *out = NULL;
-    if (survey == NULL) {
-        return dr_fail_nomem(err);
-    }
     survey->arena = dr_arena_create(RECORDS_BLOCK_BYTES);
-    enum dr_code rc =
-        survey->arena == NULL ? dr_fail_nomem(err) : survey_all(impl, spec, survey, err);
+    enum dr_code rc = survey_all(impl, spec, survey, err);
     if (rc != DR_OK) {
         dr_survey_destroy(survey);
         return rc;

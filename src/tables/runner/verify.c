@@ -101,10 +101,9 @@ static enum dr_code find_culprit(struct verify *v, const char **node_out, bool *
                                  struct dr_err *err)
 {
     DR_AUTO(free) struct dr_cursor *cursor = dr_calloc(1, sizeof *cursor);
-    enum dr_code rc = cursor == NULL ? dr_fail_nomem(err) : DR_OK;
     *node_out = NULL;
     *fresh_out = false;
-    for (uint32_t i = 0; rc == DR_OK && !*fresh_out && i < v->c->to.count; i++) {
+    for (uint32_t i = 0; !*fresh_out && i < v->c->to.count; i++) {
         struct dr_shard_compared one;
         *cursor = *v->cursor;
         DR_TRY(dr_shard_compare(v->source, &v->target[i], 1, &v->c->shard, &v->budget, cursor, &one,
@@ -114,7 +113,7 @@ static enum dr_code find_culprit(struct verify *v, const char **node_out, bool *
             *node_out = *node_out == NULL || *fresh_out ? v->c->to.name[i] : *node_out;
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* A writer died between two holders. The switch repairs that in a small shard, so only the new

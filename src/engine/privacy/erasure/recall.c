@@ -17,7 +17,7 @@ struct dr_recall {
     /* Of the current table, as {IDENTIFIER: {VALUE: true}}. */
     json_t *taken;     /* by new people */
     json_t *confirmed; /* by an item of the erased person */
-    bool is_short;
+    bool has_failed;
 };
 
 static enum dr_code add_erasure(void *arg, const struct dr_erasure *e, struct dr_err *err)
@@ -34,9 +34,6 @@ enum dr_code dr_recall_create(struct dr_queue *q, dr_wall_ms since, struct dr_re
                               struct dr_err *err)
 {
     struct dr_recall *r = *out = dr_malloc(sizeof *r);
-    if (r == NULL) {
-        return dr_fail_nomem(err);
-    }
     *r = (struct dr_recall){.queue = q,
                             .since = since,
                             .found = json_object(),
@@ -75,13 +72,14 @@ bool dr_recall_is_needed(const struct dr_recall *r, const struct dr_recall_place
 struct key_part {
     const char *name;
     json_t *values;
-    bool is_short;
+    bool has_failed;
 };
 
 static bool take_part(void *arg, const char *value, size_t bytes)
 {
     struct key_part *p = arg;
-    p->is_short |= json_object_set_new(p->values, p->name, json_stringn_nocheck(value, bytes)) != 0;
+    p->has_failed |=
+        json_object_set_new(p->values, p->name, json_stringn_nocheck(value, bytes)) != 0;
     return true;
 }
 
@@ -96,7 +94,7 @@ static json_t *read_key(const struct dr_recall_place *place, struct erasure_item
         part.name = dr_json_get_text(gives, column);
         is_whole = part.name != NULL && erasure_item_values(item, column, take_part, &part);
     }
-    item->is_short |= part.is_short;
+    item->has_failed |= part.has_failed;
     if (!is_whole) {
         json_decref(part.values);
     }
@@ -147,8 +145,8 @@ static void note_values(struct dr_recall *r, json_t *sets, json_t *values)
         if (json_object_get(sets, name) == NULL) {
             (void)json_object_set_new(sets, name, json_object());
         }
-        r->is_short |= json_object_set_new_nocheck(json_object_get(sets, name),
-                                                   json_string_value(value), json_true()) != 0;
+        r->has_failed |= json_object_set_new_nocheck(json_object_get(sets, name),
+                                                     json_string_value(value), json_true()) != 0;
     }
 }
 
@@ -163,8 +161,8 @@ static void note_found(struct dr_recall *r, json_t *fitting)
     {
         dr_str_addf(&id, "%s\n%s\n", name, json_string_value(value));
     }
-    r->is_short |= id.is_short ||
-                   json_object_set_new_nocheck(r->found, dr_str_text(&id), json_copy(fitting)) != 0;
+    r->has_failed |=
+        json_object_set_new_nocheck(r->found, dr_str_text(&id), json_copy(fitting)) != 0;
 }
 
 /* Returns whether the item is an erased person's. */
@@ -216,7 +214,7 @@ enum dr_code dr_recall_offer(struct dr_recall *r, const struct dr_recall_place *
             json_object_size(key) == 1 ? json_object_iter_value(json_object_iter(key)) : NULL;
         erasure_listing_add(&r->spared, dr_json_get_text(first, "name"), json_string_value(value));
     }
-    item.is_short |= r->is_short;
+    item.has_failed |= r->has_failed;
     return erasure_item_fini(&item, err);
 }
 
@@ -285,8 +283,7 @@ enum dr_code dr_recall_create_undoable(struct dr_queue *q, struct dr_recall **ou
                                        struct dr_err *err)
 {
     *out = dr_memdup(&(struct dr_recall){.queue = q}, sizeof **out);
-    return *out == NULL ? dr_fail_nomem(err)
-                        : dr_queue_each_erasure(q, INT64_MAX, add_undoable, *out, err);
+    return dr_queue_each_erasure(q, INT64_MAX, add_undoable, *out, err);
 }
 
 bool dr_recall_is_empty(const struct dr_recall *r)
@@ -325,7 +322,7 @@ static void pick_from(struct dr_recall *r, const struct erasure_marks *m, const 
         const json_t *at =
             json_object_get(set, erasure_hash(m->stored.key, value, strlen(value), hash));
         if (at != NULL && (!is_shared || json_integer_value(at) == 0)) {
-            r->is_short |= json_object_set_nocheck(picked, value, json_true()) != 0;
+            r->has_failed |= json_object_set_nocheck(picked, value, json_true()) != 0;
         }
     }
 }
@@ -345,9 +342,8 @@ enum dr_code dr_recall_pick(struct dr_recall *r, const json_t *at, bool is_share
                 (is_shared || erasure_place_does(place, "delete"))) {
                 pick_from(r, m, name_columns(place, json_object_get(at, "columns"), &name),
                           is_shared, values, picked);
-                r->is_short |= name.is_short;
             }
         }
     }
-    return r->is_short ? dr_fail_nomem(err) : rc;
+    return r->has_failed ? dr_fail_text(err) : rc;
 }

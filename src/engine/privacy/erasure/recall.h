@@ -31,9 +31,9 @@ DR_MUST enum dr_code dr_recall_offer(struct dr_recall *r, const struct dr_recall
 /* Call after the last item of a table. */
 void dr_recall_end_place(struct dr_recall *r);
 
-/* {"erasures": N, "spared": ITEMS OF NEW PEOPLE, "first_spared": "PLACE KEY; ...",
- * "found": [{IDENTIFIER: VALUE}]}, with an entry for each different way in which an item has
- * fitted. NULL when memory is short. */
+/* {"erasures": N, "spared": ITEMS OF NEW PEOPLE, "first_spared": "PLACE KEY; ...", "found":
+ * [{IDENTIFIER: VALUE}]}, with an entry for each different way in which an item has fitted. NULL if
+ * a text is not UTF-8. */
 json_t *dr_recall_result(const struct dr_recall *r);
 
 /* Loads the erasures that can still be rolled back instead, for dr_recall_pick. */

@@ -18,7 +18,7 @@ struct redaction {
     struct dr_queue *queue;
     struct erasure_marks *list;
     json_t *words;
-    bool is_short;
+    bool has_failed;
 };
 
 static enum dr_code add_final(void *arg, const struct dr_erasure *e, struct dr_err *err)
@@ -48,7 +48,7 @@ static void try_word(struct redaction *r, const char *word, size_t bytes, bool i
         i += word[i] == '\'' && word[i + 1] == '\'';
     }
     if (erasure_marks_have(r->list, plain, length)) {
-        r->is_short |= json_object_setn_new_nocheck(r->words, word, bytes, json_true()) != 0;
+        r->has_failed |= json_object_setn_new_nocheck(r->words, word, bytes, json_true()) != 0;
     }
 }
 
@@ -97,7 +97,7 @@ static enum dr_code redact_certificate(struct redaction *r, int64_t op_id, struc
     DR_AUTO(str) struct dr_str replaced = {0};
     enum dr_code rc = dr_certificate_read(r->queue, op_id, &facts, err);
     DR_AUTO(free) char *text = facts == NULL ? NULL : dr_json_text_in_order(facts);
-    r->is_short |= facts != NULL && text == NULL;
+    r->has_failed |= facts != NULL && text == NULL;
     if (text != NULL) {
         take_text(r, text);
         replace_words(r->words, text, &replaced);
@@ -116,8 +116,8 @@ static enum dr_code redact_op(struct redaction *r, int64_t op_id, dr_wall_ms at,
     (void)json_object_clear(r->words);
     DR_TRY(dr_queue_quoting_texts(r->queue, op_id, take_text, r, err));
     DR_TRY(redact_certificate(r, op_id, err));
-    if (r->is_short) {
-        return dr_fail_nomem(err);
+    if (r->has_failed) {
+        return dr_fail_text(err);
     }
     return dr_queue_redact(r->queue, op_id, r->words, at, err);
 }
@@ -132,8 +132,7 @@ enum dr_code dr_erasure_redact(struct dr_queue *q, struct dr_err *err)
         return DR_OK;
     }
     r.words = json_object();
-    enum dr_code rc =
-        r.words == NULL ? dr_fail_nomem(err) : dr_queue_each_erasure(q, 0, add_final, &r, err);
+    enum dr_code rc = dr_queue_each_erasure(q, 0, add_final, &r, err);
     while (rc == DR_OK && op_id != 0) {
         rc = redact_op(&r, op_id, at, err);
         if (rc == DR_OK) {

@@ -65,7 +65,6 @@ static bool is_named(struct erasure_item *item, const json_t *line)
         (void)erasure_json_value(value, append_value, &listed);
     }
     const bool is_so = strcmp(dr_str_text(&own), dr_str_text(&listed)) == 0;
-    item->is_short |= own.is_short || listed.is_short;
     dr_str_fini(&own);
     dr_str_fini(&listed);
     return is_so;
@@ -119,7 +118,7 @@ static enum dr_code mark_people(struct dr_queue *q, const struct dr_erasure *e,
     (void)json_object_clear(found->sets);
     (void)json_object_clear(found->bound);
     found->stored.record.op_id = 0; /* so that the other people of the list count as owners */
-    rc = conflicts == NULL ? dr_fail_nomem(err)
+    rc = conflicts == NULL ? dr_fail_text(err)
                            : find_people(record, rows, conflicts, is_rollback, found, err);
     if (rc == DR_OK && found->added > 0) {
         rc = e->people == 1 ? erasure_marks_reset(found, err) : erasure_trace_marks(q, found, err);
@@ -170,7 +169,7 @@ static enum dr_code take_off(struct dr_queue *q, const struct dr_erasure *e, jso
     }
     if (!*is_done_out) {
         rc = erasure_sets_merge(m->shared, sets) ? erasure_marks_store(q, m, e->is_traced, err)
-                                                 : dr_fail_nomem(err);
+                                                 : dr_fail_text(err);
     }
     erasure_marks_destroy(m);
     return rc;

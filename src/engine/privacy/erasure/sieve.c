@@ -83,7 +83,7 @@ static enum dr_code spare_own_people(struct sieve *s, struct dr_err *err)
     DR_AUTO(json) json_t *all = json_object();
     if (rc == DR_OK &&
         !(erasure_sets_merge(all, own->sets) && erasure_sets_merge(all, own->shared))) {
-        rc = dr_fail_nomem(err);
+        rc = dr_fail_text(err);
     }
     for (struct erasure_marks *m = s->list; rc == DR_OK && m != NULL; m = m->next) {
         if (m->stored.record.is_closing && erasure_marks_complete(m, own)) {
@@ -93,7 +93,7 @@ static enum dr_code spare_own_people(struct sieve *s, struct dr_err *err)
         {
             erasure_sets_remove(m->sets, name, set);
         }
-        rc = erasure_sets_merge(m->shared, all) ? DR_OK : dr_fail_nomem(err);
+        rc = erasure_sets_merge(m->shared, all) ? DR_OK : dr_fail_text(err);
     }
     erasure_marks_destroy(own);
     return rc;
@@ -120,9 +120,6 @@ static enum dr_code create(struct sieve wanted, struct sieve **out, struct dr_er
     bool is_any = false;
     struct sieve *s = dr_malloc(sizeof *s);
     *out = NULL;
-    if (s == NULL) {
-        return dr_fail_nomem(err);
-    }
     *s = wanted;
     enum dr_code rc = load_marks(s, &is_any, err);
     if (rc == DR_OK && is_any && s->needs_trace) {
@@ -202,9 +199,8 @@ static void clear_mention(struct sieve *s, struct erasure_item *item, const json
                                             columns_json(item, clears, &unused), "values"));
     }
     json_t *values = json_object_get(json_object_get(s->mentions, name), "values");
-    item->is_short |=
-        s->mentions != NULL && (id.is_short || json_object_setn_nocheck(values, dr_str_text(&id),
-                                                                        id.len, json_true()) != 0);
+    item->has_failed |= s->mentions != NULL && json_object_setn_nocheck(values, dr_str_text(&id),
+                                                                        id.len, json_true()) != 0;
     json_object_foreach(clears, path, ignored)
     {
         uint32_t at = 0;
@@ -230,7 +226,7 @@ static void clear_document(struct sieve *s, struct erasure_item *item, json_t *p
     uint8_t digest[DIGEST_BYTES];
     uint32_t at = 0;
     if (s->mentions != NULL) {
-        item->is_short |=
+        item->has_failed |=
             json_object_setn_nocheck(s->mentions, digest_of(whole->value, whole->value_len, digest),
                                      sizeof digest, paths) != 0;
         return;
@@ -238,8 +234,7 @@ static void clear_document(struct sieve *s, struct erasure_item *item, json_t *p
     dr_str_clear(&s->bson);
     dr_str_clear(&s->json);
     ops->add_cleared(whole->value, whole->value_len, paths, &s->bson);
-    item->is_short |=
-        s->bson.is_short || !ops->add_json(s->bson.data, s->bson.len, &s->json) || s->json.is_short;
+    item->has_failed |= !ops->add_json(s->bson.data, s->bson.len, &s->json);
     s->cleared = *whole;
     s->cleared.value = s->bson.data;
     s->cleared.value_len = (uint32_t)s->bson.len;
@@ -293,7 +288,7 @@ static bool clear_mentions(struct sieve *s, struct erasure_item *item)
 }
 
 /* Notes whether a file is the person's, and gives its chunks the same owner. If it may have been in
- * a damaged frame, they stay out too. False: no memory. */
+ * a damaged frame, they stay out too. False if a text is not UTF-8. */
 static bool join_file(struct sieve *s, const struct dr_archived_row *row, enum erasure_owner *owner)
 {
     const char *name = row->table->shape.table;
@@ -310,7 +305,7 @@ static bool join_file(struct sieve *s, const struct dr_archived_row *row, enum e
                                                          &key);
     s->files = s->files != NULL ? s->files : json_object();
     const json_t *known = json_object_getn(s->files, dr_str_text(&key), key.len);
-    bool is_whole = !key.is_short;
+    bool is_whole = true;
     if (is_chunk && (known != NULL ? json_is_true(known) : s->has_damage)) {
         *owner = ERASURE_THEIRS;
     } else if (is_whole && !is_chunk && !json_is_true(known)) {
@@ -336,7 +331,7 @@ static enum dr_code judge(struct sieve *s, const struct dr_archived_row *row,
             }
         }
     }
-    item.is_short |= !join_file(s, row, out);
+    item.has_failed |= !join_file(s, row, out);
     if (*out != ERASURE_THEIRS && clear_mentions(s, &item) && *out == ERASURE_OTHER) {
         list_row(&s->mentioning, row);
     }
@@ -474,7 +469,7 @@ static enum dr_code list_rejected(struct sieve *s, struct dr_rows *rows, struct 
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; i < dr_rows_table_count(rows); i++) {
         if (!follow_rename(s, dr_rows_table_at(rows, i))) {
-            return dr_fail_nomem(err);
+            return dr_fail_text(err);
         }
         is_concerned = is_concerned || concerns(s, dr_rows_table_at(rows, i));
     }
@@ -489,9 +484,8 @@ static enum dr_code list_rejected(struct sieve *s, struct dr_rows *rows, struct 
             list_row(&s->shared, row);
         }
         DR_TRY(rc);
-        if ((owner == ERASURE_THEIRS || is_listed) &&
-            !dr_choice_add_item(out, at->step_id, at->frame, at->item)) {
-            return dr_fail_nomem(err);
+        if (owner == ERASURE_THEIRS || is_listed) {
+            dr_choice_add_item(out, at->step_id, at->frame, at->item);
         }
     }
     return rc;
@@ -507,7 +501,7 @@ static void add_columns(json_t *paths, struct dr_str *out)
     }
 }
 
-static bool list_personal(const struct sieve *s, struct dr_str *out)
+static void list_personal(const struct sieve *s, struct dr_str *out)
 {
     dr_str_clear(out);
     for (const struct erasure_marks *m = s->list; m != NULL; m = m->next) {
@@ -516,7 +510,6 @@ static bool list_personal(const struct sieve *s, struct dr_str *out)
             add_columns(json_object_get(json_array_get(m->nearby, i), "clears"), out);
         }
     }
-    return !out->is_short;
 }
 
 enum dr_code dr_erasure_check_none_lost(struct dr_queue *q, struct dr_err *err)
@@ -583,9 +576,8 @@ static enum dr_code sift_step(const struct dr_step_env *env, const struct dr_lea
         s->fit = env->undo->restore.fit;
         s->is_aimed = env->undo->choice != NULL && env->undo->choice->aim.table != NULL;
         s->is_copy = env->undo->choice != NULL && env->undo->choice->aim.is_copy;
-        rc = s->mentions == NULL || !list_personal(s, &env->undo->personal)
-                 ? dr_fail_nomem(err)
-                 : list_rejected(s, rows, out, err);
+        list_personal(s, &env->undo->personal);
+        rc = list_rejected(s, rows, out, err);
         if (rc == DR_OK) {
             rc = report_all(s, env, err);
         }
@@ -623,7 +615,7 @@ enum dr_code dr_erasure_count_left_out(const struct dr_step_env *env, const stru
                : dr_queue_note_left_out(env->queue, undo->op_id, l->step_id, items, err);
 }
 
-enum dr_code dr_erasure_clear_documents(const struct dr_step_env *env, struct dr_err *err)
+void dr_erasure_clear_documents(const struct dr_step_env *env)
 {
     const json_t *mentions = env->undo->restore.mentions;
     uint8_t digest[DIGEST_BYTES];
@@ -636,12 +628,8 @@ enum dr_code dr_erasure_clear_documents(const struct dr_step_env *env, struct dr
         }
         DR_AUTO(str) struct dr_str bson = {0};
         dr_document_ops(NULL)->add_cleared(item->value, item->value_len, paths, &bson);
-        void *copy = bson.is_short ? NULL : dr_arena_alloc(env->batch->arena, bson.len);
-        item->value = copy != NULL ? memcpy(copy, bson.data, bson.len) : NULL;
+        void *copy = dr_arena_alloc(env->batch->arena, bson.len);
+        item->value = memcpy(copy, bson.data, bson.len);
         item->value_len = (uint32_t)bson.len;
-        if (copy == NULL) {
-            return dr_fail_nomem(err);
-        }
     }
-    return DR_OK;
 }

@@ -31,4 +31,4 @@ DR_MUST enum dr_code dr_erasure_count_left_out(const struct dr_step_env *env,
 DR_MUST enum dr_code dr_erasure_warn(const struct dr_step_env *env, const struct dr_lease *l,
                                      struct dr_err *err);
 /* Clears those mentions in the documents of env->batch. The SQL loader does so for rows. */
-DR_MUST enum dr_code dr_erasure_clear_documents(const struct dr_step_env *env, struct dr_err *err);
+void dr_erasure_clear_documents(const struct dr_step_env *env);

@@ -71,13 +71,13 @@ struct gift {
     dr_wall_ms at; /* when the row was archived */
     const char *name, *place;
     json_t *values; /* the row's, by their identifiers */
-    bool is_short;
+    bool has_failed;
 };
 
 static void add_to(struct gift *g, json_t *sets, const char *name, const char *value, size_t bytes,
                    dr_wall_ms at)
 {
-    g->is_short |= !erasure_sets_add(sets, name, g->marks->stored.key, value, bytes, at);
+    g->has_failed |= !erasure_sets_add(sets, name, g->marks->stored.key, value, bytes, at);
 }
 
 /* Somebody else's item had this key, before the person's item or after it. */
@@ -115,7 +115,7 @@ static void add_value(struct gift *g, const char *name, const char *value, size_
     add_to(g, g->pass == PASS_OWN ? m->seen : m->shared, name, value, bytes, g->at);
     if (g->pass == PASS_OTHERS && g->shared != NULL) {
         json_t *set = json_object_get(g->shared, name);
-        g->is_short |=
+        g->has_failed |=
             (set == NULL && json_object_set_new(g->shared, name, set = json_object()) != 0) ||
             json_object_setn_nocheck(set, value, bytes, json_true()) != 0;
     }
@@ -132,7 +132,7 @@ static void add_value(struct gift *g, const char *name, const char *value, size_
     if (g->plain != NULL && json_object_get(g->plain, name) == NULL) {
         (void)json_object_set_new(g->plain, name, json_array());
     }
-    g->is_short |=
+    g->has_failed |=
         g->plain != NULL && json_array_append_new(json_object_get(g->plain, name),
                                                   json_stringn_nocheck(value, bytes)) != 0;
 }
@@ -144,7 +144,8 @@ static bool take_gift(void *arg, const char *value, size_t bytes)
         (void)take_key(g, value, bytes);
     }
     add_value(g, g->name, value, bytes);
-    g->is_short |= json_object_set_new(g->values, g->name, json_stringn_nocheck(value, bytes)) != 0;
+    g->has_failed |=
+        json_object_set_new(g->values, g->name, json_stringn_nocheck(value, bytes)) != 0;
     return false;
 }
 
@@ -156,7 +157,6 @@ static void add_combinations(struct gift *g)
         if (erasure_join(json_array_get(g->marks->places, i), g->values, &name, &value)) {
             add_value(g, dr_str_text(&name), dr_str_text(&value), value.len);
         }
-        g->is_short |= name.is_short || value.is_short;
     }
 }
 
@@ -199,7 +199,7 @@ static void take_gifts(const struct tracing *t, const struct dr_op *op, struct e
     if (t->is_live && op->parent_id == 0 && dr_json_get_flag(place, "person")) {
         note_live(&g, t->noticed.live, dr_json_get_text(gives, key), op->id);
     }
-    item->is_short |= g.is_short;
+    item->has_failed |= g.has_failed;
     json_decref(g.values);
 }
 
@@ -228,7 +228,7 @@ static void note_lead(json_t *leads, struct erasure_item *item, const struct era
 {
     if (leads != NULL && erasure_item_fits(item, m, place)) {
         const json_t *value = json_object_iter_value(json_object_iter(item->fitting));
-        item->is_short |=
+        item->has_failed |=
             json_object_set_nocheck(leads, json_string_value(value), json_true()) != 0;
     }
 }
@@ -258,7 +258,7 @@ static void note_rivals(struct tracing *t, const struct erasure_marks *m, struct
                               ? json_object_getn(t->noticed.rivals, text + 1, strlen(text) - 2)
                               : NULL;
             if (set != NULL && erasure_item_names_other(item, m, way)) {
-                item->is_short |= erasure_item_values(item, path, take_rival, set);
+                item->has_failed |= erasure_item_values(item, path, take_rival, set);
             }
         }
     }
@@ -389,7 +389,7 @@ void erasure_trace_fit(struct erasure_marks *m, struct erasure_item *item)
         add_value(&g, name, json_string_value(value), json_string_length(value));
     }
     add_combinations(&g);
-    item->is_short |= g.is_short;
+    item->has_failed |= g.has_failed;
 }
 
 enum dr_code erasure_trace_marks(struct dr_queue *q, struct erasure_marks *m, struct dr_err *err)
@@ -427,8 +427,7 @@ enum dr_code dr_erasure_recollect(struct dr_queue *q, const json_t *erasure,
                                   struct dr_recollection *r, json_t **out, struct dr_err *err)
 {
     struct tracing t = {.queue = q, .noticed = *r, .plain = *out = json_object()};
-    enum dr_code rc =
-        *out == NULL ? dr_fail_nomem(err) : erasure_marks_draft(erasure, &t.list, err);
+    enum dr_code rc = *out == NULL ? dr_fail_text(err) : erasure_marks_draft(erasure, &t.list, err);
     if (rc == DR_OK) {
         rc = follow_all(&t, err);
     }

@@ -88,7 +88,8 @@ bool erasure_marks_have(const struct erasure_marks *list, const char *value, siz
 
 /* ---- storing ---- */
 
-/* {IDENTIFIER: its hashes, one after the other}, and ERASURE_OTHERS. NULL when memory is short. */
+/* {IDENTIFIER: its hashes, one after the other}, and ERASURE_OTHERS. NULL if a text is not UTF-8.
+ */
 static char *sets_text(const json_t *sets, json_t *others)
 {
     const char *name = NULL, *hash = NULL;
@@ -102,7 +103,7 @@ static char *sets_text(const json_t *sets, json_t *others)
         {
             dr_str_add(&all, hash);
         }
-        dr_json_put(&packed, name, all.is_short ? NULL : json_string(dr_str_text(&all)));
+        dr_json_put(&packed, name, json_string(dr_str_text(&all)));
     }
     json_object_foreach(others, name, set)
     {
@@ -119,7 +120,7 @@ enum dr_code erasure_marks_store(struct dr_queue *q, const struct erasure_marks 
 {
     DR_AUTO(free) char *text = sets_text(m->sets, m->others);
     if (text == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return dr_queue_trace_erasure(q, m->stored.record.id, m->stored.hashes, text, is_traced, err);
 }
@@ -166,8 +167,7 @@ static char *hash_identifiers(const json_t *erasure, const char *key)
     json_t *sets = json_object(), *part = NULL;
     json_t *others = json_pack("{s:{}, s:{}, s:{}, s:{}, s:{}}", "shared", "reused", "bound",
                                "again", "unowned");
-    bool is_fine =
-        others != NULL && hash_values(json_object_get(erasure, "identifiers"), key, sets);
+    bool is_fine = hash_values(json_object_get(erasure, "identifiers"), key, sets);
     json_object_foreach(others, name, part)
     {
         is_fine = is_fine && hash_values(json_object_get(erasure, name), key, part);
@@ -222,7 +222,7 @@ enum dr_code dr_erasure_draft(struct dr_queue *q, const json_t *erasure,
     out->record.due_at = one_month_after(out->record.received_at);
     out->places = hide_places(json_object_get(erasure, "places"));
     out->hashes = hash_identifiers(erasure, out->key);
-    return out->places == NULL || out->hashes == NULL ? dr_fail_nomem(err) : DR_OK;
+    return out->places == NULL || out->hashes == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 /* ---- loading ---- */
@@ -252,7 +252,7 @@ static enum dr_code unpack_hashes(struct erasure_marks *m, struct dr_err *err)
             is_fine = add_hash(m->sets, name, hash, m->until);
         }
     }
-    return is_fine ? rc : dr_fail_nomem(err);
+    return is_fine ? rc : dr_fail_text(err);
 }
 
 enum dr_code erasure_marks_reset(struct erasure_marks *m, struct dr_err *err)
@@ -272,20 +272,18 @@ enum dr_code erasure_marks_reset(struct erasure_marks *m, struct dr_err *err)
 static struct erasure_marks *create_marks(dr_wall_ms until)
 {
     struct erasure_marks *m = dr_malloc(sizeof *m);
-    if (m != NULL) {
-        json_t *others = json_pack("{s:{}, s:{}, s:{}, s:{}, s:{}, s:{}, s:{}}", "former", "seen",
-                                   "reused", "shared", "bound", "again", "unowned");
-        *m = (struct erasure_marks){.sets = json_object(),
-                                    .others = others,
-                                    .former = json_object_get(others, "former"),
-                                    .seen = json_object_get(others, "seen"),
-                                    .reused = json_object_get(others, "reused"),
-                                    .shared = json_object_get(others, "shared"),
-                                    .bound = json_object_get(others, "bound"),
-                                    .again = json_object_get(others, "again"),
-                                    .unowned = json_object_get(others, "unowned"),
-                                    .until = until};
-    }
+    json_t *others = json_pack("{s:{}, s:{}, s:{}, s:{}, s:{}, s:{}, s:{}}", "former", "seen",
+                               "reused", "shared", "bound", "again", "unowned");
+    *m = (struct erasure_marks){.sets = json_object(),
+                                .others = others,
+                                .former = json_object_get(others, "former"),
+                                .seen = json_object_get(others, "seen"),
+                                .reused = json_object_get(others, "reused"),
+                                .shared = json_object_get(others, "shared"),
+                                .bound = json_object_get(others, "bound"),
+                                .again = json_object_get(others, "again"),
+                                .unowned = json_object_get(others, "unowned"),
+                                .until = until};
     return m;
 }
 
@@ -304,9 +302,6 @@ enum dr_code erasure_marks_add(struct dr_queue *q, const struct dr_erasure *e, b
 {
     struct erasure_marks *m = create_marks(e->done_at != 0 ? e->done_at : INT64_MAX);
     struct erasure_marks *same = may_merge ? *list : NULL;
-    if (m == NULL) {
-        return dr_fail_nomem(err);
-    }
     enum dr_code rc = dr_queue_erasure_hashes(q, e->id, &m->stored, err);
     if (rc == DR_OK) {
         dr_identity_drop_changing(m->stored.places); /* or no two records would merge */
@@ -329,7 +324,7 @@ enum dr_code erasure_marks_add(struct dr_queue *q, const struct dr_erasure *e, b
                      erasure_sets_merge(same->shared, m->shared) &&
                      erasure_sets_merge(same->bound, m->bound)
                  ? DR_OK
-                 : dr_fail_nomem(err);
+                 : dr_fail_text(err);
     }
     erasure_marks_destroy(m);
     return rc;
@@ -339,13 +334,10 @@ enum dr_code erasure_marks_draft(const json_t *erasure, struct erasure_marks **o
                                  struct dr_err *err)
 {
     struct erasure_marks *m = *out = create_marks(INT64_MAX);
-    if (m == NULL) {
-        return dr_fail_nomem(err);
-    }
     m->places = json_incref(json_object_get(erasure, "places"));
     memset(m->stored.key, '0', sizeof m->stored.key - 1); /* these hashes are never stored */
     m->stored.hashes = hash_identifiers(erasure, m->stored.key);
-    return m->stored.hashes == NULL ? dr_fail_nomem(err) : unpack_hashes(m, err);
+    return m->stored.hashes == NULL ? dr_fail_text(err) : unpack_hashes(m, err);
 }
 
 void erasure_marks_destroy(struct erasure_marks *list)
@@ -386,7 +378,7 @@ enum dr_code erasure_marks_aim(struct erasure_marks *list, const struct erasure_
             }
         }
         if (m->nearby == NULL) {
-            return dr_fail_nomem(err);
+            return dr_fail_text(err);
         }
         *is_any_out = *is_any_out || json_array_size(m->nearby) > 0;
     }

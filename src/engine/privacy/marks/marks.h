@@ -53,13 +53,13 @@ static inline dr_wall_ms erasure_sets_time(const json_t *sets, const char *name,
 {
     return dr_json_get_integer(json_object_get(sets, name), hash); /* or 0 */
 }
-DR_MUST bool erasure_sets_merge(json_t *sets, json_t *more); /* false when memory is short */
+DR_MUST bool erasure_sets_merge(json_t *sets, json_t *more); /* false if a text is not UTF-8 */
 void erasure_sets_remove(json_t *sets, const char *name, json_t *hashes);
 /* An e-mail address has the same hash in any case. */
 char *erasure_hash(const char *key, const char *value, size_t bytes, char out[DR_KEYED_HASH_BYTES]);
 /* Whether any set of the list has the value. */
 bool erasure_marks_have(const struct erasure_marks *list, const char *value, size_t bytes);
-/* Adds a value to a set, unless it is empty or too long. False when memory is short. */
+/* Adds a value to a set, unless it is empty or too long. False if a text is not UTF-8. */
 DR_MUST bool erasure_sets_add(json_t *sets, const char *name, const char *key, const char *value,
                               size_t bytes, dr_wall_ms until);
 
@@ -90,7 +90,7 @@ struct erasure_item { /* zeroed but for the first members; release it with erasu
      * of them is on record. Only the first is no fit. */
     bool is_successor, is_unconfirmed;
     bool is_late; /* it has matched a traced value, but was archived after the source of that */
-    bool is_short;
+    bool has_failed;
 };
 DR_MUST enum dr_code erasure_item_fini(struct erasure_item *item, struct dr_err *err);
 bool erasure_place_has_table(const json_t *place, const struct dr_archived_table *table);

@@ -35,11 +35,11 @@ bool erasure_place_has_table(const json_t *place, const struct dr_archived_table
 
 enum dr_code erasure_item_fini(struct erasure_item *item, struct dr_err *err)
 {
-    const bool is_short = item->is_short || item->text.is_short;
+    const bool has_failed = item->has_failed;
     json_decref(item->document);
     json_decref(item->fitting);
     dr_str_fini(&item->text);
-    return is_short ? dr_fail_nomem(err) : DR_OK;
+    return has_failed ? dr_fail_text(err) : DR_OK;
 }
 
 /* ---- values ---- */
@@ -158,7 +158,6 @@ static json_t *parse_column(struct erasure_item *item, const char *name)
         value = json_loadb(v->data, v->len,
                            JSON_DECODE_ANY | JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, &error);
     }
-    item->is_short |= value == NULL && json_error_code(&error) == json_error_out_of_memory;
     return value;
 }
 
@@ -200,7 +199,6 @@ static bool take_cell(struct erasure_item *item, uint32_t column, erasure_take t
     const char *type =
         table->shape.column[column].type != NULL ? table->shape.column[column].type : "";
     struct dr_str *text = &item->text;
-    item->is_short |= text->is_short;
     dr_str_clear(text);
     dr_cell_add_text(table, column, &item->row->value[column], text);
     if (strstr(type, "[]") != NULL && dr_str_text(text)[0] == '{') {
@@ -298,7 +296,7 @@ static bool is_member(const struct attempt *a, const char *name, const char *val
 static void note_fit(struct erasure_item *item, const char *name, const char *value, size_t bytes)
 {
     item->fitting = item->fitting != NULL ? item->fitting : json_object();
-    item->is_short |=
+    item->has_failed |=
         json_object_set_new(item->fitting, name, json_stringn_nocheck(value, bytes)) != 0;
 }
 
@@ -376,7 +374,6 @@ static bool is_one_person(const struct attempt *a, const json_t *place)
     DR_AUTO(str) struct dr_str value = {0};
     const bool is_so = !erasure_join(place, a->item->fitting, &name, &value) ||
                        is_member(a, dr_str_text(&name), dr_str_text(&value), value.len);
-    a->item->is_short |= name.is_short || value.is_short;
     return is_so;
 }
 
@@ -526,7 +523,7 @@ static void locate(struct attempt *a, const json_t *value, const char *path, con
         dr_str_addf(way, ".%s", name);
         locate(a, json_object_get(value, name), rest, end, cut, paths);
     } else if (path[0] == '\0' && bytes > 0 && erasure_json_value(value, take_attempt, a)) {
-        a->item->is_short |=
+        a->item->has_failed |=
             json_array_append_new(paths,
                                   json_stringn(way->data + 1, (cut != 0 ? cut : bytes) - 1)) != 0;
     }

@@ -101,7 +101,7 @@ static enum dr_code read_store(struct map_reader *r, const json_t *node, const c
                    ? given
                    : dr_arena_strdup(r->map->arena, dr_url_redact(url, shown, sizeof shown));
     dr_free(record);
-    if (p->url == NULL || p->store == NULL) {
+    if (p->store == NULL) {
         return dr_fail_nomem(r->err);
     }
     return read_kind(p->url, &p->kind)
@@ -193,7 +193,7 @@ static const json_t *read_names(struct dr_jr *jr, const char *key, bool is_requi
     const json_t *given = NULL;
     if (dr_jr_any(jr, key, is_required, &given) && !json_is_array(given) &&
         json_object_set_new((json_t *)jr->object, key, json_pack("[O]", given)) != 0) {
-        jr->rc = dr_fail_nomem(jr->err);
+        jr->rc = dr_fail_text(jr->err);
     }
     given = json_object_get(jr->object, key);
     for (size_t i = 0; jr->rc == DR_OK && i < json_array_size(given); i++) {
@@ -332,12 +332,9 @@ static enum dr_code add_place(struct map_reader *r, const json_t *places, const 
     }
     struct dr_subject_place *p = dr_arena_alloc(m->arena, sizeof *p);
     const char *where = map_where(r, places, name);
-    if (p == NULL || where == NULL ||
-        !DR_ARRAY_GROW_IN(m->arena, m->place, m->place_count, r->place_room) ||
-        json_object_set_new(r->indexes, name, json_integer(m->place_count)) != 0 ||
-        json_array_append(r->nodes, node) != 0) {
-        return dr_fail_nomem(r->err);
-    }
+    DR_ARRAY_GROW_IN(m->arena, m->place, m->place_count, r->place_room);
+    DR_TRY(dr_json_set(r->indexes, name, json_integer(m->place_count), r->err));
+    DR_TRY(dr_json_add(r->nodes, json_incref(node), r->err));
     *p = (struct dr_subject_place){.name = name, .where = where, .index = m->place_count};
     m->place[m->place_count++] = p;
     if (parent != NULL && json_is_string(node)) {
@@ -556,12 +553,11 @@ enum dr_code dr_subject_map_parse(const char *name, const char *text, struct dr_
 {
     struct dr_subject_map *m = dr_calloc(1, sizeof *m);
     struct map_reader r = {.map = m, .indexes = json_object(), .nodes = json_array(), .err = err};
-    enum dr_code rc = m == NULL ? dr_fail_nomem(err)
-                                : dr_schema_parse(DR_SCHEMA_MAP, name, text, &r.document, err);
+    enum dr_code rc = dr_schema_parse(DR_SCHEMA_MAP, name, text, &r.document, err);
     if (rc == DR_OK) {
         m->json = json_incref(dr_yaml_root(r.document));
         m->arena = dr_arena_create(BLOCK_BYTES);
-        rc = m->arena == NULL ? dr_fail_nomem(err) : read_map(&r);
+        rc = read_map(&r);
     }
     dr_yaml_destroy(r.document);
     json_decref(r.indexes);

@@ -35,7 +35,7 @@ static enum dr_code add_piece(const struct lookup_reader *l, struct dr_subject_t
     }
     const char *copy = dr_arena_strdup(l->reader->map->arena, text);
     t->piece[t->piece_count++] = (struct dr_subject_piece){copy, is_reference};
-    return copy == NULL ? dr_fail_nomem(l->reader->err) : DR_OK;
+    return DR_OK;
 }
 
 /* The place with the longest name that `name` begins with, before a dot. */
@@ -95,17 +95,11 @@ static enum dr_code read_template(struct lookup_reader *l, struct dr_subject_ter
         DR_TRY(text.len > 0 ? add_piece(l, t, text.data, false) : DR_OK);
         dr_str_clear(&text);
         dr_str_addn(&text, at + 1, len);
-        if (text.is_short) {
-            return dr_fail_nomem(l->reader->err);
-        }
         DR_TRY(add_reference(l, t, dr_str_text(&text)));
         dr_str_clear(&text);
         at += len + 1;
     }
-    if (text.len > 0 || text.is_short) {
-        if (text.is_short) {
-            return dr_fail_nomem(l->reader->err);
-        }
+    if (text.len > 0) {
         DR_TRY(add_piece(l, t, text.data, false));
     }
     return DR_OK;
@@ -198,9 +192,6 @@ static enum dr_code add_term(struct lookup_reader *l, const json_t *node, const 
 {
     const bool is_field = l->lookup->by == DR_SUBJECT_BY_FIELDS;
     const char *where = map_where(l->reader, node, key);
-    if (where == NULL) {
-        return dr_fail_nomem(l->reader->err);
-    }
     const char *mistake = NULL;
     if (l->lookup->term_count == DR_SUBJECT_TERMS_MAX) {
         mistake = "at most 8 fields can be compared at once";
@@ -261,7 +252,7 @@ static enum dr_code read_constant(struct lookup_reader *l, const json_t *when, c
         const char *digits = dr_arena_printf(l->reader->map->arena, "%" JSON_INTEGER_FORMAT,
                                              json_integer_value(value));
         t->type = DR_SUBJECT_INTEGER;
-        return digits == NULL ? dr_fail_nomem(l->reader->err) : add_piece(l, t, digits, false);
+        return add_piece(l, t, digits, false);
     }
     t->type = DR_SUBJECT_STRING;
     return json_string_length(value) > 0
@@ -326,9 +317,7 @@ static enum dr_code read_list(struct lookup_reader *l, const json_t *node, const
         const json_t *one = json_is_array(given) ? json_array_get(given, i / choices) : given;
         const size_t terms = by == DR_SUBJECT_BY_FIELDS ? DR_SUBJECT_TERMS_MAX : 1;
         struct dr_subject_term *term = dr_arena_alloc(a, terms * sizeof *term);
-        if (term == NULL || !DR_ARRAY_GROW_IN(a, p->lookup, p->lookup_count, l->room)) {
-            return dr_fail_nomem(l->reader->err);
-        }
+        DR_ARRAY_GROW_IN(a, p->lookup, p->lookup_count, l->room);
         l->lookup = &p->lookup[p->lookup_count++];
         *l->lookup = (struct dr_subject_lookup){.by = by, .term = term};
         l->has_source = false;

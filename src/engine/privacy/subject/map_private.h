@@ -15,7 +15,7 @@ struct map_reader {
     struct dr_err *err;
 };
 
-/* "FILE:LINE: KEY" in the map's arena. NULL when memory is short. */
+/* "FILE:LINE: KEY" in the map's arena. */
 const char *map_where(struct map_reader *r, const json_t *node, const char *key);
 /* Reads "find", "when", "keys", "patterns" and "prefixes", once all places have their names. */
 enum dr_code map_read_lookups(struct map_reader *r, const json_t *node, struct dr_subject_place *p);

@@ -86,7 +86,7 @@ static enum dr_code add_person(const struct people *p, json_t **out)
                        DR_SUBJECT_PEOPLE_MAX);
     }
     *out = json_object();
-    return json_array_append_new(p->list, *out) == 0 ? DR_OK : dr_fail_nomem(p->err);
+    return dr_json_add(p->list, *out, p->err);
 }
 
 static enum dr_code read_object(const struct people *p, const json_t *given)
@@ -252,9 +252,7 @@ static enum dr_code read_file(struct people *p, const char *text, const char *id
     while (rc == DR_OK && dr_csv_next(&c)) {
         rc = read_row(p, &c);
     }
-    if (rc == DR_OK && c.cells.is_short) {
-        rc = dr_fail_nomem(p->err);
-    } else if (rc == DR_OK && c.is_broken) {
+    if (rc == DR_OK && c.is_broken) {
         rc = dr_fail(p->err, DR_INPUT,
                      "line %zu: a double quote is not closed at the end of its cell", c.line);
     }
@@ -267,8 +265,8 @@ enum dr_code dr_subject_people_read(const struct dr_subject_map *map, const json
                                     const char *identity, json_t **out, struct dr_err *err)
 {
     struct people p = {.map = map, .list = json_array(), .unit = "person", .err = err};
-    enum dr_code rc = p.list == NULL ? dr_fail_nomem(err) : DR_OK;
-    if (rc == DR_OK && identity != NULL && identity_index(map, identity) == NOT_THERE) {
+    enum dr_code rc = DR_OK;
+    if (identity != NULL && identity_index(map, identity) == NOT_THERE) {
         rc = refuse_with_names(&p, "\"identity\" must be one of the map's");
     }
     if (rc == DR_OK && !json_is_array(given)) {
@@ -301,13 +299,11 @@ static enum dr_code add_word(const char *word, json_t *people, struct dr_err *er
     }
     if (last == NULL || json_object_getn(last, word, len) != NULL) {
         last = json_object();
-        if (json_array_append_new(people, last) != 0) {
-            return dr_fail_nomem(err);
-        }
+        DR_TRY(dr_json_add(people, last, err));
     }
     return json_object_setn_new(last, word, len, json_string(word + len + 1)) == 0
                ? DR_OK
-               : dr_fail_nomem(err);
+               : dr_fail_text(err);
 }
 
 enum dr_code dr_subject_people_given(const json_t *words, const char *path, json_t **out,
@@ -323,11 +319,9 @@ enum dr_code dr_subject_people_given(const json_t *words, const char *path, json
     }
     enum dr_code rc = path != NULL ? dr_draft_load_list(path, &text, err) : DR_OK;
     DR_AUTO(json)
-    json_t *people = path == NULL   ? json_array()
-                     : text != NULL ? dr_csv_text_json(text)
-                                    : NULL;
+    json_t *people = path == NULL ? json_array() : text != NULL ? dr_csv_text_json(text) : NULL;
     if (rc == DR_OK && people == NULL) {
-        rc = dr_fail_nomem(err);
+        rc = dr_fail_text(err);
     }
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         rc = add_word(json_string_value(json_is_string(words) ? words : json_array_get(words, i)),

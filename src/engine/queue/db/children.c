@@ -37,9 +37,6 @@ enum dr_code dr_q_each_child(struct dr_queue *q, int64_t parent_id, int64_t step
                              queue_child_visit visit, void *arg, struct dr_err *err)
 {
     DR_AUTO(free) struct dr_op *child = dr_calloc(1, sizeof *child);
-    if (child == NULL) {
-        return dr_fail_nomem(err);
-    }
     while (true) {
         DR_TRY(next_child(&q->w, parent_id, step_id, child->id, child, err));
         if (child->id == 0) {

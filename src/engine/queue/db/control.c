@@ -167,9 +167,6 @@ static enum dr_code apply_wish(struct dr_queue *q, const struct wish_work *w, st
     DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
     int64_t is_rolling_back = 0;
     char what[DR_REASON_BYTES];
-    if (op == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_q_read_op(&q->w, w->op_id, op, err));
     DR_TRY(read_direction(q, w->op_id, &is_rolling_back, err));
     if (w->limit == DR_CAUSE_RUN_TIME && op->status != DR_O_QUEUED && op->status != DR_O_RUNNING) {
@@ -233,9 +230,6 @@ static enum dr_code run_wish(struct dr_queue *q, struct queue_job *job, struct d
 {
     struct wish_work w = *(const struct wish_work *)job->arg;
     DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
-    if (op == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_q_read_op(&q->w, w.op_id, op, err));
     if (op->parent_id != 0 && w.wish == DR_WISH_ROLLBACK) {
         return refuse_child_rollback(op, err);
@@ -342,9 +336,6 @@ static enum dr_code run_rollback(struct dr_queue *q, struct queue_job *job, stru
 {
     const struct rollback_work *w = job->arg;
     DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
-    if (op == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_q_read_op(&q->w, w->op_id, op, err));
     if (op->is_archive_expired && !op->is_irreversible) {
         return refuse_expired(op, err);
@@ -364,8 +355,7 @@ static enum dr_code run_child_rollback(struct dr_queue *q, struct queue_job *job
     char by[DR_NAME_BYTES];
     int64_t wish = 0;
     DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
-    enum dr_code rc =
-        op == NULL ? dr_fail_nomem(err) : dr_q_read_op(&q->w, *(int64_t *)job->arg, op, err);
+    enum dr_code rc = dr_q_read_op(&q->w, *(int64_t *)job->arg, op, err);
     if (rc == DR_OK) {
         rc = dr_q_int(&q->w, &wish, 0, err, parent_wish, "i", op->parent_id);
     }
@@ -499,9 +489,6 @@ void dr_queue_waiting(struct dr_queue *q, int64_t op_id, const struct dr_waiting
         return;
     }
     struct waiting_work *w = dr_calloc(1, sizeof *w);
-    if (w == NULL) {
-        return; /* it is only a remark, so it may be lost */
-    }
     w->job.run = run_waiting;
     w->op_id = op_id;
     w->waiting = *waiting;

@@ -136,9 +136,6 @@ enum dr_code dr_queue_join(struct dr_queue *q, int64_t only_op, uint32_t threads
                           .threads = threads};
     if (q->member.conn == NULL) {
         q->member.conn = dr_calloc(1, sizeof *q->member.conn);
-        if (q->member.conn == NULL) {
-            return dr_fail_nomem(err);
-        }
         dr_q_conn_open(q, q->member.conn);
     }
     DR_TRY(dr_q_commit(q, run_join, &w, err));
@@ -273,7 +270,7 @@ enum dr_code dr_queue_daemons(struct dr_queue *q, json_t **out, struct dr_err *e
         *out = NULL;
         return rc;
     }
-    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 static void take_name(struct queue_statement *st, void *arg)

@@ -58,9 +58,6 @@ enum dr_code dr_queue_load_document(struct dr_queue *q, const char *name, json_t
     }
     *out = NULL;
     DR_TRY(dr_q_each(&q->r, take_text, &text, err, sql, "s", name));
-    if (text.is_short) {
-        return dr_fail_nomem(err);
-    }
     if (text.len > 0) {
         DR_TRY(dr_json_parse_upto(name, text.data, text.len, text.len, out, err));
     }
@@ -105,11 +102,11 @@ static enum dr_code run_amend(struct dr_queue *q, struct queue_job *job, struct 
     const struct amendment *a = job->arg;
     DR_AUTO(str) struct dr_str text = {0};
     DR_TRY(dr_q_each(&q->w, take_text, &text, err, sql, "s", a->name));
-    if (text.len > 0 || text.is_short) {
-        DR_AUTO(free) char *edited = text.is_short ? NULL : a->edit(a->arg, text.data);
+    if (text.len > 0) {
+        DR_AUTO(free) char *edited = a->edit(a->arg, text.data);
         struct queue_job write = {.arg = &(struct document){a->name, edited}};
         if (edited == NULL) {
-            return dr_fail_nomem(err);
+            return dr_fail_text(err);
         }
         DR_TRY(run_write(q, &write, err));
     }
@@ -212,7 +209,7 @@ enum dr_code dr_queue_conflicts(struct dr_queue *q, int64_t op_id, int64_t *posi
     struct page page = {.position = *position, .lines = out};
     enum dr_code rc = dr_q_each(&q->r, take_conflict, &page, err, sql, "ii", op_id, *position);
     *position = page.position;
-    return rc == DR_OK && out->is_short ? dr_fail_nomem(err) : rc;
+    return rc;
 }
 
 enum dr_code dr_q_drop_lists(struct dr_queue *q, int64_t op_id, struct dr_err *err)
@@ -248,7 +245,7 @@ static enum dr_code copy_document(const struct document_copy *c, const char *nam
     (void)json_integer_set(op_id, json_integer_value(op_id) + c->op_shift);
     DR_AUTO(free) char *text = dr_json_text_in_order(document);
     enum dr_code rc =
-        text == NULL ? dr_fail_nomem(err) : dr_queue_save_document(c->to, new_name, text, err);
+        text == NULL ? dr_fail_text(err) : dr_queue_save_document(c->to, new_name, text, err);
     json_decref(document);
     return rc;
 }

@@ -261,9 +261,6 @@ static struct mark_work *copy_work(const struct mark_work *w)
 {
     size_t error_bytes = w->error == NULL ? 0 : strlen(w->error) + 1;
     struct mark_work *copy = dr_malloc(sizeof *copy + w->mark.cursor_len + error_bytes);
-    if (copy == NULL) {
-        return NULL;
-    }
     char *tail = (char *)(copy + 1);
     *copy = *w;
     if (w->mark.cursor_len > 0) {
@@ -430,7 +427,7 @@ static enum dr_code run_sweep(struct dr_queue *q, struct queue_job *job, struct 
     DR_AUTO(free) struct sweep_row *row = dr_malloc(SWEEP_MAX * sizeof *row);
     unsigned count = 0;
     dr_wall_ms now = dr_queue_now(q);
-    enum dr_code rc = row == NULL ? dr_fail_nomem(err) : find_due(q, now, row, &count, err);
+    enum dr_code rc = find_due(q, now, row, &count, err);
     for (unsigned i = 0; rc == DR_OK && i < count; i++) {
         rc = sweep_one(q, &row[i], now, err);
         if (rc == DR_OK) {

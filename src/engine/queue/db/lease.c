@@ -46,21 +46,14 @@ void dr_lease_fini(struct dr_lease *l)
     *l = (struct dr_lease){0};
 }
 
-static char *copy_text(struct queue_statement *st, int column, bool *is_short)
+static char *copy_text(struct queue_statement *st, int column)
 {
-    if (dr_q_is_null(st, column)) {
-        return NULL;
-    }
-    char *copy = dr_strdup(dr_q_text(st, column));
-    *is_short = *is_short || copy == NULL;
-    return copy;
+    return dr_q_is_null(st, column) ? NULL : dr_strdup(dr_q_text(st, column));
 }
 
 /* Fill a lease from a row of `load` below. */
-static enum dr_code fill_lease(struct queue_statement *st, const struct active_op *op,
-                               struct dr_lease *l, struct dr_err *err)
+static void fill_lease(struct queue_statement *st, const struct active_op *op, struct dr_lease *l)
 {
-    bool is_short = false;
     struct dr_progress_mark *m = &l->mark;
     *l = (struct dr_lease){
         .op_id = op->id, .priority = op->priority, .give_up_s = (uint32_t)op->give_up_s};
@@ -81,12 +74,11 @@ static enum dr_code fill_lease(struct queue_statement *st, const struct active_o
     m->cursor_len = dr_q_column(st, 14).len;
     if (m->cursor_len > 0) {
         m->cursor = dr_memdup(dr_q_column(st, 14).data, m->cursor_len);
-        is_short = m->cursor == NULL;
     }
-    l->node = copy_text(st, 15, &is_short);
-    l->query = copy_text(st, 16, &is_short);
-    l->rollback_query = copy_text(st, 17, &is_short);
-    l->cleanup = copy_text(st, 18, &is_short);
+    l->node = copy_text(st, 15);
+    l->query = copy_text(st, 16);
+    l->rollback_query = copy_text(st, 17);
+    l->cleanup = copy_text(st, 18);
     m->misfits = (uint64_t)dr_q_number(st, 23);
     m->damaged = (uint64_t)dr_q_number(st, 24);
     dr_copy_text(l->op_uid, sizeof l->op_uid, dr_q_text(st, 25));
@@ -94,7 +86,6 @@ static enum dr_code fill_lease(struct queue_statement *st, const struct active_o
     l->has_new_url = dr_q_number(st, 27) != 0;
     dr_q_fill_origin(st, 28, &l->origin);
     l->store_url = dr_strdup(op->store_url);
-    return is_short || l->store_url == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 static enum dr_code load_step(struct queue_conn *c, const struct active_op *op, int64_t step_id,
@@ -119,7 +110,7 @@ static enum dr_code load_step(struct queue_conn *c, const struct active_op *op, 
     if (rc == DR_OK) {
         *from = (enum dr_step_status)dr_q_number(st, 19);
         *stage = (uint32_t)dr_q_number(st, 20);
-        rc = fill_lease(st, op, l, err);
+        fill_lease(st, op, l);
         l->deaths = (uint32_t)dr_q_number(st, 21);
         l->failing_since = dr_q_number(st, 22);
     }
@@ -385,9 +376,6 @@ static enum dr_code run_lease(struct dr_queue *q, struct queue_job *job, struct 
     unsigned count = ACTIVE_MAX;
     drop_leases(w);
     w->now = dr_queue_now(q);
-    if (op == NULL) {
-        return dr_fail_nomem(err);
-    }
     /* Page by page: many operations that are blocked must not hide one that can go. */
     for (unsigned skip = 0; count == ACTIVE_MAX && w->count < w->max; skip += ACTIVE_MAX) {
         DR_TRY(find_active(q, w->rules->only_op, skip, op, &count, err));

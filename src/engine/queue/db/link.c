@@ -58,17 +58,14 @@ static size_t unescape(uint8_t *text, size_t bytes)
     return used;
 }
 
-/* Copies the value's bytes into the arena. False when memory is short. */
-static bool keep_value(struct dr_arena *a, struct dr_value *v, bool is_sent)
+/* Copies the value's bytes into the arena. */
+static void keep_value(struct dr_arena *a, struct dr_value *v, bool is_sent)
 {
     if (v->type != DR_V_TEXT && v->type != DR_V_BLOB) {
-        return true;
+        return;
     }
     const bool needs_escapes = is_sent && !is_plain(v);
     uint8_t *copy = dr_arena_alloc(a, v->len * (needs_escapes ? ESCAPE_BYTES : 1) + 1);
-    if (copy == NULL) {
-        return false;
-    }
     if (needs_escapes) {
         v->len = escape(v->data, v->len, copy);
     } else {
@@ -78,7 +75,6 @@ static bool keep_value(struct dr_arena *a, struct dr_value *v, bool is_sent)
         v->len = unescape(copy, v->len);
     }
     v->data = copy;
-    return true;
 }
 
 /* ---- connecting ---- */
@@ -136,8 +132,8 @@ static enum dr_code try_connect(struct queue_conn *c, struct dr_err *err)
 
 enum dr_code dr_q_link_connect(struct queue_conn *c, struct dr_err *err)
 {
-    if (c->link == NULL && (c->link = dr_calloc(1, sizeof *c->link)) == NULL) {
-        return dr_fail_nomem(err);
+    if (c->link == NULL) {
+        c->link = dr_calloc(1, sizeof *c->link);
     }
     struct queue_link *link = c->link;
     if (link->db != NULL && dr_sqldb_is_alive(link->db)) {
@@ -174,15 +170,16 @@ enum dr_code dr_q_link_connect(struct queue_conn *c, struct dr_err *err)
 static enum dr_code add_pending(struct queue_link *link, const struct queue_statement *st,
                                 const struct dr_value *value, unsigned count, struct dr_err *err)
 {
-    if (link->arena == NULL && (link->arena = dr_arena_create(BLOCK_BYTES)) == NULL) {
-        return dr_fail_nomem(err);
+    if (link->arena == NULL) {
+        link->arena = dr_arena_create(BLOCK_BYTES);
     }
     struct dr_value *param = dr_arena_alloc(link->arena, (count + 1) * sizeof *param);
     const char *sql = st->source != NULL ? st->text : dr_arena_strdup(link->arena, st->text);
-    bool is_kept = param != NULL && sql != NULL;
+    bool is_kept = sql != NULL;
     for (unsigned i = 0; is_kept && i < count; i++) {
         param[i] = value[i];
-        is_kept = keep_value(link->arena, &param[i], true);
+        keep_value(link->arena, &param[i], true);
+        is_kept = true;
         link->pending_bytes += param[i].len;
     }
     if (!is_kept) {
@@ -277,17 +274,13 @@ static enum dr_code keep_row(void *arg, const struct dr_value *value, uint32_t c
                              struct dr_err *err)
 {
     struct rows *rows = arg;
-    if (rows->arena == NULL && (rows->arena = dr_arena_create(BLOCK_BYTES)) == NULL) {
-        return dr_fail_nomem(err);
+    if (rows->arena == NULL) {
+        rows->arena = dr_arena_create(BLOCK_BYTES);
     }
     struct row *row = dr_arena_alloc(rows->arena, sizeof *row + count * sizeof *value);
-    bool is_kept = row != NULL;
-    for (uint32_t i = 0; is_kept && i < count; i++) {
+    for (uint32_t i = 0; i < count; i++) {
         row->cell[i] = value[i];
-        is_kept = keep_value(rows->arena, &row->cell[i], false);
-    }
-    if (!is_kept) {
-        return dr_fail_nomem(err);
+        keep_value(rows->arena, &row->cell[i], false);
     }
     row->next = NULL;
     *(rows->last == NULL ? &rows->first : &rows->last->next) = row;
@@ -300,7 +293,7 @@ static enum dr_code fetch(struct queue_statement *st, const struct dr_value *val
 {
     dr_q_link_reset(st);
     st->impl = dr_calloc(1, sizeof(struct rows));
-    enum dr_code rc = st->impl == NULL ? dr_fail_nomem(err) : add_statement(st, value, count, err);
+    enum dr_code rc = add_statement(st, value, count, err);
     *is_sent_out = rc == DR_OK;
     DR_TRY(rc);
     struct queue_link *link = st->conn->link;

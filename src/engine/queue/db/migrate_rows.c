@@ -103,7 +103,6 @@ static void replace(const json_t *replacements, struct dr_value *v, struct dr_st
             dr_str_addf(&changed, "%.*s%s", (int)(at - rest), rest, json_string_value(value));
         }
         dr_str_add(&changed, rest);
-        changed.is_short = changed.is_short || text->is_short;
         dr_str_fini(text);
         *text = changed;
         v->data = dr_str_text(text);
@@ -116,17 +115,14 @@ static enum dr_code copy_row(const struct table_copy *t, struct queue_statement 
 {
     struct dr_value value[COLUMNS_MAX];
     struct dr_str text[COLUMNS_MAX];
-    bool is_short = false;
     for (unsigned i = 0; i < t->count; i++) {
         value[i] = dr_q_column(row, (int)i);
         dr_str_init(&text[i]);
         if (value[i].type == DR_V_TEXT && value[i].data != NULL) {
             replace(t->copy->replacements, &value[i], &text[i]);
         }
-        is_short = is_short || text[i].is_short;
     }
-    enum dr_code rc =
-        is_short ? dr_fail_nomem(err) : dr_q_postgres.run(insert, value, t->count, NULL, err);
+    enum dr_code rc = dr_q_postgres.run(insert, value, t->count, NULL, err);
     for (unsigned i = 0; i < t->count; i++) {
         dr_str_fini(&text[i]);
     }
@@ -166,10 +162,7 @@ static enum dr_code copy_table(const struct queue_copy *copy, const char *table,
                               dr_str_text(&t.names), dr_str_text(&t.values),
                               is_shared_by_name ? " ON CONFLICT DO NOTHING" : "");
     if (rc == DR_OK) {
-        rc = select.text == NULL || insert.text == NULL || t.select.is_short || t.names.is_short ||
-                     t.values.is_short
-                 ? dr_fail_nomem(err)
-                 : copy_rows(&t, &select, &insert, err);
+        rc = copy_rows(&t, &select, &insert, err);
     }
     dr_free(select.text);
     dr_free(insert.text);

@@ -53,9 +53,8 @@ enum dr_code dr_queue_notes(struct dr_queue *q, int64_t op_id, json_t *list, str
     enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, "i", op_id);
     while (rc == DR_OK && has_row) {
         rc = dr_q_step(st, &has_row, err);
-        if (rc == DR_OK && has_row &&
-            json_array_append_new(list, json_string(dr_q_text(st, 0))) != 0) {
-            rc = dr_fail_nomem(err);
+        if (rc == DR_OK && has_row) {
+            rc = dr_json_add(list, json_string(dr_q_text(st, 0)), err);
         }
     }
     dr_q_reset(st);

@@ -30,9 +30,6 @@ static enum dr_code run_beat(struct dr_queue *q, struct queue_job *job, struct d
 void dr_queue_heartbeat(struct dr_queue *q, const char *worker, bool is_ending)
 {
     struct beat_work *w = dr_calloc(1, sizeof *w);
-    if (w == NULL) {
-        return; /* a lost heartbeat is harmless */
-    }
     w->job.run = run_beat;
     w->is_ending = is_ending;
     dr_copy_text(w->worker, sizeof w->worker, worker);

@@ -46,7 +46,6 @@ struct reading {
     struct dr_arena *arena;
     struct dr_policy_rows *rows;
     struct dr_policy_run_list *runs;
-    bool is_short;
 };
 
 /* Fills the fields from the columns that begin at `column`, and returns the next column. */
@@ -55,7 +54,6 @@ static int take_texts(struct reading *r, struct queue_statement *st, int column,
 {
     for (; *field != NULL; field++) {
         **field = dr_arena_strdup(r->arena, dr_q_text(st, column++));
-        r->is_short = r->is_short || **field == NULL;
     }
     return column;
 }
@@ -80,11 +78,8 @@ static void take_policy(struct queue_statement *st, void *arg)
                                 &p.measured_at,   &p.version,        NULL};
     take_numbers(st, take_texts(r, st, 0, texts), numbers);
     p.is_removed = is_removed != 0;
-    if (DR_ARRAY_GROW_IN(r->arena, r->rows->at, r->rows->count, r->rows->room)) {
-        r->rows->at[r->rows->count++] = p;
-    } else {
-        r->is_short = true;
-    }
+    DR_ARRAY_GROW_IN(r->arena, r->rows->at, r->rows->count, r->rows->room);
+    r->rows->at[r->rows->count++] = p;
 }
 
 static void take_run(struct queue_statement *st, void *arg)
@@ -106,16 +101,13 @@ static void take_run(struct queue_statement *st, void *arg)
     take_numbers(st, take_texts(r, st, 1, texts), numbers);
     n.is_manual = is_manual != 0;
     n.is_success = is_success != 0;
-    if (DR_ARRAY_GROW_IN(r->arena, r->runs->at, r->runs->count, r->runs->room)) {
-        r->runs->at[r->runs->count++] = n;
-    } else {
-        r->is_short = true;
-    }
+    DR_ARRAY_GROW_IN(r->arena, r->runs->at, r->runs->count, r->runs->room);
+    r->runs->at[r->runs->count++] = n;
 }
 
 static enum dr_code finish_reading(enum dr_code rc, const struct reading *r, struct dr_err *err)
 {
-    return rc == DR_OK && r->is_short ? dr_fail_nomem(err) : rc;
+    return rc;
 }
 
 static const char policy_by_name[] = SELECT_POLICY "WHERE name=?";
@@ -288,9 +280,8 @@ static enum dr_code run_changes(struct dr_queue *q, struct queue_job *job, struc
 {
     struct dr_policy_changes *w = job->arg;
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(ARENA_BLOCK_BYTES);
-    enum dr_code rc = a == NULL ? dr_fail_nomem(err) : DR_OK;
     w->new_run_id = 0;
-    for (size_t i = 0; rc == DR_OK && i < (w->names != NULL ? w->count : 1); i++) {
+    for (size_t i = 0; i < (w->names != NULL ? w->count : 1); i++) {
         struct dr_policy_change c = {.index = i, .now = dr_queue_now(q), .arena = a};
         DR_TRY(read_change(q, w, &c, err));
         DR_TRY(w->change(w->arg, &c, err));
@@ -298,7 +289,7 @@ static enum dr_code run_changes(struct dr_queue *q, struct queue_job *job, struc
             DR_TRY(write_change(q, w, &c, err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_queue_change_policies(struct dr_queue *q, struct dr_policy_changes *changes,

@@ -338,8 +338,7 @@ static enum dr_code migrate(struct dr_queue *q, struct site *site, struct dr_err
 }
 
 /* Puts drover's defaults before the URL's own options, which therefore win. */
-static enum dr_code complete_url(struct dr_queue *q, const struct dr_sqldb_url *u,
-                                 struct dr_err *err)
+static void complete_url(struct dr_queue *q, const struct dr_sqldb_url *u)
 {
     DR_AUTO(secret) char *given = q->state_url;
     const int base = (int)strcspn(given, "?");
@@ -350,7 +349,6 @@ static enum dr_code complete_url(struct dr_queue *q, const struct dr_sqldb_url *
     char shown[DR_REASON_BYTES];
     dr_free(q->db_path);
     q->db_path = dr_strdup(dr_sqldb_url_show(u, shown, sizeof shown));
-    return q->state_url == NULL || q->db_path == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 static enum dr_code open_schema(struct dr_queue *q, const char *schema, bool must_exist,
@@ -364,9 +362,6 @@ static enum dr_code open_schema(struct dr_queue *q, const char *schema, bool mus
     }
     dr_sql_quote_name(&quoted, schema);
     q->w.schema = q->r.schema = q->schema = quoted.data;
-    if (quoted.is_short) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(look_at_site(&q->r, &site, err));
     if (!site.is_ours && must_exist) {
         return dr_fail(err, DR_NOT_FOUND,
@@ -387,7 +382,7 @@ static enum dr_code open_state(struct dr_queue *q, bool must_exist, struct dr_er
         dr_wrap(err, "--state");
     }
     if (rc == DR_OK) {
-        rc = complete_url(q, &u, err);
+        complete_url(q, &u);
     }
     if (rc == DR_OK) {
         rc = open_schema(q, u.schema != NULL ? u.schema : "drover_state", must_exist, err);

@@ -328,7 +328,6 @@ enum dr_code dr_queue_texts(struct dr_queue *q, int64_t op_id, char **request_js
         }
         if (rc == DR_OK && out[i] != NULL && !dr_q_is_null(st, i)) {
             *out[i] = dr_strdup(dr_q_text(st, i));
-            rc = *out[i] == NULL ? dr_fail_nomem(err) : DR_OK;
         }
     }
     for (int i = 0; rc != DR_OK && i < 3; i++) {

@@ -19,7 +19,7 @@ static enum dr_code redrive(struct dr_queue *q, struct redrive_work *w, struct d
     char what[128];
     w->count = 0;
     struct dr_op *op = dr_calloc(1, sizeof *op);
-    enum dr_code rc = op == NULL ? dr_fail_nomem(err) : dr_q_read_op(&q->w, w->op_id, op, err);
+    enum dr_code rc = dr_q_read_op(&q->w, w->op_id, op, err);
     enum dr_wish wish = rc == DR_OK ? op->wish : DR_WISH_HOLD;
     if (rc == DR_OK && w->step_id == 0 && dr_op_is_incomplete(op) &&
         op->status == DR_O_ROLLBACK_BLOCKED && !op->is_archive_expired) {
@@ -75,9 +75,6 @@ static enum dr_code run_redrive(struct dr_queue *q, struct queue_job *job, struc
 {
     struct redrive_work *w = job->arg;
     DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
-    if (op == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_q_read_op(&q->w, w->op_id, op, err));
     DR_TRY(redrive(q, w, err));
     if (op->has_children) {
@@ -170,7 +167,7 @@ static enum dr_code run_expire(struct dr_queue *q, struct queue_job *job, struct
     static const char sql[] = "UPDATE operations SET archive_expired=1 WHERE id=?";
     const struct expire_work *w = job->arg;
     struct dr_op *op = dr_calloc(1, sizeof *op);
-    enum dr_code rc = op == NULL ? dr_fail_nomem(err) : dr_q_read_op(&q->w, w->op_id, op, err);
+    enum dr_code rc = dr_q_read_op(&q->w, w->op_id, op, err);
     if (rc == DR_OK && !dr_op_status_is_final(op->status) && !dr_op_is_incomplete(op)) {
         rc = dr_fail(err, DR_REFUSED,
                      "operation %" PRId64 " is %s: its archive can expire only after it has ended",

@@ -95,9 +95,6 @@ enum dr_code dr_q_note_failure(struct dr_queue *q, int64_t op_id, int64_t step_i
     char reason[DR_REASON_BYTES];
     dr_wall_ms now = dr_queue_now(q);
     DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
-    if (op == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_q_run(&q->w, err, add, "iiii", op_id, step_id, now, (int64_t)is_undo));
     DR_TRY(dr_q_run(&q->w, err, forget, "i", now - FAILURES_KEPT_MS));
     if (!is_undo) {
@@ -155,9 +152,6 @@ enum dr_code dr_q_rollback_to(struct dr_queue *q, int64_t op_id, int64_t step_id
     static const char rolling[] = "SELECT is_rolling_back FROM operations WHERE id=?";
     int64_t is_rolling_back = 0;
     DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
-    if (op == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_q_read_op(&q->w, op_id, op, err));
     DR_TRY(dr_q_int(&q->w, &is_rolling_back, 0, err, rolling, "i", op_id));
     if (is_rolling_back != 0) {

@@ -199,7 +199,7 @@ static enum dr_code replace_in_job(struct dr_queue *q, int64_t op_id, const char
         text =
             json_object_set_new(job, key, json_string_nocheck(url)) == 0 ? dr_json_text(job) : NULL;
         if (text == NULL) {
-            return dr_fail_nomem(err);
+            return dr_fail_text(err);
         }
         DR_TRY(dr_q_run(&q->w, err, "UPDATE texts SET request_json=? WHERE op_id=?", "si", text,
                         op_id));

@@ -55,10 +55,6 @@ static enum dr_code open_all(struct dr_queue *q, const char *url, const char *da
     q->dir = dr_strdup(data_dir);
     q->db_path = dr_asprintf("%s/queue.db", data_dir);
     q->lock_path = dr_asprintf("%s/owner.lock", data_dir);
-    if ((url != NULL && q->state_url == NULL) || q->dir == NULL || q->db_path == NULL ||
-        q->lock_path == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(q->w.dialect->open(q, must_exist, err));
     DR_TRY(dr_q_each(&q->r, take_installation, q, err, "SELECT id FROM installation", ""));
     return dr_q_start(q, err);
@@ -71,9 +67,6 @@ static enum dr_code open_queue(const char *url, const char *data_dir, enum openi
     pthread_mutexattr_t recursive;
     *out = NULL;
     struct dr_queue *q = dr_calloc(1, sizeof *q);
-    if (q == NULL) {
-        return dr_fail_nomem(err);
-    }
     q->owner_fd = -1;
     q->may_be_closed = opening == MAY_BE_CLOSED;
     q->owner = url == NULL ? 0 : -1;

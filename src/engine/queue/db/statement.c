@@ -27,8 +27,8 @@ static void unlock(const struct queue_conn *c)
     }
 }
 
-static enum dr_code find(struct queue_conn *c, const char *sql, const char *format,
-                         struct queue_statement **out, struct dr_err *err)
+static void find(struct queue_conn *c, const char *sql, const char *format,
+                 struct queue_statement **out)
 {
     size_t at = ((uintptr_t)sql >> 4) % QUEUE_STATEMENT_SLOTS;
     while (c->cached[at].source != NULL && c->cached[at].source != sql) {
@@ -37,20 +37,15 @@ static enum dr_code find(struct queue_conn *c, const char *sql, const char *form
     if (c->cached[at].source == NULL) {
         struct dr_str text = {0};
         (void)dr_q_translate(c, sql, format, &text);
-        if (text.is_short) {
-            dr_str_fini(&text);
-            return dr_fail_nomem(err);
-        }
         c->count++;
         assert(c->count < QUEUE_STATEMENT_SLOTS);
         c->cached[at] = (struct queue_statement){.conn = c, .source = sql, .text = text.data};
     }
     *out = &c->cached[at];
-    return DR_OK;
 }
 
-static enum dr_code bind_list(struct queue_conn *c, const char *sql, const char *format,
-                              va_list list, struct bound *out, struct dr_err *err)
+static void bind_list(struct queue_conn *c, const char *sql, const char *format, va_list list,
+                      struct bound *out)
 {
     out->st = NULL;
     for (out->count = 0; format[out->count] != '\0'; out->count++) {
@@ -72,7 +67,7 @@ static enum dr_code bind_list(struct queue_conn *c, const char *sql, const char 
             v->type = v->len == 0 ? DR_V_NULL : DR_V_BLOB;
         }
     }
-    return find(c, sql, format, &out->st, err);
+    find(c, sql, format, &out->st);
 }
 
 static enum dr_code run_list(struct queue_conn *c, uint64_t *changed, const char *sql,
@@ -80,10 +75,8 @@ static enum dr_code run_list(struct queue_conn *c, uint64_t *changed, const char
 {
     struct bound b;
     lock(c);
-    enum dr_code rc = bind_list(c, sql, format, list, &b, err);
-    if (rc == DR_OK) {
-        rc = c->dialect->run(b.st, b.value, b.count, changed, err);
-    }
+    bind_list(c, sql, format, list, &b);
+    enum dr_code rc = c->dialect->run(b.st, b.value, b.count, changed, err);
     unlock(c);
     return rc;
 }
@@ -92,9 +85,9 @@ static enum dr_code start_list(struct queue_conn *c, const char *sql, const char
                                va_list list, struct queue_statement **out, struct dr_err *err)
 {
     struct bound b;
-    enum dr_code rc = bind_list(c, sql, format, list, &b, err);
+    bind_list(c, sql, format, list, &b);
     *out = b.st;
-    return rc == DR_OK ? c->dialect->start(b.st, b.value, b.count, err) : rc;
+    return c->dialect->start(b.st, b.value, b.count, err);
 }
 
 enum dr_code dr_q_run(struct queue_conn *c, struct dr_err *err, const char *sql, const char *format,
@@ -127,9 +120,7 @@ enum dr_code dr_q_change_once(struct queue_conn *c, uint64_t *changed, const cha
         dr_str_clear(&text);
         sql = dr_q_translate(c, sql, "", &text);
         struct queue_statement st = {.conn = c, .text = text.data};
-        if (text.is_short) {
-            rc = dr_fail_nomem(err);
-        } else if (text.len > 0) {
+        if (text.len > 0) {
             rc = c->dialect->run(&st, NULL, 0, changed, err);
             c->dialect->finalize(&st);
         }

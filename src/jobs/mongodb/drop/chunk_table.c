@@ -49,14 +49,11 @@ static void add_to_shard(struct sums *s, const struct dr_chunk *chunk)
 }
 
 /* Free `shard` with dr_free. */
-static bool sum_up(const struct dr_plan *p, struct sums *s)
+static void sum_up(const struct dr_plan *p, struct sums *s)
 {
     s->all = (struct sum){.are_rows_known = true};
     s->count = p->survey->node_count;
     s->shard = dr_calloc((size_t)s->count + 1, sizeof *s->shard);
-    if (s->shard == NULL) {
-        return false;
-    }
     for (uint32_t i = 0; i < s->count; i++) {
         s->shard[i] = (struct sum){.shard = p->survey->node[i], .are_rows_known = true};
     }
@@ -67,7 +64,6 @@ static bool sum_up(const struct dr_plan *p, struct sums *s)
             add_to_shard(s, &c->chunk[k]);
         }
     }
-    return true;
 }
 
 /* --- for people ------------------------------------------------------------------------------ */
@@ -147,7 +143,7 @@ static void add_sums(struct dr_str *out, const struct sums *s)
     add_sum(out, &s->all, width);
 }
 
-bool dr_chunk_table_print(const struct dr_plan *p, uint64_t rows_max, struct dr_str *out)
+void dr_chunk_table_print(const struct dr_plan *p, uint64_t rows_max, struct dr_str *out)
 {
     static const struct dr_column columns[] = {{"COLLECTION", false, 0},
                                                {"SHARD", false, 0},
@@ -159,9 +155,7 @@ bool dr_chunk_table_print(const struct dr_plan *p, uint64_t rows_max, struct dr_
     struct sums s = {0};
     struct cursor at = {.plan = p};
     char more[NUMBER_BYTES];
-    if (!sum_up(p, &s)) {
-        return false;
-    }
+    sum_up(p, &s);
     uint64_t shown = rows_max == 0 || rows_max > s.all.chunks ? s.all.chunks : rows_max;
     if (shown > 0) {
         dr_print_columns(columns, sizeof columns / sizeof columns[0], shown, fill_row, &at, out);
@@ -172,7 +166,6 @@ bool dr_chunk_table_print(const struct dr_plan *p, uint64_t rows_max, struct dr_
         add_sums(out, &s);
     }
     dr_free(s.shard);
-    return true;
 }
 
 /* --- for programs ---------------------------------------------------------------------------- */
@@ -221,9 +214,7 @@ static bool append_chunks(const struct dr_plan *p, json_t *list)
 bool dr_chunk_table_add(const struct dr_plan *p, bool with_chunks, json_t *summary)
 {
     struct sums s = {0};
-    if (!sum_up(p, &s)) {
-        return false;
-    }
+    sum_up(p, &s);
     json_t *table = json_pack("{s:[], s:o}", "shards", "all", sum_json(&s.all));
     bool is_good = json_object_set_new(summary, "chunks", table) == 0;
     for (uint32_t i = 0; is_good && i < s.count; i++) {

@@ -4,5 +4,5 @@
 
 #include "engine/plan/builder.h"
 
-bool dr_chunk_table_print(const struct dr_plan *p, uint64_t rows_max, struct dr_str *out);
+void dr_chunk_table_print(const struct dr_plan *p, uint64_t rows_max, struct dr_str *out);
 bool dr_chunk_table_add(const struct dr_plan *p, bool with_chunks, json_t *summary);

@@ -73,7 +73,7 @@ static enum dr_code read_uri(struct dr_jr *jr, const struct uri_keys *key, bool 
         }
     }
     *out = dr_strdup(text);
-    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 static bool is_mongodb_uri(const char *uri)
@@ -133,9 +133,8 @@ static enum dr_code copy_keys(struct dr_jr *jr, json_t *job, struct dr_err *err)
         if (i < NAMES && !dr_jr_string(jr, keys[i].key, i == 0, &name)) {
             continue; /* so that the error names the file's key */
         }
-        if (dr_jr_any(jr, keys[i].key, i == 0, &value) &&
-            json_object_set(job, keys[i].job_key, (json_t *)value) != 0) {
-            return dr_fail_nomem(err);
+        if (dr_jr_any(jr, keys[i].key, i == 0, &value)) {
+            DR_TRY(dr_json_set(job, keys[i].job_key, json_incref((json_t *)value), err));
         }
     }
     return jr->rc;
@@ -153,8 +152,7 @@ static enum dr_code read_speed(struct dr_jr *jr, json_t *job, struct dr_err *err
     }
     json_t *tuning = json_pack("{s:I, s:i}", "batch_items_max", (json_int_t)per_batch, "lanes",
                                is_concurrent ? 0 : 1);
-    return tuning != NULL && json_object_set_new(job, "tuning", tuning) == 0 ? DR_OK
-                                                                             : dr_fail_nomem(err);
+    return dr_json_set(job, "tuning", tuning, err);
 }
 
 enum dr_code dr_mongodb_order_read(const json_t *config, const char *name,
@@ -211,7 +209,7 @@ static void add_name(struct dr_str *out, const char *name)
     const char *text = dr_str_text(out);
     const char *hosts = strstr(text, "://");
     const char *at = strrchr(text, '@');
-    if (hosts == NULL) { /* memory was short: the caller will see that */
+    if (hosts == NULL) {
         return;
     }
     if (strchr(text, '?') != NULL) {
@@ -350,15 +348,14 @@ enum dr_code dr_mongodb_order_finish(struct dr_mongodb_order *o, const char *nam
     enum dr_code rc = add_write_concern(o, name, &url, err);
     if (rc == DR_OK) {
         add_own_options(o, &url);
-        rc = url.is_short ? dr_fail_nomem(err) : DR_OK;
     }
     if (rc == DR_OK && json_object_set_new(o->job, "store", json_string(dr_str_text(&url))) != 0) {
-        rc = dr_fail(err, DR_INPUT, "%s: the URI is not valid UTF-8, or out of memory", name);
+        rc = dr_fail(err, DR_INPUT, "%s: the URI is not valid UTF-8", name);
     }
     if (rc == DR_OK && o->status_uri != NULL &&
         json_object_set_new(o->job, "status_store", json_string(o->status_uri)) != 0) {
         rc =
-            dr_fail(err, DR_INPUT, "%s: the status URI is not valid UTF-8, or out of memory", name);
+            dr_fail(err, DR_INPUT, "%s: the status URI is not valid UTF-8", name);
     }
     dr_str_fini(&url);
     return rc;

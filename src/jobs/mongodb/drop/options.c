@@ -71,7 +71,7 @@ static enum dr_code read_file(struct dr_draft *d, const char *path, struct dr_mo
     DR_AUTO(json) json_t *overrides = json_copy(d->job);
     enum dr_code rc = dr_mongodb_order_read(d->config, path, o, err);
     if (rc == DR_OK && json_object_update_recursive(d->job, overrides) != 0) {
-        rc = dr_fail_nomem(err);
+        rc = dr_fail_text(err);
     }
     d->is_dry_run = d->is_dry_run || (o->is_dry_run && !is_given(d, "live"));
     d->log_file = o->log_file;
@@ -80,11 +80,10 @@ static enum dr_code read_file(struct dr_draft *d, const char *path, struct dr_mo
     return rc;
 }
 
-static bool copy_option(const struct dr_draft *d, const char *option, char **out)
+static void copy_option(const struct dr_draft *d, const char *option, char **out)
 {
     const char *text = dr_json_get_text(d->given, option);
     *out = text == NULL ? NULL : dr_strdup(text);
-    return text == NULL || *out != NULL;
 }
 
 static enum dr_code read_options(const struct dr_draft *d, struct dr_mongodb_order *o,
@@ -102,10 +101,10 @@ static enum dr_code read_options(const struct dr_draft *d, struct dr_mongodb_ord
         (o->rebalance_s < 1 || o->rebalance_s > SECONDS_PER_DAY)) {
         return dr_fail(err, DR_USAGE, "--rebalance-check: from 1 second to 1 day");
     }
-    bool is_copied = copy_option(d, "url", &o->uri) &&
-                     copy_option(d, "config-uri", &o->config_uri) &&
-                     copy_option(d, "status-uri", &o->status_uri);
-    return is_copied ? DR_OK : dr_fail_nomem(err);
+    copy_option(d, "url", &o->uri);
+    copy_option(d, "config-uri", &o->config_uri);
+    copy_option(d, "status-uri", &o->status_uri);
+    return DR_OK;
 }
 
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
@@ -116,9 +115,8 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
     if (rc == DR_OK) {
         rc = dr_mongodb_order_finish(&o, path != NULL ? path : "options", err);
     }
-    if (rc == DR_OK && is_given(d, "no-chunk-sizes") &&
-        json_object_set_new(d->job, "chunk_sizes", json_false()) != 0) {
-        rc = dr_fail_nomem(err);
+    if (rc == DR_OK && is_given(d, "no-chunk-sizes")) {
+        rc = dr_json_set(d->job, "chunk_sizes", json_false(), err);
     }
     dr_mongodb_order_fini(&o);
     return rc;

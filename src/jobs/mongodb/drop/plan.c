@@ -138,9 +138,6 @@ static void walk_once(struct dr_plan *p, struct dr_walk *w, const char *index, c
     const struct dr_collection *c = w->part.surveyed;
     bool is_sharded = c->sharding != DR_UNSHARDED;
     struct dr_chunk *all = dr_plan_alloc(p, sizeof *all);
-    if (all == NULL) {
-        return;
-    }
     bool is_counted = !dr_plan_is_estimate(p, c);
     *all = (struct dr_chunk){.node = is_sharded ? p->survey->node[0] : c->chunk[0].node,
                              .rows = c->rows_matched,
@@ -323,10 +320,8 @@ static json_t *no_balance_command(const char *ns, bool is_on)
 {
     json_t *change = is_on ? json_pack("{s:{s:b}}", "$set", "noBalance", 1)
                            : json_pack("{s:{s:s}}", "$unset", "noBalance", "");
-    return change == NULL
-               ? NULL
-               : json_pack("{s:s, s:[{s:{s:s}, s:o}], s:{s:s}}", "update", "collections", "updates",
-                           "q", "_id", ns, "u", change, "writeConcern", "w", "majority");
+    return json_pack("{s:s, s:[{s:{s:s}, s:o}], s:{s:s}}", "update", "collections", "updates", "q",
+                     "_id", ns, "u", change, "writeConcern", "w", "majority");
 }
 
 /* Only where nobody else has stopped it, because it is started again at the end. */
@@ -495,9 +490,6 @@ enum dr_code dr_mongodb_drop_plan(struct dr_plan *p, struct dr_err *err)
     struct dr_walk *walks = dr_plan_alloc(p, p->survey->collection_count * sizeof *walks);
     uint32_t count = 0;
     bool has_data = false;
-    if (walks == NULL) {
-        return dr_fail_nomem(err);
-    }
     describe(p);
     DR_TRY(dr_plan_guard_names(p, err));
     for (uint32_t i = 0; i < p->survey->collection_count; i++) {

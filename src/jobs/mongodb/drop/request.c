@@ -194,7 +194,7 @@ enum dr_code dr_mongodb_drop_parse_shared(struct dr_jr *jr, struct dr_request *r
                                        &r->collections.count, err));
     DR_TRY(read_filter(jr, r, err));
     if (r->collections.count == 1) {
-        DR_TRY(dr_request_set_collection(r, r->collections.name, err));
+        dr_request_set_collection(r, r->collections.name);
     }
     return DR_OK;
 }
@@ -237,8 +237,6 @@ enum dr_code dr_mongodb_drop_resolve(struct dr_request *r, const struct dr_surve
         return DR_OK;
     }
     DR_TRY(dr_json_parse("filter", text, strlen(text), &filter, err));
-    if (json_object_set_new(r->json, "filter", filter) != 0) {
-        return dr_fail_nomem(err);
-    }
+    DR_TRY(dr_json_set(r->json, "filter", filter, err));
     return DR_OK;
 }

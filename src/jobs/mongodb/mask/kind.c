@@ -30,8 +30,8 @@ static enum dr_code resolve(struct dr_request *r, const struct dr_survey *s, str
     {
         const char *field = dr_json_get_text(facts, "absent_field");
         if (rc == DR_OK && field != NULL) {
-            rc = dr_request_warn(
-                r, err, "%s: no document with the field %s was found; check its name", name, field);
+            dr_request_warn(r, err, "%s: no document with the field %s was found; check its name",
+                            name, field);
         }
     }
     return rc;

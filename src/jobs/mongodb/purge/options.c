@@ -35,10 +35,8 @@ static enum dr_code split_tenant(struct dr_draft *d, const char *text, struct dr
     if (bytes == 0 || text[bytes] == '\0' || text[bytes + 1] == '\0') {
         return dr_fail(err, DR_USAGE, "--tenant-field: write FIELD=VALUE, such as accountId=42");
     }
-    if (json_object_set_new(d->job, "tenant_field", json_stringn(text, bytes)) != 0 ||
-        json_object_set_new(d->job, "tenant", json_string(text + bytes + 1)) != 0) {
-        return dr_fail_nomem(err);
-    }
+    DR_TRY(dr_json_set(d->job, "tenant_field", json_stringn(text, bytes), err));
+    DR_TRY(dr_json_set(d->job, "tenant", json_string(text + bytes + 1), err));
     return DR_OK;
 }
 
@@ -52,8 +50,8 @@ static enum dr_code separate_age(json_t *job, struct dr_err *err)
                   json_object_get(given, "column"), "field_type", json_object_get(given, "type"));
     const bool is_plain =
         json_object_get(given, "age") != NULL && json_object_size(keys) == json_object_size(given);
-    const bool is_done = keys != NULL && (!is_plain || json_object_update(job, keys) == 0);
-    return is_done ? DR_OK : dr_fail_nomem(err);
+    const bool is_done = !is_plain || json_object_update(job, keys) == 0;
+    return is_done ? DR_OK : dr_fail_text(err);
 }
 
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
@@ -62,8 +60,7 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
     struct dr_mongodb_order o = {.job = d->job,
                                  .uri = dr_strdup(dr_json_get_text(d->given, "url")),
                                  .write_concern = json_object_get(d->given, "write-concern")};
-    enum dr_code rc =
-        o.uri == NULL ? dr_fail_nomem(err) : dr_mongodb_order_finish(&o, "options", err);
+    enum dr_code rc = dr_mongodb_order_finish(&o, "options", err);
     dr_mongodb_order_fini(&o);
     DR_TRY(rc);
     DR_TRY(separate_age(d->job, err));

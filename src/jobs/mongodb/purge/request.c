@@ -39,10 +39,9 @@ static enum dr_code read_age(struct dr_jr *jr, struct dr_request *r, struct dr_e
         return DR_OK;
     }
     if (has(r, "field") && age->span.months == 0 && age->span.ms % DR_SECOND_MS == 0 &&
-        !json_is_object(json_object_get(r->json, "older_than")) && age->has_limit &&
-        json_object_set_new(r->json, "older_than",
-                            json_integer((json_int_t)(age->span.ms / DR_SECOND_MS))) != 0) {
-        return dr_fail_nomem(err);
+        !json_is_object(json_object_get(r->json, "older_than")) && age->has_limit) {
+        DR_TRY(dr_json_set(r->json, "older_than",
+                           json_integer((json_int_t)(age->span.ms / DR_SECOND_MS)), err));
     }
     const struct {
         const char *key, *name;
@@ -75,9 +74,7 @@ static enum dr_code read_tenant(struct dr_jr *jr, struct dr_request *r, struct d
     }
     if (json_is_integer(value)) {
         json_t *text = json_sprintf("%" JSON_INTEGER_FORMAT, json_integer_value(value));
-        if (json_object_set_new(r->json, "tenant", text) != 0) {
-            return dr_fail_nomem(err);
-        }
+        DR_TRY(dr_json_set(r->json, "tenant", text, err));
     } else if (json_string_length(value) == 0 || json_string_length(value) > TENANT_BYTES_MAX) {
         return dr_fail(err, DR_INPUT,
                        "%s.tenant: expected a whole number, or 1 to %d bytes of text", jr->path,
@@ -98,12 +95,11 @@ enum dr_code dr_mongodb_purge_parse(struct dr_jr *jr, struct dr_request *r, stru
     enum dr_code rc = dr_mongodb_drop_parse_shared(jr, r, err);
     if (rc == DR_OK && r->json == NULL) {
         r->json = json_deep_copy(jr->object);
-        rc = r->json == NULL ? dr_fail_nomem(err) : DR_OK;
+        rc = r->json == NULL ? dr_fail_text(err) : DR_OK;
     }
     /* The adapter knows a purge by this key, and erases nothing in a collection that it lacks. */
-    if (rc == DR_OK && !has(r, "selections") &&
-        json_object_set_new(r->json, "selections", json_object()) != 0) {
-        rc = dr_fail_nomem(err);
+    if (rc == DR_OK && !has(r, "selections")) {
+        rc = dr_json_set(r->json, "selections", json_object(), err);
     }
     d->has_filter = d->is_purge = d->takes_time_series = true;
     DR_TRY(rc);
@@ -162,8 +158,8 @@ static enum dr_code resolve_age(struct dr_request *r, const struct dr_survey *s,
         }
     }
     DR_TRY(rc);
-    if (age->newest.count > 0 && json_object_set(r->json, "among", among) != 0) {
-        return dr_fail_nomem(err);
+    if (age->newest.count > 0) {
+        DR_TRY(dr_json_set(r->json, "among", json_incref(among), err));
     }
     return DR_OK;
 }
@@ -174,17 +170,12 @@ enum dr_code dr_mongodb_purge_resolve(struct dr_request *r, const struct dr_surv
 {
     const char **names = dr_arena_alloc(r->arena, (s->collection_count + 1) * sizeof *names);
     json_t *all = json_object();
-    if (json_object_set_new(r->json, "selections", all) != 0 || names == NULL) {
-        return dr_fail_nomem(err);
-    }
+    DR_TRY(dr_json_set(r->json, "selections", all, err));
     size_t bytes = 0;
     for (uint32_t i = 0; i < s->collection_count; i++) {
         const struct dr_collection *c = &s->collection[i];
         json_t *query = NULL;
         names[i] = dr_arena_strdup(r->arena, c->name + strlen(r->database) + 1);
-        if (names[i] == NULL) {
-            return dr_fail_nomem(err);
-        }
         if (c->filter_text == NULL) { /* the plan refuses it, and says why */
             continue;
         }
@@ -194,9 +185,7 @@ enum dr_code dr_mongodb_purge_resolve(struct dr_request *r, const struct dr_surv
                            c->name);
         }
         DR_TRY(dr_json_parse("filter", c->filter_text, strlen(c->filter_text), &query, err));
-        if (json_object_set_new(all, names[i], query) != 0) {
-            return dr_fail_nomem(err);
-        }
+        DR_TRY(dr_json_set(all, names[i], query, err));
     }
     r->collections = (struct dr_names){.count = s->collection_count, .name = names};
     return r->age == NULL ? DR_OK : resolve_age(r, s, err);

@@ -25,9 +25,6 @@ static enum dr_code put_text(const struct promote_folder *f, const char *folder,
     char path[PATH_MAX];
     struct stat like;
     const struct promote_content content = {.head = text->data, .head_bytes = text->len};
-    if (text->is_short) {
-        return dr_fail_nomem(err);
-    }
     if (stat(promote_path(f->path, PROMOTE_CONFIG, path), &like) != 0) {
         return dr_fail_errno(err, errno, "read", path);
     }
@@ -47,7 +44,7 @@ static enum dr_code get_text(const char *folder, const char *name, struct dr_str
     DR_TRY(
         dr_file_load(promote_path(folder, name, path), PROMOTE_FILE_BYTES_MAX, &text, &bytes, err));
     dr_str_addn(out, text, bytes);
-    return out->is_short ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 /* Edits the text, so that every other byte stays as Qdrant wrote it. False without "params". */
@@ -87,7 +84,7 @@ static enum dr_code write_mapping(const struct promote_folder *f, const json_t *
     DR_AUTO(str) struct dr_str text = {0};
     char *key_text = key != NULL ? dr_json_text(key) : NULL;
     if (key != NULL && key_text == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     if (key != NULL) {
         dr_str_addf(&text, "[{\"key\":%s,\"shard_ids\":[0", key_text);
@@ -108,7 +105,7 @@ static enum dr_code save_json(const struct promote_folder *f, const char *name, 
     DR_AUTO(free) char *text = value != NULL ? dr_json_text(value) : NULL;
     dr_str_addf(&line, "%s\n", text != NULL ? text : "");
     if (text == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return put_text(f, f->saved, name, &line, err);
 }

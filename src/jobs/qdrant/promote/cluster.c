@@ -81,12 +81,9 @@ static enum dr_code add_replicas(const json_t *list, const char *own_peer, json_
         if (strcmp(state, "Active") != 0 && strcmp(state, "Listener") != 0) {
             return dr_fail(err, DR_REFUSED, "%s is %s; wait until it is Active", place, state);
         }
-        if (json_object_set_new(json_object_get(view, "replicas"), place, json_string(state)) !=
-                0 ||
-            json_object_set_new(json_object_get(view, "shards"), shard,
-                                json_pack("O?", json_object_get(replica, "shard_key"))) != 0) {
-            return dr_fail_nomem(err);
-        }
+        DR_TRY(dr_json_set(json_object_get(view, "replicas"), place, json_string(state), err));
+        DR_TRY(dr_json_set(json_object_get(view, "shards"), shard,
+                           json_pack("O?", json_object_get(replica, "shard_key")), err));
     }
     return DR_OK;
 }
@@ -108,7 +105,7 @@ static enum dr_code add_collection(const struct dr_qdrant_collection *c, json_t 
                                                is_custom ? "custom" : "auto", "shard_number",
                                                dr_json_get_integer(c->params, "shard_number"),
                                                "shards", "replicas")) != 0) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     DR_TRY(add_replicas(json_object_get(c->cluster, "local_shards"), peer, view, err));
     return add_replicas(json_object_get(c->cluster, "remote_shards"), peer, view, err);
@@ -155,7 +152,7 @@ static enum dr_code view_peer(struct dr_qdrant *client, const char *name, json_t
                   dr_json_get_string(root, "version"), "peers", json_object_get(cluster, "peers"),
                   "commit", dr_json_get_integer(json_object_get(cluster, "raft_info"), "commit"));
     if (*out == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return add_collection(&collection, *out, err);
 }
@@ -195,8 +192,8 @@ static enum dr_code ask_through(struct dr_qdrant *client, const json_t *view, js
         if (rc == DR_OK) {
             rc = check_reported(peer, report, view, err);
         }
-        if (rc == DR_OK && json_object_set_new(reached, peer, json_true()) != 0) {
-            rc = dr_fail_nomem(err);
+        if (rc == DR_OK) {
+            rc = dr_json_set(reached, peer, json_true(), err);
         }
     }
     json_decref(telemetry);
@@ -262,7 +259,7 @@ static enum dr_code ask_url(const struct promote_question *q, size_t i, struct r
     }
     if (rc == DR_OK && (json_object_set(r->asked, dr_json_get_string(view, "peer"), view) != 0 ||
                         json_object_update(r->reached, r->asked) != 0)) {
-        rc = dr_fail_nomem(err);
+        rc = dr_fail_text(err);
     }
     if (rc == DR_OK && i + 1 == json_array_size(q->urls) &&
         json_object_size(r->asked) < json_object_size(json_object_get(view, "peers"))) {
@@ -292,7 +289,7 @@ static enum dr_code ask_all(const struct promote_question *q, json_t **out, stru
                          dr_json_get_integer(r.first, "shard_number"), "shards",
                          json_object_get(r.first, "shards"));
         dr_json_put(out, "log_is_cut", json_boolean(!r.has_whole_log));
-        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+        rc = *out == NULL ? dr_fail_text(err) : DR_OK;
     }
     json_decref(r.first);
     json_decref(r.asked);

@@ -31,7 +31,7 @@ static enum dr_code read_folder(const struct promote_question *q, const char *st
             dr_json_put(out, "renewed",
                         json_boolean(promote_write_receipt(&f, key, NULL) == DR_OK));
         }
-        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+        rc = *out == NULL ? dr_fail_text(err) : DR_OK;
     }
     promote_folder_fini(&f);
     return rc;
@@ -81,7 +81,7 @@ static enum dr_code read_receipt(const struct promote_question *q, const char *p
     compare_with_files(q, storage, out);
     dr_copy_text(storage, sizeof storage, path);
     compare_with_files(q, promote_path(dirname(storage), "../..", around), out);
-    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code check_method(const struct promote_question *q, const json_t *receipt,
@@ -107,9 +107,7 @@ static enum dr_code collect(const struct promote_question *q, json_t *receipts, 
         DR_TRY(i < folders ? read_folder(q, path, &receipt, err)
                            : read_receipt(q, path, &receipt, err));
         DR_TRY(check_method(q, receipt, path, err));
-        if (json_array_append(receipts, receipt) != 0) {
-            return dr_fail_nomem(err);
-        }
+        DR_TRY(dr_json_add(receipts, json_incref(receipt), err));
     }
     return DR_OK;
 }
@@ -159,7 +157,7 @@ static enum dr_code check_complete(const json_t *receipts, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str names = {0};
     DR_AUTO(json) json_t *others = promote_other_peers(receipts);
-    enum dr_code rc = others == NULL ? dr_fail_nomem(err) : DR_OK;
+    enum dr_code rc = others == NULL ? dr_fail_text(err) : DR_OK;
     if (json_object_size(others) > 0) {
         promote_print_peers(others, &names);
         return dr_fail(err, DR_REFUSED, "there is no --storage or --receipt for %s" DO_NOT_START,
@@ -189,9 +187,6 @@ enum dr_code promote_confirm(const struct promote_question *q, json_t **out,
                              struct dr_str *text_out, struct dr_err *err)
 {
     DR_AUTO(json) json_t *receipts = json_array();
-    if (receipts == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(collect(q, receipts, err));
     DR_TRY(promote_check_agreement(receipts, err));
     DR_TRY(check_complete(receipts, err));
@@ -200,7 +195,7 @@ enum dr_code promote_confirm(const struct promote_question *q, json_t **out,
     *out = json_pack("{s:s, s:s, s:s, s:O}", "result", "confirmed", "collection", q->name, "method",
                      q->is_rollback ? "auto" : "custom", "receipts", receipts);
     if (*out == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return DR_OK;
 }

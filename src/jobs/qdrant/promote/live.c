@@ -76,7 +76,7 @@ static enum dr_code save_baseline(const struct promote_question *q, const json_t
     DR_AUTO(free) char *text = baseline != NULL ? dr_json_text(baseline) : NULL;
     DR_TRY(access(q->baseline, F_OK) == 0 ? load_baseline(q, &earlier, err) : DR_OK);
     if (text == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return dr_file_replace(q->baseline, text, strlen(text), err);
 }
@@ -197,7 +197,6 @@ static void print_procedure(const struct promote_question *q, const char *key, s
                 "     %s --verify --url URL ... --baseline %s\n",
                 key, drover, dr_str_text(&baseline), drover, PROMOTE_SAVED, q->name,
                 PROMOTE_RECEIPT, drover, drover, dr_str_text(&baseline));
-    out->is_short = out->is_short || command.is_short || baseline.is_short;
 }
 
 static void print(const struct promote_question *q, const json_t *result, bool is_custom,
@@ -208,10 +207,6 @@ static void print(const struct promote_question *q, const json_t *result, bool i
     const json_int_t peers = dr_json_get_integer(result, "peers");
     const json_int_t seen =
         dr_json_get_integer(result, is_custom ? "peers_asked" : "peers_reached");
-    if (key == NULL) {
-        out->is_short = true;
-        return;
-    }
     dr_str_addf(
         out, "collection: %s\nsharding: %s\nshards: %lld\npoints: %s\npeers: %lld\n", q->name,
         dr_json_get_string(result, "method"), dr_json_get_integer(result, "shard_number"),
@@ -261,7 +256,7 @@ enum dr_code promote_ask_cluster(const struct promote_question *q, json_t **out,
                                          "collection", q->name, "shard_key", q->key, "points",
                                          dr_json_get_integer(points, "points"), "sampled",
                                          (json_int_t)dr_json_get_length(points, "sample"))) != 0) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     print(q, result, is_custom, text_out);
     *out = json_incref(result);

@@ -61,7 +61,7 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
         has(d, "default-shard-key") ? dr_json_get_string(d->given, "default-shard-key") : "default";
     if (json_object_set_new(d->job, "default_shard_key", key_of(key)) != 0 ||
         (has(d, "no-peer-check") && json_object_set_new(d->job, "peer_check", json_false()) != 0)) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return dr_job_resolve_paths(d->job, err);
 }

@@ -106,9 +106,6 @@ static enum dr_code start_probe(struct dr_http *http, const char *id, const char
     char *url = dr_asprintf("http://%s", host != NULL ? host + strlen("://") : address);
     const struct dr_http_request request = {
         .method = "GET", .url = url, .timeout_ms = PROBE_MS, .tag = (void *)id};
-    if (url == NULL) {
-        return dr_fail_nomem(err);
-    }
     return dr_http_start(http, &request, err);
 }
 

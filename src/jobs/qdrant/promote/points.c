@@ -10,13 +10,6 @@
 
 enum { SAMPLE_POINTS = 1000 };
 
-static void add_json(struct dr_str *out, const json_t *value)
-{
-    DR_AUTO(free) char *text = dr_json_text(value);
-    dr_str_add(out, text != NULL ? text : "");
-    out->is_short = out->is_short || text == NULL;
-}
-
 /* An id above 2^63 - 1 is held as a string of digits, and must be sent as a number. */
 static void add_ids(struct dr_str *out, const char *name, const json_t *ids)
 {
@@ -28,7 +21,7 @@ static void add_ids(struct dr_str *out, const char *name, const json_t *ids)
         if (json_is_string(id) && dr_parse_u64(json_string_value(id), &number)) {
             dr_str_addf(out, "%" PRIu64, number);
         } else {
-            add_json(out, id);
+            dr_json_append(out, id);
         }
     }
     dr_str_addc(out, ']');
@@ -40,12 +33,12 @@ static enum dr_code post(struct dr_qdrant *client, const char *name, const char 
 {
     if (key != NULL) {
         dr_str_add(body, ",\"shard_key\":");
-        add_json(body, key);
+        dr_json_append(body, key);
     }
     dr_str_addc(body, '}');
     const struct dr_qdrant_call call = {
         .method = "POST", .collection = name, .path = path, .body = dr_str_text(body)};
-    enum dr_code rc = body->is_short ? dr_fail_nomem(err) : dr_qdrant_ask(client, &call, out, err);
+    enum dr_code rc = dr_qdrant_ask(client, &call, out, err);
     dr_str_fini(body);
     return rc;
 }
@@ -56,12 +49,10 @@ static enum dr_code count(struct dr_qdrant *client, const char *name, const json
     DR_AUTO(str) struct dr_str text = {0};
     uint64_t points = 0;
     if (key != NULL) {
-        add_json(&text, key);
+        dr_json_append(&text, key);
     }
-    enum dr_code rc =
-        text.is_short ? dr_fail_nomem(err)
-                      : dr_qdrant_count(client, name, (struct dr_json_span){0},
-                                        (struct dr_json_span){text.data, text.len}, &points, err);
+    enum dr_code rc = dr_qdrant_count(client, name, (struct dr_json_span){0},
+                                      (struct dr_json_span){text.data, text.len}, &points, err);
     *out = (json_int_t)points;
     return rc;
 }
@@ -85,7 +76,7 @@ enum dr_code promote_sample_points(struct dr_qdrant *client, const char *name, c
     }
     *out = json_pack("{s:I, s:o}", "points", points, "sample", ids);
     if (*out == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return DR_OK;
 }

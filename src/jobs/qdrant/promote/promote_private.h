@@ -137,7 +137,8 @@ DR_MUST enum dr_code promote_folder_check_revert(const struct promote_folder *f,
 /* The peers of each shard, with their states. */
 DR_MUST enum dr_code promote_folder_replicas(const struct promote_folder *f, json_t **out,
                                              struct dr_err *err);
-/* Says that the folder is promoted under `key`, or with NULL that it is not. NULL: no memory. */
+/* Says that the folder is promoted under `key`, or with NULL that it is not. NULL if a text is not
+ * UTF-8. */
 json_t *promote_folder_receipt(const struct promote_folder *f, const json_t *key);
 DR_MUST enum dr_code promote_check_version(const char *version, struct dr_err *err);
 
@@ -148,7 +149,7 @@ DR_MUST enum dr_code promote_apply(const struct promote_folder *f, const json_t 
                                    const json_t *claim, struct dr_err *err);
 DR_MUST enum dr_code promote_revert(const struct promote_folder *f, const json_t *claim,
                                     struct dr_err *err);
-/* The folder's receipt, with what tells its age. NULL: no memory. */
+/* The folder's receipt, with what tells its age. NULL if a text is not UTF-8. */
 json_t *promote_dated_receipt(const struct promote_folder *f, const json_t *key);
 DR_MUST enum dr_code promote_write_receipt(const struct promote_folder *f, const json_t *key,
                                            struct dr_err *err);
@@ -157,7 +158,8 @@ DR_MUST enum dr_code promote_write_receipt(const struct promote_folder *f, const
 
 /* Refuses receipts of the same peer, or of different collections, shards or clusters. */
 DR_MUST enum dr_code promote_check_agreement(const json_t *receipts, struct dr_err *err);
-/* The cluster's peers that have no receipt in the list, as {id: address}. NULL: no memory. */
+/* The cluster's peers that have no receipt in the list, as {id: address}. NULL if a text is not
+ * UTF-8. */
 json_t *promote_other_peers(const json_t *receipts);
 /* Refuses if something listens at the address of one of these peers. */
 DR_MUST enum dr_code promote_check_stopped(const json_t *peers, struct dr_err *err);

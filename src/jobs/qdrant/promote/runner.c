@@ -43,9 +43,6 @@ static enum dr_code open_set(const json_t *facts, struct folder_set *out, struct
         return dr_fail(err, DR_INPUT, "the promotion names no folders or no shard key");
     }
     out->folder = dr_calloc(json_array_size(out->planned), sizeof *out->folder);
-    if (out->folder == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (; out->count < json_array_size(out->planned); out->count++) {
         promote_folder_init(&out->folder[out->count],
                             dr_json_get_string(json_array_get(out->planned, out->count), "storage"),
@@ -176,7 +173,7 @@ static enum dr_code describe(const struct promote_folder *f, const json_t *key, 
         dr_json_put(&receipt, "follows", json_string(dr_json_get_string(f->claim, "turn")));
     }
     dr_json_push(receipts, receipt);
-    return rc == DR_OK && *receipts == NULL ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && *receipts == NULL ? dr_fail_text(err) : rc;
 }
 
 /* The second lock on one folder would look like a running Qdrant. */
@@ -223,7 +220,7 @@ static enum dr_code inspect(json_t *facts, struct dr_err *err)
     if (json_object_update_new(facts, json_pack("{s:O, s:o, s:I}", "folders", receipts, "others",
                                                 promote_other_peers(receipts), "due",
                                                 (json_int_t)due)) != 0) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return due > 0 ? check_others(facts, err) : DR_OK;
 }
@@ -246,12 +243,13 @@ static enum dr_code make_survey(const json_t *facts, struct dr_survey **out, str
 {
     DR_AUTO(free) char *text = dr_json_text(facts);
     struct dr_survey *s = dr_calloc(1, sizeof *s);
-    if (s != NULL && text != NULL && (s->arena = dr_arena_create(ARENA_BLOCK_BYTES)) != NULL) {
+    if (text != NULL) {
+        s->arena = dr_arena_create(ARENA_BLOCK_BYTES);
         s->extra = dr_arena_strdup(s->arena, text);
     }
-    if (s == NULL || s->extra == NULL) {
+    if (s->extra == NULL) {
         dr_survey_destroy(s);
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     *out = s;
     return DR_OK;
@@ -263,7 +261,7 @@ static enum dr_code survey(void *impl, const char *spec, struct dr_survey **out,
     DR_TRY(dr_json_parse("job", spec, strlen(spec), &job, err));
     DR_AUTO(json) json_t *facts = facts_of_job(job);
     if (facts == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     DR_TRY(inspect(facts, err));
     return make_survey(facts, out, err);
@@ -427,7 +425,7 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
                   json_sprintf("%s-%s-%u", lease->op_uid, lease->is_undo ? "revert" : "promote",
                                lease->undo_round));
     enum dr_code rc =
-        claim == NULL ? dr_fail_nomem(err)
+        claim == NULL ? dr_fail_text(err)
                       : dr_json_parse("command", lease->query, strlen(lease->query), &command, err);
     if (rc == DR_OK) {
         rc = open_set(json_object_get(command, PROMOTE_RUNNER), &s, err);

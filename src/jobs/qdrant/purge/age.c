@@ -53,7 +53,7 @@ static enum dr_code find_point(const struct aging *a, json_t *request, json_t **
     const struct dr_qdrant_call call = {
         .method = "POST", .collection = a->collection, .path = "/points/scroll", .body = body};
     enum dr_code rc =
-        body == NULL ? dr_fail_nomem(err) : dr_qdrant_ask(a->client, &call, &result, err);
+        body == NULL ? dr_fail_text(err) : dr_qdrant_ask(a->client, &call, &result, err);
     *out = json_incref(json_array_get(json_object_get(result, "points"), 0));
     json_decref(request);
     return rc;
@@ -190,7 +190,7 @@ static enum dr_code find_last_day(struct aging *a, struct dr_err *err)
                                      .visit = see_midnight,
                                      .arg = a};
     if (text == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return dr_qdrant_walk(a->client, &w, err);
 }
@@ -241,8 +241,8 @@ static enum dr_code settle_age(const struct dr_request *r, struct dr_store *stor
     }
     DR_AUTO(json)
     json_t *filter = rc == DR_OK ? make_filter(&a, json_object_get(r->json, "filter")) : NULL;
-    if (rc == DR_OK && json_object_set(r->json, "planned_filter", filter) != 0) {
-        rc = dr_fail_nomem(err);
+    if (rc == DR_OK) {
+        rc = dr_json_set(r->json, "planned_filter", json_incref(filter), err);
     }
     if (rc == DR_OK) {
         r->age->reading = dr_time_type_words(a.type);
@@ -262,7 +262,7 @@ enum dr_code dr_qdrant_purge_survey(const struct dr_request *r, struct dr_store 
     DR_TRY(r->age == NULL ? DR_OK : settle_age(r, store, err));
     DR_AUTO(free) char *spec = dr_request_json_text(r);
     if (spec == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return dr_store_survey_spec(store, spec, out, err);
 }

@@ -37,7 +37,7 @@ static void make_step(const void *arg, uint64_t k, struct dr_plan_step *step,
         step->is_estimate_known = true;
         step->estimated = c->chunk[k].rows;
     }
-    dr_walk_print_query(step, &range, &texts->query);
+    dr_walk_print_query(step, &range, texts);
 }
 
 static enum dr_code choose_strategy(struct dr_plan *p, struct dr_plan_part *part,
@@ -78,9 +78,6 @@ enum dr_code dr_qdrant_purge_plan(struct dr_plan *p, struct dr_err *err)
     const struct dr_qdrant_purge *d = p->request->details;
     const struct dr_collection *c = p->survey->collection;
     struct dr_plan_part *part = dr_plan_alloc(p, sizeof *part);
-    if (part == NULL) {
-        return dr_fail_nomem(err);
-    }
     dr_plan_add_part(p, c, part);
     DR_TRY(dr_plan_guard_collection(p, c, err));
     DR_TRY(dr_plan_guard_filter(p, c, "point", err));

@@ -32,9 +32,7 @@ enum dr_code dr_qdrant_purge_parse(struct dr_jr *jr, struct dr_request *r, struc
     r->database = DR_QDRANT_DATABASE;
     r->target = d->collection;
     r->collections = (struct dr_names){.count = 1, .name = &d->collection};
-    return path == NULL     ? dr_fail_nomem(err)
-           : filter == NULL ? DR_OK
-                            : dr_qdrant_filter_check(filter, path, NULL, err);
+    return filter == NULL ? DR_OK : dr_qdrant_filter_check(filter, path, NULL, err);
 }
 
 enum dr_code dr_qdrant_purge_resolve(struct dr_request *r, const struct dr_survey *s,
@@ -48,13 +46,12 @@ enum dr_code dr_qdrant_purge_resolve(struct dr_request *r, const struct dr_surve
         d->resolved = dr_arena_strdup(r->arena, json_string_value(name));
         r->guarded = (struct dr_names){.count = 1, .name = &d->resolved};
         rc = d->resolved == NULL || json_object_set(r->json, "resolved", name) != 0
-                 ? dr_fail_nomem(err)
+                 ? dr_fail_text(err)
                  : dr_request_check_name("collection", d->resolved, err);
     }
     (void)json_object_del(r->json, "ids_repeat");
-    if (dr_json_get_flag(extra, "ids_repeat") &&
-        json_object_set_new(r->json, "ids_repeat", json_true()) != 0) {
-        return dr_fail_nomem(err);
+    if (dr_json_get_flag(extra, "ids_repeat")) {
+        DR_TRY(dr_json_set(r->json, "ids_repeat", json_true(), err));
     }
     return rc;
 }

@@ -102,9 +102,6 @@ enum dr_code reshard_ledger_open(struct reshard_ledger *l, const char *data_dir,
 {
     *l = (struct reshard_ledger){0};
     DR_AUTO(free) char *path = dr_asprintf("%s/%s", data_dir, name);
-    if (path == NULL) {
-        return dr_fail_nomem(err);
-    }
     if (!may_create && access(path, F_OK) != 0 && errno == ENOENT) {
         return dr_fail(
             err, DR_NOT_FOUND,
@@ -132,9 +129,6 @@ enum dr_code reshard_ledger_remove(struct reshard_ledger *l, struct dr_err *err)
     }
     DR_AUTO(free) char *path = dr_strdup(l->sql.path);
     reshard_ledger_close(l); /* SQLite removes its other files */
-    if (path == NULL) {
-        return dr_fail_nomem(err);
-    }
     if (unlink(path) != 0) {
         return dr_fail_errno(err, errno, "remove", path);
     }

@@ -22,9 +22,7 @@ static enum dr_code change_named(struct reshard_run *run, const char *method, co
     dr_str_add(&path, list);
     dr_str_add_percent(&path, name);
     dr_str_add(&path, "?wait=true");
-    enum dr_code rc = path.is_short
-                          ? dr_fail_nomem(err)
-                          : reshard_change(run, method, dr_str_text(&path), json_incref(body), err);
+    enum dr_code rc = reshard_change(run, method, dr_str_text(&path), json_incref(body), err);
     json_decref(body);
     return rc;
 }
@@ -98,14 +96,14 @@ static enum dr_code mend(struct reshard_run *run, json_t *settings[2], bool may_
     DR_AUTO(json) json_t *update = reshard_settings_update(settings[run->from], settings[run->to]);
     DR_TRY(mend_vectors(run, settings, false, may_remove, err));
     DR_TRY(mend_vectors(run, settings, true, may_remove, err));
-    if (update == NULL || json_object_size(update) > 0) {
+    if (json_object_size(update) > 0) {
         DR_TRY(reshard_change(run, "PATCH", RESHARD_CONSENSUS_WAIT, json_incref(update), err));
     }
     return mend_indexes(run, true, err);
 }
 
-/* Strict mode would limit the copy, so the target enables it only for the switch. Where the
- * source has it off, limits that only the target has are without effect. False: no memory. */
+/* Strict mode would limit the copy, so the target enables it only for the switch. Where the source
+ * has it off, limits that only the target has are without effect. False if a text is not UTF-8. */
 static bool choose_strict_mode(const struct reshard_run *run, json_t *settings[2], bool is_final)
 {
     static const char name[] = "strict_mode_config";
@@ -134,11 +132,10 @@ static enum dr_code match_once(struct reshard_run *run, bool is_final, struct dr
     enum dr_code rc = DR_OK;
     if (settings[0] == NULL || settings[1] == NULL ||
         !choose_strict_mode(run, settings, is_final)) {
-        rc = dr_fail_nomem(err);
+        rc = dr_fail_text(err);
     } else if (reshard_settings_differ(settings[run->from], settings[run->to], path_out)) {
         /* Removing a vector changes points, which the way back would take for somebody's writes. */
-        rc = path_out->is_short ? dr_fail_nomem(err)
-                                : mend(run, settings, is_final || run->to == RESHARD_NEW, err);
+        rc = mend(run, settings, is_final || run->to == RESHARD_NEW, err);
     }
     json_decref(settings[0]);
     json_decref(settings[1]);

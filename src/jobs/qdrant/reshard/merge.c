@@ -60,11 +60,11 @@ static enum dr_code join_tenant(struct reshard_run *run, struct reshard_row *row
         const struct dr_qdrant_walk w = {run->task.name[RESHARD_OLD],
                                          reshard_span(dr_str_text(&filter)), .page_points = 1,
                                          .visit = take_key, .arg = &found};
-        rc = filter.is_short ? dr_fail_nomem(err) : dr_qdrant_walk(run->client, &w, err);
+        rc = dr_qdrant_walk(run->client, &w, err);
         rc = rc == DR_INPUT ? DR_OK : rc; /* Qdrant cannot filter by this field or value */
         run->tenant_keys = run->tenant_keys != NULL ? run->tenant_keys : json_object();
         if (json_object_setn_new_nocheck(run->tenant_keys, tenant.at, tenant.len, found) != 0) {
-            rc = dr_fail_nomem(err);
+            rc = dr_fail_text(err);
         }
     }
     const char *key = json_string_value(json_object_getn(run->tenant_keys, tenant.at, tenant.len));

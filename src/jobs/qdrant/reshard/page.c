@@ -26,16 +26,12 @@ static enum dr_code send_calls(struct reshard_run *run, struct calls *c,
                                struct dr_qdrant_answer *answers, struct dr_err *err)
 {
     struct dr_qdrant_call call[RESHARD_CALLS];
-    enum dr_code rc = DR_OK;
     for (size_t i = 0; i < c->count; i++) {
         call[i] = c->call;
         call[i].body = dr_str_text(&c->body[i]);
         call[i].body_bytes = c->body[i].len;
-        rc = c->body[i].is_short ? dr_fail_nomem(err) : rc;
     }
-    if (rc == DR_OK) {
-        rc = dr_qdrant_send_all(run->client, call, c->count, answers, err);
-    }
+    enum dr_code rc = dr_qdrant_send_all(run->client, call, c->count, answers, err);
     while (c->count > 0) {
         dr_str_fini(&c->body[--c->count]);
     }
@@ -120,9 +116,6 @@ enum dr_code reshard_list_ids(struct reshard_run *run, enum reshard_side side,
     char id[RESHARD_ID_TEXT_BYTES];
     const size_t count_before = page->count;
     struct reshard_row *row = dr_realloc(page->row, (page->count + limit) * sizeof *row);
-    if (row == NULL) {
-        return dr_fail_nomem(err);
-    }
     page->is_last = page->is_last || page->row == NULL;
     page->row = row;
     dr_str_addf(&body,
@@ -285,9 +278,6 @@ enum dr_code reshard_write(struct reshard_run *run, const struct reshard_page *p
 {
     DR_AUTO(free) struct change *change = dr_calloc(page->count + 1, sizeof *change);
     size_t count = 0;
-    if (change == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (const struct reshard_row *row = page->row; row < page->row + page->count; row++) {
         if (row->action == RESHARD_WRITE && needs_deletion(run, row)) {
             change[count++] = (struct change){row->point[run->to].key, row};

@@ -19,8 +19,8 @@ static const char *id_text(const json_t *id, char buf[ID_BYTES])
     return json_is_string(id) ? json_string_value(id) : buf;
 }
 
-/* {shard: {peer: whether that replica is ready}} of one key, or with NULL of all. NULL: no memory.
- */
+/* {shard: {peer: whether that replica is ready}} of one key, or with NULL of all. NULL if a text is
+ * not UTF-8. */
 static json_t *list_shards(const struct dr_qdrant_collection *c, const json_t *key)
 {
     json_t *shards = json_object(), *replica;
@@ -108,17 +108,17 @@ static enum dr_code find_placement(const struct reshard_run *run, struct dr_json
                               .is_pinned = key.at != NULL && json_array_size(source->keys) > 0,
                               .is_same_key = !is_merged && dr_qdrant_has_key(source, key)};
     DR_AUTO(json) json_t *shards = list_shards(source, out->is_same_key ? value : NULL);
-    bool is_short = shards == NULL || out->shards == NULL;
+    bool has_failed = shards == NULL || out->shards == NULL;
     json_object_foreach(shards, shard, replicas)
     {
         const size_t count = json_object_size(replicas), ready = count_ready(replicas);
         out->replicas = count > out->replicas ? count : out->replicas;
         out->ready = out->total == 0 || ready < out->ready ? ready : out->ready;
         out->total += count;
-        is_short = json_object_update(out->peers, replicas) != 0 || is_short;
+        has_failed = json_object_update(out->peers, replicas) != 0 || has_failed;
     }
     json_decref(value);
-    return rc == DR_OK && is_short ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && has_failed ? dr_fail_text(err) : rc;
 }
 
 /* --- keys ------------------------------------------------------------------------------------ */
@@ -177,9 +177,7 @@ enum dr_code reshard_add_key(struct reshard_run *run, struct dr_json_span key, s
     enum dr_code rc = create_key(run, key, err);
     dr_fault_mark("reshard.key_created");
     if (rc == DR_OK) {
-        return json_array_append_new(c->keys, json_stringn(key.at, key.len)) == 0
-                   ? DR_OK
-                   : dr_fail_nomem(err);
+        return dr_json_add(c->keys, json_stringn(key.at, key.len), err);
     }
     /* The application, or a request whose reply was lost, may have been quicker. */
     DR_AUTO(qdrant_collection) struct dr_qdrant_collection now = {0};

@@ -102,8 +102,8 @@ static void describe(struct dr_plan *p, const struct reshard_task *t)
 static const char *command_text(struct dr_plan *p, const char *verb)
 {
     json_t *command = json_pack("{s:s}", RESHARD_RUNNER, verb);
-    p->is_short =
-        json_object_update(command, json_object_get(p->extra, "task")) != 0 || p->is_short;
+    p->has_failed =
+        json_object_update(command, json_object_get(p->extra, "task")) != 0 || p->has_failed;
     return dr_plan_json_text(p, command);
 }
 
@@ -165,5 +165,5 @@ enum dr_code reshard_plan(struct dr_plan *p, struct dr_err *err)
     p->facts = json_pack("{s:s, s:s, s:I, s:O, s:s*}", "old", t.name[RESHARD_OLD], "new",
                          t.name[RESHARD_NEW], "shard_number", t.shards, "aliases",
                          json_object_get(p->extra, "aliases"), "key_field", t.field);
-    return p->facts == NULL ? dr_fail_nomem(err) : DR_OK;
+    return p->facts == NULL ? dr_fail_text(err) : DR_OK;
 }

@@ -193,7 +193,7 @@ DR_MUST enum dr_code reshard_move_aliases(struct reshard_run *run, struct dr_err
 DR_MUST enum dr_code reshard_describe(struct reshard_run *run, struct dr_err *err);
 /* The most points in one request that strict mode allows in both collections. */
 uint64_t reshard_points_max(const struct reshard_run *run);
-/* Sends a change to the target, and releases `body`. DR_NOMEM if that is NULL. */
+/* Sends a change to the target, and releases `body`. DR_INPUT if that is NULL. */
 DR_MUST enum dr_code reshard_change(struct reshard_run *run, const char *method, const char *path,
                                     json_t *body, struct dr_err *err);
 /* Before a rollback replaces or deletes points of that side: DR_REFUSED under a legal hold. The
@@ -207,11 +207,12 @@ DR_MUST enum dr_code reshard_create(struct reshard_run *run, struct dr_err *err)
 /* Only for a target that is out of use. `is_final`: the points are equal, and the switch follows.
  * DR_CONFLICT for a difference that cannot be mended. Waits for transfers. */
 DR_MUST enum dr_code reshard_match(struct reshard_run *run, bool is_final, struct dr_err *err);
-/* The description without measurements, and without what a reshard changes. NULL: no memory. */
+/* The description without measurements, and without what a reshard changes. NULL if a text is not
+ * UTF-8. */
 json_t *reshard_settings_of(const struct dr_qdrant_collection *c);
 /* Appends the path of the first difference. */
 bool reshard_settings_differ(json_t *wanted, json_t *found, struct dr_str *path_out);
-/* The body of a PATCH, which may be empty. Compare again afterwards. NULL: no memory. */
+/* The body of a PATCH, which may be empty. Compare again afterwards. */
 json_t *reshard_settings_update(json_t *wanted, json_t *found);
 /* Creates the key unless the target has it. */
 DR_MUST enum dr_code reshard_add_key(struct reshard_run *run, struct dr_json_span key,

@@ -425,9 +425,6 @@ static enum dr_code open_runner(const struct dr_context *context, struct dr_stor
                                 void **impl_out, struct dr_err *err)
 {
     struct reshard_run *run = dr_calloc(1, sizeof *run);
-    if (run == NULL) {
-        return dr_fail_nomem(err);
-    }
     run->queue = context == NULL ? NULL : context->queue;
     *impl_out = run;
     return DR_OK;

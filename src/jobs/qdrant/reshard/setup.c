@@ -19,7 +19,7 @@ static enum dr_code send_json(struct reshard_run *run, struct dr_qdrant_call cal
     call.body = text;
     call.is_write = true;
     enum dr_code rc =
-        text == NULL ? dr_fail_nomem(err) : dr_qdrant_send(run->client, &call, NULL, err);
+        text == NULL ? dr_fail_text(err) : dr_qdrant_send(run->client, &call, NULL, err);
     json_decref(body);
     return rc;
 }
@@ -43,7 +43,7 @@ static enum dr_code read_list(struct dr_qdrant *q, const char *path, const char 
     if (!json_is_array(list)) {
         return dr_fail(err, DR_UNSUPPORTED, "the server does not list %s as Qdrant does", path);
     }
-    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code reshard_exists(struct dr_qdrant *q, const char *name, bool *exists_out,

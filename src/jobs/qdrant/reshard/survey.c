@@ -40,9 +40,6 @@ static enum dr_code choose_new_name(struct surveyor *v, struct dr_err *err)
     for (int n = 2; is_used && n <= (v->job->into != NULL ? 2 : SUFFIX_MAX); n++) {
         *name = v->job->into != NULL ? dr_arena_strdup(v->arena, v->job->into)
                                      : dr_arena_printf(v->arena, "%s_%d", v->job->collection, n);
-        if (*name == NULL) {
-            return dr_fail_nomem(err);
-        }
         DR_TRY(is_taken(v, *name, &is_used, err));
     }
     return is_used ? dr_fail(err, DR_EXISTS, "the name %s is taken; choose another with \"into\"",
@@ -155,7 +152,7 @@ static enum dr_code sample_tenants(struct surveyor *v, struct dr_err *err)
             !reshard_id_read(dr_json_scan_member(answer.result, "next_page_offset"), &offset);
         dr_qdrant_answer_fini(&answer);
     }
-    return rc == DR_OK && v->tenants == NULL ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && v->tenants == NULL ? dr_fail_text(err) : rc;
 }
 
 static enum dr_code check_tenants(struct surveyor *v, struct dr_err *err)
@@ -268,7 +265,7 @@ static enum dr_code fill_survey(const struct surveyor *v, struct dr_survey *s, s
     s->node_count = 2;
     s->node = dr_arena_memdup(s->arena, v->name, sizeof v->name);
     s->extra = text == NULL ? NULL : dr_arena_strdup(s->arena, text);
-    return s->node == NULL || s->extra == NULL ? dr_fail_nomem(err) : DR_OK;
+    return s->extra == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code find_collection(struct surveyor *v, struct dr_err *err)
@@ -278,9 +275,6 @@ static enum dr_code find_collection(struct surveyor *v, struct dr_err *err)
     const char *target = dr_json_get_text(v->aliases, v->job->collection);
     const char *old = dr_arena_strdup(v->arena, target != NULL ? target : v->job->collection);
     v->name[RESHARD_OLD] = old;
-    if (old == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(dr_request_check_name("the collection", old, err));
     return dr_qdrant_describe(v->client, old, &v->old, err);
 }
@@ -308,10 +302,8 @@ enum dr_code reshard_survey(const struct dr_request *r, struct dr_store *store,
 {
     struct surveyor v = {.request = r, .job = r->details, .tenants = json_object()};
     struct dr_survey *s = dr_calloc(1, sizeof *s);
-    if (s != NULL) {
-        v.arena = s->arena = dr_arena_create(BLOCK_BYTES);
-    }
-    enum dr_code rc = v.arena == NULL || v.tenants == NULL ? dr_fail_nomem(err) : look(&v, err);
+    v.arena = s->arena = dr_arena_create(BLOCK_BYTES);
+    enum dr_code rc = look(&v, err);
     if (rc == DR_OK) {
         rc = fill_survey(&v, s, err);
     }

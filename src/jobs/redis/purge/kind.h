@@ -29,7 +29,7 @@ enum dr_code dr_redis_purge_resolve(struct dr_request *r, const struct dr_survey
                                     struct dr_err *err);
 enum dr_code dr_redis_purge_plan(struct dr_plan *p, struct dr_err *err);
 /* The job for the adapter, with `count` of the listed keys: every `stride`-th from `first` on. NULL
- * when memory is short. */
+ * if a text is not UTF-8. */
 json_t *dr_redis_purge_spec(const struct dr_request *r, size_t first, size_t count, size_t stride);
 /* scope.c */
 void dr_redis_purge_add_scope(struct dr_plan *p);

@@ -28,9 +28,6 @@ enum dr_code dr_redis_name_parse(const char *text, struct dr_arena *a, struct dr
     }
     char *to = dr_arena_alloc(a, out->bytes);
     const char *at = text + 1;
-    if (to == NULL) {
-        return dr_fail_nomem(err);
-    }
     *out = (struct dr_redis_name){to, 0};
     for (; *at != '\0' && *at != '"'; at++) {
         to[out->bytes++] = *at == '\\' && at[1] != '\0' ? read_escape(&at) : *at;

@@ -20,8 +20,8 @@ bool dr_redis_pattern_matches(struct dr_redis_name pattern, const char *key, siz
 /* Whether it has a "*" and no character or class that a key must have. */
 bool dr_redis_pattern_is_catch_all(struct dr_redis_name pattern);
 
-/* patterns.c: many patterns at once. The index lives in the arena and borrows the patterns. NULL
- * when memory is short. */
+/* patterns.c: many patterns at once. The index lives in the arena and borrows the patterns. NULL if
+ * a text is not UTF-8. */
 struct dr_redis_patterns;
 struct dr_redis_patterns *dr_redis_patterns_index(const struct dr_redis_name *pattern, size_t count,
                                                   struct dr_arena *a);

@@ -42,7 +42,7 @@ static json_t *key_json(const char *line, size_t bytes)
     json_t *key = json_stringn(line, bytes);
     if (key == NULL) {
         dr_redis_name_add_quoted(line, bytes, &quoted);
-        key = quoted.is_short ? NULL : json_string(quoted.data);
+        key = json_string(quoted.data);
     }
     return key;
 }
@@ -52,8 +52,8 @@ static enum dr_code add_lines(const char *name, const char *text, json_t *keys, 
     for (size_t bytes = 0; *text != '\0'; text += bytes + (text[bytes] == '\n')) {
         text += strspn(text, " \t");
         bytes = strcspn(text, "\n");
-        if (bytes > 0 && json_array_append_new(keys, key_json(text, bytes)) != 0) {
-            return dr_fail_nomem(err);
+        if (bytes > 0) {
+            DR_TRY(dr_json_add(keys, key_json(text, bytes), err));
         }
         if (json_array_size(keys) > DR_REDIS_LISTED_MAX) {
             return dr_fail(err, DR_INPUT, "%s: more than %d keys; split the list", name,
@@ -69,9 +69,7 @@ static enum dr_code load_keys(const char *path, json_t *job, struct dr_err *err)
 {
     DR_AUTO(free) char *text = NULL;
     json_t *keys = json_array();
-    if (json_object_set_new(job, "keys", keys) != 0) {
-        return dr_fail_nomem(err);
-    }
+    DR_TRY(dr_json_set(job, "keys", keys, err));
     DR_TRY(dr_draft_load_list(path, &text, err));
     return add_lines(dr_text_source(path), text, keys, err);
 }
@@ -83,9 +81,8 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
     if (!is_expiring && json_object_get(d->job, "spread") != NULL) {
         return dr_fail(err, DR_USAGE, "--spread needs --expire");
     }
-    if (is_expiring &&
-        json_object_set_new(d->job, "kind", json_string(dr_redis_expire_kind.name)) != 0) {
-        return dr_fail_nomem(err);
+    if (is_expiring) {
+        DR_TRY(dr_json_set(d->job, "kind", json_string(dr_redis_expire_kind.name), err));
     }
     DR_TRY(dr_redis_join_urls(d, err));
     return path != NULL ? load_keys(path, d->job, err) : DR_OK;

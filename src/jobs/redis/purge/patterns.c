@@ -65,9 +65,6 @@ struct dr_redis_patterns *dr_redis_patterns_index(const struct dr_redis_name *pa
     struct entry **slot = dr_arena_alloc(a, slots * sizeof(struct entry *));
     struct entry *entry = dr_arena_alloc(a, count * sizeof *entry);
     uint32_t *uses = dr_arena_alloc(a, slots * sizeof *uses);
-    if (p == NULL || slot == NULL || entry == NULL || uses == NULL) {
-        return NULL;
-    }
     memset(slot, 0, slots * sizeof(struct entry *));
     memset(uses, 0, slots * sizeof *uses);
     *p = (struct dr_redis_patterns){.slot_count = slots, .slot = slot, .is_anchored = true};

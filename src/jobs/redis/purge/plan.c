@@ -38,7 +38,7 @@ static enum dr_code cut_list(struct dr_plan *p, struct steps *s, struct dr_err *
     const struct dr_redis_purge *d = p->request->details;
     const struct dr_collection *c = s->part.surveyed;
     const bool is_cluster = dr_json_get_flag(p->extra, "cluster");
-    for (size_t first = 0, upto = 0; !p->is_short && first < d->listed_count; first = upto) {
+    for (size_t first = 0, upto = 0; !p->has_failed && first < d->listed_count; first = upto) {
         uint32_t owner = 0;
         for (size_t bytes = 0;
              upto < d->listed_count && upto - first < SLICE_KEYS && bytes < SLICE_BYTES; upto++) {
@@ -81,8 +81,8 @@ static void make_step(const void *arg, uint64_t k, struct dr_plan_step *step,
                           : is_listed     ? slice->count
                                           : slice->server->rows;
     }
-    dr_walk_print_query(step, &range, &texts->query);
-    texts->query.is_short = texts->query.is_short || (is_listed && text == NULL);
+    dr_walk_print_query(step, &range, texts);
+    texts->has_failed |= is_listed && text == NULL;
     json_decref(spec);
 }
 
@@ -133,9 +133,6 @@ enum dr_code dr_redis_purge_plan(struct dr_plan *p, struct dr_err *err)
     const bool is_exact =
         dr_json_get_flag(census, "exact") && (!d->is_listed || asked == d->listed_count);
     struct steps *s = dr_plan_alloc(p, sizeof *s);
-    if (s == NULL) {
-        return dr_fail_nomem(err);
-    }
     *s = (struct steps){.request = p->request,
                         .counted = is_exact ? json_object_get(census, "by_server") : NULL};
     dr_plan_add_part(p, c, &s->part);

@@ -69,9 +69,7 @@ static enum dr_code read_span(struct dr_jr *jr, struct dr_request *r, const char
         return jr->rc;
     }
     *ms_out = seconds * DR_SECOND_MS;
-    return json_object_set_new(r->json, key, json_integer((json_int_t)seconds)) == 0
-               ? DR_OK
-               : dr_fail_nomem(jr->err);
+    return dr_json_set(r->json, key, json_integer((json_int_t)seconds), jr->err);
 }
 
 static enum dr_code read_conditions(struct dr_jr *jr, struct dr_request *r)
@@ -80,9 +78,8 @@ static enum dr_code read_conditions(struct dr_jr *jr, struct dr_request *r)
     uint64_t bytes = 0;
     bool no_ttl = false;
     (void)dr_jr_bool(jr, "no_ttl", false, &no_ttl);
-    if (dr_jr_size(jr, "larger_than", false, 1, INT64_MAX, &bytes) &&
-        json_object_set_new(r->json, "larger_than", json_integer((json_int_t)bytes)) != 0) {
-        return dr_fail_nomem(jr->err);
+    if (dr_jr_size(jr, "larger_than", false, 1, INT64_MAX, &bytes)) {
+        DR_TRY(dr_json_set(r->json, "larger_than", json_integer((json_int_t)bytes), jr->err));
     }
     DR_TRY(check_types(jr));
     DR_TRY(read_span(jr, r, "idle", IDLE_DAYS_MAX, &d->idle_ms));
@@ -134,14 +131,10 @@ static enum dr_code read_listed(struct dr_request *r, const json_t *keys,
     struct dr_redis_purge *d = r->details;
     size_t count = 0;
     d->listed = dr_arena_alloc(r->arena, (json_array_size(keys) + 1) * sizeof *d->listed);
-    if (d->listed == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (size_t i = 0; i < json_array_size(keys); i++) {
         struct dr_redis_name key;
         const char *text = dr_arena_strdup(r->arena, json_string_value(json_array_get(keys, i)));
-        enum dr_code rc =
-            text == NULL ? dr_fail_nomem(err) : dr_redis_name_parse(text, r->arena, &key, err);
+        enum dr_code rc = dr_redis_name_parse(text, r->arena, &key, err);
         if (rc != DR_OK) {
             dr_wrap(err, "\"keys\", entry %zu", i + 1);
             return rc;
@@ -165,7 +158,7 @@ static enum dr_code copy_job(const json_t *job, struct dr_request *r, struct dr_
     DR_AUTO(json) json_t *shallow = json_copy((json_t *)job);
     (void)json_object_del(shallow, "keys");
     r->json = json_deep_copy(shallow);
-    return r->json == NULL ? dr_fail_nomem(err) : DR_OK;
+    return r->json == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code read_selection(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
@@ -181,10 +174,8 @@ static enum dr_code read_selection(struct dr_jr *jr, struct dr_request *r, struc
     if (rc == DR_OK && d->has_list) {
         rc = read_listed(r, keys, &patterns, err);
     }
-    if (rc == DR_OK && d->has_list &&
-        json_object_set_new(r->json, "listed_keys", json_integer((json_int_t)d->listed_count)) !=
-            0) {
-        rc = dr_fail_nomem(err);
+    if (rc == DR_OK && d->has_list) {
+        rc = dr_json_set(r->json, "listed_keys", json_integer((json_int_t)d->listed_count), err);
     }
     if (patterns.destroy != NULL) {
         patterns.destroy(patterns.state);
@@ -296,7 +287,7 @@ enum dr_code dr_redis_purge_survey(const struct dr_request *r, struct dr_store *
     }
     DR_AUTO(free) char *text = spec == NULL ? NULL : dr_json_text(spec);
     if (text == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return dr_store_survey_spec(store, text, out, err);
 }
@@ -312,13 +303,12 @@ static enum dr_code resolve_age(struct dr_request *r, const json_t *found, struc
         age->reading =
             dr_age_zone_words(age, age->reading, dr_age_offset_here_s(age->now), r->arena);
     }
-    if (json_object_set_new(r->json, "planned_age", planned_age(age->now)) != 0) {
-        return dr_fail_nomem(err);
+    DR_TRY(dr_json_set(r->json, "planned_age", planned_age(age->now), err));
+    if (dr_json_get_flag(found, "lacks_times")) {
+        dr_request_warn(r, err, "no key that was read has a time in %s; check the name",
+                        age->column != NULL ? age->column : "its value");
     }
-    return dr_json_get_flag(found, "lacks_times")
-               ? dr_request_warn(r, err, "no key that was read has a time in %s; check the name",
-                                 age->column != NULL ? age->column : "its value")
-               : DR_OK;
+    return DR_OK;
 }
 
 /* Expiries count from the servers' clock, which is the one that ends them. */
@@ -334,7 +324,7 @@ enum dr_code dr_redis_purge_resolve(struct dr_request *r, const struct dr_survey
          json_object_set_new(r->json, "planned_expiry",
                              json_pack("{s:I, s:I}", "from_ms", now_ms + (json_int_t)d->expire_ms,
                                        "spread_ms", (json_int_t)d->spread_ms)) != 0)) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     if (r->age != NULL) {
         DR_TRY(resolve_age(r, json_object_get(json_object_get(extra, "census"), "age"), err));

@@ -53,7 +53,7 @@ static void add_conditions(struct dr_plan *p)
     }
 }
 
-/* A copy of a list of the census, with its counts scaled. NULL when memory is short. */
+/* A copy of a list of the census, with its counts scaled. NULL if a text is not UTF-8. */
 static json_t *scaled(const json_t *list, double factor)
 {
     json_t *copy = json_deep_copy(list);
@@ -107,7 +107,7 @@ static void add_census(struct dr_plan *p)
     add_top(json_object_get(p->facts, "largest"), "\nlargest keys:\n", &about);
     add_top(json_object_get(p->facts, "prefixes"), "\ncommonest prefixes:\n", &about);
     p->about = dr_plan_take_text(p, &about);
-    p->is_short = p->is_short || p->facts == NULL;
+    p->has_failed = p->has_failed || p->facts == NULL;
 }
 
 void dr_redis_purge_add_scope(struct dr_plan *p)

@@ -22,12 +22,12 @@ static enum dr_code read_names(const json_t *job, const char *key, struct dr_are
 {
     const json_t *list = json_object_get(job, key);
     *out = (struct names){dr_arena_alloc(a, (json_array_size(list) + 1) * sizeof *out->at), 0};
-    enum dr_code rc = out->at == NULL ? dr_fail_nomem(err) : DR_OK;
+    enum dr_code rc = out->at == NULL ? dr_fail_text(err) : DR_OK;
     for (; rc == DR_OK && out->count < json_array_size(list); out->count++) {
         const char *text = json_string_value(json_array_get(list, out->count));
         const char *copy = text == NULL ? NULL : dr_arena_strdup(a, text);
         rc = text == NULL   ? dr_fail(err, DR_INPUT, "a string is needed")
-             : copy == NULL ? dr_fail_nomem(err)
+             : copy == NULL ? dr_fail_text(err)
                             : dr_redis_name_parse(copy, a, &out->at[out->count], err);
     }
     if (rc == DR_INPUT) {
@@ -87,7 +87,7 @@ static void destroy_selection(void *state)
     dr_arena_destroy(((struct selection *)state)->arena);
 }
 
-/* "TEXT*" for the plain text that `count` names begin with. NULL when memory is short. */
+/* "TEXT*" for the plain text that `count` names begin with. */
 static const char *prefix_pattern(struct dr_arena *a, const struct dr_redis_name *name,
                                   size_t count)
 {
@@ -108,9 +108,8 @@ static enum dr_code read_selection(const json_t *job, struct selection *s,
     DR_TRY(read_names(job, "match", s->arena, &s->match, err));
     DR_TRY(read_names(job, "except", s->arena, &s->except, err));
     DR_TRY(read_names(job, "keys", s->arena, &s->keys, err));
-    if (s->match.count >= INDEXED_PATTERNS_MIN &&
-        (s->index = dr_redis_patterns_index(s->match.at, s->match.count, s->arena)) == NULL) {
-        return dr_fail_nomem(err);
+    if (s->match.count >= INDEXED_PATTERNS_MIN) {
+        s->index = dr_redis_patterns_index(s->match.at, s->match.count, s->arena);
     }
     const struct dr_redis_name *first = s->match.at;
     const struct names *tried = s->keys.count > 0 ? &s->keys : &s->match;
@@ -126,21 +125,16 @@ static enum dr_code read_selection(const json_t *job, struct selection *s,
         .generate = generate_keys,
         .destroy = destroy_selection,
     };
-    return out->pattern == NULL || out->first_pattern == NULL ? dr_fail_nomem(err) : DR_OK;
+    return out->pattern == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 enum dr_code dr_redis_purge_select(const json_t *job, struct dr_key_selection *out,
                                    struct dr_err *err)
 {
     struct dr_arena *arena = dr_arena_create(BLOCK_BYTES);
-    struct selection *s = arena == NULL ? NULL : dr_arena_alloc(arena, sizeof *s);
-    enum dr_code rc = DR_OK;
-    if (s == NULL) {
-        rc = dr_fail_nomem(err);
-    } else {
-        *s = (struct selection){.arena = arena};
-        rc = read_selection(job, s, out, err);
-    }
+    struct selection *s = dr_arena_alloc(arena, sizeof *s);
+    *s = (struct selection){.arena = arena};
+    enum dr_code rc = read_selection(job, s, out, err);
     if (rc != DR_OK) {
         dr_arena_destroy(arena);
         *out = (struct dr_key_selection){0};

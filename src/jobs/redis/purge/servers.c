@@ -18,7 +18,7 @@ static enum dr_code join_urls(const json_t *urls, struct dr_str *out, struct dr_
     const char *text;
     if (dr_named_is_name(first) && json_array_size(urls) == 1) {
         dr_str_add(out, first);
-        return out->is_short ? dr_fail_nomem(err) : DR_OK;
+        return DR_OK;
     }
     if (hosts == NULL) {
         return dr_fail(err, DR_USAGE,
@@ -40,16 +40,14 @@ static enum dr_code join_urls(const json_t *urls, struct dr_str *out, struct dr_
         dr_str_addn(out, text + head, own);
     }
     dr_str_add(out, first + head + body);
-    return out->is_short ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 enum dr_code dr_redis_join_urls(struct dr_draft *d, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str url = {0};
     DR_TRY(join_urls(json_object_get(d->given, "url"), &url, err));
-    if (json_object_set_new(d->job, "store", json_string(dr_str_text(&url))) != 0) {
-        return dr_fail_nomem(err);
-    }
+    DR_TRY(dr_json_set(d->job, "store", json_string(dr_str_text(&url)), err));
     return DR_OK;
 }
 
@@ -80,7 +78,7 @@ enum dr_code dr_redis_read_database(struct dr_jr *jr, struct dr_request *r, stru
                        jr->path);
     }
     r->database = dr_arena_printf(r->arena, "db%u", (unsigned)number);
-    return r->database == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 static bool owns_slot(const json_t *ranges, uint32_t slot)

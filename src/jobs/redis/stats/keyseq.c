@@ -185,7 +185,7 @@ static void add_pattern(const struct dr_keyseq *s, uint32_t service, struct dr_s
     dr_str_addc(out, '*');
 }
 
-static enum dr_code make_patterns(struct dr_keyseq *s, struct dr_err *err)
+static void make_patterns(struct dr_keyseq *s)
 {
     const uint32_t count = s->list[LIST_SERVICE].count;
     DR_AUTO(str) struct dr_str text = {0};
@@ -193,14 +193,11 @@ static enum dr_code make_patterns(struct dr_keyseq *s, struct dr_err *err)
     dr_str_addc(&text, '*');
     s->pattern_all = dr_arena_strdup(s->arena, dr_str_text(&text));
     s->pattern = dr_arena_alloc(s->arena, ((size_t)count + 1) * sizeof *s->pattern);
-    bool is_short = text.is_short || s->pattern_all == NULL || s->pattern == NULL;
-    for (uint32_t i = 0; i < count && !is_short; i++) {
+    for (uint32_t i = 0; i < count; i++) {
         dr_str_clear(&text);
         add_pattern(s, i, &text);
         s->pattern[i] = dr_arena_strdup(s->arena, dr_str_text(&text));
-        is_short = text.is_short || s->pattern[i] == NULL;
     }
-    return is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
 /* --- life ------------------------------------------------------------------------------------ */
@@ -222,7 +219,8 @@ static enum dr_code fill_sequence(const json_t *job, const char *path, struct dr
     }
     dr_keyseq_set_scope(s);
     count_keys(s);
-    return make_patterns(s, err);
+    make_patterns(s);
+    return DR_OK;
 }
 
 enum dr_code dr_keyseq_create(const json_t *job, const char *path, struct dr_keyseq **out,
@@ -230,11 +228,8 @@ enum dr_code dr_keyseq_create(const json_t *job, const char *path, struct dr_key
 {
     *out = NULL;
     struct dr_keyseq *s = dr_calloc(1, sizeof *s);
-    if (s == NULL) {
-        return dr_fail_nomem(err);
-    }
     s->arena = dr_arena_create(ARENA_BLOCK_BYTES);
-    enum dr_code rc = s->arena == NULL ? dr_fail_nomem(err) : fill_sequence(job, path, s, err);
+    enum dr_code rc = fill_sequence(job, path, s, err);
     if (rc != DR_OK) {
         dr_keyseq_destroy(s);
         return rc;
@@ -308,9 +303,6 @@ static bool generate_keys(const void *seq, uint64_t offset, struct dr_arena *a,
     for (; made < *count && dr_keyseq_next(&at, &key, &bytes); made++) {
         items[made] =
             (struct dr_item){.key = dr_arena_memdup(a, key, bytes), .key_len = (uint32_t)bytes};
-        if (items[made].key == NULL) {
-            return false;
-        }
     }
     *count = made;
     return true;

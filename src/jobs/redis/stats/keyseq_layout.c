@@ -66,9 +66,6 @@ static enum dr_code read_values(const json_t *values, const char *path, struct d
                            KEYSEQ_LISTS_MAX - LIST_OF_LAYOUT);
         }
         s->list[s->list_count].dim = dr_arena_strdup(s->arena, name);
-        if (s->list[s->list_count].dim == NULL) {
-            return dr_fail_nomem(err);
-        }
         dr_keyseq_read_list(&r, name, s, s->list_count++);
     }
     return r.rc;
@@ -318,7 +315,7 @@ static enum dr_code merge_layout(const json_t *layout, uint32_t version, json_t 
     json_t *all = json_loads(version == 1 ? SHIPPED(NO_YEARS) : SHIPPED(ALL_PERIODS), 0, NULL);
     *out = all;
     if (all == NULL || (layout != NULL && json_object_update(all, (json_t *)layout) != 0)) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return DR_OK;
 }

@@ -28,7 +28,7 @@ enum dr_code dr_keyseq_copy_text(const json_t *j, const char *where, struct dr_a
                        VALUE_BYTES_MAX);
     }
     *out = dr_arena_memdup(a, text, bytes + 1);
-    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 /* A "/" would make one field look like two; "N/A" is what the statistics write for "none". */
@@ -93,8 +93,7 @@ static enum dr_code add_value(struct dr_keyseq *s, struct keyseq_list *l, const 
     return DR_OK;
 }
 
-static enum dr_code make_room(struct dr_keyseq *s, struct keyseq_list *l, size_t count,
-                              struct dr_err *err)
+static void make_room(struct dr_keyseq *s, struct keyseq_list *l, size_t count)
 {
     l->slot_count = 4;
     while (l->slot_count < 2 * count) {
@@ -103,11 +102,7 @@ static enum dr_code make_room(struct dr_keyseq *s, struct keyseq_list *l, size_t
     l->text = dr_arena_alloc(s->arena, count * sizeof *l->text);
     l->bytes = dr_arena_alloc(s->arena, count * sizeof *l->bytes);
     l->slot = dr_arena_alloc(s->arena, l->slot_count * sizeof *l->slot);
-    if (l->text == NULL || l->bytes == NULL || l->slot == NULL) {
-        return dr_fail_nomem(err);
-    }
     memset(l->slot, 0, l->slot_count * sizeof *l->slot);
-    return DR_OK;
 }
 
 void dr_keyseq_read_list(struct dr_jr *r, const char *key, struct dr_keyseq *s, uint32_t at)
@@ -118,7 +113,8 @@ void dr_keyseq_read_list(struct dr_jr *r, const char *key, struct dr_keyseq *s, 
     if (!dr_jr_array(r, key, false, DR_KEYSEQ_VALUES_MAX, &array) || json_array_size(array) == 0) {
         return;
     }
-    r->rc = make_room(s, l, json_array_size(array) + 1, r->err);
+    make_room(s, l, json_array_size(array) + 1);
+    r->rc = DR_OK;
     for (size_t i = 0; r->rc == DR_OK && i < json_array_size(array); i++) {
         char where[WHERE_BYTES];
         (void)snprintf(where, sizeof where, "%.400s.%.64s[%zu]", r->path, key, i);

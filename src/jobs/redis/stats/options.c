@@ -49,7 +49,7 @@ static int convert_time(json_t *job, const char *key)
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 {
     if (convert_time(d->job, "from") != 0 || convert_time(d->job, "to") != 0) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     return dr_redis_join_urls(d, err);
 }

@@ -44,9 +44,6 @@ static enum dr_code find_owners(struct dr_plan *p, const struct dr_collection *c
     uint32_t by_slot[SLOTS];
     memset(by_slot, 0xff, sizeof by_slot);
     uint32_t *owner = dr_arena_alloc(p->arena, count * sizeof *owner);
-    if (owner == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint32_t i = 0; i < count; i++) {
         struct dr_keyseq_at at;
         const char *key = NULL;
@@ -234,9 +231,6 @@ static enum dr_code plan_keys(struct dr_plan *p, const struct dr_collection *c,
 {
     const struct facts f = read_facts(p, c, seq);
     struct dr_stats *s = dr_plan_alloc(p, sizeof *s);
-    if (s == NULL) {
-        return dr_fail_nomem(err);
-    }
     *s = (struct dr_stats){
         .request = p->request, .want = p->request->details, .count = c->chunk_count};
     dr_plan_add_part(p, c, &s->part);

@@ -56,7 +56,7 @@ static enum dr_code normalise_time(const char *path, const char *key, json_t *js
         return jr.rc;
     }
     const int64_t seconds = date.seconds + (is_end && date.is_whole_day ? DAY_S - 1 : 0);
-    return json_object_set_new(json, key, json_integer(seconds)) == 0 ? DR_OK : dr_fail_nomem(err);
+    return dr_json_set(json, key, json_integer(seconds), err);
 }
 
 /* A number that normalise_time could not use as a date must not pass as a moment in 1970. */
@@ -111,26 +111,18 @@ static enum dr_code read_log(struct dr_jr *jr, struct dr_request *r, struct dr_e
 }
 
 /* The services in the order of the job, from the sequence that has checked them. */
-static enum dr_code copy_services(struct dr_request *r, const struct dr_keyseq *seq,
-                                  struct dr_err *err)
+static void copy_services(struct dr_request *r, const struct dr_keyseq *seq)
 {
     struct dr_redis_stats *p = r->details;
     const uint32_t count = dr_keyseq_service_count(seq);
     p->service = dr_arena_alloc(r->arena, ((size_t)count + 1) * sizeof *p->service);
-    if (p->service == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (p->service_count = 0; p->service_count < count; p->service_count++) {
         const char *name = dr_arena_strdup(r->arena, dr_keyseq_service(seq, p->service_count));
-        if (name == NULL) {
-            return dr_fail_nomem(err);
-        }
         p->service[p->service_count] = name;
     }
     p->service[count] = "*"; /* a job for all services is checked under this name */
     r->guarded =
         (struct dr_names){.count = count == 0 && !p->marked ? 1 : count, .name = p->service};
-    return DR_OK;
 }
 
 /* The keys that the sequence reads are only noted as known here. */
@@ -155,7 +147,7 @@ static void note_keys(struct dr_jr *jr, struct dr_redis_stats *p)
     (void)dr_jr_count(jr, "partition_keys", false, 1, PARTITION_KEYS_MAX, &p->partition_keys);
 }
 
-/* 3scale's ids are numbers, and clients send them as such. False when memory is short. */
+/* 3scale's ids are numbers, and clients send them as such. False if a text is not UTF-8. */
 static bool spell_out_ids(json_t *job)
 {
     for (size_t l = 0; l < sizeof lists / sizeof lists[0]; l++) {
@@ -177,17 +169,18 @@ static enum dr_code read_selection(struct dr_jr *jr, struct dr_request *r, struc
     DR_AUTO(keyseq) struct dr_keyseq *seq = NULL;
     r->json = json_deep_copy(jr->object);
     if (r->json == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     DR_TRY(dr_redis_stats_unwrap(r->json, jr->path, err));
     if (!spell_out_ids(r->json) ||
         json_object_set_new(r->json, DR_KEYSEQ_VERSION_KEY, json_integer(DR_KEYSEQ_VERSION)) != 0) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     DR_TRY(normalise_time(jr->path, "to", r->json, err));
     DR_TRY(normalise_time(jr->path, "from", r->json, err));
     DR_TRY(dr_keyseq_create(r->json, jr->path, &seq, err));
-    return copy_services(r, seq, err);
+    copy_services(r, seq);
+    return DR_OK;
 }
 
 static const char *make_stats_target(const struct dr_request *r)
@@ -233,9 +226,6 @@ static enum dr_code list_marked(const json_t *marked, struct dr_arena *a, const 
     const char **name = dr_arena_alloc(a, (size + 1) * sizeof *name);
     *name_out = name;
     *count_out = 0;
-    if (name == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (size_t i = 0; i < size; i++) {
         name[i] = json_string_value(json_array_get(marked, i));
         if (name[i] == NULL) {
@@ -272,25 +262,21 @@ static enum dr_code take_marked(struct dr_request *r, const char **name, size_t 
     DR_AUTO(keyseq) struct dr_keyseq *seq = NULL;
     DR_AUTO(json) json_t *json = json_deep_copy(r->json);
     DR_AUTO(json) json_t *list = json_array();
-    if (json == NULL || list == NULL) {
-        return dr_fail_nomem(err);
+    if (json == NULL) {
+        return dr_fail_text(err);
     }
     for (size_t i = 0; i < count; i++) {
-        if (json_array_append_new(list, json_string(name[i])) != 0) {
-            return dr_fail_nomem(err);
-        }
+        DR_TRY(dr_json_add(list, json_string(name[i]), err));
     }
-    if (json_object_set(json, "services", list) != 0) {
-        return dr_fail_nomem(err);
-    }
+    DR_TRY(dr_json_set(json, "services", json_incref(list), err));
     DR_TRY(dr_keyseq_create(json, "marked set", &seq, err));
-    DR_TRY(copy_services(r, seq, err));
+    copy_services(r, seq);
     json_decref(r->json);
     r->json = json_incref(json);
     return DR_OK;
 }
 
-/* As JSON, so that control characters do not reach a terminal. NULL when memory is short. */
+/* As JSON, so that control characters do not reach a terminal. */
 static const char *quote(struct dr_request *r, const char *name)
 {
     char text[256] = "";
@@ -374,7 +360,7 @@ static enum dr_code add_encoded_names(json_t *names, struct dr_err *err)
         }
         const int failed = json_array_append_new(names, json_string(encoded));
         if (failed != 0) {
-            return dr_fail_nomem(err);
+            return dr_fail_text(err);
         }
     }
     return DR_OK;
@@ -388,8 +374,8 @@ enum dr_code dr_redis_stats_resolve(struct dr_request *r, const struct dr_survey
     DR_AUTO(json) json_t *extra = NULL;
     enum dr_code rc = dr_json_parse("survey", text, strlen(text), &extra, err);
     json_t *servers = json_object_get(extra, "planned_on"); /* see adapters/redis/proof.c */
-    if (servers != NULL && json_object_set(r->json, "planned_on", servers) != 0) {
-        return dr_fail_nomem(err);
+    if (servers != NULL) {
+        DR_TRY(dr_json_set(r->json, "planned_on", json_incref(servers), err));
     }
     DR_TRY(rc);
     for (size_t i = 0; i < sizeof named / sizeof named[0]; i++) {

@@ -111,7 +111,7 @@ static void make_range_step(const void *arg, uint64_t k, struct dr_plan_step *st
         step->is_estimate_known = false;
     }
     if (!print_slice(&range, step->kind, !s->request->irreversible, &texts->query)) {
-        dr_walk_print_query(step, &range, &texts->query);
+        dr_walk_print_query(step, &range, texts);
     }
 }
 

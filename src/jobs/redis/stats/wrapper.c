@@ -18,7 +18,7 @@ static enum dr_code move_key(struct dr_jr *wrapper, const char *key, json_t *job
                        "%s.%s: has another value outside " DR_STATS_WRAPPER "; give it once",
                        wrapper->path, key);
     }
-    return json_object_set(job, key, (json_t *)inner) == 0 ? DR_OK : dr_fail_nomem(wrapper->err);
+    return dr_json_set(job, key, json_incref((json_t *)inner), wrapper->err);
 }
 
 enum dr_code dr_redis_stats_unwrap(json_t *job, const char *path, struct dr_err *err)

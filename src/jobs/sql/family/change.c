@@ -40,14 +40,11 @@ static void record(void *arg, const struct dr_value *value, uint32_t count)
     }
     dr_str_clear(&r->encoded);
     dr_values_encode(value, count, &r->encoded);
-    const void *copy =
-        r->encoded.is_short ? NULL : dr_arena_memdup(r->db.arena, r->encoded.data, r->encoded.len);
-    if (family_have(&r->db, copy != NULL && DR_ARRAY_GROW_IN(r->db.arena, f->item, f->item_count,
-                                                             f->item_room))) {
-        f->item[f->item_count++] = (struct dr_archive_item){
-            .key = "", .value = copy, .value_len = (uint32_t)r->encoded.len};
-        f->bytes += r->encoded.len;
-    }
+    const void *copy = dr_arena_memdup(r->db.arena, r->encoded.data, r->encoded.len);
+    DR_ARRAY_GROW_IN(r->db.arena, f->item, f->item_count, f->item_room);
+    f->item[f->item_count++] =
+        (struct dr_archive_item){.key = "", .value = copy, .value_len = (uint32_t)r->encoded.len};
+    f->bytes += r->encoded.len;
 }
 
 /* The changed tables are locked until the commit, so their definitions cannot change any more, and

@@ -37,9 +37,6 @@ void family_db_open(struct family_db *db, const char *url)
 {
     *db = (struct family_db){.sql = family_dialect_of(DR_SQL_SQLITE),
                              .arena = dr_arena_create(BLOCK_BYTES)};
-    if (!family_have(db, db->arena != NULL)) {
-        return;
-    }
     if (!dr_url_is_file(url)) {
         open_server(db, url);
         return;
@@ -110,42 +107,29 @@ enum dr_code family_result(struct family_db *db, struct dr_err *err)
 void *family_alloc(struct family_db *db, size_t count, size_t bytes_each)
 {
     void *memory = dr_arena_alloc(db->arena, count * bytes_each);
-    return family_have(db, memory != NULL) ? memset(memory, 0, count * bytes_each) : NULL;
-}
-
-static char *format(struct family_db *db, const char *fmt, va_list args)
-{
-    va_list again;
-    va_copy(again, args);
-    int length = vsnprintf(NULL, 0, fmt, again);
-    va_end(again);
-    char *text = length < 0 ? NULL : dr_malloc((size_t)length + 1);
-    if (family_have(db, text != NULL)) {
-        (void)vsnprintf(text, (size_t)length + 1, fmt, args);
-    }
-    return text;
+    return memset(memory, 0, count * bytes_each);
 }
 
 const char *family_text(struct family_db *db, const char *fmt, ...)
 {
     va_list args;
     va_start(args, fmt);
-    DR_AUTO(free) char *text = format(db, fmt, args);
+    DR_AUTO(free) char *text = dr_vasprintf(fmt, args);
     va_end(args);
-    const char *copy = text == NULL ? NULL : dr_arena_strdup(db->arena, text);
-    return family_have(db, copy != NULL) ? copy : "";
+    const char *copy = dr_arena_strdup(db->arena, text);
+    return copy;
 }
 
 const char *family_view(struct family_db *db, const struct dr_str *text)
 {
-    return family_have(db, !text->is_short) ? dr_str_text(text) : "";
+    return dr_str_text(text);
 }
 
 const char *family_take(struct family_db *db, struct dr_str *text)
 {
     const char *copy = dr_arena_strdup(db->arena, family_view(db, text));
     dr_str_fini(text);
-    return family_have(db, copy != NULL) ? copy : "";
+    return copy;
 }
 
 const char *family_quote(struct family_db *db, const char *name)
@@ -157,9 +141,8 @@ const char *family_quote(struct family_db *db, const char *name)
 
 void family_bind(struct family_db *db, const struct dr_value *value)
 {
-    if (family_have(db, DR_ARRAY_GROW(db->param, db->param_count, db->param_room))) {
-        db->param[db->param_count++] = *value;
-    }
+    DR_ARRAY_GROW(db->param, db->param_count, db->param_room);
+    db->param[db->param_count++] = *value;
 }
 
 struct reading {
@@ -210,7 +193,7 @@ static uint64_t run(struct family_db *db, struct reading *reading, const char *f
     enum dr_code rc;
     uint64_t affected = 0;
     uint32_t count = (uint32_t)db->param_count;
-    DR_AUTO(free) char *sql = family_is_connected(db) ? format(db, fmt, args) : NULL;
+    DR_AUTO(free) char *sql = family_is_connected(db) ? dr_vasprintf(fmt, args) : NULL;
     db->param_count = 0;
     if (sql != NULL && may_have_long_list(sql)) {
         tune_for_lists(db);

@@ -56,11 +56,11 @@ static inline bool family_ok(const struct family_db *db)
     return db->rc == DR_OK;
 }
 
-/* Notes a failed allocation unless `is_there`, which it returns. */
+/* Notes that JSON could not be built unless `is_there`, which it returns. */
 static inline bool family_have(struct family_db *db, bool is_there)
 {
     if (!is_there && family_ok(db)) {
-        db->rc = dr_fail_nomem(&db->err);
+        db->rc = dr_fail_text(&db->err);
     }
     return is_there;
 }
@@ -75,7 +75,7 @@ bool family_is_refusal(const struct family_db *db);
 enum dr_code family_result(struct family_db *db, struct dr_err *err);
 
 void *family_alloc(struct family_db *db, size_t count, size_t bytes_each); /* zeroed, or NULL */
-/* Texts are never NULL: "" when memory is short. */
+/* Texts are never NULL. */
 const char *family_text(struct family_db *db, const char *fmt, ...) DR_PRINTF(2, 3);
 const char *family_take(struct family_db *db, struct dr_str *text);       /* releases `text` */
 const char *family_view(struct family_db *db, const struct dr_str *text); /* borrows it */

@@ -153,9 +153,7 @@ static struct family_rows *group_of(struct family_db *db, struct closure *c, str
     if (*at == NULL) {
         *at = family_alloc(db, 1, sizeof **at);
     }
-    if (*at != NULL) {
-        (*at)->table = t;
-    }
+    (*at)->table = t;
     return *at;
 }
 

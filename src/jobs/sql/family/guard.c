@@ -52,7 +52,8 @@ static void guard_table(const struct family_model *m, const json_t *job,
         family_fail(db, DR_DENIED, "the user must be allowed to read all columns of %s", t->shown);
     }
     if (family_ok(db)) {
-        db->rc = dr_sql_obstacles(t->described, db->arena, &obstacles, &db->err);
+        dr_sql_obstacles(t->described, db->arena, &obstacles);
+        db->rc = DR_OK;
     }
     if (family_ok(db)) {
         db->rc = dr_sql_guard(obstacles, t->shown, &intent, &db->err);

@@ -57,10 +57,8 @@ void family_slices_choose(struct family_model *m, struct family_table *t)
     for (uint64_t n = m->slices.count; family_ok(db) && n-- > 0;) {
         enter_slice(m, t, n);
         char *rows = dr_asprintf("%s WHERE %s AND %s", t->quoted, t->seed, is_erasable);
-        if (family_have(db, rows != NULL)) {
-            t->chosen += set == NULL ? family_number(db, "SELECT count(*) FROM %s", rows)
-                                     : family_census_add(m, t, rows, n + 1 == m->slices.count);
-        }
+        t->chosen += set == NULL ? family_number(db, "SELECT count(*) FROM %s", rows)
+                                 : family_census_add(m, t, rows, n + 1 == m->slices.count);
         dr_free(rows);
         if (t->restorable.sql != NULL) {
             t->unrestorable += family_number(db, "SELECT count(*) FROM %s WHERE %s AND NOT %s",
@@ -172,9 +170,7 @@ static void take_handle(void *arg, const struct dr_value *value, uint32_t count)
     struct family_run *r = c->run;
     dr_str_clear(&r->encoded);
     dr_values_encode(value, count, &r->encoded);
-    const void *copy =
-        r->encoded.is_short ? NULL : dr_arena_memdup(r->db.arena, r->encoded.data, r->encoded.len);
-    family_have(&r->db, copy != NULL);
+    const void *copy = dr_arena_memdup(r->db.arena, r->encoded.data, r->encoded.len);
     c->item[c->count++] = (struct dr_archive_item){.key = c->position,
                                                    .value = copy,
                                                    .key_len = position_bytes(r),
@@ -251,9 +247,7 @@ void family_collect(struct family_run *r)
     family_slices_attach_stored(r);
     family_census_choose(r->model);
     struct collecting c = {.run = r, .item = dr_calloc(FAMILY_KEYS_PER_FRAME, sizeof *c.item)};
-    if (family_have(db, c.item != NULL)) {
-        write_keys(&c);
-    }
+    write_keys(&c);
     dr_free(c.item);
     dr_sqldb_unpin(db->server);
     dr_fault_mark("family.collected");
@@ -308,10 +302,8 @@ struct family_rows family_keys_next(struct family_run *r, uint64_t count_max)
          family_ok(db) && i < r->key_count && rows.count < count_max; i++) {
         uint32_t count = (uint32_t)rows.table->handle.count;
         struct dr_value *row = family_alloc(db, (size_t)count + 1, sizeof *row);
-        if (row != NULL) {
-            db->rc = dr_values_decode(r->key[i].value, r->key[i].value_len, row, count, &count,
-                                      &db->err);
-        }
+        db->rc =
+            dr_values_decode(r->key[i].value, r->key[i].value_len, row, count, &count, &db->err);
         family_rows_add(db, &rows, row);
     }
     return rows;

@@ -81,11 +81,8 @@ const struct family_layout *family_layout_of(struct family_model *m, struct fami
         struct dr_arena *scratch = db->arena;
         db->arena = m->arena;
         layout = family_alloc(db, 1, sizeof *layout);
-        if (layout != NULL) {
-            *layout =
-                (struct family_layout){.reset = reset, .is_whole = is_whole, .next = t->layouts};
-            fill(m, t, reset, is_whole, layout);
-        }
+        *layout = (struct family_layout){.reset = reset, .is_whole = is_whole, .next = t->layouts};
+        fill(m, t, reset, is_whole, layout);
         db->arena = scratch;
         t->layouts = family_ok(db) ? layout : t->layouts;
     }

@@ -68,10 +68,8 @@ static void add_reference(struct family_db *db, const struct family_section *s, 
         }
     }
     struct family_reference *added = family_alloc(db, 1, sizeof *added);
-    if (added != NULL) {
-        *added = ref;
-        *list = added;
-    }
+    *added = ref;
+    *list = added;
 }
 
 /* Format 1 does not name the key, so today's is used. */
@@ -83,7 +81,7 @@ static struct dr_sql_columns find_key(struct family_restorer *x, const struct dr
     }
     struct dr_sql_place place = family_place(x, shape);
     key.at = family_alloc(x->db, shape->column_count, sizeof *key.at);
-    if (place.table == NULL || key.at == NULL) {
+    if (place.table == NULL) {
         return key;
     }
     for (uint32_t k = 0; k < place.table->key.count; k++) {
@@ -209,7 +207,7 @@ static struct dr_sql_shape shape_of_parent(struct family_db *db, const json_t *l
         .schema = dr_json_get_text(end, "schema"),
         .table = dr_json_get_text(end, "table"),
         .column = family_alloc(db, json_array_size(names), sizeof *shape.column)};
-    for (size_t i = 0; shape.column != NULL && i < json_array_size(names); i++) {
+    for (size_t i = 0; i < json_array_size(names); i++) {
         shape.column[shape.column_count++].name = json_string_value(json_array_get(names, i));
     }
     return shape;

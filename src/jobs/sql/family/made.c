@@ -26,8 +26,8 @@ void family_made_look(struct family_restorer *x, const struct family_sections *a
         return;
     }
     for (struct family_section *s = all->at; s < all->at + all->count; s++) {
-        if (s->reset == NULL && s->shape.key.count > 0 && s->count > 0 &&
-            (s->before = family_alloc(x->db, s->count, sizeof *s->before)) != NULL) {
+        if (s->reset == NULL && s->shape.key.count > 0 && s->count > 0) {
+            s->before = family_alloc(x->db, s->count, sizeof *s->before);
             memcpy(s->before, s->row, s->count * sizeof *s->row);
             family_call_loader(x, &(struct dr_sql_part){&s->shape, s->before, s->count},
                                s->parents != NULL, false);

@@ -44,8 +44,9 @@ static void decode(struct family_db *db, const json_t *encoded, const struct dr_
     }
     db->rc = dr_value_from_json(encoded, db->arena, &bytes, &db->err);
     if (family_ok(db)) {
-        db->rc = dr_sql_row_decode(&(struct dr_sql_shape){.column_count = at->count}, bytes.data,
-                                   bytes.len, db->arena, &row, &db->err);
+        dr_sql_row_decode(&(struct dr_sql_shape){.column_count = at->count}, bytes.data, bytes.len,
+                          db->arena, &row);
+        db->rc = DR_OK;
     }
     if (row.value == NULL) {
         family_fail(db, DR_CORRUPT, "the original values in a frame of the archive cannot be read");

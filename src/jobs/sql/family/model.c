@@ -157,9 +157,6 @@ static void add_link(struct family_db *db, struct family_link link)
         }
     }
     *end = family_alloc(db, 1, sizeof link);
-    if (*end == NULL) {
-        return;
-    }
     link.next = link.next_up = NULL;
     **end = link;
     struct family_link **up = &link.child->links_up;
@@ -535,22 +532,20 @@ static struct family_model *create(struct family_db *db, const json_t *job, bool
     m->arena = dr_arena_create(BLOCK_BYTES);
     m->entries = json_array();
     m->qualified = json_object();
-    if (family_have(db, m->arena != NULL && m->entries != NULL)) {
-        db->arena = m->arena;
-        family_table_stamp_changing(m);
-        dr_sqldb_catalog_begin();
-        if (is_bare) {
-            read_schema(m);
-        } else {
-            family_model_expect(db, job);
-            expect_relations(m, json_object_get(job, "relations"));
-            seed(m, job);
-            follow(m, job);
-            family_heirs_describe(m, job);
-        }
-        dr_sqldb_catalog_end();
-        db->arena = scratch;
+    db->arena = m->arena;
+    family_table_stamp_changing(m);
+    dr_sqldb_catalog_begin();
+    if (is_bare) {
+        read_schema(m);
+    } else {
+        family_model_expect(db, job);
+        expect_relations(m, json_object_get(job, "relations"));
+        seed(m, job);
+        follow(m, job);
+        family_heirs_describe(m, job);
     }
+    dr_sqldb_catalog_end();
+    db->arena = scratch;
     if (!family_ok(db)) {
         family_model_destroy(m);
         return NULL;

@@ -272,7 +272,7 @@ void family_counts_set(struct family_db *db, struct family_counts *c, uint64_t h
 bool family_counts_add(struct family_db *db, struct family_counts *c,
                        uint64_t hash);                        /* true: it is new */
 void family_counts_clear(struct family_counts *c);            /* releases its memory */
-json_t *family_counts_to_json(const struct family_counts *c); /* NULL when memory is short */
+json_t *family_counts_to_json(const struct family_counts *c); /* NULL if a text is not UTF-8 */
 void family_counts_from_json(struct family_db *db, const json_t *list, struct family_counts *c);
 
 /* ---- rows.c ---- */

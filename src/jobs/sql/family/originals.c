@@ -70,7 +70,8 @@ static void take_original(void *arg, const struct dr_value *value, uint32_t coun
         o->bytes += value[k].type == DR_V_TEXT || value[k].type == DR_V_BLOB ? value[k].len : 0;
     }
     family_rows_copy(db, x->rows, value, count);
-    if (family_have(db, DR_ARRAY_GROW_IN(db->arena, o->at, o->count, o->room)) && family_ok(db)) {
+    DR_ARRAY_GROW_IN(db->arena, o->at, o->count, o->room);
+    if (family_ok(db)) {
         struct dr_value *row = x->rows->at[x->rows->count - 1];
         o->at[o->count++] =
             (struct family_original){.table = t, .handle = row, .was = row + handle_of(t)->count};
@@ -83,7 +84,7 @@ static struct family_rows **read_level(struct family_run *r, struct family_table
                                        const char *condition, struct family_rows **end)
 {
     struct family_rows *level = family_alloc(&r->db, 1, sizeof *level);
-    if (level == NULL || !family_has_own_key(t) || t->described->key.count == 0) {
+    if (!family_has_own_key(t) || t->described->key.count == 0) {
         return end;
     }
     level->table = t;
@@ -254,9 +255,6 @@ static json_t *encode(struct family_run *r, const struct dr_value *value, const 
     struct dr_str *bytes = &r->encoded;
     const uint32_t count = (uint32_t)json_array_size(positions);
     struct dr_value *some = family_alloc(&r->db, count, sizeof *some);
-    if (some == NULL) {
-        return NULL;
-    }
     for (uint32_t i = 0; i < count; i++) {
         some[i] = value[json_integer_value(json_array_get(positions, i))];
     }
@@ -274,8 +272,8 @@ static void add_group(struct family_run *r, const struct family_table *t, size_t
     bool is_single = t->links == NULL; /* a leaf, too, is mended together with its parents */
     for (size_t i = 0; i < o->count; i++) {
         if (o->at[i].table == t && o->at[i].is != NULL && o->at[i].is_deleted == is_deleted &&
-            (is_deleted || dr_value_compare(&o->at[i].was[column], &o->at[i].is[column]) != 0) &&
-            family_have(&r->db, DR_ARRAY_GROW_IN(r->db.arena, g.row, g.count, g.room))) {
+            (is_deleted || dr_value_compare(&o->at[i].was[column], &o->at[i].is[column]) != 0)) {
+            DR_ARRAY_GROW_IN(r->db.arena, g.row, g.count, g.room);
             g.row[g.count++] = &o->at[i];
         }
     }

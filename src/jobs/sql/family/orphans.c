@@ -133,7 +133,7 @@ static struct family_rows decode_handles(struct family_model *m, struct family_t
         db->rc = dr_values_decode(item[i].value, item[i].value_len, stored, shape->column_count,
                                   &found, &db->err);
         struct dr_value *row = family_alloc(db, t->handle.count, sizeof *row);
-        for (size_t k = 0; row != NULL && k < t->handle.count; k++) {
+        for (size_t k = 0; k < t->handle.count; k++) {
             row[k] = stored[position[k]];
         }
         family_rows_add(db, &rows, row);

@@ -43,7 +43,7 @@ static enum dr_code normalise_value(json_t *object, const char *key, const char 
     const json_t *value = json_object_get(object, key);
     if (json_is_integer(value)) {
         json_t *text = json_sprintf("%" JSON_INTEGER_FORMAT, json_integer_value(value));
-        return json_object_set_new(object, key, text) == 0 ? DR_OK : dr_fail_nomem(err);
+        return dr_json_set(object, key, text, err);
     }
     if (json_string_length(value) == 0 || json_string_length(value) > VALUE_BYTES_MAX) {
         return dr_fail(err, DR_INPUT,
@@ -98,7 +98,7 @@ static enum dr_code parse_tenant(struct dr_jr *jr, struct dr_request *r, struct 
     DR_TRY(dr_sql_purge_read_database(jr, r, err));
     r->json = json_deep_copy(jr->object);
     if (r->json == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     json_t *tenant = json_object_get(r->json, "tenant");
     (void)snprintf(path, sizeof path, "%.460s.tenant", jr->path);
@@ -160,25 +160,19 @@ enum dr_code dr_sql_family_parse(struct dr_jr *jr, struct dr_request *r, struct 
         (void)snprintf(path, sizeof path, "%.460s.relations[%zu]", jr->path, i);
         DR_TRY(check_relation(json_array_get(relations, i), path, err));
     }
-    if (json_object_set_new(r->json, "database", json_string(r->database)) != 0) {
-        return dr_fail_nomem(err);
-    }
+    DR_TRY(dr_json_set(r->json, "database", json_string(r->database), err));
     return DR_OK;
 }
 
 /* The configuration may protect any table that the job turns out to change. */
-static enum dr_code guard_names(struct dr_request *r, const json_t *names, struct dr_err *err)
+static void guard_names(struct dr_request *r, const json_t *names)
 {
     r->guarded = (struct dr_names){
         .name = dr_arena_alloc(r->arena, (json_array_size(names) + 1) * sizeof(char *))};
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = dr_arena_strdup(r->arena, json_string_value(json_array_get(names, i)));
-        if (name == NULL || r->guarded.name == NULL) {
-            return dr_fail_nomem(err);
-        }
         r->guarded.name[r->guarded.count++] = name;
     }
-    return DR_OK;
 }
 
 /* A row that is kept could be the child of an older one. */
@@ -205,11 +199,11 @@ enum dr_code dr_sql_family_resolve(struct dr_request *r, const struct dr_survey 
     DR_AUTO(json) json_t *extra = NULL;
     enum dr_code rc = dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err);
     json_t *moment = json_object_get(extra, "moment");
-    if (moment != NULL && json_object_set(r->json, "moment", moment) != 0) {
-        return dr_fail_nomem(err);
+    if (moment != NULL) {
+        DR_TRY(dr_json_set(r->json, "moment", json_incref(moment), err));
     }
     DR_TRY(rc);
-    DR_TRY(guard_names(r, json_object_get(extra, "names"), err));
+    guard_names(r, json_object_get(extra, "names"));
     DR_TRY(guard_newest(r, json_object_get(json_object_get(extra, "layout"), "tree"), err));
     return dr_sql_purge_resolve_fixed(r, s, err);
 }

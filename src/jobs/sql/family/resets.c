@@ -379,7 +379,7 @@ static void look_without_references(const struct undoing *u, struct dr_sql_row *
     const struct dr_sql_shape *whole = &u->section->shape;
     struct dr_sql_columns kept = {.at = family_alloc(u->db, whole->column_count, sizeof *kept.at)};
     struct dr_sql_row *narrow = family_alloc(u->db, count, sizeof *narrow);
-    if (kept.at == NULL || narrow == NULL) {
+    if (kept.at == NULL) {
         return;
     }
     for (uint32_t k = 0; k < whole->column_count; k++) {

@@ -10,7 +10,6 @@ void family_restorer_init(struct family_restorer *x, struct family_db *db,
     if (family_ok(db)) {
         x->loader = dr_sql_loader_create(db->server);
         x->reset_columns = json_object();
-        family_have(db, x->loader != NULL && x->reset_columns != NULL);
     }
 }
 
@@ -32,7 +31,7 @@ static const char **columns_of(struct family_db *db, const json_t *end)
 {
     const json_t *names = json_object_get(end, "columns");
     const char **name = family_alloc(db, json_array_size(names), sizeof *name);
-    for (size_t i = 0; name != NULL && i < json_array_size(names); i++) {
+    for (size_t i = 0; i < json_array_size(names); i++) {
         name[i] = json_string_value(json_array_get(names, i));
     }
     return name;
@@ -43,7 +42,7 @@ static void add_relations(struct family_restorer *x, struct dr_sql_load *request
 {
     struct dr_sql_foreign_key *k = family_alloc(x->db, json_array_size(x->links), sizeof *k);
     request->relation = k;
-    for (size_t i = 0; k != NULL && i < json_array_size(x->links); i++) {
+    for (size_t i = 0; i < json_array_size(x->links); i++) {
         const json_t *link = json_array_get(x->links, i);
         const json_t *child = json_object_get(link, "child");
         const json_t *parent = json_object_get(link, "parent");
@@ -73,7 +72,7 @@ static void load(struct family_restorer *x, const struct family_sections *group,
                                   .is_rehearsal = x->earlier == NULL,
                                   .earlier = x->earlier,
                                   .had_triggers = x->had_triggers};
-    for (size_t i = group->count; request.part != NULL && i-- > 0;) {
+    for (size_t i = group->count; i-- > 0;) {
         const struct family_section *s = &group->at[i];
         request.purged = s->children != NULL ? x->purged : request.purged;
         request.part[request.part_count++] =
@@ -111,7 +110,7 @@ void family_restore_list(struct family_restorer *x, const struct family_section 
             row->value == NULL ? "null" : dr_sql_row_key(&keyed, row->value, x->db->arena);
     }
     DR_AUTO(json) json_t *marks = json_array();
-    if (family_have(x->db, marks != NULL && row->reject.key != NULL)) {
+    if (family_have(x->db, row->reject.key != NULL)) {
         if (s->reset == NULL) {
             family_lose(x, s, row, marks);
         }

@@ -14,8 +14,8 @@ enum { NUMBER_BYTES = 32 };
 
 void family_rows_add(struct family_db *db, struct family_rows *rows, struct dr_value *row)
 {
-    if (family_ok(db) &&
-        family_have(db, DR_ARRAY_GROW_IN(db->arena, rows->at, rows->count, rows->room))) {
+    if (family_ok(db)) {
+        DR_ARRAY_GROW_IN(db->arena, rows->at, rows->count, rows->room);
         rows->at[rows->count++] = row;
     }
 }
@@ -24,7 +24,7 @@ void family_rows_copy(struct family_db *db, struct family_rows *rows, const stru
                       uint32_t count)
 {
     struct dr_value *row = family_alloc(db, count, sizeof *row);
-    for (uint32_t i = 0; row != NULL && i < count; i++) {
+    for (uint32_t i = 0; i < count; i++) {
         char *bytes = dr_value_has_bytes(&value[i]) ? family_alloc(db, value[i].len + 1, 1) : NULL;
         if (bytes != NULL && value[i].len > 0) {
             memcpy(bytes, value[i].data, value[i].len);

@@ -17,7 +17,7 @@ static enum dr_code open_runner(const struct dr_context *context, struct dr_stor
         return dr_fail(err, DR_INPUT, "this kind of operation needs an SQL database");
     }
     *impl_out = dr_calloc(1, sizeof(struct family_run));
-    return *impl_out == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 static void end_step(void *impl)

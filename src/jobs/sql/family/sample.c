@@ -18,7 +18,7 @@ static void take_row(void *arg, const struct dr_value *value, uint32_t count)
     struct reading *r = arg;
     dr_str_clear(&r->encoded);
     dr_values_encode(value, count, &r->encoded);
-    if (family_have(r->db, !r->encoded.is_short) && family_ok(r->db)) {
+    if (family_ok(r->db)) {
         r->db->rc = dr_batch_add(r->batch, "", 0, r->encoded.data, r->encoded.len, &r->db->err);
     }
 }
@@ -54,7 +54,7 @@ static void add_table(struct family_model *m, struct family_table *t, uint64_t c
     }
     json_t *schema = dr_sql_schema_json(db->server, json_pack("[O]", layout->entry));
     DR_AUTO(free) char *text = schema == NULL ? NULL : dr_json_text_in_order(schema);
-    db->rc = text == NULL ? dr_fail_nomem(&db->err) : dr_batch_create(&r.batch, &db->err);
+    db->rc = text == NULL ? dr_fail_text(&db->err) : dr_batch_create(&r.batch, &db->err);
     read_chosen(m, t, layout->reads, count, &r);
     if (family_ok(db) && r.batch != NULL) {
         r.batch->schema = text;

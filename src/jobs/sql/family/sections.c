@@ -12,7 +12,7 @@ static void parse_names(struct family_db *db, const json_t *described, struct dr
     shape->schema = dr_json_get_text(described, "schema");
     shape->table = dr_json_get_text(described, "table");
     shape->column = family_alloc(db, json_array_size(names), sizeof *shape->column);
-    for (size_t i = 0; shape->column != NULL && i < json_array_size(names); i++) {
+    for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
         shape->column[shape->column_count++] =
             (struct dr_sql_column){.name = name == NULL ? "" : name,
@@ -65,8 +65,8 @@ void family_sections_fill(struct family_db *db, struct family_sections *all,
         s->first_item = i == 0 ? 0 : s[-1].first_item + s[-1].count;
         s->row = family_alloc(db, s->count, sizeof *s->row);
         for (size_t k = 0; s->row != NULL && family_ok(db) && k < s->count; k++, item++) {
-            db->rc = dr_sql_row_decode(&s->shape, item->value, item->value_len, db->arena,
-                                       &s->row[k], &db->err);
+            dr_sql_row_decode(&s->shape, item->value, item->value_len, db->arena, &s->row[k]);
+            db->rc = DR_OK;
         }
     }
     all->count = family_ok(db) ? all->count : 0;
@@ -91,7 +91,7 @@ struct dr_sql_shape family_shape_narrow(struct family_db *db, const struct dr_sq
     shape.column_count = kept->count;
     shape.column = family_alloc(db, kept->count, sizeof *shape.column);
     shape.key.at = family_alloc(db, whole->key.count, sizeof *shape.key.at);
-    for (uint32_t k = 0; shape.column != NULL && shape.key.at != NULL && k < kept->count; k++) {
+    for (uint32_t k = 0; shape.column != NULL && k < kept->count; k++) {
         shape.column[k] = whole->column[kept->at[k]];
         for (uint32_t i = 0; i < whole->key.count; i++) {
             shape.key.at[i] = whole->key.at[i] == kept->at[k] ? k : shape.key.at[i];
@@ -104,7 +104,7 @@ const struct dr_value *family_row_narrow(struct family_db *db, const struct dr_v
                                          const struct dr_sql_columns *kept)
 {
     struct dr_value *value = family_alloc(db, kept->count, sizeof *value);
-    for (uint32_t k = 0; value != NULL && k < kept->count; k++) {
+    for (uint32_t k = 0; k < kept->count; k++) {
         value[k] = whole[kept->at[k]];
     }
     return value;

@@ -184,7 +184,7 @@ static enum dr_code survey_table(struct dr_store *store, json_t *job, struct dr_
     DR_AUTO(json) json_t *extra = NULL;
     DR_AUTO(free) char *spec = dr_json_text(job);
     if (spec == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     DR_TRY(dr_store_survey_spec(store, spec, out, err));
     if ((*out)->extra != NULL) {
@@ -195,20 +195,15 @@ static enum dr_code survey_table(struct dr_store *store, json_t *job, struct dr_
         return dr_fail(err, DR_REFUSED, "%s is not a table with a primary key",
                        dr_json_get_text(job, "table"));
     }
-    if (json_object_set(job, "moment", moment) != 0) {
-        return dr_fail_nomem(err);
-    }
+    DR_TRY(dr_json_set(job, "moment", json_incref(moment), err));
     return DR_OK;
 }
 
 static enum dr_code create_survey(struct dr_survey **out, struct dr_err *err)
 {
     *out = dr_calloc(1, sizeof **out);
-    if (*out == NULL) {
-        return dr_fail_nomem(err);
-    }
     (*out)->arena = dr_arena_create(BLOCK_BYTES);
-    return (*out)->arena == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 void family_survey_keep(struct family_db *db, json_t *extra, struct dr_survey *s)
@@ -234,7 +229,7 @@ enum dr_code family_survey_end(struct family_run *r, struct dr_err *err)
 static void list_hidden(const struct family_model *m, struct dr_survey *s)
 {
     s->collection = dr_arena_alloc(s->arena, (m->order_count + 1) * sizeof *s->collection);
-    for (size_t i = 0; family_have(m->db, s->collection != NULL) && i < m->order_count; i++) {
+    for (size_t i = 0; i < m->order_count; i++) {
         const struct family_table *t = m->order[i];
         if (t->described->sight != DR_SEES_ALL) {
             struct dr_collection *c = &s->collection[s->collection_count++];
@@ -242,7 +237,6 @@ static void list_hidden(const struct family_model *m, struct dr_survey *s)
                 .name = dr_arena_strdup(s->arena, t->shown),
                 .rows_total = family_number(m->db, "SELECT 1 FROM %s LIMIT 1", t->quoted),
                 .sight = t->described->sight};
-            family_have(m->db, c->name != NULL);
         }
     }
 }

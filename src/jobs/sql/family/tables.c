@@ -30,8 +30,8 @@ bool family_columns_start_with(const struct family_columns *list,
 
 void family_columns_add(struct family_db *db, struct family_columns *list, struct family_column *c)
 {
-    if (c != NULL &&
-        family_have(db, DR_ARRAY_GROW_IN(db->arena, list->at, list->count, list->room))) {
+    if (c != NULL) {
+        DR_ARRAY_GROW_IN(db->arena, list->at, list->count, list->room);
         list->text =
             list->count == 0 ? c->quoted : family_text(db, "%s, %s", list->text, c->quoted);
         list->at[list->count++] = c;
@@ -198,7 +198,7 @@ static struct family_table *add_table(struct family_model *m, struct dr_sql_tabl
     const char *name = described->listed_name;
     struct family_table *t = family_alloc(db, 1, sizeof *t);
     struct family_column *column = family_alloc(db, described->column_count + 1, sizeof *column);
-    if (t == NULL || column == NULL || m->table_count == FAMILY_TABLES_MAX) {
+    if (m->table_count == FAMILY_TABLES_MAX) {
         family_fail(db, DR_REFUSED, "the job reaches more than %d tables", FAMILY_TABLES_MAX);
         return NULL;
     }

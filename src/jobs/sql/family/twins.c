@@ -20,7 +20,7 @@ static uint64_t *hash_rows(struct family_restorer *x, const struct family_sectio
     }
     const struct dr_sql_place place = family_place(x, &s->shape);
     uint64_t *hash = family_alloc(x->db, s->count, sizeof *hash);
-    for (size_t i = 0; hash != NULL && i < s->count; i++) {
+    for (size_t i = 0; i < s->count; i++) {
         hash[i] = s->identity.salt;
         for (uint32_t k = 0; s->row[i].value != NULL && k < s->shape.column_count; k++) {
             if (!s->shape.column[k].is_rowid && (place.table == NULL || place.column[k] != NULL)) {

@@ -38,9 +38,7 @@ static void list_row(void *arg, const struct family_section *s, const struct dr_
     struct family_run *r = arg;
     json_t *more = s->reset != NULL ? json_pack("{s:b}", "reference", true)
                                     : json_pack("{s:O*}", "hashes", marks);
-    if (family_have(&r->db, more != NULL)) {
-        dr_undo_list_with(r->env->undo, r->walk.position, s->shown, reject, more);
-    }
+    dr_undo_list_with(r->env->undo, r->walk.position, s->shown, reject, more);
     json_decref(more);
     r->walk.rejected[dr_reject_fate(reject->cause)]++;
 }
@@ -523,7 +521,6 @@ void family_undo_open(struct family_run *r)
     r->restorer.list = list_row;
     r->restorer.arg = r;
     r->restorer.earlier = json_object();
-    family_have(db, r->restorer.earlier != NULL);
     if (family_ok(db) && is_writing(r) && !is_restore) {
         db->rc = dr_certificate_withdraw(r->env->queue, r->lease->op_id, &db->err);
     }

@@ -176,8 +176,8 @@ enum dr_code dr_sql_family_resolve_linked(struct dr_request *r, const struct dr_
         s->extra == NULL ? DR_OK : dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err);
     json_t *linked = json_object_get(extra, DR_LINKED_TABLES);
     (void)json_object_del(r->json, DR_LINKED_TABLES);
-    if (linked != NULL && json_object_set(r->json, DR_LINKED_TABLES, linked) != 0) {
-        return dr_fail_nomem(err);
+    if (linked != NULL) {
+        DR_TRY(dr_json_set(r->json, DR_LINKED_TABLES, json_incref(linked), err));
     }
     return rc;
 }

@@ -47,9 +47,7 @@ static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
     }
     dr_sqldb_close(db);
     DR_TRY(rc);
-    if (json_object_set_new(r->json, "unmasked", json_string(m->survey.unmasked)) != 0) {
-        return dr_fail_nomem(err);
-    }
+    DR_TRY(dr_json_set(r->json, "unmasked", json_string(m->survey.unmasked), err));
     return dr_sql_purge_survey(r, store, out, err);
 }
 
@@ -58,10 +56,13 @@ static enum dr_code resolve(struct dr_request *r, const struct dr_survey *s, str
     const struct sql_mask *m = r->details;
     r->mask = dr_masks_text(&m->survey.masks, r->arena);
     if (r->mask == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     DR_TRY(dr_sql_purge_resolve(r, s, err));
-    return m->survey.warning != NULL ? dr_request_warn(r, err, "%s", m->survey.warning) : DR_OK;
+    if (m->survey.warning != NULL) {
+        dr_request_warn(r, err, "%s", m->survey.warning);
+    }
+    return DR_OK;
 }
 
 static enum dr_code plan(struct dr_plan *p, struct dr_err *err)

@@ -101,9 +101,7 @@ enum dr_code dr_sql_purge_find_oldest(const struct dr_request *r, const struct d
     struct dr_purge_spec due = {.where = p->fixed.why != NULL ? p->fixed.chosen
                                                               : dr_json_get_text(moment, "where"),
                                 .unmasked = dr_json_get_text(r->json, "unmasked")};
-    if (dr_purge_spec_narrow(&due, r->arena, err) != DR_OK) {
-        return DR_NOMEM;
-    }
+    dr_purge_spec_narrow(&due, r->arena);
     const struct visit v = {
         .request = r, .where = due.where, .zone = zone == NULL ? NULL : dr_purge_zone(zone)};
     return p->age.condition == NULL || v.where == NULL || s->collection_count == 0 ||

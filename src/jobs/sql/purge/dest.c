@@ -49,7 +49,7 @@ enum dr_code dr_sql_purge_read_dest(struct dr_jr *jr, struct dr_request *r, stru
     p->move.may_split = to->table != NULL;
     to->table = to->table != NULL ? to->table : p->table;
     to->url = dr_arena_strdup(r->arena, text);
-    return to->url == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 enum dr_code dr_sql_purge_guard_dest(const struct dr_request *r, struct dr_err *err)
@@ -78,7 +78,7 @@ enum dr_code dr_sql_purge_survey(const struct dr_request *r, struct dr_store *st
     DR_AUTO(json) json_t *job = dr_sql_purge_first_spec(r);
     DR_AUTO(free) char *spec = job == NULL ? NULL : dr_json_text(job);
     if (spec == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     DR_TRY(dr_store_survey_spec(store, spec, out, err));
     /* The plan says what is wrong with a missing table or a view. */

@@ -51,7 +51,7 @@ enum dr_code dr_sql_purge_read_list(struct dr_jr *jr, struct dr_request *r, stru
     }
     p->list = keys;
     r->slices = dr_spool_create();
-    return r->slices == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 /* ---- the survey ---- */
@@ -127,7 +127,7 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
         json_object_get(moment, "written_where"), "sight", json_object_get(moment, "sight"));
     if (fixed == NULL || json_object_clear(moment) != 0 ||
         json_object_update_new(moment, fixed) != 0) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     c->rows_matched = p->fixed.rows;
     c->selected = p->fixed.extent;
@@ -150,7 +150,7 @@ static enum dr_code make_spec(const struct dr_request *r, json_t *moment, bool n
     enum dr_code rc = dr_spool_read(r->slices, n, &slice, err);
     dr_json_put(&job, "slice", json_string(slice));
     *out = job == NULL ? NULL : dr_json_text(job);
-    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
 }
 
 /* A scan leaves out the rows that others refer to. */
@@ -200,7 +200,7 @@ static enum dr_code count_referenced(const struct dr_request *r, struct dr_store
     return rc != DR_OK ||
                    json_object_set_new(references, "rows", json_integer((json_int_t)rows)) == 0
                ? rc
-               : dr_fail_nomem(err);
+               : dr_fail_text(err);
 }
 
 /* The fixed keys include held rows, whose hold may be released before the run. */
@@ -274,7 +274,7 @@ static enum dr_code describe_fixed(const struct dr_request *r, struct dr_store *
     }
     DR_AUTO(free) char *text = extra == NULL ? NULL : dr_json_text(extra);
     s->extra = text == NULL ? NULL : dr_arena_strdup(s->arena, text);
-    return rc == DR_OK && s->extra == NULL ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && s->extra == NULL ? dr_fail_text(err) : rc;
 }
 
 /* The keys of one shard cannot stand for the table, so an expression that needs them is refused. */
@@ -345,13 +345,14 @@ enum dr_code dr_sql_purge_resolve_fixed(struct dr_request *r, const struct dr_su
                                   : NULL};
     enum dr_code rc = dr_sql_purge_find_oldest(r, s, err);
     for (size_t i = 0; rc == DR_OK && i < sizeof warnings / sizeof warnings[0]; i++) {
-        rc = warnings[i] == NULL ? DR_OK : dr_request_warn(r, err, "%s", warnings[i]);
+        if (warnings[i] != NULL) {
+            dr_request_warn(r, err, "%s", warnings[i]);
+        }
     }
     if (rc == DR_OK && r->mask == NULL && p->where == NULL && r->age == NULL &&
         p->fixed.rows < p->fixed.listed) {
-        rc = dr_request_warn(r, err,
-                             "%" PRIu64 " listed values of %s have found only %" PRIu64 " rows",
-                             p->fixed.listed, p->fixed.list_columns, p->fixed.rows);
+        dr_request_warn(r, err, "%" PRIu64 " listed values of %s have found only %" PRIu64 " rows",
+                        p->fixed.listed, p->fixed.list_columns, p->fixed.rows);
     }
     int bad = 0;
     (void)json_object_del(r->json, "slices"); /* of a stored job that is planned again */
@@ -365,7 +366,7 @@ enum dr_code dr_sql_purge_resolve_fixed(struct dr_request *r, const struct dr_su
         bad |= json_object_set_new(r->json, "list_hash",
                                    json_sprintf("%016" PRIx64, p->fixed.list_hash));
     }
-    return rc == DR_OK && bad != 0 ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && bad != 0 ? dr_fail_text(err) : rc;
 }
 
 void dr_sql_purge_tell_selection(struct dr_plan *plan)

@@ -55,7 +55,7 @@ enum dr_code dr_sql_purge_find_oldest(const struct dr_request *r, const struct d
 
 /* fixed.c: a list of keys, and keys that the plan fixes. */
 enum dr_code dr_sql_purge_read_list(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
-/* The job for the store's survey of the expression. NULL when memory is short. */
+/* The job for the store's survey of the expression. NULL if a text is not UTF-8. */
 json_t *dr_sql_purge_first_spec(const struct dr_request *r);
 /* After that survey, fixes the keys if necessary. It then fills r->slices, and changes `moment` and
  * the count in `c`. The caller says in `s` what else the purge changes. */

@@ -71,7 +71,7 @@ static enum dr_code add_columns(const char *option, const char *text, json_t *li
             return dr_fail(err, DR_USAGE, "--%s: an empty name in \"%.80s\"", option, text);
         }
         if (json_array_append_new(list, json_stringn(at, bytes)) != 0) {
-            return dr_fail(err, DR_INPUT, "--%s: not valid UTF-8, or out of memory", option);
+            return dr_fail(err, DR_INPUT, "--%s: not valid UTF-8", option);
         }
         if (at[bytes] == '\0') {
             return DR_OK;
@@ -85,9 +85,7 @@ static enum dr_code load_keys(const char *path, json_t *job, struct dr_err *err)
 {
     DR_AUTO(free) char *text = NULL;
     DR_TRY(dr_draft_load_list(path, &text, err));
-    if (json_object_set_new(job, "keys", dr_csv_text_json(text)) != 0) {
-        return dr_fail_nomem(err);
-    }
+    DR_TRY(dr_json_set(job, "keys", dr_csv_text_json(text), err));
     return DR_OK;
 }
 
@@ -105,9 +103,8 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
     if (list == NULL && json_object_get(d->job, "keys_columns") != NULL) {
         return dr_fail(err, DR_USAGE, "--keys-column needs --keys-from");
     }
-    if (json_object_get(d->job, "store") == NULL &&
-        json_object_set_new(d->job, "store", json_string(DR_SHARDED_URL)) != 0) {
-        return dr_fail_nomem(err);
+    if (json_object_get(d->job, "store") == NULL) {
+        DR_TRY(dr_json_set(d->job, "store", json_string(DR_SHARDED_URL), err));
     }
     const char *option = json_object_get(d->given, "key") != NULL ? "key" : "order-by";
     const json_t *values = json_object_get(d->given, option);
@@ -119,9 +116,7 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
         return DR_OK;
     }
     json_t *columns = json_array();
-    if (json_object_set_new(d->job, "key", columns) != 0) {
-        return dr_fail_nomem(err);
-    }
+    DR_TRY(dr_json_set(d->job, "key", columns, err));
     for (size_t i = 0; i < json_array_size(values); i++) {
         DR_TRY(add_columns(option, json_string_value(json_array_get(values, i)), columns, err));
     }

@@ -24,15 +24,16 @@ static uint64_t add_step(struct dr_plan *p, struct dr_walk *w, const json_t *fou
     const char *name = dr_json_get_text(partition, "name");
     struct dr_plan_step step = dr_walk_step(p, DR_STEP_ERASE, DR_STAGE_PREPARE);
     struct dr_range range = w->range;
-    struct dr_str query = {0};
+    struct dr_step_texts texts = {0};
     range.node = w->chunk->node;
     range.is_spec_of_request = true;
     range.partition = dr_plan_json_text(p, json_incref(partition));
     step.node = range.node;
     step.estimated = dr_json_get_count(found, "rows");
     step.title = dr_plan_text(p, "drop partition %s of %s on %s", name, p->target, range.node);
-    dr_walk_print_query(&step, &range, &query);
-    step.query = dr_plan_take_text(p, &query);
+    dr_walk_print_query(&step, &range, &texts);
+    p->has_failed |= texts.has_failed;
+    step.query = dr_plan_take_text(p, &texts.query);
     (void)dr_plan_add_steps(p,
                             &(struct dr_step_source){.count = 1, .step = step, .part = &w->part});
     dr_str_addf(names, "%s%s (%s rows)", names->len > 0 ? ", " : "", name,
@@ -59,7 +60,7 @@ bool dr_sql_purge_plan_partitions(struct dr_plan *p, struct dr_walk *w)
     const json_t *kept = json_object_get(survey, "kept");
     struct dr_chunk *rest = dr_plan_alloc(p, sizeof *rest);
     struct dr_str names = {0};
-    if (!dr_sql_purge_of(p->request)->drops_partitions || rest == NULL) {
+    if (!dr_sql_purge_of(p->request)->drops_partitions) {
         return false;
     }
     *rest = *w->chunk;

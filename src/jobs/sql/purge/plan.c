@@ -502,9 +502,6 @@ enum dr_code dr_sql_purge_plan(struct dr_plan *p, struct dr_err *err)
                        "%s: there is no such table; check \"database\" and \"table\"", p->target);
     }
     struct dr_walk *w = dr_plan_alloc(p, sizeof *w);
-    if (w == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(read_facts(p, &f, err));
     if (c->shard_of != NULL && wants(p)->mode == DR_SQL_ROWS) { /* for engine/undo/shard.h */
         p->facts = json_pack("{s:s}", "sharded_table", c->shard_of);

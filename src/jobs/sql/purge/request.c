@@ -45,8 +45,7 @@ static enum dr_code default_database(const struct dr_jr *jr, struct dr_request *
             dr_fail(err, DR_INPUT, "%s.database: missing, and the URL names none either", jr->path);
     } else if (rc == DR_OK) {
         r->database = dr_arena_strdup(r->arena, name);
-        rc = r->database == NULL ? dr_fail_nomem(err)
-                                 : dr_request_check_name("job.store", r->database, err);
+        rc = dr_request_check_name("job.store", r->database, err);
     }
     dr_sqldb_url_fini(&url);
     return rc;
@@ -89,7 +88,7 @@ static enum dr_code read_where(struct dr_jr *jr, struct dr_request *r, struct dr
         rc = DR_OK;
     }
     p->where = rc == DR_OK ? dr_arena_strdup(r->arena, text) : NULL;
-    return rc == DR_OK && p->where == NULL ? dr_fail_nomem(err) : rc;
+    return rc;
 }
 
 static enum dr_code read_key(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
@@ -109,7 +108,7 @@ static enum dr_code read_key(struct dr_jr *jr, struct dr_request *r, struct dr_e
         enum dr_code rc = dr_request_check_name(where, name, err);
         p->key[i] = rc == DR_OK ? dr_arena_strdup(r->arena, name) : NULL;
         if (p->key[i] == NULL) {
-            return rc == DR_OK ? dr_fail_nomem(err) : rc;
+            return rc == DR_OK ? dr_fail_text(err) : rc;
         }
         p->key_count++;
     }
@@ -140,9 +139,9 @@ static enum dr_code read_zone(struct dr_jr *jr, struct dr_request *r, struct dr_
     if (has_prefix && offset[0] == '\0') {
         zone = json_string("UTC");
     } else {
-        bool is_short = offset[0] != '\0' && strcspn(offset + 1, ":") == 1;
-        (void)snprintf(padded, sizeof padded, "%c0%.8s", offset[0], is_short ? offset + 1 : "");
-        if (!dr_parse_utc_offset(is_short ? padded : offset, &seconds)) {
+        bool lacks_zero = offset[0] != '\0' && strcspn(offset + 1, ":") == 1;
+        (void)snprintf(padded, sizeof padded, "%c0%.8s", offset[0], lacks_zero ? offset + 1 : "");
+        if (!dr_parse_utc_offset(lacks_zero ? padded : offset, &seconds)) {
             return dr_fail(
                 err, DR_INPUT,
                 "%s.where_timezone: expected a zone such as Europe/Berlin, UTC or +05:30",
@@ -151,7 +150,7 @@ static enum dr_code read_zone(struct dr_jr *jr, struct dr_request *r, struct dr_
         zone = json_sprintf("%c%02d:%02d", seconds < 0 ? '-' : '+', abs(seconds) / 3600,
                             abs(seconds) / 60 % 60);
     }
-    return json_object_set_new(r->json, "where_timezone", zone) == 0 ? DR_OK : dr_fail_nomem(err);
+    return dr_json_set(r->json, "where_timezone", zone, err);
 }
 
 static bool parse_hold(const json_t *hold, uint64_t *ms_out)
@@ -252,9 +251,6 @@ static enum dr_code take_replicas(struct dr_jr *jr, struct dr_request *r, struct
         }
     }
     const char *joined = rc == DR_OK ? dr_arena_strdup(r->arena, dr_str_text(&url)) : NULL;
-    if (rc == DR_OK && (url.is_short || joined == NULL)) {
-        rc = dr_fail_nomem(err);
-    }
     r->store_url = rc == DR_OK ? joined : r->store_url;
     return rc;
 }
@@ -267,27 +263,25 @@ static enum dr_code normalise(const struct dr_jr *jr, struct dr_request *r, stru
     r->json = json_deep_copy(shallow);
     json_decref(shallow);
     if (r->json == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     if (strcmp(dr_json_get_text(r->json, "store"), DR_SHARDED_URL) == 0 &&
         json_object_set_new(r->json, "store", json_string(r->store_url)) != 0) { /* its front */
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     /* Without a database the adapter would read "a.b" as table b of schema a. */
-    if (strchr(dr_sql_purge_of(r)->table, '.') != NULL &&
-        json_object_set_new(r->json, "database", json_string(r->database)) != 0) {
-        return dr_fail_nomem(err);
+    if (strchr(dr_sql_purge_of(r)->table, '.') != NULL) {
+        DR_TRY(dr_json_set(r->json, "database", json_string(r->database), err));
     }
     /* TRUNCATE and DROP need no key. */
-    if (dr_sql_purge_of(r)->mode != DR_SQL_ROWS &&
-        json_object_set_new(r->json, "allow_no_key", json_true()) != 0) {
-        return dr_fail_nomem(err);
+    if (dr_sql_purge_of(r)->mode != DR_SQL_ROWS) {
+        DR_TRY(dr_json_set(r->json, "allow_no_key", json_true(), err));
     }
     if (dr_sql_purge_of(r)->hold_until == 0) {
         return DR_OK;
     }
     json_t *until = json_integer(dr_sql_purge_of(r)->hold_until);
-    return json_object_set_new(r->json, "hold_until", until) == 0 ? DR_OK : dr_fail_nomem(err);
+    return dr_json_set(r->json, "hold_until", until, err);
 }
 
 enum dr_code dr_sql_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
@@ -313,7 +307,7 @@ enum dr_code dr_sql_purge_parse(struct dr_jr *jr, struct dr_request *r, struct d
     DR_TRY(check_table(jr, p, err));
     p->has_database = json_object_get(jr->object, "database") != NULL;
     DR_TRY(dr_sql_purge_read_database(jr, r, err));
-    DR_TRY(dr_request_set_collection(r, &p->table, err));
+    dr_request_set_collection(r, &p->table);
     DR_TRY(dr_sql_purge_read_list(jr, r, err));
     DR_TRY(dr_sql_purge_read_age(jr, r, err));
     DR_TRY(read_where(jr, r, err));
@@ -357,7 +351,7 @@ enum dr_code dr_sql_purge_resolve(struct dr_request *r, const struct dr_survey *
         json_t *value = json_object_get(extra, taken[i]);
         if ((json_array_size(value) > 0 || json_is_object(value)) &&
             json_object_set(r->json, taken[i], value) != 0) {
-            rc = dr_fail_nomem(err);
+            rc = dr_fail_text(err);
         }
     }
     json_decref(extra);
@@ -367,13 +361,12 @@ enum dr_code dr_sql_purge_resolve(struct dr_request *r, const struct dr_survey *
     if (to->schema != NULL &&
         (json_object_set_new(r->json, "dest_database", json_string(to->schema)) != 0 ||
          json_object_set_new(r->json, "dest_table", json_string(to->table)) != 0)) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     const char *identity = dr_sql_purge_of(r)->move.identity;
     json_t *moment = json_object_get(r->json, "moment");
-    if (identity != NULL && moment != NULL &&
-        json_object_set_new(moment, "dest_identity", json_string(identity)) != 0) {
-        return dr_fail_nomem(err);
+    if (identity != NULL && moment != NULL) {
+        DR_TRY(dr_json_set(moment, "dest_identity", json_string(identity), err));
     }
     return DR_OK;
 }

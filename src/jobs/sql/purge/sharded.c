@@ -26,7 +26,7 @@ enum dr_code dr_sql_purge_read_sharded(const struct dr_jr *jr, struct dr_request
     r->store_url = front == NULL ? r->store_url : dr_arena_strdup(r->arena, front);
     json_decref(map);
     if (r->store_url == NULL) {
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     for (size_t i = 0; dr_sql_purge_is_sharded(r) && i < sizeof refused / sizeof refused[0]; i++) {
         const json_t *value = json_object_get(jr->object, refused[i]);

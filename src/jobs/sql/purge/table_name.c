@@ -30,12 +30,10 @@ static enum dr_code split(struct dr_request *r, const char *dot, struct dr_err *
         p->move.dest.table = dot + 1;
     }
     p->table = dot + 1;
-    if (r->database == NULL ||
-        json_object_set_new(r->json, "database", json_string(r->database)) != 0 ||
-        json_object_set_new(r->json, "table", json_string(p->table)) != 0) {
-        return dr_fail_nomem(err);
-    }
-    return dr_request_set_collection(r, &p->table, err);
+    DR_TRY(dr_json_set(r->json, "database", json_string(r->database), err));
+    DR_TRY(dr_json_set(r->json, "table", json_string(p->table), err));
+    dr_request_set_collection(r, &p->table);
+    return DR_OK;
 }
 
 /* MariaDB denies access to a missing table unless the login has rights on its whole database. */

@@ -130,27 +130,19 @@ uint64_t dr_fault_store_calls(const char *url, const char *op)
 static enum dr_code count_call(const char *url, enum fault_op op, uint64_t *nth_out,
                                uint64_t *nth_any_out, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     (void)pthread_mutex_lock(&counts_mutex);
     struct fault_counts *c = find_counts(url);
     if (c == NULL) {
         c = dr_calloc(1, sizeof *c);
         char *copy = dr_strdup(url);
-        if (c == NULL || copy == NULL) {
-            dr_free(c);
-            dr_free(copy);
-            rc = dr_fail_nomem(err);
-            goto out;
-        }
         c->url = copy;
         c->next = all_counts;
         all_counts = c;
     }
     *nth_out = ++c->calls[op];
     *nth_any_out = ++c->calls[OP_ANY];
-out:
     (void)pthread_mutex_unlock(&counts_mutex);
-    return rc;
+    return DR_OK;
 }
 
 /* "2" or "2+3" after the '@'. */
@@ -254,10 +246,7 @@ static enum dr_code begin_call(struct fault_handle *h, enum fault_op op,
     uint64_t nth = 0;
     uint64_t nth_any = 0;
     *rule_out = NULL;
-    enum dr_code rc = count_call(h->url, op, &nth, &nth_any, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(count_call(h->url, op, &nth, &nth_any, err));
     const struct fault_rule *rule = NULL;
     for (uint32_t i = 0; i < h->rule_count && rule == NULL; i++) {
         const struct fault_rule *r = &h->rule[i];
@@ -314,14 +303,8 @@ static enum dr_code open_fault(const char *url, void **impl_out, struct dr_err *
         return dr_fail(err, DR_INPUT, "a fault store is written fault:RULES|INNER-URL");
     }
     struct fault_handle *h = dr_calloc(1, sizeof *h);
-    if (h == NULL) {
-        return dr_fail_nomem(err);
-    }
     h->url = dr_strdup(url);
-    enum dr_code rc = h->url == NULL ? dr_fail_nomem(err) : DR_OK;
-    if (rc == DR_OK) {
-        rc = read_rules(rules, (size_t)(bar - rules), h, err);
-    }
+    enum dr_code rc = read_rules(rules, (size_t)(bar - rules), h, err);
     if (rc == DR_OK) {
         rc = begin_call(h, OP_OPEN, &rule, err);
     }
@@ -341,19 +324,15 @@ static enum dr_code survey_fault(void *impl, const char *database, const struct 
 {
     struct fault_handle *h = impl;
     const struct fault_rule *rule = NULL;
-    struct dr_survey *inner = NULL;
-    enum dr_code rc = begin_call(h, OP_SURVEY, &rule, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_store_survey(h->inner, database, filter, &inner, err);
+    DR_AUTO(survey) struct dr_survey *inner = NULL;
+    DR_TRY(begin_call(h, OP_SURVEY, &rule, err));
+    enum dr_code rc = dr_store_survey(h->inner, database, filter, &inner, err);
     if (rc == DR_OK) {
         /* Exchange contents: each side goes on owning one arena, and the inner one's is wanted. */
         struct dr_survey empty = *survey;
         *survey = *inner;
         *inner = empty;
     }
-    dr_survey_destroy(inner);
     return end_call(OP_SURVEY, rule, rc, err);
 }
 
@@ -362,11 +341,8 @@ static enum dr_code epoch_fault(void *impl, const char *collection, uint64_t *ep
 {
     struct fault_handle *h = impl;
     const struct fault_rule *rule = NULL;
-    enum dr_code rc = begin_call(h, OP_EPOCH, &rule, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_store_epoch(h->inner, collection, epoch_out, err);
+    DR_TRY(begin_call(h, OP_EPOCH, &rule, err));
+    enum dr_code rc = dr_store_epoch(h->inner, collection, epoch_out, err);
     return end_call(OP_EPOCH, rule, rc, err);
 }
 
@@ -375,11 +351,8 @@ static enum dr_code health_fault(void *impl, const char *node, struct dr_health 
 {
     struct fault_handle *h = impl;
     const struct fault_rule *rule = NULL;
-    enum dr_code rc = begin_call(h, OP_HEALTH, &rule, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_store_health(h->inner, node, out, err);
+    DR_TRY(begin_call(h, OP_HEALTH, &rule, err));
+    enum dr_code rc = dr_store_health(h->inner, node, out, err);
     if (rc == DR_OK && rule != NULL && rule->action == ACT_BAD) {
         out->is_ok = false;
         out->wait_hint_ms = out->wait_hint_ms == 0 ? 10 : out->wait_hint_ms;
@@ -393,11 +366,8 @@ static enum dr_code count_fault(void *impl, const struct dr_range *range, uint64
 {
     struct fault_handle *h = impl;
     const struct fault_rule *rule = NULL;
-    enum dr_code rc = begin_call(h, OP_COUNT, &rule, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_store_count(h->inner, range, rows_out, err);
+    DR_TRY(begin_call(h, OP_COUNT, &rule, err));
+    enum dr_code rc = dr_store_count(h->inner, range, rows_out, err);
     return end_call(OP_COUNT, rule, rc, err);
 }
 
@@ -407,11 +377,8 @@ static enum dr_code scan_fault(void *impl, const struct dr_range *range,
 {
     struct fault_handle *h = impl;
     const struct fault_rule *rule = NULL;
-    enum dr_code rc = begin_call(h, OP_SCAN, &rule, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_store_scan(h->inner, range, budget, from, batch, err);
+    DR_TRY(begin_call(h, OP_SCAN, &rule, err));
+    enum dr_code rc = dr_store_scan(h->inner, range, budget, from, batch, err);
     return end_call(OP_SCAN, rule, rc, err);
 }
 
@@ -426,15 +393,10 @@ tally_fault(struct fault_handle *h, enum fault_op op,
 {
     const struct fault_rule *rule = NULL;
     struct dr_tally seen = {0};
-    enum dr_code rc = begin_call(h, op, &rule, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = end_call(op, rule, call(h->inner, range, batch, &seen, err), err);
-    if (rc == DR_OK) {
-        *tally = seen; /* a lost reply must not tell what it did */
-    }
-    return rc;
+    DR_TRY(begin_call(h, op, &rule, err));
+    DR_TRY(end_call(op, rule, call(h->inner, range, batch, &seen, err), err));
+    *tally = seen; /* a lost reply must not tell what it did */
+    return DR_OK;
 }
 
 static enum dr_code erase_fault(void *impl, const struct dr_range *range,
@@ -463,11 +425,8 @@ static enum dr_code command_fault(void *impl, const char *node, const char *text
 {
     struct fault_handle *h = impl;
     const struct fault_rule *rule = NULL;
-    enum dr_code rc = begin_call(h, OP_COMMAND, &rule, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_store_command(h->inner, node, text, err);
+    DR_TRY(begin_call(h, OP_COMMAND, &rule, err));
+    enum dr_code rc = dr_store_command(h->inner, node, text, err);
     return end_call(OP_COMMAND, rule, rc, err);
 }
 
@@ -476,11 +435,8 @@ static enum dr_code publish_fault(void *impl, const char *spec, const char *stat
 {
     struct fault_handle *h = impl;
     const struct fault_rule *rule = NULL;
-    enum dr_code rc = begin_call(h, OP_PUBLISH, &rule, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_store_publish(h->inner, spec, state, err);
+    DR_TRY(begin_call(h, OP_PUBLISH, &rule, err));
+    enum dr_code rc = dr_store_publish(h->inner, spec, state, err);
     return end_call(OP_PUBLISH, rule, rc, err);
 }
 

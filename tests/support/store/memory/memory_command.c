@@ -85,11 +85,10 @@ static enum dr_code create_collection(struct dr_memory_store *m, const char *nod
     }
     struct dr_memory_part *part = NULL;
     struct dr_memory_collection *c = dr_memory_find_collection(m, name);
-    enum dr_code rc = DR_OK;
     if (c == NULL) {
-        rc = dr_memory_make_collection(m, name, node, &c, err);
+        DR_TRY(dr_memory_make_collection(m, name, node, &c, err));
     }
-    return rc != DR_OK ? rc : dr_memory_make_part(m, c, node, &part, err);
+    return dr_memory_make_part(m, c, node, &part, err);
 }
 
 static enum dr_code drop_collection(struct dr_memory_store *m, const char *node, const char *name,
@@ -153,32 +152,26 @@ static enum dr_code run_one(struct dr_memory_store *m, const char *node, const s
 enum dr_code dr_memory_run_commands(struct dr_memory_store *m, const char *node, const char *text,
                                     struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    struct command *c = dr_malloc(sizeof *c);
-    if (c == NULL) {
-        return dr_fail_nomem(err);
-    }
+    DR_AUTO(free) struct command *c = dr_malloc(sizeof *c);
     const char *at = text;
     bool is_any = false;
-    while (rc == DR_OK) {
+    while (true) {
         at = read_command(at, c);
         if (at == NULL) {
-            rc = dr_fail(err, DR_INPUT, "memory:%s: a command is too long or has an open quote",
-                         m->name);
-            break;
+            return dr_fail(err, DR_INPUT, "memory:%s: a command is too long or has an open quote",
+                           m->name);
         }
         if (c->count > 0) {
             is_any = true;
-            rc = run_one(m, node, c, err);
+            DR_TRY(run_one(m, node, c, err));
         }
         if (*at == '\0') {
             break;
         }
         at++;
     }
-    if (rc == DR_OK && !is_any) {
-        rc = dr_fail(err, DR_INPUT, "memory:%s: the command is empty", m->name);
+    if (!is_any) {
+        return dr_fail(err, DR_INPUT, "memory:%s: the command is empty", m->name);
     }
-    dr_free(c);
-    return rc;
+    return DR_OK;
 }

@@ -19,9 +19,7 @@ void *dr_memory_grow(void *array, size_t count, size_t *room, size_t each)
     }
     size_t more = *room == 0 ? 8 : *room * 2;
     void *fresh = dr_realloc(array, more * each);
-    if (fresh != NULL) {
-        *room = more;
-    }
+    *room = more;
     return fresh;
 }
 
@@ -31,7 +29,7 @@ static void destroy_store(struct dr_memory_store *m)
         return;
     }
     for (size_t i = 0; i < m->collection_count; i++) {
-        struct dr_memory_collection *c = m->collection[i];
+        DR_AUTO(free) struct dr_memory_collection *c = m->collection[i];
         for (size_t p = 0; p < c->part_count; p++) {
             for (size_t r = 0; r < c->part[p].count; r++) {
                 dr_memory_row_destroy(c->part[p].row[r]);
@@ -40,7 +38,6 @@ static void destroy_store(struct dr_memory_store *m)
         }
         dr_free(c->part);
         dr_free(c->chunk);
-        dr_free(c);
     }
     dr_free(m->collection);
     dr_free(m->node);
@@ -76,15 +73,8 @@ void dr_memory_remove(const char *name)
 enum dr_code dr_memory_reset(const char *name)
 {
     struct dr_memory_store *m = dr_calloc(1, sizeof *m);
-    if (m == NULL) {
-        return DR_NOMEM;
-    }
     m->name = dr_strdup(name);
     m->arena = dr_arena_create(4096);
-    if (m->name == NULL || m->arena == NULL) {
-        destroy_store(m);
-        return DR_NOMEM;
-    }
     dr_memory_remove(name);
     (void)pthread_mutex_lock(&registry_mutex);
     m->next = registry;
@@ -243,19 +233,11 @@ enum dr_code dr_memory_row_create(const void *bytes, size_t byte_count, struct d
 {
     *out = NULL;
     struct dr_value value[DR_MEMORY_ROW_VALUES_MAX];
-    enum dr_code rc = DR_OK;
     struct dr_memory_row *r = dr_calloc(1, sizeof *r);
-    if (r == NULL) {
-        return dr_fail_nomem(err);
-    }
     r->bytes = dr_memdup(bytes, byte_count);
-    if (r->bytes == NULL) {
-        rc = dr_fail_nomem(err);
-        goto out;
-    }
     r->byte_count = byte_count;
-    rc = dr_values_decode(r->bytes, byte_count, value, DR_MEMORY_ROW_VALUES_MAX, &r->value_count,
-                          err);
+    enum dr_code rc = dr_values_decode(r->bytes, byte_count, value, DR_MEMORY_ROW_VALUES_MAX,
+                                       &r->value_count, err);
     if (rc != DR_OK) {
         goto out;
     }
@@ -266,9 +248,6 @@ enum dr_code dr_memory_row_create(const void *bytes, size_t byte_count, struct d
     }
     r->id = value[0].i;
     r->value = dr_memdup(value, r->value_count * sizeof value[0]);
-    if (r->value == NULL) {
-        rc = dr_fail_nomem(err);
-    }
 out:
     if (rc != DR_OK) {
         dr_memory_row_destroy(r);
@@ -361,10 +340,6 @@ enum dr_code dr_memory_make_collection(struct dr_memory_store *m, const char *co
     m->collection = all;
     const char *name = dr_arena_strdup(m->arena, collection);
     struct dr_memory_collection *c = dr_calloc(1, sizeof *c);
-    if (name == NULL || c == NULL) {
-        dr_free(c);
-        return dr_fail_nomem(err);
-    }
     c->name = name;
     c->primary = node->name;
     c->epoch = 1;
@@ -384,20 +359,16 @@ enum dr_code dr_memory_make_index(struct dr_memory_store *m, const struct dr_mem
 {
     assert(i->field_count <= DR_KEY_PARTS_MAX);
     struct dr_memory_index copy = *i;
-    bool is_short = false;
     copy.name = dr_arena_strdup(m->arena, i->name);
-    is_short = copy.name == NULL;
     if (i->collection != NULL) {
         copy.collection = dr_arena_strdup(m->arena, i->collection);
-        is_short = is_short || copy.collection == NULL;
     }
     for (uint32_t f = 0; f < i->field_count; f++) {
         copy.field[f] = dr_arena_strdup(m->arena, i->field[f]);
-        is_short = is_short || copy.field[f] == NULL;
     }
     struct dr_memory_index *all =
         dr_memory_grow(m->index, m->index_count, &m->index_room, sizeof *all);
-    if (all == NULL || is_short) {
+    if (all == NULL) {
         m->index = all == NULL ? m->index : all;
         return dr_fail_nomem(err);
     }

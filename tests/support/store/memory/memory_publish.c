@@ -18,9 +18,7 @@ static struct dr_memory_record *find_record(const struct dr_memory_store *m, con
 static struct dr_memory_record *make_record(struct dr_memory_store *m, const char *spec)
 {
     char *copy = dr_strdup(spec);
-    void *grown = copy == NULL ? NULL
-                               : dr_memory_grow(m->record, m->record_count, &m->record_room,
-                                                sizeof *m->record);
+    void *grown = dr_memory_grow(m->record, m->record_count, &m->record_room, sizeof *m->record);
     if (grown == NULL) {
         dr_free(copy);
         return NULL;
@@ -35,8 +33,8 @@ enum dr_code dr_memory_keep_record(struct dr_memory_store *m, const char *spec, 
 {
     struct dr_memory_record *r = find_record(m, spec);
     char *copy = dr_strdup(state);
-    r = r != NULL || copy == NULL ? r : make_record(m, spec);
-    if (r == NULL || copy == NULL) {
+    r = r != NULL ? r : make_record(m, spec);
+    if (r == NULL) {
         dr_free(copy);
         return dr_fail_nomem(err);
     }

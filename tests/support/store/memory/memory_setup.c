@@ -12,10 +12,7 @@ static enum dr_code lock_collection(const char *name, const char *collection,
                                     struct dr_memory_collection **c_out)
 {
     *c_out = NULL;
-    enum dr_code rc = dr_memory_lock(name, m_out, NULL);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_memory_lock(name, m_out, NULL));
     *c_out = dr_memory_find_collection(*m_out, collection);
     if (*c_out == NULL) {
         dr_memory_unlock();
@@ -27,12 +24,10 @@ static enum dr_code lock_collection(const char *name, const char *collection,
 enum dr_code dr_memory_add_node(const char *name, const char *node)
 {
     struct dr_memory_store *m = NULL;
-    enum dr_code rc = dr_memory_lock(name, &m, NULL);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_memory_lock(name, &m, NULL));
     struct dr_memory_node *all = NULL;
     const char *copy = NULL;
+    enum dr_code rc = DR_OK;
     if (dr_memory_find_node(m, node) != NULL) {
         rc = DR_EXISTS;
         goto out;
@@ -40,7 +35,7 @@ enum dr_code dr_memory_add_node(const char *name, const char *node)
     all = dr_memory_grow(m->node, m->node_count, &m->node_room, sizeof *all);
     copy = dr_arena_strdup(m->arena, node);
     m->node = all == NULL ? m->node : all;
-    if (all == NULL || copy == NULL) {
+    if (all == NULL) {
         rc = DR_NOMEM;
         goto out;
     }
@@ -62,10 +57,8 @@ enum dr_code dr_memory_add_collection(const char *name, const char *collection,
     }
     struct dr_memory_store *m = NULL;
     struct dr_memory_collection *c = NULL;
-    enum dr_code rc = dr_memory_lock(name, &m, NULL);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_memory_lock(name, &m, NULL));
+    enum dr_code rc = DR_OK;
     if (dr_memory_find_collection(m, collection) != NULL) {
         rc = DR_EXISTS;
         goto out;
@@ -77,10 +70,6 @@ enum dr_code dr_memory_add_collection(const char *name, const char *collection,
     c->sharding = sharding;
     for (uint32_t i = 0; i < key_count; i++) {
         c->key[i] = dr_arena_strdup(m->arena, key[i]);
-        if (c->key[i] == NULL) {
-            rc = DR_NOMEM;
-            goto out;
-        }
     }
     c->key_count = key_count;
     for (size_t i = 0; rc == DR_OK && i < m->node_count; i++) {
@@ -95,20 +84,15 @@ out:
     return rc;
 }
 
-static enum dr_code copy_bound(struct dr_arena *a, const struct dr_bound *from,
-                               struct dr_bound *out)
+static void copy_bound(struct dr_arena *a, const struct dr_bound *from, struct dr_bound *out)
 {
     *out = *from;
     for (uint32_t i = 0; i < from->parts; i++) {
         struct dr_value *v = &out->part[i];
         if (v->type == DR_V_TEXT || v->type == DR_V_BLOB) {
             v->data = dr_arena_memdup(a, v->data, v->len);
-            if (v->data == NULL) {
-                return DR_NOMEM;
-            }
         }
     }
-    return DR_OK;
 }
 
 enum dr_code dr_memory_add_chunk(const char *name, const char *collection, const char *node,
@@ -116,19 +100,16 @@ enum dr_code dr_memory_add_chunk(const char *name, const char *collection, const
 {
     struct dr_memory_store *m = NULL;
     struct dr_memory_collection *c = NULL;
-    enum dr_code rc = lock_collection(name, collection, &m, &c);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(lock_collection(name, collection, &m, &c));
     struct dr_memory_part *part = NULL;
     struct dr_memory_chunk *all = NULL;
     struct dr_memory_chunk fresh = {0};
-    rc = dr_memory_make_part(m, c, node, &part, NULL);
+    enum dr_code rc = dr_memory_make_part(m, c, node, &part, NULL);
     if (rc == DR_OK) {
-        rc = copy_bound(m->arena, from, &fresh.from);
+        copy_bound(m->arena, from, &fresh.from);
     }
     if (rc == DR_OK) {
-        rc = copy_bound(m->arena, upto, &fresh.upto);
+        copy_bound(m->arena, upto, &fresh.upto);
     }
     if (rc != DR_OK) {
         goto out;
@@ -160,10 +141,7 @@ enum dr_code dr_memory_add_index(const char *name, const char *collection, const
     }
     struct dr_memory_store *m = NULL;
     struct dr_memory_collection *c = NULL;
-    enum dr_code rc = lock_collection(name, collection, &m, &c);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(lock_collection(name, collection, &m, &c));
     struct dr_memory_index fresh = {.name = index,
                                     .collection = collection,
                                     .field_count = field_count,
@@ -172,7 +150,8 @@ enum dr_code dr_memory_add_index(const char *name, const char *collection, const
     for (uint32_t i = 0; i < field_count; i++) {
         fresh.field[i] = field[i];
     }
-    rc = dr_memory_find_index(m, index) != NULL ? DR_EXISTS : dr_memory_make_index(m, &fresh, NULL);
+    enum dr_code rc =
+        dr_memory_find_index(m, index) != NULL ? DR_EXISTS : dr_memory_make_index(m, &fresh, NULL);
     dr_memory_unlock();
     return rc;
 }
@@ -181,12 +160,10 @@ enum dr_code dr_memory_set_flags(const char *name, const char *collection, unsig
 {
     struct dr_memory_store *m = NULL;
     struct dr_memory_collection *c = NULL;
-    enum dr_code rc = lock_collection(name, collection, &m, &c);
-    if (rc == DR_OK) {
-        c->flags = flags;
-        dr_memory_unlock();
-    }
-    return rc;
+    DR_TRY(lock_collection(name, collection, &m, &c));
+    c->flags = flags;
+    dr_memory_unlock();
+    return DR_OK;
 }
 
 static enum dr_code make_row(int64_t id, const struct dr_memory_field *field, uint32_t field_count,
@@ -200,13 +177,9 @@ static enum dr_code make_row(int64_t id, const struct dr_memory_field *field, ui
             .type = DR_V_TEXT, .data = field[i].name, .len = strlen(field[i].name)};
         value[2 + 2 * i] = field[i].value;
     }
-    struct dr_str bytes;
-    dr_str_init(&bytes);
+    DR_AUTO(str) struct dr_str bytes = {0};
     dr_values_encode(value, 1 + 2 * field_count, &bytes);
-    enum dr_code rc =
-        bytes.is_short ? DR_NOMEM : dr_memory_row_create(bytes.data, bytes.len, out, NULL);
-    dr_str_fini(&bytes);
-    return rc;
+    return dr_memory_row_create(bytes.data, bytes.len, out, NULL);
 }
 
 enum dr_code dr_memory_put(const char *name, const char *collection, const char *node, int64_t id,
@@ -220,11 +193,8 @@ enum dr_code dr_memory_put(const char *name, const char *collection, const char 
     if (field_count > DR_MEMORY_FIELDS_MAX) {
         return DR_INPUT;
     }
-    enum dr_code rc = make_row(id, field, field_count, &row);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = lock_collection(name, collection, &m, &c);
+    DR_TRY(make_row(id, field, field_count, &row));
+    enum dr_code rc = lock_collection(name, collection, &m, &c);
     if (rc != DR_OK) {
         dr_memory_row_destroy(row);
         return rc;
@@ -255,10 +225,7 @@ static enum dr_code lock_row(const char *name, const char *collection, const cha
                              size_t *at_out)
 {
     struct dr_memory_collection *c = NULL;
-    enum dr_code rc = lock_collection(name, collection, m_out, &c);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(lock_collection(name, collection, m_out, &c));
     *part_out = dr_memory_find_part(c, node);
     if (*part_out == NULL || !dr_memory_find_row(*part_out, id, at_out)) {
         dr_memory_unlock();
@@ -273,14 +240,12 @@ enum dr_code dr_memory_delete(const char *name, const char *collection, const ch
     struct dr_memory_store *m = NULL;
     struct dr_memory_part *part = NULL;
     size_t at = 0;
-    enum dr_code rc = lock_row(name, collection, node, id, &m, &part, &at);
-    if (rc == DR_OK) {
-        part->row[at]->is_erased = true;
-        dr_memory_sweep(part);
-        m->version++;
-        dr_memory_unlock();
-    }
-    return rc;
+    DR_TRY(lock_row(name, collection, node, id, &m, &part, &at));
+    part->row[at]->is_erased = true;
+    dr_memory_sweep(part);
+    m->version++;
+    dr_memory_unlock();
+    return DR_OK;
 }
 
 enum dr_code dr_memory_set_hash(const char *name, const char *collection, const char *node,
@@ -289,13 +254,11 @@ enum dr_code dr_memory_set_hash(const char *name, const char *collection, const 
     struct dr_memory_store *m = NULL;
     struct dr_memory_part *part = NULL;
     size_t at = 0;
-    enum dr_code rc = lock_row(name, collection, node, id, &m, &part, &at);
-    if (rc == DR_OK) {
-        part->row[at]->stored_hash = hash;
-        m->version++;
-        dr_memory_unlock();
-    }
-    return rc;
+    DR_TRY(lock_row(name, collection, node, id, &m, &part, &at));
+    part->row[at]->stored_hash = hash;
+    m->version++;
+    dr_memory_unlock();
+    return DR_OK;
 }
 
 static bool is_in_chunk(const struct dr_memory_collection *c, const struct dr_memory_chunk *chunk,
@@ -345,10 +308,7 @@ enum dr_code dr_memory_move_chunk(const char *name, const char *collection,
 {
     struct dr_memory_store *m = NULL;
     struct dr_memory_collection *c = NULL;
-    enum dr_code rc = lock_collection(name, collection, &m, &c);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(lock_collection(name, collection, &m, &c));
     struct dr_memory_chunk *chunk = NULL;
     struct dr_memory_part *target = NULL;
     struct dr_memory_part *source = NULL;
@@ -357,6 +317,7 @@ enum dr_code dr_memory_move_chunk(const char *name, const char *collection,
             chunk = &c->chunk[i];
         }
     }
+    enum dr_code rc = DR_OK;
     if (chunk == NULL) {
         rc = DR_NOT_FOUND;
         goto out;
@@ -383,28 +344,22 @@ enum dr_code dr_memory_bump_epoch(const char *name, const char *collection)
 {
     struct dr_memory_store *m = NULL;
     struct dr_memory_collection *c = NULL;
-    enum dr_code rc = lock_collection(name, collection, &m, &c);
-    if (rc == DR_OK) {
-        c->epoch++;
-        dr_memory_unlock();
-    }
-    return rc;
+    DR_TRY(lock_collection(name, collection, &m, &c));
+    c->epoch++;
+    dr_memory_unlock();
+    return DR_OK;
 }
 
 enum dr_code dr_memory_set_health(const char *name, const char *node, bool is_ok,
                                   const char *reason)
 {
     struct dr_memory_store *m = NULL;
-    enum dr_code rc = dr_memory_lock(name, &m, NULL);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_memory_lock(name, &m, NULL));
     struct dr_memory_node *n = dr_memory_find_node(m, node);
     const char *copy = dr_arena_strdup(m->arena, reason == NULL ? "" : reason);
+    enum dr_code rc = DR_OK;
     if (n == NULL) {
         rc = DR_NOT_FOUND;
-    } else if (copy == NULL) {
-        rc = DR_NOMEM;
     } else {
         n->is_ok = is_ok;
         n->reason = copy;

@@ -27,18 +27,10 @@ static enum dr_code open_memory(const char *url, void **impl_out, struct dr_err 
         return dr_fail(err, DR_INPUT, "%s: a memory store needs a name, as in memory:test", url);
     }
     struct dr_memory_store *m = NULL;
-    enum dr_code rc = dr_memory_lock(name, &m, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_memory_lock(name, &m, err));
     dr_memory_unlock();
     struct memory_handle *h = dr_calloc(1, sizeof *h);
     char *copy = dr_strdup(name);
-    if (h == NULL || copy == NULL) {
-        dr_free(h);
-        dr_free(copy);
-        return dr_fail_nomem(err);
-    }
     h->name = copy;
     *impl_out = h;
     return DR_OK;
@@ -63,13 +55,10 @@ static enum dr_code survey_memory(void *impl, const char *database, const struct
                                   struct dr_survey *survey, struct dr_err *err)
 {
     struct dr_memory_store *m = NULL;
-    enum dr_code rc = lock_handle(impl, &m, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_memory_survey(m, database, filter, survey, err);
+    DR_TRY(lock_handle(impl, &m, err));
+    dr_memory_survey(m, database, filter, survey);
     dr_memory_unlock();
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code epoch_memory(void *impl, const char *collection, uint64_t *epoch_out,
@@ -77,11 +66,8 @@ static enum dr_code epoch_memory(void *impl, const char *collection, uint64_t *e
 {
     struct dr_memory_store *m = NULL;
     struct dr_memory_collection *c = NULL;
-    enum dr_code rc = lock_handle(impl, &m, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_memory_need_collection(m, collection, &c, err);
+    DR_TRY(lock_handle(impl, &m, err));
+    enum dr_code rc = dr_memory_need_collection(m, collection, &c, err);
     if (rc == DR_OK) {
         *epoch_out = c->epoch;
     }
@@ -94,11 +80,8 @@ static enum dr_code health_memory(void *impl, const char *node, struct dr_health
 {
     struct dr_memory_store *m = NULL;
     struct dr_memory_node *n = NULL;
-    enum dr_code rc = lock_handle(impl, &m, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_memory_need_node(m, node, &n, err);
+    DR_TRY(lock_handle(impl, &m, err));
+    enum dr_code rc = dr_memory_need_node(m, node, &n, err);
     if (rc == DR_OK) {
         out->is_ok = n->is_ok;
         out->valid_ms = HEALTH_VALID_MS;
@@ -114,11 +97,8 @@ static enum dr_code count_memory(void *impl, const struct dr_range *range, uint6
 {
     struct dr_memory_store *m = NULL;
     struct dr_memory_walk w;
-    enum dr_code rc = lock_handle(impl, &m, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_memory_walk_prepare(m, range, &w, err);
+    DR_TRY(lock_handle(impl, &m, err));
+    enum dr_code rc = dr_memory_walk_prepare(m, range, &w, err);
     if (rc == DR_OK) {
         rc = dr_memory_walk_count(&w, rows_out, err);
     }
@@ -128,12 +108,11 @@ static enum dr_code count_memory(void *impl, const struct dr_range *range, uint6
 
 /* ---- scan, erase, probe, restore, command ---- */
 
-static enum dr_code encode_key(int64_t id, struct dr_str *out, struct dr_err *err)
+static void encode_key(int64_t id, struct dr_str *out)
 {
     struct dr_value value = {.type = DR_V_INT, .i = id};
     dr_str_clear(out);
     dr_values_encode(&value, 1, out);
-    return out->is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
 static enum dr_code decode_key(const struct dr_item *item, int64_t *id_out, struct dr_err *err)
@@ -155,32 +134,22 @@ static enum dr_code fill_batch(struct dr_memory_row *const *row, size_t count,
 {
     dr_mono_ms deadline = dr_mono_now();
     deadline += (dr_mono_ms)(budget->ms_max < INT32_MAX ? budget->ms_max : INT32_MAX);
-    enum dr_code rc = DR_OK;
-    struct dr_str key;
-    dr_str_init(&key);
+    DR_AUTO(str) struct dr_str key = {0};
     *is_all_out = false;
     for (size_t i = 0; i < count; i++) {
-        rc = encode_key(row[i]->id, &key, err);
-        if (rc != DR_OK) {
-            goto out;
-        }
+        encode_key(row[i]->id, &key);
         size_t value_len = budget->with_values ? row[i]->byte_count : 0;
         if (i > 0 && batch->bytes + key.len + value_len > budget->bytes_max) {
-            goto out;
+            return DR_OK;
         }
         if (i > 0 && i % CLOCK_EVERY == 0 && dr_mono_now() > deadline) {
-            goto out;
+            return DR_OK;
         }
-        rc = dr_batch_add(batch, key.data, key.len, budget->with_values ? row[i]->bytes : NULL,
-                          value_len, err);
-        if (rc != DR_OK) {
-            goto out;
-        }
+        DR_TRY(dr_batch_add(batch, key.data, key.len, budget->with_values ? row[i]->bytes : NULL,
+                            value_len, err));
     }
     *is_all_out = true;
-out:
-    dr_str_fini(&key);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code scan_memory(void *impl, const struct dr_range *range,
@@ -193,11 +162,8 @@ static enum dr_code scan_memory(void *impl, const struct dr_range *range,
     size_t count = 0;
     bool is_more = false;
     bool is_all = true;
-    enum dr_code rc = lock_handle(impl, &m, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_memory_walk_prepare(m, range, &w, err);
+    DR_TRY(lock_handle(impl, &m, err));
+    enum dr_code rc = dr_memory_walk_prepare(m, range, &w, err);
     if (rc != DR_OK) {
         goto out;
     }
@@ -234,11 +200,12 @@ static enum dr_code look_at_item(const struct dr_memory_walk *w, const struct dr
     bool is_same = false;
     *row_out = NULL;
     *state_out = ITEM_ABSENT;
-    enum dr_code rc = decode_key(item, &id, err);
-    if (rc != DR_OK || w->part == NULL || !dr_memory_find_row(w->part, id, &at)) {
-        return rc;
+    DR_TRY(decode_key(item, &id, err));
+    if (w->part == NULL || !dr_memory_find_row(w->part, id, &at)) {
+        return DR_OK;
     }
     struct dr_memory_row *row = w->part->row[at];
+    enum dr_code rc = DR_OK;
     if (item->value != NULL) {
         is_same = row->byte_count == item->value_len &&
                   memcmp(row->bytes, item->value, item->value_len) == 0;
@@ -290,11 +257,8 @@ static enum dr_code erase_memory(void *impl, const struct dr_range *range,
     struct dr_memory_collection *c = NULL;
     struct dr_memory_walk w;
     struct dr_tally done = {0};
-    enum dr_code rc = lock_handle(impl, &m, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_memory_need_collection(m, range->collection, &c, err);
+    DR_TRY(lock_handle(impl, &m, err));
+    enum dr_code rc = dr_memory_need_collection(m, range->collection, &c, err);
     if (rc == DR_OK && c->epoch != range->epoch) {
         rc = dr_fail(err, DR_STALE, "%s: the layout is at epoch %llu, planned for %llu; plan again",
                      c->name, (unsigned long long)c->epoch, (unsigned long long)range->epoch);
@@ -323,11 +287,8 @@ static enum dr_code probe_memory(void *impl, const struct dr_range *range,
     struct dr_memory_store *m = NULL;
     struct dr_memory_walk w;
     struct dr_tally seen = {0};
-    enum dr_code rc = lock_handle(impl, &m, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_memory_walk_prepare(m, range, &w, err);
+    DR_TRY(lock_handle(impl, &m, err));
+    enum dr_code rc = dr_memory_walk_prepare(m, range, &w, err);
     for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
         enum item_state state = ITEM_ABSENT;
         struct dr_memory_row *row = NULL;
@@ -364,13 +325,9 @@ static enum dr_code restore_item(const struct dr_memory_collection *c, struct dr
     if (item->value == NULL) {
         return dr_fail(err, DR_INPUT, "%s: an item without its values cannot be put back", c->name);
     }
-    enum dr_code rc = decode_key(item, &id, err);
-    if (rc == DR_OK) {
-        rc = dr_memory_row_create(item->value, item->value_len, &row, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(decode_key(item, &id, err));
+    DR_TRY(dr_memory_row_create(item->value, item->value_len, &row, err));
+    enum dr_code rc = DR_OK;
     if (row->id != id) {
         rc = dr_fail(err, DR_CORRUPT,
                      "%s: an item's key says row %lld, its value row %lld; "
@@ -409,11 +366,8 @@ static enum dr_code restore_memory(void *impl, const struct dr_range *range,
     struct dr_memory_collection *c = NULL;
     struct dr_memory_part *part = NULL;
     struct dr_tally done = {0};
-    enum dr_code rc = lock_handle(impl, &m, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_memory_need_node(m, range->node, &node, err);
+    DR_TRY(lock_handle(impl, &m, err));
+    enum dr_code rc = dr_memory_need_node(m, range->node, &node, err);
     if (rc == DR_OK) {
         rc = dr_memory_need_collection(m, range->collection, &c, err);
     }
@@ -445,11 +399,8 @@ static enum dr_code command_memory(void *impl, const char *node, const char *tex
 {
     struct dr_memory_store *m = NULL;
     struct dr_memory_node *n = NULL;
-    enum dr_code rc = lock_handle(impl, &m, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_memory_need_node(m, node, &n, err);
+    DR_TRY(lock_handle(impl, &m, err));
+    enum dr_code rc = dr_memory_need_node(m, node, &n, err);
     if (rc == DR_OK) {
         rc = dr_memory_run_commands(m, n->name, text, err);
     }
@@ -461,11 +412,8 @@ static enum dr_code publish_memory(void *impl, const char *spec, const char *sta
                                    struct dr_err *err)
 {
     struct dr_memory_store *m = NULL;
-    enum dr_code rc = lock_handle(impl, &m, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_memory_keep_record(m, spec, state, err);
+    DR_TRY(lock_handle(impl, &m, err));
+    enum dr_code rc = dr_memory_keep_record(m, spec, state, err);
     dr_memory_unlock();
     return rc;
 }

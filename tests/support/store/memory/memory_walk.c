@@ -80,13 +80,8 @@ enum dr_code dr_memory_walk_prepare(const struct dr_memory_store *m, const struc
     *w = (struct dr_memory_walk){.range = range};
     struct dr_memory_node *node = NULL;
     struct dr_memory_collection *c = NULL;
-    enum dr_code rc = dr_memory_need_node(m, range->node, &node, err);
-    if (rc == DR_OK) {
-        rc = dr_memory_need_collection(m, range->collection, &c, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_memory_need_node(m, range->node, &node, err));
+    DR_TRY(dr_memory_need_collection(m, range->collection, &c, err));
     w->collection = c;
     w->part = dr_memory_find_part(c, range->node);
     switch (range->access) {
@@ -164,10 +159,7 @@ enum dr_code dr_memory_walk_count(const struct dr_memory_walk *w, uint64_t *rows
     *rows_out = 0;
     for (size_t i = 0; w->part != NULL && i < w->part->count; i++) {
         bool is_selected = false;
-        enum dr_code rc = dr_memory_walk_select(w, w->part->row[i], &is_selected, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(dr_memory_walk_select(w, w->part->row[i], &is_selected, err));
         *rows_out += is_selected ? 1 : 0;
     }
     return DR_OK;
@@ -201,25 +193,19 @@ enum dr_code dr_memory_walk_after(const struct dr_memory_walk *w, const struct d
 {
     struct place place;
     struct dr_value value[DR_KEY_PARTS_MAX + 1];
-    enum dr_code rc = DR_OK;
-    struct dr_str bytes;
+    DR_AUTO(str) struct dr_str bytes = {0};
     place_row(w, row, &place);
     memcpy(value, place.at.part, place.at.parts * sizeof value[0]);
     value[place.at.parts] = (struct dr_value){.type = DR_V_INT, .i = row->id};
-    dr_str_init(&bytes);
     dr_values_encode(value, place.at.parts + 1, &bytes);
-    if (bytes.is_short) {
-        rc = dr_fail_nomem(err);
-    } else if (bytes.len > sizeof out->data) {
-        rc = dr_fail(err, DR_UNSUPPORTED,
-                     "%s: the key of row %lld is longer than a position may be (%d bytes)",
-                     w->collection->name, (long long)row->id, DR_CURSOR_BYTES_MAX);
-    } else {
-        memcpy(out->data, bytes.data, bytes.len);
-        out->len = (uint32_t)bytes.len;
+    if (bytes.len > sizeof out->data) {
+        return dr_fail(err, DR_UNSUPPORTED,
+                       "%s: the key of row %lld is longer than a position may be (%d bytes)",
+                       w->collection->name, (long long)row->id, DR_CURSOR_BYTES_MAX);
     }
-    dr_str_fini(&bytes);
-    return rc;
+    memcpy(out->data, bytes.data, bytes.len);
+    out->len = (uint32_t)bytes.len;
+    return DR_OK;
 }
 
 /* A heap whose top is the last place kept: what comes later than the top is not wanted. */
@@ -278,13 +264,9 @@ static enum dr_code keep_place(struct place_heap *h, const struct place *p, stru
 }
 
 /* Take the heap apart from its top: the rows come out last first. */
-static enum dr_code list_rows(struct place_heap *h, struct dr_memory_row ***rows_out,
-                              size_t *count_out, struct dr_err *err)
+static void list_rows(struct place_heap *h, struct dr_memory_row ***rows_out, size_t *count_out)
 {
     struct dr_memory_row **rows = dr_malloc(h->count * sizeof(struct dr_memory_row *));
-    if (rows == NULL) {
-        return dr_fail_nomem(err);
-    }
     *count_out = h->count;
     for (size_t left = h->count; left > 0; left--) {
         rows[left - 1] = h->place[0].row;
@@ -292,7 +274,6 @@ static enum dr_code list_rows(struct place_heap *h, struct dr_memory_row ***rows
         sift_down(h->place, left - 1);
     }
     *rows_out = rows;
-    return DR_OK;
 }
 
 enum dr_code dr_memory_walk_next(const struct dr_memory_walk *w, const struct dr_cursor *from,
@@ -325,7 +306,7 @@ enum dr_code dr_memory_walk_next(const struct dr_memory_walk *w, const struct dr
     }
     if (rc == DR_OK) {
         *is_more_out = behind > heap.count;
-        rc = list_rows(&heap, rows_out, count_out, err);
+        list_rows(&heap, rows_out, count_out);
     }
     dr_free(heap.place);
     return rc;
