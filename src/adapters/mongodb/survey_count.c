@@ -176,12 +176,14 @@ enum dr_code mongodb_check_total(struct mongodb_store *s, uint64_t matched, uint
 {
     const bson_t all = BSON_INITIALIZER;
     uint64_t seen = 0;
-    if (matched == 0 || matched >= *total) {
+    if (matched == 0) {
         return DR_OK;
     }
-    const enum dr_code rc = count_among(s, oldest_stages(matched + 1), &all, false, &seen, err);
-    *total = rc == DR_OK && seen <= matched ? matched : *total;
-    return rc;
+    DR_TRY(count_among(s, oldest_stages(matched + 1), &all, false, &seen, err));
+    if (seen <= matched || *total < seen) {
+        *total = seen > matched ? seen : matched;
+    }
+    return DR_OK;
 }
 
 static bool has_text(const bson_iter_t *from)

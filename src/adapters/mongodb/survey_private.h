@@ -108,7 +108,7 @@ DR_MUST enum dr_code mongodb_count_matches(struct mongodb_store *s,
                                            const struct mongodb_count_wish *wish,
                                            struct mongodb_use *out, struct dr_err *err);
 /* The server's total includes orphans, and is wrong after a crash. Sets *total to `matched` if the
- * collection has no more documents than that. */
+ * collection has no more documents than that, and above it otherwise. */
 DR_MUST enum dr_code mongodb_check_total(struct mongodb_store *s, uint64_t matched, uint64_t *total,
                                          struct dr_err *err);
 /* Copies a document of s->coll that matches, or gives NULL. Unless `is_thorough`, a large
