@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Style rules for a script: licence line, file length, function length, banned calls, sleeping,
+# Style rules for a script: licence line, file length, function length, banned calls and forms, sleeping,
 # folder READMEs.
 set -eu
 fail=0
@@ -27,6 +27,17 @@ LC_ALL=C awk '
     /(^|[^_a-zA-Z0-9])(usleep|nanosleep|clock_nanosleep|sleep) *\(/ &&
         FILENAME !~ /\/base\/(backoff|fault)\.c$/ { complain(FNR, "only base/backoff.c sleeps") }
     /rc = rc == DR_OK/ { complain(FNR, "write the condition as an if, or leave with goto out") }
+    previous ~ /if \(rc != DR_OK\) [{]$/ && /^ *return rc;/ { complain(FNR, "use DR_TRY") }
+    previous ~ /= dr_(arena_(create|alloc|strdup|printf)|[cm]alloc|strdup|asprintf)\(.*;$/ &&
+        /^ *if \([a-z_]+ == NULL\) [{]$/ && index(previous, substr($2, 2) " = dr_") {
+        complain(FNR, "this allocation cannot fail")
+    }
+    /json_(string_value|integer_value|is_true)\(json_object_get\(/ && FILENAME !~ /\/base\// {
+        complain(FNR, "use dr_json_get_text, _integer or _flag")
+    }
+    /strncmp\([^,]*, "sqlite:"/ { complain(FNR, "use dr_url_is_file") }
+    /^#ifndef DR_[A-Z0-9_]*_H$/ { complain(FNR, "use #pragma once") }
+    { previous = $0 }
     /^extern [^"(]*[;=]/ && !/^extern const / { complain(FNR, "no extern variables") }
     END { exit bad }' "$@" >&2 || fail=1
 # Every folder of src/ that has C files in it or below it.

@@ -245,10 +245,9 @@ static bool add_entry(json_t *map, const ProtobufCMessage *entry)
     DR_AUTO(json) json_t *pair = dr_pb_to_json(entry); /* {"key", "value"} */
     const char *key = dr_json_get_text(pair, "key");
     json_t *value = json_object_get(pair, "value");
-    bool is_added =
-        pair != NULL && json_object_set_new(map, key != NULL ? key : "",
-                                            value != NULL ? json_incref(value) : json_null()) == 0;
-    return is_added;
+    return pair != NULL &&
+           json_object_set_new(map, key != NULL ? key : "",
+                               value != NULL ? json_incref(value) : json_null()) == 0;
 }
 
 static json_t *repeated_json(const ProtobufCMessage *m, const ProtobufCFieldDescriptor *f)
@@ -399,9 +398,6 @@ static bool put_repeated(ProtobufCMessage *m, const ProtobufCFieldDescriptor *f,
         return true;
     }
     char *items = dr_calloc(room, size_of(f->type));
-    if (items == NULL) {
-        return false;
-    }
     /* Attach it at once, so that a partial result is freed with the message. */
     memcpy(member_of(m, f->offset), &items, sizeof items);
     if (is_map(f)) {

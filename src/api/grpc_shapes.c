@@ -66,8 +66,7 @@ static json_t *selector_json(const Qdrant__ShardKeySelector *s)
 static json_t *inner_json(const ProtobufCMessage *m, const char *key)
 {
     DR_AUTO(json) json_t *object = dr_pb_to_json(m);
-    json_t *inner = json_incref(json_object_get(object, key));
-    return inner;
+    return json_incref(json_object_get(object, key));
 }
 
 static json_t *payload_value_json(const Qdrant__Value *v)

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "care/health.h"
 #include "engine/address/address.h"
+#include "engine/operation/show.h"
 #include "engine/queue/daemons.h"
 #include "engine/secrecy/secrecy.h"
 
@@ -165,14 +166,15 @@ static json_t *time_json(dr_wall_ms at)
 
 static json_t *run_json(const struct dr_rollback_run *r)
 {
-    return json_pack("{s:I, s:I, s:s, s:s, s:s, s:o, s:o, s:o, s:I, s:I, s:I, s:I, s:s, s:s}", "id",
+    return json_pack("{s:I, s:I, s:s, s:o, s:o, s:o, s:o, s:o, s:I, s:I, s:I, s:I, s:s, s:o}", "id",
                      (json_int_t)r->id, "operation", (json_int_t)r->op_id, "trigger", r->trigger,
-                     "by", r->by, "reason", r->reason, "to_step",
-                     r->to_step == 0 ? json_null() : json_integer(r->to_step), "started",
+                     "by", dr_show_text_json(r->by), "reason", dr_show_text_json(r->reason),
+                     "to_step", r->to_step == 0 ? json_null() : json_integer(r->to_step), "started",
                      time_json(r->started_at), "ended", time_json(r->ended_at), "steps",
                      (json_int_t)r->steps, "undone", (json_int_t)r->undone, "failed",
                      (json_int_t)r->failed, "worked_ms", (json_int_t)r->worked_ms, "result",
-                     r->result, "first_error", dr_secrecy_conceal(r->first_error));
+                     r->result, "first_error",
+                     dr_show_text_json(dr_secrecy_conceal(r->first_error)));
 }
 
 static enum dr_code answer_runs(struct dr_call *c, int64_t op_id, struct dr_err *err)

@@ -188,8 +188,7 @@ static char *body_text(struct dr_call *c)
         text =
             c->is_catalog ? dr_rest_text(c->reply, c->wants_numeric_ids) : dr_json_text(c->reply);
     }
-    char *line = text != NULL ? dr_asprintf("%s\n", text) : NULL;
-    return line;
+    return text != NULL ? dr_asprintf("%s\n", text) : NULL;
 }
 
 static struct MHD_Response *make_response(struct dr_call *c)

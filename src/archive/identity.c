@@ -17,12 +17,10 @@ char *archive_identity_text(const struct dr_archive_place *place, const struct d
     const char *plain = context == NULL ? "{}" : context;
     const char *quote = key->is_set ? "\"" : "";
     DR_AUTO(free) char *sealed = key->is_set ? archive_seal_context(place, key, plain) : NULL;
-    char *text =
-        dr_asprintf("{\"installation\":\"%s\",\"uid\":\"%s\",\"operation\":%" PRId64
-                    ",\"step\":%" PRId64 ",\"context\":%s%s%s}",
-                    place->installation, place->op_uid, archive_written_op(place),
-                    archive_written_step(place), quote, key->is_set ? sealed : plain, quote);
-    return text;
+    return dr_asprintf("{\"installation\":\"%s\",\"uid\":\"%s\",\"operation\":%" PRId64
+                       ",\"step\":%" PRId64 ",\"context\":%s%s%s}",
+                       place->installation, place->op_uid, archive_written_op(place),
+                       archive_written_step(place), quote, key->is_set ? sealed : plain, quote);
 }
 
 enum dr_code archive_refuse_foreign(const struct archive_segment *s, struct dr_err *err)
@@ -31,12 +29,6 @@ enum dr_code archive_refuse_foreign(const struct archive_segment *s, struct dr_e
                    "%s: was not written by step %" PRId64 " of this operation %" PRId64
                    ", so it is left alone; put the right file there, or move this one away",
                    s->path, s->place.step_id, s->place.op_id);
-}
-
-/* Sets *out to NULL if the text is not JSON. */
-static enum dr_code parse(const char *text, size_t bytes, json_t **out, struct dr_err *err)
-{
-    return dr_json_parse("archive", text, bytes, out, NULL) == DR_NOMEM ? dr_fail_text(err) : DR_OK;
 }
 
 /* The database or file that a URL names. Logins, hosts and folders may have changed since. */
@@ -78,7 +70,8 @@ static enum dr_code check_context(const struct archive_segment *s, const json_t 
     DR_AUTO(json) json_t *expected = NULL;
     const char *key = NULL;
     json_t *value = NULL;
-    enum dr_code rc = context == NULL ? DR_OK : parse(context, strlen(context), &expected, err);
+    expected = context == NULL ? NULL : dr_json_parse_stored(context, strlen(context));
+    enum dr_code rc = DR_OK;
     json_object_foreach(expected, key, value)
     {
         if (!is_same_member(key, value, json_object_get(stored, key))) {
@@ -108,10 +101,10 @@ static enum dr_code take_text(struct archive_segment *s, uint64_t version, const
                               size_t bytes, const char *context, struct dr_err *err)
 {
     const bool has_uid = s->place.op_uid[0] != '\0';
-    DR_AUTO(json) json_t *header = NULL;
-    enum dr_code rc = parse(text, bytes, &header, err);
+    DR_AUTO(json) json_t *header = dr_json_parse_stored(text, bytes);
+    enum dr_code rc = DR_OK;
     const json_t *stored = version == 1 ? header : json_object_get(header, "context");
-    if (rc == DR_OK && (version == 1 ? has_uid : !is_own(&s->place, header))) {
+    if (version == 1 ? has_uid : !is_own(&s->place, header)) {
         rc = archive_refuse_foreign(s, err);
     }
     if (rc == DR_OK && !has_uid) {
@@ -204,10 +197,11 @@ enum dr_code archive_read_identity(struct archive_segment *s, json_t **out, stru
     if (bytes == 0) {
         return rc;
     }
-    return dr_get_le(view + 8, 4) == 1
-               ? parse("{}", 2, out, err)
-               : parse((const char *)view + ARCHIVE_FIXED_BYTES,
-                       bytes - ARCHIVE_FIXED_BYTES - ARCHIVE_CHECKSUM_BYTES, out, err);
+    *out = dr_get_le(view + 8, 4) == 1
+               ? json_object()
+               : dr_json_parse_stored((const char *)view + ARCHIVE_FIXED_BYTES,
+                                      bytes - ARCHIVE_FIXED_BYTES - ARCHIVE_CHECKSUM_BYTES);
+    return DR_OK;
 }
 
 enum dr_code archive_identify(struct archive_segment *s, const char *context, struct dr_err *err)

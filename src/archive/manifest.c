@@ -36,8 +36,7 @@ static json_t *hex_json(uint64_t number)
 static json_t *checksum_json(const json_t *manifest)
 {
     DR_AUTO(free) char *text = manifest == NULL ? NULL : dr_json_text(manifest);
-    json_t *checksum = text == NULL ? NULL : hex_json(XXH3_64bits(text, strlen(text)));
-    return checksum;
+    return text == NULL ? NULL : hex_json(XXH3_64bits(text, strlen(text)));
 }
 
 static void add_mac(const struct dr_cipher_key *key, json_t **manifest)

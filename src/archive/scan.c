@@ -10,7 +10,8 @@
 #include "base/array.h"
 #include "base/bytes.h"
 
-enum { LOST_FRAMES_MAX = 4096 }; /* more than fit into the file and were acknowledged */
+enum { MISSING_FRAMES_MAX = 50000000 }; /* each is remembered, so that it can be reported */
+enum { LOST_FRAMES_MAX = 4096 };        /* more than fit into the file and were acknowledged */
 
 struct walk {
     struct archive_segment *s;
@@ -118,8 +119,7 @@ static void take_note(struct walk *w, uint64_t at, const struct archive_record *
 }
 
 /* The record has just been loaded, unless it is a frame that is taken by its header. */
-static enum dr_code take_record(struct walk *w, uint64_t at, const struct archive_record *record,
-                                struct dr_err *err)
+static void take_record(struct walk *w, uint64_t at, const struct archive_record *record)
 {
     struct archive_segment *s = w->s;
     if (record->type == ARCHIVE_FRAME && record->sequence < s->summary.frames) {
@@ -143,7 +143,6 @@ static enum dr_code take_record(struct walk *w, uint64_t at, const struct archiv
     if (w->end <= s->known_bytes) {
         s->summary.known_checksum = s->summary.checksum;
     }
-    return DR_OK;
 }
 
 /* In format 1 the damage may be in the count. The payload then knows better. */
@@ -222,7 +221,11 @@ static enum dr_code advance(struct walk *w, uint64_t *at, struct dr_err *err)
     if (rc == DR_OK && is_own(w, &record)) {
         rc = check_body(w, *at, &record, &is_whole, err);
         if (rc == DR_OK) {
-            rc = is_whole ? take_record(w, *at, &record, err) : take_broken(w, *at, &record, err);
+            if (is_whole) {
+                take_record(w, *at, &record);
+            } else {
+                rc = take_broken(w, *at, &record, err);
+            }
         }
     }
     if (rc != DR_OK || is_whole) {
@@ -270,6 +273,10 @@ static enum dr_code conclude(struct walk *w, struct dr_err *err)
     const bool is_unknown = s->header_bytes == 0 && !s->has_records;
     if ((is_unknown && w->has_foreign) || (w->is_mismatched && s->place.op_uid[0] == '\0')) {
         return archive_refuse_foreign(s, err);
+    }
+    if (s->known_frames > s->summary.frames + MISSING_FRAMES_MAX) {
+        return dr_fail(err, DR_CORRUPT, "a segment is said to have %llu frames, but has %llu",
+                       (unsigned long long)s->known_frames, (unsigned long long)s->summary.frames);
     }
     uint64_t kept = drop_torn_frame(w);
     enum dr_code rc = is_unknown ? keep_unknown_file(s, &kept, err) : DR_OK;

@@ -106,6 +106,5 @@ json_t *dr_csv_text_json(const char *text)
         at += bytes;
         dr_str_add(&valid, at < len ? "\xef\xbf\xbd" : "");
     }
-    json_t *j = json_string(dr_str_text(&valid));
-    return j;
+    return json_string(dr_str_text(&valid));
 }

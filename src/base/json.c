@@ -155,6 +155,13 @@ enum dr_code dr_json_load(const char *path, json_t **out, struct dr_err *err)
     return rc;
 }
 
+json_t *dr_json_parse_stored(const char *text, size_t bytes)
+{
+    json_t *value = NULL;
+    return dr_json_parse_upto("stored text", text, bytes, bytes, &value, NULL) == DR_OK ? value
+                                                                                        : NULL;
+}
+
 /* From the start of the process, jansson fails only for what it is given. */
 __attribute__((constructor)) static void use_own_allocator(void)
 {

@@ -25,6 +25,8 @@ DR_MUST enum dr_code dr_json_parse_upto(const char *name, const char *text, size
 /* The same for a text that a person may have saved with a byte-order mark or as UTF-16. */
 DR_MUST enum dr_code dr_json_parse_saved(const char *name, const char *data, size_t bytes,
                                          size_t bytes_max, json_t **out, struct dr_err *err);
+/* For a text that drover has stored: its value, or NULL if it is not JSON. */
+json_t *dr_json_parse_stored(const char *text, size_t bytes);
 /* Reads a file as base/text.h does; "-" is standard input. */
 DR_MUST enum dr_code dr_json_load(const char *path, json_t **out, struct dr_err *err);
 /* Compact text with sorted keys (stable); caller frees with dr_free. NULL if `j` is, or

@@ -472,8 +472,7 @@ json_t *dr_named_list(void)
         bad |= json_array_append_new(list, json_pack("{s:s, s:s?}", "name", name, "url", record));
     }
     (void)pthread_mutex_unlock(&mutex);
-    json_t *answer = bad != 0 ? NULL : json_pack("{s:O}", "stores", list);
-    return answer;
+    return bad != 0 ? NULL : json_pack("{s:O}", "stores", list);
 }
 
 enum dr_code dr_named_lend(const char *url, char **out, struct dr_err *err)

@@ -87,7 +87,7 @@ static void add_row(struct dr_account *a, const struct dr_step_fact *f, uint32_t
     a->row_count++;
 }
 
-static void set_text(char **text, const char *fresh, enum dr_code *rc, struct dr_err *err)
+static void set_text(char **text, const char *fresh)
 {
     char *copy = dr_strdup(fresh);
     dr_free(*text);
@@ -120,25 +120,22 @@ static void add_numbers(struct dr_account_row *r, const struct dr_step_fact *f)
     }
 }
 
-static enum dr_code add_texts(struct dr_account_row *r, const struct dr_step_fact *f,
-                              struct dr_err *err)
+static void add_texts(struct dr_account_row *r, const struct dr_step_fact *f)
 {
     char text[ERROR_BYTES];
-    enum dr_code rc = DR_OK;
     bool is_stuck = f->status == DR_S_FAILED || f->status == DR_S_UNDO_FAILED;
     if (is_stuck && r->error == NULL) {
         (void)snprintf(text, sizeof text, "step %lld: %s", (long long)f->id, f->last_error);
-        set_text(&r->error, text, &rc, err);
+        set_text(&r->error, text);
     }
     if (f->kind == DR_STEP_ERASE && f->status == DR_S_PROCESSED &&
         (r->last == NULL || f->updated_at >= r->last_at)) {
         r->last_at = f->updated_at;
-        set_text(&r->last, f->title, &rc, err);
+        set_text(&r->last, f->title);
     }
-    return rc;
 }
 
-static enum dr_code add_fact(struct dr_account *a, const struct dr_step_fact *f, struct dr_err *err)
+static void add_fact(struct dr_account *a, const struct dr_step_fact *f)
 {
     uint32_t at = 0;
     if (!find_row(a, f, &at)) {
@@ -146,7 +143,7 @@ static enum dr_code add_fact(struct dr_account *a, const struct dr_step_fact *f,
     }
     add_numbers(&a->row[at], f);
     add_numbers(&a->total, f);
-    return add_texts(&a->row[at], f, err);
+    add_texts(&a->row[at], f);
 }
 
 /* A row without parts is complete. Only the totals can have none. */
@@ -179,7 +176,7 @@ static enum dr_code read_facts(struct dr_account *a, struct dr_queue *q, int64_t
         for (uint32_t i = 0; i < count; i++) {
             after = page[i].id;
             dr_secrecy_reveal(q, op_id, page[i].last_error);
-            DR_TRY(add_fact(a, &page[i], err));
+            add_fact(a, &page[i]);
         }
     } while (count == FACTS);
     return DR_OK;
@@ -223,7 +220,8 @@ static enum dr_code add_planned(struct dr_account *a, const struct dr_plan_step 
     struct dr_step_fact f = {.kind = s->kind, .status = DR_S_CREATED, .estimated = s->estimated};
     dr_copy_text(f.node, sizeof f.node, s->node);
     DR_TRY(read_collection(s->query, f.collection, sizeof f.collection, err));
-    return add_fact(a, &f, err);
+    add_fact(a, &f);
+    return DR_OK;
 }
 
 enum dr_code dr_account_of_plan(const struct dr_plan *p, struct dr_account **out,
@@ -419,6 +417,5 @@ json_t *dr_account_json(const struct dr_account *a)
 char *dr_account_state(const struct dr_account *a)
 {
     DR_AUTO(json) json_t *list = list_json(a, record_json);
-    char *text = list == NULL ? NULL : dr_json_text(list);
-    return text;
+    return list == NULL ? NULL : dr_json_text(list);
 }

@@ -96,8 +96,7 @@ static json_t *notes_of(const json_t *summary)
 static int set_account(json_t *j, const struct dr_account *a)
 {
     DR_AUTO(json) json_t *account = dr_account_json(a);
-    int bad = account == NULL ? -1 : json_object_update(j, account);
-    return bad;
+    return account == NULL ? -1 : json_object_update(j, account);
 }
 
 /* The segments' folder and their size according to the queue; NULL when nothing is kept. */

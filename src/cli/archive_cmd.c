@@ -179,7 +179,8 @@ static enum dr_code add_line(struct segments *all, json_t *archive, dr_wall_ms u
     }
     dr_str_addc(&line, '\n');
     json_decref(archive);
-    return dr_cli_put_text(&line, err);
+    dr_cli_put_text(&line);
+    return DR_OK;
 }
 
 static bool is_worth_opening(const struct segments *all, const struct dr_census_entry *e)

@@ -95,7 +95,7 @@ DR_MUST enum dr_code dr_cli_log(struct dr_cli *c, enum dr_log_level level, struc
 void dr_cli_say(const struct dr_cli *c, const char *fmt, ...) DR_PRINTF(2, 3);
 /* Print to standard output and release. NULL is DR_INPUT. */
 DR_MUST enum dr_code dr_cli_put_json(json_t *j, struct dr_err *err);
-DR_MUST enum dr_code dr_cli_put_text(struct dr_str *s, struct dr_err *err);
+void dr_cli_put_text(struct dr_str *s);
 /* The n-th word as the number of an operation or step. */
 DR_MUST enum dr_code dr_cli_id(const struct dr_cli *c, uint32_t n, int64_t *out,
                                struct dr_err *err);

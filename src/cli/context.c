@@ -100,11 +100,10 @@ enum dr_code dr_cli_put_json(json_t *j, struct dr_err *err)
     return DR_OK;
 }
 
-enum dr_code dr_cli_put_text(struct dr_str *s, struct dr_err *err)
+void dr_cli_put_text(struct dr_str *s)
 {
     (void)fputs(dr_str_text(s), stdout);
     dr_str_fini(s);
-    return DR_OK;
 }
 
 enum dr_code dr_cli_id(const struct dr_cli *c, uint32_t n, int64_t *out, struct dr_err *err)

@@ -99,7 +99,8 @@ static enum dr_code print_tuning(struct dr_cli *c, int64_t op_id, const json_t *
             dr_str_addf(&out, "  %-18s%.10g\n", key, json_number_value(value));
         }
     }
-    return dr_cli_put_text(&out, err);
+    dr_cli_put_text(&out);
+    return DR_OK;
 }
 
 enum dr_code dr_cli_tune(struct dr_cli *c, int *exit_out, struct dr_err *err)

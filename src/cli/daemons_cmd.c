@@ -29,7 +29,7 @@ static bool fill_row(void *list, uint64_t row, struct dr_str *cell)
     return true;
 }
 
-static enum dr_code print_table(struct dr_cli *c, json_t *list, struct dr_err *err)
+static void print_table(struct dr_cli *c, json_t *list)
 {
     static const struct dr_column columns[] = {{"DAEMON", false, NAME_WIDTH_MAX},
                                                {"HOST", false, NAME_WIDTH_MAX},
@@ -45,13 +45,13 @@ static enum dr_code print_table(struct dr_cli *c, json_t *list, struct dr_err *e
             dr_queue_is_shared(c->queue)
                 ? "no daemon works on this state; start one: drover serve"
                 : "a data folder has one owner; several daemons need --state (docs/daemons.md)");
-        return DR_OK;
+        return;
     }
     dr_print_columns(columns, sizeof columns / sizeof columns[0], json_array_size(list), fill_row,
                      list, &out);
     (void)fputs(dr_str_text(&out) + 1, stdout); /* without the table's empty first line */
     dr_str_clear(&out);
-    return dr_cli_put_text(&out, err);
+    dr_cli_put_text(&out);
 }
 
 enum dr_code dr_cli_daemons(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -64,7 +64,7 @@ enum dr_code dr_cli_daemons(struct dr_cli *c, int *exit_out, struct dr_err *err)
             json_pack("{s:b, s:O}", "shared", (int)dr_queue_is_shared(c->queue), "daemons", list),
             err));
     } else {
-        DR_TRY(print_table(c, list, err));
+        print_table(c, list);
     }
     return DR_OK;
 }

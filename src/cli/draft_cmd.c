@@ -60,7 +60,8 @@ enum dr_code dr_cli_schema(struct dr_cli *c, int *exit_out, struct dr_err *err)
 static enum dr_code put_draft(const struct dr_cli *c, struct dr_str *text, struct dr_err *err)
 {
     if (!c->is_json) {
-        return dr_cli_put_text(text, err);
+        dr_cli_put_text(text);
+        return DR_OK;
     }
     struct dr_yaml *file = NULL;
     enum dr_code rc = dr_yaml_parse("draft.yaml", dr_str_text(text), &file, err);
@@ -110,7 +111,11 @@ static enum dr_code put_findings(struct dr_cli *c, const struct dr_coverage_quer
     c->place = DR_AT_STORE;
     enum dr_code rc = dr_draft_check_maps(query, &result, &text, err);
     if (rc == DR_OK) {
-        rc = c->is_json ? dr_cli_put_json(json_incref(result), err) : dr_cli_put_text(&text, err);
+        if (c->is_json) {
+            rc = dr_cli_put_json(json_incref(result), err);
+        } else {
+            dr_cli_put_text(&text);
+        }
     }
     if (dr_json_get_length(result, "findings") > 0) {
         *exit_out = DR_EXIT_UNHEALTHY;

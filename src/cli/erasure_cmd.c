@@ -92,7 +92,8 @@ static enum dr_code put_list(const struct dr_cli *c, json_t *list, const char *n
                          fill_row, list, &out);
     }
     json_decref(list);
-    return dr_cli_put_text(&out, err);
+    dr_cli_put_text(&out);
+    return DR_OK;
 }
 
 static enum dr_code read_identity(const struct dr_cli *c, json_t **out, struct dr_err *err)

@@ -536,8 +536,11 @@ enum dr_code dr_cli_archive_export(struct dr_cli *c, int *exit_out, struct dr_er
     if (rc != DR_OK) {
         goto out;
     }
-    rc = c->server != NULL ? dr_cli_read_look(c, &job.archive, err)
-                           : dr_cli_open_rows(c, &job.archive, err);
+    if (c->server != NULL) {
+        dr_cli_read_look(c, &job.archive);
+    } else {
+        rc = dr_cli_open_rows(c, &job.archive, err);
+    }
     if (rc == DR_OK && c->server == NULL) {
         rc = dr_look_query(job.archive.rows, &job.archive.look, &job.query, err);
     }

@@ -8,6 +8,7 @@
 #include "care/health.h"
 #include "cli/erasure_cmd.h"
 #include "cli/served.h"
+#include "engine/operation/show.h"
 #include "engine/queue/marks.h"
 #include "engine/queue/policies.h"
 #include "engine/secrecy/secrecy.h"
@@ -96,7 +97,7 @@ enum dr_code dr_cli_health(struct dr_cli *c, int *exit_out, struct dr_err *err)
             struct dr_str out;
             dr_str_init(&out);
             dr_health_print(&report, &out);
-            DR_TRY(dr_cli_put_text(&out, err));
+            dr_cli_put_text(&out);
         }
     }
     enum dr_code rc = DR_OK;
@@ -129,7 +130,8 @@ enum dr_code dr_cli_alerts_rules(struct dr_cli *c, int *exit_out, struct dr_err 
     DR_TRY(rules_of(c, &rules, err));
     dr_str_init(&out);
     dr_alerts_prometheus(&rules, &out);
-    return dr_cli_put_text(&out, err);
+    dr_cli_put_text(&out);
+    return DR_OK;
 }
 
 static enum dr_code put_alerts(struct dr_cli *c, const struct dr_alert *alert, bool *any_out,
@@ -212,14 +214,15 @@ static json_t *run_json(const struct dr_rollback_run *r)
 {
     char started[WHEN_BYTES];
     char ended[WHEN_BYTES];
-    return json_pack("{s:I,s:I,s:s,s:s,s:s,s:I,s:s,s:s,s:s,s:I,s:I,s:I,s:I,s:s}", "id",
+    return json_pack("{s:I,s:I,s:s,s:o,s:o,s:I,s:s,s:s,s:s,s:I,s:I,s:I,s:I,s:o}", "id",
                      (json_int_t)r->id, "operation", (json_int_t)r->op_id, "trigger", r->trigger,
-                     "by", r->by, "reason", r->reason, "to_step", (json_int_t)r->to_step, "started",
+                     "by", dr_show_text_json(r->by), "reason", dr_show_text_json(r->reason),
+                     "to_step", (json_int_t)r->to_step, "started",
                      dr_show_when(r->started_at, started, WHEN_BYTES), "ended",
                      dr_show_when(r->ended_at, ended, WHEN_BYTES), "result", r->result, "steps",
                      (json_int_t)r->steps, "undone", (json_int_t)r->undone, "failed",
                      (json_int_t)r->failed, "worked_ms", (json_int_t)r->worked_ms, "first_error",
-                     dr_secrecy_conceal(r->first_error));
+                     dr_show_text_json(dr_secrecy_conceal(r->first_error)));
 }
 
 static void print_run(const struct dr_rollback_run *r)

@@ -58,7 +58,8 @@ enum dr_code dr_cli_help(struct dr_cli *c, int *exit_out, struct dr_err *err)
         dr_str_fini(&out);
         return dr_command_unknown(c->word, c->word_count, err);
     }
-    return dr_cli_put_text(&out, err);
+    dr_cli_put_text(&out);
+    return DR_OK;
 }
 
 enum dr_code dr_cli_manual(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -72,7 +73,8 @@ enum dr_code dr_cli_manual(struct dr_cli *c, int *exit_out, struct dr_err *err)
         return dr_fail(err, DR_USAGE, "\"%.60s\" is not a group of commands, such as sql or table",
                        c->word[0]);
     }
-    return dr_cli_put_text(&out, err);
+    dr_cli_put_text(&out);
+    return DR_OK;
 }
 
 enum dr_code dr_cli_completion(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -84,5 +86,6 @@ enum dr_code dr_cli_completion(struct dr_cli *c, int *exit_out, struct dr_err *e
         dr_str_fini(&out);
         return rc;
     }
-    return dr_cli_put_text(&out, err);
+    dr_cli_put_text(&out);
+    return DR_OK;
 }

@@ -42,7 +42,7 @@ static bool fill_row(void *answer, uint64_t row, struct dr_str *cell)
     return true;
 }
 
-static enum dr_code print_table(json_t *answer, struct dr_err *err)
+static enum dr_code print_table(json_t *answer)
 {
     static const struct dr_column columns[] = {
         {"OP", true, 0},          {"WAS", true, 0},
@@ -58,7 +58,8 @@ static enum dr_code print_table(json_t *answer, struct dr_err *err)
                 dr_json_get_integer(answer, "known"), dr_json_get_integer(answer, "failed"));
     (void)fputs(dr_str_text(&out) + 1, stdout); /* without the table's empty first line */
     dr_str_clear(&out);
-    return dr_cli_put_text(&out, err);
+    dr_cli_put_text(&out);
+    return DR_OK;
 }
 
 static void print_remark(const char *prefix, const json_t *remark)
@@ -139,8 +140,7 @@ enum dr_code dr_cli_archive_import(struct dr_cli *c, int *exit_out, struct dr_er
     DR_TRY(dr_custody_import(c->queue, &request, &answer, err));
     const json_t *list = json_object_get(answer, "archives");
     *exit_out = (int)exit_of(answer);
-    enum dr_code rc =
-        c->is_json ? dr_cli_put_json(json_incref(answer), err) : print_table(answer, err);
+    enum dr_code rc = c->is_json ? dr_cli_put_json(json_incref(answer), err) : print_table(answer);
     (void)fflush(stdout);
     for (size_t i = 0; i < json_array_size(list); i++) {
         print_remarks(c, json_array_get(list, i));

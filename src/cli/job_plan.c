@@ -86,7 +86,8 @@ static enum dr_code print_plan(struct dr_cli *c, const struct dr_prepared *p, in
     if (sample != NULL) {
         print_sample(sample, &out);
     }
-    return dr_cli_put_text(&out, err);
+    dr_cli_put_text(&out);
+    return DR_OK;
 }
 
 /* *out is NULL without --sample. */

@@ -61,7 +61,7 @@ static enum dr_code check_address(struct dr_cli *c, const char *url, struct dr_e
     return DR_OK;
 }
 
-static enum dr_code print_added(struct dr_cli *c, const json_t *record, struct dr_err *err)
+static enum dr_code print_added(struct dr_cli *c, const json_t *record)
 {
     const json_t *warnings = json_object_get(record, "warnings");
     struct dr_str out = {0};
@@ -73,7 +73,8 @@ static enum dr_code print_added(struct dr_cli *c, const json_t *record, struct d
     dr_str_add(&out, items_of(record) == 1 ? " item in " : " items in ");
     dr_print_cell(&out, dr_json_get_text(record, "selection_text"), 0, false);
     dr_str_addc(&out, '\n');
-    return dr_cli_put_text(&out, err);
+    dr_cli_put_text(&out);
+    return DR_OK;
 }
 
 static enum dr_code open_state(struct dr_cli *c, struct dr_err *err)
@@ -102,7 +103,7 @@ enum dr_code dr_cli_legal_add(struct dr_cli *c, int *exit_out, struct dr_err *er
     c->place = DR_AT_STORE;
     DR_TRY(dr_legal_hold_add(c->queue, request, c->who, &record, err));
     enum dr_code rc =
-        c->is_json ? dr_cli_put_json(json_incref(record), err) : print_added(c, record, err);
+        c->is_json ? dr_cli_put_json(json_incref(record), err) : print_added(c, record);
     (void)fflush(stdout);
     dr_cli_say(c, "it is kept in %s", dr_queue_place(c->queue));
     return rc;
@@ -136,7 +137,7 @@ static bool fill_row(void *list, uint64_t row, struct dr_str *cell)
     return true;
 }
 
-static enum dr_code print_list(json_t *list, struct dr_err *err)
+static void print_list(json_t *list)
 {
     static const struct dr_column columns[] = {{"NAME", false, 0},
                                                {"STATE", false, 0},
@@ -146,13 +147,13 @@ static enum dr_code print_list(json_t *list, struct dr_err *err)
     struct dr_str out = {0};
     if (json_array_size(list) == 0) {
         (void)puts("no legal holds");
-        return DR_OK;
+        return;
     }
     dr_print_columns(columns, sizeof columns / sizeof columns[0], json_array_size(list), fill_row,
                      list, &out);
     (void)fputs(dr_str_text(&out) + 1, stdout); /* without the table's empty first line */
     dr_str_clear(&out);
-    return dr_cli_put_text(&out, err);
+    dr_cli_put_text(&out);
 }
 
 enum dr_code dr_cli_legal_list(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -168,8 +169,11 @@ enum dr_code dr_cli_legal_list(struct dr_cli *c, int *exit_out, struct dr_err *e
         DR_TRY(rc);
         DR_TRY(dr_legal_hold_list(c->queue, dr_args_has(c->args, "all"), &list, err));
     }
-    return c->is_json ? dr_cli_put_json(json_pack("{s:O}", "legal_holds", list), err)
-                      : print_list(list, err);
+    if (c->is_json) {
+        return dr_cli_put_json(json_pack("{s:O}", "legal_holds", list), err);
+    }
+    print_list(list);
+    return DR_OK;
 }
 
 enum dr_code dr_cli_legal_release(struct dr_cli *c, int *exit_out, struct dr_err *err)

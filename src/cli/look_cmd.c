@@ -7,7 +7,7 @@
 
 enum { ROWS_SHOWN_DEFAULT = 20, HITS_SHOWN_DEFAULT = 100, COUNT_BYTES = 32 };
 
-enum dr_code dr_cli_read_look(const struct dr_cli *c, struct dr_cli_rows *out, struct dr_err *err)
+void dr_cli_read_look(const struct dr_cli *c, struct dr_cli_rows *out)
 {
     *out = (struct dr_cli_rows){.key = dr_calloc(c->args->given_count + 1, sizeof *out->key)};
     out->look = (struct dr_look){.table = dr_args_text(c->args, "table", NULL),
@@ -19,7 +19,6 @@ enum dr_code dr_cli_read_look(const struct dr_cli *c, struct dr_cli_rows *out, s
             out->key[out->look.key_count++] = c->args->given[i].text;
         }
     }
-    return DR_OK;
 }
 
 static enum dr_code keep_number(struct dr_bare_archives *list, const char *path, int64_t op_id,
@@ -104,7 +103,7 @@ static enum dr_code open_operation(struct dr_cli *c, struct dr_cli_rows *r, stru
 enum dr_code dr_cli_open_rows(struct dr_cli *c, struct dr_cli_rows *out, struct dr_err *err)
 {
     const char *word = c->word[0];
-    DR_TRY(dr_cli_read_look(c, out, err));
+    dr_cli_read_look(c, out);
     DR_TRY(word[strspn(word, "0123456789")] == '\0' ? open_operation(c, out, err)
                                                     : open_folder(c, word, 0, out, err));
     return out->about == NULL ? dr_fail_text(err) : DR_OK;
@@ -187,7 +186,7 @@ static void put_row(json_t *row)
     (void)printf(", \"row\": %s}", json_string_value(text));
 }
 
-static enum dr_code put_head(struct showing *s, struct dr_err *err)
+static void put_head(struct showing *s)
 {
     struct dr_str out = {0};
     s->is_begun = true;
@@ -197,31 +196,33 @@ static enum dr_code put_head(struct showing *s, struct dr_err *err)
         (void)fputs(",\n\"tables\": ", stdout);
         (void)json_dumpf(s->tables, stdout, JSON_PRESERVE_ORDER);
         (void)fputs(",\n\"rows\": [", stdout);
-        return DR_OK;
+        return;
     }
     add_about(s->source->about, &out);
     dr_str_add(&out, json_array_size(s->tables) == 0 ? " has archived no rows\n" : "\n\n");
     for (size_t i = 0; i < json_array_size(s->tables); i++) {
         dr_cli_print_table(json_array_get(s->tables, i), &out);
     }
-    return dr_cli_put_text(&out, err);
+    dr_cli_put_text(&out);
 }
 
-static enum dr_code put_page(struct showing *s, const json_t *rows, struct dr_err *err)
+static enum dr_code put_page(struct showing *s, const json_t *rows)
 {
     struct dr_str out = {0};
-    enum dr_code rc = s->is_begun ? DR_OK : put_head(s, err);
+    if (!s->is_begun) {
+        put_head(s);
+    }
     for (size_t i = 0; s->c->is_json && i < json_array_size(rows); i++) {
         (void)fputs(s->shown + i > 0 ? ",\n" : "\n", stdout);
         put_row(json_array_get(rows, i));
     }
-    if (rc == DR_OK && !s->c->is_json) {
+    if (!s->c->is_json) {
         dr_cli_print_rows(s->tables, rows, &out);
-        rc = dr_cli_put_text(&out, err);
+        dr_cli_put_text(&out);
     }
     s->shown += json_array_size(rows);
     s->left -= json_array_size(rows);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code show_pages(struct showing *s, struct dr_look look, struct dr_err *err)
@@ -234,7 +235,7 @@ static enum dr_code show_pages(struct showing *s, struct dr_look look, struct dr
         look.wants_text = true;
         rc = dr_look_rows(s->source->rows, &look, &page, err);
         if (rc == DR_OK) {
-            rc = put_page(s, json_object_get(page, "rows"), err);
+            rc = put_page(s, json_object_get(page, "rows"));
         }
         look.after = dr_json_get_text(page, "next");
     } while (rc == DR_OK && look.after != NULL && s->left > 0 && ferror(stdout) == 0);
@@ -258,7 +259,10 @@ static enum dr_code show_rows(struct showing *s, struct dr_err *err)
             s->has_more = dr_json_get_integer(table, "rows") > 0;
         }
     }
-    return !s->is_begun ? put_head(s, err) : DR_OK;
+    if (!s->is_begun) {
+        put_head(s);
+    }
+    return DR_OK;
 }
 
 static enum dr_code put_end(const struct showing *s, struct dr_err *err)
@@ -324,7 +328,7 @@ static void add_hit(const json_t *hit, struct dr_str *out)
     dr_cli_print_row(hit, out);
 }
 
-static enum dr_code print_hits(const json_t *result, struct dr_err *err)
+static void print_hits(const json_t *result)
 {
     const json_t *found = json_object_get(result, "found");
     const json_int_t searched = dr_json_get_integer(result, "searched");
@@ -345,7 +349,7 @@ static enum dr_code print_hits(const json_t *result, struct dr_err *err)
         }
         dr_str_addc(&out, '\n');
     }
-    return dr_cli_put_text(&out, err);
+    dr_cli_put_text(&out);
 }
 
 static enum dr_code search(struct dr_cli *c, struct dr_cli_rows *r, json_t **out,
@@ -372,16 +376,21 @@ enum dr_code dr_cli_archive_find(struct dr_cli *c, int *exit_out, struct dr_err 
 {
     struct dr_cli_rows r;
     DR_AUTO(json) json_t *result = NULL;
-    enum dr_code rc = dr_cli_read_look(c, &r, err);
+    dr_cli_read_look(c, &r);
+    enum dr_code rc = DR_OK;
     r.look.limit = dr_args_u64(c->args, "limit", HITS_SHOWN_DEFAULT);
-    if (rc == DR_OK && r.look.key_count == 0 && r.look.filter == NULL) {
+    if (r.look.key_count == 0 && r.look.filter == NULL) {
         rc = dr_fail(err, DR_USAGE, "drover archive find needs --key or --filter");
     }
     if (rc == DR_OK) {
         rc = search(c, &r, &result, err);
     }
     if (rc == DR_OK) {
-        rc = c->is_json ? dr_cli_put_json(json_incref(result), err) : print_hits(result, err);
+        if (c->is_json) {
+            rc = dr_cli_put_json(json_incref(result), err);
+        } else {
+            print_hits(result);
+        }
     }
     if (rc == DR_OK) {
         rc = dr_cli_report_gaps(json_incref(json_object_get(result, "gaps")), err);

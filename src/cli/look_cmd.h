@@ -22,8 +22,7 @@ struct dr_cli_rows { /* zeroed it is closed */
     const char **key;
 };
 /* Reads only the options. Close *out in any case. */
-DR_MUST enum dr_code dr_cli_read_look(const struct dr_cli *c, struct dr_cli_rows *out,
-                                      struct dr_err *err);
+void dr_cli_read_look(const struct dr_cli *c, struct dr_cli_rows *out);
 /* Reads the options, and opens the archive that the first word names: an operation, or a folder.
  * Creates nothing. Close *out in any case. */
 DR_MUST enum dr_code dr_cli_open_rows(struct dr_cli *c, struct dr_cli_rows *out,

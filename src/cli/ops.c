@@ -25,7 +25,7 @@ enum dr_code dr_cli_status(struct dr_cli *c, int *exit_out, struct dr_err *err)
     }
     dr_str_init(&out);
     dr_show_op(c->queue, &op, &out);
-    DR_TRY(dr_cli_put_text(&out, err));
+    dr_cli_put_text(&out);
     /* After a crash, the last owner's steps still appear to be running. */
     if (!dr_op_status_is_resting(op.status) &&
         !dr_queue_is_owned(c->queue, holder, sizeof holder)) {
@@ -112,9 +112,9 @@ enum dr_code dr_cli_steps(struct dr_cli *c, int *exit_out, struct dr_err *err)
 static json_t *audit_json(const struct dr_audit *a)
 {
     char when[WHEN_BYTES];
-    return json_pack("{s:I, s:I, s:s, s:s, s:s}", "id", (json_int_t)a->id, "operation",
+    return json_pack("{s:I, s:I, s:s, s:o, s:o}", "id", (json_int_t)a->id, "operation",
                      (json_int_t)a->op_id, "at", dr_wall_text(a->at, when, sizeof when), "by",
-                     a->by, "what", a->what);
+                     dr_show_text_json(a->by), "what", dr_show_text_json(a->what));
 }
 
 static enum dr_code list_audits(struct dr_cli *c, int64_t op_id, struct dr_audit *page,
@@ -171,5 +171,6 @@ enum dr_code dr_cli_explain(struct dr_cli *c, int *exit_out, struct dr_err *err)
         dr_str_fini(&out);
         return rc;
     }
-    return dr_cli_put_text(&out, err);
+    dr_cli_put_text(&out);
+    return DR_OK;
 }

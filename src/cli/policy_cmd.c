@@ -228,7 +228,8 @@ static enum dr_code print_answer(struct dr_cli *c, json_t *answer, const char *k
         dr_str_clear(&out);
     }
     json_decref(answer);
-    return dr_cli_put_text(&out, err);
+    dr_cli_put_text(&out);
+    return DR_OK;
 }
 
 /* --- plan ------------------------------------------------------------------------------------- */
@@ -272,10 +273,9 @@ static json_t *plan_json(struct dr_cli *c, const struct dr_policy *policy, int *
         error = json_pack("{s:s, s:o}", "code", dr_code_name(rc), "message",
                           dr_show_text_json(why.msg));
     }
-    json_t *j = json_pack("{s:s, s:b, s:s, s:o?, s:o, s:o}", "name", policy->name, "enabled",
-                          policy->is_enabled, "timezone", dr_zone_name(policy->zone), "plan",
-                          summary, "needs_approval", dr_show_text_json(objection), "error", error);
-    return j;
+    return json_pack("{s:s, s:b, s:s, s:o?, s:o, s:o}", "name", policy->name, "enabled",
+                     policy->is_enabled, "timezone", dr_zone_name(policy->zone), "plan", summary,
+                     "needs_approval", dr_show_text_json(objection), "error", error);
 }
 
 static bool fill_plan(void *list, uint64_t row, struct dr_str *cell)

@@ -18,7 +18,8 @@ static enum dr_code write_report(struct dr_cli *c, const json_t *report, const c
         dr_policy_report_page(report, &text);
     }
     if (path == NULL) {
-        return dr_cli_put_text(&text, err);
+        dr_cli_put_text(&text);
+        return DR_OK;
     }
     c->place = DR_AT_NOTHING;
     const enum dr_code rc = dr_file_replace(path, text.data, text.len, err);

@@ -245,10 +245,9 @@ static bool is_http_spoken(struct dr_http *h, const struct exchange *x)
     const int base_bytes = (int)(strlen(x->http.url) - strlen(x->request->path));
     DR_AUTO(free) char *url = dr_asprintf("%.*s/healthz", base_bytes, x->http.url);
     const struct dr_http_request probe = {.method = "GET", .url = url, .timeout_ms = AGAIN_MS_MAX};
-    const bool is_spoken = dr_http_start(h, &probe, &ignored) == DR_OK &&
-                           wait_for(x->c, h, &answer, &ignored) == DR_OK &&
-                           (answer.failure == DR_HTTP_NONE || answer.failure == DR_HTTP_CONNECT);
-    return is_spoken;
+    return dr_http_start(h, &probe, &ignored) == DR_OK &&
+           wait_for(x->c, h, &answer, &ignored) == DR_OK &&
+           (answer.failure == DR_HTTP_NONE || answer.failure == DR_HTTP_CONNECT);
 }
 
 static enum dr_code attempt(struct exchange *x, json_t **out, struct dr_err *err)

@@ -118,7 +118,8 @@ enum dr_code dr_cli_report(struct dr_cli *c, int *exit_out, struct dr_err *err)
         dr_str_fini(&out);
         return rc;
     }
-    return dr_cli_put_text(&out, err);
+    dr_cli_put_text(&out);
+    return DR_OK;
 }
 
 void dr_cli_say_account(struct dr_cli *c, int64_t op_id)

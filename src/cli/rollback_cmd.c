@@ -73,7 +73,8 @@ static enum dr_code dry_run(struct dr_cli *c, const struct dr_rollback *r, int *
     }
     dr_rollback_print_preview(preview, &out);
     json_decref(preview);
-    return dr_cli_put_text(&out, err);
+    dr_cli_put_text(&out);
+    return DR_OK;
 }
 
 /* An operation that is still running must stop at once, and a store that cannot be asked now must

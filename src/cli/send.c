@@ -33,8 +33,7 @@ static bool names_a_store(json_t *job)
     struct dr_err unknown = {0};
     DR_AUTO(json) json_t *copy = json_copy(job);
     dr_named_clear();
-    const bool has_name = json_is_object(copy) && dr_logins_record_names(copy, &unknown) != DR_OK;
-    return has_name;
+    return json_is_object(copy) && dr_logins_record_names(copy, &unknown) != DR_OK;
 }
 
 /* Refuses here what needs no daemon to be refused. Only the daemon knows what the name of a store

@@ -134,9 +134,10 @@ static enum dr_code answer_or_run(struct dr_cli *c, const struct dr_draft *d, in
     }
     if (answer == NULL) {
         DR_TRY(run_draft(c, d, exit_out, err));
+    } else if (c->is_json) {
+        DR_TRY(dr_cli_put_json(json_incref(answer), err));
     } else {
-        DR_TRY(c->is_json ? dr_cli_put_json(json_incref(answer), err)
-                          : dr_cli_put_text(&text, err));
+        dr_cli_put_text(&text);
     }
     return DR_OK;
 }

@@ -29,20 +29,20 @@ static bool fill_row(void *list, uint64_t row, struct dr_str *cell)
     return true;
 }
 
-static enum dr_code print_table(json_t *list, struct dr_err *err)
+static void print_table(json_t *list)
 {
     static const struct dr_column columns[] = {
         {"NAME", false, 0}, {"URL", false, 0}, {"STATE", false, 0}};
     struct dr_str out = {0};
     if (json_array_size(list) == 0) {
         (void)puts("no stores; name them under \"stores\" in the configuration");
-        return DR_OK;
+        return;
     }
     dr_print_columns(columns, sizeof columns / sizeof columns[0], json_array_size(list), fill_row,
                      list, &out);
     (void)fputs(dr_str_text(&out) + 1, stdout); /* without the table's empty first line */
     dr_str_clear(&out);
-    return dr_cli_put_text(&out, err);
+    dr_cli_put_text(&out);
 }
 
 enum dr_code dr_cli_stores(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -67,5 +67,9 @@ enum dr_code dr_cli_stores(struct dr_cli *c, int *exit_out, struct dr_err *err)
         }
     }
     DR_TRY(rc);
-    return c->is_json ? dr_cli_put_json(json_incref(answer), err) : print_table(list, err);
+    if (c->is_json) {
+        return dr_cli_put_json(json_incref(answer), err);
+    }
+    print_table(list);
+    return DR_OK;
 }

@@ -78,7 +78,7 @@ static enum dr_code find(struct dr_cli *c, int *exit_out, struct dr_err *err)
         rc = dr_cli_put_json(json_incref(found), err);
     } else if (rc == DR_OK) {
         dr_subject_print_places(found, &text);
-        rc = dr_cli_put_text(&text, err);
+        dr_cli_put_text(&text);
         warn(c, found);
     }
     json_decref(found);
@@ -173,7 +173,7 @@ static enum dr_code export_report(struct dr_cli *c, int *exit_out, struct dr_err
     } else if (rc == DR_OK) {
         rc = render(report, format, &text, err);
         if (rc == DR_OK) {
-            rc = dr_cli_put_text(&text, err);
+            dr_cli_put_text(&text);
         }
         dr_str_fini(&text);
     }

@@ -97,7 +97,8 @@ enum dr_code dr_cli_print_ops(struct dr_cli *c, const char *before, bool *moving
     if (t.is_json) {
         dr_str_add(&t.text, t.text.len == 0 ? "[]\n" : "\n]\n");
     }
-    return dr_cli_put_text(&t.text, err);
+    dr_cli_put_text(&t.text);
+    return DR_OK;
 }
 
 static enum dr_code watch_all(struct dr_cli *c, int *exit_out, struct dr_err *err)

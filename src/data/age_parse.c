@@ -317,7 +317,6 @@ static void read_separate(struct dr_jr *jr, struct dr_arena *a, struct dr_age *a
         char shown[DR_AGE_TEXT_BYTES];
         age->span = (struct dr_age_span){.ms = seconds * DR_SECOND_MS};
         age->text = dr_arena_strdup(a, dr_human_ms(age->span.ms, shown, sizeof shown));
-        jr->rc = DR_OK;
     }
 }
 

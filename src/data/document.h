@@ -9,7 +9,7 @@
 
 struct dr_document_filter;
 
-/* Takes canonical keys. `add` copies one, and returns false if a text is not UTF-8. */
+/* Takes canonical keys. `add` copies one, and returns false on a failure. */
 struct dr_document_keys {
     bool (*add)(void *arg, const void *key, size_t bytes);
     void *arg;

@@ -225,10 +225,8 @@ static bool add_member(struct parser *p, json_t *object)
                              : fail(p, "expected a colon; use single quotes around the filter, "
                                        "so that the shell leaves $ alone");
     }
-    const bool is_added =
-        value != NULL &&
-        made(p, json_object_set_new(object, name, value) == 0 ? object : NULL) != NULL;
-    return is_added;
+    return value != NULL &&
+           made(p, json_object_set_new(object, name, value) == 0 ? object : NULL) != NULL;
 }
 
 /* Reads what follows an opening bracket. */

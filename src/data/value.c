@@ -126,8 +126,7 @@ static json_t *hex_json(const char *key, const struct dr_value *v)
 {
     DR_AUTO(free) char *text = dr_malloc(v->len * 2 + 1);
     dr_hex_write(v->data, v->len, text);
-    json_t *j = wrap_one(key, json_stringn(text, v->len * 2));
-    return j;
+    return wrap_one(key, json_stringn(text, v->len * 2));
 }
 
 json_t *dr_value_to_json(const struct dr_value *v)
@@ -157,7 +156,7 @@ json_t *dr_value_to_json(const struct dr_value *v)
     case DR_V_TAGGED:
         return hex_json("$tagged", v);
     }
-    assert(false);
+    assert(false && "value type");
     return NULL;
 }
 

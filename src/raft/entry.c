@@ -10,7 +10,8 @@ enum dr_code dr_entry_parse(const char *text, size_t bytes, json_t **out, struct
 {
     json_error_t error;
     *out = json_loadb(text, bytes, JSON_REJECT_DUPLICATES | JSON_DECODE_ANY, &error);
-    return *out != NULL ? DR_OK : dr_fail(err, DR_INPUT, "it is not JSON at byte %d", error.position);
+    return *out != NULL ? DR_OK
+                        : dr_fail(err, DR_INPUT, "it is not JSON at byte %d", error.position);
 }
 
 void dr_snapshot_add(struct dr_str *s, json_t *j)
@@ -112,7 +113,7 @@ enum dr_code dr_extra_check(const json_t *j, const char *where, struct dr_err *e
     return DR_OK;
 }
 
-enum dr_code dr_apply_refuse(struct dr_apply *a, enum dr_code code, const char *fmt, ...)
+void dr_apply_refuse(struct dr_apply *a, enum dr_code code, const char *fmt, ...)
 {
     va_list args;
     assert(code != DR_OK);
@@ -120,13 +121,12 @@ enum dr_code dr_apply_refuse(struct dr_apply *a, enum dr_code code, const char *
     va_start(args, fmt);
     (void)vsnprintf(a->result->message, sizeof a->result->message, fmt, args);
     va_end(args);
-    return DR_OK;
 }
 
 bool dr_apply_fields_end(struct dr_apply *a)
 {
     if (a->result->code == DR_OK && dr_jr_finish(&a->fields) != DR_OK) {
-        (void)dr_apply_refuse(a, DR_INPUT, "%s", a->input_err.msg);
+        dr_apply_refuse(a, DR_INPUT, "%s", a->input_err.msg);
     }
     return a->result->code == DR_OK;
 }

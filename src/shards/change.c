@@ -8,15 +8,15 @@
 /* A comment that the statement has set goes behind drover's stamp. */
 static void restore_stamp(struct admin_script *x)
 {
-    if (x->dialect == ADMIN_SQLITE || admin_is_stamped(x)) {
+    if (x->dialect == DR_SQL_SQLITE || admin_is_stamped(x)) {
         return;
     }
     const char *own = admin_at(admin_comment(x, x->id->name), 0);
     const char *comment =
         admin_literal(x, admin_format(x, "%s%s%s", admin_stamp(x), own[0] == '\0' ? "" : " ", own));
     admin_run(x,
-              x->dialect == ADMIN_POSTGRES ? "COMMENT ON TABLE \"%s\" IS %s"
-                                           : "ALTER TABLE \"%s\" COMMENT = %s",
+              x->dialect == DR_SQL_POSTGRES ? "COMMENT ON TABLE \"%s\" IS %s"
+                                            : "ALTER TABLE \"%s\" COMMENT = %s",
               x->id->name, comment);
 }
 
@@ -25,7 +25,7 @@ static void restore_stamp(struct admin_script *x)
 static const char *notes_table(struct admin_script *x)
 {
     const char *own = "";
-    if (x->dialect == ADMIN_POSTGRES) {
+    if (x->dialect == DR_SQL_POSTGRES) {
         own = admin_text(
             x, "SELECT '_' || left(md5(current_user), 8) WHERE NOT has_table_privilege("
                "to_regclass(quote_ident(current_schema()) || '.drover_changes'), 'INSERT')");
@@ -41,7 +41,7 @@ static const char *noted_state(struct admin_script *x)
 
 static void need_own_table(struct admin_script *x)
 {
-    bool is_ours = x->dialect == ADMIN_SQLITE
+    bool is_ours = x->dialect == DR_SQL_SQLITE
                        ? json_array_size(admin_list(x,
                                                     "SELECT 1 FROM drover_shards WHERE name = '%s' "
                                                     "AND role = 'shard' AND owner = '%s'",
@@ -57,14 +57,14 @@ static void change_in_transaction(struct admin_script *x, const char *statement,
                                   uint32_t wait_ms)
 {
     admin_exec(x, "BEGIN");
-    if (x->dialect == ADMIN_POSTGRES) {
+    if (x->dialect == DR_SQL_POSTGRES) {
         admin_run(x, "SET LOCAL lock_timeout = %u", wait_ms);
         (void)admin_list(x, "SELECT 1 FROM pg_advisory_xact_lock(hashtext('drover %s'))",
                          x->id->name);
     }
     if ((strcmp(noted_state(x), "done") == 0) == is_undo) {
         need_own_table(x);
-        if (x->dialect == ADMIN_POSTGRES && admin_is_front(x)) {
+        if (x->dialect == DR_SQL_POSTGRES && admin_is_front(x)) {
             admin_change_postgres_front(x, statement);
         } else {
             admin_exec(x, statement);
@@ -132,7 +132,7 @@ enum dr_code dr_shard_change(struct dr_store *s, const struct dr_shard_id *id,
     admin_ensure_table(
         &x, notes_table(&x),
         "name VARCHAR(64) PRIMARY KEY, operation VARCHAR(64) NOT NULL, state VARCHAR(8) NOT NULL");
-    if (x.rc == DR_OK && x.dialect == ADMIN_MARIADB) {
+    if (x.rc == DR_OK && x.dialect == DR_SQL_MARIADB) {
         change_in_block(&x, admin_fill(&x, statement), is_undo, wait_ms);
     } else if (x.rc == DR_OK) {
         change_in_transaction(&x, admin_fill(&x, statement), is_undo, wait_ms);

@@ -14,7 +14,7 @@ enum upkeep { NAME_ONLY, ADD_MISSING, RENEW_PASSWORDS };
 
 static const struct admin_front *engine_of(const struct admin_script *x)
 {
-    return x->dialect == ADMIN_POSTGRES ? &admin_front_postgres : &admin_front_spider;
+    return x->dialect == DR_SQL_POSTGRES ? &admin_front_postgres : &admin_front_spider;
 }
 
 static void put_server(struct admin_script *x, const char *name, const char *node_url, bool exists)
@@ -141,7 +141,7 @@ enum dr_code dr_front_copy_grants(struct dr_store *s, const struct dr_front *f,
     struct admin_script m = admin_begin(model, &f->id, err);
     struct admin_script x = admin_begin(s, &f->id, err);
     const json_t *grants = admin_grants(&m);
-    if (m.rc == DR_OK && x.dialect == ADMIN_POSTGRES) {
+    if (m.rc == DR_OK && x.dialect == DR_SQL_POSTGRES) {
         admin_exec(&x, admin_closing(&x, f->id.name, NULL));
     }
     admin_exec_all(&x, grants);

@@ -19,7 +19,7 @@ enum { TRIAL_WAIT_S = 2, TRIAL_TIME_S = 10, DEADLOCK_WAIT_S_MAX = 15, SAMPLE_ROW
 const json_t *admin_facts(struct admin_script *x, const char *table)
 {
     const char *query =
-        x->dialect == ADMIN_POSTGRES
+        x->dialect == DR_SQL_POSTGRES
             ? postgres_facts_sql
             : admin_replace(x, mariadb_facts_sql, "{settings}", mariadb_settings_sql);
     const json_t *lines = admin_query(x, admin_replace(x, query, "{shard}", table));
@@ -99,7 +99,7 @@ enum dr_code dr_front_slow_deadlock_s(struct dr_store *node, uint32_t *out, stru
 {
     struct admin_script x = admin_begin(node, NULL, err);
     const char *seconds = "";
-    if (x.dialect == ADMIN_MARIADB) {
+    if (x.dialect == DR_SQL_MARIADB) {
         seconds =
             admin_text(&x, "SELECT @@global.innodb_lock_wait_timeout AS s FROM DUAL HAVING s > %d",
                        DEADLOCK_WAIT_S_MAX);
@@ -112,7 +112,7 @@ enum dr_code dr_front_slow_deadlock_s(struct dr_store *node, uint32_t *out, stru
 
 static void begin_trial(struct admin_script *x)
 {
-    if (x->dialect == ADMIN_POSTGRES) {
+    if (x->dialect == DR_SQL_POSTGRES) {
         admin_exec(x, "BEGIN");
         admin_run(x, "SET LOCAL lock_timeout = '%ds'", TRIAL_WAIT_S);
         admin_run(x, "SET LOCAL statement_timeout = '%ds'", TRIAL_TIME_S);
@@ -130,7 +130,7 @@ static enum dr_code end_trial(struct admin_script *x)
 {
     struct admin_script end = admin_begin(x->store, NULL, NULL);
     admin_exec(
-        &end, x->dialect == ADMIN_POSTGRES
+        &end, x->dialect == DR_SQL_POSTGRES
                   ? "ROLLBACK"
                   : "BEGIN NOT ATOMIC IF IS_USED_LOCK(" TRIAL_LOCK ") = CONNECTION_ID() THEN "
                     "DROP TABLE IF EXISTS " TRIAL "; DO RELEASE_LOCK(" TRIAL_LOCK "); END IF; END");
@@ -150,7 +150,7 @@ enum dr_code dr_front_try_columns(struct dr_store *node, const char *columns, co
     const json_t *facts = admin_facts(&x, TRIAL);
     *facts_out = x.rc == DR_OK ? json_incref((json_t *)facts) : NULL;
     (void)end_trial(&x);
-    if (x.dialect == ADMIN_MARIADB && dr_json_get_length(*facts_out, "loose") > 0) {
+    if (x.dialect == DR_SQL_MARIADB && dr_json_get_length(*facts_out, "loose") > 0) {
         return dr_fail(
             err, DR_REFUSED,
             "the unique index on %s would hold only within each shard; add the shard key to it",
@@ -184,7 +184,7 @@ static enum dr_code judge_change(const struct admin_script *x, const json_t *bef
     }
     /* Spider goes on after the highest number of an existing column. */
     if (dr_json_get_length(after, "numbered") > dr_json_get_length(before, "numbered") &&
-        !(x->dialect == ADMIN_MARIADB && is_alone &&
+        !(x->dialect == DR_SQL_MARIADB && is_alone &&
           dr_json_get_length(after, "columns") == dr_json_get_length(before, "columns"))) {
         return dr_fail(x->err, DR_REFUSED,
                        "every shard and front would number the column by itself and give out the "
@@ -203,25 +203,25 @@ static const json_t *run_trial(struct admin_script *x, const char *statement,
 {
     const char *name = x->id->name;
     const struct dr_sql_token table = admin_altered_table(x, statement, name);
-    if (x->dialect == ADMIN_POSTGRES && admin_is_front(x)) {
+    if (x->dialect == DR_SQL_POSTGRES && admin_is_front(x)) {
         *before_out = admin_facts(x, name);
         admin_change_postgres_front(x, statement);
         return admin_facts(x, name);
     }
     if (table.len == 0 ||
-        (x->dialect == ADMIN_MARIADB && admin_has_word(x, statement, "PARTITION"))) {
+        (x->dialect == DR_SQL_MARIADB && admin_has_word(x, statement, "PARTITION"))) {
         return NULL;
     }
     admin_run(x,
-              x->dialect == ADMIN_POSTGRES ? "CREATE TABLE " TRIAL " (LIKE \"%s\" INCLUDING ALL)"
-                                           : "CREATE TABLE " TRIAL " LIKE \"%s\"",
+              x->dialect == DR_SQL_POSTGRES ? "CREATE TABLE " TRIAL " (LIKE \"%s\" INCLUDING ALL)"
+                                            : "CREATE TABLE " TRIAL " LIKE \"%s\"",
               name);
     const json_t *before = admin_facts(x, TRIAL);
     *before_out = x->rc == DR_OK ? before : NULL;
     const char *tried = admin_format(x, "%.*s" TRIAL "%s", (int)(table.at - statement), statement,
                                      table.at + table.len);
     admin_exec(x,
-               x->dialect == ADMIN_MARIADB ? admin_in_strict_mode(x, tried, TRIAL_WAIT_S) : tried);
+               x->dialect == DR_SQL_MARIADB ? admin_in_strict_mode(x, tried, TRIAL_WAIT_S) : tried);
     return admin_facts(x, TRIAL);
 }
 
@@ -238,7 +238,7 @@ enum dr_code dr_front_try_change(struct dr_store *s, const struct dr_shard_id *i
         admin_writes_key(&x, text, id->name, admin_at(json_object_get(now, "key"), 0))) {
         x.rc = refuse_new_key(now, err);
     } else if (x.rc == DR_OK && admin_altered_table(&x, text, id->name).len > 0 &&
-               admin_replaces_table(&x, text, is_front && x.dialect == ADMIN_MARIADB)) {
+               admin_replaces_table(&x, text, is_front && x.dialect == DR_SQL_MARIADB)) {
         x.rc = dr_fail(err, DR_REFUSED,
                        "the table's name, and the engine and partitions of a front, cannot be "
                        "changed; for options of the shards, add --on-fronts never");
@@ -300,8 +300,8 @@ enum dr_code dr_front_check_rows(struct dr_store *s, const struct dr_front *f, s
     struct admin_script x = admin_begin(s, &f->id, err);
     const char *key = admin_at(json_object_get(admin_facts(&x, f->id.name), "key"), 0);
     for (size_t shard = 0; x.rc == DR_OK && shard < json_array_size(f->tables); shard++) {
-        if (x.dialect == ADMIN_POSTGRES ? has_stray_row_postgres(&x, key, shard, f)
-                                        : has_stray_row_spider(&x, key, shard)) {
+        if (x.dialect == DR_SQL_POSTGRES ? has_stray_row_postgres(&x, key, shard, f)
+                                         : has_stray_row_spider(&x, key, shard)) {
             x.rc = dr_fail(err, DR_REFUSED,
                            "this front would look for rows of %s in other shards: it hashes the "
                            "key %s differently from the front that wrote them",

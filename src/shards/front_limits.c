@@ -5,23 +5,23 @@
 
 #include <text/shards/sql/mariadb_settings.sql.h>
 
-#define BOTH ADMIN_DIALECTS
+#define BOTH DR_SQL_DIALECTS
 
 static const struct {
-    enum admin_dialect dialect;
+    unsigned dialect;
     const char *name; /* NULL if it gives no wrong answer */
     const char *effect;
 } limits[] = {
-    {ADMIN_POSTGRES, NULL,
+    {DR_SQL_POSTGRES, NULL,
      "these fail on a front: UPDATE of the shard key, ON CONFLICT with columns, MERGE, COPY t TO, "
      "WHERE CURRENT OF, PREPARE TRANSACTION, and the second of two concurrent updates of a row"},
-    {ADMIN_MARIADB, NULL,
+    {DR_SQL_MARIADB, NULL,
      "Spider is not safe for general SQL. Use it for statements by key and with plain comparisons, "
      "and test yours first; aggregates and writes travel row by row (docs/table-fronts.md)"},
-    {ADMIN_POSTGRES, "snapshots",
+    {DR_SQL_POSTGRES, "snapshots",
      "a transaction sees each node as it was when it first read there: in READ COMMITTED a second "
      "SELECT misses what others have committed, and SERIALIZABLE holds only within a node"},
-    {ADMIN_MARIADB, "snapshots",
+    {DR_SQL_MARIADB, "snapshots",
      "a transaction sees each node as it was when it first read there, so two SELECTs can see "
      "half of another transaction"},
     {BOTH, "locks",
@@ -30,31 +30,31 @@ static const struct {
     {BOTH, "time-zones",
      "the nodes work in UTC and ignore most settings of the session, so DATE(a_timestamp) can be "
      "a day off in a check, a generated column or Spider's WHERE"},
-    {ADMIN_POSTGRES, "own-writes",
+    {DR_SQL_POSTGRES, "own-writes",
      "a statement or cursor can see its own changes, as in DELETE FROM t WHERE a = 1 OR id IN "
      "(SELECT ... FROM t); writes with a correlated subquery or a join of the same table fail"},
-    {ADMIN_POSTGRES, "system-columns",
+    {DR_SQL_POSTGRES, "system-columns",
      "SELECT ... FROM ONLY t finds nothing, TABLESAMPLE finds everything, a ctid is not unique, "
      "xmin has no meaning, and errors and triggers name a shard; writes with ONLY or ctid fail"},
-    {ADMIN_MARIADB, "filters",
+    {DR_SQL_MARIADB, "filters",
      "a WHERE or ORDER BY can miss rows if it has LIKE ... ESCAPE, LOCATE, INSTR, POSITION, CHAR, "
      "WEIGHT_STRING, TIME or CAST with fractions of seconds, 0x03 as a number, TRUE in JSON, or "
      "(... AND ...) IS NOT TRUE; NULLIF fails there"},
-    {ADMIN_MARIADB, "ranges",
+    {DR_SQL_MARIADB, "ranges",
      "with ORDER BY, GROUP BY, DISTINCT or a hint on the primary key or a unique index, several "
      "ranges of it repeat or lose rows: WHERE id = 3 OR id > 9 ORDER BY id. A hint that names two "
      "indexes can crash the server, unless it has optimizer_switch = index_merge=off"},
-    {ADMIN_MARIADB, "order-limit",
+    {DR_SQL_MARIADB, "order-limit",
      "LIMIT can miss rows beside EXTRACT or a stored function, WITH TIES, and after ORDER BY in a "
      "SELECT DISTINCT, a DELETE, an UPDATE or a correlated subquery. spider_direct_order_limit = 0 "
      "cures nearly all of these, but a query with LIMIT then fetches every matching row"},
-    {ADMIN_MARIADB, "join-writes",
+    {DR_SQL_MARIADB, "join-writes",
      "a DELETE or UPDATE with a join, or a subquery of its own table, can miss or miscount rows: "
      "DELETE a FROM t a JOIN t b ON ..."},
-    {ADMIN_MARIADB, "partial-rollbacks",
+    {DR_SQL_MARIADB, "partial-rollbacks",
      "SAVEPOINT fails once a transaction has used the table, and COMMIT after a failed INSERT ... "
      "VALUES (1), (2), (2) keeps the first rows; roll back the transaction after any error"},
-    {ADMIN_MARIADB, "views-and-copies",
+    {DR_SQL_MARIADB, "views-and-copies",
      "an UPDATE through a view crashes the server, and CREATE TABLE copy LIKE t makes a second "
      "name for the same rows, so TRUNCATE copy empties t"},
 };
@@ -82,8 +82,9 @@ enum dr_code dr_front_add_limits(struct dr_store *s, bool is_new_table, json_t *
             add_limit(&x, list, is_new_table ? limits[i].name : NULL, limits[i].effect);
         }
     }
-    const char *lines =
-        x.dialect == ADMIN_MARIADB ? admin_spider_settings(&x, "NOT is_set OR origin = 'SQL'") : "";
+    const char *lines = x.dialect == DR_SQL_MARIADB
+                            ? admin_spider_settings(&x, "NOT is_set OR origin = 'SQL'")
+                            : "";
     if (lines[0] != '\0') {
         add_limit(&x, list, "settings",
                   admin_format(&x,

@@ -173,6 +173,5 @@ const char *dr_manticore_statement(const struct dr_manticore_command *c, struct 
             dr_str_addf(&sql, "%s%s%s", *at == 'o' ? " " : quote, text, quote);
         }
     }
-    const char *text = dr_arena_strdup(a, dr_str_text(&sql));
-    return text;
+    return dr_arena_strdup(a, dr_str_text(&sql));
 }

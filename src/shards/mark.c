@@ -12,8 +12,8 @@
 /* Servers are shared by all schemas, each of which may have a front of the same table. */
 const char *admin_server_prefix(struct admin_script *x)
 {
-    const char *schema = admin_text(x, x->dialect == ADMIN_POSTGRES ? "SELECT current_schema()"
-                                                                    : "SELECT DATABASE()");
+    const char *schema = admin_text(x, x->dialect == DR_SQL_POSTGRES ? "SELECT current_schema()"
+                                                                     : "SELECT DATABASE()");
     const char *text = admin_format(x, "%s %s", x->id->owner, schema);
     return admin_format(x, "drover_%016llx_", (unsigned long long)XXH64(text, strlen(text), 0));
 }
@@ -21,7 +21,7 @@ const char *admin_server_prefix(struct admin_script *x)
 /* Spider reads a table's comment as parameters. Every partition overrides this one. */
 const char *admin_stamp(struct admin_script *x)
 {
-    bool is_spider = x->dialect == ADMIN_MARIADB && admin_is_front(x);
+    bool is_spider = x->dialect == DR_SQL_MARIADB && admin_is_front(x);
     return admin_format(x, is_spider ? "table \"" DR_SHARD_STAMP "%s\"" : DR_SHARD_STAMP "%s",
                         x->id->owner);
 }
@@ -56,5 +56,5 @@ bool admin_is_stamped(struct admin_script *x)
         return true;
     }
     return admin_is_front(x) &&
-           (x->dialect == ADMIN_POSTGRES ? is_postgres_front(x) : is_spider_front(x));
+           (x->dialect == DR_SQL_POSTGRES ? is_postgres_front(x) : is_spider_front(x));
 }

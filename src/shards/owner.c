@@ -14,7 +14,7 @@ enum dr_code dr_shard_owners(struct dr_store *s, json_t **out, struct dr_err *er
     json_t *owners = admin_keep(&x, json_object());
     const json_t *rows = NULL;
     if (json_array_size(admin_comment(&x, "drover_owners")) > 0) {
-        rows = admin_query(&x, x.dialect == ADMIN_MARIADB
+        rows = admin_query(&x, x.dialect == DR_SQL_MARIADB
                                    ? "SELECT CONCAT(owner, ' ', catalog_id) FROM drover_owners"
                                    : "SELECT owner || ' ' || catalog_id FROM drover_owners");
     }
@@ -41,8 +41,8 @@ enum dr_code dr_shard_claim(struct dr_store *s, const struct dr_shard_id *id, co
     admin_exec(&x, "BEGIN");
     admin_run(&x, "INSERT INTO drover_owners VALUES ('%s', %s, 0) ON %s catalog_id = %s", id->owner,
               value,
-              x.dialect == ADMIN_MARIADB ? "DUPLICATE KEY UPDATE"
-                                         : "CONFLICT (owner) DO UPDATE SET",
+              x.dialect == DR_SQL_MARIADB ? "DUPLICATE KEY UPDATE"
+                                          : "CONFLICT (owner) DO UPDATE SET",
               value);
     admin_exec(&x, "COMMIT");
     return admin_end(&x);
@@ -75,7 +75,7 @@ static const char *made_at(struct admin_script *x)
 /* Two servers may replicate to each other. A DROP on one would then reach the other as well. */
 static bool changes_soon(struct admin_script *x, const char *before)
 {
-    dr_mono_ms until = dr_mono_now() + (x->dialect == ADMIN_SQLITE ? 0 : REPLICATION_WAIT_MS);
+    dr_mono_ms until = dr_mono_now() + (x->dialect == DR_SQL_SQLITE ? 0 : REPLICATION_WAIT_MS);
     while (strcmp(before, made_at(x)) == 0) {
         if (dr_mono_now() >= until) {
             return false;

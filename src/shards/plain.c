@@ -19,8 +19,8 @@
 
 static const struct {
     const char *obstacles, *traits, *columns, *key, *rows, *schema, *index_count;
-} dialects[ADMIN_DIALECTS] = {
-    [ADMIN_MARIADB] =
+} dialects[DR_SQL_DIALECTS] = {
+    [DR_SQL_MARIADB] =
         {
             .obstacles = mariadb_obstacles_sql,
             .traits = mariadb_traits_sql,
@@ -34,7 +34,7 @@ static const struct {
             .index_count =
                 "SELECT COUNT(DISTINCT INDEX_NAME) FROM information_schema.STATISTICS" THIS_TABLE,
         },
-    [ADMIN_POSTGRES] =
+    [DR_SQL_POSTGRES] =
         {
             .obstacles = postgres_obstacles_sql,
             .traits = postgres_traits_sql,
@@ -126,20 +126,20 @@ enum dr_code dr_plain_describe(struct dr_store *s, const struct dr_shard_id *id,
 
 enum dr_code dr_plain_check_server(struct dr_store *s, bool is_front, struct dr_err *err)
 {
-    static const char *const flaws[ADMIN_DIALECTS][2] = {
-        [ADMIN_MARIADB] =
+    static const char *const flaws[DR_SQL_DIALECTS][2] = {
+        [DR_SQL_MARIADB] =
             {"SELECT 'this needs MariaDB' FROM DUAL WHERE @@version NOT LIKE '%MariaDB%'",
              "SELECT 'a front needs MariaDB with mariadb-plugin-spider' FROM DUAL WHERE NOT EXISTS "
              "(SELECT 1 FROM information_schema.ENGINES WHERE ENGINE = 'SPIDER' AND SUPPORT <> "
              "'NO')"},
-        [ADMIN_POSTGRES] = {"SELECT 'this needs PostgreSQL 14 or later' WHERE "
-                            "current_setting('server_version_num')::int < 140000",
-                            "SELECT 'a front needs a superuser, or the extension postgres_fdw and "
-                            "USAGE on its wrapper' "
-                            "WHERE current_setting('is_superuser') = 'off' AND NOT EXISTS (SELECT "
-                            "FROM pg_foreign_data_wrapper "
-                            "WHERE fdwname = 'postgres_fdw' AND "
-                            "has_foreign_data_wrapper_privilege(oid, 'USAGE'))"},
+        [DR_SQL_POSTGRES] = {"SELECT 'this needs PostgreSQL 14 or later' WHERE "
+                             "current_setting('server_version_num')::int < 140000",
+                             "SELECT 'a front needs a superuser, or the extension postgres_fdw and "
+                             "USAGE on its wrapper' "
+                             "WHERE current_setting('is_superuser') = 'off' AND NOT EXISTS (SELECT "
+                             "FROM pg_foreign_data_wrapper "
+                             "WHERE fdwname = 'postgres_fdw' AND "
+                             "has_foreign_data_wrapper_privilege(oid, 'USAGE'))"},
     };
     struct admin_script x = admin_begin(s, NULL, err);
     for (int i = 0; i < (is_front ? 2 : 1); i++) {
@@ -217,7 +217,7 @@ enum dr_code dr_plain_definition(struct dr_store *s, const struct dr_shard_id *i
     struct admin_script x = admin_begin(s, id, err);
     bool is_shard = dr_plain_is_named(id);
     const char *stamp = is_shard ? admin_format(&x, DR_SHARD_STAMP "%s", id->owner) : "";
-    if (x.dialect == ADMIN_MARIADB) {
+    if (x.dialect == DR_SQL_MARIADB) {
         const char *create = mariadb_likeness(&x, name, stamp);
         return end_with(&x, admin_keep(&x, json_pack("[o]", json_string_nocheck(create))), out);
     }
@@ -252,7 +252,7 @@ enum dr_code dr_plain_check_node(struct dr_store *s, struct dr_store *front,
                                  const json_t *definition, struct dr_err *err)
 {
     struct admin_script x = admin_begin(s, NULL, err);
-    if (x.dialect == ADMIN_POSTGRES) {
+    if (x.dialect == DR_SQL_POSTGRES) {
         admin_exec(&x, "BEGIN");
         admin_exec_all(&x, definition);
         admin_exec(&x, "ROLLBACK");
@@ -271,7 +271,7 @@ enum dr_code dr_plain_name_indexes(struct dr_store *s, const struct dr_shard_id 
         "to_regclass(quote_ident(original)) "
         "IS NULL";
     struct admin_script x = admin_begin(s, id, err);
-    if (x.dialect == ADMIN_POSTGRES) {
+    if (x.dialect == DR_SQL_POSTGRES) {
         admin_exec_all(&x, ask_about_indexes(&x, renames, admin_stem(&x, DR_PARKED_PLAIN), ""));
     }
     return admin_end(&x);
@@ -337,7 +337,7 @@ static void run_briefly(struct admin_script *x, const json_t *obstacle, const ch
     if (statement[0] == '\0') {
         return;
     }
-    if (x->dialect == ADMIN_POSTGRES) {
+    if (x->dialect == DR_SQL_POSTGRES) {
         admin_run(x, "SET LOCAL lock_timeout = %u", ms);
         admin_exec(x, statement);
     } else { /* without foreign_key_checks, a key is added without copying the table */
@@ -427,7 +427,7 @@ static void move_trigger(struct admin_script *x, const json_t *trigger)
 enum dr_code dr_plain_carry(struct dr_store *s, const struct dr_shard_id *id, struct dr_err *err)
 {
     struct admin_script x = admin_begin(s, id, err);
-    const json_t *all = x.dialect == ADMIN_MARIADB ? find_obstacles(&x) : NULL;
+    const json_t *all = x.dialect == DR_SQL_MARIADB ? find_obstacles(&x) : NULL;
     for (size_t i = 0; i < json_array_size(all); i++) {
         if (dr_plain_is_carried(json_array_get(all, i))) {
             move_trigger(&x, json_array_get(all, i));

@@ -55,7 +55,7 @@ enum dr_code dr_shard_fixed_names(struct dr_store *s, const struct dr_shard_id *
                                   struct dr_err *err)
 {
     struct admin_script x = admin_begin(s, id, err);
-    const char *query = x.dialect == ADMIN_POSTGRES ? postgres_other_names : sqlite_other_names;
-    *out = x.dialect == ADMIN_MARIADB ? NULL : json_incref(admin_query(&x, admin_fill(&x, query)));
+    const char *query = x.dialect == DR_SQL_POSTGRES ? postgres_other_names : sqlite_other_names;
+    *out = x.dialect == DR_SQL_MARIADB ? NULL : json_incref(admin_query(&x, admin_fill(&x, query)));
     return admin_end(&x);
 }

@@ -54,9 +54,9 @@ enum dr_code dr_front_replication_risk(struct dr_store *s, bool is_new_front, bo
 {
     struct admin_script x = admin_begin(s, NULL, err);
     *out = (struct dr_replication_risk){0};
-    if (x.dialect == ADMIN_MARIADB && is_new_front) {
+    if (x.dialect == DR_SQL_MARIADB && is_new_front) {
         *out = spider_risk(&x, has_table);
-    } else if (x.dialect == ADMIN_POSTGRES &&
+    } else if (x.dialect == DR_SQL_POSTGRES &&
                has_rows(&x,
                         admin_format(
                             &x, "SELECT 1 FROM (%s) s(is_subscribed) WHERE is_subscribed",

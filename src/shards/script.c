@@ -14,11 +14,11 @@ struct admin_script admin_begin(struct dr_store *s, const struct dr_shard_id *id
                                 struct dr_err *err)
 {
     struct admin_script x = {
-        .store = s, .id = id, .dialect = ADMIN_MARIADB, .kept = json_array(), .err = err};
+        .store = s, .id = id, .dialect = DR_SQL_MARIADB, .kept = json_array(), .err = err};
     if (strcmp(s->ops->scheme, "sqlite") == 0) {
-        x.dialect = ADMIN_SQLITE;
+        x.dialect = DR_SQL_SQLITE;
     } else if (dr_starts_with(s->ops->scheme, "postgres")) {
-        x.dialect = ADMIN_POSTGRES;
+        x.dialect = DR_SQL_POSTGRES;
     }
     if (!dr_shard_is_supported(s)) {
         x.rc = dr_fail(err, DR_UNSUPPORTED, "this store has no SQL shards");
@@ -95,7 +95,8 @@ const char *admin_replace(struct admin_script *x, const char *text, const char *
 
 const char *admin_literal(struct admin_script *x, const char *text)
 {
-    const char *escaped = x->dialect == ADMIN_MARIADB ? admin_replace(x, text, "\\", "\\\\") : text;
+    const char *escaped =
+        x->dialect == DR_SQL_MARIADB ? admin_replace(x, text, "\\", "\\\\") : text;
     return admin_format(x, "'%s'", admin_replace(x, escaped, "'", "''"));
 }
 
@@ -153,12 +154,12 @@ json_t *admin_query(struct admin_script *x, const char *statement)
 
 json_t *admin_comment(struct admin_script *x, const char *table)
 {
-    static const char *const query[ADMIN_DIALECTS] = {
-        [ADMIN_SQLITE] = "SELECT '' FROM sqlite_master WHERE name = '{table}'",
-        [ADMIN_MARIADB] =
+    static const char *const query[DR_SQL_DIALECTS] = {
+        [DR_SQL_SQLITE] = "SELECT '' FROM sqlite_master WHERE name = '{table}'",
+        [DR_SQL_MARIADB] =
             "SELECT TABLE_COMMENT FROM information_schema.TABLES WHERE TABLE_SCHEMA = "
             "DATABASE() AND TABLE_NAME = '{table}'",
-        [ADMIN_POSTGRES] =
+        [DR_SQL_POSTGRES] =
             "SELECT coalesce(obj_description(oid, 'pg_class'), '') FROM pg_class "
             "WHERE oid = to_regclass(quote_ident(current_schema()) || '.\"{table}\"')",
     };
@@ -176,11 +177,11 @@ void admin_ensure_table(struct admin_script *x, const char *table, const char *c
         return;
     }
     admin_exec(x, "BEGIN");
-    if (x->dialect == ADMIN_POSTGRES) { /* IF NOT EXISTS fails when two sessions meet */
+    if (x->dialect == DR_SQL_POSTGRES) { /* IF NOT EXISTS fails when two sessions meet */
         (void)admin_query(x, "SELECT 1 FROM pg_advisory_xact_lock(hashtext('drover_shards'))");
     }
     admin_run(x, "CREATE TABLE IF NOT EXISTS %s (%s)", table, columns);
-    if (x->dialect == ADMIN_POSTGRES) { /* writers read the version of the map */
+    if (x->dialect == DR_SQL_POSTGRES) { /* writers read the version of the map */
         admin_exec(x, admin_closing(x, table, NULL));
         admin_run(x, "GRANT SELECT ON %s TO PUBLIC", table);
     }

@@ -5,13 +5,12 @@
 
 #include "base/str.h"
 #include "shards/admin.h"
-
-enum admin_dialect { ADMIN_SQLITE, ADMIN_MARIADB, ADMIN_POSTGRES, ADMIN_DIALECTS };
+#include "sql/text/dialect.h"
 
 struct admin_script {
     struct dr_store *store;
     const struct dr_shard_id *id; /* may be NULL */
-    enum admin_dialect dialect;
+    enum dr_dialect dialect;
     json_t *kept;
     enum dr_code rc;
     struct dr_err *err;

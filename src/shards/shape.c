@@ -16,8 +16,8 @@ static const struct {
     const char *definition[4]; /* queries that give statements; ends with NULL */
     const char *attachments, *analyze;
     const char *read_only; /* gives a row if so */
-} dialects[ADMIN_DIALECTS] = {
-    [ADMIN_SQLITE] =
+} dialects[DR_SQL_DIALECTS] = {
+    [DR_SQL_SQLITE] =
         {
             .definition = {"SELECT sql FROM sqlite_master WHERE tbl_name = '{shard}' COLLATE "
                            "NOCASE AND type IN ('table', 'index') ORDER BY type DESC, name"},
@@ -27,14 +27,14 @@ static const struct {
             .analyze = "ANALYZE \"{shard}\"",
             .read_only = "SELECT 1 FROM pragma_query_only WHERE query_only",
         },
-    [ADMIN_MARIADB] =
+    [DR_SQL_MARIADB] =
         {
             .definition = {"SHOW CREATE TABLE \"{shard}\"", mariadb_grants_sql},
             .attachments = mariadb_attachments_sql,
             .analyze = "ANALYZE TABLE \"{shard}\"",
             .read_only = "SELECT 1 FROM DUAL WHERE @@read_only",
         },
-    [ADMIN_POSTGRES] =
+    [DR_SQL_POSTGRES] =
         {
             .definition = {postgres_table_sql, postgres_details_sql, postgres_grants_sql},
             .attachments = postgres_attachments_sql,
@@ -51,7 +51,7 @@ const char *admin_with_settings(struct admin_script *x, const char *query)
 const json_t *admin_grants(struct admin_script *x)
 {
     return admin_query(
-        x, admin_fill(x, x->dialect == ADMIN_POSTGRES ? postgres_grants_sql : mariadb_grants_sql));
+        x, admin_fill(x, x->dialect == DR_SQL_POSTGRES ? postgres_grants_sql : mariadb_grants_sql));
 }
 
 enum dr_code dr_shard_definition(struct dr_store *s, const struct dr_shard_id *id, json_t **out,
@@ -97,7 +97,7 @@ enum dr_code dr_shard_analyze(struct dr_store *s, const struct dr_shard_id *id, 
 {
     struct admin_script x = admin_begin(s, id, err);
     /* SQLite keeps statistics only in files whose user has asked for them. */
-    if (x.dialect != ADMIN_SQLITE || json_array_size(admin_comment(&x, "sqlite_stat1")) > 0) {
+    if (x.dialect != DR_SQL_SQLITE || json_array_size(admin_comment(&x, "sqlite_stat1")) > 0) {
         (void)admin_query(&x, admin_fill(&x, dialects[x.dialect].analyze));
     }
     return admin_end(&x);

@@ -6,13 +6,9 @@
 #include "shards/front_private.h"
 #include "sql/text/sqlscan.h"
 
-static const enum dr_dialect dialects[ADMIN_DIALECTS] = {[ADMIN_SQLITE] = DR_SQL_SQLITE,
-                                                         [ADMIN_MARIADB] = DR_SQL_MARIADB,
-                                                         [ADMIN_POSTGRES] = DR_SQL_POSTGRES};
-
 static struct dr_sql_token after(const struct admin_script *x, struct dr_sql_token t)
 {
-    return dr_sql_scan_after(dialects[x->dialect], t);
+    return dr_sql_scan_after(x->dialect, t);
 }
 
 static struct dr_sql_token first(const struct admin_script *x, const char *text)
@@ -63,7 +59,7 @@ struct dr_sql_token admin_altered_table(const struct admin_script *x, const char
 
 bool admin_has_word(const struct admin_script *x, const char *statement, const char *words)
 {
-    return dr_sql_scan_has_word(dialects[x->dialect], statement, words);
+    return dr_sql_scan_has_word(x->dialect, statement, words);
 }
 
 bool admin_replaces_table(const struct admin_script *x, const char *statement, bool is_spider)
@@ -123,7 +119,7 @@ const char *admin_own_names(struct admin_script *x, const char *columns)
     const char *rest = admin_fill(x, columns);
     struct dr_str out;
     dr_str_init(&out);
-    for (struct dr_sql_token t = first(x, rest); x->dialect == ADMIN_POSTGRES && t.len > 0;
+    for (struct dr_sql_token t = first(x, rest); x->dialect == DR_SQL_POSTGRES && t.len > 0;
          t = after(x, t)) {
         const struct dr_sql_token name = after(x, t);
         if (dr_sql_token_is(t, "CONSTRAINT") &&

@@ -61,7 +61,7 @@ static void drop_sentries(struct admin_script *x)
  * PostgreSQL needs an open transaction. */
 static void take_turn(struct admin_script *x)
 {
-    if (x->dialect == ADMIN_POSTGRES) {
+    if (x->dialect == DR_SQL_POSTGRES) {
         admin_run(x, "SET LOCAL lock_timeout = %d", VACUUM_WAIT_MS);
         (void)admin_list(x, "SELECT 1 FROM pg_advisory_xact_lock(hashtext('drover swap %s'))",
                          x->id->owner);
@@ -81,7 +81,7 @@ static void release(const struct admin_script *x)
     struct admin_script end = admin_begin(x->store, x->id, NULL);
     admin_exec(&end, "DISCLOSE");
     admin_exec(&end, "ROLLBACK");
-    if (x->dialect == ADMIN_MARIADB) {
+    if (x->dialect == DR_SQL_MARIADB) {
         admin_exec(&end, "UNLOCK TABLES");
         admin_exec(&end, "SET SESSION wait_timeout = DEFAULT");
         admin_run(&end, "DO RELEASE_LOCK('drover swap %s')", x->id->owner);
@@ -109,7 +109,7 @@ enum dr_code dr_swap_is_plain(struct dr_store *s, const struct dr_shard_id *id, 
     admin_exec(&x, "ENCLOSE");
     take_turn(&x);
     *out = is_plain(&x);
-    if (x.dialect == ADMIN_POSTGRES && /* a failed swap has left its mirror */
+    if (x.dialect == DR_SQL_POSTGRES && /* a failed swap has left its mirror */
         admin_text(&x, "SELECT to_regprocedure('" MIRROR "')::text", admin_stem(&x, ""))[0] !=
             '\0') {
         admin_run(&x, "SET LOCAL lock_timeout = %u", id->lock_ms);
@@ -407,7 +407,7 @@ enum dr_code dr_swap_run(const struct dr_swap *w, struct dr_err *err)
     e.coming = w->is_to_plain ? plain : front;
     e.leaving = w->is_to_plain ? front : plain;
     admin_exec(&e.lock, "ENCLOSE");
-    if (e.lock.dialect == ADMIN_POSTGRES) {
+    if (e.lock.dialect == DR_SQL_POSTGRES) {
         swap_postgres(&e);
     } else {
         swap_mariadb(&e);

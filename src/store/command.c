@@ -71,8 +71,7 @@ const char *dr_store_command_text(const struct dr_store_command *c, struct dr_ar
 {
     DR_AUTO(str) struct dr_str text = {0};
     dr_store_command_encode(c, &text);
-    const char *kept = dr_arena_strdup(a, dr_str_text(&text));
-    return kept;
+    return dr_arena_strdup(a, dr_str_text(&text));
 }
 
 char *dr_store_read_text(struct dr_jr *r, const char *key, struct dr_arena *a)

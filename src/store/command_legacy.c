@@ -17,8 +17,7 @@ struct reader {
 
 static char *keep(struct reader *r, const char *from, const char *upto)
 {
-    char *text = dr_arena_printf(r->arena, "%.*s", (int)(upto - from), from);
-    return text;
+    return dr_arena_printf(r->arena, "%.*s", (int)(upto - from), from);
 }
 
 /* SQLite keeps the comments of a definition. */

@@ -17,7 +17,7 @@ struct dr_key_selection {
     /* Whether an unselected key may belong to the selection, and should be reported. */
     bool (*is_unclear)(const void *state, const char *key, size_t bytes);
     /* Generates up to *count keys, from number `offset` on, into the arena. Lowers *count at the
-     * end of the sequence. False if a text is not UTF-8. */
+     * end of the sequence. False on a failure. */
     bool (*generate)(const void *state, uint64_t offset, struct dr_arena *a, struct dr_item *items,
                      size_t *count);
     void (*destroy)(void *state);

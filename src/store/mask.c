@@ -161,8 +161,7 @@ const char *dr_masks_text(const struct dr_masks *m, struct dr_arena *a)
         dr_json_put(&j, m->mask[i].name, mask_json(m->mask[i].kind, m->mask[i].text));
     }
     DR_AUTO(free) char *text = j == NULL ? NULL : dr_json_text(j);
-    const char *copy = text == NULL ? NULL : dr_arena_strdup(a, text);
-    return copy;
+    return text == NULL ? NULL : dr_arena_strdup(a, text);
 }
 
 enum dr_code dr_masks_add_option(json_t *masks, const char *text, struct dr_err *err)

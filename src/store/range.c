@@ -33,19 +33,15 @@ json_t *dr_range_to_json(const struct dr_range *r)
     }
     if (is_good && r->is_live) {
         (void)json_object_set_new(o, "live", json_true());
-        is_good = true;
     }
     if (is_good && r->allows_triggers) {
         (void)json_object_set_new(o, "triggers", json_true());
-        is_good = true;
     }
     if (is_good && r->allows_misfits) {
         (void)json_object_set_new(o, "misfits", json_true());
-        is_good = true;
     }
     if (is_good && r->is_moved) {
         (void)json_object_set_new(o, "moved", json_true());
-        is_good = true;
     }
     if (is_good && r->partition != NULL) {
         is_good = json_object_set_new(o, "partition", json_loads(r->partition, 0, NULL)) == 0;
@@ -68,11 +64,9 @@ json_t *dr_range_to_json(const struct dr_range *r)
     if (is_good && r->access == DR_BY_KEYS) {
         (void)json_object_set_new(o, "offset", json_integer((json_int_t)r->offset));
         (void)json_object_set_new(o, "length", json_integer((json_int_t)r->length));
-        is_good = true;
     }
     if (is_good && r->is_spec_of_request) {
         (void)json_object_set_new(o, "spec", json_string("request"));
-        is_good = true;
     } else if (is_good && r->spec != NULL) {
         is_good = json_object_set_new(o, "spec", json_loads(r->spec, 0, NULL)) == 0;
     }

@@ -21,8 +21,7 @@ static bool is_peer(const char *data_dir)
     (void)snprintf(path, sizeof path, "%s/cluster/peer.json", data_dir);
     DR_AUTO(json) json_t *peer = json_load_file(path, 0, NULL);
     const char *raft = dr_json_get_string(peer, "raft");
-    bool has_address = raft[0] != '\0' && strcmp(raft, "embedded") != 0;
-    return has_address;
+    return raft[0] != '\0' && strcmp(raft, "embedded") != 0;
 }
 
 #define ORIGIN "%s/cluster/origin.json"
@@ -40,8 +39,7 @@ static bool is_original(const char *data_dir, const char *identity)
         (void)written; /* the next call tries again */
         return true;
     }
-    bool is_same = strcmp(dr_json_get_string(note, "folder"), identity) == 0;
-    return is_same;
+    return strcmp(dr_json_get_string(note, "folder"), identity) == 0;
 }
 
 enum dr_code dr_identity_adopt(const struct dr_catalog_port *port, struct dr_err *err)

@@ -8,7 +8,7 @@ import subprocess
 import sys
 
 from legal_holds_site import open_site
-from sql_site import BLOCKED, DROVER, REFUSED, running, until
+from sql_site import BLOCKED, DROVER, INPUT, REFUSED, running, until
 from sql_cases import ALL, INNODB, IS_LONG, SERVERS, case, run_cases
 
 QUICK = ("sqlite", "postgres")
@@ -295,6 +295,19 @@ def children_are_named_or_held(s):
     s.purge("c_accounts", "id < 7", "--with-children")
     assert s.ids("c_accounts") == [4, 5, 7, 8, 9, 10]
     s.drover("health")
+
+
+@case("sqlite")
+def a_child_with_an_unreadable_name_releases_nothing(s):
+    s.fill("u_parents", "id INT PRIMARY KEY", "n", 2)
+    s.hold("h", "u_parents", "id = 1", "--with-children")
+    s.fill("u_later", "id INT PRIMARY KEY, parent INT REFERENCES u_parents(id)", "n, n", 2)
+    shell = ["sqlite3", s.url.removeprefix("sqlite:")]
+    subprocess.run([*shell, b"CREATE TABLE u_\xe9 (parent INT REFERENCES u_parents(id))"], check=True)
+    s.purge("u_later", "id > 0", "--whole-table", code=INPUT)
+    subprocess.run([*shell, b"DROP TABLE u_\xe9"], check=True)
+    s.purge("u_later", "id > 0", "--whole-table")
+    assert s.ids("u_later") == [1]
 
 
 @case("sqlite", long=ALL)

@@ -221,6 +221,9 @@ def every_url_parameter(folder):
             assert caller.denies_hold(there + "Password%5Fenv=SHOP")
             assert denies(here + "password_env=AWS_SECRET_ACCESS_KEY")
             assert not denies(there + "password_env=FREE")
+            status, text = caller.ask("read+holds", "/legal-holds", {
+                "name": "h", "reason": "x", "table": "none", "store": there + "password_env=%FF&password_env=SHOP"})
+            assert status == 400 and "UTF-8" in text, (engine, status, text)
         assert denies(f"redis://{home}?db=@{other}?password_env=SHOP")
         assert not denies(f"jdbc:mysql://{other}/d?cachePrepStmts=1")
         with socket.create_server(("127.0.0.1", 0)) as server:

@@ -10,7 +10,7 @@ import sqlite3
 import subprocess
 import sys
 
-from sql_site import BLOCKED, DROVER, KILLED, REFUSED, Site, open_site, running, until
+from sql_site import BLOCKED, DROVER, INPUT, KILLED, REFUSED, Site, open_site, running, until
 from sql_cases import ALL, INNODB, SERVERS, case, run_cases
 import other_database  # noqa: F401 (it registers its cases)
 import rollback_migrations  # noqa: F401
@@ -337,6 +337,21 @@ def a_database_that_is_not_in_utf8_keeps_its_bytes(db):
     db.purge("named", "v % 3 > 0", url=db.url.rsplit("/", 1)[0] + "/old")
     assert roll_back(db) == (200, 0, 0)
     assert db.sql(f"{old} SELECT * FROM named ORDER BY v;") == whole
+
+
+@case("sqlite")
+def text_that_is_not_utf8_is_refused_or_shown(db):
+    db.sql("CREATE TABLE par (id int PRIMARY KEY); INSERT INTO par VALUES (1), (9);")
+    db.purge("par", "id = 1")
+    subprocess.run([DROVER, "--data", db.data, "rollback", "1", "--yes", "--reason", b"caf\xe9"], check=True,
+                   capture_output=True)
+    for history in "audit", "rollbacks":
+        assert "caf" in json.dumps(json.loads(db.drover(history, "--json")))
+    subprocess.run([*db.shell, b'CREATE TABLE kid (id int PRIMARY KEY, p int REFERENCES par, "w\xe9" int);'
+                    b"CREATE INDEX kid_p ON kid (p); INSERT INTO kid VALUES (1, 1, 1)"], check=True)
+    db.purge("kid", "id = 1", "--whole-table", code=INPUT)
+    db.purge("par", "id = 1", "--with-children", code=INPUT)
+    db.sql("DROP TABLE kid; DROP TABLE par;")
 
 
 @case("sqlite")

@@ -16,7 +16,7 @@ from sql_database import Database  # noqa: E402
 
 DROVER = os.path.join(os.path.abspath(sys.argv[1]), "drover")
 BINARY_LOG = ("--log-bin=binlog", "--server-id=1")
-REFUSED, BLOCKED, NOT_FOUND, KILLED = 3, 9, 11, -9
+REFUSED, INPUT, BLOCKED, NOT_FOUND, KILLED = 3, 4, 9, 11, -9
 
 
 def until(condition):

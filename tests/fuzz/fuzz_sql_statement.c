@@ -29,7 +29,7 @@ static bool ends_with_semicolon(const char *sql)
     return t.len > 0;
 }
 
-static unsigned ask_guards(enum admin_dialect dialect, const char *sql)
+static unsigned ask_guards(enum dr_dialect dialect, const char *sql)
 {
     const struct admin_script x = {.dialect = dialect};
     return (admin_writes_key(&x, sql, "t", "id") ? 1U : 0) |
@@ -41,7 +41,7 @@ FUZZ_HARNESS(sql_statement, 4000)
 {
     const char *ended = dr_arena_printf(in->arena, "%s\n;", in->text);
     const char *commented = dr_arena_printf(in->arena, "/* it's ` */ -- \"$$\n%s", in->text);
-    const enum admin_dialect dialect = (enum admin_dialect)(fuzz_hash(in) % ADMIN_DIALECTS);
+    const enum dr_dialect dialect = (enum dr_dialect)(fuzz_hash(in) % DR_SQL_DIALECTS);
     check_sent_unchanged(in->text);
     check_sent_unchanged(commented);
     must(ask_guards(dialect, in->text) == ask_guards(dialect, commented));

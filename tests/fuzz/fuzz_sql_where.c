@@ -131,11 +131,7 @@ static enum dr_code accept_all(void *arg, const char *expression, bool *out, str
 
 static void check_clock(const struct fuzz_input *in, enum dr_dialect dialect, const char *where)
 {
-    static const enum dr_sql_clock_dialect clocks[] = {[DR_SQL_MARIADB] = DR_CLOCK_MARIADB,
-                                                       [DR_SQL_POSTGRES] = DR_CLOCK_POSTGRES,
-                                                       [DR_SQL_SQLITE] = DR_CLOCK_SQLITE};
-    const struct dr_sql_clock clock = {clocks[dialect], 1700000000123456, 3600,
-                                       "+01:00",        accept_all,       NULL};
+    const struct dr_sql_clock clock = {dialect, 1700000000123456, 3600, "+01:00", accept_all, NULL};
     struct dr_err err = {0};
     const char *fixed = NULL;
     if (is_ok(dr_sql_clock_fix(&clock, where, in->arena, &fixed, &err), &err)) {

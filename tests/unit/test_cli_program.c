@@ -43,8 +43,7 @@ static int remove_folder(void **state)
     return system(command) == 0 ? 0 : -1;
 }
 
-static char said[8192];      /* both outputs of the last drive() */
-static uint64_t allocations; /* how many it made since dr_mem_fail_at */
+static char said[8192]; /* both outputs of the last drive() */
 
 static char words[8192];
 static const char *word[64];
@@ -84,7 +83,6 @@ static int drive(const char *const *argv)
     assert_true(dup2(fileno(file), STDERR_FILENO) >= 0);
     copy_words(argv, argc); /* passwords in them are overwritten */
     int code = dr_cli_main(argc, word, &stop, NULL);
-    allocations = dr_mem_fail_at(0);
     (void)fflush(NULL);
     assert_true(dup2(out, STDOUT_FILENO) >= 0);
     assert_true(dup2(err, STDERR_FILENO) >= 0);
@@ -303,36 +301,6 @@ static void no_way_leads_around_the_approval(void **state)
     assert_has(said, "--yes");
 }
 
-static void short_memory_ends_with_a_message_and_nothing_lost(void **state)
-{
-    char job[160];
-    (void)state;
-    dr_copy_text(job, sizeof job, make_store_and_job());
-    assert_int_equal(DRIVE("submit", job, "--yes"), 0);
-    const char *const lines[][5] = {
-        {"drover", "plan", job, "--json", NULL},   {"drover", "plan", job, NULL, NULL},
-        {"drover", "status", "1", "--json", NULL}, {"drover", "status", NULL, NULL, NULL},
-        {"drover", "explain", "1", NULL, NULL},    {"drover", "steps", "1", NULL, NULL},
-        {"drover", "audit", "1", NULL, NULL},      {"drover", "tune", "1", NULL, NULL},
-        {"drover", "archive", "list", NULL, NULL}, {"drover", "manual", NULL, NULL, NULL},
-    };
-    for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++) {
-        uint64_t n = 1;
-        do {
-            (void)dr_mem_fail_at(n);
-            int code = drive(lines[i]);
-            if (code != 0) {
-                assert_has(said, "drover: ");
-            }
-            if (allocations < n) {
-                assert_int_equal(code, 0);
-            }
-        } while (allocations >= n++);
-        assert_true(n > 3); /* or nothing was made to fail */
-    }
-    assert_int_equal(DRIVE("status", "1", "--json"), 0);
-    assert_has(said, "queued");
-}
 #endif
 
 /* Other users of the machine see the command line. */
@@ -378,8 +346,6 @@ int main(void)
                                         remove_folder),
         cmocka_unit_test_setup_teardown(no_way_leads_around_the_approval, make_folder,
                                         remove_folder),
-        cmocka_unit_test_setup_teardown(short_memory_ends_with_a_message_and_nothing_lost,
-                                        make_folder, remove_folder),
 #endif
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

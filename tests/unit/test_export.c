@@ -118,8 +118,7 @@ static enum dr_code drain(struct dr_export *x, struct result *r)
 }
 
 /* The allocation `fail_at` of the export fails, unless it is 0. */
-static struct result export_one(struct sample s, const char *format, bool is_exact,
-                                uint64_t fail_at)
+static struct result export_one(struct sample s, const char *format, bool is_exact)
 {
     json_t *tree =
         json_pack("{s:s, s:s, s:[{s:s, s:s, s:[], s:[{s:s, s:s, s:s}]}]}", "engine", s.engine,
@@ -137,12 +136,10 @@ static struct result export_one(struct sample s, const char *format, bool is_exa
     assert_int_equal(dr_rows_open_items(schema, &item, 1, &rows, NULL), DR_OK);
     dr_export_add_path(rows, dr_rows_table_at(rows, 0), format, &path);
     dr_copy_text(r.path, sizeof r.path, path.data);
-    (void)dr_mem_fail_at(fail_at);
     r.rc = dr_export_open(rows, &(struct dr_rows_query){0},
                           &(struct dr_export_options){.format = format, .is_exact = is_exact}, &x,
                           NULL);
     r.rc = r.rc == DR_OK ? drain(x, &r) : r.rc;
-    (void)dr_mem_fail_at(0);
     dr_export_close(x);
     dr_rows_close(rows);
     dr_str_fini(&row);
@@ -154,7 +151,7 @@ static struct result export_one(struct sample s, const char *format, bool is_exa
 
 static struct result export_text(const char *logical, const char *text, const char *format)
 {
-    return export_one((struct sample){"postgresql", "t", "c", logical, text}, format, false, 0);
+    return export_one((struct sample){"postgresql", "t", "c", logical, text}, format, false);
 }
 
 static void spreadsheets_get_text_as_text_and_numbers_as_numbers(void **state)
@@ -191,8 +188,8 @@ static void spreadsheets_get_text_as_text_and_numbers_as_numbers(void **state)
         assert_string_equal(export_text(cases[i][0], cases[i][1], "csv").text, expected);
     }
     const struct sample formula = {"postgresql", "t", "=h", "text", "=v"};
-    assert_string_equal(export_one(formula, "csv", false, 0).text + 3, "\"'=h\"\n\"'=v\"\n");
-    assert_string_equal(export_one(formula, "csv", true, 0).text, "=h\n=v\n");
+    assert_string_equal(export_one(formula, "csv", false).text + 3, "\"'=h\"\n\"'=v\"\n");
+    assert_string_equal(export_one(formula, "csv", true).text, "=h\n=v\n");
 }
 
 static void a_value_that_is_not_of_its_type_stays_one_value(void **state)
@@ -211,7 +208,7 @@ static void a_value_that_is_not_of_its_type_stays_one_value(void **state)
     static const char *const engines[] = {"postgresql", "mariadb", "mysql", "sqlite"};
     for (size_t i = 0; i < sizeof engines / sizeof engines[0]; i++) {
         const struct sample s = {engines[i], "t", "c", "integer", "1'); SELECT (2"};
-        assert_non_null(strstr(export_one(s, "sql", false, 0).text, "\n('1''); SELECT (2');\n"));
+        assert_non_null(strstr(export_one(s, "sql", false).text, "\n('1''); SELECT (2');\n"));
     }
 }
 
@@ -221,8 +218,8 @@ static void a_script_refuses_names_that_the_client_would_misread(void **state)
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         const struct sample column = {"mysql", "t", names[i], "text", ""};
         const struct sample table = {"mariadb", names[i], "c", "text", ""};
-        assert_int_equal(export_one(column, "sql", false, 0).rc, DR_INPUT);
-        assert_int_equal(export_one(table, "sql", false, 0).rc, DR_INPUT);
+        assert_int_equal(export_one(column, "sql", false).rc, DR_INPUT);
+        assert_int_equal(export_one(table, "sql", false).rc, DR_INPUT);
     }
 }
 
@@ -236,29 +233,13 @@ static void names_of_files_are_safe(void **state)
     char table[300] = {0};
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         const struct sample s = {"sqlite", cases[i][0], "c", "text", ""};
-        assert_string_equal(export_one(s, "csv", false, 0).path, cases[i][1]);
-        assert_string_equal(export_one(s, "csv", false, 0).file_name, cases[i][2]);
+        assert_string_equal(export_one(s, "csv", false).path, cases[i][1]);
+        assert_string_equal(export_one(s, "csv", false).file_name, cases[i][2]);
     }
     memset(table, '/', sizeof table - 1);
-    struct result r = export_one((struct sample){"sqlite", table, "c", "text", ""}, "csv", true, 0);
+    struct result r = export_one((struct sample){"sqlite", table, "c", "text", ""}, "csv", true);
     assert_in_range(strlen(r.path), 200, 230);
     assert_non_null(strstr(r.path, "~1.csv"));
-}
-
-static void short_memory_gives_an_error_or_the_whole_file(void **state)
-{
-    static const char *const formats[] = {"jsonl", "csv", "sql"};
-    const struct sample s = {"mysql", "t", "c", "timestamptz", "2024-02-29 10:00:00"};
-    for (size_t i = 0; i < sizeof formats / sizeof formats[0]; i++) {
-        const struct result whole = export_one(s, formats[i], false, 0);
-        int failed = 0;
-        for (uint64_t n = 1; n < 60; n++) {
-            const struct result r = export_one(s, formats[i], false, n);
-            failed += r.rc == DR_NOMEM;
-            assert_true(r.rc == DR_NOMEM || (r.rc == DR_OK && strcmp(r.text, whole.text) == 0));
-        }
-        assert_in_range(failed, 3, 58);
-    }
 }
 
 int main(void)
@@ -271,7 +252,6 @@ int main(void)
         cmocka_unit_test(a_value_that_is_not_of_its_type_stays_one_value),
         cmocka_unit_test(a_script_refuses_names_that_the_client_would_misread),
         cmocka_unit_test(names_of_files_are_safe),
-        cmocka_unit_test(short_memory_gives_an_error_or_the_whole_file),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

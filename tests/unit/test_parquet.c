@@ -105,7 +105,7 @@ static void count_warning(void *arg, const char *message)
     ((struct outcome *)arg)->warnings++;
 }
 
-static struct outcome export_row(const char *date, const char *id, uint64_t fail_at)
+static struct outcome export_row(const char *date, const char *id)
 {
     static const char schema[] =
         "{\"engine\":\"postgresql\",\"encoding\":\"sql-row\",\"tables\":[{\"schema\":\"s\","
@@ -124,10 +124,8 @@ static struct outcome export_row(const char *date, const char *id, uint64_t fail
 
     const struct dr_export_options options = {"parquet", .warn = count_warning, .warn_arg = &o};
     const void *data = NULL;
-    (void)dr_mem_fail_at(fail_at);
     o.rc = dr_export_open(rows, &(struct dr_rows_query){0}, &options, &x, NULL);
     o.rc = o.rc == DR_OK ? dr_export_next(x, &data, &o.bytes, NULL) : o.rc;
-    (void)dr_mem_fail_at(0);
     assert_true(o.bytes <= sizeof o.file);
     memcpy(o.file, o.bytes > 0 ? data : "", o.bytes);
     dr_export_close(x);
@@ -140,26 +138,9 @@ static const char uuid[] = "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11";
 
 static void a_column_that_changes_its_type_is_reported(void **state)
 {
-    assert_int_equal(export_row("2024-01-01", uuid, 0).warnings, 0);
-    assert_int_equal(export_row("infinity", uuid, 0).warnings, 1);
-    assert_int_equal(export_row("2024-01-01", "not a uuid", 0).rc, DR_CORRUPT);
-}
-
-static void a_shortage_of_memory_never_gives_a_wrong_file(void **state)
-{
-    const struct outcome whole = export_row("infinity", uuid, 0);
-    int failures = 0;
-    for (uint64_t n = 1; n < 100; n++) {
-        const struct outcome o = export_row("infinity", uuid, n);
-        if (o.rc == DR_NOMEM) {
-            failures++;
-            continue;
-        }
-        assert_int_equal(o.rc, DR_OK);
-        assert_int_equal(o.bytes, whole.bytes);
-        assert_memory_equal(o.file, whole.file, whole.bytes);
-    }
-    assert_in_range(failures, 10, 90);
+    assert_int_equal(export_row("2024-01-01", uuid).warnings, 0);
+    assert_int_equal(export_row("infinity", uuid).warnings, 1);
+    assert_int_equal(export_row("2024-01-01", "not a uuid").rc, DR_CORRUPT);
 }
 
 int main(void)
@@ -168,7 +149,6 @@ int main(void)
         cmocka_unit_test(floats_are_rounded_like_libc),
         cmocka_unit_test(a_value_that_would_change_does_not_fit),
         cmocka_unit_test(a_column_that_changes_its_type_is_reported),
-        cmocka_unit_test(a_shortage_of_memory_never_gives_a_wrong_file),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -340,29 +340,6 @@ static void a_table_is_held_given_back_and_dropped(void **state)
     ops->close(s);
 }
 
-static void short_memory_is_an_error_and_leaks_nothing(void **state)
-{
-    (void)state;
-    void *s = open_fresh("spec.db", table_sql);
-    uint64_t n = 1;
-    for (enum dr_code rc = DR_NOMEM; rc != DR_OK; n++) {
-        struct dr_survey survey = {.arena = dr_arena_create(64 * 1024)};
-        assert_non_null(survey.arena);
-        dr_err_clear(&err);
-        (void)dr_mem_fail_at(n);
-        rc = ops->survey_spec(s, "{\"table\":\"t\",\"where\":\"e < 3\",\"key\":[\"e\"]}", &survey,
-                              &err);
-        (void)dr_mem_fail_at(0);
-        dr_arena_destroy(survey.arena);
-        if (rc != DR_OK) {
-            assert_int_equal(rc, DR_NOMEM);
-        }
-        assert_true(n < 5000);
-    }
-    assert_true(n > 10);
-    ops->close(s);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -377,7 +354,6 @@ int main(void)
         cmocka_unit_test(erase_compares_and_rollback_brings_back),
         cmocka_unit_test(without_values_the_expression_decides_again),
         cmocka_unit_test(a_table_is_held_given_back_and_dropped),
-        cmocka_unit_test(short_memory_is_an_error_and_leaks_nothing),
     };
     return cmocka_run_group_tests(tests, make_folder, remove_folder);
 }

@@ -235,8 +235,7 @@ static json_t *quoted_columns(const char *columns)
         dr_str_addf(&out, "`%.*s`%.*s", (int)strcspn(name, " `"), name, (int)(columns - rest),
                     rest);
     }
-    json_t *text = json_string(dr_str_text(&out));
-    return text;
+    return json_string(dr_str_text(&out));
 }
 
 /* A node shows the definition of a shard only by way of an empty table that is made like it. */

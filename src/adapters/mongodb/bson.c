@@ -182,9 +182,8 @@ static bool append_raw(bson_t *to, const char *field, uint8_t type, const uint8_
         memcpy(buffer + 6, raw, bytes);
     }
     buffer[total - 1] = 0;
-    bool is_ok = bson_init_static(&doc, buffer, total) && bson_iter_init(&it, &doc) &&
-                 bson_iter_next(&it) && bson_append_iter(to, field, -1, &it);
-    return is_ok;
+    return bson_init_static(&doc, buffer, total) && bson_iter_init(&it, &doc) &&
+           bson_iter_next(&it) && bson_append_iter(to, field, -1, &it);
 }
 
 static bool append_tagged(bson_t *to, const char *field, const uint8_t *data, size_t bytes)
@@ -437,11 +436,10 @@ static char *filter_text(const struct mongodb_store *s, const struct dr_range *r
     DR_AUTO(json) json_t *j = r->filter == NULL ? NULL : dr_filter_to_json(r->filter);
     DR_AUTO(free) char *json = j == NULL ? NULL : dr_json_text(j);
     const char *own = r->filter != NULL ? json : r->spec != NULL ? r->spec : "";
-    char *text = own == NULL ? NULL
-                             : dr_asprintf("%s %d %s %s", r->filter != NULL ? "filter" : "spec",
-                                           s->holds != NULL && s->holds->is_inverted,
-                                           r->collection == NULL ? "" : r->collection, own);
-    return text;
+    return own == NULL ? NULL
+                       : dr_asprintf("%s %d %s %s", r->filter != NULL ? "filter" : "spec",
+                                     s->holds != NULL && s->holds->is_inverted,
+                                     r->collection == NULL ? "" : r->collection, own);
 }
 
 enum dr_code mongodb_filter_use(struct mongodb_store *s, const struct dr_range *r,

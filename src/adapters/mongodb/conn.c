@@ -427,7 +427,6 @@ static enum dr_code learn_cluster(struct mongodb_store *s, struct dr_err *err)
     fini_shards(s);
     s->is_config_hidden = true;
     set_only_shard(s, MONGODB_WHOLE_CLUSTER, "");
-    rc = DR_OK;
     dr_copy_text(s->shard->why_unreadable, sizeof s->shard->why_unreadable,
                  "the login may not read the config database, so the cluster counts as one "
                  "server, without chunks, migrations, orphans or stop_balancer");

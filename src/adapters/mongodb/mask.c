@@ -49,7 +49,7 @@ static void forget_documents(struct masking *m)
     }
 }
 
-static enum dr_code destroy(struct masking *m, enum dr_code rc, struct dr_err *err)
+static enum dr_code destroy(struct masking *m, enum dr_code rc)
 {
     if (m == NULL) {
         return rc;
@@ -243,7 +243,7 @@ enum dr_code mongodb_mask_erase(struct mongodb_store *s, const struct dr_range *
     while (rc == DR_OK && next_slice(m)) {
         rc = mask_slice(m, &sum, err);
     }
-    rc = destroy(m, rc, err);
+    rc = destroy(m, rc);
     *tally = rc == DR_OK ? sum : *tally;
     return rc == DR_OK ? DR_OK : mongodb_fail_partly(rc, sum.erased, err);
 }
@@ -265,7 +265,7 @@ enum dr_code mongodb_mask_probe(struct mongodb_store *s, const struct dr_range *
             *(is_same ? &tally->same : item->has_stayed ? &tally->changed : &tally->absent) += 1;
         }
     }
-    return destroy(m, rc, err);
+    return destroy(m, rc);
 }
 
 /* ---- undoing ---- */
@@ -358,5 +358,5 @@ enum dr_code mongodb_mask_restore(struct mongodb_restorer *r, const struct dr_ra
     while (rc == DR_OK && next_slice(m)) {
         rc = undo_slice(m, r, err);
     }
-    return destroy(m, rc, err);
+    return destroy(m, rc);
 }

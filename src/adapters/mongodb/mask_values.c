@@ -331,8 +331,7 @@ static json_t *make_pattern(const struct dr_mask *mask)
     for (const char *c = mask->text; *c != '\0'; c++) {
         dr_str_addf(&quoted, (unsigned char)*c < 0x80 ? "\\x%02x" : "%c", (unsigned char)*c);
     }
-    json_t *pattern = json_sprintf("^(?!%s\\z)", dr_str_text(&quoted));
-    return pattern;
+    return json_sprintf("^(?!%s\\z)", dr_str_text(&quoted));
 }
 
 /* $ne would ask that no element of an array is equal, so the other types are listed. */

@@ -90,7 +90,7 @@ static enum dr_code sample(struct mongodb_store *s, int direction, json_t **fiel
                                 : DR_OK;
     mongoc_cursor_destroy(cursor);
     mongoc_collection_destroy(c);
-    return rc == DR_OK && *fields == NULL ? dr_fail_nomem(err) : rc;
+    return rc == DR_OK && *fields == NULL ? dr_fail_text(err) : rc;
 }
 
 static bool leads_an_index(const bson_t *indexes, const char *path)

@@ -287,8 +287,7 @@ static bool has_shard_key(const struct mongodb_coll *c, const bson_t *command)
         return false;
     }
     DR_AUTO(bson) bson_t *own = BCON_NEW("key", BCON_DOCUMENT(c->pattern));
-    bool is_same = bson_iter_init_find(&found, own, "key") && mongodb_compare(&wanted, &found) == 0;
-    return is_same;
+    return bson_iter_init_find(&found, own, "key") && mongodb_compare(&wanted, &found) == 0;
 }
 
 static enum dr_code shard_collection(struct recreation *r, const bson_t *command,

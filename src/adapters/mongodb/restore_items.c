@@ -12,8 +12,7 @@ static json_t *hex_key(const struct dr_item *item)
 {
     DR_AUTO(str) struct dr_str hex = {0};
     dr_str_add_hex(&hex, item->key, item->key == NULL ? 0 : item->key_len);
-    json_t *key = json_pack("{s:s}", "bson", dr_str_text(&hex));
-    return key;
+    return json_pack("{s:s}", "bson", dr_str_text(&hex));
 }
 
 /* Relaxed Extended JSON, or the bytes if the key has none, such as text that is not UTF-8. */

@@ -242,10 +242,9 @@ static char *range_text(const struct mongodb_walk *w)
 {
     DR_AUTO(json) json_t *j = dr_range_to_json(w->range);
     DR_AUTO(free) char *text = j == NULL ? NULL : dr_json_text(j);
-    char *all = text == NULL ? NULL
-                             : dr_asprintf("%s %s %s", w->with_values ? "values" : "keys", text,
-                                           w->range->spec == NULL ? "" : w->range->spec);
-    return all;
+    return text == NULL ? NULL
+                        : dr_asprintf("%s %s %s", w->with_values ? "values" : "keys", text,
+                                      w->range->spec == NULL ? "" : w->range->spec);
 }
 
 /* Keeps the cursor open for a scan that continues at exactly this position. */

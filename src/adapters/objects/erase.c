@@ -88,7 +88,7 @@ static enum dr_code look_init(struct look *l, const struct dr_range *range, stru
     l->state = dr_calloc(l->batch->count, sizeof *l->state);
     DR_TRY(objects_begin(l->store, range->spec, err));
     enum dr_code rc = DR_OK;
-    if (rc != DR_OK || (rc = objects_names(l->batch, &l->name, err)) != DR_OK) {
+    if (rc != DR_OK || (rc = objects_names(l->batch, &l->name)) != DR_OK) {
         return rc;
     }
     return objects_each(l->batch->count, look_at, l, err);
@@ -122,7 +122,7 @@ enum dr_code objects_probe(void *impl, const struct dr_range *range, const struc
 
 /* Lists the old versions of the unchanged names, or else their latest ones in the batch's order. */
 static enum dr_code list_doomed(const struct look *l, bool is_latest, struct dr_s3_version **out,
-                                size_t *count_out, struct dr_err *err)
+                                size_t *count_out)
 {
     size_t room = 0;
     for (size_t i = 0; i < l->batch->count; i++) {
@@ -148,9 +148,9 @@ static enum dr_code delete_unchanged(struct look *l, struct dr_err *err)
 {
     struct dr_s3_version *older = NULL, *latest = NULL;
     size_t older_count = 0, latest_count = 0;
-    DR_TRY(list_doomed(l, false, &older, &older_count, err));
+    DR_TRY(list_doomed(l, false, &older, &older_count));
     enum dr_code rc = DR_OK;
-    if (rc != DR_OK || (rc = list_doomed(l, true, &latest, &latest_count, err)) != DR_OK ||
+    if (rc != DR_OK || (rc = list_doomed(l, true, &latest, &latest_count)) != DR_OK ||
         (rc = dr_s3_delete(l->store->s3, older, older_count, err)) != DR_OK ||
         (rc = dr_fault_pass("objects.older", err)) != DR_OK ||
         (rc = dr_s3_delete(l->store->s3, latest, latest_count, err)) != DR_OK) {

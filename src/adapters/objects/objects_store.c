@@ -51,7 +51,7 @@ enum dr_code objects_each(size_t count, objects_task task, void *arg, struct dr_
     return t.rc;
 }
 
-enum dr_code objects_names(const struct dr_batch *batch, const char ***out, struct dr_err *err)
+enum dr_code objects_names(const struct dr_batch *batch, const char ***out)
 {
     const char **name = *out = dr_arena_alloc(batch->arena, batch->count * sizeof *name);
     for (size_t i = 0; i < batch->count; i++) {

@@ -237,8 +237,7 @@ enum dr_code objects_restore(void *impl, const struct dr_range *range, const str
     const char **name = NULL;
     DR_TRY(objects_begin(impl, NULL, err));
     enum dr_code rc = DR_OK;
-    if (rc != DR_OK || mode == DR_RESTORE_COMPARE ||
-        (rc = objects_names(batch, &name, err)) != DR_OK) {
+    if (rc != DR_OK || mode == DR_RESTORE_COMPARE || (rc = objects_names(batch, &name)) != DR_OK) {
         return rc;
     }
     r.object = dr_calloc(batch->count, sizeof *r.object);

@@ -158,8 +158,7 @@ static bool is_copy_of_collection(struct restore *r)
     const char *then = json_string_value(sharding_then(r, "collection"));
     DR_AUTO(free) char *now = NULL;
     r->rc = dr_qdrant_resolve(r->store->client, r->group.collection, &now, r->err);
-    const bool is_so = then != NULL && now != NULL && strcmp(then, now) != 0;
-    return is_so;
+    return then != NULL && now != NULL && strcmp(then, now) != 0;
 }
 
 /* A key that the operator gave, else the archived one, else the only or the default one. */

@@ -56,7 +56,7 @@ static enum dr_code list_unindexed(const struct survey *s, const json_t *filter,
             dr_json_push(out, json_string(field));
         }
     }
-    return rc;
+    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
 }
 
 static const char *find_refusal(const struct survey *s, const json_t *unindexed)

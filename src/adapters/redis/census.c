@@ -36,8 +36,7 @@ static json_t *printable(const struct dr_item *key, size_t bytes)
         dr_str_addf(&text, c < ' ' || c > '~' ? "\\x%02x" : "%c", c);
     }
     dr_str_add(&text, bytes > SHOWN_BYTES ? "..." : "");
-    json_t *j = json_string(dr_str_text(&text));
-    return j;
+    return json_string(dr_str_text(&text));
 }
 
 /* The first parts of a key, up to one with a digit, which is probably an id. */

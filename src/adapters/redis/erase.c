@@ -111,7 +111,7 @@ static void empty_trash(struct redis_erase_run *run, struct redis_node *n,
             continue;
         }
         size_t sent = 0;
-        if (redis_shrink(run->s, n, g->more[i].trash.key, g->more[i].trash.key_len, g->more[i].type,
+        if (redis_shrink(n, g->more[i].trash.key, g->more[i].trash.key_len, g->more[i].type,
                          &ignored) == DR_OK) {
             redis_call_make(run->s, &call, redis_erase_command(run->s), &g->more[i].trash, 1);
             if (append_call(n, &call, &sent, &ignored) == DR_OK &&

@@ -36,9 +36,8 @@ void redis_call_make(struct redis_store *s, struct redis_call *call, const char 
     call->slot = key_count == 0 ? 0 : redis_slot_of(s, item[0].key, item[0].key_len);
 }
 
-enum dr_code redis_call_words(struct redis_store *s, struct redis_call *call,
-                              const struct dr_item *item, const char *const *words,
-                              struct dr_err *err)
+void redis_call_words(struct redis_store *s, struct redis_call *call, const struct dr_item *item,
+                      const char *const *words)
 {
     size_t count = 0;
     while (words[count] != NULL) {
@@ -54,7 +53,6 @@ enum dr_code redis_call_words(struct redis_store *s, struct redis_call *call,
         call->argv[i] = is_key ? item->key : words[i];
         call->bytes[i] = is_key ? item->key_len : strlen(words[i]);
     }
-    return DR_OK;
 }
 
 void redis_calls_free(struct redis_call *call, size_t count)
@@ -235,15 +233,12 @@ enum dr_code redis_ask_each(struct redis_store *s, const char *node, const char 
                             struct dr_err *err)
 {
     struct redis_call *call = dr_arena_alloc(s->scratch, count * sizeof *call);
-    enum dr_code rc = DR_OK;
     size_t made = 0;
     *call_out = NULL;
-    for (; rc == DR_OK && made < count; made++) {
-        rc = redis_call_words(s, &call[made], &item[made], words, err);
+    for (; made < count; made++) {
+        redis_call_words(s, &call[made], &item[made], words);
     }
-    if (rc == DR_OK) {
-        rc = redis_exchange(s, node, call, count, NULL, err);
-    }
+    enum dr_code rc = redis_exchange(s, node, call, count, NULL, err);
     if (rc != DR_OK) {
         redis_calls_free(call, made);
         return rc;

@@ -73,11 +73,13 @@ enum dr_code redis_erase_expire(struct redis_erase_run *run, struct dr_err *err)
         const char *at = number_text(s, redis_planned_expiry(p, &all->item[made]));
         const char *was = archived_expiry(s, &all->item[made]);
         call[made].reply = NULL;
-        rc = was == NULL ? dr_fail_nomem(err)
-                         : redis_call_words(s, &call[made], &all->item[made],
-                                            REDIS_WORDS("EVAL", set_script, "1", REDIS_THE_KEY, at,
-                                                        last, was, conditions),
-                                            err);
+        if (was == NULL) {
+            rc = dr_fail(err, DR_CORRUPT, "an archived key is malformed");
+        } else {
+            redis_call_words(
+                s, &call[made], &all->item[made],
+                REDIS_WORDS("EVAL", set_script, "1", REDIS_THE_KEY, at, last, was, conditions));
+        }
     }
     if (rc == DR_OK) {
         rc = redis_exchange(s, run->range->node, call, made, REDIS_ERASE_POINT_SENT, err);
@@ -157,11 +159,13 @@ static enum dr_code undo_some(struct undo *u, uint64_t first, size_t count, stru
         const char *set = number_text(s, redis_planned_expiry(s->spec, item));
         const char *was = archived_expiry(s, item);
         call[made].reply = NULL;
-        rc = was == NULL ? dr_fail_nomem(err)
-                         : redis_call_words(s, &call[made], item,
-                                            REDIS_WORDS("EVAL", undo_script, "1", REDIS_THE_KEY,
-                                                        set, was, is_writing ? "1" : "0"),
-                                            err);
+        if (was == NULL) {
+            rc = dr_fail(err, DR_CORRUPT, "an archived key is malformed");
+        } else {
+            redis_call_words(s, &call[made], item,
+                             REDIS_WORDS("EVAL", undo_script, "1", REDIS_THE_KEY, set, was,
+                                         is_writing ? "1" : "0"));
+        }
     }
     if (rc == DR_OK) {
         rc = redis_exchange(s, u->range->node, call, count, REDIS_POINT_RESTORE_SENT, err);

@@ -176,10 +176,8 @@ static enum dr_code try_command(struct redis_store *s, struct redis_node *n,
 {
     struct redis_call call;
     DR_AUTO(reply) redisReply *reply = NULL;
-    enum dr_code rc = redis_call_words(s, &call, name, words, err);
-    if (rc == DR_OK) {
-        rc = redis_append(n, call.argc, call.argv, call.bytes, err);
-    }
+    redis_call_words(s, &call, name, words);
+    enum dr_code rc = redis_append(n, call.argc, call.argv, call.bytes, err);
     if (rc == DR_OK) {
         rc = redis_receive(n, false, &reply, err);
     }

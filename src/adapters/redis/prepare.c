@@ -47,7 +47,7 @@ static enum dr_code shrink_in_place(struct redis_erase_run *run, struct dr_err *
         }
         DR_TRY(
             redis_route(s, run->range->node, redis_slot_of(s, item->key, item->key_len), &n, err));
-        DR_TRY(redis_shrink(s, n, item->key, item->key_len, type[i], err));
+        DR_TRY(redis_shrink(n, item->key, item->key_len, type[i], err));
     }
     return DR_OK;
 }

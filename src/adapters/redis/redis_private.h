@@ -363,9 +363,8 @@ void redis_call_make(struct redis_store *s, struct redis_call *call, const char 
                      const struct dr_item *item, size_t key_count);
 void redis_call_add(struct redis_store *s, struct redis_call *call, const void *word, size_t bytes);
 /* A command on one key. `words` ends with NULL; the words are borrowed. */
-DR_MUST enum dr_code redis_call_words(struct redis_store *s, struct redis_call *call,
-                                      const struct dr_item *item, const char *const *words,
-                                      struct dr_err *err);
+void redis_call_words(struct redis_store *s, struct redis_call *call, const struct dr_item *item,
+                      const char *const *words);
 /* Sends that command for each item, in one exchange. Free the replies with redis_calls_free. */
 DR_MUST enum dr_code redis_ask_each(struct redis_store *s, const char *node,
                                     const char *const *words, const struct dr_item *item,
@@ -525,8 +524,8 @@ DR_MUST enum dr_code redis_read_pages(struct redis_store *s, struct redis_node *
 
 /* ---- shrink.c ---- */
 /* Remove a big collection in small steps. The key is ours already (renamed away or unwanted). */
-DR_MUST enum dr_code redis_shrink(struct redis_store *s, struct redis_node *n, const void *key,
-                                  size_t key_bytes, const char *type, struct dr_err *err);
+DR_MUST enum dr_code redis_shrink(struct redis_node *n, const void *key, size_t key_bytes,
+                                  const char *type, struct dr_err *err);
 /* "KEY:drover-PURPOSE-NUMBER" in the scratch arena, with the first number from `number` on that
  * keeps the key's slot. */
 DR_MUST enum dr_code redis_temporary_name(struct redis_store *s, const struct dr_item *item,

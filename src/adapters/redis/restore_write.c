@@ -28,9 +28,8 @@ static void push_text(struct redis_call *c, const char *text)
 }
 
 /* `expires_ms` is absolute, or negative for none. Servers before 7.0 get the remaining time. */
-static enum dr_code make_single(struct redis_store *s, const struct redis_entry *e,
-                                int64_t expires_ms, bool overwrite, struct redis_call *c,
-                                struct dr_err *err)
+static void make_single(struct redis_store *s, const struct redis_entry *e, int64_t expires_ms,
+                        bool overwrite, struct redis_call *c)
 {
     const struct redis_value *v = &e->value;
     const bool is_relative = s->lacks_pexpiretime;
@@ -51,11 +50,10 @@ static enum dr_code make_single(struct redis_store *s, const struct redis_entry 
     if (v->is_plain != overwrite) {
         push_text(c, v->is_plain ? "NX" : "REPLACE");
     }
-    return DR_OK;
 }
 
-static enum dr_code make_many(struct redis_store *s, struct redis_entry *const *entry, size_t count,
-                              struct redis_call *c, struct dr_err *err)
+static void make_many(struct redis_store *s, struct redis_entry *const *entry, size_t count,
+                      struct redis_call *c)
 {
     const size_t words = 1 + 2 * count;
     *c = (struct redis_call){.keys = count,
@@ -67,7 +65,6 @@ static enum dr_code make_many(struct redis_store *s, struct redis_entry *const *
         push_word(c, entry[i]->item->key, entry[i]->item->key_len);
         push_word(c, entry[i]->value.payload, entry[i]->value.payload_bytes);
     }
-    return DR_OK;
 }
 
 /* How many entries from `from` on can share one MSETNX, which costs the server half of the SETs. */
@@ -90,22 +87,22 @@ static size_t count_sharing(const struct redis_restoring *run, const struct redi
     return count;
 }
 
-static enum dr_code make_calls(struct redis_restoring *run, const struct redis_group *g,
-                               struct writing *w, struct dr_err *err)
+static void make_calls(struct redis_restoring *run, const struct redis_group *g, struct writing *w)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < g->count;) {
+    for (size_t i = 0; i < g->count;) {
         const struct redis_entry *e = g->entry[i];
         struct redis_call *c = &w->call[w->count];
         const size_t sharing = count_sharing(run, g, i);
         w->first[w->count++] = i;
-        rc = sharing > 1 ? make_many(run->s, &g->entry[i], sharing, c, err)
-                         : make_single(run->s, e, e->value.expires_ms, run->overwrite, c, err);
+        if (sharing > 1) {
+            make_many(run->s, &g->entry[i], sharing, c);
+        } else {
+            make_single(run->s, e, e->value.expires_ms, run->overwrite, c);
+        }
         c->is_pinned = !e->is_redirected; /* the other server's room is unknown so far */
         i += sharing > 1 ? sharing : 1;
     }
     w->first[w->count] = g->count;
-    return rc;
 }
 
 /* ---- replies ---- */
@@ -207,7 +204,7 @@ enum dr_code redis_write_group(struct redis_restoring *run, const struct redis_g
         return DR_OK;
     }
     w.call = all + 1;
-    DR_TRY(make_calls(run, g, &w, err));
+    make_calls(run, g, &w);
     struct redis_call *sent = is_blind ? all : w.call;
     const size_t sent_count = w.count + (is_blind ? SIZE_CALLS : 0);
     if (is_blind) {
@@ -236,7 +233,8 @@ static enum dr_code make_trial(struct redis_store *s, const struct redis_entry *
     struct dr_item name;
     DR_TRY(redis_temporary_name(s, e->item, "trial", dr_random(), &name, err));
     if (e->value.is_plain) {
-        return redis_call_words(s, c, &name, REDIS_WORDS("SET", REDIS_THE_KEY, "", "XX"), err);
+        redis_call_words(s, c, &name, REDIS_WORDS("SET", REDIS_THE_KEY, "", "XX"));
+        return DR_OK;
     }
     redis_call_make(s, c, "RESTORE", &name, 1);
     push_text(c, "1");

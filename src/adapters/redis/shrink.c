@@ -86,8 +86,8 @@ static enum dr_code cut_stream(struct redis_node *n, const void *key, size_t key
     return ask_key(n, 4, words, key, key_bytes, &reply, err);
 }
 
-enum dr_code redis_shrink(struct redis_store *s, struct redis_node *n, const void *key,
-                          size_t key_bytes, const char *type, struct dr_err *err)
+enum dr_code redis_shrink(struct redis_node *n, const void *key, size_t key_bytes, const char *type,
+                          struct dr_err *err)
 {
     const struct way *way = NULL;
     char cursor[24] = "0";
@@ -96,17 +96,18 @@ enum dr_code redis_shrink(struct redis_store *s, struct redis_node *n, const voi
     for (size_t i = 0; i < sizeof ways / sizeof ways[0]; i++) {
         way = strcmp(ways[i].type, type) == 0 ? &ways[i] : way;
     }
-    struct dr_arena *scratch = way == NULL ? NULL : dr_arena_create(65536);
     if (way == NULL) {
-        return way == NULL ? DR_OK : dr_fail_nomem(err);
+        return DR_OK;
     }
+    DR_AUTO(arena) struct dr_arena *scratch = dr_arena_create(65536);
     for (int i = 0; rc == DR_OK && i < ROUNDS_MAX && turns < TURNS_MAX; i++) {
         const char *const words[] = {way->length, NULL};
         redisReply *reply = NULL;
         rc = ask_key(n, 2, words, key, key_bytes, &reply, err);
         long long length = rc == DR_OK ? reply->integer : 0;
         freeReplyObject(reply);
-        if (rc != DR_OK || length <= 2LL * STEP) {
+        DR_TRY(rc);
+        if (length <= 2LL * STEP) {
             break;
         }
         reply = NULL;
@@ -115,13 +116,12 @@ enum dr_code redis_shrink(struct redis_store *s, struct redis_node *n, const voi
             rc = ask_key(n, way->argc, way->cut, key, key_bytes, &reply, err);
             freeReplyObject(reply);
         } else if (strcmp(type, "hash") == 0) {
-            rc = cut_hash(n, key, key_bytes, scratch, cursor, sizeof cursor, err);
+            DR_TRY(cut_hash(n, key, key_bytes, scratch, cursor, sizeof cursor, err));
             turns += strcmp(cursor, "0") == 0;
         } else {
-            rc = cut_stream(n, key, key_bytes, length, err);
+            DR_TRY(cut_stream(n, key, key_bytes, length, err));
         }
     }
-    dr_arena_destroy(scratch);
     return rc;
 }
 

@@ -76,13 +76,12 @@ static void read_planned(const json_t *job, const char *key, char out[REDIS_HASH
 }
 
 /* "other" stands for the types of modules. */
-static enum dr_code add_all_types(struct redis_spec *p, struct dr_err *err)
+static void add_all_types(struct redis_spec *p)
 {
     static const char *const all[] = {"string", "list", "set", "zset", "hash", "stream", "other"};
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
         add_type(p, all[i]);
     }
-    return DR_OK;
 }
 
 static uint64_t read_number(const json_t *object, const char *key)
@@ -122,7 +121,11 @@ static enum dr_code read_spec(struct redis_spec *p, const json_t *job, struct dr
         types = json_object_get(json_object_get(job, "layout"), "types");
     }
     DR_TRY(dr_key_selection_open(job, &p->keys, err));
-    DR_TRY(types == NULL && p->keys.is_general ? add_all_types(p, err) : read_types(p, types, err));
+    if (types == NULL && p->keys.is_general) {
+        add_all_types(p);
+    } else {
+        DR_TRY(read_types(p, types, err));
+    }
     return p->keys.is_general ? read_conditions(p, job, err) : DR_OK;
 }
 

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "adapters/redis/redis_private.h"
+#include "base/json_build.h"
 #include "base/words.h"
 
 enum { MARKED_MAX = 100000, MARKED_PAGES_MAX = 100000 };
@@ -180,21 +181,14 @@ static json_t *list_marked(const struct facts *f, struct dr_arena *a)
     json_t *unused = NULL;
     json_t *list = json_array();
     const char **names = dr_arena_alloc(a, (json_object_size(f->marked) + 1) * sizeof *names);
-    bool has_failed = false;
-    if (!has_failed) {
-        json_object_foreach(f->marked, name, unused)
-        {
-            names[count++] = name;
-        }
-        qsort(names, count, sizeof *names, dr_compare_texts);
+    json_object_foreach(f->marked, name, unused)
+    {
+        names[count++] = name;
     }
+    qsort(names, count, sizeof *names, dr_compare_texts);
     (void)unused;
-    for (size_t i = 0; !has_failed && i < count; i++) {
-        has_failed = json_array_append_new(list, json_string(names[i])) != 0;
-    }
-    if (has_failed) {
-        json_decref(list);
-        return NULL;
+    for (size_t i = 0; i < count; i++) {
+        dr_json_push(&list, json_string(names[i]));
     }
     return list;
 }

@@ -81,9 +81,8 @@ enum dr_code sharded_check_map(const struct sharded_store *s, struct dr_err *err
 static bool may_be_moving(const struct sharded_store *s)
 {
     DR_AUTO(json) json_t *now = NULL;
-    const bool is_so = dr_sharded_map(s->table, &now, NULL) == DR_OK &&
-                       (dr_json_get_flag(now, "is_changing") || !json_equal(now, s->map));
-    return is_so;
+    return dr_sharded_map(s->table, &now, NULL) == DR_OK &&
+           (dr_json_get_flag(now, "is_changing") || !json_equal(now, s->map));
 }
 
 enum dr_code sharded_end(struct sharded_store *s, enum dr_code rc, struct dr_err *err)

@@ -216,7 +216,6 @@ struct sql_store_table *sql_store_table_derive(const struct dr_sqldb *db, struct
     bool is_good = t->schema_text != NULL;
     for (uint32_t i = 0; is_good && i < from->column_count; i++) {
         derive_column(t, &from->column[i]);
-        is_good = true;
     }
     for (uint32_t i = 0; is_good && i < from->index_count; i++) {
         if (!from->index[i].is_hidden) { /* which cannot be forced */
@@ -225,7 +224,6 @@ struct sql_store_table *sql_store_table_derive(const struct dr_sqldb *db, struct
     }
     for (uint32_t i = 0; is_good && i < from->child_count; i++) {
         derive_child(t, &from->child[i]);
-        is_good = true;
     }
     return is_good && derive_keys(t) ? t : NULL;
 }

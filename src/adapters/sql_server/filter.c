@@ -203,7 +203,7 @@ static const char *sign_of(enum dr_filter_op op)
     case DR_F_NOT_NULL:
         break;
     }
-    assert(false);
+    assert(false && "a comparison of one value");
     return "";
 }
 

@@ -331,7 +331,6 @@ static void note_twins(struct dr_partition *p, struct dr_batch *batch)
 {
     const uint32_t columns = p->table->column_count;
     struct dr_value *room = dr_arena_alloc(batch->arena, (columns + 1) * sizeof *room);
-    p->rc = DR_OK;
     for (uint64_t i = 0; i < batch->count; i++) {
         struct partition_twin *twin = find_twin(p, &batch->item[i]);
         if (twin != NULL) {
@@ -398,7 +397,6 @@ void partition_read(struct dr_partition *p, const struct dr_budget *budget,
     }
     if (p->rc == DR_OK) {
         batch->schema = dr_arena_strdup(batch->arena, p->schema_text);
-        p->rc = DR_OK;
     }
     if (p->rc == DR_OK) {
         save_cursor(&r, &batch->after);

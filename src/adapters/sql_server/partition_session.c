@@ -16,11 +16,6 @@ enum { BLOCK_BYTES = 16 * 1024 };
 
 /* ---- texts ---- */
 
-static const char *keep(struct dr_partition *p, const char *text)
-{
-    return text;
-}
-
 const char *partition_text(struct dr_partition *p, const char *fmt, ...)
 {
     va_list args;
@@ -34,12 +29,12 @@ const char *partition_take(struct dr_partition *p, struct dr_str *text)
 {
     const char *kept = dr_arena_strdup(p->arena, dr_str_text(text));
     dr_str_fini(text);
-    return keep(p, kept);
+    return kept;
 }
 
 const char *partition_quote(struct dr_partition *p, const char *name)
 {
-    return keep(p, sql_store_quote(p->arena, name));
+    return sql_store_quote(p->arena, name);
 }
 
 /* ---- statements ---- */
@@ -92,7 +87,6 @@ static struct partition_rows gather(struct dr_partition *p, struct sql_store_que
     }
     if (p->rc == DR_OK && g.count > 0) {
         rows.cell = dr_arena_memdup(p->arena, g.cell, g.count * sizeof *g.cell);
-        p->rc = DR_OK;
         rows.count = g.count / g.columns;
         rows.columns = g.columns;
     }
@@ -176,7 +170,6 @@ void partition_init(struct dr_partition *p, struct sql_store *s, const char *col
                                .arena = dr_arena_create(BLOCK_BYTES),
                                .err = err,
                                .collection = collection};
-    p->rc = DR_OK;
 }
 
 void partition_fini(struct dr_partition *p)

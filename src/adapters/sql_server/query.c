@@ -113,14 +113,9 @@ void sql_store_add_equal(struct sql_store_query *q, const struct sql_store_colum
     sql_store_add_compare(q, c, "=", v);
 }
 
-void sql_store_query_check(const struct sql_store_query *q)
-{
-}
-
 enum dr_code sql_store_query_exec(struct sql_store *s, const struct sql_store_query *q,
                                   uint64_t *affected, struct dr_err *err)
 {
-    sql_store_query_check(q);
     if (q->zone != NULL) {
         return sql_store_run_in_zone(s, q, affected, NULL, NULL, err);
     }
@@ -130,7 +125,6 @@ enum dr_code sql_store_query_exec(struct sql_store *s, const struct sql_store_qu
 enum dr_code sql_store_query_rows(struct sql_store *s, const struct sql_store_query *q,
                                   dr_sqldb_row_fn row, void *arg, struct dr_err *err)
 {
-    sql_store_query_check(q);
     if (q->zone != NULL || q->must_not_sort) {
         return sql_store_run_in_zone(s, q, NULL, row, arg, err);
     }
@@ -233,8 +227,7 @@ char *sql_store_quote(struct dr_arena *a, const char *name)
 {
     DR_AUTO(str) struct dr_str text = {0};
     dr_sql_quote_name(&text, name);
-    char *copy = dr_arena_strdup(a, dr_str_text(&text));
-    return copy;
+    return dr_arena_strdup(a, dr_str_text(&text));
 }
 
 void sql_store_copy_value(struct dr_arena *a, const struct dr_value *from, struct dr_value *to)

@@ -72,7 +72,6 @@ static enum dr_code decode_format_1(struct dr_sql_batch *b, struct dr_err *err)
         }
         b->row[i].twins = count % 2 == 0 ? v[count - 1].i : 0;
         b->row[i].value = dr_arena_memdup(b->arena, v + 1 + columns, columns * sizeof *v);
-        rc = DR_OK;
     }
     return rc;
 }

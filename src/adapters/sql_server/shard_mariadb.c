@@ -194,9 +194,8 @@ static enum dr_code make_trigger(struct sql_store *s, const struct dr_shard_id *
     char name[SQL_SHARD_NAME_BYTES];
     DR_AUTO(str) struct dr_str text = {0};
     char *log = sql_shard_place(s, a, SQL_SHARD_LOG, dr_shard_short_name(id).text);
-    char *trigger = NULL;
     name_trigger(id, what, event, name, sizeof name);
-    trigger = sql_shard_place(s, a, "", name);
+    char *trigger = sql_shard_place(s, a, "", name);
     dr_str_addf(&text, "CREATE TRIGGER %s %s %s ON %s FOR EACH ROW BEGIN ", trigger,
                 what == SQL_SHARD_CAPTURE ? "AFTER" : "BEFORE", event_of[event], place);
     if (what == SQL_SHARD_CAPTURE) {

@@ -110,17 +110,14 @@ enum dr_code sql_shard_text(struct dr_sqldb *db, struct dr_arena *a, char **out,
 char *sql_shard_place(const struct sql_store *s, struct dr_arena *a, const char *prefix,
                       const char *name)
 {
-    char *out = NULL;
     DR_AUTO(str) struct dr_str text = {0};
     dr_sql_quote_name(&text, s->info->schema);
     dr_str_addf(&text, ".\"%s%s\"", prefix, name);
-    out = dr_arena_strdup(a, text.data);
-    return out;
+    return dr_arena_strdup(a, text.data);
 }
 
 char *sql_shard_literal(const struct sql_store *s, struct dr_arena *a, const char *text)
 {
-    char *out = NULL;
     DR_AUTO(str) struct dr_str to = {0};
     dr_str_addc(&to, '\'');
     for (; *text != '\0'; text++) {
@@ -130,8 +127,7 @@ char *sql_shard_literal(const struct sql_store *s, struct dr_arena *a, const cha
         dr_str_addc(&to, *text);
     }
     dr_str_addc(&to, '\'');
-    out = dr_arena_strdup(a, to.data);
-    return out;
+    return dr_arena_strdup(a, to.data);
 }
 
 static enum dr_code take_text(void *arg, const struct dr_value *v, uint32_t count,

@@ -182,7 +182,6 @@ void sql_store_add_compare(struct sql_store_query *q, const struct sql_store_col
                            const char *sign, const struct dr_value *v);
 void sql_store_add_equal(struct sql_store_query *q, const struct sql_store_column *c,
                          const struct dr_value *v);
-void sql_store_query_check(const struct sql_store_query *q);
 enum dr_code sql_store_query_exec(struct sql_store *s, const struct sql_store_query *q,
                                   uint64_t *affected, struct dr_err *err);
 enum dr_code sql_store_query_rows(struct sql_store *s, const struct sql_store_query *q,

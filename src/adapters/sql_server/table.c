@@ -85,7 +85,7 @@ static enum dr_code load_table(struct sql_store *s, const char *collection,
     *out = rc == DR_OK ? sql_store_table_derive(s->db, described, epoch) : NULL;
     if (*out == NULL) {
         dr_sql_table_destroy(described);
-        rc = rc != DR_OK ? rc : dr_fail_nomem(err);
+        rc = rc != DR_OK ? rc : dr_fail_text(err);
     }
     for (struct sql_store_table *t = *out; t != NULL; t = t->by_enum) {
         t->legal = legal;

@@ -191,7 +191,6 @@ static enum dr_code decode_rows(struct dr_sql_batch *b, const struct sqlite_open
                                 "--rename-column OLD=NEW");
         } else {
             keep_row(b, i, v);
-            rc = DR_OK;
         }
     }
     return rc;

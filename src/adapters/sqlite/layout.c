@@ -478,7 +478,6 @@ static enum dr_code list_tables(struct surveyor *v, struct sqlite_node *n, struc
             continue;
         }
         append_collection(v);
-        rc = DR_OK;
         v->at->epoch = 1;
         v->listed[v->survey->collection_count - 1].primary = v->primary;
         v->at->name = dr_arena_printf(v->arena, "main.%s", dr_sql_text(st, 0));
@@ -524,7 +523,6 @@ static enum dr_code read_nodes(struct surveyor *v, struct dr_err *err)
            (rc = dr_sql_step(&s->layout, st, &is_row, err)) == DR_OK && is_row) {
         assert(v->survey->node != NULL);
         char *name = dr_arena_strdup(v->arena, dr_sql_text(st, 0));
-        rc = DR_OK;
         v->survey->node[v->survey->node_count++] = name;
     }
     (void)sqlite3_finalize(st);
@@ -677,7 +675,6 @@ static enum dr_code list_collections(struct surveyor *v, struct dr_err *err)
     }
     while (rc == DR_OK && (rc = dr_sql_step(&s->layout, st, &is_row, err)) == DR_OK && is_row) {
         append_collection(v);
-        rc = DR_OK;
         rc = read_collection(v, st, err);
     }
     (void)sqlite3_finalize(st);

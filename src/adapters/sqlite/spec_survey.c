@@ -242,19 +242,17 @@ static json_t *make_extra(struct evidence *e, const struct dr_collection *c)
     DR_AUTO(json) json_t *cascades = json_array();
     bool is_good = list_children(e->table->described, cascades);
     const char *index = w->index != NULL ? w->index_name : "PRIMARY KEY";
-    json_t *extra =
-        !is_good
-            ? NULL
-            : json_pack("{s:s, s:s, s:o, s:s, s:b, s:o, s:s, s:b, s:b, s:I, s:I, s:b, s:[], "
-                        "s:O, s:n, s:[], s:O?, s:O}",
-                        "dialect", "sqlite", "version", sqlite3_libversion(), "key", list_key(e),
-                        "key_index", index, "key_is_unique", w->is_own_tree, "last_key",
-                        dr_bound_to_json(&e->last), "plan", e->plan, "uses_index", !e->has_sort,
-                        "serves", e->serves, "estimate", (json_int_t)c->rows_matched, "rows",
-                        (json_int_t)c->rows_matched, "partitioned", false, "partitions", "cascades",
-                        cascades, "advice", "warnings", "moment", json_object_get(e->job, "moment"),
-                        "references", e->references);
-    return extra;
+    return !is_good
+               ? NULL
+               : json_pack("{s:s, s:s, s:o, s:s, s:b, s:o, s:s, s:b, s:b, s:I, s:I, s:b, s:[], "
+                           "s:O, s:n, s:[], s:O?, s:O}",
+                           "dialect", "sqlite", "version", sqlite3_libversion(), "key", list_key(e),
+                           "key_index", index, "key_is_unique", w->is_own_tree, "last_key",
+                           dr_bound_to_json(&e->last), "plan", e->plan, "uses_index", !e->has_sort,
+                           "serves", e->serves, "estimate", (json_int_t)c->rows_matched, "rows",
+                           (json_int_t)c->rows_matched, "partitioned", false, "partitions",
+                           "cascades", cascades, "advice", "warnings", "moment",
+                           json_object_get(e->job, "moment"), "references", e->references);
 }
 
 /* Reads e->job as the steps will read it. */

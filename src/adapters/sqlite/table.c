@@ -174,7 +174,7 @@ static enum dr_code create_table(struct sqlite_node *n, const char *name, int64_
     *out = derive_table(n->db, described);
     if (*out == NULL) {
         dr_sql_table_destroy(described);
-        return dr_fail_nomem(err);
+        return dr_fail_text(err);
     }
     (*out)->schema_version = version;
     return DR_OK;

@@ -132,18 +132,16 @@ static enum dr_code read_definition(const struct dr_store_command *first, struct
         }
         DR_AUTO(json) json_t *command = json_loads(one->document, JSON_ALLOW_NUL, NULL);
         const char *created = dr_json_get_text(command, "create");
-        bool has_failed = command == NULL;
+        if (command == NULL) {
+            return dr_fail_text(err);
+        }
         if (created != NULL && c->options == NULL) {
             c->database = one->schema;
             c->name = dr_arena_strdup(a, created);
             c->options = json_incref(command);
             (void)json_object_del(command, "create");
-            has_failed = false;
         } else if (json_object_get(command, "createIndexes") != NULL && c->indexes == NULL) {
             c->indexes = json_incref(json_object_get(command, "indexes"));
-        }
-        if (has_failed) {
-            return dr_fail_nomem(err);
         }
     }
     return DR_OK;
@@ -206,7 +204,7 @@ static enum dr_code companions(const struct dr_rows *rows, const struct dr_rows_
         dr_wrap(&why, "the options and indexes of a dropped collection may be missing");
         options->warn(options->warn_arg, why.msg);
     }
-    return rc == DR_NOMEM || *files == NULL ? dr_fail_nomem(err) : DR_OK;
+    return rc == DR_NOMEM ? dr_fail_nomem(err) : *files == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 const struct dr_export_format dr_export_bson = {

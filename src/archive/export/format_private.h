@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What each format of an export provides. Its functions append to `out`, which the caller empties
- * between calls and checks for a shortage of memory. */
+ * between calls. */
 #pragma once
 
 #include "archive/export/export.h"

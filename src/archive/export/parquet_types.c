@@ -222,7 +222,6 @@ static enum dr_code survey(struct dr_cells *cells, struct dr_rows *rows, struct 
                 weigh(&choice[i], cells, i, &row->value[i]);
             }
         }
-        rc = DR_OK;
     }
     return rc;
 }

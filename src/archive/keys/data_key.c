@@ -79,9 +79,7 @@ static enum dr_code fetch(const struct dr_archive_place *place, json_t **out, st
     *out = NULL;
     DR_TRY(r->ops->get(r, dr_data_key_name(place->op_id, name), 0, text, OBJECT_BYTES_MAX, &bytes,
                        err));
-    if (dr_json_parse(name, text, bytes, out, NULL) == DR_NOMEM) {
-        return dr_fail_text(err);
-    }
+    *out = dr_json_parse_stored(text, bytes);
     return DR_OK;
 }
 

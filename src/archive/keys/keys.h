@@ -95,6 +95,6 @@ DR_MUST enum dr_code dr_data_key_reseal(const struct dr_archive_place *place,
 DR_MUST enum dr_code dr_data_key_destroy(const struct dr_archive_place *place, struct dr_err *err);
 char *dr_data_key_name(int64_t op_id, char name[DR_REPOSITORY_NAME_BYTES]);
 
-/* The member "mac" of a manifest whose text is `text`. NULL if a text is not UTF-8. */
+/* The member "mac" of a manifest whose text is `text`. */
 json_t *dr_data_key_sign(const struct dr_cipher_key *key, const char *text);
 bool dr_data_key_has_signed(const struct dr_cipher_key *key, const char *text, const json_t *mac);

@@ -59,8 +59,8 @@ static void take_segment(struct dr_remote_folder *f, const char *name,
     dr_archive_objects_add(&f->segments, &segment);
 }
 
-static enum dr_code take_folder(const struct group *g, const struct remote_objects *list,
-                                struct dr_remote_folder *f, struct dr_err *err)
+static void take_folder(const struct group *g, const struct remote_objects *list,
+                        struct dr_remote_folder *f)
 {
     char whole[REMOTE_NAME_BYTES];
     (void)snprintf(whole, sizeof whole, "%s/", name_of(f));
@@ -76,7 +76,6 @@ static enum dr_code take_folder(const struct group *g, const struct remote_objec
     }
     dr_archive_objects_sort(&f->segments);
     f->is_listed = true;
-    return DR_OK;
 }
 
 static enum dr_code list_group(struct remote_request *r, struct dr_err *err)
@@ -85,7 +84,7 @@ static enum dr_code list_group(struct remote_request *r, struct dr_err *err)
     struct remote_objects list;
     enum dr_code rc = remote_list(r->s3, g->prefix, true, &list, err);
     for (size_t i = 0; rc == DR_OK && i < g->count; i++) {
-        rc = take_folder(g, &list, g->folder[i], err);
+        take_folder(g, &list, g->folder[i]);
     }
     remote_objects_fini(&list);
     return rc;

@@ -42,9 +42,7 @@ enum dr_code rows_cursor_open(struct dr_rows *r, struct rows_cursor *c,
         place.step_id = segment->known.id;
         DR_TRY(dr_archive_read_open(&place, &known, &c->reader, err));
         const char *context = dr_archive_context(c->reader);
-        if (dr_json_parse("context", context, strlen(context), &c->context, NULL) == DR_NOMEM) {
-            return dr_fail_text(err);
-        }
+        c->context = dr_json_parse_stored(context, strlen(context));
         c->collection = dr_json_get_string(c->context, "collection");
     }
     c->segment = segment;
@@ -123,7 +121,7 @@ static enum dr_code parse_contents(const struct dr_rows *r, struct rows_cursor *
 }
 
 /* A form that the reader did not find when it opened the archive makes the frame unreadable. */
-static enum dr_code take_runs(struct dr_rows *r, struct rows_cursor *c, struct dr_err *err)
+static enum dr_code take_runs(struct dr_rows *r, struct rows_cursor *c)
 {
     for (size_t i = 0; i < c->contents.run_count; i++) {
         struct rows_run run = c->contents.run[i];
@@ -154,7 +152,7 @@ enum dr_code rows_cursor_load(struct dr_rows *r, struct rows_cursor *c, uint64_t
         rc = rows_tables_learn(&r->tables, &c->contents, c->collection, err);
     }
     if (rc == DR_OK) {
-        rc = take_runs(r, c, err);
+        rc = take_runs(r, c);
     }
     if (rc != DR_OK) {
         c->count = 0;

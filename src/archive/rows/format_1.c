@@ -180,7 +180,7 @@ enum dr_code rows_contents_guess(struct rows_contents *c, const json_t *context,
         rc = dr_json_parse_upto("progress", first->key, first->key_len, first->key_len, &progress,
                                 err);
         if (rc != DR_OK) {
-            return rc == DR_NOMEM ? rc : refuse_malformed(err);
+            return refuse_malformed(err);
         }
         DR_TRY(add_family(c, progress, rows_engine_of(url), err));
     }

@@ -27,8 +27,7 @@ static void add(struct maker *m, struct rows_typed meaning)
 
 static char *allocate(struct maker *m, size_t bytes)
 {
-    char *room = dr_arena_alloc(m->arena, bytes + 1);
-    return room;
+    return dr_arena_alloc(m->arena, bytes + 1);
 }
 
 static bool add_text(struct maker *m)

@@ -28,14 +28,10 @@ static uint64_t count_progress(const json_t *state)
 }
 
 /* The progress in a frame of a purge with children, or NULL. */
-static enum dr_code read_progress(const struct rows_cursor *c, json_t **out, struct dr_err *err)
+static json_t *read_progress(const struct rows_cursor *c)
 {
-    *out = NULL;
     const size_t bytes = c->count == 0 ? 0 : c->item->key_len;
-    return bytes > 0 &&
-                   dr_json_parse_upto("progress", c->item->key, bytes, bytes, out, NULL) == DR_NOMEM
-               ? dr_fail_text(err)
-               : DR_OK;
+    return bytes > 0 ? dr_json_parse_stored(c->item->key, bytes) : NULL;
 }
 
 /* Format 1 has no notes, but a frame that starts from less progress voids those that had more. */
@@ -46,10 +42,12 @@ static enum dr_code follow_progress(const struct rows_cursor *c, struct survey *
     if (survey->progress == NULL) {
         survey->progress = dr_try_calloc(c->segment->frames, sizeof *survey->progress);
     }
-    enum dr_code rc =
-        survey->progress == NULL ? dr_fail_nomem(err) : read_progress(c, &progress, err);
+    if (survey->progress == NULL) {
+        return dr_fail_nomem(err);
+    }
+    progress = read_progress(c);
     if (progress == NULL) {
-        return rc;
+        return DR_OK;
     }
     const uint64_t before = count_progress(json_object_get(progress, "before"));
     for (uint64_t n = c->frame;
@@ -71,7 +69,7 @@ static enum dr_code find_first_frame(struct dr_rows *r, struct rows_cursor *c, s
         rc = rows_cursor_read(r, c, n, err);
     }
     if (rc == DR_OK) {
-        rc = read_progress(c, &progress, err);
+        progress = read_progress(c);
     }
     c->segment->first_frame = rows_number(json_object_get(progress, "after"), "first");
     return rc;

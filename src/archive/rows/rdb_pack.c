@@ -95,7 +95,7 @@ struct dr_span rdb_take_string(struct rdb_input *in, struct dr_str *unpacked)
     if (first >> 6 != 3) {
         return rdb_take(in, finish_number(in, first));
     }
-    unpacked->len = 0; /* a shortage of memory stays noted */
+    unpacked->len = 0;
     if (encoding < LZF_STRING) {
         dr_str_addf(unpacked, "%" PRId64, take_signed(in, 1U << encoding));
     } else {

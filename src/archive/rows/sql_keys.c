@@ -164,14 +164,13 @@ enum dr_code rows_sql_keys_parse(const struct rows_form *form, const char *text,
                                  struct rows_keys *keys, struct dr_err *err)
 {
     const uint32_t parts = rows_form_key_parts(form);
-    json_t *json = NULL;
+    DR_AUTO(json) json_t *json = NULL;
     if (parts == 0 || parts > KEY_PARTS_MAX) {
         return dr_fail(err, DR_INPUT, "the archive knows no key of %.200s; use a filter instead",
                        form->table->shown.shown);
     }
-    if (may_be_json(form, text) &&
-        dr_json_parse("key", text, strlen(text), &json, NULL) == DR_NOMEM) {
-        return dr_fail_text(err);
+    if (may_be_json(form, text)) {
+        json = dr_json_parse_stored(text, strlen(text));
     }
     struct choices c = {.parts = parts};
     enum dr_code rc = choose_parts(form, text, json, a, &c, err);
@@ -183,7 +182,6 @@ enum dr_code rows_sql_keys_parse(const struct rows_form *form, const char *text,
                            "key \"%.200s\" can be read in too many ways; use a filter", text);
     }
     choices_fini(&c);
-    json_decref(json);
     return rc;
 }
 

@@ -33,8 +33,7 @@ struct copier {
 
 static void *copy_bytes(struct copier *c, const void *data, size_t bytes)
 {
-    void *copy = dr_arena_memdup(c->arena, bytes == 0 ? "" : data, bytes);
-    return copy;
+    return dr_arena_memdup(c->arena, bytes == 0 ? "" : data, bytes);
 }
 
 static const char *copy_text(struct copier *c, const char *text)

@@ -78,10 +78,9 @@ static bool has_wildcard_password(void)
     const char *home = is_set("HOME") ? getenv("HOME") : found != NULL ? found->pw_dir : "";
     (void)snprintf(path, sizeof path, "%s/.pgpass", home);
     const char *file = is_set("PGPASSFILE") ? getenv("PGPASSFILE") : path;
-    const bool has =
-        access(file, R_OK) == 0 && (dr_text_load(file, DR_YAML_BYTES_MAX, &text, NULL) != DR_OK ||
-                                    dr_starts_with(text, "*:") || strstr(text, "\n*:") != NULL);
-    return has;
+    return access(file, R_OK) == 0 &&
+           (dr_text_load(file, DR_YAML_BYTES_MAX, &text, NULL) != DR_OK ||
+            dr_starts_with(text, "*:") || strstr(text, "\n*:") != NULL);
 }
 
 static bool has_default_password(const struct engine *e)
@@ -177,6 +176,9 @@ static enum dr_code read_reach(const char *url, struct reach *r, struct dr_err *
         }
         dr_text_wipe(name);
         dr_text_wipe(value);
+    }
+    if (r->variables == NULL || r->inner_urls == NULL) {
+        return dr_fail_text(err); /* what they held would go unchecked */
     }
     if (!brings_password(url, r) && has_default_password(r->engine)) {
         DR_TRY(dr_json_set(r->variables, r->engine->variable, json_true(), err));

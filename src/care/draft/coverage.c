@@ -90,7 +90,7 @@ static void mark_roles(struct check *c, const struct site *s, const struct dr_su
 }
 
 /* Marks what the lookups compare. Returns whether every row has a person that they find it by. */
-static bool mark_lookups(struct check *c, const json_t *table, const struct dr_subject_place *p)
+static bool mark_lookups(const json_t *table, const struct dr_subject_place *p)
 {
     bool is_owned = p->root == NULL &&
                     (p->people != NULL ? json_is_true(p->people) : dr_guess_holds_people(p->table));
@@ -127,7 +127,7 @@ static void mark_place(struct check *c, const struct site *s, const struct dr_su
     }
     if (table != NULL && (p->root == NULL || (!dr_json_get_flag(table, "is_placed") &&
                                               (p->mentions == NULL || p->owners != NULL)))) {
-        json_decref(draft_reach(c->text, s->outline, table, mark_lookups(c, table, p)));
+        json_decref(draft_reach(s->outline, table, mark_lookups(table, p)));
     } else if (table == NULL && p->kind == DR_SUBJECT_SQL && is_same_store(p->url, s->url) &&
                (has_all_schemas || strcmp(home, here) == 0)) {
         add_finding(c, "missing", s->name, home, p->table, json_array(), p->where);
@@ -183,7 +183,7 @@ static json_t *find_excused(const struct site *s, const char *given)
     return NULL;
 }
 
-static void mark_excuses(struct check *c, const struct site *s, const struct dr_subject_map *m)
+static void mark_excuses(const struct site *s, const struct dr_subject_map *m)
 {
     const char *store, *name;
     json_t *reasons, *reason;
@@ -263,7 +263,7 @@ static enum dr_code check_store(struct check *c, const char *name, const char *u
         for_each_place(c, &s, mark_roles);
         for_each_place(c, &s, mark_place);
         for (size_t i = 0; i < c->query->map_count; i++) {
-            mark_excuses(c, &s, c->query->map[i]);
+            mark_excuses(&s, c->query->map[i]);
         }
         for (size_t i = 0; i < json_array_size(tables); i++) {
             judge(c, &s, json_array_get(tables, i));

@@ -79,7 +79,7 @@ const char *draft_link_column(const json_t *link);
 bool draft_is_required(const json_t *table, const char *column); /* it is never NULL */
 /* Marks `root` and all that it owns as placed, and returns these tables, parents first. If
  * `is_owned`, also marks those that NOT NULL keys lead to as owned. */
-json_t *draft_reach(struct dr_str *text, const json_t *outline, json_t *root, bool is_owned);
+json_t *draft_reach(const json_t *outline, json_t *root, bool is_owned);
 bool draft_is_ours(const json_t *table); /* drover's own, such as a held or shard table */
 /* Whether its rows may be people or their accounts, by its name, columns or children. */
 bool draft_holds_users(const json_t *table);

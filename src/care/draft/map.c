@@ -441,7 +441,7 @@ static void add_place(struct drafter *d, json_t *table)
          !dr_json_get_flag(table, "is_placed") && json_object_get(table, "children") != NULL);
     const bool is_owned = find_terms(d, table, is_people, &terms);
     if (terms.len > 0) {
-        DR_AUTO(json) json_t *tables = draft_reach(&d->places, d->outline, table, is_owned);
+        DR_AUTO(json) json_t *tables = draft_reach(d->outline, table, is_owned);
         add_place_name(d, "  ", table, name);
         draft_add_key(&d->places, "    ", "store", d->store);
         draft_add_address(&d->places, "    ", d->outline, table, name);

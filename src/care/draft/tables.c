@@ -145,7 +145,7 @@ static json_t *mark_reached(const json_t *outline, json_t *root, bool is_owned)
     return queue;
 }
 
-json_t *draft_reach(struct dr_str *text, const json_t *outline, json_t *root, bool is_owned)
+json_t *draft_reach(const json_t *outline, json_t *root, bool is_owned)
 {
     json_decref(is_owned ? mark_reached(outline, root, true) : NULL);
     return mark_reached(outline, root, false);

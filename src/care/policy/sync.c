@@ -78,11 +78,10 @@ static void remove_policy(const struct sync *s, const struct entry *e, struct dr
 static bool has_new_schedule(const struct dr_policy_row *row, const struct dr_policy *p)
 {
     DR_AUTO(json) json_t *old = dr_policy_parse_stored(row->text);
-    const bool has =
-        row->is_removed || (p->is_enabled && json_is_false(json_object_get(old, "enabled"))) ||
-        json_equal(json_object_get(old, "schedule"), json_object_get(p->keys, "schedule")) == 0 ||
-        json_equal(json_object_get(old, "timezone"), json_object_get(p->keys, "timezone")) == 0;
-    return has;
+    return row->is_removed || (p->is_enabled && json_is_false(json_object_get(old, "enabled"))) ||
+           json_equal(json_object_get(old, "schedule"), json_object_get(p->keys, "schedule")) ==
+               0 ||
+           json_equal(json_object_get(old, "timezone"), json_object_get(p->keys, "timezone")) == 0;
 }
 
 static void begin_policy(const struct sync *s, const struct entry *e, struct dr_policy_change *c)

@@ -85,8 +85,7 @@ static bool is_same(const json_t *a, const json_t *b, bool keeps_order)
     }
     DR_AUTO(free) char *first = dr_json_text_in_order(a);
     DR_AUTO(free) char *second = dr_json_text_in_order(b);
-    const bool is = first != NULL && second != NULL && strcmp(first, second) == 0;
-    return is;
+    return first != NULL && second != NULL && strcmp(first, second) == 0;
 }
 
 static bool keeps_members(const json_t *before, const json_t *after)

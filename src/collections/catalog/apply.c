@@ -79,14 +79,16 @@ static enum dr_code apply_parsed(struct dr_apply *a, const json_t *entry)
     dr_jr_init(&a->fields, entry, "entry", &a->input_err);
     (void)dr_jr_u64(&a->fields, "v", true, 1, (uint64_t)INT64_MAX, &version);
     if (a->fields.rc == DR_OK && version > DR_CATALOG_FORMAT) {
-        return dr_apply_refuse(a, DR_UNSUPPORTED,
-                               "the entry has format %" PRIu64
-                               ", this peer understands up to %d: update it",
-                               version, DR_CATALOG_FORMAT);
+        dr_apply_refuse(a, DR_UNSUPPORTED,
+                        "the entry has format %" PRIu64
+                        ", this peer understands up to %d: update it",
+                        version, DR_CATALOG_FORMAT);
+        return DR_OK;
     }
     (void)dr_jr_string(&a->fields, "op", true, &op);
     if (a->fields.rc != DR_OK) {
-        return dr_apply_refuse(a, DR_INPUT, "%s", a->input_err.msg);
+        dr_apply_refuse(a, DR_INPUT, "%s", a->input_err.msg);
+        return DR_OK;
     }
     const struct dr_section *section = dr_apply_before(a)->section;
     dr_apply_op *apply = find_named(operations, op);
@@ -97,7 +99,8 @@ static enum dr_code apply_parsed(struct dr_apply *a, const json_t *entry)
     if (apply != NULL) {
         return apply_to_section(a, apply);
     }
-    return dr_apply_refuse(a, DR_UNSUPPORTED, "unknown operation \"%.64s\": update this peer", op);
+    dr_apply_refuse(a, DR_UNSUPPORTED, "unknown operation \"%.64s\": update this peer", op);
+    return DR_OK;
 }
 
 static enum dr_code apply_text(struct dr_apply *a, const char *entry, size_t bytes)
@@ -113,7 +116,8 @@ static enum dr_code apply_text(struct dr_apply *a, const char *entry, size_t byt
         return dr_fail_nomem(a->err);
     }
     if (rc != DR_OK) {
-        return dr_apply_refuse(a, DR_INPUT, "entry: %s", a->input_err.msg);
+        dr_apply_refuse(a, DR_INPUT, "entry: %s", a->input_err.msg);
+        return DR_OK;
     }
     rc = apply_parsed(a, parsed);
     json_decref(parsed);

@@ -35,7 +35,7 @@ static bool read_parameters(struct dr_apply *a, struct dr_catalog_draft *d)
         a->fields.rc = dr_fail(why, DR_INPUT, "entry.method: is auto or custom");
     }
     if (a->fields.rc != DR_OK) {
-        (void)dr_apply_refuse(a, DR_INPUT, "%s", why->msg);
+        dr_apply_refuse(a, DR_INPUT, "%s", why->msg);
         return false;
     }
     d->info.name = name;
@@ -55,9 +55,11 @@ static enum dr_code check_extras(struct dr_apply *a, const struct dr_catalog_dra
     if (rc == DR_OK && d->info.metadata != NULL) {
         rc = dr_extra_check(d->info.metadata, "metadata", &a->input_err);
     }
-    return rc == DR_INPUT ? dr_apply_refuse(a, rc, "%s", a->input_err.msg)
-           : rc == DR_OK  ? DR_OK
-                          : dr_fail_nomem(a->err);
+    if (rc != DR_INPUT) {
+        return rc == DR_OK ? DR_OK : dr_fail_nomem(a->err);
+    }
+    dr_apply_refuse(a, rc, "%s", a->input_err.msg);
+    return DR_OK;
 }
 
 /* Checks that the name is free. A repeated entry for the same collection is not an error. */
@@ -69,20 +71,20 @@ static bool check_name_is_free(struct dr_apply *a, const struct dr_catalog_draft
     if (dr_catalog_position(a->before, d->info.name, &at)) {
         *is_repeat_out = strcmp(dr_apply_before(a)->collection[at]->info.uuid, d->info.uuid) == 0;
         if (!*is_repeat_out) {
-            (void)dr_apply_refuse(a, DR_EXISTS, "Collection `%s` already exists!", d->info.name);
+            dr_apply_refuse(a, DR_EXISTS, "Collection `%s` already exists!", d->info.name);
         }
         return *is_repeat_out;
     }
     if (dr_alias_table_find(dr_apply_before(a)->aliases, d->info.name) != NULL) {
-        (void)dr_apply_refuse(a, DR_INPUT,
-                              "Can't create collection with name %s. Alias with the same name "
-                              "already exists",
-                              d->info.name);
+        dr_apply_refuse(a, DR_INPUT,
+                        "Can't create collection with name %s. Alias with the same name "
+                        "already exists",
+                        d->info.name);
         return false;
     }
     if (dr_apply_before(a)->count >= DR_COLLECTIONS_PER_CATALOG_MAX) {
-        (void)dr_apply_refuse(a, DR_REFUSED, "the limit of %d collections is reached",
-                              DR_COLLECTIONS_PER_CATALOG_MAX);
+        dr_apply_refuse(a, DR_REFUSED, "the limit of %d collections is reached",
+                        DR_COLLECTIONS_PER_CATALOG_MAX);
         return false;
     }
     return true;
@@ -111,10 +113,11 @@ enum dr_code dr_apply_create_collection(struct dr_apply *a)
     }
     size_t expected = d.info.method == DR_SHARDING_AUTO ? d.info.shard_number : 0;
     if (json_array_size(placement) != expected) {
-        return dr_apply_refuse(a, DR_INPUT, "entry.placement: of %zu shards, expected %zu",
-                               json_array_size(placement), expected);
+        dr_apply_refuse(a, DR_INPUT, "entry.placement: of %zu shards, expected %zu",
+                        json_array_size(placement), expected);
+        return DR_OK;
     }
-    DR_TRY(dr_apply_placement(a, peers, placement, DR_REPLICA_ACTIVE, &shard, &count));
+    dr_apply_placement(a, peers, placement, DR_REPLICA_ACTIVE, &shard, &count);
     if (shard == NULL) {
         return DR_OK;
     }
@@ -163,10 +166,11 @@ enum dr_code dr_apply_delete_collection(struct dr_apply *a)
         return DR_OK;
     }
     if (uuid == NULL || strcmp(dr_apply_before(a)->collection[at]->info.uuid, uuid) != 0) {
-        return dr_apply_refuse(a, DR_CONFLICT,
-                               "Collection `%s` was created after its deletion was requested; "
-                               "check it, then repeat the request",
-                               name);
+        dr_apply_refuse(a, DR_CONFLICT,
+                        "Collection `%s` was created after its deletion was requested; "
+                        "check it, then repeat the request",
+                        name);
+        return DR_OK;
     }
     enum dr_code rc = keep_aliases(a, name, &aliases);
     if (rc == DR_OK) {
@@ -209,18 +213,18 @@ static bool read_method(struct dr_apply *a, const struct dr_catalog_collection *
 {
     enum dr_sharding_method asked = c->info.method;
     if (method != NULL && !dr_sharding_method_parse(method, &asked)) {
-        (void)dr_apply_refuse(a, DR_INPUT, "sharding_method must be auto or custom");
+        dr_apply_refuse(a, DR_INPUT, "sharding_method must be auto or custom");
         return false;
     }
     if (dr_catalog_check_method(c->info.name, c->info.method, asked, &a->input_err) != DR_OK) {
-        (void)dr_apply_refuse(a, DR_REFUSED, "%s", a->input_err.msg);
+        dr_apply_refuse(a, DR_REFUSED, "%s", a->input_err.msg);
         return false;
     }
     if (asked != c->info.method) {
-        (void)dr_apply_refuse(a, DR_REFUSED,
-                              "Collection `%s` becomes custom by promotion only, which gives its "
-                              "shards a key: POST /collections/%s/sharding/promote_to_custom",
-                              c->info.name, c->info.name);
+        dr_apply_refuse(a, DR_REFUSED,
+                        "Collection `%s` becomes custom by promotion only, which gives its "
+                        "shards a key: POST /collections/%s/sharding/promote_to_custom",
+                        c->info.name, c->info.name);
         return false;
     }
     return true;
@@ -287,16 +291,16 @@ static bool put_alias(struct dr_apply *a, struct alias_list *l, struct dr_alias 
     uint32_t at = 0;
     struct dr_err why = {0};
     if (dr_collection_name_check(alias.name, &why) != DR_OK) {
-        (void)dr_apply_refuse(a, DR_INPUT, "the alias: %s", why.msg);
+        dr_apply_refuse(a, DR_INPUT, "the alias: %s", why.msg);
         return false;
     }
     if (dr_catalog_position(a->before, alias.name, &at)) {
-        (void)dr_apply_refuse(a, DR_EXISTS, "Collection `%s` already exists!", alias.name);
+        dr_apply_refuse(a, DR_EXISTS, "Collection `%s` already exists!", alias.name);
         return false;
     }
     (void)take_alias(l, alias.name, &before);
     if (l->count >= DR_ALIASES_MAX) {
-        (void)dr_apply_refuse(a, DR_REFUSED, "the limit of %d aliases is reached", DR_ALIASES_MAX);
+        dr_apply_refuse(a, DR_REFUSED, "the limit of %d aliases is reached", DR_ALIASES_MAX);
         return false;
     }
     l->alias[l->count++] = alias;
@@ -314,12 +318,12 @@ static bool create_alias(struct dr_apply *a, struct alias_list *l, const json_t 
     (void)dr_jr_string(&r, "collection_name", true, &alias.collection);
     (void)dr_jr_string(&r, "uuid", true, &uuid);
     if (dr_jr_finish(&r) != DR_OK) {
-        (void)dr_apply_refuse(a, DR_INPUT, "%s", a->input_err.msg);
+        dr_apply_refuse(a, DR_INPUT, "%s", a->input_err.msg);
         return false;
     }
     if (!dr_catalog_position(a->before, alias.collection, &at) ||
         strcmp(dr_apply_before(a)->collection[at]->info.uuid, uuid) != 0) {
-        (void)dr_apply_refuse(a, DR_NOT_FOUND, "Collection `%s` doesn't exist!", alias.collection);
+        dr_apply_refuse(a, DR_NOT_FOUND, "Collection `%s` doesn't exist!", alias.collection);
         return false;
     }
     return put_alias(a, l, alias);
@@ -345,11 +349,11 @@ static bool change_alias(struct dr_apply *a, struct alias_list *l, const json_t 
         (void)dr_jr_string(&r, "alias_name", true, &from);
     }
     if (dr_jr_finish(&r) != DR_OK) {
-        (void)dr_apply_refuse(a, DR_INPUT, "%s", a->input_err.msg);
+        dr_apply_refuse(a, DR_INPUT, "%s", a->input_err.msg);
         return false;
     }
     if (!take_alias(l, from, &taken)) {
-        (void)dr_apply_refuse(a, DR_NOT_FOUND, "Alias %s does not exists!", from);
+        dr_apply_refuse(a, DR_NOT_FOUND, "Alias %s does not exists!", from);
         return false;
     }
     taken.name = to;

@@ -10,9 +10,9 @@
 
 enum { KEY_PRINT_BYTES = DR_SHARD_KEY_BYTES_MAX + 3 };
 
-static enum dr_code read_create_key(struct dr_apply *a, const struct dr_catalog_collection **c_out,
-                                    struct dr_shard_key *key, struct dr_shard **shard_out,
-                                    uint32_t *count_out)
+static void read_create_key(struct dr_apply *a, const struct dr_catalog_collection **c_out,
+                            struct dr_shard_key *key, struct dr_shard **shard_out,
+                            uint32_t *count_out)
 {
     const char *state_name = "";
     const json_t *peers = NULL;
@@ -22,34 +22,38 @@ static enum dr_code read_create_key(struct dr_apply *a, const struct dr_catalog_
     *shard_out = NULL;
     const struct dr_catalog_collection *c = dr_apply_collection(a);
     if (c == NULL) {
-        return DR_OK;
+        return;
     }
     (void)dr_apply_key(a, "key", true, key);
     (void)dr_jr_string(&a->fields, "state", true, &state_name);
     (void)dr_jr_array(&a->fields, "peers", true, DR_PEERS_MAX, &peers);
     (void)dr_jr_array(&a->fields, "placement", true, DR_SHARDS_MAX, &placement);
     if (!dr_apply_fields_end(a)) {
-        return DR_OK;
+        return;
     }
     if (!dr_replica_state_parse(state_name, &state) ||
         (state != DR_REPLICA_ACTIVE && state != DR_REPLICA_PARTIAL)) {
-        return dr_apply_refuse(a, DR_INPUT,
-                               "Initial state cannot be %.32s, only Active or Partial are allowed",
-                               state_name);
+        dr_apply_refuse(a, DR_INPUT,
+                        "Initial state cannot be %.32s, only Active or Partial are allowed",
+                        state_name);
+        return;
     }
     (void)dr_shard_key_print(key, print, sizeof print);
     if (c->info.method == DR_SHARDING_AUTO) {
-        return dr_apply_refuse(a, DR_INPUT,
-                               "Shard Key %s cannot be created with Auto sharding method", print);
+        dr_apply_refuse(a, DR_INPUT, "Shard Key %s cannot be created with Auto sharding method",
+                        print);
+        return;
     }
     if (dr_collection_ring(&c->info, key) != NULL) {
-        return dr_apply_refuse(a, DR_EXISTS, "Shard key %s already exists", print);
+        dr_apply_refuse(a, DR_EXISTS, "Shard key %s already exists", print);
+        return;
     }
     if (json_array_size(placement) == 0) {
-        return dr_apply_refuse(a, DR_INPUT, "entry.placement: a shard key has at least one shard");
+        dr_apply_refuse(a, DR_INPUT, "entry.placement: a shard key has at least one shard");
+        return;
     }
     *c_out = c;
-    return dr_apply_placement(a, peers, placement, state, shard_out, count_out);
+    dr_apply_placement(a, peers, placement, state, shard_out, count_out);
 }
 
 /* Ids of the new shards follow all that were ever given: a dropped key's tables may not be gone
@@ -61,13 +65,13 @@ enum dr_code dr_apply_create_key(struct dr_apply *a)
     struct dr_shard *shard = NULL;
     struct dr_catalog_draft d;
     uint32_t count = 0;
-    DR_TRY(read_create_key(a, &c, &key, &shard, &count));
+    read_create_key(a, &c, &key, &shard, &count);
     if (shard == NULL) {
         return DR_OK;
     }
     if (c->next_shard_id > UINT32_MAX - 1 - count) {
-        return dr_apply_refuse(a, DR_REFUSED, "Collection `%s` has no shard ids left",
-                               c->info.name);
+        dr_apply_refuse(a, DR_REFUSED, "Collection `%s` has no shard ids left", c->info.name);
+        return DR_OK;
     }
     dr_draft_begin(&d, a->arena, c, count);
     DR_AUTO(json) json_t *ids = json_array();
@@ -103,25 +107,25 @@ static const struct dr_key_ring *check_drop_key(struct dr_apply *a,
     const struct dr_key_ring *ring = dr_collection_ring(&c->info, key);
     (void)dr_shard_key_print(key, print, sizeof print);
     if (c->info.method == DR_SHARDING_AUTO) {
-        (void)dr_apply_refuse(a, DR_INPUT,
-                              "Shard Key %s cannot be dropped with Auto sharding method", print);
+        dr_apply_refuse(a, DR_INPUT, "Shard Key %s cannot be dropped with Auto sharding method",
+                        print);
         return NULL;
     }
     if (ring == NULL) {
-        (void)dr_apply_refuse(a, DR_INPUT, "Sharding key %s does not exist for collection %s",
-                              print, c->info.name);
+        dr_apply_refuse(a, DR_INPUT, "Sharding key %s does not exist for collection %s", print,
+                        c->info.name);
         return NULL;
     }
     if (c->info.key_ring_count == 1) {
-        (void)dr_apply_refuse(a, DR_REFUSED,
-                              "%s is the last shard key of collection %s and stays: delete the "
-                              "collection if that is what you want",
-                              print, c->info.name);
+        dr_apply_refuse(a, DR_REFUSED,
+                        "%s is the last shard key of collection %s and stays: delete the "
+                        "collection if that is what you want",
+                        print, c->info.name);
         return NULL;
     }
     if (c->info.has_default_key && dr_shard_key_compare(&c->info.default_key, key) == 0 &&
         !is_confirmed) {
-        (void)dr_apply_refuse(
+        dr_apply_refuse(
             a, DR_REFUSED,
             "%s is the key collection %s was promoted with: dropping it deletes all points that "
             "were there before; pass \"confirm\": true if you want that",
@@ -136,10 +140,10 @@ static const struct dr_key_ring *check_drop_key(struct dr_apply *a,
             (c->info.transfer[i].has_to_shard && is_in_ring(ring, c->info.transfer[i].to_shard_id));
     }
     if (is_busy) {
-        (void)dr_apply_refuse(a, DR_CONFLICT,
-                              "shards of key %s are being transferred or resharded: finish or "
-                              "abort that first",
-                              print);
+        dr_apply_refuse(a, DR_CONFLICT,
+                        "shards of key %s are being transferred or resharded: finish or "
+                        "abort that first",
+                        print);
         return NULL;
     }
     return ring;
@@ -200,11 +204,11 @@ static bool check_replicas_are_stable(struct dr_apply *a, const struct dr_collec
         for (uint32_t k = 0; k < c->shard[i].replica_count; k++) {
             const struct dr_replica *r = &c->shard[i].replica[k];
             if (!dr_replica_is_stable(r->state)) {
-                (void)dr_apply_refuse(
-                    a, DR_CONFLICT,
-                    "Collection `%s` cannot be promoted now: the replica of "
-                    "shard %u on peer %" PRIu64 " is %s; wait until it has settled",
-                    c->name, c->shard[i].id, r->peer_id, dr_replica_state_name(r->state));
+                dr_apply_refuse(a, DR_CONFLICT,
+                                "Collection `%s` cannot be promoted now: the replica of "
+                                "shard %u on peer %" PRIu64 " is %s; wait until it has settled",
+                                c->name, c->shard[i].id, r->peer_id,
+                                dr_replica_state_name(r->state));
                 return false;
             }
         }
@@ -217,53 +221,53 @@ static bool check_may_promote(struct dr_apply *a, const struct dr_collection_inf
                               const json_t *shard_ids)
 {
     if (c->resharding != NULL) {
-        (void)dr_apply_refuse(a, DR_CONFLICT,
-                              "Collection `%s` cannot be promoted now: it is being resharded "
-                              "(shard %u, %s); finish or abort that first",
-                              c->name, c->resharding->shard_id,
-                              dr_reshard_stage_name(c->resharding->stage));
+        dr_apply_refuse(a, DR_CONFLICT,
+                        "Collection `%s` cannot be promoted now: it is being resharded "
+                        "(shard %u, %s); finish or abort that first",
+                        c->name, c->resharding->shard_id,
+                        dr_reshard_stage_name(c->resharding->stage));
         return false;
     }
     if (c->transfer_count > 0) {
         const struct dr_transfer *t = &c->transfer[0];
-        (void)dr_apply_refuse(a, DR_CONFLICT,
-                              "Collection `%s` cannot be promoted now: shard %u is being "
-                              "transferred from peer %" PRIu64 " to %" PRIu64
-                              " (%u transfers in all); finish or abort that first",
-                              c->name, t->shard_id, t->from, t->to, c->transfer_count);
+        dr_apply_refuse(a, DR_CONFLICT,
+                        "Collection `%s` cannot be promoted now: shard %u is being "
+                        "transferred from peer %" PRIu64 " to %" PRIu64
+                        " (%u transfers in all); finish or abort that first",
+                        c->name, t->shard_id, t->from, t->to, c->transfer_count);
         return false;
     }
     if (!check_replicas_are_stable(a, c)) {
         return false;
     }
     if (!are_the_shards(c, shard_ids)) {
-        (void)dr_apply_refuse(a, DR_CONFLICT,
-                              "Collection `%s` has changed its shards since the promotion was "
-                              "requested; repeat the request",
-                              c->name);
+        dr_apply_refuse(a, DR_CONFLICT,
+                        "Collection `%s` has changed its shards since the promotion was "
+                        "requested; repeat the request",
+                        c->name);
         return false;
     }
     return true;
 }
 
 /* Checks that this custom collection is already what the promotion would make. */
-static enum dr_code judge_custom(struct dr_apply *a, const struct dr_collection_info *c,
-                                 const struct dr_shard_key *key)
+static void judge_custom(struct dr_apply *a, const struct dr_collection_info *c,
+                         const struct dr_shard_key *key)
 {
     char has[KEY_PRINT_BYTES];
     char wanted[KEY_PRINT_BYTES];
     (void)dr_shard_key_print(key, wanted, sizeof wanted);
     if (!c->has_default_key) {
-        return dr_apply_refuse(a, DR_REFUSED, "Collection `%s` is not in Auto sharding mode",
-                               c->name);
+        dr_apply_refuse(a, DR_REFUSED, "Collection `%s` is not in Auto sharding mode", c->name);
+        return;
     }
     if (dr_shard_key_compare(&c->default_key, key) == 0) {
-        return DR_OK;
+        return;
     }
-    return dr_apply_refuse(a, DR_REFUSED,
-                           "Collection `%s` was promoted with the key %s, which cannot be changed "
-                           "to %s",
-                           c->name, dr_shard_key_print(&c->default_key, has, sizeof has), wanted);
+    dr_apply_refuse(a, DR_REFUSED,
+                    "Collection `%s` was promoted with the key %s, which cannot be changed "
+                    "to %s",
+                    c->name, dr_shard_key_print(&c->default_key, has, sizeof has), wanted);
 }
 
 static enum dr_code tell_promotion(struct dr_apply *a, const struct dr_collection_info *c,
@@ -325,8 +329,8 @@ enum dr_code dr_apply_promote(struct dr_apply *a)
         return DR_OK;
     }
     if (c->info.method == DR_SHARDING_CUSTOM) {
-        enum dr_code rc = judge_custom(a, &c->info, &key);
-        return a->result->code == DR_OK ? tell_promotion(a, &c->info, &key, false) : rc;
+        judge_custom(a, &c->info, &key);
+        return a->result->code == DR_OK ? tell_promotion(a, &c->info, &key, false) : DR_OK;
     }
     return check_may_promote(a, &c->info, shard_ids) ? promote(a, c, &key) : DR_OK;
 }

@@ -14,9 +14,8 @@ static bool read_text(struct dr_apply *a, const char *field, bool is_required, c
     const char *text = "";
     (void)dr_jr_string(&a->fields, field, is_required, &text);
     if (strlen(text) >= buf_bytes || !dr_entry_is_clean_text(text, strlen(text))) {
-        (void)dr_apply_refuse(a, DR_INPUT,
-                              "entry.%s: has at most %zu bytes and no control characters", field,
-                              buf_bytes - 1);
+        dr_apply_refuse(a, DR_INPUT, "entry.%s: has at most %zu bytes and no control characters",
+                        field, buf_bytes - 1);
         return false;
     }
     dr_copy_text(buf, buf_bytes, text);
@@ -77,10 +76,10 @@ static bool check_format(struct dr_apply *a, const struct dr_peer *p)
     const struct dr_collection_info *promoted =
         p->format < DR_PROMOTE_FORMAT ? find_promoted(a->before) : NULL;
     if (promoted != NULL) {
-        (void)dr_apply_refuse(a, DR_REFUSED,
-                              "peer %" PRIu64 " understands entries up to format %u, but `%s` is "
-                              "promoted, which needs format %d: update its program first",
-                              p->id, p->format, promoted->name, DR_PROMOTE_FORMAT);
+        dr_apply_refuse(a, DR_REFUSED,
+                        "peer %" PRIu64 " understands entries up to format %u, but `%s` is "
+                        "promoted, which needs format %d: update its program first",
+                        p->id, p->format, promoted->name, DR_PROMOTE_FORMAT);
     }
     return promoted == NULL;
 }
@@ -107,14 +106,15 @@ enum dr_code dr_apply_peer(struct dr_apply *a)
     }
     const struct dr_peer *before = dr_catalog_peer(a->before, p.id);
     if (before == NULL && must_be_listed) {
-        return dr_apply_refuse(a, DR_NOT_FOUND, "peer %" PRIu64 " is not a member (any more)",
-                               p.id);
+        dr_apply_refuse(a, DR_NOT_FOUND, "peer %" PRIu64 " is not a member (any more)", p.id);
+        return DR_OK;
     }
     if (before != NULL && is_same_peer(before, &p)) {
         return DR_OK;
     }
     if (before == NULL && dr_apply_before(a)->peers->count >= DR_PEERS_MAX) {
-        return dr_apply_refuse(a, DR_REFUSED, "the limit of %d peers is reached", DR_PEERS_MAX);
+        dr_apply_refuse(a, DR_REFUSED, "the limit of %d peers is reached", DR_PEERS_MAX);
+        return DR_OK;
     }
     struct dr_peer *peer = copy_others(a, p.id, &count);
     if (before != NULL) {
@@ -137,7 +137,7 @@ static bool is_on_peer(const struct dr_collection_info *c, uint64_t id)
 /* Transfers with the peer at one end cannot finish, so their destinations become Dead.
  * Those of a resharding stay, because one that is gone looks complete. A log from before folders
  * were registered must replay as it was first applied. */
-static enum dr_code end_transfers(struct dr_apply *a, struct dr_catalog_draft *d, uint64_t id)
+static void end_transfers(struct dr_apply *a, struct dr_catalog_draft *d, uint64_t id)
 {
     uint32_t kept = 0;
     bool keeps_resharding = dr_catalog_cluster_id(a->before) != 0;
@@ -148,12 +148,10 @@ static enum dr_code end_transfers(struct dr_apply *a, struct dr_catalog_draft *d
             continue;
         }
         if (!t.has_to_shard && t.to != id) {
-            DR_TRY(dr_draft_set_replica(d, dr_draft_shard(d, t.shard_id), t.to, DR_REPLICA_DEAD,
-                                        a->err));
+            dr_draft_set_replica(d, dr_draft_shard(d, t.shard_id), t.to, DR_REPLICA_DEAD);
         }
     }
     d->transfer_count = kept;
-    return DR_OK;
 }
 
 /* Removes the peer's replicas. A shard's last copy stays listed as Dead, so that its location is
@@ -163,7 +161,7 @@ static enum dr_code strip_collection(struct dr_apply *a, const struct dr_catalog
 {
     struct dr_catalog_draft d;
     dr_draft_begin(&d, a->arena, c, 0);
-    DR_TRY(end_transfers(a, &d, id));
+    end_transfers(a, &d, id);
     for (uint32_t i = 0; i < d.shard_count; i++) {
         struct dr_shard *s = &d.shard[i];
         bool has_copy = false;
@@ -172,8 +170,11 @@ static enum dr_code strip_collection(struct dr_apply *a, const struct dr_catalog
                        (s->replica[k].peer_id != id && dr_replica_is_source(s->replica[k].state));
         }
         if (dr_shard_replica(s, id) != NULL) {
-            DR_TRY(has_copy ? dr_draft_drop_replica(&d, s, id, a->err)
-                            : dr_draft_set_replica(&d, s, id, DR_REPLICA_DEAD, a->err));
+            if (has_copy) {
+                dr_draft_drop_replica(&d, s, id);
+            } else {
+                dr_draft_set_replica(&d, s, id, DR_REPLICA_DEAD);
+            }
         }
     }
     return dr_apply_finish(a, &d, c);
@@ -220,16 +221,15 @@ static bool has_orphans(const struct dr_catalog *c, const struct dr_collection_i
     return false;
 }
 
-static enum dr_code move_orphan(struct dr_apply *a, struct dr_catalog_draft *d, struct dr_shard *s,
-                                uint64_t leaving)
+static void move_orphan(struct dr_apply *a, struct dr_catalog_draft *d, struct dr_shard *s,
+                        uint64_t leaving)
 {
     uint64_t orphan = find_orphan(a->before, s, leaving);
     if (orphan == 0) {
-        return DR_OK;
+        return;
     }
-    DR_TRY(dr_draft_drop_replica(d, s, orphan, a->err));
-    return dr_draft_set_replica(d, s, find_spare_peer(a->before, s, leaving), DR_REPLICA_DEAD,
-                                a->err);
+    dr_draft_drop_replica(d, s, orphan);
+    dr_draft_set_replica(d, s, find_spare_peer(a->before, s, leaving), DR_REPLICA_DEAD);
 }
 
 /* Marks the replicas of peer `lost` (0: none) Dead. Replicas of removed peers move to a member,
@@ -239,12 +239,12 @@ static enum dr_code replace_copies(struct dr_apply *a, const struct dr_catalog_c
 {
     struct dr_catalog_draft d;
     dr_draft_begin(&d, a->arena, c, 0);
-    DR_TRY(end_transfers(a, &d, lost));
+    end_transfers(a, &d, lost);
     for (uint32_t i = 0; i < d.shard_count; i++) {
         if (dr_shard_replica(&d.shard[i], lost) != NULL) {
-            DR_TRY(dr_draft_set_replica(&d, &d.shard[i], lost, DR_REPLICA_DEAD, a->err));
+            dr_draft_set_replica(&d, &d.shard[i], lost, DR_REPLICA_DEAD);
         }
-        DR_TRY(move_orphan(a, &d, &d.shard[i], is_leaving ? lost : 0));
+        move_orphan(a, &d, &d.shard[i], is_leaving ? lost : 0);
     }
     return dr_apply_finish(a, &d, c);
 }
@@ -264,11 +264,12 @@ enum dr_code dr_apply_folder(struct dr_apply *a)
     }
     const struct dr_peer *listed = dr_catalog_peer(before, id);
     if (listed == NULL) {
-        return dr_apply_refuse(a, DR_NOT_FOUND, "Peer %" PRIu64 " does not exist", id);
+        dr_apply_refuse(a, DR_NOT_FOUND, "Peer %" PRIu64 " does not exist", id);
+        return DR_OK;
     }
     if (folder.generation <= listed->folder.generation) {
-        return dr_apply_refuse(a, DR_CONFLICT, "peer %" PRIu64 " has registered a newer folder",
-                               id);
+        dr_apply_refuse(a, DR_CONFLICT, "peer %" PRIu64 " has registered a newer folder", id);
+        return DR_OK;
     }
     uint64_t lost = listed->folder.id != 0 && listed->folder.id != folder.id ? id : 0;
     for (uint32_t i = 0; i < before->count; i++) {
@@ -311,29 +312,33 @@ enum dr_code dr_apply_remove_peer(struct dr_apply *a)
         return DR_OK;
     }
     if (dr_catalog_peer(a->before, id) == NULL) {
-        return dr_apply_refuse(a, DR_NOT_FOUND, "Peer %" PRIu64 " does not exist", id);
+        dr_apply_refuse(a, DR_NOT_FOUND, "Peer %" PRIu64 " does not exist", id);
+        return DR_OK;
     }
     for (uint32_t i = 0; i < dr_apply_before(a)->count; i++) {
         const struct dr_catalog_collection *c = dr_apply_before(a)->collection[i];
         if (c->info.resharding != NULL && c->info.resharding->peer_id == id) {
-            return dr_apply_refuse(a, DR_CONFLICT,
-                                   "Cannot remove peer %" PRIu64
-                                   ": it leads the resharding of `%s`; finish or abort that first",
-                                   id, c->info.name);
+            dr_apply_refuse(a, DR_CONFLICT,
+                            "Cannot remove peer %" PRIu64
+                            ": it leads the resharding of `%s`; finish or abort that first",
+                            id, c->info.name);
+            return DR_OK;
         }
         if (dr_catalog_cluster_id(a->before) != 0 && is_resharding_with(&c->info, id)) {
-            return dr_apply_refuse(
+            dr_apply_refuse(
                 a, DR_CONFLICT,
                 "Cannot remove peer %" PRIu64
                 ": it transfers points for the resharding of `%s`; abort that transfer first",
                 id, c->info.name);
+            return DR_OK;
         }
         if (!is_on_peer(&c->info, id)) {
             continue;
         }
         if (!is_forced) {
-            return dr_apply_refuse(a, DR_CONFLICT,
-                                   "Cannot remove peer %" PRIu64 " as there are shards on it", id);
+            dr_apply_refuse(a, DR_CONFLICT,
+                            "Cannot remove peer %" PRIu64 " as there are shards on it", id);
+            return DR_OK;
         }
         /* A log from before folders were registered must replay as it was first applied. */
         DR_TRY(dr_catalog_cluster_id(a->before) == 0 ? strip_collection(a, c, id)

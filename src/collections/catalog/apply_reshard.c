@@ -33,11 +33,11 @@ static bool read_start(struct dr_apply *a, struct dr_resharding *r)
     r->shard_id = (uint32_t)shard_id;
     r->is_up = strcmp(direction, "up") == 0;
     if (!r->is_up && strcmp(direction, "down") != 0) {
-        (void)dr_apply_refuse(a, DR_INPUT, "direction is up or down");
+        dr_apply_refuse(a, DR_INPUT, "direction is up or down");
         return false;
     }
     if (!dr_uuid_text_is_good(uuid)) {
-        (void)dr_apply_refuse(a, DR_INPUT, "uuid has 1 to 36 letters, digits, hyphens");
+        dr_apply_refuse(a, DR_INPUT, "uuid has 1 to 36 letters, digits, hyphens");
         return false;
     }
     dr_copy_text(r->uuid, sizeof r->uuid, uuid);
@@ -53,15 +53,13 @@ static const struct dr_key_ring *find_ring(struct dr_apply *a, const struct dr_c
         return ring;
     }
     if (!r->has_key) {
-        (void)dr_apply_refuse(a, DR_INPUT,
-                              "must specify shard key on collection with custom sharding");
+        dr_apply_refuse(a, DR_INPUT, "must specify shard key on collection with custom sharding");
     } else if (c->method == DR_SHARDING_AUTO) {
-        (void)dr_apply_refuse(a, DR_INPUT,
-                              "cannot specify shard key %s on collection with auto sharding",
-                              dr_shard_key_print(&r->key, print, sizeof print));
+        dr_apply_refuse(a, DR_INPUT, "cannot specify shard key %s on collection with auto sharding",
+                        dr_shard_key_print(&r->key, print, sizeof print));
     } else {
-        (void)dr_apply_refuse(a, DR_INPUT, "Shard key %s not found",
-                              dr_shard_key_print(&r->key, print, sizeof print));
+        dr_apply_refuse(a, DR_INPUT, "Shard key %s not found",
+                        dr_shard_key_print(&r->key, print, sizeof print));
     }
     return NULL;
 }
@@ -86,12 +84,11 @@ static bool check_start(struct dr_apply *a, const struct dr_catalog_collection *
         return false;
     }
     if (info->resharding != NULL) {
-        (void)dr_apply_refuse(a, DR_CONFLICT, "Collection `%s` is being resharded already",
-                              info->name);
+        dr_apply_refuse(a, DR_CONFLICT, "Collection `%s` is being resharded already", info->name);
         return false;
     }
     if (dr_catalog_peer(a->before, r->peer_id) == NULL) {
-        (void)dr_apply_refuse(a, DR_INPUT, "Peer %" PRIu64 " does not exist", r->peer_id);
+        dr_apply_refuse(a, DR_INPUT, "Peer %" PRIu64 " does not exist", r->peer_id);
         return false;
     }
     uint32_t expected = ring->shard_id[ring->shard_count - 1];
@@ -99,17 +96,17 @@ static bool check_start(struct dr_apply *a, const struct dr_catalog_collection *
         expected = info->method == DR_SHARDING_CUSTOM ? c->next_shard_id
                                                       : info->shard[info->shard_count - 1].id + 1;
     } else if (ring->shard_count == 1) {
-        (void)dr_apply_refuse(a, DR_REFUSED, "shard %u is the only one for its points", expected);
+        dr_apply_refuse(a, DR_REFUSED, "shard %u is the only one for its points", expected);
         return false;
     } else if (is_transferred(info, expected)) {
-        (void)dr_apply_refuse(a, DR_CONFLICT, "shard %u is being transferred", expected);
+        dr_apply_refuse(a, DR_CONFLICT, "shard %u is being transferred", expected);
         return false;
     }
     if (r->shard_id != expected) {
-        (void)dr_apply_refuse(a, DR_CONFLICT,
-                              "the shard of this resharding would be %u, not %u: check the "
-                              "collection and repeat the request",
-                              expected, r->shard_id);
+        dr_apply_refuse(a, DR_CONFLICT,
+                        "the shard of this resharding would be %u, not %u: check the "
+                        "collection and repeat the request",
+                        expected, r->shard_id);
         return false;
     }
     return true;
@@ -144,21 +141,20 @@ enum dr_code dr_apply_start_resharding(struct dr_apply *a)
 }
 
 /* Reads a step of the running resharding. *c_out NULL: refused. */
-static enum dr_code begin_step(struct dr_apply *a, const struct dr_catalog_collection **c_out,
-                               struct dr_catalog_draft *d)
+static void begin_step(struct dr_apply *a, const struct dr_catalog_collection **c_out,
+                       struct dr_catalog_draft *d)
 {
     *c_out = NULL;
     const struct dr_catalog_collection *c = dr_apply_collection(a);
     if (c == NULL || !dr_apply_fields_end(a)) {
-        return DR_OK;
+        return;
     }
     if (c->info.resharding == NULL) {
-        return dr_apply_refuse(a, DR_NOT_FOUND, "Collection `%s` is not being resharded",
-                               c->info.name);
+        dr_apply_refuse(a, DR_NOT_FOUND, "Collection `%s` is not being resharded", c->info.name);
+        return;
     }
     *c_out = c;
     dr_draft_begin(d, a->arena, c, 0);
-    return DR_OK;
 }
 
 /* Ids of auto shards have no gaps and the last one is removed, so its id is the new count. */
@@ -170,11 +166,10 @@ static void drop_last_shard(struct dr_catalog_draft *d, uint32_t shard_id)
     }
 }
 
-static enum dr_code refuse_stage(struct dr_apply *a, const struct dr_catalog_draft *d,
-                                 const char *what)
+static void refuse_stage(struct dr_apply *a, const struct dr_catalog_draft *d, const char *what)
 {
-    return dr_apply_refuse(a, DR_CONFLICT, "the resharding of `%s` is at %s: cannot %s",
-                           d->info.name, dr_reshard_stage_name(d->resharding.stage), what);
+    dr_apply_refuse(a, DR_CONFLICT, "the resharding of `%s` is at %s: cannot %s", d->info.name,
+                    dr_reshard_stage_name(d->resharding.stage), what);
 }
 
 static bool is_receiving(const struct dr_collection_info *c, const struct dr_shard *s)
@@ -198,11 +193,10 @@ static bool check_receivers(struct dr_apply *a, const struct dr_collection_info 
             is_lost = is_lost && !dr_replica_is_source(s->replica[k].state);
         }
         if (is_lost) {
-            (void)dr_apply_refuse(a, DR_CONFLICT, "shard %u has lost its last whole copy: %s",
-                                  s->id,
-                                  c->resharding->stage == DR_RESHARD_MIGRATING
-                                      ? "abort the resharding"
-                                      : "use activate_replica, then transfer its points again");
+            dr_apply_refuse(a, DR_CONFLICT, "shard %u has lost its last whole copy: %s", s->id,
+                            c->resharding->stage == DR_RESHARD_MIGRATING
+                                ? "abort the resharding"
+                                : "use activate_replica, then transfer its points again");
             return false;
         }
     }
@@ -214,24 +208,25 @@ enum dr_code dr_apply_commit_read(struct dr_apply *a)
 {
     struct dr_catalog_draft d;
     const struct dr_catalog_collection *c = NULL;
-    DR_TRY(begin_step(a, &c, &d));
+    begin_step(a, &c, &d);
     if (c == NULL || d.resharding.stage == DR_RESHARD_READ_COMMITTED) {
         return DR_OK;
     }
     if (d.resharding.stage != DR_RESHARD_MIGRATING) {
-        return refuse_stage(a, &d, "commit the ring for reads");
+        refuse_stage(a, &d, "commit the ring for reads");
+        return DR_OK;
     }
     struct dr_shard *s = dr_draft_shard(&d, d.resharding.shard_id);
     if (is_transferred(&c->info, s->id)) {
-        return dr_apply_refuse(a, DR_CONFLICT, "shard %u is being transferred: finish that first",
-                               s->id);
+        dr_apply_refuse(a, DR_CONFLICT, "shard %u is being transferred: finish that first", s->id);
+        return DR_OK;
     }
     if (!check_receivers(a, &c->info)) {
         return DR_OK;
     }
     for (uint32_t i = 0; d.resharding.is_up && i < s->replica_count; i++) {
         if (s->replica[i].state == DR_REPLICA_RESHARDING) {
-            DR_TRY(dr_draft_set_replica(&d, s, s->replica[i].peer_id, DR_REPLICA_ACTIVE, a->err));
+            dr_draft_set_replica(&d, s, s->replica[i].peer_id, DR_REPLICA_ACTIVE);
         }
     }
     d.resharding.stage = DR_RESHARD_READ_COMMITTED;
@@ -242,12 +237,13 @@ enum dr_code dr_apply_commit_write(struct dr_apply *a)
 {
     struct dr_catalog_draft d;
     const struct dr_catalog_collection *c = NULL;
-    DR_TRY(begin_step(a, &c, &d));
+    begin_step(a, &c, &d);
     if (c == NULL || d.resharding.stage == DR_RESHARD_WRITE_COMMITTED) {
         return DR_OK;
     }
     if (d.resharding.stage != DR_RESHARD_READ_COMMITTED) {
-        return refuse_stage(a, &d, "commit the ring for writes");
+        refuse_stage(a, &d, "commit the ring for writes");
+        return DR_OK;
     }
     if (!check_receivers(a, &c->info)) {
         return DR_OK;
@@ -260,17 +256,19 @@ enum dr_code dr_apply_finish_resharding(struct dr_apply *a)
 {
     struct dr_catalog_draft d;
     const struct dr_catalog_collection *c = NULL;
-    DR_TRY(begin_step(a, &c, &d));
+    begin_step(a, &c, &d);
     if (c == NULL) {
         return DR_OK;
     }
     uint32_t shard_id = d.resharding.shard_id;
     if (d.resharding.stage != DR_RESHARD_WRITE_COMMITTED) {
-        return refuse_stage(a, &d, "finish");
+        refuse_stage(a, &d, "finish");
+        return DR_OK;
     }
     if (is_transferred(&c->info, shard_id)) {
-        return dr_apply_refuse(a, DR_CONFLICT, "shard %u is being transferred: finish that first",
-                               shard_id);
+        dr_apply_refuse(a, DR_CONFLICT, "shard %u is being transferred: finish that first",
+                        shard_id);
+        return DR_OK;
     }
     if (!check_receivers(a, &c->info)) {
         return DR_OK;
@@ -288,13 +286,14 @@ enum dr_code dr_apply_abort_resharding(struct dr_apply *a)
 {
     struct dr_catalog_draft d;
     const struct dr_catalog_collection *c = NULL;
-    DR_TRY(begin_step(a, &c, &d));
+    begin_step(a, &c, &d);
     if (c == NULL) {
         return DR_OK;
     }
     uint32_t shard_id = d.resharding.shard_id;
     if (d.resharding.stage != DR_RESHARD_MIGRATING) {
-        return refuse_stage(a, &d, "abort, go on with it");
+        refuse_stage(a, &d, "abort, go on with it");
+        return DR_OK;
     }
     d.is_resharding = false;
     if (d.resharding.is_up) {

@@ -14,19 +14,19 @@ const struct dr_catalog_collection *dr_apply_collection(struct dr_apply *a)
     (void)dr_jr_string(&a->fields, "name", true, &name);
     (void)dr_jr_string(&a->fields, "uuid", true, &uuid);
     if (a->fields.rc != DR_OK) {
-        (void)dr_apply_refuse(a, DR_INPUT, "%s", a->input_err.msg);
+        dr_apply_refuse(a, DR_INPUT, "%s", a->input_err.msg);
         return NULL;
     }
     if (!dr_catalog_position(a->before, name, &at)) {
-        (void)dr_apply_refuse(a, DR_NOT_FOUND, "Collection `%s` doesn't exist!", name);
+        dr_apply_refuse(a, DR_NOT_FOUND, "Collection `%s` doesn't exist!", name);
         return NULL;
     }
     const struct dr_catalog_collection *c = dr_catalog_collection(a->before, at);
     if (strcmp(c->info.uuid, uuid) != 0) {
-        (void)dr_apply_refuse(a, DR_CONFLICT,
-                              "Collection `%s` was deleted and created again after this request; "
-                              "check it, then repeat the request",
-                              name);
+        dr_apply_refuse(a, DR_CONFLICT,
+                        "Collection `%s` was deleted and created again after this request; "
+                        "check it, then repeat the request",
+                        name);
         return NULL;
     }
     return c;
@@ -48,7 +48,8 @@ static enum dr_code freeze_draft(struct dr_apply *a, struct dr_catalog_draft *d,
     struct dr_catalog_collection *made = NULL;
     struct dr_err why = {0};
     if (dr_draft_check(d, &why) != DR_OK) {
-        return dr_apply_refuse(a, DR_INPUT, "Collection `%s`: %s", d->info.name, why.msg);
+        dr_apply_refuse(a, DR_INPUT, "Collection `%s`: %s", d->info.name, why.msg);
+        return DR_OK;
     }
     d->info.changed_at_index = a->index;
     enum dr_code rc = dr_draft_freeze(d, old, &made, a->err);
@@ -87,20 +88,22 @@ enum dr_code dr_apply_finish_shard(struct dr_apply *a, struct dr_catalog_draft *
 }
 
 /* One shard's list of places in `peers` -> replicas by peer id. */
-static enum dr_code read_replicas(struct dr_apply *a, const json_t *peers, const json_t *places,
-                                  enum dr_replica_state state, struct dr_shard *s)
+static void read_replicas(struct dr_apply *a, const json_t *peers, const json_t *places,
+                          enum dr_replica_state state, struct dr_shard *s)
 {
     size_t count = json_array_size(places);
     if (!json_is_array(places) || count == 0 || count > DR_REPLICAS_MAX) {
-        return dr_apply_refuse(a, DR_INPUT, "entry.placement: each shard has 1 to %d replicas",
-                               DR_REPLICAS_MAX);
+        dr_apply_refuse(a, DR_INPUT, "entry.placement: each shard has 1 to %d replicas",
+                        DR_REPLICAS_MAX);
+        return;
     }
     struct dr_replica *replica = dr_arena_alloc(a->arena, count * sizeof *replica);
     for (size_t i = 0; i < count; i++) {
         const json_t *place = json_array_get(places, i);
         json_int_t at = json_integer_value(place);
         if (!json_is_integer(place) || at < 0 || (uint64_t)at >= json_array_size(peers)) {
-            return dr_apply_refuse(a, DR_INPUT, "entry.placement: invalid index into the peers");
+            dr_apply_refuse(a, DR_INPUT, "entry.placement: invalid index into the peers");
+            return;
         }
         uint64_t id = (uint64_t)json_integer_value(json_array_get(peers, (size_t)at));
         size_t to = i;
@@ -111,32 +114,30 @@ static enum dr_code read_replicas(struct dr_apply *a, const json_t *peers, const
     }
     s->replica = replica;
     s->replica_count = (uint32_t)count;
-    return DR_OK;
 }
 
-enum dr_code dr_apply_placement(struct dr_apply *a, const json_t *peers, const json_t *placement,
-                                enum dr_replica_state state, struct dr_shard **out,
-                                uint32_t *count_out)
+void dr_apply_placement(struct dr_apply *a, const json_t *peers, const json_t *placement,
+                        enum dr_replica_state state, struct dr_shard **out, uint32_t *count_out)
 {
     *out = NULL;
     for (size_t i = 0; i < json_array_size(peers); i++) {
         const json_t *id = json_array_get(peers, i);
         if (!json_is_integer(id) ||
             dr_catalog_peer(a->before, (uint64_t)json_integer_value(id)) == NULL) {
-            return dr_apply_refuse(a, DR_INPUT, "placement contains unknown peers: [%" PRId64 "]",
-                                   (int64_t)json_integer_value(id));
+            dr_apply_refuse(a, DR_INPUT, "placement contains unknown peers: [%" PRId64 "]",
+                            (int64_t)json_integer_value(id));
+            return;
         }
     }
     size_t count = json_array_size(placement);
     struct dr_shard *shard = dr_arena_alloc(a->arena, (count + 1) * sizeof *shard);
     memset(shard, 0, (count + 1) * sizeof *shard);
     for (size_t i = 0; i < count; i++) {
-        DR_TRY(read_replicas(a, peers, json_array_get(placement, i), state, &shard[i]));
+        read_replicas(a, peers, json_array_get(placement, i), state, &shard[i]);
         if (a->result->code != DR_OK) {
-            return DR_OK;
+            return;
         }
     }
     *out = shard;
     *count_out = (uint32_t)count;
-    return DR_OK;
 }

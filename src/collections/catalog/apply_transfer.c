@@ -35,10 +35,10 @@ static bool read_method(struct dr_apply *a, struct dr_transfer *t)
         return false;
     }
     if (!dr_transfer_method_is_known(method)) {
-        (void)dr_apply_refuse(a, DR_INPUT,
-                              "unknown transfer method \"%.32s\"; use one of stream_records, "
-                              "snapshot, wal_delta and resharding_stream_records",
-                              method);
+        dr_apply_refuse(a, DR_INPUT,
+                        "unknown transfer method \"%.32s\"; use one of stream_records, "
+                        "snapshot, wal_delta and resharding_stream_records",
+                        method);
         return false;
     }
     dr_copy_text(t->method, sizeof t->method, method);
@@ -56,9 +56,9 @@ static uint32_t find_transfer(struct dr_apply *a, const struct dr_collection_inf
             return i;
         }
     }
-    (void)dr_apply_refuse(a, DR_NOT_FOUND,
-                          "There is no transfer for shard %u from %" PRIu64 " to %" PRIu64,
-                          wanted->shard_id, wanted->from, wanted->to);
+    dr_apply_refuse(a, DR_NOT_FOUND,
+                    "There is no transfer for shard %u from %" PRIu64 " to %" PRIu64,
+                    wanted->shard_id, wanted->from, wanted->to);
     return UINT32_MAX;
 }
 
@@ -84,15 +84,15 @@ static bool check_no_conflict(struct dr_apply *a, const struct dr_collection_inf
         const struct dr_transfer *t = &c->transfer[i];
         if (t->shard_id == wanted->shard_id && (t->from == wanted->from || t->from == wanted->to ||
                                                 t->to == wanted->from || t->to == wanted->to)) {
-            (void)dr_apply_refuse(
-                a, DR_CONFLICT, "Shard %u is already involved in transfer %" PRIu64 " -> %" PRIu64,
-                t->shard_id, t->from, t->to);
+            dr_apply_refuse(a, DR_CONFLICT,
+                            "Shard %u is already involved in transfer %" PRIu64 " -> %" PRIu64,
+                            t->shard_id, t->from, t->to);
             return false;
         }
     }
     if (c->transfer_count >= DR_TRANSFERS_MAX) {
-        (void)dr_apply_refuse(a, DR_REFUSED, "the limit of %d concurrent transfers is reached",
-                              DR_TRANSFERS_MAX);
+        dr_apply_refuse(a, DR_REFUSED, "the limit of %d concurrent transfers is reached",
+                        DR_TRANSFERS_MAX);
         return false;
     }
     return true;
@@ -106,14 +106,14 @@ static bool check_other_shard(struct dr_apply *a, const struct dr_collection_inf
     if (strcmp(t->method, "resharding_stream_records") != 0 || c->resharding == NULL ||
         t->shard_id == t->to_shard_id ||
         (c->resharding->shard_id != t->shard_id && c->resharding->shard_id != t->to_shard_id)) {
-        (void)dr_apply_refuse(a, DR_INPUT,
-                              "to_shard_id is for transfers of a resharding, with the method "
-                              "resharding_stream_records and its shard at one end");
+        dr_apply_refuse(a, DR_INPUT,
+                        "to_shard_id is for transfers of a resharding, with the method "
+                        "resharding_stream_records and its shard at one end");
         return false;
     }
     if (target == NULL || dr_shard_replica(target, t->to) == NULL) {
-        (void)dr_apply_refuse(a, DR_INPUT, "Shard %u has no replica on peer %" PRIu64,
-                              t->to_shard_id, t->to);
+        dr_apply_refuse(a, DR_INPUT, "Shard %u has no replica on peer %" PRIu64, t->to_shard_id,
+                        t->to);
         return false;
     }
     return true;
@@ -124,19 +124,19 @@ static bool check_same_shard(struct dr_apply *a, const struct dr_shard *s,
 {
     const struct dr_replica *target = dr_shard_replica(s, t->to);
     if (strcmp(t->method, "resharding_stream_records") == 0) {
-        (void)dr_apply_refuse(a, DR_INPUT,
-                              "resharding_stream_records is for transfers to another shard: give "
-                              "to_shard_id");
+        dr_apply_refuse(a, DR_INPUT,
+                        "resharding_stream_records is for transfers to another shard: give "
+                        "to_shard_id");
         return false;
     }
     if (target != NULL && dr_replica_is_source(target->state)) {
-        (void)dr_apply_refuse(a, DR_INPUT, "Shard %u is on peer %" PRIu64 " already (%s)", s->id,
-                              t->to, dr_replica_state_name(target->state));
+        dr_apply_refuse(a, DR_INPUT, "Shard %u is on peer %" PRIu64 " already (%s)", s->id, t->to,
+                        dr_replica_state_name(target->state));
         return false;
     }
     if (target == NULL && s->replica_count >= DR_REPLICAS_MAX) {
-        (void)dr_apply_refuse(a, DR_REFUSED, "Shard %u already has the maximum of %d replicas",
-                              s->id, DR_REPLICAS_MAX);
+        dr_apply_refuse(a, DR_REFUSED, "Shard %u already has the maximum of %d replicas", s->id,
+                        DR_REPLICAS_MAX);
         return false;
     }
     return true;
@@ -148,24 +148,24 @@ static bool check_start(struct dr_apply *a, const struct dr_collection_info *c,
     const struct dr_shard *s = dr_collection_shard(c, t->shard_id);
     const struct dr_replica *source = s == NULL ? NULL : dr_shard_replica(s, t->from);
     if (s == NULL) {
-        (void)dr_apply_refuse(a, DR_INPUT, "Shard %u of %s does not exist", t->shard_id, c->name);
+        dr_apply_refuse(a, DR_INPUT, "Shard %u of %s does not exist", t->shard_id, c->name);
         return false;
     }
     if (t->from == t->to) {
-        (void)dr_apply_refuse(a, DR_INPUT,
-                              "a transfer goes from one peer to another, not to peer "
-                              "%" PRIu64 " itself",
-                              t->to);
+        dr_apply_refuse(a, DR_INPUT,
+                        "a transfer goes from one peer to another, not to peer "
+                        "%" PRIu64 " itself",
+                        t->to);
         return false;
     }
     if (dr_catalog_peer(a->before, t->to) == NULL) {
-        (void)dr_apply_refuse(a, DR_INPUT, "Peer %" PRIu64 " does not exist", t->to);
+        dr_apply_refuse(a, DR_INPUT, "Peer %" PRIu64 " does not exist", t->to);
         return false;
     }
     if (source == NULL || !dr_replica_is_source(source->state)) {
-        (void)dr_apply_refuse(a, DR_INPUT, "Shard %u has no whole copy on peer %" PRIu64 " (%s)",
-                              t->shard_id, t->from,
-                              source == NULL ? "none" : dr_replica_state_name(source->state));
+        dr_apply_refuse(a, DR_INPUT, "Shard %u has no whole copy on peer %" PRIu64 " (%s)",
+                        t->shard_id, t->from,
+                        source == NULL ? "none" : dr_replica_state_name(source->state));
         return false;
     }
     return check_no_conflict(a, c, t) &&
@@ -186,8 +186,7 @@ enum dr_code dr_apply_start_transfer(struct dr_apply *a)
     }
     dr_draft_begin(&d, a->arena, c, 0);
     if (!t.has_to_shard) {
-        DR_TRY(dr_draft_set_replica(&d, dr_draft_shard(&d, t.shard_id), t.to, filling_state(&d, &t),
-                                    a->err));
+        dr_draft_set_replica(&d, dr_draft_shard(&d, t.shard_id), t.to, filling_state(&d, &t));
     }
     d.transfer[d.transfer_count++] = t;
     return dr_apply_finish_shard(a, &d, c, t.shard_id);
@@ -206,15 +205,15 @@ enum dr_code dr_apply_restart_transfer(struct dr_apply *a)
         return DR_OK;
     }
     if ((strcmp(t.method, "resharding_stream_records") == 0) != t.has_to_shard) {
-        return dr_apply_refuse(a, DR_INPUT,
-                               "resharding_stream_records is for transfers to another shard, and "
-                               "those have no other method");
+        dr_apply_refuse(a, DR_INPUT,
+                        "resharding_stream_records is for transfers to another shard, and "
+                        "those have no other method");
+        return DR_OK;
     }
     dr_draft_begin(&d, a->arena, c, 0);
     dr_copy_text(d.transfer[at].method, sizeof d.transfer[at].method, t.method);
     if (!t.has_to_shard) {
-        DR_TRY(dr_draft_set_replica(&d, dr_draft_shard(&d, t.shard_id), t.to, filling_state(&d, &t),
-                                    a->err));
+        dr_draft_set_replica(&d, dr_draft_shard(&d, t.shard_id), t.to, filling_state(&d, &t));
     }
     return dr_apply_finish_shard(a, &d, c, t.shard_id);
 }
@@ -253,9 +252,9 @@ enum dr_code dr_apply_finish_transfer(struct dr_apply *a)
         enum dr_replica_state state = filling_state(&d, &t) == DR_REPLICA_RESHARDING
                                           ? DR_REPLICA_RESHARDING
                                           : DR_REPLICA_ACTIVE;
-        DR_TRY(dr_draft_set_replica(&d, s, t.to, state, a->err));
+        dr_draft_set_replica(&d, s, t.to, state);
         if (!t.is_sync) {
-            DR_TRY(dr_draft_drop_replica(&d, s, t.from, a->err));
+            dr_draft_drop_replica(&d, s, t.from);
         }
     }
     return dr_apply_finish_shard(a, &d, c, t.shard_id);
@@ -272,8 +271,11 @@ enum dr_code dr_apply_abort_transfer(struct dr_apply *a)
     }
     struct dr_shard *s = dr_draft_shard(&d, t.shard_id);
     if (!t.has_to_shard) {
-        DR_TRY(t.is_sync ? dr_draft_set_replica(&d, s, t.to, DR_REPLICA_DEAD, a->err)
-                         : dr_draft_drop_replica(&d, s, t.to, a->err));
+        if (t.is_sync) {
+            dr_draft_set_replica(&d, s, t.to, DR_REPLICA_DEAD);
+        } else {
+            dr_draft_drop_replica(&d, s, t.to);
+        }
     }
     return dr_apply_finish_shard(a, &d, c, t.shard_id);
 }
@@ -300,13 +302,12 @@ static const struct dr_replica *find_replica(struct dr_apply *a, const struct dr
 {
     *shard_out = dr_collection_shard(c, shard_id);
     if (*shard_out == NULL) {
-        (void)dr_apply_refuse(a, DR_INPUT, "Shard %u of %s does not exist", shard_id, c->name);
+        dr_apply_refuse(a, DR_INPUT, "Shard %u of %s does not exist", shard_id, c->name);
         return NULL;
     }
     const struct dr_replica *r = dr_shard_replica(*shard_out, peer_id);
     if (r == NULL) {
-        (void)dr_apply_refuse(a, DR_INPUT, "Shard %u has no replica on peer %" PRIu64, shard_id,
-                              peer_id);
+        dr_apply_refuse(a, DR_INPUT, "Shard %u has no replica on peer %" PRIu64, shard_id, peer_id);
     }
     return r;
 }
@@ -350,19 +351,21 @@ enum dr_code dr_apply_drop_replica(struct dr_apply *a)
         return DR_OK;
     }
     if (!has_other(s, peer_id, dr_replica_is_readable)) {
-        return dr_apply_refuse(a, DR_REFUSED,
-                               "Shard %u must have at least one active replica after removing "
-                               "%" PRIu64,
-                               shard_id, peer_id);
+        dr_apply_refuse(a, DR_REFUSED,
+                        "Shard %u must have at least one active replica after removing "
+                        "%" PRIu64,
+                        shard_id, peer_id);
+        return DR_OK;
     }
     if (find_use(&c->info, shard_id, peer_id) != NULL) {
-        return dr_apply_refuse(a, DR_CONFLICT,
-                               "the replica of shard %u on peer %" PRIu64
-                               " takes part in a transfer: abort that first",
-                               shard_id, peer_id);
+        dr_apply_refuse(a, DR_CONFLICT,
+                        "the replica of shard %u on peer %" PRIu64
+                        " takes part in a transfer: abort that first",
+                        shard_id, peer_id);
+        return DR_OK;
     }
     dr_draft_begin(&d, a->arena, c, 0);
-    DR_TRY(dr_draft_drop_replica(&d, dr_draft_shard(&d, shard_id), peer_id, a->err));
+    dr_draft_drop_replica(&d, dr_draft_shard(&d, shard_id), peer_id);
     return dr_apply_finish_shard(a, &d, c, shard_id);
 }
 
@@ -373,22 +376,22 @@ static bool check_new_state(struct dr_apply *a, const struct dr_collection_info 
     const struct dr_transfer *use = find_use(c, s->id, r->peer_id);
     bool is_of_resharding = to == DR_REPLICA_RESHARDING || to == DR_REPLICA_RESHARDING_SCALE_DOWN;
     if (is_of_resharding && c->resharding == NULL) {
-        (void)dr_apply_refuse(a, DR_CONFLICT, "Collection `%s` is not being resharded", c->name);
+        dr_apply_refuse(a, DR_CONFLICT, "Collection `%s` is not being resharded", c->name);
         return false;
     }
     if (dr_replica_is_source(r->state) && !dr_replica_is_source(to) &&
         !has_other(s, r->peer_id, dr_replica_is_source)) {
-        (void)dr_apply_refuse(a, DR_REFUSED,
-                              "the replica of shard %u on peer %" PRIu64
-                              " is the last whole copy and stays %s",
-                              s->id, r->peer_id, dr_replica_state_name(r->state));
+        dr_apply_refuse(a, DR_REFUSED,
+                        "the replica of shard %u on peer %" PRIu64
+                        " is the last whole copy and stays %s",
+                        s->id, r->peer_id, dr_replica_state_name(r->state));
         return false;
     }
     if (use != NULL && !use->has_to_shard && use->to == r->peer_id && dr_replica_is_source(to)) {
-        (void)dr_apply_refuse(a, DR_CONFLICT,
-                              "the replica of shard %u on peer %" PRIu64
-                              " is being filled: finish the transfer instead",
-                              s->id, r->peer_id);
+        dr_apply_refuse(a, DR_CONFLICT,
+                        "the replica of shard %u on peer %" PRIu64
+                        " is being filled: finish the transfer instead",
+                        s->id, r->peer_id);
         return false;
     }
     return true;
@@ -413,22 +416,24 @@ enum dr_code dr_apply_replica_state(struct dr_apply *a)
         return DR_OK;
     }
     if (!dr_replica_state_parse(name, &state)) {
-        return dr_apply_refuse(a, DR_INPUT, "unknown replica state \"%.32s\"", name);
+        dr_apply_refuse(a, DR_INPUT, "unknown replica state \"%.32s\"", name);
+        return DR_OK;
     }
     const struct dr_replica *r = find_replica(a, &c->info, shard_id, peer_id, &s);
     if (r == NULL) {
         return DR_OK;
     }
     if (from_name != NULL && strcmp(from_name, dr_replica_state_name(r->state)) != 0) {
-        return dr_apply_refuse(a, DR_CONFLICT,
-                               "the replica of shard %u on peer %" PRIu64 " is %s, not %.32s",
-                               shard_id, peer_id, dr_replica_state_name(r->state), from_name);
+        dr_apply_refuse(a, DR_CONFLICT,
+                        "the replica of shard %u on peer %" PRIu64 " is %s, not %.32s", shard_id,
+                        peer_id, dr_replica_state_name(r->state), from_name);
+        return DR_OK;
     }
     if (r->state == state || !check_new_state(a, &c->info, s, r, state)) {
         return DR_OK;
     }
     dr_draft_begin(&d, a->arena, c, 0);
-    DR_TRY(dr_draft_set_replica(&d, dr_draft_shard(&d, shard_id), peer_id, state, a->err));
+    dr_draft_set_replica(&d, dr_draft_shard(&d, shard_id), peer_id, state);
     return dr_apply_finish_shard(a, &d, c, shard_id);
 }
 
@@ -451,13 +456,14 @@ enum dr_code dr_apply_replicas_dead(struct dr_apply *a)
     for (size_t i = 0; i < json_array_size(ids); i++) {
         const json_t *id = json_array_get(ids, i);
         if (!json_is_integer(id) || (uint64_t)json_integer_value(id) > UINT32_MAX) {
-            return dr_apply_refuse(a, DR_INPUT, "entry.shards: expected shard ids");
+            dr_apply_refuse(a, DR_INPUT, "entry.shards: expected shard ids");
+            return DR_OK;
         }
         struct dr_shard *s = dr_draft_shard(&d, (uint32_t)json_integer_value(id));
         const struct dr_replica *r = s == NULL ? NULL : dr_shard_replica(s, peer_id);
         if (r != NULL && r->state == DR_REPLICA_ACTIVE &&
             has_other(s, peer_id, dr_replica_is_source)) {
-            DR_TRY(dr_draft_set_replica(&d, s, peer_id, DR_REPLICA_DEAD, a->err));
+            dr_draft_set_replica(&d, s, peer_id, DR_REPLICA_DEAD);
             is_changed = true;
         }
     }

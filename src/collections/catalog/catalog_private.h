@@ -101,11 +101,9 @@ struct dr_shard *dr_draft_shard(struct dr_catalog_draft *d, uint32_t id); /* NUL
 void dr_draft_add_shard(struct dr_catalog_draft *d, const struct dr_shard *shard);
 void dr_draft_drop_shard(struct dr_catalog_draft *d, uint32_t id); /* with its transfers */
 /* Set, or add, the replica on this peer. */
-DR_MUST enum dr_code dr_draft_set_replica(struct dr_catalog_draft *d, struct dr_shard *s,
-                                          uint64_t peer_id, enum dr_replica_state state,
-                                          struct dr_err *err);
-DR_MUST enum dr_code dr_draft_drop_replica(struct dr_catalog_draft *d, struct dr_shard *s,
-                                           uint64_t peer_id, struct dr_err *err);
+void dr_draft_set_replica(struct dr_catalog_draft *d, struct dr_shard *s, uint64_t peer_id,
+                          enum dr_replica_state state);
+void dr_draft_drop_replica(struct dr_catalog_draft *d, struct dr_shard *s, uint64_t peer_id);
 /* Make the collection; rings whose ids did not change are those of `old`. */
 DR_MUST enum dr_code dr_draft_freeze(const struct dr_catalog_draft *d,
                                      const struct dr_catalog_collection *old,
@@ -160,9 +158,8 @@ DR_MUST enum dr_code dr_apply_finish_shard(struct dr_apply *a, struct dr_catalog
                                            uint32_t shard_id);
 /* Peers and placement of the entry -> replicas in `state` for `count` shards. *out NULL: refused.
  */
-DR_MUST enum dr_code dr_apply_placement(struct dr_apply *a, const json_t *peers,
-                                        const json_t *placement, enum dr_replica_state state,
-                                        struct dr_shard **out, uint32_t *count_out);
+void dr_apply_placement(struct dr_apply *a, const json_t *peers, const json_t *placement,
+                        enum dr_replica_state state, struct dr_shard **out, uint32_t *count_out);
 
 dr_apply_op dr_apply_create_collection, dr_apply_delete_collection, dr_apply_update_collection,
     dr_apply_aliases, dr_apply_create_key, dr_apply_drop_key, dr_apply_promote,

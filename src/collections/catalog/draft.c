@@ -93,8 +93,8 @@ const struct dr_replica *dr_shard_replica(const struct dr_shard *s, uint64_t pee
 
 /* A shard's replicas are shared with the frozen collection until they are written: then the array
  * is copied, and is the draft's. */
-enum dr_code dr_draft_set_replica(struct dr_catalog_draft *d, struct dr_shard *s, uint64_t peer_id,
-                                  enum dr_replica_state state, struct dr_err *err)
+void dr_draft_set_replica(struct dr_catalog_draft *d, struct dr_shard *s, uint64_t peer_id,
+                          enum dr_replica_state state)
 {
     struct dr_replica *copy = dr_arena_alloc(d->arena, (s->replica_count + 1) * sizeof *copy);
     uint32_t at = 0;
@@ -113,11 +113,9 @@ enum dr_code dr_draft_set_replica(struct dr_catalog_draft *d, struct dr_shard *s
     }
     s->replica = copy;
     s->replica_count = count;
-    return DR_OK;
 }
 
-enum dr_code dr_draft_drop_replica(struct dr_catalog_draft *d, struct dr_shard *s, uint64_t peer_id,
-                                   struct dr_err *err)
+void dr_draft_drop_replica(struct dr_catalog_draft *d, struct dr_shard *s, uint64_t peer_id)
 {
     struct dr_replica *copy = dr_arena_alloc(d->arena, (s->replica_count + 1) * sizeof *copy);
     uint32_t kept = 0;
@@ -128,7 +126,6 @@ enum dr_code dr_draft_drop_replica(struct dr_catalog_draft *d, struct dr_shard *
     }
     s->replica = copy;
     s->replica_count = kept;
-    return DR_OK;
 }
 
 static enum dr_code check_shard(const struct dr_catalog_draft *d, uint32_t at, struct dr_err *err)

@@ -275,7 +275,6 @@ static json_t *shape_raft(const struct dr_node_status *s)
 
 json_t *dr_cluster_info(struct dr_cluster *c)
 {
-    json_t *info = NULL;
     if (!c->is_distributed) {
         return json_pack("{s:s}", "status", "disabled");
     }
@@ -283,8 +282,8 @@ json_t *dr_cluster_info(struct dr_cluster *c)
     struct dr_node_status *s = dr_calloc(1, sizeof *s); /* large: it lists the members */
     struct dr_catalog *cat = dr_cluster_catalog(c);
     dr_node_status(c->node, s);
-    info = json_pack("{s:s, s:I, s:{}}", "status", "enabled", "peer_id", (json_int_t)c->id,
-                     "message_send_failures");
+    json_t *info = json_pack("{s:s, s:I, s:{}}", "status", "enabled", "peer_id", (json_int_t)c->id,
+                             "message_send_failures");
     dr_json_put(&info, "peers", shape_peers(cat));
     dr_json_put(&info, "raft_info", shape_raft(s));
     dr_json_put(&info, "consensus_thread_status", shape_thread(s));

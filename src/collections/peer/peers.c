@@ -224,8 +224,7 @@ uint32_t dr_peers_settle(struct dr_cluster *c, uint64_t index, uint64_t timeout_
     uint64_t wait_ms = timeout_ms < PEER_SETTLE_MS_MAX ? timeout_ms : PEER_SETTLE_MS_MAX;
     json_t *body =
         json_pack("{s:I, s:I}", "index", (json_int_t)index, "timeout_ms", (json_int_t)wait_ms);
-    struct peer_call *call = NULL;
-    call = dr_peers_ask_all(c, "commit", body, wait_ms + 500, &count);
+    struct peer_call *call = dr_peers_ask_all(c, "commit", body, wait_ms + 500, &count);
     for (uint32_t i = 0; i < count; i++) {
         if (dr_peers_judge(&call[i], NULL) != DR_OK) {
             behind++;

@@ -84,7 +84,7 @@ static enum dr_code open_range(struct dr_cluster *c, const struct comparison *m,
     if (r->seen == r->seen_max) {
         r->upto = r->last;
     }
-    return rc;
+    return rc == DR_OK && r->versions == NULL ? dr_fail_text(err) : rc;
 }
 
 static void close_range(struct dr_cluster *c, struct range *r)

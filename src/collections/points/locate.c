@@ -12,16 +12,14 @@ static json_t *shape_replica(const struct point_route *r, const struct dr_shard 
 {
     DR_AUTO(free) char *store = NULL;
     DR_AUTO(free) char *table = NULL;
-    json_t *one = NULL;
     const struct dr_peer *p = dr_catalog_peer(r->cat, replica->peer_id);
     bool is_known = p != NULL && p->store[0] != '\0';
     if (is_known) {
         dr_shards_locate(p->store, r->info->uuid, s->id, &store, &table);
     }
-    one = json_pack("{s:I, s:s, s:s?, s:s?, s:s?}", "peer_id", (json_int_t)replica->peer_id,
-                    "state", dr_replica_state_name(replica->state), "uri",
-                    p == NULL ? NULL : p->uri, "store", store, "table", table);
-    return one;
+    return json_pack("{s:I, s:s, s:s?, s:s?, s:s?}", "peer_id", (json_int_t)replica->peer_id,
+                     "state", dr_replica_state_name(replica->state), "uri",
+                     p == NULL ? NULL : p->uri, "store", store, "table", table);
 }
 
 static json_t *shape_replicas(const struct point_route *r, const struct dr_shard *s)
@@ -82,7 +80,6 @@ void dr_cluster_route(struct dr_cluster *c, const struct dr_cluster_caller *who,
         goto out;
     }
     list = json_array();
-    rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < json_array_size(ids); i++) {
         rc = route_one(&r, json_array_get(ids, i), list, &err);
     }

@@ -72,7 +72,7 @@ static bool add_at(struct point_target *t, size_t at)
 }
 
 /* Room for what a request can touch: two shards of each ring. */
-static void make_room(struct point_route *r, uint32_t count, uint32_t **out)
+static void make_room(uint32_t count, uint32_t **out)
 {
     *out = dr_malloc(((size_t)count + 1) * sizeof **out);
 }
@@ -85,7 +85,7 @@ enum dr_code dr_points_aim(struct point_route *r, const struct dr_point_id *id, 
     uint32_t max = r->info->key_ring_count * 2 + 2;
     uint32_t count = 0;
     if (max > sizeof few / sizeof few[0]) {
-        make_room(r, max, &shard);
+        make_room(max, &shard);
     }
     enum dr_code rc = dr_route_point(r->info, &r->selector, id, is_write, shard, max, &count, err);
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
@@ -104,7 +104,7 @@ enum dr_code dr_points_aim_all(struct point_route *r, struct dr_err *err)
 {
     DR_AUTO(free) uint32_t *shard = NULL;
     uint32_t count = 0;
-    make_room(r, r->info->shard_count, &shard);
+    make_room(r->info->shard_count, &shard);
     DR_TRY(
         dr_route_all(r->info, &r->selector, false, shard, r->info->shard_count + 1, &count, err));
     for (uint32_t i = 0; i < count; i++) {

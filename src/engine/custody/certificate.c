@@ -235,8 +235,7 @@ static char *amend_text(void *arg, const char *text)
 {
     const struct restore *r = arg;
     DR_AUTO(json) json_t *facts = json_loads(text, JSON_ALLOW_NUL, NULL);
-    char *amended = add_restore(facts, r->entry, r->is_copy) ? dr_json_text_in_order(facts) : NULL;
-    return amended;
+    return add_restore(facts, r->entry, r->is_copy) ? dr_json_text_in_order(facts) : NULL;
 }
 
 enum dr_code dr_certificate_amend(struct dr_queue *q, int64_t op_id, json_t *entry, bool is_copy,

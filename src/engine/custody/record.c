@@ -14,7 +14,7 @@
 #include "engine/custody/mark.h"
 #include "engine/queue/archives.h"
 
-enum { WHEN_BYTES = 32, HIDING_ROOM_BYTES = 64 };
+enum { HIDING_ROOM_BYTES = 64 };
 /* With more steps the manifest would be slow to write, and an import reads the segments' headers.
  * Those of format 1 lack the command. */
 enum { LISTED_STEPS_MAX = 5000, LISTED_OLD_STEPS_MAX = 100000 };
@@ -80,7 +80,7 @@ static json_t *parse_stored(const char *text)
     enum dr_code rc = text == NULL
                           ? DR_INPUT
                           : dr_json_parse_upto("queue", text, strlen(text), strlen(text), &j, NULL);
-    return rc == DR_OK ? j : rc == DR_NOMEM ? NULL : json_null();
+    return rc == DR_OK ? j : json_null();
 }
 
 /* A name that was cut inside a character is left out. */

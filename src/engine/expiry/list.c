@@ -7,7 +7,7 @@
 #include "engine/operation/show.h"
 #include "engine/queue/marks.h"
 
-enum { WHEN_BYTES = 32, EXPORT_FORMAT = 1, DIGITS = DR_KEYED_HASH_BYTES - 1 };
+enum { EXPORT_FORMAT = 1, DIGITS = DR_KEYED_HASH_BYTES - 1 };
 
 const char *dr_erasure_state_name(enum dr_erasure_state state)
 {

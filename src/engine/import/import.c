@@ -419,10 +419,9 @@ static enum dr_code import_one(struct import *x, const struct dr_archive_place *
     x->count[c.result]++;
     x->damaged += c.result == IMPORTED && c.past.is_damaged;
     const bool has_failed =
-        rc == DR_NOMEM ||
-        (c.result != WAITING && json_array_set_new(list, i, result_json(x, &c, &failure)) != 0);
+        c.result != WAITING && json_array_set_new(list, i, result_json(x, &c, &failure)) != 0;
     custody_past_fini(&c.past);
-    return has_failed ? dr_fail_text(err) : DR_OK;
+    return rc == DR_NOMEM ? dr_fail_nomem(err) : has_failed ? dr_fail_text(err) : DR_OK;
 }
 
 /* New numbers are given last, so that they take none that a later archive could keep. */

@@ -77,8 +77,7 @@ static json_t *strip_passwords(const char *url)
             separator = '&';
         }
     }
-    json_t *text = json_string(dr_str_text(&out));
-    return text;
+    return json_string(dr_str_text(&out));
 }
 
 static bool take_url(struct custody_past *p, json_t *job, const char *key, const char *option)
@@ -109,8 +108,7 @@ static bool replace_hidden_condition(json_t *object)
 static const char *keep_text(struct custody_past *p, const json_t *j)
 {
     DR_AUTO(free) char *text = j == NULL ? NULL : dr_json_text(j);
-    const char *kept = text == NULL ? NULL : dr_arena_strdup(p->arena, text);
-    return kept;
+    return text == NULL ? NULL : dr_arena_strdup(p->arena, text);
 }
 
 static enum dr_code take_request(struct custody_past *p, struct dr_request *r, struct dr_err *err)

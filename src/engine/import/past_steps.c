@@ -141,10 +141,8 @@ static bool describe_step(struct custody_past *p, json_t *context, struct dr_pla
 static enum dr_code read_step(struct custody_past *p, const char *context_text,
                               struct dr_plan_step *s, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *context = NULL;
-    enum dr_code rc = dr_json_parse("context", context_text, strlen(context_text), &context, NULL);
-    const bool has_failed = rc == DR_NOMEM || !describe_step(p, context, s);
-    return has_failed ? dr_fail_text(err) : DR_OK;
+    DR_AUTO(json) json_t *context = dr_json_parse_stored(context_text, strlen(context_text));
+    return describe_step(p, context, s) ? DR_OK : dr_fail_text(err);
 }
 
 /* ---- from a segment's frames ---- */

@@ -97,10 +97,8 @@ bool dr_child_is_step(const struct dr_lease *lease)
 json_t *dr_child_repeated_job(const struct dr_lease *lease)
 {
     DR_AUTO(json) json_t *command = json_loads(lease->query, 0, NULL);
-    json_t *job = dr_json_get_flag(command, REPEAT_KEY)
-                      ? json_incref(json_object_get(command, JOB_KEY))
-                      : NULL;
-    return job;
+    return dr_json_get_flag(command, REPEAT_KEY) ? json_incref(json_object_get(command, JOB_KEY))
+                                                 : NULL;
 }
 
 /* ---- what a step's children have done ---- */

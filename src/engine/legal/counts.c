@@ -28,7 +28,7 @@ static enum dr_code list_active(struct dr_queue *q, json_t **out, struct dr_err 
 {
     *out = json_array();
     DR_TRY(dr_queue_legal_holds(q, false, take_active, out, err));
-    return DR_OK;
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 static const json_t *find_hold(struct dr_store *store, const json_t *active)
@@ -274,5 +274,5 @@ enum dr_code dr_legal_recount(struct dr_queue *q, bool asks_stores, json_t **out
     dr_store_close(c.store);
     json_decref(saved);
     json_decref(active);
-    return rc;
+    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
 }

@@ -71,8 +71,7 @@ static json_t *describe(const json_t *selection)
         dr_free(json);
     }
     dr_str_add(&text, text.len == place_bytes ? ", all of it" : "");
-    json_t *result = json_string(dr_str_text(&text));
-    return result;
+    return json_string(dr_str_text(&text));
 }
 
 static void take_record(void *arg, const struct dr_legal_row *row)

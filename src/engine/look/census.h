@@ -24,7 +24,7 @@ struct dr_census {              /* zeroed it is empty */
     size_t count, room;
     json_t *unreachable;   /* URL: why it could not be asked */
     struct dr_err failure; /* the last of those */
-    bool has_failed;       /* of memory */
+    bool has_failed;       /* a text was not UTF-8 */
 };
 /* Lists about 100,000 objects at most. If there are more, the next census goes on, and also lists
  * what was damaged. A bucket that fails is not an error. Release *out in any case. */

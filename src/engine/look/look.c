@@ -14,7 +14,7 @@
 #include "engine/operation/stored.h"
 #include "engine/privacy/erasure/sieve.h"
 
-enum { CELL_BYTES_MAX = 2000, WHEN_BYTES = 40, POSITION_BYTES = 96 };
+enum { CELL_BYTES_MAX = 2000, POSITION_BYTES = 96 };
 /* What JSON takes in memory for each value, beside its bytes. */
 enum { VALUE_OVERHEAD_BYTES = 16 };
 
@@ -46,11 +46,10 @@ enum dr_code dr_look_open_bare(struct dr_queue *q, const struct dr_archive_place
 json_t *dr_look_about(struct dr_queue *q, const struct dr_op *op)
 {
     DR_AUTO(json) json_t *selection = dr_selection_json(q, op);
-    json_t *about = json_pack(
-        "{s:I, s:s, s:o, s:s, s:O?, s:o}", "operation", (json_int_t)op->id, "kind", op->kind,
-        "target", dr_show_text_json(op->target), "status", dr_op_status_name(op->status), "note",
-        json_object_get(selection, "note"), "ended_at", dr_json_time(op->ended_at));
-    return about;
+    return json_pack("{s:I, s:s, s:o, s:s, s:O?, s:o}", "operation", (json_int_t)op->id, "kind",
+                     op->kind, "target", dr_show_text_json(op->target), "status",
+                     dr_op_status_name(op->status), "note", json_object_get(selection, "note"),
+                     "ended_at", dr_json_time(op->ended_at));
 }
 
 json_t *dr_look_about_bare(const struct dr_archive_place *place)

@@ -79,8 +79,7 @@ json_t *dr_selection_json(struct dr_queue *q, const struct dr_op *op)
     if (rc == DR_OK && text != NULL) {
         rc = dr_json_parse_upto("stored job", text, strlen(text), strlen(text), &job, &err);
     }
-    json_t *shown = rc == DR_NOMEM ? NULL : dr_selection_of_job(dr_kinds_find(op->kind), job);
-    return shown;
+    return rc == DR_NOMEM ? NULL : dr_selection_of_job(dr_kinds_find(op->kind), job);
 }
 
 static void print_value(const json_t *value, struct dr_str *out)

@@ -93,8 +93,7 @@ static bool fill_row(dr_print_row_fn *fill, void *arg, uint64_t row, struct dr_s
     for (size_t i = 0; i <= DR_COLUMNS_MAX; i++) {
         dr_str_clear(&cell[i]);
     }
-    bool is_good = fill(arg, row, cell);
-    return is_good;
+    return fill(arg, row, cell);
 }
 
 /* Prints the heads if `cell` is NULL. */

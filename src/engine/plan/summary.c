@@ -69,7 +69,7 @@ static bool set_command(json_t *o, const char *key, const char *text)
     }
     enum dr_code rc = dr_json_parse("command", text, strlen(text), &command, NULL);
     if (rc != DR_OK) {
-        return rc != DR_NOMEM && set(o, key, hide_in_text(text));
+        return set(o, key, hide_in_text(text));
     }
     DR_AUTO(json) json_t *clean = hide_in_json(command);
     DR_AUTO(free) char *shown = clean == NULL ? NULL : dr_json_text_in_order(clean);

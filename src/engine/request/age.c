@@ -109,9 +109,8 @@ bool dr_age_can_select_more(const json_t *before, const json_t *after)
     struct dr_age *old = NULL;
     struct dr_age *new = NULL;
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
-    const bool is_so = dr_age_of_job(before, a, &old, &ignored) != DR_OK ||
-                       dr_age_of_job(after, a, &new, &ignored) != DR_OK ||
-                       (old != NULL && (new == NULL || is_limit_wider(old, new) ||
-                                        is_newest_wider(&old->newest, &new->newest)));
-    return is_so;
+    return dr_age_of_job(before, a, &old, &ignored) != DR_OK ||
+           dr_age_of_job(after, a, &new, &ignored) != DR_OK ||
+           (old != NULL && (new == NULL || is_limit_wider(old, new) ||
+                            is_newest_wider(&old->newest, &new->newest)));
 }

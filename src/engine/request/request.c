@@ -51,7 +51,7 @@ enum dr_code dr_request_check_name(const char *where, const char *name, struct d
 }
 
 /* Copy into the arena; a failure sticks in the reader. */
-static void copy_text(struct dr_jr *jr, const char *text, struct dr_arena *a, const char **out)
+static void copy_text(const char *text, struct dr_arena *a, const char **out)
 {
     *out = dr_arena_strdup(a, text);
 }
@@ -66,7 +66,7 @@ void dr_request_read_name(struct dr_jr *jr, const char *key, struct dr_arena *a,
     (void)snprintf(where, sizeof where, "%.460s.%s", jr->path, key);
     jr->rc = dr_request_check_name(where, name, jr->err);
     if (jr->rc == DR_OK) {
-        copy_text(jr, name, a, out);
+        copy_text(name, a, out);
     }
 }
 
@@ -95,7 +95,7 @@ static void read_store(struct dr_jr *jr, struct dr_request *r)
                          jr->path, URL_BYTES_MAX);
         return;
     }
-    copy_text(jr, url, r->arena, &r->store_url);
+    copy_text(url, r->arena, &r->store_url);
 }
 
 static void read_note(struct dr_jr *jr, struct dr_request *r)
@@ -111,7 +111,7 @@ static void read_note(struct dr_jr *jr, struct dr_request *r)
         return;
     }
     char shown[DR_REQUEST_NOTE_BYTES_MAX + 1];
-    copy_text(jr, dr_secret_hide(note, strlen(note), shown, sizeof shown), r->arena, &r->note);
+    copy_text(dr_secret_hide(note, strlen(note), shown, sizeof shown), r->arena, &r->note);
 }
 
 static void read_tuning(struct dr_jr *jr, struct dr_request *r)

@@ -30,14 +30,12 @@ static bool has_sealed_command(enum dr_step_kind kind, bool is_private)
 static enum dr_code seal_step(const struct dr_cipher_key *key, bool is_private,
                               struct dr_arena *arena, struct dr_plan_step *step, struct dr_err *err)
 {
-    json_t *command = NULL;
+    DR_AUTO(json) json_t *command = NULL;
     if (!key->is_set || !has_sealed_command(step->kind, is_private)) {
         return DR_OK;
     }
     const size_t bytes = strlen(step->query);
-    if (dr_json_parse_upto("step", step->query, bytes, bytes, &command, NULL) == DR_NOMEM) {
-        return dr_fail_text(err);
-    }
+    command = dr_json_parse_stored(step->query, bytes);
     const json_t *range = json_object_get(command, "range");
     const char *collection = dr_json_get_text(range, "collection");
     const bool has_bounds = collection != NULL && (json_object_get(range, "from") != NULL ||
@@ -52,7 +50,6 @@ static enum dr_code seal_step(const struct dr_cipher_key *key, bool is_private,
         json_pack("{s:{s:s*}, s:s}", "range", "collection", collection, "sealed", sealed);
     DR_AUTO(free) char *text = stored == NULL ? NULL : dr_json_text(stored);
     step->query = text == NULL ? NULL : dr_arena_strdup(arena, text);
-    json_decref(command);
     return step->query == NULL || (has_bounds && step->title == NULL) ? dr_fail_text(err) : DR_OK;
 }
 
@@ -211,14 +208,8 @@ enum dr_code dr_secrecy_check(const struct dr_queue *q, const struct dr_op *op, 
 static enum dr_code open_command(const struct dr_cipher_key *key, const char *stored, char **out,
                                  struct dr_err *err)
 {
-    json_t *j = NULL;
-    if (dr_json_parse_upto("step", stored, strlen(stored), strlen(stored), &j, NULL) == DR_NOMEM) {
-        return dr_fail_text(err);
-    }
-    const enum dr_code rc =
-        dr_cipher_open_text(key, "command", dr_json_get_text(j, "sealed"), out, err);
-    json_decref(j);
-    return rc;
+    DR_AUTO(json) json_t *j = dr_json_parse_stored(stored, strlen(stored));
+    return dr_cipher_open_text(key, "command", dr_json_get_text(j, "sealed"), out, err);
 }
 
 static size_t label_cursor(const struct dr_lease *l, char label[LABEL_BYTES])

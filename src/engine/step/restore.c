@@ -102,7 +102,7 @@ static enum dr_code show_restored_frames(struct dr_step_run *run, struct dr_err 
 
 /* A restore never overwrites, whatever the purge's spec allowed. To an SQL store, a range without a
  * selection means that all parents come back too. */
-static enum dr_code aim_range(struct dr_step_run *run, struct dr_err *err)
+static void aim_range(struct dr_step_run *run)
 {
     const struct dr_choice *choice = run->env->undo->choice;
     const struct dr_aim *aim = &choice->aim;
@@ -111,7 +111,7 @@ static enum dr_code aim_range(struct dr_step_run *run, struct dr_err *err)
     const size_t schema_bytes = strcspn(name, ".");
     if (dr_step_is_key_store(run)) {
         range->spec = NULL;
-        return DR_OK;
+        return;
     }
     range->spec = range->spec == NULL && choice->is_partial ? "{}" : range->spec;
     range->node = aim->node != NULL ? aim->node : range->node;
@@ -119,7 +119,6 @@ static enum dr_code aim_range(struct dr_step_run *run, struct dr_err *err)
         run->arena, "%.*s.%s", (int)(aim->schema != NULL ? strlen(aim->schema) : schema_bytes),
         aim->schema != NULL ? aim->schema : name,
         aim->table != NULL ? aim->table : name + schema_bytes + (name[schema_bytes] == '.'));
-    return DR_OK;
 }
 
 bool dr_step_is_partial(const struct dr_step_run *run)
@@ -182,8 +181,11 @@ static enum dr_code begin_restore(struct dr_step_run *run, struct dr_err *err)
         rc = dr_step_open_reader(run, &run->reader, err);
     }
     if (rc == DR_OK) {
-        rc = choice != NULL ? aim_range(run, err)
-                            : dr_step_reopen_frames(run->env, l, run->reader, err);
+        if (choice != NULL) {
+            aim_range(run);
+        } else {
+            rc = dr_step_reopen_frames(run->env, l, run->reader, err);
+        }
     }
     if (rc == DR_OK && empties_history(run)) {
         rc = dr_move_begin_undo(run, err);

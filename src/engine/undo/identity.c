@@ -50,6 +50,5 @@ bool dr_identity_may_be_gone(const char *url, struct dr_sqldb **db,
     struct dr_err ignored = {0};
     DR_AUTO(json) json_t *kin = NULL;
     const enum dr_code rc = dr_identity_kin(url, db, shape->schema, shape->table, &kin, &ignored);
-    const bool may = rc != DR_OK || json_object_size(kin) == 0;
-    return may;
+    return rc != DR_OK || json_object_size(kin) == 0;
 }

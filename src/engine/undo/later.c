@@ -253,8 +253,7 @@ static bool is_same_collection(const struct look *k)
 {
     DR_AUTO(json) json_t *own = read_job_member(k, k->lease->op_id, "resolved");
     DR_AUTO(json) json_t *other = read_job_member(k, k->other.id, "resolved");
-    const bool is_same = json_equal(own, other);
-    return is_same;
+    return json_equal(own, other);
 }
 
 /* ---- the same item ---- */

@@ -153,5 +153,5 @@ enum dr_code dr_undo_find_copies(struct dr_queue *q, int64_t op_id, const char *
     if (fact_of(found, "key_field") != NULL) {
         dr_json_put(out, "key_field", json_string(fact_of(found, "key_field")));
     }
-    return rc;
+    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
 }

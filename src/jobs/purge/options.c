@@ -28,9 +28,8 @@ static bool needs_mongodb(const json_t *filter)
     struct dr_err ignored = {0}; /* the job's parser reports mistakes */
     DR_AUTO(json) json_t *query = NULL;
     DR_AUTO(json) json_t *neutral = NULL;
-    bool is_needed = dr_mongosh_read("filter", filter, dr_wall_now(), &query, &ignored) == DR_OK &&
-                     dr_mongosh_to_neutral(query, &neutral, &ignored) == DR_UNSUPPORTED;
-    return is_needed;
+    return dr_mongosh_read("filter", filter, dr_wall_now(), &query, &ignored) == DR_OK &&
+           dr_mongosh_to_neutral(query, &neutral, &ignored) == DR_UNSUPPORTED;
 }
 
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)

@@ -14,9 +14,8 @@ bool dr_purge_is_on_mongodb(const char *url)
     if (dr_named_is_name(url) && dr_named_record(url, &record, NULL) == DR_OK) {
         url = record;
     }
-    const bool is_on =
-        url != NULL && (strstr(url, "mongodb://") != NULL || strstr(url, "mongodb+srv://") != NULL);
-    return is_on;
+    return url != NULL &&
+           (strstr(url, "mongodb://") != NULL || strstr(url, "mongodb+srv://") != NULL);
 }
 
 /* Gives the job's filter in the neutral form. */

@@ -208,8 +208,7 @@ static json_t *mongodb_condition(const struct selection *sel, uint32_t term, siz
             dr_json_push(&list, json_boolean(text[0] == 't'));
         }
     }
-    json_t *condition = json_pack("{s:o}", "$in", list);
-    return condition;
+    return json_pack("{s:o}", "$in", list);
 }
 
 static uint32_t count_varying(const struct dr_subject_lookup *l)

@@ -324,8 +324,7 @@ static json_t *owner_json(const struct judge *j, const struct dr_sql_table *t, c
     DR_AUTO(str) struct dr_str text = {0};
     dr_str_addf(&text, "%s ", t->quoted);
     dr_str_addn(&text, id, bytes);
-    json_t *who = json_stringn_nocheck(text.data, text.len);
-    return who;
+    return json_stringn_nocheck(text.data, text.len);
 }
 
 /* `own` has tuples or single values. */
@@ -577,8 +576,7 @@ static json_t *find_guest(struct judge *j, const struct subject_site *site, cons
             is_own |= is_plainly_own(e, row);
         }
     }
-    json_t *guest = is_own ? NULL : json_incref(json_array_get(addresses, 0));
-    return guest;
+    return is_own ? NULL : json_incref(json_array_get(addresses, 0));
 }
 
 /* A row that a link has added to the people's own site is another person. */

@@ -271,7 +271,6 @@ static void walk_all(struct walk *w, struct dr_request *r)
             "somebody else's: %" JSON_INTEGER_FORMAT
             ", such as %s. Check them, and use drover subject erase if it is the same person",
             spared, dr_json_get_text(result, "first_spared"));
-        s->rc = DR_OK;
     }
 }
 

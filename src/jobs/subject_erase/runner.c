@@ -50,8 +50,7 @@ static bool finds_nothing(struct dr_queue *q, const struct dr_lease *lease)
     if (job != NULL) {
         dr_fault_mark("subject.looks_again");
     }
-    const bool is_gone = subject_rows_are_gone(job);
-    return is_gone;
+    return subject_rows_are_gone(job);
 }
 
 /* A plan with nothing due is not stored, so a document keeps what it has left, if anything. */

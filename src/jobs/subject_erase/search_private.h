@@ -167,12 +167,12 @@ static inline bool subject_ok(const struct subject_search *s)
 }
 
 /* Whether the search goes on. */
-static inline bool subject_have(struct subject_search *s, bool has_memory)
+static inline bool subject_have(struct subject_search *s, bool is_there)
 {
-    if (!has_memory && subject_ok(s)) {
+    if (!is_there && subject_ok(s)) {
         s->rc = dr_fail_text(&s->err);
     }
-    return has_memory && subject_ok(s);
+    return is_there && subject_ok(s);
 }
 
 /* ---- search.c ---- */

@@ -173,8 +173,7 @@ const json_t *subject_shared_values(struct subject_search *s, struct subject_sit
         (void)json_object_update(taken, json_object_get(s->archived_shared, name.data));
         subject_put(s, s->shared_values, name.data, taken);
     }
-    const json_t *taken = json_object_get(s->shared_values, dr_str_text(&name));
-    return taken;
+    return json_object_get(s->shared_values, dr_str_text(&name));
 }
 
 /* ---- patterns ---- */
@@ -281,6 +280,5 @@ const json_t *subject_recalled_values(struct subject_search *s, struct subject_s
         }
         subject_put(s, s->usable, name.data, values);
     }
-    const json_t *values = json_object_get(s->usable, dr_str_text(&name));
-    return values;
+    return json_object_get(s->usable, dr_str_text(&name));
 }

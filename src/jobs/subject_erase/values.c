@@ -632,8 +632,7 @@ bool subject_values_match(struct subject_search *s, const struct subject_site *s
                           uint32_t lookup, const json_t *item, json_t *people)
 {
     DR_AUTO(str) struct dr_str id = {0};
-    const bool is_equal = match_from(s, site, lookup, 0, item, &id, people);
-    return is_equal;
+    return match_from(s, site, lookup, 0, item, &id, people);
 }
 
 json_t *subject_values_people(struct subject_search *s, const struct subject_site *site,
@@ -645,8 +644,7 @@ json_t *subject_values_people(struct subject_search *s, const struct subject_sit
     for (size_t i = 0; i < json_array_size(tuple); i++) {
         add_to_id(&l->term[i], json_string_value(i == 0 ? value : json_array_get(tuple, i)), &id);
     }
-    json_t *people = subject_ok(s) ? json_object_get(v->people, dr_str_text(&id)) : NULL;
-    return people;
+    return subject_ok(s) ? json_object_get(v->people, dr_str_text(&id)) : NULL;
 }
 
 void subject_values_match_key(struct subject_search *s, const struct subject_site *site,

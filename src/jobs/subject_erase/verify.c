@@ -627,5 +627,5 @@ enum dr_code subject_verify(json_t *command, json_t **out, struct dr_err *err)
     dr_str_fini(&v.folded);
     dr_str_fini(&v.id);
     *out = v.result;
-    return rc == DR_OK && !subject_ok(&v.memory) ? dr_fail_text(err) : rc;
+    return rc == DR_OK && !subject_have(&v.memory, v.result != NULL) ? dr_fail_text(err) : rc;
 }

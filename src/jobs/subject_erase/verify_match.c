@@ -107,8 +107,7 @@ static bool holds_encoded(struct verifier *v, const json_t *probe, const char *d
         }
         dr_str_addc(&plain, (char)(c != '\0' ? c : ' '));
     }
-    const bool is_found = subject_ok(&v->memory) && holds(v, probe, plain.data, plain.len);
-    return is_found;
+    return subject_ok(&v->memory) && holds(v, probe, plain.data, plain.len);
 }
 
 bool verify_holds_entry(struct verifier *v, const json_t *probe, const char *data, size_t bytes)

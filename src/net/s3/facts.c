@@ -118,8 +118,7 @@ static const char *tag_line(const json_t *tags, struct dr_arena *arena)
         dr_str_addc(&text, '=');
         dr_str_add_percent(&text, json_is_string(value) ? json_string_value(value) : "");
     }
-    const char *line = dr_arena_strdup(arena, dr_str_text(&text));
-    return line;
+    return dr_arena_strdup(arena, dr_str_text(&text));
 }
 
 /* The facts come from an archive, which is input: they must not add other headers. */

@@ -83,7 +83,7 @@ static enum dr_code begin(struct dr_sqldb *db, const struct dr_sql_age *x, struc
     return selection_find_column(w->table, "older_than", x->age->column, &w->column, err);
 }
 
-static enum dr_code end(struct writing *w, enum dr_code rc, struct dr_err *err)
+static enum dr_code end(struct writing *w, enum dr_code rc)
 {
     dr_str_fini(&w->sql);
     dr_sql_table_destroy(w->table);
@@ -249,7 +249,7 @@ enum dr_code dr_sql_age_examine(struct dr_sqldb *db, struct dr_sql_age *x, struc
     } else if (rc == DR_OK) {
         rc = dr_sqldb_query(db, w.dialect->clock, NULL, 0, take_clock, x, err);
     }
-    return end(&w, rc == DR_OK ? probe(db, &w, x, err) : rc, err);
+    return end(&w, rc == DR_OK ? probe(db, &w, x, err) : rc);
 }
 
 /* ---- the condition ---- */
@@ -435,7 +435,7 @@ enum dr_code dr_sql_age_settle(struct dr_sqldb *db, struct dr_sql_age *x, dr_wal
     if (rc == DR_OK) {
         rc = dr_sql_translate(&own, "older_than", w.sql.data, x->arena, &x->condition, err);
     }
-    return end(&w, rc, err);
+    return end(&w, rc);
 }
 
 /* ---- the oldest row ---- */
@@ -509,5 +509,5 @@ enum dr_code dr_sql_age_find_oldest(struct dr_sqldb *db, const struct dr_sql_age
         dr_err_clear(err);
         rc = DR_OK;
     }
-    return end(&w, rc, err);
+    return end(&w, rc);
 }

@@ -40,7 +40,7 @@ struct dr_sqldb {
     struct sqldb_spare opened; /* how `impl` was opened */
 };
 
-static const struct dr_sqldb_driver *(*drivers[DR_SQL_SQLITE + 1])(void);
+static const struct dr_sqldb_driver *(*drivers[DR_SQL_DIALECTS])(void);
 
 void dr_sqldb_register(enum dr_dialect dialect, const struct dr_sqldb_driver *(*driver)(void))
 {

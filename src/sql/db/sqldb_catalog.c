@@ -27,8 +27,7 @@ static json_t *member(json_t *object, const struct dr_value *value, uint32_t cou
     if (make != NULL && json_object_getn(object, key.data, key.len) == NULL) {
         (void)json_object_setn_new_nocheck(object, key.data, key.len, make());
     }
-    json_t *found = json_object_getn(object, key.data, key.len);
-    return found;
+    return json_object_getn(object, key.data, key.len);
 }
 
 static enum dr_code append_row(void *rows, const struct dr_value *value, uint32_t count,

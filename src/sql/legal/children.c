@@ -14,6 +14,7 @@ static const char *const forms[FORMS] = {"own", "held"};
 struct descent {
     struct dr_sqldb *db;
     bool is_strict;              /* a child that this login cannot read is a failure */
+    bool is_later;               /* the hold has its children already */
     json_t *found;               /* the rows to hold, by table */
     json_t *owned;               /* those of them whose own children are held too */
     struct dr_sql_table **table; /* of `owned`; children first, unless they form a cycle */
@@ -118,18 +119,27 @@ static bool is_repeated(const struct dr_sql_table *t, const struct dr_sql_foreig
     return false;
 }
 
+/* Once the hold stands, a table that the server cannot describe counts as gone. */
+static enum dr_code read_table(const struct descent *d, const json_t *rows,
+                               struct dr_sql_table **out, struct dr_err *err)
+{
+    const enum dr_code rc =
+        dr_sql_table_read(d->db, dr_json_get_text(rows, "database"),
+                          dr_json_get_text(rows, "table"), DR_SQL_CHILDREN, out, err);
+    return rc == DR_INPUT && d->is_later ? DR_NOT_FOUND : rc;
+}
+
 /* Reads each table once. A reference that is only set to NULL does not make its row a part of the
  * held one, so it is held but its own children are not. */
 static enum dr_code descend(struct descent *d, json_t *rows, struct dr_err *err)
 {
     struct dr_sql_table *t = NULL;
-    enum dr_code rc =
-        rows == NULL || json_object_set_new(rows, "is_seen", json_true()) != 0 ? dr_fail_text(err)
-        : ++d->depth > DEPTH_MAX
-            ? dr_fail(err, DR_INPUT, "more than %d levels of tables depend on each other",
-                      DEPTH_MAX)
-            : dr_sql_table_read(d->db, dr_json_get_text(rows, "database"),
-                                dr_json_get_text(rows, "table"), DR_SQL_CHILDREN, &t, err);
+    enum dr_code rc = rows == NULL || json_object_set_new(rows, "is_seen", json_true()) != 0
+                          ? dr_fail_text(err)
+                      : ++d->depth > DEPTH_MAX
+                          ? dr_fail(err, DR_INPUT,
+                                    "more than %d levels of tables depend on each other", DEPTH_MAX)
+                          : read_table(d, rows, &t, err);
     for (uint32_t i = 0; rc == DR_OK && t != NULL && i < t->child_count; i++) {
         const struct dr_sql_foreign_key *k = &t->child[i];
         if (!k->is_self && children_of(d->found, k) == NULL) {
@@ -199,6 +209,7 @@ enum dr_code hold_find_children(struct dr_sqldb *db, json_t *hold, json_t **out,
     const bool is_held = dr_json_get_flag(hold, "with_children");
     struct descent d = {.db = db,
                         .is_strict = is_held && json_object_get(hold, "children") == NULL,
+                        .is_later = json_object_get(hold, "children") != NULL,
                         .found = json_object(),
                         .owned = json_object()};
     enum dr_code rc = descend(
@@ -220,7 +231,7 @@ enum dr_code hold_find_children(struct dr_sqldb *db, json_t *hold, json_t **out,
     dr_free((void *)d.table);
     json_decref(d.found);
     json_decref(d.owned);
-    return rc;
+    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
 }
 
 /* Whether one of the hold's records is the same in the first `count` of these. */
@@ -265,7 +276,7 @@ static enum dr_code find_later(struct dr_sqldb *db, json_t *hold, struct dr_err 
         (void)((json_object_get(child, "held") == NULL || is_recorded(hold, child, 3)) &&
                json_array_remove(found, i));
     }
-    if (rc != DR_OK && rc != DR_NOT_FOUND && rc != DR_DENIED && rc != DR_INPUT) {
+    if (rc != DR_OK && rc != DR_NOT_FOUND && rc != DR_DENIED) {
         json_decref(found);
         return rc;
     }

@@ -104,7 +104,6 @@ static void fill(struct feed *f, size_t bytes)
     }
     if (f->input != NULL && f->text.len == 0) {
         f->input->add_next(f->input->arg, &f->text);
-        f->rc = DR_OK;
     }
     while (f->rc == DR_OK && f->text.len - f->taken < bytes) {
         MYSQL_ROW row = read_row(f, &lengths);

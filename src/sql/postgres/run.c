@@ -326,9 +326,7 @@ static enum dr_code take_result(struct pg_conn *c, const PGresult *result, struc
         return rc != DR_OK ? rc
                            : dr_fail(err, DR_UNSUPPORTED, "%s: COPY is not supported", c->shown);
     case PGRES_PIPELINE_ABORTED:
-        if (rc != DR_OK) {
-            return rc;
-        }
+        DR_TRY(rc);
         break;
     default: /* later versions of libpq have more */
         break;

@@ -15,8 +15,7 @@ const char *dr_sql_batch_schema(const struct dr_sqldb *db, const struct dr_sql_t
     json_t *tables = json_pack("[o]", dr_sql_table_json(t));
     DR_AUTO(json) json_t *schema = tables == NULL ? NULL : dr_sql_schema_json(db, tables);
     DR_AUTO(free) char *text = schema == NULL ? NULL : dr_json_text_in_order(schema);
-    const char *copy = text == NULL ? NULL : dr_arena_strdup(a, text);
-    return copy;
+    return text == NULL ? NULL : dr_arena_strdup(a, text);
 }
 
 enum dr_code dr_sql_batch_note_twins(struct dr_batch *batch, uint64_t i, int64_t twins,
@@ -176,7 +175,7 @@ static enum dr_code pass_reject(const struct dr_sql_batch *b, uint64_t i, struct
                                      .reason = dr_arena_strdup(a, row->reject.reason)};
     b->batch->item[i].reject =
         reject.key == NULL ? NULL : dr_arena_memdup(a, &reject, sizeof reject);
-    return b->batch->item[i].reject == NULL ? dr_fail_nomem(err) : DR_OK;
+    return b->batch->item[i].reject == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code dr_sql_batch_restore(struct dr_sql_batch *b, struct dr_tally *tally_out,

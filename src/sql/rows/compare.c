@@ -126,7 +126,7 @@ bool sql_rows_is_equal(struct sql_run *r, const struct sql_pair *p, const struct
     return is_equal;
 }
 
-void sql_rows_index_init(struct sql_run *r, struct sql_index *x, size_t count)
+void sql_rows_index_init(struct sql_index *x, size_t count)
 {
     size_t room = 2;
     while (room < 2 * count) {
@@ -141,7 +141,7 @@ void sql_rows_index_fini(struct sql_index *x)
     dr_str_fini(&x->bytes);
 }
 
-struct sql_item *sql_rows_index_find(struct sql_run *r, struct sql_index *x, struct sql_item *item)
+struct sql_item *sql_rows_index_find(struct sql_index *x, struct sql_item *item)
 {
     XXH128_hash_t hash = XXH3_128bits(x->bytes.data, x->bytes.len);
     size_t at = (size_t)hash.low64 & x->mask;

@@ -379,7 +379,7 @@ static uint32_t find_column(const struct dr_sql_shape *shape, const json_t *name
     return i;
 }
 
-static void clear_mention(struct sql_run *r, const struct dr_sql_part *part, const json_t *mention)
+static void clear_mention(const struct dr_sql_part *part, const json_t *mention)
 {
     const json_t *columns = json_object_get(mention, "columns");
     const json_t *clears = json_object_get(mention, "clears");
@@ -403,8 +403,7 @@ static void clear_mention(struct sql_run *r, const struct dr_sql_part *part, con
     }
 }
 
-void sql_rows_clear_mentions(struct sql_run *r, const struct dr_sql_part *part,
-                             const struct dr_restore *restore)
+void sql_rows_clear_mentions(const struct dr_sql_part *part, const struct dr_restore *restore)
 {
     json_t *mentions = restore != NULL ? restore->mentions : NULL;
     const char *name;
@@ -413,7 +412,7 @@ void sql_rows_clear_mentions(struct sql_run *r, const struct dr_sql_part *part,
     {
         const char *table = dr_json_get_text(mention, "table");
         if (table == NULL || strcmp(table, part->shape->table) == 0) {
-            clear_mention(r, part, mention);
+            clear_mention(part, mention);
         }
     }
 }
@@ -431,7 +430,7 @@ static enum dr_code run_load(struct dr_sql_loader *loader, const struct dr_sql_l
     r->target = sql_rows_alloc(r, load->part_count, sizeof *r->target);
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
         t->part = &load->part[t - r->target];
-        sql_rows_clear_mentions(r, t->part, load->restore);
+        sql_rows_clear_mentions(t->part, load->restore);
         sql_rows_fit(r, t, has_rows && purpose != TO_LOOK);
         if (!is_writing && t->compared.count > 0) {
             t->obstacle = NULL;

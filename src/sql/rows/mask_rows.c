@@ -27,7 +27,7 @@ static struct sql_item *find_key(struct reading *x, const struct dr_value *key,
                                item != NULL ? &item->value[t->key.at[k]] : &key[k],
                                &x->index.bytes);
     }
-    return sql_rows_index_find(&m->run, &x->index, item);
+    return sql_rows_index_find(&x->index, item);
 }
 
 bool sql_mask_is_other(const struct masking *m, uint32_t pair)
@@ -105,7 +105,7 @@ void sql_mask_read(struct masking *m, struct sql_list items, bool is_for_undo)
 {
     struct sql_run *r = &m->run;
     struct reading x = {.masking = m, .is_for_undo = is_for_undo};
-    sql_rows_index_init(r, &x.index, items.count);
+    sql_rows_index_init(&x.index, items.count);
     for (size_t i = 0; sql_rows_ok(r) && i < items.count; i++) {
         items.at[i]->found = 0;
         (void)find_key(&x, NULL, items.at[i]);

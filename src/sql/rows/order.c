@@ -38,7 +38,7 @@ static struct sql_item *find_reference(struct sql_run *r, struct sql_index *x,
         r->has_text_links = r->has_text_links || v->type != DR_V_INT;
         sql_rows_add_canonical(r, &loose, v, &x->bytes);
     }
-    return sql_rows_index_find(r, x, is_parent ? item : NULL);
+    return sql_rows_index_find(x, is_parent ? item : NULL);
 }
 
 static void link_tables(struct sql_run *r, const struct sql_target *child, uint32_t number,
@@ -53,7 +53,7 @@ static void link_tables(struct sql_run *r, const struct sql_target *child, uint3
         !find_pairs(parent, k, true, to.at)) {
         return;
     }
-    sql_rows_index_init(r, &x, parent->item_count);
+    sql_rows_index_init(&x, parent->item_count);
     r->has_links = true;
     for (size_t i = 0; i < parent->item_count; i++) {
         (void)find_reference(r, &x, &parent->item[i], &to, true);

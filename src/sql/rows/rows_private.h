@@ -356,11 +356,11 @@ struct sql_index {
     size_t mask;
     struct dr_str bytes; /* the caller fills it with what is to be hashed */
 };
-void sql_rows_index_init(struct sql_run *r, struct sql_index *x, size_t count);
+void sql_rows_index_init(struct sql_index *x, size_t count);
 void sql_rows_index_fini(struct sql_index *x);
 /* Returns the item that has x->bytes, after adding `item` if there is none. `item` may be NULL.
  * Clears x->bytes. */
-struct sql_item *sql_rows_index_find(struct sql_run *r, struct sql_index *x, struct sql_item *item);
+struct sql_item *sql_rows_index_find(struct sql_index *x, struct sql_item *item);
 
 /* ---- convert.c ---- */
 
@@ -463,8 +463,7 @@ void sql_rows_advance_sequences(struct sql_run *r, const struct sql_target *t);
 /* ---- load.c ---- */
 
 /* Applies restore->mentions to the archived values. `restore` may be NULL. */
-void sql_rows_clear_mentions(struct sql_run *r, const struct dr_sql_part *part,
-                             const struct dr_restore *restore);
+void sql_rows_clear_mentions(const struct dr_sql_part *part, const struct dr_restore *restore);
 
 /* ---- sweep.c ---- */
 

@@ -105,7 +105,7 @@ static struct sql_item *find_identity(struct scan *s, const struct dr_value *val
         uint32_t pair = s->identity->at[k];
         sql_rows_add_canonical(s->run, &s->target->pair[pair], &value[pair], &s->index.bytes);
     }
-    return sql_rows_index_find(s->run, &s->index, item);
+    return sql_rows_index_find(&s->index, item);
 }
 
 static void count_copy(struct scan *s, struct sql_item *item)
@@ -330,12 +330,12 @@ static void add_value_list(struct scan *s, struct sql_list items, uint32_t pair)
     struct sql_index seen;
     size_t bytes = r->text.len;
     bool has_null = false;
-    sql_rows_index_init(r, &seen, items.count);
+    sql_rows_index_init(&seen, items.count);
     for (size_t i = 0; sql_rows_ok(r) && bytes < LIST_BYTES_MAX && i < items.count; i++) {
         const struct dr_value *v = &items.at[i]->value[pair];
         has_null = has_null || v->type == DR_V_NULL;
         sql_rows_add_canonical(r, p, v, &seen.bytes);
-        if (sql_rows_index_find(r, &seen, items.at[i]) == items.at[i]) {
+        if (sql_rows_index_find(&seen, items.at[i]) == items.at[i]) {
             distinct.at[distinct.count++] = items.at[i];
             bytes += v->len > FILTER_VALUE_BYTES_MAX ? LIST_BYTES_MAX : v->len + sizeof v->i;
         }
@@ -415,7 +415,7 @@ static void scan_kind(struct sql_run *r, const struct sql_target *t, struct sql_
     if (items.count == 0) {
         return;
     }
-    sql_rows_index_init(r, &s.index, items.count);
+    sql_rows_index_init(&s.index, items.count);
     for (size_t i = 0; i < items.count; i++) {
         struct sql_item *item = items.at[i];
         item->first = find_identity(&s, item->value, item);

@@ -78,7 +78,7 @@ json_t *dr_sql_schema_json(const struct dr_sqldb *db, json_t *tables)
 
 struct parser {
     struct dr_arena *arena;
-    bool has_failed, is_malformed;
+    bool is_malformed;
 };
 
 static const char *copy_field(struct parser *p, const json_t *j, const char *key, bool is_required)
@@ -94,8 +94,7 @@ static const char *copy_json(struct parser *p, const json_t *j, const char *key)
     const json_t *value = json_object_get(j, key);
     const bool is_there = json_is_object(value) || json_is_array(value);
     DR_AUTO(free) char *text = is_there ? dr_json_text(value) : NULL;
-    const char *copy = text == NULL ? NULL : dr_arena_strdup(p->arena, text);
-    return copy;
+    return text == NULL ? NULL : dr_arena_strdup(p->arena, text);
 }
 
 static struct dr_sql_column parse_column(struct parser *p, const json_t *j)
@@ -196,6 +195,5 @@ const char *dr_sql_row_key(const struct dr_sql_shape *shape, const struct dr_val
         dr_json_put(&key, shape->column[at].name, show_value(&shape->column[at], value[at]));
     }
     DR_AUTO(free) char *text = key == NULL ? NULL : dr_json_text_in_order(key);
-    const char *copy = text == NULL ? NULL : dr_arena_strdup(a, text);
-    return copy;
+    return text == NULL ? NULL : dr_arena_strdup(a, text);
 }

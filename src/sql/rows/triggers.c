@@ -35,8 +35,7 @@ static struct dr_sql_token next(const struct reader *x, struct dr_sql_token t)
 
 static const char *keep(struct reader *x, const char *from, const char *upto)
 {
-    const char *copy = dr_arena_printf(x->arena, "%.*s", (int)(upto - from), from);
-    return copy;
+    return dr_arena_printf(x->arena, "%.*s", (int)(upto - from), from);
 }
 
 /* Takes a name, the words that say when the code runs, and the code. */

@@ -139,8 +139,7 @@ static const char *literal_of(struct selection_list *l, uint32_t part, const cha
         return integer_literal(l, cell);
     }
     dr_sql_key_add_literal(l->table, l->column[part], cell, &sql);
-    const char *literal = dr_arena_strdup(l->arena, sql.data);
-    return literal;
+    return dr_arena_strdup(l->arena, sql.data);
 }
 
 enum dr_code selection_list_add(struct selection_list *l, const char *const *cell,

@@ -12,7 +12,7 @@
 
 static bool is_postgres(const struct dr_sql_moment *m)
 {
-    return m->clock.dialect == DR_CLOCK_POSTGRES;
+    return m->clock.dialect == DR_SQL_POSTGRES;
 }
 
 /* Failures that are about the statement, and not about the server or the connection. */
@@ -216,11 +216,7 @@ enum dr_code dr_sql_moment_fix(struct dr_sql_moment *m, struct dr_arena *a, stru
     const struct dr_sql_reading sqlite = {.dialect = DR_SQL_SQLITE};
     const enum dr_dialect dialect = m->db == NULL ? DR_SQL_SQLITE : dr_sqldb_info(m->db)->dialect;
     const bool is_file = dialect == DR_SQL_SQLITE;
-    m->clock = (struct dr_sql_clock){.dialect = is_file                      ? DR_CLOCK_SQLITE
-                                                : dialect == DR_SQL_POSTGRES ? DR_CLOCK_POSTGRES
-                                                                             : DR_CLOCK_MARIADB,
-                                     .accepts = accepts,
-                                     .arg = m};
+    m->clock = (struct dr_sql_clock){.dialect = dialect, .accepts = accepts, .arg = m};
     DR_TRY(is_file ? read_own_clock(m, a, err) : read_server_clock(m, a, err));
     DR_TRY(is_file ? dr_sql_translate(&sqlite, "where", m->written, a, &m->translated, err)
                    : translate(m, a, &m->translated, &m->warning, err));

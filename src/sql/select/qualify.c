@@ -306,6 +306,5 @@ const char *dr_sql_in_any_zone(const struct dr_sql_table *t, const char *text, c
         add_shifted(t, &k, zone, before, a, &out);
         dr_str_add(&out, ") IS NOT FALSE");
     }
-    const char *whole = dr_arena_printf(a, "%s END", out.data);
-    return whole;
+    return dr_arena_printf(a, "%s END", out.data);
 }

@@ -11,8 +11,7 @@ struct listing {
 
 static const char *copy(struct listing *l, const char *text)
 {
-    const char *kept = text == NULL ? NULL : dr_arena_strdup(l->arena, text);
-    return kept;
+    return text == NULL ? NULL : dr_arena_strdup(l->arena, text);
 }
 
 static void add(struct listing *l, struct dr_sql_obstacle o)

@@ -114,22 +114,13 @@ bool sql_table_forgive(struct sql_reading *r)
     return true;
 }
 
-bool sql_table_have(struct sql_reading *r, bool is_there)
-{
-    if (!is_there && r->rc == DR_OK) {
-        r->rc = dr_fail_text(r->err);
-    }
-    return is_there;
-}
-
 const char *sql_table_text(struct sql_reading *r, const struct dr_value *v)
 {
     if (v->type != DR_V_TEXT && v->type != DR_V_BLOB) {
         return NULL;
     }
-    const char *copy = dr_arena_printf(r->table->arena, "%.*s", (int)v->len,
-                                       v->len == 0 ? "" : (const char *)v->data);
-    return copy;
+    return dr_arena_printf(r->table->arena, "%.*s", (int)v->len,
+                           v->len == 0 ? "" : (const char *)v->data);
 }
 
 const char *sql_table_keep(struct sql_reading *r, struct dr_str *text)

@@ -36,8 +36,6 @@ void sql_table_ask_about(struct sql_reading *r, const char *sql, const char *sch
                          const char *name, sql_take_fn take);
 /* Forgets the failure, and returns true, if it is about a missing table or privilege. */
 bool sql_table_forgive(struct sql_reading *r);
-/* Notes that JSON could not be built unless `is_there`, which it returns. */
-bool sql_table_have(struct sql_reading *r, bool is_there);
 /* These copy into the table's arena. */
 const char *sql_table_text(struct sql_reading *r, const struct dr_value *v); /* NULL for NULL */
 const char *sql_table_keep(struct sql_reading *r, struct dr_str *text);      /* releases `text` */

@@ -3,3 +3,5 @@
 #pragma once
 
 enum dr_dialect { DR_SQL_MARIADB, DR_SQL_POSTGRES, DR_SQL_SQLITE };
+
+enum { DR_SQL_DIALECTS = DR_SQL_SQLITE + 1 };

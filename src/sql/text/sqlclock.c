@@ -19,33 +19,33 @@ enum { SECOND_US = 1000000, DAY_S = 86400, DIGITS_MAX = 6, DEPTH_MAX = 1000 };
 /* In `constant`, {D} and {T} are the local date and time, {d} and {t} those of UTC, {f} is the
  * fraction of the second, {p} its number of digits, {z} the offset and {s} seconds since 1970. */
 struct clock_function {
-    enum dr_sql_clock_dialect dialect;
+    enum dr_dialect dialect;
     const char *keywords; /* may stand without parentheses */
     const char *calls;    /* without parentheses these are names of columns */
     const char *constant;
 };
 
 static const struct clock_function functions[] = {
-    {DR_CLOCK_MARIADB, "current_timestamp localtime localtimestamp", "now sysdate",
+    {DR_SQL_MARIADB, "current_timestamp localtime localtimestamp", "now sysdate",
      "(TIMESTAMP '{D} {T}{f}')"},
-    {DR_CLOCK_MARIADB, "current_date", "curdate", "(DATE '{D}')"},
-    {DR_CLOCK_MARIADB, "current_time", "curtime", "(TIME '{T}{f}')"},
-    {DR_CLOCK_MARIADB, "utc_timestamp", "", "(TIMESTAMP '{d} {t}{f}')"},
-    {DR_CLOCK_MARIADB, "utc_date", "", "(DATE '{d}')"},
-    {DR_CLOCK_MARIADB, "utc_time", "", "(TIME '{t}{f}')"},
-    {DR_CLOCK_MARIADB, "", "unix_timestamp", "({s})"},
-    {DR_CLOCK_POSTGRES, "current_timestamp",
+    {DR_SQL_MARIADB, "current_date", "curdate", "(DATE '{D}')"},
+    {DR_SQL_MARIADB, "current_time", "curtime", "(TIME '{T}{f}')"},
+    {DR_SQL_MARIADB, "utc_timestamp", "", "(TIMESTAMP '{d} {t}{f}')"},
+    {DR_SQL_MARIADB, "utc_date", "", "(DATE '{d}')"},
+    {DR_SQL_MARIADB, "utc_time", "", "(TIME '{t}{f}')"},
+    {DR_SQL_MARIADB, "", "unix_timestamp", "({s})"},
+    {DR_SQL_POSTGRES, "current_timestamp",
      "now transaction_timestamp statement_timestamp clock_timestamp",
      "CAST('{D} {T}{f}{z}' AS timestamptz({p}))"},
-    {DR_CLOCK_POSTGRES, "localtimestamp", "", "CAST('{D} {T}{f}' AS timestamp({p}))"},
-    {DR_CLOCK_POSTGRES, "current_date", "", "CAST('{D}' AS date)"},
-    {DR_CLOCK_POSTGRES, "current_time", "", "CAST('{T}{f}{z}' AS timetz({p}))"},
-    {DR_CLOCK_POSTGRES, "localtime", "", "CAST('{T}{f}' AS time({p}))"},
-    {DR_CLOCK_POSTGRES, "", "timeofday",
+    {DR_SQL_POSTGRES, "localtimestamp", "", "CAST('{D} {T}{f}' AS timestamp({p}))"},
+    {DR_SQL_POSTGRES, "current_date", "", "CAST('{D}' AS date)"},
+    {DR_SQL_POSTGRES, "current_time", "", "CAST('{T}{f}{z}' AS timetz({p}))"},
+    {DR_SQL_POSTGRES, "localtime", "", "CAST('{T}{f}' AS time({p}))"},
+    {DR_SQL_POSTGRES, "", "timeofday",
      "to_char(timestamptz '{D} {T}{f}{z}', 'Dy Mon DD HH24:MI:SS.US YYYY TZ')"},
-    {DR_CLOCK_SQLITE, "current_timestamp", "", "('{d} {t}')"},
-    {DR_CLOCK_SQLITE, "current_date", "", "('{d}')"},
-    {DR_CLOCK_SQLITE, "current_time", "", "('{t}')"},
+    {DR_SQL_SQLITE, "current_timestamp", "", "('{d} {t}')"},
+    {DR_SQL_SQLITE, "current_date", "", "('{d}')"},
+    {DR_SQL_SQLITE, "current_time", "", "('{t}')"},
 };
 
 static const char sqlite_now[] = "'{d} {t}{f}'";
@@ -87,7 +87,7 @@ static void add_fraction(struct dr_str *out, const struct dr_sql_clock *c, int d
 {
     int64_t fraction = c->at_us % SECOND_US;
     /* MariaDB cuts digits off; PostgreSQL rounds, which its cast does. */
-    int shown = c->dialect == DR_CLOCK_POSTGRES ? DIGITS_MAX : digits;
+    int shown = c->dialect == DR_SQL_POSTGRES ? DIGITS_MAX : digits;
     for (int i = shown; i < DIGITS_MAX; i++) {
         fraction /= 10;
     }
@@ -127,7 +127,7 @@ static void add_constant(struct dr_str *out, const struct dr_sql_clock *c, const
 static bool replace_function(struct rewrite *r)
 {
     struct dr_sql_token name = r->token;
-    bool is_pg = r->clock->dialect == DR_CLOCK_POSTGRES;
+    bool is_pg = r->clock->dialect == DR_SQL_POSTGRES;
     if (is_pg && dr_sql_token_is(name, "pg_catalog") &&
         dr_sql_token_is(dr_sql_token_after(name), ".")) {
         name = dr_sql_token_after(dr_sql_token_after(name));
@@ -316,11 +316,11 @@ static enum dr_code add_token(struct rewrite *r, struct dr_err *err)
         return DR_OK;
     }
     switch (r->clock->dialect) {
-    case DR_CLOCK_POSTGRES:
+    case DR_SQL_POSTGRES:
         return add_postgres_token(r, err);
-    case DR_CLOCK_SQLITE:
+    case DR_SQL_SQLITE:
         return add_sqlite_token(r, err);
-    case DR_CLOCK_MARIADB:
+    case DR_SQL_MARIADB:
         break;
     }
     dr_str_addn(&r->out, r->token.at, r->token.len);
@@ -345,7 +345,7 @@ enum dr_code dr_sql_clock_fix(const struct dr_sql_clock *clock, const char *wher
     if (rc == DR_OK) {
         *out = dr_arena_strdup(a, dr_str_text(&r.out));
         rc = dr_sql_check_where("where, with the time filled in", *out,
-                                clock->dialect == DR_CLOCK_POSTGRES, err);
+                                clock->dialect == DR_SQL_POSTGRES, err);
     }
     dr_free(r.call);
     dr_str_fini(&r.out);
@@ -356,9 +356,8 @@ json_t *dr_sql_clock_to_json(const struct dr_sql_clock *clock, const char *fixed
 {
     DR_AUTO(str) struct dr_str local = {0};
     add_constant(&local, clock, "{D} {T} {z}", 0);
-    json_t *moment = json_pack("{s:I, s:s, s:s, s:s}", "at_us", (json_int_t)clock->at_us, "local",
-                               local.data, "timezone", clock->zone, "where", fixed_where);
-    return moment;
+    return json_pack("{s:I, s:s, s:s, s:s}", "at_us", (json_int_t)clock->at_us, "local", local.data,
+                     "timezone", clock->zone, "where", fixed_where);
 }
 
 enum dr_code dr_sql_clock_narrow(json_t *moment, const char *condition, struct dr_arena *a,

@@ -4,11 +4,10 @@
 
 #include "base/json.h"
 #include "base/mem.h"
-
-enum dr_sql_clock_dialect { DR_CLOCK_MARIADB, DR_CLOCK_POSTGRES, DR_CLOCK_SQLITE };
+#include "sql/text/dialect.h"
 
 struct dr_sql_clock {
-    enum dr_sql_clock_dialect dialect;
+    enum dr_dialect dialect;
     int64_t at_us;    /* since 1970 UTC */
     int32_t offset_s; /* of the zone at that moment, east of UTC */
     const char *zone; /* as the database names it; passes dr_sql_is_zone_name */

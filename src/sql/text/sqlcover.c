@@ -159,14 +159,9 @@ static bool is_operand(const char *at)
 
 /* ---- proving ---- */
 
-static const char *keep(struct proof *p, const char *text)
-{
-    return text;
-}
-
 static const char *cut(struct proof *p, const char *from, const char *upto)
 {
-    return keep(p, dr_arena_printf(p->arena, "%.*s", (int)(upto - from), from));
+    return dr_arena_printf(p->arena, "%.*s", (int)(upto - from), from);
 }
 
 static bool holds(struct proof *p, const struct dr_sql_span *s, const char *const *values,
@@ -194,7 +189,7 @@ static bool proves_term(struct proof *p, const struct dr_sql_span *s, const char
     const bool is_plain = shape == rising_terms;
     const bool is_widened = is_plain && s->is_high_open && strcmp(sign, "<") == 0;
     const char *condition =
-        keep(p, dr_arena_printf(p->arena, "%s %s %s", term, is_widened ? "<=" : sign, constant));
+        dr_arena_printf(p->arena, "%s %s %s", term, is_widened ? "<=" : sign, constant);
     const bool is_proven =
         (*sign == '>' || holds(p, s, (const char *[]){s->high, NULL}, condition, constant)) &&
         (*sign == '<' || holds(p, s, (const char *[]){s->low, NULL}, condition, constant));
@@ -318,7 +313,6 @@ enum dr_code dr_sql_covers(struct dr_sql_cover *c, const char *where,
                            const struct dr_sql_span *span, bool *out, struct dr_err *err)
 {
     struct proof p = {.cover = c, .span = span, .arena = dr_arena_create(BLOCK_BYTES), .err = err};
-    p.rc = DR_OK;
     *out = p.rc == DR_OK && is_readable(where) && proves(&p, where, 0) && p.rc == DR_OK;
     dr_arena_destroy(p.arena);
     return p.rc;

@@ -21,8 +21,7 @@ bool table_apply_end_head(struct dr_apply *a, const struct table_apply_head *h)
         return false;
     }
     if (!dr_uuid_text_is_good(h->uuid) || !dr_uuid_text_is_good(h->operation)) {
-        (void)dr_apply_refuse(a, DR_INPUT,
-                              "entry.uuid, entry.operation: one of them is not a UUID");
+        dr_apply_refuse(a, DR_INPUT, "entry.uuid, entry.operation: one of them is not a UUID");
         return false;
     }
     return true;
@@ -35,16 +34,16 @@ const struct dr_table *table_apply_find_namesake(const struct dr_apply *a,
     return info == NULL ? NULL : dr_table_of(info);
 }
 
-static enum dr_code refuse_held(struct dr_apply *a, const struct dr_table_info *info)
+static void refuse_held(struct dr_apply *a, const struct dr_table_info *info)
 {
-    return dr_apply_refuse(a, DR_CONFLICT,
-                           "table `%s` is %s by operation %s (%s): wait until that has ended, or "
-                           "stop it (drover status has its number)",
-                           info->name,
-                           info->state == DR_TABLE_MAKING     ? "being made"
-                           : info->state == DR_TABLE_DROPPING ? "being dropped"
-                                                              : "being changed",
-                           info->operation, info->what);
+    dr_apply_refuse(a, DR_CONFLICT,
+                    "table `%s` is %s by operation %s (%s): wait until that has ended, or "
+                    "stop it (drover status has its number)",
+                    info->name,
+                    info->state == DR_TABLE_MAKING     ? "being made"
+                    : info->state == DR_TABLE_DROPPING ? "being dropped"
+                                                       : "being changed",
+                    info->operation, info->what);
 }
 
 bool table_apply_is_owner(const struct dr_table_info *info, const struct table_apply_head *h)
@@ -58,28 +57,27 @@ const struct dr_table *table_apply_find_table(struct dr_apply *a, const struct t
 {
     const struct dr_table *t = table_apply_find_namesake(a, h);
     if (t == NULL) {
-        (void)dr_apply_refuse(a, DR_NOT_FOUND, "there is no sharded table `%.64s`", h->name);
+        dr_apply_refuse(a, DR_NOT_FOUND, "there is no sharded table `%.64s`", h->name);
         return NULL;
     }
     if (strcmp(t->info.uuid, h->uuid) != 0) {
-        (void)dr_apply_refuse(a, DR_CONFLICT,
-                              "table `%s` was dropped and created again after this request; check "
-                              "it, then repeat the request",
-                              t->info.name);
+        dr_apply_refuse(a, DR_CONFLICT,
+                        "table `%s` was dropped and created again after this request; check "
+                        "it, then repeat the request",
+                        t->info.name);
         return NULL;
     }
     if (t->info.state != DR_TABLE_READY && !table_apply_is_owner(&t->info, h)) {
-        (void)refuse_held(a, &t->info);
+        refuse_held(a, &t->info);
         return NULL;
     }
     return t;
 }
 
-static enum dr_code refuse_state(struct dr_apply *a, const struct dr_table_info *info,
-                                 const char *what)
+static void refuse_state(struct dr_apply *a, const struct dr_table_info *info, const char *what)
 {
-    return dr_apply_refuse(a, DR_CONFLICT, "table `%s` is %s and cannot be %s", info->name,
-                           dr_table_state_name(info->state), what);
+    dr_apply_refuse(a, DR_CONFLICT, "table `%s` is %s and cannot be %s", info->name,
+                    dr_table_state_name(info->state), what);
 }
 
 /* Takes the reference of `put`; NULL removes the table of this name. */
@@ -91,18 +89,18 @@ static void change_set(struct dr_apply *a, const char *name, struct dr_table *pu
     a->result->changed = true;
 }
 
-enum dr_code table_apply_finish(struct dr_apply *a, struct dr_table_draft *d)
+void table_apply_finish(struct dr_apply *a, struct dr_table_draft *d)
 {
     struct dr_err why = {0};
     struct dr_table *made = NULL;
     enum dr_code rc = dr_table_draft_check(d, &why);
     if (rc != DR_OK) {
-        return dr_apply_refuse(a, rc, "table `%.64s`: %s", d->info.name, why.msg);
+        dr_apply_refuse(a, rc, "table `%.64s`: %s", d->info.name, why.msg);
+        return;
     }
     d->info.changed_at_index = a->index;
     dr_table_draft_freeze(d, &made);
     change_set(a, made->info.name, made);
-    return DR_OK;
 }
 
 /* --- making --- */
@@ -119,7 +117,7 @@ static bool read_nodes(struct dr_apply *a, const json_t *list, bool is_coming,
         (void)dr_jr_string(&j, "url", true, &n.url);
         (void)dr_jr_bool(&j, "front", false, &n.is_front);
         if (dr_jr_finish(&j) != DR_OK) {
-            (void)dr_apply_refuse(a, DR_INPUT, "%s", a->input_err.msg);
+            dr_apply_refuse(a, DR_INPUT, "%s", a->input_err.msg);
             return false;
         }
         d->node[d->info.node_count++] = n;
@@ -144,8 +142,8 @@ static bool is_same_lists(const struct dr_table_info *x, const struct dr_table_d
 }
 
 /* The name is taken. That is fine only if this entry is a repeat. */
-static enum dr_code judge_namesake(struct dr_apply *a, const struct table_apply_head *h,
-                                   const struct dr_table *t, const struct dr_table_draft *d)
+static void judge_namesake(struct dr_apply *a, const struct table_apply_head *h,
+                           const struct dr_table *t, const struct dr_table_draft *d)
 {
     const struct dr_table_info *info = &t->info;
     bool is_ours = strcmp(info->uuid, h->uuid) == 0 && strcmp(t->creator, h->operation) == 0;
@@ -153,12 +151,13 @@ static enum dr_code judge_namesake(struct dr_apply *a, const struct table_apply_
     if (is_ours && is_early && strcmp(info->engine, d->info.engine) == 0 &&
         strcmp(info->columns, d->info.columns) == 0 && strcmp(info->extra, d->info.extra) == 0 &&
         strcmp(t->options, d->options) == 0 && info->rf == d->info.rf && is_same_lists(info, d)) {
-        return DR_OK;
+        return;
     }
     if (info->state == DR_TABLE_MAKING || info->state == DR_TABLE_DROPPING) {
-        return refuse_held(a, info);
+        refuse_held(a, info);
+        return;
     }
-    return dr_apply_refuse(a, DR_EXISTS, "the sharded table `%s` already exists", info->name);
+    dr_apply_refuse(a, DR_EXISTS, "the sharded table `%s` already exists", info->name);
 }
 
 /* Reads the settings of a new table. False if they are refused or, by *rc, have failed. */
@@ -186,8 +185,12 @@ static bool read_table(struct dr_apply *a, struct dr_table_draft *d, const json_
     enum dr_code checked =
         options == NULL ? DR_OK : dr_extra_check(options, "entry.options", &a->input_err);
     if (checked != DR_OK) {
-        *rc = checked == DR_NOMEM ? dr_fail_nomem(a->err)
-                                  : dr_apply_refuse(a, DR_INPUT, "%s", a->input_err.msg);
+        if (checked == DR_NOMEM) {
+            *rc = dr_fail_nomem(a->err);
+        } else {
+            dr_apply_refuse(a, DR_INPUT, "%s", a->input_err.msg);
+            *rc = DR_OK;
+        }
         return false;
     }
     if (json_object_size(options) > 0) {
@@ -196,14 +199,14 @@ static bool read_table(struct dr_apply *a, struct dr_table_draft *d, const json_
         *rc = d->options == NULL ? dr_fail_nomem(a->err) : DR_OK;
     }
     if (*rc == DR_OK && strlen(d->options) > DR_TABLE_OPTIONS_BYTES_MAX) {
-        (void)dr_apply_refuse(a, DR_INPUT, "entry.options: has more than %d bytes",
-                              DR_TABLE_OPTIONS_BYTES_MAX);
+        dr_apply_refuse(a, DR_INPUT, "entry.options: has more than %d bytes",
+                        DR_TABLE_OPTIONS_BYTES_MAX);
     } else if (strcmp(routing, DR_TABLE_ROUTING) != 0) {
-        (void)dr_apply_refuse(a, DR_INPUT,
-                              "entry.routing: \"" DR_TABLE_ROUTING "\" is the only one supported");
+        dr_apply_refuse(a, DR_INPUT,
+                        "entry.routing: \"" DR_TABLE_ROUTING "\" is the only one supported");
     } else if (json_array_size(*placement) != shards) {
-        (void)dr_apply_refuse(a, DR_INPUT, "entry.placement: there are %llu shards",
-                              (unsigned long long)shards);
+        dr_apply_refuse(a, DR_INPUT, "entry.placement: there are %llu shards",
+                        (unsigned long long)shards);
     }
     d->info.rf = (uint32_t)rf;
     d->info.shard_count = (uint32_t)shards;
@@ -222,10 +225,15 @@ static bool read_lists(struct dr_apply *a, struct dr_table_draft *d, const json_
     enum dr_code read =
         dr_table_read_placement(placement, d->info.node_count, a->arena, &d->shard, &why);
     if (read != DR_OK && read != DR_NOMEM) {
-        (void)dr_apply_refuse(a, DR_INPUT, "entry.placement: %s", why.msg);
+        dr_apply_refuse(a, DR_INPUT, "entry.placement: %s", why.msg);
         return false;
     }
-    *rc = read == DR_NOMEM ? dr_fail_nomem(a->err) : dr_table_draft_sort(d, NULL, a->err);
+    if (read == DR_NOMEM) {
+        *rc = dr_fail_nomem(a->err);
+    } else {
+        dr_table_draft_sort(d, NULL);
+        *rc = DR_OK;
+    }
     return *rc == DR_OK;
 }
 
@@ -243,17 +251,19 @@ static enum dr_code apply_reserve(struct dr_apply *a)
     }
     for (uint32_t i = 0; i < d.info.shard_count; i++) {
         if (d.shard[i].holder_count != d.info.rf) {
-            return dr_apply_refuse(a, DR_INPUT, "entry.placement: shard %u has %u copies, not %u",
-                                   i, d.shard[i].holder_count, d.info.rf);
+            dr_apply_refuse(a, DR_INPUT, "entry.placement: shard %u has %u copies, not %u", i,
+                            d.shard[i].holder_count, d.info.rf);
+            return DR_OK;
         }
     }
     const struct dr_table *there = table_apply_find_namesake(a, &h);
     if (there != NULL) {
-        return judge_namesake(a, &h, there, &d);
+        judge_namesake(a, &h, there, &d);
+        return DR_OK;
     }
     if (dr_table_set_count(a->before) >= DR_TABLES_MAX) {
-        return dr_apply_refuse(a, DR_REFUSED, "the limit of %d sharded tables is reached",
-                               DR_TABLES_MAX);
+        dr_apply_refuse(a, DR_REFUSED, "the limit of %d sharded tables is reached", DR_TABLES_MAX);
+        return DR_OK;
     }
     d.info.name = h.name;
     d.info.operation = h.operation;
@@ -262,7 +272,8 @@ static enum dr_code apply_reserve(struct dr_apply *a)
     d.info.version = 1;
     d.creator = h.operation;
     dr_copy_text(d.info.uuid, sizeof d.info.uuid, h.uuid);
-    return table_apply_finish(a, &d);
+    table_apply_finish(a, &d);
+    return DR_OK;
 }
 
 /* Returns NULL without a refusal if the table is already gone or was replaced. */
@@ -283,30 +294,31 @@ static enum dr_code apply_release(struct dr_apply *a)
         return DR_OK;
     }
     if (t->info.state == DR_TABLE_CHANGING) {
-        return refuse_state(a, &t->info, "released");
+        refuse_state(a, &t->info, "released");
+        return DR_OK;
     }
     if (t->info.state == DR_TABLE_READY &&
         (strcmp(t->creator, h.operation) != 0 || t->info.version != 1)) {
-        return dr_apply_refuse(a, DR_CONFLICT,
-                               "table `%s` is in use and was changed since it was made, or made "
-                               "by another operation: drop it instead",
-                               t->info.name);
+        dr_apply_refuse(a, DR_CONFLICT,
+                        "table `%s` is in use and was changed since it was made, or made "
+                        "by another operation: drop it instead",
+                        t->info.name);
+        return DR_OK;
     }
     change_set(a, t->info.name, NULL);
     return DR_OK;
 }
 
 /* Moves the table to `state`, held by this operation or by none. */
-static enum dr_code set_state(struct dr_apply *a, const struct dr_table *t,
-                              const struct table_apply_head *h, enum dr_table_state state,
-                              const char *what)
+static void set_state(struct dr_apply *a, const struct dr_table *t,
+                      const struct table_apply_head *h, enum dr_table_state state, const char *what)
 {
     struct dr_table_draft d;
     dr_table_draft_begin(&d, a->arena, t, 0);
     d.info.state = state;
     d.info.operation = state == DR_TABLE_READY ? "" : h->operation;
     d.info.what = what;
-    return table_apply_finish(a, &d);
+    table_apply_finish(a, &d);
 }
 
 static enum dr_code apply_ready(struct dr_apply *a)
@@ -317,8 +329,12 @@ static enum dr_code apply_ready(struct dr_apply *a)
     if (t == NULL || t->info.state == DR_TABLE_READY) {
         return DR_OK;
     }
-    return t->info.state == DR_TABLE_MAKING ? set_state(a, t, &h, DR_TABLE_READY, "")
-                                            : refuse_state(a, &t->info, "declared made");
+    if (t->info.state == DR_TABLE_MAKING) {
+        set_state(a, t, &h, DR_TABLE_READY, "");
+        return DR_OK;
+    }
+    refuse_state(a, &t->info, "declared made");
+    return DR_OK;
 }
 
 /* --- changing --- */
@@ -368,18 +384,18 @@ static bool mark_leaving(struct dr_apply *a, const struct dr_table *t, const jso
         const char *name = json_string_value(json_array_get(remove, i));
         uint32_t at = name == NULL ? UINT32_MAX : table_apply_find_node(&t->info, name);
         if (at == UINT32_MAX || d->node[at].is_leaving) {
-            (void)dr_apply_refuse(a, DR_INPUT,
-                                  "entry.remove: \"%.128s\" is not a node of table `%s`, or named "
-                                  "twice",
-                                  name == NULL ? "" : name, t->info.name);
+            dr_apply_refuse(a, DR_INPUT,
+                            "entry.remove: \"%.128s\" is not a node of table `%s`, or named "
+                            "twice",
+                            name == NULL ? "" : name, t->info.name);
             return false;
         }
         d->node[at].is_leaving = true;
     }
     if (d->info.node_count == count) {
-        (void)dr_apply_refuse(a, DR_REFUSED,
-                              "table `%s` would keep no node: add others, or drop the table",
-                              t->info.name);
+        dr_apply_refuse(a, DR_REFUSED,
+                        "table `%s` would keep no node: add others, or drop the table",
+                        t->info.name);
         return false;
     }
     return true;
@@ -402,13 +418,14 @@ static enum dr_code apply_begin(struct dr_apply *a)
     }
     if (strcmp(what, "rebalance") != 0 && strcmp(what, "exec") != 0 &&
         strcmp(what, "reshard") != 0) {
-        return dr_apply_refuse(a, DR_INPUT,
-                               "entry.what: expected \"rebalance\", \"reshard\" or \"exec\"");
+        dr_apply_refuse(a, DR_INPUT, "entry.what: expected \"rebalance\", \"reshard\" or \"exec\"");
+        return DR_OK;
     }
     if (t->info.state != DR_TABLE_READY) {
-        return t->info.state == DR_TABLE_CHANGING && is_same_change(&t->info, add, remove)
-                   ? DR_OK
-                   : refuse_state(a, &t->info, "changed in another way by the same operation");
+        if (t->info.state != DR_TABLE_CHANGING || !is_same_change(&t->info, add, remove)) {
+            refuse_state(a, &t->info, "changed in another way by the same operation");
+        }
+        return DR_OK;
     }
     dr_table_draft_begin(&d, a->arena, t, (uint32_t)json_array_size(add));
     if (!read_nodes(a, add, true, &d) || !mark_leaving(a, t, remove, &d)) {
@@ -417,8 +434,9 @@ static enum dr_code apply_begin(struct dr_apply *a)
     d.info.state = DR_TABLE_CHANGING;
     d.info.operation = h.operation;
     d.info.what = what;
-    DR_TRY(dr_table_draft_sort(&d, NULL, a->err));
-    return table_apply_finish(a, &d);
+    dr_table_draft_sort(&d, NULL);
+    table_apply_finish(a, &d);
+    return DR_OK;
 }
 
 bool table_apply_read_holders(struct dr_apply *a, const struct dr_table_info *info,
@@ -428,8 +446,8 @@ bool table_apply_read_holders(struct dr_apply *a, const struct dr_table_info *in
         const char *name = json_string_value(json_array_get(names, i));
         holder[i] = name == NULL ? UINT32_MAX : table_apply_find_node(info, name);
         if (holder[i] == UINT32_MAX) {
-            (void)dr_apply_refuse(a, DR_INPUT, "entry.%s: \"%.128s\" names no node of table `%s`",
-                                  field, name == NULL ? "" : name, info->name);
+            dr_apply_refuse(a, DR_INPUT, "entry.%s: \"%.128s\" names no node of table `%s`", field,
+                            name == NULL ? "" : name, info->name);
             return false;
         }
     }
@@ -441,8 +459,7 @@ static bool is_held_by(const struct dr_table_shard *s, const uint32_t *holder, s
     return s->holder_count == count && memcmp(s->holder, holder, count * sizeof *holder) == 0;
 }
 
-static enum dr_code refuse_holders(struct dr_apply *a, const struct dr_table_info *info,
-                                   uint32_t shard)
+static void refuse_holders(struct dr_apply *a, const struct dr_table_info *info, uint32_t shard)
 {
     char names[256] = "";
     size_t used = 0;
@@ -453,9 +470,9 @@ static enum dr_code refuse_holders(struct dr_apply *a, const struct dr_table_inf
         dr_copy_text(names + used, sizeof names - used, info->node[s->holder[k]].name);
         used += strlen(names + used);
     }
-    return dr_apply_refuse(a, DR_CONFLICT,
-                           "shard %u of table `%s` is now on %s, which this switch did not expect",
-                           shard, info->name, names);
+    dr_apply_refuse(a, DR_CONFLICT,
+                    "shard %u of table `%s` is now on %s, which this switch did not expect", shard,
+                    info->name, names);
 }
 
 /* Converts both lists to node numbers in the arena. A refusal is left in a->result. */
@@ -487,8 +504,8 @@ static enum dr_code apply_switch(struct dr_apply *a)
         return DR_OK;
     }
     if (shard >= t->info.shard_count) {
-        return dr_apply_refuse(a, DR_INPUT, "table `%s` has no shard %u", t->info.name,
-                               (uint32_t)shard);
+        dr_apply_refuse(a, DR_INPUT, "table `%s` has no shard %u", t->info.name, (uint32_t)shard);
+        return DR_OK;
     }
     read_switch(a, &t->info, from, to, &from_holder, &to_holder);
     if (a->result->code != DR_OK) {
@@ -499,22 +516,25 @@ static enum dr_code apply_switch(struct dr_apply *a)
         return DR_OK;
     }
     if (t->info.state != DR_TABLE_CHANGING) {
-        return refuse_state(a, &t->info, "switched: begin a change first");
+        refuse_state(a, &t->info, "switched: begin a change first");
+        return DR_OK;
     }
     if (!is_held_by(now, from_holder, json_array_size(from))) {
-        return refuse_holders(a, &t->info, (uint32_t)shard);
+        refuse_holders(a, &t->info, (uint32_t)shard);
+        return DR_OK;
     }
     for (size_t i = 0; i < json_array_size(to); i++) {
         if (t->info.node[to_holder[i]].is_down) {
-            return dr_apply_refuse(a, DR_CONFLICT, "node %s is down",
-                                   t->info.node[to_holder[i]].name);
+            dr_apply_refuse(a, DR_CONFLICT, "node %s is down", t->info.node[to_holder[i]].name);
+            return DR_OK;
         }
     }
     dr_table_draft_begin(&d, a->arena, t, 0);
     d.shard[shard].holder = to_holder;
     d.shard[shard].holder_count = (uint32_t)json_array_size(to);
     d.info.version++;
-    return table_apply_finish(a, &d);
+    table_apply_finish(a, &d);
+    return DR_OK;
 }
 
 static bool is_holder(const struct dr_table_info *info, uint32_t node, uint32_t *shard_out)
@@ -552,7 +572,7 @@ static bool has_down_node(const struct dr_table_info *info)
 
 /* Ends the change and removes the leaving nodes, or the added ones if it is cancelled. A switch
  * with a node that is down is not taken back, so new nodes may have to stay. */
-static enum dr_code end_change(struct dr_apply *a, bool is_cancelled)
+static void end_change(struct dr_apply *a, bool is_cancelled)
 {
     struct table_apply_head h;
     struct dr_table_draft d;
@@ -562,10 +582,11 @@ static enum dr_code end_change(struct dr_apply *a, bool is_cancelled)
                                : is_cancelled               ? find_to_undo(a, &h)
                                                             : table_apply_find_table(a, &h);
     if (t == NULL || t->info.state == DR_TABLE_READY) {
-        return DR_OK;
+        return;
     }
     if (t->info.state != DR_TABLE_CHANGING) {
-        return refuse_state(a, &t->info, is_cancelled ? "changed back" : "declared changed");
+        refuse_state(a, &t->info, is_cancelled ? "changed back" : "declared changed");
+        return;
     }
     dr_table_draft_begin(&d, a->arena, t, 0);
     is_gone = dr_arena_alloc(a->arena, ((size_t)t->info.node_count + 1) * sizeof *is_gone);
@@ -577,27 +598,30 @@ static enum dr_code end_change(struct dr_apply *a, bool is_cancelled)
             is_gone[i] = false;
         }
         if (is_gone[i] && is_holder(&t->info, i, &shard)) {
-            return dr_apply_refuse(a, DR_REFUSED, "node %s still holds shard %u of table `%s`: %s",
-                                   d.node[i].name, shard, t->info.name,
-                                   is_cancelled ? "switch it back first" : "move it first");
+            dr_apply_refuse(a, DR_REFUSED, "node %s still holds shard %u of table `%s`: %s",
+                            d.node[i].name, shard, t->info.name,
+                            is_cancelled ? "switch it back first" : "move it first");
+            return;
         }
         d.node[i].is_coming = false;
         d.node[i].is_leaving = false;
     }
     d.info.state = DR_TABLE_READY;
     d.info.operation = d.info.what = "";
-    DR_TRY(dr_table_draft_sort(&d, is_gone, a->err));
-    return table_apply_finish(a, &d);
+    dr_table_draft_sort(&d, is_gone);
+    table_apply_finish(a, &d);
 }
 
 static enum dr_code apply_end(struct dr_apply *a)
 {
-    return end_change(a, false);
+    end_change(a, false);
+    return DR_OK;
 }
 
 static enum dr_code apply_cancel(struct dr_apply *a)
 {
-    return end_change(a, true);
+    end_change(a, true);
+    return DR_OK;
 }
 
 /* --- dropping --- */
@@ -610,8 +634,12 @@ static enum dr_code apply_drop(struct dr_apply *a)
     if (t == NULL || t->info.state == DR_TABLE_DROPPING) {
         return DR_OK;
     }
-    return t->info.state == DR_TABLE_READY ? set_state(a, t, &h, DR_TABLE_DROPPING, "drop")
-                                           : refuse_state(a, &t->info, "dropped");
+    if (t->info.state == DR_TABLE_READY) {
+        set_state(a, t, &h, DR_TABLE_DROPPING, "drop");
+        return DR_OK;
+    }
+    refuse_state(a, &t->info, "dropped");
+    return DR_OK;
 }
 
 static enum dr_code apply_undrop(struct dr_apply *a)
@@ -622,8 +650,12 @@ static enum dr_code apply_undrop(struct dr_apply *a)
     if (t == NULL || t->info.state == DR_TABLE_READY) {
         return DR_OK;
     }
-    return t->info.state == DR_TABLE_DROPPING ? set_state(a, t, &h, DR_TABLE_READY, "")
-                                              : refuse_state(a, &t->info, "taken back");
+    if (t->info.state == DR_TABLE_DROPPING) {
+        set_state(a, t, &h, DR_TABLE_READY, "");
+        return DR_OK;
+    }
+    refuse_state(a, &t->info, "taken back");
+    return DR_OK;
 }
 
 static enum dr_code apply_remove(struct dr_apply *a)
@@ -635,7 +667,8 @@ static enum dr_code apply_remove(struct dr_apply *a)
         return DR_OK;
     }
     if (t->info.state != DR_TABLE_DROPPING) {
-        return refuse_state(a, &t->info, "removed: drop it first");
+        refuse_state(a, &t->info, "removed: drop it first");
+        return DR_OK;
     }
     change_set(a, t->info.name, NULL);
     return DR_OK;

@@ -24,7 +24,7 @@ static void remove_holder(struct dr_table_draft *d, uint32_t node)
     d->info.version++;
 }
 
-static enum dr_code set_down(struct dr_apply *a, bool is_down)
+static void set_down(struct dr_apply *a, bool is_down)
 {
     struct table_apply_head h;
     struct dr_table_draft d;
@@ -32,31 +32,33 @@ static enum dr_code set_down(struct dr_apply *a, bool is_down)
     table_apply_read_head(a, &h);
     (void)dr_jr_string(&a->fields, "node", true, &name);
     if (!table_apply_end_head(a, &h)) {
-        return DR_OK;
+        return;
     }
     const struct dr_table *t =
         is_down ? table_apply_find_namesake(a, &h) : table_apply_find_table(a, &h);
     uint32_t node = t == NULL ? UINT32_MAX : table_apply_find_node(&t->info, name);
     if (node == UINT32_MAX || strcmp(t->info.uuid, h.uuid) != 0 ||
         t->info.node[node].is_down == is_down) {
-        return DR_OK;
+        return;
     }
     dr_table_draft_begin(&d, a->arena, t, 0);
     d.node[node].is_down = is_down;
     if (is_down) {
         remove_holder(&d, node);
     }
-    return table_apply_finish(a, &d);
+    table_apply_finish(a, &d);
 }
 
 enum dr_code table_apply_down(struct dr_apply *a)
 {
-    return set_down(a, true);
+    set_down(a, true);
+    return DR_OK;
 }
 
 enum dr_code table_apply_up(struct dr_apply *a)
 {
-    return set_down(a, false);
+    set_down(a, false);
+    return DR_OK;
 }
 
 enum dr_code table_apply_failover(struct dr_apply *a)
@@ -78,7 +80,8 @@ enum dr_code table_apply_failover(struct dr_apply *a)
     dr_table_draft_begin(&d, a->arena, t, 0);
     d.node[node].url = url;
     d.info.version++;
-    return table_apply_finish(a, &d);
+    table_apply_finish(a, &d);
+    return DR_OK;
 }
 
 enum dr_code table_apply_hold(struct dr_apply *a)
@@ -105,12 +108,14 @@ enum dr_code table_apply_hold(struct dr_apply *a)
     dr_table_draft_begin(&d, a->arena, t, 0);
     if (now != until) {
         d.options = text;
-        DR_TRY(now == from && table_apply_is_owner(&t->info, &h) &&
-                       strlen(text) <= DR_TABLE_OPTIONS_BYTES_MAX
-                   ? table_apply_finish(a, &d)
-                   : dr_apply_refuse(a, DR_CONFLICT,
-                                     "the hold of table `%s` has ended or was changed meanwhile",
-                                     t->info.name));
+        if (now == from && table_apply_is_owner(&t->info, &h) &&
+            strlen(text) <= DR_TABLE_OPTIONS_BYTES_MAX) {
+            table_apply_finish(a, &d);
+        } else {
+            dr_apply_refuse(a, DR_CONFLICT,
+                            "the hold of table `%s` has ended or was changed meanwhile",
+                            t->info.name);
+        }
     }
     return DR_OK;
 }

@@ -17,8 +17,7 @@ static uint32_t find_generation(const struct dr_table_info *info, const char *te
     return UINT32_MAX;
 }
 
-static enum dr_code replace_shards(struct dr_apply *a, struct dr_table_draft *d,
-                                   const json_t *holders)
+static void replace_shards(struct dr_apply *a, struct dr_table_draft *d, const json_t *holders)
 {
     d->info.shard_count = (uint32_t)json_array_size(holders);
     d->shard = dr_arena_alloc(a->arena, ((size_t)d->info.shard_count + 1) * sizeof *d->shard);
@@ -27,16 +26,17 @@ static enum dr_code replace_shards(struct dr_apply *a, struct dr_table_draft *d,
         const uint32_t count = (uint32_t)json_array_size(names);
         uint32_t *holder = dr_arena_alloc(a->arena, ((size_t)count + 1) * sizeof *holder);
         if (!table_apply_read_holders(a, &d->info, "holders", names, holder)) {
-            return DR_OK;
+            return;
         }
         for (uint32_t i = 0; i < count; i++) {
             if (d->node[holder[i]].is_down) {
-                return dr_apply_refuse(a, DR_CONFLICT, "node %s is down", d->node[holder[i]].name);
+                dr_apply_refuse(a, DR_CONFLICT, "node %s is down", d->node[holder[i]].name);
+                return;
             }
         }
         d->shard[s] = (struct dr_table_shard){.holder_count = count, .holder = holder};
     }
-    return table_apply_finish(a, d);
+    table_apply_finish(a, d);
 }
 
 enum dr_code table_apply_layout(struct dr_apply *a)
@@ -58,20 +58,23 @@ enum dr_code table_apply_layout(struct dr_apply *a)
     }
     const uint32_t generation = find_generation(&t->info, to);
     if (generation == UINT32_MAX) {
-        return dr_apply_refuse(a, DR_INPUT, "entry.to: shards of table `%s` cannot have this name",
-                               t->info.name);
+        dr_apply_refuse(a, DR_INPUT, "entry.to: shards of table `%s` cannot have this name",
+                        t->info.name);
+        return DR_OK;
     }
     if (generation == t->info.generation) {
         return DR_OK;
     }
     if (t->info.state != DR_TABLE_CHANGING ||
         find_generation(&t->info, from) != t->info.generation) {
-        return dr_apply_refuse(a, DR_CONFLICT, "table `%s` is not being changed from this layout",
-                               t->info.name);
+        dr_apply_refuse(a, DR_CONFLICT, "table `%s` is not being changed from this layout",
+                        t->info.name);
+        return DR_OK;
     }
     dr_table_draft_begin(&d, a->arena, t, 0);
     d.info.generation = generation;
     d.info.rf = (uint32_t)rf;
     d.info.version++;
-    return replace_shards(a, &d, holders);
+    replace_shards(a, &d, holders);
+    return DR_OK;
 }

@@ -16,7 +16,7 @@ const struct dr_table *table_apply_find_namesake(const struct dr_apply *a,
                                                  const struct table_apply_head *h);
 bool table_apply_is_owner(const struct dr_table_info *info, const struct table_apply_head *h);
 const struct dr_table *table_apply_find_table(struct dr_apply *a, const struct table_apply_head *h);
-enum dr_code table_apply_finish(struct dr_apply *a, struct dr_table_draft *d);
+void table_apply_finish(struct dr_apply *a, struct dr_table_draft *d);
 uint32_t table_apply_find_node(const struct dr_table_info *info, const char *name);
 /* Converts the names of nodes to their numbers. False: refused. */
 bool table_apply_read_holders(struct dr_apply *a, const struct dr_table_info *info,

@@ -228,7 +228,7 @@ static int compare_nodes(const void *a, const void *b)
     return strcmp(((const struct numbered *)a)->node.name, ((const struct numbered *)b)->node.name);
 }
 
-enum dr_code dr_table_draft_sort(struct dr_table_draft *d, const bool *is_gone, struct dr_err *err)
+void dr_table_draft_sort(struct dr_table_draft *d, const bool *is_gone)
 {
     uint32_t count = 0;
     struct numbered *sorted =
@@ -255,7 +255,6 @@ enum dr_code dr_table_draft_sort(struct dr_table_draft *d, const bool *is_gone, 
         }
         s->holder = holder;
     }
-    return DR_OK;
 }
 
 /* The scheme must be in lower case: an entry that was refused once must be refused on every replay.

@@ -53,8 +53,7 @@ void dr_table_draft_begin(struct dr_table_draft *d, struct dr_arena *arena,
                           const struct dr_table *old, uint32_t extra_nodes);
 /* Sorts the nodes by name and renumbers the holders. Removes the nodes marked in `is_gone` (may be
  * NULL), which must hold no shard. */
-DR_MUST enum dr_code dr_table_draft_sort(struct dr_table_draft *d, const bool *is_gone,
-                                         struct dr_err *err);
+void dr_table_draft_sort(struct dr_table_draft *d, const bool *is_gone);
 /* Validates a draft. DR_INPUT, or DR_REFUSED for nodes of another engine. */
 DR_MUST enum dr_code dr_table_draft_check(const struct dr_table_draft *d, struct dr_err *err);
 void dr_table_draft_freeze(const struct dr_table_draft *d, struct dr_table **out);

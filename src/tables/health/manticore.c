@@ -62,6 +62,5 @@ size_t dr_table_watch_clusters(const struct dr_context *context)
             (void)recover(port, false, done, NULL, &ignored);
         }
     }
-    size_t count = json_array_size(done);
-    return count;
+    return json_array_size(done);
 }

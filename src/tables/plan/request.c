@@ -399,7 +399,6 @@ static void read_statement(struct dr_jr *jr, struct dr_request *r, const char *k
         return;
     }
     *out = dr_arena_strdup(r->arena, text);
-    jr->rc = DR_OK;
 }
 
 static enum dr_code parse_exec(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)

@@ -431,7 +431,6 @@ static enum dr_code one_forward(struct stage *t, uint32_t last_stage, bool *go_o
     t->out->steps++;
     t->after_all = NULL;
     remember(t, id, before);
-    rc = DR_OK;
     return take_print(t, &t->after_all, err);
 }
 

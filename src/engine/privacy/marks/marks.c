@@ -111,8 +111,7 @@ static char *sets_text(const json_t *sets, json_t *others)
             dr_json_put(&packed, ERASURE_OTHERS, json_incref(others));
         }
     }
-    char *text = packed == NULL ? NULL : dr_json_text(packed);
-    return text;
+    return packed == NULL ? NULL : dr_json_text(packed);
 }
 
 enum dr_code erasure_marks_store(struct dr_queue *q, const struct erasure_marks *m, bool is_traced,
@@ -191,8 +190,7 @@ static char *hide_places(const json_t *places)
         }
         dr_json_push(&hidden, place);
     }
-    char *text = hidden == NULL ? NULL : dr_json_text(hidden);
-    return text;
+    return hidden == NULL ? NULL : dr_json_text(hidden);
 }
 
 /* The same day of the next month, or the last day of that month. */

@@ -168,8 +168,7 @@ static bool take_from_json(struct erasure_item *item, const char *path, erasure_
     char name[NAME_BYTES];
     const char *rest = split_path(path, name);
     DR_AUTO(json) json_t *value = parse_column(item, name);
-    const bool is_taken = take_path(value, rest, take, arg);
-    return is_taken;
+    return take_path(value, rest, take, arg);
 }
 
 /* PostgreSQL writes an array as {1,2} or {"a b",c}. */
@@ -372,9 +371,8 @@ static bool is_one_person(const struct attempt *a, const json_t *place)
 {
     DR_AUTO(str) struct dr_str name = {0};
     DR_AUTO(str) struct dr_str value = {0};
-    const bool is_so = !erasure_join(place, a->item->fitting, &name, &value) ||
-                       is_member(a, dr_str_text(&name), dr_str_text(&value), value.len);
-    return is_so;
+    return !erasure_join(place, a->item->fitting, &name, &value) ||
+           is_member(a, dr_str_text(&name), dr_str_text(&value), value.len);
 }
 
 static bool take_any(void *arg, const char *value, size_t bytes)

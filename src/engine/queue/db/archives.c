@@ -64,7 +64,7 @@ enum dr_code dr_queue_undo_steps(struct dr_queue *q, const struct dr_op *op, boo
     }
     dr_q_reset(st);
     (void)pthread_mutex_unlock(&q->r_mutex);
-    return rc;
+    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
 }
 
 static void take_key(struct queue_statement *st, void *out)

@@ -235,7 +235,7 @@ enum dr_code dr_q_start(struct dr_queue *q, struct dr_err *err)
 {
     int rc = pthread_create(&q->committer, NULL, committer_main, q);
     if (rc != 0) {
-        return dr_fail_errno(err, rc, "start a thread for", q->db_path);
+        return dr_fail_errno(err, rc, "start the thread that writes it", q->db_path);
     }
     q->has_committer = true;
     return DR_OK;

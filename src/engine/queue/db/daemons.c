@@ -270,7 +270,7 @@ enum dr_code dr_queue_daemons(struct dr_queue *q, json_t **out, struct dr_err *e
         *out = NULL;
         return rc;
     }
-    return DR_OK;
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 static void take_name(struct queue_statement *st, void *arg)

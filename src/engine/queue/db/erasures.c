@@ -178,7 +178,10 @@ enum dr_code dr_queue_erasure_hashes(struct dr_queue *q, int64_t id, struct dr_e
     static const char sql[] = "SELECT hash_key, places_json, hashes_json FROM erasures WHERE id=?";
     *out = (struct dr_erasure_draft){0};
     DR_TRY(dr_q_each(&q->r, take_hashes, out, err, sql, "i", id));
-    return out->places == NULL || out->hashes == NULL ? dr_fail_text(err) : DR_OK;
+    return out->places == NULL || out->hashes == NULL
+               ? dr_fail(err, DR_CORRUPT, "the record of erasure %lld is missing or damaged",
+                         (long long)id)
+               : DR_OK;
 }
 
 struct scan {

@@ -43,7 +43,7 @@ enum dr_code dr_queue_later_ops(struct dr_queue *q, int64_t op_id, dr_wall_ms ig
         DR_TRY(dr_q_each(&q->r, take_op, &r, err, later_operations_sql, "iii", op_id, r.since,
                          ignored_until));
     }
-    return DR_OK;
+    return out->ops == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code dr_queue_has_run(struct dr_queue *q, int64_t op_id, const char *command, bool *has_out,

@@ -205,7 +205,7 @@ enum dr_code dr_queue_deleting_steps(struct dr_queue *q, const char *name, json_
         " a.step_id=s.id AND a.items=s.lease_token AND a.mark=?)";
     *out = json_array();
     DR_TRY(dr_q_each(&q->r, take_step, out, err, sql, "s", name));
-    return DR_OK;
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code dr_queue_is_still_deleting(struct dr_queue *q, const json_t *step, bool *out,

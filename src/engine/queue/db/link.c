@@ -167,27 +167,21 @@ enum dr_code dr_q_link_connect(struct queue_conn *c, struct dr_err *err)
 
 /* ---- sending ---- */
 
-static enum dr_code add_pending(struct queue_link *link, const struct queue_statement *st,
-                                const struct dr_value *value, unsigned count, struct dr_err *err)
+static void add_pending(struct queue_link *link, const struct queue_statement *st,
+                        const struct dr_value *value, unsigned count)
 {
     if (link->arena == NULL) {
         link->arena = dr_arena_create(BLOCK_BYTES);
     }
     struct dr_value *param = dr_arena_alloc(link->arena, (count + 1) * sizeof *param);
     const char *sql = st->source != NULL ? st->text : dr_arena_strdup(link->arena, st->text);
-    bool is_kept = sql != NULL;
-    for (unsigned i = 0; is_kept && i < count; i++) {
+    for (unsigned i = 0; i < count; i++) {
         param[i] = value[i];
         keep_value(link->arena, &param[i], true);
-        is_kept = true;
         link->pending_bytes += param[i].len;
-    }
-    if (!is_kept) {
-        return dr_fail_nomem(err);
     }
     link->pending[link->pending_count++] =
         (struct dr_sqldb_call){.sql = sql, .param = param, .param_count = count};
-    return DR_OK;
 }
 
 static enum dr_code send_pending(struct queue_conn *c, uint64_t *changed, struct dr_err *err)
@@ -235,13 +229,15 @@ static enum dr_code add_statement(struct queue_statement *st, const struct dr_va
     if (is_in_transaction(c)) {
         c->link->has_written = c->link->has_written || is_write(st);
         c->link->is_bulk = c->link->is_bulk || st->source == NULL;
-        return add_pending(c->link, st, value, count, err);
+        add_pending(c->link, st, value, count);
+        return DR_OK;
     }
     if (c == &c->queue->w) { /* a job has ignored the error that ended its transaction */
         return dr_fail(err, DR_UNREACHABLE, "the connection to the shared state was lost");
     }
     DR_TRY(dr_q_link_connect(c, err));
-    return add_pending(c->link, st, value, count, err);
+    add_pending(c->link, st, value, count);
+    return DR_OK;
 }
 
 enum dr_code dr_q_link_run(struct queue_statement *st, const struct dr_value *value, unsigned count,

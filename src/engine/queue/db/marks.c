@@ -247,7 +247,7 @@ enum dr_code dr_queue_marked_buckets(struct dr_queue *q, json_t **out, struct dr
     (void)snprintf(start, sizeof start, DR_FACT_MARKED_FORMAT, q->installation, "");
     *out = json_array();
     DR_TRY(dr_q_each(&q->r, take_url, out, err, sql, "s", start));
-    return DR_OK;
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code dr_queue_newest_in_bucket(struct dr_queue *q, const char *url, int64_t *op_id_out,

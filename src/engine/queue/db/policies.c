@@ -105,11 +105,6 @@ static void take_run(struct queue_statement *st, void *arg)
     r->runs->at[r->runs->count++] = n;
 }
 
-static enum dr_code finish_reading(enum dr_code rc, const struct reading *r, struct dr_err *err)
-{
-    return rc;
-}
-
 static const char policy_by_name[] = SELECT_POLICY "WHERE name=?";
 static const char policy_by_run[] =
     SELECT_POLICY "WHERE lineage=(SELECT lineage FROM policy_runs WHERE id=?)";
@@ -118,8 +113,7 @@ enum dr_code dr_queue_policy_of_run(struct dr_queue *q, int64_t run_id, struct d
                                     struct dr_policy_rows *out, struct dr_err *err)
 {
     struct reading r = {.arena = a, .rows = out};
-    return finish_reading(dr_q_each(&q->r, take_policy, &r, err, policy_by_run, "i", run_id), &r,
-                          err);
+    return dr_q_each(&q->r, take_policy, &r, err, policy_by_run, "i", run_id);
 }
 
 enum dr_code dr_queue_policies(struct dr_queue *q, const char *name, int64_t after,
@@ -127,10 +121,8 @@ enum dr_code dr_queue_policies(struct dr_queue *q, const char *name, int64_t aft
 {
     static const char newer[] = SELECT_POLICY "WHERE version>? ORDER BY name";
     struct reading r = {.arena = a, .rows = out};
-    enum dr_code rc = name != NULL
-                          ? dr_q_each(&q->r, take_policy, &r, err, policy_by_name, "s", name)
-                          : dr_q_each(&q->r, take_policy, &r, err, newer, "i", after);
-    return finish_reading(rc, &r, err);
+    return name != NULL ? dr_q_each(&q->r, take_policy, &r, err, policy_by_name, "s", name)
+                        : dr_q_each(&q->r, take_policy, &r, err, newer, "i", after);
 }
 
 enum dr_code dr_queue_policy_runs(struct dr_queue *q, const struct dr_policy_run_filter *f,
@@ -145,7 +137,7 @@ enum dr_code dr_queue_policy_runs(struct dr_queue *q, const struct dr_policy_run
     enum dr_code rc =
         dr_q_each(&q->r, take_run, &r, err, f->lineage != 0 ? of_one : of_all, "iiii", f->lineage,
                   f->before != 0 ? f->before : INT64_MAX, f->since, f->limit);
-    return finish_reading(rc, &r, err);
+    return rc;
 }
 
 enum dr_code dr_queue_last_policy_runs(struct dr_queue *q, struct dr_arena *a,
@@ -154,7 +146,7 @@ enum dr_code dr_queue_last_policy_runs(struct dr_queue *q, struct dr_arena *a,
     static const char sql[] = SELECT_RUN "WHERE id IN (SELECT (SELECT max(id) FROM policy_runs r"
                                          " WHERE r.lineage=p.lineage) FROM policies p)";
     struct reading r = {.arena = a, .runs = out};
-    return finish_reading(dr_q_each(&q->r, take_run, &r, err, sql, ""), &r, err);
+    return dr_q_each(&q->r, take_run, &r, err, sql, "");
 }
 
 enum dr_code dr_queue_open_policy_runs(struct dr_queue *q, struct dr_arena *a,
@@ -165,7 +157,7 @@ enum dr_code dr_queue_open_policy_runs(struct dr_queue *q, struct dr_arena *a,
                    " policy_runs r JOIN operations o ON o.id=r.op_id WHERE"
                    " r.status IN ('stopped', 'blocked') AND o.ended_at<>r.ended_at) ORDER BY id";
     struct reading r = {.arena = a, .runs = out};
-    return finish_reading(dr_q_each(&q->r, take_run, &r, err, sql, ""), &r, err);
+    return dr_q_each(&q->r, take_run, &r, err, sql, "");
 }
 
 enum dr_code dr_queue_troubled_policy_runs(struct dr_queue *q, dr_wall_ms since, struct dr_arena *a,
@@ -174,7 +166,7 @@ enum dr_code dr_queue_troubled_policy_runs(struct dr_queue *q, dr_wall_ms since,
     static const char sql[] = SELECT_RUN "WHERE (ended_at=0 AND status='waiting') OR"
                                          " (ended_at>=? AND status='failed')";
     struct reading r = {.arena = a, .runs = out};
-    return finish_reading(dr_q_each(&q->r, take_run, &r, err, sql, "i", since), &r, err);
+    return dr_q_each(&q->r, take_run, &r, err, sql, "i", since);
 }
 
 enum dr_code dr_queue_has_policy_run(struct dr_queue *q, int64_t lineage, dr_wall_ms due_at,
@@ -260,7 +252,7 @@ static enum dr_code read_change(struct dr_queue *q, const struct dr_policy_chang
         rc = dr_q_int(&q->w, &is_busy, 0, err, busy, "i", c->policy.lineage);
     }
     c->is_busy = is_busy != 0;
-    return finish_reading(rc, &r, err);
+    return rc;
 }
 
 static enum dr_code write_change(struct dr_queue *q, struct dr_policy_changes *w,

@@ -228,11 +228,9 @@ static enum dr_code compare(const json_t *a, const json_t *b, struct dr_err *err
 static bool is_log_cut(struct dr_qdrant *client, const json_t *view)
 {
     DR_AUTO(json) json_t *note = NULL;
-    const bool is_cut =
-        dr_json_get_integer(view, "commit") > COMPACTED_ENTRIES ||
-        (get(client, "/cluster/metadata/keys/" PROMOTE_CUT_KEY, &note, NULL) == DR_OK &&
-         json_is_true(note));
-    return is_cut;
+    return dr_json_get_integer(view, "commit") > COMPACTED_ENTRIES ||
+           (get(client, "/cluster/metadata/keys/" PROMOTE_CUT_KEY, &note, NULL) == DR_OK &&
+            json_is_true(note));
 }
 
 struct round {

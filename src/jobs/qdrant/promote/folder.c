@@ -268,7 +268,7 @@ enum dr_code promote_folder_replicas(const struct promote_folder *f, json_t **ou
         rc = promote_load(f->path, name, true, &state, err);
         dr_json_push(out, json_pack("O?", json_object_get(state, "peers")));
     }
-    return rc;
+    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
 }
 
 /* ---- checks; their caller names the folder ---- */

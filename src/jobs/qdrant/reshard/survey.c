@@ -179,8 +179,7 @@ static json_t *keyword_of(const char *name)
 {
     DR_AUTO(json) json_t *string = json_string(name);
     DR_AUTO(free) char *text = json_dumps(string, JSON_ENCODE_ANY);
-    json_t *key = json_string(text);
-    return key;
+    return json_string(text);
 }
 
 /* A dedicated key has the type that the tenant has in the sample. If it is not there, the key is a

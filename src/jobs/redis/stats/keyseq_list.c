@@ -114,7 +114,6 @@ void dr_keyseq_read_list(struct dr_jr *r, const char *key, struct dr_keyseq *s, 
         return;
     }
     make_room(s, l, json_array_size(array) + 1);
-    r->rc = DR_OK;
     for (size_t i = 0; r->rc == DR_OK && i < json_array_size(array); i++) {
         char where[WHERE_BYTES];
         (void)snprintf(where, sizeof where, "%.400s.%.64s[%zu]", r->path, key, i);

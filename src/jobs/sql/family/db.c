@@ -116,18 +116,12 @@ const char *family_text(struct family_db *db, const char *fmt, ...)
     va_start(args, fmt);
     DR_AUTO(free) char *text = dr_vasprintf(fmt, args);
     va_end(args);
-    const char *copy = dr_arena_strdup(db->arena, text);
-    return copy;
-}
-
-const char *family_view(struct family_db *db, const struct dr_str *text)
-{
-    return dr_str_text(text);
+    return dr_arena_strdup(db->arena, text);
 }
 
 const char *family_take(struct family_db *db, struct dr_str *text)
 {
-    const char *copy = dr_arena_strdup(db->arena, family_view(db, text));
+    const char *copy = dr_arena_strdup(db->arena, dr_str_text(text));
     dr_str_fini(text);
     return copy;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One connection to MariaDB, MySQL, PostgreSQL or SQLite.
  *
- * The first failure sticks in the connection, be it of a statement, a file or an allocation. Later
+ * The first failure sticks in the connection, be it of a statement, a file or a text. Later
  * statements do nothing and return 0, so a caller checks only before it relies on a result. */
 #pragma once
 
@@ -41,6 +41,7 @@ struct family_db {
     /* SQLite: since when other writers have had no turn, and when the write lock was released */
     dr_mono_ms locked_at, unlocked_at;
     uint64_t data_version; /* when the file was opened */
+    bool has_bad_text;     /* it would stop the real run too, so a rehearsal must not forgive it */
     enum dr_code rc;
     struct dr_err err;
 };
@@ -61,6 +62,7 @@ static inline bool family_have(struct family_db *db, bool is_there)
 {
     if (!is_there && family_ok(db)) {
         db->rc = dr_fail_text(&db->err);
+        db->has_bad_text = true;
     }
     return is_there;
 }
@@ -74,11 +76,10 @@ bool family_is_refusal(const struct family_db *db);
 /* Returns the failure, or DR_OK, and forgets it. `err` may be NULL. */
 enum dr_code family_result(struct family_db *db, struct dr_err *err);
 
-void *family_alloc(struct family_db *db, size_t count, size_t bytes_each); /* zeroed, or NULL */
+void *family_alloc(struct family_db *db, size_t count, size_t bytes_each); /* zeroed */
 /* Texts are never NULL. */
 const char *family_text(struct family_db *db, const char *fmt, ...) DR_PRINTF(2, 3);
-const char *family_take(struct family_db *db, struct dr_str *text);       /* releases `text` */
-const char *family_view(struct family_db *db, const struct dr_str *text); /* borrows it */
+const char *family_take(struct family_db *db, struct dr_str *text); /* releases `text` */
 const char *family_quote(struct family_db *db, const char *name);
 
 void family_bind(struct family_db *db, const struct dr_value *value);

@@ -59,7 +59,7 @@ static void lock_index_entries(struct family_db *db, const struct family_link *l
         family_add_in(db, &l->to, parents, &l->to, buffer);
         family_number(db, "SELECT count(*) FROM %s FORCE INDEX (%s) WHERE %s FOR UPDATE",
                       l->parent->quoted, family_quote(db, index->described->name),
-                      family_view(db, buffer));
+                      dr_str_text(buffer));
     }
 }
 
@@ -78,7 +78,7 @@ const char *family_children_of(struct family_run *r, const struct family_link *l
         family_add_in(&r->db, &l->from, parents, &l->to, buffer);
     }
     dr_str_add(buffer, l->when);
-    return family_view(&r->db, buffer);
+    return dr_str_text(buffer);
 }
 
 static bool is_in_cycle(const struct family_link *l)

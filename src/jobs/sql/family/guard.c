@@ -53,7 +53,6 @@ static void guard_table(const struct family_model *m, const json_t *job,
     }
     if (family_ok(db)) {
         dr_sql_obstacles(t->described, db->arena, &obstacles);
-        db->rc = DR_OK;
     }
     if (family_ok(db)) {
         db->rc = dr_sql_guard(obstacles, t->shown, &intent, &db->err);

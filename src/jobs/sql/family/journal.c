@@ -423,8 +423,7 @@ bool family_journal_has_lost_commits(struct family_run *r)
         void_lost_frames(r);
     }
     DR_AUTO(json) json_t *after = family_state_json(r);
-    bool has_lost = family_state_progress(after) < family_state_progress(before);
-    return has_lost;
+    return family_state_progress(after) < family_state_progress(before);
 }
 
 void family_journal_open(struct family_run *r)

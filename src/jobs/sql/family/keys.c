@@ -32,7 +32,7 @@ static void enter_slice(struct family_model *m, struct family_table *t, uint64_t
         dr_str_clear(&s->seed);
         dr_sql_add_where(&s->seed, text);
         s->loaded = n;
-        t->seed = family_view(db, &s->seed);
+        t->seed = dr_str_text(&s->seed);
     }
 }
 

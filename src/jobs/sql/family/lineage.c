@@ -231,7 +231,7 @@ static bool has_parent(struct family_restorer *x, const struct dr_sql_place *par
                                  &condition);
     }
     is_found = family_number(x->db, "SELECT 1 FROM %s WHERE %s LIMIT 1", parent->table->quoted,
-                             family_view(x->db, &condition)) > 0;
+                             dr_str_text(&condition)) > 0;
     return is_found;
 }
 

@@ -46,7 +46,6 @@ static void decode(struct family_db *db, const json_t *encoded, const struct dr_
     if (family_ok(db)) {
         dr_sql_row_decode(&(struct dr_sql_shape){.column_count = at->count}, bytes.data, bytes.len,
                           db->arena, &row);
-        db->rc = DR_OK;
     }
     if (row.value == NULL) {
         family_fail(db, DR_CORRUPT, "the original values in a frame of the archive cannot be read");

@@ -270,9 +270,9 @@ uint64_t family_counts_get(const struct family_counts *c, uint64_t hash);
 void family_counts_set(struct family_db *db, struct family_counts *c, uint64_t hash,
                        uint64_t number);
 bool family_counts_add(struct family_db *db, struct family_counts *c,
-                       uint64_t hash);                        /* true: it is new */
-void family_counts_clear(struct family_counts *c);            /* releases its memory */
-json_t *family_counts_to_json(const struct family_counts *c); /* NULL if a text is not UTF-8 */
+                       uint64_t hash);             /* true: it is new */
+void family_counts_clear(struct family_counts *c); /* releases its memory */
+json_t *family_counts_to_json(const struct family_counts *c);
 void family_counts_from_json(struct family_db *db, const json_t *list, struct family_counts *c);
 
 /* ---- rows.c ---- */

@@ -260,8 +260,8 @@ static json_t *encode(struct family_run *r, const struct dr_value *value, const 
     }
     dr_str_clear(bytes);
     dr_values_encode(some, count, bytes);
-    return dr_value_to_json(&(struct dr_value){
-        .type = DR_V_BLOB, .data = family_view(&r->db, bytes), .len = bytes->len});
+    return dr_value_to_json(
+        &(struct dr_value){.type = DR_V_BLOB, .data = dr_str_text(bytes), .len = bytes->len});
 }
 
 static void add_group(struct family_run *r, const struct family_table *t, size_t column)

@@ -53,7 +53,7 @@ static const char *orphans_of(struct family_run *r, const struct family_link *l,
     family_add_in(db, &l->from, parents, &l->to, &text);
     dr_str_add(&text, l->when);
     if (family_number(db, "SELECT 1 FROM %s WHERE %s LIMIT 1", l->child->quoted,
-                      family_view(db, &text)) == 0) {
+                      dr_str_text(&text)) == 0) {
         dr_str_fini(&text);
         return NULL;
     }

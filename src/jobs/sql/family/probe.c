@@ -62,5 +62,5 @@ void family_probe(struct family_db *db, const struct family_rows *parents)
             dr_str_addf(&sql, "%s LIMIT %d) s)", l->when, CHILDREN_MAX);
         }
     }
-    family_query(db, take_counts, parents->table, "%s", family_view(db, &sql));
+    family_query(db, take_counts, parents->table, "%s", dr_str_text(&sql));
 }

@@ -183,7 +183,7 @@ static const char *rehearse(struct family_run *r, struct family_table *t, json_t
     }
     const char *why = family_ok(db) ? "the first rows are too large or too many"
                                     : family_text(db, "%s", db->err.msg);
-    if (db->rc != DR_NOMEM) {
+    if (db->rc != DR_NOMEM && !db->has_bad_text) {
         (void)family_result(db, NULL);
     }
     return why;

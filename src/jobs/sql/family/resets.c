@@ -51,7 +51,7 @@ static void add_keyless(const struct undoing *u, const struct dr_sql_row *row, b
 static bool is_only_one(const struct undoing *u, const struct dr_str *condition)
 {
     return family_number(u->db, "SELECT count(*) FROM %s WHERE %s", own_rows(u),
-                         family_view(u->db, condition)) == 1;
+                         dr_str_text(condition)) == 1;
 }
 
 static void locate_keyless(const struct undoing *u, const struct dr_sql_row *row,
@@ -181,14 +181,14 @@ static bool update(const struct undoing *u, struct dr_sql_row *const *row, size_
     const char *rows = locate(u, row, count);
     write_texts(u, row, count, &t);
     if (family_has_assumed_parent(u->restorer, u->section, row[0])) {
-        back = count_where(u, rows, family_view(db, &t.is_unchanged));
+        back = count_where(u, rows, dr_str_text(&t.is_unchanged));
     } else {
         updated = family_change(
             db, u->place.table, DR_SQL_ON_UPDATE,
-            family_text(db, "%s %s SET %s", db->sql->update, own_rows(u), family_view(db, &t.set)),
-            family_text(db, "(%s)%s", rows, family_view(db, &t.is_unchanged)));
+            family_text(db, "%s %s SET %s", db->sql->update, own_rows(u), dr_str_text(&t.set)),
+            family_text(db, "(%s)%s", rows, dr_str_text(&t.is_unchanged)));
     }
-    back += count_where(u, rows, family_view(db, &t.is_back));
+    back += count_where(u, rows, dr_str_text(&t.is_back));
     bool is_done = family_ok(db) && back == count;
     if (!is_done) {
         row[0]->reject = explain(u, updated);
@@ -208,7 +208,7 @@ static bool is_back(const struct undoing *u, struct dr_sql_row *row)
 {
     struct texts t = {0};
     write_texts(u, &row, 1, &t);
-    bool is_equal = count_where(u, locate(u, &row, 1), family_view(u->db, &t.is_back)) == 1;
+    bool is_equal = count_where(u, locate(u, &row, 1), dr_str_text(&t.is_back)) == 1;
     dr_str_fini(&t.set);
     dr_str_fini(&t.is_unchanged);
     dr_str_fini(&t.is_back);

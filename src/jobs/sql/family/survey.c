@@ -199,11 +199,10 @@ static enum dr_code survey_table(struct dr_store *store, json_t *job, struct dr_
     return DR_OK;
 }
 
-static enum dr_code create_survey(struct dr_survey **out, struct dr_err *err)
+static void create_survey(struct dr_survey **out)
 {
     *out = dr_calloc(1, sizeof **out);
     (*out)->arena = dr_arena_create(BLOCK_BYTES);
-    return DR_OK;
 }
 
 void family_survey_keep(struct family_db *db, json_t *extra, struct dr_survey *s)
@@ -303,13 +302,16 @@ enum dr_code dr_sql_family_survey(const struct dr_request *r, struct dr_store *s
     DR_AUTO(json) json_t *job = rc == DR_OK ? dr_sql_purge_first_spec(r) : NULL;
     *out = NULL;
     if (job == NULL) {
-        return rc == DR_OK ? dr_fail_nomem(err) : rc;
+        return rc == DR_OK ? dr_fail_text(err) : rc;
     }
     if (r->is_rehearsed) {
         expect_family(r, job);
     }
-    rc = json_object_get(job, "tenant") != NULL ? create_survey(out, err)
-                                                : survey_table(store, job, out, err);
+    if (json_object_get(job, "tenant") != NULL) {
+        create_survey(out);
+    } else {
+        rc = survey_table(store, job, out, err);
+    }
     if (rc == DR_OK) {
         dr_sqldb_catalog_begin();
         rc = survey_family(r, store, job, *out, err);

@@ -200,8 +200,7 @@ static bool is_certified(struct family_run *r)
                family_result(&r->db, NULL) != DR_OK;
     }
     r->db.rc = dr_certificate_read(r->env->queue, r->lease->op_id, &facts, &r->db.err);
-    bool is_there = dr_json_get_flag(facts, "verified");
-    return is_there;
+    return dr_json_get_flag(facts, "verified");
 }
 
 bool family_verify_batch(struct family_run *r, struct dr_step_report *report)
