@@ -84,7 +84,15 @@ ONLY_IN_SOAK = {
     "e2e test_sql_indexes": "test_sql_walk, test_sql_plan",
     "e2e test_export_readers": "test_export",
     "e2e test_cluster": "test_cluster, test_catalog",
-    "parts left out": "clean root",
+    "parts left out": "test_install",
+    "e2e test_table": "test_table_distribute, test_table_reshard, and the C program test_table",
+    "plain test_shard_ops": "test_table_distribute, test_table_reshard, test_shard_threads",
+    "e2e test_tokenserver": "test_purge, test_purge_trouble",
+    "e2e test_connecting": "test_sqldb, test_sqldb_tls, test_passwords",
+    "e2e test_legal_holds_meaning": "test_legal_holds_sql",
+    "e2e test_rollback_model": "test_rollback_twin",
+    "asan e2e test_subject_django": "test_subject_sql",
+    "tsan test_raft_catalog": "test_raft",
     "e2e test_week": "test_nights",
     "plain test_queue_io": "test_queue_trouble",
 }
@@ -237,8 +245,6 @@ def downloading_tests(mode):
     """Name, whether it needs the plain build, and command. These fetch Debian's packages, so they are not isolated."""
     yield "other libraft", True, ["tests/e2e/other_libraft.sh", "build/test"]
     if mode == "test":
-        yield "clean root", True, ["tests/e2e/clean_root.sh", "B=build/test",
-                                   f"CMAKE_FLAGS={shlex.join(cmake_flags('plain'))}"]
         return
     for release in "bookworm", "trixie":
         yield f"clean root {release}", False, ["env", f"DEBIAN_RELEASE={release}", "tests/e2e/clean_root.sh"]

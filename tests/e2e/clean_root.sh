@@ -2,9 +2,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Install from a git URL in a fresh Debian, as the portable archive, as packages and with `make install`, and run README's
 # first use. DEBIAN_RELEASE names the release: by default this machine's, or bookworm if this is not Debian.
-#
-# clean_root.sh                     builds inside the new system, as a user would (`make soak`)
-# clean_root.sh MAKE_ARGUMENT...    builds outside with these arguments, so that ccache has every object (`make test`)
 set -eu
 project=$(cd "$(dirname "$0")/../.." && pwd)
 . "$project/tests/support/debian_root.sh"
@@ -25,15 +22,9 @@ mount -t proc proc "$root/proc"
 print_first_use >"$root/srv/first-use.sh"
 
 commit_working_tree "$root/srv/drover.git"
-if [ $# = 0 ]; then
-    inside 'apt-get install -qy --no-install-recommends git make
-        git clone -q file:///srv/drover.git /srv/drover
-        GZIP_LEVEL=1 make -C /srv/drover package portable install DESTDIR=/srv/staged'
-else
-    git clone -q "file://$root/srv/drover.git" "$root/srv/drover"
-    GZIP_LEVEL=1 CCACHE_BASEDIR=$root/srv/drover \
-        make -C "$root/srv/drover" package portable install DESTDIR="$root/srv/staged" "$@" >/dev/null
-fi
+inside 'apt-get install -qy --no-install-recommends git make
+    git clone -q file:///srv/drover.git /srv/drover
+    GZIP_LEVEL=1 make -C /srv/drover package portable install DESTDIR=/srv/staged'
 find "$root/srv/drover" \( -name '*.deb' -o -name 'drover-*.tar.gz' \) -exec mv -t "$root/tmp" {} +
 rm -rf "$root/srv/drover"
 
