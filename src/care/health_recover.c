@@ -101,13 +101,12 @@ static enum dr_code heal_op(struct recovery *v, int64_t op_id, struct dr_err *er
     enum dr_code rc = dr_queue_op(v->queue, op_id, op, err);
     if (rc == DR_NOT_FOUND) { /* removed since the check */
         dr_err_clear(err);
-        rc = DR_OK;
-    } else {
-        DR_TRY(rc);
-        if (is_wanted(op)) { /* the wish may have changed since the check */
-            DR_TRY(put_steps_back(v, op, DR_S_FAILED, err));
-            DR_TRY(put_steps_back(v, op, DR_S_UNDO_FAILED, err));
-        }
+        return DR_OK;
+    }
+    DR_TRY(rc);
+    if (is_wanted(op)) { /* the wish may have changed since the check */
+        DR_TRY(put_steps_back(v, op, DR_S_FAILED, err));
+        DR_TRY(put_steps_back(v, op, DR_S_UNDO_FAILED, err));
     }
     return DR_OK;
 }

@@ -27,8 +27,7 @@ DR_MUST enum dr_code dr_report_text(struct dr_queue *q, int64_t op_id, uint32_t 
 DR_MUST enum dr_code dr_report_check(const char *path, struct dr_err *err);
 /* Writes the file atomically. */
 DR_MUST enum dr_code dr_report_write(const char *path, const json_t *report, struct dr_err *err);
-/* The report's JSON as text, in the order of its fields. An allocation failure is recorded in
- * *out. */
+/* The report's JSON as text, in the order of its fields. */
 DR_MUST enum dr_code dr_report_print(const json_t *report, struct dr_str *out, struct dr_err *err);
 /* Formats as "1h 02m 05s", with any number of hours. Returns buf. */
 char *dr_report_hms(uint64_t ms, char *buf, size_t buf_bytes);

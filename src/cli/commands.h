@@ -22,7 +22,7 @@ struct dr_command {
     enum dr_code (*action)(struct dr_cli *c, int *exit_out, struct dr_err *err);
     const struct dr_kind *kind; /* of a short form; else NULL */
     bool logs_warnings; /* programs read its standard error, so it puts warnings in its log */
-    bool owns_briefly;      /* other commands wait for it to give up the data folder */
+    bool owns_briefly;  /* other commands wait for it to give up the data folder */
 };
 
 extern const struct dr_command dr_cli_tokenserver_command;

@@ -164,7 +164,6 @@ enum dr_code dr_cli_legal_list(struct dr_cli *c, int *exit_out, struct dr_err *e
         dr_cli_say(c, "nothing is stored in %s yet",
                    c->state_url != NULL ? "the state" : c->data_dir);
         list = json_array();
-        rc = DR_OK;
     } else {
         DR_TRY(rc);
         DR_TRY(dr_legal_hold_list(c->queue, dr_args_has(c->args, "all"), &list, err));

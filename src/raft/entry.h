@@ -45,7 +45,7 @@ struct dr_apply_named {
     const char *op; /* NULL ends a list */
     dr_apply_op *apply;
 };
-/* Refuses the entry. Returns DR_OK, because nothing is wrong with this peer. */
+/* Refuses the entry. The caller returns DR_OK, because nothing is wrong with this peer. */
 void dr_apply_refuse(struct dr_apply *a, enum dr_code code, const char *fmt, ...) DR_PRINTF(3, 4);
 /* Refuses the entry and returns false if a field was wrong or is unknown. */
 bool dr_apply_fields_end(struct dr_apply *a);

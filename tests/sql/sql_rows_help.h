@@ -149,8 +149,8 @@ static DR_UNUSED enum dr_code keep_row(void *arg, const struct dr_value *v, uint
     struct dr_str bytes = {0};
     dr_values_encode(v, count, &bytes);
     DR_ARRAY_GROW_IN(arena, f->row, f->count, f->room);
-    dr_sql_row_decode(&f->shape, dr_arena_memdup(arena, bytes.data, bytes.len),
-                                        bytes.len, arena, &f->row[f->count++]);
+    dr_sql_row_decode(&f->shape, dr_arena_memdup(arena, bytes.data, bytes.len), bytes.len, arena,
+                      &f->row[f->count++]);
     dr_str_fini(&bytes);
     return DR_OK;
 }

@@ -101,13 +101,12 @@ static enum dr_code each_operation(struct mongodb_store *s, take_move take, void
     bson_t list;
     bson_iter_t it;
     DR_AUTO(bson)
-    bson_t *command =
-        BCON_NEW("currentOp", BCON_INT32(1), "$or", "[", "{", "command.moveChunk", "{", "$exists",
-                 BCON_BOOL(true), "}", "}", "{", "command._shardsvrMoveRange", "{", "$exists",
-                 BCON_BOOL(true), "}", "}", "{", "command.moveRange", "{", "$exists",
-                 BCON_BOOL(true), "}", "}", "{", "command._recvChunkStart", "{", "$exists",
-                 BCON_BOOL(true), "}", "}", "{", "desc", BCON_REGEX("moveChunk|migrat", "i"), "}",
-                 "]");
+    bson_t *command = BCON_NEW(
+        "currentOp", BCON_INT32(1), "$or", "[", "{", "command.moveChunk", "{", "$exists",
+        BCON_BOOL(true), "}", "}", "{", "command._shardsvrMoveRange", "{", "$exists",
+        BCON_BOOL(true), "}", "}", "{", "command.moveRange", "{", "$exists", BCON_BOOL(true), "}",
+        "}", "{", "command._recvChunkStart", "{", "$exists", BCON_BOOL(true), "}", "}", "{", "desc",
+        BCON_REGEX("moveChunk|migrat", "i"), "}", "]");
     enum dr_code rc = mongodb_run(s, "admin", command, false, false, &reply,
                                   "look for moving chunks by currentOp", err);
     bool has_list =

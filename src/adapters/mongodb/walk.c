@@ -320,7 +320,8 @@ static enum dr_code walk_create(struct mongodb_store *s, const struct dr_range *
     DR_TRY(mongodb_node_use(s, range->node, err));
     DR_TRY(mongodb_coll_use(s, range->collection, err));
     if (!s->coll.is_there) {
-        return dr_fail(err, DR_NOT_FOUND, "there is no collection %s", range->collection);
+        (void)dr_fail(err, DR_NOT_FOUND, "there is no collection %s", range->collection);
+        return DR_NOT_FOUND;
     }
     DR_TRY(mongodb_check_kind(s, &s->coll, err));
     struct mongodb_walk *w = dr_calloc(1, sizeof *w);

@@ -30,7 +30,7 @@ static inline const json_t *links_of(const json_t *table)
     return json_object_get(table, "parents");
 }
 
-/* Accepts NULL. A failure is noted in the text that is being written. */
+/* Accepts NULL. */
 static inline void set_mark(json_t *object, const char *key, bool value)
 {
     (void)json_object_set_new(object, key, json_boolean(value));

@@ -7,6 +7,7 @@
  *        ^         |-> waiting -> rejected | superseded, or approved: queued
  *        |         '-> running: the operation is stored on hold, tied to the run, then started
  *        '-- the policy was edited meanwhile */
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -365,6 +366,7 @@ enum dr_code dr_policy_attempt_run(const struct dr_policy_runner_config *c,
     dr_fault_mark("policy.planned");
     enum dr_code rc = write_outcome(c->queue, &o, err);
     if (rc == DR_OK && o.may_start) {
+        assert(p.request != NULL);
         limit_uncounted(&p.request->tuning, &o);
         rc = start(c->queue, &p, &o, &failure, err);
     }

@@ -124,7 +124,7 @@ enum dr_code dr_policy_events(struct dr_queue *q, dr_wall_ms since, json_t **out
                                                  (long long)run->seen_at),
                                     "event", event, "text", text_json(text), "run", shown));
     }
-    return rc;
+    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
 }
 
 /* --- policies --------------------------------------------------------------------------------- */

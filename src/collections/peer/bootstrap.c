@@ -116,6 +116,7 @@ static enum dr_code ask_others(struct dr_cluster *c, struct other_peers *others,
                    "the other peers have a cluster: rejoining it instead of starting a new one",
                    "through=%s rejoining=yes", call->uri);
             c->join_uri = dr_strdup(call->uri);
+            rc = DR_OK; /* the silence of an earlier peer no longer matters */
             break;
         }
         if (dr_peers_judge(call, NULL) != DR_OK) {

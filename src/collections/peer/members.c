@@ -202,7 +202,7 @@ void dr_member_take_in(struct dr_cluster *c, const json_t *body, struct dr_clust
 static bool is_raft_member(struct dr_cluster *c, uint64_t id)
 {
     DR_AUTO(free) struct dr_node_status *s = dr_calloc(1, sizeof *s);
-    bool is_in = false; /* when in doubt, ask the leader */
+    bool is_in = false;
     dr_node_status(c->node, s);
     for (uint32_t i = 0; i < s->member_count; i++) {
         is_in = is_in || s->member[i].id == id;

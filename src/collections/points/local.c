@@ -98,7 +98,7 @@ static enum dr_code scroll_here(struct read_here *h, json_t **out, struct dr_err
         rc = dr_shard_walk(h->file, has_offset ? &from : NULL, take_page_row, &t, err);
     }
     if (rc == DR_OK && t.has_failed) {
-        rc = dr_fail_text(err);
+        rc = dr_fail(err, DR_CORRUPT, "a stored point is damaged");
     }
     if (rc != DR_OK) {
         json_decref(t.points);
@@ -124,7 +124,7 @@ static enum dr_code get_here(struct read_here *h, json_t **out, struct dr_err *e
             rc = dr_shard_get(h->file, &key, take_got_row, &h->got, err);
         }
         if (rc == DR_OK && h->got.has_failed) {
-            rc = dr_fail_text(err);
+            rc = dr_fail(err, DR_CORRUPT, "a stored point is damaged");
         }
         if (rc == DR_OK && h->got.bytes > GET_BYTES_MAX) {
             rc = dr_fail(err, DR_REFUSED,

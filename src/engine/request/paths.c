@@ -41,8 +41,7 @@ static enum dr_code resolve(json_t *object, const char *key, const char *prefix,
     }
     const char *parent = strcmp(directory, "/") == 0 ? "" : directory;
     if (json_object_set_new(object, key, json_sprintf("%s%s/%s", prefix, parent, path)) != 0) {
-        return dr_fail(err, DR_INPUT, "%s: the full path is not valid UTF-8",
-                       key);
+        return dr_fail(err, DR_INPUT, "%s: the full path is not valid UTF-8", key);
     }
     return DR_OK;
 }

@@ -82,19 +82,18 @@ static enum dr_code show_restored_frames(struct dr_step_run *run, struct dr_err 
     const uint64_t frames = dr_archive_frame_count(run->reader);
     struct dr_range range = run->spec.range;
     struct dr_tally ignored;
-    enum dr_code rc = DR_OK;
     range.restore = &comparing;
     for (uint64_t n = 0; n < run->lease->mark.undo_position && n < frames; n++) {
-        rc = dr_step_load_frame(run->reader, frames - 1 - n, run->env->batch, err);
+        const enum dr_code rc =
+            dr_step_load_frame(run->reader, frames - 1 - n, run->env->batch, err);
         if (rc == DR_CORRUPT) { /* counted when it had its turn */
             dr_err_clear(err);
-            rc = DR_OK;
-        } else {
-            DR_TRY(rc);
-            if (run->env->batch->schema == NULL) {
-                DR_TRY(dr_store_restore(run->env->session.store, &range, run->env->batch, &ignored,
-                                        err));
-            }
+            continue;
+        }
+        DR_TRY(rc);
+        if (run->env->batch->schema == NULL) {
+            DR_TRY(
+                dr_store_restore(run->env->session.store, &range, run->env->batch, &ignored, err));
         }
     }
     return DR_OK;

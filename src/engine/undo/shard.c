@@ -7,6 +7,7 @@
 
 #include "base/json_build.h"
 #include "base/url.h"
+#include "base/words.h"
 #include "engine/operation/stored.h"
 #include "sql/db/sqldb.h"
 #include "store/sharded.h"
@@ -141,7 +142,7 @@ enum dr_code dr_undo_find_copies(struct dr_queue *q, int64_t op_id, const char *
         }
         const char *made = fact_of(summary, "new"), *old = fact_of(summary, "old");
         if (found == NULL && op.status != DR_O_DONE && made != NULL && old != NULL &&
-            strcmp(old, collection) == 0) {
+            dr_is_same_text(old, collection)) {
             dr_json_put(out, "successor", json_string(made));
         }
         if (made != NULL && collection != NULL && strcmp(made, collection) == 0) {

@@ -53,8 +53,11 @@ static enum dr_code find_driver(enum dr_dialect dialect, const struct dr_sqldb_d
     static const char *const parts[] = {
         [DR_SQL_MARIADB] = "mariadb", [DR_SQL_POSTGRES] = "postgres", [DR_SQL_SQLITE] = "sqlite"};
     *out = drivers[dialect] != NULL ? drivers[dialect]() : NULL;
-    return *out != NULL ? DR_OK
-                        : dr_fail(err, DR_UNSUPPORTED, "%s", dr_build_advice(parts[dialect]));
+    if (*out == NULL) {
+        (void)dr_fail(err, DR_UNSUPPORTED, "%s", dr_build_advice(parts[dialect]));
+        return DR_UNSUPPORTED;
+    }
+    return DR_OK;
 }
 
 static void disconnect(struct dr_sqldb *db)
@@ -155,12 +158,13 @@ static enum dr_code connect_now(struct dr_sqldb *db, struct dr_err *err)
 static enum dr_code open_as(enum dr_dialect dialect, const char *url, struct dr_sqldb **out,
                             struct dr_err *err)
 {
+    const struct dr_sqldb_driver *driver = NULL;
+    *out = NULL;
+    DR_TRY(find_driver(dialect, &driver, err));
     struct dr_sqldb *db = dr_calloc(1, sizeof *db);
+    db->driver = driver;
     db->url = dr_strdup(url);
-    enum dr_code rc = find_driver(dialect, &db->driver, err);
-    if (rc == DR_OK) {
-        rc = connect_now(db, err);
-    }
+    const enum dr_code rc = connect_now(db, err);
     if (rc != DR_OK) {
         dr_sqldb_close(db);
         db = NULL;

@@ -111,8 +111,7 @@ json_t *dr_outline_column(const char *name, const char *class_name, bool is_null
 enum dr_code dr_outline_add_table(json_t *tables, json_t *table, struct dr_err *err)
 {
     if (json_array_append_new(tables, table) != 0) {
-        return dr_fail(err, DR_INPUT,
-                       "a name in the database is not valid UTF-8");
+        return dr_fail(err, DR_INPUT, "a name in the database is not valid UTF-8");
     }
     return json_array_size(tables) <= DR_OUTLINE_TABLES_MAX
                ? DR_OK

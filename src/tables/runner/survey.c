@@ -7,6 +7,7 @@
 #include "base/backoff.h"
 #include "base/json_build.h"
 
+#include "engine/operation/show.h"
 #include "obs/log.h"
 #include "tables/manticore/copies.h"
 #include "tables/runner/fleet_private.h"
@@ -178,7 +179,7 @@ static enum dr_code look_at(struct prober *p, const char *url, json_t *node, str
     }
     enum dr_code rc = dr_shard_open(url, &s, &current, err);
     if (rc == DR_UNREACHABLE) { /* without the note it is only tried again */
-        (void)json_object_set_new(p->silent, url, json_string(err->msg));
+        (void)json_object_set_new(p->silent, url, dr_show_text_json(err->msg));
     }
     DR_TRY(rc);
     if (fails_over(p, dr_json_get_string(node, "name"))) {
@@ -232,7 +233,7 @@ static enum dr_code probe(struct prober *p, const char *name, const char *url, b
         return dr_fail(err, rc, "node %s: %s", name, why.msg);
     }
     enum dr_code set_rc = dr_json_set(node, "is_alive", json_boolean(rc == DR_OK), err);
-    return set_rc == DR_OK ? dr_json_set(node, "why", json_string(why.msg), err) : set_rc;
+    return set_rc == DR_OK ? dr_json_set(node, "why", dr_show_text_json(why.msg), err) : set_rc;
 }
 
 /* ---- all of them ---- */

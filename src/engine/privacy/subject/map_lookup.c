@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads how a place finds its items, and refuses templates that could reach somebody else's. Any
  * thread. */
+#include <assert.h>
 #include <ctype.h>
 #include <string.h>
 
@@ -219,6 +220,7 @@ static enum dr_code read_term(struct lookup_reader *l, const json_t *node, const
     DR_TRY(add_term(l, node, key, &t));
     if (text == NULL) {
         DR_TRY(read_long_form(l, value, t, &text));
+        assert(text != NULL);
     }
     const bool is_bare = strpbrk(text, "{}") == NULL;
     DR_TRY(is_bare && (t->field != NULL || l->place->kind == DR_SUBJECT_QDRANT)

@@ -354,8 +354,7 @@ enum dr_code dr_mongodb_order_finish(struct dr_mongodb_order *o, const char *nam
     }
     if (rc == DR_OK && o->status_uri != NULL &&
         json_object_set_new(o->job, "status_store", json_string(o->status_uri)) != 0) {
-        rc =
-            dr_fail(err, DR_INPUT, "%s: the status URI is not valid UTF-8", name);
+        rc = dr_fail(err, DR_INPUT, "%s: the status URI is not valid UTF-8", name);
     }
     dr_str_fini(&url);
     return rc;

@@ -173,7 +173,7 @@ DR_MUST enum dr_code dr_memory_walk_after(const struct dr_memory_walk *w,
 const struct dr_value *dr_memory_find_in_row(void *row, const char *field); /* for filters */
 
 void dr_memory_survey(struct dr_memory_store *m, const char *database,
-                                      const struct dr_filter *filter, struct dr_survey *survey);
+                      const struct dr_filter *filter, struct dr_survey *survey);
 
 /* Keep what was published last for a spec; the store is locked. */
 DR_MUST enum dr_code dr_memory_keep_record(struct dr_memory_store *m, const char *spec,
