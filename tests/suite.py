@@ -33,6 +33,8 @@ VARIANTS = {
 MODES = {"quick": ["plain"], "test": ["plain", "asan", "tsan"], "soak": ["plain", "asan", "tsan"],
          "coverage": ["coverage"]}
 
+# `make quick` runs the C programs in these folders, but not those in their subfolders.
+QUICK = "adapters archive base care cli data engine jobs net obs sql store tables".split()
 # Each source file that starts threads, and the C programs or scripts that run them under TSan.
 THREADS = {
     "src/api/grpc_server.c": "test_grpc",
@@ -193,7 +195,8 @@ def programs(mode, variant):
     """The names of the C test programs that run in this variant."""
     if variant == "tsan":
         return {name for name in threaded_tests(mode) if not name.endswith(".sh")}
-    names = {source.stem for source in Path("tests").glob("unit/test_*.c" if mode == "quick" else "*/test_*.c")}
+    names = {source.stem for source in Path("tests").rglob("test_*.c")
+             if mode != "quick" or str(source.parent.relative_to("tests")) in QUICK}
     if mode != "test":
         return names
     return ALSO_PLAIN | ONLY_PLAIN if variant == "plain" else names - ONLY_PLAIN
@@ -280,7 +283,7 @@ def choose_tasks(mode, is_wanted):
         runs = [(variant, name, []) for name in sorted(programs(mode, variant))]
         if (mode, variant) == ("soak", "plain"):
             runs += [("valkey", source.stem, ["tests/support/on_valkey.sh"])
-                     for source in sorted(Path("tests/redis").glob("test_*.c"))]
+                     for source in sorted(Path("tests/adapters/redis").glob("test_*.c"))]
             runs += [("mysql", name, ["tests/support/on_mysql.sh"]) for name in ON_MYSQL]
         runs = [(f"{place} {name}", name, wrapper) for place, name, wrapper in runs if is_wanted(f"{place} {name}")
                 and (mode != "test" or f"{place} {name}" not in ONLY_IN_SOAK)]

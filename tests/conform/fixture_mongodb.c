@@ -6,7 +6,7 @@
 
 #ifdef DROVER_STORE_MONGODB
 
-#include "mongodb/cluster_help.h"
+#include "adapters/mongodb/cluster_help.h"
 
 static int splits; /* made by bump_epoch and not merged again */
 static struct {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The fixtures of MariaDB and PostgreSQL: one real server each, started with the first store that
  * is made and stopped with the program. Their columns have types, so that the mixed keys of the
- * sample become texts; what filters do with types is the subject of tests/sql/. */
+ * sample become texts; tests/sql/servers covers what filters do with types. */
 #include "conform/conform.h"
 
 #if defined DROVER_STORE_MARIADB && defined DROVER_STORE_POSTGRES
@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "sql/sql_help.h"
+#include "sql/servers/sql_help.h"
 
 enum { SERVERS = 2, EPOCHS_MAX = 64 };
 

@@ -25,7 +25,7 @@ static bool applies(enum conform_need need, const struct conform_fixture *f)
     case NEEDS_UNHASH:
         return f->unhash != NULL;
     case NEEDS_MIXED_TYPES:
-        return !f->has_typed_columns; /* tests/sql/test_sql_store.c covers their filters */
+        return !f->has_typed_columns; /* test_sql_store.c covers their filters */
     case NEEDS_DROP:
         return !f->cannot_drop;
     case NEEDS_SCHEMA:

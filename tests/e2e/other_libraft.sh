@@ -38,7 +38,7 @@ loader=$(find "$libraries" -name 'ld-linux*')
 link() { # link NAME: these sources come before their twins in libdrover.a
     # shellcheck disable=SC2046
     cc -Wall -Werror -D_GNU_SOURCE -DDROVER_FAULTS -isystem "$other/usr/include" -Isrc -Itests -I"$build/generated" \
-        -o "$other/$1" "tests/catalog/$1.c" src/raft/*.c "$build/libdrover.a" "$libraries/libraft.so" -lm -lunistring \
+        -o "$other/$1" "tests/raft/$1.c" src/raft/*.c "$build/libdrover.a" "$libraries/libraft.so" -lm -lunistring \
         $(pkg-config --libs cmocka jansson yaml-0.1 libuv libssl libcrypto libxxhash libzstd libsodium sqlite3) \
         -Wl,--as-needed,--allow-shlib-undefined,--disable-new-dtags,-rpath,"$libraries" ${loader:+"-Wl,-I,$loader"}
 }

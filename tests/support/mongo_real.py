@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""The MongoDB of a C test program (tests/mongodb/server_help.h). It runs until standard input ends.
+"""The MongoDB of a C test program (tests/adapters/mongodb/server_help.h). It runs until standard input ends.
 
-  mongo_real.py cluster SHARD SHARD   a sharded cluster, and tests/mongodb/wire_proxy.py in front of it
+  mongo_real.py cluster SHARD SHARD   a sharded cluster, and wire_proxy.py in front of it
   mongo_real.py set NAME              a replica set of one member
   mongo_real.py locked-set NAME       the same with access control; the login is root:root
 
@@ -18,15 +18,12 @@ import tempfile
 import time
 from pathlib import Path
 
+from mongo_bson import from_ejson
+from mongo_client import Client
+from ports import reserve_port
+from wire_proxy import WireProxy
+
 HERE = Path(__file__).resolve().parent
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(HERE.parent / "mongodb"))
-
-from mongo_bson import from_ejson  # noqa: E402
-from mongo_client import Client  # noqa: E402
-from ports import reserve_port  # noqa: E402
-from wire_proxy import WireProxy  # noqa: E402
-
 SERVER_SCRIPT = HERE / "mongo_server.sh"
 START_SECONDS_MAX = 600
 

@@ -3,7 +3,7 @@
  * server, and what happened afterwards. Every test runs on both databases. */
 #pragma once
 
-#include "sql/sql_help.h"
+#include "sql/servers/sql_help.h"
 #include "tokenserver/node_help.h"
 
 #include "base/fault.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Where archives are kept: named objects in one level of folders, such as "op-7/step-41.dra".
- * tests/unit/repository_suite.h holds what every implementation must pass. All calls block. Any
+ * tests/archive/repository_suite.h holds what every implementation must pass. All calls block. Any
  * thread may use a repository; one thread per appender. */
 #pragma once
 

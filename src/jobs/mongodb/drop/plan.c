@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Plans a "mongodb.drop" job. The survey's `extra` says how a filter can be served (see
- * tests/unit/test_mongodb_plan.c for its form). One router reaches all shards, so each command is
+ * tests/jobs/test_mongodb_plan.c for its form). One router reaches all shards, so each command is
  * one step. Pure. */
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Turns a new queue into one of an older version. */
+#pragma once
+
+#include "engine/queue/db/queue_private.h"
+#include "engine/queue_help.h"
+
+/* Drops what the script adds, last first. Each of its statements begins a line. */
+static void undo_script(struct rig *r, const char *line)
+{
+    char kind[16];
+    char name[64];
+    char column[64];
+    char sql[192] = "";
+    if (strchr(line, '\n') != NULL) {
+        undo_script(r, strchr(line, '\n') + 1);
+    }
+    if (sscanf(line, "ALTER TABLE %63s ADD COLUMN %63s", name, column) == 2) {
+        (void)snprintf(sql, sizeof sql, "ALTER TABLE %s DROP COLUMN %s", name, column);
+    } else if (sscanf(line, "CREATE UNIQUE %15s %63[a-z_]", kind, name) == 2 ||
+               sscanf(line, "CREATE %15s %63[a-z_]", kind, name) == 2) {
+        (void)snprintf(sql, sizeof sql, "DROP %s %s", kind, name);
+    }
+    if (sql[0] != '\0') {
+        raw_exec(r, sql);
+    }
+}
+
+/* Closes the queue and gives it the schema of drover 0.2.0. */
+static DR_UNUSED void downgrade_to_4(struct rig *r)
+{
+    dr_queue_close(r->q);
+    r->q = NULL;
+    for (int version = DR_QUEUE_SCHEMA - 1; version >= 4; version--) {
+        undo_script(r, dr_q_migration(version));
+    }
+    raw_exec(r, "PRAGMA user_version=4");
+}
