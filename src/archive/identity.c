@@ -11,8 +11,8 @@
 
 enum { SEEDS_MAX = 3, SEED_TRIALS_MAX = 64 };
 
-char *archive_identity_text(const struct dr_archive_place *place, const struct dr_cipher_key *key,
-                            const char *context)
+char *archive_identity_text(const struct dr_archive_location *place,
+                            const struct dr_cipher_key *key, const char *context)
 {
     const char *plain = context == NULL ? "{}" : context;
     const char *quote = key->is_set ? "\"" : "";
@@ -83,7 +83,7 @@ static enum dr_code check_context(const struct archive_segment *s, const json_t 
 
 /* An operation without a uid is older than its installation's id, which is made anew if queue.db
  * comes back from a backup of that time. Its number and context stand in for both. */
-bool archive_is_of_operation(const struct dr_archive_place *place, const json_t *identity)
+bool archive_is_of_operation(const struct dr_archive_location *place, const json_t *identity)
 {
     return dr_json_has_text(identity, "uid", place->op_uid) &&
            (place->op_uid[0] != '\0'
@@ -91,7 +91,7 @@ bool archive_is_of_operation(const struct dr_archive_place *place, const json_t 
                 : dr_json_get_integer(identity, "operation") == archive_written_op(place));
 }
 
-static bool is_own(const struct dr_archive_place *place, const json_t *header)
+static bool is_own(const struct dr_archive_location *place, const json_t *header)
 {
     return archive_is_of_operation(place, header) &&
            dr_json_get_integer(header, "step") == archive_written_step(place);

@@ -45,7 +45,8 @@ static void add_mac(const struct dr_cipher_key *key, json_t **manifest)
     dr_json_put(manifest, "mac", text == NULL ? NULL : dr_data_key_sign(key, text));
 }
 
-static json_t *object_json(const struct dr_archive_place *place, const struct dr_archive_object *o)
+static json_t *object_json(const struct dr_archive_location *place,
+                           const struct dr_archive_object *o)
 {
     const json_int_t number = o->id - place->step_shift;
     return json_pack("{s:o, s:I, s:I, s:I, s:o, s:o}", "name",
@@ -55,7 +56,7 @@ static json_t *object_json(const struct dr_archive_place *place, const struct dr
                      o->has_checksum ? hex_json(o->checksum) : json_null());
 }
 
-enum dr_code dr_manifest_save(const struct dr_archive_place *place, const struct dr_manifest *m,
+enum dr_code dr_manifest_save(const struct dr_archive_location *place, const struct dr_manifest *m,
                               struct dr_err *err)
 {
     char name[DR_REPOSITORY_NAME_BYTES];
@@ -124,7 +125,7 @@ static enum dr_code check_checksum(json_t *manifest, struct dr_err *err)
 
 /* Without the data key the manifest is taken on trust, so that archives can still be listed and
  * removed. Whatever reads rows needs that key, and so checks it. */
-static enum dr_code check_mac(const struct dr_archive_place *place, json_t *manifest,
+static enum dr_code check_mac(const struct dr_archive_location *place, json_t *manifest,
                               struct dr_err *err)
 {
     struct dr_cipher_key key = {0};
@@ -152,7 +153,7 @@ static uint64_t get_count(const json_t *object, const char *key)
     return count > 0 ? (uint64_t)count : 0;
 }
 
-static void take_objects(const struct dr_archive_place *place, struct dr_manifest *m)
+static void take_objects(const struct dr_archive_location *place, struct dr_manifest *m)
 {
     const json_t *list = json_object_get(m->facts, "objects");
     for (size_t i = 0; i < json_array_size(list); i++) {
@@ -171,7 +172,7 @@ static void take_objects(const struct dr_archive_place *place, struct dr_manifes
     (void)json_object_del(m->facts, "objects");
 }
 
-enum dr_code dr_manifest_load(const struct dr_archive_place *place, struct dr_manifest *out,
+enum dr_code dr_manifest_load(const struct dr_archive_location *place, struct dr_manifest *out,
                               struct dr_err *err)
 {
     char name[DR_REPOSITORY_NAME_BYTES];

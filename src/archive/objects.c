@@ -36,14 +36,14 @@ const struct dr_archive_object *dr_archive_objects_find(const struct dr_archive_
     return list->count == 0 ? NULL : bsearch(&key, list->at, list->count, sizeof key, compare_ids);
 }
 
-int64_t dr_archive_step_named(const struct dr_archive_place *place, const char *name)
+int64_t dr_archive_step_named(const struct dr_archive_location *place, const char *name)
 {
     return archive_shift_step(place, archive_step_of(name));
 }
 
 struct listing {
     struct dr_archive_objects *list;
-    const struct dr_archive_place *place; /* NULL: folders are listed */
+    const struct dr_archive_location *place; /* NULL: folders are listed */
 };
 
 static enum dr_code take_entry(void *arg, const struct dr_repository_entry *entry,
@@ -74,7 +74,7 @@ enum dr_code dr_archive_list_folders(const struct dr_repository *repository,
     return list_sorted(repository, "", (struct listing){out, NULL}, err);
 }
 
-enum dr_code dr_archive_list_segments(const struct dr_archive_place *place,
+enum dr_code dr_archive_list_segments(const struct dr_archive_location *place,
                                       struct dr_archive_objects *out, struct dr_err *err)
 {
     char folder[DR_REPOSITORY_NAME_BYTES];
@@ -82,7 +82,7 @@ enum dr_code dr_archive_list_segments(const struct dr_archive_place *place,
                        (struct listing){out, place}, err);
 }
 
-char *dr_archive_folder_path(const struct dr_archive_place *place, char *text, size_t bytes)
+char *dr_archive_folder_path(const struct dr_archive_location *place, char *text, size_t bytes)
 {
     char folder[DR_REPOSITORY_NAME_BYTES];
     folder[strlen(archive_folder_name(place->op_id, folder)) - 1] = '\0';
@@ -113,7 +113,7 @@ static enum dr_code read_seal(struct archive_segment *s, struct dr_archive_objec
     return rc;
 }
 
-enum dr_code dr_archive_describe(const struct dr_archive_place *place,
+enum dr_code dr_archive_describe(const struct dr_archive_location *place,
                                  struct dr_archive_object *object, struct dr_err *err)
 {
     struct archive_segment s;

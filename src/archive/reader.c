@@ -16,7 +16,7 @@ struct dr_archive_reader {
     size_t section_bytes;
 };
 
-static enum dr_code open_reader(const struct dr_archive_place *place,
+static enum dr_code open_reader(const struct dr_archive_location *place,
                                 const struct dr_archive_known *known, bool needs_key,
                                 struct dr_archive_reader **out, struct dr_err *err)
 {
@@ -35,7 +35,7 @@ static enum dr_code open_reader(const struct dr_archive_place *place,
     return DR_OK;
 }
 
-enum dr_code dr_archive_read_open(const struct dr_archive_place *place,
+enum dr_code dr_archive_read_open(const struct dr_archive_location *place,
                                   const struct dr_archive_known *known,
                                   struct dr_archive_reader **out, struct dr_err *err)
 {
@@ -306,7 +306,7 @@ static enum dr_code read_portion(struct dr_archive_reader *r, struct dr_archive_
     return DR_OK;
 }
 
-enum dr_code dr_archive_verify_part(const struct dr_archive_place *place,
+enum dr_code dr_archive_verify_part(const struct dr_archive_location *place,
                                     const struct dr_archive_known *known,
                                     struct dr_archive_portion *portion,
                                     struct dr_archive_summary *summary_out, struct dr_err *err)
@@ -327,7 +327,7 @@ enum dr_code dr_archive_verify_part(const struct dr_archive_place *place,
     return rc;
 }
 
-enum dr_code dr_archive_verify(const struct dr_archive_place *place,
+enum dr_code dr_archive_verify(const struct dr_archive_location *place,
                                const struct dr_archive_known *known,
                                struct dr_archive_summary *summary_out, struct dr_err *err)
 {

@@ -6,7 +6,7 @@
 
 #include "archive/manifest.h"
 
-enum dr_code dr_archive_check_owner(const struct dr_archive_place *place, struct dr_err *err)
+enum dr_code dr_archive_check_owner(const struct dr_archive_location *place, struct dr_err *err)
 {
     struct archive_segment s;
     archive_segment_init(&s, place, &(struct dr_archive_known){0});
@@ -21,7 +21,7 @@ enum dr_code dr_archive_check_owner(const struct dr_archive_place *place, struct
     return rc;
 }
 
-enum dr_code dr_archive_discard(const struct dr_archive_place *place, struct dr_err *err)
+enum dr_code dr_archive_discard(const struct dr_archive_location *place, struct dr_err *err)
 {
     char name[DR_REPOSITORY_NAME_BYTES];
     DR_TRY(dr_archive_check_owner(place, err));
@@ -30,7 +30,7 @@ enum dr_code dr_archive_discard(const struct dr_archive_place *place, struct dr_
 }
 
 struct removal {
-    struct dr_archive_place place;
+    struct dr_archive_location place;
     char manifest[DR_REPOSITORY_NAME_BYTES];
     bool is_own_folder; /* no manifest says otherwise */
     uint64_t bytes;     /* of segments */
@@ -70,7 +70,7 @@ static enum dr_code check_manifest(struct removal *r, struct dr_err *err)
 }
 
 /* The manifest goes last, so that a folder that is half removed still says whose it is. */
-enum dr_code dr_archive_remove(const struct dr_archive_place *place, uint64_t *bytes_out,
+enum dr_code dr_archive_remove(const struct dr_archive_location *place, uint64_t *bytes_out,
                                struct dr_err *err)
 {
     char folder[DR_REPOSITORY_NAME_BYTES];

@@ -8,14 +8,14 @@
 
 enum { NAME_BYTES = 2 * DR_ARCHIVE_ID_BYTES + 64, LABEL_BYTES = NAME_BYTES + ARCHIVE_BOUND_BYTES };
 
-static char *name_part(const struct dr_archive_place *place, const char *part, char *text)
+static char *name_part(const struct dr_archive_location *place, const char *part, char *text)
 {
     (void)snprintf(text, NAME_BYTES, "%s of %s/%s/%" PRId64 "/%" PRId64, part, place->installation,
                    place->op_uid, archive_written_op(place), archive_written_step(place));
     return text;
 }
 
-static size_t make_label(const struct dr_archive_place *place, const char *part,
+static size_t make_label(const struct dr_archive_location *place, const char *part,
                          const uint8_t *header, char label[LABEL_BYTES])
 {
     const size_t bytes = strlen(name_part(place, part, label));
@@ -40,7 +40,7 @@ bool archive_is_locked(const struct archive_segment *s)
 
 /* ---- the context ---- */
 
-char *archive_seal_context(const struct dr_archive_place *place, const struct dr_cipher_key *key,
+char *archive_seal_context(const struct dr_archive_location *place, const struct dr_cipher_key *key,
                            const char *context)
 {
     char label[NAME_BYTES];
@@ -57,14 +57,14 @@ enum dr_code archive_open_context(struct archive_segment *s, const char *sealed,
 
 /* ---- records ---- */
 
-static void seal_part(const struct dr_archive_place *place, const struct dr_cipher_key *key,
+static void seal_part(const struct dr_archive_location *place, const struct dr_cipher_key *key,
                       const char *part, const uint8_t *header, uint8_t *message, size_t bytes)
 {
     char label[LABEL_BYTES];
     dr_cipher_seal(key, label, make_label(place, part, header, label), message, bytes);
 }
 
-void archive_seal_record(const struct dr_archive_place *place, const struct dr_cipher_key *key,
+void archive_seal_record(const struct dr_archive_location *place, const struct dr_cipher_key *key,
                          struct archive_record *record, uint8_t *whole)
 {
     const size_t section_bytes = (size_t)record->section_bytes;

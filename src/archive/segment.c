@@ -29,17 +29,17 @@ enum dr_code archive_reserve(struct archive_buffer *b, size_t bytes, struct dr_e
     return b->data == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
-int64_t archive_written_op(const struct dr_archive_place *place)
+int64_t archive_written_op(const struct dr_archive_location *place)
 {
     return place->written_op_id != 0 ? place->written_op_id : place->op_id;
 }
 
-int64_t archive_written_step(const struct dr_archive_place *place)
+int64_t archive_written_step(const struct dr_archive_location *place)
 {
     return place->step_id - place->step_shift;
 }
 
-int64_t archive_shift_step(const struct dr_archive_place *place, int64_t number)
+int64_t archive_shift_step(const struct dr_archive_location *place, int64_t number)
 {
     int64_t id = 0;
     return number <= 0 || __builtin_add_overflow(number, place->step_shift, &id) || id < 0 ? 0 : id;
@@ -51,7 +51,7 @@ char *archive_folder_name(int64_t op_id, char name[DR_REPOSITORY_NAME_BYTES])
     return name;
 }
 
-char *archive_segment_name(const struct dr_archive_place *place,
+char *archive_segment_name(const struct dr_archive_location *place,
                            char name[DR_REPOSITORY_NAME_BYTES])
 {
     (void)snprintf(name, DR_REPOSITORY_NAME_BYTES, "op-%" PRId64 "/step-%" PRId64 ".dra",
@@ -86,14 +86,14 @@ int64_t archive_op_of(const char *name)
     return parse_name(name, "op-", "/");
 }
 
-char *dr_archive_path(const struct dr_archive_place *place, char *text, size_t bytes)
+char *dr_archive_path(const struct dr_archive_location *place, char *text, size_t bytes)
 {
     char name[DR_REPOSITORY_NAME_BYTES];
     return place->repository.ops->locate(&place->repository, archive_segment_name(place, name),
                                          text, bytes);
 }
 
-void archive_segment_init(struct archive_segment *s, const struct dr_archive_place *place,
+void archive_segment_init(struct archive_segment *s, const struct dr_archive_location *place,
                           const struct dr_archive_known *known)
 {
     char owner[DR_ARCHIVE_ID_BYTES + 24];

@@ -96,7 +96,7 @@ static void add_detail(struct look *l, enum topic topic, json_t *detail)
     }
 }
 
-static json_t *describe_folder(const struct dr_archive_place *place)
+static json_t *describe_folder(const struct dr_archive_location *place)
 {
     char path[DR_REPOSITORY_PATH_BYTES];
     return json_pack("{s:I, s:o?}", "operation", (json_int_t)place->op_id, "path",
@@ -182,7 +182,8 @@ static bool is_still_kept(const struct look *l, int64_t op_id)
     return rc == DR_OK ? !op.is_archive_expired : rc != DR_NOT_FOUND;
 }
 
-static void add_harm(struct look *l, const struct dr_archive_place *place, const struct harm *harm)
+static void add_harm(struct look *l, const struct dr_archive_location *place,
+                     const struct harm *harm)
 {
     json_t *detail = describe_folder(place);
     json_t *error = json_string(harm->error.msg);
@@ -192,7 +193,8 @@ static void add_harm(struct look *l, const struct dr_archive_place *place, const
     add_detail(l, DAMAGED, detail);
 }
 
-static void tell_harm(struct look *l, const struct dr_archive_place *place, const struct harm *harm)
+static void tell_harm(struct look *l, const struct dr_archive_location *place,
+                      const struct harm *harm)
 {
     char key[WHEN_BYTES];
     if (harm->error.code == DR_OK || !is_still_kept(l, place->op_id)) {
@@ -225,7 +227,7 @@ static enum dr_code check_contents(struct look *l, const struct dr_op *op,
 
 static bool has_own_segment(const struct dr_inventory *v)
 {
-    struct dr_archive_place place = v->place;
+    struct dr_archive_location place = v->place;
     for (size_t i = 0; i < v->expected.count; i++) {
         place.step_id = v->expected.at[i].id;
         if (dr_archive_objects_find(&v->found, place.step_id) != NULL &&
@@ -243,7 +245,7 @@ static bool may_expire(const struct look *l, const struct dr_op *op)
 }
 
 static void tell_overdue(struct look *l, const struct dr_op *op,
-                         const struct dr_archive_place *place)
+                         const struct dr_archive_location *place)
 {
     char when[WHEN_BYTES];
     json_t *detail = describe_folder(place);
@@ -377,7 +379,7 @@ static enum dr_code look_in_bucket(struct look *l, const struct dr_op *op, struc
         (void)recall_damage(l, op->id, true);
     }
     if (why != NULL && json_object_get(l->told_urls, url) == NULL) {
-        const struct dr_archive_place place = dr_custody_place(l->queue, op);
+        const struct dr_archive_location place = dr_custody_place(l->queue, op);
         json_t *detail = describe_folder(&place);
         dr_json_put(&detail, "error", json_incref(why));
         dr_json_put(&l->told_urls, url, json_true());
@@ -393,7 +395,7 @@ static enum dr_code look_at_op(void *arg, const struct dr_op *op, struct dr_err 
     struct look *l = arg;
     const struct dr_archive_object *folder = dr_archive_objects_find(&l->folders, op->id);
     if (dr_custody_is_left_in_bucket(op, l->now - grace_ms)) {
-        const struct dr_archive_place place = dr_custody_place(l->queue, op);
+        const struct dr_archive_location place = dr_custody_place(l->queue, op);
         add_detail(l, OVERDUE, describe_folder(&place));
     }
     if (folder != NULL) {
@@ -413,7 +415,7 @@ static enum dr_code expect_key(void *has_key, const struct dr_repository_entry *
 }
 
 /* A plan is being stored, or was not. Its key has sealed nothing. */
-static bool holds_only_key(const struct dr_archive_place *place)
+static bool holds_only_key(const struct dr_archive_location *place)
 {
     char folder[DR_REPOSITORY_NAME_BYTES];
     bool has_key = false;
@@ -426,8 +428,8 @@ static bool holds_only_key(const struct dr_archive_place *place)
 static void tell_orphan(struct look *l, int64_t op_id)
 {
     static const char *const shown[] = {"kind", "target", "store", "created_at", "expires_at"};
-    const struct dr_archive_place place = {.repository = dr_custody_repository(l->queue),
-                                           .op_id = op_id};
+    const struct dr_archive_location place = {.repository = dr_custody_repository(l->queue),
+                                              .op_id = op_id};
     struct dr_manifest manifest;
     if (holds_only_key(&place)) {
         return;
@@ -443,7 +445,8 @@ static void tell_orphan(struct look *l, int64_t op_id)
     add_detail(l, ORPHANED, detail);
 }
 
-static enum dr_code tell_lost(void *look, const struct dr_archive_place *place, struct dr_err *err)
+static enum dr_code tell_lost(void *look, const struct dr_archive_location *place,
+                              struct dr_err *err)
 {
     add_detail(look, ORPHANED, describe_folder(place));
     return DR_OK;

@@ -103,7 +103,7 @@ static int set_account(json_t *j, const struct dr_account *a)
 static const char *archive_of(const struct dr_queue *q, const struct dr_op *op,
                               const struct dr_account *a, char *path, size_t path_bytes)
 {
-    const struct dr_archive_place place = dr_custody_place(q, op);
+    const struct dr_archive_location place = dr_custody_place(q, op);
     (void)dr_archive_folder_path(&place, path, path_bytes);
     bool is_kept = !op->is_irreversible && !op->is_archive_expired && a->total.archive_bytes > 0;
     return is_kept ? path : NULL;

@@ -120,7 +120,7 @@ static enum dr_code check_op(struct segments *s, const struct dr_op *op, struct 
 }
 
 /* `until` is a text or NULL. */
-static json_t *archive_json(const struct dr_archive_place *place, const char *target,
+static json_t *archive_json(const struct dr_archive_location *place, const char *target,
                             const char *status, const char *until, const struct segments *s)
 {
     char path[DR_REPOSITORY_PATH_BYTES];
@@ -136,7 +136,7 @@ static json_t *archive_json(const struct dr_archive_place *place, const char *ta
 static json_t *op_json(const struct dr_op *op, const struct segments *s)
 {
     char when[WHEN_BYTES];
-    const struct dr_archive_place place = dr_custody_place(s->c->queue, op);
+    const struct dr_archive_location place = dr_custody_place(s->c->queue, op);
     return archive_json(
         &place, op->target, dr_op_status_name(op->status),
         op->archive_until == 0 ? NULL : dr_wall_text(op->archive_until, when, sizeof when), s);
@@ -253,7 +253,7 @@ static const char *get_fact(const struct dr_inventory *v, const char *key, const
 }
 
 /* An archive in the bucket that the queue, if there is one, does not know. */
-static enum dr_code list_stranger(struct segments *all, const struct dr_archive_place *place,
+static enum dr_code list_stranger(struct segments *all, const struct dr_archive_location *place,
                                   struct dr_err *err)
 {
     struct segments s = {

@@ -377,7 +377,7 @@ static enum dr_code put_companions(struct job *job, bool is_check, struct dr_err
 static enum dr_code name_operation(struct job *job, struct dr_err *err)
 {
     struct dr_manifest manifest;
-    const struct dr_archive_place *place = dr_rows_place(job->archive.rows);
+    const struct dr_archive_location *place = dr_rows_place(job->archive.rows);
     enum dr_code rc = dr_manifest_load(place, &manifest, err);
     const char *created = dr_json_get_text(manifest.facts, "created_at");
     const bool has_day = created != NULL && strspn(created, "0123456789-") == DAY_BYTES - 1;

@@ -30,7 +30,7 @@ static const char context[] = "{\"store\":\"sqlite:/a/x.db\",\"collection\":\"ac
 
 static char folder[64];
 static char segment[160];
-static struct dr_archive_place place;
+static struct dr_archive_location place;
 
 static inline void remove_tree(void)
 {
@@ -48,11 +48,11 @@ static inline int make_folder(void **state)
     if (mkdtemp(folder) == NULL) {
         return -1;
     }
-    place = (struct dr_archive_place){.repository = dr_repository_folder(folder),
-                                      .installation = "1234",
-                                      .op_uid = "abcd",
-                                      .op_id = OP,
-                                      .step_id = STEP};
+    place = (struct dr_archive_location){.repository = dr_repository_folder(folder),
+                                         .installation = "1234",
+                                         .op_uid = "abcd",
+                                         .op_id = OP,
+                                         .step_id = STEP};
     (void)dr_archive_path(&place, segment, sizeof segment);
     return 0;
 }

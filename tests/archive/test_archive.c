@@ -526,7 +526,7 @@ static void removing_leaves_what_belongs_to_another_operation(void **state)
     struct dr_manifest m;
     write_segment(OP, "ef", 1);
     save_manifest(&(struct dr_archive_object){.id = 1});
-    const struct dr_archive_place other = place;
+    const struct dr_archive_location other = place;
     write_segment(OP, "abcd", 2);
     assert_int_equal(dr_archive_remove(&place, NULL, NULL), DR_OK);
     assert_int_equal(count_segments(), 1);

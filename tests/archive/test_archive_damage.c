@@ -264,8 +264,8 @@ static void a_segment_of_another_owner_is_left_alone(void **state)
     (void)state;
     struct image image;
     make_image(&image);
-    const struct dr_archive_place own = place;
-    struct dr_archive_place other[] = {own, own, own, own};
+    const struct dr_archive_location own = place;
+    struct dr_archive_location other[] = {own, own, own, own};
     other[0].installation[0]++;
     other[1].op_uid[0]++;
     other[2].op_uid[0] = '\0';

@@ -58,10 +58,10 @@ static void test_late_pieces_and_claims_hide_nothing(void **state)
     expect_map(piece, COUNT(piece), "1:0-10 1:10-20 3:20-30 =30");
 }
 
-static struct dr_archive_place new_place(void)
+static struct dr_archive_location new_place(void)
 {
     static int number;
-    struct dr_archive_place place = {.op_id = 1, .step_id = 1};
+    struct dr_archive_location place = {.op_id = 1, .step_id = 1};
     (void)snprintf(place.installation, sizeof place.installation, "%032d", 1);
     (void)snprintf(place.op_uid, sizeof place.op_uid, "%032d", ++number);
     place.repository = dr_remote_repository("s3://drover/a b", &place);
@@ -157,7 +157,7 @@ static uint32_t fill_value(uint64_t n, uint8_t value[VALUE_BYTES])
 static void test_overlapping_uploads_are_read_in_both_directions(void **state)
 {
     static uint8_t value[VALUE_BYTES];
-    const struct dr_archive_place place = new_place();
+    const struct dr_archive_location place = new_place();
     const struct dr_archive_known none = {0};
     struct dr_archive_writer *w = NULL;
     struct dr_archive_reader *r = NULL;

@@ -60,7 +60,7 @@ static struct dr_op put_archived(struct rig *r)
     const int64_t op_id = put(r);
     OK(r, dr_queue_lease(r->q, &r->rules, &l, 1, &count, &r->err));
     OK(r, dr_custody_begin(r->q, &l, &r->err));
-    const struct dr_archive_place place = dr_custody_step_place(r->q, &l);
+    const struct dr_archive_location place = dr_custody_step_place(r->q, &l);
     OK(r, dr_archive_open(&place, &(struct dr_archive_known){0}, DR_ARCHIVE_REFUSE_DAMAGE, &w,
                           &r->err));
     OK(r, dr_archive_put(w, NULL, &item, 1, &r->err));
@@ -141,7 +141,7 @@ static void files_go_only_after_the_queue_has_forbidden_the_rollback(void **stat
         uint64_t bytes = 0;
         assert_true(n < FAILURES_MAX);
         struct dr_op op = put_archived(r);
-        const struct dr_archive_place place = dr_custody_place(r->q, &op);
+        const struct dr_archive_location place = dr_custody_place(r->q, &op);
         (void)dr_fault_io_at(n);
         rc = dr_custody_expire(r->q, &op, "ann", &bytes, &r->err);
         rc = dr_fault_io_at(0) >= n ? DR_IO : rc;

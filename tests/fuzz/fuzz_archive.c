@@ -40,7 +40,7 @@ static void check(size_t bytes)
 {
     static const struct dr_repository_ops ops = {
         .get = get_range, .stat = stat_image, .locate = locate};
-    const struct dr_archive_place place = {.repository.ops = &ops, .op_id = 1, .step_id = 1};
+    const struct dr_archive_location place = {.repository.ops = &ops, .op_id = 1, .step_id = 1};
     const struct dr_archive_known known = {.frames = bytes % 3,
                                            .bytes = bytes % 3 * bytes,
                                            .context = "{\"store\":\"a://b/c\",\"node\":\"d\"}"};

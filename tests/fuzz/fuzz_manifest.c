@@ -57,7 +57,7 @@ static bool put_with_checksum(const struct fuzz_input *in)
     return is_object;
 }
 
-static void check_again(const struct dr_archive_place *place, const struct dr_manifest *m)
+static void check_again(const struct dr_archive_location *place, const struct dr_manifest *m)
 {
     struct dr_manifest again;
     struct dr_err err = {0};
@@ -78,11 +78,11 @@ FUZZ_HARNESS(manifest, 3000)
 {
     static const struct dr_repository_ops ops = {
         .put = put, .get = get, .stat = measure, .locate = locate};
-    const struct dr_archive_place place = {.repository.ops = &ops,
-                                           .installation = "here",
-                                           .op_uid = "u1",
-                                           .op_id = 7,
-                                           .step_shift = (int64_t)(fuzz_hash(in) % 2) * 100};
+    const struct dr_archive_location place = {.repository.ops = &ops,
+                                              .installation = "here",
+                                              .op_uid = "u1",
+                                              .op_id = 7,
+                                              .step_shift = (int64_t)(fuzz_hash(in) % 2) * 100};
     struct dr_manifest m;
     struct dr_err err = {0};
     (void)put(NULL, "", in->data, in->bytes, NULL);

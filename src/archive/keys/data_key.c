@@ -56,7 +56,7 @@ bool dr_data_key_has_signed(const struct dr_cipher_key *key, const char *text, c
 
 /* ---- the object ---- */
 
-static enum dr_code refuse_object(const struct dr_archive_place *place, const char *state,
+static enum dr_code refuse_object(const struct dr_archive_location *place, const char *state,
                                   struct dr_err *err)
 {
     char name[DR_REPOSITORY_NAME_BYTES];
@@ -70,7 +70,7 @@ static enum dr_code refuse_object(const struct dr_archive_place *place, const ch
 }
 
 /* *out is NULL if the object is not JSON. */
-static enum dr_code fetch(const struct dr_archive_place *place, json_t **out, struct dr_err *err)
+static enum dr_code fetch(const struct dr_archive_location *place, json_t **out, struct dr_err *err)
 {
     char name[DR_REPOSITORY_NAME_BYTES];
     const struct dr_repository *r = &place->repository;
@@ -84,7 +84,7 @@ static enum dr_code fetch(const struct dr_archive_place *place, json_t **out, st
 }
 
 /* Its entries: {"key": ID, "sealed": BASE64}, or the only one {"open": BASE64}. */
-static enum dr_code fetch_entries(const struct dr_archive_place *place, json_t **out,
+static enum dr_code fetch_entries(const struct dr_archive_location *place, json_t **out,
                                   struct dr_err *err)
 {
     DR_AUTO(json) json_t *object = NULL;
@@ -103,7 +103,7 @@ static enum dr_code fetch_entries(const struct dr_archive_place *place, json_t *
 }
 
 /* Takes the reference to `entries`, which is NULL if a text is not UTF-8. */
-static enum dr_code store_entries(const struct dr_archive_place *place, json_t *entries,
+static enum dr_code store_entries(const struct dr_archive_location *place, json_t *entries,
                                   struct dr_err *err)
 {
     char name[DR_REPOSITORY_NAME_BYTES];
@@ -152,7 +152,7 @@ static json_t *open_entries_json(const struct dr_cipher_key *key)
                      sodium_bin2base64(text, sizeof text, key->bytes, sizeof key->bytes, BASE64));
 }
 
-enum dr_code dr_data_key_store(const struct dr_archive_place *place,
+enum dr_code dr_data_key_store(const struct dr_archive_location *place,
                                const struct dr_cipher_key *key, struct dr_err *err)
 {
     const struct dr_key_settings settings = dr_keyring_settings();
@@ -198,7 +198,7 @@ static bool open_entry(const json_t *entry, const char *uid, struct dr_cipher_ke
 }
 
 /* `why` is the failure to read the key file, if any. */
-static enum dr_code refuse_locked(const struct dr_archive_place *place, const json_t *entries,
+static enum dr_code refuse_locked(const struct dr_archive_location *place, const json_t *entries,
                                   const struct dr_err *why, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str ids = {0};
@@ -219,7 +219,7 @@ static enum dr_code refuse_locked(const struct dr_archive_place *place, const js
     return DR_REFUSED;
 }
 
-static enum dr_code open_entries(const struct dr_archive_place *place, const json_t *entries,
+static enum dr_code open_entries(const struct dr_archive_location *place, const json_t *entries,
                                  struct dr_cipher_key *out, struct dr_err *err)
 {
     struct dr_public_keys own;
@@ -242,7 +242,7 @@ static enum dr_code open_entries(const struct dr_archive_place *place, const jso
                     : refuse_locked(place, entries, &why, err);
 }
 
-enum dr_code dr_data_key_load(const struct dr_archive_place *place, struct dr_cipher_key *out,
+enum dr_code dr_data_key_load(const struct dr_archive_location *place, struct dr_cipher_key *out,
                               struct dr_err *err)
 {
     DR_AUTO(json) json_t *entries = NULL;
@@ -258,7 +258,7 @@ enum dr_code dr_data_key_load(const struct dr_archive_place *place, struct dr_ci
 
 /* ---- recipients ---- */
 
-enum dr_code dr_data_key_recipients(const struct dr_archive_place *place, json_t **out,
+enum dr_code dr_data_key_recipients(const struct dr_archive_location *place, json_t **out,
                                     struct dr_err *err)
 {
     DR_AUTO(json) json_t *entries = NULL;
@@ -271,7 +271,7 @@ enum dr_code dr_data_key_recipients(const struct dr_archive_place *place, json_t
     return rc;
 }
 
-enum dr_code dr_data_key_reseal(const struct dr_archive_place *place,
+enum dr_code dr_data_key_reseal(const struct dr_archive_location *place,
                                 const struct dr_public_keys *added, const json_t *removed,
                                 bool *is_changed_out, struct dr_err *err)
 {
@@ -306,7 +306,7 @@ enum dr_code dr_data_key_reseal(const struct dr_archive_place *place,
     return rc;
 }
 
-enum dr_code dr_data_key_destroy(const struct dr_archive_place *place, struct dr_err *err)
+enum dr_code dr_data_key_destroy(const struct dr_archive_location *place, struct dr_err *err)
 {
     char name[DR_REPOSITORY_NAME_BYTES];
     const struct dr_repository *r = &place->repository;

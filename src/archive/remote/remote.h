@@ -18,10 +18,10 @@ DR_MUST enum dr_code dr_remote_check(const char *url, struct dr_err *err);
 
 /* The repository for the operation that the place names; it answers for every "op-N/". Sends
  * nothing. The process keeps one client for each URL. */
-struct dr_repository dr_remote_repository(const char *url, const struct dr_archive_place *place);
+struct dr_repository dr_remote_repository(const char *url, const struct dr_archive_location *place);
 /* Visits the operations' folders, until a visit fails. `url` may also name the folder of one
  * installation or operation. Only the place's repository, installation and op_uid are set. */
-typedef enum dr_code (*dr_remote_visit)(void *arg, const struct dr_archive_place *place,
+typedef enum dr_code (*dr_remote_visit)(void *arg, const struct dr_archive_location *place,
                                         struct dr_err *err);
 DR_MUST enum dr_code dr_remote_each_folder(const char *url, dr_remote_visit visit, void *arg,
                                            struct dr_err *err);

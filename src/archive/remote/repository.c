@@ -264,7 +264,7 @@ enum dr_code dr_remote_remove_older(const struct dr_repository *r, const char *n
     return call(r, name, &(struct call){.verb = REMOVE_OLDER}, err);
 }
 
-struct dr_repository dr_remote_repository(const char *url, const struct dr_archive_place *place)
+struct dr_repository dr_remote_repository(const char *url, const struct dr_archive_location *place)
 {
     struct remote_bucket *bucket = remote_bucket_of(url);
     struct dr_repository r = {.ops = &ops, .location = remote_bucket_url(bucket), .state = bucket};

@@ -94,7 +94,7 @@ struct walk {
     const char *root;
     dr_remote_visit visit;
     void *arg;
-    struct dr_archive_place place;
+    struct dr_archive_location place;
     size_t found;
 };
 

@@ -7,7 +7,7 @@
 enum { DR_ARCHIVE_ID_BYTES = 33 };
 
 /* Whose segment it is, and where. May be copied, for example to name a sibling step. */
-struct dr_archive_place {
+struct dr_archive_location {
     struct dr_repository repository;
     char installation[DR_ARCHIVE_ID_BYTES];
     char op_uid[DR_ARCHIVE_ID_BYTES]; /* "" for an operation that version 0.2 or before stored */

@@ -290,7 +290,7 @@ static enum dr_code finish(struct dr_rows *r, enum dr_code rc, struct dr_rows **
     return DR_OK;
 }
 
-static enum dr_code open_archive(const struct dr_archive_place *place,
+static enum dr_code open_archive(const struct dr_archive_location *place,
                                  const struct dr_archive_objects *known, bool is_for_undo,
                                  struct dr_rows **out, struct dr_err *err)
 {
@@ -301,14 +301,14 @@ static enum dr_code open_archive(const struct dr_archive_place *place,
     return finish(r, survey_archive(r, known, err), out, err);
 }
 
-enum dr_code dr_rows_open(const struct dr_archive_place *place,
+enum dr_code dr_rows_open(const struct dr_archive_location *place,
                           const struct dr_archive_objects *known, struct dr_rows **out,
                           struct dr_err *err)
 {
     return open_archive(place, known, false, out, err);
 }
 
-enum dr_code dr_rows_open_for_undo(const struct dr_archive_place *place,
+enum dr_code dr_rows_open_for_undo(const struct dr_archive_location *place,
                                    const struct dr_archive_object *known, struct dr_rows **out,
                                    struct dr_err *err)
 {
@@ -371,7 +371,7 @@ void dr_rows_sift(struct dr_rows *r, struct dr_rows_sieve sieve)
     r->sieve = sieve;
 }
 
-const struct dr_archive_place *dr_rows_place(const struct dr_rows *r)
+const struct dr_archive_location *dr_rows_place(const struct dr_rows *r)
 {
     return r->given_schema == NULL ? &r->place : NULL;
 }

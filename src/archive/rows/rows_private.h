@@ -274,7 +274,7 @@ struct rows_doubts {                /* zeroed it is empty */
 };
 
 struct dr_rows {
-    struct dr_archive_place place;
+    struct dr_archive_location place;
     struct dr_manifest manifest;
     bool is_done; /* the operation has run to its end */
     bool is_for_undo;

@@ -30,7 +30,7 @@ static const char *get_id(const json_t *identity, const char *key)
 }
 
 /* False if the manifest or file header does not name an operation. */
-static bool take_identity(struct dr_archive_place *place, const json_t *identity)
+static bool take_identity(struct dr_archive_location *place, const json_t *identity)
 {
     const char *installation = get_id(identity, "installation");
     const char *uid = get_id(identity, "uid");
@@ -45,7 +45,7 @@ static bool take_identity(struct dr_archive_place *place, const json_t *identity
     return true;
 }
 
-static enum dr_code read_header(struct dr_archive_place place, int64_t step_id, json_t **out)
+static enum dr_code read_header(struct dr_archive_location place, int64_t step_id, json_t **out)
 {
     struct archive_segment s;
     place.step_id = step_id;
@@ -59,7 +59,7 @@ static enum dr_code read_header(struct dr_archive_place place, int64_t step_id, 
 }
 
 /* A folder that cannot be read counts as an archive, so that its reader reports the error. */
-static enum dr_code identify(struct dr_archive_place *place, bool *is_archive_out)
+static enum dr_code identify(struct dr_archive_location *place, bool *is_archive_out)
 {
     struct dr_manifest manifest;
     struct dr_archive_objects segments = {0};
@@ -80,7 +80,7 @@ static enum dr_code identify(struct dr_archive_place *place, bool *is_archive_ou
     return rc == DR_NOMEM ? rc : DR_OK;
 }
 
-enum dr_code dr_bare_identify_remote(struct dr_archive_place *place, bool *is_archive_out,
+enum dr_code dr_bare_identify_remote(struct dr_archive_location *place, bool *is_archive_out,
                                      struct dr_err *err)
 {
     struct dr_manifest manifest;
@@ -107,10 +107,11 @@ struct gathering {
     const json_t *known;
 };
 
-static enum dr_code add_remote(void *arg, const struct dr_archive_place *found, struct dr_err *err)
+static enum dr_code add_remote(void *arg, const struct dr_archive_location *found,
+                               struct dr_err *err)
 {
     struct gathering *g = arg;
-    struct dr_archive_place place = *found;
+    struct dr_archive_location place = *found;
     bool is_archive = false;
     if (json_object_get(g->known, place.op_uid) != NULL) {
         return DR_OK;
@@ -126,8 +127,8 @@ static enum dr_code add_remote(void *arg, const struct dr_archive_place *found, 
 
 static int compare_places(const void *a, const void *b)
 {
-    const struct dr_archive_place *x = a;
-    const struct dr_archive_place *y = b;
+    const struct dr_archive_location *x = a;
+    const struct dr_archive_location *y = b;
     return x->op_id != y->op_id ? (x->op_id > y->op_id) - (x->op_id < y->op_id)
                                 : strcmp(x->repository.folder, y->repository.folder);
 }
@@ -155,7 +156,7 @@ static enum dr_code add_folder(struct dr_bare_archives *list, const char *path, 
                                struct dr_err *err)
 {
     bool is_archive = false;
-    struct dr_archive_place place = {.repository = dr_repository_single(path), .op_id = op_id};
+    struct dr_archive_location place = {.repository = dr_repository_single(path), .op_id = op_id};
     if (path == NULL || identify(&place, &is_archive) != DR_OK) {
         return dr_fail_nomem(err);
     }

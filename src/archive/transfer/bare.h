@@ -7,7 +7,7 @@
 struct dr_bare_archives { /* zeroed it is empty */
     /* By operation. The identity is that of the manifest, or else of the segments' headers. The
      * number is the one in the folder's name, or else in the files, or else 0. */
-    struct dr_archive_place *at;
+    struct dr_archive_location *at;
     size_t count;
     struct dr_arena *arena; /* owns the places and what their repositories point to */
 };
@@ -19,6 +19,6 @@ DR_MUST enum dr_code dr_bare_archives_find(const char *path, struct dr_bare_arch
 DR_MUST enum dr_code dr_bare_archives_find_others(const char *url, const json_t *known,
                                                   struct dr_bare_archives *out, struct dr_err *err);
 /* Completes a place from dr_remote_each_folder. */
-DR_MUST enum dr_code dr_bare_identify_remote(struct dr_archive_place *place, bool *is_archive_out,
-                                             struct dr_err *err);
+DR_MUST enum dr_code dr_bare_identify_remote(struct dr_archive_location *place,
+                                             bool *is_archive_out, struct dr_err *err);
 void dr_bare_archives_fini(struct dr_bare_archives *list);

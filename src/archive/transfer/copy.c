@@ -83,7 +83,7 @@ static enum dr_code check_space(const struct dr_repository *r,
     return DR_OK;
 }
 
-static enum dr_code copy_segment(const struct dr_archive_place *from,
+static enum dr_code copy_segment(const struct dr_archive_location *from,
                                  const struct dr_repository *to, struct dr_err *err)
 {
     char name[DR_REPOSITORY_NAME_BYTES];
@@ -97,12 +97,12 @@ static enum dr_code copy_segment(const struct dr_archive_place *from,
 }
 
 /* The manifest is copied first, so it is never newer than the segments. */
-enum dr_code dr_archive_copy(const struct dr_archive_place *from, const struct dr_repository *to,
+enum dr_code dr_archive_copy(const struct dr_archive_location *from, const struct dr_repository *to,
                              uint64_t spare_bytes, struct dr_err *err)
 {
     char name[DR_REPOSITORY_NAME_BYTES];
     struct dr_archive_objects segments = {0};
-    struct dr_archive_place place = *from;
+    struct dr_archive_location place = *from;
     enum dr_code rc = dr_archive_copy_drop(to, err);
     if (rc == DR_OK) {
         rc = copy_object(&from->repository, archive_manifest_name(from->op_id, name), to, err);
@@ -125,7 +125,7 @@ enum dr_code dr_archive_copy(const struct dr_archive_place *from, const struct d
 }
 
 /* A missing object is fine. */
-static enum dr_code put_whole(const struct dr_archive_place *from, const char *file,
+static enum dr_code put_whole(const struct dr_archive_location *from, const char *file,
                               const struct dr_repository *to, struct dr_err *err)
 {
     char name[DR_REPOSITORY_NAME_BYTES];
@@ -147,11 +147,11 @@ static enum dr_code put_whole(const struct dr_archive_place *from, const char *f
     return to->ops->put(to, name, data, got, err);
 }
 
-enum dr_code dr_archive_upload(const struct dr_archive_place *from, const struct dr_repository *to,
-                               struct dr_err *err)
+enum dr_code dr_archive_upload(const struct dr_archive_location *from,
+                               const struct dr_repository *to, struct dr_err *err)
 {
     struct dr_archive_objects segments = {0};
-    struct dr_archive_place place = *from;
+    struct dr_archive_location place = *from;
     enum dr_code rc = put_whole(from, "key", to, err);
     if (rc == DR_OK) {
         rc = dr_archive_list_segments(from, &segments, err);
@@ -164,11 +164,11 @@ enum dr_code dr_archive_upload(const struct dr_archive_place *from, const struct
     return rc == DR_OK ? put_whole(from, "manifest.json", to, err) : rc;
 }
 
-struct dr_archive_place dr_archive_copy_place(const struct dr_archive_place *from,
-                                              const struct dr_repository *to,
-                                              char path[DR_REPOSITORY_PATH_BYTES])
+struct dr_archive_location dr_archive_copy_place(const struct dr_archive_location *from,
+                                                 const struct dr_repository *to,
+                                                 char path[DR_REPOSITORY_PATH_BYTES])
 {
-    struct dr_archive_place place = *from;
+    struct dr_archive_location place = *from;
     place.repository =
         dr_repository_single(to->ops->locate(to, STAGE, path, DR_REPOSITORY_PATH_BYTES));
     return place;

@@ -18,7 +18,7 @@ struct dr_archive_writer {
     const struct dr_repository_ops *ops;
     struct dr_appender *appender;
     char path[DR_REPOSITORY_PATH_BYTES];
-    struct dr_archive_place place;
+    struct dr_archive_location place;
     struct dr_cipher_key key;
     uint64_t owner;
     uint64_t length; /* up to the end of the last whole record */
@@ -106,7 +106,7 @@ static enum dr_code open_segment(struct dr_archive_writer *w, struct archive_seg
     return adopt(w, s, context, err);
 }
 
-enum dr_code dr_archive_open(const struct dr_archive_place *place,
+enum dr_code dr_archive_open(const struct dr_archive_location *place,
                              const struct dr_archive_known *known, enum dr_archive_damage damage,
                              struct dr_archive_writer **out, struct dr_err *err)
 {

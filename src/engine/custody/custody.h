@@ -11,9 +11,10 @@ enum { DR_CUSTODY_FREE_BYTES_MIN = 16 * 1024 * 1024 }; /* with less, all work wa
 
 struct dr_repository dr_custody_repository(const struct dr_queue *q); /* of the data folder */
 /* Where an operation's archive is; set step_id to name a segment. Valid while the queue is open. */
-struct dr_archive_place dr_custody_place(const struct dr_queue *q, const struct dr_op *op);
+struct dr_archive_location dr_custody_place(const struct dr_queue *q, const struct dr_op *op);
 /* The same for a lease, with its step. */
-struct dr_archive_place dr_custody_step_place(const struct dr_queue *q, const struct dr_lease *l);
+struct dr_archive_location dr_custody_step_place(const struct dr_queue *q,
+                                                 const struct dr_lease *l);
 
 /* Copies an archive from the data folder into the bucket at `url`, and records that as its place.
  * The files stay. Nobody may be writing them. May be repeated. */

@@ -58,7 +58,7 @@ static bool was_done(const struct dr_inventory *v)
 
 static bool is_own(const struct dr_inventory *v, int64_t step_id)
 {
-    struct dr_archive_place place = v->place;
+    struct dr_archive_location place = v->place;
     place.step_id = step_id;
     return dr_archive_check_owner(&place, NULL) != DR_CONFLICT;
 }
@@ -116,8 +116,8 @@ enum dr_code dr_inventory_take(struct dr_queue *q, const struct dr_op *op, struc
     return rc == DR_OK ? take_steps(q, op, out, err) : rc;
 }
 
-enum dr_code dr_inventory_take_bare(const struct dr_archive_place *place, struct dr_inventory *out,
-                                    struct dr_err *err)
+enum dr_code dr_inventory_take_bare(const struct dr_archive_location *place,
+                                    struct dr_inventory *out, struct dr_err *err)
 {
     *out = (struct dr_inventory){.place = *place};
     const struct dr_archive_objects *listed = &out->manifest.objects;
@@ -144,7 +144,7 @@ enum dr_code dr_inventory_check(const struct dr_inventory *v,
 {
     char path[DR_REPOSITORY_PATH_BYTES];
     const struct dr_archive_known known = {.frames = expected->frames, .bytes = expected->bytes};
-    struct dr_archive_place place = v->place;
+    struct dr_archive_location place = v->place;
     place.step_id = expected->id;
     DR_TRY(dr_archive_verify_part(&place, &known, portion, summary_out, err));
     if (expected->has_checksum && summary_out->known_checksum != expected->checksum) {

@@ -7,7 +7,7 @@
 #include "engine/custody/custody.h"
 
 struct dr_inventory {
-    struct dr_archive_place place;
+    struct dr_archive_location place;
     struct dr_archive_objects found;    /* the segments in the folder, with their sizes */
     struct dr_archive_objects expected; /* of the operation's steps: what each must have */
     struct dr_manifest manifest;        /* empty unless it is whole and the operation's own */
@@ -19,7 +19,7 @@ struct dr_inventory {
 DR_MUST enum dr_code dr_inventory_take(struct dr_queue *q, const struct dr_op *op,
                                        struct dr_inventory *out, struct dr_err *err);
 /* The same without a queue: what the manifest lists is expected, and whatever else is found. */
-DR_MUST enum dr_code dr_inventory_take_bare(const struct dr_archive_place *place,
+DR_MUST enum dr_code dr_inventory_take_bare(const struct dr_archive_location *place,
                                             struct dr_inventory *out, struct dr_err *err);
 void dr_inventory_fini(struct dr_inventory *v);
 

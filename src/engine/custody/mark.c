@@ -80,7 +80,7 @@ static enum dr_code visit_folder(struct dr_queue *q, enum writing writing, struc
 static enum dr_code find_manifest(struct dr_queue *q, const struct dr_op *op, struct dr_err *err)
 {
     struct dr_manifest manifest = {0};
-    const struct dr_archive_place place = dr_custody_place(q, op);
+    const struct dr_archive_location place = dr_custody_place(q, op);
     const enum dr_code rc = dr_manifest_load(&place, &manifest, err);
     dr_manifest_fini(&manifest);
     return rc == DR_CORRUPT ? DR_OK : rc;

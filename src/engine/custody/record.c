@@ -186,7 +186,7 @@ static enum dr_code gather_facts(struct dr_queue *q, const struct dr_op *op, jso
 /* Only segments that have grown are looked at, so a loss is never recorded as the new truth. */
 static enum dr_code describe_segments(struct dr_inventory *v, struct dr_err *err)
 {
-    struct dr_archive_place place = v->place;
+    struct dr_archive_location place = v->place;
     if (dr_remote_is_repository(&place.repository) && v->expected.count > SEALS_IN_BUCKET_MAX) {
         return DR_OK;
     }

@@ -9,7 +9,7 @@
 enum dr_code dr_custody_upload(struct dr_queue *q, const struct dr_op *op, const char *url,
                                struct dr_err *err)
 {
-    const struct dr_archive_place from = dr_custody_place(q, op);
+    const struct dr_archive_location from = dr_custody_place(q, op);
     if (dr_remote_is_repository(&from.repository) || op->is_archive_expired) {
         return DR_OK;
     }
@@ -20,7 +20,7 @@ enum dr_code dr_custody_upload(struct dr_queue *q, const struct dr_op *op, const
 
 enum dr_code custody_leave_bucket(struct dr_queue *q, const struct dr_op *op, struct dr_err *err)
 {
-    struct dr_archive_place local = dr_custody_place(q, op);
+    struct dr_archive_location local = dr_custody_place(q, op);
     if (!dr_remote_is_repository(&local.repository)) {
         return DR_OK;
     }

@@ -72,7 +72,7 @@ static enum dr_code guard_expiry(struct dr_queue *q, const struct dr_op *op, voi
 static enum dr_code destroy_key(struct dr_queue *q, const struct dr_op *op, void *arg,
                                 struct dr_err *err)
 {
-    const struct dr_archive_place place = dr_custody_place(q, op);
+    const struct dr_archive_location place = dr_custody_place(q, op);
     const enum dr_code rc = dr_data_key_destroy(&place, err);
     dr_fault_mark("erasure.key_destroyed");
     return rc;

@@ -38,7 +38,7 @@ bool dr_custody_is_left_in_bucket(const struct dr_op *op, dr_wall_ms ended_befor
 static enum dr_code remove_own_steps(const struct dr_inventory *v, uint64_t *bytes_out,
                                      struct dr_err *err)
 {
-    struct dr_archive_place place = v->place;
+    struct dr_archive_location place = v->place;
     for (size_t i = 0; i < v->expected.count; i++) {
         place.step_id = v->expected.at[i].id;
         const struct dr_archive_object *found = dr_archive_objects_find(&v->found, place.step_id);
@@ -146,7 +146,7 @@ static bool has_spent_key(const struct sweep *s, const struct dr_op *op)
 
 static enum dr_code remove_spent_key(struct sweep *s, const struct dr_op *op, struct dr_err *err)
 {
-    const struct dr_archive_place place = dr_custody_place(s->queue, op);
+    const struct dr_archive_location place = dr_custody_place(s->queue, op);
     struct dr_err failure = {0};
     enum dr_code rc = dr_custody_check_removal(s->queue, op, &failure);
     if (rc == DR_OK) {

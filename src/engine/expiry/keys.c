@@ -28,7 +28,7 @@ static bool may_have_key(const struct dr_op *op)
 static enum dr_code count_op(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     struct visit *v = arg;
-    const struct dr_archive_place place = dr_custody_place(v->queue, op);
+    const struct dr_archive_location place = dr_custody_place(v->queue, op);
     DR_AUTO(json) json_t *ids = NULL;
     const enum dr_code rc = may_have_key(op) ? dr_data_key_recipients(&place, &ids, err) : DR_OK;
     for (size_t i = 0; i < json_array_size(ids); i++) {
@@ -82,7 +82,7 @@ static enum dr_code remove_old_key(struct dr_queue *q, int64_t op_id, struct dr_
     if (rc != DR_OK || !has_key_in_bucket(&op) || dr_custody_is_left_in_bucket(&op, INT64_MAX)) {
         return rc == DR_NOT_FOUND ? DR_OK : rc; /* expiry removes all versions */
     }
-    const struct dr_archive_place place = dr_custody_place(q, &op);
+    const struct dr_archive_location place = dr_custody_place(q, &op);
     rc = dr_data_key_load(&place, &key, err);
     dr_cipher_key_wipe(&key);
     return rc == DR_OK || rc == DR_REFUSED
@@ -142,7 +142,7 @@ static enum dr_code list_op(void *ids, const struct dr_op *op, struct dr_err *er
 }
 
 /* The archive may have expired meanwhile, and its key must not come back. */
-static enum dr_code confirm_change(const struct visit *v, const struct dr_archive_place *place,
+static enum dr_code confirm_change(const struct visit *v, const struct dr_archive_location *place,
                                    struct dr_err *err)
 {
     struct dr_op now;
@@ -159,7 +159,7 @@ static enum dr_code reseal_op(void *arg, const struct dr_op *op, struct dr_err *
 {
     const struct visit *v = arg;
     struct dr_resealing *r = v->resealing;
-    const struct dr_archive_place place = dr_custody_place(v->queue, op);
+    const struct dr_archive_location place = dr_custody_place(v->queue, op);
     struct dr_err failure = {0};
     bool is_changed = false;
     if (!may_have_key(op)) {

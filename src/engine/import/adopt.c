@@ -43,7 +43,8 @@ static enum dr_code adopt_folder(struct adoption *a, const char *path, struct dr
     return rc;
 }
 
-static enum dr_code adopt_place(void *arg, const struct dr_archive_place *place, struct dr_err *err)
+static enum dr_code adopt_place(void *arg, const struct dr_archive_location *place,
+                                struct dr_err *err)
 {
     char path[DR_REPOSITORY_PATH_BYTES];
     const enum dr_code rc =
@@ -63,7 +64,7 @@ struct search {
 
 /* An operation is stored before its manifest is written, and an import asks the queue again after
  * it has read that. */
-static enum dr_code visit_folder(void *arg, const struct dr_archive_place *place,
+static enum dr_code visit_folder(void *arg, const struct dr_archive_location *place,
                                  struct dr_err *err)
 {
     const struct search *s = arg;
@@ -96,10 +97,11 @@ struct losses {
     uint64_t count;
 };
 
-static enum dr_code tell_loss(void *arg, const struct dr_archive_place *found, struct dr_err *err)
+static enum dr_code tell_loss(void *arg, const struct dr_archive_location *found,
+                              struct dr_err *err)
 {
     struct losses *l = arg;
-    struct dr_archive_place place = *found;
+    struct dr_archive_location place = *found;
     bool is_archive = true;
     DR_TRY(l->count < OPENED_MAX ? dr_bare_identify_remote(&place, &is_archive, err) : DR_OK);
     if (!is_archive) {

@@ -39,7 +39,7 @@ struct import {
 };
 
 struct candidate {
-    const struct dr_archive_place *source;
+    const struct dr_archive_location *source;
     char path[DR_REPOSITORY_PATH_BYTES];
     char copy_path[DR_REPOSITORY_PATH_BYTES];
     struct custody_past past;
@@ -48,7 +48,7 @@ struct candidate {
 };
 
 /* Reads the archive at another place than its source: the copy, or its twin in the data folder. */
-static enum dr_code survey_at(struct candidate *c, const struct dr_archive_place *place,
+static enum dr_code survey_at(struct candidate *c, const struct dr_archive_location *place,
                               struct dr_err *err)
 {
     custody_past_fini(&c->past);
@@ -72,7 +72,7 @@ static enum dr_code copy_in(const struct import *x, struct candidate *c, struct 
         return survey_at(c, c->source, err);
     }
     enum dr_code rc = dr_archive_copy(c->source, &x->repository, DR_CUSTODY_FREE_BYTES_MIN, err);
-    const struct dr_archive_place copy =
+    const struct dr_archive_location copy =
         dr_archive_copy_place(c->source, &x->repository, c->copy_path);
     return rc == DR_OK ? survey_at(c, &copy, err) : rc;
 }
@@ -87,7 +87,7 @@ static const char *full_path(const struct candidate *c, char path[PATH_MAX])
 static bool look_at_folder(const struct import *x, int64_t op_id, struct stat *out)
 {
     char path[DR_REPOSITORY_PATH_BYTES];
-    const struct dr_archive_place place = {.repository = x->repository, .op_id = op_id};
+    const struct dr_archive_location place = {.repository = x->repository, .op_id = op_id};
     return lstat(dr_archive_folder_path(&place, path, sizeof path), out) == 0;
 }
 
@@ -101,12 +101,13 @@ static bool is_own_folder(const struct import *x, const struct candidate *c, int
 
 /* Whether every segment of the source is at `other` too, and no shorter. Both use the numbers in
  * the files. */
-static enum dr_code compare_sizes(const struct candidate *c, const struct dr_archive_place *other,
-                                  bool *is_covered_out, struct dr_err *err)
+static enum dr_code compare_sizes(const struct candidate *c,
+                                  const struct dr_archive_location *other, bool *is_covered_out,
+                                  struct dr_err *err)
 {
     struct dr_archive_objects theirs = {0};
     struct dr_archive_objects ours = {0};
-    struct dr_archive_place segment = *c->source;
+    struct dr_archive_location segment = *c->source;
     enum dr_code rc = dr_archive_list_segments(c->source, &theirs, err);
     if (rc == DR_OK) {
         rc = dr_archive_list_segments(other, &ours, err);
@@ -148,7 +149,7 @@ static enum dr_code follow_bucket(const struct import *x, struct candidate *c,
     char what[DR_REASON_BYTES];
     struct dr_manifest manifest = {0};
     const char *url = c->source->repository.location;
-    const struct dr_archive_place here = dr_custody_place(x->queue, op);
+    const struct dr_archive_location here = dr_custody_place(x->queue, op);
     enum dr_code rc =
         strcmp(op->origin.archive_url, url) == 0 ? DR_OK : dr_manifest_load(&here, &manifest, err);
     dr_manifest_fini(&manifest);
@@ -190,7 +191,7 @@ static enum dr_code meet_known(const struct import *x, struct candidate *c, stru
     if (!look_at_folder(x, op_id, &folder)) {
         return bring_folder(x, c, err);
     }
-    const struct dr_archive_place here = {.repository = x->repository, .op_id = op_id};
+    const struct dr_archive_location here = {.repository = x->repository, .op_id = op_id};
     c->result = KNOWN;
     DR_TRY(compare_sizes(c, &here, &is_covered, err));
     if (!is_covered) {
@@ -206,7 +207,7 @@ static enum dr_code meet_known(const struct import *x, struct candidate *c, stru
 /* Takes a folder of the data folder that no operation has, if it is the source or as good. A link
  * is never taken, since expiry would delete what it points to. */
 static enum dr_code try_twin(const struct import *x, struct candidate *c,
-                             const struct dr_archive_place *twin, struct dr_err *err)
+                             const struct dr_archive_location *twin, struct dr_err *err)
 {
     struct stat folder;
     bool is_fit = false;
@@ -231,7 +232,7 @@ static enum dr_code try_twin(const struct import *x, struct candidate *c,
     return DR_OK;
 }
 
-static bool may_be_twin(const struct candidate *c, const struct dr_archive_place *place)
+static bool may_be_twin(const struct candidate *c, const struct dr_archive_location *place)
 {
     return !is_remote(c) && place->written_op_id == c->source->written_op_id;
 }
@@ -399,7 +400,7 @@ static json_t *result_json(const struct import *x, const struct candidate *c,
 }
 
 /* Sets element `i` of the list, unless the archive waits for a new number. */
-static enum dr_code import_one(struct import *x, const struct dr_archive_place *source,
+static enum dr_code import_one(struct import *x, const struct dr_archive_location *source,
                                json_t *list, size_t i, struct dr_err *err)
 {
     struct dr_err failure = {0};

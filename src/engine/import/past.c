@@ -237,7 +237,7 @@ static enum dr_code load_manifest(struct custody_past *p, struct dr_err *err)
     return rc;
 }
 
-enum dr_code custody_past_init(struct custody_past *p, const struct dr_archive_place *place,
+enum dr_code custody_past_init(struct custody_past *p, const struct dr_archive_location *place,
                                const char *shown, struct dr_err *err)
 {
     *p = (struct custody_past){.place = *place,

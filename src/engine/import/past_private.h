@@ -6,7 +6,7 @@
 #include "engine/queue/import.h"
 
 struct custody_past { /* zeroed it is empty */
-    struct dr_archive_place place;
+    struct dr_archive_location place;
     const char *shown; /* the folder that messages name */
     struct dr_manifest manifest;
     struct dr_arena *arena;
@@ -22,8 +22,9 @@ struct custody_past { /* zeroed it is empty */
 };
 
 /* Reads and checks the manifest. Borrows the repository and `shown`. Release *p in any case. */
-DR_MUST enum dr_code custody_past_init(struct custody_past *p, const struct dr_archive_place *place,
-                                       const char *shown, struct dr_err *err);
+DR_MUST enum dr_code custody_past_init(struct custody_past *p,
+                                       const struct dr_archive_location *place, const char *shown,
+                                       struct dr_err *err);
 /* Reads every segment, and finds the steps. Damage does not make it fail. */
 DR_MUST enum dr_code custody_past_survey(struct custody_past *p, struct dr_err *err);
 void custody_past_fini(struct custody_past *p);

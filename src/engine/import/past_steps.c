@@ -209,7 +209,7 @@ static enum dr_code read_segment(struct survey *v, const struct dr_archive_objec
                                  bool is_listed, struct dr_past_step *s, struct dr_err *err)
 {
     struct dr_archive_reader *r = NULL;
-    struct dr_archive_place place = v->past->place;
+    struct dr_archive_location place = v->past->place;
     place.step_id = known->id;
     enum dr_code rc = dr_archive_read_open(
         &place, &(struct dr_archive_known){.frames = known->frames, .bytes = known->bytes}, &r,

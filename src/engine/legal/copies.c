@@ -38,7 +38,7 @@ struct shelf {
 
 static struct dr_repository bucket_repository(const char *url)
 {
-    struct dr_repository r = dr_remote_repository(url, &(struct dr_archive_place){0});
+    struct dr_repository r = dr_remote_repository(url, &(struct dr_archive_location){0});
     (void)snprintf(r.folder, sizeof r.folder, "legal-holds");
     return r;
 }

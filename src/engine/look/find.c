@@ -154,7 +154,7 @@ static enum dr_code search_op(void *arg, const struct dr_op *op, struct dr_err *
     }
     struct visit v = {.about = dr_look_about(s->queue, op)};
     const enum dr_code rc = dr_look_open(s->queue, op, &v.rows, err);
-    const struct dr_archive_place place = dr_custody_place(s->queue, op);
+    const struct dr_archive_location place = dr_custody_place(s->queue, op);
     return search_archive(s, &v, &place.repository, rc, err);
 }
 

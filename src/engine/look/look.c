@@ -36,7 +36,7 @@ enum dr_code dr_look_open(struct dr_queue *q, const struct dr_op *op, struct dr_
     return sift(q, op, out, err);
 }
 
-enum dr_code dr_look_open_bare(struct dr_queue *q, const struct dr_archive_place *place,
+enum dr_code dr_look_open_bare(struct dr_queue *q, const struct dr_archive_location *place,
                                struct dr_rows **out, struct dr_err *err)
 {
     DR_TRY(dr_rows_open(place, NULL, out, err));
@@ -52,7 +52,7 @@ json_t *dr_look_about(struct dr_queue *q, const struct dr_op *op)
                      "ended_at", dr_json_time(op->ended_at));
 }
 
-json_t *dr_look_about_bare(const struct dr_archive_place *place)
+json_t *dr_look_about_bare(const struct dr_archive_location *place)
 {
     static const char *const names[] = {"kind", "target", "status", "note", "ended_at"};
     struct dr_manifest m = {0};

@@ -12,13 +12,13 @@ DR_MUST enum dr_code dr_look_open(struct dr_queue *q, const struct dr_op *op, st
                                   struct dr_err *err);
 
 /* Opens an archive by its path. `q` knows who was erased; it may be NULL. */
-DR_MUST enum dr_code dr_look_open_bare(struct dr_queue *q, const struct dr_archive_place *place,
+DR_MUST enum dr_code dr_look_open_bare(struct dr_queue *q, const struct dr_archive_location *place,
                                        struct dr_rows **out, struct dr_err *err);
 
 /* {"operation", "kind", "target", "status", "note", "ended_at"}, from the queue, or from the
  * manifest; what is not known is null. NULL on a failure. */
 json_t *dr_look_about(struct dr_queue *q, const struct dr_op *op);
-json_t *dr_look_about_bare(const struct dr_archive_place *place);
+json_t *dr_look_about_bare(const struct dr_archive_location *place);
 
 /* What a person asks for. Each member may be NULL or 0. */
 struct dr_look {

@@ -106,7 +106,7 @@ static enum dr_code put_with_key(struct dr_queue *q, struct dr_put put, struct s
     dr_copy_text(op.origin.archive_url, sizeof op.origin.archive_url,
                  put.archive_url != NULL ? put.archive_url : "");
     enum dr_code rc = dr_queue_reserve_number(q, false, &op.id, err);
-    const struct dr_archive_place place = dr_custody_place(q, &op);
+    const struct dr_archive_location place = dr_custody_place(q, &op);
     DR_TRY(rc);
     DR_TRY(dr_data_key_store(&place, &feed->key, err));
     dr_fault_mark("key.stored");
@@ -198,7 +198,7 @@ enum dr_code dr_secrecy_put(struct dr_queue *q, const struct dr_plan *plan,
 
 enum dr_code dr_secrecy_check(const struct dr_queue *q, const struct dr_op *op, struct dr_err *err)
 {
-    const struct dr_archive_place place = dr_custody_place(q, op);
+    const struct dr_archive_location place = dr_custody_place(q, op);
     struct dr_cipher_key key;
     const enum dr_code rc = dr_data_key_load(&place, &key, err);
     dr_cipher_key_wipe(&key);
@@ -237,7 +237,7 @@ static enum dr_code open_cursor(const struct dr_cipher_key *key, struct dr_lease
 
 enum dr_code dr_secrecy_open_lease(const struct dr_queue *q, struct dr_lease *l, struct dr_err *err)
 {
-    const struct dr_archive_place place = dr_custody_step_place(q, l);
+    const struct dr_archive_location place = dr_custody_step_place(q, l);
     struct dr_cipher_key key;
     DR_AUTO(free) char *command = NULL;
     enum dr_code rc = dr_data_key_load(&place, &key, err);

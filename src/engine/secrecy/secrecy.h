@@ -68,7 +68,7 @@ DR_MUST enum dr_code dr_secrecy_complete(struct dr_queue *q, int64_t op_id, char
                                          bool *is_whole_out, struct dr_err *err);
 /* A copy of a manifest's job, with what is sealed in it if it is private. Release *out also after a
  * failure. */
-DR_MUST enum dr_code custody_open_job(const struct dr_archive_place *place, json_t *stored,
+DR_MUST enum dr_code custody_open_job(const struct dr_archive_location *place, json_t *stored,
                                       json_t **out, struct dr_err *err);
 /* dr_data_key_load by an operation's number. */
 DR_MUST enum dr_code dr_secrecy_key(struct dr_queue *q, int64_t op_id, struct dr_cipher_key *out,

@@ -25,7 +25,7 @@ enum dr_code dr_secrecy_key(struct dr_queue *q, int64_t op_id, struct dr_cipher_
     struct dr_op op;
     *out = (struct dr_cipher_key){0};
     DR_TRY(dr_queue_op(q, op_id, &op, err));
-    const struct dr_archive_place place = dr_custody_place(q, &op);
+    const struct dr_archive_location place = dr_custody_place(q, &op);
     return dr_data_key_load(&place, out, err);
 }
 
@@ -128,7 +128,7 @@ static enum dr_code open_private(const struct dr_cipher_key *key, json_t **job, 
     return rc;
 }
 
-enum dr_code custody_open_job(const struct dr_archive_place *place, json_t *stored, json_t **out,
+enum dr_code custody_open_job(const struct dr_archive_location *place, json_t *stored, json_t **out,
                               struct dr_err *err)
 {
     struct dr_cipher_key key = {0};

@@ -118,7 +118,7 @@ enum dr_code dr_step_clean_up_orphans(struct dr_queue *q, const struct dr_op *op
                                       struct dr_store *store, const struct dr_cleanup *c,
                                       struct dr_err *err)
 {
-    struct dr_archive_place place = dr_custody_place(q, op);
+    struct dr_archive_location place = dr_custody_place(q, op);
     struct dr_archive_reader *reader = NULL;
     DR_AUTO(batch) struct dr_batch *frame = NULL;
     place.step_id = c->step_id;

@@ -39,7 +39,7 @@ static enum dr_code keep_halted(struct pool *p, const struct dr_op *op, struct d
     if (op->wish != DR_WISH_RUN || op->ended_at != 0 || op->archive_until == 0) {
         return DR_OK;
     }
-    const struct dr_archive_place place = dr_custody_place(q, op);
+    const struct dr_archive_location place = dr_custody_place(q, op);
     enum dr_code rc = dr_manifest_load(&place, &manifest, err);
     const char *status = dr_json_get_text(manifest.facts, "status");
     const bool was_halted = rc == DR_OK && status != NULL &&

@@ -136,7 +136,7 @@ static DR_UNUSED void do_all(struct hand *h)
 
 static DR_UNUSED const char *archive_of(const struct hand *h, char *path, size_t bytes)
 {
-    const struct dr_archive_place place = dr_custody_step_place(h->b->q, &h->lease);
+    const struct dr_archive_location place = dr_custody_step_place(h->b->q, &h->lease);
     return dr_archive_path(&place, path, bytes);
 }
 

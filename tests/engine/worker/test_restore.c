@@ -206,7 +206,7 @@ static void damage_archive(const struct hand *h, enum damage damage, char *path,
 {
     struct dr_archive_reader *reader = NULL;
     uint8_t byte = 0;
-    const struct dr_archive_place place = dr_custody_step_place(h->b->q, &h->lease);
+    const struct dr_archive_location place = dr_custody_step_place(h->b->q, &h->lease);
     (void)archive_of(h, path, bytes);
     MUST(h->b, dr_archive_read_open(&place, &(struct dr_archive_known){0}, &reader, &h->b->err));
     const struct dr_archive_frame last =

@@ -76,7 +76,7 @@ void family_segment_read(struct family_run *r, enum family_step step,
 {
     const struct dr_archive_known known =
         step == r->step ? known_of(r->lease) : (struct dr_archive_known){0};
-    struct dr_archive_place place = r->env->archive;
+    struct dr_archive_location place = r->env->archive;
     place.step_id = r->lease->step_id - r->step + step;
     dr_archive_read_close(*out);
     *out = NULL;
