@@ -95,16 +95,13 @@ DR_MUST enum dr_code dr_archive_read_sections(struct dr_archive_reader *r, uint6
                                               size_t *bytes_out, struct dr_err *err);
 void dr_archive_read_close(struct dr_archive_reader *r); /* accepts NULL */
 
-/* Reads every frame. DR_CORRUPT if anything is damaged; the summary is complete then too. */
-DR_MUST enum dr_code dr_archive_verify(const struct dr_archive_location *place,
-                                       const struct dr_archive_known *known,
-                                       struct dr_archive_summary *summary_out, struct dr_err *err);
 struct dr_archive_portion {
     uint64_t frame;         /* in: the first to read; out: the next */
     uint64_t bytes;         /* in: no frame is begun after so many; out: what is left of them */
     uint64_t damaged_frame; /* out: the first that was read and is damaged, or 0 */
 };
-/* The same for the headers of all frames, and the contents of some. */
+/* Reads the headers of all frames, and the contents of some. DR_CORRUPT if anything is damaged; the
+ * summary is complete then too. */
 DR_MUST enum dr_code dr_archive_verify_part(const struct dr_archive_location *place,
                                             const struct dr_archive_known *known,
                                             struct dr_archive_portion *portion,

@@ -326,11 +326,3 @@ enum dr_code dr_archive_verify_part(const struct dr_archive_location *place,
     dr_archive_read_close(r);
     return rc;
 }
-
-enum dr_code dr_archive_verify(const struct dr_archive_location *place,
-                               const struct dr_archive_known *known,
-                               struct dr_archive_summary *summary_out, struct dr_err *err)
-{
-    struct dr_archive_portion all = {.bytes = UINT64_MAX};
-    return dr_archive_verify_part(place, known, &all, summary_out, err);
-}

@@ -41,7 +41,6 @@ struct dr_arena {
     struct arena_block *first; /* kept by a reset */
     struct arena_block *last;
     size_t block_bytes;
-    size_t handed_out;
 };
 
 static bool is_armed_to_fail(void)
@@ -230,7 +229,6 @@ void dr_arena_reset(struct dr_arena *a)
     ASAN_POISON_MEMORY_REGION(a->first->data, a->first->used);
     a->first->used = 0;
     a->last = a->first;
-    a->handed_out = 0;
 }
 
 void dr_arena_destroy(struct dr_arena *a)
@@ -263,7 +261,6 @@ static void *take_from(struct dr_arena *a, size_t bytes)
     void *p = block->data + block->used;
     ASAN_UNPOISON_MEMORY_REGION(p, bytes);
     block->used += padded;
-    a->handed_out += bytes;
     assert(block->used <= block->room);
     return p;
 }
@@ -295,9 +292,4 @@ char *dr_arena_printf(struct dr_arena *a, const char *fmt, ...)
     char *text = dr_arena_vprintf(a, fmt, args);
     va_end(args);
     return text;
-}
-
-size_t dr_arena_bytes(const struct dr_arena *a)
-{
-    return a->handed_out;
 }

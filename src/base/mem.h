@@ -68,4 +68,3 @@ void *dr_arena_memdup(struct dr_arena *a, const void *data, size_t bytes);
 char *dr_arena_strdup(struct dr_arena *a, const char *text);
 char *dr_arena_printf(struct dr_arena *a, const char *fmt, ...) DR_PRINTF(2, 3);
 char *dr_arena_vprintf(struct dr_arena *a, const char *fmt, va_list args) DR_PRINTF(2, 0);
-size_t dr_arena_bytes(const struct dr_arena *a); /* handed out since the last reset */

@@ -248,14 +248,6 @@ static enum dr_code fail_at(const struct dr_yaml *d, struct cursor *c, enum dr_c
     return code;
 }
 
-unsigned dr_yaml_line(struct dr_yaml *d, const json_t *node, const char *key)
-{
-    struct cursor c;
-    cursor_init(&c, d, node, key);
-    dr_str_fini(&c.path);
-    return place_line(c.place);
-}
-
 enum dr_code dr_yaml_fail(struct dr_yaml *d, const json_t *node, const char *key,
                           struct dr_err *err, const char *fmt, ...)
 {

@@ -32,11 +32,10 @@ bool dr_yaml_is_json(const struct dr_yaml *d);
 DR_MUST enum dr_code dr_yaml_apply_types(struct dr_yaml *d, const json_t *schema,
                                          struct dr_err *err);
 
-/* In the next three, `node` is an object or a list inside the root, or NULL for the root.
+/* In the next two, `node` is an object or a list inside the root, or NULL for the root.
  *
- * The line of `key` in `node`. With a NULL or missing key, the line of `node` itself. */
-unsigned dr_yaml_line(struct dr_yaml *d, const json_t *node, const char *key);
-/* Fails with DR_INPUT and "FILE:LINE: path.key: what". `key` may be NULL. */
+ * Fails with DR_INPUT and "FILE:LINE: path.key: what". With a NULL or missing key, LINE is that of
+ * `node` itself. */
 enum dr_code dr_yaml_fail(struct dr_yaml *d, const json_t *node, const char *key,
                           struct dr_err *err, const char *fmt, ...) DR_PRINTF(5, 6);
 /* Adds file and line to the message of a reader (dr_jr, dr_job_parse) that read `node`, or a copy

@@ -189,7 +189,7 @@ static void make_statsd(const struct dr_cli *c, struct dr_log *log, struct dr_st
                text);
         host = NULL;
     }
-    dr_statsd_create_unconnected(host, (uint16_t)port, "tokenserver", out);
+    dr_statsd_create(host, (uint16_t)port, "tokenserver", out);
 }
 
 /* A variable may be inherited from an image and meant for another program, so an unreadable file is

@@ -66,7 +66,7 @@ struct dr_age {
     enum dr_time_type type;  /* as given */
     const char *zone;        /* of times without one, or NULL */
     const char *tenant;      /* a column, or NULL */
-    size_t tenant_count, group_count;
+    size_t group_count;
     struct dr_age_group *group; /* the longest age first */
     struct dr_newest newest;
 

@@ -193,7 +193,6 @@ static enum dr_code read_groups(const char *path, const json_t *ages, struct dr_
         names[i] = entry[i].tenant;
         age->group[age->group_count - 1].count++;
     }
-    age->tenant_count = count;
     return DR_OK;
 }
 

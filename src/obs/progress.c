@@ -44,7 +44,6 @@ void dr_progress_feed(struct dr_progress *p, dr_mono_ms now, uint64_t done, uint
     }
     p->done = done;
     p->total = total;
-    p->is_fed = true;
     if (p->reason[0] != '\0') {
         return; /* what trickles in while waiting says nothing about the speed of running */
     }
@@ -68,12 +67,6 @@ void dr_progress_resume(struct dr_progress *p)
     }
     p->reason[0] = '\0';
     p->samples_count = 0;
-}
-
-void dr_progress_finish(struct dr_progress *p)
-{
-    p->is_finished = true;
-    p->reason[0] = '\0';
 }
 
 /* Items per second since the oldest sample still in the window; false before a second is over. */
@@ -105,7 +98,7 @@ struct dr_progress_view dr_progress_view(const struct dr_progress *p, dr_mono_ms
             v.percent = 99.9; /* 100 is a promise that nothing is left */
         }
     }
-    if (p->reason[0] != '\0' || p->is_finished) {
+    if (p->reason[0] != '\0') {
         return v;
     }
     v.is_rate_known = measure_rate(p, now, &v.per_s);
@@ -164,9 +157,7 @@ static void write_end(const struct dr_progress *p, const struct dr_progress_view
                       size_t buf_bytes)
 {
     char eta[32];
-    if (p->is_finished) {
-        dr_copy_text(buf, buf_bytes, "finished");
-    } else if (p->reason[0] != '\0') {
+    if (p->reason[0] != '\0') {
         (void)snprintf(buf, buf_bytes, "waiting: %s", p->reason);
     } else if (v->is_eta_known) {
         (void)snprintf(buf, buf_bytes, "ETA %s", dr_human_ms(v->eta_ms, eta, sizeof eta));

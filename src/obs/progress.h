@@ -28,8 +28,6 @@ struct dr_progress {
     uint64_t total;   /* 0: unknown */
     double share;     /* set by a caller who knows better than done/total; 0: does not */
     uint64_t left_ms; /* with `share`; 0: unknown */
-    bool is_fed;
-    bool is_finished;
     char reason[DR_PROGRESS_REASON_BYTES];                      /* why it waits; "" while it runs */
     struct dr_progress_sample samples[DR_PROGRESS_SAMPLES_MAX]; /* oldest first */
     unsigned samples_count;
@@ -51,8 +49,6 @@ void dr_progress_feed(struct dr_progress *p, dr_mono_ms now, uint64_t done, uint
 /* It waits for `reason` (copied); the rate is measured again after dr_progress_resume(). */
 void dr_progress_wait(struct dr_progress *p, const char *reason);
 void dr_progress_resume(struct dr_progress *p);
-/* Nothing more will come. */
-void dr_progress_finish(struct dr_progress *p);
 
 struct dr_progress_view dr_progress_view(const struct dr_progress *p, dr_mono_ms now);
 

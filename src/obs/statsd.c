@@ -87,8 +87,7 @@ static enum dr_code connect_to(const char *host, uint16_t port, int *fd_out, str
     return DR_OK;
 }
 
-void dr_statsd_create_unconnected(const char *host, uint16_t port, const char *prefix,
-                                  struct dr_statsd **out)
+void dr_statsd_create(const char *host, uint16_t port, const char *prefix, struct dr_statsd **out)
 {
     *out = NULL;
     struct dr_statsd *s = dr_calloc(1, sizeof *s);
@@ -112,18 +111,6 @@ enum dr_code dr_statsd_connect(struct dr_statsd *s, struct dr_err *err)
     }
     s->fd = fd;
     return DR_OK;
-}
-
-enum dr_code dr_statsd_create(const char *host, uint16_t port, const char *prefix,
-                              struct dr_statsd **out, struct dr_err *err)
-{
-    dr_statsd_create_unconnected(host, port, prefix, out);
-    enum dr_code rc = dr_statsd_connect(*out, err);
-    if (rc != DR_OK) {
-        dr_statsd_destroy(*out);
-        *out = NULL;
-    }
-    return rc;
 }
 
 void dr_statsd_destroy(struct dr_statsd *s)

@@ -8,12 +8,9 @@
 #include "base/err.h"
 
 struct dr_statsd;
-/* host NULL: a handle that drops everything. prefix "tokenserver" gives "tokenserver.name". */
-DR_MUST enum dr_code dr_statsd_create(const char *host, uint16_t port, const char *prefix,
-                                      struct dr_statsd **out, struct dr_err *err);
-/* The same without looking up the host: metrics are dropped until dr_statsd_connect() succeeds. */
-void dr_statsd_create_unconnected(const char *host, uint16_t port, const char *prefix,
-                                  struct dr_statsd **out);
+/* host NULL: a handle that drops everything. prefix "tokenserver" gives "tokenserver.name".
+ * Metrics are dropped until dr_statsd_connect() succeeds. */
+void dr_statsd_create(const char *host, uint16_t port, const char *prefix, struct dr_statsd **out);
 /* Looks up the host again; after a failure the last address stays in use. Blocks. No other thread
  * may send meanwhile. Accepts NULL. */
 DR_MUST enum dr_code dr_statsd_connect(struct dr_statsd *s, struct dr_err *err);

@@ -168,7 +168,8 @@ enum dr_code dr_node_transfer(struct dr_node *n, uint64_t id, uint32_t timeout_m
 
 /* --- on the node's thread --- */
 
-void dr_ask_finish(struct dr_node *n, struct node_request *r, enum dr_code code)
+/* End `r` with this outcome; the message is r->err's. */
+static void dr_ask_finish(struct dr_node *n, struct node_request *r, enum dr_code code)
 {
     const char *address = NULL;
     uint64_t id = dr_loop_leader(n, &address);

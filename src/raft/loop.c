@@ -108,7 +108,7 @@ uint64_t dr_loop_leader(struct dr_node *n, const char **address_out)
     return id;
 }
 
-void dr_loop_publish(struct dr_node *n)
+static void dr_loop_publish(struct dr_node *n)
 {
     const char *address = NULL;
     uint64_t leader = dr_loop_leader(n, &address);

@@ -140,8 +140,6 @@ enum dr_code dr_wire_get_snapshot(const struct raft_buffer *buf, uint64_t *index
 /* --- ask.c: requests and their answers --- */
 /* On the node's thread: passes new requests to libraft. */
 void dr_ask_serve(struct dr_node *n);
-/* End `r` with this outcome; the message is r->err's. */
-void dr_ask_finish(struct dr_node *n, struct node_request *r, enum dr_code code);
 /* An entry was applied: answer its proposer if it is ours, and those whose place it took. */
 void dr_ask_applied(struct dr_node *n, uint64_t index, const struct entry_header *h,
                     struct dr_apply_result *result);
@@ -162,7 +160,6 @@ enum dr_code dr_node_note_address(struct dr_node *n, struct dr_err *err);
 
 /* --- loop.c: the thread --- */
 void *dr_loop_main(void *arg);
-void dr_loop_publish(struct dr_node *n);
 /* The leader, or 0 and "". The address is valid until libraft's next event. */
 uint64_t dr_loop_leader(struct dr_node *n, const char **address_out);
 enum dr_code dr_loop_code(int raft_code);

@@ -34,7 +34,7 @@ struct dr_purge_row *dr_purge_list_pop(struct dr_purge_list *l)
     return row;
 }
 
-void dr_purge_list_clear(struct dr_purge_list *l)
+static void dr_purge_list_clear(struct dr_purge_list *l)
 {
     struct dr_purge_row *row = NULL;
     while ((row = dr_purge_list_pop(l)) != NULL) {

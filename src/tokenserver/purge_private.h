@@ -69,7 +69,6 @@ struct dr_purge_list {
 };
 void dr_purge_list_push(struct dr_purge_list *l, struct dr_purge_row *row);
 struct dr_purge_row *dr_purge_list_pop(struct dr_purge_list *l); /* NULL when empty */
-void dr_purge_list_clear(struct dr_purge_list *l);
 
 /* A place in the order of the walk. */
 struct dr_purge_key {
@@ -277,7 +276,6 @@ void dr_purge_take_answer(struct dr_tokenserver *t, const struct dr_http_answer 
 void dr_purge_confirm(struct dr_tokenserver *t, struct dr_purge_row *row, enum dr_purge_kind kind);
 /* The row failed for good in this run: counted, deferred, freed. */
 void dr_purge_fail_row(struct dr_tokenserver *t, struct dr_purge_row *row);
-const char *dr_purge_reason_name(enum dr_purge_reason reason);
 
 /* ---- work.c: the loop ---- */
 DR_MUST enum dr_code dr_purge_work(struct dr_tokenserver *t, struct dr_err *err);

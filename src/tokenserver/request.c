@@ -18,7 +18,7 @@ enum {
     SUSPICIOUS_ANSWERS = 20, /* this many initial 404s suggest a wrong host or path */
 };
 
-const char *dr_purge_reason_name(enum dr_purge_reason reason)
+static const char *dr_purge_reason_name(enum dr_purge_reason reason)
 {
     switch (reason) {
     case DR_PURGE_HTTP_5XX:

@@ -41,8 +41,9 @@ enum dr_code dr_token_mac(const void *key, size_t key_bytes, const void *data, s
     return DR_OK;
 }
 
-enum dr_code dr_token_hkdf(const char *secret, const void *salt, size_t salt_bytes,
-                           const char *info, uint8_t out[DR_MAC_BYTES], struct dr_err *err)
+/* HKDF-SHA256 (RFC 5869) with 32 bytes of output, which is one block of its expansion. */
+static enum dr_code dr_token_hkdf(const char *secret, const void *salt, size_t salt_bytes,
+                                  const char *info, uint8_t out[DR_MAC_BYTES], struct dr_err *err)
 {
     uint8_t extracted[DR_MAC_BYTES] = {0};
     DR_AUTO(str) struct dr_str block = {0};

@@ -14,9 +14,6 @@ enum { DR_MAC_BYTES = 32, DR_NONCE_BYTES = 6 };
 /* HMAC-SHA256. */
 DR_MUST enum dr_code dr_token_mac(const void *key, size_t key_bytes, const void *data,
                                   size_t data_bytes, uint8_t out[DR_MAC_BYTES], struct dr_err *err);
-/* HKDF-SHA256 (RFC 5869) with 32 bytes of output, which is one block of its expansion. */
-DR_MUST enum dr_code dr_token_hkdf(const char *secret, const void *salt, size_t salt_bytes,
-                                   const char *info, uint8_t out[DR_MAC_BYTES], struct dr_err *err);
 /* Caller frees with dr_free; NULL above 1 GiB. The URL alphabet has - and _. */
 char *dr_token_base64(const void *data, size_t bytes, bool is_url, bool is_padded);
 /* Cryptographically random bytes. */

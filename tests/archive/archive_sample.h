@@ -22,6 +22,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "support/archive_bytes.h"
+#include "support/archive_verify.h"
 #include "support/asserts.h"
 
 enum { OP = 7, STEP = 41, FRAMES = 3, SEAL_BYTES = 72, IMAGE_BYTES_MAX = 1 << 20, LOOP_MAX = 400 };
@@ -147,7 +148,7 @@ static inline struct dr_archive_reader *open_reader(struct dr_archive_known know
 static inline enum dr_code verify(struct dr_archive_known known)
 {
     struct dr_archive_summary summary;
-    return dr_archive_verify(&place, &known, &summary, NULL);
+    return verify_archive(&place, &known, &summary, NULL);
 }
 
 /* ---- images of a segment ---- */
@@ -257,8 +258,7 @@ static inline void assert_holds(uint64_t frames)
 {
     struct dr_archive_summary summary;
     assert_int_equal(read_right_frames(acked(0, 0), frames), (1U << frames) - 1);
-    assert_int_equal(dr_archive_verify(&place, &(struct dr_archive_known){0}, &summary, NULL),
-                     DR_OK);
+    assert_int_equal(verify_archive(&place, &(struct dr_archive_known){0}, &summary, NULL), DR_OK);
     assert_int_equal(summary.torn_bytes, 0);
 }
 

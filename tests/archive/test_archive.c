@@ -550,7 +550,7 @@ static void a_seal_gives_the_totals_without_reading_the_frames(void **state)
         (void)dr_fault_io_at(0);
         assert_int_equal(dr_archive_describe(&place, &object, NULL), DR_OK);
         assert_int_equal(dr_fault_io_at(0) <= 4, cut == 0);
-        assert_int_equal(dr_archive_verify(&place, &(struct dr_archive_known){0}, &summary, NULL),
+        assert_int_equal(verify_archive(&place, &(struct dr_archive_known){0}, &summary, NULL),
                          DR_OK);
         assert_true(object.has_checksum);
         assert_int_equal(object.checksum, summary.checksum);

@@ -170,6 +170,14 @@ static void test_a_forgotten_value_in_a_filter_is_refused(void **state)
     assert_names(err.msg, "f:3: filter.status:");
 }
 
+/* The line that a failure names for `key` of `node`. */
+static unsigned long line_of(struct dr_yaml *d, const json_t *node, const char *key)
+{
+    struct dr_err failure = {0};
+    (void)dr_yaml_fail(d, node, key, &failure, "bad");
+    return strtoul(strchr(failure.msg, ':') + 1, NULL, 10);
+}
+
 static void assert_located(struct dr_yaml *d, const json_t *node, const char *message,
                            const char *expected)
 {
@@ -191,7 +199,7 @@ static void test_a_readers_message_gets_the_same_line_in_yaml_and_json(void **st
         struct dr_yaml *d = parse("f", texts[i]);
         const json_t *all = json_object_get(dr_yaml_root(d), "all");
         const json_t *node = json_object_get(all, "a.b");
-        assert_int_equal(dr_yaml_line(d, all, "a.b"), 3);
+        assert_int_equal(line_of(d, all, "a.b"), 3);
         assert_located(d, node, "job.list[1].x: bad", "f:7: all.a.b.list[1].x: bad");
         assert_located(d, node, "job: list[0]: bad", "f:6: all.a.b.list[0]: bad");
         assert_located(d, node, "job: what is \"tabel\"", "f:8: all.a.b: what is \"tabel\"");
@@ -218,10 +226,9 @@ static void test_ten_thousand_policies_with_an_alias_each_have_their_lines(void 
     for (unsigned i = 0; i <= 10000; i++) { /* in order, and then from the start again */
         char name[16];
         (void)snprintf(name, sizeof name, "p%u", i % 10000);
-        assert_int_equal(dr_yaml_line(d, json_object_get(policies, name), "table"),
-                         5 + 3 * (i % 10000));
+        assert_int_equal(line_of(d, json_object_get(policies, name), "table"), 5 + 3 * (i % 10000));
     }
-    assert_int_equal(dr_yaml_line(d, json_object_get(last, "tuning"), "rate"), 1);
+    assert_int_equal(line_of(d, json_object_get(last, "tuning"), "rate"), 1);
     assert_ptr_not_equal(json_object_get(last, "tuning"),
                          json_object_get(json_object_get(policies, "p0"), "tuning"));
     dr_yaml_destroy(d);

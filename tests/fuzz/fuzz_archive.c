@@ -4,6 +4,7 @@
  * header's text, a record's header, a payload, a frame's content and a note. */
 #include "fuzz/harness.h"
 #include "support/archive_bytes.h"
+#include "support/archive_verify.h"
 
 enum { INPUT_BYTES_MAX = 1 << 16, RAW_BYTES_MAX = 1 << 20, FRAME = 1 };
 
@@ -47,7 +48,7 @@ static void check(size_t bytes)
     struct dr_archive_summary summary;
     struct dr_err err = {0};
     image_bytes = bytes;
-    verified += is_ok(dr_archive_verify(&place, &known, &summary, &err), &err);
+    verified += is_ok(verify_archive(&place, &known, &summary, &err), &err);
 }
 
 static void check_records(size_t at, const uint8_t *data, size_t size)

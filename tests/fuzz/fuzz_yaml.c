@@ -13,7 +13,7 @@ static void check_lines(struct dr_yaml *d)
     json_t *value;
     json_object_foreach(dr_yaml_root(d), key, value)
     {
-        must(dr_yaml_line(d, NULL, key) > 0);
+        must(dr_yaml_fail(d, NULL, key, &err, "bad") == DR_INPUT);
         (void)dr_fail(&err, DR_INPUT, "job.%s[1]: \"%s\"", key, key);
         dr_yaml_locate(d, NULL, "job", &err);
     }

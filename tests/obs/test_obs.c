@@ -463,8 +463,6 @@ static void progress_waiting_shows_the_reason_and_forgets_the_rate(void **state)
 
     dr_progress_wait(&p, "");
     assert_has(dr_progress_line(&p, 3611000, 80, line, sizeof line), "waiting: paused");
-    dr_progress_finish(&p);
-    assert_has(dr_progress_line(&p, 3611000, 80, line, sizeof line), "finished");
 }
 
 static void progress_going_back_starts_anew(void **state)

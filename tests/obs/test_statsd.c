@@ -58,7 +58,8 @@ static int close_server(void **state)
 static struct dr_statsd *make(const char *host, const char *prefix)
 {
     struct dr_statsd *s = NULL;
-    assert_int_equal(dr_statsd_create(host, server_port, prefix, &s, &err), DR_OK);
+    dr_statsd_create(host, server_port, prefix, &s);
+    assert_int_equal(dr_statsd_connect(s, &err), DR_OK);
     assert_non_null(s);
     return s;
 }
@@ -162,8 +163,9 @@ static void unknown_host_is_named(void **state)
 {
     (void)state;
     struct dr_statsd *s = NULL;
-    assert_int_equal(dr_statsd_create("not..a name", 8125, "p", &s, &err), DR_UNREACHABLE);
-    assert_null(s);
+    dr_statsd_create("not..a name", 8125, "p", &s);
+    assert_int_equal(dr_statsd_connect(s, &err), DR_UNREACHABLE);
+    dr_statsd_destroy(s);
     assert_non_null(strstr(err.msg, "not..a name"));
 }
 

@@ -167,7 +167,8 @@ static DR_UNUSED bool has_metric(const char *line)
 static DR_UNUSED struct dr_tokenserver *make_purger(struct dr_statsd **statsd)
 {
     struct dr_tokenserver *t = NULL;
-    sql_must(dr_statsd_create("127.0.0.1", w.statsd_port, "tokenserver", statsd, &w.err), &w.err);
+    dr_statsd_create("127.0.0.1", w.statsd_port, "tokenserver", statsd);
+    sql_must(dr_statsd_connect(*statsd, &w.err), &w.err);
     sql_must(dr_tokenserver_create(&w.o, w.log, *statsd, &t, &w.err), &w.err);
     dr_purge_tune(t, &w.tuning);
     return t;

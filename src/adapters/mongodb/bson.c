@@ -98,7 +98,9 @@ static void copy_text(const bson_iter_t *it, struct dr_arena *a, struct dr_value
     *out = (struct dr_value){.type = DR_V_TEXT, .data = copy, .len = bytes};
 }
 
-void mongodb_value_from(const bson_iter_t *it, struct dr_arena *a, struct dr_value *out)
+/* INT for all integers, REAL, TEXT, NULL, MIN, MAX, and DR_V_TAGGED for the rest (NaN as well).
+ * Lossless apart from the width of a number. Bytes go to the arena. */
+static void mongodb_value_from(const bson_iter_t *it, struct dr_arena *a, struct dr_value *out)
 {
     *out = (struct dr_value){.type = DR_V_NULL};
     switch (bson_iter_type(it)) {

@@ -68,8 +68,8 @@ static void widen(struct dr_range *r)
     r->from = r->upto = (struct dr_bound){0};
 }
 
-enum dr_code mongodb_follow(struct mongodb_store *s, const struct dr_range *planned,
-                            struct dr_range *out, struct dr_err *err)
+static enum dr_code mongodb_follow(struct mongodb_store *s, const struct dr_range *planned,
+                                   struct dr_range *out, struct dr_err *err)
 {
     const struct mongodb_coll *c = &s->coll;
     *out = *planned;

@@ -218,8 +218,6 @@ void mongodb_note_login_error(const struct mongodb_store *s, const struct mongod
                               const bson_error_t *e);
 
 /* ---- follow.c: the range as it applies under the present shard key, and operations on it ---- */
-DR_MUST enum dr_code mongodb_follow(struct mongodb_store *s, const struct dr_range *planned,
-                                    struct dr_range *out, struct dr_err *err);
 DR_MUST enum dr_code mongodb_follow_scan(void *impl, const struct dr_range *range,
                                          const struct dr_budget *budget,
                                          const struct dr_cursor *from, struct dr_batch *batch,
@@ -233,9 +231,6 @@ DR_MUST enum dr_code mongodb_follow_take(void *impl, const struct dr_range *rang
                                          struct dr_take *take, struct dr_err *err);
 
 /* ---- bson.c: BSON and drover's values ---- */
-/* INT for all integers, REAL, TEXT, NULL, MIN, MAX, and DR_V_TAGGED for the rest (NaN as well).
- * Lossless apart from the width of a number. Bytes go to the arena. */
-void mongodb_value_from(const bson_iter_t *it, struct dr_arena *a, struct dr_value *out);
 bool mongodb_value_append(bson_t *to, const char *field, const struct dr_value *v);
 /* Converts a chunk's min or max to a bound. */
 DR_MUST enum dr_code mongodb_bound_from(const bson_t *doc, const struct mongodb_coll *c,
@@ -374,4 +369,15 @@ DR_MUST enum dr_code mongodb_publish(void *impl, const char *spec, const char *s
 static inline void dr_auto_bson(bson_t **p)
 {
     bson_destroy(*p);
+}
+
+/* For a document on the stack, which starts as BSON_INITIALIZER. */
+static inline void dr_auto_document(bson_t *p)
+{
+    bson_destroy(p);
+}
+
+static inline void dr_auto_mongoc_collection(mongoc_collection_t **p)
+{
+    mongoc_collection_destroy(*p);
 }

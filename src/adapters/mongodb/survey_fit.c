@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "adapters/mongodb/survey_private.h"
+#include "base/clock.h"
 #include "base/instant.h"
 #include "store/filter_fit.h"
 
@@ -202,16 +203,13 @@ static enum dr_code read_clock(struct rewrite *w, struct dr_err *err)
     bson_destroy(command);
     bson_destroy(&reply);
     DR_TRY(rc);
-    char text[32];
-    struct tm parts;
-    time_t seconds = (time_t)(ms / 1000);
-    if (ms <= 0 || gmtime_r(&seconds, &parts) == NULL ||
-        strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S", &parts) == 0) {
+    if (ms <= 0) {
         return dr_fail(err, DR_UNSUPPORTED,
                        "the server does not report its time; write a date in place of $$NOW");
     }
-    w->now = json_pack("{s:o}", "$date", json_sprintf("%s.%03dZ", text, (int)(ms % 1000)));
-    return w->now == NULL ? dr_fail_text(err) : DR_OK;
+    char text[40];
+    w->now = json_pack("{s:s}", "$date", dr_wall_text(ms, text, sizeof text));
+    return DR_OK;
 }
 
 static enum dr_code fit_operand(struct rewrite *w, struct place at, const json_t *j, json_t **out,

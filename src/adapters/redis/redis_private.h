@@ -542,10 +542,6 @@ DR_MUST enum dr_code redis_count(void *impl, const struct dr_range *range, uint6
 DR_MUST enum dr_code redis_scan(void *impl, const struct dr_range *range,
                                 const struct dr_budget *budget, const struct dr_cursor *from,
                                 struct dr_batch *batch, struct dr_err *err);
-DR_MUST enum dr_code redis_scan_keys(struct redis_store *s, const struct dr_range *range,
-                                     const struct redis_spec *p, const struct dr_budget *budget,
-                                     const struct dr_cursor *from, struct dr_batch *batch,
-                                     struct dr_err *err);
 DR_MUST enum dr_code redis_scan_all(struct redis_store *s, const struct dr_range *range,
                                     const struct redis_spec *p, const struct dr_budget *budget,
                                     const struct dr_cursor *from, struct dr_batch *batch,

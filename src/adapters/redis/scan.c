@@ -527,10 +527,10 @@ static bool is_spent(const struct dr_budget *budget, const struct dr_batch *b, d
            b->bytes >= budget->bytes_max || (budget->ms_max > 0 && spent_ms >= budget->ms_max);
 }
 
-enum dr_code redis_scan_keys(struct redis_store *s, const struct dr_range *range,
-                             const struct redis_spec *p, const struct dr_budget *budget,
-                             const struct dr_cursor *from, struct dr_batch *batch,
-                             struct dr_err *err)
+static enum dr_code redis_scan_keys(struct redis_store *s, const struct dr_range *range,
+                                    const struct redis_spec *p, const struct dr_budget *budget,
+                                    const struct dr_cursor *from, struct dr_batch *batch,
+                                    struct dr_err *err)
 {
     uint64_t done = 0;
     dr_mono_ms start = dr_mono_now();

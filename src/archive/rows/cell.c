@@ -177,8 +177,9 @@ static void add_float(struct dr_cell cell, struct dr_str *out)
     }
 }
 
-void dr_cells_add_json(struct dr_cells *c, uint32_t column, const struct dr_value *value,
-                       struct dr_str *out)
+/* Appends a value as JSON, on one line. */
+static void dr_cells_add_json(struct dr_cells *c, uint32_t column, const struct dr_value *value,
+                              struct dr_str *out)
 {
     const enum dr_logical_type logical = c->table->shape.column[column].logical;
     const struct dr_cell cell = dr_cells_get(c, column, value);

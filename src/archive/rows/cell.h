@@ -37,9 +37,6 @@ void dr_cells_init(struct dr_cells *c, const struct dr_archived_table *table); /
 void dr_cells_fini(struct dr_cells *c);                                        /* accepts zeroed */
 /* The cell borrows from `value` and from `c`, until the next call. */
 struct dr_cell dr_cells_get(struct dr_cells *c, uint32_t column, const struct dr_value *value);
-/* Appends a value as JSON, on one line. */
-void dr_cells_add_json(struct dr_cells *c, uint32_t column, const struct dr_value *value,
-                       struct dr_str *out);
 /* Appends a row of the table as JSON, on one line. */
 void dr_cells_add_row_json(struct dr_cells *c, const struct dr_value *value, struct dr_str *out);
 

@@ -54,7 +54,7 @@ static bool has_frame(const struct rows_cursor *c, uint64_t n)
     return c->reader != NULL && n < dr_archive_frame_count(c->reader);
 }
 
-void rows_note_damage(struct dr_rows *r, const struct rows_cursor *c, uint64_t n)
+static void rows_note_damage(struct dr_rows *r, const struct rows_cursor *c, uint64_t n)
 {
     const struct dr_archive_frame frame =
         has_frame(c, n) ? dr_archive_frame_at(c->reader, n) : (struct dr_archive_frame){0};

@@ -309,7 +309,6 @@ DR_MUST enum dr_code rows_cursor_load(struct dr_rows *r, struct rows_cursor *c, 
 DR_MUST enum dr_code rows_cursor_peek(struct dr_rows *r, struct rows_cursor *c, uint64_t n,
                                       bool with_keys, struct rows_index *index_out,
                                       struct dr_err *err);
-void rows_note_damage(struct dr_rows *r, const struct rows_cursor *c, uint64_t n);
 
 enum rows_fate { ROWS_STAYED, ROWS_DELETED, ROWS_UNCERTAIN, ROWS_IN_DOUBT };
 /* By the notes alone. */

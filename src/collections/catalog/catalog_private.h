@@ -169,8 +169,6 @@ dr_apply_op dr_apply_create_collection, dr_apply_delete_collection, dr_apply_upd
     dr_apply_commit_write, dr_apply_folder, dr_apply_finish_resharding, dr_apply_abort_resharding;
 
 /* --- making entries --- */
-/* A new object with v, op; NULL if a text is not UTF-8. */
-json_t *dr_entry_begin(const char *op);
 /* The same with the name and uuid of a collection that goes by `name` (or alias). */
 DR_MUST enum dr_code dr_entry_begin_collection(const struct dr_catalog *c, const char *op,
                                                const char *name,

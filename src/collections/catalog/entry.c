@@ -8,7 +8,8 @@
 
 #include "collections/catalog/catalog_private.h"
 
-json_t *dr_entry_begin(const char *op)
+/* A new object with v, op; NULL if a text is not UTF-8. */
+static json_t *dr_entry_begin(const char *op)
 {
     return json_pack("{s:i, s:s}", "v", (int)DR_CATALOG_FORMAT_FIRST, "op", op);
 }

@@ -340,14 +340,6 @@ enum dr_code dr_shards_commit(struct shard_set *s, const struct staged_write *wr
     return DR_OK;
 }
 
-enum dr_code dr_shard_write(struct shard_rows *r, const struct point_op *op, size_t count,
-                            shard_guard_fn *guard, void *arg, struct dr_err *err)
-{
-    struct staged_write write = {.rows = r, .op = op, .count = count};
-    DR_TRY(dr_shard_stage(&write, guard, arg, err));
-    return dr_shards_commit(r->set, &write, 1, err);
-}
-
 enum dr_code dr_shard_walk(struct shard_rows *r, const struct point_key *from, point_row_fn *fn,
                            void *arg, struct dr_err *err)
 {

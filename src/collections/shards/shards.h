@@ -108,15 +108,13 @@ void dr_shards_locate(const char *store, const char *uuid, uint32_t shard_id, ch
 /* Checks that the write is still valid. It runs under the shard's lock, so nothing changes before
  * the write. Anything but DR_OK is the outcome. */
 typedef enum dr_code shard_guard_fn(void *arg, struct dr_err *err);
-DR_MUST enum dr_code dr_shard_write(struct shard_rows *r, const struct point_op *op, size_t count,
-                                    shard_guard_fn *guard, void *arg, struct dr_err *err);
 struct staged_write {
     struct shard_rows *rows; /* held until the commit, so that it cannot be removed */
     const struct point_op *op;
     size_t count;
     uint64_t winner; /* set by the write: the highest stored version that beat an op, or 0 */
 };
-/* Like dr_shard_write, but durable only after dr_shards_commit. */
+/* Writes the ops. They are durable only after dr_shards_commit. */
 DR_MUST enum dr_code dr_shard_stage(struct staged_write *w, shard_guard_fn *guard, void *arg,
                                     struct dr_err *err);
 /* For the stores: `op` has met a row with this version. */

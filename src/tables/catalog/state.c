@@ -56,7 +56,7 @@ void dr_table_stem(const char *table, uint32_t generation, char out[DR_TABLE_STE
 
 /* --- counting --- */
 
-struct dr_table *dr_table_ref(const struct dr_table *t)
+static struct dr_table *dr_table_ref(const struct dr_table *t)
 {
     struct dr_table *same = (struct dr_table *)t; /* only the counter is written */
     dr_refs_take(&same->refs);

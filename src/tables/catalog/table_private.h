@@ -23,7 +23,6 @@ struct dr_table {
     const char
         *creator; /* the operation that created it, which alone may release it when it is ready */
 };
-struct dr_table *dr_table_ref(const struct dr_table *t);
 void dr_table_unref(struct dr_table *t);
 /* The table that `info` is a part of. */
 const struct dr_table *dr_table_of(const struct dr_table_info *info);

@@ -9,6 +9,7 @@
 
 #include "base/fault.h"
 #include "base/file.h"
+#include "collections/cluster/shard_write.h"
 #include "collections/points/points.h"
 #include "sql/servers/sql_help.h"
 
@@ -165,7 +166,7 @@ static inline enum dr_code try_put(struct shard_rows *r, uint64_t number, uint64
                                    const char *doc, struct dr_err *err)
 {
     const struct point_op op = op_of(number, version, doc);
-    return dr_shard_write(r, &op, 1, yes, NULL, err);
+    return shard_write(r, &op, 1, yes, NULL, err);
 }
 
 static inline void put(struct shard_rows *r, uint64_t number, uint64_t version, const char *doc)

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #include "collections/cluster/cluster_help.h"
+#include "collections/cluster/shard_write.h"
 
 static struct world w;
 
@@ -211,7 +212,7 @@ static void write_here_only(struct dr_cluster *c, uint32_t shard_id, uint64_t id
     assert_int_equal(
         dr_shards_take(&c->shards, dr_catalog_find(cat, "a")->uuid, shard_id, true, &f, &err),
         DR_OK);
-    assert_int_equal(dr_shard_write(f, &op, 1, pass_guard, NULL, &err), DR_OK);
+    assert_int_equal(shard_write(f, &op, 1, pass_guard, NULL, &err), DR_OK);
     dr_shards_give(&c->shards, f);
     dr_catalog_unref(cat);
 }

@@ -67,7 +67,7 @@ static void an_id_that_stands_twice_in_a_write_ends_with_its_highest_version(voi
     struct shard_rows *r = take(shard_a);
     const struct point_op op[] = {op_of(1, 10, "a"), op_of(2, 30, "b"), op_of(1, 12, "c"),
                                   op_of(1, 11, "d"), op_of(2, 29, NULL)};
-    sql_must(dr_shard_write(r, op, 5, yes, NULL, &err), &err);
+    sql_must(shard_write(r, op, 5, yes, NULL, &err), &err);
     want_live(r, 0, 0, N1 ":12:c;" N2 ":30:b;");
     dr_shards_give(&shop.set, r);
 }
@@ -79,7 +79,7 @@ static void a_write_whose_guard_says_no_does_nothing(void **state)
     bool was_asked = false;
     struct shard_rows *r = take(shard_a);
     const struct point_op op = op_of(1, 10, "a");
-    assert_int_equal(dr_shard_write(r, &op, 1, no, &was_asked, &err), DR_STALE);
+    assert_int_equal(shard_write(r, &op, 1, no, &was_asked, &err), DR_STALE);
     assert_true(was_asked);
     want_all(r, "");
     dr_shards_give(&shop.set, r);
@@ -104,14 +104,14 @@ static void ids_and_documents_come_back_to_the_byte(void **state)
         {.kind = DR_POINT_TEXT, .text = "A", .text_len = 1}};
     for (unsigned i = 0; i < 5; i++) {
         const struct point_op op = {.id = ids[i], .version = i + 1, .doc = docs[i]};
-        sql_must(dr_shard_write(r, &op, 1, yes, NULL, &err), &err);
+        sql_must(shard_write(r, &op, 1, yes, NULL, &err), &err);
     }
     char *big = dr_malloc(POINT_BYTES_MAX + 1);
     assert_non_null(big);
     memset(big, 'x', POINT_BYTES_MAX);
     big[POINT_BYTES_MAX] = '\0';
     const struct point_op bigs[] = {op_of(1, 1, big), op_of(2, 1, big), op_of(3, 1, "small")};
-    sql_must(dr_shard_write(r, bigs, 3, yes, NULL, &err), &err);
+    sql_must(shard_write(r, bigs, 3, yes, NULL, &err), &err);
     for (unsigned i = 0; i < 8; i++) {
         struct seen s = {0};
         struct point_key key;
@@ -137,7 +137,7 @@ static void put_many(struct shard_rows *r, uint64_t first, unsigned count, uint6
     for (unsigned i = 0; i < count; i++) {
         op[i] = op_of(first + i, version, "doc");
     }
-    sql_must(dr_shard_write(r, op, count, yes, NULL, &err), &err);
+    sql_must(shard_write(r, op, count, yes, NULL, &err), &err);
     dr_free(op);
 }
 
@@ -287,7 +287,7 @@ static void *write_rounds(void *arg)
             op[i] =
                 op_of(w->odd == 1 ? IDS - i : i + 1, version, (i + round) % 7 == 0 ? NULL : "doc");
         }
-        sql_must(dr_shard_write(w->r, op, IDS, yes, NULL, &err), &err);
+        sql_must(shard_write(w->r, op, IDS, yes, NULL, &err), &err);
     }
     atomic_store(w->is_done, true);
     return NULL;
@@ -395,7 +395,7 @@ static void a_write_whose_nth_statement_fails_leaves_nothing_behind(void **state
         struct dr_err err = {0};
         (void)snprintf(spec, sizeof spec, "cluster.shard.statement@%u=error", ++n);
         dr_fault_arm(spec);
-        rc = dr_shard_write(r, op, 150, yes, NULL, &err);
+        rc = shard_write(r, op, 150, yes, NULL, &err);
         dr_fault_arm(NULL);
         if (rc != DR_OK) {
             assert_int_equal(rc, DR_IO);
@@ -467,7 +467,7 @@ static char *random_history(int kind)
                                 : (seed >> 51) % 2    ? "x"
                                                       : "y");
         } while (count < 90 && (seed >> 55) % 40 != 0);
-        sql_must(dr_shard_write(r, op, count, yes, NULL, &err), &err);
+        sql_must(shard_write(r, op, count, yes, NULL, &err), &err);
     }
     char *all = all_of(r);
     dr_shards_give(&s->set, r);

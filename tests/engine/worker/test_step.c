@@ -3,6 +3,7 @@
  * exact whatever is interrupted where, and what was erased comes back byte for byte. */
 #include "engine/step/step_private.h"
 #include "engine/worker/step_hand.h"
+#include "support/archive_verify.h"
 
 /* --- erasing -------------------------------------------------------------------------------------
  */
@@ -34,8 +35,7 @@ static void test_erasing_a_range_takes_all_of_it_and_nothing_else(void **state)
 static uint64_t items_in_archive(const struct hand *h)
 {
     struct dr_archive_summary found;
-    MUST(h->b,
-         dr_archive_verify(&h->env.archive, &(struct dr_archive_known){0}, &found, &h->b->err));
+    MUST(h->b, verify_archive(&h->env.archive, &(struct dr_archive_known){0}, &found, &h->b->err));
     return found.items;
 }
 
