@@ -151,20 +151,17 @@ static enum dr_code read_entries(const char *path, const json_t *ages, struct dr
 {
     const char *tenant = NULL;
     const json_t *value = NULL;
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(ages); i++) {
+    for (size_t i = 0; i < json_array_size(ages); i++) {
         const char *text = span_text(json_array_get(ages, i));
         const char *sign = strrchr(text, '=');
-        rc = read_entry(path, text, sign == NULL ? 0 : (size_t)(sign - text),
-                        sign == NULL ? "" : sign + 1, a, entry++, err);
+        DR_TRY(read_entry(path, text, sign == NULL ? 0 : (size_t)(sign - text),
+                          sign == NULL ? "" : sign + 1, a, entry++, err));
     }
     json_object_foreach((json_t *)ages, tenant, value)
     {
-        if (rc == DR_OK) {
-            rc = read_entry(path, tenant, strlen(tenant), span_text(value), a, entry++, err);
-        }
+        DR_TRY(read_entry(path, tenant, strlen(tenant), span_text(value), a, entry++, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code read_groups(const char *path, const json_t *ages, struct dr_arena *a,

@@ -93,23 +93,22 @@ static enum dr_code convert_field(const json_t *j, json_t **out, struct dr_err *
         return convert_value(j, out, err);
     }
     *out = json_object();
-    enum dr_code rc = DR_OK;
     const char *key;
     json_t *operand;
     json_object_foreach((json_t *)j, key, operand)
     {
         const char *name = neutral_operator(key);
         DR_AUTO(json) json_t *value = NULL;
-        if (rc == DR_OK && name != NULL && json_object_get(*out, name) != NULL) {
-            rc = dr_fail(err, DR_INPUT, "filter: the comparison %.40s appears twice", name);
-        } else if (rc == DR_OK) {
-            rc = name == NULL ? fail_unsupported(key, err) : convert_operand(operand, &value, err);
+        if (name != NULL && json_object_get(*out, name) != NULL) {
+            return dr_fail(err, DR_INPUT, "filter: the comparison %.40s appears twice", name);
         }
-        if (rc == DR_OK) {
-            rc = dr_json_set(*out, name, json_incref(value), err);
+        if (name == NULL) {
+            return fail_unsupported(key, err);
         }
+        DR_TRY(convert_operand(operand, &value, err));
+        DR_TRY(dr_json_set(*out, name, json_incref(value), err));
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_mongosh_to_neutral(const json_t *query, json_t **out, struct dr_err *err)

@@ -234,9 +234,8 @@ static void add_labels(struct dr_str *out, const struct dr_metric *s, const char
 static void add_histogram(struct dr_str *out, const struct dr_metric *s)
 {
     const struct dr_metric_family *f = s->family;
-    struct dr_str le;
+    DR_AUTO(str) struct dr_str le = {0};
     uint64_t seen = 0;
-    dr_str_init(&le);
     for (uint32_t i = 0; i <= f->bucket_count; i++) {
         dr_str_clear(&le);
         if (i < f->bucket_count) {
@@ -249,7 +248,6 @@ static void add_histogram(struct dr_str *out, const struct dr_metric *s)
         add_labels(out, s, dr_str_text(&le));
         dr_str_addf(out, "%" PRIu64 "\n", seen);
     }
-    dr_str_fini(&le);
     dr_str_addf(out, "%s_sum", f->name);
     add_labels(out, s, NULL);
     dr_str_addf(out, "%.9g\n%s_count", double_of(atomic_load(&s->number)), f->name);

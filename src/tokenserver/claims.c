@@ -49,13 +49,11 @@ enum dr_code dr_purge_claim(struct dr_tokenserver *t, struct dr_purge_batch *bat
         return DR_OK;
     }
     struct attempt attempt = {.claims = c, .asked = batch->count};
-    struct dr_str s;
-    dr_str_init(&s);
+    DR_AUTO(str) struct dr_str s = {0};
     dr_str_addf(&s, "SELECT uid, %s FROM users WHERE uid IN ",
                 calls[dr_sqldb_info(t->db)->dialect].lock);
     dr_purge_add_uids(&s, batch->uid, batch->count);
     enum dr_code rc = dr_sqldb_query(t->db, s.data, NULL, 0, take_claim, &attempt, err);
-    dr_str_fini(&s);
     if (rc == DR_OK) {
         *batch = attempt.won;
     } else if (rc != DR_NOMEM && dr_sqldb_is_alive(t->db)) {

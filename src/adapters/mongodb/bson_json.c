@@ -65,33 +65,29 @@ static enum dr_code append_value(bson_t *to, const char *name, const json_t *j, 
     if (!has_operator(j, name, is_filter)) {
         return mongodb_append_json(to, name, j, err);
     }
-    bson_t members = BSON_INITIALIZER;
-    enum dr_code rc = append_members(&members, j, is_filter, err);
-    if (rc == DR_OK && !(json_is_array(j) ? bson_append_array(to, name, -1, &members)
-                                          : bson_append_document(to, name, -1, &members))) {
-        rc = dr_fail_text(err);
+    DR_AUTO(document) bson_t members = BSON_INITIALIZER;
+    DR_TRY(append_members(&members, j, is_filter, err));
+    if (!(json_is_array(j) ? bson_append_array(to, name, -1, &members)
+                           : bson_append_document(to, name, -1, &members))) {
+        return dr_fail_text(err);
     }
-    bson_destroy(&members);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code append_members(bson_t *to, const json_t *j, bool is_filter, struct dr_err *err)
 {
     const char *key = NULL;
     json_t *member = NULL;
-    enum dr_code rc = DR_OK;
     json_object_foreach((json_t *)j, key, member)
     {
-        if (rc == DR_OK) {
-            rc = append_value(to, key, member, is_filter, err);
-        }
+        DR_TRY(append_value(to, key, member, is_filter, err));
     }
-    for (uint32_t i = 0; rc == DR_OK && i < json_array_size(j); i++) {
+    for (uint32_t i = 0; i < json_array_size(j); i++) {
         char digits[16];
         (void)bson_uint32_to_string(i, &key, digits, sizeof digits);
         DR_TRY(append_value(to, key, json_array_get(j, i), is_filter, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code convert(const json_t *j, bool is_filter, bson_t **out, struct dr_err *err)

@@ -65,22 +65,21 @@ enum dr_code mongodb_run_command(struct mongodb_store *s, const char *database, 
                                  struct dr_err *err)
 {
     char what[WHAT_BYTES];
-    bson_t reply;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     DR_AUTO(bson) bson_t *command = bson_copy(given);
     const char *name = mongodb_command_name(given);
     if (takes_write_concern(name) && !bson_has_field(given, "writeConcern")) {
         mongodb_append_write_concern(s, command);
     }
     (void)snprintf(what, sizeof what, "%.64s on %.64s", name, database);
-    enum dr_code rc = mongodb_run(s, database, command, true, true, &reply, what, err);
-    if (rc == DR_OK && (!mongodb_is_true(&reply, "ok") || bson_has_field(&reply, "writeErrors") ||
-                        bson_has_field(&reply, "writeConcernError"))) {
-        rc = is_done_already(name, &reply) || is_place_gone(given, &reply)
-                 ? DR_OK
-                 : mongodb_fail(s, NULL, &reply, true, what, err);
+    DR_TRY(mongodb_run(s, database, command, true, true, &reply, what, err));
+    if (!mongodb_is_true(&reply, "ok") || bson_has_field(&reply, "writeErrors") ||
+        bson_has_field(&reply, "writeConcernError")) {
+        if (!is_done_already(name, &reply) && !is_place_gone(given, &reply)) {
+            DR_TRY(mongodb_fail(s, NULL, &reply, true, what, err));
+        }
     }
-    bson_destroy(&reply);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code mongodb_dispatch(struct mongodb_store *s, const char *database, const bson_t *command,

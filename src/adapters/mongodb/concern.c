@@ -109,9 +109,9 @@ void mongodb_doubt_writes(void)
 /* `on_id` only routes the delete. No _id differs from itself, so nothing matches. */
 static enum dr_code delete_nothing(struct mongodb_store *s, const bson_t *on_id, struct dr_err *err)
 {
-    bson_t reply;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     double code = 0;
-    bson_t statement = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t statement = BSON_INITIALIZER;
     BCON_APPEND(&statement, "q", "{", "_id", BCON_DOCUMENT(on_id), "$expr", "{", "$ne", "[", "$_id",
                 "$_id", "]", "}", "$comment", BCON_UTF8(comment), "}", "limit", BCON_INT32(0));
     DR_AUTO(bson)
@@ -122,16 +122,14 @@ static enum dr_code delete_nothing(struct mongodb_store *s, const bson_t *on_id,
                                   "confirm earlier writes", err);
     if (mongodb_number(&reply, "writeConcernError.code", &code)) {
         const char *said = mongodb_text(&reply, "writeConcernError.errmsg");
-        rc = (int)code == UNKNOWN_CONCERN || (int)code == UNSATISFIABLE_CONCERN
-                 ? dr_fail(err, DR_REFUSED, "%s: the write concern can never be met: %.200s",
-                           s->coll.ns, said)
-                 : dr_fail(err, DR_BUSY,
-                           "%s: waiting until the write concern is met; check the members of the "
-                           "replica set (%.120s)",
-                           s->coll.ns, said);
+        return (int)code == UNKNOWN_CONCERN || (int)code == UNSATISFIABLE_CONCERN
+                   ? dr_fail(err, DR_REFUSED, "%s: the write concern can never be met: %.200s",
+                             s->coll.ns, said)
+                   : dr_fail(err, DR_BUSY,
+                             "%s: waiting until the write concern is met; check the members of the "
+                             "replica set (%.120s)",
+                             s->coll.ns, said);
     }
-    bson_destroy(&reply);
-    bson_destroy(&statement);
     return rc;
 }
 
@@ -151,15 +149,14 @@ static enum dr_code note_first_id(void *arg, const bson_t *chunk, struct dr_err 
 static enum dr_code confirm_by_chunks(struct mongodb_store *s, struct dr_err *err)
 {
     static const struct dr_bound open = {0};
-    bson_t ids = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t ids = BSON_INITIALIZER;
     bson_iter_t it;
     enum dr_code rc = mongodb_chunks(s, &open, &open, note_first_id, &ids, err);
     (void)bson_iter_init(&it, &ids);
     while (rc == DR_OK && bson_iter_next(&it)) {
         DR_AUTO(bson) bson_t *on_id = BCON_NEW("$eq", BCON_ITER(&it));
-        rc = delete_nothing(s, on_id, err);
+        DR_TRY(delete_nothing(s, on_id, err));
     }
-    bson_destroy(&ids);
     return rc;
 }
 

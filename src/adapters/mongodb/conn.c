@@ -151,7 +151,7 @@ enum dr_code mongodb_find_one(struct mongodb_store *s, const char *database, con
                               struct dr_err *err)
 {
     bson_error_t e;
-    bson_t limited = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t limited = BSON_INITIALIZER;
     const bson_t *reply = NULL;
     const bson_t *doc = NULL;
     const char *name = NULL;
@@ -173,7 +173,6 @@ enum dr_code mongodb_find_one(struct mongodb_store *s, const char *database, con
     }
     mongoc_cursor_destroy(cursor);
     mongoc_collection_destroy(c);
-    bson_destroy(&limited);
     return rc;
 }
 
@@ -223,7 +222,7 @@ static enum dr_code read_shards(struct mongodb_store *s, struct mongodb_shard *f
                                 uint32_t *count, struct dr_err *err)
 {
     bson_error_t e;
-    bson_t query = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t query = BSON_INITIALIZER;
     DR_AUTO(bson) bson_t *opts = BCON_NEW("sort", "{", "_id", BCON_INT32(1), "}");
     const bson_t *doc = NULL;
     const bson_t *reply = NULL;
@@ -243,7 +242,6 @@ static enum dr_code read_shards(struct mongodb_store *s, struct mongodb_shard *f
     }
     mongoc_cursor_destroy(cursor);
     mongoc_collection_destroy(c);
-    bson_destroy(&query);
     return rc;
 }
 
@@ -367,13 +365,10 @@ enum dr_code mongodb_run_on_shard(struct mongodb_store *s, struct mongodb_shard 
 
 static enum dr_code learn_version(struct mongodb_store *s, struct dr_err *err)
 {
-    bson_t reply;
-    enum dr_code rc = mongodb_ask(s, "buildInfo", &reply, err);
-    if (rc == DR_OK) {
-        dr_copy_text(s->version, sizeof s->version, mongodb_text(&reply, "version"));
-    }
-    bson_destroy(&reply);
-    return rc;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
+    DR_TRY(mongodb_ask(s, "buildInfo", &reply, err));
+    dr_copy_text(s->version, sizeof s->version, mongodb_text(&reply, "version"));
+    return DR_OK;
 }
 
 /* A shard's own server shows documents that have moved away and checks no versions. */
@@ -435,27 +430,20 @@ static enum dr_code learn_cluster(struct mongodb_store *s, struct dr_err *err)
 
 static enum dr_code learn_kind(struct mongodb_store *s, struct dr_err *err)
 {
-    bson_t hello;
+    DR_AUTO(document) bson_t hello = BSON_INITIALIZER;
     bson_iter_t it;
     DR_AUTO(bson)
     bson_t *command = BCON_NEW("isMaster", BCON_INT32(1)); /* 4.0 does not have hello */
-    enum dr_code rc = mongodb_run(s, "admin", command, false, false, &hello, "connect", err);
-    if (rc == DR_OK) {
-        s->is_router = strcmp(mongodb_text(&hello, "msg"), "isdbgrid") == 0;
-        s->wire =
-            bson_iter_init_find(&it, &hello, "maxWireVersion") ? (int)bson_iter_as_int64(&it) : 0;
-        rc = learn_version(s, err);
+    DR_TRY(mongodb_run(s, "admin", command, false, false, &hello, "connect", err));
+    s->is_router = strcmp(mongodb_text(&hello, "msg"), "isdbgrid") == 0;
+    s->wire = bson_iter_init_find(&it, &hello, "maxWireVersion") ? (int)bson_iter_as_int64(&it) : 0;
+    DR_TRY(learn_version(s, err));
+    if (bson_has_field(&hello, "configsvr")) {
+        return dr_fail(err, DR_REFUSED,
+                       "mongodb: the URL names a config server; give the address of a router "
+                       "(mongos), and the config servers' as drover.configUri");
     }
-    if (rc == DR_OK && bson_has_field(&hello, "configsvr")) {
-        rc = dr_fail(err, DR_REFUSED,
-                     "mongodb: the URL names a config server; give the address of a router "
-                     "(mongos), and the config servers' as drover.configUri");
-    }
-    if (rc == DR_OK) {
-        rc = s->is_router ? learn_cluster(s, err) : learn_replica_set(s, &hello, err);
-    }
-    bson_destroy(&hello);
-    return rc;
+    return s->is_router ? learn_cluster(s, err) : learn_replica_set(s, &hello, err);
 }
 
 enum dr_code mongodb_open(const char *url, void **impl_out, struct dr_err *err)

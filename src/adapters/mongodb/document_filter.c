@@ -61,25 +61,26 @@ static enum dr_code fail_operator(const char *name, struct dr_err *err)
 
 static enum dr_code add_value(struct term *t, const json_t *value, struct dr_err *err)
 {
-    bson_t meanings = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t meanings = BSON_INITIALIZER;
     bson_iter_t it;
     const char *name = first_name(value);
-    enum dr_code rc = mongodb_append_meanings(&meanings, value, err);
-    if (rc == DR_OK && bson_iter_init_find(&it, &meanings, "")) {
+    DR_TRY(mongodb_append_meanings(&meanings, value, err));
+    if (bson_iter_init_find(&it, &meanings, "")) {
         if (BSON_ITER_HOLDS_NULL(&it)) {
-            rc = dr_fail(err, DR_INPUT, "null cannot be compared; use {\"is_null\": true}");
-        } else if (BSON_ITER_HOLDS_REGEX(&it)) {
-            rc = dr_fail(err, DR_INPUT, "regular expressions are not supported");
-        } else if (BSON_ITER_HOLDS_DOCUMENT(&it) && name != NULL && name[0] == '$' &&
-                   strcmp(name, "$ref") != 0) {
-            rc = fail_operator(name, err);
+            return dr_fail(err, DR_INPUT, "null cannot be compared; use {\"is_null\": true}");
+        }
+        if (BSON_ITER_HOLDS_REGEX(&it)) {
+            return dr_fail(err, DR_INPUT, "regular expressions are not supported");
+        }
+        if (BSON_ITER_HOLDS_DOCUMENT(&it) && name != NULL && name[0] == '$' &&
+            strcmp(name, "$ref") != 0) {
+            return fail_operator(name, err);
         }
     }
-    if (rc == DR_OK && !bson_concat(t->meanings, &meanings)) {
-        rc = dr_fail_nomem(err);
+    if (!bson_concat(t->meanings, &meanings)) {
+        return dr_fail_nomem(err);
     }
-    bson_destroy(&meanings);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code add_term(struct dr_document_filter *f, const char *path, enum dr_filter_op op,

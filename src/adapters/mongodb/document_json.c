@@ -43,7 +43,7 @@ static void add_compact(const char *json, size_t bytes, struct dr_str *out)
 static enum outcome write_by_library(const bson_iter_t *it, struct dr_str *out)
 {
     static const char opening[] = "{ \"\" : ", closing[] = " }";
-    bson_t wrapped = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t wrapped = BSON_INITIALIZER;
     size_t bytes = 0;
     char *json = bson_append_iter(&wrapped, "", 0, it)
                      ? bson_as_canonical_extended_json(&wrapped, &bytes)
@@ -54,7 +54,6 @@ static enum outcome write_by_library(const bson_iter_t *it, struct dr_str *out)
         add_compact(json + strlen(opening), bytes - wrapping, out);
     }
     bson_free(json);
-    bson_destroy(&wrapped);
     return is_written ? WRITTEN : NOT_EXPRESSIBLE;
 }
 

@@ -180,13 +180,12 @@ static enum dr_code append_key_meanings(bson_t *to, const char *text, struct dr_
 enum dr_code mongodb_document_parse_key(const char *text, const struct dr_document_keys *keys,
                                         struct dr_err *err)
 {
-    bson_t meanings = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t meanings = BSON_INITIALIZER;
     enum dr_code rc = append_key_meanings(&meanings, text, err);
     if (rc == DR_OK) {
-        rc = mongodb_give_keys(&meanings, keys, err);
+        DR_TRY(mongodb_give_keys(&meanings, keys, err));
     } else {
         dr_wrap(err, "key %.100s", text);
     }
-    bson_destroy(&meanings);
     return rc;
 }

@@ -383,7 +383,7 @@ static uint64_t reply_count(const bson_t *reply)
 static enum dr_code send_delete(struct eraser *e, const uint32_t *pick, uint32_t count,
                                 uint32_t *named_out, struct dr_err *err)
 {
-    bson_t reply = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     DR_AUTO(bson) bson_t *command = make_command(e, pick, count, named_out);
     enum dr_code rc =
         mongodb_run(e->s, e->s->coll.database, command, true, false, &reply, "delete", err);
@@ -392,14 +392,14 @@ static enum dr_code send_delete(struct eraser *e, const uint32_t *pick, uint32_t
     if (rc != DR_OK) {
         mongodb_doubt_writes();
     }
-    if (rc == DR_OK && erased > *named_out) {
-        rc = dr_fail(err, DR_CORRUPT,
-                     "%s: a delete that named %u documents says it has erased %llu; check the "
-                     "collection before retrying",
-                     e->s->coll.ns, *named_out, (unsigned long long)erased);
+    DR_TRY(rc);
+    if (erased > *named_out) {
+        return dr_fail(err, DR_CORRUPT,
+                       "%s: a delete that named %u documents says it has erased %llu; check the "
+                       "collection before retrying",
+                       e->s->coll.ns, *named_out, (unsigned long long)erased);
     }
-    bson_destroy(&reply);
-    return rc;
+    return DR_OK;
 }
 
 /* ---- one slice of the batch ---- */

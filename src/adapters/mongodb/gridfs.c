@@ -66,31 +66,30 @@ static json_t *ids_to_json(const bson_t *ids)
 enum dr_code mongodb_gridfs_choose(struct mongodb_scope *c, json_t **chunks_out, struct dr_err *err)
 {
     DR_AUTO(bson) bson_t *query = NULL;
-    bson_t ids = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t ids = BSON_INITIALIZER;
     DR_AUTO(json) json_t *in = NULL;
     const char *ns = c->s->coll.ns;
     *chunks_out = NULL;
-    enum dr_code rc = mongodb_filter_from_json(c->query, &query, err);
-    if (rc == DR_OK) {
-        rc = read_ids(c->s, ns, query, &ids, err);
+    DR_TRY(mongodb_filter_from_json(c->query, &query, err));
+    DR_TRY(read_ids(c->s, ns, query, &ids, err));
+    if (bson_count_keys(&ids) > FILES_MAX) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s: one operation takes at most %d GridFS files; select fewer, such as the "
+                       "oldest first",
+                       ns, FILES_MAX);
     }
-    if (rc == DR_OK && bson_count_keys(&ids) > FILES_MAX) {
-        rc = dr_fail(err, DR_REFUSED,
-                     "%s: one operation takes at most %d GridFS files; select fewer, such as the "
-                     "oldest first",
-                     ns, FILES_MAX);
-    }
-    if (rc == DR_OK && bson_empty(&ids)) {
+    if (bson_empty(&ids)) {
         /* Matches nothing, and unlike an empty list the server answers it with an index. */
-        rc = mongodb_scope_require(c, json_pack("{s:{s:i}}", "_id", "$minKey", 1), err);
-    } else if (rc == DR_OK) {
+        DR_TRY(mongodb_scope_require(c, json_pack("{s:{s:i}}", "_id", "$minKey", 1), err));
+    } else {
         in = ids_to_json(&ids);
         *chunks_out = json_pack("{s:O}", "files_id", in);
-        rc = *chunks_out == NULL ? dr_fail_text(err)
-                                 : mongodb_scope_require(c, json_pack("{s:O}", "_id", in), err);
+        if (*chunks_out == NULL) {
+            return dr_fail_text(err);
+        }
+        DR_TRY(mongodb_scope_require(c, json_pack("{s:O}", "_id", in), err));
     }
-    bson_destroy(&ids);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code mongodb_gridfs_spare(struct mongodb_store *s, const char *files_ns, bson_t *query,
@@ -114,14 +113,14 @@ enum dr_code mongodb_gridfs_spare(struct mongodb_store *s, const char *files_ns,
 enum dr_code mongodb_gridfs_chunks_of(struct mongodb_store *s, const char *files_ns, bson_t *query,
                                       struct dr_err *err)
 {
-    bson_t ids = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t ids = BSON_INITIALIZER;
     enum dr_code rc = read_ids(s, files_ns, query, &ids, err);
     bson_reinit(query);
-    if (rc == DR_OK && bson_count_keys(&ids) <= FILES_MAX) {
+    DR_TRY(rc);
+    if (bson_count_keys(&ids) <= FILES_MAX) {
         BCON_APPEND(query, "files_id", "{", "$in", BCON_ARRAY(&ids), "}");
     }
-    bson_destroy(&ids);
-    return rc;
+    return DR_OK;
 }
 
 /* ---- the chunks of a batch ---- */
@@ -139,7 +138,7 @@ static bson_t *list_files(const char *field, const struct dr_item *item, uint64_
                           bool is_chunk)
 {
     char key[24];
-    bson_t ids = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t ids = BSON_INITIALIZER;
     bson_iter_t id;
     for (uint32_t i = 0, listed = 0; i < count; i++) {
         if (find_file_id(&item[i], is_chunk, &id)) {
@@ -148,7 +147,6 @@ static bson_t *list_files(const char *field, const struct dr_item *item, uint64_
         }
     }
     bson_t *query = BCON_NEW(field, "{", "$in", BCON_ARRAY(&ids), "}");
-    bson_destroy(&ids);
     return query;
 }
 
@@ -219,14 +217,13 @@ static enum dr_code is_complete(struct mongodb_store *s, const char *files_ns,
     *is_out = false;
     if (file != NULL && mongodb_number(file, "length", &length) &&
         mongodb_number(file, "chunkSize", &size) && size > 0) {
-        bson_t reply;
+        DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
         DR_AUTO(bson)
         bson_t *command =
             BCON_NEW("count", BCON_UTF8(c->name), "query", "{", "files_id", "{", "$eq",
                      BCON_ITER(id), "}", "n", "{", "$lt", BCON_DOUBLE(length / size), "}", "}");
         rc = mongodb_run(s, c->database, command, false, false, &reply, "count", err);
         *is_out = rc == DR_OK && mongodb_number(&reply, "n", &count) && count * size >= length;
-        bson_destroy(&reply);
     }
     bson_destroy(file);
     bson_destroy(query);
@@ -246,7 +243,7 @@ static void pick_parts(struct mongodb_restorer *r, const bson_iter_t *id, bool i
  * step that has only chunks. */
 static enum dr_code pick_surplus(struct mongodb_restorer *r, const char *files, struct dr_err *err)
 {
-    bson_t present = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t present = BSON_INITIALIZER;
     bson_iter_t id;
     DR_AUTO(bson) bson_t *query = list_files("_id", r->item, r->count, true);
     enum dr_code rc = read_ids(r->s, files, query, &present, err);
@@ -258,7 +255,6 @@ static enum dr_code pick_surplus(struct mongodb_restorer *r, const char *files, 
             pick_parts(r, &id, true);
         }
     }
-    bson_destroy(&present);
     return rc;
 }
 

@@ -127,9 +127,8 @@ static bool ask_shard(struct mongodb_store *s, struct mongodb_shard *shard, cons
                       bson_t *reply)
 {
     struct dr_err why;
-    bson_t *command = BCON_NEW(name, BCON_INT32(1));
+    DR_AUTO(bson) bson_t *command = BCON_NEW(name, BCON_INT32(1));
     enum dr_code rc = mongodb_run_on_shard(s, shard, "admin", command, reply, &why);
-    bson_destroy(command);
     if (rc == DR_DENIED && mongodb_reply_code(reply) == 0) {
         (void)snprintf(shard->why_unreadable, sizeof shard->why_unreadable,
                        "shard %.64s does not accept the login for %s", shard->name, name);
@@ -300,10 +299,9 @@ enum dr_code mongodb_health(void *impl, const char *node, struct dr_health *out,
     check_other_shards(s, node, out);
     if (!s->is_router && s->shard->why_unreadable[0] != '\0') {
         struct dr_err own; /* without a router, an unreachable server stops the work */
-        bson_t reply;
+        DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
         DR_AUTO(bson) bson_t *ping = BCON_NEW("ping", BCON_INT32(1));
         rc = mongodb_run(s, "admin", ping, false, false, &reply, "ping", &own);
-        bson_destroy(&reply);
         if (rc != DR_OK) {
             return dr_fail(err, rc, "%s", own.msg);
         }

@@ -95,23 +95,21 @@ static enum dr_code add_own_collections(struct mongodb_store *s, char *words, st
 
 static enum dr_code add_cluster(struct mongodb_store *s, char *words, struct dr_err *err)
 {
-    bson_t reply;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     /* Not through drover.configUri, which may be left over from another cluster. */
     DR_AUTO(bson) bson_t *command = BCON_NEW("find", "version");
     if (mongoc_client_read_command_with_opts(s->client, "config", command, NULL, NULL, &reply,
                                              NULL)) {
         add_id(words, "mongodb-cluster:", &reply, "cursor.firstBatch.0.clusterId");
     }
-    bson_destroy(&reply);
     return words[0] != '\0' ? DR_OK : add_own_collections(s, words, err);
 }
 
 static enum dr_code add_server(struct mongodb_store *s, char *words, struct dr_err *err)
 {
-    bson_t reply;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     enum dr_code rc = ask(s, "admin", BCON_NEW("replSetGetConfig", BCON_INT32(1)), &reply, err);
     add_id(words, "mongodb-set:", &reply, "config.settings.replicaSetId");
-    bson_destroy(&reply);
     DR_TRY(rc);
     DR_TRY(add_collections(s, "admin", BCON_NEW("name", "system.version"), words,
                            err)); /* a server creates this collection once, at its first start */
@@ -191,7 +189,7 @@ enum dr_code mongodb_identify(void *impl, const char *node, struct dr_store_iden
                               struct dr_err *err)
 {
     struct mongodb_store *s = impl;
-    bson_t hello;
+    DR_AUTO(document) bson_t hello = BSON_INITIALIZER;
     enum dr_code rc = mongodb_ask(s, "isMaster", &hello, err);
     /* A URL without replicaSet stays with its one host. This makes the engine try the others. */
     if (rc == DR_OK && !s->is_planning && !mongodb_is_true(&hello, "ismaster")) {
@@ -206,11 +204,11 @@ enum dr_code mongodb_identify(void *impl, const char *node, struct dr_store_iden
     if (mongoc_uri_get_srv_hostname(mongoc_client_get_uri(s->client)) != NULL) {
         out->hosts[0] = '\0'; /* DNS names the members, and such a URL takes no port */
     }
-    if (rc == DR_OK && node != NULL && s->is_router) {
+    DR_TRY(rc);
+    if (node != NULL && s->is_router) {
         add_shard_history(s, node, out->history);
-    } else if (rc == DR_OK && node != NULL) {
+    } else if (node != NULL) {
         add_history(&hello, out->history);
     }
-    bson_destroy(&hello);
-    return rc;
+    return DR_OK;
 }

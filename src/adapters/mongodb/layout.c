@@ -92,12 +92,10 @@ static void append_owner(const struct mongodb_coll *c, bson_t *query)
 
 static enum dr_code newest_chunk(struct mongodb_store *s, bson_t **out, struct dr_err *err)
 {
-    bson_t query = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t query = BSON_INITIALIZER;
     DR_AUTO(bson) bson_t *opts = BCON_NEW("sort", "{", "lastmod", BCON_INT32(-1), "}");
     append_owner(&s->coll, &query);
-    enum dr_code rc = mongodb_find_one(s, "config", "chunks", &query, opts, out, err);
-    bson_destroy(&query);
-    return rc;
+    return mongodb_find_one(s, "config", "chunks", &query, opts, out, err);
 }
 
 /* From 5.0 the entry has a timestamp, and chunks name their collection by UUID. During an upgrade
@@ -196,18 +194,18 @@ enum dr_code mongodb_read_primary(struct mongodb_store *s, char *to, size_t to_b
 static enum dr_code use_listed(struct mongodb_store *s, struct dr_err *err)
 {
     struct mongodb_coll *c = &s->coll;
-    bson_t reply;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     bson_t listed;
     bson_t info;
     bson_iter_t it;
     bson_iter_t first;
     uint32_t bytes = 0;
     const uint8_t *data = NULL;
+    DR_AUTO(bson)
     bson_t *command =
         BCON_NEW("listCollections", BCON_INT32(1), "filter", "{", "name", BCON_UTF8(c->name), "}");
     enum dr_code rc =
         mongodb_run(s, c->database, command, false, false, &reply, "list collections", err);
-    bson_destroy(command);
     uint64_t h = dr_fnv1a_text(DR_FNV_START, "listed");
     if (rc == DR_OK && bson_iter_init(&it, &reply) &&
         bson_iter_find_descendant(&it, "cursor.firstBatch.0", &first) &&
@@ -225,7 +223,6 @@ static enum dr_code use_listed(struct mongodb_store *s, struct dr_err *err)
         h = dr_fnv1a_text(h, c->primary);
     }
     c->epoch = h >> 1;
-    bson_destroy(&reply);
     return rc;
 }
 
@@ -289,14 +286,13 @@ mongodb_chunks(struct mongodb_store *s, const struct dr_bound *from, const struc
                struct dr_err *err)
 {
     bson_error_t e;
-    bson_t query = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t query = BSON_INITIALIZER;
     const bson_t *doc = NULL;
     const bson_t *reply = NULL;
     enum dr_code rc = DR_OK;
     append_owner(&s->coll, &query);
     if (!append_bound(&query, "min", "$lt", upto, &s->coll) ||
         !append_bound(&query, "max", "$gt", from, &s->coll)) {
-        bson_destroy(&query);
         return dr_fail(err, DR_CORRUPT, "mongodb: %s: a planned bound cannot be read", s->coll.ns);
     }
     DR_AUTO(bson)
@@ -312,7 +308,6 @@ mongodb_chunks(struct mongodb_store *s, const struct dr_bound *from, const struc
     }
     mongoc_cursor_destroy(cursor);
     mongoc_collection_destroy(c);
-    bson_destroy(&query);
     return rc;
 }
 
@@ -343,7 +338,7 @@ static enum dr_code add_to_set(void *arg, const bson_t *chunk, struct dr_err *er
 static enum dr_code is_one_chunk(struct mongodb_store *s, const struct dr_range *r, bool *out,
                                  struct dr_err *err)
 {
-    bson_t query = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t query = BSON_INITIALIZER;
     DR_AUTO(bson) bson_t *found = NULL;
     enum dr_code rc = DR_OK;
     append_owner(&s->coll, &query);
@@ -353,7 +348,6 @@ static enum dr_code is_one_chunk(struct mongodb_store *s, const struct dr_range 
         rc = mongodb_find_one(s, "config", "chunks", &query, NULL, &found, err);
     }
     *out = found != NULL;
-    bson_destroy(&query);
     return rc;
 }
 

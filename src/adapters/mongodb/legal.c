@@ -61,14 +61,13 @@ static enum dr_code look_up(struct mongodb_store *s, const char *database, const
 static enum dr_code add_result(struct mongodb_store *s, const char *database, bson_t *command,
                                uint64_t *sum, struct dr_err *err)
 {
-    bson_t reply;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     double found = 0;
     BCON_APPEND(command, "cursor", "{", "}");
     enum dr_code rc =
         mongodb_run(s, database, command, false, false, &reply, "count held documents", err);
     *sum += rc == DR_OK && mongodb_number(&reply, "cursor.firstBatch.0.n", &found) ? (uint64_t)found
                                                                                    : 0;
-    bson_destroy(&reply);
     bson_destroy(command);
     return rc;
 }

@@ -93,11 +93,9 @@ static enum dr_code note_refusals(struct masking *m, const bson_t *reply, struct
     bson_iter_t it;
     bson_t error;
     if (!mongodb_is_true(reply, "ok") || bson_has_field(reply, "writeConcernError")) {
-        bson_t general = BSON_INITIALIZER;
+        DR_AUTO(document) bson_t general = BSON_INITIALIZER;
         bson_copy_to_excluding_noinit(reply, &general, "writeErrors", NULL);
-        enum dr_code rc = mongodb_fail(m->s, NULL, &general, true, "update", err);
-        bson_destroy(&general);
-        return rc;
+        return mongodb_fail(m->s, NULL, &general, true, "update", err);
     }
     const bool has_errors = mongodb_list(reply, "writeErrors", &it);
     while (has_errors && mongodb_next_document(&it, &error)) {
@@ -171,11 +169,10 @@ static enum dr_code add_update(struct masking *m, uint32_t k, const bson_t *docu
 /* After fetch. */
 static bool is_masked(struct masking *m, uint32_t k)
 {
-    bson_t unused = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t unused = BSON_INITIALIZER;
     const bool is_so =
         m->now[k] != NULL &&
         mongodb_mask_compare(&m->masker, item_at(m, k), m->now[k], &unused).masked > 0;
-    bson_destroy(&unused);
     return is_so;
 }
 
@@ -305,7 +302,7 @@ static enum dr_code undo_round(struct masking *m, bool is_dry, const char **over
     enum dr_code rc = fetch(m, err);
     *is_done_out = true;
     for (uint32_t k = 0; rc == DR_OK && k < m->count; k++) {
-        bson_t set = BSON_INITIALIZER;
+        DR_AUTO(document) bson_t set = BSON_INITIALIZER;
         if (m->now[k] != NULL && m->refusal[k] == 0 && item_at(m, k)->reject == NULL) {
             const struct mongodb_mask_state state =
                 mongodb_mask_compare(&m->masker, item_at(m, k), m->now[k], &set);
@@ -313,10 +310,9 @@ static enum dr_code undo_round(struct masking *m, bool is_dry, const char **over
             if (state.masked > 0 && state.is_same_document) {
                 m->is_sent[k] = true;
                 *is_done_out = is_dry;
-                rc = is_dry ? DR_OK : add_update(m, k, m->now[k], &set, err);
+                DR_TRY(is_dry ? DR_OK : add_update(m, k, m->now[k], &set, err));
             }
         }
-        bson_destroy(&set);
     }
     return rc == DR_OK ? send_waiting(m, err) : rc;
 }

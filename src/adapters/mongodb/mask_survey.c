@@ -109,19 +109,17 @@ static enum dr_code note_absence(struct mongodb_scope *c, const struct dr_mask *
                                  struct dr_err *err)
 {
     const struct mongodb_coll *coll = &c->s->coll;
-    bson_t reply;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     DR_AUTO(bson)
     bson_t *command =
         BCON_NEW("find", BCON_UTF8(coll->name), "filter", "{", m->name, "{", "$exists",
                  BCON_BOOL(true), "}", "}", "projection", "{", "_id", BCON_INT32(1), "}", "limit",
                  BCON_INT32(1), "singleBatch", BCON_BOOL(true), "maxTimeMS", BCON_INT32(SEARCH_MS));
-    enum dr_code rc =
-        mongodb_run(c->s, coll->database, command, false, true, &reply, coll->ns, err);
-    if (rc == DR_OK && !bson_has_field(&reply, "cursor.firstBatch.0")) {
-        rc = dr_json_set(c->facts, "absent_field", json_string(m->name), err);
+    DR_TRY(mongodb_run(c->s, coll->database, command, false, true, &reply, coll->ns, err));
+    if (!bson_has_field(&reply, "cursor.firstBatch.0")) {
+        DR_TRY(dr_json_set(c->facts, "absent_field", json_string(m->name), err));
     }
-    bson_destroy(&reply);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code mongodb_mask_scope(struct mongodb_scope *c, struct dr_arena *a, struct dr_err *err)

@@ -36,10 +36,9 @@ void mongodb_masker_fini(struct mongodb_masker *m)
 /* The bytes of a value, as its type and all that follows its name. */
 static void add_raw(const bson_iter_t *it, struct dr_str *out)
 {
-    bson_t one = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t one = BSON_INITIALIZER;
     (void)bson_append_iter(&one, "", 0, it);
     dr_str_addn(out, bson_get_data(&one), one.len);
-    bson_destroy(&one);
 }
 
 static bool is_identical(const bson_iter_t *a, const bson_iter_t *b)
@@ -291,14 +290,13 @@ static void copy_members(struct dr_str *path, bson_iter_t *it, const bson_t *set
 
 void mongodb_mask_copy(struct mongodb_masker *m, const struct dr_item *item, bson_t *out)
 {
-    bson_t set = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t set = BSON_INITIALIZER;
     bson_iter_t it;
     mongodb_mask_changes(m, item, &set);
     m->path.len = 0;
     if (bson_iter_init_from_data(&it, item->value, item->value_len)) {
         copy_members(&m->path, &it, &set, out);
     }
-    bson_destroy(&set);
 }
 
 void mongodb_document_add_cleared(const void *document, size_t bytes, const json_t *paths,

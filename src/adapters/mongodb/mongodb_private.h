@@ -376,8 +376,3 @@ static inline void dr_auto_document(bson_t *p)
 {
     bson_destroy(p);
 }
-
-static inline void dr_auto_mongoc_collection(mongoc_collection_t **p)
-{
-    mongoc_collection_destroy(*p);
-}

@@ -97,7 +97,7 @@ static bool read_operation(const bson_t *op, struct mongodb_move *out)
 static enum dr_code each_operation(struct mongodb_store *s, take_move take, void *arg,
                                    struct dr_err *err)
 {
-    bson_t reply;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     bson_t list;
     bson_iter_t it;
     DR_AUTO(bson)
@@ -107,11 +107,10 @@ static enum dr_code each_operation(struct mongodb_store *s, take_move take, void
         BCON_BOOL(true), "}", "}", "{", "command.moveRange", "{", "$exists", BCON_BOOL(true), "}",
         "}", "{", "command._recvChunkStart", "{", "$exists", BCON_BOOL(true), "}", "}", "{", "desc",
         BCON_REGEX("moveChunk|migrat", "i"), "}", "]");
-    enum dr_code rc = mongodb_run(s, "admin", command, false, false, &reply,
-                                  "look for moving chunks by currentOp", err);
-    bool has_list =
-        rc == DR_OK && mongodb_document(&reply, "inprog", &list) && bson_iter_init(&it, &list);
-    while (rc == DR_OK && has_list && bson_iter_next(&it)) {
+    DR_TRY(mongodb_run(s, "admin", command, false, false, &reply,
+                       "look for moving chunks by currentOp", err));
+    bool has_list = mongodb_document(&reply, "inprog", &list) && bson_iter_init(&it, &list);
+    while (has_list && bson_iter_next(&it)) {
         struct mongodb_move move;
         bson_t op;
         uint32_t bytes = 0;
@@ -121,11 +120,10 @@ static enum dr_code each_operation(struct mongodb_store *s, take_move take, void
         }
         bson_iter_document(&it, &bytes, &data);
         if (bson_init_static(&op, data, bytes) && read_operation(&op, &move)) {
-            rc = take(arg, &move, err);
+            DR_TRY(take(arg, &move, err));
         }
     }
-    bson_destroy(&reply);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code mongodb_each_move(struct mongodb_store *s, take_move take, void *arg, char *note,

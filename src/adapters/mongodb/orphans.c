@@ -92,7 +92,7 @@ static enum dr_code run_cleanup(struct mongodb_store *s, struct mongodb_shard *s
     enum dr_code rc = DR_OK;
     uint32_t ranges = 0;
     do {
-        bson_t reply;
+        DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
         DR_AUTO(bson)
         bson_t *command =
             BCON_NEW("cleanupOrphaned", BCON_UTF8(s->coll.ns), "maxTimeMS", BCON_INT32(CLEANUP_MS));
@@ -110,7 +110,6 @@ static enum dr_code run_cleanup(struct mongodb_store *s, struct mongodb_shard *s
         }
         mongodb_clear_doc(&from);
         from = mongodb_copy_part(&reply, "stoppedAtKey");
-        bson_destroy(&reply);
     } while (rc == DR_OK && from != NULL && ++ranges < RANGES_MAX);
     mongodb_clear_doc(&from);
     return rc;

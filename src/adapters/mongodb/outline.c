@@ -126,7 +126,7 @@ static json_t *columns_of(json_t *fields, const bson_t *indexes)
 
 static enum dr_code add_collection(struct mongodb_store *s, json_t *tables, struct dr_err *err)
 {
-    bson_t reply;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     double rows = 0, bytes = 0;
     struct dr_err ignored = {0}; /* the sizes only decide the order */
     DR_AUTO(json) json_t *fields = json_object();
@@ -137,23 +137,17 @@ static enum dr_code add_collection(struct mongodb_store *s, json_t *tables, stru
         (void)mongodb_number(&reply, "count", &rows);
         (void)mongodb_number(&reply, "size", &bytes);
     }
-    enum dr_code rc = sample(s, 1, &fields, err);
-    if (rc == DR_OK) {
-        rc = mongodb_read_indexes(s, indexes, err);
+    DR_TRY(sample(s, 1, &fields, err));
+    DR_TRY(mongodb_read_indexes(s, indexes, err));
+    if (leads_an_index(indexes, "_id")) {
+        DR_TRY(sample(s, -1, &fields, err));
     }
-    if (rc == DR_OK && leads_an_index(indexes, "_id")) {
-        rc = sample(s, -1, &fields, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_outline_add_table(
-            tables,
-            json_pack("{s:s, s:s, s:I, s:I, s:[s], s:o, s:[]}", "database", s->coll.database,
-                      "name", s->coll.name, "rows", (json_int_t)rows, "bytes", (json_int_t)bytes,
-                      "key", "_id", "columns", columns_of(fields, indexes), "parents"),
-            err);
-    }
-    bson_destroy(&reply);
-    return rc;
+    return dr_outline_add_table(tables,
+                                json_pack("{s:s, s:s, s:I, s:I, s:[s], s:o, s:[]}", "database",
+                                          s->coll.database, "name", s->coll.name, "rows",
+                                          (json_int_t)rows, "bytes", (json_int_t)bytes, "key",
+                                          "_id", "columns", columns_of(fields, indexes), "parents"),
+                                err);
 }
 
 enum dr_code mongodb_outline(void *impl, const char *database, json_t *tables, struct dr_err *err)

@@ -19,10 +19,9 @@ struct placement {
 /* Takes `command` over. */
 static enum dr_code change(struct mongodb_store *s, bson_t *command, struct dr_err *err)
 {
-    bson_t reply;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     enum dr_code rc =
         mongodb_run(s, "admin", command, true, false, &reply, "put a chunk back", err);
-    bson_destroy(&reply);
     bson_destroy(command);
     return rc;
 }

@@ -78,7 +78,7 @@ static bool is_enforced(struct mongodb_store *s, const bson_t *login)
 /* The reply of connectionStatus, which the caller destroys; NULL without a login. */
 static enum dr_code read_login(struct mongodb_store *s, bson_t **out, struct dr_err *err)
 {
-    bson_t reply;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     DR_AUTO(bson)
     bson_t *command =
         BCON_NEW("connectionStatus", BCON_INT32(1), "showPrivileges", BCON_BOOL(true));
@@ -87,7 +87,6 @@ static enum dr_code read_login(struct mongodb_store *s, bson_t **out, struct dr_
     *out = rc == DR_OK && bson_has_field(&reply, "authInfo.authenticatedUsers.0")
                ? bson_copy(&reply)
                : NULL;
-    bson_destroy(&reply);
     return rc;
 }
 
@@ -143,12 +142,11 @@ static enum dr_code count_chunk(void *arg, const bson_t *chunk, struct dr_err *e
 static bool may_be_sharded(struct mongodb_store *s)
 {
     struct dr_err unused;
-    bson_t reply;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     DR_AUTO(bson) bson_t *command = BCON_NEW("collStats", BCON_UTF8(s->coll.name));
     bool is_possible = mongodb_run(s, s->coll.database, command, false, false, &reply, "collStats",
                                    &unused) != DR_OK ||
                        mongodb_is_true(&reply, "sharded");
-    bson_destroy(&reply);
     return is_possible;
 }
 
@@ -184,7 +182,7 @@ static enum dr_code find_invalid(struct promise *p, const bson_t *validator, con
                                  struct dr_err *err)
 {
     const struct mongodb_coll *c = &p->s->coll;
-    bson_t reply;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     DR_AUTO(bson) bson_t *filter = BCON_NEW("$nor", "[", BCON_DOCUMENT(validator), "]");
     if (query != NULL) {
         BCON_APPEND(filter, "$and", "[", BCON_DOCUMENT(query), "]");
@@ -199,7 +197,6 @@ static enum dr_code find_invalid(struct promise *p, const bson_t *validator, con
         p->missing = "bypassDocumentValidation (role dbAdmin) for documents that the validator "
                      "rejects";
     }
-    bson_destroy(&reply);
     return rc;
 }
 

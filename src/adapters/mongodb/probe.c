@@ -266,8 +266,8 @@ static enum dr_code find_ids(struct look *look, const bson_t *ids, const bson_t 
                           ? mongodb_fail(s, &e, reply, false, c->ns, err)
                           : DR_OK;
     mongoc_cursor_destroy(cursor);
-    mongoc_read_prefs_destroy(primary);
     mongoc_collection_destroy(collection);
+    mongoc_read_prefs_destroy(primary);
     bson_destroy(&filter);
     bson_destroy(&opts);
     return rc;
@@ -284,7 +284,7 @@ static enum dr_code look_up(struct mongodb_store *s, const struct dr_batch *batc
                         .seen = seen,
                         .copy = copy,
                         .with_values = batch->item[from].value != NULL};
-    bson_t ids = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t ids = BSON_INITIALIZER;
     memset(seen, MONGODB_SEEN_NOTHING, look.count);
     look.named = dr_calloc(look.count, sizeof *look.named);
     enum dr_code rc = name_items(&look, &ids, err);
@@ -296,7 +296,6 @@ static enum dr_code look_up(struct mongodb_store *s, const struct dr_batch *batc
             rc = find_ids(&look, &ids, query, false, err);
         }
     }
-    bson_destroy(&ids);
     dr_free(look.named);
     return rc;
 }

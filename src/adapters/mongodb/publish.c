@@ -133,7 +133,7 @@ static enum dr_code send_updates(struct mongodb_store *s, const struct place *p,
                                  struct dr_err *err)
 {
     bson_error_t e = {0};
-    bson_t command = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t command = BSON_INITIALIZER;
     bson_t updates;
     bson_t wc;
     bson_t reply;
@@ -148,21 +148,19 @@ static enum dr_code send_updates(struct mongodb_store *s, const struct place *p,
     BSON_APPEND_DOCUMENT_BEGIN(&command, "writeConcern", &wc);
     BSON_APPEND_UTF8(&wc, "w", "majority");
     bson_append_document_end(&command, &wc);
-    if (rc == DR_OK) {
-        bool is_ok = mongoc_client_write_command_with_opts(p->client, p->database, &command, NULL,
-                                                           &reply, &e);
-        if (mongodb_reply_code(&reply) == DUPLICATE_KEY) { /* the other upsert came first */
-            bson_destroy(&reply);
-            is_ok = mongoc_client_write_command_with_opts(p->client, p->database, &command, NULL,
-                                                          &reply, &e);
-        }
-        if (!is_ok || bson_has_field(&reply, "writeErrors") ||
-            bson_has_field(&reply, "writeConcernError")) {
-            rc = mongodb_fail(s, &e, &reply, true, "write the status documents", err);
-        }
+    DR_TRY(rc);
+    bool is_ok =
+        mongoc_client_write_command_with_opts(p->client, p->database, &command, NULL, &reply, &e);
+    if (mongodb_reply_code(&reply) == DUPLICATE_KEY) { /* the other upsert came first */
         bson_destroy(&reply);
+        is_ok = mongoc_client_write_command_with_opts(p->client, p->database, &command, NULL,
+                                                      &reply, &e);
     }
-    bson_destroy(&command);
+    if (!is_ok || bson_has_field(&reply, "writeErrors") ||
+        bson_has_field(&reply, "writeConcernError")) {
+        rc = mongodb_fail(s, &e, &reply, true, "write the status documents", err);
+    }
+    bson_destroy(&reply);
     return rc;
 }
 

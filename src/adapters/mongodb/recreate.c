@@ -119,12 +119,11 @@ static void compare(const struct recreation *r, const bson_t *wanted, const bson
 static const char *print_field(const bson_t *doc, const char *field, char *to, size_t to_bytes)
 {
     bson_iter_t it;
-    bson_t one = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t one = BSON_INITIALIZER;
     bool is_set = bson_iter_init_find(&it, doc, field) && bson_append_iter(&one, NULL, 0, &it);
     char *text = is_set ? bson_as_relaxed_extended_json(&one, NULL) : NULL;
     dr_copy_text(to, to_bytes, text != NULL ? text : "not set");
     bson_free(text);
-    bson_destroy(&one);
     return to;
 }
 
@@ -242,7 +241,7 @@ static enum dr_code create_index(struct recreation *r, const bson_t *wanted, boo
                                  struct dr_err *err)
 {
     struct dr_err why = {0};
-    bson_t indexes = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t indexes = BSON_INITIALIZER;
     DR_AUTO(bson) bson_t *index = bson_copy(wanted);
     if (has_collation && !bson_has_field(index, "collation")) {
         BCON_APPEND(index, "collation", "{", "locale", "simple", "}");
@@ -250,16 +249,10 @@ static enum dr_code create_index(struct recreation *r, const bson_t *wanted, boo
     DR_AUTO(bson)
     bson_t *command = BCON_NEW("createIndexes", BCON_UTF8(r->s->coll.name), "indexes", "[",
                                BCON_DOCUMENT(index), "]");
-    enum dr_code rc =
-        tolerate(mongodb_run_command(r->s, r->s->coll.database, command, &why), &why, err);
-    if (rc == DR_OK) {
-        rc = mongodb_read_indexes(r->s, &indexes, err);
-    }
-    if (rc == DR_OK) {
-        check_index(r, wanted, &indexes, why.msg);
-    }
-    bson_destroy(&indexes);
-    return rc;
+    DR_TRY(tolerate(mongodb_run_command(r->s, r->s->coll.database, command, &why), &why, err));
+    DR_TRY(mongodb_read_indexes(r->s, &indexes, err));
+    check_index(r, wanted, &indexes, why.msg);
+    return DR_OK;
 }
 
 /* One at a time, so that an index that cannot be built holds back no other. */

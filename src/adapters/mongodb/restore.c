@@ -202,7 +202,7 @@ static enum dr_code reject_timestamps(struct mongodb_restorer *r, struct dr_err 
 static enum dr_code try_insert(struct mongodb_restorer *r, struct insert_options *options,
                                bool *is_repeated_out, struct dr_err *err)
 {
-    bson_t reply;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     DR_AUTO(bson) bson_t *command = make_command(r, options);
     enum dr_code rc =
         mongodb_run(r->s, r->s->coll.database, command, true, true, &reply, "insert", err);
@@ -213,11 +213,11 @@ static enum dr_code try_insert(struct mongodb_restorer *r, struct insert_options
     } else if (code == UNKNOWN_FIELD && options->keeps_timestamps) {
         options->keeps_timestamps = false;
         rc = reject_timestamps(r, err);
-    } else if (rc == DR_OK) {
+    } else {
+        DR_TRY(rc);
         *is_repeated_out = false;
-        rc = note_refusals(r, &reply, err);
+        DR_TRY(note_refusals(r, &reply, err));
     }
-    bson_destroy(&reply);
     return rc;
 }
 

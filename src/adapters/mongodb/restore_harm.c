@@ -26,13 +26,12 @@ bool mongodb_has_expiry(const struct mongodb_restorer *r)
 
 static enum dr_code read_clock(struct mongodb_store *s, int64_t *now_ms_out, struct dr_err *err)
 {
-    bson_t hello;
+    DR_AUTO(document) bson_t hello = BSON_INITIALIZER;
     bson_iter_t it;
     enum dr_code rc = mongodb_ask(s, "isMaster", &hello, err);
     *now_ms_out = rc == DR_OK && bson_iter_init_find(&it, &hello, "localTime")
                       ? bson_iter_date_time(&it)
                       : (int64_t)dr_wall_now();
-    bson_destroy(&hello);
     return rc;
 }
 
@@ -43,11 +42,10 @@ static bool is_monitor_off(struct mongodb_store *s)
     bool is_off = true;
     bson_t *command = BCON_NEW("getParameter", BCON_INT32(1), "ttlMonitorEnabled", BCON_INT32(1));
     for (uint32_t i = 0; is_off && i < s->shard_count; i++) {
-        bson_t reply;
+        DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
         is_off =
             mongodb_run_on_shard(s, &s->shard[i], "admin", command, &reply, &unreadable) == DR_OK &&
             !mongodb_is_true(&reply, "ttlMonitorEnabled");
-        bson_destroy(&reply);
     }
     bson_destroy(command);
     return is_off;
@@ -77,13 +75,12 @@ static enum dr_code reject_before(struct mongodb_restorer *r, const bson_t *inde
         mongodb_restorer_document(r, k, &doc);
         r->is_picked[k] = may_be_before(&doc, bson_iter_key(&key), limit_ms);
     }
+    DR_AUTO(bson)
     bson_t *filter = BCON_NEW(bson_iter_key(&key), "{", "$lt", BCON_DATE_TIME(limit_ms), "}");
     if (mongodb_document(index, "partialFilterExpression", &partial)) {
         BCON_APPEND(filter, "$and", "[", BCON_DOCUMENT(&partial), "]");
     }
-    enum dr_code rc = mongodb_restorer_match(r, filter, err);
-    bson_destroy(filter);
-    DR_TRY(rc);
+    DR_TRY(mongodb_restorer_match(r, filter, err));
     if (!mongodb_restorer_has_picked(r) || is_monitor_off(r->s)) {
         return DR_OK;
     }
@@ -124,7 +121,7 @@ struct room {
 
 static enum dr_code read_room(struct mongodb_store *s, struct room *out, struct dr_err *err)
 {
-    bson_t reply;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     DR_AUTO(bson) bson_t *command = BCON_NEW("collStats", BCON_UTF8(s->coll.name));
     enum dr_code rc =
         mongodb_run(s, s->coll.database, command, false, false, &reply, "collStats", err);
@@ -135,7 +132,6 @@ static enum dr_code read_room(struct mongodb_store *s, struct room *out, struct 
             dr_fail(err, DR_STALE, "mongodb: collStats does not give the limits of %s", s->coll.ns);
     }
     (void)mongodb_number(&reply, "max", &out->documents_max);
-    bson_destroy(&reply);
     return rc;
 }
 

@@ -151,7 +151,7 @@ static bool append_unique_values(const bson_t *doc, const bson_t *index, bson_t 
     while (has_key && bson_iter_next(&part)) {
         const char *path = bson_iter_key(&part);
         size_t bytes = strcspn(path, ".");
-        bson_t values = BSON_INITIALIZER;
+        DR_AUTO(document) bson_t values = BSON_INITIALIZER;
         if (bson_iter_init_find_w_len(&top, doc, path, (int)bytes)) {
             collect(&top, path + bytes + (path[bytes] == '.'), &values);
         }
@@ -161,7 +161,6 @@ static bool append_unique_values(const bson_t *doc, const bson_t *index, bson_t 
             has_value = true;
         }
         BCON_APPEND(clause, path, "{", "$in", BCON_ARRAY(&values), "}");
-        bson_destroy(&values);
     }
     return has_value || !mongodb_is_true(index, "sparse");
 }

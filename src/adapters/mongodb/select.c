@@ -244,13 +244,12 @@ static enum dr_code visit_all(struct selector *w, struct dr_err *err)
 
 static enum dr_code fix_cutoff(struct selector *w, struct dr_err *err)
 {
-    bson_t reply;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     bson_iter_t it;
     enum dr_code rc = mongodb_ask(w->s, "isMaster", &reply, err);
     if (rc == DR_OK && bson_iter_init_find(&it, &reply, "localTime")) {
         w->now_s = bson_iter_date_time(&it) / 1000;
     }
-    bson_destroy(&reply);
     if (rc == DR_OK) {
         rc = dr_age_of_job(w->job, w->arena, &w->age, err);
     }

@@ -190,7 +190,7 @@ static enum dr_code add_tenants(struct mongodb_scope *c, enum dr_time_type type,
     if (rc != DR_OK || (rc = mongodb_warn_of_spellings(c, &sample, err)) != DR_OK) {
         return rc;
     }
-    json_t *all = json_array();
+    DR_AUTO(json) json_t *all = json_array();
     json_t *branches = json_pack("[{s:{s:[]}}]", age->tenant, "$in"); /* $or must not be empty */
     for (size_t g = 0; rc == DR_OK && g < age->group_count; g++) {
         DR_AUTO(json) json_t *values = json_array();
@@ -206,7 +206,6 @@ static enum dr_code add_tenants(struct mongodb_scope *c, enum dr_time_type type,
         add_branch(age, type, age->group[g].span, "$in", values, &branches);
     }
     add_branch(age, type, age->span, "$nin", all, &branches);
-    json_decref(all);
     part.query = json_pack("{s:o}", "$or", branches);
     if (rc == DR_OK) {
         rc = guard_tenants(c, &sample, can_match, err);

@@ -73,7 +73,7 @@ static enum dr_code count_outranked(struct mongodb_store *s, struct dr_age *age,
                                     const json_t *facts, const bson_t *query, uint64_t *count_out,
                                     struct dr_err *err)
 {
-    bson_t reply;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     bson_iter_t v;
     double count = 0;
     enum dr_code rc =
@@ -85,7 +85,6 @@ static enum dr_code count_outranked(struct mongodb_store *s, struct dr_age *age,
         bson_iter_find_descendant(&v, "cursor.firstBatch.0.oldest", &v)) {
         dr_age_note_oldest(age, time_of(age, dr_json_get_integer(facts, "type"), &v), age->span);
     }
-    bson_destroy(&reply);
     return rc;
 }
 

@@ -151,7 +151,7 @@ enum dr_code mongodb_series_look(struct mongodb_series *t, struct dr_err *err)
 static void append_list(const struct mongodb_series *t, uint64_t from, const char *part,
                         const char *field, const char *op, bson_t *to)
 {
-    bson_t list = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t list = BSON_INITIALIZER;
     bson_iter_t it, last;
     uint32_t k = 0;
     for (uint32_t n = 0; k < t->count && find_part(&t->batch->item[from + k], part, &it) &&
@@ -168,7 +168,6 @@ static void append_list(const struct mongodb_series *t, uint64_t from, const cha
     if (k == t->count && field[0] != '\0') {
         BCON_APPEND(to, field, "{", op, BCON_ARRAY(&list), "}");
     }
-    bson_destroy(&list);
 }
 
 /* Without an _id, only a common meta value keeps other measurements out of the slice's query. */

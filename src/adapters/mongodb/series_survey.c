@@ -6,7 +6,7 @@
 static enum dr_code count(struct mongodb_store *s, const bson_t *query, uint64_t *out,
                           struct dr_err *err)
 {
-    bson_t reply;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     double n = 0;
     DR_AUTO(bson)
     bson_t *command =
@@ -15,7 +15,6 @@ static enum dr_code count(struct mongodb_store *s, const bson_t *query, uint64_t
     enum dr_code rc =
         mongodb_run(s, s->coll.database, command, false, false, &reply, "count measurements", err);
     *out = rc == DR_OK && mongodb_number(&reply, "cursor.firstBatch.0.n", &n) ? (uint64_t)n : 0;
-    bson_destroy(&reply);
     return rc;
 }
 

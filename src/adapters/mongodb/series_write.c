@@ -24,7 +24,7 @@ static enum dr_code use_series(struct mongodb_store *s, const struct dr_range *r
 static enum dr_code send_write(struct mongodb_store *s, bson_t *command, uint64_t *count,
                                struct dr_err *err)
 {
-    bson_t reply;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     double n = 0;
     mongodb_append_write_concern(s, command);
     enum dr_code rc = mongodb_run(s, s->coll.database, command, true, false, &reply,
@@ -33,7 +33,6 @@ static enum dr_code send_write(struct mongodb_store *s, bson_t *command, uint64_
     if (rc != DR_OK) {
         mongodb_doubt_writes();
     }
-    bson_destroy(&reply);
     bson_destroy(command);
     return rc;
 }
@@ -81,7 +80,7 @@ static enum dr_code delete_one(const struct mongodb_series *t, const bson_t *doc
                                struct dr_err *err)
 {
     const bson_t *const sources[] = {doc, t->other_fields};
-    bson_t list = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t list = BSON_INITIALIZER;
     bson_iter_t it;
     bool is_ok = true;
     for (size_t i = 0; i < sizeof sources / sizeof sources[0]; i++) {
@@ -91,13 +90,13 @@ static enum dr_code delete_one(const struct mongodb_series *t, const bson_t *doc
         }
     }
     DR_AUTO(bson) bson_t *query = BCON_NEW("$and", BCON_ARRAY(&list));
-    enum dr_code rc = is_ok ? send_delete(t, query, 1, erased, err)
-                            : dr_fail(err, DR_UNSUPPORTED,
-                                      "%s: measurements with the same time and _id cannot be told "
-                                      "apart, because a field's name has a dot or begins with $",
-                                      t->s->coll.ns);
-    bson_destroy(&list);
-    return rc;
+    if (!is_ok) {
+        return dr_fail(err, DR_UNSUPPORTED,
+                       "%s: measurements with the same time and _id cannot be told "
+                       "apart, because a field's name has a dot or begins with $",
+                       t->s->coll.ns);
+    }
+    return send_delete(t, query, 1, erased, err);
 }
 
 static enum dr_code erase_slice(struct mongodb_series *t, uint64_t *erased, struct dr_tally *tally,

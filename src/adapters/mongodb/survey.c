@@ -207,7 +207,7 @@ static const char *kind_name(enum mongodb_kind kind)
 static enum dr_code read_stats(struct work *w, uint64_t *rows, uint64_t *bytes, struct dr_err *err)
 {
     struct mongodb_store *s = w->s;
-    bson_t reply;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     double n = 0;
     DR_AUTO(bson) bson_t *command = BCON_NEW("collStats", BCON_UTF8(s->coll.name));
     enum dr_code rc =
@@ -216,7 +216,6 @@ static enum dr_code read_stats(struct work *w, uint64_t *rows, uint64_t *bytes, 
     *bytes = rc == DR_OK && mongodb_number(&reply, "size", &n) && n > 0 ? (uint64_t)n : 0;
     w->storage_bytes = mongodb_number(&reply, "storageSize", &n) && n > 0 ? (uint64_t)n : 0;
     w->storage_bytes += mongodb_number(&reply, "totalIndexSize", &n) && n > 0 ? (uint64_t)n : 0;
-    bson_destroy(&reply);
     return rc;
 }
 
@@ -478,7 +477,7 @@ static enum dr_code survey_one(struct work *w, const bson_t *listed, struct dr_c
     struct dr_arena *a = w->survey->arena;
     struct mongodb_use use = {0};
     DR_AUTO(str) struct dr_str warning = {0};
-    bson_t indexes = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t indexes = BSON_INITIALIZER;
     bool is_series = s->coll.kind == MONGODB_TIMESERIES && w->takes_series &&
                      mongodb_dialect(s)->deletes_from_time_series;
     bool has_documents = is_series || s->coll.kind == MONGODB_PLAIN ||
@@ -503,14 +502,14 @@ static enum dr_code survey_one(struct work *w, const bson_t *listed, struct dr_c
     if (s->coll.kind != MONGODB_VIEW && s->coll.kind != MONGODB_SYSTEM) {
         add_warning(&warning, not_why);
     }
-    if (rc == DR_OK && warning.len > 0) {
+    DR_TRY(rc);
+    if (warning.len > 0) {
         to->warning = dr_arena_strdup(a, dr_str_text(&warning));
     }
-    if (rc == DR_OK && (warning.len > 0 && to->warning == NULL)) {
-        rc = dr_fail_nomem(err);
+    if (warning.len > 0 && to->warning == NULL) {
+        return dr_fail_nomem(err);
     }
-    bson_destroy(&indexes);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code survey_all(struct work *w, struct dr_err *err)
@@ -592,11 +591,11 @@ static enum dr_code read_balancer(struct work *w, json_t **out, struct dr_err *e
 {
     struct dr_err own = {0};
     char note[256];
-    bson_t reply = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     DR_AUTO(json) json_t *moving = json_array();
     *out = NULL;
-    enum dr_code rc = mongodb_each_move(w->s, note_move, moving, note, sizeof note, err);
-    if (rc == DR_OK && w->s->is_router) {
+    DR_TRY(mongodb_each_move(w->s, note_move, moving, note, sizeof note, err));
+    if (w->s->is_router) {
         DR_AUTO(bson) bson_t *command = BCON_NEW("balancerStatus", BCON_INT32(1));
         bson_destroy(&reply);
         if (mongodb_run(w->s, "admin", command, false, false, &reply, "balancerStatus", &own) !=
@@ -604,22 +603,19 @@ static enum dr_code read_balancer(struct work *w, json_t **out, struct dr_err *e
             bson_reinit(&reply);
         }
     }
-    if (rc == DR_OK) {
-        const char *mode = mongodb_text(&reply, "mode");
-        *out = json_pack("{s:s, s:b, s:O}", "mode",
-                         mode[0] != '\0'   ? mode
-                         : w->s->is_router ? "unknown"
-                                           : "off",
-                         "is_running", (int)mongodb_is_true(&reply, "inBalancerRound"), "moving",
-                         moving);
-        const char *said = own.msg[0] != '\0' ? own.msg : note;
-        rc = *out == NULL ||
-                     (said[0] != '\0' && json_object_set_new(*out, "note", json_string(said)) != 0)
-                 ? dr_fail_text(err)
-                 : DR_OK;
+    const char *mode = mongodb_text(&reply, "mode");
+    *out =
+        json_pack("{s:s, s:b, s:O}", "mode",
+                  mode[0] != '\0'   ? mode
+                  : w->s->is_router ? "unknown"
+                                    : "off",
+                  "is_running", (int)mongodb_is_true(&reply, "inBalancerRound"), "moving", moving);
+    const char *said = own.msg[0] != '\0' ? own.msg : note;
+    if (*out == NULL ||
+        (said[0] != '\0' && json_object_set_new(*out, "note", json_string(said)) != 0)) {
+        return dr_fail_text(err);
     }
-    bson_destroy(&reply);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code finish_extra(struct work *w, json_t *balancer, struct dr_err *err)

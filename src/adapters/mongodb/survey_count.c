@@ -47,12 +47,11 @@ static enum dr_code aggregate(struct mongodb_store *s, bson_t *stages, const bso
 static enum dr_code count_among(struct mongodb_store *s, bson_t *stages, const bson_t *query,
                                 bool is_as_walked, uint64_t *out, struct dr_err *err)
 {
-    bson_t reply;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     double n = 0;
     enum dr_code rc =
         aggregate(s, stages, query, BCON_NEW("$count", "n"), is_as_walked, &reply, err);
     *out = rc == DR_OK && mongodb_number(&reply, "cursor.firstBatch.0.n", &n) ? (uint64_t)n : 0;
-    bson_destroy(&reply);
     return rc;
 }
 
@@ -111,14 +110,10 @@ enum dr_code mongodb_find_match(struct mongodb_store *s, const bson_t *query, bo
     if (*out != NULL || s->coll.kind == MONGODB_TIMESERIES) {
         return DR_OK;
     }
-    bson_t indexes = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t indexes = BSON_INITIALIZER;
     struct mongodb_tally t = {.until = is_thorough ? 0 : dr_mono_now() + SEARCH_MS, .first = out};
-    enum dr_code rc = mongodb_read_indexes(s, &indexes, err);
-    if (rc == DR_OK) {
-        rc = search(s, query, &indexes, is_thorough, &t, err);
-    }
-    bson_destroy(&indexes);
-    DR_TRY(rc);
+    DR_TRY(mongodb_read_indexes(s, &indexes, err));
+    DR_TRY(search(s, query, &indexes, is_thorough, &t, err));
     if (*out == NULL && !t.is_complete) {
         DR_TRY(find_among(s, newest_stages(), query, out, err));
     }

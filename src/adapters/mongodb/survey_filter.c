@@ -188,11 +188,10 @@ static bool touches_point(const struct chunk_ends *c, const bson_iter_t *v)
 
 static bool holds_hash(const struct chunk_ends *c, int64_t hash)
 {
-    bson_t doc = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t doc = BSON_INITIALIZER;
     bson_iter_t it;
     BSON_APPEND_INT64(&doc, "h", hash);
     bool is_in = bson_iter_init_find(&it, &doc, "h") && touches_point(c, &it);
-    bson_destroy(&doc);
     return is_in;
 }
 
@@ -205,11 +204,10 @@ static bool holds_hashed(const struct chunk_ends *c, const bson_iter_t *v)
     if (bson_iter_type(v) != BSON_TYPE_DOUBLE) {
         return false;
     }
-    bson_t doc = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t doc = BSON_INITIALIZER;
     bson_iter_t it;
     BSON_APPEND_DOUBLE(&doc, "r", rint(bson_iter_double(v)));
     bool is_in = bson_iter_init_find(&it, &doc, "r") && holds_hash(c, mongodb_hash(&it));
-    bson_destroy(&doc);
     return is_in;
 }
 

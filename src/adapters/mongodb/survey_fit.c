@@ -131,13 +131,12 @@ static enum dr_code learn_for_neutral(struct mongodb_store *s, struct field *f,
     if (v->type != DR_V_TAGGED && v->type != DR_V_BLOB) {
         return learn_for_plain(s, f, v, is_negated, err);
     }
-    bson_t doc = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t doc = BSON_INITIALIZER;
     bson_iter_t it;
-    enum dr_code rc = mongodb_value_append(&doc, "v", v) && bson_iter_init_find(&it, &doc, "v")
-                          ? check_typed(s, f, bson_iter_type(&it), err)
-                          : DR_OK;
-    bson_destroy(&doc);
-    return rc;
+    if (mongodb_value_append(&doc, "v", v) && bson_iter_init_find(&it, &doc, "v")) {
+        DR_TRY(check_typed(s, f, bson_iter_type(&it), err));
+    }
+    return DR_OK;
 }
 
 static bool has_only_binaries(const struct dr_term *t)
@@ -193,16 +192,11 @@ struct place {
 
 static enum dr_code read_clock(struct rewrite *w, struct dr_err *err)
 {
-    bson_t reply;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     bson_iter_t it;
-    bson_t *command = BCON_NEW("isMaster", BCON_INT32(1));
-    enum dr_code rc =
-        mongodb_run(w->store, "admin", command, false, false, &reply, "isMaster", err);
-    int64_t ms =
-        rc == DR_OK && bson_iter_init_find(&it, &reply, "localTime") ? bson_iter_date_time(&it) : 0;
-    bson_destroy(command);
-    bson_destroy(&reply);
-    DR_TRY(rc);
+    DR_AUTO(bson) bson_t *command = BCON_NEW("isMaster", BCON_INT32(1));
+    DR_TRY(mongodb_run(w->store, "admin", command, false, false, &reply, "isMaster", err));
+    int64_t ms = bson_iter_init_find(&it, &reply, "localTime") ? bson_iter_date_time(&it) : 0;
     if (ms <= 0) {
         return dr_fail(err, DR_UNSUPPORTED,
                        "the server does not report its time; write a date in place of $$NOW");
@@ -242,14 +236,13 @@ static bool is_typed(const json_t *j)
 static enum dr_code check_operand(struct rewrite *w, struct field *f, const json_t *j,
                                   struct dr_err *err)
 {
-    bson_t doc = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t doc = BSON_INITIALIZER;
     bson_iter_t it;
-    enum dr_code rc = mongodb_append_json(&doc, "v", j, err);
-    if (rc == DR_OK && bson_iter_init_find(&it, &doc, "v")) {
-        rc = check_typed(w->store, f, bson_iter_type(&it), err);
+    DR_TRY(mongodb_append_json(&doc, "v", j, err));
+    if (bson_iter_init_find(&it, &doc, "v")) {
+        DR_TRY(check_typed(w->store, f, bson_iter_type(&it), err));
     }
-    bson_destroy(&doc);
-    return rc;
+    return DR_OK;
 }
 
 /* The place of the member `field->name` of an object that stands at `at`. */

@@ -27,7 +27,7 @@ static enum dr_code add_create(struct dr_str *to, const struct mongodb_coll *c,
                                const bson_t *listed, struct dr_err *err)
 {
     bson_t options;
-    bson_t command = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t command = BSON_INITIALIZER;
     double version = 0;
     BSON_APPEND_UTF8(&command, "create", c->name);
     if (mongodb_document(listed, "options", &options)) {
@@ -37,9 +37,7 @@ static enum dr_code add_create(struct dr_str *to, const struct mongodb_coll *c,
         BCON_APPEND(&command, "idIndex", "{", "v", BCON_INT32((int32_t)version), "key", "{", "_id",
                     BCON_INT32(1), "}", "name", "_id_", "}");
     }
-    enum dr_code rc = add_line(to, c->database, &command, err);
-    bson_destroy(&command);
-    return rc;
+    return add_line(to, c->database, &command, err);
 }
 
 /* An index is listed without a collation when it has the simple one. Created like that, it would
@@ -61,7 +59,7 @@ static void append_index(bson_t *list, uint32_t number, const bson_t *index, boo
 static enum dr_code add_indexes(struct dr_str *to, const struct mongodb_coll *c,
                                 const bson_t *listed, const bson_t *indexes, struct dr_err *err)
 {
-    bson_t command = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t command = BSON_INITIALIZER;
     bson_t list, index;
     bson_iter_t it;
     uint32_t count = 0;
@@ -74,9 +72,7 @@ static enum dr_code add_indexes(struct dr_str *to, const struct mongodb_coll *c,
         }
     }
     bson_append_array_end(&command, &list);
-    enum dr_code rc = count == 0 ? DR_OK : add_line(to, c->database, &command, err);
-    bson_destroy(&command);
-    return rc;
+    return count == 0 ? DR_OK : add_line(to, c->database, &command, err);
 }
 
 static enum dr_code add_sharding(struct dr_str *to, const struct mongodb_coll *c,
@@ -85,7 +81,7 @@ static enum dr_code add_sharding(struct dr_str *to, const struct mongodb_coll *c
     bson_t options;
     bson_t collation;
     DR_AUTO(bson) bson_t *enable = BCON_NEW("enableSharding", BCON_UTF8(c->database));
-    bson_t command = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t command = BSON_INITIALIZER;
     enum dr_code rc = add_line(to, "admin", enable, err);
     BSON_APPEND_UTF8(&command, "shardCollection", c->ns);
     BSON_APPEND_DOCUMENT(&command, "key", c->pattern);
@@ -99,11 +95,8 @@ static enum dr_code add_sharding(struct dr_str *to, const struct mongodb_coll *c
         BSON_APPEND_UTF8(&simple, "locale", "simple");
         bson_append_document_end(&command, &simple);
     }
-    if (rc == DR_OK) {
-        rc = add_line(to, "admin", &command, err);
-    }
-    bson_destroy(&command);
-    return rc;
+    DR_TRY(rc);
+    return add_line(to, "admin", &command, err);
 }
 
 bson_t *mongodb_no_balance_command(const char *ns)

@@ -134,14 +134,13 @@ static uint64_t count_gone(const struct span *p, const bson_t *query)
 {
     const struct mongodb_coll *c = &p->s->coll;
     struct dr_err ignored;
-    bson_t reply;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     double left = 0;
     bson_t *command = BCON_NEW("count", BCON_UTF8(c->name), "query", BCON_DOCUMENT(query));
     mongodb_append_collation(c, command);
     bool is_counted =
         mongodb_run(p->s, c->database, command, false, false, &reply, "count", &ignored) == DR_OK &&
         mongodb_number(&reply, "n", &left);
-    bson_destroy(&reply);
     bson_destroy(command);
     return is_counted && left < (double)p->count ? p->count - (uint64_t)left : 0;
 }
@@ -149,7 +148,7 @@ static uint64_t count_gone(const struct span *p, const bson_t *query)
 static enum dr_code delete_span(const struct span *p, struct dr_take *take, struct dr_err *err)
 {
     const struct mongodb_coll *c = &p->s->coll;
-    bson_t reply;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     double erased = 0;
     DR_AUTO(bson) bson_t *query = make_query(p, p->upto);
     DR_AUTO(bson) bson_t *statement = BCON_NEW("q", BCON_DOCUMENT(query), "limit", BCON_INT32(0));
@@ -172,7 +171,6 @@ static enum dr_code delete_span(const struct span *p, struct dr_take *take, stru
         take->count = count_gone(p, query);
         rc = mongodb_fail_partly(rc, take->count, err);
     }
-    bson_destroy(&reply);
     return rc;
 }
 

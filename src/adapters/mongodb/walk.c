@@ -110,7 +110,7 @@ static enum dr_code fail_lying(const struct mongodb_walk *w, const bson_t *doc, 
                                struct dr_err *err)
 {
     bson_iter_t it;
-    bson_t id = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t id = BSON_INITIALIZER;
     if (bson_iter_init_find(&it, doc, "_id")) {
         (void)bson_append_iter(&id, "_id", 3, &it);
     }
@@ -121,7 +121,6 @@ static enum dr_code fail_lying(const struct mongodb_walk *w, const bson_t *doc, 
                 "anything is erased here",
                 w->range->collection, dr_discreet(text), how);
     bson_free(text);
-    bson_destroy(&id);
     return rc;
 }
 
@@ -447,7 +446,7 @@ static enum dr_code count_by_server(struct mongodb_walk *w, uint64_t *rows_out, 
 {
     const struct mongodb_coll *c = &w->s->coll;
     static const bson_t everything = BSON_INITIALIZER;
-    bson_t reply = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     bson_iter_t it;
     const bson_t *query = w->query == NULL ? &everything : w->query;
     DR_AUTO(bson)
@@ -457,12 +456,12 @@ static enum dr_code count_by_server(struct mongodb_walk *w, uint64_t *rows_out, 
     mongodb_append_collation(c, command);
     enum dr_code rc = mongodb_run(w->s, c->database, command, false, false, &reply, "count", err);
     *rows_out = 0;
-    if (rc == DR_OK && bson_iter_init(&it, &reply) &&
+    DR_TRY(rc);
+    if (bson_iter_init(&it, &reply) &&
         bson_iter_find_descendant(&it, "cursor.firstBatch.0.n", &it)) {
         *rows_out = (uint64_t)bson_iter_as_int64(&it);
     }
-    bson_destroy(&reply);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code count_by_walk(struct mongodb_walk *w, struct mongodb_tally *t,

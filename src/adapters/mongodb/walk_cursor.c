@@ -269,11 +269,10 @@ static bool is_open_end(const struct dr_bound *upto)
 enum dr_code mongodb_key_in_range(const struct mongodb_coll *c, const struct dr_range *r,
                                   const bson_t *index_key, bool *is_in_out, struct dr_err *err)
 {
-    bson_t bound = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t bound = BSON_INITIALIZER;
     *is_in_out = true;
     if (r->from.parts > 0) {
         if (!mongodb_bound_to(&r->from, c, &bound)) {
-            bson_destroy(&bound);
             return dr_fail(err, DR_INPUT, "%s: the range's lower bound is not valid", c->ns);
         }
         *is_in_out = mongodb_key_compare(index_key, &bound) >= 0;
@@ -281,11 +280,9 @@ enum dr_code mongodb_key_in_range(const struct mongodb_coll *c, const struct dr_
     }
     if (*is_in_out && !is_open_end(&r->upto)) {
         if (!mongodb_bound_to(&r->upto, c, &bound)) {
-            bson_destroy(&bound);
             return dr_fail(err, DR_INPUT, "%s: the range's upper bound is not valid", c->ns);
         }
         *is_in_out = mongodb_key_compare(index_key, &bound) < 0;
     }
-    bson_destroy(&bound);
     return DR_OK;
 }

@@ -361,7 +361,7 @@ static mongoc_cursor_t *find_here(const struct mongodb_walk *w, int64_t skip)
 {
     static const bson_t everything = BSON_INITIALIZER;
     bool is_all = w->query == NULL || skip > 0;
-    bson_t opts = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t opts = BSON_INITIALIZER;
     if (skip > 0) {
         (void)bson_append_int64(&opts, "skip", -1, skip);
         (void)bson_append_int64(&opts, "limit", -1, 1);
@@ -391,7 +391,6 @@ static mongoc_cursor_t *find_here(const struct mongodb_walk *w, int64_t skip)
     mongoc_cursor_t *cursor =
         mongodb_walk_find(w, top != NULL ? top : query, w->with_values && skip == 0, &opts);
     bson_destroy(top);
-    bson_destroy(&opts);
     return cursor;
 }
 
@@ -400,7 +399,7 @@ static enum dr_code cut_window(struct mongodb_walk *w, struct dr_err *err)
 {
     const bson_t *doc = NULL, *reply = NULL;
     bson_error_t e;
-    bson_t key = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t key = BSON_INITIALIZER;
     enum dr_code rc = DR_OK;
     mongoc_cursor_t *cursor = find_here(w, MONGODB_WINDOW_ITEMS);
     if (mongoc_cursor_next(cursor, &doc)) {
@@ -415,7 +414,6 @@ static enum dr_code cut_window(struct mongodb_walk *w, struct dr_err *err)
         rc = mongodb_fail(w->s, &e, reply, false, w->range->collection, err);
     }
     mongoc_cursor_destroy(cursor);
-    bson_destroy(&key);
     return rc;
 }
 

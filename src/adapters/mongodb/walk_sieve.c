@@ -106,10 +106,9 @@ static void push(bson_t *list, uint32_t at, const bson_t *doc)
 
 static void push_term(bson_t *list, const bson_iter_t *term)
 {
-    bson_t doc = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t doc = BSON_INITIALIZER;
     (void)bson_append_iter(&doc, NULL, 0, term);
     push(list, bson_count_keys(list), &doc);
-    bson_destroy(&doc);
 }
 
 /* A filter that matches at least what the original does. */

@@ -351,12 +351,8 @@ enum dr_code dr_qdrant_parse(struct dr_json_span text, json_t **out, struct dr_e
 enum dr_code dr_qdrant_ask(struct dr_qdrant *q, const struct dr_qdrant_call *call,
                            json_t **result_out, struct dr_err *err)
 {
-    struct dr_qdrant_answer answer = {0};
+    DR_AUTO(qdrant_answer) struct dr_qdrant_answer answer = {0};
     *result_out = NULL;
-    enum dr_code rc = dr_qdrant_send(q, call, &answer, err);
-    if (rc == DR_OK) {
-        rc = dr_qdrant_parse(answer.result, result_out, err);
-    }
-    dr_qdrant_answer_fini(&answer);
-    return rc;
+    DR_TRY(dr_qdrant_send(q, call, &answer, err));
+    return dr_qdrant_parse(answer.result, result_out, err);
 }

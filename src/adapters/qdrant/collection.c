@@ -45,30 +45,22 @@ static void read_settings(struct dr_qdrant_collection *c, uint64_t points)
 enum dr_code dr_qdrant_describe(struct dr_qdrant *q, const char *name,
                                 struct dr_qdrant_collection *out, struct dr_err *err)
 {
-    struct dr_qdrant_answer cluster = {0};
+    DR_AUTO(qdrant_answer) struct dr_qdrant_answer cluster = {0};
     struct dr_qdrant_call call = {.method = "GET", .collection = name};
     *out = (struct dr_qdrant_collection){0};
-    enum dr_code rc = dr_qdrant_ask(q, &call, &out->info, err);
-    if (rc != DR_OK) {
-        goto out;
-    }
+    DR_TRY(dr_qdrant_ask(q, &call, &out->info, err));
     read_settings(out, qdrant_note_limits(q, name, out->info).points);
     if (out->params == NULL) {
-        rc = dr_fail(err, DR_UNSUPPORTED, "%s: the server does not describe it as Qdrant does",
-                     name);
-        goto out;
+        return dr_fail(err, DR_UNSUPPORTED, "%s: the server does not describe it as Qdrant does",
+                       name);
     }
     call.path = "/cluster";
-    rc = dr_qdrant_send(q, &call, &cluster, err);
-    if (rc != DR_OK) {
-        goto out;
-    }
+    DR_TRY(dr_qdrant_send(q, &call, &cluster, err));
     out->keys = list_keys(cluster.result);
-    rc =
-        out->keys == NULL ? dr_fail_text(err) : dr_qdrant_parse(cluster.result, &out->cluster, err);
-out:
-    dr_qdrant_answer_fini(&cluster);
-    return rc;
+    if (out->keys == NULL) {
+        return dr_fail_text(err);
+    }
+    return dr_qdrant_parse(cluster.result, &out->cluster, err);
 }
 
 void dr_qdrant_collection_fini(struct dr_qdrant_collection *c)
@@ -133,7 +125,7 @@ enum dr_code dr_qdrant_walk(struct dr_qdrant *q, const struct dr_qdrant_walk *w,
 {
     const struct dr_qdrant_call call = {
         .method = "POST", .collection = w->collection, .path = "/points/scroll"};
-    struct dr_qdrant_answer answer = {0};
+    DR_AUTO(qdrant_answer) struct dr_qdrant_answer answer = {0};
     struct dr_json_span next = {0};
     enum dr_code rc = DR_OK;
     for (bool goes_on = true; rc == DR_OK && goes_on;) {
@@ -155,7 +147,6 @@ enum dr_code dr_qdrant_walk(struct dr_qdrant *q, const struct dr_qdrant_walk *w,
         next = dr_json_scan_member(answer.result, "next_page_offset");
         goes_on = goes_on && next.at != NULL && !dr_json_span_is(next, "null");
     }
-    dr_qdrant_answer_fini(&answer);
     return rc;
 }
 
@@ -189,7 +180,7 @@ enum dr_code dr_qdrant_count(struct dr_qdrant *q, const char *name, struct dr_js
 {
     const struct dr_qdrant_call call = {
         .method = "POST", .collection = name, .path = "/points/count"};
-    struct dr_qdrant_answer answer;
+    DR_AUTO(qdrant_answer) struct dr_qdrant_answer answer = {0};
     struct dr_str body = {0};
     char digits[24] = "";
     dr_str_add(&body, "{\"exact\":true");
@@ -211,7 +202,6 @@ enum dr_code dr_qdrant_count(struct dr_qdrant *q, const char *name, struct dr_js
         dr_err_clear(err);
         rc = qdrant_count_by_reading(q, &c, w, UINT64_MAX, count_out, err);
     }
-    dr_qdrant_answer_fini(&answer);
     return rc;
 }
 

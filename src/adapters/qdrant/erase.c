@@ -192,7 +192,7 @@ static enum dr_code scroll(struct qdrant_store *s, const struct selection *chose
     const struct dr_qdrant_call call = {
         .method = "POST", .collection = chosen->group.collection, .path = "/points/scroll"};
     const char *whole = budget->with_values ? "true" : "false";
-    struct dr_qdrant_answer answer;
+    DR_AUTO(qdrant_answer) struct dr_qdrant_answer answer = {0};
     struct dr_str body = {0};
     dr_str_addf(&body, "{\"limit\":%" PRIu64 ",\"with_payload\":%s,\"with_vector\":%s", limit,
                 whole, whole);
@@ -200,15 +200,12 @@ static enum dr_code scroll(struct qdrant_store *s, const struct selection *chose
     dr_qdrant_add_member(&body, "shard_key", chosen->group.key);
     dr_qdrant_add_member(&body, "offset", dr_json_scan_value((const char *)from->data, from->len));
     dr_str_addc(&body, '}');
-    enum dr_code rc = dr_qdrant_send_built(s->client, call, &body, &answer, err);
-    if (rc == DR_OK) {
-        rc = fill_batch(answer.result, chosen->is_archived, budget, batch, err);
-    }
-    if (rc == DR_OK && budget->with_values && batch->count > 0) {
+    DR_TRY(dr_qdrant_send_built(s->client, call, &body, &answer, err));
+    DR_TRY(fill_batch(answer.result, chosen->is_archived, budget, batch, err));
+    if (budget->with_values && batch->count > 0) {
         s->point_bytes = batch->bytes / batch->count;
     }
-    dr_qdrant_answer_fini(&answer);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code qdrant_scan(void *impl, const struct dr_range *range, const struct dr_budget *budget,

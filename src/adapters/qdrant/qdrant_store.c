@@ -76,7 +76,7 @@ static void add_peer(struct dr_store_identity *out, struct dr_json_span id)
 static enum dr_code identify_alone(struct dr_qdrant *q, struct dr_store_identity *out,
                                    struct dr_err *err)
 {
-    struct dr_qdrant_answer answer = {0};
+    DR_AUTO(qdrant_answer) struct dr_qdrant_answer answer = {0};
     struct dr_qdrant_call call = {.method = "GET", .path = "/collections"};
     DR_AUTO(json) json_t *list = NULL;
     enum dr_code rc = dr_qdrant_ask(q, &call, &list, err);
@@ -87,7 +87,6 @@ static enum dr_code identify_alone(struct dr_qdrant *q, struct dr_store_identity
         rc = dr_qdrant_send(q, &call, &answer, err);
         add_peer(out, dr_json_scan_member(answer.result, "peer_id"));
     }
-    dr_qdrant_answer_fini(&answer);
     return rc;
 }
 
@@ -96,14 +95,13 @@ static enum dr_code identify(void *impl, const char *node, struct dr_store_ident
                              struct dr_err *err)
 {
     const struct qdrant_store *s = impl;
-    struct dr_qdrant_answer answer = {0};
+    DR_AUTO(qdrant_answer) struct dr_qdrant_answer answer = {0};
     enum dr_code rc = dr_qdrant_send(
         s->client, &(struct dr_qdrant_call){.method = "GET", .path = "/cluster"}, &answer, err);
     struct dr_json_span peers = dr_json_scan_member(answer.result, "peers"), id, peer;
     while (dr_json_scan_next(&peers, &id, &peer)) {
         add_peer(out, id);
     }
-    dr_qdrant_answer_fini(&answer);
     if (rc != DR_UNREACHABLE && out->database[0] == '\0') {
         rc = identify_alone(s->client, out, err);
     }

@@ -85,10 +85,9 @@ static bool insert_in_top(json_t *list, size_t at, json_t *entry)
 static bool note_name(struct census *c, const struct dr_item *item, uint64_t bytes)
 {
     const size_t at = place_in_top(c->largest, "bytes", (json_int_t)bytes);
-    json_t *prefix = printable(item, prefix_bytes(item));
+    DR_AUTO(json) json_t *prefix = printable(item, prefix_bytes(item));
     const bool is_counted =
         prefix != NULL && add_count(c->own_prefixes, json_string_value(prefix), 1);
-    json_decref(prefix);
     return is_counted && (at == TOP || insert_in_top(c->largest, at,
                                                      json_pack("{s:o, s:I}", "key",
                                                                printable(item, item->key_len),

@@ -310,7 +310,7 @@ enum dr_code dr_data_key_destroy(const struct dr_archive_location *place, struct
 {
     char name[DR_REPOSITORY_NAME_BYTES];
     const struct dr_repository *r = &place->repository;
-    json_t *object = NULL;
+    DR_AUTO(json) json_t *object = NULL;
     if (!dr_uid_is_encrypted(place->op_uid)) {
         return DR_OK;
     }
@@ -318,7 +318,6 @@ enum dr_code dr_data_key_destroy(const struct dr_archive_location *place, struct
     enum dr_code rc = fetch(place, &object, err);
     const char *uid = dr_json_get_string(object, "uid");
     const bool is_foreign = uid[0] != '\0' && strcmp(uid, place->op_uid) != 0;
-    json_decref(object);
     if (is_foreign || (rc != DR_OK && rc != DR_NOT_FOUND)) {
         return rc;
     }

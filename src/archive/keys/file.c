@@ -216,13 +216,12 @@ static enum dr_code check_extensible(const char *path, off_t *bytes_out, struct 
     struct stat status;
     DR_AUTO(secret) char *data = NULL;
     size_t bytes = 0;
-    struct key_file *f = dr_malloc(sizeof *f);
+    DR_AUTO(free) struct key_file *f = dr_malloc(sizeof *f);
     enum dr_code rc = key_file_read(path, f, err);
     if (rc == DR_OK && f->public.count == DR_KEYS_MAX) {
         rc = dr_fail(err, DR_REFUSED, "%s: has %d keys; remove old ones first", path, DR_KEYS_MAX);
     }
     sodium_memzero(f, sizeof *f);
-    dr_free(f);
     if (rc == DR_OK && (stat(path, &status) != 0 || !S_ISREG(status.st_mode))) {
         rc = dr_fail(err, DR_REFUSED, "%s: is not a regular file, so no key can be added", path);
     }

@@ -81,13 +81,12 @@ static void take_folder(const struct group *g, const struct remote_objects *list
 static enum dr_code list_group(struct remote_request *r, struct dr_err *err)
 {
     const struct group *g = (const struct group *)r;
-    struct remote_objects list;
-    enum dr_code rc = remote_list(r->s3, g->prefix, true, &list, err);
-    for (size_t i = 0; rc == DR_OK && i < g->count; i++) {
+    DR_AUTO(remote_objects) struct remote_objects list = {0};
+    DR_TRY(remote_list(r->s3, g->prefix, true, &list, err));
+    for (size_t i = 0; i < g->count; i++) {
         take_folder(g, &list, g->folder[i]);
     }
-    remote_objects_fini(&list);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code start_group(struct overview *o, struct dr_remote_folder **folder, size_t count,

@@ -33,19 +33,14 @@ static char *locate(const struct dr_repository *r, const char *name, char *text,
 enum dr_code remote_segment_find(const struct dr_repository *r, const char *name,
                                  struct remote_segment *out, struct dr_err *err)
 {
-    struct remote_objects list = {0};
+    DR_AUTO(remote_objects) struct remote_objects list = {0};
     *out = (struct remote_segment){0};
-    enum dr_code rc = remote_client(r->state, &out->s3, err);
-    if (rc == DR_OK) {
-        rc = remote_list(out->s3, key_of(r, name, "/", out->prefix), true, &list, err);
-    }
-    if (rc == DR_OK) {
-        remote_map_make(list.at, list.count, &out->map);
-    }
-    remote_objects_fini(&list);
-    return rc == DR_OK && out->map.attempt == 0
+    DR_TRY(remote_client(r->state, &out->s3, err));
+    DR_TRY(remote_list(out->s3, key_of(r, name, "/", out->prefix), true, &list, err));
+    remote_map_make(list.at, list.count, &out->map);
+    return out->map.attempt == 0
                ? dr_fail(err, DR_NOT_FOUND, "%s/%s: does not exist", r->location, out->prefix)
-               : rc;
+               : DR_OK;
 }
 
 /* ---- plain objects ---- */
@@ -154,17 +149,16 @@ static enum dr_code list_folder(const struct dr_repository *r, const char *folde
                                 dr_repository_visit visit, void *arg, struct dr_err *err)
 {
     char prefix[REMOTE_NAME_BYTES];
-    struct remote_objects list = {0};
+    DR_AUTO(remote_objects) struct remote_objects list = {0};
     struct dr_s3 *s3 = NULL;
-    enum dr_code rc = remote_client(r->state, &s3, err);
-    if (rc == DR_OK && folder[0] != '\0') {
-        rc = remote_list(s3, key_of(r, folder, "", prefix), true, &list, err);
+    DR_TRY(remote_client(r->state, &s3, err));
+    if (folder[0] != '\0') {
+        DR_TRY(remote_list(s3, key_of(r, folder, "", prefix), true, &list, err));
     }
-    for (size_t i = 0, count = 0; rc == DR_OK && i < list.count; i += count) {
-        rc = visit_entry(folder, &list.at[i], list.count - i, visit, arg, &count, err);
+    for (size_t i = 0, count = 0; i < list.count; i += count) {
+        DR_TRY(visit_entry(folder, &list.at[i], list.count - i, visit, arg, &count, err));
     }
-    remote_objects_fini(&list);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code remote_remove_or_hide(struct dr_s3 *s3, const char *const *keys, size_t count,
@@ -199,26 +193,23 @@ static enum dr_code remove_below(const struct dr_repository *r, const char *pref
                                  bool wants_claims, struct dr_err *err)
 {
     struct removal x = {.request.run = run_removal};
-    struct remote_objects list = {0};
-    enum dr_code rc = remote_client(r->state, &x.request.s3, err);
-    if (rc == DR_OK) {
-        rc = remote_list(x.request.s3, prefix, true, &list, err);
-    }
-    if (rc == DR_OK) {
-        x.key = dr_arena_alloc(list.arena, (list.count + 1) * sizeof *x.key);
-        rc = remote_check_mine(err);
-    }
-    for (size_t i = 0; rc == DR_OK && i < list.count; i++) {
+    DR_AUTO(remote_objects) struct remote_objects list = {0};
+    DR_TRY(remote_client(r->state, &x.request.s3, err));
+    DR_TRY(remote_list(x.request.s3, prefix, true, &list, err));
+    x.key = dr_arena_alloc(list.arena, (list.count + 1) * sizeof *x.key);
+    DR_TRY(remote_check_mine(err));
+    for (size_t i = 0; i < list.count; i++) {
         if (remote_is_claim(list.at[i].name) == wants_claims) {
             x.key[x.count] = dr_arena_printf(list.arena, "%s%s", prefix, list.at[i].name);
-            rc = x.key[x.count++] == NULL ? dr_fail_nomem(err) : DR_OK;
+            if (x.key[x.count++] == NULL) {
+                return dr_fail_nomem(err);
+            }
         }
     }
-    if (rc == DR_OK && x.count > 0) {
-        rc = remote_run(&x.request, err);
+    if (x.count > 0) {
+        DR_TRY(remote_run(&x.request, err));
     }
-    remote_objects_fini(&list);
-    return rc;
+    return DR_OK;
 }
 
 /* A segment's claims go with its folder, so that one which is written anew outranks late pieces. */

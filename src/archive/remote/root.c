@@ -46,19 +46,16 @@ enum dr_code dr_remote_parse_url(const char *url, char out[DR_REMOTE_URL_BYTES],
 static enum dr_code read_back(struct dr_s3 *s3, const char *key, struct dr_err *err)
 {
     char data[REMOTE_NAME_BYTES];
-    struct remote_objects list = {0};
+    DR_AUTO(remote_objects) struct remote_objects list = {0};
     size_t got = 0;
-    enum dr_code rc = dr_s3_get(s3, key, 0, data, sizeof data, remote_limit_ms(0), &got, err);
-    if (rc == DR_OK) {
-        (void)snprintf(data, sizeof data, "%.*s", (int)strlen(key) - 1, key);
-        rc = remote_list(s3, data, true, &list, err);
+    DR_TRY(dr_s3_get(s3, key, 0, data, sizeof data, remote_limit_ms(0), &got, err));
+    (void)snprintf(data, sizeof data, "%.*s", (int)strlen(key) - 1, key);
+    DR_TRY(remote_list(s3, data, true, &list, err));
+    if (got != strlen(key) || list.count == 0) {
+        return dr_fail(err, DR_UNSUPPORTED, "%s: does not show an object that was just written",
+                       dr_s3_url(s3));
     }
-    if (rc == DR_OK && (got != strlen(key) || list.count == 0)) {
-        rc = dr_fail(err, DR_UNSUPPORTED, "%s: does not show an object that was just written",
-                     dr_s3_url(s3));
-    }
-    remote_objects_fini(&list);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_remote_check(const char *url, struct dr_err *err)
@@ -66,13 +63,12 @@ enum dr_code dr_remote_check(const char *url, struct dr_err *err)
     char key[REMOTE_NAME_BYTES];
     const char *const keys[] = {key};
     struct dr_s3 *s3 = NULL;
-    struct remote_objects list = {0};
+    DR_AUTO(remote_objects) struct remote_objects list = {0};
     (void)snprintf(key, sizeof key, "check-%016" PRIx64, dr_random());
     enum dr_code rc = remote_client(remote_bucket_of(url), &s3, err);
     if (rc == DR_OK) { /* first, because some servers create a mistyped bucket when it is written */
         rc = remote_list(s3, key, true, &list, err);
     }
-    remote_objects_fini(&list);
     if (rc == DR_OK) {
         rc = dr_s3_put(s3, key, key, strlen(key), remote_limit_ms(0), err);
     }
@@ -144,16 +140,13 @@ static enum dr_code visit_installation(struct walk *w, const char *path, struct 
 
 static enum dr_code visit_root(struct walk *w, struct dr_err *err)
 {
-    struct remote_objects list = {0};
-    enum dr_code rc = remote_client(remote_bucket_of(w->root), &w->s3, err);
-    if (rc == DR_OK) {
-        rc = remote_list(w->s3, "", false, &list, err);
+    DR_AUTO(remote_objects) struct remote_objects list = {0};
+    DR_TRY(remote_client(remote_bucket_of(w->root), &w->s3, err));
+    DR_TRY(remote_list(w->s3, "", false, &list, err));
+    for (size_t i = 0; i < list.count; i++) {
+        DR_TRY(is_id(list.at[i].name) ? visit_installation(w, list.at[i].name, err) : DR_OK);
     }
-    for (size_t i = 0; rc == DR_OK && i < list.count; i++) {
-        rc = is_id(list.at[i].name) ? visit_installation(w, list.at[i].name, err) : DR_OK;
-    }
-    remote_objects_fini(&list);
-    return rc;
+    return DR_OK;
 }
 
 /* The slash before the installation's id, if the URL ends with one and perhaps an operation. */

@@ -47,12 +47,11 @@ static void describe_form(const struct rows_form *form, struct dr_str *out)
 
 void rows_form_complete(struct rows_form *form, struct dr_arena *a)
 {
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     const uint32_t count = form->archived.shape.column_count;
     describe_form(form, &text);
     form->hash = rows_hash(text.data, text.len);
     form->rule = dr_arena_alloc(a, (count + 1) * sizeof *form->rule);
-    dr_str_fini(&text);
     for (uint32_t i = 0; i < count; i++) {
         form->rule[i] = rows_rule_of(&form->archived, i);
     }

@@ -169,7 +169,7 @@ dr_apply_op dr_apply_create_collection, dr_apply_delete_collection, dr_apply_upd
     dr_apply_commit_write, dr_apply_folder, dr_apply_finish_resharding, dr_apply_abort_resharding;
 
 /* --- making entries --- */
-/* The same with the name and uuid of a collection that goes by `name` (or alias). */
+/* A new entry with v, op, and the name and uuid of the collection with this name or alias. */
 DR_MUST enum dr_code dr_entry_begin_collection(const struct dr_catalog *c, const char *op,
                                                const char *name,
                                                const struct dr_collection_info **info_out,

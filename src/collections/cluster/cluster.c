@@ -280,14 +280,13 @@ json_t *dr_cluster_info(struct dr_cluster *c)
     }
     DR_AUTO(free)
     struct dr_node_status *s = dr_calloc(1, sizeof *s); /* large: it lists the members */
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     dr_node_status(c->node, s);
     json_t *info = json_pack("{s:s, s:I, s:{}}", "status", "enabled", "peer_id", (json_int_t)c->id,
                              "message_send_failures");
     dr_json_put(&info, "peers", shape_peers(cat));
     dr_json_put(&info, "raft_info", shape_raft(s));
     dr_json_put(&info, "consensus_thread_status", shape_thread(s));
-    dr_catalog_unref(cat);
     return info;
 }
 
@@ -295,7 +294,7 @@ json_t *dr_cluster_info(struct dr_cluster *c)
 
 static bool are_shards_well(struct dr_cluster *c, char *why, size_t why_bytes)
 {
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     bool is_well = true;
     for (uint32_t i = 0; is_well && i < dr_catalog_collection_count(cat); i++) {
         const struct dr_collection_info *info = dr_catalog_collection_at(cat, i);
@@ -312,7 +311,6 @@ static bool are_shards_well(struct dr_cluster *c, char *why, size_t why_bytes)
             }
         }
     }
-    dr_catalog_unref(cat);
     return is_well;
 }
 

@@ -20,9 +20,8 @@ static bool start_lookup(struct dr_cluster *c, const struct dr_cluster_caller *w
                          struct dr_cluster_reply *reply)
 {
     start_reply(reply);
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     bool has_catalog = dr_catalog_peer_count(cat) > 0 && !atomic_load(&c->is_foreign);
-    dr_catalog_unref(cat);
     if (!has_catalog && !dr_cluster_catch_up(c, dr_caller_timeout(who))) {
         dr_reply_fail(reply, DR_CLASS_UNAVAILABLE, "this peer does not have its cluster's catalog");
     }
@@ -36,13 +35,12 @@ void dr_cluster_list_collections(struct dr_cluster *c, const struct dr_cluster_c
     if (!start_lookup(c, who, reply)) {
         return;
     }
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     json_t *list = json_array();
     for (uint32_t i = 0; list != NULL && i < dr_catalog_collection_count(cat); i++) {
         json_t *one = json_pack("{s:s}", "name", dr_catalog_collection_at(cat, i)->name);
         dr_json_push(&list, one);
     }
-    dr_catalog_unref(cat);
     dr_reply_give(reply, json_pack("{s:o}", "collections", list));
 }
 
@@ -53,9 +51,8 @@ void dr_cluster_collection_exists(struct dr_cluster *c, const struct dr_cluster_
     if (!start_lookup(c, who, reply)) {
         return;
     }
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     bool is_there = dr_catalog_find(cat, collection) != NULL;
-    dr_catalog_unref(cat);
     dr_reply_give(reply, json_pack("{s:b}", "exists", (int)is_there));
 }
 
@@ -87,10 +84,9 @@ void dr_cluster_create_collection(struct dr_cluster *c, const struct dr_cluster_
     char uuid[DR_UUID_TEXT_BYTES];
     start_reply(reply);
     dr_uuid_from_bits(dr_random(), dr_random(), uuid);
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     enum dr_code rc =
         dr_entry_create_collection(cat, collection, body, uuid, dr_random(), &entry, &err);
-    dr_catalog_unref(cat);
     finish_change(c, who, entry, rc, &err, true, reply);
 }
 
@@ -101,12 +97,11 @@ void dr_cluster_get_collection(struct dr_cluster *c, const struct dr_cluster_cal
     if (!start_lookup(c, who, reply)) {
         return;
     }
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     const struct dr_collection_info *info = dr_reply_find(cat, collection, reply);
     if (info != NULL) {
         dr_reply_give(reply, dr_shape_collection(c, cat, info));
     }
-    dr_catalog_unref(cat);
 }
 
 void dr_cluster_update_collection(struct dr_cluster *c, const struct dr_cluster_caller *who,
@@ -116,9 +111,8 @@ void dr_cluster_update_collection(struct dr_cluster *c, const struct dr_cluster_
     struct dr_err err = {0};
     char *entry = NULL;
     start_reply(reply);
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     enum dr_code rc = dr_entry_update_collection(cat, collection, body, &entry, &err);
-    dr_catalog_unref(cat);
     finish_change(c, who, entry, rc, &err, false, reply);
 }
 
@@ -131,9 +125,8 @@ void dr_cluster_delete_collection(struct dr_cluster *c, const struct dr_cluster_
     struct proposal p;
     char *entry = NULL;
     start_reply(reply);
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     enum dr_code rc = dr_entry_delete_collection(cat, collection, &entry, &err);
-    dr_catalog_unref(cat);
     if (!dr_propose_for(c, who, entry, rc, &err, &p, reply)) {
         return;
     }
@@ -152,12 +145,11 @@ void dr_cluster_collection_cluster(struct dr_cluster *c, const struct dr_cluster
     if (!start_lookup(c, who, reply)) {
         return;
     }
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     const struct dr_collection_info *info = dr_reply_find(cat, collection, reply);
     if (info != NULL) {
         dr_reply_give(reply, dr_shape_collection_cluster(c, info));
     }
-    dr_catalog_unref(cat);
 }
 
 /* --- shard keys --- */
@@ -170,10 +162,10 @@ void dr_cluster_list_keys(struct dr_cluster *c, const struct dr_cluster_caller *
     if (!start_lookup(c, who, reply)) {
         return;
     }
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     const struct dr_collection_info *info = dr_reply_find(cat, collection, reply);
     if (info == NULL) {
-        goto out;
+        return;
     }
     result = json_object(); /* auto: the field is absent */
     if (info->method == DR_SHARDING_CUSTOM) {
@@ -186,8 +178,6 @@ void dr_cluster_list_keys(struct dr_cluster *c, const struct dr_cluster_caller *
         dr_json_put(&result, "shard_keys", keys);
     }
     dr_reply_give(reply, result);
-out:
-    dr_catalog_unref(cat);
 }
 
 void dr_cluster_create_key(struct dr_cluster *c, const struct dr_cluster_caller *who,
@@ -200,9 +190,8 @@ void dr_cluster_create_key(struct dr_cluster *c, const struct dr_cluster_caller 
     if (!dr_reply_need_cluster(c, reply)) {
         return;
     }
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     enum dr_code rc = dr_entry_create_key(cat, collection, body, dr_random(), &entry, &err);
-    dr_catalog_unref(cat);
     finish_change(c, who, entry, rc, &err, true, reply);
 }
 
@@ -241,7 +230,7 @@ void dr_cluster_drop_key(struct dr_cluster *c, const struct dr_cluster_caller *w
     if (!dr_reply_need_cluster(c, reply)) {
         return;
     }
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     DR_AUTO(json) json_t *translated = translate_drop(cat, collection, body, &err);
     if (translated == NULL) {
         rc = err.code;
@@ -249,7 +238,6 @@ void dr_cluster_drop_key(struct dr_cluster *c, const struct dr_cluster_caller *w
         dr_err_clear(&err);
         rc = dr_entry_drop_key(cat, collection, translated, &entry, &err);
     }
-    dr_catalog_unref(cat);
     finish_change(c, who, entry, rc, &err, false, reply);
     if (reply->class == DR_CLASS_OK) {
         dr_log(c->log, DR_LOG_INFO, "dropped a shard key", "audit=yes collection=%s by=%s",
@@ -270,7 +258,7 @@ static void activate_replica(struct dr_cluster *c, const struct dr_cluster_calle
     uint32_t shard_id = (uint32_t)dr_json_get_integer(body, "shard_id");
     uint64_t peer_id = dr_json_get_count(body, "peer_id");
     enum dr_code rc = dr_member_sync(c, &err);
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     const struct dr_collection_info *info = dr_catalog_find(cat, collection);
     const struct dr_shard *s = info == NULL ? NULL : dr_collection_shard(info, shard_id);
     for (uint32_t i = 0; s != NULL && i < s->replica_count; i++) {
@@ -287,7 +275,6 @@ static void activate_replica(struct dr_cluster *c, const struct dr_cluster_calle
         rc = dr_entry_replica_state(cat, collection, shard_id, peer_id, DR_REPLICA_ACTIVE, &dead,
                                     &entry, &err);
     }
-    dr_catalog_unref(cat);
     finish_change(c, who, entry, rc, &err, true, reply);
 }
 
@@ -327,9 +314,8 @@ void dr_cluster_cluster_op(struct dr_cluster *c, const struct dr_cluster_caller 
     if (!dr_reply_need_cluster(c, reply) || run_own_verb(c, who, collection, body, reply)) {
         return;
     }
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     enum dr_code rc = dr_entry_cluster(cat, collection, body, dr_random(), &entry, &err);
-    dr_catalog_unref(cat);
     finish_change(c, who, entry, rc, &err, false, reply);
 }
 
@@ -341,9 +327,8 @@ void dr_cluster_aliases(struct dr_cluster *c, const struct dr_cluster_caller *wh
     struct dr_err err = {0};
     char *entry = NULL;
     start_reply(reply);
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     enum dr_code rc = dr_entry_aliases(cat, body, &entry, &err);
-    dr_catalog_unref(cat);
     finish_change(c, who, entry, rc, &err, true, reply);
 }
 
@@ -356,11 +341,11 @@ void dr_cluster_list_aliases(struct dr_cluster *c, const struct dr_cluster_calle
     if (!start_lookup(c, who, reply)) {
         return;
     }
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     if (collection != NULL) {
         only = dr_reply_find(cat, collection, reply);
         if (only == NULL) {
-            goto out;
+            return;
         }
     }
     list = json_array();
@@ -374,6 +359,4 @@ void dr_cluster_list_aliases(struct dr_cluster *c, const struct dr_cluster_calle
         dr_json_push(&list, one);
     }
     dr_reply_give(reply, json_pack("{s:o}", "aliases", list));
-out:
-    dr_catalog_unref(cat);
 }

@@ -52,10 +52,9 @@ static void say_state(struct dr_cluster *c, const json_t *body, struct dr_cluste
     struct dr_err err = {0};
     char text[24];
     uint64_t hash = 0;
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     uint64_t index = dr_catalog_index(cat);
     enum dr_code rc = dr_catalog_hash(cat, &hash, &err);
-    dr_catalog_unref(cat);
     if (rc != DR_OK) {
         dr_reply_err(reply, &err);
         return;

@@ -87,9 +87,8 @@ static bool try_catch_up(struct dr_cluster *c)
         return false;
     }
     atomic_store(&c->is_caught_up, true);
-    struct dr_catalog *now = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *now = dr_cluster_catalog(c);
     (void)dr_transfer_tidy(c, NULL, now); /* what a resharding may have left behind */
-    dr_catalog_unref(now);
     return true;
 }
 

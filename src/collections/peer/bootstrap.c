@@ -32,7 +32,7 @@ void dr_bootstrap_note(struct dr_cluster *c, json_t *peers)
         (void)unlink(c->note_path);
         return;
     }
-    json_t *note = json_pack("{s:s, s:O}", "raft", c->raft_listen, "peers", peers);
+    DR_AUTO(json) json_t *note = json_pack("{s:s, s:O}", "raft", c->raft_listen, "peers", peers);
     DR_AUTO(free) char *text = note == NULL ? NULL : dr_json_text(note);
     enum dr_code rc =
         text == NULL ? dr_fail_text(&err) : dr_file_replace(c->note_path, text, strlen(text), &err);
@@ -41,7 +41,6 @@ void dr_bootstrap_note(struct dr_cluster *c, json_t *peers)
                    "cannot note the other peers: add --peers, or leave --bootstrap out from now on",
                    &err);
     }
-    json_decref(note);
 }
 
 /* False: not a URL, or one too many. */

@@ -56,14 +56,13 @@ json_t *dr_folder_question(struct dr_cluster *c, uint64_t to)
 
 void dr_folder_answer(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply)
 {
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     const struct dr_peer *asker = dr_catalog_peer(cat, dr_json_get_count(body, "from"));
     struct dr_folder record = {0};
     if (asker != NULL) {
         record = asker->folder;
     }
     bool is_alone = atomic_load(&c->is_caught_up) && dr_catalog_peer_count(cat) == 1;
-    dr_catalog_unref(cat);
     record.cluster_id = atomic_load(&c->cluster_id);
     /* This peer was bootstrapped again while its cluster was out of reach. */
     if (is_alone && dr_json_get_count(body, "to") == c->id &&

@@ -25,13 +25,12 @@ struct catalog_machine {
 static void show_state(struct catalog_machine *m, struct dr_catalog *next)
 {
     (void)pthread_mutex_lock(&m->lock);
-    struct dr_catalog *old = m->state;
+    DR_AUTO(catalog) struct dr_catalog *old = m->state;
     m->state = next;
     (void)pthread_mutex_unlock(&m->lock);
     if (m->on_change != NULL && old != next) {
         m->on_change(m->on_change_arg, next);
     }
-    dr_catalog_unref(old);
 }
 
 static enum dr_code apply_entry(void *arg, uint64_t index, const char *entry, size_t bytes,

@@ -37,19 +37,17 @@ enum dr_code dr_member_announce(struct dr_cluster *c, struct dr_err *err)
     struct proposal p;
     DR_AUTO(free) char *entry = NULL;
     describe_self(c, &self);
-    struct dr_node_status *s = dr_calloc(1, sizeof *s);
+    DR_AUTO(free) struct dr_node_status *s = dr_calloc(1, sizeof *s);
     dr_node_status(c->node, s);
     bool is_known_leader = s->leader_id != 0;
     bool is_voter = s->is_voter;
-    dr_free(s);
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     const struct dr_peer *listed = dr_catalog_peer(cat, c->id);
     bool is_same = listed != NULL && listed->format == self.format &&
                    strcmp(listed->uri, self.uri) == 0 && strcmp(listed->raft, self.raft) == 0 &&
                    strcmp(listed->version, self.version) == 0 &&
                    strcmp(listed->store, self.store) == 0;
     bool is_listed = listed != NULL;
-    dr_catalog_unref(cat);
     if (is_same) {
         return DR_OK;
     }
@@ -72,9 +70,8 @@ static bool is_member(struct dr_cluster *c)
     DR_AUTO(free) struct dr_node_status *s = dr_calloc(1, sizeof *s);
     dr_node_status(c->node, s);
     bool is_in = s->is_voter;
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     is_in = is_in && dr_catalog_peer(cat, c->id) != NULL;
-    dr_catalog_unref(cat);
     return is_in;
 }
 
@@ -222,7 +219,7 @@ void dr_cluster_remove_peer(struct dr_cluster *c, const struct dr_cluster_caller
     if (!dr_reply_need_cluster(c, reply)) {
         return;
     }
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     bool is_listed = dr_catalog_peer(cat, id) != NULL;
     bool is_last = is_listed && dr_catalog_peer_count(cat) == 1;
     enum dr_code rc = DR_OK;
@@ -232,16 +229,14 @@ void dr_cluster_remove_peer(struct dr_cluster *c, const struct dr_cluster_caller
     } else if (is_listed || !is_raft_member(c, id)) {
         rc = dr_entry_remove_peer(cat, id, is_forced, &entry, &err);
     }
-    dr_catalog_unref(cat);
     if (rc != DR_OK || entry != NULL) {
         if (!dr_propose_for(c, who, entry, rc, &err, &p, reply)) {
             return;
         }
         json_decref(p.result.value);
     }
-    json_t *body = json_pack("{s:I}", "id", (json_int_t)id);
+    DR_AUTO(json) json_t *body = json_pack("{s:I}", "id", (json_int_t)id);
     rc = dr_lead_or_ask(c, "remove", body, dr_caller_timeout(who), dr_lead_remove, &err);
-    json_decref(body);
     if (rc != DR_OK) {
         dr_reply_err(reply, &err);
         return;

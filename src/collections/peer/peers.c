@@ -198,7 +198,7 @@ void dr_peers_free(struct peer_call *call, uint32_t count)
 struct peer_call *dr_peers_ask_all(struct dr_cluster *c, const char *name, json_t *body,
                                    uint64_t timeout_ms, uint32_t *count_out)
 {
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     uint32_t peers = dr_catalog_peer_count(cat);
     uint32_t count = 0;
     struct peer_call *call = dr_calloc(peers + 1, sizeof *call);
@@ -211,7 +211,6 @@ struct peer_call *dr_peers_ask_all(struct dr_cluster *c, const char *name, json_
             count++;
         }
     }
-    dr_catalog_unref(cat);
     *count_out = count;
     dr_peers_ask(c, call, count, timeout_ms);
     return call;
@@ -245,10 +244,9 @@ bool dr_cluster_ask_commit(struct dr_cluster *c, const struct dr_node_status *s,
         *out = s->commit_index;
         return true;
     }
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     struct peer_call call = {.name = "commit", .body = json_pack("{s:i}", "index", 0)};
     dr_peers_address(cat, s->leader_id, &call);
-    dr_catalog_unref(cat);
     bool is_there = false;
     if (call.body != NULL && call.uri[0] != '\0') {
         dr_peers_ask(c, &call, 1, PEER_LOOK_MS);

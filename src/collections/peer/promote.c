@@ -139,7 +139,7 @@ static char *validate(struct dr_cluster *c, const char *collection, const json_t
 static void give_result(struct dr_cluster *c, const char *collection, bool is_promoted,
                         struct dr_cluster_reply *reply)
 {
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     const struct dr_collection_info *info = dr_reply_find(cat, collection, reply);
     if (info != NULL && info->has_default_key) {
         const struct dr_key_ring *ring = dr_collection_ring(info, &info->default_key);
@@ -156,7 +156,6 @@ static void give_result(struct dr_cluster *c, const char *collection, bool is_pr
         dr_reply_fail(reply, DR_CLASS_BAD_REQUEST,
                       "collection `%s` was promoted and has been changed again since", collection);
     }
-    dr_catalog_unref(cat);
 }
 
 static void count_outcome(struct dr_cluster *c, const char *outcome)

@@ -250,7 +250,7 @@ void dr_promotions_load(struct dr_cluster *c)
 uint64_t dr_promotions_open(struct dr_cluster *c, const char *collection, const char *who)
 {
     uint64_t number = 0;
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     const struct dr_collection_info *info = dr_catalog_find(cat, collection);
     (void)pthread_mutex_lock(&c->lock);
     struct promotion *p = find_place(c);
@@ -265,7 +265,6 @@ uint64_t dr_promotions_open(struct dr_cluster *c, const char *collection, const 
         dr_copy_text(p->key.text, sizeof p->key.text, "default");
     }
     (void)pthread_mutex_unlock(&c->lock);
-    dr_catalog_unref(cat);
     show_running(c);
     return number;
 }
@@ -374,7 +373,7 @@ void dr_cluster_promotions(struct dr_cluster *c, const struct dr_cluster_caller 
                            struct dr_cluster_reply *reply)
 {
     memset(reply, 0, sizeof *reply);
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     const struct dr_collection_info *info =
         collection == NULL ? NULL : dr_catalog_find(cat, collection);
     json_t *list = json_array();
@@ -390,7 +389,6 @@ void dr_cluster_promotions(struct dr_cluster *c, const struct dr_cluster_caller 
         is_whole = !is_due || has_done(c, one) || add(list, shape_known(one));
     }
     (void)pthread_mutex_unlock(&c->lock);
-    dr_catalog_unref(cat);
     if (!is_whole) {
         json_decref(list);
         list = NULL;

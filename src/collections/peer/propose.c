@@ -46,12 +46,11 @@ static enum dr_code forward(struct dr_cluster *c, uint64_t leader_id, const char
                             uint32_t timeout_ms, struct proposal *out, uint64_t *leader_out,
                             struct dr_err *err)
 {
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     struct peer_call call = {.name = "propose", .is_once = true};
     enum dr_code rc = DR_OK;
     *leader_out = 0;
     dr_peers_address(cat, leader_id, &call);
-    dr_catalog_unref(cat);
     if (call.uri[0] == '\0') {
         return dr_fail(err, DR_BUSY, "peer %" PRIu64 " leads and has not announced its address yet",
                        leader_id);
@@ -243,9 +242,8 @@ static enum dr_code ask_leader(struct dr_cluster *c, uint64_t leader_id, const c
 {
     enum dr_code rc = DR_OK;
     struct peer_call call = {.name = name, .is_once = true};
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     dr_peers_address(cat, leader_id, &call);
-    dr_catalog_unref(cat);
     if (call.uri[0] == '\0') {
         return dr_fail(err, DR_BUSY, "peer %" PRIu64 " leads and has not announced its address yet",
                        leader_id);

@@ -67,10 +67,9 @@ enum dr_code dr_cluster_change_section(struct dr_cluster *c, const json_t *entry
         return dr_fail(err, DR_INPUT, "a catalog entry is a JSON object");
     }
     struct proposal made = {0};
-    json_t *whole = json_pack("{s:i}", "v", (int)c->section->format);
+    DR_AUTO(json) json_t *whole = json_pack("{s:i}", "v", (int)c->section->format);
     DR_AUTO(free)
     char *text = json_object_update(whole, (json_t *)entry) == 0 ? dr_json_text(whole) : NULL;
-    json_decref(whole);
     enum dr_code rc = text == NULL ? dr_fail_text(err) : catch_up(c, DR_CLUSTER_TIMEOUT_MS, err);
     if (rc == DR_OK) {
         rc = check_peers(c, err);

@@ -264,7 +264,7 @@ void dr_compare_answer(struct dr_cluster *c, const json_t *body, struct dr_clust
 {
     struct dr_err err = {0};
     struct comparison m;
-    struct dr_catalog *cat = read_question(c, body, &m, reply);
+    DR_AUTO(catalog) struct dr_catalog *cat = read_question(c, body, &m, reply);
     if (cat == NULL) {
         return;
     }
@@ -287,7 +287,6 @@ void dr_compare_answer(struct dr_cluster *c, const json_t *body, struct dr_clust
     }
     json_decref(newer.points);
     close_range(c, &r);
-    dr_catalog_unref(cat);
 }
 
 void dr_compare_verify_here(struct dr_cluster *c, const json_t *body,
@@ -295,7 +294,7 @@ void dr_compare_verify_here(struct dr_cluster *c, const json_t *body,
 {
     struct dr_err err = {0};
     struct comparison m;
-    struct dr_catalog *cat = read_question(c, body, &m, reply);
+    DR_AUTO(catalog) struct dr_catalog *cat = read_question(c, body, &m, reply);
     if (cat == NULL) {
         return;
     }
@@ -304,5 +303,4 @@ void dr_compare_verify_here(struct dr_cluster *c, const json_t *body,
     } else {
         dr_reply_err(reply, &err);
     }
-    dr_catalog_unref(cat);
 }

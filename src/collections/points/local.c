@@ -211,7 +211,7 @@ void dr_points_read_here(struct dr_cluster *c, const json_t *body, struct dr_clu
         return;
     }
     bool is_caught_up = dr_cluster_catch_up(c, 0);
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     if (is_caught_up && dr_catalog_index(cat) < index) {
         dr_catalog_unref(cat);
         /* If it takes longer, the check below fails. */
@@ -223,7 +223,6 @@ void dr_points_read_here(struct dr_cluster *c, const json_t *body, struct dr_clu
     h.is_starting = !is_caught_up || dr_catalog_index(cat) < index;
     enum dr_code rc = h.is_starting ? DR_STALE : read_all(&h, uuid, out, &err);
     uint64_t index_here = dr_catalog_index(cat);
-    dr_catalog_unref(cat);
     if (rc == DR_OK || rc == DR_STALE) {
         dr_reply_give(reply, json_pack("{s:b, s:b, s:I, s:O}", "starting", (int)h.is_starting,
                                        "stale", (int)(rc == DR_STALE), "index",

@@ -79,14 +79,13 @@ static void edit_under_key(const struct partial *p, const json_t *key,
 {
     struct dr_err err = {0};
     struct point_change edited = {0};
-    json_t *body = json_pack("{s:O, s:O*}", "ids", p->ids, "shard_key", key);
+    DR_AUTO(json) json_t *body = json_pack("{s:O, s:O*}", "ids", p->ids, "shard_key", key);
     if (body == NULL) {
         dr_reply_give(reply, NULL);
         return;
     }
     dr_cluster_reply_fini(reply);
     dr_points_newest(p->c, p->who, p->info->name, body, reply);
-    json_decref(body);
     if (reply->class != DR_CLASS_OK) {
         return;
     }

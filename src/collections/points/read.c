@@ -389,9 +389,8 @@ static json_t *make_page(struct read_verb *v, uint64_t limit, json_t **next_out)
     for (size_t i = 0; i < used; i++) {
         struct point_key key;
         json_t *item = json_object_get(v->found, name[i]);
-        char *text = key_text(json_object_get(item, "id"), &key);
+        DR_AUTO(free) char *text = key_text(json_object_get(item, "id"), &key);
         bool is_bad = text == NULL;
-        dr_free(text);
         if (is_bad) {
             goto fail;
         }

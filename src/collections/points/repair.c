@@ -94,7 +94,7 @@ static void visit_peer(struct repairer *r, const struct dr_catalog *cat, uint64_
 
 static void run_pass(struct repairer *r)
 {
-    struct dr_catalog *cat = dr_cluster_catalog(r->c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(r->c);
     r->ranges = 0;
     r->has_failed = false;
     for (uint32_t i = 0; i < dr_catalog_peer_count(cat); i++) {
@@ -103,7 +103,6 @@ static void run_pass(struct repairer *r)
             visit_peer(r, cat, p->id, &r->checkpoint[i]);
         }
     }
-    dr_catalog_unref(cat);
 }
 
 static uint64_t read_pause_ms(struct dr_cluster *c)

@@ -213,7 +213,7 @@ enum dr_code dr_transfer_end(struct dr_cluster *c, const struct dr_collection_in
                              const char *op, const struct dr_transfer *t, struct dr_err *err)
 {
     char *entry = NULL;
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     json_t *fields =
         json_pack("{s:I, s:I, s:I}", "shard_id", (json_int_t)t->shard_id, "from_peer_id",
                   (json_int_t)t->from, "to_peer_id", (json_int_t)t->to);
@@ -223,11 +223,11 @@ enum dr_code dr_transfer_end(struct dr_cluster *c, const struct dr_collection_in
         fields = NULL;
     }
     body = fields == NULL ? NULL : json_pack("{s:o}", op, fields);
-    enum dr_code rc = body == NULL
-                          ? dr_fail_text(err)
-                          : dr_entry_cluster(cat, info->name, body, dr_random(), &entry, err);
-    dr_catalog_unref(cat);
-    return rc == DR_OK ? dr_propose_entry(c, entry, err) : rc;
+    if (body == NULL) {
+        return dr_fail_text(err);
+    }
+    DR_TRY(dr_entry_cluster(cat, info->name, body, dr_random(), &entry, err));
+    return dr_propose_entry(c, entry, err);
 }
 
 /* `from` NULL: whatever state the destination is in. */
@@ -236,11 +236,9 @@ static enum dr_code propose_state(struct dr_cluster *c, const struct dr_collecti
                                   enum dr_replica_state state, struct dr_err *err)
 {
     char *entry = NULL;
-    struct dr_catalog *cat = dr_cluster_catalog(c);
-    enum dr_code rc =
-        dr_entry_replica_state(cat, info->name, t->shard_id, t->to, state, from, &entry, err);
-    dr_catalog_unref(cat);
-    return rc == DR_OK ? dr_propose_entry(c, entry, err) : rc;
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_TRY(dr_entry_replica_state(cat, info->name, t->shard_id, t->to, state, from, &entry, err));
+    return dr_propose_entry(c, entry, err);
 }
 
 static bool is_recovering(const struct dr_collection_info *info, uint32_t shard_id,
@@ -361,11 +359,10 @@ static enum dr_code empty_destination(struct dr_cluster *c, const struct dr_cata
 static bool may_be_emptied(struct dr_cluster *c, const char *collection, const char *uuid,
                            uint32_t shard_id)
 {
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     const struct dr_collection_info *info = dr_catalog_find(cat, collection);
     bool may =
         info != NULL && strcmp(info->uuid, uuid) == 0 && is_recovering(info, shard_id, c->id);
-    dr_catalog_unref(cat);
     return may;
 }
 
@@ -374,13 +371,12 @@ static bool may_be_emptied(struct dr_cluster *c, const char *collection, const c
 static void give_up_emptied(struct dr_cluster *c, const char *collection, uint32_t shard_id)
 {
     struct dr_err err = {0};
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     const struct dr_collection_info *info = dr_catalog_find(cat, collection);
     const struct dr_transfer t = {.shard_id = shard_id, .to = c->id};
     if (info != NULL && propose_state(c, info, &t, NULL, DR_REPLICA_DEAD, &err) != DR_OK) {
         dr_log_err(c->log, DR_LOG_ERROR, "an emptied replica is still marked as filled", &err);
     }
-    dr_catalog_unref(cat);
 }
 
 void dr_transfer_empty_here(struct dr_cluster *c, const json_t *body,

@@ -38,11 +38,10 @@ static bool is_current(const struct dr_collection_info *info, const struct write
 static enum dr_code guard_write(void *arg, struct dr_err *err)
 {
     struct write_guard *g = arg;
-    struct dr_catalog *cat = dr_cluster_catalog(g->c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(g->c);
     const struct dr_collection_info *info = dr_catalog_find(cat, g->batch->collection);
     g->index_here = dr_catalog_index(cat);
     bool is_valid = info != NULL && strcmp(info->uuid, g->batch->uuid) == 0 && is_current(info, g);
-    dr_catalog_unref(cat);
     return is_valid ? DR_OK
                     : dr_fail(err, DR_STALE, "the shard has changed since the write was routed");
 }

@@ -81,9 +81,8 @@ static bool note_unsynced(struct journal *j, const struct shard_rows *r)
 static enum dr_code insert_write(struct journal *j, const struct staged_write *w,
                                  struct dr_err *err)
 {
-    json_t *points = dr_point_ops_to_json(w->op, w->count);
+    DR_AUTO(json) json_t *points = dr_point_ops_to_json(w->op, w->count);
     DR_AUTO(free) char *text = points == NULL ? NULL : dr_json_text(points);
-    json_decref(points);
     if (text == NULL || !note_unsynced(j, w->rows)) {
         return dr_fail_text(err);
     }

@@ -397,14 +397,13 @@ static void find_owners(struct judge *j, struct edge *e, json_t *values)
         }
     }
     subject_rows_each(s, e->parent, e->to, e->count, tuples, gather, &parents);
-    struct verdict *v = weigh(j, e->parent, parents.rows, depth_of(j, e->parent));
+    DR_AUTO(free) struct verdict *v = weigh(j, e->parent, parents.rows, depth_of(j, e->parent));
     json_object_keylen_foreach(parents.rows, id, bytes, item)
     {
         DR_AUTO(json) json_t *who = owner_json(j, e->parent, id, bytes, &v[n++]);
         note_owner(s, e, item, who);
     }
     find_missing_owners(s, e, values);
-    dr_free(v);
     json_decref(parents.rows);
 }
 
@@ -587,7 +586,7 @@ static void judge_site(struct judge *j, struct subject_site *site)
                                                depth_of(j, site->table) == 0);
     const int by_lookups = distance_by_lookups(site);
     j->takes_mentions = site->root == site;
-    struct verdict *v = weigh(j, holder_of(site), site->seen, is_people ? 0 : FAR);
+    DR_AUTO(free) struct verdict *v = weigh(j, holder_of(site), site->seen, is_people ? 0 : FAR);
     j->takes_mentions = false;
     const char *id;
     size_t bytes, n = 0;
@@ -613,7 +612,6 @@ static void judge_site(struct judge *j, struct subject_site *site)
         }
         json_decref(other);
     }
-    dr_free(v);
 }
 
 /* ---- rows that others refer to ---- */

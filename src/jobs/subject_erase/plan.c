@@ -153,7 +153,7 @@ static void add_certificate(struct dr_plan *p, struct subject_erasure *e, size_t
 static void add_scope(struct dr_plan *p, const struct subject_erasure *e)
 {
     const struct subject_search *s = &e->search;
-    struct dr_str missing = {0};
+    DR_AUTO(str) struct dr_str missing = {0};
     uint64_t counts[DR_SUBJECT_KEEP + 1] = {0};
     uint64_t held = 0, shared = 0;
     for (size_t i = 0; i < s->site_count; i++) {
@@ -189,7 +189,6 @@ static void add_scope(struct dr_plan *p, const struct subject_erasure *e)
     if (missing.len > 0) {
         dr_plan_add_scope(p, "warning", "%s", missing.data);
     }
-    dr_str_fini(&missing);
     for (size_t i = 0; i < json_array_size(s->warnings); i++) {
         dr_plan_add_scope(p, "warning", "%s", json_string_value(json_array_get(s->warnings, i)));
     }

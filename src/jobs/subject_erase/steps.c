@@ -37,12 +37,11 @@ struct preparer {
 
 static void warn(struct preparer *p, const struct subject_site *site, const char *text)
 {
-    json_t *line = text == NULL ? NULL : json_sprintf("%s: %s", site->name, text);
+    DR_AUTO(json) json_t *line = text == NULL ? NULL : json_sprintf("%s: %s", site->name, text);
     if (line != NULL && json_object_get(p->warnings, text) == NULL) {
         subject_put(p->search, p->warnings, text, json_true());
         subject_push(p->search, p->search->warnings, json_incref(line));
     }
-    json_decref(line);
 }
 
 /* A line of the tree of "sql.purge-family". */
@@ -482,20 +481,17 @@ enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_conte
 {
     struct subject_erasure *e = r->details;
     struct subject_search *s = &e->search;
-    enum dr_code rc = DR_OK;
     if (e->map == NULL) {
         return dr_fail(err, e->no_map.code, "%s", e->no_map.msg);
     }
     if (e->is_replay) {
-        rc = subject_replay_prepare(r, context, err);
+        DR_TRY(subject_replay_prepare(r, context, err));
     }
-    json_t *holds = NULL;
-    if (rc == DR_OK && context != NULL && context->queue != NULL) {
-        rc = dr_legal_hold_list(context->queue, false, &holds, err);
+    DR_AUTO(json) json_t *holds = NULL;
+    if (context != NULL && context->queue != NULL) {
+        DR_TRY(dr_legal_hold_list(context->queue, false, &holds, err));
     }
     const bool has_holds = json_array_size(holds) > 0;
-    json_decref(holds);
-    DR_TRY(rc);
     struct preparer p = {.request = r,
                          .erasure = e,
                          .search = s,

@@ -266,11 +266,10 @@ static void check_separators(struct maker *m, const struct dr_subject_term *t, u
     if (m->path_count == 1 && m->site->take == NULL && bytes > 0 &&
         m->site->sharing != DR_SUBJECT_SHARED_ERASE &&
         (by == DR_SUBJECT_BY_PREFIX || (by == DR_SUBJECT_BY_PATTERN && after[bytes] != '\0'))) {
-        char *stem = dr_asprintf("%s%.*s", dr_str_text(&m->value), (int)bytes, after);
+        DR_AUTO(free) char *stem = dr_asprintf("%s%.*s", dr_str_text(&m->value), (int)bytes, after);
         m->stems = m->stems != NULL ? m->stems : json_object();
         (void)subject_have(m->search, json_object_set_new_nocheck(m->stems, stem,
                                                                   json_stringn(after, bytes)) == 0);
-        dr_free(stem);
     }
 }
 
@@ -462,10 +461,9 @@ static bool add_recalled(struct maker *m, struct subject_site *source)
     const json_t *values = m->path_count == 1 && !m->site->is_person
                                ? subject_recalled_values(m->search, source, m->path[0])
                                : NULL;
-    json_t *item = values != NULL ? json_pack("{s:O}", m->path[0], values) : NULL;
+    DR_AUTO(json) json_t *item = values != NULL ? json_pack("{s:O}", m->path[0], values) : NULL;
     const bool has_any =
         subject_have(m->search, item != NULL || values == NULL) && add_item(m, item);
-    json_decref(item);
     return has_any;
 }
 

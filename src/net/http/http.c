@@ -208,9 +208,8 @@ static bool add_line(struct open_request *r, const char *line)
 
 static bool add_header(struct open_request *r, const char *name, const char *value)
 {
-    char *line = dr_asprintf("%s:%s%s", name, value[0] == '\0' ? "" : " ", value);
+    DR_AUTO(free) char *line = dr_asprintf("%s:%s%s", name, value[0] == '\0' ? "" : " ", value);
     const bool is_added = add_line(r, line);
-    dr_free(line);
     return is_added;
 }
 

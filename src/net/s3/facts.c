@@ -45,7 +45,7 @@ static enum dr_code read_tags(struct dr_s3 *s3, const struct dr_s3_piece *piece,
                               struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str query = {0};
-    struct s3_reply reply;
+    DR_AUTO(s3_reply) struct s3_reply reply = {0};
     s3_query_add(&query, "tagging", "");
     s3_query_add(&query, "versionId", piece->version);
     const struct s3_request request = {.action = "read the tags of",
@@ -58,7 +58,6 @@ static enum dr_code read_tags(struct dr_s3 *s3, const struct dr_s3_piece *piece,
     for (const struct s3_xml *tag = s3_xml_child(set, "Tag"); tag != NULL; tag = tag->next) {
         dr_json_put(tags, s3_xml_text(tag, "Key"), json_string(s3_xml_text(tag, "Value")));
     }
-    s3_reply_fini(&reply);
     if (rc == DR_UNSUPPORTED) { /* a server without tags */
         dr_err_clear(err);
         return DR_OK;

@@ -61,29 +61,24 @@ static enum dr_code get(struct dr_s3 *s3, const char *name, uint64_t offset, voi
                         size_t bytes, uint64_t limit_ms, size_t *got_out, uint64_t *total_out,
                         struct dr_err *err)
 {
-    struct s3_reply reply;
+    DR_AUTO(s3_reply) struct s3_reply reply = {0};
     struct range range = {0};
     *got_out = 0;
-    enum dr_code rc = s3_read_range(s3, name, offset, bytes, limit_ms, &reply, err);
-    if (rc != DR_OK) {
-        goto out;
-    }
+    DR_TRY(s3_read_range(s3, name, offset, bytes, limit_ms, &reply, err));
     const bool is_valid = read_content_range(&reply, offset, &range);
     const uint64_t left = range.total > offset ? range.total - offset : 0;
     const size_t wanted = left < bytes ? (size_t)left : bytes;
     /* A short answer must not look like the object's end. */
     if (!is_valid || (wanted > 0 && offset - range.from + wanted > reply.http.body_bytes)) {
-        rc = dr_fail(err, DR_UNREACHABLE, "%.300s sent another range than was asked for", s3->url);
-        goto out;
+        return dr_fail(err, DR_UNREACHABLE, "%.300s sent another range than was asked for",
+                       s3->url);
     }
     if (wanted > 0) {
         memcpy(data, reply.http.body + (offset - range.from), wanted);
     }
     *got_out = wanted;
     *total_out = range.total;
-out:
-    s3_reply_fini(&reply);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_s3_get(struct dr_s3 *s3, const char *name, uint64_t offset, void *data,
@@ -113,7 +108,7 @@ static enum dr_code get_piece(struct dr_s3 *s3, const struct dr_s3_piece *piece,
 
 enum dr_code dr_s3_read(struct dr_s3 *s3, struct dr_s3_piece *piece, struct dr_err *err)
 {
-    struct s3_reply reply;
+    DR_AUTO(s3_reply) struct s3_reply reply = {0};
     struct range range = {0};
     DR_AUTO(str) struct dr_str lines = {0};
     piece->data = NULL;
@@ -123,25 +118,21 @@ enum dr_code dr_s3_read(struct dr_s3 *s3, struct dr_s3_piece *piece, struct dr_e
         s3_reply_fini(&reply);
         rc = get_piece(s3, piece, false, &lines, &reply, err);
     }
-    if (rc != DR_OK) {
-        goto out;
-    }
+    DR_TRY(rc);
     const bool is_valid = read_content_range(&reply, piece->offset, &range);
     const uint64_t left = range.total > piece->offset ? range.total - piece->offset : 0;
     const uint64_t skipped = piece->offset - range.from;
     piece->bytes = left < piece->bytes ? (size_t)left : piece->bytes;
     if (!is_valid || (piece->bytes > 0 && skipped + piece->bytes > reply.http.body_bytes)) {
-        rc = dr_fail(err, DR_UNREACHABLE, "%.300s sent another range than was asked for", s3->url);
-        goto out;
+        return dr_fail(err, DR_UNREACHABLE, "%.300s sent another range than was asked for",
+                       s3->url);
     }
-    rc = s3_facts_read(s3, piece, lines.data, range.total, err);
-    if (rc == DR_OK && piece->bytes > 0) {
+    DR_TRY(s3_facts_read(s3, piece, lines.data, range.total, err));
+    if (piece->bytes > 0) {
         piece->data = memmove(reply.http.body, reply.http.body + skipped, piece->bytes);
         reply.http.body = NULL;
     }
-out:
-    s3_reply_fini(&reply);
-    return rc;
+    return DR_OK;
 }
 
 /* Not HEAD: its errors have no body, so a missing bucket would look like a missing object. */
@@ -156,7 +147,7 @@ enum dr_code dr_s3_stat(struct dr_s3 *s3, const char *name, uint64_t limit_ms, u
 static enum dr_code put(struct dr_s3 *s3, const char *name, const void *data, size_t bytes,
                         const char *condition, uint64_t limit_ms, struct dr_err *err)
 {
-    struct s3_reply reply;
+    DR_AUTO(s3_reply) struct s3_reply reply = {0};
     const struct s3_request request = {.action = "write",
                                        .method = "PUT",
                                        .name = name,
@@ -164,9 +155,7 @@ static enum dr_code put(struct dr_s3 *s3, const char *name, const void *data, si
                                        .body = bytes == 0 ? "" : data,
                                        .body_bytes = bytes,
                                        .limit_ms = limit_ms};
-    const enum dr_code rc = s3_send(s3, &request, &reply, err);
-    s3_reply_fini(&reply);
-    return rc;
+    return s3_send(s3, &request, &reply, err);
 }
 
 enum dr_code dr_s3_put(struct dr_s3 *s3, const char *name, const void *data, size_t bytes,

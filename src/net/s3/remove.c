@@ -33,7 +33,7 @@ static enum dr_code read_setting(const struct removal *r, const char *setting, c
                                  char value_out[SETTING_BYTES], struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str query = {0};
-    struct s3_reply reply;
+    DR_AUTO(s3_reply) struct s3_reply reply = {0};
     s3_query_add(&query, setting, "");
     const struct s3_request request = {.action = "read the settings of",
                                        .method = "GET",
@@ -41,7 +41,6 @@ static enum dr_code read_setting(const struct removal *r, const char *setting, c
                                        .limit_ms = r->limit_ms};
     const enum dr_code rc = s3_send(r->s3, &request, &reply, err);
     dr_copy_text(value_out, SETTING_BYTES, rc == DR_OK ? s3_xml_text(reply.xml, element) : "");
-    s3_reply_fini(&reply);
     return rc;
 }
 
@@ -61,7 +60,7 @@ static bool is_locked(const struct removal *r, const struct s3_reply *reply, enu
 static enum dr_code delete_one(struct removal *r, struct dr_s3_version *v, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str query = {0};
-    struct s3_reply reply;
+    DR_AUTO(s3_reply) struct s3_reply reply = {0};
     char condition[300];
     (void)snprintf(condition, sizeof condition, "If-Match: %s", v->etag == NULL ? "" : v->etag);
     s3_query_add(&query, "versionId", v->id);
@@ -93,7 +92,6 @@ static enum dr_code delete_one(struct removal *r, struct dr_s3_version *v, struc
     if (strcmp(reply.headers[S3_DELETE_MARKER].value, "true") == 0) {
         r->s3->versioning = S3_VERSIONED;
     }
-    s3_reply_fini(&reply);
     return rc;
 }
 
@@ -163,17 +161,16 @@ static bool is_confirmed(struct removal *r, const struct s3_xml *result,
 static enum dr_code delete_some(struct removal *r, struct dr_s3_version *items, size_t count,
                                 struct dr_err *err)
 {
-    struct s3_reply reply = {0};
+    DR_AUTO(s3_reply) struct s3_reply reply = {0};
     enum dr_code rc = count > 1 ? send_bulk(r, items, count, &reply, err) : DR_OK;
     if (rc == DR_UNSUPPORTED || rc == DR_INPUT || rc == DR_DENIED) {
         rc = DR_OK;
     }
     for (size_t i = 0; i < count && rc == DR_OK; i++) {
         if (!is_confirmed(r, reply.xml, &items[i])) {
-            rc = delete_one(r, &items[i], err);
+            DR_TRY(delete_one(r, &items[i], err));
         }
     }
-    s3_reply_fini(&reply);
     return rc;
 }
 
@@ -385,7 +382,7 @@ enum dr_code dr_s3_versioning(struct dr_s3 *s3, enum dr_s3_versioning *out, stru
 enum dr_code dr_s3_expiring_prefixes(struct dr_s3 *s3, json_t *list, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str query = {0};
-    struct s3_reply reply;
+    DR_AUTO(s3_reply) struct s3_reply reply = {0};
     s3_query_add(&query, "lifecycle", "");
     const struct s3_request request = {
         .action = "read the lifecycle rules of", .method = "GET", .query = &query};
@@ -411,6 +408,5 @@ enum dr_code dr_s3_expiring_prefixes(struct dr_s3 *s3, json_t *list, struct dr_e
         dr_err_clear(err);
         rc = DR_OK;
     }
-    s3_reply_fini(&reply);
     return rc;
 }

@@ -68,7 +68,7 @@ static enum dr_code send_step(struct dr_s3_upload *u, struct s3_request request,
 static enum dr_code begin(struct dr_s3_upload *u, struct dr_err *err)
 {
     char header[64];
-    struct s3_reply reply;
+    DR_AUTO(s3_reply) struct s3_reply reply = {0};
     (void)snprintf(header, sizeof header, S3_UPLOAD_MARK_HEADER ": %s", u->mark);
     const struct s3_request request = {
         .method = "POST",
@@ -76,15 +76,13 @@ static enum dr_code begin(struct dr_s3_upload *u, struct dr_err *err)
         .lines = &u->lines,
         .body = "",
         .root = "InitiateMultipartUploadResult"};
-    enum dr_code rc = send_step(u, request, NULL, &reply, err);
+    DR_TRY(send_step(u, request, NULL, &reply, err));
     const char *id = s3_xml_text(reply.xml, "UploadId");
-    if (rc == DR_OK && id[0] == '\0') {
-        rc = dr_fail(err, DR_IO, "%.300s gave no id for an upload", u->s3->url);
-    } else if (rc == DR_OK) {
-        u->id = dr_strdup(id);
+    if (id[0] == '\0') {
+        return dr_fail(err, DR_IO, "%.300s gave no id for an upload", u->s3->url);
     }
-    s3_reply_fini(&reply);
-    return rc;
+    u->id = dr_strdup(id);
+    return DR_OK;
 }
 
 static enum dr_code send_part(struct dr_s3_upload *u, struct dr_err *err)
@@ -94,7 +92,7 @@ static enum dr_code send_part(struct dr_s3_upload *u, struct dr_err *err)
     }
     DR_TRY(u->id == NULL ? begin(u, err) : DR_OK);
     char number[16];
-    struct s3_reply reply;
+    DR_AUTO(s3_reply) struct s3_reply reply = {0};
     (void)snprintf(number, sizeof number, "%" PRIu32, ++u->parts);
     const struct s3_request request = {
         .method = "PUT", .body = u->pending.data, .body_bytes = u->pending.len};
@@ -103,7 +101,6 @@ static enum dr_code send_part(struct dr_s3_upload *u, struct dr_err *err)
     dr_html_add(&u->part_list, "PartNumber", number);
     dr_html_add(&u->part_list, "ETag", reply.headers[S3_ETAG].value);
     dr_str_add(&u->part_list, "</Part>");
-    s3_reply_fini(&reply);
     dr_str_clear(&u->pending);
     return rc;
 }
@@ -131,16 +128,15 @@ enum dr_code dr_s3_upload_write(struct dr_s3_upload *u, const void *data, size_t
 
 static bool is_stored(struct dr_s3_upload *u)
 {
-    struct s3_reply reply;
+    DR_AUTO(s3_reply) struct s3_reply reply = {0};
     const bool is_ours = s3_read_range(u->s3, u->name, 0, 1, 0, &reply, NULL) == DR_OK &&
                          strcmp(reply.headers[S3_UPLOAD_MARK].value, u->mark) == 0;
-    s3_reply_fini(&reply);
     return is_ours;
 }
 
 static enum dr_code put_whole(struct dr_s3_upload *u, struct dr_err *err)
 {
-    struct s3_reply reply;
+    DR_AUTO(s3_reply) struct s3_reply reply = {0};
     const struct s3_request request = {.action = "write",
                                        .method = "PUT",
                                        .name = u->name,
@@ -148,9 +144,7 @@ static enum dr_code put_whole(struct dr_s3_upload *u, struct dr_err *err)
                                        .lines = &u->lines,
                                        .body = dr_str_text(&u->pending),
                                        .body_bytes = u->pending.len};
-    const enum dr_code rc = s3_send(u->s3, &request, &reply, err);
-    s3_reply_fini(&reply);
-    return rc;
+    return s3_send(u->s3, &request, &reply, err);
 }
 
 enum dr_code dr_s3_upload_finish(struct dr_s3_upload *u, struct dr_err *err)
@@ -161,7 +155,7 @@ enum dr_code dr_s3_upload_finish(struct dr_s3_upload *u, struct dr_err *err)
     enum dr_code rc = u->pending.len > 0 ? send_part(u, err) : DR_OK;
     dr_str_add(&u->part_list, "</CompleteMultipartUpload>");
     DR_TRY(rc);
-    struct s3_reply reply;
+    DR_AUTO(s3_reply) struct s3_reply reply = {0};
     const struct s3_request request = {.method = "POST",
                                        .header = u->condition,
                                        .body = u->part_list.data,
@@ -170,7 +164,6 @@ enum dr_code dr_s3_upload_finish(struct dr_s3_upload *u, struct dr_err *err)
                                        .limit_ms = COMPLETE_MS,
                                        .is_slow = true};
     rc = send_step(u, request, NULL, &reply, err);
-    s3_reply_fini(&reply);
     if (rc != DR_OK && !(rc == DR_CONFLICT && is_stored(u))) {
         return rc;
     }
@@ -187,10 +180,9 @@ void dr_s3_upload_destroy(struct dr_s3_upload *u)
     }
     if (u->id != NULL) {
         /* If this fails, only the bucket's lifecycle rule removes the parts (docs/s3.md). */
-        struct s3_reply reply;
+        DR_AUTO(s3_reply) struct s3_reply reply = {0};
         const struct s3_request request = {.method = "DELETE", .limit_ms = ABORT_MS};
         (void)send_step(u, request, NULL, &reply, NULL);
-        s3_reply_fini(&reply);
     }
     dr_str_fini(&u->pending);
     dr_str_fini(&u->part_list);

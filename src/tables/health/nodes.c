@@ -99,34 +99,28 @@ static enum dr_code ask_fronts(struct dr_store *s, const struct one_node *n, jso
     const char *table;
     const json_t *uuid;
     json_t *lost = json_array();
-    enum dr_code rc = dr_json_set(said, "lost_fronts", lost, err);
-    if (rc == DR_OK) {
-        rc = dr_json_set(said, "tables", json_object(), err);
-    }
+    DR_TRY(dr_json_set(said, "lost_fronts", lost, err));
+    DR_TRY(dr_json_set(said, "tables", json_object(), err));
     json_object_foreach(n->fronts, table, uuid)
     {
         const char *owner = json_string_value(uuid);
         const struct dr_shard_id id = {
             .name = table, .table = table, .owner = owner, .operation = owner};
         bool exists = true;
-        if (rc == DR_OK) {
-            rc = dr_front_exists(s, &id, &exists, err);
+        DR_TRY(dr_front_exists(s, &id, &exists, err));
+        if (!exists) {
+            DR_TRY(dr_json_add(lost, json_string(table), err));
         }
-        if (rc == DR_OK && !exists) {
-            rc = dr_json_add(lost, json_string(table), err);
-        }
-        if (rc == DR_OK && exists) {
-            rc = ask_facts(s, table, said, err);
+        if (exists) {
+            DR_TRY(ask_facts(s, table, said, err));
         }
     }
     const json_t *shard;
     json_object_foreach(n->models, table, shard)
     {
-        if (rc == DR_OK) {
-            rc = ask_facts(s, json_string_value(shard), said, err);
-        }
+        DR_TRY(ask_facts(s, json_string_value(shard), said, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* A Manticore node describes its own tables and clusters. */
@@ -156,7 +150,7 @@ static json_t *ask_node(const struct one_node *n)
     struct dr_err err = {0};
     struct dr_store *s = NULL;
     json_t *said = json_object();
-    char *url = NULL;
+    DR_AUTO(free) char *url = NULL;
     enum dr_code rc = dr_shard_open(n->url, &s, &url, &err);
     if (rc == DR_OK && url != NULL) {
         (void)json_object_set_new(said, "hosts_changed", json_boolean(strcmp(url, n->url) != 0));
@@ -168,7 +162,6 @@ static json_t *ask_node(const struct one_node *n)
     if (rc == DR_OK) {
         rc = ask_fronts(s, n, said, &err);
     }
-    dr_free(url);
     dr_store_close(s);
     (void)json_object_set_new(said, "answered", json_boolean(rc == DR_OK));
     (void)json_object_set_new(said, "why", json_string(rc == DR_OK ? "" : err.msg));

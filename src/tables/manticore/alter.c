@@ -38,10 +38,9 @@ static enum dr_code alter_once(struct manticore_site *s, const struct dr_copies_
                                size_t shard, struct dr_err *err)
 {
     struct site_node *n = site_find(s, c->source);
-    json_t *definition = NULL;
+    DR_AUTO(json) json_t *definition = NULL;
     enum dr_code rc = site_ask(n, "definition_of", site_shard(s, shard).text, &definition, err);
     const struct site_name now = fingerprint(c, definition);
-    json_decref(definition);
     DR_TRY(rc);
     if (has_run(c, site_noted(s, n, key_of(shard, c->is_undo).text), now.text) ||
         (c->is_undo && !has_run(c, site_noted(s, n, key_of(shard, false).text), now.text))) {

@@ -317,7 +317,7 @@ static void add_last_compare(struct table_plan_planner *p, const struct group *g
 static void describe_size(struct table_plan_planner *p)
 {
     char rows_text[NUMBER_BYTES], bytes_text[NUMBER_BYTES];
-    json_t *shards = manticore_plan_job_shards(p);
+    DR_AUTO(json) json_t *shards = manticore_plan_job_shards(p);
     uint64_t rows = 0, bytes = 0;
     for (size_t i = 0; i < json_array_size(shards); i++) {
         const uint32_t shard = manticore_plan_shard_at(shards, i);
@@ -326,7 +326,6 @@ static void describe_size(struct table_plan_planner *p)
         rows += dr_json_get_count(size, "rows");
         bytes += dr_json_get_count(size, "bytes");
     }
-    json_decref(shards);
     if (rows > 0) {
         dr_plan_add_scope(p->plan, "size",
                           "%s rows, %s on disk; the nodes send them, so the steps count none",

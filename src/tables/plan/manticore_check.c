@@ -105,7 +105,7 @@ struct added {
 
 static void count_way_back(struct table_plan_planner *p, const json_t *shards, struct added *added)
 {
-    json_t *groups = manticore_plan_groups(p, shards, manticore_plan_same_origin);
+    DR_AUTO(json) json_t *groups = manticore_plan_groups(p, shards, manticore_plan_same_origin);
     for (size_t g = 0; g < json_array_size(groups); g++) {
         const json_t *group = json_array_get(groups, g);
         const struct manticore_plan_move m =
@@ -117,7 +117,6 @@ static void count_way_back(struct table_plan_planner *p, const json_t *shards, s
             }
         }
     }
-    json_decref(groups);
 }
 
 /* `shards` all go to one set of nodes. */

@@ -402,11 +402,10 @@ static enum dr_code one_forward(struct stage *t, uint32_t last_stage, bool *go_o
 {
     struct dr_lease l = {0};
     json_t *before = t->after_all;
-    struct dr_op *op = dr_calloc(1, sizeof *op);
+    DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
     enum dr_code rc = dr_queue_op(t->queue, t->op_id, op, err);
     bool may = rc == DR_OK && op->wish == DR_WISH_RUN && !dr_op_status_is_resting(op->status) &&
                op->stage < last_stage;
-    dr_free(op);
     *go_on = false;
     if (may) {
         rc = lease_one(t, &l, go_on, err);

@@ -89,7 +89,7 @@ static enum dr_code ensure(struct fleet *f, struct dr_store *s, const char *node
 static enum dr_code hold_until(struct fleet *f, const struct dr_table_command *c,
                                struct dr_err *err)
 {
-    json_t *record = NULL;
+    DR_AUTO(json) json_t *record = NULL;
     dr_wall_ms now = dr_wall_now();
     if (c->shard.table == NULL) {
         return dr_store_hold_until(c->until, now, err);
@@ -98,7 +98,6 @@ static enum dr_code hold_until(struct fleet *f, const struct dr_table_command *c
     int64_t noted = dr_record_hold(json_object_get(record, "options"), c->shard.operation);
     int64_t end = now + (int64_t)c->hold_s * 1000;
     int64_t until = noted != DR_HOLD_NONE ? noted : end > c->until ? end : c->until;
-    json_decref(record);
     if (until <= now) {
         until = DR_HOLD_OVER;
     }
@@ -119,15 +118,12 @@ static enum dr_code hold_until(struct fleet *f, const struct dr_table_command *c
 static enum dr_code adopt(struct fleet *f, const char *node, const struct dr_table_command *c,
                           struct dr_err *err)
 {
-    json_t *record = NULL;
+    DR_AUTO(json) json_t *record = NULL;
     struct dr_store *s = NULL;
     enum dr_code rc = dr_identity_adopt(f->catalog, err);
     const struct dr_identity self = dr_identity_of(f->catalog);
-    if (rc == DR_OK) {
-        rc = fleet_read_record(f, c->shard.table, &record, err);
-    }
-    json_decref(record);
     DR_TRY(rc);
+    DR_TRY(fleet_read_record(f, c->shard.table, &record, err));
     DR_TRY(fleet_open_node(f, NULL, node, &s,
                            err)); /* by the record just read, without asking whose the table is */
     return fleet_note(f, node, dr_shard_claim(s, &c->shard, self.text, err));
