@@ -17,7 +17,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "base/sql.h"
+#include "base/sqlite.h"
 
 enum { CONTESTANTS = 3, ROUNDS_MAX = 31 };
 
@@ -35,10 +35,10 @@ static void must(enum dr_code rc)
 
 static void make_file(const char *path, uint64_t rows)
 {
-    struct dr_sql s = {0};
+    struct dr_sqlite s = {0};
     (void)unlink(path);
-    must(dr_sql_open(&s, path, DR_SQL_CREATE, 1000, &err));
-    must(dr_sql_execf(
+    must(dr_sqlite_open(&s, path, DR_SQLITE_CREATE, 1000, &err));
+    must(dr_sqlite_execf(
         &s, &err,
         "PRAGMA journal_mode=WAL; PRAGMA synchronous=OFF;"
         "CREATE TABLE t(id INTEGER PRIMARY KEY, who INTEGER, body TEXT);"
@@ -48,7 +48,7 @@ static void make_file(const char *path, uint64_t rows)
         " FROM n;"
         "PRAGMA wal_checkpoint(TRUNCATE);",
         (long long)rows));
-    dr_sql_close(&s);
+    dr_sqlite_close(&s);
 }
 
 static void copy_file(const char *from, const char *to)
@@ -65,20 +65,20 @@ static void copy_file(const char *from, const char *to)
 
 static double run_bare(const char *path, uint64_t batch)
 {
-    struct dr_sql s = {0};
+    struct dr_sqlite s = {0};
     char sql[256];
     sqlite3_stmt *st = NULL;
     int64_t begin = dr_mono_us();
-    must(dr_sql_open(&s, path, 0, 1000, &err));
-    must(dr_sql_exec(&s, "PRAGMA synchronous=FULL", &err));
+    must(dr_sqlite_open(&s, path, 0, 1000, &err));
+    must(dr_sqlite_exec(&s, "PRAGMA synchronous=FULL", &err));
     snprintf(sql, sizeof sql,
              "DELETE FROM t WHERE rowid IN (SELECT rowid FROM t LIMIT %" PRIu64 ")", batch);
-    must(dr_sql_prepare(&s, sql, &st, &err));
+    must(dr_sqlite_prepare(&s, sql, &st, &err));
     do {
-        must(dr_sql_run(&s, st, &err));
+        must(dr_sqlite_run(&s, st, &err));
     } while (sqlite3_changes(s.db) > 0);
     sqlite3_finalize(st);
-    dr_sql_close(&s);
+    dr_sqlite_close(&s);
     return (double)(dr_mono_us() - begin) / 1e6;
 }
 
@@ -117,11 +117,11 @@ static double run_drover(const char *drover, const char *dir, const char *path, 
 
 static void expect_empty(const char *path)
 {
-    struct dr_sql s = {0};
+    struct dr_sqlite s = {0};
     int64_t left = -1;
-    must(dr_sql_open(&s, path, DR_SQL_READONLY, 1000, &err));
-    must(dr_sql_int(&s, "SELECT count(*) FROM t", -1, &left, &err));
-    dr_sql_close(&s);
+    must(dr_sqlite_open(&s, path, DR_SQLITE_READONLY, 1000, &err));
+    must(dr_sqlite_int(&s, "SELECT count(*) FROM t", -1, &left, &err));
+    dr_sqlite_close(&s);
     if (left != 0) {
         fprintf(stderr, "bench_erase: %" PRId64 " rows left in %s\n", left, path);
         exit(1);

@@ -17,7 +17,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "base/sql.h"
+#include "base/sqlite.h"
 #include "engine/queue/db/queue_private.h"
 #include "engine/queue/shared.h"
 
@@ -205,7 +205,7 @@ static void work_queue(const struct task *t, struct result *r)
 /* What a script does: a table of steps, one UPDATE and one commit per finished step. */
 static void work_script(const struct task *t, struct result *r)
 {
-    struct dr_sql s = {0};
+    struct dr_sqlite s = {0};
     sqlite3_stmt *st = NULL;
     char path[4200];
     (void)snprintf(path, sizeof path, "mkdir -p '%s'", t->dir);
@@ -213,22 +213,23 @@ static void work_script(const struct task *t, struct result *r)
         _exit(1);
     }
     (void)snprintf(path, sizeof path, "%s/steps.db", t->dir);
-    must(dr_sql_open(&s, path, DR_SQL_CREATE, 1000, &err));
-    must(dr_sql_execf(&s, &err,
-                      "PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL;"
-                      "CREATE TABLE steps(id INTEGER PRIMARY KEY, query TEXT, status TEXT);"
-                      "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<%lld)"
-                      " INSERT INTO steps SELECT i, printf('%%200d', i), 'created' FROM n;",
-                      (long long)t->steps));
-    must(dr_sql_prepare(&s, "UPDATE steps SET status='processed' WHERE id=?", &st, &err));
+    must(dr_sqlite_open(&s, path, DR_SQLITE_CREATE, 1000, &err));
+    must(
+        dr_sqlite_execf(&s, &err,
+                        "PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL;"
+                        "CREATE TABLE steps(id INTEGER PRIMARY KEY, query TEXT, status TEXT);"
+                        "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<%lld)"
+                        " INSERT INTO steps SELECT i, printf('%%200d', i), 'created' FROM n;",
+                        (long long)t->steps));
+    must(dr_sqlite_prepare(&s, "UPDATE steps SET status='processed' WHERE id=?", &st, &err));
     int64_t begin = dr_mono_us();
     for (int64_t i = 1; i <= t->steps; i++) {
         (void)sqlite3_bind_int64(st, 1, i);
-        must(dr_sql_run(&s, st, &err));
+        must(dr_sqlite_run(&s, st, &err));
     }
     r->complete_s = (double)(dr_mono_us() - begin) / 1e6;
     (void)sqlite3_finalize(st);
-    dr_sql_close(&s);
+    dr_sqlite_close(&s);
 }
 
 static int by_value(const void *a, const void *b)

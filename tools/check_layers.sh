@@ -61,7 +61,7 @@ function check_library(header,    names) {
 
 BEGIN {
     read_ranks()
-    library("sqlite3.h", "base/sql[.]|adapters/sqlite/|engine/queue/db/")
+    library("sqlite3.h", "base/sqlite[.]|adapters/sqlite/|engine/queue/db/")
     library("jansson.h", "base/json[.]")
     library("yaml.h", "base/yaml_read.c")
     library("zstd.h", "archive/")

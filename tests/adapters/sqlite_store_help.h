@@ -21,7 +21,7 @@
 #include "base/fault.h"
 #include "base/file.h"
 #include "base/json.h"
-#include "base/sql.h"
+#include "base/sqlite.h"
 #include "store/handle.h"
 #include "support/asserts.h"
 
@@ -81,35 +81,35 @@ static DR_UNUSED uint64_t dice(uint64_t sides)
 /* Run statements on a file by a connection of its own: somebody else, for the store. */
 static DR_UNUSED void change_file(const char *name, const char *sql)
 {
-    struct dr_sql s;
-    must(dr_sql_open(&s, in_folder(name), DR_SQL_CREATE, 5000, &err));
-    must(dr_sql_exec(&s, sql, &err));
-    dr_sql_close(&s);
+    struct dr_sqlite s;
+    must(dr_sqlite_open(&s, in_folder(name), DR_SQLITE_CREATE, 5000, &err));
+    must(dr_sqlite_exec(&s, sql, &err));
+    dr_sqlite_close(&s);
 }
 
 static DR_UNUSED int64_t ask_file(const char *name, const char *sql)
 {
-    struct dr_sql s;
+    struct dr_sqlite s;
     int64_t n = 0;
-    must(dr_sql_open(&s, in_folder(name), 0, 5000, &err));
-    must(dr_sql_int(&s, sql, -1, &n, &err));
-    dr_sql_close(&s);
+    must(dr_sqlite_open(&s, in_folder(name), 0, 5000, &err));
+    must(dr_sqlite_int(&s, sql, -1, &n, &err));
+    dr_sqlite_close(&s);
     return n;
 }
 
 /* Everything in a table, with types, as one text; the caller frees it. */
 static DR_UNUSED char *dump_table(const char *name, const char *from)
 {
-    struct dr_sql s;
+    struct dr_sqlite s;
     sqlite3_stmt *st = NULL;
     struct dr_str text;
     bool is_row = false;
     char sql[256];
     dr_str_init(&text);
     (void)snprintf(sql, sizeof sql, "SELECT %s", from);
-    must(dr_sql_open(&s, in_folder(name), 0, 5000, &err));
-    must(dr_sql_prepare(&s, sql, &st, &err));
-    while (dr_sql_step(&s, st, &is_row, &err) == DR_OK && is_row) {
+    must(dr_sqlite_open(&s, in_folder(name), 0, 5000, &err));
+    must(dr_sqlite_prepare(&s, sql, &st, &err));
+    while (dr_sqlite_step(&s, st, &is_row, &err) == DR_OK && is_row) {
         for (int i = 0; i < sqlite3_column_count(st); i++) {
             int type = sqlite3_column_type(st, i);
             const unsigned char *data = sqlite3_column_blob(st, i);
@@ -122,7 +122,7 @@ static DR_UNUSED char *dump_table(const char *name, const char *from)
         dr_str_addc(&text, '\n');
     }
     (void)sqlite3_finalize(st);
-    dr_sql_close(&s);
+    dr_sqlite_close(&s);
     return dr_str_take(&text);
 }
 

@@ -53,23 +53,23 @@ static void fail_survey(void *s, const char *spec, enum dr_code code, const char
 static void expect_ids(void *s, const struct dr_range *r, const char *sql)
 {
     struct dr_batch *b = scan_all(s, r, true);
-    struct dr_sql db;
+    struct dr_sqlite db;
     sqlite3_stmt *st = NULL;
     bool is_row = false;
-    must(dr_sql_open(&db, in_folder("spec.db"), 0, 5000, &err));
-    must(dr_sql_prepare(&db, sql, &st, &err));
+    must(dr_sqlite_open(&db, in_folder("spec.db"), 0, 5000, &err));
+    must(dr_sqlite_prepare(&db, sql, &st, &err));
     for (uint64_t i = 0; i < b->count; i++) {
         struct dr_value v[2];
         uint32_t count = 0;
         must(dr_values_decode(b->item[i].key, b->item[i].key_len, v, 2, &count, &err));
-        must(dr_sql_step(&db, st, &is_row, &err));
+        must(dr_sqlite_step(&db, st, &is_row, &err));
         assert_true(is_row);
         assert_int_equal(v[0].i, sqlite3_column_int64(st, 0));
     }
-    must(dr_sql_step(&db, st, &is_row, &err));
+    must(dr_sqlite_step(&db, st, &is_row, &err));
     assert_false(is_row);
     (void)sqlite3_finalize(st);
-    dr_sql_close(&db);
+    dr_sqlite_close(&db);
     dr_batch_destroy(b);
 }
 

@@ -32,11 +32,11 @@ static struct dr_value random_value(void)
 
 static void fill_randomly(const char *name, const char *sql, int columns, int rows)
 {
-    struct dr_sql s;
+    struct dr_sqlite s;
     sqlite3_stmt *st = NULL;
-    must(dr_sql_open(&s, in_folder(name), 0, 5000, &err));
-    must(dr_sql_exec(&s, "BEGIN", &err));
-    must(dr_sql_prepare(&s, sql, &st, &err));
+    must(dr_sqlite_open(&s, in_folder(name), 0, 5000, &err));
+    must(dr_sqlite_exec(&s, "BEGIN", &err));
+    must(dr_sqlite_prepare(&s, sql, &st, &err));
     for (int i = 0; i < rows; i++) {
         for (int c = 1; c <= columns; c++) {
             struct dr_value v = random_value();
@@ -47,12 +47,12 @@ static void fill_randomly(const char *name, const char *sql, int columns, int ro
                    : v.type == DR_V_TEXT ? sqlite3_bind_text(st, c, v.data, n, SQLITE_STATIC)
                                          : sqlite3_bind_blob(st, c, v.data, n, SQLITE_STATIC));
         }
-        enum dr_code rc = dr_sql_run(&s, st, &err);
+        enum dr_code rc = dr_sqlite_run(&s, st, &err);
         assert_true(rc == DR_OK || rc == DR_INPUT); /* a rowid can only be an integer */
     }
     (void)sqlite3_finalize(st);
-    must(dr_sql_exec(&s, "COMMIT", &err));
-    dr_sql_close(&s);
+    must(dr_sqlite_exec(&s, "COMMIT", &err));
+    dr_sqlite_close(&s);
 }
 
 enum { ROWS = 120, FIELDS = 3 };

@@ -17,7 +17,7 @@
 #include "base/file.h"
 #include "base/json.h"
 #include "base/mem.h"
-#include "base/sql.h"
+#include "base/sqlite.h"
 #include "support/asserts.h"
 #include "support/names.h"
 
@@ -257,146 +257,147 @@ static void sql_runs_and_reads_back(void **state)
 {
     (void)state;
     struct dr_err err = {0};
-    struct dr_sql s;
+    struct dr_sqlite s;
     const char *path = in_folder("x.db");
-    assert_int_equal(dr_sql_open(&s, path, DR_SQL_CREATE, 100, &err), DR_OK);
+    assert_int_equal(dr_sqlite_open(&s, path, DR_SQLITE_CREATE, 100, &err), DR_OK);
     struct stat info;
     assert_int_equal(stat(path, &info), 0);
     assert_int_equal(info.st_mode & 0777, 0600);
-    assert_int_equal(dr_sql_exec(&s, "CREATE TABLE t(a INTEGER PRIMARY KEY, b TEXT);", &err),
+    assert_int_equal(dr_sqlite_exec(&s, "CREATE TABLE t(a INTEGER PRIMARY KEY, b TEXT);", &err),
                      DR_OK);
-    assert_int_equal(dr_sql_execf(&s, &err, "INSERT INTO t VALUES(%d, %Q)", 1, "it's"), DR_OK);
+    assert_int_equal(dr_sqlite_execf(&s, &err, "INSERT INTO t VALUES(%d, %Q)", 1, "it's"), DR_OK);
     sqlite3_stmt *st = NULL;
-    assert_int_equal(dr_sql_prepare(&s, "INSERT INTO t VALUES(?, ?)", &st, &err), DR_OK);
+    assert_int_equal(dr_sqlite_prepare(&s, "INSERT INTO t VALUES(?, ?)", &st, &err), DR_OK);
     for (int i = 2; i <= 3; i++) {
         sqlite3_bind_int(st, 1, i);
-        assert_int_equal(dr_sql_run(&s, st, &err), DR_OK);
+        assert_int_equal(dr_sqlite_run(&s, st, &err), DR_OK);
     }
     sqlite3_finalize(st);
 
-    assert_int_equal(dr_sql_prepare(&s, "SELECT b FROM t ORDER BY a", &st, &err), DR_OK);
+    assert_int_equal(dr_sqlite_prepare(&s, "SELECT b FROM t ORDER BY a", &st, &err), DR_OK);
     bool is_row = false;
-    assert_int_equal(dr_sql_step(&s, st, &is_row, &err), DR_OK);
+    assert_int_equal(dr_sqlite_step(&s, st, &is_row, &err), DR_OK);
     assert_true(is_row);
-    assert_string_equal(dr_sql_text(st, 0), "it's");
-    assert_int_equal(dr_sql_step(&s, st, &is_row, &err), DR_OK);
-    assert_string_equal(dr_sql_text(st, 0), "");
+    assert_string_equal(dr_sqlite_text(st, 0), "it's");
+    assert_int_equal(dr_sqlite_step(&s, st, &is_row, &err), DR_OK);
+    assert_string_equal(dr_sqlite_text(st, 0), "");
     sqlite3_finalize(st);
     int64_t n = 0;
-    assert_int_equal(dr_sql_int(&s, "SELECT count(*) FROM t", -1, &n, &err), DR_OK);
+    assert_int_equal(dr_sqlite_int(&s, "SELECT count(*) FROM t", -1, &n, &err), DR_OK);
     assert_int_equal(n, 3);
-    assert_int_equal(dr_sql_int(&s, "SELECT a FROM t WHERE a > 9", -1, &n, &err), DR_OK);
+    assert_int_equal(dr_sqlite_int(&s, "SELECT a FROM t WHERE a > 9", -1, &n, &err), DR_OK);
     assert_int_equal(n, -1);
-    assert_int_equal(dr_sql_int(&s, "SELECT max(a) FROM t WHERE a > 9", -2, &n, &err), DR_OK);
+    assert_int_equal(dr_sqlite_int(&s, "SELECT max(a) FROM t WHERE a > 9", -2, &n, &err), DR_OK);
     assert_int_equal(n, -2);
-    dr_sql_close(&s);
-    dr_sql_close(&s);
+    dr_sqlite_close(&s);
+    dr_sqlite_close(&s);
 }
 
 static void sql_rollback_undoes_and_commit_keeps(void **state)
 {
     (void)state;
     struct dr_err err = {0};
-    struct dr_sql s;
+    struct dr_sqlite s;
     int64_t n = 0;
-    assert_int_equal(dr_sql_open(&s, in_folder("x.db"), DR_SQL_CREATE, 100, &err), DR_OK);
-    assert_int_equal(dr_sql_exec(&s, "CREATE TABLE t(a)", &err), DR_OK);
-    dr_sql_rollback(&s); /* nothing is open */
-    assert_int_equal(dr_sql_begin(&s, &err), DR_OK);
-    assert_int_equal(dr_sql_exec(&s, "INSERT INTO t VALUES(1)", &err), DR_OK);
-    dr_sql_rollback(&s);
-    assert_int_equal(dr_sql_begin(&s, &err), DR_OK);
-    assert_int_equal(dr_sql_exec(&s, "INSERT INTO t VALUES(1),(2)", &err), DR_OK);
-    assert_int_equal(dr_sql_commit(&s, &err), DR_OK);
-    assert_int_equal(dr_sql_int(&s, "SELECT count(*) FROM t", 0, &n, &err), DR_OK);
+    assert_int_equal(dr_sqlite_open(&s, in_folder("x.db"), DR_SQLITE_CREATE, 100, &err), DR_OK);
+    assert_int_equal(dr_sqlite_exec(&s, "CREATE TABLE t(a)", &err), DR_OK);
+    dr_sqlite_rollback(&s); /* nothing is open */
+    assert_int_equal(dr_sqlite_begin(&s, &err), DR_OK);
+    assert_int_equal(dr_sqlite_exec(&s, "INSERT INTO t VALUES(1)", &err), DR_OK);
+    dr_sqlite_rollback(&s);
+    assert_int_equal(dr_sqlite_begin(&s, &err), DR_OK);
+    assert_int_equal(dr_sqlite_exec(&s, "INSERT INTO t VALUES(1),(2)", &err), DR_OK);
+    assert_int_equal(dr_sqlite_commit(&s, &err), DR_OK);
+    assert_int_equal(dr_sqlite_int(&s, "SELECT count(*) FROM t", 0, &n, &err), DR_OK);
     assert_int_equal(n, 2);
-    dr_sql_close(&s);
+    dr_sqlite_close(&s);
 }
 
 static void sql_commit_that_fails_is_rolled_back(void **state)
 {
     (void)state;
     struct dr_err err = {0};
-    struct dr_sql s;
-    assert_int_equal(dr_sql_open(&s, in_folder("x.db"), DR_SQL_CREATE, 100, &err), DR_OK);
-    assert_int_equal(dr_sql_exec(&s,
-                                 "PRAGMA foreign_keys=ON; CREATE TABLE p(a INTEGER PRIMARY KEY);"
-                                 "CREATE TABLE c(a REFERENCES p(a) DEFERRABLE INITIALLY DEFERRED)",
-                                 &err),
-                     DR_OK);
-    assert_int_equal(dr_sql_begin(&s, &err), DR_OK);
-    assert_int_equal(dr_sql_exec(&s, "INSERT INTO c VALUES(1)", &err), DR_OK);
-    assert_int_equal(dr_sql_commit(&s, &err), DR_CONFLICT);
+    struct dr_sqlite s;
+    assert_int_equal(dr_sqlite_open(&s, in_folder("x.db"), DR_SQLITE_CREATE, 100, &err), DR_OK);
+    assert_int_equal(
+        dr_sqlite_exec(&s,
+                       "PRAGMA foreign_keys=ON; CREATE TABLE p(a INTEGER PRIMARY KEY);"
+                       "CREATE TABLE c(a REFERENCES p(a) DEFERRABLE INITIALLY DEFERRED)",
+                       &err),
+        DR_OK);
+    assert_int_equal(dr_sqlite_begin(&s, &err), DR_OK);
+    assert_int_equal(dr_sqlite_exec(&s, "INSERT INTO c VALUES(1)", &err), DR_OK);
+    assert_int_equal(dr_sqlite_commit(&s, &err), DR_CONFLICT);
     assert_has(err.msg, "COMMIT");
     assert_true(sqlite3_get_autocommit(s.db) != 0);
-    dr_sql_close(&s);
+    dr_sqlite_close(&s);
 }
 
 static void sql_failures_say_what_where_and_what_to_do(void **state)
 {
     (void)state;
     struct dr_err err = {0};
-    struct dr_sql s;
+    struct dr_sqlite s;
     char garbage[4096];
     memset(garbage, 'g', sizeof garbage);
     const char *path = in_folder("garbage.db");
     assert_int_equal(dr_file_replace(path, garbage, sizeof garbage, &err), DR_OK);
-    assert_int_equal(dr_sql_open(&s, path, 0, 100, &err), DR_CORRUPT);
+    assert_int_equal(dr_sqlite_open(&s, path, 0, 100, &err), DR_CORRUPT);
     assert_has(err.msg, "/garbage.db: ");
     assert_has(err.msg, "backup");
     assert_null(strchr(err.msg, '\n'));
     assert_null(s.db);
     assert_null(s.path);
 
-    assert_int_equal(dr_sql_open(&s, in_folder("none.db"), 0, 100, &err), DR_UNREACHABLE);
+    assert_int_equal(dr_sqlite_open(&s, in_folder("none.db"), 0, 100, &err), DR_UNREACHABLE);
     assert_has(err.msg, "/none.db: ");
-    assert_int_equal(dr_sql_open(&s, in_folder("no/x.db"), DR_SQL_CREATE, 100, &err),
+    assert_int_equal(dr_sqlite_open(&s, in_folder("no/x.db"), DR_SQLITE_CREATE, 100, &err),
                      DR_UNREACHABLE);
-    assert_int_equal(dr_sql_open(&s, folder, DR_SQL_CREATE, 100, &err), DR_UNREACHABLE);
+    assert_int_equal(dr_sqlite_open(&s, folder, DR_SQLITE_CREATE, 100, &err), DR_UNREACHABLE);
 
-    assert_int_equal(dr_sql_open(&s, in_folder("x.db"), DR_SQL_CREATE, 100, &err), DR_OK);
-    assert_int_equal(dr_sql_exec(&s, "CREATE TABLE t(a UNIQUE)", &err), DR_OK);
-    assert_int_equal(dr_sql_exec(&s, "INSERT INTO nowhere VALUES('secret')", &err), DR_INPUT);
+    assert_int_equal(dr_sqlite_open(&s, in_folder("x.db"), DR_SQLITE_CREATE, 100, &err), DR_OK);
+    assert_int_equal(dr_sqlite_exec(&s, "CREATE TABLE t(a UNIQUE)", &err), DR_OK);
+    assert_int_equal(dr_sqlite_exec(&s, "INSERT INTO nowhere VALUES('secret')", &err), DR_INPUT);
     assert_has(err.msg, "INSERT INTO nowhere");
     assert_has(err.msg, "no such table: nowhere");
     assert_null(strstr(err.msg, "secret"));
-    assert_int_equal(dr_sql_exec(&s, "INSERT INTO t VALUES(1),(1)", &err), DR_CONFLICT);
+    assert_int_equal(dr_sqlite_exec(&s, "INSERT INTO t VALUES(1),(1)", &err), DR_CONFLICT);
     sqlite3_stmt *st = NULL;
-    assert_int_equal(dr_sql_prepare(&s, "SELEKT", &st, &err), DR_INPUT);
+    assert_int_equal(dr_sqlite_prepare(&s, "SELEKT", &st, &err), DR_INPUT);
     assert_null(st);
-    assert_int_equal(dr_sql_prepare(&s, "  ", &st, &err), DR_INPUT);
-    dr_sql_close(&s);
+    assert_int_equal(dr_sqlite_prepare(&s, "  ", &st, &err), DR_INPUT);
+    dr_sqlite_close(&s);
 
-    assert_int_equal(dr_sql_open(&s, in_folder("x.db"), DR_SQL_READONLY, 100, &err), DR_OK);
-    assert_int_equal(dr_sql_exec(&s, "INSERT INTO t VALUES(2)", &err), DR_READONLY);
+    assert_int_equal(dr_sqlite_open(&s, in_folder("x.db"), DR_SQLITE_READONLY, 100, &err), DR_OK);
+    assert_int_equal(dr_sqlite_exec(&s, "INSERT INTO t VALUES(2)", &err), DR_READONLY);
     assert_has(err.msg, "/x.db: ");
     assert_has(err.msg, "INSERT INTO t");
-    dr_sql_close(&s);
+    dr_sqlite_close(&s);
 }
 
 static void sql_full_file_is_full_and_locked_is_busy(void **state)
 {
     (void)state;
     struct dr_err err = {0};
-    struct dr_sql a;
-    struct dr_sql b;
+    struct dr_sqlite a;
+    struct dr_sqlite b;
     const char *path = in_folder("x.db");
-    assert_int_equal(dr_sql_open(&a, path, DR_SQL_CREATE, 100, &err), DR_OK);
-    assert_int_equal(dr_sql_exec(&a, "CREATE TABLE t(a); PRAGMA max_page_count=3", &err), DR_OK);
-    assert_int_equal(dr_sql_exec(&a, "INSERT INTO t VALUES(zeroblob(100000))", &err), DR_FULL);
+    assert_int_equal(dr_sqlite_open(&a, path, DR_SQLITE_CREATE, 100, &err), DR_OK);
+    assert_int_equal(dr_sqlite_exec(&a, "CREATE TABLE t(a); PRAGMA max_page_count=3", &err), DR_OK);
+    assert_int_equal(dr_sqlite_exec(&a, "INSERT INTO t VALUES(zeroblob(100000))", &err), DR_FULL);
     assert_has(err.msg, path);
     assert_names(err.msg, "full*space");
 
-    assert_int_equal(dr_sql_open(&b, path, 0, 60, &err), DR_OK);
-    assert_int_equal(dr_sql_begin(&a, &err), DR_OK);
+    assert_int_equal(dr_sqlite_open(&b, path, 0, 60, &err), DR_OK);
+    assert_int_equal(dr_sqlite_begin(&a, &err), DR_OK);
     dr_mono_ms before = dr_mono_now();
-    assert_int_equal(dr_sql_begin(&b, &err), DR_BUSY);
+    assert_int_equal(dr_sqlite_begin(&b, &err), DR_BUSY);
     assert_true(dr_mono_now() - before >= 40);
-    dr_sql_rollback(&a);
-    assert_int_equal(dr_sql_begin(&b, &err), DR_OK);
-    dr_sql_rollback(&b);
-    dr_sql_close(&a);
-    dr_sql_close(&b);
+    dr_sqlite_rollback(&a);
+    assert_int_equal(dr_sqlite_begin(&b, &err), DR_OK);
+    dr_sqlite_rollback(&b);
+    dr_sqlite_close(&a);
+    dr_sqlite_close(&b);
 }
 
 static void sql_unwritable_file_is_refused_at_opening(void **state)
@@ -404,18 +405,18 @@ static void sql_unwritable_file_is_refused_at_opening(void **state)
     (void)state;
     enum { NOBODY = 65534 };
     struct dr_err err = {0};
-    struct dr_sql s;
+    struct dr_sqlite s;
     const char *path = in_folder("x.db");
-    assert_int_equal(dr_sql_open(&s, path, DR_SQL_CREATE, 100, &err), DR_OK);
-    assert_int_equal(dr_sql_exec(&s, "CREATE TABLE t(a)", &err), DR_OK);
-    dr_sql_close(&s);
+    assert_int_equal(dr_sqlite_open(&s, path, DR_SQLITE_CREATE, 100, &err), DR_OK);
+    assert_int_equal(dr_sqlite_exec(&s, "CREATE TABLE t(a)", &err), DR_OK);
+    dr_sqlite_close(&s);
     assert_int_equal(chmod(path, 0400), 0);
     const uid_t self = geteuid();
     const uid_t user = self == 0 ? NOBODY : self; /* root may write to any file */
     assert_int_equal(chown(folder, user, (gid_t)-1), 0);
     assert_int_equal(chown(path, user, (gid_t)-1), 0);
     assert_int_equal(seteuid(user), 0);
-    const enum dr_code rc = dr_sql_open(&s, path, 0, 100, &err);
+    const enum dr_code rc = dr_sqlite_open(&s, path, 0, 100, &err);
     assert_int_equal(seteuid(self), 0);
     assert_int_equal(rc, DR_READONLY);
 }

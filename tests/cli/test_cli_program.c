@@ -14,7 +14,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
-#include "base/sql.h"
+#include "base/sqlite.h"
 #include "base/str.h"
 #include "base/version.h"
 #include "cli/cli.h"
@@ -235,16 +235,16 @@ static const char *make_store_and_job(void)
 {
     static char job[256];
     static char path[160];
-    struct dr_sql s = {0};
+    struct dr_sqlite s = {0};
     struct dr_err err = {0};
     (void)snprintf(path, sizeof path, "%s/app.db", folder);
-    assert_int_equal(dr_sql_open(&s, path, DR_SQL_CREATE, 1000, &err), DR_OK);
-    assert_int_equal(dr_sql_exec(&s,
-                                 "CREATE TABLE t(id INTEGER PRIMARY KEY, body TEXT);"
-                                 "INSERT INTO t VALUES(1, 'a'), (2, 'b'), (3, 'c');",
-                                 &err),
+    assert_int_equal(dr_sqlite_open(&s, path, DR_SQLITE_CREATE, 1000, &err), DR_OK);
+    assert_int_equal(dr_sqlite_exec(&s,
+                                    "CREATE TABLE t(id INTEGER PRIMARY KEY, body TEXT);"
+                                    "INSERT INTO t VALUES(1, 'a'), (2, 'b'), (3, 'c');",
+                                    &err),
                      DR_OK);
-    dr_sql_close(&s);
+    dr_sqlite_close(&s);
     (void)snprintf(job, sizeof job,
                    "{\"kind\": \"tenant.drop\", \"store\": \"sqlite:%s\", \"database\": \"main\"}",
                    path);

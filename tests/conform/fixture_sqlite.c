@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/sql.h"
+#include "base/sqlite.h"
 #include "base/str.h"
 
 static char folder[64];
@@ -27,12 +27,12 @@ static bool is_plain(const char *node)
     return strcmp(node, "main") == 0;
 }
 
-static void open_node(const char *node, struct dr_sql *out)
+static void open_node(const char *node, struct dr_sqlite *out)
 {
     char path[128];
     (void)snprintf(path, sizeof path, "%s/%s.db", folder, node);
-    must(dr_sql_open(out, path, DR_SQL_CREATE, 5000, &err));
-    must(dr_sql_exec(out, "PRAGMA journal_mode=WAL; PRAGMA synchronous=OFF", &err));
+    must(dr_sqlite_open(out, path, DR_SQLITE_CREATE, 5000, &err));
+    must(dr_sqlite_exec(out, "PRAGMA journal_mode=WAL; PRAGMA synchronous=OFF", &err));
 }
 
 /* The table of a collection, not quoted: a shard file holds several databases. */
@@ -44,7 +44,7 @@ static const char *table_name(enum conform_collection of, bool is_plain_file)
     return name;
 }
 
-static void create_table(struct dr_sql *sql, enum conform_collection of, bool is_plain_file)
+static void create_table(struct dr_sqlite *sql, enum conform_collection of, bool is_plain_file)
 {
     const struct conform_shape *shape = conform_shape(of);
     const char *table = table_name(of, is_plain_file);
@@ -67,7 +67,7 @@ static void create_table(struct dr_sql *sql, enum conform_collection of, bool is
         dr_str_addf(&text, "\"%s\"", shape->index_field);
     }
     dr_str_add(&text, ")");
-    must(dr_sql_exec(sql, dr_str_text(&text), &err));
+    must(dr_sqlite_exec(sql, dr_str_text(&text), &err));
     dr_str_fini(&text);
 }
 
@@ -98,7 +98,7 @@ static void bind_value(sqlite3_stmt *st, int at, const struct dr_value *v)
     assert_int_equal(rc, SQLITE_OK);
 }
 
-static sqlite3_stmt *prepare_insert(struct dr_sql *sql, enum conform_collection of,
+static sqlite3_stmt *prepare_insert(struct dr_sqlite *sql, enum conform_collection of,
                                     bool is_plain_file)
 {
     const struct conform_shape *shape = conform_shape(of);
@@ -110,12 +110,12 @@ static sqlite3_stmt *prepare_insert(struct dr_sql *sql, enum conform_collection 
         dr_str_add(&text, ",?");
     }
     dr_str_add(&text, ")");
-    must(dr_sql_prepare(sql, dr_str_text(&text), &st, &err));
+    must(dr_sqlite_prepare(sql, dr_str_text(&text), &st, &err));
     dr_str_fini(&text);
     return st;
 }
 
-static void insert_row(struct dr_sql *sql, sqlite3_stmt *st, const struct conform_row *row)
+static void insert_row(struct dr_sqlite *sql, sqlite3_stmt *st, const struct conform_row *row)
 {
     const struct conform_shape *shape = conform_shape(row->of);
     assert_int_equal(sqlite3_bind_int64(st, 1, row->id), SQLITE_OK);
@@ -126,15 +126,15 @@ static void insert_row(struct dr_sql *sql, sqlite3_stmt *st, const struct confor
         assert_int_equal(sqlite3_bind_int64(st, (int)shape->column_count + 2, row->hash),
                          SQLITE_OK);
     }
-    must(dr_sql_run(sql, st, &err));
+    must(dr_sqlite_run(sql, st, &err));
 }
 
 /* Make one node's file with those rows that live there; a plain file has them all. */
 static void make_node(const char *node)
 {
-    struct dr_sql sql;
+    struct dr_sqlite sql;
     open_node(node, &sql);
-    must(dr_sql_begin(&sql, &err));
+    must(dr_sqlite_begin(&sql, &err));
     for (enum conform_collection of = 0; of < C_LIMIT; of++) {
         bool is_here =
             is_plain(node) || conform_shape(of)->chunk_count > 0 || strcmp(node, NODE_A) == 0;
@@ -152,8 +152,8 @@ static void make_node(const char *node)
         }
         (void)sqlite3_finalize(st);
     }
-    must(dr_sql_commit(&sql, &err));
-    dr_sql_close(&sql);
+    must(dr_sqlite_commit(&sql, &err));
+    dr_sqlite_close(&sql);
 }
 
 static void clean_folder(void)
@@ -189,12 +189,12 @@ static char *bound_text(const struct dr_bound *b)
     return text;
 }
 
-static void add_chunk(struct dr_sql *layout, const char *name, const struct conform_chunk *chunk)
+static void add_chunk(struct dr_sqlite *layout, const char *name, const struct conform_chunk *chunk)
 {
     char *from = bound_text(&chunk->from);
     char *upto = bound_text(&chunk->upto);
-    must(dr_sql_execf(layout, &err, "INSERT INTO drover_chunks VALUES('shop', %Q, %Q, %Q, %Q)",
-                      name, chunk->node, from, upto));
+    must(dr_sqlite_execf(layout, &err, "INSERT INTO drover_chunks VALUES('shop', %Q, %Q, %Q, %Q)",
+                         name, chunk->node, from, upto));
     dr_free(from);
     dr_free(upto);
 }
@@ -203,30 +203,30 @@ static void make_sharded(void)
 {
     static const char *const words[] = {"none", "range", "hashed"};
     static const struct conform_chunk whole = {.node = NODE_A};
-    struct dr_sql layout;
+    struct dr_sqlite layout;
     make_folder();
     make_node(NODE_A);
     make_node(NODE_B);
     open_node("cluster", &layout);
-    must(dr_sql_exec(&layout,
-                     "CREATE TABLE drover_shards(name TEXT PRIMARY KEY, path TEXT NOT NULL);"
-                     "CREATE TABLE drover_collections(database TEXT, name TEXT, sharding TEXT,"
-                     " key TEXT, hash_column TEXT, primary_node TEXT, epoch INTEGER,"
-                     " PRIMARY KEY(database, name));"
-                     "CREATE TABLE drover_chunks(database TEXT, name TEXT, node TEXT, min TEXT,"
-                     " max TEXT);"
-                     "INSERT INTO drover_shards VALUES('" NODE_A "', '" NODE_A ".db'),"
-                     "('" NODE_B "', '" NODE_B ".db')",
-                     &err));
+    must(dr_sqlite_exec(&layout,
+                        "CREATE TABLE drover_shards(name TEXT PRIMARY KEY, path TEXT NOT NULL);"
+                        "CREATE TABLE drover_collections(database TEXT, name TEXT, sharding TEXT,"
+                        " key TEXT, hash_column TEXT, primary_node TEXT, epoch INTEGER,"
+                        " PRIMARY KEY(database, name));"
+                        "CREATE TABLE drover_chunks(database TEXT, name TEXT, node TEXT, min TEXT,"
+                        " max TEXT);"
+                        "INSERT INTO drover_shards VALUES('" NODE_A "', '" NODE_A ".db'),"
+                        "('" NODE_B "', '" NODE_B ".db')",
+                        &err));
     for (enum conform_collection of = 0; of < C_LIMIT; of++) {
         const struct conform_shape *shape = conform_shape(of);
         const char *key = shape->key_count == 0   ? "[]"
                           : shape->key_count == 2 ? "[\"tenant\",\"seq\"]"
                           : of == C_ORDERS        ? "[\"customer\"]"
                                                   : "[\"user\"]";
-        must(dr_sql_execf(&layout, &err,
-                          "INSERT INTO drover_collections VALUES('shop', %Q, %Q, %Q, %Q, %Q, 1)",
-                          shape->name, words[shape->sharding], key, shape->hash_column, NODE_A));
+        must(dr_sqlite_execf(&layout, &err,
+                             "INSERT INTO drover_collections VALUES('shop', %Q, %Q, %Q, %Q, %Q, 1)",
+                             shape->name, words[shape->sharding], key, shape->hash_column, NODE_A));
         for (uint32_t i = 0; i < shape->chunk_count; i++) {
             add_chunk(&layout, shape->name, &shape->chunk[i]);
         }
@@ -234,7 +234,7 @@ static void make_sharded(void)
             add_chunk(&layout, shape->name, &whole);
         }
     }
-    dr_sql_close(&layout);
+    dr_sqlite_close(&layout);
 }
 
 static const char *plain_url(void)
@@ -253,40 +253,40 @@ static const char *sharded_url(void)
 
 static void put_row(const struct conform_row *row, const char *node)
 {
-    struct dr_sql sql;
+    struct dr_sqlite sql;
     open_node(node, &sql);
     sqlite3_stmt *st = prepare_insert(&sql, row->of, is_plain(node));
     insert_row(&sql, st, row);
     (void)sqlite3_finalize(st);
-    dr_sql_close(&sql);
+    dr_sqlite_close(&sql);
 }
 
 static void remove_row(enum conform_collection of, const char *node, int64_t id)
 {
-    struct dr_sql sql;
+    struct dr_sqlite sql;
     open_node(node, &sql);
-    must(dr_sql_execf(&sql, &err, "DELETE FROM \"%w\" WHERE id = %lld",
-                      table_name(of, is_plain(node)), (long long)id));
-    dr_sql_close(&sql);
+    must(dr_sqlite_execf(&sql, &err, "DELETE FROM \"%w\" WHERE id = %lld",
+                         table_name(of, is_plain(node)), (long long)id));
+    dr_sqlite_close(&sql);
 }
 
 /* One number about a table; 0 when the node has no such table. */
 static int64_t ask_table(enum conform_collection of, const char *node, const char *where)
 {
-    struct dr_sql sql;
+    struct dr_sqlite sql;
     char text[256];
     int64_t answer = 0;
     const char *table = table_name(of, is_plain(node));
     open_node(node, &sql);
     (void)snprintf(text, sizeof text, "SELECT count(*) FROM sqlite_master WHERE name = '%s'",
                    table);
-    must(dr_sql_int(&sql, text, 0, &answer, &err));
+    must(dr_sqlite_int(&sql, text, 0, &answer, &err));
     if (answer > 0) {
         (void)snprintf(text, sizeof text, "SELECT count(*) FROM \"%s\" NOT INDEXED WHERE %s", table,
                        where);
-        must(dr_sql_int(&sql, text, 0, &answer, &err));
+        must(dr_sqlite_int(&sql, text, 0, &answer, &err));
     }
-    dr_sql_close(&sql);
+    dr_sqlite_close(&sql);
     return answer;
 }
 
@@ -304,30 +304,30 @@ static uint64_t count_rows(enum conform_collection of, const char *node)
 
 static void bump_epoch(enum conform_collection of)
 {
-    struct dr_sql layout;
+    struct dr_sqlite layout;
     open_node("cluster", &layout);
-    must(dr_sql_execf(&layout, &err,
-                      "UPDATE drover_collections SET epoch = epoch + 1 WHERE name = %Q",
-                      conform_shape(of)->name));
-    dr_sql_close(&layout);
+    must(dr_sqlite_execf(&layout, &err,
+                         "UPDATE drover_collections SET epoch = epoch + 1 WHERE name = %Q",
+                         conform_shape(of)->name));
+    dr_sqlite_close(&layout);
 }
 
 static void lie_about(const char *node, int64_t id, int64_t hash)
 {
-    struct dr_sql sql;
+    struct dr_sqlite sql;
     open_node(node, &sql);
-    must(dr_sql_execf(&sql, &err, "UPDATE \"%w\" SET user_hash = %lld WHERE id = %lld",
-                      table_name(C_EVENTS, false), (long long)hash, (long long)id));
-    dr_sql_close(&sql);
+    must(dr_sqlite_execf(&sql, &err, "UPDATE \"%w\" SET user_hash = %lld WHERE id = %lld",
+                         table_name(C_EVENTS, false), (long long)hash, (long long)id));
+    dr_sqlite_close(&sql);
 }
 
 static void forget_hash(const char *node, int64_t id)
 {
-    struct dr_sql sql;
+    struct dr_sqlite sql;
     open_node(node, &sql);
-    must(dr_sql_execf(&sql, &err, "UPDATE \"%w\" SET user_hash = NULL WHERE id = %lld",
-                      table_name(C_EVENTS, false), (long long)id));
-    dr_sql_close(&sql);
+    must(dr_sqlite_execf(&sql, &err, "UPDATE \"%w\" SET user_hash = NULL WHERE id = %lld",
+                         table_name(C_EVENTS, false), (long long)id));
+    dr_sqlite_close(&sql);
 }
 
 static const char *plain_table(enum conform_collection of)

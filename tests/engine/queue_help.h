@@ -16,7 +16,7 @@
 
 #include "base/fault.h"
 #include "base/mem.h"
-#include "base/sql.h"
+#include "base/sqlite.h"
 #include "engine/queue/db/queue_private.h"
 #include "engine/queue/moves.h"
 #include "engine/queue/queue.h"
@@ -279,7 +279,7 @@ static void run_on_postgres(struct rig *r, struct raw_statement raw)
 /* A number out of the file, past the queue's own reading. */
 static DR_UNUSED int64_t raw_int(struct rig *r, const char *sql)
 {
-    struct dr_sql s = {0};
+    struct dr_sqlite s = {0};
     char path[96];
     int64_t n = 0;
     if (is_on_postgres()) {
@@ -287,24 +287,24 @@ static DR_UNUSED int64_t raw_int(struct rig *r, const char *sql)
         return n;
     }
     (void)snprintf(path, sizeof path, "%s/queue.db", r->dir);
-    OK(r, dr_sql_open(&s, path, DR_SQL_READONLY, 5000, &r->err));
-    OK(r, dr_sql_int(&s, sql, -1, &n, &r->err));
-    dr_sql_close(&s);
+    OK(r, dr_sqlite_open(&s, path, DR_SQLITE_READONLY, 5000, &r->err));
+    OK(r, dr_sqlite_int(&s, sql, -1, &n, &r->err));
+    dr_sqlite_close(&s);
     return n;
 }
 
 static DR_UNUSED void raw_exec(struct rig *r, const char *sql)
 {
-    struct dr_sql s = {0};
+    struct dr_sqlite s = {0};
     char path[96];
     if (is_on_postgres()) {
         run_on_postgres(r, (struct raw_statement){sql, NULL});
         return;
     }
     (void)snprintf(path, sizeof path, "%s/queue.db", r->dir);
-    OK(r, dr_sql_open(&s, path, DR_SQL_CREATE, 5000, &r->err));
-    OK(r, dr_sql_exec(&s, sql, &r->err));
-    dr_sql_close(&s);
+    OK(r, dr_sqlite_open(&s, path, DR_SQLITE_CREATE, 5000, &r->err));
+    OK(r, dr_sqlite_exec(&s, sql, &r->err));
+    dr_sqlite_close(&s);
 }
 
 /* The counts of the operation are those of its steps; so are the open stages. */

@@ -230,14 +230,14 @@ static void what_an_old_daemon_writes_after_the_upgrade_is_converted(void **stat
 {
     (void)state;
     struct rig *r = make_old_rig();
-    struct dr_sql daemon = {0};
+    struct dr_sqlite daemon = {0};
     char path[96];
     (void)snprintf(path, sizeof path, "%s/queue.db", r->dir);
-    OK(r, dr_sql_open(&daemon, path, 0, 5000, &r->err));
-    OK(r, dr_sql_exec(&daemon, "UPDATE operations SET waiting='s1: busy'", &r->err));
+    OK(r, dr_sqlite_open(&daemon, path, 0, 5000, &r->err));
+    OK(r, dr_sqlite_exec(&daemon, "UPDATE operations SET waiting='s1: busy'", &r->err));
     open_as_guest(r);
-    OK(r, dr_sql_exec(&daemon, old_rows, &r->err));
-    dr_sql_close(&daemon);
+    OK(r, dr_sqlite_exec(&daemon, old_rows, &r->err));
+    dr_sqlite_close(&daemon);
     expect_converted(r);
 
     /* The next owner's sentences are not read. */

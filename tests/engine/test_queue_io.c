@@ -13,7 +13,7 @@
 
 #include <cmocka.h>
 
-#include "base/sql.h"
+#include "base/sqlite.h"
 #include "engine/queue/queue.h"
 
 enum { STEPS = 12 };

@@ -15,13 +15,13 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "base/sql.h"
+#include "base/sqlite.h"
 #include "data/value.h"
 
 enum { SHARDS = 4, CHUNKS = 16 };
 
-static struct dr_sql layout;
-static struct dr_sql shard[SHARDS];
+static struct dr_sqlite layout;
+static struct dr_sqlite shard[SHARDS];
 static struct dr_err err;
 
 static void must(enum dr_code rc)
@@ -45,48 +45,48 @@ static void open_all(const char *dir)
     char path[4096];
     (void)mkdir(dir, 0777);
     snprintf(path, sizeof path, "%s/cluster.db", dir);
-    must(dr_sql_open(&layout, path, DR_SQL_CREATE, 5000, &err));
-    must(dr_sql_exec(&layout,
-                     "PRAGMA journal_mode=WAL;"
-                     "CREATE TABLE drover_shards(name TEXT PRIMARY KEY, path TEXT NOT NULL);"
-                     "CREATE TABLE drover_collections(database TEXT, name TEXT, sharding TEXT,"
-                     " key TEXT, hash_column TEXT, primary_node TEXT, epoch INTEGER,"
-                     " PRIMARY KEY(database, name));"
-                     "CREATE TABLE drover_chunks(database TEXT, name TEXT, node TEXT, min TEXT,"
-                     " max TEXT);",
-                     &err));
+    must(dr_sqlite_open(&layout, path, DR_SQLITE_CREATE, 5000, &err));
+    must(dr_sqlite_exec(&layout,
+                        "PRAGMA journal_mode=WAL;"
+                        "CREATE TABLE drover_shards(name TEXT PRIMARY KEY, path TEXT NOT NULL);"
+                        "CREATE TABLE drover_collections(database TEXT, name TEXT, sharding TEXT,"
+                        " key TEXT, hash_column TEXT, primary_node TEXT, epoch INTEGER,"
+                        " PRIMARY KEY(database, name));"
+                        "CREATE TABLE drover_chunks(database TEXT, name TEXT, node TEXT, min TEXT,"
+                        " max TEXT);",
+                        &err));
     for (int i = 0; i < SHARDS; i++) {
         snprintf(path, sizeof path, "%s/s%d.db", dir, i + 1);
-        must(dr_sql_open(&shard[i], path, DR_SQL_CREATE, 5000, &err));
-        must(dr_sql_exec(&shard[i], "PRAGMA journal_mode=WAL; PRAGMA synchronous=OFF; BEGIN;",
-                         &err));
-        must(dr_sql_execf(&layout, &err, "INSERT INTO drover_shards VALUES('s%d', 's%d.db')", i + 1,
-                          i + 1));
+        must(dr_sqlite_open(&shard[i], path, DR_SQLITE_CREATE, 5000, &err));
+        must(dr_sqlite_exec(&shard[i], "PRAGMA journal_mode=WAL; PRAGMA synchronous=OFF; BEGIN;",
+                            &err));
+        must(dr_sqlite_execf(&layout, &err, "INSERT INTO drover_shards VALUES('s%d', 's%d.db')",
+                             i + 1, i + 1));
     }
-    must(dr_sql_exec(&layout, "BEGIN", &err));
+    must(dr_sqlite_exec(&layout, "BEGIN", &err));
 }
 
 static void add_chunk(const char *tenant, const char *table, int chunk, const char *min,
                       const char *max)
 {
-    must(dr_sql_execf(&layout, &err, "INSERT INTO drover_chunks VALUES(%Q, %Q, 's%d', %Q, %Q)",
-                      tenant, table, chunk % SHARDS + 1, min, max));
+    must(dr_sqlite_execf(&layout, &err, "INSERT INTO drover_chunks VALUES(%Q, %Q, 's%d', %Q, %Q)",
+                         tenant, table, chunk % SHARDS + 1, min, max));
 }
 
-static sqlite3_stmt *insert_into(struct dr_sql *s, const char *tenant, const char *table,
+static sqlite3_stmt *insert_into(struct dr_sqlite *s, const char *tenant, const char *table,
                                  const char *marks)
 {
     char sql[512];
     sqlite3_stmt *st = NULL;
     snprintf(sql, sizeof sql, "INSERT INTO \"%s.%s\" VALUES(%s)", tenant, table, marks);
-    must(dr_sql_prepare(s, sql, &st, &err));
+    must(dr_sqlite_prepare(s, sql, &st, &err));
     return st;
 }
 
 static void make_tables(const char *tenant)
 {
     for (int i = 0; i < SHARDS; i++) {
-        must(dr_sql_execf(
+        must(dr_sqlite_execf(
             &shard[i], &err,
             "CREATE TABLE \"%w.orders\"(id INTEGER PRIMARY KEY, customer, total REAL, note TEXT,"
             " proof BLOB, cents INTEGER GENERATED ALWAYS AS (CAST(total * 100 AS INTEGER)) "
@@ -97,16 +97,16 @@ static void make_tables(const char *tenant)
             "CREATE INDEX \"%w.events_by_hash\" ON \"%w.events\"(user_hash);",
             tenant, tenant, tenant, tenant, tenant, tenant));
     }
-    must(dr_sql_execf(&shard[0], &err,
-                      "CREATE TABLE \"%w.settings\"(name TEXT, value BLOB, PRIMARY KEY(name))"
-                      " WITHOUT ROWID;",
-                      tenant));
-    must(dr_sql_execf(&layout, &err,
-                      "INSERT INTO drover_collections VALUES"
-                      "(%Q,'orders','range','[\"customer\"]',NULL,'s1',1),"
-                      "(%Q,'events','hashed','[\"user\"]','user_hash','s1',1),"
-                      "(%Q,'settings','none','[]',NULL,'s1',1)",
-                      tenant, tenant, tenant));
+    must(dr_sqlite_execf(&shard[0], &err,
+                         "CREATE TABLE \"%w.settings\"(name TEXT, value BLOB, PRIMARY KEY(name))"
+                         " WITHOUT ROWID;",
+                         tenant));
+    must(dr_sqlite_execf(&layout, &err,
+                         "INSERT INTO drover_collections VALUES"
+                         "(%Q,'orders','range','[\"customer\"]',NULL,'s1',1),"
+                         "(%Q,'events','hashed','[\"user\"]','user_hash','s1',1),"
+                         "(%Q,'settings','none','[]',NULL,'s1',1)",
+                         tenant, tenant, tenant));
 }
 
 /* Customers 0 .. rows-1, evenly cut; the first chunk starts at MIN and also holds NULLs and
@@ -152,7 +152,7 @@ static void fill_orders(const char *tenant, uint64_t rows, uint64_t seed)
         } else {
             (void)sqlite3_bind_blob(s, 5, &r, sizeof r, SQLITE_TRANSIENT);
         }
-        must(dr_sql_run(&shard[chunk % SHARDS], s, &err));
+        must(dr_sqlite_run(&shard[chunk % SHARDS], s, &err));
     }
     for (int i = 0; i < SHARDS; i++) {
         sqlite3_finalize(st[i]);
@@ -196,7 +196,7 @@ static void fill_events(const char *tenant, uint64_t rows, uint64_t seed)
         snprintf(body, sizeof body, "{\"seen\":%" PRIu64 ",\"page\":\"/p/%" PRIu64 "\"}", n,
                  mix(n) % 997);
         (void)sqlite3_bind_text(s, 5, body, -1, SQLITE_TRANSIENT);
-        must(dr_sql_run(&shard[chunk % SHARDS], s, &err));
+        must(dr_sqlite_run(&shard[chunk % SHARDS], s, &err));
     }
     for (int i = 0; i < SHARDS; i++) {
         sqlite3_finalize(st[i]);
@@ -212,11 +212,11 @@ static void fill_settings(const char *tenant, uint64_t rows)
         snprintf(name, sizeof name, "setting.%08" PRIx64, n);
         (void)sqlite3_bind_text(st, 1, name, -1, SQLITE_TRANSIENT);
         (void)sqlite3_bind_blob(st, 2, &value, (int)(n % 9), SQLITE_TRANSIENT);
-        must(dr_sql_run(&shard[0], st, &err));
+        must(dr_sqlite_run(&shard[0], st, &err));
     }
     sqlite3_finalize(st);
-    must(dr_sql_execf(&layout, &err,
-                      "INSERT INTO drover_chunks VALUES(%Q,'settings','s1','[]','[]')", tenant));
+    must(dr_sqlite_execf(&layout, &err,
+                         "INSERT INTO drover_chunks VALUES(%Q,'settings','s1','[]','[]')", tenant));
 }
 
 int main(int argc, char **argv)
@@ -239,10 +239,10 @@ int main(int argc, char **argv)
         fill_settings(tenant[i], rows - orders - events);
     }
     for (int i = 0; i < SHARDS; i++) {
-        must(dr_sql_exec(&shard[i], "COMMIT; PRAGMA wal_checkpoint(TRUNCATE)", &err));
-        dr_sql_close(&shard[i]);
+        must(dr_sqlite_exec(&shard[i], "COMMIT; PRAGMA wal_checkpoint(TRUNCATE)", &err));
+        dr_sqlite_close(&shard[i]);
     }
-    must(dr_sql_exec(&layout, "COMMIT", &err));
-    dr_sql_close(&layout);
+    must(dr_sqlite_exec(&layout, "COMMIT", &err));
+    dr_sqlite_close(&layout);
     return 0;
 }

@@ -187,19 +187,19 @@ static DR_UNUSED const char *node_path(int node)
 
 static void run_sql(int node, const char *sql)
 {
-    struct dr_sql s;
-    must(dr_sql_open(&s, node_path(node), DR_SQL_CREATE, 5000, &err));
-    must(dr_sql_exec(&s, sql, &err));
-    dr_sql_close(&s);
+    struct dr_sqlite s;
+    must(dr_sqlite_open(&s, node_path(node), DR_SQLITE_CREATE, 5000, &err));
+    must(dr_sqlite_exec(&s, sql, &err));
+    dr_sqlite_close(&s);
 }
 
 static DR_UNUSED int64_t ask_sql(int node, const char *sql)
 {
-    struct dr_sql s;
+    struct dr_sqlite s;
     int64_t n = -1;
-    must(dr_sql_open(&s, node_path(node), 0, 5000, &err));
-    must(dr_sql_int(&s, sql, -1, &n, &err));
-    dr_sql_close(&s);
+    must(dr_sqlite_open(&s, node_path(node), 0, 5000, &err));
+    must(dr_sqlite_int(&s, sql, -1, &n, &err));
+    dr_sqlite_close(&s);
     return n;
 }
 

@@ -66,11 +66,12 @@ static DR_UNUSED struct town *make_town(void)
                                        .change = change_table};
     t->world.catalog = &t->port;
     for (int i = 0; i < 2; i++) {
-        struct dr_sql s = {0};
+        struct dr_sqlite s = {0};
         (void)snprintf(t->node[i], sizeof t->node[i], "sqlite:%s/n%d.db", t->r->dir, i);
-        OK(t->r, dr_sql_open(&s, t->node[i] + strlen("sqlite:"), DR_SQL_CREATE, 5000, &t->r->err));
-        OK(t->r, dr_sql_exec(&s, "CREATE TABLE other(id INTEGER PRIMARY KEY)", &t->r->err));
-        dr_sql_close(&s);
+        OK(t->r,
+           dr_sqlite_open(&s, t->node[i] + strlen("sqlite:"), DR_SQLITE_CREATE, 5000, &t->r->err));
+        OK(t->r, dr_sqlite_exec(&s, "CREATE TABLE other(id INTEGER PRIMARY KEY)", &t->r->err));
+        dr_sqlite_close(&s);
     }
     return t;
 }
@@ -84,19 +85,21 @@ static DR_UNUSED void free_town(struct town *t)
 
 static DR_UNUSED void on_node(struct town *t, int node, const char *sql)
 {
-    struct dr_sql s = {0};
-    OK(t->r, dr_sql_open(&s, t->node[node] + strlen("sqlite:"), DR_SQL_CREATE, 5000, &t->r->err));
-    OK(t->r, dr_sql_exec(&s, sql, &t->r->err));
-    dr_sql_close(&s);
+    struct dr_sqlite s = {0};
+    OK(t->r,
+       dr_sqlite_open(&s, t->node[node] + strlen("sqlite:"), DR_SQLITE_CREATE, 5000, &t->r->err));
+    OK(t->r, dr_sqlite_exec(&s, sql, &t->r->err));
+    dr_sqlite_close(&s);
 }
 
 static DR_UNUSED int64_t ask_node_int(struct town *t, int node, const char *sql)
 {
-    struct dr_sql s = {0};
+    struct dr_sqlite s = {0};
     int64_t n = 0;
-    OK(t->r, dr_sql_open(&s, t->node[node] + strlen("sqlite:"), DR_SQL_READONLY, 5000, &t->r->err));
-    OK(t->r, dr_sql_int(&s, sql, -1, &n, &t->r->err));
-    dr_sql_close(&s);
+    OK(t->r,
+       dr_sqlite_open(&s, t->node[node] + strlen("sqlite:"), DR_SQLITE_READONLY, 5000, &t->r->err));
+    OK(t->r, dr_sqlite_int(&s, sql, -1, &n, &t->r->err));
+    dr_sqlite_close(&s);
     return n;
 }
 

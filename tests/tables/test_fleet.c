@@ -367,16 +367,16 @@ static void writes_wait_while_the_switch_is_open(void **state)
     bring_over(&moves[0]);
     catalog_deaf = 1000000;
     assert_int_equal(try_command("n0", cutover_text(&moves[0])), DR_BUSY);
-    struct dr_sql sql;
-    must(dr_sql_open(&sql, node_path(0), 0, 1000, &err));
-    assert_int_equal(dr_sql_exec(&sql, "DELETE FROM users_s0", &err), DR_CONFLICT);
+    struct dr_sqlite sql;
+    must(dr_sqlite_open(&sql, node_path(0), 0, 1000, &err));
+    assert_int_equal(dr_sqlite_exec(&sql, "DELETE FROM users_s0", &err), DR_CONFLICT);
     catalog_silent = 1; /* the rollback cannot know either */
     assert_int_equal(try_command("n0", cutback_text(&moves[0])), DR_UNKNOWN);
-    assert_int_equal(dr_sql_exec(&sql, "DELETE FROM users_s0", &err), DR_CONFLICT);
+    assert_int_equal(dr_sqlite_exec(&sql, "DELETE FROM users_s0", &err), DR_CONFLICT);
     must_run("n0", cutback_text(&moves[0])); /* the catalog answers again: nothing was switched */
     assert_string_equal(holders_now(), "n0");
-    must(dr_sql_exec(&sql, "DELETE FROM users_s0 WHERE id = -1", &err));
-    dr_sql_close(&sql);
+    must(dr_sqlite_exec(&sql, "DELETE FROM users_s0 WHERE id = -1", &err));
+    dr_sqlite_close(&sql);
     take_back(&moves[0]);
     assert_all_clean("n0");
 }
@@ -431,9 +431,9 @@ static void a_fence_that_cannot_be_had_ends_in_time(void **state)
     (void)state;
     make_world("n0,n1");
     bring_over(&moves[1]);
-    struct dr_sql s;
-    must(dr_sql_open(&s, node_path(1), 0, 100, &err));
-    must(dr_sql_exec(&s, "BEGIN IMMEDIATE; INSERT INTO users_s0 VALUES(9, 9, 'open')", &err));
+    struct dr_sqlite s;
+    must(dr_sqlite_open(&s, node_path(1), 0, 100, &err));
+    must(dr_sqlite_exec(&s, "BEGIN IMMEDIATE; INSERT INTO users_s0 VALUES(9, 9, 'open')", &err));
     begin_counting_waits();
     dr_mono_ms begin = dr_mono_now();
     enum dr_code rc =
@@ -442,8 +442,8 @@ static void a_fence_that_cannot_be_had_ends_in_time(void **state)
     assert_in_range(end_counting_waits(), 0, 300);
     assert_int_equal(rc, DR_BUSY);
     assert_true(took >= 200);
-    must(dr_sql_exec(&s, "ROLLBACK", &err));
-    dr_sql_close(&s);
+    must(dr_sqlite_exec(&s, "ROLLBACK", &err));
+    dr_sqlite_close(&s);
     assert_string_equal(holders_now(), "n0,n1");
     for (int n = 0; n < 2; n++) { /* the first one's fence was up already */
         assert_int_equal(

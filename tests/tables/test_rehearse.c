@@ -181,7 +181,7 @@ static void a_rebalance_is_rehearsed_up_to_the_point_of_no_return(void **state)
     (void)state;
     struct theatre *h = open_theatre();
     struct dr_rehearsal out = {0};
-    struct dr_sql s = {0};
+    struct dr_sqlite s = {0};
     char third[96];
     int64_t op = 0;
     json_t *before = NULL;
@@ -195,8 +195,9 @@ static void a_rebalance_is_rehearsed_up_to_the_point_of_no_return(void **state)
     }
     OK(h->t->r, h->port.read(h, "users", &before, &h->t->r->err));
     (void)snprintf(third, sizeof third, "sqlite:%s/n2.db", h->t->r->dir);
-    OK(h->t->r, dr_sql_open(&s, third + strlen("sqlite:"), DR_SQL_CREATE, 5000, &h->t->r->err));
-    OK(h->t->r, dr_sql_exec(&s, "CREATE TABLE other(id INTEGER PRIMARY KEY)", &h->t->r->err));
+    OK(h->t->r,
+       dr_sqlite_open(&s, third + strlen("sqlite:"), DR_SQLITE_CREATE, 5000, &h->t->r->err));
+    OK(h->t->r, dr_sqlite_exec(&s, "CREATE TABLE other(id INTEGER PRIMARY KEY)", &h->t->r->err));
     json_t *job = json_pack("{s:s, s:s, s:[{s:s}], s:[s]}", "kind", "table.rebalance", "table",
                             "users", "add", "url", third, "remove", h->t->node[0]);
     OK(h->t->r, rehearse(h, job, &op, &out));
@@ -211,10 +212,10 @@ static void a_rebalance_is_rehearsed_up_to_the_point_of_no_return(void **state)
     assert_string_equal(json_string_value(json_object_get(after, "state")), "ready");
     assert_true(json_equal(json_object_get(before, "shards"), json_object_get(after, "shards")));
     int64_t left = -1;
-    OK(h->t->r, dr_sql_int(&s, "SELECT count(*) FROM sqlite_master WHERE name LIKE 'users%'", 0,
-                           &left, &h->t->r->err));
+    OK(h->t->r, dr_sqlite_int(&s, "SELECT count(*) FROM sqlite_master WHERE name LIKE 'users%'", 0,
+                              &left, &h->t->r->err));
     assert_int_equal(left, 0);
-    dr_sql_close(&s);
+    dr_sqlite_close(&s);
     json_decref(before);
     json_decref(after);
     dr_rehearsal_fini(&out);

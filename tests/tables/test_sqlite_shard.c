@@ -289,17 +289,17 @@ static void a_fence_refuses_every_write_and_lets_reads_through(void **state)
     must(dr_shard_fence(node[0], &users_s0, true, 500, &err));
     must(dr_shard_fence(node[0], &users_s0, true, 500, &err));
     assert_true(facts_of(0).is_fenced);
-    struct dr_sql s;
-    must(dr_sql_open(&s, node_path(0), 0, 100, &err));
+    struct dr_sqlite s;
+    must(dr_sqlite_open(&s, node_path(0), 0, 100, &err));
     for (size_t i = 0; i < sizeof writes / sizeof writes[0]; i++) {
-        assert_int_not_equal(dr_sql_exec(&s, writes[i], &err), DR_OK);
+        assert_int_not_equal(dr_sqlite_exec(&s, writes[i], &err), DR_OK);
         assert_has(err.msg, "drover: shard moved, ask the catalog");
     }
     assert_int_equal(ask_sql(0, "SELECT n FROM users_s0 WHERE id = 1"), 1);
     must(dr_shard_fence(node[0], &users_s0, false, 500, &err));
     must(dr_shard_fence(node[0], &users_s0, false, 500, &err));
-    must(dr_sql_exec(&s, writes[0], &err));
-    dr_sql_close(&s);
+    must(dr_sqlite_exec(&s, writes[0], &err));
+    dr_sqlite_close(&s);
 }
 
 static void a_fence_that_a_writer_keeps_out_changes_nothing(void **state)
@@ -307,19 +307,19 @@ static void a_fence_that_a_writer_keeps_out_changes_nothing(void **state)
     (void)state;
     fresh_nodes();
     must(dr_shard_ensure(node[0], &users_s0, COLUMNS, "", &err));
-    struct dr_sql s;
-    must(dr_sql_open(&s, node_path(0), 0, 100, &err));
-    must(dr_sql_exec(&s, "BEGIN IMMEDIATE; INSERT INTO users_s0 VALUES(5, 5, 'open')", &err));
+    struct dr_sqlite s;
+    must(dr_sqlite_open(&s, node_path(0), 0, 100, &err));
+    must(dr_sqlite_exec(&s, "BEGIN IMMEDIATE; INSERT INTO users_s0 VALUES(5, 5, 'open')", &err));
     begin_counting_waits();
     dr_mono_ms begin = dr_mono_now();
     assert_int_equal(dr_shard_fence(node[0], &users_s0, true, 200, &err), DR_BUSY);
     dr_mono_ms took = dr_mono_now() - begin;
     assert_in_range(end_counting_waits(), 1, 200);
     assert_true(took >= 150);
-    must(dr_sql_exec(&s, "COMMIT", &err));
+    must(dr_sqlite_exec(&s, "COMMIT", &err));
     assert_false(facts_of(0).is_fenced);
-    must(dr_sql_exec(&s, "INSERT INTO users_s0 VALUES(6, 6, 'on')", &err));
-    dr_sql_close(&s);
+    must(dr_sqlite_exec(&s, "INSERT INTO users_s0 VALUES(6, 6, 'on')", &err));
+    dr_sqlite_close(&s);
 }
 
 static void drovers_own_rows_pass_a_fence_and_nobody_elses_do(void **state)
@@ -333,10 +333,10 @@ static void drovers_own_rows_pass_a_fence_and_nobody_elses_do(void **state)
     must(dr_shard_fence(node[1], &users_s0, true, 500, &err));
     assert_int_equal(copy_all(0, 1, 10), 1);
     assert_equal(0, 1);
-    struct dr_sql s;
-    must(dr_sql_open(&s, node_path(1), 0, 100, &err));
-    assert_int_equal(dr_sql_exec(&s, "DELETE FROM users_s0", &err), DR_CONFLICT);
-    dr_sql_close(&s);
+    struct dr_sqlite s;
+    must(dr_sqlite_open(&s, node_path(1), 0, 100, &err));
+    assert_int_equal(dr_sqlite_exec(&s, "DELETE FROM users_s0", &err), DR_CONFLICT);
+    dr_sqlite_close(&s);
 }
 
 static void what_is_held_is_out_of_use_and_comes_back_as_it_was(void **state)

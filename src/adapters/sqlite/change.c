@@ -142,7 +142,7 @@ static enum dr_code delete_one(struct change *c, sqlite3_stmt *st, struct dr_err
     }
     bool is_row = false;
     if (rc == DR_OK) {
-        rc = dr_sql_step(&c->node->sql, st, &is_row, err);
+        rc = dr_sqlite_step(&c->node->sql, st, &is_row, err);
     }
     (void)sqlite3_reset(st);
     DR_TRY(rc);
@@ -294,7 +294,7 @@ static enum dr_code is_whole_interval(struct change *c, int64_t first, int64_t l
         (void)sqlite3_bind_int64(st, 1, first);
         (void)sqlite3_bind_int64(st, 2, last);
         (void)sqlite3_bind_int64(st, 3, (int64_t)c->batch->count + 1);
-        rc = dr_sql_step(&c->node->sql, st, &is_row, err);
+        rc = dr_sqlite_step(&c->node->sql, st, &is_row, err);
     }
     if (rc == DR_OK && is_row) {
         *out = (uint64_t)sqlite3_column_int64(st, 0) == c->batch->count;
@@ -309,7 +309,7 @@ static enum dr_code delete_run(struct change *c, sqlite3_stmt *st, int64_t first
     bool is_row = false;
     (void)sqlite3_bind_int64(st, 1, first);
     (void)sqlite3_bind_int64(st, 2, last);
-    enum dr_code rc = dr_sql_step(&c->node->sql, st, &is_row, err);
+    enum dr_code rc = dr_sqlite_step(&c->node->sql, st, &is_row, err);
     (void)sqlite3_reset(st);
     DR_TRY(rc);
     uint64_t gone = (uint64_t)sqlite3_changes(c->node->sql.db);
@@ -436,7 +436,7 @@ static enum dr_code end_change(struct change *c, enum dr_code rc, const char *co
                          c->node->name);
         }
     } else {
-        dr_sql_rollback(&c->node->sql);
+        dr_sqlite_rollback(&c->node->sql);
     }
     if (rc != DR_OK) {
         *c->tally = (struct dr_tally){0};

@@ -10,7 +10,7 @@
 /* Runs and frees a text of sqlite3_mprintf, whose %w escapes a name. */
 static enum dr_code run_text(struct sqlite_node *n, char *text, struct dr_err *err)
 {
-    enum dr_code rc = text == NULL ? dr_fail_nomem(err) : dr_sql_exec(&n->sql, text, err);
+    enum dr_code rc = text == NULL ? dr_fail_nomem(err) : dr_sqlite_exec(&n->sql, text, err);
     sqlite3_free(text);
     return rc;
 }
@@ -26,15 +26,15 @@ static enum dr_code look_up(struct sqlite_node *n, const char *type, const char 
                                      &st, err);
     if (rc == DR_OK) {
         (void)sqlite3_bind_text(st, 1, name, -1, SQLITE_STATIC);
-        rc = dr_sql_step(&n->sql, st, is_there_out, err);
+        rc = dr_sqlite_step(&n->sql, st, is_there_out, err);
     }
     if (rc == DR_OK && *is_there_out) {
-        if (strcmp(dr_sql_text(st, 0), type) != 0) {
-            rc = dr_fail(err, DR_CONFLICT, "\"%s\" is a %s, not a %s", name, dr_sql_text(st, 0),
+        if (strcmp(dr_sqlite_text(st, 0), type) != 0) {
+            rc = dr_fail(err, DR_CONFLICT, "\"%s\" is a %s, not a %s", name, dr_sqlite_text(st, 0),
                          type);
-        } else if (on != NULL && sqlite3_stricmp(dr_sql_text(st, 1), on) != 0) {
+        } else if (on != NULL && sqlite3_stricmp(dr_sqlite_text(st, 1), on) != 0) {
             rc = dr_fail(err, DR_CONFLICT, "an index \"%s\" exists already, on table \"%s\"", name,
-                         dr_sql_text(st, 1));
+                         dr_sqlite_text(st, 1));
         }
     }
     sqlite_done(st);
@@ -46,7 +46,7 @@ static enum dr_code check_empty(struct sqlite_node *n, const char *table, struct
     int64_t has_row = 0;
     char *text = sqlite3_mprintf("SELECT EXISTS(SELECT 1 FROM \"%w\")", table);
     enum dr_code rc =
-        text == NULL ? dr_fail_nomem(err) : dr_sql_int(&n->sql, text, 0, &has_row, err);
+        text == NULL ? dr_fail_nomem(err) : dr_sqlite_int(&n->sql, text, 0, &has_row, err);
     sqlite3_free(text);
     return rc == DR_OK && has_row != 0
                ? dr_fail(err, DR_REFUSED,
@@ -120,7 +120,7 @@ static enum dr_code run_one(struct sqlite_node *n, const struct dr_store_command
         return DR_OK;
     }
     if (is_create && c->statement != NULL) {
-        return dr_sql_exec(&n->sql, c->statement, err);
+        return dr_sqlite_exec(&n->sql, c->statement, err);
     }
     if (is_create) {
         return run_text(
@@ -150,7 +150,7 @@ enum dr_code sqlite_command(void *impl, const char *node, const struct dr_store_
         }
     }
     if (rc != DR_OK) {
-        dr_sql_rollback(&n->sql);
+        dr_sqlite_rollback(&n->sql);
         dr_wrap(err, "node %s", n->name);
         return rc;
     }

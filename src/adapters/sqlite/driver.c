@@ -83,7 +83,7 @@ static enum dr_code read_rows(struct sqlite_node *n, sqlite3_stmt *st, dr_sqldb_
     enum dr_code rc = DR_OK;
     while (true) {
         bool has_row = false;
-        rc = dr_sql_step(&n->sql, st, &has_row, err);
+        rc = dr_sqlite_step(&n->sql, st, &has_row, err);
         if (rc != DR_OK) {
             rc = note_refusal(n, rc, err);
         }
@@ -112,7 +112,7 @@ static enum dr_code run_statement(struct sqlite_node *n, const char *sql,
     sqlite3_stmt *st = NULL;
     bool is_cached = param_count > 0 && strlen(sql) <= CACHED_SQL_BYTES_MAX;
     enum dr_code rc =
-        is_cached ? sqlite_prepare(n, sql, &st, err) : dr_sql_prepare(&n->sql, sql, &st, err);
+        is_cached ? sqlite_prepare(n, sql, &st, err) : dr_sqlite_prepare(&n->sql, sql, &st, err);
     for (uint32_t i = 0; rc == DR_OK && i < param_count; i++) {
         rc = sqlite_bind(n, st, (int)i + 1, &param[i], err);
     }
@@ -142,7 +142,7 @@ static enum dr_code run_on_node(void *impl, const char *sql, const struct dr_val
         return sqlite_commit(n, err);
     }
     if (strcmp(sql, "ROLLBACK") == 0) {
-        dr_sql_rollback(&n->sql);
+        dr_sqlite_rollback(&n->sql);
         return DR_OK;
     }
     enum dr_code rc = run_statement(n, sql, param, param_count, row, arg, err);

@@ -26,7 +26,7 @@ static enum dr_code read_classes(struct sqlite_node *n, const struct sqlite_open
         DR_FIELD_TEXT, DR_FIELD_BLOB, DR_FIELD_NUMBER, c->quoted, t->quoted, c->quoted, rows);
     enum dr_code rc = sqlite_query_start(n, &q, &st, err);
     if (rc == DR_OK) {
-        rc = dr_sql_step(&n->sql, st, &is_row, err);
+        rc = dr_sqlite_step(&n->sql, st, &is_row, err);
     }
     if (rc == DR_OK && is_row) {
         *classes |= (unsigned)sqlite3_column_int(st, 0);

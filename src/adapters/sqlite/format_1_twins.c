@@ -114,7 +114,7 @@ static enum dr_code are_gaps(struct sqlite_node *n, const struct sqlite_open_tab
         bool is_row = false;
         if (b->row[i].value != NULL) {
             (void)sqlite3_bind_int64(st, 1, rowid_of(b, i));
-            rc = dr_sql_step(&n->sql, st, &is_row, err);
+            rc = dr_sqlite_step(&n->sql, st, &is_row, err);
             *out = is_row && sqlite3_column_int(st, 0) != 0;
             (void)sqlite3_reset(st);
         }

@@ -39,7 +39,7 @@ struct surveyor {
 static enum dr_code ask_layout(struct sqlite_store *s, const char *text, const char *first,
                                const char *second, sqlite3_stmt **out, struct dr_err *err)
 {
-    DR_TRY(dr_sql_prepare(&s->layout, text, out, err));
+    DR_TRY(dr_sqlite_prepare(&s->layout, text, out, err));
     if (first != NULL) {
         (void)sqlite3_bind_text(*out, 1, first, -1, SQLITE_STATIC);
     }
@@ -66,13 +66,13 @@ enum dr_code sqlite_hash_column(struct sqlite_store *s, const char *collection, 
         " = 'hashed'",
         database, dot + 1, &st, err);
     if (rc == DR_OK) {
-        rc = dr_sql_step(&s->layout, st, &is_row, err);
+        rc = dr_sqlite_step(&s->layout, st, &is_row, err);
     }
-    if (rc == DR_OK && (!is_row || dr_sql_text(st, 0)[0] == '\0')) {
+    if (rc == DR_OK && (!is_row || dr_sqlite_text(st, 0)[0] == '\0')) {
         rc = dr_fail(err, DR_NOT_FOUND, "%s: the layout has no hash column for %s", s->path,
                      collection);
     } else if (rc == DR_OK) {
-        *out = dr_arena_strdup(a, dr_sql_text(st, 0));
+        *out = dr_arena_strdup(a, dr_sqlite_text(st, 0));
     }
     (void)sqlite3_finalize(st);
     return rc;
@@ -156,13 +156,13 @@ static enum dr_code read_create_text(struct surveyor *v, struct sqlite_node *n, 
     if (rc == DR_OK) {
         (void)sqlite3_bind_text(st, 1, v->table, -1, SQLITE_STATIC);
     }
-    while (rc == DR_OK && (rc = dr_sql_step(&n->sql, st, &is_row, err)) == DR_OK && is_row) {
-        bool is_index = strcmp(dr_sql_text(st, 2), "index") == 0;
+    while (rc == DR_OK && (rc = dr_sqlite_step(&n->sql, st, &is_row, err)) == DR_OK && is_row) {
+        bool is_index = strcmp(dr_sqlite_text(st, 2), "index") == 0;
         const struct dr_store_command create = {.action = is_index ? DR_DO_CREATE_INDEX
                                                                    : DR_DO_CREATE_TABLE,
                                                 .table = v->table,
-                                                .index = is_index ? dr_sql_text(st, 1) : NULL,
-                                                .statement = dr_sql_text(st, 0)};
+                                                .index = is_index ? dr_sqlite_text(st, 1) : NULL,
+                                                .statement = dr_sqlite_text(st, 0)};
         dr_store_command_encode(&create, &text);
     }
     sqlite_done(st);
@@ -473,15 +473,15 @@ static enum dr_code list_tables(struct surveyor *v, struct sqlite_node *n, struc
                                      "SELECT name, type FROM sqlite_master WHERE type IN ('table', "
                                      "'view') ORDER BY name",
                                      &st, err);
-    while (rc == DR_OK && (rc = dr_sql_step(&n->sql, st, &is_row, err)) == DR_OK && is_row) {
-        if (v->only != NULL && sqlite3_stricmp(v->only, dr_sql_text(st, 0)) != 0) {
+    while (rc == DR_OK && (rc = dr_sqlite_step(&n->sql, st, &is_row, err)) == DR_OK && is_row) {
+        if (v->only != NULL && sqlite3_stricmp(v->only, dr_sqlite_text(st, 0)) != 0) {
             continue;
         }
         append_collection(v);
         v->at->epoch = 1;
         v->listed[v->survey->collection_count - 1].primary = v->primary;
-        v->at->name = dr_arena_printf(v->arena, "main.%s", dr_sql_text(st, 0));
-        if (strcmp(dr_sql_text(st, 1), "table") == 0) {
+        v->at->name = dr_arena_printf(v->arena, "main.%s", dr_sqlite_text(st, 0));
+        if (strcmp(dr_sqlite_text(st, 1), "table") == 0) {
             set_one_chunk(v);
         }
     }
@@ -512,7 +512,8 @@ static enum dr_code read_nodes(struct surveyor *v, struct dr_err *err)
     int64_t count = 0;
     sqlite3_stmt *st = NULL;
     bool is_row = false;
-    enum dr_code rc = dr_sql_int(&s->layout, "SELECT count(*) FROM drover_shards", 0, &count, err);
+    enum dr_code rc =
+        dr_sqlite_int(&s->layout, "SELECT count(*) FROM drover_shards", 0, &count, err);
     if (rc == DR_OK) {
         v->survey->node = dr_arena_alloc(v->arena, (size_t)(count + 1) * sizeof(const char *));
     }
@@ -520,9 +521,9 @@ static enum dr_code read_nodes(struct surveyor *v, struct dr_err *err)
         rc = ask_layout(s, "SELECT name FROM drover_shards ORDER BY name", NULL, NULL, &st, err);
     }
     while (rc == DR_OK && (int64_t)v->survey->node_count < count &&
-           (rc = dr_sql_step(&s->layout, st, &is_row, err)) == DR_OK && is_row) {
+           (rc = dr_sqlite_step(&s->layout, st, &is_row, err)) == DR_OK && is_row) {
         assert(v->survey->node != NULL);
-        char *name = dr_arena_strdup(v->arena, dr_sql_text(st, 0));
+        char *name = dr_arena_strdup(v->arena, dr_sqlite_text(st, 0));
         v->survey->node[v->survey->node_count++] = name;
     }
     (void)sqlite3_finalize(st);
@@ -533,7 +534,7 @@ static enum dr_code read_nodes(struct surveyor *v, struct dr_err *err)
 static enum dr_code read_json(struct surveyor *v, sqlite3_stmt *st, int column, json_t **out,
                               struct dr_err *err)
 {
-    const char *text = dr_sql_text(st, column);
+    const char *text = dr_sqlite_text(st, column);
     enum dr_code rc = dr_json_parse(v->at->name, text, strlen(text), out, err);
     if (rc != DR_OK && rc != DR_NOMEM) {
         dr_wrap(err, "%s", v->store->path);
@@ -577,10 +578,10 @@ static enum dr_code read_chunks(struct surveyor *v, const char *name, struct dr_
         "SELECT node, min, max FROM drover_chunks WHERE database = ? AND name = ? ORDER BY "
         "rowid",
         v->survey->database, name, &st, err);
-    while (rc == DR_OK && (rc = dr_sql_step(&s->layout, st, &is_row, err)) == DR_OK && is_row) {
+    while (rc == DR_OK && (rc = dr_sqlite_step(&s->layout, st, &is_row, err)) == DR_OK && is_row) {
         DR_ARRAY_GROW_IN(v->arena, chunk, count, room);
         struct dr_chunk *c = &chunk[count++];
-        *c = (struct dr_chunk){.node = dr_arena_strdup(v->arena, dr_sql_text(st, 0))};
+        *c = (struct dr_chunk){.node = dr_arena_strdup(v->arena, dr_sqlite_text(st, 0))};
         rc = read_bound(v, st, 1, &c->from, err);
         if (rc == DR_OK) {
             rc = read_bound(v, st, 2, &c->upto, err);
@@ -620,10 +621,10 @@ static enum dr_code read_key(struct surveyor *v, sqlite3_stmt *st, int column, s
 /* The row [name, sharding, key, primary_node, epoch] of the layout. */
 static enum dr_code read_collection(struct surveyor *v, sqlite3_stmt *st, struct dr_err *err)
 {
-    const char *sharding = dr_sql_text(st, 1);
+    const char *sharding = dr_sqlite_text(st, 1);
     v->at->epoch = (uint64_t)sqlite3_column_int64(st, 4);
-    v->at->name = dr_arena_printf(v->arena, "%s.%s", v->survey->database, dr_sql_text(st, 0));
-    v->primary = dr_arena_strdup(v->arena, dr_sql_text(st, 3));
+    v->at->name = dr_arena_printf(v->arena, "%s.%s", v->survey->database, dr_sqlite_text(st, 0));
+    v->primary = dr_arena_strdup(v->arena, dr_sqlite_text(st, 3));
     v->listed[v->survey->collection_count - 1].primary = v->primary;
     if (strcmp(sharding, "none") == 0) {
         v->at->sharding = DR_UNSHARDED;
@@ -637,7 +638,7 @@ static enum dr_code read_collection(struct surveyor *v, sqlite3_stmt *st, struct
     }
     v->at->sharding = sharding[0] == 'r' ? DR_SHARDED_RANGE : DR_SHARDED_HASHED;
     DR_TRY(read_key(v, st, 2, err));
-    return read_chunks(v, dr_sql_text(st, 0), err);
+    return read_chunks(v, dr_sqlite_text(st, 0), err);
 }
 
 static enum dr_code fail_no_database(struct surveyor *v, struct dr_err *err)
@@ -649,9 +650,9 @@ static enum dr_code fail_no_database(struct surveyor *v, struct dr_err *err)
     enum dr_code rc =
         ask_layout(v->store, "SELECT DISTINCT database FROM drover_collections ORDER BY database",
                    NULL, NULL, &st, err);
-    while (rc == DR_OK && (rc = dr_sql_step(&v->store->layout, st, &is_row, err)) == DR_OK &&
+    while (rc == DR_OK && (rc = dr_sqlite_step(&v->store->layout, st, &is_row, err)) == DR_OK &&
            is_row && shown <= NAMES_SHOWN_MAX) {
-        const char *name = shown == NAMES_SHOWN_MAX ? "..." : dr_sql_text(st, 0);
+        const char *name = shown == NAMES_SHOWN_MAX ? "..." : dr_sqlite_text(st, 0);
         dr_str_addf(&names, "%s%s", shown == 0 ? "" : ", ", name);
         shown++;
     }
@@ -673,7 +674,7 @@ static enum dr_code list_collections(struct surveyor *v, struct dr_err *err)
                         " WHERE database = ? ORDER BY name",
                         v->survey->database, NULL, &st, err);
     }
-    while (rc == DR_OK && (rc = dr_sql_step(&s->layout, st, &is_row, err)) == DR_OK && is_row) {
+    while (rc == DR_OK && (rc = dr_sqlite_step(&s->layout, st, &is_row, err)) == DR_OK && is_row) {
         append_collection(v);
         rc = read_collection(v, st, err);
     }
@@ -685,11 +686,11 @@ static enum dr_code list_collections(struct surveyor *v, struct dr_err *err)
  * must not block changes to the layout. */
 static enum dr_code list_layout_file(struct surveyor *v, struct dr_err *err)
 {
-    enum dr_code rc = dr_sql_exec(&v->store->layout, "BEGIN", err);
+    enum dr_code rc = dr_sqlite_exec(&v->store->layout, "BEGIN", err);
     if (rc == DR_OK) {
         rc = list_collections(v, err);
     }
-    dr_sql_rollback(&v->store->layout);
+    dr_sqlite_rollback(&v->store->layout);
     return rc;
 }
 

@@ -88,7 +88,7 @@ enum dr_code sqlite_count_held(struct sqlite_node *n, const struct sqlite_walk *
     n->holds->is_inverted = false;
     enum dr_code rc = sqlite_query_start(n, &q, &st, err);
     if (rc == DR_OK) {
-        rc = dr_sql_step(&n->sql, st, &is_row, err);
+        rc = dr_sqlite_step(&n->sql, st, &is_row, err);
     }
     *out = is_row ? (uint64_t)sqlite3_column_int64(st, 0) : 0;
     sqlite_done(st);

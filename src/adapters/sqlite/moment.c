@@ -94,7 +94,7 @@ static void hash_values(sqlite3_context *context, int count, sqlite3_value **arg
     sqlite3_result_int64(context, (int64_t)(hash >> 1));
 }
 
-enum dr_code sqlite_add_zone_functions(struct dr_sql *sql, struct dr_err *err)
+enum dr_code sqlite_add_zone_functions(struct dr_sqlite *sql, struct dr_err *err)
 {
     const int flags = SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_DIRECTONLY;
     int rc =

@@ -13,25 +13,25 @@
 #include "base/words.h"
 
 /* Writable when the file allows it: a plan can be made for a file that may only be read. */
-enum dr_code sqlite_connect(struct dr_sql *sql, const char *path, struct dr_err *err)
+enum dr_code sqlite_connect(struct dr_sqlite *sql, const char *path, struct dr_err *err)
 {
     if (access(path, F_OK) != 0) { /* also keeps ":memory:" and "" from making a new database */
         return dr_fail(err, DR_UNREACHABLE, "%s: there is no such file; check the path", path);
     }
-    enum dr_code rc = dr_sql_open(sql, path, 0, SQLITE_BUSY_MS, err);
+    enum dr_code rc = dr_sqlite_open(sql, path, 0, SQLITE_BUSY_MS, err);
     if (rc == DR_READONLY) {
-        rc = dr_sql_open(sql, path, DR_SQL_READONLY, SQLITE_BUSY_MS, err);
+        rc = dr_sqlite_open(sql, path, DR_SQLITE_READONLY, SQLITE_BUSY_MS, err);
     }
     DR_TRY(rc);
     /* A misspelt name in double quotes must be an error, not a text that may match every row. */
     (void)sqlite3_db_config(sql->db, SQLITE_DBCONFIG_DQS_DML, 0, NULL);
-    rc = dr_sql_exec(sql, "PRAGMA foreign_keys=OFF; PRAGMA synchronous=FULL;", err);
+    rc = dr_sqlite_exec(sql, "PRAGMA foreign_keys=OFF; PRAGMA synchronous=FULL;", err);
     if (rc == DR_OK) {
         rc = sqlite_add_zone_functions(sql, err);
     }
     int64_t is_utf8 = 0;
     if (rc == DR_OK) {
-        rc = dr_sql_int(sql, "SELECT encoding = 'UTF-8' FROM pragma_encoding", 0, &is_utf8, err);
+        rc = dr_sqlite_int(sql, "SELECT encoding = 'UTF-8' FROM pragma_encoding", 0, &is_utf8, err);
     }
     if (rc == DR_OK && is_utf8 == 0) {
         /* Its texts sort by UTF-16 code units and lose invalid ones when they are read. */
@@ -39,7 +39,7 @@ enum dr_code sqlite_connect(struct dr_sql *sql, const char *path, struct dr_err 
                      path);
     }
     if (rc != DR_OK) {
-        dr_sql_close(sql);
+        dr_sqlite_close(sql);
     }
     return rc;
 }
@@ -68,7 +68,7 @@ static void disconnect(struct sqlite_node *n)
         sqlite_table_destroy(n->table[i]);
         n->table[i] = NULL;
     }
-    dr_sql_close(&n->sql);
+    dr_sqlite_close(&n->sql);
 }
 
 void sqlite_node_destroy(struct sqlite_node *n)
@@ -139,15 +139,15 @@ static enum dr_code read_shard_path(struct sqlite_store *s, const char *name, ch
     struct dr_value v = {.type = DR_V_TEXT, .data = name, .len = strlen(name)};
     *out = NULL;
     enum dr_code rc =
-        dr_sql_prepare(&s->layout, "SELECT path FROM drover_shards WHERE name = ?", &st, err);
+        dr_sqlite_prepare(&s->layout, "SELECT path FROM drover_shards WHERE name = ?", &st, err);
     if (rc == DR_OK) {
         (void)sqlite3_bind_text(st, 1, v.data, (int)v.len, SQLITE_STATIC);
-        rc = dr_sql_step(&s->layout, st, &is_row, err);
+        rc = dr_sqlite_step(&s->layout, st, &is_row, err);
     }
     if (rc == DR_OK && !is_row) {
         rc = dr_fail(err, DR_NOT_FOUND, "%s: the layout has no node \"%s\"", s->path, name);
     } else if (rc == DR_OK) {
-        *out = join_path(s->path, dr_sql_text(st, 0));
+        *out = join_path(s->path, dr_sqlite_text(st, 0));
     }
     (void)sqlite3_finalize(st);
     return rc;
@@ -239,7 +239,7 @@ enum dr_code sqlite_prepare(struct sqlite_node *n, const char *text, sqlite3_stm
     }
     char *copy = dr_strdup(text);
     sqlite3_stmt *st = NULL;
-    enum dr_code rc = dr_sql_prepare(&n->sql, text, &st, err);
+    enum dr_code rc = dr_sqlite_prepare(&n->sql, text, &st, err);
     if (rc != DR_OK) {
         dr_free(copy);
         return rc;
@@ -265,7 +265,7 @@ static enum dr_code run(struct sqlite_node *n, const char *text, struct dr_err *
 {
     sqlite3_stmt *st = NULL;
     DR_TRY(sqlite_prepare(n, text, &st, err));
-    return dr_sql_run(&n->sql, st, err);
+    return dr_sqlite_run(&n->sql, st, err);
 }
 
 enum dr_code sqlite_begin_read(struct sqlite_node *n, struct dr_err *err)
@@ -275,7 +275,7 @@ enum dr_code sqlite_begin_read(struct sqlite_node *n, struct dr_err *err)
 
 void sqlite_end_read(struct sqlite_node *n)
 {
-    dr_sql_rollback(&n->sql);
+    dr_sqlite_rollback(&n->sql);
 }
 
 enum dr_code sqlite_begin_write(struct sqlite_node *n, struct dr_err *err)
@@ -294,7 +294,7 @@ enum dr_code sqlite_commit(struct sqlite_node *n, struct dr_err *err)
         return DR_OK;
     }
     int primary = sqlite3_extended_errcode(n->sql.db) & 0xff;
-    dr_sql_rollback(&n->sql);
+    dr_sqlite_rollback(&n->sql);
     bool is_early = rc == DR_NOMEM && primary != SQLITE_NOMEM && primary != SQLITE_IOERR;
     if (is_early || primary == SQLITE_BUSY || primary == SQLITE_FULL ||
         primary == SQLITE_READONLY) {
@@ -312,7 +312,7 @@ static enum dr_code query_int(struct sqlite_node *n, const char *text, int64_t *
     bool is_row = false;
     enum dr_code rc = sqlite_prepare(n, text, &st, err);
     if (rc == DR_OK) {
-        rc = dr_sql_step(&n->sql, st, &is_row, err);
+        rc = dr_sqlite_step(&n->sql, st, &is_row, err);
     }
     *out = rc == DR_OK && is_row ? sqlite3_column_int64(st, 0) : 0;
     sqlite_done(st);
@@ -372,13 +372,13 @@ enum dr_code sqlite_epoch(struct sqlite_store *s, const char *collection, uint64
     if (dot == NULL) {
         return dr_fail(err, DR_INPUT, "\"%s\" is no \"database.name\"", collection);
     }
-    enum dr_code rc = dr_sql_prepare(
+    enum dr_code rc = dr_sqlite_prepare(
         &s->layout, "SELECT epoch FROM drover_collections WHERE database = ? AND name = ?", &st,
         err);
     if (rc == DR_OK) {
         (void)sqlite3_bind_text(st, 1, collection, (int)(dot - collection), SQLITE_STATIC);
         (void)sqlite3_bind_text(st, 2, dot + 1, -1, SQLITE_STATIC);
-        rc = dr_sql_step(&s->layout, st, &is_row, err);
+        rc = dr_sqlite_step(&s->layout, st, &is_row, err);
     }
     if (rc == DR_OK && !is_row) {
         rc = dr_fail(err, DR_NOT_FOUND, "%s: the layout has no collection \"%s\" any more", s->path,

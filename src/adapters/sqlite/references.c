@@ -97,7 +97,7 @@ enum dr_code sqlite_count_referenced(struct sqlite_node *n, const struct sqlite_
     sqlite_add_where(&q, w, &is_first);
     enum dr_code rc = sqlite_query_start(n, &q, &st, err);
     if (rc == DR_OK) {
-        rc = dr_sql_step(&n->sql, st, &is_row, err);
+        rc = dr_sqlite_step(&n->sql, st, &is_row, err);
     }
     *out = is_row ? (uint64_t)sqlite3_column_int64(st, 0) : 0;
     sqlite_done(st);
@@ -142,7 +142,7 @@ enum dr_code sqlite_find_unreferenced(struct sqlite_node *n, const struct sqlite
         dr_str_addf(&q.text, " AND %s.%s = drover_batch.column%u", t->quoted, t->id[k].sql, k + 2);
     }
     enum dr_code rc = sqlite_query_start(n, &q, &st, err);
-    while (rc == DR_OK && (rc = dr_sql_step(&n->sql, st, &is_row, err)) == DR_OK && is_row) {
+    while (rc == DR_OK && (rc = dr_sqlite_step(&n->sql, st, &is_row, err)) == DR_OK && is_row) {
         is_free_out[sqlite3_column_int64(st, 0)] = true;
     }
     sqlite_done(st);

@@ -57,7 +57,7 @@ enum dr_code sqlite_restore(void *impl, const struct dr_range *r, const struct d
         rc = mode == DR_RESTORE_WRITE ? write_rows(n, &b, tally, err)
                                       : dr_sql_batch_restore(&b, tally, err);
     }
-    dr_sql_rollback(&n->sql);
+    dr_sqlite_rollback(&n->sql);
     if (rc != DR_OK) {
         *tally = (struct dr_tally){0};
     }
@@ -124,7 +124,7 @@ static enum dr_code is_large_and_keyless(struct sqlite_store *s, struct sqlite_n
         DR_AUTO(free)
         char *sql = dr_asprintf("SELECT 1 FROM %s LIMIT 1 OFFSET %d", t->quoted,
                                 DR_REHEARSED_KEYLESS_ROWS_MAX);
-        rc = dr_sql_int(&n->sql, sql, 0, &is_large, err);
+        rc = dr_sqlite_int(&n->sql, sql, 0, &is_large, err);
     }
     *out = is_large != 0;
     return rc;
@@ -152,7 +152,7 @@ static enum dr_code rehearse(struct sqlite_store *s, struct sqlite_node *n,
     } else if (rc == DR_OK && (rc = init_batch(&b, s, n, r, batch, err)) == DR_OK) {
         rc = dr_sql_batch_rehearse(&b, check, err);
     }
-    dr_sql_rollback(&n->sql);
+    dr_sqlite_rollback(&n->sql);
     fini_batch(&b);
     return rc;
 }

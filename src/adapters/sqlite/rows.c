@@ -55,7 +55,7 @@ enum dr_code sqlite_bind(struct sqlite_node *n, sqlite3_stmt *st, int at, const 
     case DR_V_TAGGED:
         return dr_fail(err, DR_INTERNAL, "an open bound cannot be a parameter");
     }
-    return rc == SQLITE_OK ? DR_OK : dr_sql_fail(&n->sql, rc, "binding a value", err);
+    return rc == SQLITE_OK ? DR_OK : dr_sqlite_fail(&n->sql, rc, "binding a value", err);
 }
 
 enum dr_code sqlite_query_start(struct sqlite_node *n, const struct sqlite_query *q,
@@ -164,7 +164,7 @@ static enum dr_code fetch_slice(struct sqlite_node *n, const struct sqlite_open_
     sqlite_add_identity_where(t, &q, id);
     enum dr_code rc = sqlite_query_start(n, &q, &st, err);
     if (rc == DR_OK) {
-        rc = dr_sql_step(&n->sql, st, found_out, err);
+        rc = dr_sqlite_step(&n->sql, st, found_out, err);
     }
     for (uint32_t i = from; rc == DR_OK && *found_out && i < upto; i++) {
         rc = sqlite_column_value(n, st, (int)(i - from), &value[i], err);

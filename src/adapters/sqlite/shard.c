@@ -35,7 +35,7 @@ static enum dr_code count_named(struct sqs *x, const char *type, const char *lik
     if (rc == DR_OK) {
         (void)sqlite3_bind_text(st, 1, type, -1, SQLITE_STATIC);
         (void)sqlite3_bind_text(st, 2, like, -1, SQLITE_STATIC);
-        rc = dr_sql_step(&x->n->sql, st, &is_row, err);
+        rc = dr_sqlite_step(&x->n->sql, st, &is_row, err);
     }
     *out = rc == DR_OK && is_row ? sqlite3_column_int64(st, 0) : 0;
     sqlite_done(st);
@@ -63,13 +63,13 @@ static enum dr_code read_record(struct sqs *x, const char *role, struct sqlite_s
     if (rc == DR_OK) {
         (void)sqlite3_bind_text(st, 1, x->id->name, -1, SQLITE_STATIC);
         (void)sqlite3_bind_text(st, 2, role, -1, SQLITE_STATIC);
-        rc = dr_sql_step(&x->n->sql, st, &out->is_there, err);
+        rc = dr_sqlite_step(&x->n->sql, st, &out->is_there, err);
     }
     if (rc == DR_OK && out->is_there) {
-        out->owner = dr_arena_strdup(x->a, dr_sql_text(st, 0));
-        out->operation = dr_arena_strdup(x->a, dr_sql_text(st, 1));
-        out->columns = dr_arena_strdup(x->a, dr_sql_text(st, 2));
-        out->extra = dr_arena_strdup(x->a, dr_sql_text(st, 3));
+        out->owner = dr_arena_strdup(x->a, dr_sqlite_text(st, 0));
+        out->operation = dr_arena_strdup(x->a, dr_sqlite_text(st, 1));
+        out->columns = dr_arena_strdup(x->a, dr_sqlite_text(st, 2));
+        out->extra = dr_arena_strdup(x->a, dr_sqlite_text(st, 3));
         out->is_ours = strcmp(out->owner, x->id->owner) == 0;
     }
     sqlite_done(st);
@@ -141,7 +141,7 @@ static enum dr_code start(void *impl, const struct dr_shard_id *id, struct sqs *
 static enum dr_code give_up(struct sqs *x, enum dr_code rc)
 {
     if (x->n != NULL) {
-        dr_sql_rollback(&x->n->sql);
+        dr_sqlite_rollback(&x->n->sql);
     }
     dr_arena_destroy(x->a);
     x->a = NULL;
@@ -174,7 +174,7 @@ enum dr_code sqlite_shard_begin_write(void *impl, const struct dr_shard_id *id, 
         rc = dr_fault_pass("store.sqlite.shard.begun", err);
     }
     if (rc == DR_OK && with_records) {
-        rc = dr_sql_exec(&x->n->sql, make_tables, err);
+        rc = dr_sqlite_exec(&x->n->sql, make_tables, err);
     }
     if (rc == DR_OK) {
         rc = look(x, err);
@@ -195,7 +195,7 @@ enum dr_code sqlite_shard_end(struct sqs *x, enum dr_code rc, struct dr_err *err
 
 enum dr_code sqlite_shard_run(struct sqs *x, const char *text, struct dr_err *err)
 {
-    return dr_sql_exec(&x->n->sql, text, err);
+    return dr_sqlite_exec(&x->n->sql, text, err);
 }
 
 static enum dr_code refuse_foreign(const struct sqs *x, struct dr_err *err)
@@ -233,7 +233,7 @@ enum dr_code sqlite_shard_add_record(struct sqs *x, const char *role, const char
         (void)sqlite3_bind_text(st, i + 1, text[i], -1, SQLITE_STATIC);
     }
     (void)sqlite3_bind_int64(st, 8, dr_wall_now());
-    return dr_sql_run(&x->n->sql, st, err);
+    return dr_sqlite_run(&x->n->sql, st, err);
 }
 
 static enum dr_code change_records(struct sqs *x, const char *text, const char *role,
@@ -246,7 +246,7 @@ static enum dr_code change_records(struct sqs *x, const char *text, const char *
     DR_TRY(sqlite_prepare(x->n, text, &st, err));
     (void)sqlite3_bind_text(st, 1, x->id->name, -1, SQLITE_STATIC);
     (void)sqlite3_bind_text(st, 2, role, -1, SQLITE_STATIC);
-    return dr_sql_run(&x->n->sql, st, err);
+    return dr_sqlite_run(&x->n->sql, st, err);
 }
 
 enum dr_code sqlite_shard_drop_record(struct sqs *x, const char *role, struct dr_err *err)
@@ -267,7 +267,7 @@ static enum dr_code run_one(struct sqlite_node *n, const char *text, json_t *tex
     }
     int rc = sqlite3_prepare_v2(n->sql.db, text, -1, &st, &tail);
     if (rc != SQLITE_OK) {
-        return dr_sql_fail(&n->sql, rc, "reading the statement", err);
+        return dr_sqlite_fail(&n->sql, rc, "reading the statement", err);
     }
     enum dr_code code = DR_OK;
     if (tail[strspn(tail, " \t\r\n;")] != '\0') {
@@ -276,10 +276,10 @@ static enum dr_code run_one(struct sqlite_node *n, const char *text, json_t *tex
     }
     for (bool is_row = st != NULL; code == DR_OK && is_row;) {
         int last = sqlite3_column_count(st) - 1;
-        code = dr_sql_step(&n->sql, st, &is_row, err);
+        code = dr_sqlite_step(&n->sql, st, &is_row, err);
         if (code == DR_OK && is_row && texts != NULL &&
             sqlite3_column_type(st, last) != SQLITE_NULL &&
-            json_array_append_new(texts, json_string_nocheck(dr_sql_text(st, last))) != 0) {
+            json_array_append_new(texts, json_string_nocheck(dr_sqlite_text(st, last))) != 0) {
             code = dr_fail_nomem(err);
         }
     }
@@ -292,7 +292,7 @@ enum dr_code sqlite_shard_sql(void *impl, const char *statement, json_t *texts, 
     struct sqlite_node *n = NULL;
     DR_TRY(sqlite_node_find(impl, "main", &n, err));
     if (strcmp(statement, "ROLLBACK") == 0) {
-        dr_sql_rollback(&n->sql);
+        dr_sqlite_rollback(&n->sql);
         return DR_OK;
     }
     if (strcmp(statement, "BEGIN") == 0) {
@@ -319,7 +319,7 @@ static enum dr_code create_table(struct sqs *x, const char *columns, const char 
 
 static enum dr_code ask_int(struct sqs *x, const char *text, int64_t *out, struct dr_err *err)
 {
-    return dr_sql_int(&x->n->sql, text, 0, out, err);
+    return dr_sqlite_int(&x->n->sql, text, 0, out, err);
 }
 
 /* Refuses a table that could not be moved safely, while it is still empty. */
@@ -510,11 +510,11 @@ enum dr_code sqlite_shard_facts(void *impl, const struct dr_shard_id *id,
 
 static bool copy_record(sqlite3_stmt *st, struct dr_arena *a, struct dr_shard_record *r)
 {
-    r->name = dr_arena_strdup(a, dr_sql_text(st, 0));
-    r->role = dr_arena_strdup(a, dr_sql_text(st, 1));
-    r->table = dr_arena_strdup(a, dr_sql_text(st, 2));
-    r->owner = dr_arena_strdup(a, dr_sql_text(st, 3));
-    r->operation = dr_arena_strdup(a, dr_sql_text(st, 4));
+    r->name = dr_arena_strdup(a, dr_sqlite_text(st, 0));
+    r->role = dr_arena_strdup(a, dr_sqlite_text(st, 1));
+    r->table = dr_arena_strdup(a, dr_sqlite_text(st, 2));
+    r->owner = dr_arena_strdup(a, dr_sqlite_text(st, 3));
+    r->operation = dr_arena_strdup(a, dr_sqlite_text(st, 4));
     r->created_at = sqlite3_column_int64(st, 5);
     r->exists = sqlite3_column_int(st, 6) != 0;
     return r->name != NULL && r->role != NULL && r->table != NULL && r->owner != NULL &&
@@ -528,12 +528,12 @@ static enum dr_code list_records(struct sqlite_node *n, struct dr_arena *a,
     sqlite3_stmt *st = NULL;
     bool is_row = false;
     int64_t room = 0;
-    DR_TRY(dr_sql_int(&n->sql, "SELECT count(*) FROM pragma_table_info('drover_shards')", 0, &room,
-                      err));
+    DR_TRY(dr_sqlite_int(&n->sql, "SELECT count(*) FROM pragma_table_info('drover_shards')", 0,
+                         &room, err));
     if (room == 0) {
         return DR_OK;
     }
-    enum dr_code rc = dr_sql_int(&n->sql, "SELECT count(*) FROM drover_shards", 0, &room, err);
+    enum dr_code rc = dr_sqlite_int(&n->sql, "SELECT count(*) FROM drover_shards", 0, &room, err);
     room = room > RECORDS_MAX ? RECORDS_MAX : room;
     struct dr_shard_record *r =
         rc == DR_OK ? dr_arena_alloc(a, ((size_t)room + 1) * sizeof *r) : NULL;
@@ -549,7 +549,7 @@ static enum dr_code list_records(struct sqlite_node *n, struct dr_arena *a,
     }
     uint32_t count = 0;
     while (rc == DR_OK && (int64_t)count < room) {
-        rc = dr_sql_step(&n->sql, st, &is_row, err);
+        rc = dr_sqlite_step(&n->sql, st, &is_row, err);
         if (rc != DR_OK || !is_row) {
             break;
         }

@@ -78,12 +78,12 @@ static enum dr_code add_unique(struct dr_str *out, struct sqs *x, const char *ta
         (void)sqlite3_bind_text(st, 1, table, -1, SQLITE_STATIC);
     }
     while (rc == DR_OK) {
-        rc = dr_sql_step(&x->n->sql, st, &is_row, err);
+        rc = dr_sqlite_step(&x->n->sql, st, &is_row, err);
         if (rc != DR_OK || !is_row) {
             break;
         }
         bool is_same = sqlite3_column_int64(st, 0) == index;
-        const char *name = sqlite_quote(x->a, dr_sql_text(st, 1));
+        const char *name = sqlite_quote(x->a, dr_sqlite_text(st, 1));
         dr_str_add(out, is_same ? " AND " : index < 0 ? "(" : ") OR (");
         dr_str_addf(out, "%s = NEW.%s", name, name);
         index = sqlite3_column_int64(st, 0);

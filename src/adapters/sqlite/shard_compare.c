@@ -43,7 +43,7 @@ static enum dr_code sum_rows(struct sqs *x, const struct sqlite_shard_shape *sha
     const char *text = dr_arena_printf(x->a, "SELECT %s FROM %s", shape->columns, shape->table);
     enum dr_code rc = sqlite_prepare(x->n, text, &st, err);
     while (rc == DR_OK) {
-        rc = dr_sql_step(&x->n->sql, st, &is_row, err);
+        rc = dr_sqlite_step(&x->n->sql, st, &is_row, err);
         if (rc != DR_OK || !is_row) {
             break;
         }
@@ -166,7 +166,7 @@ static enum dr_code sum_source(struct comparing *c, struct dr_err *err)
     struct dr_value *value = dr_arena_alloc(c->from.a, c->shape.column_count * sizeof *value);
     enum dr_code rc = start_range(c, c->from.n, c->shape.table, true, &st, err);
     while (rc == DR_OK && !sqlite_shard_is_spent(c->budget, c->rows, c->bytes, until)) {
-        rc = dr_sql_step(&c->from.n->sql, st, &is_row, err);
+        rc = dr_sqlite_step(&c->from.n->sql, st, &is_row, err);
         if (rc != DR_OK || !is_row) {
             c->is_end = rc == DR_OK;
             break;
@@ -193,7 +193,7 @@ static enum dr_code sum_target(const struct comparing *c, struct sqs *to, const 
     struct dr_value *value = dr_arena_alloc(to->a, c->shape.column_count * sizeof *value);
     enum dr_code rc = start_range(c, to->n, table, c->is_end, &st, err);
     while (rc == DR_OK && is_row && out->rows <= c->rows) {
-        rc = dr_sql_step(&to->n->sql, st, &is_row, err);
+        rc = dr_sqlite_step(&to->n->sql, st, &is_row, err);
         if (rc == DR_OK && is_row) {
             rc = add_row(to->n, st, (int)c->shape.key_count, value, c->shape.column_count, &row,
                          out, err);
@@ -280,7 +280,7 @@ static enum dr_code take_rows(const struct comparing *c, struct sqlite_node *n, 
     struct dr_value *value = dr_arena_alloc(c->from.a, (keys + columns) * sizeof *value);
     enum dr_code rc = DR_OK;
     while (is_row && out->count <= DR_SHARD_ROWS_MAX) {
-        DR_TRY(dr_sql_step(&n->sql, st, &is_row, err));
+        DR_TRY(dr_sqlite_step(&n->sql, st, &is_row, err));
         if (!is_row) {
             break;
         }

@@ -39,12 +39,12 @@ static enum dr_code read_key(struct sqlite_node *n, const struct sqlite_open_tab
         (void)sqlite3_bind_text(st, 1, t->name, -1, SQLITE_STATIC);
     }
     while (rc == DR_OK) {
-        rc = dr_sql_step(&n->sql, st, &is_row, err);
+        rc = dr_sqlite_step(&n->sql, st, &is_row, err);
         if (rc != DR_OK || !is_row) {
             break;
         }
         if (out->key_count == DR_KEY_PARTS_MAX ||
-            find_stored(t, dr_sql_text(st, 0), &out->key[out->key_count]) != DR_OK) {
+            find_stored(t, dr_sqlite_text(st, 0), &out->key[out->key_count]) != DR_OK) {
             rc = dr_fail(err, DR_REFUSED, "%s: the primary key of \"%s\" cannot be followed",
                          n->path, t->name);
             break;
@@ -177,8 +177,8 @@ static enum dr_code put_row(struct side *to, uint32_t count, sqlite3_stmt *from,
             bound = sqlite3_bind_value(to[i].put, (int)k + 1,
                                        sqlite3_column_value(from, first + (int)k));
         }
-        DR_TRY(bound == SQLITE_OK ? dr_sql_run(&to[i].x.n->sql, to[i].put, err)
-                                  : dr_sql_fail(&to[i].x.n->sql, bound, "binding a row", err));
+        DR_TRY(bound == SQLITE_OK ? dr_sqlite_run(&to[i].x.n->sql, to[i].put, err)
+                                  : dr_sqlite_fail(&to[i].x.n->sql, bound, "binding a row", err));
     }
     return DR_OK;
 }
@@ -190,7 +190,7 @@ static enum dr_code drop_row(struct side *to, uint32_t count, const struct dr_va
         for (uint32_t k = 0; k < key_count; k++) {
             DR_TRY(sqlite_bind(to[i].x.n, to[i].drop, (int)k + 1, &key[k], err));
         }
-        DR_TRY(dr_sql_run(&to[i].x.n->sql, to[i].drop, err));
+        DR_TRY(dr_sqlite_run(&to[i].x.n->sql, to[i].drop, err));
     }
     return DR_OK;
 }
@@ -301,7 +301,7 @@ static enum dr_code copy_rows(struct copying *c, const struct dr_cursor *cursor,
     dr_mono_ms until = dr_mono_now() + (dr_mono_ms)c->budget->ms_max;
     enum dr_code rc = start_rows(c, cursor, &st, err);
     while (rc == DR_OK) {
-        rc = dr_sql_step(&c->from.n->sql, st, &is_row, err);
+        rc = dr_sqlite_step(&c->from.n->sql, st, &is_row, err);
         if (rc != DR_OK || !is_row) {
             c->is_end = rc == DR_OK;
             break;
@@ -391,7 +391,7 @@ static enum dr_code follow_key(struct following *f, sqlite3_stmt *find, const st
         rc = sqlite_bind(f->from.n, find, (int)i + 1, &key[i], err);
     }
     if (rc == DR_OK) {
-        rc = dr_sql_step(&f->from.n->sql, find, &is_row, err);
+        rc = dr_sqlite_step(&f->from.n->sql, find, &is_row, err);
     }
     if (rc == DR_OK) {
         rc = is_row ? put_row(f->to, f->to_count, find, 0, &f->shape, err)
@@ -414,7 +414,7 @@ static enum dr_code follow_entries(struct following *f, uint64_t max, dr_mono_ms
         rc = sqlite_prepare(f->from.n, text, &st, err);
     }
     while (rc == DR_OK && f->applied < max) {
-        rc = dr_sql_step(&f->from.n->sql, st, &is_row, err);
+        rc = dr_sqlite_step(&f->from.n->sql, st, &is_row, err);
         if (rc != DR_OK || !is_row) {
             break;
         }
@@ -447,7 +447,7 @@ static enum dr_code forget_entries(void *source, const struct dr_shard_id *id, i
     }
     if (rc == DR_OK && x.has_log) {
         const char *text = dr_arena_printf(x.a, "SELECT count(*) FROM \"%s\"", x.log);
-        rc = dr_sql_int(&x.n->sql, text, 0, &left, err);
+        rc = dr_sqlite_int(&x.n->sql, text, 0, &left, err);
     }
     *left_out = (uint64_t)left;
     return sqlite_shard_end(&x, rc, err);

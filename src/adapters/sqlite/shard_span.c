@@ -47,7 +47,7 @@ enum dr_code sqlite_span_narrow(const struct sqs *x, const struct sqlite_shard_s
     const char *tail = dr_arena_printf(x->a, "LIMIT 1 OFFSET %" PRIu64, rows_max - 1);
     enum dr_code rc = sqlite_span_select(x->n, shape, span, shape->key_columns, tail, &st, err);
     if (rc == DR_OK) {
-        rc = dr_sql_step(&x->n->sql, st, &is_row, err);
+        rc = dr_sqlite_step(&x->n->sql, st, &is_row, err);
     }
     if (rc == DR_OK && is_row) {
         rc = sqlite_shard_note_key(x, st, shape->key_count, &key, err);
@@ -81,7 +81,7 @@ static enum dr_code take_rows(const struct sqs *x, sqlite3_stmt *st, uint32_t ke
     struct dr_value *value = dr_arena_alloc(x->a, count * sizeof *value);
     DR_AUTO(str) struct dr_str text = {0};
     bool is_row = false;
-    DR_TRY(dr_sql_step(&x->n->sql, st, &is_row, err));
+    DR_TRY(dr_sqlite_step(&x->n->sql, st, &is_row, err));
     for (uint64_t n = 0; is_row && n < r->rows_max; n++) {
         DR_TRY(sqlite_shard_read_values(x->n, st, 0, count, value, err));
         dr_str_clear(&text);
@@ -94,7 +94,7 @@ static enum dr_code take_rows(const struct sqs *x, sqlite3_stmt *st, uint32_t ke
         } else {
             dr_shard_rows_add(r->rows, text.data, key_bytes, hash);
         }
-        DR_TRY(dr_sql_step(&x->n->sql, st, &is_row, err));
+        DR_TRY(dr_sqlite_step(&x->n->sql, st, &is_row, err));
     }
     return DR_OK;
 }

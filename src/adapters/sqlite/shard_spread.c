@@ -131,7 +131,7 @@ static enum dr_code find_may_displace(struct batch *b, struct dr_err *err)
                                         "FROM pragma_index_info(l.name) i JOIN "
                                         "pragma_table_xinfo('%s') c ON c.cid = i.cid AND c.pk = 1)",
                                         name, name);
-    enum dr_code rc = dr_sql_int(&b->source->n->sql, query, 0, &loose, err);
+    enum dr_code rc = dr_sqlite_int(&b->source->n->sql, query, 0, &loose, err);
     b->may_displace = loose == 0 || !dr_shard_spread_merges(b->x);
     return rc;
 }
@@ -156,7 +156,7 @@ static enum dr_code prepare(struct sqlite_node *n, struct dr_str *text, sqlite3_
 {
     int got = sqlite3_prepare_v2(n->sql.db, text->data, -1, out, NULL);
     dr_str_fini(text);
-    return got == SQLITE_OK ? DR_OK : dr_sql_fail(&n->sql, got, "writing to a new shard", err);
+    return got == SQLITE_OK ? DR_OK : dr_sqlite_fail(&n->sql, got, "writing to a new shard", err);
 }
 
 static enum dr_code prepare_target(const struct batch *b, struct sqlite_node *n, const char *name,
@@ -185,7 +185,7 @@ static enum dr_code run_with(struct sqlite_node *n, sqlite3_stmt *st, sqlite3_st
     }
     got = got == SQLITE_OK ? sqlite3_step(st) : got;
     enum dr_code rc =
-        got == SQLITE_DONE ? DR_OK : dr_sql_fail(&n->sql, got, "writing to a new shard", err);
+        got == SQLITE_DONE ? DR_OK : dr_sqlite_fail(&n->sql, got, "writing to a new shard", err);
     const bool is_taken =
         rc != DR_OK && sqlite3_extended_errcode(n->sql.db) == SQLITE_CONSTRAINT_UNIQUE;
     (void)sqlite3_reset(st);
@@ -246,7 +246,7 @@ static enum dr_code write_rows(struct batch *b, sqlite3_stmt *rows, enum pass pa
                                struct dr_err *err)
 {
     bool is_row = false;
-    enum dr_code rc = dr_sql_step(&b->source->n->sql, rows, &is_row, err);
+    enum dr_code rc = dr_sqlite_step(&b->source->n->sql, rows, &is_row, err);
     while (rc == DR_OK && is_row) {
         rc = check_row(b, rows, pass == COPY_ROWS, err);
         if (rc == DR_OK) {
@@ -254,7 +254,7 @@ static enum dr_code write_rows(struct batch *b, sqlite3_stmt *rows, enum pass pa
         }
         b->x->items += pass != PUT_LOGGED;
         if (rc == DR_OK) {
-            rc = dr_sql_step(&b->source->n->sql, rows, &is_row, err);
+            rc = dr_sqlite_step(&b->source->n->sql, rows, &is_row, err);
         }
     }
     sqlite_done(rows);
@@ -345,7 +345,7 @@ enum dr_code sqlite_spread_log(struct dr_shard_spread *x, struct dr_err *err)
     if (rc == DR_OK) {
         const char *query =
             dr_arena_printf(b.source->a, "SELECT count(*) FROM \"%s\"", b.source->log);
-        rc = dr_sql_int(&b.source->n->sql, query, 0, &entries, err);
+        rc = dr_sqlite_int(&b.source->n->sql, query, 0, &entries, err);
     }
     if (rc == DR_OK && entries > 0) {
         rc = apply_entries(&b, err);

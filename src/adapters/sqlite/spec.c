@@ -44,7 +44,7 @@ static enum dr_code has_row(struct sqlite_node *n, const struct sqlite_query *q,
     sqlite3_stmt *st = NULL;
     enum dr_code rc = sqlite_query_start(n, q, &st, err);
     if (rc == DR_OK) {
-        rc = dr_sql_step(&n->sql, st, out, err);
+        rc = dr_sqlite_step(&n->sql, st, out, err);
     }
     sqlite_done(st);
     return rc;

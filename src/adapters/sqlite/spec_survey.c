@@ -81,7 +81,7 @@ static enum dr_code read_end(struct evidence *e, bool is_last, struct dr_value *
     dr_str_add(&q.text, " LIMIT 1");
     enum dr_code rc = sqlite_query_start(e->node, &q, &st, err);
     if (rc == DR_OK) {
-        rc = dr_sql_step(&e->node->sql, st, &is_row, err);
+        rc = dr_sqlite_step(&e->node->sql, st, &is_row, err);
     }
     e->has_rows = is_row;
     for (uint32_t i = 0; rc == DR_OK && is_row && i < w->ref_count; i++) {
@@ -132,8 +132,9 @@ static enum dr_code explain(struct evidence *e, const struct sqlite_query *q, ch
     first[0] = '\0';
     *has_sort = false;
     enum dr_code rc = sqlite_query_start(e->node, q, &st, err);
-    while (rc == DR_OK && (rc = dr_sql_step(&e->node->sql, st, &is_row, err)) == DR_OK && is_row) {
-        const char *detail = dr_sql_text(st, 3);
+    while (rc == DR_OK && (rc = dr_sqlite_step(&e->node->sql, st, &is_row, err)) == DR_OK &&
+           is_row) {
+        const char *detail = dr_sqlite_text(st, 3);
         if (is_first) {
             dr_copy_text(first, SPEC_PLAN_BYTES, detail);
         }

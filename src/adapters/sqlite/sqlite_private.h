@@ -2,7 +2,7 @@
 /* What the files of adapters/sqlite share: connections, facts of a table, queries and rows. */
 #pragma once
 
-#include "base/sql.h"
+#include "base/sqlite.h"
 #include "base/str.h"
 #include "sql/legal/legal.h"
 #include "sql/rows/batch.h"
@@ -81,7 +81,7 @@ struct sqlite_statement {
 struct sqlite_node {
     char *name;
     char *path;
-    struct dr_sql sql; /* sql.db NULL: not open yet */
+    struct dr_sqlite sql; /* sql.db NULL: not open yet */
     struct sqlite_statement statement[SQLITE_STATEMENTS_MAX];
     uint64_t clock; /* for evicting the least recently used statement */
     struct sqlite_open_table *table[SQLITE_TABLES_MAX];
@@ -102,7 +102,7 @@ struct sqlite_node {
 
 struct sqlite_store {
     bool is_plain;
-    struct dr_sql layout; /* plain file: unused after opening, node[0] has the connection */
+    struct dr_sqlite layout; /* plain file: unused after opening, node[0] has the connection */
     char *path;
     uint32_t node_count;
     struct sqlite_node **node;
@@ -127,7 +127,7 @@ void sqlite_node_destroy(struct sqlite_node *n); /* accepts NULL */
 /* The node by name, connected. DR_NOT_FOUND when the layout does not have it. */
 enum dr_code sqlite_node_find(struct sqlite_store *s, const char *name, struct sqlite_node **out,
                               struct dr_err *err);
-enum dr_code sqlite_connect(struct dr_sql *sql, const char *path, struct dr_err *err);
+enum dr_code sqlite_connect(struct dr_sqlite *sql, const char *path, struct dr_err *err);
 enum dr_code sqlite_node_connect(struct sqlite_node *n, struct dr_err *err);
 /* Sets n->db and n->loader, which last as long as the connection. */
 enum dr_code sqlite_node_open_loader(struct sqlite_node *n, struct dr_err *err);

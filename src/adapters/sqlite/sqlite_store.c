@@ -32,7 +32,7 @@ static void close_store(void *impl)
         sqlite_node_destroy(s->node[i]);
     }
     dr_free(s->node);
-    dr_sql_close(&s->layout);
+    dr_sqlite_close(&s->layout);
     dr_free(s->path);
 }
 
@@ -43,7 +43,7 @@ static enum dr_code make_main_node(struct sqlite_store *s, struct dr_err *err)
     struct sqlite_node *n = sqlite_node_create("main", s->path);
     s->node[0] = n;
     s->node_count = 1;
-    dr_sql_close(&s->layout);
+    dr_sqlite_close(&s->layout);
     return sqlite_node_connect(n, err);
 }
 
@@ -59,9 +59,9 @@ static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *
     s->path = dr_strdup(path);
     enum dr_code rc = sqlite_connect(&s->layout, path, err);
     if (rc == DR_OK) {
-        rc = dr_sql_int(&s->layout,
-                        "SELECT 1 FROM pragma_table_info('drover_shards') WHERE name = 'path'", 0,
-                        &is_layout, err);
+        rc = dr_sqlite_int(&s->layout,
+                           "SELECT 1 FROM pragma_table_info('drover_shards') WHERE name = 'path'",
+                           0, &is_layout, err);
     }
     s->is_plain = is_layout == 0;
     if (rc == DR_OK && s->is_plain) {

@@ -193,7 +193,7 @@ static enum dr_code read_schema_version(struct sqlite_node *n, int64_t *out, str
     bool is_row = false;
     enum dr_code rc = sqlite_prepare(n, "PRAGMA schema_version", &st, err);
     if (rc == DR_OK) {
-        rc = dr_sql_step(&n->sql, st, &is_row, err);
+        rc = dr_sqlite_step(&n->sql, st, &is_row, err);
     }
     *out = rc == DR_OK && is_row ? sqlite3_column_int64(st, 0) : -1;
     sqlite_done(st);

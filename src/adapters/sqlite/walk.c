@@ -110,7 +110,7 @@ static enum dr_code run_count(struct sqlite_node *n, struct sqlite_query *q, uin
     bool is_row = false;
     enum dr_code rc = sqlite_query_start(n, q, &st, err);
     if (rc == DR_OK) {
-        rc = dr_sql_step(&n->sql, st, &is_row, err);
+        rc = dr_sqlite_step(&n->sql, st, &is_row, err);
     }
     if (rc == DR_OK && is_row) {
         *total += (uint64_t)sqlite3_column_int64(st, 0);
@@ -427,7 +427,7 @@ static enum dr_code check_unhashed(struct scan *c, const char *condition, struct
     dr_str_addf(&q.text, " WHERE %s COLLATE BINARY %s LIMIT 1", c->walk.ref[0].sql, condition);
     enum dr_code rc = sqlite_query_start(c->node, &q, &st, err);
     if (rc == DR_OK) {
-        rc = dr_sql_step(&c->node->sql, st, &is_row, err);
+        rc = dr_sqlite_step(&c->node->sql, st, &is_row, err);
     }
     for (uint32_t i = 0; rc == DR_OK && is_row && i < t->id_count; i++) {
         rc = sqlite_column_value(c->node, st, at++, &c->id[i], err);
@@ -531,7 +531,7 @@ static enum dr_code read_rows(struct scan *c, struct sqlite_query *q, bool is_fi
             c->is_full = true;
             break;
         }
-        rc = dr_sql_step(&c->node->sql, st, &is_row, err);
+        rc = dr_sqlite_step(&c->node->sql, st, &is_row, err);
         if (rc != DR_OK || !is_row) {
             break;
         }

@@ -29,7 +29,7 @@ struct journal {
     char *path;
     pthread_mutex_t flush_lock; /* held for a whole flush; taken before `lock` */
     pthread_mutex_t lock;       /* guards the rest */
-    struct dr_sql sql;
+    struct dr_sqlite sql;
     sqlite3_stmt *insert; /* NULL until the file is needed */
     json_t
         *unsynced; /* by "UUID/ID", each shard with records: are any newer than the last flush? */
@@ -45,18 +45,19 @@ static enum dr_code open_file(struct journal *j, struct dr_err *err)
     if (j->insert != NULL) {
         return DR_OK;
     }
-    enum dr_code rc = dr_sql_open(&j->sql, j->path, DR_SQL_CREATE, BUSY_MS, err);
+    enum dr_code rc = dr_sqlite_open(&j->sql, j->path, DR_SQLITE_CREATE, BUSY_MS, err);
     if (rc == DR_OK) {
-        rc = dr_sql_exec(&j->sql,
-                         "PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL;"
-                         "CREATE TABLE IF NOT EXISTS writes(uuid TEXT, shard INTEGER, points TEXT)",
-                         err);
+        rc = dr_sqlite_exec(
+            &j->sql,
+            "PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL;"
+            "CREATE TABLE IF NOT EXISTS writes(uuid TEXT, shard INTEGER, points TEXT)",
+            err);
     }
     if (rc == DR_OK) {
-        rc = dr_sql_prepare(&j->sql, "INSERT INTO writes VALUES(?1,?2,?3)", &j->insert, err);
+        rc = dr_sqlite_prepare(&j->sql, "INSERT INTO writes VALUES(?1,?2,?3)", &j->insert, err);
     }
     if (rc != DR_OK) {
-        dr_sql_close(&j->sql);
+        dr_sqlite_close(&j->sql);
     }
     return rc;
 }
@@ -93,7 +94,7 @@ static enum dr_code insert_write(struct journal *j, const struct staged_write *w
     if (failed != SQLITE_OK) {
         return dr_fail_nomem(err);
     }
-    return dr_sql_run(&j->sql, j->insert, err);
+    return dr_sqlite_run(&j->sql, j->insert, err);
 }
 
 static bool insert_all(struct journal *j, const struct staged_write *write, uint32_t count)
@@ -101,15 +102,15 @@ static bool insert_all(struct journal *j, const struct staged_write *write, uint
     struct dr_err err = {0};
     enum dr_code rc = open_file(j, &err);
     if (rc == DR_OK) {
-        rc = dr_sql_begin(&j->sql, &err);
+        rc = dr_sqlite_begin(&j->sql, &err);
     }
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
         rc = insert_write(j, &write[i], &err);
     }
-    if (rc == DR_OK && dr_sql_commit(&j->sql, &err) == DR_OK) {
+    if (rc == DR_OK && dr_sqlite_commit(&j->sql, &err) == DR_OK) {
         return true;
     }
-    dr_sql_rollback(&j->sql);
+    dr_sqlite_rollback(&j->sql);
     dr_log_err(j->set->log, DR_LOG_WARN, "the points journal failed, syncing each shard", &err);
     return false;
 }
@@ -162,7 +163,7 @@ static enum dr_code drop_flushed(struct journal *j, int64_t last, size_t bytes, 
     const char *name = NULL;
     json_t *has_newer = NULL;
     void *next = NULL;
-    DR_TRY(dr_sql_execf(&j->sql, err, "DELETE FROM writes WHERE rowid<=%lld", (long long)last));
+    DR_TRY(dr_sqlite_execf(&j->sql, err, "DELETE FROM writes WHERE rowid<=%lld", (long long)last));
     json_object_foreach_safe(j->unsynced, next, name, has_newer)
     {
         if (json_is_false(has_newer)) {
@@ -191,7 +192,7 @@ static enum dr_code flush(struct journal *j, struct dr_err *err)
     }
     enum dr_code rc = names == NULL
                           ? dr_fail_text(err)
-                          : dr_sql_int(&j->sql, "SELECT max(rowid) FROM writes", 0, &last, err);
+                          : dr_sqlite_int(&j->sql, "SELECT max(rowid) FROM writes", 0, &last, err);
     (void)pthread_mutex_unlock(&j->lock);
     for (size_t i = 0; rc == DR_OK && i < json_array_size(names); i++) {
         rc = sync_shard(j, json_string_value(json_array_get(names, i)), err);
@@ -248,13 +249,13 @@ static enum dr_code replay_record(struct journal *j, sqlite3_stmt *record, struc
     DR_AUTO(json) json_t *points = NULL;
     DR_AUTO(free) struct point_op *op = NULL;
     struct shard_rows *r = NULL;
-    const char *text = dr_sql_text(record, 2);
+    const char *text = dr_sqlite_text(record, 2);
     enum dr_code rc = dr_json_parse_upto("record", text, strlen(text), BYTES_MAX, &points, err);
     if (rc == DR_OK) {
         rc = dr_point_ops_from_json(points, &op, err);
     }
     if (rc == DR_OK) {
-        rc = dr_shards_take(j->set, dr_sql_text(record, 0),
+        rc = dr_shards_take(j->set, dr_sqlite_text(record, 0),
                             (uint32_t)sqlite3_column_int64(record, 1), true, &r, err);
     }
     if (rc == DR_OK) { /* no other thread uses the shards yet */
@@ -271,11 +272,11 @@ static enum dr_code replay(struct journal *j, struct dr_err *err)
     bool has_record = true;
     enum dr_code rc = open_file(j, err);
     if (rc == DR_OK) {
-        rc = dr_sql_prepare(&j->sql, "SELECT uuid,shard,points FROM writes ORDER BY uuid,shard",
-                            &all, err);
+        rc = dr_sqlite_prepare(&j->sql, "SELECT uuid,shard,points FROM writes ORDER BY uuid,shard",
+                               &all, err);
     }
     while (rc == DR_OK && has_record) {
-        rc = dr_sql_step(&j->sql, all, &has_record, err);
+        rc = dr_sqlite_step(&j->sql, all, &has_record, err);
         if (rc == DR_OK && has_record) {
             rc = replay_record(j, all, err);
         }
@@ -311,7 +312,7 @@ void dr_journal_close(struct journal *j)
     }
     flush_or_warn(j);
     (void)sqlite3_finalize(j->insert);
-    dr_sql_close(&j->sql);
+    dr_sqlite_close(&j->sql);
     (void)pthread_mutex_destroy(&j->flush_lock);
     (void)pthread_mutex_destroy(&j->lock);
     json_decref(j->unsynced);

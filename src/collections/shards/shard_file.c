@@ -21,7 +21,7 @@ static const char layout[] =
     "ROWID; COMMIT;";
 
 struct file {
-    struct dr_sql sql;
+    struct dr_sqlite sql;
     sqlite3_stmt *begin, *commit, *put, *get, *page, *after, *hashes, *versions;
     int64_t last_seq;
 };
@@ -40,7 +40,7 @@ static void close_file(struct file *f)
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
         (void)sqlite3_finalize(all[i]);
     }
-    dr_sql_close(&f->sql);
+    dr_sqlite_close(&f->sql);
     dr_free(f);
 }
 
@@ -65,7 +65,7 @@ static enum dr_code prepare_all(struct file *f, struct dr_err *err)
          "SELECT id,hash,version,seq,NULL FROM points WHERE id>?1 ORDER BY id LIMIT ?2"},
     };
     for (size_t i = 0; i < sizeof wanted / sizeof wanted[0]; i++) {
-        DR_TRY(dr_sql_prepare(&f->sql, wanted[i].sql, wanted[i].out, err));
+        DR_TRY(dr_sqlite_prepare(&f->sql, wanted[i].sql, wanted[i].out, err));
     }
     return DR_OK;
 }
@@ -73,28 +73,28 @@ static enum dr_code prepare_all(struct file *f, struct dr_err *err)
 static enum dr_code open_at(const char *path, bool is_new, struct file **out, struct dr_err *err)
 {
     struct file *f = dr_calloc(1, sizeof *f);
-    enum dr_code rc = dr_sql_open(&f->sql, path, DR_SQL_CREATE, BUSY_MS, err);
+    enum dr_code rc = dr_sqlite_open(&f->sql, path, DR_SQLITE_CREATE, BUSY_MS, err);
     if (rc == DR_OK && is_new) { /* nothing to roll back yet; saves three syncs on the way to WAL */
-        rc = dr_sql_exec(&f->sql, "PRAGMA journal_mode=MEMORY", err);
+        rc = dr_sqlite_exec(&f->sql, "PRAGMA journal_mode=MEMORY", err);
     }
     if (rc == DR_OK) {
         /* sync_rows or the journal makes commits durable. The cache is small because thousands of
          * shards may be open. */
-        rc = dr_sql_exec(
+        rc = dr_sqlite_exec(
             &f->sql, "PRAGMA journal_mode=WAL; PRAGMA synchronous=NORMAL; PRAGMA cache_size=-512;",
             err);
     }
     if (rc == DR_OK) {
-        rc = dr_sql_exec(&f->sql, layout, err);
+        rc = dr_sqlite_exec(&f->sql, layout, err);
     }
     if (rc == DR_OK) {
         rc = prepare_all(f, err);
     }
     if (rc == DR_OK) {
-        rc = dr_sql_int(&f->sql,
-                        "SELECT max(seq) FROM (SELECT max(seq) AS seq FROM points UNION ALL"
-                        " SELECT value FROM facts WHERE name='seq')",
-                        0, &f->last_seq, err);
+        rc = dr_sqlite_int(&f->sql,
+                           "SELECT max(seq) FROM (SELECT max(seq) AS seq FROM points UNION ALL"
+                           " SELECT value FROM facts WHERE name='seq')",
+                           0, &f->last_seq, err);
     }
     if (rc != DR_OK) {
         close_file(f);
@@ -166,7 +166,7 @@ static enum dr_code note_winner(struct staged_write *w, const struct point_op *o
     if (sqlite3_bind_blob(f->get, 1, key->data, (int)key->len, SQLITE_TRANSIENT) != SQLITE_OK) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = dr_sql_step(&f->sql, f->get, &has_row, err);
+    enum dr_code rc = dr_sqlite_step(&f->sql, f->get, &has_row, err);
     if (rc == DR_OK && has_row) {
         dr_shard_note_stored(w, op, (uint64_t)sqlite3_column_int64(f->get, 2));
     }
@@ -189,7 +189,7 @@ static enum dr_code put_op(struct staged_write *w, const struct point_op *op, st
         return dr_fail_nomem(err);
     }
     DR_TRY(dr_fault_pass("cluster.shard.statement", err));
-    DR_TRY(dr_sql_run(&f->sql, f->put, err));
+    DR_TRY(dr_sqlite_run(&f->sql, f->put, err));
     f->last_seq++;
     return sqlite3_changes(f->sql.db) == 0 ? note_winner(w, op, &key, err) : DR_OK;
 }
@@ -197,19 +197,19 @@ static enum dr_code put_op(struct staged_write *w, const struct point_op *op, st
 /* Sequence numbers of deleted rows are not reused: a copy may have read up to them. */
 static enum dr_code keep_seq(struct file *f, struct dr_err *err)
 {
-    return dr_sql_execf(&f->sql, err,
-                        "INSERT INTO facts(name,value) VALUES('seq',%lld)"
-                        " ON CONFLICT(name) DO UPDATE SET value=excluded.value",
-                        (long long)f->last_seq);
+    return dr_sqlite_execf(&f->sql, err,
+                           "INSERT INTO facts(name,value) VALUES('seq',%lld)"
+                           " ON CONFLICT(name) DO UPDATE SET value=excluded.value",
+                           (long long)f->last_seq);
 }
 
 static enum dr_code end_transaction(struct file *f, enum dr_code rc, struct dr_err *err)
 {
     if (rc == DR_OK) {
-        rc = dr_sql_run(&f->sql, f->commit, err);
+        rc = dr_sqlite_run(&f->sql, f->commit, err);
     }
     if (rc != DR_OK) {
-        dr_sql_rollback(&f->sql);
+        dr_sqlite_rollback(&f->sql);
     }
     return rc;
 }
@@ -218,7 +218,7 @@ static enum dr_code write_rows(struct staged_write *w, struct dr_err *err)
 {
     struct file *f = file_of(w->rows);
     int64_t before = f->last_seq;
-    DR_TRY(dr_sql_run(&f->sql, f->begin, err));
+    DR_TRY(dr_sqlite_run(&f->sql, f->begin, err));
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < w->count; i++) {
         rc = put_op(w, &w->op[i], err);
@@ -240,7 +240,8 @@ static enum dr_code sync_rows(struct shard_rows *r, struct dr_err *err)
     if (failure == SQLITE_OK && wal->pMethods != NULL) { /* without a WAL, commits sync */
         failure = wal->pMethods->xSync(wal, SQLITE_SYNC_NORMAL);
     }
-    enum dr_code rc = failure == SQLITE_OK ? DR_OK : dr_sql_fail(&f->sql, failure, "syncing", err);
+    enum dr_code rc =
+        failure == SQLITE_OK ? DR_OK : dr_sqlite_fail(&f->sql, failure, "syncing", err);
     (void)pthread_mutex_unlock(&r->lock);
     return rc;
 }
@@ -248,13 +249,13 @@ static enum dr_code sync_rows(struct shard_rows *r, struct dr_err *err)
 static enum dr_code forget_keys(struct file *f, sqlite3_stmt *st, const struct point_key *key,
                                 uint32_t count, struct dr_err *err)
 {
-    DR_TRY(dr_sql_run(&f->sql, f->begin, err));
+    DR_TRY(dr_sqlite_run(&f->sql, f->begin, err));
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
         if (sqlite3_bind_blob(st, 1, key[i].data, (int)key[i].len, SQLITE_STATIC) != SQLITE_OK) {
             rc = dr_fail_nomem(err);
         } else {
-            rc = dr_sql_run(&f->sql, st, err);
+            rc = dr_sqlite_run(&f->sql, st, err);
         }
     }
     if (rc == DR_OK) {
@@ -269,7 +270,7 @@ static enum dr_code forget_rows(struct shard_rows *r, const struct point_key *ke
     struct file *f = file_of(r);
     sqlite3_stmt *st = NULL;
     (void)pthread_mutex_lock(&r->lock);
-    enum dr_code rc = dr_sql_prepare(&f->sql, "DELETE FROM points WHERE id=?1", &st, err);
+    enum dr_code rc = dr_sqlite_prepare(&f->sql, "DELETE FROM points WHERE id=?1", &st, err);
     if (rc == DR_OK) {
         rc = forget_keys(f, st, key, count, err);
     }
@@ -287,14 +288,14 @@ static enum dr_code walk_rows(struct file *f, sqlite3_stmt *st, point_row_fn *fn
     bool has_row = false;
     bool goes_on = true;
     enum dr_code rc = DR_OK;
-    while (goes_on && (rc = dr_sql_step(&f->sql, st, &has_row, err)) == DR_OK && has_row) {
+    while (goes_on && (rc = dr_sqlite_step(&f->sql, st, &has_row, err)) == DR_OK && has_row) {
         const struct point_row row = {
             .key = sqlite3_column_blob(st, 0),
             .key_len = (size_t)sqlite3_column_bytes(st, 0),
             .hash = (uint64_t)sqlite3_column_int64(st, 1),
             .version = (uint64_t)sqlite3_column_int64(st, 2),
             .seq = sqlite3_column_int64(st, 3),
-            .doc = sqlite3_column_type(st, 4) == SQLITE_NULL ? NULL : dr_sql_text(st, 4),
+            .doc = sqlite3_column_type(st, 4) == SQLITE_NULL ? NULL : dr_sqlite_text(st, 4),
         };
         goes_on = fn(arg, &row);
     }
@@ -340,7 +341,7 @@ static enum dr_code get_ring(struct shard_rows *r, int64_t *out, struct dr_err *
 {
     (void)pthread_mutex_lock(&r->lock);
     enum dr_code rc =
-        dr_sql_int(&file_of(r)->sql, "SELECT value FROM facts WHERE name='ring'", -1, out, err);
+        dr_sqlite_int(&file_of(r)->sql, "SELECT value FROM facts WHERE name='ring'", -1, out, err);
     (void)pthread_mutex_unlock(&r->lock);
     return rc;
 }
@@ -349,15 +350,15 @@ static enum dr_code set_ring(struct shard_rows *r, int64_t ring, int64_t before,
 {
     struct file *f = file_of(r);
     (void)pthread_mutex_lock(&r->lock);
-    enum dr_code rc = dr_sql_run(&f->sql, f->begin, err);
+    enum dr_code rc = dr_sqlite_run(&f->sql, f->begin, err);
     if (rc == DR_OK) {
         rc = keep_seq(f, err);
         if (rc == DR_OK) {
-            rc = dr_sql_execf(&f->sql, err,
-                              "DELETE FROM points WHERE doc IS NULL AND version < %lld;"
-                              "INSERT INTO facts(name,value) VALUES('ring',%lld)"
-                              " ON CONFLICT(name) DO UPDATE SET value=excluded.value",
-                              (long long)before, (long long)ring);
+            rc = dr_sqlite_execf(&f->sql, err,
+                                 "DELETE FROM points WHERE doc IS NULL AND version < %lld;"
+                                 "INSERT INTO facts(name,value) VALUES('ring',%lld)"
+                                 " ON CONFLICT(name) DO UPDATE SET value=excluded.value",
+                                 (long long)before, (long long)ring);
         }
         rc = end_transaction(f, rc, err);
     }

@@ -6,7 +6,7 @@
 #include <pthread.h>
 
 #include "base/clock.h"
-#include "base/sql.h"
+#include "base/sqlite.h"
 #include "collections/catalog/catalog.h"
 #include "obs/log.h"
 #include "sql/db/sqldb.h"

@@ -58,19 +58,19 @@ enum dr_code dr_q_refuse_closed(struct dr_queue *q, struct dr_err *err)
 static enum dr_code run_close(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     const struct dr_queue *to = ((const struct migration *)job->arg)->copy.to;
-    DR_TRY(dr_sql_execf(&q->w.file, err, "%s PRAGMA user_version=%d", close_folder_sql,
-                        QUEUE_CLOSED + DR_QUEUE_SCHEMA));
+    DR_TRY(dr_sqlite_execf(&q->w.file, err, "%s PRAGMA user_version=%d", close_folder_sql,
+                           QUEUE_CLOSED + DR_QUEUE_SCHEMA));
     return dr_q_run(&q->w, err, "INSERT INTO migration VALUES({random_uid}, ?, ?)", "ss",
                     to->installation, to->db_path);
 }
 
 static enum dr_code run_reopen(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
-    return dr_sql_execf(&q->w.file, err,
-                        "DROP TABLE migration; DROP TRIGGER closed_to_audit;"
-                        "DROP TRIGGER closed_to_operations; DROP TRIGGER closed_to_steps;"
-                        "PRAGMA user_version=%d",
-                        DR_QUEUE_SCHEMA);
+    return dr_sqlite_execf(&q->w.file, err,
+                           "DROP TABLE migration; DROP TRIGGER closed_to_audit;"
+                           "DROP TRIGGER closed_to_operations; DROP TRIGGER closed_to_steps;"
+                           "PRAGMA user_version=%d",
+                           DR_QUEUE_SCHEMA);
 }
 
 static enum dr_code read_folder(struct migration *m, struct dr_err *err)

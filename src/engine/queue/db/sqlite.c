@@ -19,9 +19,9 @@ static enum dr_code check_identity(struct dr_queue *q, int64_t *version_out, str
 {
     int64_t application = 0;
     int64_t tables = 0;
-    DR_TRY(dr_sql_int(&q->w.file, "SELECT count(*) FROM sqlite_master", 0, &tables, err));
-    DR_TRY(dr_sql_int(&q->w.file, "PRAGMA user_version", 0, version_out, err));
-    DR_TRY(dr_sql_int(&q->w.file, "PRAGMA application_id", 0, &application, err));
+    DR_TRY(dr_sqlite_int(&q->w.file, "SELECT count(*) FROM sqlite_master", 0, &tables, err));
+    DR_TRY(dr_sqlite_int(&q->w.file, "PRAGMA user_version", 0, version_out, err));
+    DR_TRY(dr_sqlite_int(&q->w.file, "PRAGMA application_id", 0, &application, err));
     q->is_closed = application == QUEUE_APPLICATION_ID && *version_out > QUEUE_CLOSED;
     if (q->is_closed && !q->may_be_closed) {
         return dr_q_refuse_closed(q, err);
@@ -41,7 +41,7 @@ static enum dr_code check_identity(struct dr_queue *q, int64_t *version_out, str
 static enum dr_code convert_sentences(struct dr_queue *q, struct dr_err *err)
 {
     dr_fault_mark("queue.migrate.altered");
-    DR_TRY(dr_sql_exec(&q->w.file, convert_sentences_sql, err));
+    DR_TRY(dr_sqlite_exec(&q->w.file, convert_sentences_sql, err));
     return dr_fault_pass("queue.migrate.converted", err);
 }
 
@@ -54,9 +54,9 @@ static enum dr_code run_migrations(struct dr_queue *q, int64_t from, struct dr_e
             DR_TRY(convert_sentences(q, err));
         }
     }
-    return dr_sql_execf(&q->w.file, err, "PRAGMA application_id=%d; PRAGMA user_version=%d",
-                        (int)QUEUE_APPLICATION_ID,
-                        DR_QUEUE_SCHEMA + (q->is_closed ? QUEUE_CLOSED : 0));
+    return dr_sqlite_execf(&q->w.file, err, "PRAGMA application_id=%d; PRAGMA user_version=%d",
+                           (int)QUEUE_APPLICATION_ID,
+                           DR_QUEUE_SCHEMA + (q->is_closed ? QUEUE_CLOSED : 0));
 }
 
 /* Under the write lock, because two processes may open a new folder at the same moment. */
@@ -67,16 +67,16 @@ static enum dr_code migrate(struct dr_queue *q, struct dr_err *err)
     if (version == DR_QUEUE_SCHEMA) {
         return DR_OK;
     }
-    DR_TRY(dr_sql_begin(&q->w.file, err));
+    DR_TRY(dr_sqlite_begin(&q->w.file, err));
     enum dr_code rc = check_identity(q, &version, err);
     if (rc == DR_OK) {
         rc = run_migrations(q, version, err);
     }
     if (rc != DR_OK) {
-        dr_sql_rollback(&q->w.file);
+        dr_sqlite_rollback(&q->w.file);
         return rc;
     }
-    return dr_sql_commit(&q->w.file, err);
+    return dr_sqlite_commit(&q->w.file, err);
 }
 
 /* SQLite does not wait when two processes switch a new file to WAL at the same moment. */
@@ -85,7 +85,7 @@ static enum dr_code switch_to_wal(struct dr_queue *q, struct dr_err *err)
     enum { PAUSE_MS = 5 };
     const dr_mono_ms until = dr_mono_now() + QUEUE_BUSY_MS;
     for (;;) {
-        enum dr_code rc = dr_sql_exec(&q->w.file, "PRAGMA journal_mode=WAL", err);
+        enum dr_code rc = dr_sqlite_exec(&q->w.file, "PRAGMA journal_mode=WAL", err);
         if (rc != DR_BUSY || dr_mono_now() >= until) {
             return rc;
         }
@@ -107,15 +107,15 @@ static enum dr_code open_files(struct dr_queue *q, bool must_exist, struct dr_er
     if (!is_there) {
         DR_TRY(dr_dir_make(q->dir, err));
     }
-    DR_TRY(dr_sql_open(&q->w.file, q->db_path, DR_SQL_CREATE, QUEUE_BUSY_MS, err));
+    DR_TRY(dr_sqlite_open(&q->w.file, q->db_path, DR_SQLITE_CREATE, QUEUE_BUSY_MS, err));
     DR_TRY(
         check_identity(q, &version, err)); /* before anything is changed in somebody else's file */
     DR_TRY(switch_to_wal(q, err));
-    DR_TRY(dr_sql_exec(&q->w.file,
-                       "PRAGMA synchronous=FULL; PRAGMA secure_delete=ON;"
-                       "PRAGMA wal_autocheckpoint=4000; PRAGMA cache_size=-8000;"
-                       "PRAGMA temp_store=MEMORY;",
-                       err));
+    DR_TRY(dr_sqlite_exec(&q->w.file,
+                          "PRAGMA synchronous=FULL; PRAGMA secure_delete=ON;"
+                          "PRAGMA wal_autocheckpoint=4000; PRAGMA cache_size=-8000;"
+                          "PRAGMA temp_store=MEMORY;",
+                          err));
     enum dr_code rc = migrate(q, err);
     if (rc != DR_OK && version > 0 && version < DR_QUEUE_SCHEMA) {
         dr_wrap(err, "the data folder must be upgraded from queue version %" PRId64 " to %d",
@@ -125,13 +125,13 @@ static enum dr_code open_files(struct dr_queue *q, bool must_exist, struct dr_er
     if (!is_there) {
         DR_TRY(dr_dir_sync(q->dir, err));
     }
-    DR_TRY(dr_sql_open(&q->r.file, q->db_path, 0, QUEUE_BUSY_MS, err));
-    return dr_sql_exec(&q->r.file, "PRAGMA query_only=1; PRAGMA cache_size=-2000;", err);
+    DR_TRY(dr_sqlite_open(&q->r.file, q->db_path, 0, QUEUE_BUSY_MS, err));
+    return dr_sqlite_exec(&q->r.file, "PRAGMA query_only=1; PRAGMA cache_size=-2000;", err);
 }
 
 static void close_file(struct queue_conn *c)
 {
-    dr_sql_close(&c->file);
+    dr_sqlite_close(&c->file);
 }
 
 /* ---- statements ---- */
@@ -142,7 +142,7 @@ static enum dr_code start(struct queue_statement *st, const struct dr_value *val
     enum dr_code rc = DR_OK;
     if (st->impl == NULL) {
         sqlite3_stmt *prepared = NULL;
-        rc = dr_sql_prepare(&st->conn->file, st->text, &prepared, err);
+        rc = dr_sqlite_prepare(&st->conn->file, st->text, &prepared, err);
         st->impl = prepared;
     }
     (void)sqlite3_reset(st->impl);
@@ -153,7 +153,7 @@ static enum dr_code start(struct queue_statement *st, const struct dr_value *val
                               ? sqlite3_bind_text(st->impl, n, v->data, -1, SQLITE_STATIC)
                               : sqlite3_bind_blob64(st->impl, n, v->data, v->len, SQLITE_STATIC);
         if (bound != SQLITE_OK) {
-            DR_TRY(dr_sql_fail(&st->conn->file, bound, "binding a value", err));
+            DR_TRY(dr_sqlite_fail(&st->conn->file, bound, "binding a value", err));
         }
     }
     return rc;
@@ -163,7 +163,7 @@ static enum dr_code run(struct queue_statement *st, const struct dr_value *value
                         uint64_t *changed, struct dr_err *err)
 {
     DR_TRY(start(st, value, count, err));
-    DR_TRY(dr_sql_run(&st->conn->file, st->impl, err));
+    DR_TRY(dr_sqlite_run(&st->conn->file, st->impl, err));
     if (changed != NULL) {
         *changed += (uint64_t)sqlite3_changes64(st->conn->file.db);
     }
@@ -172,7 +172,7 @@ static enum dr_code run(struct queue_statement *st, const struct dr_value *value
 
 static enum dr_code step(struct queue_statement *st, bool *has_row_out, struct dr_err *err)
 {
-    return dr_sql_step(&st->conn->file, st->impl, has_row_out, err);
+    return dr_sqlite_step(&st->conn->file, st->impl, has_row_out, err);
 }
 
 static struct dr_value column(struct queue_statement *st, int at)
@@ -211,17 +211,17 @@ static void finalize(struct queue_statement *st)
 
 static enum dr_code begin(struct dr_queue *q, struct dr_err *err)
 {
-    return dr_sql_begin(&q->w.file, err);
+    return dr_sqlite_begin(&q->w.file, err);
 }
 
 static enum dr_code commit(struct dr_queue *q, bool is_quiet, struct dr_err *err)
 {
-    return dr_sql_commit(&q->w.file, err);
+    return dr_sqlite_commit(&q->w.file, err);
 }
 
 static void rollback(struct dr_queue *q)
 {
-    dr_sql_rollback(&q->w.file);
+    dr_sqlite_rollback(&q->w.file);
 }
 
 static bool is_in_transaction(const struct dr_queue *q)

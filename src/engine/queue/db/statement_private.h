@@ -7,7 +7,7 @@
 
 #include <pthread.h>
 
-#include "base/sql.h"
+#include "base/sqlite.h"
 #include "base/str.h"
 #include "data/value.h"
 
@@ -26,7 +26,7 @@ struct queue_conn {
     const struct queue_dialect *dialect;
     struct dr_queue *queue;
     pthread_mutex_t *mutex; /* NULL: it belongs to one thread */
-    struct dr_sql file;
+    struct dr_sqlite file;
     struct queue_link *link;
     const char *schema; /* PostgreSQL: quoted */
     unsigned count;

@@ -14,7 +14,7 @@ enum { BUSY_MS = 10000 };
 
 static enum dr_code begin(struct reshard_ledger *l, struct dr_err *err)
 {
-    return sqlite3_get_autocommit(l->sql.db) ? dr_sql_begin(&l->sql, err) : DR_OK;
+    return sqlite3_get_autocommit(l->sql.db) ? dr_sqlite_begin(&l->sql, err) : DR_OK;
 }
 
 static void bind_id(sqlite3_stmt *st, int at, const struct reshard_id *id)
@@ -33,7 +33,7 @@ static enum dr_code load_field(struct reshard_ledger *l, sqlite3_stmt *st, const
                                struct dr_err *err)
 {
     bool has_row = false;
-    enum dr_code rc = dr_sql_step(&l->sql, st, &has_row, err);
+    enum dr_code rc = dr_sqlite_step(&l->sql, st, &has_row, err);
     if (has_row && f->bytes == 0) {
         *(int64_t *)f->at = sqlite3_column_int64(st, 0);
     } else if (has_row && (size_t)sqlite3_column_bytes(st, 0) == f->bytes) {
@@ -48,7 +48,7 @@ static enum dr_code save_field(struct reshard_ledger *l, sqlite3_stmt *st, const
 {
     (void)(f->bytes == 0 ? sqlite3_bind_int64(st, 2, *(int64_t *)f->at)
                          : sqlite3_bind_blob(st, 2, f->at, (int)f->bytes, SQLITE_STATIC));
-    return dr_sql_run(&l->sql, st, err);
+    return dr_sqlite_run(&l->sql, st, err);
 }
 
 static enum dr_code transfer_progress(struct reshard_ledger *l, bool is_saved, struct dr_err *err)
@@ -73,10 +73,10 @@ static enum dr_code transfer_progress(struct reshard_ledger *l, bool is_saved, s
         {"is_new_empty", &p->is_empty[RESHARD_NEW], 0},
     };
     sqlite3_stmt *st = NULL;
-    enum dr_code rc = dr_sql_prepare(&l->sql,
-                                     is_saved ? "REPLACE INTO progress VALUES(?, ?)"
-                                              : "SELECT value FROM progress WHERE name=?",
-                                     &st, err);
+    enum dr_code rc = dr_sqlite_prepare(&l->sql,
+                                        is_saved ? "REPLACE INTO progress VALUES(?, ?)"
+                                                 : "SELECT value FROM progress WHERE name=?",
+                                        &st, err);
     for (size_t i = 0; rc == DR_OK && i < sizeof fields / sizeof fields[0]; i++) {
         (void)sqlite3_bind_text(st, 1, fields[i].name, -1, SQLITE_STATIC);
         rc = (is_saved ? save_field : load_field)(l, st, &fields[i], err);
@@ -88,12 +88,12 @@ static enum dr_code transfer_progress(struct reshard_ledger *l, bool is_saved, s
 
 static enum dr_code open_file(struct reshard_ledger *l, const char *path, struct dr_err *err)
 {
-    DR_TRY(dr_sql_open(&l->sql, path, DR_SQL_CREATE, BUSY_MS, err));
-    DR_TRY(dr_sql_execf(&l->sql, err, "PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL; %s",
-                        ledger_sql));
-    DR_TRY(dr_sql_prepare(&l->sql, "SELECT old_state, new_state, is_pending FROM points WHERE id=?",
-                          &l->get, err));
-    DR_TRY(dr_sql_prepare(&l->sql, "REPLACE INTO points VALUES(?, ?, ?, ?)", &l->put, err));
+    DR_TRY(dr_sqlite_open(&l->sql, path, DR_SQLITE_CREATE, BUSY_MS, err));
+    DR_TRY(dr_sqlite_execf(&l->sql, err, "PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL; %s",
+                           ledger_sql));
+    DR_TRY(dr_sqlite_prepare(
+        &l->sql, "SELECT old_state, new_state, is_pending FROM points WHERE id=?", &l->get, err));
+    DR_TRY(dr_sqlite_prepare(&l->sql, "REPLACE INTO points VALUES(?, ?, ?, ?)", &l->put, err));
     return transfer_progress(l, false, err);
 }
 
@@ -118,7 +118,7 @@ void reshard_ledger_close(struct reshard_ledger *l)
     (void)sqlite3_finalize(l->get);
     (void)sqlite3_finalize(l->put);
     (void)sqlite3_finalize(l->see);
-    dr_sql_close(&l->sql);
+    dr_sqlite_close(&l->sql);
     *l = (struct reshard_ledger){0};
 }
 
@@ -143,7 +143,7 @@ enum dr_code reshard_ledger_get(struct reshard_ledger *l, const struct reshard_i
     bind_id(l->get, 1, id);
     enum dr_code rc = begin(l, err); /* saves a lock for each point */
     if (rc == DR_OK) {
-        rc = dr_sql_step(&l->sql, l->get, &has_row, err);
+        rc = dr_sqlite_step(&l->sql, l->get, &has_row, err);
     }
     if (has_row) {
         out->state[RESHARD_OLD] = (uint64_t)sqlite3_column_int64(l->get, 0);
@@ -161,12 +161,12 @@ enum dr_code reshard_ledger_clear(struct reshard_ledger *l, const struct reshard
     sqlite3_stmt *st = NULL;
     enum dr_code rc = begin(l, err);
     if (rc == DR_OK) {
-        rc = dr_sql_prepare(&l->sql, "DELETE FROM points WHERE id>=? AND id<?", &st, err);
+        rc = dr_sqlite_prepare(&l->sql, "DELETE FROM points WHERE id>=? AND id<?", &st, err);
     }
     if (rc == DR_OK) {
         bind_id(st, 1, from);
         bind_id(st, 2, upto == NULL ? &beyond_all : upto);
-        rc = dr_sql_run(&l->sql, st, err);
+        rc = dr_sqlite_run(&l->sql, st, err);
     }
     (void)sqlite3_finalize(st);
     return rc;
@@ -180,13 +180,13 @@ enum dr_code reshard_ledger_put(struct reshard_ledger *l, const struct reshard_i
     (void)sqlite3_bind_int64(l->put, 2, (int64_t)entry->state[RESHARD_OLD]);
     (void)sqlite3_bind_int64(l->put, 3, (int64_t)entry->state[RESHARD_NEW]);
     (void)sqlite3_bind_int(l->put, 4, entry->is_pending);
-    return rc == DR_OK ? dr_sql_run(&l->sql, l->put, err) : rc;
+    return rc == DR_OK ? dr_sqlite_run(&l->sql, l->put, err) : rc;
 }
 
 enum dr_code reshard_ledger_forget_seen(struct reshard_ledger *l, struct dr_err *err)
 {
     DR_TRY(begin(l, err));
-    return dr_sql_exec(&l->sql, "DELETE FROM seen", err);
+    return dr_sqlite_exec(&l->sql, "DELETE FROM seen", err);
 }
 
 enum dr_code reshard_ledger_see(struct reshard_ledger *l, const struct reshard_id *id, int64_t key,
@@ -197,12 +197,12 @@ enum dr_code reshard_ledger_see(struct reshard_ledger *l, const struct reshard_i
     bool has_row = false;
     enum dr_code rc = begin(l, err);
     if (rc == DR_OK && l->see == NULL) {
-        rc = dr_sql_prepare(&l->sql, sql, &l->see, err);
+        rc = dr_sqlite_prepare(&l->sql, sql, &l->see, err);
     }
     if (rc == DR_OK) {
         bind_id(l->see, 1, id);
         (void)sqlite3_bind_int64(l->see, 2, key);
-        rc = dr_sql_step(&l->sql, l->see, &has_row, err);
+        rc = dr_sqlite_step(&l->sql, l->see, &has_row, err);
     }
     *first_out = has_row ? sqlite3_column_int64(l->see, 0) : key;
     (void)sqlite3_reset(l->see);
@@ -213,5 +213,5 @@ enum dr_code reshard_ledger_save(struct reshard_ledger *l, struct dr_err *err)
 {
     DR_TRY(begin(l, err));
     DR_TRY(transfer_progress(l, true, err));
-    return dr_sql_commit(&l->sql, err);
+    return dr_sqlite_commit(&l->sql, err);
 }

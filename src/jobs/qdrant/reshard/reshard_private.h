@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "adapters/qdrant/collection.h"
-#include "base/sql.h"
+#include "base/sqlite.h"
 #include "engine/option.h"
 #include "engine/request/request.h"
 #include "engine/runner.h"
@@ -119,7 +119,7 @@ struct reshard_entry {
 };
 
 struct reshard_ledger {
-    struct dr_sql sql;
+    struct dr_sqlite sql;
     sqlite3_stmt *get, *put, *see;
     enum reshard_stage stage;
     dr_wall_ms switched_at;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Wraps SQLite's API and words its errors. A connection belongs to one thread at a time, because it
  * is opened without SQLite's own mutex. */
-#include "base/sql.h"
+#include "base/sqlite.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -52,7 +52,7 @@ static const struct sql_rule other_rule = {SQLITE_ERROR, DR_INPUT, "statement re
                                            "check the statement and the table it names"};
 
 /* The rule for this failure; a full disk may hide behind an I/O error, memory as well. */
-static const struct sql_rule *find_rule(const struct dr_sql *s, int sqlite_rc)
+static const struct sql_rule *find_rule(const struct dr_sqlite *s, int sqlite_rc)
 {
     int primary = sqlite_rc & 0xff;
     if (sqlite_rc == SQLITE_IOERR_NOMEM) {
@@ -70,7 +70,7 @@ static const struct sql_rule *find_rule(const struct dr_sql *s, int sqlite_rc)
 }
 
 /* A statement that has not run has read no rows. */
-static enum dr_code fail(struct dr_sql *s, int sqlite_rc, bool has_run, const char *what,
+static enum dr_code fail(struct dr_sqlite *s, int sqlite_rc, bool has_run, const char *what,
                          struct dr_err *err)
 {
     static const char names_only[] = "@(no such @(table|index):|duplicate column name:|near \"|"
@@ -89,7 +89,8 @@ static enum dr_code fail(struct dr_sql *s, int sqlite_rc, bool has_run, const ch
                    s->path == NULL ? "database" : s->path, rule->plain, what, detail, rule->remedy);
 }
 
-enum dr_code dr_sql_fail(struct dr_sql *s, int sqlite_rc, const char *what, struct dr_err *err)
+enum dr_code dr_sqlite_fail(struct dr_sqlite *s, int sqlite_rc, const char *what,
+                            struct dr_err *err)
 {
     return fail(s, sqlite_rc, true, what, err);
 }
@@ -136,38 +137,38 @@ static void make_private_file(const char *path)
 }
 
 /* Reads the header now, so that opening fails if the file is not a database. */
-static enum dr_code check_opened(struct dr_sql *s, unsigned flags, struct dr_err *err)
+static enum dr_code check_opened(struct dr_sqlite *s, unsigned flags, struct dr_err *err)
 {
     int rc = sqlite3_exec(s->db, "PRAGMA schema_version", NULL, NULL, NULL);
     if (rc != SQLITE_OK) {
-        return dr_sql_fail(s, rc, "opening", err);
+        return dr_sqlite_fail(s, rc, "opening", err);
     }
     /* SQLite silently falls back to read-only mode. Report that now if the caller wants to write.
      */
-    if ((flags & DR_SQL_READONLY) == 0 && sqlite3_db_readonly(s->db, "main") == 1) {
-        return dr_sql_fail(s, SQLITE_READONLY, "opening", err);
+    if ((flags & DR_SQLITE_READONLY) == 0 && sqlite3_db_readonly(s->db, "main") == 1) {
+        return dr_sqlite_fail(s, SQLITE_READONLY, "opening", err);
     }
     return DR_OK;
 }
 
-enum dr_code dr_sql_open(struct dr_sql *s, const char *path, unsigned flags, uint32_t busy_ms,
-                         struct dr_err *err)
+enum dr_code dr_sqlite_open(struct dr_sqlite *s, const char *path, unsigned flags, uint32_t busy_ms,
+                            struct dr_err *err)
 {
-    assert((flags & ~(unsigned)(DR_SQL_READONLY | DR_SQL_CREATE)) == 0);
-    assert(flags != (DR_SQL_READONLY | DR_SQL_CREATE));
-    *s = (struct dr_sql){0};
+    assert((flags & ~(unsigned)(DR_SQLITE_READONLY | DR_SQLITE_CREATE)) == 0);
+    assert(flags != (DR_SQLITE_READONLY | DR_SQLITE_CREATE));
+    *s = (struct dr_sqlite){0};
     s->path = dr_strdup(path);
 
     int mode = SQLITE_OPEN_NOMUTEX;
-    mode |= (flags & DR_SQL_READONLY) != 0 ? SQLITE_OPEN_READONLY : SQLITE_OPEN_READWRITE;
-    if ((flags & DR_SQL_CREATE) != 0) {
+    mode |= (flags & DR_SQLITE_READONLY) != 0 ? SQLITE_OPEN_READONLY : SQLITE_OPEN_READWRITE;
+    if ((flags & DR_SQLITE_CREATE) != 0) {
         mode |= SQLITE_OPEN_CREATE;
         make_private_file(path);
     }
     enum dr_code rc = DR_OK;
     int sqlite_rc = sqlite3_open_v2(path, &s->db, mode, NULL);
     if (sqlite_rc != SQLITE_OK) {
-        rc = dr_sql_fail(s, sqlite_rc, "opening", err);
+        rc = dr_sqlite_fail(s, sqlite_rc, "opening", err);
         goto out;
     }
     (void)sqlite3_extended_result_codes(s->db, 1);
@@ -175,12 +176,12 @@ enum dr_code dr_sql_open(struct dr_sql *s, const char *path, unsigned flags, uin
     rc = check_opened(s, flags, err);
 out:
     if (rc != DR_OK) {
-        dr_sql_close(s);
+        dr_sqlite_close(s);
     }
     return rc;
 }
 
-void dr_sql_close(struct dr_sql *s)
+void dr_sqlite_close(struct dr_sqlite *s)
 {
     if (s == NULL) {
         return;
@@ -188,20 +189,20 @@ void dr_sql_close(struct dr_sql *s)
     /* close_v2 also accepts statements still open: they keep the connection until they end. */
     (void)sqlite3_close_v2(s->db);
     dr_free(s->path);
-    *s = (struct dr_sql){0};
+    *s = (struct dr_sqlite){0};
 }
 
-enum dr_code dr_sql_exec(struct dr_sql *s, const char *sql, struct dr_err *err)
+enum dr_code dr_sqlite_exec(struct dr_sqlite *s, const char *sql, struct dr_err *err)
 {
     int rc = sqlite3_exec(s->db, sql, NULL, NULL, NULL);
     if (rc != SQLITE_OK) {
         char what[WHAT_BYTES];
-        return dr_sql_fail(s, rc, describe_sql(sql, what, sizeof what), err);
+        return dr_sqlite_fail(s, rc, describe_sql(sql, what, sizeof what), err);
     }
     return DR_OK;
 }
 
-enum dr_code dr_sql_execf(struct dr_sql *s, struct dr_err *err, const char *fmt, ...)
+enum dr_code dr_sqlite_execf(struct dr_sqlite *s, struct dr_err *err, const char *fmt, ...)
 {
     va_list args;
     va_start(args, fmt);
@@ -210,13 +211,13 @@ enum dr_code dr_sql_execf(struct dr_sql *s, struct dr_err *err, const char *fmt,
     if (sql == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = dr_sql_exec(s, sql, err);
+    enum dr_code rc = dr_sqlite_exec(s, sql, err);
     sqlite3_free(sql);
     return rc;
 }
 
-enum dr_code dr_sql_prepare(struct dr_sql *s, const char *sql, sqlite3_stmt **out,
-                            struct dr_err *err)
+enum dr_code dr_sqlite_prepare(struct dr_sqlite *s, const char *sql, sqlite3_stmt **out,
+                               struct dr_err *err)
 {
     *out = NULL;
     int rc = sqlite3_prepare_v2(s->db, sql, -1, out, NULL);
@@ -230,7 +231,8 @@ enum dr_code dr_sql_prepare(struct dr_sql *s, const char *sql, sqlite3_stmt **ou
     return DR_OK;
 }
 
-enum dr_code dr_sql_step(struct dr_sql *s, sqlite3_stmt *st, bool *row_out, struct dr_err *err)
+enum dr_code dr_sqlite_step(struct dr_sqlite *s, sqlite3_stmt *st, bool *row_out,
+                            struct dr_err *err)
 {
     *row_out = false;
     int rc = sqlite3_step(st);
@@ -242,32 +244,33 @@ enum dr_code dr_sql_step(struct dr_sql *s, sqlite3_stmt *st, bool *row_out, stru
         return DR_OK;
     }
     char what[WHAT_BYTES];
-    enum dr_code code = dr_sql_fail(s, rc, describe_sql(sqlite3_sql(st), what, sizeof what), err);
+    enum dr_code code =
+        dr_sqlite_fail(s, rc, describe_sql(sqlite3_sql(st), what, sizeof what), err);
     (void)sqlite3_reset(st);
     return code;
 }
 
-enum dr_code dr_sql_run(struct dr_sql *s, sqlite3_stmt *st, struct dr_err *err)
+enum dr_code dr_sqlite_run(struct dr_sqlite *s, sqlite3_stmt *st, struct dr_err *err)
 {
     bool is_row = false;
-    enum dr_code rc = dr_sql_step(s, st, &is_row, err);
+    enum dr_code rc = dr_sqlite_step(s, st, &is_row, err);
     /* Rows of a RETURNING clause are ignored; stepping to the end completes the write. */
     while (rc == DR_OK && is_row) {
-        rc = dr_sql_step(s, st, &is_row, err);
+        rc = dr_sqlite_step(s, st, &is_row, err);
     }
     (void)sqlite3_reset(st);
     (void)sqlite3_clear_bindings(st);
     return rc;
 }
 
-enum dr_code dr_sql_int(struct dr_sql *s, const char *sql, int64_t absent, int64_t *out,
-                        struct dr_err *err)
+enum dr_code dr_sqlite_int(struct dr_sqlite *s, const char *sql, int64_t absent, int64_t *out,
+                           struct dr_err *err)
 {
     *out = absent;
     sqlite3_stmt *st = NULL;
-    DR_TRY(dr_sql_prepare(s, sql, &st, err));
+    DR_TRY(dr_sqlite_prepare(s, sql, &st, err));
     bool is_row = false;
-    enum dr_code rc = dr_sql_step(s, st, &is_row, err);
+    enum dr_code rc = dr_sqlite_step(s, st, &is_row, err);
     if (rc == DR_OK && is_row && sqlite3_column_type(st, 0) != SQLITE_NULL) {
         *out = sqlite3_column_int64(st, 0);
     }
@@ -275,22 +278,22 @@ enum dr_code dr_sql_int(struct dr_sql *s, const char *sql, int64_t absent, int64
     return rc;
 }
 
-enum dr_code dr_sql_begin(struct dr_sql *s, struct dr_err *err)
+enum dr_code dr_sqlite_begin(struct dr_sqlite *s, struct dr_err *err)
 {
     /* IMMEDIATE takes the write lock now: a read that turns into a write later could not wait. */
-    return dr_sql_exec(s, "BEGIN IMMEDIATE", err);
+    return dr_sqlite_exec(s, "BEGIN IMMEDIATE", err);
 }
 
-enum dr_code dr_sql_commit(struct dr_sql *s, struct dr_err *err)
+enum dr_code dr_sqlite_commit(struct dr_sqlite *s, struct dr_err *err)
 {
-    enum dr_code rc = dr_sql_exec(s, "COMMIT", err);
+    enum dr_code rc = dr_sqlite_exec(s, "COMMIT", err);
     if (rc != DR_OK) {
-        dr_sql_rollback(s);
+        dr_sqlite_rollback(s);
     }
     return rc;
 }
 
-void dr_sql_rollback(struct dr_sql *s)
+void dr_sqlite_rollback(struct dr_sqlite *s)
 {
     if (s->db == NULL || sqlite3_get_autocommit(s->db) != 0) {
         return;
@@ -298,7 +301,7 @@ void dr_sql_rollback(struct dr_sql *s)
     (void)sqlite3_exec(s->db, "ROLLBACK", NULL, NULL, NULL);
 }
 
-const char *dr_sql_text(sqlite3_stmt *st, int column)
+const char *dr_sqlite_text(sqlite3_stmt *st, int column)
 {
     const unsigned char *text = sqlite3_column_text(st, column);
     return text == NULL ? "" : (const char *)text;
